@@ -15,7 +15,7 @@ PACKAGES = ["apparmor", "ca-certificates", "dbus", "iproute2", "kmod", "nftables
             "python3-pytest", "systemd", "systemd-sysv", "udev", "libjansson4", "libnftables1",
             "libisal2", "libpcre2-8-0", "libseccomp2", "libsqlite3-0", "libyaml-0-2", "libzstd1"]
 # Libraries whose packages have another name where time has 64 bits everywhere.
-TIMED = ["libarchive13", "libmicrohttpd12", "libssl3", "libuv1"]
+TIMED = ["libarchive13", "libcurl4", "libmicrohttpd12", "libssl3", "libuv1"]
 RELEASES = {"bookworm": TIMED, "trixie": [name + "t64" for name in TIMED]}
 BOOT_MODULES = ["virtio_pci", "virtio_blk", "crc32c_generic", "ext4"]
 DISK = "6G"  # sparse
