@@ -5,7 +5,8 @@ lengths come from the caller's source of chance. Used by tests beside clients, w
 
 import time
 
-from swarmlib import Refused, wait_for
+from swarmlib import Refused
+from waiting import wait_for
 
 MENDED_S = 60  # until every manager answers again
 

@@ -13,6 +13,8 @@ import pytest
 TOP = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(TOP / "tests/cluster"), str(TOP / "bench")]
 
+from faultlib import cluster_maker  # pylint: disable=wrong-import-position
+
 
 def pytest_addoption(parser):
     parser.addoption(
@@ -39,3 +41,9 @@ def chance_fixture(request):
         seed = time.time_ns() // 1000000 % 1000000
     print(f"again with: --seed {seed} --seconds {request.config.getoption('--seconds'):g}")
     return random.Random(seed)
+
+
+@pytest.fixture
+def make_cluster():
+    """As in tests/cluster."""
+    yield from cluster_maker()

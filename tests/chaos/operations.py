@@ -9,7 +9,8 @@ import struct
 import threading
 from dataclasses import dataclass, field
 
-from swarmlib import IMAGE, Connection, Refused, wait_for
+from swarmlib import IMAGE, Connection, Refused
+from waiting import wait_for
 
 ANSWER_S, SETTLED_S = 30, 30
 TWICE_S = 0.3  # between two looks

@@ -9,10 +9,8 @@ import threading
 
 import pytest
 from breaking import wait_between
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import IMAGE, Connection, Refused, wait_for
-
-skip_unless_possible()
+from swarmlib import IMAGE, Connection, Refused
+from waiting import wait_for
 
 CONTAINERS = 12
 ANSWER_S = 60
@@ -23,10 +21,8 @@ COUNT = (
 
 
 @pytest.fixture(name="host")
-def host_fixture():
-    cluster = FaultCluster(1, 0, formed=False)
-    yield cluster
-    cluster.down()
+def host_fixture(make_cluster):
+    return make_cluster(1, 0, formed=False)
 
 
 def ask(host, method, path, body=None, settled=()):

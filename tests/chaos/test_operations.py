@@ -8,11 +8,10 @@ import subprocess
 import threading
 
 import pytest
-from faultlib import FaultCluster, preload, skip_unless_possible
+from faultlib import preload
 from operations import Operator
-from swarmlib import BIN, IMAGE, wait_for
-
-skip_unless_possible()
+from swarmlib import BIN, IMAGE
+from waiting import wait_for
 
 OPERATORS = 4
 CHANGES = (300, 2000, 2000)  # before one of so many a daemon ends: some die as they start
@@ -20,10 +19,8 @@ LIFE_S = 3  # so long one lives that does not make as many
 
 
 @pytest.fixture(name="host")
-def host_fixture():
-    cluster = FaultCluster(1, 0, formed=False)
-    yield cluster
-    cluster.down()
+def host_fixture(make_cluster):
+    return make_cluster(1, 0, formed=False)
 
 
 def with_sanitizer(library):

@@ -5,29 +5,12 @@ told, and goes on taking writes.
 
 import itertools
 
-import pytest
 from breaking import set_role, wait_between, wait_mended
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import wait_for
-
-skip_unless_possible()
+from waiting import wait_for
 
 SERVICES = 50
 SERVING_S = 20  # until the swarm takes a write after somebody left
 numbers = itertools.count()
-
-
-@pytest.fixture(name="make")
-def make_fixture():
-    made = []
-
-    def make(*size, **options):
-        made.append(FaultCluster(*size, **options))
-        return made[-1]
-
-    yield make
-    for cluster in made:
-        cluster.down()
 
 
 def fill(swarm, via):
@@ -46,9 +29,9 @@ def wait_writable(swarm, node):
     )
 
 
-def test_each_manager_is_a_worker_once(make, chance, seconds):
+def test_each_manager_is_a_worker_once(make_cluster, chance, seconds):
     """Who reads the log anew comes by the day on which the present leader was a worker."""
-    swarm = make(3, 0)
+    swarm = make_cluster(3, 0)
     kept = fill(swarm, "m1")
     for _ in range(max(1, int(seconds / 15))):
         for name in chance.sample(swarm.managers, 3):
@@ -63,9 +46,9 @@ def test_each_manager_is_a_worker_once(make, chance, seconds):
         wait_writable(swarm, name)
 
 
-def test_a_second_manager_comes_and_goes(make, chance, seconds):
+def test_a_second_manager_comes_and_goes(make_cluster, chance, seconds):
     """A swarm of one takes writes again soon after each visit, however short, and after a restart."""
-    swarm = make(2, 0, formed=False)
+    swarm = make_cluster(2, 0, formed=False)
     here, there = (f"10.200.0.{i}:2377" for i in (1, 2))
     swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": here, "AdvertiseAddr": here})
     kept = fill(swarm, "m1")

@@ -5,17 +5,12 @@ while managers are killed, stand still, are cut off and change their role; then 
 
 import pytest
 from breaking import break_things, wait_mended
-from faultlib import FaultCluster, skip_unless_possible
 from registers import Registers
-
-skip_unless_possible()
 
 
 @pytest.fixture(name="swarm", params=[3, 5], ids=["three managers", "five managers"])
-def swarm_fixture(request):
-    cluster = FaultCluster(request.param, 0)
-    yield cluster
-    cluster.down()
+def swarm_fixture(request, make_cluster):
+    return make_cluster(request.param, 0)
 
 
 def test_no_write_is_lost(swarm, chance, seconds):

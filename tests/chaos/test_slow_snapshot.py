@@ -9,10 +9,8 @@ from pathlib import Path
 
 import pytest
 from breaking import wait_between, wait_mended
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import Refused, wait_for
-
-skip_unless_possible()
+from swarmlib import Refused
+from waiting import wait_for
 
 SERVICES, LABEL = 27, "x" * 450000  # a state of 12 MB
 RATE = "100mbit"
@@ -20,10 +18,8 @@ GROWN = 2
 
 
 @pytest.fixture(name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(3, 0)
-    yield cluster
-    cluster.down()
+def swarm_fixture(make_cluster):
+    return make_cluster(3, 0)
 
 
 def write(swarm, via, name, number):

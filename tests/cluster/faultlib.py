@@ -4,25 +4,25 @@ seen from inside a host, libraries put under one node's daemon alone, and the ch
 must pass: the same containers as before, and no task twice. Knows of no failure in particular.
 """
 
+import contextlib
 import os
 import signal
 import subprocess
 import tempfile
-import time
 from pathlib import Path
 
 import pytest
-from swarmlib import BIN, Cluster, wait_for
+from swarmlib import BIN, Cluster
+from waiting import wait_for
 
 HERE = Path(__file__).resolve().parent
 
 
 def skip_unless_possible():
-    """For the top of a file of tests."""
     if os.geteuid() != 0:
-        pytest.skip("needs root: it makes namespaces", allow_module_level=True)
+        pytest.skip("needs root: it makes namespaces")
     if not (BIN / "shoald").exists():
-        pytest.skip(f"{BIN}/shoald is not built", allow_module_level=True)
+        pytest.skip(f"{BIN}/shoald is not built")
 
 
 def start_time(pid):
@@ -144,9 +144,15 @@ class FaultCluster(Cluster):
             "State"
         ]
 
-    def wait_unchanged(self, what, condition, seconds):
-        """Looks again and again for that long: the condition must be true each time."""
-        end = time.monotonic() + seconds
-        while time.monotonic() < end:
-            assert condition(), f"no longer: {what}"
-            time.sleep(0.1)
+
+def cluster_maker():
+    """The body of a fixture: yields a function that makes clusters, and takes them all down whatever has failed."""
+    skip_unless_possible()
+    with contextlib.ExitStack() as ends:
+
+        def make(*args, kind=FaultCluster, **options):
+            cluster = kind(*args, **options)
+            ends.callback(cluster.down)
+            return cluster
+
+        yield make

@@ -1,6 +1,6 @@
 """
 A real cluster for tests: deploy/cluster with the shoald of this build, and its API over unix sockets.
-Waiting is always for a condition, with a bound.
+Tests get one from the fixtures of conftest.py.
 """
 
 import http.client
@@ -10,9 +10,10 @@ import shutil
 import socket
 import subprocess
 import tempfile
-import time
 import urllib.parse
 from pathlib import Path
+
+from waiting import NotYet, wait_for
 
 TOP = Path(__file__).resolve().parents[2]
 BIN = Path(os.environ.get("SHOAL_BIN", TOP / "build/bin"))
@@ -20,8 +21,8 @@ TOOL = TOP / "deploy/cluster"
 IMAGE = "sample:1"
 
 
-class Refused(Exception):
-    """An answer of 400 or above."""
+class Refused(NotYet):
+    """An answer of 400 or above; wait_for() asks again."""
 
     def __init__(self, status, message):
         super().__init__(f"{status}: {message}")
@@ -38,21 +39,6 @@ class Connection(http.client.HTTPConnection):
         self.sock = socket.socket(socket.AF_UNIX)
         self.sock.settimeout(self.timeout)
         self.sock.connect(self.path)
-
-
-def wait_for(what, condition, seconds=30, every=0.05):
-    """The condition's first true value; what is not true in time fails with its last value."""
-    end = time.monotonic() + seconds
-    last = None
-    while time.monotonic() < end:
-        try:
-            last = condition()
-            if last:
-                return last
-        except (OSError, http.client.HTTPException, Refused) as error:
-            last = error
-        time.sleep(every)
-    raise AssertionError(f"{what}: not within {seconds} s (last: {last})")
 
 
 class Cluster:

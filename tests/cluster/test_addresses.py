@@ -6,10 +6,7 @@ by hand follows, and nobody else has to do anything.
 import subprocess
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import wait_for
-
-skip_unless_possible()
+from waiting import wait_for
 
 WILDCARD = "0.0.0.0:2377"
 GATEWAY = "10.200.255.254"
@@ -59,12 +56,11 @@ def all_reach_all(swarm, via, service, count):
 
 
 @pytest.fixture(name="lone")
-def lone_fixture():
+def lone_fixture(make_cluster):
     """As `docker swarm init` makes it, with no address named."""
-    cluster = FaultCluster(1, 0, formed=False)
+    cluster = make_cluster(1, 0, formed=False)
     cluster.ask("m1", "POST", "/swarm/init", {"ListenAddr": WILDCARD, "AdvertiseAddr": ""})
-    yield cluster
-    cluster.down()
+    return cluster
 
 
 def test_a_swarm_of_one_follows_its_host(lone):
@@ -102,8 +98,8 @@ def test_workers_follow_their_only_manager(pair, over_a_reboot):
 
 
 @pytest.fixture(name="pair")
-def pair_fixture():
-    cluster = FaultCluster(1, 1, formed=False)
+def pair_fixture(make_cluster):
+    cluster = make_cluster(1, 1, formed=False)
     cluster.ask("m1", "POST", "/swarm/init", {"ListenAddr": WILDCARD, "AdvertiseAddr": ""})
     token = cluster.get("m1", "/swarm")["JoinTokens"]["Worker"]
     cluster.ask(
@@ -112,14 +108,13 @@ def pair_fixture():
         "/swarm/join",
         {"ListenAddr": WILDCARD, "RemoteAddrs": ["10.200.0.1:2377"], "JoinToken": token},
     )
-    yield cluster
-    cluster.down()
+    return cluster
 
 
 @pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
+def swarm_fixture(make_shared_cluster):
     """As `docker swarm join` makes it, with no address named."""
-    cluster = FaultCluster(3, 1, formed=False)
+    cluster = make_shared_cluster(3, 1, formed=False)
     cluster.ask(
         "m1", "POST", "/swarm/init", {"ListenAddr": WILDCARD, "AdvertiseAddr": "10.200.0.1"}
     )
@@ -132,8 +127,7 @@ def swarm_fixture():
             "/swarm/join",
             {"ListenAddr": WILDCARD, "RemoteAddrs": ["10.200.0.1:2377"], "JoinToken": token},
         )
-    yield cluster
-    cluster.down()
+    return cluster
 
 
 @pytest.mark.parametrize(

@@ -7,21 +7,13 @@ import datetime
 import time
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import wait_for
+from waiting import wait_for
 
-skip_unless_possible()
+pytestmark = pytest.mark.swarm(3, 1)
 
 WINDOW_S = 15
 SHOW = ["sh", "-c", "mkdir /www; ln -s /flags/metrics /www/metrics; "
                     "exec busybox httpd -f -p 9100 -h /www"]
-
-
-@pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(3, 1)
-    yield cluster
-    cluster.down()
 
 
 class Web:
@@ -86,8 +78,8 @@ class Web:
 
 
 @pytest.fixture(name="web", scope="module")
-def web_fixture(swarm, tmp_path_factory):
-    return Web(swarm, tmp_path_factory.mktemp("flags"))
+def web_fixture(shared_swarm, tmp_path_factory):
+    return Web(shared_swarm, tmp_path_factory.mktemp("flags"))
 
 
 def decided_at(note):

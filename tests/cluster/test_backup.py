@@ -3,25 +3,18 @@ A swarm is backed up while it is written to, by any of its managers, and comes b
 beside the old one without touching it, or in its place.
 """
 
-import os
 import subprocess
 import threading
 
 import pytest
-from swarmlib import BIN, Cluster, Refused, wait_for
-
-if os.geteuid() != 0:
-    pytest.skip("needs root: it makes namespaces", allow_module_level=True)
-if not (BIN / "shoald").exists():
-    pytest.skip(f"{BIN}/shoald is not built", allow_module_level=True)
+from swarmlib import BIN, Refused
+from waiting import wait_for
 
 
 @pytest.fixture
-def hosts():
+def hosts(make_cluster):
     """Five hosts, none in a swarm: m1 to m3, w1, w2."""
-    cluster = Cluster(3, 2, formed=False)
-    yield cluster
-    cluster.down()
+    return make_cluster(3, 2, formed=False)
 
 
 def shoal(hosts, node, *argv, stdin=None):

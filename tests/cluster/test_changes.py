@@ -8,20 +8,18 @@ import signal
 from pathlib import Path
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible, start_time
-from swarmlib import IMAGE, wait_for
-
-skip_unless_possible()
+from faultlib import start_time
+from swarmlib import IMAGE
+from waiting import wait_for
 
 SUBNET = "10.77.0.0/28"
 
 
 @pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(1, 2)
+def swarm_fixture(make_shared_cluster):
+    cluster = make_shared_cluster(1, 2)
     cluster.fast_heartbeats("m1")
-    yield cluster
-    cluster.down()
+    return cluster
 
 
 def network_make(swarm):

@@ -8,15 +8,10 @@ import subprocess
 import urllib.parse
 
 import pytest
+from swarmlib import Refused
+from waiting import wait_for
 
-from swarmlib import Cluster, Refused, wait_for
-
-
-@pytest.fixture(scope="module", name="swarm")
-def fixture_swarm():
-    cluster = Cluster(1, 1)
-    yield cluster
-    cluster.down()
+pytestmark = pytest.mark.swarm(1, 1)
 
 
 def docker(swarm, *argv, node="m1"):

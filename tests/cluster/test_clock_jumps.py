@@ -9,31 +9,26 @@ import signal
 import time
 
 import pytest
-from faultlib import FaultCluster, preload, skip_unless_possible
-from swarmlib import wait_for
-
-skip_unless_possible()
+from faultlib import preload
+from waiting import assert_stays, wait_for
 
 HOUR_S = 3600
 ON_W1 = {"Placement": {"Constraints": ["node.hostname==w1"]}}
 
 
 @pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(1, 1, formed=True)
-    try:
-        offset = cluster.base / "offset"
-        offset.write_text("0\n")
-        library = preload(cluster.preloads, "clock_shim.c")
-        cluster.environment("w1", LD_PRELOAD=library, CLOCK_OFFSET=offset)
-        cluster.kill_now("w1")
-        cluster.wait_ended("w1")
-        cluster.tool("start", "w1")
-        cluster.fast_heartbeats("m1")
-        wait_for("w1 is ready", lambda: cluster.node_state("m1", "w1") == "ready")
-        yield cluster
-    finally:
-        cluster.down()
+def swarm_fixture(make_shared_cluster):
+    cluster = make_shared_cluster(1, 1, formed=True)
+    offset = cluster.base / "offset"
+    offset.write_text("0\n")
+    library = preload(cluster.preloads, "clock_shim.c")
+    cluster.environment("w1", LD_PRELOAD=library, CLOCK_OFFSET=offset)
+    cluster.kill_now("w1")
+    cluster.wait_ended("w1")
+    cluster.tool("start", "w1")
+    cluster.fast_heartbeats("m1")
+    wait_for("w1 is ready", lambda: cluster.node_state("m1", "w1") == "ready")
+    return cluster
 
 
 def clock_of(swarm):
@@ -57,7 +52,7 @@ def test_a_worker_whose_clock_jumps_stays_ready_and_tells_what_happens(swarm, ho
     before = swarm.running("m1", service)
     jump(swarm, hours)
     # Longer than it takes to be declared down: 3 heartbeats of 1 s.
-    swarm.wait_unchanged(
+    assert_stays(
         "w1 is ready and its tasks run",
         lambda: swarm.node_state("m1", "w1") == "ready"
         and swarm.running("m1", service) == before,

@@ -11,22 +11,19 @@ import threading
 import time
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import Connection, Refused, wait_for
-from test_leader_kills import all_vote
-
-skip_unless_possible()
+from managerlib import all_vote
+from swarmlib import Connection, Refused
+from waiting import wait_for
 
 ROUNDS = 50
 WRITTEN = {"Data": "eA=="}  # what a secret and a config need
 
 
 @pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(3, 0)
+def swarm_fixture(make_shared_cluster):
+    cluster = make_shared_cluster(3, 0)
     wait_for("three vote", lambda: all_vote(cluster))
-    yield cluster
-    cluster.down()
+    return cluster
 
 
 def read(swarm, node, path, seconds=20):

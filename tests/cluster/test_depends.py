@@ -6,10 +6,10 @@ they wait: the new one knows what is waited for, says so, and opens when it has 
 import subprocess
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import BIN, IMAGE, wait_for
+from swarmlib import BIN, IMAGE
+from waiting import wait_for
 
-skip_unless_possible()
+pytestmark = pytest.mark.swarm(3, 0)
 
 STACK = f"""
 x-base: &base
@@ -34,13 +34,6 @@ services:
     command: sh -c 'sleep 5; touch /tmp/ready; sleep 1000000'
     healthcheck: {{test: [CMD, test, -e, /tmp/ready], interval: 200ms, retries: 1000}}
 """
-
-
-@pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(3, 0)
-    yield cluster
-    cluster.down()
 
 
 def deploy(swarm, node, text):

@@ -8,10 +8,9 @@ Each manager has a small file system of its own under DATA-ROOT/swarm.
 import os
 
 import pytest
-from faultlib import FaultCluster, preload, skip_unless_possible
-from swarmlib import IMAGE, Refused, wait_for
-
-skip_unless_possible()
+from faultlib import FaultCluster, preload
+from swarmlib import IMAGE, Refused
+from waiting import wait_for
 
 DISK_MB = 192
 CALLS = ("pwritev", "fsync", "fallocate", "ftruncate", "rename")
@@ -82,17 +81,13 @@ class DiskCluster(FaultCluster):
 
 
 @pytest.fixture(scope="module", name="lone")
-def lone_fixture():
-    cluster = DiskCluster(1)
-    yield cluster
-    cluster.down()
+def lone_fixture(make_shared_cluster):
+    return make_shared_cluster(1, kind=DiskCluster)
 
 
 @pytest.fixture(scope="module", name="three")
-def three_fixture():
-    cluster = DiskCluster(3)
-    yield cluster
-    cluster.down()
+def three_fixture(make_shared_cluster):
+    return make_shared_cluster(3, kind=DiskCluster)
 
 
 @pytest.fixture(autouse=True)

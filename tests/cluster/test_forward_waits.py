@@ -8,19 +8,15 @@ import threading
 import time
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import Refused, wait_for
-
-skip_unless_possible()
+from swarmlib import Refused
+from waiting import wait_for
 
 CONNECT_S = 3  # CONNECT_MS of manager_call.c
 
 
 @pytest.fixture(name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(3, 0)
-    yield cluster
-    cluster.down()
+def swarm_fixture(make_cluster):
+    return make_cluster(3, 0)
 
 
 def follower_without_connection(swarm):

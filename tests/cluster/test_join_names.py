@@ -3,22 +3,14 @@ Nodes join by the managers' host names, as with docker: the names are looked up 
 and each address that one has is tried.
 """
 
-import os
-
 import pytest
-from swarmlib import BIN, Cluster, Refused, wait_for
-
-if os.geteuid() != 0:
-    pytest.skip("needs root: it makes namespaces", allow_module_level=True)
-if not (BIN / "shoald").exists():
-    pytest.skip(f"{BIN}/shoald is not built", allow_module_level=True)
+from swarmlib import Refused
+from waiting import wait_for
 
 
 @pytest.fixture(name="nodes")
-def some_nodes():
-    cluster = Cluster(1, 2, formed=False)
-    yield cluster
-    cluster.down()
+def some_nodes(make_cluster):
+    return make_cluster(1, 2, formed=False)
 
 
 def address(cluster, node):

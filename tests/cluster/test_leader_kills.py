@@ -3,25 +3,17 @@ Three managers whose leader is killed thirty times in a row, each time as soon a
 voter again: another manager takes a write in under two seconds, and no container notices.
 """
 
-import http.client
 import time
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import Refused, wait_for
+from managerlib import all_vote
+from waiting import wait_for
 
-skip_unless_possible()
+pytestmark = pytest.mark.swarm(3, 0)
 
 KILLS = 30
 BOUND_S = 2.0
 REPLICAS = 6
-
-
-@pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(3, 0)
-    yield cluster
-    cluster.down()
 
 
 def seconds_to_write(swarm, node, name):
@@ -36,20 +28,6 @@ def seconds_to_write(swarm, node, name):
 
     wait_for(f"{node} accepts a write", accepted, 30, every=0.01)
     return time.monotonic() - begin
-
-
-def all_vote(swarm):
-    """Every manager has contact with a leader, and the leader with every manager."""
-    for node in swarm.managers:
-        try:
-            managers = [n["ManagerStatus"] for n in swarm.get(node, "/nodes") if "ManagerStatus" in n]
-        except (OSError, http.client.HTTPException, Refused):
-            return False
-        if sum(m.get("Leader", False) for m in managers) != 1:
-            return False
-        if [m["Reachability"] for m in managers] != ["reachable"] * len(swarm.managers):
-            return False
-    return True
 
 
 def test_thirty_leaders_in_a_row_are_killed(swarm):

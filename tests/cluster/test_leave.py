@@ -7,19 +7,12 @@ import threading
 import time
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import IMAGE, Refused, wait_for
+from swarmlib import IMAGE, Refused
+from waiting import wait_for
 
-skip_unless_possible()
+pytestmark = pytest.mark.swarm(2, 2)
 
 HEARTBEATS_S = 15  # three of five seconds: how long silence is waited for
-
-
-@pytest.fixture(name="swarm", scope="module")
-def swarm_fixture():
-    cluster = FaultCluster(2, 2)
-    yield cluster
-    cluster.down()
 
 
 def node_of(swarm, name):
@@ -47,26 +40,23 @@ def test_tasks_of_a_node_that_leaves_are_replaced_at_once(swarm, name):
         swarm.get("m1", f"/nodes/{node}")
 
 
-def test_the_leader_leaves():
+def test_the_leader_leaves(make_cluster):
     """Its session ends on the way, as it hands its leadership over."""
-    swarm = FaultCluster(2, 1)
-    try:
-        service = swarm.service("m1", "led", 4)
-        swarm.wait_running("m1", service, 4)
-        leader = swarm.leader()
-        other = next(m for m in swarm.managers if m != leader)
-        swarm.ask(leader, "POST", "/swarm/leave?force=1")
-        assert swarm.get(leader, "/info")["Swarm"]["LocalNodeState"] == "inactive"
-        swarm.managers.remove(leader)
-        assert swarm.leader() == other
-        swarm.wait_running(other, service, 4)
-    finally:
-        swarm.down()
+    swarm = make_cluster(2, 1)
+    service = swarm.service("m1", "led", 4)
+    swarm.wait_running("m1", service, 4)
+    leader = swarm.leader()
+    other = next(m for m in swarm.managers if m != leader)
+    swarm.ask(leader, "POST", "/swarm/leave?force=1")
+    assert swarm.get(leader, "/info")["Swarm"]["LocalNodeState"] == "inactive"
+    swarm.managers.remove(leader)
+    assert swarm.leader() == other
+    swarm.wait_running(other, service, 4)
 
 
-def test_who_became_the_last_manager_meanwhile_stays():
+def test_who_became_the_last_manager_meanwhile_stays(make_cluster):
     """Its tasks take their time to end; while they do, the other manager leaves as well."""
-    swarm = FaultCluster(2, 1)
+    swarm = make_cluster(2, 1)
     asked = []
 
     def leave():
@@ -75,24 +65,21 @@ def test_who_became_the_last_manager_meanwhile_stays():
         except Refused as refusal:
             asked.append(refusal)
 
-    try:
-        slow = {"Image": IMAGE, "StopGracePeriod": 8_000_000_000}
-        placement = {"Constraints": ["node.hostname==m1"]}
-        service = swarm.service("m1", "slow", 1, ContainerSpec=slow, Placement=placement)
-        swarm.wait_running("m1", service, 1)
-        asking = threading.Thread(target=leave)
-        asking.start()
-        wait_for("it is leaving", lambda: not swarm.get("m1", "/info")["Swarm"]["NodeID"])
-        swarm.ask("m2", "POST", "/swarm/leave?force=1")
-        asking.join()
-        assert isinstance(asked[0], Refused) and "this one is the last" in asked[0].message
-        swarm.managers.remove("m2")
-        swarm.wait_running("m1", service, 1)
-        wait_for("the worker is ready", lambda: node_of(swarm, "w1")["Status"]["State"] == "ready")
-        swarm.ask("m1", "POST", "/swarm/leave?force=1")  # who knows that it is the last may go
-        assert swarm.get("m1", "/info")["Swarm"]["LocalNodeState"] == "inactive"
-    finally:
-        swarm.down()
+    slow = {"Image": IMAGE, "StopGracePeriod": 8_000_000_000}
+    placement = {"Constraints": ["node.hostname==m1"]}
+    service = swarm.service("m1", "slow", 1, ContainerSpec=slow, Placement=placement)
+    swarm.wait_running("m1", service, 1)
+    asking = threading.Thread(target=leave)
+    asking.start()
+    wait_for("it is leaving", lambda: not swarm.get("m1", "/info")["Swarm"]["NodeID"])
+    swarm.ask("m2", "POST", "/swarm/leave?force=1")
+    asking.join()
+    assert isinstance(asked[0], Refused) and "this one is the last" in asked[0].message
+    swarm.managers.remove("m2")
+    swarm.wait_running("m1", service, 1)
+    wait_for("the worker is ready", lambda: node_of(swarm, "w1")["Status"]["State"] == "ready")
+    swarm.ask("m1", "POST", "/swarm/leave?force=1")  # who knows that it is the last may go
+    assert swarm.get("m1", "/info")["Swarm"]["LocalNodeState"] == "inactive"
 
 
 def test_a_node_leaves_though_no_manager_answers(swarm):
@@ -113,23 +100,20 @@ def attempt(swarm, *request):
         pass
 
 
-def test_a_daemon_that_stops_while_its_node_leaves_ends_in_order():
+def test_a_daemon_that_stops_while_its_node_leaves_ends_in_order(make_cluster):
     """The other manager is gone, so that the leave waits for its word."""
-    swarm = FaultCluster(2, 0)
+    swarm = make_cluster(2, 0)
     log = swarm.dir / "m1/shoald.log"
-    try:
-        swarm.tool("kill", "m2")
-        asking = threading.Thread(target=attempt, args=(swarm, "POST", "/swarm/leave?force=1"))
-        asking.start()
-        wait_for("it waits", lambda: "leaves, and the leader could not be told" in log.read_text())
-        swarm.tool("stop", "m1")
-        asking.join()
-        assert "leaves its swarm anyway" not in log.read_text(), "it was stopped twice"
-        swarm.tool("start", "m1", "m2")
-        assert swarm.get("m1", "/info")["Swarm"]["LocalNodeState"] == "active"
-        wait_for("there is a leader", swarm.leader)
-    finally:
-        swarm.down()
+    swarm.tool("kill", "m2")
+    asking = threading.Thread(target=attempt, args=(swarm, "POST", "/swarm/leave?force=1"))
+    asking.start()
+    wait_for("it waits", lambda: "leaves, and the leader could not be told" in log.read_text())
+    swarm.tool("stop", "m1")
+    asking.join()
+    assert "leaves its swarm anyway" not in log.read_text(), "it was stopped twice"
+    swarm.tool("start", "m1", "m2")
+    assert swarm.get("m1", "/info")["Swarm"]["LocalNodeState"] == "active"
+    wait_for("there is a leader", swarm.leader)
 
 
 def wait_then_kill(swarm, after_s, *request):
@@ -144,24 +128,21 @@ def wait_then_kill(swarm, after_s, *request):
     return swarm.get("m1", "/info")["Swarm"]["LocalNodeState"]
 
 
-def test_an_init_that_is_cut_short_counts_as_not_made():
-    swarm = FaultCluster(1, 0, formed=False)
+def test_an_init_that_is_cut_short_counts_as_not_made(make_cluster):
+    swarm = make_cluster(1, 0, formed=False)
     folder = swarm.dir / "m1/data/swarm"
     init = ("POST", "/swarm/init", {"ListenAddr": "10.200.0.1:2377"})
     seen = set()
-    try:
-        for step in range(16):
-            state = wait_then_kill(swarm, 0.004 * step, *init)
-            seen.add(state)
-            if state == "inactive":
-                assert not folder.exists()
-                swarm.ask("m1", *init)
+    for step in range(16):
+        state = wait_then_kill(swarm, 0.004 * step, *init)
+        seen.add(state)
+        if state == "inactive":
+            assert not folder.exists()
+            swarm.ask("m1", *init)
+        wait_for("it leads", lambda: swarm.get("m1", "/nodes")[0]["ManagerStatus"]["Leader"])
+        if wait_then_kill(swarm, 0.01 * step, "POST", "/swarm/leave?force=1") == "inactive":
+            assert not folder.exists()
+        else:
             wait_for("it leads", lambda: swarm.get("m1", "/nodes")[0]["ManagerStatus"]["Leader"])
-            if wait_then_kill(swarm, 0.01 * step, "POST", "/swarm/leave?force=1") == "inactive":
-                assert not folder.exists()
-            else:
-                wait_for("it leads", lambda: swarm.get("m1", "/nodes")[0]["ManagerStatus"]["Leader"])
-                swarm.ask("m1", "POST", "/swarm/leave?force=1")
-        assert "inactive" in seen
-    finally:
-        swarm.down()
+            swarm.ask("m1", "POST", "/swarm/leave?force=1")
+    assert "inactive" in seen

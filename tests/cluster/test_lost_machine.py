@@ -6,35 +6,12 @@ One whose daemon is away, or does not get to anything, is none: its containers r
 import time
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import wait_for
+from waiting import assert_stays, wait_for
 
-skip_unless_possible()
+pytestmark = [pytest.mark.swarm(3, 3), pytest.mark.usefixtures("mended")]
 
 NOTICED_S = 5
 AWAY_S = 8  # of a daemon: shorter than three heartbeats, longer than a machine is waited for
-
-
-@pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(3, 3)
-    yield cluster
-    cluster.down()
-
-
-@pytest.fixture(autouse=True)
-def clean(swarm):
-    yield
-    swarm.tool("heal")
-    for node in swarm.nodes:
-        if not swarm.daemon(node):
-            swarm.tool("start", node)
-        swarm.tool("resume", node, check=False)
-    via = swarm.leader()
-    for service in swarm.get(via, "/services"):
-        swarm.ask(via, "DELETE", f"/services/{service['ID']}")
-    for node in swarm.nodes:
-        wait_for(f"{node} is ready", lambda node=node: swarm.node_state(via, node) == "ready")
 
 
 def spread(swarm, via, name):
@@ -75,14 +52,14 @@ def test_a_daemon_that_is_away_costs_no_task(swarm, how):
     before = swarm.running(via, service)
     end = time.monotonic() + AWAY_S
     swarm.tool("kill" if how == "killed" else "pause", "w2")
-    swarm.wait_unchanged(
+    assert_stays(
         "all tasks are wanted as they are",
         lambda: {t["ID"] for t in swarm.wanted(via, service)} == set(before),
         end - time.monotonic(),
     )
     swarm.tool("start" if how == "killed" else "resume", "w2")
     wait_for("w2 is there", lambda: len(swarm.held("w2", service)) == 1)
-    swarm.wait_unchanged(
+    assert_stays(
         "the same processes run", lambda: swarm.running(via, service) == before, 3
     )
 
@@ -93,7 +70,7 @@ def test_a_machine_that_dies_after_its_daemon_is_noticed_too(swarm):
     service = spread(swarm, via, "shut-down")
     lost = swarm.node_id("w3")
     swarm.tool("stop", "w3")
-    swarm.wait_unchanged(  # containers take their time to end; the host answers meanwhile
+    assert_stays(  # containers take their time to end; the host answers meanwhile
         "the tasks stay", lambda: not is_replaced(swarm, via, service, lost), 1.5
     )
     start = time.monotonic()
@@ -110,7 +87,7 @@ def test_managers_that_hear_nobody_are_the_odd_ones(swarm):
     before = {t["ID"] for t in swarm.wanted(via, service)}
     gone = [m for m in swarm.managers if m != via][:1]
     swarm.tool("partition", *gone, *swarm.workers)
-    swarm.wait_unchanged(
+    assert_stays(
         "all tasks are wanted as they are",
         lambda: {t["ID"] for t in swarm.wanted(via, service)} == before,
         6,

@@ -8,17 +8,15 @@ import re
 import sys
 
 import pytest
-
-from swarmlib import Cluster, wait_for
+from waiting import wait_for
 
 
 @pytest.fixture(scope="module", name="swarm")
-def fixture_swarm():
-    cluster = Cluster(1, 1)
+def fixture_swarm(make_shared_cluster):
+    cluster = make_shared_cluster(1, 1)
     for name in ("inner", "shared"):
         cluster.ask("m1", "POST", "/networks/create", {"Name": name, "Driver": "overlay"})
-    yield cluster
-    cluster.down()
+    return cluster
 
 
 def service(swarm, name, networks, replicas=2, **container):

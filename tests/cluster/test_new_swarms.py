@@ -8,17 +8,15 @@ import subprocess
 import threading
 
 import pytest
-
-from swarmlib import Cluster, Refused, wait_for
+from swarmlib import Refused
+from waiting import wait_for
 
 PORT = 12345
 
 
 @pytest.fixture(scope="module", name="hosts")
-def fixture_hosts():
-    cluster = Cluster(2, 1, formed=False)
-    yield cluster
-    cluster.down()
+def fixture_hosts(make_shared_cluster):
+    return make_shared_cluster(2, 1, formed=False)
 
 
 def docker(hosts, node, *argv):

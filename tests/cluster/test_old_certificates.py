@@ -11,10 +11,8 @@ import subprocess
 
 import pytest
 from clocklib import DAY_S, ClockCluster
-from faultlib import skip_unless_possible
-from swarmlib import Refused, wait_for
-
-skip_unless_possible()
+from swarmlib import Refused
+from waiting import wait_for
 
 LONG_S = 100 * DAY_S  # certificates live for 90 days
 OLD_S = 80 * DAY_S  # and are renewed before the 72nd
@@ -43,12 +41,8 @@ def ends(swarm, node):
 
 
 @pytest.fixture(name="swarm")
-def swarm_fixture(request):
-    cluster = ClockCluster(*request.param)
-    try:
-        yield cluster
-    finally:
-        cluster.down()
+def swarm_fixture(request, make_cluster):
+    return make_cluster(*request.param, kind=ClockCluster)
 
 
 @pytest.mark.parametrize("swarm", [(1, 1), (3, 1)], indirect=True)

@@ -7,17 +7,8 @@ from the others once most of them are there.
 import shutil
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import Refused, wait_for
-
-skip_unless_possible()
-
-
-@pytest.fixture(name="swarm")
-def swarm_fixture(request):
-    cluster = FaultCluster(*request.param)
-    yield cluster
-    cluster.down()
+from swarmlib import Refused
+from waiting import assert_stays, wait_for
 
 
 def copy(swarm, node):
@@ -93,7 +84,7 @@ def test_an_old_copy_and_one_that_was_away_are_no_majority(swarm):
                 services(swarm, name)
         return True
 
-    swarm.wait_unchanged("nobody serves without what was acknowledged", refuses, 5)
+    assert_stays("nobody serves without what was acknowledged", refuses, 5)
     swarm.tool("stop", "m3")
     swarm.tool("start", "m3")  # it knows it still
     assert refuses()

@@ -8,8 +8,10 @@ import threading
 import time
 
 import pytest
+from swarmlib import Refused
+from waiting import wait_for
 
-from swarmlib import Cluster, Refused, wait_for
+pytestmark = pytest.mark.swarm(3, 0)
 
 PATIENCE_S = 2.5  # a bit less than the managers have for clients
 QUESTIONS = [
@@ -18,13 +20,6 @@ QUESTIONS = [
     ("GET", "/swarm", None),
     ("POST", "/networks/create", {"Driver": "overlay"}),
 ]
-
-
-@pytest.fixture(name="swarm", scope="module")
-def fixture_swarm():
-    cluster = Cluster(3, 0)
-    yield cluster
-    cluster.down()
 
 
 def all_follow(swarm):

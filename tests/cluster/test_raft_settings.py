@@ -3,49 +3,26 @@ The settings of raft in `swarm update`: how often snapshots are taken and what i
 effect on every manager at once, also on those that start or join later; ticks are only kept.
 """
 
-import re
-
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import Refused, wait_for
-from test_leader_kills import all_vote
-from test_roles import promote
-
-skip_unless_possible()
+from managerlib import all_vote, promote, set_raft, snapshot, wait_snapshots
+from swarmlib import Refused
+from waiting import wait_for
 
 DEFAULTS = {"SnapshotInterval": 10000, "LogEntriesForSlowFollowers": 500, "ElectionTick": 10,
             "HeartbeatTick": 1}  # fmt: skip
 
 
 @pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(3, 1)
+def swarm_fixture(make_shared_cluster):
+    cluster = make_shared_cluster(3, 1)
     wait_for("three vote", lambda: all_vote(cluster))
-    yield cluster
-    cluster.down()
-
-
-def set_raft(swarm, node, **settings):
-    now = swarm.get(node, "/swarm?consistent=1")
-    now["Spec"]["Raft"] |= settings
-    swarm.ask(node, "POST", f"/swarm/update?version={now['Version']['Index']}", now["Spec"])
-
-
-def snapshot(swarm, node):
-    """The index of a manager's last snapshot on its disk; 0: it has none."""
-    names = [f.name for f in (swarm.dir / node / "data/swarm/raft").glob("snapshot-*.meta")]
-    return max((int(re.match(r"snapshot-\d+-(\d+)-", n).group(1)) for n in names), default=0)
+    return cluster
 
 
 def entries(swarm, node, count, name):
     """Each of them is an entry of its own, as the next is asked for when the one before is applied."""
     for i in range(count):
         swarm.ask(node, "POST", "/configs/create", {"Name": f"{name}-{i}", "Data": "eA=="})
-
-
-def wait_snapshots(swarm, after):
-    for node in swarm.managers:
-        wait_for(f"{node} has a newer snapshot than {after}", lambda n=node: snapshot(swarm, n) > after)
 
 
 def test_snapshots_by_the_number_of_entries(swarm):
@@ -115,17 +92,14 @@ def test_what_cannot_be_is_refused_and_ticks_are_kept(swarm):
     assert (raft["ElectionTick"], raft["HeartbeatTick"]) == (20, 2)
 
 
-def test_init_refuses_what_an_update_would():
-    cluster = FaultCluster(1, 0, formed=False)
-    try:
-        for spec, words in [
-            ({"Raft": {"ElectionTick": 3, "HeartbeatTick": 3}}, "must be greater"),
-            ({"CAConfig": {"NodeCertExpiry": 10**9}}, "minimum certificate expiry"),
-            ({"Dispatcher": {"HeartbeatPeriod": 1}}, "heartbeat period"),
-        ]:
-            with pytest.raises(Refused) as refused:
-                cluster.ask("m1", "POST", "/swarm/init", {"Spec": spec})
-            assert refused.value.status == 400 and words in refused.value.message
-        assert cluster.get("m1", "/info")["Swarm"]["LocalNodeState"] == "inactive"
-    finally:
-        cluster.down()
+def test_init_refuses_what_an_update_would(make_cluster):
+    cluster = make_cluster(1, 0, formed=False)
+    for spec, words in [
+        ({"Raft": {"ElectionTick": 3, "HeartbeatTick": 3}}, "must be greater"),
+        ({"CAConfig": {"NodeCertExpiry": 10**9}}, "minimum certificate expiry"),
+        ({"Dispatcher": {"HeartbeatPeriod": 1}}, "heartbeat period"),
+    ]:
+        with pytest.raises(Refused) as refused:
+            cluster.ask("m1", "POST", "/swarm/init", {"Spec": spec})
+        assert refused.value.status == 400 and words in refused.value.message
+    assert cluster.get("m1", "/info")["Swarm"]["LocalNodeState"] == "inactive"

@@ -7,21 +7,18 @@ import http.client
 import time
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import IMAGE, Refused, wait_for
-
-skip_unless_possible()
+from swarmlib import IMAGE, Refused
+from waiting import wait_for
 
 REPLICAS = 12
 SECOND = 1_000_000_000
 
 
 @pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(3, 1)
+def swarm_fixture(make_shared_cluster):
+    cluster = make_shared_cluster(3, 1)
     leave(cluster)
-    yield cluster
-    cluster.down()
+    return cluster
 
 
 def leave(cluster):

@@ -8,19 +8,8 @@ import subprocess
 import time
 
 import pytest
-from swarmlib import BIN, Cluster, Refused, wait_for
-
-if os.geteuid() != 0:
-    pytest.skip("needs root: it makes namespaces", allow_module_level=True)
-if not (BIN / "shoald").exists():
-    pytest.skip(f"{BIN}/shoald is not built", allow_module_level=True)
-
-
-@pytest.fixture
-def swarm(request):
-    cluster = Cluster(*request.param)
-    yield cluster
-    cluster.down()
+from swarmlib import BIN, Refused
+from waiting import wait_for
 
 
 def containers(swarm, via, service):

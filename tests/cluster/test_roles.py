@@ -3,82 +3,18 @@ Nodes change their role: a worker becomes a manager and votes, a manager becomes
 nothing of the swarm's state, the leader among them; what runs on them runs on.
 """
 
-import os
 import shutil
 import subprocess
 
 import pytest
-from swarmlib import BIN, Cluster, Refused, wait_for
-from test_leader_kills import all_vote
-
-if os.geteuid() != 0:
-    pytest.skip("needs root: it makes namespaces", allow_module_level=True)
-if not (BIN / "shoald").exists():
-    pytest.skip(f"{BIN}/shoald is not built", allow_module_level=True)
+from managerlib import all_vote, managers, promote, set_role, wait_manager, wait_worker
+from swarmlib import Refused
+from waiting import wait_for
 
 
 @pytest.fixture
-def swarm():
-    cluster = Cluster(1, 2)
-    yield cluster
-    cluster.down()
-
-
-def set_role(swarm, via, name, role):
-    """Again where the node itself, which is just coming, has changed between reading and writing."""
-    changed = True
-    while changed:
-        node = swarm.get(via, f"/nodes/{swarm.node_id(name)}")
-        path = f"/nodes/{node['ID']}/update?version={node['Version']['Index']}"
-        try:
-            swarm.ask(via, "POST", path, {**node["Spec"], "Role": role}, 30)
-            changed = False
-        except Refused as error:
-            if "changed since it was read" not in str(error):
-                raise
-
-
-def managers(swarm, via):
-    return {
-        n["Description"]["Hostname"]: n["ManagerStatus"]
-        for n in swarm.get(via, "/nodes")
-        if "ManagerStatus" in n
-    }
-
-
-def wait_manager(swarm, via, name):
-    """It is reachable, reads the swarm itself, and is known to be a manager."""
-    wait_for(
-        f"{name} is a manager",
-        lambda: managers(swarm, via).get(name, {}).get("Reachability") == "reachable"
-        and len(swarm.get(name, "/nodes")) == len(swarm.nodes),
-    )
-
-
-def promote(swarm, via, *names):
-    for name in names:
-        set_role(swarm, via, name, "manager")
-        wait_manager(swarm, via, name)
-        swarm.managers.append(name)
-
-
-def wait_worker(swarm, via, name):
-    def is_worker():
-        info = swarm.get(name, "/info")["Swarm"]
-        return (
-            info["LocalNodeState"] == "active"
-            and not info["ControlAvailable"]
-            and name not in managers(swarm, via)
-            and not (swarm.dir / name / "data/swarm/raft").exists()
-            and not (swarm.dir / name / "data/swarm/raft.key").exists()
-            and not (swarm.dir / name / "data/swarm/left").exists()
-        )
-
-    wait_for(f"{name} is a worker", is_worker)
-    wait_for(
-        f"{name} is ready",
-        lambda: swarm.get(via, f"/nodes/{swarm.node_id(name)}")["Status"]["State"] == "ready",
-    )
+def swarm(make_cluster):
+    return make_cluster(1, 2)
 
 
 def subject(swarm, name):
@@ -221,23 +157,20 @@ def test_a_majority_is_not_demoted_away(swarm):
     wait_worker(swarm, leader, "w2")
 
 
-def test_managers_change_their_role_one_after_the_other():
+def test_managers_change_their_role_one_after_the_other(make_cluster):
     """Each log tells of days on which the present leader was a worker; whoever reads it anew passes them."""
-    swarm = Cluster(3, 0)
-    try:
-        service = swarm.service("m1", "lasting", 0)
-        for name in ("m3", "m1", "m2", "m1"):
-            set_role(swarm, swarm.leader(), name, "worker")
-            swarm.managers.remove(name)
-            via = swarm.leader()
-            wait_worker(swarm, via, name)
-            promote(swarm, via, name)
-            wait_for("three vote", lambda: all_vote(swarm))
-        swarm.tool("kill", "m2")
-        swarm.tool("start", "m2")
-        for name in swarm.managers:
-            wait_for(f"{name} has the service", lambda n=name: swarm.get(n, f"/services/{service}"))
-            assert "may no longer be a manager" not in swarm.get(name, "/info")["Swarm"]["Error"]
-        assert swarm.service("m2", "after", 0)
-    finally:
-        swarm.down()
+    swarm = make_cluster(3, 0)
+    service = swarm.service("m1", "lasting", 0)
+    for name in ("m3", "m1", "m2", "m1"):
+        set_role(swarm, swarm.leader(), name, "worker")
+        swarm.managers.remove(name)
+        via = swarm.leader()
+        wait_worker(swarm, via, name)
+        promote(swarm, via, name)
+        wait_for("three vote", lambda: all_vote(swarm))
+    swarm.tool("kill", "m2")
+    swarm.tool("start", "m2")
+    for name in swarm.managers:
+        wait_for(f"{name} has the service", lambda n=name: swarm.get(n, f"/services/{service}"))
+        assert "may no longer be a manager" not in swarm.get(name, "/info")["Swarm"]["Error"]
+    assert swarm.service("m2", "after", 0)

@@ -6,27 +6,16 @@ raft and the streams have been overwritten, and no shim ever had it.
 """
 
 import base64
-import os
 import secrets
 import subprocess
 
 import pytest
 from memlib import places
-from swarmlib import BIN, Cluster, wait_for
+from waiting import wait_for
 
-if os.geteuid() != 0:
-    pytest.skip("needs root: it makes namespaces", allow_module_level=True)
-if not (BIN / "shoald").exists():
-    pytest.skip(f"{BIN}/shoald is not built", allow_module_level=True)
+pytestmark = pytest.mark.swarm(3, 1)
 
 WINDOW = 24
-
-
-@pytest.fixture(scope="module")
-def swarm():
-    cluster = Cluster(3, 1)
-    yield cluster
-    cluster.down()
 
 
 def needles(data):

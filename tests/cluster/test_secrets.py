@@ -12,21 +12,11 @@ import time
 import urllib.parse
 
 import pytest
-from swarmlib import BIN, Cluster, Connection, Refused, wait_for
-from test_raft_settings import set_raft, snapshot, wait_snapshots
-from test_roles import set_role, wait_manager, wait_worker
+from managerlib import set_raft, set_role, snapshot, wait_manager, wait_snapshots, wait_worker
+from swarmlib import BIN, Connection, Refused
+from waiting import wait_for
 
-if os.geteuid() != 0:
-    pytest.skip("needs root: it makes namespaces", allow_module_level=True)
-if not (BIN / "shoald").exists():
-    pytest.skip(f"{BIN}/shoald is not built", allow_module_level=True)
-
-
-@pytest.fixture(scope="module")
-def swarm():
-    cluster = Cluster(3, 2, "--debug")  # the logs are to say all that they ever do
-    yield cluster
-    cluster.down()
+pytestmark = pytest.mark.swarm(3, 2, "--debug")  # the logs are to say all that they ever do
 
 
 @pytest.fixture(autouse=True)

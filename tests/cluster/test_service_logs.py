@@ -4,37 +4,14 @@ followed while the leader and workers die and come back, with nothing lost and n
 """
 
 import collections
-import os
 import subprocess
 import threading
 import time
 
 import pytest
-from swarmlib import BIN, Cluster, wait_for
+from waiting import wait_for
 
-if os.geteuid() != 0:
-    pytest.skip("needs root: it makes namespaces", allow_module_level=True)
-if not (BIN / "shoald").exists():
-    pytest.skip(f"{BIN}/shoald is not built", allow_module_level=True)
-
-
-@pytest.fixture(scope="module")
-def swarm():
-    cluster = Cluster(3, 2)
-    yield cluster
-    cluster.down()
-
-
-@pytest.fixture(autouse=True)
-def clean(swarm):
-    yield
-    swarm.tool("start", *swarm.nodes, check=False)
-    leader = swarm.leader()
-    for service in swarm.get(leader, "/services"):
-        swarm.ask(leader, "DELETE", f"/services/{service['ID']}")
-    wait_for("no tasks", lambda: not swarm.get(leader, "/tasks"), 60)
-    wait_for("all nodes ready", lambda: all(
-        n["Status"]["State"] == "ready" for n in swarm.get(leader, "/nodes")), 60)
+pytestmark = [pytest.mark.swarm(3, 2), pytest.mark.usefixtures("mended")]
 
 
 def logs(swarm, node, *args):

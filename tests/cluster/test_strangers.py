@@ -8,21 +8,15 @@ import json
 import shutil
 
 import pytest
-from faultlib import HERE, FaultCluster, skip_unless_possible
-from swarmlib import Refused, wait_for
+from faultlib import HERE
+from swarmlib import Refused
+from waiting import assert_stays, wait_for
 
-skip_unless_possible()
+pytestmark = pytest.mark.swarm(1, 2)
 
 MANAGER = "10.200.0.1:2377"
 OTHERS = ("raft", "session", "control", "data", "snapshot")
 EACCES = 13
-
-
-@pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(1, 2)
-    yield cluster
-    cluster.down()
 
 
 def dial(swarm, purpose, certificate=None):
@@ -116,7 +110,7 @@ def test_a_removed_nodes_certificate_opens_nothing(swarm):
     swarm.kill_now("w1")
     swarm.wait_ended("w1")
     swarm.tool("start", "w1")
-    swarm.wait_unchanged(
+    assert_stays(
         "w1 is out, after a restart too",
         lambda: names(swarm) == ["m1"] and "is open" not in swarm.log("w1")[before:],
         3,

@@ -7,37 +7,10 @@ import os
 import signal
 
 import pytest
-from swarmlib import BIN, Cluster, Refused, wait_for
+from swarmlib import Refused
+from waiting import wait_for
 
-if os.geteuid() != 0:
-    pytest.skip("needs root: it makes namespaces", allow_module_level=True)
-if not (BIN / "shoald").exists():
-    pytest.skip(f"{BIN}/shoald is not built", allow_module_level=True)
-
-
-@pytest.fixture(scope="module")
-def swarm():
-    cluster = Cluster(3, 2)
-    yield cluster
-    cluster.down()
-
-
-@pytest.fixture(autouse=True)
-def clean(swarm):
-    """Each test begins with all hosts up and no services."""
-    yield
-    swarm.tool("heal", *swarm.nodes, check=False)
-    swarm.tool("resume", *swarm.nodes, check=False)
-    swarm.tool("start", *swarm.nodes, check=False)
-    leader = swarm.leader()
-    for service in swarm.get(leader, "/services"):
-        swarm.ask(leader, "DELETE", f"/services/{service['ID']}")
-    wait_for("no tasks", lambda: not swarm.get(leader, "/tasks"), 60)
-    wait_for(
-        "all nodes ready",
-        lambda: all(n["Status"]["State"] == "ready" for n in swarm.get(leader, "/nodes")),
-        60,
-    )
+pytestmark = [pytest.mark.swarm(3, 2), pytest.mark.usefixtures("mended")]
 
 
 def test_five_nodes_are_ready_and_three_of_them_managers(swarm):

@@ -5,23 +5,18 @@ a wrong clock it comes back, with what was written for later.
 
 import pytest
 from clocklib import HOUR_S, ClockCluster, ahead_s
-from faultlib import skip_unless_possible
-from swarmlib import IMAGE, wait_for
-
-skip_unless_possible()
+from swarmlib import IMAGE
+from waiting import wait_for
 
 NEAR_S = 30
 
 
 @pytest.fixture(name="swarm")
-def swarm_fixture(request):
-    cluster = ClockCluster(*request.param)
-    try:
-        cluster.restart(*cluster.nodes)
-        cluster.leader()
-        yield cluster
-    finally:
-        cluster.down()
+def swarm_fixture(request, make_cluster):
+    cluster = make_cluster(*request.param, kind=ClockCluster)
+    cluster.restart(*cluster.nodes)
+    cluster.leader()
+    return cluster
 
 
 def made(swarm, via, name):

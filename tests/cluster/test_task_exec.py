@@ -16,29 +16,20 @@ import time
 from fcntl import ioctl
 
 import pytest
-from swarmlib import BIN, Cluster, Refused, wait_for
+from swarmlib import BIN, Refused
+from waiting import wait_for
 
-if os.geteuid() != 0:
-    pytest.skip("needs root: it makes namespaces", allow_module_level=True)
-if not (BIN / "shoald").exists():
-    pytest.skip(f"{BIN}/shoald is not built", allow_module_level=True)
+pytestmark = pytest.mark.swarm(3, 1)
 
 KEPT = ["sh", "-c", "trap 'exit 0' TERM; while :; do sleep 1; done"]
 
 
 @pytest.fixture(scope="module")
-def swarm():
-    cluster = Cluster(3, 1)
-    yield cluster
-    cluster.down()
-
-
-@pytest.fixture(scope="module")
-def box(swarm):
+def box(shared_swarm):
     """A service with tasks on every node: "box.1" to "box.4", by node name."""
-    service = swarm.service("m1", "box", 4, KEPT, Placement={"MaxReplicas": 1})
-    tasks = swarm.wait_running("m1", service, 4)
-    return {swarm.node_name(t["NodeID"]): t for t in tasks}
+    service = shared_swarm.service("m1", "box", 4, KEPT, Placement={"MaxReplicas": 1})
+    tasks = shared_swarm.wait_running("m1", service, 4)
+    return {shared_swarm.node_name(t["NodeID"]): t for t in tasks}
 
 
 def argv(swarm, node, *args):

@@ -7,18 +7,13 @@ their own, which ask for the same (test_old_certificates.py, test_swarm_time.py,
 import sqlite3
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import wait_for
-
-skip_unless_possible()
+from waiting import wait_for
 
 
 @pytest.fixture(name="swarm")
-def swarm_fixture(request):
+def swarm_fixture(request, make_cluster):
     managers, workers, *formed = request.param
-    cluster = FaultCluster(managers, workers, formed=not formed)
-    yield cluster
-    cluster.down()
+    return make_cluster(managers, workers, formed=not formed)
 
 
 def trouble(swarm, node):

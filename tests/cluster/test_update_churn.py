@@ -14,11 +14,10 @@ import random
 import time
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import Refused, wait_for
-from test_leader_kills import all_vote
+from managerlib import all_vote
+from swarmlib import Refused
+from waiting import wait_for
 
-skip_unless_possible()
 TASKS = int(os.environ.get("CHURN_TASKS", "1000"))
 WORKERS = int(os.environ.get("CHURN_WORKERS", "17"))
 SEED = int(os.environ.get("CHURN_SEED", str(random.randrange(1 << 32))))
@@ -26,10 +25,8 @@ PATIENCE_S = 60 + TASKS  # for what a machine with two processors takes
 
 
 @pytest.fixture(name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(3, WORKERS)
-    yield cluster
-    cluster.down()
+def swarm_fixture(make_cluster):
+    return make_cluster(3, WORKERS)
 
 
 class Churn:

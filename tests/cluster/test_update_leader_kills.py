@@ -8,22 +8,15 @@ import http.client
 import time
 
 import pytest
-from faultlib import FaultCluster, skip_unless_possible
-from swarmlib import Refused, wait_for
-from test_leader_kills import all_vote
+from managerlib import all_vote
+from swarmlib import Refused
+from waiting import wait_for
 
-skip_unless_possible()
+pytestmark = pytest.mark.swarm(3, 0)
 
 REPLICAS = 6
 PARALLEL = 2
 SECOND = 1_000_000_000
-
-
-@pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(3, 0)
-    yield cluster
-    cluster.down()
 
 
 class Web:
@@ -94,8 +87,8 @@ class Web:
 
 
 @pytest.fixture(name="web", scope="module")
-def web_fixture(swarm):
-    return Web(swarm)
+def web_fixture(shared_swarm):
+    return Web(shared_swarm)
 
 
 def kill_leader(web):

@@ -6,29 +6,19 @@ with the version where it stopped, without a gap and with nothing twice.
 
 import http.client
 import json
-import os
 import random
 import socket
 import subprocess
 import threading
 
 import pytest
-from swarmlib import BIN, Cluster, Connection, Refused, wait_for
+from swarmlib import BIN, Connection, Refused
+from waiting import wait_for
 
-if os.geteuid() != 0:
-    pytest.skip("needs root: it makes namespaces", allow_module_level=True)
-if not (BIN / "shoald").exists():
-    pytest.skip(f"{BIN}/shoald is not built", allow_module_level=True)
+pytestmark = pytest.mark.swarm(3, 1)
 
 KINDS = {"service": "/services", "task": "/tasks", "node": "/nodes", "network": "/networks",
          "secret": "/secrets", "config": "/configs"}
-
-
-@pytest.fixture(scope="module")
-def swarm():
-    cluster = Cluster(3, 1)
-    yield cluster
-    cluster.down()
 
 
 def listed(swarm, manager, path):

@@ -9,36 +9,13 @@ import signal
 from pathlib import Path
 
 import pytest
-from faultlib import FaultCluster, parent, skip_unless_possible, start_time
-from swarmlib import wait_for
+from faultlib import parent, start_time
+from waiting import assert_stays, wait_for
 
-skip_unless_possible()
+pytestmark = [pytest.mark.swarm(1, 2), pytest.mark.usefixtures("mended")]
 
 ON_W1 = {"Placement": {"Constraints": ["node.hostname==w1"]}}
 LOST = "session with the managers was lost"
-
-
-@pytest.fixture(scope="module", name="swarm")
-def swarm_fixture():
-    cluster = FaultCluster(1, 2)
-    yield cluster
-    cluster.down()
-
-
-@pytest.fixture(autouse=True)
-def clean(swarm):
-    """Each test begins with all daemons running and no services."""
-    yield
-    for node in swarm.nodes:
-        if not swarm.daemon(node):
-            swarm.tool("start", node)
-        swarm.tool("resume", node, check=False)
-    swarm.leader()
-    for service in swarm.get("m1", "/services"):
-        swarm.ask("m1", "DELETE", f"/services/{service['ID']}")
-    wait_for("no tasks", lambda: not swarm.get("m1", "/tasks"), 30)
-    for node in swarm.nodes:
-        wait_for("a ready node", lambda node=node: swarm.node_state("m1", node) == "ready")
 
 
 def test_a_shorter_heartbeat_takes_no_node_down(swarm):
@@ -47,7 +24,7 @@ def test_a_shorter_heartbeat_takes_no_node_down(swarm):
     swarm.wait_running("m1", service, 4)
     before = swarm.running("m1", service)
     swarm.fast_heartbeats("m1")
-    swarm.wait_unchanged(
+    assert_stays(
         "all nodes are ready and the tasks run",
         lambda: all(swarm.node_state("m1", n) == "ready" for n in swarm.nodes)
         and swarm.running("m1", service) == before,

@@ -1,21 +1,29 @@
 """Bundles for shoal-oci and, where they are installed, for runc and crun; one class drives them all,
 since their command lines are the same."""
 
+import array
 import contextlib
+import ctypes
 import json
+import multiprocessing
 import os
 import pathlib
+import select
 import shutil
+import socket
 import subprocess
 import time
 import uuid
 
 import shimlib
+from shimlib import host_mounts
 
 OCI = shimlib.BUILD / "bin" / "shoal-oci"
 CGROUP = pathlib.Path("/sys/fs/cgroup")
 PARENT = "/shoal-oci-test-%d" % os.getpid()
 TIMEOUT = 60
+SLEEP = ["/bin/sleep", "1000"]
+AT_FDCWD, RENAME_EXCHANGE = -100, 2
 
 
 def programs():
@@ -130,3 +138,75 @@ class Runtime:
     def destroy(self):
         for ident in self.made:
             self.call("delete", "--force", ident, check=False)
+
+
+def runtime_at(path, program):
+    mounts = host_mounts(path)
+    r = Runtime(path, program)
+    yield r
+    r.destroy()
+    assert not r.root.exists() or list(r.root.iterdir()) == []
+    assert groups("/*") == []
+    for group in groups(""):
+        group.rmdir()
+    assert host_mounts(path) == mounts
+
+
+def terminal(spec):
+    spec["process"]["terminal"] = True
+    spec["process"]["consoleSize"] = {"height": 33, "width": 77}
+
+
+def receive_console(path):
+    s = socket.socket(socket.AF_UNIX)
+    s.bind(str(path))
+    s.listen(1)
+    return s
+
+
+def console_of(listener):
+    listener.settimeout(20)
+    c, _ = listener.accept()
+    _, anc, _, _ = c.recvmsg(100, 100)
+    fds = array.array("i")
+    fds.frombytes(anc[0][2][:4])
+    c.close()
+    listener.close()
+    return fds[0]
+
+
+def read_until(fd, word, timeout=10):
+    text = b""
+    end = time.monotonic() + timeout
+    while word not in text:
+        assert select.select([fd], [], [], max(0, end - time.monotonic()))[0], text
+        try:
+            text += os.read(fd, 4096)
+        except OSError:
+            break
+    return text
+
+
+def write_args(ordinary, *args):
+    ordinary.spec["process"]["args"] = list(args)
+    (ordinary.base / "b/config.json").write_text(json.dumps(ordinary.spec))
+
+
+def exchange(a, b, stop):
+    libc = ctypes.CDLL(None, use_errno=True)
+    while not stop.is_set():
+        for _ in range(1000):
+            libc.renameat2(AT_FDCWD, a, AT_FDCWD, b, RENAME_EXCHANGE)
+
+
+@contextlib.contextmanager
+def exchanging(a, b):
+    """Somebody who exchanges a folder of the image for a link, all the time."""
+    stop = multiprocessing.Event()
+    other = multiprocessing.Process(target=exchange, args=(os.fsencode(a), os.fsencode(b), stop))
+    other.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        other.join()

@@ -8,26 +8,15 @@ import pathlib
 import shutil
 import signal
 import subprocess
-import time
 
 import ocilib
+from waiting import wait_for
 
 RUNTIME = os.environ.get("PEER_RUNTIME", str(ocilib.OCI))
 IMAGE = "local/test"
 TIMEOUT = 60
 # podman's own defaults are above what root of a confined host may set.
 LIMITS = ["--ulimit", "nofile=1024:1024", "--ulimit", "nproc=1000:1000"]
-
-
-def wait_for(what, timeout=20):
-    """The first true value; asked again and again, since both sides are programs to be called."""
-    end = time.monotonic() + timeout
-    while True:
-        value = what()
-        if value:
-            return value
-        assert time.monotonic() < end, "it does not come"
-        time.sleep(0.05)
 
 
 class Engine:
@@ -137,7 +126,7 @@ class Docker(Engine):
                  "vfs", "--add-runtime", "shoal=" + RUNTIME, "--default-runtime", "shoal",
                  "--config-file", self.base / "config/daemon.json"],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
-        wait_for(lambda: self.call("version", check=False).code == 0 or self.daemon.poll())
+        wait_for("dockerd answers or ends", lambda: self.call("version", check=False).code == 0 or self.daemon.poll())
         assert self.daemon.poll() is None, (self.base / "log").read_text()
 
     def finish(self):

@@ -16,12 +16,13 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import TOP, Daemon
+from enginelib import BUILD, TOP, Daemon
+from waiting import wait_for
 
 TOOLS = ("docker-registry", "skopeo", "openssl")
-pytestmark = test_api_engine.pytestmark + [
+pytestmark = needs.ENGINE + [
     pytest.mark.skipif(not all(map(shutil.which, TOOLS)), reason=f"needs {', '.join(TOOLS)}")]
 USER, PASSWORD = "someone", "right"
 HTPASSWD = f"{USER}:$2b$04$fFhV8wTYPgZL92n5yXDnjOqnhcp6kfatdyoS0A2aF/ACrdVWZ4NsO\n"  # of PASSWORD
@@ -57,7 +58,7 @@ class Host(Daemon):
 
     def shoal(self, *args, text=None, check=True, timeout=60, **env):
         result = subprocess.run(
-            [test_api_engine.BUILD / "bin" / "shoal", "-H", f"unix://{self.sock}", *map(str, args)], input=text,
+            [BUILD / "bin" / "shoal", "-H", f"unix://{self.sock}", *map(str, args)], input=text,
             env={"PATH": "/usr/bin:/bin", "HOME": str(self.root), **env}, capture_output=True, text=True,
             timeout=timeout, check=False)
         assert not check or result.returncode == 0, (args, result.stdout, result.stderr)
@@ -126,10 +127,11 @@ class Registry:
         self.wait_ready()
 
     def wait_ready(self):
-        end = time.monotonic() + READY_S
-        while not self.host.connect(self.address, self.port):
-            assert self.process.poll() is None and time.monotonic() < end, (self.root / "log").read_text()
-            time.sleep(0.05)  # a socket's birth has no event
+        def listens():
+            assert self.process.poll() is None, self.log()
+            return self.host.connect(self.address, self.port)
+
+        wait_for("the registry listens", listens, READY_S, show=self.log)
 
     def log(self):
         return (self.root / "log").read_text()
@@ -298,10 +300,3 @@ def events(host, since, **filters):
 def needs(tool):
     if not shutil.which(tool):
         pytest.skip(f"needs {tool}")
-
-
-def wait_until(what, condition, seconds=20):
-    end = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < end, f"{what}: not within {seconds} s"
-        time.sleep(0.02)

@@ -2,6 +2,8 @@
 that the C side is checked against a second reading of runtime/container/shim/shim_proto.h."""
 
 import array
+import errno
+import fcntl
 import json
 import os
 import pathlib
@@ -11,6 +13,7 @@ import signal
 import socket
 import struct
 import subprocess
+import termios
 import time
 import uuid
 
@@ -259,3 +262,43 @@ class Container:
             self.wait_shim()
         except (OSError, EOFError, ShimError):
             pass
+
+
+def is_gone(pid, timeout=10):
+    """Whether a process ends in time; the shim's own reaper is the host's init."""
+    try:
+        fd = os.pidfd_open(pid)
+    except ProcessLookupError:
+        return True
+    except OSError as error:
+        # Kernels before 6.9 say so of one that is being reaped at this moment.
+        if error.errno != errno.EINVAL:
+            raise
+        return True
+    try:
+        return bool(select.select([fd], [], [], timeout)[0])
+    finally:
+        os.close(fd)
+
+
+def host_mounts(folder):
+    """The host's mounts that have to do with this run of the tests; other runs make theirs meanwhile."""
+    run = next((p for p in folder.parents if p.name[:7] == "pytest-" and p.name[7:].isdigit()), folder.parent)
+    return [l for l in pathlib.Path("/proc/self/mountinfo").read_text().splitlines() if "%s/" % run in l]
+
+
+def waiting(sock):
+    """Bytes that have arrived and were not read."""
+    return struct.unpack("i", fcntl.ioctl(sock, termios.FIONREAD, b"\0" * 4))[0]
+
+
+def wait_until_full(sock, timeout=30):
+    """Until the other side can send no more: what waits here has stopped growing."""
+    end, last = time.monotonic() + timeout, 0
+    while time.monotonic() < end:
+        time.sleep(0.1)
+        now = waiting(sock)
+        if now and now == last:
+            return
+        last = now
+    raise AssertionError("nothing fills the socket")

@@ -6,13 +6,11 @@ ports of the host, and the clients of a port that speak without connections.
 import subprocess
 import sys
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
+from enginelib import IMAGE
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 ECHO = """
 import socket

@@ -8,146 +8,17 @@ import io
 import json
 import os
 import pty
-import shutil
-import socket
 import subprocess
 import tarfile
 import termios
 import threading
 import time
-import uuid
-from pathlib import Path
 
+import needs
 import pytest
+from enginelib import IMAGE, docker_sdk
 
-docker_sdk = pytest.importorskip("docker")
-
-TOP = Path(__file__).resolve().parents[2]
-BUILD = Path(os.environ.get("SHOAL_BUILD", TOP / "build"))
-SHOALD = BUILD / "bin" / "shoald"
-IMAGE = "engine-test:1"
-READY_S = 20
-
-pytestmark = [
-    pytest.mark.skipif(not SHOALD.exists(), reason="needs a built shoald"),
-    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
-    pytest.mark.skipif(not shutil.which("docker"), reason="needs the docker CLI"),
-    pytest.mark.skipif(not Path("/bin/busybox").exists(), reason="needs busybox-static"),
-]
-
-
-class Daemon:
-    """One shoald; `docker()` runs the CLI against it."""
-
-    def __init__(self, root):
-        self.root = root
-        self.sock = root / "api.sock"
-        self.log = root / "shoald.log"
-        self.cgroup = "shoal-test-" + uuid.uuid4().hex[:8]
-        self.process = None
-        # Lives as long as its standard input is open, and the namespace with it.
-        # pylint: disable-next=consider-using-with
-        self.host = subprocess.Popen(
-            ["unshare", "--net", "--", "sh", "-c", "ip link set lo up && echo up && exec cat"],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        assert self.host.stdout.readline() == "up\n"
-
-    def start(self, wait=True):
-        with open(self.log, "ab") as log:
-            # pylint: disable-next=consider-using-with
-            self.process = subprocess.Popen(
-                ["nsenter", f"--net=/proc/{self.host.pid}/ns/net", "--", SHOALD,
-                 "--data-root", self.root / "data", "--exec-root", self.root / "exec",
-                 "--cgroup-parent", f"/{self.cgroup}", "-H", f"unix://{self.sock}",
-                 "--config-file", self.root / "daemon.json"],
-                stdout=log, stderr=log)
-        if wait:
-            self.wait_ready()
-
-    def wait_ready(self):
-        deadline = time.monotonic() + READY_S
-        while time.monotonic() < deadline:
-            assert self.process.poll() is None, self.log.read_text()
-            try:
-                with socket.socket(socket.AF_UNIX) as s:
-                    s.connect(str(self.sock))
-                    s.sendall(b"GET /_ping HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
-                    if s.recv(100):  # else it was the socket of the daemon before, on its way out
-                        return
-            except OSError:
-                time.sleep(0.02)  # a socket's birth has no event
-        raise AssertionError("shoald did not listen: " + self.log.read_text())
-
-    def stop(self):
-        self.process.terminate()
-        assert self.process.wait(30) == 0, self.log.read_text()
-
-    def close(self):
-        self.stop()
-        self.host.stdin.close()
-        self.host.wait(10)
-        for group in Path("/sys/fs/cgroup").glob(f"*/{self.cgroup}"):
-            group.rmdir()  # empty, or something was left behind
-        assert str(self.root) not in Path("/proc/mounts").read_text()
-
-    def run(self, *args, text=None, timeout=60):
-        env = {"PATH": os.environ["PATH"], "HOME": str(self.root)}
-        return subprocess.run(["docker", "-H", f"unix://{self.sock}", *args], input=text, env=env,
-                              capture_output=True, text=True, timeout=timeout, check=False)
-
-    def docker(self, *args, **kwargs):
-        result = self.run(*args, **kwargs)
-        assert result.returncode == 0, (args, result.stdout, result.stderr)
-        return result.stdout.strip()
-
-    def hijack(self, path, body=None):
-        """
-        A connection that has become a stream, and what came of it with the answer: the SDK loses
-        that, as it is in the buffer of its reader.
-        """
-        s = socket.socket(socket.AF_UNIX)
-        s.settimeout(30)
-        s.connect(str(self.sock))
-        text = json.dumps(body) if body is not None else ""
-        s.sendall((f"POST {path} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"
-                   "Connection: Upgrade\r\nUpgrade: tcp\r\n"
-                   f"Content-Length: {len(text)}\r\n\r\n{text}").encode())
-        got = b""
-        while b"\r\n\r\n" not in got:
-            piece = s.recv(4096)
-            assert piece, got
-            got += piece
-        head, got = got.split(b"\r\n\r\n", 1)
-        assert head.startswith(b"HTTP/1.1 101"), head
-        return s, got
-
-    def client(self, **kwargs):
-        return docker_sdk.DockerClient(base_url=f"unix://{self.sock}", timeout=60, **kwargs)
-
-
-@pytest.fixture(scope="module")
-def daemon(tmp_path_factory):
-    root = tmp_path_factory.mktemp("engine")
-    (root / "daemon.json").write_text("{}")
-    tar = root / "image.tar"
-    subprocess.run([TOP / "deploy" / "mkimage", IMAGE, tar], check=True, timeout=60)
-    d = Daemon(root)
-    d.start()
-    try:
-        assert f"Loaded image: {IMAGE}" in d.docker("load", "-i", str(tar))
-        yield d
-    finally:
-        ids = d.run("ps", "-aq").stdout.split()
-        if ids:
-            d.run("rm", "-f", *ids)
-        d.close()
-
-
-@pytest.fixture
-def name(daemon):
-    chosen = "t" + uuid.uuid4().hex[:8]
-    yield chosen
-    daemon.run("rm", "-f", chosen)
+pytestmark = needs.ENGINE
 
 
 def test_run_gives_output_and_exit_code(daemon):

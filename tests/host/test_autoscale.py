@@ -6,27 +6,19 @@ show, with programs that answer nonsense, and what users see of it. Windows are 
 import json
 import time
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
-from test_service_update import shoal, wait_until
+from enginelib import IMAGE
+from servicelib import shoal
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
+pytestmark = needs.ENGINE
 
 # Busy until the file is there.
 WORK = "while :; do if [ -e /flags/idle ]; then sleep 3600; fi; done"
 # Shows what the file has.
 SHOW = "mkdir /www; cp /flags/metrics /www/; ln -sf /flags/metrics /www/metrics; " \
     "exec busybox httpd -f -p 9100 -h /www"
-
-
-@pytest.fixture(scope="module", name="swarm")
-def swarm_fixture(daemon):
-    daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr",
-                  "127.0.0.1:2377")
-    yield daemon
-    daemon.docker("swarm", "leave", "--force")
 
 
 class Service:
@@ -80,7 +72,7 @@ def web_fixture(swarm, tmp_path):
     service = Service(swarm, tmp_path)
     yield service
     swarm.docker("service", "rm", service.name)
-    wait_until(lambda: not swarm.docker("ps", "-aq"))
+    wait_for("no containers", lambda: not swarm.docker("ps", "-aq"))
 
 
 def reasons(swarm, since):
@@ -181,12 +173,12 @@ def said_fixture(swarm, tmp_path_factory):
                        "metric.target=10", "window=0s", replicas=2)
     end, said = time.monotonic() + 60, {}
     for name, service in services.items():
-        wait_until(lambda name=name, service=service:
+        wait_for("the state of each service", lambda name=name, service=service:
                    NONSENSE[name][1] in service.state() or time.monotonic() > end, 90)
         said[name] = service.state(), service.replicas()
     for name in services:
         swarm.docker("service", "rm", name)
-    wait_until(lambda: not swarm.docker("ps", "-aq"))
+    wait_for("no containers", lambda: not swarm.docker("ps", "-aq"))
     return said
 
 

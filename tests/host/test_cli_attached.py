@@ -11,13 +11,15 @@ import subprocess
 import termios
 from pathlib import Path
 
+import clilib
+import needs
 import pytest
-import test_cli_daemon
-from test_cli_daemon import IMAGE, SHOAL, Terminal, wait_for
+from clilib import IMAGE, SHOAL, Terminal
+from waiting import wait_for
 
-pytestmark = test_cli_daemon.pytestmark
-daemon = test_cli_daemon.daemon
-shoal = test_cli_daemon.shoal
+pytestmark = needs.SHOALD
+daemon = clilib.daemon
+shoal = clilib.shoal
 
 DEAF = "trap '' INT TERM; echo ready; while :; do sleep 0.1; done"
 

@@ -3,12 +3,13 @@
 No root is needed.
 """
 
+import fakedaemon
+import needs
 import pytest
-import test_cli
-from test_cli import needs_docker, run, shoal
+from fakedaemon import needs_docker, run, shoal
 
-pytestmark = test_cli.pytestmark
-daemon = test_cli.daemon
+pytestmark = needs.SHOAL
+daemon = fakedaemon.daemon
 
 ROWS = [
     '{{.Label "a"}}|{{.Label "none"}}', '{{.ID}} {{upper .Names}} {{lower .Image}}',

@@ -6,12 +6,13 @@ is needed.
 import os
 import subprocess
 
+import fakedaemon
+import needs
 import pytest
-import test_cli
-from test_cli import ID, SHOAL, needs_docker, plain, run, shoal
+from fakedaemon import ID, SHOAL, needs_docker, plain, run, shoal
 
-pytestmark = test_cli.pytestmark
-daemon = test_cli.daemon
+pytestmark = needs.SHOAL
+daemon = fakedaemon.daemon
 
 SAME = {
     "plain": ["web:1"],

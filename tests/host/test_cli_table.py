@@ -8,11 +8,11 @@ import functools
 import re
 import subprocess
 
+import needs
 import pytest
-import test_cli
-from test_cli import SHOAL, needs_docker
+from fakedaemon import SHOAL
 
-pytestmark = [test_cli.pytestmark, needs_docker]
+pytestmark = needs.SHOAL + needs.DOCKER
 # Both are taken and change nothing: there is nothing to verify and nothing more to tell.
 QUIETLY = {"disable-content-trust", "debug", "log-level", "help"}
 # One word a line, with what docker's help has there.

@@ -11,27 +11,18 @@ import textwrap
 import threading
 import time
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE, SHOALD
+from enginelib import IMAGE, SHOALD, TOP
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 STUBBORN = ("sh", "-c", "trap 'echo asked' TERM; echo ready; while :; do sleep 0.1; done")
 
 
 def inspect(daemon, ref, what="."):
     return json.loads(daemon.docker("inspect", "-f", "{{json %s}}" % what, ref))
-
-
-def wait_for(what, condition, seconds=20):
-    end = time.monotonic() + seconds
-    while not (value := condition()):
-        assert time.monotonic() < end, f"{what}: not within {seconds} s"
-        time.sleep(0.02)
-    return value
 
 
 def call(daemon, method, path, body=None):
@@ -212,7 +203,7 @@ def test_a_network_that_is_not_there(daemon, name):
 
 def test_a_tag_that_has_moved(daemon, name):
     tar = daemon.root / "moved.tar"
-    subprocess.run([test_api_engine.TOP / "deploy" / "mkimage", "moved:1", tar, "true"], check=True, timeout=60)
+    subprocess.run([TOP / "deploy" / "mkimage", "moved:1", tar, "true"], check=True, timeout=60)
     daemon.docker("load", "-i", str(tar))
     daemon.docker("tag", "moved:1", name + ":1")
     daemon.docker("create", "--name", name, name + ":1")
@@ -226,7 +217,7 @@ def test_a_tag_that_has_moved(daemon, name):
 
 def test_an_image_in_use_loses_its_name(daemon, name):
     tar = daemon.root / "used.tar"
-    subprocess.run([test_api_engine.TOP / "deploy" / "mkimage", "used:1", tar, "sleep", "100"], check=True, timeout=60)
+    subprocess.run([TOP / "deploy" / "mkimage", "used:1", tar, "sleep", "100"], check=True, timeout=60)
     daemon.docker("load", "-i", str(tar))
     daemon.docker("run", "-d", "--name", name, "used:1")
     image = inspect(daemon, name, ".Image")

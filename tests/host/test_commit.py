@@ -15,15 +15,13 @@ import threading
 import time
 from pathlib import Path
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
-from test_daemon_killed import kill, wait_a_moment, wait_until
-from test_image_archive import files, image_id, saved, shoal
+from enginelib import IMAGE, kill
+from imagelib import files, image_id, saved, shoal
+from waiting import let_pass, wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 SEED = 20261226
 TURNS = 12  # LIMIT_LONG_JOBS
@@ -164,7 +162,7 @@ def commit_that_waits(daemon, running):
     """One that has the container frozen until the lease is given back."""
     with lease(daemon, running) as held:
         client = start_commit(daemon, running, "held:1")
-        wait_until(lambda: paused(daemon, running))
+        wait_for("it is paused", lambda: paused(daemon, running), 60)
         yield client, held
     client.join(60)
     daemon.run("rmi", "held:1")
@@ -176,9 +174,9 @@ def test_the_image_has_its_base_though_the_container_goes(daemon, running, commi
     daemon.docker("run", "-d", "--name", busy, IMAGE, "sleep", "1000")
     with lease(daemon, busy):
         others = [start_commit(daemon, "--pause=false", busy) for _ in range(TURNS)]
-        wait_until(lambda: layers_written(daemon) == TURNS + 1)
+        wait_for("all layers are written", lambda: layers_written(daemon) == TURNS + 1, 60)
         commit[1].close()
-        wait_until(lambda: not paused(daemon, running))
+        wait_for("it goes on", lambda: not paused(daemon, running), 60)
         daemon.docker("rm", "-f", running)
     for client in [commit[0], *others]:
         client.join(60)
@@ -206,17 +204,17 @@ def test_a_second_kill_leaves_nothing_frozen(daemon, running, commit):
     commit[1].close()
     mark, = marks(daemon)
     daemon.start(False)
-    while mark.exists():
-        assert daemon.process.poll() is None
+    wait_for("the mark is removed", lambda: not mark.exists() or daemon.process.poll() is not None, 120, every=0)
+    assert daemon.process.poll() is None
     kill(daemon)
     daemon.start()
-    wait_until(lambda: not paused(daemon, running), 10)
+    wait_for("it goes on", lambda: not paused(daemon, running), 10)
 
 
 def test_each_commit_has_a_mark_of_its_own(daemon, running, commit):
     daemon.docker("unpause", running)
     second = start_commit(daemon, running, "held:1")
-    wait_until(lambda: paused(daemon, running))
+    wait_for("it is paused", lambda: paused(daemon, running), 60)
     assert len(marks(daemon)) == 2
     commit[1].close()
     second.join(60)
@@ -231,14 +229,15 @@ def test_a_killed_commit_leaves_nothing_frozen(daemon, running):
     for i in range(8):
         client = threading.Thread(target=daemon.run, args=("commit", running, f"kill:{i}"))
         client.start()
-        wait_a_moment(0.02 + rng.random() * 0.1)
+        let_pass(0.02 + rng.random() * 0.1, "the moment of the kill")
         kill(daemon)
         frozen += bool([*daemon.root.glob("exec/*/*/commit*")])
         client.join(60)
         daemon.start()
-        wait_until(lambda: daemon.docker("inspect", "-f", "{{.State.Paused}}", running) == "false")
+        wait_for("it goes on", lambda: daemon.docker("inspect", "-f", "{{.State.Paused}}", running) == "false", 60)
         assert daemon.docker("exec", running, "echo", "lives") == "lives"
-        wait_until(lambda: not [*daemon.root.glob("data/ingest/*"), *daemon.root.glob("data/trash/*")])
+        wait_for("no leftovers",
+                 lambda: not [*daemon.root.glob("data/ingest/*"), *daemon.root.glob("data/trash/*")], 60)
         assert not [*daemon.root.glob("exec/*/*/commit*")]
         if daemon.docker("images", "-q", f"kill:{i}"):
             assert daemon.docker("run", "--rm", f"kill:{i}", "cat", "/d/2000") == "2000"

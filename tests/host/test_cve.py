@@ -3,24 +3,18 @@ Attacks on container runtimes that became known and have no place among the othe
 or whoever can write to it meanwhile, against shoal-oci. tests/flaws shows that each notices its flaw.
 """
 
-import contextlib
-import ctypes
 import json
-import multiprocessing
 import os
 import shutil
 
+import needs
 import pytest
 import shimlib
-import test_oci
-from test_oci import receive_console
-from test_oci_spec import both, mounting, setter
+from ocilib import exchanging, receive_console
+from speclib import both, mounting, setter
 
-pytestmark = test_oci.pytestmark
-oci = test_oci.oci
-rootfs = test_oci.rootfs
+pytestmark = needs.OCI
 
-AT_FDCWD, RENAME_EXCHANGE = -100, 2
 ROUNDS = 60
 
 
@@ -79,26 +73,6 @@ def test_what_is_written_to_proc_goes_to_proc(oci, own):
     oci.run("true", own, both(without("/proc"), setter("linux.sysctl", {"net.ipv4.ip_forward": "1"})),
             check=0)
     assert (fake / "ip_forward").read_text() == "the image's"
-
-
-def exchange(a, b, stop):
-    libc = ctypes.CDLL(None, use_errno=True)
-    while not stop.is_set():
-        for _ in range(1000):
-            libc.renameat2(AT_FDCWD, a, AT_FDCWD, b, RENAME_EXCHANGE)
-
-
-@contextlib.contextmanager
-def exchanging(a, b):
-    """Somebody who exchanges a folder of the image for a link, all the time."""
-    stop = multiprocessing.Event()
-    other = multiprocessing.Process(target=exchange, args=(os.fsencode(a), os.fsencode(b), stop))
-    other.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        other.join()
 
 
 def test_mount_targets_that_are_exchanged_meanwhile(oci, own, tmp_path):

@@ -7,16 +7,14 @@ import socket
 import threading
 import time
 
+import needs
 import pytest
 import shimlib
-import test_oci
-from test_cve import exchanging
-from test_oci import SLEEP, wait_for
-from test_oci_spec import mounting, namespace, seccomp, setter
+from ocilib import SLEEP, exchanging
+from speclib import mounting, namespace, seccomp, setter
+from waiting import wait_for
 
-pytestmark = test_oci.pytestmark
-oci = test_oci.oci
-rootfs = test_oci.rootfs
+pytestmark = needs.OCI
 RACE_S = 12  # at most; a build with the flaw shows it within one
 
 
@@ -93,10 +91,10 @@ def test_an_executed_process_with_the_containers_rights_is_closed(oci, own):
             texts = [pathlib.Path("/proc/%d/status" % i).read_text() for i in pids
                      if os.path.exists("/proc/%d" % i)]
             return any("shoal-oci" in t and "Seccomp:\t2" in t for t in texts)
-        wait_for(waits)
+        wait_for("it waits", waits, every=0.01)
         rounds = own / "tmp/rounds"
         seen = rounds.stat().st_size
-        wait_for(lambda: rounds.stat().st_size > seen + 6)
+        wait_for("more rounds", lambda: rounds.stat().st_size > seen + 6, every=0.01)
         assert not (own / "tmp/found").exists() or (own / "tmp/found").read_text() == ""
     finally:
         p.kill()

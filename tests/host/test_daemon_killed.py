@@ -11,30 +11,15 @@ import socket
 import time
 from pathlib import Path
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
+from enginelib import IMAGE, kill, shims, state
+from waiting import let_pass, wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 LINES = 30000
 SEED = 20261126
-
-
-def wait_a_moment(seconds):
-    """It is the moment that a test varies."""
-    time.sleep(seconds)
-
-
-def kill(daemon):
-    daemon.process.send_signal(signal.SIGKILL)
-    daemon.process.wait()
-
-
-def state(daemon, name):
-    return daemon.client().api.inspect_container(name)["State"]
 
 
 def wait_ended(daemon, name, seconds=60):
@@ -45,25 +30,13 @@ def wait_ended(daemon, name, seconds=60):
     return now
 
 
-def wait_until(condition, seconds=60):
-    end = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.02)
-
-
-def shims(daemon):
-    """Of this daemon's containers, by their pid files."""
-    return [int(p.read_text()) for p in daemon.root.glob("exec/*/*/shim.pid")]
-
-
 def test_a_log_has_each_line_once(daemon, name):
     rng = random.Random(SEED)
     count = "i=0; while [ $i -lt %d ]; do echo out $i; echo err $i >&2; i=$((i+1)); done; exit 9"
     daemon.docker("run", "-d", "--name", name, IMAGE, "sh", "-c", count % LINES)
     kills = 0
     while state(daemon, name)["Running"]:
-        wait_a_moment(rng.uniform(0, 0.05))
+        let_pass(rng.uniform(0, 0.05), "the moment of the kill")
         kill(daemon)
         daemon.start()
         kills += 1
@@ -83,7 +56,7 @@ def test_killed_while_it_starts(daemon, name, delay_ms):
         s.connect(str(daemon.sock))
         s.sendall(f"POST /containers/{ident}/start HTTP/1.1\r\nHost: x\r\n"
                   "Content-Length: 0\r\n\r\n".encode())
-        wait_a_moment(delay_ms / 1000)
+        let_pass(delay_ms / 1000, "the moment of the kill")
         kill(daemon)
     daemon.start()
     seen = wait_ended(daemon, name)
@@ -94,7 +67,7 @@ def test_killed_while_it_starts(daemon, name, delay_ms):
             ("created", 0), ("created", 128), ("exited", 128), ("exited", 255), ("exited", 137)]
     done = daemon.run("start", "-a", name)
     assert (done.returncode, done.stdout) == (7, "ran\n")
-    wait_until(lambda: not shims(daemon))
+    wait_for("no shims", lambda: not shims(daemon), 60)
 
 
 def test_an_oom_kill_is_remembered(daemon, name):
@@ -106,7 +79,7 @@ def test_an_oom_kill_is_remembered(daemon, name):
     shim, = shims(daemon)
     kill(daemon)
     (root / "tmp/go").touch()
-    wait_until(lambda: not Path(f"/proc/{shim}").exists())
+    wait_for("the shim's end", lambda: not Path(f"/proc/{shim}").exists(), 60)
     daemon.start()
     seen = wait_ended(daemon, name)
     assert (seen["ExitCode"], seen["OOMKilled"]) == (137, True)
@@ -119,7 +92,7 @@ def test_restarts_are_counted(daemon, name, tmp_path, seed):
                   IMAGE, "sh", "-c", "echo run >> /out/runs; exit 3")
     kills = 0
     while state(daemon, name)["Status"] != "exited":
-        wait_a_moment(rng.uniform(0, 0.25))
+        let_pass(rng.uniform(0, 0.25), "the moment of the kill")
         kill(daemon)
         daemon.start()
         kills += 1
@@ -162,7 +135,8 @@ def test_nothing_of_it_is_left(daemon, name):
     kill(daemon)
     daemon.start()
     daemon.docker("rm", "-f", name)
-    wait_until(lambda: not shims(daemon) and not [p for p in pids if Path(f"/proc/{p}").exists()])
+    wait_for("no shims and no processes",
+             lambda: not shims(daemon) and not [p for p in pids if Path(f"/proc/{p}").exists()], 60)
     assert not list(daemon.root.glob("exec/containers/*"))
 
 
@@ -199,14 +173,14 @@ def test_a_creation_that_is_cut_short_leaves_nothing(daemon, name):
             s.connect(str(daemon.sock))
             s.sendall(f"POST /containers/create?name={name}-{i} HTTP/1.1\r\nHost: x\r\n"
                       f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body)
-            wait_a_moment(rng.uniform(0, 0.004))
+            let_pass(rng.uniform(0, 0.004), "the moment of the kill")
             kill(daemon)
         cut += everything(daemon) != before
         daemon.start()
         made = daemon.client().api.containers(all=True, filters={"name": f"{name}-{i}"})
         if made:
             daemon.docker("rm", "-v", f"{name}-{i}")
-        wait_until(lambda: everything(daemon) == before)
+        wait_for("all is as before", lambda: everything(daemon) == before, 60)
     assert cut, "it was never killed in the middle"
     daemon.docker("rmi", image)
 
@@ -218,11 +192,11 @@ def test_a_removal_that_is_cut_short_takes_the_volumes_along(daemon, name):
         with socket.socket(socket.AF_UNIX) as s:
             s.connect(str(daemon.sock))
             s.sendall(f"DELETE /containers/{name}?v=1 HTTP/1.1\r\nHost: x\r\n\r\n".encode())
-            wait_a_moment(delay_ms / 1000)
+            let_pass(delay_ms / 1000, "the moment of the kill")
             kill(daemon)
         daemon.start()
         daemon.run("rm", "-v", name)  # refused where it is gone, or going
-        wait_until(lambda: everything(daemon) == before)
+        wait_for("all is as before", lambda: everything(daemon) == before, 60)
 
 
 def test_what_could_not_be_removed_goes_when_it_ends(daemon, name):
@@ -235,4 +209,4 @@ def test_what_could_not_be_removed_goes_when_it_ends(daemon, name):
         assert refused.returncode != 0 and "does not end" in refused.stderr, refused
     finally:
         os.kill(shim, signal.SIGCONT)
-    wait_until(lambda: daemon.run("inspect", name).returncode != 0)
+    wait_for("it is removed", lambda: daemon.run("inspect", name).returncode != 0, 60)

@@ -5,14 +5,12 @@ a word in the log, and all others are there.
 
 import sqlite3
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
-from test_daemon_killed import wait_until
+from enginelib import IMAGE
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 
 def damage(daemon, file, sql, *values):
@@ -30,7 +28,7 @@ def test_a_network(daemon, name, damaged):
     daemon.stop()
     damage(daemon, "networks.db", "UPDATE networks SET doc = '{' WHERE id = ?", found)
     daemon.start()
-    wait_until(lambda: f"the stored network {found} is left out" in daemon.log.read_text())
+    wait_for("a line in the log", lambda: f"the stored network {found} is left out" in daemon.log.read_text(), 60)
     there = daemon.docker("network", "ls", "--format", "{{.Name}}").split()
     assert {"bridge", "host", "none", f"{name}-b"} <= set(there)
     daemon.docker("run", "--rm", "--network", f"{name}-b", IMAGE, "true")
@@ -43,7 +41,7 @@ def test_an_endpoint(daemon, name):
     daemon.stop()
     damage(daemon, "networks.db", "UPDATE endpoints SET doc = '[]'")
     daemon.start()
-    wait_until(lambda: "is left out" in daemon.log.read_text())
+    wait_for("a line in the log", lambda: "is left out" in daemon.log.read_text(), 60)
     daemon.docker("rm", "-f", name)
     daemon.docker("run", "--rm", IMAGE, "true")
 
@@ -71,8 +69,9 @@ def test_a_task(daemon, name):
         daemon.stop()
         damage(daemon, "worker.db", "UPDATE work SET record = x'ff' WHERE id IN (SELECT id FROM work LIMIT 1)")
         daemon.start()
-        wait_until(lambda: "the stored task" in daemon.log.read_text())
-        wait_until(lambda: daemon.docker("service", "ls", "--format", "{{.Replicas}}").strip() == "2/2")
-        wait_until(lambda: len(daemon.docker("ps", "-q", "--filter", f"name={name}").split()) == 2)
+        wait_for("a line in the log", lambda: "the stored task" in daemon.log.read_text(), 60)
+        wait_for("two replicas",
+                 lambda: daemon.docker("service", "ls", "--format", "{{.Replicas}}").strip() == "2/2", 60)
+        wait_for("two containers", lambda: len(daemon.docker("ps", "-q", "--filter", f"name={name}").split()) == 2, 60)
     finally:
         daemon.docker("swarm", "leave", "--force")

@@ -7,12 +7,12 @@ import json
 import re
 import subprocess
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE, TOP, Daemon
-from test_health import wait_for
+from enginelib import IMAGE, TOP, Daemon
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
+pytestmark = needs.ENGINE
 
 DECISIONS = {
     "the scheduler": r"task web\.1\.\w+ goes to node \w+: the best of 1 that fits?, with 0 tasks",

@@ -8,15 +8,12 @@ import json
 import shutil
 import subprocess
 
-import pytest
-
+import needs
 import peerlib
-import test_api_engine
-from test_api_engine import BUILD
+import pytest
+from enginelib import BUILD
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 MANY = 5000
 # What a command does, and what is told of it, but for the order.

@@ -3,43 +3,18 @@ A disk on which a container takes each free byte at once: all that makes room wo
 own commands and after a restart of the daemon as well, and nothing new is begun.
 """
 
-import hashlib
-import io
-import json
 import os
 import subprocess
-import tarfile
 import time
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE, TOP, Daemon
+from enginelib import IMAGE, TOP, Daemon
+from imagelib import image
 
-pytestmark = test_api_engine.pytestmark
+pytestmark = needs.ENGINE
 
 GREEDY = "while :; do cat /dev/zero >> /f; done 2>/dev/null"
-
-
-def member(tar, name, data):
-    info = tarfile.TarInfo(name)
-    info.size = len(data)
-    tar.addfile(info, io.BytesIO(data))
-
-
-def image(name, data):
-    """An archive as `docker save` makes it, with one layer that has one file."""
-    layer, whole = io.BytesIO(), io.BytesIO()
-    with tarfile.open(fileobj=layer, mode="w") as tar:
-        member(tar, "file", data)
-    digest = hashlib.sha256(layer.getvalue()).hexdigest()
-    config = json.dumps({"architecture": "amd64", "os": "linux", "config": {},
-                         "rootfs": {"type": "layers", "diff_ids": [f"sha256:{digest}"]}}).encode()
-    manifest = [{"Config": "config.json", "RepoTags": [name], "Layers": ["layer.tar"]}]
-    with tarfile.open(fileobj=whole, mode="w") as tar:
-        member(tar, "config.json", config)
-        member(tar, "layer.tar", layer.getvalue())
-        member(tar, "manifest.json", json.dumps(manifest).encode())
-    return whole.getvalue()
 
 
 @pytest.fixture(name="small")

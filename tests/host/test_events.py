@@ -10,13 +10,11 @@ import subprocess
 import termios
 import threading
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
+from enginelib import IMAGE, TOP
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 # The reference's lists, but for what this version does not do: commit, copy, export, prune of
 # containers; import, pull, push, save, prune of images; update, remove, prune of networks.
@@ -136,7 +134,7 @@ def test_the_list_of_the_reference(daemon, events, name):
     volume = use_a_container(daemon, events, name)
     use_the_rest(daemon, name)
     tar = daemon.root / "events.tar"
-    subprocess.run([test_api_engine.TOP / "deploy" / "mkimage", "events:1", tar, "true"], check=True, timeout=60)
+    subprocess.run([TOP / "deploy" / "mkimage", "events:1", tar, "true"], check=True, timeout=60)
     daemon.docker("load", "-i", str(tar))
     daemon.docker("rmi", "events:1")
     events.until("image", "delete")

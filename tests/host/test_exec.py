@@ -17,13 +17,12 @@ import time
 from fcntl import ioctl
 from pathlib import Path
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
+from enginelib import IMAGE, docker_sdk
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 
 @pytest.fixture
@@ -32,14 +31,6 @@ def box(daemon, name):
     daemon.docker("run", "-d", "--name", name, "-e", "KEPT=1", "-e", "OVER=1", "-w", "/tmp", IMAGE,
                   "sleep", "1000")
     return name
-
-
-def wait_for(what, condition, seconds=20):
-    end = time.monotonic() + seconds
-    while not (value := condition()):
-        assert time.monotonic() < end, f"{what}: not within {seconds} s"
-        time.sleep(0.02)
-    return value
 
 
 def create(daemon, box, cmd, **config):
@@ -104,7 +95,7 @@ def test_what_cannot_be_executed(daemon, box):
     assert r.returncode == 127 and 'exec: "no-such": executable file not found in $PATH' in r.stdout + r.stderr
     assert daemon.run("exec", box, "/etc").returncode == 126
     ident = create(daemon, box, ["no-such"])
-    with pytest.raises(test_api_engine.docker_sdk.errors.APIError) as e:
+    with pytest.raises(docker_sdk.errors.APIError) as e:
         daemon.client().api.exec_start(ident, detach=True)
     assert e.value.status_code == 400
     assert inspect(daemon, ident)["ExitCode"] == 127
@@ -114,7 +105,7 @@ def test_what_cannot_be_executed(daemon, box):
 
 def test_refusals(daemon, box):
     api = daemon.client().api
-    errors = test_api_engine.docker_sdk.errors
+    errors = docker_sdk.errors
 
     def refused(status, call, *args, **kw):
         with pytest.raises(errors.APIError) as e:
@@ -209,7 +200,7 @@ def test_a_size_given_before_the_start_counts(daemon, box):
     ident = create(daemon, box, ["sh", "-c", "stty size"], tty=True, stdin=True)
     api.exec_resize(ident, 33, 77)
     assert api.exec_start(ident, tty=True).strip() == b"33 77"
-    with pytest.raises(test_api_engine.docker_sdk.errors.APIError) as e:
+    with pytest.raises(docker_sdk.errors.APIError) as e:
         api.exec_resize(ident, 1, 1)
     assert e.value.status_code == 409
 
@@ -310,6 +301,6 @@ def test_the_bound(daemon, box):
     first = create(daemon, box, ["true"])
     ids = [create(daemon, box, ["true"]) for _ in range(1024)]
     assert len(api.inspect_container(box)["ExecIDs"]) == 1024
-    with pytest.raises(test_api_engine.docker_sdk.errors.NotFound):
+    with pytest.raises(docker_sdk.errors.NotFound):
         inspect(daemon, first)
     assert inspect(daemon, ids[0])["ExitCode"] is None

@@ -6,15 +6,13 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
-from test_exec import wait_for
+from enginelib import IMAGE
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark + [
+pytestmark = needs.ENGINE + [
     pytest.mark.skipif(not shutil.which("iptables"), reason="needs iptables")]
-daemon = test_api_engine.daemon
-name = test_api_engine.name
 
 
 def on_host(daemon, *args, text=None):

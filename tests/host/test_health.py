@@ -13,23 +13,14 @@ import tarfile
 import time
 from pathlib import Path
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
+from enginelib import BUILD, IMAGE, TOP
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 FAST = ("--health-interval", "100ms", "--health-timeout", "5s")
-
-
-def wait_for(what, condition, seconds=20):
-    end = time.monotonic() + seconds
-    while not (value := condition()):
-        assert time.monotonic() < end, f"{what}: not within {seconds} s"
-        time.sleep(0.02)
-    return value
 
 
 def state(daemon, box):
@@ -200,7 +191,7 @@ def add_health(archive, check):
 def test_the_images_own(daemon, name, tmp_path):
     """HEALTHCHECK of the image, parts of it changed, and all of it taken away."""
     archive = tmp_path / "image.tar"
-    subprocess.run([test_api_engine.TOP / "deploy" / "mkimage", "health-test:1", archive],
+    subprocess.run([TOP / "deploy" / "mkimage", "health-test:1", archive],
                    check=True, timeout=60)
     add_health(archive, {"Test": ["CMD-SHELL", "echo of the image"], "Interval": 10 ** 12,
                          "Retries": 7})
@@ -217,7 +208,7 @@ def test_the_images_own(daemon, name, tmp_path):
 
 
 def test_shoal_run(daemon, name):
-    shoal = test_api_engine.BUILD / "bin" / "shoal"
+    shoal = BUILD / "bin" / "shoal"
     env = {"PATH": os.environ["PATH"], "HOME": str(daemon.root)}
     host = ["-H", f"unix://{daemon.sock}"]
     subprocess.run([shoal, *host, "run", "-d", "--name", name, "--health-cmd", "true",

@@ -4,26 +4,23 @@ save whose reader is slow or leaves, or whose daemon is killed.
 """
 
 import hashlib
-import io
 import json
 import os
 import shutil
 import socket
 import subprocess
-import tarfile
 import tempfile
 import threading
 import time
 from pathlib import Path
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import BUILD, IMAGE
-from test_daemon_killed import kill, wait_until
-from test_disk_full import image
+from enginelib import IMAGE, kill
+from imagelib import events, files, image, image_id, saved, shoal
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
+pytestmark = needs.ENGINE
 
 BIG = "save-test/big:1"
 BIG_BYTES = 24 << 20
@@ -39,41 +36,12 @@ def big_image(daemon, tmp_path_factory):
     return BIG
 
 
-def saved(daemon, *names):
-    return b"".join(daemon.client().api.get_image(names[0])) if len(names) == 1 else get(
-        daemon, "/images/get?" + "&".join(f"names={n}" for n in names))
-
-
 def connect(daemon, path):
     s = socket.socket(socket.AF_UNIX)
     s.settimeout(60)
     s.connect(str(daemon.sock))
     s.sendall(f"GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n".encode())
     return s
-
-
-def get(daemon, path):
-    api = daemon.client().api
-    answer = api._get(api.base_url + path)
-    assert answer.status_code == 200, answer.text
-    return answer.content
-
-
-def files(data):
-    with tarfile.open(fileobj=io.BytesIO(data)) as tar:
-        return {m.name: tar.extractfile(m).read() for m in tar if m.isfile()}
-
-
-def events(daemon, since):
-    """What happened to images since then."""
-    text = daemon.docker("events", "--since", f"{since:.6f}", "--until", f"{time.time():.6f}", "--filter", "type=image",
-                         "--format", "{{json .}}")
-    return [(e["Action"], e["Actor"]["ID"], e["Actor"]["Attributes"].get("name"))
-            for e in map(json.loads, text.splitlines())]
-
-
-def image_id(daemon, name):
-    return daemon.docker("inspect", "-f", "{{.Id}}", name)
 
 
 def test_the_archive_has_both_forms(daemon, big):
@@ -135,11 +103,6 @@ def test_podman_loads_it(daemon, tmp_path):
         shutil.rmtree(state)
 
 
-def shoal(daemon, *args, **kwargs):
-    return subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{daemon.sock}", *args], capture_output=True, timeout=60,
-                          check=False, **kwargs)
-
-
 def test_shoal_saves_to_a_file_or_none(daemon, tmp_path):
     out = tmp_path / "a.tar"
     assert shoal(daemon, "save", "-o", out, IMAGE).returncode == 0
@@ -180,7 +143,7 @@ def test_there_is_a_bound_to_archives(daemon, big):
             s.close()
         return len(idle) == LIMIT_ARCHIVES
 
-    wait_until(opened)
+    wait_for("a save is accepted", opened, 60)
     with connect(daemon, f"/images/{big}/get") as s:
         assert s.recv(12) == b"HTTP/1.1 503"
     for s in idle:
@@ -203,5 +166,5 @@ def test_a_killed_daemon_cuts_the_archive_and_leaves_nothing(daemon, big):
         while piece := s.recv(1 << 20):
             n += len(piece)
         assert n < BIG_BYTES
-    wait_until(lambda: not [*daemon.root.glob("data/ingest/*"), *daemon.root.glob("data/trash/*")])
+    wait_for("no leftovers", lambda: not [*daemon.root.glob("data/ingest/*"), *daemon.root.glob("data/trash/*")], 60)
     daemon.docker("rmi", big)

@@ -13,16 +13,13 @@ import tarfile
 import threading
 import time
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import docker_sdk
-from test_daemon_killed import kill, wait_a_moment, wait_until
-from test_disk_full import member
-from test_image_archive import events, image_id, shoal
+from enginelib import docker_sdk, kill
+from imagelib import events, image_id, member, shoal
+from waiting import let_pass, wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 SEED = 20261225
 LIMIT_LONG_JOBS = 12
@@ -113,11 +110,12 @@ def test_a_killed_import_is_whole_or_nothing(daemon, tar):
     for i in range(8):
         client = threading.Thread(target=daemon.run, args=("import", "-c", "CMD cat /text", str(tar), f"kill:{i}"))
         client.start()
-        wait_a_moment(0.02 + rng.random() * 0.08)
+        let_pass(0.02 + rng.random() * 0.08, "the moment of the kill")
         kill(daemon)
         client.join(60)
         daemon.start()
-        wait_until(lambda: not [*daemon.root.glob("data/ingest/*"), *daemon.root.glob("data/trash/*")])
+        wait_for("no leftovers",
+                 lambda: not [*daemon.root.glob("data/ingest/*"), *daemon.root.glob("data/trash/*")], 60)
         if daemon.docker("images", "-q", f"kill:{i}"):
             assert daemon.docker("run", "--rm", f"kill:{i}") == "here"
             daemon.docker("rmi", f"kill:{i}")

@@ -5,18 +5,16 @@ commands, by shoal's, which print the same, and with a daemon that is killed in 
 
 import json
 import random
+import socket
 import time
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
-from test_daemon_killed import kill, wait_a_moment, wait_until
-from test_disk_full import image
-from test_image_archive import events, files, image_id, saved, shoal
+from enginelib import IMAGE, kill
+from imagelib import events, files, image, image_id, saved, shoal
+from waiting import let_pass, wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 SEED = 20261224
 
@@ -101,14 +99,14 @@ def test_a_prune_that_is_killed_leaves_images_whole_or_gone(daemon):
             load(daemon, f"kill:{i}", bytes([i]) * 200000)
         daemon.docker("create", "--name", "keeps", IMAGE, "true")
         api = daemon.client().api
-        sock = test_api_engine.socket.socket(test_api_engine.socket.AF_UNIX)
+        sock = socket.socket(socket.AF_UNIX)
         sock.connect(str(daemon.sock))
         sock.sendall(b'POST /images/prune?filters={"dangling":["0"]} HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n')
-        wait_a_moment(rng.random() * 0.03)
+        let_pass(rng.random() * 0.03, "the moment of the kill")
         kill(daemon)
         sock.close()
         daemon.start()
-        wait_until(lambda: not [*daemon.root.glob("data/trash/*")])
+        wait_for("an empty trash", lambda: not [*daemon.root.glob("data/trash/*")], 60)
         left = [tag for i in api.images() for tag in i["RepoTags"]]
         for tag in left:
             assert json.loads(files(saved(daemon, tag))["manifest.json"])[0]["RepoTags"] == [tag]

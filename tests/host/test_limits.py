@@ -4,21 +4,24 @@ substance of the sentence that Swarm has for it. Nothing that is refused leaves 
 """
 
 import json
-import os
 
+import clilib
+import needs
 import pytest
-from test_cli_daemon import IMAGE, SHOALD, Bridged, daemon, shoal, wait_for  # noqa: F401
-from test_shoald import Connection
+from clilib import IMAGE
+from shoaldlib import Connection
+from waiting import wait_for
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not SHOALD.exists(), reason="needs root and a built shoald")
+pytestmark = needs.SHOALD
+daemon = clilib.daemon
+shoal = clilib.shoal
 
 K = 1024
 SECOND = 1_000_000_000
 
 
 class Api:
-    def __init__(self, daemon):  # noqa: F811
+    def __init__(self, daemon):
         self.socket = daemon.socket
 
     def __call__(self, method, path, body=None):
@@ -43,7 +46,7 @@ def blob(name, data=b"x", **more):
 
 
 @pytest.fixture(scope="module")
-def api(daemon, shoal):  # noqa: F811
+def api(daemon, shoal):
     shoal("swarm", "init", "--advertise-addr", "127.0.0.1")
     return Api(daemon)
 

@@ -5,27 +5,23 @@ also beyond what is kept at once (LIMIT_LIST_SPECS).
 
 import sys
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import TOP
+from enginelib import TOP
 
 sys.path.insert(0, str(TOP / "bench"))
 sys.dont_write_bytecode = True
 
 from engines import Api, wait_until  # noqa: E402
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
+pytestmark = needs.ENGINE
 
 SERVICES, EACH = 1100, 2  # more specifications than are kept
 
 
 @pytest.fixture(scope="module", name="api")
-def api_fixture(daemon):
-    daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr",
-                  "127.0.0.1:2377")
-    yield Api(daemon.sock)
-    daemon.docker("swarm", "leave", "--force")
+def api_fixture(swarm):
+    return Api(swarm.sock)
 
 
 def test_each_task_has_its_own_specification(api):

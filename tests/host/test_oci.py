@@ -1,63 +1,23 @@
 """shoal-oci's commands with real containers: needs root, a static busybox and the built command."""
 
-import array
 import json
 import os
 import pathlib
 import pty
-import select
 import shutil
 import signal
-import socket
 import subprocess
 import time
 
-import pytest
-
+import needs
 import ocilib
+import pytest
 import shimlib
-from ocilib import OCI, Runtime, groups
-from test_shim import host_mounts, is_gone
+from ocilib import OCI, SLEEP, Runtime, console_of, groups, read_until, receive_console, runtime_at, terminal
+from shimlib import is_gone
+from waiting import wait_for
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not OCI.exists() or not os.path.exists("/bin/busybox"),
-    reason="needs root, busybox-static and a built shoal-oci")
-SLEEP = ["/bin/sleep", "1000"]
-
-
-@pytest.fixture(scope="session")
-def rootfs(tmp_path_factory):
-    return shimlib.make_rootfs(tmp_path_factory.mktemp("root"))
-
-
-def runtime_at(path, program):
-    mounts = host_mounts(path)
-    r = Runtime(path, program)
-    yield r
-    r.destroy()
-    assert not r.root.exists() or list(r.root.iterdir()) == []
-    assert groups("/*") == []
-    for group in groups(""):
-        group.rmdir()
-    assert host_mounts(path) == mounts
-
-
-@pytest.fixture
-def oci(tmp_path):
-    yield from runtime_at(tmp_path, OCI)
-
-
-@pytest.fixture(params=ocilib.programs(), ids=os.path.basename)
-def each(request, tmp_path):
-    """shoal-oci, and runc beside it: what holds for both is what users rely on."""
-    yield from runtime_at(tmp_path, request.param)
-
-
-def wait_for(what, timeout=10):
-    end = time.monotonic() + timeout
-    while not what():
-        assert time.monotonic() < end, "it does not come"
-        select.select([], [], [], 0.01)
+pytestmark = needs.OCI
 
 
 # The life of a container
@@ -308,7 +268,7 @@ def test_names_of_signals(oci, rootfs, name, number):
 
 def test_kill_all_and_unknown_signals(each, rootfs):
     ident = each.start("sleep 1000 & sleep 1000 & wait", rootfs)
-    wait_for(lambda: len(each.call("ps", "-f", "json", ident).json()) == 3)
+    wait_for("three processes", lambda: len(each.call("ps", "-f", "json", ident).json()) == 3)
     pids = each.call("ps", "-f", "json", ident).json()
     assert each.call("kill", ident, "NOSUCH", check=False).code == 1
     each.call("kill", "--all", ident, "KILL")
@@ -320,7 +280,7 @@ def test_kill_without_a_pid_namespace_takes_all_along(oci, rootfs):
         spec["linux"]["namespaces"] = [n for n in spec["linux"]["namespaces"]
                                        if n["type"] != "pid"]
     ident = oci.start("sleep 1000 & sleep 1000 & wait", rootfs, no_pid)
-    wait_for(lambda: len(oci.call("ps", "-f", "json", ident).json()) == 3)
+    wait_for("three processes", lambda: len(oci.call("ps", "-f", "json", ident).json()) == 3)
     pids = oci.call("ps", "-f", "json", ident).json()
     oci.call("kill", ident, "KILL")
     assert all(is_gone(p) for p in pids)
@@ -393,41 +353,6 @@ def test_no_descriptor_of_the_host_is_seen_inside(oci, rootfs):
             spec["process"]["cwd"] = "/proc/self/fd/%d" % n
         r = oci.run("cat /etc/passwd | head -1; ls ../../..", rootfs, cwd)
         assert r.code != 0
-
-
-def receive_console(path):
-    s = socket.socket(socket.AF_UNIX)
-    s.bind(str(path))
-    s.listen(1)
-    return s
-
-
-def console_of(listener):
-    listener.settimeout(20)
-    c, _ = listener.accept()
-    _, anc, _, _ = c.recvmsg(100, 100)
-    fds = array.array("i")
-    fds.frombytes(anc[0][2][:4])
-    c.close()
-    listener.close()
-    return fds[0]
-
-
-def read_until(fd, word, timeout=10):
-    text = b""
-    end = time.monotonic() + timeout
-    while word not in text:
-        assert select.select([fd], [], [], max(0, end - time.monotonic()))[0], text
-        try:
-            text += os.read(fd, 4096)
-        except OSError:
-            break
-    return text
-
-
-def terminal(spec):
-    spec["process"]["terminal"] = True
-    spec["process"]["consoleSize"] = {"height": 33, "width": 77}
 
 
 def test_console_socket(each, rootfs):
@@ -622,7 +547,7 @@ def test_a_terminal_of_exec_is_no_file_of_the_container(oci, rootfs):
         spec["mounts"] = [m for m in spec["mounts"] if m["type"] != "devpts"]
     ident = oci.start("rm -f /dev/ptmx; mkfifo /dev/ptmx; mkdir -p /dev/pts; mkfifo /dev/pts/ptmx;"
                       "sleep 1000", rootfs, no_devpts)
-    wait_for(lambda: oci.call("exec", ident, "test", "-p", "/dev/pts/ptmx", check=False).code == 0)
+    wait_for("the pipe is there", lambda: oci.call("exec", ident, "test", "-p", "/dev/pts/ptmx", check=False).code == 0)
     r = oci.call("exec", "-t", ident, "tty", check=False)
     assert r.code == 255 and "cannot open a terminal" in r.err
 
@@ -769,7 +694,7 @@ def test_the_program_cannot_be_written_through_proc(oci, rootfs, tmp_path):
         done
         cp /tmp/why /tmp/done; sleep 1000""", root, powerful)
     assert attacked.call("exec", ident, "/entry", check=False).code == 1
-    wait_for(lambda: (root / "tmp/done").exists())
+    wait_for("it is done", lambda: (root / "tmp/done").exists())
     assert not (root / "tmp/result").exists()
     assert copy.read_bytes() == before
 

@@ -8,17 +8,14 @@ import shutil
 import socket
 import subprocess
 
-import pytest
-
+import needs
 import ocilib
-from ocilib import OCI
-from test_oci import SLEEP, rootfs, runtime_at, terminal  # noqa: F401 (fixture)
-from test_oci_hooks import KINDS
-from test_shim import is_gone
+import pytest
+from ocilib import OCI, SLEEP, runtime_at, terminal
+from shimlib import is_gone
+from speclib import KINDS
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not OCI.exists() or not os.path.exists("/bin/busybox"),
-    reason="needs root, busybox-static and a built shoal-oci")
+pytestmark = needs.OCI
 # crun refuses a hybrid host that has a controller in the tree of v2: it does not see that tree.
 CRUN = """#!/bin/sh
 exec unshare -m sh -c 'if mountpoint -q /sys/fs/cgroup/unified; then umount /sys/fs/cgroup/unified; fi

@@ -4,18 +4,14 @@ fails."""
 import json
 import os
 
-import pytest
-
+import needs
 import ocilib
-from ocilib import OCI
-from test_oci import SLEEP, each, oci, rootfs  # noqa: F401 (fixtures)
-from test_oci_spec import mounting, setter
-from test_shim import is_gone
+import pytest
+from ocilib import OCI, SLEEP
+from shimlib import is_gone
+from speclib import KINDS, mounting, setter
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not OCI.exists() or not os.path.exists("/bin/busybox"),
-    reason="needs root, busybox-static and a built shoal-oci")
-KINDS = ["prestart", "createRuntime", "createContainer", "startContainer", "poststart", "poststop"]
+pytestmark = needs.OCI
 
 
 def test_hooks_are_run_in_order_with_the_state(each, rootfs):

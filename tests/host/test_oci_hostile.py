@@ -8,15 +8,13 @@ import random
 import resource
 import subprocess
 
+import needs
 import pytest
-import test_oci
-from ocilib import OCI, groups
-from test_oci import SLEEP, wait_for
-from test_shim import is_gone
+from ocilib import OCI, SLEEP, groups
+from shimlib import is_gone
+from waiting import wait_for
 
-pytestmark = test_oci.pytestmark
-oci = test_oci.oci
-rootfs = test_oci.rootfs
+pytestmark = needs.OCI
 
 
 def left(oci, ident):
@@ -133,6 +131,6 @@ def test_a_creator_killed_at_any_moment(oci, rootfs):
         p.wait()
         pids = [int(x) for g in groups("/" + ident) for x in (g / "cgroup.procs").read_text().split()]
         oci.call("delete", "--force", ident)
-        wait_for(lambda ident=ident: not left(oci, ident))
+        wait_for("nothing is left", lambda ident=ident: not left(oci, ident))
         assert all(is_gone(x) for x in pids)
     assert ended > 3, "hardly one was killed while at work"

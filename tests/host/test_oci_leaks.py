@@ -9,15 +9,12 @@ import shutil
 import signal
 import subprocess
 
-import pytest
-
 import ocilib
+import pytest
 import shimlib
-import test_api_engine
-from ocilib import OCI
-from test_oci import SLEEP, console_of, oci, read_until, receive_console, runtime_at, terminal, wait_for  # noqa: F401
-from test_oci import each  # noqa: F401 (fixture)
-from test_api_engine import IMAGE, daemon, name  # noqa: F401 (fixture)
+from enginelib import IMAGE
+from ocilib import OCI, SLEEP, console_of, read_until, receive_console, terminal
+from waiting import wait_for
 
 TOOL = shimlib.BUILD / "bin" / "leak-tool"
 SECRET = "secret-of-the-caller"  # of leak_tool.c
@@ -260,7 +257,7 @@ def test_a_process_on_its_way_in_shows_nothing_of_the_host(oci, rootfs, tmp_path
         return {int(x) for g in ocilib.groups("/" + ident)
                 for x in (pathlib.Path(g) / "cgroup.procs").read_text().split()}
     first = oci.state(ident)["pid"]
-    wait_for(lambda: pids() - {first})
+    wait_for("another process", lambda: pids() - {first}, every=0.01)
     lines = [words_of(pid).strip(b"\0") for pid in pids() - {first}]
     with open(tmp_path / ".pid", encoding="ascii") as f:
         f.read()
@@ -272,8 +269,8 @@ def test_a_process_on_its_way_in_shows_nothing_of_the_host(oci, rootfs, tmp_path
 def test_the_command_itself_still_shows_what_it_does(oci, rootfs):
     ident, path = oci.bundle(SLEEP, rootfs)
     p = oci.popen("run", "--bundle", path, ident)
-    wait_for(lambda: oci.call("state", ident, check=False).code == 0
-             and oci.state(ident)["status"] == "running")
+    wait_for("its state", lambda: oci.call("state", ident, check=False).code == 0
+             and oci.state(ident)["status"] == "running", every=0.01)
     shown = words_of(p.pid)
     # The container holds the ends of our pipes: it goes before they are read.
     oci.call("kill", ident, "KILL")

@@ -7,16 +7,14 @@ import pathlib
 import signal
 import subprocess
 
-import pytest
-
+import needs
 import ocilib
-from ocilib import OCI
-from test_oci import SLEEP, rootfs, wait_for  # noqa: F401 (fixture)
-from test_oci_spec import namespace, without
+import pytest
+from ocilib import OCI, SLEEP
+from speclib import namespace, without
+from waiting import wait_for
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not OCI.exists() or not os.path.exists("/bin/busybox"),
-    reason="needs root, busybox-static and a built shoal-oci")
+pytestmark = needs.OCI
 
 
 def holder(setup="true", propagation="private", begin=()):
@@ -78,7 +76,7 @@ def test_the_life_of_a_container_without_a_mount_namespace(oci, host, rootfs):
     out = oci.call("exec", ident, "/bin/sh", "-c", "ls -d /home /etc/plain 2>/dev/null; pwd")
     assert out.out.split() == ["/etc/plain", "/"]
     oci.call("kill", ident, "KILL")
-    wait_for(lambda: oci.state(ident)["status"] == "stopped")
+    wait_for("it has stopped", lambda: oci.state(ident)["status"] == "stopped")
     oci.call("delete", ident)
     assert mounts(host) == before
 
@@ -91,7 +89,7 @@ def test_a_creator_that_is_killed_leaves_no_mounts(oci, host, rootfs, tmp_path):
     before = mounts(host)
     ident, path = oci.bundle(SLEEP, rootfs, change)
     p = oci.popen("create", "--bundle", path, ident)
-    wait_for((tmp_path / "hook").exists)
+    wait_for("the hook has run", (tmp_path / "hook").exists)
     assert mounts(host) != before
     p.kill()
     p.communicate()

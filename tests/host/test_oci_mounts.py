@@ -5,16 +5,13 @@ import pathlib
 import shutil
 import subprocess
 
+import needs
 import pytest
-
 import shimlib
-from ocilib import OCI
-from test_oci import SLEEP, each, oci, rootfs  # noqa: F401 (fixtures)
-from test_oci_spec import both, mounting, setter
+from ocilib import OCI, SLEEP
+from speclib import both, mounting, setter
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not OCI.exists() or not os.path.exists("/bin/busybox"),
-    reason="needs root, busybox-static and a built shoal-oci")
+pytestmark = needs.OCI
 
 
 def test_binds_of_files_and_folders(each, rootfs, tmp_path):

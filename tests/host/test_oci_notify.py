@@ -10,18 +10,14 @@ import socket
 import stat
 import subprocess
 
+import needs
 import pytest
+import shimlib
+from ocilib import OCI, SLEEP, write_args
+from shimlib import is_gone
+from waiting import wait_for
 
-import test_oci
-import test_oci_spec
-from ocilib import OCI
-from test_oci import SLEEP, wait_for
-from test_shim import is_gone
-
-pytestmark = test_oci.pytestmark
-oci = test_oci.oci
-each = test_oci.each
-ordinary = test_oci_spec.ordinary
+pytestmark = needs.OCI
 
 # busybox has no client for datagrams of Unix sockets.
 SPEAKER = r"""
@@ -59,7 +55,7 @@ def speaker(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def rootfs(tmp_path_factory, speaker):
-    path = test_oci.shimlib.make_rootfs(tmp_path_factory.mktemp("root"))
+    path = shimlib.make_rootfs(tmp_path_factory.mktemp("root"))
     shutil.copy(speaker, path / "bin/say")
     return path
 
@@ -145,7 +141,7 @@ def test_a_container_that_never_says_it(oci, rootfs, manager):
     oci.create(ident, path, env=manager.env)
     pid = oci.state(ident)["pid"]
     p = oci.popen("start", ident, env=manager.env)
-    wait_for(lambda: oci.state(ident)["status"] == "running")
+    wait_for("it runs", lambda: oci.state(ident)["status"] == "running")
     oci.call("pause", ident)
     oci.call("resume", ident)
     assert p.poll() is None
@@ -243,7 +239,7 @@ def test_an_ordinary_user(ordinary, speaker):
     shutil.copy(speaker, base / "b/rootfs/bin/say")
     manager = Manager(base / "host.sock")
     os.chmod(manager.path, 0o777)
-    test_oci_spec.write_args(ordinary, "/bin/sh", "-c", "say READY=1; exec sleep 1000")
+    write_args(ordinary, "/bin/sh", "-c", "say READY=1; exec sleep 1000")
     env = {"XDG_RUNTIME_DIR": str(base / "x"), "PATH": os.environ["PATH"],
            "NOTIFY_SOCKET": manager.path}
     words = ["setpriv", "--reuid", "12345", "--regid", "12345", "--clear-groups", str(base / "oci")]

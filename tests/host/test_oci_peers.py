@@ -3,23 +3,20 @@ what happens to a container in the course of its life."""
 
 import concurrent.futures
 import os
-import pathlib
 import shutil
 import subprocess
 
-import pytest
-
+import needs
 import ocilib
 import peercases
 import peerlib
-from ocilib import OCI
-from peerlib import IMAGE, wait_for
-from test_oci import read_until, rootfs  # noqa: F401 (fixture)
-from test_shim import is_gone
+import pytest
+from ocilib import read_until
+from peerlib import IMAGE
+from shimlib import is_gone
+from waiting import wait_for
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not OCI.exists() or not os.path.exists("/bin/busybox"),
-    reason="needs root, busybox-static and a built shoal-oci")
+pytestmark = needs.OCI
 KINDS = {"docker": (peerlib.Docker, "dockerd"), "podman": (peerlib.Podman, "podman")}
 
 
@@ -86,7 +83,6 @@ def run_case(e, case):
                  **({"input": case.stdin} if case.stdin else {}))
 
 
-
 # Lives
 
 
@@ -118,7 +114,7 @@ def test_exec(engine, box):
         assert run(box, program, check=False).code == code, program
     assert run(box, "sh", "-c", "kill -9 $$", check=False).code == 137
     run("-d", box, "sh", "-c", "echo done > /detached")
-    wait_for(lambda: run(box, "cat", "/detached", check=False).out == "done\n")
+    wait_for("the detached one is done", lambda: run(box, "cat", "/detached", check=False).out == "done\n")
 
 
 def test_exec_with_a_terminal_of_the_user(engine, box):
@@ -177,9 +173,9 @@ def test_signals(engine):
     engine.start("sig", IMAGE, "/bin/sh", "-c", "trap 'echo usr1' USR1; trap 'echo term' TERM; "
                  "echo up; while :; do sleep 0.05; done")
     logs = lambda: engine.call("logs", "sig").out
-    wait_for(lambda: "up" in logs())
+    wait_for("it is up", lambda: "up" in logs())
     engine.call("kill", "-s", "USR1", "sig")
-    wait_for(lambda: "usr1" in logs())
+    wait_for("the signal is logged", lambda: "usr1" in logs())
     engine.call("stop", "-t", "1", "sig")
     assert "term" in logs() and engine.show("sig", ".State.ExitCode") == "137"
     engine.remove("sig")
@@ -232,14 +228,14 @@ def test_the_namespaces_of_another(engine, box):
 
 def test_restarts(engine):
     engine.start("again", "--restart", "on-failure:2", IMAGE, "/bin/sh", "-c", "echo run; exit 1")
-    wait_for(lambda: engine.call("logs", "again").out.count("run") == 3)
-    wait_for(lambda: engine.show("again", ".State.Status") == "exited")
+    wait_for("three runs", lambda: engine.call("logs", "again").out.count("run") == 3)
+    wait_for("it has exited", lambda: engine.show("again", ".State.Status") == "exited")
     engine.remove("again")
 
 
 def test_out_of_memory_is_told(engine):
     engine.start("oom", "-m", "16m", "--memory-swap", "16m", IMAGE, "tail", "/dev/zero")
-    wait_for(lambda: engine.show("oom", ".State.Status") == "exited")
+    wait_for("it has exited", lambda: engine.show("oom", ".State.Status") == "exited")
     assert engine.show("oom", ".State.ExitCode") == "137"
     # Of hosts with control groups v1 only dockerd is told by the kernel in time, always.
     assert engine.show("oom", ".State.OOMKilled") == "true" or engine.name == "podman"
@@ -251,9 +247,9 @@ def test_health(engine):
         pytest.skip("podman's health checks are timers of systemd")
     engine.start("well", "--health-cmd", "test -e /ok || exit 1", "--health-interval", "100ms",
                  "--health-retries", "1", IMAGE, "/bin/sleep", "1000")
-    wait_for(lambda: engine.show("well", ".State.Health.Status") == "unhealthy")
+    wait_for("unhealthy", lambda: engine.show("well", ".State.Health.Status") == "unhealthy")
     engine.call("exec", "well", "touch", "/ok")
-    wait_for(lambda: engine.show("well", ".State.Health.Status") == "healthy")
+    wait_for("healthy", lambda: engine.show("well", ".State.Health.Status") == "healthy")
     engine.remove("well")
 
 
@@ -300,7 +296,7 @@ def test_containerd(engines, rootfs):
     assert ctr(e, "task", "resume", "two").returncode == 0
     assert b"pids.current" in ctr(e, "task", "metrics", "two").stdout
     assert ctr(e, "task", "kill", "-s", "SIGKILL", "two").returncode == 0
-    wait_for(lambda: b"STOPPED" in ctr(e, "task", "ls").stdout)
+    wait_for("it has stopped", lambda: b"STOPPED" in ctr(e, "task", "ls").stdout)
     assert ctr(e, "task", "rm", "two").returncode in (0, 137)
     assert ctr(e, "c", "rm", "two").returncode == 0
 

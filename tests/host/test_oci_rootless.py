@@ -6,12 +6,12 @@ import pathlib
 import shutil
 import subprocess
 
+import needs
 import pytest
-import test_oci
+from enginelib import TOP
 from ocilib import OCI
-from test_oci_umoci import TOP
 
-pytestmark = test_oci.pytestmark
+pytestmark = needs.OCI
 
 UID = 12346
 NAME = "shoal-test"

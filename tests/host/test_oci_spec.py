@@ -11,55 +11,15 @@ import socket
 import subprocess
 import threading
 
-import pytest
-
+import needs
 import ocilib
+import pytest
 import shimlib
-from ocilib import OCI
-from test_oci import SLEEP, each, oci, rootfs, wait_for  # noqa: F401 (fixtures)
+from ocilib import OCI, SLEEP, write_args
+from speclib import both, mounting, namespace, seccomp, setter, without
+from waiting import wait_for
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not OCI.exists() or not os.path.exists("/bin/busybox"),
-    reason="needs root, busybox-static and a built shoal-oci")
-
-
-def setter(path, value):
-    """A change of the configuration: "process.user.uid" and what it is to be."""
-    def change(spec):
-        *way, last = path.split(".")
-        for key in way:
-            spec = spec.setdefault(key, {})
-        spec[last] = value
-    return change
-
-
-def both(*changes):
-    def change(spec):
-        for c in changes:
-            c(spec)
-    return change
-
-
-def mounting(destination, options=(), **members):
-    def change(spec):
-        spec["mounts"].append({"destination": destination, "options": list(options), **members})
-    return change
-
-
-def namespace(kind, path=None):
-    def change(spec):
-        spaces = [n for n in spec["linux"]["namespaces"] if n["type"] != kind]
-        spec["linux"]["namespaces"] = spaces + [
-            {"type": kind, **({"path": str(path)} if path else {})}]
-    return change
-
-
-def without(*kinds):
-    def change(spec):
-        spec["linux"]["namespaces"] = [n for n in spec["linux"]["namespaces"]
-                                       if n["type"] not in kinds]
-    return change
-
+pytestmark = needs.OCI
 
 BASE = 100000
 
@@ -189,7 +149,7 @@ def test_without_a_process_it_can_be_created_and_not_started(oci, rootfs):
     assert oci.call("exec", ident, "/bin/sh", "-c", "pwd; hostname").out.split() == [
         "/", ident[:12]]
     oci.call("kill", ident, "KILL")
-    wait_for(lambda: oci.state(ident)["status"] == "stopped")
+    wait_for("it has stopped", lambda: oci.state(ident)["status"] == "stopped")
     oci.call("delete", ident)
     assert ocilib.groups("/" + ident) == []
 
@@ -459,11 +419,6 @@ def test_a_link_for_dev_is_not_followed(oci, tmp_path):
 # Seccomp
 
 
-def seccomp(*rules, default="SCMP_ACT_ALLOW", **members):
-    return setter("linux.seccomp", {"defaultAction": default, "architectures": ["SCMP_ARCH_X86_64"],
-                                    "syscalls": list(rules), **members})
-
-
 def test_seccomp(each, rootfs):
     out = each.output("mkdir /tmp/d 2>&1; chmod 600 /bin/sh 2>/dev/null || echo refused; "
                       "grep -w Seccomp /proc/self/status", rootfs, seccomp(
@@ -695,42 +650,6 @@ def test_an_oom_kill_ends_it_with_137(each, rootfs):
 # An ordinary user
 
 
-@pytest.fixture
-def ordinary():
-    """What a user who is not root has: the command, a bundle, a folder for states."""
-    base = pathlib.Path("/var/tmp/shoal-oci-user-%d" % os.getpid())
-    base.mkdir(mode=0o755)
-    shutil.copy(OCI, base / "oci")
-    (base / "b").mkdir()
-    (base / "x").mkdir()
-    shimlib.make_rootfs(base / "b/rootfs")
-    for p in [base, *base.rglob("*")]:
-        os.lchown(p, 12345, 12345)
-
-    def call(*argv, check=True, before=(), **kw):
-        r = subprocess.run(
-            [*before, "setpriv", "--reuid", "12345", "--regid", "12345", "--clear-groups", base / "oci",
-             *map(str, argv)], env={"XDG_RUNTIME_DIR": str(base / "x"), "PATH": os.environ["PATH"]},
-            cwd=base / "b", stdin=subprocess.DEVNULL, check=False, timeout=60,
-            **{"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, **kw})
-        assert not check or r.returncode == 0, r.stderr
-        return r.stdout.decode() if r.stdout is not None else ""
-
-    call("spec", "--rootless")
-    spec = json.loads((base / "b/config.json").read_text())
-    spec["process"]["terminal"] = False
-    call.base, call.spec = base, spec
-    yield call
-    call("delete", "--force", "u", check=False)
-    assert list((base / "x/shoal-oci").iterdir()) == []
-    shutil.rmtree(base)
-
-
-def write_args(ordinary, *args):
-    ordinary.spec["process"]["args"] = list(args)
-    (ordinary.base / "b/config.json").write_text(json.dumps(ordinary.spec))
-
-
 def test_an_ordinary_user_runs_a_container(ordinary):
     write_args(ordinary, "/bin/sh", "-c", "id -u; cat /proc/self/uid_map; echo x > /dev/null; "
                "echo $$; touch /x 2>/dev/null || echo ro; grep NoNew /proc/self/status")
@@ -757,5 +676,5 @@ def test_the_life_of_an_ordinary_users_container(ordinary):
     assert json.loads(ordinary("state", "u"))["status"] == "running"
     assert ordinary("exec", "u", "sh", "-c", "id -u; cat /proc/1/comm").split() == ["0", "sleep"]
     ordinary("kill", "u", "KILL")
-    wait_for(lambda: json.loads(ordinary("state", "u"))["status"] == "stopped")
+    wait_for("it has stopped", lambda: json.loads(ordinary("state", "u"))["status"] == "stopped")
     ordinary("delete", "u")

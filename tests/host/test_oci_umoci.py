@@ -2,20 +2,18 @@
 
 import json
 import os
-import pathlib
 import pty
 import shutil
 import subprocess
 
+import needs
 import pytest
-import test_oci
+from enginelib import TOP
 from ocilib import OCI
-from test_oci import wait_for
+from waiting import wait_for
 
-pytestmark = test_oci.pytestmark
-oci = test_oci.oci
+pytestmark = needs.OCI
 
-TOP = pathlib.Path(__file__).resolve().parents[2]
 USER = "12345"
 AS_USER = ["setpriv", "--reuid", USER, "--regid", USER, "--clear-groups"]
 
@@ -71,7 +69,7 @@ def test_a_bundle_of_umoci(oci, layout, tmp_path):
     oci.call("start", "umoci-life")
     assert oci.call("exec", "umoci-life", "hostname").out == "umoci-default\n"
     oci.call("kill", "umoci-life", "KILL")
-    wait_for(lambda: oci.state("umoci-life")["status"] == "stopped")
+    wait_for("it has stopped", lambda: oci.state("umoci-life")["status"] == "stopped")
     oci.call("delete", "umoci-life")
 
 

@@ -9,15 +9,13 @@ import threading
 import time
 from pathlib import Path
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE, docker_sdk
+from enginelib import IMAGE, docker_sdk
 
 ARGS = 1024  # LIMIT_PS_ARGS
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 
 def state(daemon, name):

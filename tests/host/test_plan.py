@@ -6,15 +6,15 @@ check index refuses once the state has moved.
 import json
 import subprocess
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import BUILD, IMAGE
-from test_service_update import inspect, shoal, swarm_fixture, wait_until, web_fixture  # noqa: F401
+import servicelib
+from enginelib import BUILD, IMAGE
+from servicelib import inspect, shoal
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-swarm = swarm_fixture
-web = web_fixture
+pytestmark = needs.ENGINE
+web = servicelib.web
 
 
 def plan(swarm, *args):
@@ -34,7 +34,7 @@ def settled(swarm):
     def same():
         last.append(plan(swarm)["Index"])
         return len(last) > 5 and len(set(last[-5:])) == 1
-    wait_until(same)
+    wait_for("nothing changes any more", same)
     return last[-1]
 
 
@@ -116,7 +116,7 @@ def test_a_stack_is_planned_and_deployed(swarm):
         assert counts(again) == [0, 0, 2, 0, 0]
     finally:
         swarm.docker("stack", "rm", "st")
-        wait_until(lambda: "st_" not in swarm.docker("network", "ls", "--format", "{{.Name}}"))
+        wait_for("its networks are gone", lambda: "st_" not in swarm.docker("network", "ls", "--format", "{{.Name}}"))
 
 
 def test_a_rebalance_is_asked_for(swarm, web):
@@ -135,4 +135,4 @@ def test_a_rebalance_is_asked_for(swarm, web):
         assert done.returncode == 1 and "only works for replicated services" in done.stderr
     finally:
         swarm.docker("service", "rm", "all")
-        wait_until(lambda: "all." not in swarm.docker("ps", "-a", "--format", "{{.Names}}"))
+        wait_for("its containers are gone", lambda: "all." not in swarm.docker("ps", "-a", "--format", "{{.Names}}"))

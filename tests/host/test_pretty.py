@@ -7,18 +7,22 @@ import re
 import shutil
 import subprocess
 
+import clilib
 import pytest
-from test_cli_daemon import IMAGE, SHOALD, Bridged, daemon, shoal, wait_for  # noqa: F401
+from clilib import IMAGE
+from shoaldlib import SHOALD
 
 DOCKER = shutil.which("docker")
 
 pytestmark = pytest.mark.skipif(
     os.geteuid() != 0 or not SHOALD.exists() or not DOCKER,
     reason="needs root, the docker CLI and a built shoald")
+daemon = clilib.daemon
+shoal = clilib.shoal
 
 
 @pytest.fixture(scope="module")
-def swarm(shoal):  # noqa: F811
+def swarm(shoal):
     shoal("swarm", "init", "--advertise-addr", "127.0.0.1")
     return shoal
 

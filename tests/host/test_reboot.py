@@ -10,17 +10,14 @@ import subprocess
 import time
 from pathlib import Path
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
-from test_daemon_killed import shims, state, wait_until
-from test_health import wait_for
-from test_service_health import tasks
-from test_shim import is_gone
+from enginelib import IMAGE, shims, state
+from servicelib import tasks
+from shimlib import is_gone
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 WAITS = "echo ready; while :; do sleep 0.05; done"
 
@@ -56,20 +53,20 @@ def is_removed(group):
 def boot(daemon):
     shutil.rmtree(daemon.root / "exec")
     for group in Path("/sys/fs/cgroup").glob(f"*/{daemon.cgroup}/*/"):
-        wait_until(lambda g=group: is_removed(g))
+        wait_for("the group is removed", lambda g=group: is_removed(g), 60)
     daemon.start()
 
 
 def run(daemon, name, script, *options):
     daemon.docker("run", "-d", "--name", name, *options, IMAGE, "sh", "-c", script)
-    wait_until(lambda: "ready" in daemon.docker("logs", name))
+    wait_for("it is ready", lambda: "ready" in daemon.docker("logs", name), 60)
 
 
 @pytest.mark.parametrize("log", ["json-file", "none"])
 def test_a_clean_end_stays_one_and_is_not_started_again(daemon, name, log):
     daemon.docker("run", "-d", "--name", name, "--restart", "on-failure", "--log-driver", log, IMAGE,
                   "sh", "-c", "trap 'exit 0' TERM; touch /tmp/up; " + WAITS)
-    wait_until(lambda: daemon.run("exec", name, "test", "-e", "/tmp/up").returncode == 0)
+    wait_for("it is up", lambda: daemon.run("exec", name, "test", "-e", "/tmp/up").returncode == 0, 60)
     shut_down(daemon)
     boot(daemon)
     seen = state(daemon, name)
@@ -89,7 +86,7 @@ def test_policies_hold_and_an_old_status_is_not_taken_for_the_last(daemon, name)
     run(daemon, name, "trap 'exit 0' TERM; " + WAITS, "--restart", "always")
     shut_down(daemon)
     boot(daemon)
-    wait_until(lambda: state(daemon, name)["Status"] == "running")
+    wait_for("it runs", lambda: state(daemon, name)["Status"] == "running", 60)
     daemon.docker("update", "--restart", "no", name)
     shut_down(daemon, signal.SIGKILL)
     boot(daemon)
@@ -103,7 +100,7 @@ def test_secrets_stay_until_the_end_and_a_task_that_ended_well_has_not_failed(da
     daemon.docker("service", "create", "-d", "--name", name, "--secret", name, "--mount",
                   f"type=bind,source={tmp_path},target=/out", IMAGE, "sh", "-c",
                   f"trap 'cat /run/secrets/{name} > /out/seen; exit 0' TERM; touch /out/up; {WAITS}")
-    wait_until((tmp_path / "up").exists)
+    wait_for("it is up", (tmp_path / "up").exists, 60)
     wait_for("running", lambda: [t for t in tasks(daemon, name) if t["Status"]["State"] == "running"])
     shut_down(daemon)
     assert (tmp_path / "seen").read_text() == "hidden"

@@ -1,12 +1,10 @@
 """What could never be started is refused when it is made, in its user's words; the rest starts."""
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
+from enginelib import IMAGE
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 
 @pytest.mark.parametrize("options, words", [

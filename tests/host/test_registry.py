@@ -12,6 +12,7 @@ import time
 import pytest
 import registrylib
 from registrylib import PASSWORD, USER, Authority, Host, Registry, Tokens, events, htpasswd, make_image
+from waiting import wait_for
 
 pytestmark = registrylib.pytestmark
 OUTSIDE = "10.99.0.1"  # no address of this machine's own, in the eyes of the daemon
@@ -239,9 +240,7 @@ def reload(host, **settings):
     begun = time.time()
     host.configure(**settings)
     host.process.send_signal(signal.SIGHUP)
-    end = time.monotonic() + 20
-    while not events(host, begun, event="reload"):
-        assert time.monotonic() < end
+    wait_for("the settings are read", lambda: events(host, begun, event="reload"))
 
 
 def info(host):
@@ -266,9 +265,7 @@ def test_settings_are_read_again(host):
     # What cannot be read leaves everything as it was.
     (host.root / "daemon.json").write_text('{"registry-mirrors": ["nowhere"]}')
     host.process.send_signal(signal.SIGHUP)
-    end = time.monotonic() + 20
-    while "the settings stay as they were" not in host.log.read_text():
-        assert time.monotonic() < end
+    wait_for("a line in the log", lambda: "the settings stay as they were" in host.log.read_text())
     assert info(host)["NoProxy"] == OUTSIDE
     host.configure()
 
@@ -292,7 +289,7 @@ def a_swarm(host):
     host.docker("swarm", "init", "--advertise-addr", "127.0.0.1")
     yield host
     host.docker("swarm", "leave", "--force")
-    registrylib.wait_until("no containers", lambda: not host.docker("ps", "-aq"))
+    wait_for("no containers", lambda: not host.docker("ps", "-aq"))
 
 
 def test_services_bring_the_login(swarm, tmp_path):
@@ -301,7 +298,7 @@ def test_services_bring_the_login(swarm, tmp_path):
     swarm.shoal("login", "-u", USER, "-p", PASSWORD, swarm.token.name)
     once = ["--mode", "replicated-job", "-d"]
     swarm.shoal("service", "create", "--name", "without", *once, name)
-    registrylib.wait_until("a refusal",
+    wait_for("a refusal",
                            lambda: "denied" in swarm.shoal("service", "ps", "--no-trunc", "without").stdout)
     swarm.shoal("service", "update", "-d", "--with-registry-auth", "--image", name, "without")
     swarm.shoal("service", "create", "--name", "with", "--with-registry-auth", *once, name)
@@ -309,4 +306,4 @@ def test_services_bring_the_login(swarm, tmp_path):
         "image": name, "deploy": {"mode": "replicated-job"}}}}))
     swarm.shoal("stack", "deploy", "-d", "--with-registry-auth", "-c", tmp_path / "c.yaml", "s")
     for service in ("with", "without", "s_a"):
-        registrylib.wait_until(service, lambda s=service: "Complete" in swarm.shoal("service", "ps", s).stdout)
+        wait_for(service, lambda s=service: "Complete" in swarm.shoal("service", "ps", s).stdout)

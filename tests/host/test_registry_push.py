@@ -13,8 +13,8 @@ import time
 import pytest
 import registrylib
 from fakeregistry import FakeRegistry
-from registrylib import (PASSWORD, USER, Authority, Host, Registry, Tokens, events, htpasswd, make_image, make_layers,
-                         wait_until)
+from registrylib import PASSWORD, USER, Authority, Host, Registry, Tokens, events, htpasswd, make_image, make_layers
+from waiting import wait_for
 
 pytestmark = registrylib.pytestmark
 
@@ -242,7 +242,7 @@ def test_no_more_at_once_than_is_set(host, wild):
     begun = time.time()
     host.configure(**{"max-concurrent-uploads": 2, "max-concurrent-downloads": 2})
     host.process.send_signal(signal.SIGHUP)
-    wait_until("the settings", lambda: events(host, begun, event="reload"))
+    wait_for("the settings", lambda: events(host, begun, event="reload"))
     wild.image("1", layers=[100_000 + i for i in range(6)])
     name = f"{wild.name}/x:1"
     together = most_at_once(wild, lambda request, kind, name: len(wild.blobs.get(name, b"")) > 50_000)

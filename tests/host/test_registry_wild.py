@@ -11,8 +11,10 @@ import time
 
 import pytest
 import registrylib
+from enginelib import BUILD
 from fakeregistry import INDEX, FakeRegistry, digest, layer_tar
 from registrylib import Host, random_bytes
+from waiting import wait_for
 
 pytestmark = registrylib.pytestmark
 BIG = 3_000_000
@@ -227,7 +229,7 @@ def test_a_client_that_leaves(host):
         return True
     host.wild.rules = [drip]
     # pylint: disable-next=consider-using-with
-    client = subprocess.Popen([registrylib.test_api_engine.BUILD / "bin" / "shoal", "-H", f"unix://{host.sock}",
+    client = subprocess.Popen([BUILD / "bin" / "shoal", "-H", f"unix://{host.sock}",
                                "pull", f"{host.wild.name}/x:1"], stdout=subprocess.DEVNULL)
     assert began.wait(30)
     client.kill()
@@ -439,15 +441,15 @@ def test_a_daemon_that_is_killed(host):
         client = subprocess.Popen(["docker", "-H", f"unix://{host.sock}", "pull", f"{host.wild.name}/x:1"],
                                   env={"PATH": "/usr/bin:/bin:/usr/local/bin"}, stdout=subprocess.DEVNULL,
                                   stderr=subprocess.DEVNULL)
-        while not reached.wait(0.01) and client.poll() is None:
-            pass
+        wait_for("so much is sent, or all", lambda r=reached, c=client: r.wait(0.01) or c.poll() is not None, 120,
+                 every=0)
         host.process.kill()
         host.process.wait()
         client.wait(30)
         host.start()
         there = host.images()
         assert there in ([], [f"{host.wild.name}/x:1"])
-        registrylib.wait_until("nothing that was begun is left", lambda: not host.leftovers())
+        wait_for("nothing that was begun is left", lambda: not host.leftovers())
         assert len(layers(host)) == (len(sizes) if there else 0)
         if there:
             host.forget(*there)

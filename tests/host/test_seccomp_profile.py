@@ -5,13 +5,11 @@ kernel and architecture, what is executed in the container, and what is refused 
 
 import json
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
+from enginelib import IMAGE
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 CHMOD = {"names": ["chmod", "fchmodat"], "action": "SCMP_ACT_ERRNO", "errnoRet": 39}
 TRY = ("sh", "-c", "chmod 700 /tmp 2>&1 | sed 's/.*: //'")

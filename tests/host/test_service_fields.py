@@ -8,25 +8,15 @@ import base64
 import json
 import os
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
-from test_health import wait_for
-from test_service_health import tasks
+from enginelib import IMAGE
+from servicelib import tasks
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE + [pytest.mark.usefixtures("swarm")]
 
 MIB = 1 << 20
-
-
-@pytest.fixture(scope="module", autouse=True)
-def swarm(daemon):
-    daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr",
-                  "127.0.0.1:2377")
-    yield
-    daemon.docker("swarm", "leave", "--force")
 
 
 @pytest.fixture

@@ -9,12 +9,13 @@ import json
 import re
 import struct
 
+import fakedaemon
+import needs
 import pytest
-import test_cli
-from test_cli import NODE, SERVICE, SHOAL, needs_docker, node, plain, run, service, task
+from fakedaemon import ANSWERS, NODE, SERVICE, SHOAL, Handler, node, plain, run, service, task
 
-pytestmark = [test_cli.pytestmark, needs_docker]
-daemon = test_cli.daemon
+pytestmark = needs.SHOAL + needs.DOCKER
+daemon = fakedaemon.daemon
 
 NOT_OURS = {"resolve-image",  # nodes ask the registry when they pull
             "external-ca"}
@@ -156,7 +157,7 @@ def rich(daemon, monkeypatch):
     found = service("web2", SERVICE, 2)
     found["Spec"] = RICH
     for key in ("web2", SERVICE):
-        monkeypatch.setitem(test_cli.ANSWERS, f"GET /services/{key}", copy.deepcopy(found))
+        monkeypatch.setitem(ANSWERS, f"GET /services/{key}", copy.deepcopy(found))
     return daemon
 
 
@@ -244,7 +245,7 @@ def test_options_of_the_log_without_a_driver(rich):
      "--dispatcher-heartbeat", "7s"],
 ], ids=["one", "many"])
 def test_the_swarm_is_updated_as_docker_does(daemon, monkeypatch, flags):
-    monkeypatch.setitem(test_cli.ANSWERS, "POST /swarm/update", None)
+    monkeypatch.setitem(ANSWERS, "POST /swarm/update", None)
     sent = []
     for program in ("docker", SHOAL):
         daemon.seen.clear()
@@ -263,7 +264,7 @@ def test_a_swarm_update_that_says_nothing(daemon):
 
 def test_a_stack_that_is_not_there(daemon, monkeypatch):
     for path in ("services", "tasks"):
-        monkeypatch.setitem(test_cli.ANSWERS, f"GET /{path}", [])
+        monkeypatch.setitem(ANSWERS, f"GET /{path}", [])
     for command in ("services", "ps"):
         theirs, ours = (run(program, daemon, "stack", command, "nope")
                         for program in ("docker", SHOAL))
@@ -293,16 +294,16 @@ def test_lists_of_tasks_are_dockers(daemon, monkeypatch, args):
     tasks = [task(f"t{i}" + "b" * 23, i, "running") for i in (10, 2)]
     tasks += [{**task(f"g{i}" + "b" * 23, 0, "running"), "NodeID": found[:25]}
               for i, found in enumerate(ids)]
-    monkeypatch.setitem(test_cli.ANSWERS, "GET /tasks", tasks)
+    monkeypatch.setitem(ANSWERS, "GET /tasks", tasks)
     for found in ids:
-        monkeypatch.setitem(test_cli.ANSWERS, f"GET /nodes/{found[:25]}",
+        monkeypatch.setitem(ANSWERS, f"GET /nodes/{found[:25]}",
                             node(found[:25], "h" + found[:2], False))
     theirs, ours = (run(program, daemon, *args) for program in ("docker", SHOAL))
     assert theirs.returncode == 0, theirs.stderr
     assert ours.stdout == theirs.stdout
 
 
-class LogHandler(test_cli.Handler):
+class LogHandler(Handler):
     LINE = ("com.docker.swarm.node.id=" + NODE + ",com.docker.swarm.service.id=" + SERVICE +
             ",com.docker.swarm.task.id=" + "t1" + "a" * 23 + ",tag=x,zone=b hello there\n").encode()
 
@@ -323,7 +324,7 @@ class LogHandler(test_cli.Handler):
 def test_lines_of_logs_are_dockers(daemon, monkeypatch, flags):
     monkeypatch.setattr(daemon, "RequestHandlerClass", LogHandler)
     found = task("t1" + "a" * 23, 7, "running")
-    monkeypatch.setitem(test_cli.ANSWERS, "GET /tasks/" + found["ID"], found)
+    monkeypatch.setitem(ANSWERS, "GET /tasks/" + found["ID"], found)
     theirs, ours = (run(program, daemon, "service", "logs", *flags, "web2")
                     for program in ("docker", SHOAL))
     assert theirs.stdout.endswith(" hello there\n"), theirs.stderr

@@ -5,22 +5,13 @@ healthy, one that becomes unhealthy has failed and is replaced, and the start pe
 
 import json
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
-from test_health import wait_for
+from enginelib import IMAGE
+from servicelib import tasks
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
-
-
-@pytest.fixture(scope="module", autouse=True)
-def swarm(daemon):
-    daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr",
-                  "127.0.0.1:2377")
-    yield
-    daemon.docker("swarm", "leave", "--force")
+pytestmark = needs.ENGINE + [pytest.mark.usefixtures("swarm")]
 
 
 @pytest.fixture
@@ -33,12 +24,6 @@ def service(daemon, name):
     yield create
     daemon.run("service", "rm", name)
     wait_for("no containers", lambda: not daemon.docker("ps", "-aq"))
-
-
-def tasks(daemon, service):
-    client = daemon.client()
-    found = client.api.tasks(filters={"service": service})
-    return sorted(found, key=lambda t: t["CreatedAt"])
 
 
 def first(daemon, service, state):

@@ -9,23 +9,13 @@ import struct
 import subprocess
 import time
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
-from test_health import wait_for
-from test_service_health import tasks
+from enginelib import BUILD, IMAGE
+from servicelib import tasks
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
-
-
-@pytest.fixture(scope="module", autouse=True)
-def swarm(daemon):
-    daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr",
-                  "127.0.0.1:2377")
-    yield
-    daemon.docker("swarm", "leave", "--force")
+pytestmark = needs.ENGINE + [pytest.mark.usefixtures("swarm")]
 
 
 @pytest.fixture
@@ -241,7 +231,7 @@ def test_refusals(daemon, service):
 def test_shoal(daemon, service):
     def shoal(*args):
         return subprocess.run(
-            [test_api_engine.BUILD / "bin" / "shoal", "-H", f"unix://{daemon.sock}", *args],
+            [BUILD / "bin" / "shoal", "-H", f"unix://{daemon.sock}", *args],
             capture_output=True, text=True, check=False, timeout=60)
 
     box = service(f"echo out $HOSTNAME; echo err >&2; {ONCE}", "--replicas", "2", "--hostname",
@@ -258,6 +248,6 @@ def test_shoal(daemon, service):
     assert re.match(rf"\d{{4}}-\d\d-\d\dT[\d:.]+Z {box}\.\d@{re.escape(node)}    \| ", r.stdout + r.stderr)
     assert shoal("service", "logs", "--raw", ids[2]).stdout == "out 2\n"
     assert shoal("task", "logs", "--raw", ids[1]).stdout == "out 1\n"
-    assert f"| out 1" in shoal("task", "logs", ids[1]).stdout
+    assert "| out 1" in shoal("task", "logs", ids[1]).stdout
     r = shoal("service", "logs", "no-such")
     assert r.returncode == 1 and "no such task or service: no-such" in r.stderr

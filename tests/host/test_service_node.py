@@ -6,13 +6,13 @@ ports of the host. One shoald with a daemon.json, the docker CLI and `shoal`.
 import json
 import subprocess
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import BUILD, IMAGE, TOP, Daemon
-from test_health import wait_for
-from test_service_health import tasks
+from enginelib import BUILD, IMAGE, SHOALD, TOP, Daemon
+from servicelib import tasks
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
+pytestmark = needs.ENGINE
 
 SETTINGS = {
     "node-generic-resources": ["GPU=UUID1", "GPU=UUID2", "SSD=3"],
@@ -345,7 +345,7 @@ def test_a_privileged_container_and_devices(node):
 def test_settings_that_are_refused(tmp_path, settings, text):
     config = tmp_path / "daemon.json"
     config.write_text(json.dumps(settings))
-    result = subprocess.run([test_api_engine.SHOALD, "--config-file", config, "--data-root",
+    result = subprocess.run([SHOALD, "--config-file", config, "--data-root",
                              tmp_path / "d", "--exec-root", tmp_path / "e", "-H",
                              f"unix://{tmp_path}/s"],
                             capture_output=True, text=True, timeout=30, check=False)

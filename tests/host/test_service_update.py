@@ -3,65 +3,18 @@ Updates and rollbacks of services with the unmodified docker CLI, the SDK and `s
 they show while it goes on, how they end, and what the service says of itself afterwards.
 """
 
-import json
-import os
-import subprocess
-import time
-
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import BUILD, IMAGE
+import servicelib
+from servicelib import BAD, GOOD, inspect, running, shoal
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-
-GOOD, BAD = ("sleep 1000", "sh -c 'exit 3'")
-
-
-@pytest.fixture(scope="module", name="swarm")
-def swarm_fixture(daemon):
-    daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr",
-                  "127.0.0.1:2377")
-    yield daemon
-    daemon.docker("swarm", "leave", "--force")
-
-
-@pytest.fixture(name="web")
-def web_fixture(swarm):
-    """Two tasks, updated one by one and watched for a moment each."""
-    swarm.docker("service", "create", "--detach", "--no-resolve-image", "--name", "web", "--replicas",
-                 "2", "--stop-grace-period", "100ms", "--restart-delay", "100ms",
-                 "--update-monitor", "300ms", "--rollback-monitor", "300ms", IMAGE, *GOOD.split())
-    wait_until(lambda: running(swarm) == 2)
-    yield "web"
-    swarm.docker("service", "rm", "web")
-    wait_until(lambda: not swarm.docker("ps", "-aq"))
-
-
-def wait_until(condition, seconds=30):
-    end = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.02)  # tasks are polled: their changes have no event
-
-
-def running(swarm):
-    return swarm.docker("service", "ps", "--filter", "desired-state=running", "--format",
-                        "{{.CurrentState}}", "web").count("Running")
-
-
-def inspect(swarm):
-    return json.loads(swarm.docker("service", "inspect", "web"))[0]
+pytestmark = needs.ENGINE
+web = servicelib.web
 
 
 def update(swarm, *args, **kwargs):
     return swarm.run("service", "update", "--no-resolve-image", *args, "web", **kwargs)
-
-
-def shoal(swarm, *args):
-    env = {"PATH": os.environ["PATH"], "DOCKER_HOST": f"unix://{swarm.sock}"}
-    return subprocess.run([BUILD / "bin/shoal", "service", *args], env=env, capture_output=True,
-                          text=True, timeout=60, check=False)
 
 
 def env_of(spec):
@@ -114,7 +67,7 @@ def test_a_failing_update_pauses_and_goes_on(swarm, web):
     assert "service update paused: update paused due to failure or early termination of task" \
         in done.stderr
     assert inspect(swarm)["UpdateStatus"]["State"] == "paused"
-    wait_until(lambda: running(swarm) == 1)  # the other one is tried again and again
+    wait_for("one runs", lambda: running(swarm) == 1)  # the other one is tried again and again
     assert update(swarm, "--args", GOOD, "--update-delay", "0s").returncode == 0
     assert inspect(swarm)["UpdateStatus"]["State"] == "completed"
     assert running(swarm) == 2
@@ -126,13 +79,13 @@ def test_a_failing_update_rolls_back(swarm, web, order):
                   order)
     # Its exit status is 0 when it sees the old tasks stable before it sees the rollback's end.
     assert "rollback: " in done.stdout or "service rolled back: " in done.stderr
-    wait_until(lambda: inspect(swarm)["UpdateStatus"]["State"] == "rollback_completed")
+    wait_for("the end of the rollback", lambda: inspect(swarm)["UpdateStatus"]["State"] == "rollback_completed")
     now = inspect(swarm)
     assert "update rolled back due to failure or early termination of task" in \
         now["UpdateStatus"]["Message"]
     assert now["Spec"]["TaskTemplate"]["ContainerSpec"]["Args"] == GOOD.split()
     assert "PreviousSpec" not in now
-    wait_until(lambda: running(swarm) == 2)
+    wait_for("two run", lambda: running(swarm) == 2)
     done = swarm.run("service", "rollback", web)
     assert done.returncode == 1 and "does not have a previous spec" in done.stderr
 
@@ -153,11 +106,11 @@ def test_what_a_configuration_may_not_say(swarm, web):
 def test_update_by_the_sdk(swarm, web):
     service = swarm.client().services.get(web)
     service.update(env=["B=2"], fetch_current_spec=True)
-    wait_until(lambda: inspect(swarm).get("UpdateStatus", {}).get("State") == "completed")
+    wait_for("the end of the update", lambda: inspect(swarm).get("UpdateStatus", {}).get("State") == "completed")
     service.reload()
     assert env_of(service.attrs["Spec"]) == ["B=2"]
     service.force_update()
-    wait_until(lambda: inspect(swarm).get("UpdateStatus", {}).get("State") == "completed")
+    wait_for("the end of the update", lambda: inspect(swarm).get("UpdateStatus", {}).get("State") == "completed")
     assert all(env_of({"TaskTemplate": t["Spec"]}) == ["B=2"]
                for t in service.tasks({"desired-state": "running"}))
 

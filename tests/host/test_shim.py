@@ -1,7 +1,5 @@
 """shoal-shim with real containers: needs root, a static busybox and the built shim."""
 
-import errno
-import fcntl
 import json
 import os
 import pathlib
@@ -10,71 +8,15 @@ import signal
 import socket
 import struct
 import subprocess
-import termios
 import time
 
+import needs
 import pytest
-
 import shimlib
-from shimlib import (ATTACH, CLOSE_STDIN, EOF, ERROR, EXITED, GET_FDS, KILL, RESIZE, START, STDERR,
-                     STDIN, STDOUT, SUBSCRIBE, Container, ShimError)
+from shimlib import (ATTACH, EOF, EXITED, GET_FDS, KILL, RESIZE, START, STDIN, STDOUT, SUBSCRIBE, Container,
+                     ShimError, wait_until_full)
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not shimlib.SHIM.exists() or not os.path.exists("/bin/busybox"),
-    reason="needs root, busybox-static and a built shoal-shim")
-
-
-def is_gone(pid, timeout=10):
-    """Whether a process ends in time; the shim's own reaper is the host's init."""
-    try:
-        fd = os.pidfd_open(pid)
-    except ProcessLookupError:
-        return True
-    except OSError as error:
-        # Kernels before 6.9 say so of one that is being reaped at this moment.
-        if error.errno != errno.EINVAL:
-            raise
-        return True
-    try:
-        return bool(select.select([fd], [], [], timeout)[0])
-    finally:
-        os.close(fd)
-
-
-def host_mounts(folder):
-    """The host's mounts that have to do with this run of the tests; other runs make theirs meanwhile."""
-    run = next((p for p in folder.parents if p.name[:7] == "pytest-" and p.name[7:].isdigit()), folder.parent)
-    return [l for l in pathlib.Path("/proc/self/mountinfo").read_text().splitlines() if "%s/" % run in l]
-
-
-@pytest.fixture(scope="session")
-def rootfs(tmp_path_factory):
-    return shimlib.make_rootfs(tmp_path_factory.mktemp("root"))
-
-
-@pytest.fixture
-def make(tmp_path, rootfs):
-    """Makes containers, and looks for what they left behind: groups, mounts, processes, sockets."""
-    made, mounts = [], host_mounts(tmp_path)
-
-    def factory(args, **kw):
-        if isinstance(args, str):
-            args = ["/bin/sh", "-c", args]
-        c = Container(tmp_path / "run", kw.pop("root", rootfs), args, **kw)
-        made.append(c)
-        return c
-
-    yield factory
-    for c in made:
-        c.destroy()
-    for c in made:
-        assert c.cgroups() == []
-        assert not (c.dir / "shim.sock").exists()
-        for pid in (getattr(c, "pid", 0), getattr(c, "shim_pid", 0)):
-            assert not pid or is_gone(pid)
-    for group in shimlib.CGROUP.glob("*" + shimlib.PARENT):
-        group.rmdir()
-    assert host_mounts(tmp_path) == mounts
+pytestmark = needs.SHIM
 
 
 def script(text, **kw):
@@ -270,23 +212,6 @@ def test_streams_are_told_apart_and_two_clients_see_the_same(make):
     for x in (a, b, only):
         x.close()
     c.wait()
-
-
-def waiting(sock):
-    """Bytes that have arrived and were not read."""
-    return struct.unpack("i", fcntl.ioctl(sock, termios.FIONREAD, b"\0" * 4))[0]
-
-
-def wait_until_full(sock, timeout=30):
-    """Until the other side can send no more: what waits here has stopped growing."""
-    end, last = time.monotonic() + timeout, 0
-    while time.monotonic() < end:
-        time.sleep(0.1)
-        now = waiting(sock)
-        if now and now == last:
-            return
-        last = now
-    raise AssertionError("nothing fills the socket")
 
 
 def test_a_client_that_reads_nothing_gets_what_it_missed_later_and_loses_nothing(make):

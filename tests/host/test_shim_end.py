@@ -4,14 +4,11 @@ import os
 import signal
 import time
 
+import needs
 import pytest
-import test_shim
-from shimlib import ATTACH, STDOUT
-from test_shim import is_gone, wait_until_full
+from shimlib import ATTACH, STDOUT, is_gone, wait_until_full
 
-pytestmark = test_shim.pytestmark
-make = test_shim.make
-rootfs = test_shim.rootfs
+pytestmark = needs.SHIM
 
 
 def deaf(make, **shim):

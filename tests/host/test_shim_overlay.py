@@ -5,12 +5,10 @@ kernels of Debian 12, one text for all. Long paths take the second way on every 
 
 import shutil
 
+import needs
 import pytest
-import test_shim
 
-pytestmark = test_shim.pytestmark
-make = test_shim.make
-rootfs = test_shim.rootfs
+pytestmark = needs.SHIM
 
 
 @pytest.mark.parametrize("folder", ["short", "x" * 200 + ",:\\/" + "y" * 100])

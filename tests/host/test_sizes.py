@@ -4,12 +4,10 @@ Sizes of containers as docker CLI and SDK show them, on a real shoald.
 
 import threading
 
-import test_api_engine
-from test_api_engine import IMAGE, docker_sdk
+import needs
+from enginelib import IMAGE, docker_sdk
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 WRITTEN = 3000000
 

@@ -12,14 +12,12 @@ import subprocess
 import termios
 import time
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
-from test_daemon_killed import wait_until
+from enginelib import IMAGE
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 SIZE = 1500000  # more than what lies in pipes, sockets and queues on the way
 PIECE = 64 << 10
@@ -81,7 +79,7 @@ def test_the_log_is_whole_while_nobody_takes_the_output(daemon, name):
     command = "i=0; while [ $i -lt 1000 ]; do printf '%01000d\\n' $i; i=$((i+1)); done"
     client = begin(daemon, "run", "--name", name, IMAGE, "sh", "-c", command)
     try:
-        wait_until(lambda: daemon.run("inspect", name).returncode == 0)
+        wait_for("it is created", lambda: daemon.run("inspect", name).returncode == 0, 60)
         assert daemon.docker("wait", name) == "0"
         assert daemon.docker("logs", name).splitlines() == lines
     finally:
@@ -97,7 +95,7 @@ def wait_full(client):
         fcntl.ioctl(client.stdout.fileno(), termios.FIONREAD, waiting)
         return waiting[0] == PIECE
 
-    wait_until(is_full)
+    wait_for("the socket is full", is_full, 60)
 
 
 @pytest.mark.parametrize("full", [False, True], ids=["at once", "full"])

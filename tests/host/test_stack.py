@@ -3,17 +3,21 @@ Stacks on a swarm of one node: by shoal's own reader, and by the docker CLI unch
 the other deployed.
 """
 
-import os
 import shutil
 import subprocess
 
+import clilib
+import needs
 import pytest
-from test_cli_daemon import IMAGE, SHOALD, Bridged, daemon, shoal, wait_for  # noqa: F401
+from clilib import IMAGE
+from shoaldlib import SHOALD
+from waiting import wait_for
 
 DOCKER = shutil.which("docker")
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not SHOALD.exists(), reason="needs root and a built shoald")
+pytestmark = needs.SHOALD
+daemon = clilib.daemon
+shoal = clilib.shoal
 
 ONE = f"""
 x-base: &base
@@ -31,7 +35,7 @@ services:
 
 
 @pytest.fixture(scope="module")
-def swarm(shoal):  # noqa: F811
+def swarm(shoal):
     shoal("swarm", "init", "--advertise-addr", "127.0.0.1")
     return shoal
 
@@ -49,7 +53,7 @@ def docker(swarm):
     return run
 
 
-def running(shoal, service):  # noqa: F811
+def running(shoal, service):
     rows = shoal.lines("service", "ps", service, "-q", "--filter", "desired-state=running")
     return sorted(rows)
 
@@ -143,13 +147,13 @@ services:
 """
 
 
-def said_at(shoal, service, text):  # noqa: F811
+def said_at(shoal, service, text):
     """When the service's tasks said it, as the logs have it: RFC 3339 sorts as text."""
     return sorted(line.split()[0] for line in shoal.lines(
         "service", "logs", "--raw", "--timestamps", service) if line.endswith(text))
 
 
-def task_errors(shoal, service):  # noqa: F811
+def task_errors(shoal, service):
     return {line.strip('"') for line in shoal.lines(
         "service", "ps", service, "--no-trunc", "--format", "{{.Error}}")}
 

@@ -5,7 +5,6 @@ it reads the file itself. The daemon is a stand-in that keeps what it is sent. D
 is not the same, and why.
 """
 
-import base64
 import copy
 import http.server
 import json
@@ -17,7 +16,7 @@ import threading
 import urllib.parse
 
 import pytest
-from test_shoald import BUILD
+from shoaldlib import BUILD
 
 SHOAL = BUILD / "bin" / "shoal"
 DOCKER = shutil.which("docker")

@@ -9,13 +9,11 @@ import socket
 import threading
 import time
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
+from enginelib import IMAGE
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 BUSY = "while :; do :; done"
 CLIENTS = 64  # LIMIT_STATS_CLIENTS

@@ -7,12 +7,10 @@ import random
 import threading
 import time
 
-import test_api_engine
-from test_api_engine import IMAGE, docker_sdk
+import needs
+from enginelib import IMAGE, docker_sdk
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 SEED = 20261219
 ROUNDS, VICTIMS = 12, 4

@@ -7,22 +7,12 @@ import json
 import subprocess
 import time
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE
-from test_health import wait_for
+from enginelib import IMAGE
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
-
-
-@pytest.fixture(scope="module", autouse=True)
-def swarm(daemon):
-    daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr",
-                  "127.0.0.1:2377")
-    yield
-    daemon.docker("swarm", "leave", "--force")
+pytestmark = needs.ENGINE + [pytest.mark.usefixtures("swarm")]
 
 
 def kept(daemon, since, until, *filters):

@@ -7,13 +7,11 @@ import json
 import time
 from pathlib import Path
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import IMAGE, docker_sdk
+from enginelib import IMAGE, docker_sdk
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 V1 = Path("/sys/fs/cgroup/memory").exists()
 NAMES = {"memory": ("memory/", "memory.limit_in_bytes", "memory.max"),

@@ -8,14 +8,12 @@ import subprocess
 import threading
 from pathlib import Path
 
+import needs
 import pytest
-import test_api_engine
-from test_api_engine import BUILD, IMAGE, docker_sdk
-from test_health import wait_for
+from enginelib import BUILD, IMAGE, Daemon, docker_sdk
+from waiting import wait_for
 
-pytestmark = test_api_engine.pytestmark
-daemon = test_api_engine.daemon
-name = test_api_engine.name
+pytestmark = needs.ENGINE
 
 
 @pytest.fixture(autouse=True)
@@ -235,7 +233,7 @@ def test_a_new_volume_begins_as_the_image_has_it_by_the_older_mount_as_well(daem
     root = tmp_path / ("x" * 120) / ("y" * 120)
     root.mkdir(parents=True)
     (root / "daemon.json").write_text("{}")
-    far = test_api_engine.Daemon(root)
+    far = Daemon(root)
     far.sock = tmp_path / "s"  # a socket's path has 107 bytes
     far.start()
     try:

@@ -94,7 +94,7 @@ def sleeps(root):
     findings = []
     for path in files(root, under=("tests",)):
         text = text_of(root / path)
-        if text is None or path.parts[:2] == ("tests", "tidy"):
+        if text is None or path.parts[:2] in (("tests", "tidy"), ("tests", "waiting.py")):
             continue
         lines = []
         if path.suffix in (".c", ".h"):

@@ -11,15 +11,15 @@ import tempfile
 import time
 
 from guestlib import CGROUP, keys, read, wait_for
-import test_shoald
+import shoaldlib
 
 MB = 1 << 20
 IMAGE = "vm:1"  # vmlib.py has put it there
 
 
-class Engine(test_shoald.Daemon):
+class Engine(shoaldlib.Daemon):
     def call(self, method, path, body=None, status=None):
-        c = test_shoald.Connection(self.socket)
+        c = shoaldlib.Connection(self.socket)
         c.timeout = 60
         raw = isinstance(body, bytes)
         kind = "application/x-tar" if raw else "application/json"
@@ -39,7 +39,7 @@ class Engine(test_shoald.Daemon):
         return made["Id"], made["Warnings"]
 
     def group(self, ident):
-        return CGROUP / test_shoald.CGROUP / ident
+        return CGROUP / shoaldlib.CGROUP / ident
 
 
 @contextlib.contextmanager
@@ -49,7 +49,7 @@ def engine():
         d.start()
         d.call("POST", "/images/load", pathlib.Path("/shoal/image.tar").read_bytes())
         yield d
-        left = [p for p in (CGROUP / test_shoald.CGROUP).glob("*") if p.is_dir()]
+        left = [p for p in (CGROUP / shoaldlib.CGROUP).glob("*") if p.is_dir()]
         assert left == [], left
         code = d.stop()
         assert code == 0, code
@@ -103,7 +103,7 @@ def check_memory_runs_out():
         assert d.call("POST", "/containers/%s/wait" % ident)["StatusCode"] == 137
         state = d.call("GET", "/containers/%s/json" % ident)["State"]
         assert state["OOMKilled"] and state["ExitCode"] == 137
-        c = test_shoald.Connection(d.socket)
+        c = shoaldlib.Connection(d.socket)
         c.request("GET", "/events?since=%d&until=%d" % (since, time.time() + 1))
         actions = [json.loads(line)["Action"] for line in c.getresponse().read().splitlines()]
         assert "oom" in actions and "die" in actions, actions
@@ -119,7 +119,7 @@ def check_memory_runs_out_beside_the_first_process():
             made = d.call("POST", "/containers/%s/exec" % ident, {"Cmd": ["tail", "/dev/zero"]})["Id"]
             d.call("POST", "/exec/%s/start" % made, {"Detach": True})
             wait_for(lambda: not d.call("GET", "/exec/%s/json" % made)["Running"])
-            c = test_shoald.Connection(d.socket)
+            c = shoaldlib.Connection(d.socket)
             c.request("GET", "/events?since=1&until=%d" % (time.time() + 1))
             actions = [json.loads(line)["Action"] for line in c.getresponse().read().splitlines()]
             assert actions.count("oom") == times, actions

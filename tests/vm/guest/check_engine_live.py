@@ -9,7 +9,7 @@ import subprocess
 
 from check_engine import MB, engine
 from guestlib import keys, read, wait_for
-import test_shoald
+import shoaldlib
 
 BUSY = "head -c 20000000 /dev/zero > /dev/shm/x; while :; do :; done"
 
@@ -158,7 +158,7 @@ def check_stats():
 
 def check_stats_follow():
     with engine() as d, running(d, ["sleep", "1000"]) as ident:
-        c = test_shoald.Connection(d.socket)
+        c = shoaldlib.Connection(d.socket)
         c.timeout = 60
         c.request("GET", "/containers/%s/stats" % ident)
         r = c.getresponse()

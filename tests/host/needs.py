@@ -1,0 +1,27 @@
+"""What the tests of a file cannot run without, for its `pytestmark`."""
+
+import os
+import shutil
+
+import enginelib
+import ocilib
+import pytest
+import shimlib
+
+
+def _need(there, what):
+    return [pytest.mark.skipif(not there, reason=f"needs {what}")]
+
+
+def _built(program):
+    return _need(program.exists(), f"a built {program.name}")
+
+
+ROOT = _need(os.geteuid() == 0, "root")
+BUSYBOX = _need(os.path.exists("/bin/busybox"), "busybox-static")
+DOCKER = _need(shutil.which("docker"), "the docker CLI")
+SHOAL = _built(enginelib.BUILD / "bin" / "shoal")
+SHOALD = ROOT + _built(enginelib.SHOALD)
+ENGINE = SHOALD + BUSYBOX + DOCKER + _need(enginelib.docker_sdk, "the docker SDK")
+SHIM = ROOT + BUSYBOX + _built(shimlib.SHIM)
+OCI = ROOT + BUSYBOX + _built(ocilib.OCI)

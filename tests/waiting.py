@@ -1,0 +1,62 @@
+"""
+How tests wait. wait_for() is for all that announces itself by no event; no test has a loop of its own for that.
+The other two are for tests in which the time that passes is the subject.
+"""
+
+import http.client
+import time
+
+SHOWN_MAX = 4000
+
+
+class NotYet(Exception):
+    """Raised in a condition: it is not true, and this says why."""
+
+
+# What a daemon that is starting, or a file that is still to come, answers. Any other error ends a wait at once, a
+# failed assertion too: that is how a condition checks what must hold on the way.
+PASSING = (NotYet, ConnectionError, TimeoutError, BlockingIOError, FileNotFoundError, ProcessLookupError,
+           http.client.HTTPException)
+
+
+def wait_for(what, condition, seconds=30, every=0.05, show=None):
+    """
+    The first true value of condition(). It is asked once more after the time is over, so a machine that stood still
+    fails no test. The failure names `what`, the last value or error, and what show() returns: a log, a state.
+    """
+    __tracebackhide__ = True  # pytest shows the line that waited
+    end, asked = time.monotonic() + seconds, 0
+    while True:
+        late, error = time.monotonic() >= end, None
+        asked += 1
+        try:
+            if last := condition():
+                return last
+        except PASSING as passing:
+            last = error = passing
+        if late:
+            raise AssertionError(f"{what}: not within {seconds:g} s (asked {asked} times, last: {last!r})"
+                                 + _shown(show)) from error
+        time.sleep(every)
+
+
+def _shown(show):
+    try:
+        return "\n" + str(show())[-SHOWN_MAX:] if show else ""
+    except Exception as error:  # pylint: disable=broad-except
+        return f"\nnothing to show: {error!r}"
+
+
+def assert_stays(what, condition, seconds, every=0.1):
+    """Asks again and again for that long: the condition must be true each time."""
+    __tracebackhide__ = True
+    begun = time.monotonic()
+    while (passed := time.monotonic() - begun) < seconds:
+        assert condition(), f"{what}: no longer so after {passed:.1f} of {seconds:g} s"
+        time.sleep(every)
+
+
+def let_pass(seconds, why):
+    """Time as a test's input: the moment of a kill, the pace of a slow reader. Never to give something time to end."""
+    assert why
+    time.sleep(seconds)
