@@ -8,13 +8,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <archive.h>
-#include <archive_entry.h>
-
 #include "base/file.h"
 #include "runtime/image/digest.h"
 #include "runtime/image/ingest.h"
 #include "runtime/image/layer.h"
+#include "runtime/image/pack.h"
 #include "runtime/image/save_impl.h"
 
 #define PACKED "packed" /* beside a layer: "DIGEST SIZE KIND" of the blob that it was sent as */
@@ -124,92 +122,26 @@ bool outgoing_blob_known(struct outgoing *o, const struct outgoing_layer *layer,
 	return dir >= 0 && packed_read(dir, ret) == 0;
 }
 
-struct packing {
-	int fd;
-	struct digest *digest;
-	uint64_t size;
-	struct err *e;
-};
-
-static la_ssize_t packing_write(struct archive *a, void *arg, const void *p, size_t n)
-{
-	struct packing *w = arg;
-	int rc = file_write_fd(w->fd, p, n);
-
-	if (rc < 0) {
-		(void)err_code(w->e, rc, "cannot keep the compressed layer");
-		archive_set_error(a, -rc, "write");
-		return -1;
-	}
-	digest_add(w->digest, p, n);
-	w->size += n;
-	return (la_ssize_t)n;
-}
-
-/* libarchive's gzip without a name and time: the same tar gives the same bytes. */
-static struct archive *packing_open(struct packing *w)
-{
-	struct archive *a = archive_write_new();
-	struct archive_entry *entry = archive_entry_new();
-	bool good;
-
-	if (!a || !entry)
-		abort();
-	archive_entry_set_filetype(entry, AE_IFREG);
-	good = archive_write_set_format_raw(a) == ARCHIVE_OK &&
-	       archive_write_add_filter_gzip(a) == ARCHIVE_OK &&
-	       archive_write_set_options(a, "gzip:!timestamp") == ARCHIVE_OK &&
-	       archive_write_set_bytes_in_last_block(a, 1) == ARCHIVE_OK &&
-	       archive_write_open2(a, w, NULL, packing_write, NULL, NULL) == ARCHIVE_OK &&
-	       archive_write_header(a, entry) == ARCHIVE_OK;
-	archive_entry_free(entry);
-	if (good)
-		return a;
-	(void)archive_write_free(a);
-	return NULL;
-}
-
-static int packing_run(int dir, const char *diff_id, struct packing *w)
-{
-	struct layer_reader *tar = NULL;
-	struct archive *a = packing_open(w);
-	const void *p;
-	ssize_t n = a ? layer_reader_open(dir, diff_id, &tar, w->e)
-		      : err_set(w->e, -EIO, "cannot compress the layer %s", diff_id);
-
-	while (n >= 0 && (n = layer_reader_next(tar, &p, w->e)) > 0)
-		if (archive_write_data(a, p, (size_t)n) != n)
-			n = w->e && w->e->code ? w->e->code : -EIO;
-	layer_reader_close(tar);
-	if (a && n == 0 && archive_write_close(a) != ARCHIVE_OK)
-		n = w->e && w->e->code ? w->e->code : -EIO;
-	if (a)
-		(void)archive_write_free(a);
-	return (int)n;
-}
-
 /* Into a file that nobody else sees. */
 static int outgoing_pack(struct outgoing *o, int dir, const struct outgoing_layer *layer,
 			 struct outgoing_blob *ret, struct err *e)
 {
-	auto_digest *digest = digest_new();
-	struct packing w = {.digest = digest, .e = e};
+	struct layer_stored packed;
+	auto_close int fd = -1;
 	char name[LAYER_NAME_MAX];
 	int rc;
 
 	store_layer_name(layer->n, name);
-	w.fd = openat(ingest_dir(o->folder), name, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	if (w.fd < 0)
+	fd = openat(ingest_dir(o->folder), name, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	if (fd < 0)
 		return err_sys(e, "cannot make a file for the compressed layer");
 	(void)unlinkat(ingest_dir(o->folder), name, 0);
-	rc = packing_run(dir, layer->diff_id, &w);
-	if (rc < 0) {
-		fd_close_at(&w.fd);
+	rc = layer_pack(dir, layer->diff_id, fd, &packed, e);
+	if (rc < 0)
 		return rc;
-	}
-	digest_end(digest, ret->digest);
-	ret->size = w.size;
-	ret->fd = w.fd;
+	memcpy(ret->digest, packed.digest, sizeof ret->digest);
+	ret->size = packed.size;
+	ret->fd = TAKE_FD(fd);
 	return 0;
 }
 
