@@ -1,7 +1,7 @@
 /*
  * A body that is kept as a file without a name below the data root, written on the pool a piece at
  * a time. So a slow client holds neither the loop nor a thread of the pool, which raft's disk
- * shares, and memory stays at one piece. See upload.h.
+ * shares, and memory stays at two pieces: one fills while the other is written. See upload.h.
  */
 #include "api/upload.h"
 
@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "api/error.h"
+#include "base/file.h"
 #include "base/limits.h"
 #include "base/mem.h"
 
@@ -21,10 +22,10 @@ struct upload {
 	void (*data_free)(void *data);
 	void *data;
 	int fd;
-	uv_fs_t write;
-	char *piece;
-	size_t n, written;
-	bool busy;   /* the pool writes `piece` */
+	uv_work_t write;
+	struct buf filling, writing;
+	int written; /* 0 or -errno, from the pool */
+	bool busy;   /* the pool has `writing` */
 	bool whole;  /* the body has ended */
 	bool gone;   /* the upload has broken off */
 	bool failed; /* the disk has: r->err */
@@ -37,7 +38,8 @@ static void upload_free(void *state)
 	if (u->fd >= 0)
 		(void)close(u->fd);
 	u->data_free(u->data);
-	free(u->piece);
+	buf_done(&u->filling);
+	buf_done(&u->writing);
 	free(u);
 }
 
@@ -49,7 +51,25 @@ static void upload_end(struct upload *u)
 		u->whole_cb(u->r, TAKE_FD(u->fd), u->data);
 }
 
-static void piece_begin(struct upload *u);
+static void piece_write(uv_work_t *work)
+{
+	struct upload *u = container_of(work, struct upload, write);
+
+	u->written = file_write_bulk(u->fd, u->writing.p, u->writing.len);
+}
+
+static void piece_written(uv_work_t *work, int status);
+
+static void piece_begin(struct upload *u)
+{
+	struct buf spare = u->writing;
+
+	u->writing = u->filling;
+	u->filling = spare;
+	buf_reset(&u->filling);
+	u->busy = true;
+	(void)uv_queue_work(engine_loop(u->engine), &u->write, piece_write, piece_written);
+}
 
 /* Nothing is being written: on to the next piece, or to what follows the last one. */
 static void piece_next(struct upload *u)
@@ -58,43 +78,30 @@ static void piece_next(struct upload *u)
 		http_req_resume_body(u->r->http); /* a failure is answered there */
 	else if (u->failed)
 		api_reply_error(u->r, &u->r->err);
+	else if (u->filling.len > 0)
+		piece_begin(u);
 	else
 		upload_end(u);
 }
 
-static void piece_written(uv_fs_t *req)
+static void piece_written(uv_work_t *work, int status)
 {
-	struct upload *u = req->data;
-	ssize_t n = req->result;
+	struct upload *u = container_of(work, struct upload, write);
 
-	uv_fs_req_cleanup(req);
 	u->busy = false;
 	if (u->gone) {
 		api_reply_fail(u->r, -ECONNRESET, "the upload of the archive broke off");
 		return;
 	}
-	if (n < 0) {
-		err_code(&u->r->err, (int)n, "keeping the archive that is loaded");
-		u->failed = true;
-		piece_next(u);
-		return;
-	}
-	u->written += (size_t)n;
-	if (u->written < u->n) {
-		piece_begin(u);
-		return;
-	}
-	u->n = u->written = 0;
+	u->failed = u->written < 0;
+	if (u->written == -ENOSPC)
+		err_set(&u->r->err, -ENOSPC,
+			"no space left for the image: its archive does not fit below the data "
+			"root; "
+			"\"system df\" shows what can go");
+	else if (u->failed)
+		err_code(&u->r->err, u->written, "keeping the archive that is loaded");
 	piece_next(u);
-}
-
-static void piece_begin(struct upload *u)
-{
-	uv_buf_t b = uv_buf_init(u->piece + u->written, (unsigned)(u->n - u->written));
-
-	u->busy = true;
-	u->write.data = u;
-	(void)uv_fs_write(engine_loop(u->engine), &u->write, u->fd, &b, 1, -1, piece_written);
 }
 
 static ssize_t on_piece(struct http_req *req, const void *p, size_t len, const struct err *e,
@@ -114,17 +121,18 @@ static ssize_t on_piece(struct http_req *req, const void *p, size_t len, const s
 			piece_next(u);
 		return 0;
 	}
-	if (u->busy)
-		return 0;
 	if (u->failed) {
 		/* Answered now; the rest of the body is not read. */
 		api_reply_error(u->r, &u->r->err);
 		return -EIO;
 	}
-	u->n = MIN_OF(len, (size_t)LIMIT_HTTP_PIECE);
-	memcpy(u->piece, p, u->n);
-	piece_begin(u);
-	return (ssize_t)u->n;
+	if (!u->busy && u->filling.len > 0 && u->filling.len + len > u->filling.max)
+		piece_begin(u);
+	len = MIN_OF(len, u->filling.max - u->filling.len);
+	(void)buf_add(&u->filling, p, len);
+	if (!u->busy && u->filling.len == u->filling.max)
+		piece_begin(u);
+	return (ssize_t)len;
 }
 
 void api_upload(struct api_req *r, struct engine *engine, api_uploaded whole,
@@ -146,6 +154,7 @@ void api_upload(struct api_req *r, struct engine *engine, api_uploaded whole,
 		api_reply_error(r, &r->err);
 		return;
 	}
-	u->piece = xmalloc(LIMIT_HTTP_PIECE);
+	buf_init(&u->filling, LIMIT_HTTP_PIECE);
+	buf_init(&u->writing, LIMIT_HTTP_PIECE);
 	http_req_stream_body(r->http, on_piece, u);
 }

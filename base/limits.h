@@ -137,6 +137,7 @@
 #define LIMIT_IMAGE_CONFIG (4u << 20) /* bytes of an image's configuration, manifest or index */
 #define LIMIT_IMAGE_LAYERS 125      /* layers of an image: what one overlay mount is sure to take */
 #define LIMIT_ARCHIVE_MEMBERS 65536 /* members of an image archive */
+#define LIMIT_ARCHIVE_HASHERS 4     /* threads that hash them */
 #define LIMIT_ARCHIVE_IMAGES 1024   /* images of an archive, and manifests of an index */
 #define LIMIT_ARCHIVE_CONFIGS (64u << 20) /* bytes of all configurations of an archive */
 #define LIMIT_TOKENS 256                  /* logins and tokens of registries that are remembered */

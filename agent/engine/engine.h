@@ -429,7 +429,7 @@ void engine_container_uses(struct engine *e, const struct strs *tasks, engine_us
 
 /* ---- Images: see runtime/image/store.h, here on the pool ---- */
 
-/* `loaded` lives during the call. `fd` is read to its end and closed. */
+/* `loaded` lives during the call. `fd` is read and closed; a file without a name is emptied. */
 typedef void (*engine_loaded)(void *arg, int status, const struct image_loaded *loaded,
 			      const struct err *e);
 void engine_image_load(struct engine *e, int fd, const char *platform, engine_loaded done,

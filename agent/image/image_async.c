@@ -1,6 +1,7 @@
 /*
  * The image store for the loop: each call is a job. See engine.h and runtime/image/store.h.
  */
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/engine/engine_impl.h"
@@ -85,9 +86,10 @@ static void load_run(struct job *j)
 {
 	struct image_job *i = image_job_of(j);
 	struct image_load_options options = {.platform = i->ref};
-
 	char id[DIGEST_TEXT_LEN + 1];
+	struct stat st;
 
+	options.scratch = fstat(i->fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 0;
 	j->status = image_load(i->engine->images, i->fd, &options, &i->ret.loaded, &j->err);
 	for (size_t n = 0; j->status == 0 && n < i->ret.loaded.names.n; n++)
 		if (image_id(i->engine->images, i->ret.loaded.names.v[n], id, NULL) == 0)

@@ -6,6 +6,8 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <locale.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -53,6 +55,17 @@ static la_ssize_t reading_block(struct archive *a, void *arg, const void **ret)
 	return n;
 }
 
+/* What is not passed over here libarchive reads, and so finds an archive that ends too early. */
+static la_int64_t reading_skip(struct archive *a, void *arg, la_int64_t n)
+{
+	const struct reading *r = arg;
+	struct stat st;
+
+	if (!r->stays || fstat(r->fd, &st) < 0 || n > st.st_size - lseek(r->fd, 0, SEEK_CUR))
+		return 0;
+	return lseek(r->fd, n, SEEK_CUR) < 0 ? 0 : n;
+}
+
 static int reading_failed(struct reading *r)
 {
 	const char *text = archive_error_string(r->a);
@@ -94,31 +107,44 @@ static char *member_name(const char *base, const char *name)
 	return ret;
 }
 
-/* Its content goes into the digest and, unless it stays in the archive, into a file. */
+static int member_sparse(const struct archive_member *m, struct err *e)
+{
+	return err_set(e, -EINVAL, "the archive's member %.200s is sparse", m->name);
+}
+
+/* One that stays in the archive is hashed later, beside the others. */
+static int member_note(struct reading *r, struct archive_entry *entry, struct archive_member *m)
+{
+	*m->file = '\0';
+	m->start = (uint64_t)(r->begin + archive_filter_bytes(r->a, 0));
+	m->size = (uint64_t)archive_entry_size(entry);
+	if (archive_read_data_skip(r->a) != ARCHIVE_OK)
+		return reading_failed(r);
+	/* Its size is not to be believed unless it has taken that much of the archive. */
+	if (archive_entry_sparse_count(entry) > 0 ||
+	    m->size > (uint64_t)(r->begin + archive_filter_bytes(r->a, 0)) - m->start)
+		return member_sparse(m, r->e);
+	return 0;
+}
+
+/* Its content goes into the digest and into a file. */
 static int member_store(struct reading *r, struct archive_member *m)
 {
-	auto_close int fd = -1;
+	auto_close int fd = openat(r->dir, m->file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	const void *p;
 	la_int64_t at;
 	size_t n;
 	int rc;
 
-	if (r->stays) {
-		m->start = (uint64_t)(r->begin + archive_filter_bytes(r->a, 0));
-		*m->file = '\0';
-	} else {
-		fd = openat(r->dir, m->file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-		if (fd < 0)
-			return err_sys(r->e, "cannot store a member of the archive");
-	}
+	if (fd < 0)
+		return err_sys(r->e, "cannot store a member of the archive");
 	while ((rc = archive_read_data_block(r->a, &p, &n, &at)) == ARCHIVE_OK) {
 		if (n == 0)
 			continue;
 		/* A sparse member would be another one on the disk than in the digest. */
 		if ((uint64_t)at != m->size)
-			return err_set(r->e, -EINVAL, "the archive's member %.200s is sparse",
-				       m->name);
-		rc = fd < 0 ? 0 : file_write_fd(fd, p, n);
+			return member_sparse(m, r->e);
+		rc = file_write_bulk(fd, p, n);
 		if (rc < 0)
 			return err_code(r->e, rc, "cannot store the archive's member %.200s",
 					m->name);
@@ -139,6 +165,66 @@ static int member_verify(const struct archive_member *m, struct err *e)
 		return 0;
 	return err_set(e, -EBADMSG, "the archive's member %s is damaged: its content is %s",
 		       m->name, m->digest);
+}
+
+/* The members that stay in the archive; each of a few threads takes the next one. */
+struct hashing {
+	struct image_archive *archive;
+	atomic_size_t next;
+	atomic_int rc;
+};
+
+static int member_hash(int fd, struct archive_member *m, char *block)
+{
+	auto_digest *digest = digest_new();
+
+	for (uint64_t done = 0; done < m->size;) {
+		ssize_t n =
+			pread(fd, block, (size_t)MIN_OF(m->size - done, (uint64_t)ARCHIVE_BLOCK),
+			      (off_t)(m->start + done));
+
+		if (n <= 0)
+			return n < 0 ? -errno : -EIO;
+		digest_add(digest, block, (size_t)n);
+		done += (uint64_t)n;
+	}
+	digest_end(digest, m->digest);
+	return 0;
+}
+
+static void *hashing_run(void *arg)
+{
+	auto_free char *block = xmalloc(ARCHIVE_BLOCK);
+	struct hashing *h = arg;
+
+	for (size_t i = h->next++; i < h->archive->members.n && h->rc == 0; i = h->next++) {
+		struct archive_member *m = &h->archive->members.v[i];
+		int rc = m->link ? 0 : member_hash(h->archive->fd, m, block);
+
+		if (rc < 0)
+			h->rc = rc;
+	}
+	return NULL;
+}
+
+static int members_hash(struct image_archive *a, struct err *e)
+{
+	pthread_t others[LIMIT_ARCHIVE_HASHERS - 1];
+	struct hashing h = {.archive = a};
+	size_t n = 0;
+	int rc;
+
+	while (n < ARRAY_LEN(others) && pthread_create(&others[n], NULL, hashing_run, &h) == 0)
+		n++;
+	(void)hashing_run(&h);
+	while (n > 0)
+		(void)pthread_join(others[--n], NULL);
+	rc = h.rc;
+	if (rc < 0)
+		return err_code(e, rc, "cannot read the archive");
+	for (size_t i = 0; rc == 0 && i < a->members.n; i++)
+		rc = a->members.v[i].link ? 0 : member_verify(&a->members.v[i], e);
+	return rc;
 }
 
 /* Zeroed. The memory doubles: there may be as many as the bound says. */
@@ -179,6 +265,8 @@ static int reading_member(struct reading *r, struct archive_entry *entry)
 	} else if (type == AE_IFLNK) {
 		link = archive_entry_symlink(entry);
 		m->link = member_name(m->name, link && strlen(link) < PATH_MAX ? link : "");
+	} else if (r->stays) {
+		return member_note(r, entry, m);
 	} else {
 		rc = member_store(r, m);
 		return rc < 0 ? rc : member_verify(m, r->e);
@@ -205,7 +293,7 @@ static int reading_run(struct reading *r)
 	ssize_t n;
 	int rc;
 
-	if (archive_read_open(r->a, r, NULL, reading_block, NULL) != ARCHIVE_OK)
+	if (archive_read_open2(r->a, r, NULL, reading_block, reading_skip, NULL) != ARCHIVE_OK)
 		return reading_failed(r);
 	while ((rc = archive_read_next_header(r->a, &entry)) != ARCHIVE_EOF) {
 		r->stays = r->begin >= 0 && archive_filter_code(r->a, 0) == ARCHIVE_FILTER_NONE;
@@ -221,7 +309,7 @@ static int reading_run(struct reading *r)
 	if (r->ret->members.n > 0)
 		qsort(r->ret->members.v, r->ret->members.n, sizeof *r->ret->members.v,
 		      member_order);
-	return 0;
+	return r->stays ? members_hash(r->ret, r->e) : 0;
 }
 
 int image_archive_read(int fd, int dirfd, struct image_archive *ret, struct err *e)

@@ -1,6 +1,6 @@
 /*
  * An image archive, read as a stream: its members come in any order and may be gigabytes. Each is
- * hashed on the way and found by name afterwards. Of a plain tar in a file they stay where they
+ * hashed, and found by name afterwards. Of a plain tar in a file they stay where they
  * are; else each is put into a file of its own under a number (never under a name of the
  * archive's). What the members mean is in manifest.h. Used inside runtime/image only.
  */

@@ -26,6 +26,8 @@
 #define LAYER_BLOB "blob"
 #define LAYER_DIFF "diff"
 #define PROGRESS_MS 200
+#define EARLY_BYTES (256 << 10) /* a file of this size is worth a request to the disk of its own \
+				 */
 #define WHITEOUT ".wh."
 #define WHITEOUT_META ".wh..wh."
 #define WHITEOUT_OPAQUE ".wh..wh..opq"
@@ -174,6 +176,9 @@ static int member_file(struct unpack *u, struct archive_entry *entry)
 		close(fd);
 		return rc;
 	}
+	/* The disk works while the rest is unpacked, not only when the image is published. */
+	if (size >= EARLY_BYTES)
+		(void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
 	return tree_file_end(path, fd, &meta, u->e);
 }
 

@@ -132,6 +132,9 @@ struct image_load_options {
 	const char *platform;
 	image_progress_cb *progress; /* or NULL */
 	void *progress_arg;
+	/* The file is a copy for this load alone: it is emptied, so that it need not reach the
+	 * disk. */
+	bool scratch;
 };
 
 struct image_loaded {

@@ -82,6 +82,8 @@ static int load_images(struct ingest *in, int fd, const struct image_load_option
 					     .names = &image->names};
 		rc = load_layers(in, fd, options, image, &v[i].layer, e);
 	}
+	if (rc == 0 && options && options->scratch && ftruncate(fd, 0) < 0)
+		return err_sys(e, "cannot empty the copy of the archive");
 	if (rc == 0)
 		rc = ingest_publish(in, v, images->images.n, e);
 	for (size_t i = 0; rc == 0 && i < images->images.n; i++)
