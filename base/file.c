@@ -78,7 +78,7 @@ int file_write_fd(int fd, const void *p, size_t n)
 	return 0;
 }
 
-int file_write_bulk(int fd, const void *p, size_t n)
+int file_room(int fd, uint64_t n)
 {
 	struct statvfs disk;
 	uint64_t spares;
@@ -89,7 +89,51 @@ int file_write_bulk(int fd, const void *p, size_t n)
 			(uint64_t)LIMIT_BULK_SPARES);
 	if (spares && (uint64_t)disk.f_bavail * disk.f_frsize < spares + n)
 		return -ENOSPC;
-	return file_write_fd(fd, p, n);
+	return 0;
+}
+
+int file_write_bulk(int fd, const void *p, size_t n)
+{
+	int rc = file_room(fd, n);
+
+	return rc < 0 ? rc : file_write_fd(fd, p, n);
+}
+
+/* How many bytes from `p` on are in blocks that are all zeros, or in blocks that are not. */
+static size_t run_of(const char *p, size_t n, bool zeros)
+{
+	static const char empty[4096];
+	size_t at = 0;
+
+	while (at < n) {
+		size_t block = MIN_OF(n - at, sizeof empty);
+
+		if ((memcmp(p + at, empty, block) == 0) != zeros)
+			break;
+		at += block;
+	}
+	return at;
+}
+
+static int hole_add(int fd, size_t n)
+{
+	off_t end = lseek(fd, (off_t)n, SEEK_CUR);
+
+	return end < 0 || ftruncate(fd, end) < 0 ? -errno : 0;
+}
+
+int file_write_sparse(int fd, const void *p, size_t n)
+{
+	for (const char *at = p; n > 0;) {
+		size_t hole = run_of(at, n, true), run = hole ? hole : run_of(at, n, false);
+		int rc = hole ? hole_add(fd, hole) : file_write_bulk(fd, at, run);
+
+		if (rc < 0)
+			return rc;
+		at += run;
+		n -= run;
+	}
+	return 0;
 }
 
 static int dir_sync_parent(int dirfd, const char *path)

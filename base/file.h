@@ -22,6 +22,10 @@ int file_write_fd(int fd, const void *p, size_t n);
  * others (LIMIT_BULK_SPARES).
  */
 int file_write_bulk(int fd, const void *p, size_t n);
+/* Its check alone, for who writes `n` bytes in another way. */
+int file_room(int fd, uint64_t n);
+/* As file_write_bulk(), at the end of a file: blocks of zeros become holes. */
+int file_write_sparse(int fd, const void *p, size_t n);
 /*
  * Replaces a file whole: a temporary neighbour, fsync, rename, fsync of the folder. Whoever reads
  * sees the old content or the new, also after a power cut. 0 or -errno; nothing is left behind.

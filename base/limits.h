@@ -30,7 +30,7 @@
 #define LIMIT_TAKEOVER_MS 3000          /* milliseconds to wait for what a dead daemon left */
 #define LIMIT_FILE_SMALL (1u << 20)     /* bytes of a configuration or state file */
 #define LIMIT_DB_RESERVE (1 << 20)      /* bytes of a full disk that each database has left */
-#define LIMIT_BULK_SPARES (256u << 20)  /* bytes of a disk that no image or archive may take, */
+#define LIMIT_BULK_SPARES (32u << 20)   /* bytes of a disk that no image or archive may take, */
 #define LIMIT_BULK_PART 20              /* and of a small one the 20th part */
 
 /* Cluster streams */

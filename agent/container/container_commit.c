@@ -159,11 +159,11 @@ static int layer_write_down(struct commit *c, struct snapshot_tar *tar, struct e
 				       "the container's files are larger than %lld "
 				       "bytes",
 				       LIMIT_LAYER_BYTES);
-		rc = file_write_bulk(c->tar, piece->p, piece->len);
+		rc = file_write_sparse(c->tar, piece->p, piece->len);
 		if (rc == -ENOSPC)
 			return err_set(e, rc,
-				       "no space left below %s for the container's files, of which "
-				       "holes count as well: make room, or remove some",
+				       "no space left below %s for the container's files: "
+				       "make room, or remove some",
 				       c->engine->config.data_root);
 		if (rc < 0)
 			return err_code(e, rc, "cannot write the new layer down below %s",

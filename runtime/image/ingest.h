@@ -31,6 +31,7 @@ struct ingest_blob {
 	const struct blob_arrival *arrival; /* NULL: it is whole, and has that digest */
 	image_progress_cb *progress;        /* of unpacking; or NULL */
 	void *progress_arg;
+	bool holes; /* zeros in its files take no room */
 };
 
 /* Makes the chain id of the layer `diff_id` on top of `chain`, "" for the first one. */

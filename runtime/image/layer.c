@@ -26,8 +26,9 @@
 #define LAYER_BLOB "blob"
 #define LAYER_DIFF "diff"
 #define PROGRESS_MS 200
-#define EARLY_BYTES (256 << 10) /* a file of this size is worth a request to the disk of its own \
-				 */
+#define EARLY_BYTES                                                                  \
+	(256 << 10) /* a file of this size is worth a request to the disk of its own \
+		     */
 #define WHITEOUT ".wh."
 #define WHITEOUT_META ".wh..wh."
 #define WHITEOUT_OPAQUE ".wh..wh..opq"
@@ -140,7 +141,8 @@ static int member_content(struct unpack *u, int fd, uint64_t start, bool exact)
 			recipe_match(u->recipe, start + (uint64_t)at, p, n);
 		if (!exact && lseek(fd, at, SEEK_SET) < 0)
 			return err_sys(u->e, "cannot write %s", buf_text(&u->path));
-		rc = file_write_bulk(fd, p, n);
+		rc = exact && u->job->blob->holes ? file_write_sparse(fd, p, n)
+						  : file_write_bulk(fd, p, n);
 		if (rc < 0)
 			return err_code(u->e, rc, "cannot write %s", buf_text(&u->path));
 	}
@@ -322,8 +324,11 @@ static int blob_copy(const struct ingest_blob *blob, int layer_dir, struct err *
 		openat(layer_dir, LAYER_BLOB, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	off_t from = (off_t)blob->start;
 	uint64_t left = blob->size;
+	int rc = fd < 0 ? -errno : file_room(fd, left);
 
-	while (fd >= 0 && left > 0) {
+	if (rc < 0)
+		return err_code(e, rc, "cannot keep the layer's blob");
+	while (left > 0) {
 		ssize_t n = copy_file_range(blob->fd, &from, fd, NULL, left, 0);
 
 		/* The archive may be on another file system. */
@@ -334,7 +339,7 @@ static int blob_copy(const struct ingest_blob *blob, int layer_dir, struct err *
 				     : err_set(e, -EIO, "the archive has become shorter");
 		left -= (uint64_t)n;
 	}
-	return fd < 0 ? err_sys(e, "cannot keep the layer's blob") : 0;
+	return 0;
 }
 
 /*

@@ -45,7 +45,7 @@ static int layer_copy(struct archive *a, int to, struct digest *digest, struct e
 			return err_set(e, -EMSGSIZE, "the archive is larger than %lld bytes",
 				       LIMIT_LAYER_BYTES);
 		digest_add(digest, p, n);
-		rc = file_write_bulk(to, p, n);
+		rc = file_write_sparse(to, p, n);
 		if (rc < 0)
 			return err_code(e, rc, "cannot write the layer");
 	}
@@ -119,7 +119,7 @@ static int layer_on_top(struct making *m, struct strs *diff_ids)
 {
 	char digest[DIGEST_TEXT_LEN + 1];
 	const struct ingest_blob blob = {
-		.dir = ingest_dir(m->in), .file = LAYER_FILE, .digest = digest};
+		.dir = ingest_dir(m->in), .file = LAYER_FILE, .digest = digest, .holes = true};
 	int rc = layer_stage(m->make->layer, blob.dir, digest, m->e);
 
 	if (rc < 0)

@@ -248,6 +248,12 @@ static int write_file(struct snapshot_tar *t, int looked, const struct stat *st,
 		archive_entry_set_size(entry, 0);
 		return member_write(t, entry, e);
 	}
+	if (t->made && st->st_size > LIMIT_LAYER_BYTES)
+		return err_set(
+			e, -EMSGSIZE,
+			"the file /%.200s is larger than the %lld bytes of a layer, in which "
+			"holes count as well: remove it first",
+			buf_text(&t->path), LIMIT_LAYER_BYTES);
 	if (S_ISREG(st->st_mode)) {
 		t->file = open_same(looked, 0);
 		if (t->file < 0)

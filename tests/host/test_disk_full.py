@@ -54,17 +54,34 @@ def wait_full(daemon):
 
 
 def test_holes_do_not_fill_the_disk(small):
-    """A file without content would, were it written out whole."""
-    small.docker("run", "-d", "--name", "holes", IMAGE, "sh", "-c", "truncate -s 1000000000 /f; echo made; sleep 1000")
-    assert next(small.client().containers.get("holes").logs(stream=True)) == b"made\n"
-    before, least = free(small), []
-    with subprocess.Popen(["docker", "-H", f"unix://{small.sock}", "commit", "holes"],
-                          stderr=subprocess.PIPE, text=True) as commit:
-        while commit.poll() is None:
-            least.append(free(small))
-        assert "no space left" in commit.stderr.read() and commit.returncode
-    assert min(least) > 1 << 20
+    """The file is three times as large as the disk."""
+    small.docker("run", "--name", "holes", IMAGE, "sh", "-c",
+                 "echo a >/f; truncate -s 90000001 /f; echo b >>/f; truncate -s 180000000 /f")
+    before = free(small)
+    small.docker("commit", "holes", "holes:1")
     assert free(small) > before - (1 << 20)
+    assert small.docker("run", "--rm", "holes:1", "sh", "-c",
+                        "stat -c %s /f; head -c 2 /f; dd if=/f bs=1 skip=90000001 count=1") == "180000000\na\nb"
+    assert sum(map(len, small.client().api.get_image("holes:1"))) > 180000000  # a save checks the digest
+
+
+def test_a_hole_beyond_a_layer_is_refused_at_once(small):
+    small.docker("run", "--name", "holes", IMAGE, "truncate", "-s", str((1 << 40) + 1), "/f")  # LIMIT_LAYER_BYTES
+    assert "the file /f is larger than" in small.run("commit", "holes").stderr
+
+
+def test_images_leave_a_little_of_a_large_disk(small):
+    """LIMIT_BULK_SPARES, which is less than LIMIT_BULK_PART of this one."""
+    (small.root / "extra.tar").write_bytes(image("extra:1", os.urandom(2 << 20)))
+    subprocess.run(["mount", "-o", "remount,size=800m", small.root / "data"], check=True)
+    with open(small.root / "data/filler", "wb") as filler:
+        size = free(small) - (32 << 20)
+        os.posix_fallocate(filler.fileno(), 0, size)
+        for room in (1, 3):  # MiB: not for the archive; for it, but not for its files
+            filler.truncate(size - (room << 20))
+            assert "no space left for the image" in small.run("load", "-i", str(small.root / "extra.tar")).stderr
+        filler.truncate(size - (6 << 20))
+        small.docker("load", "-i", str(small.root / "extra.tar"))
 
 
 def test_all_can_be_removed(small):
