@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/id.h"
 #include "base/limits.h"
 #include "base/stream/backoff.h"
@@ -149,6 +150,9 @@ static int blob_take(void *arg, const void *p, size_t n)
 	if (n > b->size - b->have)
 		return err_set(&b->err, -EBADMSG, "%s is larger than the %llu bytes announced",
 			       b->digest, (unsigned long long)b->size);
+	rc = file_room(b->fd, n);
+	if (rc < 0)
+		return err_code(&b->err, rc, "cannot keep what is fetched");
 	for (size_t done = 0; done < n;) {
 		ssize_t written = pwrite(b->fd, at + done, n - done, (off_t)(b->have + done));
 
