@@ -103,14 +103,15 @@ static int packed_read(int dir, struct outgoing_blob *ret)
 	return 0;
 }
 
-/* Should it be lost it is found out again. */
-static void packed_write(int dir, const struct outgoing_blob *blob)
+/* Should it be lost it is found out again. It is written where a crash leaves nothing. */
+static void packed_write(struct outgoing *o, int dir, const struct outgoing_blob *blob)
 {
 	auto_free char *text =
 		xasprintf("%s %llu %s\n", blob->digest, (unsigned long long)blob->size,
 			  blob->zstd ? "zstd" : "gzip");
 
-	(void)file_write_passing(dir, PACKED, text, strlen(text), 0600);
+	if (file_write_passing(ingest_dir(o->folder), blob->digest, text, strlen(text), 0600) == 0)
+		(void)renameat(ingest_dir(o->folder), blob->digest, dir, PACKED);
 }
 
 bool outgoing_blob_known(struct outgoing *o, const struct outgoing_layer *layer,
@@ -169,7 +170,7 @@ int outgoing_blob_open(struct outgoing *o, const struct outgoing_layer *layer,
 		rc = outgoing_pack(o, dir, layer, ret, e);
 	}
 	if (rc == 0)
-		packed_write(dir, ret);
+		packed_write(o, dir, ret);
 	return rc;
 }
 
