@@ -213,7 +213,7 @@ int manifest_tags(struct repository *repo, struct line *line, struct strs *ret, 
 {
 	bool more = true;
 
-	while (more && ret->n < LIMIT_REPOSITORY_TAGS) {
+	while (more && ret->n <= LIMIT_REPOSITORY_TAGS) {
 		struct tag_list page = {0};
 		size_t before = ret->n;
 		int rc = tags_page(repo, line, ret->n ? ret->v[ret->n - 1] : NULL, &page, e);
@@ -221,10 +221,15 @@ int manifest_tags(struct repository *repo, struct line *line, struct strs *ret, 
 		if (rc < 0)
 			return rc;
 		STRS_EACH (tag, &page.tags)
-			if (!strs_has(ret, tag))
+			if (ret->n <= LIMIT_REPOSITORY_TAGS && !strs_has(ret, tag))
 				strs_add(ret, tag);
-		more = ret->n > before && page.tags.n >= strtoul(TAGS_PAGE, NULL, 10);
+		more = ret->n > before; /* pages may be smaller than asked for */
 		table_done(&tag_list_table, &page);
 	}
+	if (ret->n > LIMIT_REPOSITORY_TAGS)
+		return err_set(
+			e, -EMSGSIZE,
+			"the repository has more than %d tags: pull those that you need by name",
+			LIMIT_REPOSITORY_TAGS);
 	return 0;
 }

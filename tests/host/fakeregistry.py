@@ -35,6 +35,7 @@ def layer_tar(name, content):
 
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
 
     def log_message(self, *args):
         pass
@@ -133,6 +134,8 @@ class FakeRegistry:
             return
         if request.command == "PUT":
             data = request.body()
+            if len(data) < int(request.headers.get("Content-Length", 1)):  # the daemon has left
+                return
             self.documents[name] = self.documents[digest(data)] = (request.headers["Content-Type"], data)
             request.answer(201)
             return

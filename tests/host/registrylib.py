@@ -96,6 +96,20 @@ class Host(Daemon):
         self.docker("rmi", "-f", *names)
 
 
+@contextlib.contextmanager
+def host_in_memory(root, size, **settings):
+    """One with a disk of its own, whose syncs do not wait for what other tests have written."""
+    (root / "data").mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size},mode=710", "tmpfs", root / "data"], check=True)
+    host = Host(root, **settings)
+    try:
+        yield host
+    finally:
+        host.stop()
+        subprocess.run(["umount", root / "data"], check=True)
+        host.close()
+
+
 class Registry:
     """A docker-registry; `push()` brings it images with skopeo."""
 
