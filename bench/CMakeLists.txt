@@ -18,3 +18,4 @@ endforeach()
 target_sources(bench_agents PRIVATE sim_agent.c)
 # It uses the rig of tests/unit/whole.
 target_link_libraries(bench_control PRIVATE PkgConfig::CMOCKA)
+target_link_libraries(bench_pull_limit PRIVATE PkgConfig::CURL PkgConfig::ISAL)

@@ -4,9 +4,11 @@ programs and libraries, as those compress like people's images. The registry is 
 docker-registry, in the namespace of the host that is measured.
 """
 
+import contextlib
 import functools
 import hashlib
 import http.client
+import itertools
 import json
 import os
 import shutil
@@ -18,21 +20,22 @@ import time
 from pathlib import Path
 
 from engines import Api, wait_until
-from measures import FIGURES, measure, since_ms
+from measures import FIGURES, measure, since_ms, status_kb
 
-PORT = 5000
-REGISTRY = f"127.0.0.1:{PORT}"
-BIG, MANY = (8, 37_500_000), (40, 250_000)  # layers, bytes of each
+SOURCE, SINK = "127.0.0.1:5000", "127.0.0.1:5001"  # registries to pull from and to push to
+# Layers, bytes of each, gzip's level
+SHAPES = {"big": (8, 37_500_000, 6), "many": (40, 250_000, 6), "huge": (8, 125_000_000, 1)}
+SENT, TAKEN = 32 << 10, 1 << 20  # bytes at a time; docker's client sends such chunks
 BRIEF = 20_000  # bytes of a layer, where only a look is wanted
 PATIENCE_S = 600
 SOURCES = ("/usr/lib", "/usr/bin", "/usr/share")
 
-FIGURES.update(
-    {
-        name: ("ms", statistics.median)
-        for name in ("pull_300mb", "pull_again", "pull_40_layers", "load_300mb")
-    }
-)
+TIMES = ("pull_300mb", "pull_again", "pull_40_layers", "pull_limit", "load_300mb", "save_loaded",
+         "save_pulled", "push_loaded", "push_pulled")
+SIZES = ("disk_pulled", "disk_loaded", "pushed_loaded")
+FIGURES.update({name: ("ms", statistics.median) for name in TIMES})
+FIGURES.update({name: ("MB", statistics.median) for name in SIZES})
+FIGURES.update({name: ("MB", max) for name in ("pull_1gb_memory_before", "pull_1gb_memory")})
 
 
 def source_files():
@@ -59,26 +62,26 @@ def put_json(layout, value, kind):
     return {"mediaType": kind, **put_blob(layout, path)}
 
 
-def make_layer(layout, files, size):
+def make_layer(layout, files, size, level):
     """A layer of about so many bytes: the digest of its tar, and the blob's descriptor."""
     path, done = layout / "layer", 0
     with tarfile.open(path, "w") as tar:
         while done < size:
             file = next(files)
-            if file.stat().st_size <= max(size, 1):
+            if done + file.stat().st_size <= size * 1.01:
                 tar.add(file, file.as_posix().lstrip("/"), recursive=False)
                 done += file.stat().st_size
     with open(path, "rb") as file:
         diff = hashlib.file_digest(file, "sha256").hexdigest()
-    subprocess.run(["gzip", "-n", "-6", str(path)], check=True)
+    subprocess.run(["gzip", "-n", f"-{level}", str(path)], check=True)
     return "sha256:" + diff, put_blob(layout, path.with_suffix(".gz"))
 
 
-def make_layout(layout, layers, size):
+def make_layout(layout, layers, size, level):
     (layout / "blobs/sha256").mkdir(parents=True)
     (layout / "oci-layout").write_text('{"imageLayoutVersion": "1.0.0"}', encoding="ascii")
-    files = source_files()
-    made = [make_layer(layout, files, size) for _ in range(layers)]
+    files = itertools.cycle(source_files())
+    made = [make_layer(layout, files, size, level) for _ in range(layers)]
     kind = "application/vnd.oci.image."
     config = put_json(
         layout,
@@ -104,112 +107,153 @@ def make_layout(layout, layers, size):
     (layout / "index.json").write_text(
         json.dumps({"schemaVersion": 2, "manifests": [manifest]}), encoding="ascii"
     )
+    return [blob["digest"] for _, blob in made]
+
+
+def skopeo_copy(source, to, enter=()):
+    subprocess.run([*enter, "skopeo", "copy", "-q", "--insecure-policy", "--dest-tls-verify=false",
+                    source, to], stdin=subprocess.DEVNULL, check=True)
 
 
 @functools.lru_cache
-def layouts(brief):
-    """The images of this run, big and of many layers; their folder goes with the process."""
-    folder = tempfile.TemporaryDirectory(prefix="shoal-bench-images-", dir="/var/tmp")
-    for name, (layers, size) in (("big", BIG), ("many", MANY)):
-        make_layout(Path(folder.name, name), layers, BRIEF if brief else size)
-    subprocess.run(
-        [
-            "skopeo",
-            "copy",
-            "-q",
-            "--insecure-policy",
-            f"oci:{folder.name}/big:1",
-            f"docker-archive:{folder.name}/big.tar:{REGISTRY}/big:1",
-        ],
-        check=True,
-    )
-    return folder
+class Image:
+    """One of SHAPES, made once in a run; its folder goes with the process."""
+
+    def __init__(self, name, brief):
+        self.folder = tempfile.TemporaryDirectory(prefix="shoal-bench-images-", dir="/var/tmp")
+        self.name, self.layout = f"{SOURCE}/{name}:1", f"oci:{self.folder.name}:1"
+        layers, size, level = SHAPES[name]
+        blobs = make_layout(Path(self.folder.name), layers, BRIEF if brief else size, level)
+        self.urls = [f"http://{SOURCE}/v2/{name}/blobs/{blob}" for blob in blobs]
+
+    @functools.cached_property
+    def archive(self):
+        path = f"{self.folder.name}/archive.tar"
+        skopeo_copy(self.layout, f"docker-archive:{path}:{self.name}")
+        return path
 
 
-class Registry:
-    """One for a host, with the images in it."""
+def network_of(target):
+    return ["nsenter", f"--net={target.hosts.nodes[0].namespace('net')}"]
+
+
+@contextlib.contextmanager
+def registry(target, address, *held):
+    """One in the host's network, with these images; gives the folder of what it has."""
+    if not shutil.which("docker-registry"):
+        raise RuntimeError("bench: needs Debian's docker-registry (deploy/deps --tests)")
+    enter = network_of(target)
+    with tempfile.TemporaryDirectory(prefix="shoal-bench-registry-", dir="/var/tmp") as folder:
+        config = Path(folder, "config.yml")
+        config.write_text(json.dumps({
+            "version": "0.1", "log": {"level": "error", "accesslog": {"disabled": True}},
+            "storage": {"filesystem": {"rootdirectory": folder + "/data"}},
+            "http": {"addr": address}}), encoding="ascii")
+        with subprocess.Popen([*enter, "docker-registry", "serve", config], stdin=subprocess.DEVNULL,
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+            try:
+                wait_until("the registry listens",
+                           lambda: subprocess.check_output([*enter, "ss", "-Hltn", "src", address]))
+                for image in held:
+                    skopeo_copy(image.layout, f"docker://{image.name}", enter)
+                yield Path(folder, "data")
+            finally:
+                process.terminate()
+
+
+def disk_mb(folder):
+    return int(subprocess.check_output(["du", "-sxB1", folder]).split()[0]) / 1e6
+
+
+class Steps:
+    """What is asked of one engine; each gives its milliseconds."""
 
     def __init__(self, target):
-        if not shutil.which("docker-registry"):
-            raise RuntimeError("bench: needs Debian's docker-registry (deploy/deps --tests)")
-        self.folder = Path(layouts(target.brief).name)
-        self.data = tempfile.TemporaryDirectory(prefix="shoal-bench-registry-", dir="/var/tmp")
-        self.enter = ["nsenter", f"--net={target.hosts.nodes[0].namespace('net')}"]
-        config = Path(self.data.name, "config.yml")
-        config.write_text(
-            json.dumps(
-                {
-                    "version": "0.1",
-                    "log": {"level": "error", "accesslog": {"disabled": True}},
-                    "storage": {"filesystem": {"rootdirectory": self.data.name + "/data"}},
-                    "http": {"addr": REGISTRY},
-                }
-            ),
-            encoding="ascii",
-        )
-        self.process = subprocess.Popen(
-            [*self.enter, "docker-registry", "serve", str(config)],
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-        )
-        for name in ("big", "many"):
-            wait_until("the registry takes an image", lambda name=name: self.push(name), 0.1)
+        self.target = target
+        self.api = Api(target.api.path, PATIENCE_S)
+        self.api.connection.blocksize = SENT
 
-    def push(self, name):
-        return (
-            subprocess.run(
-                [
-                    *self.enter,
-                    "skopeo",
-                    "copy",
-                    "-q",
-                    "--insecure-policy",
-                    "--dest-tls-verify=false",
-                    f"oci:{self.folder}/{name}:1",
-                    f"docker://{REGISTRY}/{name}:1",
-                ],
-                stdin=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
-                check=False,
-            ).returncode
-            == 0
-        )
+    def begin(self):
+        """What the step before has left to be written is not this one's to bear."""
+        if not self.target.brief:
+            os.sync()
+        return time.perf_counter()
 
-    def close(self):
-        self.process.terminate()
-        self.process.wait()
-        self.data.cleanup()
+    def post(self, path, body=None):
+        """A request that answers as it goes; what went wrong is in the answer."""
+        start = self.begin()
+        self.api.connection.request(
+            "POST", path, body, {"Content-Type": "application/x-tar", "X-Registry-Auth": "e30="})
+        answer = self.api.connection.getresponse()
+        text = answer.read().decode()
+        if answer.status != 200 or '"error"' in text:
+            raise http.client.HTTPException(f"{path}: {answer.status}: {text[-500:]}")
+        return since_ms(start)
+
+    def pull(self, image):
+        return self.post(f"/images/create?fromImage={image.name}")
+
+    def load(self, image):
+        with open(image.archive, "rb") as archive:
+            return self.post("/images/load?quiet=1", archive)
+
+    def save(self, image):
+        room, start = bytearray(TAKEN), self.begin()
+        self.api.connection.request("GET", f"/images/{image.name}/get")
+        answer = self.api.connection.getresponse()
+        if answer.status != 200:
+            raise http.client.HTTPException(f"save: {answer.status}: {answer.read()}")
+        while answer.readinto(room):
+            pass
+        return since_ms(start)
+
+    def push(self, image, sink):
+        shutil.rmtree(sink, ignore_errors=True)
+        self.api.ask("POST", f"/images/{image.name}/tag?repo={SINK}/out&tag=1")
+        return self.post(f"/images/{SINK}/out/push?tag=1")
+
+    def limit(self, image):
+        self.begin()
+        return float(subprocess.check_output(
+            [*network_of(self.target), self.target.build / "bench/bench_pull_limit",
+             self.target.hosts.base, *image.urls]).split()[1])
+
+    def remove(self, image):
+        found = self.api.ask("GET", f"/images/{image.name}/json")
+        self.api.ask("DELETE", f"/images/{found['Id']}?force=1")
 
 
-def taken_ms(api, path, body=None):
-    """How long a request takes that answers as it goes; what went wrong is in the answer."""
-    start = time.perf_counter()
-    api.connection.request(
-        "POST", path, body, {"Content-Type": "application/x-tar"} if body else {}
-    )
-    answer = api.connection.getresponse()
-    text = answer.read().decode()
-    if answer.status != 200 or '"error"' in text:
-        raise http.client.HTTPException(f"{path}: {answer.status}: {text[-500:]}")
-    return since_ms(start)
+@measure(hosts=1, rounds=2)
+def pull_memory(target):
+    """the daemon's resident memory before pulls of 1 GB, and the most during them"""
+    huge, steps = Image("huge", target.brief), Steps(target)
+    pid = int((target.hosts.nodes[0].dir / "shoald.pid").read_text())
+    with registry(target, SOURCE, huge):
+        Path(f"/proc/{pid}/clear_refs").write_text("5", encoding="ascii")  # forgets the peak
+        before = status_kb(pid, "status", "VmRSS")
+        while True:
+            steps.pull(huge)
+            steps.remove(huge)
+            yield {"pull_1gb_memory_before": before / 1000,
+                   "pull_1gb_memory": status_kb(pid, "status", "VmHWM") / 1000}
 
 
 @measure(hosts=1, rounds=5)
 def images(target):
-    """images of 300 MB and of 40 layers are pulled from a registry on the host, and loaded"""
-    registry = Registry(target)
-    api = Api(target.api.path, PATIENCE_S)
-    big = f"/images/create?fromImage={REGISTRY}/big&tag=1"
-    try:
+    """an image of 300 MB is pulled, loaded, saved and pushed, and one of 40 layers is pulled"""
+    big, many, steps = Image("big", target.brief), Image("many", target.brief), Steps(target)
+    data = target.hosts.nodes[0].dir / "data"
+    with registry(target, SOURCE, big, many), registry(target, SINK) as sink:
         while True:
-            figures = {"pull_300mb": taken_ms(api, big), "pull_again": taken_ms(api, big)}
-            api.ask("DELETE", f"/images/{REGISTRY}/big:1")
-            figures["pull_40_layers"] = taken_ms(api, big.replace("big", "many"))
-            api.ask("DELETE", f"/images/{REGISTRY}/many:1")
-            with open(registry.folder / "big.tar", "rb") as archive:
-                figures["load_300mb"] = taken_ms(api, "/images/load?quiet=1", archive)
-            api.ask("DELETE", f"/images/{REGISTRY}/big:1")
+            empty = disk_mb(data)
+            figures = {"pull_limit": steps.limit(big), "pull_300mb": steps.pull(big),
+                       "pull_again": steps.pull(big), "disk_pulled": disk_mb(data) - empty,
+                       "save_pulled": steps.save(big), "push_pulled": steps.push(big, sink)}
+            steps.remove(big)
+            figures |= {"load_300mb": steps.load(big), "disk_loaded": disk_mb(data) - empty,
+                        "save_loaded": steps.save(big), "push_loaded": steps.push(big, sink),
+                        "pushed_loaded": disk_mb(sink)}
+            steps.remove(big)
+            figures["pull_40_layers"] = steps.pull(many)
+            steps.remove(many)
             yield figures
-    finally:
-        registry.close()

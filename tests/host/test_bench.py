@@ -22,6 +22,7 @@ sys.dont_write_bytecode = True
 
 import agents  # noqa: E402, F401
 import engines  # noqa: E402
+import images  # noqa: E402, F401
 import recovery  # noqa: E402, F401
 import services  # noqa: E402, F401
 from measures import FIGURES, MEASURES, p99  # noqa: E402
