@@ -153,6 +153,17 @@
 #define LIMIT_LAYER_BYTES (1LL << 40)   /* bytes of a layer's files, and of its tar */
 #define LIMIT_LAYER_HEADERS (32u << 20) /* bytes of the names of a layer's folders */
 
+/* Images that nodes share */
+#define LIMIT_SHARE_SOURCES 4     /* nodes from which one node takes an image at once */
+#define LIMIT_SHARE_COPIES 2      /* of one image that a node sends at once, all parts added up */
+#define LIMIT_SHARE_SENDS 32      /* layers that a node sends at once; each has a thread */
+#define LIMIT_SHARE_HOLDERS 256   /* nodes that the leader remembers of those that have an image */
+#define LIMIT_SHARE_SEARCHES 1024 /* images that it tracks; nodes that want others wait */
+#define LIMIT_SHARE_REPORT 4096   /* bytes of a node's report */
+#define LIMIT_SHARE_LOOK_MS 3000  /* milliseconds for nodes to say whether they have an image */
+#define LIMIT_SHARE_SILENCE_MS 10000 /* until leader and node go on without each other */
+#define LIMIT_SHARE_STALL_MS 60000   /* without a byte, until a transfer is given up */
+
 /* The engine */
 #define LIMIT_EXECS 1024          /* processes executed in one container that are remembered */
 #define LIMIT_EXEC_KEPT_MS 300000 /* milliseconds for which one that ended is (docker's figure) */

@@ -104,16 +104,18 @@ static int open_engine(struct daemon *d, struct err *e)
 static int open_swarm(struct daemon *d, struct err *e)
 {
 	const struct daemon_options *o = &d->options;
-	const struct swarm_config config = {.loop = &d->loop,
-					    .engine = d->engine,
-					    .data_root = o->data_root,
-					    .labels = &o->labels,
-					    .generic = &d->generic,
-					    .permit = &d->permit,
-					    .election_ms = (unsigned)o->election_ms,
-					    .heartbeat_ms = (unsigned)o->heartbeat_ms,
-					    .manager_changed = on_manager,
-					    .arg = d};
+	const struct swarm_config config = {
+		.loop = &d->loop,
+		.engine = d->engine,
+		.data_root = o->data_root,
+		.labels = &o->labels,
+		.generic = &d->generic,
+		.permit = &d->permit,
+		.shares_images = share_setting_read("", o->image_sharing, NULL) > 0,
+		.election_ms = (unsigned)o->election_ms,
+		.heartbeat_ms = (unsigned)o->heartbeat_ms,
+		.manager_changed = on_manager,
+		.arg = d};
 
 	d->permit =
 		(struct task_permit){.privileged = o->privileged_tasks, .devices = o->task_devices};

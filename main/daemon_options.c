@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "base/text/encoding.h"
 #include "main/daemon_docker.h"
+#include "model/share.h"
 #include "model/task_rights.h"
 #include "runtime/container/cgroup/cgroup.h"
 
@@ -32,6 +33,7 @@ static const struct field daemon_options_fields[] = {
 	FIELD_STRS(T, 0, generic, "node-generic-resources", 0),
 	FIELD_BOOL(T, 0, privileged_tasks, "allow-privileged-tasks", 0),
 	FIELD_STRS(T, 0, task_devices, "allow-task-devices", 0),
+	FIELD_STR(T, 0, image_sharing, "image-sharing", 0),
 	FIELD_BOOL(T, 0, init, "init", 0),
 	FIELD_STR(T, 0, init_path, "init-path", 0),
 	FIELD_STR(T, 0, bridge, "bridge", 0),
@@ -83,6 +85,8 @@ static const struct flag {
 	 "allow privileged tasks of the swarm on this node"},
 	{"allow-task-device", 0, "allow-task-devices", "PATH",
 	 "allow tasks of the swarm to use this device of the host; may be repeated"},
+	{"image-sharing", 0, "image-sharing", "on|off",
+	 "take images from other nodes of the swarm, and send them there (on)"},
 	{"init", 0, "init", NULL, "run an init in each container, unless it says otherwise"},
 	{"init-path", 0, "init-path", "PROGRAM", "shoal-init (beside this program)"},
 	{"bridge", 'b', "bridge", "DEVICE",
@@ -350,6 +354,8 @@ static int options_check(const struct daemon_options *o, struct err *e)
 				       "bad attribute format: --label %.128s is not "
 				       "KEY=VALUE",
 				       label);
+	if (share_setting_read("--image-sharing", o->image_sharing, e) < 0)
+		return -EINVAL;
 	if (o->task_devices.n > LIMIT_TASK_DEVICES)
 		return err_set(e, -EINVAL, "--allow-task-device: more than %u devices",
 			       LIMIT_TASK_DEVICES);

@@ -20,6 +20,7 @@ struct daemon_options {
 	bool debug;
 	struct strs labels;
 	struct strs generic;      /* node-generic-resources: "KIND=VALUE" */
+	char *image_sharing;      /* "on", "off" or NULL */
 	bool privileged_tasks;    /* tasks of the swarm may be privileged here */
 	struct strs task_devices; /* paths of devices that tasks may have */
 	bool init;                /* containers that say nothing of it have an init */

@@ -13,6 +13,7 @@
 #include "manager/replica/membership.h"
 #include "manager/session/dispatcher.h"
 #include "manager/session/services.h"
+#include "manager/session/sharing.h"
 
 #define HAND_OVER_MS 1000 /* how long a closing leader waits for its successor */
 
@@ -225,6 +226,14 @@ static void manager_on_applied(void *arg)
 
 /* Coming and going */
 
+static void forward_noted(void *arg, bool from_leader, const struct frame_view *note)
+{
+	struct manager *m = arg;
+
+	if (!m->closing)
+		sharing_noted(m->services->sharing, from_leader, note);
+}
+
 static int parts_make(struct manager *m, const struct manager_config *config, struct err *e)
 {
 	struct raft_link_config link = {.hub = config->hub,
@@ -241,7 +250,8 @@ static int parts_make(struct manager *m, const struct manager_config *config, st
 					 .leader = other_leader,
 					 .address = address_of,
 					 .open = forward_open,
-					 .serve = serve};
+					 .serve = serve,
+					 .noted = forward_noted};
 	struct replica_config replica = {.world = config->world,
 					 .io = config->io,
 					 .raft_id = config->raft_id,

@@ -26,6 +26,7 @@
 #include "model/generation.h"
 #include "model/network.h"
 #include "model/node.h"
+#include "model/share.h"
 #include "model/task.h"
 
 /*
@@ -52,6 +53,7 @@ enum session_frame {
 	SESSION_SECRET = 10,   /* one secret or config of a task that is assigned */
 	SESSION_MEASURE = 11,  /* a session_measure: what to measure from now on */
 	SESSION_MEASURED = 12, /* from the agent, a session_measured */
+	SESSION_SHARE = 27, /* a share_report of the agent, a share_order to it (model/share.h) */
 };
 
 /* A version of a network's table that the agent still holds from an earlier session. */

@@ -15,6 +15,7 @@
 struct containers;    /* agent/container's own */
 struct networks;      /* agent/network's own */
 struct pulls;         /* agent/image's own */
+struct share;         /* agent/share's own */
 struct volume_claims; /* agent/volume's own */
 
 /* Called once, on the loop, never from within engine_defer(). */
@@ -50,6 +51,7 @@ struct engine {
 	struct networks *networks;
 	struct containers *containers;
 	struct pulls *pulls;
+	struct share *share;
 
 	struct container_entry *by_id;   /* those that are created */
 	struct container_entry *by_name; /* also those that are being created */

@@ -7,13 +7,9 @@
 
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_pull.h"
-#include "agent/engine/thread_job.h"
 #include "agent/image/pulls_impl.h"
-#include "base/clock.h"
-#include "base/limits.h"
+#include "agent/share/share.h"
 #include "runtime/image/digest.h"
-
-#define LOOK_MS 100
 
 struct engine_pull {
 	struct pull_work *work;
@@ -24,12 +20,10 @@ struct engine_pull {
 
 /* One pull, for all who want the same. */
 struct pull_work {
-	struct thread_job job;
-	struct pulls *pulls;
-	struct pull_work *next;
+	struct transfer transfer;
 	char key[DIGEST_TEXT_LEN + 1];
 	struct pull *pull;
-	uv_timer_t timer;
+	struct supply *supply; /* other nodes, or NULL */
 	struct engine_pull *lookers;
 };
 
@@ -37,18 +31,19 @@ struct pulls *pulls_new(struct engine *e)
 {
 	struct pulls *p = xcalloc(1, sizeof *p);
 
-	p->engine = e;
+	p->engine = p->works.engine = p->pushes.engine = e;
 	p->registry = registry_new();
 	p->fetcher = fetcher_new(e->images, p->registry);
+	e->share = share_new(e, p->fetcher);
 	return p;
 }
 
 void pulls_close(struct pulls *p)
 {
-	for (struct pull_work *w = p->works; w; w = w->next)
-		pull_cancel(w->pull);
+	transfers_cancel(&p->works);
+	transfers_cancel(&p->pushes);
 	questions_cancel(p);
-	pushes_cancel(p);
+	share_close(p->engine->share);
 }
 
 void pulls_free(struct pulls *p)
@@ -56,6 +51,7 @@ void pulls_free(struct pulls *p)
 	if (!p)
 		return;
 	fetcher_free(p->fetcher);
+	share_free(p->engine->share);
 	registry_free(p->registry);
 	free(p);
 }
@@ -72,8 +68,14 @@ void engine_registry_settings(struct engine *e, struct registry_settings *ret)
 
 /* ---- Pulling ---- */
 
-static void work_look(struct pull_work *w)
+static struct pull_work *work_of(struct transfer *t)
 {
+	return container_of(t, struct pull_work, transfer);
+}
+
+static void work_look(struct transfer *t)
+{
+	struct pull_work *w = work_of(t);
 	struct pull_view view;
 
 	pull_look(w->pull, &view);
@@ -85,76 +87,61 @@ static void work_look(struct pull_work *w)
 	pull_view_done(&view);
 }
 
-static void work_timer(uv_timer_t *t)
+static int work_run(struct transfer *t, struct err *e)
 {
-	work_look(t->data);
+	return pull_run(work_of(t)->pull, e);
 }
 
-static void work_run(struct thread_job *j)
+static void work_cancel(struct transfer *t)
 {
-	struct pull_work *w = container_of(j, struct pull_work, job);
+	struct pull_work *w = work_of(t);
 
-	j->status = pull_run(w->pull, &j->err);
+	w->key[0] = '\0'; /* who asks from now on has a new one */
+	pull_cancel(w->pull);
 }
 
-static void work_closed(uv_handle_t *h)
+static void work_ended(struct transfer *t, int status, struct err *e)
 {
-	struct pull_work *w = h->data;
-	struct engine *e = w->pulls->engine;
-
-	pull_free(w->pull);
-	free(w);
-	engine_release(e);
-}
-
-static void tell_pulled(struct engine *e, const struct pull_result *r)
-{
-	struct strmap attributes = {0};
-	struct engine_event ev = {.type = "image",
-				  .action = "pull",
-				  .id = r->name,
-				  .scope = "local",
-				  .time_ns = clock_wall_ns(),
-				  .attributes = &attributes};
-	auto_free char *name = xstrndup(r->name, strlen(r->name) - strlen(r->tag) - 1);
-
-	strmap_set(&attributes, "name", name);
-	engine_event(e, &ev);
-	strmap_done(&attributes);
-}
-
-static void work_done(struct thread_job *j)
-{
-	struct pull_work *w = container_of(j, struct pull_work, job), **at = &w->pulls->works;
-	const struct pull_result *results;
+	struct pull_work *w = work_of(t);
 	size_t n;
+	const struct pull_result *results = pull_results(w->pull, &n);
 
-	while (*at != w)
-		at = &(*at)->next;
-	*at = w->next; /* who asks from now on has a new one */
-	w->pulls->n--;
-	work_look(w);
-	results = pull_results(w->pull, &n);
+	if (w->supply)
+		share_want_end(w->supply, status, e);
 	for (size_t i = 0; i < n; i++)
-		tell_pulled(w->pulls->engine, &results[i]);
+		transfer_event(t, results[i].name, results[i].tag);
 	while (w->lookers) {
 		struct engine_pull *p = w->lookers;
 
 		w->lookers = p->next;
 		if (p->ops)
-			p->ops->done(p->arg, j->status, results, n, j->status < 0 ? &j->err : NULL);
+			p->ops->done(p->arg, status, results, n, e);
 		free(p);
 	}
-	uv_close((uv_handle_t *)&w->timer, work_closed);
 }
+
+static void work_destroy(struct transfer *t)
+{
+	pull_free(work_of(t)->pull);
+	free(work_of(t));
+}
+
+static const struct transfer_class pulling = {
+	.action = "pull",
+	.run = work_run,
+	.cancel = work_cancel,
+	.look = work_look,
+	.ended = work_ended,
+	.destroy = work_destroy,
+};
 
 /* What makes two pulls the same; who is logged in otherwise has a pull of his own. */
 static void key_of(const char *ref, const struct pull_options *o, char ret[DIGEST_TEXT_LEN + 1])
 {
 	const struct registry_login *l = o->login;
 	auto_free char *text = xasprintf(
-		"%s\n%s\n%d\n%s\n%s\n%s\n%s", ref, str_or_empty(o->platform), o->all_tags,
-		l ? str_or_empty(l->username) : "", l ? str_or_empty(l->password) : "",
+		"%s\n%s\n%d%d\n%s\n%s\n%s\n%s", ref, str_or_empty(o->platform), o->all_tags,
+		o->shared, l ? str_or_empty(l->username) : "", l ? str_or_empty(l->password) : "",
 		l ? str_or_empty(l->identity_token) : "", l ? str_or_empty(l->registry_token) : "");
 
 	digest_of(text, strlen(text), ret);
@@ -163,40 +150,30 @@ static void key_of(const char *ref, const struct pull_options *o, char ret[DIGES
 
 static struct pull_work *work_find(struct pulls *p, const char *key)
 {
-	struct pull_work *w = p->works;
-
-	while (w && (strcmp(w->key, key) != 0 || !w->lookers))
-		w = w->next;
-	return w;
+	for (struct transfer *t = p->works.first; t; t = t->next)
+		if (strcmp(work_of(t)->key, key) == 0)
+			return work_of(t);
+	return NULL;
 }
 
 static int work_new(struct pulls *p, const char *ref, const struct pull_options *options,
 		    const char *key, struct pull_work **ret, struct err *e)
 {
-	struct pull_work *w = xcalloc(1, sizeof *w);
-	int rc =
-		p->n >= LIMIT_PULLS
-			? err_set(e, -EAGAIN, "%d images are being pulled already: try again later",
-				  LIMIT_PULLS)
-			: pull_new(p->engine->images, p->registry, p->fetcher, ref, options,
-				   &w->pull, e);
+	struct pull_work *w;
+	struct pull *pull;
+	int rc = transfers_admit(&p->works, &pulling, e);
 
-	if (rc < 0) {
-		free(w);
+	if (rc < 0)
 		return rc;
-	}
-	w->pulls = p;
-	w->job.run = work_run;
-	w->job.done = work_done;
+	rc = pull_new(p->engine->images, p->registry, p->fetcher, ref, options, &pull, e);
+	if (rc < 0)
+		return rc;
+	w = xcalloc(1, sizeof *w);
+	w->pull = pull;
 	memcpy(w->key, key, sizeof w->key);
-	w->next = p->works;
-	p->works = w;
-	p->n++;
-	engine_hold(p->engine);
-	(void)uv_timer_init(p->engine->config.loop, &w->timer);
-	w->timer.data = w;
-	(void)uv_timer_start(&w->timer, work_timer, LOOK_MS, LOOK_MS);
-	thread_job_start(p->engine->config.loop, &w->job);
+	w->supply = options->shared ? share_want(p->engine->share, ref) : NULL;
+	pull_supply(pull, w->supply);
+	transfer_start(&p->works, &pulling, &w->transfer);
 	*ret = w;
 	return 0;
 }
@@ -210,8 +187,6 @@ int engine_image_pull(struct engine *e, const char *ref, const struct pull_optio
 	struct engine_pull *p;
 	int rc = 0;
 
-	if (e->closing)
-		return err_set(err, -ESHUTDOWN, "the daemon stops");
 	key_of(ref, options, key);
 	w = work_find(e->pulls, key);
 	if (!w)
@@ -234,6 +209,5 @@ void engine_image_pull_leave(struct engine_pull *p)
 	for (struct engine_pull *other = w->lookers; other; other = other->next)
 		if (other->ops)
 			return;
-	(void)memset(w->key, 0, sizeof w->key);
-	pull_cancel(w->pull);
+	work_cancel(&w->transfer);
 }

@@ -3,33 +3,34 @@
  */
 #include "agent/engine/engine_push.h"
 
-#include <string.h>
-
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/thread_job.h"
 #include "agent/image/pulls_impl.h"
-#include "base/clock.h"
-
-#define LOOK_MS 100
 
 struct engine_push {
-	struct thread_job job;
-	struct pulls *pulls;
-	struct engine_push *next;
+	struct transfer transfer;
 	struct push *push;
-	uv_timer_t timer;
 	const struct engine_push_ops *ops; /* NULL: nobody asks any more */
 	void *arg;
 };
 
-void pushes_cancel(struct pulls *p)
+static struct engine_push *pushing_of(struct transfer *t)
 {
-	for (struct engine_push *w = p->pushes; w; w = w->next)
-		push_cancel(w->push);
+	return container_of(t, struct engine_push, transfer);
 }
 
-static void push_look_on(struct engine_push *p)
+static int pushing_run(struct transfer *t, struct err *e)
 {
+	return push_run(pushing_of(t)->push, e);
+}
+
+static void pushing_cancel(struct transfer *t)
+{
+	push_cancel(pushing_of(t)->push);
+}
+
+static void pushing_look(struct transfer *t)
+{
+	struct engine_push *p = pushing_of(t);
 	struct push_view view;
 
 	if (!p->ops)
@@ -39,62 +40,32 @@ static void push_look_on(struct engine_push *p)
 	push_view_done(&view);
 }
 
-static void push_timer(uv_timer_t *t)
+static void pushing_ended(struct transfer *t, int status, struct err *e)
 {
-	push_look_on(t->data);
-}
-
-static void push_job_run(struct thread_job *j)
-{
-	struct engine_push *p = container_of(j, struct engine_push, job);
-
-	j->status = push_run(p->push, &j->err);
-}
-
-static void push_closed(uv_handle_t *h)
-{
-	struct engine_push *p = h->data;
-	struct engine *e = p->pulls->engine;
-
-	push_free(p->push);
-	free(p);
-	engine_release(e);
-}
-
-static void push_tell(struct engine *e, const struct push_result *r)
-{
-	struct strmap attributes = {0};
-	struct engine_event ev = {.type = "image",
-				  .action = "push",
-				  .id = r->name,
-				  .scope = "local",
-				  .time_ns = clock_wall_ns(),
-				  .attributes = &attributes};
-	auto_free char *name = xstrndup(r->name, strlen(r->name) - strlen(r->tag) - 1);
-
-	strmap_set(&attributes, "name", name);
-	engine_event(e, &ev);
-	strmap_done(&attributes);
-}
-
-static void push_job_done(struct thread_job *j)
-{
-	struct engine_push *p = container_of(j, struct engine_push, job), **at = &p->pulls->pushes;
-	const struct push_result *results;
+	struct engine_push *p = pushing_of(t);
 	size_t n;
+	const struct push_result *results = push_results(p->push, &n);
 
-	while (*at != p)
-		at = &(*at)->next;
-	*at = p->next;
-	p->pulls->n_pushes--;
-	push_look_on(p);
-	results = push_results(p->push, &n);
 	for (size_t i = 0; i < n; i++)
-		push_tell(p->pulls->engine, &results[i]);
+		transfer_event(t, results[i].name, results[i].tag);
 	if (p->ops)
-		p->ops->done(p->arg, j->status, results, n, j->status < 0 ? &j->err : NULL);
-	uv_close((uv_handle_t *)&p->timer, push_closed);
+		p->ops->done(p->arg, status, results, n, e);
 }
+
+static void pushing_destroy(struct transfer *t)
+{
+	push_free(pushing_of(t)->push);
+	free(pushing_of(t));
+}
+
+static const struct transfer_class pushing = {
+	.action = "push",
+	.run = pushing_run,
+	.cancel = pushing_cancel,
+	.look = pushing_look,
+	.ended = pushing_ended,
+	.destroy = pushing_destroy,
+};
 
 int engine_image_push(struct engine *e, const char *ref, const struct registry_login *login,
 		      const struct engine_push_ops *ops, void *arg, struct engine_push **ret,
@@ -102,30 +73,16 @@ int engine_image_push(struct engine *e, const char *ref, const struct registry_l
 {
 	struct engine_push *p;
 	struct push *push;
-	int rc;
+	int rc = transfers_admit(&e->pulls->pushes, &pushing, err);
 
-	if (e->closing)
-		return err_set(err, -ESHUTDOWN, "the daemon stops");
-	if (e->pulls->n_pushes >= LIMIT_PULLS)
-		return err_set(err, -EAGAIN, "%d images are being pushed already: try again later",
-			       LIMIT_PULLS);
+	if (rc < 0)
+		return rc;
 	rc = push_new(e->images, e->pulls->registry, ref, login, &push, err);
 	if (rc < 0)
 		return rc;
 	p = xcalloc(1, sizeof *p);
-	*p = (struct engine_push){.pulls = e->pulls,
-				  .next = e->pulls->pushes,
-				  .push = push,
-				  .ops = ops,
-				  .arg = arg,
-				  .job = {.run = push_job_run, .done = push_job_done}};
-	e->pulls->pushes = p;
-	e->pulls->n_pushes++;
-	engine_hold(e);
-	(void)uv_timer_init(e->config.loop, &p->timer);
-	p->timer.data = p;
-	(void)uv_timer_start(&p->timer, push_timer, LOOK_MS, LOOK_MS);
-	thread_job_start(e->config.loop, &p->job);
+	*p = (struct engine_push){.push = push, .ops = ops, .arg = arg};
+	transfer_start(&e->pulls->pushes, &pushing, &p->transfer);
 	*ret = p;
 	return 0;
 }

@@ -295,6 +295,16 @@ static void session_data_read(struct session_client *c, const struct frame_view 
 	table_done(&data_request_table, &r);
 }
 
+static void order_read(struct session_client *c, const struct frame_view *f)
+{
+	struct share_order o = {0};
+
+	if (!c->config.ops->share || !frame_read(c, f, &share_order_table, &o))
+		return;
+	c->config.ops->share(c->config.arg, &o);
+	table_done(&share_order_table, &o);
+}
+
 /* Leaving */
 
 static void left_fire(uv_timer_t *t)
@@ -360,6 +370,9 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 		break;
 	case SESSION_MEASURE:
 		measure_read(c, f);
+		break;
+	case SESSION_SHARE:
+		order_read(c, f);
 		break;
 	default: /* a heartbeat, or a frame of a later version */
 		break;
@@ -531,6 +544,18 @@ void session_client_measured(struct session_client *c, const struct session_meas
 {
 	if (c->open && !c->closing)
 		session_message_send(c, SESSION_MEASURED, &session_measured_table, m);
+}
+
+int session_client_share(struct session_client *c, const struct share_report *r)
+{
+	const struct stream *s = c->open && !c->closing ? stream_of(c) : NULL;
+
+	if (!s)
+		return 0;
+	if (!(stream_peer(s)->features & STREAM_FEATURE_SHARING))
+		return -ENOTSUP;
+	session_message_send(c, SESSION_SHARE, &share_report_table, r);
+	return 0;
 }
 
 struct session_client *session_client_new(const struct session_client_config *config,

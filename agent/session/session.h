@@ -42,6 +42,8 @@ struct session_client_ops {
 	void (*measure)(void *arg, const struct session_measure *m);
 	/* A manager wants a data stream (model/data.h). May be NULL. */
 	void (*data)(void *arg, const struct data_request *r);
+	/* The leader's word about an image (model/share.h). May be NULL. */
+	void (*share)(void *arg, const struct share_order *o);
 	/* A manager refused this node, or could not be reached: for the log. */
 	void (*refused)(void *arg, const struct err *why);
 };
@@ -72,5 +74,7 @@ void session_client_certify(struct session_client *c, const struct session_cert_
 void session_client_leave(struct session_client *c, void (*left)(void *arg), void *arg);
 /* What was measured. Without a session it is dropped, since the next report comes soon. */
 void session_client_measured(struct session_client *c, const struct session_measured *m);
+/* Dropped without a session, as well. -ENOTSUP: its manager is too old to share images. */
+int session_client_share(struct session_client *c, const struct share_report *r);
 /* The host has changed, or a table is no longer known: the node is described again. */
 void session_client_describe(struct session_client *c);

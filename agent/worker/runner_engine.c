@@ -233,8 +233,7 @@ static void runner_prepare(struct run_op *op)
 	else if (!spec || !str_is_set(spec->image))
 		runner_create(op); /* which says what is missing */
 	else
-		op->image = task_image_need(op->runner->engine, spec->image, &spec->registry_auth,
-					    &ops, op);
+		op->image = task_image_need(op->runner->engine, spec, &ops, op);
 }
 
 /* Also what waits for an earlier one, of the worker that this node had before. */

@@ -9,6 +9,7 @@
 #include "agent/engine/engine_pull.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "model/share.h"
 
 #define SAY_MS 10000 /* between two reports: each is a write of the managers */
 
@@ -19,7 +20,7 @@ struct task_image {
 	char *ref;
 	struct registry_login login;
 	struct engine_pull *pull;
-	bool given_up;
+	bool shared, given_up;
 	uint64_t said_ms;
 	unsigned said_percent;
 	struct deferred later;
@@ -98,7 +99,7 @@ static void image_pulled(void *arg, int status, const struct pull_result *result
 static void image_pull(struct task_image *i)
 {
 	static const struct engine_pull_ops ops = {.look = image_looked, .done = image_pulled};
-	const struct pull_options options = {.login = &i->login};
+	const struct pull_options options = {.login = &i->login, .shared = i->shared};
 	int rc = engine_image_pull(i->engine, i->ref, &options, &ops, i, &i->pull, &i->err);
 
 	if (rc < 0)
@@ -133,7 +134,7 @@ static void login_take(struct task_image *i, const struct bytes *auth)
 		mem_burn(text, auth->n);
 }
 
-struct task_image *task_image_need(struct engine *e, const char *ref, const struct bytes *auth,
+struct task_image *task_image_need(struct engine *e, const struct container_spec *spec,
 				   const struct task_image_ops *ops, void *arg)
 {
 	struct task_image *i = xcalloc(1, sizeof *i);
@@ -142,10 +143,11 @@ struct task_image *task_image_need(struct engine *e, const char *ref, const stru
 	i->engine = e;
 	i->ops = ops;
 	i->arg = arg;
-	i->ref = xstrdup(ref);
-	login_take(i, auth);
+	i->ref = xstrdup(spec->image);
+	i->shared = share_is_allowed(&spec->labels);
+	login_take(i, &spec->registry_auth);
 	engine_hold(e);
-	strmap_set(&names, ref, "");
+	strmap_set(&names, i->ref, "");
 	engine_image_ids(e, &names, image_looked_for, i);
 	strmap_done(&names);
 	return i;

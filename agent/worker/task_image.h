@@ -1,10 +1,11 @@
 /*
- * The image of a task on this host: there already, or pulled. Called by runner_engine.c, on the
- * loop thread.
+ * The image of a task on this host: there already, or pulled from other nodes or its registry.
+ * Called by runner_engine.c, on the loop thread.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "model/service.h"
 
 struct task_image;
 
@@ -15,8 +16,7 @@ struct task_image_ops {
 	void (*done)(void *arg, int status, const struct err *e);
 };
 
-/* `auth`: credentials for its registry as X-Registry-Auth has them; may be empty. */
-struct task_image *task_image_need(struct engine *e, const char *ref, const struct bytes *auth,
+struct task_image *task_image_need(struct engine *e, const struct container_spec *spec,
 				   const struct task_image_ops *ops, void *arg);
 /* Nobody wants it any more: done() comes soon, with -ECANCELED unless it was there just then. */
 void task_image_give_up(struct task_image *i);

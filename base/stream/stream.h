@@ -39,12 +39,14 @@ enum stream_purpose {
 	STREAM_JOIN = 5,    /* no client certificate yet (or one that is to be renewed) */
 	STREAM_SNAPSHOT =
 		6, /* raft's InstallSnapshot, apart so that heartbeats never queue behind it */
-	STREAM_CALL = 7, /* a manager of a recovered swarm to any node that does not find it */
+	STREAM_CALL = 7,  /* a manager of a recovered swarm to any node that does not find it */
+	STREAM_IMAGE = 8, /* any node to another that has an image for it */
 };
 
 /* Feature bits: what a peer without it must not be sent. Never used twice. */
 #define STREAM_FEATURE_STANDING \
 	1u /* managers say how far they have come (manager/raft/standing.h) */
+#define STREAM_FEATURE_SHARING 2u /* reports and orders about images (model/share.h) */
 
 /* Protocol versions that this build speaks; the highest that both sides speak is used. */
 #define STREAM_VERSION_MIN 1
@@ -158,8 +160,8 @@ struct stream_target {
 	const char *address; /* as for stream_listen(); names are not resolved here */
 	enum stream_purpose purpose;
 	/*
-	 * The server must be a manager of the hub's cluster (for STREAM_CALL any node of it), and
-	 * this node unless NULL.
+	 * The server must be a manager of the hub's cluster (for STREAM_CALL and STREAM_IMAGE any
+	 * node of it), and this node unless NULL.
 	 */
 	const char *node_id;
 	/*

@@ -64,7 +64,7 @@ int stream_connect(struct stream_hub *h, const struct stream_target *t,
 	 */
 	rc = tls_init(&s->tls, t->root_sha256 ? NULL : h->identity, false, t->node_id,
 		      t->root_sha256, hub_wall_ns(h));
-	s->tls.any_role = t->purpose == STREAM_CALL;
+	s->tls.any_role = t->purpose == STREAM_CALL || t->purpose == STREAM_IMAGE;
 	s->tls.lenient = t->lenient;
 	if (rc == 0)
 		rc = uv_tcp_connect(&s->connect, &s->tcp, (const struct sockaddr *)&a,

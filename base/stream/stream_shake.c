@@ -195,7 +195,7 @@ static int purpose_check(struct stream *s, uint16_t purpose, struct err *e)
 	bool managers = purpose == STREAM_RAFT || purpose == STREAM_SNAPSHOT ||
 			purpose == STREAM_CONTROL || purpose == STREAM_CALL;
 
-	if (purpose < STREAM_RAFT || purpose > STREAM_CALL)
+	if (purpose < STREAM_RAFT || purpose > STREAM_IMAGE)
 		return err_set(e, -EPROTO, "unknown purpose %u of a stream: is one node older?",
 			       purpose);
 	if (s->tls.peer ? managers && s->peer.role != CERT_ROLE_MANAGER : purpose != STREAM_JOIN)

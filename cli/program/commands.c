@@ -118,6 +118,8 @@ static const struct flag join_token_flags[] = {
 		HEALTH_FLAGS,                                                                      \
 		{"privileged", 0, FLAG_BOOL,                                                       \
 		 "Give extended privileges to its containers, on nodes that permit it"},           \
+		{"image-sharing", 0, FLAG_STRING,                                                  \
+		 "Whether nodes may take its image from each other (\"on\", \"off\")"},            \
 		{"limit-cpu", 0, FLAG_CPUS, "Limit CPUs"},                                         \
 		{"limit-memory", 0, FLAG_BYTES, "Limit memory"},                                   \
 		{"limit-pids", 0, FLAG_INT, "Limit the number of processes (0 = unlimited)"},      \

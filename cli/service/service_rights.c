@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "cli/service/service_flags.h"
 #include "cli/spec/spec_flags.h"
+#include "model/share.h"
 #include "model/task_rights.h"
 
 static const char *rights_kind_of(const struct generic_resource *r)
@@ -127,12 +128,26 @@ static void devices_label(struct strmap *labels, const struct strs *list)
 		strmap_remove(labels, DEVICES_LABEL);
 }
 
+static int rights_sharing(struct container_spec *c, const char *value, struct err *e)
+{
+	int on = share_setting_read("--image-sharing", value, e);
+
+	if (on > 0)
+		strmap_remove(&c->labels, SHARE_LABEL);
+	else if (on == 0)
+		strmap_set(&c->labels, SHARE_LABEL, value);
+	return on;
+}
+
 int service_rights(struct container_spec *c, const struct flags *f, const char *add,
 		   const char *remove, struct err *e)
 {
 	struct strs list = {0};
 	int rc = 0;
 
+	if (flag_is_set(f, "image-sharing") &&
+	    rights_sharing(c, flag_text(f, "image-sharing"), e) < 0)
+		return -EINVAL;
 	if (flag_is_set(f, "privileged") && flag_true(f, "privileged"))
 		strmap_set(&c->labels, PRIVILEGED_LABEL, "true");
 	else if (flag_is_set(f, "privileged"))

@@ -30,19 +30,6 @@ void swarm_answer(struct swarm *s, int status, const struct err *e)
 		done(s->done_arg, status, status == 0 ? s->state.node : NULL, e);
 }
 
-/* Who may come in: the manager says; a node that is none serves nobody. */
-static int on_accept(struct stream *stream, const struct stream_peer *peer, void *data,
-		     struct err *e)
-{
-	struct swarm *s = data;
-
-	if (peer->purpose == STREAM_CALL)
-		return swarm_called(s, stream, peer, e);
-	if (!s->manager)
-		return err_set(e, -EAGAIN, "this node's manager is not running");
-	return manager_accept(s->manager, stream, peer, e);
-}
-
 static int on_excuse(const struct stream_peer *peer, void *data, struct err *e)
 {
 	struct swarm *s = data;
@@ -54,8 +41,9 @@ static int on_excuse(const struct stream_peer *peer, void *data, struct err *e)
 
 int swarm_hub_start(struct swarm *s, struct err *e)
 {
-	struct stream_hub_conf conf = {
-		.features = STREAM_FEATURE_STANDING, .excuse = on_excuse, .data = s};
+	struct stream_hub_conf conf = {.features = STREAM_FEATURE_STANDING | STREAM_FEATURE_SHARING,
+				       .excuse = on_excuse,
+				       .data = s};
 	struct tls_identity *identity = NULL;
 	int rc = swarm_state_identity(&s->state, &identity, e);
 
@@ -66,7 +54,7 @@ int swarm_hub_start(struct swarm *s, struct err *e)
 	tls_identity_unref(identity);
 	if (s->state.role != ROLE_MANAGER)
 		return 0;
-	return swarm_listen(s, on_accept, e);
+	return swarm_listen(s, e);
 }
 
 int swarm_seal_key(struct swarm *s, struct seal_key **ret, struct err *e)
@@ -314,6 +302,7 @@ void swarm_stop(struct swarm *s, void (*next)(struct swarm *s))
 	world_timer_stop(&s->world, &s->room);
 	swarm_follow_stop(s);
 	swarm_call_stop(s);
+	engine_share_detach(s->config.engine);
 	if (s->session)
 		session_client_close(s->session, stop_manager, stop);
 	else

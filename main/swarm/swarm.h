@@ -21,6 +21,7 @@ struct swarm_config {
 	const struct strs *labels;          /* of the engine */
 	const struct generics *generic;     /* what tasks can reserve of this node */
 	const struct task_permit *permit;   /* what they may have of it */
+	bool shares_images;                 /* with other nodes */
 	unsigned election_ms, heartbeat_ms; /* of raft; 0: the defaults */
 	/* The manager has come or gone: what reads its store (events) attaches or lets go. */
 	void (*manager_changed)(void *arg, struct manager *m);

@@ -213,6 +213,25 @@ static void on_measured(void *arg, const struct session_measured *m)
 		session_client_measured(s->session, m);
 }
 
+static void on_share_order(void *arg, const struct share_order *o)
+{
+	engine_share_order(((struct swarm *)arg)->config.engine, o);
+}
+
+static int on_share_report(void *arg, const struct share_report *r)
+{
+	struct share_report whole = *r; /* lent */
+	struct swarm *s = arg;
+
+	whole.addr = s->state.advertise_addr;
+	return session_client_share(s->session, &whole);
+}
+
+static void on_takers_expected(void *arg, bool expected)
+{
+	swarm_door_expect(arg, GUEST_TAKER, expected);
+}
+
 /* Being sent away for good is worth a line at once, anything else when it lasts. */
 static bool refusal_is_news(struct swarm *s, const struct err *why)
 {
@@ -258,6 +277,7 @@ const struct session_client_ops swarm_session_ops = {
 	.certificate = on_certificate,
 	.data = on_data,
 	.measure = on_measure,
+	.share = on_share_order,
 	.refused = on_refused,
 };
 
@@ -316,6 +336,12 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 						.node = s->state.node,
 						.ops = &swarm_session_ops,
 						.arg = s};
+	const struct engine_share_link share = {.hub = s->hub,
+						.node = s->state.node,
+						.off = !s->config.shares_images,
+						.arg = s,
+						.report = on_share_report,
+						.expected = on_takers_expected};
 	int rc;
 
 	swarm_follow_start(s);
@@ -333,6 +359,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	s->measurer = measurer_new(s->config.engine, on_measured, s);
 	s->refused = ERR_INIT;
 	s->session = session_client_new(&session, s->state.managers.v, s->state.managers.n);
+	engine_share_attach(s->config.engine, &share);
 	swarm_call_start(s);
 	return 0;
 }

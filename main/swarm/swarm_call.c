@@ -212,24 +212,11 @@ int swarm_called(struct swarm *s, struct stream *stream, const struct stream_pee
 	return 0;
 }
 
-static int alone_accept(struct stream *stream, const struct stream_peer *peer, void *data,
-			struct err *e)
-{
-	if (peer->purpose != STREAM_CALL)
-		return err_set(e, -EAGAIN, "this node is not a manager");
-	return swarm_called(data, stream, peer, e);
-}
-
 static void alone_fire(struct world_timer *t)
 {
 	struct swarm *s = container_of(t, struct swarm, alone);
-	struct err e = ERR_INIT;
 
-	if (s->connected || s->listener || s->alone_listener || !s->hub)
-		return;
-	if (stream_listen(s->hub, s->state.listen_addr, alone_accept, s, &s->alone_listener, &e) <
-	    0)
-		log_debug("no manager can call this node: %s", e.msg);
+	swarm_door_expect(s, GUEST_MANAGER, !s->connected);
 }
 
 void swarm_call_connected(struct swarm *s, bool connected)
@@ -240,8 +227,7 @@ void swarm_call_connected(struct swarm *s, bool connected)
 		return;
 	}
 	world_timer_stop(&s->world, &s->alone);
-	if (s->alone_listener)
-		stream_listener_close(TAKE_PTR(s->alone_listener));
+	swarm_door_expect(s, GUEST_MANAGER, false);
 }
 
 /* Calling */
@@ -415,6 +401,5 @@ void swarm_call_stop(struct swarm *s)
 	world_timer_stop(&s->world, &s->calling);
 	for (size_t i = 0; i < ARRAY_LEN(s->rounds); i++)
 		s->rounds[i].goes_on = false;
-	if (s->alone_listener)
-		stream_listener_close(TAKE_PTR(s->alone_listener));
+	swarm_door_expect(s, GUEST_MANAGER, false);
 }

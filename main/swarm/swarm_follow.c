@@ -35,7 +35,7 @@ static void listen_resolve(struct swarm *s)
 static int listen_try(struct swarm *s, struct err *e)
 {
 	listen_resolve(s);
-	return stream_listen(s->hub, s->state.listen_addr, s->accept, s, &s->listener, e);
+	return stream_listen(s->hub, s->state.listen_addr, swarm_accept, s, &s->listener, e);
 }
 
 static void follow_listen_fire(struct world_timer *t)
@@ -52,12 +52,10 @@ static void follow_listen_fire(struct world_timer *t)
 	log_info("this manager listens on %s now", s->state.listen_addr);
 }
 
-int swarm_listen(struct swarm *s, stream_accept_cb accept, struct err *e)
+int swarm_listen(struct swarm *s, struct err *e)
 {
-	int rc;
+	int rc = listen_try(s, e);
 
-	s->accept = accept;
-	rc = listen_try(s, e);
 	if (rc == 0 || s->done) /* who has just asked for it is told */
 		return rc;
 	log_warn("this manager cannot be reached yet: %s; it is retried every second, and the rest "
@@ -222,7 +220,7 @@ static void listen_follow(struct swarm *s)
 	if (!s->listener || strcmp(was, s->state.listen_addr) == 0)
 		return;
 	stream_listener_close(TAKE_PTR(s->listener));
-	if (swarm_listen(s, s->accept, &e) < 0) /* an init or join is under way */
+	if (swarm_listen(s, &e) < 0) /* an init or join is under way */
 		world_timer_start(&s->world, &s->listening, LISTEN_MS);
 }
 

@@ -3,6 +3,7 @@
  */
 #pragma once
 
+#include "agent/engine/engine_share.h"
 #include "agent/session/data_exec.h"
 #include "agent/session/data_logs.h"
 #include "agent/session/measure.h"
@@ -55,7 +56,6 @@ struct swarm {
 	bool copy;                /* the log of a manager that this node was lies aside */
 	struct stream_hub *hub;
 	struct stream_listener *listener;
-	stream_accept_cb accept;         /* of the listener */
 	struct world_timer listening;    /* until the next try to listen */
 	struct world_timer following;    /* until the next look at this host's addresses */
 	char *moving_to;                 /* what the last look has found, if it was new */
@@ -89,13 +89,14 @@ struct swarm {
 	bool ended;     /* if all else of it has */
 	struct world_timer calling, alone;
 	int64_t calling_since; /* wall clock: the start, or when this host's address changed */
-	struct stream_listener *alone_listener; /* of a worker that finds no manager */
-	struct call_round rounds[2];            /* of managers that were given up; of the others */
-	bool connected;                         /* this node's agent has a session */
-	bool rival;                             /* another swarm like this one was spoken of */
-	bool until_leads;                       /* the answer waits until this manager leads */
-	struct world_timer ready;               /* the same, until this node is what it joined as */
-	uint64_t ready_by_ms;                   /* when that is given up; 0: nobody waits */
+	struct stream_listener *door; /* of a worker, while it expects somebody: */
+	unsigned guests;              /* of enum swarm_guest */
+	struct call_round rounds[2];  /* of managers that were given up; of the others */
+	bool connected;               /* this node's agent has a session */
+	bool rival;                   /* another swarm like this one was spoken of */
+	bool until_leads;             /* the answer waits until this manager leads */
+	struct world_timer ready;     /* the same, until this node is what it joined as */
+	uint64_t ready_by_ms;         /* when that is given up; 0: nobody waits */
 	/* The init, join or leave that waits for its answer. */
 	swarm_done done;
 	void *done_arg;
@@ -121,6 +122,11 @@ void swarm_closed(struct swarm *s);
 /* Answers what waits, once. */
 void swarm_answer(struct swarm *s, int status, const struct err *e);
 void swarm_manager_set(struct swarm *s, struct manager *m);
+
+/* Takes whoever dials this node; `data` is the swarm (swarm_door.c). */
+int swarm_accept(struct stream *stream, const struct stream_peer *peer, void *data, struct err *e);
+enum swarm_guest { GUEST_MANAGER = 1, GUEST_TAKER = 2 };
+void swarm_door_expect(struct swarm *s, enum swarm_guest guest, bool expected);
 
 void swarm_init_begin(void *arg, const struct swarm_init *r, swarm_done done, void *done_arg);
 void swarm_join_begin(void *arg, const struct swarm_join *r, swarm_done done, void *done_arg);
@@ -238,7 +244,7 @@ void swarm_role_stop(struct swarm *s);
  * Listens for cluster streams. Where the address is not there yet it is tried again each second,
  * but for an init or join, which fails: it has a user who waits.
  */
-int swarm_listen(struct swarm *s, stream_accept_cb accept, struct err *e);
+int swarm_listen(struct swarm *s, struct err *e);
 /* Where this node's own manager listens, as seen from here; -ENOENT: it does not. */
 int swarm_own_manager(const struct swarm *s, char ret[STREAM_ADDRESS_MAX]);
 /* Takes up what has changed while nothing ran, then looks again and again. */

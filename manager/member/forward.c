@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <uthash.h>
+#include <utlist.h>
 
 #include "base/mem.h"
 #include "base/stream/dialer.h"
@@ -14,7 +15,7 @@
 #define FORWARD_REDIAL_MAX_MS 400
 #define FORWARD_IN_MAX 20000 /* requests of one follower that wait for an answer */
 
-enum forward_frame { FORWARD_REQUEST = 1, FORWARD_ANSWER = 2 };
+enum forward_frame { FORWARD_REQUEST = 1, FORWARD_ANSWER = 2, FORWARD_NOTE = 3 };
 
 struct forward_request {
 	uint64_t id;
@@ -60,6 +61,7 @@ struct forward_peer {
 	struct stream *stream; /* NULL once closed */
 	char node[ID_CLUSTER_LEN + 1];
 	unsigned waiting;
+	struct forward_peer *next;
 };
 
 struct forward_in {
@@ -73,6 +75,7 @@ struct forward {
 	char leader[ID_CLUSTER_LEN + 1]; /* whom the dialer leads to; "" none */
 	char address[STREAM_ADDRESS_MAX];
 	struct forward_out *sent;
+	struct forward_peer *peers; /* whose stream is open */
 	uint64_t last_id;
 	unsigned open; /* the dialer and the peers */
 	bool closing;
@@ -142,6 +145,10 @@ static void leader_recv(struct stream *s, const struct frame_view *v, void *data
 	struct forward_out *out;
 	struct err e = ERR_INIT;
 
+	if (v->type == FORWARD_NOTE) {
+		f->config.noted(f->config.arg, true, v);
+		return;
+	}
 	if (v->type != FORWARD_ANSWER ||
 	    tlv_read(&forward_answer_table, v->payload, v->len, &answer, &e) < 0) {
 		stream_close(s, -EPROTO, "a damaged answer");
@@ -256,6 +263,10 @@ static void forward_peer_recv(struct stream *s, const struct frame_view *v, void
 
 	if (p->forward->closing)
 		return;
+	if (v->type == FORWARD_NOTE) {
+		p->forward->config.noted(p->forward->config.arg, false, v);
+		return;
+	}
 	in = xcalloc(1, sizeof *in);
 	in->peer = p;
 	if (v->type != FORWARD_REQUEST || p->waiting >= FORWARD_IN_MAX ||
@@ -275,6 +286,7 @@ static void forward_peer_closed(struct stream *s, const struct err *why, void *d
 	(void)s;
 	(void)why;
 	p->stream = NULL;
+	LL_DELETE(p->forward->peers, p);
 	peer_release(p);
 }
 
@@ -291,6 +303,7 @@ void forward_accept(struct forward *f, struct stream *s)
 	p->stream = s;
 	(void)snprintf(p->node, sizeof p->node, "%s", stream_peer(s)->node_id);
 	f->open++;
+	LL_PREPEND(f->peers, p);
 	stream_start(s, &peer_ops, p);
 }
 
@@ -314,6 +327,27 @@ void forward_answer(struct forward_in *in, int status, const struct control_answ
 	p->waiting--;
 	peer_release(p);
 }
+
+/* Notes */
+
+static void note_send(struct stream *s, const void *p, size_t n)
+{
+	if (s && (stream_peer(s)->features & STREAM_FEATURE_SHARING) && stream_writable(s))
+		(void)stream_send_copy(s, FORWARD_NOTE, p, n);
+}
+
+void forward_note_leader(struct forward *f, const void *p, size_t n)
+{
+	note_send(dialer_stream(&f->dialer), p, n);
+}
+
+void forward_note_followers(struct forward *f, const void *p, size_t n)
+{
+	for (const struct forward_peer *peer = f->peers; peer; peer = peer->next)
+		note_send(peer->stream, p, n);
+}
+
+/* The end */
 
 static void forward_dialer_closed(struct dialer *d, void *data)
 {

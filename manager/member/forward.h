@@ -27,6 +27,8 @@ struct forward_config {
 	 * request belongs to `in` and lives until then.
 	 */
 	void (*serve)(void *arg, struct forward_in *in, const struct control_request *r);
+	/* What the leader, or a follower, has sent as a note. */
+	void (*noted)(void *arg, bool from_leader, const struct frame_view *note);
 };
 
 struct forward *forward_new(const struct forward_config *config);
@@ -45,6 +47,13 @@ int forward_send(struct forward *f, const struct control_request *r, control_don
 		 uint64_t *ret_id, struct err *e);
 /* The asker has gone: `done` does not come any more. */
 void forward_cancel(struct forward *f, uint64_t id);
+
+/*
+ * Notes get no answer. They are dropped where there is no connection, where it is busy, and for
+ * managers that are too old for them (STREAM_FEATURE_SHARING).
+ */
+void forward_note_leader(struct forward *f, const void *p, size_t n);
+void forward_note_followers(struct forward *f, const void *p, size_t n);
 
 /* Takes an accepted stream of STREAM_CONTROL. Calls stream_start(). */
 void forward_accept(struct forward *f, struct stream *s);

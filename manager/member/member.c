@@ -70,3 +70,8 @@ struct services *manager_services(const struct manager *m)
 {
 	return m->services;
 }
+
+struct forward *manager_forward(const struct manager *m)
+{
+	return m->forward;
+}

@@ -105,6 +105,7 @@ struct stream_hub *manager_hub(const struct manager *m);
 /* The leader's time, by which it writes; for the leader alone. */
 int64_t manager_now_ns(struct manager *m);
 struct raft_node *manager_raft(struct manager *m);
+struct forward *manager_forward(const struct manager *m);
 /* What is served with it (manager/session/services.h): kept here for its parts to find each other.
  */
 struct services *manager_services(const struct manager *m);

@@ -16,6 +16,7 @@
 #include "model/placeholder.h"
 #include "model/seccomp_profile.h"
 #include "model/service_settings.h"
+#include "model/share.h"
 #include "model/task_rights.h"
 
 static int container_missing(struct err *e, const char *what)
@@ -254,6 +255,8 @@ int container_spec_check(const struct container_spec *s, struct err *e)
 		return err_set(e, -EINVAL, "ContainerSpec: missing");
 	if (!str_is_set(s->image))
 		return err_set(e, -EINVAL, "ContainerSpec: image reference must be provided");
+	if (share_setting_read("label " SHARE_LABEL, strmap_get(&s->labels, SHARE_LABEL), e) < 0)
+		return -EINVAL;
 	rc = container_features_check(s, e);
 	if (rc == 0)
 		rc = container_values_check(s, e);

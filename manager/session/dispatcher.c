@@ -10,6 +10,7 @@
 #include "manager/session/dispatcher_impl.h"
 #include "manager/session/join.h"
 #include "manager/session/services.h"
+#include "manager/session/sharing.h"
 
 #define FLUSH_PACE_MS 100 /* between two flushes of one session's tables */
 /* In one turn of the loop, which others wait for: sessions, milliseconds, bytes of tables. */
@@ -96,6 +97,15 @@ void dispatcher_data(struct dispatcher *d, const char *node, const struct data_r
 
 	if (s && s->opened)
 		session_send(s, SESSION_DATA, &data_request_table, r);
+}
+
+void dispatcher_tell(struct dispatcher *d, const char *node, struct frame *f)
+{
+	struct session *s = node ? dispatcher_session_of(d, node) : d->sessions;
+
+	for (; s; s = node ? NULL : s->hh.next)
+		if (s->opened && stream_writable(s->stream))
+			(void)stream_send(s->stream, f);
 }
 
 /* The pace of telling */
@@ -276,6 +286,14 @@ static void measured_read(struct session *s, const struct frame_view *f)
 	table_done(&session_measured_table, &m);
 }
 
+static void share_read(struct session *s, const struct frame_view *f)
+{
+	struct sharing *h = manager_services(s->dispatcher->manager)->sharing;
+
+	if (sharing_reported(h, stream_peer(s->stream), f) < 0)
+		stream_close(s->stream, -EPROTO, "a damaged message");
+}
+
 static void dispatcher_session_recv(struct stream *stream, const struct frame_view *f, void *data)
 {
 	struct session *s = data;
@@ -300,6 +318,9 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 		break;
 	case SESSION_CERT_REQUEST:
 		cert_read_request(s, f);
+		break;
+	case SESSION_SHARE:
+		share_read(s, f);
 		break;
 	case SESSION_LEAVE:
 		session_leaves(s);

@@ -21,6 +21,8 @@ void dispatcher_accept(struct dispatcher *d, struct stream *s, const struct stre
 bool dispatcher_has(struct dispatcher *d, const char *node);
 /* Tells a node what it is asked for, if its agent is in session here (model/data.h). */
 void dispatcher_data(struct dispatcher *d, const char *node, const struct data_request *r);
+/* Sends a frame that may be lost to a node that is in session here; NULL: to all of them. */
+void dispatcher_tell(struct dispatcher *d, const char *node, struct frame *f);
 
 /* The raft group has changed: managers are told as which of its members they count. */
 void dispatcher_members(struct dispatcher *d);

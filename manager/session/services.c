@@ -10,6 +10,7 @@
 #include "manager/session/dispatcher.h"
 #include "manager/session/join.h"
 #include "manager/session/service_logs.h"
+#include "manager/session/sharing.h"
 #include "manager/session/task_exec.h"
 
 struct services *services_open(struct manager *m)
@@ -20,6 +21,7 @@ struct services *services_open(struct manager *m)
 	s->joins = join_service_new(m);
 	s->data = data_broker_new(m);
 	s->execs = task_execs_new(m);
+	s->sharing = sharing_new(m);
 	return s;
 }
 
@@ -27,6 +29,7 @@ void services_close(struct services *s, void (*done)(void *arg), void *arg)
 {
 	join_service_free(s->joins);
 	service_logs_fail(s->logs);
+	sharing_free(s->sharing);
 	task_execs_free(s->execs);
 	data_broker_close(s->data, done, arg);
 	dispatcher_free(s->dispatcher);

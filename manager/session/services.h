@@ -13,6 +13,7 @@ struct services {
 	struct data_broker *data;
 	struct service_logs *logs; /* whom they are read for */
 	struct task_execs *execs;
+	struct sharing *sharing; /* of images */
 };
 
 struct services *services_open(struct manager *m);

@@ -139,13 +139,22 @@ static int image_put(struct image_store *store, const struct ingest_image *image
 	return db_run(st, e);
 }
 
+/* It stays as long as a name has its digest: other nodes want it as proof (offer.h). */
+static int index_put(struct image_store *store, const char *text, struct err *e)
+{
+	char digest[DIGEST_TEXT_LEN + 1];
+
+	digest_of(text, strlen(text), digest);
+	return content_put(store, digest, text, strlen(text), e);
+}
+
 static int publish_one(struct image_store *store, const struct ingest_image *image, struct err *e)
 {
 	int rc = image_put(store, image, e);
 
 	for (size_t i = 0; rc == 0 && i < image->names->n; i++)
 		rc = store_name_put(store, image->names->v[i], image->id, e);
-	return rc;
+	return rc == 0 && image->index ? index_put(store, image->index, e) : rc;
 }
 
 /* Files are on the disk before their rows are. */
@@ -159,7 +168,8 @@ int ingest_publish(struct ingest *in, const struct ingest_image *images, size_t 
 	if (syncfs(in->store->layers_fd) < 0)
 		return err_sys(e, "cannot write the layers to the disk");
 	for (size_t i = 0; i < n; i++)
-		bytes += images[i].config_n + images[i].manifest_n;
+		bytes += images[i].config_n + images[i].manifest_n +
+			 strlen(str_or_empty(images[i].index));
 	held = store_lock(in->store);
 	rc = db_room(held->db, bytes, e);
 	if (rc == 0)

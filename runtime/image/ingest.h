@@ -51,6 +51,7 @@ struct ingest_image {
 	const char *manifest_digest; /* NULL or "" without one */
 	const char *manifest_text;
 	size_t manifest_n;
+	const char *index; /* the text that a digest of its names stands for, if not the manifest */
 	const struct strs *names; /* whole references, with a tag or a digest */
 	int64_t layer;            /* the top one, 0 for an image without layers */
 };

@@ -353,6 +353,8 @@ static int unpack_keep(struct unpack *u)
 	if (rc != -ENOTSUP)
 		return rc;
 	(void)unlinkat(u->job->layer_dir, RECIPE_NAME, 0);
+	if (u->job->blob->arrival)
+		layer_digest_note(u->job->layer_dir, u->job->blob->digest);
 	if (!u->job->blob->file)
 		return blob_copy(u->job->blob, u->job->layer_dir, u->e);
 	if (linkat(u->job->blob->dir, u->job->blob->file, u->job->layer_dir, LAYER_BLOB, 0) < 0)

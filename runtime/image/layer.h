@@ -47,6 +47,8 @@ struct layer_stored {
 	const char *compression; /* "gzip", "zstd", "": none */
 };
 int layer_stored(int layer_dir, const char *diff_id, struct layer_stored *ret, struct err *e);
+/* Spares layer_stored() reading a compressed blob. A note that is lost is made again. */
+void layer_digest_note(int layer_dir, const char *digest);
 /* As layer_reader_open(), in that form. */
 int layer_reader_open_stored(int layer_dir, const struct layer_stored *stored,
 			     struct layer_reader **ret, struct err *e);

@@ -14,6 +14,7 @@
 #include "runtime/image/recipe.h"
 
 #define BLOCK (256u << 10)
+#define BLOB_DIGEST "digest"
 
 struct layer_reader {
 	char want[DIGEST_TEXT_LEN + 1]; /* the digest of all that is read */
@@ -116,17 +117,36 @@ void layer_reader_close(struct layer_reader *r)
 	free(r);
 }
 
-/* Nobody has written down what the digest of a kept blob is. */
-static int blob_digest(int fd, char ret[DIGEST_TEXT_LEN + 1], struct err *e)
+void layer_digest_note(int layer_dir, const char *digest)
 {
-	auto_free char *block = xmalloc(BLOCK);
-	auto_digest *digest = digest_new();
+	/* In place: all write the same, and half of it is no digest. */
+	auto_close int fd =
+		openat(layer_dir, BLOB_DIGEST, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+
+	if (fd >= 0)
+		(void)file_write_fd(fd, digest, strlen(digest));
+}
+
+static int blob_digest(int layer_dir, int fd, char ret[DIGEST_TEXT_LEN + 1], struct err *e)
+{
+	auto_buf noted = BUF_INIT(2 * DIGEST_TEXT_LEN);
+	auto_free char *block = NULL;
+	auto_digest *digest = NULL;
 	ssize_t n;
 
+	if (file_read_at(layer_dir, BLOB_DIGEST, &noted) >= 0 && digest_valid(buf_text(&noted))) {
+		memcpy(ret, buf_text(&noted), DIGEST_TEXT_LEN + 1);
+		return 0;
+	}
+	block = xmalloc(BLOCK);
+	digest = digest_new();
 	while ((n = read(fd, block, BLOCK)) > 0)
 		digest_add(digest, block, (size_t)n);
+	if (n < 0)
+		return err_sys(e, "cannot read the layer's blob");
 	digest_end(digest, ret);
-	return n < 0 ? err_sys(e, "cannot read the layer's blob") : 0;
+	layer_digest_note(layer_dir, ret);
+	return 0;
 }
 
 int layer_stored(int layer_dir, const char *diff_id, struct layer_stored *ret, struct err *e)
@@ -151,7 +171,7 @@ int layer_stored(int layer_dir, const char *diff_id, struct layer_stored *ret, s
 	if (blob_is_plain(blob))
 		return 0;
 	ret->compression = magic[0] == 0x1f ? "gzip" : "zstd";
-	return blob_digest(fd, ret->digest, e);
+	return blob_digest(layer_dir, fd, ret->digest, e);
 }
 
 int layer_write(int layer_dir, const char *diff_id, int fd, struct err *e)

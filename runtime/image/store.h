@@ -8,6 +8,7 @@
  *	images.db		images, names, layers, snapshots, and all configurations and
  *manifests layers/<n>/diff		an unpacked layer, ready as an overlayfs lower directory
  *	layers/<n>/recipe	what is needed to write its tar again, bit by bit (see recipe.h)
+ *	layers/<n>/blob, digest	or the layer as it came, and its digest
  *	layers/<n>/packed	the digest of the blob that it was last sent to a registry as
  *	ingest/<random>/	what is being loaded; swept when the store is opened
  *	containers/<id>/	upper and work of a container (see snapshot.h)

@@ -320,7 +320,9 @@ int store_layers_collect(struct image_store *store, struct layer_numbers *ret_go
 	if (rc == 0)
 		rc = db_exec(store->db,
 			     "DELETE FROM content WHERE digest NOT IN (SELECT id FROM images"
-			     " UNION SELECT manifest FROM images WHERE manifest IS NOT NULL)",
+			     " UNION SELECT manifest FROM images WHERE manifest IS NOT NULL"
+			     " UNION SELECT substr(ref, instr(ref, '@') + 1) FROM names"
+			     " WHERE by_digest)",
 			     e);
 	return rc;
 }

@@ -26,6 +26,8 @@ struct blob_fetch {
 	char digest[DIGEST_TEXT_LEN + 1];
 	struct image_ref ref;
 	struct registry_login login;
+	struct supply *supply; /* held; or NULL */
+	size_t layer;
 	struct cancel cancel; /* said when nobody wants it any more */
 	unsigned users;
 	bool threaded; /* a thread works on it */
@@ -82,6 +84,8 @@ static void blob_fetch_free(struct blob_fetch *b)
 	cancel_done(&b->cancel);
 	image_ref_done(&b->ref);
 	registry_login_done(&b->login);
+	if (b->supply)
+		b->supply->release(b->supply);
 	free(b);
 }
 
@@ -135,18 +139,12 @@ static int blob_answer_begins(struct blob_fetch *b)
 	return 0;
 }
 
-static int blob_take(void *arg, const void *p, size_t n)
+static int blob_keep(void *arg, const void *p, size_t n)
 {
 	struct blob_fetch *b = arg;
 	const char *at = p;
-	int rc = b->answer.begun ? 0 : blob_answer_begins(b);
-	size_t over = (size_t)MIN_OF((uint64_t)n, b->skip);
+	int rc;
 
-	if (rc < 0)
-		return rc;
-	b->skip -= over;
-	at += over;
-	n -= over;
 	if (n > b->size - b->have)
 		return err_set(&b->err, -EBADMSG, "%s is larger than the %llu bytes announced",
 			       b->digest, (unsigned long long)b->size);
@@ -166,6 +164,18 @@ static int blob_take(void *arg, const void *p, size_t n)
 	(void)pthread_cond_broadcast(&b->fetcher->changed);
 	(void)pthread_mutex_unlock(&b->fetcher->lock);
 	return 0;
+}
+
+static int blob_take(void *arg, const void *p, size_t n)
+{
+	struct blob_fetch *b = arg;
+	int rc = b->answer.begun ? 0 : blob_answer_begins(b);
+	size_t over = (size_t)MIN_OF((uint64_t)n, b->skip);
+
+	if (rc < 0)
+		return rc;
+	b->skip -= over;
+	return blob_keep(b, (const char *)p + over, n - over);
 }
 
 static int blob_verify(struct blob_fetch *b)
@@ -203,7 +213,7 @@ static int blob_ask(struct blob_fetch *b, struct repository *repo, struct line *
 	return 0;
 }
 
-static int blob_fetch_all(struct blob_fetch *b)
+static int blob_from_registry(struct blob_fetch *b)
 {
 	struct backoff backoff = {.min_ms = 500, .max_ms = 10000};
 	struct repository repo;
@@ -234,6 +244,19 @@ static int blob_fetch_all(struct blob_fetch *b)
 	}
 	line_free(line);
 	repository_close(&repo);
+	return rc;
+}
+
+/* The registry goes on where other hosts have stopped. */
+static int blob_fetch_all(struct blob_fetch *b)
+{
+	const struct supply_part part = {
+		.digest = b->digest, .layer = b->layer, .take = blob_keep, .arg = b};
+	int rc = b->supply ? b->supply->blob(b->supply, &part, &b->cancel, &b->err)
+			   : SUPPLY_REGISTRY;
+
+	if (rc == SUPPLY_REGISTRY)
+		rc = blob_from_registry(b);
 	return rc < 0 ? rc : blob_verify(b);
 }
 
@@ -312,6 +335,10 @@ static struct blob_fetch *blob_fetch_new(struct fetcher *f, const struct fetch_s
 
 	b->fetcher = f;
 	b->fd = -1;
+	b->supply = from->supply;
+	b->layer = from->layer;
+	if (b->supply)
+		b->supply->hold(b->supply);
 	b->size = size;
 	memcpy(b->digest, digest, sizeof b->digest);
 	image_ref_copy(from->ref, &b->ref);
@@ -367,6 +394,19 @@ int fetch_begin(struct fetcher *f, const struct fetch_source *from, const char *
 		**ret = (struct fetch){.blob = b, .cancel = cancel};
 	}
 	return rc;
+}
+
+struct fetch *fetch_watch(struct fetcher *f, const char *digest, uint64_t size,
+			  struct cancel *cancel)
+{
+	struct fetch x = {.cancel = cancel};
+
+	(void)pthread_mutex_lock(&f->lock);
+	x.blob = blob_fetch_find(f, digest, size);
+	if (x.blob)
+		x.blob->users++;
+	(void)pthread_mutex_unlock(&f->lock);
+	return x.blob ? xmemdup(&x, sizeof x) : NULL;
 }
 
 void fetch_end(struct fetch *x)

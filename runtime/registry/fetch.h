@@ -7,6 +7,7 @@
 #include "runtime/image/arrival.h"
 #include "runtime/image/store.h"
 #include "runtime/registry/registry.h"
+#include "runtime/registry/supply.h"
 
 struct fetcher;
 struct fetch;
@@ -22,6 +23,8 @@ void fetcher_wake(struct fetcher *f);
 struct fetch_source {
 	const struct image_ref *ref;
 	const struct registry_login *login; /* or NULL */
+	struct supply *supply;              /* asked first; or NULL */
+	size_t layer;                       /* for it: the blob's place in the image */
 };
 
 /*
@@ -30,6 +33,9 @@ struct fetch_source {
  */
 int fetch_begin(struct fetcher *f, const struct fetch_source *from, const char *digest,
 		uint64_t size, struct cancel *cancel, struct fetch **ret, struct err *e);
+/* Only joins: NULL when nobody fetches that blob. */
+struct fetch *fetch_watch(struct fetcher *f, const char *digest, uint64_t size,
+			  struct cancel *cancel);
 void fetch_end(struct fetch *x);
 
 /* The file, valid until fetch_end(), and how far it has come. */

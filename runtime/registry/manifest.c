@@ -19,6 +19,7 @@
 void manifest_done(struct manifest *m)
 {
 	buf_done(&m->text);
+	free(m->index);
 	table_done(&oci_document_table, &m->document);
 	*m = (struct manifest){0};
 }
@@ -151,6 +152,7 @@ int manifest_get(struct repository *repo, struct line *line, const char *tag,
 		}
 		rc = document_get(repo, line, d->digest, &next, e);
 		memcpy(next.top, ret->top, sizeof next.top);
+		next.index = ret->index ? TAKE_PTR(ret->index) : buf_take(&ret->text);
 		manifest_done(ret);
 		*ret = next;
 	}

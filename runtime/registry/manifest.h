@@ -12,6 +12,7 @@ struct manifest {
 	char top[DIGEST_TEXT_LEN + 1]; /* digest of what the name stands for: an index, or it */
 	char digest[DIGEST_TEXT_LEN + 1];
 	struct buf text;
+	char *index;                  /* the text of `top`, if that is one */
 	struct oci_document document; /* of an image: it has a configuration and layers */
 };
 void manifest_done(struct manifest *m);

@@ -6,13 +6,14 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "runtime/image/digest.h"
 #include "runtime/image/ingest.h"
 #include "runtime/registry/manifest.h"
 
 struct layer {
 	char chain[DIGEST_TEXT_LEN + 1];
 	const char *diff_id;
-	const struct oci_descriptor *blob;
+	const struct offer_blob *blob;
 	struct fetch *fetch; /* NULL: not needed */
 	int64_t layer;       /* its number once the store has it */
 	/* For who looks on. */
@@ -30,6 +31,9 @@ struct pull {
 	struct cancel cancel;
 	struct repository repo;
 	struct line *line;
+	struct supply *supply; /* or NULL */
+	bool by_id;            /* asked for by its id: it gets no name, and no registry knows it */
+	char failed[DIGEST_TEXT_LEN + 1]; /* the blob that could not be unpacked */
 	LIST_OF(struct pull_result) results;
 	/* Of the image under way: who looks on holds the lock. */
 	pthread_mutex_t lock;
@@ -55,6 +59,7 @@ int pull_new(struct image_store *store, struct registry *registry, struct fetche
 		free(p);
 		return rc;
 	}
+	p->by_id = options->shared && digest_valid(ref);
 	p->all_tags = options->all_tags;
 	p->has_platform = options->platform != NULL;
 	if (!p->all_tags)
@@ -92,6 +97,11 @@ void pull_free(struct pull *p)
 	table_done(&image_platform_table, &p->wants);
 	image_ref_done(&p->ref);
 	free(p);
+}
+
+void pull_supply(struct pull *p, struct supply *supply)
+{
+	p->supply = supply;
 }
 
 void pull_cancel(struct pull *p)
@@ -190,9 +200,10 @@ static void extracted(void *arg, const char *diff_id, uint64_t done, uint64_t to
 /* ---- Layers ---- */
 
 /* What the store lacks begins to come in; what it has stays until the end. */
-static int layers_begin(struct pull *p, struct ingest *in, struct err *e)
+static int layers_begin(struct pull *p, struct ingest *in, struct supply *supply, struct err *e)
 {
-	const struct fetch_source from = {.ref = &p->ref, .login = p->has_login ? &p->login : NULL};
+	struct fetch_source from = {
+		.ref = &p->ref, .login = p->has_login ? &p->login : NULL, .supply = supply};
 	bool below = true; /* on a layer that is to be unpacked none is there yet */
 
 	for (size_t i = 0; i < p->n; i++) {
@@ -205,6 +216,7 @@ static int layers_begin(struct pull *p, struct ingest *in, struct err *e)
 			continue;
 		}
 		below = false;
+		from.layer = i;
 		if (rc == 0)
 			rc = fetch_begin(p->fetcher, &from, l->blob->digest,
 					 (uint64_t)l->blob->size, &p->cancel, &fetch, e);
@@ -245,8 +257,10 @@ static int layers_unpack(struct pull *p, struct ingest *in, int64_t *ret_top, st
 		if (l->fetch) {
 			int rc = layer_unpack_as_it_comes(p, in, l, parent, e);
 
-			if (rc < 0)
+			if (rc < 0) {
+				memcpy(p->failed, l->blob->digest, sizeof p->failed);
 				return rc;
+			}
 			layer_tell(p, l, PULL_DONE, 0, 0);
 		}
 		parent = l->layer;
@@ -255,40 +269,23 @@ static int layers_unpack(struct pull *p, struct ingest *in, int64_t *ret_top, st
 	return 0;
 }
 
-/* The layers of the manifest beside those of the configuration. */
-static int layers_set(struct pull *p, const struct manifest *m, const struct image_config *config,
-		      struct err *e)
+/* The blobs of the offer beside the layers of its configuration. */
+static void layers_set(struct pull *p, const struct image_offer *o, const struct strs *diff_ids)
 {
-	const struct strs *diff_ids = &config->rootfs.diff_ids;
+	struct layer *layers = xcalloc(diff_ids->n + 1, sizeof *layers);
 	char chain[DIGEST_TEXT_LEN + 1] = "";
-	struct layer *layers;
 
-	if (m->document.layers.n != diff_ids->n)
-		return err_set(e, -EINVAL,
-			       "the manifest %s names %zu layers, but its configuration has %zu",
-			       m->digest, m->document.layers.n, diff_ids->n);
-	layers = xcalloc(diff_ids->n + 1, sizeof *layers);
 	for (size_t i = 0; i < diff_ids->n; i++) {
-		const struct oci_descriptor *d = &m->document.layers.v[i];
-
 		ingest_chain(chain, diff_ids->v[i]);
 		memcpy(layers[i].chain, chain, sizeof chain);
 		layers[i].diff_id = diff_ids->v[i];
-		layers[i].blob = d;
-		if (!digest_valid(str_or_empty(d->digest)) || d->size < 0) {
-			free(layers);
-			return err_set(e, -EINVAL,
-				       "the manifest %s has a layer without a sha256 digest "
-				       "or size",
-				       m->digest);
-		}
+		layers[i].blob = &o->layers.v[i];
 	}
 	(void)pthread_mutex_lock(&p->lock);
 	p->layers = layers;
 	p->n = diff_ids->n;
 	p->known = true;
 	(void)pthread_mutex_unlock(&p->lock);
-	return 0;
 }
 
 static void layers_end(struct pull *p)
@@ -310,7 +307,7 @@ static void layers_end(struct pull *p)
 
 /* ---- One image ---- */
 
-/* The names that it gets: the tag, if it was asked for by one, and its digest. */
+/* The names that it gets: the tag, if it was asked for by one, and its digest, if known. */
 static void names_of(const struct pull *p, const char *tag, const char *digest, struct strs *ret)
 {
 	struct image_ref ref = {.domain = p->ref.domain, .path = p->ref.path};
@@ -321,6 +318,8 @@ static void names_of(const struct pull *p, const char *tag, const char *digest, 
 		by_tag = image_ref_text(&ref);
 		strs_add(ret, by_tag);
 	}
+	if (!digest)
+		return;
 	ref.tag = NULL;
 	ref.digest = (char *)(uintptr_t)digest;
 	by_digest = image_ref_text(&ref);
@@ -343,39 +342,59 @@ static void result_add(struct pull *p, const char *tag, const char *digest, cons
 						      .newer = newer};
 }
 
-static int image_bring(struct pull *p, const char *tag, const struct manifest *m,
-		       const struct buf *text, const struct image_config *config, struct err *e)
+/* An image of which all is known but its layers' bytes. */
+struct bringing {
+	const char *tag;    /* or digest, as it was asked for */
+	const char *digest; /* that the registry has it under; NULL: not known */
+	struct image_offer offer;
+	struct supply *supply; /* of its layers; NULL: the registry */
+};
+
+static int image_publish(struct pull *p, struct ingest *in, const struct bringing *b,
+			 int64_t created_ns, int64_t top, struct err *e)
 {
-	struct strs names = {0};
-	struct ingest *in;
+	char id[DIGEST_TEXT_LEN + 1], manifest[DIGEST_TEXT_LEN + 1] = "";
 	char before[DIGEST_TEXT_LEN + 1] = "";
-	struct ingest_image image = {.id = m->document.config->digest,
-				     .config_text = buf_text(text),
-				     .config_n = text->len,
-				     .created_ns = config->created_ns,
-				     .manifest_digest = m->digest,
-				     .manifest_text = buf_text(&m->text),
-				     .manifest_n = m->text.len,
-				     .names = &names};
-	int rc = ingest_open(p->store, &in, e);
+	const struct image_offer *o = &b->offer;
+	struct strs names = {0};
+	const struct ingest_image image = {.id = id,
+					   .config_text = o->config,
+					   .config_n = strlen(o->config),
+					   .created_ns = created_ns,
+					   .manifest_digest = manifest,
+					   .manifest_text = o->manifest,
+					   .manifest_n = strlen(str_or_empty(o->manifest)),
+					   .index = o->index,
+					   .names = &names,
+					   .layer = top};
+	int rc;
+
+	digest_of(image.config_text, image.config_n, id);
+	if (o->manifest)
+		digest_of(image.manifest_text, image.manifest_n, manifest);
+	if (!p->by_id)
+		names_of(p, b->tag, b->digest, &names);
+	if (names.n)
+		(void)image_id(p->store, names.v[0], before, NULL);
+	rc = ingest_publish(in, &image, 1, e);
+	if (rc == 0)
+		result_add(p, b->tag, b->digest, id, strcmp(before, id) != 0);
+	strs_done(&names);
+	return rc;
+}
+
+static int image_ingest(struct pull *p, struct ingest *in, const struct bringing *b,
+			int64_t created_ns, struct err *e)
+{
+	int64_t top;
+	int rc = layers_begin(p, in, b->supply, e);
 
 	if (rc < 0)
 		return rc;
-	names_of(p, tag, m->top, &names);
-	(void)image_id(p->store, names.v[0], before, NULL);
-	rc = layers_set(p, m, config, e);
-	if (rc == 0)
-		rc = layers_begin(p, in, e);
-	if (rc == 0)
-		rc = layers_unpack(p, in, &image.layer, e);
-	if (rc == 0)
-		rc = ingest_publish(in, &image, 1, e);
-	if (rc == 0)
-		result_add(p, tag, m->top, image.id, strcmp(before, image.id) != 0);
-	ingest_close(in);
-	layers_end(p);
-	strs_done(&names);
-	return rc;
+	if (p->supply)
+		p->supply->begun(p->supply, &b->offer, !b->supply);
+	rc = layers_unpack(p, in, &top, e);
+	return rc < 0 ? rc : image_publish(p, in, b, created_ns, top, e);
 }
 
 /* There is only this one, and who asked for another may still want to know. */
@@ -395,24 +414,60 @@ static void platform_note(struct pull *p, const struct image_config *config)
 				    result->name, wanted, found);
 }
 
-static int image_fetch(struct pull *p, const char *tag, struct err *e)
+static int image_bring(struct pull *p, const struct bringing *b, struct err *e)
 {
 	struct image_config config = {0};
+	struct ingest *in;
+	int rc = offer_config(&b->offer, &config, e);
+
+	if (rc < 0)
+		return rc;
+	rc = ingest_open(p->store, &in, e);
+	if (rc == 0) {
+		layers_set(p, &b->offer, &config.rootfs.diff_ids);
+		rc = image_ingest(p, in, b, config.created_ns, e);
+		ingest_close(in);
+		layers_end(p);
+	}
+	if (rc == 0)
+		platform_note(p, &config);
+	table_done(&image_config_table, &config);
+	return rc;
+}
+
+/* ---- From the registry ---- */
+
+/* Takes the texts out of `m`. */
+static int manifest_offer(struct pull *p, struct manifest *m, struct image_offer *ret,
+			  struct err *e)
+{
 	auto_buf text = BUF_INIT(LIMIT_IMAGE_CONFIG);
+	int rc = manifest_blob(&p->repo, p->line, m->document.config, &text, e);
+
+	if (rc < 0)
+		return rc;
+	if (strlen(buf_text(&text)) != text.len)
+		return err_set(e, -EINVAL, "the configuration of %s is no text", m->digest);
+	ret->config = buf_take(&text);
+	ret->manifest = buf_take(&m->text);
+	ret->index = TAKE_PTR(m->index);
+	LIST_EACH (d, &m->document.layers)
+		*LIST_ADD(&ret->layers) = (struct offer_blob){xstrdup(d->digest), d->size};
+	return 0;
+}
+
+static int image_fetch(struct pull *p, const char *tag, struct err *e)
+{
 	struct manifest m;
+	struct bringing b = {.tag = tag, .digest = m.top};
 	int rc = manifest_get(&p->repo, p->line, tag, &p->wants, &m, e);
 
 	if (rc < 0)
 		return rc;
-	rc = manifest_blob(&p->repo, p->line, m.document.config, &text, e);
+	rc = manifest_offer(p, &m, &b.offer, e);
 	if (rc == 0)
-		rc = image_config_read(buf_text(&text), text.len, &config, e);
-	if (rc == 0) {
-		rc = image_bring(p, tag, &m, &text, &config, e);
-		if (rc == 0)
-			platform_note(p, &config);
-		table_done(&image_config_table, &config);
-	}
+		rc = image_bring(p, &b, e);
+	table_done(&image_offer_table, &b.offer);
 	manifest_done(&m);
 	return rc;
 }
@@ -465,6 +520,52 @@ static int image_is_here(struct pull *p, const char *tag, struct err *e)
 	return rc;
 }
 
+/* ---- From other hosts ---- */
+
+/* 0, -errno, SUPPLY_REGISTRY, or -EAGAIN when another host may do better. */
+static int offer_bring(struct pull *p, const struct bringing *b, struct err *e)
+{
+	int rc;
+
+	p->failed[0] = '\0';
+	rc = image_bring(p, b, e);
+	if (rc == 0 || rc == -ECANCELED || rc == -ENOSPC)
+		return rc;
+	if (rc == -EBADMSG && p->supply->blame(p->supply, p->failed, e))
+		return -EAGAIN;
+	return SUPPLY_REGISTRY;
+}
+
+/* 0 when it is here, SUPPLY_REGISTRY, or -errno. */
+static int image_from_hosts(struct pull *p, const char *tag, struct err *e)
+{
+	struct bringing b = {.tag = tag, .digest = p->ref.digest, .supply = p->supply};
+	char digest[DIGEST_TEXT_LEN + 1];
+	struct err unlisted = ERR_INIT;
+	int rc;
+
+	do {
+		rc = p->supply->offer(p->supply, &p->cancel, &b.offer, e);
+		if (rc == SUPPLY_GIVEN) {
+			rc = offer_bring(p, &b, e);
+			table_done(&image_offer_table, &b.offer);
+		} else if (rc == SUPPLY_RESOLVE) {
+			int known = manifest_digest(&p->repo, p->line, tag, digest, &unlisted);
+
+			if (known == 0) /* it has the tag, and no host can prove to have the same */
+				return SUPPLY_REGISTRY;
+			b.digest = known > 0 ? digest : NULL;
+			p->supply->resolved(p->supply, b.digest);
+		}
+	} while (rc == -EAGAIN || rc == SUPPLY_RESOLVE);
+	if (rc != SUPPLY_REGISTRY)
+		return rc;
+	*e = b.digest ? ERR_INIT : unlisted; /* it would say the same again */
+	return e->code ? e->code : rc;
+}
+
+/* ---- The whole ---- */
+
 static int refusal_say(struct pull *p, const char *tag, int rc, struct err *e)
 {
 	auto_free char *name = image_ref_familiar_name(&p->ref);
@@ -492,8 +593,10 @@ static int pull_one(struct pull *p, const char *tag, struct err *e)
 	p->known = false;
 	p->n_last = 0;
 	(void)pthread_mutex_unlock(&p->lock);
-	rc = image_is_here(p, tag, e);
-	if (rc == 0)
+	rc = p->supply ? image_from_hosts(p, tag, e) : SUPPLY_REGISTRY;
+	if (rc == SUPPLY_REGISTRY && p->by_id)
+		return err_set(e, -ENOENT, "No such image: sha256:%s: load it on a node", tag);
+	if (rc == SUPPLY_REGISTRY && (rc = image_is_here(p, tag, e)) == 0)
 		rc = image_fetch(p, tag, e);
 	return rc < 0 ? refusal_say(p, tag, rc, e) : 0;
 }

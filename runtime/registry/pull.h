@@ -14,12 +14,15 @@ struct pull_options {
 	const char *platform; /* "linux/arm64"; NULL: this machine's */
 	const struct registry_login *login;
 	bool all_tags;
+	bool shared; /* a task's image, for which the engine gives the pull a supply */
 };
 
 /* -EINVAL for what is no reference. All that is given is copied. */
 int pull_new(struct image_store *store, struct registry *registry, struct fetcher *fetcher,
 	     const char *ref, const struct pull_options *options, struct pull **ret, struct err *e);
 void pull_free(struct pull *p);
+/* Other hosts to be asked first, or NULL. It has to live until pull_run() returns. */
+void pull_supply(struct pull *p, struct supply *supply);
 
 /*
  * 0, or: -ENOENT no such image, or none for the platform; -EACCES; -EINVAL what is no image;

@@ -12,7 +12,7 @@ import sys
 
 HELLO, BYE = 0xFF00, 0xFF01
 MAGIC = 0x4C414F53
-PURPOSES = {"raft": 1, "session": 2, "control": 3, "data": 4, "join": 5, "snapshot": 6}
+PURPOSES = {"raft": 1, "session": 2, "control": 3, "data": 4, "join": 5, "snapshot": 6, "image": 8}
 WAIT_S = 15
 
 
@@ -37,6 +37,18 @@ def answer_of(connection):
     return {"hello": kind == HELLO}
 
 
+def greet(connection, purpose, folder=None):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    if folder:
+        context.load_cert_chain(f"{folder}/identity.pem")
+    connection = context.wrap_socket(connection)
+    hello = struct.pack("<IHHHHQ", MAGIC, 1, 1, PURPOSES[purpose], 0, 0)
+    connection.sendall(struct.pack("<IHH", len(hello), HELLO, 0) + hello)
+    return connection
+
+
 def main():
     host, port = sys.argv[1].split(":")
     connection = socket.create_connection((host, int(port)), WAIT_S)
@@ -47,15 +59,7 @@ def main():
             got = connection.recv(4096)
             print(json.dumps({"closed": got == b"" or got[0] == 21}))  # at most a TLS alert
             return
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
-        if len(sys.argv) > 3:
-            context.load_cert_chain(f"{sys.argv[3]}/identity.pem")
-        connection = context.wrap_socket(connection)
-        hello = struct.pack("<IHHHHQ", MAGIC, 1, 1, PURPOSES[purpose], 0, 0)
-        connection.sendall(struct.pack("<IHH", len(hello), HELLO, 0) + hello)
-        print(json.dumps(answer_of(connection)))
+        print(json.dumps(answer_of(greet(connection, purpose, *sys.argv[3:]))))
     except (ssl.SSLError, ConnectionError) as error:
         print(json.dumps({"closed": True, "error": str(error)}))
 

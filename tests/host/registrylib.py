@@ -30,6 +30,21 @@ CLONE_NEWNET = 0x40000000
 READY_S = 20
 
 
+def listen_in(network, address, port):
+    """A socket in a network namespace: a thread goes there to make it."""
+    made = []
+
+    def make():
+        with open(network, encoding="ascii") as namespace:
+            if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) == 0:
+                made.append(socket.create_server((address, port)))
+
+    thread = threading.Thread(target=make)
+    thread.start()
+    thread.join()
+    return made[0]
+
+
 class Host(Daemon):
     """A daemon with registries beside it, in one network namespace; `settings` are its daemon.json."""
 
@@ -65,18 +80,7 @@ class Host(Daemon):
         return result
 
     def listen(self, address, port=0):
-        """A socket in the daemon's network: a thread goes there to make it."""
-        made = []
-
-        def make():
-            with open(f"/proc/{self.host.pid}/ns/net", encoding="ascii") as namespace:
-                if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) == 0:
-                    made.append(socket.create_server((address, port)))
-
-        thread = threading.Thread(target=make)
-        thread.start()
-        thread.join()
-        return made[0]
+        return listen_in(f"/proc/{self.host.pid}/ns/net", address, port)
 
     def connect(self, address, port):
         """Whether somebody listens there."""

@@ -50,7 +50,8 @@ ROOMS = {
         "plan": ["store", "world", "rules", "control", "core"],
         "replica": ["store", "world", "raft", "control", "core"],
         "member": ["store", "world", "raft", "rules", "control", "replica"],
-        "session": ["store", "world", "raft", "rules", "control", "member"],
+        "share": ["store"],
+        "session": ["store", "world", "raft", "rules", "control", "member", "share"],
         ".": ["store", "raft", "rules", "plan", "replica", "member", "session"],
     },
     "runtime/container": {
@@ -65,7 +66,8 @@ ROOMS = {
     },
     "agent": {
         "engine": [],
-        "image": ["engine"],
+        "share": ["engine"],
+        "image": ["engine", "share"],
         "volume": ["engine"],
         "network": ["engine"],
         "container": ["engine", "volume", "network"],

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "agent/engine/engine_share.h"
 #include "agent/session/data_exec.h"
 #include "agent/session/data_logs.h"
 #include "agent/session/measure.h"
@@ -43,6 +44,25 @@ int engine_overlay_peers(struct engine *e, const struct session_peers *p)
 uint64_t engine_overlay_version(struct engine *e, const char *id)
 {
 	return 0;
+}
+
+/* Images: every node has all. */
+
+void engine_share_attach(struct engine *e, const struct engine_share_link *link)
+{
+}
+
+void engine_share_detach(struct engine *e)
+{
+}
+
+void engine_share_order(struct engine *e, const struct share_order *o)
+{
+}
+
+int engine_share_accept(struct engine *e, struct stream *stream, struct err *err)
+{
+	return err_set(err, -EACCES, "nobody takes an image here");
 }
 
 /* What needs containers to be of use */

@@ -1,0 +1,29 @@
+/*
+ * The engine's part in a swarm whose nodes send each other images (model/share.h). Called by main,
+ * on the loop thread.
+ */
+#pragma once
+
+#include "agent/engine/engine.h"
+#include "base/stream/stream.h"
+#include "model/share.h"
+
+struct engine_share_link {
+	struct stream_hub *hub;
+	const char *node; /* this one's id */
+	bool off;         /* it neither takes nor sends images */
+	void *arg;
+	/* Adds this node's address and sends it. -ENOTSUP: the managers are too old for it. */
+	int (*report)(void *arg, const struct share_report *r);
+	/* Whether other nodes are expected to dial. True is repeated as long as they are. */
+	void (*expected)(void *arg, bool expected);
+};
+
+/* All of `link` has to live until engine_share_detach(). */
+void engine_share_attach(struct engine *e, const struct engine_share_link *link);
+/* Before the hub closes. Pulls wait for the next link for a while. Allowed without one. */
+void engine_share_detach(struct engine *e);
+
+void engine_share_order(struct engine *e, const struct share_order *o);
+/* A STREAM_IMAGE: takes it, or says why not. */
+int engine_share_accept(struct engine *e, struct stream *stream, struct err *err);

@@ -1,0 +1,93 @@
+/*
+ * See transfer.h.
+ */
+#include "agent/image/transfer.h"
+
+#include <string.h>
+#include <utlist.h>
+
+#include "agent/engine/engine_impl.h"
+#include "base/clock.h"
+#include "base/limits.h"
+
+#define LOOK_MS 100
+
+static void transfer_look(uv_timer_t *timer)
+{
+	struct transfer *t = container_of(timer, struct transfer, timer);
+
+	t->kind->look(t);
+}
+
+static void transfer_run(struct thread_job *j)
+{
+	struct transfer *t = container_of(j, struct transfer, job);
+
+	j->status = t->kind->run(t, &j->err);
+}
+
+static void transfer_closed(uv_handle_t *h)
+{
+	struct transfer *t = container_of(h, struct transfer, timer);
+	struct engine *e = t->all->engine;
+
+	t->kind->destroy(t);
+	engine_release(e);
+}
+
+static void transfer_ended(struct thread_job *j)
+{
+	struct transfer *t = container_of(j, struct transfer, job);
+
+	LL_DELETE(t->all->first, t);
+	t->all->n--;
+	t->kind->look(t);
+	t->kind->ended(t, j->status, j->status < 0 ? &j->err : NULL);
+	uv_close((uv_handle_t *)&t->timer, transfer_closed);
+}
+
+int transfers_admit(const struct transfers *all, const struct transfer_class *kind, struct err *e)
+{
+	if (all->engine->closing)
+		return err_set(e, -ESHUTDOWN, "the daemon stops");
+	if (all->n >= LIMIT_PULLS)
+		return err_set(e, -EAGAIN, "%d images are being %sed already: try again later",
+			       LIMIT_PULLS, kind->action);
+	return 0;
+}
+
+void transfer_start(struct transfers *all, const struct transfer_class *kind, struct transfer *t)
+{
+	uv_loop_t *loop = all->engine->config.loop;
+
+	*t = (struct transfer){
+		.kind = kind, .all = all, .job = {.run = transfer_run, .done = transfer_ended}};
+	LL_PREPEND(all->first, t);
+	all->n++;
+	engine_hold(all->engine);
+	(void)uv_timer_init(loop, &t->timer);
+	(void)uv_timer_start(&t->timer, transfer_look, LOOK_MS, LOOK_MS);
+	thread_job_start(loop, &t->job);
+}
+
+void transfers_cancel(struct transfers *all)
+{
+	for (struct transfer *t = all->first; t; t = t->next)
+		t->kind->cancel(t);
+}
+
+void transfer_event(const struct transfer *t, const char *name, const char *tag)
+{
+	auto_free char *repository = xstrndup(name, strlen(name) - strlen(tag) - 1);
+	struct strmap attributes = {0};
+	struct engine_event ev = {.type = "image",
+				  .action = t->kind->action,
+				  .id = name,
+				  .scope = "local",
+				  .time_ns = clock_wall_ns(),
+				  .attributes = &attributes};
+
+	strmap_set(&attributes, "name", repository);
+	engine_event(t->all->engine, &ev);
+	strmap_done(&attributes);
+}

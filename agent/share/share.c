@@ -1,0 +1,240 @@
+/*
+ * The link to the swarm: what the leader orders, and what wakes the loop. See share.h and
+ * agent/engine/engine_share.h.
+ */
+#include <string.h>
+#include <time.h>
+
+#include "agent/share/share_impl.h"
+#include "agent/share/wire.h"
+#include "base/clock.h"
+#include "runtime/image/digest.h"
+
+#define NAP_NS 100000000L /* after which who waits looks whether it is cancelled */
+
+struct share *share_lock(struct share *h)
+{
+	(void)pthread_mutex_lock(&h->lock);
+	return h;
+}
+
+void share_unlock_at(struct share **h)
+{
+	(void)pthread_mutex_unlock(&(*h)->lock);
+}
+
+void share_wake(struct share *h)
+{
+	if (h->open)
+		(void)uv_async_send(&h->wake);
+}
+
+int share_wait(struct share *h, pthread_cond_t *cond, struct cancel *cancel, struct err *e)
+{
+	struct timespec until;
+
+	if (cancel_is_said(cancel))
+		return err_set(e, -ECANCELED, "it was cancelled");
+	(void)clock_gettime(CLOCK_MONOTONIC, &until);
+	until.tv_nsec += NAP_NS;
+	until.tv_sec += until.tv_nsec / 1000000000;
+	until.tv_nsec %= 1000000000;
+	(void)pthread_cond_clockwait(cond, &h->lock, CLOCK_MONOTONIC, &until);
+	return 0;
+}
+
+int share_report(struct share *h, const struct share_report *r)
+{
+	return h->link.hub ? h->link.report(h->link.arg, r) : 0;
+}
+
+/* ---- On the loop ---- */
+
+static void share_expect(struct share *h)
+{
+	if (h->link.hub && (h->grants || h->expected))
+		h->link.expected(h->link.arg, h->grants != NULL);
+	h->expected = h->grants != NULL;
+}
+
+static void share_tick(uv_timer_t *t)
+{
+	auto_share_lock *h = share_lock(t->data);
+
+	wants_report(h, true);
+	grants_expire(h, clock_mono_ms());
+	share_expect(h);
+	if (!h->wants && !h->grants)
+		(void)uv_timer_stop(t);
+}
+
+static void share_woken(uv_async_t *wake)
+{
+	auto_share_lock *h = share_lock(wake->data);
+
+	wants_report(h, false);
+	wires_serve(h);
+	if (!uv_is_active((uv_handle_t *)&h->tick))
+		(void)uv_timer_start(&h->tick, share_tick, SHARE_REPEAT_MS, SHARE_REPEAT_MS);
+}
+
+/* ---- Whether this node has an image ---- */
+
+struct look {
+	struct job job;
+	struct share *share;
+	struct image_store *store;
+	struct share_report report;
+};
+
+static void look_run(struct job *j)
+{
+	struct look *l = container_of(j, struct look, job);
+	const struct offer_wish wish = share_wish(&l->report.name);
+	char id[DIGEST_TEXT_LEN + 1];
+	struct image_offer offer;
+
+	if (offer_find(l->store, &wish, &offer, &l->report.created_ns, &j->err) < 0)
+		return;
+	digest_of(offer.config, strlen(offer.config), id);
+	l->report.state = SHARE_HAS;
+	l->report.id = xstrdup(id);
+	table_done(&image_offer_table, &offer);
+}
+
+/* A want that has come meanwhile is the answer. */
+static void look_answer(struct look *l)
+{
+	const struct share_order again = {.name = l->report.name, .kind = SHARE_LOOK};
+	auto_share_lock *h = share_lock(l->share);
+
+	if (!wants_ordered(h, &again))
+		(void)share_report(h, &l->report);
+}
+
+static void look_done(struct job *j)
+{
+	struct look *l = container_of(j, struct look, job);
+	struct engine *e = l->share->engine;
+
+	look_answer(l);
+	table_done(&share_report_table, &l->report);
+	free(l);
+	engine_release(e);
+}
+
+static void share_look(struct share *h, const struct share_name *name)
+{
+	struct look *l = xcalloc(1, sizeof *l);
+
+	l->share = h;
+	l->store = h->engine->images;
+	l->job.run = look_run;
+	l->job.done = look_done;
+	table_copy(&share_name_table, &l->report.name, name);
+	engine_hold(h->engine);
+	job_start(h->engine->config.loop, &l->job);
+}
+
+/* ---- The swarm's side ---- */
+
+static bool order_is_whole(const struct share_order *o)
+{
+	LIST_EACH (source, &o->sources)
+		if (!source->node || !source->addr)
+			return false;
+	return o->name.ref && (o->node || o->kind == SHARE_LOOK);
+}
+
+void engine_share_order(struct engine *e, const struct share_order *o)
+{
+	auto_share_lock *h = share_lock(e->share);
+
+	if (!h->link.hub || !order_is_whole(o))
+		return;
+	if (h->link.off) {
+		(void)share_report(h, &(struct share_report){.name = o->name});
+	} else if (o->kind == SHARE_LOOK) {
+		if (!wants_ordered(h, o))
+			share_look(h, &o->name);
+	} else if (strcmp(o->node, h->link.node) == 0) {
+		(void)wants_ordered(h, o);
+	} else if (o->kind == SHARE_TAKE) {
+		grant_give(h, o);
+		share_expect(h);
+		share_wake(h);
+	}
+}
+
+void engine_share_attach(struct engine *e, const struct engine_share_link *link)
+{
+	auto_share_lock *h = share_lock(e->share);
+
+	if (e->closing)
+		return;
+	h->link = *link;
+	if (h->open || link->off)
+		return;
+	if (uv_async_init(e->config.loop, &h->wake, share_woken) < 0)
+		abort(); /* as job_start(): the loop is closed */
+	(void)uv_timer_init(e->config.loop, &h->tick);
+	h->wake.data = h->tick.data = h;
+	h->open = true;
+}
+
+void engine_share_detach(struct engine *e)
+{
+	auto_share_lock *h = share_lock(e->share);
+
+	grants_expire(h, UINT64_MAX);
+	share_expect(h);
+	h->link = (struct engine_share_link){0};
+	wires_serve(h);
+}
+
+/* ---- The engine's side ---- */
+
+struct share *share_new(struct engine *e, struct fetcher *fetcher)
+{
+	struct share *h = xcalloc(1, sizeof *h);
+
+	h->engine = e;
+	h->fetcher = fetcher;
+	(void)pthread_mutex_init(&h->lock, NULL);
+	(void)pthread_cond_init(&h->ordered, NULL);
+	return h;
+}
+
+static void share_handle_closed(uv_handle_t *handle)
+{
+	const struct share *h = handle->data;
+
+	engine_release(h->engine);
+}
+
+static void share_handles_close(struct share *share)
+{
+	auto_share_lock *h = share_lock(share);
+	uv_handle_t *handles[] = {(uv_handle_t *)&h->wake, (uv_handle_t *)&h->tick};
+
+	for (size_t i = 0; h->open && i < ARRAY_LEN(handles); i++) {
+		engine_hold(h->engine);
+		uv_close(handles[i], share_handle_closed);
+	}
+	h->open = false;
+}
+
+void share_close(struct share *h)
+{
+	share_handles_close(h);
+	engine_share_detach(h->engine);
+}
+
+void share_free(struct share *h)
+{
+	if (!h)
+		return;
+	(void)pthread_cond_destroy(&h->ordered);
+	(void)pthread_mutex_destroy(&h->lock);
+	free(h);
+}

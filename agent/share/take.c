@@ -1,0 +1,244 @@
+/*
+ * Takes an image's offer and layers from the nodes that the leader names, and goes on with another
+ * where one fails. Blocks: on the threads of a pull. See share_impl.h.
+ */
+#include <string.h>
+
+#include "agent/share/wire.h"
+#include "base/clock.h"
+#include "base/id.h"
+#include "base/stream/backoff.h"
+
+/* A source hears of the order about when the taker does, and may only then begin to listen. */
+#define PATIENCE_MS (2 * SHARE_REPEAT_MS)
+
+/* One part of an image, from however many nodes it takes. */
+struct taking {
+	struct want *want;
+	const struct supply_part *part;
+	struct cancel *cancel;
+	struct share_request request;
+	struct share_source source; /* that is asked now */
+	char *id;                   /* of the image that the leader has chosen, or NULL */
+	struct strs unlike;         /* nodes that keep the layer in another form */
+	int refused;                /* by who takes the bytes */
+	struct err why;             /* of the source */
+};
+
+static void taking_done(struct taking *t)
+{
+	table_done(&share_request_table, &t->request);
+	table_done(&share_source_table, &t->source);
+	strs_done(&t->unlike);
+	free(t->id);
+}
+
+#define auto_taking CLEANUP(taking_done) struct taking
+
+/* ---- From whom ---- */
+
+static bool source_choose(struct taking *t)
+{
+	struct want *w = t->want;
+	size_t n = w->order.sources.n;
+
+	for (size_t i = 0; i < n; i++) {
+		const struct share_source *s =
+			&w->order.sources.v[(w->spread + t->request.layer + i) % n];
+
+		if (strs_has(&w->report.avoid, s->node) || strs_has(&t->unlike, s->node))
+			continue;
+		str_set(&t->source.node, s->node);
+		str_set(&t->source.addr, s->addr);
+		str_set(&t->id, w->order.id);
+		table_done(&share_name_table, &t->request.name);
+		table_copy(&share_name_table, &t->request.name, &w->report.name);
+		return true;
+	}
+	LIST_EACH (s, &w->order.sources)
+		want_avoid(w, s->node, &t->why);
+	return false;
+}
+
+/* SUPPLY_GIVEN: there is a source. Without a word of the leader the registry is all that is left.
+ */
+static int source_await(struct taking *t, struct err *e)
+{
+	struct want *w = t->want;
+	auto_share_lock *h = share_lock(w->share);
+
+	while (!w->report.at_registry && w->order.kind != SHARE_REGISTRY) {
+		if (w->order.kind == SHARE_RESOLVE && !w->report.unlisted && !t->request.blob)
+			return SUPPLY_RESOLVE;
+		if (source_choose(t))
+			return SUPPLY_GIVEN;
+		if (clock_mono_ms() >= w->heard_ms + LIMIT_SHARE_SILENCE_MS)
+			break;
+		if (share_wait(h, &h->ordered, t->cancel, e) < 0)
+			return -ECANCELED;
+	}
+	w->report.at_registry = true;
+	return SUPPLY_REGISTRY;
+}
+
+static void source_avoid(struct taking *t)
+{
+	auto_share_lock *held = share_lock(t->want->share);
+
+	want_avoid(t->want, t->source.node, &t->why);
+}
+
+/* Before its bytes are handed on: whoever unpacks them may find them damaged at once. */
+static void source_note(struct taking *t)
+{
+	auto_share_lock *held = share_lock(t->want->share);
+
+	if (t->request.blob)
+		strmap_set(&t->want->senders, t->request.blob, t->source.node);
+}
+
+/* ---- From one node ---- */
+
+static int answer_take(struct taking *t, struct wire *wire)
+{
+	for (bool first = true;; first = false) {
+		auto_frame *f = NULL;
+		int rc = wire_receive(wire, &f, &t->why);
+
+		if (rc < 0)
+			return rc;
+		if (f->type == SHARE_END)
+			return 0;
+		if (f->type != SHARE_DATA || f->len == 0)
+			return err_set(&t->why, -EPROTO, "it sends what was not asked for");
+		if (cancel_is_said(t->cancel))
+			return -ECANCELED;
+		if (first)
+			source_note(t);
+		t->refused = t->part->take(t->part->arg, f->payload, f->len);
+		if (t->refused < 0)
+			return t->refused;
+		t->request.from += f->len;
+	}
+}
+
+static int source_ask_once(struct taking *t)
+{
+	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
+	struct wire *wire;
+	int rc = tlv_write(&share_request_table, &t->request, &bytes);
+
+	if (rc < 0)
+		return err_code(&t->why, rc, "cannot ask for it");
+	wire = wire_dial(t->want->share, &t->source, t->cancel);
+	rc = wire_send(wire, frame_take(SHARE_REQUEST, &bytes), &t->why);
+	if (rc == 0)
+		rc = answer_take(t, wire);
+	wire_close(wire, NULL);
+	return rc;
+}
+
+/* Again and again, while there is hope. */
+static int source_ask(struct taking *t)
+{
+	struct backoff backoff = {.min_ms = 10, .max_ms = 500};
+	uint64_t since_ms = clock_mono_ms();
+
+	for (;;) {
+		uint64_t before = t->request.from;
+		int rc = source_ask_once(t);
+		uint64_t patience_ms = rc == -EBUSY ? LIMIT_SHARE_STALL_MS : PATIENCE_MS;
+
+		if (rc == 0 || rc == -ENODATA || t->refused)
+			return rc;
+		if (t->request.from > before)
+			since_ms = clock_mono_ms();
+		if (clock_mono_ms() >= since_ms + patience_ms ||
+		    cancel_wait(t->cancel, backoff_next_ms(&backoff, random_u64()), NULL) < 0)
+			return rc;
+	}
+}
+
+/* ---- Layers ---- */
+
+int take_blob(struct supply *s, const struct supply_part *part, struct cancel *cancel,
+	      struct err *e)
+{
+	auto_taking t = {
+		.want = container_of(s, struct want, supply),
+		.part = part,
+		.cancel = cancel,
+		.request = {.blob = xstrdup(part->digest), .layer = (uint32_t)part->layer}};
+	int rc;
+
+	while ((rc = source_await(&t, e)) == SUPPLY_GIVEN) {
+		rc = source_ask(&t);
+		if (rc == 0 || t.refused)
+			return rc;
+		if (cancel_is_said(cancel))
+			return err_set(e, -ECANCELED, "it was cancelled");
+		if (rc == -ENODATA)
+			strs_add(&t.unlike, t.source.node);
+		else
+			source_avoid(&t);
+	}
+	return rc;
+}
+
+/* ---- The offer ---- */
+
+static int offer_gather(void *arg, const void *p, size_t n)
+{
+	return buf_add(arg, p, n);
+}
+
+static int offer_judge(struct taking *t, const struct image_offer *o)
+{
+	struct offer_wish wish = share_wish(&t->request.name);
+	struct image_config config = {0};
+	int rc;
+
+	if (!wish.digest)
+		wish.digest = str_or_empty(t->id);
+	rc = offer_prove(o, &wish, &t->why);
+	if (rc < 0)
+		return rc;
+	rc = offer_config(o, &config, &t->why);
+	table_done(&image_config_table, &config);
+	return rc;
+}
+
+static int offer_ask(struct taking *t, struct image_offer *ret)
+{
+	auto_buf bytes = BUF_INIT(OFFER_MAX);
+	const struct supply_part part = {.take = offer_gather, .arg = &bytes};
+	int rc;
+
+	t->part = &part;
+	t->request.from = 0;
+	t->refused = 0;
+	rc = source_ask(t);
+	t->part = NULL;
+	if (rc < 0)
+		return t->refused ? err_code(&t->why, rc, "cannot take its offer") : rc;
+	rc = tlv_read(&image_offer_table, bytes.p, bytes.len, ret, &t->why);
+	if (rc < 0)
+		return rc;
+	rc = offer_judge(t, ret);
+	if (rc < 0)
+		table_done(&image_offer_table, ret);
+	return rc;
+}
+
+int take_offer(struct supply *s, struct cancel *cancel, struct image_offer *ret, struct err *e)
+{
+	auto_taking t = {.want = container_of(s, struct want, supply), .cancel = cancel};
+	int rc;
+
+	while ((rc = source_await(&t, e)) == SUPPLY_GIVEN && offer_ask(&t, ret) < 0) {
+		if (cancel_is_said(cancel))
+			return err_set(e, -ECANCELED, "it was cancelled");
+		source_avoid(&t);
+	}
+	return rc;
+}

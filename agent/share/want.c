@@ -1,0 +1,202 @@
+/*
+ * The images that this node wants: what the leader is told of them, and what it has ordered. See
+ * share_impl.h; take.c fetches.
+ */
+#include <string.h>
+#include <utlist.h>
+
+#include "agent/share/share_impl.h"
+#include "base/clock.h"
+#include "base/id.h"
+#include "base/log.h"
+#include "runtime/image/digest.h"
+#include "runtime/image/platform.h"
+
+void want_changed(struct want *w)
+{
+	w->report_due = true;
+	share_wake(w->share);
+}
+
+void want_avoid(struct want *w, const char *node, const struct err *why)
+{
+	if (strs_has(&w->report.avoid, node))
+		return;
+	strs_add(&w->report.avoid, node);
+	(void)err_set(&w->why, why->code, "node %s has it, but did not deliver: %.200s", node,
+		      err_text(why));
+	want_changed(w);
+}
+
+const struct image_offer *wants_offer(struct share *h, const struct share_name *name)
+{
+	for (const struct want *w = h->wants; w; w = w->next)
+		if (w->offer.config && table_equal(&share_name_table, &w->report.name, name))
+			return &w->offer;
+	return NULL;
+}
+
+/* ---- What the pull says, on its threads ---- */
+
+static void want_resolved(struct supply *s, const char *digest)
+{
+	struct want *w = container_of(s, struct want, supply);
+	auto_share_lock *held = share_lock(w->share);
+
+	str_set(&w->report.name.digest, digest);
+	w->report.unlisted = !digest;
+	table_done(&share_order_table, &w->order);
+	w->heard_ms = clock_mono_ms();
+	want_changed(w);
+}
+
+static void want_begun(struct supply *s, const struct image_offer *o, bool at_registry)
+{
+	struct want *w = container_of(s, struct want, supply);
+	auto_share_lock *held = share_lock(w->share);
+	char id[DIGEST_TEXT_LEN + 1];
+
+	digest_of(o->config, strlen(o->config), id);
+	str_set(&w->report.id, id);
+	w->report.at_registry |= at_registry;
+	table_done(&image_offer_table, &w->offer);
+	table_copy(&image_offer_table, &w->offer, o);
+	want_changed(w);
+}
+
+static bool want_blame(struct supply *s, const char *digest, const struct err *why)
+{
+	struct want *w = container_of(s, struct want, supply);
+	auto_share_lock *held = share_lock(w->share);
+	const char *node = strmap_get(&w->senders, digest);
+
+	if (!node)
+		return false;
+	want_avoid(w, node, why);
+	strmap_remove(&w->senders, digest);
+	return true;
+}
+
+static void want_hold(struct supply *s)
+{
+	struct want *w = container_of(s, struct want, supply);
+
+	w->holds++;
+}
+
+static void want_release(struct supply *s)
+{
+	struct want *w = container_of(s, struct want, supply);
+
+	if (--w->holds > 0)
+		return;
+	table_done(&share_report_table, &w->report);
+	table_done(&share_name_table, &w->told);
+	table_done(&share_order_table, &w->order);
+	table_done(&image_offer_table, &w->offer);
+	strmap_done(&w->senders);
+	free(w);
+}
+
+/* ---- On the loop ---- */
+
+static void want_report(struct want *w)
+{
+	struct share *h = w->share;
+
+	if (!table_equal(&share_name_table, &w->told, &w->report.name)) {
+		(void)share_report(h, &(struct share_report){.name = w->told});
+		str_set(&w->told.digest, w->report.name.digest);
+	}
+	w->report_due = false;
+	if (share_report(h, &w->report) == -ENOTSUP)
+		w->report.at_registry = true;
+}
+
+void wants_report(struct share *h, bool all)
+{
+	for (struct want *w = h->wants; w; w = w->next)
+		if (all || w->report_due)
+			want_report(w);
+}
+
+bool wants_ordered(struct share *h, const struct share_order *o)
+{
+	bool ret = false;
+
+	for (struct want *w = h->wants; w; w = w->next) {
+		if (!table_equal(&share_name_table, &w->report.name, &o->name))
+			continue;
+		ret = true;
+		if (o->kind == SHARE_LOOK) {
+			want_report(w);
+			continue;
+		}
+		table_done(&share_order_table, &w->order);
+		table_copy(&share_order_table, &w->order, o);
+		w->report.rank = o->rank;
+		w->heard_ms = clock_mono_ms();
+		(void)pthread_cond_broadcast(&h->ordered);
+	}
+	return ret;
+}
+
+static int want_name(const char *ref, struct share_name *ret)
+{
+	struct image_platform platform = {0};
+	auto_ref parsed = {0};
+
+	if (image_ref_parse_any(ref, &parsed, NULL) < 0 ||
+	    image_platform_read(NULL, &platform, NULL) < 0)
+		return -EINVAL;
+	*ret = (struct share_name){.ref = xstrdup(ref),
+				   .digest = xstrdup(parsed.digest),
+				   .platform = image_platform_text(&platform)};
+	table_done(&image_platform_table, &platform);
+	return 0;
+}
+
+struct supply *share_want(struct share *h, const char *ref)
+{
+	auto_share_lock *held = share_lock(h);
+	struct share_name name;
+	struct want *w;
+
+	if (!held->open || want_name(ref, &name) < 0)
+		return NULL;
+	w = xcalloc(1, sizeof *w);
+	w->supply = (struct supply){.offer = take_offer,
+				    .blob = take_blob,
+				    .resolved = want_resolved,
+				    .begun = want_begun,
+				    .blame = want_blame,
+				    .hold = want_hold,
+				    .release = want_release};
+	w->share = h;
+	w->holds = 1;
+	w->report = (struct share_report){.name = name, .state = SHARE_WANTS};
+	table_copy(&share_name_table, &w->told, &name);
+	w->heard_ms = clock_mono_ms();
+	w->spread = (unsigned)random_u64();
+	LL_PREPEND(h->wants, w);
+	want_changed(w);
+	return &w->supply;
+}
+
+void share_want_end(struct supply *s, int status, struct err *e)
+{
+	struct want *w = container_of(s, struct want, supply);
+	auto_share_lock *h = share_lock(w->share);
+
+	LL_DELETE(h->wants, w);
+	w->report.state = status == 0 ? SHARE_HAS : SHARE_LACKS;
+	if (status < 0 && status != -ECANCELED)
+		w->report.state = SHARE_FAILED;
+	want_report(w);
+	w->report.at_registry = true; /* for blobs that others have joined */
+	if (w->why.code)
+		log_warn("image %s: %s", w->report.name.ref, w->why.msg);
+	if (w->why.code && w->report.state == SHARE_FAILED && status != -ENOSPC)
+		(void)err_wrap(e, "%s. And from the registry", w->why.msg);
+	want_release(s);
+}

@@ -1,0 +1,190 @@
+/*
+ * See sharing.h.
+ */
+#include "manager/session/sharing.h"
+
+#include <string.h>
+
+#include "base/log.h"
+#include "manager/session/certify.h"
+#include "manager/session/dispatcher.h"
+#include "manager/session/services.h"
+#include "manager/share/tracker.h"
+
+#define STEP_MS 5 /* reports that come within so long are decided on together */
+
+struct sharing {
+	struct manager *manager;
+	struct tracker *tracker; /* of the leader, while images are wanted */
+	struct world_timer step;
+	bool step_soon;
+};
+
+/* ---- Orders ---- */
+
+/* To those whom it concerns, as far as they are in session here. */
+static void order_deliver(struct sharing *h, const struct share_order *o, const void *p, size_t n)
+{
+	struct dispatcher *d = manager_services(h->manager)->dispatcher;
+	auto_frame *f = frame_copy(SESSION_SHARE, p, n);
+
+	LIST_EACH (source, &o->sources)
+		dispatcher_tell(d, str_or_empty(source->node), f);
+	dispatcher_tell(d, o->node, f);
+}
+
+static void order_give(void *arg, const struct share_order *o)
+{
+	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
+	struct sharing *h = arg;
+
+	if (o->kind == SHARE_REGISTRY)
+		log_debug("node %s takes image %s from its registry", o->node, o->name.ref);
+	LIST_EACH (source, &o->sources)
+		log_debug("node %s takes image %s from node %s", o->node, o->name.ref,
+			  source->node);
+	if (tlv_write(&share_order_table, o, &bytes) < 0)
+		return;
+	forward_note_followers(manager_forward(h->manager), bytes.p, bytes.len);
+	order_deliver(h, o, bytes.p, bytes.len);
+}
+
+/* ---- On the leader ---- */
+
+static void sharing_nodes(void *arg, struct idset *ret)
+{
+	const struct sharing *h = arg;
+	const struct node *n;
+	struct store_walk w;
+
+	store_walk_kind(&w, manager_store(h->manager), KIND_NODE);
+	while ((n = store_walk_next(&w)))
+		if (n->status.state == NODE_READY)
+			(void)idset_add(ret, n->o.id);
+}
+
+static void sharing_step(struct world_timer *t)
+{
+	struct sharing *h = container_of(t, struct sharing, step);
+	const struct world *world = manager_world(h->manager);
+	uint64_t now = world_mono_ms(world);
+	uint64_t due = manager_is_leading(h->manager) ? tracker_step(h->tracker, now) : UINT64_MAX;
+
+	h->step_soon = false;
+	if (due == UINT64_MAX)
+		tracker_free(TAKE_PTR(h->tracker));
+	else
+		world_timer_start(world, t, MAX_OF(due, now + STEP_MS) - now);
+}
+
+/* Only for a task that it has to run, of a service that lets its image be shared. */
+static bool node_may_have(const struct store *store, const char *node, const char *ref)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	store_walk_node_tasks(&w, store, node);
+	while ((t = store_walk_next(&w))) {
+		const struct container_spec *c;
+		const struct template *tpl;
+
+		if (!task_is_wanted(t) || t->status.state < TASK_ASSIGNED ||
+		    task_state_final(t->status.state))
+			continue;
+		tpl = store_template(store, t->service, t->template_version);
+		c = tpl ? tpl->spec.container : NULL;
+		if (c && strcmp(str_or_empty(c->image), ref) == 0 && share_is_allowed(&c->labels))
+			return true;
+	}
+	return false;
+}
+
+static void report_track(struct sharing *h, struct share_report *r)
+{
+	const struct store *store = manager_store(h->manager);
+	const struct world *world = manager_world(h->manager);
+	const struct node *n = store_node(store, r->node);
+
+	if (!n)
+		return;
+	if (r->state == SHARE_WANTS && !node_may_have(store, r->node, r->name.ref)) {
+		order_give(h, &(struct share_order){
+				      .name = r->name, .kind = SHARE_REGISTRY, .node = r->node});
+		r->state = SHARE_LACKS;
+	}
+	if (!h->tracker)
+		h->tracker = tracker_new(&(struct tracker_config){h, sharing_nodes, order_give});
+	tracker_report(h->tracker, r, n->spec.role == ROLE_MANAGER, world_mono_ms(world));
+	if (!h->step_soon)
+		world_timer_start(world, &h->step, STEP_MS);
+	h->step_soon = true;
+}
+
+/* ---- Reports ---- */
+
+static bool report_read(const struct frame_view *f, struct share_report *ret)
+{
+	return tlv_read(&share_report_table, f->payload, f->len, ret, NULL) == 0 && ret->name.ref &&
+	       ret->name.platform;
+}
+
+/* An agent speaks for itself alone. */
+static void report_sign(struct share_report *r, const struct stream_peer *peer)
+{
+	auto_free char *own = r->addr;
+
+	str_set(&r->node, peer->node_id);
+	r->addr = certify_address(own, peer);
+}
+
+static void report_pass_on(struct sharing *h, struct share_report *r)
+{
+	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
+
+	if (manager_is_leading(h->manager))
+		report_track(h, r);
+	else if (tlv_write(&share_report_table, r, &bytes) == 0)
+		forward_note_leader(manager_forward(h->manager), bytes.p, bytes.len);
+}
+
+int sharing_reported(struct sharing *h, const struct stream_peer *peer, const struct frame_view *f)
+{
+	struct share_report r = {0};
+	bool whole = f->len <= LIMIT_SHARE_REPORT && report_read(f, &r);
+
+	if (whole) {
+		report_sign(&r, peer);
+		report_pass_on(h, &r);
+	}
+	table_done(&share_report_table, &r);
+	return whole ? 0 : -EPROTO;
+}
+
+void sharing_noted(struct sharing *h, bool from_leader, const struct frame_view *f)
+{
+	struct share_report r = {0};
+	struct share_order o = {0};
+
+	if (from_leader && tlv_read(&share_order_table, f->payload, f->len, &o, NULL) == 0)
+		order_deliver(h, &o, f->payload, f->len);
+	if (!from_leader && manager_is_leading(h->manager) && report_read(f, &r) && r.node)
+		report_track(h, &r);
+	table_done(&share_report_table, &r);
+	table_done(&share_order_table, &o);
+}
+
+struct sharing *sharing_new(struct manager *m)
+{
+	struct sharing *h = xcalloc(1, sizeof *h);
+
+	h->manager = m;
+	h->step.fire = sharing_step;
+	return h;
+}
+
+void sharing_free(struct sharing *h)
+{
+	world_timer_stop(manager_world(h->manager), &h->step);
+	tracker_free(h->tracker);
+	free(h);
+}

@@ -1,0 +1,198 @@
+/*
+ * See search.h. README.md has the reasons for the rules.
+ */
+#include "manager/share/search.h"
+
+#include <limits.h>
+#include <string.h>
+
+#include "base/limits.h"
+
+/* The load of sending one copy. A taker spreads it evenly over one to four sources. */
+#define COPY 12
+#define CAPACITY (LIMIT_SHARE_COPIES * COPY)
+#define WALLED 3 /* nodes that did not deliver, after which only managers are tried */
+
+_Static_assert(LIMIT_SHARE_SOURCES <= 4, "COPY must be divisible by each number of sources");
+
+/* What one round of decisions knows of a search. */
+struct survey {
+	struct search *search;
+	const struct party *best;       /* of a tag: whose image it stands for */
+	LIST_OF(struct party *) givers; /* in the order in which they are chosen */
+	LIST_OF(struct party *) open;   /* those of them that had room when the round began */
+	unsigned seeds;                 /* sent to the registry, and nothing to pass on yet */
+};
+
+struct party *search_party(const struct search *s, const char *node)
+{
+	struct party *p;
+
+	HASH_FIND_STR(s->parties, node, p);
+	return p;
+}
+
+bool search_has_holder(const struct search *s)
+{
+	for (const struct party *p = s->parties; p && s->name.digest; p = p->hh.next)
+		if (!p->rank)
+			return true;
+	return false;
+}
+
+/* Nodes may have different images under one tag: a manager's counts, and then the newest. */
+static bool party_outweighs(const struct party *a, const struct party *b)
+{
+	if (a->manager != b->manager)
+		return a->manager;
+	if (a->said.created_ns != b->said.created_ns)
+		return a->said.created_ns > b->said.created_ns;
+	return strcmp(a->said.id, b->said.id) > 0;
+}
+
+static void survey_count(struct survey *v)
+{
+	struct search *s = v->search;
+
+	for (struct party *p = s->parties; p; p = p->hh.next)
+		p->load = 0;
+	for (struct party *p = s->parties; p; p = p->hh.next) {
+		STRS_EACH (node, &p->sources) {
+			struct party *source = search_party(s, node);
+
+			if (source)
+				source->load += COPY / (unsigned)p->sources.n;
+		}
+		v->seeds += p->kind == SHARE_REGISTRY && !p->said.id;
+		if (!s->name.digest && !p->rank && (!v->best || party_outweighs(p, v->best)))
+			v->best = p;
+	}
+}
+
+/* Workers that have all of it, then workers that get it; managers have other things to do. */
+enum giver_class { GIVER_WHOLE, GIVER_ARRIVING, GIVER_MANAGER, GIVER_CLASSES };
+
+static enum giver_class party_class(const struct party *p)
+{
+	if (p->manager)
+		return GIVER_MANAGER;
+	return p->rank ? GIVER_ARRIVING : GIVER_WHOLE;
+}
+
+static void survey_make(struct survey *v)
+{
+	survey_count(v);
+	for (enum giver_class c = 0; c < GIVER_CLASSES; c++) {
+		for (struct party *p = v->search->parties; p; p = p->hh.next) {
+			if (!p->said.id || party_class(p) != c)
+				continue;
+			*LIST_ADD(&v->givers) = p;
+			if (p->load + COPY / LIMIT_SHARE_SOURCES <= CAPACITY)
+				*LIST_ADD(&v->open) = p;
+		}
+	}
+}
+
+/* Whether `giver` is of use to `taker`, now or later. */
+static bool giver_fits(const struct survey *v, const struct party *giver, const struct party *taker)
+{
+	const char *id = taker->said.id;
+
+	if (!id && v->best)
+		id = v->best->said.id;
+	return giver != taker && (!id || strcmp(id, giver->said.id) == 0) &&
+	       (giver->manager || taker->said.avoid.n < WALLED) &&
+	       !strs_has(&taker->said.avoid, giver->said.node);
+}
+
+static bool giver_exists(const struct survey *v, const struct party *taker)
+{
+	LIST_EACH (giver, &v->givers)
+		if (giver_fits(v, *giver, taker))
+			return true;
+	return false;
+}
+
+/* Gives the taker `n` sources, if there are so many that have room for it within `capacity`. */
+static bool sources_find(const struct survey *v, struct party *taker, unsigned n, unsigned capacity)
+{
+	struct party *const *from = capacity > CAPACITY ? v->givers.v : v->open.v;
+	size_t n_from = capacity > CAPACITY ? v->givers.n : v->open.n;
+	struct party *found[LIMIT_SHARE_SOURCES];
+	unsigned have = 0;
+
+	for (size_t i = 0; i < n_from && have < n; i++) {
+		struct party *giver = from[i];
+
+		if (giver->load + COPY / n <= capacity &&
+		    (!giver->rank || giver->rank->value < taker->rank->value) &&
+		    giver_fits(v, giver, taker))
+			found[have++] = giver;
+	}
+	if (have == 0 || have < n)
+		return false;
+	if (!v->search->name.digest)
+		str_set(&taker->id, found[0]->said.id);
+	for (unsigned i = 0; i < n; i++) {
+		found[i]->load += COPY / n;
+		strs_add(&taker->sources, found[i]->said.node);
+	}
+	return true;
+}
+
+/* One failure may be that node's own. If they go on, all learn the reason soon. */
+static unsigned seeds_allowed(const struct search *s)
+{
+	return s->failures < 2 ? 1 : 4 * s->failures;
+}
+
+static enum share_kind party_decide(struct survey *v, struct party *p)
+{
+	bool by_tag = !v->search->name.digest;
+
+	if (by_tag && !p->said.id && !p->said.unlisted && !(v->best && v->best->manager))
+		return SHARE_RESOLVE;
+	if (by_tag && !v->best)
+		return SHARE_REGISTRY;
+	for (unsigned n = LIMIT_SHARE_SOURCES; n > 0; n--)
+		if (sources_find(v, p, n, CAPACITY))
+			return SHARE_TAKE;
+	/* One that has begun does not wait for room: those who fill it may be waiting for its
+	 * bytes. */
+	if (p->said.id)
+		return sources_find(v, p, 1, UINT_MAX) ? SHARE_TAKE : SHARE_REGISTRY;
+	if (giver_exists(v, p) || (!by_tag && v->seeds >= seeds_allowed(v->search)))
+		return SHARE_WAIT;
+	v->seeds++;
+	return SHARE_REGISTRY;
+}
+
+static int party_compare(const struct party *a, const struct party *b)
+{
+	uint64_t x = a->rank ? a->rank->value : 0, y = b->rank ? b->rank->value : 0;
+
+	return (x > y) - (x < y);
+}
+
+unsigned search_decide(struct search *s, unsigned max,
+		       void (*decided)(void *arg, const struct search *s, const struct party *p),
+		       void *arg)
+{
+	struct survey v = {.search = s};
+	unsigned n = 0;
+
+	HASH_SRT(hh, s->parties, party_compare);
+	survey_make(&v);
+	for (struct party *p = s->parties; p && n < max; p = p->hh.next) {
+		if (!p->rank || p->kind != SHARE_WAIT)
+			continue;
+		p->kind = party_decide(&v, p);
+		if (p->kind == SHARE_WAIT)
+			continue;
+		decided(arg, s, p);
+		n++;
+	}
+	free(v.givers.v);
+	free(v.open.v);
+	return n;
+}

@@ -1,0 +1,303 @@
+/*
+ * See tracker.h.
+ */
+#include "manager/share/tracker.h"
+
+#include <string.h>
+
+#include "base/limits.h"
+#include "manager/share/search.h"
+
+#define GATHER_MS 100     /* that more holders are waited for once one is known */
+#define RELOOK_MS 1000    /* after which a node that comes new has the others asked again, */
+#define REMEMBER_MS 30000 /* unless holders of a digest are known: an update comes node by node */
+#define SWEEP_MS 1000
+#define DECISIONS 64 /* in one step */
+
+struct tracker {
+	struct tracker_config config;
+	struct search *searches;
+	struct rank *ranks;
+	uint64_t last_rank;
+	uint64_t swept_ms;
+};
+
+/* ---- Ranks ---- */
+
+/* `known`: what an earlier leader has given it, or 0. */
+static struct rank *rank_take(struct tracker *t, const char *node, uint64_t known)
+{
+	size_t n = strlen(node) + 1;
+	struct rank *r;
+
+	HASH_FIND_STR(t->ranks, node, r);
+	if (!r) {
+		r = xcalloc(1, sizeof *r + n);
+		memcpy(r->node, node, n);
+		r->value = known && known < UINT64_MAX / 2 ? known : t->last_rank + 1;
+		t->last_rank = MAX_OF(t->last_rank, r->value);
+		HASH_ADD_STR(t->ranks, node, r);
+	}
+	r->wants++;
+	return r;
+}
+
+static void rank_give_back(struct tracker *t, struct rank *r)
+{
+	if (--r->wants > 0)
+		return;
+	HASH_DEL(t->ranks, r);
+	free(r);
+}
+
+/* ---- Parties ---- */
+
+static void party_tell(void *arg, const struct search *s, const struct party *p)
+{
+	const struct tracker *t = arg;
+	struct share_source sources[LIMIT_SHARE_SOURCES]; /* lent, as all of the order */
+	struct share_order o = {.name = s->name,
+				.kind = p->kind,
+				.node = p->said.node,
+				.rank = p->rank->value,
+				.id = p->id,
+				.sources.v = sources};
+
+	STRS_EACH (node, &p->sources) {
+		const struct party *source = search_party(s, node);
+
+		if (source)
+			sources[o.sources.n++] =
+				(struct share_source){.node = node, .addr = source->said.addr};
+	}
+	t->config.order(t->config.arg, &o);
+}
+
+static void party_undecide(struct search *s, struct party *p)
+{
+	p->kind = SHARE_WAIT;
+	strs_done(&p->sources);
+	str_set(&p->id, NULL);
+	s->changed = true;
+}
+
+static void party_drop(struct tracker *t, struct search *s, struct party *p)
+{
+	party_undecide(s, p);
+	if (p->rank) {
+		rank_give_back(t, p->rank);
+		s->wanting--;
+	}
+	HASH_DEL(s->parties, p);
+	table_done(&share_report_table, &p->said);
+	free(p);
+}
+
+static struct party *party_add(struct search *s, const struct share_report *r, bool manager)
+{
+	struct party *p = xcalloc(1, sizeof *p);
+
+	table_copy(&share_report_table, &p->said, r);
+	p->manager = manager;
+	HASH_ADD_KEYPTR(hh, s->parties, p->said.node, strlen(p->said.node), p);
+	s->changed = true;
+	return p;
+}
+
+/* Whether it can still do as it was told. */
+static bool party_order_holds(const struct search *s, const struct party *p)
+{
+	if (p->kind == SHARE_RESOLVE)
+		return !p->said.unlisted;
+	STRS_EACH (node, &p->sources)
+		if (!search_party(s, node) || strs_has(&p->said.avoid, node))
+			return false;
+	return true;
+}
+
+static void party_update(struct search *s, struct party *p, const struct share_report *r)
+{
+	if (!table_equal(&share_report_table, &p->said, r)) {
+		char *key = TAKE_PTR(p->said.node); /* the hash table points to it */
+
+		table_done(&share_report_table, &p->said);
+		table_copy(&share_report_table, &p->said, r);
+		free(p->said.node);
+		p->said.node = key;
+		s->changed = true;
+	}
+	if (r->at_registry && p->kind != SHARE_REGISTRY) {
+		party_undecide(s, p);
+		p->kind = SHARE_REGISTRY;
+	} else if (!party_order_holds(s, p)) {
+		party_undecide(s, p);
+	}
+}
+
+/* ---- Searches ---- */
+
+static void search_look(struct tracker *t, struct search *s, uint64_t now_ms)
+{
+	const struct share_order o = {.name = s->name, .kind = SHARE_LOOK};
+
+	s->looked_ms = now_ms;
+	t->config.nodes(t->config.arg, &s->awaited);
+	t->config.order(t->config.arg, &o);
+}
+
+static struct search *search_new(struct tracker *t, const char *key, const struct share_name *name,
+				 uint64_t now_ms)
+{
+	struct search *s = xcalloc(1, sizeof *s);
+
+	s->key = xstrdup(key);
+	table_copy(&share_name_table, &s->name, name);
+	HASH_ADD_KEYPTR(hh, t->searches, s->key, strlen(s->key), s);
+	search_look(t, s, now_ms);
+	return s;
+}
+
+static void search_free(struct tracker *t, struct search *s)
+{
+	struct party *p, *next;
+
+	HASH_ITER (hh, s->parties, p, next)
+		party_drop(t, s, p);
+	HASH_DEL(t->searches, s);
+	idset_done(&s->awaited);
+	table_done(&share_name_table, &s->name);
+	free(s->key);
+	free(s);
+}
+
+static bool search_is_remembered(const struct search *s, uint64_t now_ms)
+{
+	return now_ms < s->looked_ms + REMEMBER_MS && search_has_holder(s);
+}
+
+static void search_wanted(struct tracker *t, struct search *s, const struct share_report *r,
+			  bool manager, uint64_t now_ms)
+{
+	struct party *p = search_party(s, r->node);
+
+	if (p && (!p->rank || (p->said.id && !r->id))) /* it has lost the image, or begins anew */
+		party_drop(t, s, TAKE_PTR(p));
+	if (!p) {
+		if (!s->awaited.head && now_ms >= s->looked_ms + RELOOK_MS &&
+		    !search_is_remembered(s, now_ms))
+			search_look(t, s, now_ms);
+		p = party_add(s, r, manager);
+		p->rank = rank_take(t, r->node, r->rank);
+		s->wanting++;
+	}
+	p->heard_ms = now_ms;
+	party_update(s, p, r);
+	party_tell(t, s, p);
+}
+
+/* Any report but WANTS. Who has passed the image on while it came stays, whatever the bound. */
+static void search_answered(struct tracker *t, struct search *s, const struct share_report *r,
+			    bool manager)
+{
+	struct party *p = search_party(s, r->node);
+	bool room = p || manager || HASH_COUNT(s->parties) - s->wanting < LIMIT_SHARE_HOLDERS;
+
+	if (p) {
+		s->failures += r->state == SHARE_FAILED && p->kind == SHARE_REGISTRY;
+		party_drop(t, s, p);
+	}
+	if (r->state == SHARE_HAS && r->id && room)
+		(void)party_add(s, r, manager);
+}
+
+/* When answers are not waited for any longer. */
+static uint64_t search_settles_ms(const struct search *s)
+{
+	if (!s->awaited.head)
+		return 0;
+	return s->looked_ms + (search_has_holder(s) ? GATHER_MS : LIMIT_SHARE_LOOK_MS);
+}
+
+static void search_sweep(struct tracker *t, struct search *s, uint64_t now_ms)
+{
+	struct party *p, *next;
+
+	HASH_ITER (hh, s->parties, p, next)
+		if (p->rank && now_ms >= p->heard_ms + LIMIT_SHARE_SILENCE_MS)
+			party_drop(t, s, p);
+}
+
+/* ---- The tracker ---- */
+
+void tracker_report(struct tracker *t, const struct share_report *r, bool manager, uint64_t now_ms)
+{
+	auto_free char *key = xasprintf("%s\n%s\n%s", r->name.ref, str_or_empty(r->name.digest),
+					r->name.platform);
+	bool wants = r->state == SHARE_WANTS;
+	struct search *s;
+
+	HASH_FIND_STR(t->searches, key, s);
+	if (!s && !wants)
+		return;
+	if (!s && HASH_COUNT(t->searches) >= LIMIT_SHARE_SEARCHES) { /* it asks again */
+		t->config.order(t->config.arg,
+				&(struct share_order){.name = r->name, .node = r->node});
+		return;
+	}
+	if (!s)
+		s = search_new(t, key, &r->name, now_ms);
+	if (wants)
+		search_wanted(t, s, r, manager, now_ms);
+	else
+		search_answered(t, s, r, manager);
+	(void)idset_remove(&s->awaited, r->node);
+}
+
+uint64_t tracker_step(struct tracker *t, uint64_t now_ms)
+{
+	bool sweeps = now_ms >= t->swept_ms + SWEEP_MS;
+	unsigned left = DECISIONS;
+	struct search *s, *next;
+	uint64_t due_ms;
+
+	if (sweeps)
+		t->swept_ms = now_ms;
+	due_ms = t->swept_ms + SWEEP_MS;
+	HASH_ITER (hh, t->searches, s, next) {
+		uint64_t settles_ms = search_settles_ms(s);
+
+		if (sweeps)
+			search_sweep(t, s, now_ms);
+		if (!s->wanting && !search_is_remembered(s, now_ms)) {
+			search_free(t, s);
+		} else if (now_ms < settles_ms) {
+			due_ms = MIN_OF(due_ms, settles_ms);
+		} else if (s->changed && left) {
+			idset_done(&s->awaited);
+			left -= search_decide(s, left, party_tell, t);
+			s->changed = left == 0;
+		}
+	}
+	if (!t->searches)
+		return UINT64_MAX;
+	return left ? due_ms : now_ms;
+}
+
+struct tracker *tracker_new(const struct tracker_config *config)
+{
+	struct tracker *t = xcalloc(1, sizeof *t);
+
+	t->config = *config;
+	return t;
+}
+
+void tracker_free(struct tracker *t)
+{
+	struct search *s, *next;
+
+	if (!t)
+		return;
+	HASH_ITER (hh, t->searches, s, next)
+		search_free(t, s);
+	free(t);
+}
