@@ -138,11 +138,11 @@ def network_of(target):
 
 
 @contextlib.contextmanager
-def registry(target, address, *held):
-    """One in the host's network, with these images; gives the folder of what it has."""
+def registry(target, address, *held, enter=None):
+    """One in the host's network, or where `enter` leads, with these images; gives the folder of what it has."""
     if not shutil.which("docker-registry"):
         raise RuntimeError("bench: needs Debian's docker-registry (deploy/deps --tests)")
-    enter = network_of(target)
+    enter = enter or network_of(target)
     with tempfile.TemporaryDirectory(prefix="shoal-bench-registry-", dir="/var/tmp") as folder:
         config = Path(folder, "config.yml")
         config.write_text(json.dumps({

@@ -25,6 +25,7 @@ import engines  # noqa: E402
 import images  # noqa: E402, F401
 import recovery  # noqa: E402, F401
 import services  # noqa: E402, F401
+import sharing  # noqa: E402, F401
 from measures import FIGURES, MEASURES, p99  # noqa: E402
 
 
