@@ -79,7 +79,9 @@ void container_row(json_t *row, const struct container_view *v, bool whole, int6
 	auto_free char *command = text_cut(str_or_empty(v->command), whole ? SIZE_MAX : 20);
 
 	cell_take(row, "ID", id_short(v->id, whole));
-	cell_text(row, "Image", v->image);
+	cell_take(row, "Image",
+		  xstrndup(str_or_empty(v->image),
+			   strcspn(str_or_empty(v->image), whole ? "" : "@")));
 	quoted = text_plain(command, "\"\\");
 	cell_format(row, "Command", "\"%s\"", quoted);
 	duration_human(now_ns - v->created * NS_PER_SEC, time);

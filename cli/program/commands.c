@@ -293,13 +293,18 @@ static const struct flag config_create_flags[] = {
 	{                                                                           \
 		"profile", 0, FLAG_LIST, "Also deploy the services of this profile" \
 	}
+#define RESOLVE_IMAGE                                                                              \
+	{                                                                                          \
+		"resolve-image", 0, FLAG_STRING,                                                   \
+			"Ask registries for the images' digests: always (default), changed, never" \
+	}
 static const struct flag stack_config_flags[] = {
 	COMPOSE_FILE,
 	PROFILE,
 	{"skip-interpolation", 0, FLAG_BOOL, "Leave variables as they are written"},
 };
 static const struct flag stack_deploy_flags[] = {
-	{"resolve-image", 0, FLAG_ABSENT, "nodes ask the registry when they pull"},
+	RESOLVE_IMAGE,
 	WITH_LOGIN,
 	COMPOSE_FILE,
 	PROFILE,
@@ -311,9 +316,8 @@ static const struct flag stack_deploy_flags[] = {
 	{"check-index", 0, FLAG_UINT, "Do nothing unless the plan with this index still holds"},
 };
 static const struct flag stack_plan_flags[] = {
-	COMPOSE_FILE,
-	PROFILE,
-	{"prune", 0, FLAG_BOOL, "Remove services that the files no longer have"},
+	RESOLVE_IMAGE, COMPOSE_FILE,
+	PROFILE,       {"prune", 0, FLAG_BOOL, "Remove services that the files no longer have"},
 	PLAN_FORMAT,
 };
 static const struct flag stack_ls_flags[] = {FORMAT, QUIET};

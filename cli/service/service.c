@@ -10,6 +10,7 @@
 #include "cli/image/credentials.h"
 #include "cli/service/progress.h"
 #include "cli/service/service_flags.h"
+#include "cli/service/service_image.h"
 #include "cli/views.h"
 
 static void service_warn(struct cli *c, const struct strs *warnings)
@@ -28,6 +29,8 @@ static int service_create(struct cli *c, const struct flags *f, struct id_view *
 	path_add(&path, "/services/create");
 	if (rc == 0)
 		rc = service_files_fill(c, spec.task.container, f, e);
+	if (rc == 0 && !flag_true(f, "no-resolve-image"))
+		service_image_pin(c, &spec.task);
 	if (rc == 0)
 		rc = call_body(&service_spec_table, &spec, &body, e);
 	if (rc == 0 && flag_true(f, "with-registry-auth"))

@@ -109,6 +109,8 @@ int cli_stack_plan(struct cli *c, const struct flags *f)
 	struct err e = ERR_INIT;
 	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false, &s);
 
+	if (status == 0 && stack_images_pin(c, &s.stack, flag_text(f, "resolve-image"), &e) < 0)
+		status = cli_fail(c, &e);
 	if (status == 0 && stack_plan(c, f, &s.stack, &e) < 0)
 		status = cli_fail(c, &e);
 	session_close(&s);
@@ -124,6 +126,8 @@ int cli_stack_deploy(struct cli *c, const struct flags *f)
 	struct err e = ERR_INIT;
 	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false, &s);
 
+	if (status == 0 && stack_images_pin(c, &s.stack, flag_text(f, "resolve-image"), &e) < 0)
+		status = cli_fail(c, &e);
 	if (status == 0 && flag_is_set(f, "check-index") &&
 	    stack_plan_check(c, f, &s.stack, &e) < 0)
 		status = cli_fail(c, &e);

@@ -32,6 +32,8 @@ const struct service_view *stack_service_find(const struct list_service_view *al
 					      const char *name);
 /* What a service that is there keeps, though the files say nothing of it. */
 void stack_service_keep(struct service_spec *spec, const struct service_view *was);
+/* Tags become digests; `when` is the value of --resolve-image, or NULL. */
+int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct err *e);
 /* Whether an external network is there. */
 int stack_external_check(struct cli *c, const char *name, struct err *e);
 /* What deploying it would do, printed. */

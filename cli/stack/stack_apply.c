@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/image/credentials.h"
+#include "cli/service/service_image.h"
 #include "cli/stack/stack.h"
 
 #define T struct stack_item_spec
@@ -214,8 +215,31 @@ void stack_service_keep(struct service_spec *spec, const struct service_view *wa
 
 	if (image && old->container && old->container->image &&
 	    strcmp(image, spec->task.container->image) == 0)
-		str_set(&spec->task.container->image, old->container->image);
+		service_image_copy(&spec->task, old);
 	spec->task.force_update = old->force_update;
+}
+
+int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct err *e)
+{
+	struct list_service_view all = {0};
+	bool always = !when || strcmp(when, "always") == 0;
+
+	if (!always && strcmp(when, "never") == 0)
+		return 0;
+	if (!always && strcmp(when, "changed") != 0)
+		return err_set(e, -EINVAL,
+			       "--resolve-image is always, changed or never, not \"%s\"", when);
+	if (!always && stack_get(c, "services", s->name, &list_service_view_table, &all, e) < 0)
+		return e->code;
+	LIST_EACH (spec, &s->services) {
+		const struct service_view *was = stack_service_find(&all, spec->name);
+		const char *image = was ? strmap_get(&was->s.spec.labels, STACK_IMAGE_LABEL) : NULL;
+
+		if (!image || strcmp(image, spec->task.container->image) != 0)
+			service_image_pin(c, &spec->task);
+	}
+	table_done(&list_service_view_table, &all);
+	return 0;
 }
 
 /* Who deploys a stack again means what has changed: a job that is as it was rests. */

@@ -11,6 +11,7 @@ import time
 
 import pytest
 import registrylib
+from fakeregistry import FakeRegistry
 from registrylib import PASSWORD, USER, Authority, Host, Registry, Tokens, events, htpasswd, make_image
 from waiting import wait_for
 
@@ -307,3 +308,47 @@ def test_services_bring_the_login(swarm, tmp_path):
     swarm.shoal("stack", "deploy", "-d", "--with-registry-auth", "-c", tmp_path / "c.yaml", "s")
     for service in ("with", "without", "s_a"):
         wait_for(service, lambda s=service: "Complete" in swarm.shoal("service", "ps", s).stdout)
+
+
+def image_of(swarm, service):
+    return json.loads(swarm.docker("service", "inspect", service))[0]["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]
+
+
+def test_a_tag_of_a_service_becomes_a_digest(swarm, tmp_path):
+    wild = FakeRegistry(swarm, 5020)
+    name, create = f"{wild.name}/x:1", ["service", "create", "-d", "--constraint", "node.id==none", "--name"]
+    (tmp_path / "c.yaml").write_text(json.dumps({"services": {"a": {"image": name, "deploy": {"replicas": 0}}}}))
+    deploy = ["stack", "deploy", "-c", tmp_path / "c.yaml", "s"]
+    first = wild.image("1")["digest"]
+    swarm.docker(*create, "theirs", name)
+    swarm.shoal(*create, "ours", name)
+    swarm.shoal(*create, "asked-not", "--no-resolve-image", name)
+    swarm.shoal(*deploy)
+    assert [image_of(swarm, s) for s in ("theirs", "ours", "s_a", "asked-not")] == [f"{name}@{first}"] * 3 + [name]
+    assert len(set(swarm.docker("service", "inspect", "-f", "{{json .Spec.TaskTemplate.Placement.Platforms}}",
+                                "theirs", "ours", "s_a").split())) == 1
+    wait_for("a task", lambda: swarm.docker("service", "ps", "-q", "ours"))
+    for listing in (["ls"], ["ps", "ours"], ["ps", "--no-trunc", "ours"]):
+        words = ["service", *listing, "--format", "{{.Image}}"]
+        assert swarm.shoal(*words).stdout.strip() == swarm.docker(*words)
+
+    second = wild.image("1", layers=[2000])["digest"]
+    template = ["service", "inspect", "-f", "{{json .Spec.TaskTemplate}}", "s_a", "ours"]
+    before = swarm.docker(*template)
+    swarm.shoal("service", "update", "-d", "--label-add", "a=b", "ours")
+    for when in ("never", "changed"):
+        swarm.shoal(*deploy, "--resolve-image", when)
+    wild.rules = [lambda request, *_: request.answer(403) or True]
+    assert f"no digest is recorded for {name}" in swarm.shoal(*deploy).stderr
+    assert swarm.docker(*template) == before
+    wild.forget()
+    swarm.shoal("service", "update", "-d", "--image", name, "ours")
+    swarm.shoal(*deploy)
+    assert image_of(swarm, "ours") == image_of(swarm, "s_a") == f"{name}@{second}"
+    assert "always, changed or never" in swarm.shoal(*deploy, "--resolve-image", "now", check=False).stderr
+
+    # What was loaded under that name is meant, not what the registry has.
+    swarm.docker("load", "-i", make_image(tmp_path, name).partition(":")[2])
+    wild.forget()
+    assert swarm.shoal(*create, "own", name).stderr == ""
+    assert image_of(swarm, "own") == name and not wild.asked

@@ -17,8 +17,7 @@ from fakedaemon import ANSWERS, NODE, SERVICE, SHOAL, Handler, node, plain, run,
 pytestmark = needs.SHOAL + needs.DOCKER
 daemon = fakedaemon.daemon
 
-NOT_OURS = {"resolve-image",  # nodes ask the registry when they pull
-            "external-ca"}
+NOT_OURS = {"external-ca"}
 COMMANDS = {
     "service": ["create", "inspect", "logs", "ls", "ps", "rm", "rollback", "scale", "update"],
     "node": ["demote", "inspect", "ls", "promote", "ps", "rm", "update"],

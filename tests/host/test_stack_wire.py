@@ -197,7 +197,7 @@ def differences(a, b, path=""):
 def sent(standin, tool, files, cwd):
     standin.clear()
     names = [word for name in files for word in ("-c", str(name))]
-    more = ["--resolve-image", "never", "--detach=true"] if tool == DOCKER else []
+    more = ["--resolve-image", "never", "--detach=true"]
     done = run([str(tool), "-H", standin.host, "stack", "deploy", *names, *more, "st"], cwd)
     assert done.returncode == 0, (tool, done.stdout, done.stderr)
     return aligned(standin.kept)

@@ -1,0 +1,130 @@
+/*
+ * See service_image.h.
+ */
+#include "cli/service/service_image.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "cli/call.h"
+#include "cli/image/credentials.h"
+#include "cli/image/image_name.h"
+
+static void platforms_clear(struct task_spec *task)
+{
+	if (!task->placement)
+		return;
+	LIST_EACH (p, &task->placement->platforms)
+		table_done(&platform_table, p);
+	task->placement->platforms.n = 0;
+}
+
+static void platforms_add(struct task_spec *task, const char *os, const char *architecture)
+{
+	if (!task->placement)
+		task->placement = xcalloc(1, sizeof *task->placement);
+	*LIST_ADD(&task->placement->platforms) =
+		(struct platform){.os = xstrdup(os), .architecture = xstrdup(architecture)};
+}
+
+void service_image_copy(struct task_spec *task, const struct task_spec *from)
+{
+	str_set(&task->container->image, from->container->image);
+	platforms_clear(task);
+	if (!from->placement)
+		return;
+	LIST_EACH (p, &from->placement->platforms)
+		platforms_add(task, p->os, p->architecture);
+}
+
+static const char *text_of(const json_t *object, const char *key)
+{
+	return str_or_empty(json_string_value(json_object_get(object, key)));
+}
+
+/* Whether a name, as the daemon lists it, is of that repository. */
+static bool is_of(const char *listed, const struct image_name *name)
+{
+	struct image_name other;
+	bool same;
+
+	image_name_read(str_or_empty(listed), &other);
+	same = strcmp(other.whole, name->whole) == 0;
+	image_name_done(&other);
+	return same;
+}
+
+/*
+ * Not when the host has it from elsewhere: what a registry has under that name is somebody else's.
+ * Nor when the daemon fails, which the request that follows will say.
+ */
+static bool is_for_registry(struct cli *c, const char *image, const struct image_name *name)
+{
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	json_t *found = NULL, *digests;
+	bool pulled = false;
+
+	path_add(&path, "/images/%/json", image);
+	if (call_json(c, buf_text(&path), 0, &found, &e) < 0)
+		return e.code == -ENOENT;
+	digests = json_object_get(found, "RepoDigests");
+	for (size_t i = 0; !pulled && i < json_array_size(digests); i++)
+		pulled = is_of(json_string_value(json_array_get(digests, i)), name);
+	json_decref(found);
+	return pulled;
+}
+
+static void pin_take(struct task_spec *task, const struct image_name *name, const json_t *found)
+{
+	const char *digest = text_of(json_object_get(found, "Descriptor"), "digest");
+	const json_t *platforms = json_object_get(found, "Platforms");
+
+	if (*digest && !name->digest) {
+		free(task->container->image);
+		task->container->image = xasprintf("%s:%s@%s", name->repository,
+						   name->tag ? name->tag : "latest", digest);
+	}
+	for (size_t i = 0; i < json_array_size(platforms); i++) {
+		const json_t *p = json_array_get(platforms, i);
+		const char *architecture = text_of(p, "architecture");
+
+		/* Nodes call themselves "armv7l" and the like; docker's client leaves it open too.
+		 */
+		platforms_add(task, text_of(p, "os"),
+			      strcmp(architecture, "arm") == 0 ? NULL : architecture);
+	}
+}
+
+static void pin_ask(struct cli *c, struct task_spec *task, const struct image_name *name)
+{
+	const char *image = task->container->image;
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	json_t *found = NULL;
+
+	path_add(&path, "/distribution/%/json", image);
+	credentials_bring(c, image);
+	if (call_json(c, buf_text(&path), 0, &found, &e) == 0)
+		pin_take(task, name, found);
+	else if (!name->digest)
+		(void)fprintf(c->err,
+			      "warning: no digest is recorded for %s, so nodes may run different "
+			      "versions of it: %s\n",
+			      image, err_text(&e));
+	json_decref(found);
+}
+
+void service_image_pin(struct cli *c, struct task_spec *task)
+{
+	const char *image = task->container->image;
+	struct image_name name;
+
+	platforms_clear(task);
+	if (!str_is_set(image) || strncmp(image, "sha256:", strlen("sha256:")) == 0)
+		return;
+	image_name_read(image, &name);
+	if (is_for_registry(c, image, &name))
+		pin_ask(c, task, &name);
+	image_name_done(&name);
+}
