@@ -185,7 +185,8 @@ int outgoing_sources(struct outgoing *o, const struct outgoing_layer *layer, str
 			    "WITH RECURSIVE above (n) AS (SELECT ?1 UNION SELECT layers.n FROM"
 			    " layers JOIN above ON layers.parent = above.n)"
 			    " SELECT ref FROM names JOIN images ON names.image = images.id"
-			    " WHERE images.layer IN above LIMIT " SOURCES_MAX,
+			    " WHERE images.layer IN above"
+			    " ORDER BY by_digest DESC LIMIT " SOURCES_MAX,
 			    &st, e);
 
 	if (rc < 0)
