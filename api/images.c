@@ -170,9 +170,14 @@ static void inspected(void *arg, int status, const struct image *image, const st
 	api_reply_table(r, 200, &image_view_table, &view);
 }
 
-static void image_inspect(struct api_req *r)
+static void inspect_begin(struct api_req *r)
 {
 	engine_image_get(r->ctx, r->vars[0], inspected, r);
+}
+
+static void image_inspect(struct api_req *r)
+{
+	images_if_platform(r, r->vars[0], inspect_begin);
 }
 
 static void tagged(void *arg, int status, const struct err *e)

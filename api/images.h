@@ -11,6 +11,8 @@
  * the client is older than it. 0 or -EINVAL with the reason.
  */
 int images_platform(struct api_req *r, char **ret, struct err *e);
+/* Goes on with `then`, at once without that value; refuses if the image `ref` is of another. */
+void images_if_platform(struct api_req *r, const char *ref, void (*then)(struct api_req *r));
 
 /* Adds an image as it is listed, with what it shares and its manifests where these are asked for.
  */

@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "api/error.h"
 #include "api/images.h"
 #include "base/mem.h"
 #include "base/table/table.h"
@@ -32,4 +33,40 @@ int images_platform(struct api_req *r, char **ret, struct err *e)
 				       : xasprintf("%s/%s", p.os, p.architecture);
 	table_done(&platform_arg_table, &p);
 	return 0;
+}
+
+struct checking {
+	struct api_req *r;
+	void (*then)(struct api_req *r);
+};
+
+static void checked(void *arg, int status, const struct image_steps *steps, const struct err *e)
+{
+	auto_free struct checking *c = arg;
+
+	if (status < 0)
+		api_reply_error(c->r, e);
+	else if (http_req_is_gone(c->r->http))
+		api_reply_fail(c->r, -ECONNRESET, "the client has gone");
+	else
+		c->then(c->r);
+}
+
+void images_if_platform(struct api_req *r, const char *ref, void (*then)(struct api_req *r))
+{
+	auto_free char *platform = NULL;
+	struct checking *c;
+
+	if (images_platform(r, &platform, &r->err) < 0) {
+		api_reply_error(r, &r->err);
+		return;
+	}
+	if (!platform) {
+		then(r);
+		return;
+	}
+	c = xmalloc(sizeof *c);
+	*c = (struct checking){r, then};
+	/* The history is given only of an image that serves the platform. */
+	engine_image_steps(r->ctx, ref, platform, checked, c);
 }

@@ -124,13 +124,18 @@ static int push_refers(struct pushing *p, const char *ref, struct err *e)
 	return 0;
 }
 
-void image_push_handler(struct api_req *r)
+static char *push_ref(const struct api_req *r)
+{
+	const char *tag = http_req_arg(r->http, "tag");
+
+	return str_is_set(tag) ? xasprintf("%s:%s", r->vars[0], tag) : xstrdup(r->vars[0]);
+}
+
+static void push_begin(struct api_req *r)
 {
 	static const struct engine_push_ops ops = {.look = push_looked, .done = push_ended};
 	struct pushing *p = xcalloc(1, sizeof *p);
-	const char *tag = http_req_arg(r->http, "tag");
-	auto_free char *ref =
-		str_is_set(tag) ? xasprintf("%s:%s", r->vars[0], tag) : xstrdup(r->vars[0]);
+	auto_free char *ref = push_ref(r);
 	struct registry_login login;
 	int rc;
 
@@ -144,4 +149,11 @@ void image_push_handler(struct api_req *r)
 	registry_login_done(&login);
 	if (rc < 0)
 		progress_fail(&p->out, &r->err);
+}
+
+void image_push_handler(struct api_req *r)
+{
+	auto_free char *ref = push_ref(r);
+
+	images_if_platform(r, ref, push_begin);
 }

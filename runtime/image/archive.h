@@ -29,10 +29,10 @@ struct image_archive {
 };
 
 /*
- * Reads the tar (plain, gzip or zstd) from `fd`, which must live as long as `ret`, to its end and
- * puts its files into the empty directory `dirfd`. A member called blobs/sha256/<hex> must be what
- * it says. -EBADMSG for a damaged archive or such a member, -EINVAL for what is no archive,
- * -EMSGSIZE past a bound, -ENOSPC. The caller removes the directory, also after an error.
+ * Reads the tar (plain, gzip, zstd, bzip2 or xz) from `fd`, which must live as long as `ret`, to
+ * its end and puts its files into the empty directory `dirfd`. A member called blobs/sha256/<hex>
+ * must be what it says. -EBADMSG for a damaged archive or such a member, -EINVAL for what is no
+ * archive, -EMSGSIZE past a bound, -ENOSPC. The caller removes the directory, also after an error.
  */
 int image_archive_read(int fd, int dirfd, struct image_archive *ret, struct err *e);
 void image_archive_done(struct image_archive *a);

@@ -34,6 +34,8 @@ void blob_filters(struct archive *a)
 {
 	(void)archive_read_support_filter_gzip(a);
 	(void)archive_read_support_filter_zstd(a);
+	(void)archive_read_support_filter_bzip2(a);
+	(void)archive_read_support_filter_xz(a);
 }
 
 /* Bytes of the file, at most `max`; 0 at its end. */

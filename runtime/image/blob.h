@@ -39,6 +39,6 @@ ssize_t blob_next(struct blob *blob, const void **ret, struct err *e);
 /* Bytes of the stored form that were read so far. */
 uint64_t blob_position(const struct blob *blob);
 
-/* Allows libarchive's reader the compressions that images may have, and nothing else. */
+/* Allows libarchive's reader the compressions that archives may have, and nothing else. */
 struct archive;
 void blob_filters(struct archive *a);

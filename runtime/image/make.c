@@ -15,6 +15,7 @@
 
 #include "base/file.h"
 #include "base/limits.h"
+#include "runtime/image/blob.h"
 #include "runtime/image/digest.h"
 #include "runtime/image/ingest.h"
 #include "runtime/image/store_impl.h"
@@ -54,16 +55,6 @@ static int layer_copy(struct archive *a, int to, struct digest *digest, struct e
 	return err_set(e, -EBADMSG, "the compression is damaged: %s", archive_error_string(a));
 }
 
-/* What this libarchive would give to another program is not taken. */
-static void filters_allow(struct archive *a)
-{
-	(void)archive_read_support_filter_gzip(a);
-	(void)archive_read_support_filter_zstd(a);
-	(void)archive_read_support_filter_bzip2(a);
-	(void)archive_read_support_filter_xz(a);
-	(void)archive_read_support_format_raw(a);
-}
-
 static int layer_stage(int from, int dir, char ret_digest[DIGEST_TEXT_LEN + 1], struct err *e)
 {
 	auto_close int to = openat(dir, LAYER_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -75,7 +66,8 @@ static int layer_stage(int from, int dir, char ret_digest[DIGEST_TEXT_LEN + 1], 
 
 	if (!a)
 		abort();
-	filters_allow(a);
+	blob_filters(a);
+	(void)archive_read_support_format_raw(a);
 	if (to < 0 || fstat(from, &st) < 0 || lseek(from, 0, SEEK_SET) < 0 || st.st_size == 0) {
 		(void)archive_read_free(a);
 		return to >= 0 && st.st_size == 0 ? err_set(e, -EINVAL, "the archive is empty")

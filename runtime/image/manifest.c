@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "runtime/image/digest.h"
 #include "runtime/image/manifest_impl.h"
+#include "runtime/image/platform.h"
 
 struct docker_image {
 	char *config;
@@ -113,6 +114,32 @@ static int docker_image_find(const struct image_archive *a, const struct docker_
 	return rc < 0 ? rc : docker_layers(a, from, image, e);
 }
 
+static void archive_image_done(struct archive_image *image)
+{
+	free(image->config_text);
+	free(image->manifest_text);
+	table_done(&image_config_table, &image->config);
+	strs_done(&image->names);
+}
+
+/* Drops the images of other platforms; it is an error when none is left. */
+static int images_choose(struct archive_images *all, const char *platform, struct err *e)
+{
+	struct err why = ERR_INIT;
+	size_t kept = 0;
+
+	LIST_EACH (image, &all->images) {
+		const char *name = image->names.n ? image->names.v[0] : image->id;
+
+		if (image_platform_check(platform, &image->config, name, &why) < 0)
+			archive_image_done(image);
+		else
+			memmove(&all->images.v[kept++], image, sizeof *image);
+	}
+	all->images.n = kept;
+	return kept ? 0 : err_set(e, why.code, "%s", err_text(&why));
+}
+
 static int docker_archive_find(const struct image_archive *a, const struct archive_member *member,
 			       struct archive_images *ret, struct err *e)
 {
@@ -148,6 +175,8 @@ int archive_images_find(const struct image_archive *a, const char *platform,
 			     "(OCI layout): it is not an image");
 	if (rc == 0 && ret->images.n == 0)
 		rc = err_set(e, -EINVAL, "the archive holds no image");
+	if (rc == 0 && manifest)
+		rc = images_choose(ret, platform, e);
 	if (rc < 0)
 		archive_images_done(ret);
 	return rc;
@@ -155,12 +184,8 @@ int archive_images_find(const struct image_archive *a, const char *platform,
 
 void archive_images_done(struct archive_images *images)
 {
-	LIST_EACH (image, &images->images) {
-		free(image->config_text);
-		free(image->manifest_text);
-		table_done(&image_config_table, &image->config);
-		strs_done(&image->names);
-	}
+	LIST_EACH (image, &images->images)
+		archive_image_done(image);
 	free(images->images.v);
 	*images = (struct archive_images){0};
 }

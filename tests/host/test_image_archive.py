@@ -3,8 +3,10 @@ Images saved by the daemon: what docker, skopeo, podman and shoal itself make of
 save whose reader is slow or leaves, or whose daemon is killed.
 """
 
+import bz2
 import hashlib
 import json
+import lzma
 import os
 import shutil
 import socket
@@ -148,6 +150,13 @@ def test_there_is_a_bound_to_archives(daemon, big):
         assert s.recv(12) == b"HTTP/1.1 503"
     for s in idle:
         s.close()
+
+
+@pytest.mark.parametrize("compression", [bz2, lzma], ids=["bzip2", "xz"])
+def test_a_compressed_archive_is_loaded(daemon, compression):
+    assert "Loaded image: packed:1" in str(list(daemon.client().api.load_image(
+        compression.compress(image("packed:1", b"content")))))
+    daemon.docker("rmi", "packed:1")
 
 
 def test_a_save_is_an_event(daemon):
