@@ -143,30 +143,6 @@ static void push_sent(void *arg, uint64_t n)
 	push_tell(w, PUSH_PUSHING, n, w->layer->blob.size);
 }
 
-/* Whether the registry has it in a form that is known without making it. */
-static int push_is_there(struct pusher *w, struct err *e)
-{
-	struct layer *l = w->layer;
-	struct outgoing_blob known;
-	int rc = 0;
-
-	if (l->as_it_came) {
-		rc = upload_has(&w->repo, w->line, l->as_it_came->digest, e);
-		if (rc > 0) {
-			(void)snprintf(l->blob.digest, sizeof l->blob.digest, "%s",
-				       l->as_it_came->digest);
-			l->blob.size = (uint64_t)l->as_it_came->size;
-			l->blob.zstd = strstr(str_or_empty(l->as_it_came->media_type), "zstd");
-		}
-	}
-	if (rc == 0 && outgoing_blob_known(w->push->outgoing, l->layer, &known)) {
-		rc = upload_has(&w->repo, w->line, known.digest, e);
-		if (rc > 0)
-			l->blob = known;
-	}
-	return rc;
-}
-
 /* Whether the registry takes it over from another of its repositories. */
 static int push_mount(struct pusher *w, struct upload *u, struct err *e)
 {
@@ -193,50 +169,83 @@ static int push_mount(struct pusher *w, struct upload *u, struct err *e)
 	return rc;
 }
 
-static int push_send(struct pusher *w, int fd, struct err *e)
+/* Whether the registry has the layer as this blob, or takes it over; else `u` is ready to send it.
+ */
+static int push_offer(struct pusher *w, struct upload *u, const struct outgoing_blob *blob,
+		      struct err *e)
 {
-	struct upload u = {.repo = &w->repo,
-			   .line = w->line,
-			   .digest = w->layer->blob.digest,
-			   .size = w->layer->blob.size,
-			   .fd = fd,
-			   .sent = push_sent,
-			   .arg = w};
-	int rc = push_mount(w, &u, e);
+	int rc;
 
-	if (rc > 0) {
+	if (strcmp(w->layer->blob.digest, blob->digest) == 0) /* was offered before */
+		return 0;
+	w->layer->blob = *blob;
+	w->layer->blob.fd = -1;
+	rc = upload_has(&w->repo, w->line, blob->digest, e);
+	if (rc > 0)
+		push_tell(w, PUSH_EXISTS, 0, 0);
+	if (rc != 0)
+		return rc;
+	upload_done(u);
+	rc = push_mount(w, u, e);
+	if (rc > 0)
 		push_tell(w, PUSH_MOUNTED, 0, 0);
-	} else if (rc == 0) {
-		push_tell(w, PUSH_PUSHING, 0, u.size);
-		rc = upload_run(&u, e);
-		if (rc == 0)
-			push_tell(w, PUSH_DONE, 0, 0);
+	return rc;
+}
+
+/* The forms that are known without making them; first the one that keeps the image's digest. */
+static int push_offer_known(struct pusher *w, struct upload *u, struct err *e)
+{
+	const struct oci_descriptor *came = w->layer->as_it_came;
+	struct outgoing_blob known = {0};
+
+	if (came) {
+		int rc;
+
+		(void)snprintf(known.digest, sizeof known.digest, "%s", came->digest);
+		known.size = (uint64_t)came->size;
+		known.zstd = strstr(str_or_empty(came->media_type), "zstd");
+		rc = push_offer(w, u, &known, e);
+		if (rc != 0)
+			return rc;
 	}
-	upload_done(&u);
-	return rc < 0 ? rc : 0;
+	if (!outgoing_blob_known(w->push->outgoing, w->layer->layer, &known))
+		return 0;
+	return push_offer(w, u, &known, e);
+}
+
+static int push_send(struct pusher *w, struct upload *u, struct err *e)
+{
+	struct outgoing_blob blob;
+	int rc = outgoing_blob_open(w->push->outgoing, w->layer->layer, &blob, e);
+
+	if (rc < 0)
+		return rc;
+	u->fd = blob.fd;
+	rc = push_offer(w, u, &blob, e);
+	if (rc != 0)
+		return rc;
+	u->size = w->layer->blob.size = blob.size;
+	push_tell(w, PUSH_PUSHING, 0, u->size);
+	rc = upload_run(u, e);
+	if (rc == 0)
+		push_tell(w, PUSH_DONE, 0, 0);
+	return rc;
 }
 
 static int push_layer(struct pusher *w, struct err *e)
 {
-	auto_close int fd = -1;
-	int rc = push_is_there(w, e);
+	struct upload u = {.repo = &w->repo,
+			   .line = w->line,
+			   .digest = w->layer->blob.digest,
+			   .fd = -1,
+			   .sent = push_sent,
+			   .arg = w};
+	int rc = push_offer_known(w, &u, e);
 
-	if (rc != 0) {
-		if (rc > 0)
-			push_tell(w, PUSH_EXISTS, 0, 0);
-		return rc < 0 ? rc : 0;
-	}
-	rc = outgoing_blob_open(w->push->outgoing, w->layer->layer, &w->layer->blob, e);
-	if (rc < 0)
-		return rc;
-	fd = w->layer->blob.fd;
-	w->layer->blob.fd = -1;
-	/* What it turned out to be may be there. */
-	rc = upload_has(&w->repo, w->line, w->layer->blob.digest, e);
 	if (rc == 0)
-		return push_send(w, fd, e);
-	if (rc > 0)
-		push_tell(w, PUSH_EXISTS, 0, 0);
+		rc = push_send(w, &u, e);
+	fd_close_at(&u.fd);
+	upload_done(&u);
 	return rc < 0 ? rc : 0;
 }
 

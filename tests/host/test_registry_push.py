@@ -101,6 +101,33 @@ def test_a_registry_takes_layers_over(host):
         assert "Mounted from mounted/from" in host.docker("push", f"{registry.name}/mounted/to:1")
 
 
+def test_layers_are_taken_from_where_they_were_pushed(host):
+    """Not from a name that this host alone knows."""
+    load(host, host.image, f"{host.plain.name}/from/a:1")
+    for name in "bc":
+        host.docker("tag", "small:1", f"{host.plain.name}/from/{name}:1")
+    host.docker("push", f"{host.plain.name}/from/b:1")
+    assert "Mounted from from/b" in host.docker("push", f"{host.plain.name}/from/c:1")
+
+
+def test_a_digest_stays_though_the_layer_was_here_in_another_form(host):
+    host.plain.push(host.image, "form/from:1")
+    load(host, host.image, "small:2")
+    host.docker("pull", f"{host.plain.name}/form/from:1")
+    host.docker("tag", f"{host.plain.name}/form/from:1", f"{host.plain.name}/form/to:1")
+    assert host.plain.digest("form/from:1") in host.docker("push", f"{host.plain.name}/form/to:1")
+
+
+def test_another_platform_is_refused(host):
+    name, archive = f"{host.plain.name}/platform:1", host.image.partition(":")[2]
+    load(host, host.image, name)
+    ours = host.docker("inspect", "-f", "{{.Os}}/{{.Architecture}}", name)
+    for command in (["push", name], ["inspect", name], ["load", "-i", archive]):
+        got = host.run("image", *command, "--platform", "linux/s390x")
+        assert got.returncode == 1 and "does not match the specified platform" in got.stderr, command
+        host.docker("image", *command, "--platform", ours)
+
+
 def test_all_tags(host):
     load(host, host.image, f"{host.plain.name}/many:1")
     host.docker("tag", "small:1", f"{host.plain.name}/many:2")
