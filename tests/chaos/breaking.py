@@ -6,14 +6,13 @@ lengths come from the caller's source of chance. Used by tests beside clients, w
 import time
 
 from swarmlib import Refused
-from waiting import wait_for
+from waiting import let_pass, wait_for
 
 MENDED_S = 60  # until every manager answers again
 
 
 def wait_between(chance, least, most):
-    """How long a fault lasts is what a run varies."""
-    time.sleep(chance.uniform(least, most))
+    let_pass(chance.uniform(least, most), "how long a fault lasts is what a run varies")
 
 
 def victim(cluster, chance):

@@ -12,6 +12,7 @@ import agents
 import engines
 import pytest
 from measures import wait_leader
+from waiting import NotYet, wait_for
 
 BUILD = Path(os.environ.get("SHOAL_BIN", Path(__file__).resolve().parents[2] / "build/bin")).parent
 TASKS = 20  # of an agent
@@ -30,6 +31,13 @@ def long_turns(node, since):
     return re.findall(r"busy for \d+ ms at a stretch", node.log.read_text()[since:])
 
 
+def all_ready(api, count):
+    try:
+        return agents.ready(api, count)
+    except engines.Refused as refused:
+        raise NotYet(refused) from refused
+
+
 def test_no_turn_of_a_managers_loop_is_long(target, seconds, request):
     count = request.config.getoption("--agents")
     api = target.hosts.api(wait_leader(target.hosts), 120)
@@ -37,7 +45,7 @@ def test_no_turn_of_a_managers_loop_is_long(target, seconds, request):
     crowd = agents.Crowd(target, count)
     try:
         crowd.hear_times("joined", "open")
-        engines.wait_until("the agents are ready", lambda: agents.ready(api, count), 0.2)
+        wait_for("the agents are ready", lambda: all_ready(api, count), engines.WAIT_S, every=0.2)
         made, *_ = agents.place(api, crowd, api.image(), count * TASKS, SERVICES)
         since = {node: len(node.log.read_text()) for node in target.hosts.nodes}
         agents.live(api, made, seconds)

@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 
 import pytest
+from waiting import wait_for
 
 ROOT = Path(__file__).resolve().parents[2]
 STANDIN = Path(__file__).with_name("standin.py")
@@ -154,14 +155,7 @@ def container_like(folder, node, word):
     """A process in namespaces of its own below another one, as a container below its shim."""
     tool(folder, "in", node, "sh", "-c", "setsid sh -c 'unshare -nmu sleep \"$1\"; exit' sh \"$0\""
          " </dev/null >/dev/null 2>&1 &", word)
-    end = time.monotonic() + 10
-    wait_count(word, 2, end)
-
-
-def wait_count(word, count, end):
-    while len(commands_with(word)) != count:
-        assert time.monotonic() < end, commands_with(word)
-        time.sleep(0.01)
+    wait_for("both processes", lambda: len(commands_with(word)) == 2, show=lambda: commands_with(word))
 
 
 def test_kill_and_start(cluster):

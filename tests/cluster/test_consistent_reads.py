@@ -28,13 +28,17 @@ def swarm_fixture(make_shared_cluster):
 
 def read(swarm, node, path, seconds=20):
     """The answer of a consistent read. 503 is no answer (there may be no leader); 404 is a wrong one."""
-    end = time.monotonic() + seconds
-    while True:
+
+    def answer():
         try:
-            return swarm.get(node, f"{path}{'&' if '?' in path else '?'}consistent=1")
+            return [swarm.get(node, f"{path}{'&' if '?' in path else '?'}consistent=1")]
         except Refused as refused:
             assert refused.status == 503, f"{node}: {path}: {refused}"
-            assert time.monotonic() < end, f"{node}: {path}: no answer: {refused}"
+            raise
+        except (OSError, http.client.HTTPException) as error:
+            raise AssertionError(f"{node}: {path}: {error!r}") from error
+
+    return wait_for(f"{node}'s answer to {path}", answer, seconds, every=0)[0]
 
 
 def update(swarm, node, path, change):

@@ -8,7 +8,7 @@ import time
 
 import pytest
 from swarmlib import IMAGE, Refused
-from waiting import wait_for
+from waiting import let_pass, wait_for
 
 pytestmark = pytest.mark.swarm(2, 2)
 
@@ -116,11 +116,11 @@ def test_a_daemon_that_stops_while_its_node_leaves_ends_in_order(make_cluster):
     wait_for("there is a leader", swarm.leader)
 
 
-def wait_then_kill(swarm, after_s, *request):
+def ask_then_kill(swarm, after_s, *request):
     """What becomes of the node when its daemon dies so long after it was asked."""
     asking = threading.Thread(target=attempt, args=(swarm, *request))
     asking.start()
-    time.sleep(after_s)  # the moment of the fault: what is tried, not what is waited for
+    let_pass(after_s, "the moment of the kill")
     swarm.kill_now("m1")
     asking.join()
     swarm.wait_ended("m1")
@@ -134,13 +134,13 @@ def test_an_init_that_is_cut_short_counts_as_not_made(make_cluster):
     init = ("POST", "/swarm/init", {"ListenAddr": "10.200.0.1:2377"})
     seen = set()
     for step in range(16):
-        state = wait_then_kill(swarm, 0.004 * step, *init)
+        state = ask_then_kill(swarm, 0.004 * step, *init)
         seen.add(state)
         if state == "inactive":
             assert not folder.exists()
             swarm.ask("m1", *init)
         wait_for("it leads", lambda: swarm.get("m1", "/nodes")[0]["ManagerStatus"]["Leader"])
-        if wait_then_kill(swarm, 0.01 * step, "POST", "/swarm/leave?force=1") == "inactive":
+        if ask_then_kill(swarm, 0.01 * step, "POST", "/swarm/leave?force=1") == "inactive":
             assert not folder.exists()
         else:
             wait_for("it leads", lambda: swarm.get("m1", "/nodes")[0]["ManagerStatus"]["Leader"])

@@ -4,7 +4,6 @@ go on doing so when the leader is killed in the middle.
 """
 
 import http.client
-import time
 
 import pytest
 from swarmlib import IMAGE, Refused
@@ -54,7 +53,7 @@ class Web:
         return self.swarm.get(self.via, f"/services/{self.id}").get("RebalanceStatus", {})
 
     def look(self):
-        """How many tasks run on each node; -1 where nobody answers just now."""
+        """How many tasks run on each node; None where nobody answers just now."""
         try:
             tasks = self.swarm.get(self.via, "/tasks", service=self.id)
         except (OSError, http.client.HTTPException, Refused):
@@ -72,14 +71,8 @@ class Web:
         assert all(len(v) <= 2 for v in wanted.values())
         return nodes
 
-    def wait_until(self, what, condition, seconds=60):
-        end = time.monotonic() + seconds
-        while True:
-            seen = self.look()
-            if seen is not None and condition(seen):
-                return
-            assert time.monotonic() < end, (what, seen)
-            time.sleep(0.02)
+    def look_until(self, what, condition, seconds=60):
+        wait_for(what, lambda: (seen := self.look()) is not None and condition(seen), seconds, 0.02, self.look)
 
 
 def test_a_worker_joins_and_the_leader_is_killed(swarm):
@@ -89,11 +82,11 @@ def test_a_worker_joins_and_the_leader_is_killed(swarm):
     worker = wait_for("the worker is ready", lambda: next((
         n["ID"] for n in swarm.get("m1", "/nodes")
         if n["Description"].get("Hostname") == "w1" and n["Status"]["State"] == "ready"), None))
-    web.wait_until("the first has moved", lambda n: n.get(worker, 0) == 1)
+    web.look_until("the first has moved", lambda n: n.get(worker, 0) == 1)
     leader = swarm.leader()
     web.via = next(m for m in swarm.managers if m != leader)
     swarm.kill_now(leader)
-    web.wait_until("all have moved", lambda n: sorted(n.values()) == [3, 3, 3, 3])
+    web.look_until("all have moved", lambda n: sorted(n.values()) == [3, 3, 3, 3])
     swarm.wait_ended(leader)
     swarm.tool("start", leader)
     wait_for("its end", lambda: web.status()["State"] == "completed", 30)

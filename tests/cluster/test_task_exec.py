@@ -17,7 +17,7 @@ from fcntl import ioctl
 
 import pytest
 from swarmlib import BIN, Refused
-from waiting import wait_for
+from waiting import assert_stays, wait_for
 
 pytestmark = pytest.mark.swarm(3, 1)
 
@@ -229,9 +229,7 @@ def test_a_slow_reader(swarm, box):
                      {"Cmd": ["sh", "-c", "head -c 20000000 /dev/zero; echo done >&2"],
                       "AttachStdout": True, "AttachStderr": True})["Id"]
     s = hijack(swarm, "m1", made)
-    end = time.monotonic() + 2
-    while time.monotonic() < end: # nothing is read, and the managers work
-        swarm.get("m1", "/nodes")
+    assert_stays("the managers work while nothing is read", lambda: swarm.get("m1", "/nodes"), 2)
     got = b""
     while piece := s.recv(1 << 20):
         got += piece

@@ -43,7 +43,8 @@ def shown(kind, o):
 
 def everything(swarm, manager):
     """{(kind, id): what is compared} and the version, of one moment."""
-    while True:
+
+    def at_one_version():
         found, versions = {}, set()
         for kind, path in KINDS.items():
             objects, version = listed(swarm, manager, path)
@@ -51,8 +52,9 @@ def everything(swarm, manager):
             for o in objects:
                 if kind != "network" or o["Scope"] == "swarm":
                     found[(kind, o.get("ID") or o["Id"])] = shown(kind, o)
-        if len(versions) == 1:
-            return found, versions.pop()
+        return len(versions) == 1 and (found, versions.pop())
+
+    return wait_for("lists of one version", at_one_version, 120, every=0)
 
 
 class Follower(threading.Thread):

@@ -17,6 +17,7 @@ import uuid
 
 import shimlib
 from shimlib import host_mounts
+from waiting import wait_for
 
 OCI = shimlib.BUILD / "bin" / "shoal-oci"
 CGROUP = pathlib.Path("/sys/fs/cgroup")
@@ -116,11 +117,15 @@ class Runtime:
 
     def wait_executed(self, ident):
         """The others' start returns once their init has heard of it, a process with threads and a name of its own."""
-        path, end = "/proc/%d/comm" % self.state(ident)["pid"], time.monotonic() + TIMEOUT
-        with contextlib.suppress(OSError):  # it may have ended, too
-            while pathlib.Path(path).read_text().startswith(("runc", "crun")):
-                assert time.monotonic() < end, "the program is not executed"
-                time.sleep(0.01)
+        path = pathlib.Path("/proc/%d/comm" % self.state(ident)["pid"])
+
+        def executed():
+            try:
+                return not path.read_text().startswith(("runc", "crun"))
+            except OSError:  # it may have ended, too
+                return True
+
+        wait_for("the program is executed", executed, TIMEOUT, every=0.01)
 
     def create(self, ident, path, *flags, **kw):
         """As people do who call it from a script: the container does not keep our pipes open."""

@@ -14,8 +14,9 @@ import socket
 import struct
 import subprocess
 import termios
-import time
 import uuid
+
+from waiting import wait_for
 
 BUILD = pathlib.Path(os.environ.get("SHOAL_BUILD", pathlib.Path(__file__).parents[2] / "build"))
 SHIM = BUILD / "bin" / "shoal-shim"
@@ -294,11 +295,10 @@ def waiting(sock):
 
 def wait_until_full(sock, timeout=30):
     """Until the other side can send no more: what waits here has stopped growing."""
-    end, last = time.monotonic() + timeout, 0
-    while time.monotonic() < end:
-        time.sleep(0.1)
-        now = waiting(sock)
-        if now and now == last:
-            return
-        last = now
-    raise AssertionError("nothing fills the socket")
+    seen = [0]
+
+    def full():
+        seen.append(waiting(sock))
+        return len(seen) > 3 and seen[-1] == seen[-2] > 0
+
+    wait_for("the socket is full", full, timeout, every=0.1)

@@ -53,17 +53,14 @@ class Service:
         done = shoal(self.swarm, "autoscale", self.name)
         return done.stdout if done.returncode == 0 else done.stderr
 
-    def wait(self, condition, seconds=60):
-        end = time.monotonic() + seconds
-        while not condition():
-            assert time.monotonic() < end, self.state()
-            time.sleep(0.1)  # what the leader has in memory has no event
+    def wait(self, what, condition):
+        wait_for(what, condition, 60, every=0.1, show=self.state)
 
     def wait_replicas(self, *wanted):
-        self.wait(lambda: self.replicas() in wanted)
+        self.wait(f"replicas among {wanted}", lambda: self.replicas() in wanted)
 
     def wait_state(self, text):
-        self.wait(lambda: text in self.state())
+        self.wait(text, lambda: text in self.state())
 
 
 @pytest.fixture(name="web")
@@ -90,7 +87,7 @@ def test_busy_tasks_become_more_and_idle_ones_fewer(swarm, web):
     since = int(time.time())
     web.create(WORK, "min=1", "max=3", "cpu=5", "window=6s")
     web.wait_replicas(3)
-    web.wait(lambda: web.running() == 3)
+    web.wait("three run", lambda: web.running() == 3)
     note = web.inspect()["Autoscale"]
     assert (note["Asked"], note["To"]) == (1, 3)
     assert note["Reason"].startswith("cpu is ") and "the target 5%" in note["Reason"]
@@ -99,7 +96,7 @@ def test_busy_tasks_become_more_and_idle_ones_fewer(swarm, web):
 
     web.write("idle", "")
     web.wait_replicas(1)
-    web.wait(lambda: web.running() == 1)
+    web.wait("one runs", lambda: web.running() == 1)
     seen = reasons(swarm, since)
     assert seen[0][0] == 1 and seen[-1][1] == 1 and {3} == {max(s[:2]) for s in seen}, seen
     assert "so or further for 6s" in seen[-1][2], seen

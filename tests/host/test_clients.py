@@ -365,7 +365,7 @@ def test_an_ordinary_user_is_told_to_be_root(tmp_path):
 # While the daemon is away
 
 
-def wait_connecting(daemon, seconds):
+def keep_connecting(daemon, seconds):
     """Connects to port 8080 of the host again and again, from that host; what went wrong."""
     gateway = daemon.docker("network", "inspect", "bridge", "-f", "{{(index .IPAM.Config 0).Gateway}}")
     code = textwrap.dedent(f"""
@@ -388,8 +388,8 @@ def wait_connecting(daemon, seconds):
 def test_published_ports_stay_open(daemon, name):
     daemon.docker("run", "-d", "--name", name, "-p", "8080:80", IMAGE, "httpd", "-f", "-p", "80")
     assert "8080" in daemon.docker("port", name)
-    wait_for("the server", lambda: "refused" not in wait_connecting(daemon, 0.1).communicate(timeout=30)[0])
-    client = wait_connecting(daemon, 4)
+    wait_for("the server", lambda: "refused" not in keep_connecting(daemon, 0.1).communicate(timeout=30)[0])
+    client = keep_connecting(daemon, 4)
     for kill in (False, True, False):
         if kill:
             daemon.process.kill()
@@ -400,7 +400,7 @@ def test_published_ports_stay_open(daemon, name):
     said = client.communicate(timeout=30)[0].splitlines()
     assert len(said) == 1 and int(said[0].split()[1]) > 10, said
     daemon.docker("rm", "-f", name)
-    said = wait_connecting(daemon, 0.1).communicate(timeout=30)[0]
+    said = keep_connecting(daemon, 0.1).communicate(timeout=30)[0]
     assert "refused" in said
 
 

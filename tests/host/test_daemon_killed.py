@@ -8,7 +8,6 @@ import os
 import random
 import signal
 import socket
-import time
 from pathlib import Path
 
 import needs
@@ -23,11 +22,8 @@ SEED = 20261126
 
 
 def wait_ended(daemon, name, seconds=60):
-    end = time.monotonic() + seconds
-    while (now := state(daemon, name))["Running"]:
-        assert time.monotonic() < end, now
-        time.sleep(0.02)
-    return now
+    return wait_for(f"the end of {name}", lambda: not (now := state(daemon, name))["Running"] and now, seconds,
+                    show=lambda: state(daemon, name))
 
 
 def test_a_log_has_each_line_once(daemon, name):

@@ -5,12 +5,12 @@ own commands and after a restart of the daemon as well, and nothing new is begun
 
 import os
 import subprocess
-import time
 
 import needs
 import pytest
 from enginelib import IMAGE, TOP, Daemon
 from imagelib import image
+from waiting import wait_for
 
 pytestmark = needs.ENGINE
 
@@ -47,10 +47,7 @@ def free(daemon):
 
 def wait_full(daemon):
     daemon.docker("run", "-d", "--name", "greedy", IMAGE, "sh", "-c", GREEDY)
-    end = time.monotonic() + 30
-    while free(daemon) > 0:
-        assert time.monotonic() < end
-        time.sleep(0.05)
+    wait_for("the disk is full", lambda: free(daemon) == 0, show=lambda: f"{free(daemon)} bytes are free")
 
 
 def test_holes_do_not_fill_the_disk(small):

@@ -16,7 +16,7 @@ from pathlib import Path
 import needs
 import pytest
 from enginelib import BUILD, IMAGE, TOP
-from waiting import wait_for
+from waiting import assert_stays, wait_for
 
 pytestmark = needs.ENGINE
 
@@ -131,9 +131,7 @@ def test_a_paused_one_is_not_probed(daemon, name):
     daemon.docker("pause", name)
     last = health(daemon, name)["Log"][-1]["Start"]
     assert "(Paused)" in listed(daemon)
-    wait_unchanged = time.monotonic() + 1
-    while time.monotonic() < wait_unchanged:
-        assert health(daemon, name)["Log"][-1]["Start"] == last
+    assert_stays("no probe", lambda: health(daemon, name)["Log"][-1]["Start"] == last, 1)
     daemon.docker("unpause", name)
     wait_for("a probe", lambda: health(daemon, name)["Log"][-1]["Start"] > last)
     assert health(daemon, name)["Status"] == "healthy"

@@ -8,11 +8,12 @@ import sys
 import needs
 import pytest
 from enginelib import TOP
+from waiting import wait_for
 
 sys.path.insert(0, str(TOP / "bench"))
 sys.dont_write_bytecode = True
 
-from engines import Api, wait_until  # noqa: E402
+from engines import WAIT_S, Api  # noqa: E402
 
 pytestmark = needs.ENGINE
 
@@ -32,8 +33,7 @@ def test_each_task_has_its_own_specification(api):
             "TaskTemplate": {"ContainerSpec": {"Image": "none:1", "Hostname": f"host-{number}"},
                              "Placement": {"Constraints": ["node.labels.here == no"]}}})
         made[answer["ID"]] = f"host-{number}"
-    wait_until("all tasks are made",
-               lambda: len(api.ask("GET", "/tasks")) == SERVICES * EACH, 0.1)
+    wait_for("all tasks are made", lambda: len(api.ask("GET", "/tasks")) == SERVICES * EACH, WAIT_S, every=0.1)
     tasks = api.ask("GET", "/tasks")
     assert {t["ServiceID"] for t in tasks} == made.keys()
     for task in tasks:

@@ -12,6 +12,7 @@ from pathlib import Path
 import needs
 import pytest
 from enginelib import IMAGE, docker_sdk
+from waiting import wait_for
 
 ARGS = 1024  # LIMIT_PS_ARGS
 
@@ -32,10 +33,7 @@ def freezer(daemon, name):
 
 
 def wait_removed(daemon, name):
-    deadline = time.monotonic() + 20
-    while daemon.run("inspect", name).returncode == 0:
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
+    wait_for(f"{name} is removed", lambda: daemon.run("inspect", name).returncode != 0)
 
 
 @pytest.fixture

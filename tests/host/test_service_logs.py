@@ -7,13 +7,12 @@ import itertools
 import re
 import struct
 import subprocess
-import time
 
 import needs
 import pytest
 from enginelib import BUILD, IMAGE
 from servicelib import tasks
-from waiting import wait_for
+from waiting import assert_stays, wait_for
 
 pytestmark = needs.ENGINE + [pytest.mark.usefixtures("swarm")]
 
@@ -203,9 +202,7 @@ def test_much_and_a_slow_reader(daemon, service):
     with daemon.client().api._get(
             f"http+docker://localhost/v1.47/services/{box}/logs", params={"stdout": 1},
             stream=True) as answer:
-        wait_until = time.monotonic() + 1
-        while time.monotonic() < wait_until:
-            assert daemon.run("info").returncode == 0
+        assert_stays("the daemon answers", lambda: daemon.run("info").returncode == 0, 1)
         got = b"".join(answer.iter_content(1 << 16))
     assert got.count(line.encode()) == 6000
 

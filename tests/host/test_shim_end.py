@@ -1,5 +1,6 @@
 """How a shim ends its container when the host shuts down (SIGTERM), and where it keeps the exit status."""
 
+import contextlib
 import os
 import signal
 import time
@@ -7,6 +8,7 @@ import time
 import needs
 import pytest
 from shimlib import ATTACH, STDOUT, is_gone, wait_until_full
+from waiting import wait_for
 
 pytestmark = needs.SHIM
 
@@ -33,11 +35,13 @@ def test_at_sigterm_to_the_shim_its_stop_timeout_holds(make, grace):
 
 def test_a_second_sigterm_gives_no_more_time(make):
     c, a = deaf(make, stopTimeout=2)
-    begin = time.monotonic()
-    os.kill(c.shim_pid, signal.SIGTERM)
-    while not is_gone(c.pid, 0.5):
-        os.kill(c.shim_pid, signal.SIGTERM)
-        assert time.monotonic() - begin < 10
+
+    def ends_at_another_signal():
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(c.shim_pid, signal.SIGTERM)
+        return is_gone(c.pid, 0.5)
+
+    wait_for("the program's end", ends_at_another_signal, 10, every=0)
     a.close()
     assert c.wait()["exit_code"] == 137
 

@@ -10,12 +10,11 @@ import os
 import signal
 import subprocess
 import termios
-import time
 
 import needs
 import pytest
 from enginelib import IMAGE
-from waiting import wait_for
+from waiting import let_pass, wait_for
 
 pytestmark = needs.ENGINE
 
@@ -35,18 +34,13 @@ def begin(daemon, *args):
     )
 
 
-def wait_slowly(client, pause):
+def read_slowly(client, pause):
     """All of its output, a piece at a time."""
     data = b""
     while piece := os.read(client.stdout.fileno(), PIECE):
         data += piece
-        time.sleep(pause)  # it is the reader's pace that is tried
+        let_pass(pause, "the reader's pace")
     return data
-
-
-def wait_late():
-    """Longer than whatever might lose its patience."""
-    time.sleep(7)
 
 
 def sum_of_copy(daemon, name):
@@ -59,8 +53,8 @@ def test_exec(daemon, name, pause):
     daemon.docker("run", "-d", "--name", name, IMAGE, "sleep", "1000")
     client = begin(daemon, "exec", name, "sh", "-c", SPEAK)
     if not pause:
-        wait_late()
-    data = wait_slowly(client, pause)
+        let_pass(7, "longer than whatever might lose its patience")
+    data = read_slowly(client, pause)
     assert client.wait(30) == 7, client.stderr.read()
     assert len(data) == SIZE
     assert hashlib.sha256(data).hexdigest() == sum_of_copy(daemon, name)
@@ -70,7 +64,7 @@ def test_exec(daemon, name, pause):
 def test_run(daemon, name, options):
     command = f"head -c {SIZE} /dev/zero; exit 7"
     client = begin(daemon, "run", "--name", name, *options, IMAGE, "sh", "-c", command)
-    assert len(wait_slowly(client, 0.15)) == SIZE
+    assert len(read_slowly(client, 0.15)) == SIZE
     assert client.wait(30) == 7, client.stderr.read()
 
 
@@ -95,7 +89,7 @@ def wait_full(client):
         fcntl.ioctl(client.stdout.fileno(), termios.FIONREAD, waiting)
         return waiting[0] == PIECE
 
-    wait_for("the socket is full", is_full, 60)
+    wait_for("the pipe is full", is_full, 60)
 
 
 @pytest.mark.parametrize("full", [False, True], ids=["at once", "full"])
@@ -124,7 +118,7 @@ def test_what_is_cut_off_of_a_program_that_has_ended(daemon, name):
     daemon.docker("kill", "-s", "USR1", name)
     assert daemon.docker("wait", name) == "0"
     daemon.process.send_signal(signal.SIGTERM)
-    data = wait_slowly(client, 0.05)
+    data = read_slowly(client, 0.05)
     daemon.process.wait(30)
     daemon.start()
     status, said = client.wait(30), client.stderr.read()

@@ -7,11 +7,11 @@ import http.client
 import json
 import socket
 import threading
-import time
 
 import needs
 import pytest
 from enginelib import IMAGE
+from waiting import NotYet, wait_for
 
 pytestmark = needs.ENGINE
 
@@ -117,13 +117,14 @@ def test_a_sampler_serves_so_many_and_no_more(daemon, name):
     assert len(set(reads)) <= 2  # the same sample for all, but for who came after it
     open_ones[0][1].close()
     open_ones[0][0].close()
-    deadline = time.monotonic() + 10
-    while True:
-        c, r = ask(daemon, path)
-        if r.status == 200:
-            break
-        assert time.monotonic() < deadline
-        r.read()
+
+    def admitted():
+        conn, response = ask(daemon, path)
+        if response.status != 200:
+            raise NotYet(response.status, response.read())
+        return conn, response
+
+    c, r = wait_for("room for another client", admitted)
     for conn, response in open_ones[1:] + [(c, r)]:
         response.close()
         conn.close()

@@ -5,10 +5,10 @@ its circle.
 
 import random
 import threading
-import time
 
 import needs
 from enginelib import IMAGE, docker_sdk
+from waiting import let_pass, wait_for
 
 pytestmark = needs.ENGINE
 
@@ -17,15 +17,10 @@ ROUNDS, VICTIMS = 12, 4
 SETTLED_S = 0.5  # longer than the pause before the first restarts
 
 
-def wait_some(seconds):
-    """The moment of the stop is what is tried."""
-    time.sleep(seconds)
-
-
 def circle(daemon, name, chance, wrong):
     try:
         stop_again_and_again(daemon, name, chance, wrong)
-    except docker_sdk.errors.APIError as error:
+    except (AssertionError, docker_sdk.errors.APIError) as error:
         wrong.append(error)
 
 
@@ -33,14 +28,15 @@ def stop_again_and_again(daemon, name, chance, wrong):
     api = daemon.client().api
     for i in range(ROUNDS):
         api.start(name)
-        wait_some(chance.uniform(0, 0.15))
+        let_pass(chance.uniform(0, 0.15), "the moment of the stop")
         if i % 3:
             api.stop(name, timeout=0)
         else:
             api.kill(name)  # a start that is on its way comes first, and is ended then
-            wait_some(SETTLED_S / 2)
+            let_pass(SETTLED_S / 2, "such a start would show within it")
+            wait_for("its end", lambda: api.inspect_container(name)["State"]["Status"] == "exited")
         began = api.inspect_container(name)["State"]["StartedAt"]
-        wait_some(SETTLED_S)
+        let_pass(SETTLED_S, "a restart would come within it")
         state = api.inspect_container(name)["State"]
         if (state["Status"], state["StartedAt"]) != ("exited", began):
             wrong.append((i, began, state))

@@ -11,6 +11,7 @@ import pytest
 import analysers
 import documents
 import floors
+import pytests
 import sizes
 import words
 
@@ -206,12 +207,34 @@ def test_sleeps(tmp_path):
           "void f(void)\n{\n\trun(\"sleep 5\");\n\tusleep(1);\n}\n")
     one(words.sleeps(tmp_path), "tests/unit/a.c:8")
     write(tmp_path, "tests/unit/a.c", "")
-    write(tmp_path, "tests/host/a.py", 'import time\n\n\ndef wait_until():\n    time.sleep(1)\n'
+    write(tmp_path, "tests/deploy/a.py", 'import time\n\n\ndef wait_until():\n    time.sleep(1)\n'
           '\n\ndef test_it():\n    run("sleep 100")\n    time.sleep(1)\n')
-    one(words.sleeps(tmp_path), "tests/host/a.py:10")
-    write(tmp_path, "tests/host/a.py", "")
+    one(words.sleeps(tmp_path), "tests/deploy/a.py:10")
+    write(tmp_path, "tests/deploy/a.py", "")
     write(tmp_path, "tests/host/a.sh", '#!/bin/bash\nrun "sleep 3"\ntrue; sleep 3\n')
     one(words.sleeps(tmp_path), "tests/host/a.sh:3")
+
+
+@pytest.mark.parametrize("text, what", [
+    ("def wait_a_bit(): time.sleep(1)", "a sleep"),
+    ("from time import sleep", "a sleep"),
+    ("select.select([], [], [], 1)", "a sleep"),
+    ("while not done():\n    assert time.monotonic() < end", "a loop with a deadline"),
+    ("while time.time() < end:\n    if done():\n        break", "a loop with a deadline"),
+    ("def wait_until(condition): pass", "another wait_until()"),
+])
+def test_own_waits(tmp_path, text, what):
+    write(tmp_path, "tests/chaos/a.py", 'while time.monotonic() < end:\n    run("time.sleep(1)")\n')
+    write(tmp_path, "tests/waiting.py", text)
+    write(tmp_path, "tests/host/a.py", text)
+    one(pytests.own_waits(tmp_path), "tests/host/a.py:1", what)
+
+
+@pytest.mark.parametrize("text", ["import os, test_b", "from test_b import c", "def f(): import host.test_b"])
+def test_imported_tests(tmp_path, text):
+    write(tmp_path, "tests/host/test_b.py", "import pytest\nfrom alib import test_image\n")
+    write(tmp_path, "tests/host/test_a.py", text)
+    one(pytests.imported_tests(tmp_path), "tests/host/test_a.py:1", "test_b")
 
 
 def test_documents(tmp_path):

@@ -11,6 +11,7 @@ import pytest
 import analysers
 import documents
 import floors
+import pytests
 import sizes
 import words
 
@@ -20,6 +21,7 @@ CHECKERS = [
     floors.upward, floors.cycles,
     sizes.long_files, sizes.long_functions, sizes.no_opening, sizes.no_guard,
     words.banned_calls, words.unfinished, words.foreign, words.sleeps, documents.astray, documents.same_names,
+    pytests.own_waits, pytests.imported_tests,
 ]
 
 

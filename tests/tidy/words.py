@@ -6,6 +6,7 @@ bounds that nobody uses.
 
 import re
 
+from pytests import WAITING_ROOMS
 from source import c_files, code_of, files, functions, line_at, text_of
 
 BANNED = {
@@ -100,7 +101,7 @@ def sleeps(root):
         if path.suffix in (".c", ".h"):
             lines = c_sleeps(root, path)
         elif path.suffix == ".py":
-            lines = py_sleeps(text)
+            lines = [] if path.parts[1] in WAITING_ROOMS else py_sleeps(text)  # those have a stricter rule
         elif path.suffix == ".sh" or text.startswith(("#!/bin/bash", "#!/bin/sh")):
             lines = [line_at(text, m.start()) for m in SH_SLEEP.finditer(text)]
         findings += [f"{path}:{line}: a sleep: await the event, or poll in a function named"
