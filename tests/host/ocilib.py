@@ -34,6 +34,17 @@ def programs():
     return found + ([runc] if runc else [])
 
 
+def soft_limit_shown(size):
+    """What a group of v1 shows once that soft limit is written: some kernels accept it and keep none."""
+    group = CGROUP / "memory" / (PARENT[1:] + "-probe")
+    group.mkdir()
+    try:
+        (group / "memory.soft_limit_in_bytes").write_text(str(size))
+        return (group / "memory.soft_limit_in_bytes").read_text().strip()
+    finally:
+        group.rmdir()
+
+
 def groups(part):
     """What is left of the control groups of a test or a container, in all hierarchies."""
     on_v2 = PARENT[1:] + part

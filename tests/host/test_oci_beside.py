@@ -201,6 +201,8 @@ def test_flags_of_update(peer, rootfs, flag, group, value):
         pytest.skip("needs control groups v1")
     ident = peer.start(SLEEP, rootfs)
     peer.call("update", *flag, ident)
+    if "soft_limit" in group and ocilib.soft_limit_shown(value) != value:
+        pytest.skip("this kernel keeps no soft limits")
     controller, name = group.split("/")
     file = ocilib.CGROUP / controller / ocilib.PARENT[1:] / ident / name
     assert file.read_text().strip() == value

@@ -532,7 +532,8 @@ def test_memory_cpu_and_pids(each, rootfs):
         "memory/memory.limit_in_bytes", "memory/memory.soft_limit_in_bytes",
         "memory/memory.memsw.limit_in_bytes", "cpu/cpu.shares", "cpu/cpu.cfs_quota_us",
         "cpu/cpu.cfs_period_us", "cpuset/cpuset.cpus", "pids/pids.max")
-    assert found == [str(1 << 26), str(1 << 25), str(1 << 27), "333", "20000", "50000", "0", "42"]
+    soft = ocilib.soft_limit_shown(1 << 25)
+    assert found == [str(1 << 26), soft, str(1 << 27), "333", "20000", "50000", "0", "42"]
 
 
 @v1

@@ -1,6 +1,6 @@
 """
 Every flag of `service create` and `service update` that docker has: `shoal` has it too, and both ask
-a daemon that only records (test_cli.py) for the same specification. What docker's own help lists is
+a daemon that only records (fakedaemon.py) for the same specification. What docker's own help lists is
 the list, so that a newer client's flags show up here.
 """
 
