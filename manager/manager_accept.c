@@ -19,13 +19,16 @@ int manager_accept(struct manager *m, struct stream *s, const struct stream_peer
 	if (m->closing)
 		return err_set(e, -EAGAIN, "this manager stops");
 	rc = manager_peer_check(m, peer, e);
-	if (rc == 0 && peer->purpose == STREAM_SESSION) /* an agent had better try another one */
-		rc = manager_readable(m, e);
-	if (rc == 0 && peer->purpose == STREAM_SESSION && strcmp(peer->node_id, m->node) == 0 &&
-	    manager_role_is_doubted(m))
-		rc = err_set(e, -EAGAIN, "this node may no longer be a manager: ask another one");
 	if (rc < 0)
 		return rc;
+	if (peer->purpose == STREAM_SESSION) { /* an agent had better try another one */
+		rc = manager_readable(m, e);
+		if (rc < 0)
+			return rc;
+		if (strcmp(peer->node_id, m->node) == 0 && manager_role_is_doubted(m))
+			return err_set(e, -EAGAIN,
+				       "this node may no longer be a manager: ask another one");
+	}
 	switch (peer->purpose) {
 	case STREAM_RAFT:
 	case STREAM_SNAPSHOT:

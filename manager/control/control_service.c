@@ -220,23 +220,28 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	int rc = service_spec_check(spec, e);
 
 	spec_plain(spec);
-	if (rc == 0)
-		rc = service_name_check(c->view, spec->name, self, e);
-	if (rc == 0)
-		rc = networks_resolve(c->view, spec, e);
-	if (rc == 0)
-		rc = secrets_check(c->view, spec->task.container, e);
-	if (rc == 0)
-		rc = service_ports_check(c->view, spec, self, e);
-	if (rc == 0)
-		rc = service_depends_check(c->view, spec, e);
-	if (rc == 0) {
-		constraints_warn(c, spec);
-		preferences_warn(c, spec);
-		ports_warn(c, spec);
-		depends_warn(c, spec);
-	}
-	return rc;
+	if (rc < 0)
+		return rc;
+	rc = service_name_check(c->view, spec->name, self, e);
+	if (rc < 0)
+		return rc;
+	rc = networks_resolve(c->view, spec, e);
+	if (rc < 0)
+		return rc;
+	rc = secrets_check(c->view, spec->task.container, e);
+	if (rc < 0)
+		return rc;
+	rc = service_ports_check(c->view, spec, self, e);
+	if (rc < 0)
+		return rc;
+	rc = service_depends_check(c->view, spec, e);
+	if (rc < 0)
+		return rc;
+	constraints_warn(c, spec);
+	preferences_warn(c, spec);
+	ports_warn(c, spec);
+	depends_warn(c, spec);
+	return 0;
 }
 
 /* What is allowed, and may not go as its writer thinks. */
@@ -434,11 +439,12 @@ int control_service_update(struct control *c, const struct control_request *r, s
 	struct service *s;
 	int rc = store_resolve(c->view, KIND_SERVICE, r->id, &o, e);
 
-	if (rc == 0)
-		rc = service_update_check((const struct service *)o, r, e);
-	if (rc == 0)
-		rc = plan_check(c->view, &(struct strs){(char **)(uintptr_t)&o->id, 1}, r->check,
-				e);
+	if (rc < 0)
+		return rc;
+	rc = service_update_check((const struct service *)o, r, e);
+	if (rc < 0)
+		return rc;
+	rc = plan_check(c->view, &(struct strs){(char **)(uintptr_t)&o->id, 1}, r->check, e);
 	if (rc < 0)
 		return rc;
 	s = object_clone(o);

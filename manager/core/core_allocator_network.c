@@ -232,8 +232,9 @@ static int pool_fill(struct core_allocator *c, const struct store *s, const stru
 		if (rc == 0)
 			str_set(&config->subnet, net_prefix_format(&subnet, text));
 	}
-	if (rc == 0)
-		rc = addr_pool_of(&pool, config, &gateway, e);
+	if (rc < 0)
+		return rc;
+	rc = addr_pool_of(&pool, config, &gateway, e);
 	if (rc < 0)
 		return rc;
 	addr_pool_free(pool);

@@ -82,13 +82,16 @@ static int privileges_check(const struct privileges *p, struct err *e)
 	static const char *const seccomp[] = {"default", "unconfined", "custom", NULL};
 	int rc = 0;
 
-	if (p && p->apparmor)
+	if (!p)
+		return 0;
+	if (p->apparmor)
 		rc = container_one_of(p->apparmor->mode, apparmor, "Privileges.AppArmor.Mode", e);
-	if (rc == 0 && p && p->seccomp)
-		rc = container_one_of(p->seccomp->mode, seccomp, "Privileges.Seccomp.Mode", e);
-	if (rc == 0 && p && p->seccomp)
-		rc = container_profile_check(p->seccomp, e);
-	return rc;
+	if (rc < 0 || !p->seccomp)
+		return rc;
+	rc = container_one_of(p->seccomp->mode, seccomp, "Privileges.Seccomp.Mode", e);
+	if (rc < 0)
+		return rc;
+	return container_profile_check(p->seccomp, e);
 }
 
 /* With or without "CAP_", in any case of letters. */
@@ -258,22 +261,29 @@ int container_spec_check(const struct container_spec *s, struct err *e)
 	if (share_setting_read("label " SHARE_LABEL, strmap_get(&s->labels, SHARE_LABEL), e) < 0)
 		return -EINVAL;
 	rc = container_features_check(s, e);
-	if (rc == 0)
-		rc = container_values_check(s, e);
-	if (rc == 0)
-		rc = strings_check(s, e);
-	if (rc == 0)
-		rc = service_files_check(s, e);
-	if (rc == 0)
-		rc = task_rights_read(&s->labels, &rights, e);
-	if (rc == 0)
-		task_rights_done(&rights);
-	for (size_t i = 0; rc == 0 && i < s->mounts.n; i++) {
-		rc = mount_check(&s->mounts.v[i], e) < 0 ? err_wrap(e, "ContainerSpec") : 0;
-		for (size_t k = 0; rc == 0 && k < i; k++)
+	if (rc < 0)
+		return rc;
+	rc = container_values_check(s, e);
+	if (rc < 0)
+		return rc;
+	rc = strings_check(s, e);
+	if (rc < 0)
+		return rc;
+	rc = service_files_check(s, e);
+	if (rc < 0)
+		return rc;
+	rc = task_rights_read(&s->labels, &rights, e);
+	if (rc < 0)
+		return rc;
+	task_rights_done(&rights);
+	for (size_t i = 0; i < s->mounts.n; i++) {
+		if (mount_check(&s->mounts.v[i], e) < 0)
+			return err_wrap(e, "ContainerSpec");
+		for (size_t k = 0; k < i; k++)
 			if (strcmp(s->mounts.v[i].target, s->mounts.v[k].target) == 0)
-				rc = err_set(e, -EINVAL, "ContainerSpec: duplicate mount point: %s",
-					     s->mounts.v[i].target);
+				return err_set(e, -EINVAL,
+					       "ContainerSpec: duplicate mount point: %s",
+					       s->mounts.v[i].target);
 	}
-	return rc;
+	return 0;
 }

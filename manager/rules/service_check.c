@@ -151,17 +151,21 @@ static int task_check(const struct task_spec *t, struct err *e)
 		return err_set(e, -ENOSYS, "tasks of runtime \"%s\" are not implemented",
 			       t->runtime);
 	rc = container_spec_check(t->container, e);
-	if (rc == 0 && r)
-		rc = resources_check(r->limits, "Resources.Limits", e);
-	if (rc == 0 && r)
-		rc = resources_check(r->reservations, "Resources.Reservations", e);
-	if (rc == 0)
-		rc = restart_check(t->restart, e);
-	if (rc == 0)
-		rc = placement_check(t->placement, e);
-	if (rc == 0 && t->log_driver)
-		rc = log_driver_check(t->log_driver->name, &t->log_driver->options, e);
-	return rc;
+	if (rc < 0)
+		return rc;
+	rc = resources_check(r ? r->limits : NULL, "Resources.Limits", e);
+	if (rc < 0)
+		return rc;
+	rc = resources_check(r ? r->reservations : NULL, "Resources.Reservations", e);
+	if (rc < 0)
+		return rc;
+	rc = restart_check(t->restart, e);
+	if (rc < 0)
+		return rc;
+	rc = placement_check(t->placement, e);
+	if (rc < 0 || !t->log_driver)
+		return rc;
+	return log_driver_check(t->log_driver->name, &t->log_driver->options, e);
 }
 
 /* Of TaskTemplate.Networks, and of Networks, where old clients have them. */
@@ -210,26 +214,35 @@ int service_spec_check(const struct service_spec *spec, struct err *e)
 			       "are allowed, with a letter or digit at both ends",
 			       str_or_empty(spec->name));
 	rc = mode_check(spec, e);
-	if (rc == 0)
-		rc = task_check(&spec->task, e);
-	if (rc == 0)
-		rc = service_networks_check(spec->task.networks.v, spec->task.networks.n,
-					    "TaskTemplate.Networks", e);
-	if (rc == 0)
-		rc = service_networks_check(spec->networks.v, spec->networks.n, "Networks", e);
-	if (rc == 0)
-		rc = update_config_check(spec->update, "update", e);
-	if (rc == 0)
-		rc = update_config_check(spec->rollback, "rollback", e);
-	if (rc == 0)
-		rc = update_deadline_of(&spec->labels, &deadline, e);
-	if (rc == 0)
-		rc = ports_check(spec, e);
-	if (rc == 0)
-		rc = schedule_check(spec, e);
-	if (rc == 0)
-		rc = rebalance_check(&spec->labels, spec->mode.replicated != NULL, e);
-	if (rc == 0)
-		rc = autoscale_check(&spec->labels, spec->mode.replicated, e);
-	return rc;
+	if (rc < 0)
+		return rc;
+	rc = task_check(&spec->task, e);
+	if (rc < 0)
+		return rc;
+	rc = service_networks_check(spec->task.networks.v, spec->task.networks.n,
+				    "TaskTemplate.Networks", e);
+	if (rc < 0)
+		return rc;
+	rc = service_networks_check(spec->networks.v, spec->networks.n, "Networks", e);
+	if (rc < 0)
+		return rc;
+	rc = update_config_check(spec->update, "update", e);
+	if (rc < 0)
+		return rc;
+	rc = update_config_check(spec->rollback, "rollback", e);
+	if (rc < 0)
+		return rc;
+	rc = update_deadline_of(&spec->labels, &deadline, e);
+	if (rc < 0)
+		return rc;
+	rc = ports_check(spec, e);
+	if (rc < 0)
+		return rc;
+	rc = schedule_check(spec, e);
+	if (rc < 0)
+		return rc;
+	rc = rebalance_check(&spec->labels, spec->mode.replicated != NULL, e);
+	if (rc < 0)
+		return rc;
+	return autoscale_check(&spec->labels, spec->mode.replicated, e);
 }
