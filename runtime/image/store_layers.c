@@ -273,10 +273,10 @@ int layer_need(struct image_store *store, const struct layer_needed *needed, int
 	return rc;
 }
 
-static bool layer_is_pinned(struct image_store *store, int64_t layer)
+static bool layer_is_among(const int64_t *layers, size_t n, int64_t layer)
 {
-	LIST_EACH (pin, &store->pins)
-		if (*pin == layer)
+	for (size_t i = 0; i < n; i++)
+		if (layers[i] == layer)
 			return true;
 	return false;
 }
@@ -295,6 +295,7 @@ static int collect_layer(struct image_store *store, int64_t layer, struct err *e
 int store_layers_collect(struct image_store *store, struct layer_numbers *ret_gone,
 			 struct strs *ret_chains, struct err *e)
 {
+	LIST_OF(int64_t) below = {0}; /* a pinned layer */
 	auto_stmt *st = NULL;
 	int rc = db_prepare(store->db,
 			    "WITH RECURSIVE live (n) AS ("
@@ -302,19 +303,25 @@ int store_layers_collect(struct image_store *store, struct layer_numbers *ret_go
 			    " UNION SELECT layer FROM snapshots WHERE layer IS NOT NULL"
 			    " UNION SELECT parent FROM layers JOIN live USING (n)"
 			    "  WHERE parent IS NOT NULL)"
-			    " SELECT n, chain FROM layers WHERE n NOT IN (SELECT n FROM live)"
-			    " ORDER BY n DESC",
+			    " SELECT n, chain, parent FROM layers"
+			    " WHERE n NOT IN (SELECT n FROM live) ORDER BY n DESC",
 			    &st, e);
 
 	if (rc < 0)
 		return rc;
 	while ((rc = db_step(st, e)) == DB_ROW) {
-		if (layer_is_pinned(store, db_int(st, 0)))
-			continue; /* and so are all below it, by the same load */
-		*LIST_ADD(&ret_gone->n) = db_int(st, 0);
+		int64_t n = db_int(st, 0);
+
+		if (layer_is_among(store->pins.v, store->pins.n, n) ||
+		    layer_is_among(below.v, below.n, n)) {
+			*LIST_ADD(&below) = db_int(st, 2);
+			continue;
+		}
+		*LIST_ADD(&ret_gone->n) = n;
 		if (ret_chains)
 			strs_add(ret_chains, db_text(st, 1));
 	}
+	free(below.v);
 	for (size_t i = 0; rc == 0 && i < ret_gone->n.n; i++)
 		rc = collect_layer(store, ret_gone->n.v[i], e);
 	if (rc == 0)
