@@ -162,7 +162,9 @@
 #define LIMIT_SHARE_REPORT 4096   /* bytes of a node's report */
 #define LIMIT_SHARE_LOOK_MS 3000  /* milliseconds for nodes to say whether they have an image */
 #define LIMIT_SHARE_SILENCE_MS 10000 /* until leader and node go on without each other */
-#define LIMIT_SHARE_STALL_MS 60000   /* without a byte, until a transfer is given up */
+#define LIMIT_SHARE_STALL_MS 60000   /* without a frame, until a transfer is given up */
+#define LIMIT_SHARE_WAIT_MS 1800000  /* without a byte, while the source waits for it too */
+#define LIMIT_SHARE_OFFERS 3         /* times that a pull begins anew before it asks the registry */
 
 /* The engine */
 #define LIMIT_EXECS 1024          /* processes executed in one container that are remembered */

@@ -63,7 +63,7 @@ extern const struct table share_report_table;
 /* On the wire: never renumber. A node leaves alone what it does not know. */
 enum share_kind {
 	SHARE_WAIT = 0,
-	SHARE_LOOK = 1,     /* to all nodes: who has it? */
+	SHARE_LOOK = 1,     /* who has it? */
 	SHARE_RESOLVE = 2,  /* no manager has the tag: ask the registry what it stands for */
 	SHARE_REGISTRY = 3, /* pull it from there */
 	SHARE_TAKE = 4,     /* from these nodes, who hear it as their permission to send */
@@ -79,7 +79,7 @@ extern const struct table share_source_table;
 struct share_order {
 	struct share_name name;
 	uint32_t kind; /* enum share_kind */
-	char *node;    /* who wants it; NULL with LOOK */
+	char *node;    /* who wants it. With LOOK: who is asked; NULL: all */
 	uint64_t rank;
 	char *id; /* with TAKE, for a name without a digest: which image it stands for */
 	LIST_OF(struct share_source) sources;
@@ -90,8 +90,9 @@ extern const struct table share_order_table;
 /* Frames of a STREAM_IMAGE, which carries one request. A refusal is the stream's end. */
 enum share_frame {
 	SHARE_REQUEST = 1,
-	SHARE_DATA = 2, /* bytes */
-	SHARE_END = 3,  /* no payload; the taker closes */
+	SHARE_DATA = 2,  /* bytes */
+	SHARE_END = 3,   /* no payload; the taker closes */
+	SHARE_ALIVE = 4, /* no payload; now and then, as the source itself may wait for long */
 };
 
 struct share_request {

@@ -62,9 +62,10 @@ static void share_tick(uv_timer_t *t)
 	auto_share_lock *h = share_lock(t->data);
 
 	wants_report(h, true);
+	wires_nudge(h, SHARE_ALIVE);
 	grants_expire(h, clock_mono_ms());
 	share_expect(h);
-	if (!h->wants && !h->grants)
+	if (!h->wants && !h->grants && !h->sends)
 		(void)uv_timer_stop(t);
 }
 

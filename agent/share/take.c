@@ -21,6 +21,7 @@ struct taking {
 	struct share_source source; /* that is asked now */
 	char *id;                   /* of the image that the leader has chosen, or NULL */
 	struct strs unlike;         /* nodes that keep the layer in another form */
+	bool replaced;              /* the leader does not name the source any more */
 	int refused;                /* by who takes the bytes */
 	struct err why;             /* of the source */
 };
@@ -55,8 +56,25 @@ static bool source_choose(struct taking *t)
 		table_copy(&share_name_table, &t->request.name, &w->report.name);
 		return true;
 	}
-	LIST_EACH (s, &w->order.sources)
-		want_avoid(w, s->node, &t->why);
+	return false;
+}
+
+static bool sources_are_unlike(const struct taking *t)
+{
+	LIST_EACH (s, &t->want->order.sources)
+		if (!strs_has(&t->unlike, s->node))
+			return false;
+	return t->want->order.sources.n > 0;
+}
+
+/* Only a node that the leader still names is waited for: another may be waiting for this one. */
+static bool source_is_named(const struct taking *t)
+{
+	auto_share_lock *held = share_lock(t->want->share);
+
+	LIST_EACH (s, &t->want->order.sources)
+		if (strcmp(s->node, t->source.node) == 0)
+			return !t->want->report.at_registry;
 	return false;
 }
 
@@ -72,6 +90,8 @@ static int source_await(struct taking *t, struct err *e)
 			return SUPPLY_RESOLVE;
 		if (source_choose(t))
 			return SUPPLY_GIVEN;
+		if (sources_are_unlike(t))
+			return err_set(e, -ENODATA, "other nodes keep a layer in another form");
 		if (clock_mono_ms() >= w->heard_ms + LIMIT_SHARE_SILENCE_MS)
 			break;
 		if (share_wait(h, &h->ordered, t->cancel, e) < 0)
@@ -85,7 +105,8 @@ static void source_avoid(struct taking *t)
 {
 	auto_share_lock *held = share_lock(t->want->share);
 
-	want_avoid(t->want, t->source.node, &t->why);
+	if (!t->replaced)
+		want_avoid(t->want, t->source.node, &t->why);
 }
 
 /* Before its bytes are handed on: whoever unpacks them may find them damaged at once. */
@@ -99,27 +120,45 @@ static void source_note(struct taking *t)
 
 /* ---- From one node ---- */
 
+static int answer_data(struct taking *t, const struct frame *f, bool first)
+{
+	if (f->type != SHARE_DATA || f->len == 0)
+		return err_set(&t->why, -EPROTO, "it sends what was not asked for");
+	if (first)
+		source_note(t);
+	t->refused = t->part->take(t->part->arg, f->payload, f->len);
+	if (t->refused == 0)
+		t->request.from += f->len;
+	return t->refused;
+}
+
+static int answer_alive(struct taking *t, uint64_t idle_ms)
+{
+	t->replaced = idle_ms >= SHARE_REPEAT_MS && !source_is_named(t);
+	if (t->replaced || idle_ms >= LIMIT_SHARE_WAIT_MS)
+		return err_set(&t->why, -ETIMEDOUT, "it still waits for the layer itself");
+	return 0;
+}
+
 static int answer_take(struct taking *t, struct wire *wire)
 {
-	for (bool first = true;; first = false) {
-		auto_frame *f = NULL;
-		int rc = wire_receive(wire, &f, &t->why);
+	uint64_t from = t->request.from, data_ms = clock_mono_ms();
+	int rc = 0;
 
-		if (rc < 0)
+	while (rc == 0 && !cancel_is_said(t->cancel)) {
+		auto_frame *f = NULL;
+
+		rc = wire_receive(wire, &f, &t->why);
+		if (rc < 0 || f->type == SHARE_END)
 			return rc;
-		if (f->type == SHARE_END)
-			return 0;
-		if (f->type != SHARE_DATA || f->len == 0)
-			return err_set(&t->why, -EPROTO, "it sends what was not asked for");
-		if (cancel_is_said(t->cancel))
-			return -ECANCELED;
-		if (first)
-			source_note(t);
-		t->refused = t->part->take(t->part->arg, f->payload, f->len);
-		if (t->refused < 0)
-			return t->refused;
-		t->request.from += f->len;
+		if (f->type == SHARE_ALIVE) {
+			rc = answer_alive(t, clock_mono_ms() - data_ms);
+		} else {
+			rc = answer_data(t, f, t->request.from == from);
+			data_ms = clock_mono_ms();
+		}
 	}
+	return rc < 0 ? rc : -ECANCELED;
 }
 
 static int source_ask_once(struct taking *t)
@@ -144,12 +183,14 @@ static int source_ask(struct taking *t)
 	struct backoff backoff = {.min_ms = 10, .max_ms = 500};
 	uint64_t since_ms = clock_mono_ms();
 
+	t->replaced = false;
 	for (;;) {
 		uint64_t before = t->request.from;
 		int rc = source_ask_once(t);
 		uint64_t patience_ms = rc == -EBUSY ? LIMIT_SHARE_STALL_MS : PATIENCE_MS;
 
-		if (rc == 0 || rc == -ENODATA || t->refused)
+		t->replaced = rc < 0 && (t->replaced || !source_is_named(t));
+		if (rc == 0 || rc == -ENODATA || t->refused || t->replaced)
 			return rc;
 		if (t->request.from > before)
 			since_ms = clock_mono_ms();

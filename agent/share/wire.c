@@ -165,6 +165,13 @@ void wires_serve(struct share *h)
 	}
 }
 
+void wires_nudge(struct share *h, uint16_t type)
+{
+	for (struct wire *w = h->wires; w; w = w->next)
+		if (w->stream && !w->to.node && stream_writable(w->stream))
+			(void)stream_send_copy(w->stream, type, NULL, 0);
+}
+
 struct wire *wire_accept(struct share *h, struct stream *s, struct cancel *cancel)
 {
 	struct wire *w = wire_new(h, cancel);

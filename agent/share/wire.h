@@ -25,3 +25,5 @@ void wire_close(struct wire *w, const struct err *why);
 struct wire *wire_accept(struct share *h, struct stream *s, struct cancel *cancel);
 /* Does what threads have asked for. Without a link, it ends all wires. */
 void wires_serve(struct share *h);
+/* Sends an empty frame of this type on each accepted wire that has room for it. */
+void wires_nudge(struct share *h, uint16_t type);

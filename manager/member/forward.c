@@ -330,21 +330,24 @@ void forward_answer(struct forward_in *in, int status, const struct control_answ
 
 /* Notes */
 
-static void note_send(struct stream *s, const void *p, size_t n)
+static int note_send(struct stream *s, const void *p, size_t n)
 {
-	if (s && (stream_peer(s)->features & STREAM_FEATURE_SHARING) && stream_writable(s))
-		(void)stream_send_copy(s, FORWARD_NOTE, p, n);
+	if (!s || !stream_writable(s))
+		return -EAGAIN;
+	if (!(stream_peer(s)->features & STREAM_FEATURE_SHARING))
+		return -ENOTSUP;
+	return stream_send_copy(s, FORWARD_NOTE, p, n);
 }
 
-void forward_note_leader(struct forward *f, const void *p, size_t n)
+int forward_note_leader(struct forward *f, const void *p, size_t n)
 {
-	note_send(dialer_stream(&f->dialer), p, n);
+	return note_send(dialer_stream(&f->dialer), p, n);
 }
 
 void forward_note_followers(struct forward *f, const void *p, size_t n)
 {
 	for (const struct forward_peer *peer = f->peers; peer; peer = peer->next)
-		note_send(peer->stream, p, n);
+		(void)note_send(peer->stream, p, n);
 }
 
 /* The end */

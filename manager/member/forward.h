@@ -50,9 +50,9 @@ void forward_cancel(struct forward *f, uint64_t id);
 
 /*
  * Notes get no answer. They are dropped where there is no connection, where it is busy, and for
- * managers that are too old for them (STREAM_FEATURE_SHARING).
+ * managers that are too old for them (STREAM_FEATURE_SHARING), which is -ENOTSUP.
  */
-void forward_note_leader(struct forward *f, const void *p, size_t n);
+int forward_note_leader(struct forward *f, const void *p, size_t n);
 void forward_note_followers(struct forward *f, const void *p, size_t n);
 
 /* Takes an accepted stream of STREAM_CONTROL. Calls stream_start(). */

@@ -49,7 +49,27 @@ static void order_give(void *arg, const struct share_order *o)
 	order_deliver(h, o, bytes.p, bytes.len);
 }
 
+static void order_registry(struct sharing *h, const struct share_report *r)
+{
+	const struct share_order o = {.name = r->name, .kind = SHARE_REGISTRY, .node = r->node};
+
+	order_give(h, &o);
+}
+
 /* ---- On the leader ---- */
+
+/* The last leader is in doubt for a moment. */
+static bool node_may_answer(const struct node *n)
+{
+	return n && (n->status.state == NODE_READY || n->status.state == NODE_UNKNOWN);
+}
+
+static bool sharing_is_up(void *arg, const char *node)
+{
+	const struct sharing *h = arg;
+
+	return node_may_answer(store_node(manager_store(h->manager), node));
+}
 
 static void sharing_nodes(void *arg, struct idset *ret)
 {
@@ -59,7 +79,7 @@ static void sharing_nodes(void *arg, struct idset *ret)
 
 	store_walk_kind(&w, manager_store(h->manager), KIND_NODE);
 	while ((n = store_walk_next(&w)))
-		if (n->status.state == NODE_READY)
+		if (node_may_answer(n))
 			(void)idset_add(ret, n->o.id);
 }
 
@@ -108,12 +128,12 @@ static void report_track(struct sharing *h, struct share_report *r)
 	if (!n)
 		return;
 	if (r->state == SHARE_WANTS && !node_may_have(store, r->node, r->name.ref)) {
-		order_give(h, &(struct share_order){
-				      .name = r->name, .kind = SHARE_REGISTRY, .node = r->node});
+		order_registry(h, r);
 		r->state = SHARE_LACKS;
 	}
 	if (!h->tracker)
-		h->tracker = tracker_new(&(struct tracker_config){h, sharing_nodes, order_give});
+		h->tracker = tracker_new(
+			&(struct tracker_config){h, sharing_nodes, sharing_is_up, order_give});
 	tracker_report(h->tracker, r, n->spec.role == ROLE_MANAGER, world_mono_ms(world));
 	if (!h->step_soon)
 		world_timer_start(world, &h->step, STEP_MS);
@@ -143,8 +163,10 @@ static void report_pass_on(struct sharing *h, struct share_report *r)
 
 	if (manager_is_leading(h->manager))
 		report_track(h, r);
-	else if (tlv_write(&share_report_table, r, &bytes) == 0)
-		forward_note_leader(manager_forward(h->manager), bytes.p, bytes.len);
+	else if (tlv_write(&share_report_table, r, &bytes) == 0 &&
+		 forward_note_leader(manager_forward(h->manager), bytes.p, bytes.len) == -ENOTSUP &&
+		 r->state == SHARE_WANTS)
+		order_registry(h, r);
 }
 
 int sharing_reported(struct sharing *h, const struct stream_peer *peer, const struct frame_view *f)

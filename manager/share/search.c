@@ -15,13 +15,18 @@
 
 _Static_assert(LIMIT_SHARE_SOURCES <= 4, "COPY must be divisible by each number of sources");
 
+struct parties {
+	struct party **v;
+	size_t n;
+};
+
 /* What one round of decisions knows of a search. */
 struct survey {
 	struct search *search;
-	const struct party *best;       /* of a tag: whose image it stands for */
-	LIST_OF(struct party *) givers; /* in the order in which they are chosen */
-	LIST_OF(struct party *) open;   /* those of them that had room when the round began */
-	unsigned seeds;                 /* sent to the registry, and nothing to pass on yet */
+	const struct party *best;      /* of a tag: whose image it stands for */
+	struct parties givers;         /* in the order in which they are chosen */
+	struct parties open, managers; /* those of them that have room, and that are managers */
+	unsigned seeds;                /* sent to the registry, and nothing to pass on yet */
 };
 
 struct party *search_party(const struct search *s, const char *node)
@@ -34,10 +39,15 @@ struct party *search_party(const struct search *s, const char *node)
 
 bool search_has_holder(const struct search *s)
 {
-	for (const struct party *p = s->parties; p && s->name.digest; p = p->hh.next)
+	for (const struct party *p = s->parties; p; p = p->hh.next)
 		if (!p->rank)
 			return true;
 	return false;
+}
+
+bool party_may_give(const struct party *giver, const struct party *taker)
+{
+	return giver->said.id && (!giver->rank || giver->rank->value < taker->rank->value);
 }
 
 /* Nodes may have different images under one tag: a manager's counts, and then the newest. */
@@ -79,6 +89,16 @@ static enum giver_class party_class(const struct party *p)
 	return p->rank ? GIVER_ARRIVING : GIVER_WHOLE;
 }
 
+static void survey_narrow(struct survey *v)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < v->open.n; i++)
+		if (v->open.v[i]->load + COPY / LIMIT_SHARE_SOURCES <= CAPACITY)
+			v->open.v[n++] = v->open.v[i];
+	v->open.n = n;
+}
+
 static void survey_make(struct survey *v)
 {
 	survey_count(v);
@@ -87,10 +107,20 @@ static void survey_make(struct survey *v)
 			if (!p->said.id || party_class(p) != c)
 				continue;
 			*LIST_ADD(&v->givers) = p;
-			if (p->load + COPY / LIMIT_SHARE_SOURCES <= CAPACITY)
-				*LIST_ADD(&v->open) = p;
+			*LIST_ADD(&v->open) = p;
+			if (p->manager)
+				*LIST_ADD(&v->managers) = p;
 		}
 	}
+	survey_narrow(v);
+}
+
+static const struct parties *givers_for(const struct survey *v, const struct party *taker,
+					bool full_too)
+{
+	if (taker->said.avoid.n >= WALLED)
+		return &v->managers;
+	return full_too ? &v->givers : &v->open;
 }
 
 /* Whether `giver` is of use to `taker`, now or later. */
@@ -101,13 +131,14 @@ static bool giver_fits(const struct survey *v, const struct party *giver, const 
 	if (!id && v->best)
 		id = v->best->said.id;
 	return giver != taker && (!id || strcmp(id, giver->said.id) == 0) &&
-	       (giver->manager || taker->said.avoid.n < WALLED) &&
 	       !strs_has(&taker->said.avoid, giver->said.node);
 }
 
 static bool giver_exists(const struct survey *v, const struct party *taker)
 {
-	LIST_EACH (giver, &v->givers)
+	const struct parties *all = givers_for(v, taker, true);
+
+	LIST_EACH (giver, all)
 		if (giver_fits(v, *giver, taker))
 			return true;
 	return false;
@@ -116,16 +147,14 @@ static bool giver_exists(const struct survey *v, const struct party *taker)
 /* Gives the taker `n` sources, if there are so many that have room for it within `capacity`. */
 static bool sources_find(const struct survey *v, struct party *taker, unsigned n, unsigned capacity)
 {
-	struct party *const *from = capacity > CAPACITY ? v->givers.v : v->open.v;
-	size_t n_from = capacity > CAPACITY ? v->givers.n : v->open.n;
+	const struct parties *from = givers_for(v, taker, capacity > CAPACITY);
 	struct party *found[LIMIT_SHARE_SOURCES];
 	unsigned have = 0;
 
-	for (size_t i = 0; i < n_from && have < n; i++) {
-		struct party *giver = from[i];
+	for (size_t i = 0; i < from->n && have < n; i++) {
+		struct party *giver = from->v[i];
 
-		if (giver->load + COPY / n <= capacity &&
-		    (!giver->rank || giver->rank->value < taker->rank->value) &&
+		if (giver->load + COPY / n <= capacity && party_may_give(giver, taker) &&
 		    giver_fits(v, giver, taker))
 			found[have++] = giver;
 	}
@@ -157,8 +186,7 @@ static enum share_kind party_decide(struct survey *v, struct party *p)
 	for (unsigned n = LIMIT_SHARE_SOURCES; n > 0; n--)
 		if (sources_find(v, p, n, CAPACITY))
 			return SHARE_TAKE;
-	/* One that has begun does not wait for room: those who fill it may be waiting for its
-	 * bytes. */
+	/* One that has begun waits for no room: those who fill it may be waiting for it. */
 	if (p->said.id)
 		return sources_find(v, p, 1, UINT_MAX) ? SHARE_TAKE : SHARE_REGISTRY;
 	if (giver_exists(v, p) || (!by_tag && v->seeds >= seeds_allowed(v->search)))
@@ -174,7 +202,7 @@ static int party_compare(const struct party *a, const struct party *b)
 	return (x > y) - (x < y);
 }
 
-unsigned search_decide(struct search *s, unsigned max,
+unsigned search_decide(struct search *s, uint64_t before_ms, unsigned max,
 		       void (*decided)(void *arg, const struct search *s, const struct party *p),
 		       void *arg)
 {
@@ -184,15 +212,17 @@ unsigned search_decide(struct search *s, unsigned max,
 	HASH_SRT(hh, s->parties, party_compare);
 	survey_make(&v);
 	for (struct party *p = s->parties; p && n < max; p = p->hh.next) {
-		if (!p->rank || p->kind != SHARE_WAIT)
+		if (!p->rank || p->kind != SHARE_WAIT || p->came_ms >= before_ms)
 			continue;
 		p->kind = party_decide(&v, p);
 		if (p->kind == SHARE_WAIT)
 			continue;
 		decided(arg, s, p);
+		survey_narrow(&v);
 		n++;
 	}
 	free(v.givers.v);
 	free(v.open.v);
+	free(v.managers.v);
 	return n;
 }

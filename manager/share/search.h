@@ -21,7 +21,7 @@ struct party {
 	UT_hash_handle hh; /* by said.node */
 	struct share_report said;
 	bool manager;
-	uint64_t heard_ms;
+	uint64_t came_ms, heard_ms;
 	struct rank *rank; /* NULL: it has all of the image */
 	enum share_kind kind;
 	struct strs sources; /* with SHARE_TAKE */
@@ -35,19 +35,23 @@ struct search {
 	struct share_name name;
 	struct party *parties;
 	unsigned wanting;
-	unsigned failures;    /* of nodes that were sent to the registry */
-	struct idset awaited; /* nodes that have not answered the LOOK */
-	uint64_t looked_ms;
-	bool changed; /* since the last decision */
+	unsigned failures;            /* of nodes that were sent to the registry */
+	struct idset awaited;         /* nodes that have not answered the LOOK */
+	uint64_t looked_ms, asked_ms; /* when that was first sent, and last */
+	uint64_t fresh_ms; /* for how long its answers are good for nodes that come later */
+	int64_t newest_ns; /* of the holders' images */
+	bool changed;      /* since the last decision */
 };
 
 struct party *search_party(const struct search *s, const char *node);
-/* Whether it has somebody whose image is as good as any that a later answer could name. */
+/* Whether a node is known that has all of the image. */
 bool search_has_holder(const struct search *s);
+/* Whether `giver` has something, and cannot come to wait for `taker`. */
+bool party_may_give(const struct party *giver, const struct party *taker);
 /*
- * Gives parties that wait their `kind` and `sources`, in the order of their ranks, and calls
- * `decided` for each. Stops after `max` of them; returns how many they were.
+ * Gives parties that wait, and came before that time, their `kind` and `sources`, in the order of
+ * their ranks, and calls `decided` for each. Stops after `max` of them; returns how many they were.
  */
-unsigned search_decide(struct search *s, unsigned max,
+unsigned search_decide(struct search *s, uint64_t before_ms, unsigned max,
 		       void (*decided)(void *arg, const struct search *s, const struct party *p),
 		       void *arg);

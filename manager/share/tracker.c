@@ -8,9 +8,15 @@
 #include "base/limits.h"
 #include "manager/share/search.h"
 
-#define GATHER_MS 100     /* that more holders are waited for once one is known */
-#define RELOOK_MS 1000    /* after which a node that comes new has the others asked again, */
-#define REMEMBER_MS 30000 /* unless holders of a digest are known: an update comes node by node */
+#define GATHER_MS 100  /* that more holders of a digest are waited for once one is known */
+#define RELOOK_MS 1000 /* between two LOOKs, at least */
+#define ONE_BY_ONE 64  /* nodes that are asked again singly, not with all others */
+/*
+ * An update comes node by node, and all are not asked for each. A tag may get another image at any
+ * time, so its holders are remembered only in proportion to what asking costs.
+ */
+#define REMEMBER_MS 30000
+#define REMEMBER_TAG_MS 10 /* for each node */
 #define SWEEP_MS 1000
 #define DECISIONS 64 /* in one step */
 
@@ -109,9 +115,12 @@ static bool party_order_holds(const struct search *s, const struct party *p)
 {
 	if (p->kind == SHARE_RESOLVE)
 		return !p->said.unlisted;
-	STRS_EACH (node, &p->sources)
-		if (!search_party(s, node) || strs_has(&p->said.avoid, node))
+	STRS_EACH (node, &p->sources) {
+		const struct party *source = search_party(s, node);
+
+		if (!source || !party_may_give(source, p) || strs_has(&p->said.avoid, node))
 			return false;
+	}
 	return true;
 }
 
@@ -136,13 +145,31 @@ static void party_update(struct search *s, struct party *p, const struct share_r
 
 /* ---- Searches ---- */
 
+/* Those who have not answered: an order is lost while a session or the leader changes. */
+static void search_ask(struct tracker *t, struct search *s, uint64_t now_ms)
+{
+	struct share_order o = {.name = s->name, .kind = SHARE_LOOK};
+
+	s->asked_ms = now_ms;
+	if (now_ms == s->looked_ms || idset_count(&s->awaited) > ONE_BY_ONE) {
+		t->config.order(t->config.arg, &o);
+		return;
+	}
+	IDSET_EACH(node, &s->awaited)
+	{
+		o.node = node->id;
+		t->config.order(t->config.arg, &o);
+	}
+}
+
 static void search_look(struct tracker *t, struct search *s, uint64_t now_ms)
 {
-	const struct share_order o = {.name = s->name, .kind = SHARE_LOOK};
-
-	s->looked_ms = now_ms;
 	t->config.nodes(t->config.arg, &s->awaited);
-	t->config.order(t->config.arg, &o);
+	s->looked_ms = now_ms;
+	s->fresh_ms = REMEMBER_MS;
+	if (!s->name.digest)
+		s->fresh_ms = MIN_OF(s->fresh_ms, idset_count(&s->awaited) * REMEMBER_TAG_MS);
+	search_ask(t, s, now_ms);
 }
 
 static struct search *search_new(struct tracker *t, const char *key, const struct share_name *name,
@@ -172,7 +199,7 @@ static void search_free(struct tracker *t, struct search *s)
 
 static bool search_is_remembered(const struct search *s, uint64_t now_ms)
 {
-	return now_ms < s->looked_ms + REMEMBER_MS && search_has_holder(s);
+	return now_ms < s->looked_ms + s->fresh_ms && search_has_holder(s);
 }
 
 static void search_wanted(struct tracker *t, struct search *s, const struct share_report *r,
@@ -188,6 +215,7 @@ static void search_wanted(struct tracker *t, struct search *s, const struct shar
 			search_look(t, s, now_ms);
 		p = party_add(s, r, manager);
 		p->rank = rank_take(t, r->node, r->rank);
+		p->came_ms = now_ms;
 		s->wanting++;
 	}
 	p->heard_ms = now_ms;
@@ -195,27 +223,40 @@ static void search_wanted(struct tracker *t, struct search *s, const struct shar
 	party_tell(t, s, p);
 }
 
-/* Any report but WANTS. Who has passed the image on while it came stays, whatever the bound. */
+/* Any report but WANTS. The bound spares sources, and those who may decide what a tag is. */
 static void search_answered(struct tracker *t, struct search *s, const struct share_report *r,
 			    bool manager)
 {
 	struct party *p = search_party(s, r->node);
-	bool room = p || manager || HASH_COUNT(s->parties) - s->wanting < LIMIT_SHARE_HOLDERS;
+	bool room = p || manager || r->created_ns > s->newest_ns ||
+		    HASH_COUNT(s->parties) - s->wanting < LIMIT_SHARE_HOLDERS;
 
 	if (p) {
 		s->failures += r->state == SHARE_FAILED && p->kind == SHARE_REGISTRY;
 		party_drop(t, s, p);
 	}
-	if (r->state == SHARE_HAS && r->id && room)
-		(void)party_add(s, r, manager);
+	if (r->state != SHARE_HAS || !r->id || !room)
+		return;
+	(void)party_add(s, r, manager);
+	s->newest_ns = MAX_OF(s->newest_ns, r->created_ns);
 }
 
-/* When answers are not waited for any longer. */
-static uint64_t search_settles_ms(const struct search *s)
+/* Asks again, or gives up. Returns when that is due next; UINT64_MAX: no answer is waited for. */
+static uint64_t search_await(struct tracker *t, struct search *s, uint64_t now_ms)
 {
+	uint64_t until_ms = s->looked_ms;
+
 	if (!s->awaited.head)
-		return 0;
-	return s->looked_ms + (search_has_holder(s) ? GATHER_MS : LIMIT_SHARE_LOOK_MS);
+		return UINT64_MAX;
+	until_ms += s->name.digest && search_has_holder(s) ? GATHER_MS : LIMIT_SHARE_LOOK_MS;
+	if (now_ms >= until_ms) {
+		idset_done(&s->awaited);
+		s->changed = true;
+		return UINT64_MAX;
+	}
+	if (now_ms >= s->asked_ms + RELOOK_MS)
+		search_ask(t, s, now_ms);
+	return MIN_OF(until_ms, s->asked_ms + RELOOK_MS);
 }
 
 static void search_sweep(struct tracker *t, struct search *s, uint64_t now_ms)
@@ -223,7 +264,8 @@ static void search_sweep(struct tracker *t, struct search *s, uint64_t now_ms)
 	struct party *p, *next;
 
 	HASH_ITER (hh, s->parties, p, next)
-		if (p->rank && now_ms >= p->heard_ms + LIMIT_SHARE_SILENCE_MS)
+		if (!t->config.is_up(t->config.arg, p->said.node) ||
+		    (p->rank && now_ms >= p->heard_ms + LIMIT_SHARE_SILENCE_MS))
 			party_drop(t, s, p);
 }
 
@@ -250,7 +292,8 @@ void tracker_report(struct tracker *t, const struct share_report *r, bool manage
 		search_wanted(t, s, r, manager, now_ms);
 	else
 		search_answered(t, s, r, manager);
-	(void)idset_remove(&s->awaited, r->node);
+	if (idset_remove(&s->awaited, r->node) && !s->awaited.head)
+		s->changed = true;
 }
 
 uint64_t tracker_step(struct tracker *t, uint64_t now_ms)
@@ -264,17 +307,16 @@ uint64_t tracker_step(struct tracker *t, uint64_t now_ms)
 		t->swept_ms = now_ms;
 	due_ms = t->swept_ms + SWEEP_MS;
 	HASH_ITER (hh, t->searches, s, next) {
-		uint64_t settles_ms = search_settles_ms(s);
+		uint64_t await_ms = search_await(t, s, now_ms);
+		uint64_t before_ms = s->awaited.head ? s->looked_ms : UINT64_MAX;
 
+		due_ms = MIN_OF(due_ms, await_ms);
 		if (sweeps)
 			search_sweep(t, s, now_ms);
 		if (!s->wanting && !search_is_remembered(s, now_ms)) {
 			search_free(t, s);
-		} else if (now_ms < settles_ms) {
-			due_ms = MIN_OF(due_ms, settles_ms);
 		} else if (s->changed && left) {
-			idset_done(&s->awaited);
-			left -= search_decide(s, left, party_tell, t);
+			left -= search_decide(s, before_ms, left, party_tell, t);
 			s->changed = left == 0;
 		}
 	}

@@ -14,6 +14,7 @@ struct tracker_config {
 	void *arg;
 	/* Adds the nodes whose answer to a LOOK is worth waiting for. */
 	void (*nodes)(void *arg, struct idset *ret);
+	bool (*is_up)(void *arg, const char *node);
 	/* Must not call the tracker. */
 	void (*order)(void *arg, const struct share_order *o);
 };

@@ -31,6 +31,7 @@ struct blob_fetch {
 	struct cancel cancel; /* said when nobody wants it any more */
 	unsigned users;
 	bool threaded; /* a thread works on it */
+	bool spoiled;
 	char file[32];
 	enum fetch_state state;
 	uint64_t have, size;
@@ -357,7 +358,7 @@ static struct blob_fetch *blob_fetch_find(struct fetcher *f, const char *digest,
 {
 	for (struct blob_fetch *b = f->blobs; b; b = b->next)
 		if (strcmp(b->digest, digest) == 0 && b->size == size && b->state != FETCH_FAILED &&
-		    b->users > 0)
+		    b->users > 0 && !b->spoiled)
 			return b;
 	return NULL;
 }
@@ -423,6 +424,13 @@ void fetch_end(struct fetch *x)
 		blob_fetch_free(x->blob);
 	(void)pthread_mutex_unlock(&f->lock);
 	free(x);
+}
+
+void fetch_spoil(struct fetch *x)
+{
+	(void)pthread_mutex_lock(&x->blob->fetcher->lock);
+	x->blob->spoiled = true;
+	(void)pthread_mutex_unlock(&x->blob->fetcher->lock);
 }
 
 int fetch_dir(const struct fetch *x)

@@ -37,6 +37,8 @@ int fetch_begin(struct fetcher *f, const struct fetch_source *from, const char *
 struct fetch *fetch_watch(struct fetcher *f, const char *digest, uint64_t size,
 			  struct cancel *cancel);
 void fetch_end(struct fetch *x);
+/* What has come of it is damaged: whoever wants that blob next fetches it anew. */
+void fetch_spoil(struct fetch *x);
 
 /* The file, valid until fetch_end(), and how far it has come. */
 int fetch_dir(const struct fetch *x);

@@ -33,6 +33,7 @@ struct pull {
 	struct line *line;
 	struct supply *supply; /* or NULL */
 	bool by_id;            /* asked for by its id: it gets no name, and no registry knows it */
+	unsigned offers;       /* that have failed with nobody to blame */
 	char failed[DIGEST_TEXT_LEN + 1]; /* the blob that could not be unpacked */
 	LIST_OF(struct pull_result) results;
 	/* Of the image under way: who looks on holds the lock. */
@@ -259,6 +260,8 @@ static int layers_unpack(struct pull *p, struct ingest *in, int64_t *ret_top, st
 
 			if (rc < 0) {
 				memcpy(p->failed, l->blob->digest, sizeof p->failed);
+				if (rc == -EBADMSG)
+					fetch_spoil(l->fetch);
 				return rc;
 			}
 			layer_tell(p, l, PULL_DONE, 0, 0);
@@ -522,7 +525,11 @@ static int image_is_here(struct pull *p, const char *tag, struct err *e)
 
 /* ---- From other hosts ---- */
 
-/* 0, -errno, SUPPLY_REGISTRY, or -EAGAIN when another host may do better. */
+/*
+ * 0, -errno, SUPPLY_REGISTRY, or -EAGAIN when another offer may do better: a host has sent damaged
+ * bytes, those that are left keep layers in another form, or a blob was shared with a pull that
+ * ended.
+ */
 static int offer_bring(struct pull *p, const struct bringing *b, struct err *e)
 {
 	int rc;
@@ -533,7 +540,7 @@ static int offer_bring(struct pull *p, const struct bringing *b, struct err *e)
 		return rc;
 	if (rc == -EBADMSG && p->supply->blame(p->supply, p->failed, e))
 		return -EAGAIN;
-	return SUPPLY_REGISTRY;
+	return ++p->offers < LIMIT_SHARE_OFFERS ? -EAGAIN : SUPPLY_REGISTRY;
 }
 
 /* 0 when it is here, SUPPLY_REGISTRY, or -errno. */
@@ -554,6 +561,8 @@ static int image_from_hosts(struct pull *p, const char *tag, struct err *e)
 
 			if (known == 0) /* it has the tag, and no host can prove to have the same */
 				return SUPPLY_REGISTRY;
+			if (known == -EDQUOT || known == -EREMOTEIO) /* it may have the tag */
+				return err_set(e, known, "%s", unlisted.msg);
 			b.digest = known > 0 ? digest : NULL;
 			p->supply->resolved(p->supply, b.digest);
 		}

@@ -34,7 +34,7 @@ def answer_of(connection):
     payload = read_all(connection, length)
     if kind == BYE:
         return {"bye": payload[4:].decode(), "code": struct.unpack("<I", payload[:4])[0]}
-    return {"hello": kind == HELLO}
+    return {"hello": True} if kind == HELLO else {"frame": kind}
 
 
 def greet(connection, purpose, folder=None):

@@ -10,7 +10,7 @@ import sys
 
 from stranger import WAIT_S, answer_of, greet
 
-REQUEST = 1  # of model/share.h
+REQUEST, ALIVE = 1, 4  # of model/share.h
 
 
 def field(number, data):
@@ -24,7 +24,8 @@ def ask(connection, ref):
     if answer.get("hello"):
         request = field(1, field(1, ref) + field(2, ref.partition(b"@")[2]) + field(3, b"linux/amd64"))
         connection.sendall(struct.pack("<IHH", len(request), REQUEST, 0) + request)
-        answer = answer_of(connection)
+        while (answer := answer_of(connection)).get("frame") == ALIVE:
+            pass
     return answer.get("bye", "closed" if "closed" in answer else "offered")
 
 

@@ -27,7 +27,8 @@ LONG_S = 90
 LIMIT_SHARE_SENDS = 32
 NUMBERS = itertools.count()
 
-pytestmark = [pytest.mark.swarm(3, 4, f"--insecure-registry={HUB}:{PORT}", f"--no-proxy={HUB}"),
+pytestmark = [pytest.mark.swarm(3, 4, f"--insecure-registry={HUB}:{PORT}", f"--no-proxy={HUB}",
+                                "--max-download-attempts=2"),
               pytest.mark.usefixtures("mended")]
 
 
@@ -50,11 +51,13 @@ def registry(swarm):
 class Image:
     """One that no node has a layer of: random bytes, busybox, and more random bytes."""
 
-    def __init__(self, name=None, created="2020-01-01T00:00:00Z"):
+    def __init__(self, name=None, created="2020-01-01T00:00:00Z", on=None):
         self.name = name or f"{REPOSITORY}:{next(NUMBERS)}"
         self.data = os.urandom(SIZE)
         self.tars = [layer_tar("data", self.data), layer_tar("busybox", Path(shutil.which("busybox")).read_bytes()),
                      layer_tar("more", os.urandom(SIZE))]
+        if on:  # another one's layers, and more than the buffers of a stream hold
+            self.data, self.tars = on.data, [*on.tars, layer_tar("top", os.urandom(5 * SIZE))]
         self.config = json.dumps({"architecture": "amd64", "os": "linux", "created": created, "rootfs": {
             "type": "layers", "diff_ids": [digest(tar) for tar in self.tars]}}).encode()
 
@@ -181,6 +184,13 @@ def test_a_worker_does_not_decide_what_a_tag_of_the_registry_stands_for(swarm, r
     image.assert_runs(swarm, deploy(swarm, image.name, ["m1", "w2"]), 2)
 
 
+def test_a_registry_in_trouble_does_not_leave_the_tag_to_workers(swarm, registry):
+    image = Image()
+    image.load(swarm, "w1")
+    registry.rules.append(lambda request, *_: not request.answer(503, Retry_After=0))
+    assert "a fault of the registry" in errors(swarm, deploy(swarm, image.name, ["w2"]), 1)[0]
+
+
 def test_nodes_that_keep_layers_in_different_forms(swarm):
     image = Image()
     image.load(swarm, "m1")
@@ -210,6 +220,53 @@ def test_when_the_node_that_pulls_dies_another_goes_on(swarm, registry):
         swarm.tool("start", puller)
         image.assert_runs(swarm, service, 4)
         assert copies(registry) < 1.9  # what had not been passed on yet comes again
+
+
+def test_a_node_that_restarts_at_once_and_its_takers_do_not_wait_for_each_other(swarm, registry):
+    image = Image()
+    with halfway(swarm, registry, image, swarm.workers) as (service, puller):
+        swarm.tool("kill", puller)
+        swarm.tool("start", puller)
+        image.assert_runs(swarm, service, 4)
+
+
+@contextlib.contextmanager
+def slow(swarm, node):
+    swarm.inside(node, *"tc qdisc replace dev eth0 root tbf rate 4mbit burst 32kb latency 20ms".split())
+    try:
+        yield
+    finally:
+        swarm.inside(node, *"tc qdisc delete dev eth0 root".split())
+
+
+def arrived(swarm, node):
+    return sum(blob.stat().st_size for blob in (swarm.dir / node / "data/ingest").glob("*/blob-*"))
+
+
+def test_an_image_may_be_removed_while_its_top_layer_is_sent(swarm):
+    base = Image()
+    image = Image(on=base)
+    base.load(swarm, "w2")
+    image.load(swarm, "w1")
+    with slow(swarm, "w1"):
+        service = deploy(swarm, image.name, ["w2"])
+        wait_for("it is on its way", lambda: arrived(swarm, "w2"), LONG_S)
+        shoal(swarm, "w1", "rmi", image.name)
+    image.assert_runs(swarm, service, 1)
+
+
+def test_a_tar_goes_on_after_its_sender_has_restarted(swarm):
+    image = Image(on=Image())
+    image.load(swarm, "w1")
+    image.load(swarm, "w3")
+    with slow(swarm, "w1"), slow(swarm, "w3"):
+        service = deploy(swarm, image.name, ["w2"])
+        wait_for("it is on its way", lambda: arrived(swarm, "w2") > SIZE // 2, LONG_S)
+        swarm.tool("kill", "w1")
+        swarm.tool("start", "w1")
+    image.assert_runs(swarm, service, 1)
+    said = [line for line in swarm.log("w2").splitlines() if f"image {image.name}: " in line]
+    assert not any("sha256:" in line for line in said), "the two parts did not fit"
 
 
 def test_transfers_outlive_the_leader(swarm, registry):

@@ -17,7 +17,7 @@ struct player {
 	char name[12];
 	struct share_report says; /* its strings are lent */
 	struct share_order order;
-	bool mute;
+	bool mute, down;
 };
 
 static struct {
@@ -39,6 +39,11 @@ static void on_nodes(void *arg, struct idset *ret)
 		(void)idset_add(ret, rig.nodes[i].name);
 }
 
+static bool on_is_up(void *arg, const char *node)
+{
+	return !player_of(node)->down;
+}
+
 static void on_order(void *arg, const struct share_order *o)
 {
 	struct player *p;
@@ -56,7 +61,8 @@ static void on_order(void *arg, const struct share_order *o)
 static void leader_change(void)
 {
 	tracker_free(rig.tracker);
-	rig.tracker = tracker_new(&(struct tracker_config){.nodes = on_nodes, .order = on_order});
+	rig.tracker = tracker_new(
+		&(struct tracker_config){.nodes = on_nodes, .is_up = on_is_up, .order = on_order});
 }
 
 static void rig_done(void)
@@ -287,6 +293,71 @@ static void test_an_update_node_by_node_asks_all_once(void **state)
 	rig_done();
 }
 
+static void test_who_begins_anew_is_no_source_of_those_before_it(void **state)
+{
+	rig_init(3, "digest");
+	all_want();
+	(void)spread();
+	pass(1);
+	rig.nodes[1].says.rank = 0;
+	say(1, SHARE_WANTS, NULL);
+	say(0, SHARE_LACKS, NULL);
+	rig.nodes[0].says.rank = 0;
+	rig.nodes[0].says.at_registry = false;
+	say(0, SHARE_WANTS, NULL);
+	(void)spread();
+	assert_int_equal(rig.nodes[2].order.kind, SHARE_REGISTRY);
+	assert_flows(LIMIT_SHARE_COPIES);
+	rig_done();
+}
+
+static void test_a_holder_that_missed_the_question_is_asked_again(void **state)
+{
+	rig_init(2, NULL);
+	rig.nodes[0].mute = true;
+	say(0, SHARE_HAS, "id");
+	say(1, SHARE_WANTS, NULL);
+	pass(1);
+	rig.nodes[0].mute = false;
+	pass(1000);
+	pass(1);
+	assert_int_equal(told(SHARE_TAKE), 1);
+	rig_done();
+}
+
+static void test_a_holder_that_is_down_is_forgotten(void **state)
+{
+	rig_init(3, "digest");
+	say(0, SHARE_HAS, "id");
+	say(1, SHARE_HAS, "id");
+	say(2, SHARE_WANTS, NULL);
+	pass(1);
+	assert_int_equal(rig.nodes[2].order.sources.n, 2);
+	rig.nodes[1].down = true;
+	pass(1000);
+	pass(1);
+	assert_int_equal(rig.nodes[2].order.sources.n, 1);
+	rig_done();
+}
+
+static void test_in_a_large_swarm_the_newest_is_found_and_remembered(void **state)
+{
+	rig_init(NODES_MAX, NULL);
+	rig.nodes[NODES_MAX - 1].says.created_ns = 1;
+	for (unsigned i = 3; i < rig.n; i++)
+		say(i, SHARE_HAS, i == NODES_MAX - 1 ? "new" : "old");
+	for (unsigned i = 1; i < 3; i++) {
+		rig.nodes[i].says.unlisted = true;
+		say(i, SHARE_WANTS, NULL);
+		pass(1);
+		assert_string_equal(rig.nodes[i].order.id, "new");
+		say(i, SHARE_HAS, "new");
+		pass(2000);
+	}
+	assert_int_equal(rig.looks, 1);
+	rig_done();
+}
+
 static void test_bounds(void **state)
 {
 	char ref[16];
@@ -320,6 +391,10 @@ int main(void)
 		TEST(test_a_mute_node_holds_the_others_up_for_a_while),
 		TEST(test_behind_a_firewall_managers_come_next_and_then_the_registry),
 		TEST(test_an_update_node_by_node_asks_all_once),
+		TEST(test_who_begins_anew_is_no_source_of_those_before_it),
+		TEST(test_a_holder_that_missed_the_question_is_asked_again),
+		TEST(test_a_holder_that_is_down_is_forgotten),
+		TEST(test_in_a_large_swarm_the_newest_is_found_and_remembered),
 		TEST(test_bounds),
 	};
 
