@@ -25,6 +25,8 @@ class Connection(http.client.HTTPConnection):
 
 
 class Daemon:
+    STOP_S = 20
+
     def __init__(self, tmp):
         self.dir, self.process = tmp, None
         self.socket = tmp / "s.sock"
@@ -60,7 +62,7 @@ class Daemon:
 
     def stop(self, number=signal.SIGTERM):
         self.process.send_signal(number)
-        code, self.process = self.process.wait(20), None
+        code, self.process = self.process.wait(self.STOP_S), None
         return code
 
     def mounts(self):

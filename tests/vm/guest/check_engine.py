@@ -18,6 +18,13 @@ IMAGE = "vm:1"  # vmlib.py has put it there
 
 
 class Engine(shoaldlib.Daemon):
+    # A daemon ends only after its probe of the kernel. The first one of a boot loads modules for that, which takes
+    # an emulated machine longer than the 15 s that a daemon gives itself.
+    STOP_S = 100
+
+    def command(self, *flags):
+        return super().command("--shutdown-timeout", str(self.STOP_S - 10), *flags)
+
     def call(self, method, path, body=None, status=None):
         c = shoaldlib.Connection(self.socket)
         c.timeout = 60

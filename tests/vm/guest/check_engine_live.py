@@ -11,7 +11,7 @@ from check_engine import MB, engine
 from guestlib import keys, read, wait_for
 import shoaldlib
 
-BUSY = "head -c 20000000 /dev/zero > /dev/shm/x; while :; do :; done"
+BUSY = "dd if=/dev/zero bs=1000000 count=20 > /dev/shm/x; while :; do :; done"
 
 
 @contextlib.contextmanager
@@ -138,8 +138,8 @@ def check_stats():
     with engine() as d, running(d, ["sh", "-c", BUSY], Memory=64 * MB, NanoCpus=200000000,
                                 PidsLimit=50) as ident:
         here = d.group(ident)
-        wait_for(lambda: int(read(here / "memory.current")) > 20000000 and
-                 keys(here / "cpu.stat")["nr_throttled"] != "0")
+        wait_for(lambda: int(keys(here / "memory.stat")["shmem"]) >= 20000000 and read(here / "pids.current") == "1" and
+                 keys(here / "cpu.stat")["nr_throttled"] != "0", 90)
         s = d.call("GET", "/containers/%s/stats?stream=0" % ident)
         memory, now = s["memory_stats"], keys(here / "memory.stat")
         assert memory["limit"] == 64 * MB and 20000000 < memory["usage"] < 64 * MB
