@@ -198,5 +198,7 @@ void share_want_end(struct supply *s, int status, struct err *e)
 		log_warn("image %s: %s", w->report.name.ref, w->why.msg);
 	if (w->why.code && w->report.state == SHARE_FAILED && status != -ENOSPC)
 		(void)err_wrap(e, "%s. And from the registry", w->why.msg);
+	else if (w->report.state == SHARE_FAILED && w->report.unlisted && !w->report.id)
+		(void)err_wrap(e, "no node offers the image, and it cannot be pulled");
 	want_release(s);
 }

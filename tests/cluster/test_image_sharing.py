@@ -355,7 +355,7 @@ def test_a_node_may_keep_out_of_it(swarm):
     restart({"image-sharing": "off"})
     try:
         assert "not found" in errors(swarm, deploy(swarm, theirs.name, ["w4"]), 1)[0]
-        assert "not found" in errors(swarm, deploy(swarm, its.name, ["w1"]), 1)[0]
+        assert "no node offers the image" in errors(swarm, deploy(swarm, its.name, ["w1"]), 1)[0]
         assert not has(swarm, "w4", theirs) and not has(swarm, "w1", its)
     finally:
         restart({})
