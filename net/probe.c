@@ -5,11 +5,9 @@
  */
 #include "net/probe.h"
 
-#include <linux/genetlink.h>
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
 #include <linux/veth.h>
-#include <linux/xfrm.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -17,15 +15,13 @@
 #include "net/netns.h"
 #include "net/nft.h"
 
-/* Those that need a device below or parameters of their own get them from `fill`. */
-static bool try_link(int nl, const char *kind, void (*fill)(struct nl_batch *), int below)
+/* Those that need parameters of their own get them from `fill`. */
+static bool try_link(int nl, const char *kind, void (*fill)(struct nl_batch *))
 {
 	auto_batch b;
 
 	nl_batch_init(&b);
 	link_add_begin(&b, "try a device", 0, "probe0");
-	if (below != 0)
-		nl_attr_u32(&b, IFLA_LINK, (uint32_t)below);
 	nl_nest(&b, IFLA_LINKINFO);
 	nl_attr_str(&b, IFLA_INFO_KIND, kind);
 	if (fill != NULL) {
@@ -46,9 +42,9 @@ static void drop_link(int nl, const char *name)
 		(void)link_delete(nl, &l.index, 1, NULL);
 }
 
-static bool probe_link(int nl, const char *kind, void (*fill)(struct nl_batch *), int below)
+static bool probe_link(int nl, const char *kind, void (*fill)(struct nl_batch *))
 {
-	bool ok = try_link(nl, kind, fill, below);
+	bool ok = try_link(nl, kind, fill);
 
 	drop_link(nl, "probe0");
 	return ok;
@@ -72,29 +68,9 @@ static void fill_veth(struct nl_batch *b)
 
 static void probe_links(int nl, struct net_features *f)
 {
-	f->bridge = probe_link(nl, "bridge", NULL, 0);
-	f->vxlan = probe_link(nl, "vxlan", fill_vxlan, 0);
-	f->dummy = probe_link(nl, "dummy", NULL, 0);
-	f->wireguard = probe_link(nl, "wireguard", NULL, 0);
-	f->veth = probe_link(nl, "veth", fill_veth, 0);
-}
-
-/* macvlan and ipvlan need a device to sit on. */
-static void probe_stacked(int nl, struct net_features *f)
-{
-	auto_batch b;
-	struct link below;
-
-	nl_batch_init(&b);
-	link_add_begin(&b, "try a device", 0, "probe2");
-	nl_nest(&b, IFLA_LINKINFO);
-	nl_attr_str(&b, IFLA_INFO_KIND, f->veth ? "veth" : "dummy");
-	nl_unnest(&b);
-	nl_end(&b);
-	if (nl_send(nl, &b, NULL) < 0 || link_get(nl, "probe2", &below, NULL) < 0)
-		return;
-	f->macvlan = probe_link(nl, "macvlan", NULL, below.index);
-	f->ipvlan = probe_link(nl, "ipvlan", NULL, below.index);
+	f->bridge = probe_link(nl, "bridge", NULL);
+	f->vxlan = probe_link(nl, "vxlan", fill_vxlan);
+	f->veth = probe_link(nl, "veth", fill_veth);
 }
 
 static void probe_nft(struct net_features *f)
@@ -107,66 +83,10 @@ static void probe_nft(struct net_features *f)
 			"add chain inet probe o { type nat hook output priority -100; }\n"
 			"add rule inet probe o ip daddr 192.0.2.1 dnat ip to 192.0.2.2\n",
 			NULL) == 0;
-	f->nft_numgen =
-		f->nftables && nft_run("add rule inet probe o ip daddr 192.0.2.3 dnat ip to "
-				       "numgen inc mod 2 map { 0 : 192.0.2.4, 1 : 192.0.2.5 }\n",
-				       NULL) == 0;
 	f->conntrack = f->nftables && nft_run("add chain inet probe f { type filter hook forward "
 					      "priority 0; }\n"
 					      "add rule inet probe f ct state established accept\n",
 					      NULL) == 0;
-}
-
-static int take_any(void *arg, const struct nlmsghdr *m)
-{
-	*(bool *)arg = m != NULL;
-	return 0;
-}
-
-/* A generic netlink family of that name. The kernel loads its module for the question. */
-static bool probe_family(const char *name)
-{
-	struct genlmsghdr g = {.cmd = CTRL_CMD_GETFAMILY, .version = 1};
-	auto_close int fd = -1;
-	bool found = false;
-	auto_batch b;
-
-	nl_batch_init(&b);
-	if (nl_open(-1, NETLINK_GENERIC, &fd, NULL) < 0)
-		return false;
-	nl_begin(&b, "find a family", ENOENT, GENL_ID_CTRL, 0, &g, sizeof(g));
-	nl_attr_str(&b, CTRL_ATTR_FAMILY_NAME, name);
-	nl_end(&b);
-	return nl_get(fd, &b, take_any, &found, NULL) == 0 && found;
-}
-
-/* Installing an ESP state tells whether both XFRM and ESP are there. */
-static bool probe_ipsec(void)
-{
-	struct {
-		struct xfrm_algo_aead alg;
-		char key[20];
-	} aead = {.alg = {.alg_name = "rfc4106(gcm(aes))", .alg_key_len = 160, .alg_icv_len = 128}};
-	struct xfrm_usersa_info sa = {
-		.family = AF_INET,
-		.mode = XFRM_MODE_TRANSPORT,
-		.id = {.spi = 0x01000000, .proto = 50, .daddr.a4 = 0x020200c0},
-		.saddr.a4 = 0x010200c0,
-		.lft = {.soft_byte_limit = XFRM_INF,
-			.hard_byte_limit = XFRM_INF,
-			.soft_packet_limit = XFRM_INF,
-			.hard_packet_limit = XFRM_INF},
-	};
-	auto_close int fd = -1;
-	auto_batch b;
-
-	nl_batch_init(&b);
-	if (nl_open(-1, NETLINK_XFRM, &fd, NULL) < 0)
-		return false;
-	nl_begin(&b, "try ESP", 0, XFRM_MSG_NEWSA, NLM_F_CREATE, &sa, sizeof(sa));
-	nl_attr(&b, XFRMA_ALG_AEAD, &aead, sizeof(aead.alg) + sizeof(aead.key));
-	nl_end(&b);
-	return nl_send(fd, &b, NULL) == 0;
 }
 
 static int probe_here(struct net_features *f, struct err *e)
@@ -181,10 +101,7 @@ static int probe_here(struct net_features *f, struct err *e)
 		return rc;
 	f->ipv6 = sysctl_read("ipv6/conf/all/disable_ipv6") >= 0;
 	probe_links(nl, f);
-	probe_stacked(nl, f);
 	probe_nft(f);
-	f->ipvs = probe_family("IPVS");
-	f->ipsec = probe_ipsec();
 	return 0;
 }
 

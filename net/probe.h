@@ -10,13 +10,11 @@
 #include "net/addr.h"
 #include "net/host.h"
 
+/* Only what is used: trying a feature loads its modules. */
 struct net_features {
-	bool bridge, veth, vxlan, macvlan, ipvlan, wireguard, dummy;
+	bool bridge, veth, vxlan;
 	bool nftables; /* tables, sets, nat with masquerade and dnat */
-	bool nft_numgen;
 	bool conntrack;
-	bool ipvs;
-	bool ipsec; /* XFRM with ESP */
 	bool ipv6;
 	bool ip_forward; /* on in the host's namespace now */
 };

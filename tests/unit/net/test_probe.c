@@ -17,24 +17,11 @@ static void the_features_are_found(void **state)
 	struct net_host h = host_new();
 	struct net_features f;
 	struct err e = ERR_INIT;
-	int64_t t = clock_mono_ns();
 	unsigned warnings = 0;
 
 	assert_ok(net_features_probe(&h, &f, &e), &e);
-	printf("features_probe %.1f ms: bridge %d veth %d vxlan %d macvlan %d ipvlan %d wireguard "
-	       "%d "
-	       "dummy %d nftables %d numgen %d conntrack %d ipvs %d ipsec %d ipv6 %d forward %d\n",
-	       (double)(clock_mono_ns() - t) / 1e6, f.bridge, f.veth, f.vxlan, f.macvlan, f.ipvlan,
-	       f.wireguard, f.dummy, f.nftables, f.nft_numgen, f.conntrack, f.ipvs, f.ipsec, f.ipv6,
-	       f.ip_forward);
 	/* The other tests of net need these, and the world itself was made of them. */
 	assert_true(f.bridge && f.veth && f.vxlan && f.nftables && f.conntrack);
-	assert_int_equal(f.dummy,
-			 world_try(h.netns_fd, "ip link add d0 type dummy 2>/dev/null") == 0);
-	assert_int_equal(f.ipvlan,
-			 world_try(h.netns_fd,
-				   "ip link add v0 type veth && "
-				   "ip link add i0 link v0 type ipvlan 2>/dev/null") == 0);
 	assert_false(f.ip_forward);
 	while (net_features_warning(&f, warnings) != NULL)
 		warnings++;
