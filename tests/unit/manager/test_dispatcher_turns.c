@@ -17,6 +17,7 @@
 #include "manager/session/dispatcher.h"
 #include "manager/session/join.h"
 #include "manager/session/services.h"
+#include "manager/session/sharing.h"
 
 #define NODES (SANITIZED ? 20 : 200)
 #define TASKS 5000
@@ -136,6 +137,11 @@ void data_session_open(struct data_broker *b, const char *node)
 {
 	(void)b;
 	(void)node;
+}
+
+int sharing_reported(struct sharing *h, const struct stream_peer *peer, const struct frame_view *f)
+{
+	return -EPROTO; /* no agent here wants an image */
 }
 
 void managers_list(const struct store *s, struct session_manager **ret_v, size_t *ret_n)
