@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include "base/db/db_impl.h"
+#include "base/file.h"
+#include "base/limits.h"
 #include "base/mem.h"
 
 #define DB_APPLICATION_ID 0x53686f61   /* "Shoa": in the file's header, for file(1) and for us */
@@ -232,6 +234,9 @@ void db_close(struct db *db)
 	if (!db)
 		return;
 	db_cache_drop(db);
+	/* With a limit sqlite empties the log now, and who has filled the disk takes its blocks. */
+	if (db->wal_fd >= 0 && file_room(db->wal_fd, LIMIT_DB_RESERVE) == -ENOSPC)
+		(void)sqlite3_exec(db->sq, "PRAGMA journal_size_limit = -1", NULL, NULL, NULL);
 	(void)sqlite3_close_v2(db->sq);
 	db_reserve_close(db);
 	free(db->path);

@@ -122,7 +122,7 @@ void db_reserve_keep(struct db *db)
 	(void)wal_extend(db, wal_end(db), 0);
 }
 
-/* sqlite has emptied the log and given its blocks back: they are taken again at once. */
+/* Where sqlite has emptied the log and given its blocks back, they are taken again at once. */
 void db_reserve_close(struct db *db)
 {
 	struct stat st;

@@ -450,6 +450,8 @@ static void all_can_be_removed_from_a_full_disk(void **state)
 	auto_place p;
 	struct err e = ERR_INIT;
 	struct db_options manual = options;
+	auto_free char *wal = NULL;
+	struct stat st;
 	struct db *db;
 	int n;
 
@@ -464,6 +466,10 @@ static void all_can_be_removed_from_a_full_disk(void **state)
 	n = add_while_there_is_room(db, 1000);
 	change_and_remove_all(db, &p, 0, n / 2);
 	db_close(db);
+	/* The log was not emptied: its blocks were free at no moment. */
+	wal = xasprintf("%s-wal", p.path);
+	assert_int_equal(stat(wal, &st), 0);
+	assert_true(st.st_size > 0);
 	take_the_rest(&p);
 	manual.manual_checkpoint = true;
 	assert_ok(db_open(p.path, &manual, &db, &e), &e);
