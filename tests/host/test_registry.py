@@ -352,3 +352,12 @@ def test_a_tag_of_a_service_becomes_a_digest(swarm, tmp_path):
     wild.forget()
     assert swarm.shoal(*create, "own", name).stderr == ""
     assert image_of(swarm, "own") == name and not wild.asked
+
+
+def test_a_pull_goes_through_the_proxy(tmp_path):
+    """The registry's name leads nowhere: the proxy answers in its place."""
+    settings = {"insecure-registries": ["registry.invalid"],
+                "proxies": {"http-proxy": "http://127.0.0.1:5000", "https-proxy": "http://127.0.0.1:5000"}}
+    with registrylib.host_in_memory(tmp_path, "64m", **settings) as host:
+        FakeRegistry(host, 5000).image("1")
+        host.docker("pull", "registry.invalid/x:1")

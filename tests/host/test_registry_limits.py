@@ -101,3 +101,10 @@ def test_pages_of_tags_that_are_smaller_than_asked_for(host):
     host.wild.rules = [lists("abcde", 2)]
     host.docker("pull", "-a", X)
     assert host.images() == [f"{X}:{tag}" for tag in "abcde"]
+
+
+def test_a_bomb_is_refused_and_leaves_nothing(host):
+    host.wild.image("1", layers=[layer_tar("zeros", bytes(70 << 20))])
+    assert "no space left for the image" in host.run("pull", f"{X}:1").stderr
+    assert host.images() == []
+    wait_for("nothing is left", lambda: not host.leftovers())
