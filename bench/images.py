@@ -26,6 +26,7 @@ SOURCE, SINK = "127.0.0.1:5000", "127.0.0.1:5001"  # registries to pull from and
 # Layers, bytes of each, gzip's level
 SHAPES = {"big": (8, 37_500_000, 6), "many": (40, 250_000, 6), "huge": (8, 125_000_000, 1)}
 SENT, TAKEN = 32 << 10, 1 << 20  # bytes at a time; docker's client sends such chunks
+STORES = ("layers", "overlay2", "image")  # where the engines have layers, below their data roots
 BRIEF = 20_000  # bytes of a layer, where only a look is wanted
 PATIENCE_S = 600
 SOURCES = ("/usr/lib", "/usr/bin", "/usr/share")
@@ -161,8 +162,8 @@ def registry(target, address, *held, enter=None):
                 process.terminate()
 
 
-def disk_mb(folder):
-    return int(subprocess.check_output(["du", "-sxB1", folder]).split()[0]) / 1e6
+def disk_mb(*folders):
+    return int(subprocess.check_output(["du", "-scxB1", *folders]).split()[-2]) / 1e6
 
 
 class Steps:
@@ -242,15 +243,15 @@ def pull_memory(target):
 def images(target):
     """an image of 300 MB is pulled, loaded, saved and pushed, and one of 40 layers is pulled"""
     big, many, steps = Image("big", target.brief), Image("many", target.brief), Steps(target)
-    data = target.hosts.nodes[0].dir / "data"
+    data = [path for path in (target.hosts.nodes[0].dir / "data").iterdir() if path.name in STORES]
     with registry(target, SOURCE, big, many), registry(target, SINK) as sink:
         while True:
-            empty = disk_mb(data)
+            empty = disk_mb(*data)
             figures = {"pull_limit": steps.limit(big), "pull_300mb": steps.pull(big),
-                       "pull_again": steps.pull(big), "disk_pulled": disk_mb(data) - empty,
+                       "pull_again": steps.pull(big), "disk_pulled": disk_mb(*data) - empty,
                        "save_pulled": steps.save(big), "push_pulled": steps.push(big, sink)}
             steps.remove(big)
-            figures |= {"load_300mb": steps.load(big), "disk_loaded": disk_mb(data) - empty,
+            figures |= {"load_300mb": steps.load(big), "disk_loaded": disk_mb(*data) - empty,
                         "save_loaded": steps.save(big), "push_loaded": steps.push(big, sink),
                         "pushed_loaded": disk_mb(sink)}
             steps.remove(big)
