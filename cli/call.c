@@ -130,7 +130,7 @@ int call_send(struct cli *c, const char *method, const char *path, const struct 
 		call.body = buf_text(body);
 		call.body_len = body->len;
 	}
-	if (rc == 0)
+	if (rc >= 0)
 		rc = http_client_call(http, &call, ret, e);
 	if (c->login)
 		mem_burn(c->login, strlen(c->login));
@@ -204,8 +204,9 @@ int call_stream(struct cli *c, const char *path, int (*sink)(const void *, size_
 	struct http_client *http;
 	int rc = call_client(c, &http, e);
 
-	if (rc == 0)
-		rc = http_client_call(http, &call, &answer, e);
+	if (rc < 0)
+		return rc;
+	rc = http_client_call(http, &call, &answer, e);
 	if (rc < 0)
 		return rc;
 	rc = call_refusal(&answer, e);

@@ -69,6 +69,7 @@ static bool is_protected(void)
 
 	if (exe < 0)
 		return true;
+	st.f_flags = 0; /* analysers do not see that the call fills it */
 	if (call5(SYS_fstatfs, exe, (long)&st, 0, 0, 0) == 0)
 		ret = (st.f_flags & ST_RDONLY) || call5(SYS_fcntl, exe, F_GET_SEALS, 0, 0, 0) > 0;
 	(void)call5(SYS_close, exe, 0, 0, 0, 0);

@@ -157,18 +157,23 @@ static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, struct
 	int rc = netns_enter(&visit, ep->netns_fd, e);
 
 	nl_batch_init(&b);
+	if (rc < 0)
+		return rc;
 	/* Before it is up: no address by itself, no router that a neighbour names. */
-	if (rc == 0)
-		rc = link_ip6_set(ep->ifname, ep->ip6.ip.family != 0, e);
-	if (rc == 0)
-		rc = set_patience(ep->ifname, e);
-	if (rc == 0)
-		rc = link_get(nl, ep->ifname, &inner, e);
+	rc = link_ip6_set(ep->ifname, ep->ip6.ip.family != 0, e);
+	if (rc < 0)
+		return rc;
+	rc = set_patience(ep->ifname, e);
+	if (rc < 0)
+		return rc;
+	rc = link_get(nl, ep->ifname, &inner, e);
+	if (rc < 0)
+		return rc;
 	/* First: with an old address the kernel drops those of its subnet, and the routes. */
-	if (rc == 0)
-		rc = link_addr_only(nl, inner.index, AF_INET, &ep->ip4, e);
-	if (rc == 0)
-		rc = link_addr_only(nl, inner.index, AF_INET6, &ep->ip6, e);
+	rc = link_addr_only(nl, inner.index, AF_INET, &ep->ip4, e);
+	if (rc < 0)
+		return rc;
+	rc = link_addr_only(nl, inner.index, AF_INET6, &ep->ip6, e);
 	if (rc < 0)
 		return rc;
 	link_set_begin(&b, "bring up the loopback", 0, "lo", IFF_UP);
@@ -233,12 +238,15 @@ static int connect_pair(const struct net_host *h, const struct net_segment *s,
 	int rc = segment_open(h, s, &seg, e);
 
 	nl_batch_init(&b);
-	if (rc == 0)
-		rc = nl_open(ep->netns_fd, NETLINK_ROUTE, &nl_inner, e);
-	if (rc == 0)
-		rc = find_bridge(s, seg.nl, &bridge, e);
-	if (rc == 0)
-		rc = find_pair(h, ep, seg.nl, nl_inner, &pair, e);
+	if (rc < 0)
+		return rc;
+	rc = nl_open(ep->netns_fd, NETLINK_ROUTE, &nl_inner, e);
+	if (rc < 0)
+		return rc;
+	rc = find_bridge(s, seg.nl, &bridge, e);
+	if (rc < 0)
+		return rc;
+	rc = find_pair(h, ep, seg.nl, nl_inner, &pair, e);
 	if (rc < 0)
 		return rc;
 	mtu = ep->mtu != 0 ? ep->mtu : bridge.mtu;

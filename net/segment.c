@@ -30,10 +30,12 @@ int net_overlay_open(const struct net_host *h, const char *id, struct err *e)
 	char path[OVERLAY_PATH_MAX];
 	int fd, rc = net_host_check(h, e);
 
-	if (rc == 0)
-		rc = overlay_path(h, id, path, e);
-	if (rc == 0)
-		rc = netns_open(path, &fd, e);
+	if (rc < 0)
+		return rc;
+	rc = overlay_path(h, id, path, e);
+	if (rc < 0)
+		return rc;
+	rc = netns_open(path, &fd, e);
 	return rc < 0 ? rc : fd;
 }
 

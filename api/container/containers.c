@@ -191,7 +191,7 @@ int containers_size_args(struct api_req *r, int64_t *ret_rows, int64_t *ret_cols
 {
 	int rc = query_int(r->query, "h", 0, 0, UINT16_MAX, ret_rows, &r->err);
 
-	return rc == 0 ? query_int(r->query, "w", 0, 0, UINT16_MAX, ret_cols, &r->err) : rc;
+	return rc < 0 ? rc : query_int(r->query, "w", 0, 0, UINT16_MAX, ret_cols, &r->err);
 }
 
 static void container_resize(struct api_req *r)

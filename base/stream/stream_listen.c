@@ -106,12 +106,15 @@ static int listener_open(struct stream_listener *l, const struct sockaddr_storag
 	struct sockaddr_storage bound;
 
 	rc = uv_tcp_bind(&l->tcp, (const struct sockaddr *)a, 0);
-	if (rc == 0)
-		rc = uv_listen((uv_stream_t *)&l->tcp, LIMIT_STREAM_BACKLOG, on_connection);
-	if (rc == 0)
-		rc = uv_tcp_getsockname(&l->tcp, (struct sockaddr *)&bound, &n);
-	if (rc == 0)
-		rc = uv_fileno((uv_handle_t *)&l->tcp, &fd);
+	if (rc < 0)
+		return rc;
+	rc = uv_listen((uv_stream_t *)&l->tcp, LIMIT_STREAM_BACKLOG, on_connection);
+	if (rc < 0)
+		return rc;
+	rc = uv_tcp_getsockname(&l->tcp, (struct sockaddr *)&bound, &n);
+	if (rc < 0)
+		return rc;
+	rc = uv_fileno((uv_handle_t *)&l->tcp, &fd);
 	if (rc < 0)
 		return rc;
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &defer, sizeof defer);

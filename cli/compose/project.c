@@ -255,8 +255,9 @@ static int service_extend(struct compose_project *p, struct compose_file *f,
 				   "services extend one another in a circle, or more than %u deep",
 				   LIMIT_COMPOSE_EXTENDS);
 	rc = extended_find(p, f, ext, &file, &found, e);
-	if (rc == 0)
-		rc = service_extend(p, file, found, depth + 1, e);
+	if (rc < 0)
+		return rc;
+	rc = service_extend(p, file, found, depth + 1, e);
 	if (rc < 0)
 		return rc;
 	base = compose_copy(found, &p->budget);

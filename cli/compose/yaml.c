@@ -190,8 +190,9 @@ static int pair_read(struct reader *r, struct compose_node *map, const yaml_even
 	if (compose_get(map, key) || (*merged && strcmp(key, "<<") == 0))
 		return compose_err(r->e, &at, "the key %s is given twice", key);
 	rc = child_check(r, map);
-	if (rc == 0)
-		rc = yaml_next(r, &value);
+	if (rc < 0)
+		return rc;
+	rc = yaml_next(r, &value);
 	if (rc < 0)
 		return rc;
 	rc = node_read(r, &value, depth + 1, &child);

@@ -29,8 +29,9 @@ static int attached_hijack(struct attached *a, const char *path, const struct bu
 	struct http_client *http;
 	int rc = call_client(a->c, &http, e);
 
-	if (rc == 0)
-		rc = http_client_hijack(http, &call, &answer, ret_fd, e);
+	if (rc < 0)
+		return rc;
+	rc = http_client_hijack(http, &call, &answer, ret_fd, e);
 	if (rc < 0)
 		return rc;
 	rc = call_refusal(&answer, e);

@@ -139,9 +139,9 @@ static int archive_send(struct cli *c, const char *path, const char *input, bool
 	struct http_answer answer;
 	int rc = load_open(input, &s.fd, e);
 
-	if (rc == 0)
+	if (rc >= 0)
 		rc = call_client(c, &http, e);
-	if (rc == 0) {
+	if (rc >= 0) {
 		sending_begin(&s, c, quiet);
 		rc = http_client_call(http, &call, &answer, e);
 	}

@@ -351,8 +351,9 @@ static int restore_send(struct cli *c, const struct flags *f, int fd, const stru
 
 	restore_path(f, &path);
 	call.path = buf_text(&path);
-	if (rc == 0)
-		rc = http_client_call(http, &call, &answer, e);
+	if (rc < 0)
+		return rc;
+	rc = http_client_call(http, &call, &answer, e);
 	if (rc < 0)
 		return rc;
 	rc = call_refusal(&answer, e);

@@ -148,8 +148,9 @@ static int join_judge(struct join *j, const struct join_request *r, struct err *
 	if (!cluster)
 		return err_set(e, -EAGAIN, "this manager does not have the swarm's state yet");
 	rc = ca_join_role(r->token, cluster->tokens.worker, cluster->tokens.manager, &role, e);
-	if (rc == 0)
-		rc = node_availability_parse(r->availability, &availability, e);
+	if (rc < 0)
+		return rc;
+	rc = node_availability_parse(r->availability, &availability, e);
 	if (rc < 0)
 		return rc;
 	world_random(manager_world(m), bytes, sizeof bytes);

@@ -105,8 +105,9 @@ static int docker_image_find(const struct image_archive *a, const struct docker_
 		return err_set(e, -EINVAL, "the configuration %.200s is not in the archive",
 			       from->config);
 	rc = image_archive_text(a, member, &config, e);
-	if (rc == 0)
-		rc = archive_image_add(ret, &config, &image, e);
+	if (rc < 0)
+		return rc;
+	rc = archive_image_add(ret, &config, &image, e);
 	if (rc < 0)
 		return rc;
 	for (size_t i = 0; rc == 0 && i < from->repo_tags.n; i++)

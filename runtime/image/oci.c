@@ -101,10 +101,12 @@ static int oci_image(struct oci_reading *r, const struct archive_member *m, stru
 	if (!manifest->config)
 		return err_set(r->e, -EINVAL, "the manifest %s has no configuration", m->name);
 	rc = oci_blob(r, manifest->config, "configuration", &config_member);
-	if (rc == 0)
-		rc = image_archive_text(r->a, config_member, &config, r->e);
-	if (rc == 0)
-		rc = archive_image_add(r->ret, &config, &image, r->e);
+	if (rc < 0)
+		return rc;
+	rc = image_archive_text(r->a, config_member, &config, r->e);
+	if (rc < 0)
+		return rc;
+	rc = archive_image_add(r->ret, &config, &image, r->e);
 	if (rc < 0)
 		return rc;
 	memcpy(image->manifest_digest, m->digest, sizeof m->digest);

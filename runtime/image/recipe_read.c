@@ -132,9 +132,12 @@ static int recipe_begin_file(struct recipe_reader *r, struct err *e)
 	uint64_t n;
 	int rc = recipe_number(r, &r->content, e);
 
-	if (rc == 0)
-		rc = recipe_number(r, &n, e);
-	if (rc == 0 && n >= sizeof r->path)
+	if (rc < 0)
+		return rc;
+	rc = recipe_number(r, &n, e);
+	if (rc < 0)
+		return rc;
+	if (n >= sizeof r->path)
 		return recipe_damaged(e);
 	for (uint64_t i = 0; rc == 0 && i < n; i++)
 		rc = recipe_byte(r, (uint8_t *)&r->path[i], e);

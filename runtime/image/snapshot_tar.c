@@ -193,6 +193,7 @@ static int linked_before(struct snapshot_tar *t, const struct stat *st, const ch
 		return 0;
 	key.key.dev = st->st_dev;
 	key.key.ino = st->st_ino;
+	/* NOLINTNEXTLINE(clang-analyzer-core.*): numbers are hashed byte by byte */
 	HASH_FIND(hh, t->linked, &key.key, sizeof key.key, l);
 	if (l) {
 		*ret = l->path;

@@ -268,14 +268,18 @@ static int list_bounds(struct image_store *store, const struct image_filters *f,
 	int64_t created;
 	int rc = 0;
 
-	for (size_t i = 0; rc == 0 && i < f->before.n; i++) {
+	for (size_t i = 0; i < f->before.n; i++) {
 		rc = image_created(store, f->before.v[i], &created, e);
+		if (rc < 0)
+			return rc;
 		if (!ret->any_before || created < ret->before_ns)
 			ret->before_ns = created;
 		ret->any_before = true;
 	}
-	for (size_t i = 0; rc == 0 && i < f->since.n; i++) {
+	for (size_t i = 0; i < f->since.n; i++) {
 		rc = image_created(store, f->since.v[i], &created, e);
+		if (rc < 0)
+			return rc;
 		if (!ret->any_since || created > ret->since_ns)
 			ret->since_ns = created;
 		ret->any_since = true;

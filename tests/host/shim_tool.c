@@ -173,7 +173,7 @@ static int bench(int binary, char **argv, const char *filter, struct err *e)
 		return err_set(e, -EINVAL, "COUNT is out of range");
 	v = xcalloc((size_t)n * 4, sizeof(*v));
 	for (int i = 0; rc == 0 && i < n; i++) {
-		struct times t;
+		struct times t = {0};
 
 		rc = run_one(binary, argv[3], argv[4], filter, argv + 6, false, &t, &code, e);
 		v[i] = t.create;

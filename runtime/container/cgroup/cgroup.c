@@ -70,7 +70,7 @@ int cgroup_read(int dir, const char *file, char *ret, size_t size)
 
 uint64_t cgroup_read_key(int dir, const char *file, const char *key, uint64_t missing)
 {
-	char text[CGROUP_VALUE_MAX];
+	char text[CGROUP_VALUE_MAX] = "";
 	size_t n = strlen(key);
 
 	if (cgroup_read(dir, file, text, sizeof(text)) < 0)
@@ -478,7 +478,7 @@ void cgroup_complete_quota(const struct cgroup *c, struct spec_cpu *p)
 	int dir = c->dir[c->v2 ? CGROUP_UNIFIED : CGROUP_CPU];
 	const char *quota_file = c->v2 ? "cpu.max" : "cpu.cfs_quota_us";
 	const char *period_file = c->v2 ? "cpu.max" : "cpu.cfs_period_us";
-	char text[64];
+	char text[64] = "";
 
 	if (cgroup_is_given(p->quota) == cgroup_is_given(p->period) || dir < 0)
 		return;

@@ -91,7 +91,7 @@ static void serve(struct site *s, int udp, int tcp)
 static void upstream_open(struct site *s)
 {
 	for (;;) {
-		struct sockaddr_in at;
+		struct sockaddr_in at = {0};
 		int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
 		assert_true(fd >= 0);

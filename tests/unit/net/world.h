@@ -286,7 +286,7 @@ __attribute__((unused)) static uint16_t world_checksum(const void *p, size_t n)
 	uint32_t sum = 0;
 
 	for (; n > 1; n -= 2)
-		sum += *v++;
+		sum += *v++; /* NOLINT(clang-analyzer-core.*): bytes read as words */
 	sum = (sum >> 16) + (sum & 0xffff);
 	return (uint16_t) ~(sum + (sum >> 16));
 }
