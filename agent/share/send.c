@@ -10,10 +10,10 @@
 #include "agent/share/wire.h"
 #include "base/clock.h"
 
-#define PIECE                                                                              \
-	(120u << 10) /* bytes of a frame: less than malloc() would map and unmap each time \
-		      */
-#define GRANT_MS LIMIT_SHARE_SILENCE_MS /* after the last order: longer than an election takes */
+/* Bytes of a frame: less than malloc() would map and unmap each time. */
+#define PIECE (120u << 10)
+/* After the last order: longer than an election takes. */
+#define GRANT_MS LIMIT_SHARE_SILENCE_MS
 
 /* ---- Who may have what ---- */
 

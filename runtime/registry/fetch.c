@@ -19,6 +19,8 @@
 #include "runtime/registry/ask.h"
 #include "runtime/registry/registry_impl.h"
 
+#define FLUSH_BYTES (2u << 20)
+
 /* One blob. */
 struct blob_fetch {
 	struct blob_fetch *next;
@@ -159,6 +161,9 @@ static int blob_keep(void *arg, const void *p, size_t n)
 			return err_sys(&b->err, "cannot keep what is fetched");
 		done += written > 0 ? (size_t)written : 0;
 	}
+	/* The disk works while the rest comes, not only when the image is published. */
+	if ((b->have + n) / FLUSH_BYTES != b->have / FLUSH_BYTES)
+		(void)sync_file_range(b->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
 	digest_add(b->hash, at, n);
 	(void)pthread_mutex_lock(&b->fetcher->lock);
 	b->have += n;
