@@ -26,9 +26,8 @@
 #define LAYER_BLOB "blob"
 #define LAYER_DIFF "diff"
 #define PROGRESS_MS 200
-#define EARLY_BYTES                                                                  \
-	(256 << 10) /* a file of this size is worth a request to the disk of its own \
-		     */
+/* A file of this size is worth a request to the disk of its own. */
+#define EARLY_BYTES (256 << 10)
 #define WHITEOUT ".wh."
 #define WHITEOUT_META ".wh..wh."
 #define WHITEOUT_OPAQUE ".wh..wh..opq"
