@@ -244,8 +244,8 @@ static int service_extend(struct compose_project *p, struct compose_file *f,
 			  struct compose_node *service, size_t depth, struct err *e)
 {
 	struct compose_node *ext = compose_get(service, "extends");
-	struct compose_file *file = f;
-	struct compose_node *found = NULL, *base;
+	struct compose_file *file;
+	struct compose_node *found, *base;
 	int rc;
 
 	if (!ext)
@@ -257,6 +257,7 @@ static int service_extend(struct compose_project *p, struct compose_file *f,
 	rc = extended_find(p, f, ext, &file, &found, e);
 	if (rc < 0)
 		return rc;
+	/* NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): compose_err() is below 0 */
 	rc = service_extend(p, file, found, depth + 1, e);
 	if (rc < 0)
 		return rc;
