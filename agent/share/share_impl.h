@@ -50,7 +50,7 @@ struct share {
 struct share *share_lock(struct share *h);
 void share_unlock_at(struct share **h);
 /* Holds the lock to the end of the scope. */
-#define auto_share_lock CLEANUP(share_unlock_at) struct share
+#define auto_share_lock CLEANUP(share_unlock_at) __attribute__((unused)) struct share
 
 /* With the lock held: the loop looks at wants and wires. */
 void share_wake(struct share *h);
