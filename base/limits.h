@@ -106,6 +106,15 @@
 #define LIMIT_OCI_STATE (64u << 10)    /* bytes of a container's state.json */
 #define LIMIT_OCI_ID 255               /* characters of a container's id */
 
+/* Virtual addresses and the routing mesh */
+#define LIMIT_BALANCE_WEIGHT 100 /* of one task */
+#define LIMIT_BALANCE_TURNS 256  /* services of a table that take tasks in turn; others by chance \
+				  */
+#define LIMIT_BALANCE_SLOTS 4096 /* shares of a service's connections, unless it has more tasks */
+#define LIMIT_BALANCE_CLIENTS (1u << 20)  /* addresses on a node that have used a virtual one */
+#define LIMIT_BALANCE_SCRIPT (256u << 20) /* bytes of one change of a balancer */
+#define LIMIT_MESH_NODES 16382 /* two nodes' numbers fit into one address of 240.0.0.0/4 */
+
 /* Networks of a host */
 #define LIMIT_NETLINK_MESSAGE 1024      /* bytes of one netlink request that we build */
 #define LIMIT_NETLINK_BATCH (64u << 10) /* bytes of requests sent to the kernel at once */

@@ -170,17 +170,43 @@ struct session_secret {
 };
 extern const struct table session_secret_table;
 
-/* An endpoint of a network: a task that has an address in it. */
+/* In place of a network's id: the table of the routing mesh, which every node gets. */
+#define SESSION_MESH "mesh"
+
+/* How a task is chosen for a new connection. On the wire: never renumber. */
+enum balance_method { BALANCE_IN_TURN, BALANCE_BY_SOURCE, BALANCE_LEAST_USED };
+
+/* Where a service takes connections, and how they are spread over its tasks. */
+struct session_front {
+	struct strs names;                 /* the service's, then its aliases in this network */
+	struct strs vips;                  /* CIDR; in a network's table */
+	LIST_OF(struct port_config) ports; /* in the mesh's table */
+	struct strs on;  /* CIDR: the addresses of hosts at which `ports` answer; none: all */
+	uint32_t method; /* enum balance_method; an unknown one counts as the first */
+	bool local_first;
+	bool translate; /* tasks see the node that was asked, not the client */
+	struct table_rest *rest;
+};
+extern const struct table session_front_table;
+
+/*
+ * An entry of a table. Most are tasks. A service has only `task` and `front`, and a node of the
+ * mesh only `task`, `tunnel` and `node_number`, so that older agents make nothing of them.
+ */
 struct session_peer {
-	char *task;
+	char *task; /* the key: the id of the task, service or node */
 	char *node;
 	char *tunnel; /* address of the node's end of the tunnels */
 	struct strs addresses;
 	char *mac;     /* empty: derived from the first IPv4 address, as Docker does */
-	char *service; /* its service's name: DNS answers it with the running tasks' addresses */
+	char *service; /* its service's name */
 	char *name;    /* the task's: "web.1.ID" */
 	struct strs aliases;
-	bool running; /* names lead to it */
+	bool running; /* names lead to it, and it takes new connections */
+	char *service_id;
+	uint32_t weight; /* among its service's tasks, up to LIMIT_BALANCE_WEIGHT; 0 stands for 1 */
+	struct session_front *front;
+	uint32_t node_number; /* 1 to LIMIT_MESH_NODES: unique in the swarm, and never changed */
 	struct table_rest *rest;
 };
 extern const struct table session_peer_table;

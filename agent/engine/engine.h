@@ -552,6 +552,8 @@ void engine_overlay_gone(struct engine *e, const char *id);
 int engine_overlay_peers(struct engine *e, const struct session_peers *p);
 /* The version of this node's table of a network; 0: it has none. */
 uint64_t engine_overlay_version(struct engine *e, const char *id);
+/* Sets who is told when that version may have risen, because the kernel has taken a change. */
+void engine_overlay_watch(struct engine *e, void (*applied)(void *arg, const char *id), void *arg);
 
 /* ---- Volumes ---- */
 

@@ -351,3 +351,11 @@ uint64_t engine_overlay_version(struct engine *e, const char *id)
 	return net->up || net->raising ? overlay_table_done_version(net->table)
 				       : overlay_table_version(net->table);
 }
+
+void engine_overlay_watch(struct engine *e, void (*applied)(void *arg, const char *id), void *arg)
+{
+	struct networks *nets = engine_networks_of(e);
+
+	nets->applied = applied;
+	nets->applied_arg = arg;
+}

@@ -308,6 +308,8 @@ void overlay_table_applied(struct overlay_table *t, uint64_t version, bool ok)
 		(void)stale(t, "the kernel did not take a change");
 	else if (t->version)
 		t->applied = version;
+	if (t->net->nets->applied)
+		t->net->nets->applied(t->net->nets->applied_arg, t->net->pub.id);
 }
 
 uint64_t overlay_table_version(const struct overlay_table *t)
