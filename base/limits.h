@@ -108,11 +108,13 @@
 
 /* Virtual addresses and the routing mesh */
 #define LIMIT_BALANCE_WEIGHT 100 /* of one task */
-#define LIMIT_BALANCE_TURNS 256  /* services of a table that take tasks in turn; others by chance \
+#define LIMIT_BALANCE_TURNS                                                                       \
+	256                      /* services of a table that take tasks in turn; others by chance \
 				  */
 #define LIMIT_BALANCE_SLOTS 4096 /* shares of a service's connections, unless it has more tasks */
 #define LIMIT_BALANCE_CLIENTS (1u << 20)  /* addresses on a node that have used a virtual one */
 #define LIMIT_BALANCE_SCRIPT (256u << 20) /* bytes of one change of a balancer */
+#define LIMIT_PUBLISH_ON 32u              /* addresses and subnets that a service is published on */
 #define LIMIT_MESH_NODES 16382 /* two nodes' numbers fit into one address of 240.0.0.0/4 */
 
 /* Networks of a host */

@@ -83,8 +83,9 @@ extern const struct table removed_node_table;
  * Feature levels: what the managers' state may hold that older managers would not heed. A swarm
  * keeps to the lowest level of its managers until all have been upgraded.
  */
-#define FEATURE_REMOVED_NODES 2u            /* objects of KIND_REMOVED_NODE */
-#define FEATURE_LEVEL FEATURE_REMOVED_NODES /* of this version */
+#define FEATURE_REMOVED_NODES 2u /* objects of KIND_REMOVED_NODE */
+#define FEATURE_NETWORKING 3u    /* virtual addresses, the routing mesh, and what came with them */
+#define FEATURE_LEVEL FEATURE_NETWORKING /* of this version */
 
 struct cluster {
 	struct object o;

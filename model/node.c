@@ -94,6 +94,7 @@ static const struct field node_fields[] = {
 	FIELD_BYTES(T, 15, csr, NULL, 0),
 	FIELD_STR(T, 40, call_addr, NULL, 0),
 	FIELD_BYTES(T, 41, held_key, NULL, 0),
+	FIELD_U32(T, 42, number, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(node, node_fields, TABLE_REST(node));

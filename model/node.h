@@ -88,6 +88,7 @@ struct node {
 	struct bytes csr;      /* of its last certificate */
 	struct bytes held_key; /* SHA-256 of the key that it had before, until it has shown that */
 	char *call_addr;       /* where a manager listened that was given up in a recovery */
+	uint32_t number;       /* in the routing mesh: unique, and never changed; 0: none yet */
 	struct table_rest *rest;
 };
 extern const struct table node_table;

@@ -327,6 +327,8 @@ int engine_overlay_peers(struct engine *e, const struct session_peers *p)
 	struct overlay_delta d = {0};
 	int rc;
 
+	if (p->network && strcmp(p->network, SESSION_MESH) == 0)
+		return 0;
 	if (!net || !net->table)
 		return -ESTALE;
 	rc = overlay_table_lay(net->table, p, &d);

@@ -82,6 +82,15 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 		ret->manager_addr = xstrdup(s->state.advertise_addr);
 }
 
+static void known_add(struct swarm *s, const char *network, struct session_open *ret)
+{
+	uint64_t version = engine_overlay_version(s->config.engine, network);
+
+	if (version)
+		*LIST_ADD(&ret->known) =
+			(struct session_known){.network = xstrdup(network), .version = version};
+}
+
 static void on_describe(void *arg, struct session_open *ret)
 {
 	struct swarm *s = arg;
@@ -91,16 +100,9 @@ static void on_describe(void *arg, struct session_open *ret)
 	swarm_describe(s, ret);
 	swarm_cert_key(s, &ret->held_key);
 	/* Tables that outlived the last session: only their differences are sent. */
-	for (size_t i = 0; i < n; i++) {
-		uint64_t version = engine_overlay_version(s->config.engine, all[i]->id);
-		struct session_known *k;
-
-		if (version == 0)
-			continue;
-		k = LIST_ADD(&ret->known);
-		k->network = xstrdup(all[i]->id);
-		k->version = version;
-	}
+	for (size_t i = 0; i < n; i++)
+		known_add(s, all[i]->id, ret);
+	known_add(s, SESSION_MESH, ret);
 }
 
 static void agent_on_connected(void *arg, bool connected)
@@ -306,6 +308,7 @@ void swarm_networks_forget(struct swarm *s)
 
 	for (size_t i = 0; i < n; i++)
 		engine_overlay_gone(s->config.engine, all[i]->id);
+	engine_overlay_gone(s->config.engine, SESSION_MESH);
 }
 
 static void runner_start(struct swarm *s)

@@ -65,6 +65,28 @@ static void description_take(struct node_description *to, const struct node_desc
 		free(to->task_devices.v[--to->task_devices.n]);
 }
 
+/*
+ * A number that no node has; 0 if there is none. The search starts at the store's version, which
+ * only rises: so a removed node's number, which connections may still use, is not the next one.
+ */
+static uint32_t node_number_choose(const struct store *view)
+{
+	auto_free bool *taken = xcalloc(LIMIT_MESH_NODES + 1, sizeof *taken);
+	const struct node *n;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, view, KIND_NODE); (n = store_walk_next(&w));)
+		if (n->number <= LIMIT_MESH_NODES)
+			taken[n->number] = true;
+	for (uint32_t i = 0; i < LIMIT_MESH_NODES; i++) {
+		uint32_t number = 1 + (uint32_t)((store_version(view) + i) % LIMIT_MESH_NODES);
+
+		if (!taken[number])
+			return number;
+	}
+	return 0;
+}
+
 int control_node_seen(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct node *old = r->id ? store_node(c->view, r->id) : NULL;
@@ -84,6 +106,8 @@ int control_node_seen(struct control *c, const struct control_request *r, struct
 		str_set(&n->manager->addr, r->manager_addr);
 	if (r->description)
 		description_take(&n->description, r->description);
+	if (!n->number && n->description.feature_level >= FEATURE_NETWORKING)
+		n->number = node_number_choose(c->view);
 	node_cert_shown(n, &r->held_key);
 	if (table_equal(&node_table, old, n))
 		object_free(&n->o);

@@ -12,6 +12,7 @@
 #include "manager/rules/service_check.h"
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_spec.h"
+#include "model/front.h"
 #include "model/depends.h"
 #include "model/schedule.h"
 #include "scheduler/constraint.h"
@@ -133,41 +134,13 @@ static void preferences_warn(struct control *c, const struct service_spec *spec)
 	}
 }
 
-/* Until there is a routing mesh: the port is kept for the service, and nobody is told else. */
-static void mesh_warn(struct control *c, const struct service_spec *spec)
-{
-	auto_buf ports = BUF_INIT(ERR_MSG_MAX);
-	auto_free char *text = NULL;
-
-	for (size_t i = 0; spec->endpoint && i < spec->endpoint->ports.n; i++) {
-		const struct port_config *p = &spec->endpoint->ports.v[i];
-
-		if (p->mode == PUBLISH_INGRESS)
-			(void)buf_addf(&ports, "%s%" PRIu32 "/%s", ports.len ? ", " : "",
-				       p->published ? p->published : p->target,
-				       port_protocol_name(p->protocol));
-	}
-	if (!ports.len)
-		return;
-	text = xasprintf("nothing answers on the published ports yet (%s): there is no routing "
-			 "mesh; publish them in host mode (mode=host), and each task answers on "
-			 "its node",
-			 buf_text(&ports));
-	strs_add(&c->answer->warnings, text);
-}
-
 /* A program that listens on the node itself needs no port published; what is named is only kept
  * free. */
 static void ports_warn(struct control *c, const struct service_spec *spec)
 {
-	if (!spec->endpoint || !spec->endpoint->ports.n)
-		return;
-	if (spec->task.networks.n != 1 || strcmp(spec->task.networks.v[0].target, "host") != 0) {
-		mesh_warn(c, spec);
-		return;
-	}
-	strs_add(&c->answer->warnings,
-		 "Published ports are discarded when using host network mode");
+	if (spec->endpoint && spec->endpoint->ports.n && task_spec_on_host(&spec->task))
+		strs_add(&c->answer->warnings,
+			 "Published ports are discarded when using host network mode");
 }
 
 static void depends_warn(struct control *c, const struct service_spec *spec)

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "manager/rules/container_spec_check.h"
 #include "manager/rules/service_check.h"
+#include "model/front.h"
 #include "model/log_driver.h"
 #include "model/schedule.h"
 #include "scheduler/constraint.h"
@@ -236,6 +237,9 @@ int service_spec_check(const struct service_spec *spec, struct err *e)
 	if (rc < 0)
 		return rc;
 	rc = ports_check(spec, e);
+	if (rc < 0)
+		return rc;
+	rc = front_labels_check(&spec->labels, e);
 	if (rc < 0)
 		return rc;
 	rc = schedule_check(spec, e);

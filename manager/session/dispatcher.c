@@ -227,6 +227,7 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 	}
 	session_seen(s, &open);
 	s->seeks = open.seeks;
+	s->balances = open.description.feature_level >= FEATURE_NETWORKING;
 	if (!s->opened) {
 		s->opened = s->complete_due = true;
 		log_debug("node %s has opened a session from %s", s->node,
@@ -234,20 +235,7 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 		session_welcome(s, SESSION_WELCOME);
 		data_session_open(manager_services(s->dispatcher->manager)->data, s->node);
 	}
-	session_nets_clear(s);
-	LIST_EACH (known, &open.known) {
-		struct session_net *n;
-
-		if (!known->network || strlen(known->network) > ID_CLUSTER_LEN)
-			continue;
-		HASH_FIND_STR(s->nets, known->network, n);
-		if (n || !store_network(manager_store(s->dispatcher->manager), known->network))
-			continue;
-		n = xcalloc(1, sizeof *n);
-		(void)snprintf(n->id, sizeof n->id, "%s", known->network);
-		n->version = known->version;
-		HASH_ADD_STR(s->nets, id, n);
-	}
+	session_nets_set(s, &open);
 	s->complete_due = true;
 	table_done(&session_open_table, &open);
 	session_queue(s);
@@ -560,6 +548,7 @@ static void dispatcher_check_fire(struct world_timer *t)
 void dispatcher_leading(struct dispatcher *d, bool leading)
 {
 	liveness_leading(d->liveness, leading);
+	sessions_number(d);
 }
 
 void dispatcher_leader(struct dispatcher *d, const char *other)
@@ -567,6 +556,7 @@ void dispatcher_leader(struct dispatcher *d, const char *other)
 	struct session *s, *next;
 
 	liveness_leader(d->liveness, other);
+	sessions_number(d);
 	HASH_ITER (hh, d->sessions, s, next)
 		if (other && s->opened)
 			liveness_again(d->liveness, s->node);

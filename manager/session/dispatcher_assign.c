@@ -109,26 +109,26 @@ static void assign_count(struct assign *a, const struct table *t, const void *ob
 	a->bytes += a->scratch.len;
 }
 
-static struct session_net *net_of(struct session *s, const char *id)
+static struct session_net *session_net_get(struct session *s, const char *id)
 {
 	struct session_net *n;
 
 	HASH_FIND_STR(s->nets, id, n);
+	if (n)
+		return n;
+	n = xcalloc(1, sizeof *n);
+	(void)snprintf(n->id, sizeof n->id, "%s", id);
+	HASH_ADD_STR(s->nets, id, n);
 	return n;
 }
 
 static void assign_network(struct assign *a, const char *id)
 {
 	const struct network *network = store_network(a->store, id);
-	struct session_net *n;
 
 	if (!network || names_has(a->sent, id))
 		return;
-	if (!net_of(a->session, id)) {
-		n = xcalloc(1, sizeof *n);
-		(void)snprintf(n->id, sizeof n->id, "%s", id);
-		HASH_ADD_STR(a->session->nets, id, n);
-	}
+	(void)session_net_get(a->session, id);
 	names_add(&a->sent, id);
 	*LIST_ADD(&a->message.networks) = *network;
 	assign_count(a, &network_table, network);
@@ -222,7 +222,7 @@ static void networks_prune(struct assign *a)
 			LIST_EACH (at, &t->networks)
 				names_add(&used, at->network);
 	HASH_ITER (hh, a->session->nets, n, next) {
-		if (names_has(used, n->id))
+		if (names_has(used, n->id) || strcmp(n->id, SESSION_MESH) == 0)
 			continue;
 		strs_add(&a->message.gone_networks, n->id);
 		HASH_DEL(a->session->nets, n);
@@ -362,5 +362,20 @@ void session_nets_clear(struct session *s)
 	HASH_ITER (hh, s->nets, n, next) {
 		HASH_DEL(s->nets, n);
 		free(n);
+	}
+}
+
+void session_nets_set(struct session *s, const struct session_open *open)
+{
+	const struct store *store = manager_store(s->dispatcher->manager);
+
+	session_nets_clear(s);
+	if (s->balances)
+		(void)session_net_get(s, SESSION_MESH);
+	LIST_EACH (known, &open->known) {
+		const char *id = str_or_empty(known->network);
+
+		if (strcmp(id, SESSION_MESH) == 0 ? s->balances : store_network(store, id) != NULL)
+			session_net_get(s, id)->version = known->version;
 	}
 }

@@ -35,6 +35,7 @@ struct session {
 	uint64_t last_beat_ms;
 	uint64_t silent_from_ms; /* since when its host is listened to closely; 0: it answers */
 	bool seeks;              /* see struct session_open */
+	bool balances;           /* its agent has FEATURE_NETWORKING */
 	uint64_t last_tables_ms; /* when network tables were sent; 0: never */
 	bool digests_due;        /* of its tables */
 	bool welcome_due;        /* something of what it was told first has changed */
@@ -98,6 +99,8 @@ void session_leave_clear(struct session *s);
 void session_seen(struct session *s, const struct session_open *open);
 void session_seen_send(struct session *s);
 void session_seen_drop(struct session *s);
+/* A new leader is asked for the numbers that one of an older version did not give to nodes. */
+void sessions_number(struct dispatcher *d);
 /* So do the statuses of its tasks; the agent hears when they are taken. */
 void session_reported(struct session *s, const struct session_status *status);
 void reports_clear(struct dispatcher *d);
@@ -119,4 +122,6 @@ void loads_send(struct dispatcher *d);
 void loads_clear(struct dispatcher *d);
 /* The managers, its specification, the heartbeat: as they are now. */
 void session_welcome(struct session *s, enum session_frame type);
+/* The tables that the agent says it holds, and that of the mesh. */
+void session_nets_set(struct session *s, const struct session_open *open);
 void session_nets_clear(struct session *s);

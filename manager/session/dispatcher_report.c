@@ -84,6 +84,17 @@ void session_seen(struct session *s, const struct session_open *open)
 	session_seen_send(s);
 }
 
+void sessions_number(struct dispatcher *d)
+{
+	for (struct session *s = d->sessions; s; s = s->hh.next) {
+		const struct node *n = store_node(manager_store(d->manager), s->node);
+		const struct control_request r = {.op = CONTROL_NODE_SEEN, .id = s->node};
+
+		if (s->balances && !s->seen && !s->left && n && !n->number)
+			s->seen = table_dup(&control_request_table, &r); /* for the next check */
+	}
+}
+
 /* Statuses */
 
 /* A batch of statuses on its way to the leader. */

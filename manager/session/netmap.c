@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "manager/session/netmap_impl.h"
 
-#define DERIVE_TURN 500 /* tasks that are looked at in one turn of the loop */
+#define DERIVE_TURN 500 /* objects that are looked at in one turn of the loop */
 
 static struct net *net_find(const struct netmap *m, const char *id)
 {
@@ -28,7 +28,7 @@ static struct net *net_get(struct netmap *m, const char *id)
 	n = xcalloc(1, sizeof *n);
 	(void)snprintf(n->id, sizeof n->id, "%s", id);
 	n->ring = xcalloc(RING, sizeof *n->ring);
-	n->floor = n->version = store_version(m->store);
+	n->floor = n->version = MAX_OF(store_version(m->store), (uint64_t)1); /* 0 is no table */
 	HASH_ADD_STR(m->nets, id, n);
 	return n;
 }
@@ -92,47 +92,33 @@ static void net_touch(struct netmap *m, struct net *n, struct entry *e)
 	cache_drop(n);
 }
 
-/* A task has a place in its networks from the time it has a node until it has ended. */
-static bool task_has_place(const struct task *t)
+static struct entry *netmap_entry_find(const struct net *n, const char *task)
 {
-	return t && t->node && t->status.state >= TASK_ASSIGNED &&
-	       !task_state_final(t->status.state);
+	struct entry *e;
+
+	HASH_FIND_STR(n->entries, task, e);
+	return e;
 }
 
-static void netmap_peer_fill(const struct netmap *m, const struct task *t,
-			     const struct attachment *a, struct session_peer *ret)
+bool netmap_has(const struct netmap *m, const char *network, const char *key)
 {
-	const struct template *tpl = store_template(m->store, t->service, t->template_version);
-	const struct node *node = store_node(m->store, t->node);
+	const struct net *n = net_find(m, network);
 
-	ret->task = xstrdup(t->o.id);
-	ret->node = xstrdup(t->node);
-	ret->tunnel = xstrdup(node ? node->data_addr : NULL);
-	STRS_EACH (addr, &a->addresses)
-		strs_add(&ret->addresses, addr);
-	netmap_names(t, tpl, node, a, &ret->aliases);
-	if (tpl) {
-		ret->service = xstrdup(tpl->service_name);
-		ret->name = task_container_name(tpl->service_name, t);
-	}
-	ret->running = t->status.state == TASK_RUNNING && task_is_wanted(t);
+	return n && netmap_entry_find(n, key);
 }
 
-static void entry_put(struct netmap *m, struct net *n, const struct task *t,
-		      const struct attachment *a)
+void netmap_put(struct netmap *m, const char *network, struct session_peer *peer)
 {
-	struct session_peer peer = {0};
-	struct entry *e, *old;
+	struct net *n = net_get(m, network);
+	struct entry *e, *old = netmap_entry_find(n, peer->task);
 
-	netmap_peer_fill(m, t, a, &peer);
-	HASH_FIND_STR(n->entries, t->o.id, old);
-	if (old && table_equal(&session_peer_table, &old->peer, &peer)) {
-		table_done(&session_peer_table, &peer);
+	if (old && table_equal(&session_peer_table, &old->peer, peer)) {
+		table_done(&session_peer_table, peer);
 		return;
 	}
 	e = xcalloc(1, sizeof *e);
 	e->refs = 1;
-	e->peer = peer;
+	e->peer = *peer;
 	if (old) {
 		e->at = old->at;
 		e->changed = old->changed;
@@ -143,11 +129,11 @@ static void entry_put(struct netmap *m, struct net *n, const struct task *t,
 	net_touch(m, n, e);
 }
 
-static void netmap_entry_remove(struct netmap *m, struct net *n, const char *task)
+void netmap_remove(struct netmap *m, const char *network, const char *key)
 {
-	struct entry *e;
+	struct net *n = net_find(m, network);
+	struct entry *e = n ? netmap_entry_find(n, key) : NULL;
 
-	HASH_FIND_STR(n->entries, task, e);
 	if (!e)
 		return;
 	HASH_DEL(n->entries, e);
@@ -155,61 +141,12 @@ static void netmap_entry_remove(struct netmap *m, struct net *n, const char *tas
 	entry_unref(e);
 }
 
-static const struct attachment *attachment_of(const struct task *t, const char *network)
+void netmap_drop(struct netmap *m, const char *network)
 {
-	LIST_EACH (a, &t->networks)
-		if (strcmp(a->network, network) == 0)
-			return a;
-	return NULL;
-}
+	struct net *n = net_find(m, network);
 
-static void netmap_task_event(struct netmap *m, const struct task *old, const struct task *cur)
-{
-	bool is = task_has_place(cur);
-
-	if (old) {
-		LIST_EACH (a, &old->networks) {
-			struct net *n = net_find(m, a->network);
-
-			if (n && (!is || !attachment_of(cur, a->network)))
-				netmap_entry_remove(m, n, old->o.id);
-		}
-	}
-	if (!is)
-		return;
-	LIST_EACH (a, &cur->networks)
-		entry_put(m, net_get(m, a->network), cur, a);
-}
-
-/* The node has another tunnel address: all its tasks have moved. */
-static void netmap_node_event(struct netmap *m, const struct node *old, const struct node *cur)
-{
-	const char *was = old ? str_or_empty(old->data_addr) : "";
-	const char *is = cur ? str_or_empty(cur->data_addr) : "";
-	const struct task *t;
-	struct store_walk w;
-
-	if (strcmp(was, is) == 0)
-		return;
-	store_walk_node_tasks(&w, m->store, old ? old->o.id : cur->o.id);
-	while ((t = store_walk_next(&w)))
-		netmap_task_event(m, NULL, t);
-}
-
-void netmap_event(struct netmap *m, const struct object *old, const struct object *cur)
-{
-	enum object_kind kind = (old ? old : cur)->kind;
-	struct net *n;
-
-	if (kind == KIND_TASK) {
-		netmap_task_event(m, (const struct task *)old, (const struct task *)cur);
-	} else if (kind == KIND_NODE) {
-		netmap_node_event(m, (const struct node *)old, (const struct node *)cur);
-	} else if (kind == KIND_NETWORK && !cur) {
-		n = net_find(m, old->id);
-		if (n)
-			net_free(m, n);
-	}
+	if (n)
+		net_free(m, n);
 }
 
 /* What came before is not known: whoever has another version needs the whole table. */
@@ -226,16 +163,21 @@ static void derived(struct netmap *m)
 	m->changes++;
 }
 
-/* Tasks that have come since the beginning were told of by netmap_event(). */
+/* Services, then tasks. Those that have come since the beginning were told of by netmap_event(). */
 static bool derive_more(struct netmap *m)
 {
 	const struct object *o = NULL;
 
 	for (unsigned n = 0; !m->world || n < DERIVE_TURN; n++) {
 		o = store_walk_next(&m->walk);
-		if (!o)
+		if (!o && m->walked == KIND_TASK)
 			return false;
-		netmap_task_event(m, NULL, store_task(m->store, o->id));
+		if (!o) {
+			m->walked = KIND_TASK;
+			store_pin_walk(&m->walk, m->pin, m->walked);
+		} else if ((o = store_get(m->store, o->kind, o->id))) {
+			netmap_event(m, NULL, o);
+		}
 	}
 	return true;
 }
@@ -269,8 +211,11 @@ void netmap_reset(struct netmap *m)
 	m->changes++;
 	HASH_ITER (hh, m->nets, n, next)
 		net_free(m, n);
+	(void)net_get(m, SESSION_MESH);
 	m->pin = store_pin(m->store);
-	store_pin_walk(&m->walk, m->pin, KIND_TASK);
+	m->mesh_fronts = 0;
+	m->walked = KIND_SERVICE;
+	store_pin_walk(&m->walk, m->pin, m->walked);
 	if (derive_more(m))
 		world_timer_start(m->world, &m->next, 0);
 	else
@@ -324,14 +269,6 @@ static struct frame *netmap_message_frame(const struct session_peers *message)
 		f = frame_take(SESSION_PEERS, &bytes);
 	buf_done(&bytes);
 	return f;
-}
-
-static struct entry *netmap_entry_find(const struct net *n, const char *task)
-{
-	struct entry *e;
-
-	HASH_FIND_STR(n->entries, task, e);
-	return e;
 }
 
 /* The difference as one frame; NULL when it is long or would not fit. */

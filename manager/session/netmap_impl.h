@@ -49,11 +49,13 @@ struct netmap {
 	const struct world *world; /* NULL: everything is done at once */
 	struct net *nets;
 	uint64_t changes;
+	size_t mesh_fronts; /* services in the mesh's table */
 	void (*ready)(void *arg);
 	void *arg;
 	/* While all is derived anew, piece by piece: from what the store was when that began. */
 	struct store_pin *pin;
 	struct store_walk walk;
+	enum object_kind walked;
 	struct world_timer next;
 };
 
@@ -63,6 +65,12 @@ struct netmap {
 /* How many changes of the ring are later than this version; not counted beyond RING_NEAR. */
 size_t ring_since(const struct net *n, uint64_t version);
 void entry_unref(struct entry *e);
+/* Adds or replaces an entry, and takes what `peer` holds. The same again is no change. */
+void netmap_put(struct netmap *m, const char *network, struct session_peer *peer);
+void netmap_remove(struct netmap *m, const char *network, const char *key);
+bool netmap_has(const struct netmap *m, const char *network, const char *key);
+/* The whole table, of a network that is gone. */
+void netmap_drop(struct netmap *m, const char *network);
 /* Adds the names that a task has in one network beside its service's and its own. */
 void netmap_names(const struct task *t, const struct template *tpl, const struct node *node,
 		  const struct attachment *a, struct strs *ret);
