@@ -130,6 +130,7 @@
 #define LIMIT_RULES_TELL_MS 60000       /* milliseconds between two lines of the log about that */
 #define LIMIT_RULES_LOOK_MS 2000        /* milliseconds between two searches for what blocks us */
 #define LIMIT_VERDICT_STEPS (1u << 20)  /* rules looked at to know what becomes of one packet */
+#define LIMIT_DEFAULT_POOLS 64          /* address pools of a swarm */
 #define LIMIT_DNS_RECORDS 2048          /* addresses of one name that a lookup may give */
 #define LIMIT_DNS_UPSTREAMS 8           /* upstream servers of a container */
 #define LIMIT_DNS_INFLIGHT 1024         /* forwarded questions in flight, all containers */

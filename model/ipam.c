@@ -320,6 +320,20 @@ int ipam_pool_check(const struct ipam_pool *config, struct err *e)
 	return rc;
 }
 
+bool network_spec_has_family(const struct network_spec *s, uint8_t family)
+{
+	return family == AF_INET6 ? s->enable_ipv6 : !s->enable_ipv4 || *s->enable_ipv4;
+}
+
+uint8_t ipam_pool_family(const struct ipam_pool *config, const struct network_spec *s)
+{
+	struct net_prefix subnet;
+
+	if (net_prefix_parse(config->subnet, &subnet) == 0)
+		return subnet.ip.family;
+	return network_spec_has_family(s, AF_INET) ? AF_INET : AF_INET6;
+}
+
 static int prefix_compare(const void *pa, const void *pb)
 {
 	const struct net_prefix *a = pa, *b = pb;

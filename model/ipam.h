@@ -45,6 +45,10 @@ int addr_pool_of(struct addr_pool **ret, const struct ipam_pool *config,
 		 struct net_prefix *ret_gateway, struct err *e);
 /* The same checks without a pool. */
 int ipam_pool_check(const struct ipam_pool *config, struct err *e);
+/* Whether the network's containers get addresses of this family. */
+bool network_spec_has_family(const struct network_spec *s, uint8_t family);
+/* That of its subnet. One that is still to be chosen is of IPv4 if the network has that. */
+uint8_t ipam_pool_family(const struct ipam_pool *config, const struct network_spec *s);
 
 /*
  * The first subnet of `len` bits in one of the pools that overlaps none of `taken`, looked for from

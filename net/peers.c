@@ -107,6 +107,8 @@ static void entries_from(struct entries *s, const struct table *t, const struct 
 
 		if (net_ip_equal(&p->vtep, &t->tunnel.vxlan_local))
 			continue;
+		if (p->vtep.family != t->tunnel.vxlan_local.family)
+			continue; /* out of reach, and the kernel would refuse the whole batch */
 		if (net_ip_size(p->ip.family) != 0)
 			entries_add(s, &(struct entry){ENTRY_NEIGHBOUR, p->ip, p->mac, {0}});
 		entries_add(s, &(struct entry){ENTRY_TUNNEL, {0}, p->mac, p->vtep});

@@ -48,6 +48,9 @@ void stream_address_format(const struct sockaddr_storage *a, char ret[STREAM_ADD
 	ret[0] = '\0';
 	if (a->ss_family == AF_INET && inet_ntop(AF_INET, &four->sin_addr, host, sizeof host))
 		(void)snprintf(ret, STREAM_ADDRESS_MAX, "%s:%u", host, ntohs(four->sin_port));
+	else if (a->ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&six->sin6_addr) &&
+		 inet_ntop(AF_INET, six->sin6_addr.s6_addr + 12, host, sizeof host))
+		(void)snprintf(ret, STREAM_ADDRESS_MAX, "%s:%u", host, ntohs(six->sin6_port));
 	else if (a->ss_family == AF_INET6 &&
 		 inet_ntop(AF_INET6, &six->sin6_addr, host, sizeof host))
 		(void)snprintf(ret, STREAM_ADDRESS_MAX, "[%s]:%u", host, ntohs(six->sin6_port));

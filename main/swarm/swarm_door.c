@@ -2,10 +2,13 @@
  * Who may dial this node, and when. A manager always listens (swarm_follow.c). A worker does only
  * while somebody is expected: a manager that it does not find, or nodes that take an image from it.
  */
+#include <string.h>
+
 #include "base/log.h"
 #include "main/swarm/swarm_impl.h"
 
-int swarm_accept(struct stream *stream, const struct stream_peer *peer, void *data, struct err *e)
+static int swarm_accept(struct stream *stream, const struct stream_peer *peer, void *data,
+			struct err *e)
 {
 	struct swarm *s = data;
 
@@ -20,6 +23,30 @@ int swarm_accept(struct stream *stream, const struct stream_peer *peer, void *da
 	return err_set(e, -EAGAIN, "this node is not a manager");
 }
 
+/* A worker is dialled at the address from which it reaches the managers. */
+static bool door_needs_ip6(const struct swarm_state *state)
+{
+	LIST_EACH (m, &state->managers)
+		if (*str_or_empty(m->addr) == '[')
+			return true;
+	return *str_or_empty(state->advertise_addr) == '[';
+}
+
+int swarm_door_open(struct swarm *s, struct stream_listener **ret, struct err *e)
+{
+	const char *at = s->state.listen_addr;
+
+	/* Clients send 0.0.0.0 where nothing was asked for, on hosts without IPv4 too. */
+	if (at && strncmp(at, "0.0.0.0:", 8) == 0 && door_needs_ip6(&s->state)) {
+		auto_free char *both = xasprintf("[::]:%s", at + 8);
+		int rc = stream_listen(s->hub, both, swarm_accept, s, ret, e);
+
+		if (rc != -EAFNOSUPPORT)
+			return rc;
+	}
+	return stream_listen(s->hub, at, swarm_accept, s, ret, e);
+}
+
 void swarm_door_expect(struct swarm *s, enum swarm_guest guest, bool expected)
 {
 	struct err e = ERR_INIT;
@@ -29,6 +56,6 @@ void swarm_door_expect(struct swarm *s, enum swarm_guest guest, bool expected)
 		stream_listener_close(TAKE_PTR(s->door));
 	if (!expected || s->door || s->listener || !s->hub)
 		return;
-	if (stream_listen(s->hub, s->state.listen_addr, swarm_accept, s, &s->door, &e) < 0)
+	if (swarm_door_open(s, &s->door, &e) < 0)
 		log_debug("no other node can dial this one: %s", e.msg);
 }

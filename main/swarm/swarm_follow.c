@@ -35,7 +35,7 @@ static void listen_resolve(struct swarm *s)
 static int listen_try(struct swarm *s, struct err *e)
 {
 	listen_resolve(s);
-	return stream_listen(s->hub, s->state.listen_addr, swarm_accept, s, &s->listener, e);
+	return swarm_door_open(s, &s->listener, e);
 }
 
 static void follow_listen_fire(struct world_timer *t)

@@ -123,8 +123,8 @@ void swarm_closed(struct swarm *s);
 void swarm_answer(struct swarm *s, int status, const struct err *e);
 void swarm_manager_set(struct swarm *s, struct manager *m);
 
-/* Takes whoever dials this node; `data` is the swarm (swarm_door.c). */
-int swarm_accept(struct stream *stream, const struct stream_peer *peer, void *data, struct err *e);
+/* Listens, and takes whoever dials this node (swarm_door.c). */
+int swarm_door_open(struct swarm *s, struct stream_listener **ret, struct err *e);
 enum swarm_guest { GUEST_MANAGER = 1, GUEST_TAKER = 2 };
 void swarm_door_expect(struct swarm *s, enum swarm_guest guest, bool expected);
 

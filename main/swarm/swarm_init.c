@@ -11,6 +11,7 @@
 #include "main/swarm/swarm_impl.h"
 #include "manager/session/ca.h"
 #include "manager/session/certify.h"
+#include "model/default_pools.h"
 
 /* Undoes what a failed init has made, then answers. */
 static void init_undone(struct swarm *s)
@@ -41,11 +42,15 @@ static int init_check(const struct swarm *s, const struct swarm_init *r, struct 
 	if (r->auto_lock)
 		return err_set(e, -ENOSYS, "AutoLockManagers is not implemented");
 	if (r->subnet_size && (r->subnet_size < 8 || r->subnet_size > 29))
-		return err_set(e, -EINVAL, "invalid subnet size %" PRId64 ": 8 to 29 bits",
+		return err_set(e, -EINVAL,
+			       "invalid subnet size %" PRId64
+			       ": 8 to 29 bits (those of IPv6 always have 64)",
 			       r->subnet_size);
 	if (r->data_path_port && (r->data_path_port < 1024 || r->data_path_port > 49151))
 		return err_set(e, -EINVAL, "invalid data path port %" PRId64 ": 1024 to 49151",
 			       r->data_path_port);
+	if (default_pools_check(&r->default_addr_pool, (uint32_t)r->subnet_size, e) < 0)
+		return -EINVAL;
 	return cluster_spec_check(&r->spec, e);
 }
 

@@ -119,6 +119,12 @@ struct control {
  */
 int control_build(struct control *c, const struct control_request *r, struct err *e);
 
+/*
+ * For a builder that writes what older managers would not heed, as its last check: raises the
+ * swarm's feature level to `level`. -EINVAL names `what`, and a manager that is too old for it.
+ */
+int control_feature_need(struct control *c, uint32_t level, const char *what, struct err *e);
+
 /* The builders of the families, called by control_build() alone. */
 int control_service_create(struct control *c, const struct control_request *r, struct err *e);
 int control_service_update(struct control *c, const struct control_request *r, struct err *e);

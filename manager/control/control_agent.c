@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "base/addr.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
@@ -87,6 +88,21 @@ static uint32_t node_number_choose(const struct store *view)
 	return 0;
 }
 
+/* Tunnels are of one family. Such a node still serves what needs none, so it is only told. */
+static void tunnel_family_tell(struct node *n, const struct node *leader)
+{
+	struct net_ip own, theirs;
+
+	if (!leader || strcmp(leader->o.id, n->o.id) == 0 || net_ip_parse(n->data_addr, &own) < 0 ||
+	    net_ip_parse(leader->data_addr, &theirs) < 0 || own.family == theirs.family)
+		return;
+	free(n->status.message);
+	n->status.message =
+		xasprintf("no tunnel leads from its data path address %s to the leader's, %s: "
+			  "give all nodes a --data-path-addr of the same family",
+			  n->data_addr, leader->data_addr);
+}
+
 int control_node_seen(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct node *old = r->id ? store_node(c->view, r->id) : NULL;
@@ -101,6 +117,7 @@ int control_node_seen(struct control *c, const struct control_request *r, struct
 		str_set(&n->status.addr, r->addr);
 		str_set(&n->data_addr, str_is_set(r->data_addr) ? r->data_addr : r->addr);
 	}
+	tunnel_family_tell(n, c->self ? store_node(c->view, c->self) : NULL);
 	/* A manager whose host has got another address: the others find it there. */
 	if (str_is_set(r->manager_addr) && n->manager && n->spec.role == ROLE_MANAGER)
 		str_set(&n->manager->addr, r->manager_addr);

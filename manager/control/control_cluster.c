@@ -36,6 +36,28 @@ static int cluster_spec_update(struct cluster *cluster, const struct cluster_spe
 	return 0;
 }
 
+int control_feature_need(struct control *c, uint32_t level, const char *what, struct err *e)
+{
+	const struct cluster *old = store_cluster(c->view);
+	struct cluster *cluster;
+	const struct node *n;
+	struct store_walk w;
+
+	if (!old || old->feature_level >= level)
+		return 0;
+	store_walk_kind(&w, c->view, KIND_NODE);
+	while ((n = store_walk_next(&w)))
+		if (n->spec.role == ROLE_MANAGER && n->description.feature_level < level)
+			return err_set(e, -EINVAL,
+				       "%s needs a newer version of Shoal than the manager %s has: "
+				       "upgrade all managers first",
+				       what, n->o.id);
+	cluster = object_clone(&old->o);
+	cluster->feature_level = level;
+	changes_update(c->out, &old->o, &cluster->o, c->now_ns);
+	return 0;
+}
+
 int control_cluster_update(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct cluster *old = store_cluster(c->view);

@@ -3,10 +3,9 @@
  */
 #include <string.h>
 
-#include "base/addr.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
-#include "model/ipam.h"
+#include "manager/control/control_subnets.h"
 
 static int control_network_spec_check(const struct network_spec *s, struct err *e)
 {
@@ -29,10 +28,6 @@ static int control_network_spec_check(const struct network_spec *s, struct err *
 		return err_set(e, -ENOSYS, "ingress networks are not implemented");
 	if (s->config_only)
 		return err_set(e, -ENOSYS, "config-only networks are not implemented");
-	if (s->enable_ipv6)
-		return err_set(e, -ENOSYS, "IPv6 in overlay networks is not implemented");
-	if (s->enable_ipv4 && !*s->enable_ipv4)
-		return err_set(e, -ENOSYS, "overlay networks without IPv4 are not implemented");
 	if (strmap_get(&s->options, "encrypted"))
 		return err_set(e, -ENOSYS, "encrypted overlay networks are not implemented");
 	if (str_is_set(s->ipam.driver) && strcmp(s->ipam.driver, "default") != 0)
@@ -41,31 +36,9 @@ static int control_network_spec_check(const struct network_spec *s, struct err *
 	return 0;
 }
 
-static int network_subnet_check(const struct store *view, const struct ipam_pool *pool,
-				struct err *e)
-{
-	struct net_prefix mine, theirs;
-	const struct network *other;
-	struct store_walk w;
-	int rc = ipam_pool_check(pool, e);
-
-	if (rc < 0 || !pool->subnet || net_prefix_parse(pool->subnet, &mine) < 0)
-		return rc;
-	store_walk_kind(&w, view, KIND_NETWORK);
-	while ((other = store_walk_next(&w)))
-		LIST_EACH (p, &other->ipam.config)
-			if (!other->pending_delete && p->subnet &&
-			    net_prefix_parse(p->subnet, &theirs) == 0 &&
-			    net_prefix_overlap(&mine, &theirs))
-				return err_set(
-					e, -EINVAL,
-					"subnet %s overlaps %s of network %s: choose another",
-					pool->subnet, p->subnet, other->spec.name);
-	return 0;
-}
-
 /* One sentence, as the answer has room for one. */
-static void network_spec_warn(const struct network_spec *s, struct strs *warnings)
+static void network_spec_warn(const struct store *view, const struct network_spec *s,
+			      struct strs *warnings)
 {
 	auto_buf text = BUF_INIT(4 * ERR_MSG_MAX);
 
@@ -77,6 +50,7 @@ static void network_spec_warn(const struct network_spec *s, struct strs *warning
 		if (strcmp(s->options.v[i].key, "com.docker.network.driver.mtu") != 0)
 			(void)buf_addf(&text, "%sthe option %.100s has no effect",
 				       text.len ? "; " : "", s->options.v[i].key);
+	control_subnets_warn(view, s, &text);
 	if (text.len)
 		strs_add(warnings, buf_text(&text));
 }
@@ -90,14 +64,16 @@ int control_network_create(struct control *c, const struct control_request *r, s
 	if (!r->network)
 		return err_set(e, -EINVAL, "the network's specification is missing");
 	rc = control_network_spec_check(r->network, e);
-	for (size_t i = 0; rc == 0 && i < r->network->ipam.config.n; i++)
-		rc = r->network->ipam.config.v[i].subnet
-			     ? network_subnet_check(c->view, &r->network->ipam.config.v[i], e)
-			     : 0;
+	if (rc == 0)
+		rc = control_subnets_check(c->view, r->network, e);
 	if (rc < 0)
 		return rc;
 	if (store_named(c->view, KIND_NETWORK, r->network->name))
 		return err_set(e, -EEXIST, "network with name %s already exists", r->network->name);
+	if (r->network->enable_ipv6)
+		rc = control_feature_need(c, FEATURE_NETWORKING, "IPv6 in an overlay network", e);
+	if (rc < 0)
+		return rc;
 	c->new_id(c->new_id_arg, id);
 	n = object_new(KIND_NETWORK, id, c->now_ns);
 	table_copy(&network_spec_table, &n->spec, r->network);
@@ -105,7 +81,7 @@ int control_network_create(struct control *c, const struct control_request *r, s
 	str_set(&n->spec.scope, "swarm");
 	changes_create(c->out, &n->o);
 	str_set(&c->answer->id, id);
-	network_spec_warn(&n->spec, &c->answer->warnings);
+	network_spec_warn(c->view, &n->spec, &c->answer->warnings);
 	return 0;
 }
 

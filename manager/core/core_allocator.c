@@ -61,8 +61,8 @@ void alloc_mark_number(struct core_allocator *c, struct alloc_number **numbers, 
 	mark_add(c, &(struct alloc_mark){.numbers = numbers, .key = key});
 }
 
-bool alloc_address(struct core_allocator *c, struct alloc_network *n, uint8_t family,
-		   char ret[NET_PREFIX_TEXT])
+static bool alloc_address(struct core_allocator *c, struct alloc_network *n, uint8_t family,
+			  char ret[NET_PREFIX_TEXT])
 {
 	for (size_t i = 0; i < n->n_pools; i++) {
 		const struct net_prefix *subnet = addr_pool_subnet(n->pools[i]);
@@ -75,6 +75,38 @@ bool alloc_address(struct core_allocator *c, struct alloc_network *n, uint8_t fa
 		return true;
 	}
 	return false;
+}
+
+static bool addresses_have(const struct strs *addresses, uint8_t family)
+{
+	struct net_prefix p;
+
+	STRS_EACH (text, addresses)
+		if (net_prefix_parse(text, &p) == 0 && p.ip.family == family)
+			return true;
+	return false;
+}
+
+int alloc_addresses(struct core_allocator *c, struct alloc_network *n, const char *name,
+		    struct strs *addresses, struct err *e)
+{
+	bool has[2] = {false, false};
+	char text[NET_PREFIX_TEXT];
+
+	for (size_t i = 0; i < n->n_pools; i++)
+		has[addr_pool_subnet(n->pools[i])->ip.family == AF_INET6] = true;
+	for (int v6 = 0; v6 < 2; v6++) {
+		uint8_t family = v6 ? AF_INET6 : AF_INET;
+		const char *which = v6 ? " for IPv6" : " for IPv4";
+
+		if (!has[v6] || addresses_have(addresses, family))
+			continue;
+		if (!alloc_address(c, n, family, text))
+			return err_set(e, -ENOSPC, "no free address is left in network %s%s", name,
+				       has[!v6] ? which : "");
+		strs_add(addresses, text);
+	}
+	return 0;
 }
 
 void alloc_unmark(struct core_allocator *c, size_t from)
@@ -235,10 +267,10 @@ static void turns_find(struct core *core, const struct store *s)
 	while ((n = store_walk_next(&w)))
 		if (n->vni && (!newest || n->o.created >= newest->o.created))
 			newest = n;
-	if (newest)
+	if (newest) {
 		c->next_vni = newest->vni + 1;
-	if (newest && newest->ipam.config.n && newest->ipam.config.v[0].subnet)
-		(void)net_prefix_parse(newest->ipam.config.v[0].subnet, &c->last_subnet);
+		alloc_network_turn(c, newest);
+	}
 	for (struct alloc_network *net = c->networks; net; net = net->hh.next)
 		for (size_t i = 0; i < net->n_pools; i++)
 			addr_pool_rewind(net->pools[i]);

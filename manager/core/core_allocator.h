@@ -63,8 +63,8 @@ struct core_allocator {
 	struct alloc_number *ports; /* ingress; protocol << 16 | port */
 	uint32_t next_vni;
 	uint32_t next_port[PROTOCOLS];
-	struct net_prefix last_subnet; /* family 0: none yet */
-	char *ingress;                 /* the ingress network's id, NULL where there is none */
+	struct net_prefix last_subnet[2]; /* IPv4, IPv6; family 0: none yet */
+	char *ingress;                    /* the ingress network's id, NULL where there is none */
 
 	struct idset dirty_networks;
 	struct idset dirty_services;
@@ -87,9 +87,12 @@ void alloc_number_take(struct alloc_number **numbers, uint32_t key, const char *
 void alloc_number_drop(struct alloc_number **numbers, uint32_t key, const char *owner);
 void alloc_mark_number(struct core_allocator *c, struct alloc_number **numbers, uint32_t key,
 		       const char *owner);
-/* Takes the next address of the network's pools of the family; false when there is none. */
-bool alloc_address(struct core_allocator *c, struct alloc_network *n, uint8_t family,
-		   char ret[NET_PREFIX_TEXT]);
+/*
+ * Adds to `addresses` (CIDR) the next one of each of the network's families of which there is none
+ * in it yet. -ENOSPC names the network by `name`.
+ */
+int alloc_addresses(struct core_allocator *c, struct alloc_network *n, const char *name,
+		    struct strs *addresses, struct err *e);
 /* Takes back what was marked from `from` on. */
 void alloc_unmark(struct core_allocator *c, size_t from);
 void alloc_block(struct core_allocator *c, const struct core_step *step, const struct object *o,
@@ -106,6 +109,8 @@ struct alloc_network *alloc_network_find(const struct core_allocator *c, const c
 void alloc_network_event(struct core *core, const struct store *s, const struct network *old,
 			 const struct network *cur);
 void alloc_network_free(struct core_allocator *c, struct alloc_network *n);
+/* The turn of subnets goes on after this network's. */
+void alloc_network_turn(struct core_allocator *c, const struct network *net);
 /* The steps return true when they have to look again though they changed nothing. */
 bool alloc_network_step(struct core_allocator *c, struct core_step *step, const char *id);
 /* An address of the network, as a task or a service holds it. */

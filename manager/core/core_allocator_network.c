@@ -8,10 +8,7 @@
 
 #include "base/mem.h"
 #include "manager/core/core_allocator.h"
-
-#define DEFAULT_POOL "10.0.0.0/8"
-#define DEFAULT_SUBNET_SIZE 24
-#define DEFAULT_POOLS_MAX 64
+#include "model/default_pools.h"
 
 struct alloc_network *alloc_network_find(const struct core_allocator *c, const char *id)
 {
@@ -36,6 +33,15 @@ void alloc_network_free(struct core_allocator *c, struct alloc_network *n)
 	free(n);
 }
 
+void alloc_network_turn(struct core_allocator *c, const struct network *net)
+{
+	struct net_prefix subnet;
+
+	LIST_EACH (config, &net->ipam.config)
+		if (net_prefix_parse(config->subnet, &subnet) == 0)
+			c->last_subnet[subnet.ip.family == AF_INET6] = subnet;
+}
+
 /* A network that the store says is allocated. */
 static void alloc_network_add(struct core_allocator *c, const struct network *net)
 {
@@ -51,9 +57,8 @@ static void alloc_network_add(struct core_allocator *c, const struct network *ne
 				n->n_pools++;
 		alloc_number_take(&c->vnis, net->vni, net->o.id);
 		c->next_vni = net->vni + 1;
+		alloc_network_turn(c, net);
 	}
-	if (n->n_pools)
-		c->last_subnet = *addr_pool_subnet(n->pools[0]);
 	HASH_ADD_KEYPTR(hh, c->networks, n->id, strlen(n->id), n);
 }
 
@@ -132,93 +137,108 @@ void alloc_network_hold(struct core_allocator *c, const char *network, const cha
 
 /* Subnets */
 
-/* The cluster's pools into `ret`; returns how many. */
-static size_t pools_of(const struct store *s, struct net_prefix ret[DEFAULT_POOLS_MAX],
-		       uint8_t *ret_len)
-{
-	const struct cluster *cluster = store_cluster(s);
-	size_t n = 0;
+struct alloc_subnets {
+	struct net_prefix *v;
+	size_t n;
+};
 
-	*ret_len = DEFAULT_SUBNET_SIZE;
-	if (cluster && cluster->subnet_size && cluster->subnet_size <= 128)
-		*ret_len = (uint8_t)cluster->subnet_size;
-	for (size_t i = 0; cluster && i < cluster->default_pools.n && n < DEFAULT_POOLS_MAX; i++)
-		n += net_prefix_parse(cluster->default_pools.v[i], &ret[n]) == 0;
-	if (!n)
-		(void)net_prefix_parse(DEFAULT_POOL, &ret[n++]);
-	return n;
+static void alloc_subnets_done(struct alloc_subnets *list)
+{
+	free(list->v);
 }
 
-/* Every subnet that is in use, with those of this step; free with free(). */
-static struct net_prefix *alloc_network_subnets_taken(const struct core_allocator *c, size_t *ret_n)
-{
-	size_t n = 1 + c->n_new_subnets;
-	struct net_prefix *v;
+#define auto_subnets CLEANUP(alloc_subnets_done) struct alloc_subnets
 
-	for (const struct alloc_network *net = c->networks; net; net = net->hh.next)
-		n += net->n_pools;
-	v = xcalloc(n, sizeof *v);
-	n = 0;
+/* Adds every subnet that is in use, with those of this step. */
+static void alloc_subnets_taken(const struct core_allocator *c, struct alloc_subnets *list)
+{
 	for (const struct alloc_network *net = c->networks; net; net = net->hh.next)
 		for (size_t i = 0; i < net->n_pools && !net->removed; i++)
-			v[n++] = *addr_pool_subnet(net->pools[i]);
+			*LIST_ADD(list) = *addr_pool_subnet(net->pools[i]);
 	for (size_t i = 0; i < c->n_new_subnets; i++)
-		v[n++] = c->new_subnets[i];
-	*ret_n = n;
-	return v;
+		*LIST_ADD(list) = c->new_subnets[i];
 }
 
-/* A free subnet of the default pools. Their first one is kept for the ingress network. */
-static int alloc_network_subnet_choose(const struct core_allocator *c, const struct store *s,
-				       bool ingress, struct net_prefix *ret, struct err *e)
+/* Adds the nodes' addresses: containers cannot reach a host that lies in their own subnet. */
+static void alloc_subnets_of_nodes(const struct store *s, struct alloc_subnets *list)
 {
-	struct net_prefix pools[DEFAULT_POOLS_MAX];
-	auto_free struct net_prefix *taken = NULL;
-	const struct net_prefix *after = c->last_subnet.ip.family ? &c->last_subnet : NULL;
-	size_t n_taken, n_pools;
-	uint8_t len;
+	const struct node *n;
+	struct store_walk w;
+	struct net_ip ip;
 
-	n_pools = pools_of(s, pools, &len);
-	taken = alloc_network_subnets_taken(c, &n_taken);
-	if (ingress)
-		after = NULL;
-	else
-		taken[n_taken++] = (struct net_prefix){.ip = net_prefix_subnet(&pools[0]).ip,
-						       .len = MAX_OF(len, pools[0].len)};
-	if (c->n_new_subnets && !ingress)
-		after = &c->new_subnets[c->n_new_subnets - 1];
-	if (!subnet_next(pools, n_pools, len, taken, n_taken, after, ret))
-		return err_set(e, -ENOSPC,
-			       "no free subnet of %u bits is left in the swarm's address pools: "
-			       "remove networks that are not needed, or give this one a subnet",
-			       len);
-	return 0;
+	store_walk_kind(&w, s, KIND_NODE);
+	while ((n = store_walk_next(&w))) {
+		const char *addresses[] = {n->status.addr, n->data_addr};
+
+		for (size_t i = 0; i < ARRAY_LEN(addresses); i++)
+			if (net_ip_parse(addresses[i], &ip) == 0)
+				*LIST_ADD(list) = (struct net_prefix){
+					ip, (uint8_t)(8 * net_ip_size(ip.family))};
+	}
+}
+
+/* The subnet of this family that was given out last; NULL: none. */
+static const struct net_prefix *alloc_subnet_last(const struct core_allocator *c, uint8_t family)
+{
+	const struct net_prefix *last = &c->last_subnet[family == AF_INET6];
+
+	for (size_t i = 0; i < c->n_new_subnets; i++)
+		if (c->new_subnets[i].ip.family == family)
+			last = &c->new_subnets[i];
+	return last->ip.family ? last : NULL;
+}
+
+/*
+ * A free subnet of the default pools. Their first one, which is an ingress network's in Swarm, and
+ * those in which nodes lie are given out only when no other is left.
+ */
+static int alloc_network_subnet_choose(const struct core_allocator *c, const struct store *s,
+				       bool ingress, uint8_t family, struct net_prefix *ret,
+				       struct err *e)
+{
+	const struct net_prefix *after = ingress ? NULL : alloc_subnet_last(c, family);
+	auto_subnets shunned = {0}, taken = {0};
+	struct default_pools pools;
+
+	default_pools_of(store_cluster(s), family, &pools);
+	alloc_subnets_taken(c, &shunned);
+	alloc_subnets_of_nodes(s, &shunned);
+	if (!ingress)
+		*LIST_ADD(&shunned) = (struct net_prefix){pools.v[0].ip, pools.len};
+	if (subnet_next(pools.v, pools.n, pools.len, shunned.v, shunned.n, after, ret))
+		return 0;
+	alloc_subnets_taken(c, &taken);
+	if (subnet_next(pools.v, pools.n, pools.len, taken.v, taken.n, after, ret))
+		return 0;
+	return err_set(e, -ENOSPC,
+		       "no free subnet of %u bits is left in the swarm's address pools: "
+		       "remove networks that are not needed, or give this one a subnet",
+		       pools.len);
 }
 
 static int alloc_network_subnet_check(const struct core_allocator *c,
 				      const struct ipam_pool *config, struct net_prefix *ret,
 				      struct err *e)
 {
-	auto_free struct net_prefix *taken = NULL;
+	auto_subnets taken = {0};
 	char text[NET_PREFIX_TEXT];
-	size_t n;
 	int rc = ipam_pool_check(config, e);
 
 	if (rc < 0)
 		return rc;
 	(void)net_prefix_parse(config->subnet, ret);
 	*ret = net_prefix_subnet(ret);
-	taken = alloc_network_subnets_taken(c, &n);
-	for (size_t i = 0; i < n; i++)
-		if (net_prefix_overlap(&taken[i], ret))
+	alloc_subnets_taken(c, &taken);
+	LIST_EACH (other, &taken)
+		if (net_prefix_overlap(other, ret))
 			return err_set(e, -EEXIST, "subnet %s overlaps with %s of another network",
-				       config->subnet, net_prefix_format(&taken[i], text));
+				       config->subnet, net_prefix_format(other, text));
 	return 0;
 }
 
 /* Fills in one pool's subnet and gateway. */
 static int pool_fill(struct core_allocator *c, const struct store *s, const struct network *net,
-		     struct ipam_pool *config, struct err *e)
+		     uint8_t family, struct ipam_pool *config, struct err *e)
 {
 	struct net_prefix subnet, gateway;
 	char text[NET_PREFIX_TEXT];
@@ -228,7 +248,7 @@ static int pool_fill(struct core_allocator *c, const struct store *s, const stru
 	if (str_is_set(config->subnet)) {
 		rc = alloc_network_subnet_check(c, config, &subnet, e);
 	} else {
-		rc = alloc_network_subnet_choose(c, s, net->spec.ingress, &subnet, e);
+		rc = alloc_network_subnet_choose(c, s, net->spec.ingress, family, &subnet, e);
 		if (rc == 0)
 			str_set(&config->subnet, net_prefix_format(&subnet, text));
 	}
@@ -259,44 +279,43 @@ static int vni_next(struct core_allocator *c, uint32_t *ret, struct err *e)
 	return err_set(e, -ENOSPC, "no VXLAN id is left");
 }
 
-/* Without IPv6 a subnet of it is only kept in the specification, as docker has it. */
-static void ip6_leave_out(struct network *net)
+/*
+ * The subnets of one family: those that were asked for, or else one. Those of a family that is off
+ * are only kept in the specification, as docker has it.
+ */
+static int alloc_family_fill(struct core_allocator *c, const struct store *s, struct network *net,
+			     uint8_t family, struct err *e)
 {
-	size_t n = 0;
+	size_t from = net->ipam.config.n;
+	int rc = 0;
 
-	for (size_t i = 0; i < net->ipam.config.n; i++) {
-		struct ipam_pool *config = &net->ipam.config.v[i];
-		struct net_prefix subnet;
-
-		if (!net->spec.enable_ipv6 && config->subnet &&
-		    net_prefix_parse(config->subnet, &subnet) == 0 && subnet.ip.family == AF_INET6)
-			table_done(&ipam_pool_table, config);
-		else
-			net->ipam.config.v[n++] = *config;
-	}
-	net->ipam.config.n = n;
+	if (!network_spec_has_family(&net->spec, family))
+		return 0;
+	LIST_EACH (config, &net->spec.ipam.config)
+		if (ipam_pool_family(config, &net->spec) == family)
+			table_copy(&ipam_pool_table, LIST_ADD(&net->ipam.config), config);
+	if (net->ipam.config.n == from)
+		(void)LIST_ADD(&net->ipam.config);
+	for (size_t i = from; rc == 0 && i < net->ipam.config.n; i++)
+		rc = pool_fill(c, s, net, family, &net->ipam.config.v[i], e);
+	return rc;
 }
 
 static int alloc_network_fill(struct core_allocator *c, const struct store *s, struct network *net,
 			      struct err *e)
 {
+	const struct ipam bare = {.driver = net->spec.ipam.driver,
+				  .options = net->spec.ipam.options};
 	int rc = vni_next(c, &net->vni, e);
 
 	if (rc < 0)
 		return rc;
 	table_done(&ipam_table, &net->ipam);
-	table_copy(&ipam_table, &net->ipam, &net->spec.ipam);
+	table_copy(&ipam_table, &net->ipam, &bare);
 	if (!str_is_set(net->ipam.driver))
 		str_set(&net->ipam.driver, "default");
-	ip6_leave_out(net);
-	if (!net->ipam.config.n)
-		(void)LIST_ADD(&net->ipam.config);
-	LIST_EACH (config, &net->ipam.config) {
-		rc = pool_fill(c, s, net, config, e);
-		if (rc < 0)
-			return rc;
-	}
-	return 0;
+	rc = alloc_family_fill(c, s, net, AF_INET, e);
+	return rc < 0 ? rc : alloc_family_fill(c, s, net, AF_INET6, e);
 }
 
 bool alloc_network_step(struct core_allocator *c, struct core_step *step, const char *id)
@@ -319,7 +338,8 @@ bool alloc_network_step(struct core_allocator *c, struct core_step *step, const 
 	alloc_mark_number(c, &c->vnis, net->vni, id);
 	c->next_vni = net->vni + 1;
 	changes_update(step->out, &old->o, &net->o, step->now_ns);
-	core_say(step, &old->o, "gets the VXLAN id %" PRIu32 " and the subnet %s", net->vni,
-		 str_or_empty(net->ipam.config.v[0].subnet));
+	LIST_EACH (config, &net->ipam.config)
+		core_say(step, &old->o, "gets the VXLAN id %" PRIu32 " and the subnet %s", net->vni,
+			 config->subnet);
 	return false;
 }

@@ -1,11 +1,11 @@
 /*
- * Services: a virtual address in each of their overlays, and published ports. See core_allocator.h.
+ * Services: a virtual address of each family in each of their overlays, and published ports. See
+ * core_allocator.h.
  */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "manager/core/core_allocator.h"
 
@@ -71,31 +71,31 @@ void alloc_service_event(struct core *core, const struct store *s, const struct 
 		alloc_unblock(c, old->o.id);
 }
 
-/* The one it has in this network already, or a new one. */
+/* Those it has in this network already, or new ones. */
 static int vip_add(struct core_allocator *c, const struct store *s, const struct service *old,
 		   const char *network, struct endpoint *ret, struct err *e)
 {
 	struct alloc_network *n = alloc_network_find(c, network);
-	char text[NET_PREFIX_TEXT];
-	struct virtual_ip *vip;
-	const char *address = NULL;
+	struct strs addresses = {0};
+	int rc;
 
 	if (!n || !store_network(s, network))
 		return alloc_network_missing(c, s, network, e);
 	if (!n->vni)
 		return 0;
 	LIST_EACH (had, &old->endpoint.vips)
-		if (had->network && strcmp(had->network, network) == 0)
-			address = had->address;
-	if (!address && alloc_address(c, n, AF_INET, text))
-		address = text;
-	if (!address)
-		return err_set(e, -ENOSPC, "no free address is left in network %s",
-			       store_network(s, network)->spec.name);
-	vip = LIST_ADD(&ret->vips);
-	vip->network = xstrdup(network);
-	vip->address = xstrdup(address);
-	return 0;
+		if (had->address && had->network && strcmp(had->network, network) == 0 &&
+		    !strs_has(&addresses, had->address))
+			strs_add(&addresses, had->address);
+	rc = alloc_addresses(c, n, store_network(s, network)->spec.name, &addresses, e);
+	STRS_EACH (address, &addresses) {
+		struct virtual_ip *vip = LIST_ADD(&ret->vips);
+
+		vip->network = xstrdup(network);
+		vip->address = xstrdup(address);
+	}
+	strs_done(&addresses);
+	return rc;
 }
 
 static int vips_fill(struct core_allocator *c, const struct store *s, const struct service *old,

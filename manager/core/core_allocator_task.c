@@ -1,9 +1,9 @@
 /*
- * Tasks: one address in each network, then NEW becomes PENDING. See core_allocator.h.
+ * Tasks: one address of each family in each network, then NEW becomes PENDING. See
+ * core_allocator.h.
  */
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "manager/core/core_allocator.h"
 
@@ -50,9 +50,7 @@ static int attachment_add(struct core_allocator *c, const struct store *s, struc
 {
 	struct alloc_network *n = alloc_network_find(c, id);
 	const struct network *net = store_network(s, id);
-	char text[NET_PREFIX_TEXT];
 	struct attachment *a;
-	bool any = false;
 
 	if (!net)
 		return err_set(e, -ENOENT, "network %s was removed", id);
@@ -64,15 +62,7 @@ static int attachment_add(struct core_allocator *c, const struct store *s, struc
 		strs_add(&a->aliases, aliases->v[i]);
 	if (!n->vni)
 		return 0;
-	for (int v6 = 0; v6 < 2; v6++) {
-		if (!alloc_address(c, n, v6 ? AF_INET6 : AF_INET, text))
-			continue;
-		strs_add(&a->addresses, text);
-		any = true;
-	}
-	if (!any)
-		return err_set(e, -ENOSPC, "no free address is left in network %s", net->spec.name);
-	return 0;
+	return alloc_addresses(c, n, net->spec.name, &a->addresses, e);
 }
 
 static int networks_fill(struct core_allocator *c, const struct store *s, struct task *t,

@@ -52,7 +52,7 @@ def preload(folder, source):
 class FaultCluster(Cluster):
     """A cluster whose daemons can be started with a library under them."""
 
-    def __init__(self, managers, workers, *flags, formed=True):
+    def __init__(self, managers, workers, *flags, **options):
         self.preloads = Path(tempfile.mkdtemp(prefix="shoal-preload-", dir="/var/tmp"))
         wrapper = self.preloads / "shoald"
         # A host is known by its name; the wrapper's process becomes the daemon's.
@@ -63,7 +63,7 @@ class FaultCluster(Cluster):
             f'exec "{BIN}/shoald" "$@"\n'
         )
         wrapper.chmod(0o755)
-        super().__init__(managers, workers, *flags, shoald=wrapper, formed=formed)
+        super().__init__(managers, workers, *flags, shoald=wrapper, **options)
 
     def down(self):
         super().down()

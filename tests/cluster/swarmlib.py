@@ -42,10 +42,10 @@ class Connection(http.client.HTTPConnection):
 
 
 class Cluster:
-    def __init__(self, managers, workers, *flags, shoald=BIN / "shoald", formed=True):
+    def __init__(self, managers, workers, *flags, shoald=BIN / "shoald", formed=True, family="ipv4"):
         self.base = Path(tempfile.mkdtemp(prefix="shoal-cluster-", dir="/var/tmp"))
         self.dir = self.base / "c"
-        argv = ["up", "--managers", str(managers), "--workers", str(workers)]
+        argv = ["up", "--managers", str(managers), "--workers", str(workers), "--family", family]
         argv += ["--shoald", str(shoald)] + [f"--flag={f}" for f in flags]
         argv += [] if formed else ["--no-swarm"]
         self.managers = [f"m{i + 1}" for i in range(managers)]

@@ -226,7 +226,7 @@ NETWORKS = [
         "other has no effect",
     ),
     ({"ConfigFrom": {"Network": "x"}}, 501, "ConfigFrom"),
-    ({"EnableIPv4": False}, 501, "without IPv4"),
+    ({"EnableIPv4": False}, 400, "IPv4 or IPv6 must be enabled"),
 ]
 
 

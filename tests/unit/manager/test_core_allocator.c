@@ -57,12 +57,14 @@ static void pools_of_the_cluster_and_their_end(void **state)
 	network_add(c, "a", NULL);
 	network_add(c, "b", NULL);
 	network_add(c, "c", NULL);
+	network_add(c, "cc", NULL);
 	network_add(c, "d", NULL);
 	service_attach(s, "d");
 	service_add(c, s);
 	(void)cores_settle(c);
 	assert_string_equal(net(c, "a")->ipam.config.v[0].subnet, "172.30.0.64/26");
 	assert_string_equal(net(c, "c")->ipam.config.v[0].subnet, "172.30.0.192/26");
+	assert_string_equal(net(c, "cc")->ipam.config.v[0].subnet, "172.30.0.0/26");
 	assert_int_equal(net(c, "d")->vni, 0);
 	assert_int_equal(task_in(c, "web", 1)->status.state, TASK_NEW);
 	assert_non_null(strstr(task_in(c, "web", 1)->status.err, "no free subnet"));

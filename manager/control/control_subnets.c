@@ -1,0 +1,146 @@
+/*
+ * See control_subnets.h.
+ */
+#include "manager/control/control_subnets.h"
+
+#include <stdlib.h>
+
+#include "base/addr.h"
+#include "model/ipam.h"
+
+#define SUBNETS_MTU_OPTION "com.docker.network.driver.mtu"
+
+static int subnets_mtu_check(const struct network_spec *s, struct err *e)
+{
+	const char *text = strmap_get(&s->options, SUBNETS_MTU_OPTION);
+	unsigned long least = s->enable_ipv6 ? 1280 : 68, mtu; /* RFC 8200, RFC 791 */
+	char *end;
+
+	if (!text)
+		return 0;
+	mtu = strtoul(text, &end, 10);
+	if (*end || (mtu && mtu < least) || mtu > UINT16_MAX)
+		return err_set(e, -EINVAL,
+			       "invalid " SUBNETS_MTU_OPTION " \"%.20s\": a network with %s needs "
+			       "%lu to %d bytes",
+			       text, s->enable_ipv6 ? "IPv6" : "IPv4", least, UINT16_MAX);
+	return 0;
+}
+
+static int subnet_room_check(const struct ipam_pool *config, struct err *e)
+{
+	struct addr_pool *pool;
+	struct net_ip first;
+	bool room;
+	int rc = addr_pool_of(&pool, config, NULL, e);
+
+	if (rc < 0)
+		return rc;
+	room = addr_pool_next(pool, &first);
+	addr_pool_free(pool);
+	if (!room)
+		return err_set(e, -EINVAL,
+			       "subnet %s has no address left for a container: give a larger "
+			       "subnet or range",
+			       config->subnet);
+	return 0;
+}
+
+/* False: it is still to be chosen, or of a family that the network does not have. */
+static bool subnet_in_effect(const struct network_spec *s, const struct ipam_pool *config,
+			     struct net_prefix *ret)
+{
+	return net_prefix_parse(config->subnet, ret) == 0 &&
+	       network_spec_has_family(s, ret->ip.family);
+}
+
+/* Against the subnets `ipam` of the network `of`, which may be its own. */
+static int subnet_apart_check(const struct ipam_pool *config, const struct net_prefix *mine,
+			      const struct network_spec *of, const struct ipam *ipam, struct err *e)
+{
+	struct net_prefix theirs;
+
+	LIST_EACH (p, &ipam->config)
+		if (p != config && subnet_in_effect(of, p, &theirs) &&
+		    net_prefix_overlap(mine, &theirs))
+			return err_set(e, -EINVAL,
+				       "subnet %s overlaps %s of network %s: choose another",
+				       config->subnet, p->subnet, of->name);
+	return 0;
+}
+
+static int subnet_named_check(const struct store *view, const struct network_spec *s,
+			      const struct ipam_pool *config, struct err *e)
+{
+	const struct network *other;
+	struct net_prefix mine;
+	struct store_walk w;
+	int rc;
+
+	if (!subnet_in_effect(s, config, &mine))
+		return ipam_pool_check(config, e);
+	rc = subnet_room_check(config, e);
+	if (rc == 0)
+		rc = subnet_apart_check(config, &mine, s, &s->ipam, e);
+	store_walk_kind(&w, view, KIND_NETWORK);
+	while (rc == 0 && (other = store_walk_next(&w)))
+		if (!other->pending_delete)
+			rc = subnet_apart_check(config, &mine, &other->spec,
+						other->vni ? &other->ipam : &other->spec.ipam, e);
+	return rc;
+}
+
+static int subnets_families_check(const struct network_spec *s, struct err *e)
+{
+	size_t n6 = 0;
+
+	if (!s->enable_ipv6 && !network_spec_has_family(s, AF_INET))
+		return err_set(e, -EINVAL, "IPv4 or IPv6 must be enabled");
+	LIST_EACH (config, &s->ipam.config)
+		n6 += ipam_pool_family(config, s) == AF_INET6;
+	/* Without IPv4 a MAC is made of an address's last bytes, which differ within one pool. */
+	if (s->enable_ipv6 && n6 > 1)
+		return err_set(e, -EINVAL,
+			       "an overlay network has one IPv6 subnet, not %zu: leave the others "
+			       "out",
+			       n6);
+	return 0;
+}
+
+int control_subnets_check(const struct store *view, const struct network_spec *s, struct err *e)
+{
+	int rc = subnets_families_check(s, e);
+
+	if (rc == 0)
+		rc = subnets_mtu_check(s, e);
+	LIST_EACH (config, &s->ipam.config)
+		if (rc == 0 && config->subnet)
+			rc = subnet_named_check(view, s, config, e);
+	return rc;
+}
+
+void control_subnets_warn(const struct store *view, const struct network_spec *s, struct buf *text)
+{
+	struct net_prefix subnet;
+	const struct node *n;
+	struct store_walk w;
+	struct net_ip ip;
+
+	LIST_EACH (config, &s->ipam.config) {
+		if (!subnet_in_effect(s, config, &subnet))
+			continue;
+		store_walk_kind(&w, view, KIND_NODE);
+		while ((n = store_walk_next(&w))) {
+			if (net_ip_parse(n->data_addr, &ip) < 0 ||
+			    !net_prefix_contains(&subnet, &ip))
+				continue;
+			(void)buf_addf(
+				text,
+				"%ssubnet %s holds the address %s of node %.100s, which this "
+				"network's containers will not reach: choose another subnet",
+				text->len ? "; " : "", config->subnet, n->data_addr,
+				str_or_empty(n->description.hostname));
+			return;
+		}
+	}
+}

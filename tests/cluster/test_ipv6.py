@@ -1,0 +1,159 @@
+"""
+IPv6 in a swarm: overlays with both families and with IPv6 alone, on hosts that have no IPv4 and whose swarm was formed
+with the clients' defaults; pools; and what is said of addresses that cannot work.
+"""
+
+import ipaddress
+import re
+
+import pytest
+from swarmlib import BIN, IMAGE, Refused
+from waiting import wait_for
+
+HOSTS = {"m1": "fd00:200::1:0:1", "m2": "fd00:200::1:0:2", "w1": "fd00:200::1:1:1"}
+SHOAL = str(BIN / "shoal")
+MTU = "com.docker.network.driver.mtu"
+# /name is the task's host name, /big is many packets, and /cgi-bin/peer is the client's address.
+WEB = ["sh", "-c", """cd /var/www; hostname >name; head -c 300000 /dev/zero >big; mkdir cgi-bin
+printf '#!/bin/sh\\necho; echo $REMOTE_ADDR\\n' >cgi-bin/peer; chmod +x cgi-bin/peer; exec httpd -f"""]
+
+
+def join(cluster, node, role, *flags):
+    """With the command that the manager prints."""
+    told = re.search(r"swarm join .*", cluster.inside("m1", SHOAL, "swarm", "join-token", role))[0]
+    cluster.inside(node, "docker", *told.split(), *flags)
+    wait_for(f"{node} is ready", lambda: cluster.node_state("m1", node) == "ready")
+
+
+@pytest.fixture(scope="module", name="swarm")
+def fixture_swarm(make_shared_cluster):
+    cluster = make_shared_cluster(2, 1, formed=False, family="ipv6")
+    cluster.inside("m1", "docker", "swarm", "init")
+    join(cluster, "m2", "manager")
+    join(cluster, "w1", "worker")
+    return cluster
+
+
+def network(swarm, name, *subnets, **spec):
+    config = [s if isinstance(s, dict) else {"Subnet": s} for s in subnets]
+    body = {"Name": name, "Driver": "overlay", "IPAM": {"Config": config}, **spec}
+    return swarm.ask("m1", "POST", "/networks/create", body)
+
+
+def subnets_of(swarm, name):
+    config = wait_for("subnets", lambda: swarm.get("m1", f"/networks/{name}")["IPAM"]["Config"])
+    return [ipaddress.ip_network(c["Subnet"]) for c in config]
+
+
+def addresses(task):
+    return [ipaddress.ip_interface(a).ip for a in task["NetworksAttachments"][0]["Addresses"]]
+
+
+def url(ip, path, port=80):
+    return f"http://[{ip}]:{port}/{path}" if ":" in str(ip) else f"http://{ip}:{port}/{path}"
+
+
+def fetch(swarm, task, where):
+    return wait_for(where, lambda: swarm.exec_in(task, "timeout", "5", "wget", "-qO-", where).stdout.strip())
+
+
+def asked(swarm, task, kind, name):
+    said = swarm.exec_in(task, "nslookup", f"-type={kind}", name).stdout.partition("Name:")[2]
+    return {ipaddress.ip_address(a) for a in re.findall(r"Address: (\S+)", said)}
+
+
+def web(swarm, name, replicas):
+    """In the network of that name, each task on another node."""
+    service = swarm.service("m1", name, replicas, WEB, [name], Placement={"MaxReplicas": 1})
+    return swarm.wait_running("m1", service, replicas, 60)
+
+
+def wait_error(swarm, service, text):
+    def errors():
+        return [t["Status"].get("Err", "") for t in swarm.tasks("m1", service, running=False)]
+
+    wait_for(text, lambda: any(text in e for e in errors()), show=errors)
+
+
+def test_hosts_without_ipv4_form_a_swarm(swarm):
+    nodes = {n["Description"]["Hostname"]: n for n in swarm.get("m1", "/nodes")}
+    assert {name: n["Status"]["Addr"] for name, n in nodes.items()} == HOSTS
+    assert nodes["m2"]["ManagerStatus"]["Addr"] == f"[{HOSTS['m2']}]:2377"
+    wait_for("m2 writes", lambda: swarm.ask("m2", "POST", "/configs/create", {"Name": "c", "Data": "eA=="}))
+
+
+@pytest.mark.parametrize("name, versions", [("dual", [4, 6]), ("six", [6])])
+def test_tasks_find_and_reach_each_other(swarm, name, versions):
+    network(swarm, name, EnableIPv6=True, EnableIPv4=4 in versions)
+    subnets = subnets_of(swarm, name)
+    assert [s.version for s in subnets] == versions
+    assert subnets[-1].prefixlen == 64 and subnets[-1].subnet_of(ipaddress.ip_network("fd00::/8"))
+    near, far = web(swarm, name, 2)
+    vips = [ipaddress.ip_interface(v["Addr"]) for v in swarm.get("m1", f"/services/{name}")["Endpoint"]["VirtualIPs"]]
+    assert [v.network for v in vips] == subnets
+    assert [ip.version for ip in addresses(far)] == versions
+    for own, ip in zip(addresses(near), addresses(far)):
+        kind = "A" if ip.version == 4 else "AAAA"
+        wait_for(kind, lambda k=kind, want={own, ip}: asked(swarm, near, k, f"tasks.{name}") == want)
+        assert f"{far['ID']}.{name}" in swarm.exec_in(near, "nslookup", str(ip)).stdout
+        assert len(fetch(swarm, near, url(ip, "big"))) == 300000
+    assert bool(asked(swarm, near, "A", name)) == (4 in versions)
+
+
+def test_a_stack_asks_for_families(swarm):
+    file = swarm.base / "stack.yml"
+    file.write_text(f"services: {{a: {{image: '{IMAGE}', networks: [n]}}}}\n"
+                    "networks: {n: {enable_ipv4: false, enable_ipv6: true, ipam: {config: [subnet: 'fd00:5::/64']}}}\n")
+    swarm.inside("m1", SHOAL, "stack", "deploy", "--resolve-image", "never", "-c", str(file), "s")
+    (task,) = swarm.wait_running("m1", "s_a", 1)
+    assert [str(ip) for ip in addresses(task)] == ["fd00:5::3"]
+
+
+def test_a_family_without_addresses_is_told(swarm):
+    """The gateway and the service leave one address of IPv6."""
+    network(swarm, "tiny", "fd00:6::/126", EnableIPv6=True)
+    swarm.service("m1", "tiny", 2, networks=["tiny"])
+    wait_error(swarm, "tiny", "no free address is left in network tiny for IPv6")
+    (task,) = swarm.wait_running("m1", "tiny", 1)
+    assert len(addresses(task)) == 2
+
+
+def test_networks_that_cannot_work_are_refused(swarm):
+    network(swarm, "there", "fd00:7::/64", EnableIPv6=True)
+    for subnets, options, text in [
+        (["fd00:7::/48"], {}, "overlaps fd00:7::/64 of network there"),
+        (["10.7.0.0/16", "10.7.1.0/24"], {}, "overlaps 10.7.1.0/24 of network bad"),
+        (["fd00:8::/64", "fd00:9::/64"], {}, "one IPv6 subnet"),
+        (["fd00:8::/128"], {}, "no address left"),
+        ([{"Subnet": "10.7.0.0/24", "IPRange": "10.7.0.0/31"}], {}, "no address left"),
+        ([], {MTU: "1279"}, "with IPv6 needs 1280 to 65535"),
+        ([], {MTU: "65536"}, "65535"),
+        ([], {MTU: "large"}, "65535"),
+    ]:
+        with pytest.raises(Refused, match=f"400: .*{text}"):
+            network(swarm, "bad", *subnets, EnableIPv6=True, Options=options)
+    network(swarm, "least", EnableIPv6=True, Options={MTU: "1280"})
+
+
+def test_pools_and_hosts_with_both_families(make_cluster):
+    swarm = make_cluster(1, 2, formed=False, family="both")
+    most = 64  # LIMIT_DEFAULT_POOLS
+    pools = ["10.199.255.0/24", "10.200.0.0/22", "fd00:aa::/56"] + [f"10.{i}.0.0/16" for i in range(most - 3)]
+    for bad, text in [(["fd00::/80"], "no room for a /64"), (["10.1.0.0/25"], "no room for a /24"),
+                      (["10.1.0.0"], "invalid"), (pools + ["10.99.0.0/16"], f"more than {most}")]:
+        with pytest.raises(Refused, match=f"400: .*{text}"):
+            swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377", "DefaultAddrPool": bad})
+    swarm.inside("m1", "docker", "swarm", "init", "--listen-addr", "[::]:2377",
+                 *(f"--default-addr-pool={p}" for p in pools))
+    join(swarm, "w1", "worker", "--data-path-addr", HOSTS["w1"])
+    join(swarm, "w2", "worker")
+    status = swarm.get("m1", "/nodes/w1")["Status"]
+    assert status["Addr"] == "10.200.1.1" and "--data-path-addr of the same family" in status["Message"]
+    assert not swarm.get("m1", "/nodes/w2")["Status"].get("Message")
+
+    network(swarm, "n", EnableIPv6=True)
+    assert [str(s) for s in subnets_of(swarm, "n")] == ["10.200.2.0/24", "fd00:aa:0:1::/64"], "no node lies in them"
+    tasks = {swarm.node_name(t["NodeID"]): t for t in web(swarm, "n", 3)}
+    for ip in addresses(tasks["w2"]):
+        fetch(swarm, tasks["m1"], url(ip, "name"))
+    assert "holds the address 10.200.0.1 of node m1" in network(swarm, "over", "10.200.0.0/24")["Warning"]
