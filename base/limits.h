@@ -140,7 +140,10 @@
 #define LIMIT_RESOLV_CONF (64u << 10)   /* bytes of a resolv.conf, hosts or hostname file */
 #define LIMIT_NETWORK_NAME 128          /* characters of the name of a network of one host */
 #define LIMIT_NETWORKS 4096             /* networks of one host */
-#define LIMIT_HOST_SUBNETS 16384        /* routes of a host that subnets are kept away from */
+#define LIMIT_PORT_USER_STEPS 200000    /* sockets and descriptors read to name who has a port */
+#define LIMIT_BRIDGE_TRUSTED 8          /* interfaces of the host that one bridge trusts */
+#define LIMIT_PORT_TRIES 16      /* free ports of IPv4 tried until one is free over IPv6 too */
+#define LIMIT_HOST_SUBNETS 16384 /* routes of a host that subnets are kept away from */
 
 /* Images */
 #define LIMIT_IMAGE_REF 1024          /* characters of a reference as a user writes it */

@@ -28,6 +28,8 @@ static int check(const struct net_host *h, const struct net_bridge *b, struct er
 	if (rc < 0)
 		return rc;
 	rc = link_name_check(b->name, e);
+	for (unsigned i = 0; rc == 0 && i < b->access.trusted_count; i++)
+		rc = link_name_check(b->access.trusted[i], e);
 	if (rc < 0)
 		return rc;
 	if (b->ip4.ip.family != 0 && (b->ip4.ip.family != AF_INET || b->ip4.len > 32))
@@ -95,20 +97,27 @@ static int make_device(const struct net_host *h, const struct net_bridge *b, int
 
 static int set_addresses(const struct net_bridge *b, int nl, int index, struct err *e)
 {
+	const struct net_bridge_access *a = &b->access;
+	const struct net_prefix none = {0};
+	const struct net_prefix *ip4 =
+		a->inhibit_ip4 || a->mode[0] == NET_GATEWAY_ISOLATED ? &none : &b->ip4;
+	const struct net_prefix *ip6 = a->mode[1] == NET_GATEWAY_ISOLATED ? &none : &b->ip6;
 	auto_batch batch;
-	int rc = link_addr_only(nl, index, AF_INET, &b->ip4, e);
+	int rc = link_ip6_set(b->name, ip6->ip.family != 0, e);
 
 	nl_batch_init(&batch);
 	if (rc == 0)
-		rc = link_addr_only(nl, index, AF_INET6, &b->ip6, e);
+		rc = link_addr_only(nl, index, AF_INET, ip4, e);
+	if (rc == 0)
+		rc = link_addr_only(nl, index, AF_INET6, ip6, e);
 	if (rc < 0)
 		return rc;
 	link_set_begin(&batch, "bring up a bridge", index, b->name, IFF_UP);
 	nl_end(&batch);
-	if (b->ip4.ip.family != 0)
-		link_addr_add(&batch, index, &b->ip4);
-	if (b->ip6.ip.family != 0)
-		link_addr_add(&batch, index, &b->ip6);
+	if (ip4->ip.family != 0)
+		link_addr_add(&batch, index, ip4);
+	if (ip6->ip.family != 0)
+		link_addr_add(&batch, index, ip6);
 	return nl_send(nl, &batch, e);
 }
 
@@ -126,6 +135,9 @@ static int keep_host_routes(struct err *e)
 	while (dir != NULL && rc == 0 && (d = readdir(dir)) != NULL) {
 		if (d->d_name[0] == '.' || strcmp(d->d_name, "all") == 0)
 			continue;
+		snprintf(path, sizeof(path), "ipv6/conf/%s/forwarding", d->d_name);
+		if (sysctl_read(path) != 0) /* it ignores them already */
+			continue;
 		snprintf(path, sizeof(path), "ipv6/conf/%s/accept_ra", d->d_name);
 		if (sysctl_read(path) == 1)
 			rc = sysctl_write(path, "2", e);
@@ -137,24 +149,19 @@ static int keep_host_routes(struct err *e)
 	return rc;
 }
 
-static int forward_on(const struct net_host *h, const struct net_bridge *b, struct err *e)
+int net_forward_on(const struct net_host *h, uint8_t family, struct err *e)
 {
+	const char *key = family == AF_INET ? "ipv4/ip_forward" : "ipv6/conf/all/forwarding";
 	int rc = 0;
 
-	if (b->ip4.ip.family != 0 && sysctl_read("ipv4/ip_forward") == 0) {
-		if (h->forward_guard)
-			rc = nft_guard_add(h, e);
-		if (rc == 0)
-			rc = sysctl_write("ipv4/ip_forward", "1", e);
-	}
-	if (rc == 0 && b->ip6.ip.family != 0 && sysctl_read("ipv6/conf/all/forwarding") == 0) {
-		if (h->forward_guard)
-			rc = nft_guard_add(h, e);
-		if (rc == 0)
-			rc = keep_host_routes(e);
-		if (rc == 0)
-			rc = sysctl_write("ipv6/conf/all/forwarding", "1", e);
-	}
+	if (sysctl_read(key) != 0)
+		return 0;
+	if (h->forward_guard)
+		rc = nft_guard_add(h, family, e);
+	if (rc == 0 && family == AF_INET6)
+		rc = keep_host_routes(e);
+	if (rc == 0)
+		rc = sysctl_write(key, "1", e);
 	return rc == -ENOENT ? err_set(e, rc, "this kernel cannot forward between networks") : rc;
 }
 
@@ -176,11 +183,11 @@ int net_bridge_create(const struct net_host *h, const struct net_bridge *b, stru
 	if (rc == 0)
 		rc = make_device(h, b, nl, &l, e);
 	if (rc == 0)
-		rc = link_ip6_set(b->name, b->ip6.ip.family != 0, e);
-	if (rc == 0)
 		rc = set_addresses(b, nl, l.index, e);
-	if (rc == 0 && !b->internal)
-		rc = forward_on(h, b, e);
+	if (rc == 0 && !b->internal && b->ip4.ip.family != 0)
+		rc = net_forward_on(h, AF_INET, e);
+	if (rc == 0 && !b->internal && b->ip6.ip.family != 0)
+		rc = net_forward_on(h, AF_INET6, e);
 	return rc < 0 ? err_wrap(e, "cannot make the network's bridge %s", b->name) : 0;
 }
 

@@ -5,8 +5,26 @@
  */
 #pragma once
 
+#include "base/limits.h"
 #include "net/addr.h"
 #include "net/host.h"
+
+/* How one address family of a bridge is connected with the world outside the host. */
+enum net_gateway_mode {
+	NET_GATEWAY_NAT,         /* by the host's address; only published ports are open */
+	NET_GATEWAY_UNPROTECTED, /* the same, and all ports are open to who has a route */
+	NET_GATEWAY_ROUTED,      /* nothing is translated; published ports are open, and ICMP */
+	NET_GATEWAY_ISOLATED,    /* of an internal network: the host has no address in it */
+};
+
+struct net_bridge_access {
+	enum net_gateway_mode mode[2]; /* IPv4, IPv6 */
+	struct net_ip source[2]; /* what leaves gets this address; family 0: its interface's */
+	bool inhibit_ip4;        /* another machine has the IPv4 gateway's address */
+	/* From these interfaces published ports are open at the containers' own addresses. */
+	char trusted[LIMIT_BRIDGE_TRUSTED][NET_IFNAME_MAX];
+	unsigned trusted_count;
+};
 
 struct net_bridge {
 	const char *id;        /* the network's id */
@@ -17,6 +35,7 @@ struct net_bridge {
 	bool internal;         /* nothing is forwarded in or out, no NAT */
 	bool icc;              /* containers of this network may talk to each other over it */
 	bool masquerade;       /* NAT what leaves the subnet (Docker's default is on) */
+	struct net_bridge_access access;
 };
 
 /* "br-" and the first 12 characters of a network's id. */
@@ -34,3 +53,9 @@ int net_bridge_create(const struct net_host *h, const struct net_bridge *b, stru
  * is not this network's is left alone.
  */
 int net_bridge_remove(const struct net_host *h, const struct net_bridge *b, struct err *e);
+
+/*
+ * Switches forwarding of one family on in the thread's namespace, behind net_host.forward_guard.
+ * The host goes on taking the router advertisements that it took before.
+ */
+int net_forward_on(const struct net_host *h, uint8_t family, struct err *e);

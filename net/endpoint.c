@@ -130,6 +130,7 @@ static void set_outer(struct nl_batch *b, const struct net_host *h, const struct
 	nl_attr_str(b, IFLA_INFO_SLAVE_KIND, "bridge");
 	nl_nest(b, IFLA_INFO_SLAVE_DATA);
 	nl_attr_u8(b, IFLA_BRPORT_ISOLATED, ep->isolated);
+	nl_attr_u8(b, IFLA_BRPORT_MODE, ep->hairpin);
 	nl_unnest(b);
 	nl_unnest(b);
 	nl_end(b);
@@ -187,7 +188,7 @@ static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, struct
 		link_addr_add(&b, inner.index, &ep->ip6);
 	if (ep->gateway4.family != 0)
 		link_default_route(&b, inner.index, &ep->gateway4);
-	if (ep->gateway6.family != 0)
+	if (ep->gateway6.family != 0 && ep->ip6.ip.family != 0)
 		link_default_route(&b, inner.index, &ep->gateway6);
 	return nl_send(nl, &b, e);
 }

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,10 +15,12 @@
 
 #define GUARD_TEXT_MAX 256
 
-/* No overlay has such an id. */
-static char *path_of(const struct net_host *h)
+/* No overlay has such an id. AF_UNSPEC: the file of version 0.1, which stands for both families. */
+static char *path_of(const struct net_host *h, uint8_t family)
 {
-	return h->netns_dir ? xasprintf("%s/forward-guard", h->netns_dir) : NULL;
+	const char *end = family == AF_INET ? "4" : family == AF_INET6 ? "6" : "";
+
+	return h->netns_dir ? xasprintf("%s/forward-guard%s", h->netns_dir, end) : NULL;
 }
 
 static char *here(void)
@@ -31,9 +34,9 @@ static char *here(void)
 	return xasprintf("%" PRIuMAX " %s", (uintmax_t)st.st_ino, buf_text(&boot));
 }
 
-void guard_keep(const struct net_host *h)
+void guard_keep(const struct net_host *h, uint8_t family)
 {
-	auto_free char *path = path_of(h), *text = here();
+	auto_free char *path = path_of(h, family), *text = here();
 	auto_close int fd = -1;
 
 	if (!path || !text || dir_make(h->netns_dir, 0700, NULL) < 0)
@@ -46,17 +49,26 @@ void guard_keep(const struct net_host *h)
 
 void guard_forget(const struct net_host *h)
 {
-	auto_free char *path = path_of(h);
+	static const uint8_t families[] = {AF_UNSPEC, AF_INET, AF_INET6};
 
-	if (path)
-		(void)unlink(path);
+	for (size_t i = 0; i < ARRAY_LEN(families); i++) {
+		auto_free char *path = path_of(h, families[i]);
+
+		if (path)
+			(void)unlink(path);
+	}
 }
 
-bool guard_is_kept(const struct net_host *h)
+static bool is_written(const struct net_host *h, uint8_t family)
 {
-	auto_free char *path = path_of(h), *text = here();
+	auto_free char *path = path_of(h, family), *text = here();
 	auto_buf kept = BUF_INIT(GUARD_TEXT_MAX);
 
 	return path && text && file_read_at(AT_FDCWD, path, &kept) == 0 &&
 	       strcmp(buf_text(&kept), text) == 0;
+}
+
+bool guard_is_kept(const struct net_host *h, uint8_t family)
+{
+	return is_written(h, family) || is_written(h, AF_UNSPEC);
 }

@@ -8,6 +8,6 @@
 #include "net/host.h"
 
 /* All in the thread's namespace. What cannot be written is not remembered. */
-void guard_keep(const struct net_host *h);
+void guard_keep(const struct net_host *h, uint8_t family);
 void guard_forget(const struct net_host *h);
-bool guard_is_kept(const struct net_host *h);
+bool guard_is_kept(const struct net_host *h, uint8_t family);

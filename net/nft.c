@@ -73,6 +73,25 @@ int nft_run(const char *script, struct err *e)
 	return nft_ask(script, 0, NULL, e);
 }
 
+/* `v` is 4 or 6. `routed` and `open` are bridges by their mode; `direct` is filled by publish.c. */
+static void add_family_sets(struct buf *s, const char *tag, int v)
+{
+	buf_addf(s, "add set inet shoal_%s routed%d { type ifname; }\n", tag, v);
+	buf_addf(s, "add set inet shoal_%s open%d { type ifname; }\n", tag, v);
+	buf_addf(s, "add set inet shoal_%s subnets%d { type ipv%d_addr; flags interval; }\n", tag,
+		 v, v);
+	buf_addf(s, "add set inet shoal_%s masq%d { type ipv%d_addr; flags interval; }\n", tag, v,
+		 v);
+	buf_addf(s, "add map inet shoal_%s source%d { type ifname : ipv%d_addr; }\n", tag, v, v);
+	buf_addf(
+		s,
+		"add set inet shoal_%s direct%d { type ipv%d_addr . inet_proto . inet_service; }\n",
+		tag, v, v);
+}
+
+#define DIRECT4 " ip daddr . meta l4proto . th dport @direct4 accept"
+#define DIRECT6 " ip6 daddr . meta l4proto . th dport @direct6 accept"
+
 /* Chains with their rules, and sets without elements. Over an older one with `flush`. */
 static void add_base(struct buf *s, const char *tag, bool flush)
 {
@@ -80,8 +99,7 @@ static void add_base(struct buf *s, const char *tag, bool flush)
 		"bridges { type ifname; }",
 		"internal { type ifname; }",
 		"same { type ifname . ifname; }",
-		"masq4 { type ipv4_addr; flags interval; }",
-		"masq6 { type ipv6_addr; flags interval; }",
+		"trusted { type ifname . ifname; }",
 		NULL,
 	};
 	static const char *const chains[] = {
@@ -92,20 +110,33 @@ static void add_base(struct buf *s, const char *tag, bool flush)
 	static const char *const rules[] = {
 		"forward iifname . oifname @same accept",
 		"forward iifname @internal drop",
+		"forward oifname != @bridges accept",
 		"forward oifname @internal drop",
-		"forward iifname @bridges oifname @bridges ct status dnat accept",
-		"forward iifname @bridges oifname @bridges drop",
-		"forward oifname @bridges ct state established,related accept",
-		"forward oifname @bridges ct status dnat accept",
-		"forward oifname @bridges drop",
-		"postrouting ip saddr @masq4 oifname != @bridges masquerade",
-		"postrouting ip6 saddr @masq6 oifname != @bridges masquerade",
+		"forward ct state established,related accept",
+		"forward ct status dnat accept",
+		("forward oifname @routed4" DIRECT4),
+		("forward oifname @routed6" DIRECT6),
+		("forward iifname . oifname @trusted" DIRECT4),
+		("forward iifname . oifname @trusted" DIRECT6),
+		"forward iifname @bridges drop",
+		"forward oifname @routed4 ip protocol icmp accept",
+		"forward oifname @routed6 meta nfproto ipv6 meta l4proto ipv6-icmp accept",
+		"forward oifname @open4 meta nfproto ipv4 accept",
+		"forward oifname @open6 meta nfproto ipv6 accept",
+		"forward drop",
+		"postrouting oifname @bridges return",
+		"postrouting ip saddr @masq4 snat ip to iifname map @source4",
+		"postrouting ip saddr @masq4 masquerade",
+		"postrouting ip6 saddr @masq6 snat ip6 to iifname map @source6",
+		"postrouting ip6 saddr @masq6 masquerade",
 		NULL,
 	};
 
 	buf_addf(s, "add table inet shoal_%s\n", tag);
 	for (int i = 0; sets[i] != NULL; i++)
 		buf_addf(s, "add set inet shoal_%s %s\n", tag, sets[i]);
+	add_family_sets(s, tag, 4);
+	add_family_sets(s, tag, 6);
 	for (int i = 0; chains[i] != NULL; i++)
 		buf_addf(s, "add chain inet shoal_%s %s\n", tag, chains[i]);
 	if (flush)
@@ -122,31 +153,45 @@ void nft_base(struct buf *s, const char *tag)
 	add_base(s, tag, true);
 }
 
-static void add_subnet(struct buf *s, const char *verb, const char *tag, const char *set,
-		       const struct net_prefix *p)
+/* `at` is 0 for IPv4 and 1 for IPv6; `head` begins a line, up to the set's name. */
+static void add_family(struct buf *s, const char *head, const struct net_bridge *b, int at,
+		       bool all)
 {
-	struct net_prefix subnet = net_prefix_subnet(p);
+	struct net_prefix subnet = net_prefix_subnet(at ? &b->ip6 : &b->ip4);
+	enum net_gateway_mode mode = b->access.mode[at];
 	char text[NET_PREFIX_TEXT];
+	int v = at ? 6 : 4;
 
-	if (p->ip.family != 0)
-		buf_addf(s, "%s element inet shoal_%s %s { %s }\n", verb, tag, set,
-			 net_prefix_format(&subnet, text));
+	if (subnet.ip.family == 0)
+		return;
+	buf_addf(s, "%s subnets%d { %s }\n", head, v, net_prefix_format(&subnet, text));
+	if (all || (b->masquerade && !b->internal && mode != NET_GATEWAY_ROUTED))
+		buf_addf(s, "%s masq%d { %s }\n", head, v, text);
+	if (all || mode == NET_GATEWAY_ROUTED)
+		buf_addf(s, "%s routed%d { \"%s\" }\n", head, v, b->name);
+	if (all || mode == NET_GATEWAY_UNPROTECTED)
+		buf_addf(s, "%s open%d { \"%s\" }\n", head, v, b->name);
+	if (b->access.source[at].family != 0)
+		buf_addf(s, "%s source%d { \"%s\" : %s }\n", head, v, b->name,
+			 net_ip_format(&b->access.source[at], text));
 }
 
 /* With `all` also the sets that this bridge would not be in: to remove what may be there. */
 static void add_elements(struct buf *s, const char *verb, const char *tag,
 			 const struct net_bridge *b, bool all)
 {
-	buf_addf(s, "%s element inet shoal_%s bridges { \"%s\" }\n", verb, tag, b->name);
+	auto_free char *head = xasprintf("%s element inet shoal_%s", verb, tag);
+
+	buf_addf(s, "%s bridges { \"%s\" }\n", head, b->name);
 	if (all || b->internal)
-		buf_addf(s, "%s element inet shoal_%s internal { \"%s\" }\n", verb, tag, b->name);
+		buf_addf(s, "%s internal { \"%s\" }\n", head, b->name);
 	if (all || b->icc)
-		buf_addf(s, "%s element inet shoal_%s same { \"%s\" . \"%s\" }\n", verb, tag,
-			 b->name, b->name);
-	if (all || (b->masquerade && !b->internal)) {
-		add_subnet(s, verb, tag, "masq4", &b->ip4);
-		add_subnet(s, verb, tag, "masq6", &b->ip6);
-	}
+		buf_addf(s, "%s same { \"%s\" . \"%s\" }\n", head, b->name, b->name);
+	for (unsigned i = 0; i < b->access.trusted_count; i++)
+		buf_addf(s, "%s trusted { \"%s\" . \"%s\" }\n", head, b->access.trusted[i],
+			 b->name);
+	add_family(s, head, b, 0, all);
+	add_family(s, head, b, 1, all);
 }
 
 static int run(struct buf *s, struct err *e)
@@ -198,16 +243,23 @@ int nft_bridge_remove(const struct net_host *h, const struct net_bridge *b, stru
 
 /*
  * Established and published connections of others (dockerd's, say) pass; so does what comes from
- * another bridge, where br_netfilter shows frames that are not routed at all.
+ * another bridge, where br_netfilter shows frames that are not routed at all. A family whose
+ * forwarding was not switched on here is the host's own matter.
  */
-static void add_guard(struct buf *s, const char *tag)
+static void add_guard(struct buf *s, const struct net_host *h)
 {
+	bool four = guard_is_kept(h, AF_INET), six = guard_is_kept(h, AF_INET6);
+	const char *tag = h->tag;
+
 	buf_addf(s,
 		 "add chain inet shoal_%s " NFT_GUARD " "
 		 "{ type filter hook forward priority filter; policy accept; }\n"
 		 "flush chain inet shoal_%s " NFT_GUARD "\n",
 		 tag, tag);
 	buf_addf(s, "add rule inet shoal_%s guard ct state established,related accept\n", tag);
+	if (four != six)
+		buf_addf(s, "add rule inet shoal_%s guard meta nfproto ipv%d accept\n", tag,
+			 four ? 6 : 4);
 	buf_addf(s, "add rule inet shoal_%s guard ct status dnat accept\n", tag);
 	buf_addf(s,
 		 "add rule inet shoal_%s guard iifgroup != %u oifgroup != %u "
@@ -215,14 +267,20 @@ static void add_guard(struct buf *s, const char *tag)
 		 tag, LINK_GROUP, LINK_GROUP);
 }
 
-int nft_guard_add(const struct net_host *h, struct err *e)
+int nft_guard_add(const struct net_host *h, uint8_t family, struct err *e)
 {
+	/* Two bridges may be made at once: the chain that is written last must know of both. */
+	static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
+	int rc;
 
+	pthread_mutex_lock(&lock);
+	guard_keep(h, family);
 	add_base(&s, h->tag, true);
-	add_guard(&s, h->tag);
-	guard_keep(h);
-	return run(&s, e);
+	add_guard(&s, h);
+	rc = run(&s, e);
+	pthread_mutex_unlock(&lock);
+	return rc;
 }
 
 static bool guard_exists(const struct net_host *h)
@@ -246,7 +304,8 @@ int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e
 		nft_ports(&s, h->tag, r->ports, r->port_count);
 	if (r->bridge_count == 0)
 		guard_forget(h);
-	else if (r->guard || guard_exists(h) || guard_is_kept(h))
-		add_guard(&s, h->tag);
+	else if (r->guard || guard_exists(h) || guard_is_kept(h, AF_INET) ||
+		 guard_is_kept(h, AF_INET6))
+		add_guard(&s, h);
 	return run(&s, e);
 }

@@ -4,6 +4,7 @@
  */
 #include "net/publish.h"
 
+#include <linux/rtnetlink.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,78 +13,140 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "net/conntrack.h"
+#include "net/link.h"
 #include "net/netns.h"
 #include "net/nft.h"
 
 static const char *const protocols[] = {"tcp", "udp", "sctp"};
 
+static int bind_failed(const struct net_ip *ip, const struct net_port *p, int code, struct err *e)
+{
+	bool six = ip->family == AF_INET6;
+	char text[NET_IP_TEXT];
+
+	net_ip_format(ip, text);
+	if (code == -EADDRINUSE)
+		return err_set(e, code, "Bind for %s%s%s:%u failed: port is already allocated",
+			       six ? "[" : "", text, six ? "]" : "", p->host_port);
+	if (code == -EADDRNOTAVAIL)
+		return err_set(e, code, "cannot publish port %u/%s: %s is no address of this host",
+			       p->host_port, protocols[p->protocol], text);
+	return err_code(e, code, "cannot publish port %u/%s", p->host_port, protocols[p->protocol]);
+}
+
 int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, struct err *e)
 {
 	static const int types[] = {SOCK_STREAM, SOCK_DGRAM, SOCK_STREAM};
 	static const int numbers[] = {IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP};
-	struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(p->host_port)};
+	struct net_ip ip = p->host_ip.family ? p->host_ip : (struct net_ip){.family = AF_INET};
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_close int fd = -1;
-	socklen_t n = sizeof at;
-	char text[NET_IP_TEXT];
-	int rc = netns_enter(&visit, h->netns_fd, e);
+	struct sockaddr_storage at;
+	socklen_t n = net_ip_sockaddr(&ip, p->host_port, &at);
+	int on = 1, rc = netns_enter(&visit, h->netns_fd, e);
 
 	if (rc < 0)
 		return rc;
-	if (p->host_ip.family == AF_INET)
-		memcpy(&at.sin_addr, p->host_ip.b, sizeof at.sin_addr);
-	else if (p->host_ip.family)
-		return err_set(e, -ENOSYS, "publishing ports on IPv6 addresses is not supported");
-	fd = socket(AF_INET, types[p->protocol] | SOCK_CLOEXEC, numbers[p->protocol]);
+	fd = socket(ip.family, types[p->protocol] | SOCK_CLOEXEC, numbers[p->protocol]);
 	if (fd < 0 && p->protocol == NET_PORT_SCTP && p->host_port) {
 		*ret_fd = -1;
 		return 0;
 	}
-	if (fd < 0)
+	if (fd < 0 || (ip.family == AF_INET6 &&
+		       setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on) < 0))
 		return err_sys(e, "cannot make a socket for a published %s port",
 			       protocols[p->protocol]);
 	/* Bound without listening: enough that nobody else can bind it. */
-	if (bind(fd, (struct sockaddr *)&at, sizeof at) < 0)
-		return errno == EADDRINUSE
-			       ? err_set(e, -EADDRINUSE,
-					 "Bind for %s:%u failed: port is already allocated",
-					 p->host_ip.family ? net_ip_format(&p->host_ip, text)
-							   : "0.0.0.0",
-					 p->host_port)
-			       : err_sys(e, "cannot publish port %u/%s", p->host_port,
-					 protocols[p->protocol]);
+	if (bind(fd, (struct sockaddr *)&at, n) < 0)
+		return bind_failed(&ip, p, -errno, e);
 	if (getsockname(fd, (struct sockaddr *)&at, &n) < 0)
 		return err_sys(e, "cannot publish a port");
-	p->host_port = ntohs(at.sin_port);
+	(void)net_ip_from_sockaddr((struct sockaddr *)&at, &ip, &p->host_port);
 	*ret_fd = TAKE_FD(fd);
 	return 0;
 }
 
 /*
+ * IPv6 has no route_localnet: an answer that was translated back to ::1 would be dropped. So it is
+ * routed under this address, which no network uses (RFC 6666), and gets ::1 again on its way in.
+ */
+#define LOOPBACK6_STAND_IN "100::1"
+
+static int loopback6_allow(const char *device, struct err *e)
+{
+	struct net_ip stand_in = {0};
+	struct rtmsg rt = {.rtm_family = AF_INET6,
+			   .rtm_dst_len = 128,
+			   .rtm_table = RT_TABLE_LOCAL,
+			   .rtm_protocol = RTPROT_BOOT,
+			   .rtm_type = RTN_LOCAL};
+	auto_close int nl = -1;
+	auto_batch b;
+	struct link l;
+	int rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
+
+	nl_batch_init(&b);
+	if (rc < 0)
+		return rc;
+	rc = link_get(nl, device, &l, e);
+	if (rc < 0)
+		return err_code(e, rc, "cannot find the device %s", device);
+	nl_begin(&b, "add a route for answers to ::1", EEXIST, RTM_NEWROUTE, NLM_F_CREATE, &rt,
+		 sizeof rt);
+	(void)net_ip_parse(LOOPBACK6_STAND_IN, &stand_in);
+	nl_attr_ip(&b, RTA_DST, &stand_in);
+	nl_attr_u32(&b, RTA_OIF, (uint32_t)l.index);
+	nl_end(&b);
+	return nl_send(nl, &b, e);
+}
+
+static int loopback4_allow(const char *device, struct err *e)
+{
+	char path[64];
+
+	(void)snprintf(path, sizeof path, "ipv4/conf/%.15s/route_localnet", device);
+	return sysctl_write(path, "1", e);
+}
+
+/*
  * `localnet`: the bridges let 127.0.0.1 pass so that the host reaches its published ports there;
- * nothing that comes from a container may use that way (CVE-2020-8558).
+ * nothing that comes from elsewhere may use that way (CVE-2020-8558), nor reach a port that is
+ * published on that address alone.
  */
 static void add_base(struct buf *s, const char *tag)
 {
 	static const char *const parts[][2] = {
 		{"map", "ports { type inet_proto . inet_service : ipv4_addr . inet_service; }"},
+		{"map", "ports6 { type inet_proto . inet_service : ipv6_addr . inet_service; }"},
 		{"map", "ports_at { type ipv4_addr . inet_proto . inet_service : "
 			"ipv4_addr . inet_service; }"},
+		{"map", "ports_at6 { type ipv6_addr . inet_proto . inet_service : "
+			"ipv6_addr . inet_service; }"},
+		{"chain", "dnat_ports"},
 		{"chain", "dnat_in { type nat hook prerouting priority dstnat; }"},
 		{"chain", "dnat_out { type nat hook output priority -100; }"},
 		{"chain", "dnat_post { type nat hook postrouting priority 90; }"},
 		{"chain", "localnet { type filter hook prerouting priority raw; }"},
+		{"chain", "local6_hide { type filter hook prerouting priority -90; }"},
+		{"chain", "local6_show { type filter hook input priority raw; }"},
 	};
 	static const char *const rules[] = {
-		"dnat_in fib daddr type local dnat ip to ip daddr . meta l4proto . th dport map "
-		"@ports_at",
-		"dnat_in fib daddr type local dnat ip to meta l4proto . th dport map @ports",
-		"dnat_out fib daddr type local dnat ip to ip daddr . meta l4proto . th dport map "
-		"@ports_at",
-		"dnat_out fib daddr type local dnat ip to meta l4proto . th dport map @ports",
+		"dnat_ports dnat ip to ip daddr . meta l4proto . th dport map @ports_at",
+		"dnat_ports dnat ip6 to ip6 daddr . meta l4proto . th dport map @ports_at6",
+		"dnat_ports meta nfproto ipv4 dnat ip to meta l4proto . th dport map @ports",
+		"dnat_ports ip6 saddr != fe80::/10 dnat ip6 to meta l4proto . th dport map @ports6",
+		"dnat_in ip daddr 127.0.0.0/8 return",
+		"dnat_in fib daddr type local jump dnat_ports",
+		"dnat_out fib daddr type local jump dnat_ports",
 		"dnat_post ip saddr 127.0.0.0/8 oifname @bridges ct status dnat masquerade",
-		"dnat_post ip saddr @masq4 oifname @bridges ct status dnat masquerade",
+		"dnat_post ip6 saddr ::1 oifname @bridges ct status dnat masquerade",
+		"dnat_post ip saddr @subnets4 oifname @bridges ct status dnat masquerade",
+		"dnat_post ip6 saddr @subnets6 oifname @bridges ct status dnat masquerade",
 		"localnet iifname @bridges ip daddr 127.0.0.0/8 drop",
+		"localnet ip6 daddr ::1 iif != lo drop",
+		("localnet ip6 daddr " LOOPBACK6_STAND_IN " drop"),
+		("local6_hide ip6 daddr ::1 iif != lo ip6 daddr set " LOOPBACK6_STAND_IN),
+		("local6_show ip6 daddr " LOOPBACK6_STAND_IN " ip6 daddr set ::1"),
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(parts); i++)
@@ -94,14 +157,21 @@ static void add_base(struct buf *s, const char *tag)
 
 static void add_element(struct buf *s, const char *verb, const char *tag, const struct net_port *p)
 {
+	bool one = !net_port_is_everywhere(p), six = p->to.family == AF_INET6;
 	char at[NET_IP_TEXT], to[NET_IP_TEXT];
-	bool one = p->host_ip.family != 0;
 
-	buf_addf(s, "%s element inet shoal_%s %s { %s%s%s . %u", verb, tag,
-		 one ? "ports_at" : "ports", one ? net_ip_format(&p->host_ip, at) : "",
-		 one ? " . " : "", protocols[p->protocol], p->host_port);
+	net_ip_format(&p->to, to);
+	buf_addf(s, "%s element inet shoal_%s ", verb, tag);
+	if (!p->host_port) {
+		buf_addf(s, "direct%d { %s . %s . %u }\n", six ? 6 : 4, to, protocols[p->protocol],
+			 p->to_port);
+		return;
+	}
+	buf_addf(s, "%s%s { %s%s%s . %u", one ? "ports_at" : "ports", six ? "6" : "",
+		 one ? net_ip_format(&p->host_ip, at) : "", one ? " . " : "",
+		 protocols[p->protocol], p->host_port);
 	if (*verb != 'd')
-		buf_addf(s, " : %s . %u", net_ip_format(&p->to, to), p->to_port);
+		buf_addf(s, " : %s . %u", to, p->to_port);
 	buf_adds(s, " }\n");
 }
 
@@ -135,11 +205,18 @@ static int forget(int rc, const struct net_port *v, size_t n, struct err *e)
 	return rc < 0 ? rc : conntrack_forget(v, n, e);
 }
 
+static bool translates(const struct net_port *v, size_t n, uint8_t family)
+{
+	for (size_t i = 0; i < n; i++)
+		if (v[i].host_port && v[i].to.family == family)
+			return true;
+	return false;
+}
+
 int net_ports_add(const struct net_host *h, const char *bridge, const struct net_port *v, size_t n,
 		  struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
-	char path[64];
 	int rc = net_host_check(h, e);
 
 	if (rc == 0)
@@ -152,10 +229,10 @@ int net_ports_add(const struct net_host *h, const char *bridge, const struct net
 	if (rc == -EEXIST) /* another made the base meanwhile, or a crash left an element */
 		rc = net_ports_remove(h, v, n, e) < 0 ? e->code
 						      : run_elements("add", h->tag, false, v, n, e);
-	if (rc == 0) {
-		(void)snprintf(path, sizeof path, "ipv4/conf/%.15s/route_localnet", bridge);
-		rc = sysctl_write(path, "1", e);
-	}
+	if (rc == 0 && translates(v, n, AF_INET))
+		rc = loopback4_allow(bridge, e);
+	if (rc == 0 && translates(v, n, AF_INET6))
+		rc = loopback6_allow(bridge, e);
 	rc = forget(rc, v, n, e);
 	return rc < 0 ? err_wrap(e, "cannot publish ports") : 0;
 }

@@ -21,7 +21,7 @@ static bool has_rules(const struct net_host *h, const char *chain, const char *o
 static bool is_whole(const struct net_host *h, const struct net_rules *r)
 {
 	return has_rules(h, "forward", "drop") && has_rules(h, "postrouting", "masquerade") &&
-	       (!r->port_count || has_rules(h, "dnat_in", "dnat")) &&
+	       (!r->port_count || has_rules(h, "dnat_in", "jump")) &&
 	       (!r->guard || has_rules(h, NFT_GUARD, "drop"));
 }
 

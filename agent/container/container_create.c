@@ -212,6 +212,8 @@ static void create_done(struct job *j)
 	if (rc == 0)
 		rc = network_container_check(e, cr->c, cr->endpoints, cr->n_endpoints, &cr->err);
 	if (rc == 0)
+		network_ports_warn(e, cr->c, &cr->warnings);
+	if (rc == 0)
 		rc = container_store(cr->live, &cr->err);
 	if (rc < 0) {
 		cr->err.code = rc;
@@ -297,18 +299,6 @@ static void set_defaults(const struct engine *e, struct container *c)
 	set_paths_in_proc(h);
 }
 
-/*
- * Clients add the "any" address of IPv6 to that of IPv4. Alone it asks for something that is not
- * there.
- */
-static bool is_ipv6_alone(const struct port_bindings *b)
-{
-	LIST_EACH (to, &b->list)
-		if (!to->host_ip || strcmp(to->host_ip, "::") != 0)
-			return false;
-	return b->list.n > 0;
-}
-
 /* Warns of settings that are taken but have no effect. */
 static void create_warn(const struct host_config *h, struct strs *warnings)
 {
@@ -316,14 +306,6 @@ static void create_warn(const struct host_config *h, struct strs *warnings)
 
 	if (strcmp(h->network_mode, "host") == 0 && h->port_bindings.n)
 		strs_add(warnings, "Published ports are discarded when using host network mode");
-	LIST_EACH (port, &h->port_bindings) {
-		auto_free char *text = xasprintf("Port %s is not published: only IPv4 addresses of "
-						 "the host can be published",
-						 port->key);
-
-		if (is_ipv6_alone(&port->value))
-			strs_add(warnings, text);
-	}
 	if (log_options_read(&h->log.config, &log, NULL) == 0 && log.compress)
 		strs_add(warnings, "The log option compress has no effect: rotated files stay as "
 				   "they are written");

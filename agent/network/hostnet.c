@@ -55,7 +55,7 @@ bool hostnet_is(const struct engine_network_live *net, const char *driver)
 	return strcmp(net->pub.driver, driver) == 0;
 }
 
-static int pool_configure(struct engine_network_live *net, struct ipam_pool *config, struct err *e)
+int hostnet_pool_add(struct engine_network_live *net, struct ipam_pool *config, struct err *e)
 {
 	struct net_prefix gateway;
 	struct addr_pool *pool;
@@ -93,7 +93,7 @@ int hostnet_configure(struct engine_network_live *net, struct err *e)
 		rc = network_settings_read(&net->pub.spec, net->pub.id, &net->settings, e);
 		net->dns = !net->predefined && strcmp(net->pub.name, NETWORK_GATEWAY) != 0;
 		for (size_t i = 0; rc == 0 && i < net->pub.ipam.config.n; i++)
-			rc = pool_configure(net, &net->pub.ipam.config.v[i], e);
+			rc = hostnet_pool_add(net, &net->pub.ipam.config.v[i], e);
 	}
 	return rc;
 }
@@ -208,6 +208,7 @@ void hostnet_bridge(const struct engine_network_live *net, struct net_bridge *re
 		.internal = net->pub.spec.internal,
 		.icc = net->settings.icc,
 		.masquerade = net->settings.masquerade,
+		.access = net->settings.access,
 	};
 }
 
@@ -269,4 +270,10 @@ void hostnet_raise(struct engine_network_live *net)
 	op->alone = true;
 	net->raising = true;
 	net_op_start(net->nets, net, op);
+}
+
+void hostnet_raise_again(struct engine_network_live *net)
+{
+	net->up = net->raising = false;
+	hostnet_raise(net);
 }

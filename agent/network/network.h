@@ -25,6 +25,9 @@ void networks_close(struct engine *e, void (*done)(void *arg), void *arg);
 int network_container_check(struct engine *e, struct container *c,
 			    const struct engine_endpoint *endpoints, size_t n, struct err *err);
 
+/* After that: warns of ports that its networks cannot publish. */
+void network_ports_warn(struct engine *e, const struct container *c, struct strs *ret);
+
 /*
  * Before a start: reserves addresses, and writes c->hosts_path, c->resolv_path and
  * c->hostname_path, so that the shim can mount these files. What blocks runs on the pool; `done`

@@ -152,6 +152,8 @@ static int ep_address(struct net_ep *ep, const struct container *c,
 	int rc = 0;
 
 	for (int at = 0; rc == 0 && at < 2; at++) {
+		if (at == 1 && ep->hidden && !network_gateway_offer_ip6(ep))
+			break;
 		if (ep->net->pools[at])
 			rc = pool_take(ep, at, c, s, e);
 		else if (hostnet_is(ep->net, "overlay"))

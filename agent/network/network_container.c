@@ -63,7 +63,7 @@ static void prepare_go(struct prepare *p)
 		return;
 	}
 	if (rc < 0) {
-		network_reply(nets, p->done, p->arg, rc, &e);
+		network_ports_refuse(nets, p->c->id, p->done, p->arg, &e);
 		free(p);
 		return;
 	}
@@ -277,6 +277,7 @@ static void part_start(struct connect *n, struct net_ep *ep)
 		.ip4 = ep->ip[0],
 		.ip6 = ep->ip[1],
 		.isolated = !overlay && !net->settings.icc,
+		.hairpin = !overlay && ep->box->ports.n > 0,
 	};
 	if (ep->gateway) {
 		p->endpoint.gateway4 = net->gateway[0].ip;

@@ -500,3 +500,29 @@ bool network_gateway_want(struct networks *nets, network_gateway_cb *cb, void *a
 		gateway_make(nets);
 	return false;
 }
+
+bool network_gateway_add_ip6(struct engine_network_live *net)
+{
+	struct ipam_pool *config;
+	const char *id = net->pub.id;
+
+	if (net->pools[1] || strlen(id) != ID_HOST_LEN)
+		return false;
+	/* The id is random, as RFC 4193 wants these 40 bits, and the same after a restart. */
+	config = LIST_ADD(&net->pub.ipam.config);
+	config->subnet = xasprintf("fd%.2s:%.4s:%.4s::/64", id, id + 2, id + 6);
+	net->pub.spec.enable_ipv6 = true;
+	return hostnet_pool_add(net, config, NULL) == 0;
+}
+
+bool network_gateway_offer_ip6(const struct net_ep *ep)
+{
+	bool wanted = false;
+
+	LIST_EACH (other, &ep->box->eps)
+		wanted |= hostnet_is((*other)->net, "overlay") && (*other)->ip[1].ip.family &&
+			  !(*other)->net->pub.spec.internal;
+	if (wanted && network_gateway_add_ip6(ep->net))
+		hostnet_raise_again(ep->net);
+	return wanted;
+}

@@ -62,126 +62,221 @@ static int ports_range_read(const char *text, uint16_t *ret_first, uint16_t *ret
 	return 0;
 }
 
-/* The "any" address of IPv6 needs nothing of its own here: only IPv4 is published. */
-static int address_read(const char *text, struct net_ip *ret, bool *ret_skip, struct err *e)
+/* One binding as it was asked for. */
+struct port_wish {
+	struct net_port port;
+	uint16_t last;   /* of the range that begins with port.host_port */
+	bool no_address; /* it names none, so the network says where */
+};
+
+static int wish_read(const char *key, const struct port_binding *b, struct port_wish *ret,
+		     struct err *e)
 {
-	*ret = (struct net_ip){0};
-	*ret_skip = text && strcmp(text, "::") == 0;
-	if (!text || !*text || strcmp(text, "0.0.0.0") == 0 || *ret_skip)
-		return 0;
-	if (net_ip_parse(text, ret) < 0)
-		return err_set(e, -EINVAL, "invalid host IP address: %.64s", text);
-	return ret->family == AF_INET ? 0
-				      : err_set(e, -ENOSYS,
-						"publishing ports on the IPv6 address %.64s is not "
-						"supported",
-						text);
+	int rc;
+
+	*ret = (struct port_wish){.no_address = !str_is_set(b->host_ip)};
+	rc = ports_key_read(key, &ret->port, e);
+	if (rc < 0)
+		return rc;
+	if (!ret->no_address && strcmp(b->host_ip, "0.0.0.0") != 0 &&
+	    net_ip_parse(b->host_ip, &ret->port.host_ip) < 0)
+		return err_set(e, -EINVAL, "invalid host IP address: %.64s", b->host_ip);
+	return ports_range_read(b->host_port, &ret->port.host_port, &ret->last, e);
 }
 
-/* Calls `fn` for each port to be published. A container without a network of its own has none. */
-static int each_port(const struct container *c,
-		     int (*fn)(void *arg, struct net_port *p, uint16_t last, struct err *e),
-		     void *arg, struct err *e)
+typedef int port_fn(void *arg, struct port_wish *w, struct err *e);
+
+static int each_binding(const char *key, const struct port_bindings *all, port_fn *fn, void *arg,
+			struct err *e)
 {
+	LIST_EACH (b, &all->list) {
+		struct port_wish w;
+		int rc = wish_read(key, b, &w, e);
+
+		if (rc == 0)
+			rc = fn(arg, &w, e);
+		if (rc < 0)
+			return rc;
+	}
+	return 0;
+}
+
+/* Calls `fn` for each port to be published. */
+static int each_port(const struct container *c, port_fn *fn, void *arg, struct err *e)
+{
+	struct port_binding any = {0};
+	const struct port_bindings anywhere = {.list = {.v = &any, .n = 1}};
 	const struct host_config *h = &c->host;
-	struct net_port p = {0};
-	uint16_t last = 0;
-	bool skip;
 	int rc = 0;
 
-	for (size_t i = 0; rc == 0 && i < h->port_bindings.n; i++) {
-		for (size_t k = 0; rc == 0 && k < h->port_bindings.v[i].value.list.n; k++) {
-			const struct port_binding *b = &h->port_bindings.v[i].value.list.v[k];
-
-			rc = ports_key_read(h->port_bindings.v[i].key, &p, e);
-			if (rc == 0)
-				rc = address_read(b->host_ip, &p.host_ip, &skip, e);
-			if (rc == 0)
-				rc = ports_range_read(b->host_port, &p.host_port, &last, e);
-			if (rc == 0 && !skip)
-				rc = fn(arg, &p, last, e);
-		}
-	}
-	for (size_t i = 0; rc == 0 && h->publish_all && i < c->config.exposed_ports.n; i++) {
-		if (MAP_GET(&h->port_bindings, c->config.exposed_ports.v[i]))
-			continue;
-		p = (struct net_port){0};
-		rc = ports_key_read(c->config.exposed_ports.v[i], &p, e);
-		if (rc == 0)
-			rc = fn(arg, &p, 0, e);
-	}
+	for (size_t i = 0; rc == 0 && i < h->port_bindings.n; i++)
+		rc = each_binding(h->port_bindings.v[i].key, &h->port_bindings.v[i].value, fn, arg,
+				  e);
+	for (size_t i = 0; rc == 0 && h->publish_all && i < c->config.exposed_ports.n; i++)
+		if (!MAP_GET(&h->port_bindings, c->config.exposed_ports.v[i]))
+			rc = each_binding(c->config.exposed_ports.v[i], &anywhere, fn, arg, e);
 	return rc;
 }
 
-static int count(void *arg, struct net_port *p, uint16_t last, struct err *e)
+static int count(void *arg, struct port_wish *w, struct err *e)
 {
 	size_t *n = arg;
 
-	(void)p;
-	(void)last;
-	if (++*n > LIMIT_SERVICE_PORTS)
+	if (++n[FAMILY_AT(w->port.host_ip.family)] > LIMIT_SERVICE_PORTS)
 		return err_set(e, -EINVAL, "more than %u published ports", LIMIT_SERVICE_PORTS);
 	return 0;
 }
 
 int network_ports_check(const struct container *c, struct err *e)
 {
-	size_t n = 0;
+	size_t n[2] = {0};
 
-	return each_port(c, count, &n, e);
+	return each_port(c, count, n, e);
+}
+
+static bool is_ipv6_alone(const struct port_bindings *b)
+{
+	LIST_EACH (to, &b->list)
+		if (!to->host_ip || strcmp(to->host_ip, "::") != 0)
+			return false;
+	return b->list.n > 0;
+}
+
+void network_ports_warn(struct engine *e, const struct container *c, struct strs *ret)
+{
+	LIST_EACH (s, &c->networks.endpoints) {
+		const struct engine_network_live *net =
+			hostnet_find(engine_networks_of(e), str_or_empty(s->value.network));
+
+		if (!net || net->pub.spec.enable_ipv6)
+			return;
+	}
+	LIST_EACH (port, &c->host.port_bindings) {
+		auto_free char *text =
+			xasprintf("Port %s is not published: it is asked for over IPv6 "
+				  "alone, which none of the container's networks has",
+				  port->key);
+
+		if (is_ipv6_alone(&port->value))
+			strs_add(ret, text);
+	}
 }
 
 /* Taking */
 
-struct holding {
-	struct net_box *box;
-	const struct container *c;
-};
-
-/*
- * The port that it had in its last run, or has in the present one, after a restart of the daemon.
- */
-static uint16_t ports_port_before(const struct holding *h, const struct net_port *p)
+/* The endpoint that published ports lead to, or NULL. */
+static const struct net_ep *ports_endpoint(const struct net_box *box)
 {
-	char key[16];
-	const struct port_bindings *had;
-	size_t nth = 0;
-
-	(void)snprintf(key, sizeof key, "%u/%s", p->to_port, ports_protocol_name(p));
-	had = MAP_GET(&h->c->ports, key);
-	LIST_EACH (held, &h->box->ports)
-		nth += held->port.to_port == p->to_port && held->port.protocol == p->protocol;
-	if (!had || nth >= had->list.n || !had->list.v[nth].host_port)
-		return 0;
-	return (uint16_t)strtoul(had->list.v[nth].host_port, NULL, 10);
+	LIST_EACH (ep, &box->eps)
+		if ((*ep)->gateway && hostnet_is((*ep)->net, "bridge"))
+			return *ep;
+	return NULL;
 }
 
-static int ports_hold_one(void *arg, struct net_port *p, uint16_t last, struct err *e)
+/* Whether the two cannot both be held. */
+static bool ports_collide(const struct net_port *a, const struct net_port *b)
 {
-	struct holding *h = arg;
-	struct net_published taken = {.port = *p, .fd = -1};
-	uint16_t before = ports_port_before(h, p);
-	int rc;
+	return a->protocol == b->protocol && a->host_port == b->host_port &&
+	       FAMILY_AT(a->host_ip.family) == FAMILY_AT(b->host_ip.family) &&
+	       (net_port_is_everywhere(a) || net_port_is_everywhere(b) ||
+		net_ip_equal(&a->host_ip, &b->host_ip));
+}
 
-	if (before)
-		taken.port.host_port = last = before;
-	while ((rc = net_port_hold(&h->box->nets->host, &taken.port, &taken.fd, e)) ==
-		       -EADDRINUSE &&
-	       taken.port.host_port && taken.port.host_port < last)
-		taken.port.host_port++;
-	if (rc == 0)
-		*LIST_ADD(&h->box->ports) = taken;
+/* As in `-p 80:80 -p [::]:80:80`. */
+static bool is_held_already(const struct net_box *box, const struct net_port *p)
+{
+	LIST_EACH (held, &box->ports)
+		if (ports_collide(&held->port, p) && held->port.to_port == p->to_port &&
+		    net_ip_equal(&held->port.host_ip, &p->host_ip))
+			return true;
+	return false;
+}
+
+/* Fills in p->host_port where it is 0. A routed network takes no port of the host. */
+static int hold_at(struct net_box *box, struct net_port *p, struct err *e)
+{
+	const struct net_ep *ep = ports_endpoint(box);
+	bool routed = ep && ep->net->settings.access.mode[FAMILY_AT(p->host_ip.family)] ==
+				    NET_GATEWAY_ROUTED;
+	struct net_published taken = {.fd = -1};
+	int rc = routed ? 0 : net_port_hold(&box->nets->host, p, &taken.fd, e);
+
+	if (rc == -EADDRINUSE && p->host_ip.family == AF_INET6 && is_held_already(box, p))
+		return 0;
+	if (rc == -EADDRINUSE)
+		box->refused = *p;
+	if (rc < 0)
+		return rc;
+	taken.port = *p;
+	if (routed)
+		taken.port.host_port = 0;
+	*LIST_ADD(&box->ports) = taken;
+	return 0;
+}
+
+/* With `both` the same number over IPv4 and IPv6, or neither. */
+static int hold_number(struct net_box *box, struct net_port p, bool both, struct err *e)
+{
+	int rc = hold_at(box, &p, e);
+
+	if (rc < 0 || !both)
+		return rc;
+	p.host_ip = NET_PORT_ANY6;
+	rc = hold_at(box, &p, e);
+	if (rc < 0)
+		fd_close_at(&box->ports.v[--box->ports.n].fd);
 	return rc;
+}
+
+static int hold_wish(void *arg, struct port_wish *w, struct err *e)
+{
+	struct net_box *box = arg;
+	const struct net_ep *ep = ports_endpoint(box);
+	const bool has[2] = {!ep || ep->ip[0].ip.family, ep && ep->ip[1].ip.family};
+	struct net_port *p = &w->port;
+	unsigned tries = p->host_port ? w->last - p->host_port + 1u : LIMIT_PORT_TRIES;
+	char text[NET_IP_TEXT];
+	bool both;
+	int rc, at;
+
+	if (w->no_address && ep)
+		p->host_ip = ep->net->settings.binding;
+	if (w->no_address && !p->host_ip.family && !has[0])
+		p->host_ip = NET_PORT_ANY6;
+	both = w->no_address && !p->host_ip.family && has[1];
+	at = FAMILY_AT(p->host_ip.family);
+	/* Files that are meant for any host name "0.0.0.0" and "::" side by side. */
+	if (!has[at] && net_port_is_everywhere(p))
+		return 0;
+	if (!has[at])
+		return err_set(
+			e, -EINVAL,
+			"cannot publish port %u on %s: the container has no IPv%d address to lead "
+			"it to; run it in a network that has (network create --ipv%d)",
+			p->to_port, net_ip_format(&p->host_ip, text), at ? 6 : 4, at ? 6 : 4);
+	while ((rc = hold_number(box, *p, both, e)) == -EADDRINUSE && --tries)
+		if (p->host_port)
+			p->host_port++;
+	return rc;
+}
+
+static int hold_again(void *arg, struct port_wish *w, struct err *e)
+{
+	return hold_at(arg, &w->port, e);
 }
 
 int box_ports_hold(struct net_box *box, const struct container *c, struct err *e)
 {
-	struct holding h = {box, c};
-	int rc;
+	int rc = 0;
 
 	if (box->ports_held || !box->eps.n)
 		return 0;
-	rc = each_port(c, ports_hold_one, &h, e);
+	if (!c->ports.n)
+		rc = each_port(c, hold_wish, box, e);
+	for (size_t i = 0; rc == 0 && i < c->ports.n; i++)
+		rc = each_binding(c->ports.v[i].key, &c->ports.v[i].value, hold_again, box, e);
+	if (rc != -EADDRINUSE)
+		box->refused.host_port = 0;
 	if (rc < 0)
 		box_ports_drop(box);
 	else
@@ -197,6 +292,66 @@ void box_ports_drop(struct net_box *box)
 	box->ports.v = NULL;
 	box->ports.n = 0;
 	box->ports_held = false;
+}
+
+/* Saying who has a port */
+
+struct port_refusal {
+	struct net_op op;
+	struct net_port port;
+	engine_done done;
+	void *arg;
+};
+
+static void port_refusal_run(struct net_op *op)
+{
+	net_port_name_user(&op->host, &container_of(op, struct port_refusal, op)->port,
+			   &op->job.err);
+}
+
+static void port_refusal_end(struct net_op *op)
+{
+	struct port_refusal *r = container_of(op, struct port_refusal, op);
+
+	r->done(r->arg, -EADDRINUSE, &op->job.err);
+	free(r);
+}
+
+static const struct container *container_with(const struct networks *nets, const struct net_port *p)
+{
+	struct container *c;
+
+	for (const struct net_box *box = nets->boxes; box; box = box->hh.next)
+		LIST_EACH (held, &box->ports)
+			if (ports_collide(&held->port, p) &&
+			    engine_container_find(nets->engine, box->id, &c, NULL) == 0)
+				return c;
+	return NULL;
+}
+
+void network_ports_refuse(struct networks *nets, const char *container, engine_done done, void *arg,
+			  const struct err *e)
+{
+	const struct net_box *box = box_find(nets, container);
+	bool in_use = e->code == -EADDRINUSE && box && box->refused.host_port;
+	const struct container *other = in_use ? container_with(nets, &box->refused) : NULL;
+	struct port_refusal *r;
+	struct err told = *e;
+
+	if (other)
+		(void)err_set(&told, e->code,
+			      "%s by container %s: stop it, or publish another port", e->msg,
+			      other->name);
+	if (other || !in_use) {
+		network_reply(nets, done, arg, told.code, &told);
+		return;
+	}
+	r = xcalloc(1, sizeof *r);
+	*r = (struct port_refusal){.port = box->refused, .done = done, .arg = arg};
+	r->op.job.err = told;
+	r->op.run = port_refusal_run;
+	r->op.end = port_refusal_end;
+	net_op_start(nets, NULL, &r->op);
 }
 
 /* Showing */
@@ -224,26 +379,30 @@ void box_ports_show(const struct net_box *box, struct container *c)
 		b = LIST_ADD(&MAP_PUT(&c->ports, key)->list);
 		b->host_ip =
 			xstrdup(p->host_ip.family ? net_ip_format(&p->host_ip, ip) : "0.0.0.0");
-		b->host_port = xasprintf("%u", p->host_port);
+		b->host_port = p->host_port ? xasprintf("%u", p->host_port) : xstrdup("");
 	}
 }
 
 struct net_port *box_ports_copy(const struct net_box *box, size_t *ret_n, char *ret_device)
 {
-	const struct net_ep *out = NULL;
-	struct net_port *v;
+	const struct net_ep *out = ports_endpoint(box);
+	LIST_OF(struct net_port) all = {0};
 
-	LIST_EACH (ep, &box->eps)
-		if ((*ep)->gateway && (*ep)->ip[0].ip.family)
-			out = *ep;
-	if (!out || !box->ports.n)
+	if (!out)
 		return NULL;
-	v = xcalloc(box->ports.n, sizeof *v);
-	for (size_t i = 0; i < box->ports.n; i++) {
-		v[i] = box->ports.v[i].port;
-		v[i].to = out->ip[0].ip;
+	LIST_EACH (held, &box->ports) {
+		struct net_port p = held->port;
+
+		p.to = out->ip[FAMILY_AT(p.host_ip.family)].ip;
+		if (!p.to.family)
+			continue;
+		*LIST_ADD(&all) = p;
+		if (!p.host_port || !out->net->settings.access.trusted_count)
+			continue;
+		p.host_port = 0;
+		*LIST_ADD(&all) = p;
 	}
-	*ret_n = box->ports.n;
+	*ret_n = all.n;
 	(void)snprintf(ret_device, NET_IFNAME_MAX, "%s", out->net->settings.device);
-	return v;
+	return all.v;
 }

@@ -76,15 +76,14 @@ struct net_port *network_ports_copy(const struct networks *nets, size_t *ret_n)
 	struct net_port *all;
 	size_t n = 0;
 
-	for (box = nets->boxes; box; box = box->hh.next)
-		n += box->ports.n;
-	all = xcalloc(n + 1, sizeof *all);
+	all = xcalloc(1, sizeof *all);
 	*ret_n = 0;
 	for (box = nets->boxes; box; box = box->hh.next) {
 		auto_free struct net_port *v = box_ports_copy(box, &n, device);
 
 		if (!v)
 			continue;
+		all = xreallocarray(all, *ret_n + n, sizeof *all);
 		memcpy(all + *ret_n, v, n * sizeof *v);
 		*ret_n += n;
 	}

@@ -235,6 +235,8 @@ static void row_address(struct net_ep *ep, int at, const char *text)
 {
 	if (!text || !*text || net_prefix_parse(text, &ep->ip[at]) < 0)
 		return;
+	if (at == 1 && ep->hidden)
+		(void)network_gateway_add_ip6(ep->net);
 	if (ep->net->pools[at])
 		(void)addr_pool_take(ep->net->pools[at], &ep->ip[at].ip);
 }

@@ -95,6 +95,9 @@ struct network_settings {
 	bool icc;
 	bool masquerade;
 	unsigned mtu; /* bytes; 0: not given */
+	struct net_bridge_access access;
+	struct net_ip
+		binding; /* where ports are published that name no address; family 0: everywhere */
 };
 
 struct overlay_table;
@@ -152,8 +155,9 @@ struct net_box {
 	LIST_OF(struct net_ep *) eps; /* in the order of their ethN */
 	struct dns_sandbox *dns;
 	LIST_OF(struct net_published) ports;
-	bool ports_held; /* `ports` are complete */
-	bool leaving;    /* its devices are being taken away: see box_abandon() */
+	struct net_port refused; /* the port that was in use at the last try; host_port 0: none */
+	bool ports_held;         /* `ports` are complete */
+	bool leaving;            /* its devices are being taken away: see box_abandon() */
 	UT_hash_handle hh;
 };
 
@@ -249,6 +253,8 @@ struct engine_network_live *hostnet_new(struct networks *nets, const char *id, c
 					const char *driver, const char *scope);
 /* Pools, gateways and settings from pub.spec and pub.ipam. */
 int hostnet_configure(struct engine_network_live *net, struct err *e);
+/* The same for one subnet of pub.ipam. */
+int hostnet_pool_add(struct engine_network_live *net, struct ipam_pool *config, struct err *e);
 struct engine_network_live *hostnet_find(const struct networks *nets, const char *id);
 struct engine_network_live *hostnet_by_name(const struct networks *nets, const char *name);
 /* By id, name, or a prefix of the id, as engine_network_find(). */
@@ -261,6 +267,8 @@ bool hostnet_is(const struct engine_network_live *net, const char *driver);
 void hostnet_bridge(const struct engine_network_live *net, struct net_bridge *ret);
 /* Makes its devices if they do not exist. Operations that are started after it find them. */
 void hostnet_raise(struct engine_network_live *net);
+/* Brings a bridge that exists to its settings, which have changed. */
+void hostnet_raise_again(struct engine_network_live *net);
 void network_tell(struct engine_network_live *net, const char *action, const char *container);
 
 /* network_create.c */
@@ -276,6 +284,13 @@ int network_choose(struct engine_network_live *net, const struct net_prefix *hos
  */
 typedef void network_gateway_cb(void *arg, int status, const struct err *e);
 bool network_gateway_want(struct networks *nets, network_gateway_cb *cb, void *arg);
+/*
+ * Gives the gateway bridge its IPv6 subnet; true if that is new. It is not stored: the bridge has
+ * it, and the host forwards IPv6, only once a container needs it.
+ */
+bool network_gateway_add_ip6(struct engine_network_live *net);
+/* Whether this endpoint on the gateway bridge is to have IPv6. If so, the bridge gets it. */
+bool network_gateway_offer_ip6(const struct net_ep *ep);
 
 /* network_store.c */
 int network_store_open(struct networks *nets, struct err *e);
@@ -326,6 +341,9 @@ int network_ports_check(const struct container *c, struct err *e);
  * -EADDRINUSE.
  */
 int box_ports_hold(struct net_box *box, const struct container *c, struct err *e);
+/* As network_reply() after box_reserve() has failed. Of a port in use it says who has it. */
+void network_ports_refuse(struct networks *nets, const char *container, engine_done done, void *arg,
+			  const struct err *e);
 /* Gives the ports back. No rule leads to them any more. */
 void box_ports_drop(struct net_box *box);
 /* Writes them into c->ports, or (NULL) that there are none. */

@@ -54,6 +54,10 @@ static void port_put(struct port_status *s, const char *key, const struct port_b
 	p->published = (uint32_t)strtoul(str_or_empty(b->host_port), NULL, 10);
 	if (protocol)
 		(void)port_protocol_parse(protocol + 1, &p->protocol);
+	/* A status has no addresses, so the same port over IPv6 is nothing new. */
+	if (s->ports.n > 1 && p[-1].published == p->published && p[-1].protocol == p->protocol &&
+	    p[-1].target == p->target)
+		s->ports.n--;
 }
 
 static const struct port_status *ports_of(struct runner_engine *r, const struct container *c)

@@ -18,30 +18,11 @@
 #define STATUS_CANNOT_EXECUTE 126
 #define STATUS_NOT_FOUND 127
 
-/* The daemon takes "[::]" as the other half of "any address", and publishes on IPv4 alone. */
-static void warn_of_ipv6(struct cli *c, const struct container_create *spec)
-{
-	LIST_EACH (port, &spec->host.port_bindings) {
-		bool heard = false;
-
-		LIST_EACH (b, &port->value.list)
-			heard = heard || strcmp(b->host_ip, "::") != 0;
-		if (!heard)
-			(void)fprintf(c->err,
-				      "WARNING: %s is published only on IPv6, where nothing "
-				      "answers yet: publish it without an address\n",
-				      port->key);
-	}
-}
-
-static int body_make(struct cli *c, const struct flags *f, bool attached, struct buf *ret,
-		     struct err *e)
+static int body_make(const struct flags *f, bool attached, struct buf *ret, struct err *e)
 {
 	struct container_create spec = {0};
 	int rc = container_spec_fill(f, attached, &spec, e);
 
-	if (rc == 0)
-		warn_of_ipv6(c, &spec);
 	if (rc == 0 && container_create_write(&spec, ret) < 0)
 		rc = err_set(e, -EMSGSIZE, "the request is too large: more than %u bytes",
 			     LIMIT_JSON_BODY);
@@ -140,7 +121,7 @@ static int run_create(struct cli *c, const struct flags *f, bool attached, struc
 	const char *id_path = flag_text(f, "cidfile");
 	auto_buf body = BUF_INIT(LIMIT_JSON_BODY);
 	auto_close int fd = -1;
-	int rc = body_make(c, f, attached, &body, e);
+	int rc = body_make(f, attached, &body, e);
 
 	if (rc == 0)
 		rc = id_file_open(id_path, &fd, e);

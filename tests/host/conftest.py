@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import uuid
 
+import bridgelib
 import ocilib
 import pytest
 import shimlib
@@ -46,6 +47,19 @@ def swarm(daemon):
     daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr", "127.0.0.1:2377")
     yield daemon
     daemon.docker("swarm", "leave", "--force")
+
+
+@pytest.fixture(scope="module")
+def wire(daemon, tmp_path_factory):
+    with bridgelib.wired(daemon, tmp_path_factory.mktemp("far")) as made:
+        yield made
+
+
+@pytest.fixture
+def site(wire):
+    """The daemon's host and another machine. Containers and networks are removed after the test."""
+    yield wire
+    wire.empty()
 
 
 @pytest.fixture(scope="module")

@@ -85,12 +85,6 @@ def test_what_else_a_container_gets(daemon, tmp_path):
     assert again.returncode == 1 and f"or delete {cid}" in again.stderr
 
 
-def test_what_nothing_will_answer_is_told(daemon):
-    for ports, told in (["[::]:80:80"], True), (["[::]:80:80", "0.0.0.0:80:80"], False), (["80:80"], False):
-        result = shoal(daemon, "create", *(word for port in ports for word in ("-p", port)), "i")
-        assert ("80/tcp is published only on IPv6" in result.stderr) == told
-
-
 @pytest.mark.parametrize("args, text", [
     (["--gpus", "all", "i"], "--gpus is not supported: name the devices by their paths"),
     (["--link", "a", "i"], "--link is not supported"),

@@ -1,0 +1,74 @@
+"""Published ports of single containers, over IPv4 and IPv6."""
+
+import needs
+import pytest
+from bridgelib import FAR, HOST
+from enginelib import IMAGE, kill
+from waiting import wait_for
+
+pytestmark = needs.ENGINE
+
+
+def test_ipv6_is_forwarded_once_it_is_used_and_the_host_keeps_its_routers(site):
+    conf = "cd /proc/sys/net/ipv6/conf; echo $(cat all/forwarding wire0/accept_ra)"
+    site.box(site.network(), "-p", "8080:80")
+    site.network("--ipv6", "--internal")
+    assert site.host.sh(conf) == "0 1"
+    assert "meta nfproto ipv6 accept" in site.host.sh("nft list ruleset").partition("chain guard")[2]
+    box = site.box(site.network("--ipv6"))
+    assert site.host.sh(conf) == "1 2"
+    assert "meta nfproto ipv6 accept" not in site.host.sh("nft list ruleset").partition("chain guard")[2]
+    assert box.sh("cat /proc/sys/net/ipv6/conf/eth0/accept_ra") == "0"
+    assert box.ip[6].startswith("fd") and box.seen_as(FAR[6]) == HOST[6]
+
+
+@pytest.mark.parametrize("bridge_nf", [0, 1])
+def test_a_port_answers_over_both_families_from_everywhere(site, bridge_nf):
+    site.host.sh(f"for f in /proc/sys/net/bridge/bridge-nf-call-ip*; do [ ! -e $f ] || echo {bridge_nf} >$f; done")
+    network = site.network("--ipv6")
+    box = site.box(network, "-p", "8080:80")
+    others = site.box(network), site.box(site.network("--ipv6"))
+    assert box.ports == {"80/tcp": [("0.0.0.0", "8080"), ("::", "8080")]}
+    for v, loopback in (4, "127.0.0.1"), (6, "::1"):
+        assert site.far.seen_as(HOST[v], 8080) == FAR[v]
+        assert site.host.seen_as(loopback, 8080)
+        for place in site.host, *others, box:
+            assert place.seen_as(HOST[v], 8080)
+        assert site.far.is_kept_from(box.ip[v])
+
+
+def test_an_address_keeps_a_port_to_itself(site):
+    site.box(site.network("--ipv6"), "-p", "[::]:1:80", "-p", "0.0.0.0:2:80", "-p", f"[{HOST[6]}]:3:80",
+             "-p", "[::1]:4:80", "-p", "5:80", "-p", "[::]:5:80")
+    for address, ports in (HOST[4], [2, 5]), (HOST[6], [1, 3, 5]), ("::1", [1, 4, 5]):
+        assert [port for port in range(1, 6) if site.host.seen_as(address, port)] == ports
+
+
+def test_a_chosen_port_is_one_number_and_outlives_the_daemon(site):
+    box = site.box(site.network("--ipv6"), "-p", "80")
+    (_, port), (_, port6) = box.ports["80/tcp"]
+    assert port == port6
+    kill(site.daemon)
+    assert site.far.seen_as(HOST[6], port)
+    site.host.sh("nft flush ruleset")
+    site.daemon.start()
+    wait_for("the port to answer", lambda: site.far.seen_as(HOST[6], port))
+    assert site.found(box.name).ports == box.ports
+    site.daemon.docker("rm", "-f", box.name)
+    wait_for("the rules to go", lambda: f". {port} " not in site.host.sh("nft list ruleset"))
+
+
+def test_who_has_a_port_is_named(site, tmp_path):
+    network = site.network("--ipv6")
+    run = ("run", "--rm", "--network", network, "-p")
+    for has, wants, shown in (("8080", "", "0.0.0.0"), ("[::1]:8080", "", "[::]"),
+                              (f"{HOST[4]}:8080", f"{HOST[4]}:", HOST[4])):
+        with site.host.serving(tmp_path, has) as server:
+            assert (f"Bind for {shown}:8080 failed: port is already allocated by busybox (pid {server.pid})"
+                    in site.refusal(*run, f"{wants}8080:80", IMAGE, "true"))
+    with site.host.serving(tmp_path, "[::1]:8080"):
+        box = site.box(network, "-p", "8080-8081:80")
+    assert box.ports["80/tcp"] == [("0.0.0.0", "8081"), ("::", "8081")]
+    assert f"allocated by container {box.name}" in site.refusal(*run, "[::1]:8081:80", IMAGE, "true")
+    assert "2001:db8::9 is no address of this host" in site.refusal(*run, "[2001:db8::9]:80:80", IMAGE, "true")
+    assert "has no IPv6 address" in site.refusal("run", "--rm", "-p", "[::1]:80:80", IMAGE, "true")
