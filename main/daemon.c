@@ -86,6 +86,7 @@ static int open_engine(struct daemon *d, struct err *e)
 				       .bridge = o->bridge,
 				       .data_port = (uint16_t)o->data_path_port,
 				       .labels = &o->labels,
+				       .dns = o->dns,
 				       .init = o->init,
 				       .generic = &d->generic};
 	int rc = generics_parse(&o->generic, &d->generic, e);

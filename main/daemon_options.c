@@ -18,6 +18,7 @@
 #include "main/daemon_docker.h"
 #include "model/share.h"
 #include "model/task_rights.h"
+#include "net/resolvconf.h"
 #include "runtime/container/cgroup/cgroup.h"
 
 #define T struct daemon_options
@@ -43,6 +44,9 @@ static const struct field daemon_options_fields[] = {
 	FIELD_I64(T, 0, election_ms, "election-ms", 0),
 	FIELD_I64(T, 0, heartbeat_ms, "heartbeat-ms", 0),
 	FIELD_I64(T, 0, data_path_port, "data-path-port", 0),
+	FIELD_STRS(T, 0, dns.nameservers, "dns", 0),
+	FIELD_STRS(T, 0, dns.search, "dns-search", 0),
+	FIELD_STRS(T, 0, dns.options, "dns-opts", 0),
 	FIELD_STRS(T, 0, registry.mirrors, "registry-mirrors", 0),
 	FIELD_STRS(T, 0, registry.insecure, "insecure-registries", 0),
 	FIELD_STR(T, 0, registry.certs, "registry-certs", 0),
@@ -100,6 +104,11 @@ static const struct flag {
 	 "election timeout of managers, in milliseconds (300)"},
 	{"heartbeat-ms", 0, "heartbeat-ms", "MS", "a leader's heartbeat (50)"},
 	{"data-path-port", 0, "data-path-port", "PORT", "UDP port of overlays (4789)"},
+	{"dns", 0, "dns", "ADDRESS", "name server of containers; may be repeated (the host's)"},
+	{"dns-search", 0, "dns-search", "DOMAIN",
+	 "search domain of containers; may be repeated (the host's)"},
+	{"dns-opt", 0, "dns-opts", "OPTION",
+	 "resolver option of containers; may be repeated (the host's)"},
 	{"registry-mirror", 0, "registry-mirrors", "URL",
 	 "asked for images of Docker Hub first, may be repeated"},
 	{"insecure-registry", 0, "insecure-registries", "HOST",
@@ -334,6 +343,26 @@ static void set_default(char **at, const char *value)
 		*at = xstrdup(value);
 }
 
+static int options_dns_check(const struct dns_config *dns, struct err *e)
+{
+	const struct resolv_user user = {.search = (const char *const *)dns->search.v,
+					 .search_count = dns->search.n,
+					 .options = (const char *const *)dns->options.v,
+					 .option_count = dns->options.n};
+	auto_buf text = BUF_INIT(LIMIT_RESOLV_CONF);
+	struct net_ip ip;
+
+	STRS_EACH (server, &dns->nameservers)
+		if (net_ip_parse(server, &ip) < 0)
+			return err_set(e, -EINVAL, "--dns takes an IP address, not \"%.64s\"",
+				       server);
+	if (resolv_build_embedded(&RESOLV_INIT, &user, &text) < 0)
+		return err_set(e, -EINVAL,
+			       "a value of --dns-search or --dns-opt is empty, too long, or has a "
+			       "control character");
+	return 0;
+}
+
 static int options_check(const struct daemon_options *o, struct err *e)
 {
 	const struct {
@@ -372,6 +401,8 @@ static int options_check(const struct daemon_options *o, struct err *e)
 		return err_set(e, -EINVAL,
 			       "--cgroup-parent must begin with a slash, not \"%.128s\"",
 			       o->cgroup_parent);
+	if (options_dns_check(&o->dns, e) < 0)
+		return -EINVAL;
 	return registry_settings_check(&o->registry, e);
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/table/table.h"
+#include "model/service.h"
 #include "runtime/registry/settings.h"
 
 #define DAEMON_CONFIG_FILE "/etc/shoal/daemon.json"
@@ -32,6 +33,7 @@ struct daemon_options {
 	int64_t election_ms;      /* of raft; 0: the defaults */
 	int64_t heartbeat_ms;
 	int64_t data_path_port; /* UDP port of overlays; 0: the default */
+	struct dns_config dns;
 	struct registry_settings registry;
 };
 extern const struct table daemon_options_table;

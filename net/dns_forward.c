@@ -3,10 +3,13 @@
  * server, with a port of the kernel's choice and a random id: an answer counts only from that
  * server, to that port, with that id and the question repeated. See dns_private.h.
  */
+#include <linux/sockios.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
 #include "base/id.h"
 #include "net/dns_private.h"
+#include "net/netns.h"
 
 #define DNS_PORT 53
 
@@ -198,13 +201,39 @@ static void on_timeout(uv_timer_t *timer)
 		ask_next(t->forward);
 }
 
+/* Gives the try a socket of the namespace that the container's own is in. Nothing here blocks. */
+static int try_open_inside(struct try *t, int family)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	auto_close int netns = -1, fd = -1;
+	int served, rc = uv_fileno((uv_handle_t *)&t->forward->sandbox->udp, &served);
+
+	if (rc < 0)
+		return rc;
+	netns = ioctl(served, SIOCGSKNS);
+	rc = netns < 0 ? -errno : netns_enter(&visit, netns, NULL);
+	if (rc < 0)
+		return rc;
+	fd = socket(family, (t->tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
+	if (fd < 0)
+		return -errno;
+	rc = t->tcp ? uv_tcp_open(&t->u.tcp, fd) : uv_udp_open(&t->u.udp, fd);
+	if (rc < 0)
+		return rc;
+	/* libuv has set it, and two tries could then be given the same port. */
+	(void)setsockopt(TAKE_FD(fd), SOL_SOCKET, SO_REUSEADDR, &(int){0}, sizeof(int));
+	return 0;
+}
+
 static int try_send(struct try *t, const struct dns_upstream *to)
 {
 	struct dns_forward *f = t->forward;
 	uv_buf_t buf = uv_buf_init((char *)f->query, (unsigned)f->n);
 	struct sockaddr_storage ss;
-	int rc;
+	int rc = to->inside ? try_open_inside(t, to->ip.family) : 0;
 
+	if (rc < 0)
+		return rc;
 	(void)net_ip_sockaddr(&to->ip, to->port != 0 ? to->port : DNS_PORT, &ss);
 	if (t->tcp) {
 		t->connect.data = t;

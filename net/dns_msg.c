@@ -13,8 +13,10 @@
 #define DNS_NAME_MAX 255 /* bytes of a name in a message */
 #define DNS_LABEL_MAX 63
 #define DNS_CLASS_IN 1
-#define DNS_OPT_LEN 11 /* bytes of our EDNS record */
-#define DNS_RR_HEAD 10 /* bytes of a record after its name */
+#define DNS_OPT_LEN 11         /* bytes of our EDNS record */
+#define DNS_RR_HEAD 10         /* bytes of a record after its name */
+#define DNS_SRV_HEAD 6         /* bytes of priority, weight and port */
+#define DNS_POINTER_MAX 0x3fff /* the last offset that a name can point to */
 
 #define FLAG_QR 0x8000
 #define FLAG_OPCODE 0x7800
@@ -270,16 +272,15 @@ void dns_answer_init(struct dns_answer *a, uint8_t *p, size_t max, const struct 
 	a->len = (size_t)DNS_HEADER + q->question_len;
 }
 
-static void add_record(struct dns_answer *a, enum dns_type type, uint32_t ttl_s,
+/* For the name at the offset `owner`. False: there is no room. */
+static bool put_record(struct dns_answer *a, size_t owner, enum dns_type type, uint32_t ttl_s,
 		       const uint8_t *data, size_t n)
 {
 	uint8_t *p = a->p + a->len;
 
-	if (a->truncated || a->max - a->len < 2 + DNS_RR_HEAD + n || a->answers == UINT16_MAX) {
-		a->truncated = true;
-		return;
-	}
-	put16(p, 0xc000 | DNS_HEADER); /* the name asked for */
+	if (a->truncated || a->max - a->len < 2 + DNS_RR_HEAD + n)
+		return false;
+	put16(p, 0xc000 | (unsigned)owner);
 	put16(p + 2, type);
 	put16(p + 4, DNS_CLASS_IN);
 	put16(p + 6, ttl_s >> 16);
@@ -287,7 +288,17 @@ static void add_record(struct dns_answer *a, enum dns_type type, uint32_t ttl_s,
 	put16(p + 10, (unsigned)n);
 	memcpy(p + 12, data, n);
 	a->len += 2 + DNS_RR_HEAD + n;
-	a->answers++;
+	return true;
+}
+
+/* For the name that was asked for. */
+static void add_record(struct dns_answer *a, enum dns_type type, uint32_t ttl_s,
+		       const uint8_t *data, size_t n)
+{
+	if (a->answers < UINT16_MAX && put_record(a, DNS_HEADER, type, ttl_s, data, n))
+		a->answers++;
+	else
+		a->truncated = true;
 }
 
 void dns_answer_add_ip(struct dns_answer *a, const struct net_ip *ip, uint32_t ttl_s)
@@ -298,26 +309,64 @@ void dns_answer_add_ip(struct dns_answer *a, const struct net_ip *ip, uint32_t t
 		add_record(a, DNS_AAAA, ttl_s, ip->b, 16);
 }
 
-int dns_answer_add_ptr(struct dns_answer *a, const char *name, uint32_t ttl_s)
+/* Its length in a message; 0: it is no valid name. */
+static size_t write_name(const char *name, uint8_t ret[DNS_NAME_MAX])
 {
-	uint8_t data[DNS_NAME_MAX];
 	size_t n = 0;
 
 	while (*name != '\0') {
 		size_t label = strcspn(name, ".");
 
-		if (label == 0 || label > DNS_LABEL_MAX || n + label + 2 > sizeof(data))
-			return -EINVAL;
-		data[n++] = (uint8_t)label;
-		memcpy(data + n, name, label);
+		if (label == 0 || label > DNS_LABEL_MAX || n + label + 2 > DNS_NAME_MAX)
+			return 0;
+		ret[n++] = (uint8_t)label;
+		memcpy(ret + n, name, label);
 		n += label;
 		name += label + (name[label] == '.');
 	}
+	ret[n] = 0;
+	return n > 0 ? n + 1 : 0;
+}
+
+int dns_answer_add_ptr(struct dns_answer *a, const char *name, uint32_t ttl_s)
+{
+	uint8_t data[DNS_NAME_MAX];
+	size_t n = write_name(name, data);
+
 	if (n == 0)
 		return -EINVAL;
-	data[n++] = 0;
 	add_record(a, DNS_PTR, ttl_s, data, n);
 	return 0;
+}
+
+/* Returns the offset of the target's name; 0 if no record can point to it. */
+static size_t add_service(struct dns_answer *a, const struct dns_service *s, uint32_t ttl_s)
+{
+	uint8_t data[DNS_SRV_HEAD + DNS_NAME_MAX];
+	size_t n = write_name(s->target, data + DNS_SRV_HEAD);
+
+	if (n == 0)
+		return 0;
+	put16(data, 0);
+	put16(data + 2, 1); /* some balancers send nothing to a weight of 0 */
+	put16(data + 4, s->port);
+	add_record(a, DNS_SRV, ttl_s, data, DNS_SRV_HEAD + n);
+	return !a->truncated && a->len - n <= DNS_POINTER_MAX ? a->len - n : 0;
+}
+
+void dns_answer_add_services(struct dns_answer *a, struct dns_service *v, size_t n, uint32_t ttl_s)
+{
+	for (size_t i = 0; i < n; i++)
+		v[i].at = add_service(a, &v[i], ttl_s);
+	for (size_t i = 0; i < n; i++)
+		for (size_t k = 0; v[i].at != 0 && k < v[i].ip_count; k++) {
+			const struct net_ip *ip = &v[i].ips[k];
+
+			if (!put_record(a, v[i].at, ip->family == AF_INET ? DNS_A : DNS_AAAA, ttl_s,
+					ip->b, net_ip_size(ip->family)))
+				return;
+			a->extras++;
+		}
 }
 
 size_t dns_answer_finish(struct dns_answer *a)
@@ -326,11 +375,11 @@ size_t dns_answer_finish(struct dns_answer *a)
 		[2] = DNS_OPT, [3] = DNS_UDP_MAX >> 8, [4] = DNS_UDP_MAX & 0xff};
 
 	put16(a->p + 6, a->answers);
+	put16(a->p + 10, a->extras + (a->edns ? 1u : 0u));
 	if (a->truncated)
 		put16(a->p + 2, get16(a->p + 2) | FLAG_TC);
 	if (a->edns) {
 		memcpy(a->p + a->len, opt, sizeof(opt));
-		put16(a->p + 10, 1);
 		a->len += sizeof(opt);
 	}
 	return a->len;

@@ -70,6 +70,7 @@ struct dns_answer {
 	uint8_t *p;
 	size_t len, max; /* bytes */
 	uint16_t answers;
+	uint16_t extras; /* records of the additional section */
 	bool edns;
 	bool truncated;
 };
@@ -84,5 +85,20 @@ void dns_answer_init(struct dns_answer *a, uint8_t *p, size_t max, const struct 
 void dns_answer_add_ip(struct dns_answer *a, const struct net_ip *ip, uint32_t ttl_s);
 /* A name with an empty or too long label, or none at all, is -EINVAL and adds nothing. */
 int dns_answer_add_ptr(struct dns_answer *a, const char *name, uint32_t ttl_s);
+
+/* Where a service is offered (RFC 2782). The strings and addresses are borrowed. */
+struct dns_service {
+	const char *target;
+	uint16_t port;
+	const struct net_ip *ips; /* the target's */
+	size_t ip_count;
+	size_t at; /* dns_answer_add_services()'s own */
+};
+
+/*
+ * Adds SRV records of equal rank, and their targets' addresses as far as there is room. Targets
+ * that are no valid names are left out. Nothing may be added after this.
+ */
+void dns_answer_add_services(struct dns_answer *a, struct dns_service *v, size_t n, uint32_t ttl_s);
 /* Writes counts, flags and the EDNS record; returns the message's length in bytes. */
 size_t dns_answer_finish(struct dns_answer *a);

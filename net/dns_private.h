@@ -26,6 +26,7 @@ struct dns_server {
 	dns_close_fn closed;
 	void *closed_arg;
 	struct net_ip ips[LIMIT_DNS_RECORDS];
+	struct dns_service services[LIMIT_DNS_RECORDS];
 	uint8_t in[DNS_MESSAGE_MAX + 1];      /* what is being received */
 	uint8_t out[2 + DNS_MESSAGE_MAX + 1]; /* the answer being made; the length before it */
 };
@@ -45,7 +46,7 @@ struct dns_sandbox {
 	void *arg;
 	struct dns_upstream upstreams[LIMIT_DNS_UPSTREAMS];
 	size_t upstream_count;
-	bool internal, keep_single;
+	bool keep_single;
 	unsigned timeout_ms, idle_ms;
 };
 

@@ -14,8 +14,14 @@
 
 void dns_records_add(struct dns_records *r, const struct net_ip *ip)
 {
-	if (r->count < LIMIT_DNS_RECORDS)
+	if (ip->family == r->family && r->count < LIMIT_DNS_RECORDS)
 		r->ips[r->count++] = *ip;
+}
+
+void dns_records_add_service(struct dns_records *r, const struct dns_service *s)
+{
+	if (r->service_count < LIMIT_DNS_RECORDS)
+		r->services[r->service_count++] = *s;
 }
 
 int dns_server_new(uv_loop_t *loop, struct dns_server **ret, struct err *e)
@@ -107,7 +113,7 @@ void dns_reply_error(struct dns_sandbox *d, const struct dns_reply *r, const uin
 
 static void shuffle(struct net_ip *ips, size_t count)
 {
-	uint64_t x = random_u64() | 1;
+	uint64_t x = count > 1 ? random_u64() | 1 : 1;
 
 	for (size_t i = count; i > 1; i--) {
 		struct net_ip ip = ips[i - 1];
@@ -127,26 +133,24 @@ static size_t room_for(const struct dns_reply *r, const struct dns_query *q)
 	return r->client != NULL ? DNS_MESSAGE_MAX : MIN_OF(q->udp_size, DNS_UDP_MAX);
 }
 
-/* What the callback found, of the family that was asked for. */
 static void answer(struct dns_sandbox *d, const struct dns_reply *r, const struct dns_query *q,
 		   const uint8_t *query, const struct dns_records *found, enum dns_rcode rcode)
 {
-	uint8_t family = q->type == DNS_A ? AF_INET : q->type == DNS_AAAA ? AF_INET6 : 0;
 	uint8_t *out = d->server->out + 2;
 	struct dns_answer a;
 
 	dns_answer_init(&a, out, room_for(r, q), q, query, rcode);
 	shuffle(found->ips, found->count);
 	for (size_t i = 0; i < found->count; i++)
-		if (found->ips[i].family == family)
-			dns_answer_add_ip(&a, &found->ips[i], DNS_TTL_S);
+		dns_answer_add_ip(&a, &found->ips[i], DNS_TTL_S);
 	if (q->type == DNS_PTR && found->ptr[0] != '\0')
 		(void)dns_answer_add_ptr(&a, found->ptr, DNS_TTL_S);
+	dns_answer_add_services(&a, found->services, found->service_count, DNS_TTL_S);
 	dns_reply_send(d, r, out, dns_answer_finish(&a));
 }
 
 /*
- * Other types than A, AAAA and PTR are asked for as if for an address: a name that is ours has an
+ * Other types than the callback's are asked for as if for an address: a name that is ours has an
  * empty answer then (for MX that means: deliver to the address itself, RFC 5321 §5.1).
  */
 static enum dns_outcome look_up(struct dns_sandbox *d, const struct dns_query *q,
@@ -156,9 +160,11 @@ static enum dns_outcome look_up(struct dns_sandbox *d, const struct dns_query *q
 
 	if (q->class != CLASS_IN || q->name[0] == '\0')
 		return DNS_UNKNOWN;
+	ret->family = q->type == DNS_A ? AF_INET : q->type == DNS_AAAA ? AF_INET6 : 0;
+	if (q->type == DNS_AAAA || q->type == DNS_SRV)
+		return d->lookup(d->arg, q->name, q->type, NULL, ret);
 	if (q->type != DNS_PTR)
-		return d->lookup(d->arg, q->name, q->type == DNS_AAAA ? DNS_AAAA : DNS_A, NULL,
-				 ret);
+		return d->lookup(d->arg, q->name, DNS_A, NULL, ret);
 	if (dns_name_to_ip(q->name, &ip) < 0)
 		return DNS_UNKNOWN;
 	return d->lookup(d->arg, q->name, DNS_PTR, &ip, ret);
@@ -166,7 +172,7 @@ static enum dns_outcome look_up(struct dns_sandbox *d, const struct dns_query *q
 
 void dns_handle(struct dns_sandbox *d, const struct dns_reply *r, const uint8_t *p, size_t n)
 {
-	struct dns_records found = {.ips = d->server->ips};
+	struct dns_records found = {.ips = d->server->ips, .services = d->server->services};
 	struct dns_records none = {.ips = d->server->ips};
 	struct dns_query q;
 	int rc = dns_query_parse(p, n, &q);
@@ -190,7 +196,7 @@ void dns_handle(struct dns_sandbox *d, const struct dns_reply *r, const uint8_t 
 	case DNS_UNKNOWN:
 		break;
 	}
-	if (d->internal || d->upstream_count == 0)
+	if (d->upstream_count == 0)
 		answer(d, r, &q, p, &none, DNS_SERVFAIL);
 	else if (d->keep_single && dns_name_is_single(q.name) &&
 		 (q.type == DNS_A || q.type == DNS_AAAA))
@@ -226,10 +232,10 @@ static int set_options(struct dns_sandbox *d, const struct dns_sandbox_options *
 			return err_set(e, -EINVAL, "a DNS server has no address");
 	d->lookup = o->lookup;
 	d->arg = o->arg;
-	d->upstream_count = o->upstream_count;
+	d->upstream_count = 0;
 	for (size_t i = 0; i < o->upstream_count; i++)
-		d->upstreams[i] = o->upstreams[i];
-	d->internal = o->internal;
+		if (!o->internal || o->upstreams[i].inside)
+			d->upstreams[d->upstream_count++] = o->upstreams[i];
 	d->keep_single = o->keep_single;
 	d->timeout_ms = o->timeout_ms != 0 ? o->timeout_ms : TIMEOUT_MS;
 	d->idle_ms = o->idle_ms != 0 ? o->idle_ms : LIMIT_DNS_IDLE_MS;

@@ -1,8 +1,8 @@
 /*
  * The embedded DNS server: serves the sockets of 127.0.0.11 of every container on the loop. Names
  * come from a callback that answers out of memory; what it does not know goes to the container's
- * upstream servers, from the host's namespace. Lives on the loop thread alone. Called by the agent;
- * knows nothing of services or containers but the opaque pointer it was given.
+ * upstream servers. Lives on the loop thread alone. Called by the agent; knows nothing of services
+ * or containers but the opaque pointer it was given.
  */
 #pragma once
 
@@ -22,13 +22,18 @@
 #define DNS_TTL_S 5
 
 struct dns_records {
+	uint8_t family;     /* of the addresses that were asked for; 0: none were */
 	struct net_ip *ips; /* room for LIMIT_DNS_RECORDS, the server's memory */
 	size_t count;
+	struct dns_service *services; /* for SRV, with as much room */
+	size_t service_count;
 	char ptr[DNS_NAME_TEXT]; /* for PTR: the name, "" for none */
 };
 
-/* Adds an address; past the bound it is left out. */
+/* Adds an address; one of another family, or past the bound, is left out. */
 void dns_records_add(struct dns_records *r, const struct net_ip *ip);
+/* What `s` points to has to last until the question is answered, within this turn. */
+void dns_records_add_service(struct dns_records *r, const struct dns_service *s);
 
 enum dns_outcome {
 	DNS_UNKNOWN, /* not ours: forward it where forwarding is allowed */
@@ -37,8 +42,8 @@ enum dns_outcome {
 };
 
 /*
- * Called on the loop for A, AAAA and PTR; must not block. `name` is lower case without the last
- * dot; for PTR `ip` is the address asked for, else NULL. For A and AAAA the callback may add
+ * Called on the loop for A, AAAA, PTR and SRV; must not block. `name` is lower case without the
+ * last dot; for PTR `ip` is the address asked for, else NULL. For A and AAAA the callback may add
  * addresses of both families: the server picks those asked for and shuffles them.
  */
 typedef enum dns_outcome (*dns_lookup_fn)(void *arg, const char *name, uint16_t type,
@@ -47,6 +52,7 @@ typedef enum dns_outcome (*dns_lookup_fn)(void *arg, const char *name, uint16_t 
 struct dns_upstream {
 	struct net_ip ip;
 	uint16_t port; /* 0 means 53 */
+	bool inside;   /* asked from the container's namespace, not from the host's */
 };
 
 struct dns_sandbox_options {
@@ -55,7 +61,7 @@ struct dns_sandbox_options {
 	const struct dns_upstream
 		*upstreams; /* copied; asked in order; at most LIMIT_DNS_UPSTREAMS */
 	size_t upstream_count;
-	bool internal;       /* only internal networks: nothing is ever forwarded */
+	bool internal;       /* only internal networks: the host asks nobody for it */
 	bool keep_single;    /* the user set ndots: single-label A/AAAA questions stay here */
 	unsigned timeout_ms; /* for one upstream's answer; 0 means 4000 */
 	unsigned idle_ms;    /* a silent TCP connection is kept so long; 0: LIMIT_DNS_IDLE_MS */

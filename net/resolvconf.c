@@ -253,16 +253,34 @@ int resolv_build_plain(const struct resolv_conf *host, const struct resolv_user 
 	return rc < 0 ? rc : buf_status(ret);
 }
 
+static bool is_embedded(const struct net_ip *ip)
+{
+	struct net_ip own;
+
+	return net_ip_parse(EMBEDDED_SERVER, &own) == 0 && net_ip_equal(ip, &own);
+}
+
 size_t resolv_upstreams(const struct resolv_conf *host, const struct resolv_user *user,
 			struct net_ip *ret, size_t max)
 {
-	const struct net_ip *servers = user->server_count > 0 ? user->servers : host->servers;
-	size_t count = user->server_count > 0 ? user->server_count : host->server_count;
+	size_t n = 0;
 
-	count = MIN_OF(count, max);
-	for (size_t i = 0; i < count; i++)
-		ret[i] = servers[i];
-	return count;
+	for (size_t i = 0; i < user->server_count && n < max; i++)
+		if (!is_embedded(&user->servers[i])) /* it would ask itself */
+			ret[n++] = user->servers[i];
+	if (n > 0)
+		return n;
+	for (; n < host->server_count && n < max; n++)
+		ret[n] = host->servers[n];
+	return n;
+}
+
+bool resolv_user_names(const struct resolv_user *user, const struct net_ip *upstream)
+{
+	for (size_t i = 0; i < user->server_count; i++)
+		if (net_ip_equal(&user->servers[i], upstream))
+			return !is_embedded(upstream);
+	return false;
 }
 
 bool resolv_user_sets_ndots(const struct resolv_user *user)

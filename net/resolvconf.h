@@ -66,6 +66,8 @@ int resolv_build_plain(const struct resolv_conf *host, const struct resolv_user 
  */
 size_t resolv_upstreams(const struct resolv_conf *host, const struct resolv_user *user,
 			struct net_ip *ret, size_t max);
+/* Whether such an upstream is the user's, which is asked from the container's namespace. */
+bool resolv_user_names(const struct resolv_user *user, const struct net_ip *upstream);
 /* Whether the user's options set ndots above 0. */
 bool resolv_user_sets_ndots(const struct resolv_user *user);
 

@@ -32,6 +32,7 @@ struct engine_config {
 	const char *bridge; /* device of the network "bridge"; "none": there is no such network */
 	uint16_t data_port; /* UDP port of overlays; 0: 4789 */
 	const struct strs *labels;
+	struct dns_config dns; /* of containers that have none of their own; borrowed */
 };
 
 /* 0 or a negative errno with the reason. `e` is NULL on success. */

@@ -377,6 +377,7 @@ void network_container_connect(struct engine *e, struct container *c, int netns_
 			       int dns_tcp_fd, engine_done done, void *arg)
 {
 	struct networks *nets = engine_networks_of(e);
+	const struct dns_config dns = names_settings(nets, c);
 	struct connect *n = xcalloc(1, sizeof *n);
 	struct err err = ERR_INIT;
 	int rc;
@@ -388,9 +389,9 @@ void network_container_connect(struct engine *e, struct container *c, int netns_
 			      .netns = netns_fd,
 			      .udp = dns_udp_fd,
 			      .tcp = dns_tcp_fd};
-	STRS_EACH (server, &c->host.dns)
+	STRS_EACH (server, &dns.nameservers)
 		strs_add(&n->servers, server);
-	STRS_EACH (option, &c->host.dns_options)
+	STRS_EACH (option, &dns.options)
 		strs_add(&n->options, option);
 	rc = box_reserve(nets, c, &n->box, &err);
 	n->dns = rc == 0 && dns_udp_fd >= 0 && network_container_has_dns(e, c);

@@ -120,6 +120,7 @@ struct network_files *network_files_new(struct networks *nets, const struct cont
 					const struct net_box *box)
 {
 	struct network_files *f = xcalloc(1, sizeof *f);
+	const struct dns_config dns = names_settings(nets, c);
 	const char *mode = str_or_empty(c->host.network_mode);
 
 	f->hosts_path = xstrdup(c->hosts_path);
@@ -128,9 +129,9 @@ struct network_files *network_files_new(struct networks *nets, const struct cont
 	f->hostname =
 		str_is_set(c->config.hostname) ? xstrdup(c->config.hostname) : xstrndup(c->id, 12);
 	f->of_host = strcmp(mode, "host") == 0;
-	strs_copy(&f->dns, &c->host.dns);
-	strs_copy(&f->search, &c->host.dns_search);
-	strs_copy(&f->options, &c->host.dns_options);
+	strs_copy(&f->dns, &dns.nameservers);
+	strs_copy(&f->search, &dns.search);
+	strs_copy(&f->options, &dns.options);
 	strs_copy(&f->extra, &c->host.extra_hosts);
 	f->gateway = host_gateway(nets, box);
 	f->loopback6 = !is_ipv6_off(&c->host.sysctls);
@@ -347,7 +348,8 @@ int network_dns_read(const struct strs *servers, const struct strs *options,
 		return rc;
 	ret->n = resolv_upstreams(&host, &user, found, LIMIT_DNS_UPSTREAMS);
 	for (size_t i = 0; i < ret->n; i++)
-		ret->upstreams[i] = (struct dns_upstream){.ip = found[i]};
+		ret->upstreams[i] = (struct dns_upstream){
+			.ip = found[i], .inside = resolv_user_names(&user, &found[i])};
 	ret->keep_single = resolv_user_sets_ndots(&user);
 	return 0;
 }

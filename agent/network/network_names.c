@@ -37,8 +37,18 @@ void name_holder_name(struct name_holder *h, const char *name)
 		strs_add(&h->names, text);
 }
 
+void name_holder_port(struct name_holder *h, const struct port_config *p)
+{
+	*LIST_ADD(&h->ports) = (struct name_port){
+		xasprintf("_%s._%s.", str_or_empty(p->name), port_protocol_name(p->protocol)),
+		(uint16_t)p->target};
+}
+
 void name_holder_done(struct name_holder *h)
 {
+	LIST_EACH (p, &h->ports)
+		free(p->labels);
+	free(h->ports.v);
 	free(h->ips.v);
 	strs_done(&h->names);
 	free(h->ptr);
@@ -126,6 +136,16 @@ void names_done(struct names *n)
 		names_entry_free(n, e);
 }
 
+struct dns_config names_settings(const struct networks *nets, const struct container *c)
+{
+	const struct dns_config *all = &engine_config_of(nets->engine)->dns;
+	const struct host_config *h = &c->host;
+
+	return (struct dns_config){.nameservers = h->dns.n ? h->dns : all->nameservers,
+				   .search = h->dns_search.n ? h->dns_search : all->search,
+				   .options = h->dns_options.n ? h->dns_options : all->options};
+}
+
 /* Questions */
 
 static enum dns_outcome names_answer(const struct name_entry *e, struct dns_records *ret)
@@ -144,19 +164,62 @@ static enum dns_outcome names_answer(const struct name_entry *e, struct dns_reco
 	return outcome;
 }
 
-/* "NAME.NETWORK" is NAME in that network alone. */
-static enum dns_outcome answer_qualified(const struct engine_network_live *net, const char *name,
-					 struct dns_records *ret)
+/* The name as it is; else "NAME.NETWORK" is NAME in that network alone. */
+static const struct name_entry *names_entry_in(const struct engine_network_live *net,
+					       const char *name)
 {
+	const struct name_entry *e = names_entry_find(&net->names, name);
 	size_t n = strlen(name), tail = strlen(net->pub.name);
 	char bare[DNS_NAME_TEXT];
 
-	if (n < tail + 2 || name[n - tail - 1] != '.' ||
+	if (e || n < tail + 2 || name[n - tail - 1] != '.' ||
 	    strcasecmp(name + n - tail, net->pub.name) != 0 || n - tail > sizeof bare)
-		return DNS_UNKNOWN;
+		return e;
 	memcpy(bare, name, n - tail - 1);
 	bare[n - tail - 1] = '\0';
-	return names_answer(names_entry_find(&net->names, bare), ret);
+	return names_entry_find(&net->names, bare);
+}
+
+/* The tasks that "_PORT._PROTOCOL.SERVICE" asks about; NULL: it is no such name. */
+static const struct name_entry *names_tasks_of(const struct engine_network_live *net,
+					       const char *name)
+{
+	const char *dot = *name == '_' ? strchr(name, '.') : NULL;
+	char tasks[sizeof "tasks" + DNS_NAME_TEXT];
+
+	dot = dot ? strchr(dot + 1, '.') : NULL;
+	if (!dot)
+		return NULL;
+	(void)snprintf(tasks, sizeof tasks, "tasks%s", dot);
+	return names_entry_in(net, tasks);
+}
+
+/* A port that no task has is not ours: a domain outside may be named like a service. */
+static enum dns_outcome names_services(const struct engine_network_live *net, const char *name,
+				       struct dns_records *ret)
+{
+	const struct name_entry *e = names_tasks_of(net, name);
+	bool known = false;
+
+	for (size_t i = 0; e && i < e->holders.n; i++) {
+		const struct name_holder *h = e->holders.v[i];
+
+		LIST_EACH (p, &h->ports) {
+			const struct dns_service s = {.target = h->ptr,
+						      .port = p->port,
+						      .ips = h->ips.v,
+						      .ip_count = h->ips.n};
+
+			if (strncasecmp(name, p->labels, strlen(p->labels)) != 0)
+				continue;
+			known = true;
+			if (h->live && h->ptr)
+				dns_records_add_service(ret, &s);
+		}
+	}
+	if (!known)
+		return DNS_UNKNOWN;
+	return ret->service_count ? DNS_FOUND : DNS_NO_NAME;
 }
 
 static enum dns_outcome pointer(const struct engine_network_live *net, const struct net_ip *ip,
@@ -203,9 +266,9 @@ enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const 
 		if (type == DNS_PTR) {
 			here = pointer(net, ip, ret);
 		} else {
-			here = names_answer(names_entry_find(&net->names, name), ret);
-			if (here == DNS_UNKNOWN)
-				here = answer_qualified(net, name, ret);
+			here = names_answer(names_entry_in(net, name), ret);
+			if (here == DNS_UNKNOWN && type == DNS_SRV)
+				here = names_services(net, name, ret);
 		}
 		outcome = names_better(outcome, here);
 		if (outcome ==

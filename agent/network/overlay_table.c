@@ -89,6 +89,8 @@ static void peer_name(struct overlay_table *t, struct peer *p)
 	STRS_EACH (text, &p->s.addresses)
 		if (net_prefix_parse(text, &address) == 0)
 			*LIST_ADD(&h->ips) = address.ip;
+	LIST_EACH (port, &p->s.ports)
+		name_holder_port(h, port);
 	h->live = p->s.running;
 	network_name_add(&t->net->names, h);
 }

@@ -14,11 +14,6 @@ static uint32_t port_key(enum port_protocol protocol, uint32_t port)
 	return (uint32_t)protocol << 16 | (port & 0xffff);
 }
 
-static const char *alloc_service_protocol_name(enum port_protocol p)
-{
-	return p == PORT_UDP ? "udp" : p == PORT_SCTP ? "sctp" : "tcp";
-}
-
 bool alloc_service_has_ingress(const struct service *svc)
 {
 	if (svc->spec.endpoint)
@@ -181,12 +176,12 @@ static int port_fill(struct core_allocator *c, const struct store *s, const stru
 		p->published = port_choose(c, old, p->protocol);
 	if (!p->published)
 		return err_set(e, -ENOSPC, "no free %s port is left between %d and %d",
-			       alloc_service_protocol_name(p->protocol), PORT_FIRST, PORT_LAST);
+			       port_protocol_name(p->protocol), PORT_FIRST, PORT_LAST);
 	holder = alloc_number_find(c->ports, port_key(p->protocol, p->published));
 	if (holder && strcmp(holder->owner, old->o.id) != 0) {
 		other = store_service(s, holder->owner);
 		return err_set(e, -EEXIST, "port %" PRIu32 "/%s is already in use by service %s",
-			       p->published, alloc_service_protocol_name(p->protocol),
+			       p->published, port_protocol_name(p->protocol),
 			       other ? other->spec.name : holder->owner);
 	}
 	if (!holder)
@@ -221,7 +216,7 @@ static void endpoint_say(const struct core_step *step, const struct service *svc
 			 vip->network);
 	LIST_EACH (p, &svc->endpoint.ports)
 		core_say(step, &svc->o, "has port %" PRIu32 "/%s", p->published,
-			 alloc_service_protocol_name(p->protocol));
+			 port_protocol_name(p->protocol));
 }
 
 bool alloc_service_step(struct core_allocator *c, struct core_step *step, const char *id)

@@ -41,6 +41,13 @@ static struct session_peer task_peer(const struct placed_task *x)
 						task_is_wanted(t) && netmap_node_lives(x->node)};
 }
 
+static const struct endpoint_spec *ports_asked(const struct service *s)
+{
+	static const struct endpoint_spec none;
+
+	return s && s->spec.endpoint ? s->spec.endpoint : &none;
+}
+
 static void task_network_put(struct netmap *m, const struct placed_task *x,
 			     const struct attachment *a)
 {
@@ -54,6 +61,9 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 		peer.service = xstrdup(x->template->service_name);
 		peer.name = task_container_name(x->template->service_name, x->task);
 	}
+	LIST_EACH (p, &ports_asked(x->service)->ports)
+		if (str_is_set(p->name))
+			table_copy(&port_config_table, LIST_ADD(&peer.ports), p);
 	netmap_put(m, a->network, &peer);
 }
 
@@ -192,6 +202,7 @@ static void netmap_service_event(struct netmap *m, const char *id, const struct 
 		vip_fronts_renew(m, cur, cur);
 	mesh_front_renew(m, id, cur);
 	if (!old || (service_in_mesh(old) == service_in_mesh(cur) &&
+		     table_equal(&endpoint_spec_table, ports_asked(old), ports_asked(cur)) &&
 		     strcmp(weight_label_of(old), weight_label_of(cur)) == 0))
 		return;
 	store_walk_service_tasks(&w, m->store, id);

@@ -75,6 +75,31 @@ def test_the_first_network_that_has_a_name_answers(swarm):
     wait_told(swarm, own[0], "web", {address(t) for t in own})
 
 
+def test_named_ports_have_srv_records(swarm):
+    tasks = service(swarm, "shop", {"inner": ["store"]})
+
+    def publish(*ports):
+        now = swarm.get("m1", "/services/shop")
+        now["Spec"]["EndpointSpec"] = {"Ports": ports}
+        return swarm.ask("m1", "POST", f"/services/shop/update?version={now['Version']['Index']}", now["Spec"])
+
+    def wait_offered(name, port):
+        def offered():
+            said = swarm.exec_in(tasks[0], "nslookup", "-type=SRV", name).stdout
+            return set(re.findall(r"service = 0 1 (\d+) (\S+)", said))
+
+        want = {(str(port), f"shop.{t['Slot']}.{t['ID']}.inner") for t in tasks}
+        wait_for(f"{name} is {want}", lambda: offered() == want, show=offered)
+
+    publish({"Name": "Http", "TargetPort": 80}, {"Name": "http", "TargetPort": 443, "Protocol": "udp"})
+    for name in ("shop", "store", "shop.inner"):
+        wait_offered(f"_http._tcp.{name}", 80)
+    wait_offered("_http._udp.shop", 443)
+    wait_told(swarm, tasks[0], f"shop.{tasks[1]['Slot']}.{tasks[1]['ID']}.inner", {address(tasks[1])})
+    wait_for("the update is taken", lambda: publish({"Name": "http", "TargetPort": 81}))
+    wait_offered("_http._tcp.shop", 81)
+
+
 CONNECT = """
 import socket, sys, time
 begin = time.monotonic()

@@ -32,6 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	for (int i = 0; i < 40; i++)
 		dns_answer_add_ip(&a, &ip, 5);
 	(void)dns_answer_add_ptr(&a, q.name, 5);
+	dns_answer_add_services(&a, &(struct dns_service){.target = q.name, .port = 80}, 1, 5);
 	len = dns_answer_finish(&a);
 	assert(len <= DNS_UDP_MIN);
 	/* What we answer is an answer to what was asked, and never a query. */

@@ -24,6 +24,7 @@ import agents  # noqa: E402, F401
 import engines  # noqa: E402
 import images  # noqa: E402, F401
 import recovery  # noqa: E402, F401
+import resolving  # noqa: E402, F401
 import services  # noqa: E402, F401
 import sharing  # noqa: E402, F401
 from measures import FIGURES, MEASURES, p99  # noqa: E402

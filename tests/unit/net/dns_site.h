@@ -97,7 +97,8 @@ static void upstream_open(struct site *s)
 		assert_true(fd >= 0);
 		s->upstream = bound_socket(SOCK_DGRAM, &at);
 		s->upstream_tcp = fd;
-		s->upstreams[0] = (struct dns_upstream){ip_of("127.0.0.1"), ntohs(at.sin_port)};
+		s->upstreams[0] =
+			(struct dns_upstream){.ip = ip_of("127.0.0.1"), .port = ntohs(at.sin_port)};
 		if (bind(fd, (struct sockaddr *)&at, sizeof(at)) == 0)
 			return;
 		assert_int_equal(errno, EADDRINUSE);

@@ -219,6 +219,31 @@ static void pointer_answers(void **state)
 	assert_int_equal(a.answers, 2);
 }
 
+static void service_answers(void **state)
+{
+	const struct net_ip ips[] = {{AF_INET, {10, 0, 0, 7}}, {AF_INET6, {0xfd}}};
+	struct dns_service v[] = {{.target = "a..b", .ips = ips, .ip_count = 2},
+				  {.target = "web", .port = 80, .ips = ips, .ip_count = 2}};
+	const size_t target = sizeof(plain) + 18, srv_end = target + 5, whole = srv_end + 16 + 28;
+	struct dns_query q;
+	struct dns_answer a;
+	uint8_t out[512];
+
+	assert_int_equal(dns_query_parse(plain, sizeof(plain), &q), 0);
+	/* Addresses that do not fit are no reason to ask again by TCP. */
+	for (size_t room = srv_end - 1; room <= whole; room++) {
+		dns_answer_init(&a, out, room, &q, plain, DNS_NOERROR);
+		dns_answer_add_services(&a, v, ARRAY_LEN(v), 5);
+		assert_true(dns_answer_finish(&a) <= room);
+		assert_int_equal(a.truncated, room < srv_end);
+		assert_int_equal(out[7], room >= srv_end);
+		assert_int_equal(out[11], (room >= srv_end + 16) + (room == whole));
+	}
+	assert_memory_equal(out + target - 6, "\0\0\0\1\0\x50\3web", 11);
+	assert_int_equal(out[srv_end] << 8 | out[srv_end + 1], 0xc000 | target);
+	assert_memory_equal(out + srv_end + 12, ips[0].b, 4);
+}
+
 static uint64_t next(uint64_t *x)
 {
 	*x ^= *x << 13;
@@ -253,6 +278,7 @@ int main(void)
 		TEST(an_answer_that_does_not_fit_says_so),
 		TEST(reverse_names),
 		TEST(pointer_answers),
+		TEST(service_answers),
 		TEST(garbage_does_no_harm),
 	};
 
