@@ -14,6 +14,9 @@
 #define NET_PREFIX_TEXT 50 /* bytes of address/length as text, NUL included */
 #define NET_MAC_TEXT 18    /* bytes of a MAC as text, NUL included */
 
+#define NET_MTU_MIN_IP4 68   /* bytes: RFC 791 */
+#define NET_MTU_MIN_IP6 1280 /* bytes: RFC 8200 */
+
 struct net_ip {
 	uint8_t family; /* AF_INET, AF_INET6, or 0 for "none" */
 	uint8_t b[16];  /* network order; IPv4 uses the first four, the rest are 0 */

@@ -131,6 +131,8 @@
 #define LIMIT_RULES_LOOK_MS 2000        /* milliseconds between two searches for what blocks us */
 #define LIMIT_VERDICT_STEPS (1u << 20)  /* rules looked at to know what becomes of one packet */
 #define LIMIT_DEFAULT_POOLS 64          /* address pools of a swarm */
+#define LIMIT_PROXY_PORTS 64            /* ports that the label shoal.publish.proxy lists */
+#define LIMIT_RELAY_CONNECTIONS 8192    /* of one container with the PROXY protocol, at a time */
 #define LIMIT_DNS_RECORDS 2048          /* addresses of one name that a lookup may give */
 #define LIMIT_DNS_UPSTREAMS 8           /* upstream servers of a container */
 #define LIMIT_DNS_INFLIGHT 1024         /* forwarded questions in flight, all containers */

@@ -11,6 +11,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "model/cluster.h"
+#include "model/proxy.h"
 
 /* A label whose value is one of a few words. The first is the default. */
 struct label_choice {
@@ -90,6 +91,11 @@ int front_labels_check(const struct strmap *labels, struct err *e)
 	if (choice_read(&method_choice, labels, e) < 0 ||
 	    choice_read(&local_choice, labels, e) < 0 || choice_read(&client_choice, labels, e) < 0)
 		return -EINVAL;
+	if (strmap_get(labels, PROXY_LABEL))
+		return err_set(e, -EINVAL,
+			       PROXY_LABEL
+			       " is a label of the containers, not of the service: give it with "
+			       "--container-label, or in a stack's labels outside deploy");
 	if (weight && !weight[strspn(weight, "0123456789")])
 		return err_set(e, -EINVAL,
 			       "the label " BALANCE_WEIGHT_LABEL

@@ -142,9 +142,9 @@ static void set_outer(struct nl_batch *b, const struct net_host *h, const struct
  */
 #define ARP_MS "300"
 
-static int set_patience(const char *ifname, struct err *e)
+static int set_patience(const char *family, const char *ifname, struct err *e)
 {
-	auto_free char *key = xasprintf("ipv4/neigh/%s/retrans_time_ms", ifname);
+	auto_free char *key = xasprintf("%s/neigh/%s/retrans_time_ms", family, ifname);
 	int rc = sysctl_write(key, ARP_MS, e);
 
 	return rc == -ENOENT ? 0 : rc;
@@ -164,7 +164,9 @@ static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, struct
 	rc = link_ip6_set(ep->ifname, ep->ip6.ip.family != 0, e);
 	if (rc < 0)
 		return rc;
-	rc = set_patience(ep->ifname, e);
+	rc = set_patience("ipv4", ep->ifname, e);
+	if (rc == 0 && ep->ip6.ip.family != 0)
+		rc = set_patience("ipv6", ep->ifname, e);
 	if (rc < 0)
 		return rc;
 	rc = link_get(nl, ep->ifname, &inner, e);
@@ -251,6 +253,11 @@ static int connect_pair(const struct net_host *h, const struct net_segment *s,
 	if (rc < 0)
 		return rc;
 	mtu = ep->mtu != 0 ? ep->mtu : bridge.mtu;
+	if (ep->ip6.ip.family != 0 && mtu < NET_MTU_MIN_IP6)
+		return err_set(e, -EINVAL,
+			       "IPv6 needs an MTU of %d, and this host leaves the network %u: "
+			       "raise that of the host's interface, or do without IPv6",
+			       NET_MTU_MIN_IP6, mtu);
 	net_endpoint_name(ep->id, name);
 	if (pair.outer.index == 0)
 		add_pair(&b, ep, name, mtu);

@@ -13,6 +13,7 @@
 #include "agent/container/seccomp_spec.h"
 #include "agent/engine/run_dir.h"
 #include "model/mount.h"
+#include "model/proxy.h"
 #include "runtime/container/process/caps.h"
 #include "runtime/container/spec/defaults.h"
 
@@ -493,6 +494,7 @@ static int set_shim(const struct container_spec_input *in, struct shim_config *s
 {
 	const struct container *c = in->c;
 	int64_t grace_s = container_grace_s(c);
+	struct proxy_ports proxy;
 	const struct log_driver *driver = log_driver_find(c->host.log.type);
 	struct log_options log;
 	int rc = log_options_read(&c->host.log.config, &log, e);
@@ -513,6 +515,8 @@ static int set_shim(const struct container_spec_input *in, struct shim_config *s
 		grace_s < 0 ? SHIM_GRACE_MAX_S : MIN_OF(grace_s, (int64_t)SHIM_GRACE_MAX_S);
 	if (in->dns)
 		s->dns.port = 53;
+	if (container_proxy_read(&c->config, &c->host, &proxy, NULL) == 0 && proxy.wanted)
+		s->relay_port = PROXY_RELAY_PORT;
 	STRS_EACH (lower, &in->snapshot->lowers)
 		spec_strs_add(&s->overlay.lower, lower);
 	s->overlay.upper = xstrdup(in->snapshot->upper);

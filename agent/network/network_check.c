@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/network/networks.h"
+#include "model/proxy.h"
 
 static void networks_empty(struct container *c)
 {
@@ -225,6 +226,8 @@ static int host_check(const struct container *c, struct err *e)
 		if (rc < 0)
 			return rc;
 	}
+	if (container_proxy_read(&c->config, &c->host, &(struct proxy_ports){0}, e) < 0)
+		return -EINVAL;
 	return network_files_check(c, e);
 }
 

@@ -8,6 +8,7 @@
 
 #include "agent/network/networks.h"
 #include "base/log.h"
+#include "net/proxy.h"
 
 /* Before the start */
 
@@ -136,6 +137,7 @@ struct connect_part {
 	struct connect *connect;
 	struct net_segment segment;
 	struct net_endpoint endpoint;
+	struct proxy_ports proxy;
 	char id[ID_HOST_LEN + 1];
 	char network[ID_HOST_LEN + 1];
 	char device[NET_IFNAME_MAX];
@@ -241,6 +243,9 @@ static void part_run(struct net_op *op)
 
 	op->job.status =
 		net_endpoint_create(&op->host, &p->segment, &p->endpoint, NULL, &op->job.err);
+	if (op->job.status == 0 && p->proxy.wanted)
+		op->job.status = net_proxy_redirect(p->endpoint.netns_fd, p->ifname, &p->proxy,
+						    &op->job.err);
 }
 
 static void container_part_end(struct net_op *op)
@@ -280,6 +285,7 @@ static void part_start(struct connect *n, struct net_ep *ep)
 		.hairpin = !overlay && ep->box->ports.n > 0,
 	};
 	if (ep->gateway) {
+		(void)proxy_label_read(&n->c->config.labels, &p->proxy, NULL);
 		p->endpoint.gateway4 = net->gateway[0].ip;
 		p->endpoint.gateway6 = net->gateway[1].ip;
 	}

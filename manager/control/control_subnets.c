@@ -13,7 +13,7 @@
 static int subnets_mtu_check(const struct network_spec *s, struct err *e)
 {
 	const char *text = strmap_get(&s->options, SUBNETS_MTU_OPTION);
-	unsigned long least = s->enable_ipv6 ? 1280 : 68, mtu; /* RFC 8200, RFC 791 */
+	unsigned long least = s->enable_ipv6 ? NET_MTU_MIN_IP6 : NET_MTU_MIN_IP4, mtu;
 	char *end;
 
 	if (!text)

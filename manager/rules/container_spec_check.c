@@ -14,6 +14,7 @@
 #include "model/health.h"
 #include "model/mount.h"
 #include "model/placeholder.h"
+#include "model/proxy.h"
 #include "model/seccomp_profile.h"
 #include "model/service_settings.h"
 #include "model/share.h"
@@ -259,6 +260,8 @@ int container_spec_check(const struct container_spec *s, struct err *e)
 	if (!str_is_set(s->image))
 		return err_set(e, -EINVAL, "ContainerSpec: image reference must be provided");
 	if (share_setting_read("label " SHARE_LABEL, strmap_get(&s->labels, SHARE_LABEL), e) < 0)
+		return -EINVAL;
+	if (proxy_label_read(&s->labels, &(struct proxy_ports){0}, e) < 0)
 		return -EINVAL;
 	rc = container_features_check(s, e);
 	if (rc < 0)

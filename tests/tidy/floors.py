@@ -62,7 +62,8 @@ ROOMS = {
         "process": ["spec", "root"],
         "seccomp": ["spec", "process"],
         "launch": [".", "spec", "cgroup", "root", "process", "seccomp"],
-        "shim": ["spec", "cgroup", "root", "launch"],
+        "relay": ["spec", "cgroup"],
+        "shim": ["spec", "cgroup", "root", "launch", "relay"],
     },
     "agent": {
         "engine": [],

@@ -28,6 +28,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "runtime/container/launch/self.h"
+#include "runtime/container/relay/relay.h"
 #include "runtime/container/shim/shim_config.h"
 
 #define BACKLOG 64
@@ -217,6 +218,17 @@ static int shim_create(struct shim *s, struct documents *d, int *ret_exit_code, 
 	return 0;
 }
 
+static int shim_relay_start(struct shim *s, int64_t port, struct err *e)
+{
+	const struct container *c = &s->container;
+	const struct relay_place place = {.netns = c->netns,
+					  .pidfd = c->pidfd,
+					  .cgroup = c->has_cgroup ? &c->cgroup : NULL,
+					  .port = (uint16_t)port};
+
+	return port == SPEC_UNSET ? 0 : relay_start(&place, &s->relay, e);
+}
+
 static int shim_setup(struct shim *s, const char *dir, int *ret_exit_code, struct err *e)
 {
 	struct documents d;
@@ -240,7 +252,9 @@ static int shim_setup(struct shim *s, const char *dir, int *ret_exit_code, struc
 	if (rc == 0)
 		rc = shim_create(s, &d, ret_exit_code, e);
 	if (rc == 0) {
-		rc = open_socket(s, e);
+		rc = shim_relay_start(s, d.config.relay_port, e);
+		if (rc == 0)
+			rc = open_socket(s, e);
 		if (rc < 0)
 			launch_abort(&s->container);
 	}

@@ -52,6 +52,7 @@ struct shim {
 	int listener;
 	int signals;
 	struct container container;
+	pid_t relay; /* of the PROXY protocol; 0: there is none, or no more */
 	struct json_log log;
 	struct output out[2];
 	int in; /* the container's stdin, -1 when closed or never open */

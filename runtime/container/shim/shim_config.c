@@ -44,6 +44,7 @@ static const struct jt_type config_type = {
 		JT_I64_(struct shim_config, stop_timeout, "stopTimeout"),
 		JT_STR_(struct shim_config, keep, "keep"),
 		JT_OBJ_(struct shim_config, dns, "dns", &dns_type),
+		JT_I64_(struct shim_config, relay_port, "relayPort"),
 		JT_OBJ_(struct shim_config, overlay, "overlay", &overlay_type),
 		JT_STR_(struct shim_config, user, "user"),
 		JT_STRS_(struct shim_config, group_add, "groupAdd"),
@@ -76,6 +77,8 @@ static int shim_config_check(const struct shim_config *c, struct err *e)
 		return err_set(e, -EINVAL, "shim.json: keep must be an absolute path");
 	if (c->dns.port != SPEC_UNSET && (c->dns.port < 0 || c->dns.port > 65535))
 		return err_set(e, -EINVAL, "shim.json: dns.port is out of range");
+	if (c->relay_port != SPEC_UNSET && (c->relay_port < 1 || c->relay_port > 65535))
+		return err_set(e, -EINVAL, "shim.json: relayPort is out of range");
 	if (!o->upper != !o->work)
 		return err_set(e, -EINVAL, "shim.json: overlay.upper and overlay.work go together");
 	if (o->upper && o->lower.n == 0)

@@ -6,7 +6,7 @@
  *            "attrs": "{\"tag\":\"web\"}"},
  *    "openStdin": false, "stdinOnce": false, "stopSignal": 15, "stopTimeout": 10,
  *    "keep": "/var/lib/shoal/containers/ID",
- *    "dns": {"port": 53},
+ *    "dns": {"port": 53}, "relayPort": 64999,
  *    "overlay": {"lower": ["/topmost", "/below"], "upper": "/u", "work": "/w", "options": ""},
  *    "user": "www-data:staff", "groupAdd": ["audio", "27"],
  *    "seccompFilter": "/run/shoal/seccomp/NAME.bpf"}
@@ -46,6 +46,7 @@ struct shim_config {
 	int64_t stop_timeout;
 	char *keep; /* a folder that lasts over a reboot, for a second exit.json; or NULL */
 	struct shim_dns_config dns;
+	int64_t relay_port;          /* of the PROXY protocol's relay; SPEC_UNSET: there is none */
 	struct mount_layers overlay; /* without layers root.path of config.json is the root */
 	char *user; /* looked up in the container's own files, instead of process.user; see user.h
 		     */

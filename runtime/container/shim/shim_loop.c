@@ -60,12 +60,23 @@ static bool output_paused(struct shim *s, int *timeout_ms)
 	return paused;
 }
 
+/* Without a pid namespace of its own, other processes of the container may outlive its init. */
+static void loop_kill_rest(struct shim *s)
+{
+	if (s->container.has_cgroup && cgroup_populated(&s->container.cgroup))
+		(void)cgroup_kill(&s->container.cgroup, SIGKILL, NULL);
+}
+
 static void loop_reap(struct shim *s)
 {
 	int status;
 	pid_t pid;
 
 	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+		if (pid == s->relay) { /* a container that nobody reaches must not seem to run */
+			s->relay = 0;
+			loop_kill_rest(s);
+		}
 		if (pid != s->container.pid)
 			continue;
 		s->exited = true;
@@ -74,11 +85,8 @@ static void loop_reap(struct shim *s)
 		s->state.finished_ns = clock_wall_ns();
 		s->state.exit_code = WIFSIGNALED(status) ? 128 + (uint32_t)WTERMSIG(status)
 							 : (uint32_t)WEXITSTATUS(status);
-		/*
-		 * Without a pid namespace of its own, other processes of the container may live on.
-		 */
-		if (s->container.has_cgroup && cgroup_populated(&s->container.cgroup))
-			(void)cgroup_kill(&s->container.cgroup, SIGKILL, NULL);
+		if (!s->relay) /* which first passes on the last bytes */
+			loop_kill_rest(s);
 	}
 }
 
@@ -263,7 +271,7 @@ int shim_loop(struct shim *s)
 	 * Its last output is still in the pipes. If somebody else holds them open, that is not
 	 * waited for.
 	 */
-	while (!stdio_ended(s)) {
+	while (!stdio_ended(s) || s->relay) {
 		uint64_t gone = clock_mono_ms() - s->exited_ms;
 
 		if (gone >= SHIM_DRAIN_MS)
