@@ -123,6 +123,7 @@ static const struct field task_view_fields[] = {
 	FIELD_OBJ(T, 0, status, "Status", 0, task_status),
 	FIELD_ENUM(T, 0, desired, "DesiredState", 0, task_state_names),
 	FIELD_PTR(T, 0, iteration, "JobIteration", FIELD_OMIT, job_iteration),
+	FIELD_STR(T, 0, no_traffic, "NoTraffic", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(task_view, task_view_fields);

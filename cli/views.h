@@ -109,6 +109,7 @@ struct task_view {
 	struct task_status status;
 	enum task_state desired;
 	struct job_iteration *iteration;
+	char *no_traffic; /* why no balancer leads to it */
 };
 extern const struct table task_view_table;
 VIEW_LIST(task_view);

@@ -230,7 +230,11 @@ static void forward_noted(void *arg, bool from_leader, const struct frame_view *
 {
 	struct manager *m = arg;
 
-	if (!m->closing)
+	if (m->closing)
+		return;
+	if (note->type == FORWARD_DRAINING)
+		dispatcher_noted(m->services->dispatcher, from_leader, note);
+	else
 		sharing_noted(m->services->sharing, from_leader, note);
 }
 

@@ -82,6 +82,21 @@ static int on_read(const struct strmap *labels, struct strs *ret, struct err *e)
 	return 0;
 }
 
+/* Nanoseconds, or -EINVAL. */
+static int64_t drain_read(const struct strmap *labels, struct err *e)
+{
+	const char *text = strmap_get(labels, BALANCE_DRAIN_LABEL);
+	int64_t ns = 0;
+
+	if (!text ||
+	    (duration_parse(text, &ns) == 0 && ns >= 0 && ns <= LIMIT_BALANCE_DRAIN_S * NS_PER_SEC))
+		return ns;
+	return err_set(e, -EINVAL,
+		       "the label " BALANCE_DRAIN_LABEL
+		       " must be a duration like 5s or 2m, of at most %d minutes: \"%.60s\"",
+		       LIMIT_BALANCE_DRAIN_S / 60, text);
+}
+
 int front_labels_check(const struct strmap *labels, struct err *e)
 {
 	const char *weight = strmap_get(labels, BALANCE_WEIGHT_LABEL);
@@ -89,7 +104,8 @@ int front_labels_check(const struct strmap *labels, struct err *e)
 	int rc;
 
 	if (choice_read(&method_choice, labels, e) < 0 ||
-	    choice_read(&local_choice, labels, e) < 0 || choice_read(&client_choice, labels, e) < 0)
+	    choice_read(&local_choice, labels, e) < 0 ||
+	    choice_read(&client_choice, labels, e) < 0 || drain_read(labels, e) < 0)
 		return -EINVAL;
 	if (strmap_get(labels, PROXY_LABEL))
 		return err_set(e, -EINVAL,
@@ -191,4 +207,53 @@ uint32_t front_weight(const struct service *s, const struct node *n)
 uint32_t node_mesh_number(const struct node *n)
 {
 	return n && n->description.feature_level >= FEATURE_NETWORKING ? n->number : 0;
+}
+
+int64_t front_drain_ns(const struct service *s)
+{
+	int64_t ns = drain_read(&s->spec.labels, NULL);
+
+	return MAX_OF(ns, FRONT_SETTLE_MS * NS_PER_MS);
+}
+
+bool task_has_front(const struct service *s, const struct task *t)
+{
+	if (!s || s->pending_delete)
+		return false;
+	LIST_EACH (vip, &s->endpoint.vips)
+		LIST_EACH (a, &t->networks)
+			if (strcmp(str_or_empty(vip->network), a->network) == 0)
+				return true;
+	return service_in_mesh(s);
+}
+
+bool task_is_leaving(const struct task *t)
+{
+	if (t->evicted)
+		return t->status.container && t->status.container->pid > 0;
+	return t->status.state == TASK_RUNNING && !task_is_wanted(t);
+}
+
+bool task_takes_traffic(const struct task *t, const struct node *n)
+{
+	return t->status.state == TASK_RUNNING && task_is_wanted(t) && !t->status.unhealthy && n &&
+	       n->status.state != NODE_DOWN;
+}
+
+const char *task_no_traffic(const struct service *s, const struct task *t, const struct node *n)
+{
+	bool started = t->status.state == TASK_RUNNING ||
+		       (t->status.container && t->status.container->pid > 0);
+
+	if (!started || task_is_over(t) || !task_has_front(s, t))
+		return NULL;
+	if (task_takes_traffic(t, n))
+		return service_in_mesh(s) && !node_mesh_number(n)
+			       ? "node too old for the routing mesh"
+			       : NULL;
+	if (!n || n->status.state == NODE_DOWN)
+		return "node down";
+	if (t->status.unhealthy)
+		return "unhealthy";
+	return task_is_leaving(t) ? "leaving the balancers" : "waiting for its health check";
 }

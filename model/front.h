@@ -27,6 +27,19 @@ struct session_front *front_of(const struct service *s, const char *network);
 /* Of its tasks on that node, as struct session_peer has it. Either may be NULL. */
 uint32_t front_weight(const struct service *s, const struct node *n);
 
+/* What is left for connections that a task accepted just before it left the last balancer. */
+#define FRONT_SETTLE_MS 200
+/* How long its tasks run on after they have left the balancers: that, or more by its label. */
+int64_t front_drain_ns(const struct service *s);
+/* Whether a front of its service (may be NULL) leads to the task while it runs. */
+bool task_has_front(const struct service *s, const struct task *t);
+/* Whether it still runs, and the managers want it to stop. */
+bool task_is_leaving(const struct task *t);
+/* Whether it takes new connections; `n` is its node, or NULL for one that was removed. */
+bool task_takes_traffic(const struct task *t, const struct node *n);
+/* Why a task that was started gets no connections by a front; NULL: it does, or has no front. */
+const char *task_no_traffic(const struct service *s, const struct task *t, const struct node *n);
+
 /* Whether such tasks are in their node's own network, where the mesh does not lead. */
 bool task_spec_on_host(const struct task_spec *spec);
 /* The number by which the mesh knows a node; 0: it is no part of it, or NULL. */

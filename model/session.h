@@ -10,6 +10,7 @@
  *                                 <-    ASSIGN complete, then incremental
  *                                 <-    SECRET, one each, that these tasks use
  *                                 <-    PEERS of each network that its tasks are in
+ *   APPLIED                       ->    once its kernel has them
  *   BEAT                          ->    (answered by BEAT)
  *   STATUS n                      ->
  *                                 <-    STATUS_TAKEN n, once committed
@@ -46,6 +47,7 @@ enum session_frame {
 	SESSION_PEERS = 7,
 	SESSION_MANAGERS = 8, /* a session_welcome again: something in it has changed */
 	SESSION_DESCRIBE = 9, /* a session_open again: the host has changed */
+	SESSION_APPLIED = 13, /* from the agent, a session_known: its kernel has that version */
 	SESSION_CERT_REQUEST = 20,
 	SESSION_CERT = 21,
 	SESSION_LEAVE = 26,    /* no payload; both ways */
@@ -56,7 +58,7 @@ enum session_frame {
 	SESSION_SHARE = 27, /* a share_report of the agent, a share_order to it (model/share.h) */
 };
 
-/* A version of a network's table that the agent still holds from an earlier session. */
+/* A version of a network's table that the agent holds. */
 struct session_known {
 	char *network;
 	uint64_t version;

@@ -57,6 +57,7 @@ struct task_status {
 	char *err;
 	struct container_status *container;
 	struct port_status *ports; /* NULL: it publishes none on its node */
+	bool unhealthy;            /* it ran, and its node stops it for that */
 	struct table_rest *rest;
 };
 extern const struct table task_status_table;

@@ -25,6 +25,9 @@
 #define LISTEN_MS 1000     /* between two checks whether the manager's host answers */
 #define QUIET_MS 1800      /* of silence; a living host answers each second */
 #define LEAVE_MS 2000      /* for a manager to take the message that this node leaves */
+/* Between two requests for whole tables: twice as long each time, while they do not help. */
+#define RESYNC_MIN_MS 100
+#define RESYNC_MAX_MS 5000
 
 /* The last status of a task, if no manager has taken it yet. */
 struct pending {
@@ -40,7 +43,8 @@ struct session_client {
 	struct session_client_config config;
 	char node[ID_CLUSTER_LEN + 1];
 	struct dialer dialer;
-	uv_timer_t beat, flush, leave, listen;
+	uv_timer_t beat, flush, leave, listen, resync;
+	uint64_t resync_ms, resync_pause_ms; /* the last request for whole tables, and its pause */
 	struct knock knock;
 	size_t knocked; /* the number of the manager that was asked last */
 	char better[ID_CLUSTER_LEN +
@@ -254,6 +258,38 @@ static void secret_read(struct session_client *c, const struct frame_view *f)
 	table_done(&session_secret_table, &s);
 }
 
+static void resync_fire(uv_timer_t *t)
+{
+	struct session_client *c = t->data;
+
+	c->resync_ms = uv_now(c->config.loop);
+	c->resync_pause_ms = c->resync_pause_ms
+				     ? MIN_OF(2 * c->resync_pause_ms, (uint64_t)RESYNC_MAX_MS)
+				     : RESYNC_MIN_MS;
+	session_client_describe(c);
+}
+
+/* The description names the tables that are known; the others come whole. */
+static void resync_soon(struct session_client *c)
+{
+	if (c->closing || uv_is_active((uv_handle_t *)&c->resync))
+		return;
+	if (uv_now(c->config.loop) - c->resync_ms > RESYNC_MAX_MS)
+		c->resync_pause_ms = 0;
+	(void)uv_timer_start(&c->resync, resync_fire, c->resync_pause_ms, 0);
+}
+
+void session_client_applied(struct session_client *c, const char *network, uint64_t version)
+{
+	const struct session_known known = {.network = (char *)(uintptr_t)network,
+					    .version = version};
+
+	if (!version)
+		resync_soon(c);
+	else if (c->open && !c->closing)
+		session_message_send(c, SESSION_APPLIED, &session_known_table, &known);
+}
+
 static void peers_read(struct session_client *c, const struct frame_view *f)
 {
 	struct session_peers p = {0};
@@ -261,7 +297,7 @@ static void peers_read(struct session_client *c, const struct frame_view *f)
 	if (!frame_read(c, f, &session_peers_table, &p))
 		return;
 	if (c->config.ops->peers(c->config.arg, &p) == -ESTALE)
-		session_client_describe(c);
+		resync_soon(c);
 	table_done(&session_peers_table, &p);
 }
 
@@ -573,7 +609,8 @@ struct session_client *session_client_new(const struct session_client_config *co
 	(void)uv_timer_init(config->loop, &c->flush);
 	(void)uv_timer_init(config->loop, &c->leave);
 	(void)uv_timer_init(config->loop, &c->listen);
-	c->beat.data = c->flush.data = c->leave.data = c->listen.data = c;
+	(void)uv_timer_init(config->loop, &c->resync);
+	c->resync.data = c->beat.data = c->flush.data = c->leave.data = c->listen.data = c;
 	c->knock = (struct knock){.heard = knock_heard, .arg = c};
 	c->knocked =
 		(size_t)(random_u64() % (n + 1)); /* so that not all nodes go to the same manager */
@@ -581,7 +618,7 @@ struct session_client *session_client_new(const struct session_client_config *co
 	(void)uv_timer_start(&c->beat, beat_fire, c->heartbeat_ms, c->heartbeat_ms);
 	dialer_start(&c->dialer, config->hub, &dialer_ops_of_session, c);
 	dialer_set_backoff(&c->dialer, REDIAL_MIN_MS, REDIAL_MAX_MS);
-	c->handles = 5;
+	c->handles = 6;
 	return c;
 }
 
@@ -619,6 +656,7 @@ void session_client_close(struct session_client *c, void (*done)(void *arg), voi
 	uv_close((uv_handle_t *)&c->flush, session_timer_closed);
 	uv_close((uv_handle_t *)&c->leave, session_timer_closed);
 	uv_close((uv_handle_t *)&c->listen, session_timer_closed);
+	uv_close((uv_handle_t *)&c->resync, session_timer_closed);
 	knock_stop(&c->knock);
 	dialer_close(&c->dialer, session_dialer_closed);
 }

@@ -76,5 +76,7 @@ void session_client_leave(struct session_client *c, void (*left)(void *arg), voi
 void session_client_measured(struct session_client *c, const struct session_measured *m);
 /* Dropped without a session, as well. -ENOTSUP: its manager is too old to share images. */
 int session_client_share(struct session_client *c, const struct share_report *r);
-/* The host has changed, or a table is no longer known: the node is described again. */
+/* The kernel has this version of a table. 0: the table is lost, and is asked for again. */
+void session_client_applied(struct session_client *c, const char *network, uint64_t version);
+/* The host has changed: the node is described again. */
 void session_client_describe(struct session_client *c);

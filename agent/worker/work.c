@@ -32,6 +32,7 @@ static void work_status(struct work *work, enum task_state state, const char *me
 	if (!task_transition_allowed(WRITER_AGENT, s->state, state))
 		return;
 	s->state = state;
+	s->unhealthy = state == TASK_RUNNING && work->unhealthy;
 	s->timestamp = MAX_OF(clock_wall_ns(), s->timestamp + 1);
 	str_set(&s->message, message);
 	str_set(&s->err, err);
@@ -165,6 +166,10 @@ void work_health(struct work *work, const struct runner_state *state)
 	    work->restart != RESTART_NO || work->op == OP_START)
 		return;
 	work->unhealthy = work->unhealthy || state->unhealthy;
+	/* Stopping may take its whole grace period; the balancers must not wait for that. */
+	if (work->unhealthy && status_of(work)->state == TASK_RUNNING &&
+	    !status_of(work)->unhealthy)
+		work_status(work, TASK_RUNNING, "unhealthy", NULL);
 	if (work->awaits_health && !state->starting && !work->unhealthy) {
 		work->awaits_health = false;
 		container_note(work, state);

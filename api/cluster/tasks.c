@@ -11,6 +11,7 @@
 #include "api/error.h"
 #include "api/query.h"
 #include "base/mem.h"
+#include "model/front.h"
 
 /* A network inside a task: swarm's own form, whose drivers are objects. Lent from the store. */
 struct ipam_view {
@@ -59,6 +60,7 @@ static TABLE_DEFINE(attachment_view, attachment_view_fields);
 struct task_view {
 	struct task t;
 	char *spec; /* JSON */
+	char *no_traffic;
 	struct strmap labels;
 	LIST_OF(struct attachment_view) networks;
 };
@@ -78,6 +80,7 @@ static const struct field task_view_fields[] = {
 	FIELD_PTR(T, 0, t.iteration, "JobIteration", FIELD_OMIT, job_iteration),
 	FIELD_LIST(T, 0, t.generic, "AssignedGenericResources", FIELD_OMIT, generic_resource),
 	FIELD_LIST(T, 0, networks, "NetworksAttachments", FIELD_OMIT, attachment_view),
+	FIELD_STR(T, 0, no_traffic, "NoTraffic", FIELD_OMIT),
 };
 #undef T
 static TABLE_DEFINE(task_view, task_view_fields);
@@ -142,6 +145,10 @@ static void task_write(const struct store *store, const struct task *t, char *sp
 {
 	struct task_view view = {.t = *t, .spec = spec};
 
+	if (t->node && !task_is_over(t))
+		view.no_traffic = (char *)(uintptr_t)task_no_traffic(
+			store_service(store, str_or_empty(t->service)), t,
+			store_node(store, t->node));
 	LIST_EACH (a, &t->networks) {
 		const struct network *n = store_network(store, a->network);
 		struct attachment_view *at = LIST_ADD(&view.networks);

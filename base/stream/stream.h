@@ -46,7 +46,8 @@ enum stream_purpose {
 /* Feature bits: what a peer without it must not be sent. Never used twice. */
 #define STREAM_FEATURE_STANDING \
 	1u /* managers say how far they have come (manager/raft/standing.h) */
-#define STREAM_FEATURE_SHARING 2u /* reports and orders about images (model/share.h) */
+#define STREAM_FEATURE_SHARING 2u  /* reports and orders about images (model/share.h) */
+#define STREAM_FEATURE_DRAINING 4u /* managers' notes about tables (model/draining.h) */
 
 /* Protocol versions that this build speaks; the highest that both sides speak is used. */
 #define STREAM_VERSION_MIN 1

@@ -27,6 +27,7 @@ static const struct column columns[] = {
 	{"Error", "ERROR", true},
 	{"Ports", "PORTS", true},
 	{"Name", "NAME", false},
+	{"NoTraffic", "NO TRAFFIC", true},
 };
 
 /* Those that are published on the task's node. */
@@ -78,6 +79,8 @@ static void tasks_row_fill(json_t *row, const struct task_view *t, const char *n
 	cell_state(row, "CurrentState", t->status.state, since);
 	cell_text(row, "Error", error);
 	cell_take(row, "Ports", tasks_ports_text(t->status.ports));
+	if (t->no_traffic)
+		cell_text(row, "NoTraffic", t->no_traffic);
 }
 
 static char *task_title(struct names *n, const struct task_view *t)
@@ -105,6 +108,16 @@ static int by_title(const void *a, const void *b)
 		  : (x->task->created < y->task->created) - (x->task->created > y->task->created);
 }
 
+/* The last column is not docker's: it is there when it has something to say, or is asked for. */
+static size_t tasks_columns(const struct flags *f, const struct list_task_view *all)
+{
+	bool last = strstr(str_or_empty(flag_text(f, "format")), ".NoTraffic");
+
+	LIST_EACH (t, &all->list)
+		last |= t->no_traffic != NULL;
+	return ARRAY_LEN(columns) - !last;
+}
+
 static int tasks_print(struct cli *c, const struct flags *f, const struct list_task_view *all,
 		       bool whole)
 {
@@ -113,7 +126,7 @@ static int tasks_print(struct cli *c, const struct flags *f, const struct list_t
 	struct listing l;
 	int status;
 
-	listing_init(&l, columns, ARRAY_LEN(columns), "ID");
+	listing_init(&l, columns, tasks_columns(f, all), "ID");
 	for (size_t i = 0; i < all->list.n; i++)
 		titled[i] = (struct titled){task_title(&names, &all->list.v[i]), &all->list.v[i]};
 	if (all->list.n)

@@ -192,6 +192,13 @@ static int on_peers(void *arg, const struct session_peers *p)
 	return engine_overlay_peers(((struct swarm *)arg)->config.engine, p);
 }
 
+static void on_table_applied(void *arg, const char *id)
+{
+	struct swarm *s = arg;
+
+	session_client_applied(s->session, id, engine_overlay_version(s->config.engine, id));
+}
+
 static void on_data(void *arg, const struct data_request *r)
 {
 	struct swarm *s = arg;
@@ -362,6 +369,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	s->measurer = measurer_new(s->config.engine, on_measured, s);
 	s->refused = ERR_INIT;
 	s->session = session_client_new(&session, s->state.managers.v, s->state.managers.n);
+	engine_overlay_watch(s->config.engine, on_table_applied, s);
 	engine_share_attach(s->config.engine, &share);
 	swarm_call_start(s);
 	return 0;

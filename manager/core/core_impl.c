@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "model/schedule.h"
 #include "scheduler/scheduler.h"
+#include "model/front.h"
 
 /* How long a new task waits at least for an old one to end, in ns. */
 #define OLD_TASK_WAIT_NS (60 * NS_PER_SEC)
@@ -101,8 +102,11 @@ static int64_t stop_wait(const struct store *s, const struct task *t)
 {
 	const struct template *template = store_template(s, t->service, t->template_version);
 	int64_t grace = stop_grace_of(template ? template->spec.container : NULL);
+	const struct service *svc = store_service(s, t->service);
+	int64_t drain =
+		task_has_front(svc, t) ? LIMIT_CONFIRM_ALL_MS * NS_PER_MS + front_drain_ns(svc) : 0;
 
-	return MAX_OF(OLD_TASK_WAIT_NS, MIN_OF(grace, NS_SPAN_MAX) + STOP_SLACK_NS);
+	return MAX_OF(OLD_TASK_WAIT_NS, drain + MIN_OF(grace, NS_SPAN_MAX) + STOP_SLACK_NS);
 }
 
 static bool may_run(const struct store *s, const struct task *t)

@@ -15,7 +15,7 @@
 #define FORWARD_REDIAL_MAX_MS 400
 #define FORWARD_IN_MAX 20000 /* requests of one follower that wait for an answer */
 
-enum forward_frame { FORWARD_REQUEST = 1, FORWARD_ANSWER = 2, FORWARD_NOTE = 3 };
+enum forward_frame { FORWARD_REQUEST = 1, FORWARD_ANSWER = 2 }; /* and enum forward_note */
 
 struct forward_request {
 	uint64_t id;
@@ -92,6 +92,14 @@ static void forward_release(struct forward *f)
 	free(f);
 }
 
+/* What a manager must have to be sent such a note; 0: the frame is no note. */
+static unsigned note_feature(unsigned type)
+{
+	if (type == FORWARD_SHARING)
+		return STREAM_FEATURE_SHARING;
+	return type == FORWARD_DRAINING ? STREAM_FEATURE_DRAINING : 0;
+}
+
 /* Our side */
 
 static void sent_fail(struct forward *f)
@@ -145,7 +153,7 @@ static void leader_recv(struct stream *s, const struct frame_view *v, void *data
 	struct forward_out *out;
 	struct err e = ERR_INIT;
 
-	if (v->type == FORWARD_NOTE) {
+	if (note_feature(v->type)) {
 		f->config.noted(f->config.arg, true, v);
 		return;
 	}
@@ -263,7 +271,7 @@ static void forward_peer_recv(struct stream *s, const struct frame_view *v, void
 
 	if (p->forward->closing)
 		return;
-	if (v->type == FORWARD_NOTE) {
+	if (note_feature(v->type)) {
 		p->forward->config.noted(p->forward->config.arg, false, v);
 		return;
 	}
@@ -330,24 +338,24 @@ void forward_answer(struct forward_in *in, int status, const struct control_answ
 
 /* Notes */
 
-static int note_send(struct stream *s, const void *p, size_t n)
+static int note_send(struct stream *s, enum forward_note kind, const void *p, size_t n)
 {
 	if (!s || !stream_writable(s))
 		return -EAGAIN;
-	if (!(stream_peer(s)->features & STREAM_FEATURE_SHARING))
+	if (!(stream_peer(s)->features & note_feature(kind)))
 		return -ENOTSUP;
-	return stream_send_copy(s, FORWARD_NOTE, p, n);
+	return stream_send_copy(s, (uint16_t)kind, p, n);
 }
 
-int forward_note_leader(struct forward *f, const void *p, size_t n)
+int forward_note_leader(struct forward *f, enum forward_note kind, const void *p, size_t n)
 {
-	return note_send(dialer_stream(&f->dialer), p, n);
+	return note_send(dialer_stream(&f->dialer), kind, p, n);
 }
 
-void forward_note_followers(struct forward *f, const void *p, size_t n)
+void forward_note_followers(struct forward *f, enum forward_note kind, const void *p, size_t n)
 {
 	for (const struct forward_peer *peer = f->peers; peer; peer = peer->next)
-		(void)note_send(peer->stream, p, n);
+		(void)note_send(peer->stream, kind, p, n);
 }
 
 /* The end */

@@ -48,12 +48,14 @@ int forward_send(struct forward *f, const struct control_request *r, control_don
 /* The asker has gone: `done` does not come any more. */
 void forward_cancel(struct forward *f, uint64_t id);
 
+/* The frame types of notes. On the wire: never renumber. */
+enum forward_note { FORWARD_SHARING = 3, FORWARD_DRAINING = 4 };
 /*
  * Notes get no answer. They are dropped where there is no connection, where it is busy, and for
- * managers that are too old for them (STREAM_FEATURE_SHARING), which is -ENOTSUP.
+ * managers that are too old for their kind, which is -ENOTSUP.
  */
-int forward_note_leader(struct forward *f, const void *p, size_t n);
-void forward_note_followers(struct forward *f, const void *p, size_t n);
+int forward_note_leader(struct forward *f, enum forward_note kind, const void *p, size_t n);
+void forward_note_followers(struct forward *f, enum forward_note kind, const void *p, size_t n);
 
 /* Takes an accepted stream of STREAM_CONTROL. Calls stream_start(). */
 void forward_accept(struct forward *f, struct stream *s);

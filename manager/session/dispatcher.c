@@ -12,7 +12,10 @@
 #include "manager/session/services.h"
 #include "manager/session/sharing.h"
 
-#define FLUSH_PACE_MS 100 /* between two flushes of one session's tables */
+/* Between two flushes of one session's tables: at most, at least, and by the sessions here. */
+#define FLUSH_PACE_MS 100u
+#define FLUSH_PACE_MIN_MS 10u
+#define FLUSH_SESSIONS_PER_MS 2
 /* In one turn of the loop, which others wait for: sessions, milliseconds, bytes of tables. */
 #define FLUSH_TURN 200
 #define FLUSH_TURN_MS 3
@@ -139,11 +142,20 @@ static struct session *dispatcher_queue_pop(struct dispatcher *d)
 	return s;
 }
 
+/* Changes are gathered for longer where many have to hear of them, or the agent is still busy. */
+static unsigned session_pace_ms(const struct session *s)
+{
+	unsigned ms =
+		FLUSH_PACE_MIN_MS + HASH_COUNT(s->dispatcher->sessions) / FLUSH_SESSIONS_PER_MS;
+
+	return s->keeps_up ? MIN_OF(ms, FLUSH_PACE_MS) : FLUSH_PACE_MS;
+}
+
 uint64_t session_due_ms(const struct session *s)
 {
 	if (s->complete_due || s->dirty || s->welcome_due || !s->last_tables_ms)
 		return 0;
-	return s->last_tables_ms + FLUSH_PACE_MS;
+	return s->last_tables_ms + session_pace_ms(s);
 }
 
 static bool dispatcher_turn_is_over(struct dispatcher *d, unsigned sessions, uint64_t since_ms)
@@ -230,6 +242,9 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 	s->balances = open.description.feature_level >= FEATURE_NETWORKING;
 	if (!s->opened) {
 		s->opened = s->complete_due = true;
+		/* A manager of another version may have derived other entries for what it holds. */
+		s->digests_due = open.known.n > 0;
+		draining_session_open(s->dispatcher->draining);
 		log_debug("node %s has opened a session from %s", s->node,
 			  stream_peer(s->stream)->address);
 		session_welcome(s, SESSION_WELCOME);
@@ -300,6 +315,9 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 		break;
 	case SESSION_STATUS:
 		status_read(s, f);
+		break;
+	case SESSION_APPLIED:
+		session_applied(s, f);
 		break;
 	case SESSION_MEASURED:
 		measured_read(s, f);
@@ -482,6 +500,7 @@ static void dispatcher_on_applied(void *arg, uint64_t version, bool swapped)
 	struct session *s, *next;
 
 	(void)version;
+	draining_progress(d->draining);
 	if (swapped)
 		netmap_reset(d->netmap);
 	if (d->netmap_seen == netmap_changes(d->netmap))
@@ -548,6 +567,7 @@ static void dispatcher_check_fire(struct world_timer *t)
 void dispatcher_leading(struct dispatcher *d, bool leading)
 {
 	liveness_leading(d->liveness, leading);
+	draining_leader_changed(d->draining);
 	sessions_number(d);
 }
 
@@ -556,6 +576,7 @@ void dispatcher_leader(struct dispatcher *d, const char *other)
 	struct session *s, *next;
 
 	liveness_leader(d->liveness, other);
+	draining_leader_changed(d->draining);
 	sessions_number(d);
 	HASH_ITER (hh, d->sessions, s, next)
 		if (other && s->opened)
@@ -576,6 +597,7 @@ struct dispatcher *dispatcher_new(struct manager *m)
 	d->netmap = netmap_new(manager_store(m), manager_world(m), on_tables_ready, d);
 	d->liveness = liveness_new(m);
 	dispatcher_hosts_init(d);
+	dispatcher_draining_init(d);
 	d->flush.fire = dispatcher_flush_fire;
 	d->check.fire = dispatcher_check_fire;
 	d->last_digest_ms = dispatcher_now_ms(d);
@@ -598,6 +620,7 @@ void dispatcher_free(struct dispatcher *d)
 	reports_clear(d);
 	loads_clear(d);
 	hosts_free(d->hosts);
+	draining_free(d->draining);
 	liveness_free(d->liveness);
 	netmap_free(d->netmap);
 	free(d);

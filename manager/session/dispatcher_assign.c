@@ -188,6 +188,18 @@ static void secrets_send(struct session *s)
 	}
 }
 
+/* While it leaves the balancers, its agent is told that it is to run. Lent. */
+static struct task task_as_told(struct session *s, const struct task *t)
+{
+	struct task told = *t;
+
+	if (draining_holds(s->dispatcher->draining, t)) {
+		told.desired = told.status.state = TASK_RUNNING;
+		told.evicted = false;
+	}
+	return told;
+}
+
 /*
  * With a task that may be new to the agent comes all that it needs. What was sent before does not
  * count: the agent forgets a template and a network with the last of its tasks. A task of which the
@@ -201,10 +213,10 @@ static void assign_task(struct assign *a, const struct task *t)
 		assign_template(a, t);
 		secrets_of_task(a->store, t, a->session->node, secret_want, a->session);
 	}
-	if (!task_state_final(t->status.state))
+	if (!task_is_over(t))
 		LIST_EACH (at, &t->networks)
 			assign_network(a, at->network);
-	*LIST_ADD(&a->message.tasks) = *t;
+	*LIST_ADD(&a->message.tasks) = task_as_told(a->session, t);
 	assign_count(a, &task_table, t);
 }
 
@@ -218,7 +230,7 @@ static void networks_prune(struct assign *a)
 
 	store_walk_node_tasks(&w, a->store, a->session->node);
 	while ((t = store_walk_next(&w)))
-		if (!task_state_final(t->status.state))
+		if (!task_state_final(t->status.state) || t->evicted)
 			LIST_EACH (at, &t->networks)
 				names_add(&used, at->network);
 	HASH_ITER (hh, a->session->nets, n, next) {
@@ -275,6 +287,7 @@ static void assignments_send(struct session *s)
 	assign_send(&a, false);
 	s->version = a.message.results_in;
 	s->complete_due = false;
+	draining_progress(s->dispatcher->draining); /* it may have fewer tables now */
 	names_clear(&s->dirty);
 	free(a.message.tasks.v);
 	free(a.message.templates.v);
@@ -310,6 +323,7 @@ static void tables_send(struct session *s)
 		n->version = netmap_frames(map, n->id, before, peers_send, s);
 		if (n->version == before) /* it is being made */
 			continue;
+		s->keeps_up = false;
 		if (!paced)
 			s->last_tables_ms = now;
 		if (n->version != netmap_version(map, n->id))
@@ -375,7 +389,11 @@ void session_nets_set(struct session *s, const struct session_open *open)
 	LIST_EACH (known, &open->known) {
 		const char *id = str_or_empty(known->network);
 
-		if (strcmp(id, SESSION_MESH) == 0 ? s->balances : store_network(store, id) != NULL)
-			session_net_get(s, id)->version = known->version;
+		if (strcmp(id, SESSION_MESH) == 0 ? s->balances
+						  : store_network(store, id) != NULL) {
+			struct session_net *n = session_net_get(s, id);
+
+			n->version = n->applied = known->version;
+		}
 	}
 }

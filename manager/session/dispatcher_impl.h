@@ -6,6 +6,7 @@
 #include <uthash.h>
 
 #include "manager/session/dispatcher.h"
+#include "manager/session/draining.h"
 #include "manager/session/hosts.h"
 #include "manager/session/liveness.h"
 #include "manager/session/netmap.h"
@@ -21,6 +22,7 @@ void names_clear(struct name **set);
 struct session_net {
 	char id[ID_CLUSTER_LEN + 1];
 	uint64_t version;
+	uint64_t applied; /* what it has confirmed to be in its kernel */
 	UT_hash_handle hh;
 };
 
@@ -37,6 +39,7 @@ struct session {
 	bool seeks;              /* see struct session_open */
 	bool balances;           /* its agent has FEATURE_NETWORKING */
 	uint64_t last_tables_ms; /* when network tables were sent; 0: never */
+	bool keeps_up;           /* it has confirmed all of them */
 	bool digests_due;        /* of its tables */
 	bool welcome_due;        /* something of what it was told first has changed */
 	struct name *dirty;      /* tasks that have changed */
@@ -63,6 +66,7 @@ struct dispatcher {
 	struct netmap *netmap;
 	uint64_t netmap_seen; /* its changes that sessions were queued for */
 	struct liveness *liveness;
+	struct draining *draining;
 	struct session *sessions; /* by node: one each */
 	struct session *queue, **queue_end;
 	struct world_timer flush, check;
@@ -84,6 +88,9 @@ void session_send(struct session *s, enum session_frame type, const struct table
 /* The agent asks for a new certificate (dispatcher_cert.c). */
 void session_cert_requested(struct session *s, const struct session_cert_request *r);
 void session_cert_clear(struct session *s);
+/* The agent confirms a table, for which tasks may wait (dispatcher_applied.c). */
+void session_applied(struct session *s, const struct frame_view *f);
+void dispatcher_draining_init(struct dispatcher *d);
 /* Whose host is silent, looked for at each check (dispatcher_hosts.c). */
 void dispatcher_hosts_init(struct dispatcher *d);
 void dispatcher_hosts_look(struct dispatcher *d);

@@ -246,6 +246,11 @@ void netmap_free(struct netmap *m)
 	free(m);
 }
 
+bool netmap_is_derived(const struct netmap *m)
+{
+	return !m->pin;
+}
+
 uint64_t netmap_changes(const struct netmap *m)
 {
 	return m->changes;

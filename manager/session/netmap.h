@@ -27,6 +27,8 @@ void netmap_reset(struct netmap *m);
 /* One applied change, as store_watch.changed() tells it. */
 void netmap_event(struct netmap *m, const struct object *old, const struct object *cur);
 
+/* False while a reset is under way: versions say nothing then. */
+bool netmap_is_derived(const struct netmap *m);
 /* Counts every change of any table; a reset counts too. */
 uint64_t netmap_changes(const struct netmap *m);
 

@@ -20,8 +20,7 @@ struct placed_task {
 /* A task has a place in its networks from the time it has a node until it has ended. */
 static bool task_has_place(const struct task *t)
 {
-	return t && t->node && t->status.state >= TASK_ASSIGNED &&
-	       !task_state_final(t->status.state);
+	return t && t->node && t->status.state >= TASK_ASSIGNED && !task_is_over(t);
 }
 
 static bool netmap_node_lives(const struct node *n)
@@ -37,8 +36,7 @@ static struct session_peer task_peer(const struct placed_task *x)
 				     .node = xstrdup(t->node),
 				     .service_id = xstrdup(t->service),
 				     .weight = front_weight(x->service, x->node),
-				     .running = t->status.state == TASK_RUNNING &&
-						task_is_wanted(t) && netmap_node_lives(x->node)};
+				     .running = task_takes_traffic(t, x->node)};
 }
 
 static const struct endpoint_spec *ports_asked(const struct service *s)

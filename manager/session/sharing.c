@@ -45,7 +45,7 @@ static void order_give(void *arg, const struct share_order *o)
 			  source->node);
 	if (tlv_write(&share_order_table, o, &bytes) < 0)
 		return;
-	forward_note_followers(manager_forward(h->manager), bytes.p, bytes.len);
+	forward_note_followers(manager_forward(h->manager), FORWARD_SHARING, bytes.p, bytes.len);
 	order_deliver(h, o, bytes.p, bytes.len);
 }
 
@@ -164,7 +164,8 @@ static void report_pass_on(struct sharing *h, struct share_report *r)
 	if (manager_is_leading(h->manager))
 		report_track(h, r);
 	else if (tlv_write(&share_report_table, r, &bytes) == 0 &&
-		 forward_note_leader(manager_forward(h->manager), bytes.p, bytes.len) == -ENOTSUP &&
+		 forward_note_leader(manager_forward(h->manager), FORWARD_SHARING, bytes.p,
+				     bytes.len) == -ENOTSUP &&
 		 r->state == SHARE_WANTS)
 		order_registry(h, r);
 }

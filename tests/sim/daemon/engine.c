@@ -46,6 +46,10 @@ uint64_t engine_overlay_version(struct engine *e, const char *id)
 	return 0;
 }
 
+void engine_overlay_watch(struct engine *e, void (*applied)(void *arg, const char *id), void *arg)
+{
+}
+
 /* Images: every node has all. */
 
 void engine_share_attach(struct engine *e, const struct engine_share_link *link)

@@ -381,8 +381,10 @@ static void a_task_runs_once_it_is_healthy(void **state)
 	begin_with_health();
 	health_changes(ONE, false);
 	assert_int_equal(last()->state, TASK_RUNNING);
+	assert_false(last()->unhealthy);
 	/* What was healthy may become unhealthy: it is stopped, and has failed. */
 	health_changes(ONE, true);
+	assert_true(last()->unhealthy);
 	assert_int_equal(last()->state, TASK_RUNNING);
 	answer(FAKE_STOP, 0);
 	assert_int_equal(last()->state, TASK_FAILED);

@@ -272,27 +272,43 @@ static void an_old_task_is_waited_for_a_minute(void **state)
 }
 
 /* What may take five minutes to stop has them before another starts. */
-static void a_long_grace_is_waited_for(void **state)
+static void five_minutes_are_waited_for(struct cores *c, struct service *s)
 {
-	int64_t grace = 300 * NS_PER_SEC;
-	struct cores *c = cores_new(1);
-	struct service *s = service_make(c, "db", 1);
-
 	node_add(c, "n1", CPU, GIB);
-	s->spec.task.container = xcalloc(1, sizeof *s->spec.task.container);
-	s->spec.task.container->stop_grace = xmemdup(&grace, sizeof grace);
 	service_add(c, s);
 	(void)cores_quiet(c);
 	c->fate = never_stops;
 	service_force(c, "db");
 	(void)cores_settle(c);
-	c->now += grace;
+	c->now += 300 * NS_PER_SEC;
 	(void)cores_settle(c);
 	assert_int_equal(task_in(c, "db", 1)->desired, TASK_READY);
 	c->now += 60 * NS_PER_SEC;
 	(void)cores_settle(c);
 	assert_int_equal(task_in(c, "db", 1)->desired, TASK_RUNNING);
 	cores_free(c);
+}
+
+static void a_long_grace_is_waited_for(void **state)
+{
+	int64_t grace = 300 * NS_PER_SEC;
+	struct cores *c = cores_new(1);
+	struct service *s = service_make(c, "db", 1);
+
+	s->spec.task.container = xcalloc(1, sizeof *s->spec.task.container);
+	s->spec.task.container->stop_grace = xmemdup(&grace, sizeof grace);
+	five_minutes_are_waited_for(c, s);
+}
+
+static void a_long_drain_is_waited_for(void **state)
+{
+	struct cores *c = cores_new(1);
+	struct service *s = service_make(c, "db", 1);
+
+	s->spec.endpoint = xcalloc(1, sizeof *s->spec.endpoint);
+	LIST_ADD(&s->spec.endpoint->ports)->target = 80;
+	strmap_set(&s->spec.labels, "shoal.balance.drain", "5m");
+	five_minutes_are_waited_for(c, s);
 }
 
 static void a_removed_node_leaves_nothing_behind(void **state)
@@ -448,6 +464,7 @@ int main(void)
 		TEST(attempts_within_a_window),
 		TEST(moves_are_no_attempts),
 		TEST(a_long_grace_is_waited_for),
+		TEST(a_long_drain_is_waited_for),
 		TEST(a_down_node_loses_its_tasks_at_once),
 		TEST(a_drained_node_is_left_without_delay),
 		TEST(an_old_task_is_waited_for_a_minute),

@@ -14,17 +14,35 @@
 #include "model/object.h"
 #include "model/service.h"
 #include "model/session.h"
+#include "model/draining.h"
 
 /* What travels between nodes of different versions, besides the kinds. */
 static const struct table *const messages[] = {
-	&session_open_table,    &session_welcome_table,  &session_status_table,
-	&join_request_table,    &data_request_table,     &data_ticket_table,
-	&data_entry_table,      &join_answer_table,      &call_card_table,
-	&share_report_table,    &share_order_table,      &share_request_table,
-	&backup_head_table,     &session_taken_table,    &session_assign_table,
-	&session_peers_table,   &session_secret_table,   &session_cert_request_table,
-	&session_cert_table,    &data_exec_table,        &data_exit_table,
-	&session_measure_table, &session_measured_table, &autoscale_view_table,
+	&session_open_table,
+	&session_welcome_table,
+	&session_status_table,
+	&join_request_table,
+	&data_request_table,
+	&data_ticket_table,
+	&data_entry_table,
+	&join_answer_table,
+	&call_card_table,
+	&drain_note_table,
+	&share_report_table,
+	&share_order_table,
+	&share_request_table,
+	&backup_head_table,
+	&session_taken_table,
+	&session_assign_table,
+	&session_peers_table,
+	&session_secret_table,
+	&session_cert_request_table,
+	&session_cert_table,
+	&data_exec_table,
+	&data_exit_table,
+	&session_measure_table,
+	&session_measured_table,
+	&autoscale_view_table,
 };
 
 static void tables_are_sound(void **state)

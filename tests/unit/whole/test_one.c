@@ -149,6 +149,21 @@ static struct asked attached(struct host *m, enum control_op op, unsigned replic
 	return a;
 }
 
+/* Each time the whole table comes again, after a longer pause. */
+static void kernel_refuses(struct rig *r, struct host *h)
+{
+	uint64_t since = uv_hrtime();
+
+	for (int i = 0; i < 3; i++) {
+		unsigned before = h->completes;
+
+		h->net_version = 0;
+		session_client_applied(h->session, "any", 0);
+		RIG_UNTIL(r, h->completes > before);
+	}
+	assert_true(uv_hrtime() - since > 250000000);
+}
+
 /* Each agent hears of all endpoints of a network that it has a task in, by differences. */
 static void test_networks(void **state)
 {
@@ -184,6 +199,7 @@ static void test_networks(void **state)
 	assert_ok(a.status, &a.e);
 	RIG_UNTIL(r, w[0]->stale == 1 && w[0]->peers.n == 22);
 	assert_int_equal(w[0]->completes, 2);
+	kernel_refuses(r, w[0]);
 
 	a = host_name(m, CONTROL_NETWORK_REMOVE, "back", false);
 	assert_true(a.status < 0); /* in use */

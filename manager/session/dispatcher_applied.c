@@ -1,0 +1,68 @@
+/*
+ * Which versions of their tables the agents' kernels have, and the tasks that wait for that
+ * (draining.h). See dispatcher_impl.h.
+ */
+#include <string.h>
+
+#include "base/mem.h"
+#include "manager/session/dispatcher_impl.h"
+
+void session_applied(struct session *s, const struct frame_view *f)
+{
+	struct session_known known = {0};
+
+	if (tlv_read(&session_known_table, f->payload, f->len, &known, NULL) < 0) {
+		stream_close(s->stream, -EPROTO, "a damaged message");
+		return;
+	}
+	s->keeps_up = true;
+	for (struct session_net *n = s->nets; n; n = n->hh.next) {
+		if (strcmp(n->id, str_or_empty(known.network)) == 0)
+			n->applied = known.version;
+		s->keeps_up &= n->applied == n->version;
+	}
+	table_done(&session_known_table, &known);
+	if (s->queued) /* its turn may be earlier now */
+		session_queue(s);
+	draining_progress(s->dispatcher->draining);
+}
+
+/* The version of the store up to which its kernel lacks nothing; 0: that is not known. */
+static uint64_t session_confirmed(const struct session *s)
+{
+	const struct dispatcher *d = s->dispatcher;
+	uint64_t version = store_version(manager_store(d->manager));
+
+	if (!s->opened || s->complete_due || !netmap_is_derived(d->netmap))
+		return 0;
+	for (const struct session_net *n = s->nets; n; n = n->hh.next)
+		if (n->applied < netmap_version(d->netmap, n->id))
+			version = MIN_OF(version, n->applied);
+	return version;
+}
+
+static void sessions_collect(void *arg)
+{
+	struct dispatcher *d = arg;
+
+	for (const struct session *s = d->sessions; s; s = s->hh.next)
+		draining_confirm(d->draining, s->node, session_confirmed(s));
+}
+
+static void task_released(void *arg, const struct task *t)
+{
+	session_task_changed(arg, NULL, t);
+}
+
+void dispatcher_draining_init(struct dispatcher *d)
+{
+	d->draining = draining_new(&(struct draining_config){.manager = d->manager,
+							     .arg = d,
+							     .collect = sessions_collect,
+							     .released = task_released});
+}
+
+void dispatcher_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f)
+{
+	draining_noted(d->draining, from_leader, f);
+}

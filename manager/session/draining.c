@@ -1,0 +1,345 @@
+/*
+ * See draining.h.
+ */
+#include "manager/session/draining.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "model/draining.h"
+#include "model/front.h"
+
+#define DRAINING_AGAIN_MS 250    /* notes may be lost: whoever still waits asks again */
+#define DRAINING_NODES_PER_MS 50 /* a step looks at all nodes, so with more of them it is rarer */
+
+/* A task that is to stop. Kept until it has, so that it is held once. */
+struct held_task {
+	char id[ID_CLUSTER_LEN + 1];
+	uint64_t version; /* of the store, from which on no table leads to it */
+	uint64_t since_ms;
+	uint64_t out_ms; /* since when no node leads to it; 0: one may */
+	bool released;
+	UT_hash_handle hh;
+};
+
+/* How far a node has come, in whichever manager's session. */
+struct node_progress {
+	uint32_t number;
+	uint64_t version; /* that it has confirmed */
+	uint64_t told;    /* what this manager has told the others of it */
+	uint64_t owed;    /* the oldest version that it was asked for in vain; 0: none */
+	uint64_t owed_ms;
+	bool silent; /* it has owed that for too long, and is not waited for */
+	UT_hash_handle hh;
+};
+
+struct draining {
+	struct draining_config config;
+	struct held_task *tasks;
+	struct node_progress *nodes; /* at most LIMIT_MESH_NODES */
+	uint64_t wanted;             /* the highest version that any manager has asked for */
+	uint64_t needed;             /* the highest that tasks held here have needed */
+	uint64_t asked, asked_ms;    /* what this manager asked for last, and when */
+	uint64_t heard_ms;           /* when confirmations could last have come from the others */
+	bool tell_all;               /* also what the others were told before */
+	bool behind;                 /* a node in session here has not confirmed `wanted` */
+	struct drain_note note;      /* being filled */
+	struct world_timer step;
+	uint64_t step_ms; /* when it fires; 0: it does not run */
+};
+
+static uint64_t draining_now_ms(const struct draining *g)
+{
+	return world_mono_ms(manager_world(g->config.manager));
+}
+
+static const struct store *draining_store(const struct draining *g)
+{
+	return manager_store(g->config.manager);
+}
+
+static void draining_within(struct draining *g, uint64_t ms)
+{
+	uint64_t at = draining_now_ms(g) + ms;
+
+	if (g->step_ms && g->step_ms <= at)
+		return;
+	g->step_ms = at;
+	world_timer_start(manager_world(g->config.manager), &g->step, ms);
+}
+
+static void draining_soon(struct draining *g)
+{
+	draining_within(g, 1 + store_count(draining_store(g), KIND_NODE) / DRAINING_NODES_PER_MS);
+}
+
+/* Nodes */
+
+/* NULL for a node without a number: it is too old to balance. */
+static struct node_progress *progress_of(struct draining *g, uint32_t number)
+{
+	struct node_progress *p;
+
+	if (!number || number > LIMIT_MESH_NODES)
+		return NULL;
+	HASH_FIND(hh, g->nodes, &number, sizeof number, p);
+	if (p)
+		return p;
+	p = xcalloc(1, sizeof *p);
+	p->number = number;
+	HASH_ADD(hh, g->nodes, number, sizeof number, p);
+	return p;
+}
+
+void draining_confirm(struct draining *g, const char *node, uint64_t version)
+{
+	struct node_progress *p =
+		progress_of(g, node_mesh_number(store_node(draining_store(g), node)));
+
+	if (!p)
+		return;
+	p->version = MAX_OF(p->version, version);
+	g->behind |= version < g->wanted;
+	if (!g->tell_all && (version <= p->told || p->told >= g->wanted))
+		return;
+	p->told = version;
+	*LIST_ADD(&g->note.nodes) =
+		(struct drain_mark){.node_number = p->number, .version = version};
+}
+
+static bool node_is_awaited(struct draining *g, const struct node *n, struct node_progress *p)
+{
+	bool down = n->status.state == NODE_DOWN;
+
+	if (down || p->version >= p->owed) {
+		p->owed = 0;
+		p->silent = false;
+	}
+	if (down || p->silent || p->version >= g->wanted)
+		return false;
+	if (!p->owed) {
+		p->owed = g->wanted;
+		p->owed_ms = draining_now_ms(g);
+	}
+	p->silent = g->heard_ms >= p->owed_ms + LIMIT_CONFIRM_NODE_MS;
+	if (p->silent)
+		log_warn("node %s has not confirmed its network tables for %d ms: until it does, "
+			 "tasks stop without waiting for it, and connections through it may fail",
+			 n->o.id, LIMIT_CONFIRM_NODE_MS);
+	return !p->silent;
+}
+
+/* The version that all nodes have which are waited for. */
+static uint64_t version_everywhere(struct draining *g)
+{
+	uint64_t version = g->wanted;
+	const struct node *n;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, draining_store(g), KIND_NODE); (n = store_walk_next(&w));) {
+		struct node_progress *p = progress_of(g, node_mesh_number(n));
+
+		if (p && node_is_awaited(g, n, p))
+			version = MIN_OF(version, p->version);
+	}
+	return version;
+}
+
+/* Tasks */
+
+/* Whether it is to stop, and may still have connections by a front. */
+static bool task_needs_draining(const struct store *s, const struct task *t)
+{
+	return t && task_is_leaving(t) &&
+	       task_has_front(store_service(s, str_or_empty(t->service)), t);
+}
+
+bool draining_holds(struct draining *g, const struct task *t)
+{
+	const struct node *n;
+	struct held_task *h;
+
+	if (!task_needs_draining(draining_store(g), t))
+		return false;
+	HASH_FIND_STR(g->tasks, t->o.id, h);
+	if (h)
+		return !h->released;
+	n = store_node(draining_store(g), t->node);
+	h = xcalloc(1, sizeof *h);
+	(void)snprintf(h->id, sizeof h->id, "%s", t->o.id);
+	h->version = t->o.version.index;
+	h->since_ms = draining_now_ms(g);
+	h->released = !n || n->status.state == NODE_DOWN; /* it left the tables long ago */
+	HASH_ADD_STR(g->tasks, id, h);
+	g->needed = MAX_OF(g->needed, h->version);
+	g->wanted = MAX_OF(g->wanted, h->version);
+	draining_soon(g);
+	return !h->released;
+}
+
+/* Whether it has been out of all tables for as long as its service asks. */
+static bool held_is_due(struct draining *g, struct held_task *h, const struct task *t,
+			uint64_t everywhere)
+{
+	uint64_t now = draining_now_ms(g), due;
+
+	if (h->version > everywhere && now - h->since_ms < LIMIT_CONFIRM_ALL_MS) {
+		h->out_ms = 0; /* also when a node is back that was not waited for */
+		return false;
+	}
+	if (!h->out_ms) {
+		h->out_ms = now;
+		log_debug("task %s has left the balancers of %s nodes after %d ms", h->id,
+			  h->version > everywhere ? "some" : "all", (int)(now - h->since_ms));
+	}
+	due = h->out_ms +
+	      (uint64_t)(front_drain_ns(store_service(draining_store(g), t->service)) / NS_PER_MS);
+	if (now < due)
+		draining_within(g, due - now);
+	return now >= due;
+}
+
+/* Releases what is due. Returns whether a task still waits for nodes. */
+static bool held_tasks_look(struct draining *g)
+{
+	uint64_t everywhere = version_everywhere(g);
+	bool waits = false;
+	struct held_task *h, *next;
+
+	HASH_ITER (hh, g->tasks, h, next) {
+		const struct task *t = store_task(draining_store(g), h->id);
+		bool over = !task_needs_draining(draining_store(g), t);
+
+		if (t && !h->released && (over || held_is_due(g, h, t, everywhere))) {
+			h->released = true;
+			g->config.released(g->config.arg, t);
+		}
+		if (over) {
+			HASH_DEL(g->tasks,
+				 h); /* NOLINT(clang-analyzer-unix.Malloc): it is there still */
+			free(h);
+		} else if (!h->released && !h->out_ms) {
+			waits = true;
+		}
+	}
+	return waits;
+}
+
+/* Notes: a follower's go to the leader, which passes them on to all. */
+
+static void draining_ask(struct draining *g, bool waits)
+{
+	uint64_t now = draining_now_ms(g);
+
+	g->note.again = waits && now - g->asked_ms >= DRAINING_AGAIN_MS && g->asked == g->needed;
+	if (!g->note.again && g->asked == g->needed)
+		return;
+	g->note.wanted = g->asked = g->needed;
+	g->asked_ms = now;
+}
+
+static void draining_note_send(struct draining *g)
+{
+	struct forward *f = manager_forward(g->config.manager);
+	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
+	int rc = 0;
+
+	if ((g->note.wanted || g->note.nodes.n) &&
+	    tlv_write(&drain_note_table, &g->note, &bytes) == 0) {
+		if (manager_is_leading(g->config.manager))
+			forward_note_followers(f, FORWARD_DRAINING, bytes.p, bytes.len);
+		else
+			rc = forward_note_leader(f, FORWARD_DRAINING, bytes.p, bytes.len);
+	}
+	if (rc == -ENOTSUP) /* an older leader passes nothing on */
+		g->heard_ms = draining_now_ms(g);
+	g->tell_all = rc < 0 && rc != -ENOTSUP;
+	table_done(&drain_note_table, &g->note);
+}
+
+void draining_noted(struct draining *g, bool from_leader, const struct frame_view *f)
+{
+	struct drain_note note = {0};
+
+	if (tlv_read(&drain_note_table, f->payload, f->len, &note, NULL) < 0)
+		return;
+	if (from_leader)
+		g->heard_ms = draining_now_ms(g);
+	else if (manager_is_leading(g->config.manager))
+		forward_note_followers(manager_forward(g->config.manager), FORWARD_DRAINING,
+				       f->payload, f->len);
+	g->wanted = MAX_OF(g->wanted, note.wanted);
+	g->tell_all |= note.again;
+	LIST_EACH (mark, &note.nodes) {
+		struct node_progress *p = progress_of(g, mark->node_number);
+
+		if (p)
+			p->version = MAX_OF(p->version, mark->version);
+	}
+	table_done(&drain_note_table, &note);
+	draining_soon(g);
+}
+
+static void draining_step(struct world_timer *t)
+{
+	struct draining *g = container_of(t, struct draining, step);
+
+	g->step_ms = 0;
+	g->behind = false;
+	if (manager_is_leading(g->config.manager))
+		g->heard_ms = draining_now_ms(g);
+	g->config.collect(g->config.arg);
+	draining_ask(g, held_tasks_look(g));
+	draining_note_send(g);
+	if (g->tasks || g->tell_all)
+		draining_within(g, DRAINING_AGAIN_MS);
+}
+
+void draining_progress(struct draining *g)
+{
+	if (g->behind)
+		draining_soon(g);
+}
+
+void draining_session_open(struct draining *g)
+{
+	if (g->wanted)
+		draining_soon(g);
+}
+
+/* While there was no leader, nobody could be heard: that time does not count. */
+void draining_leader_changed(struct draining *g)
+{
+	for (struct node_progress *p = g->nodes; p; p = p->hh.next)
+		p->owed_ms = draining_now_ms(g);
+}
+
+struct draining *draining_new(const struct draining_config *config)
+{
+	struct draining *g = xcalloc(1, sizeof *g);
+
+	g->config = *config;
+	g->step.fire = draining_step;
+	return g;
+}
+
+void draining_free(struct draining *g)
+{
+	struct node_progress *p, *next_node;
+	struct held_task *h, *next_task;
+
+	world_timer_stop(manager_world(g->config.manager), &g->step);
+	HASH_ITER (hh, g->tasks, h, next_task) {
+		HASH_DEL(g->tasks, h);
+		free(h);
+	}
+	HASH_ITER (hh, g->nodes, p, next_node) {
+		HASH_DEL(g->nodes, p);
+		free(p);
+	}
+	free(g);
+}

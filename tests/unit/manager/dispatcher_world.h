@@ -1,0 +1,375 @@
+/*
+ * What real dispatchers need around them: managers with a store each, streams that take whatever is
+ * sent, and a clock that moves when the test says so. See dispatcher_rig.h, which includes this.
+ */
+#pragma once
+
+#include "unit/test.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "manager/session/certify.h"
+#include "manager/session/data.h"
+#include "manager/session/dispatcher.h"
+#include "manager/session/join.h"
+#include "manager/session/services.h"
+#include "manager/session/sharing.h"
+
+#define RIG_MANAGERS 3
+
+struct stream {
+	const struct stream_ops *ops;
+	void *data;
+	struct stream_peer peer;
+};
+
+struct forward {
+	bool cut; /* notes from and to this manager are lost */
+};
+
+struct manager {
+	struct store *store;
+	struct dispatcher *dispatcher;
+	struct forward forward;
+};
+
+/* A frame on its way to an agent, or else to a manager. */
+struct letter {
+	struct frame *frame;
+	struct stream *stream;
+	struct manager *manager;
+};
+
+static struct {
+	struct world world;
+	struct manager managers[RIG_MANAGERS], *leader;
+	double now_ms;
+	bool timed;     /* the processor's time in turns passes on the clock too */
+	double turn_ms; /* the processor's time when this turn began; 0: between turns */
+	double longest_ms;
+	struct timer {
+		struct world_timer *t;
+		uint64_t due_ms;
+	} timers[16 * RIG_MANAGERS];
+	LIST_OF(struct world_work *) work;
+	LIST_OF(struct letter) mail;
+	size_t note_bytes;
+} rig;
+
+/* The manager around the dispatcher */
+
+struct store *manager_store(struct manager *m)
+{
+	return m->store;
+}
+
+const struct world *manager_world(struct manager *m)
+{
+	return &rig.world;
+}
+
+const char *manager_self(const struct manager *m)
+{
+	(void)m;
+	return "self000000000000000000000";
+}
+
+struct stream_hub *manager_hub(const struct manager *m)
+{
+	(void)m;
+	return NULL;
+}
+
+int64_t manager_now_ns(struct manager *m)
+{
+	return (int64_t)rig.now_ms * 1000000;
+}
+
+int manager_readable(struct manager *m, struct err *e)
+{
+	(void)m;
+	(void)e;
+	return 0;
+}
+
+bool manager_is_leading(const struct manager *m)
+{
+	return m == rig.leader;
+}
+
+struct raft_node *manager_raft(struct manager *m)
+{
+	(void)m;
+	return NULL;
+}
+
+struct services *manager_services(const struct manager *m)
+{
+	static struct services none;
+
+	(void)m;
+	return &none;
+}
+
+struct manager_call *manager_control(struct manager *m, const struct control_request *r,
+				     control_done done, void *arg)
+{
+	const struct control_answer answer = {0};
+
+	(void)m;
+	(void)r;
+	if (done)
+		done(arg, 0, &answer, NULL);
+	return NULL;
+}
+
+void manager_cancel(struct manager_call *call)
+{
+	(void)call;
+}
+
+size_t raft_node_members(const struct raft_node *n, const struct raft_member **ret)
+{
+	(void)n;
+	*ret = NULL;
+	return 0;
+}
+
+void data_session_open(struct data_broker *b, const char *node)
+{
+	(void)b;
+	(void)node;
+}
+
+int sharing_reported(struct sharing *h, const struct stream_peer *peer, const struct frame_view *f)
+{
+	return -EPROTO; /* no agent here wants an image */
+}
+
+void managers_list(const struct store *s, struct session_manager **ret_v, size_t *ret_n)
+{
+	(void)s;
+	*ret_v = NULL;
+	*ret_n = 0;
+}
+
+int certify(struct manager *m, const char *csr, const char *node, enum cert_role role, char **ret,
+	    struct err *e)
+{
+	(void)m;
+	(void)csr;
+	(void)node;
+	(void)role;
+	(void)ret;
+	return err_set(e, -ENOSYS, "no certificates here");
+}
+
+uint64_t certify_raft_id(const struct world *world)
+{
+	(void)world;
+	return 1;
+}
+
+char *certify_address(const char *wanted, const struct stream_peer *peer)
+{
+	(void)peer;
+	return xstrdup(wanted);
+}
+
+struct forward *manager_forward(const struct manager *m)
+{
+	return &rig.managers[m - rig.managers].forward;
+}
+
+static inline void note_post(const struct forward *from, struct manager *to, const void *p,
+			     size_t n)
+{
+	rig.note_bytes += n;
+	if (!from->cut && !to->forward.cut)
+		*LIST_ADD(&rig.mail) =
+			(struct letter){frame_copy(FORWARD_DRAINING, p, n), NULL, to};
+}
+
+int forward_note_leader(struct forward *f, enum forward_note kind, const void *p, size_t n)
+{
+	if (!rig.leader)
+		return -EAGAIN;
+	note_post(f, rig.leader, p, n);
+	return 0;
+}
+
+void forward_note_followers(struct forward *f, enum forward_note kind, const void *p, size_t n)
+{
+	for (size_t i = 0; i < RIG_MANAGERS; i++)
+		if (&rig.managers[i] != rig.leader)
+			note_post(f, &rig.managers[i], p, n);
+}
+
+/* Streams */
+
+const struct stream_peer *stream_peer(const struct stream *s)
+{
+	return &s->peer;
+}
+
+void stream_start(struct stream *s, const struct stream_ops *ops, void *data)
+{
+	s->ops = ops;
+	s->data = data;
+}
+
+int stream_send(struct stream *s, struct frame *f)
+{
+	*LIST_ADD(&rig.mail) = (struct letter){frame_ref(f), s, NULL};
+	return 0;
+}
+
+int stream_send_copy(struct stream *s, uint16_t type, const void *p, size_t n)
+{
+	*LIST_ADD(&rig.mail) = (struct letter){frame_copy(type, p, n), s, NULL};
+	return 0;
+}
+
+bool stream_writable(const struct stream *s)
+{
+	(void)s;
+	return true;
+}
+
+void stream_pause(struct stream *s)
+{
+	(void)s;
+}
+
+void stream_resume(struct stream *s)
+{
+	(void)s;
+}
+
+void stream_close(struct stream *s, int code, const char *reason)
+{
+	(void)s;
+	assert_int_equal(code, -ESHUTDOWN);
+	(void)reason;
+}
+
+uint32_t stream_silence_ms(const struct stream *s)
+{
+	(void)s;
+	return 0;
+}
+
+struct stream_probe *stream_probe(struct stream_hub *h, const char *address, uint32_t timeout_ms,
+				  stream_probe_cb done, void *data)
+{
+	(void)h;
+	(void)address;
+	(void)timeout_ms;
+	(void)done;
+	(void)data;
+	return NULL;
+}
+
+void stream_probe_cancel(struct stream_probe *p)
+{
+	(void)p;
+}
+
+void stream_hub_each(struct stream_hub *h, const char *node_id,
+		     bool (*fn)(struct stream *s, void *data), void *data)
+{
+	(void)h;
+	(void)node_id;
+	(void)fn;
+	(void)data;
+}
+
+/* The world */
+
+static inline double cpu_ms(void)
+{
+	struct timespec t;
+
+	(void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+	return (double)t.tv_sec * 1000 + (double)t.tv_nsec / 1000000;
+}
+
+static inline uint64_t mono_ms(void *arg)
+{
+	/* Also within a turn: it ends when it has been long. */
+	return (uint64_t)(rig.now_ms + (rig.timed && rig.turn_ms > 0 ? cpu_ms() - rig.turn_ms : 0));
+}
+
+static inline void timer_stop(void *arg, struct world_timer *t)
+{
+	for (size_t i = 0; i < ARRAY_LEN(rig.timers); i++)
+		if (rig.timers[i].t == t)
+			rig.timers[i].t = NULL;
+}
+
+static inline void timer_start(void *arg, struct world_timer *t, uint64_t ms)
+{
+	size_t i = 0;
+
+	timer_stop(arg, t);
+	while (rig.timers[i].t)
+		assert_true(++i < ARRAY_LEN(rig.timers));
+	rig.timers[i] = (struct timer){t, mono_ms(arg) + ms};
+}
+
+static inline void work(void *arg, struct world_work *w)
+{
+	*LIST_ADD(&rig.work) = w;
+}
+
+static inline void turn_begin(void)
+{
+	rig.turn_ms = cpu_ms();
+}
+
+static inline void turn_end(void)
+{
+	double took = cpu_ms() - rig.turn_ms;
+
+	rig.turn_ms = 0;
+	rig.longest_ms = MAX_OF(rig.longest_ms, took);
+	rig.now_ms += rig.timed ? took : 0;
+}
+
+/* What runs on the pool takes its time, but is no turn. */
+static inline void pool_run(void)
+{
+	while (rig.work.n) {
+		struct world_work *w = rig.work.v[--rig.work.n];
+		double since = cpu_ms();
+
+		w->run(w);
+		rig.now_ms += rig.timed ? cpu_ms() - since : 0;
+		turn_begin();
+		w->done(w);
+		turn_end();
+	}
+}
+
+/* Fires the next timer; false when none is due by then. */
+static inline bool timer_next(uint64_t end_ms)
+{
+	struct timer *next = NULL;
+	struct world_timer *t;
+
+	for (size_t i = 0; i < ARRAY_LEN(rig.timers); i++)
+		if (rig.timers[i].t && (!next || rig.timers[i].due_ms < next->due_ms))
+			next = &rig.timers[i];
+	if (!next || next->due_ms > end_ms)
+		return false;
+	rig.now_ms = MAX_OF(rig.now_ms, (double)next->due_ms);
+	t = TAKE_PTR(next->t);
+	turn_begin();
+	t->fire(t);
+	turn_end();
+	return true;
+}

@@ -1,0 +1,179 @@
+/*
+ * What agents are told of services' fronts, of the mesh, and of tasks that take no traffic.
+ */
+#include "unit/manager/dispatcher_rig.h"
+
+/* In a small swarm every change is everywhere by then, also right after another one. */
+static void spread(void)
+{
+	commit();
+	turns(15);
+}
+
+static void a_service_without_tasks_has_a_front(void **state)
+{
+	struct service *s = service_make(1);
+	const struct session_front *f;
+
+	vip_add(s, 1);
+	vip_add(s, 2);
+	strs_add(&s->spec.task.networks.v[0].aliases, "www");
+	strmap_set(&s->spec.labels, BALANCE_LABEL, "least-used");
+	strmap_set(&s->spec.labels, BALANCE_LOCAL_LABEL, "true");
+	spread();
+	f = entry(OVERLAY, SERVICE(1))->front;
+	assert_int_equal(f->vips.n, 2);
+	assert_string_equal(f->names.v[0], "web1");
+	assert_string_equal(f->names.v[1], "www");
+	assert_int_equal(f->method, BALANCE_LEAST_USED);
+	assert_true(f->local_first);
+	SERVICE_EDIT(1)->pending_delete = true;
+	spread();
+	assert_null(entry(OVERLAY, SERVICE(1)));
+}
+
+static void the_mesh_is_empty_unless_a_port_is_published(void **state)
+{
+	struct service *s = SERVICE_EDIT(0);
+	const struct session_front *f;
+
+	assert_int_equal(agents[0].tables[MESH].wholes, 1);
+	assert_int_equal(agents[0].tables[MESH].entries.n, 0);
+	port_add(s, 8080);
+	strmap_set(&s->spec.labels, PUBLISH_ON_LABEL, "10.1.2.3/16, ::1,0.0.0.0");
+	strmap_set(&s->spec.labels, PUBLISH_CLIENT_LABEL, "translate");
+	spread();
+	f = entry(MESH, SERVICE(0))->front;
+	assert_int_equal(f->ports.v[0].published, 8080);
+	assert_string_equal(f->on.v[0], "10.1.0.0/16");
+	assert_string_equal(f->on.v[1], "::1/128");
+	assert_string_equal(f->on.v[2], "0.0.0.0/0");
+	assert_true(f->translate);
+	assert_int_equal(entry(MESH, TASK(1))->node_number, 2);
+	assert_string_equal(entry(MESH, NODE(3))->tunnel, "10.0.0.4");
+	str_set(&NODE_EDIT(3)->data_addr, "10.0.9.9");
+	spread();
+	assert_string_equal(entry(MESH, NODE(3))->tunnel, "10.0.9.9");
+	str_set(&SERVICE_EDIT(0)->spec.task.networks.v[0].target, "host");
+	spread();
+	LIST_EACH (e, &agents[0].tables[MESH].entries)
+		assert_null(e->value.task);
+}
+
+static void a_restarted_manager_derives_the_same(void **state)
+{
+	struct manager *m = &rig.managers[0];
+
+	port_add(SERVICE_EDIT(0), 8080);
+	TASK_EDIT(1)->status.unhealthy = true;
+	spread();
+	dispatcher_free(m->dispatcher);
+	m->dispatcher = dispatcher_new(m);
+	agent_open(0, 0);
+	turns(100);
+	for (int i = 0; i < TABLES; i++) {
+		assert_int_equal(agents[0].tables[i].wholes, 1);
+		assert_int_equal(agents[0].tables[i].digests, 1); /* which the agent compares */
+	}
+}
+
+static void weights_follow_the_labels_of_service_and_node(void **state)
+{
+	strmap_set(&NODE_EDIT(1)->spec.labels, "size", "100");
+	spread();
+	strmap_set(&SERVICE_EDIT(0)->spec.labels, BALANCE_WEIGHT_LABEL, "size");
+	spread();
+	assert_int_equal(entry(OVERLAY, TASK(1))->weight, LIMIT_BALANCE_WEIGHT);
+	strmap_set(&NODE_EDIT(1)->spec.labels, "size", "101");
+	spread();
+	assert_int_equal(entry(OVERLAY, TASK(1))->weight, 0);
+}
+
+static const char *why(unsigned i)
+{
+	const struct store *s = rig.managers[0].store;
+
+	return str_or_empty(task_no_traffic(store_service(s, SERVICE(0)), store_task(s, TASK(i)),
+					    store_node(s, NODE(i))));
+}
+
+static void tasks_that_take_no_traffic(void **state)
+{
+	static const char *const reasons[] = {"waiting for its health check", "node down",
+					      "unhealthy"};
+
+	assert_true(entry(OVERLAY, TASK(0))->running);
+	assert_string_equal(why(0), "");
+	TASK_EDIT(0)->status.state = TASK_STARTING;
+	NODE_EDIT(1)->status.state = NODE_DOWN;
+	TASK_EDIT(2)->status.unhealthy = true;
+	spread();
+	for (unsigned i = 0; i < ARRAY_LEN(reasons); i++) {
+		assert_false(entry(OVERLAY, TASK(i))->running);
+		assert_string_equal(why(i), reasons[i]);
+	}
+}
+
+static void an_old_node_is_no_part_of_the_mesh(void **state)
+{
+	agent_close(1);
+	agents[1].tables[MESH].version = 0;
+	NODE_EDIT(1)->description.feature_level = FEATURE_REMOVED_NODES;
+	port_add(SERVICE_EDIT(0), 8080);
+	commit();
+	agent_open(1, 1);
+	turns(1000);
+	assert_int_equal(agents[1].tables[MESH].version, 0);
+	assert_null(entry(MESH, NODE(1)));
+	assert_int_equal(entry(MESH, TASK(1))->node_number, 0);
+	assert_string_equal(why(1), "node too old for the routing mesh");
+}
+
+static bool label_is_taken(const char *label, const char *value)
+{
+	struct strmap labels = {0};
+	struct err e = ERR_INIT;
+	int rc;
+
+	strmap_set(&labels, label, value);
+	rc = front_labels_check(&labels, &e);
+	strmap_done(&labels);
+	assert_true(rc == 0 || strstr(e.msg, label));
+	return rc == 0;
+}
+
+static void bad_labels_are_refused_by_name(void **state)
+{
+	auto_buf many = BUF_INIT(LIMIT_FRAME);
+
+	assert_false(label_is_taken(BALANCE_LABEL, "random"));
+	assert_false(label_is_taken(BALANCE_LOCAL_LABEL, "yes"));
+	assert_false(label_is_taken(BALANCE_WEIGHT_LABEL, "5"));
+	assert_false(label_is_taken(PUBLISH_CLIENT_LABEL, ""));
+	assert_false(label_is_taken(PUBLISH_ON_LABEL, "eth0"));
+	assert_false(label_is_taken(PUBLISH_ON_LABEL, "10.0.0.1,"));
+	assert_false(label_is_taken(BALANCE_DRAIN_LABEL, "-1s"));
+	assert_false(label_is_taken(BALANCE_DRAIN_LABEL, "1h1s"));
+	assert_true(label_is_taken(BALANCE_DRAIN_LABEL, "1h"));
+	for (unsigned i = 0; i <= LIMIT_PUBLISH_ON; i++) {
+		(void)buf_addf(&many, "%s10.0.0.%u", i ? "," : "", i);
+		assert_int_equal(label_is_taken(PUBLISH_ON_LABEL, buf_text(&many)),
+				 i < LIMIT_PUBLISH_ON);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		SWARM_TEST(a_service_without_tasks_has_a_front),
+		SWARM_TEST(the_mesh_is_empty_unless_a_port_is_published),
+		SWARM_TEST(a_restarted_manager_derives_the_same),
+		SWARM_TEST(weights_follow_the_labels_of_service_and_node),
+		SWARM_TEST(tasks_that_take_no_traffic),
+		SWARM_TEST(an_old_node_is_no_part_of_the_mesh),
+		SWARM_TEST(bad_labels_are_refused_by_name),
+	};
+
+	log_set_level(LOG_LEVEL_ERROR);
+	return RUN_TESTS(tests);
+}
