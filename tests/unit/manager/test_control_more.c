@@ -364,6 +364,24 @@ static void the_subnet_of_a_removed_network_is_free(void **state)
 	store_free(s);
 }
 
+static void ipv6_waits_until_all_managers_know_it(void **state)
+{
+	struct network_spec net = {.name = (char *)"six", .enable_ipv6 = true};
+	struct node_description upgraded = {.feature_level = FEATURE_NETWORKING};
+	struct control_request create = {.op = CONTROL_NETWORK_CREATE, .network = &net};
+	struct control_request seen = {
+		.op = CONTROL_NODE_SEEN, .id = (char *)"self", .description = &upgraded};
+	struct store *s = with_cluster();
+
+	node_add(s, OTHER); /* an old worker is no obstacle */
+	assert_int_equal(ask(s, &create, NULL), -EINVAL);
+	assert_non_null(strstr(last.msg, "upgrade all managers"));
+	assert_int_equal(ask(s, &seen, NULL), 0);
+	assert_int_equal(ask(s, &create, NULL), 0);
+	assert_int_equal(node_ask(s, OTHER, ROLE_MANAGER), -EINVAL);
+	store_free(s);
+}
+
 #define WITH_LABEL(value, image)                                              \
 	"{\"Name\":\"web\",\"Labels\":{\"x\":\"" value                        \
 	"\"},\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"" image "\"}}," \
@@ -512,6 +530,7 @@ int main(void)
 		TEST(so_many_managers_and_no_more),
 		TEST(so_many_ports_and_no_more),
 		TEST(the_subnet_of_a_removed_network_is_free),
+		TEST(ipv6_waits_until_all_managers_know_it),
 		TEST(agents_get_the_labels_that_a_service_has_now),
 		TEST(labels_leave_an_update_as_it_is),
 	};
