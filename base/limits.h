@@ -144,6 +144,8 @@
 #define LIMIT_DNS_IDLE_MS 10000         /* milliseconds a silent TCP connection is kept */
 #define LIMIT_RESOLV_CONF (64u << 10)   /* bytes of a resolv.conf, hosts or hostname file */
 #define LIMIT_NETWORK_NAME 128          /* characters of the name of a network of one host */
+#define LIMIT_CONTAINER_LINKS 64        /* links of a container in one network */
+#define LIMIT_LINK_PORTS 32             /* ports of a linked container that variables tell of */
 #define LIMIT_NETWORKS 4096             /* networks of one host */
 #define LIMIT_PORT_USER_STEPS 200000    /* sockets and descriptors read to name who has a port */
 #define LIMIT_BRIDGE_TRUSTED 8          /* interfaces of the host that one bridge trusts */

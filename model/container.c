@@ -197,6 +197,15 @@ static const struct field endpoint_settings_fields[] = {
 #undef T
 TABLE_DEFINE(endpoint_settings, endpoint_settings_fields);
 
+#define T struct network_connect
+static const struct field network_connect_fields[] = {
+	FIELD_STR(T, 0, container, "Container", 0),
+	FIELD_OBJ(T, 0, endpoint, "EndpointConfig", FIELD_OMIT, endpoint_settings),
+	FIELD_BOOL(T, 0, force, "Force", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(network_connect, network_connect_fields);
+
 #define T struct networking_config
 static const struct field networking_config_fields[] = {
 	FIELD_MAP(T, 0, endpoints, "EndpointsConfig", FIELD_OMIT, endpoint_settings),

@@ -184,6 +184,14 @@ struct endpoint_settings {
 };
 extern const struct table endpoint_settings_table;
 
+/* The body of POST /networks/{id}/connect and /disconnect. */
+struct network_connect {
+	char *container;
+	struct endpoint_settings endpoint;
+	bool force; /* changes nothing: no endpoint outlives its container, or holds on to it */
+};
+extern const struct table network_connect_table;
+
 struct networking_config {
 	MAP_OF(struct endpoint_settings) endpoints;
 };

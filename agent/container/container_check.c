@@ -51,7 +51,6 @@ static int check_absent(const struct host_config *h, struct err *e)
 	} all[] = {
 		{check_is_json(h->device_requests), "HostConfig.DeviceRequests"},
 		{h->volumes_from.n, "HostConfig.VolumesFrom"},
-		{h->links.n, "HostConfig.Links"},
 		{check_is_other(h->pid_mode), "HostConfig.PidMode"},
 		{check_is_other(h->ipc_mode), "HostConfig.IpcMode"},
 		{check_is_other(h->uts_mode), "HostConfig.UTSMode"},

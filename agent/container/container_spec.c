@@ -478,10 +478,12 @@ static void set_linux(const struct container_spec_input *in, struct spec *s)
 		s->domainname = xstrdup(c->config.domainname);
 	s->linux_.cgroups_path = container_cgroup_path(c, in->cgroup_parent);
 	s->root.readonly = c->host.readonly_rootfs;
-	if (c->host.network_mode && strcmp(c->host.network_mode, "host") == 0)
+	if (in->netns || strcmp(str_or_empty(c->host.network_mode), "host") == 0)
 		drop_namespace(s, "network");
 	else
 		set_net_sysctls(&c->host, s);
+	if (in->netns)
+		(void)spec_add_namespace(s, "network", in->netns);
 	set_strings(&c->host.masked_paths, &s->linux_.masked_paths);
 	set_strings(&c->host.readonly_paths, &s->linux_.readonly_paths);
 	if (c->host.cgroupns_mode && strcmp(c->host.cgroupns_mode, "host") == 0)

@@ -15,6 +15,7 @@ struct container_spec_input {
 	const struct snapshot *snapshot;
 	const char *cgroup_parent; /* for containers that name none */
 	const char *init;          /* where the host has the init, for containers that want one */
+	const char *netns;         /* path of the network namespace that it shares, or NULL */
 	bool dns;                  /* the shim makes DNS sockets */
 	const struct engine_files *files; /* files of the swarm, in files_dir as run_dir_files()
 					     writes them; NULL: none */

@@ -25,14 +25,16 @@
 
 struct start {
 	struct op op;
-	bool again;   /* by the restart policy; given up if somebody has stopped it meanwhile */
-	bool restart; /* the second half of a restart that somebody asked for */
+	bool again;     /* by the restart policy; given up if somebody has stopped it meanwhile */
+	bool restart;   /* the second half of a restart that somebody asked for */
+	bool by_policy; /* nobody has asked for it */
 	struct job job;
 	struct container *copy; /* the job's own */
 	char *dir, *filters;
 	char *log_attributes;
 	struct engine_files *files; /* NULL: none */
 	bool dns;
+	int netns; /* of the container whose network it shares, or -1 */
 	struct shim_client client;
 	struct shim_fds fds;
 	struct cgroup_oom oom;
@@ -51,6 +53,7 @@ static void container_start_free(struct op *op)
 
 	table_free(&container_table, s->copy);
 	engine_files_free(s->files);
+	fd_close_at(&s->netns);
 	free(s->dir);
 	free(s->filters);
 	free(s->log_attributes);
@@ -62,7 +65,8 @@ static void container_start_free(struct op *op)
 /* ---- Failing ---- */
 
 /*
- * Everything was given back, so now the failure is told. A restart that fails is not tried again.
+ * Everything was given back, so now the failure is told. A restart that fails is not tried again,
+ * unless what it needs is yet to come, as after a boot: another container, or the managers.
  */
 static void failed_end(void *arg)
 {
@@ -70,8 +74,13 @@ static void failed_end(void *arg)
 	struct container_live *l = s->op.live;
 	struct container *c = l->c;
 
-	if (c->status == CONTAINER_RESTARTING)
+	if (s->by_policy && s->err.code == -EAGAIN && !c->stopped_by_user) {
+		c->status = CONTAINER_RESTARTING;
+		if (!l->engine->closing)
+			restart_schedule(l, 0);
+	} else if (c->status == CONTAINER_RESTARTING) {
 		c->status = CONTAINER_EXITED;
+	}
 	c->starts_again = false;
 	str_set(&c->error, err_text(&s->err));
 	container_save(l);
@@ -225,7 +234,10 @@ static int set_filter(struct start *s, const struct spec *spec, struct shim_conf
 static int start_prepare_files(struct start *s, struct err *e)
 {
 	const struct engine *engine = s->op.live->engine;
+	auto_free char *netns =
+		s->netns < 0 ? NULL : xasprintf("/proc/%d/fd/%d", getpid(), s->netns);
 	struct container_spec_input in = {.c = s->copy,
+					  .netns = netns,
 					  .init = engine->config.init_path,
 					  .cgroup_parent = engine->config.cgroup_parent,
 					  .dns = s->dns};
@@ -287,6 +299,7 @@ static void start_prepared(void *arg, int status, const struct err *err)
 		return;
 	}
 	s->copy = table_dup(&container_table, l->c);
+	network_links_env(e, l->c, &s->copy->config.env);
 	free(l->group);
 	l->group = container_cgroup_path(l->c, e->config.cgroup_parent);
 	s->dns = network_container_has_dns(e, l->c);
@@ -298,14 +311,77 @@ static void start_prepared(void *arg, int status, const struct err *err)
 	job_start(e->config.loop, &s->job);
 }
 
+/* ---- Other containers that have to run first ---- */
+
+static int other_find(struct engine *e, const char *ref, const char *deed, struct container **ret,
+		      struct err *err)
+{
+	struct container *c;
+
+	if (engine_container_find(e, ref, &c, NULL) < 0)
+		return err_set(err, -ESRCH, "cannot %s container %s: it was removed or renamed",
+			       deed, ref);
+	if (c->status != CONTAINER_RUNNING)
+		return err_set(err,
+			       c->status == CONTAINER_RESTARTING || c->live->ops ? -EAGAIN : -ESRCH,
+			       "cannot %s a non running container: start %s first", deed, c->name);
+	*ret = c;
+	return 0;
+}
+
+static int others_check(struct start *s, struct err *err)
+{
+	struct container_live *l = s->op.live;
+	const char *owner = network_container_owner(l->c);
+	struct container *other = NULL;
+	struct strs linked = {0};
+	int rc = 0;
+
+	if (owner) {
+		rc = other_find(l->engine, owner, "join network of", &other, err);
+		if (rc < 0)
+			return rc;
+		rc = network_container_namespace(l->engine, other, err);
+		s->netns = MAX_OF(rc, -1);
+		return MIN_OF(rc, 0);
+	}
+	network_links_names(l->c, &linked);
+	for (size_t i = 0; rc == 0 && i < linked.n; i++)
+		rc = other_find(l->engine, linked.v[i], "link to", &other, err);
+	strs_done(&linked);
+	return rc;
+}
+
+static void start_networks(void *arg, int status, const struct err *err)
+{
+	struct start *s = arg;
+	struct container_live *l = s->op.live;
+	struct err own = ERR_INIT;
+
+	if (status == 0) {
+		err = &own;
+		status = others_check(s, &own);
+	}
+	if (status < 0) {
+		start_failed(s, status, err, 0);
+		return;
+	}
+	l->dirty = true;
+	atomic_fetch_add(&l->engine->containers->starts, 1);
+	network_container_prepare(l->engine, l->c, start_prepared, s);
+}
+
 static void start_cleaned(void *arg)
 {
 	struct start *s = arg;
 	struct container_live *l = s->op.live;
+	const char *id = network_container_owner(l->c);
+	struct container *owner;
 
-	l->dirty = true;
-	atomic_fetch_add(&l->engine->containers->starts, 1);
-	network_container_prepare(l->engine, l->c, start_prepared, s);
+	if (id && engine_container_find(l->engine, id, &owner, NULL) == 0 && owner->live->restoring)
+		container_restored(owner->live, start_networks, s);
+	else
+		start_networks(s, 0, NULL);
 }
 
 static void start_run(struct op *op)
@@ -365,6 +441,7 @@ static struct start *start_new(void)
 
 	s->op.run = start_run;
 	s->op.free = container_start_free;
+	s->netns = -1;
 	s->fds = SHIM_FDS_INIT;
 	s->oom = CGROUP_OOM_INIT;
 	shim_client_init(&s->client);
@@ -402,13 +479,16 @@ struct op *container_start_again(void)
 /* The reason is in the container's error. */
 void container_queue_start(struct container_live *l)
 {
-	op_queue(l, &start_new()->op, NULL, NULL);
+	struct start *s = start_new();
+
+	s->by_policy = true;
+	op_queue(l, &s->op, NULL, NULL);
 }
 
 void container_queue_restart(struct container_live *l)
 {
 	struct start *s = start_new();
 
-	s->again = true;
+	s->again = s->by_policy = true;
 	op_queue(l, &s->op, NULL, NULL);
 }

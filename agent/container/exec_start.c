@@ -11,6 +11,7 @@
 #include "agent/container/exec_spec.h"
 #include "agent/engine/run_dir.h"
 #include "agent/engine/shim_link.h"
+#include "agent/network/network.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/id.h"
@@ -319,6 +320,7 @@ void engine_exec_start(struct engine *e, struct engine_exec *exec, engine_done d
 	s->container_dir = container_run_dir(e, exec->container);
 	s->dir = exec_run_dir(e, exec->id);
 	s->container = table_dup(&container_config_table, &x->live->c->config);
+	network_links_env(e, x->live->c, &s->container->env);
 	s->record = table_dup(&engine_exec_table, exec);
 	s->record->status = EXEC_RUNNING;
 	s->rows = x->rows;

@@ -10,3 +10,5 @@ struct networks;
 struct networks *engine_networks_of(struct engine *e);
 void engine_networks_set(struct engine *e, struct networks *nets);
 const struct engine_config *engine_config_of(struct engine *e);
+/* Has network_container_follow() called after the container's other operations, if it runs then. */
+void engine_container_follow(struct engine *e, struct container *c);

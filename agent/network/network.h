@@ -19,8 +19,7 @@ void networks_close(struct engine *e, void (*done)(void *arg), void *arg);
 /*
  * When a container is made: turns its network mode and the networks that the user named in
  * c->networks into ids, static addresses and aliases; and for a task, its endpoints. Networks that
- * do not exist yet get their ids at the start. Modes are "host", "none" and so on; "container:…" is
- * -ENOSYS.
+ * do not exist yet get their ids at the start.
  */
 int network_container_check(struct engine *e, struct container *c,
 			    const struct engine_endpoint *endpoints, size_t n, struct err *err);
@@ -46,6 +45,25 @@ bool network_container_has_dns(struct engine *e, const struct container *c);
  */
 void network_container_connect(struct engine *e, struct container *c, int netns_fd, int dns_udp_fd,
 			       int dns_tcp_fd, engine_done done, void *arg);
+
+/*
+ * Adds a network to c->networks, or removes one; nothing else changes. `ref` is as the user named
+ * it. Removing is -ENOENT for a network that is not known, and -EPERM if it is not connected.
+ */
+int network_container_add(struct engine *e, struct container *c, const char *ref,
+			  const struct endpoint_settings *asked, struct err *err);
+int network_container_drop(struct engine *e, struct container *c, const char *ref, struct err *err);
+/* c->networks of a running container has changed: endpoints, routes, ports and names follow. */
+void network_container_follow(struct engine *e, struct container *c, engine_done done, void *arg);
+
+/* The id of the container whose network it shares (the mode "container:ID"), or NULL. */
+const char *network_container_owner(const struct container *c);
+/* A new descriptor of a running container's namespace, or -errno. */
+int network_container_namespace(struct engine *e, const struct container *c, struct err *err);
+/* Adds the names of the containers that it has links to in the network "bridge". */
+void network_links_names(const struct container *c, struct strs *ret);
+/* Adds the variables that tell of these, unless `env` has them. */
+void network_links_env(struct engine *e, const struct container *c, struct strs *env);
 
 /* The container has ended or could not be started: gives back endpoints, addresses and DNS. */
 void network_container_release(struct engine *e, struct container *c, engine_done done, void *arg);

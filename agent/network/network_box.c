@@ -5,8 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/networks.h"
+#include "agent/network/network_follow.h"
 #include "base/log.h"
+#include "model/endpoint_options.h"
 
 struct net_box *box_find(const struct networks *nets, const char *container)
 {
@@ -25,6 +26,7 @@ struct net_box *box_get(struct networks *nets, const char *container)
 	box = xcalloc(1, sizeof *box);
 	(void)snprintf(box->id, sizeof box->id, "%s", container);
 	box->nets = nets;
+	box->netns = -1;
 	HASH_ADD_STR(nets->boxes, id, box);
 	return box;
 }
@@ -73,6 +75,9 @@ void box_free(struct net_box *box)
 	LIST_EACH (ep, &box->eps)
 		ep_free(*ep);
 	box_ports_drop(box);
+	fd_close_at(&box->netns);
+	strmap_done(&box->links);
+	strs_done(&box->linked);
 	HASH_DEL(box->nets->boxes, box);
 	free(box->eps.v);
 	free(box);
@@ -221,133 +226,221 @@ static bool leads_out(const struct engine_network_live *net)
 	return hostnet_is(net, "bridge") && !net->pub.spec.internal;
 }
 
-static bool wishes_need_gateway(const struct wish *v, size_t n)
+/* A task keeps its endpoint on the gateway bridge: that is how a new daemon knows of the wish. */
+static bool gateway_is_wanted(const struct net_box *box, const struct container *c)
 {
-	bool overlay = false;
-
-	for (size_t i = 0; i < n; i++) {
-		if (leads_out(v[i].net))
-			return false;
-		overlay |= hostnet_is(v[i].net, "overlay") && !v[i].net->pub.spec.internal;
-	}
-	return overlay;
+	LIST_EACH (ep, &box->eps)
+		if ((*ep)->hidden && c->task)
+			return true;
+	return box->gateway_wanted;
 }
 
 bool container_needs_gateway(const struct networks *nets, const struct container *c)
 {
-	struct wish *v;
-	size_t n;
-	bool needs;
+	const struct net_box *box = box_find(nets, c->id);
+	bool needs = box && gateway_is_wanted(box, c);
 
-	if (wishes_of(nets, c, &v, &n, NULL) < 0)
-		return false;
-	needs = wishes_need_gateway(v, n);
-	free(v);
+	LIST_EACH (s, &c->networks.endpoints) {
+		const struct engine_network_live *net =
+			hostnet_find(nets, str_or_empty(s->value.network));
+
+		if (net && leads_out(net))
+			return false;
+		needs |= net && hostnet_is(net, "overlay") && !net->pub.spec.internal;
+	}
 	return needs;
 }
 
+/* The one on the gateway bridge stays until another endpoint leads out, or none needs it. */
+static bool ep_is_wanted(const struct net_ep *ep, const struct container *c)
+{
+	bool needed = gateway_is_wanted(ep->box, c);
+
+	if (!ep->hidden)
+		return settings_of(c, ep->net->pub.id) != NULL;
+	LIST_EACH (other, &ep->box->eps) {
+		const struct engine_network_live *net = (*other)->net;
+
+		if ((*other)->hidden || !settings_of(c, net->pub.id))
+			continue;
+		if (leads_out(net))
+			return false;
+		needed |= !net->pub.spec.internal;
+	}
+	return needed;
+}
+
+struct net_ep *box_gateway_now(const struct net_box *box)
+{
+	LIST_EACH (ep, &box->eps)
+		if ((*ep)->gateway)
+			return *ep;
+	return NULL;
+}
+
 /*
- * The default route goes through the endpoint with the highest priority, and among equals the first
- * that leads out.
+ * The default route goes through the endpoint with the highest priority. Among equals it stays
+ * where it is, so that connections live on; else the first that leads out gets it.
  */
-static void gateway_choose(struct net_box *box, const struct container *c)
+struct net_ep *box_gateway_next(const struct net_box *box, const struct container *c)
 {
 	struct net_ep *best = NULL;
-	int64_t best_priority = INT64_MIN;
+	int64_t best_priority = 0;
 
 	LIST_EACH (at, &box->eps) {
-		struct endpoint_settings *s = settings_of(c, (*at)->net->pub.id);
+		const struct endpoint_settings *s = settings_of(c, (*at)->net->pub.id);
 		int64_t priority = s ? s->gw_priority : 0;
 
-		if (!leads_out((*at)->net) || priority <= best_priority)
+		if (!leads_out((*at)->net) || !ep_is_wanted(*at, c))
 			continue;
-		best = *at;
-		best_priority = priority;
+		if (!best || priority > best_priority ||
+		    (priority == best_priority && (*at)->gateway)) {
+			best = *at;
+			best_priority = priority;
+		}
 	}
-	if (best)
-		best->gateway = true;
+	return best;
 }
 
-static int box_fill(struct net_box *box, const struct container *c, const struct wish *v, size_t n,
-		    struct err *e)
+static void ep_gateway_set(struct net_ep *ep, bool gateway)
 {
-	struct endpoint_settings none = {0};
-	struct engine_network_live *out;
+	struct err e = ERR_INIT;
+
+	if (!ep)
+		return;
+	ep->gateway = gateway;
+	ep->made = ep->made && !gateway;
+	if (network_store_put_endpoint(ep, &e) < 0) /* the next daemon chooses again */
+		log_error("the networks' database: %s", err_text(&e));
+}
+
+void box_settle(struct net_box *box, const struct container *c, struct net_eps *gone)
+{
+	struct net_ep *now = box_gateway_now(box), *next = box_gateway_next(box, c);
+	struct net_eps kept = {0};
+
+	if (now != next) {
+		ep_gateway_set(now, false);
+		ep_gateway_set(next, true);
+	}
+	LIST_EACH (ep, &box->eps) {
+		struct net_eps *to = ep_is_wanted(*ep, c) ? &kept : gone;
+
+		*LIST_ADD(to) = *ep;
+	}
+	LIST_EACH (ep, gone)
+		ep_unname(*ep);
+	free(box->eps.v);
+	box->eps.v = kept.v;
+	box->eps.n = kept.n;
+}
+
+void ep_ifname_set(struct net_ep *ep, const char *chosen)
+{
+	if (str_is_set(chosen))
+		(void)snprintf(ep->ifname, sizeof ep->ifname, "%s", chosen);
+	else
+		(void)snprintf(ep->ifname, sizeof ep->ifname, "eth%u", (unsigned)ep->index);
+}
+
+static bool ifname_is_taken(const struct net_ep *ep)
+{
+	LIST_EACH (other, &ep->box->eps)
+		if (*other != ep && strcmp((*other)->ifname, ep->ifname) == 0)
+			return true;
+	return false;
+}
+
+static bool ifname_is_chosen(const char *ifname, const struct container *c)
+{
+	LIST_EACH (s, &c->networks.endpoints)
+		if (strcmp(str_or_empty(strmap_get(&s->value.driver_opts, ENDPOINT_IFNAME)),
+			   ifname) == 0)
+			return true;
+	return false;
+}
+
+/* The name that the user chose, else the first ethN that is free. */
+static int ep_ifname_choose(struct net_ep *ep, const struct container *c, const char *chosen,
+			    struct err *e)
+{
+	unsigned n = 0;
+
+	if (chosen) {
+		ep_ifname_set(ep, chosen);
+		if (ifname_is_taken(ep))
+			return err_set(e, -EEXIST,
+				       "container %s has an interface %s already: choose "
+				       "another name for that in network %s",
+				       c->name, chosen, ep->net->pub.name);
+		return 0;
+	}
+	do
+		(void)snprintf(ep->ifname, sizeof ep->ifname, "eth%u", n++);
+	while (ifname_is_taken(ep) || ifname_is_chosen(ep->ifname, c));
+	return 0;
+}
+
+/* Unless it has one there. Without settings it is the hidden one. */
+static int ep_reserve(struct net_box *box, const struct container *c,
+		      struct engine_network_live *net, const struct endpoint_settings *s,
+		      struct err *e)
+{
+	static const struct endpoint_settings none;
+	int64_t index = box->eps.n ? box->eps.v[box->eps.n - 1]->index + 1 : 0;
 	char id[ID_HOST_LEN + 1];
 	struct net_ep *ep;
-	int rc = 0;
+	int rc;
 
-	for (size_t i = 0; rc == 0 && i < n; i++) {
-		id_host(id);
-		ep = box_add(box, v[i].net, id);
-		ep->index = (int64_t)i;
-		rc = ep_address(ep, c, v[i].settings, e);
-	}
-	if (rc == 0 && wishes_need_gateway(v, n)) {
-		out = hostnet_by_name(box->nets, NETWORK_GATEWAY);
-		if (!out || out->state != NETWORK_READY)
-			return err_set(e, -EAGAIN, "the network " NETWORK_GATEWAY " is not there");
-		id_host(id);
-		ep = box_add(box, out, id);
-		ep->index = (int64_t)n;
-		ep->hidden = true;
-		rc = ep_address(ep, c, &none, e);
-	}
-	if (rc < 0)
+	LIST_EACH (has, &box->eps)
+		if ((*has)->net == net && (*has)->hidden == !s)
+			return 0;
+	id_host(id);
+	ep = box_add(box, net, id);
+	ep->index = index;
+	ep->hidden = !s;
+	rc = ep_ifname_choose(ep, c, s ? strmap_get(&s->driver_opts, ENDPOINT_IFNAME) : NULL, e);
+	return rc < 0 ? rc : ep_address(ep, c, s ? s : &none, e);
+}
+
+static int box_fill(struct net_box *box, const struct container *c, struct err *e)
+{
+	struct engine_network_live *out;
+	auto_free struct wish *v = NULL;
+	size_t n = 0;
+	int rc = wishes_of(box->nets, c, &v, &n, e);
+
+	for (size_t i = 0; rc == 0 && i < n; i++)
+		rc = ep_reserve(box, c, v[i].net, v[i].settings, e);
+	if (rc < 0 || !container_needs_gateway(box->nets, c))
 		return rc;
-	gateway_choose(box, c);
-	LIST_EACH (at, &box->eps)
-		if (rc == 0)
-			rc = network_store_put_endpoint(*at, e);
-	return rc;
-}
-
-/* Whether the endpoints that it has are those that it is to have. */
-static bool box_fits(const struct net_box *box, const struct wish *v, size_t n)
-{
-	size_t shown = 0;
-
-	LIST_EACH (ep, &box->eps) {
-		if ((*ep)->hidden)
-			continue;
-		if (shown >= n || v[shown].net != (*ep)->net)
-			return false;
-		shown++;
-	}
-	return shown == n;
-}
-
-static void box_release(struct net_box *box)
-{
-	while (box->eps.n)
-		ep_release(box->eps.v[--box->eps.n]);
-	box_free(box);
+	out = hostnet_by_name(box->nets, NETWORK_GATEWAY);
+	if (!out || out->state != NETWORK_READY)
+		return err_set(e, -EAGAIN, "the network " NETWORK_GATEWAY " is not there");
+	return ep_reserve(box, c, out, NULL, e);
 }
 
 int box_reserve(struct networks *nets, const struct container *c, struct net_box **ret,
 		struct err *e)
 {
-	struct net_box *box = box_find(nets, c->id);
-	struct wish *v;
-	size_t n;
-	int rc = wishes_of(nets, c, &v, &n, e);
+	bool is_new = !box_find(nets, c->id);
+	struct net_box *box = box_get(nets, c->id);
+	size_t had = box->eps.n;
+	int rc = box_fill(box, c, e);
+	struct net_ep *gateway = is_new ? box_gateway_next(box, c) : NULL;
 
-	if (rc < 0)
+	if (gateway)
+		gateway->gateway = true;
+	for (size_t i = had; rc == 0 && i < box->eps.n; i++)
+		rc = network_store_put_endpoint(box->eps.v[i], e);
+	if (rc < 0) {
+		while (box->eps.n > had)
+			ep_release(box->eps.v[--box->eps.n]);
+		if (is_new)
+			box_free(box);
 		return rc;
-	if (box && !box_fits(box, v, n)) {
-		free(v);
-		return err_set(e, -EBUSY, "container %.12s still has the endpoints of its last run",
-			       c->id);
 	}
-	if (!box) {
-		box = box_get(nets, c->id);
-		rc = box_fill(box, c, v, n, e);
-		if (rc < 0)
-			box_release(box);
-	}
-	free(v);
-	if (rc == 0)
-		rc = box_ports_hold(box, c, e);
+	rc = box_ports_hold(box, c, e);
 	if (rc == 0)
 		*ret = box;
 	return rc;

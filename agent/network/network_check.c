@@ -4,13 +4,10 @@
  */
 #include <string.h>
 
-#include "agent/network/networks.h"
+#include "agent/network/network_links.h"
+#include "agent/network/network_shared.h"
+#include "model/endpoint_options.h"
 #include "model/proxy.h"
-
-static void networks_empty(struct container *c)
-{
-	table_done(&networking_config_table, &c->networks);
-}
 
 static struct endpoint_settings *network_put(struct container *c,
 					     const struct engine_network_live *net)
@@ -21,11 +18,21 @@ static struct endpoint_settings *network_put(struct container *c,
 	return s;
 }
 
-/* The endpoints of a task, whose addresses come from the managers. */
+static void network_take_out(struct container *c, size_t at)
+{
+	struct networking_config *w = &c->networks;
+
+	free(w->endpoints.v[at].key);
+	table_done(&endpoint_settings_table, &w->endpoints.v[at].value);
+	memmove(&w->endpoints.v[at], &w->endpoints.v[at + 1],
+		(w->endpoints.n - at - 1) * sizeof *w->endpoints.v);
+	w->endpoints.n--;
+}
+
+/* The endpoints of a task, whose addresses come from the managers. Their options stay. */
 static int task_networks(struct networks *nets, struct container *c,
 			 const struct engine_endpoint *endpoints, size_t n, struct err *e)
 {
-	networks_empty(c);
 	for (size_t i = 0; i < n; i++) {
 		struct engine_network_live *net;
 		struct endpoint_settings *s;
@@ -75,25 +82,30 @@ static int address_check(const struct engine_network_live *net, const char *text
 	return 0;
 }
 
+/* What can be judged without the network. */
+static int settings_form_check(const struct endpoint_settings *s, struct err *e)
+{
+	struct net_mac mac;
+	int rc = links_check(&s->links, e);
+
+	if (rc < 0)
+		return rc;
+	if (s->ipam && s->ipam->link_local.n)
+		return err_set(e, -ENOSYS, "link-local addresses of endpoints are not supported");
+	if (str_is_set(s->mac_address) && net_mac_parse(s->mac_address, &mac) < 0)
+		return err_set(e, -EINVAL, "invalid MAC address: %.40s", s->mac_address);
+	return endpoint_options_check(&s->driver_opts, e);
+}
+
 static int settings_check(const struct engine_network_live *net, const struct endpoint_settings *s,
 			  struct err *e)
 {
-	struct net_mac mac;
 	int rc = 0;
 
-	if (s->links.n)
-		return err_set(e, -ENOSYS, "links between containers are not supported");
-	if (s->driver_opts.n)
-		return err_set(e, -ENOSYS, "the endpoint option %.100s is not supported",
-			       s->driver_opts.v[0].key);
-	if (s->ipam && s->ipam->link_local.n)
-		return err_set(e, -ENOSYS, "link-local addresses of endpoints are not supported");
 	if (s->aliases.n && !net->dns)
 		return err_set(e, -EINVAL,
 			       "network-scoped alias is supported only for containers in user "
 			       "defined networks");
-	if (str_is_set(s->mac_address) && net_mac_parse(s->mac_address, &mac) < 0)
-		return err_set(e, -EINVAL, "invalid MAC address: %.40s", s->mac_address);
 	if (s->ipam)
 		rc = address_check(net, s->ipam->ip4, 0, e);
 	if (rc == 0 && s->ipam)
@@ -116,6 +128,8 @@ static int names_resolve(struct networks *nets, struct container *c, bool starts
 		const char *key = asked.endpoints.v[i].key;
 		struct engine_network_live *net;
 
+		if (starts && hostnet_find(nets, str_or_empty(from->network)))
+			key = from->network;
 		rc = hostnet_resolve(nets, strcmp(key, "default") == 0 ? "bridge" : key, &net, e);
 		if (rc == -ENOENT && !starts) {
 			to = MAP_PUT(&c->networks.endpoints, key);
@@ -141,38 +155,26 @@ static int names_resolve(struct networks *nets, struct container *c, bool starts
 	return rc;
 }
 
-static int alone_check(const struct container *c, const char *mode, struct err *e)
-{
-	if (c->networks.endpoints.n > 1)
-		return err_set(e, -EINVAL,
-			       "container cannot be connected to other networks beside \"%s\"",
-			       mode);
-	return 0;
-}
-
 static int mode_resolve(struct networks *nets, struct container *c, bool starts, struct err *e)
 {
 	const char *mode = str_or_empty(c->host.network_mode);
 	struct engine_network_live *net;
 	int rc;
 
-	if (strncmp(mode, "container:", 10) == 0)
-		return err_set(e, -ENOSYS,
-			       "sharing the network of another container is not supported");
 	if (!*mode || strcmp(mode, "default") == 0)
 		mode = "bridge";
 	rc = hostnet_resolve(nets, mode, &net, e);
-	if (rc == -ENOENT && !starts) {
-		(void)MAP_PUT(&c->networks.endpoints, mode);
+	if (rc == -ENOENT) {
+		if (!starts) /* by then it may have been disconnected */
+			(void)MAP_PUT(&c->networks.endpoints, mode);
 		return 0;
 	}
 	if (rc < 0)
 		return rc;
 	str_set(&c->host.network_mode, net->pub.name);
-	if (!MAP_GET(&c->networks.endpoints, net->pub.name))
+	if (!starts)
 		(void)network_put(c, net);
-	return hostnet_is(net, "host") || hostnet_is(net, "null") ? alone_check(c, net->pub.name, e)
-								  : 0;
+	return 0;
 }
 
 static int networks_check(struct networks *nets, struct container *c, struct err *e)
@@ -184,16 +186,15 @@ static int networks_check(struct networks *nets, struct container *c, struct err
 		const struct engine_network_live *net;
 		int rc;
 
-		if (!s->network)
+		net = hostnet_find(nets, str_or_empty(s->network));
+		if (!net || (c->task && hostnet_is(net, "overlay")))
 			continue;
-		net = hostnet_find(nets, s->network);
 		if (hostnet_is(net, "overlay"))
 			return err_set(e, -ENOSYS,
 				       "attaching a single container to the overlay network %s is "
 				       "not supported; make a service",
 				       net->pub.name);
-		if (strcmp(net->pub.name, c->host.network_mode) != 0 &&
-		    (hostnet_is(net, "host") || hostnet_is(net, "null")))
+		if (w->endpoints.n > 1 && (hostnet_is(net, "host") || hostnet_is(net, "null")))
 			return err_set(e, -EINVAL,
 				       "container cannot be connected to other networks beside "
 				       "\"%s\"",
@@ -212,8 +213,9 @@ static int host_check(const struct container *c, struct err *e)
 	bool gateway;
 	size_t n;
 
-	if (c->host.links.n)
-		return err_set(e, -ENOSYS, "links between containers are not supported");
+	LIST_EACH (s, &c->networks.endpoints)
+		if (settings_form_check(&s->value, e) < 0)
+			return e->code;
 	if (network_ports_check(c, e) < 0)
 		return e->code;
 	STRS_EACH (server, &c->host.dns)
@@ -280,9 +282,111 @@ int network_container_check(struct engine *e, struct container *c,
 	struct networks *nets = engine_networks_of(e);
 	int rc = host_check(c, err);
 
-	if (rc == 0 && n > 0)
-		return task_networks(nets, c, endpoints, n, err);
-	return rc == 0 ? user_networks(nets, c, false, err) : rc;
+	if (rc < 0)
+		return rc;
+	if (network_container_owner(c))
+		return shared_resolve(nets, c, err);
+	if (n > 0) {
+		rc = names_resolve(nets, c, true, err);
+		return rc < 0 ? rc : task_networks(nets, c, endpoints, n, err);
+	}
+	rc = user_networks(nets, c, false, err);
+	return rc < 0 ? rc : links_resolve(nets, c, err);
+}
+
+/* Connecting and disconnecting */
+
+/* Its place in c->networks, or their number. `net` is what `ref` means now, or NULL. */
+static size_t network_place(const struct container *c, const char *ref,
+			    const struct engine_network_live *net)
+{
+	size_t at = 0;
+
+	for (; at < c->networks.endpoints.n; at++) {
+		const char *key = c->networks.endpoints.v[at].key;
+		const char *id = str_or_empty(c->networks.endpoints.v[at].value.network);
+
+		if (strcmp(key, ref) == 0 || strcmp(id, ref) == 0 ||
+		    (net && strcmp(key, net->pub.name) == 0))
+			break;
+	}
+	return at;
+}
+
+/* Whether the container may enter or leave the network; *ret is NULL for one that is not here. */
+static int change_check(struct networks *nets, const struct container *c, const char *ref,
+			struct engine_network_live **ret, struct err *e)
+{
+	struct engine_network_live *net = NULL;
+	int rc = hostnet_resolve(nets, ref, &net, e);
+
+	if (rc < 0 && (rc != -ENOENT || c->task || !*ref))
+		return rc;
+	if (network_container_owner(c) || strcmp(str_or_empty(c->host.network_mode), "host") == 0)
+		return err_set(e, -EINVAL,
+			       "container sharing network namespace with another "
+			       "container or host cannot be connected to any other network");
+	if (net && hostnet_is(net, "host"))
+		return err_set(e, -EINVAL,
+			       "container cannot be disconnected from host network or connected to "
+			       "host network");
+	if (net && c->task && hostnet_is(net, "overlay"))
+		return err_set(e, -EPERM,
+			       "container %s is a task, whose overlay networks are its "
+			       "service's: use `service update` with --network-add or --network-rm",
+			       c->name);
+	*ret = net;
+	return 0;
+}
+
+int network_container_add(struct engine *e, struct container *c, const char *ref,
+			  const struct endpoint_settings *asked, struct err *err)
+{
+	struct networks *nets = engine_networks_of(e);
+	struct engine_network_live *net = NULL;
+	struct endpoint_settings s = {.ipam = asked->ipam, /* lent */
+				      .links = asked->links,
+				      .aliases = asked->aliases,
+				      .mac_address = asked->mac_address,
+				      .driver_opts = asked->driver_opts,
+				      .gw_priority = asked->gw_priority};
+	int rc = change_check(nets, c, ref, &net, err);
+
+	if (rc < 0 || settings_form_check(&s, err) < 0)
+		return err->code;
+	if (!net)
+		return err_set(err, -ENOENT, "network %.128s not found", ref);
+	if (network_place(c, ref, net) < c->networks.endpoints.n)
+		return err_set(err, -EPERM, "endpoint with name %s already exists in network %s",
+			       c->name, net ? net->pub.name : ref);
+	if (s.links.n && net && !net->dns)
+		return err_set(err, -EINVAL, "links are only supported for user-defined networks");
+	s.network = net ? net->pub.id : NULL;
+	table_copy(&endpoint_settings_table,
+		   MAP_PUT(&c->networks.endpoints, net ? net->pub.name : ref), &s);
+	rc = networks_check(nets, c, err);
+	if (rc < 0)
+		network_take_out(c, network_place(c, ref, net));
+	return rc;
+}
+
+int network_container_drop(struct engine *e, struct container *c, const char *ref, struct err *err)
+{
+	struct engine_network_live *net = NULL;
+	int rc = change_check(engine_networks_of(e), c, ref, &net, err);
+	size_t at = network_place(c, ref, net);
+
+	if (rc < 0)
+		return rc;
+	if (at == c->networks.endpoints.n)
+		return net ? err_set(err, -EPERM, "container %s is not connected to network %s",
+				     c->id, net->pub.name)
+			   : err_set(err, -ENOENT,
+				     "network %.128s not found among those of container %s", ref,
+				     c->name);
+	strmap_remove(&c->addresses, str_or_empty(c->networks.endpoints.v[at].value.network));
+	network_take_out(c, at);
+	return 0;
 }
 
 bool network_container_has_dns(struct engine *e, const struct container *c)

@@ -6,15 +6,18 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/networks.h"
+#include "agent/network/network_follow.h"
 #include "base/log.h"
+#include "model/endpoint_options.h"
 #include "net/proxy.h"
+#include "net/sysctls.h"
 
 /* Before the start */
 
 struct prepare {
 	struct net_op op;
 	struct container *c;
+	bool writes; /* its files, too */
 	struct network_files *files;
 	engine_done done;
 	void *arg;
@@ -63,8 +66,11 @@ static void prepare_go(struct prepare *p)
 		container_prepare_wait(p);
 		return;
 	}
-	if (rc < 0) {
-		network_ports_refuse(nets, p->c->id, p->done, p->arg, &e);
+	if (rc < 0 || !p->writes) {
+		if (rc < 0)
+			network_ports_refuse(nets, p->c->id, p->done, p->arg, &e);
+		else
+			network_reply(nets, p->done, p->arg, 0, NULL);
 		free(p);
 		return;
 	}
@@ -101,15 +107,27 @@ static void prepare_begin(struct prepare *p)
 		prepare_go(p);
 }
 
-void network_container_prepare(struct engine *e, struct container *c, engine_done done, void *arg)
+static void prepare_start(struct networks *nets, struct container *c, bool writes, engine_done done,
+			  void *arg)
 {
 	struct prepare *p = xcalloc(1, sizeof *p);
 
-	p->op.nets = engine_networks_of(e);
+	p->op.nets = nets;
+	p->writes = writes;
 	p->c = c;
 	p->done = done;
 	p->arg = arg;
 	prepare_begin(p);
+}
+
+void network_container_prepare(struct engine *e, struct container *c, engine_done done, void *arg)
+{
+	prepare_start(engine_networks_of(e), c, !network_container_owner(c), done, arg);
+}
+
+void box_prepare(struct networks *nets, struct container *c, engine_done done, void *arg)
+{
+	prepare_start(nets, c, false, done, arg);
 }
 
 /* The devices: all endpoints and the DNS at once, since none of them needs another. */
@@ -122,7 +140,9 @@ struct connect {
 	struct container *c;
 	engine_done done;
 	void *arg;
-	int netns, udp, tcp;
+	int netns; /* the box's */
+	int udp, tcp;
+	bool served;      /* its DNS has sockets already */
 	unsigned pending; /* parts that are not done */
 	int status;       /* the first failure */
 	struct err err;
@@ -142,12 +162,11 @@ struct connect_part {
 	char network[ID_HOST_LEN + 1];
 	char device[NET_IFNAME_MAX];
 	char ifname[NET_IFNAME_MAX];
+	struct strmap sysctls;
 };
 
 static void connect_free(struct connect *n)
 {
-	if (n->netns >= 0)
-		close(n->netns);
 	if (n->udp >= 0)
 		close(n->udp);
 	if (n->tcp >= 0)
@@ -160,7 +179,7 @@ static void connect_free(struct connect *n)
 static bool all_internal(const struct net_box *box)
 {
 	LIST_EACH (ep, &box->eps)
-		if (!(*ep)->net->pub.spec.internal)
+		if (!(*ep)->hidden && !(*ep)->net->pub.spec.internal)
 			return false;
 	return true;
 }
@@ -176,6 +195,8 @@ static int dns_serve(struct connect *n, struct err *e)
 		.keep_single = n->answers.keep_single,
 	};
 
+	if (n->served)
+		return dns_sandbox_update(n->box->dns, &o, e);
 	if (n->box->dns)
 		dns_sandbox_close(TAKE_PTR(n->box->dns));
 	return dns_sandbox_new(n->nets->dns, TAKE_FD(n->udp), TAKE_FD(n->tcp), &o, &n->box->dns, e);
@@ -192,9 +213,11 @@ static int connect_finish(struct connect *n, struct err *e)
 	if (rc == 0) {
 		box_names_add(n->box, n->c);
 		box_show(n->box, n->c);
-		LIST_EACH (ep, &n->box->eps)
-			if (!(*ep)->hidden)
+		LIST_EACH (ep, &n->box->eps) {
+			if (!(*ep)->hidden && !(*ep)->announced)
 				network_tell((*ep)->net, "connect", n->c->id);
+			(*ep)->made = (*ep)->announced = true;
+		}
 	}
 	connect_free(n);
 	return rc;
@@ -226,6 +249,10 @@ static void dns_run(struct net_op *op)
 	struct err *e = &op->job.err;
 
 	op->job.status = network_dns_read(&n->servers, &n->options, &n->answers, e);
+	if (op->job.status < 0 || n->served)
+		return;
+	if (n->udp < 0) /* it began in a network without names, so its shim has none */
+		op->job.status = dns_sockets_open(n->netns, &n->udp, &n->tcp, e);
 	if (op->job.status == 0)
 		op->job.status = dns_redirect(n->netns, n->udp, n->tcp, e);
 }
@@ -246,6 +273,8 @@ static void part_run(struct net_op *op)
 	if (op->job.status == 0 && p->proxy.wanted)
 		op->job.status = net_proxy_redirect(p->endpoint.netns_fd, p->ifname, &p->proxy,
 						    &op->job.err);
+	if (op->job.status == 0)
+		op->job.status = net_sysctls_set(p->endpoint.netns_fd, &p->sysctls, &op->job.err);
 }
 
 static void container_part_end(struct net_op *op)
@@ -258,6 +287,7 @@ static void container_part_end(struct net_op *op)
 	if (status < 0 && e->code < 0)
 		status = e->code;
 	part_done(p->connect, status, e);
+	strmap_done(&p->sysctls);
 	free(p);
 }
 
@@ -265,13 +295,16 @@ static void part_start(struct connect *n, struct net_ep *ep)
 {
 	struct connect_part *p = xcalloc(1, sizeof *p);
 	struct engine_network_live *net = ep->net;
+	const struct endpoint_settings *s = settings_of(n->c, net->pub.id);
 	bool overlay = hostnet_is(net, "overlay");
 
 	p->connect = n;
 	memcpy(p->id, ep->id, sizeof p->id);
 	(void)snprintf(p->network, sizeof p->network, "%s", net->pub.id);
 	memcpy(p->device, net->settings.device, sizeof p->device);
-	(void)snprintf(p->ifname, sizeof p->ifname, "eth%u", (unsigned)ep->index);
+	memcpy(p->ifname, ep->ifname, sizeof p->ifname);
+	if (s)
+		(void)endpoint_sysctls_read(&s->driver_opts, ep->ifname, &p->sysctls, NULL);
 	p->segment = (struct net_segment){.bridge = overlay ? NULL : p->device,
 					  .overlay = overlay ? p->network : NULL};
 	p->endpoint = (struct net_endpoint){
@@ -357,12 +390,14 @@ static void connect_go(struct connect *n)
 	struct networks *nets = n->nets;
 	engine_done done = n->done;
 	void *arg = n->arg;
-	struct ports_part *ports;
+	const struct net_ep *gateway = box_gateway_now(n->box);
+	struct ports_part *ports = gateway && !gateway->made ? ports_part_new(n->box) : NULL;
 	struct err err;
 	int rc;
 
-	ports = ports_part_new(n->box);
-	n->pending = (unsigned)n->box->eps.n + n->dns + (ports ? 1 : 0);
+	n->pending = (unsigned)n->dns + (ports ? 1 : 0);
+	LIST_EACH (ep, &n->box->eps)
+		n->pending += !(*ep)->made;
 	if (n->pending == 0) {
 		rc = connect_finish(n, &err);
 		network_reply(nets, done, arg, rc, &err);
@@ -374,37 +409,37 @@ static void connect_go(struct connect *n)
 		net_op_start(n->nets, NULL, &n->op);
 	}
 	LIST_EACH (ep, &n->box->eps)
-		part_start(n, *ep);
+		if (!(*ep)->made)
+			part_start(n, *ep);
 	if (ports)
 		ports_start(n, ports);
 }
 
-void network_container_connect(struct engine *e, struct container *c, int netns_fd, int dns_udp_fd,
-			       int dns_tcp_fd, engine_done done, void *arg)
+void box_connect(struct net_box *box, struct container *c, int udp, int tcp, engine_done done,
+		 void *arg)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = box->nets;
 	const struct dns_config dns = names_settings(nets, c);
 	struct connect *n = xcalloc(1, sizeof *n);
 	struct err err = ERR_INIT;
-	int rc;
 
 	*n = (struct connect){.nets = nets,
+			      .box = box,
 			      .c = c,
 			      .done = done,
 			      .arg = arg,
-			      .netns = netns_fd,
-			      .udp = dns_udp_fd,
-			      .tcp = dns_tcp_fd};
+			      .netns = box->netns,
+			      .udp = udp,
+			      .tcp = tcp,
+			      .served = box->dns && udp < 0};
 	STRS_EACH (server, &dns.nameservers)
 		strs_add(&n->servers, server);
 	STRS_EACH (option, &dns.options)
 		strs_add(&n->options, option);
-	rc = box_reserve(nets, c, &n->box, &err);
-	n->dns = rc == 0 && dns_udp_fd >= 0 && network_container_has_dns(e, c);
-	if (rc == 0 && n->box->eps.n && netns_fd < 0)
-		rc = err_set(&err, -EINVAL, "container %.12s has no network namespace", c->id);
-	if (rc < 0) {
-		network_reply(nets, done, arg, rc, &err);
+	n->dns = n->served || udp >= 0 || network_container_has_dns(nets->engine, c);
+	if (box->eps.n && box->netns < 0) {
+		(void)err_set(&err, -EINVAL, "container %.12s has no network namespace", c->id);
+		network_reply(nets, done, arg, err.code, &err);
 		connect_free(n);
 		return;
 	}
@@ -419,6 +454,8 @@ void network_container_connect(struct engine *e, struct container *c, int netns_
 
 struct release {
 	struct net_box *box;
+	engine_done done; /* NULL: the container has ended, and its box is freed */
+	void *arg;
 	unsigned pending; /* parts that are not done */
 };
 
@@ -446,7 +483,10 @@ static void container_release_done(struct release *r)
 	struct prepare *p = TAKE_PTR(nets->waiters), *next;
 
 	nets->leaving--;
-	box_free(r->box);
+	if (r->done)
+		r->done(r->arg, 0, NULL);
+	else
+		box_free(r->box);
 	free(r);
 	for (; p; p = next) {
 		next = p->next;
@@ -473,7 +513,8 @@ static void ports_remove_end(struct net_op *op)
 
 	if (op->job.status < 0)
 		log_warn("networks: %s", err_text(&op->job.err));
-	box_ports_drop(p->release->box);
+	if (p->release->box->leaving)
+		box_ports_drop(p->release->box);
 	release_part_done(p->release);
 	free(p->v);
 	free(p);
@@ -507,28 +548,18 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 	p->op.run = container_release_run;
 	p->op.end = release_end;
 	ep->net->leaving++;
-	if (!ep->hidden)
+	if (!ep->hidden && (ep->announced || r->box->leaving))
 		network_tell(ep->net, "disconnect", r->box->id);
 	net_op_start(r->box->nets, ep->net, &p->op);
 }
 
-void box_abandon(struct net_box *box)
+/* `ports` may be NULL, or `eps` empty. */
+static void release_start(struct net_box *box, struct ports_part *ports, const struct net_eps *eps,
+			  engine_done done, void *arg)
 {
-	struct ports_part *ports;
-	struct release *r;
+	struct release *r = xcalloc(1, sizeof *r);
 
-	if (box->dns)
-		dns_sandbox_close(TAKE_PTR(box->dns));
-	box_names_remove(box);
-	if (!box->eps.n) {
-		box_free(box);
-		return;
-	}
-	ports = ports_part_new(box);
-	r = xcalloc(1, sizeof *r);
-	r->box = box;
-	r->pending = (unsigned)box->eps.n + (ports ? 1 : 0);
-	box->leaving = true;
+	*r = (struct release){box, done, arg, (unsigned)eps->n + (ports ? 1 : 0)};
 	box->nets->leaving++;
 	if (ports) {
 		ports->release = r;
@@ -536,8 +567,39 @@ void box_abandon(struct net_box *box)
 		ports->op.end = ports_remove_end;
 		net_op_start(box->nets, NULL, &ports->op);
 	}
-	LIST_EACH (ep, &box->eps)
+	LIST_EACH (ep, eps)
 		release_part_start(r, *ep);
+}
+
+void box_unpublish(struct net_box *box, engine_done done, void *arg)
+{
+	struct ports_part *ports = ports_part_new(box);
+
+	if (ports)
+		release_start(box, ports, &(struct net_eps){0}, done, arg);
+	else
+		network_reply(box->nets, done, arg, 0, NULL);
+}
+
+void box_remove(struct net_box *box, const struct net_eps *gone, engine_done done, void *arg)
+{
+	release_start(box, NULL, gone, done, arg);
+}
+
+void box_abandon(struct net_box *box)
+{
+	if (box->dns)
+		dns_sandbox_close(TAKE_PTR(box->dns));
+	box_names_remove(box);
+	fd_close_at(&box->netns);
+	box->netns = -1;
+	if (!box->eps.n) {
+		box_free(box);
+		return;
+	}
+	box->leaving = true;
+	release_start(box, ports_part_new(box), &(struct net_eps){box->eps.v, box->eps.n}, NULL,
+		      NULL);
 	box->eps.n = 0; /* each belongs to its part now, and is freed with it */
 }
 

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/networks.h"
+#include "agent/network/network_links.h"
 #include "base/file.h"
 #include "net/resolvconf.h"
 
@@ -89,6 +89,21 @@ static void own_entries(struct network_files *f, const struct container *c,
 	}
 }
 
+static void link_entry(void *arg, const char *alias, const struct container *to,
+		       const struct net_ep *ep)
+{
+	struct network_files *f = arg;
+	bool renamed = strcmp(alias, to->name) != 0;
+	auto_free char *names = xasprintf("%s %s%s%s", alias, to->config.hostname,
+					  renamed ? " " : "", renamed ? to->name : "");
+
+	strs_add(&f->names, names);
+	for (size_t at = 0; at < ARRAY_LEN(ep->ip); at++)
+		if (ep->ip[at].ip.family)
+			*LIST_ADD(&f->entries) =
+				(struct hosts_entry){ep->ip[at].ip, f->names.v[f->names.n - 1]};
+}
+
 /*
  * "host-gateway" is the address at which containers reach the host: that of the network "bridge".
  */
@@ -136,6 +151,7 @@ struct network_files *network_files_new(struct networks *nets, const struct cont
 	f->gateway = host_gateway(nets, box);
 	f->loopback6 = !is_ipv6_off(&c->host.sysctls);
 	own_entries(f, c, box);
+	links_each(nets, c, link_entry, f);
 	return f;
 }
 
@@ -218,10 +234,12 @@ static int files_text_write(const char *path, const struct buf *text, struct err
 
 	if (!path)
 		return 0;
-	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
+	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
 	if (fd < 0)
 		return err_sys(e, "cannot write %s", path);
 	rc = file_write_fd(fd, buf_text(text), text->len);
+	if (rc == 0 && ftruncate(fd, (off_t)text->len) < 0) /* last: no reader finds it empty */
+		rc = -errno;
 	return rc < 0 ? err_code(e, rc, "cannot write %s", path) : 0;
 }
 
@@ -329,6 +347,49 @@ int network_files_write(const struct network_files *f, struct err *e)
 		return rc;
 	return files_built(f->hostname_path, "/etc/hostname", hostname_build(f->hostname, &text),
 			   &text, e);
+}
+
+/* Whether a line of the hosts file is one that `entries` replace. Those of --add-host are not. */
+static bool hosts_line_is_ours(const struct network_files *f, const char *line, const char *extra)
+{
+	const char *tab = strchr(line, '\t');
+
+	return tab && strs_has(&f->names, tab + 1) && !strstr(extra, line) &&
+	       strncmp(line, "127.", 4) != 0;
+}
+
+/* What the container has written there itself stays. */
+static int hosts_update(const struct network_files *f, struct err *e)
+{
+	auto_buf old = BUF_INIT(LIMIT_RESOLV_CONF);
+	auto_buf extra = BUF_INIT(LIMIT_RESOLV_CONF);
+	auto_buf text = BUF_INIT(LIMIT_RESOLV_CONF);
+	auto_free char *lines = NULL;
+	char address[NET_IP_TEXT];
+	int rc = file_read_at(AT_FDCWD, f->hosts_path, &old);
+
+	if (rc < 0)
+		return err_code(e, rc, "cannot read the container's file /etc/hosts");
+	(void)extra_entries(f, &extra, NULL);
+	lines = xstrdup(buf_text(&old));
+	for (char *rest = lines; str_is_set(rest);) {
+		const char *line = strsep(&rest, "\n");
+
+		if (!hosts_line_is_ours(f, line, buf_text(&extra)))
+			(void)buf_addf(&text, "%s\n", line);
+	}
+	LIST_EACH (entry, &f->entries)
+		(void)buf_addf(&text, "%s\t%s\n", net_ip_format(&entry->ip, address), entry->names);
+	if (strcmp(buf_text(&old), buf_text(&text)) == 0)
+		return 0;
+	return files_built(f->hosts_path, "/etc/hosts", buf_status(&text), &text, e);
+}
+
+int network_files_update(const struct network_files *f, bool resolv, struct err *e)
+{
+	int rc = resolv ? resolv_write(f, e) : 0;
+
+	return rc < 0 ? rc : hosts_update(f, e);
 }
 
 int network_dns_read(const struct strs *servers, const struct strs *options,

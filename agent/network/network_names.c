@@ -257,6 +257,8 @@ enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const 
 
 	if (type != DNS_PTR && *name == ADDRESS_SIGN)
 		return DNS_UNKNOWN;
+	if (type != DNS_PTR && strmap_get(&box->links, name))
+		name = strmap_get(&box->links, name);
 	LIST_EACH (ep, &box->eps) {
 		const struct engine_network_live *net = (*ep)->net;
 		enum dns_outcome here;

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/networks.h"
+#include "agent/network/network_follow.h"
 #include "base/file.h"
 #include "base/log.h"
 
@@ -36,6 +36,7 @@ struct endpoint_row {
 	char *ip4;
 	char *ip6;
 	char *mac;
+	char *ifname;
 };
 #define T struct endpoint_row
 static const struct field endpoint_row_fields[] = {
@@ -47,6 +48,7 @@ static const struct field endpoint_row_fields[] = {
 	FIELD_STR(T, 0, ip4, "IPv4", FIELD_OMIT),
 	FIELD_STR(T, 0, ip6, "IPv6", FIELD_OMIT),
 	FIELD_STR(T, 0, mac, "MAC", FIELD_OMIT),
+	FIELD_STR(T, 0, ifname, "Interface", FIELD_OMIT),
 };
 #undef T
 static TABLE_DEFINE(endpoint_row, endpoint_row_fields);
@@ -140,6 +142,7 @@ void network_store_delete(struct engine_network_live *net)
 int network_store_put_endpoint(const struct net_ep *ep, struct err *e)
 {
 	char ip[2][NET_PREFIX_TEXT] = {"", ""}, mac[NET_MAC_TEXT] = "";
+	auto_free char *ifname = xstrdup(ep->ifname);
 	struct endpoint_row row = {.container = ep->box->id,
 				   .network = ep->net->pub.id,
 				   .index = ep->index,
@@ -147,7 +150,8 @@ int network_store_put_endpoint(const struct net_ep *ep, struct err *e)
 				   .gateway = ep->gateway,
 				   .ip4 = ip[0],
 				   .ip6 = ip[1],
-				   .mac = mac};
+				   .mac = mac,
+				   .ifname = ifname};
 
 	for (int i = 0; i < 2; i++)
 		if (ep->ip[i].ip.family)
@@ -262,6 +266,7 @@ static int endpoint_load(void *arg, const char *id, const char *doc, size_t n, s
 	if (net && strlen(row.container) == ID_HOST_LEN && strlen(id) == ID_HOST_LEN) {
 		ep = box_add(box_get(nets, row.container), net, id);
 		ep->index = row.index;
+		ep_ifname_set(ep, row.ifname);
 		ep->hidden = row.hidden;
 		ep->gateway = row.gateway;
 		row_address(ep, 0, row.ip4);

@@ -143,9 +143,12 @@ struct net_ep {
 	char id[ID_HOST_LEN + 1];
 	struct net_box *box;
 	struct engine_network_live *net;
-	int64_t index;           /* of ethN */
-	bool hidden;             /* on the gateway bridge: inspect does not show it */
-	bool gateway;            /* the default route goes here */
+	int64_t index;               /* its place among those of the container */
+	char ifname[NET_IFNAME_MAX]; /* in the container: ethN, unless the user chose one */
+	bool made;      /* this daemon has brought its devices and routes to what is said here */
+	bool announced; /* the event of its connection was sent */
+	bool hidden;    /* on the gateway bridge: inspect does not show it */
+	bool gateway;   /* the default route goes here */
 	struct net_prefix ip[2]; /* IPv4, IPv6; family 0: none */
 	struct net_mac mac;      /* zero: derived from its address */
 	bool named;              /* `holder` is in the network's names */
@@ -162,7 +165,11 @@ struct net_published {
 struct net_box {
 	char id[ID_HOST_LEN + 1];
 	struct networks *nets;
-	LIST_OF(struct net_ep *) eps; /* in the order of their ethN */
+	LIST_OF(struct net_ep *) eps; /* by their index */
+	int netns; /* the container's namespace, from its connection to its end; else -1 */
+	bool gateway_wanted; /* see box_gateway_want() */
+	struct strmap links; /* by alias, in lower case: the name that DNS looks up instead */
+	struct strs linked;  /* names of the containers that its hosts file leads to */
 	struct dns_sandbox *dns;
 	LIST_OF(struct net_published) ports;
 	struct net_port refused; /* the port that was in use at the last try; host_port 0: none */
@@ -329,9 +336,14 @@ void box_abandon(struct net_box *box);
  * does not exist.
  */
 int network_container_find(struct networks *nets, struct container *c, struct err *e);
-/* Reserves endpoints and addresses for the container; those that it has already stay. */
+/* Reserves the endpoints and addresses that the container lacks: all of them, or none. */
 int box_reserve(struct networks *nets, const struct container *c, struct net_box **ret,
 		struct err *e);
+/*
+ * network_follow.c: gives a task's container that has no default route an endpoint on the gateway
+ * bridge, soon and until its end. May be called at any time, and again.
+ */
+void box_gateway_want(struct net_box *box);
 bool container_needs_gateway(const struct networks *nets, const struct container *c);
 /* Writes into the container's settings what it has, or (NULL) that it has nothing any more. */
 void box_show(const struct net_box *box, struct container *c);
@@ -371,6 +383,8 @@ int network_files_check(const struct container *c, struct err *e);
 struct network_files *network_files_new(struct networks *nets, const struct container *c,
 					const struct net_box *box);
 int network_files_write(const struct network_files *f, struct err *e);
+/* For a container that runs: its own and its links' lines in hosts, and resolv.conf if `resolv`. */
+int network_files_update(const struct network_files *f, bool resolv, struct err *e);
 void network_files_free(struct network_files *f);
 /* What --dns and similar options say about the embedded server. */
 struct network_dns {

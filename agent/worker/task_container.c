@@ -210,11 +210,15 @@ static void hosts_fill(const struct strs *hosts, struct strs *extra)
  * The managers' allocator has put the overlays into the task. Without any, the task is in the
  * network "bridge".
  */
-static void task_network_fill(const struct task_spec *spec, struct host_config *h)
+static void task_network_fill(const struct task_spec *spec, struct container_create *ret)
 {
-	LIST_EACH (a, &spec->networks)
+	LIST_EACH (a, &spec->networks) {
 		if (network_is_nodes_own(a->target))
-			str_set(&h->network_mode, a->target);
+			str_set(&ret->host.network_mode, a->target);
+		LIST_EACH (o, &a->driver_opts)
+			strmap_set(&MAP_PUT(&ret->networking.endpoints, a->target)->driver_opts,
+				   o->key, o->value);
+	}
 }
 
 /*
@@ -288,7 +292,6 @@ static int task_host_fill(const struct expansion *x, struct host_config *h, stru
 	const struct container_spec *s = spec->container;
 
 	limits_fill(spec, h);
-	task_network_fill(spec, h);
 	privileges_fill(s->privileges, &h->security_opt);
 	strings_take(&h->cap_add, &s->cap_add);
 	strings_take(&h->cap_drop, &s->cap_drop);
@@ -327,6 +330,7 @@ int task_container_make(const struct task *t, const struct template *tpl,
 
 	if (!tpl->spec.container)
 		return err_set(e, -EINVAL, "the task has no container");
+	task_network_fill(&tpl->spec, ret);
 	rc = task_config_fill(&x, &ret->config, e);
 	if (rc == 0)
 		rc = task_host_fill(&x, &ret->host, e);

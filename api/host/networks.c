@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_connect.h"
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/host/networks.h"
@@ -294,10 +295,63 @@ static void network_delete(struct api_req *r)
 	}
 }
 
+/* POST /networks/{id}/connect and /disconnect */
+
+static void networks_changed(void *arg, int status, const struct err *e)
+{
+	struct api_req *r = arg;
+
+	if (status < 0)
+		api_reply_error(r, e);
+	else
+		api_reply_empty(r, 200);
+}
+
+/*
+ * Only a manager knows that a network does not exist. And a container can leave one that was
+ * removed. So otherwise the engine gets the user's word.
+ */
+static void network_change(struct api_req *r, bool connects)
+{
+	struct api_swarm *swarm = r->ctx;
+	struct network_connect body = {0};
+	struct network_ref n = {0};
+	struct container *c = NULL;
+	int rc = networks_find(swarm, r->vars[0], NULL, &n, &r->err);
+	const char *network = rc == 0 ? n.name : r->vars[0];
+
+	if (rc == 0 || (rc == -ENOENT && !(connects && store_of(swarm))))
+		rc = api_req_read(r, &network_connect_table, &body, &r->err);
+	if (rc == 0 && !str_is_set(body.container))
+		rc = err_set(&r->err, -EINVAL, "the request names no Container");
+	if (rc == 0)
+		rc = engine_container_find(swarm->engine, body.container, &c, &r->err);
+	if (rc < 0)
+		api_reply_error(r, &r->err);
+	else if (connects)
+		engine_network_connect(swarm->engine, c, network, &body.endpoint, networks_changed,
+				       r);
+	else
+		engine_network_disconnect(swarm->engine, c, network, networks_changed, r);
+	table_done(&network_connect_table, &body);
+}
+
+static void network_connect(struct api_req *r)
+{
+	network_change(r, true);
+}
+
+static void network_disconnect(struct api_req *r)
+{
+	network_change(r, false);
+}
+
 static const struct api_route routes[] = {
 	{"GET", "/networks", network_list, API_BODY_NONE, 0, 0},
 	{"GET", "/networks/{id:.*}", network_inspect, API_BODY_NONE, 0, 0},
 	{"POST", "/networks/create", network_create, API_BODY_JSON, 0, 0},
+	{"POST", "/networks/{id:.*}/connect", network_connect, API_BODY_JSON, 0, 0},
+	{"POST", "/networks/{id:.*}/disconnect", network_disconnect, API_BODY_JSON, 0, 0},
 	{"DELETE", "/networks/{id:.*}", network_delete, API_BODY_NONE, 0, 0},
 };
 

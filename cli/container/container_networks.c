@@ -110,6 +110,8 @@ int container_networks_fill(const struct flags *f, struct container_create *ret,
 {
 	const struct strs *asked = flag_list(f, "network");
 
+	STRS_EACH (link, flag_list(f, "link"))
+		strs_add(&ret->host.links, link);
 	if (!asked->n)
 		return network_add(f, "default", true, ret, e);
 	for (size_t i = 0; i < asked->n; i++)

@@ -15,6 +15,18 @@ static const struct flag rmi_flags[] = {
 	{"no-prune", 0, FLAG_ABSENT, "images have no untagged parents here"},
 	{"platform", 0, FLAG_ABSENT, "images have only one platform here"},
 };
+static const struct flag network_connect_flags[] = {
+	{"alias", 0, FLAG_LIST, "Add network-scoped alias for the container"},
+	{"driver-opt", 0, FLAG_LIST, "Driver options for the endpoint"},
+	{"gw-priority", 0, FLAG_INT, "The highest priority provides the default gateway"},
+	{"ip", 0, FLAG_STRING, "IPv4 address"},
+	{"ip6", 0, FLAG_STRING, "IPv6 address"},
+	{"link", 0, FLAG_LIST, "Add link to another container (NAME or NAME:ALIAS)"},
+	{"link-local-ip", 0, FLAG_ABSENT, "containers have one address per network; see --ip"},
+};
+static const struct flag network_disconnect_flags[] = {
+	{"force", 'f', FLAG_BOOL, "Force the container to disconnect from a network"},
+};
 static const struct flag network_inspect_flags[] = {
 	FORMAT_F,
 	{"verbose", 'v', FLAG_ABSENT,
@@ -114,7 +126,7 @@ static const struct flag prune_flags[] = {
 	{"force", 'f', FLAG_BOOL, "Do not prompt for confirmation"},
 };
 static const struct flag rm_flags[] = {
-	{"link", 'l', FLAG_ABSENT, "there are no links between containers"},
+	{"link", 'l', FLAG_ABSENT, "create the container again without the link"},
 	{"force", 'f', FLAG_BOOL, "Force the removal of a running container (uses SIGKILL)"},
 	{"volumes", 'v', FLAG_BOOL, "Remove anonymous volumes of the container"},
 };
@@ -245,7 +257,7 @@ static const struct flag run_flags[] = {
 	{"kernel-memory", 0, FLAG_ABSENT, "current kernels no longer support it; see --memory"},
 	{"label", 'l', FLAG_LIST, "Set meta data on a container"},
 	{"label-file", 0, FLAG_LIST, "Read in a line delimited file of labels"},
-	{"link", 0, FLAG_ABSENT, "containers of one --network find each other by their names"},
+	{"link", 0, FLAG_LIST, "Add link to another container (NAME or NAME:ALIAS)"},
 	{"link-local-ip", 0, FLAG_ABSENT, "containers have one address per network; see --ip"},
 	{"log-driver", 0, FLAG_STRING, "Logging driver for the container"},
 	{"log-opt", 0, FLAG_LIST, "Log driver options"},
@@ -406,8 +418,13 @@ static const struct command commands[] = {
 	{"system df", NULL, "[OPTIONS]", "Show the daemon's disk usage",
 	 cli_system_df, F(df_flags), 0, 0, false},
 
+	{"network connect", NULL, "[OPTIONS] NETWORK CONTAINER", "Connect a container to a network",
+	 cli_network_connect, F(network_connect_flags), 2, 2, false},
 	{"network create", NULL, "[OPTIONS] NETWORK", "Create a network",
 	 cli_network_create, F(network_create_flags), 1, 1, false},
+	{"network disconnect", NULL, "[OPTIONS] NETWORK CONTAINER",
+	 "Disconnect a container from a network",
+	 cli_network_disconnect, F(network_disconnect_flags), 2, 2, false},
 	{"network inspect", NULL, "[OPTIONS] NETWORK [NETWORK...]",
 	 "Display detailed information on one or more networks",
 	 cli_network_inspect, F(network_inspect_flags), 1, -1, false},

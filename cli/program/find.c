@@ -102,9 +102,6 @@ static const struct {
 	 "status=created)'"},
 	{"network prune",
 	 "see 'shoal network ls', and remove them by name with 'shoal network rm'"},
-	{"network connect, network disconnect",
-	 "a container keeps the networks that it was created with: name all of them with 'shoal "
-	 "run --network A --network B'"},
 	{"system prune",
 	 "see 'shoal system df'; 'shoal image prune' and 'shoal volume prune' remove "
 	 "what nobody uses"},

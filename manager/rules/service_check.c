@@ -12,6 +12,7 @@
 #include "manager/rules/container_spec_check.h"
 #include "manager/rules/service_check.h"
 #include "model/front.h"
+#include "model/endpoint_options.h"
 #include "model/log_driver.h"
 #include "model/schedule.h"
 #include "scheduler/constraint.h"
@@ -174,11 +175,8 @@ static int service_networks_check(const struct network_attachment *v, size_t n, 
 				  struct err *e)
 {
 	for (size_t i = 0; i < n; i++)
-		if (v[i].driver_opts.n)
-			return err_set(e, -ENOSYS,
-				       "%s.DriverOpts: the endpoint option %.100s is not "
-				       "implemented",
-				       where, v[i].driver_opts.v[0].key);
+		if (endpoint_options_check(&v[i].driver_opts, e) < 0)
+			return err_wrap(e, "%s.DriverOpts", where);
 	return 0;
 }
 

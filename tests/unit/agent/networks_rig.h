@@ -53,6 +53,16 @@ int engine_container_find(struct engine *e, const char *ref, struct container **
 	return -ENOENT;
 }
 
+static void rig_followed(void *arg, int status, const struct err *e)
+{
+	assert_int_equal(status, 0);
+}
+
+void engine_container_follow(struct engine *e, struct container *c)
+{
+	network_container_follow(e, c, rig_followed, NULL);
+}
+
 /* One answer that is waited for. */
 struct answer {
 	bool done;

@@ -297,7 +297,6 @@ static void test_check(void **state)
 {
 	static const char *const absent[] = {
 		"\"PidMode\":\"host\"",
-		"\"Links\":[\"a:b\"]",
 		"\"Runtime\":\"kata\"",
 		"\"StorageOpt\":{\"a\":\"b\"}",
 		"\"IpcMode\":\"host\"",

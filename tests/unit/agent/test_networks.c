@@ -416,8 +416,8 @@ static void host_and_none_have_no_endpoints(void **state)
 	assert_ok(rig_connect(e, d, -1, -1, -1, &ans), &ans.err);
 	assert_ok(rig_release(e, d, &ans), &ans.err);
 	assert_ok(rig_release(e, d, &ans), &ans.err);
-	d = rig_container(e, "shared", "container:quiet");
-	assert_int_equal(network_container_check(e, d, NULL, 0, &err), -ENOSYS);
+	d = rig_container(e, "shared", "container:nobody");
+	assert_int_equal(network_container_check(e, d, NULL, 0, &err), -EINVAL);
 	d = rig_container(e, "lost", "nowhere");
 	assert_ok(network_container_check(e, d, NULL, 0, &err), &err);
 	for (int again = 0; again < 2; again++) { /* it is looked for each time */

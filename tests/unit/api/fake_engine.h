@@ -6,6 +6,7 @@
 
 #include "unit/base/http_fixture.h"
 
+#include "agent/engine/engine_connect.h"
 #include "api/engine_api.h"
 
 const char *const container_status_names[CONTAINER_DEAD + 1] = {"created",  "running", "restarting",
@@ -660,6 +661,18 @@ void engine_network_remove(struct engine *e, const char *ref, engine_done done, 
 	auto_free char *text = xasprintf("network rm %s", ref);
 
 	fake_op(text, done, arg);
+}
+
+void engine_network_connect(struct engine *e, struct container *c, const char *network,
+			    const struct endpoint_settings *asked, engine_done done, void *arg)
+{
+	fake_op("network connect", done, arg);
+}
+
+void engine_network_disconnect(struct engine *e, struct container *c, const char *network,
+			       engine_done done, void *arg)
+{
+	fake_op("network disconnect", done, arg);
 }
 
 const struct engine_network **engine_networks(struct engine *e, size_t *ret_n)

@@ -1,0 +1,165 @@
+/*
+ * Brings the endpoints of a running container to what c->networks says: at its start, after a
+ * connect or disconnect, and when a new daemon finds it. So a change that a crash has interrupted
+ * is finished or undone, as the container was stored. What is new is made before what is old goes.
+ * A step that fails does not stop the later ones, so the container keeps all that it can have.
+ */
+#include "agent/network/network_follow.h"
+
+#include "agent/network/network_links.h"
+#include "base/log.h"
+
+struct follow {
+	struct net_op op; /* the files */
+	struct networks *nets;
+	struct container *c;
+	struct net_box *box;
+	int udp, tcp;
+	bool had_dns;
+	bool changed; /* its files may be out of date */
+	bool resolv;  /* resolv.conf is */
+	bool moved;   /* another endpoint has the default route */
+	struct net_eps gone;
+	struct network_files *files;
+	struct err err; /* the first failure */
+	engine_done done;
+	void *arg;
+};
+
+static bool box_has_dns(const struct net_box *box)
+{
+	LIST_EACH (ep, &box->eps)
+		if ((*ep)->net->dns)
+			return true;
+	return false;
+}
+
+static void follow_note(struct follow *f, int status, const struct err *e)
+{
+	if (status == 0 || f->err.code)
+		return;
+	f->err = *e;
+	f->err.code = status;
+}
+
+static void follow_end(void *arg, int status, const struct err *e)
+{
+	struct follow *f = arg;
+
+	follow_note(f, status, e);
+	f->done(f->arg, f->err.code, f->err.code ? &f->err : NULL);
+	free(f->gone.v);
+	free(f);
+}
+
+static void follow_files_run(struct net_op *op)
+{
+	const struct follow *f = container_of(op, struct follow, op);
+
+	op->job.status = network_files_update(f->files, f->resolv, &op->job.err);
+}
+
+static void follow_files_end(struct net_op *op)
+{
+	struct follow *f = container_of(op, struct follow, op);
+
+	if (op->job.status < 0) /* it can write to them, and must not prevent a change that way */
+		log_warn("container %.12s: %s", f->c->id, err_text(&op->job.err));
+	network_files_free(f->files);
+	if (f->gone.n)
+		box_remove(f->box, &f->gone, follow_end, f);
+	else
+		follow_end(f, 0, NULL);
+}
+
+static void follow_connected(void *arg, int status, const struct err *e)
+{
+	struct follow *f = arg;
+
+	follow_note(f, status, e);
+	box_links_set(f->box, f->c);
+	if (!f->changed && !f->gone.n) {
+		follow_end(f, 0, NULL);
+		return;
+	}
+	f->resolv = f->had_dns != box_has_dns(f->box);
+	f->files = network_files_new(f->nets, f->c, f->box);
+	f->op.run = follow_files_run;
+	f->op.end = follow_files_end;
+	net_op_start(f->nets, NULL, &f->op);
+}
+
+static void follow_connect(void *arg, int status, const struct err *e)
+{
+	struct follow *f = arg;
+
+	follow_note(f, status, e);
+	box_connect(f->box, f->c, f->udp, f->tcp, follow_connected, f);
+}
+
+static void follow_reserved(void *arg, int status, const struct err *e)
+{
+	struct follow *f = arg;
+
+	follow_note(f, status, e);
+	f->moved = box_gateway_now(f->box) != box_gateway_next(f->box, f->c);
+	if (f->moved)
+		box_unpublish(f->box, follow_connect, f);
+	box_settle(f->box, f->c, &f->gone);
+	if (!f->moved)
+		follow_connect(f, 0, NULL);
+}
+
+static struct follow *follow_new(struct engine *e, struct container *c, engine_done done, void *arg)
+{
+	struct follow *f = xcalloc(1, sizeof *f);
+
+	f->nets = engine_networks_of(e);
+	f->c = c;
+	f->box = box_get(f->nets, c->id);
+	f->udp = f->tcp = -1;
+	f->had_dns = box_has_dns(f->box);
+	f->done = done;
+	f->arg = arg;
+	return f;
+}
+
+void network_container_connect(struct engine *e, struct container *c, int netns_fd, int dns_udp_fd,
+			       int dns_tcp_fd, engine_done done, void *arg)
+{
+	struct follow *f = follow_new(e, c, done, arg);
+	size_t had = f->box->eps.n;
+	struct err err = ERR_INIT;
+	int rc = box_reserve(f->nets, c, &f->box, &err);
+
+	fd_close_at(&f->box->netns);
+	f->box->netns = netns_fd;
+	f->udp = dns_udp_fd;
+	f->tcp = dns_tcp_fd;
+	f->changed = f->box->eps.n != had;
+	if (rc == -EAGAIN) /* the last daemon did not get as far as the gateway bridge */
+		box_prepare(f->nets, c, follow_reserved, f);
+	else
+		follow_reserved(f, rc, &err);
+	links_tell(engine_networks_of(e), c);
+}
+
+void network_container_follow(struct engine *e, struct container *c, engine_done done, void *arg)
+{
+	struct follow *f = follow_new(e, c, done, arg);
+
+	f->changed = true;
+	box_prepare(f->nets, c, follow_reserved, f);
+}
+
+void box_gateway_want(struct net_box *box)
+{
+	struct container *c;
+
+	if (box->gateway_wanted || box->leaving || !box->eps.n ||
+	    engine_container_find(box->nets->engine, box->id, &c, NULL) < 0)
+		return;
+	box->gateway_wanted = true;
+	if (!box_gateway_now(box))
+		engine_container_follow(box->nets->engine, c);
+}

@@ -1,0 +1,223 @@
+/*
+ * See network_links.h.
+ */
+#include "agent/network/network_links.h"
+
+#include <ctype.h>
+#include <string.h>
+
+struct container_link {
+	char name[DNS_NAME_TEXT];
+	char alias[DNS_NAME_TEXT];
+};
+
+static bool link_word(const char *p, size_t n, char ret[DNS_NAME_TEXT])
+{
+	if (n == 0 || n >= DNS_NAME_TEXT)
+		return false;
+	for (size_t i = 0; i < n; i++)
+		if (!isalnum((unsigned char)p[i]) && !strchr("_.-", p[i]))
+			return false;
+	memcpy(ret, p, n);
+	ret[n] = '\0';
+	return true;
+}
+
+/* "db", "db:alias", or as inspect shows it: "/db:/web/alias". */
+static bool link_parse(const char *text, struct container_link *ret)
+{
+	const char *name = text + (*text == '/');
+	size_t n = strcspn(name, ":");
+	const char *alias = name[n] ? name + n + 1 : name, *slash = strrchr(alias, '/');
+
+	if (slash)
+		alias = slash + 1;
+	return link_word(name, n, ret->name) && link_word(alias, strlen(alias), ret->alias);
+}
+
+int links_check(const struct strs *links, struct err *e)
+{
+	struct container_link link;
+
+	if (links->n > LIMIT_CONTAINER_LINKS)
+		return err_set(e, -EINVAL,
+			       "more than %d links: containers of a network that you "
+			       "create find each other without any",
+			       LIMIT_CONTAINER_LINKS);
+	STRS_EACH (text, links)
+		if (!link_parse(text, &link))
+			return err_set(e, -EINVAL,
+				       "bad format for links: \"%.100s\" is not NAME or NAME:ALIAS",
+				       text);
+	return 0;
+}
+
+static int bridge_links_resolve(struct networks *nets, struct container *c, struct err *e)
+{
+	LIST_EACH (text, &c->host.links) {
+		struct container_link link;
+		struct container *to;
+
+		if (!link_parse(*text, &link) ||
+		    engine_container_find(nets->engine, link.name, &to, NULL) < 0)
+			return err_set(e, -EINVAL,
+				       "could not get container for %.255s: No such container",
+				       *text);
+		if (!MAP_GET(&to->networks.endpoints, "bridge"))
+			return err_set(
+				e, -EINVAL,
+				"Cannot link to /%s, as it does not belong to the default network",
+				to->name);
+		free(*text);
+		*text = xasprintf("/%s:/%s/%s", to->name, c->name, link.alias);
+	}
+	return 0;
+}
+
+int links_resolve(struct networks *nets, struct container *c, struct err *e)
+{
+	const char *mode = str_or_empty(c->host.network_mode);
+	struct endpoint_settings *s = MAP_GET(&c->networks.endpoints, mode);
+	int rc = links_check(&c->host.links, e);
+
+	if (rc < 0 || !c->host.links.n)
+		return rc;
+	if (strcmp(mode, "bridge") == 0)
+		return bridge_links_resolve(nets, c, e);
+	if (!s || strcmp(mode, "host") == 0 || strcmp(mode, "none") == 0)
+		return err_set(
+			e, -EINVAL,
+			"conflicting options: the network mode %.80s can't be used with links",
+			mode);
+	STRS_EACH (text, &c->host.links)
+		if (!strs_has(&s->links, text))
+			strs_add(&s->links, text);
+	strs_done(&c->host.links);
+	return links_check(&s->links, e);
+}
+
+void network_links_names(const struct container *c, struct strs *ret)
+{
+	struct container_link link;
+
+	STRS_EACH (text, &c->host.links)
+		if (link_parse(text, &link))
+			strs_add(ret, link.name);
+}
+
+void links_each(struct networks *nets, const struct container *c, links_fn *fn, void *arg)
+{
+	STRS_EACH (text, &c->host.links) {
+		const struct net_box *box;
+		struct container_link link;
+		struct container *to;
+
+		if (!link_parse(text, &link) ||
+		    engine_container_find(nets->engine, link.name, &to, NULL) < 0)
+			continue;
+		box = box_find(nets, to->id);
+		for (size_t i = 0; box && i < box->eps.n; i++)
+			if (strcmp(box->eps.v[i]->net->pub.name, "bridge") == 0)
+				fn(arg, link.alias, to, box->eps.v[i]);
+	}
+}
+
+static char *link_lower(char *text)
+{
+	for (char *p = text; *p; p++)
+		*p = (char)tolower((unsigned char)*p);
+	return text;
+}
+
+void box_links_set(struct net_box *box, const struct container *c)
+{
+	struct container_link link;
+
+	strs_done(&box->linked);
+	network_links_names(c, &box->linked);
+	strmap_done(&box->links);
+	LIST_EACH (s, &c->networks.endpoints)
+		STRS_EACH (text, &s->value.links)
+			if (link_parse(text, &link))
+				strmap_set(&box->links, link_lower(link.alias),
+					   link_lower(link.name));
+}
+
+void links_tell(struct networks *nets, const struct container *c)
+{
+	struct container *from;
+
+	for (const struct net_box *box = nets->boxes; box; box = box->hh.next)
+		if (strs_has(&box->linked, c->name) &&
+		    engine_container_find(nets->engine, box->id, &from, NULL) == 0)
+			engine_container_follow(nets->engine, from);
+}
+
+/* The environment */
+
+struct link_env {
+	const struct container *c;
+	struct strs *env;
+};
+
+/* PREFIX is in capitals, and the rest of the name as it is. */
+static void link_env_add(struct strs *env, const char *prefix, const char *rest, const char *value)
+{
+	auto_free char *line = xasprintf("%s%s=%s", prefix, rest, value);
+	size_t n = strcspn(line, "=") + 1;
+
+	for (size_t i = 0; prefix[i]; i++)
+		line[i] = (char)(line[i] == '-' ? '_' : toupper((unsigned char)line[i]));
+	STRS_EACH (has, env)
+		if (strncmp(has, line, n) == 0)
+			return;
+	strs_add(env, line);
+}
+
+/* `port` is "80/tcp". */
+static void link_env_port(struct strs *env, const char *alias, const char *address,
+			  const char *port, bool lowest)
+{
+	size_t n = strcspn(port, "/");
+	const char *protocol = port[n] ? port + n + 1 : "tcp";
+	auto_free char *number = xstrndup(port, n);
+	auto_free char *prefix = xasprintf("%s_PORT_%s_%s", alias, number, protocol);
+	auto_free char *url = xasprintf("%s://%s:%s", protocol, address, number);
+
+	if (lowest)
+		link_env_add(env, alias, "_PORT", url);
+	link_env_add(env, prefix, "", url);
+	link_env_add(env, prefix, "_ADDR", address);
+	link_env_add(env, prefix, "_PORT", number);
+	link_env_add(env, prefix, "_PROTO", protocol);
+}
+
+static void link_env_of(void *arg, const char *alias, const struct container *to,
+			const struct net_ep *ep)
+{
+	const struct link_env *x = arg;
+	const struct strs *ports = &to->config.exposed_ports;
+	auto_free char *name = xasprintf("/%s/%s", x->c->name, alias);
+	size_t n = MIN_OF(ports->n, (size_t)LIMIT_LINK_PORTS), lowest = 0;
+	char address[NET_IP_TEXT];
+
+	(void)net_ip_format(&ep->ip[0].ip, address);
+	for (size_t i = 1; i < n; i++)
+		if (strtoul(ports->v[i], NULL, 10) < strtoul(ports->v[lowest], NULL, 10))
+			lowest = i;
+	for (size_t i = 0; i < n; i++)
+		link_env_port(x->env, alias, address, ports->v[i], i == lowest);
+	link_env_add(x->env, alias, "_NAME", name);
+	STRS_EACH (line, &to->config.env) {
+		int len = (int)strcspn(line, "=");
+		auto_free char *key = xasprintf("_ENV_%.*s", len, line);
+
+		if (line[len] && strcmp(key, "_ENV_HOME") != 0 && strcmp(key, "_ENV_PATH") != 0)
+			link_env_add(x->env, alias, key, line + len + 1);
+	}
+}
+
+void network_links_env(struct engine *e, const struct container *c, struct strs *env)
+{
+	links_each(engine_networks_of(e), c, link_env_of, &(struct link_env){c, env});
+}

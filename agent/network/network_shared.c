@@ -1,0 +1,87 @@
+/*
+ * See network_shared.h.
+ */
+#include "agent/network/network_shared.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#define MODE_SHARED "container:"
+
+const char *network_container_owner(const struct container *c)
+{
+	const char *mode = str_or_empty(c->host.network_mode);
+
+	return strncmp(mode, MODE_SHARED, strlen(MODE_SHARED)) == 0 ? mode + strlen(MODE_SHARED)
+								    : NULL;
+}
+
+static int shared_conflicts(const struct container *c, const struct container *owner, struct err *e)
+{
+	const struct host_config *h = &c->host;
+	const char *hostname = c->config.hostname;
+	const struct {
+		bool asked;
+		const char *what;
+	} all[] = {
+		{strncmp(hostname, c->id, 12) != 0 && strcmp(hostname, owner->config.hostname) != 0,
+		 "hostname"},
+		{h->links.n, "links"},
+		{h->dns.n || h->dns_search.n || h->dns_options.n, "dns"},
+		{h->extra_hosts.n, "custom host-to-IP mapping"},
+		{str_is_set(c->config.mac_address), "mac-address"},
+		{h->port_bindings.n || h->publish_all, "port publishing"},
+		{c->networks.endpoints.n >
+			 (MAP_GET(&c->networks.endpoints, h->network_mode) ? 1u : 0u),
+		 "other networks"},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(all); i++)
+		if (all[i].asked)
+			return err_set(e, -EINVAL,
+				       "conflicting options: %s and the container type "
+				       "network mode: set that on container %s",
+				       all[i].what, owner->name);
+	return 0;
+}
+
+int shared_resolve(struct networks *nets, struct container *c, struct err *e)
+{
+	struct container *owner = c;
+	int rc;
+
+	/* An owner is older than its guest, so this ends. -ENOENT would make clients pull the
+	 * image. */
+	for (const char *ref; (ref = network_container_owner(owner));)
+		if (!*ref || engine_container_find(nets->engine, ref, &owner, NULL) < 0)
+			return err_set(
+				e, -EINVAL,
+				"cannot join the network of a container: No such container: %.255s",
+				ref);
+	rc = shared_conflicts(c, owner, e);
+	if (rc < 0)
+		return rc;
+	table_done(&networking_config_table, &c->networks);
+	free(c->host.network_mode);
+	c->host.network_mode = xasprintf(MODE_SHARED "%s", owner->id);
+	str_set(&c->config.hostname, owner->config.hostname);
+	str_set(&c->config.domainname, owner->config.domainname);
+	str_set(&c->hostname_path, owner->hostname_path);
+	str_set(&c->hosts_path, owner->hosts_path);
+	str_set(&c->resolv_path, owner->resolv_path);
+	return 0;
+}
+
+int network_container_namespace(struct engine *e, const struct container *c, struct err *err)
+{
+	const struct networks *nets = engine_networks_of(e);
+	const struct net_box *box = box_find(nets, c->id);
+	bool of_host = strcmp(str_or_empty(c->host.network_mode), "host") == 0;
+	int fd;
+
+	if (!of_host && (!box || box->netns < 0))
+		return err_set(err, -ESRCH, "container %s has no network namespace", c->name);
+	fd = fcntl(of_host ? nets->host.netns_fd : box->netns, F_DUPFD_CLOEXEC, 0);
+	return fd < 0 ? err_sys(err, "cannot open the network namespace of container %s", c->name)
+		      : fd;
+}
