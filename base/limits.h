@@ -115,10 +115,14 @@
 #define LIMIT_BALANCE_CLIENTS (1u << 20)  /* addresses on a node that have used a virtual one */
 #define LIMIT_BALANCE_SCRIPT (256u << 20) /* bytes of one change of a balancer */
 #define LIMIT_PUBLISH_ON 32u              /* addresses and subnets that a service is published on */
-#define LIMIT_CONFIRM_NODE_MS 3000 /* for a node to confirm a table, before it counts as silent */
-#define LIMIT_CONFIRM_ALL_MS 10000 /* that a task which is to stop waits for all nodes */
-#define LIMIT_BALANCE_DRAIN_S 3600 /* that it may run on after that, by its service's label */
-#define LIMIT_MESH_NODES 16382     /* two nodes' numbers fit into one address of 240.0.0.0/4 */
+#define LIMIT_CONFIRM_NODE_MS 3000  /* for a node to confirm a table, before it counts as silent */
+#define LIMIT_CONFIRM_ALL_MS 10000  /* that a task which is to stop waits for all nodes */
+#define LIMIT_BALANCE_DRAIN_S 3600  /* that it may run on after that, by its service's label */
+#define LIMIT_BALANCE_STRAY_MS 100  /* for answers under way, before flows leave a task with it */
+#define LIMIT_BALANCE_COUNT_MS 1000 /* between two counts of connections, for the least used */
+#define LIMIT_BALANCE_AGAIN_MS 2000 /* until what failed, or a port in use, is tried again */
+#define LIMIT_MESH_SOCKETS 4096     /* published ports that are kept from other programs */
+#define LIMIT_MESH_NODES 16382      /* two nodes' numbers fit into one address of 240.0.0.0/4 */
 
 /* Networks of a host */
 #define LIMIT_NETLINK_MESSAGE 1024      /* bytes of one netlink request that we build */

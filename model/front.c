@@ -151,6 +151,8 @@ static void front_mesh_fill(const struct service *s, struct session_front *f)
 			table_copy(&port_config_table, LIST_ADD(&f->ports), p);
 	if (on_read(&s->spec.labels, &f->on, NULL) < 0)
 		strs_done(&f->on);
+	LIST_EACH (vip, &s->endpoint.vips)
+		f->ipv6 |= strchr(str_or_empty(vip->address), ':') != NULL;
 	f->translate = choice_read(&client_choice, &s->spec.labels, NULL) > 0;
 }
 

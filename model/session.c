@@ -109,6 +109,7 @@ static const struct field session_front_fields[] = {
 	FIELD_U32(T, 5, method, NULL, 0),
 	FIELD_BOOL(T, 6, local_first, NULL, 0),
 	FIELD_BOOL(T, 7, translate, NULL, 0),
+	FIELD_BOOL(T, 8, ipv6, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_front, session_front_fields, TABLE_REST(session_front));

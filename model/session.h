@@ -187,6 +187,7 @@ struct session_front {
 	uint32_t method; /* enum balance_method; an unknown one counts as the first */
 	bool local_first;
 	bool translate; /* tasks see the node that was asked, not the client */
+	bool ipv6;      /* its tasks have IPv6, so `ports` answer over it too */
 	struct table_rest *rest;
 };
 extern const struct table session_front_table;

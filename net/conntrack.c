@@ -1,8 +1,10 @@
 /*
- * Forgetting connections. See conntrack.h.
+ * Reading and forgetting connections. See conntrack.h.
  */
 #include "net/conntrack.h"
 
+#include <linux/netfilter/nf_conntrack_common.h>
+#include <linux/netfilter/nf_conntrack_tcp.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <netinet/in.h>
@@ -12,89 +14,128 @@
 #include "net/netlink.h"
 
 #define MESSAGE(type) (uint16_t)(NFNL_SUBSYS_CTNETLINK << 8 | (type))
+#define INNER_MAX 4 /* the highest type of a nested attribute that is looked at */
 
-static const struct nfgenmsg ipv4 = {.nfgen_family = AF_INET, .version = NFNETLINK_V0};
-
-struct forgetting {
-	const struct net_port *ports;
-	size_t n;
+struct walk {
+	bool (*fn)(void *arg, const struct flow *f);
+	void *arg;
 	int fd; /* the list comes by another */
 	struct nl_batch gone;
 };
 
-static bool is_meant(const struct forgetting *f, const struct nlattr *tuple)
+/* NULL where either is absent. */
+static const struct nlattr *inner(const struct nlattr *outer, unsigned type)
 {
-	const struct nlattr *of[CTA_TUPLE_MAX + 1], *proto[CTA_PROTO_MAX + 1], *ip[CTA_IP_MAX + 1];
-	uint16_t port;
+	const struct nlattr *a[INNER_MAX + 1];
 
-	nl_parse(nl_data(tuple), nl_len(tuple), of, CTA_TUPLE_MAX);
-	if (!of[CTA_TUPLE_PROTO] || !of[CTA_TUPLE_IP])
-		return false;
-	nl_parse(nl_data(of[CTA_TUPLE_PROTO]), nl_len(of[CTA_TUPLE_PROTO]), proto, CTA_PROTO_MAX);
-	nl_parse(nl_data(of[CTA_TUPLE_IP]), nl_len(of[CTA_TUPLE_IP]), ip, CTA_IP_MAX);
-	if (nl_u8(proto[CTA_PROTO_NUM]) != IPPROTO_UDP)
-		return false;
-	port = ntohs(nl_u16(proto[CTA_PROTO_DST_PORT]));
-	for (size_t i = 0; i < f->n; i++) {
-		const struct net_port *p = &f->ports[i];
-		struct net_ip to = nl_ip(ip[CTA_IP_V4_DST]);
+	if (!outer)
+		return NULL;
+	nl_parse(nl_data(outer), nl_len(outer), a, INNER_MAX);
+	return a[type];
+}
 
-		if (p->protocol == NET_PORT_UDP && p->host_port == port &&
-		    (!p->host_ip.family || net_ip_equal(&p->host_ip, &to)))
-			return true;
-	}
-	return false;
+static bool flow_read(const struct nlattr *const *a, bool v6, struct flow *ret)
+{
+	const struct nlattr *proto = inner(a[CTA_TUPLE_ORIG], CTA_TUPLE_PROTO);
+	const struct nlattr *tcp = inner(a[CTA_PROTOINFO], CTA_PROTOINFO_TCP);
+	uint8_t number = nl_u8(inner(proto, CTA_PROTO_NUM));
+
+	*ret = (struct flow){
+		.protocol = number == IPPROTO_TCP   ? NET_PORT_TCP
+			    : number == IPPROTO_UDP ? NET_PORT_UDP
+						    : NET_PORT_SCTP,
+		.asked = nl_ip(inner(inner(a[CTA_TUPLE_ORIG], CTA_TUPLE_IP),
+				     v6 ? CTA_IP_V6_DST : CTA_IP_V4_DST)),
+		.port = ntohs(nl_u16(inner(proto, CTA_PROTO_DST_PORT))),
+		.end = nl_ip(inner(inner(a[CTA_TUPLE_REPLY], CTA_TUPLE_IP),
+				   v6 ? CTA_IP_V6_SRC : CTA_IP_V4_SRC)),
+		.answered = ntohl(nl_u32(a[CTA_STATUS])) & IPS_SEEN_REPLY,
+		.ended = nl_u8(inner(tcp, CTA_PROTOINFO_TCP_STATE)) > TCP_CONNTRACK_ESTABLISHED,
+	};
+	return number == IPPROTO_TCP || number == IPPROTO_UDP || number == IPPROTO_SCTP;
 }
 
 static int flow_seen(void *arg, const struct nlmsghdr *m)
 {
-	const size_t head = NLMSG_ALIGN(sizeof ipv4);
+	/* With its id, a later connection between the same ports is not taken for it. */
+	static const int naming[] = {CTA_TUPLE_ORIG, CTA_ZONE, CTA_ID};
+	const size_t head = NLMSG_SPACE(sizeof(struct nfgenmsg));
 	const struct nlattr *a[CTA_MAX + 1];
-	struct forgetting *f = arg;
+	const struct nfgenmsg *g;
+	struct walk *w = arg;
+	struct flow f;
 
 	/* It all comes again: one that is gone by now is no failure. */
-	if (!m || m->nlmsg_len < NLMSG_HDRLEN + head)
+	if (!m || m->nlmsg_len < head)
 		return 0;
-	nl_parse((const char *)NLMSG_DATA(m) + head, m->nlmsg_len - NLMSG_HDRLEN - head, a,
-		 CTA_MAX);
-	if (!a[CTA_TUPLE_ORIG] || !is_meant(f, a[CTA_TUPLE_ORIG]))
+	g = NLMSG_DATA(m);
+	nl_parse((const char *)m + head, m->nlmsg_len - head, a, CTA_MAX);
+	if (!flow_read(a, g->nfgen_family == AF_INET6, &f) || !w->fn(w->arg, &f))
 		return 0;
-	nl_begin(&f->gone, "forget a connection", ENOENT, MESSAGE(IPCTNL_MSG_CT_DELETE), 0, &ipv4,
-		 sizeof ipv4);
-	nl_attr(&f->gone, a[CTA_TUPLE_ORIG]->nla_type, nl_data(a[CTA_TUPLE_ORIG]),
-		nl_len(a[CTA_TUPLE_ORIG]));
-	if (a[CTA_ZONE])
-		nl_attr(&f->gone, CTA_ZONE, nl_data(a[CTA_ZONE]), nl_len(a[CTA_ZONE]));
-	nl_end(&f->gone);
-	return nl_send_if_full(f->fd, &f->gone, NULL);
+	nl_begin(&w->gone, "forget a connection", ENOENT, MESSAGE(IPCTNL_MSG_CT_DELETE), 0, g,
+		 sizeof *g);
+	for (size_t i = 0; i < ARRAY_LEN(naming); i++) {
+		const struct nlattr *x = a[naming[i]];
+
+		if (x)
+			nl_attr(&w->gone, x->nla_type, nl_data(x), nl_len(x));
+	}
+	nl_end(&w->gone);
+	return nl_send_if_full(w->fd, &w->gone, NULL);
 }
 
-int conntrack_forget(const struct net_port *v, size_t n, struct err *e)
+int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struct err *e)
 {
-	struct forgetting f = {.ports = v, .n = n};
+	static const struct nfgenmsg all = {.nfgen_family = AF_UNSPEC, .version = NFNETLINK_V0};
+	struct walk w = {.fn = fn, .arg = arg};
 	auto_close int fd = -1, gone_fd = -1;
 	auto_batch ask = {0};
-	bool udp = false;
-	int rc;
+	int rc = nl_open(-1, NETLINK_NETFILTER, &fd, e);
 
-	for (size_t i = 0; i < n; i++)
-		udp |= v[i].protocol == NET_PORT_UDP;
-	if (!udp)
-		return 0;
-	rc = nl_open(-1, NETLINK_NETFILTER, &fd, e);
 	if (rc == 0)
 		rc = nl_open(-1, NETLINK_NETFILTER, &gone_fd, e);
 	if (rc < 0)
 		return rc;
 	nl_batch_init(&ask);
-	nl_batch_init(&f.gone);
-	f.fd = gone_fd;
-	nl_begin(&ask, "list connections", 0, MESSAGE(IPCTNL_MSG_CT_GET), 0, &ipv4, sizeof ipv4);
+	nl_batch_init(&w.gone);
+	w.fd = gone_fd;
+	nl_begin(&ask, "list connections", 0, MESSAGE(IPCTNL_MSG_CT_GET), 0, &all, sizeof all);
 	nl_end(&ask);
-	rc = nl_dump(fd, &ask, flow_seen, &f, e);
+	rc = nl_dump(fd, &ask, flow_seen, &w, e);
 	if (rc == 0)
-		rc = nl_send(gone_fd, &f.gone, e);
-	nl_batch_done(&f.gone);
+		rc = nl_send(gone_fd, &w.gone, e);
+	nl_batch_done(&w.gone);
 	/* A kernel without this interface cannot be told to forget. */
 	return rc == -EINVAL || rc == -EOPNOTSUPP || rc == -EPROTONOSUPPORT ? 0 : rc;
+}
+
+struct ports {
+	const struct net_port *v;
+	size_t n;
+};
+
+static bool is_to_port(void *arg, const struct flow *f)
+{
+	const struct net_ip any = {.family = f->asked.family};
+	const struct ports *ports = arg;
+
+	for (size_t i = 0; f->protocol == NET_PORT_UDP && i < ports->n; i++) {
+		const struct net_port *p = &ports->v[i];
+
+		if (p->protocol == NET_PORT_UDP && p->host_port == f->port &&
+		    (!p->host_ip.family || net_ip_equal(&p->host_ip, &any) ||
+		     net_ip_equal(&p->host_ip, &f->asked)))
+			return true;
+	}
+	return false;
+}
+
+int conntrack_forget(const struct net_port *v, size_t n, struct err *e)
+{
+	struct ports ports = {v, n};
+
+	for (size_t i = 0; i < n; i++)
+		if (v[i].protocol == NET_PORT_UDP)
+			return conntrack_each(is_to_port, &ports, e);
+	return 0;
 }

@@ -172,6 +172,27 @@ static int local_read(const struct net_host *h, struct local *l, struct err *e)
 	return rc;
 }
 
+int net_addresses(int netns_fd, struct net_ips *ret, struct err *e)
+{
+	auto_close int nl = -1;
+	auto_local l = {0};
+	int rc = nl_open(netns_fd, NETLINK_ROUTE, &nl, e);
+
+	if (rc == 0)
+		rc = read_addrs(nl, &l, e);
+	if (rc < 0)
+		return rc;
+	ret->v = xcalloc(l.addr_count + 1, sizeof *ret->v);
+	for (ret->n = 0; ret->n < l.addr_count; ret->n++)
+		ret->v[ret->n] = l.addrs[ret->n].p.ip;
+	return 0;
+}
+
+bool net_has_ipv6(void)
+{
+	return sysctl_read("ipv6/conf/all/forwarding") >= 0;
+}
+
 static const struct link *link_of(const struct local *l, int index)
 {
 	for (size_t i = 0; i < l->link_count; i++)

@@ -18,11 +18,15 @@ struct net_overlay {
 	unsigned mtu;          /* bytes inside; 0: the uplink's less the encapsulation */
 };
 
+/* Of every node's router (vip.h). A virtual address is a peer with this MAC and no host. */
+#define NET_VIP_MAC ((struct net_mac){{0x02, 0x73, 0x68, 0xff, 0xff, 0xff}})
+
 /* An address of a container on another host. A dual-stack endpoint is two peers of one MAC. */
 struct net_peer {
 	struct net_ip ip;   /* inside the overlay */
 	struct net_mac mac; /* of the endpoint */
-	struct net_ip vtep; /* data-path address of its host */
+	struct net_ip
+		vtep; /* data-path address of its host; family 0: it is answered here (vip.h) */
 };
 
 /*

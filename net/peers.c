@@ -107,10 +107,12 @@ static void entries_from(struct entries *s, const struct table *t, const struct 
 
 		if (net_ip_equal(&p->vtep, &t->tunnel.vxlan_local))
 			continue;
-		if (p->vtep.family != t->tunnel.vxlan_local.family)
+		if (p->vtep.family && p->vtep.family != t->tunnel.vxlan_local.family)
 			continue; /* out of reach, and the kernel would refuse the whole batch */
 		if (net_ip_size(p->ip.family) != 0)
 			entries_add(s, &(struct entry){ENTRY_NEIGHBOUR, p->ip, p->mac, {0}});
+		if (!p->vtep.family)
+			continue;
 		entries_add(s, &(struct entry){ENTRY_TUNNEL, {0}, p->mac, p->vtep});
 		entries_add(s, &(struct entry){ENTRY_BRIDGE, {0}, p->mac, {0}});
 	}
@@ -122,8 +124,9 @@ static int check_peers(const struct net_peer *peers, size_t count, struct err *e
 	if (count > LIMIT_NET_PEERS)
 		return err_set(e, -E2BIG, "an overlay network with %zu peers is too large", count);
 	for (size_t i = 0; i < count; i++)
-		if (net_ip_size(peers[i].vtep.family) == 0 || net_mac_is_zero(&peers[i].mac) ||
-		    (peers[i].mac.b[0] & 1) != 0)
+		if ((net_ip_size(peers[i].vtep.family) == 0 &&
+		     memcmp(&peers[i].mac, &NET_VIP_MAC, sizeof peers[i].mac) != 0) ||
+		    net_mac_is_zero(&peers[i].mac) || (peers[i].mac.b[0] & 1) != 0)
 			return err_set(e, -EINVAL,
 				       "a peer of an overlay network has no host or no MAC");
 	return 0;

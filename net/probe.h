@@ -35,6 +35,15 @@ const char *net_features_warning(const struct net_features *f, unsigned i);
  */
 int net_host_subnets(const struct net_host *h, struct net_prefix *ret, size_t max, struct err *e);
 
+struct net_ips {
+	struct net_ip *v;
+	size_t n;
+};
+/* The addresses of a namespace (-1: the thread's); free ret->v. */
+int net_addresses(int netns_fd, struct net_ips *ret, struct err *e);
+/* Whether the kernel has IPv6. Quick. */
+bool net_has_ipv6(void);
+
 /* The MTU of the interface that holds `ip` (family 0: of the default route), in bytes. */
 int net_uplink_mtu(const struct net_host *h, const struct net_ip *ip, unsigned *ret, struct err *e);
 

@@ -19,6 +19,11 @@
 
 static const char *const protocols[] = {"tcp", "udp", "sctp"};
 
+const char *net_port_protocol_name(enum net_port_protocol protocol)
+{
+	return protocols[protocol];
+}
+
 static int bind_failed(const struct net_ip *ip, const struct net_port *p, int code, struct err *e)
 {
 	bool six = ip->family == AF_INET6;

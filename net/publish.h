@@ -10,6 +10,8 @@
 #include "net/host.h"
 
 enum net_port_protocol { NET_PORT_TCP, NET_PORT_UDP, NET_PORT_SCTP };
+/* "tcp", "udp" or "sctp". */
+const char *net_port_protocol_name(enum net_port_protocol protocol);
 
 /* Of one family: a port that answers over both is two of these. */
 struct net_port {

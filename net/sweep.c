@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "net/link.h"
+#include "net/mesh.h"
 #include "net/netns.h"
 #include "net/nft.h"
 #include "net/overlay.h"
@@ -84,7 +85,8 @@ static int sweep_overlay(struct sweeper *s, const char *id, struct net_swept *sw
 	int rc;
 
 	if (!knows(s->known->overlays, s->known->overlay_count, id)) {
-		rc = net_overlay_remove(s->h, id, e);
+		rc = strcmp(id, NET_MESH) == 0 ? net_mesh_remove(s->h, e)
+					       : net_overlay_remove(s->h, id, e);
 		swept->namespaces += rc == 0;
 		return rc;
 	}

@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include <string.h>
 #include <uv.h>
 
 #include "base/limits.h"
@@ -547,6 +548,7 @@ const struct engine_network **engine_networks(struct engine *e, size_t *ret_n); 
  * tasks of this node are in; that it was removed; and its table, as a whole or as a difference.
  */
 void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_port);
+void engine_overlay_self(struct engine *e, const char *node); /* this node's id */
 void engine_overlay_set(struct engine *e, const struct network *n);
 void engine_overlay_gone(struct engine *e, const char *id);
 /* 0, or -ESTALE: the difference or the digest does not fit, so ask for the whole table. */
@@ -620,6 +622,15 @@ struct engine_event {
 	int64_t time_ns;
 	const struct strmap *attributes;
 };
+/* Whether a container has started or ended, or its health has changed. */
+static inline bool engine_event_is_state(const struct engine_event *ev)
+{
+	static const char health[] = "health_status";
+
+	return strcmp(ev->type, "container") == 0 &&
+	       (strcmp(ev->action, "die") == 0 || strcmp(ev->action, "start") == 0 ||
+		strncmp(ev->action, health, sizeof health - 1) == 0);
+}
 struct engine_watch {
 	void (*event)(void *arg, const struct engine_event *ev);
 	void *arg;

@@ -46,7 +46,7 @@ void hostnet_drop(struct engine_network_live *net)
 {
 	HASH_DEL(net->nets->nets, net);
 	net->dropped = true;
-	if (!net->running && !net->first)
+	if (!net->running && !net->aside && !net->first)
 		hostnet_free(net);
 }
 

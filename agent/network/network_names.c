@@ -155,7 +155,9 @@ static enum dns_outcome names_answer(const struct name_entry *e, struct dns_reco
 	if (!e)
 		return DNS_UNKNOWN;
 	LIST_EACH (h, &e->holders) {
-		if (!(*h)->live)
+		const struct name_holder *front = (*h)->front;
+
+		if (!(*h)->live || (front && front->live && strs_has(&front->names, e->name)))
 			continue;
 		outcome = DNS_FOUND;
 		LIST_EACH (ip, &(*h)->ips)

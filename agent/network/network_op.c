@@ -60,7 +60,7 @@ static void net_op_done(struct job *j)
 	struct net_op *op = container_of(j, struct net_op, job);
 	struct engine_network_live *net = op->net;
 	struct networks *nets = op->nets;
-	bool first = nets->first_op == op;
+	bool first = nets->first_op == op, aside = op->aside;
 
 	nets->flying--;
 	if (net && op->alone)
@@ -73,9 +73,10 @@ static void net_op_done(struct job *j)
 		op_launch(nets->first_op);
 	}
 	if (net) {
-		net->running--; /* not before, because `end` may free the network */
+		/* Not before, because `end` may free the network. */
+		--*(aside ? &net->aside : &net->running);
 		net_op_pump(net);
-		if (net->dropped && !net->running && !net->first)
+		if (net->dropped && !net->running && !net->aside && !net->first)
 			hostnet_free(net);
 	}
 	nets->busy--;
@@ -88,7 +89,9 @@ void net_op_start(struct networks *nets, struct engine_network_live *net, struct
 	op->net = net;
 	op->next = NULL;
 	nets->busy++;
-	if (!net) {
+	if (net && op->aside)
+		net->aside++;
+	if (!net || op->aside) {
 		op_launch(op);
 		return;
 	}

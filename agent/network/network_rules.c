@@ -3,6 +3,7 @@
  * tells of each change. After each look there is a pause, so that many changes at once cost little.
  * See networks.h; net/watch.h tells our own changes from others'.
  */
+#include "agent/network/mesh.h"
 #include "agent/network/networks.h"
 #include "base/log.h"
 #include "net/pass.h"
@@ -112,6 +113,7 @@ static void rules_restore_start(struct networks *nets)
 	r->op.run = rules_restore_run;
 	r->op.end = restore_end;
 	net_op_start_first(nets, &r->op);
+	mesh_rules_lost(nets, !r->if_broken);
 }
 
 /* Other firewalls' lists of what may pass. */

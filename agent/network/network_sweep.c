@@ -2,6 +2,7 @@
  * Removes what a crashed daemon has left of networks, at the start. It waits for the kernel, so it
  * runs on the pool, with copies of what is known. See networks.h.
  */
+#include "agent/network/mesh.h"
 #include "agent/network/networks.h"
 #include "base/log.h"
 #include "net/sweep.h"
@@ -50,6 +51,8 @@ static void known_fill(struct sweep *s, struct networks *nets)
 	known->ports = s->ports = network_ports_copy(nets, &known->port_count);
 	known->overlays = s->overlays;
 	known->endpoints = s->endpoints;
+	if (mesh_inherit(nets))
+		s->overlays[known->overlay_count++] = SESSION_MESH;
 	for (net = nets->nets; net; net = net->hh.next)
 		if (hostnet_is(net, "overlay"))
 			s->overlays[known->overlay_count++] = text_keep(&s->texts, net->pub.id);

@@ -3,7 +3,8 @@
  * that drop containers' traffic. They are looked for on the pool, when our own bridges exist and
  * after others have changed rules. See networks.h.
  */
-#include "agent/network/networks.h"
+#include "agent/network/balancer.h"
+#include "agent/network/mesh.h"
 #include "base/log.h"
 #include "net/blocks.h"
 
@@ -82,11 +83,28 @@ bool network_look(struct networks *nets)
 	l->bridges = network_bridges_copy(nets, &l->texts, &l->n);
 	for (net = nets->nets; net; net = net->hh.next)
 		l->overlays |= hostnet_is(net, "overlay");
+	l->overlays |= mesh_network(nets)->balancer->fronts > 0;
 	l->probe = !w->probed;
 	l->op.run = warnings_look_run;
 	l->op.end = look_end;
 	net_op_start(nets, NULL, &l->op);
 	return true;
+}
+
+static void balancers_warn(const struct networks *nets, struct strs *ret)
+{
+	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));) {
+		const struct err *e = net == mesh_network(nets) && net->up_err.code && !net->up
+					      ? &net->up_err
+					      : &net->balancer->failure;
+		auto_free char *text = NULL;
+
+		if (!e->code)
+			continue;
+		text = xasprintf("WARNING: network %s: %s", net->pub.name, err_text(e));
+		strs_add(ret, text);
+	}
+	mesh_warnings(nets, ret);
 }
 
 void network_warnings(struct engine *e, struct strs *ret)
@@ -100,4 +118,5 @@ void network_warnings(struct engine *e, struct strs *ret)
 		strs_add(ret, text);
 	STRS_EACH (block, &w->blocks)
 		strs_add(ret, block);
+	balancers_warn(engine_networks_of(e), ret);
 }

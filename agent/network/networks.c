@@ -8,10 +8,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/network/mesh.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
 
+#define SETTING_NODE "node"
 #define SETTING_DATA_ADDR "data_addr"
 #define SETTING_DATA_PORT "data_port"
 
@@ -24,6 +26,7 @@ static void networks_free(struct networks *nets)
 		box_free(box);
 	HASH_ITER (hh, nets->nets, net, next_net)
 		hostnet_drop(net);
+	mesh_free(nets);
 	db_close(nets->db);
 	if (nets->host.netns_fd >= 0)
 		close(nets->host.netns_fd);
@@ -198,9 +201,8 @@ static void overlays_settle(struct networks *nets)
 		network_store_delete(net);
 		hostnet_drop(net);
 	}
-	for (net = nets->nets; net; net = net->hh.next)
-		if (net->table)
-			overlay_keep_load(net);
+	for (net = NULL; (net = overlay_next(nets, net));)
+		overlay_keep_load(net);
 }
 
 /*
@@ -224,6 +226,7 @@ static void on_settle(uv_timer_t *timer)
 static int networks_data_read(struct networks *nets, struct err *e)
 {
 	auto_buf addr = BUF_INIT(LIMIT_NETWORK_NAME), port = BUF_INIT(LIMIT_NETWORK_NAME);
+	auto_buf node = BUF_INIT(LIMIT_NETWORK_NAME);
 	const struct engine_config *config = engine_config_of(nets->engine);
 	int rc = network_store_get(nets, SETTING_DATA_ADDR, &addr, e);
 
@@ -232,6 +235,10 @@ static int networks_data_read(struct networks *nets, struct err *e)
 	rc = network_store_get(nets, SETTING_DATA_PORT, &port, e);
 	if (rc < 0)
 		return rc;
+	rc = network_store_get(nets, SETTING_NODE, &node, e);
+	if (rc < 0)
+		return rc;
+	(void)snprintf(nets->node, sizeof nets->node, "%s", buf_text(&node));
 	(void)net_ip_parse(buf_text(&addr), &nets->data_ip);
 	nets->host.vxlan_port = config->data_port;
 	if (port.len)
@@ -244,6 +251,8 @@ int networks_data_keep(struct networks *nets, struct err *e)
 	char addr[NET_IP_TEXT], port[16];
 	int rc = network_store_set(nets, SETTING_DATA_ADDR, net_ip_format(&nets->data_ip, addr), e);
 
+	if (rc == 0)
+		rc = network_store_set(nets, SETTING_NODE, nets->node, e);
 	(void)snprintf(port, sizeof port, "%u", nets->host.vxlan_port);
 	return rc < 0 ? rc : network_store_set(nets, SETTING_DATA_PORT, port, e);
 }
@@ -254,6 +263,8 @@ static void raise_all(struct networks *nets)
 
 	for (net = nets->nets; net; net = net->hh.next)
 		hostnet_raise(net);
+	if (overlay_table_is_sure(mesh_network(nets)->table))
+		mesh_settle(nets);
 }
 
 static int state_open(struct networks *nets, struct err *e)
@@ -327,6 +338,7 @@ int networks_open(struct engine *e, struct err *err)
 		.netns_dir = nets->netns_dir,
 		.forward_guard = true};
 	engine_networks_set(e, nets);
+	mesh_open(nets);
 	rc = nets->host.netns_fd < 0 ? err_sys(err, "cannot open the host's network namespace") : 0;
 	if (rc == 0)
 		rc = state_open(nets, err);
@@ -337,6 +349,7 @@ int networks_open(struct engine *e, struct err *err)
 		return rc;
 	}
 	timer_open(nets, &nets->keep);
+	timer_open(nets, &nets->tick);
 	timer_open(nets, &nets->settle);
 	timer_open(nets, &nets->rules.pause);
 	network_rules_open(nets);
@@ -375,6 +388,7 @@ void networks_idle(struct networks *nets)
 {
 	if (!nets->closing || nets->busy || uv_is_closing((uv_handle_t *)&nets->settle))
 		return;
+	uv_close((uv_handle_t *)&nets->tick, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->keep, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->settle, networks_on_handle_closed);
 	network_rules_close(nets, networks_on_handle_closed);

@@ -52,6 +52,8 @@ struct name_holder {
 	LIST_OF(struct name_port) ports;
 	char *ptr; /* the name to which `ips` lead */
 	bool live; /* its names are answered; otherwise they are known, but lead nowhere */
+	/* Answers in its place for the names that it has; or NULL. */
+	const struct name_holder *front;
 };
 struct name_entry;
 struct names {
@@ -83,6 +85,7 @@ struct net_op {
 	struct engine_network_live *net;
 	struct net_host host; /* as it was when the operation was started */
 	bool alone;
+	bool aside; /* it keeps its network from being freed, and has no place in its queue */
 	void (*fill)(struct net_op *op); /* on the loop, right before; may be NULL */
 	void (*run)(struct net_op *op);  /* on the pool; sets job.status and job.err */
 	void (*end)(struct net_op *op);  /* on the loop; it owns the operation again */
@@ -129,11 +132,14 @@ struct engine_network_live {
 	size_t endpoints;
 	size_t leaving; /* those of them that are being removed */
 	struct names names;
-	struct overlay_table *table; /* of an overlay */
-	bool changed;                /* its table has changed since it was written to disk */
-	bool told;                   /* the managers have named this overlay since the start */
+	struct overlay_table *table;  /* of an overlay */
+	struct balancer *balancer;    /* its table's */
+	struct overlay_tell *telling; /* waits for its turn, and takes further changes */
+	bool behind, keeping;         /* the stored table is not the latest; it is being written */
+	bool changed;                 /* its table has changed since it was written to disk */
+	bool told;                    /* the managers have named this overlay since the start */
 	struct net_op *first, *last;
-	unsigned running;
+	unsigned running, aside;
 	bool running_alone;
 	UT_hash_handle hh;
 };
@@ -211,6 +217,9 @@ struct networks {
 	char *netns_dir;
 	struct net_host host;
 	struct net_ip data_ip; /* this node's address for overlays; family 0: not known yet */
+	char node[ID_CLUSTER_LEN + 1]; /* this node's id in its swarm */
+	struct mesh *mesh;
+	uv_timer_t tick; /* balancer_tick.c's */
 	struct dns_server *dns;
 	struct engine_network_live *nets;
 	struct net_box *boxes;
@@ -428,6 +437,14 @@ void overlay_table_applied(struct overlay_table *t, uint64_t version, bool ok);
 uint64_t overlay_table_version(const struct overlay_table *t);
 uint64_t overlay_table_done_version(const struct overlay_table *t);
 
+/* Whether it is complete, and no older than what the kernel has; and saying that it may be. */
+bool overlay_table_is_sure(const struct overlay_table *t);
+void overlay_table_doubt(struct overlay_table *t);
+/* The entry of a task, service or node, or NULL; and all of them. */
+const struct session_peer *overlay_table_find(const struct overlay_table *t, const char *id);
+void overlay_table_each(const struct overlay_table *t,
+			void (*fn)(void *arg, const struct session_peer *p), void *arg);
+
 /* Appends the whole table (session_peers) in binary form. 0 or -EMSGSIZE. */
 int overlay_table_write(const struct overlay_table *t, struct buf *ret);
 
@@ -438,7 +455,18 @@ void overlay_keep_drop(struct engine_network_live *net);
 /* Blocks, so only at the start. */
 void overlay_keep_load(struct engine_network_live *net);
 
+/* overlay_sync.c */
+/* Tells the kernel of a change of the table, whose lists it takes. */
+void overlay_tell(struct engine_network_live *net, struct overlay_delta *d);
+/* The same for what has changed in its balancer alone. */
+void overlay_sync(struct engine_network_live *net);
+
 /* overlay.c */
+/* Overlays, the routing mesh's among them: by id, and one after the other from NULL on. */
+struct engine_network_live *overlay_find(const struct networks *nets, const char *id);
+struct engine_network_live *overlay_next(const struct networks *nets,
+					 struct engine_network_live *net);
+bool overlay_is_here(const struct networks *nets, const struct session_peer *task);
 /*
  * An endpoint was removed. After the last one, a network that the managers no longer name is
  * removed.

@@ -3,13 +3,36 @@
  * one, told where the others are, and removed when the managers remove them. See
  * agent/engine/engine.h.
  */
-#include <fcntl.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/networks.h"
+#include "agent/network/balancer.h"
+#include "agent/network/mesh.h"
 #include "base/log.h"
+
+struct engine_network_live *overlay_find(const struct networks *nets, const char *id)
+{
+	struct engine_network_live *net =
+		strcmp(id, SESSION_MESH) == 0 ? mesh_network(nets) : hostnet_find(nets, id);
+
+	return net && net->table ? net : NULL;
+}
+
+struct engine_network_live *overlay_next(const struct networks *nets,
+					 struct engine_network_live *net)
+{
+	if (!net)
+		return mesh_network(nets);
+	net = net == mesh_network(nets) ? nets->nets : net->hh.next;
+	while (net && !net->table)
+		net = net->hh.next;
+	return net;
+}
+
+bool overlay_is_here(const struct networks *nets, const struct session_peer *task)
+{
+	return task->node && strcmp(task->node, nets->node) == 0;
+}
 
 /* Making it: its devices, and its table as far as that is known. */
 
@@ -21,7 +44,17 @@ struct raise_overlay {
 	bool known;
 	struct net_peers peers;
 	uint64_t version;
+	struct balancer_work *balance;
 };
+
+static void raise_fill(struct net_op *op)
+{
+	struct raise_overlay *r = container_of(op, struct raise_overlay, op);
+
+	op->net->balancer->whole = true;
+	if (overlay_table_is_sure(op->net->table))
+		r->balance = balancer_work_begin(op->net->balancer);
+}
 
 static void raise_run(struct net_op *op)
 {
@@ -39,6 +72,8 @@ static void raise_run(struct net_op *op)
 	if (rc == 0 && r->known)
 		rc = net_overlay_peers_apply(&op->host, r->id, r->peers.v, r->peers.n, NULL, e);
 	op->job.status = rc;
+	if (rc == 0)
+		balancer_work_run(r->balance, &op->host);
 }
 
 static void raise_end(struct net_op *op)
@@ -51,9 +86,12 @@ static void raise_end(struct net_op *op)
 
 	net->raising = false;
 	net->up = status == 0 && same;
+	if (status < 0 && status != net->up_err.code)
+		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));
 	net->up_err = op->job.err;
+	(void)balancer_work_end(net->balancer, r->balance);
 	if (status < 0)
-		log_error("overlay network %s: %s", net->pub.name, err_text(&net->up_err));
+		balancer_later(net->balancer, &net->balancer->again_ms, LIMIT_BALANCE_AGAIN_MS);
 	else if (r->known)
 		overlay_table_applied(net->table, r->version, true);
 	free(r->peers.v);
@@ -82,6 +120,8 @@ struct net_op *overlay_raise_op(struct engine_network_live *net)
 	r->encrypted = strmap_get(&net->pub.spec.options, "encrypted") != NULL;
 	r->known = overlay_table_peers(net->table, &r->peers);
 	r->version = overlay_table_version(net->table);
+	net->telling = NULL; /* what comes from now on belongs behind this */
+	r->op.fill = raise_fill;
 	r->op.run = raise_run;
 	r->op.end = raise_end;
 	return &r->op;
@@ -156,13 +196,25 @@ void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_
 	nets->host.vxlan_port = data_port;
 	if (networks_data_keep(nets, &err) < 0)
 		log_error("the networks' database: %s", err_text(&err));
-	for (net = nets->nets; net; net = net->hh.next) {
-		if (!hostnet_is(net, "overlay"))
-			continue;
+	for (net = NULL; (net = overlay_next(nets, net));) {
 		net->up = false; /* this node's end of the tunnels has moved */
 		if (net->endpoints)
 			hostnet_raise(net);
 	}
+	if (overlay_table_is_sure(mesh_network(nets)->table))
+		mesh_settle(nets);
+}
+
+void engine_overlay_self(struct engine *e, const char *node)
+{
+	struct networks *nets = engine_networks_of(e);
+	struct err err = ERR_INIT;
+
+	if (strcmp(nets->node, node) == 0)
+		return;
+	(void)snprintf(nets->node, sizeof nets->node, "%s", node);
+	if (networks_data_keep(nets, &err) < 0)
+		log_error("the networks' database: %s", err_text(&err));
 }
 
 /* The id becomes the name of files. */
@@ -207,6 +259,11 @@ void engine_overlay_gone(struct engine *e, const char *id)
 {
 	struct engine_network_live *net = hostnet_find(engine_networks_of(e), id);
 
+	/* As an empty table of no version. */
+	if (strcmp(id, SESSION_MESH) == 0)
+		(void)engine_overlay_peers(
+			e,
+			&(struct session_peers){.network = (char *)SESSION_MESH, .complete = true});
 	if (!net || !hostnet_is(net, "overlay"))
 		return;
 	log_debug("overlay network %s: no task of this node needs it any more", net->pub.name);
@@ -216,135 +273,40 @@ void engine_overlay_gone(struct engine *e, const char *id)
 
 /* Tables */
 
-struct tell {
-	struct net_op op;
-	char id[ID_HOST_LEN + 1];
-	bool whole;
-	struct net_peers add, del;
-	uint64_t version;
-	LIST_OF(struct net_ip) gone;
-	LIST_OF(int64_t) containers; /* as the process ids of their inits */
-};
-
-/* Containers in this network, which may still know the addresses that are gone. */
-static void containers_note(struct engine_network_live *net, struct tell *t)
-{
-	struct container *c;
-
-	for (struct net_box *box = net->nets->boxes; t->gone.n && box; box = box->hh.next)
-		LIST_EACH (ep, &box->eps)
-			if ((*ep)->net == net && !box->leaving &&
-			    engine_container_find(net->nets->engine, box->id, &c, NULL) == 0 &&
-			    c->pid > 0)
-				*LIST_ADD(&t->containers) = c->pid;
-}
-
-/*
- * A container that has ended knows nothing. If another process has its id by now, that one only has
- * to ask again where these addresses are.
- */
-static void containers_forget(struct tell *t)
-{
-	struct err e = ERR_INIT;
-
-	LIST_EACH (pid, &t->containers) {
-		auto_free char *path = xasprintf("/proc/%lld/ns/net", (long long)*pid);
-		auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
-
-		if (fd >= 0 && net_neighbours_forget(fd, t->gone.v, t->gone.n, &e) < 0)
-			log_debug("a container still has neighbours that are gone: %s",
-				  err_text(&e));
-	}
-}
-
-static void tell_run(struct net_op *op)
-{
-	struct tell *t = container_of(op, struct tell, op);
-
-	op->job.status = t->whole ? net_overlay_peers_apply(&op->host, t->id, t->add.v, t->add.n,
-							    NULL, &op->job.err)
-				  : net_overlay_peers_update(&op->host, t->id, t->add.v, t->add.n,
-							     t->del.v, t->del.n, &op->job.err);
-	containers_forget(t);
-}
-
-static void overlay_tell_end(struct net_op *op)
-{
-	struct tell *t = container_of(op, struct tell, op);
-
-	if (op->job.status < 0 && op->net->up)
-		log_error("overlay network %s: %s", op->net->pub.name, err_text(&op->job.err));
-	overlay_table_applied(op->net->table, t->version, op->job.status == 0);
-	free(t->add.v);
-	free(t->del.v);
-	free(t->gone.v);
-	free(t->containers.v);
-	free(t);
-}
-
-/* Takes the lists of the difference. */
-static void tell_start(struct engine_network_live *net, struct overlay_delta *d)
-{
-	struct tell *t = xcalloc(1, sizeof *t);
-
-	(void)snprintf(t->id, sizeof t->id, "%s", net->pub.id);
-	t->whole = d->whole;
-	t->version = d->version;
-	if (d->whole) {
-		(void)overlay_table_peers(net->table, &t->add);
-	} else {
-		t->add = d->add;
-		t->del = d->del;
-		d->add = d->del = (struct net_peers){0};
-	}
-	t->gone.v = TAKE_PTR(d->gone.v);
-	t->gone.n = d->gone.n;
-	d->gone.n = 0;
-	containers_note(net, t);
-	log_debug("overlay network %s: the kernel is told of version %" PRIu64
-		  " (%s%zu places added, %zu removed); %zu containers forget %zu addresses",
-		  net->pub.name, t->version, t->whole ? "the whole table, " : "", t->add.n,
-		  t->del.n, t->containers.n, t->gone.n);
-	t->op.alone = true;
-	t->op.run = tell_run;
-	t->op.end = overlay_tell_end;
-	net_op_start(net->nets, net, &t->op);
-}
-
 static void tell_if_changed(struct engine_network_live *net, struct overlay_delta *d)
 {
 	if (!net->up && !net->raising) /* the kernel is told when the network is made */
 		overlay_table_applied(net->table, d->version, true);
 	else if (d->whole || d->add.n || d->del.n || d->gone.n ||
 		 d->version != overlay_table_done_version(net->table))
-		tell_start(net, d);
+		overlay_tell(net, d);
 }
 
 int engine_overlay_peers(struct engine *e, const struct session_peers *p)
 {
 	struct engine_network_live *net =
-		p->network ? hostnet_find(engine_networks_of(e), p->network) : NULL;
+		p->network ? overlay_find(engine_networks_of(e), p->network) : NULL;
 	struct overlay_delta d = {0};
 	int rc;
 
-	if (p->network && strcmp(p->network, SESSION_MESH) == 0)
-		return 0;
-	if (!net || !net->table)
+	if (!net)
 		return -ESTALE;
 	rc = overlay_table_lay(net->table, p, &d);
 	if (rc < 0 || d.whole || p->peers.n || p->gone.n)
 		overlay_keep_soon(net);
 	if (rc == 0 && !p->more)
 		tell_if_changed(net, &d);
+	if (rc == 0 && !p->more && net == mesh_network(net->nets))
+		mesh_settle(net->nets);
 	overlay_delta_done(&d);
 	return rc;
 }
 
 uint64_t engine_overlay_version(struct engine *e, const char *id)
 {
-	const struct engine_network_live *net = hostnet_find(engine_networks_of(e), id);
+	const struct engine_network_live *net = overlay_find(engine_networks_of(e), id);
 
-	if (!net || !net->table)
+	if (!net)
 		return 0;
 	/*
 	 * Without a device the table is all that is needed: the kernel is told when the device is

@@ -1,11 +1,13 @@
 /*
  * Tables of overlays on disk, so that a daemon that starts while no manager is in reach still knows
  * names and places. Each network has a file, which the pool writes some moments after a change.
- * What a crash loses comes from the managers again, as a difference.
+ * Meanwhile a mark among the runtime files says that the kernel knows better: after a crash, the
+ * next daemon leaves the kernel as it is until the managers have sent the table.
  */
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "agent/network/networks.h"
 #include "base/file.h"
@@ -16,6 +18,23 @@
 static char *keep_path(const struct networks *nets, const char *id)
 {
 	return xasprintf("%s/%s", nets->tables_dir, id);
+}
+
+static char *mark_path(const struct engine_network_live *net)
+{
+	return xasprintf("%s/behind-%s", engine_config_of(net->nets->engine)->exec_root,
+			 net->pub.id);
+}
+
+static void mark_set(struct engine_network_live *net, bool behind)
+{
+	auto_free char *path = mark_path(net);
+
+	if (behind && !net->behind)
+		(void)mknod(path, S_IFREG | 0600, 0);
+	else if (!behind)
+		(void)unlink(path);
+	net->behind = behind;
 }
 
 struct keep {
@@ -38,8 +57,15 @@ static void keep_end(struct net_op *op)
 
 	if (op->job.status < 0)
 		log_warn("cannot store an overlay's table: %s", err_text(&op->job.err));
-	if (op->net->state == NETWORK_REMOVING)
+	else if (!op->net->changed)
+		mark_set(op->net, false);
+	op->net->keeping = false;
+	if (op->net->dropped)
 		overlay_keep_drop(op->net);
+	else if (op->net->changed && op->nets->closing)
+		overlay_keep_all(op->nets);
+	else if (op->net->changed)
+		overlay_keep_soon(op->net);
 	free(k->path);
 	buf_done(&k->bytes);
 	free(k);
@@ -58,7 +84,8 @@ static void overlay_keep(struct engine_network_live *net)
 		return;
 	}
 	k->path = keep_path(net->nets, net->pub.id);
-	k->op.alone = true; /* files of one network in their order */
+	net->keeping = true;
+	k->op.aside = true; /* no change of the kernel waits for the disk */
 	k->op.run = keep_run;
 	k->op.end = keep_end;
 	net_op_start(net->nets, net, &k->op);
@@ -68,8 +95,8 @@ void overlay_keep_all(struct networks *nets)
 {
 	struct engine_network_live *net;
 
-	for (net = nets->nets; net; net = net->hh.next) {
-		if (!net->table || !net->changed)
+	for (net = NULL; (net = overlay_next(nets, net));) {
+		if (!net->changed || net->keeping)
 			continue;
 		net->changed = false;
 		overlay_keep(net);
@@ -84,6 +111,7 @@ static void on_keep(uv_timer_t *timer)
 void overlay_keep_soon(struct engine_network_live *net)
 {
 	net->changed = true;
+	mark_set(net, true);
 	if (!uv_is_active((uv_handle_t *)&net->nets->keep))
 		(void)uv_timer_start(&net->nets->keep, on_keep, KEEP_MS, 0);
 }
@@ -93,19 +121,21 @@ void overlay_keep_drop(struct engine_network_live *net)
 	auto_free char *path = keep_path(net->nets, net->pub.id);
 
 	net->changed = false;
+	mark_set(net, false);
 	if (unlink(path) < 0 && errno != ENOENT)
 		log_warn("cannot remove %s: %s", path, strerror(errno));
 }
 
 void overlay_keep_load(struct engine_network_live *net)
 {
-	auto_free char *path = keep_path(net->nets, net->pub.id);
+	auto_free char *path = keep_path(net->nets, net->pub.id), *mark = mark_path(net);
 	auto_buf bytes = BUF_INIT(LIMIT_PEERS_TABLE);
 	struct session_peers m = {0};
 	struct overlay_delta d = {0};
 	struct err e = ERR_INIT;
 	int rc = file_read_at(AT_FDCWD, path, &bytes);
 
+	net->behind = access(mark, F_OK) == 0;
 	if (rc == -ENOENT)
 		return;
 	if (rc == 0)
@@ -115,6 +145,8 @@ void overlay_keep_load(struct engine_network_live *net)
 	if (rc < 0)
 		log_warn("cannot read the stored table of overlay network %s: %s", net->pub.name,
 			 e.code ? err_text(&e) : strerror(-rc));
+	if (net->behind)
+		overlay_table_doubt(net->table);
 	overlay_delta_done(&d);
 	table_done(&session_peers_table, &m);
 }

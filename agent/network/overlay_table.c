@@ -6,14 +6,17 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/networks.h"
+#include "agent/network/balancer.h"
+#include "agent/network/mesh.h"
 #include "base/crypt/crypto.h"
 #include "base/log.h"
+#include "net/mesh.h"
+#include "net/vip.h"
 
 struct peer {
 	struct session_peer s;
 	struct name_holder holder;
-	uint64_t whole; /* the version of the whole table that it came in */
+	uint64_t whole; /* the whole table that it came in, as `wholes` counts */
 	UT_hash_handle hh;
 };
 
@@ -22,6 +25,9 @@ struct overlay_table {
 	struct peer *peers; /* by task */
 	uint64_t version;   /* of what is here; 0: nothing is known yet */
 	uint64_t applied;   /* of what the kernel knows */
+	bool sure;          /* see overlay_table_is_sure() */
+	uint64_t wholes;    /* whole tables that have begun to come */
+	uint64_t coming;    /* the version of one whose last part is missing; 0: none */
 };
 
 struct overlay_table *overlay_table_new(struct engine_network_live *net)
@@ -29,12 +35,16 @@ struct overlay_table *overlay_table_new(struct engine_network_live *net)
 	struct overlay_table *t = xcalloc(1, sizeof *t);
 
 	t->net = net;
+	net->balancer = balancer_new(net, &balancer_vip_site);
 	return t;
 }
 
 static void table_peer_free(struct overlay_table *t, struct peer *p)
 {
 	names_remove(&t->net->names, &p->holder);
+	balancer_remove(t->net->balancer, &p->s);
+	if (t->net == mesh_network(t->net->nets))
+		mesh_entry_changed(t->net->nets, &p->s, false);
 	HASH_DEL(t->peers, p);
 	name_holder_done(&p->holder);
 	table_done(&session_peer_table, &p->s);
@@ -49,6 +59,7 @@ void overlay_table_free(struct overlay_table *t)
 		return;
 	HASH_ITER (hh, t->peers, p, next)
 		table_peer_free(t, p);
+	balancer_free(TAKE_PTR(t->net->balancer));
 	free(t);
 }
 
@@ -58,6 +69,20 @@ static struct peer *table_peer_find(const struct overlay_table *t, const char *t
 
 	HASH_FIND_STR(t->peers, task, p);
 	return p;
+}
+
+const struct session_peer *overlay_table_find(const struct overlay_table *t, const char *id)
+{
+	const struct peer *p = table_peer_find(t, id);
+
+	return p ? &p->s : NULL;
+}
+
+void overlay_table_each(const struct overlay_table *t,
+			void (*fn)(void *arg, const struct session_peer *p), void *arg)
+{
+	for (const struct peer *p = t->peers; p; p = p->hh.next)
+		fn(arg, &p->s);
 }
 
 /* Its names: the service, tasks.SERVICE, the task with and without its id, and aliases. */
@@ -103,9 +128,15 @@ static void peer_places(const struct overlay_table *t, const struct session_peer
 	struct net_prefix address;
 	bool has_mac = str_is_set(s->mac) && net_mac_parse(s->mac, &p.mac) == 0;
 
+	for (size_t i = 0; s->front && i < s->front->vips.n; i++)
+		if (net_prefix_parse(s->front->vips.v[i], &address) == 0)
+			*LIST_ADD(ret) = (struct net_peer){.ip = address.ip, .mac = NET_VIP_MAC};
 	if (!s->tunnel || net_ip_parse(s->tunnel, &p.vtep) < 0 ||
 	    net_ip_equal(&p.vtep, &t->net->nets->data_ip))
 		return;
+	if (!s->node && s->node_number)
+		*LIST_ADD(ret) =
+			(struct net_peer){.mac = net_mesh_mac(s->node_number), .vtep = p.vtep};
 	/*
 	 * Both sides derive it from the first IPv4 address, or from the first address if there is
 	 * no IPv4.
@@ -129,7 +160,8 @@ static void peer_places(const struct overlay_table *t, const struct session_peer
 static bool is_in(const struct net_peers *list, const struct net_peer *p)
 {
 	LIST_EACH (other, list)
-		if (net_ip_equal(&other->ip, &p->ip))
+		if (net_ip_equal(&other->ip, &p->ip) &&
+		    memcmp(&other->mac, &p->mac, sizeof p->mac) == 0)
 			return true;
 	return false;
 }
@@ -148,6 +180,9 @@ static struct peer *peer_put(struct overlay_table *t, const struct session_peer 
 	p = xcalloc(1, sizeof *p);
 	table_copy(&session_peer_table, &p->s, s);
 	HASH_ADD_KEYPTR(hh, t->peers, p->s.task, strlen(p->s.task), p);
+	p->holder.front = balancer_add(t->net->balancer, &p->s);
+	if (t->net == mesh_network(t->net->nets))
+		mesh_entry_changed(t->net->nets, &p->s, true);
 	peer_name(t, p);
 	LIST_EACH (old, &before)
 		if (!is_in(&after, old))
@@ -161,7 +196,7 @@ static struct peer *peer_put(struct overlay_table *t, const struct session_peer 
 
 static void peer_gone(const struct peer *p, struct overlay_delta *d)
 {
-	LIST_EACH (ip, &p->holder.ips)
+	LIST_EACH (ip, p->s.front && p->holder.front ? &p->holder.front->ips : &p->holder.ips)
 		*LIST_ADD(&d->gone) = *ip;
 }
 
@@ -259,12 +294,15 @@ static int whole_lay(struct overlay_table *t, const struct session_peers *m,
 	/* Until the last part has come, the old peers stay as well. */
 	if (HASH_COUNT(t->peers) + m->peers.n > 2 * LIMIT_NET_PEERS)
 		return stale(t, "it has too many tasks");
+	t->wholes += !t->coming || t->coming != m->version;
+	t->coming = m->more ? m->version : 0;
+	t->sure = !m->more;
 	LIST_EACH (s, &m->peers)
-		peer_put(t, s, d)->whole = m->version;
+		peer_put(t, s, d)->whole = t->wholes;
 	if (m->more)
 		return 0;
 	HASH_ITER (hh, t->peers, p, next)
-		if (p->whole != m->version) {
+		if (p->whole != t->wholes) {
 			peer_gone(p, d);
 			table_peer_free(t, p);
 		}
@@ -289,6 +327,7 @@ static int change_lay(struct overlay_table *t, const struct session_peers *m,
 	LIST_EACH (s, &m->peers)
 		(void)peer_put(t, s, d);
 	t->version = m->version;
+	t->sure = true;
 	delta_settle(d);
 	return 0;
 }
@@ -312,6 +351,17 @@ void overlay_table_applied(struct overlay_table *t, uint64_t version, bool ok)
 		t->applied = version;
 	if (t->net->nets->applied)
 		t->net->nets->applied(t->net->nets->applied_arg, t->net->pub.id);
+}
+
+bool overlay_table_is_sure(const struct overlay_table *t)
+{
+	return t->sure;
+}
+
+void overlay_table_doubt(struct overlay_table *t)
+{
+	(void)stale(t, "the last daemon did not store its last changes");
+	t->sure = false;
 }
 
 uint64_t overlay_table_version(const struct overlay_table *t)

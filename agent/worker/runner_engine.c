@@ -378,21 +378,13 @@ static const struct runner_ops ops = {
 	.list = run_list,
 };
 
-static bool is_change(const char *action)
-{
-	static const char health[] = "health_status";
-
-	return strcmp(action, "die") == 0 || strcmp(action, "start") == 0 ||
-	       strncmp(action, health, sizeof health - 1) == 0;
-}
-
 static void runner_on_event(void *arg, const struct engine_event *ev)
 {
 	struct runner_engine *r = arg;
 	struct runner_state state;
 	struct container *c;
 
-	if (!r->changed || strcmp(ev->type, "container") != 0 || !is_change(ev->action) ||
+	if (!r->changed || !engine_event_is_state(ev) ||
 	    engine_container_find(r->engine, ev->id, &c, NULL) < 0 || !c->task)
 		return;
 	state = state_of(r, c);

@@ -355,6 +355,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	int rc;
 
 	swarm_follow_start(s);
+	engine_overlay_self(s->config.engine, s->state.node);
 	engine_overlay_node(s->config.engine, s->state.data_addr,
 			    (uint16_t)(s->state.data_port ? s->state.data_port : DATA_PORT));
 	runner_start(s);

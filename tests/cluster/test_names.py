@@ -8,6 +8,7 @@ import re
 import sys
 
 import pytest
+from trafficlib import vip
 from waiting import wait_for
 
 
@@ -63,16 +64,17 @@ def test_host_names(swarm):
 def test_an_alias_has_tasks(swarm):
     tasks = service(swarm, "long", {"inner": ["short"]})
     both = {address(t) for t in tasks}
-    for name in ("short", "tasks.short", "long", "tasks.long"):
-        wait_told(swarm, tasks[0], name, both)
+    for name in ("short", "long"):
+        wait_told(swarm, tasks[0], name, {vip(swarm, "long")})
+        wait_told(swarm, tasks[0], f"tasks.{name}", both)
 
 
 def test_the_first_network_that_has_a_name_answers(swarm):
     """Two stacks, each with a "web" of its own, share a network with a proxy."""
     own = service(swarm, "a-web", {"inner": ["web"], "shared": ["web"]})
     others = service(swarm, "b-web", {"shared": ["web"]})
-    wait_told(swarm, others[0], "web", {address(t) for t in others} | {address(t, 1) for t in own})
-    wait_told(swarm, own[0], "web", {address(t) for t in own})
+    wait_told(swarm, others[0], "web", {vip(swarm, "b-web"), vip(swarm, "a-web", 1)})
+    wait_told(swarm, own[0], "web", {vip(swarm, "a-web")})
 
 
 def test_named_ports_have_srv_records(swarm):

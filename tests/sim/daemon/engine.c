@@ -28,6 +28,10 @@ void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_
 {
 }
 
+void engine_overlay_self(struct engine *e, const char *node)
+{
+}
+
 void engine_overlay_set(struct engine *e, const struct network *n)
 {
 }

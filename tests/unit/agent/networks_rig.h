@@ -63,6 +63,23 @@ void engine_container_follow(struct engine *e, struct container *c)
 	network_container_follow(e, c, rig_followed, NULL);
 }
 
+struct container *engine_container_of_task(struct engine *e, const char *task)
+{
+	for (size_t i = 0; i < e->n_containers; i++)
+		if (strcmp(str_or_empty(e->containers[i]->task), task) == 0)
+			return e->containers[i];
+	return NULL;
+}
+
+/* Its containers neither start nor end. */
+void engine_watch_add(struct engine *e, struct engine_watch *w)
+{
+}
+
+void engine_watch_remove(struct engine *e, struct engine_watch *w)
+{
+}
+
 /* One answer that is waited for. */
 struct answer {
 	bool done;
