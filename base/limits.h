@@ -150,6 +150,11 @@
 #define LIMIT_NETWORK_NAME 128          /* characters of the name of a network of one host */
 #define LIMIT_CONTAINER_LINKS 64        /* links of a container in one network */
 #define LIMIT_LINK_PORTS 32             /* ports of a linked container that variables tell of */
+#define LIMIT_NODE_LEASES 512           /* endpoints of a node's single containers in overlays */
+#define LIMIT_LEASE_ALIASES 1024        /* bytes of the aliases of one of them */
+#define LIMIT_LEASE_WISH 2048           /* bytes of all that a node asks for one of them */
+#define LIMIT_LEASE_TAKE_MS 15000       /* a container waits for the managers' addresses */
+#define LIMIT_LEASE_RETURN_MS 2000      /* and for them to take these back */
 #define LIMIT_NETWORKS 4096             /* networks of one host */
 #define LIMIT_PORT_USER_STEPS 200000    /* sockets and descriptors read to name who has a port */
 #define LIMIT_BRIDGE_TRUSTED 8          /* interfaces of the host that one bridge trusts */

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "model/cluster.h"
+#include "model/lease.h"
 #include "model/network.h"
 #include "model/node.h"
 #include "model/secret.h"
@@ -40,6 +41,7 @@ static const struct kind {
 	[KIND_SECRET] = {"secret", &secret_table},
 	[KIND_CONFIG] = {"config", &config_table},
 	[KIND_REMOVED_NODE] = {"removed node", &removed_node_table},
+	[KIND_LEASE] = {"lease", &lease_table},
 };
 
 const struct table *object_table(enum object_kind kind)

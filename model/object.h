@@ -19,6 +19,7 @@ enum object_kind {
 	KIND_SECRET = 7,
 	KIND_CONFIG = 8,
 	KIND_REMOVED_NODE = 9, /* only where the cluster's feature level has it */
+	KIND_LEASE = 10,
 	KIND_MAX, /* kinds from here to KIND_LIMIT are of later versions, and kept as they came */
 	KIND_LIMIT = 64
 };

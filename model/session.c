@@ -39,6 +39,7 @@ static const struct field session_welcome_fields[] = {
 	FIELD_OBJ(T, 4, spec, NULL, 0, node_spec),
 	FIELD_U64(T, 25, raft_id, NULL, 0),
 	FIELD_OBJ(T, 40, generation, NULL, 0, generation),
+	FIELD_BOOL(T, 45, leases, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_welcome, session_welcome_fields, TABLE_REST(session_welcome));

@@ -16,6 +16,8 @@
  *                                 <-    STATUS_TAKEN n, once committed
  *                                 <-    MEASURE, of tasks whose service is scaled by it
  *   MEASURED                      ->    every so often
+ *   LEASES                        ->    (what its single containers want in overlays)
+ *                                 <-    LEASES, whenever they change
  *   CERT_REQUEST                  ->    (its certificate grows old, or its role is another now)
  *                                 <-    CERT
  *   LEAVE                         ->    (it leaves the swarm; none of its tasks is left)
@@ -25,6 +27,7 @@
 
 #include "model/data.h"
 #include "model/generation.h"
+#include "model/lease.h"
 #include "model/network.h"
 #include "model/node.h"
 #include "model/share.h"
@@ -55,6 +58,7 @@ enum session_frame {
 	SESSION_SECRET = 10,   /* one secret or config of a task that is assigned */
 	SESSION_MEASURE = 11,  /* a session_measure: what to measure from now on */
 	SESSION_MEASURED = 12, /* from the agent, a session_measured */
+	SESSION_LEASES = 35,   /* lease_wishes of the agent, a lease_list to it (model/lease.h) */
 	SESSION_SHARE = 27, /* a share_report of the agent, a share_order to it (model/share.h) */
 };
 
@@ -97,6 +101,7 @@ struct session_welcome {
 	uint64_t raft_id;
 	struct node_spec spec;        /* labels, availability and role as the managers have them */
 	struct generation generation; /* of the swarm; an agent that knows a newer one refuses */
+	bool leases;                  /* this manager knows SESSION_LEASES */
 	struct table_rest *rest;
 };
 extern const struct table session_welcome_table;

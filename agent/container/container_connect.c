@@ -3,8 +3,11 @@
  * disconnection before it begins: so a daemon that dies in between leaves an endpoint too many,
  * which the next one removes.
  */
+#include <string.h>
+
 #include "agent/container/container_op.h"
 #include "agent/engine/engine_connect.h"
+#include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_parts.h"
 #include "agent/network/network.h"
 #include "base/log.h"
@@ -134,4 +137,21 @@ void engine_container_follow(struct engine *e, struct container *c)
 {
 	if (!e->closing)
 		op_queue(c->live, &rewire_new(rewire_again, NULL)->op, NULL, NULL);
+}
+
+void engine_leases_end(struct engine *e)
+{
+	size_t n;
+	auto_free struct container **all = engine_containers(e, &n);
+	const struct engine_network *net;
+
+	for (size_t i = 0; i < n; i++) {
+		if (all[i]->task || all[i]->status != CONTAINER_RUNNING)
+			continue;
+		LIST_EACH (s, &all[i]->networks.endpoints)
+			if (engine_network_find(e, str_or_empty(s->value.network), &net, NULL) ==
+				    0 &&
+			    strcmp(net->driver, "overlay") == 0)
+				engine_network_disconnect(e, all[i], net->id, NULL, NULL);
+	}
 }

@@ -1,6 +1,6 @@
 /*
- * Connecting containers to networks and disconnecting them, whether they run or not. A part of the
- * engine's face (engine.h), for the API.
+ * Connecting containers to networks and disconnecting them, whether they run or not, and who else
+ * is there. A part of the engine's face (engine.h), for the API.
  */
 #pragma once
 
@@ -12,3 +12,8 @@ void engine_network_connect(struct engine *e, struct container *c, const char *n
 /* Also from a network that does not exist any more. */
 void engine_network_disconnect(struct engine *e, struct container *c, const char *network,
 			       engine_done done, void *arg);
+
+/* The entries of this node's table of an overlay, lent until the next turn. Free the array. */
+const struct session_peer **engine_overlay_entries(struct engine *e, const char *id, size_t *ret_n);
+/* The ports that a service publishes through the mesh, lent as well; NULL: none. */
+const struct session_front *engine_mesh_front(struct engine *e, const char *service);

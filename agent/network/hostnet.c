@@ -121,11 +121,6 @@ static bool hostnet_is_shown(const struct engine_network_live *net)
 	return net->state != NETWORK_MAKING;
 }
 
-/* In a swarm, the user may have meant one of the swarm's networks. */
-#define SERVICES_ALONE                                                                           \
-	" on this host: if it is one of the swarm, run this as a service, as single containers " \
-	"cannot attach to those yet"
-
 int hostnet_resolve(const struct networks *nets, const char *ref, struct engine_network_live **ret,
 		    struct err *e)
 {
@@ -147,8 +142,7 @@ int hostnet_resolve(const struct networks *nets, const char *ref, struct engine_
 		found = net;
 	}
 	if (!found)
-		return err_set(e, -ENOENT, "network %s not found%s", ref,
-			       nets->data_ip.family ? SERVICES_ALONE : "");
+		return err_set(e, -ENOENT, "network %s not found", ref);
 	*ret = found;
 	return 0;
 }

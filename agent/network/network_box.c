@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/network/network_follow.h"
+#include "agent/network/network_leases.h"
 #include "base/log.h"
 #include "model/endpoint_options.h"
 
@@ -151,17 +152,33 @@ static int overlay_take(struct net_ep *ep, int at, const struct endpoint_setting
 	return 0;
 }
 
+/* The same for a single container, whose lease names the endpoint as well. */
+static int ep_lease_take(struct net_ep *ep, const struct container *c, struct err *e)
+{
+	const struct lease_wish *granted = lease_granted(ep->box->nets, c->id, ep->net->pub.id);
+	struct net_ip ip;
+
+	if (!granted)
+		return err_set(e, -EAGAIN, "container %s has no address in network %s yet", c->name,
+			       ep->net->pub.name);
+	(void)snprintf(ep->id, sizeof ep->id, "%s", granted->endpoint);
+	STRS_EACH (text, &granted->addresses)
+		if (net_ip_parse(text, &ip) == 0)
+			ep->ip[FAMILY_AT(ip.family)] = with_length(&ip, ep->net);
+	return 0;
+}
+
 static int ep_address(struct net_ep *ep, const struct container *c,
 		      const struct endpoint_settings *s, struct err *e)
 {
-	int rc = 0;
+	int rc = hostnet_is(ep->net, "overlay") && !c->task ? ep_lease_take(ep, c, e) : 0;
 
 	for (int at = 0; rc == 0 && at < 2; at++) {
 		if (at == 1 && ep->hidden && !network_gateway_offer_ip6(ep))
 			break;
 		if (ep->net->pools[at])
 			rc = pool_take(ep, at, c, s, e);
-		else if (hostnet_is(ep->net, "overlay"))
+		else if (hostnet_is(ep->net, "overlay") && c->task)
 			rc = overlay_take(ep, at, s, e);
 	}
 	if (rc == 0 && str_is_set(s->mac_address) && net_mac_parse(s->mac_address, &ep->mac) < 0)

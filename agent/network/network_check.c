@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "agent/network/network_leases.h"
 #include "agent/network/network_links.h"
 #include "agent/network/network_shared.h"
 #include "model/endpoint_options.h"
@@ -187,13 +188,10 @@ static int networks_check(struct networks *nets, struct container *c, struct err
 		int rc;
 
 		net = hostnet_find(nets, str_or_empty(s->network));
-		if (!net || (c->task && hostnet_is(net, "overlay")))
+		if (net && hostnet_is(net, "overlay") && !c->task && !net->pub.spec.attachable)
+			return lease_not_attachable(net->pub.name, e);
+		if (!net || hostnet_is(net, "overlay")) /* the managers judge the rest */
 			continue;
-		if (hostnet_is(net, "overlay"))
-			return err_set(e, -ENOSYS,
-				       "attaching a single container to the overlay network %s is "
-				       "not supported; make a service",
-				       net->pub.name);
 		if (w->endpoints.n > 1 && (hostnet_is(net, "host") || hostnet_is(net, "null")))
 			return err_set(e, -EINVAL,
 				       "container cannot be connected to other networks beside "
@@ -261,8 +259,12 @@ int network_container_find(struct networks *nets, struct container *c, struct er
 	bool known = true;
 	int rc;
 
-	LIST_EACH (s, &c->networks.endpoints)
-		known = known && str_is_set(s->value.network);
+	LIST_EACH (s, &c->networks.endpoints) {
+		const char *id = str_or_empty(s->value.network);
+		const struct engine_network_live *net = hostnet_find(nets, id);
+
+		known = known && *id && (!net || strcmp(net->pub.name, s->key) == 0);
+	}
 	if (known)
 		return 0;
 	table_copy(&networking_config_table, &asked, &c->networks);
@@ -354,7 +356,7 @@ int network_container_add(struct engine *e, struct container *c, const char *ref
 
 	if (rc < 0 || settings_form_check(&s, err) < 0)
 		return err->code;
-	if (!net)
+	if (!net && !leases_possible(nets))
 		return err_set(err, -ENOENT, "network %.128s not found", ref);
 	if (network_place(c, ref, net) < c->networks.endpoints.n)
 		return err_set(err, -EPERM, "endpoint with name %s already exists in network %s",

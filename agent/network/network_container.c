@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent/network/network_follow.h"
+#include "agent/network/network_leases.h"
 #include "base/log.h"
 #include "model/endpoint_options.h"
 #include "net/proxy.h"
@@ -107,6 +108,14 @@ static void prepare_begin(struct prepare *p)
 		prepare_go(p);
 }
 
+static void prepare_leased(void *arg, int status, const struct err *e)
+{
+	if (status == 0)
+		prepare_begin(arg);
+	else
+		prepare_gateway(arg, status, e);
+}
+
 static void prepare_start(struct networks *nets, struct container *c, bool writes, engine_done done,
 			  void *arg)
 {
@@ -117,7 +126,8 @@ static void prepare_start(struct networks *nets, struct container *c, bool write
 	p->c = c;
 	p->done = done;
 	p->arg = arg;
-	prepare_begin(p);
+	if (leases_take(nets, c, prepare_leased, p))
+		prepare_begin(p);
 }
 
 void network_container_prepare(struct engine *e, struct container *c, engine_done done, void *arg)
@@ -605,8 +615,14 @@ void box_abandon(struct net_box *box)
 
 void network_container_release(struct engine *e, struct container *c, engine_done done, void *arg)
 {
+	struct networks *nets = engine_networks_of(e);
+	bool leased = leases_return(nets, c, true);
+
 	network_container_idle(e, c);
-	network_reply(engine_networks_of(e), done, arg, 0, NULL);
+	if (leased) /* its network may be removed next, or its address asked for */
+		leases_await(nets, done, arg);
+	else
+		network_reply(nets, done, arg, 0, NULL);
 }
 
 void network_container_idle(struct engine *e, struct container *c)
@@ -615,6 +631,7 @@ void network_container_idle(struct engine *e, struct container *c)
 
 	if (box && !box->leaving)
 		box_abandon(box);
+	(void)leases_return(engine_networks_of(e), c, true);
 	box_show(NULL, c);
 }
 
@@ -622,6 +639,7 @@ void network_container_renamed(struct engine *e, struct container *c)
 {
 	struct net_box *box = box_find(engine_networks_of(e), c->id);
 
+	leases_renamed(engine_networks_of(e), c);
 	for (size_t i = 0; box && i < box->eps.n; i++) {
 		if (!box->eps.v[i]->named)
 			continue;

@@ -6,6 +6,8 @@
  */
 #include "agent/network/network_follow.h"
 
+#include "agent/network/mesh.h"
+#include "agent/network/network_leases.h"
 #include "agent/network/network_links.h"
 #include "base/log.h"
 
@@ -47,6 +49,10 @@ static void follow_end(void *arg, int status, const struct err *e)
 	struct follow *f = arg;
 
 	follow_note(f, status, e);
+	if (leases_return(f->nets, f->c, false)) {
+		leases_await(f->nets, follow_end, f);
+		return;
+	}
 	f->done(f->arg, f->err.code, f->err.code ? &f->err : NULL);
 	free(f->gone.v);
 	free(f);
@@ -77,6 +83,8 @@ static void follow_connected(void *arg, int status, const struct err *e)
 	struct follow *f = arg;
 
 	follow_note(f, status, e);
+	if (f->moved)
+		mesh_box_changed(f->box);
 	box_links_set(f->box, f->c);
 	if (!f->changed && !f->gone.n) {
 		follow_end(f, 0, NULL);
@@ -136,8 +144,8 @@ void network_container_connect(struct engine *e, struct container *c, int netns_
 	f->box->netns = netns_fd;
 	f->udp = dns_udp_fd;
 	f->tcp = dns_tcp_fd;
-	f->changed = f->box->eps.n != had;
-	if (rc == -EAGAIN) /* the last daemon did not get as far as the gateway bridge */
+	f->changed = rc < 0 || f->box->eps.n != had;
+	if (rc < 0) /* the last daemon did not get as far as a lease, or the gateway bridge */
 		box_prepare(f->nets, c, follow_reserved, f);
 	else
 		follow_reserved(f, rc, &err);

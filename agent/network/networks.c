@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/network/mesh.h"
+#include "agent/network/network_leases.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -27,6 +28,7 @@ static void networks_free(struct networks *nets)
 	HASH_ITER (hh, nets->nets, net, next_net)
 		hostnet_drop(net);
 	mesh_free(nets);
+	leases_free(nets);
 	db_close(nets->db);
 	if (nets->host.netns_fd >= 0)
 		close(nets->host.netns_fd);
@@ -348,6 +350,8 @@ int networks_open(struct engine *e, struct err *err)
 		networks_free(nets);
 		return rc;
 	}
+	timer_open(nets, &nets->lease_timer);
+	leases_open(nets);
 	timer_open(nets, &nets->keep);
 	timer_open(nets, &nets->tick);
 	timer_open(nets, &nets->settle);
@@ -389,6 +393,7 @@ void networks_idle(struct networks *nets)
 	if (!nets->closing || nets->busy || uv_is_closing((uv_handle_t *)&nets->settle))
 		return;
 	uv_close((uv_handle_t *)&nets->tick, networks_on_handle_closed);
+	uv_close((uv_handle_t *)&nets->lease_timer, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->keep, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->settle, networks_on_handle_closed);
 	network_rules_close(nets, networks_on_handle_closed);

@@ -228,6 +228,8 @@ struct networks {
 	struct prepare *
 		waiters; /* containers that wait until one of these is gone, or for its addresses */
 	struct network_waiter *gateway_waiters;
+	struct leases *leases; /* network_leases.c's own, as is the timer */
+	uv_timer_t lease_timer;
 	struct rules_keep rules;
 	struct network_warnings warnings;
 	struct net_op *first_op; /* runs alone or waits to do so, or NULL */

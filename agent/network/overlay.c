@@ -150,7 +150,8 @@ static void lower_end(struct net_op *op)
 	net->up_err = (struct err){0};
 	if (op->job.status < 0)
 		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));
-	if (net->state == NETWORK_REMOVING) { /* unless the managers have named it again */
+	if (net->state == NETWORK_REMOVING &&
+	    !net->dropped) { /* unless the managers have named it again */
 		overlay_keep_drop(net);
 		network_store_delete(net);
 		hostnet_drop(net);
@@ -169,6 +170,7 @@ void overlay_settle(struct engine_network_live *net)
 		  "name it",
 		  net->pub.name);
 	net->state = NETWORK_REMOVING;
+	net->up = false; /* whoever needs it from now on makes it again, after this */
 	l = xcalloc(1, sizeof *l);
 	(void)snprintf(l->id, sizeof l->id, "%s", net->pub.id);
 	l->op.alone = true;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/engine/engine_connect.h"
 #include "agent/network/balancer.h"
 #include "agent/network/mesh.h"
 #include "base/crypt/crypto.h"
@@ -104,7 +105,7 @@ static void peer_name(struct overlay_table *t, struct peer *p)
 		name_holder_name(h, slot);
 		h->ptr = xasprintf("%s.%s", slot, t->net->pub.name);
 		dot = strrchr(slot, '.');
-		if (dot && strchr(slot, '.') != dot) {
+		if (dot && str_is_set(p->s.service) && strchr(slot, '.') != dot) {
 			*dot = '\0';
 			name_holder_name(h, slot);
 		}
@@ -236,6 +237,25 @@ bool overlay_table_peers(const struct overlay_table *t, struct net_peers *ret)
 	for (const struct peer *p = t->peers; p; p = p->hh.next)
 		peer_places(t, &p->s, ret);
 	return t->version != 0;
+}
+
+const struct session_peer **engine_overlay_entries(struct engine *e, const char *id, size_t *ret_n)
+{
+	const struct engine_network_live *net = hostnet_find(engine_networks_of(e), id);
+	const struct peer *p = net && net->table ? net->table->peers : NULL;
+	const struct session_peer **v = xcalloc(HASH_COUNT(p) + 1, sizeof(struct session_peer *));
+
+	for (*ret_n = 0; p; p = p->hh.next)
+		v[(*ret_n)++] = &p->s;
+	return v;
+}
+
+const struct session_front *engine_mesh_front(struct engine *e, const char *service)
+{
+	const struct engine_network_live *net = mesh_network(engine_networks_of(e));
+	const struct peer *p = table_peer_find(net->table, service);
+
+	return p ? p->s.front : NULL;
 }
 
 /* The digest */

@@ -331,6 +331,16 @@ static void session_data_read(struct session_client *c, const struct frame_view 
 	table_done(&data_request_table, &r);
 }
 
+static void lease_list_read(struct session_client *c, const struct frame_view *f)
+{
+	struct lease_list l = {0};
+
+	if (!c->config.ops->leases || !frame_read(c, f, &lease_list_table, &l))
+		return;
+	c->config.ops->leases(c->config.arg, &l);
+	table_done(&lease_list_table, &l);
+}
+
 static void order_read(struct session_client *c, const struct frame_view *f)
 {
 	struct share_order o = {0};
@@ -406,6 +416,9 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 		break;
 	case SESSION_MEASURE:
 		measure_read(c, f);
+		break;
+	case SESSION_LEASES:
+		lease_list_read(c, f);
 		break;
 	case SESSION_SHARE:
 		order_read(c, f);
@@ -580,6 +593,12 @@ void session_client_measured(struct session_client *c, const struct session_meas
 {
 	if (c->open && !c->closing)
 		session_message_send(c, SESSION_MEASURED, &session_measured_table, m);
+}
+
+void session_client_leases(struct session_client *c, const struct lease_wishes *w)
+{
+	if (c->open && !c->closing)
+		session_message_send(c, SESSION_LEASES, &lease_wishes_table, w);
 }
 
 int session_client_share(struct session_client *c, const struct share_report *r)

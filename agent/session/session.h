@@ -44,6 +44,8 @@ struct session_client_ops {
 	void (*data)(void *arg, const struct data_request *r);
 	/* The leader's word about an image (model/share.h). May be NULL. */
 	void (*share)(void *arg, const struct share_order *o);
+	/* All leases of this node (model/lease.h). May be NULL. */
+	void (*leases)(void *arg, const struct lease_list *l);
 	/* A manager refused this node, or could not be reached: for the log. */
 	void (*refused)(void *arg, const struct err *why);
 };
@@ -74,6 +76,8 @@ void session_client_certify(struct session_client *c, const struct session_cert_
 void session_client_leave(struct session_client *c, void (*left)(void *arg), void *arg);
 /* What was measured. Without a session it is dropped, since the next report comes soon. */
 void session_client_measured(struct session_client *c, const struct session_measured *m);
+/* Dropped without a session. If no answer comes, the caller asks again. */
+void session_client_leases(struct session_client *c, const struct lease_wishes *w);
 /* Dropped without a session, as well. -ENOTSUP: its manager is too old to share images. */
 int session_client_share(struct session_client *c, const struct share_report *r);
 /* The kernel has this version of a table. 0: the table is lost, and is asked for again. */

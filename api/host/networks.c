@@ -135,7 +135,7 @@ static void networks_list_reply(struct api_req *r)
 			continue;
 		if (json.len > 1)
 			(void)buf_addc(&json, ',');
-		network_render(NULL, &n, &json);
+		network_render(NULL, &n, false, &json);
 	}
 	networks_walk_done(&w);
 	filters_done(&f);
@@ -170,7 +170,7 @@ static void networks_inspect_reply(struct api_req *r)
 		api_reply_error(r, &r->err);
 		return;
 	}
-	network_render(swarm->engine, &n, &json);
+	network_render(swarm->engine, &n, query_bool(r->query, "verbose", false), &json);
 	api_reply_json(r, 200, &json);
 }
 

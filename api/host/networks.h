@@ -34,6 +34,6 @@ void networks_walk_done(struct networks_walk *w);
 /* Whether a container of this host has an endpoint in it. */
 bool network_in_use(struct engine *e, const char *id);
 /* Appends its JSON, with its containers when there is an engine to ask (not in lists). */
-void network_render(struct engine *e, const struct network_ref *n, struct buf *ret);
+void network_render(struct engine *e, const struct network_ref *n, bool verbose, struct buf *ret);
 /* A network of the cluster, as the store has it. */
 void api_network_write(const struct network *n, struct buf *ret);

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "api/host/networks_overlay.h"
 #include "base/limits.h"
 #include "base/mem.h"
 
@@ -125,7 +126,7 @@ static const struct field ipam_view_fields[] = {
 #undef T
 static TABLE_DEFINE(ipam_view, ipam_view_fields);
 
-/* Lent, but for the containers. */
+/* Lent, but for the containers and `overlay`. */
 struct network_view {
 	struct network_ref n;
 	struct network_spec spec;
@@ -133,6 +134,7 @@ struct network_view {
 	struct ipam_view ipam;
 	struct config_from from;
 	MAP_OF(struct member_view) containers;
+	struct overlay_view overlay;
 };
 #define T struct network_view
 static const struct field network_view_fields[] = {
@@ -152,6 +154,7 @@ static const struct field network_view_fields[] = {
 	FIELD_MAP(T, 0, containers, "Containers", 0, member_view),
 	FIELD_STRMAP(T, 0, spec.options, "Options", 0),
 	FIELD_STRMAP(T, 0, spec.labels, "Labels", 0),
+	OVERLAY_VIEW_FIELDS(T, overlay.peers, overlay.services),
 };
 #undef T
 static TABLE_DEFINE(network_view, network_view_fields);
@@ -181,7 +184,7 @@ static void members_fill(struct engine *e, const char *id, struct network_view *
 	}
 }
 
-void network_render(struct engine *e, const struct network_ref *n, struct buf *ret)
+void network_render(struct engine *e, const struct network_ref *n, bool verbose, struct buf *ret)
 {
 	struct network_view view = {.n = *n, .spec = *n->spec};
 
@@ -190,14 +193,17 @@ void network_render(struct engine *e, const struct network_ref *n, struct buf *r
 		n->ipam->driver && *n->ipam->driver ? n->ipam->driver : (char *)"default";
 	view.ipam.options = n->ipam->options;
 	memcpy(&view.ipam.config, &n->ipam->config, sizeof view.ipam.config);
-	if (e)
+	if (e) {
 		members_fill(e, n->id, &view);
+		overlay_view_fill(e, n->id, verbose, &view.overlay);
+	}
 	(void)json_write(&network_view_table, &view, ret);
 	LIST_EACH (c, &view.containers) {
 		free(c->key);
 		table_done(&member_view_table, &c->value);
 	}
 	free(view.containers.v);
+	table_done(&overlay_view_table, &view.overlay);
 }
 
 void api_network_write(const struct network *n, struct buf *ret)
@@ -205,5 +211,5 @@ void api_network_write(const struct network *n, struct buf *ret)
 	struct network_ref ref;
 
 	ref_of_store(n, &ref);
-	network_render(NULL, &ref, ret);
+	network_render(NULL, &ref, false, ret);
 }

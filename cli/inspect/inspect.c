@@ -28,7 +28,8 @@ static const struct kind kinds[] = {
 	{"config", "/configs/%"},
 };
 
-static int inspect_get(struct cli *c, const struct kind *k, const char *name, bool size,
+/* `more`: a container's sizes, a network's services. */
+static int inspect_get(struct cli *c, const struct kind *k, const char *name, bool more,
 		       json_t **ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;
@@ -37,15 +38,17 @@ static int inspect_get(struct cli *c, const struct kind *k, const char *name, bo
 		return e->code;
 	if (!path.len)
 		path_add(&path, k->pattern, name);
-	if (size && strcmp(k->name, "container") == 0)
+	if (more && strcmp(k->name, "container") == 0)
 		path_query(&path, "size", "1");
+	if (more && strcmp(k->name, "network") == 0)
+		path_query(&path, "verbose", "true");
 	if (strcmp(k->name, "service") == 0)
 		path_query(&path, "insertDefaults", "true");
 	return call_json(c, buf_text(&path), 0, ret, e);
 }
 
 /* The first kind that knows the name; a node outside a swarm refuses, which says nothing. */
-static int inspect_find(struct cli *c, const char *type, const char *name, bool size, json_t **ret,
+static int inspect_find(struct cli *c, const char *type, const char *name, bool more, json_t **ret,
 			struct err *e)
 {
 	struct err last = ERR_INIT;
@@ -53,7 +56,7 @@ static int inspect_find(struct cli *c, const char *type, const char *name, bool 
 	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
 		if (type && strcmp(kinds[i].name, type) != 0)
 			continue;
-		if (inspect_get(c, &kinds[i], name, size, ret, &last) == 0)
+		if (inspect_get(c, &kinds[i], name, more, ret, &last) == 0)
 			return 0;
 		if (type)
 			return err_set(e, last.code, "%s", last.msg);
@@ -88,7 +91,7 @@ static int inspect_print(struct cli *c, const json_t *found, const char *format)
 	return 0;
 }
 
-static int inspect_sized(struct cli *c, const struct flags *f, const char *type, bool size)
+static int inspect_with(struct cli *c, const struct flags *f, const char *type, bool more)
 {
 	json_t *found = json_array();
 	int status = 0;
@@ -97,7 +100,7 @@ static int inspect_sized(struct cli *c, const struct flags *f, const char *type,
 		struct err e = ERR_INIT;
 		json_t *v = NULL;
 
-		if (inspect_find(c, type, f->args[i], size, &v, &e) < 0)
+		if (inspect_find(c, type, f->args[i], more, &v, &e) < 0)
 			status = cli_fail(c, &e);
 		else
 			json_array_append_new(found, v);
@@ -109,7 +112,7 @@ static int inspect_sized(struct cli *c, const struct flags *f, const char *type,
 
 static int inspect(struct cli *c, const struct flags *f, const char *type)
 {
-	return inspect_sized(c, f, type, false);
+	return inspect_with(c, f, type, false);
 }
 
 /* --pretty */
@@ -249,12 +252,12 @@ int cli_inspect(struct cli *c, const struct flags *f)
 
 	if (type_check(flag_text(f, "type"), &e) < 0)
 		return cli_fail(c, &e);
-	return inspect_sized(c, f, flag_text(f, "type"), flag_true(f, "size"));
+	return inspect_with(c, f, flag_text(f, "type"), flag_true(f, "size"));
 }
 
 int cli_container_inspect(struct cli *c, const struct flags *f)
 {
-	return inspect_sized(c, f, "container", flag_true(f, "size"));
+	return inspect_with(c, f, "container", flag_true(f, "size"));
 }
 
 int cli_image_inspect(struct cli *c, const struct flags *f)
@@ -284,7 +287,7 @@ int cli_config_inspect(struct cli *c, const struct flags *f)
 
 int cli_network_inspect(struct cli *c, const struct flags *f)
 {
-	return inspect(c, f, "network");
+	return inspect_with(c, f, "network", flag_true(f, "verbose"));
 }
 
 int cli_volume_inspect(struct cli *c, const struct flags *f)

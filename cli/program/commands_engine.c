@@ -29,8 +29,7 @@ static const struct flag network_disconnect_flags[] = {
 };
 static const struct flag network_inspect_flags[] = {
 	FORMAT_F,
-	{"verbose", 'v', FLAG_ABSENT,
-	 "see 'shoal service ps' for a network's tasks on other nodes"},
+	{"verbose", 'v', FLAG_BOOL, "Show the services and tasks of an overlay as well"},
 };
 static const struct flag inspect_flags[] = {
 	FORMAT_F, SIZE, {"type", 0, FLAG_STRING, "Only inspect objects of the given type"}};

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/engine/engine_lease.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -303,6 +304,7 @@ void swarm_stop(struct swarm *s, void (*next)(struct swarm *s))
 	world_timer_stop(&s->world, &s->room);
 	swarm_follow_stop(s);
 	swarm_call_stop(s);
+	engine_leases_attach(s->config.engine, NULL, NULL);
 	engine_share_detach(s->config.engine);
 	engine_overlay_watch(s->config.engine, NULL, NULL);
 	if (s->session)

@@ -5,6 +5,7 @@
 #include <sys/sysinfo.h>
 #include <sys/utsname.h>
 
+#include "agent/engine/engine_lease.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "main/swarm/swarm_impl.h"
@@ -115,6 +116,7 @@ static void agent_on_connected(void *arg, bool connected)
 		s->lonely_ms = 0;
 	swarm_call_connected(s, connected);
 	worker_connected(s->worker, connected);
+	engine_leases_session(s->config.engine, LEASE_SESSION_NONE); /* until the welcome */
 	if (!connected) /* a new session says it anew */
 		measurer_set(s->measurer, &(struct session_measure){0});
 	if (!connected)
@@ -164,6 +166,8 @@ static void on_welcome(void *arg, const struct session_welcome *w)
 	}
 	if (w->managers.n && !managers_same(s, w))
 		managers_keep(s, w);
+	engine_leases_session(s->config.engine,
+			      w->leases ? LEASE_SESSION_OPEN : LEASE_SESSION_TOO_OLD);
 	swarm_role_wanted(s, w->spec.role, w->raft_id);
 }
 
@@ -220,6 +224,16 @@ static void on_measured(void *arg, const struct session_measured *m)
 
 	if (s->session)
 		session_client_measured(s->session, m);
+}
+
+static void on_leases(void *arg, const struct lease_list *l)
+{
+	engine_leases_told(((struct swarm *)arg)->config.engine, l);
+}
+
+static void on_lease_wishes(void *arg, const struct lease_wishes *w)
+{
+	session_client_leases(((struct swarm *)arg)->session, w);
 }
 
 static void on_share_order(void *arg, const struct share_order *o)
@@ -287,6 +301,7 @@ const struct session_client_ops swarm_session_ops = {
 	.data = on_data,
 	.measure = on_measure,
 	.share = on_share_order,
+	.leases = on_leases,
 	.refused = on_refused,
 };
 
@@ -313,6 +328,7 @@ void swarm_networks_forget(struct swarm *s)
 	size_t n;
 	auto_free const struct engine_network **all = engine_networks(s->config.engine, &n);
 
+	engine_leases_end(s->config.engine);
 	for (size_t i = 0; i < n; i++)
 		engine_overlay_gone(s->config.engine, all[i]->id);
 	engine_overlay_gone(s->config.engine, SESSION_MESH);
@@ -371,6 +387,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	s->refused = ERR_INIT;
 	s->session = session_client_new(&session, s->state.managers.v, s->state.managers.n);
 	engine_overlay_watch(s->config.engine, on_table_applied, s);
+	engine_leases_attach(s->config.engine, on_lease_wishes, s);
 	engine_share_attach(s->config.engine, &share);
 	swarm_call_start(s);
 	return 0;

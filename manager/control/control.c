@@ -44,6 +44,7 @@ static const struct field control_request_fields[] = {
 	FIELD_BYTES(T, 54, held_key, NULL, 0),
 	FIELD_BOOL(T, 55, rests, NULL, 0),
 	FIELD_BOOL(T, 56, auth_before, NULL, 0),
+	FIELD_OBJ(T, 62, wishes, NULL, 0, lease_wishes),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));
@@ -77,6 +78,7 @@ static int (*const builders[CONTROL_OP_MAX])(struct control *c, const struct con
 	[CONTROL_TASKS_ORPHANED] = control_tasks_orphaned,
 	[CONTROL_NODE_LEAVE] = control_node_leave,
 	[CONTROL_NODES_DOUBTED] = control_nodes_doubted,
+	[CONTROL_NODE_LEASES] = control_node_leases,
 	[CONTROL_NODE_LEFT] = control_node_left,
 	[CONTROL_NODE_CERTIFY] = control_node_certify,
 	[CONTROL_SECRET_CREATE] = control_secret_create,

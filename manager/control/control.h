@@ -43,6 +43,7 @@ enum control_op {
 		24, /* `loads`, or with `id` how a service's scaling stands. Changes nothing */
 	CONTROL_NODE_LEFT = 30,    /* an agent has gone on purpose; none of its tasks runs */
 	CONTROL_NODE_CERTIFY = 34, /* a node is about to get a certificate for a new key */
+	CONTROL_NODE_LEASES = 40,  /* all that the single containers of the node `id` want */
 	CONTROL_OP_MAX
 };
 
@@ -78,6 +79,7 @@ struct control_request {
 	uint32_t kind;              /* SECRET_*: KIND_SECRET or KIND_CONFIG */
 	uint64_t check;             /* SERVICE_CREATE, SERVICE_UPDATE, PLAN_CHECK: a plan's index */
 	bool stop;                  /* SERVICE_REBALANCE: the one that goes on */
+	struct lease_wishes wishes; /* NODE_LEASES */
 	LIST_OF(struct task_load) loads; /* TASKS_MEASURED */
 	/*
 	 * NODES_ALIVE, by the manager `id`: hosts that answer it nothing, or nothing for a moment,
@@ -138,6 +140,7 @@ int control_node_certify(struct control *c, const struct control_request *r, str
 int control_node_join(struct control *c, const struct control_request *r, struct err *e);
 int control_network_create(struct control *c, const struct control_request *r, struct err *e);
 int control_network_remove(struct control *c, const struct control_request *r, struct err *e);
+int control_node_leases(struct control *c, const struct control_request *r, struct err *e);
 int control_task_status(struct control *c, const struct control_request *r, struct err *e);
 int control_node_seen(struct control *c, const struct control_request *r, struct err *e);
 int control_nodes_lost(struct control *c, const struct control_request *r, struct err *e);
@@ -148,3 +151,6 @@ int control_secret_create(struct control *c, const struct control_request *r, st
 int control_secret_update(struct control *c, const struct control_request *r, struct err *e);
 int control_secret_remove(struct control *c, const struct control_request *r, struct err *e);
 int control_cluster_update(struct control *c, const struct control_request *r, struct err *e);
+
+/* For builders: -EBUSY while a single container is in the network. */
+int control_leases_none(const struct store *view, const char *network, struct err *e);

@@ -209,11 +209,15 @@ int control_tasks_orphaned(struct control *c, const struct control_request *r, s
 int control_node_left(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct node *n = r->id ? store_node(c->view, r->id) : NULL;
+	const struct object *lease;
+	struct store_walk w;
 
 	if (!n)
 		return err_set(e, -ENOENT, "node %s is not in the swarm", str_or_empty(r->id));
 	if (n->status.state != NODE_DOWN)
 		node_state_set(c, n, NODE_DOWN, NODE_HAS_LEFT);
+	for (store_walk_node_leases(&w, c->view, n->o.id); (lease = store_walk_next(&w));)
+		changes_delete(c->out, lease);
 	node_orphan(c, n->o.id, NODE_HAS_LEFT);
 	return 0;
 }

@@ -42,10 +42,6 @@ static void network_spec_warn(const struct store *view, const struct network_spe
 {
 	auto_buf text = BUF_INIT(4 * ERR_MSG_MAX);
 
-	if (s->attachable)
-		(void)buf_adds(&text,
-			       "single containers cannot attach to an overlay network yet: run "
-			       "what is to be in it as a service");
 	for (size_t i = 0; i < s->options.n; i++)
 		if (strcmp(s->options.v[i].key, "com.docker.network.driver.mtu") != 0)
 			(void)buf_addf(&text, "%sthe option %.100s has no effect",
@@ -115,6 +111,9 @@ int control_network_remove(struct control *c, const struct control_request *r, s
 			       "rpc error: code = FailedPrecondition desc = network %s is in use "
 			       "by service %s",
 			       o->id, user->spec.name);
+	rc = control_leases_none(c->view, o->id, e);
+	if (rc < 0)
+		return rc;
 	n = object_clone(o);
 	/* The reaper removes it once no task has an address in it; its subnet is free at once. */
 	n->pending_delete = true;

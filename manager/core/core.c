@@ -57,6 +57,7 @@ void core_event(struct core *c, const struct store *s, const struct object *old,
 		TELL(KIND_TEMPLATE, template);
 		TELL(KIND_TASK, task);
 		TELL(KIND_NETWORK, network);
+		TELL(KIND_LEASE, lease);
 		TELL(KIND_REMOVED_NODE, removed_node);
 #undef TELL
 	default:

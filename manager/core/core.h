@@ -61,6 +61,8 @@ struct core_class {
 		     const struct task *cur);
 	void (*network)(struct core *c, const struct store *s, const struct network *old,
 			const struct network *cur);
+	void (*lease)(struct core *c, const struct store *s, const struct lease *old,
+		      const struct lease *cur);
 	void (*removed_node)(struct core *c, const struct store *s, const struct removed_node *old,
 			     const struct removed_node *cur);
 	/*

@@ -1,6 +1,6 @@
 /*
  * The allocator: what of the cluster may be given only once. See core_allocator.h; this file keeps
- * what is in use and runs the steps: networks, then services, then tasks.
+ * what is in use and runs the steps: networks, then leases and services, then tasks.
  */
 #include "manager/core/core_allocator.h"
 
@@ -109,6 +109,14 @@ int alloc_addresses(struct core_allocator *c, struct alloc_network *n, const cha
 	return 0;
 }
 
+bool alloc_address_fixed(struct core_allocator *c, struct addr_pool *pool, const struct net_ip *ip)
+{
+	if (!addr_pool_take(pool, ip))
+		return false;
+	mark_add(c, &(struct alloc_mark){.pool = pool, .ip = *ip});
+	return true;
+}
+
 void alloc_unmark(struct core_allocator *c, size_t from)
 {
 	while (c->n_marks > from) {
@@ -209,12 +217,13 @@ static int64_t allocator_step(struct core *core, struct core_step *step)
 
 	alloc_waiting_wake(c, step->now_ns);
 	if (set_step(c, step, &c->dirty_networks, alloc_network_step, start, &looks) &&
+	    set_step(c, step, &c->leases, alloc_lease_step, start, &looks) &&
 	    set_step(c, step, &c->dirty_services, alloc_service_step, start, &looks))
 		(void)set_step(c, step, &c->tasks, alloc_task_step, start, &looks);
 	alloc_unmark(c, 0);
 	c->n_new_subnets = 0;
 	if (idset_count(&c->dirty_networks) || idset_count(&c->dirty_services) ||
-	    idset_count(&c->tasks))
+	    idset_count(&c->leases) || idset_count(&c->tasks))
 		return step->now_ns;
 	return c->freed && (idset_count(&c->waiting) || c->blocked) ? c->retry_ns : CORE_IDLE;
 }
@@ -248,6 +257,7 @@ static void allocator_end(struct core *core)
 	numbers_clear(&c->ports);
 	idset_done(&c->dirty_networks);
 	idset_done(&c->dirty_services);
+	idset_done(&c->leases);
 	idset_done(&c->tasks);
 	idset_done(&c->waiting);
 	free(c->ingress);
@@ -285,11 +295,13 @@ static const struct core_class allocator_class = {
 	.size = sizeof(struct core_allocator),
 	.init = allocator_begin,
 	.done = allocator_end,
-	.derives = {KIND_NETWORK, KIND_SERVICE, KIND_TASK},
+	.derives = {KIND_NETWORK, KIND_SERVICE, KIND_TASK, KIND_LEASE},
 	.derived = turns_find,
 	.network = alloc_network_event,
 	.service = alloc_service_event,
 	.task = alloc_task_event,
+	.lease = alloc_lease_event,
+	.node = alloc_lease_node_event,
 	.step = allocator_step,
 };
 

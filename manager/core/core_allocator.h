@@ -68,6 +68,7 @@ struct core_allocator {
 
 	struct idset dirty_networks;
 	struct idset dirty_services;
+	struct idset leases;  /* without addresses, or without their node */
 	struct idset tasks;   /* NEW, to be looked at */
 	struct idset waiting; /* NEW, until something is freed */
 	struct alloc_blocked *blocked;
@@ -93,6 +94,8 @@ void alloc_mark_number(struct core_allocator *c, struct alloc_number **numbers, 
  */
 int alloc_addresses(struct core_allocator *c, struct alloc_network *n, const char *name,
 		    struct strs *addresses, struct err *e);
+/* Takes this address; false when somebody has it. */
+bool alloc_address_fixed(struct core_allocator *c, struct addr_pool *pool, const struct net_ip *ip);
 /* Takes back what was marked from `from` on. */
 void alloc_unmark(struct core_allocator *c, size_t from);
 void alloc_block(struct core_allocator *c, const struct core_step *step, const struct object *o,
@@ -127,3 +130,10 @@ bool alloc_service_has_ingress(const struct service *svc);
 void alloc_task_event(struct core *core, const struct store *s, const struct task *old,
 		      const struct task *cur);
 bool alloc_task_step(struct core_allocator *c, struct core_step *step, const char *id);
+
+/* core_allocator_lease.c */
+void alloc_lease_event(struct core *core, const struct store *s, const struct lease *old,
+		       const struct lease *cur);
+void alloc_lease_node_event(struct core *core, const struct store *s, const struct node *old,
+			    const struct node *cur);
+bool alloc_lease_step(struct core_allocator *c, struct core_step *step, const char *id);

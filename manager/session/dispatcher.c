@@ -83,6 +83,7 @@ void session_welcome(struct session *s, enum session_frame type)
 	struct session_welcome w = {.heartbeat_ms = (uint32_t)dispatcher_beat_ms(s->dispatcher),
 				    .data_port = c && c->data_port ? c->data_port : 4789};
 
+	w.leases = true;
 	managers_list(store, &w.managers.v, &w.managers.n);
 	if (c)
 		table_copy(&generation_table, &w.generation, &c->generation);
@@ -153,7 +154,7 @@ static unsigned session_pace_ms(const struct session *s)
 
 uint64_t session_due_ms(const struct session *s)
 {
-	if (s->complete_due || s->dirty || s->welcome_due || !s->last_tables_ms)
+	if (s->complete_due || s->dirty || s->leases.due || s->welcome_due || !s->last_tables_ms)
 		return 0;
 	return s->last_tables_ms + session_pace_ms(s);
 }
@@ -223,6 +224,7 @@ static void session_detach(struct session *s)
 	session_nets_clear(s);
 	session_seen_drop(s);
 	session_cert_clear(s);
+	manager_cancel(TAKE_PTR(s->leases.call));
 	session_leave_clear(s);
 	s->dispatcher = NULL;
 }
@@ -324,6 +326,9 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 		break;
 	case SESSION_CERT_REQUEST:
 		cert_read_request(s, f);
+		break;
+	case SESSION_LEASES:
+		session_leases_read(s, f);
 		break;
 	case SESSION_SHARE:
 		share_read(s, f);
@@ -473,6 +478,8 @@ static void dispatcher_on_changed(void *arg, const struct object *old, const str
 	netmap_event(d->netmap, old, cur);
 	if (kind == KIND_TASK)
 		session_task_changed(d, (const struct task *)old, (const struct task *)cur);
+	else if (kind == KIND_LEASE)
+		session_lease_changed(d, (const struct lease *)(old ? old : cur));
 	else if (kind == KIND_NODE)
 		dispatcher_node_event(d, (const struct node *)old, (const struct node *)cur);
 	else if (kind == KIND_SERVICE)

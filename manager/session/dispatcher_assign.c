@@ -220,7 +220,25 @@ static void assign_task(struct assign *a, const struct task *t)
 	assign_count(a, &task_table, t);
 }
 
-/* Networks in which no living task of the node is any more. */
+/* Adds the networks of the node's leases to `used`, and to the message if these are to be told. */
+static void assign_leases(struct assign *a, struct name **used)
+{
+	struct session *s = a->session;
+	const struct lease *l;
+	struct store_walk w;
+
+	s->leases.due |= a->message.complete && s->leases.asked;
+	for (store_walk_node_leases(&w, a->store, s->node); (l = store_walk_next(&w));) {
+		s->leases.due |= a->message.complete;
+		if (!l->addresses.n)
+			continue;
+		names_add(used, l->network);
+		if (s->leases.due)
+			assign_network(a, l->network);
+	}
+}
+
+/* Networks in which the node has no living task and no lease any more. */
 static void networks_prune(struct assign *a)
 {
 	struct session_net *n, *next;
@@ -228,6 +246,7 @@ static void networks_prune(struct assign *a)
 	const struct task *t;
 	struct store_walk w;
 
+	assign_leases(a, &used);
 	store_walk_node_tasks(&w, a->store, a->session->node);
 	while ((t = store_walk_next(&w)))
 		if (!task_state_final(t->status.state) || t->evicted)
@@ -360,12 +379,13 @@ void session_flush(struct session *s)
 		session_welcome(s, SESSION_MANAGERS);
 	s->welcome_due = false;
 	s->measure_due |= s->complete_due;
-	if (s->complete_due || s->dirty)
+	if (s->complete_due || s->leases.due || s->dirty)
 		assignments_send(s);
 	if (s->measure_due)
 		session_measure_send(s);
 	secrets_send(s);
 	tables_send(s);
+	session_leases_send(s);
 	digests_send(s);
 }
 

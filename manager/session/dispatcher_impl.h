@@ -26,6 +26,14 @@ struct session_net {
 	UT_hash_handle hh;
 };
 
+/* dispatcher_lease.c's own, but for `due` */
+struct session_leases {
+	bool due; /* the agent is to be told of its leases */
+	bool too_early;
+	uint64_t asked, answered; /* sequences of its wishes */
+	struct manager_call *call;
+};
+
 struct session {
 	struct dispatcher *dispatcher;
 	struct stream *stream;
@@ -51,6 +59,7 @@ struct session {
 	struct manager_call *seen_call;
 	char *cert_csr; /* the request for a certificate that is worked on */
 	struct manager_call *cert_call;
+	struct session_leases leases;
 	bool left; /* it has said that it leaves: nothing else of it counts */
 	struct manager_call *leave_call;
 	unsigned reports; /* batches of statuses on their way to the leader */
@@ -91,6 +100,11 @@ void session_cert_clear(struct session *s);
 /* The agent confirms a table, for which tasks may wait (dispatcher_applied.c). */
 void session_applied(struct session *s, const struct frame_view *f);
 void dispatcher_draining_init(struct dispatcher *d);
+/* Single containers in overlays (dispatcher_lease.c). */
+void session_leases_read(struct session *s, const struct frame_view *f);
+void session_lease_changed(struct dispatcher *d, const struct lease *l);
+/* If they are due, and the agent has been sent their networks' tables. */
+void session_leases_send(struct session *s);
 /* Whose host is silent, looked for at each check (dispatcher_hosts.c). */
 void dispatcher_hosts_init(struct dispatcher *d);
 void dispatcher_hosts_look(struct dispatcher *d);

@@ -170,10 +170,10 @@ static bool derive_more(struct netmap *m)
 
 	for (unsigned n = 0; !m->world || n < DERIVE_TURN; n++) {
 		o = store_walk_next(&m->walk);
-		if (!o && m->walked == KIND_TASK)
+		if (!o && m->walked == KIND_LEASE)
 			return false;
 		if (!o) {
-			m->walked = KIND_TASK;
+			m->walked = m->walked == KIND_TASK ? KIND_LEASE : KIND_TASK;
 			store_pin_walk(&m->walk, m->pin, m->walked);
 		} else if ((o = store_get(m->store, o->kind, o->id))) {
 			netmap_event(m, NULL, o);

@@ -1,5 +1,6 @@
 /*
- * Which entries the tables have for the store's tasks, services and nodes. See netmap_impl.h.
+ * Which entries the tables have for the store's tasks, leases, services and nodes. See
+ * netmap_impl.h.
  */
 #include <string.h>
 
@@ -114,6 +115,30 @@ static void netmap_task_event(struct netmap *m, const struct task *old, const st
 		netmap_remove(m, SESSION_MESH, old->o.id);
 }
 
+/* Leases: single containers, which have a name but no service. */
+
+static void netmap_lease_event(struct netmap *m, const struct lease *old, const struct lease *cur)
+{
+	const struct node *node = cur ? store_node(m->store, cur->node) : NULL;
+	struct session_peer lent, peer;
+
+	if (!node || !cur->addresses.n) {
+		if (old && old->addresses.n)
+			netmap_remove(m, old->network, lease_key(old));
+		return;
+	}
+	lent = (struct session_peer){.node = cur->node,
+				     .tunnel = node->data_addr,
+				     .addresses = cur->addresses,
+				     .mac = cur->wish.mac,
+				     .name = cur->wish.name,
+				     .aliases = cur->wish.aliases,
+				     .running = netmap_node_lives(node)};
+	table_copy(&session_peer_table, &peer, &lent);
+	peer.task = xstrdup(lease_key(cur));
+	netmap_put(m, cur->network, &peer);
+}
+
 /* Nodes: in the mesh's table only while a port is published. */
 
 static void node_entry_renew(struct netmap *m, const char *id, const struct node *n)
@@ -139,11 +164,14 @@ static bool node_same_for_tables(const struct node *a, const struct node *b)
 static void netmap_node_event(struct netmap *m, const char *id, const struct node *old,
 			      const struct node *cur)
 {
+	const struct lease *l;
 	struct store_walk w;
 
 	if (old && cur && node_same_for_tables(old, cur))
 		return;
 	node_entry_renew(m, id, cur);
+	for (store_walk_node_leases(&w, m->store, id); (l = store_walk_next(&w));)
+		netmap_lease_event(m, l, l);
 	store_walk_node_tasks(&w, m->store, id);
 	task_entries_renew(m, &w);
 }
@@ -213,6 +241,8 @@ void netmap_event(struct netmap *m, const struct object *old, const struct objec
 
 	if (o->kind == KIND_TASK)
 		netmap_task_event(m, (const struct task *)old, (const struct task *)cur);
+	else if (o->kind == KIND_LEASE)
+		netmap_lease_event(m, (const struct lease *)old, (const struct lease *)cur);
 	else if (o->kind == KIND_NODE)
 		netmap_node_event(m, o->id, (const struct node *)old, (const struct node *)cur);
 	else if (o->kind == KIND_SERVICE)

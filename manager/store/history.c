@@ -110,7 +110,8 @@ static void history_add(struct history *h, enum history_action action, const str
 
 static bool is_told(const struct object *o)
 {
-	return o->kind < KIND_MAX && o->kind != KIND_CLUSTER && o->kind != KIND_REMOVED_NODE;
+	return o->kind < KIND_MAX && o->kind != KIND_CLUSTER && o->kind != KIND_REMOVED_NODE &&
+	       o->kind != KIND_LEASE;
 }
 
 static void history_on_changed(void *arg, const struct object *old, const struct object *cur)

@@ -116,14 +116,14 @@ static int match_node_task(const struct object *o, const void *key)
 	return strcmp(((const struct task *)o)->node, ((const struct store_key *)key)->id);
 }
 
-/* Templates have ids "SERVICE.VERSION": those of a service share a prefix. */
-static int match_template_prefix(const struct object *o, const void *key)
+/* Templates have ids "SERVICE.VERSION", leases "NODE.KEY": those of one owner share a prefix. */
+static int match_owner_prefix(const struct object *o, const void *key)
 {
-	const char *service = ((const struct store_key *)key)->id;
-	size_t n = strlen(service);
-	int by_service = strncmp(o->id, service, n);
+	const char *owner = ((const struct store_key *)key)->id;
+	size_t n = strlen(owner);
+	int by_owner = strncmp(o->id, owner, n);
 
-	return by_service ? by_service : compare_u64((unsigned char)o->id[n], '.');
+	return by_owner ? by_owner : compare_u64((unsigned char)o->id[n], '.');
 }
 
 /* Which trees besides its kind's an object belongs to. */
@@ -308,7 +308,14 @@ void store_walk_service_templates(struct store_walk *w, const struct store *s, c
 {
 	w->key = (struct store_key){.id = service};
 	tree_walk_start(&w->tree, s->now.kinds[KIND_TEMPLATE],
-			&(struct tree_key){.match = match_template_prefix, .key = &w->key});
+			&(struct tree_key){.match = match_owner_prefix, .key = &w->key});
+}
+
+void store_walk_node_leases(struct store_walk *w, const struct store *s, const char *node)
+{
+	w->key = (struct store_key){.id = node};
+	tree_walk_start(&w->tree, s->now.kinds[KIND_LEASE],
+			&(struct tree_key){.match = match_owner_prefix, .key = &w->key});
 }
 
 const void *store_walk_next(struct store_walk *w)

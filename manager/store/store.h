@@ -9,6 +9,7 @@
 #include "manager/store/changes.h"
 #include "manager/store/tree.h"
 #include "model/cluster.h"
+#include "model/lease.h"
 #include "model/network.h"
 #include "model/node.h"
 #include "model/service.h"
@@ -58,6 +59,7 @@ void store_walk_kind_after(struct store_walk *w, const struct store *s, enum obj
 			   const char *id);
 void store_walk_service_tasks(struct store_walk *w, const struct store *s, const char *service);
 void store_walk_node_tasks(struct store_walk *w, const struct store *s, const char *node);
+void store_walk_node_leases(struct store_walk *w, const struct store *s, const char *node);
 /* The templates of one service. */
 void store_walk_service_templates(struct store_walk *w, const struct store *s, const char *service);
 const void *store_walk_next(struct store_walk *w);

@@ -219,7 +219,7 @@ def test_networks_as_docker_takes_them(swarm):
 NETWORKS = [
     ({}, 201, ""),
     ({"ConfigFrom": {"Network": ""}, "EnableIPv4": True}, 201, ""),
-    ({"Attachable": True}, 201, "run what is to be in it as a service"),
+    ({"Attachable": True}, 201, ""),
     (
         {"Options": {"com.docker.network.driver.mtu": "1400", "other": "1"}},
         201,
@@ -236,8 +236,8 @@ def test_what_a_network_asks_for_is_done_or_said(swarm):
         if status == 201:
             said = swarm.ask("m1", "POST", "/networks/create", body)["Warning"]
             assert text in said and bool(text) == bool(said), (wish, said)
-            run = docker(swarm, "run", "--rm", "--network", body["Name"], "sample:1")
-            assert run.returncode == 125 and "run this as a service" in run.stderr, run
+            run = docker(swarm, "run", "--rm", "--network", body["Name"], "sample:1", "true")
+            assert run.returncode == 0 if "Attachable" in wish else "not manually attachable" in run.stderr, run
         else:
             code, said = refusal(swarm, "POST", "/networks/create", body)
             assert code == status and text in said, (wish, said)

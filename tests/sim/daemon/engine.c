@@ -5,6 +5,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_share.h"
 #include "agent/session/data_exec.h"
 #include "agent/session/data_logs.h"
@@ -37,6 +38,22 @@ void engine_overlay_set(struct engine *e, const struct network *n)
 }
 
 void engine_overlay_gone(struct engine *e, const char *id)
+{
+}
+
+void engine_leases_attach(struct engine *e, engine_leases_ask *ask, void *arg)
+{
+}
+
+void engine_leases_session(struct engine *e, enum lease_session state)
+{
+}
+
+void engine_leases_told(struct engine *e, const struct lease_list *list)
+{
+}
+
+void engine_leases_end(struct engine *e)
 {
 }
 

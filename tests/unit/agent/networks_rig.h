@@ -169,6 +169,7 @@ static void rig_container_free(struct container *c)
 {
 	free(c->id);
 	free(c->name);
+	free(c->task);
 	free(c->hosts_path);
 	free(c->resolv_path);
 	free(c->hostname_path);

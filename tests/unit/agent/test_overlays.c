@@ -40,6 +40,7 @@ static struct container *task_new(struct engine *e, const char *name, const char
 	struct engine_endpoint ep = {.network = (char *)(uintptr_t)NET};
 	struct err err = ERR_INIT;
 
+	c->task = xstrdup(strrchr(name, '.') ? strrchr(name, '.') + 1 : name);
 	strs_add(&ep.addresses, address);
 	assert_ok(network_container_check(e, c, &ep, 1, &err), &err);
 	strs_done(&ep.addresses);
@@ -316,10 +317,32 @@ static void an_encrypted_overlay_is_refused(void **state)
 	pair_free(&p);
 }
 
+static void a_task_in_internal_networks_gets_the_gateway_on_request(void **state)
+{
+	struct pair p = pair_new("want", true);
+	struct engine *e = p.e[0];
+	struct answer a;
+
+	pair_start(&p);
+	world_hides(p.box[0].netns, "default", "ip route");
+	for (int again = 0; again < 2; again++)
+		box_gateway_want(box_find(e->networks, p.c[0]->id));
+	while (e->networks->busy)
+		(void)uv_run(&rig_loop, UV_RUN_ONCE);
+	world_shows(p.box[0].netns, "default", "ip route");
+	rig_crash(e);
+	rig_open(e);
+	assert_ok(rig_connect(e, p.c[0], p.box[0].netns, -1, -1, &a), &a.err);
+	world_shows(p.box[0].netns, "default", "ip route");
+	pair_stop(&p);
+	pair_free(&p);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(tasks_on_two_hosts_talk_by_name),
+		TEST(a_task_in_internal_networks_gets_the_gateway_on_request),
 		TEST(an_internal_overlay_has_no_way_out),
 		TEST(what_does_not_fit_is_stale),
 		TEST(a_whole_table_comes_in_parts),

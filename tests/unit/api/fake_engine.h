@@ -675,6 +675,17 @@ void engine_network_disconnect(struct engine *e, struct container *c, const char
 	fake_op("network disconnect", done, arg);
 }
 
+const struct session_peer **engine_overlay_entries(struct engine *e, const char *id, size_t *ret_n)
+{
+	*ret_n = 0;
+	return NULL;
+}
+
+const struct session_front *engine_mesh_front(struct engine *e, const char *service)
+{
+	return NULL;
+}
+
 const struct engine_network **engine_networks(struct engine *e, size_t *ret_n)
 {
 	const struct engine_network **all = xcalloc(1, sizeof *all);

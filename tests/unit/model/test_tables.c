@@ -43,6 +43,8 @@ static const struct table *const messages[] = {
 	&session_measure_table,
 	&session_measured_table,
 	&autoscale_view_table,
+	&lease_wishes_table,
+	&lease_list_table,
 };
 
 static void tables_are_sound(void **state)

@@ -1,0 +1,409 @@
+/*
+ * See network_leases.h and agent/engine/engine_lease.h.
+ */
+#include "agent/network/network_leases.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/engine/engine_lease.h"
+#include "base/log.h"
+
+#define ASK_AGAIN_MS 500
+
+/* Somebody who waits for the managers. */
+struct lease_wait {
+	struct container *c; /* for its leases; NULL: until `sequence` is answered */
+	uint64_t sequence;
+	uint64_t until_ms;
+	struct err err;
+	engine_done done;
+	void *arg;
+	struct lease_wait *next;
+};
+
+/* Once it is granted, the wish names the network's id and the addresses, should they be lost. */
+struct lease_claim {
+	struct lease_wish wish;
+	char container[ID_HOST_LEN + 1];
+	struct lease_wait *wait; /* NULL: it is granted */
+	bool disowned;           /* the managers refuse it by now, and the log says so */
+	UT_hash_handle hh;       /* by endpoint */
+};
+
+struct leases {
+	struct networks *nets;
+	engine_leases_ask *ask;
+	void *arg;
+	enum lease_session session;
+	struct lease_claim *claims;
+	struct lease_wait *waits;
+	uint64_t sequence; /* of the claims as they are */
+	uint64_t answered;
+	bool differs; /* the managers may have something else */
+};
+
+static void leases_fire(uv_timer_t *timer);
+
+/* What changes within one turn of the loop is sent together. */
+static void leases_within(struct leases *all, uint64_t ms)
+{
+	uv_timer_t *timer = &all->nets->lease_timer;
+
+	if (!uv_is_active((uv_handle_t *)timer) || uv_timer_get_due_in(timer) > ms)
+		(void)uv_timer_start(timer, leases_fire, ms, 0);
+}
+
+static void leases_changed(struct leases *all)
+{
+	all->sequence++;
+	all->differs = true;
+	leases_within(all, 0);
+}
+
+/* Claims */
+
+static struct lease_claim *lease_claim_add(struct leases *all, const struct container *c,
+					   const struct endpoint_settings *s, const char *endpoint,
+					   const char *network)
+{
+	struct lease_claim *claim = xcalloc(1, sizeof *claim);
+	struct lease_wish *w = &claim->wish;
+	auto_free char *id = xstrndup(c->id, 12);
+
+	(void)snprintf(claim->container, sizeof claim->container, "%s", c->id);
+	w->endpoint = xstrdup(endpoint);
+	w->network = xstrdup(network);
+	w->name = xstrdup(c->name);
+	for (size_t i = 0; s && i < s->aliases.n; i++)
+		strs_add(&w->aliases, s->aliases.v[i]);
+	strs_add(&w->aliases, id);
+	if (str_is_set(c->config.hostname) && !strs_has(&w->aliases, c->config.hostname))
+		strs_add(&w->aliases, c->config.hostname);
+	HASH_ADD_KEYPTR(hh, all->claims, w->endpoint, strlen(w->endpoint), claim);
+	return claim;
+}
+
+static void lease_claim_free(struct leases *all, struct lease_claim *claim)
+{
+	HASH_DEL(all->claims, claim);
+	table_done(&lease_wish_table, &claim->wish);
+	free(claim);
+}
+
+const struct lease_wish *lease_granted(const struct networks *nets, const char *container,
+				       const char *network)
+{
+	for (const struct lease_claim *claim = nets->leases->claims; claim; claim = claim->hh.next)
+		if (!claim->wait && strcmp(claim->container, container) == 0 &&
+		    strcmp(claim->wish.network, network) == 0)
+			return &claim->wish;
+	return NULL;
+}
+
+bool leases_return(struct networks *nets, const struct container *c, bool all)
+{
+	struct lease_claim *claim, *next;
+	bool any = false;
+
+	HASH_ITER (hh, nets->leases->claims, claim, next) {
+		if (strcmp(claim->container, c->id) != 0 ||
+		    (!all && settings_of(c, claim->wish.network)))
+			continue;
+		lease_claim_free(nets->leases, claim);
+		any = true;
+	}
+	if (any)
+		leases_changed(nets->leases);
+	return any;
+}
+
+void leases_renamed(struct networks *nets, const struct container *c)
+{
+	for (struct lease_claim *claim = nets->leases->claims; claim; claim = claim->hh.next) {
+		if (strcmp(claim->container, c->id) != 0)
+			continue;
+		str_set(&claim->wish.name, c->name);
+		leases_changed(nets->leases);
+	}
+}
+
+/* Waiting */
+
+static struct lease_wait *lease_wait_new(struct leases *all, uint64_t ms, engine_done done,
+					 void *arg)
+{
+	struct lease_wait *w = xcalloc(1, sizeof *w);
+
+	w->sequence = all->sequence;
+	w->until_ms = uv_now(all->nets->loop) + ms;
+	w->done = done;
+	w->arg = arg;
+	w->next = all->waits;
+	all->waits = w;
+	return w;
+}
+
+/* Whether it is over; w->err says how. */
+static bool lease_wait_judge(const struct leases *all, struct lease_wait *w, bool too_early)
+{
+	bool late = uv_now(all->nets->loop) >= w->until_ms;
+	const struct lease_claim *open = all->claims;
+
+	if (!w->c)
+		return late || all->session != LEASE_SESSION_OPEN || all->answered >= w->sequence;
+	while (open && open->wait != w)
+		open = open->hh.next;
+	if (!open || w->err.code)
+		return true;
+	if (too_early || all->session == LEASE_SESSION_TOO_OLD)
+		(void)err_set(&w->err, -ENOENT,
+			      "network %s not found on this host: single containers "
+			      "can attach to the swarm's networks once all managers are upgraded",
+			      open->wish.network);
+	else if (!all->ask)
+		(void)err_set(&w->err, -EAGAIN,
+			      "Could not attach to network %s: it is a swarm's, and "
+			      "this node is in none now. Join it, or disconnect the container",
+			      open->wish.network);
+	else if (late)
+		(void)err_set(&w->err, -EAGAIN,
+			      "Could not attach to network %s: it is not this host's "
+			      "own, and the swarm's managers did not answer within %d seconds. Try "
+			      "again when they do",
+			      open->wish.network, LIMIT_LEASE_TAKE_MS / 1000);
+	return w->err.code < 0;
+}
+
+static void lease_wait_end(struct leases *all, struct lease_wait *w)
+{
+	struct lease_claim *claim, *next;
+
+	HASH_ITER (hh, all->claims, claim, next) {
+		if (claim->wait != w)
+			continue;
+		lease_claim_free(all, claim);
+		leases_changed(all);
+	}
+	network_reply(all->nets, w->done, w->arg, w->err.code, &w->err);
+	free(w);
+}
+
+static void lease_waits_look(struct leases *all, bool too_early)
+{
+	for (struct lease_wait **at = &all->waits, *w; (w = *at);) {
+		if (!lease_wait_judge(all, w, too_early)) {
+			at = &w->next;
+			continue;
+		}
+		*at = w->next;
+		lease_wait_end(all, w);
+	}
+	if (all->waits || (all->differs && all->session == LEASE_SESSION_OPEN))
+		leases_within(all, ASK_AGAIN_MS);
+}
+
+static void leases_fire(uv_timer_t *timer)
+{
+	struct leases *all = ((struct networks *)timer->data)->leases;
+	struct lease_wishes wishes = {.sequence = all->sequence};
+
+	if (all->differs && all->session == LEASE_SESSION_OPEN) {
+		for (const struct lease_claim *claim = all->claims; claim; claim = claim->hh.next)
+			*LIST_ADD(&wishes.all) = claim->wish; /* lent */
+		all->ask(all->arg, &wishes);
+		free(wishes.all.v);
+	}
+	lease_waits_look(all, false);
+}
+
+void leases_await(struct networks *nets, engine_done done, void *arg)
+{
+	(void)lease_wait_new(nets->leases, LIMIT_LEASE_RETURN_MS, done, arg);
+	lease_waits_look(nets->leases, false);
+}
+
+/* Taking */
+
+bool leases_possible(const struct networks *nets)
+{
+	return nets->leases->ask != NULL;
+}
+
+static bool lease_is_lacking(const struct networks *nets, const struct container *c,
+			     const char *name, const char *id)
+{
+	struct engine_network_live *net = NULL;
+
+	if (str_is_set(id)) {
+		net = hostnet_find(nets, id);
+		return (net ? hostnet_is(net, "overlay") : strlen(id) == ID_CLUSTER_LEN) &&
+		       !lease_granted(nets, c->id, id);
+	}
+	return hostnet_resolve(nets, name, &net, NULL) == 0 ? hostnet_is(net, "overlay")
+							    : leases_possible(nets);
+}
+
+/* By name, so that it finds a network that was made anew since its last run. */
+static int lease_ask(struct leases *all, struct lease_wait *w, const char *name,
+		     const struct endpoint_settings *s)
+{
+	char endpoint[ID_HOST_LEN + 1];
+	struct lease_claim *claim;
+
+	if (HASH_COUNT(all->claims) >= LIMIT_NODE_LEASES)
+		return err_set(
+			&w->err, -ENOSPC,
+			"Could not attach to network %s: single containers "
+			"have %d endpoints in overlays on this node, which is the limit. Use "
+			"another node, or a service",
+			name, LIMIT_NODE_LEASES);
+	id_host(endpoint);
+	claim = lease_claim_add(all, w->c, s, endpoint, name);
+	claim->wait = w;
+	claim->wish.mac = xstrdup(s->mac_address);
+	if (s->ipam && str_is_set(s->ipam->ip4))
+		strs_add(&claim->wish.addresses, s->ipam->ip4);
+	if (s->ipam && str_is_set(s->ipam->ip6))
+		strs_add(&claim->wish.addresses, s->ipam->ip6);
+	leases_changed(all);
+	return lease_wish_check(&claim->wish, &w->err);
+}
+
+bool leases_take(struct networks *nets, struct container *c, engine_done done, void *arg)
+{
+	struct lease_wait *w = NULL;
+
+	LIST_EACH (s, &c->networks.endpoints) {
+		if (c->task || !lease_is_lacking(nets, c, s->key, s->value.network))
+			continue;
+		if (!w)
+			w = lease_wait_new(nets->leases, LIMIT_LEASE_TAKE_MS, done, arg);
+		w->c = c;
+		if (lease_ask(nets->leases, w, s->key, &s->value) < 0)
+			break;
+	}
+	if (!w)
+		return true;
+	lease_waits_look(nets->leases, false);
+	return false;
+}
+
+/* What the managers say */
+
+static void lease_claim_grant(struct lease_claim *claim, const struct lease *l)
+{
+	struct lease_wish *w = &claim->wish;
+
+	str_set(&MAP_GET(&claim->wait->c->networks.endpoints, w->network)->network, l->network);
+	str_set(&w->network, l->network);
+	strs_done(&w->addresses);
+	STRS_EACH (cidr, &l->addresses) {
+		auto_free char *address = xstrndup(cidr, strcspn(cidr, "/"));
+
+		strs_add(&w->addresses, address);
+	}
+	claim->wait = NULL;
+}
+
+static void lease_claim_answer(struct lease_claim *claim, const struct lease *l)
+{
+	if (claim->wait && l->status < 0) {
+		(void)err_set(&claim->wait->err, l->status, "%s", str_or_empty(l->message));
+	} else if (claim->wait && l->network && l->addresses.n) {
+		lease_claim_grant(claim, l);
+	} else if (l->status < 0 && !claim->disowned) {
+		claim->disowned = true;
+		log_error("the managers have forgotten container %s, and cannot give it its place "
+			  "in an overlay again: %s. Other nodes do not reach it until it is "
+			  "restarted",
+			  claim->wish.name, str_or_empty(l->message));
+	}
+}
+
+void engine_leases_told(struct engine *e, const struct lease_list *list)
+{
+	struct leases *all = engine_networks_of(e)->leases;
+	bool behind = list->sequence < all->sequence;
+	size_t same = 0;
+
+	LIST_EACH (l, &list->all) {
+		struct lease_claim *claim;
+
+		HASH_FIND_STR(all->claims, str_or_empty(l->wish.endpoint), claim);
+		if (!claim)
+			continue;
+		lease_claim_answer(claim, l);
+		same += lease_names_equal(&claim->wish, &l->wish);
+	}
+	all->differs = behind || same != list->all.n || same != HASH_COUNT(all->claims);
+	if (behind &&
+	    list->sequence > all->answered) /* the manager has passed over the later ones */
+		leases_within(all, 0);
+	all->answered = list->sequence;
+	lease_waits_look(all, list->too_early && !behind);
+}
+
+/* A manager says nothing by itself where it has no lease of this node. */
+void engine_leases_session(struct engine *e, enum lease_session state)
+{
+	struct leases *all = engine_networks_of(e)->leases;
+	bool opens = state == LEASE_SESSION_OPEN && all->session != state;
+
+	all->session = all->ask ? state : LEASE_SESSION_NONE;
+	if (opens && (all->claims || all->differs))
+		leases_changed(all);
+	lease_waits_look(all, false);
+}
+
+void engine_leases_attach(struct engine *e, engine_leases_ask *ask, void *arg)
+{
+	struct leases *all = engine_networks_of(e)->leases;
+
+	all->ask = ask;
+	all->arg = arg;
+	engine_leases_session(e, LEASE_SESSION_NONE);
+}
+
+/* Opening and closing */
+
+static void lease_claim_restore(struct leases *all, const struct container *c,
+				const struct net_ep *ep)
+{
+	const char *network = ep->net->pub.id;
+	struct lease_claim *claim =
+		lease_claim_add(all, c, settings_of(c, network), ep->id, network);
+	char ip[NET_IP_TEXT], mac[NET_MAC_TEXT];
+
+	for (size_t at = 0; at < ARRAY_LEN(ep->ip); at++)
+		if (ep->ip[at].ip.family)
+			strs_add(&claim->wish.addresses, net_ip_format(&ep->ip[at].ip, ip));
+	if (!net_mac_is_zero(&ep->mac))
+		claim->wish.mac = xstrdup(net_mac_format(&ep->mac, mac));
+}
+
+void leases_open(struct networks *nets)
+{
+	struct container *c;
+
+	nets->leases = xcalloc(1, sizeof *nets->leases);
+	nets->leases->nets = nets;
+	for (const struct net_box *box = nets->boxes; box; box = box->hh.next) {
+		if (engine_container_find(nets->engine, box->id, &c, NULL) < 0 || c->task)
+			continue;
+		LIST_EACH (ep, &box->eps)
+			if (hostnet_is((*ep)->net, "overlay"))
+				lease_claim_restore(nets->leases, c, *ep);
+	}
+}
+
+void leases_free(struct networks *nets)
+{
+	struct lease_claim *claim, *next;
+
+	if (!nets->leases)
+		return;
+	HASH_ITER (hh, nets->leases->claims, claim, next)
+		lease_claim_free(nets->leases, claim);
+	free(nets->leases);
+}

@@ -1,0 +1,153 @@
+/*
+ * Brings a node's leases to its wishes (model/lease.h). A wish that cannot be granted becomes a
+ * lease that says why, so the node hears of each by the same way. See control.h.
+ */
+#include <string.h>
+
+#include "base/addr.h"
+#include "base/mem.h"
+#include "manager/control/control.h"
+
+/* Other endpoints derive theirs from their addresses: with one of those it would get their frames.
+ */
+static int lease_mac_check(const struct lease_wish *w, const struct network *n, struct err *e)
+{
+	struct net_prefix subnet;
+	struct net_mac mac, derived;
+	char text[NET_IP_TEXT];
+
+	if (!str_is_set(w->mac))
+		return 0;
+	if (net_mac_parse(w->mac, &mac) < 0 || (mac.b[0] & 1))
+		return err_set(e, -EINVAL, "invalid MAC address: %.40s", w->mac);
+	LIST_EACH (pool, &n->ipam.config) {
+		struct net_ip ip;
+
+		if (net_prefix_parse(str_or_empty(pool->subnet), &subnet) < 0)
+			continue;
+		ip = subnet.ip;
+		memcpy(ip.b + net_ip_size(ip.family) - 4, mac.b + 2, 4);
+		derived = net_mac_from_ip(&ip);
+		if (net_prefix_contains(&subnet, &ip) && memcmp(&mac, &derived, sizeof mac) == 0 &&
+		    !strs_has(&w->addresses, net_ip_format(&ip, text)))
+			return err_set(
+				e, -EINVAL,
+				"the MAC address %s belongs to %s in network %s: choose another",
+				w->mac, text, n->spec.name);
+	}
+	return 0;
+}
+
+static int lease_network_find(const struct store *view, struct lease *l, struct err *e)
+{
+	const struct network *n;
+	const struct object *o;
+	int rc = store_resolve(view, KIND_NETWORK, l->wish.network, &o, e);
+
+	if (rc < 0)
+		return rc;
+	n = (const struct network *)o;
+	if (n->pending_delete)
+		return err_set(e, -ENOENT, "network %s not found", l->wish.network);
+	if (!n->spec.attachable)
+		return lease_not_attachable(n->spec.name, e);
+	rc = lease_mac_check(&l->wish, n, e);
+	if (rc == 0)
+		l->network = xstrdup(o->id);
+	return rc;
+}
+
+/* Older managers need not heed a refusal, so only a grant raises the feature level: once, `raised`.
+ */
+static void lease_create(struct control *c, const char *node, const struct lease_wish *w,
+			 bool *raised)
+{
+	char key[ID_CLUSTER_LEN + 1];
+	auto_free char *id = NULL;
+	struct err e = ERR_INIT;
+	struct lease *l;
+
+	c->new_id(c->new_id_arg, key);
+	id = xasprintf("%s.%s", node, key);
+	l = object_new(KIND_LEASE, id, c->now_ns);
+	l->node = xstrdup(node);
+	table_copy(&lease_wish_table, &l->wish, w);
+	l->status = lease_network_find(c->view, l, &e);
+	if (l->status == 0 && !*raised)
+		l->status = control_feature_need(c, FEATURE_NETWORKING,
+						 "a single container in an overlay network", &e);
+	*raised |= l->status == 0;
+	if (l->status < 0) {
+		str_set(&l->network, NULL);
+		l->message = xstrdup(e.msg);
+	}
+	changes_create(c->out, &l->o);
+}
+
+static void lease_rename(struct control *c, const struct lease *old, const struct lease_wish *w)
+{
+	struct lease *l = object_clone(&old->o);
+
+	str_set(&l->wish.name, w->name);
+	strs_done(&l->wish.aliases);
+	STRS_EACH (alias, &w->aliases)
+		strs_add(&l->wish.aliases, alias);
+	changes_update(c->out, &old->o, &l->o, c->now_ns);
+}
+
+/* What one entry does not take, the node asks for again. */
+int control_node_leases(struct control *c, const struct control_request *r, struct err *e)
+{
+	MAP_OF(const struct lease_wish *) open = {0};
+	const struct lease *l;
+	struct store_walk walk;
+	bool raised = false;
+
+	if (!r->id || !store_node(c->view, r->id))
+		return err_set(e, -ENOENT, "node %s is not in the swarm", str_or_empty(r->id));
+	if (lease_wishes_check(&r->wishes, e) < 0)
+		return -EINVAL;
+	LIST_EACH (w, &r->wishes.all)
+		*MAP_PUT(&open, w->endpoint) = w;
+	store_walk_node_leases(&walk, c->view, r->id);
+	while ((l = store_walk_next(&walk)) && changes_fit(c->out)) {
+		const struct lease_wish **at = MAP_GET(&open, l->wish.endpoint);
+		const struct lease_wish *w = at ? TAKE_PTR(*at) : NULL;
+
+		if (!w)
+			changes_delete(c->out, &l->o);
+		else if (!lease_names_equal(w, &l->wish))
+			lease_rename(c, l, w);
+	}
+	LIST_EACH (w, &open) {
+		if (w->value && changes_fit(c->out))
+			lease_create(c, r->id, w->value, &raised);
+		free(w->key);
+	}
+	free(open.v);
+	return 0;
+}
+
+int control_leases_none(const struct store *view, const char *network, struct err *e)
+{
+	const struct lease *l;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, view, KIND_LEASE); (l = store_walk_next(&w));) {
+		const struct node *n = strcmp(str_or_empty(l->network), network) == 0
+					       ? store_node(view, l->node)
+					       : NULL;
+
+		if (n)
+			return err_set(
+				e, -EBUSY,
+				"rpc error: code = FailedPrecondition desc = network %s is in "
+				"use by container %.100s on node %.64s: %s",
+				network, l->wish.name,
+				n->description.hostname ? n->description.hostname : l->node,
+				n->status.state == NODE_DOWN
+					? "that node is down; remove it if it will not come back"
+					: "stop or disconnect it there");
+	}
+	return 0;
+}

@@ -1,0 +1,80 @@
+/*
+ * Leases (model/lease.h) in a session: the agent's wishes go to the leader under the name of the
+ * session's node, and it is told what the store has for that node. See dispatcher_impl.h.
+ */
+#include <string.h>
+
+#include "base/mem.h"
+#include "manager/session/dispatcher_impl.h"
+
+static void wishes_stored(void *arg, int status, const struct control_answer *answer,
+			  const struct err *e)
+{
+	struct session *s = arg;
+
+	(void)answer;
+	(void)e;
+	s->leases.call = NULL;
+	if (status < 0 && status != -ENOSYS)
+		return; /* the agent asks again */
+	s->leases.too_early = status == -ENOSYS;
+	s->leases.answered = s->leases.asked;
+	s->leases.due = true;
+	session_queue(s);
+}
+
+/* One at a time. The answer shows the agent that later ones were passed over. */
+void session_leases_read(struct session *s, const struct frame_view *f)
+{
+	struct control_request r = {.op = CONTROL_NODE_LEASES, .id = s->node};
+
+	if (!s->opened || s->leases.call)
+		return;
+	if (tlv_read(&lease_wishes_table, f->payload, f->len, &r.wishes, NULL) < 0 ||
+	    lease_wishes_check(&r.wishes, NULL) < 0) {
+		stream_close(s->stream, -EPROTO, "a damaged message");
+	} else {
+		s->leases.asked = r.wishes.sequence;
+		s->leases.call = manager_control(s->dispatcher->manager, &r, wishes_stored, s);
+	}
+	table_done(&lease_wishes_table, &r.wishes);
+}
+
+void session_lease_changed(struct dispatcher *d, const struct lease *l)
+{
+	struct session *s;
+
+	HASH_FIND_STR(d->sessions, l->node, s);
+	if (!s || !s->opened)
+		return;
+	s->leases.due = true;
+	session_queue(s);
+}
+
+/* A container must find the others from its first moment on. */
+static bool lease_awaits_table(const struct session *s, const struct lease *l)
+{
+	const struct session_net *n = NULL;
+
+	if (l->addresses.n)
+		HASH_FIND_STR(s->nets, l->network, n);
+	return n && n->version < MIN_OF(l->o.version.index,
+					netmap_version(s->dispatcher->netmap, n->id));
+}
+
+void session_leases_send(struct session *s)
+{
+	struct lease_list list = {.sequence = s->leases.answered, .too_early = s->leases.too_early};
+	const struct lease *l;
+	struct store_walk w;
+
+	if (!s->leases.due)
+		return;
+	store_walk_node_leases(&w, manager_store(s->dispatcher->manager), s->node);
+	while ((l = store_walk_next(&w)) && !lease_awaits_table(s, l))
+		*LIST_ADD(&list.all) = *l; /* lent */
+	s->leases.due = l != NULL;
+	if (!l)
+		session_send(s, SESSION_LEASES, &lease_list_table, &list);
+	free(list.all.v);
+}

@@ -1,0 +1,130 @@
+/*
+ * Single containers in overlays, with the test as the managers: silent, forgetful, or too old.
+ */
+#include "unit/agent/networks_rig.h"
+
+#include "agent/engine/engine_lease.h"
+
+#define NET "n1e2t3w4o5r6k7i8d9a0b1c2d"
+
+static struct lease_wishes asked;
+static uv_timer_t awake; /* the networks' own timers keep no loop waiting */
+
+static void on_ask(void *arg, const struct lease_wishes *w)
+{
+	table_done(&lease_wishes_table, &asked);
+	table_copy(&lease_wishes_table, &asked, w);
+}
+
+static void ask_wait(void)
+{
+	table_done(&lease_wishes_table, &asked);
+	while (!asked.sequence)
+		(void)uv_run(&rig_loop, UV_RUN_ONCE);
+}
+
+static void on_awake(uv_timer_t *timer)
+{
+}
+
+static struct engine *node_new(const char *name, enum lease_session state)
+{
+	struct engine *e = rig_new(name, "shoal0");
+
+	rig_open(e);
+	engine_leases_attach(e, on_ask, NULL);
+	engine_leases_session(e, state);
+	rig_check(e, rig_container(e, name, "over"));
+	(void)uv_timer_init(&rig_loop, &awake);
+	(void)uv_timer_start(&awake, on_awake, 100, 100);
+	return e;
+}
+
+static void node_free(struct engine *e)
+{
+	uv_close((uv_handle_t *)&awake, NULL);
+	rig_close(e);
+	rig_free(e);
+	table_done(&lease_wishes_table, &asked);
+}
+
+static void grant(struct engine *e)
+{
+	struct network n = {
+		.o.id = xstrdup(NET),
+		.vni = 4097,
+		.spec = {.name = xstrdup("over"), .attachable = true, .internal = true}};
+	struct lease_list list = {.sequence = asked.sequence};
+	struct lease *l = LIST_ADD(&list.all);
+
+	table_copy(&lease_wish_table, &l->wish, &asked.all.v[0]);
+	l->network = xstrdup(NET);
+	strs_add(&l->addresses, "10.0.9.7/24");
+	engine_overlay_set(e, &n);
+	engine_leases_told(e, &list);
+	table_done(&lease_list_table, &list);
+	table_done(&network_table, &n);
+}
+
+static void what_the_managers_lose_is_asked_for_again(void **state)
+{
+	struct engine *e = node_new("lose", LEASE_SESSION_OPEN);
+	struct answer a = {0};
+	uint64_t began;
+
+	network_container_prepare(e, e->containers[0], rig_done, &a);
+	ask_wait();
+	ask_wait(); /* the first was lost */
+	grant(e);
+	rig_wait(&a);
+	assert_ok(a.status, &a.err);
+	engine_leases_told(e, &(struct lease_list){.sequence = asked.sequence});
+	ask_wait();
+	assert_string_equal(asked.all.v[0].network, NET);
+	assert_string_equal(asked.all.v[0].addresses.v[0], "10.0.9.7");
+
+	began = uv_now(&rig_loop);
+	assert_ok(rig_release(e, e->containers[0], &a), &a.err);
+	assert_true(uv_now(&rig_loop) - began >= LIMIT_LEASE_RETURN_MS);
+	assert_int_equal(asked.all.n, 0);
+	node_free(e);
+}
+
+static void a_start_gives_up_on_silent_managers(void **state)
+{
+	struct engine *e = node_new("silent", LEASE_SESSION_NONE);
+	uint64_t began = uv_now(&rig_loop);
+	struct answer a;
+
+	assert_int_equal(rig_prepare(e, e->containers[0], &a), -EAGAIN);
+	assert_true(uv_now(&rig_loop) - began >= LIMIT_LEASE_TAKE_MS);
+	node_free(e);
+}
+
+static void older_managers_are_not_waited_for(void **state)
+{
+	struct engine *e = node_new("old", LEASE_SESSION_TOO_OLD);
+	struct answer a;
+
+	assert_int_equal(rig_prepare(e, e->containers[0], &a), -ENOENT);
+	assert_non_null(strstr(a.err.msg, "upgraded"));
+	node_free(e);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(what_the_managers_lose_is_asked_for_again),
+		TEST(a_start_gives_up_on_silent_managers),
+		TEST(older_managers_are_not_waited_for),
+	};
+	int rc;
+
+	if (!world_begin())
+		return 0;
+	if (uv_loop_init(&rig_loop) < 0)
+		return 1;
+	rc = RUN_TESTS(tests);
+	world_end();
+	return rc;
+}

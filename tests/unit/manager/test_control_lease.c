@@ -1,0 +1,92 @@
+/*
+ * CONTROL_NODE_LEASES: whose leases a node changes, how many, and from which feature level on.
+ */
+#include "unit/manager/control_rig.h"
+
+static int wish(struct store *s, const char *node, const char *network, unsigned n)
+{
+	struct control_request r = {.op = CONTROL_NODE_LEASES, .id = xstrdup(node)};
+	int rc;
+
+	for (unsigned i = 0; i < n; i++)
+		*LIST_ADD(&r.wishes.all) = (struct lease_wish){.endpoint = xasprintf("%064u", i),
+							       .network = xstrdup(network),
+							       .name = xstrdup("single")};
+	rc = ask(s, &r, NULL);
+	table_done(&control_request_table, &r);
+	return rc;
+}
+
+/* With the worker "other", the attachable network "over", and a manager of this level. */
+static struct store *with_overlay(uint32_t level)
+{
+	struct store *s = with_cluster();
+	struct network *n = object_new(KIND_NETWORK, "network", 1);
+	struct node *self = object_clone(&store_node(s, "self")->o);
+	struct store_result result;
+	struct changes changes;
+
+	n->spec = (struct network_spec){.name = xstrdup("over"), .attachable = true};
+	self->description.feature_level = level;
+	changes_init(&changes);
+	changes_create(&changes, &n->o);
+	changes_create(&changes, object_new(KIND_NODE, "other", 1));
+	changes_update(&changes, &store_node(s, "self")->o, &self->o, 1);
+	store_apply_changes(s, &changes, &result);
+	changes_done(&changes);
+	return s;
+}
+
+static const struct lease *lease_first(const struct store *s, const char *node)
+{
+	struct store_walk w;
+
+	store_walk_node_leases(&w, s, node);
+	return store_walk_next(&w);
+}
+
+static void a_node_changes_its_own_within_bounds(void **state)
+{
+	struct store *s = with_overlay(FEATURE_NETWORKING);
+	auto_free char *long_name = xasprintf("%0*d", LIMIT_LEASE_WISH, 0);
+	uint64_t version;
+
+	assert_int_equal(wish(s, "stranger", "over", 1), -ENOENT);
+	assert_int_equal(wish(s, "other", long_name, 1), -EINVAL);
+	assert_int_equal(wish(s, "other", "over", LIMIT_NODE_LEASES + 1), -EINVAL);
+	assert_ok(wish(s, "other", "over", LIMIT_NODE_LEASES), &last);
+	assert_ok(wish(s, "self", "over", 1), &last);
+	assert_int_equal(store_count(s, KIND_LEASE), LIMIT_NODE_LEASES + 1);
+	version = store_version(s);
+	assert_ok(wish(s, "self", "over", 1), &last);
+	assert_int_equal(store_version(s), version);
+	assert_ok(wish(s, "other", "over", 0), &last);
+	assert_null(lease_first(s, "other"));
+	assert_string_equal(lease_first(s, "self")->network, "network");
+	store_free(s);
+}
+
+static void only_a_grant_needs_the_feature_level(void **state)
+{
+	struct store *s = with_overlay(FEATURE_NETWORKING - 1);
+
+	assert_ok(wish(s, "other", "over", 1), &last);
+	assert_non_null(strstr(lease_first(s, "other")->message, "upgrade all managers"));
+	store_free(s);
+	s = with_overlay(FEATURE_NETWORKING);
+	assert_ok(wish(s, "other", "misspelt", 1), &last);
+	assert_true(store_cluster(s)->feature_level < FEATURE_NETWORKING);
+	assert_ok(wish(s, "self", "over", 1), &last);
+	assert_int_equal(store_cluster(s)->feature_level, FEATURE_NETWORKING);
+	store_free(s);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_node_changes_its_own_within_bounds),
+		TEST(only_a_grant_needs_the_feature_level),
+	};
+
+	return RUN_TESTS(tests);
+}
