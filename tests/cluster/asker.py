@@ -1,0 +1,36 @@
+"""
+Asks a web server again and again, each time on a new connection, until its standard input ends: `asker.py ADDRESS
+PORT`. Prints "ready" after the first answer, and at the end JSON: who has answered how often, and what failed since.
+"""
+
+import collections
+import json
+import select
+import socket
+import sys
+
+
+def ask(address, port):
+    with socket.create_connection((address, port), timeout=10) as s:
+        s.sendall(b"GET /hostname HTTP/1.0\r\n\r\n")
+        head, _, body = s.makefile("rb").read().partition(b"\r\n\r\n")
+    if b" 200 " not in head or not body:
+        raise OSError(f"the answer is {head!r}")
+    return body.decode().strip()
+
+
+def main(address, port):
+    answers, failures = collections.Counter(), collections.Counter()
+    while not select.select([sys.stdin], [], [], 0.002)[0]:
+        try:
+            answers[ask(address, int(port))] += 1
+            if answers.total() == 1:
+                print("ready", flush=True)
+        except OSError as error:
+            if answers:
+                failures[str(error)] += 1
+    json.dump({"answers": answers, "failures": failures}, sys.stdout)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
