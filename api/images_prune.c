@@ -6,7 +6,6 @@
 #include "api/error.h"
 #include "api/images.h"
 #include "api/query.h"
-#include "base/clock.h"
 #include "base/limits.h"
 #include "base/mem.h"
 
@@ -76,15 +75,12 @@ static void pruned(void *arg, int status, const struct image_pruned *what, const
 
 static int prune_parse(const struct filters *f, struct image_prune_options *ret, struct err *e)
 {
-	const char *until = filters_value(f, "until", 0), *value;
+	const char *value;
 	bool dangling;
 
-	if (filters_bool(f, "dangling", true, &dangling, e) < 0)
+	if (filters_bool(f, "dangling", true, &dangling, e) < 0 ||
+	    filters_until(f, &ret->until_ns, e) < 0)
 		return e->code;
-	if (until && filters_value(f, "until", 1))
-		return err_set(e, -EINVAL, "more than one until filter specified");
-	if (until && time_parse_query(until, clock_wall_ns(), &ret->until_ns) < 0)
-		return err_set(e, -EINVAL, "invalid filter 'until=%.40s'", until);
 	ret->tagged = !dangling;
 	for (size_t i = 0; (value = filters_value(f, "label", i)); i++)
 		strs_add(&ret->label, value);

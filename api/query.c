@@ -285,3 +285,14 @@ int filters_bool(const struct filters *f, const char *key, bool missing, bool *r
 	*ret = value;
 	return 0;
 }
+
+int filters_until(const struct filters *f, int64_t *ret_ns, struct err *e)
+{
+	const char *until = filters_value(f, "until", 0);
+
+	if (until && filters_value(f, "until", 1))
+		return err_set(e, -EINVAL, "more than one until filter specified");
+	if (until && time_parse_query(until, clock_wall_ns(), ret_ns) < 0)
+		return err_set(e, -EINVAL, "invalid filter 'until=%.40s'", until);
+	return 0;
+}

@@ -55,3 +55,5 @@ bool filters_match_name(const struct filters *f, const char *key, const char *va
 bool filters_match_labels(const struct filters *f, const char *key, const struct strmap *labels);
 /* A boolean filter (dangling, _up-to-date): its value. 0 or -EINVAL with the reason. */
 int filters_bool(const struct filters *f, const char *key, bool missing, bool *ret, struct err *e);
+/* The time of the filter "until"; `ret_ns` stays as it is without one. 0 or -EINVAL. */
+int filters_until(const struct filters *f, int64_t *ret_ns, struct err *e);

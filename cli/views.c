@@ -132,6 +132,7 @@ VIEW_LIST_DEFINE(task_view);
 #define T struct id_view
 static const struct field id_view_fields[] = {
 	FIELD_STR(T, 0, id, "ID", 0),
+	FIELD_STR(T, 0, warning, "Warning", FIELD_OMIT),
 	FIELD_STRS(T, 0, warnings, "Warnings", 0),
 };
 #undef T

@@ -116,6 +116,7 @@ VIEW_LIST(task_view);
 
 struct id_view {
 	char *id;
+	char *warning; /* of a network */
 	struct strs warnings;
 };
 extern const struct table id_view_table;

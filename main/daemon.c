@@ -84,6 +84,7 @@ static int open_engine(struct daemon *d, struct err *e)
 				       .exec_root = o->exec_root,
 				       .cgroup_parent = o->cgroup_parent,
 				       .bridge = o->bridge,
+				       .network = &o->network,
 				       .data_port = (uint16_t)o->data_path_port,
 				       .labels = &o->labels,
 				       .dns = o->dns,

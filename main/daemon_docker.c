@@ -35,11 +35,8 @@ static const struct setting {
 	{"userns-remap", {"\"\""}, NULL},
 	{"no-new-privileges", {"false"}, "set it for each container"},
 	{"iptables", {"true"}, NULL},
-	{"ip6tables", {""}, NULL}, /* nothing is published over IPv6 yet */
+	{"ip6tables", {""}, NULL}, /* only networks with IPv6 have rules for it */
 	{"ip-forward", {"true"}, NULL},
-	{"ip-masq", {"true"}, NULL},
-	{"icc", {"true"}, NULL},
-	{"ipv6", {"false"}, NULL},
 	{"userland-proxy", {""}, NULL}, /* there is none, and none is needed */
 	{"experimental", {""}, NULL},
 	{"features", {""}, NULL},
@@ -47,12 +44,9 @@ static const struct setting {
 	{"containerd", {""}, NULL},
 	{"tls", {"false"}, "reach the daemon by ssh"},
 	{"tlsverify", {"false"}, "reach the daemon by ssh"},
-	{"bip", {"\"\""}, NULL},
-	{"default-address-pools", {"[]"}, "give each network its subnet"},
 	{"default-ulimits", {"{}"}, "set it for each container"},
 	{"metrics-addr", {"\"\""}, NULL},
 	{"authorization-plugins", {"[]"}, NULL},
-	{"mtu", {"0", "1500"}, "give the network its MTU"},
 	{"raw-logs", {""}, NULL},
 	{"log-format", {"\"text\""}, NULL},
 	{"swarm-default-advertise-addr", {"\"\""}, "set it with `swarm init` and `swarm join`"},
@@ -74,4 +68,46 @@ int daemon_docker_setting(const char *key, const json_t *value, struct err *e)
 	return err_set(e, -EINVAL,
 		       "Shoal does not support this value of \"%s\": remove the setting%s%s",
 		       s->key, s->instead ? "; " : "", str_or_empty(s->instead));
+}
+
+/* {"bridge": {"KEY": "VALUE"}}. What has another shape stays as it is, and is refused later. */
+static json_t *options_as_flags(json_t *drivers)
+{
+	json_t *list = json_array(), *options, *value;
+	const char *driver, *key;
+
+	json_object_foreach(drivers, driver, options)
+	{
+		if (!json_is_object(options))
+			(void)json_array_append(list, options);
+		json_object_foreach(options, key, value)
+		{
+			const char *text = json_string_value(value);
+
+			(void)json_array_append_new(
+				list, text ? json_sprintf("%s=%s=%s", driver, key, text)
+					   : json_incref(value));
+		}
+	}
+	return list;
+}
+
+void daemon_docker_as_flags(json_t *root)
+{
+	json_t *pools = json_object_get(root, "default-address-pools"), *pool;
+	json_t *drivers = json_object_get(root, "default-network-opts");
+	size_t i;
+
+	json_array_foreach(pools, i, pool)
+	{
+		const char *base = json_string_value(json_object_get(pool, "base"));
+		long long size = json_integer_value(json_object_get(pool, "size"));
+
+		if (json_is_object(pool))
+			(void)json_array_set_new(
+				pools, i,
+				json_sprintf("base=%s,size=%lld", str_or_empty(base), size));
+	}
+	if (json_is_object(drivers))
+		(void)json_object_set_new(root, "default-network-opts", options_as_flags(drivers));
 }

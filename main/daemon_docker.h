@@ -11,3 +11,5 @@
 
 /* 0: nothing is to be done for it. -EINVAL: it asks for more. -ENOENT: dockerd has no such key. */
 int daemon_docker_setting(const char *key, const json_t *value, struct err *e);
+/* Rewrites "default-address-pools" and "default-network-opts" as lists of what their flags take. */
+void daemon_docker_as_flags(json_t *root);

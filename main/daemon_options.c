@@ -38,6 +38,17 @@ static const struct field daemon_options_fields[] = {
 	FIELD_BOOL(T, 0, init, "init", 0),
 	FIELD_STR(T, 0, init_path, "init-path", 0),
 	FIELD_STR(T, 0, bridge, "bridge", 0),
+	FIELD_STR(T, 0, network.bip[0], "bip", 0),
+	FIELD_STR(T, 0, network.bip[1], "bip6", 0),
+	FIELD_STR(T, 0, network.fixed_cidr[0], "fixed-cidr", 0),
+	FIELD_STR(T, 0, network.fixed_cidr[1], "fixed-cidr-v6", 0),
+	FIELD_BOOL(T, 0, network.ipv6, "ipv6", 0),
+	FIELD_OPT_BOOL(T, 0, network.icc, "icc", 0),
+	FIELD_OPT_BOOL(T, 0, network.masquerade, "ip-masq", 0),
+	FIELD_STR(T, 0, network.ip, "ip", 0),
+	FIELD_I64(T, 0, network.mtu, "mtu", 0),
+	FIELD_STRS(T, 0, network.pools, "default-address-pools", 0),
+	FIELD_STRS(T, 0, network.options, "default-network-opts", 0),
 	FIELD_STR(T, 0, cgroup_parent, "cgroup-parent", 0),
 	FIELD_STR(T, 0, shim, "shim", 0),
 	FIELD_I64(T, 0, shutdown_timeout, "shutdown-timeout", 0),
@@ -95,6 +106,23 @@ static const struct flag {
 	{"init-path", 0, "init-path", "PROGRAM", "shoal-init (beside this program)"},
 	{"bridge", 'b', "bridge", "DEVICE",
 	 "device of the network \"bridge\"; \"none\" leaves that network out"},
+	{"bip", 0, "bip", "CIDR", "the host's address in the network \"bridge\""},
+	{"bip6", 0, "bip6", "CIDR", "the same for IPv6"},
+	{"fixed-cidr", 0, "fixed-cidr", "CIDR",
+	 "addresses for containers in the network \"bridge\""},
+	{"fixed-cidr-v6", 0, "fixed-cidr-v6", "CIDR", "the same for IPv6"},
+	{"ipv6", 0, "ipv6", NULL, "give the network \"bridge\" IPv6"},
+	{"icc", 0, "icc", "true|false",
+	 "containers in the network \"bridge\" reach each other (true)"},
+	{"ip-masq", 0, "ip-masq", "true|false",
+	 "what leaves the network \"bridge\" gets the host's address (true)"},
+	{"ip", 0, "ip", "ADDRESS",
+	 "where ports of the network \"bridge\" are published (everywhere)"},
+	{"mtu", 0, "mtu", "BYTES", "MTU of the network \"bridge\" (1500)"},
+	{"default-address-pool", 0, "default-address-pools", "POOL",
+	 "where this host's networks get subnets: base=10.10.0.0/16,size=24; may be repeated"},
+	{"default-network-opt", 0, "default-network-opts", "OPTION",
+	 "option of new networks of this host: DRIVER=KEY=VALUE; may be repeated"},
 	{"cgroup-parent", 0, "cgroup-parent", "PATH",
 	 "parent cgroup of the containers (/shoal, or in shoal.slice)"},
 	{"shim", 0, "shim", "PROGRAM", "shoal-shim (beside this program)"},
@@ -149,6 +177,13 @@ static int set_field(struct daemon_options *o, const struct flag *flag, const ch
 	case FIELD_TYPE_BOOL:
 		*(bool *)at = true;
 		return 0;
+	case FIELD_TYPE_OPT_BOOL:
+		if (strcmp(value, "true") != 0 && strcmp(value, "false") != 0)
+			return err_set(e, -EINVAL, "--%s takes true or false, not \"%.64s\"",
+				       flag->name, value);
+		free(*(bool **)at);
+		*(bool **)at = xmemdup(&(bool){*value == 't'}, sizeof(bool));
+		return 0;
 	case FIELD_TYPE_STR:
 		str_set(at, value);
 		return 0;
@@ -172,6 +207,8 @@ static bool options_is_given(const struct daemon_options *o, const struct field 
 	switch (f->type) {
 	case FIELD_TYPE_BOOL:
 		return *(const bool *)at;
+	case FIELD_TYPE_OPT_BOOL:
+		return *(bool *const *)at != NULL;
 	case FIELD_TYPE_STR:
 		return *(char *const *)at != NULL;
 	case FIELD_TYPE_STRS:
@@ -279,6 +316,7 @@ static int options_read_keys(const char *path, json_t *root, struct daemon_optio
 	json_t *value;
 	int rc = 0;
 
+	daemon_docker_as_flags(root);
 	if (json_is_object(proxies)) {
 		rc = proxies_lift(path, root, proxies, e);
 		json_object_del(root, "proxies");
@@ -320,8 +358,8 @@ static int options_merge(struct daemon_options *o, struct daemon_options *file, 
 		const struct field *f = &daemon_options_table.fields[i];
 		size_t size = f->type == FIELD_TYPE_STRS   ? sizeof(struct strs)
 			      : f->type == FIELD_TYPE_BOOL ? sizeof(bool)
-			      : f->type == FIELD_TYPE_STR  ? sizeof(char *)
-							   : sizeof(int64_t);
+			      : f->type == FIELD_TYPE_I64  ? sizeof(int64_t)
+							   : sizeof(void *);
 		char *from = (char *)file + f->offset, *to = (char *)o + f->offset;
 
 		if (!options_is_given(file, f))
@@ -402,6 +440,8 @@ static int options_check(const struct daemon_options *o, struct err *e)
 			       "--cgroup-parent must begin with a slash, not \"%.128s\"",
 			       o->cgroup_parent);
 	if (options_dns_check(&o->dns, e) < 0)
+		return -EINVAL;
+	if (network_config_check(&o->network, e) < 0)
 		return -EINVAL;
 	return registry_settings_check(&o->registry, e);
 }

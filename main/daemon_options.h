@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "agent/network/network_config.h"
 #include "base/table/table.h"
 #include "model/service.h"
 #include "runtime/registry/settings.h"
@@ -34,6 +35,7 @@ struct daemon_options {
 	int64_t heartbeat_ms;
 	int64_t data_path_port; /* UDP port of overlays; 0: the default */
 	struct dns_config dns;
+	struct network_config network;
 	struct registry_settings registry;
 };
 extern const struct table daemon_options_table;

@@ -14,14 +14,16 @@
 
 struct addr_pool {
 	struct net_prefix subnet;
+	struct net_ip base;   /* the first address that is counted */
 	uint32_t size;        /* addresses that are counted */
-	uint32_t first, last; /* of the range, as offsets into the subnet */
+	uint32_t first, last; /* of the range, as offsets from `base` */
 	uint32_t next;        /* where the turn is */
 	size_t used;
 	uint64_t **pages;
+	LIST_OF(struct net_ip) beyond; /* taken addresses that are not counted */
 };
 
-/* Offsets: the low 32 bits are enough, as a pool counts no more than its first 2^24 addresses. */
+/* Offsets: the low 32 bits are enough, as a pool counts no more than 2^24 addresses. */
 
 static uint32_t ip_low(const struct net_ip *ip)
 {
@@ -55,14 +57,14 @@ static bool offset_of(const struct addr_pool *p, const struct net_ip *ip, uint32
 
 	if (!net_prefix_contains(&p->subnet, ip))
 		return false;
-	*ret = ip_low(ip) - ip_low(&p->subnet.ip);
-	ip_low_set(&high, ip_low(&p->subnet.ip));
-	return *ret < p->size && net_ip_equal(&high, &p->subnet.ip);
+	*ret = ip_low(ip) - ip_low(&p->base);
+	ip_low_set(&high, ip_low(&p->base));
+	return *ret < p->size && net_ip_equal(&high, &p->base);
 }
 
 static struct net_ip ip_at(const struct addr_pool *p, uint32_t offset)
 {
-	struct net_ip ip = p->subnet.ip;
+	struct net_ip ip = p->base;
 
 	ip_low_set(&ip, ip_low(&ip) + offset);
 	return ip;
@@ -107,14 +109,19 @@ static int addr_pool_new(struct addr_pool **ret, const struct net_prefix *subnet
 	struct net_prefix sub;
 
 	p->subnet = net_prefix_subnet(subnet);
+	p->base = p->subnet.ip;
 	p->size = ipam_size_of(subnet);
 	p->last = p->size - 1;
 	if (range) {
 		sub = net_prefix_subnet(range);
-		if (range->len < subnet->len || !offset_of(p, &sub.ip, &p->first)) {
+		if (range->len < subnet->len || !net_prefix_contains(subnet, &sub.ip)) {
 			free(p);
 			return err_set(e, -EINVAL,
 				       "the range of addresses is not within the subnet");
+		}
+		if (!offset_of(p, &sub.ip, &p->first)) {
+			p->base = sub.ip;
+			p->first = 0;
 		}
 		p->last = p->first + MIN_OF(ipam_size_of(range), p->size - p->first) - 1;
 	}
@@ -131,6 +138,7 @@ void addr_pool_free(struct addr_pool *p)
 	for (size_t i = 0; i < (p->size + PAGE_BITS - 1) / PAGE_BITS; i++)
 		free(p->pages[i]);
 	free(p->pages);
+	free(p->beyond.v);
 	free(p);
 }
 
@@ -139,26 +147,47 @@ const struct net_prefix *addr_pool_subnet(const struct addr_pool *p)
 	return &p->subnet;
 }
 
-bool addr_pool_take(struct addr_pool *p, const struct net_ip *ip)
+static bool beyond_mark(struct addr_pool *p, const struct net_ip *ip, bool on)
+{
+	LIST_EACH (at, &p->beyond) {
+		if (!net_ip_equal(at, ip))
+			continue;
+		if (!on)
+			*at = p->beyond.v[--p->beyond.n];
+		return !on;
+	}
+	if (on)
+		*LIST_ADD(&p->beyond) = *ip;
+	return on;
+}
+
+/* False: it is not of this pool, or was so already. */
+static bool address_mark(struct addr_pool *p, const struct net_ip *ip, bool on)
 {
 	uint32_t i;
 
-	if (!offset_of(p, ip, &i) || bit_get(p, i))
+	if (!offset_of(p, ip, &i))
+		return net_prefix_contains(&p->subnet, ip) && beyond_mark(p, ip, on);
+	if (bit_get(p, i) == on)
 		return false;
-	bit_set(p, i, true);
-	p->used++;
+	bit_set(p, i, on);
 	return true;
+}
+
+bool addr_pool_take(struct addr_pool *p, const struct net_ip *ip)
+{
+	bool taken = address_mark(p, ip, true);
+
+	p->used += taken;
+	return taken;
 }
 
 bool addr_pool_drop(struct addr_pool *p, const struct net_ip *ip)
 {
-	uint32_t i;
+	bool dropped = address_mark(p, ip, false);
 
-	if (!offset_of(p, ip, &i) || !bit_get(p, i))
-		return false;
-	bit_set(p, i, false);
-	p->used--;
-	return true;
+	p->used -= dropped;
+	return dropped;
 }
 
 /* The first free offset in [from, to]; whole words that are full are passed over. */
@@ -332,6 +361,25 @@ uint8_t ipam_pool_family(const struct ipam_pool *config, const struct network_sp
 	if (net_prefix_parse(config->subnet, &subnet) == 0)
 		return subnet.ip.family;
 	return network_spec_has_family(s, AF_INET) ? AF_INET : AF_INET6;
+}
+
+int ipam_pool_room_check(const struct ipam_pool *config, struct err *e)
+{
+	struct addr_pool *pool = NULL;
+	struct net_ip first;
+	bool room;
+	int rc = addr_pool_of(&pool, config, NULL, e);
+
+	if (rc < 0)
+		return rc;
+	room = addr_pool_next(pool, &first);
+	addr_pool_free(pool);
+	if (!room)
+		return err_set(e, -EINVAL,
+			       "subnet %s has no address left for a container: give a larger "
+			       "subnet or range",
+			       config->subnet);
+	return 0;
 }
 
 static int prefix_compare(const void *pa, const void *pb)

@@ -13,7 +13,8 @@
 #include "base/err.h"
 #include "model/network.h"
 
-/* Addresses of one subnet that are counted at most: the first of a larger one. */
+/* Addresses of one subnet that are counted at most: the first of a larger one, or of its
+ * range. The others are only given to who names them. */
 #define ADDR_POOL_MAX (1u << 24)
 
 /*
@@ -45,6 +46,8 @@ int addr_pool_of(struct addr_pool **ret, const struct ipam_pool *config,
 		 struct net_prefix *ret_gateway, struct err *e);
 /* The same checks without a pool. */
 int ipam_pool_check(const struct ipam_pool *config, struct err *e);
+/* Those, and whether an address is left for a container. */
+int ipam_pool_room_check(const struct ipam_pool *config, struct err *e);
 /* Whether the network's containers get addresses of this family. */
 bool network_spec_has_family(const struct network_spec *s, uint8_t family);
 /* That of its subnet. One that is still to be chosen is of IPv4 if the network has that. */

@@ -25,9 +25,9 @@ static const struct field ipam_fields[] = {
 TABLE_DEFINE(ipam, ipam_fields, TABLE_REST(ipam));
 
 static const struct field config_from_fields[] = {
-	FIELD_STR(struct config_from, 0, network, "Network", 0),
+	FIELD_STR(struct config_from, 1, network, "Network", 0),
 };
-TABLE_DEFINE(config_from, config_from_fields);
+TABLE_DEFINE(config_from, config_from_fields, TABLE_REST(config_from));
 
 #define T struct network_spec
 static const struct field network_spec_fields[] = {
@@ -39,7 +39,7 @@ static const struct field network_spec_fields[] = {
 	FIELD_BOOL(T, 6, attachable, "Attachable", 0),
 	FIELD_BOOL(T, 7, ingress, "Ingress", 0),
 	FIELD_BOOL(T, 8, config_only, "ConfigOnly", FIELD_OMIT),
-	FIELD_OBJ(T, 0, config_from, "ConfigFrom", FIELD_OMIT, config_from),
+	FIELD_OBJ(T, 13, config_from, "ConfigFrom", FIELD_OMIT, config_from),
 	FIELD_OPT_BOOL(T, 9, enable_ipv4, "EnableIPv4", FIELD_OMIT),
 	FIELD_BOOL(T, 10, enable_ipv6, "EnableIPv6", 0),
 	FIELD_STRMAP(T, 11, options, "Options", 0),
@@ -62,4 +62,10 @@ TABLE_DEFINE(network, network_fields, TABLE_REST(network));
 bool network_is_nodes_own(const char *name)
 {
 	return name && (strcmp(name, "host") == 0 || strcmp(name, "bridge") == 0);
+}
+
+bool network_driver_is_local(const char *driver)
+{
+	return driver && (strcmp(driver, "bridge") == 0 || strcmp(driver, "macvlan") == 0 ||
+			  strcmp(driver, "ipvlan") == 0);
 }

@@ -26,7 +26,8 @@ extern const struct table ipam_table;
 
 /* Another network whose settings this one takes. */
 struct config_from {
-	char *network;
+	char *network; /* its name, on each node */
+	struct table_rest *rest;
 };
 extern const struct table config_from_table;
 
@@ -40,7 +41,7 @@ struct network_spec {
 	bool attachable;
 	bool ingress;
 	bool config_only;
-	struct config_from config_from; /* not stored: refused by name where it names one */
+	struct config_from config_from;
 	bool *enable_ipv4;
 	bool enable_ipv6;
 	struct strmap options;
@@ -64,3 +65,5 @@ extern const struct table network_table;
  * it is, since it is no object of the cluster.
  */
 bool network_is_nodes_own(const char *name);
+/* Whether a network of this driver is made by each node for itself: bridge, macvlan, ipvlan. */
+bool network_driver_is_local(const char *driver);

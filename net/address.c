@@ -96,7 +96,8 @@ void link_default_route(struct nl_batch *b, int index, const struct net_ip *gate
 
 	nl_begin(b, "set the default route", 0, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE, &rt,
 		 sizeof(rt));
-	nl_attr_ip(b, RTA_GATEWAY, gateway);
+	if (!net_ip_equal(gateway, &(struct net_ip){.family = gateway->family}))
+		nl_attr_ip(b, RTA_GATEWAY, gateway);
 	nl_attr_u32(b, RTA_OIF, (uint32_t)index);
 	nl_end(b);
 }

@@ -14,8 +14,9 @@
 #include "net/probe.h"
 #include "net/verdict.h"
 
-#define BRIDGES_MAX 64    /* that are asked for: all are alike to most rules */
-#define FAR "203.0.113.1" /* stands for any address outside (RFC 5737) */
+#define BRIDGES_MAX 64          /* that are asked for: all are alike to most rules */
+#define FAR "203.0.113.1"       /* stands for any address outside (RFC 5737) */
+#define FAR6 "2001:db8:ffff::1" /* the same for IPv6 (RFC 3849) */
 
 struct finding {
 	const json_t *rules;
@@ -23,6 +24,7 @@ struct finding {
 	size_t count;
 	char uplink[NET_IFNAME_MAX]; /* "": not known */
 	unsigned vxlan_port;         /* 0: no overlays */
+	bool vxlan_ipv6;
 	struct strs *ret;
 };
 
@@ -33,29 +35,28 @@ static const char *text_at(const json_t *o, const char *key)
 	return str_or_empty(text);
 }
 
-static struct verdict_packet packet_out(const struct finding *f, const struct net_bridge *b)
+/* Whether the chain drops what leaves the bridge, or what comes to a published port in it. */
+static bool drops_family(const struct finding *f, const json_t *chain, const struct net_bridge *b,
+			 bool ipv6)
 {
-	struct verdict_packet p = {.in = b->name,
-				   .out = f->uplink,
-				   .in_group = LINK_GROUP,
-				   .from = b->ip4.ip,
-				   .protocol = ""};
+	struct verdict_packet out = {.in = b->name,
+				     .out = f->uplink,
+				     .in_group = LINK_GROUP,
+				     .ipv6 = ipv6,
+				     .from = ipv6 ? b->ip6.ip : b->ip4.ip,
+				     .protocol = ""};
+	struct verdict_packet in = {.in = f->uplink,
+				    .out = b->name,
+				    .out_group = LINK_GROUP,
+				    .ipv6 = ipv6,
+				    .to = out.from,
+				    .protocol = "",
+				    .dnat = b->access.mode[ipv6] != NET_GATEWAY_ROUTED};
 
-	(void)net_ip_parse(FAR, &p.to);
-	return p;
-}
-
-static struct verdict_packet packet_in(const struct finding *f, const struct net_bridge *b)
-{
-	struct verdict_packet p = {.in = f->uplink,
-				   .out = b->name,
-				   .out_group = LINK_GROUP,
-				   .to = b->ip4.ip,
-				   .protocol = "",
-				   .dnat = true};
-
-	(void)net_ip_parse(FAR, &p.from);
-	return p;
+	(void)net_ip_parse(ipv6 ? FAR6 : FAR, &out.to);
+	in.from = out.to;
+	return out.from.family &&
+	       (verdict_drops(f->rules, chain, &out) || verdict_drops(f->rules, chain, &in));
 }
 
 static bool is_firewalld(const json_t *chain)
@@ -113,11 +114,9 @@ static void ask_forward(struct finding *f, const json_t *chain)
 {
 	for (size_t i = 0; i < f->count && i < BRIDGES_MAX; i++) {
 		const struct net_bridge *b = &f->bridges[i];
-		struct verdict_packet out = packet_out(f, b), in = packet_in(f, b);
 
-		if (b->internal || b->ip4.ip.family != AF_INET)
-			continue;
-		if (verdict_drops(f->rules, chain, &out) || verdict_drops(f->rules, chain, &in)) {
+		if (!b->internal &&
+		    (drops_family(f, chain, b, false) || drops_family(f, chain, b, true))) {
 			say_forward(f, chain, b);
 			return;
 		}
@@ -126,7 +125,8 @@ static void ask_forward(struct finding *f, const json_t *chain)
 
 static void ask_input(struct finding *f, const json_t *chain)
 {
-	struct verdict_packet p = {.in = f->uplink, .protocol = "udp", .port = f->vxlan_port};
+	struct verdict_packet p = {
+		.in = f->uplink, .ipv6 = f->vxlan_ipv6, .protocol = "udp", .port = f->vxlan_port};
 
 	if (f->vxlan_port && verdict_drops(f->rules, chain, &p))
 		say_vxlan(f, chain);
@@ -146,10 +146,9 @@ static void ask_all(struct finding *f)
 	json_array_foreach(f->rules, i, item)
 	{
 		const json_t *chain = json_object_get(item, "chain");
-		const char *family = text_at(chain, "family"), *hook = text_at(chain, "hook");
+		const char *hook = text_at(chain, "hook");
 
-		if ((strcmp(family, "ip") != 0 && strcmp(family, "inet") != 0) ||
-		    is_left_out(text_at(chain, "table")))
+		if (is_left_out(text_at(chain, "table")))
 			continue;
 		if (strcmp(hook, "forward") == 0)
 			ask_forward(f, chain);
@@ -159,7 +158,7 @@ static void ask_all(struct finding *f)
 }
 
 int net_blocks_find(const struct net_host *h, const struct net_bridge *bridges, size_t count,
-		    bool overlays, struct strs *ret, struct err *e)
+		    uint8_t tunnels, struct strs *ret, struct err *e)
 {
 	struct finding f = {.bridges = bridges, .count = count, .ret = ret};
 	auto_visit visit = NETNS_VISIT_INIT;
@@ -167,7 +166,8 @@ int net_blocks_find(const struct net_host *h, const struct net_bridge *bridges, 
 	json_t *all = NULL;
 	int rc = net_uplink_name(h, f.uplink, e);
 
-	if (overlays)
+	f.vxlan_ipv6 = tunnels == AF_INET6;
+	if (tunnels)
 		f.vxlan_port = h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT;
 	if (rc == 0)
 		rc = netns_enter(&visit, h->netns_fd, e);

@@ -9,8 +9,8 @@
 
 /*
  * Appends a sentence for each chain of the host's nftables rules that drops what containers of
- * these bridges send or are sent, or (`overlays`) what other nodes send to the VXLAN port. Reads
- * them all: some milliseconds.
+ * these bridges send or are sent, or what other nodes send to the VXLAN port over the family
+ * `tunnels` (0: nothing). Reads them all: some milliseconds.
  */
 int net_blocks_find(const struct net_host *h, const struct net_bridge *bridges, size_t count,
-		    bool overlays, struct strs *ret, struct err *e);
+		    uint8_t tunnels, struct strs *ret, struct err *e);

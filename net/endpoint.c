@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "net/lan_device.h"
 #include "net/link.h"
 #include "net/netns.h"
 #include "net/segment.h"
@@ -150,7 +151,8 @@ static int set_patience(const char *family, const char *ifname, struct err *e)
 	return rc == -ENOENT ? 0 : rc;
 }
 
-static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, struct err *e)
+static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, bool bridged,
+		     struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_batch b;
@@ -164,8 +166,8 @@ static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, struct
 	rc = link_ip6_set(ep->ifname, ep->ip6.ip.family != 0, e);
 	if (rc < 0)
 		return rc;
-	rc = set_patience("ipv4", ep->ifname, e);
-	if (rc == 0 && ep->ip6.ip.family != 0)
+	rc = bridged ? set_patience("ipv4", ep->ifname, e) : 0;
+	if (rc == 0 && bridged && ep->ip6.ip.family != 0)
 		rc = set_patience("ipv6", ep->ifname, e);
 	if (rc < 0)
 		return rc;
@@ -182,7 +184,8 @@ static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, struct
 	link_set_begin(&b, "bring up the loopback", 0, "lo", IFF_UP);
 	nl_end(&b);
 	link_set_begin(&b, "bring up an endpoint", inner.index, ep->ifname, IFF_UP);
-	nl_attr_u32(&b, IFLA_MTU, mtu);
+	if (mtu != 0)
+		nl_attr_u32(&b, IFLA_MTU, mtu);
 	nl_end(&b);
 	if (ep->ip4.ip.family != 0)
 		link_addr_add(&b, inner.index, &ep->ip4);
@@ -264,7 +267,7 @@ static int connect_pair(const struct net_host *h, const struct net_segment *s,
 	set_outer(&b, h, ep, name, &bridge, mtu);
 	rc = nl_send(seg.nl, &b, e);
 	if (rc == 0)
-		rc = set_inner(ep, nl_inner, mtu, e);
+		rc = set_inner(ep, nl_inner, mtu, true, e);
 	if (rc == 0)
 		rc = find_outer(h, seg.nl, ep->id, &pair.outer, e);
 	if (rc < 0)
@@ -274,13 +277,30 @@ static int connect_pair(const struct net_host *h, const struct net_segment *s,
 	return 0;
 }
 
+static int connect_lan(const struct net_host *h, const struct net_lan *l,
+		       const struct net_endpoint *ep, struct err *e)
+{
+	struct net_endpoint inner = *ep;
+	struct net_mac mac = mac_of(ep);
+	auto_close int nl = -1;
+	int rc = nl_open(ep->netns_fd, NETLINK_ROUTE, &nl, e);
+
+	if (l->layer != NET_IPVLAN_L2) { /* the host routes for it, and has no address there */
+		inner.gateway4 = (struct net_ip){.family = ep->gateway4.family};
+		inner.gateway6 = (struct net_ip){.family = ep->gateway6.family};
+	}
+	if (rc == 0)
+		rc = lan_device_create(h, l, ep, &mac, nl, e);
+	return rc < 0 ? rc : set_inner(&inner, nl, l->mtu, false, e);
+}
+
 int net_endpoint_create(const struct net_host *h, const struct net_segment *s,
 			const struct net_endpoint *ep, struct net_mac *ret_mac, struct err *e)
 {
 	int rc = check(h, ep, e);
 
 	if (rc == 0)
-		rc = connect_pair(h, s, ep, e);
+		rc = s->lan.kind ? connect_lan(h, &s->lan, ep, e) : connect_pair(h, s, ep, e);
 	if (rc < 0)
 		return err_wrap(e, "cannot connect endpoint %.12s to %s",
 				ep->id != NULL ? ep->id : "",
@@ -298,6 +318,8 @@ int net_endpoint_remove(const struct net_host *h, const struct net_segment *s, c
 	struct link outer;
 	int rc = check(h, &ep, e);
 
+	if (rc == 0 && s->lan.kind)
+		return lan_device_remove(h, id, e);
 	if (rc == 0)
 		rc = segment_open(h, s, &seg, e);
 	if (rc == -ENOENT)

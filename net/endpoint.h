@@ -7,11 +7,13 @@
 
 #include "net/addr.h"
 #include "net/host.h"
+#include "net/lan.h"
 
 /* Which bridge an endpoint hangs on: one of the two is set. */
 struct net_segment {
 	const char *bridge;  /* the bridge's device in the host's namespace */
 	const char *overlay; /* the id of an overlay that net_overlay_create() made */
+	struct net_lan lan;  /* if it has a kind, there is no bridge and no pair: see lan.h */
 };
 
 struct net_endpoint {

@@ -41,7 +41,7 @@ int link_each(int nl, link_fn fn, void *arg, struct err *e);
 /* 0, or -EINVAL for what is no interface's name (also kept out: what means something to nft). */
 int link_name_check(const char *name, struct err *e);
 
-/* "shoal:<tag>:<kind>:<id>"; kind is bridge, endpoint or overlay. */
+/* "shoal:<tag>:<kind>:<id>"; kind is bridge, endpoint, parent or overlay. */
 void link_alias(const struct net_host *h, const char *kind, const char *id,
 		char ret[LINK_ALIAS_MAX]);
 /* The id in an alias of this daemon and kind, else NULL. */
@@ -72,6 +72,7 @@ int link_delete(int nl, const int *indexes, unsigned count, struct err *e);
 void link_addr_add(struct nl_batch *b, int index, const struct net_prefix *p);
 /* Removes every address of the family but `keep` (family 0 in it: all) and the link-local ones. */
 int link_addr_only(int nl, int index, uint8_t family, const struct net_prefix *keep, struct err *e);
+/* A gateway of zeros: everything is sent straight out of the link. */
 void link_default_route(struct nl_batch *b, int index, const struct net_ip *gateway);
 
 /*

@@ -84,26 +84,33 @@ int netns_open(const char *path, int *ret_fd, struct err *e)
 	return 0;
 }
 
+int netns_keep_own(const char *path, struct err *e)
+{
+	int fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0444);
+
+	if (fd < 0)
+		return err_sys(e, "cannot make %s", path);
+	close(fd);
+	if (mount(THREAD_NETNS, path, NULL, MS_BIND, NULL) < 0)
+		return err_sys(e, "cannot keep a network namespace at %s", path);
+	return 0;
+}
+
 int netns_keep(const char *path, int *ret_fd, bool *ret_made, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	int rc = netns_open(path, ret_fd, NULL);
-	int fd;
 
 	*ret_made = false;
 	if (rc == 0)
 		return 0;
 	if (rc != -ENOENT)
 		return netns_open(path, ret_fd, e);
-	fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0444);
-	if (fd < 0)
-		return err_sys(e, "cannot make %s", path);
-	close(fd);
 	rc = netns_enter_new(&visit, e);
+	if (rc == 0)
+		rc = netns_keep_own(path, e);
 	if (rc < 0)
 		return rc;
-	if (mount(THREAD_NETNS, path, NULL, MS_BIND, NULL) < 0)
-		return err_sys(e, "cannot keep a network namespace at %s", path);
 	*ret_made = true;
 	return netns_open(path, ret_fd, e);
 }

@@ -32,6 +32,8 @@ int netns_enter_new(struct netns_visit *v, struct err *e);
  * A plain file at the path (what a crash leaves) is used as the mount point.
  */
 int netns_keep(const char *path, int *ret_fd, bool *ret_made, struct err *e);
+/* Keeps the calling thread's namespace there. */
+int netns_keep_own(const char *path, struct err *e);
 /* Opens it. -ENOENT: there is none, or only the plain file. */
 int netns_open(const char *path, int *ret_fd, struct err *e);
 /* Unmounts and removes it. 0 when there is none. */

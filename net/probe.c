@@ -127,6 +127,11 @@ bool net_forwards(void)
 	return sysctl_read("ipv4/ip_forward") > 0;
 }
 
+bool net_forwards6(void)
+{
+	return sysctl_read("ipv6/conf/all/forwarding") > 0;
+}
+
 const char *net_features_warning(const struct net_features *f, unsigned i)
 {
 	const struct {

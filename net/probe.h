@@ -24,6 +24,7 @@ int net_features_probe(const struct net_host *h, struct net_features *ret, struc
 
 /* Whether this thread's network namespace forwards IPv4 now. Quick. */
 bool net_forwards(void);
+bool net_forwards6(void);
 
 /* A line for `info`'s warnings, or NULL when there is none left: call with i = 0, 1, ... */
 const char *net_features_warning(const struct net_features *f, unsigned i);

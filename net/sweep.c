@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <string.h>
 
+#include "net/lan_device.h"
 #include "net/link.h"
 #include "net/mesh.h"
 #include "net/netns.h"
@@ -42,6 +43,8 @@ static bool is_stale(const struct sweeper *s, const struct link *l)
 	const char *bridge = link_alias_id(s->h, "bridge", l->alias);
 	const char *endpoint = link_alias_id(s->h, "endpoint", l->alias);
 
+	if (link_alias_id(s->h, "parent", l->alias) != NULL)
+		return !knows(s->known->parents, s->known->parent_count, l->name);
 	if (bridge != NULL)
 		return !knows_bridge(s->known, bridge, l->name);
 	return endpoint != NULL && !knows(s->known->endpoints, s->known->endpoint_count, endpoint);
@@ -96,6 +99,16 @@ static int sweep_overlay(struct sweeper *s, const char *id, struct net_swept *sw
 	return fd < 0 ? fd : sweep_links(s, fd, swept, e);
 }
 
+static int sweep_lan_device(const struct sweeper *s, const char *file, struct err *e)
+{
+	size_t n = strlen(LAN_KEPT);
+
+	if (strncmp(file, LAN_KEPT, n) != 0 ||
+	    knows(s->known->endpoints, s->known->endpoint_count, file + n))
+		return 0;
+	return lan_device_remove(s->h, file + n, e);
+}
+
 static void keep_first(struct err *first, const struct err *e)
 {
 	if (first->code == 0)
@@ -111,6 +124,8 @@ static void sweep_overlays(struct sweeper *s, struct net_swept *swept, struct er
 		char path[OVERLAY_PATH_MAX];
 		struct err e = ERR_INIT;
 
+		if (sweep_lan_device(s, d->d_name, &e) < 0)
+			keep_first(first, &e);
 		/* What is named like no network is not ours. */
 		if (overlay_path(s->h, d->d_name, path, NULL) < 0)
 			continue;

@@ -20,6 +20,9 @@ struct net_known {
 	size_t overlay_count;
 	const char *const *endpoints; /* endpoint ids */
 	size_t endpoint_count;
+	const char *const
+		*parents; /* names of the devices that macvlan and ipvlan networks are on */
+	size_t parent_count;
 };
 
 struct net_swept {

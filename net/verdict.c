@@ -54,13 +54,14 @@ static enum truth ip_is(const struct net_ip *have, const json_t *want)
 {
 	const json_t *part = json_object_get(want, "prefix");
 	const char *text = part ? text_at(part, "addr") : json_string_value(want);
-	struct net_prefix p = {.len = 32};
+	uint8_t bits = (uint8_t)(net_ip_size(have->family) * 8);
+	struct net_prefix p = {.len = bits};
 
-	if (!have->family || !text || net_ip_parse(text, &p.ip) < 0 || p.ip.family != AF_INET)
+	if (!have->family || !text || net_ip_parse(text, &p.ip) < 0 || p.ip.family != have->family)
 		return MAYBE;
 	if (part)
 		p.len = (uint8_t)json_integer_value(json_object_get(part, "len"));
-	return p.len <= 32 && net_prefix_contains(&p, have) ? YES : NO;
+	return p.len <= bits && net_prefix_contains(&p, have) ? YES : NO;
 }
 
 /* `text` NULL: `ip` counts. Of a list, one is enough. */
@@ -103,22 +104,24 @@ static enum truth meta_is(const struct verdict_packet *p, const char *key, const
 	if (strcmp(key, "l4proto") == 0)
 		return value_is(p->protocol, NULL, want);
 	if (strcmp(key, "nfproto") == 0)
-		return value_is("ipv4", NULL, want);
-	return strcmp(key, "protocol") == 0 ? value_is("ip", NULL, want) : MAYBE;
+		return value_is(p->ipv6 ? "ipv6" : "ipv4", NULL, want);
+	return strcmp(key, "protocol") == 0 ? value_is(p->ipv6 ? "ip6" : "ip", NULL, want) : MAYBE;
 }
 
 static enum truth payload_is(const struct verdict_packet *p, const json_t *left, const json_t *want)
 {
 	const char *protocol = text_at(left, "protocol"), *field = text_at(left, "field");
+	bool ip = strcmp(protocol, p->ipv6 ? "ip6" : "ip") == 0;
 	char port[16] = "";
 
-	if (strcmp(protocol, "ip6") == 0 || strcmp(protocol, "icmpv6") == 0)
+	if (strcmp(protocol, p->ipv6 ? "ip" : "ip6") == 0 ||
+	    strcmp(protocol, p->ipv6 ? "icmp" : "icmpv6") == 0)
 		return NO;
-	if (strcmp(protocol, "ip") == 0 && strcmp(field, "saddr") == 0)
+	if (ip && strcmp(field, "saddr") == 0)
 		return value_is(NULL, &p->from, want);
-	if (strcmp(protocol, "ip") == 0 && strcmp(field, "daddr") == 0)
+	if (ip && strcmp(field, "daddr") == 0)
 		return value_is(NULL, &p->to, want);
-	if (strcmp(protocol, "ip") == 0 && strcmp(field, "protocol") == 0)
+	if (ip && strcmp(field, p->ipv6 ? "nexthdr" : "protocol") == 0)
 		return value_is(p->protocol, NULL, want);
 	if (*p->protocol && strcmp(protocol, "th") != 0 && strcmp(protocol, p->protocol) != 0)
 		return NO;
@@ -273,8 +276,11 @@ bool verdict_drops(const json_t *rules, const json_t *chain, const struct verdic
 			  .p = p,
 			  .family = text_at(chain, "family"),
 			  .table = text_at(chain, "table")};
-	enum outcome o = chain_judge(&j, text_at(chain, "name"));
+	enum outcome o;
 
+	if (strcmp(j.family, "inet") != 0 && strcmp(j.family, p->ipv6 ? "ip6" : "ip") != 0)
+		return false;
+	o = chain_judge(&j, text_at(chain, "name"));
 	if (o == GOES_ON || o == RETURNS)
 		return strcmp(text_at(chain, "policy"), "drop") == 0;
 	return o == DROPS;

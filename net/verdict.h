@@ -10,10 +10,11 @@
 
 #include "net/addr.h"
 
-/* The first IPv4 packet of a connection; what is not known is NULL, "" or 0. */
+/* The first packet of a connection; what is not known is NULL, "" or 0. */
 struct verdict_packet {
 	const char *in, *out;         /* interfaces; out NULL: it is for the host itself */
 	unsigned in_group, out_group; /* of these */
+	bool ipv6;
 	struct net_ip from, to;
 	const char *protocol;
 	unsigned port; /* that it goes to */

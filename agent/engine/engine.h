@@ -31,7 +31,8 @@ struct engine_config {
 	const struct generics *generic; /* for info; may be NULL */
 	const char *cgroup_parent;      /* "/shoal" */
 	const char *bridge; /* device of the network "bridge"; "none": there is no such network */
-	uint16_t data_port; /* UDP port of overlays; 0: 4789 */
+	const struct network_config *network; /* may be NULL */
+	uint16_t data_port;                   /* UDP port of overlays; 0: 4789 */
 	const struct strs *labels;
 	struct dns_config dns; /* of containers that have none of their own; borrowed */
 };
@@ -518,12 +519,13 @@ void engine_container_commit(struct engine *e, const struct container *c, struct
 
 /* ---- Networks ---- */
 
-/* A network of this host (bridge, host, null), or an overlay that the managers have told of. */
+/* A network of this host, or one that the managers have told of. */
 struct engine_network {
 	char *id;
 	char *name;
-	char *driver; /* bridge, host, null, overlay */
-	char *scope;  /* local, swarm */
+	char *driver;  /* bridge, macvlan, ipvlan, host, null, overlay */
+	char *warning; /* only in the answer to its creation; NULL: none */
+	char *scope;   /* local, swarm */
 	int64_t created_ns;
 	struct network_spec spec;
 	struct ipam ipam; /* as it is in use */
@@ -534,7 +536,10 @@ extern const struct table engine_network_table;
 
 typedef void (*engine_network_done)(void *arg, int status, const struct engine_network *n,
 				    const struct err *e);
-/* A bridge network; `spec` is read during the call. */
+/* Judges a bridge, macvlan, ipvlan or configuration network, as far as no host is needed for that.
+ */
+int engine_network_check(const struct network_spec *spec, struct err *e);
+/* Makes such a one; `spec` is read during the call. */
 void engine_network_create(struct engine *e, const struct network_spec *spec,
 			   engine_network_done done, void *arg);
 /* -EBUSY while containers are in it, -EPERM for the predefined ones. */

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/networks.h"
+#include "agent/network/network_local.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "net/pass.h"
@@ -25,7 +25,7 @@ struct engine_network_live *hostnet_new(struct networks *nets, const char *id, c
 	return net;
 }
 
-static void pools_free(struct engine_network_live *net)
+void hostnet_pools_free(struct engine_network_live *net)
 {
 	for (size_t i = 0; i < ARRAY_LEN(net->pools); i++) {
 		addr_pool_free(TAKE_PTR(net->pools[i]));
@@ -35,7 +35,7 @@ static void pools_free(struct engine_network_live *net)
 
 void hostnet_free(struct engine_network_live *net)
 {
-	pools_free(net);
+	hostnet_pools_free(net);
 	overlay_table_free(net->table);
 	names_done(&net->names);
 	table_done(&engine_network_table, &net->pub);
@@ -55,6 +55,16 @@ bool hostnet_is(const struct engine_network_live *net, const char *driver)
 	return strcmp(net->pub.driver, driver) == 0;
 }
 
+bool hostnet_is_local(const struct engine_network_live *net)
+{
+	return network_driver_is_local(net->pub.driver);
+}
+
+bool hostnet_has_pools(const struct engine_network_live *net)
+{
+	return net->pools[0] || net->pools[1];
+}
+
 int hostnet_pool_add(struct engine_network_live *net, struct ipam_pool *config, struct err *e)
 {
 	struct net_prefix gateway;
@@ -66,7 +76,7 @@ int hostnet_pool_add(struct engine_network_live *net, struct ipam_pool *config, 
 	if (rc < 0)
 		return rc;
 	at = FAMILY_AT(gateway.ip.family);
-	if (at == 1 && !net->predefined && !net->pub.spec.enable_ipv6) {
+	if (!network_spec_has_family(&net->pub.spec, gateway.ip.family)) {
 		addr_pool_free(
 			pool); /* as with docker, it is stored, and has no effect before --ipv6 */
 		return 0;
@@ -88,8 +98,8 @@ int hostnet_configure(struct engine_network_live *net, struct err *e)
 {
 	int rc = 0;
 
-	pools_free(net);
-	if (hostnet_is(net, "bridge")) {
+	hostnet_pools_free(net);
+	if (hostnet_is_local(net)) {
 		rc = network_settings_read(&net->pub.spec, net->pub.id, &net->settings, e);
 		net->dns = !net->predefined && strcmp(net->pub.name, NETWORK_GATEWAY) != 0;
 		for (size_t i = 0; rc == 0 && i < net->pub.ipam.config.n; i++)
@@ -206,28 +216,65 @@ void hostnet_bridge(const struct engine_network_live *net, struct net_bridge *re
 	};
 }
 
-struct raise_bridge {
+static void devices_copy(const struct engine_network_live *net, struct network_devices *ret)
+{
+	*ret = (struct network_devices){.lan = net->settings.lan};
+	if (!hostnet_is(net, "bridge"))
+		return;
+	hostnet_bridge(net, &ret->bridge);
+	(void)snprintf(ret->id, sizeof ret->id, "%s", net->pub.id);
+	memcpy(ret->device, net->settings.device, sizeof ret->device);
+	ret->bridge.id = ret->id;
+	ret->bridge.name = ret->device;
+}
+
+void hostnet_devices_to_remove(const struct engine_network_live *net, struct network_devices *ret)
+{
+	*ret = (struct network_devices){0};
+	if (!hostnet_has_pools(net))
+		return;
+	devices_copy(net, ret);
+	for (const struct engine_network_live *o = net->nets->nets; o; o = o->hh.next)
+		if (o != net && o->state != NETWORK_REMOVING &&
+		    strcmp(o->settings.lan.parent, ret->lan.parent) == 0)
+			ret->lan.kind = NET_LAN_NONE;
+}
+
+int network_devices_remove(const struct net_host *h, const struct network_devices *d, struct err *e)
+{
+	if (d->lan.kind)
+		return net_lan_remove(h, &d->lan, e);
+	return d->bridge.name ? net_bridge_remove(h, &d->bridge, e) : 0;
+}
+
+struct raise_local {
 	struct net_op op;
-	char id[ID_HOST_LEN + 1];
-	char device[NET_IFNAME_MAX];
-	struct net_bridge bridge;
+	struct network_devices devices;
+	bool is_new;
 };
+
+static void raise_lan_run(struct net_op *op)
+{
+	const struct raise_local *r = container_of(op, struct raise_local, op);
+
+	op->job.status = net_lan_create(&op->host, &r->devices.lan, r->is_new, &op->job.err);
+}
 
 static void raise_bridge_run(struct net_op *op)
 {
-	struct raise_bridge *r = container_of(op, struct raise_bridge, op);
+	struct raise_local *r = container_of(op, struct raise_local, op);
 	struct err e = ERR_INIT;
 
 	if (!atomic_exchange(&op->nets->passes, true) && net_pass_iptables(&op->host, &e) < 0)
 		log_warn("networks: %s", err_text(&e));
-	if (net_pass_firewalld(&op->host, &r->bridge.name, 1, &e) < 0)
+	if (net_pass_firewalld(&op->host, &r->devices.bridge.name, 1, &e) < 0)
 		log_warn("networks: %s", err_text(&e));
-	op->job.status = net_bridge_create(&op->host, &r->bridge, &op->job.err);
+	op->job.status = net_bridge_create(&op->host, &r->devices.bridge, &op->job.err);
 }
 
-static void raise_bridge_end(struct net_op *op)
+static void raise_local_end(struct net_op *op)
 {
-	struct raise_bridge *r = container_of(op, struct raise_bridge, op);
+	struct raise_local *r = container_of(op, struct raise_local, op);
 	struct engine_network_live *net = op->net;
 
 	net->raising = false;
@@ -239,28 +286,25 @@ static void raise_bridge_end(struct net_op *op)
 	free(r);
 }
 
-static struct net_op *raise_bridge_op(struct engine_network_live *net)
+static struct net_op *raise_local_op(struct engine_network_live *net)
 {
-	struct raise_bridge *r = xcalloc(1, sizeof *r);
+	struct raise_local *r = xcalloc(1, sizeof *r);
 
-	hostnet_bridge(net, &r->bridge);
-	(void)snprintf(r->id, sizeof r->id, "%s", net->pub.id);
-	memcpy(r->device, net->settings.device, sizeof r->device);
-	r->bridge.id = r->id;
-	r->bridge.name = r->device;
-	r->op.run = raise_bridge_run;
-	r->op.end = raise_bridge_end;
+	devices_copy(net, &r->devices);
+	r->is_new = net->state == NETWORK_MAKING;
+	r->op.run = r->devices.lan.kind ? raise_lan_run : raise_bridge_run;
+	r->op.end = raise_local_end;
 	return &r->op;
 }
 
 void hostnet_raise(struct engine_network_live *net)
 {
-	bool bridge = hostnet_is(net, "bridge");
+	bool local = hostnet_has_pools(net);
 	struct net_op *op;
 
-	if (net->up || net->raising || (!bridge && !net->table))
+	if (net->up || net->raising || (!local && !net->table))
 		return;
-	op = bridge ? raise_bridge_op(net) : overlay_raise_op(net);
+	op = local ? raise_local_op(net) : overlay_raise_op(net);
 	op->alone = true;
 	net->raising = true;
 	net_op_start(net->nets, net, op);

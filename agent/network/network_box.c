@@ -168,6 +168,21 @@ static int ep_lease_take(struct net_ep *ep, const struct container *c, struct er
 	return 0;
 }
 
+/*
+ * Without IPv4 a MAC is derived from the last four bytes of the address. Those are not unique in a
+ * LAN with several subnets, nor where the bytes before them are used too.
+ */
+static void ep_mac_make_unique(struct net_ep *ep)
+{
+	static const uint8_t zeros[4];
+
+	if (ep->ip[0].ip.family || !ep->net->pools[1] ||
+	    (!ep->net->settings.lan.kind && memcmp(ep->ip[1].ip.b + 8, zeros, sizeof zeros) == 0))
+		return;
+	random_bytes(ep->mac.b, sizeof ep->mac.b);
+	ep->mac.b[0] = 0x02; /* locally administered */
+}
+
 static int ep_address(struct net_ep *ep, const struct container *c,
 		      const struct endpoint_settings *s, struct err *e)
 {
@@ -181,6 +196,7 @@ static int ep_address(struct net_ep *ep, const struct container *c,
 		else if (hostnet_is(ep->net, "overlay") && c->task)
 			rc = overlay_take(ep, at, s, e);
 	}
+	ep_mac_make_unique(ep);
 	if (rc == 0 && str_is_set(s->mac_address) && net_mac_parse(s->mac_address, &ep->mac) < 0)
 		rc = err_set(e, -EINVAL, "invalid MAC address \"%.40s\"", s->mac_address);
 	return rc;
@@ -206,7 +222,7 @@ static int wish_order(const void *pa, const void *pb)
 
 static bool has_endpoints(const struct engine_network_live *net)
 {
-	return hostnet_is(net, "bridge") || hostnet_is(net, "overlay");
+	return hostnet_is_local(net) || hostnet_is(net, "overlay");
 }
 
 /* The endpoints that the container is to have, in the order of their ethN; free the array. */
@@ -240,7 +256,7 @@ static int wishes_of(const struct networks *nets, const struct container *c, str
 
 static bool leads_out(const struct engine_network_live *net)
 {
-	return hostnet_is(net, "bridge") && !net->pub.spec.internal;
+	return hostnet_is_local(net) && !net->pub.spec.internal;
 }
 
 /* A task keeps its endpoint on the gateway bridge: that is how a new daemon knows of the wish. */
@@ -293,6 +309,16 @@ struct net_ep *box_gateway_now(const struct net_box *box)
 		if ((*ep)->gateway)
 			return *ep;
 	return NULL;
+}
+
+struct net_ep *box_way_out(const struct net_box *box, int at)
+{
+	struct net_ep *found = NULL;
+
+	LIST_EACH (ep, &box->eps)
+		if (leads_out((*ep)->net) && (*ep)->ip[at].ip.family && (!found || (*ep)->gateway))
+			found = *ep;
+	return found;
 }
 
 /*
@@ -350,6 +376,12 @@ void box_settle(struct net_box *box, const struct container *c, struct net_eps *
 	free(box->eps.v);
 	box->eps.v = kept.v;
 	box->eps.n = kept.n;
+	for (int at = 0; at < 2; at++) {
+		struct net_ep *out = box_way_out(box, at);
+
+		if (out && !out->gateway) /* the route may be new to it */
+			out->made = false;
+	}
 }
 
 void ep_ifname_set(struct net_ep *ep, const char *chosen)
@@ -381,6 +413,7 @@ static bool ifname_is_chosen(const char *ifname, const struct container *c)
 static int ep_ifname_choose(struct net_ep *ep, const struct container *c, const char *chosen,
 			    struct err *e)
 {
+	const char *prefix = ep->net->settings.iface_prefix;
 	unsigned n = 0;
 
 	if (chosen) {
@@ -393,9 +426,23 @@ static int ep_ifname_choose(struct net_ep *ep, const struct container *c, const 
 		return 0;
 	}
 	do
-		(void)snprintf(ep->ifname, sizeof ep->ifname, "eth%u", n++);
+		(void)snprintf(ep->ifname, sizeof ep->ifname, "%.11s%u", *prefix ? prefix : "eth",
+			       n++ % 10000);
 	while (ifname_is_taken(ep) || ifname_is_chosen(ep->ifname, c));
 	return 0;
+}
+
+/* The container may have been connected to its first overlay with IPv6. */
+static int hidden_follow(struct net_ep *ep, const struct container *c,
+			 const struct endpoint_settings *none, struct err *e)
+{
+	int rc;
+
+	if (ep->ip[1].ip.family || !network_gateway_offer_ip6(ep))
+		return 0;
+	ep->made = false;
+	rc = pool_take(ep, 1, c, none, e);
+	return rc < 0 ? rc : network_store_put_endpoint(ep, e);
 }
 
 /* Unless it has one there. Without settings it is the hidden one. */
@@ -411,7 +458,7 @@ static int ep_reserve(struct net_box *box, const struct container *c,
 
 	LIST_EACH (has, &box->eps)
 		if ((*has)->net == net && (*has)->hidden == !s)
-			return 0;
+			return s ? 0 : hidden_follow(*has, c, &none, e);
 	id_host(id);
 	ep = box_add(box, net, id);
 	ep->index = index;
@@ -496,7 +543,8 @@ static void box_show_endpoint(const struct net_ep *ep, struct endpoint_settings 
 	s->ip6_prefix = ep->ip[1].ip.family ? ep->ip[1].len : 0;
 	str_set(&s->gateway, routed ? net_ip_format(&ep->net->gateway[0].ip, text) : "");
 	str_set(&s->gateway6, routed ? net_ip_format(&ep->net->gateway[1].ip, text) : "");
-	str_set(&s->mac_address, net_mac_format(&mac, mac_text));
+	str_set(&s->mac_address,
+		net_lan_shares_mac(&ep->net->settings.lan) ? "" : net_mac_format(&mac, mac_text));
 }
 
 /*
@@ -569,8 +617,8 @@ static void ep_name(struct net_ep *ep, const struct container *c)
 void box_names_add(struct net_box *box, const struct container *c)
 {
 	LIST_EACH (ep, &box->eps)
-		if (hostnet_is((*ep)->net,
-			       "bridge")) /* names in overlays come with the managers' tables */
+		if (hostnet_is_local(
+			    (*ep)->net)) /* names in overlays come with the managers' tables */
 			ep_name(*ep, c);
 }
 

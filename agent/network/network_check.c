@@ -103,6 +103,16 @@ static int settings_check(const struct engine_network_live *net, const struct en
 {
 	int rc = 0;
 
+	if (net->pub.spec.config_only)
+		return err_set(e, -EPERM,
+			       "network %s is only a configuration: make a network from it with "
+			       "--config-from",
+			       net->pub.name);
+	if (str_is_set(s->mac_address) && net_lan_shares_mac(&net->settings.lan))
+		return err_set(e, -EINVAL,
+			       "containers in network %s have the MAC address of its parent: leave "
+			       "--mac-address out",
+			       net->pub.name);
 	if (s->aliases.n && !net->dns)
 		return err_set(e, -EINVAL,
 			       "network-scoped alias is supported only for containers in user "
@@ -188,7 +198,8 @@ static int networks_check(struct networks *nets, struct container *c, struct err
 		int rc;
 
 		net = hostnet_find(nets, str_or_empty(s->network));
-		if (net && hostnet_is(net, "overlay") && !c->task && !net->pub.spec.attachable)
+		if (net && strcmp(net->pub.scope, "swarm") == 0 && !c->task &&
+		    !net->pub.spec.attachable)
 			return lease_not_attachable(net->pub.name, e);
 		if (!net || hostnet_is(net, "overlay")) /* the managers judge the rest */
 			continue;

@@ -8,6 +8,7 @@
 
 #include "agent/network/network_follow.h"
 #include "agent/network/network_leases.h"
+#include "agent/network/network_local.h"
 #include "base/log.h"
 #include "model/endpoint_options.h"
 #include "net/proxy.h"
@@ -81,12 +82,14 @@ static void prepare_go(struct prepare *p)
 	net_op_start(nets, NULL, &p->op);
 }
 
-static void prepare_gateway(void *arg, int status, const struct err *e)
+static void prepare_begin(struct prepare *p);
+
+static void prepare_awaited(void *arg, int status, const struct err *e)
 {
 	struct prepare *p = arg;
 
 	if (status == 0) {
-		prepare_go(p);
+		prepare_begin(p);
 		return;
 	}
 	network_reply(p->op.nets, p->done, p->arg, status, e);
@@ -104,16 +107,10 @@ static void prepare_begin(struct prepare *p)
 		container_prepare_wait(p);
 		return;
 	}
-	if (!container_needs_gateway(nets, p->c) || network_gateway_want(nets, prepare_gateway, p))
+	if (!network_swarm_want(nets, p->c, prepare_awaited, p))
+		return;
+	if (!container_needs_gateway(nets, p->c) || network_gateway_want(nets, prepare_awaited, p))
 		prepare_go(p);
-}
-
-static void prepare_leased(void *arg, int status, const struct err *e)
-{
-	if (status == 0)
-		prepare_begin(arg);
-	else
-		prepare_gateway(arg, status, e);
 }
 
 static void prepare_start(struct networks *nets, struct container *c, bool writes, engine_done done,
@@ -126,7 +123,7 @@ static void prepare_start(struct networks *nets, struct container *c, bool write
 	p->c = c;
 	p->done = done;
 	p->arg = arg;
-	if (leases_take(nets, c, prepare_leased, p))
+	if (leases_take(nets, c, prepare_awaited, p))
 		prepare_begin(p);
 }
 
@@ -316,7 +313,8 @@ static void part_start(struct connect *n, struct net_ep *ep)
 	if (s)
 		(void)endpoint_sysctls_read(&s->driver_opts, ep->ifname, &p->sysctls, NULL);
 	p->segment = (struct net_segment){.bridge = overlay ? NULL : p->device,
-					  .overlay = overlay ? p->network : NULL};
+					  .overlay = overlay ? p->network : NULL,
+					  .lan = net->settings.lan};
 	p->endpoint = (struct net_endpoint){
 		.id = p->id,
 		.netns_fd = n->netns,
@@ -327,11 +325,12 @@ static void part_start(struct connect *n, struct net_ep *ep)
 		.isolated = !overlay && !net->settings.icc,
 		.hairpin = !overlay && ep->box->ports.n > 0,
 	};
-	if (ep->gateway) {
+	if (ep->gateway)
 		(void)proxy_label_read(&n->c->config.labels, &p->proxy, NULL);
+	if (ep == box_way_out(ep->box, 0))
 		p->endpoint.gateway4 = net->gateway[0].ip;
+	if (ep == box_way_out(ep->box, 1))
 		p->endpoint.gateway6 = net->gateway[1].ip;
-	}
 	p->op.run = part_run;
 	p->op.end = container_part_end;
 	hostnet_raise(net);
@@ -554,7 +553,8 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 	(void)snprintf(p->network, sizeof p->network, "%s", ep->net->pub.id);
 	memcpy(p->device, ep->net->settings.device, sizeof p->device);
 	p->segment = (struct net_segment){.bridge = overlay ? NULL : p->device,
-					  .overlay = overlay ? p->network : NULL};
+					  .overlay = overlay ? p->network : NULL,
+					  .lan = ep->net->settings.lan};
 	p->op.run = container_release_run;
 	p->op.end = release_end;
 	ep->net->leaving++;

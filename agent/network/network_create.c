@@ -1,134 +1,20 @@
 /*
- * Making and removing bridge networks. The subnet must overlap with nothing that this host knows.
+ * Making and removing the networks of one host.
  * The row in the database is written before the device is made, and removed after it. Also the
  * gateway bridge, which is made when the first container needs it.
  */
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/networks.h"
+#include "agent/network/network_config.h"
+#include "agent/network/network_local.h"
 #include "base/clock.h"
-#include "net/probe.h"
 
 struct network_waiter {
 	network_gateway_cb *cb;
 	void *arg;
 	struct network_waiter *next;
 };
-
-/* Subnets */
-
-int network_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *ret_n,
-			 struct err *e)
-{
-	struct net_prefix *v = xcalloc(LIMIT_HOST_SUBNETS, sizeof *v);
-	int n = net_host_subnets(h, v, LIMIT_HOST_SUBNETS, e);
-
-	if (n < 0) {
-		free(v);
-		return n;
-	}
-	*ret = v;
-	*ret_n = (size_t)n;
-	return 0;
-}
-
-/* `host` and the subnets of all other networks here; free the array. */
-static struct net_prefix *network_subnets_taken(const struct engine_network_live *net,
-						const struct net_prefix *host, size_t n_host,
-						size_t *ret_n)
-{
-	const struct engine_network_live *o;
-	struct net_prefix p;
-	LIST_OF(struct net_prefix) list = {0};
-
-	for (size_t i = 0; i < n_host; i++)
-		*LIST_ADD(&list) = host[i];
-	for (o = net->nets->nets; o; o = o->hh.next)
-		if (o != net)
-			LIST_EACH (c, &o->pub.ipam.config)
-				if (c->subnet && net_prefix_parse(c->subnet, &p) == 0)
-					*LIST_ADD(&list) = net_prefix_subnet(&p);
-	*ret_n = list.n;
-	return list.v;
-}
-
-/* From docker's own local pools. */
-static bool network_subnet_choose(struct net_prefix *taken, size_t n, struct net_prefix *ret)
-{
-	struct net_prefix wide[15], narrow = {.ip = {AF_INET, {192, 168}}, .len = 16};
-
-	for (size_t i = 0; i < ARRAY_LEN(wide); i++)
-		wide[i] = (struct net_prefix){.ip = {AF_INET, {172, (uint8_t)(17 + i)}}, .len = 16};
-	return subnet_next(wide, ARRAY_LEN(wide), 16, taken, n, NULL, ret) ||
-	       subnet_next(&narrow, 1, 20, taken, n, NULL, ret);
-}
-
-/* A unique local /64 (RFC 4193) with 40 random bits. */
-static struct net_prefix subnet6_choose(void)
-{
-	struct net_prefix p = {.ip = {AF_INET6, {0xfd}}, .len = 64};
-
-	random_bytes(p.ip.b + 1, 5);
-	return p;
-}
-
-static void config_add(struct ipam *ipam, const struct net_prefix *subnet)
-{
-	char text[NET_PREFIX_TEXT];
-
-	str_set(&LIST_ADD(&ipam->config)->subnet, net_prefix_format(subnet, text));
-}
-
-static int overlap_check(const struct engine_network_live *net, struct err *e)
-{
-	struct net_prefix p, *taken;
-	size_t n;
-	int rc = 0;
-
-	taken = network_subnets_taken(net, NULL, 0, &n);
-	LIST_EACH (c, &net->pub.ipam.config)
-		for (size_t i = 0; i < n && rc == 0; i++)
-			if (net_prefix_parse(c->subnet, &p) == 0 &&
-			    net_prefix_overlap(&p, &taken[i]))
-				rc = err_set(e, -EINVAL,
-					     "Pool overlaps with other one on this address space: "
-					     "%s is in use by another network",
-					     c->subnet);
-	free(taken);
-	return rc;
-}
-
-int network_choose(struct engine_network_live *net, const struct net_prefix *host, size_t n_host,
-		   struct err *e)
-{
-	struct net_prefix p, *taken;
-	bool has[2] = {false, false}, found = true;
-	size_t n;
-	int rc = overlap_check(net, e);
-
-	if (rc < 0)
-		return rc;
-	LIST_EACH (c, &net->pub.ipam.config)
-		if (net_prefix_parse(c->subnet, &p) == 0)
-			has[FAMILY_AT(p.ip.family)] = true;
-	if (!has[0]) {
-		taken = network_subnets_taken(net, host, n_host, &n);
-		found = network_subnet_choose(taken, n, &p);
-		free(taken);
-		if (found)
-			config_add(&net->pub.ipam, &p);
-	}
-	if (!found)
-		return err_set(e, -ENOSPC,
-			       "all predefined address pools have been fully subnetted; remove "
-			       "networks that are not used, or name a subnet (--subnet)");
-	if (!has[1] && net->pub.spec.enable_ipv6) {
-		p = subnet6_choose();
-		config_add(&net->pub.ipam, &p);
-	}
-	return hostnet_configure(net, e);
-}
 
 /* Answers */
 
@@ -174,10 +60,8 @@ struct make {
 	void *arg;
 	struct net_prefix *subnets; /* the subnets of the host's routes */
 	size_t n_subnets;
-	struct net_bridge bridge; /* the network to be removed */
-	char id[ID_HOST_LEN + 1];
-	char device[NET_IFNAME_MAX];
-	int status; /* why it could not be made */
+	struct network_devices devices; /* to be removed */
+	int status;                     /* why it could not be made */
 	struct err err;
 };
 
@@ -207,17 +91,13 @@ static void take_away_run(struct net_op *op)
 {
 	struct make *m = container_of(op, struct make, op);
 
-	op->job.status = net_bridge_remove(&op->host, &m->bridge, &op->job.err);
+	op->job.status = network_devices_remove(&op->host, &m->devices, &op->job.err);
 }
 
 static void take_away_start(struct make *m, struct engine_network_live *net,
 			    void (*end)(struct net_op *))
 {
-	hostnet_bridge(net, &m->bridge);
-	(void)snprintf(m->id, sizeof m->id, "%s", net->pub.id);
-	memcpy(m->device, net->settings.device, sizeof m->device);
-	m->bridge.id = m->id;
-	m->bridge.name = m->device;
+	hostnet_devices_to_remove(net, &m->devices);
 	make_start(m, net, take_away_run, end);
 }
 
@@ -244,14 +124,23 @@ static void make_raised(struct net_op *op)
 {
 	struct make *m = container_of(op, struct make, op);
 	struct engine_network_live *net = op->net;
+	const struct net_prefix *met = network_route_met(net, m->subnets, m->n_subnets, false);
+	auto_free char *warning = NULL;
+	char text[NET_PREFIX_TEXT];
 
-	if (!net->up) {
+	if (!net->up && !net->pub.spec.config_only) {
 		make_fail(m, net, net->up_err.code, &net->up_err);
 		return;
 	}
 	net->state = NETWORK_READY;
 	network_tell(net, "create", NULL);
+	if (met)
+		warning = xasprintf("the subnet overlaps this host's route to %s: an address in "
+				    "both is reached in only one of them",
+				    net_prefix_format(met, text));
+	net->pub.warning = warning;
 	make_answer(m, net);
+	net->pub.warning = NULL;
 }
 
 static void make_probe_run(struct net_op *op)
@@ -268,6 +157,8 @@ static void make_probe_end(struct net_op *op)
 	struct err e = op->job.err;
 	int rc = op->job.status;
 
+	if (rc == 0 && !net->predefined)
+		rc = network_spec_complete(net->nets, net->pub.id, &net->pub.spec, &e);
 	if (rc == 0)
 		rc = network_choose(net, m->subnets, m->n_subnets, &e);
 	if (rc == 0)
@@ -293,18 +184,15 @@ static struct engine_network_live *make_begin(struct networks *nets,
 	struct make *m = xcalloc(1, sizeof *m);
 	struct engine_network_live *net;
 	char id[ID_HOST_LEN + 1];
+	const char *driver = network_driver_is_local(spec->driver) ? spec->driver : "bridge";
 
 	id_host(id);
-	net = hostnet_new(nets, id, spec->name, "bridge", "local");
+	net = hostnet_new(nets, id, spec->name, spec->config_only ? "null" : driver, "local");
 	net->state = NETWORK_MAKING;
 	net->pub.created_ns = clock_wall_ns();
 	table_copy(&network_spec_table, &net->pub.spec, spec);
-	str_set(&net->pub.spec.driver, "bridge");
+	str_set(&net->pub.spec.driver, net->pub.driver);
 	str_set(&net->pub.spec.scope, "local");
-	str_set(&net->pub.ipam.driver, "default");
-	LIST_EACH (c, &spec->ipam.config)
-		if (str_is_set(c->subnet))
-			table_copy(&ipam_pool_table, LIST_ADD(&net->pub.ipam.config), c);
 	m->done = done;
 	m->arg = arg;
 	make_start(m, net, make_probe_run, make_probe_end);
@@ -326,7 +214,7 @@ static void network_refuse(void *arg, int status, const struct err *e)
 
 static int may_be_made(const struct networks *nets, const struct network_spec *spec, struct err *e)
 {
-	int rc = network_spec_check(spec, e);
+	int rc = engine_network_check(spec, e);
 
 	if (rc < 0)
 		return rc;
@@ -391,6 +279,19 @@ static void remove_end(struct net_op *op)
 	make_answer(m, net);
 }
 
+/* One of the swarm that could not be made here does not count: its configuration needs mending. */
+static int config_unused_check(const struct engine_network_live *config, struct err *e)
+{
+	for (const struct engine_network_live *o = config->nets->nets; o; o = o->hh.next)
+		if (strcmp(str_or_empty(o->pub.spec.config_from.network), config->pub.name) == 0 &&
+		    (strcmp(o->pub.scope, "local") == 0 || o->up))
+			return err_set(e, -EPERM,
+				       "configuration network \"%s\" is in use by network %s: "
+				       "remove that first",
+				       config->pub.name, o->pub.name);
+	return 0;
+}
+
 static int may_be_removed(const struct networks *nets, const char *ref,
 			  struct engine_network_live **ret, struct err *e)
 {
@@ -402,7 +303,7 @@ static int may_be_removed(const struct networks *nets, const char *ref,
 	if (net->predefined)
 		return err_set(e, -EPERM, "%s is a pre-defined network and cannot be removed",
 			       net->pub.name);
-	if (!hostnet_is(net, "bridge"))
+	if (strcmp(net->pub.scope, "local") != 0)
 		return err_set(e, -EPERM, "network %s belongs to the swarm: remove it at a manager",
 			       net->pub.name);
 	if (net->state == NETWORK_REMOVING)
@@ -413,7 +314,7 @@ static int may_be_removed(const struct networks *nets, const char *ref,
 			       "error while removing network: network %s has active endpoints",
 			       net->pub.name);
 	*ret = net;
-	return 0;
+	return net->pub.spec.config_only ? config_unused_check(net, e) : 0;
 }
 
 void engine_network_remove(struct engine *e, const char *ref, engine_done done, void *arg)
@@ -474,7 +375,12 @@ static void gateway_make(struct networks *nets)
 	struct network_spec spec = {.name = (char *)(uintptr_t)NETWORK_GATEWAY};
 	char device[NET_IFNAME_MAX];
 	struct engine_network_live *net;
+	struct strmap defaults = {0};
 
+	network_config_options(network_config_of(nets->engine), "bridge", &defaults);
+	if (strmap_get(&defaults, OPTION_MTU))
+		strmap_set(&spec.options, OPTION_MTU, strmap_get(&defaults, OPTION_MTU));
+	strmap_done(&defaults);
 	gateway_device(nets, device);
 	strmap_set(&spec.options, OPTION_BRIDGE_NAME, device);
 	strmap_set(&spec.options, OPTION_ICC, "false");
@@ -520,9 +426,8 @@ bool network_gateway_offer_ip6(const struct net_ep *ep)
 	bool wanted = false;
 
 	LIST_EACH (other, &ep->box->eps)
-		wanted |= hostnet_is((*other)->net, "overlay") && (*other)->ip[1].ip.family &&
-			  !(*other)->net->pub.spec.internal;
+		wanted |= hostnet_is((*other)->net, "overlay") && (*other)->ip[1].ip.family;
 	if (wanted && network_gateway_add_ip6(ep->net))
 		hostnet_raise_again(ep->net);
-	return wanted;
+	return wanted && ep->net->pools[1];
 }

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/network/networks.h"
+#include "agent/network/network_follow.h"
 #include "model/service.h"
 
 static const char *ports_protocol_name(const struct net_port *p)
@@ -144,13 +144,20 @@ static bool is_ipv6_alone(const struct port_bindings *b)
 
 void network_ports_warn(struct engine *e, const struct container *c, struct strs *ret)
 {
+	bool ipv6 = false, lan = c->networks.endpoints.n > 0;
+
 	LIST_EACH (s, &c->networks.endpoints) {
 		const struct engine_network_live *net =
 			hostnet_find(engine_networks_of(e), str_or_empty(s->value.network));
 
-		if (!net || net->pub.spec.enable_ipv6)
-			return;
+		ipv6 |= !net || net->pub.spec.enable_ipv6;
+		lan &= net && net->settings.lan.kind;
 	}
+	if (lan && c->host.port_bindings.n)
+		strs_add(ret, "Ports are not published in macvlan and ipvlan networks: all are "
+			      "open at the container's own address");
+	if (ipv6 || lan)
+		return;
 	LIST_EACH (port, &c->host.port_bindings) {
 		auto_free char *text =
 			xasprintf("Port %s is not published: it is asked for over IPv6 "
@@ -270,6 +277,8 @@ int box_ports_hold(struct net_box *box, const struct container *c, struct err *e
 	int rc = 0;
 
 	if (box->ports_held || !box->eps.n)
+		return 0;
+	if (box_gateway_now(box) && box_gateway_now(box)->net->settings.lan.kind && !c->ports.n)
 		return 0;
 	if (!c->ports.n)
 		rc = each_port(c, hold_wish, box, e);

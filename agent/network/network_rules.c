@@ -153,7 +153,7 @@ static void pass_start(struct networks *nets)
 	p->iptables = k->due.forward;
 	p->firewalld = k->due.firewalld;
 	for (net = nets->nets; net; net = net->hh.next)
-		if (hostnet_is(net, "bridge"))
+		if (hostnet_is(net, "bridge") && hostnet_has_pools(net))
 			strs_add(&p->devices, net->settings.device);
 	k->due.forward = k->due.firewalld = false;
 	k->passing = true;

@@ -1,91 +1,12 @@
 /*
- * What a user may ask of a bridge network, and what its options mean. What is not supported is
- * refused by its name.
+ * What a user may ask of a bridge, macvlan or ipvlan network, and where the rest of its settings
+ * come from. What is not supported is refused by its name.
  */
 #include <ctype.h>
-#include <stdio.h>
 #include <string.h>
 
-#include "agent/network/networks.h"
-
-#define MTU_MIN 68 /* RFC 791 */
-#define MTU_MAX 65535
-
-/* Takes the same words as Go's ParseBool. */
-static int spec_bool_read(const char *key, const char *text, bool *ret, struct err *e)
-{
-	static const char *const yes[] = {"1", "t", "T", "true", "TRUE", "True"};
-	static const char *const no[] = {"0", "f", "F", "false", "FALSE", "False"};
-
-	for (size_t i = 0; i < ARRAY_LEN(yes); i++) {
-		if (strcmp(text, yes[i]) == 0 || strcmp(text, no[i]) == 0) {
-			*ret = strcmp(text, yes[i]) == 0;
-			return 0;
-		}
-	}
-	return err_set(e, -EINVAL, "the option %s takes true or false, not \"%.40s\"", key, text);
-}
-
-static int mtu_read(const char *text, unsigned *ret, struct err *e)
-{
-	char *end;
-	unsigned long v = strtoul(text, &end, 10);
-
-	if (!isdigit((unsigned char)*text) || *end || v < MTU_MIN || v > MTU_MAX)
-		return err_set(e, -EINVAL,
-			       "the option " OPTION_MTU
-			       " takes bytes from 68 to 65535, not \"%.40s\"",
-			       text);
-	*ret = (unsigned)v;
-	return 0;
-}
-
-static int device_read(const char *text, char ret[NET_IFNAME_MAX], struct err *e)
-{
-	size_t n = strlen(text);
-
-	if (n == 0 || n >= NET_IFNAME_MAX || text[0] == '.' || text[0] == '-')
-		return err_set(e, -EINVAL,
-			       "\"%.40s\" is no name for a network interface: 1 to 15 letters, "
-			       "digits, \"_\", \"-\" or \".\" are needed",
-			       text);
-	for (size_t i = 0; i < n; i++)
-		if (!isalnum((unsigned char)text[i]) && !strchr("_-.", text[i]))
-			return err_set(e, -EINVAL, "\"%.40s\" is no name for a network interface",
-				       text);
-	memcpy(ret, text, n + 1);
-	return 0;
-}
-
-static int option_read(const char *key, const char *value, struct network_settings *ret,
-		       struct err *e)
-{
-	bool is_default;
-
-	if (strcmp(key, OPTION_BRIDGE_NAME) == 0)
-		return *value ? device_read(value, ret->device, e) : 0;
-	if (strcmp(key, OPTION_ICC) == 0)
-		return spec_bool_read(key, value, &ret->icc, e);
-	if (strcmp(key, OPTION_MASQUERADE) == 0)
-		return spec_bool_read(key, value, &ret->masquerade, e);
-	if (strcmp(key, OPTION_MTU) == 0)
-		return mtu_read(value, &ret->mtu, e);
-	if (strcmp(key, OPTION_BRIDGE_DEFAULT) == 0)
-		return spec_bool_read(key, value, &is_default, e);
-	return err_set(e, -ENOSYS, "the network option %.100s is not supported", key);
-}
-
-int network_settings_read(const struct network_spec *spec, const char *id,
-			  struct network_settings *ret, struct err *e)
-{
-	int rc = 0;
-
-	*ret = (struct network_settings){.icc = true, .masquerade = true};
-	net_bridge_name(id, ret->device);
-	for (size_t i = 0; rc == 0 && i < spec->options.n; i++)
-		rc = option_read(spec->options.v[i].key, spec->options.v[i].value, ret, e);
-	return rc;
-}
+#include "agent/network/network_config.h"
+#include "agent/network/network_local.h"
 
 static int spec_name_check(const char *name, struct err *e)
 {
@@ -114,15 +35,18 @@ static int driver_check(const struct network_spec *spec, struct err *e)
 {
 	const char *driver = str_or_empty(spec->driver);
 
+	if (spec->config_only)
+		return 0;
 	if (strcmp(driver, "host") == 0 || strcmp(driver, "null") == 0)
 		return err_set(e, -EPERM, "only one instance of \"%s\" network is allowed", driver);
-	if (*driver && strcmp(driver, "bridge") != 0 && strcmp(driver, "default") != 0)
+	if (*driver && !network_driver_is_local(driver) && strcmp(driver, "default") != 0)
 		return err_set(e, -ENOSYS,
 			       "the network driver \"%.60s\" is not supported on a "
-			       "single host; use bridge",
+			       "single host; use bridge, macvlan or ipvlan",
 			       driver);
-	if (str_is_set(spec->scope) && strcmp(spec->scope, "local") != 0)
-		return err_set(e, -EINVAL, "a bridge network has the scope local, not \"%.40s\"",
+	if (str_is_set(spec->scope) && strcmp(spec->scope, "local") != 0 &&
+	    strcmp(spec->scope, "swarm") != 0)
+		return err_set(e, -EINVAL, "a network has the scope local or swarm, not \"%.40s\"",
 			       spec->scope);
 	return 0;
 }
@@ -133,7 +57,7 @@ static int pools_check(const struct network_spec *spec, struct err *e)
 	struct net_prefix subnet;
 
 	LIST_EACH (p, &spec->ipam.config) {
-		int rc = str_is_set(p->subnet) ? ipam_pool_check(p, e) : 0;
+		int rc = str_is_set(p->subnet) ? ipam_pool_room_check(p, e) : 0;
 
 		if (rc < 0)
 			return rc;
@@ -154,28 +78,153 @@ static int pools_check(const struct network_spec *spec, struct err *e)
 	return 0;
 }
 
-int network_spec_check(const struct network_spec *spec, struct err *e)
+static int addresses_check(const struct network_spec *spec, struct err *e)
 {
 	const char *ipam = str_or_empty(spec->ipam.driver);
-	struct network_settings settings;
-	int rc = spec_name_check(spec->name, e);
 
-	if (rc < 0)
-		return rc;
-	rc = driver_check(spec, e);
-	if (rc < 0)
-		return rc;
-	if (spec->ingress)
-		return err_set(e, -EINVAL, "a bridge network cannot be the ingress network");
-	if (spec->config_only)
-		return err_set(e, -ENOSYS, "configuration-only networks are not supported");
-	if (spec->enable_ipv4 && !*spec->enable_ipv4)
-		return err_set(e, -ENOSYS, "networks without IPv4 are not supported");
+	if (!spec->enable_ipv6 && !network_spec_has_family(spec, AF_INET))
+		return err_set(e, -EINVAL, "IPv4 or IPv6 must be enabled");
 	if (*ipam && strcmp(ipam, "default") != 0)
 		return err_set(e, -ENOSYS, "the IPAM driver \"%.60s\" is not supported", ipam);
 	if (spec->ipam.options.n)
 		return err_set(e, -ENOSYS, "the IPAM option %.100s is not supported",
 			       spec->ipam.options.v[0].key);
-	rc = network_settings_read(spec, "000000000000", &settings, e);
-	return rc < 0 ? rc : pools_check(spec, e);
+	return pools_check(spec, e);
+}
+
+/* A configuration has addresses and options, and the network that uses it has all the rest. */
+static int config_check(const struct network_spec *spec, struct err *e)
+{
+	bool from = str_is_set(spec->config_from.network);
+
+	if (spec->config_only && from)
+		return err_set(
+			e, -EPERM,
+			"a configuration network cannot depend on another configuration network");
+	if (spec->config_only && (spec->internal || spec->attachable ||
+				  (str_is_set(spec->scope) && strcmp(spec->scope, "local") != 0)))
+		return err_set(
+			e, -EPERM,
+			"a configuration network has only addresses and options: give --internal, "
+			"--attachable and --scope to the network that uses it");
+	if (from && (spec->enable_ipv6 || spec->ipam.config.n || spec->options.n))
+		return err_set(e, -EPERM,
+			       "user specified configurations are not supported if the network "
+			       "depends on a "
+			       "configuration network: give addresses and options to %.128s",
+			       spec->config_from.network);
+	return 0;
+}
+
+int engine_network_check(const struct network_spec *spec, struct err *e)
+{
+	struct network_settings settings;
+	int rc = spec_name_check(spec->name, e);
+
+	if (rc == 0)
+		rc = driver_check(spec, e);
+	if (rc == 0 && spec->ingress)
+		rc = err_set(e, -EINVAL, "only an overlay can be the ingress network");
+	if (rc == 0)
+		rc = config_check(spec, e);
+	if (rc == 0 && !spec->config_only) /* its options are for a driver that is not known yet */
+		rc = network_settings_read(spec, "000000000000", &settings, e);
+	return rc < 0 ? rc : addresses_check(spec, e);
+}
+
+/* Completing */
+
+static void ipv4_set(struct network_spec *spec, bool on)
+{
+	free(spec->enable_ipv4);
+	spec->enable_ipv4 = xmemdup(&on, sizeof on);
+}
+
+static void missing_add(struct strmap *to, const struct strmap *from)
+{
+	for (size_t i = 0; i < from->n; i++)
+		if (!strmap_get(to, from->v[i].key))
+			strmap_set(to, from->v[i].key, from->v[i].value);
+}
+
+static int config_take(const struct networks *nets, struct network_spec *spec, struct err *e)
+{
+	const char *name = spec->config_from.network;
+	const struct engine_network_live *config = hostnet_by_name(nets, name);
+
+	if (!config || !config->pub.spec.config_only || config->state != NETWORK_READY)
+		return err_set(e, -ENOENT,
+			       "configuration network \"%.128s\" does not exist on this host: make "
+			       "it here with "
+			       "`network create --config-only`",
+			       name);
+	ipv4_set(spec, network_spec_has_family(&config->pub.spec, AF_INET));
+	spec->enable_ipv6 = config->pub.spec.enable_ipv6;
+	table_done(&ipam_table, &spec->ipam);
+	table_copy(&ipam_table, &spec->ipam, &config->pub.spec.ipam);
+	strmap_done(&spec->options);
+	missing_add(&spec->options, &config->pub.spec.options);
+	missing_add(&spec->labels, &config->pub.spec.labels);
+	return 0;
+}
+
+/* The kernel has one driver, and one mode of ipvlan, for all devices on a parent. */
+static bool may_share_parent(const struct net_lan *a, const struct net_lan *b)
+{
+	if (a->kind != b->kind || a->mode == NET_MACVLAN_PASSTHRU ||
+	    b->mode == NET_MACVLAN_PASSTHRU)
+		return false;
+	return a->kind == NET_LAN_MACVLAN || (a->mode == b->mode && a->layer == b->layer);
+}
+
+static int beside_check(const struct networks *nets, const char *id, const char *name,
+			const struct net_lan *lan, struct err *e)
+{
+	for (const struct engine_network_live *o = nets->nets; o; o = o->hh.next) {
+		if (strcmp(o->pub.id, id) == 0 || o->state == NETWORK_REMOVING)
+			continue;
+		if (strcmp(o->pub.name, name) == 0)
+			return err_set(e, -EEXIST,
+				       "this host has another network named %s: remove that one",
+				       name);
+		if (lan->kind && hostnet_has_pools(o) &&
+		    strcmp(o->settings.lan.parent, lan->parent) == 0 &&
+		    !may_share_parent(lan, &o->settings.lan))
+			return err_set(e, -EINVAL,
+				       "network %s is already using parent interface %s, in a way "
+				       "that this "
+				       "one cannot share: name another parent, or a VLAN of it",
+				       o->pub.name, lan->parent);
+	}
+	return 0;
+}
+
+static void families_take(struct network_spec *spec)
+{
+	const char *four = strmap_get(&spec->options, OPTION_IPV4),
+		   *six = strmap_get(&spec->options, OPTION_IPV6);
+	bool on = false;
+
+	if (four && !spec->enable_ipv4 && network_option_bool(OPTION_IPV4, four, &on, NULL) == 0)
+		ipv4_set(spec, on);
+	if (six && network_option_bool(OPTION_IPV6, six, &on, NULL) == 0)
+		spec->enable_ipv6 |= on;
+}
+
+int network_spec_complete(const struct networks *nets, const char *id, struct network_spec *spec,
+			  struct err *e)
+{
+	struct network_settings settings;
+	int rc = str_is_set(spec->config_from.network) ? config_take(nets, spec, e) : 0;
+
+	if (rc < 0 || spec->config_only)
+		return rc;
+	network_config_options(network_config_of(nets->engine), spec->driver, &spec->options);
+	families_take(spec);
+	rc = network_settings_read(spec, id, &settings, e);
+	if (rc < 0)
+		return rc;
+	spec->internal |= settings.lan.closed;
+	rc = addresses_check(spec, e);
+	return rc < 0 ? rc : beside_check(nets, id, spec->name, &settings.lan, e);
 }

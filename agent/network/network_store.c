@@ -225,7 +225,7 @@ static int network_load(void *arg, const char *id, const char *doc, size_t n, st
 		net->dns = true;
 		net->table = overlay_table_new(net);
 	}
-	net->predefined = hostnet_is(net, "host") || hostnet_is(net, "null") ||
+	net->predefined = hostnet_is(net, "host") || strcmp(net->pub.name, "none") == 0 ||
 			  strcmp(net->pub.name, "bridge") == 0 ||
 			  strcmp(net->pub.name, NETWORK_GATEWAY) == 0;
 	if (hostnet_configure(net, e) < 0) {

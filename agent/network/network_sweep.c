@@ -14,6 +14,7 @@ struct sweep {
 	struct net_port *ports;
 	const char **overlays, **endpoints;
 	struct strs texts; /* that `known` points to */
+	struct strs parents;
 	struct net_swept swept;
 };
 
@@ -30,7 +31,7 @@ struct net_bridge *network_bridges_copy(struct networks *nets, struct strs *text
 	size_t n = 0;
 
 	for (net = nets->nets; net; net = net->hh.next) {
-		if (!hostnet_is(net, "bridge"))
+		if (!hostnet_is(net, "bridge") || !hostnet_has_pools(net))
 			continue;
 		hostnet_bridge(net, &v[n]);
 		v[n].id = text_keep(texts, v[n].id);
@@ -56,6 +57,11 @@ static void known_fill(struct sweep *s, struct networks *nets)
 	for (net = nets->nets; net; net = net->hh.next)
 		if (hostnet_is(net, "overlay"))
 			s->overlays[known->overlay_count++] = text_keep(&s->texts, net->pub.id);
+	for (net = nets->nets; net; net = net->hh.next)
+		if (net->settings.lan.kind)
+			strs_add(&s->parents, net->settings.lan.parent);
+	known->parents = (const char *const *)s->parents.v;
+	known->parent_count = s->parents.n;
 	for (box = nets->boxes; box; box = box->hh.next)
 		LIST_EACH (ep, &box->eps)
 			s->endpoints[known->endpoint_count++] = text_keep(&s->texts, (*ep)->id);
@@ -84,6 +90,7 @@ static void sweep_end(struct net_op *op)
 	free(s->ports);
 	free(s->overlays);
 	free(s->endpoints);
+	strs_done(&s->parents);
 	strs_done(&s->texts);
 	free(s);
 }

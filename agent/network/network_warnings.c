@@ -13,8 +13,8 @@ struct look {
 	struct net_bridge *bridges;
 	size_t n;
 	struct strs texts; /* that `bridges` point to */
-	bool overlays;
-	bool probe; /* the features are not known yet */
+	uint8_t tunnels;   /* their family; 0: there are none */
+	bool probe;        /* the features are not known yet */
 	struct net_features features;
 	struct strs found;
 };
@@ -29,7 +29,7 @@ static void warnings_look_run(struct net_op *op)
 		log_info("networks: %s", err_text(&e));
 	}
 	op->job.status =
-		net_blocks_find(&op->host, l->bridges, l->n, l->overlays, &l->found, &op->job.err);
+		net_blocks_find(&op->host, l->bridges, l->n, l->tunnels, &l->found, &op->job.err);
 }
 
 static void look_end(struct net_op *op)
@@ -82,8 +82,10 @@ bool network_look(struct networks *nets)
 	l = xcalloc(1, sizeof *l);
 	l->bridges = network_bridges_copy(nets, &l->texts, &l->n);
 	for (net = nets->nets; net; net = net->hh.next)
-		l->overlays |= hostnet_is(net, "overlay");
-	l->overlays |= mesh_network(nets)->balancer->fronts > 0;
+		if (hostnet_is(net, "overlay"))
+			l->tunnels = nets->data_ip.family;
+	if (mesh_network(nets)->balancer->fronts > 0)
+		l->tunnels = nets->data_ip.family;
 	l->probe = !w->probed;
 	l->op.run = warnings_look_run;
 	l->op.end = look_end;
@@ -107,6 +109,15 @@ static void balancers_warn(const struct networks *nets, struct strs *ret)
 	mesh_warnings(nets, ret);
 }
 
+static bool needs_ipv6_forwarded(const struct networks *nets)
+{
+	for (const struct engine_network_live *net = nets->nets; net; net = net->hh.next)
+		if (hostnet_is(net, "bridge") && net->up && net->pools[1] &&
+		    !net->pub.spec.internal)
+			return true;
+	return false;
+}
+
 void network_warnings(struct engine *e, struct strs *ret)
 {
 	const struct network_warnings *w = &engine_networks_of(e)->warnings;
@@ -116,6 +127,8 @@ void network_warnings(struct engine *e, struct strs *ret)
 	now.ip_forward = net_forwards();
 	for (unsigned i = 0; w->probed && (text = net_features_warning(&now, i)); i++)
 		strs_add(ret, text);
+	if (needs_ipv6_forwarded(engine_networks_of(e)) && !net_forwards6())
+		strs_add(ret, "WARNING: IPv6 forwarding is disabled");
 	STRS_EACH (block, &w->blocks)
 		strs_add(ret, block);
 	balancers_warn(engine_networks_of(e), ret);

@@ -10,6 +10,8 @@
 
 #include "agent/network/mesh.h"
 #include "agent/network/network_leases.h"
+#include "agent/network/network_config.h"
+#include "agent/network/network_local.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -90,8 +92,6 @@ static void subnet_move(struct engine_network_live *net, const struct net_prefix
 	struct err e = ERR_INIT;
 	int rc;
 
-	table_done(&ipam_table, &net->pub.ipam);
-	str_set(&net->pub.ipam.driver, "default");
 	rc = network_choose(net, host, n, &e);
 	if (rc == 0)
 		rc = network_store_put(net, &e);
@@ -110,18 +110,6 @@ static void subnet_move(struct engine_network_live *net, const struct net_prefix
 	table_free(&ipam_table, before);
 }
 
-static bool is_elsewhere(const struct engine_network_live *net, const struct net_prefix *host,
-			 size_t n)
-{
-	struct net_prefix p;
-
-	LIST_EACH (own, &net->pub.ipam.config)
-		for (size_t i = 0; i < n && net_prefix_parse(own->subnet, &p) == 0; i++)
-			if (net_prefix_overlap(&p, &host[i]))
-				return true;
-	return false;
-}
-
 /*
  * Another device of the host may have taken a network's subnet while this daemon was off, such as
  * docker0 after a boot in which it was first. The default network moves to another subnet if nobody
@@ -135,9 +123,10 @@ static int subnets_look(struct networks *nets, struct err *e)
 	int rc = network_host_subnets(&nets->host, &host, &n, e);
 
 	for (net = nets->nets; rc == 0 && net; net = net->hh.next) {
-		if (!hostnet_is(net, "bridge") || !is_elsewhere(net, host, n))
+		if (!network_route_met(net, host, n, false))
 			continue;
-		if (strcmp(net->pub.name, "bridge") == 0 && !net->endpoints)
+		if (strcmp(net->pub.name, "bridge") == 0 && !net->endpoints &&
+		    !net->pub.spec.ipam.config.n)
 			subnet_move(net, host, n);
 		else
 			log_warn("this host has the subnet %s of network %s elsewhere, too: one of "
@@ -151,17 +140,30 @@ static int subnets_look(struct networks *nets, struct err *e)
 static int predefine_bridge(struct networks *nets, const char *device, struct err *e)
 {
 	struct engine_network_live *net = predefine(nets, "bridge", "bridge");
-	struct strmap *options = &net->pub.spec.options;
+	struct network_spec *spec = &net->pub.spec, wanted = {0};
+	bool moves;
 	int rc;
 
-	strmap_set(options, OPTION_BRIDGE_DEFAULT, "true");
-	strmap_set(options, OPTION_ICC, "true");
-	strmap_set(options, OPTION_MASQUERADE, "true");
-	strmap_set(options, OPTION_BRIDGE_NAME, device);
-	strmap_set(options, OPTION_MTU, "1500");
-	rc = net->pub.ipam.config.n
-		     ? network_settings_read(&net->pub.spec, net->pub.id, &net->settings, e)
-		     : bridge_subnet(net, e);
+	network_config_bridge(network_config_of(nets->engine), &wanted);
+	strmap_set(&wanted.options, OPTION_BRIDGE_NAME, device);
+	moves = !net->pub.ipam.config.n || wanted.enable_ipv6 != spec->enable_ipv6 ||
+		!table_equal(&ipam_table, &wanted.ipam, &spec->ipam);
+	if (moves && net->endpoints) {
+		log_warn(
+			"the network \"bridge\" keeps its subnets while containers run in it: stop "
+			"them and start shoald again for the new settings");
+		moves = false;
+	}
+	if (moves) {
+		spec->enable_ipv6 = wanted.enable_ipv6;
+		table_done(&ipam_table, &spec->ipam);
+		table_copy(&ipam_table, &spec->ipam, &wanted.ipam);
+	}
+	strmap_done(&spec->options);
+	spec->options = wanted.options;
+	table_done(&ipam_table, &wanted.ipam);
+	rc = moves ? bridge_subnet(net, e)
+		   : network_settings_read(spec, net->pub.id, &net->settings, e);
 	if (rc == 0)
 		rc = network_store_put(net, e);
 	return rc < 0 ? err_wrap(e, "the network \"bridge\"") : 0;
@@ -197,7 +199,7 @@ static void overlays_settle(struct networks *nets)
 	struct engine_network_live *net, *next;
 
 	HASH_ITER (hh, nets->nets, net, next) {
-		if (!hostnet_is(net, "overlay") || net->endpoints)
+		if (strcmp(net->pub.scope, "swarm") != 0 || net->endpoints)
 			continue;
 		overlay_keep_drop(net);
 		network_store_delete(net);

@@ -107,7 +107,9 @@ struct network_settings {
 	char device[NET_IFNAME_MAX];
 	bool icc;
 	bool masquerade;
-	unsigned mtu; /* bytes; 0: not given */
+	unsigned mtu;                      /* bytes; 0: not given */
+	struct net_lan lan;                /* of macvlan and ipvlan; `device` is the parent then */
+	char iface_prefix[NET_IFNAME_MAX]; /* of interfaces in containers; "": eth */
 	struct net_bridge_access access;
 	struct net_ip
 		binding; /* where ports are published that name no address; family 0: everywhere */
@@ -138,6 +140,7 @@ struct engine_network_live {
 	bool behind, keeping;         /* the stored table is not the latest; it is being written */
 	bool changed;                 /* its table has changed since it was written to disk */
 	bool told;                    /* the managers have named this overlay since the start */
+	uint64_t heard_version;       /* of the managers' table, for a network that needs none */
 	struct net_op *first, *last;
 	unsigned running, aside;
 	bool running_alone;
@@ -271,8 +274,7 @@ void network_rules_look(struct networks *nets);
 /* network_warnings.c: looks for what `info` warns of. False: not now, ask again soon. */
 bool network_look(struct networks *nets);
 
-/* network_spec.c: judges what a user asks for, and changes nothing */
-int network_spec_check(const struct network_spec *spec, struct err *e);
+/* network_options.c */
 int network_settings_read(const struct network_spec *spec, const char *id,
 			  struct network_settings *ret, struct err *e);
 
@@ -292,6 +294,11 @@ int hostnet_resolve(const struct networks *nets, const char *ref, struct engine_
 void hostnet_drop(struct engine_network_live *net);
 void hostnet_free(struct engine_network_live *net);
 bool hostnet_is(const struct engine_network_live *net, const char *driver);
+/* Whether this host gives out its addresses: bridge, macvlan and ipvlan (network_local.h). */
+bool hostnet_is_local(const struct engine_network_live *net);
+/* Whether such a one has its subnets and settings by now. */
+bool hostnet_has_pools(const struct engine_network_live *net);
+void hostnet_pools_free(struct engine_network_live *net);
 void hostnet_bridge(const struct engine_network_live *net, struct net_bridge *ret);
 /* Makes its devices if they do not exist. Operations that are started after it find them. */
 void hostnet_raise(struct engine_network_live *net);
@@ -300,12 +307,6 @@ void hostnet_raise_again(struct engine_network_live *net);
 void network_tell(struct engine_network_live *net, const char *action, const char *container);
 
 /* network_create.c */
-/* The subnets of this host's routes; free the array. Blocks. */
-int network_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *ret_n,
-			 struct err *e);
-/* Chooses the subnet of a bridge; `host` are those of the host's routes. */
-int network_choose(struct engine_network_live *net, const struct net_prefix *host, size_t n_host,
-		   struct err *e);
 /*
  * Calls `cb` once the gateway bridge exists, or with the reason why it cannot be made. If it exists
  * already, true is returned and `cb` is not called.

@@ -8,6 +8,7 @@
 
 #include "agent/network/balancer.h"
 #include "agent/network/mesh.h"
+#include "agent/network/network_local.h"
 #include "base/log.h"
 
 struct engine_network_live *overlay_find(const struct networks *nets, const char *id)
@@ -163,6 +164,7 @@ void overlay_settle(struct engine_network_live *net)
 {
 	struct lower *l;
 
+	network_swarm_settle(net);
 	if (!hostnet_is(net, "overlay") || net->endpoints || net->told || net->dropped ||
 	    net->state == NETWORK_REMOVING || net->nets->closing)
 		return;
@@ -237,6 +239,10 @@ void engine_overlay_set(struct engine *e, const struct network *n)
 		log_error("a network of the managers has no id: \"%.64s\"", n->o.id);
 		return;
 	}
+	if (network_driver_is_local(n->spec.driver)) {
+		network_swarm_set(nets, n);
+		return;
+	}
 	if (!net)
 		net = hostnet_new(nets, n->o.id, n->spec.name, "overlay", "swarm");
 	if (!net->told)
@@ -266,7 +272,7 @@ void engine_overlay_gone(struct engine *e, const char *id)
 		(void)engine_overlay_peers(
 			e,
 			&(struct session_peers){.network = (char *)SESSION_MESH, .complete = true});
-	if (!net || !hostnet_is(net, "overlay"))
+	if (!net || strcmp(net->pub.scope, "swarm") != 0)
 		return;
 	log_debug("overlay network %s: no task of this node needs it any more", net->pub.name);
 	net->told = false;
@@ -292,7 +298,7 @@ int engine_overlay_peers(struct engine *e, const struct session_peers *p)
 	int rc;
 
 	if (!net)
-		return -ESTALE;
+		return network_swarm_confirm(engine_networks_of(e), p) ? 0 : -ESTALE;
 	rc = overlay_table_lay(net->table, p, &d);
 	if (rc < 0 || d.whole || p->peers.n || p->gone.n)
 		overlay_keep_soon(net);
@@ -306,10 +312,11 @@ int engine_overlay_peers(struct engine *e, const struct session_peers *p)
 
 uint64_t engine_overlay_version(struct engine *e, const char *id)
 {
+	const struct engine_network_live *local = network_swarm_find(engine_networks_of(e), id);
 	const struct engine_network_live *net = overlay_find(engine_networks_of(e), id);
 
 	if (!net)
-		return 0;
+		return local ? local->heard_version : 0;
 	/*
 	 * Without a device the table is all that is needed: the kernel is told when the device is
 	 * made.

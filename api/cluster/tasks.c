@@ -157,7 +157,8 @@ static void task_write(const struct store *store, const struct task *t, char *sp
 			at->network.n = *n;
 		else
 			at->network.n.o.id = a->network;
-		at->network.driver.name = (char *)"overlay";
+		at->network.driver.name =
+			n && str_is_set(n->spec.driver) ? n->spec.driver : (char *)"overlay";
 		at->network.ipam.driver.name = (char *)"default";
 		at->network.ipam.configs.v = at->network.n.ipam.config.v;
 		at->network.ipam.configs.n = at->network.n.ipam.config.n;

@@ -222,6 +222,7 @@ static void networks_created(void *arg, int status, const struct engine_network 
 		return;
 	}
 	view.id = n->id;
+	view.warning = n->warning;
 	api_reply_table(r, 201, &network_created_table, &view);
 }
 
@@ -244,20 +245,25 @@ static bool is_of_swarm(const struct network_spec *spec)
 	       (spec->scope && strcmp(spec->scope, "swarm") == 0);
 }
 
+/* What every node would refuse is refused before the managers store it. */
+static int nodes_check(const struct network_spec *spec, struct err *e)
+{
+	return is_of_swarm(spec) && network_driver_is_local(spec->driver)
+		       ? engine_network_check(spec, e)
+		       : 0;
+}
+
 static void network_create(struct api_req *r)
 {
 	struct api_swarm *swarm = r->ctx;
 	struct network_spec *spec = xcalloc(1, sizeof *spec);
 	struct control_request request = {.op = CONTROL_NETWORK_CREATE, .network = spec};
 
-	if (api_req_read(r, &network_spec_table, spec, &r->err) < 0)
+	if (api_req_read(r, &network_spec_table, spec, &r->err) < 0 ||
+	    nodes_check(spec, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else if (!spec->name || !*spec->name)
 		api_reply_fail(r, -EINVAL, "invalid network name: it is empty");
-	else if (spec->config_from.network && *spec->config_from.network)
-		api_reply_fail(r, -ENOSYS,
-			       "settings of another network (ConfigFrom) are not implemented: give "
-			       "this one its own");
 	else if (name_taken(swarm, spec->name))
 		api_reply_fail(r, -EEXIST, "network with name %s already exists", spec->name);
 	else if (is_of_swarm(spec))
@@ -352,6 +358,7 @@ static const struct api_route routes[] = {
 	{"POST", "/networks/create", network_create, API_BODY_JSON, 0, 0},
 	{"POST", "/networks/{id:.*}/connect", network_connect, API_BODY_JSON, 0, 0},
 	{"POST", "/networks/{id:.*}/disconnect", network_disconnect, API_BODY_JSON, 0, 0},
+	{"POST", "/networks/prune", network_prune_handler, API_BODY_NONE, 0, 0},
 	{"DELETE", "/networks/{id:.*}", network_delete, API_BODY_NONE, 0, 0},
 };
 

@@ -31,6 +31,9 @@ void networks_walk(struct networks_walk *w, struct engine *e, const struct store
 bool networks_next(struct networks_walk *w, struct network_ref *ret);
 void networks_walk_done(struct networks_walk *w);
 
+/* POST /networks/prune (networks_prune.c) */
+void network_prune_handler(struct api_req *r);
+
 /* Whether a container of this host has an endpoint in it. */
 bool network_in_use(struct engine *e, const char *id);
 /* Appends its JSON, with its containers when there is an engine to ask (not in lists). */

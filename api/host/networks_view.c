@@ -47,6 +47,14 @@ static bool in_store(const struct networks_walk *w, const char *id)
 	return w->store && store_network(w->store, id);
 }
 
+/* Only the engine knows which subnets and options this node has given to such a network. */
+static void ref_as_made_here(const struct networks_walk *w, struct network_ref *ref)
+{
+	for (size_t i = 0; i < w->n; i++)
+		if (strcmp(w->local[i]->id, ref->id) == 0 && w->local[i]->ipam.config.n)
+			ref_of_engine(w->local[i], ref);
+}
+
 bool networks_next(struct networks_walk *w, struct network_ref *ret)
 {
 	const struct network *n;
@@ -65,6 +73,8 @@ bool networks_next(struct networks_walk *w, struct network_ref *ret)
 	if (!n)
 		return false;
 	ref_of_store(n, ret);
+	if (network_driver_is_local(ret->driver))
+		ref_as_made_here(w, ret);
 	return true;
 }
 
@@ -132,7 +142,6 @@ struct network_view {
 	struct network_spec spec;
 	bool ip4;
 	struct ipam_view ipam;
-	struct config_from from;
 	MAP_OF(struct member_view) containers;
 	struct overlay_view overlay;
 };
@@ -149,7 +158,7 @@ static const struct field network_view_fields[] = {
 	FIELD_BOOL(T, 0, spec.internal, "Internal", 0),
 	FIELD_BOOL(T, 0, spec.attachable, "Attachable", 0),
 	FIELD_BOOL(T, 0, spec.ingress, "Ingress", 0),
-	FIELD_OBJ(T, 0, from, "ConfigFrom", 0, config_from),
+	FIELD_OBJ(T, 0, spec.config_from, "ConfigFrom", 0, config_from),
 	FIELD_BOOL(T, 0, spec.config_only, "ConfigOnly", 0),
 	FIELD_MAP(T, 0, containers, "Containers", 0, member_view),
 	FIELD_STRMAP(T, 0, spec.options, "Options", 0),

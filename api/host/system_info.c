@@ -354,8 +354,8 @@ static void info_reply(struct api_req *r, int64_t images)
 	v.os_version = os_version;
 	v.plugins = (struct info_plugins){
 		.volume = WORDS((char *)"local"),
-		.network =
-			WORDS((char *)"bridge", (char *)"host", (char *)"null", (char *)"overlay"),
+		.network = WORDS((char *)"bridge", (char *)"host", (char *)"ipvlan",
+				 (char *)"macvlan", (char *)"null", (char *)"overlay"),
 		.log = log,
 	};
 	v.security = WORDS((char *)"name=seccomp,profile=builtin", (char *)"name=cgroupns");

@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "base/addr.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "cli/call.h"
@@ -71,20 +72,37 @@ int cli_network_ls(struct cli *c, const struct flags *f)
 	return status;
 }
 
-/* Each --subnet with the range and the gateway at the same place in their lists. */
+/* The subnet that holds an address or range; else the one at `place`, for the daemon to refuse. */
+static struct ipam_pool *pool_holding(struct ipam *ipam, const char *text, size_t place)
+{
+	auto_free char *address = xstrndup(text, strcspn(text, "/"));
+	struct net_prefix subnet;
+	struct net_ip ip;
+
+	LIST_EACH (pool, &ipam->config)
+		if (net_ip_parse(address, &ip) == 0 &&
+		    net_prefix_parse(pool->subnet, &subnet) == 0 &&
+		    net_prefix_contains(&subnet, &ip))
+			return pool;
+	return place < ipam->config.n ? &ipam->config.v[place] : LIST_ADD(&ipam->config);
+}
+
 static void ipam_fill(const struct flags *f, struct ipam *ret)
 {
-	const struct strs *subnets = flag_list(f, "subnet");
 	const struct strs *ranges = flag_list(f, "ip-range");
 	const struct strs *gateways = flag_list(f, "gateway");
 
 	ret->driver = xstrdup("default");
-	for (size_t i = 0; i < subnets->n; i++) {
-		struct ipam_pool *pool = LIST_ADD(&ret->config);
+	STRS_EACH (subnet, flag_list(f, "subnet"))
+		LIST_ADD(&ret->config)->subnet = xstrdup(subnet);
+	for (size_t i = 0; i < ranges->n; i++)
+		str_set(&pool_holding(ret, ranges->v[i], i)->range, ranges->v[i]);
+	for (size_t i = 0; i < gateways->n; i++)
+		str_set(&pool_holding(ret, gateways->v[i], i)->gateway, gateways->v[i]);
+	STRS_EACH (item, flag_list(f, "aux-address")) {
+		const char *equals = strchr(item, '=');
 
-		pool->subnet = xstrdup(subnets->v[i]);
-		pool->range = i < ranges->n ? xstrdup(ranges->v[i]) : NULL;
-		pool->gateway = i < gateways->n ? xstrdup(gateways->v[i]) : NULL;
+		label_put(&pool_holding(ret, equals ? equals + 1 : "", 0)->aux, item);
 	}
 }
 
@@ -98,6 +116,8 @@ static void spec_fill(const struct flags *f, struct network_spec *s)
 	s->internal = flag_true(f, "internal");
 	s->attachable = flag_true(f, "attachable");
 	s->ingress = flag_true(f, "ingress");
+	s->config_only = flag_true(f, "config-only");
+	s->config_from.network = xstrdup(flag_text(f, "config-from"));
 	s->enable_ipv6 = flag_true(f, "ipv6");
 	spec_opt_bool(&s->enable_ipv4, f, "ipv4");
 	STRS_EACH (item, flag_list(f, "label"))
@@ -129,6 +149,8 @@ int cli_network_create(struct cli *c, const struct flags *f)
 		rc = call_read(c, "POST", buf_text(&path), &body, &id_view_table, &created, &e);
 	if (rc == 0)
 		(void)fprintf(c->out, "%s\n", str_or_empty(created.id));
+	if (str_is_set(created.warning))
+		(void)fprintf(c->err, "WARNING: %s\n", created.warning);
 	table_done(&network_spec_table, &spec);
 	table_done(&id_view_table, &created);
 	return rc < 0 ? cli_fail(c, &e) : 0;

@@ -1,5 +1,6 @@
 /*
- * volume prune and image prune: ask, have the daemon remove what nothing uses, and say what went.
+ * volume, image and network prune: ask, have the daemon remove what nothing uses, and say what
+ * went.
  */
 #include <string.h>
 
@@ -26,17 +27,28 @@ static void report_space(struct cli *c, const json_t *v)
 	(void)fprintf(c->out, "Total reclaimed space: %s\n", size);
 }
 
-static void report_volumes(struct cli *c, const json_t *v)
+static void report_names(struct cli *c, const char *kind, const json_t *gone)
 {
-	const json_t *gone = json_object_get(v, "VolumesDeleted"), *name;
+	const json_t *name;
 	size_t i;
 
 	if (json_array_size(gone))
-		(void)fprintf(c->out, "Deleted Volumes:\n");
+		(void)fprintf(c->out, "Deleted %s:\n", kind);
 	json_array_foreach(gone, i, name)(void)
 		fprintf(c->out, "%s\n", str_or_empty(json_string_value(name)));
 	if (json_array_size(gone))
 		(void)fputc('\n', c->out);
+}
+
+static void report_volumes(struct cli *c, const json_t *v)
+{
+	report_names(c, "Volumes", json_object_get(v, "VolumesDeleted"));
+	report_space(c, v);
+}
+
+static void report_networks(struct cli *c, const json_t *v)
+{
+	report_names(c, "Networks", json_object_get(v, "NetworksDeleted"));
 }
 
 static void report_images(struct cli *c, const json_t *v)
@@ -56,6 +68,7 @@ static void report_images(struct cli *c, const json_t *v)
 	}
 	if (json_array_size(gone))
 		(void)fputc('\n', c->out);
+	report_space(c, v);
 }
 
 /* What is pruned, and how that is asked and told. */
@@ -78,7 +91,6 @@ static int prune(struct cli *c, const struct flags *f, const char *path, const s
 		return cli_fail(c, &e);
 	v = json_loadb(buf_text(&answer.body), answer.body.len, 0, NULL);
 	p->report(c, v);
-	report_space(c, v);
 	json_decref(v);
 	http_answer_done(&answer);
 	return 0;
@@ -119,4 +131,19 @@ int cli_image_prune(struct cli *c, const struct flags *f)
 	if (path_filters(&path, flag_list(f, "filter"), "dangling", all ? "false" : "true", &e) < 0)
 		return cli_fail(c, &e);
 	return prune(c, f, buf_text(&path), &images);
+}
+
+int cli_network_prune(struct cli *c, const struct flags *f)
+{
+	const struct prune networks = {
+		"network",
+		"WARNING! This will remove all custom networks not used by at least one container.",
+		report_networks};
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+
+	path_add(&path, "/networks/prune");
+	if (path_filters(&path, flag_list(f, "filter"), NULL, NULL, &e) < 0)
+		return cli_fail(c, &e);
+	return prune(c, f, buf_text(&path), &networks);
 }

@@ -95,6 +95,10 @@ static const struct flag image_prune_flags[] = {
 	{"filter", 0, FLAG_FILTER, "Only what matches NAME=VALUE (until=10m, label=a)"},
 	{"force", 'f', FLAG_BOOL, "Do not prompt for confirmation"},
 };
+static const struct flag network_prune_flags[] = {
+	{"filter", 0, FLAG_FILTER, "Only what matches NAME=VALUE (until=10m, label=a)"},
+	{"force", 'f', FLAG_BOOL, "Do not prompt for confirmation"},
+};
 static const struct flag df_flags[] = {
 	FORMAT,
 	{"verbose", 'v', FLAG_BOOL, "Show detailed information on space usage"},
@@ -130,9 +134,9 @@ static const struct flag rm_flags[] = {
 	{"volumes", 'v', FLAG_BOOL, "Remove anonymous volumes of the container"},
 };
 static const struct flag network_create_flags[] = {
-	{"aux-address", 0, FLAG_ABSENT, "keep addresses free with --ip-range"},
-	{"config-from", 0, FLAG_ABSENT, "create the network with all of its options"},
-	{"config-only", 0, FLAG_ABSENT, "create the network with all of its options"},
+	{"aux-address", 0, FLAG_LIST, "Address that no container gets (NAME=ADDRESS)"},
+	{"config-from", 0, FLAG_STRING, "The network from which to copy the configuration"},
+	{"config-only", 0, FLAG_BOOL, "Create a configuration only network"},
 	{"ipam-driver", 0, FLAG_ABSENT, "the daemon assigns addresses itself"},
 	{"ipam-opt", 0, FLAG_ABSENT, "the daemon assigns addresses itself"},
 	{"ipv4", 0, FLAG_BOOL, "Enable or disable IPv4 address assignment (default true)"},
@@ -429,6 +433,8 @@ static const struct command commands[] = {
 	 cli_network_inspect, F(network_inspect_flags), 1, -1, false},
 	{"network ls", "network list", "[OPTIONS]", "List networks",
 	 cli_network_ls, F(list_long_flags), 0, 0, false},
+	{"network prune", NULL, "[OPTIONS]", "Remove all unused networks",
+	 cli_network_prune, F(network_prune_flags), 0, 0, false},
 	{"network rm", "network remove", "[OPTIONS] NETWORK [NETWORK...]",
 	 "Remove one or more networks", cli_network_rm, F(force_flags), 1, -1, false},
 

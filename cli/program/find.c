@@ -100,8 +100,6 @@ static const struct {
 	{"container prune",
 	 "those that have ended: 'shoal rm $(shoal ps -q --filter status=exited --filter "
 	 "status=created)'"},
-	{"network prune",
-	 "see 'shoal network ls', and remove them by name with 'shoal network rm'"},
 	{"system prune",
 	 "see 'shoal system df'; 'shoal image prune' and 'shoal volume prune' remove "
 	 "what nobody uses"},

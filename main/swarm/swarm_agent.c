@@ -72,6 +72,8 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 			plugin_add(&d->engine, "Log", log->name);
 	plugin_add(&d->engine, "Network", "bridge");
 	plugin_add(&d->engine, "Network", "host");
+	plugin_add(&d->engine, "Network", "ipvlan");
+	plugin_add(&d->engine, "Network", "macvlan");
 	plugin_add(&d->engine, "Network", "null");
 	plugin_add(&d->engine, "Network", "overlay");
 	plugin_add(&d->engine, "Volume", "local");

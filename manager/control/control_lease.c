@@ -51,6 +51,12 @@ static int lease_network_find(const struct store *view, struct lease *l, struct 
 		return err_set(e, -ENOENT, "network %s not found", l->wish.network);
 	if (!n->spec.attachable)
 		return lease_not_attachable(n->spec.name, e);
+	if (network_driver_is_local(n->spec.driver))
+		return err_set(e, -ENOSYS,
+			       "attaching a single container to the swarm's %s network %s is not "
+			       "implemented "
+			       "on a node without a task in it: make a network of this host",
+			       n->spec.driver, n->spec.name);
 	rc = lease_mac_check(&l->wish, n, e);
 	if (rc == 0)
 		l->network = xstrdup(o->id);

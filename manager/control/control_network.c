@@ -19,15 +19,21 @@ static int control_network_spec_check(const struct network_spec *s, struct err *
 			return err_set(e, -EPERM,
 				       "operation is not permitted on predefined %s network",
 				       s->name);
-	if (str_is_set(s->driver) && strcmp(s->driver, "overlay") != 0)
+	if (str_is_set(s->driver) && strcmp(s->driver, "overlay") != 0 &&
+	    !network_driver_is_local(s->driver))
 		return err_set(e, -ENOSYS,
 			       "network driver \"%s\" is not implemented with the scope of the "
-			       "swarm: use overlay",
+			       "swarm: use overlay, bridge, macvlan or ipvlan",
 			       s->driver);
 	if (s->ingress)
 		return err_set(e, -ENOSYS, "ingress networks are not implemented");
 	if (s->config_only)
-		return err_set(e, -ENOSYS, "config-only networks are not implemented");
+		return err_set(e, -EPERM,
+			       "a configuration network belongs to one host: leave --scope out");
+	if (str_is_set(s->config_from.network) && !network_driver_is_local(s->driver))
+		return err_set(e, -EINVAL,
+			       "an overlay is the same on all nodes, so it takes no node's "
+			       "configuration (ConfigFrom): give it its own");
 	if (strmap_get(&s->options, "encrypted"))
 		return err_set(e, -ENOSYS, "encrypted overlay networks are not implemented");
 	if (str_is_set(s->ipam.driver) && strcmp(s->ipam.driver, "default") != 0)
@@ -55,29 +61,36 @@ int control_network_create(struct control *c, const struct control_request *r, s
 {
 	char id[ID_CLUSTER_LEN + 1];
 	struct network *n;
+	bool local; /* each node makes it for itself, and judges its addresses */
 	int rc;
 
 	if (!r->network)
 		return err_set(e, -EINVAL, "the network's specification is missing");
 	rc = control_network_spec_check(r->network, e);
-	if (rc == 0)
+	local = network_driver_is_local(r->network->driver);
+	if (rc == 0 && !local)
 		rc = control_subnets_check(c->view, r->network, e);
 	if (rc < 0)
 		return rc;
 	if (store_named(c->view, KIND_NETWORK, r->network->name))
 		return err_set(e, -EEXIST, "network with name %s already exists", r->network->name);
-	if (r->network->enable_ipv6)
+	if (local)
+		rc = control_feature_need(c, FEATURE_NETWORKING,
+					  "a network of the swarm that is no overlay", e);
+	else if (r->network->enable_ipv6)
 		rc = control_feature_need(c, FEATURE_NETWORKING, "IPv6 in an overlay network", e);
 	if (rc < 0)
 		return rc;
 	c->new_id(c->new_id_arg, id);
 	n = object_new(KIND_NETWORK, id, c->now_ns);
 	table_copy(&network_spec_table, &n->spec, r->network);
-	str_set(&n->spec.driver, "overlay");
+	if (!local)
+		str_set(&n->spec.driver, "overlay");
 	str_set(&n->spec.scope, "swarm");
 	changes_create(c->out, &n->o);
 	str_set(&c->answer->id, id);
-	network_spec_warn(c->view, &n->spec, &c->answer->warnings);
+	if (!local)
+		network_spec_warn(c->view, &n->spec, &c->answer->warnings);
 	return 0;
 }
 

@@ -27,25 +27,6 @@ static int subnets_mtu_check(const struct network_spec *s, struct err *e)
 	return 0;
 }
 
-static int subnet_room_check(const struct ipam_pool *config, struct err *e)
-{
-	struct addr_pool *pool;
-	struct net_ip first;
-	bool room;
-	int rc = addr_pool_of(&pool, config, NULL, e);
-
-	if (rc < 0)
-		return rc;
-	room = addr_pool_next(pool, &first);
-	addr_pool_free(pool);
-	if (!room)
-		return err_set(e, -EINVAL,
-			       "subnet %s has no address left for a container: give a larger "
-			       "subnet or range",
-			       config->subnet);
-	return 0;
-}
-
 /* False: it is still to be chosen, or of a family that the network does not have. */
 static bool subnet_in_effect(const struct network_spec *s, const struct ipam_pool *config,
 			     struct net_prefix *ret)
@@ -79,7 +60,7 @@ static int subnet_named_check(const struct store *view, const struct network_spe
 
 	if (!subnet_in_effect(s, config, &mine))
 		return ipam_pool_check(config, e);
-	rc = subnet_room_check(config, e);
+	rc = ipam_pool_room_check(config, e);
 	if (rc == 0)
 		rc = subnet_apart_check(config, &mine, s, &s->ipam, e);
 	store_walk_kind(&w, view, KIND_NETWORK);

@@ -225,7 +225,7 @@ NETWORKS = [
         201,
         "other has no effect",
     ),
-    ({"ConfigFrom": {"Network": "x"}}, 501, "ConfigFrom"),
+    ({"ConfigFrom": {"Network": "x"}}, 400, "ConfigFrom"),
     ({"EnableIPv4": False}, 400, "IPv4 or IPv6 must be enabled"),
 ]
 

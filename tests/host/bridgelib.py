@@ -6,13 +6,14 @@ import json
 import subprocess
 import uuid
 
-from enginelib import IMAGE
+from enginelib import BUILD, IMAGE
 from waiting import wait_for
 
 HOST = {4: "192.0.2.1", 6: "2001:db8::1"}
 FAR = {4: "192.0.2.2", 6: "2001:db8::2"}
 # A page for busybox's httpd that answers with the caller's address.
 SERVE = r"""mkdir -p cgi-bin; printf '#!/bin/sh\necho; echo $REMOTE_ADDR\n' >cgi-bin/who; chmod +x cgi-bin/who"""
+SERVER = ["sh", "-ec", f"{SERVE}; httpd -p 81; exec httpd -f -p 80"]
 
 
 class Place:
@@ -85,14 +86,17 @@ class Site:
     def box(self, network, *flags):
         """A container that serves on the ports 80 and 81."""
         name = "c" + uuid.uuid4().hex[:8]
-        self.daemon.docker("run", "-d", "--name", name, "--network", network, *flags, IMAGE, "sh", "-ec",
-                           f"{SERVE}; httpd -p 81; exec httpd -f -p 80")
+        self.daemon.docker("run", "-d", "--name", name, "--network", network, *flags, IMAGE, *SERVER)
         return self.found(name)
 
     def found(self, name):
         box = Box(self.daemon, name)
         box.await_port(80)
         return box
+
+    def shoal(self, *args):
+        return subprocess.run([BUILD / "bin" / "shoal", "-H", f"unix://{self.daemon.sock}", *args],
+                              capture_output=True, text=True, timeout=60, check=True)
 
     def refusal(self, *args):
         done = self.daemon.run(*args)

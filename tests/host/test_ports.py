@@ -58,6 +58,16 @@ def test_a_chosen_port_is_one_number_and_outlives_the_daemon(site):
     wait_for("the rules to go", lambda: f". {port} " not in site.host.sh("nft list ruleset"))
 
 
+def test_the_search_for_a_port_that_is_free_in_both_families_ends(site, tmp_path):
+    """After LIMIT_PORT_TRIES."""
+    chosen = "/proc/sys/net/ipv4/ip_local_port_range"
+    before = site.host.sh(f"cat {chosen}; echo 9000 9000 >{chosen}")
+    with site.host.serving(tmp_path, "[::1]:9000"):
+        said = site.refusal("run", "--network", site.network("--ipv6"), "-p", "80", IMAGE, "true")
+    site.host.sh(f"echo {before} >{chosen}")
+    assert "Bind for [::]:9000 failed" in said
+
+
 def test_who_has_a_port_is_named(site, tmp_path):
     network = site.network("--ipv6")
     run = ("run", "--rm", "--network", network, "-p")

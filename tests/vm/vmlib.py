@@ -19,7 +19,7 @@ BUILD = pathlib.Path(os.environ.get("SHOAL_BUILD", vmimage.TOP / "build"))
 PROGRAMS = ["shoal", "shoald", "shoal-oci", "shoal-shim", "shoal-init"]
 # Of tests/host: what drives shoal-oci and shoald there does here.
 HOST_LIBS = ["../waiting.py", "conftest.py", "needs.py", "enginelib.py", "ocilib.py", "shimlib.py", "shoaldlib.py",
-             "speclib.py", "test_oci.py", "test_oci_spec.py", "test_oci_mount_namespaces.py", "test_shim.py"]
+             "bridgelib.py", "speclib.py", "test_oci.py", "test_oci_spec.py", "test_oci_mount_namespaces.py", "test_shim.py"]
 BOOT_S = 900  # bound of what a machine does from one boot to the next
 MEMORY_MB = 1024
 AGAIN = "boot: "  # begins a line, among the wanted checks, with a command that boots the machine again

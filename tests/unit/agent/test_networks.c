@@ -438,10 +438,10 @@ static void names_are_bounded(void **state)
 
 	memset(spec.name, 'n', LIMIT_NETWORK_NAME + 1);
 	spec.name[LIMIT_NETWORK_NAME] = '\0';
-	assert_ok(network_spec_check(&spec, &e), &e);
+	assert_ok(engine_network_check(&spec, &e), &e);
 	spec.name[LIMIT_NETWORK_NAME] = 'n';
 	spec.name[LIMIT_NETWORK_NAME + 1] = '\0';
-	assert_int_equal(network_spec_check(&spec, &e), -EINVAL);
+	assert_int_equal(engine_network_check(&spec, &e), -EINVAL);
 	assert_non_null(strstr(e.msg, "at most 128 characters"));
 	free(spec.name);
 }

@@ -649,6 +649,13 @@ void engine_volumes_measure(struct engine *e, engine_volumes_got done, void *arg
 
 /* Networks */
 
+int engine_network_check(const struct network_spec *spec, struct err *e)
+{
+	(void)spec;
+	(void)e;
+	return 0;
+}
+
 void engine_network_create(struct engine *e, const struct network_spec *spec,
 			   engine_network_done done, void *arg)
 {

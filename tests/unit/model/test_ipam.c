@@ -170,7 +170,10 @@ static void small_and_wide_and_ipv6(void **state)
 	p = pool_of("fd00::/64", NULL, NULL);
 	expect_next(p, "fd00::2");
 	a = ip("fd00::1:0:0:5"); /* beyond what is counted */
+	assert_true(addr_pool_take(p, &a));
 	assert_false(addr_pool_take(p, &a));
+	assert_true(addr_pool_drop(p, &a));
+	assert_false(addr_pool_drop(p, &a));
 	a = ip("fd00::ff:ffff");
 	assert_true(addr_pool_take(p, &a));
 	addr_pool_free(p);

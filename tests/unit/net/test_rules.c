@@ -164,7 +164,7 @@ static size_t found(struct place *p, const struct net_bridge *b, bool overlays, 
 {
 	struct err e = ERR_INIT;
 
-	assert_ok(net_blocks_find(&p->h, b, 1, overlays, ret, &e), &e);
+	assert_ok(net_blocks_find(&p->h, b, 1, overlays ? AF_INET : 0, ret, &e), &e);
 	return ret->n;
 }
 

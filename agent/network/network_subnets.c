@@ -1,0 +1,177 @@
+/*
+ * The subnets of a bridge, macvlan or ipvlan network: those that were asked for must be apart from
+ * other networks', and those that are chosen also from the host's routes. See network_local.h.
+ */
+#include "agent/network/network_config.h"
+#include "agent/network/network_local.h"
+
+int network_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *ret_n,
+			 struct err *e)
+{
+	struct net_prefix *v = xcalloc(LIMIT_HOST_SUBNETS, sizeof *v);
+	int n = net_host_subnets(h, v, LIMIT_HOST_SUBNETS, e);
+
+	if (n < 0) {
+		free(v);
+		return n;
+	}
+	*ret = v;
+	*ret_n = (size_t)n;
+	return 0;
+}
+
+/* `host` and the subnets of all other networks here; free the array. */
+static struct net_prefix *network_subnets_taken(const struct engine_network_live *net,
+						const struct net_prefix *host, size_t n_host,
+						size_t *ret_n)
+{
+	const struct engine_network_live *o;
+	struct net_prefix p;
+	LIST_OF(struct net_prefix) list = {0};
+
+	for (size_t i = 0; i < n_host; i++)
+		*LIST_ADD(&list) = host[i];
+	for (o = net->nets->nets; o; o = o->hh.next)
+		if (o != net && !o->pub.spec.config_only)
+			LIST_EACH (c, &o->pub.ipam.config)
+				if (c->subnet && net_prefix_parse(c->subnet, &p) == 0)
+					*LIST_ADD(&list) = net_prefix_subnet(&p);
+	*ret_n = list.n;
+	return list.v;
+}
+
+/* From docker's own local pools. */
+static bool network_subnet_choose(struct net_prefix *taken, size_t n, struct net_prefix *ret)
+{
+	struct net_prefix wide[15], narrow = {.ip = {AF_INET, {192, 168}}, .len = 16};
+
+	for (size_t i = 0; i < ARRAY_LEN(wide); i++)
+		wide[i] = (struct net_prefix){.ip = {AF_INET, {172, (uint8_t)(17 + i)}}, .len = 16};
+	return subnet_next(wide, ARRAY_LEN(wide), 16, taken, n, NULL, ret) ||
+	       subnet_next(&narrow, 1, 20, taken, n, NULL, ret);
+}
+
+/* A unique local /64 (RFC 4193) with 40 random bits. */
+static struct net_prefix subnet6_choose(void)
+{
+	struct net_prefix p = {.ip = {AF_INET6, {0xfd}}, .len = 64};
+
+	random_bytes(p.ip.b + 1, 5);
+	return p;
+}
+
+/* From the daemon's pools of that family; if it was given none, from the built-in ones. */
+static bool subnet_free_find(struct engine *engine, uint8_t family, struct net_prefix *taken,
+			     size_t n, struct net_prefix *ret)
+{
+	bool given = false;
+
+	STRS_EACH (text, &network_config_of(engine)->pools) {
+		struct net_prefix base = {0};
+		uint8_t size = 0;
+
+		if (network_config_pool(text, &base, &size, NULL) < 0 || base.ip.family != family)
+			continue;
+		if (subnet_next(&base, 1, size, taken, n, NULL, ret))
+			return true;
+		given = true;
+	}
+	if (given)
+		return false;
+	if (family == AF_INET)
+		return network_subnet_choose(taken, n, ret);
+	*ret = subnet6_choose();
+	return true;
+}
+
+static int family_fill(struct engine_network_live *net, uint8_t family,
+		       const struct net_prefix *host, size_t n_host, struct err *e)
+{
+	auto_free struct net_prefix *taken = NULL;
+	char text[NET_PREFIX_TEXT];
+	struct net_prefix p;
+	size_t n;
+
+	if (!network_spec_has_family(&net->pub.spec, family))
+		return 0;
+	LIST_EACH (c, &net->pub.ipam.config)
+		if (ipam_pool_family(c, &net->pub.spec) == family)
+			return 0;
+	taken = network_subnets_taken(net, host, n_host, &n);
+	if (!subnet_free_find(net->nets->engine, family, taken, n, &p))
+		return err_set(e, -ENOSPC,
+			       "all predefined address pools have been fully subnetted; remove "
+			       "networks that are not used, or name a subnet (--subnet)");
+	str_set(&LIST_ADD(&net->pub.ipam.config)->subnet, net_prefix_format(&p, text));
+	return 0;
+}
+
+static int overlap_check(const struct engine_network_live *net, struct err *e)
+{
+	struct net_prefix p, *taken;
+	size_t n;
+	int rc = 0;
+
+	taken = network_subnets_taken(net, NULL, 0, &n);
+	LIST_EACH (c, &net->pub.ipam.config)
+		for (size_t i = 0; i < n && rc == 0; i++)
+			if (net_prefix_parse(c->subnet, &p) == 0 &&
+			    net_prefix_overlap(&p, &taken[i]))
+				rc = err_set(e, -EINVAL,
+					     "Pool overlaps with other one on this address space: "
+					     "%s is in use by another network",
+					     c->subnet);
+	free(taken);
+	return rc;
+}
+
+const struct net_prefix *network_route_met(const struct engine_network_live *net,
+					   const struct net_prefix *host, size_t n_host, bool same)
+{
+	const struct net_bridge_access *a = &net->settings.access;
+
+	for (size_t i = 0; hostnet_is(net, "bridge") && i < n_host; i++) {
+		int at = FAMILY_AT(host[i].ip.family);
+
+		/* Without an address on the bridge the host has no route into it. */
+		if (a->mode[at] == NET_GATEWAY_ISOLATED || (at == 0 && a->inhibit_ip4))
+			continue;
+		if (net_prefix_overlap(&net->gateway[at], &host[i]) &&
+		    (!same || net->gateway[at].len == host[i].len))
+			return &host[i];
+	}
+	return NULL;
+}
+
+int network_choose(struct engine_network_live *net, const struct net_prefix *host, size_t n_host,
+		   struct err *e)
+{
+	const struct net_prefix *met;
+	char text[NET_PREFIX_TEXT];
+	int rc;
+
+	table_done(&ipam_table, &net->pub.ipam);
+	str_set(&net->pub.ipam.driver, "default");
+	LIST_EACH (c, &net->pub.spec.ipam.config)
+		if (str_is_set(c->subnet))
+			table_copy(&ipam_pool_table, LIST_ADD(&net->pub.ipam.config), c);
+	if (net->pub.spec.config_only)
+		return 0;
+	rc = overlap_check(net, e);
+	if (rc == 0)
+		rc = family_fill(net, AF_INET, host, n_host, e);
+	if (rc == 0)
+		rc = family_fill(net, AF_INET6, host, n_host, e);
+	if (rc == 0)
+		rc = hostnet_configure(net, e);
+	if (rc < 0)
+		return rc;
+	/* Of two routes of different lengths the longer counts. Of two equal ones, one is dead. */
+	met = network_route_met(net, host, n_host, true);
+	if (met && !net->pub.spec.internal)
+		return err_set(e, -EINVAL,
+			       "this host has a route to %s already: choose another subnet, or put "
+			       "containers into that one with the driver macvlan",
+			       net_prefix_format(met, text));
+	return 0;
+}

@@ -1,0 +1,151 @@
+/*
+ * POST /networks/prune: asks for the removal of each network that the filters let through, one
+ * after the other. Engine and managers refuse those that are in use at that moment. Configuration
+ * networks stay, as with docker: a network of the swarm may need them here at any time.
+ */
+#include <string.h>
+
+#include "api/error.h"
+#include "api/host/networks.h"
+#include "api/query.h"
+#include "base/mem.h"
+
+struct network_prune {
+	struct api_req *r;
+	struct strs ids, names; /* of those that are tried */
+	size_t n_local;         /* the first are the host's own */
+	size_t at;
+	bool waits;   /* for the answer about ids[at] */
+	bool in_loop; /* an answer may come from within the call */
+	struct strs deleted;
+	struct err err; /* the failure that ended it */
+};
+static const struct field network_prune_fields[] = {
+	FIELD_STRS(struct network_prune, 0, deleted, "NetworksDeleted", FIELD_NULL),
+};
+static TABLE_DEFINE(network_prune, network_prune_fields);
+
+static void prune_go_on(struct network_prune *p);
+
+static void prune_answered(void *arg, int status, const struct err *e)
+{
+	struct network_prune *p = arg;
+
+	if (status == 0)
+		strs_add(&p->deleted, p->names.v[p->at]);
+	else if (status != -EBUSY && status != -EPERM && status != -ENOENT)
+		(void)err_set(&p->err, status, "cannot remove network %s: %s", p->names.v[p->at],
+			      err_text(e));
+	p->at++;
+	p->waits = false;
+	if (!p->in_loop)
+		prune_go_on(p);
+}
+
+static void prune_controlled(void *arg, int status, const struct control_answer *answer,
+			     const struct err *e)
+{
+	(void)answer;
+	prune_answered(arg, status, e);
+}
+
+static void prune_ask(struct network_prune *p)
+{
+	const struct control_request request = {.op = CONTROL_NETWORK_REMOVE,
+						.id = p->ids.v[p->at]};
+	struct api_swarm *swarm = p->r->ctx;
+	struct manager *m = swarm->manager(swarm->arg);
+
+	p->waits = true;
+	if (p->at < p->n_local)
+		engine_network_remove(swarm->engine, request.id, prune_answered, p);
+	else if (m)
+		(void)manager_control(m, &request, prune_controlled, p);
+	else
+		prune_answered(p, -EPERM, NULL);
+}
+
+static void prune_reply(struct network_prune *p)
+{
+	const struct api_swarm *swarm = p->r->ctx;
+	struct strmap attributes = {0};
+	const struct engine_event ev = {
+		.type = "network", .action = "prune", .id = "", .attributes = &attributes};
+
+	if (p->err.code) {
+		api_reply_error(p->r, &p->err);
+		return;
+	}
+	strmap_set(&attributes, "reclaimed", "0");
+	engine_event(swarm->engine, &ev);
+	strmap_done(&attributes);
+	api_reply_table(p->r, 200, &network_prune_table, p);
+}
+
+static void prune_go_on(struct network_prune *p)
+{
+	p->in_loop = true;
+	while (!p->waits && !p->err.code && p->at < p->ids.n)
+		prune_ask(p);
+	p->in_loop = false;
+	if (!p->waits)
+		prune_reply(p);
+}
+
+static void prune_choose(struct network_prune *p, const struct filters *f, int64_t until_ns,
+			 const char *scope)
+{
+	struct api_swarm *swarm = p->r->ctx;
+	struct manager *m = swarm->manager(swarm->arg);
+	struct networks_walk w;
+	struct network_ref n;
+
+	networks_walk(&w, swarm->engine,
+		      m && manager_readable(m, NULL) == 0 ? manager_store(m) : NULL);
+	while (networks_next(&w, &n)) {
+		if (strcmp(n.scope, scope) != 0 || n.spec->config_only || n.spec->ingress ||
+		    n.created_ns > until_ns || !filters_match_labels(f, "label", &n.spec->labels) ||
+		    (filters_has(f, "label!") &&
+		     filters_match_labels(f, "label!", &n.spec->labels)))
+			continue;
+		strs_add(&p->ids, n.id);
+		strs_add(&p->names, n.name);
+	}
+	networks_walk_done(&w);
+}
+
+static void prune_abandon(struct api_req *r)
+{
+	struct network_prune *p = api_req_state(r);
+
+	(void)err_set(&p->err, -ECANCELED, "the client has left");
+}
+
+static void prune_free(void *state)
+{
+	struct network_prune *p = state;
+
+	strs_done(&p->ids);
+	strs_done(&p->names);
+	strs_done(&p->deleted);
+	free(p);
+}
+
+void network_prune_handler(struct api_req *r)
+{
+	static const char *const keys[] = {"label", "label!", "until", NULL};
+	struct network_prune *p = xcalloc(1, sizeof *p);
+	int64_t until_ns = INT64_MAX;
+	struct filters f = {0};
+
+	p->r = r;
+	api_req_own(r, p, prune_abandon, prune_free);
+	if (filters_read(r->query, keys, &f, &p->err) == 0 &&
+	    filters_until(&f, &until_ns, &p->err) == 0) {
+		prune_choose(p, &f, until_ns, "local");
+		p->n_local = p->ids.n;
+		prune_choose(p, &f, until_ns, "swarm");
+	}
+	filters_done(&f);
+	prune_go_on(p);
+}

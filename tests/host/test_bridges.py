@@ -1,0 +1,172 @@
+"""The options of bridge networks, their subnets, and the daemon's settings for both."""
+
+import contextlib
+import json
+import re
+import subprocess
+
+import needs
+import pytest
+from bridgelib import FAR, HOST
+from enginelib import SHOALD, kill
+from waiting import wait_for
+
+pytestmark = needs.ENGINE
+LIMIT_BRIDGE_TRUSTED = 8
+
+
+def opt(text):
+    return f"--opt=com.docker.network.{text}"
+
+
+def mode(name):
+    return "--ipv6", opt(f"bridge.gateway_mode_ipv4={name}"), opt(f"bridge.gateway_mode_ipv6={name}")
+
+
+def test_a_routed_network_translates_nothing_and_opens_published_ports(site):
+    box, other = site.box(site.network(*mode("routed")), "-p", "8080:80"), site.box(site.network("--ipv6"))
+    assert box.ports == {"80/tcp": [("0.0.0.0", ""), ("::", "")]}
+    kill(site.daemon)
+    site.daemon.start()
+    for v in 4, 6:
+        assert box.seen_as(FAR[v]) == box.ip[v]
+        assert site.far.seen_as(box.ip[v]) == FAR[v]
+        assert other.seen_as(box.ip[v]) == other.ip[v]
+        site.far.sh(f"busybox ping -c 1 -W 20 {box.ip[v]}")
+        assert site.far.is_kept_from(box.ip[v], 81) and site.far.is_kept_from(HOST[v], 8080)
+        assert box.is_kept_from(other.ip[v])
+    site.daemon.docker("rm", "-f", box.name)
+    wait_for("the ports to close", lambda: "tcp . 80" not in site.host.sh("nft list ruleset"))
+
+
+def test_each_family_has_its_own_mode(site):
+    box = site.box(site.network("--ipv6", opt("bridge.gateway_mode_ipv6=nat-unprotected")))
+    assert site.far.seen_as(box.ip[6], 81) and site.far.is_kept_from(box.ip[4], 81)
+    assert box.seen_as(FAR[6]) == HOST[6]
+
+
+def test_a_trusted_interface_reaches_published_ports_directly(site):
+    names = ":".join(f"wire{i}" for i in range(LIMIT_BRIDGE_TRUSTED))
+    box = site.box(site.network(opt(f"bridge.trusted_host_interfaces={names}")), "-p", "1:80", "-p", "2:80")
+    assert site.far.seen_as(box.ip[4]) and site.far.seen_as(HOST[4], 1) and site.far.is_kept_from(box.ip[4], 81)
+    assert "at most 8" in site.refusal("network", "create", opt(f"bridge.trusted_host_interfaces={names}:x"), "n")
+    site.empty()
+    wait_for("the rules to go", lambda: not re.search(r"wire0|tcp \. 80", site.host.sh("nft list ruleset")))
+
+
+def test_the_host_may_have_no_address_in_a_network(site):
+    isolated = site.network("--internal", *mode("isolated"), opt("bridge.name=apart"))
+    one, two = site.box(isolated), site.box(isolated)
+    assert one.seen_as(two.ip[4]) and one.seen_as(two.ip[6])
+    assert "inet" not in site.host.sh("ip addr show apart")
+    box = site.box(site.network("--subnet", "10.9.0.0/24", opt("bridge.inhibit_ipv4=true"), opt("bridge.name=l2")))
+    assert "inet" not in site.host.sh("ip addr show l2") and "default via 10.9.0.1" in box.sh("ip route")
+
+
+def test_addresses_of_the_host_are_chosen(site):
+    site.host.sh("ip addr add 192.0.2.7/24 dev wire0; ip addr add 2001:db8::7/64 dev wire0 nodad preferred_lft 0")
+    network = site.network("--ipv6", opt("host_ipv4=192.0.2.7"), opt("host_ipv6=2001:db8::7"),
+                           opt("bridge.host_binding_ipv4=192.0.2.7"), opt("container_iface_prefix=net"),
+                           opt("driver.mtu=1300"))
+    box = site.box(network, "-p", "8080:80")
+    assert (box.seen_as(FAR[4]), box.seen_as(FAR[6])) == ("192.0.2.7", "2001:db8::7")
+    assert site.far.seen_as("192.0.2.7", 8080) and site.far.is_kept_from(HOST[4], 8080)
+    assert "mtu 1300" in box.sh("ip link show net0")
+    site.daemon.docker("rm", "-f", box.name)
+    site.daemon.docker("network", "rm", network)
+    assert "2001:db8::7" not in site.host.sh("nft list ruleset")
+
+
+def test_without_masquerading_and_neighbours(site):
+    network = site.network("--ipv6", opt("bridge.enable_icc=false"), opt("bridge.enable_ip_masquerade=false"))
+    one, two = site.box(network), site.box(network)
+    for v in 4, 6:
+        assert one.seen_as(FAR[v]) == one.ip[v] and one.is_kept_from(two.ip[v])
+
+
+def test_a_network_with_ipv6_alone(site):
+    site.shoal("network", "create", "--ipv4=false", "--ipv6", "--subnet", "fd00:1::/64",
+               "--ip-range", "fd00:1::7:0:0:0/80", "--aux-address", "printer=fd00:1::7:0:0:2", "six")
+    box, named = site.box("six", "-p", "8080:80"), site.box("six", "--ip6", "fd00:1::9:0:0:3")
+    assert box.ip == {4: "", 6: "fd00:1::7:0:0:3"} and box.ports == {"80/tcp": [("::", "8080")]}
+    assert site.far.seen_as(HOST[6], 8080) == FAR[6] and named.seen_as(box.ip[6]) == "fd00:1::9:0:0:3"
+    four = site.box(site.network())
+    site.daemon.docker("network", "connect", "six", four.name)
+    assert (four.seen_as(FAR[4]), four.seen_as(FAR[6])) == (HOST[4], HOST[6])
+
+
+def test_what_cannot_work_is_refused(site):
+    for flags, text in (
+            (mode("isolated"), "add --internal"), (mode("na"), "one of nat, nat-unprotected, routed, isolated"),
+            (["--ipv6", opt("driver.mtu=1279")], "cannot work with IPv6"),
+            ([opt("host_ipv6=10.0.0.1")], "takes an IPv6 address"),
+            ([opt("enable_ipv4=false")], "IPv4 or IPv6 must be enabled"),
+            ([opt("container_iface_prefix=abcdefghijkl")], "at most 11"),
+            (["--subnet", "10.9.0.1/32"], "no address left"),
+            (["--subnet", "192.0.2.0/24"], "has a route to 192.0.2.0/24"),
+            (["--ipv6", "--subnet", "2001:db8::/64"], "has a route to 2001:db8::/64")):
+        assert text in site.refusal("network", "create", *flags, "n")
+    assert "overlaps this host's route to 192.0.2.0/24" in site.shoal(
+        "network", "create", "--subnet", "192.0.2.128/25", "n").stderr
+
+
+@contextlib.contextmanager
+def started_with(site, settings):
+    def again(with_these):
+        site.daemon.stop()
+        (site.daemon.root / "daemon.json").write_text(json.dumps(with_these))
+        site.daemon.start()
+
+    again(settings)
+    try:
+        yield again
+    finally:
+        site.empty()
+        again({})
+
+
+def test_settings_of_the_default_bridge(site):
+    with started_with(site, {"bip": "10.8.0.9/16", "fixed-cidr": "10.8.1.0/24", "ipv6": True, "mtu": 1400,
+                             "fixed-cidr-v6": "fd00:8::/64", "ip-masq": False, "ip": "127.0.0.1"}) as again:
+        box = site.box("bridge", "-p", "8080:80")
+        assert (box.seen_as(FAR[4]), box.seen_as(FAR[6])) == ("10.8.1.0", "fd00:8::2")
+        assert box.endpoint["Gateway"] == "10.8.0.9" and "mtu 1400" in box.sh("ip link show eth0")
+        assert box.ports == {"80/tcp": [("127.0.0.1", "8080")]}
+        again({})
+        assert "keeps its subnets while containers run" in site.daemon.log.read_text()
+        wait_for("masquerading", lambda: box.seen_as(FAR[6]) == HOST[6])
+    assert site.box("bridge").ip == {4: "172.17.0.2", 6: ""}
+
+
+def test_pools_and_default_options(site):
+    with started_with(site, {
+            "default-address-pools": [{"base": "192.0.2.0/24", "size": 25}, {"base": "10.7.0.0/24", "size": 24},
+                                      {"base": "2001:db8::/56", "size": 64}],
+            "default-network-opts": {"bridge": {"com.docker.network.enable_ipv6": "true"}}}):
+        assert [c["Subnet"] for c in site.inspect(site.network())["IPAM"]["Config"]] == [
+            "10.7.0.0/24", "2001:db8:0:1::/64"]
+        assert "fully subnetted" in site.refusal("network", "create", "n")
+
+
+@pytest.mark.parametrize("flags, text", [
+    ("--bip=fd00::1/64", "--bip takes an IPv4"), ("--icc=no", "true or false"), ("--ipv6 --mtu=1000", "IPv6"),
+    ("--bip=10.0.0.1/24 --fixed-cidr=10.1.0.0/25", "not within"), ("--default-network-opt=bridge=a", "DRIVER=KEY"),
+    ("--default-address-pool=base=10.0.0.0/16,size=8", "size of its parts")])
+def test_settings_that_cannot_work(flags, text):
+    done = subprocess.run([SHOALD, "--validate", "--config-file=/dev/null", *flags.split()], capture_output=True,
+                          text=True, timeout=30, check=False)
+    assert done.returncode != 0 and text in done.stderr
+
+
+def test_what_stops_ipv6_is_named_in_info(site):
+    def warnings():
+        return site.daemon.docker("info", "--format", "{{json .Warnings}}")
+
+    box = site.box(site.network("--ipv6"))
+    site.host.sh("nft 'add table ip6 mine; add chain ip6 mine fw { type filter hook forward priority 0; };"
+                 "add rule ip6 mine fw ip6 saddr fd00::/8 drop'; echo 0 >/proc/sys/net/ipv6/conf/all/forwarding")
+    wait_for("a warning", lambda: "table ip6 mine" in warnings())
+    assert "IPv6 forwarding is disabled" in warnings()
+    site.host.sh("echo 1 >/proc/sys/net/ipv6/conf/all/forwarding;" + ";".join(re.findall("`(nft .*?)`", warnings())))
+    assert box.seen_as(FAR[6])
+    site.host.sh("nft delete table ip6 mine")
