@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <unistd.h>
 
 #include "base/limits.h"
 #include "net/guard.h"
@@ -54,18 +55,43 @@ static int ask_locked(const char *script, unsigned flags, struct buf *ret, struc
 	return rc;
 }
 
+struct nft_question {
+	const char *script;
+	unsigned flags;
+	struct buf *ret;
+	struct err *e;
+	int rc;
+};
+
+/*
+ * libnftables waits with select(), and aborts the process if its socket's number is 1024 or more.
+ * So it runs in a thread with a table of descriptors of its own, in the namespace of the one that
+ * asks.
+ */
+static void *ask_apart(void *arg)
+{
+	struct nft_question *q = arg;
+
+	(void)prctl(PR_SET_NAME, NFT_THREAD);
+	if (close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_UNSHARE) < 0)
+		q->rc = err_sys(q->e, "cannot set descriptors apart for nftables");
+	else
+		q->rc = ask_locked(q->script, q->flags, q->ret, q->e);
+	return NULL;
+}
+
 int nft_ask(const char *script, unsigned flags, struct buf *ret, struct err *e)
 {
-	char name[16]; /* what the kernel keeps of a thread's name */
+	struct nft_question q = {.script = script, .flags = flags, .ret = ret, .e = e};
+	pthread_t thread;
 	int rc;
 
 	pthread_mutex_lock(&nft_lock);
-	(void)prctl(PR_GET_NAME, name);
-	(void)prctl(PR_SET_NAME, NFT_THREAD);
-	rc = ask_locked(script, flags, ret, e);
-	(void)prctl(PR_SET_NAME, name);
+	rc = pthread_create(&thread, NULL, ask_apart, &q);
+	if (rc == 0)
+		(void)pthread_join(thread, NULL);
 	pthread_mutex_unlock(&nft_lock);
-	return rc;
+	return rc ? err_code(e, -rc, "cannot start a thread for nftables") : q.rc;
 }
 
 int nft_run(const char *script, struct err *e)

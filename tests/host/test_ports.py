@@ -68,6 +68,12 @@ def test_the_search_for_a_port_that_is_free_in_both_families_ends(site, tmp_path
     assert "Bind for [::]:9000 failed" in said
 
 
+def test_more_ports_than_select_has_room_for(site):
+    """Each is held by a descriptor."""
+    site.box(site.network("--ipv6"), "-p", "10001-10600:1-600")
+    assert site.far.seen_as(HOST[6], 10080)
+
+
 def test_who_has_a_port_is_named(site, tmp_path):
     network = site.network("--ipv6")
     run = ("run", "--rm", "--network", network, "-p")

@@ -157,11 +157,13 @@ static void new_container(void)
 	assert_ok(dns_sockets_open(container, &udp, &tcp, &e), &e);
 }
 
-/* Opening for reading, or stepping into a namespace, leaves nothing behind. */
+/* Opening for reading, or stepping into a namespace, leaves nothing behind. A new thread is a
+ * transaction of nftables. */
 static bool changes_something(uint64_t nr, uint64_t flags)
 {
-	static const long calls[] = {SYS_sendto, SYS_sendmsg,  SYS_mount,   SYS_umount2, SYS_unlink,
-				     SYS_mkdir,  SYS_unlinkat, SYS_mkdirat, SYS_write};
+	static const long calls[] = {SYS_sendto, SYS_sendmsg, SYS_mount,    SYS_umount2,
+				     SYS_unlink, SYS_mkdir,   SYS_unlinkat, SYS_mkdirat,
+				     SYS_write,  SYS_clone,   SYS_clone3};
 
 	if (nr == SYS_openat)
 		return (flags & O_CREAT) != 0;
