@@ -3,6 +3,7 @@ Single containers in attachable overlays, on managers and on workers that have n
 """
 
 import json
+import subprocess
 import uuid
 
 import pytest
@@ -32,21 +33,28 @@ def fixture_net(swarm):
     wait_for("the network is free", lambda: not refusal(swarm, "m1", "network", "rm", name))
 
 
+def attempt(swarm, node, *argv, client="docker"):
+    return subprocess.run([client, "-H", f"unix://{swarm.socket(node)}", *argv], stdin=subprocess.DEVNULL,
+                          capture_output=True, text=True, timeout=60, check=False)
+
+
 def docker(swarm, node, *argv):
-    return swarm.tool("in", node, "docker", *argv).stdout.strip()
+    done = attempt(swarm, node, *argv)
+    assert done.returncode == 0, done
+    return done.stdout.strip()
 
 
 def refusal(swarm, node, *argv):
-    return swarm.tool("in", node, "docker", *argv, check=False).stderr
+    return attempt(swarm, node, *argv).stderr
 
 
 def run(swarm, node, name, *options):
-    docker(swarm, node, "run", "-d", "--name", name, *options, IMAGE, *SERVE)
+    docker(swarm, node, "run", "-d", "--name", name, "--dns", "127.0.0.1", *options, IMAGE, *SERVE)
 
 
 def wait_reaches(swarm, node, name, host):
-    argv = ["in", node, "docker", "exec", name, "timeout", "3", "wget", "-qO-", f"http://{host}/"]
-    wait_for(f"{name} reaches {host}", lambda: swarm.tool(*argv, check=False).stdout == "well\n", 60)
+    argv = ["exec", name, "timeout", "3", "wget", "-qO-", f"http://{host}/"]
+    wait_for(f"{name} reaches {host}", lambda: attempt(swarm, node, *argv).stdout == "well\n", 60)
 
 
 def wait_members(swarm, net, *names):
@@ -57,8 +65,8 @@ def wait_members(swarm, net, *names):
 
 
 def test_a_container_on_a_worker(swarm, net):
-    assert "10.77.0.200" in swarm.tool("in", "w2", "docker", "run", "--rm", "--network", net, IMAGE,
-                                      "nslookup", "anchor", check=False).stdout, "from its first moment on"
+    first = attempt(swarm, "w2", "run", "--rm", "--network", net, IMAGE, "nslookup", "-type=a", "anchor.")
+    assert "10.77.0.200" in first.stdout, "it knows the others from its first moment on"
     run(swarm, "w1", "one", "--network", net, "--network-alias", "nick", "--ip", "10.77.0.9",
         "--mac-address", "06:00:00:00:00:09")
     wait_reaches(swarm, "m1", "anchor", "nick")
@@ -111,7 +119,7 @@ def test_verbose_inspect_and_options_of_a_service(swarm, net):
         "EndpointSpec": {"Ports": [{"TargetPort": 80, "PublishedPort": 7852}]}})
     task, = swarm.wait_running("m1", made["ID"], 1)
     wait_reaches(swarm, "m1", "anchor", "web")
-    seen, = json.loads(swarm.tool("in", "m1", str(BIN / "shoal"), "network", "inspect", "-v", net).stdout)
+    seen, = json.loads(attempt(swarm, "m1", "network", "inspect", "-v", net, client=BIN / "shoal").stdout)
     vip, = swarm.get("m1", "/services/web")["Endpoint"]["VirtualIPs"]
     web = seen["Services"]["web"]
     assert web["Tasks"][0]["EndpointIP"] + "/24" in swarm.exec_in(task, "ip", "address", "show", "back0").stdout

@@ -29,7 +29,7 @@ def networks(daemon):
 
 
 def run(daemon, name, *options):
-    daemon.docker("run", "-d", "--name", name, *options, IMAGE, *SERVE)
+    daemon.docker("run", "-d", "--name", name, "--dns", "127.0.0.1", *options, IMAGE, *SERVE)
     wait_for("it serves", lambda: reaches(daemon, name, "127.0.0.1"))
 
 
