@@ -5,6 +5,7 @@
  */
 #include "agent/network/balancer.h"
 #include "agent/network/mesh.h"
+#include "agent/network/overlay_reach.h"
 #include "base/log.h"
 #include "net/blocks.h"
 
@@ -17,6 +18,8 @@ struct look {
 	bool probe;        /* the features are not known yet */
 	struct net_features features;
 	struct strs found;
+	struct net_prefix *routes;
+	size_t n_routes;
 };
 
 static void warnings_look_run(struct net_op *op)
@@ -28,6 +31,7 @@ static void warnings_look_run(struct net_op *op)
 		l->probe = false;
 		log_info("networks: %s", err_text(&e));
 	}
+	(void)network_host_subnets(&op->host, &l->routes, &l->n_routes, &e);
 	op->job.status =
 		net_blocks_find(&op->host, l->bridges, l->n, l->tunnels, &l->found, &op->job.err);
 }
@@ -38,6 +42,9 @@ static void look_end(struct net_op *op)
 	struct network_warnings *w = &op->nets->warnings;
 
 	w->looking = false;
+	free(w->routes);
+	w->routes = l->routes;
+	w->n_routes = l->n_routes;
 	if (l->probe) {
 		w->features = l->features;
 		w->probed = true;
@@ -129,6 +136,7 @@ void network_warnings(struct engine *e, struct strs *ret)
 		strs_add(ret, text);
 	if (needs_ipv6_forwarded(engine_networks_of(e)) && !net_forwards6())
 		strs_add(ret, "WARNING: IPv6 forwarding is disabled");
+	overlay_reach_warnings(engine_networks_of(e), ret);
 	STRS_EACH (block, &w->blocks)
 		strs_add(ret, block);
 	balancers_warn(engine_networks_of(e), ret);

@@ -36,6 +36,7 @@ static void networks_free(struct networks *nets)
 		close(nets->host.netns_fd);
 	net_watch_close(&nets->rules.watch);
 	strs_done(&nets->warnings.blocks);
+	free(nets->warnings.routes);
 	free(nets->db_path);
 	free(nets->netns_dir);
 	free(nets->tables_dir);

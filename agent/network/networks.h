@@ -206,6 +206,8 @@ struct network_warnings {
 	struct net_features features;
 	bool probed; /* `features` are known */
 	struct strs blocks;
+	struct net_prefix *routes; /* the host's, at the last look */
+	size_t n_routes;
 	bool looking;
 	uint64_t looked_ms; /* loop time; 0: never */
 };

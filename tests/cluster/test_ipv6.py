@@ -5,17 +5,18 @@ with the clients' defaults; pools; and what is said of addresses that cannot wor
 
 import ipaddress
 import re
+import socket
 
 import pytest
 from swarmlib import BIN, IMAGE, Refused
+from trafficlib import (HUB, TCP, UDP, answering, ask, dial, host, inside, node_address, published, run, socket_in,
+                        wait_reached)
 from waiting import wait_for
 
 HOSTS = {"m1": "fd00:200::1:0:1", "m2": "fd00:200::1:0:2", "w1": "fd00:200::1:1:1"}
 SHOAL = str(BIN / "shoal")
 MTU = "com.docker.network.driver.mtu"
-# /name is the task's host name, /big is many packets, and /cgi-bin/peer is the client's address.
-WEB = ["sh", "-c", """cd /var/www; hostname >name; head -c 300000 /dev/zero >big; mkdir cgi-bin
-printf '#!/bin/sh\\necho; echo $REMOTE_ADDR\\n' >cgi-bin/peer; chmod +x cgi-bin/peer; exec httpd -f"""]
+HUB6 = "fd00:200::ffff"
 
 
 def join(cluster, node, role, *flags):
@@ -49,23 +50,24 @@ def addresses(task):
     return [ipaddress.ip_interface(a).ip for a in task["NetworksAttachments"][0]["Addresses"]]
 
 
-def url(ip, path, port=80):
-    return f"http://[{ip}]:{port}/{path}" if ":" in str(ip) else f"http://{ip}:{port}/{path}"
-
-
-def fetch(swarm, task, where):
-    return wait_for(where, lambda: swarm.exec_in(task, "timeout", "5", "wget", "-qO-", where).stdout.strip())
-
-
 def asked(swarm, task, kind, name):
     said = swarm.exec_in(task, "nslookup", f"-type={kind}", name).stdout.partition("Name:")[2]
     return {ipaddress.ip_address(a) for a in re.findall(r"Address: (\S+)", said)}
 
 
-def web(swarm, name, replicas):
-    """In the network of that name, each task on another node."""
-    service = swarm.service("m1", name, replicas, WEB, [name], Placement={"MaxReplicas": 1})
-    return swarm.wait_running("m1", service, replicas, 60)
+def wait_warning(swarm, node, text):
+    def warnings():
+        return swarm.get(node, "/info")["Warnings"] or []
+
+    wait_for(text, lambda: any(text in w for w in warnings()), show=warnings)
+
+
+def assert_carries(tasks, client, *where):
+    """To all of them, by both protocols and in more than one packet, and they see the client's address."""
+    wait_reached(tasks, *where)
+    for kind, size in [(TCP, 50000), (UDP, 1)] * len(tasks):
+        answer = ask(*where, kind, size=size)
+        assert (answer.client, answer.size) == (str(client), size)
 
 
 def wait_error(swarm, service, text):
@@ -88,16 +90,52 @@ def test_tasks_find_and_reach_each_other(swarm, name, versions):
     subnets = subnets_of(swarm, name)
     assert [s.version for s in subnets] == versions
     assert subnets[-1].prefixlen == 64 and subnets[-1].subnet_of(ipaddress.ip_network("fd00::/8"))
-    near, far = web(swarm, name, 2)
+    near, far = answering(swarm, name, 2, [name])
+    assert near["NodeID"] != far["NodeID"]
     vips = [ipaddress.ip_interface(v["Addr"]) for v in swarm.get("m1", f"/services/{name}")["Endpoint"]["VirtualIPs"]]
     assert [v.network for v in vips] == subnets
     assert [ip.version for ip in addresses(far)] == versions
-    for own, ip in zip(addresses(near), addresses(far)):
+    for own, ip, vip in zip(addresses(near), addresses(far), vips):
         kind = "A" if ip.version == 4 else "AAAA"
         wait_for(kind, lambda k=kind, want={own, ip}: asked(swarm, near, k, f"tasks.{name}") == want)
         assert f"{far['ID']}.{name}" in swarm.exec_in(near, "nslookup", str(ip)).stdout
-        assert len(fetch(swarm, near, url(ip, "big"))) == 300000
+        assert_carries([far], own, inside(near), str(ip), 80)
+        wait_reached([near, far], inside(near), str(vip.ip), 80)
+        assert asked(swarm, near, kind, name) == {vip.ip}
     assert bool(asked(swarm, near, "A", name)) == (4 in versions)
+
+
+def test_a_virtual_address_keeps_the_client(swarm):
+    network(swarm, "front", EnableIPv6=True, EnableIPv4=False)
+    tasks = answering(swarm, "front", 3, ["front"])
+    (client,) = answering(swarm, "client", 1, ["front"])
+    (vip,) = wait_for("a name", lambda: asked(swarm, client, "AAAA", "front"))
+    assert_carries(tasks, addresses(client)[0], inside(client), str(vip), 80)
+
+
+@pytest.mark.parametrize("port, spec", [(8001, None), (8002, {}), (8003, {"EnableIPv6": True, "EnableIPv4": False})])
+def test_the_mesh_answers_on_every_host(swarm, port, spec):
+    name = f"p{port}"
+    networks = [] if spec is None else [network(swarm, name, **spec)["Id"]]
+    tasks = answering(swarm, name, 2, networks, published(port), on=["!=m1"])
+    for address in HOSTS.values():
+        assert_carries(tasks, HUB6, host(swarm, "hub"), address, port)
+    for source in (host(swarm, "m1"), host(swarm, "w1"), inside(tasks[0])):
+        wait_reached(tasks, source, HOSTS["m1"], port)
+    wait_reached(tasks, host(swarm, "m1"), "127.0.0.1", port)
+
+
+def test_the_proxy_protocol_names_a_client_of_the_mesh(swarm):
+    (task,) = answering(swarm, "edge", 1, (), published(8010) + published(8011, 7000), on=["==w1"],
+                        Labels={"shoal.publish.proxy": "7000"})
+    wait_reached([task], host(swarm, "hub"), HOSTS["m1"], 8010)
+    with socket_in(inside(task), TCP, socket.AF_INET6) as server:
+        server.settimeout(30)
+        server.bind(("::", 7000))
+        server.listen()
+        with dial(host(swarm, "hub"), HOSTS["m1"], 8011), server.accept()[0] as program:
+            program.settimeout(30)
+            assert program.recv(52)[12:32] == b"\x21\x21\0\x24" + ipaddress.ip_address(HUB6).packed
 
 
 def test_a_stack_asks_for_families(swarm):
@@ -153,7 +191,20 @@ def test_pools_and_hosts_with_both_families(make_cluster):
 
     network(swarm, "n", EnableIPv6=True)
     assert [str(s) for s in subnets_of(swarm, "n")] == ["10.200.2.0/24", "fd00:aa:0:1::/64"], "no node lies in them"
-    tasks = {swarm.node_name(t["NodeID"]): t for t in web(swarm, "n", 3)}
+    tasks = {swarm.node_name(t["NodeID"]): t for t in answering(swarm, "n", 3, ["n"])}
     for ip in addresses(tasks["w2"]):
-        fetch(swarm, tasks["m1"], url(ip, "name"))
+        wait_reached([tasks["w2"]], inside(tasks["m1"]), str(ip), 80)
+    wait_warning(swarm, "w2", f"address 10.200.1.2 to the node at {HOSTS['w1']}")
+    wait_warning(swarm, "w1", "--data-path-addr of the same family")
+    wait_warning(swarm, "w2", "overlay network n overlaps 10.200.0.0/16")
     assert "holds the address 10.200.0.1 of node m1" in network(swarm, "over", "10.200.0.0/24")["Warning"]
+
+    behind = answering(swarm, "behind", 1, ["n"], published(8000), on=["==w2"])
+    assert_carries(behind, HUB, host(swarm, "hub"), node_address("m1"), 8000)
+    assert_carries(behind, HUB6, host(swarm, "hub"), HOSTS["m1"], 8000)
+
+    run(host(swarm, "m1"), "ip", "link", "set", "eth0", "mtu", "1329")
+    network(swarm, "narrow", EnableIPv6=True)
+    swarm.service("m1", "narrow", 1, networks=["narrow"], Placement={"Constraints": ["node.hostname==m1"]},
+                  RestartPolicy={"Condition": "none"})
+    wait_error(swarm, "narrow", "IPv6 needs an MTU of 1280, and this host leaves the network 1279")
