@@ -120,10 +120,9 @@ static void set_outer(struct nl_batch *b, const struct net_host *h, const struct
 	char alias[LINK_ALIAS_MAX];
 
 	link_alias(h, "endpoint", ep->id, alias);
+	link_carrier_set(b, name, mtu);
 	link_set_begin(b, "set up an endpoint's host end", 0, name, IFF_UP);
 	nl_attr(b, IFLA_IFALIAS, alias, strlen(alias));
-	nl_attr_u32(b, IFLA_MTU, mtu);
-	link_no_ip6_autoconf(b);
 	nl_attr_u32(b, IFLA_MASTER, (uint32_t)bridge->index);
 	nl_end(b);
 	link_set_begin(b, "set up an endpoint's bridge port", 0, name, 0);

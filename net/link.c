@@ -235,13 +235,23 @@ void link_await_up(int netns_fd, int nl, int index)
 	}
 }
 
-void link_no_ip6_autoconf(struct nl_batch *b)
+void link_carrier_set(struct nl_batch *b, const char *name, unsigned mtu)
 {
+	struct ifinfomsg ifi = {0};
+
+	link_set_begin(b, "set a link's MTU", 0, name, 0);
+	nl_attr_u32(b, IFLA_MTU, mtu);
+	nl_end(b);
+	/* Below NET_MTU_MIN_IP6 a link has no IPv6 at all. */
+	nl_begin(b, "keep IPv6 addresses off a link", EAFNOSUPPORT, RTM_SETLINK, 0, &ifi,
+		 sizeof(ifi));
+	nl_attr_str(b, IFLA_IFNAME, name);
 	nl_nest(b, IFLA_AF_SPEC);
 	nl_nest(b, AF_INET6);
 	nl_attr_u8(b, IFLA_INET6_ADDR_GEN_MODE, IN6_ADDR_GEN_MODE_NONE);
 	nl_unnest(b);
 	nl_unnest(b);
+	nl_end(b);
 }
 
 static int set_one(const char *name, const char *key, const char *value, struct err *e)

@@ -55,8 +55,11 @@ void link_add_begin(struct nl_batch *b, const char *what, int tolerate, const ch
 void link_set_begin(struct nl_batch *b, const char *what, int index, const char *name,
 		    unsigned flags);
 void link_del(struct nl_batch *b, int index);
-/* IFLA_AF_SPEC: the kernel makes no IPv6 address on it by itself. Within an open link message. */
-void link_no_ip6_autoconf(struct nl_batch *b);
+/*
+ * For a link that only carries frames, before it is up: sets its MTU, and the kernel makes no IPv6
+ * address on it by itself.
+ */
+void link_carrier_set(struct nl_batch *b, const char *name, unsigned mtu);
 
 /*
  * Waits until the kernel has noticed that a link's other end is up: before that it drops what is

@@ -66,9 +66,8 @@ static int port_make(const struct segment *seg, const char *device, const struct
 	nl_unnest(&b);
 	nl_unnest(&b);
 	nl_end(&b);
+	link_carrier_set(&b, MESH_PORT, bridge->mtu);
 	link_set_begin(&b, "set up the mesh's bridge port", 0, MESH_PORT, IFF_UP);
-	nl_attr_u32(&b, IFLA_MTU, bridge->mtu);
-	link_no_ip6_autoconf(&b);
 	nl_attr_u32(&b, IFLA_MASTER, (uint32_t)bridge->index);
 	nl_end(&b);
 	link_set_begin(&b, "set up the mesh's bridge port", 0, MESH_PORT, 0);
@@ -222,7 +221,9 @@ int mesh_link_make(const struct net_host *h, const struct net_mesh *m, struct er
 		return err_set(e, rc, "one of its interfaces was removed");
 	if (rc == 0)
 		rc = routes_make(nl, device.index, AF_INET, m->number, e);
-	return rc < 0 || !m->ipv6 ? rc : routes_make(nl, device.index, AF_INET6, m->number, e);
+	if (rc < 0 || !m->ipv6 || device.mtu < NET_MTU_MIN_IP6)
+		return rc;
+	return routes_make(nl, device.index, AF_INET6, m->number, e);
 }
 
 int mesh_policy_remove(struct err *e)

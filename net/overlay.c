@@ -101,9 +101,8 @@ static int make_bridge(struct works *w, struct link *bridge, struct err *e)
 		nl_unnest(&b);
 		nl_end(&b);
 	}
+	link_carrier_set(&b, OVERLAY_BRIDGE, w->mtu);
 	link_set_begin(&b, "set up a bridge", 0, OVERLAY_BRIDGE, IFF_UP);
-	nl_attr_u32(&b, IFLA_MTU, w->mtu);
-	link_no_ip6_autoconf(&b);
 	nl_end(&b);
 	link_set_begin(&b, "bring up the loopback", 0, "lo", IFF_UP);
 	nl_end(&b);
@@ -169,9 +168,8 @@ static int join_tunnel(struct works *w, const struct link *bridge, struct err *e
 	auto_batch b;
 
 	nl_batch_init(&b);
+	link_carrier_set(&b, OVERLAY_TUNNEL, w->mtu);
 	link_set_begin(&b, "set up a VXLAN device", 0, OVERLAY_TUNNEL, IFF_UP);
-	nl_attr_u32(&b, IFLA_MTU, w->mtu);
-	link_no_ip6_autoconf(&b);
 	nl_attr_u32(&b, IFLA_MASTER, (uint32_t)bridge->index);
 	nl_end(&b);
 	/* Who is behind the tunnel is said by the managers, never by a frame. */

@@ -113,11 +113,11 @@ def test_a_virtual_address_keeps_the_client(swarm):
     assert_carries(tasks, addresses(client)[0], inside(client), str(vip), 80)
 
 
-@pytest.mark.parametrize("port, spec", [(8001, None), (8002, {}), (8003, {"EnableIPv6": True, "EnableIPv4": False})])
+@pytest.mark.parametrize("port, spec", [(8001, {}), (8002, {"EnableIPv4": False}), (8003, {"Internal": True})])
 def test_the_mesh_answers_on_every_host(swarm, port, spec):
     name = f"p{port}"
-    networks = [] if spec is None else [network(swarm, name, **spec)["Id"]]
-    tasks = answering(swarm, name, 2, networks, published(port), on=["!=m1"])
+    network(swarm, name, EnableIPv6=True, **spec)
+    tasks = answering(swarm, name, 2, [name], published(port), on=["!=m1"])
     for address in HOSTS.values():
         assert_carries(tasks, HUB6, host(swarm, "hub"), address, port)
     for source in (host(swarm, "m1"), host(swarm, "w1"), inside(tasks[0])):
@@ -126,7 +126,8 @@ def test_the_mesh_answers_on_every_host(swarm, port, spec):
 
 
 def test_the_proxy_protocol_names_a_client_of_the_mesh(swarm):
-    (task,) = answering(swarm, "edge", 1, (), published(8010) + published(8011, 7000), on=["==w1"],
+    network(swarm, "edge", EnableIPv6=True)
+    (task,) = answering(swarm, "edge", 1, ["edge"], published(8010) + published(8011, 7000), on=["==w1"],
                         Labels={"shoal.publish.proxy": "7000"})
     wait_reached([task], host(swarm, "hub"), HOSTS["m1"], 8010)
     with socket_in(inside(task), TCP, socket.AF_INET6) as server:
@@ -203,8 +204,16 @@ def test_pools_and_hosts_with_both_families(make_cluster):
     assert_carries(behind, HUB, host(swarm, "hub"), node_address("m1"), 8000)
     assert_carries(behind, HUB6, host(swarm, "hub"), HOSTS["m1"], 8000)
 
-    run(host(swarm, "m1"), "ip", "link", "set", "eth0", "mtu", "1329")
+
+def test_an_interface_that_is_too_narrow_for_ipv6_still_carries_ipv4(make_cluster):
+    swarm = make_cluster(1, 1)
+    for node in swarm.nodes:
+        run(host(swarm, node), "ip", "link", "set", "eth0", "mtu", "1329")
     network(swarm, "narrow", EnableIPv6=True)
-    swarm.service("m1", "narrow", 1, networks=["narrow"], Placement={"Constraints": ["node.hostname==m1"]},
-                  RestartPolicy={"Condition": "none"})
+    swarm.inside("m1", "docker", "service", "create", "-d", "--no-resolve-image", "--name", "narrow", "-p", "8001:80",
+                 "--network", "narrow", "--restart-condition", "none", IMAGE)
     wait_error(swarm, "narrow", "IPv6 needs an MTU of 1280, and this host leaves the network 1279")
+    network(swarm, "four")
+    near, far = answering(swarm, "four", 2, ["four"], published(8000))
+    assert_carries([far], addresses(near)[0], inside(near), str(addresses(far)[0]), 80)
+    assert_carries([near, far], HUB, host(swarm, "hub"), node_address("m1"), 8000)
