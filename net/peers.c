@@ -109,7 +109,7 @@ static void entries_from(struct entries *s, const struct table *t, const struct 
 			continue;
 		if (p->vtep.family && p->vtep.family != t->tunnel.vxlan_local.family)
 			continue; /* out of reach, and the kernel would refuse the whole batch */
-		if (net_ip_size(p->ip.family) != 0)
+		if (p->ip.family == AF_INET || (p->ip.family && t->tunnel.mtu >= NET_MTU_MIN_IP6))
 			entries_add(s, &(struct entry){ENTRY_NEIGHBOUR, p->ip, p->mac, {0}});
 		if (!p->vtep.family)
 			continue;

@@ -5,6 +5,7 @@
  */
 #include "agent/network/balancer.h"
 #include "agent/network/mesh.h"
+#include "agent/network/network_local.h"
 #include "agent/network/overlay_reach.h"
 #include "base/log.h"
 #include "net/blocks.h"

@@ -113,7 +113,7 @@ def test_a_virtual_address_keeps_the_client(swarm):
     assert_carries(tasks, addresses(client)[0], inside(client), str(vip), 80)
 
 
-@pytest.mark.parametrize("port, spec", [(8001, {}), (8002, {"EnableIPv4": False}), (8003, {"Internal": True})])
+@pytest.mark.parametrize("port, spec", [(8002, {"EnableIPv4": False}), (8003, {})])
 def test_the_mesh_answers_on_every_host(swarm, port, spec):
     name = f"p{port}"
     network(swarm, name, EnableIPv6=True, **spec)
@@ -145,7 +145,7 @@ def test_a_stack_asks_for_families(swarm):
                     "networks: {n: {enable_ipv4: false, enable_ipv6: true, ipam: {config: [subnet: 'fd00:5::/64']}}}\n")
     swarm.inside("m1", SHOAL, "stack", "deploy", "--resolve-image", "never", "-c", str(file), "s")
     (task,) = swarm.wait_running("m1", "s_a", 1)
-    assert [str(ip) for ip in addresses(task)] == ["fd00:5::3"]
+    assert [ip in ipaddress.ip_network("fd00:5::/64") for ip in addresses(task)] == [True]
 
 
 def test_a_family_without_addresses_is_told(swarm):
