@@ -188,6 +188,13 @@ int net_addresses(int netns_fd, struct net_ips *ret, struct err *e)
 	return 0;
 }
 
+bool net_is_crowded(void)
+{
+	int most = sysctl_read("netfilter/nf_conntrack_max");
+
+	return most > 0 && sysctl_read("netfilter/nf_conntrack_count") >= most - most / 10;
+}
+
 bool net_has_ipv6(void)
 {
 	return sysctl_read("ipv6/conf/all/forwarding") >= 0;

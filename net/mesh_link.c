@@ -15,7 +15,7 @@
 #include "net/segment.h"
 
 #define NODE_BITS 14
-#define ROUTES 0x7368u       /* the routing table that leads everything into the mesh */
+#define ROUTES 29544u        /* the routing table that leads into the mesh; also in deploy/ */
 #define PRIORITY_LAST 32768u /* of a rule after the kernel's own */
 
 struct net_ip net_mesh_pair(uint8_t family, uint32_t entry, uint32_t exit)

@@ -42,6 +42,8 @@ struct net_ips {
 };
 /* The addresses of a namespace (-1: the thread's); free ret->v. */
 int net_addresses(int netns_fd, struct net_ips *ret, struct err *e);
+/* Whether this thread's namespace tracks nine tenths of the connections that it may. Quick. */
+bool net_is_crowded(void);
 /* Whether the kernel has IPv6. Quick. */
 bool net_has_ipv6(void);
 

@@ -51,6 +51,7 @@ struct balancer {
 	LIST_OF(bool) numbers; /* those that are taken */
 	size_t fronts;
 	bool whole;         /* it is not known what the kernel has */
+	bool inherited;     /* it may have services of which this daemon never heard */
 	struct err failure; /* of the last whole change */
 	uint64_t again_ms;  /* loop time at which what failed is tried again; 0: none */
 	bool surveying;

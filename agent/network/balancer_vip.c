@@ -51,7 +51,7 @@ static struct balancer_work *vip_begin(struct engine_network_live *net, const st
 	struct net_prefix gateway;
 	struct vip_work *w;
 
-	if (!c->was.n && !c->is.n)
+	if (!c->was.n && !c->is.n && !(c->whole && net->balancer->inherited))
 		return NULL;
 	w = xcalloc(1, sizeof *w);
 	w->work.run = vip_run;

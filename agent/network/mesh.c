@@ -40,6 +40,8 @@ static bool task_address(struct networks *nets, const char *task, uint8_t family
 	const struct container *c = engine_container_of_task(nets->engine, task);
 	struct net_box *box = c ? box_find(nets, c->id) : NULL;
 
+	if (box) /* in internal networks alone it has no way to answer a client */
+		box_gateway_want(box);
 	if (!box || c->status != CONTAINER_RUNNING ||
 	    (c->health &&
 	     (c->health->status == HEALTH_STARTING || c->health->status == HEALTH_UNHEALTHY)))
@@ -250,6 +252,7 @@ static void mesh_lower_end(struct net_op *op)
 	net->state = NETWORK_READY;
 	net->up = op->nets->mesh->made = false;
 	net->up_err = net->balancer->failure = (struct err){0};
+	net->balancer->again_ms = 0;
 	mesh_settle(op->nets);
 	free(op);
 }

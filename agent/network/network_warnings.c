@@ -140,5 +140,8 @@ void network_warnings(struct engine *e, struct strs *ret)
 	overlay_reach_warnings(engine_networks_of(e), ret);
 	STRS_EACH (block, &w->blocks)
 		strs_add(ret, block);
+	if (net_is_crowded())
+		strs_add(ret, "WARNING: the kernel's table of connections is nearly full, and new "
+			      "ones may be dropped: raise net.netfilter.nf_conntrack_max");
 	balancers_warn(engine_networks_of(e), ret);
 }

@@ -382,6 +382,7 @@ void overlay_table_doubt(struct overlay_table *t)
 {
 	(void)stale(t, "the last daemon did not store its last changes");
 	t->sure = false;
+	t->net->balancer->inherited = true;
 }
 
 uint64_t overlay_table_version(const struct overlay_table *t)

@@ -3,12 +3,13 @@
 import concurrent.futures
 import contextlib
 import os
+import resource
 import threading
 
 import pytest
 from trafficlib import (HUB, TCP, UDP, answering, ask, change, dial, host, ids, inside, is_refused, node_address,
                         published, run, socket_in, spread, talk, vip, wait_reached)
-from waiting import assert_stays, wait_for
+from waiting import assert_stays, let_pass, wait_for
 
 pytestmark = pytest.mark.usefixtures("mended")
 PORT = 8080
@@ -18,6 +19,7 @@ PORT = 8080
 def fixture_swarm(make_shared_cluster):
     cluster = make_shared_cluster(1, 2)
     cluster.ask("m1", "POST", "/networks/create", {"Name": "net", "Driver": "overlay"})
+    cluster.ask("m1", "POST", "/networks/create", {"Name": "closed", "Driver": "overlay", "Internal": True})
     for node in cluster.nodes:
         run(host(cluster, node), "sysctl", "net.ipv4.conf.all.rp_filter=1")
     return cluster
@@ -34,11 +36,18 @@ def web(swarm, replicas=2, networks=("net",), ports=(), on=("!=m1",), **more):
     return tasks
 
 
+def all_ways(swarm, tasks):
+    """Through each node's port, and by the virtual address."""
+    by_vip = (inside(tasks[0]), vip(swarm, "web"), 80)
+    wait_reached(tasks, *by_vip)
+    return [outside(swarm, n) for n in swarm.nodes] + [by_vip]
+
+
 def warnings(swarm, node):
     return "\n".join(swarm.get(node, "/info")["Warnings"] or [])
 
 
-@pytest.mark.parametrize("networks", [["net"], []])
+@pytest.mark.parametrize("networks", [["net"], ["closed"], []])
 def test_every_node_answers_and_the_client_is_seen(swarm, networks):
     tasks = web(swarm, 3, networks, published(PORT + 1, 81))
     for node in swarm.nodes:
@@ -152,8 +161,7 @@ def test_nothing_is_left_after_the_last_port(swarm):
 def test_traffic_needs_no_daemon(swarm, how):
     """They end before they have stored their tables, or after; the workers come back before the manager."""
     tasks = web(swarm)
-    ways = [outside(swarm, n) for n in swarm.nodes] + [(inside(tasks[0]), vip(swarm, "web"), 80)]
-    wait_reached(tasks, *ways[-1])
+    ways = all_ways(swarm, tasks)
     over = threading.Event()
 
     def load(way):
@@ -177,3 +185,70 @@ def test_traffic_needs_no_daemon(swarm, how):
     swarm.scale("m1", "web", 3)
     for way in ways:
         wait_reached(swarm.wait_running("m1", "web", 3), *way)
+
+
+def test_ranges_of_more_ports_than_sockets(swarm):
+    """Beyond LIMIT_MESH_SOCKETS ports answer all the same."""
+    for first in range(10000, 14000, 1000):
+        answering(swarm, f"range{first}", 0, ports=[published(p)[0] for p in range(first, first + 1000)])
+    tasks = web(swarm, ports=[published(p)[0] for p in range(14000, 14900)])
+    wait_reached(tasks, *outside(swarm, "m1", 14899))
+    assert 4096 < len(os.listdir(f"/proc/{swarm.daemon('m1')}/fd")) < 4500
+
+
+def test_a_drained_node_with_a_new_address_answers(swarm):
+    tasks = web(swarm, 1, on=["==w1"])
+    node, network = f"/nodes/{swarm.node_id('w2')}", host(swarm, "w2")
+    change(swarm, node, Availability="drain")
+    for old, new in [("10.200.1.2", "10.200.1.77"), ("10.200.1.77", "10.200.1.2")]:
+        run(network, "sh", "-c", f"ip address del {old}/16 dev eth0; ip address add {new}/16 dev eth0;"
+                                 f"ip route add default via {HUB}")
+        wait_reached(tasks, host(swarm, "hub"), new, PORT)
+    change(swarm, node, Availability="active")
+
+
+def test_a_node_without_managers_still_leads_to_what_lives(swarm):
+    tasks = web(swarm)
+    lost = next(t for t in tasks if swarm.node_name(t["NodeID"]) == "w2")
+    run(host(swarm, "w2"), "ip", "route", "add", "blackhole", node_address("m1"))
+    try:
+        living = wait_for("its task is replaced",
+                          lambda: len(now := swarm.tasks("m1", "web")) == 2 and lost["ID"] not in ids(now) and now)
+        wait_reached(living, *outside(swarm, "w1"))
+        wait_reached([lost, *living], *outside(swarm, "w2"))
+    finally:
+        run(host(swarm, "w2"), "ip", "route", "del", "blackhole", node_address("m1"))
+    wait_reached(living, *outside(swarm, "w2"))
+
+
+def test_idle_connections_live_on(swarm):
+    """SHOAL_IDLE_S=3700 waits that long; without it, the kernel's word that it would is taken."""
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    tasks = web(swarm, 4)
+    with contextlib.ExitStack() as ends:
+        idle = [ends.enter_context(dial(*way)) for way in all_ways(swarm, tasks) * 750]
+        before = [talk(c) for c in idle]
+        swarm.scale("m1", "web", 5)
+        wait_reached(swarm.wait_running("m1", "web", 5), *outside(swarm, "m1"))
+        let_pass(int(os.environ.get("SHOAL_IDLE_S", "0")), "the connections are idle")
+        flows = [line.split() for line in run(host(swarm, "m1"), "cat", "/proc/net/nf_conntrack").splitlines()]
+        assert sum(f"dport={PORT}" in flow and int(flow[4]) > 86400 for flow in flows) >= 700
+        assert [talk(c) for c in idle] == before
+
+
+@pytest.mark.skipif("SHOAL_FLOOD" not in os.environ, reason="slows all namespaces of the machine: set SHOAL_FLOOD=1")
+def test_a_flood_fills_the_table_of_connections(swarm):
+    tasks = web(swarm)
+    way = outside(swarm, "m1")
+    run(host(swarm, "m1"), "sysctl", "net.netfilter.nf_conntrack_udp_timeout=120")
+    most = int(run(host(swarm, "m1"), "sysctl", "-n", "net.netfilter.nf_conntrack_max"))
+    with dial(*way) as kept:
+        before = talk(kept)
+        for _ in range(most // 50000 + 2):
+            with socket_in(way[0], UDP) as flood:
+                for port in range(10000, 60000):
+                    flood.sendto(b"", (way[1], port))
+        assert int(run(host(swarm, "m1"), "sysctl", "-n", "net.netfilter.nf_conntrack_count")) > most * 0.99
+        assert "nf_conntrack_max" in warnings(swarm, "m1")
+        assert talk(kept) == before and set(spread(20, *way)) == ids(tasks)
