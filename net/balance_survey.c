@@ -38,6 +38,7 @@ static struct door *door_find(const struct survey *y, const struct door_key *key
 {
 	struct door *d;
 
+	/* NOLINTNEXTLINE(clang-analyzer-core.*): numbers are hashed byte by byte */
 	HASH_FIND(hh, y->doors, key, sizeof *key, d);
 	return d;
 }

@@ -4,6 +4,7 @@
  */
 #include "net/nft.h"
 
+#include <fcntl.h>
 #include <nftables/libnftables.h>
 #include <pthread.h>
 #include <string.h>
@@ -36,62 +37,63 @@ static int nft_failed(const char *text, struct err *e)
 		       n > 0 ? text : "no reason given");
 }
 
-static int ask_locked(const char *script, unsigned flags, struct buf *ret, struct err *e)
-{
-	struct nft_ctx *ctx = nft_ctx_new(NFT_CTX_DEFAULT);
-	int rc;
-
-	if (ctx == NULL)
-		return err_set(e, -EOPNOTSUPP, "cannot reach nftables: is it in the kernel?");
-	nft_ctx_buffer_error(ctx);
-	nft_ctx_buffer_output(ctx);
-	nft_ctx_output_set_flags(ctx, flags);
-	rc = nft_run_cmd_from_buffer(ctx, script);
-	if (rc != 0)
-		rc = nft_failed(nft_ctx_get_error_buffer(ctx), e);
-	else if (ret != NULL && buf_adds(ret, nft_ctx_get_output_buffer(ctx)) < 0)
-		rc = err_set(e, -EMSGSIZE, "the host's nftables rules are too long to be read");
-	nft_ctx_free(ctx);
-	return rc;
-}
-
-struct nft_question {
+struct question {
 	const char *script;
 	unsigned flags;
-	struct buf *ret;
+	struct buf *answer;
 	struct err *e;
 	int rc;
 };
 
-/*
- * libnftables waits with select(), and aborts the process if its socket's number is 1024 or more.
- * So it runs in a thread with a table of descriptors of its own, in the namespace of the one that
- * asks.
- */
-static void *ask_apart(void *arg)
+static int context_ask(struct nft_ctx *ctx, const struct question *q)
 {
-	struct nft_question *q = arg;
+	nft_ctx_buffer_error(ctx);
+	nft_ctx_buffer_output(ctx);
+	nft_ctx_output_set_flags(ctx, q->flags);
+	if (nft_run_cmd_from_buffer(ctx, q->script) != 0)
+		return nft_failed(nft_ctx_get_error_buffer(ctx), q->e);
+	if (q->answer != NULL && buf_adds(q->answer, nft_ctx_get_output_buffer(ctx)) < 0)
+		return err_set(q->e, -EMSGSIZE,
+			       "the host's nftables rules are too long to be read");
+	return 0;
+}
 
+/*
+ * libnftables waits with select(), which ends the process at a descriptor of 1024 or above. So it
+ * runs on a thread that has descriptors of its own. Closing its socket takes the kernel some 10 ms
+ * after a removal; a copy puts that off to the thread's end, for which nobody waits.
+ */
+static void *question_run(void *arg)
+{
+	const int first = STDERR_FILENO + 1;
+	bool apart = close_range(first, ~0U, CLOSE_RANGE_UNSHARE) == 0;
+	struct nft_ctx *ctx = nft_ctx_new(NFT_CTX_DEFAULT);
+	struct question *q = arg;
+
+	if (ctx == NULL) {
+		q->rc = err_set(q->e, -EOPNOTSUPP, "cannot reach nftables: is it in the kernel?");
+		return NULL;
+	}
 	(void)prctl(PR_SET_NAME, NFT_THREAD);
-	if (close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_UNSHARE) < 0)
-		q->rc = err_sys(q->e, "cannot set descriptors apart for nftables");
-	else
-		q->rc = ask_locked(q->script, q->flags, q->ret, q->e);
+	q->rc = context_ask(ctx, q);
+	if (apart)
+		(void)fcntl(first, F_DUPFD_CLOEXEC, 0);
+	nft_ctx_free(ctx);
 	return NULL;
 }
 
 int nft_ask(const char *script, unsigned flags, struct buf *ret, struct err *e)
 {
-	struct nft_question q = {.script = script, .flags = flags, .ret = ret, .e = e};
+	struct question q = {script, flags, ret, e, 0};
 	pthread_t thread;
 	int rc;
 
 	pthread_mutex_lock(&nft_lock);
-	rc = pthread_create(&thread, NULL, ask_apart, &q);
+	rc = pthread_create(&thread, NULL, question_run, &q);
 	if (rc == 0)
 		(void)pthread_join(thread, NULL);
 	pthread_mutex_unlock(&nft_lock);
-	return rc ? err_code(e, -rc, "cannot start a thread for nftables") : q.rc;
+	return rc == 0 ? q.rc : err_code(e, -rc, "cannot start a thread for nftables");
 }
 
 int nft_run(const char *script, struct err *e)

@@ -4,6 +4,7 @@
 #include "agent/network/mesh_ports.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "base/hash.h"
 #include "base/limits.h"
@@ -89,6 +90,12 @@ static bool is_changed(const struct net_change *c, uint32_t service)
 	return c->whole;
 }
 
+/* Containers and clients need descriptors too. */
+static size_t sockets_most(void)
+{
+	return MIN_OF((size_t)LIMIT_MESH_SOCKETS, (size_t)sysconf(_SC_OPEN_MAX) / 4);
+}
+
 /* Any other failure says nothing against the port. */
 static void mesh_port_take(struct mesh_port *p, const struct net_host *h, size_t *sockets)
 {
@@ -99,7 +106,7 @@ static void mesh_port_take(struct mesh_port *p, const struct net_host *h, size_t
 	if (net_ip_equal(&port.host_ip, &(struct net_ip){.family = AF_INET}))
 		port.host_ip.family = 0;
 	p->taken = net_port_hold(h, &port, &p->fd, &e) != -EADDRINUSE;
-	if (p->fd >= 0 && ++*sockets > LIMIT_MESH_SOCKETS)
+	if (p->fd >= 0 && ++*sockets > sockets_most())
 		fd_close_at(&p->fd);
 	if (p->taken) {
 		free(TAKE_PTR(p->why));
