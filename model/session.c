@@ -117,13 +117,21 @@ TABLE_DEFINE(session_front, session_front_fields, TABLE_REST(session_front));
 
 #define T struct session_peer
 static const struct field session_peer_fields[] = {
-	FIELD_STR(T, 1, task, NULL, 0),         FIELD_STR(T, 2, node, NULL, 0),
-	FIELD_STR(T, 3, tunnel, NULL, 0),       FIELD_STRS(T, 4, addresses, NULL, 0),
-	FIELD_STR(T, 5, mac, NULL, 0),          FIELD_STR(T, 6, service, NULL, 0),
-	FIELD_STR(T, 7, name, NULL, 0),         FIELD_STRS(T, 8, aliases, NULL, 0),
-	FIELD_BOOL(T, 9, running, NULL, 0),     FIELD_STR(T, 10, service_id, NULL, 0),
-	FIELD_U32(T, 11, weight, NULL, 0),      FIELD_PTR(T, 12, front, NULL, 0, session_front),
-	FIELD_U32(T, 13, node_number, NULL, 0), FIELD_LIST(T, 14, ports, NULL, 0, port_config),
+	FIELD_STR(T, 1, task, NULL, 0),
+	FIELD_STR(T, 2, node, NULL, 0),
+	FIELD_STR(T, 3, tunnel, NULL, 0),
+	FIELD_STRS(T, 4, addresses, NULL, 0),
+	FIELD_STR(T, 5, mac, NULL, 0),
+	FIELD_STR(T, 6, service, NULL, 0),
+	FIELD_STR(T, 7, name, NULL, 0),
+	FIELD_STRS(T, 8, aliases, NULL, 0),
+	FIELD_BOOL(T, 9, running, NULL, 0),
+	FIELD_STR(T, 10, service_id, NULL, 0),
+	FIELD_U32(T, 11, weight, NULL, 0),
+	FIELD_PTR(T, 12, front, NULL, 0, session_front),
+	FIELD_U32(T, 13, node_number, NULL, 0),
+	FIELD_BOOL(T, 15, leaving, NULL, 0),
+	FIELD_LIST(T, 14, ports, NULL, 0, port_config),
 };
 #undef T
 TABLE_DEFINE(session_peer, session_peer_fields, TABLE_REST(session_peer));

@@ -215,6 +215,7 @@ struct session_peer {
 	uint32_t weight; /* among its service's tasks, up to LIMIT_BALANCE_WEIGHT; 0 stands for 1 */
 	struct session_front *front;
 	uint32_t node_number; /* 1 to LIMIT_MESH_NODES: unique in the swarm, and never changed */
+	bool leaving;         /* in the mesh's table: the task is to stop */
 	LIST_OF(struct port_config) ports; /* those of a task that have names, for SRV */
 	struct table_rest *rest;
 };

@@ -55,14 +55,32 @@ static bool task_address(struct networks *nets, const char *task, uint8_t family
 	return false;
 }
 
-static void tasks_add(struct networks *nets, const struct balanced *s, bool running,
+/*
+ * An exit takes the first of these of which it has a task. Other nodes may hear a little sooner of
+ * a task that begins, or later of the last ones to leave; those that left earlier may end any time.
+ */
+enum task_rank { RANK_RUNNING, RANK_BEGINNING, RANK_LEFT_LAST, RANK_NONE };
+
+static enum task_rank task_rank(const struct session_peer *task, const struct net_ip *ip,
+				const struct net_service *held)
+{
+	if (!task->leaving)
+		return task->running ? RANK_RUNNING : RANK_BEGINNING;
+	for (size_t i = 0; held && i < held->tasks.n; i++)
+		if (net_ip_equal(&held->tasks.v[i].ip, ip))
+			return RANK_LEFT_LAST;
+	return RANK_NONE;
+}
+
+static void tasks_add(struct networks *nets, const struct balanced *s, enum task_rank rank,
 		      struct net_service *ret)
 {
 	struct net_ip ip;
 
 	LIST_EACH (task, &s->tasks)
-		if ((*task)->running == running && overlay_is_here(nets, *task) &&
-		    task_address(nets, (*task)->task, ret->family, &ip))
+		if (overlay_is_here(nets, *task) &&
+		    task_address(nets, (*task)->task, ret->family, &ip) &&
+		    task_rank(*task, &ip, s->held[FAMILY_AT(ret->family)]) == rank)
 			*LIST_ADD(&ret->tasks) = balancer_end(*task, &ip, true);
 }
 
@@ -121,12 +139,11 @@ static bool mesh_describe(struct engine_network_live *net, const struct balanced
 		return false;
 	doors_add(s->front, ret);
 	ret->translate = s->front->translate;
-	tasks_add(net->nets, s, true, ret);
+	tasks_add(net->nets, s, RANK_RUNNING, ret);
 	LIST_EACH (end, &ret->tasks)
 		node_add(m, m->self.number, end->weight, ret);
-	/* Other nodes hear a little sooner of a task that begins, or later of one that leaves. */
-	if (!ret->tasks.n)
-		tasks_add(net->nets, s, false, ret);
+	for (enum task_rank rank = RANK_BEGINNING; !ret->tasks.n && rank < RANK_NONE; rank++)
+		tasks_add(net->nets, s, rank, ret);
 	LIST_EACH (each, &s->tasks) {
 		const struct session_peer *task = *each;
 

@@ -81,6 +81,7 @@ static void task_entries_put(struct netmap *m, const struct task *t)
 	}
 	peer = task_peer(&x);
 	peer.node_number = node_mesh_number(x.node);
+	peer.leaving = !task_is_wanted(t);
 	netmap_put(m, SESSION_MESH, &peer);
 }
 
