@@ -161,6 +161,11 @@
 #define LIMIT_PORT_TRIES 16      /* free ports of IPv4 tried until one is free over IPv6 too */
 #define LIMIT_HOST_SUBNETS 16384 /* routes of a host that subnets are kept away from */
 
+/* Encrypted overlays */
+#define LIMIT_OVERLAY_KEYS 8          /* epochs that a swarm keeps, for nodes that are behind */
+#define LIMIT_KEY_PERIOD_S 3          /* seconds between two rotations, at least */
+#define LIMIT_ENCRYPTION_LOOK_MS 5000 /* milliseconds between two looks at the kernel's keys */
+
 /* Images */
 #define LIMIT_IMAGE_REF 1024          /* characters of a reference as a user writes it */
 #define LIMIT_IMAGE_NAME 255          /* characters of a repository's name with its registry */

@@ -106,6 +106,7 @@ static const struct field cluster_fields[] = {
 	FIELD_U32(T, 18, feature_level, NULL, 0),
 	FIELD_I64(T, 19, cert_longest, NULL, 0),
 	FIELD_OBJ(T, 40, generation, NULL, 0, generation),
+	FIELD_LIST(T, 41, overlay_keys, NULL, 0, overlay_key),
 };
 #undef T
 TABLE_DEFINE(cluster, cluster_fields, TABLE_REST(cluster));

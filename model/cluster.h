@@ -3,6 +3,7 @@
  */
 #pragma once
 
+#include "model/encryption.h"
 #include "model/generation.h"
 #include "model/object.h"
 
@@ -100,7 +101,8 @@ struct cluster {
 	uint32_t feature_level;              /* raised when every manager has it */
 	int64_t cert_longest; /* ns: certificates live no longer that were made before; 0: unknown
 			       */
-	struct generation generation; /* of the swarm: higher each time it is recovered */
+	struct generation generation;     /* of the swarm: higher each time it is recovered */
+	struct overlay_keys overlay_keys; /* never in an answer */
 	struct table_rest *rest;
 };
 extern const struct table cluster_table;

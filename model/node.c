@@ -60,6 +60,7 @@ static const struct field node_description_fields[] = {
 	FIELD_BOOL(T, 7, privileged_tasks, "PrivilegedTasks", FIELD_OMIT),
 	FIELD_STRS(T, 8, task_devices, "TaskDevices", FIELD_OMIT),
 	FIELD_U32(T, 9, feature_level, NULL, 0),
+	FIELD_PTR(T, 20, tunnel, "Encryption", FIELD_OMIT, tunnel_end),
 };
 #undef T
 TABLE_DEFINE(node_description, node_description_fields, TABLE_REST(node_description));

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "model/encryption.h"
 #include "model/object.h"
 #include "model/service.h"
 #include "model/task.h"
@@ -52,10 +53,11 @@ struct node_description {
 	struct resources resources;
 	struct engine_description engine;
 	struct tls_info tls;
-	uint32_t session_version; /* of the agent's side of the protocol */
-	bool privileged_tasks;    /* its operator permits them */
-	struct strs task_devices; /* and these devices, by their paths */
-	uint32_t feature_level;   /* of its version; 0 stands for the first one */
+	uint32_t session_version;  /* of the agent's side of the protocol */
+	bool privileged_tasks;     /* its operator permits them */
+	struct strs task_devices;  /* and these devices, by their paths */
+	uint32_t feature_level;    /* of its version; 0 stands for the first one */
+	struct tunnel_end *tunnel; /* from an agent, NULL means: as before */
 	struct table_rest *rest;
 };
 extern const struct table node_description_table;

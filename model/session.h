@@ -11,6 +11,7 @@
  *                                 <-    SECRET, one each, that these tasks use
  *                                 <-    PEERS of each network that its tasks are in
  *   APPLIED                       ->    once its kernel has them
+ *                                 <-    KEYS, while it has encrypted networks
  *   BEAT                          ->    (answered by BEAT)
  *   STATUS n                      ->
  *                                 <-    STATUS_TAKEN n, once committed
@@ -59,6 +60,7 @@ enum session_frame {
 	SESSION_MEASURE = 11,  /* a session_measure: what to measure from now on */
 	SESSION_MEASURED = 12, /* from the agent, a session_measured */
 	SESSION_LEASES = 35,   /* lease_wishes of the agent, a lease_list to it (model/lease.h) */
+	SESSION_KEYS = 16,     /* to the agent, a session_keys (model/encryption.h) */
 	SESSION_SHARE = 27, /* a share_report of the agent, a share_order to it (model/share.h) */
 };
 

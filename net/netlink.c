@@ -23,6 +23,11 @@ void nl_batch_init(struct nl_batch *b)
 	*b = (struct nl_batch){.buf = BUF_INIT(LIMIT_NETLINK_BATCH)};
 }
 
+void nl_batch_init_secret(struct nl_batch *b)
+{
+	*b = (struct nl_batch){.buf = BUF_SECRET(LIMIT_NETLINK_BATCH)};
+}
+
 void nl_batch_done(struct nl_batch *b)
 {
 	buf_done(&b->buf);
@@ -346,6 +351,8 @@ static int ask(int fd, struct nl_batch *b, uint16_t flags, nl_message_fn fn, voi
 	}
 	if (rc == 0 && r.failed < 0)
 		rc = err_code(e, r.failed, "cannot %s", b->steps[0].what);
+	if (b->buf.secret)
+		explicit_bzero(p, NL_RECEIVE);
 	batch_reset(b);
 	return rc;
 }
@@ -380,6 +387,21 @@ void nl_parse(const void *p, size_t n, const struct nlattr **ret, unsigned max)
 		at += step;
 		n -= step;
 	}
+}
+
+const struct nlattr *nl_item(const struct nlattr *list, const struct nlattr *after)
+{
+	size_t at = NLA_HDRLEN;
+	const struct nlattr *a;
+
+	if (list == NULL)
+		return NULL;
+	if (after != NULL)
+		at = (size_t)((const char *)after - (const char *)list) + NLA_ALIGN(after->nla_len);
+	if (at + NLA_HDRLEN > list->nla_len)
+		return NULL;
+	a = (const struct nlattr *)((const char *)list + at);
+	return a->nla_len >= NLA_HDRLEN && at + a->nla_len <= list->nla_len ? a : NULL;
 }
 
 uint32_t nl_u32(const struct nlattr *a)

@@ -27,6 +27,8 @@ struct nl_batch {
 #define auto_batch CLEANUP(nl_batch_done) struct nl_batch
 
 void nl_batch_init(struct nl_batch *b);
+/* For keys: what is sent and what is answered is overwritten afterwards. */
+void nl_batch_init_secret(struct nl_batch *b);
 void nl_batch_done(struct nl_batch *b);
 
 /* A NETLINK_ROUTE (or other) socket in that namespace (-1: the thread's); close it. */
@@ -79,6 +81,8 @@ static inline size_t nl_len(const struct nlattr *a)
 {
 	return a->nla_len - NLA_HDRLEN;
 }
+/* In a nested list, which may be NULL: the item behind `after`, or the first. NULL: no more. */
+const struct nlattr *nl_item(const struct nlattr *list, const struct nlattr *after);
 /* 0 where absent or too short. */
 uint32_t nl_u32(const struct nlattr *a);
 uint16_t nl_u16(const struct nlattr *a);

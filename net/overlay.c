@@ -15,6 +15,7 @@
 #include "net/netns.h"
 #include "net/probe.h"
 #include "net/segment.h"
+#include "net/transit_private.h"
 
 #define OVERHEAD_IP4 50 /* bytes: outer Ethernet, IPv4, UDP, VXLAN headers */
 #define OVERHEAD_IP6 70
@@ -27,7 +28,7 @@ struct works {
 	unsigned mtu;
 	int netns;   /* the overlay's */
 	int nl;      /* in the overlay's namespace */
-	int nl_host; /* in the host's */
+	int nl_host; /* where the tunnel's socket is to be */
 };
 
 static void works_close(struct works *w)
@@ -50,15 +51,29 @@ static int check(const struct net_host *h, const struct net_overlay *o, struct e
 	return 0;
 }
 
-static int find_mtu(struct works *w, struct err *e)
+int net_overlay_mtu_max(const struct net_host *h, const struct net_overlay *o, unsigned *ret,
+			struct err *e)
 {
-	unsigned overhead = w->o->data_ip.family == AF_INET ? OVERHEAD_IP4 : OVERHEAD_IP6;
+	unsigned overhead = o->data_ip.family == AF_INET ? OVERHEAD_IP4 : OVERHEAD_IP6;
 	unsigned uplink;
-	int rc = net_uplink_mtu(w->h, &w->o->data_ip, &uplink, e);
+	int rc = net_uplink_mtu(h, &o->data_ip, &uplink, e);
 
 	if (rc < 0)
 		return rc;
-	w->mtu = w->o->mtu != 0 ? w->o->mtu : uplink > overhead ? uplink - overhead : 0;
+	if (o->encrypted)
+		overhead += TRANSIT_OVERHEAD(o->data_ip.family);
+	*ret = uplink > overhead ? uplink - overhead : 0;
+	return 0;
+}
+
+static int find_mtu(struct works *w, struct err *e)
+{
+	int rc = net_overlay_mtu_max(w->h, w->o, &w->mtu, e);
+
+	if (rc < 0)
+		return rc;
+	if (w->o->mtu != 0)
+		w->mtu = w->o->mtu;
 	if (w->mtu < MTU_MIN)
 		return err_set(e, -EINVAL, "an MTU of %u is too small", w->mtu);
 	return 0;
@@ -184,6 +199,17 @@ static int join_tunnel(struct works *w, const struct link *bridge, struct err *e
 	return nl_send(w->nl, &b, e);
 }
 
+static int open_underlay(struct works *w, struct err *e)
+{
+	auto_close int transit = -1;
+	int rc;
+
+	if (!w->o->encrypted)
+		return nl_open(w->h->netns_fd, NETLINK_ROUTE, &w->nl_host, e);
+	rc = transit_netns(w->h, &transit, e);
+	return rc < 0 ? rc : nl_open(transit, NETLINK_ROUTE, &w->nl_host, e);
+}
+
 static int make_all(struct works *w, bool *ret_fresh, struct err *e)
 {
 	char path[OVERLAY_PATH_MAX];
@@ -200,7 +226,7 @@ static int make_all(struct works *w, bool *ret_fresh, struct err *e)
 	if (rc == 0)
 		rc = nl_open(w->netns, NETLINK_ROUTE, &w->nl, e);
 	if (rc == 0)
-		rc = nl_open(w->h->netns_fd, NETLINK_ROUTE, &w->nl_host, e);
+		rc = open_underlay(w, e);
 	if (rc == 0)
 		rc = make_bridge(w, &bridge, e);
 	if (rc == 0)

@@ -16,6 +16,7 @@ struct net_overlay {
 	uint32_t vni;          /* 1 to 2^24 - 1 */
 	struct net_ip data_ip; /* this node's data-path address: the tunnels' source */
 	unsigned mtu;          /* bytes inside; 0: the uplink's less the encapsulation */
+	bool encrypted;        /* its socket is in the transit namespace (transit.h) */
 };
 
 /* Of every node's router (vip.h). A virtual address is a peer with this MAC and no host. */
@@ -39,6 +40,10 @@ struct net_peer {
  */
 int net_overlay_create(const struct net_host *h, const struct net_overlay *o, unsigned *ret_mtu,
 		       bool *ret_fresh, struct err *e);
+
+/* The largest MTU that the uplink has room for. -EADDRNOTAVAIL as above. */
+int net_overlay_mtu_max(const struct net_host *h, const struct net_overlay *o, unsigned *ret,
+			struct err *e);
 
 /* Takes down all of it, endpoints included. 0 when it is gone already. */
 int net_overlay_remove(const struct net_host *h, const char *id, struct err *e);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_lease.h"
 #include "base/log.h"
 
@@ -144,6 +145,24 @@ static struct lease_wait *lease_wait_new(struct leases *all, uint64_t ms, engine
 	return w;
 }
 
+/* It has all its leases. In encrypted networks it waits for the keys as well. */
+static bool lease_wait_keys(const struct leases *all, struct lease_wait *w, bool late)
+{
+	LIST_EACH (s, &w->c->networks.endpoints) {
+		struct err e = ERR_INIT;
+		int rc = engine_encryption_ready(all->nets->engine, str_or_empty(s->value.network),
+						 &e);
+
+		if (rc == -EINPROGRESS && !late)
+			return false;
+		if (rc < 0) {
+			(void)err_set(&w->err, -EAGAIN, "%s", err_text(&e));
+			break;
+		}
+	}
+	return true;
+}
+
 /* Whether it is over; w->err says how. */
 static bool lease_wait_judge(const struct leases *all, struct lease_wait *w, bool too_early)
 {
@@ -154,8 +173,10 @@ static bool lease_wait_judge(const struct leases *all, struct lease_wait *w, boo
 		return late || all->session != LEASE_SESSION_OPEN || all->answered >= w->sequence;
 	while (open && open->wait != w)
 		open = open->hh.next;
-	if (!open || w->err.code)
+	if (w->err.code)
 		return true;
+	if (!open)
+		return lease_wait_keys(all, w, late);
 	if (too_early || all->session == LEASE_SESSION_TOO_OLD)
 		(void)err_set(&w->err, -ENOENT,
 			      "network %s not found on this host: single containers "

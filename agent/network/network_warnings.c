@@ -7,6 +7,8 @@
 #include "agent/network/mesh.h"
 #include "agent/network/network_local.h"
 #include "agent/network/overlay_reach.h"
+#include "agent/network/encryption.h"
+#include "agent/network/overlay_mtu.h"
 #include "base/log.h"
 #include "net/blocks.h"
 
@@ -144,4 +146,6 @@ void network_warnings(struct engine *e, struct strs *ret)
 		strs_add(ret, "WARNING: the kernel's table of connections is nearly full, and new "
 			      "ones may be dropped: raise net.netfilter.nf_conntrack_max");
 	balancers_warn(engine_networks_of(e), ret);
+	encryption_warnings(engine_networks_of(e), ret);
+	overlay_mtu_warnings(engine_networks_of(e), ret);
 }

@@ -12,6 +12,7 @@
 #include "agent/network/network_leases.h"
 #include "agent/network/network_config.h"
 #include "agent/network/network_local.h"
+#include "agent/network/encryption.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -31,6 +32,7 @@ static void networks_free(struct networks *nets)
 		hostnet_drop(net);
 	mesh_free(nets);
 	leases_free(nets);
+	encryption_free(nets->encryption);
 	db_close(nets->db);
 	if (nets->host.netns_fd >= 0)
 		close(nets->host.netns_fd);
@@ -360,6 +362,7 @@ int networks_open(struct engine *e, struct err *err)
 	timer_open(nets, &nets->settle);
 	timer_open(nets, &nets->rules.pause);
 	network_rules_open(nets);
+	encryption_open(nets);
 	(void)uv_timer_start(&nets->settle, on_settle, 0, 0);
 	ports_hold(nets);
 	network_sweep(nets);
@@ -397,6 +400,7 @@ void networks_idle(struct networks *nets)
 		return;
 	uv_close((uv_handle_t *)&nets->tick, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->lease_timer, networks_on_handle_closed);
+	encryption_close(nets, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->keep, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->settle, networks_on_handle_closed);
 	network_rules_close(nets, networks_on_handle_closed);

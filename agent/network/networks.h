@@ -128,6 +128,7 @@ struct engine_network_live {
 	bool raising;    /* an operation that makes them is under way */
 	bool dropped;    /* out of the table, and freed after its last operation */
 	struct err up_err;
+	unsigned mtu_max; /* bytes that the uplink left an overlay when it was made; 0: not known */
 	struct addr_pool
 		*pools[2]; /* IPv4, IPv6; NULL: it has none, or the managers choose addresses */
 	struct net_prefix gateway[2]; /* family 0: none */
@@ -235,6 +236,7 @@ struct networks {
 	struct network_waiter *gateway_waiters;
 	struct leases *leases; /* network_leases.c's own, as is the timer */
 	uv_timer_t lease_timer;
+	struct encryption *encryption;
 	struct rules_keep rules;
 	struct network_warnings warnings;
 	struct net_op *first_op; /* runs alone or waits to do so, or NULL */

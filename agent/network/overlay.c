@@ -9,6 +9,8 @@
 #include "agent/network/balancer.h"
 #include "agent/network/mesh.h"
 #include "agent/network/network_local.h"
+#include "agent/network/encryption.h"
+#include "agent/network/overlay_mtu.h"
 #include "base/log.h"
 
 struct engine_network_live *overlay_find(const struct networks *nets, const char *id)
@@ -41,7 +43,7 @@ struct raise_overlay {
 	struct net_op op;
 	struct net_overlay overlay;
 	char id[ID_HOST_LEN + 1];
-	bool encrypted;
+	unsigned mtu_max;
 	bool known;
 	struct net_peers peers;
 	uint64_t version;
@@ -63,9 +65,9 @@ static void raise_run(struct net_op *op)
 	struct err *e = &op->job.err;
 	int rc;
 
-	if (r->encrypted)
-		rc = err_set(e, -ENOSYS, "encrypted overlay networks are not supported");
-	else if (!r->overlay.data_ip.family)
+	if (r->overlay.mtu)
+		(void)net_overlay_mtu_max(&op->host, &r->overlay, &r->mtu_max, NULL);
+	if (!r->overlay.data_ip.family)
 		rc = err_set(e, -EAGAIN,
 			     "this node's address for overlay traffic is not known yet");
 	else
@@ -86,6 +88,7 @@ static void raise_end(struct net_op *op)
 	int status = op->job.status;
 
 	net->raising = false;
+	net->mtu_max = r->mtu_max;
 	net->up = status == 0 && same;
 	if (status < 0 && status != net->up_err.code)
 		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));
@@ -101,14 +104,6 @@ static void raise_end(struct net_op *op)
 		hostnet_raise(net);
 }
 
-static unsigned mtu_of(const struct engine_network_live *net)
-{
-	const char *text = strmap_get(&net->pub.spec.options, OPTION_MTU);
-	unsigned long v = text ? strtoul(text, NULL, 10) : 0;
-
-	return v >= 68 && v <= 65535 ? (unsigned)v : 0;
-}
-
 struct net_op *overlay_raise_op(struct engine_network_live *net)
 {
 	struct raise_overlay *r = xcalloc(1, sizeof *r);
@@ -117,8 +112,8 @@ struct net_op *overlay_raise_op(struct engine_network_live *net)
 	r->overlay = (struct net_overlay){.id = r->id,
 					  .vni = net->pub.vni,
 					  .data_ip = net->nets->data_ip,
-					  .mtu = mtu_of(net)};
-	r->encrypted = strmap_get(&net->pub.spec.options, "encrypted") != NULL;
+					  .mtu = overlay_mtu_asked(net)};
+	r->overlay.encrypted = network_is_encrypted(&net->pub.spec);
 	r->known = overlay_table_peers(net->table, &r->peers);
 	r->version = overlay_table_version(net->table);
 	net->telling = NULL; /* what comes from now on belongs behind this */
@@ -157,6 +152,7 @@ static void lower_end(struct net_op *op)
 		network_store_delete(net);
 		hostnet_drop(net);
 	}
+	encryption_look(op->nets);
 	free(l);
 }
 
@@ -197,6 +193,7 @@ void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_
 	log_debug("overlay networks: this node's end of the tunnels is now %s, port %u", data_addr,
 		  data_port);
 	nets->data_ip = ip;
+	encryption_look(nets);
 	nets->host.vxlan_port = data_port;
 	if (networks_data_keep(nets, &err) < 0)
 		log_error("the networks' database: %s", err_text(&err));
@@ -251,6 +248,8 @@ void engine_overlay_set(struct engine *e, const struct network *n)
 	if (!net->table)
 		net->table = overlay_table_new(net);
 	net->state = NETWORK_READY;
+	if (!net->told)
+		encryption_look(nets);
 	net->told = true;
 	net->dns = true;
 	net->pub.created_ns = n->o.created;

@@ -301,6 +301,16 @@ static void peers_read(struct session_client *c, const struct frame_view *f)
 	table_done(&session_peers_table, &p);
 }
 
+static void keys_read(struct session_client *c, const struct frame_view *f)
+{
+	struct session_keys k = {0};
+
+	if (!c->config.ops->keys || !frame_read(c, f, &session_keys_table, &k))
+		return;
+	c->config.ops->keys(c->config.arg, &k);
+	table_done(&session_keys_table, &k);
+}
+
 static void cert_read_answer(struct session_client *c, const struct frame_view *f)
 {
 	struct session_cert cert = {0};
@@ -404,6 +414,9 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 		break;
 	case SESSION_PEERS:
 		peers_read(c, f);
+		break;
+	case SESSION_KEYS:
+		keys_read(c, f);
 		break;
 	case SESSION_CERT:
 		cert_read_answer(c, f);

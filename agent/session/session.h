@@ -36,6 +36,8 @@ struct session_client_ops {
 	void (*secret)(void *arg, const struct session_secret *s);
 	/* -ESTALE: it does not fit what is known, so the whole table is asked for. */
 	int (*peers)(void *arg, const struct session_peers *p);
+	/* Keys of encrypted overlays; wiped after the call. May be NULL. */
+	void (*keys)(void *arg, const struct session_keys *k);
 	/* The answer to session_client_certify(). */
 	void (*certificate)(void *arg, const struct session_cert *c);
 	/* What is to be measured from now on; nothing, if it is empty. May be NULL. */

@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/worker/task_files.h"
 #include "agent/worker/task_image.h"
@@ -225,6 +226,14 @@ static void image_done(void *arg, int status, const struct err *e)
 		runner_create(op);
 }
 
+static bool runner_lacks_encryption(struct run_op *op)
+{
+	LIST_EACH (a, &op->task->networks)
+		if (engine_encryption_ready(op->runner->engine, a->network, &op->err) < 0)
+			return true;
+	return false;
+}
+
 static void runner_prepare(struct run_op *op)
 {
 	static const struct task_image_ops ops = {.said = image_said, .done = image_done};
@@ -234,6 +243,8 @@ static void runner_prepare(struct run_op *op)
 		op_later(op, 0);
 	else if (op->given_up)
 		op_later(op, err_set(&op->err, -ECANCELED, "it is not wanted any more"));
+	else if (runner_lacks_encryption(op))
+		op_later(op, -EAGAIN);
 	else if (!spec || !str_is_set(spec->image))
 		runner_create(op); /* which says what is missing */
 	else

@@ -201,7 +201,7 @@ static void work_prepared(struct work *work, int status, const struct runner_sta
 		if (again)
 			log_debug("task %s cannot be prepared again yet: %s", work->id,
 				  err_text(e));
-		else
+		else if (strcmp(str_or_empty(status_of(work)->err), err_text(e)) != 0)
 			work_status(work, status_of(work)->state, "preparing", err_text(e));
 		work_later(work, RETRY_MS);
 		return;

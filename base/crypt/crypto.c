@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <malloc.h>
 #include <openssl/crypto.h>
+#include <openssl/hmac.h>
 #include <openssl/sha.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -74,4 +75,10 @@ bool secret_text_equal(const char *secret, const char *given)
 void crypto_sha256(const void *p, size_t n, uint8_t ret[SHA256_LEN])
 {
 	(void)SHA256(p, n, ret);
+}
+
+void crypto_derive(const void *key, size_t n, const char *use, uint8_t ret[SHA256_LEN])
+{
+	if (!HMAC(EVP_sha256(), key, (int)n, (const uint8_t *)use, strlen(use), ret, NULL))
+		abort(); /* out of memory */
 }

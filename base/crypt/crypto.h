@@ -24,3 +24,5 @@ bool secret_equal(const void *a, const void *b, size_t n);
 bool secret_text_equal(const char *secret, const char *given);
 
 void crypto_sha256(const void *p, size_t n, uint8_t ret[SHA256_LEN]);
+/* A key for one use, of which `key` cannot be found out: HMAC-SHA-256. */
+void crypto_derive(const void *key, size_t n, const char *use, uint8_t ret[SHA256_LEN]);

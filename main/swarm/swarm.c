@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "agent/engine/engine_lease.h"
+#include "agent/engine/engine_encryption.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -305,6 +306,7 @@ void swarm_stop(struct swarm *s, void (*next)(struct swarm *s))
 	swarm_follow_stop(s);
 	swarm_call_stop(s);
 	engine_leases_attach(s->config.engine, NULL, NULL);
+	engine_encryption_detach(s->config.engine);
 	engine_share_detach(s->config.engine);
 	engine_overlay_watch(s->config.engine, NULL, NULL);
 	if (s->session)

@@ -6,6 +6,7 @@
 #include <sys/utsname.h>
 
 #include "agent/engine/engine_lease.h"
+#include "agent/engine/engine_encryption.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "main/swarm/swarm_impl.h"
@@ -102,6 +103,8 @@ static void on_describe(void *arg, struct session_open *ret)
 
 	swarm_describe(s, ret);
 	swarm_cert_key(s, &ret->held_key);
+	ret->description.tunnel =
+		table_dup(&tunnel_end_table, engine_encryption_end(s->config.engine));
 	/* Tables that outlived the last session: only their differences are sent. */
 	for (size_t i = 0; i < n; i++)
 		known_add(s, all[i]->id, ret);
@@ -205,6 +208,16 @@ static void on_table_applied(void *arg, const char *id)
 	session_client_applied(s->session, id, engine_overlay_version(s->config.engine, id));
 }
 
+static void on_keys(void *arg, const struct session_keys *k)
+{
+	engine_encryption_keys(((struct swarm *)arg)->config.engine, k);
+}
+
+static void on_tunnel_changed(void *arg)
+{
+	session_client_describe(((struct swarm *)arg)->session);
+}
+
 static void on_data(void *arg, const struct data_request *r)
 {
 	struct swarm *s = arg;
@@ -299,6 +312,7 @@ const struct session_client_ops swarm_session_ops = {
 	.assign = on_assign,
 	.secret = on_secret,
 	.peers = on_peers,
+	.keys = on_keys,
 	.certificate = on_certificate,
 	.data = on_data,
 	.measure = on_measure,
@@ -390,6 +404,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	s->session = session_client_new(&session, s->state.managers.v, s->state.managers.n);
 	engine_overlay_watch(s->config.engine, on_table_applied, s);
 	engine_leases_attach(s->config.engine, on_lease_wishes, s);
+	engine_encryption_attach(s->config.engine, on_tunnel_changed, s);
 	engine_share_attach(s->config.engine, &share);
 	swarm_call_start(s);
 	return 0;

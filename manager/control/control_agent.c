@@ -55,10 +55,15 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 /* What it offers to tasks, within the bounds that its own daemon keeps. */
 static void description_take(struct node_description *to, const struct node_description *said)
 {
+	struct tunnel_end *tunnel = said->tunnel ? NULL : TAKE_PTR(to->tunnel);
 	struct generics offered = {0};
 
 	table_done(&node_description_table, to);
 	table_copy(&node_description_table, to, said);
+	if (!said->tunnel)
+		to->tunnel = tunnel;
+	else if (!tunnel_end_is_sound(said->tunnel))
+		table_free(&tunnel_end_table, TAKE_PTR(to->tunnel));
 	generics_believe(&said->resources.generic, &offered);
 	generics_done(&to->resources.generic);
 	to->resources.generic = offered;

@@ -10,6 +10,7 @@
 static int control_network_spec_check(const struct network_spec *s, struct err *e)
 {
 	static const char *const reserved[] = {"bridge", "host", "none", "default", "container"};
+	int64_t period;
 
 	if (!str_is_set(s->name) || strlen(s->name) > NAME_MAX_LEN)
 		return err_set(e, -EINVAL, "invalid network name \"%.80s\": 1 to 63 characters",
@@ -34,12 +35,22 @@ static int control_network_spec_check(const struct network_spec *s, struct err *
 		return err_set(e, -EINVAL,
 			       "an overlay is the same on all nodes, so it takes no node's "
 			       "configuration (ConfigFrom): give it its own");
-	if (strmap_get(&s->options, "encrypted"))
-		return err_set(e, -ENOSYS, "encrypted overlay networks are not implemented");
+	if (network_is_encrypted(s) && network_driver_is_local(s->driver))
+		return err_set(e, -EINVAL, "a %s network cannot be encrypted: use an overlay",
+			       s->driver);
+	if (network_is_encrypted(s) && network_key_period(s, &period, e) < 0)
+		return -EINVAL;
 	if (str_is_set(s->ipam.driver) && strcmp(s->ipam.driver, "default") != 0)
 		return err_set(e, -ENOSYS, "the IPAM driver \"%s\" is not implemented",
 			       s->ipam.driver);
 	return 0;
+}
+
+static bool option_has_effect(const struct network_spec *s, const char *key)
+{
+	if (strcmp(key, OPTION_ENCRYPTED) == 0 || strcmp(key, OPTION_KEY_PERIOD) == 0)
+		return network_is_encrypted(s);
+	return strcmp(key, "com.docker.network.driver.mtu") == 0;
 }
 
 /* One sentence, as the answer has room for one. */
@@ -49,7 +60,7 @@ static void network_spec_warn(const struct store *view, const struct network_spe
 	auto_buf text = BUF_INIT(4 * ERR_MSG_MAX);
 
 	for (size_t i = 0; i < s->options.n; i++)
-		if (strcmp(s->options.v[i].key, "com.docker.network.driver.mtu") != 0)
+		if (!option_has_effect(s, s->options.v[i].key))
 			(void)buf_addf(&text, "%sthe option %.100s has no effect",
 				       text.len ? "; " : "", s->options.v[i].key);
 	control_subnets_warn(view, s, &text);
@@ -79,6 +90,8 @@ int control_network_create(struct control *c, const struct control_request *r, s
 					  "a network of the swarm that is no overlay", e);
 	else if (r->network->enable_ipv6)
 		rc = control_feature_need(c, FEATURE_NETWORKING, "IPv6 in an overlay network", e);
+	else if (network_is_encrypted(r->network))
+		rc = control_feature_need(c, FEATURE_NETWORKING, "an encrypted network", e);
 	if (rc < 0)
 		return rc;
 	c->new_id(c->new_id_arg, id);

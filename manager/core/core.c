@@ -17,6 +17,7 @@ struct core *(*const core_makers[CORE_COUNT])(void) = {
 	[CORE_ENFORCER] = core_enforcer_new,
 	[CORE_REAPER] = core_reaper_new,
 	[CORE_REMOVED] = core_removed_new,
+	[CORE_KEYS] = core_keys_new,
 	[CORE_DEPENDS] = core_depends_new,
 	[CORE_ALLOCATOR] = core_allocator_new,
 	[CORE_SCHEDULER] = core_scheduler_new,

@@ -108,6 +108,7 @@ struct core *core_restart_new(void);    /* failed tasks: policy, delay, attempts
 struct core *core_reaper_new(void);     /* old finished tasks, unused templates, removed services */
 struct core *core_removed_new(void);    /* how long removed nodes are remembered, and where */
 struct core *core_enforcer_new(void);   /* constraints and reservations that no longer hold */
+struct core *core_keys_new(void);       /* of encrypted overlays */
 struct core *core_allocator_new(void);  /* addresses, VXLAN ids, VIPs; NEW to PENDING */
 struct core *core_scheduler_new(void);  /* PENDING to ASSIGNED; feeds scheduler/ */
 
@@ -123,6 +124,7 @@ enum core_index {
 	CORE_ENFORCER,
 	CORE_REAPER,
 	CORE_REMOVED,
+	CORE_KEYS,
 	CORE_DEPENDS,
 	CORE_ALLOCATOR,
 	CORE_SCHEDULER,

@@ -221,6 +221,7 @@ static void session_detach(struct session *s)
 	HASH_DEL(s->dispatcher->sessions, s);
 	names_clear(&s->dirty);
 	names_clear(&s->secrets);
+	names_clear(&s->keys_dirty);
 	session_nets_clear(s);
 	session_seen_drop(s);
 	session_cert_clear(s);
@@ -476,6 +477,7 @@ static void dispatcher_on_changed(void *arg, const struct object *old, const str
 	struct dispatcher *d = arg;
 
 	netmap_event(d->netmap, old, cur);
+	keys_object_changed(d, old, cur);
 	if (kind == KIND_TASK)
 		session_task_changed(d, (const struct task *)old, (const struct task *)cur);
 	else if (kind == KIND_LEASE)

@@ -12,7 +12,7 @@
 
 #define ASSIGN_BYTES (1u << 20) /* of one frame of assignments, about */
 
-static void names_add(struct name **set, const char *text)
+void names_add(struct name **set, const char *text)
 {
 	struct name *n;
 	size_t len = strlen(text);
@@ -378,6 +378,7 @@ void session_flush(struct session *s)
 	if (s->welcome_due)
 		session_welcome(s, SESSION_MANAGERS);
 	s->welcome_due = false;
+	session_keys_send(s);
 	s->measure_due |= s->complete_due;
 	if (s->complete_due || s->leases.due || s->dirty)
 		assignments_send(s);

@@ -16,6 +16,7 @@ struct name {
 	UT_hash_handle hh;
 	char text[];
 };
+void names_add(struct name **set, const char *text);
 void names_clear(struct name **set);
 
 /* A network of which the agent has the table up to `version`. */
@@ -54,6 +55,8 @@ struct session {
 	bool measure_due;        /* what is to be measured there may have changed */
 	bool measures;           /* it was asked for something */
 	struct name *secrets;    /* and configs, to be sent once the stream takes them */
+	uint64_t keys_epoch;     /* of the keys that it has; 0: none */
+	struct name *keys_dirty; /* nodes whose ends of encrypted tunnels have changed */
 	struct session_net *nets;
 	struct control_request *seen; /* what it says of itself, until the leader has it */
 	struct manager_call *seen_call;
@@ -133,6 +136,9 @@ uint64_t session_due_ms(const struct session *s);
 void session_flush(struct session *s);
 /* Notes what a change of the store means for sessions. */
 void session_task_changed(struct dispatcher *d, const struct task *old, const struct task *cur);
+/* Keys of encrypted overlays (dispatcher_keys.c). */
+void keys_object_changed(struct dispatcher *d, const struct object *old, const struct object *cur);
+void session_keys_send(struct session *s);
 /* What is to be measured of a session's tasks, and what was (dispatcher_measure.c). */
 void measure_service_changed(struct dispatcher *d, const struct service *old,
 			     const struct service *cur);

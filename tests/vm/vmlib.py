@@ -88,6 +88,7 @@ class Machine:
     """One run: its files lie in `work`, console.log with what the kernel said among them."""
 
     init = "init.sh"
+    cpu = "max"
 
     def __init__(self, work, processors=2, systemd=False, words=""):
         self.work = pathlib.Path(work)
@@ -106,7 +107,7 @@ class Machine:
         """What else this kind of machine finds at /shoal."""
 
     def command(self, image, results):
-        return ["qemu-system-x86_64", "-accel", "tcg,thread=multi", "-cpu", "max",
+        return ["qemu-system-x86_64", "-accel", "tcg,thread=multi", "-cpu", self.cpu,
                 "-smp", str(self.processors), "-m", str(MEMORY_MB), "-nographic", "-no-reboot",
                 "-nodefaults", "-kernel", str(image / "vmlinuz"),
                 "-initrd", str(self.work / "initrd"),
@@ -131,16 +132,21 @@ class Machine:
                 process.kill()
         self.lasted.append(time.monotonic() - begin)
 
-    def run(self, wanted):
-        """{"file:NAME": {"ok": bool, "skip": text, "text": text, "seconds": n}}."""
+    def prepare(self, wanted):
+        """Makes its initial file system, and returns its image."""
         image = self.image()
-        tree, results = self.work / "tree", self.work / "results"
+        tree = self.work / "tree"
         fill(tree, image, wanted, self.init)
         self.add(tree / "shoal")
         if self.systemd:
             (tree / "shoal/systemd").touch()
         pack(tree, self.work / "initrd")
         shutil.rmtree(tree)
+        return image
+
+    def run(self, wanted):
+        """{"file:NAME": {"ok": bool, "skip": text, "text": text, "seconds": n}}."""
+        image, results = self.prepare(wanted), self.work / "results"
         for _ in range(1 + sum(line.startswith(AGAIN) for line in wanted)):
             self.boot(image, results)
             found = self.parse(results)

@@ -6,6 +6,7 @@
 #include <uthash.h>
 
 #include "agent/engine/engine_lease.h"
+#include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_share.h"
 #include "agent/session/data_exec.h"
 #include "agent/session/data_logs.h"
@@ -23,6 +24,23 @@ const struct engine_network **engine_networks(struct engine *e, size_t *ret_n)
 {
 	*ret_n = 0;
 	return NULL;
+}
+
+void engine_encryption_attach(struct engine *e, void (*changed)(void *arg), void *arg)
+{
+}
+
+void engine_encryption_detach(struct engine *e)
+{
+}
+
+const struct tunnel_end *engine_encryption_end(struct engine *e)
+{
+	return NULL;
+}
+
+void engine_encryption_keys(struct engine *e, const struct session_keys *keys)
+{
 }
 
 void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_port)

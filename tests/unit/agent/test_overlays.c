@@ -301,19 +301,18 @@ static void a_restart_keeps_the_last_known_good(void **state)
 	pair_free(&p);
 }
 
-static void an_encrypted_overlay_is_refused(void **state)
+/* Both ends are there, and neither has a key. */
+static void an_encrypted_overlay_sends_nothing_without_keys(void **state)
 {
 	struct pair p = pair_new("crypt", true);
-	struct box b = {.netns = world_netns(), .udp = -1, .tcp = -1};
-	struct answer ans;
 
 	strmap_set(&p.n.spec.options, "encrypted", "");
-	pair_tell(&p, 0);
-	b.c = task_new(p.e[0], "web.1.task0", "10.0.9.2/24");
-	assert_ok(rig_prepare(p.e[0], b.c, &ans), &ans.err);
-	assert_int_equal(rig_connect(p.e[0], b.c, b.netns, -1, -1, &ans), -ENOSYS);
-	assert_non_null(strstr(ans.err.msg, "encrypted"));
-	rig_stop(p.e[0], &b);
+	for (int i = 0; i < HOSTS; i++)
+		pair_tell(&p, i);
+	pair_start(&p);
+	world_hides(p.e[0]->host, ":4789", "ss -lun");
+	assert_false(world_ping(p.box[0].netns, "10.0.9.3"));
+	pair_stop(&p);
 	pair_free(&p);
 }
 
@@ -348,7 +347,7 @@ int main(void)
 		TEST(a_whole_table_comes_in_parts),
 		TEST(names_and_places_follow_differences),
 		TEST(a_restart_keeps_the_last_known_good),
-		TEST(an_encrypted_overlay_is_refused),
+		TEST(an_encrypted_overlay_sends_nothing_without_keys),
 	};
 	int rc;
 

@@ -32,6 +32,7 @@ enum which_core {
 	AUTOSCALE,
 	SERVICE_CORES, /* those before it deal with services */
 	REMOVED = SERVICE_CORES,
+	KEYS,
 	CORES
 };
 
@@ -100,7 +101,7 @@ static inline struct cores *cores_new(uint64_t seed)
 		core_replicated_new, core_rebalance_new, core_global_new,   core_job_new,
 		core_update_new,     core_cron_new,      core_restart_new,  core_depends_new,
 		core_allocator_new,  core_scheduler_new, core_enforcer_new, core_reaper_new,
-		core_autoscale_new,  core_removed_new,
+		core_autoscale_new,  core_removed_new,   core_keys_new,
 	};
 	struct cores *c = xcalloc(1, sizeof *c);
 

@@ -1,0 +1,18 @@
+/*
+ * This node's end of the encrypted tunnels (net/transit.h), which is there while the node has an
+ * encrypted overlay. For the other files of this room; agent/engine/engine_encryption.h is its
+ * face.
+ */
+#pragma once
+
+#include "agent/network/networks.h"
+#include "model/encryption.h"
+
+void encryption_open(struct networks *nets);
+void encryption_close(struct networks *nets, uv_close_cb closed);
+void encryption_free(struct encryption *c);
+
+/* An overlay has come or is going, or the node's address has changed. */
+void encryption_look(struct networks *nets);
+/* Adds the lines for `info`. */
+void encryption_warnings(const struct networks *nets, struct strs *ret);

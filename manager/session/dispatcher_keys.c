@@ -1,0 +1,106 @@
+/*
+ * Keys of encrypted overlays (model/encryption.h), for agents whose node has an end of the tunnels.
+ * They get all such nodes first, and with each rotation; in between, those that have changed.
+ */
+#include <string.h>
+
+#include "manager/session/dispatcher_impl.h"
+
+#define KEYS_FRAME_PEERS 1000
+
+static const struct tunnel_end *end_of(const struct node *n)
+{
+	const struct tunnel_end *end = n ? n->description.tunnel : NULL;
+
+	return end && tunnel_end_is_sound(end) ? end : NULL;
+}
+
+static uint64_t epoch_of(const struct cluster *c)
+{
+	return c && c->overlay_keys.n ? c->overlay_keys.v[c->overlay_keys.n - 1].epoch : 0;
+}
+
+static bool end_has_changed(const struct node *old, const struct node *cur)
+{
+	if (!end_of(old) || !end_of(cur))
+		return end_of(old) != end_of(cur);
+	return old->status.state != cur->status.state || old->number != cur->number ||
+	       !table_equal(&tunnel_end_table, end_of(old), end_of(cur));
+}
+
+void keys_object_changed(struct dispatcher *d, const struct object *old, const struct object *cur)
+{
+	const struct object *o = cur ? cur : old;
+	bool rotated = o->kind == KIND_CLUSTER && epoch_of((const struct cluster *)old) !=
+							  epoch_of((const struct cluster *)cur);
+
+	if (!rotated && (o->kind != KIND_NODE ||
+			 !end_has_changed((const struct node *)old, (const struct node *)cur)))
+		return;
+	for (struct session *s = d->sessions; s; s = s->hh.next) {
+		if (!s->opened || !(rotated || s->keys_epoch || strcmp(s->node, o->id) == 0))
+			continue;
+		if (!rotated)
+			names_add(&s->keys_dirty, o->id);
+		session_queue(s);
+	}
+}
+
+static void keys_flush(struct session *s, struct session_keys *m, bool more)
+{
+	m->more = more;
+	session_send(s, SESSION_KEYS, &session_keys_table, m);
+	LIST_EACH (p, &m->peers)
+		table_done(&tunnel_peer_table, p);
+	free(TAKE_PTR(m->peers.v));
+	m->peers.n = 0;
+	m->anew = false;
+}
+
+static void keys_add(struct session *s, struct session_keys *m, const char *node)
+{
+	const struct store *store = manager_store(s->dispatcher->manager);
+	const struct node *n = store_node(store, node);
+	struct tunnel_end known;
+	struct tunnel_peer *p;
+
+	if (m->peers.n == KEYS_FRAME_PEERS)
+		keys_flush(s, m, true);
+	p = LIST_ADD(&m->peers);
+	p->node = xstrdup(node);
+	if (!end_of(n))
+		return;
+	p->number = n->number;
+	p->down = n->status.state == NODE_DOWN;
+	known = *end_of(n);
+	known.rest = NULL; /* of any size, as an agent has sent it */
+	table_copy(&tunnel_end_table, &p->end, &known);
+	overlay_keys_of_pair(store_cluster(store), s->node, node, &p->keys);
+}
+
+void session_keys_send(struct session *s)
+{
+	const struct store *store = manager_store(s->dispatcher->manager);
+	const struct cluster *c = store_cluster(store);
+	struct session_keys m = {.version = store_version(store),
+				 .epoch = end_of(store_node(store, s->node)) ? epoch_of(c) : 0};
+	const struct node *n;
+	struct store_walk w;
+
+	m.anew = m.epoch != s->keys_epoch || (m.epoch && s->complete_due);
+	if (!c || (!m.anew && !(m.epoch && s->keys_dirty)))
+		return;
+	m.history = overlay_keys_history(c);
+	if (!m.anew) {
+		for (const struct name *id = s->keys_dirty; id; id = id->hh.next)
+			keys_add(s, &m, id->text);
+	} else if (m.epoch) {
+		store_walk_kind(&w, store, KIND_NODE);
+		while ((n = store_walk_next(&w)))
+			if (end_of(n))
+				keys_add(s, &m, n->o.id);
+	}
+	keys_flush(s, &m, false);
+	names_clear(&s->keys_dirty);
+	s->keys_epoch = m.epoch;
+}

@@ -1,0 +1,57 @@
+"""
+What needs no cipher of encrypted overlays (tests/vm has the rest), and MTUs that the uplink has no room for.
+"""
+
+import subprocess
+
+import pytest
+from swarmlib import Refused
+from waiting import assert_stays, wait_for
+
+pytestmark = pytest.mark.swarm(1, 0)
+
+
+def network(swarm, name, options):
+    return swarm.ask("m1", "POST", "/networks/create",
+                     {"Name": name, "Driver": "overlay", "Attachable": True, "Options": options})
+
+
+def warnings(swarm):
+    return "\n".join(swarm.get("m1", "/info")["Warnings"] or ())
+
+
+def test_without_a_cipher_tasks_wait_and_say_why(swarm):
+    either = "ip link add x type wireguard || ip link add x type xfrm dev lo if_id 1"
+    if subprocess.run(["unshare", "-n", "sh", "-c", either], capture_output=True, check=False).returncode == 0:
+        pytest.skip("this kernel can encrypt")
+    assert not network(swarm, "safe", {"encrypted": ""})["Warning"]
+    swarm.ask("m1", "POST", "/containers/create?name=single",
+              {"Image": "sample:1", "HostConfig": {"NetworkMode": "safe"}})
+    with pytest.raises(Refused, match="neither WireGuard nor ESP"):
+        swarm.ask("m1", "POST", "/containers/single/start")
+    service = swarm.service("m1", "waits", 1, networks=["safe"])
+    why = "kernel has neither WireGuard nor ESP"
+
+    def waiting():
+        return [t for t in swarm.tasks("m1", service, running=False) if why in t["Status"].get("Err", "")]
+
+    (task,) = wait_for("the task says why", waiting)
+    assert task["Status"]["State"] == "preparing"
+    assert why in warnings(swarm)
+    assert_stays("it waits without a write", lambda: waiting() == [task], 2)
+    swarm.ask("m1", "DELETE", f"/services/{service}")
+    wait_for("the warning goes with the network", lambda: why not in warnings(swarm))
+
+
+@pytest.mark.parametrize("period", ["often", "2s", "-1h"])
+def test_a_period_that_cannot_be_kept_is_refused(swarm, period):
+    with pytest.raises(Refused, match="400: .*shoal.key-period must be a duration of at least 3s"):
+        network(swarm, "hasty", {"encrypted": "", "shoal.key-period": period})
+
+
+def test_too_large_an_mtu_is_told(swarm):
+    for mtu in ("1450", "1451"):
+        network(swarm, f"n{mtu}", {"com.docker.network.driver.mtu": mtu})
+    swarm.wait_running("m1", swarm.service("m1", "wide", 1, networks=["n1450", "n1451"]), 1)
+    assert "network n1451 has an MTU of 1451, but this node's uplink leaves room for 1450" in warnings(swarm)
+    assert "n1450" not in warnings(swarm)

@@ -1,0 +1,167 @@
+"""
+Lets the host drive this machine (vmpair.py): each line on the third serial port calls a function of this file, and a
+line goes back. `where` is the path of a network namespace, or None for the machine's own.
+"""
+
+import contextlib
+import ctypes
+import json
+import os
+import socket
+import subprocess
+import threading
+import time
+import traceback
+import tty
+
+import shoaldlib
+
+SOCKET = "/run/s.sock"
+KINDS = {"udp": (socket.SOCK_DGRAM, 0), "tcp": (socket.SOCK_STREAM, 0), "sctp": (socket.SOCK_STREAM, 132)}
+SO_RCVBUFFORCE = 33
+libc = ctypes.CDLL(None)
+daemons, streams, heard_texts = [], [], set()
+
+
+def sh(line):
+    done = subprocess.run(["sh", "-ec", line], capture_output=True, text=True, check=False,
+                          env={**os.environ, "DOCKER_HOST": "unix://" + SOCKET})
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout.strip()
+
+
+def start():
+    daemons.append(subprocess.Popen(["shoald", "--data-root", "/run/data", "--exec-root", "/run/shoal",
+                                     "--host", "unix://" + SOCKET]))
+
+
+def kill():
+    daemons[-1].kill()
+    daemons.pop().wait()
+
+
+def get(path):
+    """None while the daemon has no answer."""
+    with contextlib.closing(shoaldlib.Connection(SOCKET)) as c, contextlib.suppress(OSError):
+        c.request("GET", path)
+        r = c.getresponse()
+        return json.load(r) if r.status == 200 else None
+    return None
+
+
+def opened(where, kind, address=""):
+    with open("/proc/1/ns/net", "rb") as home, open(where or home.name, "rb") as there:
+        assert libc.setns(there.fileno(), 0) == 0
+        try:
+            s = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, *KINDS[kind])
+        finally:
+            assert libc.setns(home.fileno(), 0) == 0
+    if kind == "udp":
+        s.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)
+    return s
+
+
+def spawn(function):
+    thread = threading.Thread(target=function, daemon=True)
+    thread.start()
+    return thread
+
+
+def listen(where, kind, port):
+    """Datagrams are sent back. A connection is told the address that it comes from, and read to its end."""
+    s = opened(where, kind)
+    s.bind(("", port))
+
+    def echo():
+        while True:
+            data, sender = s.recvfrom(65536)
+            heard_texts.add(data.decode())
+            s.sendto(data, sender)
+
+    def accept():
+        while True:
+            c, sender = s.accept()
+            with c, contextlib.suppress(OSError):
+                c.sendall(sender[0].encode())
+                while c.recv(1 << 20):
+                    pass
+
+    if kind != "udp":
+        s.listen()
+    spawn(echo if kind == "udp" else accept)
+
+
+def heard(text):
+    return text in heard_texts
+
+
+def ask(where, kind, address, port, text=""):
+    """What listen() answers, or None."""
+    with opened(where, kind) as s, contextlib.suppress(OSError):
+        s.settimeout(2)
+        s.connect((address, port))
+        if text:
+            s.send(text.encode())
+        return s.recv(65536).decode()
+    return None
+
+
+def send(address, port, digits):
+    with opened(None, "udp", address) as s:
+        s.sendto(bytes.fromhex(digits), (address, port))
+
+
+def stream_begin(where, address, port, text):
+    """Sends up to a hundred datagrams a second, as fast as they come back, until stream_end()."""
+    s, stop, count = opened(where, "udp"), threading.Event(), {"sent": 0, "back": 0}
+    s.connect((address, port))
+    s.settimeout(60)
+
+    def run():
+        with s, contextlib.suppress(OSError):
+            while not stop.wait(0.01) or count["back"] < count["sent"]:
+                while not stop.is_set() and count["sent"] - count["back"] < 4:
+                    count["sent"] += 1
+                    s.send(text.encode())
+                if count["back"] < count["sent"]:
+                    s.recv(65536)
+                    count["back"] += 1
+
+    streams.append((spawn(run), stop, count))
+
+
+def stream_end():
+    thread, stop, count = streams.pop()
+    stop.set()
+    thread.join()
+    return count
+
+
+def pour(where, address, port, seconds):
+    """Bytes a second over TCP, until the other side has read them all."""
+    with opened(where, "tcp") as s:
+        s.settimeout(60)
+        s.connect((address, port))
+        s.recv(100)
+        begun, total, block = time.monotonic(), 0, bytes(1 << 18)
+        while time.monotonic() - begun < seconds:
+            total += s.send(block)
+        s.shutdown(socket.SHUT_WR)
+        s.recv(1)
+        return total / (time.monotonic() - begun)
+
+
+def check_serve():
+    with open("/dev/ttyS2", "rb") as calls, open("/dev/ttyS2", "w", encoding="ascii") as answers:
+        tty.setraw(calls)
+        print("{}", file=answers, flush=True)
+        for line in calls:
+            name, *arguments = json.loads(line)
+            try:
+                answer = {"value": globals()[name](*arguments)}
+            except Exception:  # pylint: disable=broad-except
+                answer = {"error": traceback.format_exc()}
+            print(json.dumps(answer), file=answers, flush=True)
+
+
+check_serve.seconds = 3600
