@@ -148,7 +148,7 @@ static void add_base(struct buf *s, const char *tag, bool flush)
 		("forward iifname . oifname @trusted" DIRECT6),
 		"forward iifname @bridges drop",
 		"forward oifname @routed4 ip protocol icmp accept",
-		"forward oifname @routed6 meta nfproto ipv6 meta l4proto ipv6-icmp accept",
+		"forward oifname @routed6 meta nfproto ipv6 meta l4proto icmpv6 accept",
 		"forward oifname @open4 meta nfproto ipv4 accept",
 		"forward oifname @open6 meta nfproto ipv6 accept",
 		"forward drop",

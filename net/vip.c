@@ -76,7 +76,7 @@ static void divert_script(const char *tag, const struct net_vips *v, struct buf 
 	}
 	buf_addf(ret,
 		 "chain divert { ip ttl 1 accept; ip6 hoplimit 1 accept\n"
-		 "  meta pkttype other meta l4proto { tcp, udp, sctp, icmp, ipv6-icmp }"
+		 "  meta pkttype other meta l4proto { tcp, udp, sctp, icmp, icmpv6 }"
 		 "  ether daddr set %s meta pkttype set host; }\n"
 		 "chain enter { type filter hook prerouting priority filter;\n"
 		 "  icmpv6 type nd-router-solicit - nd-redirect accept\n",
