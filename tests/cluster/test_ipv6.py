@@ -113,7 +113,7 @@ def test_a_virtual_address_keeps_the_client(swarm):
     assert_carries(tasks, addresses(client)[0], inside(client), str(vip), 80)
 
 
-@pytest.mark.parametrize("port, spec", [(8002, {"EnableIPv4": False}), (8003, {})])
+@pytest.mark.parametrize("port, spec", [(8002, {"EnableIPv4": False}), (8003, {"Internal": True})])
 def test_the_mesh_answers_on_every_host(swarm, port, spec):
     name = f"p{port}"
     network(swarm, name, EnableIPv6=True, **spec)
