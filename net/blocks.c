@@ -12,6 +12,7 @@
 #include "net/netns.h"
 #include "net/nft.h"
 #include "net/probe.h"
+#include "net/transit.h"
 #include "net/verdict.h"
 
 #define BRIDGES_MAX 64          /* that are asked for: all are alike to most rules */
@@ -23,8 +24,8 @@ struct finding {
 	const struct net_bridge *bridges;
 	size_t count;
 	char uplink[NET_IFNAME_MAX]; /* "": not known */
-	unsigned vxlan_port;         /* 0: no overlays */
-	bool vxlan_ipv6;
+	const struct net_host *h;
+	struct net_tunnels tunnels;
 	struct strs *ret;
 };
 
@@ -93,21 +94,30 @@ static void say_forward(struct finding *f, const json_t *chain, const struct net
 	say(f, chain, what, help);
 }
 
-static void say_vxlan(struct finding *f, const json_t *chain)
+/* A port of UDP, or 0 for ESP. */
+static void ask_tunnel(struct finding *f, const json_t *chain, unsigned port)
 {
-	auto_free char *what = xasprintf(
-		"what other nodes send to overlay networks (UDP port %u) is", f->vxlan_port);
+	struct verdict_packet p = {.in = f->uplink,
+				   .ipv6 = f->tunnels.family == AF_INET6,
+				   .protocol = port ? "udp" : "esp",
+				   .port = port};
+	auto_free char *name = port ? xasprintf("UDP port %u", port) : xstrdup("ESP");
+	auto_free char *flag = port ? xasprintf("port=%u/udp", port) : xstrdup("protocol=esp");
+	auto_free char *match =
+		port ? xasprintf("udp dport %u", port) : xstrdup("meta l4proto esp");
+	auto_free char *what = xasprintf("what other nodes send to overlay networks (%s) is", name);
 	auto_free char *help =
 		is_firewalld(chain)
-			? xasprintf("`firewall-cmd --permanent --add-port=%u/udp` and "
+			? xasprintf("`firewall-cmd --permanent --add-%s` and "
 				    "`firewall-cmd --reload` let it pass",
-				    f->vxlan_port)
-			: xasprintf("`nft insert rule %s %s %s udp dport %u accept` lets it pass; "
+				    flag)
+			: xasprintf("`nft insert rule %s %s %s %s accept` lets it pass; "
 				    "keep it with the host's own rules",
 				    text_at(chain, "family"), text_at(chain, "table"),
-				    text_at(chain, "name"), f->vxlan_port);
+				    text_at(chain, "name"), match);
 
-	say(f, chain, what, help);
+	if (verdict_drops(f->rules, chain, &p))
+		say(f, chain, what, help);
 }
 
 static void ask_forward(struct finding *f, const json_t *chain)
@@ -125,11 +135,12 @@ static void ask_forward(struct finding *f, const json_t *chain)
 
 static void ask_input(struct finding *f, const json_t *chain)
 {
-	struct verdict_packet p = {
-		.in = f->uplink, .ipv6 = f->vxlan_ipv6, .protocol = "udp", .port = f->vxlan_port};
-
-	if (f->vxlan_port && verdict_drops(f->rules, chain, &p))
-		say_vxlan(f, chain);
+	if (f->tunnels.family)
+		ask_tunnel(f, chain, f->h->vxlan_port ? f->h->vxlan_port : NET_VXLAN_PORT);
+	if (f->tunnels.wireguard)
+		ask_tunnel(f, chain, net_transit_port(f->h));
+	if (f->tunnels.esp)
+		ask_tunnel(f, chain, 0);
 }
 
 /* Shoal's own, and what firewalld drops by for the moment of a reload. */
@@ -158,17 +169,15 @@ static void ask_all(struct finding *f)
 }
 
 int net_blocks_find(const struct net_host *h, const struct net_bridge *bridges, size_t count,
-		    uint8_t tunnels, struct strs *ret, struct err *e)
+		    struct net_tunnels tunnels, struct strs *ret, struct err *e)
 {
-	struct finding f = {.bridges = bridges, .count = count, .ret = ret};
+	struct finding f = {
+		.bridges = bridges, .count = count, .h = h, .tunnels = tunnels, .ret = ret};
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
 	json_t *all = NULL;
 	int rc = net_uplink_name(h, f.uplink, e);
 
-	f.vxlan_ipv6 = tunnels == AF_INET6;
-	if (tunnels)
-		f.vxlan_port = h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT;
 	if (rc == 0)
 		rc = netns_enter(&visit, h->netns_fd, e);
 	/* Without the elements of sets: there may be very many. */

@@ -7,10 +7,15 @@
 #include "base/table/table.h"
 #include "net/bridge.h"
 
+/* What other nodes send to this one. */
+struct net_tunnels {
+	uint8_t family; /* 0: nothing; otherwise VXLAN, and these: */
+	bool wireguard, esp;
+};
+
 /*
  * Appends a sentence for each chain of the host's nftables rules that drops what containers of
- * these bridges send or are sent, or what other nodes send to the VXLAN port over the family
- * `tunnels` (0: nothing). Reads them all: some milliseconds.
+ * these bridges send or are sent, or what other nodes send. Reads them all: some milliseconds.
  */
 int net_blocks_find(const struct net_host *h, const struct net_bridge *bridges, size_t count,
-		    uint8_t tunnels, struct strs *ret, struct err *e);
+		    struct net_tunnels tunnels, struct strs *ret, struct err *e);

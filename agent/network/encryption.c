@@ -23,6 +23,7 @@ struct encryption {
 	struct tunnel_end *end; /* NULL: not known yet */
 	unsigned mtu_max;       /* bytes, of an encrypted overlay */
 	struct net_ip stranger; /* see struct keyring_plan */
+	unsigned ciphers;       /* likewise */
 	struct err failure;     /* of the last operation */
 };
 
@@ -97,6 +98,9 @@ static void encryption_op_end(struct net_op *op)
 	c->present = !removal || status < 0;
 	c->mtu_max = o->mtu_max;
 	c->stranger = o->plan.stranger;
+	if (c->ciphers != o->plan.ciphers)
+		network_rules_look(op->nets);
+	c->ciphers = o->plan.ciphers;
 	if (removal || o->transit.life || status == -EOPNOTSUPP)
 		tell |= encryption_end_set(c, &o->transit);
 	keyring_plan_done(&o->plan);
@@ -184,6 +188,11 @@ void encryption_free(struct encryption *c)
 	keyring_clear(&c->ring);
 	table_free(&tunnel_end_table, c->end);
 	free(c);
+}
+
+bool encryption_uses(const struct networks *nets, enum net_cipher cipher)
+{
+	return nets->encryption->ciphers & 1u << cipher;
 }
 
 void encryption_warnings(const struct networks *nets, struct strs *ret)

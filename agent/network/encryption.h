@@ -7,6 +7,7 @@
 
 #include "agent/network/networks.h"
 #include "model/encryption.h"
+#include "net/transit.h"
 
 void encryption_open(struct networks *nets);
 void encryption_close(struct networks *nets, uv_close_cb closed);
@@ -14,5 +15,7 @@ void encryption_free(struct encryption *c);
 
 /* An overlay has come or is going, or the node's address has changed. */
 void encryption_look(struct networks *nets);
+/* Whether this node speaks it with any other. */
+bool encryption_uses(const struct networks *nets, enum net_cipher cipher);
 /* Adds the lines for `info`. */
 void encryption_warnings(const struct networks *nets, struct strs *ret);

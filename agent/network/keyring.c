@@ -98,6 +98,7 @@ static void keyring_plan_add(struct keyring_plan *plan, const struct tunnel_end 
 	p = &plan->keys.peers[plan->keys.count++];
 	p->addr = x->addr;
 	p->cipher = wireguard ? NET_WIREGUARD : NET_ESP;
+	plan->ciphers |= 1u << p->cipher;
 	p->number = from->number;
 	p->life = from->end.life;
 	p->down = from->down;

@@ -17,6 +17,7 @@ struct keyring_plan {
 	uint64_t life;                /* this node's, as the others know it; 0: there is no plan */
 	struct net_transit_keys keys; /* the peers are in locked memory */
 	size_t room;                  /* bytes of them */
+	unsigned ciphers;             /* a bit for each that a peer has */
 	struct net_ip stranger;       /* a node with which this one has no cipher in common */
 };
 

@@ -17,8 +17,8 @@ struct look {
 	struct net_bridge *bridges;
 	size_t n;
 	struct strs texts; /* that `bridges` point to */
-	uint8_t tunnels;   /* their family; 0: there are none */
-	bool probe;        /* the features are not known yet */
+	struct net_tunnels tunnels;
+	bool probe; /* the features are not known yet */
 	struct net_features features;
 	struct strs found;
 	struct net_prefix *routes;
@@ -93,9 +93,11 @@ bool network_look(struct networks *nets)
 	l->bridges = network_bridges_copy(nets, &l->texts, &l->n);
 	for (net = nets->nets; net; net = net->hh.next)
 		if (hostnet_is(net, "overlay"))
-			l->tunnels = nets->data_ip.family;
+			l->tunnels.family = nets->data_ip.family;
 	if (mesh_network(nets)->balancer->fronts > 0)
-		l->tunnels = nets->data_ip.family;
+		l->tunnels.family = nets->data_ip.family;
+	l->tunnels.wireguard = encryption_uses(nets, NET_WIREGUARD);
+	l->tunnels.esp = encryption_uses(nets, NET_ESP);
 	l->probe = !w->probed;
 	l->op.run = warnings_look_run;
 	l->op.end = look_end;

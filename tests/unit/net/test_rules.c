@@ -164,7 +164,9 @@ static size_t found(struct place *p, const struct net_bridge *b, bool overlays, 
 {
 	struct err e = ERR_INIT;
 
-	assert_ok(net_blocks_find(&p->h, b, 1, overlays ? AF_INET : 0, ret, &e), &e);
+	assert_ok(net_blocks_find(&p->h, b, 1,
+				  (struct net_tunnels){.family = overlays ? AF_INET : 0}, ret, &e),
+		  &e);
 	return ret->n;
 }
 
@@ -276,6 +278,7 @@ static void firewalld_lets_containers_pass(void **state)
 
 static void a_firewall_before_the_tunnels_is_named(void **state)
 {
+	const struct net_tunnels encrypted = {AF_INET, true, true};
 	struct place p = place_new();
 	struct net_bridge a = bridge_a();
 	struct strs says = {0};
@@ -290,6 +293,15 @@ static void a_firewall_before_the_tunnels_is_named(void **state)
 	strs_done(&says);
 	world_run(p.host, "nft insert rule inet f in udp dport 4789 accept");
 	assert_int_equal(found(&p, &a, true, &says), 0);
+	assert_int_equal(net_blocks_find(&p.h, &a, 1, encrypted, &says, NULL), 0);
+	assert_int_equal(says.n, 2);
+	assert_non_null(strstr(says.v[0], "in udp dport 4790 accept`"));
+	assert_non_null(strstr(says.v[1], "in meta l4proto esp accept`"));
+	strs_done(&says);
+	world_run(p.host, "nft insert rule inet f in meta l4proto esp accept");
+	world_run(p.host, "nft insert rule inet f in udp dport 4790 accept");
+	assert_int_equal(net_blocks_find(&p.h, &a, 1, encrypted, &says, NULL), 0);
+	assert_int_equal(says.n, 0);
 	place_done(&p);
 }
 
