@@ -15,6 +15,7 @@ void api_containers_add(struct api_router *r, struct engine *engine);
 void api_exec_add(struct api_router *r, struct engine *engine, struct api_swarm *swarm);
 void api_images_add(struct api_router *r, struct engine *engine);
 void api_networks_add(struct api_router *r, struct engine *engine, struct api_swarm *swarm);
+void api_trace_add(struct api_router *r, struct api_swarm *swarm);
 void api_volumes_add(struct api_router *r, struct engine *engine);
 void api_system_add(struct api_router *r, struct engine *engine, struct api_swarm *swarm);
 void api_events_add(struct api_router *r, struct engine *engine);

@@ -70,6 +70,7 @@ const struct api_route_name api_all_routes[] = {
 	{"POST", "/networks/{id:.*}/connect", "NetworkConnect"},
 	{"POST", "/networks/{id:.*}/disconnect", "NetworkDisconnect"},
 	{"POST", "/networks/prune", "NetworkPrune"},
+	{"POST", "/networks/trace", "NetworkTrace"}, /* not docker's: docs/api.md */
 	{"GET", "/plugins", "PluginList"},
 	{"GET", "/plugins/privileges", "GetPluginPrivileges"},
 	{"POST", "/plugins/pull", "PluginPull"},

@@ -121,6 +121,10 @@
 #define LIMIT_BALANCE_STRAY_MS 100  /* for answers under way, before flows leave a task with it */
 #define LIMIT_BALANCE_COUNT_MS 1000 /* between two counts of connections, for the least used */
 #define LIMIT_BALANCE_AGAIN_MS 2000 /* until what failed, or a port in use, is tried again */
+#define LIMIT_TRACES 4              /* traces under way on a node; each way has a thread */
+#define LIMIT_TRACE_WAYS 8          /* networks and ports that one trace follows */
+#define LIMIT_TRACE_TASKS 16        /* tasks that it probes, or names as idle, on each */
+#define LIMIT_TRACE_WAIT_MS 2000    /* for answers to its probes, and again to find an MTU */
 #define LIMIT_MESH_SOCKETS 4096     /* published ports that are kept from other programs */
 #define LIMIT_MESH_NODES 16382      /* two nodes' numbers fit into one address of 240.0.0.0/4 */
 

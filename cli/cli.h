@@ -88,6 +88,7 @@ CLI_HANDLER(cli_network_disconnect);
 CLI_HANDLER(cli_network_inspect);
 CLI_HANDLER(cli_network_ls);
 CLI_HANDLER(cli_network_rm);
+CLI_HANDLER(cli_network_trace);
 CLI_HANDLER(cli_node_demote);
 CLI_HANDLER(cli_node_inspect);
 CLI_HANDLER(cli_node_ls);

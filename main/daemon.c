@@ -134,6 +134,7 @@ static void add_routes(struct daemon *d)
 	api_exec_add(d->router, d->engine, swarm);
 	api_images_add(d->router, d->engine);
 	api_networks_add(d->router, d->engine, swarm);
+	api_trace_add(d->router, swarm);
 	api_volumes_add(d->router, d->engine);
 	api_system_add(d->router, d->engine, swarm);
 	api_events_add(d->router, d->engine);

@@ -23,6 +23,8 @@ struct finding {
 	const json_t *rules;
 	const struct net_bridge *bridges;
 	size_t count;
+	const char *inbound; /* a device to which clients from outside are forwarded, or NULL */
+	bool inbound_ipv6;
 	char uplink[NET_IFNAME_MAX]; /* "": not known */
 	const struct net_host *h;
 	struct net_tunnels tunnels;
@@ -133,6 +135,19 @@ static void ask_forward(struct finding *f, const json_t *chain)
 	}
 }
 
+static void ask_inbound(struct finding *f, const json_t *chain)
+{
+	const struct verdict_packet p = {.in = f->uplink,
+					 .out = f->inbound,
+					 .out_group = LINK_GROUP,
+					 .ipv6 = f->inbound_ipv6,
+					 .protocol = "",
+					 .dnat = true};
+
+	if (verdict_drops(f->rules, chain, &p))
+		say_forward(f, chain, &(struct net_bridge){.name = f->inbound});
+}
+
 static void ask_input(struct finding *f, const json_t *chain)
 {
 	if (f->tunnels.family)
@@ -161,22 +176,22 @@ static void ask_all(struct finding *f)
 
 		if (is_left_out(text_at(chain, "table")))
 			continue;
-		if (strcmp(hook, "forward") == 0)
+		if (strcmp(hook, "forward") == 0 && f->inbound)
+			ask_inbound(f, chain);
+		else if (strcmp(hook, "forward") == 0)
 			ask_forward(f, chain);
 		else if (strcmp(hook, "input") == 0)
 			ask_input(f, chain);
 	}
 }
 
-int net_blocks_find(const struct net_host *h, const struct net_bridge *bridges, size_t count,
-		    struct net_tunnels tunnels, struct strs *ret, struct err *e)
+static int blocks_find(struct finding *f, struct err *e)
 {
-	struct finding f = {
-		.bridges = bridges, .count = count, .h = h, .tunnels = tunnels, .ret = ret};
+	const struct net_host *h = f->h;
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
 	json_t *all = NULL;
-	int rc = net_uplink_name(h, f.uplink, e);
+	int rc = net_uplink_name(h, f->uplink, e);
 
 	if (rc == 0)
 		rc = netns_enter(&visit, h->netns_fd, e);
@@ -186,9 +201,30 @@ int net_blocks_find(const struct net_host *h, const struct net_bridge *bridges, 
 			     e);
 	if (rc == 0 && text.len)
 		all = json_loadb(text.p, text.len, 0, NULL);
-	f.rules = json_object_get(all, "nftables");
+	f->rules = json_object_get(all, "nftables");
 	if (rc == 0)
-		ask_all(&f);
+		ask_all(f);
 	json_decref(all);
 	return rc < 0 ? err_wrap(e, "cannot look for what drops containers' traffic") : 0;
+}
+
+int net_blocks_find(const struct net_host *h, const struct net_bridge *bridges, size_t count,
+		    struct net_tunnels tunnels, struct strs *ret, struct err *e)
+{
+	struct finding f = {
+		.bridges = bridges, .count = count, .h = h, .tunnels = tunnels, .ret = ret};
+
+	return blocks_find(&f, e);
+}
+
+int net_blocks_inbound(const struct net_host *h, const char *device, uint8_t family,
+		       struct net_tunnels tunnels, struct strs *ret, struct err *e)
+{
+	struct finding f = {.inbound = device,
+			    .inbound_ipv6 = family == AF_INET6,
+			    .h = h,
+			    .tunnels = tunnels,
+			    .ret = ret};
+
+	return blocks_find(&f, e);
 }

@@ -19,3 +19,6 @@ struct net_tunnels {
  */
 int net_blocks_find(const struct net_host *h, const struct net_bridge *bridges, size_t count,
 		    struct net_tunnels tunnels, struct strs *ret, struct err *e);
+/* The same for what comes from outside to a published port, and goes on by `device` (or NULL). */
+int net_blocks_inbound(const struct net_host *h, const char *device, uint8_t family,
+		       struct net_tunnels tunnels, struct strs *ret, struct err *e);

@@ -54,7 +54,7 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 
 	buf_adds(
 		ret,
-		"chain exit {\n"
+		"chain exit { meta l4proto { icmp, icmpv6 } goto pinged\n"
 		"  meta mark set meta l4proto . th dport map @exits meta mark vmap @ways; drop; }\n"
 		"chain spread { meta mark vmap @ways\n");
 	translated_rules(dnat, ret);
@@ -97,12 +97,22 @@ static void filter_chains(const struct mesh_site *site, uint8_t family, struct b
 		 "chain steer { type filter hook prerouting priority -90;\n"
 		 "  iifname \"%s\" goto arrive; ct status dnat goto answer; }\n"
 		 "chain steer_errors { type route hook output priority -140;\n"
-		 "  ct state related goto answer; }\n"
+		 "  ct state related goto answer; meta l4proto { icmp, icmpv6 } goto answer; }\n"
 		 "chain depart { tcp flags & syn == syn tcp option maxseg size set rt mtu\n"
 		 "  ct status dnat accept; meta iif 0 accept; drop; }\n"
 		 "chain departs { type filter hook postrouting priority 0;\n"
 		 "  oifname \"%s\" goto depart; }\n",
 		 site->device, site->device);
+}
+
+/* The exit itself answers a ping to a pair address: so `network trace` tries the tunnel alone. */
+static void ping_rules(const struct mesh_site *site, uint8_t family, struct buf *ret)
+{
+	const char *icmp = family == AF_INET ? "icmp" : "icmpv6";
+	char own[NET_IP_TEXT];
+
+	buf_addf(ret, "chain pinged { %s type echo-request dnat to %s; drop; }\n", icmp,
+		 pair_text(family, site->mesh->number, 0, own));
 }
 
 static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
@@ -115,6 +125,7 @@ static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
 		 "set translated { type mark; }\n");
 	nat_chains(arg, family, ret);
 	filter_chains(arg, family, ret);
+	ping_rules(arg, family, ret);
 }
 
 static void port_items(const struct net_service *s, const struct net_service_port *p,

@@ -69,3 +69,7 @@ struct net_peers_result {
  */
 int net_overlay_peers_apply(const struct net_host *h, const char *id, const struct net_peer *peers,
 			    size_t count, struct net_peers_result *ret, struct err *e);
+
+/* Whether the kernel has these peers, among others. -ESTALE with the first difference. */
+int net_overlay_peers_check(const struct net_host *h, const char *id, const struct net_peer *peers,
+			    size_t count, struct err *e);

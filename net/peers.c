@@ -247,6 +247,19 @@ static int read_table(const struct table *t, uint8_t family, struct entries *ret
 	return nl_dump(t->seg.nl, &b, read_entry, &r, e);
 }
 
+/* All that the kernel has, sorted. */
+static int read_tables(const struct table *t, struct entries *ret, struct err *e)
+{
+	int rc = read_table(t, AF_INET, ret, e);
+
+	if (rc == 0)
+		rc = read_table(t, AF_INET6, ret, e);
+	if (rc == 0)
+		rc = read_table(t, AF_BRIDGE, ret, e);
+	entries_sort(ret);
+	return rc;
+}
+
 /* Both sorted: one pass finds what is missing, changed and stale. */
 static int reconcile(const struct table *t, const struct entries *want, const struct entries *have,
 		     struct net_peers_result *result, struct err *e)
@@ -288,17 +301,43 @@ int net_overlay_peers_apply(const struct net_host *h, const char *id, const stru
 	if (rc == 0)
 		rc = table_open(h, id, &t, e);
 	if (rc == 0)
-		rc = read_table(&t, AF_INET, &have, e);
-	if (rc == 0)
-		rc = read_table(&t, AF_INET6, &have, e);
-	if (rc == 0)
-		rc = read_table(&t, AF_BRIDGE, &have, e);
+		rc = read_tables(&t, &have, e);
 	if (rc < 0)
 		return rc;
 	entries_from(&want, &t, peers, count);
-	entries_sort(&have);
 	rc = reconcile(&t, &want, &have, &result, e);
 	if (rc == 0 && ret != NULL)
 		*ret = result;
+	return rc;
+}
+
+static int entry_check(const struct entries *have, const struct entry *x, struct err *e)
+{
+	const struct entry *found =
+		have->count ? bsearch(x, have->v, have->count, sizeof *x, compare_keys) : NULL;
+	bool neighbour = x->kind == ENTRY_NEIGHBOUR;
+	char key[NET_IP_TEXT];
+
+	if (found && same_value(found, x))
+		return 0;
+	return err_set(e, -ESTALE, "the %s entry of %s is %s",
+		       neighbour ? "neighbour" : "forwarding",
+		       neighbour ? net_ip_format(&x->ip, key) : net_mac_format(&x->mac, key),
+		       found ? "wrong" : "missing");
+}
+
+int net_overlay_peers_check(const struct net_host *h, const char *id, const struct net_peer *peers,
+			    size_t count, struct err *e)
+{
+	CLEANUP(table_close) struct table t = {.seg = SEGMENT_INIT};
+	auto_entries want = {0}, have = {0};
+	int rc = table_open(h, id, &t, e);
+
+	if (rc < 0)
+		return rc;
+	rc = read_tables(&t, &have, e);
+	entries_from(&want, &t, peers, count);
+	for (size_t i = 0; i < want.count && rc == 0; i++)
+		rc = entry_check(&have, &want.v[i], e);
 	return rc;
 }

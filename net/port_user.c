@@ -10,11 +10,7 @@
 #include "base/file.h"
 #include "base/limits.h"
 #include "net/netns.h"
-#include "net/publish.h"
-
-#define COLUMN_LOCAL 1 /* in a line of /proc/net/tcp and its like */
-#define COLUMN_INODE 9
-#define WORD_DIGITS 8 /* addresses stand there as 32-bit words, in the host's byte order */
+#include "net/sockets.h"
 
 struct search {
 	const struct net_port *port;
@@ -27,54 +23,30 @@ static bool may_go_on(struct search *s)
 	return s->steps++ < LIMIT_PORT_USER_STEPS;
 }
 
-static const char *column(const char *line, int n)
+/* A socket on all addresses of IPv6 may have those of IPv4 as well. */
+static bool is_in_the_way(const struct net_port *p, const struct net_socket *other)
 {
-	for (line += strspn(line, " "); n > 0; n--) {
-		line += strcspn(line, " ");
-		line += strspn(line, " ");
-	}
-	return line;
-}
-
-/* `local` is "0100007F:1F90". A socket on all addresses of IPv6 may have those of IPv4 as well. */
-static bool is_in_the_way(const struct net_port *p, uint8_t family, const char *local)
-{
-	size_t digits = (size_t)net_ip_size(family) * 2;
-	struct net_ip ip = {.family = family};
-
-	if (strcspn(local, ":") != digits || !local[digits] ||
-	    strtoul(local + digits + 1, NULL, 16) != p->host_port)
+	if (other->port != p->host_port)
 		return false;
-	if (strspn(local, "0") == digits)
+	if (net_socket_is_everywhere(other))
 		return true;
 	if (net_port_is_everywhere(p))
-		return (family == AF_INET6) == (p->host_ip.family == AF_INET6);
-	for (size_t i = 0; i < digits; i += WORD_DIGITS) {
-		auto_free char *text = xstrndup(local + i, WORD_DIGITS);
-		uint32_t word = (uint32_t)strtoul(text, NULL, 16);
+		return (other->ip.family == AF_INET6) == (p->host_ip.family == AF_INET6);
+	return net_ip_equal(&other->ip, &p->host_ip);
+}
 
-		memcpy(ip.b + i / 2, &word, sizeof word);
-	}
-	return net_ip_equal(&ip, &p->host_ip);
+static bool socket_note(void *arg, const struct net_socket *other)
+{
+	struct search *s = arg;
+
+	if (other->inode && is_in_the_way(s->port, other))
+		(void)snprintf(s->socket, sizeof s->socket, "socket:[%lu]", other->inode);
+	return !*s->socket && may_go_on(s);
 }
 
 static bool socket_find(struct search *s, uint8_t family)
 {
-	auto_free char *path = xasprintf("/proc/thread-self/net/%s%s",
-					 s->port->protocol == NET_PORT_TCP ? "tcp" : "udp",
-					 family == AF_INET6 ? "6" : "");
-	FILE *f = fopen(path, "re");
-	unsigned long inode = 0;
-	char line[256];
-
-	if (!f)
-		return false;
-	while (!inode && may_go_on(s) && fgets(line, sizeof line, f))
-		if (is_in_the_way(s->port, family, column(line, COLUMN_LOCAL)))
-			inode = strtoul(column(line, COLUMN_INODE), NULL, 10);
-	(void)fclose(f);
-	(void)snprintf(s->socket, sizeof s->socket, "socket:[%lu]", inode);
-	return inode != 0;
+	return net_sockets_each(-1, s->port->protocol, family, socket_note, s) == 0 && *s->socket;
 }
 
 static bool process_has(struct search *s, long pid)

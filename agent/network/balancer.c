@@ -202,8 +202,7 @@ static void ends_settle(const struct balanced *s, struct net_ends *ends,
 		ends_level(ends, inner, &s->loads);
 }
 
-static struct net_service *service_describe(struct balancer *b, const struct balanced *s,
-					    uint8_t family)
+struct net_service *balancer_describe(struct balancer *b, const struct balanced *s, uint8_t family)
 {
 	struct net_service *ret = xcalloc(1, sizeof *ret);
 
@@ -255,7 +254,7 @@ static void service_renew(struct balancer *b, struct balanced *s, struct net_cha
 		number_take(b, s);
 	for (int v6 = 0; v6 < 2; v6++) {
 		struct net_service *was = s->held[v6];
-		struct net_service *is = service_describe(b, s, v6 ? AF_INET6 : AF_INET);
+		struct net_service *is = balancer_describe(b, s, v6 ? AF_INET6 : AF_INET);
 
 		if (was)
 			*LIST_ADD(&c->was) = was;

@@ -68,6 +68,10 @@ void balancer_remove(struct balancer *b, const struct session_peer *p);
 struct balanced *balancer_find(const struct balancer *b, const char *service);
 /* It is to be described again. */
 void balancer_touch(struct balancer *b, struct balanced *s);
+/* As the kernel is to have it now; NULL: not at all in that family. For net_service_free(). */
+struct net_service *balancer_describe(struct balancer *b, const struct balanced *s, uint8_t family);
+/* The first of an entry's addresses that has this family. */
+bool balancer_address_in(const struct strs *addresses, uint8_t family, struct net_ip *ret);
 /* The end for a task, for sites. */
 struct net_end balancer_end(const struct session_peer *task, const struct net_ip *ip, bool here);
 

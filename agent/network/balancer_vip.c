@@ -7,7 +7,7 @@
 #include "agent/network/balancer.h"
 #include "net/vip.h"
 
-static bool address_in(const struct strs *addresses, uint8_t family, struct net_ip *ret)
+bool balancer_address_in(const struct strs *addresses, uint8_t family, struct net_ip *ret)
 {
 	struct net_prefix p;
 
@@ -25,10 +25,10 @@ static bool vip_describe(struct engine_network_live *net, const struct balanced 
 {
 	struct net_ip ip;
 
-	if (!address_in(&s->front->vips, ret->family, &ret->vip))
+	if (!balancer_address_in(&s->front->vips, ret->family, &ret->vip))
 		return false;
 	LIST_EACH (task, &s->tasks)
-		if ((*task)->running && address_in(&(*task)->addresses, ret->family, &ip))
+		if ((*task)->running && balancer_address_in(&(*task)->addresses, ret->family, &ip))
 			*LIST_ADD(&ret->tasks) =
 				balancer_end(*task, &ip, overlay_is_here(net->nets, *task));
 	return true;

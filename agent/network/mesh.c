@@ -18,6 +18,7 @@ struct mesh {
 	bool made;                     /* something of it may be in the kernel */
 	bool nodes_changed, check;     /* for the next change */
 	struct mesh_port *ports;       /* the pool's */
+	struct mesh_refusals refusals; /* of the last change */
 	struct strs refused, warnings; /* services with a closed port, and what is said of each */
 };
 
@@ -33,9 +34,7 @@ static bool is_node(const struct session_peer *p)
 
 /* ---- A service as the mesh has it ---- */
 
-/* Where a task of this node takes connections now. The engine knows that before the managers. */
-static bool task_address(struct networks *nets, const char *task, uint8_t family,
-			 struct net_ip *ret)
+bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, struct net_ip *ret)
 {
 	const struct container *c = engine_container_of_task(nets->engine, task);
 	struct net_box *box = c ? box_find(nets, c->id) : NULL;
@@ -79,7 +78,7 @@ static void tasks_add(struct networks *nets, const struct balanced *s, enum task
 
 	LIST_EACH (task, &s->tasks)
 		if (overlay_is_here(nets, *task) &&
-		    task_address(nets, (*task)->task, ret->family, &ip) &&
+		    mesh_task_address(nets, (*task)->task, ret->family, &ip) &&
 		    task_rank(*task, &ip, s->held[FAMILY_AT(ret->family)]) == rank)
 			*LIST_ADD(&ret->tasks) = balancer_end(*task, &ip, true);
 }
@@ -112,6 +111,16 @@ static void on_add(const struct net_prefix *p, struct net_service *ret)
 	*LIST_ADD(&ret->on) = net_prefix_subnet(p);
 }
 
+struct net_service_port mesh_port_of(const struct port_config *p)
+{
+	return (struct net_service_port){.protocol = p->protocol == PORT_UDP    ? NET_PORT_UDP
+						     : p->protocol == PORT_SCTP ? NET_PORT_SCTP
+										: NET_PORT_TCP,
+					 .published = (uint16_t)p->published,
+					 .target =
+						 (uint16_t)(p->target ? p->target : p->published)};
+}
+
 static void doors_add(const struct session_front *f, struct net_service *ret)
 {
 	struct net_prefix on = {.ip.family = ret->family};
@@ -122,12 +131,7 @@ static void doors_add(const struct session_front *f, struct net_service *ret)
 		if (net_prefix_parse(text, &on) == 0 && on.ip.family == ret->family)
 			on_add(&on, ret);
 	LIST_EACH (p, &f->ports)
-		*LIST_ADD(&ret->ports) = (struct net_service_port){
-			.protocol = p->protocol == PORT_UDP    ? NET_PORT_UDP
-				    : p->protocol == PORT_SCTP ? NET_PORT_SCTP
-							       : NET_PORT_TCP,
-			.published = (uint16_t)p->published,
-			.target = (uint16_t)(p->target ? p->target : p->published)};
+		*LIST_ADD(&ret->ports) = mesh_port_of(p);
 }
 
 static bool mesh_describe(struct engine_network_live *net, const struct balanced *s,
@@ -239,7 +243,8 @@ static void mesh_end(struct engine_network_live *net, struct balancer_work *work
 	if (m->refused.n && !net->balancer->again_ms)
 		balancer_later(net->balancer, &net->balancer->again_ms, LIMIT_BALANCE_AGAIN_MS);
 	strs_done(&told);
-	mesh_refusals_done(&w->refusals);
+	mesh_refusals_done(&m->refusals);
+	m->refusals = w->refusals;
 	free(w->nodes.v);
 	free(w);
 }
@@ -366,6 +371,14 @@ void mesh_rules_lost(struct networks *nets, bool surely)
 	overlay_sync(m->net);
 }
 
+const char *mesh_port_refusal(const struct networks *nets, const struct net_service_port *p)
+{
+	LIST_EACH (r, &nets->mesh->refusals)
+		if (r->protocol == p->protocol && r->port == p->published)
+			return r->why;
+	return NULL;
+}
+
 void mesh_warnings(const struct networks *nets, struct strs *ret)
 {
 	STRS_EACH (text, &nets->mesh->warnings)
@@ -394,6 +407,7 @@ void mesh_free(struct networks *nets)
 	engine_watch_remove(nets->engine, &m->watch);
 	hostnet_free(m->net);
 	mesh_ports_free(&m->ports);
+	mesh_refusals_done(&m->refusals);
 	strs_done(&m->refused);
 	strs_done(&m->warnings);
 	free(m);

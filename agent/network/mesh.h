@@ -6,6 +6,7 @@
 #pragma once
 
 #include "agent/network/networks.h"
+#include "net/balance.h"
 
 /* Before the stored tables are read. */
 void mesh_open(struct networks *nets);
@@ -25,6 +26,12 @@ void mesh_again(struct networks *nets);
 void mesh_box_changed(struct net_box *box);
 /* Another program has removed rules of ours, or (!surely) may have. */
 void mesh_rules_lost(struct networks *nets, bool surely);
+
+/* Where a task of this node takes connections now. The engine knows that before the managers. */
+bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, struct net_ip *ret);
+struct net_service_port mesh_port_of(const struct port_config *p);
+/* The sentence that says who else has the port on this node, or NULL. */
+const char *mesh_port_refusal(const struct networks *nets, const struct net_service_port *p);
 
 /* Adds what `info` says of ports that do not answer on this node. */
 void mesh_warnings(const struct networks *nets, struct strs *ret);

@@ -144,7 +144,8 @@ int mesh_ports_change(struct mesh_port **ports, const struct net_host *h,
 		if (p->wanted && !p->taken)
 			mesh_port_take(p, h, &sockets);
 		if (p->why)
-			*LIST_ADD(ret) = (struct mesh_refusal){p->service, xstrdup(p->why)};
+			*LIST_ADD(ret) = (struct mesh_refusal){p->service, xstrdup(p->why),
+							       p->key.protocol, p->key.port};
 		p->wanted = NULL;
 	}
 	return 0;

@@ -12,6 +12,8 @@ struct mesh_port;
 struct mesh_refusal {
 	uint32_t service; /* its number */
 	char *why;
+	enum net_port_protocol protocol;
+	uint16_t port;
 };
 
 struct mesh_refusals {

@@ -237,6 +237,7 @@ struct networks {
 	struct leases *leases; /* network_leases.c's own, as is the timer */
 	uv_timer_t lease_timer;
 	struct encryption *encryption;
+	unsigned traces; /* under way */
 	struct rules_keep rules;
 	struct network_warnings warnings;
 	struct net_op *first_op; /* runs alone or waits to do so, or NULL */
@@ -437,6 +438,9 @@ void overlay_table_free(struct overlay_table *t);
 /* Adds what the managers sent. -ESTALE as engine_overlay_peers(). */
 int overlay_table_lay(struct overlay_table *t, const struct session_peers *m,
 		      struct overlay_delta *ret);
+/* Adds where an entry is, for the kernel. Nothing for one on this node or without a tunnel. */
+void overlay_table_places(const struct overlay_table *t, const struct session_peer *s,
+			  struct net_peers *ret);
 /* All except this node's own; free ret->v. False: nothing is known. */
 bool overlay_table_peers(const struct overlay_table *t, struct net_peers *ret);
 /* The kernel has taken it, or (!ok) could not: then it is not known what the kernel has. */

@@ -121,9 +121,8 @@ static void peer_name(struct overlay_table *t, struct peer *p)
 	network_name_add(&t->net->names, h);
 }
 
-/* Where the peer is, for the kernel. Nothing for a peer on this node or without a tunnel. */
-static void peer_places(const struct overlay_table *t, const struct session_peer *s,
-			struct net_peers *ret)
+void overlay_table_places(const struct overlay_table *t, const struct session_peer *s,
+			  struct net_peers *ret)
 {
 	struct net_peer p = {0};
 	struct net_prefix address;
@@ -173,9 +172,9 @@ static struct peer *peer_put(struct overlay_table *t, const struct session_peer 
 	struct peer *p = table_peer_find(t, s->task);
 	struct net_peers before = {0}, after = {0};
 
-	peer_places(t, s, &after);
+	overlay_table_places(t, s, &after);
 	if (p) {
-		peer_places(t, &p->s, &before);
+		overlay_table_places(t, &p->s, &before);
 		table_peer_free(t, p);
 	}
 	p = xcalloc(1, sizeof *p);
@@ -207,7 +206,7 @@ static void table_peer_drop(struct overlay_table *t, const char *task, struct ov
 
 	if (!p)
 		return;
-	peer_places(t, &p->s, &d->del);
+	overlay_table_places(t, &p->s, &d->del);
 	peer_gone(p, d);
 	table_peer_free(t, p);
 }
@@ -235,7 +234,7 @@ bool overlay_table_peers(const struct overlay_table *t, struct net_peers *ret)
 {
 	*ret = (struct net_peers){0};
 	for (const struct peer *p = t->peers; p; p = p->hh.next)
-		peer_places(t, &p->s, ret);
+		overlay_table_places(t, &p->s, ret);
 	return t->version != 0;
 }
 

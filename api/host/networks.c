@@ -13,7 +13,7 @@
 #include "base/mem.h"
 
 /* The manager's store, NULL where this node has none that may be read. */
-static const struct store *store_of(struct api_swarm *swarm)
+const struct store *networks_store(struct api_swarm *swarm)
 {
 	struct manager *m = swarm->manager(swarm->arg);
 
@@ -57,14 +57,14 @@ static int networks_find(struct api_swarm *swarm, const char *text, const char *
 	struct networks_walk w;
 	struct network_ref ref;
 
-	if (scope && strcmp(scope, "swarm") == 0 && network_is_nodes_own(text) && store_of(swarm) &&
-	    networks_find(swarm, text, "local", ret, e) == 0) {
+	if (scope && strcmp(scope, "swarm") == 0 && network_is_nodes_own(text) &&
+	    networks_store(swarm) && networks_find(swarm, text, "local", ret, e) == 0) {
 		/* Clients ask so what a service may name: it is the same on each node. */
 		ret->id = ret->name;
 		ret->scope = (char *)"swarm";
 		return 0;
 	}
-	networks_walk(&w, swarm->engine, store_of(swarm));
+	networks_walk(&w, swarm->engine, networks_store(swarm));
 	while (*text && networks_next(&w, &ref))
 		if (!scope || !*scope || strcmp(scope, ref.scope) == 0)
 			found_try(&f, &ref, text);
@@ -126,7 +126,7 @@ static void networks_list_reply(struct api_req *r)
 		return;
 	}
 	(void)buf_addc(&json, '[');
-	networks_walk(&w, swarm->engine, store_of(swarm));
+	networks_walk(&w, swarm->engine, networks_store(swarm));
 	while (networks_next(&w, &n)) {
 		if (!networks_passes(&f, &n))
 			continue;
@@ -232,7 +232,7 @@ static bool name_taken(struct api_swarm *swarm, const char *name)
 	struct network_ref n;
 	bool taken = false;
 
-	networks_walk(&w, swarm->engine, store_of(swarm));
+	networks_walk(&w, swarm->engine, networks_store(swarm));
 	while (networks_next(&w, &n))
 		taken = taken || strcmp(n.name, name) == 0;
 	networks_walk_done(&w);
@@ -326,7 +326,7 @@ static void network_change(struct api_req *r, bool connects)
 	int rc = networks_find(swarm, r->vars[0], NULL, &n, &r->err);
 	const char *network = rc == 0 ? n.name : r->vars[0];
 
-	if (rc == 0 || (rc == -ENOENT && !(connects && store_of(swarm))))
+	if (rc == 0 || (rc == -ENOENT && !(connects && networks_store(swarm))))
 		rc = api_req_read(r, &network_connect_table, &body, &r->err);
 	if (rc == 0 && !str_is_set(body.container))
 		rc = err_set(&r->err, -EINVAL, "the request names no Container");

@@ -20,6 +20,9 @@ struct network_ref {
 	const struct ipam *ipam; /* as in use */
 };
 
+/* NULL: this node is no manager, or cannot be read from now. */
+const struct store *networks_store(struct api_swarm *swarm);
+
 /* All of the host, then those of the cluster that the engine did not name already. */
 struct networks_walk {
 	const struct engine_network **local;

@@ -24,6 +24,9 @@ static const struct flag network_connect_flags[] = {
 	{"link", 0, FLAG_LIST, "Add link to another container (NAME or NAME:ALIAS)"},
 	{"link-local-ip", 0, FLAG_ABSENT, "containers have one address per network; see --ip"},
 };
+static const struct flag network_trace_flags[] = {
+	{"format", 0, FLAG_STRING, "table or json"},
+};
 static const struct flag network_disconnect_flags[] = {
 	{"force", 'f', FLAG_BOOL, "Force the container to disconnect from a network"},
 };
@@ -437,6 +440,9 @@ static const struct command commands[] = {
 	 cli_network_prune, F(network_prune_flags), 0, 0, false},
 	{"network rm", "network remove", "[OPTIONS] NETWORK [NETWORK...]",
 	 "Remove one or more networks", cli_network_rm, F(force_flags), 1, -1, false},
+	{"network trace", NULL, "[OPTIONS] SERVICE|ADDRESS[:PORT[/PROTOCOL]]",
+	 "Show hop by hop whether and why this node reaches something",
+	 cli_network_trace, F(network_trace_flags), 1, 1, false},
 
 	{"volume create", NULL, "[OPTIONS] [VOLUME]", "Create a volume",
 	 cli_volume_create, F(volume_create_flags), 0, 1, false},

@@ -1,0 +1,68 @@
+/*
+ * network trace.
+ */
+#include <string.h>
+
+#include "base/limits.h"
+#include "cli/call.h"
+#include "cli/format/listing.h"
+#include "model/trace.h"
+
+static const struct {
+	const char *words;
+	int status;
+} verdicts[] = {
+	[TRACE_UNKNOWN] = {"cannot be tried", 2},
+	[TRACE_REACHABLE] = {"is reachable", 0},
+	[TRACE_PARTLY] = {"is only partly reachable", 1},
+	[TRACE_UNREACHABLE] = {"is not reachable", 1},
+};
+
+static void way_write(const struct trace_way *way, struct buf *ret)
+{
+	columns_add(ret, str_or_empty(way->title));
+	LIST_EACH (hop, &way->hops) {
+		(void)buf_addf(ret, "\n  %-8s%-12s",
+			       hop->state == TRACE_FAILED ? "FAILED"
+							  : trace_state_names[hop->state],
+			       str_or_empty(hop->kind));
+		columns_add(ret, str_or_empty(hop->text));
+		if (!hop->advice)
+			continue;
+		(void)buf_addf(ret, "\n%22s-> ", "");
+		columns_add(ret, hop->advice);
+	}
+	(void)buf_adds(ret, "\n\n");
+}
+
+int cli_network_trace(struct cli *c, const struct flags *f)
+{
+	const char *format = flag_text(f, "format");
+	bool json = format && strcmp(format, "json") == 0;
+	auto_buf out = BUF_INIT(LIMIT_HTTP_ANSWER);
+	auto_buf path = CALL_PATH;
+	struct trace_report report = {0};
+	struct err e = ERR_INIT;
+	int status;
+
+	if (format && !json && strcmp(format, "table") != 0) {
+		(void)err_set(&e, -EINVAL, "--format is table or json, not \"%s\"", format);
+		return cli_fail(c, &e);
+	}
+	path_add(&path, "/networks/trace");
+	path_query(&path, "target", f->args[0]);
+	if (call_read(c, "POST", buf_text(&path), NULL, &trace_report_table, &report, &e) < 0)
+		return cli_fail(c, &e);
+	if (json) {
+		(void)json_write(&trace_report_table, &report, &out);
+	} else {
+		LIST_EACH (way, &report.ways)
+			way_write(way, &out);
+		(void)buf_addf(&out, "%s %s from this node.", f->args[0],
+			       verdicts[report.verdict].words);
+	}
+	(void)fprintf(c->out, "%s\n", buf_text(&out));
+	status = verdicts[report.verdict].status;
+	table_done(&trace_report_table, &report);
+	return status;
+}

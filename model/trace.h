@@ -1,0 +1,53 @@
+/*
+ * What `shoal network trace` asks for and is told: each way by which a node reaches something, hop
+ * by hop. JSON alone; the engine and the API write it, the command reads it.
+ */
+#pragma once
+
+#include "base/addr.h"
+#include "model/service.h"
+
+#define TRACE_NAME_MAX 256 /* bytes of a target, NUL included */
+
+struct trace_target {
+	char name[TRACE_NAME_MAX]; /* of a service, or `ip` as text */
+	struct net_ip ip;          /* family 0: it is a service */
+	uint16_t port;             /* 0: none was named */
+	enum port_protocol protocol;
+};
+/* Reads SERVICE|ADDRESS[:PORT[/PROTOCOL]]; before a port, IPv6 stands in brackets. -EINVAL. */
+int trace_target_parse(const char *text, struct trace_target *ret, struct err *e);
+
+enum trace_state { TRACE_OK, TRACE_NOTE, TRACE_FAILED };
+extern const char *const trace_state_names[TRACE_FAILED + 1];
+
+struct trace_hop {
+	char *kind;
+	enum trace_state state;
+	char *text;
+	char *advice; /* NULL: there is nothing to do */
+};
+extern const struct table trace_hop_table;
+
+struct trace_way {
+	char *title;
+	bool answered; /* a probe came to its end and back */
+	LIST_OF(struct trace_hop) hops;
+};
+extern const struct table trace_way_table;
+
+enum trace_verdict { TRACE_UNKNOWN, TRACE_REACHABLE, TRACE_PARTLY, TRACE_UNREACHABLE };
+
+struct trace_report {
+	char *service; /* its id; NULL: the target belongs to none that is known */
+	enum trace_verdict verdict;
+	LIST_OF(struct trace_way) ways;
+};
+extern const struct table trace_report_table;
+
+/* Adds a hop, and what to do about the last one. */
+__attribute__((format(printf, 4, 5))) void trace_say(struct trace_way *w, const char *kind,
+						     enum trace_state state, const char *fmt, ...);
+__attribute__((format(printf, 2, 3))) void trace_advise(struct trace_way *w, const char *fmt, ...);
+
+enum trace_verdict trace_judge(const struct trace_report *r);

@@ -1,0 +1,26 @@
+/*
+ * The sockets of a network namespace, as /proc/net lists them. For saying which program has a port,
+ * and for `network trace`.
+ */
+#pragma once
+
+#include "net/publish.h"
+
+struct net_socket {
+	struct net_ip ip; /* all zeros: every address */
+	uint16_t port;
+	bool listens; /* it has no peer */
+	unsigned long inode;
+};
+
+/*
+ * Calls `fn` with each socket of TCP or UDP in a namespace (-1: the thread's) for as long as it
+ * says true. Of TCP, those that listen come first.
+ */
+int net_sockets_each(int netns_fd, enum net_port_protocol protocol, uint8_t family,
+		     bool (*fn)(void *arg, const struct net_socket *s), void *arg);
+
+static inline bool net_socket_is_everywhere(const struct net_socket *s)
+{
+	return net_ip_equal(&s->ip, &(struct net_ip){.family = s->ip.family});
+}
