@@ -86,26 +86,29 @@ static int wish_read(const char *key, const struct port_binding *b, struct port_
 
 typedef int port_fn(void *arg, struct port_wish *w, struct err *e);
 
+static int one_binding(const char *key, const struct port_binding *b, port_fn *fn, void *arg,
+		       struct err *e)
+{
+	struct port_wish w;
+	int rc = wish_read(key, b, &w, e);
+
+	return rc < 0 ? rc : fn(arg, &w, e);
+}
+
 static int each_binding(const char *key, const struct port_bindings *all, port_fn *fn, void *arg,
 			struct err *e)
 {
-	LIST_EACH (b, &all->list) {
-		struct port_wish w;
-		int rc = wish_read(key, b, &w, e);
+	int rc = 0;
 
-		if (rc == 0)
-			rc = fn(arg, &w, e);
-		if (rc < 0)
-			return rc;
-	}
-	return 0;
+	for (size_t i = 0; rc == 0 && i < all->list.n; i++)
+		rc = one_binding(key, &all->list.v[i], fn, arg, e);
+	return rc;
 }
 
 /* Calls `fn` for each port to be published. */
 static int each_port(const struct container *c, port_fn *fn, void *arg, struct err *e)
 {
-	struct port_binding any = {0};
-	const struct port_bindings anywhere = {.list = {.v = &any, .n = 1}};
+	const struct port_binding anywhere = {0};
 	const struct host_config *h = &c->host;
 	int rc = 0;
 
@@ -114,7 +117,7 @@ static int each_port(const struct container *c, port_fn *fn, void *arg, struct e
 				  e);
 	for (size_t i = 0; rc == 0 && h->publish_all && i < c->config.exposed_ports.n; i++)
 		if (!MAP_GET(&h->port_bindings, c->config.exposed_ports.v[i]))
-			rc = each_binding(c->config.exposed_ports.v[i], &anywhere, fn, arg, e);
+			rc = one_binding(c->config.exposed_ports.v[i], &anywhere, fn, arg, e);
 	return rc;
 }
 
