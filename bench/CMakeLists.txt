@@ -19,3 +19,9 @@ target_sources(bench_agents PRIVATE sim_agent.c)
 # It uses the rig of tests/unit/whole.
 target_link_libraries(bench_control PRIVATE PkgConfig::CMOCKA)
 target_link_libraries(bench_pull_limit PRIVATE PkgConfig::CURL PkgConfig::ISAL)
+# They run in any container or machine, so without libraries, and so without sanitizers.
+foreach(target web_task web_client)
+	add_executable(${target} ${target}.c)
+	target_compile_options(${target} PRIVATE -fno-sanitize=all)
+	target_link_options(${target} PRIVATE -static -fno-sanitize=all)
+endforeach()

@@ -162,6 +162,8 @@ class Api:
 
 
 def image_archive(folder):
+    if ready := os.environ.get("SHOAL_BENCH_IMAGE"):  # making it takes long in an emulated machine
+        return Path(ready)
     path = Path(folder, "image.tar")
     subprocess.run([str(TOP / "deploy/mkimage"), IMAGE, str(path), "sleep", "1000000"],
                    check=True, stdin=subprocess.DEVNULL)
@@ -216,6 +218,10 @@ def peer_daemon():
 
 def peer_cli():
     return shutil.which("docker")
+
+
+def has_ipvs():
+    return Path("/proc/net/ip_vs").exists()
 
 
 def has_peer():

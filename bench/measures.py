@@ -25,17 +25,19 @@ MEASURES = {}
 class Measure:
     """
     How a measure is taken: `hosts` managers of its own (0: a socket of the API is enough), `alone`
-    where the peer has nothing of the kind.
+    where the peer has nothing of the kind. `workers` says for the sizes how many join the managers.
+    `balanced`: it sends traffic through a balancer, which dockerd has only with IPVS.
     """
 
-    def __init__(self, function, hosts, rounds, alone):
+    def __init__(self, function, hosts, rounds, alone, workers, balanced):
         self.function, self.hosts, self.rounds, self.alone = function, hosts, rounds, alone
+        self.workers, self.balanced = workers, balanced
         self.help = function.__doc__
 
 
-def measure(hosts, rounds, alone=False):
+def measure(hosts, rounds, alone=False, workers=lambda _: 0, balanced=False):
     def add(function):
-        MEASURES[function.__name__] = Measure(function, hosts, rounds, alone)
+        MEASURES[function.__name__] = Measure(function, hosts, rounds, alone, workers, balanced)
         return function
     return add
 

@@ -4,6 +4,7 @@ fast anything is on a machine that is busy with tests says nothing, so that no b
 """
 
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -21,13 +22,17 @@ sys.path.insert(0, str(TOP / "bench"))
 sys.dont_write_bytecode = True
 
 import agents  # noqa: E402, F401
+import balancing  # noqa: E402, F401
 import engines  # noqa: E402
 import images  # noqa: E402, F401
+import reaching  # noqa: E402
 import recovery  # noqa: E402, F401
 import resolving  # noqa: E402, F401
 import services  # noqa: E402, F401
 import sharing  # noqa: E402, F401
 from measures import FIGURES, MEASURES, p99  # noqa: E402
+
+UNDER_WRK = {name for name in FIGURES if name.startswith(reaching.ORDERS)}
 
 
 def bench(*argv, host=None):
@@ -51,15 +56,31 @@ def hosts_left():
 
 def test_every_figure_is_printed():
     before = hosts_left()
-    figures = bench(*MEASURES)
-    for name in MEASURES:
+    measures = MEASURES.keys() - {"rolling"}
+    figures = bench(*measures)
+    for name in measures:
         assert figures.pop(f"load_before_{name}")[1] == "load"
-    assert figures.keys() == FIGURES.keys()
+    assert figures.keys() == FIGURES.keys() - UNDER_WRK
     for name, (value, unit) in figures.items():
         assert value > 0 and unit == FIGURES[name][0], name
     assert figures["service_create"] < figures["service_running"]
     assert figures["failover_write"] < figures["failover_running"]
     assert hosts_left() <= before
+
+
+@pytest.mark.skipif(not shutil.which("wrk"), reason="needs wrk")
+def test_updates_are_measured_under_wrk():
+    figures = bench("rolling")
+    assert figures.keys() == UNDER_WRK | {"load_before_rolling"}
+    for order in reaching.ORDERS:
+        assert figures[f"{order}_failed"] < figures[f"{order}_requests"]
+
+
+def test_every_kind_of_failure_counts():
+    assert reaching.wrk_counts("""
+        900 requests in 1.00s, 68.55KB read
+        Socket errors: connect 1, read 2, write 4, timeout 8
+        Non-2xx or 3xx responses: 16""") == {"requests": 900, "failed": 31}
 
 
 def test_a_socket_is_measured():

@@ -101,10 +101,10 @@ def copy_boot_modules(into, root, version, names):
         shutil.copy(root / path.lstrip("/"), into / "boot" / name)
 
 
-def make(into):
+def make(into, packages):
     release = codename()
     root = into / "root"
-    call("debootstrap", "--variant=minbase", "--include=" + ",".join(PACKAGES), release, root,
+    call("debootstrap", "--variant=minbase", "--include=" + ",".join(packages), release, root,
          mirror(release))
     version = make_kernel(into, root)
     copy_boot_modules(into, root, version, BOOT_MODULES)
@@ -147,6 +147,6 @@ def kept(recipe, make_it):
     return ready
 
 
-def image():
+def image(packages=tuple(PACKAGES)):
     """The folder with vmlinuz, boot/*.ko and root.squashfs."""
-    return kept((RECIPE, PACKAGES, BOOT_MODULES, codename()), make)
+    return kept((RECIPE, list(packages), BOOT_MODULES, codename()), lambda into: make(into, packages))
