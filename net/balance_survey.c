@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "net/balance.h"
 #include "net/conntrack.h"
+#include "net/mesh.h"
 #include "net/netns.h"
 #include "net/probe.h"
 
@@ -19,7 +20,8 @@ struct door_key {
 
 struct door {
 	struct door_key key;
-	size_t first, n; /* its service's ends among the loads, sorted by address */
+	const struct net_service *open; /* NULL: another program has the port */
+	size_t first, n;                /* its service's ends among the loads, sorted by address */
 	UT_hash_handle hh;
 };
 
@@ -44,7 +46,8 @@ static struct door *door_find(const struct survey *y, const struct door_key *key
 }
 
 /* Of two services with one door the first counts. */
-static void door_add(struct survey *y, const struct door_key *key, size_t first)
+static void door_add(struct survey *y, const struct door_key *key, size_t first,
+		     const struct net_service *open)
 {
 	struct door *d;
 
@@ -52,6 +55,7 @@ static void door_add(struct survey *y, const struct door_key *key, size_t first)
 		return;
 	d = xcalloc(1, sizeof *d);
 	d->key = *key;
+	d->open = open;
 	d->first = first;
 	d->n = y->loads->n - first;
 	HASH_ADD(hh, y->doors, key, sizeof d->key, d);
@@ -68,18 +72,19 @@ static void service_add(struct survey *y, const struct net_service *s)
 	if (y->loads->n > first)
 		qsort(y->loads->v + first, y->loads->n - first, sizeof *y->loads->v, load_order);
 	if (s->vip.family)
-		door_add(y, &(struct door_key){.ip = s->vip}, first);
+		door_add(y, &(struct door_key){.ip = s->vip}, first, s);
 	LIST_EACH (p, &s->ports)
 		door_add(y, &(struct door_key){{.family = s->family}, p->protocol, p->published},
-			 first);
+			 first, p->closed ? NULL : s);
 }
 
-static bool is_own(const struct survey *y, const struct net_ip *ip)
+/* The same port of another host or program is none of ours. */
+static bool door_is_at(const struct survey *y, const struct door *d, const struct net_ip *ip)
 {
-	LIST_EACH (own, &y->own)
-		if (net_ip_equal(own, ip))
+	for (size_t i = 0; d->open && i < d->open->on.n; i++)
+		if (net_prefix_contains(&d->open->on.v[i], ip) && net_ips_have(&y->own, ip))
 			return true;
-	return false;
+	return net_mesh_is_pair(ip);
 }
 
 static const struct door *door_of(const struct survey *y, const struct flow *f)
@@ -89,8 +94,7 @@ static const struct door *door_of(const struct survey *y, const struct flow *f)
 	if (d)
 		return d;
 	d = door_find(y, &(struct door_key){{.family = f->asked.family}, f->protocol, f->port});
-	/* The same port of another host is none of ours. */
-	return d && (!net_ip_equal(&f->asked, &f->end) || is_own(y, &f->asked)) ? d : NULL;
+	return d && door_is_at(y, d, &f->asked) ? d : NULL;
 }
 
 static bool flow_judge(void *arg, const struct flow *f)

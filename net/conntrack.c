@@ -12,6 +12,7 @@
 
 #include "base/limits.h"
 #include "net/netlink.h"
+#include "net/probe.h"
 
 #define MESSAGE(type) (uint16_t)(NFNL_SUBSYS_CTNETLINK << 8 | (type))
 #define INNER_MAX 4 /* the highest type of a nested attribute that is looked at */
@@ -112,6 +113,7 @@ int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struc
 struct ports {
 	const struct net_port *v;
 	size_t n;
+	struct net_ips own; /* the host's addresses */
 };
 
 static bool is_to_port(void *arg, const struct flow *f)
@@ -125,17 +127,26 @@ static bool is_to_port(void *arg, const struct flow *f)
 		if (p->protocol == NET_PORT_UDP && p->host_port == f->port &&
 		    (!p->host_ip.family || net_ip_equal(&p->host_ip, &any) ||
 		     net_ip_equal(&p->host_ip, &f->asked)))
-			return true;
+			/* Not what goes to that port of another host. */
+			return !net_ip_equal(&f->asked, &f->end) || net_ip_is_loopback(&f->asked) ||
+			       net_ips_have(&ports->own, &f->asked);
 	}
 	return false;
 }
 
 int conntrack_forget(const struct net_port *v, size_t n, struct err *e)
 {
-	struct ports ports = {v, n};
+	struct ports ports = {.v = v, .n = n};
+	bool udp = false;
+	int rc;
 
 	for (size_t i = 0; i < n; i++)
-		if (v[i].protocol == NET_PORT_UDP)
-			return conntrack_each(is_to_port, &ports, e);
-	return 0;
+		udp |= v[i].protocol == NET_PORT_UDP;
+	if (!udp)
+		return 0;
+	rc = net_addresses(-1, &ports.own, e);
+	if (rc == 0)
+		rc = conntrack_each(is_to_port, &ports, e);
+	free(ports.own.v);
+	return rc;
 }

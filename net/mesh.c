@@ -17,6 +17,7 @@
 struct mesh_site {
 	const struct net_mesh *mesh;
 	char device[NET_IFNAME_MAX];
+	uint16_t tunnel_port;
 };
 
 static char *pair_text(uint8_t family, uint32_t entry, uint32_t exit, char ret[NET_IP_TEXT])
@@ -52,11 +53,10 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 		"snat to %s", m->data_ip.family == family ? net_ip_format(&m->data_ip, seen)
 							  : pair_text(family, m->number, 0, seen));
 
-	buf_adds(
-		ret,
-		"chain exit { meta l4proto { icmp, icmpv6 } goto pinged\n"
-		"  meta mark set meta l4proto . th dport map @exits meta mark vmap @ways; drop; }\n"
-		"chain spread { meta mark vmap @ways\n");
+	buf_adds(ret, "chain draw { meta mark vmap @ways; meta mark vmap @ways; drop; }\n"
+		      "chain exit { meta l4proto { icmp, icmpv6 } goto pinged\n"
+		      "  meta mark set meta l4proto . th dport map @exits goto draw; drop; }\n"
+		      "chain spread { meta mark != @here goto draw; meta mark vmap @ways\n");
 	translated_rules(dnat, ret);
 	buf_adds(ret, "  goto exit; }\n"
 		      "chain enter {\n"
@@ -115,6 +115,18 @@ static void ping_rules(const struct mesh_site *site, uint8_t family, struct buf 
 		 pair_text(family, site->mesh->number, 0, own));
 }
 
+/* A container's packets leave under its node's address, so other nodes would take them for ours. */
+static void forgery_chains(const struct mesh_site *site, struct buf *ret)
+{
+	buf_addf(ret,
+		 "chain forged { udp dport %u @th,96,24 %u drop; }\n"
+		 "chain forged_here { type filter hook input priority 0;\n"
+		 "  iifgroup %u goto forged; }\n"
+		 "chain forged_there { type filter hook forward priority 0;\n"
+		 "  iifgroup %u oifgroup != %u goto forged; }\n",
+		 site->tunnel_port, NET_MESH_VNI, LINK_GROUP, LINK_GROUP, LINK_GROUP);
+}
+
 static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
 {
 	buf_adds(ret,
@@ -122,10 +134,12 @@ static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
 		 "map ports_on { type $addr . inet_proto . inet_service : mark; flags interval; }\n"
 		 "map exits { type inet_proto . inet_service : mark; }\n"
 		 "map targets { type inet_proto . inet_service : inet_service; }\n"
+		 "set here { type mark; }\n"
 		 "set translated { type mark; }\n");
 	nat_chains(arg, family, ret);
 	filter_chains(arg, family, ret);
 	ping_rules(arg, family, ret);
+	forgery_chains(arg, ret);
 }
 
 static void port_items(const struct net_service *s, const struct net_service_port *p,
@@ -165,6 +179,9 @@ static void mesh_items(const struct net_service *s, struct balance_items *ret)
 	balance_pool(ret, s, &nodes);
 	if (s->tasks.n)
 		balance_pool(ret, s, &tasks);
+	LIST_EACH (end, &s->nodes)
+		if (end->here)
+			balance_item(ret, "here", "0x%x", nodes.mark);
 	if (s->translate)
 		balance_item(ret, "translated", "0x%x", nodes.mark);
 }
@@ -198,8 +215,10 @@ static int ports_forget(const struct net_change *c, struct err *e)
 int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const struct net_change *c,
 		    struct err *e)
 {
-	struct mesh_site own = {.mesh = m};
-	const struct balance_site site = {&own, mesh_base, mesh_items, {true, m->ipv6}};
+	struct mesh_site own = {.mesh = m,
+				.tunnel_port = h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT};
+	const struct balance_site site = {
+		&own, mesh_base, mesh_items, {true, m->ipv6 || m->data_ip.family == AF_INET6}};
 	auto_buf script = BUF_INIT(LIMIT_BALANCE_SCRIPT);
 	auto_visit visit = NETNS_VISIT_INIT;
 	int rc = netns_enter(&visit, h->netns_fd, e);

@@ -30,6 +30,14 @@ struct net_ip net_mesh_pair(uint8_t family, uint32_t entry, uint32_t exit)
 	return ip;
 }
 
+bool net_mesh_is_pair(const struct net_ip *ip)
+{
+	const struct net_prefix all = {net_mesh_pair(ip->family, 0, 0),
+				       (uint8_t)(net_ip_size(ip->family) * 8 - 2 * NODE_BITS)};
+
+	return net_prefix_contains(&all, ip);
+}
+
 struct net_mac net_mesh_mac(uint32_t node)
 {
 	return (struct net_mac){{0x02, 0x73, 0x68, 0, (uint8_t)(node >> 8), (uint8_t)node}};

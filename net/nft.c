@@ -321,16 +321,17 @@ static bool guard_exists(const struct net_host *h)
 
 int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e)
 {
+	bool forwards = r->bridge_count > 0 || r->mesh;
 	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
 
 	buf_addf(&s, "add table inet shoal_%s\ndelete table inet shoal_%s\n", h->tag, h->tag);
-	if (r->bridge_count > 0)
+	if (forwards)
 		add_base(&s, h->tag, true);
 	for (size_t i = 0; i < r->bridge_count; i++)
 		add_elements(&s, "add", h->tag, &r->bridges[i], false);
 	if (r->port_count > 0)
 		nft_ports(&s, h->tag, r->ports, r->port_count);
-	if (r->bridge_count == 0)
+	if (!forwards)
 		guard_forget(h);
 	else if (r->guard || guard_exists(h) || guard_is_kept(h, AF_INET) ||
 		 guard_is_kept(h, AF_INET6))

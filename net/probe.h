@@ -40,6 +40,7 @@ struct net_ips {
 	struct net_ip *v;
 	size_t n;
 };
+bool net_ips_have(const struct net_ips *ips, const struct net_ip *ip);
 /* The addresses of a namespace (-1: the thread's); free ret->v. */
 int net_addresses(int netns_fd, struct net_ips *ret, struct err *e);
 /* Whether this thread's namespace tracks nine tenths of the connections that it may. Quick. */

@@ -14,6 +14,7 @@ struct net_rules {
 	size_t bridge_count;
 	const struct net_port *ports;
 	size_t port_count;
+	bool mesh;  /* it is in use, so the host forwards even without a bridge */
 	bool guard; /* net_host.forward_guard's; one that is there stays in any case */
 };
 

@@ -138,10 +138,12 @@ static void sweep_overlays(struct sweeper *s, struct net_swept *swept, struct er
 
 static int reset_rules(const struct net_host *h, const struct net_known *known, struct err *e)
 {
-	const struct net_rules rules = {.bridges = known->bridges,
-					.bridge_count = known->bridge_count,
-					.ports = known->ports,
-					.port_count = known->port_count};
+	const struct net_rules rules = {
+		.bridges = known->bridges,
+		.bridge_count = known->bridge_count,
+		.ports = known->ports,
+		.port_count = known->port_count,
+		.mesh = knows(known->overlays, known->overlay_count, NET_MESH)};
 
 	return MIN_OF(net_rules_restore(h, &rules, false, e), 0);
 }

@@ -237,15 +237,26 @@ static bool ends_lost(const struct net_ends *was, const struct net_ends *is)
 	return false;
 }
 
+static bool doors_changed(const struct net_service *was, const struct net_service *is)
+{
+	if (was->ports.n != is->ports.n || was->on.n != is->on.n ||
+	    (is->on.n && memcmp(was->on.v, is->on.v, is->on.n * sizeof *is->on.v) != 0))
+		return true;
+	for (size_t i = 0; i < is->ports.n; i++) {
+		const struct net_service_port *a = &was->ports.v[i], *b = &is->ports.v[i];
+
+		if (b->protocol == NET_PORT_UDP &&
+		    (a->closed || a->protocol != b->protocol || a->published != b->published))
+			return true;
+	}
+	return false;
+}
+
 /* Whether flows may lead nowhere now: to an end that has left, or past a port that is new. */
 static bool flows_may_stray(const struct net_service *was, const struct net_service *is)
 {
-	if (!was || ends_lost(&was->tasks, &is->tasks) || ends_lost(&was->nodes, &is->nodes))
-		return true;
-	LIST_EACH (p, &is->ports)
-		if (p->protocol == NET_PORT_UDP)
-			return true;
-	return false;
+	return !was || ends_lost(&was->tasks, &is->tasks) || ends_lost(&was->nodes, &is->nodes) ||
+	       doors_changed(was, is);
 }
 
 static void service_renew(struct balancer *b, struct balanced *s, struct net_change *c)
@@ -260,7 +271,7 @@ static void service_renew(struct balancer *b, struct balanced *s, struct net_cha
 			*LIST_ADD(&c->was) = was;
 		if (is)
 			*LIST_ADD(&c->is) = is;
-		if (is && flows_may_stray(was, is))
+		if (is && (c->whole || flows_may_stray(was, is)))
 			balancer_later(b, &s->survey_ms, LIMIT_BALANCE_STRAY_MS);
 		s->held[v6] = is;
 	}

@@ -123,6 +123,8 @@ static void balancer_tick(struct balancer *b)
 	b->again_ms = 0;
 	if (b->net == mesh_network(nets))
 		mesh_again(nets);
+	else if (b->net->endpoints)
+		hostnet_raise(b->net);
 	overlay_sync(b->net);
 }
 

@@ -83,6 +83,14 @@ static void tasks_add(struct networks *nets, const struct balanced *s, enum task
 			*LIST_ADD(&ret->tasks) = balancer_end(*task, &ip, true);
 }
 
+/* One whose entry has not come yet is given the benefit of the doubt. */
+static bool node_is_in_reach(const struct engine_network_live *net, const char *id)
+{
+	const struct session_peer *node = overlay_table_find(net->table, str_or_empty(id));
+
+	return !node || overlay_is_in_reach(net->nets, node);
+}
+
 /* A node weighs as much as its tasks together. */
 static void node_add(const struct mesh *m, uint32_t node, uint32_t weight, struct net_service *ret)
 {
@@ -151,7 +159,8 @@ static bool mesh_describe(struct engine_network_live *net, const struct balanced
 	LIST_EACH (each, &s->tasks) {
 		const struct session_peer *task = *each;
 
-		if (task->running && task->node_number && !overlay_is_here(net->nets, task))
+		if (task->running && task->node_number && !overlay_is_here(net->nets, task) &&
+		    node_is_in_reach(net, task->node))
 			node_add(m, task->node_number, MAX_OF(task->weight, 1u), ret);
 	}
 	return true;

@@ -98,6 +98,7 @@ static void restore_fill(struct net_op *op)
 
 	r->bridges = network_bridges_copy(op->nets, &r->texts, &r->rules.bridge_count);
 	r->rules.bridges = r->bridges;
+	r->rules.mesh = mesh_network(op->nets)->up;
 	r->rules.guard = op->nets->rules.watch.guard;
 	r->rules.ports = r->ports = network_ports_copy(op->nets, &r->rules.port_count);
 }

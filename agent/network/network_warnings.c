@@ -108,7 +108,8 @@ bool network_look(struct networks *nets)
 static void balancers_warn(const struct networks *nets, struct strs *ret)
 {
 	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));) {
-		const struct err *e = net == mesh_network(nets) && net->up_err.code && !net->up
+		const struct err *e = (net == mesh_network(nets) || net->endpoints) &&
+						      net->up_err.code && !net->up
 					      ? &net->up_err
 					      : &net->balancer->failure;
 		auto_free char *text = NULL;

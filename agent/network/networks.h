@@ -478,6 +478,8 @@ struct engine_network_live *overlay_find(const struct networks *nets, const char
 struct engine_network_live *overlay_next(const struct networks *nets,
 					 struct engine_network_live *net);
 bool overlay_is_here(const struct networks *nets, const struct session_peer *task);
+/* Whether a tunnel can lead from here to that entry's node. */
+bool overlay_is_in_reach(const struct networks *nets, const struct session_peer *p);
 /*
  * An endpoint was removed. After the last one, a network that the managers no longer name is
  * removed.

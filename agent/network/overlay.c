@@ -37,6 +37,13 @@ bool overlay_is_here(const struct networks *nets, const struct session_peer *tas
 	return task->node && strcmp(task->node, nets->node) == 0;
 }
 
+bool overlay_is_in_reach(const struct networks *nets, const struct session_peer *p)
+{
+	struct net_ip ip;
+
+	return net_ip_parse(str_or_empty(p->tunnel), &ip) == 0 && ip.family == nets->data_ip.family;
+}
+
 /* Making it: its devices, and its table as far as that is known. */
 
 struct raise_overlay {

@@ -27,7 +27,9 @@ static int control_network_spec_check(const struct network_spec *s, struct err *
 			       "swarm: use overlay, bridge, macvlan or ipvlan",
 			       s->driver);
 	if (s->ingress)
-		return err_set(e, -ENOSYS, "ingress networks are not implemented");
+		return err_set(e, -ENOSYS,
+			       "ingress networks are not implemented: published ports answer on "
+			       "every node without one");
 	if (s->config_only)
 		return err_set(e, -EPERM,
 			       "a configuration network belongs to one host: leave --scope out");

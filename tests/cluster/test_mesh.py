@@ -252,3 +252,28 @@ def test_a_flood_fills_the_table_of_connections(swarm):
         assert int(run(host(swarm, "m1"), "sysctl", "-n", "net.netfilter.nf_conntrack_count")) > most * 0.99
         assert "nf_conntrack_max" in warnings(swarm, "m1")
         assert talk(kept) == before and set(spread(20, *way)) == ids(tasks)
+
+
+def test_containers_cannot_send_into_the_tunnel(swarm):
+    (task,) = web(swarm, 1, on=["==w1"])
+    for node in ("w1", "m1"):
+        network = host(swarm, node)
+        run(network, "nft", "table ip seen { chain c { type filter hook input priority 9; udp sport 777 counter; }; }")
+        with dial(inside(task), node_address(node), 4789, UDP, source=("", 777)) as sender:
+            for vni, size in [(4095, 100), (1, 200)]:
+                sender.send((b"\x08\0\0\0" + vni.to_bytes(3, "big")).ljust(size, b"\0"))
+        wait_for("only the second", lambda n=network: "packets 1 bytes 228" in run(n, "nft", "list table ip seen"), 10)
+        run(network, "nft", "delete table ip seen")
+
+
+def test_a_node_without_bridges_is_no_router_after_a_restart(make_cluster):
+    swarm = make_cluster(1, 0, "--bridge=none")
+    network = host(swarm, "m1")
+    run(network, "sysctl", "net.ipv4.ip_forward=0")
+    for port in (8081, 8082):
+        answering(swarm, f"web{port}", 0, ports=published(port))
+        wait_for("the port's rules", lambda p=port: f"tcp . {p}" in run(network, "nft", "list ruleset"))
+        assert "chain guard" in run(network, "nft", "list ruleset")
+        swarm.tool("stop", "m1")
+        swarm.tool("start", "m1")
+        swarm.leader()
