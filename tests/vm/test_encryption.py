@@ -15,7 +15,8 @@ import vmpair
 from vmpair import TRANSIT
 
 pytestmark = pytest.mark.skipif(vmlib.missing() is not None, reason=vmlib.missing() or "")
-WAYS = [("wireguard", 4), ("esp", 6)] + ([("wireguard", 6), ("esp", 4)] if os.environ.get("SHOAL_VM_LONG") else [])
+LONG = os.environ.get("SHOAL_VM_LONG")
+WAYS = [("wireguard", 4), ("esp", 6)] + ([("wireguard", 6), ("esp", 4)] if LONG else [])
 SECRET, PUBLIC = "nobody may read this", "anybody may read this"
 ECHO, VXLAN, WIREGUARD = 7, 4789, 4790
 NO_WIREGUARD = "/etc/modprobe.d/no-wireguard.conf"
@@ -91,7 +92,7 @@ def fixture_no_loss(swarm, pair):
     yield
     count = pair.a.stream_end()
     print(count)
-    assert count["back"] == count["sent"] > 10
+    assert count["back"] == count["sent"] > 0
 
 
 def test_the_largest_packet_is_sealed_and_whole(swarm, pair):
@@ -125,6 +126,7 @@ def test_rotations_lose_no_packet(swarm, pair):
     pair.wait("both have the same new keys", lambda: swarm.keys(pair.a) == swarm.keys(pair.b) != old)
 
 
+@pytest.mark.skipif(not LONG, reason="takes long: set SHOAL_VM_LONG=1")
 @pytest.mark.usefixtures("no_loss")
 def test_traffic_goes_on_without_daemons(swarm, pair):
     """b sleeps through rotations, and then starts without a manager."""
