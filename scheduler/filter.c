@@ -174,6 +174,8 @@ enum sched_filter sched_filter_node(const struct sched_needs *needs, const struc
 		return FILTER_CONSTRAINT;
 	if (!platform_fits(spec->placement, node->n))
 		return FILTER_PLATFORM;
+	if (node->n->description.feature_level < needs->g->feature_level)
+		return FILTER_VERSION;
 	if (!ports_fit(needs, node))
 		return FILTER_PORT;
 	if (needs->max_replicas && same >= needs->max_replicas)
@@ -214,6 +216,7 @@ static void reason_write(const struct reason *r, struct buf *why)
 		[FILTER_DEVICE] = {"devices for tasks not permitted on ", ""},
 		[FILTER_CONSTRAINT] = {"scheduling constraints not satisfied on ", ""},
 		[FILTER_PLATFORM] = {"unsupported platform on ", ""},
+		[FILTER_VERSION] = {"a newer version of Shoal is needed on ", ""},
 		[FILTER_PORT] = {"host-mode port already in use on ", ""},
 	};
 

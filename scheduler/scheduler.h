@@ -29,6 +29,7 @@ struct sched_group {
 	uint64_t template_version;
 	const struct task_spec *spec;
 	const struct endpoint_spec *endpoint; /* for host-mode ports; may be NULL */
+	uint32_t feature_level;               /* that a node needs for new ones */
 	/* Of hold and release: what this one task has been given of generic resources; or NULL. */
 	const struct generics *given;
 };

@@ -3,6 +3,9 @@
  */
 #include "manager/core/core_holds.h"
 
+#include "model/encryption.h"
+#include "model/proxy.h"
+
 static void holds_group_of(const struct template *template, struct sched_group *ret)
 {
 	*ret = (struct sched_group){.service = template->service,
@@ -33,11 +36,37 @@ void core_task_failed(struct scheduler *s, const struct task *t)
 		scheduler_failed(s, t->service, t->template_version, t->node, task_ended_ns(t));
 }
 
+/* An older node would fail such a task, or run it without what it asks for. */
+static bool spec_needs_networking(const struct store *s, const struct task_spec *spec)
+{
+	struct proxy_ports proxy = {0};
+
+	LIST_EACH (a, &spec->networks) {
+		const struct network *n = store_network(s, str_or_empty(a->target));
+
+		if (a->driver_opts.n)
+			return true;
+		if (n && (n->spec.enable_ipv6 || network_is_encrypted(&n->spec) ||
+			  network_driver_is_local(n->spec.driver)))
+			return true;
+	}
+	return spec->container && proxy_label_read(&spec->container->labels, &proxy, NULL) == 0 &&
+	       proxy.wanted;
+}
+
+void core_template_group(const struct store *s, const struct template *template,
+			 struct sched_group *ret)
+{
+	holds_group_of(template, ret);
+	if (spec_needs_networking(s, &template->spec))
+		ret->feature_level = FEATURE_NETWORKING;
+}
+
 bool core_service_group(const struct store *s, const struct service *svc, struct sched_group *ret)
 {
 	const struct template *template = store_template(s, svc->o.id, svc->template_version);
 
 	if (template)
-		holds_group_of(template, ret);
+		core_template_group(s, template, ret);
 	return template != NULL;
 }

@@ -242,10 +242,7 @@ static void group_place(struct core_scheduler *c, struct core_step *step, struct
 
 	if (!template || group_is_held(step, p, template, start))
 		return;
-	g = (struct sched_group){.service = template->service,
-				 .template_version = template->template_version,
-				 .spec = &template->spec,
-				 .endpoint = template->endpoint};
+	core_template_group(step->store, template, &g);
 	IDSET_EACH(entry, &p->tasks)
 	{
 		const struct task *t = store_task(step->store, entry->id);

@@ -4,6 +4,9 @@
  */
 #include "unit/manager/cores.h"
 
+#include "model/endpoint_options.h"
+#include "model/proxy.h"
+
 #include "base/buf.h"
 #include "manager/core/wakes.h"
 #include "manager/store/idset.h"
@@ -207,9 +210,60 @@ static void wakes_come_in_time(void **state)
 	wakes_done(&w);
 }
 
+static struct service *service_in(struct cores *c, struct network *n)
+{
+	struct service *s = service_make(c, n->o.id, 1);
+	struct changes batch;
+
+	service_attach(s, n->o.id);
+	changes_init(&batch);
+	changes_create(&batch, &n->o);
+	cores_apply(c, &batch);
+	return s;
+}
+
+static void an_older_node_gets_no_task_that_it_would_misread(void **state)
+{
+	static const char *const waiting[] = {"six", "lan", "option", "proxy"};
+	struct cores *c = cores_new(1);
+	struct network *six = network_make(c, "six", "fd00:6::/64");
+	struct network *lan = network_make(c, "lan", NULL);
+	struct service *s;
+	struct node *n;
+
+	node_add(c, "old", CPU, GIB);
+	service_add(c, service_in(c, network_make(c, "plain", NULL)));
+	six->spec.enable_ipv6 = true;
+	service_add(c, service_in(c, six));
+	str_set(&lan->spec.driver, "macvlan");
+	service_add(c, service_in(c, lan));
+	s = service_in(c, network_make(c, "option", NULL));
+	strmap_set(&s->spec.task.networks.v[0].driver_opts, ENDPOINT_IFNAME, "back0");
+	service_add(c, s);
+	s = service_make(c, "proxy", 1);
+	s->spec.task.container = xcalloc(1, sizeof *s->spec.task.container);
+	strmap_set(&s->spec.task.container->labels, PROXY_LABEL, "true");
+	service_add(c, s);
+	cores_pass(c, NS_PER_SEC);
+	assert_running(c, "plain", 1);
+	for (size_t i = 0; i < ARRAY_LEN(waiting); i++)
+		assert_string_equal(
+			str_or_empty(task_in(c, waiting[i], 1)->status.err),
+			"no suitable node (a newer version of Shoal is needed on 1 node)");
+
+	n = cores_edit(c, KIND_NODE, "old");
+	n->description.feature_level = FEATURE_NETWORKING;
+	cores_update(c, n);
+	cores_pass(c, NS_PER_SEC);
+	for (size_t i = 0; i < ARRAY_LEN(waiting); i++)
+		assert_running(c, waiting[i], 1);
+	cores_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		TEST(an_older_node_gets_no_task_that_it_would_misread),
 		TEST(pending_tasks_say_why),
 		TEST(a_thousand_waiting_tasks_all_say_why),
 		TEST(a_given_node_is_kept_to),
