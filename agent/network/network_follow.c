@@ -21,6 +21,7 @@ struct follow {
 	bool changed; /* its files may be out of date */
 	bool resolv;  /* resolv.conf is */
 	bool moved;   /* another endpoint has the default route */
+	bool rebinds; /* and its network publishes ports in another way */
 	struct net_eps gone;
 	struct network_files *files;
 	struct err err; /* the first failure */
@@ -97,20 +98,45 @@ static void follow_connected(void *arg, int status, const struct err *e)
 	net_op_start(f->nets, NULL, &f->op);
 }
 
+/* Without an endpoint, ports are held as for a bridge without options. */
+static bool eps_publish_alike(const struct net_ep *a, const struct net_ep *b)
+{
+	static const struct network_settings plain;
+	const struct network_settings *x = a ? &a->net->settings : &plain;
+	const struct network_settings *y = b ? &b->net->settings : &plain;
+
+	return x->lan.kind == y->lan.kind && x->binding.family == y->binding.family &&
+	       (!x->binding.family || net_ip_equal(&x->binding, &y->binding)) &&
+	       x->access.mode[0] == y->access.mode[0] && x->access.mode[1] == y->access.mode[1];
+}
+
+static void follow_rebind(struct follow *f)
+{
+	struct err e = ERR_INIT;
+
+	box_ports_drop(f->box);
+	box_ports_show(NULL, f->c);
+	follow_note(f, box_ports_hold(f->box, f->c, &e), &e);
+}
+
 static void follow_connect(void *arg, int status, const struct err *e)
 {
 	struct follow *f = arg;
 
 	follow_note(f, status, e);
+	if (f->rebinds)
+		follow_rebind(f);
 	box_connect(f->box, f->c, f->udp, f->tcp, follow_connected, f);
 }
 
 static void follow_reserved(void *arg, int status, const struct err *e)
 {
 	struct follow *f = arg;
+	const struct net_ep *now = box_gateway_now(f->box), *next = box_gateway_next(f->box, f->c);
 
 	follow_note(f, status, e);
-	f->moved = box_gateway_now(f->box) != box_gateway_next(f->box, f->c);
+	f->moved = now != next;
+	f->rebinds = !eps_publish_alike(now, next);
 	if (f->moved)
 		box_unpublish(f->box, follow_connect, f);
 	box_settle(f->box, f->c, &f->gone);

@@ -44,6 +44,20 @@ def test_an_address_keeps_a_port_to_itself(site):
         assert [port for port in range(1, 6) if site.host.seen_as(address, port)] == ports
 
 
+@pytest.mark.parametrize("first", ["--internal", "--driver=macvlan",
+                                   "--opt=com.docker.network.bridge.gateway_mode_ipv4=routed"])
+def test_a_port_is_published_as_the_network_says_that_it_moves_to(site, first):
+    now = site.network(first, *["-o", "parent=wire0"] * ("macvlan" in first))
+    box = site.box(now, "-p", "8080:80")
+    for address in "127.0.0.1", "0.0.0.0":
+        before, now = now, site.network("-o", f"com.docker.network.bridge.host_binding_ipv4={address}")
+        site.daemon.docker("network", "connect", now, box.name)
+        site.daemon.docker("network", "disconnect", before, box.name)
+        assert site.found(box.name).ports == {"80/tcp": [(address, "8080")]}
+        assert site.host.seen_as("127.0.0.1", 8080)
+        assert bool(site.far.seen_as(HOST[4], 8080)) == (address == "0.0.0.0")
+
+
 def test_a_chosen_port_is_one_number_and_outlives_the_daemon(site):
     box = site.box(site.network("--ipv6"), "-p", "80")
     (_, port), (_, port6) = box.ports["80/tcp"]
