@@ -2,6 +2,8 @@
  * The subnets of a bridge, macvlan or ipvlan network: those that were asked for must be apart from
  * other networks', and those that are chosen also from the host's routes. See network_local.h.
  */
+#include <string.h>
+
 #include "agent/network/network_config.h"
 #include "agent/network/network_local.h"
 
@@ -166,6 +168,8 @@ int network_choose(struct engine_network_live *net, const struct net_prefix *hos
 		rc = hostnet_configure(net, e);
 	if (rc < 0)
 		return rc;
+	if (!net->predefined && strcmp(net->pub.scope, "local") == 0)
+		return 0; /* whoever creates it gets a warning */
 	/* Of two routes of different lengths the longer counts. Of two equal ones, one is dead. */
 	met = network_route_met(net, host, n_host, true);
 	if (met && !net->pub.spec.internal)

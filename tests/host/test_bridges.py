@@ -102,12 +102,14 @@ def test_what_cannot_work_is_refused(site):
             ([opt("host_ipv6=10.0.0.1")], "takes an IPv6 address"),
             ([opt("enable_ipv4=false")], "IPv4 or IPv6 must be enabled"),
             ([opt("container_iface_prefix=abcdefghijkl")], "at most 11"),
-            (["--subnet", "10.9.0.1/32"], "no address left"),
-            (["--subnet", "192.0.2.0/24"], "has a route to 192.0.2.0/24"),
-            (["--ipv6", "--subnet", "2001:db8::/64"], "has a route to 2001:db8::/64")):
+            (["--subnet", "10.9.0.1/32"], "no address left")):
         assert text in site.refusal("network", "create", *flags, "n")
     assert "overlaps this host's route to 192.0.2.0/24" in site.shoal(
         "network", "create", "--subnet", "192.0.2.128/25", "n").stderr
+    site.host.sh("ip route add 198.51.100.0/24 dev wire0")
+    said = site.shoal("network", "create", "--subnet", "198.51.100.0/24", "same").stderr
+    site.host.sh("ip route del 198.51.100.0/24 dev wire0")
+    assert "overlaps this host's route to 198.51.100.0/24" in said
 
 
 @contextlib.contextmanager
