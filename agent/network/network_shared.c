@@ -48,12 +48,12 @@ static int shared_conflicts(const struct container *c, const struct container *o
 int shared_resolve(struct networks *nets, struct container *c, struct err *e)
 {
 	struct container *owner = c;
-	int rc;
+	int rc, steps = 0;
 
-	/* An owner is older than its guest, so this ends. -ENOENT would make clients pull the
-	 * image. */
+	/* The one that is named may be a guest, but not its owner. -ENOENT makes clients pull. */
 	for (const char *ref; (ref = network_container_owner(owner));)
-		if (!*ref || engine_container_find(nets->engine, ref, &owner, NULL) < 0)
+		if (++steps > 2 || !*ref ||
+		    engine_container_find(nets->engine, ref, &owner, NULL) < 0)
 			return err_set(
 				e, -EINVAL,
 				"cannot join the network of a container: No such container: %.255s",

@@ -175,6 +175,10 @@ def test_the_network_of_another_container(daemon, name):
     assert "sharing network namespace" in daemon.run("network", "connect", "two", "guest").stderr
     daemon.docker("stop", "-t", "0", name)
     assert "non running container" in daemon.run("start", "guest").stderr
+    gone = daemon.docker("inspect", "-f", "{{.Id}}", name)
+    daemon.docker("rm", name)
+    daemon.docker("rename", "guest", gone)  # its mode leads to itself now
+    assert "No such container" in daemon.run("create", "--network", f"container:{gone}", IMAGE).stderr
 
 
 def test_restart_policies_wait_for_the_containers_that_they_need(daemon, name):
