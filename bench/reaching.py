@@ -23,6 +23,7 @@ from traffic import PORT, PUBLISHED, Overlay, Way, ask, publishing, wait_open, w
 ORDERS = ("start_first", "stop_first")
 LOADS = (["-c8", "-H", "Connection: close"], ["-c2"])  # a connection for each request, and kept ones
 UPDATE_S = 600
+CONNECT_S = 0.005  # a probe does not wait until a lost SYN is sent again
 
 FIGURES.update({f"reach_{by}": ("ms", statistics.median) for by in ("name", "vip", "port", "all")})
 FIGURES["reach_all_p99"] = ("ms", p99)
@@ -42,12 +43,12 @@ def resolve(netns, name):
     return map(socket.inet_ntoa, re.findall(rb"\x00\x01\x00\x01....\x00\x04(....)", records, re.S))
 
 
-def newest_by_name(netns, service):
-    return max((ask(Way(netns, address, PORT)) for address in resolve(netns, f"tasks.{service.name}")), default=0)
+def newest_by_name(netns, service, connect_s):
+    return max((ask(Way(netns, address, PORT), connect_s) for address in resolve(netns, f"tasks.{service.name}")), default=0)
 
 
-def newest_by(way):
-    return max(ask(way), ask(way))
+def newest_by(way, connect_s):
+    return max(ask(way, connect_s), ask(way, connect_s))
 
 
 def second_task_ms(overlay, service, probes):
@@ -56,17 +57,18 @@ def second_task_ms(overlay, service, probes):
     it. Only the first probe of a list that has not yet is repeated, which leaves the processors to the daemons.
     """
     left, found, begin = {name: list(some) for name, some in probes.items()}, {}, time.monotonic_ns()
+    slowness = overlay.target.sizes.slowness
 
     def all_reach():
         for name, some in left.items():
             with contextlib.suppress(OSError):
-                while some and (since := some[0]()) > begin:
+                while some and (since := some[0](CONNECT_S * slowness)) > begin:
                     found[name] = (time.monotonic_ns() - since) / 1e6
                     del some[0]
         return not any(left.values())
 
     set_replicas(overlay.api, service.id, 2)
-    wait_until("the new task is reached", all_reach, POLL_S * overlay.target.sizes.slowness)
+    wait_until("the new task is reached", all_reach, POLL_S * slowness)
     overlay.wait_tasks(service.id, 2)
     set_replicas(overlay.api, service.id, 1)
     overlay.wait_tasks(service.id, 1)

@@ -19,7 +19,7 @@ from measures import NAMES
 PORT = 80  # the first of a task's eight
 PUBLISHED = itertools.count(8000)
 SUBNETS = ipaddress.ip_network("10.64.0.0/10").subnets(new_prefix=16)
-CONNECT_S, ANSWER_S = 0.005, 2  # a lost SYN is not waited for
+ANSWER_S = 2
 POLL_S = 0.1  # for what is not timed
 WRITERS = 8
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -49,9 +49,9 @@ def run(netns, *argv):
         return subprocess.check_output(list(map(str, argv)), stdin=subprocess.DEVNULL, text=True)
 
 
-def ask(way):
+def ask(way, connect_s=ANSWER_S):
     """Since when the task that answers has listened, by time.monotonic_ns()."""
-    with within(way.netns), socket.create_connection((way.address, way.port), CONNECT_S) as connection:
+    with within(way.netns), socket.create_connection((way.address, way.port), connect_s) as connection:
         connection.settimeout(ANSWER_S)
         connection.sendall(b"GET / HTTP/1.1\r\n\r\n")
         if not (answer := connection.recv(256)):
