@@ -234,7 +234,7 @@ static int files_text_write(const char *path, const struct buf *text, struct err
 
 	if (!path)
 		return 0;
-	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
+	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0644);
 	if (fd < 0)
 		return err_sys(e, "cannot write %s", path);
 	rc = file_write_fd(fd, buf_text(text), text->len);
