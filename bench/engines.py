@@ -7,6 +7,7 @@ is measured.
 import http.client
 import json
 import os
+import select
 import shutil
 import socket
 import subprocess
@@ -101,6 +102,8 @@ class Api:
     def ask(self, method, path, body=None, kind="application/json"):
         if isinstance(body, dict):
             body = json.dumps(body)
+        if self.connection.sock and select.select([self.connection.sock], [], [], 0)[0]:
+            self.connection.close()  # the engine has, since it was idle during another's turn
         try:
             self.connection.request(method, path, body, {"Content-Type": kind} if body else {})
             answer = self.connection.getresponse()
