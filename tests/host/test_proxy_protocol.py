@@ -169,6 +169,16 @@ def test_the_last_words_of_a_program_arrive(daemon, name, start):
     assert daemon.docker("wait", name) == "0"
 
 
+def test_a_reply_that_is_cut_by_the_end_is_reset(daemon, name, start):
+    site = start("80")
+    client, program = site.pair(site.listen(80))
+    program.sendall(b"half")
+    assert read(client, 4) == b"half"
+    daemon.docker("kill", name)
+    with pytest.raises(ConnectionResetError):
+        client.recv(1)
+
+
 def test_a_container_ends_with_its_relay(daemon, name, start):
     os.kill(start("80").relays[0], signal.SIGKILL)
     assert daemon.docker("wait", name) == "137"

@@ -95,14 +95,15 @@ static int relayed_watch(const struct relay *r, const struct relayed *c, int sid
 	return epoll_ctl(r->poll, op, c->fd[side], &event);
 }
 
-/* A failure is passed on as a reset, so that nobody takes what was cut off for whole. */
+/* Only a good end takes back the reset that relay_socket_tune() has asked for. */
 static void relayed_close(struct relay *r, struct relayed *c, bool failed)
 {
-	const struct linger reset = {.l_onoff = 1};
+	const struct linger orderly = {0};
 
 	for (int side = 0; side < 2 && c->fd[side] >= 0; side++) {
-		if (failed)
-			(void)setsockopt(c->fd[side], SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+		if (!failed)
+			(void)setsockopt(c->fd[side], SOL_SOCKET, SO_LINGER, &orderly,
+					 sizeof orderly);
 		close(TAKE_FD(c->fd[side]));
 	}
 	c->next_free = r->free;
@@ -178,11 +179,16 @@ static void relayed_event(struct relay *r, struct relayed *c, int side, uint32_t
 		relayed_close(r, c, false);
 }
 
-/* Probes find a client that has vanished, and a program that has closed both directions. */
+/*
+ * Probes find a client that has vanished, and a program that has closed both directions. A close is
+ * a reset, also when the relay is killed, so that nobody takes what was cut off for whole.
+ */
 static void relay_socket_tune(int fd)
 {
 	const int on = 1, idle = RELAY_IDLE_S;
+	const struct linger reset = {.l_onoff = 1};
 
+	(void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof idle);
 	(void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
