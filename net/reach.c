@@ -13,6 +13,7 @@
 #include "net/netns.h"
 
 #define RESEND_MS 300u
+#define RESET_MS 250u  /* for which connections are watched */
 #define ECHO_SMALL 68u /* bytes that every link carries */
 #define IP4_HEADER 20u
 #define IP6_HEADER 40u
@@ -93,8 +94,27 @@ static int reach_read(const struct net_reach *r, int fd, uint32_t token)
 	return ntohl(head.token) == token ? 0 : -EAGAIN;
 }
 
-/* Returns whether any is still without a result. */
-static bool reach_step(struct net_reach *v, struct pollfd *fds, size_t n, uint32_t token,
+/* A relay accepts first, and resets the connection when it finds no program behind it. */
+static int connection_end(int fd, uint64_t until_ms)
+{
+	struct pollfd watched = {.fd = fd, .events = POLLIN};
+	uint64_t now = clock_mono_ms();
+	char first;
+	int rc;
+
+	(void)poll(&watched, 1, now < until_ms ? (int)(until_ms - now) : 0);
+	rc = recv(fd, &first, 1, 0) < 0 && errno == ECONNRESET ? -ECONNRESET : 0;
+	close(fd);
+	return rc;
+}
+
+static bool reach_is_connected(const struct net_reach *r)
+{
+	return r->kind == NET_REACH_TCP && r->result == 0;
+}
+
+/* Returns whether any is still without a result. Connections move from `fds` to `held`. */
+static bool reach_step(struct net_reach *v, struct pollfd *fds, int *held, size_t n, uint32_t token,
 		       bool sends)
 {
 	bool waits = false;
@@ -106,7 +126,10 @@ static bool reach_step(struct net_reach *v, struct pollfd *fds, size_t n, uint32
 			rc = reach_send(&v[i], fds[i].fd, token);
 		if (rc != -EAGAIN) {
 			v[i].result = rc;
-			close(TAKE_FD(fds[i].fd));
+			if (reach_is_connected(&v[i]))
+				held[i] = TAKE_FD(fds[i].fd);
+			else
+				close(TAKE_FD(fds[i].fd));
 		}
 		fds[i].revents = 0;
 		waits |= fds[i].fd >= 0;
@@ -117,6 +140,7 @@ static bool reach_step(struct net_reach *v, struct pollfd *fds, size_t n, uint32
 void net_reach_all(struct net_reach *v, size_t n, unsigned wait_ms)
 {
 	auto_free struct pollfd *fds = xcalloc(n + 1, sizeof *fds);
+	auto_free int *held = xcalloc(n + 1, sizeof *held);
 	uint32_t token = (uint32_t)random_u64();
 	uint64_t now, end, next = 0;
 
@@ -127,14 +151,17 @@ void net_reach_all(struct net_reach *v, size_t n, unsigned wait_ms)
 	}
 	now = clock_mono_ms();
 	end = now + wait_ms;
-	while (reach_step(v, fds, n, token, now >= next) && now < end) {
+	while (reach_step(v, fds, held, n, token, now >= next) && now < end) {
 		if (now >= next)
 			next = now + RESEND_MS;
 		(void)poll(fds, n, (int)(MIN_OF(next, end) - now));
 		now = clock_mono_ms();
 	}
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n; i++) {
 		fd_close_at(&fds[i].fd);
+		if (reach_is_connected(&v[i]))
+			v[i].result = connection_end(held[i], now + RESET_MS);
+	}
 }
 
 unsigned net_reach_largest(const struct net_reach *lost, unsigned wait_ms)

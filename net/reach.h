@@ -8,7 +8,7 @@
 
 #include "net/addr.h"
 
-/* A ping, a connection that is closed at once, or an empty datagram. */
+/* A ping, a connection that is closed unused, or an empty datagram. */
 enum net_reach_kind { NET_REACH_NONE, NET_REACH_ECHO, NET_REACH_TCP, NET_REACH_UDP };
 
 struct net_reach {
@@ -22,7 +22,8 @@ struct net_reach {
 	int result;
 };
 
-/* Returns when each has its result, after `wait_ms` at the latest. */
+/* Returns when each has its result, after `wait_ms` at the latest. Connections are then watched for
+ * a moment: one that is reset before it says anything has -ECONNRESET. */
 void net_reach_all(struct net_reach *v, size_t n, unsigned wait_ms);
 
 /* Of a ping that was too large: the largest that is answered, looked for within `wait_ms`. */

@@ -41,7 +41,7 @@ static bool tunnel_carries(const struct path *p, const struct path_end *end,
 
 		if (net_ip_equal(&p->ends.v[i].tunnel, &end->tunnel) &&
 		    (!r[SMALL_PING].result || !r[TO_PROGRAM].result ||
-		     r[TO_PROGRAM].result == -ECONNREFUSED))
+		     r[TO_PROGRAM].result == -ECONNREFUSED || r[TO_PROGRAM].result == -ECONNRESET))
 			return true;
 	}
 	return false;

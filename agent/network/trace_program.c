@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/network/trace.h"
+#include "model/proxy.h"
 #include "net/sockets.h"
 
 #define LISTED_MAX 200 /* bytes of a list of ports */
@@ -32,7 +33,7 @@ static bool listener_note(void *arg, const struct net_socket *s)
 		l->serves = true;
 	else if (s->port == l->end->port)
 		l->only = s->ip;
-	else if (!net_ip_is_loopback(&s->ip))
+	else if (!net_ip_is_loopback(&s->ip) && !(l->tcp && s->port == PROXY_RELAY_PORT))
 		(void)buf_addf(&l->others, "%s%u", l->others.len ? ", " : "", s->port);
 	return true;
 }
@@ -95,7 +96,7 @@ bool path_program(struct path *p, const struct path_end *end, int result)
 	if (!end->node)
 		trace_advise(&p->way,
 			     "see whether it is overloaded, or has firewall rules of its own");
-	else if (result == -ECONNREFUSED)
+	else if (result == -ECONNREFUSED || result == -ECONNRESET)
 		trace_advise(&p->way,
 			     "it listens on another port, on 127.0.0.1 only, or not at all: a "
 			     "trace on %s says which",

@@ -168,6 +168,17 @@ def test_programs_that_listen_elsewhere(swarm):
         says(swarm, "w2", "mute", "listens on port 80 of 127.0.0.1 only", "have it listen on 0.0.0.0")
 
 
+def test_a_relay_is_not_the_program(swarm):
+    task, = answering(swarm, "relayed", 1, ports=published(8085)[:1], on=["==w2"], Command=["sleep", "1000"],
+                      StopSignal="KILL", Labels={"shoal.publish.proxy": "true"})
+    says(swarm, "w2", "relayed", "nothing listens on port 80 in relayed.1", "is not reachable")
+    says(swarm, "m1", "relayed", "ok tunnel", "Connection reset", "a trace on w2 says which", "is not reachable")
+    with socket_in(inside(task)) as listener:
+        listener.bind(("0.0.0.0", 80))
+        listener.listen()
+        reached(swarm, "m1", "relayed")
+
+
 def test_ports_that_are_not_the_services(swarm):
     with socket_in(host(swarm, "m1")) as other:
         other.bind(("0.0.0.0", 8082))
