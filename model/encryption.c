@@ -45,6 +45,7 @@ static const struct field tunnel_peer_fields[] = {
 	FIELD_BOOL(T, 3, down, NULL, 0),
 	FIELD_OBJ(T, 4, end, NULL, 0, tunnel_end),
 	FIELD_LIST(T, 5, keys, NULL, 0, overlay_key),
+	FIELD_TIME(T, 6, joined, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(tunnel_peer, tunnel_peer_fields, TABLE_REST(tunnel_peer));

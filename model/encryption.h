@@ -47,6 +47,7 @@ struct tunnel_peer {
 	char *node;
 	uint32_t number; /* the node's */
 	bool down;
+	int64_t joined; /* ns */
 	struct tunnel_end end;
 	struct overlay_keys keys; /* of this pair alone */
 	struct table_rest *rest;

@@ -70,7 +70,7 @@ void keyring_lay(struct keyring *r, const struct session_keys *m)
 	r->whole = !m->more;
 }
 
-/* A host that has joined again is there twice: the node that lives comes first. */
+/* A host that has joined again is there twice: the node that lives comes first, else the newer. */
 static int keyring_order(const void *pa, const void *pb)
 {
 	const struct keyring_entry *a = *(const struct keyring_entry *const *)pa;
@@ -79,6 +79,8 @@ static int keyring_order(const void *pa, const void *pb)
 
 	if (!order)
 		order = a->peer.down - b->peer.down;
+	if (!order)
+		order = (a->peer.joined < b->peer.joined) - (a->peer.joined > b->peer.joined);
 	return order ? order : strcmp(a->peer.node, b->peer.node);
 }
 

@@ -219,8 +219,14 @@ int control_node_left(struct control *c, const struct control_request *r, struct
 
 	if (!n)
 		return err_set(e, -ENOENT, "node %s is not in the swarm", str_or_empty(r->id));
-	if (n->status.state != NODE_DOWN)
-		node_state_set(c, n, NODE_DOWN, NODE_HAS_LEFT);
+	if (n->status.state != NODE_DOWN || n->description.tunnel) {
+		struct node *left = object_clone(&n->o);
+
+		left->status.state = NODE_DOWN;
+		str_set(&left->status.message, NODE_HAS_LEFT);
+		table_free(&tunnel_end_table, TAKE_PTR(left->description.tunnel));
+		changes_update(c->out, &n->o, &left->o, c->now_ns);
+	}
 	for (store_walk_node_leases(&w, c->view, n->o.id); (lease = store_walk_next(&w));)
 		changes_delete(c->out, lease);
 	node_orphan(c, n->o.id, NODE_HAS_LEFT);

@@ -240,6 +240,7 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 		stream_close(s->stream, -EPROTO, "a damaged message");
 		return;
 	}
+	session_keys_described(s, open.description.tunnel);
 	session_seen(s, &open);
 	s->seeks = open.seeks;
 	s->balances = open.description.feature_level >= FEATURE_NETWORKING;
@@ -517,7 +518,7 @@ static void dispatcher_on_applied(void *arg, uint64_t version, bool swapped)
 	d->netmap_seen = netmap_changes(d->netmap);
 	HASH_ITER (hh, d->sessions, s, next) {
 		if (swapped && s->opened)
-			s->complete_due = true;
+			s->complete_due = s->keys_due = true;
 		if ((swapped && s->opened) || tables_behind(s))
 			session_queue(s);
 	}

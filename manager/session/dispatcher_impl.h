@@ -56,6 +56,8 @@ struct session {
 	bool measures;           /* it was asked for something */
 	struct name *secrets;    /* and configs, to be sent once the stream takes them */
 	uint64_t keys_epoch;     /* of the keys that it has; 0: none */
+	uint64_t keys_confirmed; /* the epoch in its last description */
+	bool keys_due;           /* it is to get all of them again */
 	struct name *keys_dirty; /* nodes whose ends of encrypted tunnels have changed */
 	struct session_net *nets;
 	struct control_request *seen; /* what it says of itself, until the leader has it */
@@ -138,6 +140,7 @@ void session_flush(struct session *s);
 void session_task_changed(struct dispatcher *d, const struct task *old, const struct task *cur);
 /* Keys of encrypted overlays (dispatcher_keys.c). */
 void keys_object_changed(struct dispatcher *d, const struct object *old, const struct object *cur);
+void session_keys_described(struct session *s, const struct tunnel_end *end);
 void session_keys_send(struct session *s);
 /* What is to be measured of a session's tasks, and what was (dispatcher_measure.c). */
 void measure_service_changed(struct dispatcher *d, const struct service *old,

@@ -46,6 +46,15 @@ void keys_object_changed(struct dispatcher *d, const struct object *old, const s
 	}
 }
 
+/* A description that confirms no new epoch may be an agent's request for all keys. */
+void session_keys_described(struct session *s, const struct tunnel_end *end)
+{
+	uint64_t epoch = end ? end->epoch : 0;
+
+	s->keys_due |= epoch <= s->keys_confirmed;
+	s->keys_confirmed = epoch;
+}
+
 static void keys_flush(struct session *s, struct session_keys *m, bool more)
 {
 	m->more = more;
@@ -72,6 +81,7 @@ static void keys_add(struct session *s, struct session_keys *m, const char *node
 		return;
 	p->number = n->number;
 	p->down = n->status.state == NODE_DOWN;
+	p->joined = n->o.created;
 	known = *end_of(n);
 	known.rest = NULL; /* of any size, as an agent has sent it */
 	table_copy(&tunnel_end_table, &p->end, &known);
@@ -87,7 +97,8 @@ void session_keys_send(struct session *s)
 	const struct node *n;
 	struct store_walk w;
 
-	m.anew = m.epoch != s->keys_epoch || (m.epoch && s->complete_due);
+	m.anew = m.epoch != s->keys_epoch || (m.epoch && s->keys_due);
+	s->keys_due = false;
 	if (!c || (!m.anew && !(m.epoch && s->keys_dirty)))
 		return;
 	m.history = overlay_keys_history(c);

@@ -86,11 +86,32 @@ static void nodes_come_and_go(void **state)
 	assert_null(r.entries);
 }
 
+static void of_two_nodes_at_one_address_the_newer_counts(void **state)
+{
+	struct keyring_plan plan = {0};
+	struct session_keys m = {0};
+	struct keyring r = {0};
+
+	for (int down = 0; down < 2; down++) {
+		peer_add(&m, 1, 1, ESP);
+		peer_add(&m, 2, 9, ESP)->joined = 100;
+		peer_add(&m, 3, 9, ESP)->joined = 200;
+		LIST_EACH (p, &m.peers)
+			p->down = down;
+		lay(&r, &m, "n1", &plan);
+		assert_int_equal(plan.keys.count, 1);
+		assert_int_equal(plan.keys.peers[0].number, 3);
+	}
+	keyring_plan_done(&plan);
+	keyring_clear(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_pair_uses_what_both_have),
 		cmocka_unit_test(nodes_come_and_go),
+		cmocka_unit_test(of_two_nodes_at_one_address_the_newer_counts),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -35,6 +35,7 @@ static struct agent {
 	double stop_ms; /* when, the last time */
 	double table_ms;
 	size_t table_bytes;
+	unsigned key_frames;
 } * agents;
 static unsigned n_agents;
 static uint64_t beat_ms;
@@ -283,6 +284,7 @@ static inline void agent_hear(struct agent *a, struct frame *f)
 		a->table_bytes += f->len;
 		agent_peers(a, peers_of(f));
 	}
+	a->key_frames += f->type == SESSION_KEYS;
 	if (f->type != SESSION_ASSIGN)
 		return;
 	assert_int_equal(tlv_read(&session_assign_table, f->payload, f->len, &m, NULL), 0);

@@ -520,13 +520,19 @@ static void a_node_that_leaves_is_down_and_its_tasks_are_nobodys(void **state)
 {
 	struct store *s = with_cluster();
 	struct control_request left = {.op = CONTROL_NODE_LEFT, .id = (char *)"self"};
+	struct tunnel_end end = {.life = 1, .addr = (char *)"10.0.0.1"};
+	struct node_description d = {.tunnel = &end};
+	struct control_request seen = {.op = CONTROL_NODE_SEEN, .id = left.id, .description = &d};
 	uint64_t version;
 
+	assert_ok(ask(s, &seen, NULL), &last);
+	assert_non_null(store_node(s, "self")->description.tunnel);
 	(void)task_add(s, "run", "self", TASK_RUNNING);
 	(void)task_add(s, "done", "self", TASK_COMPLETE);
 	assert_ok(ask(s, &left, NULL), &last);
 	assert_int_equal(store_node(s, "self")->status.state, NODE_DOWN);
 	assert_string_equal(store_node(s, "self")->status.message, "the node has left the swarm");
+	assert_null(store_node(s, "self")->description.tunnel);
 	assert_int_equal(store_task(s, "run")->status.state, TASK_ORPHANED);
 	assert_string_equal(store_task(s, "run")->status.message, "the node has left the swarm");
 	assert_int_equal(store_task(s, "done")->status.state, TASK_COMPLETE);
