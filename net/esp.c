@@ -6,6 +6,7 @@
  * AES-GCM must never count from 0 twice under one key. So a state is never replaced, and its key is
  * derived from the lives of both hosts. One more state, which carries nothing, stands for this
  * host's life: when it is gone (a reboot, a flush) or has another address, a new life begins.
+ * So it does when a state is wanted that this life has had and lost (esp_ledger.h).
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -20,6 +21,7 @@
 #include "base/frame.h"
 #include "base/id.h"
 #include "base/table/table.h"
+#include "net/esp_ledger.h"
 #include "net/transit_private.h"
 
 #define ESP_ALGORITHM "rfc4106(gcm(aes))"
@@ -42,7 +44,7 @@ struct esp_item {
 	uint32_t lives; /* a digest of both, which the kernel keeps as the reqid */
 	/* Of a state that is wanted; without a secret its key is random. */
 	const uint8_t *secret;
-	uint64_t from_life, to_life;
+	uint64_t epoch, from_life, to_life;
 };
 
 struct esp_items {
@@ -55,6 +57,7 @@ struct esp {
 	uint32_t id;
 	struct nl_batch b;
 	struct esp_items have, want;
+	struct esp_ledger ledger;
 };
 
 #define auto_esp CLEANUP(esp_close) struct esp
@@ -70,6 +73,7 @@ static void esp_close(struct esp *w)
 	nl_batch_done(&w->b);
 	free(w->have.v);
 	free(w->want.v);
+	esp_ledger_done(&w->ledger);
 }
 
 uint32_t esp_interface_id(const struct net_host *h)
@@ -325,6 +329,7 @@ static void esp_way_want(struct esp *w, struct esp_item x, uint32_t sender,
 		*state = x;
 		state->kind = ESP_STATE;
 		state->spi = SPI_PAIR | sender << 16 | (uint16_t)p->keys[i].epoch;
+		state->epoch = p->keys[i].epoch;
 		state->secret = p->keys[i].secret;
 		if (x.kind == ESP_POLICY_OUT && i == p->sending)
 			x.spi = state->spi;
@@ -332,8 +337,38 @@ static void esp_way_want(struct esp *w, struct esp_item x, uint32_t sender,
 	*LIST_ADD(&w->want) = x;
 }
 
-int esp_apply(const struct net_host *h, const struct net_transit *t,
-	      const struct net_transit_keys *keys, struct err *e)
+/* Removes all that the present one has. */
+static int esp_life_begin(struct esp *w, const struct net_host *h, struct net_transit *t,
+			  struct err *e)
+{
+	uint64_t next = random_u64() | 1;
+	int rc;
+
+	free(TAKE_PTR(w->want.v));
+	w->want.n = 0;
+	*LIST_ADD(&w->want) = esp_life(&t->addr, next);
+	rc = esp_reconcile(w, e);
+	if (rc < 0)
+		return rc;
+	esp_ledger_remove(h);
+	t->life = next;
+	return 0;
+}
+
+static bool esp_life_goes_on(struct esp *w)
+{
+	LIST_EACH (x, &w->want) {
+		struct esp_made state = {x->epoch, x->spi, x->lives};
+
+		if (x->secret &&
+		    !esp_ledger_admit(&w->ledger, state, esp_find(&w->have, x) != NULL))
+			return false;
+	}
+	return true;
+}
+
+int esp_apply(const struct net_host *h, struct net_transit *t, const struct net_transit_keys *keys,
+	      struct err *e)
 {
 	struct esp_item life = esp_life(&t->addr, t->life);
 	auto_esp w = {.nl = -1};
@@ -358,23 +393,28 @@ int esp_apply(const struct net_host *h, const struct net_transit *t,
 		esp_way_want(&w, out, keys->number, p);
 		esp_way_want(&w, in, p->number, p);
 	}
-	return esp_reconcile(&w, e);
+	rc = esp_ledger_read(h, keys, &w.ledger, e);
+	if (rc < 0)
+		return rc;
+	if (!esp_life_goes_on(&w)) {
+		rc = esp_life_begin(&w, h, t, e);
+		return rc < 0 ? rc
+			      : err_set(e, -EAGAIN,
+					"a key of ESP was lost, so this node changes all of them");
+	}
+	/* In this order, a daemon that is killed in between interrupts nothing. */
+	rc = esp_reconcile(&w, e);
+	return rc < 0 ? rc : esp_ledger_write(h, &w.ledger, e);
 }
 
 int esp_prepare(const struct net_host *h, struct net_transit *t, struct err *e)
 {
 	struct esp_item present = esp_life(&t->addr, t->life);
-	uint64_t next = random_u64() | 1;
 	auto_esp w = {.nl = -1};
 	int rc = esp_open(&w, h, e);
 
-	if (rc == 0 && esp_find(&w.have, &present))
-		return 0;
-	*LIST_ADD(&w.want) = esp_life(&t->addr, next);
-	if (rc == 0)
-		rc = esp_reconcile(&w, e);
-	if (rc == 0)
-		t->life = next;
+	if (rc == 0 && !esp_find(&w.have, &present))
+		rc = esp_life_begin(&w, h, t, e);
 	/* No XFRM or ESP; no AES-GCM. */
 	return rc == -EPROTONOSUPPORT || rc == -ENOSYS || rc == -ENOENT ? -EOPNOTSUPP : rc;
 }
@@ -384,5 +424,6 @@ int esp_clear(const struct net_host *h, struct err *e)
 	auto_esp w = {.nl = -1};
 	int rc = esp_open(&w, h, e);
 
+	esp_ledger_remove(h);
 	return rc < 0 ? rc : esp_reconcile(&w, e);
 }

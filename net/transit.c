@@ -357,6 +357,8 @@ int net_transit_apply(const struct net_host *h, struct net_transit *t,
 		rc = wireguard_apply(w.netns, net_transit_port(h), keys, e);
 	if (rc == 0 && t->esp)
 		rc = esp_apply(h, t, keys, e);
+	if (rc == -EAGAIN) /* a life that is not noted is replaced the next time */
+		(void)note_write(&w, t, NULL);
 	if (rc == 0)
 		rc = routes_apply(&w, keys, e);
 	if (rc < 0 || t->epoch == keys->epoch)

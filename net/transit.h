@@ -58,7 +58,8 @@ int net_transit_create(const struct net_host *h, const struct net_ip *addr, bool
 		       struct net_transit *ret, struct err *e);
 /*
  * Makes its peers exactly these; those that stay lose no packet. -ESTALE: it had a later version,
- * and going back would use keys again whose counters are gone.
+ * and going back would use keys again whose counters are gone. -EAGAIN: keys of ESP were lost, and
+ * `t` may have a new life, of which the peers have to hear.
  */
 int net_transit_apply(const struct net_host *h, struct net_transit *t,
 		      const struct net_transit_keys *keys, struct err *e);

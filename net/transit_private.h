@@ -25,8 +25,9 @@ int wireguard_apply(int netns_fd, uint16_t port, const struct net_transit_keys *
 
 /* esp.c. What binds this daemon's states and policies to its device. */
 uint32_t esp_interface_id(const struct net_host *h);
-/* Begins a new life unless the kernel still has all of the present one. -EOPNOTSUPP: no ESP. */
+/* Begins a new life unless the kernel still has the present one. -EOPNOTSUPP: no ESP. */
 int esp_prepare(const struct net_host *h, struct net_transit *t, struct err *e);
-int esp_apply(const struct net_host *h, const struct net_transit *t,
-	      const struct net_transit_keys *keys, struct err *e);
+/* -EAGAIN: keys were lost, and `t` may have a new life. */
+int esp_apply(const struct net_host *h, struct net_transit *t, const struct net_transit_keys *keys,
+	      struct err *e);
 int esp_clear(const struct net_host *h, struct err *e);

@@ -10,6 +10,7 @@ from functools import partial
 
 import pytest
 
+import vmimage
 import vmlib
 import vmpair
 from vmpair import TRANSIT
@@ -154,6 +155,17 @@ def clear_frame(pair, tasks, network, text):
             + struct.pack("!HHH2x", 9, ECHO, 8 + len(text)) + text.encode()).hex()
 
 
+def forget_as_the_package_does(host):
+    """All of Shoal's states and policies go, and those of others stay."""
+    script = (vmimage.TOP / "deploy/debian/postrm").read_text()
+    ends = "src 192.0.2.8 dst 192.0.2.9"
+    host.sh(f"ip xfrm policy add {ends} dir out if_id 5; "
+            f"ip xfrm state add {ends} proto esp spi 999 aead 'rfc4106(gcm(aes))' 0x{'11' * 20} 128 if_id 5")
+    host.sh(script[:script.index("clean_host()")] + "forget_esp")
+    left = host.sh("ip -o xfrm state; ip -o xfrm policy; ip xfrm state flush; ip xfrm policy flush").splitlines()
+    assert len(left) == 2 and all("192.0.2.9" in line for line in left), left
+
+
 def test_without_firewall_keys_and_daemons_nothing_is_clear(swarm, pair):
     texts = {name: f"into {name} with {swarm.cipher} {swarm.family}" for name in ("safe", "plain")}
     frames = [clear_frame(pair, getattr(swarm, name), name, text) for name, text in texts.items()]
@@ -162,8 +174,10 @@ def test_without_firewall_keys_and_daemons_nothing_is_clear(swarm, pair):
         host.kill()
         host.sh("nft flush ruleset")
     swarm.wait_echo()
-    pair.a.sh("ip xfrm policy flush; ip xfrm state flush" if swarm.cipher == "esp"
-              else f"{TRANSIT} wg set wg0 peer $({TRANSIT} wg show wg0 peers) remove")
+    if swarm.cipher == "esp":
+        forget_as_the_package_does(pair.a)
+    else:
+        pair.a.sh(f"{TRANSIT} wg set wg0 peer $({TRANSIT} wg show wg0 peers) remove")
     assert not swarm.echoes()
     for frame in frames:
         pair.a.send(pair.b.address(swarm.family), VXLAN, frame)
@@ -174,6 +188,15 @@ def test_without_firewall_keys_and_daemons_nothing_is_clear(swarm, pair):
     assert not pair.b.heard(texts["safe"])
     if swarm.cipher == "esp":  # as after a reboot, it counts from 0 again
         assert not old & swarm.keys(pair.a)
+
+
+def test_lost_states_are_not_made_again(swarm, pair):
+    if swarm.cipher != "esp":
+        pytest.skip("WireGuard's counters belong to its handshakes")
+    old = swarm.keys(pair.a)
+    pair.a.sh(f"ip xfrm state deleteall dst {pair.b.address(swarm.family)}")
+    swarm.wait_echo()
+    assert not old & swarm.keys(pair.a)
 
 
 def test_a_node_gets_another_address(swarm, pair):
