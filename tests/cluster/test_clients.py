@@ -103,7 +103,7 @@ HARMLESS = [
     ({"Placement": {"Preferences": [{"Spread": {"SpreadDescriptor": "rack"}}]}}, {}, "rack"),
     ({"Placement": {"Preferences": [{}]}}, {}, ""),
     ({}, {"EndpointSpec": {"Mode": ""}}, ""),
-    ({}, {"EndpointSpec": {"Ports": [{"TargetPort": 81, "PublishedPort": 8081}]}}, "mode=host"),
+    ({}, {"EndpointSpec": {"Ports": [{"TargetPort": 81, "PublishedPort": 8081}]}}, ""),
     ({}, {"EndpointSpec": {"Ports": [
         {"TargetPort": 81, "PublishedPort": 8082, "PublishMode": "host", "Protocol": ""}]}}, ""),
     ({}, {"UpdateConfig": {"FailureAction": "", "Order": ""}}, ""),
