@@ -38,19 +38,24 @@ static uint32_t *weights_reduce(const struct net_ends *ends, size_t *ret_sum)
 	return weights;
 }
 
-/* In rounds, of which the first have only the heaviest ends. */
+/*
+ * In rounds, of which the first have only the heaviest ends. A node begins with an end of its own,
+ * so that after a change not all go to the same one.
+ */
 static uint32_t *shares_in_turn(const struct net_ends *ends, size_t *ret_n)
 {
 	auto_free uint32_t *weights = weights_reduce(ends, ret_n);
 	uint32_t *shares = xcalloc(*ret_n, sizeof *shares), most = 0;
-	size_t n = 0;
+	size_t n = 0, first = 0;
 
-	for (size_t i = 0; i < ends->n; i++)
+	for (size_t i = 0; i < ends->n; i++) {
 		most = MAX_OF(most, weights[i]);
+		first = ends->v[i].here ? i : first;
+	}
 	for (uint32_t round = most; round > 0; round--)
 		for (size_t i = 0; i < ends->n; i++)
-			if (weights[i] >= round)
-				shares[n++] = (uint32_t)i;
+			if (weights[(first + i) % ends->n] >= round)
+				shares[n++] = (uint32_t)((first + i) % ends->n);
 	return shares;
 }
 

@@ -33,12 +33,12 @@ static size_t shares_of(const uint32_t *shares, size_t n, uint32_t end)
 
 static void weights_keep_their_proportions(void **state)
 {
-	struct net_end v[] = {{.weight = 20}, {.weight = 60}, {.weight = 40}};
+	struct net_end v[] = {{.weight = 20}, {.weight = 60}, {.weight = 40, .here = true}};
 	size_t n;
 	auto_free uint32_t *shares = net_shares(&(struct net_ends){v, 3}, false, &n);
 
 	assert_int_equal(n, 6);
-	assert_memory_equal(shares, ((uint32_t[]){1, 1, 2, 0, 1, 2}), 6 * sizeof *shares);
+	assert_memory_equal(shares, ((uint32_t[]){1, 2, 1, 2, 0, 1}), 6 * sizeof *shares);
 }
 
 static void shares_are_bounded_and_leave_nobody_out(void **state)
