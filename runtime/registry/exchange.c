@@ -164,15 +164,17 @@ static size_t on_give(char *p, size_t size, size_t n, void *arg)
 	return (size_t)got;
 }
 
-/* On a connection that was closed meanwhile it begins again. */
+/*
+ * On a connection that was closed meanwhile it begins again, unless something was sent: the
+ * registry may have kept that, and has to be asked.
+ */
 static int on_seek(void *arg, curl_off_t offset, int origin)
 {
 	struct running *r = arg;
 
 	if (origin != SEEK_SET)
 		return CURL_SEEKFUNC_CANTSEEK;
-	r->given = (uint64_t)offset;
-	return CURL_SEEKFUNC_OK;
+	return r->given == (uint64_t)offset ? CURL_SEEKFUNC_OK : CURL_SEEKFUNC_FAIL;
 }
 
 static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)

@@ -168,14 +168,16 @@ def sent(wild):
     return [int(headers["Content-Length"]) for how, _, _, headers in wild.asked if how == "PATCH"]
 
 
-def test_an_upload_goes_on_where_it_stopped(host, wild):
+@pytest.mark.parametrize("read", [1_000_000, None])
+def test_an_upload_goes_on_where_it_stopped(host, wild, read):
+    """The connection breaks while the layer is sent, or while the answer is awaited."""
     name, broken = big(host, wild), []
 
     def breaks(request, _kind, _name):
         if request.command != "PATCH" or broken:
             return False
         broken.append(True)
-        wild.uploads[request.path] += request.body(1_000_000)
+        wild.uploads[request.path] += request.body(read)[:1_000_000]
         request.hang_up()
         return True
     wild.rules = [breaks]
