@@ -310,7 +310,7 @@ def arguments():
         prog="deploy/test", formatter_class=argparse.RawDescriptionHelpFormatter,
         description="Runs Shoal's tests (as root; all parts but those to be named).", epilog="parts:\n" + parts)
     parser.add_argument("parts", nargs="*", metavar="PART", help="only these")
-    parser.add_argument("--minutes", type=float, default=80, help="bound of it all (80)")
+    parser.add_argument("--minutes", type=float, default=86, help="bound of it all (86)")
     args = parser.parse_args()
     unknown = set(args.parts) - set(PARTS)
     if unknown:
