@@ -140,15 +140,20 @@ class Operator(threading.Thread):
     def has_network(container):
         """None: that depends on how far a daemon had come."""
         own, known = container.uses[1], container.network_id
-        if own.state is None or any(n.life[:1] != (ident,) for n, ident in container.joined):
+        if own.state is None or any(n.state is None for n, _ in container.joined):
             return False
-        return known in ("", own.life[0]) if known is not None else None
+        if not known:
+            return True if known == "" else None
+        return all(n.life[0] == ident for n, ident in [(own, known), *container.joined])
 
     @staticmethod
     def find_network(container, outcome):
-        """What a start does for one whose network was not there when it was made."""
-        if container.network_id == "" and outcome != REFUSED:
-            container.network_id = container.uses[1].life[0] if outcome == DONE else None
+        """One whose network was not there when it was made finds all of its networks by name at its start."""
+        if container.network_id == "" and outcome == UNKNOWN:
+            container.network_id = None
+        elif container.network_id == "" and outcome == DONE:
+            container.network_id = container.uses[1].life[0]
+            container.joined = [(n, n.life[0]) for n, _ in container.joined]
 
     def body(self, thing):
         if thing.kind == "volume":
@@ -235,7 +240,7 @@ class Operator(threading.Thread):
             "POST", f"/networks/{other.name}/{deed}", {"Container": thing.name}
         )
         self.history.append(f"{what}: {outcome} {answer if outcome != DONE else ''}".strip())
-        possible = other.life[:1] == (after or before)[0][1:] and other.state is not None
+        possible = before or other.state is not None  # a network that is gone can be left
         if outcome == (REFUSED if possible else DONE):
             self.wrong.append(f"{what}: {outcome}: {answer}")
         seen = self.networks_of(thing)
