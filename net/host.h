@@ -22,6 +22,7 @@ struct net_host {
 	const char *tag;       /* 1 to 8 of [a-z0-9]; unique among daemons of this namespace */
 	const char *netns_dir; /* <exec-root>/netns: where overlays' namespaces are kept */
 	uint16_t vxlan_port;   /* UDP; 0 means NET_VXLAN_PORT */
+	bool tunnels;          /* it has joined a swarm, so that port is closed to containers */
 	/*
 	 * Where IP forwarding was off and is switched on here, drop what would be forwarded
 	 * between interfaces that are not Shoal's (dockerd's ip-forward-no-drop=false).

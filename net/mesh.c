@@ -17,7 +17,6 @@
 struct mesh_site {
 	const struct net_mesh *mesh;
 	char device[NET_IFNAME_MAX];
-	uint16_t tunnel_port;
 };
 
 static char *pair_text(uint8_t family, uint32_t entry, uint32_t exit, char ret[NET_IP_TEXT])
@@ -115,18 +114,6 @@ static void ping_rules(const struct mesh_site *site, uint8_t family, struct buf 
 		 pair_text(family, site->mesh->number, 0, own));
 }
 
-/* A container's packets leave under its node's address, so other nodes would take them for ours. */
-static void forgery_chains(const struct mesh_site *site, struct buf *ret)
-{
-	buf_addf(ret,
-		 "chain forged { udp dport %u @th,96,24 %u drop; }\n"
-		 "chain forged_here { type filter hook input priority 0;\n"
-		 "  iifgroup %u goto forged; }\n"
-		 "chain forged_there { type filter hook forward priority 0;\n"
-		 "  iifgroup %u oifgroup != %u goto forged; }\n",
-		 site->tunnel_port, NET_MESH_VNI, LINK_GROUP, LINK_GROUP, LINK_GROUP);
-}
-
 static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
 {
 	buf_adds(ret,
@@ -139,7 +126,6 @@ static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
 	nat_chains(arg, family, ret);
 	filter_chains(arg, family, ret);
 	ping_rules(arg, family, ret);
-	forgery_chains(arg, ret);
 }
 
 static void port_items(const struct net_service *s, const struct net_service_port *p,
@@ -215,8 +201,7 @@ static int ports_forget(const struct net_change *c, struct err *e)
 int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const struct net_change *c,
 		    struct err *e)
 {
-	struct mesh_site own = {.mesh = m,
-				.tunnel_port = h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT};
+	struct mesh_site own = {.mesh = m};
 	const struct balance_site site = {
 		&own, mesh_base, mesh_items, {true, m->ipv6 || m->data_ip.family == AF_INET6}};
 	auto_buf script = BUF_INIT(LIMIT_BALANCE_SCRIPT);

@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "net/guard.h"
 #include "net/link.h"
+#include "net/mesh.h"
 
 /* libnftables' parser keeps state of its own between contexts: one transaction at a time. */
 static pthread_mutex_t nft_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -119,6 +120,25 @@ static void add_family_sets(struct buf *s, const char *tag, int v)
 
 #define DIRECT4 " ip daddr . meta l4proto . th dport @direct4 accept"
 #define DIRECT6 " ip6 daddr . meta l4proto . th dport @direct6 accept"
+
+/* A container's packets leave under its node's address, so tunnels would take them for ours. */
+static void add_forgery(struct buf *s, const struct net_host *h)
+{
+	static const char *const hooks[][2] = {{"input", ""}, {"forward", "oifname != @bridges"}};
+
+	for (size_t i = 0; h->tunnels && i < ARRAY_LEN(hooks); i++) {
+		auto_free char *chain = xasprintf("inet shoal_%s forged_%s", h->tag, hooks[i][0]);
+
+		buf_addf(s,
+			 "add chain %s { type filter hook %s priority filter; }\nflush chain %s\n",
+			 chain, hooks[i][0], chain);
+		buf_addf(s,
+			 "add rule %s udp dport %u iifname @bridges %s ct direction original "
+			 "@th,96,24 >= %u drop\n",
+			 chain, h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT, hooks[i][1],
+			 NET_MESH_VNI);
+	}
+}
 
 /* Chains with their rules, and sets without elements. Over an older one with `flush`. */
 static void add_base(struct buf *s, const char *tag, bool flush)
@@ -236,6 +256,7 @@ static int add_fresh(const struct net_host *h, const struct net_bridge *b, struc
 
 	buf_addf(&first, "create table inet shoal_%s\n", h->tag);
 	add_base(&first, h->tag, false);
+	add_forgery(&first, h);
 	add_elements(&first, "add", h->tag, b, false);
 	rc = run(&first, e);
 	if (rc != -EEXIST)
@@ -251,6 +272,7 @@ int nft_bridge_add(const struct net_host *h, const struct net_bridge *b, bool fr
 	if (fresh)
 		return add_fresh(h, b, e);
 	add_base(&s, h->tag, true);
+	add_forgery(&s, h);
 	/* What it was in before under other options goes in the same step. */
 	add_elements(&s, "add", h->tag, b, true);
 	add_elements(&s, "delete", h->tag, b, true);
@@ -305,6 +327,7 @@ int nft_guard_add(const struct net_host *h, uint8_t family, struct err *e)
 	pthread_mutex_lock(&lock);
 	guard_keep(h, family);
 	add_base(&s, h->tag, true);
+	add_forgery(&s, h);
 	add_guard(&s, h);
 	rc = run(&s, e);
 	pthread_mutex_unlock(&lock);
@@ -325,8 +348,10 @@ int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e
 	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
 
 	buf_addf(&s, "add table inet shoal_%s\ndelete table inet shoal_%s\n", h->tag, h->tag);
-	if (forwards)
+	if (forwards) {
 		add_base(&s, h->tag, true);
+		add_forgery(&s, h);
+	}
 	for (size_t i = 0; i < r->bridge_count; i++)
 		add_elements(&s, "add", h->tag, &r->bridges[i], false);
 	if (r->port_count > 0)

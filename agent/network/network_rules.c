@@ -15,7 +15,7 @@ struct restore {
 	struct net_bridge *bridges;
 	struct net_port *ports;
 	struct strs texts; /* that `bridges` point to */
-	bool if_broken;
+	bool if_broken, quiet;
 };
 
 static void on_pause(uv_timer_t *timer);
@@ -62,7 +62,7 @@ static void restore_end(struct net_op *op)
 	} else {
 		k->failing = false;
 	}
-	if (op->job.status > 0)
+	if (op->job.status > 0 && !r->quiet)
 		rules_tell(op->nets);
 	free(r->bridges);
 	free(r->ports);
@@ -108,8 +108,9 @@ static void rules_restore_start(struct networks *nets)
 	struct restore *r = xcalloc(1, sizeof *r);
 	struct rules_keep *k = &nets->rules;
 
-	r->if_broken = !k->due.own;
-	k->due.own = k->check = false;
+	r->if_broken = !k->due.own && !k->outdated;
+	r->quiet = !k->due.own && k->outdated;
+	k->due.own = k->check = k->outdated = false;
 	r->op.fill = restore_fill;
 	r->op.run = rules_restore_run;
 	r->op.end = restore_end;
@@ -218,6 +219,12 @@ void network_rules_look(struct networks *nets)
 	nets->rules.due.others = true;
 	if (!nets->closing && !uv_is_active((uv_handle_t *)&nets->rules.pause))
 		(void)uv_timer_start(&nets->rules.pause, on_pause, LIMIT_RULES_PAUSE_MS, 0);
+}
+
+void network_rules_renew(struct networks *nets)
+{
+	nets->rules.outdated = nets->rules.check = true;
+	network_rules_look(nets);
 }
 
 void network_rules_open(struct networks *nets)

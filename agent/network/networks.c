@@ -247,6 +247,7 @@ static int networks_data_read(struct networks *nets, struct err *e)
 		return rc;
 	(void)snprintf(nets->node, sizeof nets->node, "%s", buf_text(&node));
 	(void)net_ip_parse(buf_text(&addr), &nets->data_ip);
+	nets->host.tunnels = nets->data_ip.family;
 	nets->host.vxlan_port = config->data_port;
 	if (port.len)
 		nets->host.vxlan_port = (uint16_t)strtoul(buf_text(&port), NULL, 10);

@@ -197,6 +197,7 @@ struct rules_keep {
 	uv_timer_t pause;          /* the pause between two looks */
 	struct net_rules_seen due; /* what is to be put back */
 	bool check;                /* the table is to be looked at */
+	bool outdated;             /* it is to be made again, though nobody has touched it */
 	bool passing;              /* iptables' rules are being put back */
 	bool failing;              /* that fails, and the log says so */
 	uint64_t told_ms;          /* loop time of the last line about it; 0: none */
@@ -275,6 +276,8 @@ void network_rules_open(struct networks *nets);
 void network_rules_close(struct networks *nets, uv_close_cb closed);
 /* A bridge was made: other rules may block it. */
 void network_rules_look(struct networks *nets);
+/* nets->host has changed. */
+void network_rules_renew(struct networks *nets);
 
 /* network_warnings.c: looks for what `info` warns of. False: not now, ask again soon. */
 bool network_look(struct networks *nets);

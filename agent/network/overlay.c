@@ -202,6 +202,8 @@ void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_
 	nets->data_ip = ip;
 	encryption_look(nets);
 	nets->host.vxlan_port = data_port;
+	nets->host.tunnels = true;
+	network_rules_renew(nets);
 	if (networks_data_keep(nets, &err) < 0)
 		log_error("the networks' database: %s", err_text(&err));
 	for (net = NULL; (net = overlay_next(nets, net));) {

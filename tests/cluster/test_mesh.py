@@ -254,15 +254,15 @@ def test_a_flood_fills_the_table_of_connections(swarm):
         assert talk(kept) == before and set(spread(20, *way)) == ids(tasks)
 
 
-def test_containers_cannot_send_into_the_tunnel(swarm):
-    (task,) = web(swarm, 1, on=["==w1"])
+def test_containers_cannot_send_into_a_tunnel(swarm):
+    (task,) = answering(swarm, "plain", 1, on=["==w1"])
     for node in ("w1", "m1"):
         network = host(swarm, node)
         run(network, "nft", "table ip seen { chain c { type filter hook input priority 9; udp sport 777 counter; }; }")
         with dial(inside(task), node_address(node), 4789, UDP, source=("", 777)) as sender:
-            for vni, size in [(4095, 100), (1, 200)]:
+            for vni, size in [(4095, 100), (4097, 110), (1 << 16, 120), (1, 200)]:
                 sender.send((b"\x08\0\0\0" + vni.to_bytes(3, "big")).ljust(size, b"\0"))
-        wait_for("only the second", lambda n=network: "packets 1 bytes 228" in run(n, "nft", "list table ip seen"), 10)
+        wait_for("only the last", lambda n=network: "packets 1 bytes 228" in run(n, "nft", "list table ip seen"), 10)
         run(network, "nft", "delete table ip seen")
 
 
