@@ -126,6 +126,7 @@
 #define LIMIT_TRACE_TASKS 16        /* tasks that it probes, or names as idle, on each */
 #define LIMIT_TRACE_WAIT_MS 2000    /* for answers to its probes, and again to find an MTU */
 #define LIMIT_MESH_SOCKETS 4096     /* published ports that are kept from other programs */
+#define LIMIT_MESH_LISTEN_MS 10000  /* for a task without a health check to listen */
 #define LIMIT_MESH_NODES 16382      /* two nodes' numbers fit into one address of 240.0.0.0/4 */
 
 /* Networks of a host */

@@ -37,6 +37,8 @@ struct device_mapping {
 };
 extern const struct table device_mapping_table;
 
+#define LABEL_SERVICE_ID "com.docker.swarm.service.id" /* of a task's container */
+
 /* One probe of a health check. */
 struct health_result {
 	int64_t start_ns;

@@ -257,5 +257,9 @@ const char *task_no_traffic(const struct service *s, const struct task *t, const
 		return "node down";
 	if (t->status.unhealthy)
 		return "unhealthy";
-	return task_is_leaving(t) ? "leaving the balancers" : "waiting for its health check";
+	if (task_is_leaving(t))
+		return "leaving the balancers";
+	return strcmp(str_or_empty(t->status.message), TASK_AWAITS_LISTENER) == 0
+		       ? TASK_AWAITS_LISTENER
+		       : TASK_AWAITS_HEALTH;
 }

@@ -62,6 +62,10 @@ struct task_status {
 };
 extern const struct table task_status_table;
 
+/* Its message while the container runs and the task is still STARTING. */
+#define TASK_AWAITS_HEALTH "waiting for its health check"
+#define TASK_AWAITS_LISTENER "waiting until it listens"
+
 /* A task's place in one network; also a service's and a node's. */
 struct attachment {
 	char *network;         /* its id */

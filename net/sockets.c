@@ -3,9 +3,13 @@
  */
 #include "net/sockets.h"
 
+#include <linux/inet_diag.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "net/netlink.h"
 #include "net/netns.h"
 
 #define COLUMN_LOCAL 1 /* in a line of /proc/net/tcp and its like */
@@ -65,4 +69,33 @@ int net_sockets_each(int netns_fd, enum net_port_protocol protocol, uint8_t fami
 			break;
 	(void)fclose(f);
 	return 0;
+}
+
+static int listener_take(void *arg, const struct nlmsghdr *m)
+{
+	struct net_listeners *l = arg;
+	uint16_t port;
+
+	if (!m || m->nlmsg_len < NLMSG_LENGTH(sizeof(struct inet_diag_msg)))
+		return 0;
+	port = ntohs(((const struct inet_diag_msg *)NLMSG_DATA(m))->id.idiag_sport);
+	l->bits[port / 8] |= 1u << port % 8;
+	return 0;
+}
+
+/* The older form of the request, which alone gives both families at once. */
+int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e)
+{
+	const struct inet_diag_req request = {.idiag_states = 1u << TCP_LISTEN};
+	auto_close int nl = -1;
+	auto_batch b = {0};
+	int rc = nl_open(netns_fd, NETLINK_SOCK_DIAG, &nl, e);
+
+	if (rc < 0)
+		return rc;
+	nl_batch_init(&b);
+	nl_begin(&b, "list the sockets that listen", 0, TCPDIAG_GETSOCK, 0, &request,
+		 sizeof request);
+	nl_end(&b);
+	return nl_dump(nl, &b, listener_take, ret, e);
 }

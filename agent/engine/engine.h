@@ -110,9 +110,10 @@ struct container {
 	bool stopped_by_user;  /* its restart policy does not start it again */
 	bool starts_again;     /* it is being restarted, so its end is not final */
 	bool volumes_go;       /* it is removed together with the volumes that were made for it */
-	bool tmpfs_as_image; /* false in containers of releases whose tmpfs mounts were open to all
-			      */
-	bool paused;         /* it runs, but is frozen; not stored, since the freezer knows */
+	bool tmpfs_as_image;  /* false in containers of releases whose tmpfs mounts were open to all
+			       */
+	bool paused;          /* it runs, but is frozen; not stored, since the freezer knows */
+	bool awaits_listener; /* see agent/network/mesh_await.h; not stored */
 
 	struct container_live *live; /* what is not stored; agent/container's own */
 };
@@ -638,6 +639,8 @@ static inline bool engine_event_is_state(const struct engine_event *ev)
 }
 struct engine_watch {
 	void (*event)(void *arg, const struct engine_event *ev);
+	/* May be NULL. c->awaits_listener has ended, which is no event for clients. */
+	void (*ready)(void *arg, const struct container *c);
 	void *arg;
 	struct engine_watch *prev, *next; /* the engine's */
 };
@@ -645,6 +648,8 @@ void engine_watch_add(struct engine *e, struct engine_watch *w);
 void engine_watch_remove(struct engine *e, struct engine_watch *w);
 /* Tells those who watch events, and keeps it among the last LIMIT_EVENTS. `ev` is copied. */
 void engine_event(struct engine *e, const struct engine_event *ev);
+/* Calls their `ready`. */
+void engine_tell_ready(struct engine *e, const struct container *c);
 /* The events that are kept, oldest first. */
 void engine_events_each(struct engine *e, void (*cb)(void *arg, const struct engine_event *ev),
 			void *arg);

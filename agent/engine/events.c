@@ -70,6 +70,13 @@ void engine_event(struct engine *e, const struct engine_event *ev)
 	e->watch_next = outer;
 }
 
+void engine_tell_ready(struct engine *e, const struct container *c)
+{
+	for (const struct engine_watch *w = e->watches; w; w = w->next)
+		if (w->ready)
+			w->ready(w->arg, c);
+}
+
 void engine_events_each(struct engine *e, void (*cb)(void *arg, const struct engine_event *ev),
 			void *arg)
 {

@@ -7,6 +7,7 @@
 
 #include "agent/network/balancer.h"
 #include "agent/network/mesh.h"
+#include "agent/network/mesh_await.h"
 #include "base/log.h"
 
 static void balancers_tick(uv_timer_t *timer);
@@ -135,4 +136,7 @@ static void balancers_tick(uv_timer_t *timer)
 	for (struct engine_network_live *net = NULL;
 	     !nets->closing && (net = overlay_next(nets, net));)
 		balancer_tick(net->balancer);
+	for (struct net_box *box = nets->boxes; box && !nets->closing; box = box->hh.next)
+		if (is_due(nets, box->look_ms))
+			mesh_await_look(box);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/network/balancer.h"
+#include "agent/network/mesh_await.h"
 #include "agent/network/mesh_ports.h"
 #include "base/log.h"
 #include "net/mesh.h"
@@ -41,7 +42,7 @@ bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, 
 
 	if (box) /* in internal networks alone it has no way to answer a client */
 		box_gateway_want(box);
-	if (!box || c->status != CONTAINER_RUNNING ||
+	if (!box || c->status != CONTAINER_RUNNING || c->awaits_listener ||
 	    (c->health &&
 	     (c->health->status == HEALTH_STARTING || c->health->status == HEALTH_UNHEALTHY)))
 		return false;
@@ -367,8 +368,14 @@ void mesh_box_changed(struct net_box *box)
 
 static void mesh_on_event(void *arg, const struct engine_event *ev)
 {
-	if (engine_event_is_state(ev))
-		mesh_container_changed(arg, ev->id);
+	struct mesh *m = arg;
+	struct container *c;
+
+	if (!engine_event_is_state(ev) ||
+	    engine_container_find(m->net->nets->engine, ev->id, &c, NULL) < 0)
+		return;
+	mesh_await_begin(m->net->nets, c);
+	mesh_container_changed(m, ev->id);
 }
 
 void mesh_rules_lost(struct networks *nets, bool surely)

@@ -22,7 +22,7 @@ void mesh_settle(struct networks *nets);
 /* Tries again what has failed, ports that other programs had among it. */
 void mesh_again(struct networks *nets);
 
-/* A running container's default route leads elsewhere now. */
+/* A running container's default route leads elsewhere now, or it has begun to listen. */
 void mesh_box_changed(struct net_box *box);
 /* Another program has removed rules of ours, or (!surely) may have. */
 void mesh_rules_lost(struct networks *nets, bool surely);

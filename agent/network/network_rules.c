@@ -224,6 +224,8 @@ void network_rules_look(struct networks *nets)
 void network_rules_renew(struct networks *nets)
 {
 	nets->rules.outdated = nets->rules.check = true;
+	if (!nets->closing && !nets->first_op)
+		rules_restore_start(nets);
 	network_rules_look(nets);
 }
 

@@ -178,6 +178,8 @@ struct net_box {
 	LIST_OF(struct net_ep *) eps; /* by their index */
 	int netns; /* the container's namespace, from its connection to its end; else -1 */
 	bool gateway_wanted; /* see box_gateway_want() */
+	uint64_t awaited_ms,
+		look_ms;     /* loop times of mesh_await.c: its begin, its next look or 0 */
 	struct strmap links; /* by alias, in lower case: the name that DNS looks up instead */
 	struct strs linked;  /* names of the containers that its hosts file leads to */
 	struct dns_sandbox *dns;

@@ -10,7 +10,6 @@
 #include "model/encryption.h"
 #include "net/mesh.h"
 
-#define LABEL_SERVICE_ID "com.docker.swarm.service.id"
 #define LABEL_SERVICE_NAME "com.docker.swarm.service.name"
 
 static bool is_same(const char *a, const char *b)

@@ -15,8 +15,8 @@ struct vault;
 struct runner_state {
 	bool exists;
 	bool running;
-	bool started;  /* it has run at some time */
-	bool starting; /* its health check has not passed yet */
+	bool started;         /* it has run at some time */
+	const char *starting; /* it runs and is not ready: one of TASK_AWAITS_… */
 	bool unhealthy;
 	const char *container; /* its id */
 	int64_t pid;

@@ -70,6 +70,13 @@ static const struct port_status *ports_of(struct runner_engine *r, const struct 
 	return r->ports.ports.n ? &r->ports : NULL;
 }
 
+static const char *awaited_of(const struct container *c)
+{
+	if (c->health && c->health->status == HEALTH_STARTING)
+		return TASK_AWAITS_HEALTH;
+	return c->awaits_listener ? TASK_AWAITS_LISTENER : NULL;
+}
+
 static struct runner_state state_of(struct runner_engine *r, const struct container *c)
 {
 	bool running;
@@ -80,7 +87,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 	return (struct runner_state){
 		.exists = true,
 		.running = running,
-		.starting = running && c->health && c->health->status == HEALTH_STARTING,
+		.starting = running ? awaited_of(c) : NULL,
 		.unhealthy = running && c->health && c->health->status == HEALTH_UNHEALTHY,
 		.started = c->started_ns != 0,
 		.container = c->id,
@@ -389,17 +396,24 @@ static const struct runner_ops ops = {
 	.list = run_list,
 };
 
-static void runner_on_event(void *arg, const struct engine_event *ev)
+static void runner_on_change(void *arg, const struct container *c)
 {
 	struct runner_engine *r = arg;
 	struct runner_state state;
-	struct container *c;
 
-	if (!r->changed || !engine_event_is_state(ev) ||
-	    engine_container_find(r->engine, ev->id, &c, NULL) < 0 || !c->task)
+	if (!r->changed || !c->task)
 		return;
 	state = state_of(r, c);
 	r->changed(r->changed_arg, c->task, &state);
+}
+
+static void runner_on_event(void *arg, const struct engine_event *ev)
+{
+	struct runner_engine *r = arg;
+	struct container *c;
+
+	if (engine_event_is_state(ev) && engine_container_find(r->engine, ev->id, &c, NULL) == 0)
+		runner_on_change(r, c);
 }
 
 struct runner_engine *runner_engine_new(struct engine *e, const struct task_node *node)
@@ -413,7 +427,8 @@ struct runner_engine *runner_engine_new(struct engine *e, const struct task_node
 				     .os = xstrdup(node->os),
 				     .architecture = xstrdup(node->architecture),
 				     .permit = node->permit};
-	r->watch = (struct engine_watch){.event = runner_on_event, .arg = r};
+	r->watch = (struct engine_watch){
+		.event = runner_on_event, .ready = runner_on_change, .arg = r};
 	engine_watch_add(e, &r->watch);
 	return r;
 }

@@ -131,7 +131,7 @@ static void task_labels_fill(const struct expansion *x, struct strmap *labels)
 	strmap_set(labels, "com.docker.swarm.task.id", x->task->o.id);
 	strmap_set(labels, "com.docker.swarm.task.name", name);
 	strmap_set(labels, "com.docker.swarm.node.id", x->node->id);
-	strmap_set(labels, "com.docker.swarm.service.id", x->task->service);
+	strmap_set(labels, LABEL_SERVICE_ID, x->task->service);
 	strmap_set(labels, "com.docker.swarm.service.name", x->template->service_name);
 }
 

@@ -236,7 +236,8 @@ static void work_started(struct work *work, int status, const struct runner_stat
 	if (status < 0)
 		work_status(work, TASK_FAILED, "starting", err_text(e));
 	else if (work->awaits_health)
-		work_status(work, TASK_STARTING, "waiting for its health check", NULL);
+		work_status(work, TASK_STARTING,
+			    state->starting ? state->starting : TASK_AWAITS_HEALTH, NULL);
 	else
 		work_status(work, TASK_RUNNING,
 			    again ? "started again while no manager was in reach" : "started",

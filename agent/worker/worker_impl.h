@@ -34,7 +34,7 @@ struct work {
 	struct work_record record; /* record.task.status is this node's own */
 	enum work_op op;           /* the operation under way */
 	bool stopping;             /* it was told to stop: its exit is a shutdown */
-	bool awaits_health;        /* it runs, and its health check has not passed yet */
+	bool awaits_health;        /* it runs, and is not ready yet */
 	bool unhealthy;        /* found unhealthy, and stopped for that: its exit is a failure */
 	bool prepared;         /* its container exists */
 	bool removed;          /* its container was removed */

@@ -5,6 +5,7 @@ import contextlib
 import os
 import resource
 import threading
+from pathlib import Path
 
 import pytest
 from trafficlib import (HUB, TCP, UDP, answering, ask, change, dial, host, ids, inside, is_refused, node_address,
@@ -252,6 +253,31 @@ def test_a_flood_fills_the_table_of_connections(swarm):
         assert int(run(host(swarm, "m1"), "sysctl", "-n", "net.netfilter.nf_conntrack_count")) > most * 0.99
         assert "nf_conntrack_max" in warnings(swarm, "m1")
         assert talk(kept) == before and set(spread(20, *way)) == ids(tasks)
+
+
+def test_a_task_without_a_health_check_gets_connections_once_it_listens(swarm):
+    def let_listen(task):
+        Path(f"/proc/{task['Status']['ContainerStatus']['PID']}/root/go").touch()
+
+    def waiting():
+        return [t for t in swarm.tasks("m1", "web", False) if t.get("NoTraffic") == "waiting until it listens"]
+
+    first = answering(swarm, "web", 1, ["net"], published(PORT), on=["!=m1"], StopSignal="SIGKILL",
+                      Command=["sh", "-c", "until [ -e /go ]; do sleep 0.1; done; exec /answer"])
+    let_listen(first[0])
+    for node in swarm.nodes:
+        wait_reached(first, *outside(swarm, node))
+    ways = all_ways(swarm, first)
+    change(swarm, "/services/web", Mode={"Replicated": {"Replicas": 3}})
+    wait_for("two tasks wait", lambda: len(waiting()) == 2)
+    late, never = waiting()
+    for way in ways:
+        assert set(spread(6, *way)) == ids(first)
+    let_listen(late)
+    wait_reached([*first, late], *ways[0])
+    swarm.wait_running("m1", "web", 3)  # after LIMIT_MESH_LISTEN_MS
+    logs = "".join(map(swarm.log, swarm.nodes))
+    assert [t for t in (*first, late, never) if f"task {t['ID']} listens on none" in logs] == [never]
 
 
 def test_containers_cannot_send_into_a_tunnel(swarm):

@@ -76,6 +76,10 @@ void engine_watch_add(struct engine *e, struct engine_watch *w)
 {
 }
 
+void engine_tell_ready(struct engine *e, const struct container *c)
+{
+}
+
 void engine_watch_remove(struct engine *e, struct engine_watch *w)
 {
 }

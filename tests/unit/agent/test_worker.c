@@ -109,7 +109,7 @@ static struct runner_state box_state(const struct fake_box *b)
 	return (struct runner_state){.exists = b->exists,
 				     .running = b->running,
 				     .started = b->started,
-				     .starting = b->starting,
+				     .starting = b->starting ? TASK_AWAITS_HEALTH : NULL,
 				     .unhealthy = b->unhealthy,
 				     .container = b->exists ? "c0ffee" : NULL,
 				     .pid = b->running ? 42 : 0,
