@@ -125,6 +125,11 @@
 #define LIMIT_TRACE_WAYS 8          /* networks and ports that one trace follows */
 #define LIMIT_TRACE_TASKS 16        /* tasks that it probes, or names as idle, on each */
 #define LIMIT_TRACE_WAIT_MS 2000    /* for answers to its probes, and again to find an MTU */
+#define LIMIT_TRACE_ASK_MS 3000     /* for other nodes to tell their sides, meanwhile */
+#define LIMIT_TRACE_SIDES 16        /* such questions that a node works on; each has a thread */
+#define LIMIT_TRACE_NOTE 16384      /* bytes of a question or an answer */
+#define LIMIT_TRACE_NOTES 512       /* questions, and answers, that are passed on for a session */
+#define LIMIT_TRACE_NOTES_MS 10000  /* within so long */
 #define LIMIT_MESH_SOCKETS 4096     /* published ports that are kept from other programs */
 #define LIMIT_MESH_LISTEN_MS 10000  /* for a task without a health check to listen */
 #define LIMIT_MESH_NODES 16382      /* two nodes' numbers fit into one address of 240.0.0.0/4 */

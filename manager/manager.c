@@ -232,7 +232,7 @@ static void forward_noted(void *arg, bool from_leader, const struct frame_view *
 
 	if (m->closing)
 		return;
-	if (note->type == FORWARD_DRAINING)
+	if (note->type != FORWARD_SHARING)
 		dispatcher_noted(m->services->dispatcher, from_leader, note);
 	else
 		sharing_noted(m->services->sharing, from_leader, note);

@@ -33,6 +33,7 @@
 #include "model/node.h"
 #include "model/share.h"
 #include "model/task.h"
+#include "model/trace.h"
 
 /*
  * How a manager refuses a node whose id was removed, with -EACCES: a manager that was knows by
@@ -62,6 +63,7 @@ enum session_frame {
 	SESSION_LEASES = 35,   /* lease_wishes of the agent, a lease_list to it (model/lease.h) */
 	SESSION_KEYS = 16,     /* to the agent, a session_keys (model/encryption.h) */
 	SESSION_SHARE = 27, /* a share_report of the agent, a share_order to it (model/share.h) */
+	SESSION_TRACE = 36, /* a trace_note for or from another node (model/trace.h) */
 };
 
 /* A version of a network's table that the agent holds. */

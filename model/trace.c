@@ -13,17 +13,18 @@ static const char *const verdict_names[] = {"unknown", "reachable", "partly", "u
 
 #define T struct trace_hop
 static const struct field trace_hop_fields[] = {
-	FIELD_STR(T, 0, kind, "Kind", 0),
-	FIELD_ENUM(T, 0, state, "State", 0, trace_state_names),
-	FIELD_STR(T, 0, text, "Text", 0),
-	FIELD_STR(T, 0, advice, "Advice", FIELD_OMIT),
+	FIELD_STR(T, 1, kind, "Kind", 0),
+	FIELD_ENUM(T, 2, state, "State", 0, trace_state_names),
+	FIELD_STR(T, 3, text, "Text", 0),
+	FIELD_STR(T, 4, advice, "Advice", FIELD_OMIT),
 };
 #undef T
-TABLE_DEFINE(trace_hop, trace_hop_fields);
+TABLE_DEFINE(trace_hop, trace_hop_fields, TABLE_REST(trace_hop));
 
 #define T struct trace_way
 static const struct field trace_way_fields[] = {
 	FIELD_STR(T, 0, title, "Title", 0),
+	FIELD_STR(T, 0, node, "NodeID", FIELD_OMIT),
 	FIELD_BOOL(T, 0, answered, "Answered", 0),
 	FIELD_LIST(T, 0, hops, "Hops", 0, trace_hop),
 };
@@ -38,6 +39,24 @@ static const struct field trace_report_fields[] = {
 };
 #undef T
 TABLE_DEFINE(trace_report, trace_report_fields);
+
+#define T struct trace_note
+static const struct field trace_note_fields[] = {
+	FIELD_U64(T, 1, number, NULL, 0),
+	FIELD_BOOL(T, 2, answers, NULL, 0),
+	FIELD_STR(T, 3, to, NULL, 0),
+	FIELD_STR(T, 4, from, NULL, 0),
+	FIELD_BOOL(T, 5, from_manager, NULL, 0),
+	FIELD_STR(T, 6, network, NULL, 0),
+	FIELD_STR(T, 7, client, NULL, 0),
+	FIELD_STRS(T, 8, tasks, NULL, 0),
+	FIELD_BOOL(T, 9, ipv6, NULL, 0),
+	FIELD_U32(T, 10, protocol, NULL, 0),
+	FIELD_U32(T, 11, port, NULL, 0),
+	FIELD_LIST(T, 12, hops, NULL, 0, trace_hop),
+};
+#undef T
+TABLE_DEFINE(trace_note, trace_note_fields, TABLE_REST(trace_note));
 
 static bool target_port_read(const char *text, struct trace_target *ret)
 {
@@ -89,7 +108,8 @@ void trace_say(struct trace_way *w, const char *kind, enum trace_state state, co
 	va_start(args, fmt);
 	(void)vsnprintf(text, sizeof text, fmt, args);
 	va_end(args);
-	*LIST_ADD(&w->hops) = (struct trace_hop){xstrdup(kind), state, xstrdup(text), NULL};
+	*LIST_ADD(&w->hops) =
+		(struct trace_hop){.kind = xstrdup(kind), .state = state, .text = xstrdup(text)};
 }
 
 void trace_advise(struct trace_way *w, const char *fmt, ...)

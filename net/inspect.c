@@ -39,6 +39,7 @@ int net_inspect(int netns_fd, uint8_t family, struct net_inspection *ret, struct
 struct maps {
 	int nl;
 	const char *table;
+	uint8_t family; /* the table's, NFPROTO_… */
 	const struct net_service *service;
 	uint32_t mark;                 /* of the pool whose shares are read */
 	LIST_OF(struct net_ip) shares; /* by their numbers; family 0: there is none */
@@ -46,8 +47,7 @@ struct maps {
 
 static void maps_begin(const struct maps *m, struct nl_batch *b, uint16_t message)
 {
-	const struct nfgenmsg head = {
-		.nfgen_family = m->service->family == AF_INET6 ? NFPROTO_IPV6 : NFPROTO_IPV4};
+	const struct nfgenmsg head = {.nfgen_family = m->family};
 
 	nl_batch_init(b);
 	nl_begin(b, "read the balancer's rules", 0, NFNL_SUBSYS_NFTABLES << 8 | message, 0, &head,
@@ -179,17 +179,17 @@ static int mesh_port_check(struct maps *m, const struct net_service_port *p,
 	const uint8_t port[8] = {numbers[p->protocol], [4] = (uint8_t)(p->published >> 8),
 				 (uint8_t)p->published};
 	const struct net_service *s = m->service;
-	size_t size = s->on.n && s->on.v[0].len ? net_ip_size(at->family) : 0;
+	size_t size = at && s->on.n && s->on.v[0].len ? net_ip_size(at->family) : 0;
 	uint8_t key[sizeof at->b + sizeof port];
-	int rc;
+	int rc = key_check(m, "exits", port, sizeof port, e);
 
+	if (rc == 0)
+		rc = key_check(m, "targets", port, sizeof port, e);
+	if (rc < 0 || !at)
+		return rc;
 	memcpy(key, at->b, size);
 	memcpy(key + size, port, sizeof port);
 	rc = key_check(m, size ? "ports_on" : "ports", key, size + sizeof port, e);
-	if (rc == 0)
-		rc = key_check(m, "exits", port, sizeof port, e);
-	if (rc == 0)
-		rc = key_check(m, "targets", port, sizeof port, e);
 	return rc < 0 ? rc : pool_check(m, MARK_NODES, &s->nodes, e);
 }
 
@@ -199,12 +199,29 @@ int net_inspect_service(const struct net_host *h, int netns_fd, const struct net
 	auto_free char *table = xasprintf("shoal_%s", h->tag);
 	auto_close int nl = -1;
 	int rc = nl_open(netns_fd, NETLINK_NETFILTER, &nl, e);
-	struct maps m = {.nl = nl, .table = table, .service = s};
+	struct maps m = {.nl = nl,
+			 .table = table,
+			 .family = s->family == AF_INET6 ? NFPROTO_IPV6 : NFPROTO_IPV4,
+			 .service = s};
 
 	if (rc == 0)
-		rc = chain_check(&m, "enter", e);
+		rc = chain_check(&m, port && !at ? "exit" : "enter", e);
 	if (rc == 0)
 		rc = port ? mesh_port_check(&m, port, at, e)
 			  : key_check(&m, "vips", s->vip.b, net_ip_size(s->family), e);
 	return rc < 0 || !s->tasks.n ? rc : pool_check(&m, MARK_TASKS, &s->tasks, e);
+}
+
+int net_inspect_pair(const struct net_host *h, int netns_fd, const struct net_ip *pair,
+		     struct err *e)
+{
+	const char *map = pair->family == AF_INET6 ? "nodes_ip6" : "nodes_ip";
+	auto_free char *table = xasprintf("shoal_%s", h->tag);
+	auto_close int nl = -1;
+	int rc = nl_open(netns_fd, NETLINK_NETFILTER, &nl, e);
+	const struct maps m = {.nl = nl, .table = table, .family = NFPROTO_BRIDGE};
+
+	if (rc == 0)
+		rc = key_check(&m, map, pair->b, net_ip_size(pair->family), e);
+	return rc == -ESTALE ? err_set(e, rc, "the map %s lacks the way back", map) : rc;
 }

@@ -15,9 +15,12 @@ int net_inspect(int netns_fd, uint8_t family, struct net_inspection *ret, struct
 
 /*
  * Follows a new connection through the balancer's maps in a namespace: one to the service's virtual
- * address, or (`port` is not NULL) to that port of the mesh at the host's address `at`. -ESTALE
- * with the first difference.
+ * address, or (`port` is not NULL) to that port of the mesh at the host's address `at`. Without
+ * `at`, it comes from another node of the mesh. -ESTALE with the first difference.
  */
 int net_inspect_service(const struct net_host *h, int netns_fd, const struct net_service *s,
 			const struct net_service_port *port, const struct net_ip *at,
 			struct err *e);
+/* In the mesh's namespace: -ESTALE if that pair address leads to no node. */
+int net_inspect_pair(const struct net_host *h, int netns_fd, const struct net_ip *pair,
+		     struct err *e);

@@ -1,6 +1,7 @@
 /*
  * Whether and why this node reaches a service or an address. It changes nothing, and sends packets
- * only to what the node's own tables name. A part of the engine's face (engine.h), for the API.
+ * only to what the node's own tables name. A part of the engine's face (engine.h), for the API and
+ * main/swarm.
  */
 #pragma once
 
@@ -19,3 +20,9 @@ struct engine_trace {
 
 /* -EAGAIN: LIMIT_TRACES are under way, and `done` is not called. */
 int engine_network_trace(struct engine *e, const struct engine_trace *request, struct err *err);
+
+/* How notes reach other nodes; NULL: not at all. Fails as session_client_trace() does. */
+typedef int (*engine_trace_send)(void *arg, const struct trace_note *n);
+void engine_trace_attach(struct engine *e, engine_trace_send send, void *arg);
+/* Another node asks for this one's side, or tells its own. */
+void engine_trace_noted(struct engine *e, const struct trace_note *n);

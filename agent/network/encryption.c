@@ -195,6 +195,15 @@ bool encryption_uses(const struct networks *nets, enum net_cipher cipher)
 	return nets->encryption->ciphers & 1u << cipher;
 }
 
+int encryption_with(const struct networks *nets, const char *node, struct err *e)
+{
+	const struct encryption *c = nets->encryption;
+
+	if (c->failure.code && c->failure.code != -ESTALE)
+		return err_set(e, -EIO, "%s", err_text(&c->failure));
+	return keyring_cipher(&c->ring, nets->node, node, e);
+}
+
 void encryption_warnings(const struct networks *nets, struct strs *ret)
 {
 	const struct encryption *c = nets->encryption;

@@ -17,5 +17,7 @@ void encryption_free(struct encryption *c);
 void encryption_look(struct networks *nets);
 /* Whether this node speaks it with any other. */
 bool encryption_uses(const struct networks *nets, enum net_cipher cipher);
+/* As keyring_cipher(), or why the kernel has not taken the keys. */
+int encryption_with(const struct networks *nets, const char *node, struct err *e);
 /* Adds the lines for `info`. */
 void encryption_warnings(const struct networks *nets, struct strs *ret);

@@ -144,3 +144,23 @@ void keyring_plan_done(struct keyring_plan *p)
 	secret_free(p->keys.peers, p->room);
 	*p = (struct keyring_plan){0};
 }
+
+int keyring_cipher(const struct keyring *r, const char *node, const char *other, struct err *e)
+{
+	const struct keyring_entry *own = r->whole ? keyring_find(r, node) : NULL;
+	const struct keyring_entry *x = keyring_find(r, other);
+
+	if (!own)
+		return err_set(e, -EAGAIN,
+			       "no manager has sent keys yet; the kernel keeps those that it has");
+	if (!x)
+		return err_set(e, -ENOKEY,
+			       "the managers have sent no key for it; see `shoal info` there");
+	if (own->peer.end.wireguard.n && x->peer.end.wireguard.n)
+		return NET_WIREGUARD;
+	if (own->peer.end.esp && x->peer.end.esp)
+		return NET_ESP;
+	return err_set(e, -EOPNOTSUPP,
+		       "one kernel has only WireGuard and the other only ESP; "
+		       "install the module wireguard where it is missing");
+}

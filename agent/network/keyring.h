@@ -26,3 +26,6 @@ void keyring_clear(struct keyring *r);
 
 void keyring_plan_make(const struct keyring *r, const char *node, struct keyring_plan *ret);
 void keyring_plan_done(struct keyring_plan *p);
+
+/* The enum net_cipher that `node` speaks with `other`, or why none. -EAGAIN: it is not known. */
+int keyring_cipher(const struct keyring *r, const char *node, const char *other, struct err *e);

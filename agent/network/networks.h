@@ -9,6 +9,7 @@
 
 #include "agent/engine/engine.h"
 #include "agent/engine/engine_parts.h"
+#include "agent/engine/engine_trace.h"
 #include "agent/engine/job.h"
 #include "agent/network/network.h"
 #include "base/db/db.h"
@@ -216,6 +217,15 @@ struct network_warnings {
 	uint64_t looked_ms; /* loop time; 0: never */
 };
 
+/* trace*.c's own */
+struct tracing {
+	unsigned own, sides;  /* under way: for this node, and for others */
+	struct trace *asking; /* those that wait for other nodes */
+	uint64_t last_question;
+	engine_trace_send send;
+	void *arg;
+};
+
 struct networks {
 	struct engine *engine;
 	uv_loop_t *loop;
@@ -240,7 +250,7 @@ struct networks {
 	struct leases *leases; /* network_leases.c's own, as is the timer */
 	uv_timer_t lease_timer;
 	struct encryption *encryption;
-	unsigned traces; /* under way */
+	struct tracing tracing;
 	struct rules_keep rules;
 	struct network_warnings warnings;
 	struct net_op *first_op; /* runs alone or waits to do so, or NULL */

@@ -25,15 +25,18 @@ struct path *path_new(struct trace *t, enum path_kind kind)
 	return p;
 }
 
-/* All but its way, which is the report's by now. */
+/* All but its way and sides, which are the report's by now. */
 static void path_free(struct path *p)
 {
 	LIST_EACH (end, &p->ends) {
 		free(end->name);
 		free(end->node);
+		free(end->task);
+		free(end->node_id);
 		fd_close_at(&end->netns);
 	}
 	free(p->refusal);
+	free(p->client);
 	free(p->ends.v);
 	free(p->peers.v);
 	net_service_free(p->service);
@@ -49,6 +52,7 @@ static void trace_step(void *arg, int status, const struct err *e)
 		return;
 	LIST_EACH (p, &t->paths) {
 		*LIST_ADD(&t->report.ways) = (*p)->way;
+		path_sides_report(*p);
 		path_free(*p);
 	}
 	if (t->left_out) {
@@ -59,16 +63,39 @@ static void trace_step(void *arg, int status, const struct err *e)
 		trace_advise(rest, "name the port or the address");
 	}
 	t->request.done(t->request.arg, &t->report);
-	t->nets->traces--;
+	if (t->question)
+		t->nets->tracing.sides--;
+	else
+		t->nets->tracing.own--;
+	table_free(&trace_note_table, t->question);
 	table_done(&trace_report_table, &t->report);
 	free(t->paths.v);
 	free(t);
+}
+
+void trace_hold(struct trace *t)
+{
+	t->running++;
+	t->nets->busy++;
+}
+
+void trace_release(struct trace *t)
+{
+	struct networks *nets = t->nets;
+
+	trace_step(t, 0, NULL);
+	nets->busy--;
+	networks_idle(nets);
 }
 
 static void path_run(struct thread_job *job)
 {
 	struct path *p = container_of(job, struct path, job);
 
+	if (p->asked) {
+		path_look_asked(p);
+		return;
+	}
 	path_look(p);
 	if (p->from >= 0)
 		path_probe(p);
@@ -80,15 +107,26 @@ static void path_ended(struct thread_job *job)
 	struct networks *nets = p->trace->nets;
 	const struct engine_network_live *net = overlay_find(nets, p->overlay);
 
+	if (p->discreet)
+		path_withhold(p);
 	if (job->status < 0)
 		trace_say(&p->way, "probe", TRACE_NOTE, "%s", err_text(&job->err));
 	if (net && net->up && overlay_table_version(net->table) != p->version) {
 		trace_say(&p->way, "tables", TRACE_NOTE, "the managers' table changed meanwhile");
 		trace_advise(&p->way, "if something has failed, trace again");
 	}
-	trace_step(p->trace, 0, NULL);
-	nets->busy--;
-	networks_idle(nets);
+	trace_release(p->trace);
+}
+
+void trace_start(struct trace *t)
+{
+	LIST_EACH (p, &t->paths) {
+		(*p)->job = (struct thread_job){.run = path_run, .done = path_ended};
+		trace_hold(t);
+		thread_job_start(t->nets->loop, &(*p)->job);
+	}
+	t->running++;
+	network_reply(t->nets, trace_step, t, 0, NULL);
 }
 
 int engine_network_trace(struct engine *e, const struct engine_trace *request, struct err *err)
@@ -96,21 +134,16 @@ int engine_network_trace(struct engine *e, const struct engine_trace *request, s
 	struct networks *nets = engine_networks_of(e);
 	struct trace *t;
 
-	if (nets->traces == LIMIT_TRACES)
+	if (nets->tracing.own == LIMIT_TRACES)
 		return err_set(err, -EAGAIN,
 			       "%d traces are under way on this node: try again in a few seconds",
 			       LIMIT_TRACES);
-	nets->traces++;
+	nets->tracing.own++;
 	t = xcalloc(1, sizeof *t);
 	*t = (struct trace){
 		.nets = nets, .request = *request, .report.service = xstrdup(request->service)};
 	trace_find(t);
-	t->running = t->paths.n + 1;
-	LIST_EACH (p, &t->paths) {
-		(*p)->job = (struct thread_job){.run = path_run, .done = path_ended};
-		nets->busy++;
-		thread_job_start(nets->loop, &(*p)->job);
-	}
-	network_reply(nets, trace_step, t, 0, NULL);
+	trace_ask(t);
+	trace_start(t);
 	return 0;
 }

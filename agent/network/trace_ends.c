@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <string.h>
 
+#include "agent/network/encryption.h"
 #include "agent/network/mesh.h"
 #include "agent/network/trace.h"
 #include "net/mesh.h"
@@ -31,7 +32,7 @@ void path_add_box(struct path *p, const struct net_box *box, const struct net_ip
 static char *called(const struct path *p, const char *id, const char *in_table)
 {
 	const struct engine_trace *request = &p->trace->request;
-	char *name = request->name_of(request->arg, str_or_empty(id));
+	char *name = request->name_of ? request->name_of(request->arg, str_or_empty(id)) : NULL;
 
 	return name ? name : xstrdup(str_is_set(in_table) ? in_table : str_or_empty(id));
 }
@@ -72,11 +73,29 @@ static const struct net_box *box_with(const struct networks *nets, const struct 
 	return NULL;
 }
 
+void path_cipher_say(struct path *p, const char *node, const char *name)
+{
+	struct err e = ERR_INIT;
+	int cipher;
+
+	if (!p->encrypted)
+		return;
+	cipher = encryption_with(p->trace->nets, node, &e);
+	if (cipher < 0)
+		trace_say(&p->way, "encryption", cipher == -EAGAIN ? TRACE_NOTE : TRACE_FAILED,
+			  "with %s: %s", name, err_text(&e));
+	else
+		trace_say(&p->way, "encryption", TRACE_OK, "there are %s keys for %s",
+			  cipher == NET_WIREGUARD ? "WireGuard" : "ESP", name);
+}
+
 static void remote_add(struct path *p, const struct session_peer *task,
 		       const struct session_peer *place, const struct net_ip *ip)
 {
 	auto_free char *name = called(p, task->task, task->name);
 	struct path_end end = {.node = called(p, task->node, place->tunnel),
+			       .task = xstrdup(task->task),
+			       .node_id = xstrdup(str_or_empty(task->node)),
 			       .leads = true,
 			       .ip = *ip,
 			       .port = p->port.published,
@@ -86,6 +105,8 @@ static void remote_add(struct path *p, const struct session_peer *task,
 	end.name = xasprintf("%s on %s", p->kind == PATH_MESH ? "a task" : name, end.node);
 	LIST_EACH (other, &p->ends)
 		end.leads &= !net_ip_equal(&other->tunnel, &end.tunnel);
+	if (end.leads)
+		path_cipher_say(p, end.node_id, end.node);
 	*LIST_ADD(&p->ends) = end;
 }
 
@@ -100,6 +121,8 @@ void path_add_task(struct path *p, struct engine_network_live *net, const struct
 
 	if (box) {
 		path_add_box(p, box, &ip);
+		if (p->asked && p->kind == PATH_MESH) /* for its bridge's name */
+			free(box_ports_copy(box, &(size_t){0}, p->device));
 	} else if (placed && !here) {
 		remote_add(p, task, place, &ip);
 		overlay_table_places(net->table, place, &p->peers);

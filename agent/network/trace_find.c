@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/engine/engine_encryption.h"
 #include "agent/network/mesh.h"
 #include "agent/network/trace.h"
 #include "model/encryption.h"
@@ -108,7 +109,7 @@ static const struct session_peer *owner_in(const struct trace *t,
 	return o.found;
 }
 
-static void path_through(struct path *p, const struct engine_network_live *net)
+void path_through(struct path *p, const struct engine_network_live *net)
 {
 	const struct err *e = net->up ? &net->balancer->failure : &net->up_err;
 
@@ -184,12 +185,23 @@ static void name_check(struct path *p, const struct net_ep *client, const struct
 	}
 }
 
+/* The key of its entry in the table (free it), or NULL. */
+static char *client_key(const struct net_ep *client)
+{
+	char text[NET_IP_TEXT];
+	struct owner o = {.address = net_ip_format(&client->ip[!client->ip[0].ip.family].ip, text)};
+
+	overlay_table_each(client->net->table, owner_note, &o);
+	return o.found ? xstrdup(o.found->task) : NULL;
+}
+
 /* To a service, or else to one task. */
 static void overlay_path_add(struct trace *t, struct engine_network_live *net,
 			     const struct balanced *s, const struct session_peer *task)
 {
 	const struct net_ep *client = client_in(t, net);
 	struct path *p = path_new(t, PATH_OVERLAY);
+	struct err e = ERR_INIT;
 
 	if (!p)
 		return;
@@ -197,6 +209,8 @@ static void overlay_path_add(struct trace *t, struct engine_network_live *net,
 	p->from = client ? fcntl(client->box->netns, F_DUPFD_CLOEXEC, 0) : -1;
 	if (!client) {
 		p->way.title = xasprintf("Network %s", net->pub.name);
+		if (engine_encryption_ready(t->nets->engine, net->pub.id, &e) < 0)
+			trace_say(&p->way, "encryption", TRACE_FAILED, "%s", err_text(&e));
 		trace_say(&p->way, "probe", TRACE_NOTE, "no container of this node runs in it");
 		trace_advise(&p->way, "trace on the client's node");
 		return;
@@ -204,6 +218,7 @@ static void overlay_path_add(struct trace *t, struct engine_network_live *net,
 	p->way.title =
 		xasprintf("Network %s, from %s", net->pub.name, trace_container(client->box)->name);
 	p->port = port_inside(t);
+	p->client = client_key(client);
 	if (!client->ip[0].ip.family)
 		p->family = AF_INET6;
 	path_through(p, net);
@@ -260,6 +275,7 @@ static void mesh_path_add(struct trace *t, const struct balanced *s,
 		p->family = AF_INET6;
 	p->refusal = xstrdup(mesh_port_refusal(t->nets, port));
 	net_mesh_device(&p->host, p->device);
+	p->client = xstrdup(t->nets->node);
 	path_through(p, mesh);
 	path_add_service(p, mesh, s);
 }

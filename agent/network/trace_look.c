@@ -86,12 +86,14 @@ static int kernel_compare(struct path *p, int overlay, struct err *e)
 	if (!seen.mtu)
 		return err_set(e, -ESTALE, "the tunnel's device is down or gone");
 	rc = net_overlay_peers_check(&p->host, p->overlay, p->peers.v, p->peers.n, e);
+	if (rc == 0 && p->pair.family)
+		rc = net_inspect_pair(&p->host, overlay, &p->pair, e);
 	if (rc < 0 || !p->service || p->shut)
 		return rc;
 	if (p->levelled)
 		p->service->tasks.n = p->service->nodes.n = 0;
 	return net_inspect_service(&p->host, mesh ? p->host.netns_fd : overlay, p->service,
-				   mesh ? &p->port : NULL, &p->front, e);
+				   mesh ? &p->port : NULL, p->asked ? NULL : &p->front, e);
 }
 
 static void tables_say(struct path *p, int rc, const struct err *e)
@@ -132,7 +134,7 @@ static void router_look(struct path *p, int netns, bool forwards)
 		trace_say(&p->way, "conntrack", TRACE_FAILED,
 			  "%s tracks %d connections of at most %d, so new ones may be dropped", who,
 			  seen.flows, seen.flows_max);
-		trace_advise(&p->way, "raise the sysctl net.netfilter.nf_conntrack_max");
+		trace_advise(&p->way, TRACE_MORE_FLOWS);
 	}
 }
 
@@ -141,7 +143,7 @@ static void firewall_look(struct path *p, bool outside)
 {
 	struct err e = ERR_INIT;
 	struct strs found = {0};
-	struct net_tunnels tunnels = {0};
+	struct net_tunnels tunnels = {.family = p->asked && !p->encrypted ? p->data_ip.family : 0};
 
 	LIST_EACH (end, &p->ends)
 		if (end->node && !p->encrypted)
@@ -159,20 +161,35 @@ static void firewall_look(struct path *p, bool outside)
 	strs_done(&found);
 }
 
+static void tables_look(struct path *p)
+{
+	struct err e = ERR_INIT;
+	auto_close int overlay = net_overlay_open(&p->host, p->overlay, &e);
+
+	tables_say(p, overlay < 0 ? overlay : kernel_compare(p, overlay, &e), &e);
+	if (overlay >= 0 && p->kind == PATH_OVERLAY && p->service)
+		router_look(p, overlay, true);
+}
+
+void path_look_asked(struct path *p)
+{
+	if (!*p->overlay)
+		return;
+	tables_look(p);
+	router_look(p, p->host.netns_fd, p->kind == PATH_MESH);
+	firewall_look(p, *p->device);
+	LIST_EACH (end, &p->ends)
+		path_listener(p, end);
+}
+
 void path_look(struct path *p)
 {
 	bool outside = *p->device && !net_ip_is_loopback(&p->front);
 
 	if (*p->device)
 		port_look(p);
-	if (*p->overlay) {
-		struct err e = ERR_INIT;
-		auto_close int overlay = net_overlay_open(&p->host, p->overlay, &e);
-
-		tables_say(p, overlay < 0 ? overlay : kernel_compare(p, overlay, &e), &e);
-		if (overlay >= 0 && p->kind == PATH_OVERLAY && p->service)
-			router_look(p, overlay, true);
-	}
+	if (*p->overlay)
+		tables_look(p);
 	router_look(p, p->host.netns_fd, outside);
 	firewall_look(p, outside);
 }

@@ -59,9 +59,7 @@ static void tunnel_blame(struct path *p, const struct path_end *end, const struc
 	trace_say(&p->way, "tunnel", TRACE_FAILED,
 		  "nothing comes back from %s through the tunnel, %s", end->node,
 		  lives ? "though its host answers a ping" : "and its host answers no ping");
-	trace_advise(&p->way,
-		     "%sopen %s between %s and %s, both ways; a trace on that node checks its "
-		     "firewall and tables",
+	trace_advise(&p->way, "%sopen %s between %s and %s, both ways",
 		     lives ? "" : "see that it runs, and ", port, net_ip_format(&p->data_ip, here),
 		     net_ip_format(&end->tunnel, there));
 }
@@ -125,8 +123,9 @@ static void front_say(struct path *p, const struct net_reach *r)
 		trace_advise(&p->way, "trace on that node; if it answers there, open the port in "
 				      "the firewalls between");
 	else if (!explained)
-		trace_advise(&p->way, "trace on the tasks' nodes, and look for firewall rules that "
-				      "name this port");
+		trace_advise(
+			&p->way,
+			"look for firewall rules that name this port, also on the tasks' nodes");
 }
 
 /*
@@ -154,8 +153,9 @@ void path_probe(struct path *p)
 		all[n] = probe_of(p, &p->front, p->port.published);
 	net_reach_all(all, n + 1, LIMIT_TRACE_WAIT_MS);
 	for (size_t i = 0; i < p->ends.n; i++) {
-		const struct path_end *end = &p->ends.v[i];
+		struct path_end *end = &p->ends.v[i];
 
+		end->answered = all[i * PROBES + TO_PROGRAM].result == 0;
 		if (end->leads && !tunnel_carries(p, end, all)) {
 			tunnel_blame(p, end, all + i * PROBES);
 		} else if (end->leads) {

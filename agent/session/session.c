@@ -361,6 +361,16 @@ static void order_read(struct session_client *c, const struct frame_view *f)
 	table_done(&share_order_table, &o);
 }
 
+/* Another node has written it, so one that cannot be read does not end the session. */
+static void trace_note_read(struct session_client *c, const struct frame_view *f)
+{
+	struct trace_note n = {0};
+
+	if (c->config.ops->trace && tlv_read(&trace_note_table, f->payload, f->len, &n, NULL) == 0)
+		c->config.ops->trace(c->config.arg, &n);
+	table_done(&trace_note_table, &n);
+}
+
 /* Leaving */
 
 static void left_fire(uv_timer_t *t)
@@ -432,6 +442,9 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 		break;
 	case SESSION_LEASES:
 		lease_list_read(c, f);
+		break;
+	case SESSION_TRACE:
+		trace_note_read(c, f);
 		break;
 	case SESSION_SHARE:
 		order_read(c, f);
@@ -623,6 +636,19 @@ int session_client_share(struct session_client *c, const struct share_report *r)
 	if (!(stream_peer(s)->features & STREAM_FEATURE_SHARING))
 		return -ENOTSUP;
 	session_message_send(c, SESSION_SHARE, &share_report_table, r);
+	return 0;
+}
+
+int session_client_trace(struct session_client *c, const struct trace_note *n)
+{
+	const struct stream *s = c->open && !c->closing ? stream_of(c) : NULL;
+
+	if (!s)
+		return -ENOTCONN;
+	if (!(stream_peer(s)->features & STREAM_FEATURE_TRACING))
+		return -ENOTSUP;
+	if (stream_writable(s)) /* others' questions must not fill the queue */
+		session_message_send(c, SESSION_TRACE, &trace_note_table, n);
 	return 0;
 }
 

@@ -48,6 +48,8 @@ struct session_client_ops {
 	void (*share)(void *arg, const struct share_order *o);
 	/* All leases of this node (model/lease.h). May be NULL. */
 	void (*leases)(void *arg, const struct lease_list *l);
+	/* Another node's question or answer (model/trace.h). May be NULL. */
+	void (*trace)(void *arg, const struct trace_note *n);
 	/* A manager refused this node, or could not be reached: for the log. */
 	void (*refused)(void *arg, const struct err *why);
 };
@@ -82,6 +84,8 @@ void session_client_measured(struct session_client *c, const struct session_meas
 void session_client_leases(struct session_client *c, const struct lease_wishes *w);
 /* Dropped without a session, as well. -ENOTSUP: its manager is too old to share images. */
 int session_client_share(struct session_client *c, const struct share_report *r);
+/* -ENOTCONN: there is no session. -ENOTSUP: its manager is too old to pass it on. */
+int session_client_trace(struct session_client *c, const struct trace_note *n);
 /* The kernel has this version of a table. 0: the table is lost, and is asked for again. */
 void session_client_applied(struct session_client *c, const char *network, uint64_t version);
 /* The host has changed: the node is described again. */

@@ -48,6 +48,7 @@ enum stream_purpose {
 	1u /* managers say how far they have come (manager/raft/standing.h) */
 #define STREAM_FEATURE_SHARING 2u  /* reports and orders about images (model/share.h) */
 #define STREAM_FEATURE_DRAINING 4u /* managers' notes about tables (model/draining.h) */
+#define STREAM_FEATURE_TRACING 8u  /* questions and answers of traces (model/trace.h) */
 
 /* Protocol versions that this build speaks; the highest that both sides speak is used. */
 #define STREAM_VERSION_MIN 1

@@ -44,7 +44,8 @@ static int on_excuse(const struct stream_peer *peer, void *data, struct err *e)
 int swarm_hub_start(struct swarm *s, struct err *e)
 {
 	struct stream_hub_conf conf = {.features = STREAM_FEATURE_STANDING |
-						   STREAM_FEATURE_SHARING | STREAM_FEATURE_DRAINING,
+						   STREAM_FEATURE_SHARING |
+						   STREAM_FEATURE_DRAINING | STREAM_FEATURE_TRACING,
 				       .excuse = on_excuse,
 				       .data = s};
 	struct tls_identity *identity = NULL;
@@ -308,6 +309,7 @@ void swarm_stop(struct swarm *s, void (*next)(struct swarm *s))
 	engine_leases_attach(s->config.engine, NULL, NULL);
 	engine_encryption_detach(s->config.engine);
 	engine_share_detach(s->config.engine);
+	engine_trace_attach(s->config.engine, NULL, NULL);
 	engine_overlay_watch(s->config.engine, NULL, NULL);
 	if (s->session)
 		session_client_close(s->session, stop_manager, stop);

@@ -265,6 +265,16 @@ static int on_share_report(void *arg, const struct share_report *r)
 	return session_client_share(s->session, &whole);
 }
 
+static void on_trace_note(void *arg, const struct trace_note *n)
+{
+	engine_trace_noted(((struct swarm *)arg)->config.engine, n);
+}
+
+static int on_trace_send(void *arg, const struct trace_note *n)
+{
+	return session_client_trace(((struct swarm *)arg)->session, n);
+}
+
 static void on_takers_expected(void *arg, bool expected)
 {
 	swarm_door_expect(arg, GUEST_TAKER, expected);
@@ -318,6 +328,7 @@ const struct session_client_ops swarm_session_ops = {
 	.measure = on_measure,
 	.share = on_share_order,
 	.leases = on_leases,
+	.trace = on_trace_note,
 	.refused = on_refused,
 };
 
@@ -406,6 +417,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	engine_leases_attach(s->config.engine, on_lease_wishes, s);
 	engine_encryption_attach(s->config.engine, on_tunnel_changed, s);
 	engine_share_attach(s->config.engine, &share);
+	engine_trace_attach(s->config.engine, on_trace_send, s);
 	swarm_call_start(s);
 	return 0;
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "agent/engine/engine_share.h"
+#include "agent/engine/engine_trace.h"
 #include "agent/session/data_exec.h"
 #include "agent/session/data_logs.h"
 #include "agent/session/measure.h"

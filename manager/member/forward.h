@@ -49,7 +49,7 @@ int forward_send(struct forward *f, const struct control_request *r, control_don
 void forward_cancel(struct forward *f, uint64_t id);
 
 /* The frame types of notes. On the wire: never renumber. */
-enum forward_note { FORWARD_SHARING = 3, FORWARD_DRAINING = 4 };
+enum forward_note { FORWARD_SHARING = 3, FORWARD_DRAINING = 4, FORWARD_TRACING = 5 };
 /*
  * Notes get no answer. They are dropped where there is no connection, where it is busy, and for
  * managers that are too old for their kind, which is -ENOTSUP.

@@ -332,6 +332,9 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 	case SESSION_LEASES:
 		session_leases_read(s, f);
 		break;
+	case SESSION_TRACE:
+		session_trace_read(s, f);
+		break;
 	case SESSION_SHARE:
 		share_read(s, f);
 		break;

@@ -24,7 +24,7 @@ void dispatcher_data(struct dispatcher *d, const char *node, const struct data_r
 /* Sends a frame that may be lost to a node that is in session here; NULL: to all of them. */
 void dispatcher_tell(struct dispatcher *d, const char *node, struct frame *f);
 
-/* A FORWARD_DRAINING note of another manager. */
+/* A FORWARD_DRAINING or FORWARD_TRACING note of another manager. */
 void dispatcher_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f);
 /* The raft group has changed: managers are told as which of its members they count. */
 void dispatcher_members(struct dispatcher *d);

@@ -64,5 +64,8 @@ void dispatcher_draining_init(struct dispatcher *d)
 
 void dispatcher_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f)
 {
-	draining_noted(d->draining, from_leader, f);
+	if (f->type == FORWARD_TRACING)
+		dispatcher_trace_noted(d, from_leader, f);
+	else
+		draining_noted(d->draining, from_leader, f);
 }

@@ -35,6 +35,12 @@ struct session_leases {
 	struct manager_call *call;
 };
 
+/* dispatcher_trace.c's own */
+struct session_traces {
+	uint64_t until_ms;
+	unsigned notes[2]; /* questions and answers that count until then */
+};
+
 struct session {
 	struct dispatcher *dispatcher;
 	struct stream *stream;
@@ -65,6 +71,7 @@ struct session {
 	char *cert_csr; /* the request for a certificate that is worked on */
 	struct manager_call *cert_call;
 	struct session_leases leases;
+	struct session_traces traces;
 	bool left; /* it has said that it leaves: nothing else of it counts */
 	struct manager_call *leave_call;
 	unsigned reports; /* batches of statuses on their way to the leader */
@@ -110,6 +117,9 @@ void session_leases_read(struct session *s, const struct frame_view *f);
 void session_lease_changed(struct dispatcher *d, const struct lease *l);
 /* If they are due, and the agent has been sent their networks' tables. */
 void session_leases_send(struct session *s);
+/* A note of a trace, from an agent or from another manager (dispatcher_trace.c). */
+void session_trace_read(struct session *s, const struct frame_view *f);
+void dispatcher_trace_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f);
 /* Whose host is silent, looked for at each check (dispatcher_hosts.c). */
 void dispatcher_hosts_init(struct dispatcher *d);
 void dispatcher_hosts_look(struct dispatcher *d);

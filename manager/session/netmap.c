@@ -107,6 +107,14 @@ bool netmap_has(const struct netmap *m, const char *network, const char *key)
 	return n && netmap_entry_find(n, key);
 }
 
+bool netmap_is_on(const struct netmap *m, const char *network, const char *key, const char *node)
+{
+	const struct net *n = net_find(m, network);
+	const struct entry *e = n ? netmap_entry_find(n, key) : NULL;
+
+	return e && strcmp(e->peer.node ? e->peer.node : key, node) == 0;
+}
+
 void netmap_put(struct netmap *m, const char *network, struct session_peer *peer)
 {
 	struct net *n = net_get(m, network);

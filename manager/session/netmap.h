@@ -32,6 +32,8 @@ bool netmap_is_derived(const struct netmap *m);
 /* Counts every change of any table; a reset counts too. */
 uint64_t netmap_changes(const struct netmap *m);
 
+/* Whether a table has this entry, and it is that node or a container on it. */
+bool netmap_is_on(const struct netmap *m, const char *network, const char *key, const char *node);
 /* The version of a network's table: what an agent that has all of it says. 0: it has no entry. */
 uint64_t netmap_version(const struct netmap *m, const char *network);
 /*

@@ -38,6 +38,8 @@ def test_without_a_cipher_tasks_wait_and_say_why(swarm):
     (task,) = wait_for("the task says why", waiting)
     assert task["Status"]["State"] == "preparing"
     assert why in warnings(swarm)
+    hop = swarm.ask("m1", "POST", "/networks/trace?target=waits")["Ways"][0]["Hops"][0]
+    assert (hop["Kind"], hop["State"]) == ("encryption", "failed") and why in hop["Text"]
     assert_stays("it waits without a write", lambda: waiting() == [task], 2)
     swarm.ask("m1", "DELETE", f"/services/{service}")
     wait_for("the warning goes with the network", lambda: why not in warnings(swarm))

@@ -29,7 +29,7 @@ def fixture_swarm(make_shared_cluster):
 @pytest.fixture(autouse=True)
 def sound(swarm):
     for node in swarm.nodes:
-        reached(swarm, node, "web")
+        reached(swarm, node, "web", *["sees it ok tables"] * (node != "w2"))
     yield
     for service in swarm.get("m1", "/services"):
         if service["Spec"]["Name"] not in ("client", "web"):
@@ -58,8 +58,8 @@ def reached(swarm, node, target, *words):
     return says(swarm, node, target, "is reachable", *words, status=0)
 
 
-def overlay(swarm, node):
-    network = swarm.get("m1", "/networks/net")["Id"]
+def overlay(swarm, node, network=None):
+    network = network or swarm.get("m1", "/networks/net")["Id"]
     mounts = Path(f"/proc/{swarm.daemon(node)}/mounts").read_text(encoding="utf-8").split()
     return f"/proc/{swarm.daemon(node)}/root" + next(m for m in mounts if network[:12] in m)
 
@@ -83,7 +83,10 @@ def test_every_hop_of_what_works(swarm):
     assert report["Verdict"] == "reachable"
     assert [[h["Kind"] for h in way["Hops"] if h["State"] == "ok"] for way in report["Ways"]] == [
         ["name", "tasks", "tables", "firewall", "tunnel", "mtu", "program", "program", "vip"],
-        ["tasks", "port", "tables", "firewall", "tunnel", "mtu", "program", "connection"]]
+        ["tables", "firewall", "program", "program"],
+        ["tasks", "port", "tables", "firewall", "tunnel", "mtu", "program", "connection"],
+        ["tables", "firewall", "program", "program"]]
+    assert [way.get("NodeID") for way in report["Ways"]] == [None, swarm.tasks("m1", "web")[0]["NodeID"]] * 2
     reached(swarm, "m1", "web:8080", "packets of 1450 bytes reach w2")
     reached(swarm, "w1", "client", "only pings were sent")
     reached(swarm, "w2", "web:81/udp", "listens on port 81")
@@ -115,7 +118,8 @@ def test_what_a_node_cannot_know(swarm):
 def test_a_blocked_tunnel_and_the_bound_of_traces(swarm):
     with firewall(swarm, "w2", "input", "udp dport 4789 drop"):
         text = says(swarm, "w1", "web", "its host answers a ping", f"open UDP port 4789 between {W1} and {W2}", "is not reachable")
-        assert text.count("FAILED tunnel") == 2 and "program" not in text
+        assert text.count("FAILED tunnel") == 2 and "FAILED program" not in text
+        assert text.count("FAILED firewall another program's") == 2 and "inet wall" not in text
         says(swarm, "w2", "client", "FAILED firewall", "nft insert rule inet wall c udp dport 4789 accept")
         with concurrent.futures.ThreadPoolExecutor(LIMIT_TRACES + 1) as pool:
             def one_is_refused():
@@ -136,8 +140,10 @@ def test_hosts_that_do_not_forward(swarm):
         says(swarm, "m1", "web", "FAILED firewall", "table inet wall")
     with firewall(swarm, "m1", "forward", "policy drop; ct status dnat accept"):
         reached(swarm, "m1", "web")
+    with firewall(swarm, "w2", "forward", "policy drop"):
+        says(swarm, "m1", "web", "as w2 sees it", "FAILED firewall", "table inet wall")
     with fault(host(swarm, "w2"), "sysctl net.ipv4.ip_forward=0", "sysctl net.ipv4.ip_forward=1"):
-        says(swarm, "m1", "web", "ok tunnel", "the tunnel works, so trace on w2")
+        says(swarm, "m1", "web", "ok tunnel", "see what w2 says below", "as w2 sees it ok tables", "FAILED forwarding")
         says(swarm, "w2", f"{W2}:8080", "FAILED forwarding", "sysctl net.ipv4.ip_forward=1")
 
 
@@ -157,8 +163,20 @@ def test_a_kernel_that_has_lost_entries(swarm):
     reached(swarm, "w1", "web:81")
 
 
+def test_a_kernel_on_the_other_side_that_has_lost_entries(swarm):
+    mesh = overlay(swarm, "w2", "netns/mesh")
+    table = run(mesh, "nft", "list", "tables", "bridge").split()[-1]
+    run(mesh, "nft", f"flush map bridge {table} nodes_ip")
+    says(swarm, "m1", "web", "as w2 sees it FAILED tables", "lacks the way back")
+    run(overlay(swarm, "w2"), "ip", "neigh", "del", task_address(swarm.tasks("m1", "client")[0]), "dev", "vxlan0")
+    says(swarm, "w1", "web:81", f"as {W2} sees it FAILED tables", "restart shoald")
+    swarm.tool("stop", "w2")
+    swarm.tool("start", "w2")
+    reached(swarm, "w1", "web", "sees it ok tables")
+
+
 def test_programs_that_listen_elsewhere(swarm):
-    says(swarm, "w1", "web:82", "ok tunnel", "Connection refused", f"a trace on {W2} says which", "is not reachable")
+    says(swarm, "w1", "web:82", "ok tunnel", "Connection refused", "not listen on port 82, but on 8", "is not reachable")
     says(swarm, "w2", "web:82/udp", "does not listen on port 82, but on 8")
     task, = answering(swarm, "mute", 1, ports=published(8081)[:1], on=["==w2"], Command=["sleep", "1000"], StopSignal="KILL")
     says(swarm, "w2", "mute", "nothing listens on port 80 in mute.1")
@@ -166,13 +184,21 @@ def test_programs_that_listen_elsewhere(swarm):
         listener.bind(("127.0.0.1", 80))
         listener.listen()
         says(swarm, "w2", "mute", "listens on port 80 of 127.0.0.1 only", "have it listen on 0.0.0.0")
+        says(swarm, "w1", "mute", f"task {task['ID']} listens on port 80 of 127.0.0.1 only")
+    with socket_in(inside(task)) as unpublished:
+        unpublished.bind(("0.0.0.0", 7777))
+        unpublished.listen()
+        says(swarm, "m1", "mute", "but on 7777")
+        assert "7777" not in says(swarm, "w1", "mute", "nothing listens on port 80 in task")
+        run(inside(task), "nft", "table ip own { chain c { type nat hook prerouting priority 0; tcp dport 80 dnat to :7777; }; }")
+        reached(swarm, "m1", "mute", "note program")
 
 
 def test_a_relay_is_not_the_program(swarm):
     task, = answering(swarm, "relayed", 1, ports=published(8085)[:1], on=["==w2"], Command=["sleep", "1000"],
                       StopSignal="KILL", Labels={"shoal.publish.proxy": "true"})
     says(swarm, "w2", "relayed", "nothing listens on port 80 in relayed.1", "is not reachable")
-    says(swarm, "m1", "relayed", "ok tunnel", "Connection reset", "a trace on w2 says which", "is not reachable")
+    says(swarm, "m1", "relayed", "ok tunnel", "Connection reset", "nothing listens on port 80 in relayed.1", "is not reachable")
     with socket_in(inside(task)) as listener:
         listener.bind(("0.0.0.0", 80))
         listener.listen()
@@ -217,7 +243,7 @@ def test_a_manager_that_stops_during_a_trace_and_a_worker_without_it(swarm):
             wait_for("probes", lambda: "packets 0 " not in run(host(swarm, "w2"), "nft", "list table inet wall"))
             swarm.tool("stop", "m1")
         assert all(line.startswith("time=") for line in (swarm.dir / "m1" / "shoald.log").read_text().splitlines())
-        reached(swarm, "w1", "web", "its tables may be out of date")
+        reached(swarm, "w1", "web", "its tables may be out of date", "its side is not known: this node has no session")
     finally:
         swarm.tool("start", "m1")
         wait_for("the manager answers", lambda: swarm.get("m1", "/services"))

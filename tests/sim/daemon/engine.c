@@ -8,6 +8,7 @@
 #include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_share.h"
+#include "agent/engine/engine_trace.h"
 #include "agent/session/data_exec.h"
 #include "agent/session/data_logs.h"
 #include "agent/session/measure.h"
@@ -86,6 +87,14 @@ uint64_t engine_overlay_version(struct engine *e, const char *id)
 }
 
 void engine_overlay_watch(struct engine *e, void (*applied)(void *arg, const char *id), void *arg)
+{
+}
+
+void engine_trace_attach(struct engine *e, engine_trace_send send, void *arg)
+{
+}
+
+void engine_trace_noted(struct engine *e, const struct trace_note *n)
 {
 }
 

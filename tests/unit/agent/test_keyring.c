@@ -59,6 +59,11 @@ static void a_pair_uses_what_both_have(void **state)
 	assert_int_equal(plan.keys.count, 1);
 	assert_int_equal(plan.keys.peers[0].sending, 1);
 	assert_int_equal(plan.stranger.b[3], 3);
+	assert_int_equal(keyring_cipher(&r, "n1", "n2", NULL), NET_WIREGUARD);
+	assert_int_equal(keyring_cipher(&r, "n1", "n3", NULL), NET_ESP);
+	assert_int_equal(keyring_cipher(&r, "n2", "n3", NULL), -EOPNOTSUPP);
+	assert_int_equal(keyring_cipher(&r, "n1", "n4", NULL), -ENOKEY);
+	assert_int_equal(keyring_cipher(&r, "n4", "n1", NULL), -EAGAIN);
 	keyring_plan_done(&plan);
 	keyring_clear(&r);
 }

@@ -337,6 +337,110 @@ static void a_task_in_internal_networks_gets_the_gateway_on_request(void **state
 	pair_free(&p);
 }
 
+/* Traces. The test stands for the managers between the two. */
+
+static struct tracer {
+	LIST_OF(struct trace_note) notes;
+	struct trace_report report;
+} tracer;
+
+static int note_keep(void *from, const struct trace_note *n)
+{
+	struct trace_note *copy = LIST_ADD(&tracer.notes);
+
+	table_copy(&trace_note_table, copy, n);
+	str_set(&copy->from, from);
+	return 0;
+}
+
+static struct trace_note *note_wait(size_t i)
+{
+	while (tracer.notes.n <= i)
+		(void)uv_run(&rig_loop, UV_RUN_ONCE);
+	return &tracer.notes.v[i];
+}
+
+static void report_keep(void *arg, struct trace_report *report)
+{
+	table_copy(&trace_report_table, &tracer.report, report);
+}
+
+/* The first host traces the task of the second. Its question is note 0. */
+static struct pair trace_begin(const char *name, bool encrypted)
+{
+	static char nodes[HOSTS][6] = {"node0", "node1"};
+	struct engine_trace request = {.done = report_keep};
+	struct pair p = pair_new(name, true);
+
+	if (encrypted)
+		strmap_set(&p.n.spec.options, "encrypted", "");
+	for (int i = 0; i < HOSTS; i++) {
+		pair_tell(&p, i);
+		engine_overlay_self(p.e[i], nodes[i]);
+		engine_trace_attach(p.e[i], note_keep, nodes[i]);
+	}
+	pair_start(&p);
+	assert_int_equal(trace_target_parse("10.0.9.3:80", &request.target, NULL), 0);
+	assert_int_equal(engine_network_trace(p.e[0], &request, NULL), 0);
+	return p;
+}
+
+static void trace_end(struct pair *p, const char *side_says)
+{
+	while (!tracer.report.ways.n)
+		(void)uv_run(&rig_loop, UV_RUN_ONCE);
+	assert_int_equal(tracer.report.ways.n, 2);
+	assert_non_null(strstr(tracer.report.ways.v[1].hops.v[0].text, side_says));
+	pair_stop(p);
+	pair_free(p);
+	LIST_EACH (n, &tracer.notes)
+		table_done(&trace_note_table, n);
+	free(tracer.notes.v);
+	table_done(&trace_report_table, &tracer.report);
+	tracer = (struct tracer){0};
+}
+
+/* It waits for LIMIT_TRACE_ASK_MS. */
+static void a_third_node_neither_asks_nor_answers_in_a_trace(void **state)
+{
+	struct pair p = trace_begin("third", false);
+
+	str_set(&note_wait(0)->from, "node2");
+	engine_trace_noted(p.e[1], note_wait(0));
+	assert_int_equal(note_wait(1)->hops.n, 1);
+	assert_non_null(strstr(note_wait(1)->hops.v[0].text, "lacks the client"));
+	str_set(&note_wait(1)->from, "node2");
+	engine_trace_noted(p.e[0], note_wait(1));
+	trace_end(&p, "no answer came in time");
+}
+
+static void questions_are_bounded_and_the_first_answer_counts(void **state)
+{
+	struct pair p = trace_begin("busy", false);
+	const struct trace_note question = *note_wait(0);
+
+	for (int i = 0; i <= LIMIT_TRACE_SIDES; i++)
+		engine_trace_noted(p.e[1], &question);
+	assert_int_equal(tracer.notes.n, 2);
+	note_wait(1)->hops.v[0].text[0] = '\033';
+	engine_trace_noted(p.e[0], note_wait(1));
+	assert_string_equal(note_wait(LIMIT_TRACE_SIDES + 1)->hops.v[0].kind, "tables");
+	engine_trace_noted(p.e[0], note_wait(2));
+	trace_end(&p, "?t is busy");
+}
+
+static void a_trace_tells_of_missing_keys(void **state)
+{
+	struct pair p = trace_begin("keyless", true);
+
+	note_wait(0)->from_manager = true;
+	engine_trace_noted(p.e[1], note_wait(0));
+	assert_string_equal(note_wait(1)->hops.v[0].kind, "encryption");
+	assert_int_not_equal(note_wait(1)->hops.v[0].state, TRACE_OK);
+	engine_trace_noted(p.e[0], note_wait(1));
+	trace_end(&p, "with the tracing node: ");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -348,6 +452,9 @@ int main(void)
 		TEST(names_and_places_follow_differences),
 		TEST(a_restart_keeps_the_last_known_good),
 		TEST(an_encrypted_overlay_sends_nothing_without_keys),
+		TEST(a_trace_tells_of_missing_keys),
+		TEST(a_third_node_neither_asks_nor_answers_in_a_trace),
+		TEST(questions_are_bounded_and_the_first_answer_counts),
 	};
 	int rc;
 

@@ -36,6 +36,7 @@ static struct agent {
 	double table_ms;
 	size_t table_bytes;
 	unsigned key_frames;
+	struct frame *trace_note; /* the test takes it before the next one comes */
 } * agents;
 static unsigned n_agents;
 static uint64_t beat_ms;
@@ -285,6 +286,10 @@ static inline void agent_hear(struct agent *a, struct frame *f)
 		agent_peers(a, peers_of(f));
 	}
 	a->key_frames += f->type == SESSION_KEYS;
+	if (f->type == SESSION_TRACE) {
+		assert_null(a->trace_note);
+		a->trace_note = frame_ref(f);
+	}
 	if (f->type != SESSION_ASSIGN)
 		return;
 	assert_int_equal(tlv_read(&session_assign_table, f->payload, f->len, &m, NULL), 0);

@@ -185,20 +185,19 @@ struct forward *manager_forward(const struct manager *m)
 	return &rig.managers[m - rig.managers].forward;
 }
 
-static inline void note_post(const struct forward *from, struct manager *to, const void *p,
-			     size_t n)
+static inline void note_post(const struct forward *from, struct manager *to, enum forward_note kind,
+			     const void *p, size_t n)
 {
 	rig.note_bytes += n;
 	if (!from->cut && !to->forward.cut)
-		*LIST_ADD(&rig.mail) =
-			(struct letter){frame_copy(FORWARD_DRAINING, p, n), NULL, to};
+		*LIST_ADD(&rig.mail) = (struct letter){frame_copy((uint16_t)kind, p, n), NULL, to};
 }
 
 int forward_note_leader(struct forward *f, enum forward_note kind, const void *p, size_t n)
 {
 	if (!rig.leader)
 		return -EAGAIN;
-	note_post(f, rig.leader, p, n);
+	note_post(f, rig.leader, kind, p, n);
 	return 0;
 }
 
@@ -206,7 +205,7 @@ void forward_note_followers(struct forward *f, enum forward_note kind, const voi
 {
 	for (size_t i = 0; i < RIG_MANAGERS; i++)
 		if (&rig.managers[i] != rig.leader)
-			note_post(f, &rig.managers[i], p, n);
+			note_post(f, &rig.managers[i], kind, p, n);
 }
 
 /* Streams */
