@@ -6,6 +6,8 @@
 
 #include "net/link.h"
 
+#define ADDR_LENT 0x73 /* IFA_PROTO of an address of ours on another's link; from Linux 5.18 on */
+
 static void addr_begin(struct nl_batch *b, const char *what, int tolerate, uint16_t type,
 		       uint16_t flags, int index, const struct net_prefix *p)
 {
@@ -23,7 +25,7 @@ static void addr_begin(struct nl_batch *b, const char *what, int tolerate, uint1
 	nl_attr_ip(b, IFA_ADDRESS, &p->ip);
 }
 
-void link_addr_add(struct nl_batch *b, int index, const struct net_prefix *p)
+static void addr_add_begin(struct nl_batch *b, int index, const struct net_prefix *p)
 {
 	struct net_prefix broadcast = *p;
 
@@ -34,19 +36,31 @@ void link_addr_add(struct nl_batch *b, int index, const struct net_prefix *p)
 			broadcast.ip.b[bit / 8] |= (uint8_t)(0x80 >> (bit % 8));
 		nl_attr_ip(b, IFA_BROADCAST, &broadcast.ip);
 	}
+}
+
+void link_addr_add(struct nl_batch *b, int index, const struct net_prefix *p)
+{
+	addr_add_begin(b, index, p);
 	nl_end(b);
 }
 
-struct others {
-	struct nl_batch *b; /* the removals */
+static void addr_delete(struct nl_batch *b, int index, const struct net_prefix *p)
+{
+	addr_begin(b, "take an address from a link", EADDRNOTAVAIL, RTM_DELADDR, 0, index, p);
+	nl_end(b);
+}
+
+/* Over a link's addresses of one family, but for those with the scope of the link. */
+struct addr_walk {
 	int index;
 	uint8_t family;
-	const struct net_prefix *keep;
+	void (*fn)(void *arg, const struct net_prefix *p, bool lent);
+	void *arg;
 };
 
-static int drop_other(void *arg, const struct nlmsghdr *m)
+static int addr_take(void *arg, const struct nlmsghdr *m)
 {
-	struct others *o = arg;
+	const struct addr_walk *w = arg;
 	const struct ifaddrmsg *ifa;
 	const struct nlattr *a[IFA_MAX + 1];
 	struct net_prefix p;
@@ -58,30 +72,86 @@ static int drop_other(void *arg, const struct nlmsghdr *m)
 	nl_parse((const char *)m + head, m->nlmsg_len - head, a, IFA_MAX);
 	p.ip = nl_ip(a[IFA_LOCAL] != NULL ? a[IFA_LOCAL] : a[IFA_ADDRESS]);
 	p.len = ifa->ifa_prefixlen;
-	if ((int)ifa->ifa_index != o->index || p.ip.family != o->family ||
-	    ifa->ifa_scope == RT_SCOPE_LINK)
-		return 0;
-	if (p.len == o->keep->len && net_ip_equal(&p.ip, &o->keep->ip))
-		return 0;
-	addr_begin(o->b, "take an address from a link", EADDRNOTAVAIL, RTM_DELADDR, 0, o->index,
-		   &p);
-	nl_end(o->b);
+	if ((int)ifa->ifa_index == w->index && p.ip.family == w->family &&
+	    ifa->ifa_scope != RT_SCOPE_LINK)
+		w->fn(w->arg, &p, nl_u8(a[IFA_PROTO]) == ADDR_LENT);
 	return 0;
+}
+
+static int addr_each(int nl, struct addr_walk *w, struct err *e)
+{
+	struct ifaddrmsg ifa = {.ifa_family = w->family, .ifa_index = (unsigned)w->index};
+	auto_batch b;
+
+	nl_batch_init(&b);
+	nl_begin(&b, "list a link's addresses", EAFNOSUPPORT, RTM_GETADDR, 0, &ifa, sizeof(ifa));
+	nl_end(&b);
+	return nl_dump(nl, &b, addr_take, w, e);
+}
+
+struct others {
+	struct nl_batch *b; /* the removals */
+	int index;
+	const struct net_prefix *keep;
+};
+
+static void drop_other(void *arg, const struct net_prefix *p, bool lent)
+{
+	struct others *o = arg;
+
+	(void)lent;
+	if (p->len == o->keep->len && net_ip_equal(&p->ip, &o->keep->ip))
+		return;
+	addr_delete(o->b, o->index, p);
 }
 
 int link_addr_only(int nl, int index, uint8_t family, const struct net_prefix *keep, struct err *e)
 {
-	struct ifaddrmsg ifa = {.ifa_family = family, .ifa_index = (unsigned)index};
-	auto_batch b, removals;
-	struct others o = {.b = &removals, .index = index, .family = family, .keep = keep};
+	auto_batch removals;
+	struct others o = {.b = &removals, .index = index, .keep = keep};
+	int rc;
+
+	nl_batch_init(&removals);
+	rc = addr_each(nl, &(struct addr_walk){index, family, drop_other, &o}, e);
+	return rc < 0 ? rc : nl_send(nl, &removals, e);
+}
+
+struct loan {
+	const struct net_prefix *address;
+	bool lent, others; /* the link has it from us; has others in its subnet */
+};
+
+static void loan_note(void *arg, const struct net_prefix *p, bool lent)
+{
+	struct loan *l = arg;
+
+	if (lent && net_ip_equal(&p->ip, &l->address->ip))
+		l->lent = true;
+	else if (net_prefix_contains(l->address, &p->ip))
+		l->others = true;
+}
+
+int link_addr_lend(int nl, int index, const struct net_prefix *p, bool on, struct err *e)
+{
+	struct loan has = {.address = p};
+	auto_batch b;
 	int rc;
 
 	nl_batch_init(&b);
-	nl_batch_init(&removals);
-	nl_begin(&b, "list a link's addresses", EAFNOSUPPORT, RTM_GETADDR, 0, &ifa, sizeof(ifa));
-	nl_end(&b);
-	rc = nl_dump(nl, &b, drop_other, &o, e);
-	return rc < 0 ? rc : nl_send(nl, &removals, e);
+	if (p->ip.family == 0)
+		return 0;
+	rc = addr_each(nl, &(struct addr_walk){index, p->ip.family, loan_note, &has}, e);
+	/* With the first address of a subnet the kernel would remove those that came later. */
+	if (rc < 0 || has.others || has.lent == on)
+		return rc;
+	if (on) {
+		addr_add_begin(&b, index, p);
+		nl_attr_u8(&b, IFA_PROTO, ADDR_LENT);
+		nl_end(&b);
+	} else {
+		addr_delete(&b, index, p);
+	}
+	return nl_send(nl, &b, e);
 }
 
 void link_default_route(struct nl_batch *b, int index, const struct net_ip *gateway)

@@ -44,13 +44,13 @@ static bool drops_family(const struct finding *f, const json_t *chain, const str
 {
 	struct verdict_packet out = {.in = b->name,
 				     .out = f->uplink,
-				     .in_group = LINK_GROUP,
+				     .in_group = b->borrowed ? 0 : LINK_GROUP,
 				     .ipv6 = ipv6,
 				     .from = ipv6 ? b->ip6.ip : b->ip4.ip,
 				     .protocol = ""};
 	struct verdict_packet in = {.in = f->uplink,
 				    .out = b->name,
-				    .out_group = LINK_GROUP,
+				    .out_group = out.in_group,
 				    .ipv6 = ipv6,
 				    .to = out.from,
 				    .protocol = "",
@@ -76,22 +76,24 @@ static void say(struct finding *f, const json_t *chain, const char *what, const 
 	strs_add(f->ret, text);
 }
 
-/* By the group of the devices: two rules for all bridges, and those to come. */
+/* By the group of the devices: two rules for all bridges, and those to come. A borrowed one goes by
+ * its name. */
 static void say_forward(struct finding *f, const json_t *chain, const struct net_bridge *b)
 {
 	const char *family = text_at(chain, "family"), *table = text_at(chain, "table"),
 		   *name = text_at(chain, "name");
 	auto_free char *what = xasprintf("what containers on %s send or are sent is", b->name);
+	auto_free char *match =
+		b->borrowed ? xasprintf("name %s", b->name) : xasprintf("group %u", LINK_GROUP);
 	auto_free char *help =
 		is_firewalld(chain)
 			? xasprintf("`firewall-cmd --permanent --zone=trusted --add-interface=%s` "
 				    "and `firewall-cmd --reload` let it pass",
 				    b->name)
-			: xasprintf("`nft insert rule %s %s %s iifgroup %u accept` and `nft insert "
-				    "rule %s %s %s oifgroup %u accept` let it pass; keep them with "
+			: xasprintf("`nft insert rule %s %s %s iif%s accept` and `nft insert "
+				    "rule %s %s %s oif%s accept` let it pass; keep them with "
 				    "the host's own rules",
-				    family, table, name, LINK_GROUP, family, table, name,
-				    LINK_GROUP);
+				    family, table, name, match, family, table, name, match);
 
 	say(f, chain, what, help);
 }

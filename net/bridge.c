@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "net/borrow.h"
 #include "net/link.h"
 #include "net/netns.h"
 #include "net/nft.h"
@@ -95,29 +96,32 @@ static int make_device(const struct net_host *h, const struct net_bridge *b, int
 	return rc < 0 ? rc : link_get(nl, b->name, l, e);
 }
 
+struct net_prefix bridge_address(const struct net_bridge *b, int at)
+{
+	if (b->access.mode[at] == NET_GATEWAY_ISOLATED || (at == 0 && b->access.inhibit_ip4))
+		return (struct net_prefix){0};
+	return at ? b->ip6 : b->ip4;
+}
+
 static int set_addresses(const struct net_bridge *b, int nl, int index, struct err *e)
 {
-	const struct net_bridge_access *a = &b->access;
-	const struct net_prefix none = {0};
-	const struct net_prefix *ip4 =
-		a->inhibit_ip4 || a->mode[0] == NET_GATEWAY_ISOLATED ? &none : &b->ip4;
-	const struct net_prefix *ip6 = a->mode[1] == NET_GATEWAY_ISOLATED ? &none : &b->ip6;
+	const struct net_prefix ip4 = bridge_address(b, 0), ip6 = bridge_address(b, 1);
 	auto_batch batch;
-	int rc = link_ip6_set(b->name, ip6->ip.family != 0, e);
+	int rc = link_ip6_set(b->name, ip6.ip.family != 0, e);
 
 	nl_batch_init(&batch);
 	if (rc == 0)
-		rc = link_addr_only(nl, index, AF_INET, ip4, e);
+		rc = link_addr_only(nl, index, AF_INET, &ip4, e);
 	if (rc == 0)
-		rc = link_addr_only(nl, index, AF_INET6, ip6, e);
+		rc = link_addr_only(nl, index, AF_INET6, &ip6, e);
 	if (rc < 0)
 		return rc;
 	link_set_begin(&batch, "bring up a bridge", index, b->name, IFF_UP);
 	nl_end(&batch);
-	if (ip4->ip.family != 0)
-		link_addr_add(&batch, index, ip4);
-	if (ip6->ip.family != 0)
-		link_addr_add(&batch, index, ip6);
+	if (ip4.ip.family != 0)
+		link_addr_add(&batch, index, &ip4);
+	if (ip6.ip.family != 0)
+		link_addr_add(&batch, index, &ip6);
 	return nl_send(nl, &batch, e);
 }
 
@@ -165,11 +169,32 @@ int net_forward_on(const struct net_host *h, uint8_t family, struct err *e)
 	return rc == -ENOENT ? err_set(e, rc, "this kernel cannot forward between networks") : rc;
 }
 
+static int raise_own(const struct net_host *h, const struct net_bridge *b, int nl, struct err *e)
+{
+	struct link l;
+	int rc = find_own(h, b, nl, &l, e);
+
+	if (rc == 0)
+		rc = nft_bridge_add(h, b, l.index == 0, e);
+	if (rc == 0)
+		rc = make_device(h, b, nl, &l, e);
+	return rc < 0 ? rc : set_addresses(b, nl, l.index, e);
+}
+
+static int raise_borrowed(const struct net_host *h, const struct net_bridge *b, int nl,
+			  struct err *e)
+{
+	int index = 0, rc = borrow_find(b, nl, &index, e);
+
+	if (rc == 0)
+		rc = nft_bridge_add(h, b, false, e);
+	return rc < 0 ? rc : borrow_raise(b, nl, index, e);
+}
+
 int net_bridge_create(const struct net_host *h, const struct net_bridge *b, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_close int nl = -1;
-	struct link l;
 	int rc = check(h, b, e);
 
 	if (rc == 0)
@@ -177,13 +202,7 @@ int net_bridge_create(const struct net_host *h, const struct net_bridge *b, stru
 	if (rc == 0)
 		rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
 	if (rc == 0)
-		rc = find_own(h, b, nl, &l, e);
-	if (rc == 0)
-		rc = nft_bridge_add(h, b, l.index == 0, e);
-	if (rc == 0)
-		rc = make_device(h, b, nl, &l, e);
-	if (rc == 0)
-		rc = set_addresses(b, nl, l.index, e);
+		rc = b->borrowed ? raise_borrowed(h, b, nl, e) : raise_own(h, b, nl, e);
 	if (rc == 0 && !b->internal && b->ip4.ip.family != 0)
 		rc = net_forward_on(h, AF_INET, e);
 	if (rc == 0 && !b->internal && b->ip6.ip.family != 0)
@@ -195,7 +214,7 @@ int net_bridge_remove(const struct net_host *h, const struct net_bridge *b, stru
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_close int nl = -1;
-	struct link l;
+	struct link l = {0};
 	int rc = check(h, b, e);
 
 	if (rc == 0)
@@ -203,7 +222,7 @@ int net_bridge_remove(const struct net_host *h, const struct net_bridge *b, stru
 	if (rc == 0)
 		rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
 	if (rc == 0)
-		rc = find_own(h, b, nl, &l, e);
+		rc = b->borrowed ? borrow_return(b, nl, e) : find_own(h, b, nl, &l, e);
 	if (rc == -EEXIST)
 		return 0;
 	if (rc == 0 && l.index != 0)

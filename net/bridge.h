@@ -35,6 +35,7 @@ struct net_bridge {
 	bool internal;         /* nothing is forwarded in or out, no NAT */
 	bool icc;              /* containers of this network may talk to each other over it */
 	bool masquerade;       /* NAT what leaves the subnet (Docker's default is on) */
+	bool borrowed;         /* the device is the operator's: see borrow.h */
 	struct net_bridge_access access;
 };
 
@@ -50,7 +51,7 @@ int net_bridge_create(const struct net_host *h, const struct net_bridge *b, stru
 
 /*
  * Removes device and rules (id, name, ip4 and ip6 count). Missing ones are no error; a device that
- * is not this network's is left alone.
+ * is not this network's is left alone, and a borrowed one is given back.
  */
 int net_bridge_remove(const struct net_host *h, const struct net_bridge *b, struct err *e);
 

@@ -93,10 +93,14 @@ static bool is_whole(const struct pair *p, const struct net_mac *mac)
 static void add_pair(struct nl_batch *b, const struct net_endpoint *ep, const char *name,
 		     unsigned mtu)
 {
+	/* A bridge that was given no MAC takes the lowest of its ports. */
+	static const struct net_mac highest = {{0xfe, 0xff, 0xff, 0xff, 0xff, 0xff}};
 	struct net_mac mac = mac_of(ep);
 	struct ifinfomsg ifi = {0};
 
 	link_add_begin(b, "create a veth pair", 0, name);
+	if (ep->guest)
+		nl_attr(b, IFLA_ADDRESS, &highest, sizeof(highest));
 	nl_attr_u32(b, IFLA_MTU, mtu);
 	nl_nest(b, IFLA_LINKINFO);
 	nl_attr_str(b, IFLA_INFO_KIND, "veth");
@@ -263,7 +267,7 @@ static int connect_pair(const struct net_host *h, const struct net_segment *s,
 	net_endpoint_name(ep->id, name);
 	if (pair.outer.index == 0)
 		add_pair(&b, ep, name, mtu);
-	set_outer(&b, h, ep, name, &bridge, mtu);
+	set_outer(&b, h, ep, name, &bridge, ep->guest ? bridge.mtu : mtu);
 	rc = nl_send(seg.nl, &b, e);
 	if (rc == 0)
 		rc = set_inner(ep, nl_inner, mtu, true, e);

@@ -27,6 +27,7 @@ struct net_endpoint {
 	struct net_ip gateway6;
 	unsigned mtu;  /* bytes; 0 takes the bridge's */
 	bool isolated; /* may not talk to other isolated ports of the bridge (icc off) */
+	bool guest;    /* the bridge is borrowed, and is to keep its own MAC and MTU */
 	bool hairpin;  /* what it sends may come back to it, as by its own published port */
 };
 

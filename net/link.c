@@ -123,6 +123,11 @@ int link_each(int nl, link_fn fn, void *arg, struct err *e)
 	return nl_dump(nl, &b, each_message, &each, e);
 }
 
+bool link_is_foreign_bridge(const struct link *l)
+{
+	return strcmp(l->kind, "bridge") == 0 && strncmp(l->alias, "shoal:", strlen("shoal:")) != 0;
+}
+
 int link_name_check(const char *name, struct err *e)
 {
 	size_t n = name != NULL ? strlen(name) : 0;
@@ -275,4 +280,12 @@ int link_ip6_set(const char *name, bool on, struct err *e)
 	if (rc == 0)
 		rc = set_one(name, "accept_dad", "0", e);
 	return rc < 0 ? rc : set_one(name, "disable_ipv6", "0", e);
+}
+
+/* The kernel takes every number but 0 for "on". Others write 1, so 2 says whose it is. */
+int link_ip4_switch(const char *name, const char *key, bool on, struct err *e)
+{
+	auto_free char *path = xasprintf("ipv4/conf/%s/%s", name, key);
+
+	return sysctl_read(path) == (on ? 0 : 2) ? sysctl_write(path, on ? "2" : "0", e) : 0;
 }

@@ -46,6 +46,8 @@ void link_alias(const struct net_host *h, const char *kind, const char *id,
 		char ret[LINK_ALIAS_MAX]);
 /* The id in an alias of this daemon and kind, else NULL. */
 const char *link_alias_id(const struct net_host *h, const char *kind, const char *alias);
+/* Whether it is a bridge that no daemon of Shoal has made. */
+bool link_is_foreign_bridge(const struct link *l);
 
 /*
  * Messages for a batch; the caller adds attributes and ends them. A new link is down: what must be
@@ -75,6 +77,11 @@ int link_delete(int nl, const int *indexes, unsigned count, struct err *e);
 void link_addr_add(struct nl_batch *b, int index, const struct net_prefix *p);
 /* Removes every address of the family but `keep` (family 0 in it: all) and the link-local ones. */
 int link_addr_only(int nl, int index, uint8_t family, const struct net_prefix *keep, struct err *e);
+/*
+ * For a link that is not ours. Adds the address with a mark, unless the link has one in its subnet;
+ * or (!on) removes it if it has that mark. Family 0: nothing is done.
+ */
+int link_addr_lend(int nl, int index, const struct net_prefix *p, bool on, struct err *e);
 /* A gateway of zeros: everything is sent straight out of the link. */
 void link_default_route(struct nl_batch *b, int index, const struct net_ip *gateway);
 
@@ -83,3 +90,8 @@ void link_default_route(struct nl_batch *b, int index, const struct net_ip *gate
  * advertisements (a neighbour must not be able to become the default router).
  */
 int link_ip6_set(const char *name, bool on, struct err *e);
+/*
+ * Switches one of its IPv4 settings on, or off if it was switched on here. A missing interface is
+ * no error.
+ */
+int link_ip4_switch(const char *name, const char *key, bool on, struct err *e);

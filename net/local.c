@@ -262,6 +262,29 @@ int net_host_subnets(const struct net_host *h, struct net_prefix *ret, size_t ma
 	return rc < 0 ? rc : (int)s.count;
 }
 
+static void foreign_add(struct net_foreigns *all, const struct link *link, struct net_ip ip)
+{
+	if (link == NULL || !link_is_foreign_bridge(link))
+		return;
+	memcpy(all->v[all->n].bridge, link->name, NET_IFNAME_MAX);
+	all->v[all->n++].ip = ip;
+}
+
+int net_foreign_bridges(const struct net_host *h, struct net_foreigns *ret, struct err *e)
+{
+	auto_local l = {0};
+	int rc = local_read(h, &l, e);
+
+	if (rc < 0)
+		return rc;
+	*ret = (struct net_foreigns){xcalloc(l.link_count + l.addr_count + 1, sizeof *ret->v), 0};
+	for (size_t i = 0; i < l.link_count; i++)
+		foreign_add(ret, &l.links[i], (struct net_ip){0});
+	for (size_t i = 0; i < l.addr_count; i++)
+		foreign_add(ret, link_of(&l, l.addrs[i].index), l.addrs[i].p.ip);
+	return 0;
+}
+
 /* The default route of the lowest metric, IPv4 before IPv6. */
 static int default_index(const struct local *l)
 {

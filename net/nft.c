@@ -15,6 +15,7 @@
 #include "net/guard.h"
 #include "net/link.h"
 #include "net/mesh.h"
+#include "net/netns.h"
 
 /* libnftables' parser keeps state of its own between contexts: one transaction at a time. */
 static pthread_mutex_t nft_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -102,7 +103,10 @@ int nft_run(const char *script, struct err *e)
 	return nft_ask(script, 0, NULL, e);
 }
 
-/* `v` is 4 or 6. `routed` and `open` are bridges by their mode; `direct` is filled by publish.c. */
+/*
+ * `v` is 4 or 6. `routed` and `open` are bridges by their mode; `direct` is filled by publish.c.
+ * `shared` stands for `subnets` on borrowed bridges, where only the `guests` are containers.
+ */
 static void add_family_sets(struct buf *s, const char *tag, int v)
 {
 	buf_addf(s, "add set inet shoal_%s routed%d { type ifname; }\n", tag, v);
@@ -111,6 +115,9 @@ static void add_family_sets(struct buf *s, const char *tag, int v)
 		 v, v);
 	buf_addf(s, "add set inet shoal_%s masq%d { type ipv%d_addr; flags interval; }\n", tag, v,
 		 v);
+	buf_addf(s, "add set inet shoal_%s shared%d { type ipv%d_addr; flags interval; }\n", tag, v,
+		 v);
+	buf_addf(s, "add set inet shoal_%s guests%d { type ipv%d_addr . ifname; }\n", tag, v, v);
 	buf_addf(s, "add map inet shoal_%s source%d { type ifname : ipv%d_addr; }\n", tag, v, v);
 	buf_addf(
 		s,
@@ -124,59 +131,74 @@ static void add_family_sets(struct buf *s, const char *tag, int v)
 /* A container's packets leave under its node's address, so tunnels would take them for ours. */
 static void add_forgery(struct buf *s, const struct net_host *h)
 {
-	static const char *const hooks[][2] = {{"input", ""}, {"forward", "oifname != @bridges"}};
+	static const char *const hooks[] = {"input", "forward"};
+	/* A borrowed bridge may be the way to the other nodes. */
+	static const char *const rules[] = {
+		"oifname @bridges oifname != @borrowed accept",
+		"iifname @bridges iifname != @borrowed drop",
+		"ip saddr . iifname @guests4 drop",
+		"ip6 saddr . iifname @guests6 drop",
+	};
 
 	for (size_t i = 0; h->tunnels && i < ARRAY_LEN(hooks); i++) {
-		auto_free char *chain = xasprintf("inet shoal_%s forged_%s", h->tag, hooks[i][0]);
+		auto_free char *chain = xasprintf("inet shoal_%s forged_%s", h->tag, hooks[i]);
 
 		buf_addf(s,
 			 "add chain %s { type filter hook %s priority filter; }\nflush chain %s\n",
-			 chain, hooks[i][0], chain);
-		buf_addf(s,
-			 "add rule %s udp dport %u iifname @bridges %s ct direction original "
-			 "@th,96,24 >= %u drop\n",
-			 chain, h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT, hooks[i][1],
-			 NET_MESH_VNI);
+			 chain, hooks[i], chain);
+		for (size_t k = 0; k < ARRAY_LEN(rules); k++)
+			buf_addf(s,
+				 "add rule %s udp dport %u ct direction original @th,96,24 >= %u "
+				 "%s\n",
+				 chain, h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT,
+				 NET_MESH_VNI, rules[k]);
 	}
 }
+
+static const char *const base_rules[] = {
+	"forward iifname . oifname @same accept",
+	"forward iifname @internal drop",
+	"forward oifname != @bridges accept",
+	"forward oifname @internal drop",
+	"forward ct state established,related accept",
+	"forward ct status dnat accept",
+	"forward oifname @borrowed ip daddr . oifname != @guests4 accept",
+	"forward oifname @borrowed ip6 daddr . oifname != @guests6 accept",
+	("forward oifname @routed4" DIRECT4),
+	("forward oifname @routed6" DIRECT6),
+	("forward iifname . oifname @trusted" DIRECT4),
+	("forward iifname . oifname @trusted" DIRECT6),
+	"forward iifname @bridges iifname != @borrowed drop",
+	"forward ip saddr . iifname @guests4 drop",
+	"forward ip6 saddr . iifname @guests6 drop",
+	"forward oifname @routed4 ip protocol icmp accept",
+	"forward oifname @routed6 meta nfproto ipv6 meta l4proto icmpv6 accept",
+	"forward oifname @open4 meta nfproto ipv4 accept",
+	"forward oifname @open6 meta nfproto ipv6 accept",
+	"forward drop",
+	"postrouting oifname @bridges oifname != @borrowed return",
+	"postrouting ip saddr . oifname @guests4 return",
+	"postrouting ip6 saddr . oifname @guests6 return",
+	"postrouting ip saddr @shared4 ip saddr . iifname != @guests4 return",
+	"postrouting ip6 saddr @shared6 ip6 saddr . iifname != @guests6 return",
+	"postrouting ip saddr @masq4 snat ip to iifname map @source4",
+	"postrouting ip saddr @masq4 masquerade",
+	"postrouting ip6 saddr @masq6 snat ip6 to iifname map @source6",
+	"postrouting ip6 saddr @masq6 masquerade",
+	NULL,
+};
 
 /* Chains with their rules, and sets without elements. Over an older one with `flush`. */
 static void add_base(struct buf *s, const char *tag, bool flush)
 {
 	static const char *const sets[] = {
-		"bridges { type ifname; }",
-		"internal { type ifname; }",
-		"same { type ifname . ifname; }",
-		"trusted { type ifname . ifname; }",
-		NULL,
+		"bridges { type ifname; }",          "borrowed { type ifname; }",
+		"internal { type ifname; }",         "same { type ifname . ifname; }",
+		"trusted { type ifname . ifname; }", NULL,
 	};
 	static const char *const chains[] = {
 		"forward { type filter hook forward priority filter; policy accept; }",
 		"postrouting { type nat hook postrouting priority srcnat; policy accept; }",
-		NULL,
-	};
-	static const char *const rules[] = {
-		"forward iifname . oifname @same accept",
-		"forward iifname @internal drop",
-		"forward oifname != @bridges accept",
-		"forward oifname @internal drop",
-		"forward ct state established,related accept",
-		"forward ct status dnat accept",
-		("forward oifname @routed4" DIRECT4),
-		("forward oifname @routed6" DIRECT6),
-		("forward iifname . oifname @trusted" DIRECT4),
-		("forward iifname . oifname @trusted" DIRECT6),
-		"forward iifname @bridges drop",
-		"forward oifname @routed4 ip protocol icmp accept",
-		"forward oifname @routed6 meta nfproto ipv6 meta l4proto icmpv6 accept",
-		"forward oifname @open4 meta nfproto ipv4 accept",
-		"forward oifname @open6 meta nfproto ipv6 accept",
-		"forward drop",
-		"postrouting oifname @bridges return",
-		"postrouting ip saddr @masq4 snat ip to iifname map @source4",
-		"postrouting ip saddr @masq4 masquerade",
-		"postrouting ip6 saddr @masq6 snat ip6 to iifname map @source6",
-		"postrouting ip6 saddr @masq6 masquerade",
 		NULL,
 	};
 
@@ -192,8 +214,8 @@ static void add_base(struct buf *s, const char *tag, bool flush)
 			 "flush chain inet shoal_%s forward\n"
 			 "flush chain inet shoal_%s postrouting\n",
 			 tag, tag);
-	for (int i = 0; rules[i] != NULL; i++)
-		buf_addf(s, "add rule inet shoal_%s %s\n", tag, rules[i]);
+	for (int i = 0; base_rules[i] != NULL; i++)
+		buf_addf(s, "add rule inet shoal_%s %s\n", tag, base_rules[i]);
 }
 
 void nft_base(struct buf *s, const char *tag)
@@ -212,7 +234,8 @@ static void add_family(struct buf *s, const char *head, const struct net_bridge 
 
 	if (subnet.ip.family == 0)
 		return;
-	buf_addf(s, "%s subnets%d { %s }\n", head, v, net_prefix_format(&subnet, text));
+	buf_addf(s, "%s %s%d { %s }\n", head, b->borrowed ? "shared" : "subnets", v,
+		 net_prefix_format(&subnet, text));
 	if (all || (b->masquerade && !b->internal && mode != NET_GATEWAY_ROUTED))
 		buf_addf(s, "%s masq%d { %s }\n", head, v, text);
 	if (all || mode == NET_GATEWAY_ROUTED)
@@ -231,6 +254,8 @@ static void add_elements(struct buf *s, const char *verb, const char *tag,
 	auto_free char *head = xasprintf("%s element inet shoal_%s", verb, tag);
 
 	buf_addf(s, "%s bridges { \"%s\" }\n", head, b->name);
+	if (b->borrowed)
+		buf_addf(s, "%s borrowed { \"%s\" }\n", head, b->name);
 	if (all || b->internal)
 		buf_addf(s, "%s internal { \"%s\" }\n", head, b->name);
 	if (all || b->icc)
@@ -311,6 +336,8 @@ static void add_guard(struct buf *s, const struct net_host *h)
 		buf_addf(s, "add rule inet shoal_%s guard meta nfproto ipv%d accept\n", tag,
 			 four ? 6 : 4);
 	buf_addf(s, "add rule inet shoal_%s guard ct status dnat accept\n", tag);
+	buf_addf(s, "add rule inet shoal_%s guard ip daddr . oifname @guests4 accept\n", tag);
+	buf_addf(s, "add rule inet shoal_%s guard ip6 daddr . oifname @guests6 accept\n", tag);
 	buf_addf(s,
 		 "add rule inet shoal_%s guard iifgroup != %u oifgroup != %u "
 		 "meta iifkind != \"bridge\" drop\n",
@@ -342,6 +369,39 @@ static bool guard_exists(const struct net_host *h)
 	return run(&s, NULL) == 0;
 }
 
+static void add_members(struct buf *s, const char *tag, const struct net_members *m)
+{
+	char text[NET_IP_TEXT];
+
+	LIST_EACH (g, &m->guests)
+		buf_addf(s, "add element inet shoal_%s guests%d { %s . \"%s\" }\n", tag,
+			 g->ip.family == AF_INET ? 4 : 6, net_ip_format(&g->ip, text), g->bridge);
+}
+
+int nft_members_set(const struct net_host *h, const struct net_members *m, struct err *e)
+{
+	static const char *const sets[] = {"guests4", "guests6"};
+	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
+
+	add_base(&s, h->tag, true);
+	for (size_t i = 0; i < ARRAY_LEN(sets); i++)
+		buf_addf(&s, "flush set inet shoal_%s %s\n", h->tag, sets[i]);
+	add_members(&s, h->tag, m);
+	return run(&s, e);
+}
+
+/* That outlasts the ports which needed it, and so must the rule that guards 127.0.0.1. */
+static bool routes_localnet(const struct net_rules *r)
+{
+	for (size_t i = 0; i < r->bridge_count; i++) {
+		auto_free char *key = xasprintf("ipv4/conf/%s/route_localnet", r->bridges[i].name);
+
+		if (sysctl_read(key) > 0)
+			return true;
+	}
+	return false;
+}
+
 int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e)
 {
 	bool forwards = r->bridge_count > 0 || r->mesh;
@@ -354,7 +414,8 @@ int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e
 	}
 	for (size_t i = 0; i < r->bridge_count; i++)
 		add_elements(&s, "add", h->tag, &r->bridges[i], false);
-	if (r->port_count > 0)
+	add_members(&s, h->tag, &r->members);
+	if (r->port_count > 0 || routes_localnet(r))
 		nft_ports(&s, h->tag, r->ports, r->port_count);
 	if (!forwards)
 		guard_forget(h);

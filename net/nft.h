@@ -28,6 +28,7 @@ int nft_ask(const char *script, unsigned flags, struct buf *ret, struct err *e);
  */
 int nft_bridge_add(const struct net_host *h, const struct net_bridge *b, bool fresh, struct err *e);
 int nft_bridge_remove(const struct net_host *h, const struct net_bridge *b, struct err *e);
+int nft_members_set(const struct net_host *h, const struct net_members *m, struct err *e);
 /* Drops what would be forwarded between foreign interfaces: see net_host.forward_guard. */
 int nft_guard_add(const struct net_host *h, uint8_t family, struct err *e);
 /* Rewrites the table from exactly these (no bridges: removes it), keeping a guard. */

@@ -36,6 +36,18 @@ const char *net_features_warning(const struct net_features *f, unsigned i);
  */
 int net_host_subnets(const struct net_host *h, struct net_prefix *ret, size_t max, struct err *e);
 
+/* The bridges that others have made: an entry for each, and one more for each of its addresses. */
+struct net_foreign {
+	char bridge[NET_IFNAME_MAX];
+	struct net_ip ip; /* family 0 in the first */
+};
+struct net_foreigns {
+	struct net_foreign *v;
+	size_t n;
+};
+/* Free ret->v. */
+int net_foreign_bridges(const struct net_host *h, struct net_foreigns *ret, struct err *e);
+
 struct net_ips {
 	struct net_ip *v;
 	size_t n;

@@ -12,10 +12,12 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "net/borrow.h"
 #include "net/conntrack.h"
 #include "net/link.h"
 #include "net/netns.h"
 #include "net/nft.h"
+#include "net/probe.h"
 
 static const char *const protocols[] = {"tcp", "udp", "sctp"};
 
@@ -77,7 +79,7 @@ int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, str
  */
 #define LOOPBACK6_STAND_IN "100::1"
 
-static int loopback6_allow(const char *device, struct err *e)
+static int loopback6_allow(const char *device, bool on, struct err *e)
 {
 	struct net_ip stand_in = {0};
 	struct rtmsg rt = {.rtm_family = AF_INET6,
@@ -96,8 +98,12 @@ static int loopback6_allow(const char *device, struct err *e)
 	rc = link_get(nl, device, &l, e);
 	if (rc < 0)
 		return err_code(e, rc, "cannot find the device %s", device);
-	nl_begin(&b, "add a route for answers to ::1", EEXIST, RTM_NEWROUTE, NLM_F_CREATE, &rt,
-		 sizeof rt);
+	if (on)
+		nl_begin(&b, "add a route for answers to ::1", EEXIST, RTM_NEWROUTE, NLM_F_CREATE,
+			 &rt, sizeof rt);
+	else
+		nl_begin(&b, "remove the route for answers to ::1", ESRCH, RTM_DELROUTE, 0, &rt,
+			 sizeof rt);
 	(void)net_ip_parse(LOOPBACK6_STAND_IN, &stand_in);
 	nl_attr_ip(&b, RTA_DST, &stand_in);
 	nl_attr_u32(&b, RTA_OIF, (uint32_t)l.index);
@@ -105,12 +111,11 @@ static int loopback6_allow(const char *device, struct err *e)
 	return nl_send(nl, &b, e);
 }
 
-static int loopback4_allow(const char *device, struct err *e)
+int ports_loopback_close(const char *device, struct err *e)
 {
-	char path[64];
+	int rc = link_ip4_switch(device, "route_localnet", false, e);
 
-	(void)snprintf(path, sizeof path, "ipv4/conf/%.15s/route_localnet", device);
-	return sysctl_write(path, "1", e);
+	return rc < 0 || !net_has_ipv6() ? rc : loopback6_allow(device, false, e);
 }
 
 /*
@@ -147,7 +152,11 @@ static void add_base(struct buf *s, const char *tag)
 		"dnat_post ip6 saddr ::1 oifname @bridges ct status dnat masquerade",
 		"dnat_post ip saddr @subnets4 oifname @bridges ct status dnat masquerade",
 		"dnat_post ip6 saddr @subnets6 oifname @bridges ct status dnat masquerade",
+		"dnat_post ip saddr @shared4 ip daddr . oifname @guests4 ct status dnat masquerade",
+		"dnat_post ip6 saddr @shared6 ip6 daddr . oifname @guests6 ct status dnat "
+		"masquerade",
 		"localnet iifname @bridges ip daddr 127.0.0.0/8 drop",
+		"localnet ip saddr 127.0.0.0/8 iifname @borrowed drop",
 		"localnet ip6 daddr ::1 iif != lo drop",
 		("localnet ip6 daddr " LOOPBACK6_STAND_IN " drop"),
 		("local6_hide ip6 daddr ::1 iif != lo ip6 daddr set " LOOPBACK6_STAND_IN),
@@ -235,9 +244,9 @@ int net_ports_add(const struct net_host *h, const char *bridge, const struct net
 		rc = net_ports_remove(h, v, n, e) < 0 ? e->code
 						      : run_elements("add", h->tag, false, v, n, e);
 	if (rc == 0 && translates(v, n, AF_INET))
-		rc = loopback4_allow(bridge, e);
+		rc = link_ip4_switch(bridge, "route_localnet", true, e);
 	if (rc == 0 && translates(v, n, AF_INET6))
-		rc = loopback6_allow(bridge, e);
+		rc = loopback6_allow(bridge, true, e);
 	rc = forget(rc, v, n, e);
 	return rc < 0 ? err_wrap(e, "cannot publish ports") : 0;
 }

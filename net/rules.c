@@ -10,6 +10,19 @@
 #include "net/netns.h"
 #include "net/nft.h"
 
+void net_members_done(struct net_members *m)
+{
+	free(m->guests.v);
+}
+
+int net_members_set(const struct net_host *h, const struct net_members *m, struct err *e)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns_enter(&visit, h->netns_fd, e);
+
+	return rc < 0 ? rc : nft_members_set(h, m, e);
+}
+
 static bool has_rules(const struct net_host *h, const char *chain, const char *of_them)
 {
 	auto_buf ask = BUF_INIT(256), says = BUF_INIT(LIMIT_NFT_SCRIPT);

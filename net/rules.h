@@ -6,14 +6,30 @@
 
 #include <stddef.h>
 
+#include "base/table/table.h"
 #include "net/bridge.h"
 #include "net/publish.h"
+
+/* A container on a borrowed bridge. Rules there are about these alone, not about other machines. */
+struct net_guest {
+	char bridge[NET_IFNAME_MAX];
+	struct net_ip ip;
+};
+
+/* What the rules say about single containers, beside their published ports. */
+struct net_members {
+	LIST_OF(struct net_guest) guests;
+};
+void net_members_done(struct net_members *m);
+/* Makes them exactly these, in one transaction. */
+int net_members_set(const struct net_host *h, const struct net_members *m, struct err *e);
 
 struct net_rules {
 	const struct net_bridge *bridges; /* with all fields */
 	size_t bridge_count;
 	const struct net_port *ports;
 	size_t port_count;
+	struct net_members members;
 	bool mesh;  /* it is in use, so the host forwards even without a bridge */
 	bool guard; /* net_host.forward_guard's; one that is there stays in any case */
 };

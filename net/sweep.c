@@ -143,6 +143,7 @@ static int reset_rules(const struct net_host *h, const struct net_known *known, 
 		.bridge_count = known->bridge_count,
 		.ports = known->ports,
 		.port_count = known->port_count,
+		.members = known->members,
 		.mesh = knows(known->overlays, known->overlay_count, NET_MESH)};
 
 	return MIN_OF(net_rules_restore(h, &rules, false, e), 0);

@@ -10,12 +10,14 @@
 #include "net/bridge.h"
 #include "net/host.h"
 #include "net/publish.h"
+#include "net/rules.h"
 
 struct net_known {
 	const struct net_bridge *bridges; /* with all fields: the table is made from them */
 	size_t bridge_count;
 	const struct net_port *ports; /* that stay published */
 	size_t port_count;
+	struct net_members members;
 	const char *const *overlays; /* network ids */
 	size_t overlay_count;
 	const char *const *endpoints; /* endpoint ids */

@@ -530,6 +530,7 @@ struct engine_network {
 	int64_t created_ns;
 	struct network_spec spec;
 	struct ipam ipam; /* as it is in use */
+	bool borrowed;    /* its bridge was there before it, and is the operator's */
 	uint32_t vni;
 	struct engine_network_live *live; /* agent/network/network*.c's own */
 };

@@ -212,6 +212,7 @@ void hostnet_bridge(const struct engine_network_live *net, struct net_bridge *re
 		.internal = net->pub.spec.internal,
 		.icc = net->settings.icc,
 		.masquerade = net->settings.masquerade,
+		.borrowed = net->pub.borrowed,
 		.access = net->settings.access,
 	};
 }
@@ -267,9 +268,11 @@ static void raise_bridge_run(struct net_op *op)
 
 	if (!atomic_exchange(&op->nets->passes, true) && net_pass_iptables(&op->host, &e) < 0)
 		log_warn("networks: %s", err_text(&e));
+	op->job.status = net_bridge_create(&op->host, &r->devices.bridge, &op->job.err);
+	if (op->job.status < 0 || r->devices.bridge.borrowed) /* not ours to put into a zone */
+		return;
 	if (net_pass_firewalld(&op->host, &r->devices.bridge.name, 1, &e) < 0)
 		log_warn("networks: %s", err_text(&e));
-	op->job.status = net_bridge_create(&op->host, &r->devices.bridge, &op->job.err);
 }
 
 static void raise_local_end(struct net_op *op)
@@ -302,7 +305,8 @@ void hostnet_raise(struct engine_network_live *net)
 	bool local = hostnet_has_pools(net);
 	struct net_op *op;
 
-	if (net->up || net->raising || (!local && !net->table))
+	/* The operator may have made a borrowed bridge anew, or cleared its addresses. */
+	if ((net->up && !net->pub.borrowed) || net->raising || (!local && !net->table))
 		return;
 	op = local ? raise_local_op(net) : overlay_raise_op(net);
 	op->alone = true;

@@ -321,6 +321,21 @@ struct net_ep *box_way_out(const struct net_box *box, int at)
 	return found;
 }
 
+/* On a bridge, docker's names for two auxiliary addresses stand for another router than the host.
+ */
+struct net_ip ep_router(const struct net_ep *ep, int at)
+{
+	const char *name = at ? "DefaultGatewayIPv6" : "DefaultGatewayIPv4";
+	struct net_ip ip;
+
+	LIST_EACH (c, &ep->net->pub.ipam.config)
+		if (hostnet_is(ep->net, "bridge") &&
+		    net_ip_parse(str_or_empty(strmap_get(&c->aux, name)), &ip) == 0 &&
+		    ip.family == ep->ip[at].ip.family)
+			return ip;
+	return ep->net->gateway[at].ip;
+}
+
 /*
  * The default route goes through the endpoint with the highest priority. Among equals it stays
  * where it is, so that connections live on; else the first that leads out gets it.
@@ -534,6 +549,7 @@ static void box_show_endpoint(const struct net_ep *ep, struct endpoint_settings 
 {
 	struct net_mac mac = box_mac_of(ep);
 	char text[NET_IP_TEXT], mac_text[NET_MAC_TEXT];
+	const struct net_ip router4 = ep_router(ep, 0), router6 = ep_router(ep, 1);
 	bool routed = !ep->net->pub.spec.internal;
 
 	str_set(&s->endpoint, ep->id);
@@ -541,8 +557,8 @@ static void box_show_endpoint(const struct net_ep *ep, struct endpoint_settings 
 	s->ip_prefix = ep->ip[0].ip.family ? ep->ip[0].len : 0;
 	str_set(&s->ip6, net_ip_format(&ep->ip[1].ip, text));
 	s->ip6_prefix = ep->ip[1].ip.family ? ep->ip[1].len : 0;
-	str_set(&s->gateway, routed ? net_ip_format(&ep->net->gateway[0].ip, text) : "");
-	str_set(&s->gateway6, routed ? net_ip_format(&ep->net->gateway[1].ip, text) : "");
+	str_set(&s->gateway, routed ? net_ip_format(&router4, text) : "");
+	str_set(&s->gateway6, routed ? net_ip_format(&router6, text) : "");
 	str_set(&s->mac_address,
 		net_lan_shares_mac(&ep->net->settings.lan) ? "" : net_mac_format(&mac, mac_text));
 }

@@ -9,6 +9,7 @@
 #include "agent/network/network_follow.h"
 #include "agent/network/network_leases.h"
 #include "agent/network/network_local.h"
+#include "agent/network/network_members.h"
 #include "base/log.h"
 #include "model/endpoint_options.h"
 #include "net/proxy.h"
@@ -322,15 +323,17 @@ static void part_start(struct connect *n, struct net_ep *ep)
 		.mac = ep->mac,
 		.ip4 = ep->ip[0],
 		.ip6 = ep->ip[1],
+		.mtu = net->pub.borrowed ? net->settings.mtu : 0,
+		.guest = net->pub.borrowed,
 		.isolated = !overlay && !net->settings.icc,
 		.hairpin = !overlay && ep->box->ports.n > 0,
 	};
 	if (ep->gateway)
 		(void)proxy_label_read(&n->c->config.labels, &p->proxy, NULL);
 	if (ep == box_way_out(ep->box, 0))
-		p->endpoint.gateway4 = net->gateway[0].ip;
+		p->endpoint.gateway4 = ep_router(ep, 0);
 	if (ep == box_way_out(ep->box, 1))
-		p->endpoint.gateway6 = net->gateway[1].ip;
+		p->endpoint.gateway6 = ep_router(ep, 1);
 	p->op.run = part_run;
 	p->op.end = container_part_end;
 	hostnet_raise(net);
@@ -537,6 +540,8 @@ static void release_end(struct net_op *op)
 	if (op->job.status < 0)
 		log_warn("networks: %s", err_text(&op->job.err));
 	op->net->leaving--;
+	if (hostnet_has_members(op->net))
+		network_members_sync(op->nets, NULL, NULL);
 	ep_release(p->ep);
 	free(p);
 	release_part_done(r);

@@ -60,6 +60,7 @@ struct make {
 	void *arg;
 	struct net_prefix *subnets; /* the subnets of the host's routes */
 	size_t n_subnets;
+	struct net_foreigns foreign;
 	struct network_devices devices; /* to be removed */
 	int status;                     /* why it could not be made */
 	struct err err;
@@ -68,6 +69,7 @@ struct make {
 static void make_free(struct make *m)
 {
 	free(m->subnets);
+	free(m->foreign.v);
 	free(m);
 }
 
@@ -148,6 +150,8 @@ static void make_probe_run(struct net_op *op)
 	struct make *m = container_of(op, struct make, op);
 
 	op->job.status = network_host_subnets(&op->host, &m->subnets, &m->n_subnets, &op->job.err);
+	if (op->job.status == 0)
+		op->job.status = net_foreign_bridges(&op->host, &m->foreign, &op->job.err);
 }
 
 static void make_probe_end(struct net_op *op)
@@ -160,7 +164,7 @@ static void make_probe_end(struct net_op *op)
 	if (rc == 0 && !net->predefined)
 		rc = network_spec_complete(net->nets, net->pub.id, &net->pub.spec, &e);
 	if (rc == 0)
-		rc = network_choose(net, m->subnets, m->n_subnets, &e);
+		rc = network_choose(net, m->subnets, m->n_subnets, &m->foreign, &e);
 	if (rc == 0)
 		rc = db_room(net->nets->db, 0, &e);
 	if (rc == 0)

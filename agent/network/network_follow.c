@@ -9,6 +9,7 @@
 #include "agent/network/mesh.h"
 #include "agent/network/network_leases.h"
 #include "agent/network/network_links.h"
+#include "agent/network/network_members.h"
 #include "base/log.h"
 
 struct follow {
@@ -119,6 +120,14 @@ static void follow_rebind(struct follow *f)
 	follow_note(f, box_ports_hold(f->box, f->c, &e), &e);
 }
 
+static void follow_ruled(void *arg, int status, const struct err *e)
+{
+	struct follow *f = arg;
+
+	follow_note(f, status, e);
+	box_connect(f->box, f->c, f->udp, f->tcp, follow_connected, f);
+}
+
 static void follow_connect(void *arg, int status, const struct err *e)
 {
 	struct follow *f = arg;
@@ -126,7 +135,10 @@ static void follow_connect(void *arg, int status, const struct err *e)
 	follow_note(f, status, e);
 	if (f->rebinds)
 		follow_rebind(f);
-	box_connect(f->box, f->c, f->udp, f->tcp, follow_connected, f);
+	if (box_is_member(f->box))
+		network_members_sync(f->nets, follow_ruled, f);
+	else
+		follow_ruled(f, 0, NULL);
 }
 
 static void follow_reserved(void *arg, int status, const struct err *e)

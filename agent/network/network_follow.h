@@ -17,6 +17,8 @@ struct net_ep *box_gateway_now(const struct net_box *box);
 struct net_ep *box_gateway_next(const struct net_box *box, const struct container *c);
 /* The endpoint with the default route of a family: that one, unless only another has the family. */
 struct net_ep *box_way_out(const struct net_box *box, int at);
+/* Where its default route of a family would lead; family 0: nowhere. */
+struct net_ip ep_router(const struct net_ep *ep, int at);
 /* Moves the default route in memory, and the endpoints that are not wanted any more to `gone`. */
 void box_settle(struct net_box *box, const struct container *c, struct net_eps *gone);
 /* "ethN" unless `chosen` is set. */

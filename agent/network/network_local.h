@@ -25,9 +25,12 @@ int network_spec_complete(const struct networks *nets, const char *id, struct ne
 /* The subnets of this host's routes; free the array. Blocks. */
 int network_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *ret_n,
 			 struct err *e);
-/* Makes pub.ipam and the pools anew from pub.spec. What it chooses is apart from `host`. */
+/*
+ * Makes pub.ipam and the pools anew from pub.spec. What it chooses is apart from `host`. It borrows
+ * its bridge if that is one of `foreign`, which may be NULL for a predefined network.
+ */
 int network_choose(struct engine_network_live *net, const struct net_prefix *host, size_t n_host,
-		   struct err *e);
+		   const struct net_foreigns *foreign, struct err *e);
 /* One of `host` that a bridge's subnet overlaps (with `same`: equals), or NULL. */
 const struct net_prefix *network_route_met(const struct engine_network_live *net,
 					   const struct net_prefix *host, size_t n_host, bool same);

@@ -4,7 +4,7 @@
  * See networks.h; net/watch.h tells our own changes from others'.
  */
 #include "agent/network/mesh.h"
-#include "agent/network/networks.h"
+#include "agent/network/network_members.h"
 #include "base/log.h"
 #include "net/pass.h"
 #include "net/rules.h"
@@ -66,6 +66,7 @@ static void restore_end(struct net_op *op)
 		rules_tell(op->nets);
 	free(r->bridges);
 	free(r->ports);
+	net_members_done(&r->rules.members);
 	strs_done(&r->texts);
 	free(r);
 }
@@ -101,6 +102,7 @@ static void restore_fill(struct net_op *op)
 	r->rules.mesh = mesh_network(op->nets)->up;
 	r->rules.guard = op->nets->rules.watch.guard;
 	r->rules.ports = r->ports = network_ports_copy(op->nets, &r->rules.port_count);
+	network_members_copy(op->nets, &r->rules.members);
 }
 
 static void rules_restore_start(struct networks *nets)
@@ -155,7 +157,7 @@ static void pass_start(struct networks *nets)
 	p->iptables = k->due.forward;
 	p->firewalld = k->due.firewalld;
 	for (net = nets->nets; net; net = net->hh.next)
-		if (hostnet_is(net, "bridge") && hostnet_has_pools(net))
+		if (hostnet_is(net, "bridge") && hostnet_has_pools(net) && !net->pub.borrowed)
 			strs_add(&p->devices, net->settings.device);
 	k->due.forward = k->due.firewalld = false;
 	k->passing = true;

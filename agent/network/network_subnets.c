@@ -138,6 +138,8 @@ const struct net_prefix *network_route_met(const struct engine_network_live *net
 		/* Without an address on the bridge the host has no route into it. */
 		if (a->mode[at] == NET_GATEWAY_ISOLATED || (at == 0 && a->inhibit_ip4))
 			continue;
+		if (net->pub.borrowed && net->gateway[at].len == host[i].len)
+			continue; /* that of its own bridge */
 		if (net_prefix_overlap(&net->gateway[at], &host[i]) &&
 		    (!same || net->gateway[at].len == host[i].len))
 			return &host[i];
@@ -145,8 +147,61 @@ const struct net_prefix *network_route_met(const struct engine_network_live *net
 	return NULL;
 }
 
+static bool text_is_address(const char *text, const struct net_ip *ip)
+{
+	auto_free char *bare = xstrndup(text, strcspn(text, "/"));
+	struct net_ip read;
+
+	return net_ip_parse(bare, &read) == 0 && net_ip_equal(&read, ip);
+}
+
+/* An address that the host has on a borrowed bridge goes to no container. */
+static void host_address_keep(struct ipam_pool *config, const struct net_ip *ip, bool may_route)
+{
+	char text[NET_IP_TEXT];
+	auto_free char *name = xasprintf("host-%s", net_ip_format(ip, text));
+	struct net_prefix subnet;
+
+	if (net_prefix_parse(config->subnet, &subnet) < 0 || !net_prefix_contains(&subnet, ip))
+		return;
+	LIST_EACH (aux, &config->aux)
+		if (text_is_address(aux->value, ip))
+			return;
+	if (may_route && !str_is_set(config->gateway))
+		str_set(&config->gateway, text);
+	if (!text_is_address(str_or_empty(config->gateway), ip))
+		strmap_set(&config->aux, name, text);
+}
+
+static int bridge_choose(struct engine_network_live *net, const struct net_foreigns *foreign,
+			 struct err *e)
+{
+	struct network_settings s;
+	int rc = network_settings_read(&net->pub.spec, net->pub.id, &s, e);
+
+	if (rc < 0)
+		return rc;
+	for (const struct engine_network_live *o = net->nets->nets; o; o = o->hh.next)
+		if (o != net && hostnet_is(o, "bridge") && o->pub.ipam.config.n &&
+		    strcmp(o->settings.device, s.device) == 0)
+			return err_set(e, -EEXIST,
+				       "the bridge %s exists already for network %s: remove that "
+				       "or choose another name",
+				       s.device, o->pub.name);
+	net->pub.borrowed = false;
+	LIST_EACH (f, foreign) {
+		if (strcmp(f->bridge, s.device) != 0)
+			continue;
+		net->pub.borrowed = true;
+		LIST_EACH (config, &net->pub.ipam.config)
+			host_address_keep(config, &f->ip,
+					  f->ip.family != AF_INET || !s.access.inhibit_ip4);
+	}
+	return 0;
+}
+
 int network_choose(struct engine_network_live *net, const struct net_prefix *host, size_t n_host,
-		   struct err *e)
+		   const struct net_foreigns *foreign, struct err *e)
 {
 	const struct net_prefix *met;
 	char text[NET_PREFIX_TEXT];
@@ -160,6 +215,8 @@ int network_choose(struct engine_network_live *net, const struct net_prefix *hos
 	if (net->pub.spec.config_only)
 		return 0;
 	rc = overlap_check(net, e);
+	if (rc == 0 && !net->predefined && hostnet_is(net, "bridge"))
+		rc = bridge_choose(net, foreign, e);
 	if (rc == 0)
 		rc = family_fill(net, AF_INET, host, n_host, e);
 	if (rc == 0)

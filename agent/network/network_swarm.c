@@ -106,6 +106,7 @@ struct swarm_fill {
 	struct net_op op;
 	struct net_prefix *routes;
 	size_t n;
+	struct net_foreigns foreign;
 	network_gateway_cb *cb;
 	void *arg;
 };
@@ -115,6 +116,8 @@ static void swarm_fill_run(struct net_op *op)
 	struct swarm_fill *f = container_of(op, struct swarm_fill, op);
 
 	op->job.status = network_host_subnets(&op->host, &f->routes, &f->n, &op->job.err);
+	if (op->job.status == 0)
+		op->job.status = net_foreign_bridges(&op->host, &f->foreign, &op->job.err);
 }
 
 static int subnets_give(struct engine_network_live *net, const struct swarm_fill *f, struct err *e)
@@ -122,7 +125,7 @@ static int subnets_give(struct engine_network_live *net, const struct swarm_fill
 	int rc = network_spec_complete(net->nets, net->pub.id, &net->pub.spec, e);
 
 	if (rc == 0)
-		rc = network_choose(net, f->routes, f->n, e);
+		rc = network_choose(net, f->routes, f->n, &f->foreign, e);
 	if (rc == 0)
 		rc = network_store_put(net, e);
 	if (rc == 0)
@@ -153,6 +156,7 @@ static void swarm_fill_end(struct net_op *op)
 		rc = subnets_give(op->net, f, &op->job.err);
 	f->cb(f->arg, rc, rc < 0 ? &op->job.err : NULL);
 	free(f->routes);
+	free(f->foreign.v);
 	free(f);
 }
 

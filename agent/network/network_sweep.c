@@ -3,7 +3,7 @@
  * runs on the pool, with copies of what is known. See networks.h.
  */
 #include "agent/network/mesh.h"
-#include "agent/network/networks.h"
+#include "agent/network/network_members.h"
 #include "base/log.h"
 #include "net/sweep.h"
 
@@ -50,6 +50,7 @@ static void known_fill(struct sweep *s, struct networks *nets)
 
 	known->bridges = s->bridges = network_bridges_copy(nets, &s->texts, &known->bridge_count);
 	known->ports = s->ports = network_ports_copy(nets, &known->port_count);
+	network_members_copy(nets, &known->members);
 	known->overlays = s->overlays;
 	known->endpoints = s->endpoints;
 	if (mesh_inherit(nets))
@@ -88,6 +89,7 @@ static void sweep_end(struct net_op *op)
 			 s->swept.links, s->swept.namespaces);
 	free(s->bridges);
 	free(s->ports);
+	net_members_done(&s->known.members);
 	free(s->overlays);
 	free(s->endpoints);
 	strs_done(&s->parents);

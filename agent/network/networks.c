@@ -84,7 +84,7 @@ static int bridge_subnet(struct engine_network_live *net, struct err *e)
 	int rc = network_host_subnets(&net->nets->host, &host, &n, e);
 
 	if (rc == 0)
-		rc = network_choose(net, host, n, e);
+		rc = network_choose(net, host, n, NULL, e);
 	free(host);
 	return rc;
 }
@@ -95,7 +95,7 @@ static void subnet_move(struct engine_network_live *net, const struct net_prefix
 	struct err e = ERR_INIT;
 	int rc;
 
-	rc = network_choose(net, host, n, &e);
+	rc = network_choose(net, host, n, NULL, &e);
 	if (rc == 0)
 		rc = network_store_put(net, &e);
 	if (rc == 0) {
@@ -193,6 +193,17 @@ static int predefine_all(struct networks *nets, struct err *e)
 	return 0;
 }
 
+/* The sweep would not find what was added to it. Blocks. */
+static void borrowed_return(const struct engine_network_live *net)
+{
+	struct network_devices devices;
+	struct err e = ERR_INIT;
+
+	hostnet_devices_to_remove(net, &devices);
+	if (network_devices_remove(&net->nets->host, &devices, &e) < 0)
+		log_warn("network %s: %s", net->pub.name, err_text(&e));
+}
+
 /*
  * Overlays without a task on this node are removed: this needs no manager. For the others, their
  * last table is read.
@@ -204,6 +215,8 @@ static void overlays_settle(struct networks *nets)
 	HASH_ITER (hh, nets->nets, net, next) {
 		if (strcmp(net->pub.scope, "swarm") != 0 || net->endpoints)
 			continue;
+		if (net->pub.borrowed)
+			borrowed_return(net);
 		overlay_keep_drop(net);
 		network_store_delete(net);
 		hostnet_drop(net);

@@ -8,7 +8,7 @@ import subprocess
 import needs
 import pytest
 from bridgelib import FAR, HOST
-from enginelib import SHOALD, kill
+from enginelib import IMAGE, SHOALD, kill
 from waiting import wait_for
 
 pytestmark = needs.ENGINE
@@ -110,6 +110,91 @@ def test_what_cannot_work_is_refused(site):
     said = site.shoal("network", "create", "--subnet", "198.51.100.0/24", "same").stderr
     site.host.sh("ip route del 198.51.100.0/24 dev wire0")
     assert "overlaps this host's route to 198.51.100.0/24" in said
+
+
+@pytest.fixture
+def machine(site):
+    """Stands at 10.6.0.1 and fd00:6::1 on the operator's bridge `mine`, where the host has 2."""
+    box = site.box("none")
+    site.host.sh(f"""ip link add mine type bridge mcast_snooping 0; ip link set mine alias theirs group 7
+        echo 0 >/proc/sys/net/ipv6/conf/mine/accept_dad
+        ip link add port0 address fe:ff:00:00:00:01 mtu 1400 type veth peer name eth0 netns {box.pid}
+        ip link set port0 master mine up; ip link set mine up
+        ip addr add 10.6.0.2/24 dev mine; ip addr add 10.6.0.3/24 dev mine; ip addr add fd00:6::2/64 dev mine nodad""")
+    box.sh("""echo 0 >/proc/sys/net/ipv6/conf/eth0/accept_dad; ip link set eth0 up; ip addr add 10.6.0.1/24 dev eth0
+        ip addr add fd00:6::1/64 dev eth0 nodad; ip route add default via 10.6.0.2; ip route add default via fd00:6::2""")
+    box.ip = {4: "10.6.0.1", 6: "fd00:6::1"}
+    wait_for("the bridge to be up", lambda: "local fe80" in state_of_mine(site) and "state UP" in state_of_mine(site))
+    yield box
+    site.host.sh("ip link del port0; ip link del mine")
+
+
+def state_of_mine(site):
+    """But for what comes with IPv6 forwarding."""
+    return site.host.sh("""ip link show mine; ip addr show mine; ip route show table all dev mine | grep -v anycast
+        cat /proc/sys/net/ipv4/conf/mine/route_localnet""")
+
+
+def test_the_operators_bridge_is_shared_with_other_machines(site, machine):
+    before, link = state_of_mine(site), site.host.sh("ip link show mine")
+    assert not site.shoal("network", "create", opt("bridge.name=mine"), opt("driver.mtu=1300"), "--subnet=10.6.0.0/24",
+                          "--aux-address=a=10.6.0.1", "--ipv6", "--subnet=fd00:6::/64", "--ip-range=fd00:6::100/120",
+                          "--gateway=10.6.0.2", "lan").stderr
+    box, other = site.box("lan", "-p", "8080:80"), site.box(site.network("--ipv6"), "-p", "8081:80")
+    assert (box.ip[4], box.endpoint["Gateway"]) == ("10.6.0.4", "10.6.0.2") and "mtu 1300" in box.sh("ip link")
+    assert "for network lan" in site.refusal("network", "create", opt("bridge.name=mine"), "n")
+    kill(site.daemon)
+    site.daemon.start()
+    site.network()  # comes after the sweep
+    assert site.host.sh("ip link show mine") == link
+    for v, host, loopback in (4, "10.6.0.2", "127.0.0.1"), (6, "fd00:6::2", "::1"):
+        assert box.seen_as(machine.ip[v]) == box.ip[v] and machine.seen_as(box.ip[v], 81) == machine.ip[v]
+        assert box.seen_as(FAR[v]) == HOST[v] and machine.seen_as(FAR[v]) == machine.ip[v]
+        assert other.seen_as(machine.ip[v]) == host and machine.seen_as(host, 8081) == machine.ip[v]
+        assert site.far.seen_as(HOST[v], 8080) == FAR[v] and site.host.seen_as(loopback, 8080)
+        assert machine.seen_as(host, 8080)
+        assert other.is_kept_from(box.ip[v]) and site.far.is_kept_from(box.ip[v]) and box.is_kept_from(other.ip[v])
+    site.daemon.docker("rm", "-f", box.name, other.name)
+    wait_for("its rules to go", lambda: box.ip[4] not in site.host.sh("nft list ruleset"))
+    kill(site.daemon)
+    site.daemon.start()
+    site.daemon.docker("network", "rm", "lan")
+    assert "ip daddr 127.0.0.0/8 drop" in site.host.sh("nft list ruleset")  # the other bridge still leads there
+    assert state_of_mine(site) == before and "mine" not in site.host.sh("nft list ruleset")
+
+
+def test_the_operators_bridge_loses_only_what_it_was_given(site, machine):
+    before = state_of_mine(site)
+    assert "which has 1400" in site.refusal("network", "create", opt("bridge.name=mine"), opt("driver.mtu=1500"), "n")
+    assert "exists already" in site.refusal("network", "create", opt("bridge.name=port0"), "n")
+    for flags in (["--ipv6"], ["--subnet=10.6.0.0/24", "--gateway=10.6.0.1"],
+                  ["--subnet=10.6.0.0/24", "--gateway=10.6.0.2", "--aux-address=DefaultGatewayIPv4=10.6.0.1"]):
+        network = site.network(opt("bridge.name=mine"), *flags)
+        box = site.box(network)
+        if "--ipv6" in flags:
+            assert (box.seen_as(FAR[4]), box.seen_as(FAR[6])) == (HOST[4], HOST[6])
+        else:
+            assert "default via 10.6.0.1" in box.sh("ip route") and state_of_mine(site) == before
+        site.daemon.docker("rm", "-f", box.name)
+        site.daemon.docker("network", "rm", network)
+        assert state_of_mine(site) == before
+
+
+def test_the_operators_bridge_and_firewall_are_left_to_the_operator(site):
+    def advice():
+        return re.findall("`(nft [^`]* late accept)`", site.daemon.docker("info", "--format", "{{json .Warnings}}"))
+
+    site.host.sh("ip link add late type bridge")
+    network = site.network(opt("bridge.name=late"))
+    kill(site.daemon)
+    site.host.sh("ip link del late; nft 'add table ip wall; add chain ip wall fw { type filter hook forward priority 0;"
+                 "policy drop; iifgroup != 0 accept; oifgroup != 0 accept; }'")
+    site.daemon.start()
+    assert "make that again" in site.refusal("run", "--network", network, IMAGE, "true")
+    site.host.sh("ip link add late type bridge;" + ";".join(wait_for("a warning", advice)))
+    assert site.box(network).seen_as(FAR[4]) == HOST[4]
+    site.empty()
+    site.host.sh("nft delete table ip wall; ip link del late")
 
 
 @contextlib.contextmanager

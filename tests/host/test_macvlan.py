@@ -137,6 +137,15 @@ def test_a_bridge_of_the_swarm_comes_and_goes_with_its_tasks(site, serve):
     wait_for("the bridge to go", lambda: "each" not in site.host.sh("ip link; nft list ruleset"))
 
 
+def test_a_bridge_of_the_swarm_may_be_the_operators(site, serve):
+    site.host.sh("ip link add mine type bridge; ip addr add 10.6.0.9/24 dev mine")
+    serve("web", site.network("--scope=swarm", "--subnet=10.6.0.0/24", "-o", "com.docker.network.bridge.name=mine"))
+    assert task_of(site, "web").seen_as(FAR[4])
+    site.daemon.docker("service", "rm", "web")
+    wait_for("its rules to go", lambda: "mine" not in site.host.sh("nft list ruleset"))
+    assert "10.6.0.9/24" in site.host.sh("ip addr show mine; ip link del mine")
+
+
 def test_only_tasks_of_an_overlay_with_ipv6_have_it_on_the_gateway_bridge(site, serve):
     plain = site.network("-d", "overlay")
     serve("early", plain)
