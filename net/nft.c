@@ -168,6 +168,7 @@ static const char *const base_rules[] = {
 	("forward oifname @routed6" DIRECT6),
 	("forward iifname . oifname @trusted" DIRECT4),
 	("forward iifname . oifname @trusted" DIRECT6),
+	"forward iifname . ip saddr . ip daddr . meta l4proto . th dport @links accept",
 	"forward iifname @bridges iifname != @borrowed drop",
 	"forward ip saddr . iifname @guests4 drop",
 	"forward ip6 saddr . iifname @guests6 drop",
@@ -192,9 +193,13 @@ static const char *const base_rules[] = {
 static void add_base(struct buf *s, const char *tag, bool flush)
 {
 	static const char *const sets[] = {
-		"bridges { type ifname; }",          "borrowed { type ifname; }",
-		"internal { type ifname; }",         "same { type ifname . ifname; }",
-		"trusted { type ifname . ifname; }", NULL,
+		"bridges { type ifname; }",
+		"borrowed { type ifname; }",
+		"internal { type ifname; }",
+		"links { type ifname . ipv4_addr . ipv4_addr . inet_proto . inet_service; }",
+		"same { type ifname . ifname; }",
+		"trusted { type ifname . ifname; }",
+		NULL,
 	};
 	static const char *const chains[] = {
 		"forward { type filter hook forward priority filter; policy accept; }",
@@ -371,16 +376,24 @@ static bool guard_exists(const struct net_host *h)
 
 static void add_members(struct buf *s, const char *tag, const struct net_members *m)
 {
-	char text[NET_IP_TEXT];
+	char text[NET_IP_TEXT], to[NET_IP_TEXT];
 
 	LIST_EACH (g, &m->guests)
 		buf_addf(s, "add element inet shoal_%s guests%d { %s . \"%s\" }\n", tag,
 			 g->ip.family == AF_INET ? 4 : 6, net_ip_format(&g->ip, text), g->bridge);
+	if (m->openings.n == 0)
+		return;
+	buf_addf(s, "add element inet shoal_%s links {\n", tag);
+	LIST_EACH (o, &m->openings)
+		buf_addf(s, "\"%s\" . %s . %s . %s . %u,\n", m->bridge,
+			 net_ip_format(&o->from, text), net_ip_format(&o->to, to),
+			 net_port_protocol_name(o->protocol), o->port);
+	buf_adds(s, "}\n");
 }
 
 int nft_members_set(const struct net_host *h, const struct net_members *m, struct err *e)
 {
-	static const char *const sets[] = {"guests4", "guests6"};
+	static const char *const sets[] = {"guests4", "guests6", "links"};
 	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
 
 	add_base(&s, h->tag, true);

@@ -13,6 +13,21 @@
 void net_members_done(struct net_members *m)
 {
 	free(m->guests.v);
+	free(m->openings.v);
+}
+
+/*
+ * The ports of the bridge stay isolated. The host answers ARP for the neighbours (RFC 3069) and
+ * routes between them, so its rules see those packets without br_netfilter.
+ */
+static int openings_route(const struct net_members *m, struct err *e)
+{
+	auto_free char *delay = xasprintf("ipv4/neigh/%s/proxy_delay", m->bridge);
+	int rc = m->openings.n > 0 ? sysctl_write(delay, "0", e) : 0;
+
+	if (rc < 0 || !*m->bridge)
+		return rc == -ENOENT ? 0 : rc;
+	return link_ip4_switch(m->bridge, "proxy_arp_pvlan", m->openings.n > 0, e);
 }
 
 int net_members_set(const struct net_host *h, const struct net_members *m, struct err *e)
@@ -20,7 +35,9 @@ int net_members_set(const struct net_host *h, const struct net_members *m, struc
 	auto_visit visit = NETNS_VISIT_INIT;
 	int rc = netns_enter(&visit, h->netns_fd, e);
 
-	return rc < 0 ? rc : nft_members_set(h, m, e);
+	if (rc == 0)
+		rc = nft_members_set(h, m, e);
+	return rc < 0 ? rc : openings_route(m, e);
 }
 
 static bool has_rules(const struct net_host *h, const char *chain, const char *of_them)
@@ -52,5 +69,7 @@ int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool 
 		return 0;
 	if (rc == 0)
 		rc = nft_reset(h, r, e);
+	if (rc == 0)
+		rc = openings_route(&r->members, e);
 	return rc < 0 ? err_wrap(e, "cannot put the rules of Shoal's networks back") : 1;
 }

@@ -16,9 +16,18 @@ struct net_guest {
 	struct net_ip ip;
 };
 
+/* A port of one container that another may reach although `icc` is off. IPv4. */
+struct net_opening {
+	struct net_ip from, to;
+	enum net_port_protocol protocol;
+	uint16_t port;
+};
+
 /* What the rules say about single containers, beside their published ports. */
 struct net_members {
 	LIST_OF(struct net_guest) guests;
+	LIST_OF(struct net_opening) openings;
+	char bridge[NET_IFNAME_MAX]; /* on which the openings are, or were; "": none */
 };
 void net_members_done(struct net_members *m);
 /* Makes them exactly these, in one transaction. */

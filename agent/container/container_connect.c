@@ -15,6 +15,7 @@
 struct rewire {
 	struct op op;
 	char *network;
+	char *alias; /* of a link */
 	struct endpoint_settings asked;
 	struct networking_config before;
 	struct err err;
@@ -25,6 +26,7 @@ static void rewire_free(struct op *op)
 	struct rewire *r = container_of(op, struct rewire, op);
 
 	free(r->network);
+	free(r->alias);
 	table_done(&endpoint_settings_table, &r->asked);
 	table_done(&networking_config_table, &r->before);
 }
@@ -111,6 +113,29 @@ static void rewire_disconnect(struct op *op)
 	rewire_follow(r, rewire_end);
 }
 
+static void rewire_unlink(struct op *op)
+{
+	struct rewire *r = container_of(op, struct rewire, op);
+	struct container_live *l = op->live;
+	struct strs before = l->c->host.links, rest = {0};
+	struct err err = ERR_INIT;
+
+	if (network_links_without(l->c, r->alias, &rest, &err) < 0) {
+		op_end(op, err.code, &err);
+		return;
+	}
+	l->c->host.links = rest;
+	if (container_store(l, &err) < 0) {
+		l->c->host.links = before;
+		strs_done(&rest);
+		op_end(op, err.code, &err);
+		return;
+	}
+	strs_done(&before);
+	network_link_removed(l->engine, l->c, r->alias);
+	rewire_follow(r, rewire_end);
+}
+
 static void rewire_again(struct op *op)
 {
 	rewire_follow(container_of(op, struct rewire, op), rewire_end);
@@ -131,6 +156,16 @@ void engine_network_disconnect(struct engine *e, struct container *c, const char
 {
 	(void)e;
 	op_queue(c->live, &rewire_new(rewire_disconnect, network)->op, done, arg);
+}
+
+void engine_container_unlink(struct engine *e, struct container *c, const char *alias,
+			     engine_done done, void *arg)
+{
+	struct rewire *r = rewire_new(rewire_unlink, NULL);
+
+	(void)e;
+	r->alias = xstrdup(alias);
+	op_queue(c->live, &r->op, done, arg);
 }
 
 void engine_container_follow(struct engine *e, struct container *c)

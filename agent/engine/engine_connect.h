@@ -12,6 +12,9 @@ void engine_network_connect(struct engine *e, struct container *c, const char *n
 /* Also from a network that does not exist any more. */
 void engine_network_disconnect(struct engine *e, struct container *c, const char *network,
 			       engine_done done, void *arg);
+/* Removes one of its links in the network "bridge". -ENOENT: none has this alias. */
+void engine_container_unlink(struct engine *e, struct container *c, const char *alias,
+			     engine_done done, void *arg);
 
 /* The entries of this node's table of an overlay, lent until the next turn. Free the array. */
 const struct session_peer **engine_overlay_entries(struct engine *e, const char *id, size_t *ret_n);

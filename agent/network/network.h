@@ -64,6 +64,12 @@ int network_container_namespace(struct engine *e, const struct container *c, str
 void network_links_names(const struct container *c, struct strs *ret);
 /* Adds the variables that tell of these, unless `env` has them. */
 void network_links_env(struct engine *e, const struct container *c, struct strs *env);
+/* Fills the empty `ret` with its links but for the one with this alias. -ENOENT: it has none such.
+ */
+int network_links_without(const struct container *c, const char *alias, struct strs *ret,
+			  struct err *err);
+/* The next network_container_follow() takes that alias out of its hosts file. */
+void network_link_removed(struct engine *e, const struct container *c, const char *alias);
 
 /* The container has ended or could not be started: gives back endpoints, addresses and DNS. */
 void network_container_release(struct engine *e, struct container *c, engine_done done, void *arg);

@@ -79,6 +79,7 @@ void box_free(struct net_box *box)
 	fd_close_at(&box->netns);
 	strmap_done(&box->links);
 	strs_done(&box->linked);
+	strs_done(&box->unlinked);
 	HASH_DEL(box->nets->boxes, box);
 	free(box->eps.v);
 	free(box);

@@ -645,6 +645,8 @@ void network_container_renamed(struct engine *e, struct container *c)
 	struct net_box *box = box_find(engine_networks_of(e), c->id);
 
 	leases_renamed(engine_networks_of(e), c);
+	if (box && box_is_member(box)) /* links go by name */
+		network_members_sync(box->nets, NULL, NULL);
 	for (size_t i = 0; box && i < box->eps.n; i++) {
 		if (!box->eps.v[i]->named)
 			continue;

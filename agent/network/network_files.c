@@ -25,6 +25,7 @@ struct network_files {
 	LIST_OF(struct hosts_entry) entries;
 	struct strs names; /* the strings that `entries` point to */
 	struct strs extra;
+	struct strs unlinked;  /* aliases whose lines are to go */
 	struct net_ip gateway; /* "host-gateway" */
 };
 
@@ -152,6 +153,8 @@ struct network_files *network_files_new(struct networks *nets, const struct cont
 	f->loopback6 = !is_ipv6_off(&c->host.sysctls);
 	own_entries(f, c, box);
 	links_each(nets, c, link_entry, f);
+	if (box)
+		strs_copy(&f->unlinked, &box->unlinked);
 	return f;
 }
 
@@ -220,6 +223,7 @@ void network_files_free(struct network_files *f)
 	strs_done(&f->options);
 	strs_done(&f->names);
 	strs_done(&f->extra);
+	strs_done(&f->unlinked);
 	free(f);
 }
 
@@ -353,9 +357,10 @@ int network_files_write(const struct network_files *f, struct err *e)
 static bool hosts_line_is_ours(const struct network_files *f, const char *line, const char *extra)
 {
 	const char *tab = strchr(line, '\t');
+	auto_free char *first = tab ? xstrndup(tab + 1, strcspn(tab + 1, " ")) : NULL;
 
-	return tab && strs_has(&f->names, tab + 1) && !strstr(extra, line) &&
-	       strncmp(line, "127.", 4) != 0;
+	return tab && (strs_has(&f->names, tab + 1) || strs_has(&f->unlinked, first)) &&
+	       !strstr(extra, line) && strncmp(line, "127.", 4) != 0;
 }
 
 /* What the container has written there itself stays. */

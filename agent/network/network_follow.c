@@ -94,6 +94,7 @@ static void follow_connected(void *arg, int status, const struct err *e)
 	}
 	f->resolv = f->had_dns != box_has_dns(f->box);
 	f->files = network_files_new(f->nets, f->c, f->box);
+	strs_done(&f->box->unlinked);
 	f->op.run = follow_files_run;
 	f->op.end = follow_files_end;
 	net_op_start(f->nets, NULL, &f->op);

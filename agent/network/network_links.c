@@ -105,6 +105,31 @@ void network_links_names(const struct container *c, struct strs *ret)
 			strs_add(ret, link.name);
 }
 
+int network_links_without(const struct container *c, const char *alias, struct strs *ret,
+			  struct err *err)
+{
+	struct container_link link;
+
+	STRS_EACH (text, &c->host.links)
+		if (!link_parse(text, &link) || strcmp(link.alias, alias) != 0)
+			strs_add(ret, text);
+	if (ret->n < c->host.links.n)
+		return 0;
+	strs_done(ret);
+	return err_set(err, -ENOENT,
+		       "container %s has no link %.255s in the network \"bridge\": `inspect` lists "
+		       "them under HostConfig.Links",
+		       c->name, alias);
+}
+
+void network_link_removed(struct engine *e, const struct container *c, const char *alias)
+{
+	struct net_box *box = box_find(engine_networks_of(e), c->id);
+
+	if (box)
+		strs_add(&box->unlinked, alias);
+}
+
 void links_each(struct networks *nets, const struct container *c, links_fn *fn, void *arg)
 {
 	STRS_EACH (text, &c->host.links) {
@@ -113,7 +138,8 @@ void links_each(struct networks *nets, const struct container *c, links_fn *fn, 
 		struct container *to;
 
 		if (!link_parse(text, &link) ||
-		    engine_container_find(nets->engine, link.name, &to, NULL) < 0)
+		    engine_container_find(nets->engine, link.name, &to, NULL) < 0 ||
+		    strcmp(to->name, link.name) != 0) /* "db" may begin another's id */
 			continue;
 		box = box_find(nets, to->id);
 		for (size_t i = 0; box && i < box->eps.n; i++)

@@ -5,11 +5,18 @@
 
 #include <string.h>
 
+#include "agent/network/network_links.h"
 #include "base/log.h"
+
+/* As with docker, links open ports in the network "bridge" alone. */
+static bool opens_by_links(const struct engine_network_live *net)
+{
+	return !net->settings.icc && strcmp(net->pub.name, "bridge") == 0;
+}
 
 bool hostnet_has_members(const struct engine_network_live *net)
 {
-	return net->pub.borrowed;
+	return net->pub.borrowed || opens_by_links(net);
 }
 
 bool box_is_member(const struct net_box *box)
@@ -31,20 +38,55 @@ static void guest_add(const struct net_ep *ep, struct net_members *ret)
 	}
 }
 
+struct link_walk {
+	const struct net_ep *from;
+	struct net_members *ret;
+};
+
+static void link_open(void *arg, const char *alias, const struct container *to,
+		      const struct net_ep *ep)
+{
+	const struct link_walk *w = arg;
+	struct net_port port;
+
+	STRS_EACH (key, &to->config.exposed_ports) {
+		if (w->ret->openings.n == LIMIT_LINK_OPENINGS) {
+			log_warn("container %.12s does not reach all ports of %s: the links of a "
+				 "host open at most %d; expose fewer, or create a network for the "
+				 "two",
+				 w->from->box->id, alias, LIMIT_LINK_OPENINGS);
+			return;
+		}
+		if (ports_key_read(key, &port, NULL) == 0)
+			*LIST_ADD(&w->ret->openings) = (struct net_opening){
+				w->from->ip[0].ip, ep->ip[0].ip, port.protocol, port.to_port};
+	}
+}
+
 void network_members_copy(struct networks *nets, struct net_members *ret)
 {
+	const struct engine_network_live *bridge = hostnet_by_name(nets, "bridge");
+	struct container *c;
+
 	*ret = (struct net_members){0};
+	if (bridge)
+		memcpy(ret->bridge, bridge->settings.device, sizeof ret->bridge);
 	for (const struct net_box *box = nets->boxes; box; box = box->hh.next) {
 		LIST_EACH (ep, &box->eps) {
 			if ((*ep)->net->pub.borrowed)
 				guest_add(*ep, ret);
+			if (opens_by_links((*ep)->net) &&
+			    engine_container_find(nets->engine, box->id, &c, NULL) == 0)
+				links_each(nets, c, link_open, &(struct link_walk){*ep, ret});
 		}
 	}
+	nets->had_members |= ret->guests.n || ret->openings.n;
 }
 
 struct members_sync {
 	struct net_op op;
 	struct net_members members;
+	bool needed;
 	engine_done done;
 	void *arg;
 };
@@ -54,13 +96,15 @@ static void members_fill(struct net_op *op)
 	struct members_sync *s = container_of(op, struct members_sync, op);
 
 	network_members_copy(op->nets, &s->members);
+	s->needed = op->nets->had_members;
 }
 
 static void members_run(struct net_op *op)
 {
 	const struct members_sync *s = container_of(op, struct members_sync, op);
 
-	op->job.status = net_members_set(&op->host, &s->members, &op->job.err);
+	if (s->needed)
+		op->job.status = net_members_set(&op->host, &s->members, &op->job.err);
 }
 
 static void members_end(struct net_op *op)

@@ -18,8 +18,7 @@ static const char *ports_protocol_name(const struct net_port *p)
 	return port_protocol_name((enum port_protocol)p->protocol);
 }
 
-/* "80/tcp" or "80". */
-static int ports_key_read(const char *key, struct net_port *ret, struct err *e)
+int ports_key_read(const char *key, struct net_port *ret, struct err *e)
 {
 	enum port_protocol protocol;
 	char *end;

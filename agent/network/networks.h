@@ -180,9 +180,10 @@ struct net_box {
 	int netns; /* the container's namespace, from its connection to its end; else -1 */
 	bool gateway_wanted; /* see box_gateway_want() */
 	uint64_t awaited_ms,
-		look_ms;     /* loop times of mesh_await.c: its begin, its next look or 0 */
-	struct strmap links; /* by alias, in lower case: the name that DNS looks up instead */
-	struct strs linked;  /* names of the containers that its hosts file leads to */
+		look_ms;      /* loop times of mesh_await.c: its begin, its next look or 0 */
+	struct strmap links;  /* by alias, in lower case: the name that DNS looks up instead */
+	struct strs linked;   /* names of the containers that its hosts file leads to */
+	struct strs unlinked; /* aliases of removed links that its hosts file still has */
 	struct dns_sandbox *dns;
 	LIST_OF(struct net_published) ports;
 	struct net_port refused; /* the port that was in use at the last try; host_port 0: none */
@@ -251,6 +252,7 @@ struct networks {
 	uv_timer_t lease_timer;
 	struct encryption *encryption;
 	struct tracing tracing;
+	bool had_members; /* network_members.c: the rules have named a container since the start */
 	struct rules_keep rules;
 	struct network_warnings warnings;
 	struct net_op *first_op; /* runs alone or waits to do so, or NULL */
@@ -385,6 +387,8 @@ void box_names_remove(struct net_box *box);
 struct endpoint_settings *settings_of(const struct container *c, const char *network);
 
 /* network_ports.c: ports of the host that lead to a container */
+/* Reads "80/tcp" or "80" into to_port and protocol. */
+int ports_key_read(const char *key, struct net_port *ret, struct err *e);
 /*
  * Judges the ports that were asked for, as far as that is possible before a start. -EINVAL,
  * -ENOSYS.

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <string.h>
 
+#include "agent/engine/engine_connect.h"
 #include "api/container/containers.h"
 #include "api/engine_api.h"
 #include "base/mem.h"
@@ -163,12 +164,30 @@ static void container_kill(struct api_req *r)
 		engine_container_kill(r->ctx, c, signal ? signal : SIGKILL, done_empty, r);
 }
 
+/* The path names "web/db" or "/web/db": the link of the container web with the alias db. */
+static void container_unlink(struct api_req *r)
+{
+	const char *path = r->vars[0] + (*r->vars[0] == '/'), *slash = strchr(path, '/');
+	auto_free char *name = xstrndup(path, strcspn(path, "/"));
+	struct container *c;
+
+	if (engine_container_find(r->ctx, name, &c, &r->err) < 0)
+		api_reply_error(r, &r->err);
+	else if (!slash)
+		api_reply_fail(r, -EINVAL,
+			       "Conflict, cannot remove the default link name of the container: "
+			       "name a link as /%s/ALIAS",
+			       c->name);
+	else
+		engine_container_unlink(r->ctx, c, slash + 1, done_empty, r);
+}
+
 static void container_delete(struct api_req *r)
 {
 	struct container *c;
 
 	if (query_bool(r->query, "link", false)) {
-		api_reply_fail(r, -ENOSYS, "removing links between containers is not implemented");
+		container_unlink(r);
 		return;
 	}
 	c = containers_find(r);

@@ -45,6 +45,7 @@ int cli_rm(struct cli *c, const struct flags *f)
 	auto_buf q = CALL_PATH;
 
 	each_flag(&q, f, "force", "force");
+	each_flag(&q, f, "link", "link");
 	each_flag(&q, f, "volumes", "v");
 	return each_argument(c, f, "DELETE", "/containers/%", each_query(&q));
 }

@@ -132,7 +132,7 @@ static const struct flag prune_flags[] = {
 	{"force", 'f', FLAG_BOOL, "Do not prompt for confirmation"},
 };
 static const struct flag rm_flags[] = {
-	{"link", 'l', FLAG_ABSENT, "create the container again without the link"},
+	{"link", 'l', FLAG_BOOL, "Remove the link /CONTAINER/ALIAS, and no container"},
 	{"force", 'f', FLAG_BOOL, "Force the removal of a running container (uses SIGKILL)"},
 	{"volumes", 'v', FLAG_BOOL, "Remove anonymous volumes of the container"},
 };

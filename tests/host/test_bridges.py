@@ -13,6 +13,7 @@ from waiting import wait_for
 
 pytestmark = needs.ENGINE
 LIMIT_BRIDGE_TRUSTED = 8
+LIMIT_LINK_OPENINGS = 8192
 
 
 def opt(text):
@@ -223,6 +224,36 @@ def test_settings_of_the_default_bridge(site):
         assert "keeps its subnets while containers run" in site.daemon.log.read_text()
         wait_for("masquerading", lambda: box.seen_as(FAR[6]) == HOST[6])
     assert site.box("bridge").ip == {4: "172.17.0.2", 6: ""}
+
+
+def test_links_open_exposed_ports_where_neighbours_are_kept_apart(site):
+    with started_with(site, {"icc": False}):
+        db = site.box("bridge", "--expose=80", "--expose=81/udp")
+        web = site.box("bridge", "--expose=80", f"--link={db.name}:store", f"--link={db.name}:spare")
+        assert web.seen_as(db.ip[4]) == web.ip[4]
+        assert web.is_kept_from(db.ip[4], 81) and db.is_kept_from(web.ip[4])
+        assert site.box("bridge").is_kept_from(db.ip[4])
+        site.daemon.docker("network", "disconnect", "bridge", db.name)
+        wait_for("its address to be closed", lambda: db.ip[4] not in site.host.sh("nft list ruleset"))
+        site.daemon.docker("network", "connect", "bridge", db.name)
+        db = site.found(db.name)
+        site.shoal("rm", "--link", f"/{web.name}/spare")
+        hosts = site.daemon.docker("exec", web.name, "cat", "/etc/hosts")
+        assert "store" in hosts and "spare" not in hosts
+        kill(site.daemon)
+        site.daemon.start()
+        assert "has no link spare" in site.refusal("rm", "--link", f"{web.name}/spare")
+        site.host.sh("nft flush ruleset")
+        wait_for("the rules to be back", lambda: "@links" in site.host.sh("nft list ruleset"))
+        assert web.seen_as(db.ip[4]) == web.ip[4]
+        site.daemon.docker("rm", "--link", f"/{web.name}/store")
+        assert web.is_kept_from(db.ip[4]) and site.host.seen_as(db.ip[4])
+
+        wide = site.box("bridge", f"--expose=1-{LIMIT_LINK_OPENINGS // 8}")
+        assert site.box("bridge", *(f"--link={wide.name}:w{i}" for i in range(8))).seen_as(wide.ip[4])
+        assert "does not reach all ports" not in site.daemon.log.read_text()
+        site.box("bridge", f"--link={db.name}:last")
+        assert "does not reach all ports of last" in site.daemon.log.read_text()
 
 
 def test_pools_and_default_options(site):

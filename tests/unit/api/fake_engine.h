@@ -676,6 +676,12 @@ void engine_network_connect(struct engine *e, struct container *c, const char *n
 	fake_op("network connect", done, arg);
 }
 
+void engine_container_unlink(struct engine *e, struct container *c, const char *alias,
+			     engine_done done, void *arg)
+{
+	fake_op("unlink", done, arg);
+}
+
 void engine_network_disconnect(struct engine *e, struct container *c, const char *network,
 			       engine_done done, void *arg)
 {

@@ -160,7 +160,7 @@ static void acts(void **state)
 	rig_want("POST /containers/web/rename", 400, "may be empty");
 	rig_want("DELETE /containers/web?force=1&v=1", 204, "");
 	assert_string_equal(E.asked, "remove web 1 1");
-	rig_want("DELETE /containers/web?link=1", 501, "links");
+	rig_want("DELETE /containers/web?link=1", 400, "/web/ALIAS");
 	E.status = -EALREADY;
 	rig_want("POST /containers/web/start", 304, "");
 	E.status = -ESRCH;
