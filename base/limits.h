@@ -159,6 +159,7 @@
 #define LIMIT_RESOLV_CONF (64u << 10)   /* bytes of a resolv.conf, hosts or hostname file */
 #define LIMIT_NETWORK_NAME 128          /* characters of the name of a network of one host */
 #define LIMIT_CONTAINER_LINKS 64        /* links of a container in one network */
+#define LIMIT_LINK_LOCAL 16             /* link-local addresses that are given to one endpoint */
 #define LIMIT_LINK_OPENINGS 8192        /* ports that all links of a host open under icc=false */
 #define LIMIT_LINK_PORTS 32             /* ports of a linked container that variables tell of */
 #define LIMIT_NODE_LEASES 512           /* endpoints of a node's single containers in overlays */

@@ -93,6 +93,7 @@ struct others {
 	struct nl_batch *b; /* the removals */
 	int index;
 	const struct net_prefix *keep;
+	size_t n;
 };
 
 static void drop_other(void *arg, const struct net_prefix *p, bool lent)
@@ -100,15 +101,22 @@ static void drop_other(void *arg, const struct net_prefix *p, bool lent)
 	struct others *o = arg;
 
 	(void)lent;
-	if (p->len == o->keep->len && net_ip_equal(&p->ip, &o->keep->ip))
-		return;
+	for (size_t i = 0; i < o->n; i++)
+		if (p->len == o->keep[i].len && net_ip_equal(&p->ip, &o->keep[i].ip))
+			return;
 	addr_delete(o->b, o->index, p);
 }
 
 int link_addr_only(int nl, int index, uint8_t family, const struct net_prefix *keep, struct err *e)
 {
+	return link_addrs_only(nl, index, family, keep, 1, e);
+}
+
+int link_addrs_only(int nl, int index, uint8_t family, const struct net_prefix *keep, size_t n,
+		    struct err *e)
+{
 	auto_batch removals;
-	struct others o = {.b = &removals, .index = index, .keep = keep};
+	struct others o = {.b = &removals, .index = index, .keep = keep, .n = n};
 	int rc;
 
 	nl_batch_init(&removals);

@@ -154,19 +154,39 @@ static int set_patience(const char *family, const char *ifname, struct err *e)
 	return rc == -ENOENT ? 0 : rc;
 }
 
+#define INNER_ADDRESSES (2 + LIMIT_LINK_LOCAL)
+
+/* Those of the network come first, and so are the ones that it sends from. True: one is of IPv6. */
+static bool inner_addresses(const struct net_endpoint *ep, struct net_prefix ret[INNER_ADDRESSES])
+{
+	bool six = ep->ip6.ip.family != 0;
+
+	ret[0] = ep->ip4;
+	ret[1] = ep->ip6;
+	for (size_t i = 0; i < LIMIT_LINK_LOCAL; i++) {
+		const struct net_ip *ip = &ep->link_local[i];
+
+		ret[2 + i] = (struct net_prefix){*ip, ip->family == AF_INET ? 16 : 64};
+		six |= ip->family == AF_INET6;
+	}
+	return six;
+}
+
 static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, bool bridged,
 		     struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_batch b;
 	struct link inner;
+	struct net_prefix all[INNER_ADDRESSES];
+	bool six = inner_addresses(ep, all);
 	int rc = netns_enter(&visit, ep->netns_fd, e);
 
 	nl_batch_init(&b);
 	if (rc < 0)
 		return rc;
 	/* Before it is up: no address by itself, no router that a neighbour names. */
-	rc = link_ip6_set(ep->ifname, ep->ip6.ip.family != 0, e);
+	rc = link_ip6_set(ep->ifname, six, e);
 	if (rc < 0)
 		return rc;
 	rc = bridged ? set_patience("ipv4", ep->ifname, e) : 0;
@@ -178,7 +198,7 @@ static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, bool b
 	if (rc < 0)
 		return rc;
 	/* First: with an old address the kernel drops those of its subnet, and the routes. */
-	rc = link_addr_only(nl, inner.index, AF_INET, &ep->ip4, e);
+	rc = link_addrs_only(nl, inner.index, AF_INET, all, ARRAY_LEN(all), e);
 	if (rc < 0)
 		return rc;
 	rc = link_addr_only(nl, inner.index, AF_INET6, &ep->ip6, e);
@@ -190,10 +210,9 @@ static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, bool b
 	if (mtu != 0)
 		nl_attr_u32(&b, IFLA_MTU, mtu);
 	nl_end(&b);
-	if (ep->ip4.ip.family != 0)
-		link_addr_add(&b, inner.index, &ep->ip4);
-	if (ep->ip6.ip.family != 0)
-		link_addr_add(&b, inner.index, &ep->ip6);
+	for (size_t i = 0; i < ARRAY_LEN(all); i++)
+		if (all[i].ip.family != 0)
+			link_addr_add(&b, inner.index, &all[i]);
 	if (ep->gateway4.family != 0)
 		link_default_route(&b, inner.index, &ep->gateway4);
 	if (ep->gateway6.family != 0 && ep->ip6.ip.family != 0)

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "base/limits.h"
 #include "net/addr.h"
 #include "net/host.h"
 #include "net/lan.h"
@@ -25,6 +26,8 @@ struct net_endpoint {
 	struct net_prefix ip6;  /* family 0: none, and IPv6 is then off on the interface */
 	struct net_ip gateway4; /* default route; family 0: none by this interface */
 	struct net_ip gateway6;
+	/* Further addresses; family 0: none. One of IPv6 switches that on. */
+	struct net_ip link_local[LIMIT_LINK_LOCAL];
 	unsigned mtu;  /* bytes; 0 takes the bridge's */
 	bool isolated; /* may not talk to other isolated ports of the bridge (icc off) */
 	bool guest;    /* the bridge is borrowed, and is to keep its own MAC and MTU */

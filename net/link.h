@@ -77,6 +77,9 @@ int link_delete(int nl, const int *indexes, unsigned count, struct err *e);
 void link_addr_add(struct nl_batch *b, int index, const struct net_prefix *p);
 /* Removes every address of the family but `keep` (family 0 in it: all) and the link-local ones. */
 int link_addr_only(int nl, int index, uint8_t family, const struct net_prefix *keep, struct err *e);
+/* The same with several to keep. */
+int link_addrs_only(int nl, int index, uint8_t family, const struct net_prefix *keep, size_t n,
+		    struct err *e);
 /*
  * For a link that is not ours. Adds the address with a mark, unless the link has one in its subnet;
  * or (!on) removes it if it has that mark. Family 0: nothing is done.

@@ -83,6 +83,23 @@ static int address_check(const struct engine_network_live *net, const char *text
 	return 0;
 }
 
+static int link_local_check(const struct strs *addresses, struct err *e)
+{
+	struct net_ip ip;
+
+	if (addresses->n > LIMIT_LINK_LOCAL)
+		return err_set(e, -EINVAL,
+			       "a container has at most %d link-local addresses in one network",
+			       LIMIT_LINK_LOCAL);
+	STRS_EACH (text, addresses)
+		if (net_ip_parse(text, &ip) < 0 || !net_ip_is_link_local(&ip))
+			return err_set(e, -EINVAL,
+				       "invalid link-local IP address: %.60s is neither in "
+				       "169.254.0.0/16 nor in fe80::/10",
+				       text);
+	return 0;
+}
+
 /* What can be judged without the network. */
 static int settings_form_check(const struct endpoint_settings *s, struct err *e)
 {
@@ -91,8 +108,8 @@ static int settings_form_check(const struct endpoint_settings *s, struct err *e)
 
 	if (rc < 0)
 		return rc;
-	if (s->ipam && s->ipam->link_local.n)
-		return err_set(e, -ENOSYS, "link-local addresses of endpoints are not supported");
+	if (s->ipam && link_local_check(&s->ipam->link_local, e) < 0)
+		return -EINVAL;
 	if (str_is_set(s->mac_address) && net_mac_parse(s->mac_address, &mac) < 0)
 		return err_set(e, -EINVAL, "invalid MAC address: %.40s", s->mac_address);
 	return endpoint_options_check(&s->driver_opts, e);

@@ -328,6 +328,8 @@ static void part_start(struct connect *n, struct net_ep *ep)
 		.isolated = !overlay && !net->settings.icc,
 		.hairpin = !overlay && ep->box->ports.n > 0,
 	};
+	for (size_t i = 0; s && s->ipam && i < s->ipam->link_local.n && i < LIMIT_LINK_LOCAL; i++)
+		(void)net_ip_parse(s->ipam->link_local.v[i], &p->endpoint.link_local[i]);
 	if (ep->gateway)
 		(void)proxy_label_read(&n->c->config.labels, &p->proxy, NULL);
 	if (ep == box_way_out(ep->box, 0))

@@ -41,7 +41,7 @@ static int option_take(const char *key, const char *value, void *data, struct er
 	else if (strcmp(key, "gw-priority") != 0)
 		return err_set(e, -EINVAL,
 			       "invalid field %s: there are name, alias, ip, ip6, mac-address, "
-			       "driver-opt and gw-priority",
+			       "link-local-ip, driver-opt and gw-priority",
 			       key);
 	else
 		s->gw_priority = strtol(value, &end, 10);
@@ -71,6 +71,8 @@ static void first_fill(const struct flags *f, struct endpoint_settings *s)
 		str_set(&ipam_of(s)->ip4, flag_text(f, "ip"));
 	if (flag_is_set(f, "ip6"))
 		str_set(&ipam_of(s)->ip6, flag_text(f, "ip6"));
+	STRS_EACH (address, flag_list(f, "link-local-ip"))
+		strs_add(&ipam_of(s)->link_local, address);
 	if (flag_is_set(f, "mac-address"))
 		str_set(&s->mac_address, flag_text(f, "mac-address"));
 }

@@ -33,6 +33,8 @@ int cli_network_connect(struct cli *c, const struct flags *f)
 	s->ipam->ip4 = xstrdup(flag_text(f, "ip"));
 	s->ipam->ip6 = xstrdup(flag_text(f, "ip6"));
 	s->gw_priority = flag_get(f, "gw-priority")->number;
+	STRS_EACH (address, flag_list(f, "link-local-ip"))
+		strs_add(&s->ipam->link_local, address);
 	STRS_EACH (alias, flag_list(f, "alias"))
 		strs_add(&s->aliases, alias);
 	STRS_EACH (link, flag_list(f, "link"))

@@ -22,7 +22,7 @@ static const struct flag network_connect_flags[] = {
 	{"ip", 0, FLAG_STRING, "IPv4 address"},
 	{"ip6", 0, FLAG_STRING, "IPv6 address"},
 	{"link", 0, FLAG_LIST, "Add link to another container (NAME or NAME:ALIAS)"},
-	{"link-local-ip", 0, FLAG_ABSENT, "containers have one address per network; see --ip"},
+	{"link-local-ip", 0, FLAG_LIST, "Add a link-local address (IPv4 or IPv6)"},
 };
 static const struct flag network_trace_flags[] = {
 	{"format", 0, FLAG_STRING, "table or json"},
@@ -264,7 +264,7 @@ static const struct flag run_flags[] = {
 	{"label", 'l', FLAG_LIST, "Set meta data on a container"},
 	{"label-file", 0, FLAG_LIST, "Read in a line delimited file of labels"},
 	{"link", 0, FLAG_LIST, "Add link to another container (NAME or NAME:ALIAS)"},
-	{"link-local-ip", 0, FLAG_ABSENT, "containers have one address per network; see --ip"},
+	{"link-local-ip", 0, FLAG_LIST, "Add a link-local address (IPv4 or IPv6)"},
 	{"log-driver", 0, FLAG_STRING, "Logging driver for the container"},
 	{"log-opt", 0, FLAG_LIST, "Log driver options"},
 	{"mac-address", 0, FLAG_STRING, "Container MAC address (like 92:d0:c6:0a:29:33)"},

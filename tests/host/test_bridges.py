@@ -13,6 +13,7 @@ from waiting import wait_for
 
 pytestmark = needs.ENGINE
 LIMIT_BRIDGE_TRUSTED = 8
+LIMIT_LINK_LOCAL = 16
 LIMIT_LINK_OPENINGS = 8192
 
 
@@ -94,6 +95,21 @@ def test_a_network_with_ipv6_alone(site):
     four = site.box(site.network())
     site.daemon.docker("network", "connect", "six", four.name)
     assert (four.seen_as(FAR[4]), four.seen_as(FAR[6])) == (HOST[4], HOST[6])
+
+
+def test_link_local_addresses(site):
+    network, most = site.network(), [f"--link-local-ip=169.254.7.{i + 1}" for i in range(LIMIT_LINK_LOCAL - 1)]
+    one, two = site.box(network, *most, "--link-local-ip=fe80::7"), site.box("bridge")
+    site.shoal("network", "connect", "--link-local-ip=169.254.8.1", "--link-local-ip=fe80::8", network, two.name)
+    one.sh("ip route add 10.99.0.0/24 dev eth0 src 169.254.7.1")  # would go with its address
+    kill(site.daemon)
+    site.daemon.start()
+    site.daemon.docker("network", "connect", "bridge", one.name)  # comes after its endpoint was looked over
+    assert two.seen_as("169.254.7.15") == "169.254.8.1" and "10.99.0.0" in one.sh("ip route") and one.seen_as(FAR[4])
+    two.sh("busybox ping -c 1 -W 20 fe80::7%eth1")
+    assert "169.254.9.1/16" in site.shoal("run", "--link-local-ip=169.254.9.1", IMAGE, "ip", "addr").stdout
+    for flags, text in ([*most, *most[:2]], "at most 16"), (["--link-local-ip=10.0.0.1"], "invalid link-local"):
+        assert text in site.refusal("create", "--network", network, *flags, IMAGE)
 
 
 def test_what_cannot_work_is_refused(site):

@@ -87,7 +87,6 @@ def test_what_else_a_container_gets(daemon, tmp_path):
 
 @pytest.mark.parametrize("args, text", [
     (["--gpus", "all", "i"], "--gpus is not supported: name the devices by their paths"),
-    (["--link-local-ip", "a", "i"], "--link-local-ip is not supported"),
     (["--pull", "now", "i"], "invalid pull option: 'now'"),
     (["-a", "none", "i"], "it must be stdin, stdout or stderr"),
     (["-d", "-a", "stdout", "i"], "Conflicting options"),
