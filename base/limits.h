@@ -169,6 +169,7 @@
 #define LIMIT_LEASE_RETURN_MS 2000      /* and for them to take these back */
 #define LIMIT_NETWORKS 4096             /* networks of one host */
 #define LIMIT_PORT_USER_STEPS 200000    /* sockets and descriptors read to name who has a port */
+#define LIMIT_LAN_SUBNETS 64            /* subnets of one macvlan or ipvlan network */
 #define LIMIT_BRIDGE_TRUSTED 8          /* interfaces of the host that one bridge trusts */
 #define LIMIT_PORT_TRIES 16      /* free ports of IPv4 tried until one is free over IPv6 too */
 #define LIMIT_HOST_SUBNETS 16384 /* routes of a host that subnets are kept away from */

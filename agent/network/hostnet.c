@@ -27,10 +27,11 @@ struct engine_network_live *hostnet_new(struct networks *nets, const char *id, c
 
 void hostnet_pools_free(struct engine_network_live *net)
 {
-	for (size_t i = 0; i < ARRAY_LEN(net->pools); i++) {
-		addr_pool_free(TAKE_PTR(net->pools[i]));
-		net->gateway[i] = (struct net_prefix){0};
-	}
+	LIST_EACH (s, &net->subnets)
+		addr_pool_free(s->pool);
+	free(TAKE_PTR(net->subnets.v));
+	net->subnets.n = 0;
+	memset(net->gateway, 0, sizeof net->gateway);
 }
 
 void hostnet_free(struct engine_network_live *net)
@@ -62,7 +63,36 @@ bool hostnet_is_local(const struct engine_network_live *net)
 
 bool hostnet_has_pools(const struct engine_network_live *net)
 {
-	return net->pools[0] || net->pools[1];
+	return net->subnets.n > 0;
+}
+
+bool hostnet_has_family(const struct engine_network_live *net, int at)
+{
+	return net->gateway[at].ip.family != 0;
+}
+
+const struct hostnet_subnet *hostnet_subnet_of(const struct engine_network_live *net,
+					       const struct net_ip *ip)
+{
+	LIST_EACH (s, &net->subnets)
+		if (net_prefix_contains(addr_pool_subnet(s->pool), ip))
+			return s;
+	return NULL;
+}
+
+bool hostnet_address_take(struct engine_network_live *net, const struct net_ip *ip)
+{
+	const struct hostnet_subnet *s = hostnet_subnet_of(net, ip);
+
+	return s && addr_pool_take(s->pool, ip);
+}
+
+bool hostnet_address_next(struct engine_network_live *net, int at, struct net_ip *ret)
+{
+	LIST_EACH (s, &net->subnets)
+		if (FAMILY_AT(s->gateway.ip.family) == at && addr_pool_next(s->pool, ret))
+			return true;
+	return false;
 }
 
 int hostnet_pool_add(struct engine_network_live *net, struct ipam_pool *config, struct err *e)
@@ -81,14 +111,9 @@ int hostnet_pool_add(struct engine_network_live *net, struct ipam_pool *config, 
 			pool); /* as with docker, it is stored, and has no effect before --ipv6 */
 		return 0;
 	}
-	if (net->pools[at]) {
-		addr_pool_free(pool);
-		return err_set(e, -ENOSYS,
-			       "several subnets of one address family in one network "
-			       "are not supported");
-	}
-	net->pools[at] = pool;
-	net->gateway[at] = gateway;
+	*LIST_ADD(&net->subnets) = (struct hostnet_subnet){pool, gateway};
+	if (!hostnet_has_family(net, at))
+		net->gateway[at] = gateway;
 	if (!config->gateway || !*config->gateway)
 		str_set(&config->gateway, net_ip_format(&gateway.ip, text));
 	return 0;

@@ -63,9 +63,12 @@ void ep_release(struct net_ep *ep)
 {
 	struct engine_network_live *net = ep->net;
 
-	for (size_t i = 0; i < ARRAY_LEN(ep->ip); i++)
-		if (ep->ip[i].ip.family && net->pools[i])
-			(void)addr_pool_drop(net->pools[i], &ep->ip[i].ip);
+	for (size_t i = 0; i < ARRAY_LEN(ep->ip); i++) {
+		const struct hostnet_subnet *subnet = hostnet_subnet_of(net, &ep->ip[i].ip);
+
+		if (subnet)
+			(void)addr_pool_drop(subnet->pool, &ep->ip[i].ip);
+	}
 	network_store_delete_endpoint(net->nets, ep->id);
 	ep_free(ep);
 	overlay_settle(net);
@@ -120,17 +123,17 @@ static int pool_take(struct net_ep *ep, int at, const struct container *c,
 		     const struct endpoint_settings *s, struct err *e)
 {
 	const char *fixed = static_address(s, at), *had = address_before(c, s, at);
-	struct addr_pool *pool = ep->net->pools[at];
 	struct net_ip ip;
 
 	if (str_is_set(fixed)) {
 		if (net_ip_parse(fixed, &ip) < 0)
 			return err_set(e, -EINVAL, "invalid address \"%.60s\"", fixed);
-		if (!addr_pool_take(pool, &ip))
+		if (!hostnet_address_take(ep->net, &ip))
 			return err_set(e, -EADDRINUSE, "Address already in use: %s in network %s",
 				       fixed, ep->net->pub.name);
-	} else if (!(str_is_set(had) && net_ip_parse(had, &ip) == 0 && addr_pool_take(pool, &ip)) &&
-		   !addr_pool_next(pool, &ip)) {
+	} else if (!(str_is_set(had) && net_ip_parse(had, &ip) == 0 && FAMILY_AT(ip.family) == at &&
+		     hostnet_address_take(ep->net, &ip)) &&
+		   !hostnet_address_next(ep->net, at, &ip)) {
 		return err_set(e, -ENOSPC,
 			       "no available %s addresses on this network's address pools: %s (%s)",
 			       at == 0 ? "IPv4" : "IPv6", ep->net->pub.name, ep->net->pub.id);
@@ -177,7 +180,7 @@ static void ep_mac_make_unique(struct net_ep *ep)
 {
 	static const uint8_t zeros[4];
 
-	if (ep->ip[0].ip.family || !ep->net->pools[1] ||
+	if (ep->ip[0].ip.family || !hostnet_has_family(ep->net, 1) ||
 	    (!ep->net->settings.lan.kind && memcmp(ep->ip[1].ip.b + 8, zeros, sizeof zeros) == 0))
 		return;
 	random_bytes(ep->mac.b, sizeof ep->mac.b);
@@ -192,7 +195,7 @@ static int ep_address(struct net_ep *ep, const struct container *c,
 	for (int at = 0; rc == 0 && at < 2; at++) {
 		if (at == 1 && ep->hidden && !network_gateway_offer_ip6(ep))
 			break;
-		if (ep->net->pools[at])
+		if (hostnet_has_family(ep->net, at))
 			rc = pool_take(ep, at, c, s, e);
 		else if (hostnet_is(ep->net, "overlay") && c->task)
 			rc = overlay_take(ep, at, s, e);
@@ -326,6 +329,7 @@ struct net_ep *box_way_out(const struct net_box *box, int at)
  */
 struct net_ip ep_router(const struct net_ep *ep, int at)
 {
+	const struct hostnet_subnet *subnet = hostnet_subnet_of(ep->net, &ep->ip[at].ip);
 	const char *name = at ? "DefaultGatewayIPv6" : "DefaultGatewayIPv4";
 	struct net_ip ip;
 
@@ -334,7 +338,7 @@ struct net_ip ep_router(const struct net_ep *ep, int at)
 		    net_ip_parse(str_or_empty(strmap_get(&c->aux, name)), &ip) == 0 &&
 		    ip.family == ep->ip[at].ip.family)
 			return ip;
-	return ep->net->gateway[at].ip;
+	return subnet ? subnet->gateway.ip : (struct net_ip){0};
 }
 
 /*

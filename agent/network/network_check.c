@@ -63,6 +63,7 @@ static int task_networks(struct networks *nets, struct container *c,
 static int address_check(const struct engine_network_live *net, const char *text, int at,
 			 struct err *e)
 {
+	const struct hostnet_subnet *subnet;
 	struct net_ip ip;
 
 	if (!text || !*text)
@@ -73,12 +74,13 @@ static int address_check(const struct engine_network_live *net, const char *text
 		return err_set(e, -EINVAL,
 			       "user specified IP address is supported on user defined networks "
 			       "only");
-	if (!net->pools[at])
+	if (!hostnet_has_family(net, at))
 		return err_set(e, -EINVAL, "network %s has no IPv%d subnet", net->pub.name,
 			       at ? 6 : 4);
-	if (!net_prefix_contains(addr_pool_subnet(net->pools[at]), &ip))
+	subnet = hostnet_subnet_of(net, &ip);
+	if (!subnet)
 		return err_set(e, -EINVAL, "no configured subnet contains IP address %s", text);
-	if (net_ip_equal(&ip, &net->gateway[at].ip))
+	if (net_ip_equal(&ip, &subnet->gateway.ip))
 		return err_set(e, -EINVAL, "%s is the gateway of network %s", text, net->pub.name);
 	return 0;
 }

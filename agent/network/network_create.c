@@ -416,7 +416,7 @@ bool network_gateway_add_ip6(struct engine_network_live *net)
 	struct ipam_pool *config;
 	const char *id = net->pub.id;
 
-	if (net->pools[1] || strlen(id) != ID_HOST_LEN)
+	if (hostnet_has_family(net, 1) || strlen(id) != ID_HOST_LEN)
 		return false;
 	/* The id is random, as RFC 4193 wants these 40 bits, and the same after a restart. */
 	config = LIST_ADD(&net->pub.ipam.config);
@@ -433,5 +433,5 @@ bool network_gateway_offer_ip6(const struct net_ep *ep)
 		wanted |= hostnet_is((*other)->net, "overlay") && (*other)->ip[1].ip.family;
 	if (wanted && network_gateway_add_ip6(ep->net))
 		hostnet_raise_again(ep->net);
-	return wanted && ep->net->pools[1];
+	return wanted && hostnet_has_family(ep->net, 1);
 }

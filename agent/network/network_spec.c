@@ -53,9 +53,14 @@ static int driver_check(const struct network_spec *spec, struct err *e)
 
 static int pools_check(const struct network_spec *spec, struct err *e)
 {
+	const char *driver = str_or_empty(spec->driver);
+	bool several = spec->config_only || strcmp(driver, "macvlan") == 0 ||
+		       strcmp(driver, "ipvlan") == 0;
 	unsigned counts[2] = {0};
-	struct net_prefix subnet;
+	struct net_prefix subnet, other;
 
+	if (spec->ipam.config.n > LIMIT_LAN_SUBNETS)
+		return err_set(e, -EINVAL, "a network has at most %d subnets", LIMIT_LAN_SUBNETS);
 	LIST_EACH (p, &spec->ipam.config) {
 		int rc = str_is_set(p->subnet) ? ipam_pool_room_check(p, e) : 0;
 
@@ -70,10 +75,17 @@ static int pools_check(const struct network_spec *spec, struct err *e)
 		}
 		if (net_prefix_parse(p->subnet, &subnet) < 0)
 			return err_set(e, -EINVAL, "invalid subnet \"%.60s\"", p->subnet);
-		if (++counts[FAMILY_AT(subnet.ip.family)] > 1)
-			return err_set(e, -ENOSYS,
-				       "several subnets of one address family in one network are "
-				       "not supported");
+		if (++counts[FAMILY_AT(subnet.ip.family)] > 1 && !several)
+			return err_set(e, -EPERM,
+				       "bridge driver doesn't support multiple subnets: name one "
+				       "of each family, or use macvlan or ipvlan");
+		for (const struct ipam_pool *q = spec->ipam.config.v; q < p; q++)
+			if (net_prefix_parse(str_or_empty(q->subnet), &other) == 0 &&
+			    net_prefix_overlap(&subnet, &other))
+				return err_set(
+					e, -EINVAL,
+					"the subnets %s and %s overlap: leave one of them out",
+					q->subnet, p->subnet);
 	}
 	return 0;
 }

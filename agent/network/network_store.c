@@ -242,8 +242,7 @@ static void row_address(struct net_ep *ep, int at, const char *text)
 		return;
 	if (at == 1 && ep->hidden)
 		(void)network_gateway_add_ip6(ep->net);
-	if (ep->net->pools[at])
-		(void)addr_pool_take(ep->net->pools[at], &ep->ip[at].ip);
+	(void)hostnet_address_take(ep->net, &ep->ip[at].ip);
 }
 
 static int endpoint_load(void *arg, const char *id, const char *doc, size_t n, struct err *e)
@@ -323,8 +322,7 @@ int network_store_load(struct networks *nets, struct err *e)
 	HASH_ITER (hh, nets->boxes, box, next_box)
 		qsort(box->eps.v, box->eps.n, sizeof(*box->eps.v), index_order);
 	HASH_ITER (hh, nets->nets, net, next)
-		for (size_t i = 0; i < ARRAY_LEN(net->pools); i++)
-			if (net->pools[i])
-				addr_pool_rewind(net->pools[i]);
+		LIST_EACH (s, &net->subnets)
+			addr_pool_rewind(s->pool);
 	return 0;
 }

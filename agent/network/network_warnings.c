@@ -125,7 +125,7 @@ static void balancers_warn(const struct networks *nets, struct strs *ret)
 static bool needs_ipv6_forwarded(const struct networks *nets)
 {
 	for (const struct engine_network_live *net = nets->nets; net; net = net->hh.next)
-		if (hostnet_is(net, "bridge") && net->up && net->pools[1] &&
+		if (hostnet_is(net, "bridge") && net->up && hostnet_has_family(net, 1) &&
 		    !net->pub.spec.internal)
 			return true;
 	return false;

@@ -116,6 +116,11 @@ struct network_settings {
 		binding; /* where ports are published that name no address; family 0: everywhere */
 };
 
+struct hostnet_subnet {
+	struct addr_pool *pool;
+	struct net_prefix gateway;
+};
+
 struct overlay_table;
 
 struct engine_network_live {
@@ -130,9 +135,8 @@ struct engine_network_live {
 	bool dropped;    /* out of the table, and freed after its last operation */
 	struct err up_err;
 	unsigned mtu_max; /* bytes that the uplink left an overlay when it was made; 0: not known */
-	struct addr_pool
-		*pools[2]; /* IPv4, IPv6; NULL: it has none, or the managers choose addresses */
-	struct net_prefix gateway[2]; /* family 0: none */
+	LIST_OF(struct hostnet_subnet) subnets; /* none where the managers choose addresses */
+	struct net_prefix gateway[2]; /* of the first of these with IPv4, IPv6; family 0: none */
 	size_t endpoints;
 	size_t leaving; /* those of them that are being removed */
 	struct names names;
@@ -320,6 +324,15 @@ bool hostnet_is(const struct engine_network_live *net, const char *driver);
 bool hostnet_is_local(const struct engine_network_live *net);
 /* Whether such a one has its subnets and settings by now. */
 bool hostnet_has_pools(const struct engine_network_live *net);
+/* Whether one of them is of IPv4 (0) or IPv6 (1). */
+bool hostnet_has_family(const struct engine_network_live *net, int at);
+/* The one that holds this address, or NULL. */
+const struct hostnet_subnet *hostnet_subnet_of(const struct engine_network_live *net,
+					       const struct net_ip *ip);
+/* False: the address is taken already, or in none of them. */
+bool hostnet_address_take(struct engine_network_live *net, const struct net_ip *ip);
+/* Takes a free one, from the first subnet of that family that has any. */
+bool hostnet_address_next(struct engine_network_live *net, int at, struct net_ip *ret);
 void hostnet_pools_free(struct engine_network_live *net);
 void hostnet_bridge(const struct engine_network_live *net, struct net_bridge *ret);
 /* Makes its devices if they do not exist. Operations that are started after it find them. */

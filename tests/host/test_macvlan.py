@@ -2,6 +2,7 @@
 
 import os
 import signal
+import subprocess
 
 import needs
 import pytest
@@ -10,6 +11,7 @@ from enginelib import IMAGE, kill
 from waiting import wait_for
 
 pytestmark = needs.ENGINE
+LIMIT_LAN_SUBNETS = 64
 LAN = ("--subnet", "192.0.2.0/24", "--ip-range", "192.0.2.64/26", "--gateway", FAR[4], "-o", "parent=wire0")
 LAN6 = ("--ipv6", "--subnet", "2001:db8::/64", "--ip-range", "2001:db8::100/120")
 
@@ -42,6 +44,34 @@ def test_devices_outlive_the_daemon_and_go_with_their_endpoints(site):
     site.daemon.docker("network", "disconnect", network, box.name)
     assert "eth1" not in box.sh("ip link")
     wait_for("no namespace to be kept", lambda: not kept(site))
+
+
+def test_several_subnets_of_one_family(site):
+    site.far.sh("ip addr add 10.4.0.1/30 dev wire0; ip addr add fd00:4::1/64 dev wire0 nodad")
+    site.shoal("network", "create", "-d", "macvlan", "--subnet=10.4.0.0/30", *LAN, *LAN6, "--subnet=fd00:4::/64", "lan")
+    first, second = site.box("lan", "--ip6=fd00:4::9"), site.box("lan")
+    assert (first.seen_as(FAR[4]), first.seen_as(FAR[6])) == ("10.4.0.2", "fd00:4::9")
+    assert (first.endpoint["Gateway"], first.endpoint["IPv6Gateway"]) == ("10.4.0.1", "fd00:4::1")
+    assert second.seen_as("10.4.0.1") == "192.0.2.64" and second.endpoint["Gateway"] == FAR[4]
+    kill(site.daemon)
+    site.daemon.start()
+    for ip, text in ("192.0.2.64", "already in use"), (FAR[4], "is the gateway"), ("10.4.0.9", "no configured subnet"):
+        assert text in site.refusal("run", "--network=lan", "--ip", ip, IMAGE, "true")
+    site.daemon.docker("rm", "-f", second.name)
+    site.box("lan", "--ip=192.0.2.64")
+    site.far.sh("ip addr del 10.4.0.1/30 dev wire0; ip addr del fd00:4::1/64 dev wire0")
+
+
+def test_subnets_that_do_not_go_together(site):
+    subnets = [f"--subnet=10.4.{i}.0/24" for i in range(LIMIT_LAN_SUBNETS + 1)]
+    assert "at most 64" in site.refusal("network", "create", "-d", "ipvlan", *subnets, "n")
+    config = site.network("--config-only", *subnets[1:])
+    for flags in subnets[:2], ["--config-from", config]:
+        assert "bridge driver doesn't support multiple subnets" in site.refusal("network", "create", *flags, "n")
+    assert len(site.inspect(site.network("-d", "macvlan", "--config-from", config))["IPAM"]["Config"]) == 64
+    with pytest.raises(subprocess.CalledProcessError) as refused:
+        site.shoal("network", "create", "-d", "macvlan", "--subnet=10.5.0.0/16", "--subnet=10.5.1.0/24", "n")
+    assert "10.5.1.0/24 overlap" in refused.value.stderr
 
 
 def test_modes(site):
