@@ -53,6 +53,7 @@ CLI_HANDLER(cli_volume_inspect);
 CLI_HANDLER(cli_volume_ls);
 CLI_HANDLER(cli_volume_prune);
 CLI_HANDLER(cli_network_prune);
+CLI_HANDLER(cli_container_prune);
 CLI_HANDLER(cli_volume_rm);
 CLI_HANDLER(cli_inspect);
 CLI_HANDLER(cli_container_inspect);

@@ -299,6 +299,7 @@ static void container_rename(struct api_req *r)
 static const struct api_route routes[] = {
 	{"GET", "/containers/json", container_list_handler, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/create", container_create, API_BODY_JSON, 0, 0},
+	{"POST", "/containers/prune", container_prune_handler, API_BODY_NONE, 0, 0},
 	{"GET", "/containers/{id:.*}/json", container_inspect_handler, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/start", container_start, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/stop", container_stop, API_BODY_NONE, 0, 0},

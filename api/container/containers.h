@@ -49,6 +49,7 @@ void container_stats_handler(struct api_req *r);
 void container_changes_handler(struct api_req *r);
 void container_export_handler(struct api_req *r);
 void container_commit_handler(struct api_req *r);
+void container_prune_handler(struct api_req *r);
 void container_top_handler(struct api_req *r);
 void container_wait_handler(struct api_req *r);
 void container_logs_handler(struct api_req *r);

@@ -1,6 +1,6 @@
 /*
- * volume, image and network prune: ask, have the daemon remove what nothing uses, and say what
- * went.
+ * container, volume, image and network prune: ask, have the daemon remove what nothing uses, and
+ * say what went.
  */
 #include <string.h>
 
@@ -43,6 +43,12 @@ static void report_names(struct cli *c, const char *kind, const json_t *gone)
 static void report_volumes(struct cli *c, const json_t *v)
 {
 	report_names(c, "Volumes", json_object_get(v, "VolumesDeleted"));
+	report_space(c, v);
+}
+
+static void report_containers(struct cli *c, const json_t *v)
+{
+	report_names(c, "Containers", json_object_get(v, "ContainersDeleted"));
 	report_space(c, v);
 }
 
@@ -146,4 +152,18 @@ int cli_network_prune(struct cli *c, const struct flags *f)
 	if (path_filters(&path, flag_list(f, "filter"), NULL, NULL, &e) < 0)
 		return cli_fail(c, &e);
 	return prune(c, f, buf_text(&path), &networks);
+}
+
+int cli_container_prune(struct cli *c, const struct flags *f)
+{
+	const struct prune containers = {"container",
+					 "WARNING! This will remove all stopped containers.",
+					 report_containers};
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+
+	path_add(&path, "/containers/prune");
+	if (path_filters(&path, flag_list(f, "filter"), NULL, NULL, &e) < 0)
+		return cli_fail(c, &e);
+	return prune(c, f, buf_text(&path), &containers);
 }

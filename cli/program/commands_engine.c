@@ -98,7 +98,7 @@ static const struct flag image_prune_flags[] = {
 	{"filter", 0, FLAG_FILTER, "Only what matches NAME=VALUE (until=10m, label=a)"},
 	{"force", 'f', FLAG_BOOL, "Do not prompt for confirmation"},
 };
-static const struct flag network_prune_flags[] = {
+static const struct flag plain_prune_flags[] = {
 	{"filter", 0, FLAG_FILTER, "Only what matches NAME=VALUE (until=10m, label=a)"},
 	{"force", 'f', FLAG_BOOL, "Do not prompt for confirmation"},
 };
@@ -419,6 +419,8 @@ static const struct command commands[] = {
 	 "Display detailed information on one or more images",
 	 cli_image_inspect, F(image_inspect_flags), 1, -1, false},
 
+	{"container prune", NULL, "[OPTIONS]", "Remove all stopped containers",
+	 cli_container_prune, F(plain_prune_flags), 0, 0, false},
 	{"image prune", NULL, "[OPTIONS]", "Remove unused images",
 	 cli_image_prune, F(image_prune_flags), 0, 0, false},
 	{"system df", NULL, "[OPTIONS]", "Show the daemon's disk usage",
@@ -437,7 +439,7 @@ static const struct command commands[] = {
 	{"network ls", "network list", "[OPTIONS]", "List networks",
 	 cli_network_ls, F(list_long_flags), 0, 0, false},
 	{"network prune", NULL, "[OPTIONS]", "Remove all unused networks",
-	 cli_network_prune, F(network_prune_flags), 0, 0, false},
+	 cli_network_prune, F(plain_prune_flags), 0, 0, false},
 	{"network rm", "network remove", "[OPTIONS] NETWORK [NETWORK...]",
 	 "Remove one or more networks", cli_network_rm, F(force_flags), 1, -1, false},
 	{"network trace", NULL, "[OPTIONS] SERVICE|ADDRESS[:PORT[/PROTOCOL]]",

@@ -97,12 +97,8 @@ static const struct {
 	{"cp, container cp", "into a container: 'tar c FILE | shoal exec -i CONTAINER tar x -C "
 			     "FOLDER'; out of it: 'shoal "
 			     "exec CONTAINER tar c FILE | tar x'"},
-	{"container prune",
-	 "those that have ended: 'shoal rm $(shoal ps -q --filter status=exited --filter "
-	 "status=created)'"},
-	{"system prune",
-	 "see 'shoal system df'; 'shoal image prune' and 'shoal volume prune' remove "
-	 "what nobody uses"},
+	{"system prune", "see 'shoal system df'; 'shoal container prune', 'shoal network prune', "
+			 "'shoal image prune' and 'shoal volume prune' remove what nobody uses"},
 	{"context", "name the daemon with 'shoal -H ADDRESS', or in SHOAL_HOST or DOCKER_HOST"},
 	{"swarm ca", "the root certificate cannot be rotated yet; see docs/security.md"},
 	{"swarm unlock, swarm unlock-key", "managers cannot be locked yet: what they store is "

@@ -155,7 +155,7 @@ def test_wait_rename_restart_and_port(shoal, name):
 
 
 def test_what_is_said_instead_works(shoal, name, tmp_path):
-    """Of `cp` and `container prune`, word for word but for the names."""
+    """Of `cp`, word for word but for the names."""
     said = shoal("cp", "a", "b", code=1)
     into, out = re.findall(r"'(.*?)'", said)[1:]
     words = {"CONTAINER": name, "FOLDER": "/tmp", "FILE": "brought"}
@@ -173,10 +173,6 @@ def test_what_is_said_instead_works(shoal, name, tmp_path):
     words["FILE"] = "/etc/hostname"
     run(out)
     assert (tmp_path / "etc/hostname").read_text() == shoal("exec", name, "hostname")
-    shoal("kill", name)
-    shoal("wait", name)
-    run(re.findall(r"'(.*?)'", shoal("container", "prune", code=1))[1])
-    assert shoal("ps", "-aq", "--filter", f"name={name}") == ""
 
 
 def test_volume_prune(shoal, name):

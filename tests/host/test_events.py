@@ -16,7 +16,7 @@ from enginelib import IMAGE, TOP
 
 pytestmark = needs.ENGINE
 
-# The reference's lists, but for what this version does not do: commit, copy, export, prune of
+# The reference's lists, but for what is not tried here: commit, copy, export, prune of
 # containers; import, pull, push, save, prune of images; update, remove, prune of networks.
 WANTED = {
     "container": {"attach", "create", "destroy", "detach", "die", "exec_create", "exec_detach", "exec_start",

@@ -1,8 +1,10 @@
 """macvlan, configuration networks, the swarm's networks that each node makes for itself, and prune."""
 
 import os
+import re
 import signal
 import subprocess
+import time
 
 import needs
 import pytest
@@ -205,3 +207,29 @@ def test_prune_removes_what_nobody_uses(site, serve):
     assert pruned("label!=keep") == unused
     assert site.shoal("network", "prune", "-f").stdout == f"Deleted Networks:\n{marked}\n\n"
     assert "invalid filter" in site.refusal("network", "prune", "-f", "--filter", "name=x")
+
+
+def test_prune_of_containers_and_of_the_whole_system(site, serve):
+    def pruned(*filters):
+        return site.daemon.docker("container", "prune", "-f", *(f"--filter={f}" for f in filters)).split()[2:-4]
+
+    def waiting():
+        return docker("ps", "-aq", "-f", "status=created", "-f", "name=again")
+
+    docker, network = site.daemon.docker, site.network()
+    running, paused = site.box("bridge"), site.box("none")
+    docker("pause", paused.name)
+    ended = docker("run", "-d", "-v", "/data", IMAGE, "dd", "if=/dev/zero", "of=/file", "bs=1000", "count=2000")
+    docker("wait", ended)
+    marked, last = (docker("create", "--network", network, "--label", f"keep={v}", IMAGE) for v in "ab")
+    assert not pruned("until=1h") and not pruned("label=other") and pruned("label=keep=a") == [marked]
+    assert re.fullmatch(rf"Deleted Containers:\n{ended}\n\nTotal reclaimed space: 2(\.\d+)?MB\n",
+                        site.shoal("container", "prune", "-f", "--filter", "label!=keep").stdout)
+    assert "container prune  (reclaimed=2" in docker("events", "--since=1m", f"--until={time.time():.6f}")
+    assert "invalid filter" in site.refusal("container", "prune", "-f", "--filter", "name=x")
+    volume, = docker("volume", "ls", "-q").split()
+    serve("again", "bridge", "--restart-delay", "1h")
+    docker("kill", task_of(site, "again").name)
+    task = wait_for("the next task to be ready", waiting)
+    assert {last, network, volume, "Total"} <= set(docker("system", "prune", "-f", "--volumes").split())
+    assert waiting() == task and len(docker("ps", "-aq").split()) == 3 and running.seen_as(FAR[4])

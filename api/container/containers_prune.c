@@ -1,0 +1,150 @@
+/*
+ * POST /containers/prune: measures the stopped containers that the filters let through, and asks
+ * for their removal one after the other. The engine refuses one that has been started meanwhile.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "api/container/containers.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+struct container_prune {
+	struct api_req *r;
+	struct strs ids; /* of those that are tried */
+	int64_t *bytes;  /* that each has written */
+	size_t at;
+	bool waits;   /* for the answer about ids[at] */
+	bool in_loop; /* an answer may come from within the call */
+	bool abandoned;
+	struct strs deleted;
+	int64_t reclaimed;
+};
+#define T struct container_prune
+static const struct field container_prune_fields[] = {
+	FIELD_STRS(T, 0, deleted, "ContainersDeleted", FIELD_NULL),
+	FIELD_I64(T, 0, reclaimed, "SpaceReclaimed", 0),
+};
+#undef T
+static TABLE_DEFINE(container_prune, container_prune_fields);
+
+static void pruning_go_on(struct container_prune *p);
+
+/* As with docker, one that cannot be removed does not keep the others. */
+static void pruning_answered(void *arg, int status, const struct err *e)
+{
+	struct container_prune *p = arg;
+
+	if (status == 0) {
+		strs_add(&p->deleted, p->ids.v[p->at]);
+		p->reclaimed += p->bytes[p->at];
+	} else if (status != -EBUSY && status != -ENOENT) {
+		log_warn("cannot prune container %.12s: %s", p->ids.v[p->at], err_text(e));
+	}
+	p->at++;
+	p->waits = false;
+	if (!p->in_loop)
+		pruning_go_on(p);
+}
+
+static void pruning_reply(struct container_prune *p)
+{
+	auto_free char *bytes = xasprintf("%" PRId64, p->reclaimed);
+	struct strmap attributes = {0};
+	const struct engine_event ev = {
+		.type = "container", .action = "prune", .id = "", .attributes = &attributes};
+
+	strmap_set(&attributes, "reclaimed", bytes);
+	engine_event(p->r->ctx, &ev);
+	strmap_done(&attributes);
+	api_reply_table(p->r, 200, &container_prune_table, p);
+}
+
+static void pruning_go_on(struct container_prune *p)
+{
+	struct container *c;
+
+	p->in_loop = true;
+	while (!p->waits && !p->abandoned && p->at < p->ids.n) {
+		p->waits = engine_container_find(p->r->ctx, p->ids.v[p->at], &c, NULL) == 0;
+		if (p->waits)
+			engine_container_remove(p->r->ctx, c, false, false, pruning_answered, p);
+		else
+			p->at++;
+	}
+	p->in_loop = false;
+	if (!p->waits)
+		pruning_reply(p);
+}
+
+/* The sizes are in the order of the ids, without those that could not be measured. */
+static void pruning_sized(void *arg, int status, const struct container_sizes *sizes,
+			  const struct err *e)
+{
+	struct container_prune *p = arg;
+
+	if (status < 0) {
+		api_reply_error(p->r, e);
+		return;
+	}
+	p->bytes = xcalloc(p->ids.n + 1, sizeof *p->bytes);
+	for (size_t i = 0, k = 0; i < p->ids.n && k < sizes->list.n; i++)
+		if (strcmp(p->ids.v[i], sizes->list.v[k].id) == 0)
+			p->bytes[i] = sizes->list.v[k++].rw;
+	pruning_go_on(p);
+}
+
+static void pruning_choose(struct container_prune *p, const struct filters *f, int64_t until_ns)
+{
+	size_t n;
+	auto_free struct container **all = engine_containers(p->r->ctx, &n);
+
+	for (size_t i = 0; i < n; i++) {
+		const struct container *c = all[i];
+
+		/* A task's container that has not run yet waits for its turn. */
+		if (containers_is_running(c) || (c->task && c->status == CONTAINER_CREATED))
+			continue;
+		if (c->created_ns <= until_ns &&
+		    filters_match_labels(f, "label", &c->config.labels) &&
+		    !(filters_has(f, "label!") &&
+		      filters_match_labels(f, "label!", &c->config.labels)))
+			strs_add(&p->ids, c->id);
+	}
+}
+
+static void pruning_abandon(struct api_req *r)
+{
+	struct container_prune *p = api_req_state(r);
+
+	p->abandoned = true;
+}
+
+static void pruning_free(void *state)
+{
+	struct container_prune *p = state;
+
+	strs_done(&p->ids);
+	strs_done(&p->deleted);
+	free(p->bytes);
+	free(p);
+}
+
+void container_prune_handler(struct api_req *r)
+{
+	static const char *const keys[] = {"label", "label!", "until", NULL};
+	struct container_prune *p = xcalloc(1, sizeof *p);
+	int64_t until_ns = INT64_MAX;
+	struct filters f = {0};
+
+	p->r = r;
+	api_req_own(r, p, pruning_abandon, pruning_free);
+	if (filters_read(r->query, keys, &f, &r->err) < 0 ||
+	    filters_until(&f, &until_ns, &r->err) < 0) {
+		api_reply_error(r, &r->err);
+	} else {
+		pruning_choose(p, &f, until_ns);
+		engine_container_sizes(r->ctx, &p->ids, pruning_sized, p);
+	}
+	filters_done(&f);
+}
