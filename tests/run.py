@@ -196,7 +196,7 @@ def pytest(lane, folder, env=None):
     with tempfile.TemporaryDirectory() as tmp:
         report = Path(tmp, "junit.xml")
         status = run(lane, [
-            "/usr/bin/python3", "-m", "pytest", "-q", "-ra", "-p", "no:cacheprovider",
+            "/usr/bin/python3", "-m", "pytest", "-q", "-ra", "--durations=10", "-p", "no:cacheprovider",
             f"--junitxml={report}", folder], env)
         return reported(lane, status, report)
 
@@ -301,6 +301,7 @@ WHEN_NAMED = {"flaws"}  # what takes long and changes with the sources' safety a
 # Lanes of what leaves the processors idle, and what fills them: the machine of vm is emulated.
 WAITING = (("host", "chaos", "races"), ("deploy", "cluster"))
 BEHIND = ("clang", "tidy", "vm")
+NOT_LAST = "vm"  # alone it leaves a processor idle: it begins when the waiting lanes have ended, at the latest
 AHEAD = {"asan": build_asan}  # what such a lane can do for a part of another
 
 
@@ -323,8 +324,14 @@ class Results:
 
     def __init__(self):
         self.total, self.lines, self.adding = Count(), {}, threading.Lock()
+        self.begun = set()
 
     def part(self, lane, name):
+        """Unless another lane has begun it."""
+        with self.adding:
+            if name in self.begun:
+                return
+            self.begun.add(name)
         lane.say(f"\n== {name}: {PARTS[name].__doc__}")
         start = time.monotonic()
         count = PARTS[name](lane)
@@ -383,10 +390,12 @@ def run_parts(clock, chosen, results):
         for name in waiting[0] if waiting else ():
             results.part(front, name)
         for lane in beside:
+            if lane.lane.behind and NOT_LAST in chosen:
+                results.part(front, NOT_LAST)
             lane.show()
+    results.begun = set(results.lines)  # a lane that broke has left its part
     for name in chosen:
-        if name not in results.lines:
-            results.part(front, name)
+        results.part(front, name)
 
 
 def main():

@@ -129,7 +129,7 @@ def lanes(runner, monkeypatch, parts):
         run.__doc__ = "a part"
         return run
 
-    monkeypatch.setattr(runner, "PARTS", {n: part(n) for n in ("gcc", "tidy", "host", "cluster", "asan")})
+    monkeypatch.setattr(runner, "PARTS", {n: part(n) for n in ("gcc", "tidy", "host", "cluster", "asan", *parts)})
     monkeypatch.setattr(runner, "AHEAD", {"asan": part("asan ahead")})
     monkeypatch.setattr(sys, "argv", ["test"])
     return runner.main(), order
@@ -157,6 +157,17 @@ def test_lanes(runner, monkeypatch, capfd):
     own = str(os.getpriority(os.PRIO_PROCESS, 0))
     # The first of the lanes in front is shown at once, the others one after the other.
     assert [said[i + 1] for i, line in enumerate(said) if line == "+ nice"] == [own, own, "19"]
+
+
+def test_vm_does_not_wait_for_tidy_and_runs_once(runner, monkeypatch):
+    meet = threading.Barrier(2, timeout=20)
+
+    def part(_):
+        meet.wait()
+        return runner.Count(passed=1)
+
+    status, order = lanes(runner, monkeypatch, {"tidy": part, "vm": part})
+    assert status == 0 and order.count("vm") == 1
 
 
 def test_a_lane_that_breaks_loses_no_part(runner, monkeypatch, capfd):

@@ -17,6 +17,7 @@ from source import c_files, includes
 # The versions of Debian 12: others find and format differently.
 KNOWN = {"clang-format": "14.", "clang-tidy": "14.", "cppcheck": "2.10"}
 HINTS = [Path(__file__).parent / name for name in ("hints.h", "hints_cmocka.h")]
+TEST_STEPS = 40_000  # of the analyser in one function of tests and bench; the product keeps its 225,000
 FINDING = re.compile(r"^(\S+?):(\d+):(\d+): (warning|error|fatal error): (.*)$", re.M)
 
 
@@ -102,6 +103,7 @@ def fingerprint(root, entry):
     sha.update((root / ".clang-tidy").read_bytes())
     for hint in HINTS:
         sha.update(hint.read_bytes())
+    sha.update(" ".join(effort(root, entry)).encode())
     sha.update(entry["command"].replace(str(root), "").encode())
     for path in sorted(seen):
         sha.update(str(path.relative_to(root)).encode() + b"\0" + path.read_bytes())
@@ -119,12 +121,20 @@ def hints(root, entry):
         f"--extra-arg=-I{root / folder}" for folder in ("", "tests") if given]
 
 
+def effort(root, entry):
+    """A test's long row of calls uses up any number of steps."""
+    if not any(Path(entry["file"]).is_relative_to(root / folder) for folder in ("tests", "bench")):
+        return []
+    return [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={TEST_STEPS}")]
+
+
 def clang_tidy_one(root, build, entry):
     clean = build / "tidy-clean" / fingerprint(root, entry)
     if clean.exists():
         return []
     out = subprocess.run(["clang-tidy", "--quiet", "-p", build / "tidy-once", *hints(root, entry),
-                          entry["file"]], cwd=root, capture_output=True, text=True, check=False)
+                          *effort(root, entry), entry["file"]],
+                         cwd=root, capture_output=True, text=True, check=False)
     findings = findings_in(root, out.stdout)
     if out.returncode and not findings:
         findings = [f"{entry['file']}:1: clang-tidy failed: {out.stderr.strip()[-500:]}"]
