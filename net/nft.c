@@ -135,23 +135,27 @@ static void add_forgery(struct buf *s, const struct net_host *h)
 	/* A borrowed bridge may be the way to the other nodes. */
 	static const char *const rules[] = {
 		"oifname @bridges oifname != @borrowed accept",
-		"iifname @bridges iifname != @borrowed drop",
+		"iifname != @borrowed drop",
 		"ip saddr . iifname @guests4 drop",
 		"ip6 saddr . iifname @guests6 drop",
 	};
+	auto_free char *judge = xasprintf("inet shoal_%s forged", h->tag);
 
-	for (size_t i = 0; h->tunnels && i < ARRAY_LEN(hooks); i++) {
-		auto_free char *chain = xasprintf("inet shoal_%s forged_%s", h->tag, hooks[i]);
+	if (!h->tunnels)
+		return;
+	buf_addf(s, "add chain %s\nflush chain %s\n", judge, judge);
+	for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+		buf_addf(s, "add rule %s %s\n", judge, rules[i]);
+	for (size_t i = 0; i < ARRAY_LEN(hooks); i++) {
+		auto_free char *chain = xasprintf("%s_%s", judge, hooks[i]);
 
 		buf_addf(s,
 			 "add chain %s { type filter hook %s priority filter; }\nflush chain %s\n",
 			 chain, hooks[i], chain);
-		for (size_t k = 0; k < ARRAY_LEN(rules); k++)
-			buf_addf(s,
-				 "add rule %s udp dport %u ct direction original @th,96,24 >= %u "
-				 "%s\n",
-				 chain, h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT,
-				 NET_MESH_VNI, rules[k]);
+		buf_addf(s,
+			 "add rule %s udp dport %u iifname @bridges ct direction original "
+			 "@th,96,24 >= %u goto forged\n",
+			 chain, h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT, NET_MESH_VNI);
 	}
 }
 
