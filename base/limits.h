@@ -134,6 +134,10 @@
 #define LIMIT_MESH_LISTEN_MS 10000  /* for a task without a health check to listen */
 #define LIMIT_MESH_NODES 16382      /* two nodes' numbers fit into one address of 240.0.0.0/4 */
 
+#define LIMIT_KEPT_TARGETS 2048u      /* former target ports that one service's old tasks keep */
+#define LIMIT_WITHDRAW_MS 5000        /* that a node which goes waits to be out of the balancers */
+#define LIMIT_WITHDRAW_DRAIN_MS 30000 /* that its tasks may run on after that */
+
 /* Networks of a host */
 #define LIMIT_NETLINK_MESSAGE 1024      /* bytes of one netlink request that we build */
 #define LIMIT_NETLINK_BATCH (64u << 10) /* bytes of requests sent to the kernel at once */

@@ -148,14 +148,27 @@ static void add_routes(struct daemon *d)
 	api_watch_add(d->router, swarm);
 }
 
+static void daemon_withdrawn(void *arg)
+{
+	struct daemon *d = arg;
+
+	if (!d->stopping) /* a second signal does not wait */
+		daemon_stop(d);
+}
+
 static void daemon_on_signal(uv_signal_t *s, int number)
 {
 	struct daemon *d = s->data;
 
 	if (d->stopping)
 		return;
-	log_info("stopping, on %s; containers run on", strsignal(number));
 	daemon_notify("STOPPING=1");
+	if (number == SIGPWR && d->swarm) {
+		log_info("stopping, as the host goes down; its tasks leave the balancers first");
+		swarm_withdraw(d->swarm, daemon_withdrawn, d);
+		return;
+	}
+	log_info("stopping, on %s; containers run on", strsignal(number));
 	daemon_stop(d);
 }
 
@@ -196,8 +209,8 @@ static void daemon_on_hangup(uv_signal_t *s, int number)
 
 static void watch_signals(struct daemon *d)
 {
-	uv_signal_t *const all[] = {&d->term, &d->interrupt, &d->hangup};
-	static const int numbers[] = {SIGTERM, SIGINT, SIGHUP};
+	uv_signal_t *const all[] = {&d->term, &d->interrupt, &d->hangup, &d->power};
+	static const int numbers[] = {SIGTERM, SIGINT, SIGHUP, SIGPWR};
 
 	for (size_t i = 0; i < ARRAY_LEN(all); i++) {
 		(void)uv_signal_init(&d->loop, all[i]);
@@ -247,6 +260,7 @@ static void close_handles(struct daemon *d)
 	uv_close((uv_handle_t *)&d->term, NULL);
 	uv_close((uv_handle_t *)&d->interrupt, NULL);
 	uv_close((uv_handle_t *)&d->hangup, NULL);
+	uv_close((uv_handle_t *)&d->power, NULL);
 	uv_close((uv_handle_t *)&d->deadline, NULL);
 	if (d->has_pidfile)
 		(void)unlink(d->options.pidfile);

@@ -28,7 +28,7 @@ struct daemon {
 	struct engine *engine;
 	struct swarm *swarm;
 	struct swarm_events *swarm_events; /* while this node is a manager */
-	uv_signal_t term, interrupt, hangup;
+	uv_signal_t term, interrupt, hangup, power;
 	uv_timer_t deadline;
 	bool has_pidfile, stopping;
 	int exit_code;

@@ -134,6 +134,29 @@ static bool port_in_mesh(const struct port_config *p)
 	return p->mode == PUBLISH_INGRESS && p->published;
 }
 
+const struct port_config *front_port_find(const struct port_config *ports, size_t n,
+					  const struct port_config *like)
+{
+	for (size_t i = 0; i < n && port_in_mesh(like); i++)
+		if (ports[i].published == like->published && ports[i].protocol == like->protocol &&
+		    port_in_mesh(&ports[i]))
+			return &ports[i];
+	return NULL;
+}
+
+const struct kept_targets *front_kept(const struct service *s, uint64_t template_version)
+{
+	static const struct kept_targets none;
+
+	if (!s ||
+	    s->template_version == template_version) /* an older leader may have gone back to it */
+		return &none;
+	LIST_EACH (k, &s->kept)
+		if (k->template_version == template_version)
+			return k;
+	return &none;
+}
+
 bool service_in_mesh(const struct service *s)
 {
 	if (!s || s->pending_delete || task_spec_on_host(&s->spec.task))
@@ -239,7 +262,7 @@ bool task_is_leaving(const struct task *t)
 bool task_takes_traffic(const struct task *t, const struct node *n)
 {
 	return t->status.state == TASK_RUNNING && task_is_wanted(t) && !t->status.unhealthy && n &&
-	       n->status.state != NODE_DOWN;
+	       n->status.state != NODE_DOWN && !n->description.withdrawn;
 }
 
 const char *task_no_traffic(const struct service *s, const struct task *t, const struct node *n)
@@ -257,7 +280,7 @@ const char *task_no_traffic(const struct service *s, const struct task *t, const
 		return "node down";
 	if (t->status.unhealthy)
 		return "unhealthy";
-	if (task_is_leaving(t))
+	if (task_is_leaving(t) || n->description.withdrawn)
 		return "leaving the balancers";
 	return strcmp(str_or_empty(t->status.message), TASK_AWAITS_LISTENER) == 0
 		       ? TASK_AWAITS_LISTENER

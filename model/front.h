@@ -27,6 +27,13 @@ struct session_front *front_of(const struct service *s, const char *network);
 /* Of its tasks on that node, as struct session_peer has it. Either may be NULL. */
 uint32_t front_weight(const struct service *s, const struct node *n);
 
+/* The one among `n` that is published in the mesh as `like` is; NULL: there is none. */
+const struct port_config *front_port_find(const struct port_config *ports, size_t n,
+					  const struct port_config *like);
+/* The targets that tasks of this template have instead of the service's (may be NULL). Never NULL.
+ */
+const struct kept_targets *front_kept(const struct service *s, uint64_t template_version);
+
 /* What is left for connections that a task accepted just before it left the last balancer. */
 #define FRONT_SETTLE_MS 200
 /* How long its tasks run on after they have left the balancers: that, or more by its label. */

@@ -61,6 +61,7 @@ static const struct field node_description_fields[] = {
 	FIELD_STRS(T, 8, task_devices, "TaskDevices", FIELD_OMIT),
 	FIELD_U32(T, 9, feature_level, NULL, 0),
 	FIELD_PTR(T, 20, tunnel, "Encryption", FIELD_OMIT, tunnel_end),
+	FIELD_BOOL(T, 21, withdrawn, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(node_description, node_description_fields, TABLE_REST(node_description));

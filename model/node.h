@@ -53,10 +53,11 @@ struct node_description {
 	struct resources resources;
 	struct engine_description engine;
 	struct tls_info tls;
-	uint32_t session_version;  /* of the agent's side of the protocol */
-	bool privileged_tasks;     /* its operator permits them */
-	struct strs task_devices;  /* and these devices, by their paths */
-	uint32_t feature_level;    /* of its version; 0 stands for the first one */
+	uint32_t session_version; /* of the agent's side of the protocol */
+	bool privileged_tasks;    /* its operator permits them */
+	struct strs task_devices; /* and these devices, by their paths */
+	uint32_t feature_level;   /* of its version; 0 stands for the first one */
+	bool withdrawn;           /* it is about to leave or go down: no new connections or tasks */
 	struct tunnel_end *tunnel; /* from an agent, NULL means: as before */
 	struct table_rest *rest;
 };

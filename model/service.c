@@ -216,6 +216,14 @@ static const struct field service_gate_fields[] = {
 #undef T
 TABLE_DEFINE(service_gate, service_gate_fields, TABLE_REST(service_gate));
 
+#define T struct kept_targets
+static const struct field kept_targets_fields[] = {
+	FIELD_U64(T, 1, template_version, NULL, 0),
+	FIELD_LIST(T, 2, ports, NULL, 0, port_config),
+};
+#undef T
+TABLE_DEFINE(kept_targets, kept_targets_fields, TABLE_REST(kept_targets));
+
 #define T struct service
 static const struct field service_fields[] = {
 	OBJECT_FIELDS(T),
@@ -232,6 +240,7 @@ static const struct field service_fields[] = {
 	FIELD_PTR(T, 24, autoscale, "Autoscale", FIELD_OMIT, autoscale_status),
 	FIELD_PTR(T, 25, job, "JobStatus", FIELD_OMIT, job_status),
 	FIELD_PTR(T, 30, gate, NULL, 0, service_gate),
+	FIELD_LIST(T, 60, kept, NULL, 0, kept_targets),
 };
 #undef T
 TABLE_DEFINE(service, service_fields, TABLE_REST(service));

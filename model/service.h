@@ -383,6 +383,14 @@ struct endpoint {
 };
 extern const struct table endpoint_table;
 
+/* Ports of the routing mesh that had other targets when this template was the service's. */
+struct kept_targets {
+	uint64_t template_version;
+	LIST_OF(struct port_config) ports;
+	struct table_rest *rest;
+};
+extern const struct table kept_targets_table;
+
 struct service {
 	struct object o;
 	struct service_spec spec;
@@ -407,6 +415,7 @@ struct service {
 	uint64_t balanced_nodes;
 	struct service_gate *gate; /* of those that wait for others */
 	struct autoscale_status *autoscale;
+	LIST_OF(struct kept_targets) kept; /* at most LIMIT_KEPT_TARGETS ports in all */
 	struct table_rest *rest;
 };
 extern const struct table service_table;

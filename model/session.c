@@ -40,9 +40,17 @@ static const struct field session_welcome_fields[] = {
 	FIELD_U64(T, 25, raft_id, NULL, 0),
 	FIELD_OBJ(T, 40, generation, NULL, 0, generation),
 	FIELD_BOOL(T, 45, leases, NULL, 0),
+	FIELD_BOOL(T, 46, withdraws, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_welcome, session_welcome_fields, TABLE_REST(session_welcome));
+
+#define T struct session_withdrawn
+static const struct field session_withdrawn_fields[] = {
+	FIELD_U32(T, 1, drain_ms, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(session_withdrawn, session_withdrawn_fields, TABLE_REST(session_withdrawn));
 
 #define T struct session_cert_request
 static const struct field session_cert_request_fields[] = {
@@ -132,6 +140,7 @@ static const struct field session_peer_fields[] = {
 	FIELD_U32(T, 13, node_number, NULL, 0),
 	FIELD_BOOL(T, 15, leaving, NULL, 0),
 	FIELD_LIST(T, 14, ports, NULL, 0, port_config),
+	FIELD_LIST(T, 16, kept, NULL, 0, port_config),
 };
 #undef T
 TABLE_DEFINE(session_peer, session_peer_fields, TABLE_REST(session_peer));

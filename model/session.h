@@ -21,6 +21,8 @@
  *                                 <-    LEASES, whenever they change
  *   CERT_REQUEST                  ->    (its certificate grows old, or its role is another now)
  *                                 <-    CERT
+ *   DESCRIBE, as withdrawn        ->    (it is about to leave the swarm, or its host to go down)
+ *                                 <-    WITHDRAWN, once no node leads to its tasks
  *   LEAVE                         ->    (it leaves the swarm; none of its tasks is left)
  *                                 <-    LEAVE, once committed
  */
@@ -64,6 +66,7 @@ enum session_frame {
 	SESSION_KEYS = 16,     /* to the agent, a session_keys (model/encryption.h) */
 	SESSION_SHARE = 27, /* a share_report of the agent, a share_order to it (model/share.h) */
 	SESSION_TRACE = 36, /* a trace_note for or from another node (model/trace.h) */
+	SESSION_WITHDRAWN = 28, /* to the agent, a session_withdrawn */
 };
 
 /* A version of a network's table that the agent holds. */
@@ -106,9 +109,16 @@ struct session_welcome {
 	struct node_spec spec;        /* labels, availability and role as the managers have them */
 	struct generation generation; /* of the swarm; an agent that knows a newer one refuses */
 	bool leases;                  /* this manager knows SESSION_LEASES */
+	bool withdraws;               /* and SESSION_WITHDRAWN */
 	struct table_rest *rest;
 };
 extern const struct table session_welcome_table;
+
+struct session_withdrawn {
+	uint32_t drain_ms; /* for which its tasks should run on: the most that a service asks */
+	struct table_rest *rest;
+};
+extern const struct table session_withdrawn_table;
 
 struct session_report {
 	char *task;
@@ -221,6 +231,7 @@ struct session_peer {
 	uint32_t node_number; /* 1 to LIMIT_MESH_NODES: unique in the swarm, and never changed */
 	bool leaving;         /* in the mesh's table: the task is to stop */
 	LIST_OF(struct port_config) ports; /* those of a task that have names, for SRV */
+	LIST_OF(struct port_config) kept;  /* in the mesh's table: targets other than its front's */
 	struct table_rest *rest;
 };
 extern const struct table session_peer_table;

@@ -28,6 +28,12 @@ struct net_service_port {
 	bool closed; /* another program has it here; other nodes still reach this node's tasks */
 };
 
+/* A task that has a target of its own for one of its service's ports. */
+struct net_kept_target {
+	struct net_ip task;
+	struct net_service_port port;
+};
+
 /* A service in one address family. */
 struct net_service {
 	uint8_t family;
@@ -38,6 +44,7 @@ struct net_service {
 	struct net_ip vip; /* family 0: it is the mesh's, and has the rest */
 	struct net_ends nodes;
 	LIST_OF(struct net_service_port) ports;
+	LIST_OF(struct net_kept_target) kept;
 	LIST_OF(struct net_prefix) on; /* the host's addresses that answer, none overlapping */
 	bool translate;
 };

@@ -30,6 +30,7 @@ void net_service_free(struct net_service *s)
 	free(s->tasks.v);
 	free(s->nodes.v);
 	free(s->ports.v);
+	free(s->kept.v);
 	free(s->on.v);
 	free(s);
 }
@@ -87,8 +88,8 @@ static void way_add(struct balance_items *items, const struct net_service *s,
 		chain = xasprintf("%s_chance_%zu", pool->name, shares);
 		draw = xasprintf("numgen random mod %zu", shares);
 	}
-	balance_item(items, CHAINS, "%s : %s dnat to meta mark . %s map @shares %s", chain,
-		     str_or_empty(pool->before), draw, str_or_empty(pool->after));
+	balance_item(items, CHAINS, "%s : %s meta mark . %s map @shares %s", chain,
+		     pool->before ? pool->before : "dnat to", draw, str_or_empty(pool->after));
 	balance_item(items, "ways", "0x%x : jump %s", pool->mark, chain);
 }
 

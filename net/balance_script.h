@@ -28,7 +28,7 @@ struct balance_pool {
 	const char *name; /* of its kind, with which its chains' names begin */
 	uint32_t mark;
 	const struct net_ends *ends;
-	const char *before, *after; /* the text of its rule around the translation */
+	const char *before, *after; /* its rule around the address drawn; NULL: "dnat to", "" */
 	bool skip_here;             /* shares of ends on this node return to the calling chain */
 };
 /* Adds the pool's shares and way. Without ends its connections are refused. */

@@ -14,6 +14,9 @@
 #include "net/netns.h"
 #include "net/nft.h"
 
+#define DNAT_PORTS "meta l4proto { tcp, udp, sctp } dnat to"
+#define TO_TARGET ": meta l4proto . th dport map @targets"
+
 struct mesh_site {
 	const struct net_mesh *mesh;
 	char device[NET_IFNAME_MAX];
@@ -114,6 +117,18 @@ static void ping_rules(const struct mesh_site *site, uint8_t family, struct buf 
 		 pair_text(family, site->mesh->number, 0, own));
 }
 
+/*
+ * Where tasks differ in their targets, the one that was drawn is needed twice. It is noted as the
+ * packet's destination, which the translation sets to the same.
+ */
+static void kept_rules(struct buf *ret)
+{
+	buf_adds(ret, "map kept { type $addr . inet_proto . inet_service : inet_service; }\n"
+		      "chain aim {\n"
+		      "  " DNAT_PORTS " $ip daddr : $ip daddr . meta l4proto . th dport map @kept\n"
+		      "  " DNAT_PORTS " $ip daddr " TO_TARGET "; }\n");
+}
+
 static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
 {
 	buf_adds(ret,
@@ -124,6 +139,7 @@ static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
 		 "set here { type mark; }\n"
 		 "set translated { type mark; }\n");
 	nat_chains(arg, family, ret);
+	kept_rules(ret);
 	filter_chains(arg, family, ret);
 	ping_rules(arg, family, ret);
 }
@@ -157,14 +173,25 @@ static void mesh_items(const struct net_service *s, struct balance_items *ret)
 	const struct balance_pool tasks = {.name = "tasks",
 					   .mark = MARK_TASKS + s->number,
 					   .ends = &s->tasks,
-					   .before = "meta l4proto { tcp, udp, sctp }",
-					   .after = ": meta l4proto . th dport map @targets"};
+					   .before = DNAT_PORTS,
+					   .after = TO_TARGET};
+	const struct balance_pool mixed = {.name = "mixed",
+					   .mark = tasks.mark,
+					   .ends = &s->tasks,
+					   .before = s->family == AF_INET ? "ip daddr set"
+									  : "ip6 daddr set",
+					   .after = "goto aim"};
+	char text[NET_IP_TEXT];
 
+	LIST_EACH (k, &s->kept)
+		balance_item(ret, "kept", "%s . %s . %u : %u", net_ip_format(&k->task, text),
+			     net_port_protocol_name(k->port.protocol), k->port.published,
+			     k->port.target);
 	LIST_EACH (p, &s->ports)
 		port_items(s, p, ret);
 	balance_pool(ret, s, &nodes);
 	if (s->tasks.n)
-		balance_pool(ret, s, &tasks);
+		balance_pool(ret, s, s->kept.n ? &mixed : &tasks);
 	LIST_EACH (end, &s->nodes)
 		if (end->here)
 			balance_item(ret, "here", "0x%x", nodes.mark);

@@ -151,7 +151,7 @@ static void node_refresh(struct sched_node *node)
 	if (!node->n)
 		return;
 	has = &node->n->description.resources;
-	node->ready = node->n->status.state == NODE_READY &&
+	node->ready = node->n->status.state == NODE_READY && !node->n->description.withdrawn &&
 		      node->n->spec.availability == AVAILABILITY_ACTIVE;
 	node->cpus = has->nano_cpus - node->reserved_cpus;
 	node->memory = has->memory - node->reserved_memory;

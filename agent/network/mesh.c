@@ -72,6 +72,14 @@ static enum task_rank task_rank(const struct session_peer *task, const struct ne
 	return RANK_NONE;
 }
 
+static void mesh_task_add(const struct session_peer *task, const struct net_ip *ip,
+			  struct net_service *ret)
+{
+	*LIST_ADD(&ret->tasks) = balancer_end(task, ip, true);
+	LIST_EACH (p, &task->kept)
+		*LIST_ADD(&ret->kept) = (struct net_kept_target){*ip, mesh_port_of(p)};
+}
+
 static void tasks_add(struct networks *nets, const struct balanced *s, enum task_rank rank,
 		      struct net_service *ret)
 {
@@ -81,7 +89,7 @@ static void tasks_add(struct networks *nets, const struct balanced *s, enum task
 		if (overlay_is_here(nets, *task) &&
 		    mesh_task_address(nets, (*task)->task, ret->family, &ip) &&
 		    task_rank(*task, &ip, s->held[FAMILY_AT(ret->family)]) == rank)
-			*LIST_ADD(&ret->tasks) = balancer_end(*task, &ip, true);
+			mesh_task_add(*task, &ip, ret);
 }
 
 /* One whose entry has not come yet is given the benefit of the doubt. */

@@ -58,7 +58,9 @@ struct session_client {
 	uint64_t sequence;
 	struct pending *pending;
 	unsigned handles;
-	void (*left)(void *arg); /* while a manager is told that this node leaves */
+	bool may_withdraw; /* its manager knows of that */
+	enum { GOING_NOT, GOING_WITHDRAWS, GOING_SETTLES, GOING_LEAVES } going;
+	void (*left)(void *arg); /* while one of these steps is waited for */
 	void *left_arg;
 	void (*done)(void *arg);
 	void *done_arg;
@@ -219,6 +221,7 @@ static void welcome_read(struct session_client *c, const struct frame_view *f)
 			if (m->addr && m->node)
 				table_copy(&session_manager_table, LIST_ADD(&c->managers), m);
 	}
+	c->may_withdraw = w.withdraws;
 	c->config.ops->welcome(c->config.arg, &w);
 	table_done(&session_welcome_table, &w);
 }
@@ -385,8 +388,34 @@ static void left_fire(uv_timer_t *t)
 /* Not from within the stream's own callback, since the session is closed then. */
 static void left_soon(struct session_client *c)
 {
-	if (c->left && !c->closing)
+	if (c->left && c->going == GOING_LEAVES && !c->closing)
 		(void)uv_timer_start(&c->leave, left_fire, 0, 0);
+}
+
+void session_client_withdraw(struct session_client *c, void (*done)(void *arg), void *arg)
+{
+	if (!c->open || !c->may_withdraw) {
+		done(arg);
+		return;
+	}
+	c->going = GOING_WITHDRAWS;
+	c->left = done;
+	c->left_arg = arg;
+	(void)uv_timer_start(&c->leave, left_fire, LIMIT_WITHDRAW_MS, 0);
+	session_client_describe(c);
+}
+
+static void withdrawn_read(struct session_client *c, const struct frame_view *f)
+{
+	struct session_withdrawn w = {0};
+
+	if (c->going != GOING_WITHDRAWS || !c->left || c->closing ||
+	    !frame_read(c, f, &session_withdrawn_table, &w))
+		return;
+	c->going = GOING_SETTLES;
+	(void)uv_timer_start(&c->leave, left_fire,
+			     MIN_OF(w.drain_ms, (uint32_t)LIMIT_WITHDRAW_DRAIN_MS), 0);
+	table_done(&session_withdrawn_table, &w);
 }
 
 void session_client_leave(struct session_client *c, void (*left)(void *arg), void *arg)
@@ -397,6 +426,7 @@ void session_client_leave(struct session_client *c, void (*left)(void *arg), voi
 		left(arg);
 		return;
 	}
+	c->going = GOING_LEAVES;
 	c->left = left;
 	c->left_arg = arg;
 	(void)uv_timer_start(&c->leave, left_fire, LEAVE_MS, 0);
@@ -433,6 +463,9 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 		break;
 	case SESSION_DATA:
 		session_data_read(c, f);
+		break;
+	case SESSION_WITHDRAWN:
+		withdrawn_read(c, f);
 		break;
 	case SESSION_LEAVE:
 		left_soon(c);
@@ -510,6 +543,7 @@ static void open_send(struct session_client *c, enum session_frame type)
 
 	c->config.ops->describe(c->config.arg, &open);
 	open.seeks = true;
+	open.description.withdrawn = c->going != GOING_NOT;
 	session_message_send(c, type, &session_open_table, &open);
 	table_done(&session_open_table, &open);
 }

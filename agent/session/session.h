@@ -73,6 +73,12 @@ void session_client_report(struct session_client *c, const char *task,
 /* Asks for a new certificate. If no answer comes, the caller asks again. */
 void session_client_certify(struct session_client *c, const struct session_cert_request *r);
 /*
+ * Takes this node's tasks out of all balancers, for as long as this client lives. `done` comes once
+ * they are out and have had their time to settle, or after LIMIT_WITHDRAW_MS without an answer; at
+ * once if there is no session, or its manager is too old.
+ */
+void session_client_withdraw(struct session_client *c, void (*done)(void *arg), void *arg);
+/*
  * Tells a manager that this node leaves the swarm. Call it when nothing is left of its tasks.
  * `left` comes once a manager has taken it or cannot be reached, or after two seconds; at once if
  * there is no session.

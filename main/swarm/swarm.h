@@ -31,6 +31,11 @@ struct swarm_config {
 /* Takes up what is stored: a member comes back. A manager whose log cannot be read stays off, and
  * says why in the log and in `info`; the rest of the daemon works. */
 int swarm_open(struct swarm **ret, const struct swarm_config *config, struct err *e);
+/*
+ * Before its tasks end with the host: they leave all nodes' balancers, until the next daemon runs.
+ * `done` comes within a bound, perhaps at once, but not after swarm_close(), which has to follow.
+ */
+void swarm_withdraw(struct swarm *s, void (*done)(void *arg), void *arg);
 /* Hands leadership on, closes everything; tasks live on. */
 void swarm_close(struct swarm *s, void (*done)(void *arg), void *arg);
 

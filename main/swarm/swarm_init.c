@@ -303,6 +303,25 @@ static void leave_tasks_gone(void *arg)
 		leave_told(s);
 }
 
+static void leave_withdrawn(void *arg)
+{
+	struct swarm *s = arg;
+
+	worker_leave(s->worker, leave_tasks_gone, s);
+}
+
+void swarm_withdraw(struct swarm *s, void (*done)(void *arg), void *arg)
+{
+	bool active = s->phase == SWARM_ACTIVE;
+
+	if (active)
+		s->phase = SWARM_LEAVING;
+	if (active && s->session && worker_task_count(s->worker))
+		session_client_withdraw(s->session, done, arg);
+	else
+		done(arg);
+}
+
 void swarm_leave_begin(void *arg, bool force, swarm_done done, void *done_arg)
 {
 	struct swarm *s = arg;
@@ -326,8 +345,7 @@ void swarm_leave_begin(void *arg, bool force, swarm_done done, void *done_arg)
 	swarm_ready_cancel(s);
 	s->done = done;
 	s->done_arg = done_arg;
-	s->phase = SWARM_LEAVING;
 	if (s->manager)
 		manager_leave_asked(s->manager);
-	worker_leave(s->worker, leave_tasks_gone, s);
+	swarm_withdraw(s, leave_withdrawn, s);
 }

@@ -38,6 +38,54 @@ static int lease_mac_check(const struct lease_wish *w, const struct network *n, 
 	return 0;
 }
 
+static bool lease_macs_clash(const struct lease *a, const struct lease *b)
+{
+	struct net_mac x, y;
+
+	return str_is_set(b->wish.mac) &&
+	       strcmp(str_or_empty(a->network), str_or_empty(b->network)) == 0 &&
+	       net_mac_parse(a->wish.mac, &x) == 0 && net_mac_parse(b->wish.mac, &y) == 0 &&
+	       memcmp(&x, &y, sizeof x) == 0;
+}
+
+static bool lease_is_dropped(const struct changes *out, const struct lease *l)
+{
+	LIST_EACH (change, out)
+		if (change->op == CHANGE_DELETE && strcmp(change->id, l->o.id) == 0)
+			return true;
+	return false;
+}
+
+/* Who has its MAC address in its network, after the changes so far; NULL: nobody. */
+static const struct lease *lease_mac_holder(const struct control *c, const struct lease *l)
+{
+	const struct lease *other;
+	struct store_walk w;
+
+	LIST_EACH (change, c->out) {
+		other = (const struct lease *)change->object;
+		if (change->kind == KIND_LEASE && other && strcmp(other->node, l->node) == 0 &&
+		    lease_macs_clash(l, other))
+			return other;
+	}
+	for (store_walk_kind(&w, c->view, KIND_LEASE); (other = store_walk_next(&w));)
+		if (lease_macs_clash(l, other) && !lease_is_dropped(c->out, other))
+			return other;
+	return NULL;
+}
+
+static int lease_mac_free(const struct control *c, const struct lease *l, struct err *e)
+{
+	const struct lease *holder = str_is_set(l->wish.mac) ? lease_mac_holder(c, l) : NULL;
+
+	if (!holder)
+		return 0;
+	return err_set(
+		e, -EADDRINUSE,
+		"the MAC address %s is in use by container %.100s in network %s: choose another",
+		l->wish.mac, holder->wish.name, store_network(c->view, l->network)->spec.name);
+}
+
 static int lease_network_find(const struct store *view, struct lease *l, struct err *e)
 {
 	const struct network *n;
@@ -79,6 +127,8 @@ static void lease_create(struct control *c, const char *node, const struct lease
 	l->node = xstrdup(node);
 	table_copy(&lease_wish_table, &l->wish, w);
 	l->status = lease_network_find(c->view, l, &e);
+	if (l->status == 0)
+		l->status = lease_mac_free(c, l, &e);
 	if (l->status == 0 && !*raised)
 		l->status = control_feature_need(c, FEATURE_NETWORKING,
 						 "a single container in an overlay network", &e);

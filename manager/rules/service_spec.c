@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "manager/rules/service_autoscale.h"
+#include "manager/rules/service_targets.h"
 #include "model/schedule.h"
 #include "scheduler/constraint.h"
 
@@ -79,7 +80,6 @@ static void spec_set(struct service *s, const struct service_spec *spec, const s
 {
 	bool same_task = tasks_are_equal(&s->spec, spec);
 	struct service_spec old = s->spec;
-	const struct template *like;
 
 	s->spec = (struct service_spec){0};
 	table_copy(&service_spec_table, &s->spec, spec);
@@ -87,12 +87,14 @@ static void spec_set(struct service *s, const struct service_spec *spec, const s
 		job_update(&old, s, now_ns);
 	table_done(&service_spec_table, &old);
 	s->spec_version = store_version(view);
-	if (same_task)
-		return;
-	like = template_like(view, s);
-	s->template_version = like ? like->template_version : s->spec_version;
-	if (!like)
-		changes_create(out, service_template_make(s, now_ns));
+	if (!same_task) {
+		const struct template *like = template_like(view, s);
+
+		s->template_version = like ? like->template_version : s->spec_version;
+		if (!like)
+			changes_create(out, service_template_make(s, now_ns));
+	}
+	service_targets_change(s, view);
 }
 
 /* Runs of the updater */

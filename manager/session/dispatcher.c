@@ -83,7 +83,7 @@ void session_welcome(struct session *s, enum session_frame type)
 	struct session_welcome w = {.heartbeat_ms = (uint32_t)dispatcher_beat_ms(s->dispatcher),
 				    .data_port = c && c->data_port ? c->data_port : 4789};
 
-	w.leases = true;
+	w.leases = w.withdraws = true;
 	managers_list(store, &w.managers.v, &w.managers.n);
 	if (c)
 		table_copy(&generation_table, &w.generation, &c->generation);
@@ -254,6 +254,9 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 		session_welcome(s, SESSION_WELCOME);
 		data_session_open(manager_services(s->dispatcher->manager)->data, s->node);
 	}
+	if (open.description.withdrawn) /* it may have said so to another manager */
+		draining_withdraw(s->dispatcher->draining,
+				  store_node(manager_store(s->dispatcher->manager), s->node));
 	session_nets_set(s, &open);
 	s->complete_due = true;
 	table_done(&session_open_table, &open);
@@ -437,6 +440,8 @@ static void dispatcher_node_event(struct dispatcher *d, const struct node *old,
 	struct session *s, *next;
 	bool all = managers_changed(old, cur);
 
+	if (cur && dispatcher_has(d, cur->o.id))
+		draining_withdraw(d->draining, cur);
 	HASH_ITER (hh, d->sessions, s, next) {
 		bool own = cur && strcmp(s->node, cur->o.id) == 0 && old &&
 			   (dispatcher_member_of(old) != dispatcher_member_of(cur) ||

@@ -54,12 +54,24 @@ static void task_released(void *arg, const struct task *t)
 	session_task_changed(arg, NULL, t);
 }
 
+static void node_withdrawn(void *arg, const char *node, uint32_t drain_ms)
+{
+	struct dispatcher *d = arg;
+	struct session *s;
+
+	HASH_FIND_STR(d->sessions, node, s);
+	if (s && s->opened)
+		session_send(s, SESSION_WITHDRAWN, &session_withdrawn_table,
+			     &(struct session_withdrawn){.drain_ms = drain_ms});
+}
+
 void dispatcher_draining_init(struct dispatcher *d)
 {
 	d->draining = draining_new(&(struct draining_config){.manager = d->manager,
 							     .arg = d,
 							     .collect = sessions_collect,
-							     .released = task_released});
+							     .released = task_released,
+							     .withdrawn = node_withdrawn});
 }
 
 void dispatcher_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f)

@@ -23,6 +23,7 @@ struct held_task {
 	uint64_t since_ms;
 	uint64_t out_ms; /* since when no node leads to it; 0: one may */
 	bool released;
+	bool whole_node; /* `id` is that of a node which has withdrawn; kept until it is told */
 	UT_hash_handle hh;
 };
 
@@ -158,6 +159,20 @@ static bool task_needs_draining(const struct store *s, const struct task *t)
 	       task_has_front(store_service(s, str_or_empty(t->service)), t);
 }
 
+static struct held_task *held_add(struct draining *g, const struct object *o)
+{
+	struct held_task *h = xcalloc(1, sizeof *h);
+
+	(void)snprintf(h->id, sizeof h->id, "%s", o->id);
+	h->version = o->version.index;
+	h->since_ms = draining_now_ms(g);
+	HASH_ADD_STR(g->tasks, id, h);
+	g->needed = MAX_OF(g->needed, h->version);
+	g->wanted = MAX_OF(g->wanted, h->version);
+	draining_soon(g);
+	return h;
+}
+
 bool draining_holds(struct draining *g, const struct task *t)
 {
 	const struct node *n;
@@ -169,16 +184,47 @@ bool draining_holds(struct draining *g, const struct task *t)
 	if (h)
 		return !h->released;
 	n = store_node(draining_store(g), t->node);
-	h = xcalloc(1, sizeof *h);
-	(void)snprintf(h->id, sizeof h->id, "%s", t->o.id);
-	h->version = t->o.version.index;
-	h->since_ms = draining_now_ms(g);
+	h = held_add(g, &t->o);
 	h->released = !n || n->status.state == NODE_DOWN; /* it left the tables long ago */
-	HASH_ADD_STR(g->tasks, id, h);
-	g->needed = MAX_OF(g->needed, h->version);
-	g->wanted = MAX_OF(g->wanted, h->version);
-	draining_soon(g);
 	return !h->released;
+}
+
+void draining_withdraw(struct draining *g, const struct node *n)
+{
+	struct held_task *h;
+
+	if (!n || !n->description.withdrawn)
+		return;
+	HASH_FIND_STR(g->tasks, n->o.id, h);
+	if (!h)
+		held_add(g, &n->o)->whole_node = true;
+}
+
+/* The longest of its tasks' times to settle; 0: no front leads to any. */
+static uint32_t node_drain_ms(const struct store *s, const char *node)
+{
+	const struct task *t;
+	struct store_walk w;
+	int64_t ns = 0;
+
+	for (store_walk_node_tasks(&w, s, node); (t = store_walk_next(&w));) {
+		const struct service *svc = store_service(s, str_or_empty(t->service));
+
+		if (!task_is_over(t) && task_has_front(svc, t))
+			ns = MAX_OF(ns, front_drain_ns(svc));
+	}
+	return (uint32_t)MIN_OF(ns / NS_PER_MS, (int64_t)LIMIT_WITHDRAW_DRAIN_MS);
+}
+
+/* Returns whether it is done with: the node was told, or has stopped waiting. */
+static bool held_node_look(struct draining *g, const struct held_task *h, uint64_t everywhere)
+{
+	uint32_t drain_ms = node_drain_ms(draining_store(g), h->id);
+
+	if (drain_ms && h->version > everywhere)
+		return draining_now_ms(g) - h->since_ms >= LIMIT_WITHDRAW_MS;
+	g->config.withdrawn(g->config.arg, h->id, drain_ms);
+	return true;
 }
 
 /* Whether it has been out of all tables for as long as its service asks. */
@@ -212,7 +258,8 @@ static bool held_tasks_look(struct draining *g)
 
 	HASH_ITER (hh, g->tasks, h, next) {
 		const struct task *t = store_task(draining_store(g), h->id);
-		bool over = !task_needs_draining(draining_store(g), t);
+		bool over = h->whole_node ? held_node_look(g, h, everywhere)
+					  : !task_needs_draining(draining_store(g), t);
 
 		if (t && !h->released && (over || held_is_due(g, h, t, everywhere))) {
 			h->released = true;

@@ -16,6 +16,8 @@ struct draining_config {
 	void (*collect)(void *arg);
 	/* The task is held no longer: its agent is to be told. */
 	void (*released)(void *arg, const struct task *t);
+	/* No node leads to this one's tasks any more; they should run on for so long. */
+	void (*withdrawn)(void *arg, const char *node, uint32_t drain_ms);
 };
 
 struct draining *draining_new(const struct draining_config *config);
@@ -23,6 +25,8 @@ void draining_free(struct draining *g);
 
 /* Whether its agent must not hear yet that the task is to stop. The first call begins the wait. */
 bool draining_holds(struct draining *g, const struct task *t);
+/* If the node (may be NULL) has withdrawn, the same wait begins for all of its tasks at once. */
+void draining_withdraw(struct draining *g, const struct node *n);
 
 /* Within `collect`: this node's kernel has all that follows from the store up to `version`. */
 void draining_confirm(struct draining *g, const char *node, uint64_t version);

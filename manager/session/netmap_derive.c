@@ -47,6 +47,18 @@ static const struct endpoint_spec *ports_asked(const struct service *s)
 	return s && s->spec.endpoint ? s->spec.endpoint : &none;
 }
 
+static void named_port_add(const struct placed_task *x, const struct port_config *p,
+			   struct session_peer *peer)
+{
+	const struct kept_targets *kept = front_kept(x->service, x->task->template_version);
+	const struct port_config *had = front_port_find(kept->ports.v, kept->ports.n, p);
+	struct port_config *own = LIST_ADD(&peer->ports);
+
+	table_copy(&port_config_table, own, p);
+	if (had)
+		own->target = had->target;
+}
+
 static void task_network_put(struct netmap *m, const struct placed_task *x,
 			     const struct attachment *a)
 {
@@ -62,7 +74,7 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 	}
 	LIST_EACH (p, &ports_asked(x->service)->ports)
 		if (str_is_set(p->name))
-			table_copy(&port_config_table, LIST_ADD(&peer.ports), p);
+			named_port_add(x, p, &peer);
 	netmap_put(m, a->network, &peer);
 }
 
@@ -82,6 +94,8 @@ static void task_entries_put(struct netmap *m, const struct task *t)
 	peer = task_peer(&x);
 	peer.node_number = node_mesh_number(x.node);
 	peer.leaving = !task_is_wanted(t);
+	LIST_EACH (p, &front_kept(x.service, t->template_version)->ports)
+		table_copy(&port_config_table, LIST_ADD(&peer.kept), p);
 	netmap_put(m, SESSION_MESH, &peer);
 }
 
@@ -158,6 +172,7 @@ static bool node_same_for_tables(const struct node *a, const struct node *b)
 {
 	return strcmp(str_or_empty(a->data_addr), str_or_empty(b->data_addr)) == 0 &&
 	       netmap_node_lives(a) == netmap_node_lives(b) &&
+	       a->description.withdrawn == b->description.withdrawn &&
 	       node_mesh_number(a) == node_mesh_number(b) &&
 	       table_equal(&node_spec_table, &a->spec, &b->spec);
 }
@@ -218,6 +233,13 @@ static const char *weight_label_of(const struct service *s)
 	return str_or_empty(s ? strmap_get(&s->spec.labels, BALANCE_WEIGHT_LABEL) : NULL);
 }
 
+/* With the same ports, what is kept changes only with the template. */
+static bool targets_are_same(const struct service *old, const struct service *cur)
+{
+	return table_equal(&endpoint_spec_table, ports_asked(old), ports_asked(cur)) &&
+	       (!cur || !old->kept.n || old->template_version == cur->template_version);
+}
+
 static void netmap_service_event(struct netmap *m, const char *id, const struct service *old,
 				 const struct service *cur)
 {
@@ -228,8 +250,7 @@ static void netmap_service_event(struct netmap *m, const char *id, const struct 
 	if (cur)
 		vip_fronts_renew(m, cur, cur);
 	mesh_front_renew(m, id, cur);
-	if (!old || (service_in_mesh(old) == service_in_mesh(cur) &&
-		     table_equal(&endpoint_spec_table, ports_asked(old), ports_asked(cur)) &&
+	if (!old || (service_in_mesh(old) == service_in_mesh(cur) && targets_are_same(old, cur) &&
 		     strcmp(weight_label_of(old), weight_label_of(cur)) == 0))
 		return;
 	store_walk_service_tasks(&w, m->store, id);

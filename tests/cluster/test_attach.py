@@ -70,12 +70,16 @@ def test_a_container_on_a_worker(swarm, net):
     run(swarm, "w1", "one", "--network", net, "--network-alias", "nick", "--ip", "10.77.0.9",
         "--mac-address", "06:00:00:00:00:09")
     wait_reaches(swarm, "m1", "anchor", "nick")
+    twin = ("run", "--network", net, "--mac-address", "06:00:00:00:00:09", IMAGE, "true")
+    for node in ("w1", "w2"):
+        assert "06:00:00:00:00:09 is in use by container one" in refusal(swarm, node, *twin)
     docker(swarm, "w1", "restart", "-t", "0", "one")
     wait_reaches(swarm, "w1", "one", "anchor")
     docker(swarm, "w1", "rename", "one", "two")
     wait_reaches(swarm, "m1", "anchor", "two")
     docker(swarm, "w1", "stop", "-t", "0", "two")
     wait_members(swarm, net)
+    docker(swarm, "w2", *twin)
     run(swarm, "w2", "heir", "--network", net, "--ip", "10.77.0.9")
     assert "Address already in use" in refusal(swarm, "w1", "start", "two")
 

@@ -34,6 +34,7 @@ WEB = {
             },
         },
         "Networks": [{"Target": "front"}],
+        "RestartPolicy": {"Delay": 0},
         "Placement": {"Constraints": ["node.role==worker", "node.hostname!=w3"]},
     },
     "Mode": {"Replicated": {"Replicas": REPLICAS}},
@@ -59,7 +60,7 @@ def asker(pid, address, port):
 
 
 @contextlib.contextmanager
-def no_request_lost(swarm, via, nodes=("w1", "w3")):
+def no_request_lost(swarm, via, nodes=("w1", "w3"), replaced=True):
     vip = swarm.get(via, "/services/web")["Endpoint"]["VirtualIPs"][0]["Addr"].split("/")[0]
     clients = {t["NodeID"]: t["Status"]["ContainerStatus"]["PID"] for t in swarm.tasks(via, "client")}
     old = {t["Status"]["ContainerStatus"]["ContainerID"][:12] for t in swarm.tasks(via, "web")}
@@ -75,7 +76,7 @@ def no_request_lost(swarm, via, nodes=("w1", "w3")):
     print(results)
     for way, result in results.items():
         assert not result["failures"], way
-        assert set(result["answers"]) - old, f"{way}: no new task has answered"
+        assert not replaced or set(result["answers"]) - old, f"{way}: no new task has answered"
 
 
 def change(swarm, via, edit):
@@ -142,6 +143,36 @@ def test_a_node_that_stays_frozen_holds_no_update_up(swarm):
         update(swarm, "m1", "start-first")
     swarm.tool("resume", "w3")
     assert any(f"node {swarm.node_id('w3')} has not confirmed" in swarm.log(m) for m in swarm.managers)
+
+
+def spread(swarm):
+    """Until w1 and w2 have a task each. Returns the process of that on w2."""
+    def pids():
+        return {t["NodeID"]: t["Status"]["ContainerStatus"]["PID"] for t in swarm.wait_running("m1", "web", REPLICAS)}
+
+    if len(pids()) < REPLICAS:
+        update(swarm, "m1", "stop-first")
+    return pids()[swarm.node_id("w2")]
+
+
+def test_a_host_goes_down(swarm):
+    pid = spread(swarm)
+    with no_request_lost(swarm, "m1", replaced=False):
+        os.kill(swarm.daemon("w2"), signal.SIGPWR)
+        swarm.wait_ended("w2")
+        os.kill(pid, signal.SIGKILL)
+        let_pass(0.3, "requests that would find no program")
+    swarm.tool("start", "w2")
+    wait_for("the task's end is known", lambda: pid not in
+             {t["Status"]["ContainerStatus"]["PID"] for t in swarm.tasks("m1", "web")})
+
+
+def test_a_node_leaves(swarm):
+    spread(swarm)
+    assert not any(t.get("NoTraffic") for t in swarm.tasks("m1", "web"))
+    with no_request_lost(swarm, "m1", replaced=False):
+        swarm.ask("w2", "POST", "/swarm/leave")
+        wait_for("both tasks on w1", lambda: [t["NodeID"] for t in swarm.tasks("m1", "web")] == 2 * [swarm.node_id("w1")])
 
 
 def test_the_leader_is_lost_during_an_update(swarm):

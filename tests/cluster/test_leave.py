@@ -83,7 +83,7 @@ def test_who_became_the_last_manager_meanwhile_stays(make_cluster):
 
 
 def test_a_node_leaves_though_no_manager_answers(swarm):
-    """It waits two seconds for the managers, and no longer."""
+    """It waits LIMIT_WITHDRAW_MS and two seconds for the managers, and no longer."""
     swarm.tool("pause", "m1")
     try:
         swarm.ask("w2", "POST", "/swarm/leave")

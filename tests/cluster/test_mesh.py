@@ -136,6 +136,43 @@ def test_a_flow_follows_its_port(swarm):
             wait_for("the flow has none", lambda: not task())
 
 
+def test_old_tasks_keep_their_target_until_they_are_replaced(swarm):
+    """The update stays half done, with an old and a new task on one node."""
+    old = ids(web(swarm, on=["==w1"]))
+    ways = [(*outside(swarm, n), kind) for n in ("m1", "w1") for kind in (TCP, UDP)]
+    ways.append((host(swarm, "w1"), "127.0.0.1", PORT, TCP))
+    over = threading.Event()
+
+    def wait_ports(*ports):
+        for way in ways:
+            wait_for(f"{way} leads to {ports}", lambda w=way: {ask(*w, seconds=1).port for _ in range(16)} == {*ports})
+
+    def load():
+        while not over.wait(0.005):
+            for answer in (ask(*way) for way in ways if way[3] == TCP):
+                assert answer.port == (81 if answer.task in old else 80)
+
+    change(swarm, "/services/web", EndpointSpec={"Ports": published(PORT, 81)}, Labels={"shoal.balance.drain": "500ms"})
+    wait_ports(81)
+    template = swarm.get("m1", "/services/web")["Spec"]["TaskTemplate"]
+    template["ContainerSpec"]["Healthcheck"] = {
+        "Test": ["CMD-SHELL", "netstat -ltn | grep -q :80"], "Interval": 200_000_000, "Retries": 100}
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        loaded = pool.submit(load)
+        try:
+            change(swarm, "/services/web", EndpointSpec={"Ports": published(PORT)}, TaskTemplate=template,
+                   UpdateConfig={"Parallelism": 1, "Delay": 3600 * 10**9})
+            wait_ports(80, 81)
+            swarm.tool("kill", "m1", "w1")
+            swarm.tool("start", "w1", "m1")
+            swarm.leader()
+            change(swarm, "/services/web", Mode={"Replicated": {"Replicas": 3}})
+            wait_reached(swarm.wait_running("m1", "web", 3), *ways[0][:3])
+        finally:
+            over.set()
+            loaded.result()
+
+
 def test_flushed_rules_come_back(swarm, tmp_path):
     tasks = web(swarm)
     saved = tmp_path / "nftables.conf"

@@ -36,7 +36,8 @@ static struct agent {
 	double table_ms;
 	size_t table_bytes;
 	unsigned key_frames;
-	struct frame *trace_note; /* the test takes it before the next one comes */
+	struct frame *trace_note;           /* the test takes it before the next one comes */
+	struct session_withdrawn withdrawn; /* as it was told */
 } * agents;
 static unsigned n_agents;
 static uint64_t beat_ms;
@@ -290,6 +291,10 @@ static inline void agent_hear(struct agent *a, struct frame *f)
 		assert_null(a->trace_note);
 		a->trace_note = frame_ref(f);
 	}
+	if (f->type == SESSION_WITHDRAWN)
+		assert_int_equal(
+			tlv_read(&session_withdrawn_table, f->payload, f->len, &a->withdrawn, NULL),
+			0);
 	if (f->type != SESSION_ASSIGN)
 		return;
 	assert_int_equal(tlv_read(&session_assign_table, f->payload, f->len, &m, NULL), 0);

@@ -171,6 +171,26 @@ static void an_evicted_task_keeps_its_place_meanwhile(void **state)
 	assert_false(entry(OVERLAY, TASK(0))->running);
 }
 
+static void a_node_that_withdraws_hears_when_none_leads_to_it(void **state)
+{
+	strmap_set(&SERVICE_EDIT(0)->spec.labels, BALANCE_DRAIN_LABEL, "1h");
+	agents[1].slow = true;
+	NODE_EDIT(0)->description.withdrawn = true;
+	commit();
+	turns(500);
+	agent_open(0, 1);
+	turns(500);
+	assert_false(entry(OVERLAY, TASK(0))->running);
+	assert_int_equal(agents[0].withdrawn.drain_ms, 0);
+	agent_confirm(&agents[1], OVERLAY);
+	turns(STEPS_MS);
+	assert_int_equal(agents[0].withdrawn.drain_ms, LIMIT_WITHDRAW_DRAIN_MS);
+	NODE_EDIT(0)->description.withdrawn = false;
+	commit();
+	held_for(0, 500);
+	assert_true(entry(OVERLAY, TASK(0))->running);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -186,6 +206,7 @@ int main(void)
 		SWARM_TEST(the_wait_has_a_bound),
 		SWARM_TEST(a_label_lengthens_it_until_the_service_is_removed),
 		SWARM_TEST(an_evicted_task_keeps_its_place_meanwhile),
+		SWARM_TEST(a_node_that_withdraws_hears_when_none_leads_to_it),
 	};
 
 	log_set_level(LOG_LEVEL_ERROR);

@@ -32,7 +32,8 @@ static const struct table *const messages[] = {
 	&data_exit_table,        &session_measure_table,
 	&session_measured_table, &autoscale_view_table,
 	&lease_wishes_table,     &lease_list_table,
-	&trace_note_table,
+	&trace_note_table,       &session_withdrawn_table,
+	&kept_targets_table,
 };
 
 static void tables_are_sound(void **state)
