@@ -20,11 +20,23 @@ const struct container *trace_container(const struct net_box *box)
 	return c;
 }
 
+static uint16_t target_at(const struct path *p, const struct net_ip *task)
+{
+	for (size_t i = 0; p->service && i < p->service->kept.n; i++) {
+		const struct net_kept_target *k = &p->service->kept.v[i];
+
+		if (net_ip_equal(&k->task, task) && k->port.protocol == p->port.protocol &&
+		    k->port.published == p->port.published)
+			return k->port.target;
+	}
+	return p->port.target;
+}
+
 void path_add_box(struct path *p, const struct net_box *box, const struct net_ip *ip)
 {
 	*LIST_ADD(&p->ends) = (struct path_end){.name = xstrdup(trace_container(box)->name),
 						.ip = *ip,
-						.port = p->port.target,
+						.port = target_at(p, ip),
 						.netns = fcntl(box->netns, F_DUPFD_CLOEXEC, 0)};
 }
 

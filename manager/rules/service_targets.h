@@ -6,6 +6,5 @@
 
 #include "manager/store/store.h"
 
-/* Sets s->kept, and the targets of its endpoint. `s` has a new specification, and is not in `view`
- * yet. */
+/* Sets s->kept and its endpoint's targets. `s` has a new specification, not yet in `view`. */
 void service_targets_change(struct service *s, const struct store *view);

@@ -8,6 +8,7 @@ import threading
 from pathlib import Path
 
 import pytest
+from swarmlib import BIN
 from trafficlib import (HUB, TCP, UDP, answering, ask, change, dial, host, ids, inside, is_refused, node_address,
                         published, run, socket_in, spread, talk, vip, wait_reached)
 from waiting import assert_stays, let_pass, wait_for
@@ -163,6 +164,7 @@ def test_old_tasks_keep_their_target_until_they_are_replaced(swarm):
             change(swarm, "/services/web", EndpointSpec={"Ports": published(PORT)}, TaskTemplate=template,
                    UpdateConfig={"Parallelism": 1, "Delay": 3600 * 10**9})
             wait_ports(80, 81)
+            assert "listens on port 81" in swarm.tool("in", "m1", str(BIN / "shoal"), "network", "trace", f"web:{PORT}").stdout
             swarm.tool("kill", "m1", "w1")
             swarm.tool("start", "w1", "m1")
             swarm.leader()

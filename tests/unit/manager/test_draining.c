@@ -67,6 +67,20 @@ static void a_task_without_a_front_does_not_wait(void **state)
 	assert_int_equal(rig.note_bytes, 0);
 }
 
+static void with_dnsrr_a_task_leaves_the_names_first(void **state)
+{
+	struct service *s = SERVICE_EDIT(0);
+
+	table_done(&endpoint_table, &s->endpoint);
+	s->spec.endpoint = xcalloc(1, sizeof *s->spec.endpoint);
+	s->spec.endpoint->mode = ENDPOINT_DNSRR;
+	agents[1].slow = true;
+	stop(0);
+	held_for(0, 1000);
+	agent_confirm(&agents[1], OVERLAY);
+	settles(0);
+}
+
 static void a_silent_node_is_waited_for_once(void **state)
 {
 	agents[1].slow = true;
@@ -197,6 +211,7 @@ int main(void)
 		SWARM_TEST(a_node_of_another_follower_is_waited_for),
 		SWARM_TEST(a_node_without_tasks_counts_for_published_ports_alone),
 		SWARM_TEST(a_task_without_a_front_does_not_wait),
+		SWARM_TEST(with_dnsrr_a_task_leaves_the_names_first),
 		SWARM_TEST(a_silent_node_is_waited_for_once),
 		SWARM_TEST(down_and_old_nodes_are_not_waited_for),
 		SWARM_TEST(a_node_between_two_managers_is_waited_for),
