@@ -42,7 +42,7 @@ def service_make(swarm, network, **labels):
             "Networks": [{"Target": network}],
         },
         "Mode": {"Replicated": {"Replicas": 2}},
-        "EndpointSpec": {"Ports": [{"TargetPort": 80, "PublishedPort": 8080}]},
+        "EndpointSpec": {"Ports": [{"Protocol": "udp", "TargetPort": 80, "PublishedPort": 8080}]},
     }
     return swarm.ask("m1", "POST", "/services/create", spec)["ID"]
 

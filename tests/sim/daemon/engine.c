@@ -262,6 +262,11 @@ void worker_connected(struct worker *w, bool connected)
 {
 }
 
+size_t worker_task_count(const struct worker *w)
+{
+	return HASH_COUNT(w->jobs);
+}
+
 void worker_report_all(struct worker *w)
 {
 	struct job *j, *next;
