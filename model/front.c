@@ -245,12 +245,9 @@ bool task_has_front(const struct service *s, const struct task *t)
 {
 	if (!s || s->pending_delete)
 		return false;
-	if (s->spec.endpoint && s->spec.endpoint->mode == ENDPOINT_DNSRR && t->networks.n)
-		return true;
-	LIST_EACH (vip, &s->endpoint.vips)
-		LIST_EACH (a, &t->networks)
-			if (strcmp(str_or_empty(vip->network), a->network) == 0)
-				return true;
+	LIST_EACH (a, &t->networks)
+		if (a->addresses.n)
+			return true;
 	return service_in_mesh(s);
 }
 

@@ -38,7 +38,7 @@ const struct kept_targets *front_kept(const struct service *s, uint64_t template
 #define FRONT_SETTLE_MS 200
 /* How long its tasks run on after they have left the balancers: that, or more by its label. */
 int64_t front_drain_ns(const struct service *s);
-/* Whether a front of its service (may be NULL) leads to the task, or with dnsrr its name does. */
+/* Whether a front of its service (may be NULL), or its name in an overlay, leads to the task. */
 bool task_has_front(const struct service *s, const struct task *t);
 /* Whether it still runs, and the managers want it to stop. */
 bool task_is_leaving(const struct task *t);

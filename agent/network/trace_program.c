@@ -104,7 +104,8 @@ void path_listener(struct path *p, const struct path_end *end)
 bool path_program(struct path *p, const struct path_end *end, int result)
 {
 	auto_free char *what =
-		end->port ? xasprintf("on port %u", p->port.target) : xstrdup("a ping");
+		end->port ? xasprintf("on port %u", end->node ? p->port.target : end->port)
+			  : xstrdup("a ping");
 
 	if (result == 0) {
 		trace_say(&p->way, "program", TRACE_OK, "%s answers %s", end->name, what);

@@ -10,8 +10,20 @@ import socket
 import sys
 
 
+def resolve(name):
+    """The first address that the container's resolver gives."""
+    question = b"\0\1\1\0\0\1" + bytes(6) + bytes([len(name)]) + name.encode() + b"\0\0\1\0\1"
+    with socket.socket(type=socket.SOCK_DGRAM) as s:
+        s.settimeout(10)
+        s.sendto(question, ("127.0.0.11", 53))
+        answer = s.recv(512)
+    if not answer[7]:
+        raise OSError(f"{name} has no address")
+    return socket.inet_ntoa(answer[len(question) + 12:][:4])
+
+
 def ask(address, port):
-    with socket.create_connection((address, port), timeout=10) as s:
+    with socket.create_connection((address if "." in address else resolve(address), port), timeout=10) as s:
         s.sendall(b"GET /hostname HTTP/1.0\r\n\r\n")
         head, _, body = s.makefile("rb").read().partition(b"\r\n\r\n")
     if b" 200 " not in head or not body:

@@ -60,15 +60,17 @@ def asker(pid, address, port):
 
 
 @contextlib.contextmanager
-def no_request_lost(swarm, via, nodes=("w1", "w3"), replaced=True):
-    vip = swarm.get(via, "/services/web")["Endpoint"]["VirtualIPs"][0]["Addr"].split("/")[0]
+def no_request_lost(swarm, via, nodes=("w1", "w3"), replaced=True, by_name=False):
+    endpoint = swarm.get(via, "/services/web")["Endpoint"]
+    address = "web" if by_name else endpoint["VirtualIPs"][0]["Addr"].split("/")[0]
     clients = {t["NodeID"]: t["Status"]["ContainerStatus"]["PID"] for t in swarm.tasks(via, "client")}
     old = {t["Status"]["ContainerStatus"]["ContainerID"][:12] for t in swarm.tasks(via, "web")}
     with contextlib.ExitStack() as stack:
         askers = {}
         for node in nodes:
-            askers[f"virtual address on {node}"] = stack.enter_context(asker(clients[swarm.node_id(node)], vip, 80))
-            askers[f"port of {node}"] = stack.enter_context(asker(swarm.daemon(node), "127.0.0.1", PORT))
+            askers[f"{address} on {node}"] = stack.enter_context(asker(clients[swarm.node_id(node)], address, 80))
+            if not by_name:
+                askers[f"port of {node}"] = stack.enter_context(asker(swarm.daemon(node), "127.0.0.1", PORT))
         for way, p in askers.items():
             assert select.select([p.stdout], [], [], 30)[0] and p.stdout.readline() == "ready\n", way
         yield
@@ -108,6 +110,14 @@ def update(swarm, via, order, meanwhile=lambda: None):
 def test_an_update(swarm, order):
     with no_request_lost(swarm, "m1"):
         update(swarm, "m1", order)
+
+
+def test_an_update_without_a_virtual_address(swarm):
+    change(swarm, "m1", lambda spec: spec.update(EndpointSpec={"Mode": "dnsrr"}))
+    update(swarm, "m1", "stop-first")  # all nodes have confirmed the change by its end
+    with no_request_lost(swarm, "m1", by_name=True):
+        update(swarm, "m1", "stop-first")
+    change(swarm, "m1", lambda spec: spec.update(EndpointSpec=WEB["EndpointSpec"]))
 
 
 def test_service_ps_says_why_a_task_takes_no_traffic(swarm):
