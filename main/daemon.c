@@ -165,6 +165,7 @@ static void daemon_on_signal(uv_signal_t *s, int number)
 	daemon_notify("STOPPING=1");
 	if (number == SIGPWR && d->swarm) {
 		log_info("stopping, as the host goes down; its tasks leave the balancers first");
+		engine_overlay_keep_last(d->engine);
 		swarm_withdraw(d->swarm, daemon_withdrawn, d);
 		return;
 	}

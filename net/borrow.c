@@ -44,7 +44,8 @@ int borrow_raise(const struct net_bridge *b, int nl, int index, struct err *e)
 	for (int at = 0; rc == 0 && at < 2; at++) {
 		const struct net_prefix address = bridge_address(b, at);
 
-		rc = link_addr_lend(nl, index, &address, true, e);
+		if (!b->addressed[at])
+			rc = link_addr_lend(nl, index, &address, true, e);
 	}
 	return rc;
 }

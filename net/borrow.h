@@ -11,7 +11,7 @@
 
 /* -ENODEV: it is missing, or no bridge of the operator's. -EINVAL: the network does not fit it. */
 int borrow_find(const struct net_bridge *b, int nl, int *ret_index, struct err *e);
-/* Brings it up, with the gateway's address in each subnet in which it has none. */
+/* Brings it up, with the gateway's address in each subnet in which it had and has none. */
 int borrow_raise(const struct net_bridge *b, int nl, int index, struct err *e);
 int borrow_return(const struct net_bridge *b, int nl, struct err *e);
 

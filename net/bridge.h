@@ -36,6 +36,7 @@ struct net_bridge {
 	bool icc;              /* containers of this network may talk to each other over it */
 	bool masquerade;       /* NAT what leaves the subnet (Docker's default is on) */
 	bool borrowed;         /* the device is the operator's: see borrow.h */
+	bool addressed[2];     /* so are its addresses of IPv4, IPv6, even while it has none */
 	struct net_bridge_access access;
 };
 

@@ -138,6 +138,8 @@ static void add_forgery(struct buf *s, const struct net_host *h)
 		"iifname != @borrowed drop",
 		"ip saddr . iifname @guests4 drop",
 		"ip6 saddr . iifname @guests6 drop",
+		"ip saddr 169.254.0.0/16 drop",
+		"ip6 saddr fe80::/10 drop",
 	};
 	auto_free char *judge = xasprintf("inet shoal_%s forged", h->tag);
 
@@ -182,6 +184,8 @@ static const char *const base_rules[] = {
 	"forward oifname @open6 meta nfproto ipv6 accept",
 	"forward drop",
 	"postrouting oifname @bridges oifname != @borrowed return",
+	"postrouting ip saddr @shared4 ip daddr . oifname @guests4 ct status dnat masquerade",
+	"postrouting ip6 saddr @shared6 ip6 daddr . oifname @guests6 ct status dnat masquerade",
 	"postrouting ip saddr . oifname @guests4 return",
 	"postrouting ip6 saddr . oifname @guests6 return",
 	"postrouting ip saddr @shared4 ip saddr . iifname != @guests4 return",

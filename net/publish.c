@@ -152,9 +152,6 @@ static void add_base(struct buf *s, const char *tag)
 		"dnat_post ip6 saddr ::1 oifname @bridges ct status dnat masquerade",
 		"dnat_post ip saddr @subnets4 oifname @bridges ct status dnat masquerade",
 		"dnat_post ip6 saddr @subnets6 oifname @bridges ct status dnat masquerade",
-		"dnat_post ip saddr @shared4 ip daddr . oifname @guests4 ct status dnat masquerade",
-		"dnat_post ip6 saddr @shared6 ip6 daddr . oifname @guests6 ct status dnat "
-		"masquerade",
 		"localnet iifname @bridges ip daddr 127.0.0.0/8 drop",
 		"localnet ip saddr 127.0.0.0/8 iifname @borrowed drop",
 		"localnet ip6 daddr ::1 iif != lo drop",

@@ -529,8 +529,9 @@ struct engine_network {
 	char *scope;   /* local, swarm */
 	int64_t created_ns;
 	struct network_spec spec;
-	struct ipam ipam; /* as it is in use */
-	bool borrowed;    /* its bridge was there before it, and is the operator's */
+	struct ipam ipam;            /* as it is in use */
+	bool borrowed;               /* its bridge was there before it, and is the operator's */
+	bool addressed4, addressed6; /* that had an address in the subnet then */
 	uint32_t vni;
 	struct engine_network_live *live; /* agent/network/network*.c's own */
 };
@@ -558,6 +559,8 @@ void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_
 void engine_overlay_self(struct engine *e, const char *node); /* this node's id */
 void engine_overlay_set(struct engine *e, const struct network *n);
 void engine_overlay_gone(struct engine *e, const char *id);
+/* Stores the tables for the last time: the next boot is to find this node's tasks in them. */
+void engine_overlay_keep_last(struct engine *e);
 /* 0, or -ESTALE: the difference or the digest does not fit, so ask for the whole table. */
 int engine_overlay_peers(struct engine *e, const struct session_peers *p);
 /* The version of this node's table of a network; 0: it has none. */

@@ -238,6 +238,7 @@ void hostnet_bridge(const struct engine_network_live *net, struct net_bridge *re
 		.icc = net->settings.icc,
 		.masquerade = net->settings.masquerade,
 		.borrowed = net->pub.borrowed,
+		.addressed = {net->pub.addressed4, net->pub.addressed6},
 		.access = net->settings.access,
 	};
 }

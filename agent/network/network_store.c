@@ -24,6 +24,8 @@ static const struct field engine_network_fields[] = {
 	FIELD_OBJ(T, 0, ipam, "IPAM", 0, ipam),
 	FIELD_U32(T, 0, vni, "VNI", FIELD_OMIT),
 	FIELD_BOOL(T, 0, borrowed, "Borrowed", FIELD_OMIT),
+	FIELD_BOOL(T, 0, addressed4, "Addressed4", FIELD_OMIT),
+	FIELD_BOOL(T, 0, addressed6, "Addressed6", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(engine_network, engine_network_fields);

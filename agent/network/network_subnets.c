@@ -155,22 +155,23 @@ static bool text_is_address(const char *text, const struct net_ip *ip)
 	return net_ip_parse(bare, &read) == 0 && net_ip_equal(&read, ip);
 }
 
-/* An address that the host has on a borrowed bridge goes to no container. */
-static void host_address_keep(struct ipam_pool *config, const struct net_ip *ip, bool may_route)
+/* The host's address on a borrowed bridge goes to no container. False: of another subnet. */
+static bool host_address_keep(struct ipam_pool *config, const struct net_ip *ip, bool may_route)
 {
 	char text[NET_IP_TEXT];
 	auto_free char *name = xasprintf("host-%s", net_ip_format(ip, text));
 	struct net_prefix subnet;
 
 	if (net_prefix_parse(config->subnet, &subnet) < 0 || !net_prefix_contains(&subnet, ip))
-		return;
+		return false;
 	LIST_EACH (aux, &config->aux)
 		if (text_is_address(aux->value, ip))
-			return;
+			return true;
 	if (may_route && !str_is_set(config->gateway))
 		str_set(&config->gateway, text);
 	if (!text_is_address(str_or_empty(config->gateway), ip))
 		strmap_set(&config->aux, name, text);
+	return true;
 }
 
 static int bridge_choose(struct engine_network_live *net, const struct net_foreigns *foreign,
@@ -188,14 +189,17 @@ static int bridge_choose(struct engine_network_live *net, const struct net_forei
 				       "the bridge %s exists already for network %s: remove that "
 				       "or choose another name",
 				       s.device, o->pub.name);
-	net->pub.borrowed = false;
+	net->pub.borrowed = net->pub.addressed4 = net->pub.addressed6 = false;
 	LIST_EACH (f, foreign) {
+		bool *addressed =
+			f->ip.family == AF_INET ? &net->pub.addressed4 : &net->pub.addressed6;
+
 		if (strcmp(f->bridge, s.device) != 0)
 			continue;
 		net->pub.borrowed = true;
 		LIST_EACH (config, &net->pub.ipam.config)
-			host_address_keep(config, &f->ip,
-					  f->ip.family != AF_INET || !s.access.inhibit_ip4);
+			*addressed |= host_address_keep(
+				config, &f->ip, f->ip.family != AF_INET || !s.access.inhibit_ip4);
 	}
 	return 0;
 }

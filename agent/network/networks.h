@@ -264,6 +264,7 @@ struct networks {
 	struct net_op *held, **held_end;
 	char *tables_dir; /* the folder of overlays' tables */
 	uv_timer_t keep;
+	bool kept_last;
 	void (*applied)(void *arg, const char *id); /* see engine_overlay_watch() */
 	void *applied_arg;
 	unsigned handles;  /* timers and polls that are not closed */

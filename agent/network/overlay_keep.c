@@ -96,11 +96,19 @@ void overlay_keep_all(struct networks *nets)
 	struct engine_network_live *net;
 
 	for (net = NULL; (net = overlay_next(nets, net));) {
-		if (!net->changed || net->keeping)
+		if (!net->changed || net->keeping || nets->kept_last)
 			continue;
 		net->changed = false;
 		overlay_keep(net);
 	}
+}
+
+void engine_overlay_keep_last(struct engine *e)
+{
+	struct networks *nets = engine_networks_of(e);
+
+	overlay_keep_all(nets);
+	nets->kept_last = true;
 }
 
 static void on_keep(uv_timer_t *timer)

@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import os
 import resource
+import signal
 import threading
 from pathlib import Path
 
@@ -319,16 +320,60 @@ def test_a_task_without_a_health_check_gets_connections_once_it_listens(swarm):
     assert [t for t in (*first, late, never) if f"task {t['ID']} listens on none" in logs] == [never]
 
 
+def assert_tunnels_closed(swarm, task, node, source=""):
+    network = host(swarm, node)
+    run(network, "nft", "table ip seen { chain c { type filter hook input priority 9; udp sport 777 counter; }; }")
+    with dial(inside(task), node_address(node), 4789, UDP, source=(source, 777)) as sender:
+        for vni, size in [(4095, 100), (4097, 110), (1 << 16, 120), (1, 200)]:
+            sender.send((b"\x08\0\0\0" + vni.to_bytes(3, "big")).ljust(size, b"\0"))
+    wait_for("only the last", lambda: "packets 1 bytes 228" in run(network, "nft", "list table ip seen"), 10)
+    run(network, "nft", "delete table ip seen")
+
+
 def test_containers_cannot_send_into_a_tunnel(swarm):
     (task,) = answering(swarm, "plain", 1, on=["==w1"])
     for node in ("w1", "m1"):
-        network = host(swarm, node)
-        run(network, "nft", "table ip seen { chain c { type filter hook input priority 9; udp sport 777 counter; }; }")
-        with dial(inside(task), node_address(node), 4789, UDP, source=("", 777)) as sender:
-            for vni, size in [(4095, 100), (4097, 110), (1 << 16, 120), (1, 200)]:
-                sender.send((b"\x08\0\0\0" + vni.to_bytes(3, "big")).ljust(size, b"\0"))
-        wait_for("only the last", lambda n=network: "packets 1 bytes 228" in run(n, "nft", "list table ip seen"), 10)
-        run(network, "nft", "delete table ip seen")
+        assert_tunnels_closed(swarm, task, node)
+
+
+@pytest.fixture(name="borrowing")
+def fixture_borrowing(make_cluster):
+    """A node with the network `lan` on its operator's bridge, and a task in it."""
+    swarm = make_cluster(1, 0)
+    run(host(swarm, "m1"), "sh", "-ec", """ip link add mine address 02:00:00:00:00:01 type bridge
+        ip address add 10.6.0.1/24 dev mine
+        sysctl -e net.bridge.bridge-nf-call-iptables=0 net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.mine.rp_filter=0""")
+    swarm.ask("m1", "POST", "/networks/create", {
+        "Name": "here", "ConfigOnly": True, "Options": {"com.docker.network.bridge.name": "mine"},
+        "IPAM": {"Config": [{"Subnet": "10.6.0.0/24"}]}})
+    swarm.ask("m1", "POST", "/networks/create",
+              {"Name": "lan", "Driver": "bridge", "Scope": "swarm", "ConfigFrom": {"Network": "here"}})
+    return swarm, answering(swarm, "guest", 1, ["lan"])[0]
+
+
+def test_tunnels_are_closed_to_containers_on_the_operators_bridge(borrowing):
+    swarm, guest = borrowing
+    assert_tunnels_closed(swarm, guest, "m1")
+    run(inside(guest), "ip", "address", "add", "169.254.7.1/16", "dev", "eth0")
+    assert_tunnels_closed(swarm, guest, "m1", "169.254.7.1")
+
+
+def test_a_port_answers_its_tasks_neighbours_on_the_operators_bridge(borrowing):
+    swarm, guest = borrowing
+    wait_reached(answering(swarm, "web", 1, ["lan"], published(PORT)), inside(guest), node_address("m1"), PORT)
+
+
+def test_a_node_that_withdrew_serves_its_tasks_again_without_a_manager(make_cluster):
+    swarm = make_cluster(1, 1)
+    tasks = web(swarm, 1, networks=())
+    os.kill(swarm.daemon("w1"), signal.SIGPWR)
+    swarm.wait_ended("w1")
+    assert is_refused(*outside(swarm, "m1"))
+    swarm.tool("stop", "m1")
+    for mark in (swarm.dir / "w1/run").glob("behind-*"):  # they do not outlast a boot
+        mark.unlink()
+    swarm.tool("start", "w1")
+    wait_reached(tasks, *outside(swarm, "w1"))
 
 
 def test_a_node_without_bridges_is_no_router_after_a_restart(make_cluster):

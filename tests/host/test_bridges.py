@@ -197,6 +197,16 @@ def test_the_operators_bridge_loses_only_what_it_was_given(site, machine):
         assert state_of_mine(site) == before
 
 
+def test_the_operators_bridge_never_gets_its_routers_address(site, machine):
+    network = site.network(opt("bridge.name=mine"), "--subnet=10.6.0.0/24", f"--gateway={machine.ip[4]}",
+                           "--ipv6", "--subnet=fd00:6::/64", f"--gateway={machine.ip[6]}")
+    kill(site.daemon)
+    site.host.sh("ip addr flush dev mine scope global")  # as before DHCP has answered
+    site.daemon.start()
+    site.box(network)
+    assert "scope global" not in site.host.sh("ip addr show mine")
+
+
 def test_the_operators_bridge_and_firewall_are_left_to_the_operator(site):
     def advice():
         return re.findall("`(nft [^`]* late accept)`", site.daemon.docker("info", "--format", "{{json .Warnings}}"))
