@@ -2,10 +2,10 @@
  * POST /containers/prune: measures the stopped containers that the filters let through, and asks
  * for their removal one after the other. The engine refuses one that has been started meanwhile.
  */
-#include <inttypes.h>
 #include <string.h>
 
 #include "api/container/containers.h"
+#include "api/prune.h"
 #include "base/log.h"
 #include "base/mem.h"
 
@@ -49,14 +49,7 @@ static void pruning_answered(void *arg, int status, const struct err *e)
 
 static void pruning_reply(struct container_prune *p)
 {
-	auto_free char *bytes = xasprintf("%" PRId64, p->reclaimed);
-	struct strmap attributes = {0};
-	const struct engine_event ev = {
-		.type = "container", .action = "prune", .id = "", .attributes = &attributes};
-
-	strmap_set(&attributes, "reclaimed", bytes);
-	engine_event(p->r->ctx, &ev);
-	strmap_done(&attributes);
+	prune_announce(p->r->ctx, "container", p->reclaimed);
 	api_reply_table(p->r, 200, &container_prune_table, p);
 }
 
@@ -105,10 +98,7 @@ static void pruning_choose(struct container_prune *p, const struct filters *f, i
 		/* A task's container that has not run yet waits for its turn. */
 		if (containers_is_running(c) || (c->task && c->status == CONTAINER_CREATED))
 			continue;
-		if (c->created_ns <= until_ns &&
-		    filters_match_labels(f, "label", &c->config.labels) &&
-		    !(filters_has(f, "label!") &&
-		      filters_match_labels(f, "label!", &c->config.labels)))
+		if (c->created_ns <= until_ns && prune_labels_allow(f, &c->config.labels))
 			strs_add(&p->ids, c->id);
 	}
 }

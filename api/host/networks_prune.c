@@ -8,6 +8,7 @@
 #include "api/error.h"
 #include "api/host/networks.h"
 #include "api/query.h"
+#include "api/prune.h"
 #include "base/mem.h"
 
 struct network_prune {
@@ -68,17 +69,12 @@ static void prune_ask(struct network_prune *p)
 static void prune_reply(struct network_prune *p)
 {
 	const struct api_swarm *swarm = p->r->ctx;
-	struct strmap attributes = {0};
-	const struct engine_event ev = {
-		.type = "network", .action = "prune", .id = "", .attributes = &attributes};
 
 	if (p->err.code) {
 		api_reply_error(p->r, &p->err);
 		return;
 	}
-	strmap_set(&attributes, "reclaimed", "0");
-	engine_event(swarm->engine, &ev);
-	strmap_done(&attributes);
+	prune_announce(swarm->engine, "network", 0);
 	api_reply_table(p->r, 200, &network_prune_table, p);
 }
 
@@ -104,9 +100,7 @@ static void prune_choose(struct network_prune *p, const struct filters *f, int64
 		      m && manager_readable(m, NULL) == 0 ? manager_store(m) : NULL);
 	while (networks_next(&w, &n)) {
 		if (strcmp(n.scope, scope) != 0 || n.spec->config_only || n.spec->ingress ||
-		    n.created_ns > until_ns || !filters_match_labels(f, "label", &n.spec->labels) ||
-		    (filters_has(f, "label!") &&
-		     filters_match_labels(f, "label!", &n.spec->labels)))
+		    n.created_ns > until_ns || !prune_labels_allow(f, &n.spec->labels))
 			continue;
 		strs_add(&p->ids, n.id);
 		strs_add(&p->names, n.name);

@@ -7,6 +7,7 @@
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/query.h"
+#include "api/prune.h"
 #include "base/limits.h"
 #include "base/mem.h"
 
@@ -204,19 +205,12 @@ static void volumes_pruned(void *arg, int status, const struct volumes_removed *
 {
 	struct api_req *r = arg;
 	struct pruned view = {0};
-	struct strmap attributes = {0};
-	const struct engine_event ev = {
-		.type = "volume", .action = "prune", .id = "", .attributes = &attributes};
-	char bytes[32];
 
 	if (status < 0) {
 		api_reply_error(r, e);
 		return;
 	}
-	(void)snprintf(bytes, sizeof bytes, "%lld", (long long)what->bytes);
-	strmap_set(&attributes, "reclaimed", bytes);
-	engine_event(r->ctx, &ev);
-	strmap_done(&attributes);
+	prune_announce(r->ctx, "volume", what->bytes);
 	view.names = what->names; /* lent */
 	view.bytes = what->bytes;
 	api_reply_table(r, 200, &pruned_table, &view);
@@ -236,9 +230,7 @@ static void found_to_prune(void *arg, int status, const struct volumes *found, c
 		/* Before 1.42 all were meant. */
 		bool meant = s->all || r->minor < 42 || v->anonymous;
 
-		if (meant && filters_match_labels(&s->filters, "label", &v->labels) &&
-		    (!filters_has(&s->filters, "label!") ||
-		     !filters_match_labels(&s->filters, "label!", &v->labels)))
+		if (meant && prune_labels_allow(&s->filters, &v->labels))
 			strs_add(&names, v->name);
 	}
 	engine_volumes_remove(r->ctx, &names, volumes_pruned, r);

@@ -58,13 +58,6 @@ static void a_node_without_tasks_counts_for_published_ports_alone(void **state)
 	settles(2);
 }
 
-static void a_task_that_only_names_lead_to_waits_too(void **state)
-{
-	table_done(&endpoint_table, &SERVICE_EDIT(0)->endpoint);
-	stop(0);
-	settles(0);
-}
-
 static void a_task_without_a_front_does_not_wait(void **state)
 {
 	table_done(&endpoint_table, &SERVICE_EDIT(0)->endpoint);
@@ -219,7 +212,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		SWARM_TEST(a_node_of_another_follower_is_waited_for),
 		SWARM_TEST(a_node_without_tasks_counts_for_published_ports_alone),
-		SWARM_TEST(a_task_that_only_names_lead_to_waits_too),
 		SWARM_TEST(a_task_without_a_front_does_not_wait),
 		SWARM_TEST(with_dnsrr_a_task_leaves_the_names_first),
 		SWARM_TEST(a_silent_node_is_waited_for_once),

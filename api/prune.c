@@ -1,0 +1,26 @@
+/*
+ * See prune.h.
+ */
+#include "api/prune.h"
+
+#include <inttypes.h>
+
+#include "base/mem.h"
+
+bool prune_labels_allow(const struct filters *f, const struct strmap *labels)
+{
+	return filters_match_labels(f, "label", labels) &&
+	       !(filters_has(f, "label!") && filters_match_labels(f, "label!", labels));
+}
+
+void prune_announce(struct engine *e, const char *type, int64_t reclaimed)
+{
+	auto_free char *bytes = xasprintf("%" PRId64, reclaimed);
+	struct strmap attributes = {0};
+	const struct engine_event ev = {
+		.type = type, .action = "prune", .id = "", .attributes = &attributes};
+
+	strmap_set(&attributes, "reclaimed", bytes);
+	engine_event(e, &ev);
+	strmap_done(&attributes);
+}
