@@ -20,6 +20,11 @@ def check_the_start():
     nothing_failed()
 
 
+def check_only_the_shutdown_withdrew_the_tasks():
+    """And not the upgrade's restart of the daemon."""
+    assert run("journalctl", "-b", "-1", "-u", "shoald").count("as the host goes down") == 1
+
+
 def check_containers():
     """By their restart policies, and by how each has ended."""
     for name in ("limited", "web", "stubborn"):
