@@ -30,7 +30,10 @@ static void network_take_out(struct container *c, size_t at)
 	w->endpoints.n--;
 }
 
-/* The endpoints of a task, whose addresses come from the managers. Their options stay. */
+/*
+ * The endpoints of a task, whose addresses come from the managers. Their options stay. Its first
+ * network is the first by name, as in Swarm: docker's command sends them in the order of their ids.
+ */
 static int task_networks(struct networks *nets, struct container *c,
 			 const struct engine_endpoint *endpoints, size_t n, struct err *e)
 {
@@ -54,7 +57,7 @@ static int task_networks(struct networks *nets, struct container *c,
 			str_set(p.ip.family == AF_INET ? &s->ipam->ip4 : &s->ipam->ip6,
 				net_ip_format(&p.ip, text));
 		}
-		if (i == 0)
+		if (i == 0 || strcmp(net->pub.name, c->host.network_mode) < 0)
 			str_set(&c->host.network_mode, net->pub.name);
 	}
 	return 0;

@@ -70,11 +70,11 @@ def test_an_alias_has_tasks(swarm):
 
 
 def test_the_first_network_that_has_a_name_answers(swarm):
-    """Two stacks, each with a "web" of its own, share a network with a proxy."""
-    own = service(swarm, "a-web", {"inner": ["web"], "shared": ["web"]})
+    """Two stacks, each with a "web" of its own, share a network with a proxy. First is by name, in any order."""
+    own = service(swarm, "a-web", {"shared": ["web"], "inner": ["web"]})
     others = service(swarm, "b-web", {"shared": ["web"]})
-    wait_told(swarm, others[0], "web", {vip(swarm, "b-web"), vip(swarm, "a-web", 1)})
-    wait_told(swarm, own[0], "web", {vip(swarm, "a-web")})
+    wait_told(swarm, others[0], "web", {vip(swarm, "b-web"), vip(swarm, "a-web")})
+    wait_told(swarm, own[0], "web", {vip(swarm, "a-web", 1)})
 
 
 def test_named_ports_have_srv_records(swarm):
