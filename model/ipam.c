@@ -304,7 +304,9 @@ static int aux_take(struct addr_pool *p, const struct ipam_pool *config, struct 
 		if (rc < 0)
 			return rc;
 		if (!addr_pool_take(p, &ip))
-			return err_set(e, -EINVAL, "auxiliary address %s is taken already",
+			return err_set(e, -EINVAL,
+				       "auxiliary address %s is taken already, as the gateway or "
+				       "by another name: leave it out, or name another --gateway",
 				       config->aux.v[i].value);
 		p->used--;
 	}

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "net/borrow.h"
 #include "net/link.h"
 #include "net/netns.h"
 #include "net/nft.h"
@@ -14,6 +15,7 @@ void net_members_done(struct net_members *m)
 {
 	free(m->guests.v);
 	free(m->openings.v);
+	free(m->portless.v);
 }
 
 /*
@@ -30,6 +32,18 @@ static int openings_route(const struct net_members *m, struct err *e)
 	return link_ip4_switch(m->bridge, "proxy_arp_pvlan", m->openings.n > 0, e);
 }
 
+/* Other machines are on such a bridge, and only our rules keep them from the host's loopback. */
+static int portless_close(const struct net_members *m, struct err *e)
+{
+	LIST_EACH (device, &m->portless) {
+		int rc = ports_loopback_close(device->name, e);
+
+		if (rc < 0 && rc != -ENODEV)
+			return rc;
+	}
+	return 0;
+}
+
 int net_members_set(const struct net_host *h, const struct net_members *m, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
@@ -37,6 +51,8 @@ int net_members_set(const struct net_host *h, const struct net_members *m, struc
 
 	if (rc == 0)
 		rc = nft_members_set(h, m, e);
+	if (rc == 0)
+		rc = portless_close(m, e);
 	return rc < 0 ? rc : openings_route(m, e);
 }
 

@@ -23,11 +23,16 @@ struct net_opening {
 	uint16_t port;
 };
 
+struct net_device {
+	char name[NET_IFNAME_MAX];
+};
+
 /* What the rules say about single containers, beside their published ports. */
 struct net_members {
 	LIST_OF(struct net_guest) guests;
 	LIST_OF(struct net_opening) openings;
-	char bridge[NET_IFNAME_MAX]; /* on which the openings are, or were; "": none */
+	char bridge[NET_IFNAME_MAX];         /* on which the openings are, or were; "": none */
+	LIST_OF(struct net_device) portless; /* borrowed bridges to which no published port leads */
 };
 void net_members_done(struct net_members *m);
 /* Makes them exactly these, in one transaction. */

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "agent/network/network_follow.h"
 #include "agent/network/network_links.h"
 #include "base/log.h"
 
@@ -63,6 +64,23 @@ static void link_open(void *arg, const char *alias, const struct container *to,
 	}
 }
 
+static bool has_ports(const struct engine_network_live *net)
+{
+	for (const struct net_box *box = net->nets->boxes; box; box = box->hh.next)
+		if (box->ports.n && box_gateway_now(box) && box_gateway_now(box)->net == net)
+			return true;
+	return false;
+}
+
+/* A container holds its ports before its own copy is taken, and publishes them after that. */
+static void portless_add(const struct networks *nets, struct net_members *ret)
+{
+	for (const struct engine_network_live *net = nets->nets; net; net = net->hh.next)
+		if (net->pub.borrowed && !has_ports(net))
+			memcpy(LIST_ADD(&ret->portless)->name, net->settings.device,
+			       NET_IFNAME_MAX);
+}
+
 void network_members_copy(struct networks *nets, struct net_members *ret)
 {
 	const struct engine_network_live *bridge = hostnet_by_name(nets, "bridge");
@@ -80,6 +98,7 @@ void network_members_copy(struct networks *nets, struct net_members *ret)
 				links_each(nets, c, link_open, &(struct link_walk){*ep, ret});
 		}
 	}
+	portless_add(nets, ret);
 	nets->had_members |= ret->guests.n || ret->openings.n;
 }
 

@@ -180,6 +180,22 @@ def test_the_operators_bridge_is_shared_with_other_machines(site, machine):
     assert state_of_mine(site) == before and "mine" not in site.host.sh("nft list ruleset")
 
 
+def test_the_operators_bridge_leads_to_the_loopback_only_while_it_has_ports(site, machine):
+    before = state_of_mine(site)
+    network = site.network(opt("bridge.name=mine"), "--subnet=10.6.0.0/24", "--aux-address=a=10.6.0.1", "--ipv6",
+                           "--subnet=fd00:6::/64", "--ip-range=fd00:6::100/120", "--gateway=10.6.0.2")
+    first, last, plain = site.box(network, "-p", "8080:80"), site.box(network, "-p", "8081:80"), site.box(network)
+    site.daemon.docker("rm", "-f", first.name)
+    wait_for("its rules to go", lambda: first.ip[4] not in site.host.sh("nft list ruleset"))
+    assert site.host.seen_as("127.0.0.1", 8081) and site.host.seen_as("::1", 8081)
+    site.daemon.docker("rm", "-f", last.name)
+    wait_for("the bridge to be as it was", lambda: state_of_mine(site) == before)
+    again = site.box(network, "-p", "8082:80")
+    assert site.host.seen_as("127.0.0.1", 8082) and site.host.seen_as("::1", 8082)
+    site.daemon.docker("rm", "-f", again.name, plain.name)
+    site.daemon.docker("network", "rm", network)
+
+
 def test_the_operators_bridge_loses_only_what_it_was_given(site, machine):
     before = state_of_mine(site)
     assert "which has 1400" in site.refusal("network", "create", opt("bridge.name=mine"), opt("driver.mtu=1500"), "n")
