@@ -271,6 +271,8 @@ const char *task_no_traffic(const struct service *s, const struct task *t, const
 
 	if (!started || task_is_over(t) || !task_has_front(s, t))
 		return NULL;
+	if (task_takes_traffic(t, n) && t->status.paused)
+		return "paused";
 	if (task_takes_traffic(t, n))
 		return service_in_mesh(s) && !node_mesh_number(n)
 			       ? "node too old for the routing mesh"

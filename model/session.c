@@ -141,6 +141,7 @@ static const struct field session_peer_fields[] = {
 	FIELD_BOOL(T, 15, leaving, NULL, 0),
 	FIELD_LIST(T, 14, ports, NULL, 0, port_config),
 	FIELD_LIST(T, 16, kept, NULL, 0, port_config),
+	FIELD_BOOL(T, 17, paused, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_peer, session_peer_fields, TABLE_REST(session_peer));

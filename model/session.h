@@ -225,6 +225,7 @@ struct session_peer {
 	char *name;    /* the task's: "web.1.ID" */
 	struct strs aliases;
 	bool running; /* names lead to it, and it takes new connections */
+	bool paused;  /* its service's other tasks are to take these */
 	char *service_id;
 	uint32_t weight; /* among its service's tasks, up to LIMIT_BALANCE_WEIGHT; 0 stands for 1 */
 	struct session_front *front;

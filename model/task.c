@@ -42,6 +42,7 @@ static const struct field task_status_fields[] = {
 	FIELD_PTR(T, 5, container, "ContainerStatus", FIELD_OMIT, container_status),
 	FIELD_PTR(T, 6, ports, "PortStatus", FIELD_OMIT, port_status),
 	FIELD_BOOL(T, 7, unhealthy, NULL, 0),
+	FIELD_BOOL(T, 8, paused, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(task_status, task_status_fields, TABLE_REST(task_status));

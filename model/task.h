@@ -58,6 +58,7 @@ struct task_status {
 	struct container_status *container;
 	struct port_status *ports; /* NULL: it publishes none on its node */
 	bool unhealthy;            /* it ran, and its node stops it for that */
+	bool paused;               /* it runs, and its container is frozen */
 	struct table_rest *rest;
 };
 extern const struct table task_status_table;

@@ -35,6 +35,7 @@ void balancer_free(struct balancer *b)
 	HASH_ITER (hh, b->services, s, next)
 		balanced_free(b, s);
 	free(b->dirty.v);
+	free(b->opening.v);
 	free(b->numbers.v);
 	free(b);
 }
@@ -54,6 +55,19 @@ struct balanced *balancer_find(const struct balancer *b, const char *service)
 static void liveness_set(const struct balancer *b, struct balanced *s)
 {
 	s->holder.live = s->running && !b->failure.code;
+	s->holder.early = !s->served;
+}
+
+static void served_set(const struct balancer *b, struct balanced *s, bool served)
+{
+	s->served = served;
+	liveness_set(b, s);
+}
+
+void balancer_inherit(struct balancer *b)
+{
+	for (struct balanced *s = b->services; s; s = s->hh.next)
+		served_set(b, s, s->running);
 }
 
 void balancer_touch(struct balancer *b, struct balanced *s)
@@ -101,6 +115,7 @@ const struct name_holder *balancer_add(struct balancer *b, const struct session_
 	} else {
 		*LIST_ADD(&s->tasks) = p;
 		s->running += p->running;
+		s->paused += p->running && p->paused;
 	}
 	balancer_touch(b, s);
 	return &s->holder;
@@ -123,12 +138,18 @@ void balancer_remove(struct balancer *b, const struct session_peer *p)
 			continue;
 		*task = s->tasks.v[--s->tasks.n];
 		s->running -= p->running;
+		s->paused -= p->running && p->paused;
 		break;
 	}
 	balancer_touch(b, s);
 }
 
 /* ---- A service as the kernel is to have it ---- */
+
+bool balanced_uses(const struct balanced *s, const struct session_peer *task)
+{
+	return task->running && (!task->paused || s->paused == s->running);
+}
 
 struct net_end balancer_end(const struct session_peer *task, const struct net_ip *ip, bool here)
 {
@@ -263,6 +284,10 @@ static void service_renew(struct balancer *b, struct balanced *s, struct net_cha
 {
 	if (s->front && !s->numbered)
 		number_take(b, s);
+	if (!s->front || !s->running)
+		served_set(b, s, false);
+	else if (!s->served)
+		*LIST_ADD(&b->opening) = s;
 	for (int v6 = 0; v6 < 2; v6++) {
 		struct net_service *was = s->held[v6];
 		struct net_service *is = balancer_describe(b, s, v6 ? AF_INET6 : AF_INET);
@@ -308,6 +333,7 @@ struct balancer_work *balancer_work_begin(struct balancer *b)
 
 	if (b->failure.code && b->again_ms)
 		return NULL;
+	b->opening.n = 0;
 	for (struct balanced *s = b->services; c.whole && s; s = s->hh.next)
 		balancer_touch(b, s);
 	LIST_EACH (s, &b->dirty)
@@ -352,6 +378,8 @@ bool balancer_work_end(struct balancer *b, struct balancer_work *w)
 		log_info("network %s: %s; all its rules are written again", b->net->pub.name,
 			 err_text(&w->err));
 	b->whole |= w->status < 0;
+	for (size_t i = 0; w->status == 0 && i < b->opening.n; i++)
+		served_set(b, b->opening.v[i], true);
 	if (w->change.whole)
 		whole_ended(b, w);
 	change_done(&w->change);

@@ -14,6 +14,8 @@ struct balanced {
 	const struct session_front *front;          /* the table's; NULL: nothing leads to it */
 	LIST_OF(const struct session_peer *) tasks; /* the table's */
 	size_t running;                             /* of them */
+	size_t paused;                              /* of those */
+	bool served;                                /* the kernel has been told of one that runs */
 	struct name_holder holder;                  /* of its virtual addresses */
 	bool numbered;
 	uint32_t number;
@@ -48,7 +50,8 @@ struct balancer {
 	const struct balancer_site *site;
 	struct balanced *services;
 	LIST_OF(struct balanced *) dirty;
-	LIST_OF(bool) numbers; /* those that are taken */
+	LIST_OF(struct balanced *) opening; /* those that the change under way makes `served` */
+	LIST_OF(bool) numbers;              /* those that are taken */
 	size_t fronts;
 	bool whole;         /* it is not known what the kernel has */
 	bool inherited;     /* it may have services of which this daemon never heard */
@@ -64,6 +67,8 @@ void balancer_free(struct balancer *b);
 /* An entry of the table comes, or goes. Returns the holder of its service's names, or NULL. */
 const struct name_holder *balancer_add(struct balancer *b, const struct session_peer *p);
 void balancer_remove(struct balancer *b, const struct session_peer *p);
+/* The entries so far are those of the last daemon, which has told the kernel of them. */
+void balancer_inherit(struct balancer *b);
 /* NULL: there is none. */
 struct balanced *balancer_find(const struct balancer *b, const char *service);
 /* It is to be described again. */
@@ -72,6 +77,8 @@ void balancer_touch(struct balancer *b, struct balanced *s);
 struct net_service *balancer_describe(struct balancer *b, const struct balanced *s, uint8_t family);
 /* The first of an entry's addresses that has this family. */
 bool balancer_address_in(const struct strs *addresses, uint8_t family, struct net_ip *ret);
+/* Whether the task gets new connections. A paused one does only while all are: they wait there. */
+bool balanced_uses(const struct balanced *s, const struct session_peer *task);
 /* The end for a task, for sites. */
 struct net_end balancer_end(const struct session_peer *task, const struct net_ip *ip, bool here);
 

@@ -28,7 +28,7 @@ static bool vip_describe(struct engine_network_live *net, const struct balanced 
 	if (!balancer_address_in(&s->front->vips, ret->family, &ret->vip))
 		return false;
 	LIST_EACH (task, &s->tasks)
-		if ((*task)->running && overlay_is_in_reach(net->nets, *task) &&
+		if (balanced_uses(s, *task) && overlay_is_in_reach(net->nets, *task) &&
 		    balancer_address_in(&(*task)->addresses, ret->family, &ip))
 			*LIST_ADD(&ret->tasks) =
 				balancer_end(*task, &ip, overlay_is_here(net->nets, *task));

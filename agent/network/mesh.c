@@ -61,11 +61,13 @@ bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, 
  */
 enum task_rank { RANK_RUNNING, RANK_BEGINNING, RANK_LEFT_LAST, RANK_NONE };
 
-static enum task_rank task_rank(const struct session_peer *task, const struct net_ip *ip,
-				const struct net_service *held)
+static enum task_rank task_rank(const struct balanced *s, const struct session_peer *task,
+				const struct net_ip *ip)
 {
+	const struct net_service *held = s->held[FAMILY_AT(ip->family)];
+
 	if (!task->leaving)
-		return task->running ? RANK_RUNNING : RANK_BEGINNING;
+		return balanced_uses(s, task) ? RANK_RUNNING : RANK_BEGINNING;
 	for (size_t i = 0; held && i < held->tasks.n; i++)
 		if (net_ip_equal(&held->tasks.v[i].ip, ip))
 			return RANK_LEFT_LAST;
@@ -88,7 +90,7 @@ static void tasks_add(struct networks *nets, const struct balanced *s, enum task
 	LIST_EACH (task, &s->tasks)
 		if (overlay_is_here(nets, *task) &&
 		    mesh_task_address(nets, (*task)->task, ret->family, &ip) &&
-		    task_rank(*task, &ip, s->held[FAMILY_AT(ret->family)]) == rank)
+		    task_rank(s, *task, &ip) == rank)
 			mesh_task_add(*task, &ip, ret);
 }
 
@@ -168,8 +170,8 @@ static bool mesh_describe(struct engine_network_live *net, const struct balanced
 	LIST_EACH (each, &s->tasks) {
 		const struct session_peer *task = *each;
 
-		if (task->running && task->node_number && !overlay_is_here(net->nets, task) &&
-		    node_is_in_reach(net, task->node))
+		if (balanced_uses(s, task) && task->node_number &&
+		    !overlay_is_here(net->nets, task) && node_is_in_reach(net, task->node))
 			node_add(m, task->node_number, MAX_OF(task->weight, 1u), ret);
 	}
 	return true;

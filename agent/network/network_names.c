@@ -157,7 +157,8 @@ static enum dns_outcome names_answer(const struct name_entry *e, struct dns_reco
 	LIST_EACH (h, &e->holders) {
 		const struct name_holder *front = (*h)->front;
 
-		if (!(*h)->live || (front && front->live && strs_has(&front->names, e->name)))
+		if (!(*h)->live || (*h)->early ||
+		    (front && front->live && strs_has(&front->names, e->name)))
 			continue;
 		outcome = DNS_FOUND;
 		LIST_EACH (ip, &(*h)->ips)

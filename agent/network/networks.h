@@ -51,8 +51,9 @@ struct name_holder {
 	LIST_OF(struct net_ip) ips;
 	struct strs names; /* in lower case; they lead to `ips` */
 	LIST_OF(struct name_port) ports;
-	char *ptr; /* the name to which `ips` lead */
-	bool live; /* its names are answered; otherwise they are known, but lead nowhere */
+	char *ptr;  /* the name to which `ips` lead */
+	bool live;  /* its names are answered; otherwise they are known, but lead nowhere */
+	bool early; /* the kernel has yet to hear of it, so its names lead nowhere for a moment */
 	/* Answers in its place for the names that it has; or NULL. */
 	const struct name_holder *front;
 };

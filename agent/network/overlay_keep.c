@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "agent/network/networks.h"
+#include "agent/network/balancer.h"
 #include "base/file.h"
 #include "base/log.h"
 
@@ -153,6 +153,7 @@ void overlay_keep_load(struct engine_network_live *net)
 	if (rc < 0)
 		log_warn("cannot read the stored table of overlay network %s: %s", net->pub.name,
 			 e.code ? err_text(&e) : strerror(-rc));
+	balancer_inherit(net->balancer);
 	if (net->behind)
 		overlay_table_doubt(net->table);
 	overlay_delta_done(&d);

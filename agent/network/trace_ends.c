@@ -158,7 +158,7 @@ static void running_add(struct path *p, struct engine_network_live *net, const s
 			const struct session_peer *task = s->tasks.v[i];
 			bool alone = !round ||
 				     (p->kind == PATH_MESH && !overlay_is_here(net->nets, task));
-			bool taken = task->running && task->node;
+			bool taken = balanced_uses(s, task) && task->node;
 
 			for (size_t k = 0; k < n && taken; k++)
 				taken = alone ? strcmp(chosen[k]->node, task->node) != 0
@@ -179,7 +179,9 @@ static void idle_say(struct path *p, const struct networks *nets, const struct s
 	auto_free char *name = called(p, task->task, c ? c->name : task->name);
 	const char *why = "it starts, stops or is unhealthy, or its node is down";
 
-	if (c && c->status != CONTAINER_RUNNING)
+	if (task->paused)
+		why = "it is paused";
+	else if (c && c->status != CONTAINER_RUNNING)
 		why = "its container does not run";
 	else if (c && c->health && c->health->status != HEALTH_HEALTHY)
 		why = "it has not passed its health check";
@@ -190,14 +192,14 @@ static void idle_say(struct path *p, const struct networks *nets, const struct s
 
 void path_add_service(struct path *p, struct engine_network_live *net, const struct balanced *s)
 {
-	size_t idle = 0;
+	size_t idle = 0, good = s->running - s->paused;
 
-	trace_say(&p->way, "tasks", s->running ? TRACE_OK : TRACE_FAILED,
-		  "%zu of %zu in the managers' table take traffic", s->running, s->tasks.n);
-	if (!s->running)
+	trace_say(&p->way, "tasks", good ? TRACE_OK : TRACE_FAILED,
+		  "%zu of %zu in the managers' table take traffic", good, s->tasks.n);
+	if (!good)
 		trace_advise(&p->way, "`shoal service ps` on a manager says why none runs");
 	LIST_EACH (task, &s->tasks)
-		if (!(*task)->running && idle++ < LIMIT_TRACE_TASKS)
+		if ((!(*task)->running || (*task)->paused) && idle++ < LIMIT_TRACE_TASKS)
 			idle_say(p, net->nets, *task);
 	if (s->front) {
 		p->service = balancer_describe(net->balancer, s, p->family);

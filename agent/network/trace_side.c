@@ -43,7 +43,7 @@ static bool side_exit_find(struct path *p, struct engine_network_live *mesh,
 		p->service = balancer_describe(mesh->balancer, s, p->family);
 		p->levelled = s->front->method == BALANCE_LEAST_USED;
 		LIST_EACH (each, &s->tasks)
-			if ((*each)->running)
+			if (balanced_uses(s, *each))
 				side_task_add(p, mesh, *each);
 		return true;
 	}

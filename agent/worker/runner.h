@@ -17,7 +17,7 @@ struct runner_state {
 	bool running;
 	bool started;         /* it has run at some time */
 	const char *starting; /* it runs and is not ready: one of TASK_AWAITS_… */
-	bool unhealthy;
+	bool unhealthy, paused;
 	const char *container; /* its id */
 	int64_t pid;
 	int exit_code;                   /* of a container that has ended */
@@ -36,8 +36,8 @@ typedef void (*runner_done)(void *arg, int status, const struct runner_state *st
 			    const struct err *e);
 
 /*
- * The container has ended, for whatever reason; or its health has changed while it runs; or
- * preparing it takes long.
+ * The container has ended, for whatever reason; or its health has changed while it runs, or
+ * whether it is paused; or preparing it takes long.
  */
 typedef void (*runner_changed)(void *arg, const char *task, const struct runner_state *state);
 

@@ -89,6 +89,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.running = running,
 		.starting = running ? awaited_of(c) : NULL,
 		.unhealthy = running && c->health && c->health->status == HEALTH_UNHEALTHY,
+		.paused = running && c->paused,
 		.started = c->started_ns != 0,
 		.container = c->id,
 		.pid = c->pid,
@@ -407,12 +408,18 @@ static void runner_on_change(void *arg, const struct container *c)
 	r->changed(r->changed_arg, c->task, &state);
 }
 
+static bool event_is_pause(const struct engine_event *ev)
+{
+	return strcmp(ev->action, "pause") == 0 || strcmp(ev->action, "unpause") == 0;
+}
+
 static void runner_on_event(void *arg, const struct engine_event *ev)
 {
 	struct runner_engine *r = arg;
 	struct container *c;
 
-	if (engine_event_is_state(ev) && engine_container_find(r->engine, ev->id, &c, NULL) == 0)
+	if ((engine_event_is_state(ev) || event_is_pause(ev)) &&
+	    engine_container_find(r->engine, ev->id, &c, NULL) == 0)
 		runner_on_change(r, c);
 }
 

@@ -33,6 +33,7 @@ static void work_status(struct work *work, enum task_state state, const char *me
 		return;
 	s->state = state;
 	s->unhealthy = state == TASK_RUNNING && work->unhealthy;
+	s->paused = state == TASK_RUNNING && work->paused;
 	s->timestamp = MAX_OF(clock_wall_ns(), s->timestamp + 1);
 	str_set(&s->message, message);
 	str_set(&s->err, err);
@@ -166,10 +167,13 @@ void work_health(struct work *work, const struct runner_state *state)
 	    work->restart != RESTART_NO || work->op == OP_START)
 		return;
 	work->unhealthy = work->unhealthy || state->unhealthy;
+	work->paused = state->paused;
 	/* Stopping may take its whole grace period; the balancers must not wait for that. */
 	if (work->unhealthy && status_of(work)->state == TASK_RUNNING &&
 	    !status_of(work)->unhealthy)
 		work_status(work, TASK_RUNNING, "unhealthy", NULL);
+	if (status_of(work)->state == TASK_RUNNING && status_of(work)->paused != work->paused)
+		work_status(work, TASK_RUNNING, work->paused ? "paused" : "started", NULL);
 	if (work->awaits_health && !state->starting && !work->unhealthy) {
 		work->awaits_health = false;
 		container_note(work, state);
@@ -231,6 +235,7 @@ static void work_started(struct work *work, int status, const struct runner_stat
 	work->restart = RESTART_NO;
 	container_note(work, state);
 	work->unhealthy = status == 0 && state->unhealthy;
+	work->paused = status == 0 && state->paused;
 	/* A container that is started again was healthy before, so its task stays RUNNING. */
 	work->awaits_health = status == 0 && !again && (state->starting || state->unhealthy);
 	if (status < 0)

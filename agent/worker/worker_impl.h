@@ -36,6 +36,7 @@ struct work {
 	bool stopping;             /* it was told to stop: its exit is a shutdown */
 	bool awaits_health;        /* it runs, and is not ready yet */
 	bool unhealthy;        /* found unhealthy, and stopped for that: its exit is a failure */
+	bool paused;           /* its container is frozen */
 	bool prepared;         /* its container exists */
 	bool removed;          /* its container was removed */
 	bool waits_for_secret; /* its start waits for a secret or config alone */

@@ -37,7 +37,8 @@ static struct session_peer task_peer(const struct placed_task *x)
 				     .node = xstrdup(t->node),
 				     .service_id = xstrdup(t->service),
 				     .weight = front_weight(x->service, x->node),
-				     .running = task_takes_traffic(t, x->node)};
+				     .running = task_takes_traffic(t, x->node),
+				     .paused = t->status.paused};
 }
 
 static const struct endpoint_spec *ports_asked(const struct service *s)

@@ -4,8 +4,8 @@ import collections
 import contextlib
 
 import pytest
-from trafficlib import (TCP, UDP, answering, ask, change, dial, ids, inside, is_refused, spread, talk, task_address,
-                        vip, wait_reached)
+from trafficlib import (TCP, UDP, answering, ask, change, dial, host, ids, inside, is_refused, node_address, published,
+                        spread, talk, task_address, vip, wait_reached)
 from waiting import wait_for
 
 pytestmark = pytest.mark.usefixtures("mended")
@@ -66,6 +66,32 @@ def test_without_a_task_connections_are_refused(swarm, client):
     swarm.scale("m1", "web", 0)
     wait_for("no task", lambda: all(t["Status"]["State"] != "running" for t in swarm.tasks("m1", "web", False)))
     wait_for("refusals", lambda: is_refused(*way) and is_refused(*way, UDP))
+
+
+def test_a_paused_task_is_passed_over_unless_all_are(swarm, client):
+    def set_all(action, tasks):
+        for task in tasks:
+            container = task["Status"]["ContainerStatus"]["ContainerID"]
+            swarm.ask(swarm.node_name(task["NodeID"]), "POST", f"/containers/{container}/{action}")
+
+    def wait_paused(tasks):
+        wait_for("the managers to know", lambda: ids(tasks) == ids(
+            t for t in swarm.tasks("m1", "web") if t.get("NoTraffic") == "paused"))
+
+    tasks, way = web(swarm, client, ports=published(8080))
+    ways = [way, *((host(swarm, "hub"), node_address(node), 8080) for node in ("m1", "w1", "w2"))]
+    set_all("pause", tasks[:1])
+    wait_paused(tasks[:1])
+    for each in ways:
+        wait_reached(tasks[1:], *each)
+    set_all("pause", tasks[1:])
+    wait_paused(tasks)
+    with dial(*way) as by_address, dial(*ways[1]) as by_port:
+        set_all("unpause", tasks)
+        assert {talk(by_address).task, talk(by_port).task} <= ids(tasks)
+    wait_paused([])
+    for each in ways:
+        wait_reached(tasks, *each)
 
 
 def test_labels_choose_the_task(swarm, client):

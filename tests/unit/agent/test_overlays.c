@@ -272,6 +272,47 @@ static void names_and_places_follow_differences(void **state)
 	pair_free(&p);
 }
 
+/* Without a turn of the loop, in which the kernel might be told. */
+static enum dns_outcome web_now(struct pair *p)
+{
+	struct net_ip ips[LIMIT_DNS_RECORDS];
+	struct dns_records found = {.family = AF_INET, .ips = ips};
+
+	return names_lookup(box_find(p->e[0]->networks, p->c[0]->id), "web", DNS_A, NULL, &found);
+}
+
+static void a_name_leads_to_a_virtual_address_once_the_kernel_has_it(void **state)
+{
+	struct pair p = pair_new("early", false);
+	struct session_peers m = {.network = xstrdup(NET), .from = 10, .version = 11};
+	struct session_peer *service = LIST_ADD(&m.peers);
+	struct answer a;
+
+	service->task = xstrdup("service");
+	service->front = xcalloc(1, sizeof *service->front);
+	strs_add(&service->front->vips, "10.0.9.100/24");
+	strs_add(&service->front->names, "web");
+	LIST_EACH (task, &p.table.peers)
+		task->service_id = xstrdup("service");
+	pair_start(&p);
+	assert_int_equal(engine_overlay_peers(p.e[0], &m), 0);
+	assert_int_equal(web_now(&p), DNS_NO_NAME);
+	applied_wait(p.e[0], 11);
+	assert_answer(&p.box[0], "web", DNS_A, "10.0.9.100");
+	/* Neither a change nor a new daemon takes it away again. */
+	m.from = m.version++;
+	assert_int_equal(engine_overlay_peers(p.e[0], &m), 0);
+	assert_int_equal(web_now(&p), DNS_FOUND);
+	rig_crash(p.e[0]);
+	rig_open(p.e[0]);
+	assert_int_equal(web_now(&p), DNS_FOUND);
+	assert_ok(rig_connect(p.e[0], p.c[0], p.box[0].netns, p.box[0].udp, p.box[0].tcp, &a),
+		  &a.err);
+	pair_stop(&p);
+	table_done(&session_peers_table, &m);
+	pair_free(&p);
+}
+
 /* No manager is in reach when the daemon comes back: what runs goes on. */
 static void a_restart_keeps_the_last_known_good(void **state)
 {
@@ -450,6 +491,7 @@ int main(void)
 		TEST(what_does_not_fit_is_stale),
 		TEST(a_whole_table_comes_in_parts),
 		TEST(names_and_places_follow_differences),
+		TEST(a_name_leads_to_a_virtual_address_once_the_kernel_has_it),
 		TEST(a_restart_keeps_the_last_known_good),
 		TEST(an_encrypted_overlay_sends_nothing_without_keys),
 		TEST(a_trace_tells_of_missing_keys),
