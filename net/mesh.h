@@ -22,6 +22,8 @@ struct net_mesh {
 /* In 240.0.0.0/4 or fd73:686f:616c::/96. It is never seen outside of the tunnel. */
 struct net_ip net_mesh_pair(uint8_t family, uint32_t entry, uint32_t exit);
 bool net_mesh_is_pair(const struct net_ip *ip);
+/* Whether it is an address or a route such as the host's interface in the mesh has. */
+bool net_mesh_is_route(const struct net_prefix *p);
 /* A node is a peer of the overlay with this MAC and no address. */
 struct net_mac net_mesh_mac(uint32_t node);
 /* The host's interface in the mesh. */

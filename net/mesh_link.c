@@ -38,6 +38,16 @@ bool net_mesh_is_pair(const struct net_ip *ip)
 	return net_prefix_contains(&all, ip);
 }
 
+bool net_mesh_is_route(const struct net_prefix *p)
+{
+	const unsigned bits = net_ip_size(p->ip.family) * 8;
+	const struct net_prefix exits = {p->ip, (uint8_t)(bits - NODE_BITS)};
+	const struct net_ip first = net_prefix_subnet(&exits).ip;
+
+	return net_mesh_is_pair(&p->ip) && net_ip_equal(&p->ip, &first) &&
+	       (p->len == bits || p->len == exits.len);
+}
+
 struct net_mac net_mesh_mac(uint32_t node)
 {
 	return (struct net_mac){{0x02, 0x73, 0x68, 0, (uint8_t)(node >> 8), (uint8_t)node}};

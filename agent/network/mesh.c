@@ -233,6 +233,19 @@ static struct balancer_work *mesh_begin(struct engine_network_live *net, const s
 	return &w->work;
 }
 
+/* To the kernel, a container's port is this daemon's. */
+static void refusal_name_container(const struct networks *nets, struct mesh_refusal *r)
+{
+	const struct container *c = network_port_holder(nets, &r->port);
+	auto_free char *reason = NULL;
+
+	if (!c)
+		return;
+	reason = xasprintf("container %s has it: stop that, or publish another port", c->name);
+	free(r->why);
+	r->why = mesh_refusal_text(&r->port, reason);
+}
+
 /* A service is named once, with its first port. */
 static void refusal_tell(struct mesh *m, const struct mesh_refusal *r, const struct strs *told)
 {
@@ -258,8 +271,10 @@ static void mesh_end(struct engine_network_live *net, struct balancer_work *work
 
 	m->warnings = (struct strs){0};
 	strs_done(&m->refused);
-	LIST_EACH (r, &w->refusals)
+	LIST_EACH (r, &w->refusals) {
+		refusal_name_container(net->nets, r);
 		refusal_tell(m, r, &told);
+	}
 	if (m->refused.n && !net->balancer->again_ms)
 		balancer_later(net->balancer, &net->balancer->again_ms, LIMIT_BALANCE_AGAIN_MS);
 	strs_done(&told);
@@ -400,8 +415,35 @@ void mesh_rules_lost(struct networks *nets, bool surely)
 const char *mesh_port_refusal(const struct networks *nets, const struct net_service_port *p)
 {
 	LIST_EACH (r, &nets->mesh->refusals)
-		if (r->protocol == p->protocol && r->port == p->published)
+		if (r->port.protocol == p->protocol && r->port.host_port == p->published)
 			return r->why;
+	return NULL;
+}
+
+static bool service_holds(const struct net_service *s, const struct net_port *p)
+{
+	bool there = false;
+
+	LIST_EACH (on, &s->on)
+		there |= net_port_is_everywhere(p) || net_prefix_contains(on, &p->host_ip);
+	LIST_EACH (held, &s->ports)
+		if (there && held->protocol == p->protocol && held->published == p->host_port)
+			return true;
+	return false;
+}
+
+const char *mesh_port_holder(const struct networks *nets, const struct net_port *p)
+{
+	const struct net_service_port port = {.protocol = p->protocol, .published = p->host_port};
+
+	if (mesh_port_refusal(nets, &port))
+		return NULL;
+	for (const struct balanced *s = mesh_network(nets)->balancer->services; s; s = s->hh.next) {
+		const struct net_service *held = s->held[FAMILY_AT(p->host_ip.family)];
+
+		if (held && s->front && s->front->names.n && service_holds(held, p))
+			return s->front->names.v[0];
+	}
 	return NULL;
 }
 

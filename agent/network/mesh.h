@@ -32,6 +32,8 @@ bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, 
 struct net_service_port mesh_port_of(const struct port_config *p);
 /* The sentence that says who else has the port on this node, or NULL. */
 const char *mesh_port_refusal(const struct networks *nets, const struct net_service_port *p);
+/* The name of the service that holds a port which is in the way of this one, or NULL. */
+const char *mesh_port_holder(const struct networks *nets, const struct net_port *p);
 
 /* Adds what `info` says of ports that do not answer on this node. */
 void mesh_warnings(const struct networks *nets, struct strs *ret);

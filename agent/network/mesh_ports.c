@@ -35,6 +35,12 @@ void mesh_refusals_done(struct mesh_refusals *r)
 	*r = (struct mesh_refusals){0};
 }
 
+char *mesh_refusal_text(const struct net_port *port, const char *reason)
+{
+	return xasprintf("port %u/%s does not answer on this node: %s", port->host_port,
+			 net_port_protocol_name(port->protocol), reason);
+}
+
 static void mesh_port_free(struct mesh_port **ports, struct mesh_port *p)
 {
 	HASH_DEL(*ports, p);
@@ -96,15 +102,22 @@ static size_t sockets_most(void)
 	return MIN_OF((size_t)LIMIT_MESH_SOCKETS, (size_t)sysconf(_SC_OPEN_MAX) / 4);
 }
 
-/* Any other failure says nothing against the port. */
-static void mesh_port_take(struct mesh_port *p, const struct net_host *h, size_t *sockets)
+static struct net_port port_of_key(const struct mesh_port_key *key)
 {
 	struct net_port port = {
-		.protocol = p->key.protocol, .host_ip = p->key.ip, .host_port = p->key.port};
-	struct err e = ERR_INIT;
+		.protocol = key->protocol, .host_ip = key->ip, .host_port = key->port};
 
 	if (net_ip_equal(&port.host_ip, &(struct net_ip){.family = AF_INET}))
 		port.host_ip.family = 0;
+	return port;
+}
+
+/* Any other failure says nothing against the port. */
+static void mesh_port_take(struct mesh_port *p, const struct net_host *h, size_t *sockets)
+{
+	struct net_port port = port_of_key(&p->key);
+	struct err e = ERR_INIT;
+
 	p->taken = net_port_hold(h, &port, &p->fd, &e) != -EADDRINUSE;
 	if (p->fd >= 0 && ++*sockets > sockets_most())
 		fd_close_at(&p->fd);
@@ -116,8 +129,7 @@ static void mesh_port_take(struct mesh_port *p, const struct net_host *h, size_t
 	if (p->why)
 		return;
 	net_port_name_user(h, &port, &e);
-	p->why = xasprintf("port %u/%s does not answer on this node: %s", port.host_port,
-			   net_port_protocol_name(port.protocol), err_text(&e));
+	p->why = mesh_refusal_text(&port, err_text(&e));
 }
 
 int mesh_ports_change(struct mesh_port **ports, const struct net_host *h,
@@ -145,7 +157,7 @@ int mesh_ports_change(struct mesh_port **ports, const struct net_host *h,
 			mesh_port_take(p, h, &sockets);
 		if (p->why)
 			*LIST_ADD(ret) = (struct mesh_refusal){p->service, xstrdup(p->why),
-							       p->key.protocol, p->key.port};
+							       port_of_key(&p->key)};
 		p->wanted = NULL;
 	}
 	return 0;

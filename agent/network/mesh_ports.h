@@ -12,8 +12,7 @@ struct mesh_port;
 struct mesh_refusal {
 	uint32_t service; /* its number */
 	char *why;
-	enum net_port_protocol protocol;
-	uint16_t port;
+	struct net_port port;
 };
 
 struct mesh_refusals {
@@ -21,6 +20,8 @@ struct mesh_refusals {
 	size_t n;
 };
 void mesh_refusals_done(struct mesh_refusals *r);
+/* A refusal's `why`. */
+char *mesh_refusal_text(const struct net_port *port, const char *reason);
 
 /*
  * Takes the ports of c->is, sets `closed` in those that others have, and gives back the rest of

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/network/mesh.h"
 #include "agent/network/network_follow.h"
 #include "model/service.h"
 
@@ -328,7 +329,7 @@ static void port_refusal_end(struct net_op *op)
 	free(r);
 }
 
-static const struct container *container_with(const struct networks *nets, const struct net_port *p)
+const struct container *network_port_holder(const struct networks *nets, const struct net_port *p)
 {
 	struct container *c;
 
@@ -345,7 +346,8 @@ void network_ports_refuse(struct networks *nets, const char *container, engine_d
 {
 	const struct net_box *box = box_find(nets, container);
 	bool in_use = e->code == -EADDRINUSE && box && box->refused.host_port;
-	const struct container *other = in_use ? container_with(nets, &box->refused) : NULL;
+	const struct container *other = in_use ? network_port_holder(nets, &box->refused) : NULL;
+	const char *service = in_use && !other ? mesh_port_holder(nets, &box->refused) : NULL;
 	struct port_refusal *r;
 	struct err told = *e;
 
@@ -353,7 +355,11 @@ void network_ports_refuse(struct networks *nets, const char *container, engine_d
 		(void)err_set(&told, e->code,
 			      "%s by container %s: stop it, or publish another port", e->msg,
 			      other->name);
-	if (other || !in_use) {
+	if (service)
+		(void)err_set(&told, e->code,
+			      "%s by service %s, on every node: publish another port", e->msg,
+			      service);
+	if (other || service || !in_use) {
 		network_reply(nets, done, arg, told.code, &told);
 		return;
 	}

@@ -414,6 +414,8 @@ int network_ports_check(const struct container *c, struct err *e);
  * -EADDRINUSE.
  */
 int box_ports_hold(struct net_box *box, const struct container *c, struct err *e);
+/* The container that holds a port which is in the way of this one, or NULL. */
+const struct container *network_port_holder(const struct networks *nets, const struct net_port *p);
 /* As network_reply() after box_reserve() has failed. Of a port in use it says who has it. */
 void network_ports_refuse(struct networks *nets, const char *container, engine_done done, void *arg,
 			  const struct err *e);

@@ -5,6 +5,9 @@
 
 #include <string.h>
 
+#include "agent/network/mesh.h"
+#include "net/mesh.h"
+
 #define ROUTE_BITS_MIN 8 /* wider routes stand for the default one, as those of VPNs do */
 
 static bool reach_overlaps(const struct engine_network_live *net, const struct net_prefix *with)
@@ -52,6 +55,36 @@ static void reach_overlap_warn(const struct networks *nets, struct strs *ret)
 	}
 }
 
+/* A route or network of this host among the mesh's own addresses; NULL: none. */
+static const struct net_prefix *reach_in_mesh(const struct networks *nets)
+{
+	const struct network_warnings *w = &nets->warnings;
+
+	for (size_t i = 0; i < w->n_routes; i++)
+		if (net_mesh_is_pair(&w->routes[i].ip) && !net_mesh_is_route(&w->routes[i]))
+			return &w->routes[i];
+	for (const struct engine_network_live *net = nets->nets; net; net = net->hh.next)
+		LIST_EACH (subnet, &net->subnets)
+			if (net_mesh_is_pair(&subnet->gateway.ip))
+				return addr_pool_subnet(subnet->pool);
+	return NULL;
+}
+
+static void reach_mesh_warn(const struct networks *nets, struct strs *ret)
+{
+	const struct net_prefix *met = mesh_network(nets)->up ? reach_in_mesh(nets) : NULL;
+	char subnet[NET_PREFIX_TEXT];
+	auto_free char *text = NULL;
+
+	if (!met)
+		return;
+	text = xasprintf(
+		"WARNING: %s of this host lies among the addresses of the routing mesh, so "
+		"published ports may not answer: give it another subnet",
+		net_prefix_format(met, subnet));
+	strs_add(ret, text);
+}
+
 struct other_family {
 	bool own_is_ip6;
 	const char *tunnel; /* of any such node */
@@ -84,5 +117,6 @@ static void reach_family_warn(const struct networks *nets, struct strs *ret)
 void overlay_reach_warnings(const struct networks *nets, struct strs *ret)
 {
 	reach_overlap_warn(nets, ret);
+	reach_mesh_warn(nets, ret);
 	reach_family_warn(nets, ret);
 }

@@ -102,8 +102,10 @@ int alloc_addresses(struct core_allocator *c, struct alloc_network *n, const cha
 		if (!has[v6] || addresses_have(addresses, family))
 			continue;
 		if (!alloc_address(c, n, family, text))
-			return err_set(e, -ENOSPC, "no free address is left in network %s%s", name,
-				       has[!v6] ? which : "");
+			return err_set(e, -ENOSPC,
+				       "no free address is left in network %s%s: remove what is in "
+				       "it, or use one with a larger subnet",
+				       name, has[!v6] ? which : "");
 		strs_add(addresses, text);
 	}
 	return 0;

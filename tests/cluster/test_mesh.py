@@ -9,7 +9,7 @@ import threading
 from pathlib import Path
 
 import pytest
-from swarmlib import BIN
+from swarmlib import BIN, IMAGE, Refused
 from trafficlib import (HUB, TCP, UDP, answering, ask, change, dial, host, ids, inside, is_refused, node_address,
                         published, run, socket_in, spread, talk, vip, wait_reached)
 from waiting import assert_stays, let_pass, wait_for
@@ -121,6 +121,38 @@ def test_a_port_of_another_program_is_left_to_it(swarm):
     wait_for("no warning", lambda: "8099" not in warnings(swarm, "w1"))
     with socket_in(host(swarm, "w1")) as late, pytest.raises(OSError, match="in use"):
         late.bind(("", 8099))
+
+
+@pytest.mark.parametrize("protocol", ["tcp", "udp"])
+def test_containers_and_services_name_each_other_at_a_port(swarm, protocol):
+    def start(name):
+        swarm.ask("w1", "POST", f"/containers/create?name={name}", {
+            "Image": IMAGE, "Cmd": ["sleep", "600"],
+            "HostConfig": {"PortBindings": {f"80/{protocol}": [{"HostPort": "8098"}]}}})
+        swarm.ask("w1", "POST", f"/containers/{name}/start")
+
+    start("early")
+    tasks = answering(swarm, "web", 1, ports=published(8098))
+    wait_for("a warning", lambda: f"8098/{protocol} does not answer on this node: container early" in warnings(swarm, "w1"))
+    swarm.ask("w1", "DELETE", "/containers/early?force=1")
+    wait_for("no warning", lambda: "8098" not in warnings(swarm, "w1"))
+    wait_reached(tasks, *outside(swarm, "w1", 8098))
+    with pytest.raises(Refused, match="port is already allocated by service web"):
+        start("late")
+    swarm.ask("w1", "DELETE", "/containers/late?force=1")
+
+
+def test_a_subnet_among_the_addresses_of_the_mesh_is_told(swarm):
+    web(swarm, 1)
+    run(host(swarm, "w1"), "ip", "route", "add", "250.2.0.0/24", "via", HUB)
+    swarm.ask("w1", "POST", "/networks/create", {"Name": "plain"})  # the routes are looked at with each new bridge
+    wait_for("a warning", lambda: "250.2.0.0/24 of this host lies among" in warnings(swarm, "w1"))
+    run(host(swarm, "w1"), "ip", "route", "del", "250.2.0.0/24")
+    swarm.ask("w1", "POST", "/networks/create", {"Name": "class-e", "IPAM": {"Config": [{"Subnet": "250.1.0.0/24"}]}})
+    wait_for("a warning", lambda: "250.1.0.0/24 of this host lies among" in warnings(swarm, "w1"))
+    for name in ("plain", "class-e"):
+        swarm.ask("w1", "DELETE", f"/networks/{name}")
+    assert "routing mesh" not in warnings(swarm, "w1")
 
 
 def test_a_flow_follows_its_port(swarm):

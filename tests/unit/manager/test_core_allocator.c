@@ -158,7 +158,9 @@ static void a_full_network_says_so_and_goes_on(void **state)
 	store_walk_service_tasks(&w, c->store, "web");
 	while ((t = store_walk_next(&w)))
 		if (t->status.state == TASK_NEW) {
-			assert_string_equal(t->status.err, "no free address is left in network a");
+			assert_string_equal(t->status.err,
+					    "no free address is left in network a: remove what is "
+					    "in it, or use one with a larger subnet");
 			waiting++;
 		}
 	assert_int_equal(waiting, 3);
