@@ -568,6 +568,7 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 	if (!ep->hidden && (ep->announced || r->box->leaving))
 		network_tell(ep->net, "disconnect", r->box->id);
 	net_op_start(r->box->nets, ep->net, &p->op);
+	network_removal_resume(ep->net);
 }
 
 /* `ports` may be NULL, or `eps` empty. */

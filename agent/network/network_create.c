@@ -296,6 +296,20 @@ static int config_unused_check(const struct engine_network_live *config, struct 
 	return 0;
 }
 
+/* An endpoint outlives its container's disconnection for a moment, also across a restart. */
+static bool has_containers(const struct engine_network_live *net)
+{
+	struct container *c;
+
+	for (const struct net_box *box = net->nets->boxes; box; box = box->hh.next)
+		LIST_EACH (ep, &box->eps)
+			if ((*ep)->net == net &&
+			    (engine_container_find(net->nets->engine, box->id, &c, NULL) < 0 ||
+			     c->status != CONTAINER_RUNNING || settings_of(c, net->pub.id)))
+				return true;
+	return false;
+}
+
 static int may_be_removed(const struct networks *nets, const char *ref,
 			  struct engine_network_live **ret, struct err *e)
 {
@@ -310,10 +324,9 @@ static int may_be_removed(const struct networks *nets, const char *ref,
 	if (strcmp(net->pub.scope, "local") != 0)
 		return err_set(e, -EPERM, "network %s belongs to the swarm: remove it at a manager",
 			       net->pub.name);
-	if (net->state == NETWORK_REMOVING)
+	if (net->state == NETWORK_REMOVING || net->removal)
 		return err_set(e, -EBUSY, "network %s is being removed already", net->pub.name);
-	/* Endpoints that are being removed come before us in the network's queue. */
-	if (net->endpoints > net->leaving)
+	if (net->endpoints > net->leaving && (nets->closing || has_containers(net)))
 		return err_set(e, -EBUSY,
 			       "error while removing network: network %s has active endpoints",
 			       net->pub.name);
@@ -337,11 +350,24 @@ void engine_network_remove(struct engine *e, const char *ref, engine_done done, 
 	r = xcalloc(1, sizeof *r);
 	r->done = done;
 	r->arg = arg;
+	/* Endpoints that are being removed come before us in the network's queue. */
+	if (net->endpoints > net->leaving) {
+		net->removal = r;
+		return;
+	}
 	m = xcalloc(1, sizeof *m);
 	m->done = removal_answer;
 	m->arg = r;
 	net->state = NETWORK_REMOVING;
 	take_away_start(m, net, remove_end);
+}
+
+void network_removal_resume(struct engine_network_live *net)
+{
+	auto_free struct removal *r = TAKE_PTR(net->removal);
+
+	if (r)
+		engine_network_remove(net->nets->engine, net->pub.id, r->done, r->arg);
 }
 
 /* The gateway bridge */

@@ -427,6 +427,8 @@ void networks_close(struct engine *e, void (*done)(void *arg), void *arg)
 	nets->closing = true;
 	nets->closed = done;
 	nets->closed_arg = arg;
+	for (struct engine_network_live *net = nets->nets; net; net = net->hh.next)
+		network_removal_resume(net);
 	overlay_keep_all(nets);
 	networks_idle(nets);
 }

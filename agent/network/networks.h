@@ -139,7 +139,8 @@ struct engine_network_live {
 	LIST_OF(struct hostnet_subnet) subnets; /* none where the managers choose addresses */
 	struct net_prefix gateway[2]; /* of the first of these with IPv4, IPv6; family 0: none */
 	size_t endpoints;
-	size_t leaving; /* those of them that are being removed */
+	size_t leaving;          /* those of them that are being removed */
+	struct removal *removal; /* waits until those that containers have left are among them */
 	struct names names;
 	struct overlay_table *table;  /* of an overlay */
 	struct balancer *balancer;    /* its table's */
@@ -344,6 +345,8 @@ void hostnet_raise_again(struct engine_network_live *net);
 void network_tell(struct engine_network_live *net, const char *action, const char *container);
 
 /* network_create.c */
+/* Asks again for the removal that waits, if one does. */
+void network_removal_resume(struct engine_network_live *net);
 /*
  * Calls `cb` once the gateway bridge exists, or with the reason why it cannot be made. If it exists
  * already, true is returned and `cb` is not called.

@@ -431,6 +431,38 @@ static void host_and_none_have_no_endpoints(void **state)
 	rig_free(e);
 }
 
+/* As a daemon finds it whose predecessor died after it had stored the disconnection. */
+static void a_removal_waits_for_the_endpoint_of_a_disconnected_container(void **state)
+{
+	struct engine *e = rig_new("left", "shoal0");
+	struct network_spec spec = {.name = xstrdup("old")};
+	struct answer a, removal = {0};
+	struct container *c;
+	struct box box;
+
+	rig_open(e);
+	assert_ok(rig_create(e, &spec, &a), &a.err);
+	c = rig_container(e, "c", "old");
+	rig_check(e, c);
+	box = rig_start(e, c);
+	c->status = CONTAINER_RUNNING;
+	assert_int_equal(rig_remove(e, "old", &a), -EBUSY);
+	assert_non_null(strstr(a.err.msg, "active endpoints"));
+	assert_ok(network_container_drop(e, c, "old", &a.err), &a.err);
+	engine_network_remove(e, "old", rig_done, &removal);
+	assert_int_equal(rig_remove(e, "old", &a), -EBUSY);
+	assert_non_null(strstr(a.err.msg, "being removed already"));
+	assert_false(removal.done);
+	engine_container_follow(e, c);
+	rig_wait(&removal);
+	assert_ok(removal.status, &removal.err);
+	assert_null(hostnet_by_name(e->networks, "old"));
+	rig_stop(e, &box);
+	free(spec.name);
+	rig_close(e);
+	rig_free(e);
+}
+
 static void names_are_bounded(void **state)
 {
 	struct network_spec spec = {.name = xmalloc(LIMIT_NETWORK_NAME + 2)};
@@ -460,6 +492,7 @@ int main(void)
 		TEST(the_default_network_goes_out_of_the_way),
 		TEST(networks_chosen_do_not_overlap),
 		TEST(host_and_none_have_no_endpoints),
+		TEST(a_removal_waits_for_the_endpoint_of_a_disconnected_container),
 		TEST(names_are_bounded),
 	};
 	int rc;
