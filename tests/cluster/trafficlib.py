@@ -41,7 +41,10 @@ def task_address(task):
 
 
 def vip(swarm, service, index=0):
-    return swarm.get("m1", f"/services/{service}")["Endpoint"]["VirtualIPs"][index]["Addr"].split("/")[0]
+    def given():
+        return swarm.get("m1", f"/services/{service}").get("Endpoint", {}).get("VirtualIPs", [])[index:]
+
+    return wait_for(f"an address of {service}", given)[0]["Addr"].split("/")[0]
 
 
 def ids(tasks):
