@@ -244,7 +244,7 @@ static void clocks_of_agents_are_not_compared(void **state)
 {
 	for (int late = 0; late < 2; late++) {
 		struct cores *c = nodes(1);
-		const struct task *first;
+		const struct task *first = NULL;
 		struct service *s;
 		struct task *t;
 
@@ -254,8 +254,10 @@ static void clocks_of_agents_are_not_compared(void **state)
 		s->spec.task.force_update++;
 		service_change(c, s);
 		cores_pass(c, NS_PER_SEC / 2);
-		for (uint64_t slot = 1; !(first = task_in(c, "web", slot))->update; slot++)
-			;
+		for (uint64_t slot = 1; !first || !first->update; slot++) {
+			first = task_in(c, "web", slot);
+			assert_non_null(first);
+		}
 		assert_int_equal(first->status.state, TASK_RUNNING);
 		if (late)
 			cores_pass(c, 30 * NS_PER_SEC);
