@@ -1,7 +1,7 @@
 """
 The analysers that come from elsewhere: clang-format, cppcheck and clang-tidy, each as a checker that
-gives findings. Their commands come from a build directory of their own, which also remembers by
-content what clang-tidy has found clean, so that a second run is quick.
+gives findings. Their commands come from a build directory of their own. What clang-tidy has found clean
+is remembered by content, so that a second run is quick.
 """
 
 import hashlib
@@ -128,8 +128,8 @@ def effort(root, entry):
     return [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={TEST_STEPS}")]
 
 
-def clang_tidy_one(root, build, entry):
-    clean = build / "tidy-clean" / fingerprint(root, entry)
+def clang_tidy_one(root, build, memory, entry):
+    clean = memory / fingerprint(root, entry)
     if clean.exists():
         return []
     out = subprocess.run(["clang-tidy", "--quiet", "-p", build / "tidy-once", *hints(root, entry),
@@ -139,12 +139,17 @@ def clang_tidy_one(root, build, entry):
     if out.returncode and not findings:
         findings = [f"{entry['file']}:1: clang-tidy failed: {out.stderr.strip()[-500:]}"]
     if not findings:
-        clean.parent.mkdir(exist_ok=True)
+        memory.mkdir(parents=True, exist_ok=True)
         clean.touch()
     return findings
 
 
-def clang_tidy(root, build):
+def user_memory():
+    """For all checkouts of this user, as ccache's is."""
+    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "shoal/tidy-clean")
+
+
+def clang_tidy(root, build, memory):
     entries = json.loads((build / "compile_commands.json").read_text())
     # A source of several programs is judged once: twice in one process, and va_start() is overlooked.
     unique = {entry["file"]: entry for entry in entries}
@@ -152,5 +157,5 @@ def clang_tidy(root, build):
     once.mkdir(exist_ok=True)
     (once / "compile_commands.json").write_text(json.dumps(list(unique.values())))
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        found = pool.map(lambda entry: clang_tidy_one(root, build, entry), unique.values())
+        found = pool.map(lambda entry: clang_tidy_one(root, build, memory, entry), unique.values())
         return sorted({finding for one in found for finding in one})

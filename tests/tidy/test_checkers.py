@@ -321,10 +321,11 @@ def test_clang_tidy(tmp_path):
     write(tmp_path, "base/a.c", '#include "base/size.h"\nint f(int n);\nint f(int n)\n{\n'
           "\tif (n)\n\t\treturn 1;\n\treturn 10 / DIVISOR(n);\n}\n")
     build = commands(tmp_path, "base/a.c")
-    assert not analysers.clang_tidy(tmp_path, build)
-    assert len(list((build / "tidy-clean").iterdir())) == 1
+    memory = tmp_path / "memory"
+    assert not analysers.clang_tidy(tmp_path, build, memory)
+    assert len(list(memory.iterdir())) == 1
     # What was clean is judged again when a header that it includes has changed.
     write(tmp_path, "base/size.h", "#define DIVISOR(n) (n)\n")
-    one(analysers.clang_tidy(tmp_path, build), "base/a.c:7", "Division by zero")
+    one(analysers.clang_tidy(tmp_path, build, memory), "base/a.c:7", "Division by zero")
     write(tmp_path, "base/a.c", LEAK)
-    one(analysers.clang_tidy(tmp_path, build), "base/a.c:10", "leak")
+    one(analysers.clang_tidy(tmp_path, build, memory), "base/a.c:10", "leak")

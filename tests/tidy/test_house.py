@@ -66,5 +66,5 @@ def test_cppcheck(build):
 
 def test_clang_tidy(build):
     able("clang-tidy")
-    findings = analysers.clang_tidy(ROOT, build)
+    findings = analysers.clang_tidy(ROOT, build, analysers.user_memory())
     assert not findings, "\n" + "\n".join(findings)
