@@ -10,6 +10,7 @@
 #include "net/balance_script.h"
 #include "net/conntrack.h"
 #include "net/link.h"
+#include "net/loopback6.h"
 #include "net/mesh_link.h"
 #include "net/netns.h"
 #include "net/nft.h"
@@ -69,10 +70,9 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 		 "chain from_others { type nat hook prerouting priority -101;\n"
 		 "  iifname \"%s\" goto exit; $ip daddr != %s fib daddr type local goto enter; }\n"
 		 "chain from_host { type nat hook output priority -101;\n"
-		 "  %s fib daddr type local goto enter; }\n"
+		 "  fib daddr type local goto enter; }\n"
 		 "chain leave { type nat hook postrouting priority 80; oifname != \"%s\" accept\n",
-		 site->device, loopback, family == AF_INET6 ? "ip6 daddr != ::1" : "",
-		 site->device);
+		 site->device, loopback, site->device);
 	translated_rules(snat, ret);
 	buf_adds(ret, "}\n");
 }
@@ -105,6 +105,18 @@ static void filter_chains(const struct mesh_site *site, uint8_t family, struct b
 		 "chain departs { type filter hook postrouting priority 0;\n"
 		 "  oifname \"%s\" goto depart; }\n",
 		 site->device, site->device);
+}
+
+static void loopback6_chains(const struct mesh_site *site, struct buf *ret)
+{
+	buf_addf(ret,
+		 "chain local_guard { type filter hook prerouting priority raw;\n"
+		 "  ip6 daddr " LOOPBACK6_STAND_IN " drop; }\n"
+		 "chain local_hide { type filter hook prerouting priority -80;\n"
+		 "  ip6 daddr ::1 iifname \"%s\" ip6 daddr set " LOOPBACK6_STAND_IN "; }\n"
+		 "chain local_show { type filter hook input priority raw;\n"
+		 "  ip6 daddr " LOOPBACK6_STAND_IN " ip6 daddr set ::1; }\n",
+		 site->device);
 }
 
 /* The exit itself answers a ping to a pair address: so `network trace` tries the tunnel alone. */
@@ -142,6 +154,8 @@ static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
 	kept_rules(ret);
 	filter_chains(arg, family, ret);
 	ping_rules(arg, family, ret);
+	if (family == AF_INET6)
+		loopback6_chains(arg, ret);
 }
 
 static void port_items(const struct net_service *s, const struct net_service_port *p,

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "net/loopback6.h"
 #include "net/netns.h"
 #include "net/segment.h"
 
@@ -241,7 +242,8 @@ int mesh_link_make(const struct net_host *h, const struct net_mesh *m, struct er
 		rc = routes_make(nl, device.index, AF_INET, m->number, e);
 	if (rc < 0 || !m->ipv6 || device.mtu < NET_MTU_MIN_IP6)
 		return rc;
-	return routes_make(nl, device.index, AF_INET6, m->number, e);
+	rc = routes_make(nl, device.index, AF_INET6, m->number, e);
+	return rc < 0 ? rc : loopback6_allow(device.name, true, e);
 }
 
 int mesh_policy_remove(struct err *e)

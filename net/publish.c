@@ -4,7 +4,6 @@
  */
 #include "net/publish.h"
 
-#include <linux/rtnetlink.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,6 +14,7 @@
 #include "net/borrow.h"
 #include "net/conntrack.h"
 #include "net/link.h"
+#include "net/loopback6.h"
 #include "net/netns.h"
 #include "net/nft.h"
 #include "net/probe.h"
@@ -71,44 +71,6 @@ int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, str
 	(void)net_ip_from_sockaddr((struct sockaddr *)&at, &ip, &p->host_port);
 	*ret_fd = TAKE_FD(fd);
 	return 0;
-}
-
-/*
- * IPv6 has no route_localnet: an answer that was translated back to ::1 would be dropped. So it is
- * routed under this address, which no network uses (RFC 6666), and gets ::1 again on its way in.
- */
-#define LOOPBACK6_STAND_IN "100::1"
-
-static int loopback6_allow(const char *device, bool on, struct err *e)
-{
-	struct net_ip stand_in = {0};
-	struct rtmsg rt = {.rtm_family = AF_INET6,
-			   .rtm_dst_len = 128,
-			   .rtm_table = RT_TABLE_LOCAL,
-			   .rtm_protocol = RTPROT_BOOT,
-			   .rtm_type = RTN_LOCAL};
-	auto_close int nl = -1;
-	auto_batch b;
-	struct link l;
-	int rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
-
-	nl_batch_init(&b);
-	if (rc < 0)
-		return rc;
-	rc = link_get(nl, device, &l, e);
-	if (rc < 0)
-		return err_code(e, rc, "cannot find the device %s", device);
-	if (on)
-		nl_begin(&b, "add a route for answers to ::1", EEXIST, RTM_NEWROUTE, NLM_F_CREATE,
-			 &rt, sizeof rt);
-	else
-		nl_begin(&b, "remove the route for answers to ::1", ESRCH, RTM_DELROUTE, 0, &rt,
-			 sizeof rt);
-	(void)net_ip_parse(LOOPBACK6_STAND_IN, &stand_in);
-	nl_attr_ip(&b, RTA_DST, &stand_in);
-	nl_attr_u32(&b, RTA_OIF, (uint32_t)l.index);
-	nl_end(&b);
-	return nl_send(nl, &b, e);
 }
 
 int ports_loopback_close(const char *device, struct err *e)

@@ -15,8 +15,7 @@
 
 static bool is_published_on(const struct path *p, const struct net_ip *ip)
 {
-	if (ip->family != p->family || net_ip_is_link_local(ip) ||
-	    (ip->family == AF_INET6 && net_ip_is_loopback(ip)))
+	if (ip->family != p->family || net_ip_is_link_local(ip))
 		return false;
 	for (size_t i = 0; p->service && i < p->service->on.n; i++)
 		if (net_prefix_contains(&p->service->on.v[i], ip))
@@ -24,7 +23,8 @@ static bool is_published_on(const struct path *p, const struct net_ip *ip)
 	return !p->service;
 }
 
-/* Chooses the host's address if none was named. Returns false for one that is not the host's. */
+/* Chooses the host's address if none was named, ::1 last. Returns false for one that is not the
+ * host's. */
 static bool front_choose(struct path *p)
 {
 	bool named = p->front.family, own = !named || net_ip_is_loopback(&p->front);
@@ -32,9 +32,11 @@ static bool front_choose(struct path *p)
 
 	(void)net_addresses(p->host.netns_fd, &all, NULL);
 	LIST_EACH (ip, &all) {
+		bool vacant = !p->front.family ||
+			      (p->family == AF_INET6 && net_ip_is_loopback(&p->front));
+
 		own |= net_ip_equal(ip, &p->front);
-		if (!named && is_published_on(p, ip) &&
-		    (!p->front.family || net_ip_equal(ip, &p->data_ip)))
+		if (!named && is_published_on(p, ip) && (vacant || net_ip_equal(ip, &p->data_ip)))
 			p->front = *ip;
 	}
 	free(all.v);
@@ -55,9 +57,6 @@ static void port_look(struct path *p)
 	} else if (p->kind == PATH_MESH && !p->service) {
 		trace_say(&p->way, "port", TRACE_FAILED, "it is not published over IPv6");
 		trace_advise(&p->way, "put the service into a network that has IPv6");
-	} else if (p->family == AF_INET6 && net_ip_is_loopback(&p->front)) {
-		trace_say(&p->way, "port", TRACE_FAILED, "published ports do not answer on ::1");
-		trace_advise(&p->way, "use 127.0.0.1 or another address of this node");
 	} else if (!is_published_on(p, &p->front)) {
 		trace_say(&p->way, "port", TRACE_FAILED, "it is not published on %s",
 			  *at ? at : "any address of this node");

@@ -9,8 +9,8 @@ import socket
 
 import pytest
 from swarmlib import BIN, IMAGE, Refused
-from trafficlib import (HUB, TCP, UDP, answering, ask, dial, host, inside, node_address, published, run, socket_in,
-                        wait_reached)
+from trafficlib import (HUB, TCP, UDP, answering, ask, dial, host, inside, is_refused, node_address, published, run,
+                        socket_in, wait_reached)
 from waiting import wait_for
 
 HOSTS = {"m1": "fd00:200::1:0:1", "m2": "fd00:200::1:0:2", "w1": "fd00:200::1:1:1"}
@@ -123,6 +123,24 @@ def test_the_mesh_answers_on_every_host(swarm, port, spec):
     for source in (host(swarm, "m1"), host(swarm, "w1"), inside(tasks[0])):
         wait_reached(tasks, source, HOSTS["m1"], port)
     wait_reached(tasks, host(swarm, "m1"), "127.0.0.1", port)
+    for node, address in HOSTS.items():
+        assert_carries(tasks, address, host(swarm, node), "::1", port)
+
+
+def test_a_port_on_the_loopback_alone(swarm):
+    """A neighbour reaches neither it nor a program at ::1 by the address under which answers to ::1 are routed."""
+    network(swarm, "own", EnableIPv6=True)
+    tasks = answering(swarm, "own", 1, ["own"], published(8009), {"shoal.publish.on": "::1"}, on=["==w1"])
+    wait_reached(tasks, host(swarm, "m1"), "::1", 8009)
+    assert is_refused(host(swarm, "hub"), HOSTS["m1"], 8009)
+    run(host(swarm, "hub"), "ip", "route", "add", "100::1", "via", HOSTS["m1"])
+    with socket_in(host(swarm, "m1"), UDP, socket.AF_INET6) as program:
+        program.bind(("::1", 8010))
+        program.settimeout(5)
+        for source, address in ("hub", "100::1"), ("m1", "::1"):
+            with dial(host(swarm, source), address, 8010, UDP) as flow:
+                flow.send(source.encode())
+        assert program.recv(8) == b"m1"
 
 
 def test_the_proxy_protocol_names_a_client_of_the_mesh(swarm):

@@ -102,6 +102,7 @@ def test_addresses(swarm):
         reached(swarm, "w1", f"{address}:8080", f"port 8080 of {address} answers")
     with fault(host(swarm, "w1"), "ip address add fd00:9::1/64 dev eth0 nodad", "ip address del fd00:9::1/64 dev eth0"):
         reached(swarm, "w1", "[fd00:9::1]:8080", "ok tables", "ok connection")
+    reached(swarm, "w1", "[::1]:8080", "port 8080 of ::1 answers")
 
 
 def test_what_a_node_cannot_know(swarm):
