@@ -129,7 +129,7 @@ def under_wrk(way, counts):
     counts["delayed"] += timeouts(way.netns) - before
 
 
-def replace_all(api, service, order):
+def replace_all(api, service, order, slowness):
     """Updates a fifth of the tasks at a time, and returns when only new ones run."""
     now, old = api.ask("GET", f"/services/{service}"), {task["ID"] for task in api.tasks(service)}
     replicas = now["Spec"]["Mode"]["Replicated"]["Replicas"]
@@ -143,7 +143,7 @@ def replace_all(api, service, order):
         running = {task["ID"] for task in api.tasks(service) if task["Status"]["State"] == "running"}
         return len(running) == replicas and not running & old
 
-    wait_until("the update completes", is_done, traffic.POLL_S, UPDATE_S)
+    wait_until("the update completes", is_done, traffic.POLL_S * slowness, UPDATE_S * slowness)
 
 
 @measure(hosts=1, rounds=1, workers=lambda _: 1, balanced=True)
@@ -162,7 +162,7 @@ def rolling(target):
                 while counts["requests"] + counts["failed"] < target.sizes.requests:
                     with under_wrk(ways[0], counts), under_wrk(ways[1], counts):
                         begin = time.perf_counter()
-                        replace_all(target.api, service.id, order)
+                        replace_all(target.api, service.id, order, target.sizes.slowness)
                         times.append(since_ms(begin))
                 found |= {f"{order}_{name}": count for name, count in counts.items()}
                 found[f"{order}_update"] = statistics.median(times)

@@ -12,8 +12,9 @@ import os
 import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
-from engines import TOOL_MODULE, Api, wait_until
+from engines import TOOL_MODULE, WAIT_S, Api, wait_until
 from measures import NAMES
 
 PORT = 80  # the first of a task's eight
@@ -87,15 +88,17 @@ class Overlay(contextlib.AbstractContextManager):
         self.target, self.api, self.nodes = target, target.api, target.hosts.nodes
         self.hub = self.nodes[0].cluster.hub
         self.subnet, self.services = next(SUBNETS), []
+        slowness = target.sizes.slowness
+        self.wait = partial(wait_until, every=POLL_S * slowness, seconds=WAIT_S * slowness)
         self.id = self.api.ask("POST", "/networks/create", {
             "Name": next(NAMES), "Driver": "overlay", "IPAM": {"Config": [{"Subnet": str(self.subnet)}]}})["Id"]
 
     def __exit__(self, *_):
         self.ask_all([("DELETE", f"/services/{service}") for service in self.services])
-        wait_until("the network is removed", lambda: not self.api.ask("DELETE", f"/networks/{self.id}"), POLL_S)
+        self.wait("the network is removed", lambda: not self.api.ask("DELETE", f"/networks/{self.id}"))
         for api in map(self.target.hosts.api, self.nodes):
-            wait_until("its containers are gone", lambda api=api: not any(
-                self.id in c["Labels"].values() for c in api.ask("GET", "/containers/json?all=1")), POLL_S)
+            self.wait("its containers are gone", lambda api=api: not any(
+                self.id in c["Labels"].values() for c in api.ask("GET", "/containers/json?all=1")))
 
     def ask_all(self, requests):
         def one(request):
@@ -143,5 +146,5 @@ class Overlay(contextlib.AbstractContextManager):
             address, = (a["Addresses"][0] for a in task["NetworksAttachments"] if a["Network"]["ID"] == self.id)
             return Task(pid, f"/proc/{pid}/ns/net", address.split("/")[0])
 
-        wait_until(f"{count} tasks run", lambda: len(running()) == count, POLL_S)
+        self.wait(f"{count} tasks run", lambda: len(running()) == count)
         return list(map(described, running()))
