@@ -133,7 +133,8 @@ def test_containers_and_services_name_each_other_at_a_port(swarm, protocol):
 
     start("early")
     tasks = answering(swarm, "web", 1, ports=published(8098))
-    wait_for("a warning", lambda: f"8098/{protocol} does not answer on this node: container early" in warnings(swarm, "w1"))
+    text = f"8098/{protocol} does not answer on this node: container early"
+    wait_for("a warning", lambda: text in warnings(swarm, "w1"))
     swarm.ask("w1", "DELETE", "/containers/early?force=1")
     wait_for("no warning", lambda: "8098" not in warnings(swarm, "w1"))
     wait_reached(tasks, *outside(swarm, "w1", 8098))
