@@ -39,7 +39,7 @@ static void link_watch(struct link *l)
 
 	if (l->closed)
 		return;
-	if (l->client.out.len || l->first)
+	if (l->client.out.len || l->first || l->wants_drain)
 		events |= UV_WRITABLE;
 	if (events)
 		(void)uv_poll_start(&l->poll, events, on_poll);
@@ -217,6 +217,8 @@ void link_request(struct link *l, uint16_t type, const uint32_t *v, size_t n, li
 	 * leave.
 	 */
 	(void)shim_put_u32s(&l->client.out, type, r->id, v, n);
+	if (type == SHIM_KILL) /* a thaw may follow on the pool, and must not come without it */
+		(void)shim_client_flush(&l->client);
 	link_watch(l);
 }
 
