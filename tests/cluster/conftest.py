@@ -7,6 +7,18 @@ import pytest
 from faultlib import cluster_maker
 from waiting import wait_for
 
+LOG_SHOWN = 3000  # characters
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item):
+    """A test that fails shows the ends of its daemons' logs, which go with the cluster."""
+    report = (yield).get_result()
+    cluster = getattr(item, "funcargs", {}).get("swarm")
+    if report.when == "call" and report.failed and hasattr(cluster, "dir"):
+        for log in sorted(cluster.dir.glob("*/shoald.log")):
+            report.sections.append((f"log of {log.parent.name}", log.read_text(errors="replace")[-LOG_SHOWN:]))
+
 
 @pytest.fixture
 def make_cluster():
