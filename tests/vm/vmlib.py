@@ -19,9 +19,13 @@ BUILD = pathlib.Path(os.environ.get("SHOAL_BUILD", vmimage.TOP / "build"))
 PROGRAMS = ["shoal", "shoald", "shoal-oci", "shoal-shim", "shoal-init"]
 # Of tests/host: what drives shoal-oci and shoald there does here.
 HOST_LIBS = ["../waiting.py", "conftest.py", "needs.py", "enginelib.py", "ocilib.py", "shimlib.py", "shoaldlib.py",
-             "bridgelib.py", "speclib.py", "test_oci.py", "test_oci_spec.py", "test_oci_mount_namespaces.py", "test_shim.py"]
+             "bridgelib.py", "speclib.py", "test_oci.py", "test_oci_spec.py", "test_oci_mount_namespaces.py",
+             "test_shim.py"]
 BOOT_S = 900  # bound of what a machine does from one boot to the next
 MEMORY_MB = 1024
+# One thread for all processors. With one each, QEMU 7.2 may go on running code that the kernel has rewritten (as for
+# the first quota of processor time): the machine then panics, or hangs without a word.
+EMULATOR = "tcg,thread=single"
 AGAIN = "boot: "  # begins a line, among the wanted checks, with a command that boots the machine again
 IMAGE = "vm:1"  # a small one that lies at /shoal/image.tar
 # The machine's root has the C library of its own, which is this Debian's as well.
@@ -107,7 +111,7 @@ class Machine:
         """What else this kind of machine finds at /shoal."""
 
     def command(self, image, results):
-        return ["qemu-system-x86_64", "-accel", "tcg,thread=multi", "-cpu", self.cpu,
+        return ["qemu-system-x86_64", "-accel", EMULATOR, "-cpu", self.cpu,
                 "-smp", str(self.processors), "-m", str(MEMORY_MB), "-nographic", "-no-reboot",
                 "-nodefaults", "-kernel", str(image / "vmlinuz"),
                 "-initrd", str(self.work / "initrd"),
