@@ -46,7 +46,7 @@ struct host {
 	char dir[256];
 	struct raft_disk *disk;
 	struct manager *manager;
-	bool cut, hub_gone, manager_gone;
+	bool cut, hub_gone;
 	unsigned doubts;          /* how often its manager may have been none any more */
 	struct strs secrets;      /* ids of those that came */
 	struct data_request data; /* what it was asked for last */
@@ -220,13 +220,13 @@ static inline void host_open(struct host *h)
 	struct manager_config config = host_config(h);
 	struct err e = ERR_INIT;
 
-	h->manager_gone = false;
 	assert_ok(manager_open(&h->manager, &config, &e), &e);
 }
 
+/* At once: a stream may be accepted in this very turn of the loop. */
 static inline void host_manager_gone(void *arg)
 {
-	((struct host *)arg)->manager_gone = true;
+	((struct host *)arg)->manager = NULL;
 }
 
 static inline void host_close(struct host *h)
@@ -234,8 +234,7 @@ static inline void host_close(struct host *h)
 	if (!h->manager)
 		return;
 	manager_close(h->manager, host_manager_gone, h);
-	RIG_UNTIL(h->rig, h->manager_gone);
-	h->manager = NULL;
+	RIG_UNTIL(h->rig, !h->manager);
 	raft_disk_free(TAKE_PTR(h->disk));
 }
 
