@@ -225,21 +225,24 @@ def test_each_commit_has_a_mark_of_its_own(daemon, running, commit):
 def test_a_killed_commit_leaves_nothing_frozen(daemon, running):
     daemon.docker("exec", running, "sh", "-c", "for i in $(seq 2000); do echo $i > /d/$i; done")
     rng = random.Random(SEED)
-    frozen = 0
-    for i in range(8):
-        client = threading.Thread(target=daemon.run, args=("commit", running, f"kill:{i}"))
-        client.start()
-        let_pass(0.02 + rng.random() * 0.1, "the moment of the kill")
-        kill(daemon)
-        frozen += bool([*daemon.root.glob("exec/*/*/commit*")])
+    # However fast the machine is, each part of a commit is hit: the lease holds it while the container is frozen.
+    for i, moment in enumerate(["from the start", "while frozen", "from the thaw"] * 3):
+        with lease(daemon, running) as held:
+            client = start_commit(daemon, running, f"kill:{i}")
+            if moment != "from the start":
+                wait_for("it is paused", lambda: paused(daemon, running), 60)
+            if moment != "while frozen":
+                held.close()
+            let_pass(rng.random() * 0.1, "the moment of the kill")
+            kill(daemon)
+        assert marks(daemon) or moment != "while frozen"
         client.join(60)
         daemon.start()
         wait_for("it goes on", lambda: daemon.docker("inspect", "-f", "{{.State.Paused}}", running) == "false", 60)
         assert daemon.docker("exec", running, "echo", "lives") == "lives"
         wait_for("no leftovers",
                  lambda: not [*daemon.root.glob("data/ingest/*"), *daemon.root.glob("data/trash/*")], 60)
-        assert not [*daemon.root.glob("exec/*/*/commit*")]
+        assert not marks(daemon)
         if daemon.docker("images", "-q", f"kill:{i}"):
             assert daemon.docker("run", "--rm", f"kill:{i}", "cat", "/d/2000") == "2000"
             daemon.docker("rmi", f"kill:{i}")
-    assert frozen

@@ -26,21 +26,24 @@ def wait_ended(daemon, name, seconds=60):
                     show=lambda: state(daemon, name))
 
 
-def test_a_log_has_each_line_once(daemon, name):
+def test_a_log_has_each_line_once(daemon, name, tmp_path):
+    """However fast the machine is, it writes until the daemon was killed three times."""
     rng = random.Random(SEED)
-    count = "i=0; while [ $i -lt %d ]; do echo out $i; echo err $i >&2; i=$((i+1)); done; exit 9"
-    daemon.docker("run", "-d", "--name", name, IMAGE, "sh", "-c", count % LINES)
+    count = (f"i=0; while [ $i -lt {LINES} ] || [ ! -e /out/enough ]; do echo out $i; echo err $i >&2; i=$((i+1)); "
+             "done; echo $i > /out/lines; exit 9")
+    daemon.docker("run", "-d", "--name", name, "-v", f"{tmp_path}:/out", IMAGE, "sh", "-c", count)
     kills = 0
     while state(daemon, name)["Running"]:
         let_pass(rng.uniform(0, 0.05), "the moment of the kill")
         kill(daemon)
         daemon.start()
         kills += 1
-    assert kills >= 3, "it ended before the daemon could be killed"
+        if kills == 3:
+            (tmp_path / "enough").touch()
     assert state(daemon, name)["ExitCode"] == 9
-    logs = daemon.run("logs", name)
-    assert logs.stdout.splitlines() == [f"out {i}" for i in range(LINES)]
-    assert logs.stderr.splitlines() == [f"err {i}" for i in range(LINES)]
+    logs, lines = daemon.run("logs", name), int((tmp_path / "lines").read_text())
+    assert logs.stdout.splitlines() == [f"out {i}" for i in range(lines)]
+    assert logs.stderr.splitlines() == [f"err {i}" for i in range(lines)]
 
 
 @pytest.mark.parametrize("delay_ms", [0, 2, 4, 6, 8, 10, 12, 15, 20, 30])
@@ -163,13 +166,15 @@ def test_a_creation_that_is_cut_short_leaves_nothing(daemon, name):
     image = f"{name}:copy"
     daemon.docker("tag", IMAGE, image)
     cut = 0
-    for i in range(16):
+    for i in range(100):
+        if cut and i >= 16:  # a busy machine needs more tries, and later ones
+            break
         body = json.dumps({"Image": image, "Cmd": ["true"], "Volumes": {"/made": {}}}).encode()
         with socket.socket(socket.AF_UNIX) as s:
             s.connect(str(daemon.sock))
             s.sendall(f"POST /containers/create?name={name}-{i} HTTP/1.1\r\nHost: x\r\n"
                       f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body)
-            let_pass(rng.uniform(0, 0.004), "the moment of the kill")
+            let_pass(rng.uniform(0, 0.004 * (1 + i // 16)), "the moment of the kill")
             kill(daemon)
         cut += everything(daemon) != before
         daemon.start()
