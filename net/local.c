@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "base/limits.h"
+#include "base/table/table.h"
 #include "net/link.h"
 #include "net/netns.h"
 #include "net/probe.h"
@@ -24,20 +26,16 @@ struct local_route {
 	uint32_t priority;
 };
 
-#define LOCAL_MAX 4096 /* addresses, routes or links of a host that are looked at */
-
 struct local {
 	struct local_addr *addrs;
-	struct local_route *routes;
-	struct link *links;
-	size_t addr_count, route_count, link_count;
-	size_t addr_cap, route_cap, link_cap;
+	struct link *links; /* by index */
+	size_t addr_count, link_count;
+	size_t addr_cap, link_cap;
 };
 
 static void local_done(struct local *l)
 {
 	free(l->addrs);
-	free(l->routes);
 	free(l->links);
 }
 
@@ -45,7 +43,7 @@ static void local_done(struct local *l)
 
 static int room(void **v, size_t *cap, size_t count, size_t size)
 {
-	if (count == LOCAL_MAX)
+	if (count == LIMIT_HOST_DEVICES)
 		return -E2BIG;
 	if (count == *cap) {
 		*cap = *cap > 0 ? *cap * 2 : 32;
@@ -106,17 +104,22 @@ static bool is_taken(const struct rtmsg *rt)
 	       rt->rtm_type == RTN_UNREACHABLE || rt->rtm_type == RTN_PROHIBIT;
 }
 
+/* Routes are not kept, as a router has a million. `take` gets NULL when the list begins anew. */
+struct route_reader {
+	void (*take)(void *arg, const struct local_route *r);
+	void *arg;
+};
+
 static int take_route(void *arg, const struct nlmsghdr *m)
 {
-	struct local *l = arg;
+	const struct route_reader *reader = arg;
 	const struct nlattr *a[RTA_MAX + 1];
 	const struct rtmsg *rt;
 	struct local_route r = {0};
 	size_t head = NLMSG_SPACE(sizeof(*rt));
-	int rc;
 
 	if (m == NULL) {
-		l->route_count = 0;
+		reader->take(reader->arg, NULL);
 		return 0;
 	}
 	if (m->nlmsg_type != RTM_NEWROUTE || m->nlmsg_len < head)
@@ -130,10 +133,8 @@ static int take_route(void *arg, const struct nlmsghdr *m)
 	r.to.ip.family = rt->rtm_family;
 	r.to.len = rt->rtm_dst_len;
 	r.priority = nl_u32(a[RTA_PRIORITY]);
-	rc = room((void **)&l->routes, &l->route_cap, l->route_count, sizeof(*l->routes));
-	if (rc == 0)
-		l->routes[l->route_count++] = r;
-	return rc;
+	reader->take(reader->arg, &r);
+	return 0;
 }
 
 static int read_addrs(int nl, struct local *l, struct err *e)
@@ -147,15 +148,24 @@ static int read_addrs(int nl, struct local *l, struct err *e)
 	return nl_dump(nl, &b, take_addr, l, e);
 }
 
-static int read_routes(int nl, struct local *l, struct err *e)
+static int read_routes(const struct net_host *h, struct route_reader reader, struct err *e)
 {
 	struct rtmsg rt = {0};
-	auto_batch b;
+	auto_close int nl = -1;
+	auto_batch b = {0};
+	int rc = nl_open(h->netns_fd, NETLINK_ROUTE, &nl, e);
 
+	if (rc < 0)
+		return rc;
 	nl_batch_init(&b);
 	nl_begin(&b, "list the host's routes", 0, RTM_GETROUTE, 0, &rt, sizeof(rt));
 	nl_end(&b);
-	return nl_dump(nl, &b, take_route, l, e);
+	return nl_dump(nl, &b, take_route, &reader, e);
+}
+
+static int link_order(const void *a, const void *b)
+{
+	return ((const struct link *)a)->index - ((const struct link *)b)->index;
 }
 
 static int local_read(const struct net_host *h, struct local *l, struct err *e)
@@ -167,8 +177,13 @@ static int local_read(const struct net_host *h, struct local *l, struct err *e)
 		rc = link_each(nl, take_link, l, e);
 	if (rc == 0)
 		rc = read_addrs(nl, l, e);
-	if (rc == 0)
-		rc = read_routes(nl, l, e);
+	if (rc == -E2BIG)
+		return err_set(e, rc,
+			       "this host has more than %d network interfaces or addresses: remove "
+			       "some",
+			       LIMIT_HOST_DEVICES);
+	if (l->link_count)
+		qsort(l->links, l->link_count, sizeof *l->links, link_order);
 	return rc;
 }
 
@@ -210,56 +225,101 @@ bool net_has_ipv6(void)
 
 static const struct link *link_of(const struct local *l, int index)
 {
-	for (size_t i = 0; i < l->link_count; i++)
-		if (l->links[i].index == index)
-			return &l->links[i];
-	return NULL;
+	const struct link key = {.index = index};
+
+	return l->link_count ? bsearch(&key, l->links, l->link_count, sizeof key, link_order)
+			     : NULL;
 }
 
-struct subnets {
-	struct net_prefix *v;
-	size_t count, max;
+/* Where subnets are usually taken from. */
+static const struct net_prefix private_ranges[] = {
+	{{AF_INET, {10}}, 8},
+	{{AF_INET, {172, 16}}, 12},
+	{{AF_INET, {192, 168}}, 16},
+	{{AF_INET6, {0xfc}}, 7},
 };
 
-static int subnets_add(struct subnets *s, const struct net_prefix *p)
-{
-	struct net_prefix subnet = net_prefix_subnet(p);
+struct subnets {
+	const struct net_host *host;
+	const struct local *local;
+	LIST_OF(struct net_prefix) list;
+	size_t routes[ARRAY_LEN(private_ranges) + 1]; /* into each of these, and to elsewhere */
+};
 
-	for (size_t i = 0; i < s->count; i++)
-		if (s->v[i].len == subnet.len && net_ip_equal(&s->v[i].ip, &subnet.ip))
-			return 0;
-	if (s->count == s->max)
-		return -E2BIG;
-	s->v[s->count++] = subnet;
-	return 0;
+static bool subnet_counts(const struct subnets *s, const struct net_prefix *p, int index)
+{
+	const struct link *link = link_of(s->local, index);
+
+	if (net_ip_is_link_local(&p->ip))
+		return false;
+	return link == NULL || (!(link->flags & IFF_LOOPBACK) &&
+				link_alias_id(s->host, "bridge", link->alias) == NULL);
 }
 
-static bool counts(const struct net_host *h, const struct local *l, int index)
+static void subnets_take_route(void *arg, const struct local_route *r)
 {
-	const struct link *link = link_of(l, index);
+	struct subnets *s = arg;
+	size_t range = 0, before;
 
-	return link == NULL ||
-	       (!(link->flags & IFF_LOOPBACK) && link_alias_id(h, "bridge", link->alias) == NULL);
+	if (r == NULL) {
+		s->list.n = 0;
+		memset(s->routes, 0, sizeof s->routes);
+		return;
+	}
+	if (r->to.len == 0 || !subnet_counts(s, &r->to, r->index))
+		return;
+	while (range < ARRAY_LEN(private_ranges) &&
+	       !net_prefix_contains(&private_ranges[range], &r->to.ip))
+		range++;
+	before = s->routes[range]++;
+	if (before < LIMIT_HOST_ROUTES)
+		*LIST_ADD(&s->list) = net_prefix_subnet(&r->to);
+	else if (before == LIMIT_HOST_ROUTES && range < ARRAY_LEN(private_ranges))
+		*LIST_ADD(&s->list) = private_ranges[range];
 }
 
-int net_host_subnets(const struct net_host *h, struct net_prefix *ret, size_t max, struct err *e)
+static int subnet_order(const void *pa, const void *pb)
 {
-	struct subnets s = {ret, 0, max};
+	const struct net_prefix *a = pa, *b = pb;
+	int order = net_ip_compare(&a->ip, &b->ip);
+
+	return order ? order : a->len - b->len;
+}
+
+/* Returns how many are left. */
+static size_t subnets_unique(struct net_prefix *v, size_t n)
+{
+	size_t left = 0;
+
+	if (n)
+		qsort(v, n, sizeof *v, subnet_order);
+	for (size_t i = 0; i < n; i++)
+		if (left == 0 || subnet_order(&v[left - 1], &v[i]) != 0)
+			v[left++] = v[i];
+	return left;
+}
+
+int net_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *ret_n,
+		     struct err *e)
+{
 	auto_local l = {0};
+	struct subnets s = {.host = h, .local = &l};
 	int rc = net_host_check(h, e);
 
 	if (rc == 0)
 		rc = local_read(h, &l, e);
-	for (size_t i = 0; i < l.addr_count && rc == 0; i++)
-		if (counts(h, &l, l.addrs[i].index) && !net_ip_is_link_local(&l.addrs[i].p.ip))
-			rc = subnets_add(&s, &l.addrs[i].p);
-	for (size_t i = 0; i < l.route_count && rc == 0; i++)
-		if (l.routes[i].to.len > 0 && counts(h, &l, l.routes[i].index) &&
-		    !net_ip_is_link_local(&l.routes[i].to.ip))
-			rc = subnets_add(&s, &l.routes[i].to);
-	if (rc == -E2BIG)
-		return err_set(e, rc, "the host has more than %zu routes", max);
-	return rc < 0 ? rc : (int)s.count;
+	if (rc == 0)
+		rc = read_routes(h, (struct route_reader){subnets_take_route, &s}, e);
+	if (rc < 0) {
+		free(s.list.v);
+		return rc;
+	}
+	for (size_t i = 0; i < l.addr_count; i++)
+		if (subnet_counts(&s, &l.addrs[i].p, l.addrs[i].index))
+			*LIST_ADD(&s.list) = net_prefix_subnet(&l.addrs[i].p);
+	*ret_n = subnets_unique(s.list.v, s.list.n);
+	*ret = s.list.v;
+	return 0;
 }
 
 static void foreign_add(struct net_foreigns *all, const struct link *link, struct net_ip ip)
@@ -285,21 +345,25 @@ int net_foreign_bridges(const struct net_host *h, struct net_foreigns *ret, stru
 	return 0;
 }
 
-/* The default route of the lowest metric, IPv4 before IPv6. */
-static int default_index(const struct local *l)
+static void default_take_route(void *arg, const struct local_route *r)
 {
-	const struct local_route *best = NULL;
+	struct local_route *best = arg;
 
-	for (size_t i = 0; i < l->route_count; i++) {
-		const struct local_route *r = &l->routes[i];
+	if (r == NULL)
+		best->index = 0;
+	else if (r->to.len == 0 && r->index != 0 &&
+		 (best->index == 0 || r->to.ip.family < best->to.ip.family ||
+		  (r->to.ip.family == best->to.ip.family && r->priority < best->priority)))
+		*best = *r;
+}
 
-		if (r->to.len != 0 || r->index == 0)
-			continue;
-		if (best == NULL || r->to.ip.family < best->to.ip.family ||
-		    (r->to.ip.family == best->to.ip.family && r->priority < best->priority))
-			best = r;
-	}
-	return best != NULL ? best->index : 0;
+/* The link of the default route of the lowest metric, IPv4 before IPv6; 0 for none, or -errno. */
+static int default_index(const struct net_host *h, struct err *e)
+{
+	struct local_route best = {0};
+	int rc = read_routes(h, (struct route_reader){default_take_route, &best}, e);
+
+	return rc < 0 ? rc : best.index;
 }
 
 int net_uplink_mtu(const struct net_host *h, const struct net_ip *ip, unsigned *ret, struct err *e)
@@ -317,7 +381,9 @@ int net_uplink_mtu(const struct net_host *h, const struct net_ip *ip, unsigned *
 		if (net_ip_equal(&l.addrs[i].p.ip, ip))
 			index = l.addrs[i].index;
 	if (ip->family == 0)
-		index = default_index(&l);
+		index = default_index(h, e);
+	if (index < 0)
+		return index;
 	link = link_of(&l, index);
 	if (link == NULL && ip->family != 0)
 		return err_set(e, -EADDRNOTAVAIL, "%s is no address of this host",
@@ -334,9 +400,11 @@ int net_uplink_name(const struct net_host *h, char ret[NET_IFNAME_MAX], struct e
 	const struct link *link;
 	int rc = local_read(h, &l, e);
 
-	link = rc == 0 ? link_of(&l, default_index(&l)) : NULL;
+	if (rc == 0)
+		rc = default_index(h, e);
+	link = rc > 0 ? link_of(&l, rc) : NULL;
 	(void)snprintf(ret, NET_IFNAME_MAX, "%s", link ? link->name : "");
-	return rc;
+	return MIN_OF(rc, 0);
 }
 
 static bool usable(const struct local_addr *a)

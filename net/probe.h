@@ -31,10 +31,12 @@ const char *net_features_warning(const struct net_features *f, unsigned i);
 
 /*
  * The subnets that this host routes or has addresses in (no default routes, no loopback, and no
- * routes by this daemon's own bridges), at most `max` of them: a pool must overlap with none.
- * Returns how many; -E2BIG when there are more, or another -errno.
+ * routes by this daemon's own bridges): a pool must overlap with none. Free the array. A private
+ * range with more than LIMIT_HOST_ROUTES routes is among them as a whole; of routes to elsewhere,
+ * only that many are.
  */
-int net_host_subnets(const struct net_host *h, struct net_prefix *ret, size_t max, struct err *e);
+int net_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *ret_n,
+		     struct err *e);
 
 /* The bridges that others have made: an entry for each, and one more for each of its addresses. */
 struct net_foreign {

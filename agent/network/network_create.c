@@ -149,7 +149,7 @@ static void make_probe_run(struct net_op *op)
 {
 	struct make *m = container_of(op, struct make, op);
 
-	op->job.status = network_host_subnets(&op->host, &m->subnets, &m->n_subnets, &op->job.err);
+	op->job.status = net_host_subnets(&op->host, &m->subnets, &m->n_subnets, &op->job.err);
 	if (op->job.status == 0)
 		op->job.status = net_foreign_bridges(&op->host, &m->foreign, &op->job.err);
 }

@@ -22,9 +22,6 @@ int network_spec_complete(const struct networks *nets, const char *id, struct ne
 			  struct err *e);
 
 /* network_subnets.c */
-/* The subnets of this host's routes; free the array. Blocks. */
-int network_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *ret_n,
-			 struct err *e);
 /*
  * Makes pub.ipam and the pools anew from pub.spec. What it chooses is apart from `host`. It borrows
  * its bridge if that is one of `foreign`, which may be NULL for a predefined network.

@@ -7,21 +7,6 @@
 #include "agent/network/network_config.h"
 #include "agent/network/network_local.h"
 
-int network_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *ret_n,
-			 struct err *e)
-{
-	struct net_prefix *v = xcalloc(LIMIT_HOST_SUBNETS, sizeof *v);
-	int n = net_host_subnets(h, v, LIMIT_HOST_SUBNETS, e);
-
-	if (n < 0) {
-		free(v);
-		return n;
-	}
-	*ret = v;
-	*ret_n = (size_t)n;
-	return 0;
-}
-
 /* `host` and the subnets of all other networks here; free the array. */
 static struct net_prefix *network_subnets_taken(const struct engine_network_live *net,
 						const struct net_prefix *host, size_t n_host,

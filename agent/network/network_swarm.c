@@ -115,7 +115,7 @@ static void swarm_fill_run(struct net_op *op)
 {
 	struct swarm_fill *f = container_of(op, struct swarm_fill, op);
 
-	op->job.status = network_host_subnets(&op->host, &f->routes, &f->n, &op->job.err);
+	op->job.status = net_host_subnets(&op->host, &f->routes, &f->n, &op->job.err);
 	if (op->job.status == 0)
 		op->job.status = net_foreign_bridges(&op->host, &f->foreign, &op->job.err);
 }

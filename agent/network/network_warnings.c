@@ -34,7 +34,7 @@ static void warnings_look_run(struct net_op *op)
 		l->probe = false;
 		log_info("networks: %s", err_text(&e));
 	}
-	(void)network_host_subnets(&op->host, &l->routes, &l->n_routes, &e);
+	(void)net_host_subnets(&op->host, &l->routes, &l->n_routes, &e);
 	op->job.status =
 		net_blocks_find(&op->host, l->bridges, l->n, l->tunnels, &l->found, &op->job.err);
 }

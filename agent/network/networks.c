@@ -81,7 +81,7 @@ static int bridge_subnet(struct engine_network_live *net, struct err *e)
 {
 	struct net_prefix *host = NULL;
 	size_t n = 0;
-	int rc = network_host_subnets(&net->nets->host, &host, &n, e);
+	int rc = net_host_subnets(&net->nets->host, &host, &n, e);
 
 	if (rc == 0)
 		rc = network_choose(net, host, n, NULL, e);
@@ -123,7 +123,7 @@ static int subnets_look(struct networks *nets, struct err *e)
 	struct engine_network_live *net;
 	struct net_prefix *host = NULL;
 	size_t n = 0;
-	int rc = network_host_subnets(&nets->host, &host, &n, e);
+	int rc = net_host_subnets(&nets->host, &host, &n, e);
 
 	for (net = nets->nets; rc == 0 && net; net = net->hh.next) {
 		if (!network_route_met(net, host, n, false))

@@ -298,6 +298,19 @@ def test_links_open_exposed_ports_where_neighbours_are_kept_apart(site):
         assert "does not reach all ports of last" in site.daemon.log.read_text()
 
 
+def test_the_host_may_be_a_router(site):
+    """With more routes into the first pool than LIMIT_HOST_ROUTES."""
+    site.host.sh("for i in $(seq 0 19999); do echo route add blackhole 172.31.$((i / 256)).$((i % 256)) proto 99; done "
+                 "| ip -batch -")
+    try:
+        with started_with(site, {}):
+            network = site.network()
+            assert site.inspect(network)["IPAM"]["Config"][0]["Subnet"].startswith("192.168.")
+            assert site.box(network).sh("ip route show default")
+    finally:
+        site.host.sh("ip route flush proto 99")
+
+
 def test_pools_and_default_options(site):
     with started_with(site, {
             "default-address-pools": [{"base": "192.0.2.0/24", "size": 25}, {"base": "10.7.0.0/24", "size": 24},

@@ -4,6 +4,7 @@
 #include "unit/net/world.h"
 
 #include "base/clock.h"
+#include "base/limits.h"
 #include "net/bridge.h"
 #include "net/probe.h"
 
@@ -35,11 +36,11 @@ static void the_features_are_found(void **state)
 	close(h.netns_fd);
 }
 
-static bool holds(const struct net_prefix *all, int count, const char *text)
+static bool holds(const struct net_prefix *all, size_t count, const char *text)
 {
 	char s[NET_PREFIX_TEXT];
 
-	for (int i = 0; i < count; i++)
+	for (size_t i = 0; i < count; i++)
 		if (strcmp(net_prefix_format(&all[i], s), text) == 0)
 			return true;
 	return false;
@@ -53,8 +54,9 @@ static void the_subnets_in_use_are_listed(void **state)
 			       .icc = true,
 			       .masquerade = true};
 	struct net_host h = host_new();
-	int far = world_netns(), n;
-	struct net_prefix all[32];
+	int far = world_netns();
+	auto_free struct net_prefix *all = NULL;
+	size_t n;
 	struct err e = ERR_INIT;
 
 	world_wire(h.netns_fd, far, "192.0.2", 1500);
@@ -64,14 +66,47 @@ static void the_subnets_in_use_are_listed(void **state)
 			      "ip -6 route add 2001:db8:5::/48 dev $(ip -o -4 addr show | "
 			      "grep 192.0.2.1 | cut -d' ' -f2)");
 	assert_ok(net_bridge_create(&h, &b, &e), &e);
-	n = net_host_subnets(&h, all, ARRAY_LEN(all), &e);
+	assert_ok(net_host_subnets(&h, &all, &n, &e), &e);
 	assert_int_equal(n, 4);
 	assert_true(holds(all, n, "10.99.0.0/16"));
 	assert_true(holds(all, n, "192.0.2.0/24"));
 	assert_true(holds(all, n, "10.20.0.0/16"));
 	assert_true(holds(all, n, "2001:db8:5::/48"));
-	assert_int_equal(net_host_subnets(&h, all, 3, &e), -E2BIG);
-	assert_int_equal(net_host_subnets(&h, all, 4, &e), 4);
+	close(far);
+	close(h.netns_fd);
+}
+
+/* `n` routes to single addresses from `first`.0.0 on. */
+static void routes_add(const struct net_host *h, const char *first, unsigned n)
+{
+	world_run(h->netns_fd,
+		  "seq 0 %u | awk '{ print \"route add %s.\" int($1 / 256) \".\" $1 %% 256, "
+		  "\"via 192.0.2.2\" }' | ip -batch -",
+		  n - 1, first);
+}
+
+static void a_router_has_more_routes_than_are_kept(void **state)
+{
+	struct net_host h = host_new();
+	int far = world_netns();
+	auto_free struct net_prefix *all = NULL;
+	struct err e = ERR_INIT;
+	unsigned mtu;
+	size_t n;
+
+	world_wire(h.netns_fd, far, "192.0.2", 1400);
+	world_run(h.netns_fd, "ip route add default via 192.0.2.2");
+	routes_add(&h, "10.1", LIMIT_HOST_ROUTES + 1);
+	routes_add(&h, "100.64", 2 * LIMIT_HOST_ROUTES);
+	routes_add(&h, "172.17", LIMIT_HOST_ROUTES);
+	assert_ok(net_host_subnets(&h, &all, &n, &e), &e);
+	assert_int_equal(n, 3 * LIMIT_HOST_ROUTES + 2);
+	assert_true(holds(all, n, "10.0.0.0/8"));
+	assert_false(holds(all, n, "172.16.0.0/12"));
+	assert_true(holds(all, n, "172.17.63.255/32"));
+	assert_true(holds(all, n, "192.0.2.0/24"));
+	assert_ok(net_uplink_mtu(&h, &(struct net_ip){0}, &mtu, &e), &e);
+	assert_int_equal(mtu, 1400);
 	close(far);
 	close(h.netns_fd);
 }
@@ -145,6 +180,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(the_features_are_found),
 		TEST(the_subnets_in_use_are_listed),
+		TEST(a_router_has_more_routes_than_are_kept),
 		TEST(the_uplinks_mtu),
 		TEST(the_address_to_advertise),
 	};
