@@ -3,6 +3,7 @@ deploy/cluster itself, with a stand-in for shoald: namespaces, connectivity, fai
 leaves nothing behind and never touches the machine's own network.
 """
 
+import contextlib
 import json
 import os
 import re
@@ -201,7 +202,8 @@ def test_a_container_that_is_frozen_while_it_dies(folder):
         """Each time that it is thawed, until a second of the tool's waiting is over."""
         end = time.monotonic() + 0.7
         while not stop.is_set() and time.monotonic() < end:
-            (freezer / "pod/freezer.state").write_text("FROZEN")
+            with contextlib.suppress(OSError):  # the tool has removed the group
+                (freezer / "pod/freezer.state").write_text("FROZEN")
 
     thread = threading.Thread(target=freeze)
     thread.start()
