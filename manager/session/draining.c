@@ -129,7 +129,8 @@ static bool node_is_awaited(struct draining *g, const struct node *n, struct nod
 	p->silent = g->heard_ms >= p->owed_ms + LIMIT_CONFIRM_NODE_MS;
 	if (p->silent)
 		log_warn("node %s has not confirmed its network tables for %d ms: until it does, "
-			 "tasks stop without waiting for it, and connections through it may fail",
+			 "other nodes' tasks stop without waiting for it, and connections through "
+			 "it may fail",
 			 n->o.id, LIMIT_CONFIRM_NODE_MS);
 	return !p->silent;
 }
@@ -227,20 +228,34 @@ static bool held_node_look(struct draining *g, const struct held_task *h, uint64
 	return true;
 }
 
+/*
+ * A task's own node is waited for even when it is silent. It would not stop the task any sooner,
+ * but then at once, while its own kernel still leads to it.
+ */
+static bool held_is_out(struct draining *g, const struct held_task *h, const struct task *t,
+			uint64_t everywhere)
+{
+	const struct node *n = store_node(draining_store(g), t->node);
+	const struct node_progress *own = progress_of(g, node_mesh_number(n));
+
+	return h->version <= everywhere && !(own && own->silent && own->version < h->version);
+}
+
 /* Whether it has been out of all tables for as long as its service asks. */
 static bool held_is_due(struct draining *g, struct held_task *h, const struct task *t,
 			uint64_t everywhere)
 {
 	uint64_t now = draining_now_ms(g), due;
+	bool out = held_is_out(g, h, t, everywhere);
 
-	if (h->version > everywhere && now - h->since_ms < LIMIT_CONFIRM_ALL_MS) {
+	if (!out && now - h->since_ms < LIMIT_CONFIRM_ALL_MS) {
 		h->out_ms = 0; /* also when a node is back that was not waited for */
 		return false;
 	}
 	if (!h->out_ms) {
 		h->out_ms = now;
 		log_debug("task %s has left the balancers of %s nodes after %d ms", h->id,
-			  h->version > everywhere ? "some" : "all", (int)(now - h->since_ms));
+			  out ? "all" : "some", (int)(now - h->since_ms));
 	}
 	due = h->out_ms +
 	      (uint64_t)(front_drain_ns(store_service(draining_store(g), t->service)) / NS_PER_MS);

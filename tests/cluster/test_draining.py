@@ -13,6 +13,7 @@ import sys
 from pathlib import Path
 
 import pytest
+import trafficlib
 from swarmlib import BIN, IMAGE
 from waiting import let_pass, wait_for
 
@@ -35,7 +36,7 @@ WEB = {
         },
         "Networks": [{"Target": "front"}],
         "RestartPolicy": {"Delay": 0},
-        "Placement": {"Constraints": ["node.role==worker", "node.hostname!=w3"]},
+        "Placement": {"Constraints": ["node.role==worker", "node.hostname!=w3", "node.labels.web!=no"]},
     },
     "Mode": {"Replicated": {"Replicas": REPLICAS}},
     "EndpointSpec": {"Ports": [{"TargetPort": 80, "PublishedPort": PORT}]},
@@ -163,6 +164,30 @@ def spread(swarm):
     if len(pids()) < REPLICAS:
         update(swarm, "m1", "stop-first")
     return pids()[swarm.node_id("w2")]
+
+
+def test_a_node_that_was_frozen_for_long_takes_its_task_out_before_it_stops_it(swarm):
+    """It hears of both at once."""
+    node = swarm.node_id("w2")
+
+    def complaints():
+        return sum(swarm.log(m).count(f"node {node} has not confirmed") for m in swarm.managers)
+
+    def label(labels):
+        trafficlib.change(swarm, f"/nodes/{node}", Labels=labels)
+
+    pid, before = spread(swarm), complaints()
+    with no_request_lost(swarm, "m1", ["w2"], replaced=False):
+        frozen = swarm.daemon("w2")
+        os.kill(frozen, signal.SIGSTOP)
+        try:
+            label({"web": "no"})
+            wait_for("it is not waited for", lambda: complaints() > before)
+            let_pass(1, "longer than the task would take to stop")
+        finally:
+            os.kill(frozen, signal.SIGCONT)
+        wait_for("the task has ended", lambda: not Path(f"/proc/{pid}").exists())
+    label({})
 
 
 def test_a_host_goes_down(swarm):

@@ -96,6 +96,23 @@ static void a_silent_node_is_waited_for_once(void **state)
 	held_for(1, 1000);
 }
 
+static void a_silent_node_is_waited_for_by_its_own_tasks(void **state)
+{
+	agents[1].slow = true;
+	stop(1);
+	held_for(1, LIMIT_CONFIRM_ALL_MS - 1000);
+	agent_confirm(&agents[1], OVERLAY);
+	settles(1);
+}
+
+static void a_task_does_not_wait_for_its_own_node_for_ever(void **state)
+{
+	agents[1].slow = true;
+	stop(1);
+	held_for(1, LIMIT_CONFIRM_ALL_MS);
+	told_within(1, AGAIN_MS);
+}
+
 static void down_and_old_nodes_are_not_waited_for(void **state)
 {
 	agents[1].slow = agents[2].slow = true;
@@ -215,6 +232,8 @@ int main(void)
 		SWARM_TEST(a_task_without_a_front_does_not_wait),
 		SWARM_TEST(with_dnsrr_a_task_leaves_the_names_first),
 		SWARM_TEST(a_silent_node_is_waited_for_once),
+		SWARM_TEST(a_silent_node_is_waited_for_by_its_own_tasks),
+		SWARM_TEST(a_task_does_not_wait_for_its_own_node_for_ever),
 		SWARM_TEST(down_and_old_nodes_are_not_waited_for),
 		SWARM_TEST(a_node_between_two_managers_is_waited_for),
 		SWARM_TEST(the_next_manager_holds_the_task_too),
