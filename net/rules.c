@@ -64,9 +64,25 @@ static bool has_rules(const struct net_host *h, const char *chain, const char *o
 	return nft_ask(buf_text(&ask), 0, &says, NULL) == 0 && strstr(buf_text(&says), of_them);
 }
 
+/* A change of our own that follows a flush makes the chains again, but leaves the sets empty. */
+static bool has_bridges(const struct net_host *h, const struct net_rules *r)
+{
+	auto_free char *ask = xasprintf("list set inet shoal_%s bridges\n", h->tag);
+	auto_buf says = BUF_INIT(LIMIT_NFT_SCRIPT);
+	bool has = nft_ask(ask, 0, &says, NULL) == 0;
+
+	for (size_t i = 0; has && i < r->bridge_count; i++) {
+		auto_free char *name = xasprintf("\"%s\"", r->bridges[i].name);
+
+		has = strstr(buf_text(&says), name);
+	}
+	return has;
+}
+
 static bool is_whole(const struct net_host *h, const struct net_rules *r)
 {
-	return has_rules(h, "forward", "drop") && has_rules(h, "postrouting", "masquerade") &&
+	return has_bridges(h, r) && has_rules(h, "forward", "drop") &&
+	       has_rules(h, "postrouting", "masquerade") &&
 	       (!r->port_count || has_rules(h, "dnat_in", "jump")) &&
 	       (!r->guard || has_rules(h, NFT_GUARD, "drop"));
 }

@@ -49,8 +49,9 @@ struct net_rules {
 };
 
 /*
- * Makes the table anew from exactly these, in one transaction. With `if_broken` only where it, or
- * what its chains hold, is not there. Returns 1 when it was made, 0 when there was no need.
+ * Makes the table anew from exactly these, in one transaction. With `if_broken` only where it, what
+ * its chains hold, or one of the bridges is not there. Returns 1 when it was made, 0 when there was
+ * no need.
  */
 int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool if_broken,
 		      struct err *e);

@@ -286,7 +286,8 @@ def test_links_open_exposed_ports_where_neighbours_are_kept_apart(site):
         site.daemon.start()
         assert "has no link spare" in site.refusal("rm", "--link", f"{web.name}/spare")
         site.host.sh("nft flush ruleset")
-        wait_for("the rules to be back", lambda: "@links" in site.host.sh("nft list ruleset"))
+        # Not by the chains: a change that is under way makes those again, with empty sets.
+        wait_for("the rules to be back", lambda: "172.17.0.0/16" in site.host.sh("nft list ruleset"))
         assert web.seen_as(db.ip[4]) == web.ip[4]
         site.daemon.docker("rm", "--link", f"/{web.name}/store")
         assert web.is_kept_from(db.ip[4]) and site.host.seen_as(db.ip[4])

@@ -93,6 +93,22 @@ static void the_table_comes_back_whole(void **state)
 	place_done(&p);
 }
 
+static void a_change_after_a_flush_does_not_hide_it(void **state)
+{
+	struct place p = place_new();
+	struct net_bridge a = bridge_a();
+	struct net_rules all = {.bridges = &a, .bridge_count = 1};
+	struct err e = ERR_INIT;
+
+	bridge_make(&p, &a);
+	world_run(p.host, "nft flush ruleset");
+	assert_ok(net_members_set(&p.h, &all.members, &e), &e);
+	assert_int_equal(net_rules_restore(&p.h, &all, true, &e), 1);
+	world_shows(p.host, "172.30.0.0", "nft list set inet shoal_test1 masq4");
+	assert_int_equal(net_rules_restore(&p.h, &all, true, &e), 0);
+	place_done(&p);
+}
+
 /* Somebody flushes the rules while no daemon runs; the next one finds forwarding on. */
 static void the_guard_comes_back_with_the_next_daemon(void **state)
 {
@@ -334,6 +350,7 @@ int main(void)
 		TEST(judging_ends),
 		TEST(others_are_told_from_ourselves),
 		TEST(the_table_comes_back_whole),
+		TEST(a_change_after_a_flush_does_not_hide_it),
 		TEST(the_guard_comes_back_with_the_next_daemon),
 		TEST(who_blocks_is_named_as_the_traffic_shows),
 		TEST(iptables_blocks_only_until_it_is_passed),
