@@ -175,9 +175,11 @@
 #define LIMIT_PORT_USER_STEPS 200000    /* sockets and descriptors read to name who has a port */
 #define LIMIT_LAN_SUBNETS 64            /* subnets of one macvlan or ipvlan network */
 #define LIMIT_BRIDGE_TRUSTED 8          /* interfaces of the host that one bridge trusts */
-#define LIMIT_PORT_TRIES 16      /* free ports of IPv4 tried until one is free over IPv6 too */
-#define LIMIT_HOST_ROUTES 16384  /* into one private range, and to elsewhere, taken one by one */
-#define LIMIT_HOST_DEVICES 65536 /* network interfaces of a host, and their addresses */
+#define LIMIT_PORT_TRIES 16       /* free ports of IPv4 tried until one is free over IPv6 too */
+#define LIMIT_CROSS_CLIENTS 4096  /* relayed from IPv6 to IPv4 on a host: of TCP, and of UDP */
+#define LIMIT_CROSS_IDLE_MS 90000 /* until such a client of UDP is forgotten */
+#define LIMIT_HOST_ROUTES 16384   /* into one private range, and to elsewhere, taken one by one */
+#define LIMIT_HOST_DEVICES 65536  /* network interfaces of a host, and their addresses */
 
 /* Encrypted overlays */
 #define LIMIT_OVERLAY_KEYS 8          /* epochs that a swarm keeps, for nodes that are behind */

@@ -10,6 +10,7 @@
 #include "agent/network/mesh.h"
 #include "agent/network/network_follow.h"
 #include "model/service.h"
+#include "net/probe.h"
 
 static const char *ports_protocol_name(const struct net_port *p)
 {
@@ -137,12 +138,22 @@ int network_ports_check(const struct container *c, struct err *e)
 	return each_port(c, count, n, e);
 }
 
-static bool is_ipv6_alone(const struct port_bindings *b)
+/* For a container without IPv6. One line for all relayed ports, as they may be a range. */
+static int warn_of_ipv6(void *arg, struct port_wish *w, struct err *e)
 {
-	LIST_EACH (to, &b->list)
-		if (!to->host_ip || strcmp(to->host_ip, "::") != 0)
-			return false;
-	return b->list.n > 0;
+	static const char *const texts[] = {
+		"Ports over IPv6 are relayed by the daemon, as none of the container's networks "
+		"has "
+		"IPv6: it sees the host's address instead of the client's. A network made with "
+		"--ipv6 needs no relay",
+		"Ports of SCTP are not published over IPv6, which none of the container's networks "
+		"has",
+	};
+	const char *text = texts[w->port.protocol == NET_PORT_SCTP];
+
+	if (w->port.host_ip.family == AF_INET6 && !strs_has(arg, text))
+		strs_add(arg, text);
+	return 0;
 }
 
 void network_ports_warn(struct engine *e, const struct container *c, struct strs *ret)
@@ -159,17 +170,8 @@ void network_ports_warn(struct engine *e, const struct container *c, struct strs
 	if (lan && c->host.port_bindings.n)
 		strs_add(ret, "Ports are not published in macvlan and ipvlan networks: all are "
 			      "open at the container's own address");
-	if (ipv6 || lan)
-		return;
-	LIST_EACH (port, &c->host.port_bindings) {
-		auto_free char *text =
-			xasprintf("Port %s is not published: it is asked for over IPv6 "
-				  "alone, which none of the container's networks has",
-				  port->key);
-
-		if (is_ipv6_alone(&port->value))
-			strs_add(ret, text);
-	}
+	if (!ipv6 && !lan)
+		(void)each_port(c, warn_of_ipv6, ret, NULL);
 }
 
 /* Taking */
@@ -181,6 +183,30 @@ static const struct net_ep *ports_endpoint(const struct net_box *box)
 		if ((*ep)->gateway && hostnet_is((*ep)->net, "bridge"))
 			return *ep;
 	return NULL;
+}
+
+/* Whether the port is one over IPv6 that the daemon has to relay to the container's IPv4. */
+static bool port_crosses(const struct net_ep *ep, const struct net_port *p)
+{
+	return p->host_ip.family == AF_INET6 && p->protocol != NET_PORT_SCTP && ep &&
+	       ep->ip[0].ip.family && !ep->ip[1].ip.family;
+}
+
+static bool ports_target(void *arg, struct net_cross_target *ret)
+{
+	const struct net_ep *ep = ports_endpoint(arg);
+
+	if (!ep || !ep->ip[0].ip.family)
+		return false;
+	ret->ip = ep->ip[0].ip;
+	memcpy(ret->device, ep->net->settings.device, sizeof ret->device);
+	return true;
+}
+
+static void port_release(struct net_published *p)
+{
+	net_crossing_end(TAKE_PTR(p->crossing));
+	fd_close_at(&p->fd);
 }
 
 /* Whether the two cannot both be held. */
@@ -215,8 +241,13 @@ static int hold_at(struct net_box *box, struct net_port *p, struct err *e)
 		return 0;
 	if (rc == -EADDRINUSE)
 		box->refused = *p;
-	if (rc < 0)
+	if (rc == 0 && !routed && port_crosses(ep, p))
+		rc = net_crossing_begin(box->nets->crossings, taken.fd, p, ports_target, box,
+					&taken.crossing, e);
+	if (rc < 0) {
+		port_release(&taken);
 		return rc;
+	}
 	taken.port = *p;
 	if (routed)
 		taken.port.host_port = 0;
@@ -234,7 +265,7 @@ static int hold_number(struct net_box *box, struct net_port p, bool both, struct
 	p.host_ip = NET_PORT_ANY6;
 	rc = hold_at(box, &p, e);
 	if (rc < 0)
-		fd_close_at(&box->ports.v[--box->ports.n].fd);
+		port_release(&box->ports.v[--box->ports.n]);
 	return rc;
 }
 
@@ -246,7 +277,7 @@ static int hold_wish(void *arg, struct port_wish *w, struct err *e)
 	struct net_port *p = &w->port;
 	unsigned tries = p->host_port ? w->last - p->host_port + 1u : LIMIT_PORT_TRIES;
 	char text[NET_IP_TEXT];
-	bool both;
+	bool both, reached;
 	int rc, at;
 
 	if (w->no_address && ep)
@@ -255,10 +286,11 @@ static int hold_wish(void *arg, struct port_wish *w, struct err *e)
 		p->host_ip = NET_PORT_ANY6;
 	both = w->no_address && !p->host_ip.family && has[1];
 	at = FAMILY_AT(p->host_ip.family);
+	reached = has[at] || (port_crosses(ep, p) && net_has_ipv6());
 	/* Files that are meant for any host name "0.0.0.0" and "::" side by side. */
-	if (!has[at] && net_port_is_everywhere(p))
+	if (!reached && net_port_is_everywhere(p))
 		return 0;
-	if (!has[at])
+	if (!reached)
 		return err_set(
 			e, -EINVAL,
 			"cannot publish port %u on %s: the container has no IPv%d address to lead "
@@ -299,7 +331,7 @@ int box_ports_hold(struct net_box *box, const struct container *c, struct err *e
 void box_ports_drop(struct net_box *box)
 {
 	LIST_EACH (p, &box->ports)
-		fd_close_at(&p->fd);
+		port_release(p);
 	free(box->ports.v);
 	box->ports.v = NULL;
 	box->ports.n = 0;

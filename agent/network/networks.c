@@ -34,6 +34,7 @@ static void networks_free(struct networks *nets)
 	leases_free(nets);
 	encryption_free(nets->encryption);
 	db_close(nets->db);
+	net_crossings_free(nets->crossings);
 	if (nets->host.netns_fd >= 0)
 		close(nets->host.netns_fd);
 	net_watch_close(&nets->rules.watch);
@@ -339,6 +340,20 @@ static void ports_hold(struct networks *nets)
 			log_warn("networks: %s", err_text(&e));
 }
 
+static void on_crossing(uv_poll_t *poll, int status, int events)
+{
+	net_crossings_turn(((struct networks *)poll->data)->crossings);
+}
+
+static void crossings_serve(struct networks *nets)
+{
+	(void)uv_poll_init(nets->loop, &nets->crossing, net_crossings_fd(nets->crossings));
+	nets->crossing.data = nets;
+	nets->handles++;
+	(void)uv_poll_start(&nets->crossing, UV_READABLE, on_crossing);
+	uv_unref((uv_handle_t *)&nets->crossing);
+}
+
 int networks_open(struct engine *e, struct err *err)
 {
 	const struct engine_config *config = engine_config_of(e);
@@ -364,6 +379,8 @@ int networks_open(struct engine *e, struct err *err)
 	if (rc == 0)
 		rc = state_open(nets, err);
 	if (rc == 0)
+		rc = net_crossings_new(&nets->crossings, err);
+	if (rc == 0)
 		rc = dns_server_new(nets->loop, &nets->dns, err);
 	if (rc < 0) {
 		networks_free(nets);
@@ -375,6 +392,7 @@ int networks_open(struct engine *e, struct err *err)
 	timer_open(nets, &nets->tick);
 	timer_open(nets, &nets->settle);
 	timer_open(nets, &nets->rules.pause);
+	crossings_serve(nets);
 	network_rules_open(nets);
 	encryption_open(nets);
 	(void)uv_timer_start(&nets->settle, on_settle, 0, 0);
@@ -417,6 +435,7 @@ void networks_idle(struct networks *nets)
 	encryption_close(nets, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->keep, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->settle, networks_on_handle_closed);
+	uv_close((uv_handle_t *)&nets->crossing, networks_on_handle_closed);
 	network_rules_close(nets, networks_on_handle_closed);
 }
 

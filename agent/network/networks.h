@@ -18,6 +18,7 @@
 #include "base/limits.h"
 #include "model/ipam.h"
 #include "net/bridge.h"
+#include "net/cross.h"
 #include "net/dns_server.h"
 #include "net/endpoint.h"
 #include "net/overlay.h"
@@ -175,7 +176,8 @@ struct net_ep {
 /* A port of the host that leads to a container. */
 struct net_published {
 	struct net_port port;
-	int fd; /* the socket that reserves it, or -1 */
+	int fd;                        /* the socket that reserves it, or -1 */
+	struct net_crossing *crossing; /* NULL: the kernel passes its packets on */
 };
 
 /* A container that has endpoints or waits for them. */
@@ -247,6 +249,8 @@ struct networks {
 	struct mesh *mesh;
 	uv_timer_t tick; /* balancer_tick.c's */
 	struct dns_server *dns;
+	struct net_crossings *crossings;
+	uv_poll_t crossing; /* of these */
 	struct engine_network_live *nets;
 	struct net_box *boxes;
 	atomic_bool passes; /* the host's iptables were told of Shoal's bridges */

@@ -90,8 +90,7 @@ static void hub_tick(uv_timer_t *timer)
 	struct stream *s, *next;
 
 	/* What is called here closes streams but takes at most this one off the list. */
-	DL_FOREACH_SAFE2(h->timed, s, next, timed_next)
-	{
+	DL_FOREACH_SAFE2 (h->timed, s, next, timed_next) {
 		if (now >= s->deadline_ms)
 			stream_overdue(s, false);
 		else if (waiting && stream_slow(s, now))
@@ -311,8 +310,7 @@ void stream_hub_close(struct stream_hub *h, void (*cb)(void *data), void *data)
 	h->closing = true;
 	h->closed = cb;
 	h->closed_data = data;
-	DL_FOREACH_SAFE(h->listeners, l, next)
-	{
+	DL_FOREACH_SAFE (h->listeners, l, next) {
 		stream_listener_close(l);
 	}
 	DL_FOREACH (h->streams, s) {

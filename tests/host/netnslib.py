@@ -2,6 +2,8 @@
 
 import contextlib
 import ctypes
+import socket
+from concurrent.futures import ThreadPoolExecutor
 
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -16,3 +18,20 @@ def network_of(pid):
             yield
         finally:
             assert LIBC.setns(home.fileno(), CLONE_NEWNET) == 0, ctypes.get_errno()
+
+
+def read(s, count=1 << 30):
+    """So many bytes, or all up to the end."""
+    got = bytearray()
+    while len(got) < count and (piece := s.recv(min(count - len(got), 1 << 20))):
+        got += piece
+    return got
+
+
+def assert_passes(source, sink, data=b"hello"):
+    """All of it, and then the end of this direction."""
+    with ThreadPoolExecutor() as pool:
+        got = pool.submit(read, sink)
+        source.sendall(data)
+        source.shutdown(socket.SHUT_WR)
+        assert got.result() == data

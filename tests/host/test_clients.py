@@ -168,8 +168,9 @@ def test_log_options_are_in_each_line(daemon, name):
 
 @pytest.mark.parametrize("options, words", [
     (("--network", "host", "-p", "80:80"), "discarded when using host network"),
-    (("-p", "[::]:80:80"), "Port 80/tcp is not published"),
-    (("-p", "[::]:80:80", "-p", "0.0.0.0:80:80"), None),
+    (("-p", "[::]:80:80"), "relayed by the daemon"),
+    (("-p", "[::]:80:80/sctp"), "not published over IPv6"),
+    (("-p", "80:80", "-p", "0.0.0.0:81:80"), None),
     (("--log-opt", "compress=true", "--log-opt", "max-size=1m", "--log-opt", "max-file=2"), "compress has no effect"),
 ])
 def test_warnings_instead_of_silence(daemon, name, options, words):

@@ -1,9 +1,12 @@
 """Published ports of single containers, over IPv4 and IPv6."""
 
+import socket
+
 import needs
 import pytest
 from bridgelib import FAR, HOST
 from enginelib import IMAGE, kill
+from netnslib import network_of
 from waiting import wait_for
 
 pytestmark = needs.ENGINE
@@ -101,4 +104,17 @@ def test_who_has_a_port_is_named(site, tmp_path):
     assert box.ports["80/tcp"] == [("0.0.0.0", "8081"), ("::", "8081")]
     assert f"allocated by container {box.name}" in site.refusal(*run, "[::1]:8081:80", IMAGE, "true")
     assert "2001:db8::9 is no address of this host" in site.refusal(*run, "[2001:db8::9]:80:80", IMAGE, "true")
-    assert "has no IPv6 address" in site.refusal("run", "--rm", "-p", "[::1]:80:80", IMAGE, "true")
+    assert "has no IPv6 address" in site.refusal("run", "--rm", "-p", "[::1]:80:80/sctp", IMAGE, "true")
+
+
+def test_a_port_is_free_though_its_last_server_has_connections_that_ended(site):
+    with network_of(site.host.pid), socket.create_server(("", 8090)) as server:
+        with socket.create_connection(("127.0.0.1", 8090)) as client:
+            server.accept()[0].close()
+            assert client.recv(1) == b""
+    assert "TIME-WAIT" in site.host.sh("ss -Htan sport = 8090")
+    box = site.box("bridge", "-p", "8090:80")
+    assert site.far.seen_as(HOST[4], 8090) == FAR[4]
+    assert f"allocated by container {box.name}" in site.refusal("run", "--rm", "-p", "8090:80", IMAGE, "true")
+    with network_of(site.host.pid), pytest.raises(OSError, match="in use"):
+        socket.create_server(("", 8090))

@@ -10,13 +10,12 @@ import select
 import signal
 import socket
 import struct
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import needs
 import pytest
 from enginelib import IMAGE, kill
-from netnslib import network_of
+from netnslib import assert_passes, network_of, read
 from waiting import assert_stays, wait_for
 
 pytestmark = needs.ENGINE
@@ -28,14 +27,6 @@ LIMIT_PROXY_PORTS, LIMIT_RELAY_CONNECTIONS = 64, 8192
 
 def status(pid):
     return dict(line.split(":\t", 1) for line in Path(f"/proc/{pid}/status").read_text().splitlines() if ":\t" in line)
-
-
-def read(s, count=1 << 30):
-    """So many bytes, or all up to the end."""
-    got = bytearray()
-    while len(got) < count and (piece := s.recv(min(count - len(got), 1 << 20))):
-        got += piece
-    return got
 
 
 class Site:
@@ -85,15 +76,6 @@ def fixture_start(daemon, name):
             return Site(daemon, ends, name)
 
         yield start
-
-
-def assert_passes(source, sink, data=b"hello"):
-    """All of it, and then the end of this direction."""
-    with ThreadPoolExecutor() as pool:
-        got = pool.submit(read, sink)
-        source.sendall(data)
-        source.shutdown(socket.SHUT_WR)
-        assert got.result() == data
 
 
 def test_both_families_and_either_side_closes_first(daemon, start):

@@ -1,0 +1,266 @@
+/*
+ * See pump.h. Sockets are watched by edges, and any event of a connection moves both of its
+ * directions as far as they go.
+ */
+#include "base/pump.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+
+#define PUMP_EVENTS 16 /* of one turn, and as many new connections */
+#define PUMP_PIECE (64u << 10)
+#define PUMP_IDLE_S 60 /* until a silent peer is asked whether it is there */
+
+enum pump_side { PUMP_CLIENT, PUMP_PROGRAM };
+
+/* An event's key is one of these, or twice a connection's index plus its side. */
+#define PUMP_KEY_LISTENER UINT32_MAX
+#define PUMP_KEY_END (UINT32_MAX - 1)
+
+struct pumped {
+	int fd[2];     /* by side; the client's is -1 in a free one */
+	bool ended[2]; /* nothing more is taken from that side */
+	bool greeted;  /* the program has the greeting */
+	struct pump_greeting greeting;
+	struct pumped *next_free;
+};
+
+struct pump {
+	struct pump_config config;
+	int poll;
+	bool knocked; /* the backlog may not be empty */
+	bool ending;
+	struct pumped *v, *free;
+	size_t touched, open; /* of `v` */
+};
+
+/* With EPOLL_CTL_MOD, a socket that is ready still is told of again. */
+static int pumped_watch(const struct pump *p, const struct pumped *c, int side, int op)
+{
+	struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET,
+				    .data.u32 = (uint32_t)(2 * (c - p->v) + side)};
+
+	return epoll_ctl(p->poll, op, c->fd[side], &event);
+}
+
+/* Only a good end takes back the reset that pump_socket_tune() has asked for. */
+static void pumped_close(struct pump *p, struct pumped *c, bool failed)
+{
+	const struct linger orderly = {0};
+
+	for (int side = 0; side < 2 && c->fd[side] >= 0; side++) {
+		if (!failed)
+			(void)setsockopt(c->fd[side], SOL_SOCKET, SO_LINGER, &orderly,
+					 sizeof orderly);
+		close(TAKE_FD(c->fd[side]));
+	}
+	c->next_free = p->free;
+	p->free = c;
+	p->open--;
+}
+
+/*
+ * False if that side's error ends the connection. EPIPE comes from a side that has closed in good
+ * order: it takes nothing more, but all that it sent is still owed to the other.
+ */
+static bool pumped_bears(struct pumped *c, int side, int error)
+{
+	if (error == EPIPE)
+		c->ended[!side] = true;
+	return error == EPIPE || error == EAGAIN || error == 0;
+}
+
+/* One direction. Bytes stay in the kernel until the other side has taken them. False: it failed. */
+static bool pumped_pass(const struct pump *p, struct pumped *c, int from)
+{
+	static uint8_t piece[PUMP_PIECE];
+
+	if (c->ended[from])
+		return true;
+	for (unsigned i = 0; i < p->config.pieces; i++) {
+		ssize_t n = recv(c->fd[from], piece, sizeof piece, MSG_PEEK);
+
+		if (n < 0)
+			return errno == EAGAIN;
+		if (n == 0) {
+			c->ended[from] = true;
+			(void)shutdown(c->fd[!from], SHUT_WR);
+			return true;
+		}
+		n = send(c->fd[!from], piece, (size_t)n, MSG_NOSIGNAL);
+		if (n < 0)
+			return pumped_bears(c, !from, errno);
+		if (recv(c->fd[from], piece, (size_t)n, MSG_TRUNC) != n)
+			return false;
+	}
+	return pumped_watch(p, c, from, EPOLL_CTL_MOD) == 0;
+}
+
+/* False: it failed. */
+static bool pumped_move(const struct pump *p, struct pumped *c)
+{
+	if (!c->greeted) {
+		/* Also one of no bytes, for shutdown() would give up connecting. */
+		ssize_t sent =
+			send(c->fd[PUMP_PROGRAM], c->greeting.bytes, c->greeting.n, MSG_NOSIGNAL);
+
+		if (sent != c->greeting.n)
+			return sent < 0 && errno == EAGAIN; /* it is not connected yet */
+		c->greeted = true;
+	}
+	return pumped_pass(p, c, PUMP_PROGRAM) && pumped_pass(p, c, PUMP_CLIENT);
+}
+
+static void pumped_event(struct pump *p, struct pumped *c, int side, uint32_t events)
+{
+	int error = 0;
+	bool well;
+
+	if (c->fd[PUMP_CLIENT] < 0) /* closed earlier in this turn */
+		return;
+	well = pumped_move(p, c);
+	if (events & EPOLLERR)
+		(void)getsockopt(c->fd[side], SOL_SOCKET, SO_ERROR, &error,
+				 &(socklen_t){sizeof error});
+	if (!well || !pumped_bears(c, side, error))
+		pumped_close(p, c, true);
+	else if (c->ended[PUMP_PROGRAM] && (c->ended[PUMP_CLIENT] || p->ending))
+		pumped_close(p, c, false);
+}
+
+/*
+ * Probes find a client that has vanished, and a program that has closed both directions. A close is
+ * a reset, also when the process is killed, so that nobody takes what was cut off for whole.
+ */
+static void pump_socket_tune(int fd)
+{
+	const int on = 1, idle = PUMP_IDLE_S;
+	const struct linger reset = {.l_onoff = 1};
+
+	(void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof idle);
+	(void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+}
+
+static bool pumped_dial(const struct pump *p, struct pumped *c, const struct sockaddr_storage *from)
+{
+	c->fd[PUMP_PROGRAM] = p->config.dial(p->config.arg, c->fd[PUMP_CLIENT], from, &c->greeting);
+	if (c->fd[PUMP_PROGRAM] < 0)
+		return false;
+	pump_socket_tune(c->fd[PUMP_PROGRAM]);
+	return pumped_watch(p, c, PUMP_CLIENT, EPOLL_CTL_ADD) == 0 &&
+	       pumped_watch(p, c, PUMP_PROGRAM, EPOLL_CTL_ADD) == 0;
+}
+
+static int pump_listener_watch(const struct pump *p, int op)
+{
+	struct epoll_event knock = {.events = EPOLLIN | EPOLLET, .data.u32 = PUMP_KEY_LISTENER};
+
+	return epoll_ctl(p->poll, op, p->config.listener, &knock);
+}
+
+static bool pump_may_accept(const struct pump *p)
+{
+	return p->knocked && !p->ending && p->open < p->config.most;
+}
+
+static void pump_accept(struct pump *p)
+{
+	struct sockaddr_storage from = {0};
+	int fd = accept4(p->config.listener, (struct sockaddr *)&from, &(socklen_t){sizeof from},
+			 SOCK_NONBLOCK | SOCK_CLOEXEC);
+	struct pumped *c;
+
+	if (fd < 0) {
+		p->knocked = errno == ECONNABORTED;
+		return;
+	}
+	c = p->free ? p->free : &p->v[p->touched++];
+	p->free = c->next_free;
+	p->open++;
+	*c = (struct pumped){.fd = {fd, -1}};
+	if (!pumped_dial(p, c, &from))
+		pumped_close(p, c, true);
+}
+
+void pump_end(struct pump *p)
+{
+	p->ending = true;
+	(void)pump_listener_watch(p, EPOLL_CTL_DEL);
+	for (size_t i = 0; i < p->touched; i++)
+		pumped_event(p, &p->v[i], PUMP_PROGRAM, 0);
+}
+
+bool pump_turn(struct pump *p, int wait_ms)
+{
+	struct epoll_event events[PUMP_EVENTS];
+	int n;
+
+	while ((n = epoll_wait(p->poll, events, PUMP_EVENTS, wait_ms)) < 0 && errno == EINTR)
+		continue;
+	for (int i = 0; i < n; i++) {
+		uint32_t key = events[i].data.u32;
+
+		if (key == PUMP_KEY_LISTENER)
+			p->knocked = true;
+		else if (key == PUMP_KEY_END)
+			pump_end(p);
+		else
+			pumped_event(p, &p->v[key / 2], (int)(key % 2), events[i].events);
+	}
+	/* Last, so that no event above meets another connection in the place of its own. */
+	for (int i = 0; i < PUMP_EVENTS && pump_may_accept(p); i++)
+		pump_accept(p);
+	if (pump_may_accept(p))
+		(void)pump_listener_watch(p, EPOLL_CTL_MOD);
+	return n > 0;
+}
+
+int pump_new(const struct pump_config *config, struct pump **ret)
+{
+	struct epoll_event end = {.events = EPOLLIN | EPOLLONESHOT, .data.u32 = PUMP_KEY_END};
+	auto_close int poll = epoll_create1(EPOLL_CLOEXEC);
+	struct pump made = {.config = *config, .poll = poll};
+
+	if (poll < 0 || pump_listener_watch(&made, EPOLL_CTL_ADD) < 0 ||
+	    (config->end >= 0 && epoll_ctl(poll, EPOLL_CTL_ADD, config->end, &end) < 0))
+		return -errno;
+	pump_socket_tune(config->listener); /* clients' sockets inherit it */
+	made.poll = TAKE_FD(poll);
+	made.v = xcalloc(config->most, sizeof *made.v);
+	*ret = xmemdup(&made, sizeof made);
+	return 0;
+}
+
+void pump_free(struct pump *p)
+{
+	if (!p)
+		return;
+	for (size_t i = 0; i < p->touched; i++)
+		if (p->v[i].fd[PUMP_CLIENT] >= 0)
+			pumped_close(p, &p->v[i], true);
+	close(p->poll);
+	free(p->v);
+	free(p);
+}
+
+int pump_fd(const struct pump *p)
+{
+	return p->poll;
+}
+
+size_t pump_connections(const struct pump *p)
+{
+	return p->open;
+}
+
+bool pump_is_ending(const struct pump *p)
+{
+	return p->ending;
+}
