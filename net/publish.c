@@ -41,6 +41,23 @@ static int bind_failed(const struct net_ip *ip, const struct net_port *p, int co
 	return err_code(e, code, "cannot publish port %u/%s", p->host_port, protocols[p->protocol]);
 }
 
+/*
+ * Connections of the port's last server stay for a minute after their end. They are passed, as a
+ * server would do; afterwards the socket shares its port with nobody.
+ */
+static int port_bind(int fd, const struct net_port *p, const struct sockaddr_storage *at,
+		     socklen_t n)
+{
+	int rc = bind(fd, (const struct sockaddr *)at, n) < 0 ? -errno : 0;
+
+	if (rc != -EADDRINUSE || p->protocol != NET_PORT_TCP || !p->host_port)
+		return rc;
+	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
+	rc = bind(fd, (const struct sockaddr *)at, n) < 0 ? -errno : 0;
+	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){0}, sizeof(int));
+	return rc;
+}
+
 int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, struct err *e)
 {
 	static const int types[] = {SOCK_STREAM, SOCK_DGRAM, SOCK_STREAM};
@@ -64,8 +81,9 @@ int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, str
 		return err_sys(e, "cannot make a socket for a published %s port",
 			       protocols[p->protocol]);
 	/* Bound without listening: enough that nobody else can bind it. */
-	if (bind(fd, (struct sockaddr *)&at, n) < 0)
-		return bind_failed(&ip, p, -errno, e);
+	rc = port_bind(fd, p, &at, n);
+	if (rc < 0)
+		return bind_failed(&ip, p, rc, e);
 	if (getsockname(fd, (struct sockaddr *)&at, &n) < 0)
 		return err_sys(e, "cannot publish a port");
 	(void)net_ip_from_sockaddr((struct sockaddr *)&at, &ip, &p->host_port);
