@@ -432,7 +432,8 @@ void box_ports_show(const struct net_box *box, struct container *c)
 	}
 }
 
-struct net_port *box_ports_copy(const struct net_box *box, size_t *ret_n, char *ret_device)
+static struct net_port *ports_list(const struct net_box *box, bool relayed, size_t *ret_n,
+				   char *ret_device)
 {
 	const struct net_ep *out = ports_endpoint(box);
 	LIST_OF(struct net_port) all = {0};
@@ -443,6 +444,8 @@ struct net_port *box_ports_copy(const struct net_box *box, size_t *ret_n, char *
 		struct net_port p = held->port;
 
 		p.to = out->ip[FAMILY_AT(p.host_ip.family)].ip;
+		if (!p.to.family && relayed && held->crossing)
+			p.to = out->ip[0].ip;
 		if (!p.to.family)
 			continue;
 		*LIST_ADD(&all) = p;
@@ -454,4 +457,14 @@ struct net_port *box_ports_copy(const struct net_box *box, size_t *ret_n, char *
 	*ret_n = all.n;
 	(void)snprintf(ret_device, NET_IFNAME_MAX, "%s", out->net->settings.device);
 	return all.v;
+}
+
+struct net_port *box_ports_copy(const struct net_box *box, size_t *ret_n, char *ret_device)
+{
+	return ports_list(box, false, ret_n, ret_device);
+}
+
+struct net_port *box_ports_all(const struct net_box *box, size_t *ret_n, char *ret_device)
+{
+	return ports_list(box, true, ret_n, ret_device);
 }

@@ -435,6 +435,8 @@ void box_ports_show(const struct net_box *box, struct container *c);
  * device by which the container is reached, NET_IFNAME_MAX bytes. NULL: there are none.
  */
 struct net_port *box_ports_copy(const struct net_box *box, size_t *ret_n, char *ret_device);
+/* With those that are relayed, which lead to an address of the other family. */
+struct net_port *box_ports_all(const struct net_box *box, size_t *ret_n, char *ret_device);
 
 /* network_files.c: the container's three files, written on the pool */
 struct network_files;

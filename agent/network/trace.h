@@ -53,9 +53,10 @@ struct path {
 	struct net_service_port port; /* `published` is the front's; 0: none is known */
 	char *refusal;                /* another program has that port */
 	bool shut;                    /* the front does not lead to the ends, and is not probed */
-	struct net_service *service;  /* as the kernel is to have it; NULL: nothing is balanced */
-	bool levelled;                /* its shares follow the load, so they cannot be compared */
-	struct net_peers peers;       /* that the tunnel has to know */
+	bool relayed;                /* by the daemon, which takes any client; the end is of IPv4 */
+	struct net_service *service; /* as the kernel is to have it; NULL: nothing is balanced */
+	bool levelled;               /* its shares follow the load, so they cannot be compared */
+	struct net_peers peers;      /* that the tunnel has to know */
 	LIST_OF(struct path_end) ends;
 	char *client;       /* the table's entry to which answers go; NULL: there is none */
 	bool asked;         /* it is this node's side of another's path, */

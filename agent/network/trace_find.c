@@ -301,7 +301,7 @@ static bool binding_is_meant(const struct trace *t, const struct net_port *port)
 	const struct net_ip *ip = &t->request.target.ip;
 
 	if (net_port_is_everywhere(port))
-		return FAMILY_AT(ip->family) == FAMILY_AT(port->to.family);
+		return FAMILY_AT(ip->family) == FAMILY_AT(port->host_ip.family);
 	return !ip->family || net_ip_equal(ip, &port->host_ip);
 }
 
@@ -309,7 +309,7 @@ static void box_ports_find(struct trace *t, const struct net_box *box, const cha
 {
 	char device[NET_IFNAME_MAX];
 	size_t n = 0;
-	auto_free struct net_port *v = box_ports_copy(box, &n, device);
+	auto_free struct net_port *v = box_ports_all(box, &n, device);
 
 	for (size_t i = 0; i < n; i++) {
 		const struct net_service_port port = {.protocol = v[i].protocol,
@@ -324,7 +324,8 @@ static void box_ports_find(struct trace *t, const struct net_box *box, const cha
 		p->way.title = xasprintf("Port %u/%s of %s", port.published,
 					 net_port_protocol_name(port.protocol), name);
 		p->port = port;
-		p->family = v[i].to.family;
+		p->family = v[i].host_ip.family ? v[i].host_ip.family : AF_INET;
+		p->relayed = p->family != v[i].to.family;
 		p->front = net_port_is_everywhere(&v[i]) ? t->request.target.ip : v[i].host_ip;
 		memcpy(p->device, device, sizeof device);
 		path_add_box(p, box, &v[i].to);

@@ -65,8 +65,8 @@ static void port_look(struct path *p)
 	} else if (p->refusal) {
 		trace_say(&p->way, "port", TRACE_FAILED, "%s", p->refusal);
 	} else {
-		trace_say(&p->way, "port", TRACE_OK, "port %u of %s leads to port %u",
-			  p->port.published, at, p->port.target);
+		trace_say(&p->way, "port", TRACE_OK, "port %u of %s %s port %u", p->port.published,
+			  at, p->relayed ? "is relayed over IPv4 to" : "leads to", p->port.target);
 		p->shut = false;
 	}
 }
@@ -183,7 +183,7 @@ void path_look_asked(struct path *p)
 
 void path_look(struct path *p)
 {
-	bool outside = *p->device && !net_ip_is_loopback(&p->front);
+	bool outside = *p->device && !net_ip_is_loopback(&p->front) && !p->relayed;
 
 	if (*p->device)
 		port_look(p);

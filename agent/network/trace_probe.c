@@ -136,7 +136,7 @@ static bool is_answered(const struct path *p, const struct net_reach *front, siz
 {
 	bool silent = front->kind == NET_REACH_UDP && front->result == -ETIMEDOUT;
 
-	if (p->shut)
+	if (p->shut || (p->relayed && !good))
 		return false;
 	return front->result == 0 || (good && (good < p->ends.n || silent || !p->front.family));
 }

@@ -5,9 +5,11 @@ another machine, and the program in the container's network.
 
 import contextlib
 import os
+import re
 import resource
 import select
 import socket
+import subprocess
 
 import needs
 import pytest
@@ -102,6 +104,15 @@ def test_a_client_is_reset_when_nobody_listens(ends):
     ends.servers[TCP].close()
     with pytest.raises(ConnectionResetError):
         ends.dial().recv(1)
+
+
+def test_a_trace_looks_behind_the_relay(ends):
+    target = f"[{HOST[6]}]:{PORT}/tcp"
+    assert f"is relayed over IPv4 to port {TARGET}" in ends.site.shoal("network", "trace", target).stdout
+    ends.servers[TCP].close()
+    with pytest.raises(subprocess.CalledProcessError) as failed:
+        ends.site.shoal("network", "trace", target)
+    assert re.search(r"FAILED +program", failed.value.stdout), failed.value.stdout
 
 
 def test_datagrams_are_answered_from_the_address_that_was_asked(ends):
