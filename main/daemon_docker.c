@@ -37,7 +37,7 @@ static const struct setting {
 	{"iptables", {"true"}, NULL},
 	{"ip6tables", {""}, NULL}, /* only networks with IPv6 have rules for it */
 	{"ip-forward", {"true"}, NULL},
-	{"userland-proxy", {""}, NULL}, /* there is none, and none is needed */
+	{"userland-proxy", {""}, NULL}, /* only ports that ask for it are relayed */
 	{"experimental", {""}, NULL},
 	{"features", {""}, NULL},
 	{"builder", {""}, NULL},
