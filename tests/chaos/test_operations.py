@@ -74,7 +74,8 @@ def starts_of(host, volume):
 
 
 def assert_nothing_left(host, before):
-    wait_for("no device is left", lambda: devices(host) <= before)
+    wait_for("no device is left", lambda: devices(host) <= before,
+             show=lambda: host.inside("m1", "ip", "link") + host.log("m1")[-6000:])
     left = host.dir / "m1"
     kept = [*left.glob("data/containers/*"), *left.glob("run/containers/*")]
     kept += [p for p in left.glob("data/volumes/*") if p.is_dir()]
@@ -94,6 +95,7 @@ def reports(log):
 
 def test_operations_under_a_daemon_that_dies(host, chance, seconds, tmp_path):
     library = with_sanitizer(preload(tmp_path, "death_shim.c"))
+    wait_for("the default bridge, which is made after the daemon answers", lambda: "shoal0" in devices(host))
     before = devices(host)
     stopping = threading.Event()
     operators = [
