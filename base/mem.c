@@ -86,12 +86,14 @@ void mem_free_at(void *pp)
 	errno = saved;
 }
 
+/* Leaves -1: a number that is closed a second time may be another thread's by then. */
 void fd_close_at(int *fd)
 {
 	int saved = errno;
 
 	if (*fd >= 0)
 		close(*fd);
+	*fd = -1;
 	errno = saved;
 }
 

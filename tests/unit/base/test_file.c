@@ -180,9 +180,22 @@ static void a_lock_is_waited_for(void **state)
 	place_done(&p);
 }
 
+static void a_descriptor_is_closed_once(void **state)
+{
+	int fd = dup(STDERR_FILENO), number = fd;
+	auto_close int other = -1;
+
+	fd_close_at(&fd);
+	other = dup(STDERR_FILENO);
+	assert_int_equal(other, number);
+	fd_close_at(&fd);
+	assert_true(fcntl(other, F_GETFD) >= 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		TEST(a_descriptor_is_closed_once),
 		TEST(files_are_replaced_whole_and_read_up_to_a_bound),
 		TEST(folders_of_any_depth_go),
 		TEST(links_are_removed_not_followed),
