@@ -36,6 +36,7 @@ struct cross_flow {
 	struct cross_source source;
 	struct cross_ends ends;
 	struct net_crossing *crossing;
+	struct net_ip to; /* that its socket leads to */
 	int fd;
 	uint64_t used_ms;
 	struct cross_flow *prev, *next;
@@ -82,19 +83,14 @@ static void cross_tick_soon(struct net_crossings *all)
 }
 
 /* A socket that leads to the container, or -1. */
-static int cross_dial(const struct net_crossing *x, int type)
+static int cross_dial(const struct net_cross_target *to, uint16_t port, int type)
 {
-	struct net_cross_target to;
 	struct sockaddr_storage at;
-	auto_close int fd = -1;
-	socklen_t n;
+	socklen_t n = net_ip_sockaddr(&to->ip, port, &at);
+	auto_close int fd = socket(to->ip.family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
-	if (!x->find(x->arg, &to))
-		return -1;
-	n = net_ip_sockaddr(&to.ip, x->to_port, &at);
-	fd = socket(to.ip.family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0 ||
-	    setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, to.device, sizeof to.device) < 0 ||
+	    setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, to->device, sizeof to->device) < 0 ||
 	    (connect(fd, (struct sockaddr *)&at, n) < 0 && errno != EINPROGRESS))
 		return -1;
 	return TAKE_FD(fd);
@@ -112,9 +108,12 @@ static int cross_stream_dial(void *arg, int client, const struct sockaddr_storag
 			     struct pump_greeting *ret)
 {
 	struct net_crossing *x = arg;
+	struct net_cross_target to;
 
 	cross_count(x, pump_connections(x->pump));
-	return x->all->connections > x->all->most ? -1 : cross_dial(x, SOCK_STREAM);
+	if (x->all->connections > x->all->most || !x->find(x->arg, &to))
+		return -1;
+	return cross_dial(&to, x->to_port, SOCK_STREAM);
 }
 
 static void cross_stream_ready(struct cross_source *s)
@@ -207,7 +206,7 @@ static void cross_flow_answers(struct cross_source *s)
 	struct cmsghdr *control = (struct cmsghdr *)m.control;
 
 	if (n < 0) {
-		if (errno != EAGAIN) /* nobody listens, or the container is elsewhere by now */
+		if (errno != EAGAIN) /* nobody listens */
 			cross_flow_free(f);
 		return;
 	}
@@ -221,10 +220,11 @@ static void cross_flow_answers(struct cross_source *s)
 }
 
 /* NULL: the container cannot be dialled. At the bound, the longest unused flow makes room. */
-static struct cross_flow *cross_flow_new(struct net_crossing *x, const struct cross_ends *ends)
+static struct cross_flow *cross_flow_new(struct net_crossing *x, const struct cross_ends *ends,
+					 const struct net_cross_target *to)
 {
 	struct net_crossings *all = x->all;
-	auto_close int fd = cross_dial(x, SOCK_DGRAM);
+	auto_close int fd = cross_dial(to, x->to_port, SOCK_DGRAM);
 	struct cross_flow *f = xcalloc(1, sizeof *f);
 
 	if (fd < 0 || cross_watch(all, EPOLL_CTL_ADD, fd, &f->source) < 0) {
@@ -236,6 +236,7 @@ static struct cross_flow *cross_flow_new(struct net_crossing *x, const struct cr
 	*f = (struct cross_flow){.source.ready = cross_flow_answers,
 				 .ends = *ends,
 				 .crossing = x,
+				 .to = to->ip,
 				 .fd = TAKE_FD(fd)};
 	HASH_ADD(hh, x->flows, ends, sizeof f->ends, f);
 	DL_APPEND(all->flows, f);
@@ -248,6 +249,7 @@ static void cross_datagram_ready(struct cross_source *s)
 {
 	struct net_crossing *x = container_of(s, struct net_crossing, source);
 	struct cross_ends ends = {0};
+	struct net_cross_target target;
 	struct in6_pktinfo to;
 	struct cross_message m;
 	struct cross_flow *f;
@@ -258,12 +260,14 @@ static void cross_datagram_ready(struct cross_source *s)
 	if (n < 0 || m.header.msg_controllen < CMSG_LEN(sizeof to))
 		return;
 	memcpy(&to, CMSG_DATA((struct cmsghdr *)m.control), sizeof to);
-	if (IN6_IS_ADDR_MULTICAST(&to.ipi6_addr))
+	if (IN6_IS_ADDR_MULTICAST(&to.ipi6_addr) || !x->find(x->arg, &target))
 		return;
 	ends.asked = to.ipi6_addr;
 	HASH_FIND(hh, x->flows, &ends, sizeof ends, f);
+	if (f && !net_ip_equal(&f->to, &target.ip)) /* the container has moved */
+		cross_flow_free(TAKE_PTR(f));
 	if (!f)
-		f = cross_flow_new(x, &ends);
+		f = cross_flow_new(x, &ends, &target);
 	if (!f)
 		return;
 	if (send(f->fd, x->all->datagram, (size_t)n, 0) < 0 && errno != EAGAIN && errno != EMSGSIZE)

@@ -15,7 +15,7 @@ struct net_cross_target {
 	char device[NET_IFNAME_MAX]; /* by which alone it is dialled */
 };
 
-/* Asked for each new client. False: the container has no address now. */
+/* Asked for each connection and datagram. False: the container has no address now. */
 typedef bool net_cross_find(void *arg, struct net_cross_target *ret);
 
 int net_crossings_new(struct net_crossings **ret, struct err *e);

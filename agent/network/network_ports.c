@@ -143,8 +143,7 @@ static int warn_of_ipv6(void *arg, struct port_wish *w, struct err *e)
 {
 	static const char *const texts[] = {
 		"Ports over IPv6 are relayed by the daemon, as none of the container's networks "
-		"has "
-		"IPv6: it sees the host's address instead of the client's. A network made with "
+		"has IPv6: it sees the host's address instead of the client's. A network made with "
 		"--ipv6 needs no relay",
 		"Ports of SCTP are not published over IPv6, which none of the container's networks "
 		"has",
@@ -229,7 +228,7 @@ static bool is_held_already(const struct net_box *box, const struct net_port *p)
 }
 
 /* Fills in p->host_port where it is 0. A routed network takes no port of the host. */
-static int hold_at(struct net_box *box, struct net_port *p, struct err *e)
+static int hold_at(struct net_box *box, struct net_port *p, bool may_relay, struct err *e)
 {
 	const struct net_ep *ep = ports_endpoint(box);
 	bool routed = ep && ep->net->settings.access.mode[FAMILY_AT(p->host_ip.family)] ==
@@ -241,7 +240,7 @@ static int hold_at(struct net_box *box, struct net_port *p, struct err *e)
 		return 0;
 	if (rc == -EADDRINUSE)
 		box->refused = *p;
-	if (rc == 0 && !routed && port_crosses(ep, p))
+	if (rc == 0 && !routed && may_relay && port_crosses(ep, p))
 		rc = net_crossing_begin(box->nets->crossings, taken.fd, p, ports_target, box,
 					&taken.crossing, e);
 	if (rc < 0) {
@@ -258,12 +257,12 @@ static int hold_at(struct net_box *box, struct net_port *p, struct err *e)
 /* With `both` the same number over IPv4 and IPv6, or neither. */
 static int hold_number(struct net_box *box, struct net_port p, bool both, struct err *e)
 {
-	int rc = hold_at(box, &p, e);
+	int rc = hold_at(box, &p, true, e);
 
 	if (rc < 0 || !both)
 		return rc;
 	p.host_ip = NET_PORT_ANY6;
-	rc = hold_at(box, &p, e);
+	rc = hold_at(box, &p, true, e);
 	if (rc < 0)
 		port_release(&box->ports.v[--box->ports.n]);
 	return rc;
@@ -302,9 +301,29 @@ static int hold_wish(void *arg, struct port_wish *w, struct err *e)
 	return rc;
 }
 
+static int names_ipv6(void *arg, struct port_wish *w, struct err *e)
+{
+	const struct net_port *p = arg;
+
+	return w->port.host_ip.family == AF_INET6 && w->port.protocol == p->protocol &&
+	       w->port.to_port == p->to_port;
+}
+
+struct held_before {
+	struct net_box *box;
+	const struct container *c;
+};
+
+/* A port may be on "::" only because an earlier network had IPv6. Nobody wants that relayed. */
 static int hold_again(void *arg, struct port_wish *w, struct err *e)
 {
-	return hold_at(arg, &w->port, e);
+	const struct held_before *h = arg;
+	const struct net_ep *ep = ports_endpoint(h->box);
+	bool asked =
+		port_crosses(ep, &w->port) && (ep->net->settings.binding.family == AF_INET6 ||
+					       each_port(h->c, names_ipv6, &w->port, NULL) > 0);
+
+	return hold_at(h->box, &w->port, asked, e);
 }
 
 int box_ports_hold(struct net_box *box, const struct container *c, struct err *e)
@@ -318,7 +337,8 @@ int box_ports_hold(struct net_box *box, const struct container *c, struct err *e
 	if (!c->ports.n)
 		rc = each_port(c, hold_wish, box, e);
 	for (size_t i = 0; rc == 0 && i < c->ports.n; i++)
-		rc = each_binding(c->ports.v[i].key, &c->ports.v[i].value, hold_again, box, e);
+		rc = each_binding(c->ports.v[i].key, &c->ports.v[i].value, hold_again,
+				  &(struct held_before){box, c}, e);
 	if (rc != -EADDRINUSE)
 		box->refused.host_port = 0;
 	if (rc < 0)

@@ -145,7 +145,28 @@ def test_it_follows_the_container_to_another_network(site):
     assert site.far.seen_as(HOST[6], 8080) == site.found(box.name).endpoint["Gateway"] != box.endpoint["Gateway"]
 
 
-def test_last_words_arrive_and_nothing_is_left(ends):
+def test_a_client_of_udp_follows_it_too(ends):
+    """The old address may be another container's soon."""
+    client, network = ends.dial(UDP), ends.site.network()
+    ends.echo(client)
+    ends.site.daemon.docker("network", "connect", network, ends.box.name)
+    ends.site.daemon.docker("network", "disconnect", "bridge", ends.box.name)
+    ends.servers[UDP].settimeout(5)
+    assert ends.echo(client)[0] == ends.site.found(ends.box.name).endpoint["Gateway"]
+
+
+def test_a_port_that_did_not_ask_is_not_relayed_when_ipv6_is_lost(site):
+    both = site.network("--ipv6")
+    box = site.box(both, "-p", "8080:80", "-p", "[::]:8081:81")
+    site.daemon.docker("network", "connect", "bridge", box.name)
+    site.daemon.docker("network", "disconnect", both, box.name)
+    kill(site.daemon)
+    site.daemon.start()
+    assert site.far.seen_as(HOST[6], 8081) and site.far.seen_as(HOST[4], 8080)
+    assert site.far.seen_as(HOST[6], 8080) is None
+
+
+def test_nothing_is_left_after_the_container(ends):
     (silent, _), (client, program) = ends.pair(), ends.pair()
     ends.echo(ends.dial(UDP))
     assert len(ends.relayed()) == 7
