@@ -610,7 +610,6 @@ void box_abandon(struct net_box *box)
 		dns_sandbox_close(TAKE_PTR(box->dns));
 	box_names_remove(box);
 	fd_close_at(&box->netns);
-	box->netns = -1;
 	if (!box->eps.n) {
 		box_free(box);
 		return;

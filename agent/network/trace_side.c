@@ -150,7 +150,6 @@ void trace_side_answer(struct networks *nets, const struct trace_note *q)
 			    .question = table_dup(&trace_note_table, q)};
 	p = path_new(t, PATH_OVERLAY);
 	fd_close_at(&p->from);
-	p->from = -1;
 	p->asked = true;
 	p->discreet = !q->from_manager;
 	if (!net || !q->tasks.n || !side_find(p, net, q)) {

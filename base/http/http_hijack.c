@@ -524,9 +524,7 @@ void http_hijack_unswap(struct http_conn *c)
 		return;
 	dup2(c->saved_fd, c->fd);
 	fd_close_at(&c->saved_fd);
-	c->saved_fd = -1;
 	fd_close_at(&c->sink_fd);
-	c->sink_fd = -1;
 }
 
 /* Called while the library has the connection suspended, so out of its epoll set. */
@@ -539,7 +537,6 @@ static int swap(struct http_conn *c)
 	c->saved_fd = fcntl(c->fd, F_DUPFD_CLOEXEC, 0);
 	if (c->saved_fd < 0 || dup3(sink[0], c->fd, O_CLOEXEC) < 0) {
 		fd_close_at(&c->saved_fd);
-		c->saved_fd = -1;
 		close(sink[0]);
 		close(sink[1]);
 		return -EMFILE;

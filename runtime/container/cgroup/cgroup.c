@@ -86,7 +86,6 @@ void cgroup_done(struct cgroup *c)
 	for (int i = 0; i < CGROUP_HIERARCHIES; i++) {
 		fd_close_at(&c->dir[i]);
 		fd_close_at(&c->parent[i]);
-		c->dir[i] = c->parent[i] = -1;
 	}
 	free(c->path);
 	free(c->root);
@@ -442,7 +441,6 @@ static void take_back(struct cgroup *c, const bool *added)
 			continue;
 		fd_close_at(&c->dir[h]);
 		fd_close_at(&c->parent[h]);
-		c->dir[h] = c->parent[h] = -1;
 	}
 }
 

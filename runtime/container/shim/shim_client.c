@@ -45,7 +45,6 @@ void shim_client_done(struct shim_client *c)
 	buf_done(&c->held);
 	buf_done(&c->out);
 	fd_close_at(&c->fd);
-	c->fd = -1;
 }
 
 uint32_t shim_client_id(struct shim_client *c)

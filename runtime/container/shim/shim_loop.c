@@ -248,10 +248,8 @@ static void let_go(struct shim *s)
 
 	(void)unlinkat(s->dir, "shim.sock", 0);
 	(void)unlinkat(s->dir, "shim.pid", 0);
-	for (size_t i = 0; i < ARRAY_LEN(fds); i++) {
+	for (size_t i = 0; i < ARRAY_LEN(fds); i++)
 		fd_close_at(fds[i]);
-		*fds[i] = -1;
-	}
 	json_log_close(&s->log);
 }
 

@@ -74,7 +74,6 @@ static void end_output(struct shim *s, struct output *o)
 		s->in = -1;
 	}
 	fd_close_at(&o->fd);
-	o->fd = -1;
 }
 
 void stdio_read(struct shim *s, struct output *o)
