@@ -12,6 +12,7 @@ import threading
 import time
 from pathlib import Path
 
+import cgrouplib
 import pytest
 from waiting import wait_for
 
@@ -183,16 +184,12 @@ def test_crash(cluster):
 
 
 def test_a_container_that_is_frozen_while_it_dies(folder):
-    """cgroup v1: killed and frozen after the tool has thawed all, as by a daemon that dies."""
+    """Killed and frozen after the tool has thawed all, as by a daemon that dies."""
     up(folder, 1, 0)
     cgroup = next(word for word in Path(
         "/proc", tool(folder, "ps").splitlines()[1].split()[3], "cmdline").read_text().split("\0")
         if word.startswith("/shoal-cluster-"))
-    freezer = next((Path(line.split()[4] + cgroup) for line in
-                    Path("/proc/self/mountinfo").read_text().splitlines()
-                    if " - cgroup " in line and "freezer" in line.split(" - ")[1]), None)
-    if not freezer:
-        pytest.skip("no freezer of cgroup v1 here")
+    freezer = cgrouplib.directory("freezer", cgroup)
     (freezer / "pod").mkdir(parents=True)
     sleeper = subprocess.Popen(["sleep", "41441"])
     (freezer / "pod/cgroup.procs").write_text(str(sleeper.pid))
@@ -203,7 +200,7 @@ def test_a_container_that_is_frozen_while_it_dies(folder):
         end = time.monotonic() + 0.7
         while not stop.is_set() and time.monotonic() < end:
             with contextlib.suppress(OSError):  # the tool has removed the group
-                (freezer / "pod/freezer.state").write_text("FROZEN")
+                cgrouplib.freeze(cgroup + "/pod")
 
     thread = threading.Thread(target=freeze)
     thread.start()

@@ -8,6 +8,7 @@ import subprocess
 import uuid
 
 import bridgelib
+import cgrouplib
 import ocilib
 import pytest
 import shimlib
@@ -98,8 +99,7 @@ def make(tmp_path, rootfs):
         assert not (c.dir / "shim.sock").exists()
         for pid in (getattr(c, "pid", 0), getattr(c, "shim_pid", 0)):
             assert not pid or is_gone(pid)
-    for group in shimlib.CGROUP.glob("*" + shimlib.PARENT):
-        group.rmdir()
+    cgrouplib.remove(shimlib.PARENT)
     assert host_mounts(tmp_path) == mounts
 
 

@@ -8,6 +8,7 @@ import subprocess
 import uuid
 from pathlib import Path
 
+import cgrouplib
 from waiting import wait_for
 
 try:
@@ -68,8 +69,7 @@ class Daemon:
         self.stop()
         self.host.stdin.close()
         self.host.wait(10)
-        for group in Path("/sys/fs/cgroup").glob(f"*/{self.cgroup}"):
-            group.rmdir()  # empty, or something was left behind
+        cgrouplib.remove(self.cgroup)  # empty, or something was left behind
         assert str(self.root) not in Path("/proc/mounts").read_text()
 
     def run(self, *args, text=None, timeout=60):

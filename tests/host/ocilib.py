@@ -15,12 +15,13 @@ import subprocess
 import time
 import uuid
 
+import cgrouplib
 import shimlib
 from shimlib import host_mounts
 from waiting import wait_for
 
 OCI = shimlib.BUILD / "bin" / "shoal-oci"
-CGROUP = pathlib.Path("/sys/fs/cgroup")
+CGROUP = cgrouplib.ROOT
 PARENT = "/shoal-oci-test-%d" % os.getpid()
 TIMEOUT = 60
 SLEEP = ["/bin/sleep", "1000"]
@@ -36,6 +37,8 @@ def programs():
 
 def soft_limit_shown(size):
     """What a group of v1 shows once that soft limit is written: some kernels accept it and keep none."""
+    if cgrouplib.V2:
+        return str(size)
     group = CGROUP / "memory" / (PARENT[1:] + "-probe")
     group.mkdir()
     try:
@@ -47,8 +50,12 @@ def soft_limit_shown(size):
 
 def groups(part):
     """What is left of the control groups of a test or a container, in all hierarchies."""
-    on_v2 = PARENT[1:] + part
-    return [p for pattern in ("*/" + on_v2, on_v2) for p in CGROUP.glob(pattern) if p.is_dir()]
+    return cgrouplib.find(PARENT + part)
+
+
+def setting(ident, name):
+    """Returns a setting of a container's cgroup: see cgrouplib.read()."""
+    return cgrouplib.read(PARENT + "/" + ident, name)
 
 
 class Result:

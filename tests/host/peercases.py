@@ -4,6 +4,9 @@ prints (words; a pattern where it begins with ~), how it ends. Valid for runc ju
 import json
 import re
 
+import cgrouplib
+import peerlib
+
 
 class Case:
     def __init__(self, name, flags, script, out="", code=0, only=None, argv=None, stdin=None):
@@ -19,6 +22,11 @@ class Case:
         if self.out.startswith("~"):
             return re.search(self.out[1:], text) is not None
         return text.split() == self.out.split()
+
+
+def cat(*settings):
+    """Returns a command that prints settings of the container's own cgroup."""
+    return "cat " + " ".join(str(cgrouplib.file("/", setting)) for setting in settings)
 
 
 def prepare(base):
@@ -139,15 +147,16 @@ CASES = [
          "ulimit -n; ulimit -Hn; ulimit -c", "77 99 0"),
     Case("oom score", ["--oom-score-adj", "77"], "cat /proc/self/oom_score_adj", "77"),
     Case("memory", ["-m", "64m", "--memory-swap", "64m", "--memory-reservation", "32m"],
-         "cat /sys/fs/cgroup/memory/memory.limit_in_bytes", "67108864"),
+         cat("memory"), "67108864"),
     Case("out of memory", ["-m", "16m", "--memory-swap", "16m"], "tail /dev/zero; echo $?", "137"),
     Case("the first process out of memory", ["-m", "16m", "--memory-swap", "16m"], "", "", 137,
          argv=["tail", "/dev/zero"]),
     Case("processes", ["--pids-limit", "5"],
-         "cat /sys/fs/cgroup/pids/pids.max; " + "sleep 1 & " * 6, "5", 2),
+         cat("pids") + "; " + "sleep 1 & " * 6, "5", 2),
     Case("processors", ["--cpus", "0.5", "--cpuset-cpus", "0"],
-         "cat /sys/fs/cgroup/cpu/cpu.cfs_quota_us /sys/fs/cgroup/cpuset/cpuset.cpus", "50000 0"),
-    Case("shares", ["-c", "333"], "cat /sys/fs/cgroup/cpu/cpu.shares", "333"),
+         cat("quota", "cpus"), "50000 100000 0" if cgrouplib.V2 else "50000 0"),
+    Case("shares", ["-c", "333"], cat("shares"),
+         r"~\A(%s)\s*\Z" % "|".join(cgrouplib.shares_shown(333, peerlib.IS_SHOAL))),
     Case("a parent of the groups", ["--cgroup-parent", "{parent}/deep", "--cgroupns", "host"],
          "grep -c '{parent}/deep/' /proc/self/cgroup", "~[1-9]"),
     Case("no logs", ["--log-driver", "none"], "echo out", "out"),

@@ -9,10 +9,12 @@ import shutil
 import signal
 import subprocess
 
+import cgrouplib
 import ocilib
 from waiting import wait_for
 
 RUNTIME = os.environ.get("PEER_RUNTIME", str(ocilib.OCI))
+IS_SHOAL = RUNTIME == str(ocilib.OCI)
 IMAGE = "local/test"
 TIMEOUT = 60
 # podman's own defaults are above what root of a confined host may set.
@@ -73,12 +75,9 @@ class Engine:
     def pid(self, name):
         return int(self.show(name, ".State.Pid"))
 
-    def group(self, name, controller):
-        """The folder of a container's control group."""
-        text = pathlib.Path("/proc/%d/cgroup" % self.pid(name)).read_text()
-        path = next(l.split(":", 2)[2] for l in text.splitlines()
-                    if controller in l.split(":")[1].split(","))
-        return ocilib.CGROUP / controller / path.lstrip("/")
+    def setting(self, name, what):
+        """Returns a setting of a container's cgroup: see cgrouplib.read()."""
+        return cgrouplib.read(cgrouplib.path_of(self.pid(name), cgrouplib.FILES[what][0]), what)
 
     def remove(self, *names):
         self.call("rm", "-f", *names, check=False)
@@ -89,8 +88,7 @@ class Engine:
             self.remove(*ids)
         self.finish()
         shutil.rmtree(self.base, ignore_errors=True)
-        for group in sorted(set(ocilib.groups("/**/") + ocilib.groups("")), reverse=True):
-            group.rmdir()
+        cgrouplib.remove_tree(ocilib.PARENT)
 
 
 class Podman(Engine):

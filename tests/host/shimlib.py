@@ -16,11 +16,11 @@ import subprocess
 import termios
 import uuid
 
+import cgrouplib
 from waiting import wait_for
 
 BUILD = pathlib.Path(os.environ.get("SHOAL_BUILD", pathlib.Path(__file__).parents[2] / "build"))
 SHIM = BUILD / "bin" / "shoal-shim"
-CGROUP = pathlib.Path("/sys/fs/cgroup")
 PARENT = "/shoal-test-%d" % os.getpid()
 
 HELLO, GET_STATE, START, KILL, RESIZE, ATTACH, CLOSE_STDIN, GET_FDS, SUBSCRIBE = range(1, 10)
@@ -254,7 +254,7 @@ class Container:
         return json.loads((self.dir / "exit.json").read_text())
 
     def cgroups(self):
-        return [p for p in CGROUP.glob("*" + PARENT + "/" + self.id)]
+        return cgrouplib.find(PARENT + "/" + self.id)
 
     def destroy(self):
         try:

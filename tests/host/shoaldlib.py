@@ -8,6 +8,8 @@ import signal
 import socket
 import subprocess
 
+import cgrouplib
+
 BUILD = pathlib.Path(os.environ.get("SHOAL_BUILD", pathlib.Path(__file__).parents[2] / "build"))
 SHOALD = BUILD / "bin" / "shoald"
 CGROUP = f"shoal-test-{os.getpid()}"
@@ -78,6 +80,4 @@ class Daemon:
         # One that was killed has kept them for the next one.
         for place in self.mounts():
             subprocess.run(["umount", "--lazy", place], check=True)
-        for group in pathlib.Path("/sys/fs/cgroup").glob(f"**/{CGROUP}"):
-            for folder in sorted(group.glob("**/"), reverse=True):
-                folder.rmdir()
+        cgrouplib.remove_tree(CGROUP)

@@ -9,6 +9,7 @@ import signal
 import subprocess
 import time
 
+import cgrouplib
 import needs
 import ocilib
 import pytest
@@ -451,16 +452,13 @@ def test_exec_is_in_the_groups_and_namespaces_of_the_container(oci, rootfs):
     ours = [l for l in pathlib.Path("/proc/%d/cgroup" % pid).read_text().splitlines()
             if ident in l]
     theirs = pathlib.Path("/proc/%d/cgroup" % other).read_text().splitlines()
-    on_v2 = (ocilib.CGROUP / "cgroup.controllers").exists()
-    assert len(ours) > (0 if on_v2 else 3) and set(ours) <= set(theirs)
+    assert len(ours) > (0 if cgrouplib.V2 else 3) and set(ours) <= set(theirs)
 
 
 def test_exec_in_a_group_below(each, rootfs):
-    if not (ocilib.CGROUP / "pids").is_dir():
-        pytest.skip("needs control groups v1")
     ident = each.start(SLEEP, rootfs)
     for controller in ("pids", "memory"):
-        (ocilib.CGROUP / controller / ocilib.PARENT[1:] / ident / "sub").mkdir()
+        cgrouplib.directory(controller, f"{ocilib.PARENT}/{ident}/sub").mkdir(exist_ok=True)
 
     def where(*flags):
         with open(os.devnull, "w", encoding="ascii") as null:
@@ -470,11 +468,15 @@ def test_exec_in_a_group_below(each, rootfs):
         pid = int((each.base / "pid").read_text())
         lines = pathlib.Path("/proc/%d/cgroup" % pid).read_text().splitlines()
         return {l.split(":")[1]: l.rsplit("/", 1)[1] for l in lines}
-    found = where("--cgroup", "pids:sub")
-    assert (found["pids"], found["memory"], found["devices"]) == ("sub", ident, ident)
-    found = where("--cgroup", "pids,memory:sub")
-    assert (found["pids"], found["memory"], found["devices"]) == ("sub", "sub", ident)
-    for bad in ("pids:nosuch", "devices:sub", "what:sub"):
+    if cgrouplib.V2:
+        assert where("--cgroup", "sub") == {"": "sub"}
+        assert where() == {"": ident}
+    else:
+        found = where("--cgroup", "pids:sub")
+        assert (found["pids"], found["memory"], found["devices"]) == ("sub", ident, ident)
+        found = where("--cgroup", "pids,memory:sub")
+        assert (found["pids"], found["memory"], found["devices"]) == ("sub", "sub", ident)
+    for bad in ("nosuch", "pids:sub") if cgrouplib.V2 else ("pids:nosuch", "devices:sub", "what:sub"):
         r = each.call("exec", "--cgroup", bad, ident, "true", check=False)
         assert r.code in (1, 255) and r.err
     each.call("delete", "--force", ident)
@@ -482,6 +484,15 @@ def test_exec_in_a_group_below(each, rootfs):
 
 def affine(value):
     return lambda spec: spec["process"].update(execCPUAffinity=value)
+
+
+def affinity_after_joining(ident, cpu):
+    """Returns the CPUs of a process that is pinned to one CPU and then moved into a container's cgroups."""
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as probe:
+        os.sched_setaffinity(probe.pid, {cpu})
+        for group in groups("/" + ident):
+            (group / "cgroup.procs").write_text(str(probe.pid))
+        return os.sched_getaffinity(probe.pid)
 
 
 @pytest.mark.parametrize("affinity,further", [
@@ -496,7 +507,15 @@ def test_processors_of_further_processes(oci, rootfs, affinity, further):
     def allowed(pid):
         return oci.call("exec", ident, "grep", "Cpus_allowed_list", "/proc/%s/status" % pid
                         ).out.split()[1]
+    if affinity.keys() == {"initial"} and affinity_after_joining(ident, 0) != {0}:
+        # Without "final", the OCI runtime specification leaves the result to the kernel. Before Linux 6.2, joining
+        # a cpuset resets the affinity to all of its CPUs.
+        further = allowed(1)
     assert allowed("self") == (further or own or allowed(1))
+    if affinity:
+        with oci.popen("exec", ident, "sh", "-c", "echo up; cat", stdin=subprocess.PIPE) as runtime:
+            assert runtime.stdout.readline() == b"up\n"
+            assert os.sched_getaffinity(runtime.pid) == {int(affinity["initial"])}
     assert own is None or allowed(1) == own
 
 
@@ -593,26 +612,21 @@ def test_ps(each, rootfs):
                                                                     "sleep"]
 
 
-def group_file(ident, controller, name):
-    return (ocilib.CGROUP / controller / ocilib.PARENT[1:] / ident / name).read_text().strip()
-
-
 def test_update(each, rootfs):
-    if not (ocilib.CGROUP / "memory").is_dir():
-        pytest.skip("needs control groups v1")
     ident = each.start(SLEEP, rootfs)
     each.call("update", "--memory", "67108864", "--cpu-share", "512", "--pids-limit", "77", ident)
-    assert group_file(ident, "memory", "memory.limit_in_bytes") == "67108864"
-    assert group_file(ident, "cpu", "cpu.shares") == "512"
-    assert group_file(ident, "pids", "pids.max") == "77"
+    assert ocilib.setting(ident, "memory") == "67108864"
+    assert ocilib.setting(ident, "shares") in cgrouplib.shares_shown(512, each.program == str(OCI))
+    assert ocilib.setting(ident, "pids") == "77"
     each.call("update", "--cpuset-cpus", "0", ident)
-    assert group_file(ident, "cpuset", "cpuset.cpus") == "0"
-    assert int(group_file(ident, "cpuset", "cgroup.procs")) == each.state(ident)["pid"]
+    assert ocilib.setting(ident, "cpus") == "0"
+    members = cgrouplib.directory("cpuset", f"{ocilib.PARENT}/{ident}") / "cgroup.procs"
+    assert int(members.read_text()) == each.state(ident)["pid"]
     each.call("update", "--resources", "-", ident, input=json.dumps(
         {"memory": {"limit": 33554432}, "cpu": {"quota": 50000, "period": 100000}}).encode(),
         stdin=None)
-    assert group_file(ident, "memory", "memory.limit_in_bytes") == "33554432"
-    assert group_file(ident, "cpu", "cpu.cfs_quota_us") == "50000"
+    assert ocilib.setting(ident, "memory") == "33554432"
+    assert ocilib.setting(ident, "quota") == "50000"
 
 
 def test_events(each, rootfs):

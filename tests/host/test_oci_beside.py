@@ -8,6 +8,7 @@ import shutil
 import socket
 import subprocess
 
+import cgrouplib
 import needs
 import ocilib
 import pytest
@@ -189,23 +190,20 @@ def test_state_has_what_the_specification_asks_for(peer, rootfs):
     assert pathlib.Path("/proc/%d/status" % s["pid"]).exists()
 
 
-@pytest.mark.parametrize("flag,group,value", [
-    (["--memory", "67108864"], "memory/memory.limit_in_bytes", "67108864"),
-    (["--memory-reservation", "33554432"], "memory/memory.soft_limit_in_bytes", "33554432"),
-    (["--cpu-period", "50000", "--cpu-quota", "20000"], "cpu/cpu.cfs_quota_us", "20000"),
-    (["--cpu-share", "333"], "cpu/cpu.shares", "333"),
-    (["--cpuset-cpus", "0"], "cpuset/cpuset.cpus", "0"),
-    (["--pids-limit", "55"], "pids/pids.max", "55")])
-def test_flags_of_update(peer, rootfs, flag, group, value):
-    if not (ocilib.CGROUP / "memory").is_dir():
-        pytest.skip("needs control groups v1")
+@pytest.mark.parametrize("flag,setting,value", [
+    (["--memory", "67108864"], "memory", "67108864"),
+    (["--memory-reservation", "33554432"], "reservation", "33554432"),
+    (["--cpu-period", "50000", "--cpu-quota", "20000"], "quota", "20000"),
+    (["--cpu-share", "333"], "shares", "333"),
+    (["--cpuset-cpus", "0"], "cpus", "0"),
+    (["--pids-limit", "55"], "pids", "55")])
+def test_flags_of_update(peer, rootfs, flag, setting, value):
     ident = peer.start(SLEEP, rootfs)
     peer.call("update", *flag, ident)
-    if "soft_limit" in group and ocilib.soft_limit_shown(value) != value:
+    if setting == "reservation" and ocilib.soft_limit_shown(value) != value:
         pytest.skip("this kernel keeps no soft limits")
-    controller, name = group.split("/")
-    file = ocilib.CGROUP / controller / ocilib.PARENT[1:] / ident / name
-    assert file.read_text().strip() == value
+    expected = cgrouplib.shares_shown(int(value), peer.program == str(OCI)) if setting == "shares" else [value]
+    assert ocilib.setting(ident, setting) in expected
 
 
 @pytest.mark.parametrize("flags,script,out", [

@@ -9,6 +9,7 @@ import shutil
 import signal
 import subprocess
 
+import cgrouplib
 import ocilib
 import pytest
 import shimlib
@@ -218,8 +219,8 @@ def test_it_is_in_its_groups_alone(oci, rootfs, way):
     for line in inside.splitlines():
         path = line.split(":", 2)[2]
         assert ocilib.PARENT not in path, "the host's path of the group is shown"
-        if any(c in line.split(":")[1].split(",") for c in ("memory", "pids", "cpu", "cpuset",
-                                                           "devices", "freezer")):
+        if cgrouplib.V2 or any(c in line.split(":")[1].split(",") for c in ("memory", "pids", "cpu", "cpuset",
+                                                                            "devices", "freezer")):
             assert path == "/", line
 
 

@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 
+import cgrouplib
 import needs
 import ocilib
 import peercases
@@ -145,16 +146,16 @@ def test_pause_top_and_stats(engine, box):
 def test_update(engine, box):
     if engine.name != "docker":
         pytest.skip("podman 4.3 has no update of a container over an OCI runtime")
-    group = lambda kind, file: (engine.group(box, kind) / file).read_text().strip()
+    setting = lambda what: engine.setting(box, what)
     engine.call("update", "--memory", "64m", "--memory-swap", "128m", "--cpus", "0.5",
                 "--pids-limit", "44", "--cpuset-cpus", "0", box)
-    assert group("memory", "memory.limit_in_bytes") == "67108864"
-    assert group("memory", "memory.memsw.limit_in_bytes") == "134217728"
-    assert group("cpu", "cpu.cfs_quota_us") == "50000"
-    assert group("pids", "pids.max") == "44" and group("cpuset", "cpuset.cpus") == "0"
+    assert setting("memory") == "67108864"
+    assert setting("swap") == "134217728"
+    assert setting("quota") == "50000"
+    assert setting("pids") == "44" and setting("cpus") == "0"
     engine.call("update", "--memory", "32m", "--memory-swap", "-1", "--cpu-shares", "99", box)
-    assert group("memory", "memory.limit_in_bytes") == "33554432"
-    assert group("cpu", "cpu.shares") == "99" and group("pids", "pids.max") == "44"
+    assert setting("memory") == "33554432"
+    assert setting("shares") in cgrouplib.shares_shown(99, peerlib.IS_SHOAL) and setting("pids") == "44"
 
 
 def test_stop_and_start_again(engine, box):

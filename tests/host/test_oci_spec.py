@@ -11,6 +11,7 @@ import socket
 import subprocess
 import threading
 
+import cgrouplib
 import needs
 import ocilib
 import pytest
@@ -331,10 +332,10 @@ def test_a_pod_shares_a_user_namespace(oci, mapped_root):
 
 
 def test_no_groups_namespace_shows_only_the_own_group(oci, rootfs):
-    out = oci.output("ls /sys/fs/cgroup/; cat /sys/fs/cgroup/pids/cgroup.procs | wc -l; "
-                     "ls -d /sys/fs/cgroup/pids/*/ 2>/dev/null | wc -l", rootfs, without("cgroup"))
-    if (ocilib.CGROUP / "pids").is_dir():
-        assert "pids" in out and out.split()[-2] in "123" and out.split()[-1] == "0"
+    own = cgrouplib.directory("pids", "/")
+    out = oci.output(f"ls /sys/fs/cgroup/; cat {own}/cgroup.procs | wc -l; "
+                     f"ls -d {own}/*/ 2>/dev/null | wc -l", rootfs, without("cgroup"))
+    assert "pids" in out and out.split()[-2] in "123" and out.split()[-1] == "0"
 
 
 # Devices
@@ -508,35 +509,36 @@ def test_a_listener_that_is_not_there(oci, rootfs):
 CPU = ocilib.CGROUP / "cpu"
 
 
-def values(oci, rootfs, resources, *files):
-    """What the files of a container's group say while it is created."""
+def created(oci, rootfs, resources):
+    """Creates a container with these resources and returns its ID."""
     def change(spec):
         spec["linux"]["resources"].update(resources)
     ident, path = oci.bundle(SLEEP, rootfs, change)
     oci.create(ident, path)
-    group = lambda f: ocilib.CGROUP / f.split("/")[0] / ocilib.PARENT[1:] / ident / f.split("/")[1]
+    return ident
+
+
+def values(oci, rootfs, resources, *files):
+    """What the files of a container's group say while it is created."""
+    ident = created(oci, rootfs, resources)
+    group = lambda f: cgrouplib.directory(f.split("/")[0], f"{ocilib.PARENT}/{ident}") / f.split("/")[1]
     found = [group(f).read_text().strip() for f in files]
     oci.call("delete", "--force", ident)
     return found
 
 
-v1 = pytest.mark.skipif(not (ocilib.CGROUP / "memory").is_dir(), reason="needs control groups v1")
-
-
-@v1
 def test_memory_cpu_and_pids(each, rootfs):
-    found = values(each, rootfs, {
+    ident = created(each, rootfs, {
         "memory": {"limit": 1 << 26, "reservation": 1 << 25, "swap": 1 << 27},
         "cpu": {"shares": 333, "quota": 20000, "period": 50000, "cpus": "0"},
-        "pids": {"limit": 42}},
-        "memory/memory.limit_in_bytes", "memory/memory.soft_limit_in_bytes",
-        "memory/memory.memsw.limit_in_bytes", "cpu/cpu.shares", "cpu/cpu.cfs_quota_us",
-        "cpu/cpu.cfs_period_us", "cpuset/cpuset.cpus", "pids/pids.max")
+        "pids": {"limit": 42}})
+    found = [ocilib.setting(ident, name)
+             for name in ("memory", "reservation", "swap", "quota", "period", "cpus", "pids")]
     soft = ocilib.soft_limit_shown(1 << 25)
-    assert found == [str(1 << 26), soft, str(1 << 27), "333", "20000", "50000", "0", "42"]
+    assert found == [str(1 << 26), soft, str(1 << 27), "20000", "50000", "0", "42"]
+    assert ocilib.setting(ident, "shares") in cgrouplib.shares_shown(333, each.program == str(OCI))
 
 
-@v1
 def realtime(runtime, period=100000):
     return setter("linux.resources.cpu", {"realtimeRuntime": runtime, "realtimePeriod": period})
 
@@ -576,9 +578,8 @@ def test_time_of_real_time_processes_that_the_groups_above_have_not(oci, rootfs)
     oci.run("true", rootfs, realtime(0, 0), check=0)
 
 
-@pytest.mark.skipif(not (ocilib.CGROUP / "cpuset").exists(), reason="needs control groups v1")
 def test_an_update_moves_processes_that_end_meanwhile(oci, rootfs):
-    """The first set of processors brings a group in one more hierarchy."""
+    """On cgroup v1, the first set of processors brings a group in one more hierarchy."""
     for _ in range(5):
         ident = oci.start("while :; do : | : | : | : | : | : | : | : | : | :; done", rootfs)
         oci.call("update", "--cpuset-cpus", "0", ident)
@@ -588,18 +589,23 @@ def test_an_update_moves_processes_that_end_meanwhile(oci, rootfs):
 def test_block_devices(oci, rootfs):
     dev = next(l.split() for l in pathlib.Path("/proc/partitions").read_text().splitlines()[2:])
     number = {"major": int(dev[0]), "minor": int(dev[1])}
-    found = values(oci, rootfs, {"blockIO": {
+    limits = {"blockIO": {
         "throttleReadBpsDevice": [{**number, "rate": 1048576}],
-        "throttleWriteIOPSDevice": [{**number, "rate": 77}]}},
-        "blkio/blkio.throttle.read_bps_device", "blkio/blkio.throttle.write_iops_device")
+        "throttleWriteIOPSDevice": [{**number, "rate": 77}]}}
+    if cgrouplib.V2:
+        assert values(oci, rootfs, limits, "io/io.max") == [
+            "%s:%s rbps=1048576 wbps=max riops=max wiops=77" % (dev[0], dev[1])]
+        return
+    found = values(
+        oci, rootfs, limits, "blkio/blkio.throttle.read_bps_device", "blkio/blkio.throttle.write_iops_device")
     assert found == ["%s:%s 1048576" % (dev[0], dev[1]), "%s:%s 77" % (dev[0], dev[1])]
 
 
-def test_huge_pages_on_a_hybrid_host(oci, rootfs):
-    unified = ocilib.CGROUP / "unified"
+def test_huge_pages_in_the_v2_hierarchy(oci, rootfs):
+    unified = cgrouplib.directory("unified", "/")
     if not (unified / "cgroup.controllers").exists() or \
             "hugetlb" not in (unified / "cgroup.controllers").read_text():
-        pytest.skip("needs a hybrid host whose v2 tree has hugetlb")
+        pytest.skip("needs a cgroup v2 hierarchy with the hugetlb controller")
     before = (unified / "cgroup.subtree_control").read_text()
     try:
         found = values(oci, rootfs, {"hugepageLimits": [{"pageSize": "2MB", "limit": 4194304}]},
@@ -612,7 +618,7 @@ def test_huge_pages_on_a_hybrid_host(oci, rootfs):
                     (group / "cgroup.subtree_control").write_text("-" + name)
                 except OSError:
                     pass
-        if before.strip() == "":
+        if before.strip() == "" and not cgrouplib.V2:
             for p in (unified / ocilib.PARENT[1:],):
                 if p.is_dir():
                     p.rmdir()
@@ -636,8 +642,9 @@ def test_systemd_form_of_the_groups_path(oci, rootfs, form, path):
         assert "/" + path % "id" in pathlib.Path("/proc/%d/cgroup" % pid).read_text()
         oci.call("delete", "--force", ident)
     finally:
-        for d in sorted(ocilib.CGROUP.glob("*/%s.slice/**/" % prefix), reverse=True):
-            d.rmdir()
+        if os.path.isdir("/run/systemd/system"):  # systemd owns the slices and keeps them active
+            subprocess.run(["systemctl", "stop", prefix + ".slice"], check=True, timeout=60)
+        cgrouplib.remove_tree(prefix + ".slice")
     r = oci.run("true", rootfs, options=["--systemd-cgroup"])
     assert r.code == 1 and "slice:prefix:name" in r.err
 

@@ -7,8 +7,8 @@ import json
 import signal
 import threading
 import time
-from pathlib import Path
 
+import cgrouplib
 import needs
 import pytest
 from enginelib import IMAGE, docker_sdk
@@ -24,12 +24,9 @@ def state(daemon, name):
 
 
 def freezer(daemon, name):
-    """The file that tells whether the kernel has the container frozen, and the word for it."""
+    """Returns whether the kernel has frozen the container."""
     ident = daemon.docker("inspect", "-f", "{{.Id}}", name)
-    v1 = Path(f"/sys/fs/cgroup/freezer/{daemon.cgroup}/{ident}/freezer.state")
-    if v1.exists():
-        return v1.read_text().strip() == "FROZEN"
-    return Path(f"/sys/fs/cgroup/{daemon.cgroup}/{ident}/cgroup.freeze").read_text().strip() == "1"
+    return cgrouplib.is_frozen(f"{daemon.cgroup}/{ident}")
 
 
 def wait_removed(daemon, name):
@@ -144,16 +141,14 @@ def test_a_new_daemon_with_another_parent_finds_the_group(daemon, paused):
         daemon.docker("update", "--pids-limit", "50", paused)
         pids = daemon.docker("stats", "--no-stream", "--format", "{{.PIDs}}", paused)
         assert int(pids) > 0
-        limits = [p.read_text().strip() for p in Path("/sys/fs/cgroup").glob(f"**/{old}/{ident}/pids.max")]
-        assert limits == ["50"]
+        assert cgrouplib.read(f"{old}/{ident}", "pids") == "50"
         daemon.docker("restart", paused)
-        assert list(Path("/sys/fs/cgroup").glob(f"**/{new}/{ident}"))
-        assert not list(Path("/sys/fs/cgroup").glob(f"**/{old}/{ident}"))
+        assert cgrouplib.find(f"{new}/{ident}")
+        assert not cgrouplib.find(f"{old}/{ident}")
         daemon.docker("rm", "-f", paused)
     finally:
         daemon.stop()
-        for group in Path("/sys/fs/cgroup").glob(f"*/{new}"):
-            group.rmdir()
+        cgrouplib.remove(new)
         daemon.cgroup = old
         daemon.start()
 

@@ -10,6 +10,7 @@ import subprocess
 import time
 from pathlib import Path
 
+import cgrouplib
 import needs
 import pytest
 from enginelib import IMAGE, shims, state
@@ -52,7 +53,7 @@ def is_removed(group):
 
 def boot(daemon):
     shutil.rmtree(daemon.root / "exec")
-    for group in Path("/sys/fs/cgroup").glob(f"*/{daemon.cgroup}/*/"):
+    for group in cgrouplib.find(f"{daemon.cgroup}/*"):
         wait_for("the group is removed", lambda g=group: is_removed(g), 60)
     daemon.start()
 

@@ -10,6 +10,7 @@ import struct
 import subprocess
 import time
 
+import cgrouplib
 import needs
 import pytest
 import shimlib
@@ -117,6 +118,7 @@ def test_a_later_client_gets_the_state_and_the_descriptors(make):
 
 def test_the_death_of_the_shim_is_the_death_of_the_container(make):
     c = make("sleep 100 & sleep 100").create().start()
+    assert c.cgroups()
     pidfd = os.pidfd_open(c.pid)
     os.kill(c.shim_pid, signal.SIGKILL)
     assert select.select([pidfd], [], [], 10)[0]
@@ -389,13 +391,9 @@ def test_pids_limit(make):
 def test_cpu_limits_are_written(make):
     c = make(["/bin/sleep", "100"], spec=limits(
         cpu={"shares": 512, "quota": 20000, "period": 100000})).create()
-    v1 = shimlib.CGROUP / "cpu" / (shimlib.PARENT[1:]) / c.id
-    v2 = shimlib.CGROUP / (shimlib.PARENT[1:]) / c.id
-    if v1.exists():
-        assert (v1 / "cpu.shares").read_text() == "512\n"
-        assert (v1 / "cpu.cfs_quota_us").read_text() == "20000\n"
-    else:
-        assert (v2 / "cpu.max").read_text() == "20000 100000\n"
+    group = shimlib.PARENT + "/" + c.id
+    assert cgrouplib.read(group, "shares") in cgrouplib.shares_shown(512)
+    assert (cgrouplib.read(group, "quota"), cgrouplib.read(group, "period")) == ("20000", "100000")
 
 
 def test_cpuset(make):

@@ -5,6 +5,7 @@ import os
 import signal
 import time
 
+import cgrouplib
 import needs
 import pytest
 from shimlib import ATTACH, STDOUT, is_gone, wait_until_full
@@ -52,10 +53,9 @@ def test_at_sigterm_a_frozen_container_is_let_go_first(make):
     a.call(ATTACH, 2)
     c.start()
     assert a.frame()[0] == STDOUT
-    for group in c.cgroups():
-        for name, word in (("freezer.state", "FROZEN"), ("cgroup.freeze", "1")):
-            if (group / name).exists():
-                (group / name).write_text(word)
+    group = c.spec["linux"]["cgroupsPath"]
+    cgrouplib.freeze(group)
+    wait_for("the container is frozen", lambda: cgrouplib.is_frozen(group))
     os.kill(c.shim_pid, signal.SIGTERM)
     a.close()
     assert c.wait()["exit_code"] == 9

@@ -7,24 +7,19 @@ import json
 import time
 from pathlib import Path
 
+import cgrouplib
 import needs
 import pytest
 from enginelib import IMAGE, docker_sdk
 
 pytestmark = needs.ENGINE
 
-V1 = Path("/sys/fs/cgroup/memory").exists()
-NAMES = {"memory": ("memory/", "memory.limit_in_bytes", "memory.max"),
-         "shares": ("cpu/", "cpu.shares", "cpu.weight"),
-         "quota": ("cpu/", "cpu.cfs_quota_us", "cpu.max"),
-         "pids": ("pids/", "pids.max", "pids.max")}
+V1 = not cgrouplib.V2
 
 
 def limit(daemon, name, what):
     ident = daemon.docker("inspect", "-f", "{{.Id}}", name)
-    folder, v1, v2 = NAMES[what]
-    top = Path("/sys/fs/cgroup") / (folder if V1 else "") / daemon.cgroup / ident
-    return (top / (v1 if V1 else v2)).read_text().split()[0]
+    return cgrouplib.read(f"{daemon.cgroup}/{ident}", what)
 
 
 def host(daemon, name):
@@ -108,7 +103,7 @@ def test_a_policy_and_removal_by_itself_exclude_each_other(daemon, name):
 def test_what_the_kernel_refuses_changes_nothing(daemon, running):
     """Memory is written before the quota that the kernel refuses."""
     before = host(daemon, running)
-    parent = Path(f"/sys/fs/cgroup/cpu/{daemon.cgroup}/cpu.cfs_quota_us")
+    parent = cgrouplib.file(daemon.cgroup, "quota")
     parent.write_text("50000")
     try:
         result = daemon.run("update", "-m", "96m", "--cpu-quota", "80000", running)
@@ -127,8 +122,8 @@ def allowed(daemon, name, what="Cpus"):
 
 
 def late_group(daemon, name):
-    """v1's group of processors, which is there only once somebody asks for some."""
-    return Path("/sys/fs/cgroup/cpuset") / daemon.cgroup / daemon.docker("inspect", "-f", "{{.Id}}", name)
+    """Returns the container's cpuset cgroup. On v1 it exists only once a cpuset has been requested."""
+    return cgrouplib.directory("cpuset", daemon.cgroup) / daemon.docker("inspect", "-f", "{{.Id}}", name)
 
 
 def test_a_set_of_processors_at_once(daemon, name):
@@ -139,8 +134,7 @@ def test_a_set_of_processors_at_once(daemon, name):
     daemon.docker("update", "--cpuset-cpus", "0", "--cpuset-mems", "0", name)
     assert allowed(daemon, name) == {"0"} and len(daemon.client().containers.get(name).top()["Processes"]) == 3
     assert "Cpus_allowed_list:\t0" in daemon.docker("exec", name, "cat", "/proc/self/status").splitlines()
-    if V1:
-        assert len((group / "cgroup.procs").read_text().split()) == 3
+    assert len((group / "cgroup.procs").read_text().split()) == 3
     if all_of_them == {"0-1"}:
         daemon.docker("update", "--cpuset-cpus", "0-1", name)
         assert allowed(daemon, name) == all_of_them
@@ -165,7 +159,6 @@ def test_a_set_that_the_kernel_refuses_changes_nothing(daemon, running):
     assert result.returncode == 1 and allowed(daemon, running) == {"0"}
 
 
-@pytest.mark.skipif(not V1, reason="v2 has all controllers in one group")
 def test_a_late_group_goes_after_a_restart_of_the_daemon(daemon, name):
     daemon.docker("run", "-d", "--name", name, IMAGE, "sleep", "1000")
     group = late_group(daemon, name)
