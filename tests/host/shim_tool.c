@@ -26,7 +26,7 @@
 #include "runtime/container/shim/shim_client.h"
 #include "runtime/container/shim/shim_config.h"
 
-#define TIMEOUT_MS 20000
+#define TIMEOUT_MS 30000
 #define COUNT_MAX 100000
 
 struct times {

@@ -11,6 +11,7 @@
 #include "agent/session/measure.h"
 #include "agent/session/scrape.h"
 #include "base/limits.h"
+#include "unit/timing.h"
 
 /* The program: what it answers is sent as a whole when something was asked. */
 struct client {
@@ -198,11 +199,13 @@ static void time_is_bounded(void **state)
 	(void)state;
 	buf_reset(&server.answer);
 	assert_int_equal(ask(), -ETIMEDOUT);
-	assert_in_range(got.took_ms, LIMIT_SCRAPE_MS - 5, LIMIT_SCRAPE_MS + 1500);
+	assert_true(got.took_ms >= LIMIT_SCRAPE_MS - 5);
+	check_latency("scrape_silent_timeout", got.took_ms, LIMIT_SCRAPE_MS + 1500);
 	answer_make(100);
 	server.hold = true;
 	assert_int_equal(ask(), -ETIMEDOUT);
-	assert_in_range(got.took_ms, LIMIT_SCRAPE_MS - 5, LIMIT_SCRAPE_MS + 1500);
+	assert_true(got.took_ms >= LIMIT_SCRAPE_MS - 5);
+	check_latency("scrape_unfinished_timeout", got.took_ms, LIMIT_SCRAPE_MS + 1500);
 	server.hold = false;
 }
 

@@ -19,8 +19,9 @@
 #include "base/clock.h"
 #include "base/http/http_server.h"
 #include "base/mem.h"
+#include "unit/timing.h"
 
-#define WAIT_MS 10000
+#define WAIT_MS TEST_DEADLINE_MS
 #define LOOK_AGAIN_MS 2
 
 struct fix {

@@ -10,8 +10,9 @@
 
 #include "base/mem.h"
 #include "base/stream/stream.h"
+#include "unit/timing.h"
 
-#define RIG_TURN_MS 10000 /* no test waits longer for anything */
+#define RIG_TURN_MS TEST_DEADLINE_MS
 
 /* One end of a stream and all that happened to it. */
 struct end {

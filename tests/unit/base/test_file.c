@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "unit/timing.h"
 
 struct place {
 	char dir[64];
@@ -173,7 +174,7 @@ static void a_lock_is_waited_for(void **state)
 	assert_int_equal(file_wait_lock(other, 0), -EWOULDBLOCK);
 	assert_int_equal(write(ends[1], "x", 1), 1);
 	close(ends[1]);
-	assert_int_equal(file_wait_lock(other, 5000), 0);
+	assert_int_equal(file_wait_lock(other, TEST_DEADLINE_MS), 0);
 	assert_int_equal(waitpid(pid, &status, 0), pid);
 	assert_int_equal(status, 0);
 	close(other);

@@ -4,7 +4,7 @@
 #include "unit/base/http_fixture.h"
 
 #include "base/http/http_impl.h"
-#include "base/id.h"
+#include "unit/seed.h"
 
 static void answer(struct http_req *req)
 {
@@ -21,7 +21,7 @@ static void send_header_of(int fd, size_t total)
 	for (size_t i = fixed; i < total; i++)
 		buf_addc(&b, 'a');
 	buf_adds(&b, "\r\n\r\n");
-	cl_send_some(fd, b.p, b.len, 1000);
+	cl_send_some(fd, b.p, b.len, WAIT_MS);
 }
 
 static void headers_are_bounded(void **state)
@@ -136,7 +136,7 @@ static void slow_requests_are_cut(void **state)
 	fd = cl_open();
 	idle = cl_open();
 	cl_send(fd, "GET /a HTTP/1.1\r\n");
-	end = (int64_t)clock_mono_ms() + 6000;
+	end = (int64_t)clock_mono_ms() + WAIT_MS;
 	/* A byte now and then resets the library's timeout, not ours. */
 	while (send(fd, "X", 1, MSG_NOSIGNAL) == 1) {
 		assert_true((int64_t)clock_mono_ms() < end);
@@ -257,6 +257,7 @@ static void sockets_are_bounded(void **state)
 static void garbage_is_survived(void **state)
 {
 	auto_buf b = BUF_INIT(1 << 20);
+	uint64_t seed = test_seed();
 	uint8_t junk[4096];
 	int fd;
 
@@ -271,7 +272,7 @@ static void garbage_is_survived(void **state)
 			"\x16\x03\x01\x02",
 			"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"};
 
-		random_bytes(junk, sizeof(junk));
+		seeded_bytes(&seed, junk, sizeof(junk));
 		fd = cl_open();
 		cl_send(fd, starts[(size_t)i % ARRAY_LEN(starts)]);
 		cl_send_some(fd, junk, sizeof(junk), 10);

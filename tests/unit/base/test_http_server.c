@@ -4,7 +4,9 @@
  */
 #include "unit/base/http_fixture.h"
 
+#include <linux/sockios.h>
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -368,6 +370,35 @@ static void a_thousand_at_once(void **state)
 	fix_stop();
 }
 
+/* Returns the server's socket of the TCP connection that `client` belongs to. */
+static int server_socket(int client)
+{
+	struct sockaddr_in own = {0};
+	socklen_t len = sizeof(own);
+
+	assert_int_equal(getsockname(client, (struct sockaddr *)&own, &len), 0);
+	for (int fd = 0; fd < 1024; fd++) {
+		struct sockaddr_in peer = {0};
+
+		len = sizeof(peer);
+		if (getpeername(fd, (struct sockaddr *)&peer, &len) == 0 &&
+		    memcmp(&peer, &own, sizeof(own)) == 0)
+			return fd;
+	}
+	return -1;
+}
+
+/* Lets the server write, then checks that the kernel holds nothing back, as it does when corked. */
+static void assert_nothing_unsent(int client)
+{
+	int unsent = -1;
+
+	for (int i = 0; i < 10; i++)
+		(void)uv_run(&F.loop, UV_RUN_NOWAIT);
+	assert_int_equal(ioctl(server_socket(client), SIOCOUTQNSD, &unsent), 0);
+	assert_int_equal(unsent, 0);
+}
+
 static void tcp_and_headers_at_once(void **state)
 {
 	auto_buf b = BUF_INIT(1 << 20);
@@ -381,12 +412,14 @@ static void tcp_and_headers_at_once(void **state)
 	fd = cl_open_tcp();
 	t = clock_mono_ms();
 	cl_send(fd, "GET /a HTTP/1.1\r\nHost: x\r\n\r\n");
+	fix_wait(F.stream);
+	assert_nothing_unsent(fd);
 	cl_expect(fd, &b, "\r\n\r\n");
-	/* No 200 ms of a corked socket. */
-	assert_true(clock_mono_ms() - t < 150);
 	http_stream_write(F.stream, "event", 5);
+	assert_nothing_unsent(fd);
 	cl_expect(fd, &b, "event");
-	assert_true(clock_mono_ms() - t < 150);
+	/* A corked socket would add 200 ms. */
+	check_latency("http_first_event", clock_mono_ms() - t, 150);
 	close(fd);
 	fix_wait(F.gone == 1);
 	http_stream_end(F.stream);

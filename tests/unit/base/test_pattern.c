@@ -6,9 +6,9 @@
 
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/mem.h"
 #include "unit/test.h"
+#include "unit/timing.h"
 
 static void test_expressions(void **state)
 {
@@ -50,14 +50,14 @@ static void test_nothing_takes_long(void **state)
 		"^(a|a|a|a)*(a|a|a|a)*$b",
 	};
 	char text[256];
-	uint64_t begin = clock_mono_ms();
+	uint64_t begin = thread_cpu_ms();
 
 	(void)state;
 	memset(text, 'a', sizeof text - 1);
 	text[sizeof text - 1] = 0;
 	for (size_t i = 0; i < ARRAY_LEN(hard); i++)
 		assert_false(pattern_fits(hard[i], text));
-	assert_true(clock_mono_ms() - begin < 2000);
+	assert_true(thread_cpu_ms() - begin < 2000);
 }
 
 int main(void)

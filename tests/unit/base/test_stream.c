@@ -182,16 +182,22 @@ static void what_is_queued_arrives_before_goodbye(void **state)
 	rig_done(r);
 }
 
-/* The longest silence that was seen in that time, in which this program mostly sleeps. */
-static uint32_t wait_and_listen(struct rig *r, const struct stream *s, uint64_t ms)
+/* Waits until the silence has ended three times. Returns the longest silence that was seen. */
+static uint32_t wait_for_keepalives(struct rig *r, const struct stream *s)
 {
-	uint64_t end = clock_mono_ms() + ms;
-	uint32_t longest = 0;
+	uint64_t end = clock_mono_ms() + TEST_DEADLINE_MS;
+	uint32_t longest = 0, last = 0;
 
-	while (clock_mono_ms() < end) {
+	for (int answers = 0; answers < 3;) {
+		uint32_t silence;
+
+		assert_true(clock_mono_ms() < end);
 		(void)uv_run(&r->loop, UV_RUN_NOWAIT);
 		(void)usleep(100000);
-		longest = MAX_OF(longest, stream_silence_ms(s));
+		silence = stream_silence_ms(s);
+		answers += silence < last;
+		last = silence;
+		longest = MAX_OF(longest, silence);
 	}
 	return longest;
 }
@@ -201,8 +207,10 @@ static void a_host_that_is_there_is_not_silent(void **state)
 {
 	struct rig *r = rig_make(CERT_ROLE_WORKER, NULL);
 	struct end a = {0}, *b = rig_pair(r, &a, STREAM_SESSION);
+	uint32_t longest = wait_for_keepalives(r, b->s);
 
-	assert_in_range(wait_and_listen(r, b->s, 3500), 500, 2000);
+	assert_true(longest >= 500);
+	check_latency("stream_keepalive_gap", longest, 2000);
 	rig_done(r);
 }
 
@@ -216,13 +224,14 @@ static void a_host_is_there_whether_it_takes_a_connection_or_refuses(void **stat
 	struct rig *r = rig_make(CERT_ROLE_WORKER, NULL);
 	int taken = -1, refused = -1, canceled = -1;
 
-	assert_non_null(stream_probe(r->client, stream_listener_address(r->listener), 5000,
-				     presence_note, &taken));
-	assert_non_null(stream_probe(r->client, "127.0.0.1:1", 5000, presence_note, &refused));
-	stream_probe_cancel(stream_probe(r->client, stream_listener_address(r->listener), 5000,
-					 presence_note, &canceled));
+	assert_non_null(stream_probe(r->client, stream_listener_address(r->listener),
+				     TEST_DEADLINE_MS, presence_note, &taken));
+	assert_non_null(
+		stream_probe(r->client, "127.0.0.1:1", TEST_DEADLINE_MS, presence_note, &refused));
+	stream_probe_cancel(stream_probe(r->client, stream_listener_address(r->listener),
+					 TEST_DEADLINE_MS, presence_note, &canceled));
 	stream_probe_cancel(NULL);
-	assert_null(stream_probe(r->client, "nowhere", 5000, presence_note, &canceled));
+	assert_null(stream_probe(r->client, "nowhere", TEST_DEADLINE_MS, presence_note, &canceled));
 	RIG_UNTIL(r, taken >= 0 && refused >= 0);
 	assert_int_equal(taken, STREAM_PRESENT);
 	assert_int_equal(refused, STREAM_PRESENT);
@@ -327,7 +336,8 @@ static void closing_does_not_wait_for_a_peer_that_reads_nothing(void **state)
 	began = uv_now(&r->loop);
 	stream_close(a.s, 0, NULL);
 	RIG_UNTIL(r, a.closed);
-	assert_in_range(uv_now(&r->loop) - began, LIMIT_LINGER_MS - 100, LIMIT_LINGER_MS + 2000);
+	assert_true(uv_now(&r->loop) - began >= LIMIT_LINGER_MS - 100);
+	check_latency("stream_linger", uv_now(&r->loop) - began, LIMIT_LINGER_MS + 2000);
 	assert_int_equal(b->closed, 0); /* it has not looked */
 	stream_resume(b->s);
 	RIG_UNTIL(r, b->closed);

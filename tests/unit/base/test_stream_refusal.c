@@ -358,6 +358,7 @@ static void joining_is_bounded(void **state)
 	auto_frame *f = frame_new(1, LIMIT_JOIN_FRAME + 1), *fits = frame_new(1, LIMIT_JOIN_FRAME);
 	size_t frames = 0;
 	struct end *other;
+	uint64_t began = uv_now(&r->loop);
 
 	for (size_t i = 0; i < LIMIT_JOINS; i++)
 		rig_dial(r, &all[i], &t);
@@ -378,8 +379,7 @@ static void joining_is_bounded(void **state)
 	assert_int_equal(frames, 1);
 	/* its life is short (of any but the one that is being closed), */
 	other = &r->at_server[r->at_server[0].frames > 0 ? 1 : 0];
-	assert_in_range(other->s->deadline_ms - uv_now(&r->loop), LIMIT_JOIN_MS - 10000,
-			LIMIT_JOIN_MS);
+	assert_in_range(other->s->deadline_ms - LIMIT_JOIN_MS, began, uv_now(&r->loop));
 	other->s->deadline_ms = uv_now(&r->loop);
 	RIG_UNTIL(r, other->closed);
 	assert_int_equal(other->why.code, -ETIMEDOUT);
@@ -491,20 +491,21 @@ static void half_open_handshakes_end_in_time(void **state)
 
 static void the_idle_make_way_for_those_who_wait(void **state)
 {
-	struct rig *r = rig_make(CERT_ROLE_WORKER, NULL);
+	/* No handshake times out during the test, so only an eviction can free a slot. */
+	struct stream_hub_conf conf = {.handshake_ms = 100 * TEST_DEADLINE_MS};
+	struct rig *r = rig_make(CERT_ROLE_WORKER, &conf);
 	struct raw *half = xcalloc(LIMIT_HANDSHAKES, sizeof *half);
 	struct stream_target t = rig_target(r, STREAM_SESSION);
 	struct end a = {0};
-	uint64_t began;
 
 	for (size_t i = 0; i < LIMIT_HANDSHAKES; i++)
 		raw_dial(r, &half[i], half_hello, sizeof half_hello - 1);
 	RIG_UNTIL(r, stream_hub_handshakes(r->server) == LIMIT_HANDSHAKES);
-	began = uv_now(&r->loop);
 	rig_dial(r, &a, &t);
 	RIG_UNTIL(r, a.opened || a.closed);
 	assert_int_equal(a.opened, 1);
-	assert_true(uv_now(&r->loop) - began < LIMIT_HANDSHAKE_MS);
+	for (struct stream *s = r->server->timed; s; s = s->timed_next)
+		s->deadline_ms = uv_now(&r->loop);
 	for (size_t i = 0; i < LIMIT_HANDSHAKES; i++)
 		RIG_UNTIL(r, half[i].closed);
 	free(half);

@@ -10,6 +10,7 @@
 
 #include "manager/rules/service_depends.h"
 #include "model/depends.h"
+#include "unit/seed.h"
 
 #define NODES 6
 #define SERVICES 8
@@ -671,7 +672,7 @@ static void random_lives(void **state)
 		one_life(only_seed, STEPS * 10);
 		return;
 	}
-	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+	for (uint64_t first = test_seed(), seed = first; seed - first < SEEDS; seed++) {
 		print_message("seed %" PRIu64 "\n", seed);
 		one_life(seed, STEPS);
 	}

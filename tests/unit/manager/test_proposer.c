@@ -7,6 +7,7 @@
 #include <fcntl.h>
 
 #include "unit/manager/raft_rig.h"
+#include "unit/timing.h"
 
 static char dir[64];
 static struct rig rig;
@@ -21,7 +22,7 @@ static int setup(void **state)
 	rig_init(&rig, dir);
 	if (rig_start(&rig, 0, true, &e) < 0)
 		return -1;
-	return rig_until(&rig, rig_has_leader, 1000) ? 0 : -1;
+	return rig_until(&rig, rig_has_leader, TEST_DEADLINE_MS) ? 0 : -1;
 }
 
 static int teardown(void **state)
@@ -96,7 +97,7 @@ static bool all_answered(struct rig *r)
 static void wait_for(unsigned n)
 {
 	wanted = n;
-	assert_true(rig_until(&rig, all_answered, 5000));
+	assert_true(rig_until(&rig, all_answered, TEST_DEADLINE_MS));
 }
 
 /* One leaves at once; those that come meanwhile leave together. */
@@ -297,7 +298,7 @@ static void followers_refuse_and_name_the_leader(void **state)
 
 	assert_int_equal(rig_start(&rig, 1, false, &e), 0);
 	assert_int_equal(rig_start(&rig, 2, false, &e), 0);
-	assert_true(rig_until(&rig, rig_is_formed, 10000));
+	assert_true(rig_until(&rig, rig_is_formed, TEST_DEADLINE_MS));
 	n.write.build = note_build;
 	n.write.done = note_done;
 	assert_int_equal(proposer_write(rig.nodes[1].proposer, &n.write, &e), -EHOSTUNREACH);
@@ -354,12 +355,12 @@ static void a_new_leader_gets_ready_in_pieces(void **state)
 	struct reader reader = {.read.done = on_seen};
 
 	answered = 0;
-	assert_true(rig_until(&rig, leads, 5000));
+	assert_true(rig_until(&rig, leads, TEST_DEADLINE_MS));
 	for (unsigned i = 0; i < ARRAY_LEN(notes); i++)
 		note_write(&notes[i], 8);
 	assert_int_equal(proposer_read(proposer(), &reader.read, NULL), 0);
 	assert_false(proposer_ready(proposer()));
-	assert_true(rig_until(&rig, all_prepared, 5000));
+	assert_true(rig_until(&rig, all_prepared, TEST_DEADLINE_MS));
 	assert_true(proposer_ready(proposer()));
 	wait_for(ARRAY_LEN(notes) + 1);
 	for (unsigned i = 0; i < ARRAY_LEN(notes); i++)

@@ -14,6 +14,7 @@
 #include "manager/raft/raft_heap.h"
 #include "manager/raft/raft_impl.h"
 #include "unit/manager/raft_rig.h"
+#include "unit/timing.h"
 
 #define FILES_MAX 16
 #define KEPT (48u << 10) /* of each file: behind it is nothing but zeros */
@@ -61,7 +62,7 @@ static void put_many(unsigned n, size_t len)
 	char *bytes = xcalloc(1, len);
 
 	for (unsigned i = 0; i < n; i++)
-		assert_int_equal(rig_put(&rig, &rig.nodes[0], bytes, len, 5000), 0);
+		assert_int_equal(rig_put(&rig, &rig.nodes[0], bytes, len, TEST_DEADLINE_MS), 0);
 	free(bytes);
 }
 
@@ -70,7 +71,7 @@ static void start(void)
 	struct err e = ERR_INIT;
 
 	assert_ok(rig_start(&rig, 0, true, &e), &e);
-	assert_true(rig_until(&rig, rig_has_leader, 3000));
+	assert_true(rig_until(&rig, rig_has_leader, TEST_DEADLINE_MS));
 }
 
 static void file_take(int dirfd, const char *name)
@@ -242,7 +243,7 @@ static void nor_does_one_in_a_log_that_was_cut(void **state)
 	start();
 	raft_node_set_snapshots(rig.nodes[0].raft, 8, 2);
 	put_many(20, 40);
-	assert_true(rig_until(&rig, has_snapshots, 3000));
+	assert_true(rig_until(&rig, has_snapshots, TEST_DEADLINE_MS));
 	put_many(3, 40);
 	image_take();
 	assert_int_equal(load(), image.last);

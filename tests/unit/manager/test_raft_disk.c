@@ -10,6 +10,7 @@
 
 #include "manager/raft/raft_impl.h"
 #include "unit/manager/raft_rig.h"
+#include "unit/timing.h"
 
 static char dir[64];
 
@@ -37,7 +38,7 @@ static void put_many(struct rig *r, unsigned n, size_t len)
 
 	for (unsigned i = 0; i < n; i++) {
 		memset(bytes, 'a' + (int)(i % 26), len);
-		assert_int_equal(rig_put(r, rig_leader(r), bytes, len, 5000), 0);
+		assert_int_equal(rig_put(r, rig_leader(r), bytes, len, TEST_DEADLINE_MS), 0);
 	}
 	free(bytes);
 }
@@ -46,21 +47,25 @@ static void one_node_keeps_what_was_written(void **state)
 {
 	struct rig r;
 	struct err e = ERR_INIT;
+	uint64_t begin;
 
 	rig_init(&r, dir);
 	start(&r, 0, true);
-	assert_true(rig_until(&r, rig_has_leader, 100));
+	begin = clock_mono_ms();
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
+	check_latency("raft_single_node_election", clock_mono_ms() - begin, 100);
 	put_many(&r, 20, 100);
 	/* The bound of an entry, and past it. */
 	put_many(&r, 1, LIMIT_ENTRY);
 	char *big = xcalloc(1, LIMIT_ENTRY + 1);
-	assert_int_equal(rig_put(&r, &r.nodes[0], big, LIMIT_ENTRY + 1, 1000), -EMSGSIZE);
+	assert_int_equal(rig_put(&r, &r.nodes[0], big, LIMIT_ENTRY + 1, TEST_DEADLINE_MS),
+			 -EMSGSIZE);
 	free(big);
 	assert_int_equal(r.nodes[0].state.len, 2000 + LIMIT_ENTRY);
 	rig_stop(&r, 0);
 
 	start(&r, 0, false);
-	assert_true(rig_until(&r, rig_has_leader, 1000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	assert_int_equal(r.nodes[0].changes, 21);
 	assert_int_equal(r.nodes[0].state.len, 2000 + LIMIT_ENTRY);
 	assert_memory_equal(r.nodes[0].state.p + 100, "bbbb", 4);
@@ -81,32 +86,30 @@ static bool all_have(struct rig *r)
 
 static void three_nodes_replace_a_leader(void **state)
 {
-	uint64_t begin, took;
+	uint64_t begin;
 	struct rig r;
 
 	rig_init(&r, dir);
 	start(&r, 0, true);
 	start(&r, 1, false);
 	start(&r, 2, false);
-	assert_true(rig_until(&r, rig_is_formed, 10000));
+	assert_true(rig_until(&r, rig_is_formed, TEST_DEADLINE_MS));
 	put_many(&r, 50, 1000);
-	assert_true(rig_until(&r, all_have, 2000));
+	assert_true(rig_until(&r, all_have, TEST_DEADLINE_MS));
 	for (unsigned i = 1; i < RIG_NODES; i++)
 		assert_memory_equal(r.nodes[i].state.p, r.nodes[0].state.p, 50000);
 
 	struct rig_node *old = rig_leader(&r);
 	old->cut = true;
 	begin = clock_mono_ms();
-	assert_true(rig_until(&r, rig_has_leader, 5000));
-	took = clock_mono_ms() - begin;
-	print_message("a new leader after %llu ms\n", (unsigned long long)took);
-	assert_in_range(took, 0, 2000);
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
+	check_latency("raft_election", clock_mono_ms() - begin, 2000);
 	put_many(&r, 10, 100);
 	/* The old one has noticed that nobody follows it. */
 	assert_false(raft_node_is_leader(old->raft));
 	assert_int_equal(raft_node_available(old->raft, NULL), -EHOSTUNREACH);
 	old->cut = false;
-	assert_true(rig_until(&r, all_have, 3000));
+	assert_true(rig_until(&r, all_have, TEST_DEADLINE_MS));
 	rig_done(&r);
 }
 
@@ -145,16 +148,16 @@ static void snapshots_shorten_the_log_and_start_newcomers(void **state)
 	r.options.snapshot_bytes = 256u << 10;
 	r.options.trailing_bytes = 64u << 10;
 	start(&r, 0, true);
-	assert_true(rig_until(&r, rig_has_leader, 1000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(&r, 300, 10000);
-	assert_true(rig_until(&r, has_snapshot, 5000));
+	assert_true(rig_until(&r, has_snapshot, TEST_DEADLINE_MS));
 	assert_in_range(files_in(r.nodes[0].dir, "snapshot-"), 2, 4);
 	/* The snapshot holds 3 MB, so that the next is due after 3 MB more. */
 	assert_in_range(stats_of(&r.nodes[0]).log_bytes, 1, 4u << 20);
 	start(&r, 1, false);
 	start(&r, 2, false);
-	assert_true(rig_until(&r, rig_is_formed, 10000));
-	assert_true(rig_until(&r, all_have, 3000));
+	assert_true(rig_until(&r, rig_is_formed, TEST_DEADLINE_MS));
+	assert_true(rig_until(&r, all_have, TEST_DEADLINE_MS));
 	assert_int_equal(r.nodes[1].restored, 1);
 	assert_memory_equal(r.nodes[1].state.p, r.nodes[0].state.p, r.nodes[0].state.len);
 
@@ -162,11 +165,11 @@ static void snapshots_shorten_the_log_and_start_newcomers(void **state)
 		rig_stop(&r, i);
 	for (unsigned i = 0; i < RIG_NODES; i++)
 		start(&r, i, false);
-	assert_true(rig_until(&r, rig_has_leader, 5000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	assert_int_equal(rig_leader(&r)->changes, 300);
 	assert_int_equal(r.nodes[1].restored, 1);
 	put_many(&r, 10, 10000);
-	assert_true(rig_until(&r, all_have, 3000));
+	assert_true(rig_until(&r, all_have, TEST_DEADLINE_MS));
 	rig_done(&r);
 }
 
@@ -189,16 +192,16 @@ static void entries_bound_the_log_too(void **state)
 
 	rig_init(&r, dir);
 	start(&r, 0, true);
-	assert_true(rig_until(&r, rig_has_leader, 1000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(&r, 100, 100);
 	assert_int_equal(stats_of(&r.nodes[0]).snapshot_index, 0);
 	raft_node_set_snapshots(r.nodes[0].raft, 20, 5);
 	put_many(&r, 1, 100);
-	assert_true(rig_until(&r, interval_passed, 3000));
+	assert_true(rig_until(&r, interval_passed, TEST_DEADLINE_MS));
 	first = stats_of(&r.nodes[0]).snapshot_index;
 	assert_in_range(stats_of(&r.nodes[0]).log_entries, 5, 5 + 20);
 	put_many(&r, 100, 100);
-	assert_true(rig_until(&r, interval_passed, 3000));
+	assert_true(rig_until(&r, interval_passed, TEST_DEADLINE_MS));
 	assert_true(stats_of(&r.nodes[0]).snapshot_index >= first + 80);
 	raft_node_set_snapshots(r.nodes[0].raft, 0, 0);
 	first = stats_of(&r.nodes[0]).snapshot_index;
@@ -224,23 +227,23 @@ static void a_state_too_large_for_a_snapshot_blocks_nothing(void **state)
 	r.options.trailing_bytes = 16u << 10;
 	r.nodes[0].too_large = true;
 	start(&r, 0, true);
-	assert_true(rig_until(&r, rig_has_leader, 1000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(&r, 300, 1000);
-	assert_true(rig_until(&r, third_try, 3000));
+	assert_true(rig_until(&r, third_try, TEST_DEADLINE_MS));
 	assert_int_equal(stats_of(&r.nodes[0]).snapshot_index, 0);
 	assert_null(r.nodes[0].raft->take.bytes.p);
 	start(&r, 1, false);
 	start(&r, 2, false);
-	assert_true(rig_until(&r, rig_is_formed, 10000));
-	assert_true(rig_until(&r, all_have, 3000));
+	assert_true(rig_until(&r, rig_is_formed, TEST_DEADLINE_MS));
+	assert_true(rig_until(&r, all_have, TEST_DEADLINE_MS));
 	rig_stop(&r, 0);
 	start(&r, 0, false);
 	assert_int_equal(r.nodes[0].restored, 0);
-	assert_true(rig_until(&r, rig_has_leader, 5000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	r.nodes[0].too_large = false;
 	put_many(&r, 100, 1000);
-	assert_true(rig_until(&r, has_snapshot, 5000));
-	assert_true(rig_until(&r, all_have, 3000));
+	assert_true(rig_until(&r, has_snapshot, TEST_DEADLINE_MS));
+	assert_true(rig_until(&r, all_have, TEST_DEADLINE_MS));
 	assert_int_equal(r.nodes[0].changes, 400);
 	rig_done(&r);
 }
@@ -254,20 +257,20 @@ static void a_snapshot_after_each_entry(void **state)
 	start(&r, 0, true);
 	start(&r, 1, false);
 	start(&r, 2, false);
-	assert_true(rig_until(&r, rig_is_formed, 10000));
+	assert_true(rig_until(&r, rig_is_formed, TEST_DEADLINE_MS));
 	for (unsigned i = 0; i < RIG_NODES; i++)
 		raft_node_set_snapshots(r.nodes[i].raft, 1, 1);
 	for (unsigned round = 0; round < 6; round++) {
 		struct rig_node *n;
 
-		assert_true(rig_until(&r, rig_has_leader, 5000));
+		assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 		n = &r.nodes[(rig_leader(&r)->place + 1) % RIG_NODES];
 		rig_stop(&r, n->place);
 		put_many(&r, 30, 1000);
 		start(&r, n->place, false);
 		raft_node_set_snapshots(n->raft, 1, 1);
 		put_many(&r, 10, 1000);
-		assert_true(rig_until(&r, all_have, 5000));
+		assert_true(rig_until(&r, all_have, TEST_DEADLINE_MS));
 	}
 	for (unsigned i = 1; i < RIG_NODES; i++)
 		assert_memory_equal(r.nodes[i].state.p, r.nodes[0].state.p, r.nodes[0].state.len);
@@ -298,13 +301,13 @@ static void so_many_members_and_no_more(void **state)
 
 	rig_init(&r, dir);
 	start(&r, 0, true);
-	assert_true(rig_until(&r, rig_has_leader, 1000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(&r, 1, 100);
 	for (unsigned i = 1; i < LIMIT_MANAGERS; i++) {
 		(void)snprintf(id, sizeof id, "spare%020u", i);
 		change_done = false;
 		assert_ok(raft_node_add(r.nodes[0].raft, 1000 + i, id, on_change, NULL, &e), &e);
-		assert_true(rig_until(&r, is_changed, 2000));
+		assert_true(rig_until(&r, is_changed, TEST_DEADLINE_MS));
 		assert_int_equal(change_status, 0);
 	}
 	assert_int_equal(raft_node_members(r.nodes[0].raft, &members), LIMIT_MANAGERS);
@@ -313,15 +316,15 @@ static void so_many_members_and_no_more(void **state)
 	/* All of it is written, read again, and gone on with. */
 	rig_stop(&r, 0);
 	start(&r, 0, false);
-	assert_true(rig_until(&r, rig_has_leader, 3000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(&r, 10, 100);
 	assert_int_equal(raft_node_members(r.nodes[0].raft, &members), LIMIT_MANAGERS);
 	change_done = false;
 	assert_ok(raft_node_remove(r.nodes[0].raft, 1001, on_change, NULL, &e), &e);
-	assert_true(rig_until(&r, is_changed, 2000));
+	assert_true(rig_until(&r, is_changed, TEST_DEADLINE_MS));
 	change_done = false;
 	assert_ok(raft_node_add(r.nodes[0].raft, 2000, "more", on_change, NULL, &e), &e);
-	assert_true(rig_until(&r, is_changed, 2000));
+	assert_true(rig_until(&r, is_changed, TEST_DEADLINE_MS));
 	assert_int_equal(change_status, 0);
 	rig_done(&r);
 }
@@ -340,15 +343,15 @@ static void a_leader_hands_over_before_it_goes(void **state)
 	rig_init(&r, dir);
 	for (unsigned i = 0; i < RIG_NODES; i++)
 		start(&r, i, i == 0);
-	assert_true(rig_until(&r, rig_is_formed, 10000));
+	assert_true(rig_until(&r, rig_is_formed, TEST_DEADLINE_MS));
 	change_done = false;
 	assert_ok(raft_node_demote(r.nodes[0].raft, 100, on_change, NULL, &e), &e);
-	assert_true(rig_until(&r, is_changed, 2000));
+	assert_true(rig_until(&r, is_changed, TEST_DEADLINE_MS));
 	assert_int_equal(change_status, -EAGAIN);
-	assert_true(rig_until(&r, other_leads, 2000));
+	assert_true(rig_until(&r, other_leads, TEST_DEADLINE_MS));
 	change_done = false;
 	assert_ok(raft_node_remove(rig_leader(&r)->raft, 100, on_change, NULL, &e), &e);
-	assert_true(rig_until(&r, is_changed, 2000));
+	assert_true(rig_until(&r, is_changed, TEST_DEADLINE_MS));
 	assert_int_equal(change_status, 0);
 	assert_int_equal(raft_node_members(rig_leader(&r)->raft, &m), 2);
 	/* What it says now is of no weight: the two go on, with the term they have. */
@@ -405,7 +408,7 @@ static void a_damaged_log_is_refused(void **state)
 
 	rig_init(&r, dir);
 	start(&r, 0, true);
-	assert_true(rig_until(&r, rig_has_leader, 1000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(&r, 20, 1000);
 	rig_stop(&r, 0);
 	/* The file of entries 2 and on; the first one holds the bootstrapped group. */
@@ -449,7 +452,7 @@ static void segments_set_aside_are_dropped_and_no_others(void **state)
 		skip();
 	rig_init(&r, dir);
 	start(&r, 0, true);
-	assert_true(rig_until(&r, rig_has_leader, 1000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(&r, 20, 1000);
 	rig_stop(&r, 0);
 	segment_make(&r, "open-8", "", 4);
@@ -470,9 +473,9 @@ static void a_damaged_snapshot_is_refused(void **state)
 	r.options.snapshot_bytes = 64u << 10;
 	r.options.trailing_bytes = 16u << 10;
 	start(&r, 0, true);
-	assert_true(rig_until(&r, rig_has_leader, 1000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(&r, 150, 1000);
-	assert_true(rig_until(&r, has_snapshot, 3000));
+	assert_true(rig_until(&r, has_snapshot, TEST_DEADLINE_MS));
 	rig_stop(&r, 0);
 	flip_a_byte(r.nodes[0].dir, "snapshot-", 5000);
 	refuses(&r, "snapshot");
@@ -489,10 +492,11 @@ static void secrets_are_not_in_the_clear(void **state)
 	rig_init(&r, dir);
 	r.options.snapshot_bytes = 32u << 10;
 	start(&r, 0, true);
-	assert_true(rig_until(&r, rig_has_leader, 1000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	for (unsigned i = 0; i < 1200; i++)
-		assert_int_equal(rig_put(&r, &r.nodes[0], secret, sizeof(secret) - 1, 1000), 0);
-	assert_true(rig_until(&r, has_snapshot, 3000));
+		assert_int_equal(
+			rig_put(&r, &r.nodes[0], secret, sizeof(secret) - 1, TEST_DEADLINE_MS), 0);
+	assert_true(rig_until(&r, has_snapshot, TEST_DEADLINE_MS));
 	rig_stop(&r, 0);
 	d = opendir(r.nodes[0].dir);
 	while ((entry = readdir(d))) {

@@ -11,6 +11,7 @@
 #include "manager/raft/raft_disk_read.h"
 #include "manager/raft/raft_genesis.h"
 #include "unit/manager/raft_rig.h"
+#include "unit/timing.h"
 
 static char dir[64];
 
@@ -67,7 +68,7 @@ static void put_many(struct rig *r, unsigned n, size_t len)
 
 	for (unsigned i = 0; i < n; i++) {
 		memset(bytes, 'a' + (int)(i % 26), len);
-		assert_int_equal(rig_put(r, rig_leader(r), bytes, len, 5000), 0);
+		assert_int_equal(rig_put(r, rig_leader(r), bytes, len, TEST_DEADLINE_MS), 0);
 	}
 	free(bytes);
 }
@@ -81,7 +82,7 @@ static void log_make(struct rig *r, unsigned n, size_t len, struct buf *ret)
 	r->options.snapshot_bytes = 256u << 10;
 	r->options.trailing_bytes = 64u << 10;
 	assert_ok(rig_start(r, 0, true, &e), &e);
-	assert_true(rig_until(r, rig_has_leader, 1000));
+	assert_true(rig_until(r, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(r, n, len);
 	*ret = BUF_INIT(RIG_STATE_MAX);
 	(void)buf_join(ret, &r->nodes[0].state);
@@ -108,7 +109,7 @@ static void what_is_there_is_read_while_it_runs_and_after(void **state)
 			struct err e = ERR_INIT;
 
 			assert_ok(rig_start(&r, 0, false, &e), &e);
-			assert_true(rig_until(&r, rig_has_leader, 1000));
+			assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 			assert_int_equal(r.nodes[0].changes, 40);
 		}
 	}
@@ -162,7 +163,7 @@ static void snapshots_count_and_a_damaged_one_is_said(void **state)
 	struct rig r;
 
 	log_make(&r, 300, 4000, &want);
-	assert_true(rig_until(&r, has_two_snapshots, 5000));
+	assert_true(rig_until(&r, has_two_snapshots, TEST_DEADLINE_MS));
 	rig_stop(&r, 0);
 	f = read_log(r.nodes[0].dir, r.key);
 	assert_ok(f.rc, &f.err);
@@ -276,12 +277,12 @@ static void a_log_begins_with_a_given_state(void **state)
 	written = false;
 	assert_ok(raft_disk_new(&disk, &r.loop, r.nodes[1].dir, r.key, &e), &e);
 	raft_genesis(raft_disk_io(disk), &config, on_written, NULL);
-	assert_true(rig_until(&r, is_written, 5000));
+	assert_true(rig_until(&r, is_written, TEST_DEADLINE_MS));
 	raft_disk_free(disk);
 
 	for (unsigned round = 0; round < 2; round++) {
 		assert_ok(rig_start(&r, 1, false, &e), &e);
-		assert_true(rig_until(&r, rig_has_leader, 1000));
+		assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 		assert_int_equal(r.nodes[1].changes, 42 + round * 10);
 		assert_memory_equal(r.nodes[1].state.p, "what there was", 14);
 		put_many(&r, 10, 100);

@@ -20,6 +20,7 @@
 #include <sysexits.h>
 
 #include "unit/manager/raft_rig.h"
+#include "unit/timing.h"
 
 /* Injection: the call number `at` of kind `kind` fails with EIO, and all after it when `on`. */
 
@@ -174,11 +175,11 @@ static void live(void)
 	for (unsigned life = 0; life < 2; life++) {
 		if (rig_start(&r, 0, life == 0, &e) < 0 && (life > 0 || e.code != -EEXIST))
 			_exit(EX_UNAVAILABLE);
-		if (!rig_until(&r, rig_has_leader, 3000))
+		if (!rig_until(&r, rig_has_leader, TEST_DEADLINE_MS))
 			_exit(EX_TEMPFAIL);
 		for (unsigned i = 0; i < WRITES / 2; i++) {
 			memset(bytes, (int)outcome->acknowledged, WRITE_LEN);
-			if (rig_put(&r, &r.nodes[0], bytes, WRITE_LEN, 3000) != 0)
+			if (rig_put(&r, &r.nodes[0], bytes, WRITE_LEN, TEST_DEADLINE_MS) != 0)
 				_exit(EX_TEMPFAIL);
 			outcome->acknowledged++;
 		}
@@ -223,7 +224,7 @@ static void check_log(void)
 	seal_key_unref(r.key);
 	r.key = seal_key_ref(key);
 	assert_ok(rig_start(&r, 0, false, &e), &e);
-	assert_true(rig_until(&r, rig_has_leader, 3000));
+	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	assert_in_range(r.nodes[0].changes, outcome->acknowledged, outcome->acknowledged + 1);
 	for (unsigned i = 0; i < outcome->acknowledged; i++)
 		assert_int_equal((uint8_t)r.nodes[0].state.p[(size_t)i * WRITE_LEN], (uint8_t)i);
@@ -281,7 +282,7 @@ static bool has_room(struct rig *r)
 {
 	static const char probe[100];
 
-	return rig_put(r, &r->nodes[0], probe, sizeof(probe), 2000) == 0;
+	return rig_put(r, &r->nodes[0], probe, sizeof(probe), TEST_DEADLINE_MS) == 0;
 }
 
 static void fill(const char *path)
@@ -307,28 +308,28 @@ static void live_on_a_small_disk(void)
 	    mount("small", base, "tmpfs", 0, "size=48m") < 0)
 		_exit(77);
 	rig_init(&r, base);
-	if (rig_start(&r, 0, true, &e) < 0 || !rig_until(&r, rig_has_leader, 3000))
+	if (rig_start(&r, 0, true, &e) < 0 || !rig_until(&r, rig_has_leader, TEST_DEADLINE_MS))
 		_exit(1);
 	for (; written < 20; written++) {
-		if (rig_put(&r, &r.nodes[0], bytes, sizeof(bytes), 2000) != 0)
+		if (rig_put(&r, &r.nodes[0], bytes, sizeof(bytes), TEST_DEADLINE_MS) != 0)
 			_exit(2);
 	}
 	fill(junk);
 	for (; written < 1000 && rc == 0; written += rc == 0)
-		rc = rig_put(&r, &r.nodes[0], bytes, sizeof(bytes), 3000);
+		rc = rig_put(&r, &r.nodes[0], bytes, sizeof(bytes), TEST_DEADLINE_MS);
 	if (rc != -ENOSPC)
 		_exit(3);
 	/* Still refused, still alive, still readable. */
-	if (rig_put(&r, &r.nodes[0], bytes, sizeof(bytes), 3000) != -ENOSPC ||
+	if (rig_put(&r, &r.nodes[0], bytes, sizeof(bytes), TEST_DEADLINE_MS) != -ENOSPC ||
 	    r.nodes[0].changes != written)
 		_exit(4);
 	/* Long enough for raft_uv to try again, in vain. */
 	if (rig_until(&r, has_room, 1500))
 		_exit(8);
-	if (unlink(junk) < 0 || !rig_until(&r, has_room, 10000))
+	if (unlink(junk) < 0 || !rig_until(&r, has_room, TEST_DEADLINE_MS))
 		_exit(5);
 	rig_stop(&r, 0);
-	if (rig_start(&r, 0, false, &e) < 0 || !rig_until(&r, rig_has_leader, 3000))
+	if (rig_start(&r, 0, false, &e) < 0 || !rig_until(&r, rig_has_leader, TEST_DEADLINE_MS))
 		_exit(6);
 	if (r.nodes[0].changes != written + 1)
 		_exit(7);

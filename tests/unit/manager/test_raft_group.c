@@ -9,6 +9,7 @@
 
 #include "manager/raft/raft_impl.h"
 #include "unit/manager/raft_rig.h"
+#include "unit/timing.h"
 
 #define SELF 101 /* as the rig numbers its second node */
 #define LEADER 100
@@ -97,7 +98,7 @@ static bool is_stored(struct rig *r)
 static void wait_stored(raft_index index)
 {
 	stored = index;
-	assert_true(rig_until(&rig, is_stored, 3000));
+	assert_true(rig_until(&rig, is_stored, TEST_DEADLINE_MS));
 }
 
 static void works_with(unsigned members)
@@ -191,7 +192,7 @@ static void a_snapshot_holds_the_group_of_its_place(void **state)
 	raft_node_set_snapshots(node, 2, 1);
 	tell(1, 3, 1, 3, 3);
 	tell(1, 4, 1, 0, 3);
-	assert_true(rig_until(&rig, has_snapshot, 3000));
+	assert_true(rig_until(&rig, has_snapshot, TEST_DEADLINE_MS));
 	wait_stored(5);
 	tell(2, 3, 1, 0, 3);
 	works_with(2);
@@ -220,7 +221,7 @@ static void an_old_group_in_a_snapshot_is_mended(void **state)
 	c->n = 1;
 	raft_node_set_snapshots(node, 2, 1);
 	tell(1, 4, 1, 0, 4);
-	assert_true(rig_until(&rig, has_snapshot, 3000));
+	assert_true(rig_until(&rig, has_snapshot, TEST_DEADLINE_MS));
 	wait_stored(5);
 	c->n = 2;
 	rig_stop(&rig, 1);
@@ -267,7 +268,7 @@ static void a_message_from_before_the_snapshot_adds_nothing(void **state)
 	raft_node_set_snapshots(node, 2, 1);
 	tell(1, 2, 1, 0, 3);
 	tell(1, 3, 1, 0, 3);
-	assert_true(rig_until(&rig, has_snapshot, 3000));
+	assert_true(rig_until(&rig, has_snapshot, TEST_DEADLINE_MS));
 	wait_stored(4);
 	assert_int_equal(node->raft.trail.offset, 2);
 	tell(1, 0, 0, 1, 3);

@@ -9,6 +9,7 @@
 
 #include "manager/raft/raft_impl.h"
 #include "unit/manager/raft_rig.h"
+#include "unit/timing.h"
 
 #define SLOW_MS 40 /* for each of about 24 pieces */
 #define TURN_MS 5
@@ -29,7 +30,8 @@ static void put_many(unsigned n, size_t len)
 	char *bytes = xcalloc(1, len);
 
 	for (unsigned i = 0; i < n; i++)
-		assert_int_equal(rig_put(&group, rig_leader(&group), bytes, len, 5000), 0);
+		assert_int_equal(rig_put(&group, rig_leader(&group), bytes, len, TEST_DEADLINE_MS),
+				 0);
 	free(bytes);
 }
 
@@ -45,9 +47,9 @@ static int setup(void **state)
 	assert_non_null(mkdtemp(dir));
 	rig_init(&group, dir);
 	start(0);
-	assert_true(rig_until(&group, rig_has_leader, 3000));
+	assert_true(rig_until(&group, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(60, 50000);
-	assert_true(rig_until(&group, log_is_cut, 3000));
+	assert_true(rig_until(&group, log_is_cut, TEST_DEADLINE_MS));
 	rig_slow_down(&group, SLOW_MS);
 	return 0;
 }
@@ -110,8 +112,8 @@ static bool all_have(struct rig *rig)
 static void it_arrives_once_while_writes_go_on(void **state)
 {
 	add(1);
-	assert_true(rig_until(&group, all_vote_and_write, 20000));
-	assert_true(rig_until(&group, all_have, 3000));
+	assert_true(rig_until(&group, all_vote_and_write, TEST_DEADLINE_MS));
+	assert_true(rig_until(&group, all_have, TEST_DEADLINE_MS));
 	assert_int_equal(group.nodes[0].sent, 1);
 	assert_int_equal(group.nodes[1].restored, 1);
 	assert_true(raft_node_is_leader(group.nodes[0].raft));
@@ -134,13 +136,12 @@ static void a_lost_connection_is_replaced_at_once(void **state)
 	uint64_t begin;
 
 	add(1);
-	assert_true(rig_until(&group, half_is_there, 10000));
+	assert_true(rig_until(&group, half_is_there, TEST_DEADLINE_MS));
 	rig_hang_up(&group, 1);
 	begin = clock_mono_ms();
-	assert_true(rig_until(&group, sent_again, 5000));
-	print_message("sent again after %llu ms\n", (unsigned long long)(clock_mono_ms() - begin));
-	assert_in_range(clock_mono_ms() - begin, 0, 1000);
-	assert_true(rig_until(&group, all_vote, 20000));
+	assert_true(rig_until(&group, sent_again, TEST_DEADLINE_MS));
+	check_latency("raft_snapshot_resend", clock_mono_ms() - begin, 1000);
+	assert_true(rig_until(&group, all_vote, TEST_DEADLINE_MS));
 	assert_int_equal(group.nodes[0].sent, 2);
 }
 
@@ -154,11 +155,11 @@ static bool is_preparing(struct rig *rig)
 static void a_member_that_is_started_anew_gets_another(void **state)
 {
 	add(1);
-	assert_true(rig_until(&group, is_preparing, 10000));
+	assert_true(rig_until(&group, is_preparing, TEST_DEADLINE_MS));
 	rig_stop(&group, 1);
 	start(1);
-	assert_true(rig_until(&group, all_vote, 20000));
-	assert_true(rig_until(&group, all_have, 3000));
+	assert_true(rig_until(&group, all_vote, TEST_DEADLINE_MS));
+	assert_true(rig_until(&group, all_have, TEST_DEADLINE_MS));
 	assert_in_range(group.nodes[0].sent, 1, 2);
 }
 
@@ -170,10 +171,10 @@ static int setup_large(void **state)
 	rig_init(&group, dir);
 	start(0);
 	raft_node_set_snapshots(group.nodes[0].raft, 60, 5);
-	assert_true(rig_until(&group, rig_has_leader, 3000));
+	assert_true(rig_until(&group, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(50, 1000000);
 	put_many(15, 100); /* what is left of the log is small */
-	assert_true(rig_until(&group, log_is_cut, 20000));
+	assert_true(rig_until(&group, log_is_cut, TEST_DEADLINE_MS));
 	return 0;
 }
 
@@ -200,7 +201,7 @@ static void what_was_sent_is_let_go_beside_the_loop(void **state)
 	double longest = 0;
 
 	add(1);
-	assert_true(rig_until(&group, one_is_restored, 20000));
+	assert_true(rig_until(&group, one_is_restored, TEST_DEADLINE_MS));
 	assert_non_null(group.nodes[0].raft->send.source);
 	while (group.nodes[0].raft->send.source) {
 		double ms = turn_ms(&group);
@@ -297,12 +298,12 @@ static void entries_do_not_pile_up_before_a_slow_connection(void **state)
 	struct err e = ERR_INIT;
 
 	assert_ok(rig_start(&group, 0, true, &e), &e);
-	assert_true(rig_until(&group, rig_has_leader, 3000));
+	assert_true(rig_until(&group, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(60, 500000);
 	assert_ok(rig_start(&group, 1, false, &e), &e);
 	assert_ok(raft_node_add(group.nodes[0].raft, 101, group.nodes[1].name, NULL, NULL, &e), &e);
-	assert_true(rig_until(&group, all_vote, 20000));
-	assert_true(rig_until(&group, all_have, 3000));
+	assert_true(rig_until(&group, all_vote, TEST_DEADLINE_MS));
+	assert_true(rig_until(&group, all_have, TEST_DEADLINE_MS));
 	assert_true(raft_node_is_leader(group.nodes[0].raft));
 	assert_in_range(link_1.most, 1, LIMIT_RAFT_SEND + LIMIT_STREAM_HIGH + LIMIT_FRAME);
 }

@@ -14,7 +14,7 @@ static uint64_t delay;
 
 static void again(struct world_timer *t)
 {
-	uint64_t until = clock_mono_ms() + 3;
+	uint64_t until = clock_mono_ms() + 3; /* timing: how long the work lasts */
 
 	fired++;
 	in_turn++;

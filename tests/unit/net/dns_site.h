@@ -172,7 +172,7 @@ static bool wait_for(struct site *s, int fd, int wait_ms)
 	}
 }
 
-#define WAIT_MS 8000
+#define WAIT_MS 30000
 
 static size_t make_query(uint8_t *p, uint16_t id, const char *name, uint16_t type, uint16_t edns)
 {

@@ -28,9 +28,10 @@
 #include "base/mem.h"
 #include "net/addr.h"
 #include "net/host.h"
+#include "unit/timing.h"
 
 /* What must come may take long on a busy machine; what must not come is waited for shortly. */
-#define WORLD_WAIT_MS 8000
+#define WORLD_WAIT_MS TEST_DEADLINE_MS
 #define WORLD_BLOCKED_MS 400
 #define WORLD_AGAIN_MS 500
 __attribute__((unused)) static int world_wait_ms = WORLD_WAIT_MS;
@@ -317,7 +318,7 @@ __attribute__((unused)) static bool world_ping(int from, const char *text)
 /* The kernel gives a link that comes up its IPv6 address when it gets round to it. */
 __attribute__((unused)) static void world_wait_link(int netns, const char *name)
 {
-	uint64_t end = clock_mono_ms() + 20000;
+	uint64_t end = clock_mono_ms() + TEST_DEADLINE_MS;
 
 	for (;;) {
 		auto_free char *seen = world_out(netns, "ip -6 -o addr show dev %s", name);

@@ -24,9 +24,10 @@
 #include "manager/session/ca.h"
 #include "manager/world/world_uv.h"
 #include "model/join.h"
+#include "unit/timing.h"
 
 #define RIG_HOSTS 8
-#define RIG_WAIT_MS 15000 /* no test waits longer for anything */
+#define RIG_WAIT_MS TEST_DEADLINE_MS
 
 /* A task as a faked worker has it. */
 struct fake_task {

@@ -240,10 +240,10 @@ static void entries_that_wait(void **state)
 		dial(w[i], m, true, &d[i]);
 	RIG_UNTIL(r, d[0].open && d[1].open);
 	/* The kernel's buffers are some megabytes: what does not stop by 64 MiB never does. */
-	end = clock_mono_ms() + 1000;
+	end = clock_mono_ms() + 1000; /* timing: expires when the sender is blocked */
 	while (clock_mono_ms() < end && d[0].sent < 4096) {
 		if (send_entry(&d[0], w[0]->tasks[0].id, 1000 + d[0].sent, ENTRY_BYTES))
-			end = clock_mono_ms() + 1000;
+			end = clock_mono_ms() + 1000; /* timing: as above */
 		(void)uv_run(&r->loop, UV_RUN_NOWAIT);
 	}
 	assert_in_range(d[0].sent, LIMIT_LOG_QUEUE / ENTRY_BYTES, 4095);
@@ -274,7 +274,8 @@ static void a_node_that_does_not_come(void **state)
 	begun = clock_mono_ms();
 	read_logs(m, "web", false, &g);
 	RIG_UNTIL(r, g.ended);
-	assert_in_range(clock_mono_ms() - begun, LIMIT_LOG_WAIT_MS, LIMIT_LOG_WAIT_MS + 2000);
+	assert_true(clock_mono_ms() - begun >= LIMIT_LOG_WAIT_MS);
+	check_latency("logs_node_timeout", clock_mono_ms() - begun, LIMIT_LOG_WAIT_MS + 2000);
 	assert_non_null(strstr(g.missing, w->node));
 	assert_non_null(strstr(g.missing, w->tasks[0].id));
 	rig_done(r);

@@ -87,7 +87,7 @@ static void test_leader_lost(void **state)
 	assert_ok(a.status, &a.e);
 	print_message("new leader after %llu ms, write after %llu ms\n", (unsigned long long)new_ms,
 		      (unsigned long long)(clock_mono_ms() - lost_ms));
-	assert_true(clock_mono_ms() - lost_ms < 2000);
+	check_latency("manager_failover", clock_mono_ms() - lost_ms, 2000);
 	RIG_UNTIL(r, tasks_running(&r->hosts[2], "after", NULL) == 2);
 	assert_int_equal(tasks_running(&r->hosts[2], "web", NULL), 4);
 	RIG_UNTIL(r, w[0]->connected && w[1]->connected);
@@ -147,8 +147,7 @@ static void test_leader_stops(void **state)
 	host_close(&r->hosts[0]);
 	a = create_anyhow(&r->hosts[1], "after", 0);
 	assert_ok(a.status, &a.e);
-	print_message("handed over in %llu ms\n", (unsigned long long)(clock_mono_ms() - from_ms));
-	assert_true(clock_mono_ms() - from_ms < 1500);
+	check_latency("manager_handover", clock_mono_ms() - from_ms, 1500);
 	rig_done(r);
 }
 

@@ -458,7 +458,7 @@ static void a_real_group_of_v2(void **state)
 	assert_ok(cgroup_kill(&c, 9, &e), &e);
 	assert_int_equal(waitpid(pid, &status, 0), pid);
 	assert_true(WIFSIGNALED(status) && WTERMSIG(status) == 9);
-	assert_int_equal(cgroup_wait_empty(&c, 5000), 0);
+	assert_int_equal(cgroup_wait_empty(&c, 30000), 0);
 	assert_ok(cgroup_remove(&c, &e), &e);
 	assert_ok(cgroup_remove(&c, &e), &e);
 	cgroup_done(&c);

@@ -6,8 +6,8 @@
 
 #include <errno.h>
 
-#include "base/id.h"
 #include "runtime/container/shim/shim_proto.h"
+#include "unit/seed.h"
 
 static void frames_survive_any_splitting(void **state)
 {
@@ -123,13 +123,15 @@ static void bounds(void **state)
 
 static void random_bytes_are_frames_or_garbage(void **state)
 {
+	uint64_t seed = test_seed();
+
 	for (int round = 0; round < 2000; round++) {
 		struct shim_parser p;
 		struct shim_frame f;
 		uint8_t data[200];
 		int rc;
 
-		random_bytes(data, sizeof(data));
+		seeded_bytes(&seed, data, sizeof(data));
 		if (round % 2)
 			memset(data + 1, 0, 7);
 		shim_parser_init(&p);

@@ -8,8 +8,13 @@
 #include <sys/wait.h>
 
 #include "base/limits.h"
+#include "unit/timing.h"
+
+/* The timeout is short only where a test expects it to expire. */
+#define SHORT_MS 500
+static int bus_ms = TEST_DEADLINE_MS;
 #undef LIMIT_BUS_MS
-#define LIMIT_BUS_MS 500     /* milliseconds: the same code, to be watched reaching it */
+#define LIMIT_BUS_MS bus_ms
 #include "runtime/oci/bus.c" /* NOLINT(bugprone-suspicious-include): with another bound */
 
 #define UNIT "a.scope"
@@ -216,6 +221,7 @@ static void test_answers(void **state)
 	assert_int_equal(bus_call(&b, &method, NULL, NULL, &e), -EIO);
 	assert_string_equal(e.msg, "Member of systemd: some.Error");
 	/* Then it is silent. */
+	b.end_ms = clock_mono_ms() + SHORT_MS;
 	assert_int_equal(bus_call(&b, &method, NULL, NULL, &e), -ETIMEDOUT);
 	bus_done(&b);
 	buf_done(&answer);
@@ -239,6 +245,7 @@ static void test_jobs(void **state)
 	assert_ok(bus_await_job(&b, "/job/2", &e), &e);
 	assert_int_equal(bus_await_job(&b, "/job/3", &e), -EIO);
 	assert_non_null(strstr(e.msg, UNIT ": failed"));
+	b.end_ms = clock_mono_ms() + SHORT_MS;
 	assert_int_equal(bus_await_job(&b, "/job/4", &e), -ETIMEDOUT);
 	bus_done(&b);
 }
@@ -264,7 +271,9 @@ static void test_who_is_not_let_in(void **state)
 	start_server("DATA\r\nREJECTED\r\n", true);
 	assert_int_equal(open_code(&e), -EACCES);
 	start_server("DATA\r\n", true);
+	bus_ms = SHORT_MS;
 	assert_int_equal(open_code(&e), -ETIMEDOUT);
+	bus_ms = TEST_DEADLINE_MS;
 	start_server("DATA\r\n", false);
 	assert_int_equal(open_code(&e), -ECONNRESET);
 	start_server(GREETING, false);

@@ -16,6 +16,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "runtime/oci/notify.h"
+#include "unit/timing.h"
 
 struct pair {
 	struct notify n;
@@ -119,7 +120,8 @@ static void test_time(void **state)
 		assert_int_equal(send(p->container, "STATUS=x", 8, 0), 8);
 	assert_int_equal(notify_await(&p->n, p->living, 100, &e), -ETIMEDOUT);
 	assert_non_null(strstr(e.msg, "READY=1"));
-	assert_in_range(clock_mono_ms() - began, 100, 5000);
+	assert_true(clock_mono_ms() - began >= 100);
+	check_latency("notify_timeout", clock_mono_ms() - began, 5000);
 }
 
 static void test_end(void **state)
@@ -162,8 +164,8 @@ static void test_a_host_that_does_not_read(void **state)
 
 	assert_int_equal(send(p->container, "READY=1", 7, 0), 7);
 	assert_ok(notify_await(&p->n, p->living, LIMIT_NOTIFY_MS, &e), &e);
-	assert_in_range(clock_mono_ms() - began, LIMIT_NOTIFY_HOST_MS - 100,
-			LIMIT_NOTIFY_HOST_MS + 5000);
+	assert_true(clock_mono_ms() - began >= LIMIT_NOTIFY_HOST_MS - 100);
+	check_latency("notify_host_timeout", clock_mono_ms() - began, LIMIT_NOTIFY_HOST_MS + 5000);
 	assert_string_equal(heard(p), "READY=1\nMAINPID=77");
 }
 
