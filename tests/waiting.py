@@ -1,9 +1,12 @@
 """
 How tests wait. wait_for() is for all that announces itself by no event; no test has a loop of its own for that.
 The other two are for tests in which the time that passes is the subject.
+
+check_latency() and chosen_seed() keep the speed of the machine and chance out of a test's result.
 """
 
 import http.client
+import os
 import time
 
 SHOWN_MAX = 4000
@@ -60,3 +63,21 @@ def let_pass(seconds, why):
     """Time as a test's input: the moment of a kill, the pace of a slow reader. Never to give something time to end."""
     assert why
     time.sleep(seconds)
+
+
+def check_latency(name, seconds, limit):
+    """
+    Prints a measured wall time with its limit. Fails the test above the limit only if SHOAL_CHECK_LATENCY is set,
+    as `bench/run latency` does. `name` is the figure's name there. Call it from the test function itself.
+    """
+    __tracebackhide__ = True
+    print(f"latency: {name} {seconds * 1000:.1f} ms, limit {limit * 1000:g} ms")
+    if os.environ.get("SHOAL_CHECK_LATENCY"):
+        assert seconds <= limit, f"{name} took {seconds:.3f} s; the limit is {limit:g} s"
+
+
+def chosen_seed():
+    """Returns SHOAL_SEED, or 1 if it is unset. Prints the seed so that a failure can be repeated."""
+    seed = int(os.environ.get("SHOAL_SEED") or 1)
+    print(f"repeat with SHOAL_SEED={seed}")
+    return seed

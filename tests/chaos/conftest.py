@@ -5,10 +5,10 @@ as far as a real machine's timing lets it: the seed decides what is broken, in w
 
 import random
 import sys
-import time
 from pathlib import Path
 
 import pytest
+from waiting import chosen_seed
 
 TOP = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(TOP / "tests/cluster"), str(TOP / "bench")]
@@ -21,7 +21,7 @@ def pytest_addoption(parser):
         "--seconds", type=float, default=15, help="how long each test breaks things (15)"
     )
     parser.addoption(
-        "--seed", type=int, default=None, help="decides what is broken and when (the clock)"
+        "--seed", type=int, default=None, help="decides what is broken and when (SHOAL_SEED, or 1)"
     )
     parser.addoption(
         "--agents", type=int, default=200, help="simulated ones in test_turns.py (200)"
@@ -38,7 +38,7 @@ def chance_fixture(request):
     """Randomness of one test; its seed is shown when the test fails."""
     seed = request.config.getoption("--seed")
     if seed is None:
-        seed = time.time_ns() // 1000000 % 1000000
+        seed = chosen_seed()
     print(f"again with: --seed {seed} --seconds {request.config.getoption('--seconds'):g}")
     return random.Random(seed)
 

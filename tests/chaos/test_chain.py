@@ -4,6 +4,7 @@ import random
 
 import pytest
 from chain import DONE, GONE, READ, REFUSED, REMOVE, UNKNOWN, WRITE, Operation, faults, steps_back
+from waiting import chosen_seed
 
 
 def read(begin, end, value, manager="m1"):
@@ -79,7 +80,8 @@ def test_a_manager_may_lag_but_not_go_back():
 def test_made_histories():
     """Clients of a real register are believed; of one that forgets a write now and then they are not."""
     caught = 0
-    for seed in range(200):
+    first = chosen_seed()
+    for seed in range(first, first + 200):
         rng = random.Random(seed)
         forgets = seed % 2
         history, value, now = [], "0", 0.0

@@ -14,7 +14,7 @@ def resolve(name):
     """The first address that the container's resolver gives."""
     question = b"\0\1\1\0\0\1" + bytes(6) + bytes([len(name)]) + name.encode() + b"\0\0\1\0\1"
     with socket.socket(type=socket.SOCK_DGRAM) as s:
-        s.settimeout(10)
+        s.settimeout(30)
         s.sendto(question, ("127.0.0.11", 53))
         answer = s.recv(512)
     if not answer[7]:
@@ -23,7 +23,7 @@ def resolve(name):
 
 
 def ask(address, port):
-    with socket.create_connection((address if "." in address else resolve(address), port), timeout=10) as s:
+    with socket.create_connection((address if "." in address else resolve(address), port), timeout=30) as s:
         s.sendall(b"GET /hostname HTTP/1.0\r\n\r\n")
         head, _, body = s.makefile("rb").read().partition(b"\r\n\r\n")
     if b" 200 " not in head or not body:
@@ -33,6 +33,7 @@ def ask(address, port):
 
 def main(address, port):
     answers, failures = collections.Counter(), collections.Counter()
+    # timing: the pace of the loop
     while not select.select([sys.stdin], [], [], 0.002)[0]:
         try:
             answers[ask(address, int(port))] += 1

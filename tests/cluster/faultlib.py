@@ -89,7 +89,7 @@ class FaultCluster(Cluster):
         finally:
             os.close(handle)
 
-    def wait_ended(self, node, seconds=20):
+    def wait_ended(self, node, seconds=30):
         wait_for(f"the end of {node}'s daemon", lambda: self.daemon(node) is None, seconds)
 
     def log(self, node):

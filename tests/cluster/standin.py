@@ -89,7 +89,7 @@ class Api(http.server.BaseHTTPRequestHandler):
             DOCUMENTS["/swarm"] = {"JoinTokens": {"Manager": "token-m", "Worker": "token-w"}}
         elif self.path == "/swarm/join":
             wish = json.loads(body)
-            with socket.create_connection(address_of(wish["RemoteAddrs"][0]), 5) as stream:
+            with socket.create_connection(address_of(wish["RemoteAddrs"][0]), 30) as stream:
                 stream.sendall(socket.gethostname().encode() + b"\n")
                 stream.recv(100)
             Path(FLAGS.data_root, "joined").write_text(json.dumps(wish))

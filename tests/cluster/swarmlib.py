@@ -87,7 +87,7 @@ class Cluster:
     def socket(self, node):
         return self.dir / node / "shoal.sock"
 
-    def ask(self, node, method, path, body=None, timeout=20):
+    def ask(self, node, method, path, body=None, timeout=30):
         connection = Connection(self.socket(node), timeout)
         headers = {"Content-Type": "application/json"} if body is not None else {}
         try:
@@ -171,7 +171,7 @@ class Cluster:
                 continue
         raise AssertionError("no manager answers")
 
-    def leader(self, seconds=20):
+    def leader(self, seconds=30):
         def find():
             for name in self.managers:
                 try:

@@ -27,9 +27,10 @@ def network_make(swarm):
     return swarm.ask("m1", "POST", "/networks/create", spec)["Id"]
 
 
-def service_make(swarm, network, **labels):
+def service_make(swarm, network, name="web", **labels):
+    """Without a network it publishes no port either."""
     spec = {
-        "Name": "web",
+        "Name": name,
         "Labels": labels,
         "TaskTemplate": {
             "ContainerSpec": {
@@ -39,10 +40,10 @@ def service_make(swarm, network, **labels):
             },
             "RestartPolicy": {"Condition": "any", "Delay": 0},
             "Placement": {"Constraints": ["node.role==worker"]},
-            "Networks": [{"Target": network}],
+            "Networks": [{"Target": network}] if network else [],
         },
         "Mode": {"Replicated": {"Replicas": 2}},
-        "EndpointSpec": {"Ports": [{"Protocol": "udp", "TargetPort": 80, "PublishedPort": 8080}]},
+        "EndpointSpec": {"Ports": [{"Protocol": "udp", "TargetPort": 80, "PublishedPort": 8080}] if network else []},
     }
     return swarm.ask("m1", "POST", "/services/create", spec)["ID"]
 
@@ -98,17 +99,18 @@ def environment(task):
 
 
 def test_new_tasks_get_the_labels_that_a_service_has_now(swarm):
-    """Uses the service of the test before: a label replaces none of its tasks."""
-    before = {t["ID"] for t in swarm.tasks("m1", "web")}
-    now = swarm.get("m1", "/services/web")
+    """A label replaces none of the service's tasks."""
+    service = service_make(swarm, None, "labelled", x="new")
+    before = {t["ID"] for t in swarm.wait_running("m1", service, 2)}
+    now = swarm.get("m1", f"/services/{service}")
     now["Spec"]["Labels"]["x"] = "newest"
-    swarm.ask("m1", "POST", f"/services/web/update?version={now['Version']['Index']}", now["Spec"])
-    swarm.scale("m1", "web", len(before) + 2)
-    tasks = swarm.wait_running("m1", "web", len(before) + 2)
+    swarm.ask("m1", "POST", f"/services/{service}/update?version={now['Version']['Index']}", now["Spec"])
+    swarm.scale("m1", service, len(before) + 2)
+    tasks = swarm.wait_running("m1", service, len(before) + 2)
     for task in tasks:
         label = b"LABEL=new" if task["ID"] in before else b"LABEL=newest"
         assert label in environment(task)
     victim = next(t for t in tasks if t["ID"] in before)
     os.kill(pid_of(victim), signal.SIGKILL)
     wait_for("one more has it", lambda: sum(
-        b"LABEL=newest" in environment(t) for t in swarm.tasks("m1", "web")) == 3)
+        b"LABEL=newest" in environment(t) for t in swarm.tasks("m1", service)) == 3)

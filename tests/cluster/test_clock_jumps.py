@@ -41,8 +41,9 @@ def jump(swarm, hours):
     file = swarm.base / "offset.new"
     file.write_text(f"{hours * HOUR_S}\n")
     file.rename(swarm.base / "offset")
-    wrong = abs(clock_of(swarm) - time.time() - hours * HOUR_S)
-    assert wrong < 5, f"the clock did not jump: {wrong} s off"
+    before = time.time()
+    seen = clock_of(swarm) - hours * HOUR_S  # in whole seconds
+    assert before - 1 <= seen <= time.time(), "the clock did not jump"
 
 
 @pytest.mark.parametrize("hours", [7, -7, 200, 0])
@@ -87,7 +88,7 @@ def test_a_restart_without_managers_does_not_wait_for_a_clock_that_went_back(swa
     wait_for(
         "the worker starts it again by itself",
         lambda: (lambda now: now and now != first)(swarm.held("w1", service)),
-        15,
+        30,
     )
     swarm.tool("start", "m1")
     swarm.wait_running("m1", service, 1)

@@ -78,10 +78,10 @@ def cluster(tmp_path_factory):
         tool(folder, "down")
 
 
-def reaches(folder, node, address):
+def reaches(folder, node, address, wait=30):
     return subprocess.run(
-        [ROOT / "deploy/cluster", "--dir", folder, "in", node, "ping", "-c1", "-W1", address],
-        capture_output=True, check=False, timeout=20).returncode == 0
+        [ROOT / "deploy/cluster", "--dir", folder, "in", node, "ping", "-c1", f"-W{wait}", address],
+        capture_output=True, check=False, timeout=60).returncode == 0
 
 
 def states(folder):
@@ -131,12 +131,12 @@ def test_partition_and_heal(cluster):
     assert reaches(cluster, "m1", "10.200.1.1") and reaches(cluster, "w1", "10.200.1.2")
     tool(cluster, "partition", "m1", "w1")
     assert reaches(cluster, "m1", "10.200.1.1"), "those cut off together see each other"
-    assert not reaches(cluster, "m1", "10.200.0.2") and not reaches(cluster, "w2", "10.200.1.1")
+    assert not reaches(cluster, "m1", "10.200.0.2", 1) and not reaches(cluster, "w2", "10.200.1.1", 1)
     assert reaches(cluster, "m2", "10.200.1.2")
     tool(cluster, "partition", "m1")
-    assert not reaches(cluster, "m1", "10.200.1.1")
+    assert not reaches(cluster, "m1", "10.200.1.1", 1)
     tool(cluster, "heal", "m1")
-    assert reaches(cluster, "m1", "10.200.0.2") and not reaches(cluster, "m1", "10.200.1.1")
+    assert reaches(cluster, "m1", "10.200.0.2") and not reaches(cluster, "m1", "10.200.1.1", 1)
     tool(cluster, "heal")
     assert reaches(cluster, "m1", "10.200.1.1")
 
@@ -209,7 +209,7 @@ def test_a_container_that_is_frozen_while_it_dies(folder):
     finally:
         stop.set()
         thread.join()
-    assert sleeper.wait(10) == -9
+    assert sleeper.wait(30) == -9
     assert not freezer.exists()
 
 
@@ -248,7 +248,7 @@ def test_down_leaves_nothing(folder):
     tool(folder, "down")
     assert not folder.exists()
     assert (links(), mounts(folder)) == before
-    assert sleeper.wait(10) == -9
+    assert sleeper.wait(30) == -9
     assert not commands_with(mark(51551)) and not commands_with(str(folder))
     assert not any(group.parent.exists() for group in groups)
     assert "no cluster in" in tool(folder, "down", fails=True)

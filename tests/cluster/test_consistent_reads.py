@@ -26,7 +26,7 @@ def swarm_fixture(make_shared_cluster):
     return cluster
 
 
-def read(swarm, node, path, seconds=20):
+def read(swarm, node, path, seconds=30):
     """The answer of a consistent read. 503 is no answer (there may be no leader); 404 is a wrong one."""
 
     def answer():
@@ -100,7 +100,7 @@ def asleep(swarm, node, query):
     status of the answer and whether the network is in it.
     """
     other = next(m for m in others(swarm, node) if m == swarm.leader() or node == swarm.leader())
-    connection = Connection(swarm.socket(node), 20)
+    connection = Connection(swarm.socket(node), 30)
     connection.connect()
     pid = swarm.daemon(node)
     os.kill(pid, signal.SIGSTOP)

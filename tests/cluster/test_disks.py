@@ -122,12 +122,12 @@ def write_until_refused(swarm, node, prefix):
         accepted.append(f"{prefix}-{len(accepted)}")
         return False
 
-    wait_for("a full disk refuses", refused, 20, every=0)
+    wait_for("a full disk refuses", refused, 30, every=0)
     return set(accepted), refusals[0]
 
 
 def write_again(swarm, node, name):
-    wait_for(f"{node} accepts writes again", lambda: swarm.service(node, name, 0), 20)
+    wait_for(f"{node} accepts writes again", lambda: swarm.service(node, name, 0), 30)
 
 
 def test_a_full_disk_refuses_writes_and_goes_on_when_there_is_room(lone):
@@ -139,7 +139,7 @@ def test_a_full_disk_refuses_writes_and_goes_on_when_there_is_room(lone):
     assert "disk" in refusal.message and "full" in refusal.message, refusal
     assert lone.names("m1") == accepted | {"steady"}, "reads go on"
     full = f"{lone.disk('m1')}/raft is full"
-    wait_for("the log says so", lambda: full in lone.log("m1"), 5)
+    wait_for("the log says so", lambda: full in lone.log("m1"), 30)
     assert full in lone.get("m1", "/info")["Swarm"]["Error"]
     lone.make_room("m1")
     write_again(lone, "m1", "roomy")
@@ -164,7 +164,7 @@ def test_a_manager_that_starts_on_a_full_disk_goes_on_when_there_is_room(lone):
     lone.fill("m1")
     lone.tool("start", "m1")
     full = f"{lone.disk('m1')}/raft is full"
-    wait_for("the log says so", lambda: full in lone.log("m1")[said:], 5)
+    wait_for("the log says so", lambda: full in lone.log("m1")[said:], 30)
     with pytest.raises(Refused) as refusal:
         lone.names("m1")
     assert refusal.value.status == 503
@@ -235,7 +235,7 @@ def write_until_ended(swarm, prefix):
         tried["answered"].add(name)
         return False
 
-    wait_for("the daemon ends", ended, 20, every=0.01)
+    wait_for("the daemon ends", ended, 30, every=0.01)
     return tried
 
 

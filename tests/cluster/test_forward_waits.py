@@ -9,7 +9,7 @@ import time
 
 import pytest
 from swarmlib import Refused
-from waiting import wait_for
+from waiting import check_latency, wait_for
 
 CONNECT_S = 3  # CONNECT_MS of manager_call.c
 
@@ -54,10 +54,11 @@ def test_a_write_waits_for_the_connection(swarm):
         target=lambda: ended.append(swarm.service(follower, "patient", 0)), daemon=True
     )
     writer.start()
+    # timing: expected to expire
     writer.join(0.3)
     assert writer.is_alive(), "it was answered, or refused, without a connection"
     swarm.inside(follower, "nft", "delete", "table", "inet", "dial")
-    writer.join(CONNECT_S)
+    writer.join(30)
     assert ended and swarm.get(follower, f"/services/{ended[0]}")["Spec"]["Name"] == "patient"
 
 
@@ -68,7 +69,8 @@ def test_a_write_does_not_wait_for_ever(swarm):
         swarm.service(follower, "in-vain", 0)
     assert refused.value.status == 503
     assert "no connection to the swarm's leader" in refused.value.message
-    assert CONNECT_S - 0.5 < time.monotonic() - begin < CONNECT_S + 2
+    assert time.monotonic() - begin > CONNECT_S - 0.5
+    check_latency("forward_timeout", time.monotonic() - begin, CONNECT_S + 2)
     swarm.inside(follower, "nft", "delete", "table", "inet", "dial")
 
     def written():

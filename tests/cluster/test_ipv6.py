@@ -136,7 +136,7 @@ def test_a_port_on_the_loopback_alone(swarm):
     run(host(swarm, "hub"), "ip", "route", "add", "100::1", "via", HOSTS["m1"])
     with socket_in(host(swarm, "m1"), UDP, socket.AF_INET6) as program:
         program.bind(("::1", 8010))
-        program.settimeout(5)
+        program.settimeout(30)
         for source, address in ("hub", "100::1"), ("m1", "::1"):
             with dial(host(swarm, source), address, 8010, UDP) as flow:
                 flow.send(source.encode())

@@ -1,13 +1,14 @@
 """
 Three managers whose leader is killed thirty times in a row, each time as soon as the one before is a
-voter again: another manager takes a write in under two seconds, and no container notices.
+voter again: another manager takes a write, and no container notices. `bench/run latency` checks that
+the write takes under two seconds.
 """
 
 import time
 
 import pytest
 from managerlib import all_vote
-from waiting import wait_for
+from waiting import check_latency, wait_for
 
 pytestmark = pytest.mark.swarm(3, 0)
 
@@ -47,7 +48,7 @@ def test_thirty_leaders_in_a_row_are_killed(swarm):
     times.sort()
     print(f"kill to write: median {times[KILLS // 2]:.3f} s, longest {times[-1]:.3f} s")
     # Of thirty, the 99th of a hundred is the longest.
-    assert times[-1] < BOUND_S, times
+    check_latency("failover_write_worst", times[-1], BOUND_S)
 
     names = {s["Spec"]["Name"].split("-")[0] for s in swarm.get("m1", "/services")}
     assert names == {"steady"} | {f"round{i}" for i in range(KILLS)}

@@ -8,11 +8,9 @@ import time
 
 import pytest
 from swarmlib import IMAGE, Refused
-from waiting import let_pass, wait_for
+from waiting import check_latency, let_pass, wait_for
 
 pytestmark = pytest.mark.swarm(2, 2)
-
-HEARTBEATS_S = 15  # three of five seconds: how long silence is waited for
 
 
 def node_of(swarm, name):
@@ -28,11 +26,13 @@ def test_tasks_of_a_node_that_leaves_are_replaced_at_once(swarm, name):
     assert old
     start = time.monotonic()
     swarm.ask(name, "POST", "/swarm/leave" + ("?force=1" if name[0] == "m" else ""))
-    wait_for("the node is down", lambda: swarm.get("m1", f"/nodes/{node}")["Status"]["State"] == "down", 5)
+    wait_for("the node is down", lambda: swarm.get("m1", f"/nodes/{node}")["Status"]["State"] == "down")
+    check_latency("leave_noticed", time.monotonic() - start, 5)
+    down = time.monotonic()
     status = swarm.get("m1", f"/nodes/{node}")["Status"]
     assert status["Message"] == "the node has left the swarm"
-    swarm.wait_running("m1", service, 6, 5)
-    assert time.monotonic() - start < HEARTBEATS_S
+    swarm.wait_running("m1", service, 6)
+    check_latency("leave_replaced", time.monotonic() - down, 5)
     assert all(swarm.get("m1", f"/tasks/{t}")["Status"]["State"] == "orphaned" for t in old)
     assert all(t["NodeID"] != node for t in swarm.tasks("m1", service))
     swarm.ask("m1", "DELETE", f"/nodes/{node}")

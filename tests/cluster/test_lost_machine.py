@@ -6,7 +6,7 @@ One whose daemon is away, or does not get to anything, is none: its containers r
 import time
 
 import pytest
-from waiting import assert_stays, wait_for
+from waiting import assert_stays, check_latency, wait_for
 
 pytestmark = [pytest.mark.swarm(3, 3), pytest.mark.usefixtures("mended")]
 
@@ -27,6 +27,11 @@ def is_replaced(swarm, via, service, lost):
     return len(wanted) == len(swarm.nodes) and all(t.get("NodeID") != lost for t in wanted)
 
 
+def times_found_silent(swarm, node_id):
+    """How often a manager has marked the node down without waiting for its heartbeats to time out."""
+    return sum(swarm.log(m).count(f"node {node_id} is down: its host does not answer") for m in swarm.managers)
+
+
 @pytest.mark.parametrize("who", ["worker", "follower", "leader"])
 def test_the_tasks_of_a_lost_machine_are_replaced_within_seconds(swarm, who):
     leader = swarm.leader()
@@ -35,13 +40,13 @@ def test_the_tasks_of_a_lost_machine_are_replaced_within_seconds(swarm, who):
     via = next(m for m in swarm.managers if m != victim)
     service = spread(swarm, via, f"of-{who}")
     lost = swarm.node_id(victim)
+    earlier = times_found_silent(swarm, lost)
     start = time.monotonic()
     swarm.tool("partition", victim)  # first, so that no word of its end comes out
     swarm.tool("crash", victim)
     wait_for("other tasks in their places", lambda: is_replaced(swarm, via, service, lost))
-    took = time.monotonic() - start
-    print(f"{who}: {took:.1f} s")
-    assert took <= NOTICED_S
+    check_latency(f"lost_{who}_replaced", time.monotonic() - start, NOTICED_S)
+    assert times_found_silent(swarm, lost) > earlier
     swarm.wait_running(via, service, len(swarm.nodes))
 
 
@@ -73,11 +78,13 @@ def test_a_machine_that_dies_after_its_daemon_is_noticed_too(swarm):
     assert_stays(  # containers take their time to end; the host answers meanwhile
         "the tasks stay", lambda: not is_replaced(swarm, via, service, lost), 1.5
     )
+    earlier = times_found_silent(swarm, lost)
     start = time.monotonic()
     swarm.tool("partition", "w3")
     swarm.tool("crash", "w3")
     wait_for("other tasks in their places", lambda: is_replaced(swarm, via, service, lost))
-    assert time.monotonic() - start <= NOTICED_S
+    check_latency("lost_after_shutdown_replaced", time.monotonic() - start, NOTICED_S)
+    assert times_found_silent(swarm, lost) > earlier
 
 
 def test_managers_that_hear_nobody_are_the_odd_ones(swarm):

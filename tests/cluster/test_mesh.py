@@ -59,6 +59,7 @@ def test_every_node_answers_and_the_client_is_seen(swarm, networks):
             assert ask(*outside(swarm, node), kind, size=size)[1:] == (HUB, 80, size)
         assert ask(*outside(swarm, node, PORT + 1)).port == 81
     # Each side learns the tunnel's MTU from its first datagram.
+    # timing: one attempt of a poll
     wait_for("a datagram in fragments", lambda: ask(*outside(swarm, "m1"), UDP, size=9000, seconds=0.3).size == 9000)
 
 
@@ -114,7 +115,7 @@ def test_a_port_of_another_program_is_left_to_it(swarm):
         wait_reached(tasks, *outside(swarm, "m1", 8099))
         wait_for("a warning", lambda: "service web: port 8099/tcp does not answer" in warnings(swarm, "w1"))
         assert str(os.getpid()) in warnings(swarm, "w1") and "8099" not in warnings(swarm, "m1")
-        other.settimeout(5)
+        other.settimeout(30)
         dial(*outside(swarm, "w1", 8099)).close()
         other.accept()[0].close()
     wait_reached(tasks, *outside(swarm, "w1", 8099))
@@ -157,6 +158,7 @@ def test_a_subnet_among_the_addresses_of_the_mesh_is_told(swarm):
 
 
 def test_a_flow_follows_its_port(swarm):
+    # timing: one attempt of a poll
     with dial(*outside(swarm, "m1"), UDP, seconds=0.3) as flow:
         def task():
             with contextlib.suppress(ConnectionRefusedError, TimeoutError):
@@ -166,7 +168,7 @@ def test_a_flow_follows_its_port(swarm):
         assert not task()
         for node in ("w1", "w2"):
             (now,) = web(swarm, 1, on=[f"=={node}"])
-            wait_for("the flow has the task", lambda t=now: task() == t["ID"], 20)
+            wait_for("the flow has the task", lambda t=now: task() == t["ID"], 30)
             swarm.ask("m1", "DELETE", "/services/web")
             wait_for("the flow has none", lambda: not task())
 
@@ -180,9 +182,11 @@ def test_old_tasks_keep_their_target_until_they_are_replaced(swarm):
 
     def wait_ports(*ports):
         for way in ways:
+            # timing: one attempt of a poll
             wait_for(f"{way} leads to {ports}", lambda w=way: {ask(*w, seconds=1).port for _ in range(16)} == {*ports})
 
     def load():
+        # timing: the pace of the loop
         while not over.wait(0.005):
             for answer in (ask(*way) for way in ways if way[3] == TCP):
                 assert answer.port == (81 if answer.task in old else 80)
@@ -241,6 +245,7 @@ def test_traffic_needs_no_daemon(swarm, how):
     def load(way):
         with dial(*way) as kept:
             first = talk(kept).task
+            # timing: the pace of the loop
             while not over.wait(0.002):
                 assert talk(kept).task == first and ask(*way).task in ids(tasks)
 
@@ -359,7 +364,7 @@ def assert_tunnels_closed(swarm, task, node, source=""):
     with dial(inside(task), node_address(node), 4789, UDP, source=(source, 777)) as sender:
         for vni, size in [(4095, 100), (4097, 110), (1 << 16, 120), (1, 200)]:
             sender.send((b"\x08\0\0\0" + vni.to_bytes(3, "big")).ljust(size, b"\0"))
-    wait_for("only the last", lambda: "packets 1 bytes 228" in run(network, "nft", "list table ip seen"), 10)
+    wait_for("only the last", lambda: "packets 1 bytes 228" in run(network, "nft", "list table ip seen"), 30)
     run(network, "nft", "delete table ip seen")
 
 

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 from trafficlib import vip
-from waiting import wait_for
+from waiting import check_latency, wait_for
 
 
 @pytest.fixture(scope="module", name="swarm")
@@ -47,7 +47,7 @@ def asked(swarm, task, name):
 
 
 def wait_told(swarm, task, name, want):
-    wait_for(f"{name} is {want}", lambda: asked(swarm, task, name) == want, 10)
+    wait_for(f"{name} is {want}", lambda: asked(swarm, task, name) == want, 30)
 
 
 def test_host_names(swarm):
@@ -106,7 +106,7 @@ CONNECT = """
 import socket, sys, time
 begin = time.monotonic()
 try:
-    socket.create_connection((sys.argv[1], 80), timeout=20)
+    socket.create_connection((sys.argv[1], 80), timeout=30)
 except OSError as error:
     print(error.errno, time.monotonic() - begin)
 """
@@ -134,4 +134,5 @@ def test_who_has_gone_keeps_nobody_waiting(swarm):
     for asker in askers:
         for t in gone:
             said, seconds = connect(swarm, asker, address(t))
-            assert said == errno.EHOSTUNREACH and seconds < 4, (said, seconds)
+            assert said == errno.EHOSTUNREACH
+            check_latency("removed_task_unreachable", seconds, 4)

@@ -62,7 +62,7 @@ def test_another_port_is_what_others_are_told(hosts):
     command = docker(hosts, "m2", "swarm", "join-token", "worker").split("\n")[2].split()
     assert "joined a swarm as a worker" in docker(hosts, "w1", *command[1:])
     # It has its session by now; the managers write down that it is there.
-    wait_for("w1 is ready", lambda: "w1" in ready(hosts), 10)
+    wait_for("w1 is ready", lambda: "w1" in ready(hosts), 30)
 
 
 def test_networks_go_with_their_swarm(hosts):
@@ -88,6 +88,6 @@ def test_networks_go_with_their_swarm(hosts):
             hosts.tool("kill", "m1")
             left.join()
             hosts.tool("start", "m1")
-        wait_for("no overlays", lambda: not overlays(hosts, "m1"), 10)
+        wait_for("no overlays", lambda: not overlays(hosts, "m1"), 30)
     with pytest.raises(Refused):
         hosts.get("m1", "/services")

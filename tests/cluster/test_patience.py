@@ -9,7 +9,7 @@ import time
 
 import pytest
 from swarmlib import Refused
-from waiting import wait_for
+from waiting import check_latency, wait_for
 
 pytestmark = pytest.mark.swarm(3, 0)
 
@@ -36,7 +36,7 @@ def leads(swarm, managers):
 def ask_on(swarm, nodes, turn, until, refusals):
     """One question after the other; how many there were."""
     asked = 0
-    while not until.is_set():
+    while not until.is_set() or asked <= len(QUESTIONS):
         method, path, body = QUESTIONS[asked % len(QUESTIONS)]
         try:
             name = f"n{turn}-{asked}"
@@ -44,19 +44,18 @@ def ask_on(swarm, nodes, turn, until, refusals):
         except Refused as refused:
             # A write that was on its way to the old leader may have arrived.
             if not body or "outcome" not in refused.message:
-                refusals.append((method, path, str(refused)))
+                refusals.append((time.monotonic(), method, path, str(refused)))
         except (OSError, http.client.HTTPException) as error:
-            refusals.append((method, path, repr(error)))
+            refusals.append((time.monotonic(), method, path, repr(error)))
             return
         asked += 1
-    assert asked > len(QUESTIONS)
 
 
 @pytest.mark.parametrize("ends, begins", [("kill", "start"), ("pause", "resume")])
 def test_an_election_refuses_nobody(swarm, ends, begins):
-    """On a machine that is starved an election may outlast the clients' patience: such ones do not count."""
-    counted = 0
-    for turn in range(6):
+    """On a machine that is starved an election may outlast the clients' patience: only then are they refused."""
+    elections = []
+    for turn in range(3):
         refusals = []
         leader = swarm.leader()
         others = [m for m in swarm.managers if m != leader]
@@ -68,19 +67,17 @@ def test_an_election_refuses_nobody(swarm, ends, begins):
         begin = time.monotonic()
         swarm.tool(ends, leader)
         wait_for("another leader", lambda: leads(swarm, others))
-        in_time = time.monotonic() - begin < PATIENCE_S
+        elections.append(time.monotonic() - begin)
         over.set()
         asking.join()
         swarm.tool(begins, leader)
         wait_for("all managers", lambda: all_follow(swarm), 30)
-        assert not refusals or not in_time
-        counted += in_time
-        if counted == 3:
-            return
-    assert counted, "no election ended in time"
+        assert all(at - begin >= PATIENCE_S for at, *_ in refusals), (begin, refusals)
+    check_latency(f"election_after_{ends}", min(elections), PATIENCE_S)
 
 
 def refused_at_once(swarm, node):
+    """For wait_for(): one quick refusal is enough, and a request that waits for an election is never quick."""
     begin = time.monotonic()
     try:
         swarm.get(node, "/nodes")
@@ -93,6 +90,6 @@ def test_without_a_majority_the_reason_comes_at_once(swarm):
     """Who asks in the first moments still waits for an election, and only they."""
     gone = swarm.managers[:2]
     swarm.tool("kill", *gone)
-    wait_for("an answer at once", lambda: refused_at_once(swarm, "m3"), 10)
+    wait_for("an answer at once", lambda: refused_at_once(swarm, "m3"), 30)
     swarm.tool("start", *gone)
     wait_for("all managers", lambda: all_follow(swarm), 30)

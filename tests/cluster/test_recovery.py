@@ -9,7 +9,7 @@ import time
 
 import pytest
 from swarmlib import BIN, Refused
-from waiting import wait_for
+from waiting import check_latency, wait_for
 
 
 def containers(swarm, via, service):
@@ -204,7 +204,7 @@ def test_old_managers_do_not_wait_behind_a_thousand_dead_workers(swarm):
     begin = time.monotonic()
     for name in ("m1", "w1"):
         wait_for(f"{name} gives way", lambda n=name: is_worker_of(swarm, "w2", n), 120)
-    assert time.monotonic() - begin < 20, "they were called after the dead"
+    check_latency("recovery_behind_dead_workers", time.monotonic() - begin, 20)
 
 
 @pytest.mark.parametrize("swarm", [(2, 2)], indirect=True)

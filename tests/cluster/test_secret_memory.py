@@ -55,7 +55,7 @@ def wait_tight(swarm, data):
     """What is on its way may be in a buffer for a moment."""
     for node in swarm.nodes:
         try:
-            wait_for("it", lambda p=pid(swarm, node): not loose(p, data), 10)
+            wait_for("it", lambda p=pid(swarm, node): not loose(p, data), 30)
         except AssertionError:
             raise AssertionError(f"{node}: {loose(pid(swarm, node), data)}") from None
     for shim in shims(swarm):
@@ -85,7 +85,7 @@ def test_only_locked_memory_holds_it_and_nothing_once_it_is_gone(swarm, size, th
     name = f"s{size}-{through}"
     ident = put(swarm, node, name, data)
     for manager in swarm.managers:
-        wait_for(f"the secret on {manager}", lambda m=manager: held(swarm, m, data), 10)
+        wait_for(f"the secret on {manager}", lambda m=manager: held(swarm, m, data), 30)
     wait_tight(swarm, data)
     assert not held(swarm, "w1", data), "a node without a task of it has it"
 
@@ -96,8 +96,8 @@ def test_only_locked_memory_holds_it_and_nothing_once_it_is_gone(swarm, size, th
 
     swarm.ask(node, "DELETE", f"/services/{name}")
     swarm.ask(node, "DELETE", f"/secrets/{ident}")
-    wait_for("the task's end", lambda: not swarm.get("w1", "/containers/json"), 20)
-    wait_for("the worker forgets it", lambda: not held(swarm, "w1", data), 10)
+    wait_for("the task's end", lambda: not swarm.get("w1", "/containers/json"), 30)
+    wait_for("the worker forgets it", lambda: not held(swarm, "w1", data), 30)
     wait_tight(swarm, data)
 
 
@@ -106,10 +106,10 @@ def test_a_manager_that_starts_again_reads_it_into_locked_memory(swarm):
     node = next(m for m in swarm.managers if m != leader)
     data = secrets.token_bytes(700)
     put(swarm, leader, "kept", data)
-    wait_for("the secret", lambda: held(swarm, node, data), 10)
+    wait_for("the secret", lambda: held(swarm, node, data), 30)
     swarm.tool("kill", node)
     swarm.tool("start", node)
-    wait_for("the secret again", lambda: held(swarm, node, data), 20)
+    wait_for("the secret again", lambda: held(swarm, node, data), 30)
     wait_tight(swarm, data)
 
 

@@ -129,7 +129,7 @@ def refused_words(swarm, node, method, path, body):
 
 
 def text_of(swarm, node, path):
-    connection = Connection(swarm.socket(node), 20)
+    connection = Connection(swarm.socket(node), 30)
     try:
         connection.request("GET", path)
         answer = connection.getresponse()
@@ -142,7 +142,7 @@ def text_of(swarm, node, path):
 
 def watched(swarm, node, since, until):
     """What /watch says of the versions after `since`, up to `until`."""
-    connection = Connection(swarm.socket(node), 20)
+    connection = Connection(swarm.socket(node), 30)
     lines = []
     try:
         connection.request("GET", f"/v1.47/watch?from={since}")
@@ -157,7 +157,7 @@ def watched(swarm, node, since, until):
 
 
 def version_of(swarm, node):
-    connection = Connection(swarm.socket(node), 20)
+    connection = Connection(swarm.socket(node), 30)
     try:
         connection.request("GET", "/v1.47/secrets?consistent=1")
         answer = connection.getresponse()

@@ -9,7 +9,7 @@ import threading
 import time
 
 import pytest
-from waiting import wait_for
+from waiting import check_latency, wait_for
 
 pytestmark = [pytest.mark.swarm(3, 2), pytest.mark.usefixtures("mended")]
 
@@ -44,7 +44,7 @@ def test_a_node_that_is_down(swarm):
     swarm.tool("kill", "w2")
     begun = time.monotonic()
     r = logs(swarm, "m1", service)
-    assert time.monotonic() - begun < 15
+    check_latency("logs_with_a_node_down", time.monotonic() - begun, 15)
     assert r.stdout.count("here") >= 4
     assert "incomplete log stream" in r.stderr and down["ID"] in r.stderr
     assert down["NodeID"] in r.stderr

@@ -101,9 +101,9 @@ def test_the_leader_is_killed_and_the_service_goes_on(swarm):
             and n["Description"]["Hostname"] != leader
             for n in swarm.get(other, "/nodes")
         ),
-        10,
+        30,
     )
-    wait_for("a write is taken", lambda: swarm.service(other, "after", 1), 10)
+    wait_for("a write is taken", lambda: swarm.service(other, "after", 1), 30)
     swarm.wait_running(other, "after", 1)
     assert len({t["ID"] for t in swarm.tasks(other, service)} & before) >= 4
 
@@ -183,12 +183,12 @@ def test_a_killed_container_comes_back(swarm):
 def test_a_minority_leader_refuses_and_its_writes_never_come(swarm):
     leader = swarm.leader()
     swarm.tool("partition", leader)
-    wait_for("the cut-off leader refuses", lambda: refuses(swarm, leader), 10)
+    wait_for("the cut-off leader refuses", lambda: refuses(swarm, leader), 30)
     with pytest.raises(Refused) as refusal:
         swarm.service(leader, "never", 1)
     assert refusal.value.status == 503
     other = next(m for m in swarm.managers if m != leader)
-    wait_for("the others have a leader", lambda: swarm.service(other, "meanwhile", 1), 20)
+    wait_for("the others have a leader", lambda: swarm.service(other, "meanwhile", 1), 30)
     swarm.tool("heal", leader)
     wait_for(
         "the healed one follows",
@@ -229,7 +229,6 @@ def test_what_cannot_be_placed_says_why(swarm):
     task = wait_for(
         "the reason",
         lambda: [t for t in swarm.tasks("m1", service, False) if t["Status"].get("Err")],
-        2,
     )[0]
     assert task["Status"]["State"] == "pending"
     assert task["Status"]["Err"].startswith("no suitable node (scheduling constraints")

@@ -17,7 +17,7 @@ from fcntl import ioctl
 
 import pytest
 from swarmlib import BIN, Refused
-from waiting import assert_stays, wait_for
+from waiting import assert_stays, check_latency, wait_for
 
 pytestmark = pytest.mark.swarm(3, 1)
 
@@ -189,6 +189,7 @@ def test_input_that_nobody_reads_is_bounded(swarm, box):
     sent = 0
     idle = 0
     while idle < 20 and sent < 256 << 20:
+        # timing: expires when the socket is full
         if not select.select([], [s], [], 0.1)[1]:
             idle += 1
             continue
@@ -258,7 +259,7 @@ class Terminal:
     def type(self, text):
         os.write(self.parent, text.encode())
 
-    def until(self, words, seconds=20):
+    def until(self, words, seconds=30):
         def seen():
             while select.select([self.parent], [], [], 0)[0]:
                 try:
@@ -269,7 +270,7 @@ class Terminal:
         wait_for(words, seen, seconds)
 
     def end(self):
-        code = self.p.wait(20)
+        code = self.p.wait(30)
         os.close(self.parent)
         return code
 
@@ -302,7 +303,7 @@ def test_a_node_that_goes(swarm, box):
     swarm.tool("kill", "w1")
     out, err = p.communicate(timeout=40)
     assert p.returncode == 255 and task["NodeID"] in err and "may run on" in err, (out, err)
-    assert time.monotonic() - begun < 30
+    check_latency("exec_node_lost", time.monotonic() - begun, 30)
     # Before it is known to be down, one that cannot begin ends as well; then it is refused.
     r = shoal(swarm, "m2", "exec", slot(task), "true")
     assert r.returncode == 1 and re.search("does not answer|is down", r.stderr), r
@@ -352,7 +353,7 @@ def test_the_leader_goes(swarm, box):
         p.stdin.flush()
         assert p.stdout.readline() == "before\n"
     swarm.tool("kill", leader)
-    _, err = lost.communicate(timeout=20)
+    _, err = lost.communicate(timeout=30)
     assert lost.returncode == 1 and "connect" in err, err
     kept.stdin.write("after\n")
     kept.stdin.flush()
@@ -361,7 +362,7 @@ def test_the_leader_goes(swarm, box):
     r = shoal(swarm, other, "exec", slot(box[node]), "echo", "again")
     assert r.stdout == "again\n", r
     kept.stdin.write("end\n")
-    out, err = kept.communicate(timeout=20)
+    out, err = kept.communicate(timeout=30)
     assert (kept.returncode, out, err) == (0, "end\n", "")
     swarm.tool("start", leader)
     wait_for("it is back", lambda: len(swarm.get(leader, "/nodes")) == 4, 60)

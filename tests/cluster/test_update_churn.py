@@ -5,7 +5,7 @@ anything left of those before.
 
     CHURN_TASKS=60 CHURN_WORKERS=4 pytest tests/cluster/test_update_churn.py
 
-is a small size; CHURN_SEED repeats the choice of who dies.
+is a small size; SHOAL_SEED changes the choice of who dies.
 """
 
 import http.client
@@ -16,11 +16,10 @@ import time
 import pytest
 from managerlib import all_vote
 from swarmlib import Refused
-from waiting import wait_for
+from waiting import chosen_seed, wait_for
 
 TASKS = int(os.environ.get("CHURN_TASKS", "1000"))
 WORKERS = int(os.environ.get("CHURN_WORKERS", "17"))
-SEED = int(os.environ.get("CHURN_SEED", str(random.randrange(1 << 32))))
 PATIENCE_S = 60 + TASKS  # for what a machine with two processors takes
 
 
@@ -33,7 +32,7 @@ class Churn:
     """One node at a time is down, for a moment: never two managers."""
 
     def __init__(self, swarm):
-        self.swarm, self.dice, self.deaths = swarm, random.Random(SEED), 0
+        self.swarm, self.dice, self.deaths = swarm, random.Random(chosen_seed()), 0
         self.down = self.back_at = None
 
     def turn(self):
@@ -162,7 +161,6 @@ def each_has_one(swarm, ident, tasks):
 
 
 def test_an_update_ends_while_nodes_die(swarm):
-    print(f"seed {SEED}")
     swarm.fast_heartbeats("m1")
     ident = swarm.service("m1", "many", TASKS)
     update(swarm, ident, "0")

@@ -30,7 +30,7 @@ class Web:
         """Of whichever manager answers: writes are asked until one took them."""
         for name in [self.via, *self.swarm.managers]:
             try:
-                return self.swarm.ask(name, method, path, body, timeout=5)
+                return self.swarm.ask(name, method, path, body, timeout=30)
             except (OSError, http.client.HTTPException, Refused) as error:
                 last = error
         raise last

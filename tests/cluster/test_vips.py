@@ -51,13 +51,14 @@ def test_a_service_reaches_itself(swarm, client):
 
 def test_connections_stay_and_flows_move_on(swarm, client):
     (first,), way = web(swarm, client, 1)
-    with dial(*way) as connection, dial(*way, UDP, seconds=1) as flow:
+    with dial(*way) as connection, dial(*way, UDP) as flow:
         assert talk(connection).task == talk(flow).task == first["ID"]
         swarm.scale("m1", "web", 4)
         wait_reached(swarm.wait_running("m1", "web", 4), *way)
         assert talk(connection).task == talk(flow).task == first["ID"]
         container = first["Status"]["ContainerStatus"]["ContainerID"]
         swarm.ask(swarm.node_name(first["NodeID"]), "POST", f"/containers/{container}/kill")
+        flow.settimeout(1)  # timing: one attempt of a poll
         wait_for("another task has the flow", lambda: talk(flow).task != first["ID"], 20)
 
 

@@ -13,7 +13,7 @@ import threading
 
 import pytest
 from swarmlib import BIN, Connection, Refused
-from waiting import wait_for
+from waiting import chosen_seed, wait_for
 
 pytestmark = pytest.mark.swarm(3, 1)
 
@@ -22,7 +22,7 @@ KINDS = {"service": "/services", "task": "/tasks", "node": "/nodes", "network": 
 
 
 def listed(swarm, manager, path):
-    c = Connection(swarm.socket(manager), 20)
+    c = Connection(swarm.socket(manager), 30)
     try:
         c.request("GET", "/v1.47" + path)
         r = c.getresponse()
@@ -66,6 +66,7 @@ class Follower(threading.Thread):
         self.state, self.version = everything(swarm, "m1")
         self.seen = (self.version, True)
         self.manager = "m1"
+        self.chance = random.Random(random.random())  # its own, so that the seed alone decides the changes
         self.resumed = 0
         self.lines = 0
         self.problem = None
@@ -81,7 +82,7 @@ class Follower(threading.Thread):
                 pass
             except AssertionError as e:
                 self.problem = e
-            self.manager = random.choice(self.swarm.managers)
+            self.manager = self.chance.choice(self.swarm.managers)
             self.resumed += 1
 
     def follow(self):
@@ -159,7 +160,7 @@ def change(swarm, made, n):
 
 
 def test_list_and_watch_is_the_state_while_leaders_die(swarm):
-    random.seed(4)
+    random.seed(chosen_seed())
     followers = [Follower(swarm) for _ in range(3)]
     made = {"services": []}
     try:
@@ -206,7 +207,7 @@ def test_what_is_refused(swarm):
         swarm.get("w1", "/watch")
     assert e.value.status == 503
     r = subprocess.run([BIN / "shoal", "-H", f"unix://{swarm.socket('m1')}", "watch", "--from", "nix"],
-                       capture_output=True, text=True, timeout=20, check=False)
+                       capture_output=True, text=True, timeout=30, check=False)
     assert r.returncode == 1 and "invalid version" in r.stderr
 
 

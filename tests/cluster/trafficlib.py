@@ -60,7 +60,7 @@ def socket_in(network, kind=TCP, family=socket.AF_INET):
             assert _setns(home.fileno(), 0) == 0
 
 
-def dial(network, address, port, kind=TCP, source=None, seconds=5):
+def dial(network, address, port, kind=TCP, source=None, seconds=30):
     made = socket_in(network, kind, socket.AF_INET6 if ":" in address else socket.AF_INET)
     try:
         made.settimeout(seconds)
@@ -99,6 +99,7 @@ def spread(count, *where, **how):
 
 def is_refused(*where):
     try:
+        # timing: the kernel refuses at once; a timeout is one attempt of a poll
         ask(*where, seconds=1)
     except ConnectionRefusedError:
         return True
@@ -107,6 +108,7 @@ def is_refused(*where):
 
 def wait_reached(tasks, *where):
     """Until connections reach all of these and no other."""
+    # timing: one attempt of a poll
     wait_for(f"{where} leads to {ids(tasks)}", lambda: set(spread(8 * len(tasks), *where, seconds=1)) == ids(tasks))
 
 

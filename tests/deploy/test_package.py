@@ -59,11 +59,19 @@ def test_dpkg_is_told_of_libraries_and_settings(package):
     assert (root / "etc/shoal/daemon.json").stat().st_mode & 0o777 == 0o644
 
 
-def test_a_later_build_is_an_upgrade(package):
+def test_a_later_build_is_an_upgrade(package, tmp_path):
     file, _, _ = package
     built = time.gmtime((BUILD / "bin/shoald").stat().st_mtime)
     version = run(BUILD / "bin/shoald", "--version").split()[1]
     assert run("dpkg-deb", "-f", file, "Version").strip() == version + time.strftime("+%Y%m%d%H%M%S", built)
+    # The same programs, built one second later.
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "cmake_install.cmake").write_text(f'include("{BUILD}/cmake_install.cmake")\n')
+    later = (BUILD / "bin/shoald").stat().st_mtime + 1
+    os.utime(shutil.copy(BUILD / "bin/shoald", tmp_path / "bin"), (later, later))
+    run(TOP / "deploy/package", "--build", tmp_path, tmp_path / "later.deb")
+    old, new = (run("dpkg-deb", "-f", deb, "Version").strip() for deb in (file, tmp_path / "later.deb"))
+    assert subprocess.run(["dpkg", "--compare-versions", new, "gt", old], check=False).returncode == 0, (old, new)
 
 
 @pytest.mark.parametrize("name", ["postinst", "prerm", "postrm"])

@@ -29,7 +29,7 @@ class Place:
         assert done.returncode == 0, (script, done.stderr)
         return done.stdout.strip()
 
-    def seen_as(self, address, port=80, seconds=20):
+    def seen_as(self, address, port=80, seconds=30):
         """The address by which the server there knows a caller from here; None without an answer."""
         host = f"[{address}]" if ":" in address else address
         said = subprocess.run([*self.enter, "timeout", str(seconds), "busybox", "wget", "-Y", "off", "-qO-",

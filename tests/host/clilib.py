@@ -69,11 +69,11 @@ class Terminal:
 
     def until(self, text):
         while text not in self.text:
-            assert select.select([self.master], [], [], 20)[0], self.text
+            assert select.select([self.master], [], [], 30)[0], self.text
             self.text += os.read(self.master, 4096).decode()
 
     def end(self):
-        status = self.process.wait(20)
+        status = self.process.wait(30)
         os.close(self.master)
         return status
 

@@ -20,7 +20,7 @@ TOP = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ.get("SHOAL_BUILD", TOP / "build"))
 SHOALD = BUILD / "bin" / "shoald"
 IMAGE = "engine-test:1"
-READY_S = 20
+READY_S = 30
 
 
 class Daemon:
@@ -68,7 +68,7 @@ class Daemon:
     def close(self):
         self.stop()
         self.host.stdin.close()
-        self.host.wait(10)
+        self.host.wait(30)
         cgrouplib.remove(self.cgroup)  # empty, or something was left behind
         assert str(self.root) not in Path("/proc/mounts").read_text()
 

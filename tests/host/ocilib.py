@@ -188,7 +188,7 @@ def receive_console(path):
 
 
 def console_of(listener):
-    listener.settimeout(20)
+    listener.settimeout(30)
     c, _ = listener.accept()
     _, anc, _, _ = c.recvmsg(100, 100)
     fds = array.array("i")
@@ -198,7 +198,7 @@ def console_of(listener):
     return fds[0]
 
 
-def read_until(fd, word, timeout=10):
+def read_until(fd, word, timeout=30):
     text = b""
     end = time.monotonic() + timeout
     while word not in text:

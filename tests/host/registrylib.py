@@ -27,7 +27,7 @@ pytestmark = needs.ENGINE + [
 USER, PASSWORD = "someone", "right"
 HTPASSWD = f"{USER}:$2b$04$fFhV8wTYPgZL92n5yXDnjOqnhcp6kfatdyoS0A2aF/ACrdVWZ4NsO\n"  # of PASSWORD
 CLONE_NEWNET = 0x40000000
-READY_S = 20
+READY_S = 30
 
 
 def listen_in(network, address, port):
@@ -156,7 +156,7 @@ class Registry:
 
     def stop(self):
         self.process.terminate()
-        self.process.wait(20)
+        self.process.wait(30)
 
     def push(self, archive, name, *options):
         self.host.inside("skopeo", "copy", "--insecure-policy", "--dest-tls-verify=false", *options, archive,

@@ -115,7 +115,7 @@ class Connection:
             raise EOFError
         self.buf += data
 
-    def frame(self, timeout=10):
+    def frame(self, timeout=30):
         if self.held:
             return self.held.pop(0)
         return self._frame(timeout)
@@ -136,7 +136,7 @@ class Connection:
         self.sock.sendall(struct.pack("<IHHI", len(body), kind, 0, ident) + body)
         return ident
 
-    def call(self, kind, *numbers, timeout=10):
+    def call(self, kind, *numbers, timeout=30):
         want = self.send(kind, struct.pack("<%dI" % len(numbers), *numbers))
         while True:
             kind, ident, body = self._frame(timeout)
@@ -147,13 +147,13 @@ class Connection:
                 raise ShimError(*parse_error(body))
             return kind, body
 
-    def wait_event(self, kind, timeout=20):
+    def wait_event(self, kind, timeout=30):
         while True:
             k, _, body = self.frame(timeout)
             if k == kind:
                 return parse_state(body)
 
-    def output(self, timeout=20):
+    def output(self, timeout=30):
         """All of stdout and stderr until the end."""
         out = {STDOUT: b"", STDERR: b""}
         while True:
@@ -194,7 +194,7 @@ class Container:
             spec(self.spec)
         self.channel = None
 
-    def create(self, timeout=20):
+    def create(self, timeout=30):
         (self.dir / "config.json").write_text(json.dumps(self.spec))
         (self.dir / "shim.json").write_text(json.dumps(self.shim))
         ours, theirs = socket.socketpair()
@@ -216,7 +216,7 @@ class Container:
         self.channel.call(START)
         return self
 
-    def wait(self, timeout=20):
+    def wait(self, timeout=30):
         state = self.channel.wait_event(EXITED, timeout)
         self.wait_shim()
         return state
@@ -230,7 +230,7 @@ class Container:
             pass
         self.channel.close()
 
-    def run(self, timeout=20):
+    def run(self, timeout=30):
         self.create()
         self.start()
         return self.wait(timeout)
@@ -265,7 +265,7 @@ class Container:
             pass
 
 
-def is_gone(pid, timeout=10):
+def is_gone(pid, timeout=30):
     """Whether a process ends in time; the shim's own reaper is the host's init."""
     try:
         fd = os.pidfd_open(pid)

@@ -17,7 +17,7 @@ CGROUP = f"shoal-test-{os.getpid()}"
 
 class Connection(http.client.HTTPConnection):
     def __init__(self, path):
-        super().__init__("shoal", timeout=20)
+        super().__init__("shoal", timeout=30)
         self.path = str(path)
 
     def connect(self):
@@ -27,7 +27,7 @@ class Connection(http.client.HTTPConnection):
 
 
 class Daemon:
-    STOP_S = 20
+    STOP_S = 30
 
     def __init__(self, tmp):
         self.dir, self.process = tmp, None
@@ -38,7 +38,7 @@ class Daemon:
                 str(self.dir / "run"), "--host", f"unix://{self.socket}", *flags]
 
     def refused(self, *flags):
-        r = subprocess.run(self.command(*flags), capture_output=True, text=True, timeout=20)
+        r = subprocess.run(self.command(*flags), capture_output=True, text=True, timeout=30)
         assert r.returncode == 1
         return r.stderr
 
@@ -48,7 +48,7 @@ class Daemon:
         path.unlink(missing_ok=True)
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify:
             notify.bind(str(path))
-            notify.settimeout(20)
+            notify.settimeout(30)
             self.process = subprocess.Popen(
                 self.command("--bridge", "none", "--cgroup-parent", f"/{CGROUP}",
                              *flags),

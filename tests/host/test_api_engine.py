@@ -17,6 +17,7 @@ import time
 import needs
 import pytest
 from enginelib import IMAGE, docker_sdk
+from waiting import wait_for
 
 pytestmark = needs.ENGINE
 
@@ -88,15 +89,28 @@ def test_inspect_has_what_clients_read(daemon, name):
 
 def test_start_stop_restart_kill_remove(daemon, name):
     daemon.docker("run", "-d", "--name", name, IMAGE, "sh", "-c",
-                  "trap 'exit 5' TERM; while :; do sleep 0.05; done")
+                  "trap 'exit 5' TERM; trap 'exit 6' USR1; echo ready; while :; do sleep 0.05; done")
+
+    def wait_traps(starts):
+        wait_for("the traps are set", lambda: daemon.docker("logs", name).count("ready") == starts)
+
+    wait_traps(1)
     api = daemon.client().api
     assert api._post(api._url("/containers/{0}/start", name)).status_code == 304
     assert "cannot remove" in daemon.run("rm", name).stderr
-    daemon.docker("stop", name)
+    daemon.docker("stop", "-t", "30", name)
     assert daemon.docker("inspect", "-f", "{{.State.ExitCode}}", name) == "5"
     assert api._post(api._url("/containers/{0}/stop", name)).status_code == 304
     daemon.docker("restart", "-t", "1", name)
     assert daemon.docker("inspect", "-f", "{{.State.Running}}", name) == "true"
+    wait_traps(2)
+    daemon.docker("kill", "-s", "USR1", name)
+    assert daemon.docker("wait", name) == "6"
+    daemon.docker("start", name)
+    wait_traps(3)
+    daemon.docker("kill", name)
+    assert daemon.docker("wait", name) == "137"
+    daemon.docker("start", name)
     daemon.docker("rename", name, name + "x")
     daemon.docker("rename", name + "x", name)
     daemon.docker("rm", "-f", name)
@@ -241,7 +255,7 @@ def test_networks(daemon, name):
         seen = json.loads(daemon.docker("network", "inspect", net))[0]
         assert seen["IPAM"]["Config"][0]["Subnet"] == "10.77.0.0/24"
         daemon.docker("run", "-d", "--name", name, "--network", net, IMAGE, "sleep", "1000")
-        out = daemon.docker("run", "--rm", "--network", net, IMAGE, "ping", "-c1", "-W5", name)
+        out = daemon.docker("run", "--rm", "--network", net, IMAGE, "ping", "-c1", "-W30", name)
         assert "1 packets received" in out
         assert daemon.run("network", "rm", net).returncode != 0
         daemon.docker("rm", "-f", name)
@@ -329,6 +343,7 @@ def test_a_slow_reader_loses_nothing(daemon, name):
     container.start()
     # The container cannot end before it has been read: its output waits for this client.
     with pytest.raises(Exception, match="(?i)timed out|timeout"):
+        # timing: expected to expire
         container.wait(timeout=1)
     got = {1: 0, 2: 0}
     rest = b""

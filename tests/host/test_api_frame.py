@@ -28,7 +28,7 @@ def sock(tmp_path):
         assert daemon.stdout.readline() == "ready\n"
         yield path
         daemon.terminate()
-        assert daemon.wait(10) == 0
+        assert daemon.wait(30) == 0
     assert not path.exists()
 
 
@@ -84,7 +84,7 @@ def test_sdk_pings_lists_and_attaches(sock):
     assert failure.value.status_code == 400
     raw = client.api.attach_socket("echo", params={"stdin": 1, "stdout": 1, "stream": 1})
     conn = raw._sock
-    conn.settimeout(10)
+    conn.settimeout(30)
     conn.sendall(b"from python\n")
     conn.shutdown(socket.SHUT_WR)
     got = b""
@@ -114,7 +114,7 @@ def test_curl_attaches_without_upgrade(sock):
 
 def test_client_goes_away_while_it_waits(sock):
     with socket.socket(socket.AF_UNIX) as conn:
-        conn.settimeout(10)
+        conn.settimeout(30)
         conn.connect(str(sock))
         conn.sendall(b"POST /containers/echo/wait HTTP/1.1\r\nHost: x\r\n\r\n")
         got = b""

@@ -34,7 +34,7 @@ def test_a_routed_network_translates_nothing_and_opens_published_ports(site):
         assert box.seen_as(FAR[v]) == box.ip[v]
         assert site.far.seen_as(box.ip[v]) == FAR[v]
         assert other.seen_as(box.ip[v]) == other.ip[v]
-        site.far.sh(f"busybox ping -c 1 -W 20 {box.ip[v]}")
+        site.far.sh(f"busybox ping -c 1 -W 30 {box.ip[v]}")
         assert site.far.is_kept_from(box.ip[v], 81) and site.far.is_kept_from(HOST[v], 8080)
         assert box.is_kept_from(other.ip[v])
     site.daemon.docker("rm", "-f", box.name)
@@ -106,7 +106,7 @@ def test_link_local_addresses(site):
     site.daemon.start()
     site.daemon.docker("network", "connect", "bridge", one.name)  # comes after its endpoint was looked over
     assert two.seen_as("169.254.7.15") == "169.254.8.1" and "10.99.0.0" in one.sh("ip route") and one.seen_as(FAR[4])
-    two.sh("busybox ping -c 1 -W 20 fe80::7%eth1")
+    two.sh("busybox ping -c 1 -W 30 fe80::7%eth1")
     assert "169.254.9.1/16" in site.shoal("run", "--link-local-ip=169.254.9.1", IMAGE, "ip", "addr").stdout
     for flags, text in ([*most, *most[:2]], "at most 16"), (["--link-local-ip=10.0.0.1"], "invalid link-local"):
         assert text in site.refusal("create", "--network", network, *flags, IMAGE)

@@ -51,7 +51,7 @@ def test_what_does_not_listen_can_be_left(shoal, name):
     run = shoal.start("run", "--name", name, IMAGE, "sh", "-c", DEAF)
     assert run.stdout.readline() == "ready\n"
     press_thrice(run, signal.SIGINT)
-    assert run.wait(20) == 1
+    assert run.wait(30) == 1
     assert "got 3 SIGTERM/SIGINTs" in run.stderr.read()
     assert state(shoal, name)["Running"]
 
@@ -61,7 +61,7 @@ def test_exec_is_left_at_once(shoal, name):
     process = shoal.start("exec", name, "sh", "-c", DEAF)
     assert process.stdout.readline() == "ready\n"
     process.send_signal(signal.SIGINT)
-    assert process.wait(20) == 130
+    assert process.wait(30) == 130
     assert "ready" in shoal("top", name)
 
 
@@ -92,7 +92,7 @@ def test_attach(shoal, name):
     attached.stdin.write("this\n")
     attached.stdin.flush()
     assert attached.stdout.readline() == "got this\n"
-    assert attached.wait(20) == 4
+    assert attached.wait(30) == 4
     assert "start it first" in shoal("attach", name, code=1)
     shoal("start", name)
     shoal("pause", name)
@@ -106,7 +106,7 @@ def test_signals_of_attach_go_to_the_container(shoal, name):
     assert attached.stdout.readline() == "up\n"
     attached.send_signal(signal.SIGUSR1)
     assert "got it\n" in attached.stdout.read()
-    assert attached.wait(20) == 3
+    assert attached.wait(30) == 3
 
 
 def test_other_keys_leave_it(shoal, name):
@@ -128,7 +128,7 @@ def test_the_terminal_is_set_back(shoal, name):
     term.until("r2y")
     assert is_raw(term)
     press_thrice(term.process, signal.SIGTERM)
-    assert term.process.wait(20) == 1
+    assert term.process.wait(30) == 1
     assert not is_raw(term)
     os.close(term.master)
 
@@ -147,7 +147,7 @@ def test_wait_rename_restart_and_port(shoal, name):
     wait_for("its trap", lambda: shoal("logs", name).count("up") == 2)
     assert shoal("stop", name) == name + "\n"
     assert waiting.stdout.read() == "9\n"
-    assert waiting.wait(20) == 0
+    assert waiting.wait(30) == 0
     assert shoal("rename", name, name + "-new") == ""
     assert shoal("wait", name + "-new") == "9\n"
     assert "No such container" in shoal("wait", name, code=1)

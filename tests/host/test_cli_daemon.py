@@ -60,7 +60,7 @@ def test_a_signal_goes_to_the_container(shoal):
     assert run.stdout.readline() == "ready\n"
     run.send_signal(signal.SIGTERM)
     assert run.stdout.readline() == "got it\n"
-    assert run.wait(20) == 3
+    assert run.wait(30) == 3
 
 
 def test_run_in_a_terminal(shoal):
@@ -85,7 +85,7 @@ def test_a_terminal_is_left_by_its_keys(shoal):
 def test_logs(shoal):
     shoal("run", "--name", "talker", IMAGE, "sh", "-c", "echo one; echo two >&2; echo three")
     done = subprocess.run([str(SHOAL), "-H", shoal.host, "logs", "talker"], capture_output=True,
-                          text=True, check=True, timeout=20)
+                          text=True, check=True, timeout=30)
     assert (done.stdout, done.stderr) == ("one\nthree\n", "two\n")
     shoal("run", "--name", "counter", IMAGE, "sh", "-c", "echo 1; echo 2; echo 3")
     stamp, word = shoal("logs", "-t", "-n", "1", "counter").split()
@@ -105,7 +105,7 @@ def test_logs_follow(shoal):
     pid = json.loads(shoal("inspect", "slow"))[0]["State"]["Pid"]
     Path(f"/proc/{pid}/root/go").touch()
     assert follow.stdout.read() == "last\n"
-    assert follow.wait(20) == 0
+    assert follow.wait(30) == 0
     shoal("rm", "-f", "slow")
 
 
@@ -158,7 +158,7 @@ def test_pause_top_and_stats(shoal):
     following = shoal.start("stats", "held")
     tables = [following.stdout.readline() for _ in range(4)]
     following.terminate()
-    following.communicate(timeout=20)
+    following.communicate(timeout=30)
     assert tables[0] == tables[2] and tables[1].split()[1] == tables[3].split()[1] == "held"
     shoal("rm", "-f", "held")
 

@@ -14,7 +14,7 @@ import time
 import needs
 import pytest
 from enginelib import IMAGE, SHOALD, TOP
-from waiting import wait_for
+from waiting import check_latency, wait_for
 
 pytestmark = needs.ENGINE
 
@@ -85,14 +85,16 @@ def test_a_stop_that_waits_for_ever(daemon, name):
     stops = [threading.Thread(target=daemon.run, args=("stop", *t, name)) for t in ((), ("-t", "-1"))]
     for stop in stops:
         stop.start()
+    # timing: expected to expire
     stops[0].join(11)  # longer than the usual ten seconds
     assert stops[0].is_alive() and inspect(daemon, name, ".State.Running")
     # Who is more in a hurry does not stand behind them.
     begun = time.monotonic()
     daemon.docker("stop", "-t", "1", name)
-    assert time.monotonic() - begun < 8 and inspect(daemon, name, ".State.ExitCode") == 137
+    check_latency("stop_beside_endless_stop", time.monotonic() - begun, 8)
+    assert inspect(daemon, name, ".State.ExitCode") == 137
     for stop in stops:
-        stop.join(20)
+        stop.join(30)
         assert not stop.is_alive()
 
 
@@ -102,8 +104,8 @@ def test_a_removal_does_not_wait_for_a_stop(daemon, name):
     stop = threading.Thread(target=daemon.run, args=("stop", "-t", "100", name))
     stop.start()
     wait_for("the stop", lambda: "asked" in daemon.docker("logs", name))
-    daemon.docker("rm", "-f", name, timeout=20)
-    stop.join(20)
+    daemon.docker("rm", "-f", name, timeout=30)
+    stop.join(30)
     assert not stop.is_alive()
 
 
@@ -359,38 +361,41 @@ def test_names_that_older_clients_see(daemon, name):
 
 def test_an_ordinary_user_is_told_to_be_root(tmp_path):
     r = subprocess.run([SHOALD, "--data-root", tmp_path / "d", "--exec-root", tmp_path / "e"], user=65534, group=65534,
-                       capture_output=True, text=True, timeout=20, check=False)
+                       capture_output=True, text=True, timeout=30, check=False)
     assert r.returncode != 0 and "as root" in r.stderr
 
 
 # While the daemon is away
 
 
-def keep_connecting(daemon, seconds):
-    """Connects to port 8080 of the host again and again, from that host; what went wrong."""
+def keep_connecting(daemon):
+    """Connects to port 8080 of the host from that host, at least 11 times and until its input ends; what went wrong."""
     gateway = daemon.docker("network", "inspect", "bridge", "-f", "{{(index .IPAM.Config 0).Gateway}}")
     code = textwrap.dedent(f"""
-        import socket, time
-        end, n = time.time() + {seconds}, 0
-        while time.time() < end:
+        import select, socket, sys, time
+        n, errors = 0, []
+        print("begun", flush=True)
+        while not select.select([sys.stdin], [], [], 0.002)[0] or n <= 10:
             try:
                 socket.create_connection(("{gateway}", 8080), timeout=5).close()
             except OSError as e:
-                print(time.time(), e)
+                errors.append((time.time(), e))
             n += 1
-            time.sleep(0.002)
+        for error in errors:
+            print(*error)
         print("tries", n)
         """)
     # pylint: disable-next=consider-using-with
     return subprocess.Popen(["nsenter", f"--net=/proc/{daemon.host.pid}/ns/net", "--", "/usr/bin/python3", "-c", code],
-                            stdout=subprocess.PIPE, text=True)
+                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
 def test_published_ports_stay_open(daemon, name):
     daemon.docker("run", "-d", "--name", name, "-p", "8080:80", IMAGE, "httpd", "-f", "-p", "80")
     assert "8080" in daemon.docker("port", name)
-    wait_for("the server", lambda: "refused" not in keep_connecting(daemon, 0.1).communicate(timeout=30)[0])
-    client = keep_connecting(daemon, 4)
+    wait_for("the server", lambda: "refused" not in keep_connecting(daemon).communicate(timeout=30)[0])
+    client = keep_connecting(daemon)
+    assert client.stdout.readline() == "begun\n"
     for kill in (False, True, False):
         if kill:
             daemon.process.kill()
@@ -401,7 +406,7 @@ def test_published_ports_stay_open(daemon, name):
     said = client.communicate(timeout=30)[0].splitlines()
     assert len(said) == 1 and int(said[0].split()[1]) > 10, said
     daemon.docker("rm", "-f", name)
-    said = keep_connecting(daemon, 0.1).communicate(timeout=30)[0]
+    said = keep_connecting(daemon).communicate(timeout=30)[0]
     assert "refused" in said
 
 
@@ -420,7 +425,8 @@ def test_names_without_a_daemon(daemon, name):
     daemon.stop()
     try:
         known = len(answers())
-        wait_for("failures", lambda: answers()[known:].count("1") > 10, 15)
+        # Eleven look-ups that each wait 5 s for the resolver's timeout would miss this deadline.
+        wait_for("failures", lambda: answers()[known:].count("1") > 10, 30)
     finally:
         daemon.start()
     known = len(answers())

@@ -19,11 +19,10 @@ import needs
 import pytest
 from enginelib import IMAGE, kill
 from imagelib import files, image_id, saved, shoal
-from waiting import let_pass, wait_for
+from waiting import chosen_seed, let_pass, wait_for
 
 pytestmark = needs.ENGINE
 
-SEED = 20261226
 TURNS = 12  # LIMIT_LONG_JOBS
 CHANGES = ("rm /bin/wget; mkdir -p /d/e; echo text > /d/e/f; ln /d/e/f /d/hard; ln -s /etc/shadow /d/link; "
            "chmod 4711 /d/e/f; chown 7:8 /d/e; mkfifo /d/pipe; echo secret > /v/not-here; echo ready; ")
@@ -208,7 +207,7 @@ def test_a_second_kill_leaves_nothing_frozen(daemon, running, commit):
     assert daemon.process.poll() is None
     kill(daemon)
     daemon.start()
-    wait_for("it goes on", lambda: not paused(daemon, running), 10)
+    wait_for("it goes on", lambda: not paused(daemon, running), 30)
 
 
 def test_each_commit_has_a_mark_of_its_own(daemon, running, commit):
@@ -224,7 +223,7 @@ def test_each_commit_has_a_mark_of_its_own(daemon, running, commit):
 
 def test_a_killed_commit_leaves_nothing_frozen(daemon, running):
     daemon.docker("exec", running, "sh", "-c", "for i in $(seq 2000); do echo $i > /d/$i; done")
-    rng = random.Random(SEED)
+    rng = random.Random(chosen_seed())
     # However fast the machine is, each part of a commit is hit: the lease holds it while the container is frozen.
     for i, moment in enumerate(["from the start", "while frozen", "from the thaw"] * 3):
         with lease(daemon, running) as held:

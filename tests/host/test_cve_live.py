@@ -15,7 +15,7 @@ from speclib import mounting, namespace, seccomp, setter
 from waiting import wait_for
 
 pytestmark = needs.OCI
-RACE_S = 12  # at most; a build with the flaw shows it within one
+RACE_S = 12  # at most, once eleven containers have run; a build with the flaw shows it within one
 
 
 @pytest.fixture
@@ -32,7 +32,7 @@ def race(oci, own, tmp_path, change):
     (own / "trap").symlink_to(outside)
     end, tried, ran = time.monotonic() + RACE_S, 0, 0
     with exchanging(own / "vol", own / "trap"):
-        while time.monotonic() < end and tried < 300:
+        while (time.monotonic() < end or ran <= 10) and tried < 300:
             r = oci.run("cat /proc/self/mountinfo", own, change(tried))
             tried += 1
             ran += r.code == 0

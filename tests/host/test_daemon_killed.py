@@ -13,12 +13,11 @@ from pathlib import Path
 import needs
 import pytest
 from enginelib import IMAGE, kill, shims, state
-from waiting import let_pass, wait_for
+from waiting import chosen_seed, let_pass, wait_for
 
 pytestmark = needs.ENGINE
 
 LINES = 30000
-SEED = 20261126
 
 
 def wait_ended(daemon, name, seconds=60):
@@ -28,7 +27,7 @@ def wait_ended(daemon, name, seconds=60):
 
 def test_a_log_has_each_line_once(daemon, name, tmp_path):
     """However fast the machine is, it writes until the daemon was killed three times."""
-    rng = random.Random(SEED)
+    rng = random.Random(chosen_seed())
     count = (f"i=0; while [ $i -lt {LINES} ] || [ ! -e /out/enough ]; do echo out $i; echo err $i >&2; i=$((i+1)); "
              "done; echo $i > /out/lines; exit 9")
     daemon.docker("run", "-d", "--name", name, "-v", f"{tmp_path}:/out", IMAGE, "sh", "-c", count)
@@ -86,7 +85,7 @@ def test_an_oom_kill_is_remembered(daemon, name):
 
 @pytest.mark.parametrize("seed", range(3))
 def test_restarts_are_counted(daemon, name, tmp_path, seed):
-    rng = random.Random(seed)
+    rng = random.Random(chosen_seed() + seed)
     daemon.docker("run", "-d", "--name", name, "--restart", "on-failure:7", "-v", f"{tmp_path}:/out",
                   IMAGE, "sh", "-c", "echo run >> /out/runs; exit 3")
     kills = 0
@@ -161,7 +160,7 @@ def everything(daemon):
 
 def test_a_creation_that_is_cut_short_leaves_nothing(daemon, name):
     """Killed at any moment of it; and once nothing is there, the image can go."""
-    rng = random.Random(SEED)
+    rng = random.Random(chosen_seed())
     before = everything(daemon)
     image = f"{name}:copy"
     daemon.docker("tag", IMAGE, image)

@@ -47,7 +47,7 @@ class Listener:
         return [e for e in self.seen if e["Type"] == kind and e["Action"].partition(":")[0] == action
                 and ident in (e["Actor"]["ID"], e["Actor"]["Attributes"].get("name"), "")]
 
-    def until(self, kind, action, ident="", seconds=20):
+    def until(self, kind, action, ident="", seconds=30):
         with self.news:
             assert self.news.wait_for(lambda: self.find(kind, action, ident), seconds), \
                 f"no event {kind} {action} {ident} within {seconds} s: {self.actions()}"
@@ -114,7 +114,7 @@ def use_a_container(daemon, events, name):
     events.until("container", "detach", name)
     daemon.docker("restart", "-t", "0", name)
     daemon.docker("stop", "-t", "0", name)
-    process.wait(20)
+    process.wait(30)
     os.close(ours)
     daemon.docker("rm", name)
     daemon.docker("volume", "rm", volume)

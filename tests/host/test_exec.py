@@ -170,11 +170,11 @@ class Terminal:
 
     def until(self, text):
         while text not in self.text:
-            assert select.select([self.master], [], [], 20)[0], self.text
+            assert select.select([self.master], [], [], 30)[0], self.text
             self.text += os.read(self.master, 4096).decode()
 
     def end(self):
-        status = self.process.wait(20)
+        status = self.process.wait(30)
         os.close(self.master)
         return status
 
@@ -249,7 +249,7 @@ def test_a_restart_of_the_daemon(daemon, box):
     daemon.process.kill()
     daemon.process.wait()
     Path(root, "end").touch()
-    assert select.select([handle], [], [], 20)[0]
+    assert select.select([handle], [], [], 30)[0]
     os.close(handle)
     daemon.start()
     assert ended(daemon, ends)["ExitCode"] == 8
@@ -271,7 +271,7 @@ def test_a_lost_shim_takes_its_process_along(daemon, box):
     pid = inspect(daemon, ident)["Pid"]
     handle = os.pidfd_open(pid)
     os.kill(shim_of(pid), signal.SIGKILL)
-    assert select.select([handle], [], [], 20)[0]
+    assert select.select([handle], [], [], 30)[0]
     os.close(handle)
     assert ended(daemon, ident)["ExitCode"] != 0
     assert daemon.docker("exec", box, "echo", "well") == "well"

@@ -17,11 +17,10 @@ import needs
 import pytest
 from enginelib import docker_sdk, kill
 from imagelib import events, image_id, member, shoal
-from waiting import let_pass, wait_for
+from waiting import chosen_seed, let_pass, wait_for
 
 pytestmark = needs.ENGINE
 
-SEED = 20261225
 LIMIT_LONG_JOBS = 12
 
 
@@ -106,7 +105,7 @@ def test_more_at_once_than_run_at_once(daemon, tar):
 
 
 def test_a_killed_import_is_whole_or_nothing(daemon, tar):
-    rng = random.Random(SEED)
+    rng = random.Random(chosen_seed())
     for i in range(8):
         client = threading.Thread(target=daemon.run, args=("import", "-c", "CMD cat /text", str(tar), f"kill:{i}"))
         client.start()

@@ -9,6 +9,7 @@ import io
 import json
 import os
 import random
+import re
 import tarfile
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -18,11 +19,11 @@ import registrylib
 from enginelib import kill
 from fakeregistry import FakeRegistry, digest
 from imagelib import files, member
-from waiting import let_pass, wait_for
+from waiting import chosen_seed, let_pass, wait_for
 
 pytestmark = registrylib.pytestmark
 KILLS = int(os.environ.get("SHOAL_KILLS", "6"))
-SEED = int(os.environ.get("SHOAL_SEED", "1"))
+SEARCH_KILLS = 100  # further kills at most, to find a moment at which the daemon is at work
 NAME, KEPT = "127.0.0.1:5000/x:1", "kept:1"
 
 
@@ -120,18 +121,24 @@ class Store:
         return True
 
     def killed_in(self, step, seconds):
-        """Whether the step was answered before."""
+        """Whether the kill came "before" the daemon had taken the request, "during" the step, or "after" its answer."""
         with ThreadPoolExecutor(1) as pool:
             client = pool.submit(getattr(self, step))
             let_pass(seconds, "the moment of the kill")
             kill(self.host)
+        ingesting = [*self.host.root.glob("data/ingest/*/*")]
         wait_for("the registry has seen it go", lambda: not self.host.inside("ss", "-Htn", "sport", ":5000"))
         self.host.start()
         assert not [*self.host.root.glob("data/ingest/*")]
         self.api.close()
         self.api = self.host.client(version="1.41").api
         assert not isinstance(client.exception(), (AssertionError, tarfile.TarError)), client.exception()
-        return not client.exception() and client.result()
+        error = client.exception()
+        if not error and client.result():
+            return "after"
+        # The client is refused or reset if the daemon has not read the whole request; otherwise it sees an end of file.
+        unread = re.search("ConnectionRefused|ConnectionReset|BrokenPipe", repr(error))
+        return "before" if unread and not ingesting else "during"
 
 
 @pytest.fixture(name="store")
@@ -143,22 +150,31 @@ def a_store(tmp_path):
 
 @pytest.mark.parametrize("step", ["pull", "push", "load", "save", "prune"])
 def test_a_kill_at_any_moment(store, step):
-    chance, cut = random.Random(SEED), 0
+    chance, moments = random.Random(chosen_seed()), []
     store.prepare(step)
     begun = time.monotonic()
     assert getattr(store, step)()
     whole = time.monotonic() - begun
-    for number in range(KILLS):
+    for number in range(KILLS + SEARCH_KILLS):
+        if number < KILLS:
+            # One kill in each of so many equal parts of the step's time, and of a little more.
+            delay = whole * 1.1 * (number + chance.random()) / KILLS
+        elif "during" in moments:
+            break
+        else:
+            # The step's time varies with the load, and all kills have missed it: move towards it.
+            delay *= chance.uniform(0.4, 0.9) if moments[-1] == "after" else chance.uniform(1.1, 2)
+            delay = min(delay, 1)
         store.prepare(step)
-        # One kill in each of so many equal parts of the step's time, and of a little more.
-        answered = store.killed_in(step, whole * 1.1 * (number + chance.random()) / KILLS)
+        moments.append(store.killed_in(step, delay))
+        answered = moments[-1] == "after"
         there = store.check()
         if answered or step in ("push", "save"):
             assert there == (step != "prune")
         if step == "push":
             assert store.check_registry() or not answered
             assert store.push() and store.check_registry()
-        cut += not answered
-    print(f"{step}: {cut} of {KILLS} kills came before the answer")
+    print(f"{step}: {moments}")
+    assert "during" in moments, "no kill interrupted the daemon"
     store.prepare(step)
     assert getattr(store, step)() and store.check() == (step != "prune")

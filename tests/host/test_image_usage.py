@@ -12,11 +12,10 @@ import needs
 import pytest
 from enginelib import IMAGE, kill
 from imagelib import events, files, image, image_id, saved, shoal
-from waiting import let_pass, wait_for
+from waiting import chosen_seed, let_pass, wait_for
 
 pytestmark = needs.ENGINE
 
-SEED = 20261224
 
 
 def load(daemon, ref, data):
@@ -93,7 +92,7 @@ def test_prune_takes_what_nobody_needs(daemon, name):
 
 
 def test_a_prune_that_is_killed_leaves_images_whole_or_gone(daemon):
-    rng = random.Random(SEED)
+    rng = random.Random(chosen_seed())
     for _ in range(4):
         for i in range(12):
             load(daemon, f"kill:{i}", bytes([i]) * 200000)

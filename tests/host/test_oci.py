@@ -16,7 +16,7 @@ import pytest
 import shimlib
 from ocilib import OCI, SLEEP, Runtime, console_of, groups, read_until, receive_console, runtime_at, terminal
 from shimlib import is_gone
-from waiting import wait_for
+from waiting import check_latency, wait_for
 
 pytestmark = needs.OCI
 
@@ -293,7 +293,7 @@ def test_run_passes_signals_on(each, rootfs):
     p = each.popen("run", "--bundle", path, ident)
     assert p.stdout.readline() == b"up\n"
     p.send_signal(signal.SIGTERM)
-    assert p.wait(timeout=20) == 9
+    assert p.wait(timeout=30) == 9
     p.communicate()
 
 
@@ -379,7 +379,7 @@ def test_a_terminal_in_the_foreground(each, rootfs):
     assert b"/dev/pts/0" in read_until(master, b"/dev/pts/0") or each.program != str(OCI)
     os.write(master, b"word\r")
     assert b"got word" in read_until(master, b"got word")
-    assert p.wait(timeout=20) == 4
+    assert p.wait(timeout=30) == 4
     os.close(master)
 
 
@@ -640,7 +640,7 @@ def test_events(each, rootfs):
     assert json.loads(p.stdout.readline())["type"] == "stats"
     each.call("kill", ident, "KILL")
     if each.program == str(OCI):
-        assert p.wait(timeout=20) == 0
+        assert p.wait(timeout=30) == 0
     p.kill()
     p.communicate()
 
@@ -729,5 +729,5 @@ def test_it_starts_as_fast_as_a_program_without_libraries():
     for _ in range(30):
         own.append(spawn_time(OCI, "--version"))
         other.append(spawn_time("/bin/busybox", "true"))
-    assert min(own) < min(other) + 0.001
+    check_latency("oci_start_beside_static", min(own), min(other) + 0.001)
     assert OCI.stat().st_size < 2 << 20

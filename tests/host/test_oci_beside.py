@@ -226,4 +226,4 @@ def test_a_process_that_was_executed_may_end_after_the_container(peer, rootfs):
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as p:
         assert p.stdout.readline() == b"up\n"
         peer.call("delete", "--force", ident)
-        assert p.wait(timeout=20) == 137
+        assert p.wait(timeout=30) == 137

@@ -12,7 +12,7 @@ import needs
 import pytest
 from ocilib import OCI, SLEEP, groups
 from shimlib import is_gone
-from waiting import wait_for
+from waiting import chosen_seed, wait_for
 
 pytestmark = needs.OCI
 
@@ -116,7 +116,7 @@ def test_a_full_disk_under_the_log_hides_nothing(oci, full):
 
 def test_a_creator_killed_at_any_moment(oci, rootfs):
     """Then delete --force leaves no process, group, mount or folder: the fixture looks for mounts."""
-    moments = random.Random(1)
+    moments = random.Random(chosen_seed())
     ended = 0
     for _ in range(40):
         ident, path = oci.bundle(SLEEP, rootfs)

@@ -264,7 +264,7 @@ def test_a_process_on_its_way_in_shows_nothing_of_the_host(oci, rootfs, tmp_path
         f.read()
     assert lines == [b""]
     oci.call("kill", "--all", ident, "KILL")
-    p.communicate(timeout=20)
+    p.communicate(timeout=30)
 
 
 def test_the_command_itself_still_shows_what_it_does(oci, rootfs):
@@ -275,7 +275,7 @@ def test_the_command_itself_still_shows_what_it_does(oci, rootfs):
     shown = words_of(p.pid)
     # The container holds the ends of our pipes: it goes before they are read.
     oci.call("kill", ident, "KILL")
-    p.communicate(timeout=20)
+    p.communicate(timeout=30)
     assert ident.encode() in shown and b"--bundle" in shown
 
 

@@ -69,7 +69,7 @@ class Manager:
         self.sock.bind("\0" + self.path[1:] if self.path[0] == "@" else self.path)
         self.env = {**os.environ, "NOTIFY_SOCKET": self.path}
 
-    def heard(self, timeout=10):
+    def heard(self, timeout=30):
         """The next message; what comes with it is closed, as systemd closes it."""
         assert select.select([self.sock], [], [], timeout)[0], "nothing was said"
         text, fds, _, _ = socket.recv_fds(self.sock, 4096, 4)
@@ -104,7 +104,7 @@ def test_start_passes_on_that_the_container_is_ready(each, rootfs, manager):
     p = each.popen("start", ident, env=manager.env)
     words = ready(manager, "BARRIER=1" if each.program == str(OCI) else "MAINPID")
     assert sorted(set(words) - {"BARRIER=1"}) == ["MAINPID=%d" % pid, "READY=1"]
-    assert p.wait(timeout=10) == 0 and p.communicate()[1] == b""
+    assert p.wait(timeout=30) == 0 and p.communicate()[1] == b""
     assert each.state(ident)["status"] == "running"
 
 
@@ -118,7 +118,7 @@ def test_run_detached(oci, rootfs, tmp_path, name):
                          stderr=subprocess.DEVNULL, env=manager.env)
     words = ready(manager)
     assert words == ["READY=1", "MAINPID=%d" % oci.state(ident)["pid"], "BARRIER=1"]
-    assert p.wait(timeout=10) == 0
+    assert p.wait(timeout=30) == 0
     manager.sock.close()
 
 
@@ -131,7 +131,7 @@ def test_in_the_foreground_it_is_the_command_that_is_watched(each, rootfs, manag
         words += manager.heard()
     assert "READY=1" in words
     each.call("kill", ident, "KILL")
-    assert p.wait(timeout=10) == 137
+    assert p.wait(timeout=30) == 137
     p.communicate()
 
 
@@ -146,7 +146,7 @@ def test_a_container_that_never_says_it(oci, rootfs, manager):
     oci.call("resume", ident)
     assert p.poll() is None
     oci.call("delete", "--force", ident)
-    assert p.wait(timeout=10) == 0 and is_gone(pid) and manager.silent()
+    assert p.wait(timeout=30) == 0 and is_gone(pid) and manager.silent()
     p.communicate()
 
 
@@ -183,8 +183,9 @@ def test_a_configuration_with_a_socket_of_its_own(oci, rootfs, manager):
     """As podman makes it, which does the same job itself."""
     def change(spec):
         spec["process"]["env"].append("NOTIFY_SOCKET=/other")
-    assert oci.output("echo $NOTIFY_SOCKET; ls -d /run/notify 2>&1 || true", rootfs, change,
-                      env=manager.env).startswith("/other\n")
+    probe = "echo $NOTIFY_SOCKET; grep -c ' /run/notify ' /proc/mounts || true"
+    assert oci.output(probe, rootfs, change, env=manager.env) == "/other\n0\n"
+    assert oci.output(probe, rootfs, env=manager.env) == "/run/notify/notify.sock\n1\n"
 
 
 def test_a_socket_that_cannot_be_reached(oci, rootfs, tmp_path):
@@ -250,6 +251,6 @@ def test_an_ordinary_user(ordinary, speaker):
     pid = json.loads(ordinary("state", "u"))["pid"]
     p = subprocess.Popen([*words, "start", "u"], **quiet)
     assert ready(manager) == ["READY=1", "MAINPID=%d" % pid, "BARRIER=1"]
-    assert p.wait(timeout=10) == 0
+    assert p.wait(timeout=30) == 0
     assert pathlib.Path("/proc/%d" % pid).exists()
     manager.sock.close()

@@ -124,7 +124,7 @@ def test_exec_with_a_terminal_of_the_user(engine, box):
     os.close(slave)
     os.write(master, b"tty; exit 5\r")
     assert b"/dev/pts/0" in read_until(master, b"/dev/pts/0")
-    assert p.wait(timeout=20) == 5
+    assert p.wait(timeout=30) == 5
     os.close(master)
 
 
@@ -185,7 +185,7 @@ def test_signals(engine):
 def test_wait_and_kill(engine, box):
     p = engine.popen("wait", box, stdout=subprocess.PIPE)
     engine.call("kill", box)
-    assert p.communicate(timeout=20)[0] == b"137\n"
+    assert p.communicate(timeout=30)[0] == b"137\n"
 
 
 def test_attach(engine):
@@ -199,7 +199,7 @@ def test_attach(engine):
     while (line := p.stdout.readline()) == b"tick\n":
         pass
     assert line == b"got word\n"
-    p.communicate(timeout=20)
+    p.communicate(timeout=30)
     assert p.returncode == 6 or engine.name == "podman"
     engine.remove("att")
 

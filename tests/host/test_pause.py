@@ -81,7 +81,7 @@ def test_events_rename_wait_and_logs(daemon, paused):
     waiting.start()
     daemon.docker("unpause", paused)
     daemon.docker("stop", paused)
-    waiting.join(20)
+    waiting.join(30)
     assert result == ["3"]
     actions = daemon.docker("events", "--since", since, "--until", str(int(time.time()) + 1), "--filter",
                             f"container={paused}", "--format", "{{.Action}}").split()
@@ -89,9 +89,7 @@ def test_events_rename_wait_and_logs(daemon, paused):
 
 
 def test_stop_is_polite_to_a_paused_one(daemon, paused):
-    began = time.monotonic()
-    daemon.docker("stop", paused)
-    assert time.monotonic() - began < 8  # no grace has passed
+    daemon.docker("stop", "-t", "3600", paused)  # the client times out if the daemon waits for the grace period
     s = state(daemon, paused)
     assert (s["Status"], s["Paused"], s["ExitCode"]) == ("exited", False, 3)
 
@@ -193,5 +191,5 @@ def test_pausing_and_killing_at_once(daemon, name):
         try:
             api.kill(name)
         finally:
-            pausing.join(20)
+            pausing.join(30)
         wait_removed(daemon, name)

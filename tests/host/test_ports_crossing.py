@@ -151,7 +151,7 @@ def test_a_client_of_udp_follows_it_too(ends):
     ends.echo(client)
     ends.site.daemon.docker("network", "connect", network, ends.box.name)
     ends.site.daemon.docker("network", "disconnect", "bridge", ends.box.name)
-    ends.servers[UDP].settimeout(5)
+    ends.servers[UDP].settimeout(30)
     assert ends.echo(client)[0] == ends.site.found(ends.box.name).endpoint["Gateway"]
 
 

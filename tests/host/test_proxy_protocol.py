@@ -117,6 +117,7 @@ def test_a_client_that_does_not_read_holds_nobody_up(start):
     server = site.listen(80)
     client, program = site.pair(server)
     sent = 0
+    # timing: expires when the socket is full
     while select.select([], [program], [], 0.2)[1]:
         sent += program.send(bytes(1 << 16))
     program.close()

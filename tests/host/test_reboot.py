@@ -16,7 +16,7 @@ import pytest
 from enginelib import IMAGE, shims, state
 from servicelib import tasks
 from shimlib import is_gone
-from waiting import wait_for
+from waiting import check_latency, wait_for
 
 pytestmark = needs.ENGINE
 
@@ -77,7 +77,9 @@ def test_a_clean_end_stays_one_and_is_not_started_again(daemon, name, log):
 
 def test_who_ignores_the_signal_has_its_own_time(daemon, name):
     run(daemon, name, "trap '' TERM; " + WAITS, "--stop-timeout", "2")
-    assert 2 <= shut_down(daemon) < 12
+    took = shut_down(daemon)
+    assert took >= 2
+    check_latency("shutdown_stop_timeout", took, 12)
     boot(daemon)
     assert state(daemon, name)["ExitCode"] == 137
 

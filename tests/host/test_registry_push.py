@@ -258,6 +258,7 @@ def most_at_once(wild, which):
             together["now"] += 1
             together["most"] = max(together["most"], together["now"])
             lock.notify_all()
+            # timing: expected to expire
             lock.wait_for(lambda: together["now"] > 2, timeout=0.5)  # a third would show within that time
         wild.serve(request, kind, name)
         with lock:

@@ -14,7 +14,7 @@ import registrylib
 from enginelib import BUILD
 from fakeregistry import INDEX, FakeRegistry, digest, layer_tar
 from registrylib import Host, random_bytes
-from waiting import wait_for
+from waiting import chosen_seed, wait_for
 
 pytestmark = registrylib.pytestmark
 BIG = 3_000_000
@@ -424,7 +424,7 @@ def test_a_full_disk(tmp_path):
 
 def test_a_daemon_that_is_killed(host):
     """At any point: there is the whole image or none, and what was begun is swept."""
-    chance = random.Random(7)
+    chance = random.Random(chosen_seed())
     sizes = [400_000 + i for i in range(6)]
     host.wild.image("1", layers=sizes)
     total = sum(map(len, host.wild.blobs.values()))
@@ -441,6 +441,7 @@ def test_a_daemon_that_is_killed(host):
         client = subprocess.Popen(["docker", "-H", f"unix://{host.sock}", "pull", f"{host.wild.name}/x:1"],
                                   env={"PATH": "/usr/bin:/bin:/usr/local/bin"}, stdout=subprocess.DEVNULL,
                                   stderr=subprocess.DEVNULL)
+        # timing: one attempt of a poll
         wait_for("so much is sent, or all", lambda r=reached, c=client: r.wait(0.01) or c.poll() is not None, 120,
                  every=0)
         host.process.kill()

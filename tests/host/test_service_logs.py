@@ -116,7 +116,7 @@ def test_follow_with_tasks_that_come(daemon, service):
     try:
         assert sorted(follow.lines(2)) == ["1 100", "2 100"]
         daemon.docker("service", "rm", box)
-        assert follow.process.wait(20) == 0 and follow.lines(1) == [""]
+        assert follow.process.wait(30) == 0 and follow.lines(1) == [""]
     finally:
         follow.end()
 
@@ -134,7 +134,7 @@ def test_follow_long_lines_of_both_streams(daemon, service):
         for line in [f"e{i + 1}" for i in range(n)] + ["end"]:
             assert follow.stderr.readline() == line + "\n"
         daemon.docker("service", "rm", box)
-        out, err = follow.communicate(timeout=20)
+        out, err = follow.communicate(timeout=30)
         assert err == ""
         assert [len(list(g)) for _, g in itertools.groupby(out)] == [piece] * n + [1]
     finally:
@@ -158,7 +158,7 @@ def test_follow_a_task_to_its_end(daemon, service):
     follow = Follow(daemon, t["ID"])
     try:
         assert follow.lines(2) == ["a", "b"]
-        assert follow.process.wait(20) == 0
+        assert follow.process.wait(30) == 0
     finally:
         follow.end()
 
@@ -170,13 +170,13 @@ def test_follow_a_task_that_never_has_a_container(daemon, service):
     t = wait_for("the task", lambda: (x := tasks(daemon, box)) and x[0])
     follow = Follow(daemon, t["ID"])
     try:
-        assert follow.process.wait(20) == 0 and follow.lines(1) == [""]
+        assert follow.process.wait(30) == 0 and follow.lines(1) == [""]
     finally:
         follow.end()
     wait_for("the end", lambda: tasks(daemon, box)[0]["Status"]["State"] in ("rejected", "failed"))
     follow = Follow(daemon, t["ID"])
     try:
-        assert follow.process.wait(20) == 0 and follow.lines(1) == [""]
+        assert follow.process.wait(30) == 0 and follow.lines(1) == [""]
     finally:
         follow.end()
 

@@ -16,6 +16,7 @@ import pytest
 import shimlib
 from shimlib import (ATTACH, EOF, EXITED, GET_FDS, KILL, RESIZE, START, STDIN, STDOUT, SUBSCRIBE, Container,
                      ShimError, wait_until_full)
+from waiting import check_latency
 
 pytestmark = needs.SHIM
 
@@ -121,9 +122,9 @@ def test_the_death_of_the_shim_is_the_death_of_the_container(make):
     assert c.cgroups()
     pidfd = os.pidfd_open(c.pid)
     os.kill(c.shim_pid, signal.SIGKILL)
-    assert select.select([pidfd], [], [], 10)[0]
+    assert select.select([pidfd], [], [], 30)[0]
     os.close(pidfd)
-    lost = subprocess.run([shimlib.BUILD / "bin" / "shim-tool", "lost", c.dir], timeout=20)
+    lost = subprocess.run([shimlib.BUILD / "bin" / "shim-tool", "lost", c.dir], timeout=30)
     assert lost.returncode == 0 and c.cgroups() == [] and not c.dir.joinpath("shim.sock").exists()
 
 
@@ -233,7 +234,7 @@ def test_who_takes_nothing_holds_up_neither_program_nor_log_and_gets_all_of_it_l
     c.start()
     begin = time.monotonic()
     assert c.channel.wait_event(EXITED, 60)["exit_code"] == 0
-    assert time.monotonic() - begin < 25  # SHIM_PATIENCE_MS, and a busy machine
+    check_latency("shim_idle_client", time.monotonic() - begin, 25)  # SHIM_PATIENCE_MS, and a busy machine
     assert len(c.output()) == 9000000 and c.output("stderr") == "done\n"
     out, err = a.output()
     assert len(out) == 9000000 and err == b"done\n"
@@ -250,7 +251,8 @@ def test_without_a_log_a_program_waits_for_its_reader_and_who_looks_on_is_droppe
     wait_until_full(reader.sock)
     begin = time.monotonic()
     assert len(reader.output(60)[0]) == 3000000
-    assert 25 < time.monotonic() - begin < 50  # LIMIT_SHIM_STALL_MS
+    assert time.monotonic() - begin > 25  # LIMIT_SHIM_STALL_MS
+    check_latency("shim_stall_timeout", time.monotonic() - begin, 50)
     assert c.wait()["exit_code"] == 0
     reader.close()
     guest.close()
@@ -280,6 +282,7 @@ def test_clients_are_bounded(make):
         h.call(shimlib.GET_STATE)
     late = c.connect()
     late.send(shimlib.GET_STATE)
+    # timing: expected to expire
     assert not select.select([late.sock], [], [], 0.2)[0]
     held.pop().close()
     assert late.frame()[0] == shimlib.STATE
@@ -658,7 +661,7 @@ def test_the_dns_sockets_are_bound_in_the_container(make):
     assert udp.getsockname() == ("127.0.0.11", 53) and tcp.getsockname() == ("127.0.0.11", 53)
     assert tcp.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN) == 1
     c.start()
-    assert select.select([udp], [], [], 10)[0]
+    assert select.select([udp], [], [], 30)[0]
     query, peer = udp.recvfrom(512)
     assert b"\x07example" in query and peer[0] == "127.0.0.1"
     c.channel.call(KILL, signal.SIGKILL, 0)

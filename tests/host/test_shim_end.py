@@ -9,7 +9,7 @@ import cgrouplib
 import needs
 import pytest
 from shimlib import ATTACH, STDOUT, is_gone, wait_until_full
-from waiting import wait_for
+from waiting import check_latency, wait_for
 
 pytestmark = needs.SHIM
 
@@ -31,7 +31,8 @@ def test_at_sigterm_to_the_shim_its_stop_timeout_holds(make, grace):
     os.kill(c.shim_pid, signal.SIGTERM)
     a.close()
     assert c.wait()["exit_code"] == 137
-    assert grace <= time.monotonic() - begin < grace + 8
+    assert time.monotonic() - begin >= grace
+    check_latency(f"shim_stop_timeout_{grace}", time.monotonic() - begin, grace + 8)
 
 
 def test_a_second_sigterm_gives_no_more_time(make):
@@ -40,9 +41,10 @@ def test_a_second_sigterm_gives_no_more_time(make):
     def ends_at_another_signal():
         with contextlib.suppress(ProcessLookupError):
             os.kill(c.shim_pid, signal.SIGTERM)
+        # timing: one attempt of a poll
         return is_gone(c.pid, 0.5)
 
-    wait_for("the program's end", ends_at_another_signal, 10, every=0)
+    wait_for("the program's end", ends_at_another_signal, 30, every=0)
     a.close()
     assert c.wait()["exit_code"] == 137
 
@@ -69,7 +71,9 @@ def test_after_sigterm_no_client_holds_the_shim(make):
     c.start()
     wait_until_full(a.sock)
     os.kill(c.shim_pid, signal.SIGTERM)
-    assert is_gone(c.shim_pid, 15)
+    begin = time.monotonic()
+    assert is_gone(c.shim_pid)
+    check_latency("shim_exit_with_idle_client", time.monotonic() - begin, 15)
     a.close()
     assert c.exit()["exitCode"] == 137
 

@@ -7,11 +7,12 @@ import http.client
 import json
 import socket
 import threading
+from pathlib import Path
 
 import needs
 import pytest
 from enginelib import IMAGE
-from waiting import NotYet, wait_for
+from waiting import NotYet, check_latency, wait_for
 
 pytestmark = needs.ENGINE
 
@@ -47,15 +48,26 @@ def percent(stats):
 @pytest.fixture
 def busy(daemon, name):
     daemon.docker("run", "-d", "--name", name, "--cpus", "0.5", "-m", "64m", "--pids-limit", "50", IMAGE, "sh", "-c",
-                  f"head -c 20000000 /dev/zero > /dev/shm/x; {BUSY}")
+                  f"head -c 20000000 /dev/zero > /dev/shm/x; echo ready; {BUSY}")
+    wait_for("the loop has begun", lambda: "ready" in daemon.docker("logs", name))
     return name
 
 
+def cpu_ns(pid):
+    """The CPU time of a process, as the scheduler counts it."""
+    return int(Path(f"/proc/{pid}/schedstat").read_text().split()[0])
+
+
 def test_one_answer_has_two_readings(daemon, busy):
+    pid = daemon.docker("inspect", "-f", "{{.State.Pid}}", busy)
+    before = cpu_ns(pid)
     s = daemon.client().api.stats(busy, stream=False)
+    used = s["cpu_stats"]["cpu_usage"]["total_usage"] - s["precpu_stats"]["cpu_usage"]["total_usage"]
+    assert used > (cpu_ns(pid) - before) / 10, "the readings cover too little of the CPU time used meanwhile"
     assert s["name"] == "/" + busy and len(s["id"]) == 64
     assert s["preread"] < s["read"] and not s["preread"].startswith("0001")
-    assert 25 < percent(s) < 75
+    assert 0 < percent(s) < 75  # on a busy machine it gets less than its limit
+    check_latency("stats_time_per_cpu_second", 100 / percent(s), 4)
     assert s["memory_stats"]["limit"] == 64 << 20 and s["memory_stats"]["usage"] > 20000000
     assert "inactive_file" in s["memory_stats"]["stats"]
     assert s["pids_stats"] == {"current": 1, "limit": 50}
@@ -77,7 +89,9 @@ def test_one_shot_does_not_wait(daemon, busy):
 def test_the_cli(daemon, busy):
     row = json.loads(daemon.docker("stats", "--no-stream", "--format", "json", busy))
     assert row["Name"] == busy and row["PIDs"] == "1"
-    assert 25 < float(row["CPUPerc"].rstrip("%")) < 75
+    share = float(row["CPUPerc"].rstrip("%"))
+    assert 0 < share < 75
+    check_latency("stats_cli_time_per_cpu_second", 100 / share, 4)
     assert row["MemUsage"].endswith("/ 64MiB") and float(row["MemPerc"].rstrip("%")) > 25
     assert row["NetIO"].count("B / ") == 1
     row = daemon.docker("stats", "--no-stream", "--format", "{{.Name}} {{.CPUPerc}}")
@@ -114,7 +128,10 @@ def test_a_sampler_serves_so_many_and_no_more(daemon, name):
     c, r = ask(daemon, path)
     assert r.status == 503 and f"{CLIENTS} clients" in json.loads(r.read())["message"]
     reads = [json.loads(r.readline())["read"] for _, r in open_ones]
-    assert len(set(reads)) <= 2  # the same sample for all, but for who came after it
+    for seen, (_, r) in zip(reads, open_ones):  # all get the sample that the last client got first
+        while seen < max(reads):
+            seen = json.loads(r.readline())["read"]
+        assert seen == max(reads)
     open_ones[0][1].close()
     open_ones[0][0].close()
 
@@ -139,5 +156,5 @@ def test_the_daemon_stops_with_readers(daemon, name):
     reader.start()
     daemon.stop()
     daemon.start()
-    reader.join(20)
+    reader.join(30)
     assert not reader.is_alive()

@@ -8,11 +8,10 @@ import threading
 
 import needs
 from enginelib import IMAGE, docker_sdk
-from waiting import let_pass, wait_for
+from waiting import chosen_seed, let_pass, wait_for
 
 pytestmark = needs.ENGINE
 
-SEED = 20261219
 ROUNDS, VICTIMS = 12, 4
 SETTLED_S = 0.5  # longer than the pause before the first restarts
 
@@ -47,7 +46,7 @@ def test_it_stays_stopped(daemon, name):
     for victim in names:
         daemon.docker("create", "--name", victim, "--restart", "always", IMAGE, "sh", "-c", "exit 1")
     circles = [
-        threading.Thread(target=circle, args=(daemon, n, random.Random(SEED + i), wrong))
+        threading.Thread(target=circle, args=(daemon, n, random.Random(chosen_seed() + i), wrong))
         for i, n in enumerate(names)
     ]
     for thread in circles:

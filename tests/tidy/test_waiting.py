@@ -25,6 +25,7 @@ def test_a_failure_says_what_was_seen():
 
 def test_a_look_that_took_all_the_time_is_not_the_last():
     looks = iter([lambda: let_pass(1.1, "the machine stands still"), lambda: True])
+    # timing: expected to expire
     assert wait_for("it", lambda: next(looks)(), 1)
 
 
