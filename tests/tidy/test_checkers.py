@@ -260,10 +260,24 @@ def test_names_that_differ_in_case(tmp_path):
 
 
 def test_unused_bounds(tmp_path):
-    write(tmp_path, "base/limits.h", "#define LIMIT_A 1\n#define LIMIT_B 2\n")
+    write(tmp_path, "base/limits.h", "#define LIMIT_A (2 * LIMIT_C)\n")
+    write(tmp_path, "base/limits/b.h", "#define LIMIT_B 2\n#define LIMIT_C 3\n")
     write(tmp_path, "base/a.c", "int a = LIMIT_A; /* LIMIT_B */\n")
-    assert words.unused_bounds(tmp_path) == ["LIMIT_B"]
-    assert words.unused_bounds(tmp_path, "tests") == ["LIMIT_A", "LIMIT_B"]
+    write(tmp_path, "tests/unit/test_a.c", "int b = LIMIT_B;\n")
+    one(words.unused_limits(tmp_path), "LIMIT_B is used nowhere")
+
+
+def test_untested_bounds(tmp_path):
+    write(tmp_path, "base/limits.h", "#define LIMIT_A 1\n")
+    write(tmp_path, "base/limits/b.h", "#define LIMIT_B 2\n#define LIMIT_C 3\n")
+    write(tmp_path, "tests/unit/test_a.c", "int a = LIMIT_A; /* LIMIT_C */\n")
+    write(tmp_path, "tests/host/test_b.py", "B = 2  # LIMIT_B\n")
+    one(words.untested_limits(tmp_path), "LIMIT_C is named in no test")
+    write(tmp_path, words.UNTESTED_LIMITS, "# LIMIT_A\nLIMIT_C\n")
+    assert not words.untested_limits(tmp_path)
+    for stale in ("LIMIT_A", "LIMIT_REMOVED"):
+        write(tmp_path, words.UNTESTED_LIMITS, f"LIMIT_C\n{stale}\n")
+        one(words.untested_limits(tmp_path), stale, "remove the entry")
 
 
 def commands(root, *names):

@@ -3,7 +3,6 @@ The rules of the house, held against this tree. Each checker has a test of its o
 test_checkers.py, that it sees what it is for.
 """
 
-import warnings
 from pathlib import Path
 
 import pytest
@@ -13,6 +12,7 @@ import documents
 import floors
 import pytests
 import sizes
+import timing
 import words
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -21,7 +21,7 @@ CHECKERS = [
     floors.upward, floors.cycles,
     sizes.long_files, sizes.long_functions, sizes.no_opening, sizes.no_guard,
     words.banned_calls, words.unfinished, words.foreign, words.sleeps, documents.astray, documents.same_names,
-    pytests.own_waits, pytests.imported_tests,
+    pytests.own_waits, pytests.imported_tests, timing.wall_time_bounds,
 ]
 
 
@@ -32,11 +32,8 @@ def test_rule(checker):
 
 
 def test_bounds():
-    """A bound without a use is a warning: it may be there before the room that needs it."""
-    for rooms, where in (((), "used nowhere"), (("tests",), "named in no test")):
-        names = words.unused_bounds(ROOT, *rooms)
-        if names:
-            warnings.warn(f"bounds of limits.h {where}: {' '.join(names)}")
+    findings = words.unused_limits(ROOT) + words.untested_limits(ROOT)
+    assert not findings, "\n" + "\n".join(findings)
 
 
 def able(tool):

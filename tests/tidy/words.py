@@ -5,9 +5,10 @@ bounds that nobody uses.
 """
 
 import re
+from pathlib import Path
 
 from pytests import WAITING_ROOMS
-from source import c_files, code_of, files, functions, line_at, text_of
+from source import FLOORS, c_files, code_of, files, functions, line_at, text_of
 
 BANNED = {
     "strcpy": "snprintf() or struct buf", "stpcpy": "snprintf() or struct buf",
@@ -35,6 +36,9 @@ PY_SLEEP = re.compile(r"\btime\.sleep\(|\bfrom time import .*\bsleep\b")
 SH_SLEEP = re.compile(r"(?:^|[;&|]|\bdo\b|\bthen\b)[ \t]*sleep[ \t]+[\d.$]", re.M)
 # A wait that polls what nothing announces is one function of this name, with a bound.
 POLLS = re.compile(r"^(?:wait|poll)(?:_|$)")
+LIMIT = re.compile(r"\bLIMIT_\w+")
+LIMIT_DEFINITION = re.compile(r"^#define (LIMIT_\w+)", re.M)
+UNTESTED_LIMITS = "tests/tidy/untested_limits.txt"
 
 
 def banned_calls(root):
@@ -109,12 +113,29 @@ def sleeps(root):
     return findings
 
 
-def unused_bounds(root, *rooms):
-    """The names of limits.h that no C file of these rooms (but limits.h) has."""
-    limits = root / "base/limits.h"
-    names = re.findall(r"^#define (LIMIT_\w+)", text_of(limits) or "", re.M)
-    used = set()
-    for path in c_files(root, *rooms):
-        if root / path != limits:
-            used |= set(re.findall(r"\bLIMIT_\w+", code_of(root / path)))
-    return [name for name in names if name not in used]
+def limit_headers(root):
+    return [Path("base/limits.h"), *files(root, ".h", under=("base/limits",))]
+
+
+def limits_not_in(root, texts):
+    """Returns the limits that none of the texts names."""
+    named = {name for text in texts for name in LIMIT.findall(text)}
+    return [name for path in limit_headers(root) for name in LIMIT_DEFINITION.findall(code_of(root / path))
+            if name not in named]
+
+
+def unused_limits(root):
+    """A use is in the product's code or in the value of another limit; tests and comments do not count."""
+    code = (LIMIT_DEFINITION.sub("", code_of(root / path)) for path in c_files(root, *FLOORS))
+    return [f"{name} is used nowhere: remove it" for name in limits_not_in(root, code)]
+
+
+def untested_limits(root):
+    """A test in C names a limit in its code. One in Python cannot include the header, so a comment counts."""
+    texts = [code_of(root / path) for path in c_files(root, "tests")]
+    texts += [text_of(root / path) or "" for path in files(root, ".py", under=("tests",)) if path.parts[1] != "tidy"]
+    untested = limits_not_in(root, texts)
+    listed = re.findall(r"^LIMIT_\w+", text_of(root / UNTESTED_LIMITS) or "", re.M)
+    return ([f"{name} is named in no test: test what happens at the limit" for name in untested if name not in listed]
+            + [f"{UNTESTED_LIMITS}: {name} is tested or no longer defined: remove the entry"
+               for name in listed if name not in untested])
