@@ -34,7 +34,7 @@ C_SHORT = re.compile(
 
 def called(node):
     """Returns the last component of the name that a call calls."""
-    return ast.unparse(node.func).rpartition(".")[2]
+    return getattr(node.func, "attr", None) or getattr(node.func, "id", None)
 
 
 class Module:
@@ -44,7 +44,8 @@ class Module:
         self.tree = ast.parse(text)
         self.numbers = {name: value.value for node in self.tree.body for name, value in self.assigned(node)
                         if isinstance(value, ast.Constant)}
-        self.functions = [node for node in ast.walk(self.tree) if isinstance(node, ast.FunctionDef)]
+        nodes = ast.walk(self.tree) if any(clock in text for clock in CLOCKS) else []
+        self.functions = [node for node in nodes if isinstance(node, ast.FunctionDef)]
         self.measuring = set()
         for function in self.functions:
             kinds = self.kinds_in(function)
@@ -140,14 +141,15 @@ def in_python(text):
 def in_c(code):
     """`code` has no comments and no literals."""
     elapsed = rf"{C_CLOCK}\s+-\s+\w"
-    names = re.findall(rf"(\w+) =\s+[^;,=]*{elapsed}", code)
+    timed = code if re.search(elapsed, code) else ""  # most files measure nothing
+    names = re.findall(rf"\b(\w+) =\s+[^;,=]*{elapsed}", timed)
     duration = "(?:" + "|".join([elapsed, *(rf"\b{name}\b" for name in names)]) + ")"
     operand = r"(?:->|[^;,<>&|])*"
     bound = re.compile(rf"assert_in_range\([^;,]*{duration}|"
                        rf"assert_true\([^;]*{duration}{operand}<|"
                        rf"assert_true\([^;]*\s>=?\s{operand}{duration}|"
                        rf"assert_false\([^;]*{duration}{operand}\s>")
-    found = [(line_at(code, match.start()), BOUND) for match in bound.finditer(code)]
+    found = [(line_at(code, match.start()), BOUND) for match in bound.finditer(timed)]
     return found + [(line_at(code, match.start()), TIMEOUT) for match in C_SHORT.finditer(code)
                     if 0 < int(match[match.lastindex]) < DEADLINE_S * 1000]
 
