@@ -21,7 +21,7 @@ SHORT = [*FIRST[: FIRST.index("check_debian:a_published_port") + 1], UPGRADE, *E
 STORY = [*FIRST, UPGRADE, REBOOT, *vmlib.checks("check_debian_again"), *END] if ASKED else SHORT
 CHECKS = [line for line in STORY if line != REBOOT]
 SHUTDOWN_S = 4, 45  # a container takes its whole stop time-out of 4 s; systemd's patience ends after 90
-WHY_NOT = vmlib.missing()
+WHY_NOT = vmlib.missing(vmdisk.recipe(ASKED or vmimage.codename()))
 pytestmark = pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT or "")
 
 

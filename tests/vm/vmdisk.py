@@ -1,6 +1,6 @@
 """
 A Debian as people install it, on a disk that outlives a reboot: systemd and udev, AppArmor, networkd, and
-what Shoal's package depends on; nothing of Shoal. Made once for each release under build/vm. The package lies at
+what Shoal's package depends on; nothing of Shoal. Made once for each release in vmimage.CACHE. The package lies at
 /shoal, beside a newer one. vmlib.py has the other machine, whose root is forgotten.
 """
 
@@ -74,10 +74,13 @@ def make(release):
     return make_it
 
 
+def recipe(release):
+    return RECIPE, release, PACKAGES, RELEASES.get(release), BOOT_MODULES, DISK
+
+
 def image(release):
     """The folder with vmlinuz, boot/*.ko and the disk, which is not to be written to."""
-    recipe = (RECIPE, release, PACKAGES, RELEASES[release], BOOT_MODULES, DISK)
-    return vmimage.kept(recipe, make(release))
+    return vmimage.kept(recipe(release), make(release))
 
 
 def make_packages(into):

@@ -1,10 +1,11 @@
 """
 The machine that the checks run in: Debian's cloud kernel and a root of this Debian, made once by
-debootstrap and kept under build/vm. Knows nothing of what is checked: vmlib.py boots it. A change
+debootstrap and kept in the user's cache (CACHE). Knows nothing of what is checked: vmlib.py boots it. A change
 of RECIPE, PACKAGES or BOOT_MODULES makes it anew.
 """
 
 import fcntl
+import functools
 import hashlib
 import os
 import pathlib
@@ -13,19 +14,22 @@ import shutil
 import subprocess
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-CACHE = pathlib.Path(os.environ.get("SHOAL_BUILD", TOP / "build")) / "vm"
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "shoal/vm"
 RECIPE = 1  # counts changes of what is done below
 PACKAGES = ["busybox-static", "dbus", "dbus-user-session", "iproute2", "kmod", "nftables", "procps",
-            "python3", "python3-pytest", "systemd", "uidmap", "wireguard-tools"]
+            "python3", "python3-docker", "python3-pytest", "systemd", "uidmap", "wireguard-tools"]
 # What the kernel needs to find its root; everything else is loaded in the root by modprobe.
 BOOT_MODULES = ["virtio_pci", "virtio_blk", "squashfs", "overlay"]
 TOOLS = {"qemu-system-x86_64": "qemu-system-x86", "debootstrap": "debootstrap",
-         "mksquashfs": "squashfs-tools", "busybox": "busybox-static"}
+         "mksquashfs": "squashfs-tools", "busybox": "busybox-static", "wget": "wget"}
 MAKE_S = 1200  # bound of one step of the making, as much of it comes over the network
 
 
-def missing():
-    """Why there can be no machine here; None when there can."""
+def missing(wanted=None):
+    """
+    Returns the reason why no VM can run here, or None. `wanted` is the recipe of the image, by default that of image().
+    Privileges and the package mirror are needed only if that image is not in the cache.
+    """
     if platform.machine() != "x86_64":
         return "the machine's kernel is amd64's, and this is " + platform.machine()
     if os.geteuid() != 0:
@@ -33,6 +37,28 @@ def missing():
     for tool, package in TOOLS.items():
         if not shutil.which(tool):
             return "%s is not there: install %s (deploy/deps --tests does)" % (tool, package)
+    if os_release("ID") != "debian" or not codename():
+        return "needs a Debian release, from whose packages the VM image is built"
+    return None if cached(wanted or recipe_of(PACKAGES)).is_dir() else cannot_build()
+
+
+@functools.cache
+def cannot_build():
+    """Returns the reason why debootstrap would fail here, or None."""
+    def works(*argv):
+        return subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, check=False).returncode == 0
+
+    if not works("unshare", "--mount", "sh", "-ec",
+                 "mount -t proc proc /proc; mount -t tmpfs probe /tmp; mknod /tmp/null c 1 3; chroot / true"):
+        return "cannot build the VM image: root may not mount, create devices or chroot here"
+    try:
+        url = mirror(codename())
+    except AssertionError:
+        return "cannot build the VM image: apt knows no package mirror for %s; run apt-get update" % codename()
+    # debootstrap downloads with wget, so the same proxy settings apply.
+    if not url.startswith("file:") and not works("wget", "--tries=1", "--timeout=30", "-O", os.devnull,
+                                                 "%s/dists/%s/Release" % (url.rstrip("/"), codename())):
+        return "cannot build the VM image: the package mirror %s is unreachable" % url
     return None
 
 
@@ -44,11 +70,16 @@ def call(*argv, **kw):
     return r.stdout
 
 
-def codename():
+def os_release(key):
+    """Returns a field of /etc/os-release, or None."""
     for line in pathlib.Path("/etc/os-release").read_text().splitlines():
-        if line.startswith("VERSION_CODENAME="):
+        if line.startswith(key + "="):
             return line.partition("=")[2].strip('"')
-    raise AssertionError("/etc/os-release has no VERSION_CODENAME: not a Debian?")
+    return None
+
+
+def codename():
+    return os_release("VERSION_CODENAME")
 
 
 def mirror(release):
@@ -56,6 +87,9 @@ def mirror(release):
     lines = call("apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages",
                  "Codename: " + release).split()
     assert lines, "apt has no source of the suite %s" % release
+    if lines[0].startswith("mirror+file:"):  # a list of mirrors, as in Debian's cloud images
+        listed = pathlib.Path(lines[0].partition(":")[2]).read_text().splitlines()
+        return next(line.split()[0] for line in listed if line.strip() and not line.startswith("#"))
     return lines[0]
 
 
@@ -130,9 +164,14 @@ def clear(folder):
         shutil.rmtree(folder)
 
 
+def cached(recipe):
+    """Returns the cache directory for the image of a recipe. It exists only once the image is complete."""
+    return CACHE / hashlib.sha256(repr(recipe).encode()).hexdigest()[:12]
+
+
 def kept(recipe, make_it):
     """The folder that make_it(FOLDER) fills, made if it is not there; another recipe is another folder."""
-    ready = CACHE / hashlib.sha256(repr(recipe).encode()).hexdigest()[:12]
+    ready = cached(recipe)
     if ready.is_dir():
         return ready  # while another one is made, maybe
     CACHE.mkdir(parents=True, exist_ok=True)
@@ -147,6 +186,10 @@ def kept(recipe, make_it):
     return ready
 
 
+def recipe_of(packages):
+    return RECIPE, list(packages), BOOT_MODULES, codename()
+
+
 def image(packages=tuple(PACKAGES)):
     """The folder with vmlinuz, boot/*.ko and root.squashfs."""
-    return kept((RECIPE, list(packages), BOOT_MODULES, codename()), lambda into: make(into, packages))
+    return kept(recipe_of(packages), lambda into: make(into, packages))

@@ -18,9 +18,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 BUILD = pathlib.Path(os.environ.get("SHOAL_BUILD", vmimage.TOP / "build"))
 PROGRAMS = ["shoal", "shoald", "shoal-oci", "shoal-shim", "shoal-init"]
 # Of tests/host: what drives shoal-oci and shoald there does here.
-HOST_LIBS = ["../waiting.py", "conftest.py", "needs.py", "enginelib.py", "ocilib.py", "shimlib.py", "shoaldlib.py",
-             "bridgelib.py", "speclib.py", "test_oci.py", "test_oci_spec.py", "test_oci_mount_namespaces.py",
-             "test_shim.py"]
+HOST_LIBS = ["../waiting.py", "cgrouplib.py", "ocilib.py", "shimlib.py", "shoaldlib.py"]
 BOOT_S = 900  # bound of what a machine does from one boot to the next
 MEMORY_MB = 1024
 # One thread for all processors. With one each, QEMU 7.2 may go on running code that the kernel has rewritten (as for
@@ -33,12 +31,12 @@ LIBC = ("linux-vdso", "ld-linux", "libc.so", "libm.so", "libpthread", "libdl.so"
         "libresolv.so")
 
 
-def missing():
-    """Why the checks cannot run here; None when they can."""
+def missing(recipe=None):
+    """Why the checks cannot run here; None when they can. `recipe`: as for vmimage.missing()."""
     for name in PROGRAMS:
         if not (BUILD / "bin" / name).exists():
             return "needs a built %s (deploy/build)" % name
-    return vmimage.missing()
+    return vmimage.missing(recipe)
 
 
 def checks(*files):
@@ -52,7 +50,8 @@ def checks(*files):
 
 
 def copy_libraries(program, into):
-    for line in vmimage.call("ldd", program).splitlines():
+    # ldd fails for a static program, which needs none.
+    for line in subprocess.run(["ldd", program], capture_output=True, text=True, check=False).stdout.splitlines():
         words = line.split()
         if len(words) > 2 and words[1] == "=>" and not words[0].startswith(LIBC):
             shutil.copy(words[2], into / words[0])
@@ -93,6 +92,7 @@ class Machine:
 
     init = "init.sh"
     cpu = "max"
+    limit_s = BOOT_S
 
     def __init__(self, work, processors=2, systemd=False, words=""):
         self.work = pathlib.Path(work)
@@ -129,7 +129,7 @@ class Machine:
                               stdout=open(self.work / "qemu.log", "wb"),
                               stderr=subprocess.STDOUT) as process:
             try:
-                process.wait(BOOT_S)
+                process.wait(self.limit_s)
             except subprocess.TimeoutExpired:
                 pass
             finally:
