@@ -120,6 +120,7 @@ class Docker(Engine):
             self.daemon = subprocess.Popen(
                 ["dockerd", "--data-root", self.base / "data", "--exec-root", self.base / "exec",
                  "-p", self.base / "pid", "-H", "unix://%s/sock" % self.base, "--bridge", "none",
+                 "--exec-opt", "native.cgroupdriver=cgroupfs",  # on cgroup v2 the default is systemd
                  "--iptables=false", "--ip6tables=false", "--ip-forward=false", "--storage-driver",
                  "vfs", "--add-runtime", "shoal=" + RUNTIME, "--default-runtime", "shoal",
                  "--config-file", self.base / "config/daemon.json"],
