@@ -207,9 +207,10 @@ def test_sysctl_of_a_namespace_that_is_the_hosts_is_refused(oci, rootfs, change)
     ("linux.personality", {"domain": "BSD"}, "linux.personality.domain"),
     ("linux.uidMappings", [{"containerID": 0, "hostID": 0, "size": 1}], "linux.uidMappings"),
     ("linux.timeOffsets", {"monotonic": {"secs": 1}}, "linux.timeOffsets"),
-    ("linux.resources", {"unified": {"memory.max": "1"}}, "unified"),
+    ("linux.resources", {"unified": {"memory.nosuch" if cgrouplib.V2 else "memory.max": "1"}},
+     "memory.nosuch" if cgrouplib.V2 else "unified"),
     ("linux.resources", {"rdma": {"mlx": {"hcaHandles": 1}}}, "rdma"),
-    ("linux.resources", {"network": {"classID": 7}}, "net_cls"),
+    ("linux.resources", {"network": {"classID": 7}}, "network.classID" if cgrouplib.V2 else "net_cls"),
     ("linux.resources", {"hugepageLimits": [{"pageSize": "2 mb", "limit": 1}]}, "pageSize"),
     ("linux.seccomp", {"defaultAction": "SCMP_ACT_ALLOW", "flags": ["X"]}, "flags"),
     ("linux.seccomp", {"defaultAction": "SCMP_ACT_ALLOW", "defaultErrnoRet": 1}, "defaultErrnoRet"),
@@ -452,6 +453,7 @@ int main(int argc, char **argv)
 """
 
 
+@pytest.mark.skipif(not shutil.which("gcc"), reason="needs gcc")
 def test_seccomp_answers_32_bit_programs_alike(oci, rootfs, tmp_path):
     """A call that the policy's writer did not know is not there; one that he left out is refused."""
     (tmp_path / "caller.c").write_text(CALLER)

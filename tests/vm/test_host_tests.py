@@ -47,6 +47,7 @@ if os.environ.get("SHOAL_VM_LONG"):
 # Only these tests may skip in the VM. Any other skip is a failure.
 MAY_SKIP = {
     "test_it_starts_as_fast_as_a_program_without_libraries",  # meaningless under emulation
+    "test_seccomp_answers_32_bit_programs_alike",  # the VM has no gcc
     "test_an_exec_whose_bridge_is_slow",  # the VM has no strace
     "test_time_of_real_time_processes_in_the_default_group",  # cgroup v2 has no real-time budgets
     "test_time_of_real_time_processes_that_the_groups_above_have_not",
