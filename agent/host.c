@@ -15,6 +15,7 @@
 #include "agent/volume/volume_local.h"
 #include "base/file.h"
 #include "base/id.h"
+#include "base/limits/daemon.h"
 #include "base/log.h"
 #include "runtime/container/shim/shim_client.h"
 

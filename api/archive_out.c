@@ -5,7 +5,7 @@
 
 #include "api/error.h"
 #include "api/router.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/log.h"
 
 struct giving {

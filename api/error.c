@@ -9,7 +9,7 @@
 
 #include "api/router.h"
 #include "base/http/http_server.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/table/table.h"
 

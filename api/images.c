@@ -9,7 +9,7 @@
 #include "api/images.h"
 #include "api/query.h"
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 struct list_state {

@@ -6,7 +6,7 @@
 #include "api/error.h"
 #include "api/images.h"
 #include "api/upload.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 static void making_free(void *data)

@@ -6,7 +6,6 @@
 #include "api/error.h"
 #include "api/images.h"
 #include "api/query.h"
-#include "base/limits.h"
 #include "base/mem.h"
 
 static void stepped(void *arg, int status, const struct image_steps *steps, const struct err *e)

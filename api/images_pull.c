@@ -11,7 +11,6 @@
 #include "api/images.h"
 #include "api/progress.h"
 #include "api/query.h"
-#include "base/limits.h"
 #include "base/mem.h"
 
 struct pulling {

@@ -7,7 +7,7 @@
 #include "api/error.h"
 #include "api/images.h"
 #include "api/progress.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 struct pushing {

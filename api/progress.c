@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "api/error.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/table/table.h"
 

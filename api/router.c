@@ -9,7 +9,7 @@
 #include <strings.h>
 
 #include "api/error.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 #define ROUTES_MAX 160

@@ -12,7 +12,7 @@
 
 #include "api/error.h"
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 struct upload {

@@ -16,7 +16,7 @@
 
 #include "base/clock.h"
 #include "base/id.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 
 #define FILE_READ_STEP (64u << 10)
 #define DIR_REMOVE_DEPTH 64 /* folders open at once while removing */

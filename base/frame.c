@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/limits/stream.h"
 #include "base/mem.h"
 
 #define READER_SLACK (1u << 20)  /* bytes kept beyond one frame while a receiver pauses */

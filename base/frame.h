@@ -11,7 +11,6 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "base/limits.h"
 
 #define FRAME_HEADER 8
 

@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/limits.h"
+#include "base/limits/ids.h"
 
 /* Fills `p` with random bytes; aborts when the kernel has none to give. */
 void random_bytes(void *p, size_t n);

@@ -16,6 +16,8 @@
 #include <sys/resource.h>
 
 #include "base/clock.h"
+#include "base/limits/daemon.h"
+#include "base/limits/stream.h"
 #include "base/mem.h"
 #include "model/join.h"
 #include "model/token.h"

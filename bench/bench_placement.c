@@ -11,7 +11,8 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "manager/core/core.h"
 #include "scheduler/scheduler.h"

@@ -8,6 +8,7 @@
 #include <getopt.h>
 #include <signal.h>
 
+#include "base/limits/crypt.h"
 #include "base/stream/stream.h"
 #include "unit/manager/raft_rig.h"
 

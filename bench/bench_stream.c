@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/limits/crypt.h"
 #include "base/mem.h"
 #include "base/stream/stream.h"
 

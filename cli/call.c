@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/http/http_url.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/views.h"
 

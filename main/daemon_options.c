@@ -11,7 +11,9 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
+#include "base/limits/network.h"
+#include "base/limits/resources.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text/encoding.h"

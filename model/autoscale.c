@@ -8,7 +8,8 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/autoscale.h"
+#include "base/limits/service.h"
 #include "base/mem.h"
 #include "model/exposition.h"
 #include "model/size.h"

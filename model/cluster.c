@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/service.h"
 
 #define CERT_EXPIRY_MIN (3600LL * 1000000000LL)
 #define HEARTBEAT_MIN (100LL * 1000000LL)

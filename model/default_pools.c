@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/crypt/crypto.h"
+#include "base/limits/network.h"
 
 #define ULA_ID_BYTES 5
 

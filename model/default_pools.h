@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/addr.h"
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "model/cluster.h"
 
 /* Those of one family. */

@@ -6,7 +6,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/service.h"
 #include "base/mem.h"
 
 static const char *const conditions[] = {

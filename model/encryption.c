@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/frame.h"
-#include "base/limits.h"
+#include "base/limits/encryption.h"
 #include "model/cluster.h"
 #include "model/network.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/addr.h"
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/balancer.h"
 #include "base/mem.h"
 #include "model/cluster.h"
 #include "model/proxy.h"

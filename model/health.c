@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/engine.h"
 #include "base/mem.h"
 
 #define INTERVAL_DEFAULT (30 * NS_PER_SEC)

@@ -6,7 +6,8 @@
 #include <string.h>
 
 #include "base/id.h"
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/network.h"
 #include "base/mem.h"
 
 #define ALIAS_FRAMING 4 /* bytes beside its text, at most */

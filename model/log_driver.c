@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/engine.h"
 #include "base/mem.h"
 #include "model/size.h"
 

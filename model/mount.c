@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 
 static int mount_invalid(const struct mount *m, struct err *e, const char *what)

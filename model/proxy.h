@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "model/container.h"
 
 #define PROXY_LABEL "shoal.publish.proxy" /* "true", "false" or "PORT,…" */

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/service.h"
 #include "base/mem.h"
 
 #define ZONE SCHEDULE_LABEL ".timezone"

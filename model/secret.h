@@ -1,7 +1,8 @@
 /*
  * Secrets and configs: named bytes that services' tasks find as files. One struct serves both
  * kinds; what differs is that a secret's bytes are never shown and that it may be larger or
- * smaller (base/limits.h). Bytes never change once created: a task has what its service named.
+ * smaller (base/limits/secret.h). Bytes never change once created: a task has what its service
+ * named.
  */
 #pragma once
 

@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/balancer.h"
+#include "base/limits/network.h"
 #include "base/mem.h"
 #include "net/nft.h"
 

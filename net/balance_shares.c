@@ -1,7 +1,7 @@
 /*
  * Which end gets which share of a service's connections. See balance.h.
  */
-#include "base/limits.h"
+#include "base/limits/balancer.h"
 #include "base/mem.h"
 #include "net/balance.h"
 

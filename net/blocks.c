@@ -6,7 +6,7 @@
 #include <nftables/libnftables.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "base/mem.h"
 #include "net/link.h"
 #include "net/netns.h"

@@ -10,7 +10,6 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "net/netlink.h"
 #include "net/probe.h"
 

@@ -14,7 +14,7 @@
 #include <utlist.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "base/mem.h"
 #include "base/pump.h"
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "net/dns_private.h"
+#include "base/limits/network.h"
 
 struct dns_client {
 	LIST_ENTRY(dns_client) link;

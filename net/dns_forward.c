@@ -8,6 +8,7 @@
 #include <sys/ioctl.h>
 
 #include "base/id.h"
+#include "base/limits/network.h"
 #include "net/dns_private.h"
 #include "net/netns.h"
 

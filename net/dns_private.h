@@ -8,7 +8,7 @@
 #include <sys/queue.h>
 
 #include "base/buf.h"
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "net/dns_server.h"
 
 struct dns_client;

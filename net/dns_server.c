@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/id.h"
+#include "base/limits/network.h"
 #include "net/dns_private.h"
 
 #define TIMEOUT_MS 4000 /* as Docker waits for an upstream's answer */

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits/network.h"
 #include "net/lan_device.h"
 #include "net/link.h"
 #include "net/netns.h"

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "net/addr.h"
 #include "net/host.h"
 #include "net/lan.h"

@@ -20,6 +20,7 @@
 #include "base/crypt/secret_memory.h"
 #include "base/frame.h"
 #include "base/id.h"
+#include "base/limits/balancer.h"
 #include "base/table/table.h"
 #include "net/esp_ledger.h"
 #include "net/transit_private.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/buf.h"
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "base/table/table.h"
 #include "net/link.h"
 #include "net/netns.h"

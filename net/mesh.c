@@ -6,7 +6,8 @@
 
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/balancer.h"
+#include "base/limits/network.h"
 #include "net/balance_script.h"
 #include "net/conntrack.h"
 #include "net/link.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "net/netns.h"
 
 #define NL_RECEIVE (256u << 10) /* bytes taken from the kernel at once */

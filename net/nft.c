@@ -11,7 +11,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "net/guard.h"
 #include "net/link.h"
 #include "net/mesh.h"

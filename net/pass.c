@@ -18,7 +18,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "base/mem.h"
 #include "net/link.h"
 #include "net/netns.h"

@@ -7,7 +7,7 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "net/link.h"
 #include "net/overlay.h"
 #include "net/segment.h"

@@ -8,7 +8,8 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
+#include "base/limits/network.h"
 #include "net/netns.h"
 #include "net/sockets.h"
 

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "base/mem.h"
 #include "net/borrow.h"
 #include "net/conntrack.h"

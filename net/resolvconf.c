@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/network.h"
 
 #define EMBEDDED_SERVER "127.0.0.11"
 #define HOST_FILE "/etc/resolv.conf"

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "net/borrow.h"
 #include "net/link.h"
 #include "net/netns.h"

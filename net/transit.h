@@ -9,7 +9,7 @@
 
 #include <stddef.h>
 
-#include "base/limits.h"
+#include "base/limits/encryption.h"
 #include "net/addr.h"
 #include "net/host.h"
 

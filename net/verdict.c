@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "base/mem.h"
 
 #define DEPTH_MAX 16 /* jumps within jumps: what the kernel takes */

@@ -8,7 +8,8 @@
 
 #include <linux/if_link.h>
 
-#include "base/limits.h"
+#include "base/limits/balancer.h"
+#include "base/limits/network.h"
 #include "net/balance_script.h"
 #include "net/netns.h"
 #include "net/segment.h"

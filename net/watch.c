@@ -10,7 +10,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "base/mem.h"
 #include "net/netlink.h"
 #include "net/nft.h"

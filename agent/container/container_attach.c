@@ -7,6 +7,7 @@
 
 #include "agent/container/exec_live.h"
 #include "agent/engine/shim_link.h"
+#include "base/limits/container.h"
 
 #define CONNECT_MS 10000
 #define INPUT_PIECE (LIMIT_SHIM_FRAME / 2)

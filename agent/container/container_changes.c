@@ -2,6 +2,7 @@
  * What a container has changed of its image's files, found in one walk through its writable layer.
  */
 #include "agent/container/container_walk.h"
+#include "base/limits/engine.h"
 
 /*
  * Docker keeps these in a layer between the image's and the container's own. Here the runtime makes

@@ -13,7 +13,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/id.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/changes.h"
 #include "runtime/image/make.h"
 #include "runtime/image/snapshot.h"

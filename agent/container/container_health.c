@@ -12,6 +12,7 @@
 #include "agent/engine/shim_link.h"
 #include "base/clock.h"
 #include "base/id.h"
+#include "base/limits/engine.h"
 #include "model/health.h"
 
 #define CODE_NOT_STARTED 126

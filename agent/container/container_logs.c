@@ -12,6 +12,8 @@
 
 #include "agent/container/container_watch.h"
 #include "base/clock.h"
+#include "base/limits/container.h"
+#include "base/limits/engine.h"
 
 #define PIECE (64u << 10) /* bytes read at once */
 #define LINE_MAX_LEN (LIMIT_LOG_PIECE * 6 + LIMIT_LOG_ATTRIBUTES + 1024)

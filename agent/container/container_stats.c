@@ -11,6 +11,7 @@
 #include "agent/container/container_watch.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/limits/stats.h"
 #include "runtime/container/cgroup/cgroup.h"
 
 #define INTERVAL_MS 1000

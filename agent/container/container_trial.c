@@ -8,6 +8,7 @@
 #include "agent/container/container_make.h"
 #include "agent/container/container_spec.h"
 #include "agent/engine/engine_impl.h"
+#include "base/limits/container.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
 
 /*

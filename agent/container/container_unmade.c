@@ -14,6 +14,7 @@
 #include "agent/container/container_spec.h"
 #include "agent/volume/volume_local.h"
 #include "base/file.h"
+#include "base/limits/ids.h"
 #include "base/log.h"
 
 #define UNMADE "being-made"

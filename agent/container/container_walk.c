@@ -4,6 +4,7 @@
 #include "agent/container/container_walk.h"
 
 #include "agent/container/container_live.h"
+#include "base/limits/engine.h"
 
 static void walk_turn(struct deferred *d)
 {

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/id.h"
+#include "base/limits/engine.h"
 #include "base/log.h"
 
 #define EVENT_MAX (64u << 10)

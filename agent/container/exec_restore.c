@@ -10,6 +10,7 @@
 #include "agent/container/exec_live.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/limits/engine.h"
 #include "base/log.h"
 
 #define CONNECT_MS 5000

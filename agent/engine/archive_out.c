@@ -4,7 +4,7 @@
  */
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/archive_out.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 
 struct engine_archive {
 	struct job job;

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <uv.h>
 
-#include "base/limits.h"
+#include "base/limits/stats.h"
 #include "model/container.h"
 #include "model/exec.h"
 #include "model/network.h"

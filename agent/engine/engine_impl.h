@@ -11,6 +11,7 @@
 #include "agent/engine/engine.h"
 #include "agent/engine/job.h"
 #include "base/hash.h"
+#include "base/limits/engine.h"
 
 struct containers;    /* agent/container's own */
 struct networks;      /* agent/network's own */

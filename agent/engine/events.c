@@ -4,6 +4,7 @@
  */
 #include "agent/engine/engine_impl.h"
 #include "base/clock.h"
+#include "base/limits/engine.h"
 
 static void kept_done(struct kept_event *k)
 {

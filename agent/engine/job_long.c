@@ -2,7 +2,7 @@
  * The queue of long work for the pool; see job_start_long().
  */
 #include "agent/engine/engine_impl.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 
 static void long_begin(struct engine *e)
 {

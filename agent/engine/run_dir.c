@@ -9,6 +9,7 @@
 #include "agent/engine/run_dir.h"
 #include "base/file.h"
 #include "base/crypt/secret_memory.h"
+#include "base/limits/container.h"
 #include "runtime/container/root/memory_mount.h"
 
 static int write_file(const char *dir, const char *name, const struct buf *b, struct err *e)

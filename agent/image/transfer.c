@@ -8,7 +8,7 @@
 
 #include "agent/engine/engine_impl.h"
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 
 #define LOOK_MS 100
 

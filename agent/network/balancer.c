@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/limits/balancer.h"
 #include "base/log.h"
 
 struct balancer *balancer_new(struct engine_network_live *net, const struct balancer_site *site)

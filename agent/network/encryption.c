@@ -8,6 +8,7 @@
 #include "agent/engine/engine_encryption.h"
 #include "agent/network/keyring.h"
 #include "agent/network/overlay_mtu.h"
+#include "base/limits/encryption.h"
 #include "base/log.h"
 
 #define BUSY_AGAIN_MS 50 /* while another operation has all networks for itself */

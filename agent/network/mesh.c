@@ -8,6 +8,7 @@
 #include "agent/network/balancer.h"
 #include "agent/network/mesh_await.h"
 #include "agent/network/mesh_ports.h"
+#include "base/limits/balancer.h"
 #include "base/log.h"
 #include "net/mesh.h"
 #include "net/pass.h"

@@ -8,6 +8,7 @@
 
 #include "agent/network/balancer.h"
 #include "agent/network/mesh.h"
+#include "base/limits/balancer.h"
 #include "base/log.h"
 #include "net/sockets.h"
 

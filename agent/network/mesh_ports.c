@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "base/limits.h"
+#include "base/limits/balancer.h"
 #include "net/probe.h"
 
 /* No padding. */

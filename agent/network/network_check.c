@@ -7,6 +7,7 @@
 #include "agent/network/network_leases.h"
 #include "agent/network/network_links.h"
 #include "agent/network/network_shared.h"
+#include "base/limits/network.h"
 #include "model/endpoint_options.h"
 #include "model/proxy.h"
 

@@ -10,6 +10,7 @@
 #include "agent/network/network_leases.h"
 #include "agent/network/network_local.h"
 #include "agent/network/network_members.h"
+#include "base/limits/network.h"
 #include "base/log.h"
 #include "model/endpoint_options.h"
 #include "net/proxy.h"

@@ -9,6 +9,7 @@
 #include "agent/network/network_config.h"
 #include "agent/network/network_local.h"
 #include "base/clock.h"
+#include "base/limits/network.h"
 
 struct network_waiter {
 	network_gateway_cb *cb;

@@ -10,6 +10,7 @@
 
 #include "agent/network/network_links.h"
 #include "base/file.h"
+#include "base/limits/network.h"
 #include "net/resolvconf.h"
 
 struct network_files {

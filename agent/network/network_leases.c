@@ -8,6 +8,7 @@
 
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_lease.h"
+#include "base/limits/network.h"
 #include "base/log.h"
 
 #define ASK_AGAIN_MS 500

@@ -2,6 +2,7 @@
  * See network_links.h.
  */
 #include "agent/network/network_links.h"
+#include "base/limits/network.h"
 
 #include <ctype.h>
 #include <string.h>

@@ -7,6 +7,7 @@
 
 #include "agent/network/network_follow.h"
 #include "agent/network/network_links.h"
+#include "base/limits/network.h"
 #include "base/log.h"
 
 /* As with docker, links open ports in the network "bridge" alone. */

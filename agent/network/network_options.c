@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent/network/network_local.h"
+#include "base/limits/network.h"
 
 #define MTU_MIN 68    /* RFC 791 */
 #define MTU_MIN6 1280 /* RFC 8200 */

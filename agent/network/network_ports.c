@@ -9,6 +9,8 @@
 
 #include "agent/network/mesh.h"
 #include "agent/network/network_follow.h"
+#include "base/limits/network.h"
+#include "base/limits/resources.h"
 #include "model/service.h"
 #include "net/probe.h"
 

@@ -5,6 +5,7 @@
  */
 #include "agent/network/mesh.h"
 #include "agent/network/network_members.h"
+#include "base/limits/network.h"
 #include "base/log.h"
 #include "net/pass.h"
 #include "net/rules.h"

@@ -8,6 +8,7 @@
 
 #include "agent/network/network_follow.h"
 #include "base/file.h"
+#include "base/limits/daemon.h"
 #include "base/log.h"
 
 #define DOC_MAX (256u << 10) /* bytes of a row */

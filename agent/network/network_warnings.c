@@ -9,6 +9,7 @@
 #include "agent/network/overlay_reach.h"
 #include "agent/network/encryption.h"
 #include "agent/network/overlay_mtu.h"
+#include "base/limits/network.h"
 #include "base/log.h"
 #include "net/blocks.h"
 

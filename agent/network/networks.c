@@ -15,6 +15,7 @@
 #include "agent/network/encryption.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/limits/network.h"
 #include "base/log.h"
 
 #define SETTING_NODE "node"

@@ -11,6 +11,7 @@
 #include "agent/network/network_local.h"
 #include "agent/network/encryption.h"
 #include "agent/network/overlay_mtu.h"
+#include "base/limits/balancer.h"
 #include "base/log.h"
 
 struct engine_network_live *overlay_find(const struct networks *nets, const char *id)

@@ -11,6 +11,7 @@
 
 #include "agent/network/balancer.h"
 #include "base/file.h"
+#include "base/limits/network.h"
 #include "base/log.h"
 
 #define KEEP_MS 2000 /* milliseconds from a change until it is written */

@@ -10,6 +10,7 @@
 #include "agent/network/balancer.h"
 #include "agent/network/mesh.h"
 #include "base/crypt/crypto.h"
+#include "base/limits/network.h"
 #include "base/log.h"
 #include "net/mesh.h"
 #include "net/vip.h"

@@ -2,6 +2,7 @@
  * The life of a trace and of its paths. See trace.h.
  */
 #include "agent/network/trace.h"
+#include "base/limits/balancer.h"
 
 #include <fcntl.h>
 

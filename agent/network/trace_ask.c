@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "agent/network/trace.h"
+#include "base/limits/balancer.h"
 
 #define HOPS_MAX (2 * LIMIT_TRACE_TASKS) /* of one answer */
 

@@ -8,6 +8,7 @@
 #include "agent/network/encryption.h"
 #include "agent/network/mesh.h"
 #include "agent/network/trace.h"
+#include "base/limits/balancer.h"
 #include "net/mesh.h"
 
 const struct container *trace_container(const struct net_box *box)

@@ -8,6 +8,7 @@
 #include "agent/engine/engine_encryption.h"
 #include "agent/network/mesh.h"
 #include "agent/network/trace.h"
+#include "base/limits/network.h"
 #include "model/encryption.h"
 #include "net/mesh.h"
 

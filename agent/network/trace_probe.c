@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/network/trace.h"
+#include "base/limits/balancer.h"
 #include "net/reach.h"
 #include "net/transit.h"
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/network/trace.h"
+#include "base/limits/network.h"
 #include "model/proxy.h"
 #include "net/sockets.h"
 

@@ -6,6 +6,7 @@
 
 #include "agent/network/mesh.h"
 #include "agent/network/trace.h"
+#include "base/limits/balancer.h"
 #include "net/mesh.h"
 
 static bool is_own_task(const struct networks *nets, const struct session_peer *task)

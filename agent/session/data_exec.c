@@ -10,6 +10,8 @@
 #include <string.h>
 
 #include "agent/session/data_line.h"
+#include "base/limits/service.h"
+#include "base/limits/stream.h"
 #include "base/mem.h"
 #include "model/exec.h"
 

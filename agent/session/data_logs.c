@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/session/data_line.h"
+#include "base/limits/stream.h"
 #include "base/mem.h"
 
 enum feed_state {

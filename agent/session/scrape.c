@@ -12,6 +12,7 @@
 #include <strings.h>
 
 #include "agent/engine/engine_impl.h"
+#include "base/limits/autoscale.h"
 #include "net/dial.h"
 
 #define PIECE (16u << 10) /* bytes read at once */

@@ -8,6 +8,8 @@
 #include <uthash.h>
 
 #include "agent/session/knock.h"
+#include "base/limits/balancer.h"
+#include "base/limits/stream.h"
 #include "base/stream/dialer.h"
 #include "base/id.h"
 #include "base/mem.h"

@@ -9,6 +9,7 @@
 #include "agent/engine/thread_job.h"
 #include "agent/share/wire.h"
 #include "base/clock.h"
+#include "base/limits/share.h"
 
 /* Bytes of a frame: less than malloc() would map and unmap each time. */
 #define PIECE (120u << 10)

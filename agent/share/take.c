@@ -7,6 +7,8 @@
 #include "agent/share/wire.h"
 #include "base/clock.h"
 #include "base/id.h"
+#include "base/limits/share.h"
+#include "base/limits/stream.h"
 #include "base/stream/backoff.h"
 
 /* A source hears of the order about when the taker does, and may only then begin to listen. */

@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "base/clock.h"
+#include "base/limits/share.h"
 
 #define QUEUE_MAX 4
 

@@ -16,7 +16,8 @@
 
 #include "base/file.h"
 #include "base/id.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
+#include "base/limits/ids.h"
 #include "model/mount.h"
 #include "runtime/container/root/mount.h"
 

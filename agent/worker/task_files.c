@@ -8,7 +8,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/secret.h"
 #include "base/mem.h"
 #include "base/crypt/secret_memory.h"
 

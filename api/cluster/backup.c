@@ -10,6 +10,8 @@
 #include "api/error.h"
 #include "api/query.h"
 #include "base/clock.h"
+#include "base/limits/daemon.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "model/backup.h"
 #include "model/token.h"

@@ -6,6 +6,8 @@
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
+#include "base/limits/daemon.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 
 /* Leadership and reachability are not stored: they are what this manager sees now. */

@@ -8,6 +8,7 @@
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 /* A plan that is being worked out for a request. */

@@ -4,6 +4,7 @@
  */
 #include "api/cluster/swarm.h"
 #include "api/error.h"
+#include "base/limits/daemon.h"
 #include "model/recovery.h"
 
 #define T struct swarm_recover

@@ -7,6 +7,7 @@
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 /* A specification with its bytes, which the stored one has no JSON for. */

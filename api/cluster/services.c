@@ -7,6 +7,7 @@
 #include "api/error.h"
 #include "api/query.h"
 #include "base/crypt/secret_memory.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/text/nickname.h"
 

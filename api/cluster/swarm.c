@@ -8,6 +8,7 @@
 #include "api/error.h"
 #include "api/query.h"
 #include "base/crypt/x509.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "model/token.h"
 

@@ -10,6 +10,7 @@
 #include "api/error.h"
 #include "api/query.h"
 #include "base/clock.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 /* How much of a listing is rendered before the loop goes on. */

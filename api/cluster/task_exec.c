@@ -11,7 +11,9 @@
 #include "api/container/detach_keys.h"
 #include "api/container/exec.h"
 #include "api/engine_api.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
+#include "base/limits/engine.h"
+#include "base/limits/stream.h"
 #include "base/mem.h"
 
 /* A client that is attached to one. */

@@ -10,6 +10,7 @@
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "model/front.h"
 

@@ -8,7 +8,8 @@
 
 #include "api/container/containers.h"
 #include "api/container/detach_keys.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
+#include "base/limits/engine.h"
 #include "base/mem.h"
 
 struct exec_starting {

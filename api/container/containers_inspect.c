@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "api/container/containers.h"
-#include "base/limits.h"
 #include "base/mem.h"
 
 #define SHORT_ID 12 /* digits of an id that people see */

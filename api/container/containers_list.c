@@ -7,7 +7,7 @@
 #include "api/container/containers.h"
 #include "api/container/containers_ports.h"
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 /* How much of a listing is rendered before the loop goes on. */

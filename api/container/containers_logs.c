@@ -7,7 +7,7 @@
 #include "api/container/containers.h"
 #include "api/container/log_out.h"
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 void containers_frame_head(uint8_t ret[FRAME_HEAD], int stream, size_t n)

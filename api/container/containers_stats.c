@@ -5,7 +5,8 @@
 #include <string.h>
 
 #include "api/container/containers.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
+#include "base/limits/stats.h"
 #include "base/mem.h"
 
 #define RAW_MAX (64u << 10) /* bytes of memory.stat as JSON */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "api/container/containers.h"
-#include "base/limits.h"
+#include "base/limits/engine.h"
 #include "base/mem.h"
 
 static void put_row(struct buf *b, const struct strs *cells)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "api/container/containers.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 struct wait_error {

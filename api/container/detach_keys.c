@@ -2,6 +2,7 @@
  * See detach_keys.h. The names are those of moby/term.
  */
 #include "api/container/detach_keys.h"
+#include "base/limits/engine.h"
 
 #include <errno.h>
 #include <string.h>

@@ -9,7 +9,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/limits.h"
+#include "base/limits/engine.h"
 
 struct detach_keys {
 	char keys[LIMIT_DETACH_KEYS];

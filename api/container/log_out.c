@@ -7,7 +7,7 @@
 
 #include "api/container/containers.h"
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 /* What one entry becomes: its text, a time, details and a frame around it. */

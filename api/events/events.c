@@ -6,7 +6,7 @@
 #include "api/error.h"
 #include "api/events/event_view.h"
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 struct listening {

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "api/error.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 #define PIECE (64u << 10)

@@ -7,6 +7,7 @@
 
 #include "api/events/watch.h"
 #include "api/host/networks.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 
 #define LOOKED_MAX 4096                          /* changes looked at before the loop goes on */

@@ -9,7 +9,7 @@
 #include "api/error.h"
 #include "api/host/networks.h"
 #include "api/query.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 /* The manager's store, NULL where this node has none that may be read. */

@@ -9,7 +9,7 @@
 #include "api/error.h"
 #include "api/host/networks.h"
 #include "api/query.h"
-#include "base/limits.h"
+#include "base/limits/balancer.h"
 #include "model/front.h"
 
 static char *trace_name_of(void *arg, const char *id)

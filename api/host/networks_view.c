@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "api/host/networks_overlay.h"
-#include "base/limits.h"
 #include "base/mem.h"
 
 static void ref_of_engine(const struct engine_network *n, struct network_ref *ret)

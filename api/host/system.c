@@ -8,6 +8,7 @@
 
 #include "api/engine_api.h"
 #include "api/error.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 /* Of the commit that this was built from; the build gives them where it knows. */

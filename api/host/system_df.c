@@ -9,7 +9,6 @@
 #include "api/images.h"
 #include "api/query.h"
 #include "api/host/system.h"
-#include "base/limits.h"
 #include "base/mem.h"
 
 #define DF_PIECE (32u << 10) /* bytes rendered before the loop goes on */

@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "model/log_driver.h"

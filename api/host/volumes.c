@@ -8,7 +8,7 @@
 #include "api/error.h"
 #include "api/query.h"
 #include "api/prune.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 struct volumes_state {

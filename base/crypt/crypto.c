@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/crypt.h"
 #include "base/mem.h"
 #include "base/crypt/secret_memory.h"
 

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "base/limits.h"
+#include "base/limits/crypt.h"
 #include "base/mem.h"
 
 #define CELL 128u

@@ -11,6 +11,8 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits/ids.h"
+#include "base/limits/stream.h"
 #include "base/mem.h"
 #include "base/crypt/x509_impl.h"
 

@@ -15,6 +15,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/limits/crypt.h"
 
 #define VERIFY_DEPTH 4 /* intermediates between a node's certificate and a root */
 

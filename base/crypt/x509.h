@@ -16,7 +16,6 @@
 #include "base/buf.h"
 #include "base/crypt/crypto.h"
 #include "base/err.h"
-#include "base/limits.h"
 
 struct pkey; /* a private key (with its public half) */
 struct cert; /* one certificate */

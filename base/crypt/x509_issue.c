@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/id.h"
+#include "base/limits/crypt.h"
 
 #define ROOT_NAME "swarm-ca"
 #define SERIAL_LEN 16

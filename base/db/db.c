@@ -11,7 +11,7 @@
 
 #include "base/db/db_impl.h"
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 #define DB_APPLICATION_ID 0x53686f61   /* "Shoa": in the file's header, for file(1) and for us */

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/db/db_impl.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 #define WAL_HEADER 32

@@ -6,6 +6,7 @@
 #include <sys/epoll.h>
 
 #include "base/http/http_impl.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 static void count_body(struct http_req *req, size_t bytes)

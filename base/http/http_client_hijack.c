@@ -10,7 +10,7 @@
 #include <sys/un.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 #define ERROR_WAIT_S 10 /* for the text of a refusal */

@@ -11,7 +11,6 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
 #include "base/mem.h"
 
 #define LOOK_MS 1000        /* how often `cancel` is looked at */

@@ -9,6 +9,7 @@
 #include <strings.h>
 #include <sys/epoll.h>
 
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 /* Memory of a connection in the library: headers of the bound, and room to read and write. */

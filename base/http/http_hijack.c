@@ -13,6 +13,7 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 #define READ_BLOCK (32u << 10)

@@ -9,7 +9,7 @@
 #include <uv.h>
 
 #include "base/http/http_server.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 
 /* A descriptor in the server's own epoll set, watched for its peer's going away. */
 struct http_watch {

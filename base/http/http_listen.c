@@ -16,6 +16,7 @@
 #include <sys/un.h>
 
 #include "base/clock.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 #define LISTEN_BACKLOG 512

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 #define READER_BLOCK (32u << 10)

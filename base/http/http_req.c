@@ -9,6 +9,7 @@
 #include <strings.h>
 #include <sys/epoll.h>
 
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 /* The request line is here, with the target as it was sent. */

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 #define SWEEP_MS 1000

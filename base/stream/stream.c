@@ -1,6 +1,7 @@
 /*
  * See stream.h: the queue of a stream, and its end.
  */
+#include "base/limits/stream.h"
 #include "base/stream/stream_impl.h"
 
 #include <assert.h>

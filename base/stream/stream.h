@@ -23,7 +23,7 @@
 
 #include "base/err.h"
 #include "base/frame.h"
-#include "base/limits.h"
+#include "base/limits/ids.h"
 #include "base/crypt/tls.h"
 
 struct stream;

@@ -1,6 +1,7 @@
 /*
  * See stream_hello.h.
  */
+#include "base/limits/stream.h"
 #include "base/stream/stream_hello.h"
 
 #include <stdio.h>

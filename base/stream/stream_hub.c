@@ -3,6 +3,7 @@
  * a turn of the loop; those that may not last (dialling, shaking hands, joining, closing) have a
  * deadline that one timer looks at; one more timer waits for the next certificate to end.
  */
+#include "base/limits/stream.h"
 #include "base/stream/stream_impl.h"
 
 #include <signal.h>

@@ -3,6 +3,7 @@
  * into whole records, large ones are encrypted from where they lie; what is read is decrypted into
  * one buffer that all streams share and cut into frames there.
  */
+#include "base/limits/stream.h"
 #include "base/stream/stream_impl.h"
 
 #include <string.h>

@@ -2,6 +2,7 @@
  * See stream.h: listeners. While LIMIT_HANDSHAKES are in flight (or LIMIT_STREAMS are there),
  * whoever comes waits in the kernel's backlog.
  */
+#include "base/limits/stream.h"
 #include "base/stream/stream_impl.h"
 
 #include <netinet/in.h>

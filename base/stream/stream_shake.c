@@ -2,6 +2,7 @@
  * See stream.h: the handshake, whose arithmetic runs on the pool, and the hello in each direction,
  * after which a stream is open.
  */
+#include "base/limits/stream.h"
 #include "base/stream/stream_impl.h"
 
 #include <assert.h>

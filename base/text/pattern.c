@@ -8,7 +8,7 @@
 #include <pcre2.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 #define NEST_MAX 32      /* groups within groups */

@@ -6,7 +6,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/cli.h"
 #include "base/mem.h"
 
 struct expansion {

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/cli.h"
 #include "base/mem.h"
 
 /* Appends a copy of "key<sign>value" entries as pairs; without the sign the value is null. */

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/cli.h"
 #include "base/mem.h"
 #include "base/text/encoding.h"
 #include "cli/compose/interpolate.h"

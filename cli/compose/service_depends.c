@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/limits.h"
+#include "base/limits/service.h"
 #include "base/mem.h"
 #include "cli/compose/stack_impl.h"
 #include "model/depends.h"

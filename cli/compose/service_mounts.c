@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/cli.h"
 #include "base/mem.h"
 #include "cli/compose/stack_impl.h"
 #include "cli/text.h"

@@ -6,7 +6,8 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/cli.h"
+#include "base/limits/ids.h"
 #include "base/mem.h"
 #include "cli/compose/stack_impl.h"
 

@@ -7,7 +7,7 @@
 
 #include <yaml.h>
 
-#include "base/limits.h"
+#include "base/limits/cli.h"
 #include "base/mem.h"
 
 struct anchor {

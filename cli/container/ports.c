@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 static int ports_compare(const void *a, const void *b)

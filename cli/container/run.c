@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/container/attached.h"

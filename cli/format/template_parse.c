@@ -5,7 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/cli.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/format/template_tree.h"
 

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/addr.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"

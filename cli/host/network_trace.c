@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "model/trace.h"

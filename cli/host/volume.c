@@ -3,7 +3,6 @@
  */
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/each.h"

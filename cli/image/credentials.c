@@ -10,7 +10,7 @@
 #include <jansson.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/text/base64.h"
 #include "cli/image/helper.h"
 #include "cli/image/image_name.h"

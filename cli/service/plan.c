@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"

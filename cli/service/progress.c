@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/cli.h"
 #include "base/mem.h"
 #include "cli/text.h"
 

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/cli.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/service/progress.h"

@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/service/service_flags.h"
 #include "cli/spec/spec_flags.h"

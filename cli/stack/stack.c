@@ -8,7 +8,8 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/cli.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/compose/present.h"

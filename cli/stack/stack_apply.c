@@ -6,7 +6,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/image/credentials.h"

@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/secret.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/each.h"

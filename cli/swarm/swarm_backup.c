@@ -13,7 +13,7 @@
 
 #include "base/file.h"
 #include "base/id.h"
-#include "base/limits.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/swarm/swarm_report.h"

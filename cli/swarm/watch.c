@@ -3,7 +3,6 @@
  */
 #include <stdio.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "cli/call.h"
 

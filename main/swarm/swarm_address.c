@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/limits.h"
+#include "base/limits/stream.h"
 #include "base/mem.h"
 #include "main/swarm/swarm_impl.h"
 #include "net/probe.h"

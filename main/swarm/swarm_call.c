@@ -10,6 +10,8 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits/raft.h"
+#include "base/limits/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "main/swarm/swarm_impl.h"

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits/crypt.h"
+#include "base/limits/daemon.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "main/swarm/swarm_impl.h"

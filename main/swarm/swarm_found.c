@@ -7,6 +7,9 @@
 
 #include "base/clock.h"
 #include "base/id.h"
+#include "base/limits/crypt.h"
+#include "base/limits/daemon.h"
+#include "base/limits/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "main/swarm/swarm_impl.h"

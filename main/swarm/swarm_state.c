@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 #define T struct session_manager

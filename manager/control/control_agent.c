@@ -4,7 +4,8 @@
 #include <string.h>
 
 #include "base/addr.h"
-#include "base/limits.h"
+#include "base/limits/balancer.h"
+#include "base/limits/resources.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/rules/node_cert.h"

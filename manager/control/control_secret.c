@@ -6,7 +6,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/secret.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
 

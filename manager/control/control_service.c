@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/crypt/secret_memory.h"
+#include "base/limits/raft.h"
+#include "base/limits/service.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/rules/plan_index.h"

@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/autoscale.h"
 #include "base/mem.h"
 #include "manager/core/core_impl.h"
 #include "manager/core/measures.h"

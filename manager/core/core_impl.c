@@ -6,6 +6,7 @@
 #include <assert.h>
 
 #include "base/clock.h"
+#include "base/limits/balancer.h"
 #include "model/schedule.h"
 #include "scheduler/scheduler.h"
 #include "model/front.h"

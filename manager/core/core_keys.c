@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
+#include "base/limits/encryption.h"
 #include "manager/core/core_impl.h"
 
 struct core_keys {

@@ -4,7 +4,7 @@
 #include "manager/core/core_move.h"
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/service.h"
 #include "base/mem.h"
 
 /* All at once would be no move "one at a time": one is what the default is as well. */

@@ -10,7 +10,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/service.h"
 #include "base/mem.h"
 #include "manager/core/core_holds.h"
 #include "manager/core/core_move.h"

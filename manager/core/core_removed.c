@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/raft.h"
 #include "manager/core/core_impl.h"
 
 /* How long one is kept when its certificate has ended: other managers' clocks may be others. */

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits/service.h"
 
 /* How often a task on a drained node is looked at while an update is to replace it, in ns. */
 #define UPDATE_LOOK_NS NS_PER_SEC

@@ -7,7 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 /* As its container is called: "web.3.ID", of a global service "web.NODE.ID". */

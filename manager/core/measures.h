@@ -6,7 +6,8 @@
 
 #include "base/hash.h"
 #include "base/id.h"
-#include "base/limits.h"
+#include "base/limits/autoscale.h"
+#include "base/limits/ids.h"
 #include "model/autoscale.h"
 
 struct measure {

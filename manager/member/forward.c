@@ -9,6 +9,8 @@
 #include <uthash.h>
 #include <utlist.h>
 
+#include "base/limits/raft.h"
+#include "base/limits/stream.h"
 #include "base/mem.h"
 #include "base/stream/dialer.h"
 

@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "manager/member/manager_impl.h"
 #include "manager/replica/membership.h"

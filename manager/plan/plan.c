@@ -8,7 +8,8 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/service.h"
 #include "base/mem.h"
 #include "manager/plan/plan_impl.h"
 

@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "base/limits/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
 

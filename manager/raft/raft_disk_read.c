@@ -14,7 +14,7 @@
 
 #include "base/file.h"
 #include "base/frame.h"
-#include "base/limits.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "base/table/table.h"
 #include "manager/raft/raft_disk_impl.h"

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/frame.h"
-#include "base/limits.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "manager/raft/raft_disk_impl.h"
 #include "manager/raft/raft_msg.h"

@@ -7,6 +7,7 @@
 
 #include <raft.h>
 
+#include "base/limits/raft.h"
 #include "manager/raft/raft_msg.h"
 #include "manager/raft/raft_node.h"
 #include "manager/raft/raft_size.h"

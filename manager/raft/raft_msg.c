@@ -7,7 +7,8 @@
 #include <string.h>
 
 #include "base/frame.h"
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "manager/raft/raft_heap.h"
 

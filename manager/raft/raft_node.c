@@ -16,6 +16,8 @@
 #include <sysexits.h>
 
 #include "base/frame.h"
+#include "base/limits/daemon.h"
+#include "base/limits/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/raft/raft_heap.h"

@@ -13,7 +13,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/limits.h"
+#include "base/limits/ids.h"
 #include "manager/world/world.h"
 
 struct raft_io;

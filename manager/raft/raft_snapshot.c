@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/frame.h"
+#include "base/limits/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
 

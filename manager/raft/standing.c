@@ -10,7 +10,8 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
+#include "base/limits/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/world/world.h"

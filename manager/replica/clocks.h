@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-#include "base/limits.h"
+#include "base/limits/raft.h"
 
 /* How far the time may be from the middle one of the managers' clocks. */
 #define CLOCKS_NEAR_NS (10 * 1000000000LL)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/limits/raft.h"
 #include "base/mem.h"
 
 /* Steps come before users' writes at least once in so many entries. */

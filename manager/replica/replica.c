@@ -11,7 +11,8 @@
 
 #include "base/clock.h"
 #include "base/id.h"
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/core/core_autoscale.h"

@@ -8,7 +8,7 @@
 #include <strings.h>
 
 #include "base/addr.h"
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 #include "manager/rules/service_check.h"
 #include "model/health.h"

@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/resources.h"
+#include "base/limits/service.h"
 #include "base/mem.h"
 #include "manager/rules/container_spec_check.h"
 #include "manager/rules/service_check.h"

@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/service.h"
 #include "base/mem.h"
 #include "manager/rules/service_spec.h"
 #include "manager/store/idset.h"

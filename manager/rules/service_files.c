@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/secret.h"
 #include "base/mem.h"
 #include "model/secret.h"
 

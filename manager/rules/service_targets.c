@@ -3,7 +3,7 @@
  */
 #include "manager/rules/service_targets.h"
 
-#include "base/limits.h"
+#include "base/limits/balancer.h"
 #include "manager/rules/service_spec.h"
 #include "model/front.h"
 

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "manager/session/ca.h"
 

@@ -5,6 +5,7 @@
  */
 #include <string.h>
 
+#include "base/limits/crypt.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/session/certify.h"

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits/autoscale.h"
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
 

@@ -4,6 +4,8 @@
  */
 #include <string.h>
 
+#include "base/limits/balancer.h"
+#include "base/limits/stream.h"
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
 

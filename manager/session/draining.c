@@ -8,6 +8,8 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/limits/balancer.h"
+#include "base/limits/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "model/draining.h"

@@ -7,7 +7,8 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/raft.h"
 #include "base/stream/stream.h"
 #include "manager/session/liveness.h"
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/rules/node_cert.h"

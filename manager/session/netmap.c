@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits/stream.h"
 #include "base/mem.h"
 #include "manager/session/netmap_impl.h"
 

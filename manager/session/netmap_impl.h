@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/hash.h"
+#include "base/limits/ids.h"
 #include "manager/session/netmap.h"
 #include "manager/world/world.h"
 

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "base/crypt/crypto.h"
+#include "base/limits/network.h"
+#include "base/limits/stream.h"
 #include "manager/session/netmap_impl.h"
 
 #define PART_BYTES (512u << 10) /* of a table that goes in several frames */

@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits/service.h"
+#include "base/limits/stream.h"
 #include "base/mem.h"
 #include "manager/session/data.h"
 #include "manager/session/services.h"

@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "base/limits/share.h"
+#include "base/limits/stream.h"
 #include "base/log.h"
 #include "manager/session/certify.h"
 #include "manager/session/dispatcher.h"

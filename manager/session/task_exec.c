@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "base/id.h"
+#include "base/limits/engine.h"
+#include "base/limits/service.h"
 #include "base/mem.h"
 
 /* ---- Made, started, forgotten ---- */

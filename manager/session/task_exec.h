@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "base/limits.h"
+#include "base/limits/ids.h"
 #include "model/exec.h"
 
 struct manager;

@@ -6,7 +6,7 @@
 #include <limits.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/share.h"
 
 /* The load of sending one copy. A taker spreads it evenly over one to four sources. */
 #define COPY 12

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/share.h"
 #include "manager/share/search.h"
 
 #define GATHER_MS 100  /* that more holders of a digest are waited for once one is known */

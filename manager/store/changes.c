@@ -7,7 +7,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 
 #define CHANGES_FORMAT 1

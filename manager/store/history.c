@@ -7,7 +7,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/daemon.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "model/secret.h"
 

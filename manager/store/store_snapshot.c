@@ -5,7 +5,6 @@
  */
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "manager/store/store_impl.h"
 

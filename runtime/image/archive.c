@@ -17,7 +17,8 @@
 #include <archive_entry.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/image.h"
 #include "base/mem.h"
 #include "runtime/image/blob.h"
 #include "runtime/image/digest.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "base/mem.h"
 #include "base/signal.h"
 #include "runtime/image/words.h"

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/platform.h"
 #include "runtime/image/reference.h"
 

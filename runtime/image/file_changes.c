@@ -11,7 +11,8 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/engine.h"
+#include "base/limits/image.h"
 #include "runtime/image/snapshot.h"
 #include "runtime/image/tree_impl.h"
 

@@ -17,7 +17,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/blob.h"
 #include "runtime/image/digest.h"
 #include "runtime/image/recipe.h"

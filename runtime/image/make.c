@@ -14,7 +14,7 @@
 #include <archive_entry.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/blob.h"
 #include "runtime/image/digest.h"
 #include "runtime/image/ingest.h"

@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/digest.h"
 #include "runtime/image/manifest_impl.h"
 #include "runtime/image/platform.h"

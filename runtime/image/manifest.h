@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/archive.h"
 #include "runtime/image/config.h"
 

@@ -8,7 +8,7 @@
 #include <stddef.h>
 
 #include "base/err.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 
 #define MERGED_ROOTS (LIMIT_IMAGE_LAYERS + 1) /* a container's own layer is the first one */
 

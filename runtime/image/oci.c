@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/manifest_impl.h"
 #include "runtime/image/oci_document.h"
 

@@ -5,7 +5,6 @@
 
 #include <string.h>
 
-#include "base/limits.h"
 #include "runtime/image/digest.h"
 #include "runtime/image/oci_document.h"
 #include "runtime/image/store_impl.h"

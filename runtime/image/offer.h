@@ -8,7 +8,7 @@
 
 #include <sys/types.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/store.h"
 
 struct offer_blob {

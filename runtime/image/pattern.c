@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "base/mem.h"
 #include "runtime/image/reference.h"
 

@@ -8,7 +8,7 @@
 
 #include <zstd.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/recipe.h"
 #include "runtime/image/tree_impl.h"
 

@@ -6,7 +6,8 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/image.h"
 #include "base/mem.h"
 
 #define DEFAULT_DOMAIN "docker.io"

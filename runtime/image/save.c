@@ -6,7 +6,7 @@
 
 #include <fcntl.h>
 
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "runtime/image/layer.h"
 #include "runtime/image/save_impl.h"
 #include "runtime/image/tar_out.h"

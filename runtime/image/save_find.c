@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/config.h"
 #include "runtime/image/platform.h"
 #include "runtime/image/save_impl.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/ids.h"
 #include "runtime/image/store_impl.h"
 
 #define USAGE_DEPTH 256 /* folders open at once; what lies deeper is not counted */

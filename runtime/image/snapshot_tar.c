@@ -13,7 +13,9 @@
 
 #include "base/file.h"
 #include "base/hash.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
+#include "base/limits/engine.h"
+#include "base/limits/image.h"
 #include "runtime/image/merged.h"
 #include "runtime/image/snapshot.h"
 #include "runtime/image/store_impl.h"

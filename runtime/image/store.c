@@ -12,6 +12,7 @@
 
 #include "base/file.h"
 #include "base/id.h"
+#include "base/limits/daemon.h"
 #include "runtime/image/store_impl.h"
 
 /* Released versions never change: add at the end. */

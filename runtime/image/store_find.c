@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/ids.h"
 #include "base/log.h"
 #include "runtime/image/store_impl.h"
 

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits.h"
 #include "runtime/image/digest.h"
 #include "runtime/image/ingest.h"
 #include "runtime/image/layer.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
 #include "runtime/image/store_impl.h"
 
 static const struct field image_removed_fields[] = {

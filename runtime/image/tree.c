@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "base/mem.h"
 #include "runtime/image/tree_impl.h"
 

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/tree_impl.h"
 
 /* Whether a folder on the way to `path` hides what the layers below have in it. */

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 
 #define BLANKS " \t"
 

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/container.h"
 
 #define PIECE 4096 /* bytes read at once */
 #define SYSTEM_BUS "/run/dbus/system_bus_socket"

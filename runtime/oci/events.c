@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/cgroup/cgroup_stats.h"
 #include "runtime/container/spec/jtable.h"

@@ -13,7 +13,8 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/container.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "runtime/container/launch/self.h"
 #include "runtime/container/spec/jtable.h"

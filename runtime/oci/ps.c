@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "runtime/container/process/ps.h"
 #include "runtime/oci/state.h"

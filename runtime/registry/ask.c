@@ -9,7 +9,6 @@
 #include <sys/stat.h>
 
 #include "base/id.h"
-#include "base/limits.h"
 #include "base/stream/backoff.h"
 #include "runtime/image/digest.h"
 #include "runtime/registry/registry_impl.h"

@@ -13,7 +13,7 @@
 #include <curl/curl.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 
 #define CONNECT_S 15L
 #define STALL_S 30L          /* without a byte, until the exchange is given up */

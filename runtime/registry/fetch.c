@@ -12,7 +12,7 @@
 
 #include "base/file.h"
 #include "base/id.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "base/stream/backoff.h"
 #include "runtime/image/digest.h"
 #include "runtime/image/ingest.h"

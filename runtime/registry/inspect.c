@@ -3,7 +3,7 @@
  */
 #include "runtime/registry/inspect.h"
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/config.h"
 #include "runtime/registry/manifest.h"
 

@@ -5,7 +5,8 @@
 
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
+#include "base/limits/share.h"
 #include "runtime/image/digest.h"
 #include "runtime/image/ingest.h"
 #include "runtime/registry/manifest.h"

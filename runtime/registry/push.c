@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/digest.h"
 #include "runtime/image/oci_document.h"
 #include "runtime/image/outgoing.h"

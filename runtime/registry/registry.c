@@ -5,7 +5,7 @@
 
 #include <curl/curl.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "base/text/base64.h"
 #include "runtime/registry/ask.h"
 #include "runtime/registry/registry_impl.h"

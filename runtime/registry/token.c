@@ -8,7 +8,7 @@
 #include <curl/curl.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "base/text/base64.h"
 
 #define TOKEN_S 60      /* seconds that a token is good for when its maker does not say */

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/id.h"
-#include "base/limits.h"
 #include "base/stream/backoff.h"
 
 #define PIECE (32u << 20)  /* bytes, for registries that refuse more at once */

@@ -8,7 +8,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/cli.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/compose/stack.h"
 #include "cli/compose/yaml.h"

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "runtime/container/shim/json_log.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
 #include "runtime/container/shim/shim_config.h"

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/autoscale.h"
 #include "base/mem.h"
 #include "model/exposition.h"
 

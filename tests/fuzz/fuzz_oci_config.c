@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/process/caps.h"
 #include "runtime/container/cgroup/cgroup.h"

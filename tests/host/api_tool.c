@@ -10,7 +10,7 @@
 #include "api/host/ping.h"
 #include "api/query.h"
 #include "api/router.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 static uv_loop_t loop;

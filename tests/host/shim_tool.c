@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/id.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/process/caps.h"
 #include "runtime/container/spec/defaults.h"

@@ -18,7 +18,7 @@ X = "127.0.0.1:5000/x"
 
 
 def limit(name):
-    return int(re.search(rf"#define {name} (\d+)", (TOP / "base/limits.h").read_text()).group(1))
+    return int(re.search(rf"#define {name} (\d+)", (TOP / "base/limits/image.h").read_text()).group(1))
 
 
 @pytest.fixture(name="host")

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/limits.h"
+#include "base/limits/ids.h"
 #include "manager/raft/raft_node.h"
 #include "manager/replica/proposer.h"
 #include "sim/sim.h"

@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/service.h"
 
 bool move_is_open(const struct task *t)
 {

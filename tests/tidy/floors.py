@@ -8,7 +8,7 @@ import re
 from source import FLOORS, c_files, includes
 
 # base files that need libc alone: what the shim and the OCI command may use.
-BASE_LIBC = {"err", "mem", "buf", "log", "clock", "id", "file", "limits", "signal", "addr", "pump"}
+BASE_LIBC = {"err", "mem", "buf", "log", "clock", "id", "file", "signal", "addr", "pump"}
 FREESTANDING = ("runtime/container", "runtime/oci", "main/shoal-shim", "main/shoal-oci")
 
 # What stands below each folder, nearest last. The folder itself is always allowed.
@@ -155,6 +155,8 @@ def arrow(name, target):
     here, there = folder_of(name), folder_of(target)
     if "/" not in target:
         return 'is not of the form "folder/file.h"'
+    if target.startswith("base/limits/"):
+        return None
     if is_under(name, FREESTANDING) and there == "base":
         stem = target.split("/")[-1].removesuffix(".h")
         return None if stem in BASE_LIBC else "is not of the libc-only part of base"

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/crypt/tls.h"
 #include "base/crypt/x509.h"
+#include "base/limits/crypt.h"
 
 #define PKI_CLUSTER "cluster0000000000000000aa"
 

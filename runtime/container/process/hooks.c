@@ -19,7 +19,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/process/process.h"
 #include "runtime/container/spec/jtable.h"

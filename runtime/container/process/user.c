@@ -12,7 +12,7 @@
 
 #include "base/buf.h"
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/root/path.h"
 

@@ -16,7 +16,7 @@
 
 #include "base/addr.h"
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "base/mem.h"
 #include "runtime/container/relay/relay.h"
 

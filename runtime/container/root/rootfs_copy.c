@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "base/mem.h"
 #include "runtime/container/root/rootfs.h"
 

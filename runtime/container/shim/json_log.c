@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 
 /* Escapes may make a piece of 16 KiB six times as long. One read is split into such pieces. */

@@ -11,7 +11,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/limits.h"
+#include "base/limits/container.h"
 
 /* The file, shared by the streams. */
 struct json_log {

@@ -26,6 +26,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/launch/self.h"
 #include "runtime/container/relay/relay.h"

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "runtime/container/shim/json_log.h"
 #include "runtime/container/launch/launch.h"
 #include "runtime/container/shim/shim_proto.h"

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 
 #define HELD_MAX \

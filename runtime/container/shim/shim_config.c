@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "runtime/container/spec/jtable.h"
 
 static const struct jt_type log_type = {

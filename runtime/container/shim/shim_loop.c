@@ -17,6 +17,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/shim/shim.h"
 

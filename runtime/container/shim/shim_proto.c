@@ -2,6 +2,7 @@
  * Frames of shim.sock: see shim_proto.h.
  */
 #include "runtime/container/shim/shim_proto.h"
+#include "base/limits/container.h"
 
 #include <errno.h>
 #include <string.h>

@@ -15,7 +15,6 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "base/limits.h"
 
 #define SHIM_PROTO_VERSION 1
 #define SHIM_HEADER_LEN 12

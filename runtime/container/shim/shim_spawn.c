@@ -20,6 +20,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/cgroup/cgroup.h"
 #include "runtime/container/root/mount.h"

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/shim/shim.h"
 

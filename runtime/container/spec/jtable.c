@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 
 #define PATH_MAX_LEN 256

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "runtime/container/spec/jtable.h"
 #include "runtime/container/spec/spec_internal.h"
 

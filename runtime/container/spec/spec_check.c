@@ -8,7 +8,7 @@
 #include <strings.h>
 #include <sys/resource.h>
 
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/spec/cgroup_path.h"
 #include "runtime/container/spec/spec_attrs.h"

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "main/swarm/swarm_impl.h"
 #include "manager/raft/raft_impl.h"

@@ -12,7 +12,7 @@
 
 #include "agent/container/container_devices.h"
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/resources.h"
 
 static struct err e;
 

@@ -10,7 +10,7 @@
 #include "agent/container/container_merge.h"
 #include "agent/container/container_spec.h"
 #include "base/mem.h"
-#include "base/limits.h"
+#include "base/limits/engine.h"
 #include "runtime/container/spec/defaults.h"
 
 #define ID "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"

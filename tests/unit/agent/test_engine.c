@@ -3,6 +3,7 @@
  * what a restart of the daemon finds. As root only.
  */
 #include "unit/agent/engine_rig.h"
+#include "base/limits/engine.h"
 
 #include <signal.h>
 

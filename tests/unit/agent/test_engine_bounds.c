@@ -3,6 +3,9 @@
  * container, those who follow its figures, what a probe said.
  */
 #include "unit/agent/engine_rig.h"
+#include "base/limits/container.h"
+#include "base/limits/engine.h"
+#include "base/limits/stats.h"
 
 static struct container *running(const char *more)
 {

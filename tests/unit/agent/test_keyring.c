@@ -5,6 +5,7 @@
 
 #include "agent/network/keyring.h"
 #include "base/crypt/secret_memory.h"
+#include "base/limits/balancer.h"
 #include "base/mem.h"
 
 enum { WIREGUARD = 1, ESP = 2 };

@@ -3,6 +3,7 @@
  * a restart and a crash leave; and what is refused.
  */
 #include "unit/agent/networks_rig.h"
+#include "base/limits/network.h"
 
 #include <malloc.h>
 

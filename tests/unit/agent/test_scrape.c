@@ -10,7 +10,7 @@
 
 #include "agent/session/measure.h"
 #include "agent/session/scrape.h"
-#include "base/limits.h"
+#include "base/limits/autoscale.h"
 #include "unit/timing.h"
 
 /* The program: what it answers is sent as a whole when something was asked. */

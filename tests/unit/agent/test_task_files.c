@@ -7,6 +7,7 @@
 #include <errno.h>
 
 #include "agent/worker/task_files.h"
+#include "base/limits/secret.h"
 #include "base/mem.h"
 
 #define KEY "aaaaaaaaaaaaaaaaaaaaaaaaa"

@@ -4,6 +4,7 @@
 #include "unit/api/api_rig.h"
 
 #include "api/container/containers.h"
+#include "base/limits/engine.h"
 
 static void durations(void **state)
 {

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/container/detach_keys.h"
+#include "base/limits/engine.h"
 #include "base/mem.h"
 
 static void names(void **state)

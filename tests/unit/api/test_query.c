@@ -8,7 +8,7 @@
 
 #include "api/query.h"
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 
 static struct http_query parse(char *target)

@@ -4,6 +4,7 @@
 #include "unit/base/http_fixture.h"
 
 #include "base/http/http_impl.h"
+#include "base/limits/daemon.h"
 #include "unit/seed.h"
 
 static void answer(struct http_req *req)

@@ -12,7 +12,7 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 
 static void answer_path(struct http_req *req)
 {

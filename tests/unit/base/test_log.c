@@ -10,7 +10,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/log.h"
 #include "base/mem.h"
 

@@ -16,7 +16,7 @@
 
 #include "base/buf.h"
 #include "base/frame.h"
-#include "base/limits.h"
+#include "base/limits/crypt.h"
 #include "base/crypt/secret_memory.h"
 #include "base/table/table.h"
 #include "unit/memory_scan.h"

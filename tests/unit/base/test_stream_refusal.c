@@ -7,6 +7,8 @@
 #include <openssl/crypto.h>
 #include <openssl/ssl.h>
 
+#include "base/limits/crypt.h"
+#include "base/limits/stream.h"
 #include "base/stream/stream_hello.h"
 #include "base/stream/stream_impl.h"
 

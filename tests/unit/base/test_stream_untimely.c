@@ -3,6 +3,7 @@
  * cluster may let them in for a while, and a caller may take a server that it knows.
  */
 #include "unit/base/stream_rig.h"
+#include "base/limits/stream.h"
 
 #define DAY_NS (24 * 3600 * NS_PER_SEC)
 

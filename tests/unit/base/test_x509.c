@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/crypt/x509.h"
+#include "base/limits/crypt.h"
 
 #define NOW (1800000000LL * NS_PER_SEC)
 #define HOUR (3600LL * NS_PER_SEC)

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/limits.h"
+#include "base/limits/service.h"
 #include "unit/test.h"
 
 static const struct zone *zone(const char *name)

@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "cli/compose/interpolate.h"
 #include "cli/compose/stack.h"

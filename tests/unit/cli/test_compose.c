@@ -7,6 +7,8 @@
 #include <fcntl.h>
 
 #include "base/file.h"
+#include "base/limits/cli.h"
+#include "base/limits/daemon.h"
 #include "base/text/encoding.h"
 #include "cli/compose/present.h"
 

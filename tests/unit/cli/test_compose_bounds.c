@@ -2,6 +2,7 @@
  * The bounds of Compose files, each at its value and one behind it.
  */
 #include "unit/cli/compose_rig.h"
+#include "base/limits/cli.h"
 
 #define A "services:\n  a:\n    image: i\n"
 

@@ -4,6 +4,8 @@
  */
 #include "unit/cli/compose_rig.h"
 
+#include "base/limits/cli.h"
+#include "base/limits/service.h"
 #include "model/depends.h"
 
 #define JOB "deploy: {mode: replicated-job}"

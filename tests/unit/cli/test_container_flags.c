@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/cli.h"
 #include "cli/container/container_flags.h"

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/cli.h"
 #include "base/mem.h"
 #include "cli/service/service_flags.h"
 #include "cli/spec/spec_parse.h"

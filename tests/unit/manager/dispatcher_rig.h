@@ -8,6 +8,8 @@
 #include "unit/manager/dispatcher_world.h"
 
 #include "base/crypt/crypto.h"
+#include "base/limits/network.h"
+#include "base/limits/stream.h"
 #include "model/front.h"
 
 #define NET "net0000000000000000000000"

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/clock.h"
+#include "base/limits/crypt.h"
 #include "manager/session/ca.h"
 
 #define NOW (1800000000LL * NS_PER_SEC)

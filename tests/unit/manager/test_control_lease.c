@@ -2,6 +2,7 @@
  * CONTROL_NODE_LEASES: whose leases a node changes, how many, and from which feature level on.
  */
 #include "unit/manager/control_rig.h"
+#include "base/limits/network.h"
 
 static int wish(struct store *s, const char *node, const char *network, unsigned n)
 {

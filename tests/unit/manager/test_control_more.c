@@ -5,6 +5,9 @@
 #include "unit/manager/control_rig.h"
 
 #include "base/crypt/secret_memory.h"
+#include "base/limits/raft.h"
+#include "base/limits/resources.h"
+#include "base/limits/secret.h"
 
 #include "manager/rules/service_check.h"
 #include "manager/rules/service_spec.h"

@@ -6,7 +6,7 @@
 
 #include <errno.h>
 
-#include "base/limits.h"
+#include "base/limits/autoscale.h"
 #include "unit/manager/cores.h"
 
 #define PERIOD (LIMIT_AUTOSCALE_MS * NS_PER_MS)

@@ -3,6 +3,7 @@
  * get of them.
  */
 #include "unit/manager/cores.h"
+#include "base/limits/encryption.h"
 
 #define HOUR_NS (3600 * NS_PER_SEC)
 

@@ -5,7 +5,8 @@
  */
 #include "unit/manager/cores.h"
 
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/service.h"
 
 static const struct service *web(const struct cores *c)
 {

@@ -4,6 +4,7 @@
  */
 #include "unit/manager/cores.h"
 
+#include "base/limits/raft.h"
 #include "manager/core/core_impl.h"
 
 #define DAY_NS (24 * 3600 * NS_PER_SEC)

@@ -3,6 +3,7 @@
  * that go, history.
  */
 #include "unit/manager/cores.h"
+#include "base/limits/service.h"
 
 static struct cores *with_service(uint64_t replicas, enum restart_condition on, int64_t delay,
 				  uint64_t attempts, int64_t window)

@@ -2,6 +2,8 @@
  * What agents are told of services' fronts, of the mesh, and of tasks that take no traffic.
  */
 #include "unit/manager/dispatcher_rig.h"
+#include "base/limits/balancer.h"
+#include "base/limits/stream.h"
 
 /* In a small swarm every change is everywhere by then, also right after another one. */
 static void spread(void)

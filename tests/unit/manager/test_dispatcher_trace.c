@@ -2,6 +2,7 @@
  * Which questions and answers of traces the managers pass on, and to whom.
  */
 #include "unit/manager/dispatcher_rig.h"
+#include "base/limits/balancer.h"
 
 #define NOTE(node, asker_entry, task, ...)                                    \
 	(&(struct trace_note){.to = NODE(node),                               \

@@ -2,6 +2,7 @@
  * manager/session/draining.h: when an agent hears that its task is to stop, among three managers.
  */
 #include "unit/manager/dispatcher_rig.h"
+#include "base/limits/balancer.h"
 
 #define STEPS_MS 20  /* for a few notes between managers */
 #define AGAIN_MS 600 /* for a question to be repeated, and answered */

@@ -6,7 +6,8 @@
 
 #include <stdio.h>
 
-#include "base/limits.h"
+#include "base/limits/ids.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "manager/session/hosts.h"
 #include "manager/session/liveness.h"

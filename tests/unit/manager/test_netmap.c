@@ -7,6 +7,8 @@
 #include <stdio.h>
 
 #include "base/crypt/crypto.h"
+#include "base/limits/ids.h"
+#include "base/limits/stream.h"
 #include "base/mem.h"
 #include "manager/session/netmap.h"
 

@@ -4,6 +4,7 @@
  */
 #include "unit/test.h"
 
+#include "base/limits/crypt.h"
 #include "base/mem.h"
 #include "manager/rules/node_cert.h"
 #include "manager/session/ca.h"

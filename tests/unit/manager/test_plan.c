@@ -6,7 +6,7 @@
 
 #include <errno.h>
 
-#include "base/limits.h"
+#include "base/limits/service.h"
 #include "manager/plan/plan_impl.h"
 #include "manager/rules/plan_index.h"
 

@@ -6,6 +6,7 @@
 
 #include <fcntl.h>
 
+#include "base/limits/raft.h"
 #include "unit/manager/raft_rig.h"
 #include "unit/timing.h"
 

@@ -8,7 +8,8 @@
 
 #include "base/crypt/secret_memory.h"
 #include "base/frame.h"
-#include "base/limits.h"
+#include "base/limits/raft.h"
+#include "base/limits/stream.h"
 #include "manager/raft/raft_heap.h"
 #include "manager/raft/raft_impl.h"
 #include "manager/raft/raft_msg.h"

@@ -4,6 +4,8 @@
  */
 #include "unit/manager/cores.h"
 
+#include "base/limits/balancer.h"
+#include "base/limits/resources.h"
 #include "model/front.h"
 
 static const struct service *web(const struct cores *c)

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "manager/raft/standing.h"
 #include "manager/world/world.h"

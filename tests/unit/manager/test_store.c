@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "manager/store/store.h"
 

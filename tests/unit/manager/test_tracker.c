@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/share.h"
 #include "manager/share/tracker.h"
 
 #define NODES_MAX 1000

@@ -12,7 +12,7 @@
 #include <strings.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "model/cluster.h"
 #include "model/network.h"

@@ -3,7 +3,7 @@
  */
 #include "unit/test.h"
 
-#include "base/limits.h"
+#include "base/limits/resources.h"
 #include "base/mem.h"
 #include "model/generic.h"
 #include "model/task_rights.h"

@@ -6,7 +6,7 @@
 #include <errno.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/engine.h"
 #include "base/mem.h"
 #include "model/health.h"
 

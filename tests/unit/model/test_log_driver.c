@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/limits.h"
+#include "base/limits/engine.h"
 #include "base/mem.h"
 #include "model/log_driver.h"
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "base/limits/service.h"
 #include "base/mem.h"
 #include "unit/test.h"
 

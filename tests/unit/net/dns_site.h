@@ -7,7 +7,7 @@
 #include "unit/net/world.h"
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "net/dns_server.h"
 
 #define MANY 300 /* addresses of the service "many" */

@@ -4,7 +4,7 @@
  */
 #include "unit/net/world.h"
 
-#include "base/limits.h"
+#include "base/limits/balancer.h"
 #include "net/mesh.h"
 #include "net/vip.h"
 

@@ -4,6 +4,7 @@
  * namespace needs root.
  */
 #include "unit/net/dns_site.h"
+#include "base/limits/network.h"
 
 static void own_names_are_answered(void **state)
 {

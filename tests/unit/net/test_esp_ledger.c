@@ -5,6 +5,7 @@
 
 #include <unistd.h>
 
+#include "base/limits/encryption.h"
 #include "net/esp_ledger.h"
 
 static char folder[] = "/tmp/shoal-ledger-XXXXXX";

@@ -4,7 +4,7 @@
 #include "unit/net/world.h"
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "net/bridge.h"
 #include "net/probe.h"
 

@@ -5,7 +5,7 @@
  */
 #include "unit/net/place.h"
 
-#include "base/limits.h"
+#include "base/limits/network.h"
 #include "net/blocks.h"
 #include "net/pass.h"
 #include "net/rules.h"

@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 #include "api/events/watch.h"
-#include "base/limits.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "model/secret.h"
 

@@ -5,6 +5,8 @@
  */
 #pragma once
 
+#include "base/limits/crypt.h"
+#include "base/limits/stream.h"
 #include "unit/whole/rig_host.h"
 
 /* The agent with its faked worker */

@@ -4,7 +4,8 @@
  */
 #include "unit/whole/rig.h"
 
-#include "base/limits.h"
+#include "base/limits/service.h"
+#include "base/limits/stream.h"
 #include "manager/session/data.h"
 #include "model/data.h"
 

@@ -3,6 +3,7 @@
  * are scaled and of no others, and what they report at any manager reaches the leader.
  */
 #include "unit/whole/rig.h"
+#include "base/limits/autoscale.h"
 
 #define SCALED(name, max, n)                                                                       \
 	"{\"Name\":\"" name "\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"nginx\"}},"       \

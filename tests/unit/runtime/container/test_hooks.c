@@ -6,7 +6,7 @@
 
 #include <limits.h>
 
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "runtime/container/process/hooks.h"
 
 static void a_hook_without_a_timeout_has_one_all_the_same(void **state)

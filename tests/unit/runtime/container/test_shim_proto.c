@@ -6,6 +6,7 @@
 
 #include <errno.h>
 
+#include "base/limits/container.h"
 #include "runtime/container/shim/shim_proto.h"
 #include "unit/seed.h"
 

@@ -6,7 +6,7 @@
 
 #include <errno.h>
 
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "runtime/container/spec/defaults.h"
 #include "runtime/container/shim/shim_config.h"
 #include "runtime/container/spec/spec.h"

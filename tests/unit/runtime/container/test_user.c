@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "runtime/container/process/user.h"
 
 static const char passwd[] = "# comment\n"

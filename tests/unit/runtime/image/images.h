@@ -7,7 +7,7 @@
 
 #include <dirent.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "runtime/image/store.h"
 
 /* An image with layers; its parts can go into archives of either form. */

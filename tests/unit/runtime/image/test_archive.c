@@ -4,6 +4,7 @@
  */
 #include "unit/runtime/image/images.h"
 
+#include "base/limits/image.h"
 #include "runtime/image/manifest.h"
 #include "runtime/image/platform.h"
 

@@ -6,7 +6,7 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "base/limits/daemon.h"
 #include "runtime/image/changes.h"
 
 /* Applies lines to what an image had; compares its JSON. */

@@ -7,6 +7,7 @@
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
 
+#include "base/limits/engine.h"
 #include "runtime/image/file_changes.h"
 #include "runtime/image/snapshot.h"
 

@@ -7,7 +7,7 @@
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 
 static void all_kinds_of_files_come_out_as_they_were(void **state)
 {

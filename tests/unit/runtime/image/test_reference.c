@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "base/mem.h"
 #include "runtime/image/reference.h"
 

@@ -4,6 +4,7 @@
  */
 #include "unit/runtime/image/images.h"
 
+#include "base/limits/daemon.h"
 #include "runtime/image/save.h"
 
 static struct image_saving *open_ok(struct image_store *store, const char *a, const char *b)

@@ -9,6 +9,7 @@
 #include <sys/xattr.h>
 
 #include "base/clock.h"
+#include "base/limits/engine.h"
 #include "runtime/image/make.h"
 #include "runtime/image/snapshot.h"
 #include "runtime/image/snapshot_tar.h"

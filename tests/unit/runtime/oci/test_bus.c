@@ -7,7 +7,7 @@
 #include <signal.h>
 #include <sys/wait.h>
 
-#include "base/limits.h"
+#include "base/limits/container.h"
 #include "unit/timing.h"
 
 /* The timeout is short only where a test expects it to expire. */

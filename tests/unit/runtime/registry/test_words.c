@@ -3,7 +3,7 @@
  */
 #include "unit/test.h"
 
-#include "base/limits.h"
+#include "base/limits/image.h"
 #include "base/mem.h"
 #include "runtime/registry/challenge.h"
 #include "runtime/registry/registry.h"
