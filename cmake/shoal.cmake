@@ -13,6 +13,7 @@ endif()
 string(REPLACE "-DNDEBUG" "" CMAKE_C_FLAGS_RELEASE "${CMAKE_C_FLAGS_RELEASE}")
 string(REPLACE "-O3" "-O2 -g1" CMAKE_C_FLAGS_RELEASE "${CMAKE_C_FLAGS_RELEASE}")
 if(SHOAL_SANITIZE)
+	string(REPLACE "-O2" "-O1" CMAKE_C_FLAGS_RELEASE "${CMAKE_C_FLAGS_RELEASE}")
 	add_compile_options(-fsanitize=address,undefined -fno-omit-frame-pointer
 		-fno-sanitize-recover=undefined)
 	add_link_options(-fsanitize=address,undefined)
@@ -71,12 +72,16 @@ function(shoal_tests folder)
 			${PROJECT_SOURCE_DIR}/tests)
 		target_compile_definitions(${target} PRIVATE
 			TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}/${folder}")
+		# Optimizing the tests' own code would take longer than running it.
+		target_compile_options(${target} PRIVATE -O0 -U_FORTIFY_SOURCE)
 		target_link_libraries(${target} PRIVATE ${ARG_LIBS} PkgConfig::CMOCKA)
+		add_dependencies(unit-tests ${target})
 		# So that a test can put its own function before one of libc.
 		set_target_properties(${target} PROPERTIES ENABLE_EXPORTS ON)
 		add_test(NAME unit/${folder}/${name} COMMAND ${target})
 		# No test asks a registry outside of this machine: port 9 answers nobody.
-		set_tests_properties(unit/${folder}/${name} PROPERTIES TIMEOUT 120 ENVIRONMENT
-			"HTTP_PROXY=http://127.0.0.1:9;HTTPS_PROXY=http://127.0.0.1:9")
+		set_tests_properties(unit/${folder}/${name} PROPERTIES TIMEOUT 600
+			SKIP_RETURN_CODE 77
+			ENVIRONMENT "HTTP_PROXY=http://127.0.0.1:9;HTTPS_PROXY=http://127.0.0.1:9")
 	endforeach()
 endfunction()

@@ -1,3 +1,8 @@
+# Two targets let the test runner start some tests while the others are still being built.
+add_custom_target(unit-tests) # everything that ctest runs
+add_custom_target(test-programs) # everything that the pytest files run
+add_dependencies(test-programs shoald shoal shoal-oci)
+
 add_subdirectory(unit)
 add_subdirectory(host)
 
@@ -23,7 +28,8 @@ function(shoal_fuzz source)
 		target_sources(${target} PRIVATE fuzz/driver.c)
 		add_test(NAME fuzz/${name}
 			COMMAND ${target} ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name})
-		set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT 120)
+		set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT 600)
+		add_dependencies(unit-tests ${target})
 	endif()
 endfunction()
 

@@ -13,6 +13,8 @@
 
 #include <cmocka.h>
 
+#include "unit/skip.h"
+
 /* Sanitizers slow a test down tenfold and more: there its memory counts, not its time. */
 #ifdef __SANITIZE_ADDRESS__
 #define SANITIZED true
@@ -20,8 +22,15 @@
 #define SANITIZED false
 #endif
 
+#define TESTS_MAX 256 /* in one program */
+
 #define TEST(fn) cmocka_unit_test(fn)
-#define RUN_TESTS(tests) cmocka_run_group_tests(tests, NULL, NULL)
+#define TESTS_COUNT(tests) (sizeof(tests) / sizeof((tests)[0]))
+
+/* Each of these returns the exit status for main(): EXIT_SKIPPED if no test ran. */
+#define RUN_TESTS_WITH(tests, setup, teardown) tests_run(tests, TESTS_COUNT(tests), setup, teardown)
+#define RUN_TESTS(tests) RUN_TESTS_WITH(tests, NULL, NULL)
+#define SKIP_TESTS(tests, reason) tests_skip_all(tests, TESTS_COUNT(tests), reason)
 
 /* Like assert_int_equal() with 0, but shows the error's text. */
 #define assert_ok(rc, e)                                            \
@@ -30,3 +39,27 @@
 		if (rc_ < 0)                                        \
 			fail_msg("%s: %d: %s", #rc, rc_, (e)->msg); \
 	} while (0)
+
+/* SHOAL_TEST_NAME=NAME runs one test alone; SHOAL_TEST_REVERSE=1 runs the last test first. */
+__attribute__((unused)) static int tests_run(const struct CMUnitTest *tests, size_t count,
+					     CMFixtureFunction setup, CMFixtureFunction teardown)
+{
+	const char *only = getenv("SHOAL_TEST_NAME");
+	bool reverse = getenv("SHOAL_TEST_REVERSE") != NULL;
+	static struct CMUnitTest chosen[TESTS_MAX];
+	size_t n = 0;
+
+	if (count > TESTS_MAX) {
+		(void)fprintf(stderr, "more than %d tests in one program; split it\n", TESTS_MAX);
+		return EXIT_FAILURE;
+	}
+	for (size_t i = 0; i < count; i++) {
+		const struct CMUnitTest *test = &tests[reverse ? count - 1 - i : i];
+
+		if (!only || strcmp(only, test->name) == 0)
+			chosen[n++] = *test;
+	}
+	if (_cmocka_run_group_tests("tests", chosen, n, setup, teardown) != 0)
+		return EXIT_FAILURE;
+	return tests_skipped == n ? EXIT_SKIPPED : EXIT_SUCCESS;
+}

@@ -51,8 +51,7 @@ static void a_folder_up_to_its_bound(void **state)
 	struct spec s;
 
 	(void)state;
-	if (geteuid() != 0)
-		skip();
+	skip_unless_privileged();
 	assert_non_null(mkdtemp(dir));
 	for (unsigned i = 0; i < LIMIT_PRIVILEGED_DEVICES; i++) {
 		if (i == LIMIT_PRIVILEGED_DEVICES - 1) {

@@ -228,9 +228,7 @@ int main(void)
 		TEST(clients_of_a_container),
 	};
 
-	if (geteuid() != 0) {
-		puts("not root: skipped");
-		return 0;
-	}
-	return cmocka_run_group_tests(tests, rig_setup, rig_teardown);
+	if (!is_privileged())
+		return SKIP_TESTS(tests, NEEDS_PRIVILEGES);
+	return RUN_TESTS_WITH(tests, rig_setup, rig_teardown);
 }

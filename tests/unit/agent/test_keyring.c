@@ -120,5 +120,5 @@ int main(void)
 		cmocka_unit_test(of_two_nodes_at_one_address_the_newer_counts),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }

@@ -503,7 +503,7 @@ int main(void)
 	int rc;
 
 	if (!world_begin())
-		return 0;
+		return SKIP_TESTS(tests, NEEDS_PRIVILEGES);
 	if (uv_loop_init(&rig_loop) < 0)
 		return 1;
 	rc = RUN_TESTS(tests);

@@ -127,9 +127,7 @@ int main(void)
 		TEST(what_is_being_started_is_taken_over),
 	};
 
-	if (geteuid() != 0) {
-		puts("not root: skipped");
-		return 0;
-	}
-	return cmocka_run_group_tests(tests, rig_setup, rig_teardown);
+	if (!is_privileged())
+		return SKIP_TESTS(tests, NEEDS_PRIVILEGES);
+	return RUN_TESTS_WITH(tests, rig_setup, rig_teardown);
 }

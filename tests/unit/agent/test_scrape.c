@@ -338,9 +338,7 @@ int main(void)
 		TEST(so_many_at_the_same_time),
 	};
 
-	if (geteuid() != 0) {
-		puts("not root: skipped");
-		return 0;
-	}
-	return cmocka_run_group_tests(tests, scrape_setup, scrape_teardown);
+	if (!is_privileged())
+		return SKIP_TESTS(tests, NEEDS_PRIVILEGES);
+	return RUN_TESTS_WITH(tests, scrape_setup, scrape_teardown);
 }

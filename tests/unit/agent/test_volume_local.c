@@ -84,9 +84,9 @@ static void one_goes_and_one_comes(void **state)
 	struct err e = ERR_INIT;
 
 	(void)state;
-	if (geteuid() != 0 || unshare(CLONE_NEWNS) < 0 ||
+	if (!is_privileged() || unshare(CLONE_NEWNS) < 0 ||
 	    mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
-		skip();
+		skip_because(NEEDS_PRIVILEGES);
 	assert_non_null(mkdtemp(root));
 	s.dir = xasprintf("%s/v", root);
 	strmap_set(&v.options, "type", "tmpfs");

@@ -77,5 +77,5 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {TEST(names), TEST(typed)};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }

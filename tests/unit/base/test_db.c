@@ -237,7 +237,7 @@ static void a_full_disk_is_said_and_harms_nothing(void **state)
 
 	place_init(&p);
 	if (unshare(CLONE_NEWNS) < 0)
-		skip();
+		skip_because(NEEDS_PRIVILEGES);
 	assert_int_equal(mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
 	assert_int_equal(mount("tmpfs", p.dir, "tmpfs", 0, "size=2m"), 0);
 	db = open_ok(&p);
@@ -457,7 +457,7 @@ static void all_can_be_removed_from_a_full_disk(void **state)
 
 	place_init(&p);
 	if (unshare(CLONE_NEWNS) < 0)
-		skip();
+		skip_because(NEEDS_PRIVILEGES);
 	assert_int_equal(mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
 	assert_int_equal(mount("tmpfs", p.dir, "tmpfs", 0, "size=56m"), 0);
 	db = open_ok(&p);

@@ -140,7 +140,7 @@ static void other_file_systems_are_left_alone(void **state)
 	}
 	assert_int_equal(waitpid(pid, &status, 0), pid);
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 77)
-		skip();
+		skip_because(NEEDS_PRIVILEGES);
 	assert_int_equal(status, 0);
 }
 

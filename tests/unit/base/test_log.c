@@ -70,7 +70,7 @@ static void lost_lines_are_counted(void **state)
 	assert_non_null(mkdtemp(dir));
 	(void)snprintf(path, sizeof path, "%s/log", dir);
 	if (unshare(CLONE_NEWNS) < 0)
-		skip();
+		skip_because(NEEDS_PRIVILEGES);
 	assert_int_equal(mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
 	assert_int_equal(mount("tmpfs", dir, "tmpfs", 0, "size=8k"), 0);
 	fd = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);

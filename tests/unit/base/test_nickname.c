@@ -48,5 +48,5 @@ int main(void)
 		cmocka_unit_test(a_number_when_words_are_taken),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }

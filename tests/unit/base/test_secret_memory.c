@@ -113,7 +113,7 @@ static void it_is_locked_dumped_nowhere_and_given_back(void **state)
 
 	if (secret_loose() > 0 || !locking_works()) {
 		secret_free(p, 100);
-		skip();
+		skip_because("needs mlock() to work, which sanitizers and low limits prevent");
 	}
 	assert_int_equal(mapping_says(p, "VmFlags:", " lo"), 1);
 	assert_int_equal(mapping_says(p, "VmFlags:", " dd"), 1);
@@ -193,7 +193,7 @@ static void what_cannot_be_locked_is_given_and_told_of_once(void **state)
 	int status;
 
 	if (!locking_works())
-		skip();
+		skip_because("needs mlock() to work, which sanitizers and low limits prevent");
 	pid = fork();
 	assert_true(pid >= 0);
 	if (pid == 0)

@@ -18,7 +18,7 @@ static const struct zone *zone(const char *name)
 	struct err e = ERR_INIT;
 
 	if (zone_find(name, &z, &e) == -ENOENT)
-		skip(); /* a host without tzdata */
+		skip_because("needs tzdata");
 	assert_non_null(z);
 	return z;
 }
@@ -90,7 +90,7 @@ static void damaged_files(void **state)
 	size_t n;
 
 	if (!f)
-		skip();
+		skip_because("needs tzdata");
 	n = fread(bytes, 1, sizeof bytes, f);
 	fclose(f);
 	for (size_t cut = 0; cut < n; cut++)

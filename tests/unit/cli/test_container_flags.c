@@ -177,5 +177,5 @@ int main(void)
 		cmocka_unit_test(what_is_no_frame_is_an_error),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }

@@ -221,7 +221,7 @@ static void zones_count(void **state)
 	struct err e = ERR_INIT;
 
 	if (zone_find("Europe/Berlin", &z, &e) < 0)
-		skip();
+		skip_because("needs tzdata");
 	c->now = 1711843200 * NS_PER_SEC; /* 2024-03-31 00:00:00 UTC */
 	service_add(c, job(c, "30 2 * * *", LABELS("shoal.cron.timezone", "Europe/Berlin")));
 	cores_pass(c, 90 * MINUTE);

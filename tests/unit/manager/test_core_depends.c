@@ -362,5 +362,5 @@ int main(void)
 		cmocka_unit_test(who_waited_and_is_gone),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }

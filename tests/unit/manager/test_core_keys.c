@@ -123,5 +123,5 @@ int main(void)
 		cmocka_unit_test(each_pair_has_its_own),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }

@@ -217,5 +217,5 @@ int main(void)
 		cmocka_unit_test(a_list_that_cannot_be_written_stops_nobody),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }

@@ -84,5 +84,5 @@ int main(void)
 		SWARM_TEST(size_and_pace_are_bounded),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }

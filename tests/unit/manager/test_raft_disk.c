@@ -450,7 +450,7 @@ static void segments_set_aside_are_dropped_and_no_others(void **state)
 	struct rig r;
 
 	if (!tells_holes(probe))
-		skip();
+		skip_because("needs a file system that reports holes");
 	rig_init(&r, dir);
 	start(&r, 0, true);
 	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));

@@ -346,7 +346,7 @@ static void a_full_disk_refuses_writes_until_there_is_room(void **state)
 	status = run_child(live_on_a_small_disk, log, sizeof(log));
 	assert_int_equal(rmdir(base), 0);
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 77)
-		skip(); /* no right to mount */
+		skip_because(NEEDS_PRIVILEGES);
 	if (!WIFEXITED(status) || WEXITSTATUS(status) != 0)
 		fail_msg("exit %d, signal %d: %s", WEXITSTATUS(status), WTERMSIG(status), log);
 	assert_non_null(strstr(log, "is full"));

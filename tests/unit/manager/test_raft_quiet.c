@@ -486,5 +486,5 @@ int main(void)
 		cmocka_unit_test_setup_teardown(test_a_starved_leader_leads_on, setup, teardown),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }

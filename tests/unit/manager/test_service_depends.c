@@ -103,5 +103,5 @@ int main(void)
 		cmocka_unit_test(a_chain_at_the_bound),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }

@@ -275,7 +275,7 @@ int main(void)
 
 	if (!mkdtemp(dir))
 		return 1;
-	failed = cmocka_run_group_tests(tests, NULL, NULL);
+	failed = RUN_TESTS(tests);
 	(void)dir_remove(AT_FDCWD, dir, NULL);
 	return failed;
 }

@@ -174,5 +174,5 @@ int main(void)
 		cmocka_unit_test(a_clock_that_was_never_set_is_not_believed),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }

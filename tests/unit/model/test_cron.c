@@ -24,7 +24,7 @@ static const struct zone *zone(const char *name)
 	struct err e = ERR_INIT;
 
 	if (zone_find(name, &z, &e) == -ENOENT)
-		skip();
+		skip_because("needs tzdata");
 	assert_non_null(z);
 	return z;
 }

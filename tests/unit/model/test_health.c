@@ -138,5 +138,5 @@ int main(void)
 		cmocka_unit_test(test_results),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }

@@ -439,7 +439,7 @@ int main(void)
 	int rc;
 
 	if (!world_begin())
-		return 0;
+		return SKIP_TESTS(tests, NEEDS_PRIVILEGES);
 	bridge = (struct net_bridge){.id = ID_BRIDGE,
 				     .name = "shoal_gwbridge",
 				     .ip4 = prefix_of("172.30.0.1/16"),

@@ -474,8 +474,7 @@ static void a_container_asks_at_port_53(void **state)
 	struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(53)};
 	int64_t t0, t1;
 
-	if (geteuid() != 0)
-		skip();
+	skip_unless_privileged();
 	s = site_new();
 	r = xmalloc(sizeof(*r));
 	netns = world_netns();

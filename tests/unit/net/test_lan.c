@@ -43,7 +43,7 @@ int main(void)
 	int rc;
 
 	if (!world_begin())
-		return 0;
+		return SKIP_TESTS(tests, NEEDS_PRIVILEGES);
 	rc = RUN_TESTS(tests);
 	world_end();
 	return rc;

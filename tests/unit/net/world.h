@@ -46,22 +46,17 @@ __attribute__((unused)) static int world_wait_ms = WORLD_WAIT_MS;
 
 static char world_dir[64];
 
-/* False (with the reason printed) when the tests cannot run here. */
+/* Returns false without the privileges to create namespaces; any other failure ends the program. */
 __attribute__((unused)) static bool world_begin(void)
 {
-	if (geteuid() != 0) {
-		printf("skipped: needs root for network namespaces\n");
+	if (!is_privileged())
 		return false;
-	}
-	if (unshare(CLONE_NEWNET | CLONE_NEWNS) < 0 ||
-	    mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0) {
-		printf("skipped: no namespaces here: %s\n", strerror(errno));
-		return false;
-	}
 	snprintf(world_dir, sizeof(world_dir), "/tmp/shoal-net-XXXXXX");
-	if (mkdtemp(world_dir) == NULL || mount("tmpfs", world_dir, "tmpfs", 0, NULL) < 0) {
-		printf("skipped: no tmpfs here: %s\n", strerror(errno));
-		return false;
+	if (unshare(CLONE_NEWNET | CLONE_NEWNS) < 0 ||
+	    mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 || !mkdtemp(world_dir) ||
+	    mount("tmpfs", world_dir, "tmpfs", 0, NULL) < 0) {
+		perror("cannot set up the test's namespaces");
+		exit(EXIT_FAILURE);
 	}
 	return true;
 }

@@ -440,11 +440,12 @@ static void a_real_group_of_v2(void **state)
 	int got, status;
 	pid_t pid;
 
+	skip_unless_privileged();
+	if (access(controllers, F_OK) < 0)
+		skip_because("needs a mounted cgroup v2 hierarchy");
 	spec_init(&s);
 	spec_add_device_rule(&s, false, 'a', SPEC_UNSET, SPEC_UNSET, "rwm");
 	spec_add_device_rule(&s, true, 'c', 1, 3, "rw");
-	if (geteuid() != 0 || access(controllers, F_OK) < 0)
-		skip();
 	assert_ok(cgroup_create(root, path, &s.linux_.resources, &c, &e), &e);
 	assert_true(c.v2);
 	assert_false(cgroup_populated(&c));

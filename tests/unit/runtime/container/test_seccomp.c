@@ -131,7 +131,7 @@ static void young_calls_of_other_architectures(void **state)
 	auto_buf p = BUF_INIT(SECCOMP_BPF_MAX);
 
 	if (seccomp_arch_native() != SCMP_ARCH_X86_64)
-		skip();
+		skip_because("needs x86-64");
 	assert_int_equal(seccomp_default_compile(0, &p, NULL), 0);
 	assert_int_equal(judge_on(&p, AUDIT_ARCH_I386, 3), ALLOW);           /* read */
 	assert_int_equal(judge_on(&p, AUDIT_ARCH_I386, 21), REFUSE(EPERM));  /* mount */
@@ -178,7 +178,7 @@ static void a_young_call_of_one_architecture(void **state)
 	struct sock_filter end = {.code = BPF_RET | BPF_K, .k = ALLOW};
 
 	if (seccomp_arch_native() != SCMP_ARCH_X86_64)
-		skip();
+		skip_because("needs x86-64");
 	seccomp_front_add_arch(&f, SCMP_ARCH_X86);
 	seccomp_front_add_arch(&f, SCMP_ARCH_X86_64);
 	assert_int_equal(seccomp_front_young(&f, "uretprobe", REFUSE(28), false, NULL), 0);

@@ -99,7 +99,7 @@ static void assert_changes(const char *want)
 
 static void added_changed_and_deleted(void **state)
 {
-	WANT_ROOT();
+	skip_unless_privileged();
 	box_init();
 	assert_changes("");
 	put("new");
@@ -121,7 +121,7 @@ static void added_changed_and_deleted(void **state)
 
 static void folders_count_by_owner_and_mode(void **state)
 {
-	WANT_ROOT();
+	skip_unless_privileged();
 	box_init();
 	folder("d");
 	folder("d/sub");
@@ -137,7 +137,7 @@ static void folders_count_by_owner_and_mode(void **state)
 
 static void an_opaque_folder_deletes_what_it_hides(void **state)
 {
-	WANT_ROOT();
+	skip_unless_privileged();
 	box_init();
 	folder("d");
 	opaque("d");
@@ -154,7 +154,7 @@ static void an_opaque_folder_deletes_what_it_hides(void **state)
 
 static void files_and_folders_in_the_place_of_one_another(void **state)
 {
-	WANT_ROOT();
+	skip_unless_privileged();
 	box_init();
 	put("d");
 	folder("file");
@@ -166,7 +166,7 @@ static void files_and_folders_in_the_place_of_one_another(void **state)
 
 static void what_was_made_to_be_mounted_on(void **state)
 {
-	WANT_ROOT();
+	skip_unless_privileged();
 	box_init();
 	folder("etc");
 	assert_int_equal(file_write_atomic(box.upper, "etc/hosts", "", 0, 0644), 0);
@@ -181,7 +181,7 @@ static void what_was_made_to_be_mounted_on(void **state)
 /* Links to the host are told as links, whatever the image has there. */
 static void links_are_not_followed(void **state)
 {
-	WANT_ROOT();
+	skip_unless_privileged();
 	box_init();
 	assert_int_equal(symlinkat("/etc", box.upper, "link"), 0);
 	assert_int_equal(symlinkat("/etc", box.upper, "d"), 0);
@@ -219,7 +219,7 @@ static void depth_and_length_are_bounded(void **state)
 	char name[200];
 	struct err e;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	box_init();
 	nest(LIMIT_CHANGES_DEPTH, "x");
 	assert_ok(changes_status(1000, TEXT, &e), &e);
@@ -264,7 +264,7 @@ static void names_are_bounded_in_all(void **state)
 	struct err e = ERR_INIT;
 	size_t each, most;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	memset(name, 'n', sizeof name);
 	name[sizeof name - 1] = '\0';
 	box_init();
@@ -300,7 +300,7 @@ static void files_are_bounded(void **state)
 {
 	struct err e;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	box_init();
 	folder("new");
 	put("new/a");
@@ -321,7 +321,7 @@ static void a_container_that_is_not_there(void **state)
 	auto_buf all = BUF_INIT(TEXT);
 	struct err e = ERR_INIT;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	box_init();
 	assert_int_equal(snapshot_changes(box.store, "2222", made, 1000, &all, &e), -EINVAL);
 	assert_ok(snapshot_remove(box.store, C1, &e), &e);

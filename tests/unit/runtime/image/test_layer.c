@@ -18,7 +18,7 @@ static void all_kinds_of_files_come_out_as_they_were(void **state)
 	struct stat st, st2;
 	char text[32] = "";
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	tar_init(&t);
 	tar_dir(&t, "./", 0751);
@@ -274,7 +274,7 @@ static const struct {
 
 static void hostile_layers_touch_nothing_outside(void **state)
 {
-	WANT_ROOT();
+	skip_unless_privileged();
 	for (size_t i = 0; i < ARRAY_LEN(hostile); i++) {
 		auto_place p;
 		auto_tar t;
@@ -314,7 +314,7 @@ static void members_replace_links_instead_of_following_them(void **state)
 	struct stat st;
 	char outside[96];
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	snprintf(outside, sizeof outside, "%s/secret", p.dir);
 	assert_int_equal(file_write_atomic(p.fd, "secret", "secret", 6, 0600), 0);
@@ -354,7 +354,7 @@ static void sparse_files_keep_their_content(void **state)
 	char *content = calloc(1, 3 << 20);
 	struct stat st;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	tar_init(&t);
 	memcpy(content + (1 << 20), "middle", 6);
@@ -398,7 +398,7 @@ static void compressed_layers_are_the_same(void **state)
 	auto_tar plain;
 	char diff_id[DIGEST_TEXT_LEN + 1];
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	for (size_t i = 0; i < ARRAY_LEN(filters); i++) {
 		auto_place p;
 		auto_tar t;
@@ -433,7 +433,7 @@ static void a_layer_of_several_streams_is_one(void **state)
 {
 	static const int filters[] = {ARCHIVE_FILTER_GZIP, ARCHIVE_FILTER_ZSTD};
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	for (size_t i = 0; i < ARRAY_LEN(filters); i++) {
 		char *content = noise(600000), diff_id[DIGEST_TEXT_LEN + 1];
 		auto_buf blob = BUF_INIT(16u << 20);
@@ -495,7 +495,7 @@ static void a_layer_is_unpacked_while_it_arrives(void **state)
 				      ARCHIVE_FILTER_ZSTD};
 	char *content = noise(200000);
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	for (size_t i = 0; i < 2 * ARRAY_LEN(filters); i++) {
 		auto_place p;
 		auto_tar t, plain;
@@ -543,7 +543,7 @@ static void another_content_than_promised_is_refused(void **state)
 	struct err e = ERR_INIT;
 	int64_t size;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	tar_init_filter(&t, ARCHIVE_FILTER_GZIP);
 	tar_text(&t, "a", "x");
@@ -562,7 +562,7 @@ static void truncated_and_damaged_layers_are_refused(void **state)
 				      ARCHIVE_FILTER_ZSTD};
 	char *content = noise(100000), diff_id[DIGEST_TEXT_LEN + 1];
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	for (size_t i = 0; i < ARRAY_LEN(filters); i++) {
 		auto_place p;
 		auto_tar t;
@@ -615,7 +615,7 @@ static void what_follows_the_end_is_part_of_the_digest(void **state)
 	struct err e = ERR_INIT;
 	char *tail = noise(300000);
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	tar_init(&t);
 	tar_text(&t, "a", "x");
@@ -633,7 +633,7 @@ static void empty_layers_are_layers(void **state)
 	auto_tar t;
 	struct err e = ERR_INIT;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	tar_init(&t);
 	assert_ok(unpack(&p, &t, &e), &e);
@@ -652,7 +652,7 @@ static void altered_files_are_noticed_when_written_out(void **state)
 	struct err e = ERR_INIT;
 	char diff_id[DIGEST_TEXT_LEN + 1];
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	tar_init(&t);
 	tar_text(&t, "a", "content");
@@ -678,7 +678,7 @@ static void bounds_of_a_layer_hold(void **state)
 	struct err e = ERR_INIT;
 	auto_buf deep = BUF_INIT(8192);
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	for (uint64_t max = 2; max <= 3; max++) { /* LIMIT_LAYER_ENTRIES stands for 0 */
 		auto_place p;
 		auto_tar t;

@@ -11,7 +11,7 @@ static void whiteouts_become_overlays(void **state)
 	auto_tar base, t;
 	struct strs lowers = {0};
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	tar_init(&base);
 	for (size_t i = 0; i < ARRAY_LEN(below); i++)
@@ -55,7 +55,7 @@ static void whiteouts_that_hide_nothing_are_left_out(void **state)
 	struct strs lowers = {0};
 	struct stat st;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	tar_init(&base);
 	tar_text(&base, "a/b/gone", "below");
@@ -100,7 +100,7 @@ static void files_behind_links_land_where_a_container_finds_them(void **state)
 	struct stat st;
 	char text[32] = "";
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	tar_init(&base);
 	tar_symlink(&base, "sbin", "usr/sbin");
@@ -146,7 +146,7 @@ static void folders_not_named_look_as_in_the_layers_below(void **state)
 	struct stat st;
 	char path[128];
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	tar_init(&base);
 	tar_dir(&base, ".", 0700);

@@ -38,7 +38,7 @@ static void a_tar_in_any_compression_is_the_same_layer(void **state)
 	struct image image;
 	struct err e = ERR_INIT;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	for (size_t i = 0; i < ARRAY_LEN(filters); i++) {
@@ -77,7 +77,7 @@ static void a_layer_goes_on_top_of_a_containers_image(void **state)
 	struct err e = ERR_INIT;
 	auto_tar t;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	load_sample(store, s, "[\"a:1\"]");
@@ -125,7 +125,7 @@ static void bad_archives_leave_nothing(void **state)
 	auto_buf text = BUF_INIT(100000), empty = BUF_INIT(10);
 	auto_tar climbs, cut, good;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	for (int i = 0; i < 1000; i++)
@@ -158,10 +158,10 @@ static void a_full_disk_leaves_nothing(void **state)
 	struct err e = ERR_INIT;
 	auto_tar t;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	if (mount("tmpfs", p.dir, "tmpfs", 0, "size=8m") < 0)
-		skip();
+		skip_because(NEEDS_PRIVILEGES);
 	fd_close_at(&p.fd);
 	p.fd = open(p.dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	store = store_ok(&p);

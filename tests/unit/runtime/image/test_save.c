@@ -90,7 +90,7 @@ static void saved_images_load_again_in_both_forms(void **state)
 	struct image_store *store;
 	auto_tar docker, oci;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	memset(big, 'z', 3 << 20);
@@ -125,7 +125,7 @@ static void an_id_is_saved_without_a_name(void **state)
 	auto_buf all = BUF_INIT(1u << 30), id = BUF_INIT(100);
 	struct image_store *store;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	load_sample(store, s, "[\"a:1\"]");
@@ -149,7 +149,7 @@ static void a_manifest_that_fits_stays(void **state)
 	struct err e = ERR_INIT;
 	auto_tar t;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	tar_init(&t);
@@ -196,7 +196,7 @@ static void a_compressed_layer_is_saved_as_it_came(void **state)
 	struct err e = ERR_INIT;
 	auto_tar t;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	gzip(&s->layers[0]);
@@ -239,7 +239,7 @@ static void what_is_not_there_is_refused(void **state)
 	auto_sample *s = sample_simple("x", "");
 	struct image_store *store;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	load_sample(store, s, "[\"a:1\"]");
@@ -260,7 +260,7 @@ static void an_image_that_is_removed_meanwhile_is_saved_whole(void **state)
 	const struct buf *piece;
 	struct err e = ERR_INIT;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	load_sample(store, s, "[\"a:1\"]");
@@ -285,7 +285,7 @@ static void changed_files_are_never_saved_as_the_image(void **state)
 	struct err e = ERR_INIT;
 	int fd;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	load_sample(store, s, "[\"a:1\"]");

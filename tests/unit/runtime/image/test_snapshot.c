@@ -21,7 +21,7 @@ static void lost_layers_come_back_with_the_image(void **state)
 	struct image_store *store;
 	struct snapshot snapshot;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	load_sample(store, s, "[\"a:1\"]");
@@ -132,7 +132,7 @@ static void a_container_sees_the_layers_through_overlayfs(void **state)
 	int64_t bytes;
 	int status;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	three_layers(s);
@@ -182,7 +182,7 @@ static void an_opaque_root_hides_all_below(void **state)
 	struct snapshot snapshot;
 	struct tar *t = sample_layer(s);
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	tar_text(t, "old/file", "1");
@@ -218,7 +218,7 @@ static void images_without_layers_have_an_empty_root(void **state)
 	struct image_store *store;
 	struct snapshot snapshot;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	sample_end(s, "");

@@ -108,7 +108,7 @@ static void all_that_is_seen_is_exported(void **state)
 	struct image_store *store;
 	struct err e = ERR_INIT;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = container_ok(&p, s);
 	change_things(&p);
@@ -131,7 +131,7 @@ static void its_own_files_are_a_layer(void **state)
 	struct snapshot snapshot;
 	struct err e = ERR_INIT;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = container_ok(&p, s);
 	assert_ok(tar_all(store, made, &all, &e), &e);
@@ -175,7 +175,7 @@ static void attributes_owners_and_modes_are_kept(void **state)
 	const void *value;
 	size_t n;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = container_ok(&p, s);
 	write_at(&p, UPPER "attr", "x");
@@ -183,7 +183,7 @@ static void attributes_owners_and_modes_are_kept(void **state)
 	assert_int_equal(chown(path, 7, 8), 0);
 	assert_int_equal(chmod(path, 04751), 0);
 	if (setxattr(path, "user.a", "b\0c", 3, 0) < 0)
-		skip();
+		skip_because("needs extended attributes in the temporary directory");
 	assert_int_equal(setxattr(path, "trusted.secret", "x", 1, 0), 0);
 	assert_ok(tar_all(store, made, &all, &e), &e);
 	a = archive_read_new();
@@ -215,7 +215,7 @@ static void a_running_container_does_not_break_it(void **state)
 	struct err e = ERR_INIT;
 	int rc;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = container_ok(&p, s);
 	memset(big, 'x', 3 << 20);
@@ -252,7 +252,7 @@ static void a_removed_container_ends_it(void **state)
 	const struct buf *piece;
 	struct err e = ERR_INIT;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = container_ok(&p, s);
 	assert_ok(snapshot_tar_open(store, C1, NULL, &t, &e), &e);
@@ -274,7 +274,7 @@ static void what_no_layer_may_have_is_refused(void **state)
 	struct image_store *store;
 	struct err e = ERR_INIT;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = container_ok(&p, s);
 	write_at(&p, UPPER ".wh.dir", "x");
@@ -301,7 +301,7 @@ static void too_many_hard_links_are_refused(void **state)
 	struct err e = ERR_INIT;
 	int dir, rc;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = container_ok(&p, s);
 	dir = openat(p.fd, UPPER, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

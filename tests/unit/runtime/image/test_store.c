@@ -26,7 +26,7 @@ static void loads_shows_and_finds_an_image(void **state)
 	struct image image;
 	char part[16];
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	tar_text(sample_layer(s), "a", "one");
@@ -98,7 +98,7 @@ static void each_layer_tells_when_it_is_there(void **state)
 	struct image_store *store;
 	struct image_loaded loaded;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	tar_text(sample_layer(s), "a", "one");
@@ -122,7 +122,7 @@ static void layers_are_written_out_as_they_came(void **state)
 	struct err e = ERR_INIT;
 	struct image_store *store;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	tar_text(sample_layer(s), "a", "one");
@@ -152,7 +152,7 @@ static void layers_are_shared_and_go_with_their_last_image(void **state)
 	struct image_removed removed;
 	struct image_usage usage;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	tar_text(sample_layer(a), "base", "base");
@@ -221,7 +221,7 @@ static void removing_follows_the_engines_rules(void **state)
 	struct snapshot snapshot;
 	struct image image;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	/* By name: untagged only, while there are others. */
@@ -273,7 +273,7 @@ static void tags_move_and_leave_dangling_images(void **state)
 	struct image_store *store;
 	struct image image;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	load_sample(store, a, "[\"x:1\"]");
@@ -330,7 +330,7 @@ static void lists_are_filtered(void **state)
 	struct err e = ERR_INIT;
 	struct image_list list;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	load_sample(store, a, "[\"a:1\",\"q/a:2\"]");
@@ -370,7 +370,7 @@ static void another_process_is_kept_out(void **state)
 	struct err e = ERR_INIT;
 	struct image_store *store, *other = NULL;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	assert_int_equal(image_store_open(p.dir, &other, &e), -EBUSY);
@@ -386,7 +386,7 @@ static void cut_and_damaged_archives_leave_nothing(void **state)
 	auto_sample *s = sample_new();
 	char big[50000];
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	for (size_t i = 0; i < sizeof big; i++)
 		big[i] = (char)(i * i >> 7);
 	tar_bytes(sample_layer(s), "a", big, sizeof big);
@@ -447,7 +447,7 @@ static void a_full_disk_is_said_and_leaves_nothing(void **state)
 	pid_t pid;
 	int status;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	memset(big, 'x', 1 << 20);
 	for (int i = 0; i < 6; i++) {
 		snprintf(name, sizeof name, "f%d", i);
@@ -492,7 +492,7 @@ static void a_full_disk_is_said_and_leaves_nothing(void **state)
 	assert_int_equal(waitpid(pid, &status, 0), pid);
 	free(big);
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 77)
-		skip();
+		skip_because(NEEDS_PRIVILEGES);
 	assert_int_equal(status, 0);
 }
 
@@ -504,7 +504,7 @@ static void kill_during_a_load_leaves_only_what_is_swept(void **state)
 	auto_tar t;
 	char *big = malloc(2 << 20);
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	memset(big, 'y', 2 << 20);
 	tar_bytes(sample_layer(s), "a", big, 2 << 20);
@@ -580,7 +580,7 @@ static void concurrent_loads_unpack_a_layer_once(void **state)
 	struct racer racers[6] = {0};
 	char *big = malloc(4 << 20);
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	memset(big, 'z', 4 << 20);

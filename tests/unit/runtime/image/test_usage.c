@@ -33,7 +33,7 @@ static void a_history_names_each_step(void **state)
 	struct image_steps steps;
 	struct err e = ERR_INIT;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	load_sample(store, s, "[\"a:1\",\"a:2\"]");
@@ -77,7 +77,7 @@ static void shared_layers_are_told_from_own_ones(void **state)
 	struct snapshot snapshot;
 	struct err e = ERR_INIT;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	load_sample(store, a, "[\"a:1\"]");
@@ -124,7 +124,7 @@ static void pruning_leaves_what_is_used_or_not_meant(void **state)
 	struct snapshot snapshot;
 	struct err e = ERR_INIT;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	load_sample(store, a, "[\"a:1\",\"a:2\"]");
@@ -164,7 +164,7 @@ static void a_name_that_moved_is_not_pruned(void **state)
 	struct image_removed removed;
 	struct err e = ERR_INIT;
 
-	WANT_ROOT();
+	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	load_sample(store, a, "[\"a:1\"]");
