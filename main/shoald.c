@@ -6,12 +6,14 @@
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "base/crypt/crypto.h"
 #include "base/crypt/secret_memory.h"
 #include "base/log.h"
+#include "base/timers.h"
 #include "main/daemon.h"
 #include "main/daemon_turns.h"
 #include "runtime/container/launch/self.h"
@@ -98,18 +100,23 @@ int main(int argc, char **argv)
 	static struct daemon d;
 	auto_buf help = BUF_INIT(HELP_MAX);
 	struct err e = ERR_INIT;
+	const char *timers = getenv(TIMERS_VARIABLE);
 	enum daemon_ask ask;
 
 	open_standard_streams();
 	malloc_steadily();
 	d.argc = argc;
 	d.argv = argv;
-	if (daemon_options_read(argc, argv, &d.options, &ask, &e) < 0) {
+	if (daemon_options_read(argc, argv, &d.options, &ask, &e) < 0 ||
+	    timers_configure(timers, &e) < 0) {
 		(void)fprintf(stderr, "shoald: %s\n", err_text(&e));
 		return 1;
 	}
 	if (ask == DAEMON_RUN) {
 		settle_process(&d.options);
+		if (timers && *timers)
+			log_warn("%s changes timers for tests (%s); unset it in production",
+				 TIMERS_VARIABLE, timers);
 		return shoald_run(&d);
 	}
 	if (ask == DAEMON_VERSION) {

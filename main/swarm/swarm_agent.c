@@ -9,11 +9,12 @@
 #include "agent/engine/engine_encryption.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/timers.h"
 #include "main/swarm/swarm_impl.h"
 #include "model/log_driver.h"
 
-#define LONELY_MS 10000        /* without a session, before it is worth a line */
-#define LONELY_AGAIN_MS 600000 /* until the next one */
+#define LONELY_MS timer_ms(TIMER_NO_SESSION_LOG, 10000)
+#define LONELY_AGAIN_MS 600000 /* between two log lines about a missing session */
 
 static void tls_describe(const struct swarm *s, struct tls_info *ret)
 {

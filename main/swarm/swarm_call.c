@@ -14,15 +14,16 @@
 #include "base/limits/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/timers.h"
 #include "main/swarm/swarm_impl.h"
 #include "manager/session/join.h"
 #include "model/call.h"
 
-#define CALL_MS 5000
+#define CALL_MS timer_ms(TIMER_MANAGER_CALL, 5000)
 #define CALL_SLOW_MS 60000              /* once the recovery, start or new address is */
 #define CALL_SLOW_NS (600 * NS_PER_SEC) /* so long ago */
 #define CALL_TIMEOUT_MS 4000
-#define ALONE_MS 10000 /* without a manager, before a worker listens */
+#define ALONE_MS timer_ms(TIMER_WORKER_LISTEN, 10000)
 
 /* Judging */
 

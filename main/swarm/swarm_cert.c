@@ -9,11 +9,12 @@
 #include "base/limits/daemon.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/timers.h"
 #include "main/swarm/swarm_impl.h"
 #include "manager/session/ca.h"
 #include "manager/session/certify.h"
 
-#define LOOK_MS 10000     /* between two looks at the clock: it may be set */
+#define LOOK_MS timer_ms(TIMER_CERT_CHECK, 10000) /* The clock may be set meanwhile. */
 #define SELF_AGAIN_MS 500 /* a manager without a valid one looks whether it has its state */
 #define ASK_AGAIN_MS 5000 /* an answer that does not come by then is asked for again */
 #define PACE_MS 60000     /* between two certificates, where the managers' clocks are others */

@@ -15,13 +15,14 @@
 #include "base/clock.h"
 #include "base/limits/autoscale.h"
 #include "base/mem.h"
+#include "base/timers.h"
 #include "manager/core/core_impl.h"
 #include "manager/core/measures.h"
 #include "manager/rules/autoscale.h"
 #include "manager/store/store.h"
 
-#define PERIOD_NS (LIMIT_AUTOSCALE_MS * NS_PER_MS)
-#define STALE_NS (LIMIT_AUTOSCALE_STALE * PERIOD_NS)
+#define PERIOD_NS (timer_ms(TIMER_AUTOSCALE, LIMIT_AUTOSCALE_MS) * NS_PER_MS)
+#define STALE_NS (LIMIT_AUTOSCALE_STALE * LIMIT_AUTOSCALE_MS * NS_PER_MS)
 
 /* One service. */
 struct scaler {

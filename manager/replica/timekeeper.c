@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/timers.h"
 #include "manager/core/core_impl.h"
 
 #define LOOKS 2000 /* objects that one step looks at */
@@ -139,7 +140,9 @@ static bool back_step(struct timekeeper *t, struct core_step *step)
 enum timekeeper_verdict timekeeper_look(struct timekeeper *t, struct core_step *step)
 {
 	if (!t->back_ns) {
-		if (!t->ahead_ms || t->mono_ms - t->ahead_ms < TIMEKEEPER_SURE_MS)
+		if (!t->ahead_ms ||
+		    t->mono_ms - t->ahead_ms <
+			    (uint64_t)timer_ms(TIMER_CLOCK_CONFIRM, TIMEKEEPER_SURE_MS))
 			return TIMEKEEPER_RIGHT;
 		back_begin(t);
 		step->now_ns = t->now_ns;

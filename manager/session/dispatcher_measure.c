@@ -8,6 +8,7 @@
 
 #include "base/limits/autoscale.h"
 #include "base/mem.h"
+#include "base/timers.h"
 #include "manager/session/dispatcher_impl.h"
 
 struct load {
@@ -80,7 +81,7 @@ measure_group_of(struct session_measure *m, struct strs *services, const struct 
 void session_measure_send(struct session *s)
 {
 	const struct store *store = manager_store(s->dispatcher->manager);
-	struct session_measure m = {.period_ms = LIMIT_AUTOSCALE_MS};
+	struct session_measure m = {.period_ms = timer_ms(TIMER_AUTOSCALE, LIMIT_AUTOSCALE_MS)};
 	struct strs services = {0};
 	const struct task *t;
 	struct store_walk w;

@@ -53,6 +53,11 @@ def test_file(daemon):
     assert json.loads(daemon.get("/info")[1])["Labels"] == ["rack=1"]
 
 
+def test_an_unknown_test_timer_is_refused(daemon, monkeypatch):
+    monkeypatch.setenv("SHOAL_TEST_TIMERS", "autoscale=1s,nonsense=1s")
+    assert 'SHOAL_TEST_TIMERS: unknown timer "nonsense"' in daemon.refused()
+
+
 def test_bad_settings(daemon):
     file = daemon.dir / "daemon.json"
     file.write_text('{"labels": ["a=b"]}')
