@@ -10,6 +10,7 @@ import os
 import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from functools import lru_cache
 from pathlib import Path
 
 from source import c_files, includes
@@ -21,6 +22,7 @@ TEST_STEPS = 40_000  # of the analyser in one function of tests and bench; the p
 FINDING = re.compile(r"^(\S+?):(\d+):(\d+): (warning|error|fatal error): (.*)$", re.M)
 
 
+@lru_cache(maxsize=None)
 def version_of(tool):
     """The version as text; None where the tool is not there."""
     try:
@@ -49,8 +51,8 @@ def findings_in(root, output):
     return sorted(set(found))
 
 
-def misformatted(root):
-    names = [str(path) for path in c_files(root)]
+def misformatted(root, changed=None):
+    names = [str(path) for path in c_files(root) if changed is None or path in changed]
     if not names:
         return []
     out = subprocess.run(["clang-format", "--dry-run", *names], cwd=root, capture_output=True,
@@ -67,11 +69,42 @@ def configure(root, build):
     return json.loads((build / "compile_commands.json").read_text())
 
 
-def cppcheck(root, build):
+def select(root, build, changed=None):
+    """
+    Returns a directory with the compile commands to check, and those commands: of all C files, or of the `changed`
+    ones and of one includer of each changed header.
+    """
+    # A source of several programs is judged once: twice in one process, and va_start() is overlooked.
+    entries = {Path(entry["file"]): entry for entry in json.loads((build / "compile_commands.json").read_text())}
+    if changed is not None:
+        entries = {path: entries[path] for path in affected(root, entries, {root / path for path in changed})}
+    selected = build / "selected"
+    selected.mkdir(exist_ok=True)
+    (selected / "compile_commands.json").write_text(json.dumps(list(entries.values())))
+    return selected, list(entries.values())
+
+
+def affected(root, sources, changed):
+    chosen = [path for path in sources if path in changed]
+    headers = sorted(path for path in changed if path.suffix == ".h")
+    reach = {path: set() for path in (sources if headers else ())}
+    for path, seen in reach.items():
+        with_headers(root, path, seen)
+    for header in headers:
+        includers = [path for path, seen in reach.items() if header in seen]
+        if includers and not set(includers) & set(chosen):
+            chosen.append(header.with_suffix(".c") if header.with_suffix(".c") in includers else includers[0])
+    return chosen
+
+
+def cppcheck(root, build, changed=None):
+    selected, entries = select(root, build, changed)
+    if not entries:
+        return []
     cache = build / "cppcheck"
     cache.mkdir(parents=True, exist_ok=True)
     out = subprocess.run(
-        ["cppcheck", f"--project={build / 'compile_commands.json'}", "--quiet",
+        ["cppcheck", f"--project={selected / 'compile_commands.json'}", "--quiet",
          "--enable=warning,performance,portability", "--inline-suppr",
          f"--suppressions-list={Path(__file__).parent / 'cppcheck.txt'}",
          f"--cppcheck-build-dir={cache}", f"-j{os.cpu_count()}",
@@ -128,11 +161,11 @@ def effort(root, entry):
     return [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={TEST_STEPS}")]
 
 
-def clang_tidy_one(root, build, memory, entry):
+def clang_tidy_one(root, selected, memory, entry):
     clean = memory / fingerprint(root, entry)
     if clean.exists():
         return []
-    out = subprocess.run(["clang-tidy", "--quiet", "-p", build / "tidy-once", *hints(root, entry),
+    out = subprocess.run(["clang-tidy", "--quiet", "-p", selected, *hints(root, entry),
                           *effort(root, entry), entry["file"]],
                          cwd=root, capture_output=True, text=True, check=False)
     findings = findings_in(root, out.stdout)
@@ -149,13 +182,8 @@ def user_memory():
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "shoal/tidy-clean")
 
 
-def clang_tidy(root, build, memory):
-    entries = json.loads((build / "compile_commands.json").read_text())
-    # A source of several programs is judged once: twice in one process, and va_start() is overlooked.
-    unique = {entry["file"]: entry for entry in entries}
-    once = build / "tidy-once"
-    once.mkdir(exist_ok=True)
-    (once / "compile_commands.json").write_text(json.dumps(list(unique.values())))
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
-        found = pool.map(lambda entry: clang_tidy_one(root, build, memory, entry), unique.values())
+def clang_tidy(root, build, memory, changed=None):
+    selected, entries = select(root, build, changed)
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        found = pool.map(lambda entry: clang_tidy_one(root, selected, memory, entry), entries)
         return sorted({finding for one in found for finding in one})

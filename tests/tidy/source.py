@@ -12,7 +12,7 @@ from pathlib import Path
 FLOORS = ("base", "model", "scheduler", "net", "runtime",
           "manager", "agent", "api", "cli", "main")
 C_ROOMS = (*FLOORS, "tests", "bench")
-NOT_OURS = re.compile(r"^(build.*|\.git|__pycache__|\.pytest_cache|\.cache|\.claude)$")
+NOT_OURS = re.compile(r"^(build.*|\.git|__pycache__|\.pytest_cache|\.mypy_cache|\.cache|\.claude)$")
 TEXT_MAX = 4 << 20  # bytes; what is larger is data
 
 
@@ -103,5 +103,10 @@ INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"]+)[>"]', re.M)
 
 def includes(path):
     """(line, '<' or '"', name) of each include."""
-    text = re.sub(r"/\*.*?\*/", blank, text_of(path) or "", flags=re.S)
+    return includes_in(text_of(path) or "")
+
+
+@lru_cache(maxsize=None)
+def includes_in(text):
+    text = re.sub(r"/\*.*?\*/", blank, text, flags=re.S)
     return [(line_at(text, m.start()), m.group(1), m.group(2)) for m in INCLUDE.finditer(text)]

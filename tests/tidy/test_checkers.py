@@ -260,7 +260,7 @@ def test_names_that_differ_in_case(tmp_path):
 
 
 def test_unused_bounds(tmp_path):
-    write(tmp_path, "base/limits.h", "#define LIMIT_A (2 * LIMIT_C)\n")
+    write(tmp_path, "base/limits/a.h", "#define LIMIT_A (2 * LIMIT_C)\n")
     write(tmp_path, "base/limits/b.h", "#define LIMIT_B 2\n#define LIMIT_C 3\n")
     write(tmp_path, "base/a.c", "int a = LIMIT_A; /* LIMIT_B */\n")
     write(tmp_path, "tests/unit/test_a.c", "int b = LIMIT_B;\n")
@@ -268,7 +268,7 @@ def test_unused_bounds(tmp_path):
 
 
 def test_untested_bounds(tmp_path):
-    write(tmp_path, "base/limits.h", "#define LIMIT_A 1\n")
+    write(tmp_path, "base/limits/a.h", "#define LIMIT_A 1\n")
     write(tmp_path, "base/limits/b.h", "#define LIMIT_B 2\n#define LIMIT_C 3\n")
     write(tmp_path, "tests/unit/test_a.c", "int a = LIMIT_A; /* LIMIT_C */\n")
     write(tmp_path, "tests/host/test_b.py", "B = 2  # LIMIT_B\n")
@@ -297,6 +297,7 @@ def able(tool):
         pytest.skip(analysers.unfit(tool))
 
 
+@pytest.mark.lint
 def test_clang_format(tmp_path):
     able("clang-format")
     commands(tmp_path)
@@ -321,6 +322,7 @@ int f(int n)
 """
 
 
+@pytest.mark.lint
 def test_cppcheck(tmp_path):
     able("cppcheck")
     write(tmp_path, "base/leak.c", LEAK)
@@ -329,6 +331,7 @@ def test_cppcheck(tmp_path):
     one(analysers.cppcheck(tmp_path, build), "base/leak.c:10", "memleak")
 
 
+@pytest.mark.lint
 def test_clang_tidy(tmp_path):
     able("clang-tidy")
     write(tmp_path, "base/size.h", "#define DIVISOR(n) ((n) ? (n) : 1)\n")

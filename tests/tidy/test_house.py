@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-import analysers
 import documents
 import floors
 import pytests
@@ -33,35 +32,4 @@ def test_rule(checker):
 
 def test_bounds():
     findings = words.unused_limits(ROOT) + words.untested_limits(ROOT)
-    assert not findings, "\n" + "\n".join(findings)
-
-
-def able(tool):
-    why = analysers.unfit(tool)
-    if why:
-        pytest.skip(why)
-
-
-@pytest.fixture(scope="module")
-def build():
-    build = ROOT / "build-tidy"
-    analysers.configure(ROOT, build)
-    return build
-
-
-def test_clang_format():
-    able("clang-format")
-    findings = analysers.misformatted(ROOT)
-    assert not findings, "\n" + "\n".join(findings)
-
-
-def test_cppcheck(build):
-    able("cppcheck")
-    findings = analysers.cppcheck(ROOT, build)
-    assert not findings, "\n" + "\n".join(findings)
-
-
-def test_clang_tidy(build):
-    able("clang-tidy")
-    findings = analysers.clang_tidy(ROOT, build, analysers.user_memory())
     assert not findings, "\n" + "\n".join(findings)

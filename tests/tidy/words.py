@@ -113,15 +113,11 @@ def sleeps(root):
     return findings
 
 
-def limit_headers(root):
-    return [Path("base/limits.h"), *files(root, ".h", under=("base/limits",))]
-
-
 def limits_not_in(root, texts):
     """Returns the limits that none of the texts names."""
     named = {name for text in texts for name in LIMIT.findall(text)}
-    return [name for path in limit_headers(root) for name in LIMIT_DEFINITION.findall(code_of(root / path))
-            if name not in named]
+    return [name for path in c_files(root, "base/limits")
+            for name in LIMIT_DEFINITION.findall(code_of(root / path)) if name not in named]
 
 
 def unused_limits(root):

@@ -1,0 +1,89 @@
+"""The linters for scripts find faults in new files only, and the C linters select what changed."""
+
+import json
+import shutil
+import subprocess
+from pathlib import Path
+
+import analysers
+import changes
+import pytest
+import scripts
+
+ROOT = Path(__file__).resolve().parents[2]
+RELEASE = "c94a4e5"  # the last commit without these linters
+
+pytestmark = pytest.mark.lint
+
+
+def write(root, files):
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+
+
+def flagged(root, tool, text, names):
+    """Returns those of the files, all with this text, that the tool finds a fault in. `old` is exempt."""
+    if not scripts.is_installed(tool):
+        pytest.skip(f"{tool} is not installed")
+    write(root, {scripts.UNLINTED: "# exempt\nbench/old\n", **dict.fromkeys(["bench/old", *names], text)})
+    for name in (".flake8", ".mypy.ini"):
+        shutil.copy(ROOT / name, root)
+    return sorted({finding.partition(":")[0] for finding in getattr(scripts, tool)(root)})
+
+
+def test_flake8_checks_new_files_and_tests(tmp_path):
+    names = ["bench/new.py", "deploy/new", "tests/test_new.py"]
+    assert flagged(tmp_path, "flake8", "#!/usr/bin/python3\nimport os\n", names) == names
+
+
+def test_mypy_checks_new_files_outside_tests(tmp_path):
+    names = ["bench/new.py", "deploy/new", "tests/test_new.py"]
+    assert flagged(tmp_path, "mypy", "#!/usr/bin/python3\ndef untyped(x):\n    return x\n", names) == names[:2]
+
+
+def test_shellcheck_checks_new_scripts(tmp_path):
+    names = ["deploy/new", "tests/new.sh"]
+    assert flagged(tmp_path, "shellcheck", "#!/bin/bash\nrm $1\n", names) == names
+
+
+def test_only_files_of_the_release_are_exempt():
+    released = changes.git(ROOT, "ls-tree", "-r", "--name-only", RELEASE)
+    if released is None:
+        pytest.skip("needs the git history")
+    assert not scripts.unlinted(ROOT) - set(map(Path, released.splitlines()))
+    assert not [path for path in scripts.unlinted(ROOT) if not (ROOT / path).exists()]
+
+
+def commit(root):
+    for words in (["init", "-q"], ["add", "-A"], ["-c", "user.name=test", "-c", "user.email=test@example.com",
+                                                  "commit", "-qm", "test"]):
+        subprocess.run(["git", *words], cwd=root, check=True)
+    return changes.git(root, "rev-parse", "HEAD")
+
+
+def test_changes_since_the_last_full_lint(tmp_path):
+    write(tmp_path, dict.fromkeys(["same.c", "committed.c", "edited.c", ".clang-tidy"], "1"))
+    write(tmp_path, {changes.RECORD: commit(tmp_path), "committed.c": "2"})
+    commit(tmp_path)
+    write(tmp_path, {"edited.c": "2", "new.c": "2"})
+    assert changes.since_last_full_lint(tmp_path) == set(
+        map(Path, [changes.RECORD, "committed.c", "edited.c", "new.c"]))
+    write(tmp_path, {".clang-tidy": "2"})
+    assert changes.since_last_full_lint(tmp_path) is None
+
+
+def test_an_unknown_commit_selects_everything(tmp_path):
+    write(tmp_path, {changes.RECORD: "1" * 40})
+    commit(tmp_path)
+    assert changes.since_last_full_lint(tmp_path) is None
+
+
+@pytest.mark.parametrize("changed, expected", [
+    (None, "a.c b.c c.c"), ("", ""), ("c.c gone.c", "c.c"), ("b.h", "b.c"), ("deep.h", "a.c"), ("a.c b.h", "a.c")])
+def test_a_changed_header_is_checked_through_one_includer(tmp_path, changed, expected):
+    write(tmp_path, {"a.c": '#include "b.h"\n', "b.c": '#include "b.h"\n', "c.c": "", "b.h": '#include "deep.h"\n',
+                     "deep.h": "", "build/compile_commands.json": json.dumps(
+                         [{"file": str(tmp_path / name)} for name in ("a.c", "b.c", "c.c", "c.c")])})
+    _, entries = analysers.select(tmp_path, tmp_path / "build", None if changed is None else map(Path, changed.split()))
+    assert [Path(entry["file"]).name for entry in entries] == expected.split()
