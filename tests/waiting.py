@@ -22,7 +22,7 @@ PASSING = (NotYet, ConnectionError, TimeoutError, BlockingIOError, FileNotFoundE
            http.client.HTTPException)
 
 
-def wait_for(what, condition, seconds=30, every=0.05, show=None):
+def wait_for(what, condition, seconds=30, every=0.05, show=None, passing=PASSING):
     """
     The first true value of condition(). It is asked once more after the time is over, so a machine that stood still
     fails no test. The failure names `what`, the last value or error, and what show() returns: a log, a state.
@@ -35,8 +35,8 @@ def wait_for(what, condition, seconds=30, every=0.05, show=None):
         try:
             if last := condition():
                 return last
-        except PASSING as passing:
-            last = error = passing
+        except passing as raised:
+            last = error = raised
         if late:
             raise AssertionError(f"{what}: not within {seconds:g} s (asked {asked} times, last: {last!r})"
                                  + _shown(show)) from error

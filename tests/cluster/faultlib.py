@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+import privileges
 import pytest
 from swarmlib import BIN, Cluster
 from waiting import wait_for
@@ -19,8 +20,8 @@ HERE = Path(__file__).resolve().parent
 
 
 def skip_unless_possible():
-    if os.geteuid() != 0:
-        pytest.skip("needs root: it makes namespaces")
+    if not privileges.PRIVILEGED:
+        pytest.skip(privileges.REASON)
     if not (BIN / "shoald").exists():
         pytest.skip(f"{BIN}/shoald is not built")
 
@@ -135,9 +136,7 @@ class FaultCluster(Cluster):
 
     def fast_heartbeats(self, via):
         """A node is down after three seconds instead of fifteen."""
-        now = self.get(via, "/swarm")
-        now["Spec"]["Dispatcher"] = {"HeartbeatPeriod": 1000000000}
-        self.ask(via, "POST", f"/swarm/update?version={now['Version']['Index']}", now["Spec"])
+        self.update(via, "/swarm", {"Dispatcher": {"HeartbeatPeriod": 1000000000}})
 
     def node_state(self, via, name):
         return {n["Description"]["Hostname"]: n for n in self.get(via, "/nodes")}[name]["Status"][

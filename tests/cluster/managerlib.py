@@ -22,17 +22,7 @@ def all_vote(swarm):
 
 
 def set_role(swarm, via, name, role):
-    """Again where the node itself, which is just coming, has changed between reading and writing."""
-    changed = True
-    while changed:
-        node = swarm.get(via, f"/nodes/{swarm.node_id(name)}")
-        path = f"/nodes/{node['ID']}/update?version={node['Version']['Index']}"
-        try:
-            swarm.ask(via, "POST", path, {**node["Spec"], "Role": role}, 30)
-            changed = False
-        except Refused as error:
-            if "changed since it was read" not in str(error):
-                raise
+    swarm.update(via, f"/nodes/{swarm.node_id(name)}", {"Role": role})
 
 
 def managers(swarm, via):
@@ -79,9 +69,7 @@ def wait_worker(swarm, via, name):
 
 
 def set_raft(swarm, node, **settings):
-    now = swarm.get(node, "/swarm?consistent=1")
-    now["Spec"]["Raft"] |= settings
-    swarm.ask(node, "POST", f"/swarm/update?version={now['Version']['Index']}", now["Spec"])
+    swarm.update(node, "/swarm", lambda spec: spec["Raft"].update(settings))
 
 
 def snapshot(swarm, node):

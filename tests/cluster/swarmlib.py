@@ -108,6 +108,27 @@ class Cluster:
             path += "?filters=" + urllib.parse.quote(query)
         return self.ask(node, "GET", path)
 
+    def update(self, node, path, change):
+        """
+        Changes the spec of the object at `path`: `change` is a dict of fields, or a function that edits the spec.
+        Managers write objects too (a node's certificate, an update's status), so after a version conflict this
+        reads the object again, as every API client must.
+        """
+        def write():
+            now = self.get(node, path)
+            if callable(change):
+                change(now["Spec"])
+            else:
+                now["Spec"].update(change)
+            try:
+                return [self.ask(node, "POST", f"{path}/update?version={now['Version']['Index']}", now["Spec"], 30)]
+            except Refused as error:
+                if "update out of sequence" in error.message:
+                    return None
+                raise
+
+        return wait_for(f"an update of {path} without a version conflict", write, passing=())[0]
+
     # Services
 
     def service(self, node, name, replicas, command=None, networks=(), **task):
@@ -128,10 +149,7 @@ class Cluster:
         return self.ask(node, "POST", "/services/create", spec)["ID"]
 
     def scale(self, node, service, replicas):
-        now = self.get(node, f"/services/{service}")
-        now["Spec"]["Mode"]["Replicated"]["Replicas"] = replicas
-        version = now["Version"]["Index"]
-        self.ask(node, "POST", f"/services/{service}/update?version={version}", now["Spec"])
+        self.update(node, f"/services/{service}", {"Mode": {"Replicated": {"Replicas": replicas}}})
 
     def tasks(self, node, service, running=True):
         found = self.get(node, "/tasks", service=service)
@@ -148,6 +166,8 @@ class Cluster:
             f"{count} running tasks of {service}",
             lambda: (lambda t: t if len(t) == count else None)(self.tasks(node, service)),
             seconds,
+            show=lambda: [(t.get("NodeID"), t["DesiredState"], t["Status"]["State"], t["Status"].get("Err"))
+                          for t in self.tasks(node, service, running=False)],
         )
 
     # Nodes

@@ -8,6 +8,8 @@ import subprocess
 import pytest
 from waiting import wait_for
 
+pytestmark = [pytest.mark.timers("worker-listen=2s,manager-call=1s"), pytest.mark.slow]
+
 WILDCARD = "0.0.0.0:2377"
 GATEWAY = "10.200.255.254"
 

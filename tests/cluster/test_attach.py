@@ -84,6 +84,7 @@ def test_a_container_on_a_worker(swarm, net):
     assert "Address already in use" in refusal(swarm, "w1", "start", "two")
 
 
+@pytest.mark.slow
 def test_connecting_brings_and_takes_the_gateway_bridge(swarm, net):
     run(swarm, "w1", "one", "-p", "7851:80")
     docker(swarm, "w1", "network", "connect", swarm.get("m1", f"/networks/{net}")["Id"], "one")
@@ -114,6 +115,7 @@ def test_refusals(swarm, net):
     assert "in use by container anchor on node m1" in refusal(swarm, "m1", "network", "rm", net)
 
 
+@pytest.mark.slow
 def test_verbose_inspect_and_options_of_a_service(swarm, net):
     attachment = {"Target": net, "DriverOpts": {"com.docker.network.endpoint.ifname": "back0"}}
     made = swarm.ask("m1", "POST", "/services/create", {
@@ -133,6 +135,7 @@ def test_verbose_inspect_and_options_of_a_service(swarm, net):
     assert web["VIP"] + "/24" == vip["Addr"] and web["Ports"] == ["Target: 80, Publish: 7852"]
 
 
+@pytest.mark.slow
 def test_daemons_and_hosts_die(swarm, net):
     run(swarm, "w1", "back", "--network", net, "--restart", "always", "--ip", "10.77.0.9")
     run(swarm, "w1", "lost", "--network", net)
@@ -147,8 +150,9 @@ def test_daemons_and_hosts_die(swarm, net):
     assert "already in use" in refusal(swarm, "m1", "run", "--network", net, "--ip", "10.77.0.10", IMAGE, "true")
 
 
+@pytest.mark.destructive
+@pytest.mark.slow
 def test_nodes_leave_and_are_removed(swarm, net):
-    """The last one, as it leaves no worker."""
     run(swarm, "w1", "leaves", "--network", net, "--ip", "10.77.0.9")
     run(swarm, "w2", "removed", "--network", net, "--ip", "10.77.0.10")
     docker(swarm, "w1", "swarm", "leave")

@@ -9,15 +9,15 @@ import time
 import pytest
 from waiting import wait_for
 
-pytestmark = pytest.mark.swarm(3, 1)
+pytestmark = [pytest.mark.swarm(3, 1), pytest.mark.timers("autoscale=1s"), pytest.mark.slow]
 
 WINDOW_S = 15
-SHOW = ["sh", "-c", "mkdir /www; ln -s /flags/metrics /www/metrics; "
+SHOW = ["sh", "-c", "mkdir /www; ln -s /flags/metrics$SLOT /www/metrics; "
                     "exec busybox httpd -f -p 9100 -h /www"]
 
 
 class Web:
-    """Each task shows the same number of jobs; 10 of them are what one should have."""
+    """Each task serves the number of jobs of its slot; the target is 10 on average."""
 
     def __init__(self, swarm, flags):
         self.swarm, self.flags, self.via = swarm, flags, "m1"
@@ -31,6 +31,7 @@ class Web:
             "TaskTemplate": {
                 "ContainerSpec": {
                     "Image": "sample:1", "Command": SHOW, "StopGracePeriod": 1000000000,
+                    "Env": ["SLOT={{.Task.Slot}}"],
                     "Mounts": [{"Type": "bind", "Source": str(flags), "Target": "/flags"}]},
                 # What is killed with a leader's daemon would not be known for a while.
                 "Placement": {"Constraints": ["node.role==worker"]},
@@ -40,9 +41,10 @@ class Web:
         self.id = swarm.ask("m1", "POST", "/services/create", spec)["ID"]
         swarm.wait_running("m1", self.id, 2)
 
-    def show(self, jobs):
-        (self.flags / "new").write_text(f"jobs {jobs}\n")
-        (self.flags / "new").rename(self.flags / "metrics")
+    def show(self, jobs, slots=range(1, 7)):
+        for slot in slots:
+            (self.flags / "new").write_text(f"jobs {jobs}\n")
+            (self.flags / "new").rename(self.flags / f"metrics{slot}")
 
     def now(self):
         return self.swarm.get(self.via, f"/services/{self.id}")
@@ -96,20 +98,22 @@ def test_any_manager_tells_how_it_stands(web):
         assert (view["Min"], view["Max"], view["Replicas"]) == (1, 6, 2)
 
 
+@pytest.mark.destructive
 def test_it_grows_under_the_next_leader(web):
     web.wait_seen(10, 2)
-    web.show(20)
     leader = web.kill_leader()
+    web.show(0, slots=range(2, 7))
+    web.show(40, slots=[1])
     wait_for("it has grown", lambda: web.replicas() == 4, 60)
     note = web.now()["Autoscale"]
     assert note["Reason"] == "jobs is 20 a task, the target 10", note
-    web.show(10)
     web.back(leader)
     web.wait_seen(10, 4)
     assert web.replicas() == 4
 
 
 def test_it_does_not_shrink_before_a_window_of_the_next_leader(web):
+    web.swarm.scale(web.via, web.id, 4)
     web.wait_seen(10, 4)
     web.show(5)
     wait_for("its window has begun", lambda: web.view().get("Next"), 60)

@@ -10,6 +10,8 @@ import pytest
 from swarmlib import BIN, Refused
 from waiting import wait_for
 
+pytestmark = pytest.mark.timers("worker-listen=2s,manager-call=1s")
+
 
 @pytest.fixture
 def hosts(make_cluster):
@@ -136,15 +138,14 @@ def test_a_backup_under_load_is_restored_beside_the_running_swarm(hosts, tmp_pat
     assert hosts.get("m1", "/swarm")["ID"] != hosts.get("m3", "/swarm")["ID"]
 
 
+@pytest.mark.slow
 def test_a_backup_takes_the_place_of_managers_that_are_lost(hosts, tmp_path):
     tokens = init(hosts, "m1")
     for node in ("w1", "w2"):
         join(hosts, node, "m1", tokens["Worker"])
     wait_for("three nodes", lambda: all_ready(hosts, "m1", 3))
     node = next(n for n in hosts.get("m1", "/nodes") if n["Description"]["Hostname"] == "m1")
-    node["Spec"]["Availability"] = "drain"
-    path = f"/nodes/{node['ID']}/update?version={node['Version']['Index']}"
-    hosts.ask("m1", "POST", path, node["Spec"])
+    hosts.update("m1", f"/nodes/{node['ID']}", {"Availability": "drain"})
     service = secret_service(hosts, "m1", "web", 4)
     hosts.wait_running("m1", service, 4)
     running = {t["ID"]: t["Status"]["ContainerStatus"]["PID"] for t in hosts.tasks("m1", service)}
@@ -177,6 +178,7 @@ def test_a_backup_takes_the_place_of_managers_that_are_lost(hosts, tmp_path):
     wait_for("m1 is a worker", lambda: all_ready(hosts, "m2", 4), 60)
 
 
+@pytest.mark.slow
 def test_what_goes_wrong_leaves_no_file_and_says_why(hosts, tmp_path):
     file = tmp_path / "b"
     status, _, err = shoal(hosts, "m1", "swarm", "backup", str(file))

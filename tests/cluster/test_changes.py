@@ -12,6 +12,8 @@ from faultlib import start_time
 from swarmlib import IMAGE
 from waiting import wait_for
 
+pytestmark = pytest.mark.slow
+
 SUBNET = "10.77.0.0/28"
 
 

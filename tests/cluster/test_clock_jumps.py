@@ -12,6 +12,8 @@ import pytest
 from faultlib import preload
 from waiting import assert_stays, wait_for
 
+pytestmark = pytest.mark.slow
+
 HOUR_S = 3600
 ON_W1 = {"Placement": {"Constraints": ["node.hostname==w1"]}}
 
@@ -94,8 +96,10 @@ def test_a_restart_without_managers_does_not_wait_for_a_clock_that_went_back(swa
     swarm.wait_running("m1", service, 1)
     wait_for("one container", lambda: len(swarm.held("w1", service)) == 1)
     swarm.assert_none_doubled("m1", service, 1)
+    jump(swarm, 0)
 
 
+@pytest.mark.destructive
 def test_an_old_certificate_is_renewed(swarm):
     """At four fifths of its life at the latest: 72 of 90 days."""
     identity = swarm.dir / "w1/data/swarm/identity.pem"

@@ -117,6 +117,7 @@ def asleep(swarm, node, query):
     return answer.status, json.loads(text)
 
 
+@pytest.mark.slow
 def test_a_manager_that_has_slept_reads_nothing_old(swarm):
     """Without the query it does, or this would show nothing."""
     leader = swarm.leader()
@@ -186,6 +187,7 @@ def test_what_was_acknowledged_is_read_whoever_leads(swarm):
     assert read(swarm, leader, f"/secrets/{ident}")["ID"] == ident
 
 
+@pytest.mark.slow
 def test_a_manager_without_the_others_answers_that_it_cannot_know(swarm):
     wait_for("three vote", lambda: all_vote(swarm))
     cut = others(swarm, swarm.leader())[0]

@@ -9,7 +9,7 @@ import pytest
 from swarmlib import BIN, IMAGE
 from waiting import wait_for
 
-pytestmark = pytest.mark.swarm(3, 0)
+pytestmark = [pytest.mark.parametrize("swarm", [(3, 0)], indirect=True), pytest.mark.slow]
 
 STACK = f"""
 x-base: &base
@@ -96,6 +96,8 @@ def test_a_leader_dies_while_services_wait(swarm):
 
 def test_a_leader_dies_while_an_update_waits(swarm):
     node = swarm.leader()
+    deploy(swarm, node, (STACK % (1, 1)).replace("'sleep 5'", "true"))
+    swarm.wait_running(node, "s_web", 3, 60)
     before = {t["ID"] for t in live(swarm, node, "web")}
     deploy(swarm, node, STACK % (2, 2))
 

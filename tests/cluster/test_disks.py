@@ -12,6 +12,8 @@ from faultlib import FaultCluster, preload
 from swarmlib import IMAGE, Refused
 from waiting import wait_for
 
+pytestmark = pytest.mark.slow
+
 DISK_MB = 192
 CALLS = ("pwritev", "fsync", "fallocate", "ftruncate", "rename")
 BIG = 400000  # bytes of a write that soon fills the log's files that were made ahead

@@ -113,6 +113,7 @@ def test_an_update(swarm, order):
         update(swarm, "m1", order)
 
 
+@pytest.mark.slow
 def test_an_update_without_a_virtual_address(swarm):
     change(swarm, "m1", lambda spec: spec.update(EndpointSpec={"Mode": "dnsrr"}))
     update(swarm, "m1", "stop-first")  # all nodes have confirmed the change by its end
@@ -121,6 +122,7 @@ def test_an_update_without_a_virtual_address(swarm):
     change(swarm, "m1", lambda spec: spec.update(EndpointSpec=WEB["EndpointSpec"]))
 
 
+@pytest.mark.slow
 def test_service_ps_says_why_a_task_takes_no_traffic(swarm):
     def ps(*flags):
         return swarm.tool("in", "m1", str(BIN / "shoal"), "service", "ps", *flags, "web").stdout
@@ -135,6 +137,7 @@ def test_service_ps_says_why_a_task_takes_no_traffic(swarm):
     wait_for("its end", lambda: "NO TRAFFIC" not in ps(), show=ps)
 
 
+@pytest.mark.slow
 def test_a_node_that_is_frozen_for_a_moment_is_waited_for(swarm):
     """Its kernel goes on sending requests to the old task."""
 
@@ -148,6 +151,7 @@ def test_a_node_that_is_frozen_for_a_moment_is_waited_for(swarm):
         update(swarm, "m1", "stop-first", thaw)
 
 
+@pytest.mark.slow
 def test_a_node_that_stays_frozen_holds_no_update_up(swarm):
     with no_request_lost(swarm, "m1", ["w1"]):
         swarm.tool("pause", "w3")
@@ -166,6 +170,7 @@ def spread(swarm):
     return pids()[swarm.node_id("w2")]
 
 
+@pytest.mark.slow
 def test_a_node_that_was_frozen_for_long_takes_its_task_out_before_it_stops_it(swarm):
     """It hears of both at once."""
     node = swarm.node_id("w2")
@@ -190,6 +195,7 @@ def test_a_node_that_was_frozen_for_long_takes_its_task_out_before_it_stops_it(s
     label({})
 
 
+@pytest.mark.slow
 def test_a_host_goes_down(swarm):
     pid = spread(swarm)
     with no_request_lost(swarm, "m1", replaced=False):
@@ -202,6 +208,8 @@ def test_a_host_goes_down(swarm):
              {t["Status"]["ContainerStatus"]["PID"] for t in swarm.tasks("m1", "web")})
 
 
+@pytest.mark.destructive
+@pytest.mark.slow
 def test_a_node_leaves(swarm):
     spread(swarm)
     assert not any(t.get("NoTraffic") for t in swarm.tasks("m1", "web"))
@@ -210,6 +218,8 @@ def test_a_node_leaves(swarm):
         wait_for("both tasks on w1", lambda: [t["NodeID"] for t in swarm.tasks("m1", "web")] == 2 * [swarm.node_id("w1")])
 
 
+@pytest.mark.destructive
+@pytest.mark.slow
 def test_the_leader_is_lost_during_an_update(swarm):
     leader = swarm.leader()
     via = next(m for m in swarm.managers if m != leader)

@@ -1,5 +1,5 @@
 """
-What needs no cipher of encrypted overlays (tests/vm has the rest), and MTUs that the uplink has no room for.
+Encrypted overlays as far as this kernel allows (tests/vm has the rest), and MTUs that the uplink has no room for.
 """
 
 import subprocess
@@ -20,9 +20,25 @@ def warnings(swarm):
     return "\n".join(swarm.get("m1", "/info")["Warnings"] or ())
 
 
-def test_without_a_cipher_tasks_wait_and_say_why(swarm):
+def can_encrypt():
     either = "ip link add x type wireguard || ip link add x type xfrm dev lo if_id 1"
-    if subprocess.run(["unshare", "-n", "sh", "-c", either], capture_output=True, check=False).returncode == 0:
+    return subprocess.run(["unshare", "-n", "sh", "-c", either], capture_output=True, check=False).returncode == 0
+
+
+def test_tasks_reach_each_other_without_plain_vxlan(make_cluster):
+    if not can_encrypt():
+        pytest.skip("this kernel cannot encrypt")
+    swarm = make_cluster(1, 1)
+    swarm.inside("w1", "nft", "add table netdev wire; add chain netdev wire in "
+                 "{ type filter hook ingress device eth0 priority 0; }; add rule netdev wire in udp dport 4789 drop")
+    network(swarm, "safe", {"encrypted": ""})
+    near, far = swarm.wait_running("m1", swarm.service("m1", "pair", {"Global": {}}, networks=["safe"]), 2, 60)
+    address = far["NetworksAttachments"][0]["Addresses"][0].partition("/")[0]
+    wait_for("a reply", lambda: swarm.exec_in(near, "ping", "-c1", "-W1", address).returncode == 0, 60)
+
+
+def test_without_a_cipher_tasks_wait_and_say_why(swarm):
+    if can_encrypt():
         pytest.skip("this kernel can encrypt")
     assert not network(swarm, "safe", {"encrypted": ""})["Warning"]
     swarm.ask("m1", "POST", "/containers/create?name=single",

@@ -11,6 +11,8 @@ import pytest
 from swarmlib import Refused
 from waiting import check_latency, wait_for
 
+pytestmark = pytest.mark.slow
+
 CONNECT_S = 3  # CONNECT_MS of manager_call.c
 
 

@@ -149,6 +149,7 @@ def test_what_one_node_has_runs_on_all(swarm, registry, holder):
     assert bool(registry.asked) == (holder == "w1"), "a manager's word is enough, a worker's is not"
 
 
+@pytest.mark.slow
 def test_an_image_may_be_named_by_its_id(swarm):
     image = Image()
     image.load(swarm, "w1")
@@ -166,6 +167,7 @@ def test_the_registry_sends_it_once(swarm, registry, pinned):
     assert all(swarm.get(node, f"/images/{ref}/json") for node in swarm.nodes)
 
 
+@pytest.mark.slow
 def test_what_was_pulled_before_is_passed_on_with_its_proof(swarm, registry):
     image, other = Image(), Image()
     ref = image.push(registry)
@@ -177,6 +179,7 @@ def test_what_was_pulled_before_is_passed_on_with_its_proof(swarm, registry):
     assert not registry.asked
 
 
+@pytest.mark.slow
 def test_a_worker_does_not_decide_what_a_tag_of_the_registry_stands_for(swarm, registry):
     image = Image()
     image.push(registry)
@@ -184,6 +187,7 @@ def test_a_worker_does_not_decide_what_a_tag_of_the_registry_stands_for(swarm, r
     image.assert_runs(swarm, deploy(swarm, image.name, ["m1", "w2"]), 2)
 
 
+@pytest.mark.slow
 def test_a_registry_in_trouble_does_not_leave_the_tag_to_workers(swarm, registry):
     image = Image()
     image.load(swarm, "w1")
@@ -191,6 +195,7 @@ def test_a_registry_in_trouble_does_not_leave_the_tag_to_workers(swarm, registry
     assert "a fault of the registry" in errors(swarm, deploy(swarm, image.name, ["w2"]), 1)[0]
 
 
+@pytest.mark.slow
 def test_nodes_that_keep_layers_in_different_forms(swarm):
     image = Image()
     image.load(swarm, "m1")
@@ -198,6 +203,7 @@ def test_nodes_that_keep_layers_in_different_forms(swarm):
     image.assert_runs(swarm, deploy(swarm, image.name, swarm.nodes), 7)
 
 
+@pytest.mark.slow
 def test_images_with_a_common_layer_at_once(swarm, registry):
     images = [Image() for _ in range(4)]
     for image in images[1:]:
@@ -211,6 +217,7 @@ def test_images_with_a_common_layer_at_once(swarm, registry):
         images[i].assert_runs(swarm, service, 7 - i)
 
 
+@pytest.mark.slow
 def test_when_the_node_that_pulls_dies_another_goes_on(swarm, registry):
     image = Image()
     with halfway(swarm, registry, image, swarm.workers) as (service, puller):
@@ -222,6 +229,7 @@ def test_when_the_node_that_pulls_dies_another_goes_on(swarm, registry):
         assert copies(registry) < 1.9  # what had not been passed on yet comes again
 
 
+@pytest.mark.slow
 def test_a_node_that_restarts_at_once_and_its_takers_do_not_wait_for_each_other(swarm, registry):
     image = Image()
     with halfway(swarm, registry, image, swarm.workers) as (service, puller):
@@ -243,6 +251,7 @@ def arrived(swarm, node):
     return sum(blob.stat().st_size for blob in (swarm.dir / node / "data/ingest").glob("*/blob-*"))
 
 
+@pytest.mark.slow
 def test_an_image_may_be_removed_while_its_top_layer_is_sent(swarm):
     base = Image()
     image = Image(on=base)
@@ -255,6 +264,7 @@ def test_an_image_may_be_removed_while_its_top_layer_is_sent(swarm):
     image.assert_runs(swarm, service, 1)
 
 
+@pytest.mark.slow
 def test_a_tar_goes_on_after_its_sender_has_restarted(swarm):
     image = Image(on=Image())
     image.load(swarm, "w1")
@@ -269,6 +279,7 @@ def test_a_tar_goes_on_after_its_sender_has_restarted(swarm):
     assert not any("sha256:" in line for line in said), "the two parts did not fit"
 
 
+@pytest.mark.slow
 def test_transfers_outlive_the_leader(swarm, registry):
     image = Image()
     with halfway(swarm, registry, image, swarm.workers) as (service, _):
@@ -280,6 +291,7 @@ def test_transfers_outlive_the_leader(swarm, registry):
     assert copies(registry) < 1.1
 
 
+@pytest.mark.slow
 def test_only_who_has_to_run_it_may_have_it_and_nothing_stays_open(swarm, registry):
     def ask(node, ref, times=1):
         return json.loads(swarm.inside(node, "/usr/bin/python3", "-B", str(Path(__file__).with_name("taker.py")),
@@ -302,6 +314,7 @@ def test_only_who_has_to_run_it_may_have_it_and_nothing_stays_open(swarm, regist
                 swarm.inside(node, "ss", "-Hltn", "sport", "=", "2377")), LONG_S, 0.5)
 
 
+@pytest.mark.slow
 def test_damaged_layers_are_refused_and_had_from_the_registry(swarm, registry):
     image = Image()
     ref = image.push(registry)
@@ -316,6 +329,7 @@ def test_damaged_layers_are_refused_and_had_from_the_registry(swarm, registry):
 
 
 @pytest.mark.usefixtures("registry")
+@pytest.mark.slow
 def test_a_node_that_cannot_be_reached_is_named(swarm):
     image = Image()
     image.load(swarm, "w1")
@@ -329,11 +343,13 @@ def test_a_node_that_cannot_be_reached_is_named(swarm):
 
 
 @pytest.mark.usefixtures("registry")
+@pytest.mark.slow
 def test_all_learn_why_nobody_has_it(swarm):
     found = errors(swarm, deploy(swarm, f"{REPOSITORY}@{digest(b'none')}", swarm.nodes), 7)
     assert all("not found" in error for error in found), found
 
 
+@pytest.mark.slow
 def test_a_service_may_keep_out_of_it(swarm, registry):
     image = Image()
     image.assert_runs(swarm, deploy(swarm, image.push(registry), ["w1", "w2"], "--image-sharing=off"), 2)
@@ -343,6 +359,7 @@ def test_a_service_may_keep_out_of_it(swarm, registry):
 
 
 @pytest.mark.usefixtures("registry")
+@pytest.mark.slow
 def test_a_node_may_keep_out_of_it(swarm):
     def restart(settings):
         (swarm.dir / "w4/daemon.json").write_text(json.dumps(settings))

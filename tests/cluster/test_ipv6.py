@@ -127,6 +127,7 @@ def test_the_mesh_answers_on_every_host(swarm, port, spec):
         assert_carries(tasks, address, host(swarm, node), "::1", port)
 
 
+@pytest.mark.slow
 def test_a_port_on_the_loopback_alone(swarm):
     """A neighbour reaches neither it nor a program at ::1 by the address under which answers to ::1 are routed."""
     network(swarm, "own", EnableIPv6=True)
@@ -135,14 +136,15 @@ def test_a_port_on_the_loopback_alone(swarm):
     assert is_refused(host(swarm, "hub"), HOSTS["m1"], 8009)
     run(host(swarm, "hub"), "ip", "route", "add", "100::1", "via", HOSTS["m1"])
     with socket_in(host(swarm, "m1"), UDP, socket.AF_INET6) as program:
-        program.bind(("::1", 8010))
+        program.bind(("::1", 8019))
         program.settimeout(30)
         for source, address in ("hub", "100::1"), ("m1", "::1"):
-            with dial(host(swarm, source), address, 8010, UDP) as flow:
+            with dial(host(swarm, source), address, 8019, UDP) as flow:
                 flow.send(source.encode())
         assert program.recv(8) == b"m1"
 
 
+@pytest.mark.slow
 def test_the_proxy_protocol_names_a_client_of_the_mesh(swarm):
     network(swarm, "edge", EnableIPv6=True)
     (task,) = answering(swarm, "edge", 1, ["edge"], published(8010) + published(8011, 7000), on=["==w1"],
@@ -157,6 +159,7 @@ def test_the_proxy_protocol_names_a_client_of_the_mesh(swarm):
             assert program.recv(52)[12:32] == b"\x21\x21\0\x24" + ipaddress.ip_address(HUB6).packed
 
 
+@pytest.mark.slow
 def test_a_stack_asks_for_families(swarm):
     file = swarm.base / "stack.yml"
     file.write_text(f"services: {{a: {{image: '{IMAGE}', networks: [n]}}}}\n"
@@ -166,6 +169,7 @@ def test_a_stack_asks_for_families(swarm):
     assert [ip in ipaddress.ip_network("fd00:5::/64") for ip in addresses(task)] == [True]
 
 
+@pytest.mark.slow
 def test_a_family_without_addresses_is_told(swarm):
     """The gateway and the service leave one address of IPv6."""
     network(swarm, "tiny", "fd00:6::/126", EnableIPv6=True)
@@ -192,6 +196,7 @@ def test_networks_that_cannot_work_are_refused(swarm):
     network(swarm, "least", EnableIPv6=True, Options={MTU: "1280"})
 
 
+@pytest.mark.slow
 def test_pools_and_hosts_with_both_families(make_cluster):
     swarm = make_cluster(1, 2, formed=False, family="both")
     most = 64  # LIMIT_DEFAULT_POOLS
@@ -223,6 +228,7 @@ def test_pools_and_hosts_with_both_families(make_cluster):
     assert_carries(behind, HUB6, host(swarm, "hub"), HOSTS["m1"], 8000)
 
 
+@pytest.mark.slow
 def test_an_interface_that_is_too_narrow_for_ipv6_still_carries_ipv4(make_cluster):
     swarm = make_cluster(1, 1)
     for node in swarm.nodes:

@@ -7,6 +7,8 @@ import pytest
 from swarmlib import Refused
 from waiting import wait_for
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(name="nodes")
 def some_nodes(make_cluster):

@@ -63,6 +63,7 @@ def test_every_node_answers_and_the_client_is_seen(swarm, networks):
     wait_for("a datagram in fragments", lambda: ask(*outside(swarm, "m1"), UDP, size=9000, seconds=0.3).size == 9000)
 
 
+@pytest.mark.slow
 def test_hosts_and_containers_are_clients_too(swarm):
     tasks = web(swarm)
     for kind in (TCP, UDP):
@@ -74,6 +75,7 @@ def test_hosts_and_containers_are_clients_too(swarm):
     assert ask(host(swarm, "m1"), "127.0.0.1", PORT, size=500000).size == 500000
 
 
+@pytest.mark.slow
 def test_one_port_of_a_client_through_all_nodes_at_once(swarm):
     web(swarm, 1)
     with contextlib.ExitStack() as ends:
@@ -81,6 +83,7 @@ def test_one_port_of_a_client_through_all_nodes_at_once(swarm):
         assert [talk(c, size).size for size, c in enumerate(connections * 2, 1)] == [1, 2, 3, 4, 5, 6]
 
 
+@pytest.mark.slow
 def test_a_client_that_only_the_entry_can_reach(swarm):
     web(swarm, 1, on=["==w1"])
     run(host(swarm, "hub"), "ip", "address", "add", "192.0.2.9/32", "dev", "lo")
@@ -107,6 +110,7 @@ def test_labels(swarm):
     wait_reached(tasks, *outside(swarm, "w2"))
 
 
+@pytest.mark.slow
 def test_a_port_of_another_program_is_left_to_it(swarm):
     with socket_in(host(swarm, "w1")) as other:
         other.bind(("", 8099))
@@ -125,6 +129,7 @@ def test_a_port_of_another_program_is_left_to_it(swarm):
 
 
 @pytest.mark.parametrize("protocol", ["tcp", "udp"])
+@pytest.mark.slow
 def test_containers_and_services_name_each_other_at_a_port(swarm, protocol):
     def start(name):
         swarm.ask("w1", "POST", f"/containers/create?name={name}", {
@@ -144,6 +149,7 @@ def test_containers_and_services_name_each_other_at_a_port(swarm, protocol):
     swarm.ask("w1", "DELETE", "/containers/late?force=1")
 
 
+@pytest.mark.slow
 def test_a_subnet_among_the_addresses_of_the_mesh_is_told(swarm):
     web(swarm, 1)
     run(host(swarm, "w1"), "ip", "route", "add", "250.2.0.0/24", "via", HUB)
@@ -157,6 +163,7 @@ def test_a_subnet_among_the_addresses_of_the_mesh_is_told(swarm):
     assert "routing mesh" not in warnings(swarm, "w1")
 
 
+@pytest.mark.slow
 def test_a_flow_follows_its_port(swarm):
     # timing: one attempt of a poll
     with dial(*outside(swarm, "m1"), UDP, seconds=0.3) as flow:
@@ -173,6 +180,7 @@ def test_a_flow_follows_its_port(swarm):
             wait_for("the flow has none", lambda: not task())
 
 
+@pytest.mark.slow
 def test_old_tasks_keep_their_target_until_they_are_replaced(swarm):
     """The update stays half done, with an old and a new task on one node."""
     old = ids(web(swarm, on=["==w1"]))
@@ -213,6 +221,7 @@ def test_old_tasks_keep_their_target_until_they_are_replaced(swarm):
             loaded.result()
 
 
+@pytest.mark.slow
 def test_flushed_rules_come_back(swarm, tmp_path):
     tasks = web(swarm)
     saved = tmp_path / "nftables.conf"
@@ -236,6 +245,7 @@ def test_nothing_is_left_after_the_last_port(swarm):
 
 
 @pytest.mark.parametrize("how", ["kill", "stop"])
+@pytest.mark.slow
 def test_traffic_needs_no_daemon(swarm, how):
     """They end before they have stored their tables, or after; the workers come back before the manager."""
     tasks = web(swarm)
@@ -266,6 +276,7 @@ def test_traffic_needs_no_daemon(swarm, how):
         wait_reached(swarm.wait_running("m1", "web", 3), *way)
 
 
+@pytest.mark.slow
 def test_ranges_of_more_ports_than_sockets(swarm):
     """Beyond LIMIT_MESH_SOCKETS ports answer all the same. nftables works beyond select()'s 1024 descriptors."""
     for first in range(10000, 14000, 1000):
@@ -275,6 +286,7 @@ def test_ranges_of_more_ports_than_sockets(swarm):
     assert 1024 < len(os.listdir(f"/proc/{swarm.daemon('m1')}/fd")) < 4500
 
 
+@pytest.mark.slow
 def test_a_drained_node_with_a_new_address_answers(swarm):
     tasks = web(swarm, 1, on=["==w1"])
     node, network = f"/nodes/{swarm.node_id('w2')}", host(swarm, "w2")
@@ -286,6 +298,7 @@ def test_a_drained_node_with_a_new_address_answers(swarm):
     change(swarm, node, Availability="active")
 
 
+@pytest.mark.slow
 def test_a_node_without_managers_still_leads_to_what_lives(swarm):
     tasks = web(swarm)
     lost = next(t for t in tasks if swarm.node_name(t["NodeID"]) == "w2")
@@ -300,6 +313,7 @@ def test_a_node_without_managers_still_leads_to_what_lives(swarm):
     wait_reached(living, *outside(swarm, "w2"))
 
 
+@pytest.mark.slow
 def test_idle_connections_live_on(swarm):
     """SHOAL_IDLE_S=3700 waits that long; without it, the kernel's word that it would is taken."""
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
@@ -317,6 +331,7 @@ def test_idle_connections_live_on(swarm):
 
 
 @pytest.mark.skipif("SHOAL_FLOOD" not in os.environ, reason="slows all namespaces of the machine: set SHOAL_FLOOD=1")
+@pytest.mark.slow
 def test_a_flood_fills_the_table_of_connections(swarm):
     tasks = web(swarm)
     way = outside(swarm, "m1")
@@ -333,6 +348,7 @@ def test_a_flood_fills_the_table_of_connections(swarm):
         assert talk(kept) == before and set(spread(20, *way)) == ids(tasks)
 
 
+@pytest.mark.slow
 def test_a_task_without_a_health_check_gets_connections_once_it_listens(swarm):
     def let_listen(task):
         Path(f"/proc/{task['Status']['ContainerStatus']['PID']}/root/go").touch()
@@ -368,6 +384,7 @@ def assert_tunnels_closed(swarm, task, node, source=""):
     run(network, "nft", "delete table ip seen")
 
 
+@pytest.mark.slow
 def test_containers_cannot_send_into_a_tunnel(swarm):
     (task,) = answering(swarm, "plain", 1, on=["==w1"])
     for node in ("w1", "m1"):
@@ -389,6 +406,7 @@ def fixture_borrowing(make_cluster):
     return swarm, answering(swarm, "guest", 1, ["lan"])[0]
 
 
+@pytest.mark.slow
 def test_tunnels_are_closed_to_containers_on_the_operators_bridge(borrowing):
     swarm, guest = borrowing
     assert_tunnels_closed(swarm, guest, "m1")
@@ -396,11 +414,13 @@ def test_tunnels_are_closed_to_containers_on_the_operators_bridge(borrowing):
     assert_tunnels_closed(swarm, guest, "m1", "169.254.7.1")
 
 
+@pytest.mark.slow
 def test_a_port_answers_its_tasks_neighbours_on_the_operators_bridge(borrowing):
     swarm, guest = borrowing
     wait_reached(answering(swarm, "web", 1, ["lan"], published(PORT)), inside(guest), node_address("m1"), PORT)
 
 
+@pytest.mark.slow
 def test_a_node_that_withdrew_serves_its_tasks_again_without_a_manager(make_cluster):
     swarm = make_cluster(1, 1)
     tasks = web(swarm, 1, networks=())
@@ -414,6 +434,7 @@ def test_a_node_that_withdrew_serves_its_tasks_again_without_a_manager(make_clus
     wait_reached(tasks, *outside(swarm, "w1"))
 
 
+@pytest.mark.slow
 def test_a_node_without_bridges_is_no_router_after_a_restart(make_cluster):
     swarm = make_cluster(1, 0, "--bridge=none")
     network = host(swarm, "m1")

@@ -81,9 +81,7 @@ def test_named_ports_have_srv_records(swarm):
     tasks = service(swarm, "shop", {"inner": ["store"]})
 
     def publish(*ports):
-        now = swarm.get("m1", "/services/shop")
-        now["Spec"]["EndpointSpec"] = {"Ports": ports}
-        return swarm.ask("m1", "POST", f"/services/shop/update?version={now['Version']['Index']}", now["Spec"])
+        return swarm.update("m1", "/services/shop", {"EndpointSpec": {"Ports": ports}})
 
     def wait_offered(name, port):
         def offered():
@@ -121,6 +119,7 @@ def connect(swarm, task, target):
     return (int(said[0]) if said[0] != "None" else None), float(said[1])
 
 
+@pytest.mark.slow
 def test_who_has_gone_keeps_nobody_waiting(swarm):
     askers = service(swarm, "askers", {"inner": []})
     gone = service(swarm, "gone", {"inner": []})

@@ -11,6 +11,8 @@ import pytest
 from swarmlib import Refused
 from waiting import wait_for
 
+pytestmark = pytest.mark.slow
+
 PORT = 12345
 
 

@@ -14,6 +14,8 @@ from clocklib import DAY_S, ClockCluster
 from swarmlib import Refused
 from waiting import wait_for
 
+pytestmark = [pytest.mark.timers("cert-check=1s"), pytest.mark.slow]
+
 LONG_S = 100 * DAY_S  # certificates live for 90 days
 OLD_S = 80 * DAY_S  # and are renewed before the 72nd
 

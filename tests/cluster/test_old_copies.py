@@ -10,6 +10,8 @@ import pytest
 from swarmlib import Refused
 from waiting import assert_stays, wait_for
 
+pytestmark = pytest.mark.slow
+
 
 def copy(swarm, node):
     """As a backup of the machine would have it, taken while its daemon is stopped."""

@@ -8,7 +8,10 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import privileges
 import pytest
+
+pytestmark = privileges.needs_privileges
 
 ROOT = Path(__file__).resolve().parents[2]
 STANDIN = Path(__file__).with_name("standin.py")

@@ -8,6 +8,8 @@ from managerlib import all_vote, promote, set_raft, snapshot, wait_snapshots
 from swarmlib import Refused
 from waiting import wait_for
 
+pytestmark = pytest.mark.slow
+
 DEFAULTS = {"SnapshotInterval": 10000, "LogEntriesForSlowFollowers": 500, "ElectionTick": 10,
             "HeartbeatTick": 1}  # fmt: skip
 
@@ -25,6 +27,7 @@ def entries(swarm, node, count, name):
         swarm.ask(node, "POST", "/configs/create", {"Name": f"{name}-{i}", "Data": "eA=="})
 
 
+@pytest.mark.fresh
 def test_snapshots_by_the_number_of_entries(swarm):
     leader = swarm.leader()
     follower = next(m for m in swarm.managers if m != leader)
@@ -57,6 +60,7 @@ def steady(swarm):
     return all(entries_seen) and before == [snapshot(swarm, m) for m in swarm.managers]
 
 
+@pytest.mark.destructive
 def test_managers_that_start_or_join_later_follow_them(swarm):
     set_raft(swarm, "m1", SnapshotInterval=15, LogEntriesForSlowFollowers=1)
     late = next(m for m in swarm.managers if m != swarm.leader())

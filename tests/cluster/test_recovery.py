@@ -11,6 +11,8 @@ import pytest
 from swarmlib import BIN, Refused
 from waiting import check_latency, wait_for
 
+pytestmark = pytest.mark.timers("worker-listen=2s,manager-call=1s")
+
 
 def containers(swarm, via, service):
     """Which container runs each task: what was restarted has another."""
@@ -87,10 +89,7 @@ def wait_gives_way(swarm, via, *names):
 
 
 def promote(swarm, via, name):
-    node = nodes(swarm, via)[name]
-    node["Spec"]["Role"] = "manager"
-    path = f"/nodes/{node['ID']}/update?version={node['Version']['Index']}"
-    swarm.ask(via, "POST", path, node["Spec"], 30)
+    swarm.update(via, f"/nodes/{nodes(swarm, via)[name]['ID']}", {"Role": "manager"})
     wait_for(
         f"{name} is a manager",
         lambda: len(swarm.get(name, "/nodes")) == len(swarm.get(via, "/nodes")),
@@ -138,6 +137,7 @@ def test_one_manager_of_three_goes_on_and_the_lost_come_back(swarm):
 
 
 @pytest.mark.parametrize("swarm", [(3, 2)], indirect=True)
+@pytest.mark.slow
 def test_two_sides_that_both_went_on_meet_again(swarm):
     shared = swarm.service("m1", "shared", 4)
     swarm.wait_running("m1", shared, 4)
@@ -188,6 +188,7 @@ def add_dead_nodes(swarm, via, count):
 
 @pytest.mark.skipif(not AGENTS.exists(), reason="needs a build with tests")
 @pytest.mark.parametrize("swarm", [(1, 2)], indirect=True)
+@pytest.mark.slow
 def test_old_managers_do_not_wait_behind_a_thousand_dead_workers(swarm):
     add_dead_nodes(swarm, "m1", 1000)
     promote(swarm, "m1", "w1")
@@ -208,6 +209,7 @@ def test_old_managers_do_not_wait_behind_a_thousand_dead_workers(swarm):
 
 
 @pytest.mark.parametrize("swarm", [(2, 2)], indirect=True)
+@pytest.mark.slow
 def test_workers_find_a_manager_that_has_another_address(swarm):
     service = swarm.service("m1", "lasting", 6)
     swarm.wait_running("m1", service, 6)
@@ -241,6 +243,7 @@ def containers_here(swarm, *names):
 
 
 @pytest.mark.parametrize("swarm", [(3, 0)], indirect=True)
+@pytest.mark.slow
 def test_two_recovered_swarms_leave_each_other_alone_until_somebody_decides(swarm):
     service = swarm.service("m1", "lasting", 3)
     swarm.wait_running("m1", service, 3)
@@ -265,6 +268,7 @@ def test_two_recovered_swarms_leave_each_other_alone_until_somebody_decides(swar
 
 
 @pytest.mark.parametrize("swarm", [(1, 0)], indirect=True)
+@pytest.mark.slow
 def test_a_log_with_a_damaged_end_is_read_as_far_as_it_goes(swarm):
     service = swarm.service("m1", "lasting", 2)
     swarm.wait_running("m1", service, 2)

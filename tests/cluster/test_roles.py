@@ -5,6 +5,7 @@ nothing of the swarm's state, the leader among them; what runs on them runs on.
 
 import shutil
 import subprocess
+import uuid
 
 import pytest
 from managerlib import all_vote, managers, promote, set_role, wait_manager, wait_worker
@@ -26,6 +27,7 @@ def subject(swarm, name):
     return done.stdout
 
 
+@pytest.mark.slow
 def test_promoted_workers_vote_and_survive_the_first_manager(swarm):
     service = swarm.service("m1", "lasting", 6)
     before = {t["ID"] for t in swarm.wait_running("m1", service, 6)}
@@ -66,6 +68,7 @@ def test_a_demoted_manager_is_a_worker_without_state(swarm):
     wait_manager(swarm, "m1", "w1")
 
 
+@pytest.mark.slow
 def test_what_starts_meanwhile_is_taken_over(swarm):
     """Every container is that of a task which runs, and none of them was started for nothing."""
     service = swarm.service("m1", "starting", 0)
@@ -81,6 +84,7 @@ def test_what_starts_meanwhile_is_taken_over(swarm):
     assert {c["State"] for c in there} == {"running"}
 
 
+@pytest.mark.slow
 def test_a_worker_that_was_stopped_too_early_forgets_the_state(swarm):
     """It had noted that it is a worker, and its log and the log's key were still in their places."""
     promote(swarm, "m1", "w1")
@@ -97,6 +101,7 @@ def test_a_worker_that_was_stopped_too_early_forgets_the_state(swarm):
     wait_worker(swarm, "m1", "w1")
 
 
+@pytest.mark.slow
 def test_the_leader_demotes_itself(swarm):
     promote(swarm, "m1", "w1", "w2")
     set_role(swarm, "m1", "m1", "worker")
@@ -106,17 +111,22 @@ def test_the_leader_demotes_itself(swarm):
     swarm.wait_running("w2", service, 3)
 
 
+def freeze(swarm, via, name):
+    """A stopped daemon becomes unreachable once its socket buffers are full; large entries fill them sooner."""
+    swarm.tool("pause", name)
+    for _ in range(8):
+        wait_for("a large entry", lambda: swarm.ask(
+            via, "POST", "/configs/create", {"Name": uuid.uuid4().hex, "Data": "eHh4" * 300_000}))
+    wait_for(f"{name} is unreachable", lambda: managers(swarm, via)[name]["Reachability"] == "unreachable", 60)
+
+
+@pytest.mark.slow
 def test_demoted_and_promoted_while_it_slept(swarm):
     """It never hears that it was a worker; its place in the group is another's by then."""
     promote(swarm, "m1", "w1", "w2")
     leader = swarm.leader()
     sleeper = next(w for w in ("w1", "w2") if w != leader)
-    swarm.tool("pause", sleeper)
-    wait_for(
-        "it is unreachable",
-        lambda: managers(swarm, leader)[sleeper]["Reachability"] == "unreachable",
-        60,
-    )
+    freeze(swarm, leader, sleeper)
     set_role(swarm, leader, sleeper, "worker")
     wait_for("it is no manager", lambda: sleeper not in managers(swarm, leader))
     set_role(swarm, leader, sleeper, "manager")
@@ -131,6 +141,7 @@ def test_demoted_and_promoted_while_it_slept(swarm):
     wait_for("it reads it", lambda: swarm.get(sleeper, f"/services/{service}"))
 
 
+@pytest.mark.slow
 def test_the_last_manager_stays(swarm):
     with pytest.raises(Refused) as refusal:
         set_role(swarm, "m1", "m1", "worker")
@@ -138,14 +149,10 @@ def test_the_last_manager_stays(swarm):
     assert swarm.get("m1", "/nodes")
 
 
+@pytest.mark.slow
 def test_a_majority_is_not_demoted_away(swarm):
     promote(swarm, "m1", "w1", "w2")
-    swarm.tool("pause", "w2")
-    wait_for(
-        "w2 is unreachable",
-        lambda: managers(swarm, "m1")["w2"]["Reachability"] == "unreachable",
-        60,
-    )
+    freeze(swarm, "m1", "w2")
     leader = swarm.leader()
     other = next(m for m in ("m1", "w1") if m != leader)
     with pytest.raises(Refused) as refusal:
@@ -157,6 +164,7 @@ def test_a_majority_is_not_demoted_away(swarm):
     wait_worker(swarm, leader, "w2")
 
 
+@pytest.mark.slow
 def test_managers_change_their_role_one_after_the_other(make_cluster):
     """Each log tells of days on which the present leader was a worker; whoever reads it anew passes them."""
     swarm = make_cluster(3, 0)

@@ -13,7 +13,7 @@ import pytest
 from memlib import places
 from waiting import wait_for
 
-pytestmark = pytest.mark.swarm(3, 1)
+pytestmark = [pytest.mark.swarm(3, 1), pytest.mark.slow]
 
 WINDOW = 24
 
@@ -113,13 +113,12 @@ def test_a_manager_that_starts_again_reads_it_into_locked_memory(swarm):
     wait_tight(swarm, data)
 
 
+@pytest.mark.destructive
 def test_a_node_that_becomes_a_manager_gets_it_into_locked_memory(swarm):
     data = secrets.token_bytes(700)
     leader = swarm.leader()
     put(swarm, leader, "passed-on", data)
     assert not held(swarm, "w1", data)
-    w1 = next(n for n in swarm.get(leader, "/nodes") if n["Description"]["Hostname"] == "w1")
-    spec = {**w1["Spec"], "Role": "manager"}
-    swarm.ask(leader, "POST", f"/nodes/{w1['ID']}/update?version={w1['Version']['Index']}", spec)
+    swarm.update(leader, f"/nodes/{swarm.node_id('w1')}", {"Role": "manager"})
     wait_for("the secret on the new manager", lambda: held(swarm, "w1", data), 30)
     wait_tight(swarm, data)

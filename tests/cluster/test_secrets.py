@@ -207,6 +207,7 @@ def answers(swarm, node, objects, since_s, versions):
     return {f"{node}: {where}": text for where, text in ret.items()}
 
 
+@pytest.mark.slow
 def test_no_answer_of_the_api_shows_it(swarm):
     """Of no manager, by no request; the same request shows a config, so the search does find."""
     secret, config = ("".join((word, os.urandom(24).hex())) for word in ("hidden-", "shown-"))
@@ -259,6 +260,7 @@ def test_no_answer_of_the_api_shows_it(swarm):
     wait_for("no tasks", lambda: not swarm.get("m1", "/tasks"))
 
 
+@pytest.mark.slow
 def test_snapshots_of_the_log_do_not_show_it(swarm):
     """A snapshot after each entry, so that one of each manager has the secret."""
     text = "snap-" + os.urandom(24).hex()
@@ -274,6 +276,7 @@ def test_snapshots_of_the_log_do_not_show_it(swarm):
     set_raft(swarm, "m1", SnapshotInterval=10000, LogEntriesForSlowFollowers=500)
 
 
+@pytest.mark.slow
 def test_a_worker_that_was_a_manager_for_a_while_keeps_none(swarm):
     """As a manager it has the secret in its sealed log; as a worker again it has neither."""
     text = "roles-" + os.urandom(24).hex()
@@ -337,6 +340,7 @@ def test_templates_are_expanded_for_each_task(swarm):
     wait_for("no tasks", lambda: not swarm.get("m1", "/tasks"))
 
 
+@pytest.mark.slow
 def test_what_is_running_outlives_daemons_and_leaders(swarm):
     text = "stays-" + os.urandom(24).hex()
     ident = put(swarm, "m1", "secret", "stays", text.encode())
@@ -409,6 +413,7 @@ def test_the_docker_client_does_it_all(swarm, tmp_path):
     wait_for("no tasks", lambda: not swarm.get("m1", "/tasks"))
 
 
+@pytest.mark.slow
 def test_shoal_does_the_same(swarm):
     def shoal(*argv, given="", ok=True):
         done = subprocess.run(

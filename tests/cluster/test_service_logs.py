@@ -36,6 +36,7 @@ def test_merged_at_every_manager(swarm):
         assert stamped == sorted(stamped, key=lambda line: line.split()[0])
 
 
+@pytest.mark.slow
 def test_a_node_that_is_down(swarm):
     service = swarm.service("m1", "down", 5, program(swarm, "echo here"))
     tasks = swarm.wait_running("m1", service, 5)
@@ -89,6 +90,7 @@ def grown(follow, before, by):
 COUNT = "i=0; while :; do i=$((i+1)); echo $HOSTNAME $i; sleep 0.02; done"
 
 
+@pytest.mark.slow
 def test_follow_over_the_death_of_the_leader(swarm):
     service = swarm.service("m1", "count", 5, program(swarm, COUNT))
     swarm.wait_running("m1", service, 5)
@@ -109,6 +111,7 @@ def test_follow_over_the_death_of_the_leader(swarm):
         follow.end()
 
 
+@pytest.mark.slow
 def test_follow_over_a_restart_of_a_worker(swarm):
     service = swarm.service("m1", "again", 5, program(swarm, COUNT))
     tasks = swarm.wait_running("m1", service, 5)
@@ -124,6 +127,7 @@ def test_follow_over_a_restart_of_a_worker(swarm):
         follow.end()
 
 
+@pytest.mark.slow
 def test_follow_over_a_worker_and_the_leader_at_once(swarm):
     """The daemons of a worker and of the leader die together and come back one after the other."""
     service = swarm.service("m1", "both", 5, program(swarm, COUNT))

@@ -46,6 +46,8 @@ def test_a_worker_may_not_do_what_managers_do(swarm, purpose):
     assert answer["code"] == EACCES and "only a manager" in answer["bye"]
 
 
+@pytest.mark.destructive
+@pytest.mark.slow
 def test_a_certificate_of_another_swarm_is_refused(swarm):
     """w2 makes a swarm of its own; its certificate says nothing to the others."""
     swarm.ask("w2", "POST", "/swarm/leave?force=1")
@@ -60,10 +62,17 @@ def test_a_certificate_of_another_swarm_is_refused(swarm):
     assert names(swarm) == ["m1", "w1"]
 
 
+@pytest.fixture(scope="module")
+def outsider(make_shared_cluster):
+    """A swarm of m1 alone, and the host w1, which has left it."""
+    swarm = make_shared_cluster(1, 1)
+    leave(swarm)
+    return swarm
+
+
 @pytest.mark.parametrize("wrong", ["secret", "digest", "nonsense"])
-def test_a_wrong_token_lets_nobody_in(swarm, wrong):
-    if swarm.get("w1", "/info")["Swarm"]["LocalNodeState"] != "inactive":
-        leave(swarm)
+def test_a_wrong_token_lets_nobody_in(outsider, wrong):
+    swarm = outsider
     right = swarm.get("m1", "/swarm")["JoinTokens"]["Worker"]
     start, version, digest, secret = right.split("-")
     other = lambda text: text[:-1] + ("0" if text[-1] != "0" else "1")
@@ -89,7 +98,10 @@ def leave(swarm):
     swarm.ask("m1", "DELETE", f"/nodes/{node}?force=1")
 
 
-def test_a_removed_nodes_certificate_opens_nothing(swarm):
+@pytest.mark.destructive
+@pytest.mark.slow
+def test_a_removed_nodes_certificate_opens_nothing(outsider):
+    swarm = outsider
     token = swarm.get("m1", "/swarm")["JoinTokens"]["Worker"]
     swarm.ask("w1", "POST", "/swarm/join", {"RemoteAddrs": [MANAGER], "JoinToken": token})
     wait_for("w1 is in", lambda: swarm.node_state("m1", "w1") == "ready")

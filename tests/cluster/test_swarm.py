@@ -123,6 +123,7 @@ def test_a_killed_daemon_leaves_its_containers_and_finds_them_again(swarm):
     os.kill(pid, 0)
 
 
+@pytest.mark.slow
 def test_a_crashed_worker_is_replaced(swarm):
     service = swarm.service("m1", "moves", 5)
     swarm.wait_running("m1", service, 5)
@@ -135,6 +136,7 @@ def test_a_crashed_worker_is_replaced(swarm):
     )
 
 
+@pytest.mark.slow
 def test_a_global_service_follows_the_nodes(swarm):
     service = swarm.service("m1", "each", {"Global": {}})
     assert len({t["NodeID"] for t in swarm.wait_running("m1", service, 5)}) == 5
@@ -150,11 +152,10 @@ def test_a_global_service_follows_the_nodes(swarm):
 
 
 def set_availability(swarm, node, availability):
-    now = swarm.get("m1", f"/nodes/{node}")
-    now["Spec"]["Availability"] = availability
-    swarm.ask("m1", "POST", f"/nodes/{node}/update?version={now['Version']['Index']}", now["Spec"])
+    swarm.update("m1", f"/nodes/{node}", {"Availability": availability})
 
 
+@pytest.mark.slow
 def test_a_job_is_completed_while_a_node_dies(swarm):
     mode = {"ReplicatedJob": {"MaxConcurrent": 5, "TotalCompletions": 12}}
     service = swarm.service("m1", "job", mode, ["sleep", "1"], RestartPolicy={"Delay": 0})
@@ -204,6 +205,7 @@ def refuses(swarm, node):
     return False
 
 
+@pytest.mark.slow
 def test_all_daemons_restart_and_containers_run_on(swarm):
     service = swarm.service("m1", "longlived", 5)
     pids = {
@@ -234,6 +236,7 @@ def test_what_cannot_be_placed_says_why(swarm):
     assert task["Status"]["Err"].startswith("no suitable node (scheduling constraints")
 
 
+@pytest.mark.slow
 def test_a_wrong_token_is_refused(swarm):
     tokens = swarm.get("m1", "/swarm")["JoinTokens"]
     assert tokens["Worker"].startswith("SWMTKN-1-")

@@ -8,6 +8,8 @@ from clocklib import HOUR_S, ClockCluster, ahead_s
 from swarmlib import IMAGE
 from waiting import wait_for
 
+pytestmark = [pytest.mark.timers("clock-confirm=2s"), pytest.mark.slow]
+
 NEAR_S = 30
 
 

@@ -113,6 +113,7 @@ def test_refusals(swarm, box):
     assert e.value.status == 400
 
 
+@pytest.mark.slow
 def test_global_services_by_node(swarm):
     service = swarm.service("m1", "everywhere", {"Global": {}}, KEPT)
     swarm.wait_running("m1", service, 4)
@@ -147,6 +148,7 @@ def test_the_api_in_the_shape_of_dockers(swarm, box):
     assert e.value.status == 404
 
 
+@pytest.mark.slow
 def test_much_both_ways(swarm, box):
     """64 MiB through cat and back, and neither side is dropped or grows."""
     size = 64 << 20
@@ -178,6 +180,7 @@ def running(swarm, task, words):
     return words in swarm.exec_in(task, "sh", "-c", "cat /proc/[0-9]*/cmdline | tr '\\0' ' '").stdout
 
 
+@pytest.mark.slow
 def test_input_that_nobody_reads_is_bounded(swarm, box):
     """And all of it is read in the end."""
     task = box["w1"]
@@ -207,6 +210,7 @@ def test_input_that_nobody_reads_is_bounded(swarm, box):
     assert swarm.get("m1", f"/exec/{made}/json")["ExitCode"] == 0
 
 
+@pytest.mark.slow
 def test_the_client_that_leaves(swarm, box):
     """The process runs on, as docker's does; one that reads finds the end of its input."""
     task = box["w1"]
@@ -225,6 +229,7 @@ def test_the_client_that_leaves(swarm, box):
     shoal(swarm, "m1", "exec", slot(task), "pkill", "-f", "sleep 1003")
 
 
+@pytest.mark.slow
 def test_a_slow_reader(swarm, box):
     made = swarm.ask("m1", "POST", f"/tasks/{box['w1']['ID']}/exec",
                      {"Cmd": ["sh", "-c", "head -c 20000000 /dev/zero; echo done >&2"],
@@ -293,6 +298,7 @@ def test_a_terminal(swarm, box):
     assert t.end() == 5
 
 
+@pytest.mark.slow
 def test_a_node_that_goes(swarm, box):
     task = box["w1"]
     begun = time.monotonic()
@@ -324,6 +330,7 @@ def frames(stream):
     return texts
 
 
+@pytest.mark.slow
 def test_a_daemon_that_stops_says_that_the_output_is_cut_off(swarm, box):
     other = next(m for m in swarm.managers if m != swarm.leader())
     for stops, words in (("w1", b"may run on"), (other, b"cut off")):
@@ -339,6 +346,7 @@ def test_a_daemon_that_stops_says_that_the_output_is_cut_off(swarm, box):
                  "back\n", 60)
 
 
+@pytest.mark.slow
 def test_the_leader_goes(swarm, box):
     """A stream by another manager goes on; one by the leader itself ends with it, and says so."""
     leader = swarm.leader()

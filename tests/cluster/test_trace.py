@@ -92,6 +92,7 @@ def test_every_hop_of_what_works(swarm):
     reached(swarm, "w2", "web:81/udp", "listens on port 81")
 
 
+@pytest.mark.slow
 def test_addresses(swarm):
     task = swarm.tasks("m1", "web")[0]
     six = task["NetworksAttachments"][0]["Addresses"][1].split("/")[0]
@@ -105,6 +106,7 @@ def test_addresses(swarm):
     reached(swarm, "w1", "[::1]:8080", "port 8080 of ::1 answers")
 
 
+@pytest.mark.slow
 def test_what_a_node_cannot_know(swarm):
     says(swarm, "m1", "client", "or on w1, which has a task", status=2)
     says(swarm, "m1", vip(swarm, "client"), "Service client", status=2)
@@ -116,6 +118,7 @@ def test_what_a_node_cannot_know(swarm):
         says(swarm, "w1", target, "cannot trace")
 
 
+@pytest.mark.slow
 def test_a_blocked_tunnel_and_the_bound_of_traces(swarm):
     with firewall(swarm, "w2", "input", "udp dport 4789 drop"):
         text = says(swarm, "w1", "web", "its host answers a ping", f"open UDP port 4789 between {W1} and {W2}", "is not reachable")
@@ -130,12 +133,14 @@ def test_a_blocked_tunnel_and_the_bound_of_traces(swarm):
             wait_for("one trace too many is refused", one_is_refused)
 
 
+@pytest.mark.slow
 def test_a_narrow_path(swarm):
     with firewall(swarm, "w2", "input", "udp dport 4789 meta length > 1400 drop"):
         text = says(swarm, "w1", "web", "com.docker.network.driver.mtu=1350", "1350 bytes pass", "only partly")
         assert text.count("FAILED") == text.count("FAILED mtu") == 2
 
 
+@pytest.mark.slow
 def test_hosts_that_do_not_forward(swarm):
     with firewall(swarm, "m1", "forward", "policy drop"):
         says(swarm, "m1", "web", "FAILED firewall", "table inet wall")
@@ -148,6 +153,7 @@ def test_hosts_that_do_not_forward(swarm):
         says(swarm, "w2", f"{W2}:8080", "FAILED forwarding", "sysctl net.ipv4.ip_forward=1")
 
 
+@pytest.mark.slow
 def test_a_kernel_that_has_lost_entries(swarm):
     """Each loss is found before the earlier ones. Then the advice has to help."""
     router, address = overlay(swarm, "w1"), task_address(swarm.tasks("m1", "web")[0])
@@ -164,6 +170,7 @@ def test_a_kernel_that_has_lost_entries(swarm):
     reached(swarm, "w1", "web:81")
 
 
+@pytest.mark.slow
 def test_a_kernel_on_the_other_side_that_has_lost_entries(swarm):
     mesh = overlay(swarm, "w2", "netns/mesh")
     table = run(mesh, "nft", "list", "tables", "bridge").split()[-1]
@@ -176,6 +183,7 @@ def test_a_kernel_on_the_other_side_that_has_lost_entries(swarm):
     reached(swarm, "w1", "web", "sees it ok tables")
 
 
+@pytest.mark.slow
 def test_programs_that_listen_elsewhere(swarm):
     says(swarm, "w1", "web:82", "ok tunnel", "Connection refused", "not listen on port 82, but on 8", "is not reachable")
     says(swarm, "w2", "web:82/udp", "does not listen on port 82, but on 8")
@@ -195,6 +203,7 @@ def test_programs_that_listen_elsewhere(swarm):
         reached(swarm, "m1", "mute", "note program")
 
 
+@pytest.mark.slow
 def test_a_relay_is_not_the_program(swarm):
     task, = answering(swarm, "relayed", 1, ports=published(8085)[:1], on=["==w2"], Command=["sleep", "1000"],
                       StopSignal="KILL", Labels={"shoal.publish.proxy": "true"})
@@ -206,6 +215,7 @@ def test_a_relay_is_not_the_program(swarm):
         reached(swarm, "m1", "relayed")
 
 
+@pytest.mark.slow
 def test_ports_that_are_not_the_services(swarm):
     with socket_in(host(swarm, "m1")) as other:
         other.bind(("0.0.0.0", 8082))
@@ -219,6 +229,7 @@ def test_ports_that_are_not_the_services(swarm):
     reached(swarm, "w1", "late:8083", "ok tables")
 
 
+@pytest.mark.slow
 def test_host_mode_and_bridges(swarm):
     task, = answering(swarm, "own", 1, ports=[published(8084)[0] | {"PublishMode": "host"}], on=["==w1"])
     container = swarm.get("w1", f"/containers/{task['Status']['ContainerStatus']['ContainerID']}/json")
@@ -226,6 +237,7 @@ def test_host_mode_and_bridges(swarm):
         reached(swarm, "w1", target, f"{task['ID']} answers on port 80")
 
 
+@pytest.mark.slow
 def test_tasks_without_traffic_and_the_bounds_of_a_report(swarm):
     answering(swarm, "sick", 0, ["net"], on=["==w1"], Healthcheck={"Test": ["CMD", "false"], "StartPeriod": 600 * 10**9})
     change(swarm, "/services/sick", Mode={"Replicated": {"Replicas": 1}})
@@ -237,6 +249,7 @@ def test_tasks_without_traffic_and_the_bounds_of_a_report(swarm):
     assert text.count("takes no traffic") == LIMIT_TRACE_TASKS
 
 
+@pytest.mark.slow
 def test_a_manager_that_stops_during_a_trace_and_a_worker_without_it(swarm):
     try:
         with firewall(swarm, "w2", "input", "udp dport 4789 counter drop"), concurrent.futures.ThreadPoolExecutor() as pool:
@@ -250,6 +263,8 @@ def test_a_manager_that_stops_during_a_trace_and_a_worker_without_it(swarm):
         wait_for("the manager answers", lambda: swarm.get("m1", "/services"))
 
 
+@pytest.mark.exclusive
+@pytest.mark.destructive
 def test_a_full_table_of_connections(swarm):
     """The bound is the whole machine's and stays as it is, but each namespace has its own count."""
     most = int(Path("/proc/sys/net/netfilter/nf_conntrack_max").read_text(encoding="ascii"))

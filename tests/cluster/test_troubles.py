@@ -9,6 +9,8 @@ import sqlite3
 import pytest
 from waiting import wait_for
 
+pytestmark = [pytest.mark.timers("no-session-log=1s"), pytest.mark.slow]
+
 
 @pytest.fixture(name="swarm")
 def swarm_fixture(request, make_cluster):

@@ -160,6 +160,7 @@ def each_has_one(swarm, ident, tasks):
     )
 
 
+@pytest.mark.exclusive
 def test_an_update_ends_while_nodes_die(swarm):
     swarm.fast_heartbeats("m1")
     ident = swarm.service("m1", "many", TASKS)

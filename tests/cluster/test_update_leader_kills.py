@@ -11,7 +11,7 @@ from managerlib import all_vote
 from swarmlib import Refused
 from waiting import wait_for
 
-pytestmark = pytest.mark.swarm(3, 0)
+pytestmark = [pytest.mark.swarm(3, 0), pytest.mark.slow]
 
 REPLICAS = 6
 PARALLEL = 2
@@ -43,16 +43,16 @@ class Web:
 
     def update(self, number, order, **container):
         """The specification of this number: tasks have it in their environment."""
-        now = self.now()
-        spec = now["Spec"]
-        spec["TaskTemplate"]["ContainerSpec"]["Env"] = [f"NUMBER={number}"]
-        spec["TaskTemplate"]["ContainerSpec"].pop("Command", None)
-        spec["TaskTemplate"]["ContainerSpec"].update(container)
-        spec["UpdateConfig"] = {
-            "Parallelism": PARALLEL, "Delay": SECOND // 4, "Monitor": SECOND, "Order": order,
-            "FailureAction": "rollback"}
-        spec["RollbackConfig"] = dict(spec["UpdateConfig"], FailureAction="pause")
-        self.ask("POST", f"/services/{self.id}/update?version={now['Version']['Index']}", spec)
+        def change(spec):
+            spec["TaskTemplate"]["ContainerSpec"]["Env"] = [f"NUMBER={number}"]
+            spec["TaskTemplate"]["ContainerSpec"].pop("Command", None)
+            spec["TaskTemplate"]["ContainerSpec"].update(container)
+            spec["UpdateConfig"] = {
+                "Parallelism": PARALLEL, "Delay": SECOND // 4, "Monitor": SECOND, "Order": order,
+                "FailureAction": "rollback"}
+            spec["RollbackConfig"] = dict(spec["UpdateConfig"], FailureAction="pause")
+
+        self.swarm.update(self.swarm.alive_manager(), f"/services/{self.id}", change)
 
     def tasks(self):
         return self.swarm.get(self.via, "/tasks", service=self.id)

@@ -49,6 +49,7 @@ def test_a_service_reaches_itself(swarm, client):
             wait_reached(tasks, inside(task), address, 80, kind)
 
 
+@pytest.mark.slow
 def test_connections_stay_and_flows_move_on(swarm, client):
     (first,), way = web(swarm, client, 1)
     with dial(*way) as connection, dial(*way, UDP) as flow:
@@ -69,6 +70,7 @@ def test_without_a_task_connections_are_refused(swarm, client):
     wait_for("refusals", lambda: is_refused(*way) and is_refused(*way, UDP))
 
 
+@pytest.mark.slow
 def test_a_paused_task_is_passed_over_unless_all_are(swarm, client):
     def set_all(action, tasks):
         for task in tasks:
@@ -95,6 +97,7 @@ def test_a_paused_task_is_passed_over_unless_all_are(swarm, client):
         wait_reached(tasks, *each)
 
 
+@pytest.mark.slow
 def test_labels_choose_the_task(swarm, client):
     tasks, way = web(swarm, client)
     at = {swarm.node_name(t["NodeID"]): t for t in tasks}
@@ -108,6 +111,7 @@ def test_labels_choose_the_task(swarm, client):
     assert ids(swarm.tasks("m1", "web")) == ids(tasks)
 
 
+@pytest.mark.slow
 def test_the_least_used_task_catches_up(swarm, client):
     (busy,), way = web(swarm, client, 1, labels={"shoal.balance": "least-used"})
     with contextlib.ExitStack() as ends:
@@ -118,6 +122,7 @@ def test_the_least_used_task_catches_up(swarm, client):
     wait_for("both take turns", lambda: min(spread(30, *way).values()) in range(10, 16), every=0.2)
 
 
+@pytest.mark.slow
 def test_more_services_than_take_turns(swarm, client):
     """Beyond LIMIT_BALANCE_TURNS tasks are drawn by chance."""
     swarm.ask("m1", "POST", "/networks/create", {"Name": "wide", "Driver": "overlay",
@@ -133,6 +138,7 @@ def test_more_services_than_take_turns(swarm, client):
     assert min(collections.Counter(drawn).values()) > 130 and len(set(drawn[::2])) == 2
 
 
+@pytest.mark.slow
 def test_a_dead_node_leaves_the_tables(swarm, client):
     tasks, way = web(swarm, client)
     swarm.tool("partition", "w2")

@@ -159,6 +159,7 @@ def change(swarm, made, n):
             tried(swarm.ask, m, "DELETE", f"/networks/{r['Id']}")
 
 
+@pytest.mark.slow
 def test_list_and_watch_is_the_state_while_leaders_die(swarm):
     random.seed(chosen_seed())
     followers = [Follower(swarm) for _ in range(3)]
@@ -230,6 +231,7 @@ def test_the_command(swarm):
         p.wait()
 
 
+@pytest.mark.slow
 def test_a_slow_reader_is_told_from_where_to_go_on(swarm):
     """It reads nothing while more happens than is remembered."""
     c = Connection(swarm.socket("m1"), 60)
@@ -239,9 +241,7 @@ def test_a_slow_reader_is_told_from_where_to_go_on(swarm):
     big = {f"k{i}": "v" * 20000 for i in range(20)}
     service = swarm.service("m1", "talk", 0)
     for i in range(60):
-        now = swarm.get("m1", f"/services/{service}")
-        spec = now["Spec"] | {"Labels": big | {"i": str(i)}}
-        swarm.ask("m1", "POST", f"/services/{service}/update?version={now['Version']['Index']}", spec)
+        swarm.update("m1", f"/services/{service}", {"Labels": big | {"i": str(i)}})
     lines = [json.loads(line) for line in answer]
     assert lines[-1]["action"] == "error" and "watch from version" in lines[-1]["error"]
     assert begun < lines[-1]["version"]

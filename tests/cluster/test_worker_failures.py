@@ -12,14 +12,15 @@ import pytest
 from faultlib import parent, start_time
 from waiting import assert_stays, wait_for
 
-pytestmark = [pytest.mark.swarm(1, 2), pytest.mark.usefixtures("mended")]
+pytestmark = [pytest.mark.swarm(1, 2), pytest.mark.usefixtures("mended"), pytest.mark.slow]
 
 ON_W1 = {"Placement": {"Constraints": ["node.hostname==w1"]}}
 LOST = "session with the managers was lost"
 
 
+@pytest.mark.fresh
 def test_a_shorter_heartbeat_takes_no_node_down(swarm):
-    """Runs first: nodes beat each 5 s until then, and would be down after 3."""
+    """In a new cluster nodes send a heartbeat every 5 s; with the shorter period they would be down after 3 s."""
     service = swarm.service("m1", "steady", 4)
     swarm.wait_running("m1", service, 4)
     before = swarm.running("m1", service)
@@ -125,7 +126,9 @@ def test_a_worker_restarted_without_managers_keeps_its_tasks(swarm, how):
     swarm.assert_none_doubled("m1", service, 3)
 
 
+@pytest.mark.destructive
 def test_a_stopped_worker_that_comes_back_stops_what_has_moved(swarm):
+    swarm.fast_heartbeats("m1")
     service = swarm.service(
         "m1", "moves", 4, Placement={"Constraints": ["node.hostname!=m1"], "MaxReplicas": 4}
     )

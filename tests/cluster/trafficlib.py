@@ -140,9 +140,4 @@ def answering(swarm, name, replicas, networks=(), ports=(), labels=None, on=(), 
 
 def change(swarm, path, **fields):
     """Sets fields in the specification of a service or node, whatever else writes it meanwhile."""
-    def write():
-        now = swarm.get("m1", path)
-        swarm.ask("m1", "POST", f"{path}/update?version={now['Version']['Index']}", now["Spec"] | fields)
-        return True
-
-    wait_for(f"{path} is changed", write)
+    swarm.update("m1", path, fields)

@@ -7,6 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
+import privileges
 import pytest
 
 TOP = Path(__file__).resolve().parents[2]
@@ -100,7 +101,7 @@ def on_a_host(control, script):
     return done.returncode, done.stdout, done.stderr
 
 
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+needs_root = privileges.needs_privileges
 
 
 @needs_root

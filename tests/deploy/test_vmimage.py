@@ -1,17 +1,17 @@
 """tests/vm/vmimage.py: what an interrupted making of the machine leaves does no harm."""
 
-import os
 import subprocess
 import sys
 from pathlib import Path
 
+import privileges
 import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "vm"))
 import vmimage  # noqa: E402  pylint: disable=wrong-import-position
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount")
+@privileges.needs_privileges
 def test_what_is_mounted_below_is_let_go_and_not_removed(tmp_path):
     kept, half = tmp_path / "kept", tmp_path / "half made"
     kept.mkdir()

@@ -8,13 +8,14 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import privileges
 import pytest
 from flaws import FLAWS
 
 TOP = Path(__file__).resolve().parents[2]
 PROGRAMS = ["shoal-oci", "shoal-shim", "shoald"]
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+pytestmark = privileges.needs_privileges
 
 
 class Tree:

@@ -9,6 +9,7 @@ import uuid
 
 import bridgelib
 import cgrouplib
+import needs
 import ocilib
 import pytest
 import shimlib
@@ -73,7 +74,7 @@ def oci(tmp_path):
     yield from runtime_at(tmp_path, OCI)
 
 
-@pytest.fixture(params=ocilib.programs(), ids=os.path.basename)
+@pytest.fixture(params=needs.peers_after_first(ocilib.programs()), ids=os.path.basename)
 def each(request, tmp_path):
     """shoal-oci, and runc beside it: what holds for both is what users rely on."""
     yield from runtime_at(tmp_path, request.param)

@@ -74,6 +74,7 @@ def test_a_container_keeps_its_address(daemon, network):
         assert endpoint(daemon, f"{network}-a") == seen
 
 
+@pytest.mark.slow
 def test_no_two_have_one_mac(daemon, network):
     """Another has taken its address while it was down, and the daemon was started again."""
     run(daemon, f"{network}-a", network)
@@ -111,6 +112,7 @@ def ask(daemon, name):
             server.kill()
 
 
+@pytest.mark.slow
 def test_clients_of_a_udp_port_are_led_to_the_new_address(daemon, network):
     """The same client, which asks without a pause, gets answers again."""
     run(daemon, f"{network}-a", network, "-p", "7812:5300/udp")

@@ -12,12 +12,12 @@ from enginelib import IMAGE
 from servicelib import shoal
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.timers("autoscale=2500ms")]  # longer than LIMIT_SCRAPE_MS
 
 # Busy until the file is there.
 WORK = "while :; do if [ -e /flags/idle ]; then sleep 3600; fi; done"
-# Shows what the file has.
-SHOW = "mkdir /www; cp /flags/metrics /www/; ln -sf /flags/metrics /www/metrics; " \
+# Serves the file of its slot.
+SHOW = "mkdir /www; ln -sf /flags/metrics$SLOT /www/metrics; " \
     "exec busybox httpd -f -p 9100 -h /www"
 
 
@@ -31,12 +31,13 @@ class Service:
         self.swarm.docker(
             "service", "create", "--detach", "--no-resolve-image", "--name", self.name, "--replicas",
             str(replicas), "--stop-grace-period", "100ms", "--restart-delay", "100ms",
-            "--mount", f"type=bind,src={self.flags},dst=/flags",
+            "--mount", f"type=bind,src={self.flags},dst=/flags", "--env", "SLOT={{.Task.Slot}}",
             *(part for label in labels for part in ("--label", f"shoal.autoscale.{label}")),
             IMAGE, "sh", "-c", command)
 
     def write(self, name, text):
-        (self.flags / name).write_text(text)
+        (self.flags / "new").write_text(text)
+        (self.flags / "new").rename(self.flags / name)
 
     def inspect(self):
         """By shoal: docker's CLI shows no fields that it does not know."""
@@ -83,6 +84,7 @@ def reasons(swarm, since):
             for a in attributes if "reason" in a]
 
 
+@pytest.mark.slow
 def test_busy_tasks_become_more_and_idle_ones_fewer(swarm, web):
     since = int(time.time())
     web.create(WORK, "min=1", "max=3", "cpu=5", "window=6s")
@@ -111,32 +113,33 @@ def test_memory(web):
     assert "memory is " in web.inspect()["Autoscale"]["Reason"]
 
 
+@pytest.mark.slow
 def test_a_metric_of_the_tasks(swarm, web):
     since = int(time.time())
-    web.write("metrics", "# TYPE jobs gauge\njobs{queue=\"a\"} 20\njobs{queue=\"b\"} 1000\n")
+    web.write("metrics1", "# TYPE jobs gauge\njobs{queue=\"a\"} 20\njobs{queue=\"b\"} 1000\n")
+    web.write("metrics2", "jobs{queue=\"a\"} 0\n")
     web.create(SHOW, "max=5", 'metric=jobs{queue="a"}', "metric.port=9100", "metric.target=10",
                "window=6s")
     web.wait_replicas(2)
-    # Each task shows the same: all that matters here is the average.
-    web.write("metrics", "jobs{queue=\"a\"} 10\n")
     web.wait_state('jobs{queue="a"}: 10 of 10, 2 tasks')
-    web.write("metrics", "jobs{queue=\"a\"} 4\n")
+    web.write("metrics1", "jobs{queue=\"a\"} 8\n")
     web.wait_replicas(1)
     assert 'jobs{queue="a"} is 4 a task, the target 10: so or further for 6s' in \
         [reason for _, _, reason in reasons(swarm, since)]
 
 
-def test_a_counter_counts_by_its_rise(web):
-    """As many a second as the clock of the host has tenths of seconds."""
-    web.write("metrics", "")
-    web.create("mkdir /www; exec 3>/www/metrics; busybox httpd -p 9100 -h /www; n=0; while :; do "
-               "n=$((n + 10)); printf '# TYPE hits counter\\nhits %s\\n' $n > /www/new; "
-               "mv /www/new /www/metrics; sleep 1; done",
+@pytest.mark.slow
+def test_a_counter_counts_by_its_rise(swarm, web):
+    """The counter starts at a million and rises by 10 a second. Taken as a gauge it would ask for the maximum."""
+    since = int(time.time())
+    web.create("mkdir /www; busybox httpd -p 9100 -h /www; while :; do read up _ < /proc/uptime; "
+               "printf '# TYPE hits counter\\nhits %s\\n' $((${up%.*} * 10 + 1000000)) > /www/new; "
+               "mv /www/new /www/metrics; sleep 0.2; done",
                "max=4", "metric=hits", "metric.port=9100", "metric.target=5", "window=60s",
                "tolerance=40")
-    # About 10 a second; no rise is known before the second round.
-    web.wait_replicas(2, 3)
-    assert "hits is " in web.inspect()["Autoscale"]["Reason"]
+    web.wait("it has grown", lambda: web.replicas() > 1)
+    reason = wait_for("the event", lambda: [text for _, _, text in reasons(swarm, since) if "hits is " in text])[0]
+    assert 5 < float(reason.split()[2]) < 1000, reason
 
 
 # Programs that answer nonsense, and what the state says of each.
@@ -180,6 +183,7 @@ def said_fixture(swarm, tmp_path_factory):
 
 
 @pytest.mark.parametrize("name", NONSENSE)
+@pytest.mark.slow
 def test_programs_that_answer_nonsense(said, name):
     """Nothing is known then, so nothing changes; the state says why."""
     state, replicas = said[name]

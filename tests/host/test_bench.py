@@ -9,14 +9,14 @@ import subprocess
 import sys
 from pathlib import Path
 
+import needs
 import pytest
 
 TOP = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ.get("SHOAL_BUILD", TOP / "build"))
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not (BUILD / "bench/bench_services").exists(),
-    reason="needs root and a build with tests")
+pytestmark = needs.ROOT + [pytest.mark.skipif(not (BUILD / "bench/bench_services").exists(),
+                                              reason="needs a build with tests"), pytest.mark.slow]
 
 sys.path.insert(0, str(TOP / "bench"))
 sys.dont_write_bytecode = True

@@ -25,6 +25,7 @@ def mode(name):
     return "--ipv6", opt(f"bridge.gateway_mode_ipv4={name}"), opt(f"bridge.gateway_mode_ipv6={name}")
 
 
+@pytest.mark.slow
 def test_a_routed_network_translates_nothing_and_opens_published_ports(site):
     box, other = site.box(site.network(*mode("routed")), "-p", "8080:80"), site.box(site.network("--ipv6"))
     assert box.ports == {"80/tcp": [("0.0.0.0", ""), ("::", "")]}
@@ -152,6 +153,7 @@ def state_of_mine(site):
         cat /proc/sys/net/ipv4/conf/mine/route_localnet""")
 
 
+@pytest.mark.slow
 def test_the_operators_bridge_is_shared_with_other_machines(site, machine):
     before, link = state_of_mine(site), site.host.sh("ip link show mine")
     assert not site.shoal("network", "create", opt("bridge.name=mine"), opt("driver.mtu=1300"), "--subnet=10.6.0.0/24",
@@ -180,6 +182,7 @@ def test_the_operators_bridge_is_shared_with_other_machines(site, machine):
     assert state_of_mine(site) == before and "mine" not in site.host.sh("nft list ruleset")
 
 
+@pytest.mark.slow
 def test_the_operators_bridge_leads_to_the_loopback_only_while_it_has_ports(site, machine):
     before = state_of_mine(site)
     network = site.network(opt("bridge.name=mine"), "--subnet=10.6.0.0/24", "--aux-address=a=10.6.0.1", "--ipv6",
@@ -196,6 +199,7 @@ def test_the_operators_bridge_leads_to_the_loopback_only_while_it_has_ports(site
     site.daemon.docker("network", "rm", network)
 
 
+@pytest.mark.slow
 def test_the_operators_bridge_loses_only_what_it_was_given(site, machine):
     before = state_of_mine(site)
     assert "which has 1400" in site.refusal("network", "create", opt("bridge.name=mine"), opt("driver.mtu=1500"), "n")
@@ -255,6 +259,7 @@ def started_with(site, settings):
         again({})
 
 
+@pytest.mark.slow
 def test_settings_of_the_default_bridge(site):
     with started_with(site, {"bip": "10.8.0.9/16", "fixed-cidr": "10.8.1.0/24", "ipv6": True, "mtu": 1400,
                              "fixed-cidr-v6": "fd00:8::/64", "ip-masq": False, "ip": "127.0.0.1"}) as again:
@@ -268,6 +273,7 @@ def test_settings_of_the_default_bridge(site):
     assert site.box("bridge").ip == {4: "172.17.0.2", 6: ""}
 
 
+@pytest.mark.slow
 def test_links_open_exposed_ports_where_neighbours_are_kept_apart(site):
     with started_with(site, {"icc": False}):
         db = site.box("bridge", "--expose=80", "--expose=81/udp")
@@ -299,6 +305,8 @@ def test_links_open_exposed_ports_where_neighbours_are_kept_apart(site):
         assert "does not reach all ports of last" in site.daemon.log.read_text()
 
 
+@pytest.mark.destructive
+@pytest.mark.slow
 def test_the_host_may_be_a_router(site):
     """With more routes into the first pool than LIMIT_HOST_ROUTES."""
     site.host.sh("for i in $(seq 0 19999); do echo route add blackhole 172.31.$((i / 256)).$((i % 256)) proto 99; done "

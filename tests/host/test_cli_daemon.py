@@ -173,12 +173,26 @@ def test_events(shoal):
     assert any("container die" in line and "name=seen" in line for line in plain)
 
 
-def test_a_swarm_of_one_node(shoal):
+@pytest.fixture
+def manager(shoal, daemon):
+    """The daemon is a swarm of one node during the test."""
     assert "not part of a swarm" in shoal("node", "ps", code=1)
     assert "is now a manager" in shoal("swarm", "init", "--advertise-addr", "127.0.0.1")
+    yield
+    for container in shoal.lines("ps", "-q"):
+        daemon.post(f"/containers/{container}/kill", {})  # instead of waiting for its grace period
+    shoal("swarm", "leave", "--force")
+    wait_for("no containers", lambda: not shoal("ps", "-aq"))
+
+
+@pytest.fixture
+def web(shoal, manager):
     out = shoal("service", "create", "--name", "web", "--replicas", "2", "--no-resolve-image",
                 "--stop-grace-period", "1s", IMAGE)
     assert "overall progress: 2 out of 2 tasks" in out
+
+
+def test_a_swarm_of_one_node(shoal, web):
     node = shoal("node", "ls", "-q").strip()
     tasks = [json.loads(line) for line in shoal.lines("node", "ps", "--format", "json")]
     assert sorted(t["Name"] for t in tasks) == ["web.1", "web.2"]
@@ -193,7 +207,8 @@ def test_a_swarm_of_one_node(shoal):
         "node", "update", "--availability", "gone", node, code=1)
 
 
-def test_service_update(shoal):
+def test_service_update(shoal, web):
+    shoal("node", "update", "--label-add", "disk=ssd", shoal("node", "ls", "-q").strip())
     out = shoal("service", "update", "--replicas", "3", "--env-add", "K=v", "--label-add", "q=r",
                 "--limit-memory", "32m", "--constraint-add", "node.labels.disk==ssd", "web")
     assert "overall progress: 3 out of 3 tasks" in out
@@ -214,7 +229,7 @@ def test_service_update(shoal):
     assert "nobody not found" in shoal("service", "update", "--force", "nobody", code=1)
 
 
-def test_modes_of_services(shoal):
+def test_modes_of_services(shoal, manager):
     out = shoal("service", "create", "--name", "each", "--mode", "global", "--no-resolve-image",
                 "--stop-grace-period", "1s", IMAGE)
     assert "overall progress: 1 out of 1 tasks" in out
@@ -255,7 +270,7 @@ def run_docker(shoal, *args, code=0):
 
 
 @pytest.mark.skipif(not shutil.which("docker"), reason="needs the docker CLI")
-def test_modes_with_docker(shoal):
+def test_modes_with_docker(shoal, manager):
     create = ["service", "create", "--no-resolve-image", "--stop-grace-period", "1s"]
     out = run_docker(shoal, *create, "--name", "each", "--mode", "global", IMAGE)
     assert "Service" in out and "converged" in out
@@ -275,7 +290,7 @@ def test_modes_with_docker(shoal):
     run_docker(shoal, "service", "rm", "each", "job", "once")
 
 
-def test_modes_with_the_sdk(shoal):
+def test_modes_with_the_sdk(shoal, manager):
     docker = pytest.importorskip("docker")
     client = docker.DockerClient(base_url=shoal.host)
     service = client.services.create(IMAGE, name="sdk", mode=docker.types.ServiceMode("global"))
@@ -290,7 +305,7 @@ def test_modes_with_the_sdk(shoal):
     client.close()
 
 
-def test_a_schedule(shoal):
+def test_a_schedule(shoal, manager):
     create = ["service", "create", "-d", "--no-resolve-image", "--mode", "replicated-job"]
     assert "label shoal.cron: invalid schedule" in shoal(
         *create, "--label", "shoal.cron=now", IMAGE, code=1)
@@ -301,7 +316,7 @@ def test_a_schedule(shoal):
         "Decision"] == ""
 
 
-def test_placement_preferences(shoal):
+def test_placement_preferences(shoal, manager):
     prefs = lambda: [p["Spread"]["SpreadDescriptor"] for p in json.loads(
         shoal("service", "inspect", "rack"))[0]["Spec"]["TaskTemplate"].get("Placement", {}).get(
             "Preferences") or []]
@@ -316,7 +331,7 @@ def test_placement_preferences(shoal):
     shoal("service", "rm", "rack")
 
 
-def test_service_update_of_networks(shoal):
+def test_service_update_of_networks(shoal, web):
     targets = lambda: [n["Target"] for n in json.loads(shoal("service", "inspect", "web"))[0][
         "Spec"]["TaskTemplate"].get("Networks") or []]
     network = shoal("network", "create", "--driver", "overlay", "sea").strip()
@@ -332,7 +347,7 @@ def test_service_update_of_networks(shoal):
         "service", "update", "-d", "--network-rm", "nowhere", "web", code=1)
 
 
-def test_a_service_without_a_name_gets_one(shoal, daemon):
+def test_a_service_without_a_name_gets_one(shoal, daemon, manager):
     status, text = daemon.post("/services/create", {
         "TaskTemplate": {"ContainerSpec": {"Image": IMAGE}}, "Mode": None})
     assert status == 201, text
@@ -343,7 +358,7 @@ def test_a_service_without_a_name_gets_one(shoal, daemon):
     shoal("service", "rm", ident)
 
 
-def test_an_update_of_labels_alone_replaces_no_task(shoal, daemon):
+def test_an_update_of_labels_alone_replaces_no_task(shoal, daemon, manager):
     """Of a service, too, whose maker left out what the command line would have written."""
     status, text = daemon.post("/services/create", {
         "Name": "bare", "TaskTemplate": {"ContainerSpec": {"Image": IMAGE}}})
@@ -359,7 +374,7 @@ def test_an_update_of_labels_alone_replaces_no_task(shoal, daemon):
     shoal("service", "rm", "bare")
 
 
-def test_a_paused_task_runs_on_and_ends_with_its_service(shoal):
+def test_a_paused_task_runs_on_and_ends_with_its_service(shoal, manager):
     shoal("service", "create", "--name", "still", "--restart-condition", "none",
           "--stop-grace-period", "1s", IMAGE)
     running = lambda: shoal("service", "ps", "--filter", "desired-state=running", "--format",
@@ -373,8 +388,9 @@ def test_a_paused_task_runs_on_and_ends_with_its_service(shoal):
     wait_for("the container's end", lambda: not shoal("ps", "-aq", "--filter", f"id={ident}"))
 
 
-def test_a_scheduled_job(shoal):
-    """What test_a_schedule() made: others run while its minute comes."""
+def test_a_scheduled_job(shoal, manager):
+    shoal("service", "create", "-d", "--no-resolve-image", "--mode", "replicated-job", "--name", "tick",
+          "--label", "shoal.cron=* * * * *", IMAGE, "true")
     wait_for("its minute", lambda: shoal.lines(
         "service", "ps", "--format", "{{.CurrentState}}", "tick")[:1], 75)
     wait_for("its task's end", lambda: shoal.lines(
@@ -385,7 +401,7 @@ def test_a_scheduled_job(shoal):
     shoal("service", "rm", "tick")
 
 
-def test_scale_and_remove(shoal):
+def test_scale_and_remove(shoal, web):
     assert "web scaled to 1" in shoal("service", "scale", "web=1")
     running = lambda: [line for line in shoal.lines(
         "service", "ps", "--filter", "desired-state=running", "-q", "web")]

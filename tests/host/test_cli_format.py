@@ -61,6 +61,7 @@ def both(daemon, *args):
 
 @needs_docker
 @pytest.mark.parametrize("template", ROWS)
+@pytest.mark.slow
 def test_rows_are_dockers(daemon, template):
     ours, theirs = both(daemon, "ps", "-a", "--format", template)
     assert theirs.returncode == 0, theirs.stderr
@@ -77,6 +78,7 @@ def test_objects_are_dockers(daemon, template):
 
 @needs_docker
 @pytest.mark.parametrize("template", WRONG)
+@pytest.mark.slow
 def test_what_is_wrong_is_refused_by_both(daemon, template):
     ours, theirs = both(daemon, "container", "inspect", "-f", template, "web")
     assert theirs.returncode != 0

@@ -68,6 +68,7 @@ def test_each_of_dockers_commands_and_flags_is_answered():
     assert not missing, "\n".join(map(str, missing))
 
 
+@pytest.mark.slow
 def test_each_of_dockers_other_names_is_known():
     names = {name for text in commands().values() if "Aliases:" in text
              for name in re.search(r"Aliases:\n  (.*)", text)[1].split(", ")}

@@ -79,6 +79,7 @@ def test_a_restart_outlives_the_daemon(daemon, name):
              inspect(daemon, name, ".State.StartedAt") != started)
 
 
+@pytest.mark.slow
 def test_a_stop_that_waits_for_ever(daemon, name):
     daemon.docker("run", "-d", "--stop-timeout", "-1", "--name", name, IMAGE, *STUBBORN)
     wait_for("it", lambda: "ready" in daemon.docker("logs", name))
@@ -204,6 +205,7 @@ def test_a_network_that_is_not_there(daemon, name):
         daemon.docker("network", "rm", "typo-" + name)
 
 
+@pytest.mark.slow
 def test_a_tag_that_has_moved(daemon, name):
     tar = daemon.root / "moved.tar"
     subprocess.run([TOP / "deploy" / "mkimage", "moved:1", tar, "true"], check=True, timeout=60)
@@ -218,6 +220,7 @@ def test_a_tag_that_has_moved(daemon, name):
     daemon.docker("rmi", name + ":1", "moved:1")
 
 
+@pytest.mark.slow
 def test_an_image_in_use_loses_its_name(daemon, name):
     tar = daemon.root / "used.tar"
     subprocess.run([TOP / "deploy" / "mkimage", "used:1", tar, "sleep", "100"], check=True, timeout=60)
@@ -390,6 +393,7 @@ def keep_connecting(daemon):
                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
+@pytest.mark.slow
 def test_published_ports_stay_open(daemon, name):
     daemon.docker("run", "-d", "--name", name, "-p", "8080:80", IMAGE, "httpd", "-f", "-p", "80")
     assert "8080" in daemon.docker("port", name)
@@ -410,6 +414,7 @@ def test_published_ports_stay_open(daemon, name):
     assert "refused" in said
 
 
+@pytest.mark.slow
 def test_names_without_a_daemon(daemon, name):
     """A look-up ends at once, instead of after the patience of its resolver."""
     daemon.docker("network", "create", "--internal", name)

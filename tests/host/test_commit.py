@@ -221,6 +221,7 @@ def test_each_commit_has_a_mark_of_its_own(daemon, running, commit):
     assert not marks(daemon) and not paused(daemon, running)
 
 
+@pytest.mark.slow
 def test_a_killed_commit_leaves_nothing_frozen(daemon, running):
     daemon.docker("exec", running, "sh", "-c", "for i in $(seq 2000); do echo $i > /d/$i; done")
     rng = random.Random(chosen_seed())

@@ -79,6 +79,7 @@ def test_names_and_files_follow(daemon, name):
     wait_for("the new daemon answers its questions", lambda: reaches(daemon, name, "peer"))
 
 
+@pytest.mark.slow
 def test_the_route_and_the_ports_move(daemon, name):
     run(daemon, name, "--network", "one", "-p", "7841:80")
     shoal(daemon, "network", "connect", "--gw-priority", "5", "--ip6", "fd00:198::77", "two", name)
@@ -141,6 +142,7 @@ def test_what_is_refused_changes_nothing(daemon, name):
     shoal(daemon, "network", "connect", *(f"--link={link}" for link in links[1:]), "one", name)
 
 
+@pytest.mark.slow
 def test_the_daemon_dies_in_the_middle(daemon, name):
     def churn(api):
         with contextlib.suppress(requests.RequestException):

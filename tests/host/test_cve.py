@@ -75,6 +75,7 @@ def test_what_is_written_to_proc_goes_to_proc(oci, own):
     assert (fake / "ip_forward").read_text() == "the image's"
 
 
+@pytest.mark.slow
 def test_mount_targets_that_are_exchanged_meanwhile(oci, own, tmp_path):
     """CVE-2021-30465, CVE-2024-45310: nothing is mounted or made outside of the root."""
     outside, source = tmp_path / "outside", tmp_path / "source"

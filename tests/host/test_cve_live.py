@@ -14,7 +14,7 @@ from ocilib import SLEEP, exchanging
 from speclib import mounting, namespace, seccomp, setter
 from waiting import wait_for
 
-pytestmark = needs.OCI
+pytestmark = needs.OCI + [pytest.mark.slow]
 RACE_S = 12  # at most, once eleven containers have run; a build with the flaw shows it within one
 
 

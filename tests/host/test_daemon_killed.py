@@ -46,6 +46,7 @@ def test_a_log_has_each_line_once(daemon, name, tmp_path):
 
 
 @pytest.mark.parametrize("delay_ms", [0, 2, 4, 6, 8, 10, 12, 15, 20, 30])
+@pytest.mark.slow
 def test_killed_while_it_starts(daemon, name, delay_ms):
     """Either it never ran, or it ran to its own end, once; then it starts as ever."""
     daemon.docker("create", "--name", name, IMAGE, "sh", "-c", "echo ran; exit 7")
@@ -84,6 +85,7 @@ def test_an_oom_kill_is_remembered(daemon, name):
 
 
 @pytest.mark.parametrize("seed", range(3))
+@pytest.mark.slow
 def test_restarts_are_counted(daemon, name, tmp_path, seed):
     rng = random.Random(chosen_seed() + seed)
     daemon.docker("run", "-d", "--name", name, "--restart", "on-failure:7", "-v", f"{tmp_path}:/out",
@@ -139,6 +141,7 @@ def test_nothing_of_it_is_left(daemon, name):
 
 
 @pytest.mark.parametrize("what", ["kill", "exec"])
+@pytest.mark.slow
 def test_asked_at_once_after_a_start(daemon, name, what):
     """While its shim is still being looked for, what is asked of a container waits."""
     daemon.docker("run", "-d", "--name", name, IMAGE, "sleep", "1000")
@@ -158,6 +161,7 @@ def everything(daemon):
     return {kind: {p.name for p in daemon.root.glob(f"data/{kind}/*")} for kind in ("containers", "volumes")}
 
 
+@pytest.mark.slow
 def test_a_creation_that_is_cut_short_leaves_nothing(daemon, name):
     """Killed at any moment of it; and once nothing is there, the image can go."""
     rng = random.Random(chosen_seed())
@@ -185,6 +189,7 @@ def test_a_creation_that_is_cut_short_leaves_nothing(daemon, name):
     daemon.docker("rmi", image)
 
 
+@pytest.mark.slow
 def test_a_removal_that_is_cut_short_takes_the_volumes_along(daemon, name):
     before = everything(daemon)
     for delay_ms in (0, 1, 2, 3, 4, 6, 8):
@@ -199,6 +204,7 @@ def test_a_removal_that_is_cut_short_takes_the_volumes_along(daemon, name):
         wait_for("all is as before", lambda: everything(daemon) == before, 60)
 
 
+@pytest.mark.slow
 def test_what_could_not_be_removed_goes_when_it_ends(daemon, name):
     """Its shim says nothing for longer than a removal waits."""
     daemon.docker("run", "-d", "--name", name, IMAGE, "sleep", "1000")

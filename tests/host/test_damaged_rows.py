@@ -10,7 +10,7 @@ import pytest
 from enginelib import IMAGE
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 
 def damage(daemon, file, sql, *values):

@@ -12,7 +12,7 @@ import pytest
 from enginelib import IMAGE, TOP, Daemon
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 DECISIONS = {
     "the scheduler": r"task web\.1\.\w+ goes to node \w+: the best of 1 that fits?, with 0 tasks",

@@ -91,6 +91,7 @@ def test_what_scripts_change(daemon, image, name, script):
 
 
 @pytest.mark.parametrize("script", SCRIPTS)
+@pytest.mark.peers
 def test_dockerd_tells_the_same(peer, script):
     command, want = SCRIPTS[script]
     peer.run("--name", "diffed", peerlib.IMAGE, "sh", "-c", command)

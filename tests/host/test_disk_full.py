@@ -12,7 +12,7 @@ from enginelib import IMAGE, TOP, Daemon
 from imagelib import image
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 GREEDY = "while :; do cat /dev/zero >> /f; done 2>/dev/null"
 

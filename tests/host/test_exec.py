@@ -288,6 +288,7 @@ def test_nothing_is_left(daemon, box):
     wait_for("empty folder", lambda: not os.listdir(daemon.root / "exec" / "execs"))
 
 
+@pytest.mark.slow
 def test_many_at_once(daemon, box):
     with concurrent.futures.ThreadPoolExecutor(16) as pool:
         made = list(pool.map(lambda i: daemon.run("exec", box, "sh", "-c", f"echo {i}; exit {i}"),
@@ -295,6 +296,7 @@ def test_many_at_once(daemon, box):
     assert [(m.stdout, m.returncode) for m in made] == [(f"{i}\n", i) for i in range(64)]
 
 
+@pytest.mark.slow
 def test_the_bound(daemon, box):
     """Those that never ran or have ended make room, the oldest first; those that run do not."""
     api = daemon.client().api

@@ -130,6 +130,7 @@ def test_an_old_copy_of_the_rules_does_not_stay(daemon, outside, name):
     assert "8081" not in rules(daemon)[0]
 
 
+@pytest.mark.slow
 def test_many_flushes_while_containers_come_and_go(daemon, outside, name, echo):
     """None is lost to the one that is being mended, and none puts back what has gone."""
     storm = "i=0; while [ $i -lt 300 ]; do nft flush ruleset; nft add table ip t$i; i=$((i+1)); done"
@@ -145,6 +146,7 @@ def cpu_ticks(daemon):
     return sum(int(n) for n in Path(f"/proc/{daemon.process.pid}/stat").read_text().rpartition(")")[2].split()[11:13])
 
 
+@pytest.mark.slow
 def test_changes_by_others_cost_little(daemon):
     """A list of banned addresses that is written again and again."""
     elements = ", ".join(f"10.{i >> 8}.{i & 255}.1" for i in range(2000))
@@ -184,7 +186,9 @@ def test_who_drops_what_containers_send_is_named_with_what_helps(daemon):
         on_host(daemon, "nft", "delete table inet mine")
 
 
+@pytest.mark.usefixtures("outside")
 def test_what_the_host_does_not_do_for_networks_is_said_in_info(daemon):
+    assert reaches_outside(daemon)  # so the daemon has switched forwarding on
     on_host(daemon, "sh", "-ec", "echo 0 >/proc/sys/net/ipv4/ip_forward")
     try:
         assert wait_for("a warning", lambda: warnings(daemon, "forward")) == ["WARNING: IPv4 forwarding is disabled"]

@@ -148,6 +148,7 @@ def test_a_restart_of_the_container(daemon, name):
 
 
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
+@pytest.mark.slow
 def test_a_restart_of_the_daemon(daemon, name, how):
     """What is known stays, a probe under way is ended, and probing goes on."""
     run(daemon, name, "--health-cmd", "test ! -e /tmp/slow || sleep 779", "--health-interval",
@@ -186,6 +187,7 @@ def add_health(archive, check):
             tar.addfile(member, io.BytesIO(content))
 
 
+@pytest.mark.slow
 def test_the_images_own(daemon, name, tmp_path):
     """HEALTHCHECK of the image, parts of it changed, and all of it taken away."""
     archive = tmp_path / "image.tar"

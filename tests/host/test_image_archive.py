@@ -89,6 +89,7 @@ def test_skopeo_reads_it(daemon, tmp_path, form):
 
 
 @pytest.mark.skipif(not shutil.which("podman"), reason="needs podman")
+@pytest.mark.peers
 def test_podman_loads_it(daemon, tmp_path):
     archive = tmp_path / "a.tar"
     archive.write_bytes(saved(daemon, IMAGE))
@@ -117,6 +118,7 @@ def test_shoal_saves_to_a_file_or_none(daemon, tmp_path):
     assert result.returncode == 1 and b"does not match the specified platform (linux/s390x)" in result.stderr
 
 
+@pytest.mark.slow
 def test_many_readers_at_once_and_slow_ones(daemon, big):
     """More that take nothing than the pool has threads; others are served meanwhile."""
     idle = [connect(daemon, f"/images/{big}/get") for _ in range(10)]
@@ -134,6 +136,7 @@ def test_many_readers_at_once_and_slow_ones(daemon, big):
         s.close()
 
 
+@pytest.mark.slow
 def test_there_is_a_bound_to_archives(daemon, big):
     idle = []
 
@@ -166,6 +169,8 @@ def test_a_save_is_an_event(daemon):
     assert events(daemon, begin) == [("save", ident, ident)]
 
 
+@pytest.mark.destructive
+@pytest.mark.slow
 def test_a_killed_daemon_cuts_the_archive_and_leaves_nothing(daemon, big):
     with connect(daemon, f"/images/{big}/get") as s:
         assert s.recv(12) == b"HTTP/1.1 200"

@@ -104,6 +104,7 @@ def test_more_at_once_than_run_at_once(daemon, tar):
     daemon.docker("rmi", *[f"many:{i}" for i in range(LIMIT_LONG_JOBS + 4)])
 
 
+@pytest.mark.slow
 def test_a_killed_import_is_whole_or_nothing(daemon, tar):
     rng = random.Random(chosen_seed())
     for i in range(8):

@@ -21,7 +21,7 @@ from fakeregistry import FakeRegistry, digest
 from imagelib import files, member
 from waiting import chosen_seed, let_pass, wait_for
 
-pytestmark = registrylib.pytestmark
+pytestmark = registrylib.pytestmark + [pytest.mark.slow]
 KILLS = int(os.environ.get("SHOAL_KILLS", "6"))
 SEARCH_KILLS = 100  # further kills at most, to find a moment at which the daemon is at work
 NAME, KEPT = "127.0.0.1:5000/x:1", "kept:1"

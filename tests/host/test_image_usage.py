@@ -91,6 +91,7 @@ def test_prune_takes_what_nobody_needs(daemon, name):
     assert image_id(daemon, IMAGE)  # a container has it
 
 
+@pytest.mark.slow
 def test_a_prune_that_is_killed_leaves_images_whole_or_gone(daemon):
     rng = random.Random(chosen_seed())
     for _ in range(4):

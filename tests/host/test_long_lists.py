@@ -15,7 +15,7 @@ sys.dont_write_bytecode = True
 
 from engines import WAIT_S, Api  # noqa: E402
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 SERVICES, EACH = 1100, 2  # more specifications than are kept
 

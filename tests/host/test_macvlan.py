@@ -209,6 +209,7 @@ def test_prune_removes_what_nobody_uses(site, serve):
     assert "invalid filter" in site.refusal("network", "prune", "-f", "--filter", "name=x")
 
 
+@pytest.mark.slow
 def test_prune_of_containers_and_of_the_whole_system(site, serve):
     def pruned(*filters):
         return site.daemon.docker("container", "prune", "-f", *(f"--filter={f}" for f in filters)).split()[2:-4]

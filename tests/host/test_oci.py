@@ -1,5 +1,6 @@
 """shoal-oci's commands with real containers: needs root, a static busybox and the built command."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -80,6 +81,7 @@ def test_create_start_kill_delete(each, rootfs):
     assert r.code == 1 and "container does not exist" in r.err
 
 
+@pytest.mark.peers
 def test_state_and_list_have_the_members_that_runc_writes(tmp_path, rootfs):
     if len(ocilib.programs()) < 2:
         pytest.skip("needs runc")
@@ -167,10 +169,10 @@ def test_a_creator_that_is_killed_leaves_nothing_that_delete_does_not_remove(oci
 
     def block(spec):
         spec["hooks"] = {"createRuntime": [{"path": "/bin/sh",
-                                            "args": ["sh", "-c", "echo up > %s; sleep 100" % fifo]}]}
+                                            "args": ["sh", "-c", "echo $$ > %s; exec sleep 100" % fifo]}]}
     ident, path = oci.bundle(SLEEP, rootfs, block)
     p = oci.popen("create", "--bundle", path, ident)
-    fifo.read_text()
+    hook = os.pidfd_open(int(fifo.read_text()))
     s = oci.state(ident)
     assert s["status"] == "creating" and s["pid"]
     p.kill()
@@ -179,6 +181,9 @@ def test_a_creator_that_is_killed_leaves_nothing_that_delete_does_not_remove(oci
     assert oci.state(ident)["status"] == "stopped"
     oci.call("delete", ident)
     assert groups("/" + ident) == [] and list(oci.root.iterdir()) == []
+    with contextlib.suppress(ProcessLookupError):
+        signal.pidfd_send_signal(hook, signal.SIGKILL)  # a process of the host, which no runtime tracks
+    os.close(hook)
 
 
 def test_delete_force_while_it_is_created(oci, rootfs):

@@ -25,7 +25,7 @@ exec %s "$@"' sh "$@"
 NAMES = [os.path.basename(p) for p in ocilib.programs()] + (["crun"] if shutil.which("crun") else [])
 
 
-@pytest.fixture(params=NAMES)
+@pytest.fixture(params=needs.peers_after_first(NAMES))
 def peer(request, tmp_path):
     program = dict(zip(NAMES, ocilib.programs())).get(request.param)
     if request.param == "crun":

@@ -10,6 +10,7 @@ import signal
 import subprocess
 
 import cgrouplib
+import needs
 import ocilib
 import pytest
 import shimlib
@@ -25,9 +26,7 @@ WITH_SHIM = str(int(signal.SIGKILL))  # the engine's containers end with their s
 # or an operator sets it for all that is started (CPUs, nice, huge pages).
 SHOWN = ["/bin/sh", "-c", "exec /leak show"]
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not OCI.exists() or not TOOL.exists() or not os.path.exists("/bin/busybox"),
-    reason="needs root, busybox-static, a built shoal-oci and leak-tool")
+pytestmark = needs.OCI + [pytest.mark.skipif(not TOOL.exists(), reason="needs a built leak-tool")]
 
 
 @pytest.fixture(scope="session")

@@ -30,9 +30,16 @@ def end(p):
     p.communicate()
 
 
+@pytest.fixture(scope="module", autouse=True)
+def own_directory(tmp_path_factory):
+    mounts.own = str(tmp_path_factory.getbasetemp()) + "/"
+
+
 def mounts(p):
-    return sorted(line.split()[4] for line in
-                  pathlib.Path("/proc/%d/mountinfo" % p.pid).read_text().splitlines())
+    """Leaves out the mounts of other tests and services, which vanish here when their mount points are removed."""
+    places = [line.split()[4] for line in pathlib.Path("/proc/%d/mountinfo" % p.pid).read_text().splitlines()]
+    return sorted(place for place in places
+                  if place.startswith(mounts.own) or not place.startswith(("/tmp/", "/var/", "/run/")))
 
 
 @pytest.fixture(params=["private", "shared"])

@@ -17,7 +17,7 @@ from peerlib import IMAGE
 from shimlib import is_gone
 from waiting import wait_for
 
-pytestmark = needs.OCI
+pytestmark = needs.OCI + [pytest.mark.peers]
 KINDS = {"docker": (peerlib.Docker, "dockerd"), "podman": (peerlib.Podman, "podman")}
 
 

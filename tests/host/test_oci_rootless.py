@@ -11,7 +11,7 @@ import pytest
 from enginelib import TOP
 from ocilib import OCI
 
-pytestmark = needs.OCI
+pytestmark = needs.OCI + [pytest.mark.peers]
 
 UID = 12346
 NAME = "shoal-test"

@@ -12,7 +12,7 @@ from enginelib import TOP
 from ocilib import OCI
 from waiting import wait_for
 
-pytestmark = needs.OCI
+pytestmark = needs.OCI + [pytest.mark.peers]
 
 USER = "12345"
 AS_USER = ["setpriv", "--reuid", USER, "--regid", USER, "--clear-groups"]

@@ -174,6 +174,7 @@ def test_top(daemon, paused):
     assert "is not running" in result.stderr
 
 
+@pytest.mark.slow
 def test_pausing_and_killing_at_once(daemon, name):
     """Whichever comes first, the container ends: a freezing under way is undone by the signal."""
     api = daemon.client().api

@@ -98,6 +98,7 @@ def stack(swarm, *args):
 
 
 @pytest.mark.usefixtures("web")
+@pytest.mark.slow
 def test_a_stack_is_planned_and_deployed(swarm):
     settled(swarm)
     done = stack(swarm, "plan", "--format", "json")

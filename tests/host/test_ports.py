@@ -12,6 +12,7 @@ from waiting import wait_for
 pytestmark = needs.ENGINE
 
 
+@pytest.mark.fresh
 def test_ipv6_is_forwarded_once_it_is_used_and_the_host_keeps_its_routers(site):
     conf = "cd /proc/sys/net/ipv6/conf; echo $(cat all/forwarding wire0/accept_ra)"
     site.box(site.network(), "-p", "8080:80")
@@ -49,6 +50,7 @@ def test_an_address_keeps_a_port_to_itself(site):
 
 @pytest.mark.parametrize("first", ["--internal", "--driver=macvlan",
                                    "--opt=com.docker.network.bridge.gateway_mode_ipv4=routed"])
+@pytest.mark.slow
 def test_a_port_is_published_as_the_network_says_that_it_moves_to(site, first):
     now = site.network(first, *["-o", "parent=wire0"] * ("macvlan" in first))
     box = site.box(now, "-p", "8080:80")

@@ -179,6 +179,7 @@ def test_nothing_is_left_after_the_container(ends):
     wait_for("its sockets to be closed", lambda: not ends.relayed(), show=ends.relayed)
 
 
+@pytest.mark.slow
 def test_connections_beyond_the_bound_are_reset(crowd):
     pairs = [crowd.pair() for _ in range(LIMIT_CROSS_CLIENTS)]
     with pytest.raises(ConnectionResetError):

@@ -2,21 +2,19 @@
 `inspect --pretty`: letter by letter what docker's own command line prints of the same objects.
 """
 
-import os
 import re
 import shutil
 import subprocess
 
 import clilib
+import needs
 import pytest
 from clilib import IMAGE
 from shoaldlib import SHOALD
 
 DOCKER = shutil.which("docker")
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not SHOALD.exists() or not DOCKER,
-    reason="needs root, the docker CLI and a built shoald")
+pytestmark = needs.SHOALD + needs.DOCKER
 daemon = clilib.daemon
 shoal = clilib.shoal
 
@@ -24,6 +22,9 @@ shoal = clilib.shoal
 @pytest.fixture(scope="module")
 def swarm(shoal):
     shoal("swarm", "init", "--advertise-addr", "127.0.0.1")
+    shoal("secret", "create", "-l", "a=b", "-l", "c", "one", "-", stdin="x")
+    shoal("secret", "create", "two", "-", stdin="x")
+    shoal("config", "create", "-l", "a=b", "conf", "-", stdin="line\nline\n")
     return shoal
 
 
@@ -46,9 +47,6 @@ def test_nodes(swarm):
 
 
 def test_secrets_and_configs(swarm):
-    swarm("secret", "create", "-l", "a=b", "-l", "c", "one", "-", stdin="x")
-    swarm("secret", "create", "two", "-", stdin="x")
-    swarm("config", "create", "-l", "a=b", "conf", "-", stdin="line\nline\n")
     same(swarm, "secret", "one")
     same(swarm, "secret", "one", "two")
     assert "line\nline\n" in same(swarm, "config", "conf")

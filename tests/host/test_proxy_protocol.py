@@ -167,6 +167,7 @@ def test_a_container_ends_with_its_relay(daemon, name, start):
     assert daemon.docker("wait", name) == "137"
 
 
+@pytest.mark.slow
 def test_connections_beyond_the_bound_wait(start):
     files = resource.getrlimit(resource.RLIMIT_NOFILE)
     if files[1] < 2 * LIMIT_RELAY_CONNECTIONS + 200:

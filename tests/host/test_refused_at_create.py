@@ -29,5 +29,6 @@ def test_refused(daemon, name, options, words):
     (("--hostname", "n" * 64), "hostname", "n" * 64),
     (("--cpus", "0.001"), "echo runs", "runs"),
 ])
+@pytest.mark.slow
 def test_taken(daemon, options, command, answer):
     assert daemon.docker("run", "--rm", *options, IMAGE, "sh", "-c", command).strip() == answer

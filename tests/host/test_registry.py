@@ -314,6 +314,7 @@ def image_of(swarm, service):
     return json.loads(swarm.docker("service", "inspect", service))[0]["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]
 
 
+@pytest.mark.slow
 def test_a_tag_of_a_service_becomes_a_digest(swarm, tmp_path):
     wild = FakeRegistry(swarm, 5020)
     name, create = f"{wild.name}/x:1", ["service", "create", "-d", "--constraint", "node.id==none", "--name"]

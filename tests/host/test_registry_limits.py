@@ -13,7 +13,7 @@ from enginelib import TOP
 from fakeregistry import FakeRegistry, layer_tar
 from waiting import assert_stays, wait_for
 
-pytestmark = registrylib.pytestmark
+pytestmark = registrylib.pytestmark + [pytest.mark.slow]
 X = "127.0.0.1:5000/x"
 
 

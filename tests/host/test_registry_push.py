@@ -80,6 +80,7 @@ def test_the_same_tar_gives_the_same_digest(host):
 
 @pytest.mark.parametrize("options", [(), ("--format", "oci"), ("--format", "v2s2"),
                                      ("--format", "oci", "--dest-compress-format", "zstd")], ids="-".join)
+@pytest.mark.slow
 def test_what_was_pulled_keeps_its_digest(host, options):
     host.plain.push(host.image, "kept:1", *options)
     digest = host.plain.digest("kept:1")
@@ -89,12 +90,13 @@ def test_what_was_pulled_keeps_its_digest(host, options):
     assert digest in said and host.other.digest("kept:1") == digest
 
 
+@pytest.mark.slow
 def test_a_registry_takes_layers_over(host):
     """From another of its repositories, also where that needs a token for both."""
     for registry, login in ((host.plain, False), (host.token, True)):
         if login:
             host.docker("login", "-u", USER, "--password-stdin", registry.name, text=PASSWORD)
-        image = make_layers(host.root, "small:1", [300_000])
+        image = make_layers(host.root, "mounted:1", [300_000])
         registry.push(image, "mounted/from:1", *([f"--dest-creds={USER}:{PASSWORD}"] if login else []))
         host.docker("pull", f"{registry.name}/mounted/from:1")
         host.docker("tag", f"{registry.name}/mounted/from:1", f"{registry.name}/mounted/to:1")
@@ -207,6 +209,7 @@ def test_what_the_registry_forgot_begins_anew(host, wild):
     assert first == second
 
 
+@pytest.mark.slow
 def test_a_registry_that_takes_small_pieces(host, wild):
     """More than 32 MiB, and it refuses what is larger."""
     host.docker("load", "-i", make_layers(host.root, "big:1", [40_000_000]).partition(":")[2])
@@ -233,6 +236,7 @@ def test_a_registry_that_refuses(host, wild):
     assert not wild.documents
 
 
+@pytest.mark.slow
 def test_many_layers_at_once(host):
     """More layers than a push has threads (16), each whole."""
     image = make_layers(host.root, "layers:1", [100_000 + i for i in range(18)])
@@ -310,6 +314,7 @@ def rootfs(host):
 
 
 @pytest.mark.parametrize("tool", ["podman", "buildah"])
+@pytest.mark.peers
 def test_what_other_programs_made(host, tool):
     registrylib.needs(tool)
     name = archive_of(host, tool, storage(host, tool))
@@ -321,6 +326,7 @@ def storage(host, tool):
 
 
 @pytest.mark.parametrize("tool", ["skopeo", "podman", "buildah"])
+@pytest.mark.peers
 def test_other_programs_take_it(host, tool):
     registrylib.needs(tool)
     name = f"{host.plain.name}/others:1"

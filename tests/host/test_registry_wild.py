@@ -130,6 +130,7 @@ def test_many_breaks_do_not_end_it(host):
     host.wild.blobs.clear()
 
 
+@pytest.mark.slow
 def test_a_stall_is_given_up(host):
     """After half a minute without a byte; the test is as long."""
     host.wild.image("1", layers=[BIG])
@@ -385,6 +386,7 @@ def test_platforms(host):
     assert host.docker("inspect", "-f", "{{.Architecture}}", f"{host.wild.name}/x:1") == "amd64"
 
 
+@pytest.mark.slow
 def test_more_layers_than_a_mount_takes(host):
     host.wild.image("1", layers=[100 + i for i in range(126)])
     bad(host, "125 layers")
@@ -403,6 +405,7 @@ def test_a_registry_that_fails(host):
 # Ends in the middle
 
 
+@pytest.mark.slow
 def test_a_full_disk(tmp_path):
     (tmp_path / "data").mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=40m,mode=710", "tmpfs", tmp_path / "data"], check=True)
@@ -422,6 +425,7 @@ def test_a_full_disk(tmp_path):
         host.close()
 
 
+@pytest.mark.slow
 def test_a_daemon_that_is_killed(host):
     """At any point: there is the whole image or none, and what was begun is swept."""
     chance = random.Random(chosen_seed())

@@ -60,6 +60,7 @@ def test_refusals(daemon, tmp_path):
         assert r.returncode and text in r.stderr, r.stderr
 
 
+@pytest.mark.slow
 def test_a_policy_without_an_end_stops_nothing(daemon, tmp_path):
     """libseccomp 2.5.4 turns these conditions round and round; a later one may take them."""
     def rule(*args):

@@ -239,6 +239,7 @@ def test_networks_where_old_clients_have_them(create):
     assert answer.status_code == 501 and "a.b" in answer.text
 
 
+@pytest.mark.slow
 def test_networks_of_the_node_itself(daemon, create, name):
     """`host` and `bridge` are no objects of the swarm: services name them as they are."""
     daemon.docker("service", "create", "-d", "--network", "host", "--name", name, "-p",

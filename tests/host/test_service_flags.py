@@ -178,6 +178,7 @@ def asked_for(daemon, request, *command):
 
 
 @pytest.mark.parametrize("flags", UPDATES)
+@pytest.mark.slow
 def test_updates_are_dockers(rich, flags):
     theirs, ours = asked_for(rich, f"POST /services/{SERVICE}/update", "service", "update", "-d",
                              "--no-resolve-image", *UPDATES[flags], "web2")

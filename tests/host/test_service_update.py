@@ -74,6 +74,7 @@ def test_a_failing_update_pauses_and_goes_on(swarm, web):
 
 
 @pytest.mark.parametrize("order", ["stop-first", "start-first"])
+@pytest.mark.slow
 def test_a_failing_update_rolls_back(swarm, web, order):
     done = update(swarm, "--args", BAD, "--update-failure-action", "rollback", "--update-order",
                   order)
@@ -103,6 +104,7 @@ def test_what_a_configuration_may_not_say(swarm, web):
         assert answer.status_code == 400 and why in answer.json()["message"]
 
 
+@pytest.mark.slow
 def test_update_by_the_sdk(swarm, web):
     service = swarm.client().services.get(web)
     service.update(env=["B=2"], fetch_current_spec=True)
@@ -115,6 +117,7 @@ def test_update_by_the_sdk(swarm, web):
                for t in service.tasks({"desired-state": "running"}))
 
 
+@pytest.mark.slow
 def test_updates_by_shoal(swarm, web):
     done = shoal(swarm, "update", "--env-add", "A=1", web)
     assert done.returncode == 0, done.stderr

@@ -227,6 +227,7 @@ def test_a_client_that_reads_nothing_gets_what_it_missed_later_and_loses_nothing
     c.wait()
 
 
+@pytest.mark.slow
 def test_who_takes_nothing_holds_up_neither_program_nor_log_and_gets_all_of_it_later(make):
     """What it misses waits on disk meanwhile, in a file without a name."""
     c = make("head -c 9000000 /dev/zero; echo >&2 done").create()
@@ -242,6 +243,7 @@ def test_who_takes_nothing_holds_up_neither_program_nor_log_and_gets_all_of_it_l
     c.wait_shim()
 
 
+@pytest.mark.slow
 def test_without_a_log_a_program_waits_for_its_reader_and_who_looks_on_is_dropped(make):
     c = make("read x; head -c 3000000 /dev/zero", shim={"log": {}, "openStdin": True}).create()
     reader = attach(c)

@@ -16,7 +16,7 @@ import pytest
 from enginelib import IMAGE
 from waiting import let_pass, wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 SIZE = 1500000  # more than what lies in pipes, sockets and queues on the way
 PIECE = 64 << 10

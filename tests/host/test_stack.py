@@ -141,9 +141,11 @@ services:
     deploy: {{mode: replicated-job}}
   db:
     <<: *base
-    command: sh -c 'echo db begins; sleep 2; echo db is ready; touch /tmp/ready; sleep 1000'
+    command: sh -c 'echo db begins; until [ -e /gate/open ]; do sleep 0.1; done; sleep 1;
+      echo db is ready; touch /tmp/ready; sleep 1000'
     environment: [DB=1]
-    healthcheck: {{test: [CMD, test, -e, /tmp/ready], interval: 200ms, timeout: 5s, retries: 100}}
+    volumes: ['GATE:/gate']
+    healthcheck: {{test: [CMD, test, -e, /tmp/ready], interval: 200ms, timeout: 30s, retries: 1000}}
 """
 
 
@@ -158,13 +160,29 @@ def task_errors(shoal, service):
         "service", "ps", service, "--no-trunc", "--format", "{{.Error}}")}
 
 
-def test_services_wait_for_one_another(swarm):
-    out = swarm("stack", "deploy", "-c", "-", "w", stdin=WAITS)
+@pytest.fixture
+def waits(swarm, tmp_path):
+    """The file of the stack w, whose database becomes ready once the file tmp_path/open exists."""
+    yield WAITS.replace("GATE", str(tmp_path))
+    swarm("stack", "rm", "w")
+
+
+@pytest.fixture
+def deployed(swarm, waits, tmp_path):
+    (tmp_path / "open").touch()
+    swarm("stack", "deploy", "-c", "-", "--detach=false", "w", stdin=waits)
+    wait_for("web", lambda: len(said_at(swarm, "w_web", "web is here")) == 2)
+    return waits
+
+
+def test_services_wait_for_one_another(swarm, waits, tmp_path):
+    out = swarm("stack", "deploy", "-c", "-", "w", stdin=waits)
     order = [line.split()[-1] for line in out.splitlines() if "Creating service" in line]
     assert order == ["w_db", "w_migrate", "w_web"]
     wait_for("the reason", lambda: task_errors(swarm, "w_web") == {
         "waiting for w_db to be healthy, for w_migrate to complete"})
     assert task_errors(swarm, "w_migrate") <= {"waiting for w_db to be healthy", ""}
+    (tmp_path / "open").touch()
     wait_for("web", lambda: len(said_at(swarm, "w_web", "web is here")) == 2)
     ready = said_at(swarm, "w_db", "db is ready")
     begun, ended = (said_at(swarm, "w_migrate", text) for text in ("migrating", "migrated"))
@@ -174,33 +192,35 @@ def test_services_wait_for_one_another(swarm):
 
     # the same again changes nothing
     before = {name: running(swarm, name) for name in ("w_db", "w_web")}
-    swarm("stack", "deploy", "-c", "-", "--detach=false", "w", stdin=WAITS)
+    swarm("stack", "deploy", "-c", "-", "--detach=false", "w", stdin=waits)
     assert {name: running(swarm, name) for name in ("w_db", "w_web")} == before
     assert len(said_at(swarm, "w_migrate", "migrated")) == 1
 
 
-def test_an_update_waits_for_the_next_migration(swarm):
-    more = WAITS.replace("MIGRATE=1", "MIGRATE=2").replace("WEB=1", "WEB=2")
+@pytest.mark.slow
+def test_an_update_waits_for_the_next_migration(swarm, deployed):
+    more = deployed.replace("MIGRATE=1", "MIGRATE=2").replace("WEB=1", "WEB=2")
     before = {name: running(swarm, name) for name in ("w_db", "w_web")}
     swarm("stack", "deploy", "-c", "-", "--detach=false", "w", stdin=more)
     assert running(swarm, "w_db") == before["w_db"]
     assert not set(running(swarm, "w_web")) & set(before["w_web"])
+    wait_for("the new web", lambda: len(said_at(swarm, "w_web", "web is here")) >= 4)
     ended = said_at(swarm, "w_migrate", "migrated")
     new = said_at(swarm, "w_web", "web is here")
     assert len(ended) == 2 and len(new) == 4
     assert ended[1] < new[2]
 
 
-def test_who_follows_another_is_restarted_with_it(swarm):
-    more = WAITS.replace("MIGRATE=1", "MIGRATE=2").replace("WEB=1", "WEB=2")
-    other = more.replace("DB=1", "DB=2")
+@pytest.mark.slow
+def test_who_follows_another_is_restarted_with_it(swarm, deployed):
+    other = deployed.replace("DB=1", "DB=2")
     before = {name: running(swarm, name) for name in ("w_db", "w_web")}
     swarm("stack", "deploy", "-c", "-", "--detach=false", "w", stdin=other)
     for name in ("w_db", "w_web"):
         assert not set(running(swarm, name)) & set(before[name])
-    assert said_at(swarm, "w_db", "db is ready")[1] < said_at(swarm, "w_web", "web is here")[4]
-    assert len(said_at(swarm, "w_migrate", "migrated")) == 2
-    swarm("stack", "rm", "w")
+    wait_for("the new web", lambda: len(said_at(swarm, "w_web", "web is here")) >= 4)
+    assert said_at(swarm, "w_db", "db is ready")[1] < said_at(swarm, "w_web", "web is here")[2]
+    assert len(said_at(swarm, "w_migrate", "migrated")) == 1
 
 
 def test_a_job_that_fails_for_good_is_explained(swarm):
@@ -248,6 +268,7 @@ configs:
 """
 
 
+@pytest.mark.slow
 def test_docker_stacks_with_all_that_they_may_have(swarm, docker, tmp_path):
     (tmp_path / "secret").write_text("hidden\n")
     (tmp_path / "templ").write_text("{{.Service.Name}} {{.Task.Slot}}\n")

@@ -355,6 +355,7 @@ def test_the_same_is_sent(standin, folder, case):
 
 
 @pytest.mark.parametrize("case", CASES)
+@pytest.mark.slow
 def test_each_reads_what_the_other_writes(standin, folder, case):
     plainly = sent(standin, SHOAL, CASES[case], folder)
     names = [word for name in CASES[case] for word in ("-c", name)]

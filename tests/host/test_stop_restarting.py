@@ -7,10 +7,11 @@ import random
 import threading
 
 import needs
+import pytest
 from enginelib import IMAGE, docker_sdk
 from waiting import chosen_seed, let_pass, wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 ROUNDS, VICTIMS = 12, 4
 SETTLED_S = 0.5  # longer than the pause before the first restarts

@@ -12,7 +12,7 @@ import pytest
 from enginelib import IMAGE
 from waiting import wait_for
 
-pytestmark = needs.ENGINE + [pytest.mark.usefixtures("swarm")]
+pytestmark = needs.ENGINE + [pytest.mark.usefixtures("swarm"), pytest.mark.slow]
 
 
 def kept(daemon, since, until, *filters):

@@ -79,6 +79,7 @@ def test_what_is_kept_outlives_the_daemon(daemon, name):
     (["--cpuset-cpus", "4000"], "Requested CPUs are not available"),
     (["--blkio-weight", "100"], "HostConfig.BlkioWeight is not supported"),
 ])
+@pytest.mark.slow
 def test_what_makes_no_sense_changes_nothing(daemon, running, flags, sentence):
     before = host(daemon, running)
     result = daemon.run("update", "--pids-limit", "7", *flags, running)

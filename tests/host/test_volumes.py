@@ -107,6 +107,7 @@ def test_a_container_takes_only_what_was_made_for_it_along(daemon, name):
     daemon.docker("volume", "rm", mine)
 
 
+@pytest.mark.slow
 def test_a_new_container_keeps_its_volumes_while_others_are_removed(daemon, name):
     """Whatever prune and rm do meanwhile, what was created can start, or was refused at once."""
     api = daemon.client().api
