@@ -72,8 +72,10 @@ function(shoal_tests folder)
 			${PROJECT_SOURCE_DIR}/tests)
 		target_compile_definitions(${target} PRIVATE
 			TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}/${folder}")
-		# Optimizing the tests' own code would take longer than running it.
-		target_compile_options(${target} PRIVATE -O0 -U_FORTIFY_SOURCE)
+		# Optimizing the tests' own code would take longer than running it. Without the
+		# optimizer gcc knows no value ranges, so its checks of snprintf() give false alarms.
+		target_compile_options(${target} PRIVATE -O0 -U_FORTIFY_SOURCE
+			"$<$<C_COMPILER_ID:GNU>:-Wno-format-truncation;-Wno-restrict>")
 		target_link_libraries(${target} PRIVATE ${ARG_LIBS} PkgConfig::CMOCKA)
 		add_dependencies(unit-tests ${target})
 		# So that a test can put its own function before one of libc.

@@ -6,9 +6,12 @@ what they are asked. (That the packages exist is seen wherever the tests are ins
 import subprocess
 from pathlib import Path
 
+import privileges
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
+
+pytestmark = privileges.needs_privileges
 
 APT_GET = r"""#!/bin/bash
 echo "apt-get $*" >>"$ROOT/calls"
@@ -163,11 +166,28 @@ def test_no_service_starts_and_the_policy_comes_back(machine):
     assert len(list((machine.root / "sbin").iterdir())) == 1
 
 
-def test_unknown_system(machine):
+def test_another_distribution_names_the_missing_libraries(machine):
     machine.system("fedora", "40")
+    (machine.root / "bin/pkg-config").write_text('#!/bin/sh\ncase "$2" in raft* | libuv) exit 1 ;; esac\n')
+    (machine.root / "bin/pkg-config").chmod(0o755)
     text = machine.deps(fails=True)
     assert "fedora 40" in text and "only Debian 12 and 13" in text and "  libuv1-dev\n" in text
+    assert "files: libuv raft>=0.22.1\n" in text
+    assert machine.deps("--check", fails=True) == "the build needs libuv raft>=0.22.1 (see deploy/deps)\n"
     assert machine.calls() == ""
+
+
+def test_another_distribution_with_the_libraries_may_build(machine):
+    machine.system("ubuntu", "24.04")
+    assert "the build has all that it needs" in machine.deps("--tests")
+    assert machine.calls() == ""
+
+
+def test_groups_install_only_their_packages(machine):
+    machine.deps("--for", "unit,daemon")
+    assert " libcmocka-dev " in machine.calls() and " python3-docker " in machine.calls()
+    assert not [name for name in ("clang", "qemu", "podman", "mypy") if name in machine.calls()]
+    assert "unknown group all" in machine.deps("--for", "all", fails=True)
 
 
 def test_not_root(machine):

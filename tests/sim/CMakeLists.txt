@@ -15,28 +15,36 @@ foreach(function core_allocator_new update_rules_of service_spec_roll_back job_c
 		-Wl,--wrap=${function} -Wl,--require-defined=${function})
 endforeach()
 
-# Sanitizers slow a run down tenfold: there the memory counts, and fewer seeds show it.
-set(seeds 1..200)
-set(few_seeds 1..60)
-if(SHOAL_SANITIZE)
-	set(seeds 1..40)
-	set(few_seeds 1..6)
-endif()
-add_test(NAME sim/seeds COMMAND shoal-sim --seeds ${seeds})
+# shoal_sim_seeds(NAME COUNT SANITIZED_COUNT command...) runs the seeds 1 to COUNT: the first quarter
+# as the test NAME, and the rest as NAME-more, which the quick tier leaves out. Sanitizers slow a
+# run down tenfold, and fewer seeds are enough to find memory errors.
+function(shoal_sim_seeds name count sanitized_count)
+	if(SHOAL_SANITIZE)
+		set(count ${sanitized_count})
+	endif()
+	math(EXPR quarter "${count} / 4")
+	math(EXPR next "${quarter} + 1")
+	add_test(NAME ${name} COMMAND ${ARGN} --seeds 1..${quarter})
+	add_test(NAME ${name}-more COMMAND ${ARGN} --seeds ${next}..${count})
+	set_tests_properties(${name} ${name}-more PROPERTIES TIMEOUT 600)
+	set_tests_properties(${name}-more PROPERTIES LABELS slow COST 50)
+endfunction()
+
+shoal_sim_seeds(sim/seeds 200 40 shoal-sim)
 add_test(NAME sim/replay COMMAND shoal-sim --seeds 1..10 --twice)
 # Faults put back: the simulation must see them.
 add_test(NAME sim/sees-ack-before-durable
 	COMMAND shoal-sim --seeds 1..200 --fault ack-before-durable --expect)
 add_test(NAME sim/sees-old-term-commit
 	COMMAND shoal-sim --seeds 1..100 --nodes 3 --fault old-term-commit --expect)
-set_tests_properties(sim/seeds sim/replay sim/sees-ack-before-durable sim/sees-old-term-commit
+set_tests_properties(sim/replay sim/sees-ack-before-durable sim/sees-old-term-commit
 	PROPERTIES TIMEOUT 600)
 # The real manager, its cores, users and agents.
-add_test(NAME sim/services COMMAND shoal-sim --workload services --seeds ${seeds})
+shoal_sim_seeds(sim/services 200 40 shoal-sim --workload services)
 add_test(NAME sim/services-replay COMMAND shoal-sim --workload services --seeds 1..5 --twice)
 add_test(NAME sim/sees-forgetful-allocator
 	COMMAND shoal-sim --workload services --seeds 1..60 --fault allocator-forgets --expect)
-add_test(NAME sim/schedules COMMAND shoal-sim --workload schedules --seeds ${few_seeds})
+shoal_sim_seeds(sim/schedules 60 6 shoal-sim --workload schedules)
 add_test(NAME sim/schedules-replay COMMAND shoal-sim --workload schedules --seeds 1..3 --twice)
 # Each of the checks can fail: flaws put into the managers, sim_services_flaws.c.
 foreach(flaw update-too-many update-order rollback-elsewhere job-too-often secret-to-all
@@ -50,10 +58,8 @@ foreach(flaw cron-twice cron-overlap)
 		COMMAND shoal-sim --workload schedules --seeds 1..40 --fault ${flaw} --expect)
 	set_tests_properties(sim/sees-${flaw} PROPERTIES TIMEOUT 600)
 endforeach()
-set_tests_properties(sim/services sim/services-replay sim/sees-forgetful-allocator sim/schedules
-	sim/schedules-replay PROPERTIES TIMEOUT 600)
-# The longest that compute.
-set_tests_properties(sim/services sim/seeds sim/schedules PROPERTIES COST 50)
+set_tests_properties(sim/services-replay sim/sees-forgetful-allocator sim/schedules-replay
+	PROPERTIES TIMEOUT 600)
 
 # Whole daemons, in a program of its own.
 add_subdirectory(daemon)

@@ -41,7 +41,8 @@ endforeach()
 
 # Those that take longest, for most of the time as they wait: begun first, others compute meanwhile.
 foreach(test whole/test_three whole/test_data net/test_crash net/test_bridge net/test_overlay
-		manager/test_raft_faults base/test_http_limits whole/test_measure)
+		manager/test_raft_faults base/test_http_limits whole/test_measure agent/test_overlays
+		manager/test_raft_disk)
 	get_filename_component(folder ${test} DIRECTORY)
 	get_filename_component(name ${test} NAME)
 	if(TARGET unit_${folder}_${name})

@@ -26,15 +26,13 @@ foreach(call dir_remove log_line swarm_address_towards swarm_address_is_here raf
 endforeach()
 
 # Sanitizers slow a run down tenfold: there the memory counts.
-set(seeds 1..250)
 set(few_seeds 1..20)
 if(SHOAL_SANITIZE)
-	set(seeds 1..100)
 	set(few_seeds 1..3)
 endif()
-add_test(NAME sim/daemon COMMAND shoal-sim-daemon --seeds ${seeds})
+shoal_sim_seeds(sim/daemon 250 100 shoal-sim-daemon)
 add_test(NAME sim/daemon-replay COMMAND shoal-sim-daemon --seeds ${few_seeds} --twice)
-set_tests_properties(sim/daemon sim/daemon-replay PROPERTIES TIMEOUT 600)
+set_tests_properties(sim/daemon-replay PROPERTIES TIMEOUT 600)
 
 # Faults put back: each with the seed that found it last. Whatever changes the daemons' steps changes
 # all histories, and then one of the next seeds does; tests/sim/daemon/README.md has them, too.

@@ -1,0 +1,64 @@
+"""Every feature that README.md lists has a test with real daemons and clients in the quick tier."""
+
+import subprocess
+
+from runner import parts
+from runner.jobs import TOP
+
+FEATURES = {
+    "replicated services": "cluster/test_swarm.py::test_a_service_spreads_over_the_hosts",
+    "global services and jobs": "host/test_cli_daemon.py::test_modes_with_docker",
+    "updates and rollbacks": "host/test_service_update.py::test_update_and_rollback_by_the_docker_cli",
+    "health checks": "host/test_service_health.py::test_an_unhealthy_one_is_replaced",
+    "secrets and configs": "cluster/test_secrets.py::test_the_docker_client_does_it_all",
+    "scheduled jobs": "host/test_cli_daemon.py::test_a_scheduled_job",
+    "plans": "host/test_plan.py::test_a_plan_changes_nothing_and_comes_true",
+    "autoscaling": "host/test_autoscale.py::test_memory",
+    "rebalancing": "cluster/test_rebalance.py::test_a_worker_joins_and_the_leader_is_killed",
+    "depends_on": "host/test_stack.py::test_services_wait_for_one_another",
+    "exec in any task": "cluster/test_task_exec.py::test_from_any_manager_to_any_node",
+    "GPUs": "host/test_service_node.py::test_named_and_numbered_are_given_once_and_come_back",
+    "devices": "host/test_service_node.py::test_a_permitted_device",
+    "stacks": "host/test_stack.py::test_deploy_again_prune_and_rm",
+    "several managers": "cluster/test_swarm.py::test_the_leader_is_killed_and_the_service_goes_on",
+    "mutual TLS": "cluster/test_strangers.py::test_without_a_certificate_only_joining_is_served",
+    "backup": "cluster/test_backup.py::test_a_backup_under_load_is_restored_beside_the_running_swarm",
+    "recovery": "cluster/test_recovery.py::test_one_manager_of_three_goes_on_and_the_lost_come_back",
+    "virtual addresses": "cluster/test_vips.py::test_tasks_take_turns_and_see_their_client",
+    "published ports": "cluster/test_mesh.py::test_every_node_answers_and_the_client_is_seen",
+    "overlays": "cluster/test_swarm.py::test_tasks_find_each_other_by_name_across_hosts",
+    "encrypted overlays": "cluster/test_encrypted.py::test_tasks_reach_each_other_without_plain_vxlan",
+    "bridges": "host/test_ports.py::test_a_port_answers_over_both_families_from_everywhere",
+    "macvlan and ipvlan": "host/test_macvlan.py::test_containers_stand_in_the_lan",
+    "IPv6": "cluster/test_ipv6.py::test_tasks_find_and_reach_each_other",
+    "names": "cluster/test_names.py::test_an_alias_has_tasks",
+    "tracing": "cluster/test_trace.py::test_every_hop_of_what_works",
+    "run": "host/test_cli_daemon.py::test_run_gives_the_output_and_the_status",
+    "exec": "host/test_exec.py::test_output_status_and_input",
+    "attach": "host/test_cli_attached.py::test_attach",
+    "logs": "host/test_cli_daemon.py::test_logs_follow",
+    "stats": "host/test_stats.py::test_one_answer_has_two_readings",
+    "limits": "host/test_update.py::test_a_running_one_at_once_and_at_its_next_start",
+    "containers outlive the daemon": "host/test_daemon_killed.py::test_a_log_has_each_line_once",
+    "commit": "host/test_commit.py::test_commit_makes_an_image_that_shows_the_same",
+    "export": "host/test_commit.py::test_export_has_what_the_container_sees",
+    "pull": "host/test_registry.py::test_docker_pulls_and_runs",
+    "push": "host/test_registry_push.py::test_what_was_loaded_is_pushed",
+    "load and save": "host/test_image_archive.py::test_docker_saves_and_loads_the_same_image",
+    "import": "host/test_image_import.py::test_docker_imports_and_runs_it",
+    "tag and remove": "host/test_cli_daemon.py::test_names_of_images",
+    "history": "host/test_image_usage.py::test_shoal_prints_what_docker_prints",
+    "prune": "host/test_image_usage.py::test_prune_takes_what_nobody_needs",
+    "registry logins": "host/test_registry.py::test_a_login_opens",
+    "image transfer between nodes": "cluster/test_image_sharing.py::test_what_one_node_has_runs_on_all",
+    "shoal-oci": "host/test_oci_beside.py::test_flags_of_exec",
+}
+
+
+def test_every_feature_has_a_quick_test():
+    files = sorted({test.partition("::")[0] for test in FEATURES.values()})
+    listed = subprocess.run([*parts.PYTEST, "--collect-only", "-m", parts.QUICK_MARKS, *files], cwd=TOP / "tests",
+                            capture_output=True, text=True)
+    assert listed.returncode == 0, listed.stdout
+    quick = {line.partition("[")[0] for line in listed.stdout.splitlines()}
+    assert not {feature: test for feature, test in FEATURES.items() if test not in quick}

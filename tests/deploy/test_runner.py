@@ -1,0 +1,222 @@
+"""The test runner: it counts what ran, never loses a failure, keeps its limits, and leaves no process behind."""
+
+import os
+import re
+import signal
+import sys
+import threading
+from pathlib import Path
+
+import pytest
+import run
+from runner import jobs, parts, results
+from runner.jobs import Job, Queue
+from waiting import wait_for
+
+CMOCKA = """[==========] Running 3 test(s).
+[ RUN      ] good
+[       OK ] good
+[ RUN      ] absent
+skipped: needs tzdata
+[  SKIPPED ] absent
+[ RUN      ] bad
+[  ERROR   ] --- 1 != 2
+[  FAILED  ] bad
+[==========] 3 test(s) run.
+[  SKIPPED ] absent
+[  FAILED  ] bad
+"""
+GOOD, ABSENT = re.findall(r"\[ RUN .*?(?=\[ RUN )", CMOCKA, re.S)
+TESTS = """
+import pytest
+def test_good(): pass
+def test_bad(): assert False
+def test_absent(): pytest.skip("needs docker")
+def test_broken_fixture(nothing): pass
+@pytest.mark.slow
+def test_slow(): pass
+@pytest.mark.peers
+def test_peer(): pass
+"""
+
+
+def shell(name, script, **options):
+    return Job("part", name, ["bash", "-c", script], options.pop("read", results.of_program), **options)
+
+
+@pytest.fixture
+def execute(tmp_path):
+    """Runs jobs, and returns them in the order in which they finished."""
+    def call(*listed, capacity=4, seconds=600):
+        finished = []
+        Queue(tmp_path, finished.append, capacity, seconds).run(listed)
+        return finished
+    return call
+
+
+@pytest.fixture
+def main(monkeypatch, capsys, tmp_path):
+    """Runs deploy/test with one part that consists of the jobs; returns the exit status and the lines printed."""
+    def call(*listed, words=(), part=None):
+        part = part or (lambda plan: plan.jobs.extend(listed))
+        monkeypatch.setattr(parts, "PARTS", {"part": part})
+        monkeypatch.setattr(run, "install", lambda args: None)
+        monkeypatch.setattr(run.signal, "signal", lambda *_: None)
+        monkeypatch.setattr(run.tempfile, "tempdir", str(tmp_path))
+        monkeypatch.setattr(os, "environ", dict(os.environ))
+        return run.main([*words, "part"]), capsys.readouterr().out.splitlines()
+    return call
+
+
+def outcomes(job):
+    return [(case.name.rpartition("::")[2], case.outcome, case.reason) for case in job.cases]
+
+
+def is_gone(pid):
+    return not Path(f"/proc/{int(pid)}").exists()
+
+
+@pytest.mark.parametrize("output, status, expected", [
+    (CMOCKA, 1, [("good", "passed", ""), ("absent", "skipped", "needs tzdata"), ("bad", "failed", "")]),
+    (ABSENT, 77, [("absent", "skipped", "needs tzdata")]),
+    (GOOD + "[ RUN      ] crash\n", 134, [("good", "passed", ""), ("unit", "failed", "exit status 134")]),
+    ("", 0, [("unit", "failed", "it ran no test")]),
+])
+def test_unit_tests_are_counted_by_case(execute, output, status, expected):
+    (job,) = execute(shell("unit", f'printf %s "$TEXT"; exit {status}', read=results.of_cmocka, env={"TEXT": output}))
+    assert outcomes(job) == expected
+
+
+@pytest.mark.parametrize("tier, last_line", [
+    ("quick", "1 passed, 2 failed, 1 skipped"), ("full", "3 passed, 2 failed, 1 skipped")])
+def test_a_tier_selects_pytest_tests_by_their_marks(main, tmp_path, monkeypatch, tier, last_line):
+    (tmp_path / "tests").mkdir()
+    (tmp_path / "tests/pytest.ini").write_text((jobs.TOP / "tests/pytest.ini").read_text())
+    (tmp_path / "tests/test_sample.py").write_text(TESTS)
+    monkeypatch.setattr(parts, "Job", lambda *args, **options: Job(*args, **options, cwd=tmp_path))
+    status, lines = main(words=[tier], part=lambda plan: plan.pytest("part", "tests"))
+    assert (status, lines[-1]) == (1, last_line)
+    assert "FAILED tests/test_sample.py::test_bad" in lines and "skipped 1: needs docker" in lines
+
+
+@pytest.mark.parametrize("status", [0, 3])
+def test_pytest_without_a_report_has_failed(execute, status):
+    (job,) = execute(shell("file", f"exit {status}", read=results.of_pytest))
+    assert [case.outcome for case in job.cases] == ["failed"]
+
+
+def test_the_summary_shows_times_failures_and_totals(main):
+    status, lines = main(shell("good", "true"), shell("bad", "echo why; exit 3"))
+    assert (status, lines[-1]) == (1, "1 passed, 1 failed, 0 skipped")
+    assert "why" in lines and "FAILED bad: exit status 3" in lines
+    assert any(re.fullmatch(r"part +[\d.]+ s +[\d.]+ s CPU +1 passed, 1 failed, 0 skipped", line) for line in lines)
+    assert any(re.fullmatch(r" +[\d.]+ s +[\d.]+ s CPU +good", line) for line in lines)
+
+
+@pytest.mark.parametrize("reason, words, last_line", [
+    ("needs tzdata", [], "1 passed, 0 failed, 1 skipped"),
+    ("needs tzdata", ["--strict"], "1 passed, 1 failed, 0 skipped"),
+    ("needs x86-64", ["--strict"], "1 passed, 0 failed, 1 skipped"),
+])
+def test_strict_allows_only_the_listed_skips(main, reason, words, last_line):
+    text = GOOD + ABSENT.replace("needs tzdata", reason)
+    status, lines = main(shell("unit", 'printf %s "$TEXT"', read=results.of_cmocka, env={"TEXT": text}), words=words)
+    assert (status, lines[-1]) == (int("1 failed" in last_line), last_line)
+
+
+def test_a_run_in_which_nothing_ran_does_not_succeed(main):
+    def part(plan):
+        raise parts.Unavailable("needs a compiler")
+
+    status, lines = main(part=part)
+    assert (status, lines[-1]) == (1, "0 passed, 0 failed, 1 skipped")
+    assert "skipped 1: needs a compiler" in lines
+
+
+@pytest.mark.parametrize("words, tier, chosen", [
+    ("", "quick", "gcc rules deploy host cluster"), ("full", "full", " ".join(parts.PARTS)),
+    ("tidy host", "full", "rules host lint"), ("quick --strict asan", "quick", "asan"),
+    *((name, "full", name) for name in "gcc clang asan deploy host cluster chaos races vm flaws".split())])
+def test_tiers_and_part_names(words, tier, chosen):
+    args = run.arguments(words.split())
+    assert (args.tier, args.parts) == (tier, chosen.split())
+
+
+def test_the_quick_tier_installs_no_linter_emulator_or_peer():
+    assert parts.package_groups(parts.QUICK_PARTS, False) == ["daemon", "unit"]
+    assert parts.package_groups(["gcc"], True) == ["unit"]
+    assert parts.package_groups(parts.PARTS, True) == ["clang", "daemon", "lint", "slow", "unit", "vm"]
+
+
+def test_jobs_run_side_by_side(execute, tmp_path):
+    """Opening a FIFO blocks until the other side opens it, too."""
+    os.mkfifo(tmp_path / "fifo")
+    finished = execute(shell("writer", "echo >fifo", cwd=tmp_path), shell("reader", "cat fifo", cwd=tmp_path),
+                       capacity=2, seconds=120)
+    assert [job.status for job in finished] == [0, 0]
+
+
+def test_jobs_start_by_rank_while_their_loads_fit(execute):
+    low, heavy, high = shell("low", "true"), shell("heavy", "true", rank=1, load=9), shell("high", "true", rank=2)
+    execute(low, heavy, high, capacity=2)
+    assert high.ended <= heavy.started and heavy.ended <= low.started
+
+
+def test_background_jobs_have_the_lowest_priority_and_no_load(execute, tmp_path):
+    os.mkfifo(tmp_path / "fifo")
+    behind = shell("behind", "echo >fifo; nice", cwd=tmp_path, load=jobs.BACKGROUND)
+    execute(shell("front", "cat fifo", cwd=tmp_path), behind, capacity=1, seconds=120)
+    assert behind.output() == "19\n"
+
+
+def test_a_failed_build_fails_only_the_jobs_that_need_it(execute):
+    build = shell("build", "false", read=results.of_step)
+    second = shell("second build", "true", needs=(build,))
+    test, other = shell("test", "true", needs=(second,)), shell("other", "true")
+    execute(build, second, test, other)
+    assert outcomes(test) == [("test", "failed", "not run: second build failed")]
+    assert outcomes(other) == [("other", "passed", "")]
+
+
+def test_cpu_time_includes_processes_that_detach(execute):
+    burn = f"{sys.executable} -c 'import time\nwhile time.process_time() < 0.5: pass'"
+    (job,) = execute(shell("daemon", f"(setsid {burn} &) | cat"))
+    assert job.status == 0 and job.cpu >= 0.5
+
+
+def test_a_process_that_is_left_running_is_killed_and_fails_the_job(execute, tmp_path):
+    (job,) = execute(shell("leak", "setsid tail -f /dev/null & echo $! >pid", cwd=tmp_path,
+                           env={"SHOAL_TEST_LINGER_S": "0.1"}))
+    assert job.cases[0].outcome == "failed" and "left running" in job.output()
+    assert is_gone((tmp_path / "pid").read_text())
+
+
+def test_a_job_that_times_out_fails_and_the_others_go_on(execute):
+    # timing: the timeout is meant to expire
+    hung, after = shell("hung", "exec tail -f /dev/null", timeout=0.1, rank=1), shell("after", "true")
+    execute(hung, after, capacity=1)
+    assert outcomes(hung) == [("hung", "failed", "timed out after 0.1 s")] and after.status == 0
+
+
+def test_the_time_limit_ends_the_run(execute):
+    hung, after = shell("hung", "exec tail -f /dev/null", rank=1), shell("after", "true")
+    execute(hung, after, capacity=1, seconds=0.1)  # timing: it is meant to expire
+    assert "time limit" in hung.cases[0].reason and "not run" in after.cases[0].reason
+
+
+def test_the_first_interrupt_lets_jobs_clean_up_and_the_second_kills_them(tmp_path):
+    script = "trap 'touch cleaned' INT; tail -f /dev/null & echo $! >new; mv new pid; wait; wait"
+    job, after = shell("stubborn", script, cwd=tmp_path, rank=1), shell("after", "true")
+    queue = Queue(tmp_path, lambda job: None, 1, 600)
+    thread = threading.Thread(target=queue.run, args=([job, after],))
+    thread.start()
+    try:
+        pid = wait_for("the job has started", (tmp_path / "pid").read_text)
+        queue.interrupt()
+        wait_for("it has cleaned up", (tmp_path / "cleaned").exists)
+        assert not is_gone(pid)
+    finally:
+        queue.interrupt()
+        thread.join()
+    assert is_gone(pid) and job.status == 128 + signal.SIGKILL
+    assert outcomes(after) == [("after", "failed", "not run: interrupted")]

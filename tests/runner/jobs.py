@@ -1,0 +1,179 @@
+"""
+Runs jobs in parallel from one queue. A job is one command: a build, a test program or a pytest file.
+
+Most tests wait for daemons and timers, so more jobs run than there are CPUs. Each job has a load, the share of
+the machine that it is expected to use, and jobs start in order of rank while the loads fit. Background jobs
+(linters and additional builds) have no load: they run at the lowest priority and use the CPU time that is left.
+"""
+
+import contextlib
+import os
+import queue
+import re
+import signal
+import subprocess
+import sys
+import threading
+import time
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from . import results
+
+TOP = Path(__file__).resolve().parents[2]
+REAPER = Path(__file__).with_name("reaper.py")
+BACKGROUND, WAITS, COMPUTES, EXCLUSIVE = 0, 1, 2, 1_000_000  # loads
+LOAD_PER_CPU = 3
+LOAD_MAX = 12  # More clusters at once would exceed the kernel's default limits, such as the neighbour table's.
+GRACE_S = 60  # for an interrupted job to clean up
+TIMEOUT_S = 3600  # of a job that sets no timeout of its own
+
+
+@dataclass(eq=False)
+class Job:
+    part: str
+    name: str
+    argv: list
+    read: object = results.of_step  # a function of results.py
+    env: dict = field(default_factory=dict)
+    cwd: Path = TOP
+    needs: tuple = ()  # jobs that must succeed first
+    then: object = None  # called after success; returns further jobs
+    load: int = WAITS
+    rank: float = 0  # The highest starts first.
+    timeout: float = TIMEOUT_S
+    # Set by the queue:
+    log: Path = None
+    status: int = None
+    stopped: str = ""  # why the queue ended it
+    started: float = 0
+    ended: float = 0
+    cpu: float = 0
+    cases: list = field(default_factory=list)
+
+    def output(self):
+        return self.log.read_text(errors="replace") if self.log else ""
+
+
+def default_capacity():
+    return min(LOAD_PER_CPU * len(os.sched_getaffinity(0)), LOAD_MAX)
+
+
+def lower_priority(pid):
+    """With autogroup scheduling the kernel divides CPU time among sessions before it looks at nice values."""
+    with contextlib.suppress(OSError):
+        Path(f"/proc/{pid}/autogroup").write_text("19")
+
+
+class Queue:
+    """`finished(job)` is called once for every job, also for one that could not start."""
+
+    def __init__(self, logs, finished, capacity, seconds):
+        self.logs, self.finished, self.capacity = logs, finished, capacity
+        self.deadline = time.monotonic() + seconds
+        self.waiting, self.running = [], {}  # running: job -> (pidfd, deadline)
+        self.events = queue.SimpleQueue()
+        self.stopped, self.count = "", 0
+
+    def interrupt(self, *_):
+        """Safe to call from a signal handler."""
+        self.events.put("interrupted")
+
+    def run(self, jobs):
+        self.waiting = list(jobs)
+        while True:
+            self.start_ready()
+            if not self.running:
+                assert not self.waiting, "a job needs one that is not in the queue"
+                return
+            wake = min(deadline for _, deadline in self.running.values())
+            try:
+                event = self.events.get(timeout=max(0, wake - time.monotonic()))
+            except queue.Empty:
+                self.stop_overdue()
+                continue
+            if isinstance(event, Job):
+                self.collect(event)
+            else:
+                self.stop_all(event)
+
+    def start_ready(self):
+        while doomed := [(job, why) for job in self.waiting if (why := self.obstacle(job))]:
+            for job, why in doomed:
+                self.abandon(job, why)
+        ready = [job for job in self.waiting if all(need.ended for need in job.needs)]
+        ready.sort(key=lambda job: -job.rank)
+        background = [job for job in ready if job.load == BACKGROUND]
+        if background and not any(job.load == BACKGROUND for job in self.running):
+            self.start(background[0])
+        for job in ready:
+            used = sum(other.load for other in self.running)
+            if job.load == BACKGROUND:
+                continue
+            if used and used + job.load > self.capacity:
+                break  # Smaller jobs must not overtake this one.
+            self.start(job)
+
+    def obstacle(self, job):
+        """Returns why the job can never start, if that is so."""
+        failed = [need.name for need in job.needs if need.ended and need.status != 0]
+        return self.stopped or (f"{failed[0]} failed" if failed else "")
+
+    def abandon(self, job, why):
+        self.waiting.remove(job)
+        job.started = job.ended = time.monotonic()
+        job.cases = [results.Case(job.name, results.FAILED, f"not run: {why}")]
+        self.finished(job)
+
+    def start(self, job):
+        self.waiting.remove(job)
+        self.count += 1
+        job.log = self.logs / (re.sub(r"\W+", "-", f"{self.count} {job.part} {job.name}") + ".log")
+        argv = [str(word).replace("{report}", str(job.log.with_suffix(".xml"))) for word in job.argv]
+        nice = ["nice", "-n", "19"] if job.load == BACKGROUND else []
+        with open(job.log, "wb") as log:
+            process = subprocess.Popen(
+                [*nice, sys.executable, "-IS", REAPER, *argv], cwd=job.cwd, env={**os.environ, **job.env},
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        if nice:
+            lower_priority(process.pid)
+        job.started = time.monotonic()
+        self.running[job] = os.pidfd_open(process.pid), min(self.deadline, job.started + job.timeout)
+        threading.Thread(target=self.watch, args=(job, process), daemon=True).start()
+
+    def watch(self, job, process):
+        _, status, usage = os.wait4(process.pid, 0)
+        job.status = process.returncode = os.waitstatus_to_exitcode(status)
+        job.cpu = usage.ru_utime + usage.ru_stime
+        self.events.put(job)
+
+    def collect(self, job):
+        os.close(self.running.pop(job)[0])
+        job.ended = time.monotonic()
+        if job.stopped:
+            job.status = job.status or 1
+        job.cases = job.read(job)
+        if job.then and job.status == 0:
+            self.waiting += job.then(job)
+        self.finished(job)
+
+    def stop(self, job, why):
+        """The first call interrupts the job so that it can clean up; the second kills all its processes."""
+        pidfd = self.running[job][0]
+        with contextlib.suppress(ProcessLookupError):
+            signal.pidfd_send_signal(pidfd, signal.SIGTERM if job.stopped else signal.SIGINT)
+        job.stopped = job.stopped or why
+        self.running[job] = pidfd, time.monotonic() + GRACE_S
+
+    def stop_all(self, why):
+        self.stopped = why
+        for job in list(self.running):
+            self.stop(job, why)
+
+    def stop_overdue(self):
+        now = time.monotonic()
+        if now >= self.deadline and not self.stopped:
+            self.stop_all("the run's time limit (--minutes) was reached")
+        for job, (_, deadline) in list(self.running.items()):
+            if now >= deadline:
+                self.stop(job, f"timed out after {job.timeout:g} s")

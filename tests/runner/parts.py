@@ -1,0 +1,217 @@
+"""
+The parts of the test suite, and the jobs that each consists of.
+
+A part runs at one of two depths. `quick` leaves out the pytest tests that are marked `slow`, `peers` or
+`exclusive`, and the ctest tests that are labelled `slow`; `full` runs everything.
+"""
+
+import importlib.util
+import json
+import re
+import shutil
+import subprocess
+import sys
+from collections import Counter
+from functools import cache
+from pathlib import Path
+
+from . import results
+from .jobs import BACKGROUND, COMPUTES, EXCLUSIVE, TOP, WAITS, Job
+
+PYTEST = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
+QUICK_MARKS = "not slow and not peers and not exclusive"
+QUICK_FILE_S = 900  # timeout of a pytest file in the quick tier
+MMAP_RANDOM_BITS = 28  # With more, programs built with gcc's sanitizers fail at random.
+# The order in which jobs start. Builds unblock other jobs, and long jobs must not be left for the end.
+RANK_BUILD, RANK_VM, RANK_LONG, RANK_CLUSTER, RANK_HOST, RANK_LAST = 6000, 5000, 4000, 3000, 2000, -1000
+
+
+class Unavailable(Exception):
+    """A part cannot run on this machine; the message says why."""
+
+
+@cache
+def build_obstacle():
+    done = subprocess.run([TOP / "deploy/deps", "--check", "--for", "unit"], capture_output=True, text=True)
+    return (done.stdout.strip() or done.stderr.strip()) if done.returncode else None
+
+
+@cache
+def without_aslr():
+    """Returns the command prefix that a program with a sanitizer needs on this kernel."""
+    try:
+        if int(Path("/proc/sys/vm/mmap_rnd_bits").read_text()) <= MMAP_RANDOM_BITS:
+            return []
+    except OSError:
+        pass  # Only root may read it.
+    return [] if subprocess.run(["setarch", "-R", "true"], capture_output=True).returncode else ["setarch", "-R"]
+
+
+class Plan:
+    """Collects the jobs of the chosen parts. `scratch` is a directory for the tests' temporary files."""
+
+    def __init__(self, full, scratch):
+        self.full, self.scratch = full, scratch
+        self.jobs, self.builds, self.files = [], {}, 0
+
+    def add(self, *args, **options):
+        self.jobs.append(Job(*args, **options))
+        return self.jobs[-1]
+
+    def build(self, part, directory, target=None, *options, load=COMPUTES, rank=RANK_BUILD):
+        """Returns the job that builds a target. Builds in one directory run one after the other."""
+        if why := build_obstacle():
+            raise Unavailable(why)
+        if (directory, target) not in self.builds:
+            earlier = tuple(job for (other, _), job in self.builds.items() if other == directory)
+            argv = ["deploy/build", "--tests", "--werror", "--dir", directory, *(options or ("--cc", "gcc"))]
+            self.builds[directory, target] = self.add(
+                part, f"{directory}: {target or 'all'}", argv + (["--target", target] if target else []),
+                needs=earlier, load=load, rank=rank)
+        return self.builds[directory, target]
+
+    def programs(self):
+        return self.build("build", "build", "test-programs")
+
+    def ctest(self, part, directory, build, prefix=(), env=None):
+        """Adds one job for every test that CMake defines in the directory."""
+        def job_of(test):
+            properties = {entry["name"]: entry["value"] for entry in test["properties"]}
+            variables = dict(entry.split("=", 1) for entry in properties.get("ENVIRONMENT", []))
+            unit, cost = test["name"].startswith("unit/"), properties.get("COST", 0)
+            return Job(
+                part, test["name"], [*prefix, *test.get("command", ["false"])],
+                results.of_cmocka if unit else results.of_program, {**variables, **(env or {})},
+                properties["WORKING_DIRECTORY"], load=WAITS if unit else COMPUTES,
+                rank=RANK_LONG + cost if cost else 0, timeout=properties["TIMEOUT"])
+
+        self.add(part, f"list the tests of {directory}",
+                 ["ctest", "--test-dir", directory, "--show-only=json-v1", *([] if self.full else ["-LE", "slow"])],
+                 needs=(build,), rank=RANK_BUILD,
+                 then=lambda job: [job_of(test) for test in ctest_tests(job.output())])
+
+    def pytest(self, part, path, needs=(), marks=None, prefix=(), rank=0, **options):
+        """Adds one job for every file under `path` that has a test of this depth."""
+        if not importlib.util.find_spec("pytest"):
+            raise Unavailable("needs pytest (python3-pytest)")
+        select = ["-m", " and ".join(filter(None, [marks, None if self.full else QUICK_MARKS]))]
+        if not self.full:
+            options.setdefault("timeout", QUICK_FILE_S)
+
+        def job_of(file, count):
+            self.files += 1
+            return Job(part, file, [*prefix, *PYTEST, *select, "--durations=5", "--junitxml={report}",
+                                    f"--basetemp={self.scratch / str(self.files)}", file],
+                       results.of_pytest, needs=needs, rank=rank + min(count, 999), **options)
+
+        self.add(part, f"list the tests of {path}", [*PYTEST, *select, "--collect-only", path], rank=RANK_BUILD,
+                 then=lambda job: [job_of(*item) for item in pytest_files(job.output()).items()])
+
+
+def ctest_tests(output):
+    """ctest prints a line of its own before the JSON document."""
+    return json.JSONDecoder().raw_decode(output, output.index("{"))[0]["tests"]
+
+
+def pytest_files(output):
+    """Returns {file: number of tests} from pytest's list, whose paths are relative to tests/."""
+    return Counter("tests/" + name for name in re.findall(r"^([\w/]+\.py)::", output, re.M))
+
+
+def part_gcc(plan):
+    """unit tests, simulations and fuzz corpora, built by gcc with -Werror"""
+    plan.programs()
+    plan.ctest("gcc", "build", plan.build("build", "build", "unit-tests"))
+
+
+def part_rules(plan):
+    """layering, file sizes, banned calls, links in documents and rules for tests"""
+    plan.pytest("rules", "tests/tidy", marks="not lint")
+
+
+def part_deploy(plan):
+    """the scripts under deploy/ and the test runner"""
+    plan.pytest("deploy", "tests/deploy", (plan.programs(),))
+
+
+def part_host(plan):
+    """one real daemon with real clients"""
+    plan.pytest("host", "tests/host", (plan.programs(),), rank=RANK_HOST)
+
+
+def part_cluster(plan):
+    """clusters of real daemons in network namespaces"""
+    plan.pytest("cluster", "tests/cluster", (plan.programs(),), "not exclusive", rank=RANK_CLUSTER)
+    if plan.full:
+        plan.pytest("cluster", "tests/cluster", (plan.programs(),), "exclusive", rank=RANK_LAST, load=EXCLUSIVE)
+
+
+def part_asan(plan):
+    """the tests of `gcc` under AddressSanitizer and UndefinedBehaviorSanitizer"""
+    build = plan.build("asan", "build-asan", "unit-tests", "--cc", "gcc", "--sanitize", load=BACKGROUND)
+    plan.ctest("asan", "build-asan", build, without_aslr(), {
+        "ASAN_OPTIONS": f"detect_leaks={int(leak_check_works(plan))}:detect_stack_use_after_return=1",
+        "UBSAN_OPTIONS": "print_stacktrace=1:halt_on_error=1"})
+
+
+def leak_check_works(plan):
+    """Some containers deny LeakSanitizer the use of ptrace()."""
+    program = plan.scratch / "leak-check"
+    subprocess.run(["gcc", "-fsanitize=address", "-o", program, "-xc", "-"], input=b"int main(void) { return 0; }")
+    works = program.exists() and subprocess.run([*without_aslr(), program], capture_output=True).returncode == 0
+    if not works:
+        print("LeakSanitizer does not work on this machine, so leaks are not detected.")
+    return works
+
+
+def part_lint(plan):
+    """clang-format, clang-tidy, cppcheck, flake8, mypy and shellcheck; `quick` checks changed C files only"""
+    plan.pytest("lint", "tests/tidy", marks="lint", load=BACKGROUND, rank=RANK_HOST, timeout=3 * 3600,
+                env={"SHOAL_LINT": "all" if plan.full else "changed"})
+
+
+def part_clang(plan):
+    """a build by clang with -Werror"""
+    if not shutil.which("clang"):
+        raise Unavailable("needs clang")
+    plan.build("clang", "build-clang", None, "--cc", "clang", load=BACKGROUND, rank=0).read = results.of_program
+
+
+def part_chaos(plan):
+    """clusters under random faults"""
+    plan.pytest("chaos", "tests/chaos", (plan.programs(),), rank=RANK_LONG, load=COMPUTES)
+
+
+def part_races(plan):
+    """the daemon under ThreadSanitizer while it is killed and restarted"""
+    programs = plan.programs()
+    daemon = plan.build("races", "build-races", None, "--cc", "gcc", "--races", load=BACKGROUND)
+    # That build has only the daemon, because static programs cannot use ThreadSanitizer.
+    others = [f"../../build/bin/{name}" for name in ("shoal", "shoal-shim", "shoal-init", "shoal-oci")]
+    links = plan.add("races", "link the other programs", ["ln", "-sft", "build-races/bin", *others],
+                     needs=(programs, daemon), rank=RANK_BUILD)
+    plan.pytest("races", "tests/chaos/test_operations.py", (links,), prefix=without_aslr(), rank=RANK_LONG,
+                load=COMPUTES, env={"SHOAL_BIN": str(TOP / "build-races/bin")})
+
+
+def part_vm(plan):
+    """cgroup v2, systemd, encryption and the Debian package, in virtual machines"""
+    plan.pytest("vm", "tests/vm", (plan.programs(),), rank=RANK_VM, load=COMPUTES + WAITS)
+
+
+def part_flaws(plan):
+    """known vulnerabilities put back into a copy of the sources; a test must detect each"""
+    plan.pytest("flaws", "tests/flaws", (plan.programs(),), rank=RANK_LONG, load=COMPUTES)
+
+
+PARTS = {name.removeprefix("part_"): part for name, part in list(globals().items()) if name.startswith("part_")}
+ALIASES = {"tidy": ("rules", "lint")}
+QUICK_PARTS = ("gcc", "rules", "deploy", "host", "cluster")
+
+
+def package_groups(names, full):
+    """Returns the groups of `deploy/deps --for` that the parts need."""
+    groups = {"unit"} | {"lint", "clang", "vm"} & set(names)
+    if {"deploy", "host", "cluster", "chaos", "races", "vm", "flaws"} & set(names):
+        groups |= {"daemon", "slow"} if full else {"daemon"}
+    return sorted(groups)
