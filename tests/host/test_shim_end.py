@@ -3,6 +3,7 @@
 import contextlib
 import os
 import signal
+import socket
 import time
 
 import cgrouplib
@@ -88,3 +89,14 @@ def test_the_exit_status_is_kept_where_it_outlives_the_boot(make, tmp_path):
     assert c.wait()["exit_code"] == 7
     assert [p.name for p in kept.iterdir()] == ["exit.json"]
     assert (kept / "exit.json").read_text() == (c.dir / "exit.json").read_text()
+
+
+def test_a_shim_exits_although_its_last_message_cannot_be_sent(make):
+    """The daemon may die at the moment at which the container exits, before the shim has noticed."""
+    c = make("exec sleep 1000").create().start()
+    c.channel.sock.shutdown(socket.SHUT_RD)  # Sending to it fails, but poll() reports nothing.
+    os.kill(c.pid, signal.SIGKILL)
+    gone = is_gone(c.shim_pid)
+    if not gone:
+        os.kill(c.shim_pid, signal.SIGKILL)
+    assert gone and c.exit()["exitCode"] == 137

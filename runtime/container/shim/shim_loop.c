@@ -172,9 +172,12 @@ static void loop_turn(struct shim *s, int timeout_ms)
 	struct pollfd pf[FIXED + LIMIT_SHIM_CLIENTS];
 	bool paused = output_paused(s, &timeout_ms);
 	int dns = dns_wanted(s, &timeout_ms);
-	size_t n, n_peers;
+	size_t n, n_peers = s->n_peers;
 
 	peers_remove_gone(s);
+	/* The caller may have been waiting for a removed peer, and no event would wake it up. */
+	if (s->n_peers < n_peers)
+		timeout_ms = 0;
 	n_peers = s->n_peers;
 	n = loop_fill(s, pf, paused, dns);
 	if (poll(pf, n, timeout_ms) <= 0)
