@@ -30,7 +30,7 @@ class Tree:
                 (path / name).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy2(TOP / name, path / name)
         self.env = {**os.environ, "CCACHE_BASEDIR": str(path), "SHOAL_BUILD": str(path / "build")}
-        self.call("deploy/build", "--tests", "--cc", "gcc")
+        self.call("deploy/build", "--tests", "--cc", "gcc", "--target", "test-programs")
 
     def call(self, *argv):
         done = subprocess.run(argv, cwd=self.path, env=self.env, capture_output=True, text=True,
@@ -65,6 +65,7 @@ def tree(tmp_path_factory):
 
 @pytest.mark.parametrize("flaw", FLAWS, ids=lambda flaw: flaw.names.replace(" ", ","))
 def test_a_flaw_is_noticed(tree, flaw):
+    tree.build(flaw.test)
     assert tree.test(flaw.test) == 0, "it fails without the flaw as well"
     before = {edit.file: (tree.path / edit.file).read_text() for edit in flaw.edits}
     try:
