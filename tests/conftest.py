@@ -1,6 +1,10 @@
 """For all tests: no daemon that they start asks a registry outside of this machine."""
 
+import functools
 import os
+import re
+import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -35,3 +39,21 @@ def _short_timers(request):
         if mark := request.node.get_closest_marker("timers"):
             patch.setenv("SHOAL_TEST_TIMERS", *mark.args)
         yield
+
+
+@functools.cache
+def docker_cli_version():
+    """Returns the major version, or 0 without a docker CLI."""
+    said = shutil.which("docker") and subprocess.run(["docker", "--version"], capture_output=True, text=True).stdout
+    found = re.match(r"Docker version (\d+)", said or "")
+    return int(found[1]) if found else 0
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    """Debian 12 has the docker CLI 20.10 and Debian 13 has 26. The command `shoal` follows 28."""
+    for mark in item.iter_markers("docker_cli"):
+        oldest, newest = (*mark.args, 1000)[:2]
+        if not oldest <= docker_cli_version() <= newest:
+            wanted = oldest if oldest == newest else f"{oldest} or later" if newest == 1000 else f"{oldest} to {newest}"
+            pytest.skip(f"needs the docker CLI {wanted}")

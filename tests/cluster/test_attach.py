@@ -64,6 +64,7 @@ def wait_members(swarm, net, *names):
     wait_for(f"the manager knows {names}", lambda: members() == {"anchor", *names})
 
 
+@pytest.mark.docker_cli(26)
 def test_a_container_on_a_worker(swarm, net):
     first = attempt(swarm, "w2", "run", "--rm", "--network", net, IMAGE, "nslookup", "-type=a", "anchor.")
     assert "10.77.0.200" in first.stdout, "it knows the others from its first moment on"
@@ -98,6 +99,7 @@ def test_connecting_brings_and_takes_the_gateway_bridge(swarm, net):
     wait_for("the worker forgets the network", lambda: net not in docker(swarm, "w1", "network", "ls"))
 
 
+@pytest.mark.docker_cli(26)
 def test_refusals(swarm, net):
     docker(swarm, "m1", "network", "create", "-d", "overlay", "closed")
     for options, words in [

@@ -78,11 +78,12 @@ class Machine:
             mount --bind {self.root}/etc/os-release /etc/os-release
             mount --bind {self.root}/sbin /usr/sbin
             mount --bind {self.root}/bin /usr/local/bin
+            mount --bind {ROOT} /mnt # Another user may have no access to the checkout's own path.
             export ROOT={self.root} PATH=/usr/local/bin:/usr/bin:/bin
             exec {user} "$@" """
         done = subprocess.run(
             ["unshare", "-m", "--propagation", "private", "bash", "-c", script, "bash",
-             ROOT / "deploy/deps", *argv], capture_output=True, text=True, check=False, timeout=60)
+             "/mnt/deploy/deps", *argv], capture_output=True, text=True, check=False, timeout=60)
         assert (done.returncode != 0) == fails, done.stdout + done.stderr
         return done.stdout + done.stderr
 

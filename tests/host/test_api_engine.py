@@ -8,6 +8,7 @@ import io
 import json
 import os
 import pty
+import re
 import subprocess
 import tarfile
 import termios
@@ -261,7 +262,7 @@ def test_networks(daemon, name):
         daemon.docker("rm", "-f", name)
     finally:
         daemon.docker("network", "rm", net)
-    assert f"network {net} not found" in daemon.run("network", "inspect", net).stderr
+    assert re.search(f"network {net} not found|No such network: {net}", daemon.run("network", "inspect", net).stderr)
     assert daemon.run("network", "rm", "bridge").returncode != 0
     result = daemon.run("network", "create", "-d", "overlay", "o" + net)
     assert "not a swarm manager" in result.stderr
@@ -408,7 +409,7 @@ def test_the_swarm_in_networks_events_and_info(daemon):
         seen = json.loads(daemon.docker("network", "inspect", "over"))[0]
         assert seen["Scope"] == "swarm" and seen["Attachable"]
         daemon.docker("network", "rm", "over")
-        assert "not found" in daemon.run("network", "inspect", "over").stderr
+        assert re.search("not found|No such network", daemon.run("network", "inspect", "over").stderr)
         seen = set()
         for event in live:
             seen.add((event["Type"], event["Action"]))

@@ -37,6 +37,7 @@ LISTS = [
 
 @needs_docker
 @pytest.mark.parametrize("args", LISTS, ids=" ".join)
+@pytest.mark.docker_cli(28, 28)
 def test_lists_are_dockers(daemon, args):
     for _ in range(3):  # "59 seconds ago" may turn into a minute between the two
         ours, theirs = shoal(daemon, *args), run("docker", daemon, *args)
@@ -51,6 +52,7 @@ def test_lists_are_dockers(daemon, args):
 @pytest.mark.parametrize("args", [
     ["ps", "-a"], ["network", "ls"], ["node", "ls"], ["service", "ls"], ["service", "ps", "web2"], ["images"],
     ["volume", "ls"], ["secret", "ls"], ["config", "ls"], ["stats", "--no-stream", "web"]], ids=" ".join)
+@pytest.mark.docker_cli(28, 28)
 def test_json_lines_are_dockers(daemon, args):
     # Of an image with several names either may stand first.
     lines = [sorted((json.loads(line) for line in run(program, daemon, *args, "--format", "json")

@@ -70,6 +70,7 @@ def test_rows_are_dockers(daemon, template):
 
 @needs_docker
 @pytest.mark.parametrize("template", OBJECT)
+@pytest.mark.docker_cli(20, 28)
 def test_objects_are_dockers(daemon, template):
     ours, theirs = both(daemon, "container", "inspect", "-f", template, "web")
     assert theirs.returncode == 0, theirs.stderr

@@ -50,6 +50,7 @@ SAME = {
 
 @needs_docker
 @pytest.mark.parametrize("args", SAME.values(), ids=SAME.keys())
+@pytest.mark.docker_cli(28, 28)
 def test_a_container_is_asked_for_as_docker_does(daemon, args):
     sent = []
     for program in SHOAL, "docker":

@@ -48,6 +48,7 @@ def flags(text):
     return {name: (letter, bool(value)) for letter, name, value in FLAG.findall(section(text, "Options"))}
 
 
+@pytest.mark.docker_cli(28, 28)
 def test_each_of_dockers_commands_and_flags_is_answered():
     missing = []
     assert len(commands()) > 150

@@ -185,8 +185,9 @@ def test_in_a_terminal(daemon, box):
     term.until("a2b")
     term.until("/dev/pts/")
     term.until("xterm")
-    term.type("stty size\n")
-    term.until("30 100")
+    # An old client sets the size only after the start.
+    term.type("until [ \"$(stty size 2>&1)\" = '30 100' ]; do :; done; echo first$((40+2))\n")
+    term.until("first42")
     term.resize(41, 99)
     os.kill(term.process.pid, signal.SIGWINCH)
     term.type("sleep 0.2; while [ \"$(stty size)\" != '41 99' ]; do :; done; echo now$((40+2))\n")

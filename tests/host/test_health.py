@@ -73,6 +73,7 @@ def test_healthy_and_unhealthy(daemon, name):
     assert "Exited" in listed(daemon, "-a")
 
 
+@pytest.mark.docker_cli(26)
 def test_start_period_and_starting(daemon, name):
     run(daemon, name, "--health-cmd", "false", "--health-start-period", "1h",
         "--health-start-interval", "100ms", "--health-retries", "1", "--health-interval", "1h")
@@ -207,6 +208,7 @@ def test_the_images_own(daemon, name, tmp_path):
     assert "Health" not in state(daemon, name)
 
 
+@pytest.mark.docker_cli(26)
 def test_shoal_run(daemon, name):
     shoal = BUILD / "bin" / "shoal"
     env = {"PATH": os.environ["PATH"], "HOME": str(daemon.root)}

@@ -29,9 +29,8 @@ def load(daemon, ref, data):
     ["history", "--human=false", "--no-trunc", IMAGE],
     ["history", "-q", IMAGE],
     ["history", "--format", "{{.ID}} {{.CreatedBy}} {{.Size}}", IMAGE],
-    ["system", "df"],
-    ["system", "df", "-v"],
-    ["system", "df", "--format", "json"],
+    *(pytest.param(["system", "df", *flags], marks=pytest.mark.docker_cli(26))
+      for flags in ([], ["-v"], ["--format", "json"])),
     ["image", "prune", "--force", "--filter", "until=1h"],
 ])
 def test_shoal_prints_what_docker_prints(daemon, name, args):
@@ -42,6 +41,7 @@ def test_shoal_prints_what_docker_prints(daemon, name, args):
     daemon.docker("volume", "rm", name)
 
 
+@pytest.mark.docker_cli(26)
 def test_df_as_one_object(daemon, name):
     daemon.docker("volume", "create", name)
     args = ["system", "df", "-v", "--format", "json"]

@@ -24,13 +24,19 @@ def kept(site):
 
 def test_containers_stand_in_the_lan(site):
     network = site.network("-d", "macvlan", *LAN, *LAN6)
-    box, other = site.box(network), site.box(network, "--ip", "192.0.2.9", "--mac-address", "02:00:00:00:00:09")
+    box, other = site.box(network), site.box(network, "--ip", "192.0.2.9")
     for v in 4, 6:
         assert box.seen_as(FAR[v]) == box.ip[v] and site.far.seen_as(box.ip[v], 81) == FAR[v]
-    assert f"default via {FAR[4]}" in box.sh("ip route") and "02:00:00:00:00:09" in other.sh("ip link")
+    assert f"default via {FAR[4]}" in box.sh("ip route")
     site.daemon.docker("restart", "-t", "0", other.name)
     assert "192.0.2.9" in site.daemon.docker("exec", box.name, "ping", "-4", "-c", "1", "-W", "20", other.name)
     assert "not published" in site.daemon.run("create", "--network", network, "-p", "80:80", IMAGE).stderr
+
+
+@pytest.mark.docker_cli(26)
+def test_a_container_has_the_mac_address_that_it_asks_for(site):
+    box = site.box(site.network("-d", "macvlan", *LAN), "--mac-address", "02:00:00:00:00:09")
+    assert "02:00:00:00:00:09" in box.sh("ip link") and box.seen_as(FAR[4]) == box.ip[4]
 
 
 def test_devices_outlive_the_daemon_and_go_with_their_endpoints(site):
@@ -119,7 +125,7 @@ def test_a_network_takes_a_configuration(site):
     assert "in use by network lan" in site.refusal("network", "rm", "wires")
     assert "only a configuration" in site.refusal("run", "--network", "wires", IMAGE, "true")
     site.empty()
-    assert "not found" in site.refusal("network", "inspect", "wires")
+    assert re.search("not found|No such network", site.refusal("network", "inspect", "wires"))
 
 
 @pytest.fixture

@@ -52,6 +52,7 @@ def test_secrets_and_configs(swarm):
     assert "line\nline\n" in same(swarm, "config", "conf")
 
 
+@pytest.mark.docker_cli(20, 28)
 def test_services(swarm):
     swarm("network", "create", "-d", "overlay", "net")
     swarm("service", "create", "-d", "--name", "least", "--replicas", "0", IMAGE)

@@ -72,6 +72,7 @@ def test_docker_pulls_and_runs(host):
 
 
 @pytest.mark.parametrize("client", ["docker", "shoal"])
+@pytest.mark.docker_cli(26)
 def test_a_run_pulls_what_is_missing(host, client):
     name = f"{host.plain.name}/small:1"
     run = host.run if client == "docker" else lambda *a: host.shoal(*a, check=False)

@@ -120,6 +120,7 @@ def test_a_digest_stays_though_the_layer_was_here_in_another_form(host):
     assert host.plain.digest("form/from:1") in host.docker("push", f"{host.plain.name}/form/to:1")
 
 
+@pytest.mark.docker_cli(28)
 def test_another_platform_is_refused(host):
     name, archive = f"{host.plain.name}/platform:1", host.image.partition(":")[2]
     load(host, host.image, name)

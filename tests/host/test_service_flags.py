@@ -35,6 +35,7 @@ def flags_of(program, daemon, *command):
 
 
 @pytest.mark.parametrize("command", EVERY, ids=" ".join)
+@pytest.mark.docker_cli(26)
 def test_no_flag_of_dockers_is_missing(daemon, command):
     theirs = flags_of("docker", daemon, *command)
     assert not theirs - flags_of(SHOAL, daemon, *command) - NOT_OURS
@@ -216,6 +217,7 @@ CREATES = {
 
 
 @pytest.mark.parametrize("flags", CREATES)
+@pytest.mark.docker_cli(26)
 def test_creations_are_dockers(daemon, flags):
     theirs, ours = asked_for(daemon, "POST /services/create", "service", "create", "-d", "--name",
                              "w", "--no-resolve-image", *CREATES[flags], "web:1")

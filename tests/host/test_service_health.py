@@ -66,6 +66,7 @@ def test_one_that_never_gets_healthy(daemon, service):
     assert "unhealthy container" in t["Status"]["Err"]
 
 
+@pytest.mark.docker_cli(26)
 def test_the_start_period(daemon, service):
     box = service("--health-cmd", "test -e /tmp/well", "--health-retries", "1",
                   "--health-start-period", "1h", "--health-start-interval", "50ms")

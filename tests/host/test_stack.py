@@ -99,6 +99,7 @@ def test_config(swarm, tmp_path):
     assert 'image: "i:9"' in out and "Y: 2" in out and "X: \"1\"" in out
 
 
+@pytest.mark.docker_cli(26)
 def test_the_docker_cli_and_shoal_see_the_same_stacks(swarm, docker, tmp_path):
     file = tmp_path / "two.yml"
     file.write_text("version: '3.8'\n" + ONE.replace("    container_name: ignored\n", ""))
@@ -269,6 +270,7 @@ configs:
 
 
 @pytest.mark.slow
+@pytest.mark.docker_cli(26)
 def test_docker_stacks_with_all_that_they_may_have(swarm, docker, tmp_path):
     (tmp_path / "secret").write_text("hidden\n")
     (tmp_path / "templ").write_text("{{.Service.Name}} {{.Task.Slot}}\n")

@@ -22,8 +22,8 @@ SHOAL = BUILD / "bin" / "shoal"
 DOCKER = shutil.which("docker")
 KINDS = ("services", "networks", "secrets", "configs")
 
-pytestmark = pytest.mark.skipif(not DOCKER or not SHOAL.exists(),
-                                reason="needs the docker CLI and a built shoal")
+pytestmark = [pytest.mark.skipif(not DOCKER or not SHOAL.exists(),
+                                reason="needs the docker CLI and a built shoal"), pytest.mark.docker_cli(28)]
 
 
 class Handler(http.server.BaseHTTPRequestHandler):

@@ -87,7 +87,7 @@ def test_one_shot_does_not_wait(daemon, busy):
 
 
 def test_the_cli(daemon, busy):
-    row = json.loads(daemon.docker("stats", "--no-stream", "--format", "json", busy))
+    row = json.loads(daemon.docker("stats", "--no-stream", "--format", "{{json .}}", busy))
     assert row["Name"] == busy and row["PIDs"] == "1"
     share = float(row["CPUPerc"].rstrip("%"))
     assert 0 < share < 75

@@ -19,7 +19,7 @@ pytestmark = needs.ENGINE
 @pytest.fixture(autouse=True)
 def no_volumes(daemon):
     yield
-    daemon.docker("volume", "prune", "-a", "-f")
+    daemon.client().api.prune_volumes({"all": ["true"]})
     assert daemon.docker("volume", "ls", "-q") == ""
 
 
@@ -47,7 +47,7 @@ def test_a_volume_in_use_is_kept(daemon, name):
     refused = daemon.run("volume", "rm", "busy")
     assert refused.returncode == 1 and "volume is in use" in refused.stderr
     assert daemon.docker("inspect", "-f", "{{.Id}}", name) in refused.stderr
-    assert "busy" not in daemon.docker("volume", "prune", "-a", "-f")
+    assert "busy" not in daemon.docker("volume", "prune", "--filter", "all=true", "-f")
     assert daemon.docker("volume", "ls", "-q", "-f", "dangling=false") == "busy"
     daemon.docker("rm", name)
     assert daemon.docker("volume", "ls", "-q", "-f", "dangling=true") == "busy"
@@ -65,6 +65,7 @@ def test_volumes_are_listed_and_filtered(daemon):
     assert wrong.returncode == 1 and "invalid filter" in wrong.stderr
 
 
+@pytest.mark.docker_cli(26)
 def test_pruning_takes_the_unnamed_ones_first(daemon, name):
     daemon.docker("volume", "create", "named")
     unnamed = daemon.docker("volume", "create")
@@ -79,6 +80,7 @@ def test_pruning_takes_the_unnamed_ones_first(daemon, name):
     assert daemon.docker("volume", "ls", "-q") == "named"
 
 
+@pytest.mark.docker_cli(26)
 def test_pruning_knows_who_named_a_volume(daemon, name):
     """A name of 64 hexadecimal digits may be a user's; of older releases' volumes nothing else tells."""
     asked, by_container, old = ("%064x" % i for i in range(3))
@@ -146,12 +148,12 @@ def test_bad_names_are_refused(daemon, bad):
     refused = daemon.run("volume", "create", bad)
     assert refused.returncode == 1 and "invalid characters" in refused.stderr
     missing = daemon.run("volume", "inspect", bad)
-    assert missing.returncode == 1 and "no such volume" in missing.stderr
+    assert missing.returncode == 1 and "no such volume" in missing.stderr.lower()
 
 
 def test_what_is_not_there_is_said(daemon):
     missing = daemon.run("volume", "rm", "nowhere")
-    assert missing.returncode == 1 and "no such volume" in missing.stderr
+    assert missing.returncode == 1 and "no such volume" in missing.stderr.lower()
     daemon.docker("volume", "rm", "-f", "nowhere")
     driver = daemon.run("volume", "create", "-d", "nfs", "other")
     assert driver.returncode == 1 and "not implemented" in driver.stderr
@@ -218,6 +220,7 @@ def test_what_cannot_be_mounted_says_why(daemon):
     assert result.returncode != 0 and "nosuch" in result.stderr
 
 
+@pytest.mark.docker_cli(26)
 def test_a_part_of_a_volume(daemon):
     daemon.docker("run", "--rm", "-v", "whole:/d", IMAGE, "sh", "-c",
                   "mkdir -p /d/a/b; echo in > /d/a/b/f; echo one > /d/file; ln -s /etc /d/out")
@@ -293,6 +296,7 @@ def test_a_tmpfs_has_the_mode_of_what_it_covers(daemon, name):
     assert daemon.docker("logs", name).split() == (plain + ["1777", "710"]) * 3
 
 
+@pytest.mark.docker_cli(26)
 def test_read_only_counts_below_too(daemon, tmp_path):
     (tmp_path / "sub").mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "x", tmp_path / "sub"], check=True)

@@ -72,6 +72,10 @@ static void heads_are_judged(void **state)
 
 		ask(cases[i].head, false, &b);
 		(void)snprintf(want, sizeof want, " %d ", cases[i].status);
+		/* Newer versions of libmicrohttpd refuse these themselves, with another status. */
+		if (cases[i].status == 501 &&
+		    strstr(buf_text(&b), "<title>Unsupported Transfer-Enc"))
+			(void)snprintf(want, sizeof want, " 400 ");
 		if (!strstr(buf_text(&b), want))
 			fail_msg("%s: not %s: %s", cases[i].head, want, buf_text(&b));
 		assert_int_equal(F.calls, before + (cases[i].status == 200));
