@@ -103,7 +103,9 @@ def test_named_and_numbered_are_given_once_and_come_back(node):
     envs = sorted(inside(node, t, "env | grep DOCKER_RESOURCE_ | sort | tr '\\n' ' '") for t in got)
     assert envs == ["DOCKER_RESOURCE_GPU=UUID1 DOCKER_RESOURCE_SSD=1",
                     "DOCKER_RESOURCE_GPU=UUID2 DOCKER_RESOURCE_SSD=1"]
-    assigned = sorted(t["AssignedGenericResources"][0]["NamedResourceSpec"]["Value"] for t in got)
+    # The docker CLI sends the kinds in a random order.
+    assigned = sorted(r["NamedResourceSpec"]["Value"] for t in got for r in t["AssignedGenericResources"]
+                      if "NamedResourceSpec" in r)
     assert assigned == ["UUID1", "UUID2"]
     create(node, "more", "--generic-resource", "GPU=1")
     waits_with(node, "more", "no suitable node (insufficient resources on 1 node)")
