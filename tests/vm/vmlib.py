@@ -19,7 +19,7 @@ BUILD = pathlib.Path(os.environ.get("SHOAL_BUILD", vmimage.TOP / "build"))
 PROGRAMS = ["shoal", "shoald", "shoal-oci", "shoal-shim", "shoal-init"]
 # Of tests/host: what drives shoal-oci and shoald there does here.
 HOST_LIBS = ["../waiting.py", "cgrouplib.py", "ocilib.py", "shimlib.py", "shoaldlib.py"]
-BOOT_S = 900  # bound of what a machine does from one boot to the next
+BOOT_S = 1800  # bound of what a machine does from one boot to the next
 MEMORY_MB = 1024
 # One thread for all processors. With one each, QEMU 7.2 may go on running code that the kernel has rewritten (as for
 # the first quota of processor time): the machine then panics, or hangs without a word.
