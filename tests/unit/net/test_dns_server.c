@@ -126,7 +126,7 @@ static void ids_and_ports_vary(void **state)
 	unsigned same_id = 0, same_port = 0;
 
 	for (int i = 0; i < 16; i++) {
-		struct sockaddr_in from;
+		struct sockaddr_in from = {0};
 		uint8_t q[512], at[512];
 		size_t n = make_query(q, 7, "www.example.org", DNS_A, 0);
 
