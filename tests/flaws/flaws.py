@@ -111,7 +111,7 @@ FLAWS = [
          "host/test_cve_live.py::test_an_executed_process_with_the_containers_rights_is_closed"),
     Flaw("CVE-2019-13509", [Edit(
         "runtime/oci/main.c", "\tif (rc == 0)\n\t\trc = run_command(&o, rest, &e);\n",
-        "\tfor (char **w = rest; rc == 0 && o.debug && *w; w++)\n\t\tlog_error(&o, *w);\n"
+        "\tfor (char **w = rest; rc == 0 && o.debug && *w; w++)\n\t\tlog_line(&o, \"error\", *w);\n"
         "\tif (rc == 0)\n\t\trc = run_command(&o, rest, &e);\n")],
          "host/test_cve_live.py::test_the_log_has_no_secrets"),
     # A target is checked below the root, and then used once more by its name.

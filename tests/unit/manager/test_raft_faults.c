@@ -122,7 +122,7 @@ int open64(const char *path, int flags, ...)
 	va_list args;
 
 	va_start(args, flags);
-	if (flags & O_CREAT)
+	if ((flags & O_CREAT) || (flags & O_TMPFILE) == O_TMPFILE)
 		mode = va_arg(args, mode_t);
 	va_end(args);
 	FAIL_WITH(OPEN);
