@@ -165,6 +165,11 @@ static void exec_attached(void *arg)
 	exec_command_event(x, "exec_start");
 }
 
+/* Its client has been answered already, and a process that has exited needs no size. */
+static void late_resize_done(void *arg, int status, int exit_code, const struct err *err)
+{
+}
+
 static void exec_spawned(struct job *j)
 {
 	struct exec_start *s = container_of(j, struct exec_start, job);
@@ -181,6 +186,12 @@ static void exec_spawned(struct job *j)
 	if (rc < 0) {
 		start_end(s, s->exit_code ? -ENOEXEC : rc, &j->err);
 		return;
+	}
+	/* A resize that arrived while the shim was being spawned has only been recorded. */
+	if (x->rows != s->rows || x->cols != s->cols) {
+		const uint32_t size[] = {x->rows, x->cols};
+
+		link_request(x->link, SHIM_RESIZE, size, ARRAY_LEN(size), late_resize_done, NULL);
 	}
 	attaches_connect(&x->attaches, exec_attached, s);
 }

@@ -206,6 +206,18 @@ def test_a_size_given_before_the_start_counts(daemon, box):
     assert e.value.status_code == 409
 
 
+def test_a_size_given_during_the_start_counts(daemon, box):
+    """The docker CLI 20.10 sends the size as soon as the connection is upgraded, before the process exists."""
+    api = daemon.client().api
+    script = "for i in $(seq 600); do [ \"$(stty size 2>&1)\" != '33 77' ] || exit 7; sleep 0.05; done"
+    for _ in range(10):
+        ident = create(daemon, box, ["sh", "-c", script], tty=True, stdin=True)
+        with daemon.hijack(f"/exec/{ident}/start", {"Tty": True})[0]:
+            api.exec_resize(ident, 33, 77)
+            wait_for("its end", lambda: inspect(daemon, ident)["ExitCode"] is not None, 60)
+        assert inspect(daemon, ident)["ExitCode"] == 7
+
+
 def test_what_goes_on_without_its_client(daemon, box):
     """A client that goes away ends the input, and nothing else."""
     ident = create(daemon, box, ["sh", "-c", "cat >/dev/null; echo over >/tmp/over; exit 4"], stdin=True)
