@@ -14,10 +14,12 @@
 
 enum timer_id {
 	TIMER_AUTOSCALE,      /* between two measurements and decisions of the autoscaler */
+	TIMER_BOOT_WAIT,      /* after a start, until tasks are restarted without a manager */
 	TIMER_CERT_CHECK,     /* between two checks whether the node's certificate is due */
 	TIMER_CLOCK_CONFIRM,  /* until cluster time follows a system clock that was set back */
 	TIMER_MANAGER_CALL,   /* between two attempts of a manager to reach lost nodes */
 	TIMER_NO_SESSION_LOG, /* without a session, until the node logs why */
+	TIMER_RECONCILE,      /* between two comparisons of a task with its container */
 	TIMER_WORKER_LISTEN,  /* without a manager, until a worker accepts calls from one */
 	TIMER_COUNT,
 };

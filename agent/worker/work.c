@@ -23,9 +23,7 @@ static const struct runner *runner_of(const struct work *work)
 	return &work->worker->config.runner;
 }
 
-/* Writes the task's status and reports it. */
-static void work_status(struct work *work, enum task_state state, const char *message,
-			const char *err)
+void work_status(struct work *work, enum task_state state, const char *message, const char *err)
 {
 	struct task_status *s = status_of(work);
 
@@ -48,6 +46,11 @@ static void container_note(struct work *work, const struct runner_state *state)
 {
 	struct task_status *s = status_of(work);
 
+	if (state && !state->container && s->container) {
+		s->container->pid = 0;
+		s->container->exit_code =
+			state->exit_code ? state->exit_code : s->container->exit_code;
+	}
 	if (!state || !state->container)
 		return;
 	if (!s->container)
@@ -63,7 +66,9 @@ static void container_note(struct work *work, const struct runner_state *state)
 
 static void work_later(struct work *work, uint64_t ms)
 {
-	work->due_ms = uv_now(work->worker->config.loop) + MAX_OF(ms, (uint64_t)1);
+	uint64_t due = uv_now(work->worker->config.loop) + MAX_OF(ms, (uint64_t)1);
+
+	work->due_ms = work->awaits_manager ? MAX_OF(due, work->due_ms) : due;
 	worker_timer_arm(work->worker);
 }
 
@@ -128,6 +133,8 @@ static bool restarts_here(struct work *work, int exit_code, int64_t *ret_delay_n
 static void restart_begin(struct work *work, const struct runner_state *state, int64_t delay_ns)
 {
 	work->restart = RESTART_REMOVE;
+	work->exit_code = state->exit_code;
+	str_set(&work->exit_error, state->error);
 	work->unhealthy = false;
 	work->record.local_restarts++;
 	log_debug(
@@ -138,13 +145,30 @@ static void restart_begin(struct work *work, const struct runner_state *state, i
 	work_later(work, (uint64_t)(delay_ns / NS_PER_MS));
 }
 
+/* A manager is reachable again, so it gets the exit that this node was about to handle. */
+static void restart_hand_over(struct work *work)
+{
+	struct runner_state state = {.exit_code = work->exit_code, .error = work->exit_error};
+
+	if (state.exit_code != 0 && !state.error)
+		state.error = "it ended while no manager was in reach";
+	work->restart = RESTART_NO;
+	work->due_ms = 0;
+	if (!task_state_final(status_of(work)->state))
+		exit_report(work, &state);
+	worker_vault_prune(work->worker);
+}
+
 void work_exited(struct work *work, const struct runner_state *state)
 {
+	const struct runner_state gone = WORK_CONTAINER_GONE;
 	int64_t delay;
 
 	if (task_state_final(status_of(work)->state) || status_of(work)->state < TASK_STARTING ||
 	    work->restart != RESTART_NO)
 		return;
+	if (!state->exists)
+		state = &gone;
 	if (restarts_here(work, state->exit_code, &delay))
 		restart_begin(work, state, delay);
 	else
@@ -412,6 +436,12 @@ void work_step(struct work *work)
 		runner_of(work)->ops->give_up(runner_of(work)->arg, work->id);
 	if (work->op != OP_NONE)
 		return;
+	if (work->restart != RESTART_NO && work->worker->connected)
+		restart_hand_over(work);
+	if (work->stale && work->restart == RESTART_NO) {
+		work_reconcile(work);
+		return;
+	}
 	if (!work_is_wanted(work)) {
 		work->due_ms = 0;
 		work->restart = RESTART_NO;
@@ -421,6 +451,7 @@ void work_step(struct work *work)
 	if (work->due_ms > uv_now(work->worker->config.loop))
 		return;
 	work->due_ms = 0;
+	work->awaits_manager = false;
 	if (work->restart != RESTART_NO)
 		step_restart(work);
 	else if (work->unhealthy && !task_state_final(status_of(work)->state))

@@ -10,15 +10,42 @@
 #include "base/log.h"
 #include "base/mem.h"
 
+#define T struct work_record
+static const struct field work_record_fields[] = {
+	FIELD_OBJ(T, 1, task, NULL, 0, task),         FIELD_OBJ(T, 2, template, NULL, 0, template),
+	FIELD_LIST(T, 3, networks, NULL, 0, network), FIELD_BOOL(T, 4, gone, NULL, 0),
+	FIELD_U64(T, 5, local_restarts, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(work_record, work_record_fields, TABLE_REST(work_record));
+
 static void worker_free(struct worker *w);
 static void worker_fire(uv_timer_t *t);
 
-static struct work *work_find(const struct worker *w, const char *task)
+struct work *work_find(const struct worker *w, const char *task)
 {
 	struct work *work;
 
 	HASH_FIND_STR(w->works, task, work);
 	return work;
+}
+
+struct work *work_add(struct worker *w, const char *id)
+{
+	struct work *work = xcalloc(1, sizeof *work);
+
+	work->worker = w;
+	memcpy(work->id, id, ID_CLUSTER_LEN + 1);
+	HASH_ADD_STR(w->works, id, work);
+	return work;
+}
+
+static void work_drop(struct worker *w, struct work *work)
+{
+	HASH_DEL(w->works, work); /* NOLINT(clang-analyzer-unix.Malloc): it is in the table still */
+	table_done(&work_record_table, &work->record);
+	free(work->exit_error);
+	free(work);
 }
 
 static void leave_check(struct worker *w)
@@ -38,9 +65,7 @@ void work_free(struct work *work)
 	assert(work->op == OP_NONE);
 	if (!w->closing)
 		work_forget(work);
-	HASH_DEL(w->works, work);
-	table_done(&work_record_table, &work->record);
-	free(work);
+	work_drop(w, work);
 	if (w->closing && !w->works)
 		worker_free(w);
 	else if (!w->closing)
@@ -51,16 +76,13 @@ void work_free(struct work *work)
 
 void worker_timer_arm(struct worker *w)
 {
-	uint64_t now = uv_now(w->config.loop), due = UINT64_MAX;
+	uint64_t now = uv_now(w->config.loop), due = w->reconcile_ms;
 	struct work *work, *next;
 
 	HASH_ITER (hh, w->works, work, next)
 		if (work->due_ms)
 			due = MIN_OF(due, work->due_ms);
-	if (due == UINT64_MAX)
-		(void)uv_timer_stop(&w->timer);
-	else
-		(void)uv_timer_start(&w->timer, worker_fire, due > now ? due - now : 0, 0);
+	(void)uv_timer_start(&w->timer, worker_fire, due > now ? due - now : 0, 0);
 }
 
 static void worker_fire(uv_timer_t *t)
@@ -72,6 +94,7 @@ static void worker_fire(uv_timer_t *t)
 	HASH_ITER (hh, w->works, work, next)
 		if (work->due_ms && work->due_ms <= now)
 			work_step(work);
+	worker_reconcile_some(w);
 	worker_timer_arm(w);
 }
 
@@ -195,43 +218,50 @@ static void worker_task_add(struct worker *w, const struct session_assign *a, co
 			  tpl ? "it has ended" : "its template did not come");
 		return;
 	}
-	work = xcalloc(1, sizeof *work);
-	work->worker = w;
-	memcpy(work->id, t->o.id, ID_CLUSTER_LEN + 1);
+	work = work_add(w, t->o.id);
+	work->stale = t->status.state > TASK_ASSIGNED; /* This node had it, and lost the record. */
 	table_copy(&task_table, &work->record.task, t);
 	table_copy(&template_table, &work->record.template, tpl);
 	LIST_EACH (at, &t->networks)
 		LIST_EACH (n, &a->networks)
 			if (strcmp(n->o.id, at->network) == 0)
 				table_copy(&network_table, LIST_ADD(&work->record.networks), n);
-	HASH_ADD_STR(w->works, id, work);
 	work_save(work);
 }
 
 /*
- * The managers' decisions replace what was known. The status stays this node's own, unless they
- * have ended the task.
+ * The managers' decisions replace what was known. The status stays this node's own, unless the
+ * managers have a later one that this node reported and then lost.
  */
 static void task_update(struct work *work, const struct session_assign *a, const struct task *t)
 {
 	const struct template *tpl = template_in(a, t);
 	struct task_status own = work->record.task.status;
-	bool ended = t->status.state >= TASK_REJECTED && t->status.state > own.state;
+	bool ahead = t->status.state > own.state, was_gone = work->record.gone;
 
 	work->record.task.status = (struct task_status){0};
 	table_done(&task_table, &work->record.task);
 	table_copy(&task_table, &work->record.task, t);
-	table_done(&task_status_table, &work->record.task.status);
-	work->record.task.status = own;
+	if (ahead && t->status.state >= TASK_STARTING && t->status.state < TASK_REJECTED) {
+		table_done(&task_status_table, &own);
+		work->stale = true;
+	} else {
+		table_done(&task_status_table, &work->record.task.status);
+		work->record.task.status = own;
+	}
 	work->record.gone = false;
 	if (tpl) { /* with what is not kept on the disk */
 		table_done(&template_table, &work->record.template);
 		table_copy(&template_table, &work->record.template, tpl);
 	}
 	log_debug("task %s: the managers want it to be %s", work->id, task_state_names[t->desired]);
-	if (ended) /* rejected by the enforcer, or given up: it must not run on */
+	/* Rejected by the enforcer, or given up: it must not run on. */
+	if (ahead && t->status.state >= TASK_REJECTED)
 		work->record.task.desired = MAX_OF(t->desired, TASK_SHUTDOWN);
 	work_save(work);
+	if (was_gone) /* The managers' state went back, and nothing was reported meanwhile. */
+		work->worker->config.report(work->worker->config.arg, work->id,
+					    &work->record.task.status);
 }
 
 static bool assigned(const struct session_assign *a, const char *id)
@@ -247,6 +277,23 @@ static void work_gone(struct work *work)
 	log_debug("task %s is to be removed", work->id);
 	work->record.gone = true;
 	work_save(work);
+}
+
+/* A complete set tells which tasks are not this node's, and ends the wait for a manager. */
+static void assign_complete(struct worker *w, const struct session_assign *a)
+{
+	struct work *work, *next;
+
+	w->assigned = true;
+	HASH_ITER (hh, w->works, work, next) {
+		if (!assigned(a, work->id))
+			work_gone(work);
+		if (work->awaits_manager)
+			work->due_ms = 0;
+		work->awaits_manager = false;
+		work->stale = true;
+	}
+	worker_orphans_add(w);
 }
 
 static void assign_apply(struct worker *w, const struct session_assign *a)
@@ -271,9 +318,7 @@ static void assign_apply(struct worker *w, const struct session_assign *a)
 			work_gone(work);
 	}
 	if (a->complete)
-		HASH_ITER (hh, w->works, work, next)
-			if (!assigned(a, work->id))
-				work_gone(work);
+		assign_complete(w, a);
 	/* Tasks that are to end come first, to make room for those that begin. */
 	HASH_ITER (hh, w->works, work, next)
 		if (work->record.gone || !task_is_wanted(&work->record.task))
@@ -319,18 +364,6 @@ void worker_assign(struct worker *w, const struct session_assign *a)
 
 /* Sessions */
 
-static struct runner_state exit_state(const struct work *work)
-{
-	const struct container_status *c = work->record.task.status.container;
-
-	return (struct runner_state){
-		.exists = true,
-		.started = true,
-		.container = c ? c->container : NULL,
-		.exit_code = c ? (int)c->exit_code : 0,
-		.error = c && c->exit_code == 0 ? NULL : "it ended while no manager was in reach"};
-}
-
 void worker_connected(struct worker *w, bool connected)
 {
 	struct work *work, *next;
@@ -340,14 +373,9 @@ void worker_connected(struct worker *w, bool connected)
 		return;
 	table_done(&session_assign_table, &w->pending);
 	HASH_ITER (hh, w->works, work, next) {
-		struct runner_state state = exit_state(work);
-
 		work->record.local_restarts = 0;
-		if (work->restart == RESTART_NO || work->op != OP_NONE)
-			continue;
-		work->restart = RESTART_NO; /* the managers restart it from now on */
-		work->due_ms = 0;
-		work_exited(work, &state);
+		work->stale = true;
+		work_step(work);
 	}
 }
 
@@ -360,16 +388,23 @@ void worker_report_all(struct worker *w)
 			w->config.report(w->config.arg, work->id, &work->record.task.status);
 }
 
-void worker_leave(struct worker *w, void (*done)(void *arg), void *arg)
+void worker_drop_tasks(struct worker *w)
 {
 	struct work *work, *next;
 
-	w->left = done;
-	w->left_arg = arg;
 	HASH_ITER (hh, w->works, work, next)
-		work_gone(work);
+		if (!work->record.gone)
+			work_gone(work);
 	HASH_ITER (hh, w->works, work, next)
 		work_step(work);
+	worker_orphans_add(w);
+}
+
+void worker_leave(struct worker *w, void (*done)(void *arg), void *arg)
+{
+	worker_drop_tasks(w);
+	w->left = done;
+	w->left_arg = arg;
 	leave_check(w);
 }
 
@@ -401,64 +436,6 @@ static void runner_says_changed(void *arg, const char *task, const struct runner
 		work_exited(work, state);
 }
 
-/* Finds out what became of a task's container while there was no daemon. */
-static void work_resume(struct work *work)
-{
-	struct worker *w = work->worker;
-	struct runner_state state = {0};
-	enum task_state was = work->record.task.status.state;
-
-	w->config.runner.ops->inspect(w->config.runner.arg, work->id, &state);
-	work->prepared = state.exists;
-	if ((task_state_final(was) && !state.running) || was < TASK_STARTING)
-		return;
-	if (state.running) {
-		work->awaits_health = was == TASK_STARTING;
-		work_health(work, &state);
-	} else if (state.exists && state.started) {
-		work_exited(work, &state);
-	} else if (state.exists && was == TASK_RUNNING) {
-		/*
-		 * The daemon died after it had made the container again, and before it started it.
-		 */
-		work->restart = RESTART_START;
-	} else if (!state.exists) {
-		state.error = "its container is gone";
-		state.exit_code = -1;
-		work_exited(work, &state);
-	}
-}
-
-/* Containers of tasks that this node has no record of. Nobody else would ever remove them. */
-static void strangers_remove(struct worker *w)
-{
-	struct strs tasks = {0};
-
-	w->config.runner.ops->list(w->config.runner.arg, &tasks);
-	STRS_EACH (id, &tasks) {
-		struct work *work = work_find(w, id);
-
-		if (work || strlen(id) != ID_CLUSTER_LEN)
-			continue;
-		work = xcalloc(1, sizeof *work);
-		work->worker = w;
-		memcpy(work->id, id, ID_CLUSTER_LEN + 1);
-		work->record.gone = true;
-		work->record.task.o.id = xstrdup(id);
-		work->record.task.service = xstrdup("");
-		work->record.task.status.state = TASK_RUNNING;
-		HASH_ADD_STR(w->works, id, work);
-	}
-	strs_done(&tasks);
-}
-
-static void work_drop(struct worker *w, struct work *work)
-{
-	HASH_DEL(w->works, work); /* NOLINT(clang-analyzer-unix.Malloc): it is in the table still */
-	table_done(&work_record_table, &work->record);
-	free(work);
-}
-
 int worker_open(struct worker **ret, const struct worker_config *config, struct err *e)
 {
 	struct worker *w = xcalloc(1, sizeof *w);
@@ -480,14 +457,10 @@ int worker_open(struct worker **ret, const struct worker_config *config, struct 
 	(void)uv_timer_init(config->loop, &w->timer);
 	w->timer.data = w;
 	config->runner.ops->watch(config->runner.arg, runner_says_changed, w);
-	strangers_remove(w);
 	HASH_ITER (hh, w->works, work, next)
 		LIST_EACH (n, &work->record.networks)
 			network_tell(w, n);
-	HASH_ITER (hh, w->works, work, next)
-		work_resume(work);
-	HASH_ITER (hh, w->works, work, next)
-		work_step(work);
+	worker_resume(w);
 	*ret = w;
 	return 0;
 }

@@ -1,8 +1,8 @@
 /*
  * Carries out what the managers assign to this node, with one state machine a task from ACCEPTED to
- * its end. Assignments are kept on disk. So after a restart without a manager in reach the tasks go
- * on, and failed ones are started again by their restart policy. It knows neither sessions nor how
- * containers are made. Called by agent/session and main, on the loop thread.
+ * its end, and reconciles the tasks with the containers that exist. Assignments are kept on disk,
+ * so without a reachable manager the tasks go on and follow their restart policies. It knows
+ * neither sessions nor how containers are created. Called by main, on the loop thread.
  */
 #pragma once
 
@@ -29,7 +29,10 @@ struct worker_config {
 	void (*network_gone)(void *arg, const char *network);
 };
 
-/* Opens its database and takes up the tasks in it. No manager is asked. */
+/*
+ * Opens its database and resumes the tasks in it. A task whose container is not running is started
+ * only once a manager has confirmed it, or after LIMIT_BOOT_WAIT_MS without one.
+ */
 int worker_open(struct worker **ret, const struct worker_config *config, struct err *e);
 /* Containers run on. No callback comes after it. */
 void worker_close(struct worker *w);
@@ -45,6 +48,8 @@ void worker_secret(struct worker *w, const struct session_secret *s);
 void worker_connected(struct worker *w, bool connected);
 /* Reports the present status of every task, for a new session. */
 void worker_report_all(struct worker *w);
+/* Stops and removes all tasks, because the managers do not count them as this host's any more. */
+void worker_drop_tasks(struct worker *w);
 /* This node has left the swarm: all its tasks are stopped and removed, then `done` is called. */
 void worker_leave(struct worker *w, void (*done)(void *arg), void *arg);
 

@@ -40,7 +40,11 @@ struct work {
 	bool prepared;         /* its container exists */
 	bool removed;          /* its container was removed */
 	bool waits_for_secret; /* its start waits for a secret or config alone */
+	bool stale;            /* it must be compared with its container before the next step */
+	bool awaits_manager;   /* `due_ms` is the end of the wait after the daemon's start */
 	enum work_restart restart;
+	int exit_code; /* of the container that the restart replaces */
+	char *exit_error;
 	uint64_t due_ms; /* loop time of the next try; 0: none */
 	UT_hash_handle hh;
 };
@@ -54,6 +58,9 @@ struct worker {
 	struct strs networks;          /* that the engine was told of */
 	struct vault *vault;           /* secrets and configs of its tasks, in memory alone */
 	bool connected, closing;
+	bool assigned;         /* a manager has sent a complete set of assignments */
+	uint64_t reconcile_ms; /* loop time of the next periodic comparison */
+	unsigned reconciles;
 	void (*left)(void *arg);
 	void *left_arg;
 };
@@ -64,6 +71,22 @@ int worker_store_open(struct worker *w, struct err *e);
 void work_save(struct work *work);
 void work_forget(struct work *work);
 
+/* Reconciliation (reconcile.c) */
+
+/* Compares a stale task with its container, corrects its status, and calls work_step(). */
+void work_reconcile(struct work *work);
+/* Compares all tasks after the daemon's start. */
+void worker_resume(struct worker *w);
+/* Adds a task that is to be removed for each task container without a record. */
+void worker_orphans_add(struct worker *w);
+/* Compares the next share of the tasks if it is due. */
+void worker_reconcile_some(struct worker *w);
+
+struct work *work_find(const struct worker *w, const char *task);
+/* Adds a task with an empty record. `id` has ID_CLUSTER_LEN characters. */
+struct work *work_add(struct worker *w, const char *id);
+/* Stores and reports a new status, unless the task is already past that state. */
+void work_status(struct work *work, enum task_state state, const char *message, const char *err);
 /* Starts the next operation of the task, unless one is under way. */
 void work_step(struct work *work);
 void work_free(struct work *work);
@@ -75,3 +98,7 @@ void work_exited(struct work *work, const struct runner_state *state);
 void work_health(struct work *work, const struct runner_state *state);
 /* Preparing it takes long; `text` says why. */
 void work_doing(struct work *work, const char *text);
+
+/* The state of a task whose container does not exist, or never ran. */
+#define WORK_CONTAINER_GONE \
+	((struct runner_state){.exit_code = -1, .error = "its container is gone"})

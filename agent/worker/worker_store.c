@@ -1,22 +1,16 @@
 /*
- * The worker's assignments on disk: one row a task, in the binary form of its table.
+ * The worker's assignments on disk: one row a task, in the binary form of its table. The database
+ * is a cache of the managers' state and is not synced; reconcile.c repairs what a power cut loses.
  */
+#include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "agent/worker/worker_impl.h"
 #include "base/log.h"
 #include "base/mem.h"
 
 #define RECORD_MAX (4u << 20)
-
-#define T struct work_record
-static const struct field work_record_fields[] = {
-	FIELD_OBJ(T, 1, task, NULL, 0, task),         FIELD_OBJ(T, 2, template, NULL, 0, template),
-	FIELD_LIST(T, 3, networks, NULL, 0, network), FIELD_BOOL(T, 4, gone, NULL, 0),
-	FIELD_U64(T, 5, local_restarts, NULL, 0),
-};
-#undef T
-TABLE_DEFINE(work_record, work_record_fields, TABLE_REST(work_record));
 
 static const char *const migrations[] = {
 	"CREATE TABLE work (id TEXT NOT NULL PRIMARY KEY, record BLOB NOT NULL) STRICT;",
@@ -46,7 +40,7 @@ static void row_load(struct worker *w, struct db_stmt *st)
 	HASH_ADD_STR(w->works, id, work);
 }
 
-int worker_store_open(struct worker *w, struct err *e)
+static int store_load(struct worker *w, struct err *e)
 {
 	struct db_options options = {.migrations = migrations,
 				     .n_migrations = ARRAY_LEN(migrations)};
@@ -58,6 +52,27 @@ int worker_store_open(struct worker *w, struct err *e)
 	while (rc >= 0 && (rc = db_step(st, e)) == DB_ROW)
 		row_load(w, st);
 	return rc;
+}
+
+int worker_store_open(struct worker *w, struct err *e)
+{
+	static const char *const suffixes[] = {"-wal", "-shm", ""};
+	int rc = store_load(w, e);
+
+	if (rc != -EUCLEAN)
+		return rc;
+	log_warn("%s is damaged and is replaced with an empty database; running tasks are not "
+		 "affected, and the managers send the assignments again",
+		 w->config.db_path);
+	db_close(TAKE_PTR(w->db));
+	for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+		auto_free char *path = xasprintf("%s%s", w->config.db_path, suffixes[i]);
+
+		if (unlink(path) < 0 && errno != ENOENT)
+			return err_sys(e, "cannot remove the damaged file %s", path);
+	}
+	*e = ERR_INIT;
+	return store_load(w, e);
 }
 
 /* Without what is secret in it: the managers bring that again with the next session. */

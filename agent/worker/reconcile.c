@@ -1,0 +1,127 @@
+/*
+ * Reconciliation: compares the worker's tasks with the containers that exist.
+ *
+ * The worker's database, the engine's database and the managers' state can each lose their latest
+ * changes, through a power cut or a restored copy, and an event can be missed. So no status is
+ * trusted: every task is compared with its container when the daemon starts, when a manager sends
+ * a complete set of assignments, and periodically. An orphan is a task container without a record.
+ */
+#include <string.h>
+
+#include "agent/worker/worker_impl.h"
+#include "base/limits/service.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/timers.h"
+
+#define RECONCILE_MS ((uint64_t)timer_ms(TIMER_RECONCILE, 10000)) /* for each task */
+#define RECONCILE_SHARES 10 /* The tasks are compared in shares, to keep each step short. */
+#define BOOT_WAIT_MS ((uint64_t)timer_ms(TIMER_BOOT_WAIT, LIMIT_BOOT_WAIT_MS))
+
+static struct runner_state container_inspect(const struct work *work)
+{
+	const struct runner *runner = &work->worker->config.runner;
+	struct runner_state state = {0};
+
+	runner->ops->inspect(runner->arg, work->id, &state);
+	return state;
+}
+
+void work_reconcile(struct work *work)
+{
+	const struct task_status *status = &work->record.task.status;
+	struct runner_state state = container_inspect(work);
+
+	work->stale = false;
+	work->prepared = state.exists;
+	if (state.started &&
+	    status->state < TASK_STARTING) /* The record lost its latest changes. */
+		work_status(work, TASK_STARTING, "starting", NULL);
+	if (state.running) {
+		work->awaits_health = status->state == TASK_STARTING;
+		work_health(work, &state);
+	} else if (task_state_final(status->state) || status->state < TASK_STARTING ||
+		   (status->state == TASK_STARTING && state.exists && !state.started)) {
+		work_step(work);
+	} else if (state.started) {
+		work_exited(work, &state);
+	} else {
+		if (!work->record.gone)
+			log_warn("task %s was recorded as %s, but its container is gone", work->id,
+				 task_state_name(status->state));
+		work_exited(work, &WORK_CONTAINER_GONE);
+	}
+}
+
+/*
+ * The managers may have moved or removed a task while the host was off, so a task that is not
+ * running waits for their assignments before it starts again.
+ */
+void worker_resume(struct worker *w)
+{
+	uint64_t now = uv_now(w->config.loop);
+	struct work *work, *next;
+	size_t waiting = 0;
+
+	HASH_ITER (hh, w->works, work, next) {
+		const struct task *t = &work->record.task;
+
+		if (!work->record.gone && task_is_live(t) && !container_inspect(work).running) {
+			work->awaits_manager = true;
+			work->due_ms = now + BOOT_WAIT_MS;
+			waiting++;
+		}
+		work->stale = true;
+		work_step(work);
+	}
+	if (waiting)
+		log_info("%zu tasks of this node are not running; they wait up to %u s for a "
+			 "manager before this node applies their restart policies",
+			 waiting, (unsigned)(BOOT_WAIT_MS / 1000));
+	w->reconcile_ms = now + RECONCILE_MS / RECONCILE_SHARES + 1;
+	worker_timer_arm(w);
+}
+
+void worker_orphans_add(struct worker *w)
+{
+	struct strs tasks = {0};
+
+	w->config.runner.ops->list(w->config.runner.arg, &tasks);
+	STRS_EACH (id, &tasks) {
+		struct work *work;
+
+		if (strlen(id) != ID_CLUSTER_LEN || work_find(w, id))
+			continue;
+		log_warn("removing the container of task %s, which is not assigned to this node",
+			 id);
+		work = work_add(w, id);
+		work->record.gone = true;
+		work->record.task.o.id = xstrdup(id);
+		work->record.task.service = xstrdup("");
+		work->record.task.status.state = TASK_RUNNING;
+		work_step(work);
+	}
+	strs_done(&tasks);
+}
+
+void worker_reconcile_some(struct worker *w)
+{
+	uint64_t now = uv_now(w->config.loop);
+	unsigned share = w->reconciles % RECONCILE_SHARES;
+	struct work *work, *next;
+
+	if (now < w->reconcile_ms)
+		return;
+	w->reconciles++;
+	w->reconcile_ms = now + RECONCILE_MS / RECONCILE_SHARES + 1;
+	HASH_ITER (hh, w->works, work, next) {
+		/* A pending retry keeps its delay; the task is compared when it is due. */
+		if (work->hh.hashv % RECONCILE_SHARES != share || work->due_ms)
+			continue;
+		work->stale = true;
+		work_step(work);
+	}
+	/* Until a manager has answered, a container without a record may be a wanted task's. */
+	if (share == 0 && w->assigned)
+		worker_orphans_add(w);
+}
