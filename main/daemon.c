@@ -103,7 +103,7 @@ static int open_engine(struct daemon *d, struct err *e)
 	return rc;
 }
 
-static int open_swarm(struct daemon *d, struct err *e)
+static void open_swarm(struct daemon *d)
 {
 	const struct daemon_options *o = &d->options;
 	const struct swarm_config config = {
@@ -121,7 +121,7 @@ static int open_swarm(struct daemon *d, struct err *e)
 
 	d->permit =
 		(struct task_permit){.privileged = o->privileged_tasks, .devices = o->task_devices};
-	return swarm_open(&d->swarm, &config, e);
+	d->swarm = swarm_open(&config);
 }
 
 static void add_routes(struct daemon *d)
@@ -244,7 +244,7 @@ int daemon_start(struct daemon *d, struct err *e)
 	if (rc == 0)
 		rc = open_engine(d, e);
 	if (rc == 0)
-		rc = open_swarm(d, e);
+		open_swarm(d);
 	if (rc < 0)
 		return rc;
 	add_routes(d);

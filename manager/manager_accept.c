@@ -19,6 +19,8 @@ int manager_accept(struct manager *m, struct stream *s, const struct stream_peer
 	if (m->closing)
 		return err_set(e, -EAGAIN, "this manager stops");
 	rc = manager_peer_check(m, peer, e);
+	if (rc == 0)
+		rc = manager_duplicate_check(m, peer, e);
 	if (rc < 0)
 		return rc;
 	if (peer->purpose == STREAM_SESSION) { /* an agent had better try another one */

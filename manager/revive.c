@@ -6,10 +6,16 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/inventory.h"
 #include "manager/raft/raft_genesis.h"
 #include "manager/rules/node_cert.h"
 
 /* Reading */
+
+struct reading {
+	struct store *store;
+	struct store *before; /* as it was before the latest batch; NULL: there was none */
+};
 
 static int on_snapshot(void *arg, const void *p, size_t n, struct err *e)
 {
@@ -19,7 +25,7 @@ static int on_snapshot(void *arg, const void *p, size_t n, struct err *e)
 	if (rc == 0)
 		rc = store_load_finish(load, e);
 	if (rc == 0)
-		store_swap(arg, load);
+		store_swap(((struct reading *)arg)->store, load);
 	store_load_free(load);
 	return rc;
 }
@@ -27,26 +33,51 @@ static int on_snapshot(void *arg, const void *p, size_t n, struct err *e)
 /* What the managers rejected when it was applied is rejected again. */
 static int on_batch(void *arg, const void *p, size_t n, struct err *e)
 {
+	struct reading *r = arg;
 	struct store_result result;
 
-	return store_apply(arg, p, n, &result, e);
+	store_free(r->before);
+	r->before = store_fork(r->store);
+	return store_apply(r->store, p, n, &result, e);
 }
 
 int revive_read(const char *dir, struct seal_key *key, struct store **ret,
-		struct raft_disk_found *ret_found, struct err *e)
+		struct raft_disk_found *ret_found, struct ancestor *ret_base, struct err *e)
 {
-	struct store *s = store_new();
-	struct raft_disk_reader reader = {.arg = s, .snapshot = on_snapshot, .batch = on_batch};
+	struct reading r = {.store = store_new()};
+	struct raft_disk_reader reader = {.arg = &r, .snapshot = on_snapshot, .batch = on_batch};
 	int rc = raft_disk_read(dir, key, &reader, ret_found, e);
 
-	if (rc == 0 && !store_cluster(s))
+	if (rc == 0 && !store_cluster(r.store))
 		rc = err_set(e, -ENODATA, "the log in %s does not hold the state of a swarm%s%s",
 			     dir, ret_found->damage.code ? ": " : " yet", ret_found->damage.msg);
+	if (rc == 0)
+		*ret_base = (struct ancestor){
+			.version = store_version(r.store),
+			.index = ret_found->last,
+			.term = ret_found->last_term,
+			.digest = inventory_digest(r.store),
+			.digest_before = inventory_digest(r.before ? r.before : r.store)};
+	store_free(r.before);
 	if (rc < 0)
-		store_free(s);
+		store_free(r.store);
 	else
-		*ret = s;
+		*ret = r.store;
 	return rc;
+}
+
+/*
+ * A log that is no further than `base` in term and index has no committed entry that `base` lacks
+ * (Raft paper, sections 5.3 and 5.4). A log that is further may only have gained elections and
+ * statuses.
+ */
+bool revive_has_newer_writes(const struct ancestor *own, const struct ancestor *base)
+{
+	if (!base)
+		return true;
+	if (own->term <= base->term && own->index <= base->index)
+		return false;
+	return own->digest != base->digest && own->digest != base->digest_before;
 }
 
 /* Telling */
@@ -98,21 +129,50 @@ static void self_set(struct node *n, const struct revive_self *self)
 	n->manager->raft_id = self->raft_id;
 	n->manager->addr = xstrdup(self->addr);
 	n->spec.role = ROLE_MANAGER;
+	if (self->availability)
+		n->spec.availability = self->availability;
 	str_set(&n->data_addr, self->data_addr);
 	node_cert_forget(n); /* it is another from now on */
 }
 
-/* A manager that is given up: where it listened is kept, to call it there. */
-static void manager_give_up(struct node *n)
+/*
+ * Makes a manager a worker, and keeps its address in order to call it. Unless it has just answered,
+ * its tasks leave the load balancers. If only its daemon is stopped they may still be running, so
+ * they are not replaced before its heartbeats are overdue.
+ */
+static void manager_give_up(struct node *n, const struct revive_self *self)
 {
 	if (n->manager)
 		str_set(&n->call_addr, n->manager->addr);
 	table_free(&manager_status_table, TAKE_PTR(n->manager));
 	n->spec.role = ROLE_WORKER;
+	if (n->status.state == NODE_DOWN || strs_has(self->running, n->o.id))
+		return;
+	n->status.state = strs_has(self->present, n->o.id) ? NODE_UNKNOWN : NODE_DOWN;
+	n->description.withdrawn = true;
+	str_set(&n->status.message, "it did not answer when the swarm was recovered");
+}
+
+/* A copy leaves the nodes of the original swarm alone until it takes over. */
+static void node_renew(const struct node *old, const struct revive_self *self, bool takes_over,
+		       struct changes *out)
+{
+	bool manager = old->spec.role == ROLE_MANAGER || old->manager;
+	bool foreign = !takes_over && (old->foreign || self->base.copy);
+	struct node *n;
+
+	if (!manager && foreign == old->foreign)
+		return;
+	n = object_clone(&old->o);
+	n->foreign = foreign;
+	if (manager)
+		manager_give_up(n, self);
+	changes_update(out, &old->o, &n->o, self->now_ns);
 }
 
 static void nodes_renew(const struct store *s, const struct revive_self *self, struct changes *out)
 {
+	bool takes_over = self->takeover != store_cluster(s)->generation.takeover;
 	const struct node *old = store_node(s, self->node);
 	struct store_walk w;
 	struct node *n;
@@ -130,13 +190,10 @@ static void nodes_renew(const struct store *s, const struct revive_self *self, s
 	while ((old = store_walk_next(&w))) {
 		if (strcmp(old->o.id, self->node) == 0)
 			continue;
-		if (self->cluster) {
+		if (self->cluster)
 			changes_delete(out, &old->o);
-		} else if (old->spec.role == ROLE_MANAGER || old->manager) {
-			n = object_clone(&old->o);
-			manager_give_up(n);
-			changes_update(out, &old->o, &n->o, self->now_ns);
-		}
+		else
+			node_renew(old, self, takes_over, out);
 	}
 }
 
@@ -167,7 +224,9 @@ static void cluster_renew(const struct cluster *old, const struct revive_self *s
 {
 	struct cluster *c = object_clone(&old->o);
 
-	c->generation.number++;
+	generation_ancestor_add(&c->generation, &self->base);
+	c->generation.number = self->number;
+	c->generation.takeover = self->takeover;
 	c->generation.at = self->now_ns;
 	str_set(&c->generation.id, self->generation);
 	str_set(&c->generation.node, self->node);

@@ -11,10 +11,16 @@
 
 /*
  * All that the log in `dir` holds, what was not known to be committed included: it may have been
- * acknowledged. Errors as raft_disk_read(). *ret is the caller's, for store_free().
+ * acknowledged. Errors as raft_disk_read(). *ret is the caller's, for store_free(). `ret_base` gets
+ * the log's position and digests, and owns no memory.
  */
 int revive_read(const char *dir, struct seal_key *key, struct store **ret,
-		struct raft_disk_found *ret_found, struct err *e);
+		struct raft_disk_found *ret_found, struct ancestor *ret_base, struct err *e);
+/*
+ * Returns whether the log described by `own` may hold client writes that a recovery from `base`
+ * lacks. `base` may be NULL, if it is unknown.
+ */
+bool revive_has_newer_writes(const struct ancestor *own, const struct ancestor *base);
 
 /* What there is, when it was changed last, which managers besides `node` there are. */
 void revive_describe(const struct store *s, const char *node, struct recovery_report *ret);
@@ -31,7 +37,15 @@ struct revive_self {
 	 * and their tasks are lost, so that all is started anew. NULL: it is the same swarm.
 	 */
 	const char *cluster;
+	enum node_availability availability; /* active leaves an existing node as it is */
 	int64_t now_ns;
+	struct ancestor base;      /* the state that it starts from */
+	uint64_t number, takeover; /* of the new generation */
+	/*
+	 * The IDs of the other managers that have just answered as managers, and of those whose
+	 * host has responded in any way. All others are lost.
+	 */
+	const struct strs *running, *present;
 };
 
 /*

@@ -1,7 +1,8 @@
 /*
- * What two nodes of a swarm tell each other when a manager of a recovered one calls (STREAM_CALL):
- * one message each way, in which both say of which life of the swarm they are and where its
- * managers are. Each then decides for itself. Used by main.
+ * The messages of a call (STREAM_CALL): one card in each direction.
+ *
+ * A recovered manager calls the nodes that do not find it, and each side then decides for itself
+ * whether to follow the other. A query is a call that only asks a manager about its swarm.
  */
 #pragma once
 
@@ -10,9 +11,35 @@
 /* On the wire: never renumber. */
 enum call_frame { CALL_CARD = 1 };
 
+/* An object that clients have written. */
+struct inventory_item {
+	uint32_t kind; /* enum object_kind */
+	char *id;
+	char *name;
+	uint64_t digest; /* of the parts that only clients change */
+	struct table_rest *rest;
+};
+extern const struct table inventory_item_table;
+
+/* All such objects of a swarm, in the order of kind and ID. */
+struct inventory {
+	LIST_OF(struct inventory_item) items;
+	struct table_rest *rest;
+};
+extern const struct table inventory_table;
+
 struct call_card {
 	struct generation generation;
 	LIST_OF(struct session_manager) managers; /* of a worker: none */
+	bool query;                               /* the receiver must not act on this card */
+	bool wants_inventory;
+	/* The rest is set in responses. */
+	bool manages;     /* its manager is running; earlier releases do not set this */
+	char *leader;     /* the leader's hostname, if there is a leader */
+	uint64_t version; /* of its store */
+	bool removed;     /* the caller was removed from this swarm */
+	char *refusal;    /* why it does not follow the caller's generation */
+	struct inventory *inventory;
 	struct table_rest *rest;
 };
 extern const struct table call_card_table;

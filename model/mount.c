@@ -160,3 +160,25 @@ int mount_check(const struct mount *m, struct err *e)
 		return mount_invalid(m, e, "field TmpfsOptions must not be specified");
 	return bind ? bind_check(m, e) : volume ? volume_check(m, e) : tmpfs_check(m, e);
 }
+
+static bool volume_is_local(const struct driver *d)
+{
+	static const char *const elsewhere[] = {"nfs", "cifs", "smb", "ceph", "gluster", "tmpfs"};
+	const char *type = d ? str_or_empty(strmap_get(&d->options, "type")) : "";
+
+	for (size_t i = 0; i < ARRAY_LEN(elsewhere); i++)
+		if (strncmp(type, elsewhere[i], strlen(elsewhere[i])) == 0)
+			return false;
+	return !d || !str_is_set(d->name) || strcmp(d->name, "local") == 0;
+}
+
+const char *mounts_local_volume(const struct task_spec *spec)
+{
+	if (!spec->container)
+		return NULL;
+	LIST_EACH (m, &spec->container->mounts)
+		if (strcmp(str_or_empty(m->type), "volume") == 0 && str_is_set(m->source) &&
+		    volume_is_local(m->volume ? m->volume->driver : NULL))
+			return m->source;
+	return NULL;
+}

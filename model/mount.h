@@ -16,3 +16,8 @@ int mount_check(const struct mount *m, struct err *e);
 int volume_options_check(const struct strmap *options, struct err *e);
 /* Appends TmpfsOptions.Options, which are exec and noexec alone; -EINVAL for others. */
 int mount_tmpfs_options(const struct mount_tmpfs *t, struct strs *ret, struct err *e);
+/*
+ * Returns the name of a volume that keeps the tasks' data on their node, or NULL if there is none.
+ * Network file systems and tmpfs do not count.
+ */
+const char *mounts_local_volume(const struct task_spec *spec);

@@ -92,6 +92,8 @@ struct node {
 	struct bytes held_key; /* SHA-256 of the key that it had before, until it has shown that */
 	char *call_addr;       /* where a manager listened that was given up in a recovery */
 	uint32_t number;       /* in the routing mesh: unique, and never changed; 0: none yet */
+	uint64_t host;         /* the machine of its latest session (struct stream_machine) */
+	bool foreign; /* it belongs to the swarm that this one was copied from, and is not called */
 	struct table_rest *rest;
 };
 extern const struct table node_table;

@@ -22,6 +22,16 @@ static const struct field recovery_count_fields[] = {
 #undef T
 TABLE_DEFINE(recovery_count, recovery_count_fields, TABLE_REST(recovery_count));
 
+#define T struct recovery_loss
+static const struct field recovery_loss_fields[] = {
+	FIELD_STR(T, 0, kind, "Kind", 0),
+	FIELD_STR(T, 0, id, "ID", 0),
+	FIELD_STR(T, 0, name, "Name", 0),
+	FIELD_STR(T, 0, change, "Change", 0),
+};
+#undef T
+TABLE_DEFINE(recovery_loss, recovery_loss_fields);
+
 #define T struct recovery_report
 static const struct field recovery_report_fields[] = {
 	FIELD_STR(T, 0, node, "NodeID", 0),
@@ -37,6 +47,9 @@ static const struct field recovery_report_fields[] = {
 	FIELD_STR(T, 0, damage, "Damage", FIELD_OMIT),
 	FIELD_STR(T, 0, log_kept, "LogKeptAt", FIELD_OMIT),
 	FIELD_LIST(T, 0, given_up, "GivenUp", 0, recovery_manager),
+	FIELD_BOOL(T, 0, copy, "Copy", FIELD_OMIT),
+	FIELD_STR(T, 0, compared, "ComparedWith", FIELD_OMIT),
+	FIELD_LIST(T, 0, lost, "Lost", FIELD_OMIT, recovery_loss),
 };
 #undef T
 TABLE_DEFINE(recovery_report, recovery_report_fields);

@@ -26,6 +26,15 @@ struct recovery_count {
 };
 extern const struct table recovery_count_table;
 
+/* A change that the running swarm has and the recovered state lacks. */
+struct recovery_loss {
+	char *kind; /* service, network, secret, config, node or swarm */
+	char *id;
+	char *name;
+	char *change; /* created, changed or removed */
+};
+extern const struct table recovery_loss_table;
+
 struct recovery_report {
 	char *node;                   /* this one */
 	struct generation generation; /* that the recovered swarm has */
@@ -40,5 +49,8 @@ struct recovery_report {
 	char *damage;        /* what of the log cannot be read; absent: nothing */
 	char *log_kept;      /* where the old log was put aside */
 	LIST_OF(struct recovery_manager) given_up;
+	bool copy;      /* the state is a copy, so the nodes of the original swarm are not called */
+	char *compared; /* the leader of the running swarm that `lost` refers to; absent: none */
+	LIST_OF(struct recovery_loss) lost;
 };
 extern const struct table recovery_report_table;

@@ -241,6 +241,7 @@ static const struct field service_fields[] = {
 	FIELD_PTR(T, 25, job, "JobStatus", FIELD_OMIT, job_status),
 	FIELD_PTR(T, 30, gate, NULL, 0, service_gate),
 	FIELD_LIST(T, 60, kept, NULL, 0, kept_targets),
+	FIELD_PTR(T, 70, sticky, "StickyPlacement", FIELD_OMIT, sticky_status),
 };
 #undef T
 TABLE_DEFINE(service, service_fields, TABLE_REST(service));

@@ -8,6 +8,7 @@
 #include "model/generic.h"
 #include "model/object.h"
 #include "model/rebalance.h"
+#include "model/sticky.h"
 #include "model/update.h"
 
 struct empty {
@@ -415,6 +416,7 @@ struct service {
 	uint64_t balanced_nodes;
 	struct service_gate *gate; /* of those that wait for others */
 	struct autoscale_status *autoscale;
+	struct sticky_status *sticky;
 	LIST_OF(struct kept_targets) kept; /* at most LIMIT_KEPT_TARGETS ports in all */
 	struct table_rest *rest;
 };

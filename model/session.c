@@ -19,6 +19,7 @@ static const struct field session_open_fields[] = {
 	FIELD_STR(T, 4, manager_addr, NULL, 0),
 	FIELD_BOOL(T, 5, seeks, NULL, 0),
 	FIELD_BYTES(T, 6, held_key, NULL, 0),
+	FIELD_PTR(T, 7, generation, NULL, 0, generation),
 };
 #undef T
 TABLE_DEFINE(session_open, session_open_fields, TABLE_REST(session_open));
@@ -41,6 +42,7 @@ static const struct field session_welcome_fields[] = {
 	FIELD_OBJ(T, 40, generation, NULL, 0, generation),
 	FIELD_BOOL(T, 45, leases, NULL, 0),
 	FIELD_BOOL(T, 46, withdraws, NULL, 0),
+	FIELD_U64(T, 47, version, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_welcome, session_welcome_fields, TABLE_REST(session_welcome));

@@ -28,6 +28,8 @@
  */
 #pragma once
 
+#include <errno.h>
+
 #include "model/data.h"
 #include "model/generation.h"
 #include "model/lease.h"
@@ -42,6 +44,8 @@
  * these words that no other answer will come, so they stay as they are.
  */
 #define SESSION_REMOVED "node %s was removed from the swarm"
+/* The error code with which a manager refuses the second machine that has a node's identity. */
+#define SESSION_DUPLICATE (-ENOTUNIQ)
 
 /* On the wire: never renumber. */
 enum session_frame {
@@ -84,6 +88,7 @@ struct session_open {
 	bool seeks;            /* it looks for another manager when the host of its own is silent */
 	char *manager_addr;    /* "IP:PORT" where others reach this node's manager; empty: none */
 	struct bytes held_key; /* SHA-256 of the key whose certificate it has now */
+	struct generation *generation; /* that the node is in; NULL from earlier releases */
 	struct table_rest *rest;
 };
 extern const struct table session_open_table;
@@ -110,6 +115,7 @@ struct session_welcome {
 	struct generation generation; /* of the swarm; an agent that knows a newer one refuses */
 	bool leases;                  /* this manager knows SESSION_LEASES */
 	bool withdraws;               /* and SESSION_WITHDRAWN */
+	uint64_t version;             /* of the store that `managers` is from */
 	struct table_rest *rest;
 };
 extern const struct table session_welcome_table;

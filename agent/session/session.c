@@ -26,6 +26,7 @@
 #define HEARTBEAT_MS 5000  /* until a manager says otherwise */
 #define LISTEN_MS 1000     /* between two checks whether the manager's host answers */
 #define QUIET_MS 1800      /* of silence; a living host answers each second */
+#define STALLED_MS 2500    /* without a response to a heartbeat, until other managers are tried */
 #define LEAVE_MS 2000      /* for a manager to take the message that this node leaves */
 /* Between two requests for whole tables: twice as long each time, while they do not help. */
 #define RESYNC_MIN_MS 100
@@ -54,9 +55,11 @@ struct session_client {
 	LIST_OF(struct session_manager) managers;
 	size_t next; /* of the managers, to be tried */
 	char address[STREAM_ADDRESS_MAX];
-	bool open, closing;
+	bool open; /* the manager has sent its welcome, and this node has accepted it */
+	bool closing;
 	uint32_t heartbeat_ms;
 	uint64_t heard_ms, retry_ms;
+	uint64_t beat_ms; /* when the oldest unanswered heartbeat was sent; 0: there is none */
 	uint64_t sequence;
 	struct pending *pending;
 	unsigned handles;
@@ -199,6 +202,16 @@ static bool frame_read(struct session_client *c, const struct frame_view *f, con
 	return false;
 }
 
+static void session_established(struct session_client *c)
+{
+	c->open = true;
+	c->next = 0;
+	session_unsend(c);
+	c->retry_ms = RETRY_MIN_MS;
+	c->config.ops->connected(c->config.arg, true);
+	flush_within(c, 0);
+}
+
 static void welcome_read(struct session_client *c, const struct frame_view *f)
 {
 	struct session_welcome w = {0};
@@ -224,6 +237,8 @@ static void welcome_read(struct session_client *c, const struct frame_view *f)
 				table_copy(&session_manager_table, LIST_ADD(&c->managers), m);
 	}
 	c->may_withdraw = w.withdraws;
+	if (!c->open)
+		session_established(c);
 	c->config.ops->welcome(c->config.arg, &w);
 	table_done(&session_welcome_table, &w);
 }
@@ -440,6 +455,7 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 
 	(void)s;
 	c->heard_ms = uv_now(c->config.loop);
+	c->beat_ms = 0;
 	switch (f->type) {
 	case SESSION_WELCOME:
 	case SESSION_MANAGERS:
@@ -555,14 +571,9 @@ static void session_open(struct stream *s, void *data)
 	struct session_client *c = data;
 
 	(void)s;
-	c->open = true;
-	c->next = 0;
 	c->heard_ms = uv_now(c->config.loop);
+	c->beat_ms = 0;
 	open_send(c, SESSION_OPEN);
-	session_unsend(c);
-	c->retry_ms = RETRY_MIN_MS;
-	c->config.ops->connected(c->config.arg, true);
-	flush_within(c, 0);
 }
 
 static void session_lost(const struct err *why, bool was_open, uint32_t wait_ms, void *data)
@@ -570,6 +581,7 @@ static void session_lost(const struct err *why, bool was_open, uint32_t wait_ms,
 	struct session_client *c = data;
 
 	(void)wait_ms;
+	was_open = was_open && c->open;
 	c->open = false;
 	if (was_open)
 		c->config.ops->connected(c->config.arg, false);
@@ -590,22 +602,25 @@ static void beat_fire(uv_timer_t *t)
 	uint64_t now = uv_now(c->config.loop);
 	struct stream *s = stream_of(c);
 
-	if (!c->open || !s)
+	if (!s)
 		return;
 	if (now - c->heard_ms > (uint64_t)BEATS_LOST * c->heartbeat_ms) {
 		stream_close(s, -ETIMEDOUT, "the manager sent nothing for too long");
 		return;
 	}
+	if (!c->beat_ms)
+		c->beat_ms = now;
 	(void)stream_send_copy(s, SESSION_BEAT, NULL, 0);
 }
 
-/* Silence of the manager's host */
+/* A manager whose host is silent, or whose daemon is stalled */
 
 static bool manager_is_silent(struct session_client *c)
 {
 	struct stream *s = stream_of(c);
 
-	return c->open && s && stream_silence_ms(s) >= QUIET_MS;
+	return s && (stream_silence_ms(s) >= QUIET_MS ||
+		     (c->beat_ms && uv_now(c->config.loop) - c->beat_ms >= STALLED_MS));
 }
 
 /* Another manager hears this node: the session moves there, unless its own is back. */
@@ -641,7 +656,7 @@ static void session_listen_fire(uv_timer_t *t)
 
 void session_client_describe(struct session_client *c)
 {
-	if (c->open)
+	if (stream_of(c))
 		open_send(c, SESSION_DESCRIBE);
 }
 

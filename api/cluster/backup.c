@@ -169,6 +169,7 @@ static void restore_whole(struct restoring *s)
 		.listen_addr = (char *)(uintptr_t)listen,
 		.advertise_addr = (char *)(uintptr_t)http_req_arg(r->http, "advertiseAddr"),
 		.data_path_addr = (char *)(uintptr_t)http_req_arg(r->http, "dataPathAddr"),
+		.availability = (char *)(uintptr_t)http_req_arg(r->http, "availability"),
 		.take_over = query_bool(r->query, "takeOver", false),
 		.dry_run = query_bool(r->query, "dryRun", false)};
 

@@ -51,14 +51,19 @@ static const struct field service_view_fields[] = {
 static TABLE_DEFINE(service_view, service_view_fields);
 
 /* Of a job only its iteration counts; of a global service what it wants is what it was given. */
-static void services_task_count(const struct service *s, const struct task *t,
-				struct service_status *ret)
+static void services_task_count(const struct store *store, const struct service *s,
+				const struct task *t, struct service_status *ret)
 {
 	bool wanted = task_is_wanted(t);
 
 	if (task_iteration(t) != service_iteration(s))
 		return;
-	ret->running += t->status.state == TASK_RUNNING && wanted;
+	if (t->status.state == TASK_RUNNING && wanted) {
+		const struct node *n = t->node ? store_node(store, t->node) : NULL;
+
+		/* A task with a local volume stays wanted for a while on a node that is down. */
+		ret->running += !n || n->status.state != NODE_DOWN;
+	}
 	if (service_is_job(&s->spec) && t->status.state == TASK_COMPLETE)
 		ret->completed++;
 	else if (service_is_global(&s->spec))
@@ -68,6 +73,7 @@ static void services_task_count(const struct service *s, const struct task *t,
 /* A service's tasks may be all that there are: they are counted in pieces. */
 struct counting {
 	const struct service *service; /* NULL: none yet */
+	const struct store *store;
 	struct store_walk tasks;
 	struct service_status found;
 };
@@ -75,6 +81,7 @@ struct counting {
 static void counting_start(struct counting *c, const struct store *store, const struct service *s)
 {
 	c->service = s;
+	c->store = store;
 	c->found = (struct service_status){.desired = s->spec.mode.replicated_job
 							      ? job_concurrency(&s->spec)
 							      : service_replicas(&s->spec)};
@@ -90,7 +97,7 @@ static bool counting_more(struct counting *c)
 		t = store_walk_next(&c->tasks);
 		if (!t)
 			return true;
-		services_task_count(c->service, t, &c->found);
+		services_task_count(c->store, c->service, t, &c->found);
 	}
 	return false;
 }

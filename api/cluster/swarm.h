@@ -42,7 +42,7 @@ struct swarm_recover {
 	char *advertise_addr;
 	char *data_path_addr;
 	bool dry_run; /* only tells */
-	bool force;   /* though the swarm works */
+	bool force;   /* takes over the running nodes, whatever they lose by it */
 };
 extern const struct table swarm_recover_table;
 
@@ -57,6 +57,7 @@ struct swarm_restore {
 	char *listen_addr;
 	char *advertise_addr;
 	char *data_path_addr;
+	char *availability;  /* of this node; NULL: active */
 	bool take_over;      /* it is the same swarm, whose other managers are lost */
 	bool dry_run;        /* only tells */
 	struct store *state; /* taken */
@@ -75,6 +76,7 @@ struct swarm_status {
 	const char *addr;        /* its own address; NULL: none */
 	const char *local_state; /* inactive, pending, active, error, locked */
 	const char *error;       /* NULL: none */
+	bool manager;            /* its role, whether or not its manager is running */
 	const struct swarm_peer *managers;
 	size_t n_managers;
 };

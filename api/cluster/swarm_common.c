@@ -23,8 +23,14 @@ static struct manager *own_manager(struct api_req *r)
 {
 	struct api_swarm *swarm = r->ctx;
 	struct manager *m = swarm->manager(swarm->arg);
+	struct swarm_status status = {0};
 
 	if (!m)
+		swarm->status(swarm->arg, &status);
+	if (status.manager && status.error)
+		api_reply_fail(r, -EAGAIN, "This node is not a swarm manager at the moment: %s",
+			       status.error);
+	else if (!m)
 		api_reply_fail(
 			r, -EAGAIN, "%s",
 			swarm->active(swarm->arg)

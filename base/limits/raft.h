@@ -11,6 +11,8 @@
 #define LIMIT_BATCH 10000               /* changes of a raft entry */
 #define LIMIT_PROPOSALS 10000           /* writes that wait for a place in an entry */
 #define LIMIT_OLD_LOGS 3                /* raft logs that are kept after a recovery */
+#define LIMIT_ANCESTORS 16              /* earlier generations that a swarm remembers */
+#define LIMIT_SURVEY_MS 1500            /* for the other managers to answer before a recovery */
 #define LIMIT_CALLS 16                  /* nodes that a recovered swarm's leader calls at once */
 #define LIMIT_BACKUP_PIECE (256u << 10) /* bytes of a backup that are sealed together */
 #define LIMIT_BACKUP_HEAD (16u << 10)   /* bytes of what stands before them */

@@ -56,6 +56,12 @@ enum stream_purpose {
 
 #define STREAM_ADDRESS_MAX 64 /* bytes of "ip:port" or "[ip6]:port" with NUL */
 
+/* Tells two machines apart that have the same certificate. 0 means unknown. */
+struct stream_machine {
+	uint64_t host; /* stays the same across reboots, and differs on a copy */
+	uint64_t boot; /* changes with each boot */
+};
+
 struct stream_peer {
 	char node_id[ID_CLUSTER_LEN + 1];   /* "" for a joining node without a certificate */
 	char cluster_id[CERT_NAME_MAX + 1]; /* as its certificate says; "" without */
@@ -69,6 +75,7 @@ struct stream_peer {
 	uint16_t version;                 /* agreed protocol version */
 	uint64_t features;                /* what both sides have */
 	char address[STREAM_ADDRESS_MAX]; /* the remote end of the TCP connection */
+	struct stream_machine machine;    /* of a peer that has dialled; else unknown */
 };
 
 struct stream_ops {
@@ -93,6 +100,7 @@ struct stream_ops {
 /* One per daemon (a test has several on one loop). All of it may be zero. */
 struct stream_hub_conf {
 	uint64_t features; /* feature bits of this node */
+	struct stream_machine machine;
 	int64_t (*wall_ns)(
 		void);         /* the time that certificates are judged by; NULL: clock_wall_ns() */
 	uint32_t handshake_ms; /* 0: LIMIT_HANDSHAKE_MS */
@@ -245,6 +253,9 @@ struct stream_probe *stream_probe(struct stream_hub *h, const char *address, uin
 				  stream_probe_cb done, void *data);
 /* Before `done` has come: it does not any more. NULL is allowed. */
 void stream_probe_cancel(struct stream_probe *p);
+
+/* Copies the "IP" of "IP:PORT" or "[IP6]:PORT". */
+void stream_address_ip(const char *address, char ret[STREAM_ADDRESS_MAX]);
 
 const struct stream_peer *stream_peer(const struct stream *s);
 struct stream_hub *stream_hub_of(const struct stream *s);

@@ -55,3 +55,17 @@ void stream_address_format(const struct sockaddr_storage *a, char ret[STREAM_ADD
 		 inet_ntop(AF_INET6, &six->sin6_addr, host, sizeof host))
 		(void)snprintf(ret, STREAM_ADDRESS_MAX, "[%s]:%u", host, ntohs(six->sin6_port));
 }
+
+void stream_address_ip(const char *address, char ret[STREAM_ADDRESS_MAX])
+{
+	char *port;
+
+	(void)snprintf(ret, STREAM_ADDRESS_MAX, "%s", address);
+	port = strrchr(ret, ':');
+	if (port)
+		*port = '\0';
+	if (ret[0] == '[') {
+		memmove(ret, ret + 1, strlen(ret));
+		ret[strcspn(ret, "]")] = '\0';
+	}
+}

@@ -23,8 +23,13 @@ static void on_connected(uv_connect_t *req, int status)
 /* The hello is the first frame of the queue; it leaves once the server has proved itself. */
 static void hello_ask(struct stream *s)
 {
-	auto_frame *f = hello_write(&(struct stream_hello){STREAM_VERSION_MIN, STREAM_VERSION_MAX,
-							   s->peer.purpose, s->hub->conf.features});
+	const struct stream_hub_conf *conf = &s->hub->conf;
+	auto_frame *f = hello_write(&(struct stream_hello){.version_min = STREAM_VERSION_MIN,
+							   .version_max = STREAM_VERSION_MAX,
+							   .purpose = s->peer.purpose,
+							   .features = conf->features,
+							   .host = conf->machine.host,
+							   .boot = conf->machine.boot});
 
 	stream_queue_push(s, f, false);
 }

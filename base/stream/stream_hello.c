@@ -10,7 +10,8 @@
 #include "base/mem.h"
 
 #define HELLO_MAGIC 0x4c414f53u /* "SOAL" */
-#define HELLO_LEN 20
+#define HELLO_LEN_MIN 20
+#define HELLO_LEN 36
 #define BYE_CODE_MAX 4095 /* the largest errno of any system */
 
 struct frame *hello_write(const struct stream_hello *h)
@@ -24,6 +25,8 @@ struct frame *hello_write(const struct stream_hello *h)
 	le16_put(p + 8, h->purpose);
 	le16_put(p + 10, 0);
 	le64_put(p + 12, h->features);
+	le64_put(p + 20, h->host);
+	le64_put(p + 28, h->boot);
 	return f;
 }
 
@@ -31,12 +34,14 @@ int hello_read(const struct frame_view *f, struct stream_hello *ret, struct err 
 {
 	const uint8_t *p = f->payload;
 
-	if (f->type != FRAME_HELLO || f->len < HELLO_LEN || le32_get(p) != HELLO_MAGIC)
+	if (f->type != FRAME_HELLO || f->len < HELLO_LEN_MIN || le32_get(p) != HELLO_MAGIC)
 		return err_set(e, -EPROTO, "the peer did not begin with a hello");
 	ret->version_min = le16_get(p + 4);
 	ret->version_max = le16_get(p + 6);
 	ret->purpose = le16_get(p + 8);
 	ret->features = le64_get(p + 12);
+	ret->host = f->len >= HELLO_LEN ? le64_get(p + 20) : 0;
+	ret->boot = f->len >= HELLO_LEN ? le64_get(p + 28) : 0;
 	return 0;
 }
 

@@ -17,12 +17,14 @@
 
 /*
  * On the wire: u32 magic, u16 lowest and u16 highest protocol version, u16 purpose, u16 zero, u64
- * features; what a later version adds stands behind and is skipped.
+ * features, u64 host, u64 boot. Older versions end after the features; what a later version adds
+ * is skipped.
  */
 struct stream_hello {
 	uint16_t version_min, version_max;
 	uint16_t purpose;
 	uint64_t features;
+	uint64_t host, boot; /* see struct stream_machine */
 };
 
 struct frame *hello_write(const struct stream_hello *h);

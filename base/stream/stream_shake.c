@@ -214,8 +214,9 @@ static int hello_accept(struct stream *s, const struct frame_view *f, struct err
 {
 	struct stream_listener *l = s->listener;
 	struct stream_hub *h = s->hub;
-	const struct stream_hello ours = {STREAM_VERSION_MIN, STREAM_VERSION_MAX, 0,
-					  h->conf.features};
+	const struct stream_hello ours = {.version_min = STREAM_VERSION_MIN,
+					  .version_max = STREAM_VERSION_MAX,
+					  .features = h->conf.features};
 	struct stream_hello theirs;
 	int rc = hello_read(f, &theirs, e);
 
@@ -229,6 +230,7 @@ static int hello_accept(struct stream *s, const struct frame_view *f, struct err
 		return rc;
 	s->peer.purpose = (enum stream_purpose)theirs.purpose;
 	s->peer.features = ours.features & theirs.features;
+	s->peer.machine = (struct stream_machine){.host = theirs.host, .boot = theirs.boot};
 	rc = time_check(s, e);
 	if (rc < 0)
 		return rc;
@@ -255,8 +257,10 @@ static void hello_asked(struct stream *s, const struct frame_view *f)
 	if (s->state == STREAM_CLOSED)
 		return;
 	assert(s->ops);
-	answer = hello_write(&(struct stream_hello){STREAM_VERSION_MIN, s->peer.version,
-						    s->peer.purpose, s->hub->conf.features});
+	answer = hello_write(&(struct stream_hello){.version_min = STREAM_VERSION_MIN,
+						    .version_max = s->peer.version,
+						    .purpose = s->peer.purpose,
+						    .features = s->hub->conf.features});
 	stream_queue_push(s, answer, true); /* before what the owner may have sent already */
 	if (s->state != STREAM_HELLO)       /* let in and closed in one breath */
 		return;

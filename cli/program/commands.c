@@ -75,16 +75,18 @@ static const struct flag backup_flags[] = {
 };
 static const struct flag recover_flags[] = {
 	SWARM_ADDRESS_FLAGS,
-	{"dry-run", 0, FLAG_BOOL, "Only show what is kept and what may be missing"},
+	{"dry-run", 0, FLAG_BOOL, "Only show what would be kept and what would be lost"},
 	{"force", 'f', FLAG_BOOL,
-	 "Recover even if the swarm has a leader, and cut its other managers off"},
+	 "Take over all nodes, even if they have a leader or newer changes"},
 };
 static const struct flag restore_flags[] = {
 	SWARM_ADDRESS_FLAGS,
+	{"availability", 0, FLAG_STRING,
+	 "Availability of this node (\"active\", \"pause\", \"drain\"); \"drain\" starts no task"},
 	{"dry-run", 0, FLAG_BOOL, "Only check the backup and show what it contains"},
 	{"key-file", 0, FLAG_STRING, "File with the backup's key (default: standard input)"},
 	{"take-over", 0, FLAG_BOOL,
-	 "Take over the nodes of the old swarm, whose managers are all lost"},
+	 "Take over the nodes of the old swarm, even if they have newer changes"},
 };
 static const struct flag join_token_flags[] = {
 	{"quiet", 'q', FLAG_BOOL, "Only display token"},

@@ -223,6 +223,26 @@ static int backup_target_name(struct target *t, struct err *e)
 	return dir < 0 || fsync(dir) < 0 ? err_sys(e, "cannot write %s to the disk", t->dir) : 0;
 }
 
+/*
+ * The backup must not replace a key: neither its own, under whatever name, nor that of other
+ * backups. Its own exists by now, so looking at the target's content covers both.
+ */
+static int target_check(const struct target *t, struct err *e)
+{
+	struct key key = {0};
+	struct stat st;
+	bool is_key = stat(t->path, &st) == 0 && S_ISREG(st.st_mode) &&
+		      key_load(&key, t->path, &(struct err){0}) == 0;
+
+	key_done(&key);
+	if (!is_key)
+		return 0;
+	return err_set(e, -EINVAL,
+		       "cannot write the backup to %s: that file holds the key of backups, which "
+		       "could not be read without it; choose another name",
+		       t->path);
+}
+
 /* swarm backup */
 
 static int backup_sink(const void *p, size_t n, void *data)
@@ -297,6 +317,8 @@ int cli_swarm_backup(struct cli *c, const struct flags *f)
 	if (rc == 0)
 		rc = key_for_backup(&key, flag_text(f, "key-file"), &e);
 	if (rc == 0)
+		rc = target_check(&t, &e);
+	if (rc == 0)
 		rc = backup_fetch(c, &t, &key, &e);
 	if (rc == 0)
 		rc = backup_verify(&t, &key, &check, &e);
@@ -323,7 +345,8 @@ static void restore_path(const struct flags *f, struct buf *path)
 {
 	static const char *const names[][2] = {{"listen-addr", "listenAddr"},
 					       {"advertise-addr", "advertiseAddr"},
-					       {"data-path-addr", "dataPathAddr"}};
+					       {"data-path-addr", "dataPathAddr"},
+					       {"availability", "availability"}};
 
 	path_add(path, "/swarm/restore");
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
@@ -367,6 +390,19 @@ static int restore_send(struct cli *c, const struct flags *f, int fd, const stru
 static void restore_print(struct cli *c, const struct flags *f, const struct recovery_report *r)
 {
 	report_kept(c, r);
+	report_lost(c, r, !flag_true(f, "dry-run"));
+	if (flag_true(f, "take-over"))
+		(void)fprintf(
+			c->out,
+			"\nA take-over undoes all changes since the backup, also those to "
+			"nodes and tokens:\n"
+			"  * Nodes that joined since are not called and keep running their "
+			"tasks, so a replica can run\n    twice. Run `swarm leave --force` on "
+			"them, and join them again.\n"
+			"  * Nodes that were removed since are listed again. Remove them with "
+			"`node rm --force`.\n"
+			"  * Join tokens that were rotated since are valid again. Rotate them "
+			"with `swarm join-token --rotate`.\n");
 	if (flag_true(f, "dry-run")) {
 		(void)fprintf(c->out, "\nThe backup is whole. Nothing was changed.\n");
 		return;

@@ -43,6 +43,29 @@ void report_kept(struct cli *c, const struct recovery_report *r)
 	(void)fprintf(c->out, "Last change:  %s (%s ago)\n", when, ago);
 }
 
+void report_lost(struct cli *c, const struct recovery_report *r, bool done)
+{
+	const char *label = done ? "Lost:       " : "Would lose: ";
+
+	if (!r->compared) {
+		if (r->leader && r->given_up.n)
+			(void)fprintf(
+				c->out,
+				"%s  unknown: the running managers did not list their state\n",
+				label);
+		return;
+	}
+	if (r->lost.n == 0)
+		(void)fprintf(c->out, "%s  nothing, compared with the swarm that %s leads\n", label,
+			      r->compared);
+	LIST_EACH (l, &r->lost)
+		(void)fprintf(c->out, "%s  %s %s, %s since%s\n", label, str_or_empty(l->kind),
+			      str_is_set(l->name) ? l->name : str_or_empty(l->id),
+			      str_or_empty(l->change),
+			      strcmp(str_or_empty(l->change), "removed") == 0 ? ": it comes back"
+									      : "");
+}
+
 /* How far behind this manager may be. */
 static void print_standing(struct cli *c, const struct recovery_report *r)
 {
@@ -90,6 +113,17 @@ static void print_managers(struct cli *c, const struct recovery_report *r, bool 
 
 static void print_next(struct cli *c, const struct recovery_report *r, bool dry_run)
 {
+	if (r->copy)
+		(void)fprintf(c->out, "Copy:         this state was copied, so the other nodes are "
+				      "not called without --force\n");
+	if (dry_run && r->leader && r->given_up.n) {
+		(void)fprintf(
+			c->out,
+			"\nNothing was changed. The swarm needs no recovery. To repair this "
+			"manager, let it leave and\njoin again. `shoal swarm recover --force` "
+			"would take the swarm over and lose what is listed.\n");
+		return;
+	}
 	if (dry_run) {
 		(void)fprintf(c->out, "\nNothing was changed. To go on with this manager alone: "
 				      "shoal swarm recover\n");
@@ -125,6 +159,7 @@ int cli_swarm_recover(struct cli *c, const struct flags *f)
 	report_kept(c, &report);
 	print_standing(c, &report);
 	print_managers(c, &report, !flag_true(f, "dry-run"));
+	report_lost(c, &report, !flag_true(f, "dry-run"));
 	print_next(c, &report, flag_true(f, "dry-run"));
 	table_done(&recovery_report_table, &report);
 	return 0;

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "main/swarm/swarm_impl.h"
+#include "manager/session/join.h"
 
 #define ROOM_AGAIN_MS 10000 /* until a manager is tried again that a full disk has kept off */
 
@@ -30,6 +31,36 @@ void swarm_answer(struct swarm *s, int status, const struct err *e)
 
 	if (done)
 		done(s->done_arg, status, status == 0 ? s->state.node : NULL, e);
+}
+
+bool swarm_is_steady(const struct swarm *s)
+{
+	return s->phase == SWARM_ACTIVE && !s->changing && !s->stopping && !s->closed;
+}
+
+bool swarm_is_stuck(const struct swarm *s)
+{
+	return (s->phase == SWARM_DAMAGED || (s->phase == SWARM_STARTING && s->error.code)) &&
+	       !s->changing && !s->stopping && !s->closed && !s->done;
+}
+
+const struct store *swarm_store(const struct swarm *s)
+{
+	const struct store *store = s->manager ? manager_store(s->manager) : NULL;
+
+	return store && s->state.role == ROLE_MANAGER && store_cluster(store) ? store : NULL;
+}
+
+bool swarm_is_sole_manager(const struct swarm *s)
+{
+	struct call_card card = {0};
+	size_t n;
+
+	if (swarm_store(s))
+		managers_list(swarm_store(s), &card.managers.v, &card.managers.n);
+	n = card.managers.n;
+	table_done(&call_card_table, &card);
+	return n == 1;
 }
 
 static int on_excuse(const struct stream_peer *peer, void *data, struct err *e)
@@ -53,6 +84,8 @@ int swarm_hub_start(struct swarm *s, struct err *e)
 
 	if (rc < 0)
 		return rc;
+	swarm_machine_identify(s);
+	conf.machine = s->machine;
 	s->hub = stream_hub_new(s->config.loop, &conf);
 	stream_hub_set_identity(s->hub, identity);
 	tls_identity_unref(identity);
@@ -106,10 +139,8 @@ static void on_doubted(void *arg, const char *why)
 	swarm_role_doubted(arg, why);
 }
 
-/* It stays off until the other managers are there, and becomes another member then. */
-static void on_outdated(void *arg, const struct err *why)
+void swarm_outdated_set(struct swarm *s, const struct err *why)
 {
-	struct swarm *s = arg;
 	auto_free char *text = xasprintf(
 		"%s. This manager does not take part, so that nothing is lost. Once most of the "
 		"managers are running, it gets the state from them by itself. If the others are "
@@ -120,6 +151,11 @@ static void on_outdated(void *arg, const struct err *why)
 		return;
 	standings_set_outdated(s->standings, text);
 	swarm_role_change(s);
+}
+
+static void on_outdated(void *arg, const struct err *why)
+{
+	swarm_outdated_set(arg, why);
 }
 
 bool swarm_outdated(const struct swarm *s)
@@ -146,6 +182,7 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .hub = s->hub,
 				       .io = raft_disk_io(s->disk),
 				       .node = s->state.node,
+				       .machine = s->machine,
 				       .raft_id = s->state.raft_id,
 				       .raft = {.election_ms = s->config.election_ms,
 						.heartbeat_ms = s->config.heartbeat_ms},
@@ -329,81 +366,32 @@ static bool api_active(void *arg)
 	return ((struct swarm *)arg)->phase != SWARM_INACTIVE;
 }
 
-/* The managers as the agent knows them, in the API's form: kept until the next question. */
-static void peers_fill(struct swarm *s)
-{
-	s->peers = xreallocarray(s->peers, s->state.managers.n, sizeof *s->peers);
-	for (size_t i = 0; i < s->state.managers.n; i++)
-		s->peers[i] = (struct swarm_peer){.node = s->state.managers.v[i].node,
-						  .addr = s->state.managers.v[i].addr};
-}
-
-/* What keeps this node from its part in the swarm; NULL: nothing. */
-static const char *trouble_of(struct swarm *s)
-{
-	if (s->error.code)
-		return s->error.msg;
-	if (s->deaf.code)
-		return s->deaf.msg;
-	if (s->phase != SWARM_ACTIVE)
-		return NULL;
-	if (s->doubt.code)
-		return s->doubt.msg;
-	if (s->untimely.code && s->refused.code != -EACCES)
-		return s->untimely.msg;
-	if (!s->manager && s->refused.code)
-		return s->refused.msg;
-	if (s->disk && raft_disk_room(s->disk, &s->stuck) < 0)
-		return s->stuck.msg;
-	if (s->manager && !manager_leader(s->manager) &&
-	    manager_readable(s->manager, &s->stuck) < 0)
-		return s->stuck.msg;
-	if (s->missing.code)
-		return s->missing.msg;
-	return s->manager ? manager_clock_trouble(s->manager) : NULL;
-}
-
-static void api_status(void *arg, struct swarm_status *ret)
-{
-	static const char *const names[] = {
-		[SWARM_INACTIVE] = "inactive",
-		[SWARM_STARTING] = "pending",
-		[SWARM_ACTIVE] = "active",
-		[SWARM_LEAVING] = "active",
-	};
-	struct swarm *s = arg;
-
-	ret->local_state = names[s->phase];
-	ret->error = trouble_of(s);
-	if (s->phase != SWARM_ACTIVE)
-		return;
-	peers_fill(s);
-	ret->node = s->state.node;
-	ret->addr = s->state.data_addr;
-	ret->managers = s->peers;
-	ret->n_managers = s->state.managers.n;
-}
-
 struct api_swarm *swarm_api(struct swarm *s)
 {
 	return &s->api;
 }
 
-const char *swarm_ping(struct swarm *s)
+/* The engine must keep working, and the operator needs it to leave or to recover the swarm. */
+static void damage_note(struct swarm *s, const struct err *why)
 {
-	switch (s->phase) {
-	case SWARM_INACTIVE:
-		return "inactive";
-	case SWARM_STARTING:
-		return "pending";
-	default:
-		return s->manager ? "active/manager" : "active/worker";
-	}
+	swarm_state_salvage(s->dir, &s->state);
+	(void)err_set(
+		&s->damage, why->code, "cannot read this node's part of the swarm: %.200s. %s",
+		err_text(why),
+		s->state.role == ROLE_MANAGER
+			? "If the swarm has no other manager, do not leave it: `shoal swarm "
+			  "recover` rebuilds these files from the Raft log. Otherwise run "
+			  "`swarm leave --force`, which stops this node's tasks, and join again"
+			: "Run `swarm leave --force`, which stops this node's tasks, and join "
+			  "again");
+	log_error("%s", s->damage.msg);
+	swarm_machine_identify(s);
 }
 
-int swarm_open(struct swarm **ret, const struct swarm_config *config, struct err *e)
+struct swarm *swarm_open(const struct swarm_config *config)
 {
 	struct swarm *s = xcalloc(1, sizeof *s);
+	struct err e = ERR_INIT;
 	int rc;
 
 	s->config = *config;
@@ -417,7 +405,7 @@ int swarm_open(struct swarm **ret, const struct swarm_config *config, struct err
 	swarm_follow_init(s);
 	swarm_call_init(s);
 	s->api = (struct api_swarm){.arg = s,
-				    .status = api_status,
+				    .status = swarm_status_get,
 				    .manager = api_manager_of,
 				    .active = api_active,
 				    .init = swarm_init_begin,
@@ -425,13 +413,15 @@ int swarm_open(struct swarm **ret, const struct swarm_config *config, struct err
 				    .leave = swarm_leave_begin,
 				    .recover = swarm_recover_begin,
 				    .restore = swarm_restore_begin};
-	rc = swarm_state_load(s->dir, &s->state, e);
-	if (rc == 0)
-		swarm_role_start(s); /* whatever is in its way: the engine works */
-	else if (rc == -ENOENT)      /* the daemon may have died while it left */
+	s->started_ns = world_wall_ns(&s->world);
+	rc = swarm_state_load(s->dir, &s->state, &e);
+	if (rc < 0 && rc != -ENOENT)
+		damage_note(s, &e);
+	if (rc == -ENOENT) /* the daemon may have died while it left */
 		swarm_networks_forget(s);
-	*ret = s;
-	return rc == -ENOENT ? 0 : rc;
+	else
+		swarm_role_start(s); /* whatever is in its way: the engine works */
+	return s;
 }
 
 void swarm_closed(struct swarm *s)

@@ -28,9 +28,11 @@ struct swarm_config {
 	void *arg;
 };
 
-/* Takes up what is stored: a member comes back. A manager whose log cannot be read stays off, and
- * says why in the log and in `info`; the rest of the daemon works. */
-int swarm_open(struct swarm **ret, const struct swarm_config *config, struct err *e);
+/*
+ * Resumes the stored membership, if there is one. Whatever prevents that, such as a damaged file,
+ * is reported in the log and in `info`, and the rest of the daemon keeps working.
+ */
+struct swarm *swarm_open(const struct swarm_config *config);
 /*
  * Before its tasks end with the host: they leave all nodes' balancers, until the next daemon runs.
  * `done` comes within a bound, perhaps at once, but not after swarm_close(), which has to follow.

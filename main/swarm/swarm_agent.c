@@ -104,6 +104,7 @@ static void on_describe(void *arg, struct session_open *ret)
 
 	swarm_describe(s, ret);
 	swarm_cert_key(s, &ret->held_key);
+	ret->generation = table_dup(&generation_table, swarm_generation(s));
 	ret->description.tunnel =
 		table_dup(&tunnel_end_table, engine_encryption_end(s->config.engine));
 	/* Tables that outlived the last session: only their differences are sent. */
@@ -127,6 +128,10 @@ static void agent_on_connected(void *arg, bool connected)
 		measurer_set(s->measurer, &(struct session_measure){0});
 	if (!connected)
 		return;
+	if (s->state.role == ROLE_WORKER)
+		s->rival.why = ERR_INIT;
+	if (!swarm_is_sole_manager(s))
+		swarm_machine_accepted(s);
 	worker_report_all(s->worker);
 	swarm_role_connected(s);
 	swarm_cert_connected(s);
@@ -136,18 +141,14 @@ static void managers_keep(struct swarm *s, const struct session_welcome *w)
 {
 	struct err e = ERR_INIT;
 
-	for (size_t i = 0; i < s->state.managers.n; i++)
-		table_done(&session_manager_table, &s->state.managers.v[i]);
-	s->state.managers.n = 0;
-	LIST_EACH (m, &w->managers)
-		table_copy(&session_manager_table, LIST_ADD(&s->state.managers), m);
+	swarm_state_managers_set(&s->state, w->managers.v, w->managers.n, w->version);
 	if (swarm_state_update(s->dir, &s->state, &e) < 0)
 		log_error("cannot save the managers' addresses: %s", e.msg);
 }
 
 static bool managers_same(const struct swarm *s, const struct session_welcome *w)
 {
-	if (w->managers.n != s->state.managers.n)
+	if (w->managers.n != s->state.managers.n || (w->version && !s->state.managers_version))
 		return false;
 	for (size_t i = 0; i < w->managers.n; i++)
 		if (!table_equal(&session_manager_table, &w->managers.v[i],
@@ -281,13 +282,18 @@ static void on_takers_expected(void *arg, bool expected)
 	swarm_door_expect(arg, GUEST_TAKER, expected);
 }
 
+static bool refusal_is_final(const struct err *why)
+{
+	return why->code == -EACCES || why->code == SESSION_DUPLICATE;
+}
+
 /* Being sent away for good is worth a line at once, anything else when it lasts. */
 static bool refusal_is_news(struct swarm *s, const struct err *why)
 {
 	uint64_t now = world_mono_ms(&s->world);
 
-	if (why->code == -EACCES)
-		return s->refused.code != -EACCES;
+	if (refusal_is_final(why))
+		return s->refused.code != why->code;
 	if (!s->lonely_ms)
 		s->lonely_ms = now + LONELY_MS;
 	if (now < s->lonely_ms)
@@ -299,19 +305,26 @@ static bool refusal_is_news(struct swarm *s, const struct err *why)
 static void on_refused(void *arg, const struct err *why)
 {
 	struct swarm *s = arg;
-	bool news = refusal_is_news(s, why);
+	bool news;
 
+	/* A duplicate stays one until it has a session, whatever other managers say meanwhile. */
+	if (s->refused.code == SESSION_DUPLICATE && !refusal_is_final(why))
+		return;
+	news = refusal_is_news(s, why);
 	(void)err_set(
 		&s->refused, why->code, "this node has no session with a manager: %s%s",
 		err_text(why),
-		why->code == -EACCES
+		refusal_is_final(why)
 			? ""
 			: ". It keeps trying: a manager must be running and accept this node");
 	if (news)
 		log_warn("%s", s->refused.msg);
 	else
 		log_debug("%s", s->refused.msg);
-	swarm_role_refused(s, why);
+	if (why->code == SESSION_DUPLICATE) /* Its tasks are the other machine's. */
+		worker_drop_tasks(s->worker);
+	else if (!s->state.removed && swarm_refusal_is_removal(s->state.node, why))
+		swarm_consult(s, NULL);
 }
 
 const struct session_client_ops swarm_session_ops = {
@@ -376,7 +389,7 @@ static void runner_start(struct swarm *s)
 		s->runner = runner_engine_new(s->config.engine, &node);
 }
 
-int swarm_agent_start(struct swarm *s, struct err *e)
+int swarm_worker_start(struct swarm *s, struct err *e)
 {
 	auto_free char *path = xasprintf("%s/worker.db", s->dir);
 	struct worker_config worker = {.loop = s->config.loop,
@@ -385,6 +398,20 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 				       .report = on_report,
 				       .network_set = on_network,
 				       .network_gone = on_network_gone};
+	int rc;
+
+	runner_start(s);
+	worker.runner = runner_engine_runner(s->runner);
+	rc = worker_open(&s->worker, &worker, e);
+	if (rc < 0)
+		runner_engine_free(TAKE_PTR(s->runner));
+	else if (s->state.removed)
+		worker_drop_tasks(s->worker);
+	return rc;
+}
+
+int swarm_agent_start(struct swarm *s, struct err *e)
+{
 	struct session_client_config session = {.loop = s->config.loop,
 						.hub = s->hub,
 						.node = s->state.node,
@@ -402,13 +429,9 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	engine_overlay_self(s->config.engine, s->state.node);
 	engine_overlay_node(s->config.engine, s->state.data_addr,
 			    (uint16_t)(s->state.data_port ? s->state.data_port : DATA_PORT));
-	runner_start(s);
-	worker.runner = runner_engine_runner(s->runner);
-	rc = worker_open(&s->worker, &worker, e);
-	if (rc < 0) {
-		runner_engine_free(TAKE_PTR(s->runner));
+	rc = swarm_worker_start(s, e);
+	if (rc < 0)
 		return rc;
-	}
 	s->logs = data_logs_new(s->config.engine, s->hub);
 	s->execs = data_execs_new(s->config.engine, s->hub);
 	s->measurer = measurer_new(s->config.engine, on_measured, s);

@@ -1,10 +1,10 @@
 /*
- * Where a recovered swarm meets what was left of the one before, and an only manager that has
- * another address meets its workers. The leader calls the nodes that do not come by themselves:
- * workers, which listen once they find no manager, and the managers that were given up, which may
- * have formed a majority of their old group again. Who is of the earlier life gives way and keeps
- * its log; two that were recovered from the same swarm leave each other alone, as only people can
- * tell which is to stay. See swarm_impl.h and model/generation.h.
+ * Calls (model/call.h): how a recovered swarm, or an only manager with a new address, reaches the
+ * nodes that do not find it by themselves.
+ *
+ * The leader calls workers, which listen while they have no session, and the managers that were
+ * given up, which may have formed a quorum again. swarm_generation.c decides what follows. A copy
+ * of a manager calls nobody.
  */
 #include <stdio.h>
 #include <string.h>
@@ -16,8 +16,8 @@
 #include "base/mem.h"
 #include "base/timers.h"
 #include "main/swarm/swarm_impl.h"
+#include "manager/inventory.h"
 #include "manager/session/join.h"
-#include "model/call.h"
 
 #define CALL_MS timer_ms(TIMER_MANAGER_CALL, 5000)
 #define CALL_SLOW_MS 60000              /* once the recovery, start or new address is */
@@ -25,149 +25,71 @@
 #define CALL_TIMEOUT_MS 4000
 #define ALONE_MS timer_ms(TIMER_WORKER_LISTEN, 10000)
 
-/* Judging */
+/* Cards */
 
-static const struct cluster *cluster_of(const struct swarm *s)
+static void card_fill(const struct swarm *s, struct call_card *ret)
 {
-	return s->manager ? store_cluster(manager_store(s->manager)) : NULL;
+	const struct store *store = swarm_store(s);
+	const struct node *leader;
+
+	table_copy(&generation_table, &ret->generation, swarm_generation(s));
+	ret->manages = s->manager && s->state.role == ROLE_MANAGER;
+	if (!store)
+		return;
+	ret->version = store_version(store);
+	managers_list(store, &ret->managers.v, &ret->managers.n);
+	if (manager_readable(s->manager, NULL) < 0 || !manager_leader(s->manager))
+		return;
+	leader = store_node(store, manager_leader(s->manager));
+	ret->leader = xstrdup(leader && leader->description.hostname ? leader->description.hostname
+								     : manager_leader(s->manager));
 }
 
-static const struct generation *own_generation(const struct swarm *s)
-{
-	const struct cluster *c = cluster_of(s);
-
-	return c ? &c->generation : &s->state.generation;
-}
-
-static void state_follow(struct swarm *s, const struct generation *theirs,
-			 const struct session_manager *managers, size_t n)
-{
-	struct swarm_state *state = &s->state;
-	struct err e = ERR_INIT;
-
-	table_done(&generation_table, &state->generation);
-	table_copy(&generation_table, &state->generation, theirs);
-	for (size_t i = 0; n && i < state->managers.n; i++)
-		table_done(&session_manager_table, &state->managers.v[i]);
-	if (n)
-		state->managers.n = 0;
-	for (size_t i = 0; i < n; i++)
-		table_copy(&session_manager_table, LIST_ADD(&state->managers), &managers[i]);
-	if (swarm_state_update(s->dir, state, &e) < 0)
-		log_error("cannot save what this node knows of its swarm: %s", e.msg);
-}
-
-/* What runs is stopped in the loop's next turn, and started again as a worker's. */
-static void manager_gives_way(struct swarm *s, const struct generation *theirs,
-			      const struct session_manager *managers, size_t n)
-{
-	struct generation own;
-
-	table_copy(&generation_table, &own, own_generation(s));
-	s->state.role = ROLE_WORKER;
-	s->state.raft_id = 0;
-	if (!s->state.old_log)
-		s->state.old_log = swarm_log_old(world_wall_ns(&s->world), &own);
-	state_follow(s, theirs, managers, n);
-	log_warn(
-		"this manager gives way: its swarm was recovered on node %s as generation %llu, "
-		"and this manager is of generation %llu. It goes on as a worker; its state is kept "
-		"in %s/%s",
-		theirs->node ? theirs->node : "?", (unsigned long long)theirs->number,
-		(unsigned long long)own.number, s->dir, s->state.old_log);
-	table_done(&generation_table, &own);
-	swarm_role_change(s);
-}
-
-static int refuse_old(const struct generation *own, const struct generation *theirs, struct err *e)
-{
-	return err_set(e, -ESTALE,
-		       "that manager is of generation %llu of the swarm, which has ended: it was "
-		       "recovered on node %s as generation %llu",
-		       (unsigned long long)theirs->number, own->node ? own->node : "?",
-		       (unsigned long long)own->number);
-}
-
-/* Said once: each of the two would say it at each meeting. */
-static int refuse_rival(struct swarm *s, const struct generation *own,
-			const struct generation *theirs, struct err *e)
-{
-	(void)err_set(e, -ESTALE,
-		      "two swarms were recovered from the same one: this node belongs to that of "
-		      "node %s, and met that of node %s. Run `shoal swarm recover --force` on the "
-		      "manager that is to stay: the other gives way then",
-		      own->node ? own->node : "?", theirs->node ? theirs->node : "?");
-	if (!s->rival)
-		log_warn("%s", e->msg);
-	s->rival = true;
-	return e->code;
-}
-
-int swarm_generation_judge(struct swarm *s, const struct generation *theirs,
-			   const struct session_manager *managers, size_t n, struct err *e)
-{
-	const struct generation *own = own_generation(s);
-
-	switch (generation_compare(own, theirs)) {
-	case GENERATION_OLDER:
-		return refuse_old(own, theirs, e);
-	case GENERATION_RIVAL:
-		return refuse_rival(s, own, theirs, e);
-	case GENERATION_NEWER:
-		if (s->phase != SWARM_ACTIVE || s->changing)
-			return err_set(e, -ESTALE, "this node is changing its role");
-		if (s->state.role == ROLE_MANAGER) {
-			manager_gives_way(s, theirs, managers, n);
-			return err_set(e, -ESTALE, "this manager gives way");
-		}
-		state_follow(s, theirs, managers, n);
-		return 0;
-	default:
-		if (generation_compare(&s->state.generation, theirs) == GENERATION_NEWER)
-			state_follow(s, theirs, NULL, 0);
-		return 0;
-	}
-}
-
-/* The one message each way */
-
-static void card_send(struct swarm *s, struct stream *stream)
+/* Sends the card and frees what it holds. An inventory that does not fit into a frame is left out.
+ */
+static void card_send(struct stream *stream, struct call_card *card)
 {
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
-	struct call_card card = {0};
+	int rc = tlv_write(&call_card_table, card, &bytes);
 
-	table_copy(&generation_table, &card.generation, own_generation(s));
-	if (cluster_of(s))
-		managers_list(manager_store(s->manager), &card.managers.v, &card.managers.n);
-	if (tlv_write(&call_card_table, &card, &bytes) == 0)
+	if (rc < 0 && card->inventory) {
+		table_free(&inventory_table, TAKE_PTR(card->inventory));
+		buf_reset(&bytes);
+		rc = tlv_write(&call_card_table, card, &bytes);
+	}
+	if (rc == 0)
 		(void)stream_send_copy(stream, CALL_CARD, bytes.p, bytes.len);
-	table_done(&call_card_table, &card);
+	table_done(&call_card_table, card);
 }
 
-/* This worker looked for a manager, and one of its own swarm has found it. */
+/* This worker has no session, and a manager of its own generation has called. */
 static void found_by(struct swarm *s, const struct call_card *card)
 {
+	struct err e = ERR_INIT;
+
 	if (s->connected || s->state.role == ROLE_MANAGER || !card->managers.n ||
-	    s->phase != SWARM_ACTIVE || s->changing)
+	    !swarm_is_steady(s) || (card->version && card->version < s->state.managers_version))
 		return;
-	state_follow(s, &card->generation, card->managers.v, card->managers.n);
+	swarm_state_managers_set(&s->state, card->managers.v, card->managers.n, card->version);
+	if (swarm_state_update(s->dir, &s->state, &e) < 0)
+		log_error("cannot save the managers' addresses: %s", e.msg);
 	log_info("a manager of this node's swarm has called, from another address: going there");
 	swarm_role_change(s);
 }
 
-/* What only a manager may say: a worker that was broken into could end a swarm with it. */
-static void card_judge(struct swarm *s, const struct stream_peer *peer,
-		       const struct call_card *card)
+/* Only managers are believed, so that a compromised worker cannot end a swarm. */
+static int card_judge(struct swarm *s, const struct stream_peer *peer, const struct call_card *card,
+		      struct err *e)
 {
-	struct err e = ERR_INIT;
-
-	if (peer->role != CERT_ROLE_MANAGER)
-		return;
-	if (swarm_generation_judge(s, &card->generation, card->managers.v, card->managers.n, &e) ==
-	    0)
-		found_by(s, card);
-	else
-		log_debug("met node %s: %s", peer->node_id, e.msg);
+	if (peer->role != CERT_ROLE_MANAGER || card->query)
+		return 0;
+	if (swarm_generation_judge(s, &card->generation, card->managers.v, card->managers.n, e) <
+	    0) {
+		log_debug("met node %s: %s", peer->node_id, e->msg);
+		return e->code;
+	}
+	found_by(s, card);
+	return 0;
 }
 
 static int card_read(const struct frame_view *f, struct call_card *ret)
@@ -180,16 +102,26 @@ static int card_read(const struct frame_view *f, struct call_card *ret)
 
 static void called_recv(struct stream *stream, const struct frame_view *f, void *data)
 {
-	struct call_card card = {0};
+	const struct stream_peer *peer = stream_peer(stream);
+	struct call_card card = {0}, response = {0};
+	struct err e = ERR_INIT;
 	struct swarm *s = data;
 
 	if (card_read(f, &card) < 0) {
 		stream_close(stream, -EPROTO, "a damaged message");
 		return;
 	}
-	card_send(s, stream);
+	response.removed = swarm_store(s) && store_node_removed(swarm_store(s), peer->node_id);
+	if (!response.removed && card_judge(s, peer, &card, &e) == SWARM_RIVAL)
+		response.refusal = xstrdup(e.msg);
+	card_fill(s, &response);
+	if (card.wants_inventory && response.leader && !response.removed &&
+	    peer->role == CERT_ROLE_MANAGER) {
+		response.inventory = xcalloc(1, sizeof *response.inventory);
+		inventory_take(swarm_store(s), response.inventory);
+	}
+	card_send(stream, &response);
 	stream_close(stream, 0, NULL);
-	card_judge(s, stream_peer(stream), &card);
 	table_done(&call_card_table, &card);
 }
 
@@ -202,15 +134,10 @@ static void called_closed(struct stream *stream, const struct err *why, void *da
 
 static const struct stream_ops called_ops = {.recv = called_recv, .closed = called_closed};
 
-int swarm_called(struct swarm *s, struct stream *stream, const struct stream_peer *peer,
-		 struct err *e)
+int swarm_called(struct swarm *s, struct stream *stream, struct err *e)
 {
-	const struct cluster *c = cluster_of(s);
-
 	if (s->phase != SWARM_ACTIVE)
 		return err_set(e, -EAGAIN, "this node is joining or leaving a swarm");
-	if (c && MAP_GET(&c->blocked, peer->node_id))
-		return err_set(e, -EACCES, "node %s was removed from the swarm", peer->node_id);
 	stream_start(stream, &called_ops, s);
 	return 0;
 }
@@ -245,17 +172,48 @@ static void round_go_on(struct swarm *s, struct call_round *r);
 
 static void call_open(struct stream *stream, void *data)
 {
-	card_send(((struct call *)data)->swarm, stream);
+	struct call_card card = {0};
+
+	card_fill(((struct call *)data)->swarm, &card);
+	card_send(stream, &card);
+}
+
+/*
+ * Records that the called node does not follow. Earlier releases give no reason, and refuse every
+ * generation whose number is not higher than their own.
+ */
+static void refusal_note(struct swarm *s, const struct stream_peer *peer,
+			 const struct call_card *card)
+{
+	const struct generation *own = swarm_generation(s), *theirs = &card->generation;
+	const struct node *n = swarm_store(s) ? store_node(swarm_store(s), peer->node_id) : NULL;
+	const char *why = card->refusal;
+	struct err e = ERR_INIT;
+
+	if (card->removed)
+		why = "this manager was removed from the swarm; run `swarm leave --force` here";
+	else if (!why && theirs->number >= own->number &&
+		 generation_compare(own, theirs) != GENERATION_SAME)
+		why = "it belongs to another recovery of this swarm; if this one is to stay, run "
+		      "`shoal swarm recover --force` here";
+	if (!why || !n)
+		return;
+	(void)err_set(&e, -ESTALE, "node %.64s does not follow this manager: %s",
+		      n->description.hostname ? n->description.hostname : n->o.id, why);
+	(void)swarm_rival_met(s, theirs, &e);
+	memcpy(s->rival.peer, peer->node_id, sizeof s->rival.peer);
 }
 
 static void call_recv(struct stream *stream, const struct frame_view *f, void *data)
 {
+	const struct stream_peer *peer = stream_peer(stream);
+	struct swarm *s = ((struct call *)data)->swarm;
 	struct call_card card = {0};
-	struct call *c = data;
+	struct err e = ERR_INIT;
 
 	stream_close(stream, 0, NULL);
-	if (card_read(f, &card) == 0)
-		card_judge(c->swarm, stream_peer(stream), &card);
+	if (card_read(f, &card) == 0 && card_judge(s, peer, &card, &e) != SWARM_RIVAL)
+		refusal_note(s, peer, &card);
 	table_done(&call_card_table, &card);
 }
 
@@ -314,21 +272,9 @@ static void node_call(struct swarm *s, struct call_round *r, const struct node *
  */
 static bool is_missing(const struct swarm *s, const struct node *n, bool sole)
 {
-	if (strcmp(n->o.id, s->state.node) == 0)
+	if (n->foreign || strcmp(n->o.id, s->state.node) == 0)
 		return false;
 	return sole ? !manager_has_session(s->manager, n->o.id) : n->status.state != NODE_READY;
-}
-
-static bool is_sole_manager(const struct store *store)
-{
-	struct session_manager *v = NULL;
-	size_t n = 0;
-
-	managers_list(store, &v, &n);
-	for (size_t i = 0; i < n; i++)
-		table_done(&session_manager_table, &v[i]);
-	free(v);
-	return n == 1;
 }
 
 /* The next of them have their turn, as far as there is room: again when a call has ended. */
@@ -350,7 +296,7 @@ static void round_go_on(struct swarm *s, struct call_round *r)
 
 static void rounds_begin(struct swarm *s)
 {
-	bool sole = is_sole_manager(manager_store(s->manager));
+	bool sole = swarm_is_sole_manager(s);
 
 	for (size_t i = 0; i < ARRAY_LEN(s->rounds); i++) {
 		struct call_round *r = &s->rounds[i];
@@ -366,14 +312,14 @@ static void rounds_begin(struct swarm *s)
 static void calling_fire(struct world_timer *t)
 {
 	struct swarm *s = container_of(t, struct swarm, calling);
-	const struct cluster *c = cluster_of(s);
+	const struct cluster *c = swarm_store(s) ? store_cluster(swarm_store(s)) : NULL;
 	int64_t now = world_wall_ns(&s->world);
 	bool fresh = now - s->calling_since < CALL_SLOW_NS ||
 		     (c && now - c->generation.at < CALL_SLOW_NS);
 
 	/* Other managers would tell the workers where this one is. */
-	if (c && manager_is_leading(s->manager) &&
-	    (c->generation.number || is_sole_manager(manager_store(s->manager))))
+	if (c && !s->copied && manager_is_leading(s->manager) &&
+	    (c->generation.number || swarm_is_sole_manager(s)))
 		rounds_begin(s);
 	world_timer_start(&s->world, t, fresh ? CALL_MS : CALL_SLOW_MS);
 }

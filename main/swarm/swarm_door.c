@@ -5,7 +5,28 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "main/swarm/swarm_impl.h"
+
+/* Another node has connected to this one as its only manager. */
+static void sole_manager_reached(struct swarm *s, const struct stream_peer *peer, bool accepted)
+{
+	const struct node *n = store_node(swarm_store(s), peer->node_id);
+	auto_free char *address = NULL;
+
+	if (strcmp(peer->node_id, s->state.node) == 0)
+		return;
+	if (accepted && peer->purpose == STREAM_SESSION && n && n->o.created < s->started_ns)
+		swarm_machine_accepted(s);
+	if (peer->purpose != STREAM_RAFT || store_node_removed(swarm_store(s), peer->node_id) ||
+	    (n && n->manager))
+		return;
+	/* It takes this node for one of several managers, so the state here may be an old copy. */
+	address = xasprintf("%.*s:%s", (int)(strrchr(peer->address, ':') - peer->address),
+			    peer->address, CLUSTER_PORT_TEXT);
+	swarm_consult(s, &(struct session_manager){.node = (char *)(uintptr_t)peer->node_id,
+						   .addr = address});
+}
 
 static int swarm_accept(struct stream *stream, const struct stream_peer *peer, void *data,
 			struct err *e)
@@ -13,11 +34,16 @@ static int swarm_accept(struct stream *stream, const struct stream_peer *peer, v
 	struct swarm *s = data;
 
 	if (peer->purpose == STREAM_CALL)
-		return swarm_called(s, stream, peer, e);
+		return swarm_called(s, stream, e);
 	if (peer->purpose == STREAM_IMAGE)
 		return engine_share_accept(s->config.engine, stream, e);
-	if (s->manager)
-		return manager_accept(s->manager, stream, peer, e);
+	if (s->manager) {
+		int rc = manager_accept(s->manager, stream, peer, e);
+
+		if ((s->copied || peer->purpose == STREAM_RAFT) && swarm_is_sole_manager(s))
+			sole_manager_reached(s, peer, rc == 0);
+		return rc;
+	}
 	if (s->state.role == ROLE_MANAGER)
 		return err_set(e, -EAGAIN, "this node's manager is not running");
 	return err_set(e, -EAGAIN, "this node is not a manager");

@@ -54,16 +54,16 @@ static void founding_end(struct founding *f)
 /* On the pool: the state of the new swarm, and who this node is in it */
 
 /* The authority is in the state, so that it does not matter whether old certificates have ended. */
-static int identity_issue(struct founding *f, const struct cluster *cluster, struct err *e)
+int swarm_identity_issue(struct swarm_state *state, const struct cluster *cluster, int64_t now_ns,
+			 struct err *e)
 {
-	struct swarm_state *state = &f->what.state;
 	auto_buf key = BUF_SECRET(LIMIT_PEM), csr = BUF_INIT(LIMIT_FILE_SMALL);
 	auto_buf pem = BUF_INIT(LIMIT_FILE_SMALL);
 	auto_ca ca = {0};
 	struct cert_request what = {.node_id = state->node,
 				    .role = CERT_ROLE_MANAGER,
 				    .cluster_id = cluster->o.id,
-				    .now_ns = f->now_ns,
+				    .now_ns = now_ns,
 				    .life_ns = cluster->spec.ca.node_cert_expiry};
 	char *root_key = xstrndup((const char *)cluster->root_key.p, cluster->root_key.n);
 	int rc = ca_load(cluster->root_cert, root_key, &ca, e);
@@ -89,20 +89,27 @@ static void found_run(struct world_work *work)
 {
 	struct founding *f = container_of(work, struct founding, work);
 	struct swarm_state *state = &f->what.state;
+	const struct swarm_preflight *found = f->what.preflight;
 	struct revive_self self = {.node = state->node,
 				   .raft_id = state->raft_id,
 				   .addr = state->advertise_addr,
 				   .data_addr = state->data_addr,
 				   .generation = f->generation,
 				   .cluster = f->what.beside ? f->cluster : NULL,
-				   .now_ns = f->now_ns};
+				   .availability = f->what.availability,
+				   .now_ns = f->now_ns,
+				   .base = f->what.base,
+				   .number = found->report->generation.number,
+				   .takeover = found->report->generation.takeover,
+				   .running = &found->running,
+				   .present = &found->present};
 	const struct cluster *cluster;
 	int rc = revive_renew(f->what.store, &self, &f->err);
 
 	if (rc < 0)
 		return;
 	cluster = store_cluster(f->what.store);
-	if (identity_issue(f, cluster, &f->err) < 0)
+	if (swarm_identity_issue(state, cluster, f->now_ns, &f->err) < 0)
 		return;
 	state->role = ROLE_MANAGER;
 	state->data_port = cluster->data_port ? cluster->data_port : DATA_PORT;
@@ -161,9 +168,12 @@ static int state_switch(struct founding *f, struct err *e)
 	struct swarm *s = f->swarm;
 	int rc;
 
+	f->what.state.host = swarm_machine_read(s->dir).host;
 	rc = swarm_state_store(s->dir, &f->what.state, e);
 	if (rc < 0)
 		return rc;
+	s->damage = ERR_INIT;
+	s->rival = (struct swarm_rival){0};
 	swarm_state_done(&s->state);
 	s->state = f->what.state;
 	f->what.state = (struct swarm_state){0};
@@ -227,14 +237,9 @@ static void found_ran(struct world_work *work)
 /* The only manager that there is. */
 static void found_self_remember(struct swarm_state *state)
 {
-	struct session_manager *m;
+	const struct session_manager self = {.node = state->node, .addr = state->advertise_addr};
 
-	for (size_t i = 0; i < state->managers.n; i++)
-		table_done(&session_manager_table, &state->managers.v[i]);
-	state->managers.n = 0;
-	m = LIST_ADD(&state->managers);
-	m->node = xstrdup(state->node);
-	m->addr = xstrdup(state->advertise_addr);
+	swarm_state_managers_set(state, &self, 1, 0);
 }
 
 void swarm_found(struct swarm *s, struct swarm_founding *what,

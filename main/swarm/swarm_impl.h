@@ -15,6 +15,7 @@
 #include "main/swarm/swarm_state.h"
 #include "manager/raft/raft_disk.h"
 #include "manager/world/world_uv.h"
+#include "model/call.h"
 #include "model/join.h"
 
 #define CLUSTER_PORT_TEXT "2377"
@@ -25,6 +26,7 @@ enum swarm_phase {
 	SWARM_STARTING, /* an init or join is under way */
 	SWARM_ACTIVE,
 	SWARM_LEAVING,
+	SWARM_DAMAGED, /* its files cannot be read: it can only leave, or be recovered */
 };
 
 /*
@@ -37,6 +39,15 @@ struct call_round {
 	bool sole; /* this is the swarm's only manager */
 	unsigned calls;
 	char last[ID_CLUSTER_LEN + 1]; /* the node that was looked at last */
+};
+
+/* Another generation of the swarm that is running beside this node's. */
+struct swarm_rival {
+	struct err why;                 /* for `info`; code 0: there is none */
+	uint64_t met_ms;                /* when it was last met */
+	char peer[ID_CLUSTER_LEN + 1];  /* through which node; "": unknown */
+	char newer[ID_CLUSTER_LEN + 1]; /* a generation that lacks this manager's client writes */
+	uint64_t number, takeover;      /* the highest that were met */
 };
 
 struct swarm {
@@ -94,10 +105,18 @@ struct swarm {
 	unsigned guests;              /* of enum swarm_guest */
 	struct call_round rounds[2];  /* of managers that were given up; of the others */
 	bool connected;               /* this node's agent has a session */
-	bool rival;                   /* another swarm like this one was spoken of */
-	bool until_leads;             /* the answer waits until this manager leads */
-	struct world_timer ready;     /* the same, until this node is what it joined as */
-	uint64_t ready_by_ms;         /* when that is given up; 0: nobody waits */
+	struct swarm_rival rival;
+	struct call_card *candidate; /* a recovered swarm to follow, unless this one has a leader */
+	bool consulting;             /* the known managers are being asked */
+	struct yielding
+		*yielding; /* while this manager's log is being compared with a recovery's */
+	struct stream_machine machine;
+	bool copied;        /* DATA_ROOT/swarm is a copy that the swarm has not accepted yet */
+	int64_t started_ns; /* wall clock at the daemon's start */
+	struct err damage;  /* why the node's files cannot be read */
+	bool until_leads;   /* the answer waits until this manager leads */
+	struct world_timer ready; /* the same, until this node is what it joined as */
+	uint64_t ready_by_ms;     /* when that is given up; 0: nobody waits */
 	/* The init, join or leave that waits for its answer. */
 	swarm_done done;
 	void *done_arg;
@@ -114,6 +133,7 @@ int swarm_disk_open(struct swarm *s, struct err *e);
 int swarm_seal_key(struct swarm *s, struct seal_key **ret, struct err *e);
 void swarm_manager_config(struct swarm *s, struct manager_config *ret);
 int swarm_agent_start(struct swarm *s, struct err *e);
+int swarm_worker_start(struct swarm *s, struct err *e);
 /* The overlays of a swarm that this node has left: their names are free for others. */
 void swarm_networks_forget(struct swarm *s);
 /* Stops all of it, then `next`. */
@@ -123,6 +143,25 @@ void swarm_closed(struct swarm *s);
 /* Answers what waits, once. */
 void swarm_answer(struct swarm *s, int status, const struct err *e);
 void swarm_manager_set(struct swarm *s, struct manager *m);
+/* Returns whether the node is in a swarm but cannot start. It can still leave or be recovered. */
+bool swarm_is_stuck(const struct swarm *s);
+/* Returns whether the node is running, and is not about to stop or change its role. */
+bool swarm_is_steady(const struct swarm *s);
+/* Returns the store of this node's manager, or NULL if it has no swarm's state in memory. */
+const struct store *swarm_store(const struct swarm *s);
+bool swarm_is_sole_manager(const struct swarm *s);
+/* Stops this manager, whose state is an old copy, until the others have sent it theirs. */
+void swarm_outdated_set(struct swarm *s, const struct err *why);
+/* Reports the node's state and what is wrong with it (swarm_status.c). */
+void swarm_status_get(void *arg, struct swarm_status *ret);
+
+/* Which machine this is: swarm_machine.c. */
+
+struct stream_machine swarm_machine_read(const char *dir);
+/* Sets s->machine and s->copied. DATA_ROOT/swarm must exist. */
+void swarm_machine_identify(struct swarm *s);
+/* Records that the swarm has accepted this machine as the node. */
+void swarm_machine_accepted(struct swarm *s);
 
 /* Listens, and takes whoever dials this node (swarm_door.c). */
 int swarm_door_open(struct swarm *s, struct stream_listener **ret, struct err *e);
@@ -147,12 +186,50 @@ void swarm_restore_begin(void *arg, struct swarm_restore *r, swarm_recovered don
 /* `swarm init --force-new-cluster` on a member of a swarm. */
 void swarm_init_again(struct swarm *s, const struct swarm_init *r, swarm_done done, void *done_arg);
 
+/* What a recovery or a take-over finds out before it changes anything: swarm_preflight.c. */
+struct swarm_preflight {
+	struct swarm *swarm;
+	struct recovery_report *report; /* gets `compared`, `lost` and the managers' reachability */
+	struct swarm_state asker;       /* a temporary identity, and the managers to ask */
+	struct generation generation;   /* of the state that is recovered */
+	struct inventory inventory;
+	size_t managers; /* in that state */
+	/* Results */
+	char *leader;                 /* of this swarm or of a later generation, if it has one */
+	bool quorum;                  /* most managers are running, without counting this one */
+	bool legacy;                  /* a manager of an earlier release has answered */
+	bool removed;                 /* this node was removed */
+	struct strs running, present; /* see struct revive_self */
+	uint64_t number, takeover;    /* the highest that are known */
+	struct stream_hub *hub;
+	void (*done)(struct swarm_preflight *p);
+};
+/*
+ * Takes what it needs from the state. `self` is this node's state, with the managers that it knows.
+ * It may run on the thread pool.
+ */
+int swarm_preflight_prepare(struct swarm_preflight *p, const struct store *store,
+			    const struct swarm_state *self, int64_t now_ns, struct err *e);
+/* Asks the managers. `done` comes from the loop, within about LIMIT_SURVEY_MS. */
+void swarm_preflight_run(struct swarm_preflight *p, void (*done)(struct swarm_preflight *p));
+/* Returns 0 if the swarm is really without a quorum; else -EBUSY and why. */
+int swarm_preflight_check(const struct swarm_preflight *p, struct err *e);
+/* Sets the number and the take-over rank of the next generation in p->report. */
+void swarm_preflight_number(struct swarm_preflight *p, bool take_over);
+void swarm_preflight_done(struct swarm_preflight *p);
+/* Gives state->node a manager's key and certificate from the swarm's own authority. */
+int swarm_identity_issue(struct swarm_state *state, const struct cluster *cluster, int64_t now_ns,
+			 struct err *e);
+
 /* A swarm that is founded on the state of another, or of its own earlier life. */
 struct swarm_founding {
 	struct store *store;      /* taken */
 	uint64_t index, term;     /* that the state gets in the new log */
 	struct swarm_state state; /* taken: the node's id and addresses, and `old_log` */
 	bool beside;              /* a swarm of its own beside the one that the state is from */
+	struct ancestor base;     /* lent, like the preflight, until `done` */
+	const struct swarm_preflight *preflight;
+	enum node_availability availability;
 };
 /*
  * Nothing of the swarm runs, and s->changing is set; it stays so until `done`: 0 once this manager
@@ -161,18 +238,59 @@ struct swarm_founding {
 void swarm_found(struct swarm *s, struct swarm_founding *f,
 		 void (*done)(void *arg, const struct err *e), void *arg);
 
-/* Managers of earlier lives of the swarm, and nodes that do not find it: swarm_call.c. */
+/* Asking managers about their swarm: swarm_survey.c. */
 
+struct survey_answer {
+	char *node;
+	struct call_card *card; /* NULL: there was no response */
+	bool refused;           /* its host has refused the connection */
+	bool removed;           /* it says that this node was removed */
+};
+struct survey {
+	struct swarm *swarm;
+	struct stream_hub *hub;
+	const struct session_manager *managers;
+	size_t n;
+	bool wants_inventory;
+	/* The answers are lent. It may be called before swarm_survey() returns. */
+	void (*done)(void *arg, const struct survey_answer *v, size_t n);
+	void *arg;
+};
+/* Asks all of them at once, except for this host, and waits up to LIMIT_SURVEY_MS. */
+void swarm_survey(const struct survey *what);
+
+/* Other generations of the swarm: swarm_generation.c, swarm_yield.c, swarm_removed.c. */
+
+const struct generation *swarm_generation(const struct swarm *s);
 /*
- * A manager says of which life of the swarm it is. 0, or the reason not to listen to it: it is of
- * one that has ended. If this node's own has, it follows; as a manager it gives way first, and
- * -ESTALE comes back, as all that runs is about to stop.
+ * Decides about a manager's generation. Returns 0 if it is this node's own. Otherwise it returns
+ * why the manager must be ignored for now; the node may follow it later, and restarts its part of
+ * the swarm then. The code is SWARM_RIVAL if an operator has to decide.
  */
 int swarm_generation_judge(struct swarm *s, const struct generation *theirs,
 			   const struct session_manager *managers, size_t n, struct err *e);
+#define SWARM_RIVAL (-EXDEV)
+/* Stores that this node is a worker of `card`'s generation. The caller restarts the node. */
+void swarm_generation_follow(struct swarm *s, const struct call_card *card);
+/* Records a rival for the log and for `info`, and returns SWARM_RIVAL. `e` holds the reason. */
+int swarm_rival_met(struct swarm *s, const struct generation *theirs, struct err *e);
+/* Returns the message about a rival that was met recently, or NULL. */
+const char *swarm_rival_trouble(struct swarm *s);
+/* Asks `only`, or the known managers if it is NULL, and acts on the answers. */
+void swarm_consult(struct swarm *s, const struct session_manager *only);
+/* Makes this manager follow `card`, unless it has newer client writes. Always returns an error. */
+int swarm_yield(struct swarm *s, const struct call_card *card, struct err *e);
+/* Returns 0, or SWARM_RIVAL if `theirs` was recovered on a node that is no longer a manager. */
+int swarm_founder_check(struct swarm *s, const struct generation *theirs, struct err *e);
+/* Returns whether `why` is a manager's statement that this node was removed. */
+bool swarm_refusal_is_removal(const char *node, const struct err *why);
+/* Stops this node's tasks and its manager for good. */
+void swarm_removed(struct swarm *s);
+
+/* Calls to nodes that do not find this manager: swarm_call.c. */
+
 /* An accepted STREAM_CALL. */
-int swarm_called(struct swarm *s, struct stream *stream, const struct stream_peer *peer,
-		 struct err *e);
+int swarm_called(struct swarm *s, struct stream *stream, struct err *e);
 /* The agent's session is open, or is not. */
 void swarm_call_connected(struct swarm *s, bool connected);
 void swarm_call_start(struct swarm *s);
@@ -221,8 +339,6 @@ void swarm_role_wanted(struct swarm *s, enum node_role role, uint64_t raft_id);
 void swarm_role_doubted(struct swarm *s, const char *why);
 /* A session has opened: questions that waited for one can be asked. */
 void swarm_role_connected(struct swarm *s);
-/* A manager has refused a session for good. */
-void swarm_role_refused(struct swarm *s, const struct err *why);
 /*
  * The swarm's answer, which came with a certificate. Whether this node is another than it was; once
  * that is stored, swarm_role_change().

@@ -260,6 +260,8 @@ static void leave_stopped(struct swarm *s)
 	swarm_networks_forget(s);
 	swarm_state_done(&s->state);
 	s->phase = SWARM_INACTIVE;
+	s->error = s->damage = ERR_INIT;
+	s->rival = (struct swarm_rival){0};
 	log_info("this node has left its swarm");
 	swarm_answer(s, rc, &e);
 }
@@ -312,6 +314,22 @@ static void leave_withdrawn(void *arg)
 	worker_leave(s->worker, leave_tasks_gone, s);
 }
 
+/* Nothing of the swarm is running, so a worker is started only to remove the tasks' containers. */
+static void leave_stuck(struct swarm *s)
+{
+	struct err e = ERR_INIT;
+
+	s->phase = SWARM_LEAVING;
+	swarm_role_stop(s);
+	if (swarm_worker_start(s, &e) == 0) {
+		leave_withdrawn(s);
+		return;
+	}
+	log_warn("cannot remove the containers of this node's tasks: %s; remove them with `rm -f`",
+		 e.msg);
+	swarm_stop(s, leave_stopped);
+}
+
 void swarm_withdraw(struct swarm *s, void (*done)(void *arg), void *arg)
 {
 	bool active = s->phase == SWARM_ACTIVE;
@@ -332,7 +350,7 @@ void swarm_leave_begin(void *arg, bool force, swarm_done done, void *done_arg)
 
 	if (s->phase == SWARM_INACTIVE)
 		rc = err_set(&e, -EAGAIN, "This node is not part of a swarm");
-	else if (s->phase != SWARM_ACTIVE)
+	else if (s->phase != SWARM_ACTIVE && !swarm_is_stuck(s))
 		rc = err_set(&e, -EAGAIN, "this node is joining or leaving a swarm: try again");
 	else if (s->state.role == ROLE_MANAGER && !force)
 		rc = err_set(&e, -EAGAIN,
@@ -349,5 +367,8 @@ void swarm_leave_begin(void *arg, bool force, swarm_done done, void *done_arg)
 	s->done_arg = done_arg;
 	if (s->manager)
 		manager_leave_asked(s->manager);
-	swarm_withdraw(s, leave_withdrawn, s);
+	if (s->phase == SWARM_ACTIVE)
+		swarm_withdraw(s, leave_withdrawn, s);
+	else
+		leave_stuck(s);
 }

@@ -1,7 +1,9 @@
 /*
- * A swarm whose managers are lost is recovered from this one alone: what its log holds is read and
- * told first, then what runs of the swarm stops, as for another role, and starts again as a group
- * of one. Tasks run on. See swarm_impl.h.
+ * Recovers a swarm from this manager alone, after it has lost its quorum.
+ *
+ * The log is read and the other managers are asked first (swarm_preflight.c). Then this node's part
+ * of the swarm stops, as for a change of role, and starts again as a Raft group of one. Tasks keep
+ * running.
  */
 #include <string.h>
 
@@ -15,6 +17,11 @@
 struct recovering {
 	struct swarm *swarm;
 	bool dry_run, force;
+	bool init;   /* it was requested as `swarm init --force-new-cluster` */
+	bool beside; /* it becomes a separate swarm, because the original is running */
+	int64_t now_ns;
+	struct ancestor base;
+	struct swarm_preflight preflight;
 	bool final;               /* the log is read to be gone on with */
 	struct swarm_state state; /* the new state */
 	char *log;                /* the folder */
@@ -32,6 +39,7 @@ static void recovering_end(struct recovering *r)
 {
 	r->done(r->done_arg, r->err.code, r->err.code ? NULL : &r->report, &r->err);
 	swarm_state_done(&r->state);
+	swarm_preflight_done(&r->preflight);
 	table_done(&recovery_report_table, &r->report);
 	seal_key_unref(r->key);
 	if (r->store)
@@ -47,11 +55,9 @@ static void live_managers(struct recovering *r, struct manager *m)
 	const char *leader = manager_leader(m);
 	const struct node *n = leader ? store_node(manager_store(m), leader) : NULL;
 
-	if (manager_readable(m, NULL) == 0 && leader)
+	if (manager_readable(m, NULL) == 0 && leader && !r->preflight.leader)
 		r->report.leader =
 			xstrdup(n && n->description.hostname ? n->description.hostname : leader);
-	LIST_EACH (other, &r->report.given_up)
-		other->reachable = manager_reachability(m, other->id) == REACHABILITY_REACHABLE;
 }
 
 static void live_describe(struct recovering *r)
@@ -59,6 +65,7 @@ static void live_describe(struct recovering *r)
 	struct manager *m = r->swarm->manager;
 	struct raft_node_stats stats;
 
+	r->report.leader = xstrdup(r->preflight.leader);
 	if (!m)
 		return;
 	raft_node_stats(manager_raft(m), &stats);
@@ -71,6 +78,8 @@ static void live_describe(struct recovering *r)
 		*r->report.open = stats.last_index - MIN_OF(stats.commit_index, stats.last_index);
 	}
 	live_managers(r, m);
+	if (r->report.leader && r->report.given_up.n)
+		str_set(&r->preflight.leader, r->report.leader);
 }
 
 /* Reading */
@@ -79,7 +88,6 @@ static void recover_report_fill(struct recovering *r)
 {
 	revive_describe(r->store, r->state.node, &r->report);
 	table_copy(&generation_table, &r->report.generation, &store_cluster(r->store)->generation);
-	r->report.generation.number++;
 	r->report.last_index = r->found.last;
 	if (r->found.damage.code)
 		r->report.damage = xstrdup(r->found.damage.msg);
@@ -89,9 +97,10 @@ static void recover_read_run(struct world_work *work)
 {
 	struct recovering *r = container_of(work, struct recovering, work);
 
-	if (revive_read(r->log, r->key, &r->store, &r->found, &r->err) < 0 || r->final)
+	if (revive_read(r->log, r->key, &r->store, &r->found, &r->base, &r->err) < 0 || r->final)
 		return;
 	recover_report_fill(r);
+	(void)swarm_preflight_prepare(&r->preflight, r->store, &r->state, r->now_ns, &r->err);
 	store_free(TAKE_PTR(r->store)); /* here, as it takes its time */
 }
 
@@ -136,6 +145,9 @@ static void recover_founded(void *arg, const struct err *e)
 		log_warn("this node is the only manager of its swarm now, which was recovered from "
 			 "it (generation %llu)",
 			 (unsigned long long)s->state.generation.number);
+	if (r->err.code == 0 && r->report.copy)
+		log_warn("the state was a copy, so the nodes of the original swarm are not called; "
+			 "`shoal swarm recover --force` takes them over");
 	recovering_end(r);
 }
 
@@ -143,7 +155,11 @@ static void recover_founded(void *arg, const struct err *e)
 static void recover_final_read(struct world_work *work)
 {
 	struct recovering *r = container_of(work, struct recovering, work);
-	struct swarm_founding f = {.index = r->found.last + 1, .term = r->found.last_term + 1};
+	struct swarm_founding f = {.index = r->found.last + 1,
+				   .term = r->found.last_term + 1,
+				   .beside = r->beside,
+				   .base = r->base,
+				   .preflight = &r->preflight};
 
 	if (r->swarm->closed && !r->err.code)
 		(void)err_set(&r->err, -ECANCELED, "the daemon stops: nothing was changed");
@@ -153,6 +169,8 @@ static void recover_final_read(struct world_work *work)
 	}
 	r->state.old_log = swarm_log_old(world_wall_ns(&r->swarm->world), &r->report.generation);
 	r->report.log_kept = xasprintf("%s/%s", r->swarm->dir, r->state.old_log);
+	f.base.node = r->report.node;
+	f.base.copy = r->report.copy;
 	f.store = TAKE_PTR(r->store);
 	f.state = r->state;
 	r->state = (struct swarm_state){0};
@@ -168,27 +186,32 @@ static void recover_stopped(struct swarm *s)
 	recover_read_begin(r, recover_final_read);
 }
 
-static int may_recover(const struct recovering *r, struct err *e)
+static int may_recover(struct recovering *r, struct err *e)
 {
-	if (r->report.leader && r->report.given_up.n && !r->force)
-		return err_set(e, -EBUSY,
-			       "this swarm works, and %s leads it: recovering it here would cut "
-			       "its other managers off. Remove lost managers with `node rm "
-			       "--force`, or recover anyway with --force",
-			       r->report.leader);
-	if (r->swarm->phase != SWARM_ACTIVE || r->swarm->changing || r->swarm->closed)
+	const struct swarm *s = r->swarm;
+	int rc = r->force ? 0 : swarm_preflight_check(&r->preflight, e);
+
+	if (r->preflight.removed)
+		rc = err_set(e, -EACCES,
+			     "this node was removed from the swarm, which is still running: use "
+			     "`swarm leave --force` here, and join again");
+	/* Docker's way to try a backup. With a cluster ID of its own it cannot disturb the
+	 * original. */
+	r->beside = rc < 0 && r->init && r->report.copy;
+	if (rc < 0 && !r->beside)
+		return rc;
+	*e = ERR_INIT;
+	if ((!swarm_is_steady(s) && !swarm_is_stuck(s)) || s->state.role != ROLE_MANAGER ||
+	    s->state.raft_id != r->state.raft_id)
 		return err_set(e, -EAGAIN, "this node is joining or leaving a swarm: try again");
 	return 0;
 }
 
-static void first_read(struct world_work *work)
+static void recover_decide(struct recovering *r)
 {
-	struct recovering *r = container_of(work, struct recovering, work);
 	struct swarm *s = r->swarm;
 
 	s->reads--;
-	if (r->err.code == 0)
-		live_describe(r);
 	if (r->err.code == 0 && !r->dry_run)
 		(void)may_recover(r, &r->err);
 	if (r->err.code || r->dry_run) {
@@ -201,6 +224,27 @@ static void first_read(struct world_work *work)
 	s->changing = true;
 	s->recovering = r;
 	swarm_stop(s, recover_stopped);
+}
+
+static void preflight_done(struct swarm_preflight *p)
+{
+	struct recovering *r = container_of(p, struct recovering, preflight);
+	const struct swarm *s = r->swarm;
+
+	live_describe(r);
+	r->report.copy = !r->force && (s->copied || s->refused.code == SESSION_DUPLICATE);
+	swarm_preflight_number(p, r->force);
+	recover_decide(r);
+}
+
+static void first_read(struct world_work *work)
+{
+	struct recovering *r = container_of(work, struct recovering, work);
+
+	if (r->err.code)
+		recover_decide(r);
+	else
+		swarm_preflight_run(&r->preflight, preflight_done);
 }
 
 /* The request */
@@ -250,8 +294,12 @@ static int advertise_set(struct swarm_state *state, const char *wanted, struct e
 static int addresses_set(struct swarm_state *state, const struct swarm_recover *r, struct err *e)
 {
 	auto_free char *given = NULL;
-	int rc = advertise_set(state, r->advertise_addr, e);
+	int rc;
 
+	if (!state->listen_addr) /* node.json is damaged. */
+		return swarm_addresses_find(state, r->listen_addr, r->advertise_addr,
+					    r->data_path_addr, e);
+	rc = advertise_set(state, r->advertise_addr, e);
 	if (rc == 0 && r->listen_addr && *r->listen_addr &&
 	    strcmp(r->listen_addr, LISTEN_DEFAULT) != 0) {
 		free(TAKE_PTR(state->listen_addr));
@@ -275,7 +323,7 @@ static int recover_check(const struct swarm *s, struct err *e)
 		return err_set(e, -EAGAIN,
 			       "this node is not part of a swarm: there is nothing to recover. To "
 			       "make one from a backup use `shoal swarm restore`");
-	if (s->phase != SWARM_ACTIVE || s->changing)
+	if (!swarm_is_steady(s) && !swarm_is_stuck(s))
 		return err_set(e, -EAGAIN, "this node is joining or leaving a swarm: try again");
 	if (s->state.role != ROLE_MANAGER)
 		return err_set(e, -EAGAIN,
@@ -285,16 +333,18 @@ static int recover_check(const struct swarm *s, struct err *e)
 	return 0;
 }
 
-void swarm_recover_begin(void *arg, const struct swarm_recover *request, swarm_recovered done,
-			 void *done_arg)
+static void recover_start(struct swarm *s, const struct swarm_recover *request, bool init,
+			  swarm_recovered done, void *done_arg)
 {
-	struct swarm *s = arg;
 	struct recovering *r = xcalloc(1, sizeof *r);
 	int rc = recover_check(s, &r->err);
 
 	r->swarm = s;
 	r->dry_run = request->dry_run;
 	r->force = request->force;
+	r->init = init;
+	r->now_ns = world_wall_ns(&s->world);
+	r->preflight = (struct swarm_preflight){.swarm = s, .report = &r->report};
 	r->done = done;
 	r->done_arg = done_arg;
 	if (rc == 0) {
@@ -313,7 +363,13 @@ void swarm_recover_begin(void *arg, const struct swarm_recover *request, swarm_r
 	recover_read_begin(r, first_read);
 }
 
-/* As docker's `swarm init --force-new-cluster` has it: whatever stands against it. */
+void swarm_recover_begin(void *arg, const struct swarm_recover *request, swarm_recovered done,
+			 void *done_arg)
+{
+	recover_start(arg, request, false, done, done_arg);
+}
+
+/* Docker's `swarm init --force-new-cluster`, which never takes over a running swarm. */
 
 struct again {
 	swarm_done done;
@@ -333,11 +389,10 @@ void swarm_init_again(struct swarm *s, const struct swarm_init *r, swarm_done do
 {
 	struct swarm_recover request = {.listen_addr = r->listen_addr,
 					.advertise_addr = r->advertise_addr,
-					.data_path_addr = r->data_path_addr,
-					.force = true};
+					.data_path_addr = r->data_path_addr};
 	struct again *a = xcalloc(1, sizeof *a);
 
 	a->done = done;
 	a->done_arg = done_arg;
-	swarm_recover_begin(s, &request, again_done, a);
+	recover_start(s, &request, true, again_done, a);
 }

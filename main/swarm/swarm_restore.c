@@ -14,6 +14,9 @@
 
 struct restoring {
 	struct swarm *swarm;
+	struct swarm_founding what;
+	bool dry_run;
+	struct swarm_preflight preflight;
 	struct recovery_report report;
 	struct err err;
 	swarm_recovered done;
@@ -23,6 +26,9 @@ struct restoring {
 static void restoring_end(struct restoring *r)
 {
 	r->done(r->done_arg, r->err.code, r->err.code ? NULL : &r->report, &r->err);
+	store_free(r->what.store);
+	swarm_state_done(&r->what.state);
+	swarm_preflight_done(&r->preflight);
 	table_done(&recovery_report_table, &r->report);
 	free(r);
 }
@@ -56,53 +62,80 @@ static void restore_founded(void *arg, const struct err *e)
 		swarm_stop(s, restore_undone);
 }
 
-static int restore_check(const struct swarm *s, const struct swarm_restore *r, struct err *e)
+static int restore_check(const struct restoring *r, struct err *e)
 {
-	if (!store_cluster(r->state))
+	const struct swarm *s = r->swarm;
+
+	if (!store_cluster(r->what.store))
 		return err_set(e, -ENODATA, "the backup does not hold the state of a swarm");
 	if (!r->dry_run && (s->phase != SWARM_INACTIVE || s->changing || s->closed))
 		return err_set(e, -EAGAIN, "this node is part of a swarm, or about to be");
 	return 0;
 }
 
-static void restore_report_fill(struct restoring *r, const struct swarm_restore *request,
-				const char *node)
+static void restore_decide(struct swarm_preflight *p)
 {
-	const struct cluster *c = store_cluster(request->state);
+	struct restoring *r = container_of(p, struct restoring, preflight);
+	struct swarm *s = r->swarm;
 
-	revive_describe(request->state, node, &r->report);
-	table_copy(&generation_table, &r->report.generation, &c->generation);
-	r->report.generation.number++;
+	s->reads--;
+	r->report.leader = xstrdup(p->leader);
+	swarm_preflight_number(p, !r->what.beside);
+	if (restore_check(r, &r->err) < 0 || r->dry_run) {
+		restoring_end(r);
+		if (s->ended) /* The daemon has stopped meanwhile. */
+			swarm_closed(s);
+		return;
+	}
+	r->what.state.old_log = swarm_log_old(world_wall_ns(&s->world), &r->report.generation);
+	s->phase = SWARM_STARTING;
+	s->changing = true;
+	swarm_found(s, &r->what, restore_founded, r);
+}
+
+static int restore_prepare(struct restoring *r, const struct swarm_restore *request, struct err *e)
+{
+	struct swarm_founding *f = &r->what;
+	char id[ID_CLUSTER_LEN + 1];
+	int rc = restore_check(r, e);
+
+	if (rc == 0)
+		rc = node_availability_parse(request->availability, &f->availability, e);
+	if (rc == 0 && !r->dry_run)
+		rc = swarm_addresses_find(&f->state, request->listen_addr, request->advertise_addr,
+					  request->data_path_addr, e);
+	if (rc < 0)
+		return rc;
+	id_cluster(id);
+	f->state.node = xstrdup(id);
+	revive_describe(f->store, id, &r->report);
+	table_copy(&generation_table, &r->report.generation, &store_cluster(f->store)->generation);
+	return swarm_preflight_prepare(&r->preflight, f->store, &f->state,
+				       world_wall_ns(&r->swarm->world), e);
 }
 
 void swarm_restore_begin(void *arg, struct swarm_restore *request, swarm_recovered done,
 			 void *done_arg)
 {
-	struct swarm *s = arg;
 	struct restoring *r = xcalloc(1, sizeof *r);
-	struct swarm_founding f = {
-		.store = request->state, .index = 1, .term = 1, .beside = !request->take_over};
-	char id[ID_CLUSTER_LEN + 1];
-	int rc = restore_check(s, request, &r->err);
 
-	r->swarm = s;
-	r->done = done;
-	r->done_arg = done_arg;
-	id_cluster(id);
-	if (rc == 0)
-		restore_report_fill(r, request, id);
-	if (rc == 0 && !request->dry_run)
-		rc = swarm_addresses_find(&f.state, request->listen_addr, request->advertise_addr,
-					  request->data_path_addr, &r->err);
-	if (rc < 0 || request->dry_run) {
-		store_free(request->state);
-		swarm_state_done(&f.state);
+	*r = (struct restoring){.swarm = arg,
+				.what = {.store = request->state,
+					 .index = 1,
+					 .term = 1,
+					 .beside = !request->take_over,
+					 .preflight = &r->preflight},
+				.dry_run = request->dry_run,
+				.preflight = {.swarm = arg, .report = &r->report},
+				.done = done,
+				.done_arg = done_arg};
+	if (restore_prepare(r, request, &r->err) < 0) {
 		restoring_end(r);
 		return;
 	}
-	f.state.node = xstrdup(id);
-	f.state.old_log = swarm_log_old(world_wall_ns(&s->world), &r->report.generation);
-	s->phase = SWARM_STARTING;
-	s->changing = true;
-	swarm_found(s, &f, restore_founded, r);
+	r->swarm->reads++;
+	if (request->take_over)
+		swarm_preflight_run(&r->preflight, restore_decide);
+	else /* A separate swarm contacts none of the old nodes. */
+		restore_decide(&r->preflight);
 }

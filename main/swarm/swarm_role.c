@@ -6,7 +6,6 @@
  * stopped and started again for a new role, as at a restart of the daemon: containers run on. See
  * swarm_impl.h.
  */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/log.h"
@@ -71,29 +70,6 @@ void swarm_role_connected(struct swarm *s)
 {
 	if (s->phase == SWARM_ACTIVE && (s->doubt.code || s->copy))
 		swarm_cert_ask(s);
-}
-
-/*
- * Whoever was removed is told so by every manager and gets no certificate. Ids of removed nodes are
- * never used again, so this word cannot be old. The log stays aside until an operator has the node
- * leave.
- */
-void swarm_role_refused(struct swarm *s, const struct err *why)
-{
-	char removed[sizeof SESSION_REMOVED + ID_CLUSTER_LEN];
-	struct err e = ERR_INIT;
-
-	(void)snprintf(removed, sizeof removed, SESSION_REMOVED, s->state.node);
-	if (s->phase != SWARM_ACTIVE || s->state.role != ROLE_MANAGER || why->code != -EACCES ||
-	    !strstr(err_text(why), removed))
-		return;
-	log_warn("this node was removed from its swarm and is no longer a manager: use `swarm "
-		 "leave` on it; until then it keeps the swarm's last state");
-	s->state.role = ROLE_WORKER;
-	s->state.raft_id = 0;
-	if (swarm_state_update(s->dir, &s->state, &e) < 0)
-		log_error("cannot save this node's role: %s", e.msg);
-	swarm_role_change(s);
 }
 
 /* The swarm's answer */
@@ -167,9 +143,9 @@ void swarm_role_start(struct swarm *s)
 	struct err e = ERR_INIT;
 	int before = s->error.code;
 
-	s->phase = SWARM_STARTING;
-	s->error = ERR_INIT;
-	if (swarm_start(s, &e) == 0)
+	s->phase = s->damage.code ? SWARM_DAMAGED : SWARM_STARTING;
+	s->error = s->damage;
+	if (s->damage.code || swarm_start(s, &e) == 0)
 		return;
 	if (e.code != before) /* else it was said */
 		log_error("this node cannot be a %s of its swarm yet: %s", role_name(s), e.msg);

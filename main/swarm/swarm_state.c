@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/id.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
@@ -52,6 +53,9 @@ static const struct field swarm_state_fields[] = {
 	 .offset = offsetof(T, managers),
 	 .type = FIELD_TYPE_LIST,
 	 .sub = &saved_manager_table},
+	FIELD_U64(T, 0, managers_version, "ManagersVersion", FIELD_OMIT),
+	FIELD_U64(T, 0, host, "Host", FIELD_OMIT),
+	FIELD_BOOL(T, 0, removed, "Removed", FIELD_OMIT),
 	FIELD_BOOL(T, 0, forming, "Forming", FIELD_OMIT),
 	FIELD_OBJ(T, 0, generation, "Generation", 0, generation),
 	FIELD_STR(T, 0, old_log, "OldLog", FIELD_OMIT),
@@ -72,6 +76,18 @@ void swarm_state_copy(struct swarm_state *ret, const struct swarm_state *s)
 	table_copy(&swarm_state_table, ret, s);
 }
 
+void swarm_state_managers_set(struct swarm_state *s, const struct session_manager *v, size_t n,
+			      uint64_t version)
+{
+	LIST_EACH (m, &s->managers)
+		table_done(&session_manager_table, m);
+	s->managers.n = 0;
+	for (size_t i = 0; i < n; i++)
+		if (v[i].node && v[i].addr)
+			table_copy(&session_manager_table, LIST_ADD(&s->managers), &v[i]);
+	s->managers_version = version;
+}
+
 static int dir_open(const char *dir, struct err *e)
 {
 	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -84,6 +100,8 @@ static int text_load(int dirfd, const char *dir, const char *name, char **ret, s
 	auto_buf text = BUF_INIT(LIMIT_FILE_SMALL);
 	int rc = file_read_at(dirfd, name, &text);
 
+	if (rc == -ENOENT) /* That code would mean that the node is in no swarm. */
+		return err_set(e, -EBADMSG, "%s/%s is missing", dir, name);
 	if (rc < 0)
 		return err_code(e, rc, "cannot read %s/%s", dir, name);
 	*ret = buf_take(&text);
@@ -117,6 +135,16 @@ static int gone_remove(const char *dir, struct err *e)
 	return dir_remove(AT_FDCWD, gone, e);
 }
 
+static int identity_check(const char *dir, const struct swarm_state *s, struct err *e)
+{
+	struct tls_identity *identity = NULL;
+
+	if (swarm_state_identity(s, &identity, e) < 0)
+		return err_wrap(e, "%s/identity.pem or roots.pem", dir);
+	tls_identity_unref(identity);
+	return 0;
+}
+
 static int state_read(const char *dir, struct swarm_state *ret, struct err *e)
 {
 	auto_buf json = BUF_INIT(LIMIT_FILE_SMALL);
@@ -138,6 +166,8 @@ static int state_read(const char *dir, struct swarm_state *ret, struct err *e)
 	rc = identity_load(fd, dir, ret, e);
 	if (rc == 0)
 		rc = text_load(fd, dir, "roots.pem", &ret->roots, e);
+	if (rc == 0 && !ret->forming)
+		rc = identity_check(dir, ret, e);
 	if (rc < 0)
 		swarm_state_done(ret);
 	return rc;
@@ -164,6 +194,34 @@ int swarm_state_load(const char *dir, struct swarm_state *ret, struct err *e)
 	swarm_state_done(ret);
 	rc = swarm_state_remove(dir, e);
 	return rc < 0 ? rc : -ENOENT;
+}
+
+/* The certificate names the node if node.json cannot. */
+static char *node_id_salvage(int dirfd, const char *dir)
+{
+	struct swarm_state found = {0};
+	char id[ID_CLUSTER_LEN + 1];
+	auto_cert *cert = NULL;
+
+	if (identity_load(dirfd, dir, &found, NULL) == 0)
+		(void)cert_read(found.cert, strlen(found.cert), &cert, NULL);
+	swarm_state_done(&found);
+	if (cert && strlen(cert_info(cert)->common_name) == ID_CLUSTER_LEN)
+		return xstrdup(cert_info(cert)->common_name);
+	id_cluster(id);
+	return xstrdup(id);
+}
+
+void swarm_state_salvage(const char *dir, struct swarm_state *ret)
+{
+	auto_buf json = BUF_INIT(LIMIT_FILE_SMALL);
+	auto_close int fd = dir_open(dir, NULL);
+
+	if (file_read_at(fd, "node.json", &json) == 0 &&
+	    json_read(&swarm_state_table, buf_text(&json), json.len, ret, NULL) == 0)
+		return;
+	ret->node = node_id_salvage(fd, dir);
+	ret->role = faccessat(fd, "raft", F_OK, 0) == 0 ? ROLE_MANAGER : ROLE_WORKER;
 }
 
 static int text_store(int dirfd, const char *dir, const char *name, const char *text, mode_t mode,

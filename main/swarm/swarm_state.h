@@ -28,7 +28,10 @@ struct swarm_state {
 	bool given_known; /* false: an earlier release wrote this, which did not keep it */
 	uint32_t data_port;
 	LIST_OF(struct session_manager) managers;
-	bool forming; /* an init that has not been answered: it counts as not made */
+	uint64_t managers_version; /* of the store that the list is from; 0: unknown */
+	uint64_t host;             /* the machine that the swarm last accepted as this node */
+	bool removed;              /* the managers have confirmed that this node was removed */
+	bool forming;              /* an init that has not been answered: it counts as not made */
 	struct generation generation; /* of the swarm: the newest that this node has met */
 	char *old_log; /* while a new raft log takes the place of this one: where it is put */
 	/* In files of their own. */
@@ -45,6 +48,14 @@ void swarm_state_copy(struct swarm_state *ret, const struct swarm_state *s);
  * out, first.
  */
 int swarm_state_load(const char *dir, struct swarm_state *ret, struct err *e);
+/*
+ * Reads what is left after swarm_state_load() has failed. The result always has a node ID and a
+ * role, and never a key or a certificate.
+ */
+void swarm_state_salvage(const char *dir, struct swarm_state *ret);
+/* Replaces the list of managers in memory. */
+void swarm_state_managers_set(struct swarm_state *s, const struct session_manager *v, size_t n,
+			      uint64_t version);
 /* Writes everything, key and certificate first and node.json last: it makes the rest count. */
 int swarm_state_store(const char *dir, const struct swarm_state *s, struct err *e);
 /* node.json alone: the managers have moved. */

@@ -45,6 +45,7 @@ static const struct field control_request_fields[] = {
 	FIELD_BOOL(T, 55, rests, NULL, 0),
 	FIELD_BOOL(T, 56, auth_before, NULL, 0),
 	FIELD_OBJ(T, 62, wishes, NULL, 0, lease_wishes),
+	FIELD_U64(T, 80, host, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));

@@ -86,6 +86,7 @@ struct control_request {
 	 * and managers' hosts that do.
 	 */
 	struct strs silent, doubted, present;
+	uint64_t host; /* NODE_SEEN with a description: the machine (struct stream_machine) */
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;
@@ -152,5 +153,7 @@ int control_secret_update(struct control *c, const struct control_request *r, st
 int control_secret_remove(struct control *c, const struct control_request *r, struct err *e);
 int control_cluster_update(struct control *c, const struct control_request *r, struct err *e);
 
+/* For the builders of services, as their last check; it may add a warning. */
+int control_service_sticky(struct control *c, const struct service_spec *spec, struct err *e);
 /* For builders: -EBUSY while a single container is in the network. */
 int control_leases_none(const struct store *view, const char *network, struct err *e);

@@ -127,8 +127,11 @@ int control_node_seen(struct control *c, const struct control_request *r, struct
 	/* A manager whose host has got another address: the others find it there. */
 	if (str_is_set(r->manager_addr) && n->manager && n->spec.role == ROLE_MANAGER)
 		str_set(&n->manager->addr, r->manager_addr);
-	if (r->description)
+	if (r->description) {
 		description_take(&n->description, r->description);
+		n->host = r->host;
+		n->foreign = false;
+	}
 	if (!n->number && n->description.feature_level >= FEATURE_NETWORKING)
 		n->number = node_number_choose(c->view);
 	node_cert_shown(n, &r->held_key);

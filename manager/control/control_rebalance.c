@@ -9,6 +9,11 @@ static int rebalance_update_check(const struct service *svc, struct err *e)
 {
 	const struct update_status *u = svc->update_status;
 
+	if (sticky_mode_of(&svc->spec.labels) != STICKY_OFF)
+		return err_set(e, -EINVAL,
+			       "service %s cannot be rebalanced: the label " STICKY_LABEL
+			       " keeps its tasks on their nodes",
+			       svc->spec.name);
 	if (!update_is_open(u))
 		return 0;
 	return err_set(e, -EBUSY,

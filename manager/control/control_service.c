@@ -266,6 +266,8 @@ int control_service_create(struct control *c, const struct control_request *r, s
 	rc = spec_prepare(c, &s->spec, NULL, e);
 	if (rc == 0)
 		rc = size_check(&s->spec, NULL, e);
+	if (rc == 0)
+		rc = control_service_sticky(c, &s->spec, e);
 	if (rc < 0) {
 		object_free(&s->o);
 		return rc;
@@ -396,6 +398,8 @@ static int service_spec_update(struct control *c, struct service *s,
 	rc = spec_prepare(c, &spec, s->o.id, e);
 	if (rc == 0)
 		rc = size_check(&spec, &s->spec, e);
+	if (rc == 0)
+		rc = control_service_sticky(c, &spec, e);
 	if (rc == 0 && strcmp(service_mode_name(&s->spec.mode), service_mode_name(&spec.mode)) != 0)
 		rc = err_set(e, -EINVAL, "the mode of service %s cannot change from %s to %s",
 			     s->spec.name, service_mode_name(&s->spec.mode),

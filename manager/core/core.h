@@ -110,10 +110,12 @@ struct core *core_removed_new(void);    /* how long removed nodes are remembered
 struct core *core_enforcer_new(void);   /* constraints and reservations that no longer hold */
 struct core *core_keys_new(void);       /* of encrypted overlays */
 struct core *core_allocator_new(void);  /* addresses, VXLAN ids, VIPs; NEW to PENDING */
+struct core *core_sticky_new(void);     /* the node of each slot, for sticky placement */
 struct core *core_scheduler_new(void);  /* PENDING to ASSIGNED; feeds scheduler/ */
 
 /* All of them, in the order in which a leader lets them step. */
 enum core_index {
+	CORE_STICKY, /* first: it reads tasks that the others may replace and remove */
 	CORE_REPLICATED,
 	CORE_GLOBAL,
 	CORE_JOB,

@@ -257,7 +257,8 @@ static bool rebalance_choose(struct balance_step *s, struct sched_move *ret)
 	struct sched_group g;
 	bool found;
 
-	if (!core_service_group(store, s->svc, &g))
+	if (sticky_mode_of(&s->svc->spec.labels) != STICKY_OFF ||
+	    !core_service_group(store, s->svc, &g))
 		return false;
 	sums_shift(s->c, store, true);
 	found = scheduler_improve(s->c->s, &g, s->step->now_ns, may_leave, s, ret);

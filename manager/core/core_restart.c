@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/limits/service.h"
+#include "model/mount.h"
 
 /* How often a task on a drained node is looked at while an update is to replace it, in ns. */
 #define UPDATE_LOOK_NS NS_PER_SEC
@@ -312,6 +313,27 @@ static void older_leave(struct core_restart *c, struct core_step *step, const st
 			  MIN_OF(due, step->now_ns + LIMIT_DRAIN_WAIT_MS * NS_PER_MS));
 }
 
+/*
+ * A node is marked down after a few seconds of silence, which is too soon to abandon the data in a
+ * local volume. Returns whether the task stays on its node for now.
+ */
+static bool volume_wait(struct core_restart *c, const struct core_step *step, const struct task *t)
+{
+	const struct node *n = t->node ? store_node(step->store, t->node) : NULL;
+	const struct template *tpl;
+	int64_t until;
+
+	if (!n || n->status.state != NODE_DOWN || n->spec.availability == AVAILABILITY_DRAIN ||
+	    task_state_final(t->status.state))
+		return false;
+	until = n->o.updated + LIMIT_VOLUME_WAIT_MS * NS_PER_MS;
+	tpl = store_template(step->store, t->service, t->template_version);
+	if (step->now_ns >= until || !tpl || !mounts_local_volume(&tpl->spec))
+		return false;
+	wakes_set(&c->wakes, t->o.id, until);
+	return true;
+}
+
 static void task_step(struct core_restart *c, struct core_step *step, const char *id)
 {
 	const struct task *t = store_task(step->store, id);
@@ -343,7 +365,8 @@ static void task_step(struct core_restart *c, struct core_step *step, const char
 		older_leave(c, step, slot, svc, t);
 		return;
 	}
-	if (move_drains(step->store, svc, t) && drain(c, step, slot, svc, t))
+	if (volume_wait(c, step, t) ||
+	    (move_drains(step->store, svc, t) && drain(c, step, slot, svc, t)))
 		return;
 	/*
 	 * One that could not even be prepared (there is no such image, say) ends long before its
@@ -431,7 +454,8 @@ static void restart_node_event(struct core *core, const struct store *s, const s
 {
 	struct core_restart *c = container_of(core, struct core_restart, core);
 
-	if (!node_keeps_tasks(cur))
+	/* One that is back may have tasks that waited for it. */
+	if (!node_keeps_tasks(cur) || (old && old->status.state == NODE_DOWN))
 		(void)idset_add(&c->nodes, (cur ? cur : old)->o.id);
 }
 

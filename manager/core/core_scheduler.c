@@ -154,6 +154,69 @@ static void task_place_on(struct core_scheduler *c, struct core_step *step,
 	core_say(step, &t->o, "goes to node %s, which it was made for", t->node);
 }
 
+/* Sticky placement */
+
+/* Returns the node that sticky placement has recorded for the task's slot, or NULL. */
+static const char *slot_node(const struct core_step *step, const struct task *t)
+{
+	const struct service *svc = store_service(step->store, t->service);
+
+	return svc && sticky_mode_of(&svc->spec.labels) != STICKY_OFF
+		       ? sticky_node(svc->sticky, t->slot)
+		       : NULL;
+}
+
+/* Returns whether an earlier task of the slot still holds ports or resources on the node. */
+static bool slot_is_stopping_on(const struct store *s, const struct task *t, const char *node)
+{
+	const struct task *other;
+	struct store_walk w;
+
+	for (store_walk_node_tasks(&w, s, node); (other = store_walk_next(&w));)
+		if (other->slot == t->slot && strcmp(other->service, t->service) == 0 &&
+		    !task_is_wanted(other) && !task_is_over(other))
+			return true;
+	return false;
+}
+
+static const char *node_obstacle(const struct node *n, const char *why)
+{
+	if (!n)
+		return "it was removed";
+	if (n->status.state == NODE_DOWN)
+		return "it is down";
+	return n->spec.availability == AVAILABILITY_DRAIN ? "it is drained" : why;
+}
+
+/* Places the task on its slot's node, or lets it wait for that. False: it may go anywhere. */
+static bool task_place_sticky(struct core_scheduler *c, struct core_step *step,
+			      const struct sched_group *g, const struct service *svc,
+			      const struct task *t)
+{
+	const char *id = sticky_node(svc->sticky, t->slot);
+	const struct node *n = id ? store_node(step->store, id) : NULL;
+	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
+	auto_free char *text = NULL;
+
+	if (!id)
+		return false;
+	if (n && scheduler_place_on(c->s, g, id, &why)) {
+		task_assign(step, t, id, scheduler_given(c->s, 0));
+		core_say(step, &t->o, "goes to node %s, which its slot is bound to", id);
+		return true;
+	}
+	if (sticky_mode_of(&svc->spec.labels) == STICKY_PREFER &&
+	    (!node_keeps_tasks(n) || !slot_is_stopping_on(step->store, t, id)))
+		return false;
+	text = xasprintf("waiting for node %s, which has the volumes of this slot: %s. To start "
+			 "elsewhere without them, give the label " STICKY_RESET_LABEL
+			 " a new value",
+			 n && n->description.hostname ? n->description.hostname : id,
+			 node_obstacle(n, buf_text(&why)));
+	task_explain(step, t, text);
+	return true;
+}
+
 /*
  * Tells all that wait, over as many steps as that takes; again only when the reason is another.
  * Those whose node is given have reasons of their own, unless `with_node`.
@@ -171,7 +234,7 @@ static void group_explain(struct pending_group *p, struct core_step *step, const
 
 		if (!core_fits(step, start))
 			return;
-		if (task_is_pending(t) && (with_node || !t->node))
+		if (task_is_pending(t) && (with_node || (!t->node && !slot_node(step, t))))
 			task_explain(step, t, why);
 	}
 	if (step->out->n == before)
@@ -209,6 +272,9 @@ static void tasks_place(struct core_scheduler *c, struct core_step *step,
 	placed = scheduler_place(c->s, g, ids, n, step->now_ns, nodes, &why);
 	for (size_t i = 0; i < placed && changes_fit(step->out); i++)
 		task_take(c, step, tasks[i], nodes[i], i);
+	for (size_t i = 0; placed == 0 && i < n && core_fits(step, start); i++)
+		if (slot_node(step, tasks[i]))
+			task_explain(step, tasks[i], buf_text(&why));
 	if (placed == 0) /* those behind learn it when those before have left */
 		group_explain(p, step, buf_text(&why), false, start);
 }
@@ -237,10 +303,13 @@ static void group_place(struct core_scheduler *c, struct core_step *step, struct
 		(const struct template *)store_get(step->store, KIND_TEMPLATE, p->key);
 	const size_t some = MIN_OF(idset_count(&p->tasks), (size_t)CORE_SLICE);
 	auto_free const struct task **tasks = xcalloc(some, sizeof(struct task *));
+	const struct service *svc = template ? store_service(step->store, template->service) : NULL;
+	bool sticky = svc && sticky_mode_of(&svc->spec.labels) != STICKY_OFF;
 	struct sched_group g;
 	size_t n = 0;
 
-	if (!template || group_is_held(step, p, template, start))
+	if (!template || group_is_held(step, p, template, start) ||
+	    (sticky && sticky_is_outdated(svc->sticky, &svc->spec.labels)))
 		return;
 	core_template_group(step->store, template, &g);
 	IDSET_EACH(entry, &p->tasks)
@@ -253,7 +322,7 @@ static void group_place(struct core_scheduler *c, struct core_step *step, struct
 			continue;
 		if (t->node)
 			task_place_on(c, step, &g, t);
-		else
+		else if (!sticky || !task_place_sticky(c, step, &g, svc, t))
 			tasks[n++] = t;
 	}
 	if (n)
@@ -304,12 +373,15 @@ static void scheduler_service_event(struct core *core, const struct store *s,
 	struct pending_group *g, *next;
 	size_t len;
 
-	if (!old || !cur || (!service_is_held(old) && !service_is_held(cur)))
+	if (!old || !cur ||
+	    (!service_is_held(old) && !service_is_held(cur) && !old->sticky && !cur->sticky))
 		return;
 	len = strlen(old->o.id);
 	HASH_ITER (hh, c->groups, g, next)
-		if (strncmp(g->key, old->o.id, len) == 0 && g->key[len] == '.')
+		if (strncmp(g->key, old->o.id, len) == 0 && g->key[len] == '.') {
+			str_set(&g->said, NULL);
 			(void)idset_add(&c->fresh, g->key);
+		}
 }
 
 static void scheduler_node_event(struct core *core, const struct store *s, const struct node *old,

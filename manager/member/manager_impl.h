@@ -46,8 +46,10 @@ struct manager {
 	uint64_t doubted_ms;
 	struct world_timer absent; /* looks for managers that never came */
 	struct manager_call *absent_call;
-	bool gone;    /* this member is out, as the committed log says */
-	bool cut_off; /* the leader refuses it: the same, for one that is to go */
+	struct err duplicate;  /* the latest refusal of a second machine with a node's identity */
+	uint64_t duplicate_ms; /* when that was */
+	bool gone;             /* this member is out, as the committed log says */
+	bool cut_off;          /* the leader refuses it: the same, for one that is to go */
 	bool closing;
 	unsigned closing_parts;
 	void (*closed)(void *arg);
@@ -56,6 +58,8 @@ struct manager {
 
 /* Whether this peer may have a stream of its purpose, as the store is now. */
 int manager_peer_check(const struct manager *m, const struct stream_peer *peer, struct err *e);
+/* Returns 0, or SESSION_DUPLICATE if another machine is already that node. */
+int manager_duplicate_check(struct manager *m, const struct stream_peer *peer, struct err *e);
 /* Whether it is a manager, by its certificate and by the store. */
 bool manager_peer_is_manager(const struct manager *m, const struct stream_peer *peer);
 /*

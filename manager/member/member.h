@@ -20,6 +20,7 @@ struct manager_config {
 	struct stream_hub *hub; /* its identity is this node's */
 	struct raft_io *io;     /* the raft log, opened; lives longer than the manager */
 	const char *node;       /* this node's id */
+	struct stream_machine machine;
 	uint64_t raft_id;
 	struct raft_node_options raft;
 	struct standings *standings; /* outlives the manager; NULL: nobody is told or judged */
@@ -89,6 +90,8 @@ int manager_readable(struct manager *m, struct err *e);
 struct manager_call *manager_await(struct manager *m, control_done done, void *arg);
 /* That another manager's clock shows another time, and what to do; NULL: none does. */
 const char *manager_clock_trouble(const struct manager *m);
+/* Returns a message if two machines have recently claimed one node identity; else NULL. */
+const char *manager_duplicate_trouble(const struct manager *m);
 /* For ?consistent=1: `done` comes when all that was acknowledged before has been applied here. */
 struct manager_call *manager_read_barrier(struct manager *m, control_done done, void *arg);
 

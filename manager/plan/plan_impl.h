@@ -9,7 +9,7 @@
 #include "manager/plan/plan.h"
 #include "manager/store/idset.h"
 
-#define PLAN_CORES 8
+#define PLAN_CORES 9
 
 struct plan {
 	struct store *store;  /* the copy, on which everything happens */

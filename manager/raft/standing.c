@@ -110,10 +110,14 @@ static int kept_load(struct standings *s, struct err *e)
 
 	if (rc == -ENOENT)
 		return 0;
-	if (rc < 0)
+	if (rc < 0 && rc != -EMSGSIZE)
 		return err_code(e, rc, "cannot read %s/%s", s->dir, FILE_NAME);
-	rc = json_read(&kept_table, buf_text(&json), json.len, &s->kept, e);
-	return rc < 0 ? err_wrap(e, "%s/%s", s->dir, FILE_NAME) : 0;
+	/* Starting anew is safe: the others take this manager for an old copy, and it rejoins. */
+	if (rc < 0 || json_read(&kept_table, buf_text(&json), json.len, &s->kept, NULL) < 0)
+		log_warn("%s/%s is damaged and is written anew; if the swarm has other managers, "
+			 "this one gets its state from them again",
+			 s->dir, FILE_NAME);
+	return 0;
 }
 
 static struct standing next_count(const struct standings *s)

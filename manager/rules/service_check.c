@@ -204,6 +204,16 @@ static int mode_check(const struct service_spec *spec, struct err *e)
 	return 0;
 }
 
+static int sticky_labels_check(const struct service_spec *spec, struct err *e)
+{
+	uint64_t most = service_replicas(spec);
+	struct autoscale scaling;
+
+	if (autoscale_is_set(&spec->labels) && autoscale_read(&spec->labels, &scaling, NULL) == 0)
+		most = MAX_OF(most, scaling.max);
+	return sticky_check(&spec->labels, spec->mode.replicated ? &most : NULL, e);
+}
+
 int service_spec_check(const struct service_spec *spec, struct err *e)
 {
 	int64_t deadline;
@@ -246,6 +256,9 @@ int service_spec_check(const struct service_spec *spec, struct err *e)
 	if (rc < 0)
 		return rc;
 	rc = rebalance_check(&spec->labels, spec->mode.replicated != NULL, e);
+	if (rc < 0)
+		return rc;
+	rc = sticky_labels_check(spec, e);
 	if (rc < 0)
 		return rc;
 	return autoscale_check(&spec->labels, spec->mode.replicated, e);

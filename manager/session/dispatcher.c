@@ -85,6 +85,7 @@ void session_welcome(struct session *s, enum session_frame type)
 				    .data_port = c && c->data_port ? c->data_port : 4789};
 
 	w.leases = w.withdraws = true;
+	w.version = store_version(store);
 	managers_list(store, &w.managers.v, &w.managers.n);
 	if (c)
 		table_copy(&generation_table, &w.generation, &c->generation);
@@ -233,6 +234,24 @@ static void session_detach(struct session *s)
 
 /* What agents say */
 
+static void session_heard(struct session *s)
+{
+	s->last_beat_ms = dispatcher_now_ms(s->dispatcher);
+	liveness_beat(s->dispatcher->liveness, s->node);
+}
+
+/* A node of another generation only learns of this one; it returns if it decides to follow. */
+static bool generation_refuse(struct session *s, const struct generation *theirs)
+{
+	const struct cluster *c = store_cluster(manager_store(s->dispatcher->manager));
+
+	if (!c || !theirs || generation_compare(&c->generation, theirs) == GENERATION_SAME)
+		return false;
+	session_welcome(s, SESSION_WELCOME);
+	stream_close(s->stream, -ESTALE, "this manager is in another generation of the swarm");
+	return true;
+}
+
 static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 {
 	struct session_open open = {0};
@@ -241,6 +260,11 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 		stream_close(s->stream, -EPROTO, "a damaged message");
 		return;
 	}
+	if (generation_refuse(s, open.generation)) {
+		table_done(&session_open_table, &open);
+		return;
+	}
+	session_heard(s);
 	session_keys_described(s, open.description.tunnel);
 	session_seen(s, &open);
 	s->seeks = open.seeks;
@@ -311,8 +335,8 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 
 	if (s->left)
 		return;
-	s->last_beat_ms = dispatcher_now_ms(s->dispatcher);
-	liveness_beat(s->dispatcher->liveness, s->node);
+	if (f->type != SESSION_OPEN)
+		session_heard(s);
 	switch (f->type) {
 	case SESSION_OPEN:
 	case SESSION_DESCRIBE:
@@ -435,12 +459,25 @@ static void welcome_soon(struct session *s)
 	session_queue(s);
 }
 
+/* Two machines opened a session as one node at the same time, and the other one was stored last. */
+static void session_host_check(struct dispatcher *d, const struct node *old, const struct node *cur)
+{
+	struct session *s =
+		old && cur && old->host != cur->host ? dispatcher_session_of(d, cur->o.id) : NULL;
+	uint64_t host = s ? stream_peer(s->stream)->machine.host : 0;
+
+	if (host && cur->host && host != cur->host)
+		stream_close(s->stream, -EALREADY,
+			     "another machine has opened a session as this node");
+}
+
 static void dispatcher_node_event(struct dispatcher *d, const struct node *old,
 				  const struct node *cur)
 {
 	struct session *s, *next;
 	bool all = managers_changed(old, cur);
 
+	session_host_check(d, old, cur);
 	if (cur && dispatcher_has(d, cur->o.id))
 		draining_withdraw(d->draining, cur);
 	HASH_ITER (hh, d->sessions, s, next) {
@@ -557,16 +594,20 @@ static void dispatcher_check_fire(struct world_timer *t)
 	struct dispatcher *d = container_of(t, struct dispatcher, check);
 	uint64_t now = dispatcher_now_ms(d), silence = BEATS_LOST * dispatcher_beat_ms(d);
 	bool digest = now - d->last_digest_ms > DIGEST_MS;
+	bool stalled = now - d->checked_ms > CHECK_MS + LIVENESS_STALL_MS;
 	struct session *s, *next;
 	struct err e = ERR_INIT;
 	int rc = manager_readable(d->manager, &e);
 
+	d->checked_ms = now;
 	if (rc == 0)
 		d->untouched_from_ms = 0;
 	else if (!d->untouched_from_ms)
 		d->untouched_from_ms = now;
 	HASH_ITER (hh, d->sessions, s, next) {
 		session_seen_send(s);
+		if (stalled) /* The agent's heartbeats may be waiting in the socket. */
+			s->last_beat_ms = now;
 		if (d->untouched_from_ms && now - d->untouched_from_ms >= OUT_OF_TOUCH_MS)
 			stream_close(s->stream, rc, e.msg);
 		else if (now - s->last_beat_ms > silence)
@@ -619,7 +660,7 @@ struct dispatcher *dispatcher_new(struct manager *m)
 	dispatcher_draining_init(d);
 	d->flush.fire = dispatcher_flush_fire;
 	d->check.fire = dispatcher_check_fire;
-	d->last_digest_ms = dispatcher_now_ms(d);
+	d->last_digest_ms = d->checked_ms = dispatcher_now_ms(d);
 	d->watch = (struct store_watch){
 		.changed = dispatcher_on_changed, .applied = dispatcher_on_applied, .arg = d};
 	store_watch_add(manager_store(m), &d->watch);

@@ -39,21 +39,6 @@ void session_seen_send(struct session *s)
 		s->seen_call = manager_control(s->dispatcher->manager, s->seen, seen_done, s);
 }
 
-/* "IP" of "IP:PORT" or "[IP6]:PORT". */
-static void report_host_copy(const char *address, char ret[STREAM_ADDRESS_MAX])
-{
-	char *port;
-
-	(void)snprintf(ret, STREAM_ADDRESS_MAX, "%s", address);
-	port = strrchr(ret, ':');
-	if (port)
-		*port = '\0';
-	if (ret[0] == '[') {
-		memmove(ret, ret + 1, strlen(ret));
-		ret[strcspn(ret, "]")] = '\0';
-	}
-}
-
 static bool is_loopback(const char *host)
 {
 	return strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0;
@@ -69,6 +54,7 @@ void session_seen(struct session *s, const struct session_open *open)
 		.description = (struct node_description *)(uintptr_t)&open->description,
 		.addr = addr,
 		.data_addr = open->data_addr,
+		.host = stream_peer(s->stream)->machine.host,
 		.held_key = open->held_key};
 
 	if (!r.held_key.n) /* an older version: that of its session */
@@ -76,9 +62,9 @@ void session_seen(struct session *s, const struct session_open *open)
 			(uint8_t *)(uintptr_t)stream_peer(s->stream)->key_sha256, SHA256_LEN};
 	if (at && strlen(at) < STREAM_ADDRESS_MAX)
 		r.manager_addr = open->manager_addr;
-	report_host_copy(stream_peer(s->stream)->address, addr);
+	stream_address_ip(stream_peer(s->stream)->address, addr);
 	if (is_loopback(addr) && r.manager_addr) /* its own manager's session */
-		report_host_copy(r.manager_addr, addr);
+		stream_address_ip(r.manager_addr, addr);
 	session_seen_drop(s);
 	s->seen = table_dup(&control_request_table, &r);
 	session_seen_send(s);

@@ -15,6 +15,7 @@
 
 #define LOST_BEATS 3
 #define LOST_BEATS_NEW_LEADER 6
+#define REPORT_BEATS 2 /* A working follower reports at least once in so many. */
 #define CHECKS_PER_BEAT 4
 #define LOOKED_AT_ONCE 1000   /* nodes */
 #define SOON_MS 50            /* to what must not wait for the next check */
@@ -28,9 +29,11 @@ struct seen {
 	uint64_t at_ms;
 	bool reported;                /* to the leader since its last beat */
 	char via[ID_CLUSTER_LEN + 1]; /* the manager that has heard of it last; "": not said */
-	uint64_t silent_ms;  /* when its host was last said to be silent; 0: not since it beat */
-	uint64_t doubt_ms;   /* the same, of one that has been so for a moment only */
-	uint64_t present_ms; /* when another manager last said that its host answers; 0: never */
+	uint64_t silent_ms;   /* when its host was last said to be silent; 0: not since it beat */
+	uint64_t doubt_ms;    /* the same, of one that has been so for a moment only */
+	uint64_t present_ms;  /* when another manager last said that its host answers; 0: never */
+	uint64_t reported_ms; /* of a manager: when its latest report arrived */
+	bool excused;         /* its manager has stopped reporting since it was last heard of */
 	bool silence_due, doubt_due; /* to be told to the leader */
 	int64_t down_ns; /* since when it is down, by the leader's time; 0 while it is not */
 	UT_hash_handle hh;
@@ -47,12 +50,14 @@ struct look {
 struct liveness {
 	struct manager *manager;
 	struct seen *seen;
-	uint64_t leading_since_ms;    /* 0 while another leads */
+	bool leading;
 	char led[ID_CLUSTER_LEN + 1]; /* the last other leader; "": none that counts */
 	uint64_t led_until_ms;        /* 0: it does still */
 	struct world_timer timer;
-	bool soon; /* the timer fires for something that does not wait */
-	bool deaf; /* most hosts are silent, or were when it began */
+	uint64_t due_ms;   /* when the timer should fire */
+	uint64_t since_ms; /* of the leader: heartbeats are counted from here */
+	bool soon;         /* the timer fires for something that does not wait */
+	bool deaf;         /* most hosts are silent, or were when it began */
 	struct look look;
 	struct manager_call *losing, *orphaning; /* requests on their way */
 };
@@ -105,18 +110,28 @@ static void node_revive(struct liveness *l, const char *node)
 	(void)manager_control(l->manager, &r, NULL, NULL);
 }
 
+static void liveness_timer_start(struct liveness *l, uint64_t ms)
+{
+	uint64_t now = liveness_now_ms(l);
+
+	if (l->due_ms > now || l->due_ms == 0) /* An overdue timer still has to show the stall. */
+		l->due_ms = now + ms;
+	world_timer_start(manager_world(l->manager), &l->timer, ms);
+}
+
 static void timer_soon(struct liveness *l)
 {
 	if (l->soon)
 		return;
 	l->soon = true;
-	world_timer_start(manager_world(l->manager), &l->timer, SOON_MS);
+	liveness_timer_start(l, SOON_MS);
 }
 
 static void heard(struct liveness *l, struct seen *s, const char *via)
 {
 	s->at_ms = liveness_now_ms(l);
 	s->silent_ms = s->doubt_ms = 0;
+	s->excused = false;
 	s->silence_due = s->doubt_due = false;
 	(void)snprintf(s->via, sizeof s->via, "%s", str_or_empty(via));
 }
@@ -128,7 +143,7 @@ void liveness_beat(struct liveness *l, const char *node)
 
 	heard(l, s, manager_self(l->manager));
 	s->reported = false;
-	if (l->leading_since_ms)
+	if (l->leading)
 		node_revive(l, node);
 	else if (is_news) /* another manager may just be missing it */
 		timer_soon(l);
@@ -151,7 +166,7 @@ void liveness_silent(struct liveness *l, const char *node, uint64_t ms)
 	if (!s->silent_ms && !s->doubt_ms && !s->silence_due && !s->doubt_due)
 		log_debug("node %s is in doubt: its host has answered nothing for %" PRIu64 " ms",
 			  node, ms);
-	if (!l->leading_since_ms) {
+	if (!l->leading) {
 		s->silence_due = mine && sure;
 		s->doubt_due = mine && !sure;
 	} else if (mine || !s->at_ms || strcmp(s->via, node) == 0) {
@@ -179,6 +194,8 @@ void liveness_report(struct liveness *l, const struct control_request *r)
 	const char *via = str_or_empty(r->id);
 	struct seen *s;
 
+	if (strlen(via) == ID_CLUSTER_LEN)
+		seen_get(l, via)->reported_ms = liveness_now_ms(l);
 	STRS_EACH (node, &r->ids) {
 		if (strlen(node) != ID_CLUSTER_LEN)
 			continue;
@@ -232,18 +249,29 @@ static void report_send(struct liveness *l)
 	strs_done(&r.doubted);
 }
 
+/* Returns whether the node's heartbeats go to another manager, which has stopped reporting. */
+static bool reporter_is_silent(struct liveness *l, const struct seen *s)
+{
+	const struct seen *via = seen_find(l, s->via);
+
+	return via && via != s && strcmp(s->via, manager_self(l->manager)) != 0 &&
+	       liveness_now_ms(l) - via->reported_ms > REPORT_BEATS * liveness_beat_ms(l);
+}
+
 /* `s` may be NULL here and below: nothing was ever heard of it. */
-static bool liveness_node_is_lost(struct liveness *l, const struct node *n, const struct seen *s)
+static bool liveness_node_is_lost(struct liveness *l, const struct node *n, struct seen *s)
 {
 	uint64_t now = liveness_now_ms(l), beat = liveness_beat_ms(l);
 
 	if (n->status.state == NODE_DOWN)
 		return false;
-	if (!s || s->at_ms < l->leading_since_ms)
-		return now - l->leading_since_ms > LOST_BEATS_NEW_LEADER * beat;
+	if (!s || s->at_ms < l->since_ms)
+		return now - l->since_ms > LOST_BEATS_NEW_LEADER * beat;
 	if (n->status.state == NODE_UNKNOWN) /* heard of while the doubt was being written */
 		node_revive(l, n->o.id);
-	return now - s->at_ms > LOST_BEATS * beat;
+	/* The agent needs time to notice that, and to move to another manager. */
+	s->excused = s->excused || reporter_is_silent(l, s);
+	return now - s->at_ms > (s->excused ? LOST_BEATS_NEW_LEADER : LOST_BEATS) * beat;
 }
 
 static bool is_fresh(struct liveness *l, uint64_t at_ms)
@@ -427,21 +455,47 @@ static void look_judge(struct liveness *l)
 
 static void timer_arm(struct liveness *l)
 {
-	world_timer_start(manager_world(l->manager), &l->timer,
-			  MAX_OF(liveness_beat_ms(l) / CHECKS_PER_BEAT, (uint64_t)20));
+	liveness_timer_start(l, MAX_OF(liveness_beat_ms(l) / CHECKS_PER_BEAT, (uint64_t)20));
+}
+
+/*
+ * The leader read no heartbeats for `ms`. A short stall is taken off every node's silence. After a
+ * longer one agents may have closed their sessions, so they get as long as with a new leader.
+ */
+static void stall_discount(struct liveness *l, uint64_t ms)
+{
+	uint64_t now = liveness_now_ms(l);
+	struct seen *s, *next;
+
+	look_clear(&l->look);
+	if (ms >= liveness_beat_ms(l)) {
+		log_warn("this manager was stalled for %" PRIu64
+			 " ms; missed heartbeats are counted from now on",
+			 ms);
+		l->since_ms = now;
+		return;
+	}
+	l->since_ms = MIN_OF(l->since_ms + ms, now);
+	HASH_ITER (hh, l->seen, s, next)
+		if (s->at_ms)
+			s->at_ms = MIN_OF(s->at_ms + ms, now);
 }
 
 static void liveness_timer_fire(struct world_timer *t)
 {
 	struct liveness *l = container_of(t, struct liveness, timer);
+	uint64_t now = liveness_now_ms(l);
 
+	if (l->leading && now > l->due_ms + LIVENESS_STALL_MS)
+		stall_discount(l, now - l->due_ms);
+	l->due_ms = 0;
 	l->soon = false;
-	if (!l->leading_since_ms) {
+	if (!l->leading) {
 		report_send(l);
 	} else if (look_more(l)) {
 		look_judge(l);
 	} else {
-		world_timer_start(manager_world(l->manager), t, 0);
+		liveness_timer_start(l, 0);
 		return;
 	}
 	timer_arm(l);
@@ -480,7 +534,8 @@ void liveness_leading(struct liveness *l, bool leading)
 	HASH_ITER (hh, l->seen, s, next)
 		s->down_ns = 0;
 	look_clear(&l->look);
-	l->leading_since_ms = leading ? MAX_OF(liveness_now_ms(l), (uint64_t)1) : 0;
+	l->leading = leading;
+	l->since_ms = MAX_OF(liveness_now_ms(l), (uint64_t)1);
 	if (!leading)
 		return;
 	predecessor_doubt(l);
@@ -508,7 +563,7 @@ struct liveness *liveness_new(struct manager *m)
 
 	l->manager = m;
 	l->timer.fire = liveness_timer_fire;
-	world_timer_start(manager_world(m), &l->timer, HEARTBEAT_DEFAULT_NS / 1000000 / 20);
+	liveness_timer_start(l, HEARTBEAT_DEFAULT_NS / 1000000 / 20);
 	return l;
 }
 

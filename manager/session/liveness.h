@@ -4,8 +4,9 @@
  * down. So is, much sooner, one whose host answers nothing any more; that of most of the others at
  * once is taken for the managers' own trouble, and counts for nothing. Tasks of a node that has
  * been down for a day are given up. The node that led before is in doubt (UNKNOWN) until it is
- * heard of: nothing new is placed there. Followers only collect and report. Called by the
- * dispatcher.
+ * heard of: nothing new is placed there. Time in which the leader, or the follower that has a
+ * node's session, was stalled does not count against the node. Followers only collect and report.
+ * Called by the dispatcher.
  */
 #pragma once
 
@@ -15,6 +16,9 @@ struct liveness;
 
 /* Of silence: from here on a host is in doubt, and counts when most of them are. */
 #define LIVENESS_DOUBT_MS 1800
+
+/* A timer that fires this much too late shows that the daemon was stalled. */
+#define LIVENESS_STALL_MS 500
 
 struct liveness *liveness_new(struct manager *m);
 void liveness_free(struct liveness *l);

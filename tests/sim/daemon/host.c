@@ -150,10 +150,8 @@ static void start_fire(void *arg)
 				      .heartbeat_ms = h->node.options.heartbeat_ms,
 				      .manager_changed = on_manager,
 				      .arg = h};
-	struct err e = ERR_INIT;
 
-	if (swarm_open(&h->swarm, &config, &e) < 0)
-		sim_fail(&h->rig->sim, "%s cannot start: %s", h->node.name, err_text(&e));
+	h->swarm = swarm_open(&config);
 }
 
 void host_start(struct host *h)

@@ -1,0 +1,27 @@
+/*
+ * What creating or updating a service means for the data in its local volumes: sticky placement
+ * (model/sticky.h) needs managers that know it, and a service without it may lose its data.
+ */
+#include "base/mem.h"
+#include "manager/control/control.h"
+#include "model/mount.h"
+
+int control_service_sticky(struct control *c, const struct service_spec *spec, struct err *e)
+{
+	const char *volume = mounts_local_volume(&spec->task);
+	const struct placement *placement = spec->task.placement;
+	auto_free char *warning = NULL;
+
+	if (sticky_mode_of(&spec->labels) != STICKY_OFF)
+		return control_feature_need(c, FEATURE_RECONCILE, "the label " STICKY_LABEL, e);
+	if (!volume || !spec->mode.replicated || strmap_get(&spec->labels, STICKY_LABEL) ||
+	    (placement && placement->constraints.n))
+		return 0;
+	warning = xasprintf("service %s uses the local volume %.200s: a task that moves to another "
+			    "node starts with an empty one. Add the label " STICKY_LABEL
+			    "=true or a placement constraint; set the label to false if this is "
+			    "intended",
+			    spec->name, volume);
+	strs_add(&c->answer->warnings, warning);
+	return 0;
+}

@@ -1,0 +1,142 @@
+/*
+ * Builds and compares inventories; see inventory.h. The functions only read the store, so they can
+ * run on the thread pool for a store that nothing else uses.
+ */
+#include "manager/inventory.h"
+
+#include <string.h>
+
+#include "base/crypt/crypto.h"
+#include "base/crypt/x509.h"
+#include "base/frame.h"
+#include "base/mem.h"
+#include "model/secret.h"
+
+static uint64_t digest_of(const struct buf *bytes)
+{
+	uint8_t sum[SHA256_LEN];
+
+	crypto_sha256(buf_text(bytes), bytes->len, sum);
+	return le64_get(sum);
+}
+
+static void text_add(struct buf *bytes, const char *text)
+{
+	(void)buf_add(bytes, str_or_empty(text), strlen(str_or_empty(text)) + 1);
+}
+
+/* Returns the object's name and adds what clients can change to `bytes`; NULL: it is not listed. */
+static const char *object_describe(const struct object *o, struct buf *bytes)
+{
+	const struct cluster *cluster = (const void *)o;
+	const struct service *service = (const void *)o;
+	const struct network *network = (const void *)o;
+	const struct secret *secret = (const void *)o;
+	const struct node *node = (const void *)o;
+
+	switch (o->kind) {
+	case KIND_CLUSTER:
+		(void)tlv_write(&cluster_spec_table, &cluster->spec, bytes);
+		text_add(bytes, cluster->tokens.worker);
+		text_add(bytes, cluster->tokens.manager);
+		return "settings and join tokens";
+	case KIND_NODE:
+		(void)tlv_write(&node_spec_table, &node->spec, bytes);
+		return str_or_empty(node->description.hostname);
+	case KIND_SERVICE:
+		(void)tlv_write(&service_spec_table, &service->spec, bytes);
+		return service->pending_delete ? NULL : service->spec.name;
+	case KIND_NETWORK:
+		return network->pending_delete ? NULL : network->spec.name;
+	default: /* A secret's or config's data never changes. */
+		for (size_t i = 0; i < secret->spec.labels.n; i++) {
+			text_add(bytes, secret->spec.labels.v[i].key);
+			text_add(bytes, secret->spec.labels.v[i].value);
+		}
+		return secret->spec.name;
+	}
+}
+
+/* Returns NULL for a kind that clients do not write. */
+static const char *kind_name(uint32_t kind)
+{
+	static const char *const names[KIND_MAX] = {
+		[KIND_CLUSTER] = "swarm",   [KIND_NODE] = "node",     [KIND_SERVICE] = "service",
+		[KIND_NETWORK] = "network", [KIND_SECRET] = "secret", [KIND_CONFIG] = "config",
+	};
+
+	return kind < KIND_MAX ? names[kind] : NULL;
+}
+
+void inventory_take(const struct store *s, struct inventory *ret)
+{
+	struct buf bytes = BUF_INIT(0);
+	const struct object *o;
+	struct store_walk w;
+
+	for (uint32_t kind = 0; kind < KIND_MAX; kind++) {
+		if (!kind_name(kind))
+			continue;
+		for (store_walk_kind(&w, s, (enum object_kind)kind); (o = store_walk_next(&w));) {
+			const char *name;
+
+			buf_reset(&bytes);
+			name = object_describe(o, &bytes);
+			if (name)
+				*LIST_ADD(&ret->items) =
+					(struct inventory_item){.kind = kind,
+								.id = xstrdup(o->id),
+								.name = xstrdup(name),
+								.digest = digest_of(&bytes)};
+		}
+	}
+	buf_burn(&bytes); /* It has held join tokens and registry credentials. */
+}
+
+uint64_t inventory_digest(const struct store *s)
+{
+	auto_buf bytes = BUF_INIT(0);
+	struct inventory all = {0};
+
+	inventory_take(s, &all);
+	LIST_EACH (item, &all.items) {
+		text_add(&bytes, item->id);
+		tlv_varint_write(&bytes, item->digest);
+	}
+	table_done(&inventory_table, &all);
+	return digest_of(&bytes);
+}
+
+static int item_order(const struct inventory_item *a, const struct inventory_item *b)
+{
+	if (a->kind != b->kind)
+		return a->kind < b->kind ? -1 : 1;
+	return strcmp(str_or_empty(a->id), str_or_empty(b->id));
+}
+
+static void loss_add(struct recovery_report *r, const struct inventory_item *item,
+		     const char *change)
+{
+	*LIST_ADD(&r->lost) = (struct recovery_loss){
+		.kind = xstrdup(kind_name(item->kind) ? kind_name(item->kind) : "object"),
+		.id = xstrdup(item->id),
+		.name = xstrdup(item->name),
+		.change = xstrdup(change)};
+}
+
+void inventory_compare(const struct inventory *kept, const struct inventory *running,
+		       struct recovery_report *ret)
+{
+	size_t k = 0;
+
+	LIST_EACH (item, &running->items) {
+		while (k < kept->items.n && item_order(&kept->items.v[k], item) < 0)
+			loss_add(ret, &kept->items.v[k++], "removed");
+		if (k == kept->items.n || item_order(&kept->items.v[k], item) > 0)
+			loss_add(ret, item, "created");
+		else if (kept->items.v[k++].digest != item->digest)
+			loss_add(ret, item, "changed");
+	}
+	while (k < kept->items.n)
+		loss_add(ret, &kept->items.v[k++], "removed");
+}
