@@ -18,28 +18,27 @@ struct request {
 struct link {
 	struct shim_client client;
 	uv_poll_t poll;
+	uv_idle_t resume; /* delivers frames that were read already, whatever the socket's state */
+	unsigned handles; /* not closed yet */
 	const struct link_ops *ops;
 	void *arg;
 	struct request *requests;
 	struct shim_frame held; /* a frame that was not taken yet; it lies in the parser */
-	bool has_held, first, busy, closed, wants_drain;
+	bool has_held, closed, wants_drain;
 	void (*on_closed)(void *arg);
 	void *on_closed_arg;
 };
 
 static void on_poll(uv_poll_t *poll, int status, int events);
 
-/*
- * Watches for reading while no frame is held, and for writing while something waits to be sent, or
- * for the first turn.
- */
+/* Watches for reading while no frame is held, and for writing while something waits to be sent. */
 static void link_watch(struct link *l)
 {
 	int events = l->has_held ? 0 : UV_READABLE;
 
 	if (l->closed)
 		return;
-	if (l->client.out.len || l->first || l->wants_drain)
+	if (l->client.out.len || l->wants_drain)
 		events |= UV_WRITABLE;
 	if (events)
 		(void)uv_poll_start(&l->poll, events, on_poll);
@@ -53,6 +52,8 @@ static void link_on_handle_closed(uv_handle_t *h)
 	void (*closed)(void *arg) = l->on_closed;
 	void *arg = l->on_closed_arg;
 
+	if (--l->handles)
+		return;
 	shim_client_done(&l->client);
 	free(l);
 	if (closed)
@@ -80,11 +81,13 @@ void link_close(struct link *l, void (*closed)(void *arg), void *arg)
 	l->on_closed_arg = arg;
 	(void)uv_poll_stop(&l->poll);
 	requests_fail(l);
+	uv_close((uv_handle_t *)&l->resume, link_on_handle_closed);
 	uv_close((uv_handle_t *)&l->poll, link_on_handle_closed);
 }
 
 static void lost(struct link *l)
 {
+	(void)uv_idle_stop(&l->resume);
 	(void)uv_poll_stop(&l->poll);
 	requests_fail(l);
 	if (!l->closed)
@@ -156,15 +159,11 @@ static void link_flush(struct link *l)
 	}
 }
 
-static void on_poll(uv_poll_t *poll, int status, int events)
+static void link_serve(struct link *l)
 {
-	struct link *l = poll->data;
 	int rc = 1;
 
-	(void)status;
-	(void)events;
-	l->first = false;
-	l->busy = true;
+	(void)uv_idle_stop(&l->resume);
 	link_flush(l);
 	if (!l->closed && link_deliver(l)) {
 		for (int i = 0; i < TURN_READS && rc > 0; i++) {
@@ -177,8 +176,19 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 			return;
 		}
 	}
-	l->busy = false;
 	link_watch(l);
+}
+
+static void on_poll(uv_poll_t *poll, int status, int events)
+{
+	(void)status;
+	(void)events;
+	link_serve(poll->data);
+}
+
+static void on_resume(uv_idle_t *idle)
+{
+	link_serve(idle->data);
 }
 
 int link_new(struct link **ret, uv_loop_t *loop, struct shim_client *c, const struct link_ops *ops,
@@ -191,13 +201,15 @@ int link_new(struct link **ret, uv_loop_t *loop, struct shim_client *c, const st
 		free(l);
 		return rc;
 	}
-	l->poll.data = l;
+	(void)uv_idle_init(loop, &l->resume);
+	l->poll.data = l->resume.data = l;
+	l->handles = 2;
 	l->client = *c;
 	shim_client_init(c);
 	l->ops = ops;
 	l->arg = arg;
-	l->first = true;
 	link_watch(l);
+	link_resume(l);
 	*ret = l;
 	return 0;
 }
@@ -242,8 +254,12 @@ bool link_sends(struct link *l)
 	return l->client.out.len > 0;
 }
 
+/*
+ * This must not wait for the socket to become writable. The shim stops reading when the program's
+ * input is full, and the program may not read its input until we have taken its output.
+ */
 void link_resume(struct link *l)
 {
-	l->first = true;
-	link_watch(l);
+	if (!l->closed)
+		(void)uv_idle_start(&l->resume, on_resume);
 }

@@ -41,8 +41,27 @@ struct peer *peer_add(struct shim *s, int fd)
 	return p;
 }
 
+/* Passes on the input that a disconnected client has left in its socket. */
+static void peer_drain_input(struct shim *s, struct peer *p)
+{
+	uint8_t data[LIMIT_SHIM_READ];
+	struct shim_frame f;
+	ssize_t n;
+	int rc;
+
+	(void)shutdown(p->fd, SHUT_RD);
+	do {
+		while ((rc = shim_parser_next(&p->parser, &f)) > 0)
+			if (f.type == SHIM_STDIN)
+				stdio_feed(s, f.body, f.len);
+		n = rc < 0 ? 0 : recv(p->fd, data, sizeof(data), MSG_DONTWAIT);
+	} while (n > 0 && shim_parser_feed(&p->parser, data, (size_t)n) == 0);
+}
+
 static void peer_free(struct shim *s, struct peer *p)
 {
+	if (p->streams & SHIM_STREAM_STDIN)
+		peer_drain_input(s, p);
 	/* Docker's StdinOnce: input ends with the client that gave it. */
 	if ((p->streams & SHIM_STREAM_STDIN) && s->stdin_once)
 		stdio_close_stdin(s);

@@ -30,7 +30,8 @@ int stdio_open(struct shim *s, const struct spec *spec, bool open_stdin, int ret
 {
 	int rc = 0;
 
-	buf_init(&s->in_buf, LIMIT_SHIM_STDIN + LIMIT_SHIM_FRAME);
+	/* Beyond LIMIT_SHIM_STDIN, only the last input of disconnected clients is added. */
+	buf_init(&s->in_buf, LIMIT_SHIM_QUEUE);
 	s->terminal = spec->process.terminal;
 	if (s->terminal)
 		return 0;
@@ -131,7 +132,7 @@ void stdio_write(struct shim *s)
 
 void stdio_feed(struct shim *s, const void *data, size_t n)
 {
-	if (s->in < 0 || s->in_closing)
+	if (s->in < 0 || s->in_closing || s->in_buf.len + n > s->in_buf.max)
 		return;
 	(void)buf_add(&s->in_buf, data, n);
 	stdio_write(s);
