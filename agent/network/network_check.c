@@ -189,14 +189,33 @@ static int names_resolve(struct networks *nets, struct container *c, bool starts
 	return rc;
 }
 
+/*
+ * Returns the network that the default mode stands for: the first that the request names, or else
+ * "bridge". Only an explicit mode may share the namespace of the host or of another container.
+ */
+static const char *default_mode(const struct container *c)
+{
+	const struct networking_config *w = &c->networks;
+	const char *first = w->endpoints.n ? w->endpoints.v[0].key : "bridge";
+
+	if (MAP_GET(&w->endpoints, "bridge") || strcmp(first, "host") == 0 || strchr(first, ':'))
+		return "bridge";
+	return first;
+}
+
 static int mode_resolve(struct networks *nets, struct container *c, bool starts, struct err *e)
 {
 	const char *mode = str_or_empty(c->host.network_mode);
 	struct engine_network_live *net;
 	int rc;
 
-	if (!*mode || strcmp(mode, "default") == 0)
-		mode = "bridge";
+	if (!*mode || strcmp(mode, "default") == 0) {
+		mode = starts ? "bridge" : default_mode(c);
+		if (strcmp(mode, "bridge") != 0) { /* it is among the endpoints already */
+			str_set(&c->host.network_mode, mode);
+			return 0;
+		}
+	}
 	rc = hostnet_resolve(nets, mode, &net, e);
 	if (rc == -ENOENT) {
 		if (!starts) /* by then it may have been disconnected */
