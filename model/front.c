@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/limits/balancer.h"
 #include "base/mem.h"
+#include "base/strset.h"
 #include "model/cluster.h"
 #include "model/proxy.h"
 
@@ -182,6 +183,10 @@ static void front_mesh_fill(const struct service *s, struct session_front *f)
 static void front_network_fill(const struct service *s, const char *network,
 			       struct session_front *f)
 {
+	auto_strset names = {0};
+
+	STRS_EACH (name, &f->names)
+		(void)strset_add(&names, name, strlen(name));
 	LIST_EACH (vip, &s->endpoint.vips)
 		if (vip->address && strcmp(str_or_empty(vip->network), network) == 0)
 			strs_add(&f->vips, vip->address);
@@ -189,7 +194,7 @@ static void front_network_fill(const struct service *s, const char *network,
 		if (strcmp(str_or_empty(a->target), network) != 0)
 			continue;
 		STRS_EACH (alias, &a->aliases)
-			if (!strs_has(&f->names, alias))
+			if (strset_add(&names, alias, strlen(alias)))
 				strs_add(&f->names, alias);
 	}
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/strset.h"
 
 static void take_text(char **user, const char *image)
 {
@@ -14,21 +15,36 @@ static void take_text(char **user, const char *image)
 		str_set(user, image);
 }
 
-static void add_missing(struct strs *user, const struct strs *image)
+/* Appends the image's items that the user's list lacks. An item's key ends at any of `key_end`. */
+static void add_missing(struct strs *user, const struct strs *image, const char *key_end)
 {
+	auto_strset keys = {0};
+
+	if (!image->n)
+		return;
+	STRS_EACH (item, user)
+		(void)strset_add(&keys, item, strcspn(item, key_end));
 	STRS_EACH (item, image)
-		if (!strs_has(user, item))
+		if (strset_add(&keys, item, strcspn(item, key_end)))
 			strs_add(user, item);
 }
 
-static bool names_env(const struct strs *list, const char *env)
+/* Merges two sorted maps in one pass. The user's values win. */
+static void merge_labels(struct strmap *user, const struct strmap *image)
 {
-	size_t n = strcspn(env, "=");
+	struct strmap all = {0};
+	size_t u = 0;
 
-	STRS_EACH (item, list)
-		if (strncmp(item, env, n) == 0 && (item[n] == '=' || !item[n]))
-			return true;
-	return false;
+	LIST_EACH (label, image) {
+		while (u < user->n && strcmp(user->v[u].key, label->key) < 0)
+			*LIST_ADD(&all) = user->v[u++];
+		if (!strmap_get(user, label->key))
+			strmap_set(&all, label->key, label->value);
+	}
+	while (u < user->n)
+		*LIST_ADD(&all) = user->v[u++];
+	free(user->v);
+	*user = all;
 }
 
 static void take_number(int64_t *user, int64_t image)
@@ -75,17 +91,15 @@ void container_config_merge(struct container_config *c, const struct image_run *
 	take_text(&c->user, image->user);
 	take_text(&c->working_dir, image->working_dir);
 	take_text(&c->stop_signal, image->stop_signal);
-	add_missing(&c->exposed_ports, &image->exposed_ports);
-	add_missing(&c->volumes, &image->volumes);
+	add_missing(&c->exposed_ports, &image->exposed_ports, "");
+	add_missing(&c->volumes, &image->volumes, "");
 	merge_health(&c->healthcheck, image->healthcheck);
 	if (c->shell.n == 0)
-		add_missing(&c->shell, &image->shell);
-	for (size_t i = 0; i < image->env.n; i++)
-		if (!names_env(&c->env, image->env.v[i]))
-			strs_add(&c->env, image->env.v[i]);
-	for (size_t i = 0; i < image->labels.n; i++)
-		if (!strmap_get(&c->labels, image->labels.v[i].key))
-			strmap_set(&c->labels, image->labels.v[i].key, image->labels.v[i].value);
+		STRS_EACH (word, &image->shell)
+			strs_add(&c->shell, word);
+	add_missing(&c->env, &image->env, "=");
+	if (image->labels.n)
+		merge_labels(&c->labels, &image->labels);
 	merge_command(c, image);
 }
 
@@ -96,14 +110,15 @@ static char *port_name(const char *key)
 
 void container_ports_name(struct container_config *c, struct host_config *h)
 {
+	auto_strset seen = {0};
 	struct strs exposed = {0};
 	struct host_config named = {0};
 
 	STRS_EACH (key, &c->exposed_ports) {
 		auto_free char *name = port_name(key);
 
-		if (!strs_has(&exposed, name))
-			strs_add(&exposed, name);
+		if (strset_add(&seen, name, strlen(name)))
+			*LIST_ADD(&exposed) = TAKE_PTR(name);
 	}
 	strs_done(&c->exposed_ports);
 	c->exposed_ports = exposed;

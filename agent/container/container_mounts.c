@@ -11,6 +11,7 @@
 #include "agent/engine/engine_impl.h"
 #include "agent/volume/volume_local.h"
 #include "base/id.h"
+#include "base/strset.h"
 #include "model/mount.h"
 
 /* What the user asked for decides, since a user may choose a name of 64 digits too. */
@@ -68,16 +69,8 @@ static char *clean(const char *path)
 	return ret;
 }
 
-static struct container_mount *mounts_find(struct container *c, const char *destination)
-{
-	LIST_EACH (m, &c->mounts)
-		if (strcmp(m->destination, destination) == 0)
-			return m;
-	return NULL;
-}
-
-static int mounts_add(struct container *c, const char *target, struct container_mount **ret,
-		      struct err *e)
+static int mounts_add(struct container *c, struct strset *taken, const char *target,
+		      struct container_mount **ret, struct err *e)
 {
 	auto_free char *destination = NULL;
 	int rc = check_target(target, e);
@@ -85,7 +78,7 @@ static int mounts_add(struct container *c, const char *target, struct container_
 	if (rc < 0)
 		return rc;
 	destination = clean(target);
-	if (mounts_find(c, destination))
+	if (!strset_add(taken, destination, strlen(destination)))
 		return err_set(e, -EINVAL, "Duplicate mount point: %.255s", destination);
 	*ret = LIST_ADD(&c->mounts);
 	(*ret)->destination = TAKE_PTR(destination);
@@ -178,7 +171,8 @@ static int mounts_set_options(struct container_mount *m, const char *options, st
 }
 
 /* "SOURCE:TARGET[:OPTIONS]" or "TARGET". */
-static int add_bind(struct container *c, const char *bind, const char *root, struct err *e)
+static int add_bind(struct container *c, struct strset *taken, const char *bind, const char *root,
+		    struct err *e)
 {
 	auto_free char *text = xstrdup(bind);
 	char *target = strchr(text, ':');
@@ -194,13 +188,14 @@ static int add_bind(struct container *c, const char *bind, const char *root, str
 	}
 	if ((target && !*text) || (options && strchr(options, ':')))
 		return err_set(e, -EINVAL, "invalid volume specification: '%.255s'", bind);
-	rc = mounts_add(c, target ? target : text, &m, e);
+	rc = mounts_add(c, taken, target ? target : text, &m, e);
 	if (rc == 0)
 		rc = set_source(m, target ? text : NULL, root, e);
 	return rc == 0 && options ? mounts_set_options(m, options, e) : rc;
 }
 
-static int add_mount(struct container *c, const struct mount *in, const char *root, struct err *e)
+static int add_mount(struct container *c, struct strset *taken, const struct mount *in,
+		     const char *root, struct err *e)
 {
 	const char *type = str_or_empty(in->type);
 	bool bind = strcmp(type, "bind") == 0;
@@ -209,7 +204,7 @@ static int add_mount(struct container *c, const struct mount *in, const char *ro
 
 	if (rc < 0)
 		return rc;
-	rc = mounts_add(c, in->target, &m, e);
+	rc = mounts_add(c, taken, in->target, &m, e);
 	if (rc < 0)
 		return rc;
 	assert(m);
@@ -227,20 +222,21 @@ static int add_mount(struct container *c, const struct mount *in, const char *ro
 
 int container_mounts_make(struct container *c, const char *volumes_root, struct err *e)
 {
+	auto_strset taken = {0}; /* the destinations in c->mounts */
 	int rc = 0;
 
 	c->tmpfs_as_image = true;
 	for (size_t i = 0; rc == 0 && i < c->host.binds.n; i++)
-		rc = add_bind(c, c->host.binds.v[i], volumes_root, e);
+		rc = add_bind(c, &taken, c->host.binds.v[i], volumes_root, e);
 	for (size_t i = 0; rc == 0 && i < c->host.mounts.n; i++)
-		rc = add_mount(c, &c->host.mounts.v[i], volumes_root, e);
+		rc = add_mount(c, &taken, &c->host.mounts.v[i], volumes_root, e);
 	for (size_t i = 0; rc == 0 && i < c->config.volumes.n; i++) {
 		auto_free char *at = clean(c->config.volumes.v[i]);
 		struct container_mount *m;
 
-		if (mounts_find(c, at) || strmap_get(&c->host.tmpfs, at))
+		if (strset_has(&taken, at, strlen(at)) || strmap_get(&c->host.tmpfs, at))
 			continue;
-		rc = mounts_add(c, at, &m, e);
+		rc = mounts_add(c, &taken, at, &m, e);
 		if (rc == 0)
 			rc = set_source(m, NULL, volumes_root, e);
 	}

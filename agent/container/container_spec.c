@@ -12,6 +12,7 @@
 #include "agent/container/container_volumes.h"
 #include "agent/container/seccomp_spec.h"
 #include "agent/engine/run_dir.h"
+#include "base/strset.h"
 #include "model/mount.h"
 #include "model/proxy.h"
 #include "runtime/container/process/caps.h"
@@ -47,15 +48,18 @@ void container_env(const struct container_config *c, bool tty, const struct strs
 	auto_free char *hostname = xasprintf("HOSTNAME=%s", c->hostname);
 	const char *const first[] = {container_defaults.path_env, hostname,
 				     tty ? "TERM=xterm" : NULL};
+	auto_strset overridden = {0};
 
 	if (!over)
 		over = &nothing;
+	STRS_EACH (env, over)
+		(void)strset_add(&overridden, env, strcspn(env, "="));
 	for (size_t i = 0; i < ARRAY_LEN(first); i++)
 		if (first[i] && !has_env(&c->env, first[i]) && !has_env(over, first[i]))
 			spec_strs_add(ret, first[i]);
 	/* "NAME" alone removes a variable. */
 	STRS_EACH (env, &c->env)
-		if (strchr(env, '=') && !has_env(over, env))
+		if (strchr(env, '=') && !strset_has(&overridden, env, strcspn(env, "=")))
 			spec_strs_add(ret, env);
 	STRS_EACH (env, over)
 		if (strchr(env, '='))
@@ -273,22 +277,26 @@ static void drop_namespace(struct spec *s, const char *type)
 	}
 }
 
-/* A mount of the user replaces the default one at the same place. */
-static void drop_mount(struct spec *s, const char *destination)
+/* Of several mounts with one destination, keeps the last: a user's mount replaces a default one. */
+static void drop_replaced_mounts(struct spec *s)
 {
-	for (size_t i = 0; i < s->mounts.n; i++) {
+	auto_strset seen = {0};
+	size_t first = s->mounts.n;
+
+	for (size_t i = s->mounts.n; i-- > 0;) {
 		struct spec_mount *m = &s->mounts.v[i];
 
-		if (strcmp(m->destination, destination) != 0)
+		if (strset_add(&seen, m->destination, strlen(m->destination))) {
+			s->mounts.v[--first] = *m;
 			continue;
+		}
 		free(m->destination);
 		free(m->type);
 		free(m->source);
 		spec_strs_done(&m->options);
-		s->mounts.n--;
-		memmove(m, m + 1, (s->mounts.n - i) * sizeof *m);
-		return;
 	}
+	s->mounts.n -= first;
+	memmove(s->mounts.v, s->mounts.v + first, s->mounts.n * sizeof *s->mounts.v);
 }
 
 /* As with docker, read-only holds for what is mounted below as well. */
@@ -338,14 +346,13 @@ static int add_user_mount(const struct container_spec_input *in, size_t i, struc
 			  struct err *e)
 {
 	const struct container_mount *m = &in->c->mounts.v[i];
-	const struct mount *asked = container_mount_asked(in->c, m->destination);
+	const struct mount *asked = container_mount_asked(in->c, m);
 	bool tmpfs = strcmp(m->type, "tmpfs") == 0;
 	bool part = container_mount_subpath(in->c, m) != NULL;
 	auto_free char *path = part ? run_dir_volume(in->files_dir, i) : NULL;
 	auto_buf options = BUF_INIT(1024);
 	int rc = 0;
 
-	drop_mount(s, m->destination);
 	if (tmpfs) {
 		rc = tmpfs_options(m, asked ? asked->tmpfs : NULL, &options, e);
 		(void)buf_adds(&options, tmpfs_mode(in->c, buf_text(&options)));
@@ -370,19 +377,30 @@ static size_t depth(const char *path)
 	return n;
 }
 
+struct ranked_mount {
+	size_t depth, index;
+	struct spec_mount mount;
+};
+
+static int mount_order(const void *pa, const void *pb)
+{
+	const struct ranked_mount *a = pa, *b = pb;
+
+	if (a->depth != b->depth)
+		return a->depth < b->depth ? -1 : 1;
+	return a->index < b->index ? -1 : a->index > b->index;
+}
+
 /* Parents first, so that no mount hides another. Equal ones keep their order. */
 static void sort_mounts(struct spec *s)
 {
-	for (size_t i = 1; i < s->mounts.n; i++) {
-		struct spec_mount m = s->mounts.v[i];
-		size_t at = i;
+	auto_free struct ranked_mount *v = xcalloc(s->mounts.n + 1, sizeof *v);
 
-		while (at && depth(s->mounts.v[at - 1].destination) > depth(m.destination)) {
-			s->mounts.v[at] = s->mounts.v[at - 1];
-			at--;
-		}
-		s->mounts.v[at] = m;
-	}
+	for (size_t i = 0; i < s->mounts.n; i++)
+		v[i] = (struct ranked_mount){depth(s->mounts.v[i].destination), i, s->mounts.v[i]};
+	qsort(v, s->mounts.n, sizeof *v, mount_order);
+	for (size_t i = 0; i < s->mounts.n; i++)
+		s->mounts.v[i] = v[i].mount;
 }
 
 /* One bind for each file, so that it may be anywhere. The container cannot write to any of them. */
@@ -391,7 +409,6 @@ static void add_files(const struct container_spec_input *in, struct spec *s)
 	for (size_t i = 0; in->files && i < in->files->list.n; i++) {
 		auto_free char *source = run_dir_file(in->files_dir, i);
 
-		drop_mount(s, in->files->list.v[i].target);
 		spec_add_mount(s, in->files->list.v[i].target, "bind", source,
 			       "bind,ro,nosuid,nodev,noexec,rprivate");
 	}
@@ -411,7 +428,6 @@ static int set_mounts(const struct container_spec_input *in, struct spec *s, str
 		auto_free char *options = xasprintf("nosuid,noexec,nodev,mode=1777,size=%lld",
 						    (long long)c->host.shm_size);
 
-		drop_mount(s, "/dev/shm");
 		spec_add_mount(s, "/dev/shm", "tmpfs", "shm", options);
 	}
 	for (size_t i = 0; i < ARRAY_LEN(files); i++)
@@ -423,12 +439,12 @@ static int set_mounts(const struct container_spec_input *in, struct spec *s, str
 		auto_free char *options = xasprintf("nosuid,nodev,noexec%s%s%s", *asked ? "," : "",
 						    asked, tmpfs_mode(c, asked));
 
-		drop_mount(s, c->host.tmpfs.v[i].key);
 		spec_add_mount(s, c->host.tmpfs.v[i].key, "tmpfs", "tmpfs", options);
 	}
 	for (size_t i = 0; rc == 0 && i < c->mounts.n; i++)
 		rc = add_user_mount(in, i, s, e);
 	add_files(in, s);
+	drop_replaced_mounts(s);
 	if (has_init(c) && in->init)
 		spec_add_mount(s, INIT_PATH, "bind", in->init, "bind,ro,rprivate");
 	sort_mounts(s);

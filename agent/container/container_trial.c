@@ -40,6 +40,12 @@ static int program_check(const struct spec_process *p, struct err *err)
 	size_t total = EXEC_OWN, max = exec_max(p);
 
 	for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+		if (lists[i]->n > LIMIT_SPEC_LIST)
+			return err_set(err, -EINVAL,
+				       "the container has %zu %s, but at most %d are allowed; pass "
+				       "the data in a file instead",
+				       lists[i]->n, i ? "environment variables" : "arguments",
+				       LIMIT_SPEC_LIST);
 		for (size_t k = 0; k < lists[i]->n; k++) {
 			size_t n = strlen(lists[i]->v[k]);
 

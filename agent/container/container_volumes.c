@@ -24,12 +24,17 @@
 
 #define VOLUMES_DIR "volumes"
 
-const struct mount *container_mount_asked(const struct container *c, const char *destination)
+/* c->mounts has HostConfig.Binds first and HostConfig.Mounts next, each in its order. */
+const struct mount *container_mount_asked(const struct container *c,
+					  const struct container_mount *m)
 {
-	LIST_EACH (m, &c->host.mounts)
-		if (m->target && strcmp(m->target, destination) == 0)
-			return m;
-	return NULL;
+	size_t at = (size_t)(m - c->mounts.v);
+	const struct mount *asked;
+
+	if (at < c->host.binds.n || at - c->host.binds.n >= c->host.mounts.n)
+		return NULL;
+	asked = &c->host.mounts.v[at - c->host.binds.n];
+	return asked->target && strcmp(asked->target, m->destination) == 0 ? asked : NULL;
 }
 
 /* The folder of "ROOT/NAME/_data"; free() it. */
@@ -45,7 +50,7 @@ static char *volume_dir(const struct container_mount *m)
 static int make_volume(const struct container *c, const struct container_mount *m, const char *root,
 		       struct strs *ret_made, struct err *e)
 {
-	const struct mount *asked = container_mount_asked(c, m->destination);
+	const struct mount *asked = container_mount_asked(c, m);
 	struct volume v = {.name = m->name,
 			   .created_ns = clock_wall_ns(),
 			   .named = !container_mount_is_anonymous(c, m)};
@@ -74,7 +79,7 @@ static int make_volume(const struct container *c, const struct container_mount *
 static int make_folder(const struct container *c, const struct container_mount *m, bool older,
 		       struct err *e)
 {
-	const struct mount *asked = container_mount_asked(c, m->destination);
+	const struct mount *asked = container_mount_asked(c, m);
 	struct stat st;
 
 	if (stat(m->source, &st) == 0)
@@ -123,7 +128,7 @@ static bool volumes_is_empty(const char *path)
 
 static bool wants_copy(const struct container *c, const struct container_mount *m)
 {
-	const struct mount *asked = container_mount_asked(c, m->destination);
+	const struct mount *asked = container_mount_asked(c, m);
 	auto_free char *dir = NULL;
 
 	if (strcmp(m->type, "volume") != 0 || container_mount_subpath(c, m) ||
@@ -188,7 +193,7 @@ int container_volumes_fill(const struct container *c, const struct snapshot *s, 
 
 const char *container_mount_subpath(const struct container *c, const struct container_mount *m)
 {
-	const struct mount *asked = container_mount_asked(c, m->destination);
+	const struct mount *asked = container_mount_asked(c, m);
 	const char *subpath = asked && asked->volume ? asked->volume->subpath : NULL;
 
 	return strcmp(m->type, "volume") == 0 && str_is_set(subpath) ? subpath : NULL;

@@ -26,8 +26,10 @@ int run_dir_volumes_unmount(const char *dir, size_t n, struct err *e);
 
 /*
  * Its entry in HostConfig.Mounts, or NULL; and the part of the volume that it asks for, NULL: all.
+ * `m` must be an element of c->mounts.
  */
-const struct mount *container_mount_asked(const struct container *c, const char *destination);
+const struct mount *container_mount_asked(const struct container *c,
+					  const struct container_mount *m);
 const char *container_mount_subpath(const struct container *c, const struct container_mount *m);
 
 /* On the loop: the events that they are in use, or no longer. */

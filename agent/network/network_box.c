@@ -624,8 +624,6 @@ static void ep_name(struct net_ep *ep, const struct container *c)
 		name_holder_name(&ep->holder, alias);
 	name_holder_name(&ep->holder, id);
 	name_holder_name(&ep->holder, c->config.hostname);
-	STRS_EACH (name, &ep->holder.names)
-		strs_add(&s->dns_names, name);
 	for (size_t i = 0; i < ARRAY_LEN(ep->ip); i++)
 		if (ep->ip[i].ip.family)
 			*LIST_ADD(&ep->holder.ips) = ep->ip[i].ip;
@@ -633,6 +631,8 @@ static void ep_name(struct net_ep *ep, const struct container *c)
 	ep->holder.live = true;
 	network_name_add(&ep->net->names, &ep->holder);
 	ep->named = true;
+	STRS_EACH (name, &ep->holder.names)
+		strs_add(&s->dns_names, name);
 }
 
 void box_names_add(struct net_box *box, const struct container *c)

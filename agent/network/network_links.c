@@ -3,6 +3,7 @@
  */
 #include "agent/network/network_links.h"
 #include "base/limits/network.h"
+#include "base/strset.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -185,24 +186,23 @@ void links_tell(struct networks *nets, const struct container *c)
 struct link_env {
 	const struct container *c;
 	struct strs *env;
+	struct strset names; /* of the variables in `env` */
 };
 
 /* PREFIX is in capitals, and the rest of the name as it is. */
-static void link_env_add(struct strs *env, const char *prefix, const char *rest, const char *value)
+static void link_env_add(struct link_env *x, const char *prefix, const char *rest,
+			 const char *value)
 {
 	auto_free char *line = xasprintf("%s%s=%s", prefix, rest, value);
-	size_t n = strcspn(line, "=") + 1;
 
 	for (size_t i = 0; prefix[i]; i++)
 		line[i] = (char)(line[i] == '-' ? '_' : toupper((unsigned char)line[i]));
-	STRS_EACH (has, env)
-		if (strncmp(has, line, n) == 0)
-			return;
-	strs_add(env, line);
+	if (strset_add(&x->names, line, strcspn(line, "=")))
+		*LIST_ADD(x->env) = TAKE_PTR(line);
 }
 
 /* `port` is "80/tcp". */
-static void link_env_port(struct strs *env, const char *alias, const char *address,
+static void link_env_port(struct link_env *x, const char *alias, const char *address,
 			  const char *port, bool lowest)
 {
 	size_t n = strcspn(port, "/");
@@ -212,17 +212,17 @@ static void link_env_port(struct strs *env, const char *alias, const char *addre
 	auto_free char *url = xasprintf("%s://%s:%s", protocol, address, number);
 
 	if (lowest)
-		link_env_add(env, alias, "_PORT", url);
-	link_env_add(env, prefix, "", url);
-	link_env_add(env, prefix, "_ADDR", address);
-	link_env_add(env, prefix, "_PORT", number);
-	link_env_add(env, prefix, "_PROTO", protocol);
+		link_env_add(x, alias, "_PORT", url);
+	link_env_add(x, prefix, "", url);
+	link_env_add(x, prefix, "_ADDR", address);
+	link_env_add(x, prefix, "_PORT", number);
+	link_env_add(x, prefix, "_PROTO", protocol);
 }
 
 static void link_env_of(void *arg, const char *alias, const struct container *to,
 			const struct net_ep *ep)
 {
-	const struct link_env *x = arg;
+	struct link_env *x = arg;
 	const struct strs *ports = &to->config.exposed_ports;
 	auto_free char *name = xasprintf("/%s/%s", x->c->name, alias);
 	size_t n = MIN_OF(ports->n, (size_t)LIMIT_LINK_PORTS), lowest = 0;
@@ -233,18 +233,24 @@ static void link_env_of(void *arg, const char *alias, const struct container *to
 		if (strtoul(ports->v[i], NULL, 10) < strtoul(ports->v[lowest], NULL, 10))
 			lowest = i;
 	for (size_t i = 0; i < n; i++)
-		link_env_port(x->env, alias, address, ports->v[i], i == lowest);
-	link_env_add(x->env, alias, "_NAME", name);
+		link_env_port(x, alias, address, ports->v[i], i == lowest);
+	link_env_add(x, alias, "_NAME", name);
 	STRS_EACH (line, &to->config.env) {
 		int len = (int)strcspn(line, "=");
 		auto_free char *key = xasprintf("_ENV_%.*s", len, line);
 
 		if (line[len] && strcmp(key, "_ENV_HOME") != 0 && strcmp(key, "_ENV_PATH") != 0)
-			link_env_add(x->env, alias, key, line + len + 1);
+			link_env_add(x, alias, key, line + len + 1);
 	}
 }
 
 void network_links_env(struct engine *e, const struct container *c, struct strs *env)
 {
-	links_each(engine_networks_of(e), c, link_env_of, &(struct link_env){c, env});
+	struct link_env x = {.c = c, .env = env};
+
+	STRS_EACH (line, env)
+		if (strchr(line, '='))
+			(void)strset_add(&x.names, line, strcspn(line, "="));
+	links_each(engine_networks_of(e), c, link_env_of, &x);
+	strset_done(&x.names);
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/network/networks.h"
+#include "base/strset.h"
 
 #define ADDRESS_SIGN '@'
 
@@ -33,8 +34,23 @@ void name_holder_name(struct name_holder *h, const char *name)
 	if (!name || !*name || *name == ADDRESS_SIGN)
 		return;
 	names_lower(name, text, sizeof text);
-	if (!strs_has(&h->names, text))
-		strs_add(&h->names, text);
+	strs_add(&h->names, text);
+}
+
+static void holder_drop_duplicates(struct name_holder *h)
+{
+	auto_strset seen = {0};
+	size_t kept = 0;
+
+	for (size_t i = 0; i < h->names.n; i++) {
+		char *name = h->names.v[i];
+
+		if (strset_add(&seen, name, strlen(name)))
+			h->names.v[kept++] = name;
+		else
+			free(name);
+	}
+	h->names.n = kept;
 }
 
 void name_holder_port(struct name_holder *h, const struct port_config *p)
@@ -108,6 +124,7 @@ void network_name_add(struct names *n, struct name_holder *h)
 {
 	char key[NET_IP_TEXT + 1];
 
+	holder_drop_duplicates(h);
 	STRS_EACH (name, &h->names)
 		entry_add(n, name, h);
 	LIST_EACH (ip, &h->ips) {

@@ -11,6 +11,7 @@
 #include "base/limits/container.h"
 #include "base/mem.h"
 #include "manager/rules/service_check.h"
+#include "base/strset.h"
 #include "model/health.h"
 #include "model/mount.h"
 #include "model/placeholder.h"
@@ -252,6 +253,7 @@ static int strings_check(const struct container_spec *s, struct err *e)
 
 int container_spec_check(const struct container_spec *s, struct err *e)
 {
+	auto_strset targets = {0};
 	struct task_rights rights;
 	int rc;
 
@@ -282,11 +284,9 @@ int container_spec_check(const struct container_spec *s, struct err *e)
 	for (size_t i = 0; i < s->mounts.n; i++) {
 		if (mount_check(&s->mounts.v[i], e) < 0)
 			return err_wrap(e, "ContainerSpec");
-		for (size_t k = 0; k < i; k++)
-			if (strcmp(s->mounts.v[i].target, s->mounts.v[k].target) == 0)
-				return err_set(e, -EINVAL,
-					       "ContainerSpec: duplicate mount point: %s",
-					       s->mounts.v[i].target);
+		if (!strset_add(&targets, s->mounts.v[i].target, strlen(s->mounts.v[i].target)))
+			return err_set(e, -EINVAL, "ContainerSpec: duplicate mount point: %s",
+				       s->mounts.v[i].target);
 	}
 	return 0;
 }

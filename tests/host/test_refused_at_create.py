@@ -32,3 +32,9 @@ def test_refused(daemon, name, options, words):
 @pytest.mark.slow
 def test_taken(daemon, options, command, answer):
     assert daemon.docker("run", "--rm", *options, IMAGE, "sh", "-c", command).strip() == answer
+
+
+def test_too_many_environment_variables(daemon, name, tmp_path):
+    (tmp_path / "env").write_text("".join(f"A{i}=1\n" for i in range(80000)))
+    refused = daemon.run("create", "--name", name, "--env-file", str(tmp_path / "env"), IMAGE, "true")
+    assert "environment variables, but at most 65536 are allowed" in refused.stderr, refused

@@ -94,7 +94,7 @@ static int read_strs(struct jt_reader *r, const char *name, json_t *v, struct sp
 	size_t i;
 	json_t *item;
 
-	if (!json_is_array(v) || json_array_size(v) > LIMIT_SPEC_LIST)
+	if (!json_is_array(v))
 		return bad(r, name, "must be a list of strings");
 	json_array_foreach(v, i, item)
 	{
@@ -111,7 +111,7 @@ static int read_u32s(struct jt_reader *r, const char *name, json_t *v, struct sp
 	size_t i;
 	json_t *item;
 
-	if (!json_is_array(v) || json_array_size(v) > LIMIT_SPEC_LIST)
+	if (!json_is_array(v))
 		return bad(r, name, "must be a list of numbers");
 	json_array_foreach(v, i, item)
 	{
@@ -129,7 +129,7 @@ static int read_pairs(struct jt_reader *r, const char *name, json_t *v, struct s
 	const char *key;
 	json_t *item;
 
-	if (!json_is_object(v) || json_object_size(v) > LIMIT_SPEC_LIST)
+	if (!json_is_object(v))
 		return bad(r, name, "must be an object of strings");
 	json_object_foreach(v, key, item)
 	{
@@ -175,7 +175,7 @@ static int read_objects(struct jt_reader *r, const struct jt_field *f, json_t *v
 	size_t i;
 	json_t *item;
 
-	if (!json_is_array(v) || json_array_size(v) > LIMIT_SPEC_LIST)
+	if (!json_is_array(v))
 		return bad(r, f->name, "must be a list of objects");
 	ret->v = list_room(json_array_size(v), f->type->size);
 	json_array_foreach(v, i, item)
@@ -202,7 +202,7 @@ static int read_map(struct jt_reader *r, const struct jt_field *f, json_t *v, st
 	const char *key;
 	json_t *item;
 
-	if (!json_is_object(v) || json_object_size(v) > LIMIT_SPEC_LIST)
+	if (!json_is_object(v))
 		return bad(r, f->name, "must be an object of objects");
 	ret->v = list_room(json_object_size(v), f->type->size);
 	json_object_foreach(v, key, item)
@@ -254,12 +254,29 @@ static bool json_is_empty(const json_t *v)
 	       (json_is_string(v) && json_string_length(v) == 0);
 }
 
+/* Applies LIMIT_SPEC_LIST to the kinds of field that are lists or maps. */
+static int length_check(struct jt_reader *r, const struct jt_field *f, const json_t *v)
+{
+	size_t n = 0;
+
+	if (f->kind == JT_STRS || f->kind == JT_U32S || f->kind == JT_OBJS)
+		n = json_array_size(v);
+	else if (f->kind == JT_PAIRS || f->kind == JT_MAP)
+		n = json_object_size(v);
+	if (n <= LIMIT_SPEC_LIST)
+		return 0;
+	return err_set(r->e, -EINVAL, "%s%s has %zu entries, but at most %d are allowed", r->path,
+		       f->name, n, LIMIT_SPEC_LIST);
+}
+
 static int read_field(struct jt_reader *r, const struct jt_field *f, json_t *v, void *p)
 {
 	char *at = (char *)p + f->off;
 	size_t old;
-	int rc;
+	int rc = length_check(r, f, v);
 
+	if (rc < 0)
+		return rc;
 	switch (f->kind) {
 	case JT_STR:
 		if (!json_is_string(v) || strlen(json_string_value(v)) != json_string_length(v))

@@ -5,6 +5,7 @@
 #include "unit/test.h"
 
 #include <errno.h>
+#include <time.h>
 
 #include "agent/container/container_check.h"
 #include "agent/container/container_merge.h"
@@ -525,6 +526,50 @@ static void test_discarded_for_v2(void **state)
 	container_create_done(&create);
 }
 
+/* Returns the CPU seconds for a container whose lists, and its image's, have `n` items each. */
+static double long_lists_cost(unsigned n)
+{
+	struct image_run image = {0};
+	clock_t begin;
+
+	fill("{}");
+	for (unsigned i = 0; i < n; i++) {
+		auto_free char *port = xasprintf("%u", i + 1), *udp = xasprintf("%u/udp", i + 1);
+		auto_free char *own = xasprintf("A%06u=1", i), *other = xasprintf("A%06u_=1", i);
+		struct mount *m = LIST_ADD(&c.host.mounts);
+
+		strs_add(&c.config.exposed_ports, port);
+		strs_add(&image.exposed_ports, udp);
+		strs_add(&c.config.env, own);
+		strs_add(&image.env, other);
+		strmap_set(&c.config.labels, own, "");
+		strmap_set(&image.labels, other, "");
+		m->type = xstrdup("tmpfs");
+		m->target = xasprintf("%s/m%u", i % 2 ? "/deep" : "", i);
+	}
+	begin = clock();
+	container_config_merge(&c.config, &image);
+	container_ports_name(&c.config, &c.host);
+	assert_ok(container_mounts_make(&c, "/volumes", &e), &e);
+	assert_ok(make_spec(), &e);
+	begin = clock() - begin;
+	assert_int_equal(c.config.exposed_ports.n, 2 * n);
+	assert_int_equal(c.config.env.n, 2 * n);
+	assert_int_equal(c.config.labels.n, 2 * n);
+	table_done(&image_run_table, &image);
+	done();
+	return (double)begin / CLOCKS_PER_SEC;
+}
+
+/* 16 times the items cost 256 times as much if a step is quadratic. */
+static void long_lists_take_linear_time(void **state)
+{
+	double few = long_lists_cost(1000);
+
+	if (!SANITIZED) /* there, realloc() copies a list for each item that is appended */
+		assert_true(long_lists_cost(16000) < 80 * few);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -540,6 +585,7 @@ int main(void)
 		TEST(test_check),
 		TEST(test_log_options),
 		TEST(test_merge),
+		TEST(long_lists_take_linear_time),
 		TEST(test_update),
 		TEST(test_resources),
 		TEST(test_discarded_for_v2),

@@ -118,6 +118,7 @@ static void lists_of_all_kinds_are_bounded(void **state)
 		assert_ok(parse(buf_text(&b), &s, &e), &e);
 		list_write(&b, lists[i].open, lists[i].item, lists[i].close, LIMIT_SPEC_LIST + 1);
 		refused(buf_text(&b), -EINVAL, lists[i].name);
+		refused(buf_text(&b), -EINVAL, "has 65537 entries, but at most 65536");
 	}
 }
 
