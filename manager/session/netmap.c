@@ -28,7 +28,6 @@ static struct net *net_get(struct netmap *m, const char *id)
 		return n;
 	n = xcalloc(1, sizeof *n);
 	(void)snprintf(n->id, sizeof n->id, "%s", id);
-	n->ring = xcalloc(RING, sizeof *n->ring);
 	n->floor = n->version = MAX_OF(store_version(m->store), (uint64_t)1); /* 0 is no table */
 	HASH_ADD_STR(m->nets, id, n);
 	return n;
@@ -75,15 +74,18 @@ size_t ring_since(const struct net *n, uint64_t version)
 /* Notes that this entry has changed, or goes, at the store's present version. */
 static void net_touch(struct netmap *m, struct net *n, struct entry *e)
 {
-	struct ring_item *item = &n->ring[e->at];
+	struct ring_item *item = e->changed ? &n->ring[e->at] : NULL;
 
 	m->changes++;
-	if (e->changed && item->version == e->changed && strcmp(item->task, e->peer.task) == 0)
+	if (item && item->version == e->changed && strcmp(item->task, e->peer.task) == 0)
 		item->outdated = true;
 	if (n->count == RING) {
 		n->floor = n->ring[n->first].version;
 		n->first = (n->first + 1) % RING;
 		n->count--;
+	} else if (n->count == n->capacity) { /* it does not wrap before it has its full size */
+		n->capacity = MIN_OF(MAX_OF(2 * n->capacity, (size_t)RING_MIN), (size_t)RING);
+		n->ring = xreallocarray(n->ring, n->capacity, sizeof *n->ring);
 	}
 	e->at = (n->first + n->count++) % RING;
 	e->changed = n->version = store_version(m->store);

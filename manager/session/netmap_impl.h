@@ -37,7 +37,7 @@ struct net {
 	uint64_t floor; /* changes after this version are all in the ring */
 	struct entry *entries;
 	struct ring_item *ring;
-	size_t first, count;
+	size_t first, count, capacity;
 	uint64_t cached_from; /* `cached` leads from here to `version` */
 	struct frame *cached;
 	struct whole *whole;   /* the last one made; may be older than `version` */
@@ -61,6 +61,7 @@ struct netmap {
 };
 
 #define RING 4096     /* changes of one network that are remembered */
+#define RING_MIN 4    /* slots that a ring starts with; it doubles up to RING */
 #define RING_NEAR 512 /* changes that go as a difference */
 
 /* How many changes of the ring are later than this version; not counted beyond RING_NEAR. */
