@@ -325,20 +325,24 @@ static void timer_open(struct networks *nets, uv_timer_t *timer)
 }
 
 /*
- * Ports of containers that ran when the last daemon ended. Most likely they still do, so their
- * ports are in the rules from the first moment on. If one does not run, its ports are given back
- * with its endpoints.
+ * Restores the ports and names of containers that ran when the last daemon exited. Most likely they
+ * still do, so their ports are in the first rules, and their names resolve for whichever container
+ * is served first. If one does not run, both are released with its endpoints.
  */
-static void ports_hold(struct networks *nets)
+static void running_restore(struct networks *nets)
 {
 	struct net_box *box, *next;
 	struct container *c;
 	struct err e = ERR_INIT;
 
-	HASH_ITER (hh, nets->boxes, box, next)
-		if (engine_container_find(nets->engine, box->id, &c, NULL) == 0 &&
-		    c->status == CONTAINER_RUNNING && box_ports_hold(box, c, &e) < 0)
+	HASH_ITER (hh, nets->boxes, box, next) {
+		if (engine_container_find(nets->engine, box->id, &c, NULL) < 0 ||
+		    c->status != CONTAINER_RUNNING)
+			continue;
+		box_names_add(box, c);
+		if (box_ports_hold(box, c, &e) < 0)
 			log_warn("networks: %s", err_text(&e));
+	}
 }
 
 static void on_crossing(uv_poll_t *poll, int status, int events)
@@ -390,6 +394,7 @@ int networks_open(struct engine *e, struct err *err)
 	timer_open(nets, &nets->lease_timer);
 	leases_open(nets);
 	timer_open(nets, &nets->keep);
+	timer_open(nets, &nets->defer);
 	timer_open(nets, &nets->tick);
 	timer_open(nets, &nets->settle);
 	timer_open(nets, &nets->rules.pause);
@@ -397,7 +402,7 @@ int networks_open(struct engine *e, struct err *err)
 	network_rules_open(nets);
 	encryption_open(nets);
 	(void)uv_timer_start(&nets->settle, on_settle, 0, 0);
-	ports_hold(nets);
+	running_restore(nets);
 	network_sweep(nets);
 	raise_all(nets);
 	return 0;
@@ -435,6 +440,7 @@ void networks_idle(struct networks *nets)
 	uv_close((uv_handle_t *)&nets->lease_timer, networks_on_handle_closed);
 	encryption_close(nets, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->keep, networks_on_handle_closed);
+	uv_close((uv_handle_t *)&nets->defer, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->settle, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->crossing, networks_on_handle_closed);
 	network_rules_close(nets, networks_on_handle_closed);

@@ -64,7 +64,8 @@ struct names {
 	struct name_entry *entries;
 };
 
-void name_holder_name(struct name_holder *h, const char *name); /* adds it once, in lower case */
+/* Adds a name in lower case. network_name_add() drops duplicates. */
+void name_holder_name(struct name_holder *h, const char *name);
 void name_holder_port(struct name_holder *h, const struct port_config *p);
 void name_holder_done(struct name_holder *h);
 /* The holder stays the caller's and must not change while it is in. */
@@ -126,6 +127,11 @@ struct hostnet_subnet {
 
 struct overlay_table;
 
+struct overlay_updates {
+	struct session_peers *v;
+	size_t n;
+};
+
 struct engine_network_live {
 	struct engine_network pub;
 	struct networks *nets;
@@ -148,9 +154,12 @@ struct engine_network_live {
 	struct balancer *balancer;    /* its table's */
 	struct overlay_tell *telling; /* waits for its turn, and takes further changes */
 	bool behind, keeping;         /* the stored table is not the latest; it is being written */
-	bool changed;                 /* its table has changed since it was written to disk */
-	bool told;                    /* the managers have named this overlay since the start */
-	uint64_t heard_version;       /* of the managers' table, for a network that needs none */
+	size_t journal_len;           /* bytes; see overlay_keep.c */
+	struct overlay_updates deferred; /* see overlay_receive.c */
+	uint64_t deferred_until_ms;
+	bool changed;           /* its table has changed since it was written to disk */
+	bool told;              /* the managers have named this overlay since the start */
+	uint64_t heard_version; /* of the managers' table, for a network that needs none */
 	struct net_op *first, *last;
 	unsigned running, aside;
 	bool running_alone;
@@ -270,7 +279,7 @@ struct networks {
 	unsigned flying;         /* operations on the pool */
 	struct net_op *held, **held_end;
 	char *tables_dir; /* the folder of overlays' tables */
-	uv_timer_t keep;
+	uv_timer_t keep, defer;
 	bool kept_last;
 	void (*applied)(void *arg, const char *id); /* see engine_overlay_watch() */
 	void *applied_arg;
@@ -504,9 +513,17 @@ void overlay_table_each(const struct overlay_table *t,
 
 /* Appends the whole table (session_peers) in binary form. 0 or -EMSGSIZE. */
 int overlay_table_write(const struct overlay_table *t, struct buf *ret);
+/* Returns the version of the table's contents. It stays when the table becomes stale. */
+uint64_t overlay_table_last_version(const struct overlay_table *t);
+
+/* overlay_receive.c */
+/* Applies or defers an update. Returns -ESTALE as engine_overlay_peers() does. */
+int overlay_receive(struct engine_network_live *net, const struct session_peers *m);
+void overlay_deferred_drop(struct engine_network_live *net);
 
 /* overlay_keep.c */
-void overlay_keep_soon(struct engine_network_live *net);
+/* Journals an update that was just applied, and schedules a write of the table. */
+void overlay_keep_update(struct engine_network_live *net, const struct session_peers *m);
 void overlay_keep_all(struct networks *nets);
 void overlay_keep_drop(struct engine_network_live *net);
 /* Blocks, so only at the start. */

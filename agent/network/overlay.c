@@ -290,33 +290,14 @@ void engine_overlay_gone(struct engine *e, const char *id)
 
 /* Tables */
 
-static void tell_if_changed(struct engine_network_live *net, struct overlay_delta *d)
-{
-	if (!net->up && !net->raising) /* the kernel is told when the network is made */
-		overlay_table_applied(net->table, d->version, true);
-	else if (d->whole || d->add.n || d->del.n || d->gone.n ||
-		 d->version != overlay_table_done_version(net->table))
-		overlay_tell(net, d);
-}
-
 int engine_overlay_peers(struct engine *e, const struct session_peers *p)
 {
 	struct engine_network_live *net =
 		p->network ? overlay_find(engine_networks_of(e), p->network) : NULL;
-	struct overlay_delta d = {0};
-	int rc;
 
 	if (!net)
 		return network_swarm_confirm(engine_networks_of(e), p) ? 0 : -ESTALE;
-	rc = overlay_table_lay(net->table, p, &d);
-	if (rc < 0 || d.whole || p->peers.n || p->gone.n)
-		overlay_keep_soon(net);
-	if (rc == 0 && !p->more)
-		tell_if_changed(net, &d);
-	if (rc == 0 && !p->more && net == mesh_network(net->nets))
-		mesh_settle(net->nets);
-	overlay_delta_done(&d);
-	return rc;
+	return overlay_receive(net, p);
 }
 
 uint64_t engine_overlay_version(struct engine *e, const char *id)

@@ -26,6 +26,7 @@ struct overlay_table {
 	struct engine_network_live *net;
 	struct peer *peers; /* by task */
 	uint64_t version;   /* of what is here; 0: nothing is known yet */
+	uint64_t last;      /* the same, but not reset when the table becomes stale */
 	uint64_t applied;   /* of what the kernel knows */
 	bool sure;          /* see overlay_table_is_sure() */
 	uint64_t wholes;    /* whole tables that have begun to come */
@@ -61,6 +62,7 @@ void overlay_table_free(struct overlay_table *t)
 		return;
 	HASH_ITER (hh, t->peers, p, next)
 		table_peer_free(t, p);
+	overlay_deferred_drop(t->net);
 	balancer_free(TAKE_PTR(t->net->balancer));
 	free(t);
 }
@@ -328,7 +330,7 @@ static int whole_lay(struct overlay_table *t, const struct session_peers *m,
 		}
 	if (HASH_COUNT(t->peers) > LIMIT_NET_PEERS)
 		return stale(t, "it has too many tasks");
-	t->version = m->version;
+	t->version = t->last = m->version;
 	d->whole = true;
 	return 0;
 }
@@ -346,7 +348,7 @@ static int change_lay(struct overlay_table *t, const struct session_peers *m,
 		table_peer_drop(t, task, d);
 	LIST_EACH (s, &m->peers)
 		(void)peer_put(t, s, d);
-	t->version = m->version;
+	t->version = t->last = m->version;
 	t->sure = true;
 	delta_settle(d);
 	return 0;
@@ -388,6 +390,11 @@ void overlay_table_doubt(struct overlay_table *t)
 uint64_t overlay_table_version(const struct overlay_table *t)
 {
 	return t->version;
+}
+
+uint64_t overlay_table_last_version(const struct overlay_table *t)
+{
+	return t->last;
 }
 
 uint64_t overlay_table_done_version(const struct overlay_table *t)

@@ -150,15 +150,18 @@ static void making_done(struct world_work *w)
 		m->ready(m->arg);
 }
 
-/* A table that is a little old will do: what has changed since then follows as a difference. */
+/*
+ * A large table may be a little old, and the changes since then follow as a difference. A small one
+ * is cheap to encode again, which spares the agent an outdated view.
+ */
 static bool whole_fits(const struct net *n, bool frames)
 {
 	const struct whole *w = n->whole;
 
 	if (!w || w->version == n->version)
 		return w && (!frames || w->frames.n > 0);
-	return frames && w->frames.n > 0 && w->version >= n->floor &&
-	       ring_since(n, w->version) < RING_NEAR;
+	return frames && w->frames.n > 0 && HASH_COUNT(n->entries) > AT_ONCE &&
+	       w->version >= n->floor && ring_since(n, w->version) < RING_NEAR;
 }
 
 struct whole *whole_get(struct netmap *m, struct net *n, bool frames)

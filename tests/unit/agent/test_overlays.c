@@ -345,6 +345,61 @@ static void a_restart_keeps_the_last_known_good(void **state)
 }
 
 /* Both ends are there, and neither has a key. */
+static void an_older_table_waits_for_the_changes_that_follow(void **state)
+{
+	struct pair p = pair_new("older", false);
+	struct session_peers old = {.network = xstrdup(NET), .complete = true, .version = 5};
+	struct session_peers change = {.network = xstrdup(NET), .from = 5, .version = 11};
+
+	pair_start(&p);
+	table_add(&old, "task0", 0, "10.0.9.2/24", true);
+	table_add(&change, "task7", 1, "10.0.9.7/24", true);
+	assert_int_equal(engine_overlay_peers(p.e[0], &old), 0);
+	assert_both(&p.box[0], "web");
+	assert_int_equal(engine_overlay_peers(p.e[0], &change), 0);
+	assert_answer(&p.box[0], "web.1.task0", DNS_A, "10.0.9.2");
+	assert_answer(&p.box[0], "web.2.task7", DNS_A, "10.0.9.7");
+	applied_wait(p.e[0], 11);
+	/* Nothing follows after a restore from a backup: the older table is applied in the end. */
+	assert_int_equal(engine_overlay_peers(p.e[0], &old), 0);
+	while (engine_overlay_version(p.e[0], NET) != 5)
+		assert_answer(&p.box[0], "web.1.task0", DNS_A, "10.0.9.2");
+	assert_answer(&p.box[0], "web", DNS_A, "10.0.9.2");
+	pair_stop(&p);
+	table_done(&session_peers_table, &old);
+	table_done(&session_peers_table, &change);
+	pair_free(&p);
+}
+
+/* The second change arrives while the table is written, so only the journal has it. */
+static void a_crash_loses_no_names(void **state)
+{
+	struct pair p = pair_new("journal", false);
+	struct session_peers change = {.network = xstrdup(NET), .from = 10, .version = 11};
+	struct engine_network_live *net = hostnet_find(p.e[0]->networks, NET);
+	struct answer ans;
+	size_t before;
+
+	pair_start(&p);
+	overlay_keep_all(p.e[0]->networks);
+	table_add(&change, "task7", 1, "10.0.9.7/24", true);
+	assert_int_equal(engine_overlay_peers(p.e[0], &change), 0);
+	before = net->journal_len;
+	while (net->keeping)
+		(void)uv_run(&rig_loop, UV_RUN_ONCE);
+	assert_true(net->journal_len < before);
+	net->changed = false; /* a daemon that is killed does not store it */
+	rig_crash(p.e[0]);
+	rig_open(p.e[0]);
+	assert_ok(rig_connect(p.e[0], p.c[0], p.box[0].netns, p.box[0].udp, p.box[0].tcp, &ans),
+		  &ans.err);
+	assert_answer(&p.box[0], "web.2.task1", DNS_A, "10.0.9.3");
+	assert_answer(&p.box[0], "web.2.task7", DNS_A, "10.0.9.7");
+	pair_stop(&p);
+	table_done(&session_peers_table, &change);
+	pair_free(&p);
+}
+
 static void an_encrypted_overlay_sends_nothing_without_keys(void **state)
 {
 	struct pair p = pair_new("crypt", true);
@@ -495,6 +550,8 @@ int main(void)
 		TEST(names_and_places_follow_differences),
 		TEST(a_name_leads_to_a_virtual_address_once_the_kernel_has_it),
 		TEST(a_restart_keeps_the_last_known_good),
+		TEST(an_older_table_waits_for_the_changes_that_follow),
+		TEST(a_crash_loses_no_names),
 		TEST(an_encrypted_overlay_sends_nothing_without_keys),
 		TEST(a_trace_tells_of_missing_keys),
 		TEST(a_third_node_neither_asks_nor_answers_in_a_trace),

@@ -4,6 +4,7 @@
  */
 #include "unit/test.h"
 
+#include <malloc.h>
 #include <stdio.h>
 
 #include "base/crypt/crypto.h"
@@ -379,6 +380,54 @@ static void test_reset(void **state)
 	rig_done(&r);
 }
 
+/* A cached table is not sent once it is outdated: the agent would lose what has changed since. */
+static void test_small_table_is_current(void **state)
+{
+	struct agent first = {0}, second = {0};
+	struct changes c;
+	struct rig r;
+
+	(void)state;
+	rig_init(&r);
+	changes_init(&c);
+	task_create(&c, 0);
+	apply(&r, &c);
+	agent_update(&r, &first);
+	task_state(&r, &c, 0, TASK_RUNNING);
+	apply(&r, &c);
+	agent_update(&r, &second);
+	assert_int_equal(second.frames, 1);
+	assert_true(second.peers[0]->running);
+	changes_done(&c);
+	agent_clear(&first);
+	agent_clear(&second);
+	rig_done(&r);
+}
+
+static size_t heap_used(void)
+{
+	struct mallinfo2 info = mallinfo2();
+
+	return info.uordblks + info.hblkhd;
+}
+
+static void test_quiet_network_is_small(void **state)
+{
+	struct changes c;
+	struct rig r;
+	size_t before;
+
+	(void)state;
+	rig_init(&r);
+	changes_init(&c);
+	before = heap_used();
+	task_create(&c, 0);
+	apply(&r, &c);
+	assert_true(heap_used() < before + (32 << 10));
+	changes_done(&c);
+	rig_done(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -386,6 +435,8 @@ int main(void)
 		TEST(test_ring),
 		TEST(test_large),
 		TEST(test_reset),
+		TEST(test_small_table_is_current),
+		TEST(test_quiet_network_is_small),
 	};
 
 	return RUN_TESTS(tests);
