@@ -227,6 +227,30 @@ static bool router_is_json(const char *type)
 	return n == sizeof(json) - 1 && strncasecmp(type, json, n) == 0;
 }
 
+/*
+ * Counts the values of a JSON text without parsing it. A parsed value takes up to a hundred times
+ * the memory of its text, so the size of a body alone does not limit its cost.
+ */
+static size_t json_values_count(const char *text, size_t len)
+{
+	bool quoted = false, opened = false;
+	size_t count = 1;
+
+	for (size_t i = 0; i < len; i++) {
+		char c = text[i];
+
+		if (quoted) {
+			quoted = c != '"';
+			i += c == '\\';
+		} else if ((unsigned char)c > ' ') {
+			count += c == ',' || (opened && c != ']' && c != '}');
+			opened = c == '[' || c == '{';
+			quoted = c == '"';
+		}
+	}
+	return count;
+}
+
 static void on_body(struct http_req *req, struct buf *body, const struct err *e, void *data)
 {
 	struct call *c = data;
@@ -241,6 +265,12 @@ static void on_body(struct http_req *req, struct buf *body, const struct err *e,
 		api_reply_fail(&c->r, -EINVAL,
 			       "unsupported Content-Type header (%s): must be 'application/json'",
 			       str_or_empty(type));
+	else if (body->len > LIMIT_JSON_VALUES &&
+		 json_values_count(body->p, body->len) > LIMIT_JSON_VALUES)
+		api_reply_fail(
+			&c->r, -EINVAL,
+			"the request's body has more than %u JSON values; send shorter lists",
+			LIMIT_JSON_VALUES);
 	else
 		c->r.route->handler(&c->r);
 }

@@ -95,11 +95,47 @@ void http_body_deliver(struct http_req *req, int code)
 		req->piece(req, NULL, 0, NULL, req->body_data);
 }
 
-static void collect(struct http_req *req, const char *p, size_t len)
+/* Returns the request with the largest incomplete body, if that has more than `size` bytes. */
+static struct http_req *largest_incomplete(const struct http_server *s, size_t size)
+{
+	struct http_req *largest = NULL;
+
+	for (const struct http_conn *c = s->conns; c; c = c->next) {
+		struct http_req *req = c->req;
+
+		if (req && req->mode == HTTP_BODY_COLLECT && req->held && !req->delivered &&
+		    req->counted > size) {
+			largest = req;
+			size = req->counted;
+		}
+	}
+	return largest;
+}
+
+/*
+ * Makes `len` more bytes of `req` fit into the server's budget by refusing larger uploads, so that
+ * clients that stall in large bodies cannot lock out ordinary requests. Returns false if it cannot.
+ */
+static bool budget_make_room(struct http_req *req, size_t len)
 {
 	struct http_server *s = req->server;
+	size_t size = req->content_length > 0 ? (size_t)req->content_length : req->counted + len;
 
-	if (s->collected + len > LIMIT_HTTP_BODIES)
+	while (s->collected + len > LIMIT_HTTP_BODIES) {
+		struct http_req *victim = largest_incomplete(s, size);
+
+		if (!victim)
+			return false;
+		count_body(victim, 0);
+		buf_done(&victim->body);
+		http_body_deliver(victim, -EAGAIN);
+	}
+	return true;
+}
+
+static void collect(struct http_req *req, const char *p, size_t len)
+{
+	if (!budget_make_room(req, len))
 		http_body_deliver(req, -EAGAIN);
 	else if (buf_add(&req->body, p, len) < 0)
 		http_body_deliver(req, -EMSGSIZE);

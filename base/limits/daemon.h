@@ -4,6 +4,7 @@
 #pragma once
 
 #define LIMIT_JSON_BODY (4u << 20)     /* bytes of a JSON request */
+#define LIMIT_JSON_VALUES (1u << 18)   /* values in it: 65,535 ports of each protocol fit */
 #define LIMIT_HTTP_HEADERS (32u << 10) /* bytes of a request's line and headers */
 #define LIMIT_HTTP_CLIENTS 1024        /* connections a daemon serves at once */
 #define LIMIT_HTTP_ANSWER (64u << 20)  /* bytes of an answer rendered in one piece */

@@ -6,6 +6,7 @@
 #include "api/error.h"
 #include "api/host/ping.h"
 #include "api/router.h"
+#include "base/limits/daemon.h"
 
 static struct api_router *router;
 static char seen[256];
@@ -182,6 +183,25 @@ static void bodies(void **state)
 	stop();
 }
 
+/* Punctuation in strings and empty containers must not be counted. */
+static void json_values_are_limited(void **state)
+{
+	start();
+	for (unsigned over = 0; over < 2; over++) {
+		auto_buf body = BUF_INIT(LIMIT_JSON_BODY), b = BUF_INIT(LIMIT_JSON_BODY);
+		auto_free char *rest = NULL;
+
+		buf_adds(&body, "[{\"a,[\\\",\":[ ]}");
+		for (unsigned values = 3; values < LIMIT_JSON_VALUES + over; values++)
+			buf_adds(&body, ",{}");
+		rest = xasprintf("Content-Type: application/json\r\nContent-Length: %zu\r\n\r\n%s]",
+				 body.len + 1, body.p);
+		assert_non_null(strstr(ask(&b, "POST /services/create", rest),
+				       over ? "more than 262144 JSON values" : "201 Created"));
+	}
+	stop();
+}
+
 static void errors(void **state)
 {
 	start();
@@ -237,6 +257,7 @@ int main(void)
 		TEST(versions),
 		TEST(pings),
 		TEST(bodies),
+		TEST(json_values_are_limited),
 		TEST(errors),
 		TEST(every_route_of_the_api_is_known),
 	};

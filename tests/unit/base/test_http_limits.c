@@ -220,7 +220,6 @@ static void bodies_are_bounded_together(void **state)
 	big = post(LIMIT_HTTP_BODIES, LEFT);
 	fix_wait(F.server->collected == LIMIT_HTTP_BODIES - LEFT);
 	assert_answer(post(LEFT, 0), " 200 ");
-	assert_answer(post(LEFT + 1, 0), " 503 ");
 	cl_send(big, (char[LEFT + 1]){[0 ... LEFT - 1] = 'x'});
 	assert_answer(big, " 200 ");
 	fix_wait(F.server->collected == 0);
@@ -229,6 +228,27 @@ static void bodies_are_bounded_together(void **state)
 	big = post(LIMIT_HTTP_BODIES, LEFT);
 	fix_wait(F.server->collected == LIMIT_HTTP_BODIES - LEFT);
 	close(big);
+	fix_wait(F.server->collected == 0);
+	fix_stop();
+}
+
+/* When the budget is used up, the larger of two bodies is refused. */
+static void a_stalled_large_body_yields_to_a_smaller_one(void **state)
+{
+	enum { HALF = LIMIT_HTTP_BODIES / 2 };
+	int larger, smaller;
+
+	fix_start(read_all, 0, 0, 0);
+	larger = post(HALF + 2, 1);
+	smaller = post(HALF, 1);
+	fix_wait(F.server->collected == LIMIT_HTTP_BODIES);
+	assert_answer(post(HALF + 1, HALF), " 503 ");
+	assert_answer(post(20000, 0), " 200 ");
+	fix_wait(F.server->collected == HALF - 1);
+	cl_send(larger, "x");
+	assert_answer(larger, " 503 ");
+	cl_send(smaller, "x");
+	assert_answer(smaller, " 200 ");
 	fix_wait(F.server->collected == 0);
 	fix_stop();
 }
@@ -296,6 +316,7 @@ int main(void)
 		TEST(slow_requests_are_cut),
 		TEST(waiting_and_streams_are_not_idle),
 		TEST(bodies_are_bounded_together),
+		TEST(a_stalled_large_body_yields_to_a_smaller_one),
 		TEST(sockets_are_bounded),
 		TEST(garbage_is_survived),
 	};
