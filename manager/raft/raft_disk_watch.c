@@ -21,8 +21,9 @@
 #define FULL_BYTES (10u << 20)
 #define SEGMENT_KIB 8192 /* of raft_uv */
 #define WARN_EVERY_MS 60000
-#define FULL_TEXT \
-	"the disk of %s is full: writes of the swarm are refused until there is room again"
+#define FULL_TEXT                                                                          \
+	"the disk of %s is full: this manager cannot store changes until space is freed; " \
+	"the swarm accepts writes only while a majority of its managers can store them"
 
 void disk_fatal(const struct raft_disk *d, const char *what, const char *why)
 {

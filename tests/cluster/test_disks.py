@@ -284,6 +284,24 @@ def test_one_full_disk_of_three_does_not_stop_the_swarm(three):
     wait_for("the full one has all", lambda: wanted <= three.names(follower))
 
 
+def test_a_full_leader_does_not_claim_that_writes_are_refused(three):
+    leader = three.leader()
+    three.fill(leader)
+    written = []
+
+    def reported():
+        three.write_big(leader, f"full-leader-{len(written)}")
+        written.append(True)
+        return three.get(leader, "/info")["Swarm"].get("Error")
+
+    try:
+        error = wait_for("the leader reports its disk", reported, every=0)
+        assert "this manager cannot store" in error and "majority" in error, error
+        write_again(three, leader, "still-accepted")
+    finally:
+        three.make_room(leader)
+
+
 def test_a_vote_that_cannot_be_stored_ends_the_daemon(three):
     before = three.names("m1")
     leader = three.leader()
