@@ -19,13 +19,15 @@ bool container_mount_is_anonymous(const struct container *c, const struct contai
 {
 	size_t n = m->name ? strlen(m->name) : 0;
 
+	if (!n)
+		return false;
 	STRS_EACH (bind, &c->host.binds)
-		if (strncmp(bind, str_or_empty(m->name), n) == 0 && bind[n] == ':')
+		if (strncmp(bind, m->name, n) == 0 && bind[n] == ':')
 			return false;
 	LIST_EACH (asked, &c->host.mounts)
-		if (asked->source && m->name && strcmp(asked->source, m->name) == 0)
+		if (asked->source && strcmp(asked->source, m->name) == 0)
 			return false;
-	return n > 0;
+	return true;
 }
 
 /* Absolute, without "..", never the root. */
