@@ -86,7 +86,8 @@ extern const struct table removed_node_table;
  */
 #define FEATURE_REMOVED_NODES 2u /* objects of KIND_REMOVED_NODE */
 #define FEATURE_NETWORKING 3u    /* virtual addresses, the routing mesh, and what came with them */
-#define FEATURE_LEVEL FEATURE_NETWORKING /* of this version */
+#define FEATURE_RECONCILE 4u
+#define FEATURE_LEVEL FEATURE_RECONCILE /* of this version */
 
 struct cluster {
 	struct object o;
