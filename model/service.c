@@ -104,6 +104,7 @@ static const struct field task_spec_fields[] = {
 	FIELD_STR(T, 8, runtime, "Runtime", FIELD_OMIT),
 	FIELD_LIST(T, 9, networks, "Networks", FIELD_OMIT, network_attachment),
 	FIELD_PTR(T, 10, log_driver, "LogDriver", FIELD_OMIT, driver),
+	FIELD_U64(T, 11, image_revision, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(task_spec, task_spec_fields, TABLE_REST(task_spec));
@@ -241,6 +242,7 @@ static const struct field service_fields[] = {
 	FIELD_PTR(T, 25, job, "JobStatus", FIELD_OMIT, job_status),
 	FIELD_PTR(T, 30, gate, NULL, 0, service_gate),
 	FIELD_LIST(T, 60, kept, NULL, 0, kept_targets),
+	FIELD_OBJ(T, 70, previous_images, NULL, 0, image_pins),
 };
 #undef T
 TABLE_DEFINE(service, service_fields, TABLE_REST(service));
@@ -254,6 +256,9 @@ static const struct field template_fields[] = {
 	FIELD_STRMAP(T, 13, service_labels, NULL, 0),
 	FIELD_OBJ(T, 14, spec, NULL, 0, task_spec),
 	FIELD_PTR(T, 15, endpoint, NULL, 0, endpoint_spec),
+	FIELD_OBJ(T, 20, images, NULL, 0, image_pins),
+	FIELD_U64(T, 21, image_check, NULL, 0),
+	FIELD_BOOL(T, 22, pins_on_request, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(template, template_fields, TABLE_REST(template));

@@ -6,6 +6,7 @@
 
 #include "model/autoscale.h"
 #include "model/generic.h"
+#include "model/image_pin.h"
 #include "model/object.h"
 #include "model/rebalance.h"
 #include "model/update.h"
@@ -266,6 +267,8 @@ struct task_spec {
 	char *runtime;
 	LIST_OF(struct network_attachment) networks;
 	struct driver *log_driver;
+	/* Raised by the managers to replace tasks whose tag names another image now. Not shown. */
+	uint64_t image_revision;
 	struct table_rest *rest;
 };
 extern const struct table task_spec_table;
@@ -416,6 +419,7 @@ struct service {
 	struct service_gate *gate; /* of those that wait for others */
 	struct autoscale_status *autoscale;
 	LIST_OF(struct kept_targets) kept; /* at most LIMIT_KEPT_TARGETS ports in all */
+	struct image_pins previous_images; /* of `previous_spec`, whose template may be deleted */
 	struct table_rest *rest;
 };
 extern const struct table service_table;
@@ -433,6 +437,10 @@ struct template
 	struct strmap service_labels; /* for templates like {{.Service.Labels.x}} */
 	struct task_spec spec;
 	struct endpoint_spec *endpoint;
+	struct image_pins images;
+	/* Store version at which a redeployment asked whether the tag has moved; 0: none did. */
+	uint64_t image_check;
+	bool pins_on_request; /* only in assignments: the manager answers SHARE_NEEDS_PIN */
 	struct table_rest *rest;
 };
 extern const struct table template_table;

@@ -26,6 +26,10 @@ static const struct field share_report_fields[] = {
 	FIELD_BOOL(T, 8, unlisted, NULL, 0),
 	FIELD_BOOL(T, 9, at_registry, NULL, 0),
 	FIELD_U64(T, 10, rank, NULL, 0),
+	FIELD_U64(T, 11, query, NULL, 0),
+	FIELD_STR(T, 12, task, NULL, 0),
+	FIELD_PTR(T, 13, image, NULL, 0, image_pin),
+	FIELD_U32(T, 14, registry, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(share_report, share_report_fields, TABLE_REST(share_report));
@@ -46,6 +50,11 @@ static const struct field share_order_fields[] = {
 	FIELD_U64(T, 4, rank, NULL, 0),
 	FIELD_STR(T, 5, id, NULL, 0),
 	FIELD_LIST(T, 6, sources, NULL, 0, share_source),
+	FIELD_U64(T, 7, query, NULL, 0),
+	FIELD_STR(T, 8, task, NULL, 0),
+	FIELD_BYTES(T, 9, registry_auth, NULL, FIELD_SECRET),
+	FIELD_PTR(T, 10, image, NULL, 0, image_pin),
+	FIELD_STRS(T, 11, keep, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(share_order, share_order_fields, TABLE_REST(share_order));

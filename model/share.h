@@ -13,10 +13,15 @@
  *
  * Reports and orders travel in sessions, and may be lost. A node repeats WANTS until it has the
  * image, and each is answered with the order that holds. So nothing of it is stored.
+ *
+ * The same two messages carry the requests that pin a tag (manager/session/pinning.h) and that
+ * protect images from a prune. A request is repeated until its response arrives, which has the
+ * same `query`.
  */
 #pragma once
 
 #include "base/table/table.h"
+#include "model/image_pin.h"
 
 /* Of a service's containers. "off": its nodes ask the registry alone. */
 #define SHARE_LABEL "shoal.image-sharing"
@@ -41,8 +46,21 @@ enum share_state {
 	SHARE_LACKS = 0, /* and does not want it, or not any more */
 	SHARE_HAS = 1,
 	SHARE_WANTS = 2,
-	SHARE_FAILED = 3, /* it wanted it, and did not get it */
+	SHARE_FAILED = 3,    /* it wanted it, and did not get it */
+	SHARE_NEEDS_PIN = 4, /* request: which image is `task` to run? */
+	SHARE_PRUNES = 5,    /* request: which images do services name? */
+	SHARE_FOUND = 6,     /* response to SHARE_SURVEY or SHARE_INSPECT */
 };
+
+/* Why a registry did not resolve a tag. On the wire: never renumber. */
+enum share_registry {
+	SHARE_REGISTRY_UNREACHABLE = 0,
+	SHARE_REGISTRY_REFUSED = 1, /* no such tag, or access denied */
+	SHARE_REGISTRY_BUSY = 2,    /* 429 or 5xx: it may have the tag */
+};
+
+/* For a member of a share_name that a request does not use. Older managers require them all. */
+#define SHARE_UNUSED ((char *)"*")
 
 struct share_report {
 	struct share_name name;
@@ -56,6 +74,11 @@ struct share_report {
 	bool unlisted;     /* the registry was asked what the tag stands for, and does not say */
 	bool at_registry;  /* it pulls from there */
 	uint64_t rank;     /* of the last order: a new leader goes on with it */
+	/* From SHARE_NEEDS_PIN on. */
+	uint64_t query;
+	char *task;
+	struct image_pin *image; /* with FOUND; NULL: none was found */
+	uint32_t registry;       /* with FOUND for INSPECT: enum share_registry */
 	struct table_rest *rest;
 };
 extern const struct table share_report_table;
@@ -67,6 +90,10 @@ enum share_kind {
 	SHARE_RESOLVE = 2,  /* no manager has the tag: ask the registry what it stands for */
 	SHARE_REGISTRY = 3, /* pull it from there */
 	SHARE_TAKE = 4,     /* from these nodes, who hear it as their permission to send */
+	SHARE_SURVEY = 5,   /* request: which image has this tag on the node, or does `task` run? */
+	SHARE_INSPECT = 6,  /* request: which digest has this tag in its registry? */
+	SHARE_PINNED = 7,   /* response to SHARE_NEEDS_PIN */
+	SHARE_KEEP = 8,     /* response to SHARE_PRUNES */
 };
 
 struct share_source {
@@ -79,10 +106,16 @@ extern const struct table share_source_table;
 struct share_order {
 	struct share_name name;
 	uint32_t kind; /* enum share_kind */
-	char *node;    /* who wants it. With LOOK: who is asked; NULL: all */
+	char *node;    /* who wants it. With LOOK and SURVEY: who is asked; NULL: all */
 	uint64_t rank;
 	char *id; /* with TAKE, for a name without a digest: which image it stands for */
 	LIST_OF(struct share_source) sources;
+	/* From SHARE_SURVEY on. */
+	uint64_t query;
+	char *task;
+	struct bytes registry_auth; /* with INSPECT */
+	struct image_pin *image;    /* with PINNED; NULL: the tag could not be resolved */
+	struct strs keep;           /* with KEEP: names and IDs */
 	struct table_rest *rest;
 };
 extern const struct table share_order_table;

@@ -29,7 +29,7 @@ struct create {
 	struct engine *engine;
 	struct container *c; /* the job's own while it runs, except for the name */
 	struct container_live *live;
-	char *platform;
+	char *platform, *image_id;
 	struct engine_endpoint *endpoints;
 	size_t n_endpoints;
 	struct strs warnings;
@@ -51,6 +51,7 @@ static void create_free(struct create *cr)
 	}
 	free(cr->endpoints);
 	free(cr->platform);
+	free(cr->image_id);
 	free(cr->dir);
 	free(cr->volumes);
 	strs_done(&cr->warnings);
@@ -173,7 +174,8 @@ static void container_create_run(struct job *j)
 {
 	struct create *cr = container_of(j, struct create, job);
 	struct image image = {0};
-	int rc = image_get(cr->engine->images, cr->c->config.image, &image, &j->err);
+	const char *ref = cr->image_id ? cr->image_id : cr->c->config.image;
+	int rc = image_get(cr->engine->images, ref, &image, &j->err);
 
 	if (rc == 0)
 		rc = use_image(cr, &image, &j->err);
@@ -365,6 +367,7 @@ void engine_container_create(struct engine *e, const struct engine_create *in, e
 	cr->c->task = xstrdup(in->task);
 	cr->c->files = in->files;
 	cr->platform = xstrdup(in->platform);
+	cr->image_id = xstrdup(in->image_id);
 	copy_endpoints(cr, in);
 	set_defaults(e, cr->c);
 	create_warn(&cr->c->host, &cr->warnings);

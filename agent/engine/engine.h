@@ -148,7 +148,8 @@ struct engine_create {
 	const char *name;              /* NULL or "": chosen */
 	const char *platform;          /* NULL: any */
 	const char *task;              /* NULL: a user's own */
-	bool files;                    /* it is only ever started with files of the swarm */
+	const char *image_id; /* used in place of the image that `spec` names; may be NULL */
+	bool files;           /* it is only ever started with files of the swarm */
 	const struct engine_endpoint *endpoints; /* a task's; copied */
 	size_t n_endpoints;
 };

@@ -6,7 +6,9 @@
 
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/image_event.h"
+#include "agent/share/share.h"
 #include "base/clock.h"
+#include "base/log.h"
 
 struct usage_job {
 	struct job job;
@@ -57,6 +59,7 @@ static void usage_job_free(struct usage_job *u)
 	free(u->platform);
 	strs_done(&u->options.label);
 	strs_done(&u->options.not_label);
+	strs_done(&u->options.keep);
 	free(u);
 	engine_release(e);
 }
@@ -150,6 +153,21 @@ static void prune_done(struct job *j)
 	usage_job_free(u);
 }
 
+static void prune_keep_known(void *arg, const struct share_order *response)
+{
+	struct usage_job *u = arg;
+
+	if (response) {
+		STRS_EACH (name, &response->keep)
+			strs_add(&u->options.keep, name);
+	} else {
+		log_warn("image prune: no manager reported which images services use; keeping all "
+			 "images that have no registry digest");
+		u->options.keep_local = true;
+	}
+	usage_job_start(u, prune_run, prune_done);
+}
+
 void engine_image_prune(struct engine *e, struct image_prune_options *options,
 			engine_images_pruned done, void *arg)
 {
@@ -158,5 +176,6 @@ void engine_image_prune(struct engine *e, struct image_prune_options *options,
 	u->options = *options;
 	*options = (struct image_prune_options){0};
 	u->cb.pruned = done;
-	usage_job_start(u, prune_run, prune_done);
+	if (!share_ask_keep(e->share, prune_keep_known, u))
+		usage_job_start(u, prune_run, prune_done);
 }

@@ -147,9 +147,9 @@ static bool order_is_whole(const struct share_order *o)
 	return o->name.ref && (o->node || o->kind == SHARE_LOOK);
 }
 
-void engine_share_order(struct engine *e, const struct share_order *o)
+static void transfer_ordered(struct share *share, const struct share_order *o)
 {
-	auto_share_lock *h = share_lock(e->share);
+	auto_share_lock *h = share_lock(share);
 
 	if (!h->link.hub || !order_is_whole(o))
 		return;
@@ -165,6 +165,16 @@ void engine_share_order(struct engine *e, const struct share_order *o)
 		share_expect(h);
 		share_wake(h);
 	}
+}
+
+void engine_share_order(struct engine *e, const struct share_order *o)
+{
+	if (o->kind == SHARE_SURVEY || o->kind == SHARE_INSPECT)
+		survey_answer(e->share, o);
+	else if (o->kind == SHARE_PINNED || o->kind == SHARE_KEEP)
+		queries_answer(e->share, o);
+	else
+		transfer_ordered(e->share, o);
 }
 
 void engine_share_attach(struct engine *e, const struct engine_share_link *link)
@@ -227,6 +237,8 @@ static void share_handles_close(struct share *share)
 
 void share_close(struct share *h)
 {
+	while (h->queries)
+		share_query_cancel(h->queries);
 	share_handles_close(h);
 	engine_share_detach(h->engine);
 }

@@ -35,6 +35,8 @@ struct share {
 	uv_timer_t tick;
 	bool expected;
 	unsigned sends;
+	struct share_query *queries;
+	struct survey_reply *replies;
 	/* Under the lock, which is held for moments only. */
 	pthread_mutex_t lock;
 	pthread_cond_t ordered; /* a want has an order, or has ended */
@@ -87,3 +89,10 @@ int take_blob(struct supply *s, const struct supply_part *part, struct cancel *c
 /* The order's node may have its image from here, for a while. */
 void grant_give(struct share *h, const struct share_order *o);
 void grants_expire(struct share *h, uint64_t now_ms);
+
+/* ---- query.c and survey.c; on the loop, without the lock ---- */
+
+/* Takes a SHARE_PINNED or SHARE_KEEP. */
+void queries_answer(struct share *h, const struct share_order *o);
+/* Takes a SHARE_SURVEY or SHARE_INSPECT. */
+void survey_answer(struct share *h, const struct share_order *o);

@@ -196,7 +196,12 @@ void share_want_end(struct supply *s, int status, struct err *e)
 	w->report.at_registry = true; /* for blobs that others have joined */
 	if (w->why.code)
 		log_warn("image %s: %s", w->report.name.ref, w->why.msg);
-	if (w->why.code && w->report.state == SHARE_FAILED && status != -ENOSPC)
+	if (status == -ENOENT &&
+	    digest_valid(w->report.name.ref)) /* an ID: no registry was asked */
+		(void)err_set(e, status, "No such image: %.19s: %.400s", w->report.name.ref,
+			      w->why.code ? w->why.msg
+					  : "no node offers the image; load it on a node");
+	else if (w->why.code && w->report.state == SHARE_FAILED && status != -ENOSPC)
 		(void)err_wrap(e, "%s. And from the registry", w->why.msg);
 	else if (w->report.state == SHARE_FAILED && w->report.unlisted && !w->report.id)
 		(void)err_wrap(e, "no node offers the image, and it cannot be pulled");

@@ -7,20 +7,38 @@
 
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_pull.h"
+#include "agent/share/share.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "model/share.h"
 
 #define SAY_MS 10000 /* between two reports: each is a write of the managers */
 
+/* The ways to get a missing image, in the order in which they are tried. */
+enum image_source {
+	SOURCE_UNPINNED, /* by the name in the specification */
+	SOURCE_ID,       /* from other nodes */
+	SOURCE_DIGEST,   /* from other nodes or the registry */
+	SOURCE_TAG,      /* from the registry, to which a loaded image may have been pushed since */
+	SOURCE_END,
+};
+
 struct task_image {
 	struct engine *engine;
 	const struct task_image_ops *ops;
 	void *arg;
-	char *ref;
+	char *ref, *service;
+	struct image_pin *pin; /* or NULL */
+	char *by_digest;       /* the pin as a reference, or NULL */
+	char *id;              /* once the image is here */
 	struct registry_login login;
+	struct share_query *query;
 	struct engine_pull *pull;
+	enum image_source source;
+	struct job tagging;
 	bool shared, given_up;
+	bool has_tag; /* some image on this host has the tag */
 	uint64_t said_ms;
 	unsigned said_percent;
 	struct deferred later;
@@ -32,9 +50,13 @@ static void image_end(struct task_image *i)
 {
 	struct engine *e = i->engine;
 
-	i->ops->done(i->arg, i->status, i->status < 0 ? &i->err : NULL);
+	i->ops->done(i->arg, i->status, i->id, i->status < 0 ? &i->err : NULL);
 	registry_login_done(&i->login);
+	table_free(&image_pin_table, i->pin);
+	free(i->by_digest);
+	free(i->service);
 	free(i->ref);
+	free(i->id);
 	free(i);
 	engine_release(e);
 }
@@ -50,6 +72,13 @@ static void image_end_later(struct task_image *i, int status)
 	i->later.run = image_later;
 	engine_defer(i->engine, &i->later);
 }
+
+static int image_unwanted(struct task_image *i)
+{
+	return err_set(&i->err, -ECANCELED, "it is not wanted any more");
+}
+
+/* Pulling */
 
 static void image_say(struct task_image *i, unsigned percent)
 {
@@ -82,82 +111,242 @@ static void image_looked(void *arg, const struct pull_view *v)
 		image_say(i, percent);
 }
 
+static void image_tag_run(struct job *j)
+{
+	const struct task_image *i = container_of(j, struct task_image, tagging);
+
+	j->status = image_tag_copy(i->engine->images, i->id, i->ref, &j->err);
+}
+
+static void image_tag_done(struct job *j)
+{
+	struct task_image *i = container_of(j, struct task_image, tagging);
+
+	if (j->status < 0) /* the task does not need the tag */
+		log_warn("cannot tag image %s as %s: %s", i->id, i->ref, err_text(&j->err));
+	image_end(i);
+}
+
+static void image_pull_next(struct task_image *i);
+
+/* Keeps the earlier failure too: it names the node that did not deliver. */
+static void image_pull_failed(struct task_image *i, int status, const char *why)
+{
+	const struct err before = i->err;
+
+	if (before.code)
+		i->status = err_set(&i->err, status, "%.200s; %.200s", before.msg, why);
+	else
+		i->status = err_set(&i->err, status, "%s", why);
+	if (status == -ENOSPC || status == -ECANCELED || status == -EAGAIN) {
+		image_end_later(i, status);
+		return;
+	}
+	i->source++;
+	image_pull_next(i);
+}
+
 static void image_pulled(void *arg, int status, const struct pull_result *results, size_t n,
 			 const struct err *e)
 {
 	struct task_image *i = arg;
 
-	(void)results;
-	(void)n;
 	i->pull = NULL;
-	i->status = status;
-	if (e)
-		i->err = *e;
-	image_end(i);
+	if (status < 0) {
+		image_pull_failed(i, status, err_text(e));
+		return;
+	}
+	if (i->pin && i->pin->id && n && strcmp(results[0].id, i->pin->id) != 0) {
+		image_pull_failed(i, -ENOENT, "the registry has another image under that name");
+		return;
+	}
+	i->status = 0;
+	i->id = n ? xstrdup(results[0].id) : NULL;
+	if (!i->pin || !i->id) {
+		image_end(i);
+		return;
+	}
+	i->tagging.run = image_tag_run;
+	i->tagging.done = image_tag_done;
+	job_start(i->engine->config.loop, &i->tagging);
 }
 
-static void image_pull(struct task_image *i)
+/* Returns what to pull from the current source, or NULL if that source does not apply. */
+static const char *image_source_ref(const struct task_image *i)
+{
+	if (!i->pin)
+		return i->source == SOURCE_UNPINNED ? i->ref : NULL;
+	if (i->source == SOURCE_ID)
+		return i->shared ? i->pin->id : NULL;
+	if (i->source == SOURCE_DIGEST)
+		return i->by_digest;
+	/* The pull would take the tag away from an image that may be a user's next version. */
+	return i->source == SOURCE_TAG && !i->by_digest && !i->has_tag ? i->ref : NULL;
+}
+
+static int image_unavailable(struct task_image *i)
+{
+	const struct err why = i->err;
+
+	if (!i->pin)
+		return i->status;
+	return err_set(
+		&i->err, why.code ? i->status : -ENOENT,
+		"cannot get image %.19s, to which %.70s is pinned; load it here, or run "
+		"'docker service update --force %.63s' to use the tag's current image: %.260s",
+		i->pin->id ? i->pin->id : i->pin->digest, i->ref, i->service,
+		why.code ? why.msg : "image sharing is off");
+}
+
+static void image_pull_next(struct task_image *i)
 {
 	static const struct engine_pull_ops ops = {.look = image_looked, .done = image_pulled};
-	const struct pull_options options = {.login = &i->login, .shared = i->shared};
-	int rc = engine_image_pull(i->engine, i->ref, &options, &ops, i, &i->pull, &i->err);
+	struct pull_options options = {.login = &i->login};
+	int rc;
 
+	while (i->source < SOURCE_END && !image_source_ref(i))
+		i->source++;
+	if (i->source == SOURCE_END) {
+		image_end_later(i, image_unavailable(i));
+		return;
+	}
+	options.shared = i->shared && i->source != SOURCE_TAG;
+	rc = engine_image_pull(i->engine, image_source_ref(i), &options, &ops, i, &i->pull,
+			       &i->err);
 	if (rc < 0)
 		image_end_later(i, rc);
-	else
+	else if (!i->said_ms)
 		image_say(i, 0);
+}
+
+/* Looking on this host */
+
+static const char *image_local_ref(const struct task_image *i)
+{
+	if (!i->pin)
+		return i->ref;
+	return i->pin->id ? i->pin->id : i->by_digest;
+}
+
+struct newer_tag {
+	char *warning;
+	int64_t pinned_ns;
+};
+
+static void newer_tag_got(void *arg, int status, const struct image *image, const struct err *e)
+{
+	struct newer_tag *n = arg;
+
+	(void)e;
+	if (status == 0 && image->tagged_ns > n->pinned_ns)
+		log_warn("%s", n->warning);
+	free(n->warning);
+	free(n);
+}
+
+/* Tells a user why the image that they have loaded here is not used. The task does not wait. */
+static void newer_tag_warn(const struct task_image *i)
+{
+	struct newer_tag *n = xcalloc(1, sizeof *n);
+
+	n->pinned_ns = i->pin->tagged_ns;
+	n->warning = xasprintf(
+		"service %s is pinned to image %.19s, but this node has a newer image under the "
+		"tag %s; "
+		"to run it, load it on a manager and run 'docker service update --force %s'",
+		i->service, i->pin->id ? i->pin->id : i->pin->digest, i->ref, i->service);
+	engine_image_get(i->engine, i->ref, newer_tag_got, n);
 }
 
 static void image_looked_for(void *arg, int status, const struct strmap *ids, const struct err *e)
 {
 	struct task_image *i = arg;
+	const char *id, *tagged;
 
-	i->status = status;
-	if (e)
-		i->err = *e;
-	if (i->given_up)
-		i->status = err_set(&i->err, -ECANCELED, "it is not wanted any more");
-	else if (status == 0 && !str_is_set(ids->v[0].value)) {
-		image_pull(i);
+	if (status < 0 || i->given_up) {
+		i->status = i->given_up ? image_unwanted(i)
+					: err_set(&i->err, status, "%s", err_text(e));
+		image_end(i);
 		return;
 	}
+	id = strmap_get(ids, image_local_ref(i));
+	tagged = strmap_get(ids, i->ref);
+	i->has_tag = str_is_set(tagged);
+	if (i->pin && i->has_tag && strcmp(id, tagged) != 0)
+		newer_tag_warn(i);
+	if (str_is_set(id)) {
+		i->id = xstrdup(id);
+		image_end(i);
+	} else {
+		image_pull_next(i);
+	}
+}
+
+/* `pin` may be NULL. */
+static void image_look_for(struct task_image *i, const struct image_pin *pin)
+{
+	struct strmap names = {0};
+
+	if (pin && image_pin_is_valid(pin)) {
+		i->pin = table_dup(&image_pin_table, pin);
+		i->by_digest = image_pin_reference(pin, i->ref);
+	}
+	strmap_set(&names, i->ref, "");
+	strmap_set(&names, image_local_ref(i), "");
+	engine_image_ids(i->engine, &names, image_looked_for, i);
+	strmap_done(&names);
+}
+
+/* A response without a pin means that nothing has the tag. The pull then reports the reason. */
+static void image_pinned(void *arg, const struct share_order *response)
+{
+	struct task_image *i = arg;
+
+	i->query = NULL;
+	if (response) {
+		image_look_for(i, response->image);
+		return;
+	}
+	i->status = i->given_up ? image_unwanted(i)
+				: err_set(&i->err, -EAGAIN,
+					  "waiting for the managers to resolve image %.300s; check "
+					  "that they and its registry are reachable",
+					  i->ref);
 	image_end(i);
 }
 
-static void login_take(struct task_image *i, const struct bytes *auth)
-{
-	char *text = auth->n ? xstrndup((const char *)auth->p, auth->n) : NULL;
-
-	/* What cannot be read counts as none: the registry says whether that will do. */
-	(void)registry_login_read(text, &i->login, NULL);
-	if (text)
-		mem_burn(text, auth->n);
-}
-
-struct task_image *task_image_need(struct engine *e, const struct container_spec *spec,
+struct task_image *task_image_need(struct engine *e, const struct task *t,
+				   const struct template *tpl, const struct task_node *node,
 				   const struct task_image_ops *ops, void *arg)
 {
+	const struct container_spec *spec = tpl->spec.container;
+	auto_free char *platform = image_pin_platform(node->os, node->architecture);
+	const struct image_pin *pin = image_pins_find(&tpl->images, platform);
 	struct task_image *i = xcalloc(1, sizeof *i);
-	struct strmap names = {0};
 
 	i->engine = e;
 	i->ops = ops;
 	i->arg = arg;
 	i->ref = xstrdup(spec->image);
+	i->service = xstrdup(str_or_empty(tpl->service_name));
 	i->shared = share_is_allowed(&spec->labels);
-	login_take(i, &spec->registry_auth);
+	share_login_read(&spec->registry_auth, &i->login);
 	engine_hold(e);
-	strmap_set(&names, i->ref, "");
-	engine_image_ids(e, &names, image_looked_for, i);
-	strmap_done(&names);
+	/* A task that has started before is restarted because no manager is reachable. */
+	if (!pin && tpl->pins_on_request && image_is_tag(i->ref) && t->status.state < TASK_STARTING)
+		i->query = share_ask_pin(e->share, t->o.id, image_pinned, i);
+	else
+		image_look_for(i, pin);
 	return i;
 }
 
 void task_image_give_up(struct task_image *i)
 {
 	i->given_up = true;
+	if (i->query)
+		share_query_cancel(i->query);
 	if (!i->pull)
 		return;
 	engine_image_pull_leave(TAKE_PTR(i->pull));
-	image_end_later(i, err_set(&i->err, -ECANCELED, "it is not wanted any more"));
+	image_end_later(i, image_unwanted(i));
 }

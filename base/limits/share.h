@@ -14,3 +14,5 @@
 #define LIMIT_SHARE_STALL_MS 60000   /* without a frame, until a transfer is given up */
 #define LIMIT_SHARE_WAIT_MS 1800000  /* without a byte, while the source waits for it too */
 #define LIMIT_SHARE_OFFERS 3         /* times that a pull begins anew before it asks the registry */
+#define LIMIT_SHARE_REGISTRY_MS 10000 /* for a registry to resolve a tag, if a node has the tag */
+#define LIMIT_SHARE_RESOLVE_MS 120000 /* likewise, if no node has it */

@@ -109,8 +109,8 @@ static void pin_ask(struct cli *c, struct task_spec *task, const struct image_na
 		pin_take(task, name, found);
 	else if (!name->digest)
 		(void)fprintf(c->err,
-			      "warning: no digest is recorded for %s, so nodes may run different "
-			      "versions of it: %s\n",
+			      "warning: no digest is recorded for %s, so the swarm resolves the "
+			      "tag itself: %s\n",
 			      image, err_text(&e));
 	json_decref(found);
 }

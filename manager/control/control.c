@@ -45,6 +45,7 @@ static const struct field control_request_fields[] = {
 	FIELD_BOOL(T, 55, rests, NULL, 0),
 	FIELD_BOOL(T, 56, auth_before, NULL, 0),
 	FIELD_OBJ(T, 62, wishes, NULL, 0, lease_wishes),
+	FIELD_PTR(T, 70, image, NULL, 0, image_pin),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));
@@ -64,6 +65,7 @@ static int (*const builders[CONTROL_OP_MAX])(struct control *c, const struct con
 	[CONTROL_SERVICE_CREATE] = control_service_create,
 	[CONTROL_SERVICE_UPDATE] = control_service_update,
 	[CONTROL_SERVICE_REMOVE] = control_service_remove,
+	[CONTROL_IMAGE_PIN] = control_image_pin,
 	[CONTROL_PLAN_CHECK] = control_plan_check,
 	[CONTROL_SERVICE_REBALANCE] = control_service_rebalance,
 	[CONTROL_NODE_UPDATE] = control_node_update,

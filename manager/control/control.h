@@ -44,6 +44,7 @@ enum control_op {
 	CONTROL_NODE_LEFT = 30,    /* an agent has gone on purpose; none of its tasks runs */
 	CONTROL_NODE_CERTIFY = 34, /* a node is about to get a certificate for a new key */
 	CONTROL_NODE_LEASES = 40,  /* all that the single containers of the node `id` want */
+	CONTROL_IMAGE_PIN = 50,    /* the leader has resolved the tag of the template `id` */
 	CONTROL_OP_MAX
 };
 
@@ -86,6 +87,9 @@ struct control_request {
 	 * and managers' hosts that do.
 	 */
 	struct strs silent, doubted, present;
+	/* IMAGE_PIN. With `version`, the template's image_check, NULL says that the tag has not
+	 * moved. */
+	struct image_pin *image;
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;
@@ -131,6 +135,7 @@ int control_feature_need(struct control *c, uint32_t level, const char *what, st
 int control_service_create(struct control *c, const struct control_request *r, struct err *e);
 int control_service_update(struct control *c, const struct control_request *r, struct err *e);
 int control_service_remove(struct control *c, const struct control_request *r, struct err *e);
+int control_image_pin(struct control *c, const struct control_request *r, struct err *e);
 int control_plan_check(struct control *c, const struct control_request *r, struct err *e);
 int control_service_rebalance(struct control *c, const struct control_request *r, struct err *e);
 int control_node_update(struct control *c, const struct control_request *r, struct err *e);

@@ -13,11 +13,14 @@
 #include "manager/rules/service_autoscale.h"
 #include "manager/rules/service_check.h"
 #include "manager/rules/service_depends.h"
+#include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
 #include "model/front.h"
 #include "model/depends.h"
 #include "model/schedule.h"
 #include "scheduler/constraint.h"
+
+#define STACK_IMAGE_LABEL "com.docker.stack.image"
 
 static int own_network_check(const struct service_spec *spec, const struct network_attachment *a,
 			     struct err *e)
@@ -383,6 +386,41 @@ static void auth_keep(const struct service *s, bool before, struct service_spec 
 	c->registry_auth.p = secret_copy(from->task.container->registry_auth.p, c->registry_auth.n);
 }
 
+/*
+ * Returns whether the update is a `stack deploy` that keeps the service's tasks. Docker's client
+ * does not say so, and scaling must not change the image, so its specification has to be unchanged.
+ */
+static bool service_is_redeployed(const struct service *s, const struct service_spec *spec,
+				  bool rests)
+{
+	struct service_spec rest = *spec; /* shallow */
+
+	rest.task = s->spec.task;
+	return strmap_get(&spec->labels, STACK_IMAGE_LABEL) && spec->task.container &&
+	       image_is_tag(spec->task.container->image) &&
+	       task_specs_compatible(&s->spec.task, &spec->task) &&
+	       (rests || table_equal(&service_spec_table, &s->spec, &rest));
+}
+
+/* Asks the leader to resolve the tag again, and to replace the tasks only if it has moved. */
+static void service_image_check(struct control *c, const struct service *s)
+{
+	const struct template *old = store_template(c->view, s->o.id, s->template_version);
+	const struct object *last = c->out->n ? c->out->v[c->out->n - 1].object : NULL;
+	struct template *t;
+
+	if (!old && (!last || last->kind != KIND_TEMPLATE))
+		return;
+	t = object_clone(old ? &old->o : last);
+	t->image_check = MAX_OF(store_version(c->view), t->image_check + 1);
+	if (old) {
+		changes_update(c->out, &old->o, &t->o, c->now_ns);
+	} else { /* this update has just created it */
+		changes_truncate(c->out, c->out->n - 1);
+		changes_create(c->out, &t->o);
+	}
+}
+
 static int service_spec_update(struct control *c, struct service *s,
 			       const struct control_request *r, struct err *e)
 {
@@ -401,8 +439,14 @@ static int service_spec_update(struct control *c, struct service *s,
 			     s->spec.name, service_mode_name(&s->spec.mode),
 			     service_mode_name(&spec.mode));
 	if (rc == 0) {
+		bool redeployed;
+
 		service_autoscale_fit(s, false, &spec, &c->answer->warnings);
+		service_image_revision_set(c->view, s, &spec.task);
+		redeployed = service_is_redeployed(s, &spec, r->rests);
 		control_service_spec_change(c, s, &spec, r->rests);
+		if (redeployed)
+			service_image_check(c, s);
 	}
 	table_done(&service_spec_table, &spec);
 	return rc;

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "manager/rules/service_autoscale.h"
+#include "manager/rules/service_images.h"
 #include "manager/rules/service_targets.h"
 #include "model/schedule.h"
 #include "scheduler/constraint.h"
@@ -26,6 +27,10 @@ struct object *service_template_make(const struct service *s, int64_t now_ns)
 	for (size_t i = 0; i < s->spec.labels.n; i++)
 		strmap_set(&t->service_labels, s->spec.labels.v[i].key, s->spec.labels.v[i].value);
 	table_copy(&task_spec_table, &t->spec, &s->spec.task);
+	if (t->spec.container && image_is_tag(t->spec.container->image)) {
+		t->images.image = xstrdup(t->spec.container->image);
+		t->images.force_update = t->spec.force_update;
+	}
 	if (s->spec.endpoint)
 		t->endpoint = table_dup(&endpoint_spec_table, s->spec.endpoint);
 	return &t->o;
@@ -75,8 +80,10 @@ static bool tasks_are_equal(const struct service_spec *a, const struct service_s
 	       endpoint_host_ports_equal(a->endpoint, b->endpoint);
 }
 
-static void spec_set(struct service *s, const struct service_spec *spec, const struct store *view,
-		     int64_t now_ns, struct changes *out)
+/* `saved`: the image pins that `spec` had before, or NULL. */
+static void spec_set(struct service *s, const struct service_spec *spec,
+		     const struct image_pins *saved, const struct store *view, int64_t now_ns,
+		     struct changes *out)
 {
 	bool same_task = tasks_are_equal(&s->spec, spec);
 	struct service_spec old = s->spec;
@@ -91,8 +98,12 @@ static void spec_set(struct service *s, const struct service_spec *spec, const s
 		const struct template *like = template_like(view, s);
 
 		s->template_version = like ? like->template_version : s->spec_version;
-		if (!like)
-			changes_create(out, service_template_make(s, now_ns));
+		if (!like) {
+			struct object *made = service_template_make(s, now_ns);
+
+			template_images_inherit(view, (struct template *)made, saved);
+			changes_create(out, made);
+		}
 	}
 	service_targets_change(s, view);
 }
@@ -132,8 +143,10 @@ void service_spec_change(struct service *s, const struct service_spec *spec,
 	if (is_news && !(s->previous_spec && same_task && open)) {
 		table_free(&service_spec_table, s->previous_spec);
 		s->previous_spec = table_dup(&service_spec_table, &s->spec);
+		table_done(&image_pins_table, &s->previous_images);
+		service_images_save(view, s, &s->previous_images);
 	}
-	spec_set(s, spec, view, now_ns, out);
+	spec_set(s, spec, NULL, view, now_ns, out);
 	if (same_task && !paused)
 		run_leave(s);
 	else
@@ -144,13 +157,18 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 			    struct changes *out)
 {
 	struct service_spec *to = TAKE_PTR(s->previous_spec);
+	struct image_pins saved = s->previous_images;
 
-	if (swap)
+	s->previous_images = (struct image_pins){0};
+	if (swap) {
 		s->previous_spec = table_dup(&service_spec_table, &s->spec);
+		service_images_save(view, s, &s->previous_images);
+	}
 	service_autoscale_keep(s, to);
-	spec_set(s, to, view, now_ns, out);
+	spec_set(s, to, &saved, view, now_ns, out);
 	run_begin(s);
 	table_free(&service_spec_table, to);
+	table_done(&image_pins_table, &saved);
 }
 
 /* Whether a specification can be the service's */

@@ -74,6 +74,29 @@ void session_task_changed(struct dispatcher *d, const struct task *old, const st
 	session_queue(s);
 }
 
+/* Agents store the pins, so that they can restart a task without a manager. */
+void sessions_template_changed(struct dispatcher *d, const struct template *old,
+			       const struct template *cur)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	if (!old || !cur || old->images.all.n == cur->images.all.n)
+		return;
+	store_walk_service_tasks(&w, manager_store(d->manager), cur->service);
+	while ((t = store_walk_next(&w))) {
+		struct session *s = NULL;
+
+		if (t->node && t->template_version == cur->template_version && task_is_live(t))
+			HASH_FIND_STR(d->sessions, t->node, s);
+		if (!s || !s->opened || !task_is_for(t, s->node))
+			continue;
+		s->templates_due = true;
+		names_add(&s->dirty, t->o.id);
+		session_queue(s);
+	}
+}
+
 /* The message that is being filled. Its objects are lent from the store for the encoding. */
 struct assign {
 	struct session *session;
@@ -142,6 +165,7 @@ static void assign_template(struct assign *a, const struct task *t)
 	if (!service_template_lend(a->store, t, &tpl) || names_has(a->sent, tpl.o.id))
 		return;
 	names_add(&a->sent, tpl.o.id);
+	tpl.pins_on_request = true;
 	*LIST_ADD(&a->message.templates) = tpl;
 	assign_count(a, &template_table, &tpl);
 }
@@ -213,6 +237,8 @@ static void assign_task(struct assign *a, const struct task *t)
 	if (a->message.complete || t->status.state == TASK_ASSIGNED) {
 		assign_template(a, t);
 		secrets_of_task(a->store, t, a->session->node, secret_want, a->session);
+	} else if (a->session->templates_due) {
+		assign_template(a, t);
 	}
 	if (!task_is_over(t))
 		LIST_EACH (at, &t->networks)
@@ -306,7 +332,7 @@ static void assignments_send(struct session *s)
 	networks_prune(&a);
 	assign_send(&a, false);
 	s->version = a.message.results_in;
-	s->complete_due = false;
+	s->complete_due = s->templates_due = false;
 	draining_progress(s->dispatcher->draining); /* it may have fewer tables now */
 	names_clear(&s->dirty);
 	free(a.message.tasks.v);

@@ -58,6 +58,7 @@ struct session {
 	bool digests_due;        /* of its tables */
 	bool welcome_due;        /* something of what it was told first has changed */
 	struct name *dirty;      /* tasks that have changed */
+	bool templates_due;      /* they are sent with their templates, which have new pins */
 	bool measure_due;        /* what is to be measured there may have changed */
 	bool measures;           /* it was asked for something */
 	struct name *secrets;    /* and configs, to be sent once the stream takes them */
@@ -148,6 +149,8 @@ uint64_t session_due_ms(const struct session *s);
 void session_flush(struct session *s);
 /* Notes what a change of the store means for sessions. */
 void session_task_changed(struct dispatcher *d, const struct task *old, const struct task *cur);
+void sessions_template_changed(struct dispatcher *d, const struct template *old,
+			       const struct template *cur);
 /* Keys of encrypted overlays (dispatcher_keys.c). */
 void keys_object_changed(struct dispatcher *d, const struct object *old, const struct object *cur);
 void session_keys_described(struct session *s, const struct tunnel_end *end);

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "manager/session/certify.h"
 #include "manager/session/dispatcher.h"
+#include "manager/session/pinning.h"
 #include "manager/session/services.h"
 #include "manager/share/tracker.h"
 
@@ -18,6 +19,7 @@
 struct sharing {
 	struct manager *manager;
 	struct tracker *tracker; /* of the leader, while images are wanted */
+	struct pinning *pinning;
 	struct world_timer step;
 	bool step_soon;
 };
@@ -47,7 +49,9 @@ static void order_give(void *arg, const struct share_order *o)
 			  source->node);
 	if (tlv_write(&share_order_table, o, &bytes) < 0)
 		return;
-	forward_note_followers(manager_forward(h->manager), FORWARD_SHARING, bytes.p, bytes.len);
+	if (manager_is_leading(h->manager))
+		forward_note_followers(manager_forward(h->manager), FORWARD_SHARING, bytes.p,
+				       bytes.len);
 	order_deliver(h, o, bytes.p, bytes.len);
 }
 
@@ -99,6 +103,20 @@ static void sharing_step(struct world_timer *t)
 		world_timer_start(world, t, MAX_OF(due, now + STEP_MS) - now);
 }
 
+static bool template_names(const struct template *tpl, const char *ref)
+{
+	const char *image = str_or_empty(tpl->spec.container->image);
+
+	LIST_EACH (pin, &tpl->images.all) {
+		auto_free char *by_digest = image_pin_reference(pin, image);
+
+		if ((pin->id && strcmp(pin->id, ref) == 0) ||
+		    (by_digest && strcmp(by_digest, ref) == 0))
+			return true;
+	}
+	return strcmp(image, ref) == 0;
+}
+
 /* Only for a task that it has to run, of a service that lets its image be shared. */
 static bool node_may_have(const struct store *store, const char *node, const char *ref)
 {
@@ -115,7 +133,7 @@ static bool node_may_have(const struct store *store, const char *node, const cha
 			continue;
 		tpl = store_template(store, t->service, t->template_version);
 		c = tpl ? tpl->spec.container : NULL;
-		if (c && strcmp(str_or_empty(c->image), ref) == 0 && share_is_allowed(&c->labels))
+		if (c && template_names(tpl, ref) && share_is_allowed(&c->labels))
 			return true;
 	}
 	return false;
@@ -163,6 +181,8 @@ static void report_pass_on(struct sharing *h, struct share_report *r)
 {
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 
+	if (pinning_report(h->pinning, r))
+		return;
 	if (manager_is_leading(h->manager))
 		report_track(h, r);
 	else if (tlv_write(&share_report_table, r, &bytes) == 0 &&
@@ -192,7 +212,8 @@ void sharing_noted(struct sharing *h, bool from_leader, const struct frame_view 
 
 	if (from_leader && tlv_read(&share_order_table, f->payload, f->len, &o, NULL) == 0)
 		order_deliver(h, &o, f->payload, f->len);
-	if (!from_leader && manager_is_leading(h->manager) && report_read(f, &r) && r.node)
+	if (!from_leader && manager_is_leading(h->manager) && report_read(f, &r) && r.node &&
+	    !pinning_report(h->pinning, &r))
 		report_track(h, &r);
 	table_done(&share_report_table, &r);
 	table_done(&share_order_table, &o);
@@ -203,6 +224,7 @@ struct sharing *sharing_new(struct manager *m)
 	struct sharing *h = xcalloc(1, sizeof *h);
 
 	h->manager = m;
+	h->pinning = pinning_new(m, order_give, h);
 	h->step.fire = sharing_step;
 	return h;
 }
@@ -210,6 +232,7 @@ struct sharing *sharing_new(struct manager *m)
 void sharing_free(struct sharing *h)
 {
 	world_timer_stop(manager_world(h->manager), &h->step);
+	pinning_free(h->pinning);
 	tracker_free(h->tracker);
 	free(h);
 }

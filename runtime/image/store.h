@@ -94,6 +94,11 @@ int image_list(struct image_store *store, const struct image_filters *filters,
 
 /* Gives the image another name; a name that is taken moves. */
 int image_tag(struct image_store *store, const char *source, const char *target, struct err *e);
+/*
+ * Tags an image that was fetched for a task, and leaves its `tagged_ns` at 0 to mark it as a copy.
+ * Does nothing if the tag is in use, unless it names another such copy.
+ */
+int image_tag_copy(struct image_store *store, const char *id, const char *tag, struct err *e);
 
 struct image_remove_options {
 	bool force;
@@ -193,6 +198,8 @@ struct image_prune_options {
 	int64_t until_ns;      /* made before it; 0: always */
 	struct strs label;     /* "k" or "k=v": all match */
 	struct strs not_label; /* none matches */
+	struct strs keep;      /* names and IDs of images that stay */
+	bool keep_local;       /* images without a registry's digest stay */
 };
 struct image_pruned {
 	struct image_removed_list {

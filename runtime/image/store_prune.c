@@ -21,6 +21,7 @@ struct pruning {
 	struct image_store *store;
 	const struct image_prune_options *options;
 	struct strmap sizes; /* of layers, by chain id */
+	struct strmap kept;  /* IDs of the images that `options->keep` names */
 	struct image_pruned *ret;
 	struct err *e;
 };
@@ -36,11 +37,29 @@ static int layer_sizes_by_chain(struct pruning *p)
 	return rc;
 }
 
-static bool prune_wants(const struct image_prune_options *o, const struct image *image)
+static int prune_find_kept(struct pruning *p)
 {
+	STRS_EACH (name, &p->options->keep) {
+		char id[DIGEST_TEXT_LEN + 1];
+		struct err why = ERR_INIT;
+		int rc = image_id(p->store, name, id, &why);
+
+		if (rc == 0)
+			strmap_set(&p->kept, id, "");
+		else if (rc != -ENOENT && rc != -EINVAL)
+			return err_set(p->e, rc, "%s", err_text(&why));
+	}
+	return 0;
+}
+
+static bool prune_wants(const struct pruning *p, const struct image *image)
+{
+	const struct image_prune_options *o = p->options;
 	const struct strmap *labels = &image->config.config.labels;
 
 	if (image->n_containers > 0 || (image->repo_tags.n > 0 && !o->tagged))
+		return false;
+	if (strmap_get(&p->kept, image->id) || (o->keep_local && image->repo_digests.n == 0))
 		return false;
 	if (o->until_ns && (image->created_ns == 0 || image->created_ns > o->until_ns))
 		return false;
@@ -102,10 +121,13 @@ int image_prune(struct image_store *store, const struct image_prune_options *opt
 	rc = layer_sizes_by_chain(&p);
 	if (rc == 0)
 		rc = image_list(store, NULL, &all, p.e);
+	if (rc == 0)
+		rc = prune_find_kept(&p);
 	for (size_t i = 0; rc == 0 && i < all.images.n; i++)
-		if (prune_wants(options, &all.images.v[i]))
+		if (prune_wants(&p, &all.images.v[i]))
 			rc = prune_image(&p, &all.images.v[i]);
 	table_done(&image_list_table, &all);
 	strmap_done(&p.sizes);
+	strmap_done(&p.kept);
 	return rc;
 }

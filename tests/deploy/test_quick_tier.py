@@ -51,6 +51,7 @@ FEATURES = {
     "prune": "host/test_image_usage.py::test_prune_takes_what_nobody_needs",
     "registry logins": "host/test_registry.py::test_a_login_opens",
     "image transfer between nodes": "cluster/test_image_sharing.py::test_what_one_node_has_runs_on_all",
+    "image pins": "cluster/test_image_pins.py::test_a_forced_update_runs_the_image_that_was_loaded_last",
     "shoal-oci": "host/test_oci_beside.py::test_flags_of_exec",
 }
 

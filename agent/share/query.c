@@ -1,0 +1,103 @@
+/*
+ * Requests to the managers that are repeated until the response arrives. See share.h.
+ */
+#include <string.h>
+#include <utlist.h>
+
+#include "agent/share/share_impl.h"
+#include "base/clock.h"
+#include "base/id.h"
+#include "base/limits/share.h"
+
+#define REPEAT_MS 250
+
+struct share_query {
+	struct share *share;
+	struct share_query *next;
+	uv_timer_t timer;
+	uint64_t until_ms;
+	struct share_report request;
+	struct share_order *response;
+	share_answered done;
+	void *arg;
+};
+
+static void query_closed(uv_handle_t *handle)
+{
+	struct share_query *q = handle->data;
+	struct engine *e = q->share->engine;
+
+	q->done(q->arg, q->response);
+	table_done(&share_report_table, &q->request);
+	table_free(&share_order_table, q->response);
+	free(q);
+	engine_release(e);
+}
+
+void share_query_cancel(struct share_query *q)
+{
+	if (uv_is_closing((uv_handle_t *)&q->timer))
+		return;
+	LL_DELETE(q->share->queries, q);
+	uv_close((uv_handle_t *)&q->timer, query_closed);
+}
+
+static void query_send(uv_timer_t *timer)
+{
+	struct share_query *q = timer->data;
+
+	if (q->share->engine->closing || clock_mono_ms() >= q->until_ms ||
+	    share_report(q->share, &q->request) == -ENOTSUP)
+		share_query_cancel(q);
+}
+
+static struct share_query *query_start(struct share *h, enum share_state state, const char *task,
+				       uint64_t timeout_ms, share_answered done, void *arg)
+{
+	const struct share_report request = {
+		.name = {.ref = SHARE_UNUSED, .platform = SHARE_UNUSED},
+		.state = state,
+		.query = random_u64(),
+		.task = (char *)(uintptr_t)task};
+	struct share_query *q = xcalloc(1, sizeof *q);
+
+	q->share = h;
+	q->until_ms = clock_mono_ms() + timeout_ms;
+	q->done = done;
+	q->arg = arg;
+	table_copy(&share_report_table, &q->request, &request);
+	engine_hold(h->engine);
+	LL_PREPEND(h->queries, q);
+	(void)uv_timer_init(h->engine->config.loop, &q->timer);
+	q->timer.data = q;
+	(void)uv_timer_start(&q->timer, query_send, 0, REPEAT_MS);
+	return q;
+}
+
+struct share_query *share_ask_pin(struct share *h, const char *task, share_answered done, void *arg)
+{
+	return query_start(h, SHARE_NEEDS_PIN, task, LIMIT_SHARE_SILENCE_MS, done, arg);
+}
+
+bool share_ask_keep(struct share *h, share_answered done, void *arg)
+{
+	return h->link.hub && query_start(h, SHARE_PRUNES, NULL, LIMIT_SHARE_LOOK_MS, done, arg);
+}
+
+static bool query_matches(const struct share_report *request, const struct share_order *o)
+{
+	if (request->state == SHARE_PRUNES)
+		return o->kind == SHARE_KEEP && o->query == request->query;
+	return o->kind == SHARE_PINNED && strcmp(str_or_empty(o->task), request->task) == 0;
+}
+
+void queries_answer(struct share *h, const struct share_order *o)
+{
+	for (struct share_query *q = h->queries, *next; q; q = next) {
+		next = q->next;
+		if (!query_matches(&q->request, o))
+			continue;
+		q->response = table_dup(&share_order_table, o);
+		share_query_cancel(q);
+	}
+}

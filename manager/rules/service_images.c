@@ -1,0 +1,148 @@
+/*
+ * See service_images.h.
+ */
+#include "manager/rules/service_images.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+
+static const char *images_name(const struct task_spec *spec)
+{
+	return spec->container ? str_or_empty(spec->container->image) : "";
+}
+
+/* Returns a shallow copy without what may change while tasks keep running. */
+static struct task_spec images_spec_lend(const struct task_spec *from,
+					 struct container_spec *container)
+{
+	struct task_spec ret = *from;
+
+	ret.placement = NULL;
+	if (ret.container) {
+		*container = *ret.container;
+		container->registry_auth = (struct bytes){0};
+		ret.container = container;
+	}
+	return ret;
+}
+
+bool task_specs_compatible(const struct task_spec *a, const struct task_spec *b)
+{
+	struct container_spec container_a, container_b;
+	const struct task_spec x = images_spec_lend(a, &container_a);
+	const struct task_spec y = images_spec_lend(b, &container_b);
+
+	return table_equal(&task_spec_table, &x, &y);
+}
+
+void service_images_save(const struct store *view, const struct service *s, struct image_pins *ret)
+{
+	const struct template *t = store_template(view, s->o.id, s->template_version);
+
+	if (!t || !t->images.all.n)
+		return;
+	table_copy(&image_pins_table, ret, &t->images);
+	str_set(&ret->image, images_name(&t->spec));
+	ret->force_update = t->spec.force_update;
+}
+
+/* A leader of an earlier release changes the previous specification without its saved pins. */
+static bool images_belong_to(const struct image_pins *pins, const struct task_spec *spec)
+{
+	return pins->image && strcmp(pins->image, images_name(spec)) == 0 &&
+	       pins->force_update == spec->force_update;
+}
+
+void template_images_inherit(const struct store *view, struct template *t,
+			     const struct image_pins *saved)
+{
+	const struct image_pins *from = saved && images_belong_to(saved, &t->spec) ? saved : NULL;
+	const struct template *other;
+	struct store_walk w;
+
+	store_walk_service_templates(&w, view, t->service);
+	while ((other = store_walk_next(&w)))
+		if (task_specs_compatible(&other->spec, &t->spec) &&
+		    (!from || other->images.all.n >= from->all.n))
+			from = &other->images;
+	if (!from)
+		return;
+	table_done(&image_pins_table, &t->images);
+	table_copy(&image_pins_table, &t->images, from);
+}
+
+uint64_t service_image_revision_next(const struct store *view, const struct service *s)
+{
+	return MAX_OF(store_version(view), s->spec.task.image_revision + 1);
+}
+
+static bool images_template_runs(const struct store *view, const struct template *t)
+{
+	const struct task *task;
+	struct store_walk w;
+
+	store_walk_service_tasks(&w, view, t->service);
+	while ((task = store_walk_next(&w)))
+		if (task->template_version == t->template_version && task_is_live(task))
+			return true;
+	return false;
+}
+
+/*
+ * An update can lead back to an older template, for example --force after a rollback. Its pins may
+ * be out of date, so they are reused only to keep its running tasks, and never with --force.
+ */
+void service_image_revision_set(const struct store *view, const struct service *s,
+				struct task_spec *spec)
+{
+	bool forced = spec->force_update != s->spec.task.force_update, stale = false;
+	const struct template *t;
+	struct store_walk w;
+
+	spec->image_revision = s->spec.task.image_revision;
+	if (task_specs_compatible(&s->spec.task, spec))
+		return;
+	store_walk_service_templates(&w, view, s->o.id);
+	while ((t = store_walk_next(&w))) {
+		if (!task_specs_compatible(&t->spec, spec))
+			continue;
+		if (!forced && images_template_runs(view, t))
+			return;
+		stale |= t->images.all.n > 0;
+	}
+	if (stale)
+		spec->image_revision = service_image_revision_next(view, s);
+}
+
+static void images_add(struct strmap *to, const char *image, const struct image_pins *pins)
+{
+	if (!str_is_set(image))
+		return;
+	strmap_set(to, image, "");
+	LIST_EACH (pin, &pins->all) {
+		auto_free char *by_digest = image_pin_reference(pin, image);
+
+		if (pin->id)
+			strmap_set(to, pin->id, "");
+		if (by_digest)
+			strmap_set(to, by_digest, "");
+	}
+}
+
+void service_images_in_use(const struct store *view, struct strmap *ret)
+{
+	const struct service *s;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, view, KIND_SERVICE); (s = store_walk_next(&w));) {
+		const struct template *t = store_template(view, s->o.id, s->template_version);
+
+		if (s->pending_delete)
+			continue;
+		if (t)
+			images_add(ret, images_name(&t->spec), &t->images);
+		if (s->previous_spec)
+			images_add(ret, images_name(&s->previous_spec->task), &s->previous_images);
+	}
+}

@@ -1,0 +1,454 @@
+/*
+ * See pinning.h.
+ */
+#include "manager/session/pinning.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "base/limits/share.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "manager/rules/service_images.h"
+#include "manager/share/resolution.h"
+
+#define TICK_MS 100
+#define STARTS_PER_STEP 32 /* each start walks all nodes */
+
+/* The resolution of one template's tag for one platform. */
+struct pin_job {
+	struct resolution resolution;
+	struct pinning *pinning;
+	struct pin_job *prev, *next;
+	char template[TEMPLATE_ID_MAX];
+	uint64_t query;
+	uint64_t check;     /* the template's image_check if this job is for that, else 0 */
+	struct idset tasks; /* whose agents wait for SHARE_PINNED */
+	struct manager_call *call;
+	bool committing, finished;
+};
+
+struct pinning {
+	struct manager *manager;
+	void (*send)(void *arg, const struct share_order *o);
+	void *arg;
+	struct store_watch watch;
+	struct world_timer step;
+	struct pin_job *jobs;
+	unsigned n_jobs;
+	struct idset changed; /* templates that may need a job */
+	uint64_t last_query;
+	bool leading;
+};
+
+static void pinning_wake(struct pinning *p)
+{
+	world_timer_start(manager_world(p->manager), &p->step, 0);
+}
+
+static char *node_pin_platform(const struct node *n)
+{
+	return image_pin_platform(n->description.platform.os, n->description.platform.architecture);
+}
+
+static bool node_knows_pins(const struct node *n)
+{
+	return n && n->description.feature_level >= FEATURE_RECONCILE;
+}
+
+/* An older manager does not respond to a survey, and its image would be passed over. */
+static bool managers_know_pins(const struct store *store)
+{
+	const struct node *n;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, store, KIND_NODE); (n = store_walk_next(&w));)
+		if (n->spec.role == ROLE_MANAGER && n->status.state != NODE_DOWN &&
+		    !node_knows_pins(n))
+			return false;
+	return true;
+}
+
+/* Returns NULL if the template is gone or does not name a tag. */
+static const struct template *template_with_tag(struct pinning *p, const char *id)
+{
+	const struct template *t =
+		(const struct template *)store_get(manager_store(p->manager), KIND_TEMPLATE, id);
+
+	return t && t->spec.container && image_is_tag(t->spec.container->image) ? t : NULL;
+}
+
+static void pinned_send(struct pinning *p, const struct task *t, const struct image_pin *pin)
+{
+	const struct share_order o = {.kind = SHARE_PINNED,
+				      .node = t->node,
+				      .task = t->o.id,
+				      .image = (struct image_pin *)(uintptr_t)pin};
+
+	p->send(p->arg, &o);
+}
+
+/* Jobs */
+
+static void pin_job_nodes(struct resolution *r, bool managers, struct idset *ret)
+{
+	struct manager *m = container_of(r, struct pin_job, resolution)->pinning->manager;
+	const struct node *n;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, manager_store(m), KIND_NODE); (n = store_walk_next(&w));) {
+		/* A manager that has just failed must not delay every deployment. */
+		bool first = n->spec.role == ROLE_MANAGER &&
+			     manager_reachability(m, n->o.id) == REACHABILITY_REACHABLE;
+
+		if (first == managers && node_knows_pins(n) &&
+		    (first || n->status.state == NODE_READY || n->status.state == NODE_UNKNOWN))
+			(void)idset_add(ret, n->o.id);
+	}
+}
+
+static void pin_job_ask(struct resolution *r, enum share_kind kind, const char *node,
+			const char *task)
+{
+	const struct pin_job *j = container_of(r, struct pin_job, resolution);
+	const struct container_spec *c = template_with_tag(j->pinning, j->template)->spec.container;
+	struct share_order o = {.name = {.ref = c->image},
+				.kind = kind,
+				.node = (char *)(uintptr_t)node,
+				.query = j->query,
+				.task = (char *)(uintptr_t)task};
+
+	if (kind == SHARE_INSPECT)
+		o.registry_auth = c->registry_auth;
+	j->pinning->send(j->pinning->arg, &o);
+}
+
+/* Tasks from before an upgrade run without a pin. New tasks have to match them, not the tag. */
+static void pin_job_adopt(struct pin_job *j, const struct store *store, const struct template *tpl)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, store, tpl->service); (t = store_walk_next(&w));) {
+		const struct node *n = t->node ? store_node(store, t->node) : NULL;
+		auto_free char *platform = NULL;
+		const struct template *its;
+
+		if (t->status.state < TASK_READY || !t->status.container || !node_knows_pins(n) ||
+		    n->status.state != NODE_READY)
+			continue;
+		its = store_template(store, t->service, t->template_version);
+		platform = node_pin_platform(n);
+		if (!its || strcmp(platform, j->resolution.platform) != 0 ||
+		    !task_specs_compatible(&its->spec, &tpl->spec))
+			continue;
+		str_set(&j->resolution.task, t->o.id);
+		str_set(&j->resolution.task_node, t->node);
+		if (t->status.state == TASK_RUNNING)
+			return;
+	}
+}
+
+static const struct image_pin *pin_previous(const struct store *store, const struct template *t,
+					    const char *platform)
+{
+	const struct image_pin *own = image_pins_find(&t->images, platform);
+	const struct service *s = store_service(store, t->service);
+
+	if (own || !s ||
+	    strcmp(str_or_empty(s->previous_images.image), t->spec.container->image) != 0)
+		return own;
+	return image_pins_find(&s->previous_images, platform);
+}
+
+/* Returns the job, which may be new, or NULL if there are too many. */
+static struct pin_job *pin_job_get(struct pinning *p, const struct template *t,
+				   const char *platform, uint64_t check)
+{
+	static const struct resolution_ops ops = {.nodes = pin_job_nodes, .ask = pin_job_ask};
+	const struct store *store = manager_store(p->manager);
+	struct pin_job *j;
+
+	DL_FOREACH (p->jobs, j) {
+		if (j->check == check && strcmp(j->template, t->o.id) == 0 &&
+		    strcmp(j->resolution.platform, platform) == 0)
+			return j;
+	}
+	if (p->n_jobs >= LIMIT_SHARE_SEARCHES)
+		return NULL;
+	j = xcalloc(1, sizeof *j);
+	j->pinning = p;
+	j->check = check;
+	/* Late responses to an earlier leader must not match. */
+	j->query = p->last_query = MAX_OF(p->last_query + 1, store_version(store) << 16);
+	(void)snprintf(j->template, sizeof j->template, "%s", t->o.id);
+	j->resolution = (struct resolution){
+		.ops = &ops,
+		.leader = manager_self(p->manager),
+		.platform = xstrdup(platform),
+		.previous = table_dup(&image_pin_table, pin_previous(store, t, platform)),
+		.managers_only = !check,
+		.registry_first = !share_is_allowed(&t->spec.container->labels)};
+	if (!check && !t->images.image)
+		pin_job_adopt(j, store, t);
+	DL_APPEND(p->jobs, j);
+	p->n_jobs++;
+	return j;
+}
+
+static void pin_job_free(struct pin_job *j)
+{
+	manager_cancel(j->call);
+	DL_DELETE(j->pinning->jobs, j);
+	j->pinning->n_jobs--;
+	resolution_done(&j->resolution);
+	idset_done(&j->tasks);
+	free(j);
+}
+
+static void pin_job_committed(void *arg, int status, const struct control_answer *answer,
+			      const struct err *e)
+{
+	struct pin_job *j = arg;
+
+	(void)answer;
+	j->call = NULL;
+	j->committing = false;
+	j->finished = status == 0;
+	if (j->finished)
+		pinning_wake(j->pinning);
+	else /* the next tick tries again */
+		log_debug("cannot pin the image of template %s: %s", j->template,
+			  e ? err_text(e) : "");
+}
+
+static void pin_job_commit(struct pin_job *j)
+{
+	struct manager *m = j->pinning->manager;
+	struct control_request r = {.op = CONTROL_IMAGE_PIN,
+				    .id = j->template,
+				    .version = j->check,
+				    .image = j->resolution.result};
+
+	if (r.image) /* also bounds what a node with a wrong clock can claim */
+		r.image->tagged_ns = MIN_OF(r.image->tagged_ns, manager_now_ns(m));
+	if (j->check && !resolution_moved(&j->resolution))
+		r.image = NULL;
+	j->committing = true;
+	j->call = manager_control(m, &r, pin_job_committed, j);
+}
+
+/* Returns true when the job is over. */
+static bool pin_job_step(struct pin_job *j, uint64_t now_ms)
+{
+	struct pinning *p = j->pinning;
+	const struct template *t = template_with_tag(p, j->template);
+	const struct image_pin *pin;
+
+	if (!t)
+		return true;
+	if (j->committing || !resolution_step(&j->resolution, now_ms))
+		return false;
+	if (!j->finished && (j->check || j->resolution.result)) {
+		pin_job_commit(j);
+		return false;
+	}
+	pin = image_pins_find(&t->images, j->resolution.platform);
+	IDSET_EACH(id, &j->tasks)
+	{
+		const struct task *task = store_task(manager_store(p->manager), id->id);
+
+		if (task)
+			pinned_send(p, task, pin);
+	}
+	return true;
+}
+
+/* Starts the jobs that a template needs without any task having asked. False: try again later. */
+static bool template_jobs_start(struct pinning *p, const char *id)
+{
+	const struct store *store = manager_store(p->manager);
+	const struct node *self = store_node(store, manager_self(p->manager));
+	const struct template *t = template_with_tag(p, id);
+	auto_free char *platform = self ? node_pin_platform(self) : NULL;
+	bool started = true;
+
+	if (!t || !self || !managers_know_pins(store))
+		return true;
+	if (!t->images.all.n)
+		return pin_job_get(p, t, platform, 0);
+	if (t->image_check)
+		LIST_EACH (pin, &t->images.all)
+			started &= pin_job_get(p, t, pin->platform ? pin->platform : platform,
+					       t->image_check) != NULL;
+	return started;
+}
+
+static void pinning_clear(struct pinning *p)
+{
+	struct pin_job *j, *next;
+
+	DL_FOREACH_SAFE (p->jobs, j, next) {
+		pin_job_free(j);
+	}
+	idset_done(&p->changed);
+	p->leading = false;
+}
+
+static void pinning_step(struct world_timer *timer)
+{
+	struct pinning *p = container_of(timer, struct pinning, step);
+	const struct world *world = manager_world(p->manager);
+	struct pin_job *j, *next;
+	unsigned starts = 0;
+
+	if (!manager_is_leading(p->manager)) {
+		pinning_clear(p);
+		return;
+	}
+	if (p->jobs || p->changed.head)
+		world_timer_start(world, timer, TICK_MS);
+	IDSET_EACH(id, &p->changed)
+	{
+		if (starts++ == STARTS_PER_STEP || !template_jobs_start(p, id->id))
+			break;
+		(void)idset_remove(&p->changed, id->id);
+	}
+	DL_FOREACH_SAFE (p->jobs, j, next) {
+		if (pin_job_step(j, world_mono_ms(world)))
+			pin_job_free(j);
+	}
+}
+
+/* Reports */
+
+/* Returns false to leave the request to the leader. */
+static bool pin_requested(struct pinning *p, const struct share_report *r)
+{
+	const struct store *store = manager_store(p->manager);
+	const struct task *task = store_task(store, str_or_empty(r->task));
+	const struct node *n = store_node(store, r->node);
+	const char *leader = manager_leader(p->manager);
+	bool leading = manager_is_leading(p->manager);
+	auto_free char *platform = NULL;
+	const struct image_pin *pin;
+	const struct template *t;
+	char id[TEMPLATE_ID_MAX];
+	struct pin_job *j;
+
+	if (!n || !task || !task->node || strcmp(task->node, r->node) != 0)
+		return leading;
+	template_id(task->service, task->template_version, id);
+	t = template_with_tag(p, id);
+	platform = node_pin_platform(n);
+	pin = t ? image_pins_find(&t->images, platform) : NULL;
+	if (!pin && !leading && (!leader || node_knows_pins(store_node(store, leader))))
+		return false;
+	if (pin || !t || !leading || !managers_know_pins(store)) {
+		pinned_send(p, task, pin);
+		return true;
+	}
+	j = pin_job_get(p, t, platform, 0);
+	if (j && idset_add(&j->tasks, task->o.id)) {
+		(void)idset_add(&j->resolution.waiting, r->node);
+		j->resolution.managers_only = false;
+		pinning_wake(p);
+	}
+	return true;
+}
+
+static void pin_found(struct pinning *p, const struct share_report *r)
+{
+	const struct node *n = store_node(manager_store(p->manager), r->node);
+	struct pin_job *j;
+
+	DL_SEARCH_SCALAR(p->jobs, j, query, r->query);
+	if (!j || !n)
+		return;
+	resolution_report(&j->resolution, r, n->spec.role == ROLE_MANAGER);
+	pinning_wake(p);
+}
+
+/* Any manager responds from its own replica. */
+static void prune_requested(struct pinning *p, const struct share_report *r)
+{
+	struct share_order o = {.kind = SHARE_KEEP, .node = r->node, .query = r->query};
+	struct strmap used = {0};
+
+	if (manager_readable(p->manager, &(struct err){0}) < 0)
+		return;
+	service_images_in_use(manager_store(p->manager), &used);
+	for (size_t i = 0; i < used.n; i++)
+		strs_add(&o.keep, used.v[i].key);
+	p->send(p->arg, &o);
+	strs_done(&o.keep);
+	strmap_done(&used);
+}
+
+bool pinning_report(struct pinning *p, const struct share_report *r)
+{
+	if (r->state == SHARE_NEEDS_PIN)
+		return pin_requested(p, r);
+	if (r->state == SHARE_PRUNES)
+		prune_requested(p, r);
+	else if (r->state == SHARE_FOUND && manager_is_leading(p->manager))
+		pin_found(p, r);
+	else
+		return false;
+	return true;
+}
+
+/* The store */
+
+static void pinning_on_changed(void *arg, const struct object *old, const struct object *cur)
+{
+	const struct template *t = (const struct template *)cur;
+	struct pinning *p = arg;
+
+	if (cur && cur->kind == KIND_TEMPLATE && (!old || t->image_check) &&
+	    manager_is_leading(p->manager) && template_with_tag(p, cur->id)) {
+		(void)idset_add(&p->changed, cur->id);
+		pinning_wake(p);
+	}
+}
+
+/* A new leader takes over the checks that its predecessor did not finish. */
+static void pinning_on_applied(void *arg, uint64_t version, bool swapped)
+{
+	struct pinning *p = arg;
+	bool was_leading = p->leading && !swapped;
+	const struct template *t;
+	struct store_walk w;
+
+	(void)version;
+	p->leading = manager_is_leading(p->manager);
+	if (was_leading || !p->leading)
+		return;
+	store_walk_kind(&w, manager_store(p->manager), KIND_TEMPLATE);
+	while ((t = store_walk_next(&w)))
+		pinning_on_changed(p, &t->o, &t->o);
+}
+
+struct pinning *pinning_new(struct manager *m, void (*send)(void *arg, const struct share_order *o),
+			    void *arg)
+{
+	struct pinning *p = xcalloc(1, sizeof *p);
+
+	p->manager = m;
+	p->send = send;
+	p->arg = arg;
+	p->step.fire = pinning_step;
+	p->watch = (struct store_watch){
+		.changed = pinning_on_changed, .applied = pinning_on_applied, .arg = p};
+	store_watch_add(manager_store(m), &p->watch);
+	return p;
+}
+
+void pinning_free(struct pinning *p)
+{
+	store_watch_remove(manager_store(p->manager), &p->watch);
+	world_timer_stop(manager_world(p->manager), &p->step);
+	pinning_clear(p);
+	free(p);
+}
