@@ -189,7 +189,7 @@ static void op_created(void *arg, int status, const struct container *c,
 	run_op_end(arg, status, e);
 }
 
-static void runner_create(struct run_op *op)
+static void runner_create(struct run_op *op, const char *image_id)
 {
 	const struct runner_engine *r = op->runner;
 	const struct task *t = op->task;
@@ -199,6 +199,7 @@ static void runner_create(struct run_op *op)
 	struct engine_create create = {.spec = &spec,
 				       .name = name,
 				       .task = t->o.id,
+				       .image_id = image_id,
 				       .files = task_has_files(op->tpl),
 				       .endpoints = endpoints};
 	int rc;
@@ -223,7 +224,7 @@ static void image_said(void *arg, const char *text)
 		op->runner->changed(op->runner->changed_arg, op->id, &state);
 }
 
-static void image_done(void *arg, int status, const struct err *e)
+static void image_done(void *arg, int status, const char *id, const struct err *e)
 {
 	struct run_op *op = arg;
 
@@ -231,7 +232,7 @@ static void image_done(void *arg, int status, const struct err *e)
 	if (status < 0)
 		run_op_end(op, status, e);
 	else
-		runner_create(op);
+		runner_create(op, id);
 }
 
 static bool runner_lacks_encryption(struct run_op *op)
@@ -254,9 +255,10 @@ static void runner_prepare(struct run_op *op)
 	else if (runner_lacks_encryption(op))
 		op_later(op, -EAGAIN);
 	else if (!spec || !str_is_set(spec->image))
-		runner_create(op); /* which says what is missing */
+		runner_create(op, NULL); /* which says what is missing */
 	else
-		op->image = task_image_need(op->runner->engine, spec, &ops, op);
+		op->image = task_image_need(op->runner->engine, op->task, op->tpl,
+					    &op->runner->node, &ops, op);
 }
 
 /* Also what waits for an earlier one, of the worker that this node had before. */

@@ -497,6 +497,9 @@ static void dispatcher_on_changed(void *arg, const struct object *old, const str
 	else if (kind == KIND_SERVICE)
 		measure_service_changed(d, (const struct service *)old,
 					(const struct service *)cur);
+	else if (kind == KIND_TEMPLATE)
+		sessions_template_changed(d, (const struct template *)old,
+					  (const struct template *)cur);
 	else if (kind == KIND_CLUSTER)
 		dispatcher_cluster_event(d, (const struct cluster *)old,
 					 (const struct cluster *)cur);
