@@ -6,7 +6,6 @@
 
 #include <fcntl.h>
 #include <limits.h>
-#include <locale.h>
 #include <string.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
@@ -187,8 +186,12 @@ static int member_dir(struct unpack *u, struct archive_entry *entry)
 {
 	struct tree_meta meta = member_meta(entry);
 	auto_close int fd = -1;
-	int rc = tree_dir(&u->tree, buf_text(&u->path), &meta, u->e);
+	int rc;
 
+	/* Like Docker, ignore the member "./": its mode, owner and ACL do not apply to "/". */
+	if (u->path.len == 0)
+		return 0;
+	rc = tree_dir(&u->tree, buf_text(&u->path), &meta, u->e);
 	if (rc < 0 || archive_entry_xattr_count(entry) == 0)
 		return rc;
 	rc = tree_dir_open(&u->tree, buf_text(&u->path), &fd, u->e);
@@ -288,7 +291,11 @@ static int unpack_members(struct unpack *u)
 		rc = archive_read_next_header(u->a, &entry);
 		if (rc == ARCHIVE_EOF)
 			break;
-		/* A warning is about text that is not UTF-8: such names are taken as they are. */
+		/*
+		 * Names are bytes. libarchive converts a pax name to the locale's character set,
+		 * which for UTF-8 includes normalization to NFC. The daemon runs in the C locale,
+		 * where a non-ASCII name cannot be converted: it is kept as it is, with a warning.
+		 */
 		if (rc != ARCHIVE_OK && rc != ARCHIVE_WARN)
 			return unpack_failed(u);
 		rc = unpack_member(u, entry);
@@ -418,8 +425,6 @@ int layer_unpack(const struct layer_job *job, int64_t *ret_size, struct err *e)
 						       O_RDONLY | O_NOFOLLOW | O_CLOEXEC)
 					      : -1;
 	auto_close int root = -1;
-	/* Names are UTF-8 whatever the daemon's environment says; this thread alone, for now. */
-	locale_t utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0), before = (locale_t)0;
 	struct unpack u = {.job = job,
 			   .path = BUF_INIT(PATH_MAX),
 			   .target = BUF_INIT(PATH_MAX),
@@ -430,8 +435,6 @@ int layer_unpack(const struct layer_job *job, int64_t *ret_size, struct err *e)
 
 	if (job->blob->file && file < 0)
 		return err_sys(e, "cannot open the layer's blob");
-	if (utf8)
-		before = uselocale(utf8);
 	u.a = archive_read_new();
 	if (!u.a)
 		abort();
@@ -451,9 +454,5 @@ int layer_unpack(const struct layer_job *job, int64_t *ret_size, struct err *e)
 	blob_close(u.blob);
 	buf_done(&u.path);
 	buf_done(&u.target);
-	if (utf8) {
-		(void)uselocale(before);
-		freelocale(utf8);
-	}
 	return rc;
 }

@@ -95,20 +95,36 @@ static int snapshot_pin(struct image_store *store, const char *container, const 
 	return db_run(st, e);
 }
 
-/* The merged root shows the upper directory's owner and mode: they are those of the image's root.
- */
+/* Returns whether an earlier release copied an unusual owner or mode from the top layer's root. */
+static bool upper_has_inherited(const struct stat *upper, const char *lower)
+{
+	struct stat st;
+
+	if (upper->st_mode == (S_IFDIR | 0755) && upper->st_uid == 0 && upper->st_gid == 0)
+		return false;
+	return stat(lower, &st) == 0 && st.st_mode == upper->st_mode &&
+	       st.st_uid == upper->st_uid && st.st_gid == upper->st_gid;
+}
+
+static bool upper_set_default(int dir, const char *name)
+{
+	return fchownat(dir, name, 0, 0, AT_SYMLINK_NOFOLLOW) == 0 &&
+	       fchmodat(dir, name, 0755, 0) == 0;
+}
+
+/* A container's "/" has the owner and mode of its upper directory, which starts as root's, 0755. */
 static int snapshot_upper(int dir, const char *lower, struct err *e)
 {
 	struct stat st;
 
-	if (faccessat(dir, "upper", F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+	if (fstatat(dir, "upper", &st, AT_SYMLINK_NOFOLLOW) == 0) {
+		if (upper_has_inherited(&st, lower) && !upper_set_default(dir, "upper"))
+			return err_sys(e,
+				       "cannot reset the mode of the container's root directory");
 		return 0;
-	if (stat(lower, &st) < 0)
-		return err_sys(e, "the image's layer %s is not there: load the image again", lower);
+	}
 	if ((mkdirat(dir, "upper.new", 0700) < 0 && errno != EEXIST) ||
-	    fchownat(dir, "upper.new", st.st_uid, st.st_gid, AT_SYMLINK_NOFOLLOW) < 0 ||
-	    fchmodat(dir, "upper.new", st.st_mode & 07777, 0) < 0 ||
-	    renameat(dir, "upper.new", dir, "upper") < 0)
+	    !upper_set_default(dir, "upper.new") || renameat(dir, "upper.new", dir, "upper") < 0)
 		return err_sys(e, "cannot make the container's writable layer");
 	return 0;
 }
@@ -126,6 +142,13 @@ static int snapshot_dirs(struct image_store *store, const char *container,
 		return err_sys(e, "cannot open the container's folder %s/%s", store->root, path);
 	if (mkdirat(dir, "work", 0700) < 0 && errno != EEXIST)
 		return err_sys(e, "cannot make the container's work folder");
+	STRS_EACH (lower, &snapshot->lowers)
+		if (access(lower, F_OK) < 0)
+			return err_set(e, -errno,
+				       "cannot find the image's layer %s: load the image again, or "
+				       "remove it with `rmi --force` and pull it again; the "
+				       "container keeps its files",
+				       lower);
 	return snapshot_upper(dir, snapshot->lowers.v[0], e);
 }
 

@@ -62,7 +62,9 @@ int tree_init(struct tree *t, int root, const struct strs *lowers, struct err *e
 	buf_init(&t->parent_path, PATH_MAX);
 	buf_init(&t->dir_times, LIMIT_LAYER_HEADERS);
 	buf_init(&t->hiding, LIMIT_LAYER_HEADERS);
-	return tree_inherit(t, root, "", e);
+	if (fchown(root, 0, 0) < 0 || fchmod(root, 0755) < 0)
+		return err_sys(e, "cannot set the owner and mode of the layer's root directory");
+	return 0;
 }
 
 void tree_done(struct tree *t)

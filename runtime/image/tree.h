@@ -35,7 +35,7 @@ struct tree_meta {
 	struct timespec mtime;
 };
 
-/* Gives the root the metadata of the layer below's, or root's and 0755. */
+/* Gives the root directory the owner root:root and the mode 0755. */
 int tree_init(struct tree *t, int root, const struct strs *lowers, struct err *e);
 void tree_done(struct tree *t);
 

@@ -76,7 +76,7 @@ static void check_mounted(const struct place *p)
 	struct stat st;
 
 	assert_int_equal(fstatat(p->fd, "mnt", &st, 0), 0);
-	assert_int_equal(st.st_mode, S_IFDIR | 0711);
+	assert_int_equal(st.st_mode, S_IFDIR | 0755);
 	assert_false(exists(p, "mnt/gone"));
 	assert_file(p, "mnt/kept", "1");
 	assert_file(p, "mnt/d/under", "1");
