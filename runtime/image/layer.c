@@ -295,6 +295,8 @@ static int unpack_members(struct unpack *u)
 		 * Names are bytes. libarchive converts a pax name to the locale's character set,
 		 * which for UTF-8 includes normalization to NFC. The daemon runs in the C locale,
 		 * where a non-ASCII name cannot be converted: it is kept as it is, with a warning.
+		 * The exception is glibc's: it drops U+E0000 to U+E007F from an otherwise ASCII
+		 * name.
 		 */
 		if (rc != ARCHIVE_OK && rc != ARCHIVE_WARN)
 			return unpack_failed(u);
