@@ -2,6 +2,7 @@
  * The engine of one host as a whole: opening its parts in order, removing what a crash has left,
  * and closing. It stands above all rooms of the agent. See agent/engine/engine.h.
  */
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -157,6 +158,15 @@ static int lock_data_root(struct engine *e, struct err *err)
 	return 0;
 }
 
+static bool id_is_printable(const char *text)
+{
+	const char *at = text;
+
+	while (isprint((unsigned char)*at))
+		at++;
+	return at > text && (*at == '\0' || *at == '\n' || *at == '\r');
+}
+
 /* The engine's id, made at the first start. `docker info` shows it. */
 static int read_id(struct engine *e, struct err *err)
 {
@@ -166,6 +176,11 @@ static int read_id(struct engine *e, struct err *err)
 	char hex[33];
 	int rc = file_read_at(AT_FDCWD, path, &text);
 
+	if (rc == -EMSGSIZE || (rc == 0 && text.len && !id_is_printable(text.p)))
+		return err_set(
+			err, -EUCLEAN,
+			"%s is damaged: delete it; the only effect is a new ID in `docker info`",
+			path);
 	if (rc == 0 && text.len) {
 		e->id = xstrndup(text.p, strcspn(text.p, "\n"));
 		return 0;
@@ -219,6 +234,11 @@ static int open_parts(struct engine *e, struct err *err)
 	rc = image_store_open(e->config.data_root, &e->images, err);
 	if (rc < 0)
 		return rc;
+	STRS_EACH (name, image_store_unrecorded(e->images))
+		log_warn(
+			"%s/layers/%s has no record in images.db and is kept: restore a newer "
+			"images.db to use it, or delete it once all containers have been restarted",
+			e->config.data_root, name);
 	e->pulls = pulls_new(e);
 	rc = containers_open(e, err);
 	if (rc < 0)

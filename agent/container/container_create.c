@@ -10,6 +10,7 @@
 #include "agent/container/container_check.h"
 #include "agent/container/container_make.h"
 #include "agent/container/container_merge.h"
+#include "agent/container/container_run.h"
 #include "agent/container/container_spec.h"
 #include "agent/container/container_volumes.h"
 #include "agent/network/network.h"
@@ -195,6 +196,38 @@ static void undo_done(struct job *j)
 	create_failed(container_of(j, struct create, job));
 }
 
+/*
+ * The directory keeps its mark until the record is durable. If power loss discards the record, the
+ * next daemon therefore removes the directory.
+ */
+static void record_synced(void *arg, int status, const struct err *err)
+{
+	auto_free char *dir = arg;
+
+	if (status < 0)
+		log_error("container in %s: %s", dir, err_text(err));
+	unmade_end(dir);
+}
+
+static void create_answer(void *arg, int status, const struct err *err)
+{
+	struct create *cr = arg;
+
+	if (status < 0)
+		cr->done(cr->arg, status, NULL, NULL, err);
+	else
+		cr->done(cr->arg, 0, cr->c, &cr->warnings, NULL);
+	create_free(cr);
+}
+
+static void create_synced(void *arg, int status, const struct err *err)
+{
+	struct create *cr = arg;
+
+	unmade_end(cr->dir);
+	create_answer(cr, status, err);
+}
+
 static void create_done(struct job *j)
 {
 	struct create *cr = container_of(j, struct create, job);
@@ -221,13 +254,17 @@ static void create_done(struct job *j)
 		job_start(e->config.loop, &cr->job);
 		return;
 	}
-	unmade_end(cr->dir);
 	container_index_show(e, &cr->live->entry);
 	volume_claims_left(e->volumes, cr->c->id);
 	tell_volumes(cr, false);
 	container_event(cr->live, "create", NULL, NULL);
-	cr->done(cr->arg, 0, cr->c, &cr->warnings, NULL);
-	create_free(cr);
+	if (container_is_durable(cr->c)) {
+		/* An empty operation syncs when it ends, and keeps the container until then. */
+		container_restored(cr->live, create_synced, cr);
+		return;
+	}
+	containers_sync(e, record_synced, xstrdup(cr->dir));
+	create_answer(cr, 0, NULL);
 }
 
 /* ---- The call ---- */

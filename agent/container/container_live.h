@@ -15,12 +15,15 @@
 struct exec_live;
 struct link;
 struct op;
+struct sync_waiter;
 struct walk;
 
 /* This room's part of the engine. */
 struct containers {
 	struct db *db;
 	bool checkpointing;
+	bool syncing;                     /* an fsync of the database is in progress */
+	struct sync_waiter *sync_waiters; /* for the next one */
 	struct attaches
 		leaving; /* clients of removed containers, until they have all of the output */
 	struct exec_live *execs; /* by id */
@@ -32,6 +35,7 @@ struct container_live {
 	struct engine *engine;
 	struct container *c;
 	struct container_entry entry;
+	bool unsynced; /* it is durable, and its record has changed since a sync was requested */
 	bool removed;
 	bool removing;    /* it is being removed by force, and still runs */
 	bool removal_due; /* the caller has given up; it is removed when it ends */
@@ -99,6 +103,16 @@ void container_save(struct container_live *l);
 void container_forget(struct container_live *l);
 /* Whether the database has it, even if it cannot be read. */
 bool container_is_stored(const struct engine *e, const char *id);
+
+/* ---- container_sync.c ---- */
+
+/*
+ * Returns whether changes to the container must survive power loss once they are acknowledged.
+ * Those of tasks need not, because the agent reconciles them.
+ */
+bool container_is_durable(const struct container *c);
+/* Calls `done` once everything that was stored before this call is durable. */
+void containers_sync(struct engine *e, engine_done done, void *arg);
 
 /* ---- container_names.c ---- */
 

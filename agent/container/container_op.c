@@ -4,6 +4,11 @@
  */
 #include "agent/container/container_op.h"
 
+#include "agent/engine/engine_sync.h"
+#include "base/log.h"
+
+static void op_finish(struct op *op, int status, const struct err *err);
+
 static void op_run_first(struct deferred *d)
 {
 	struct op *op = container_of(d, struct op, deferred);
@@ -56,10 +61,10 @@ void op_go_on(struct op *op, struct op *next)
 	op->next = next;
 	op->done = NULL;
 	engine_hold(l->engine);
-	op_end(op, 0, NULL);
+	op_finish(op, 0, NULL);
 }
 
-void op_end(struct op *op, int status, const struct err *err)
+static void op_finish(struct op *op, int status, const struct err *err)
 {
 	struct container_live *l = op->live;
 	struct engine *e = l->engine;
@@ -81,4 +86,23 @@ void op_end(struct op *op, int status, const struct err *err)
 	if (l->removed && !l->ops)
 		live_free(l);
 	engine_release(e);
+}
+
+static void op_synced(void *arg, int status, const struct err *err)
+{
+	struct op *op = arg;
+
+	if (status < 0 && !op->done)
+		log_error("container %s: %s", op->live->c->id, err_text(err));
+	op_finish(op, status, err);
+}
+
+void op_end(struct op *op, int status, const struct err *err)
+{
+	struct container_live *l = op->live;
+
+	if (status == 0 && l->unsynced && !l->removed)
+		engine_container_sync(l->engine, l->c, op_synced, op);
+	else
+		op_finish(op, status, err);
 }

@@ -20,4 +20,8 @@ struct op {
 void op_queue(struct container_live *l, struct op *op, engine_done done, void *arg);
 /* Ends `op` successfully, but without an answer: `next` runs now, and its end is the answer. */
 void op_go_on(struct op *op, struct op *next);
+/*
+ * Ends `op` and answers its caller. If it succeeded and the record of a durable container has
+ * changed, that happens after a sync; until then `op` stays first in the queue.
+ */
 void op_end(struct op *op, int status, const struct err *err);

@@ -12,6 +12,7 @@
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volumes.h"
 #include "base/file.h"
+#include "base/log.h"
 #include "runtime/image/snapshot.h"
 
 struct removal {
@@ -19,6 +20,7 @@ struct removal {
 	struct job job;
 	bool force, volumes;
 	char *id, *dir;
+	const char *db_path;              /* to be synced first, or NULL; borrowed */
 	struct strs volume_dirs, claimed; /* those of the volumes that are claimed, by name */
 };
 
@@ -40,7 +42,14 @@ static void removal_remove(struct job *j)
 {
 	struct removal *r = container_of(j, struct removal, job);
 	struct image_store *images = r->op.live->engine->images;
+	struct err err = ERR_INIT;
 
+	/*
+	 * The record says "removing". Once that is durable, the next daemon finishes a removal that
+	 * power loss interrupted. A failed sync must not keep users from freeing disk space.
+	 */
+	if (r->db_path && db_sync(r->db_path, &err) < 0)
+		log_warn("removing container %s: %s", r->id, err_text(&err));
 	j->status = snapshot_remove(images, r->id, &j->err);
 	if (j->status == 0)
 		j->status = dir_remove(AT_FDCWD, r->dir, &j->err);
@@ -96,6 +105,7 @@ static void removal_cleaned(void *arg)
 
 	r->id = xstrdup(l->c->id);
 	r->dir = container_data_dir(e, l->c->id);
+	r->db_path = container_is_durable(l->c) ? db_path(e->containers->db) : NULL;
 	LIST_EACH (m, &l->c->mounts) {
 		auto_free char *dir = NULL;
 

@@ -163,13 +163,14 @@ struct request {
 	struct container_live *live;
 	char *id;
 	int signal;
-	int rows, cols; /* for a resize */
+	int rows, cols;  /* for a resize */
+	bool needs_sync; /* a kill is stored, because it overrides the restart policy */
 	engine_done done;
 	void *arg;
 	struct err err;
 };
 
-static void request_end(struct request *r)
+static void request_finish(struct request *r)
 {
 	struct engine *e = r->engine;
 
@@ -177,6 +178,23 @@ static void request_end(struct request *r)
 	free(r->id);
 	free(r);
 	engine_release(e);
+}
+
+static void request_synced(void *arg, int status, const struct err *err)
+{
+	struct request *r = arg;
+
+	if (status < 0)
+		r->err = *err;
+	request_finish(r);
+}
+
+static void request_end(struct request *r)
+{
+	if (r->needs_sync && r->err.code == 0)
+		containers_sync(r->engine, request_synced, r);
+	else
+		request_finish(r);
 }
 
 static void request_later(struct deferred *d)
@@ -192,6 +210,7 @@ static struct request *request_new(struct container *c, int signal, engine_done 
 	r->engine = c->live->engine;
 	r->id = xstrdup(c->id);
 	r->signal = signal;
+	r->needs_sync = signal != 0 && container_is_durable(c);
 	r->done = done;
 	r->arg = arg;
 	engine_hold(r->engine);

@@ -60,6 +60,8 @@ int container_store(struct container_live *l, struct err *err)
 	if (rc < 0)
 		return rc;
 	rc = db_doc_put(l->engine->containers->db, "containers", l->c->id, buf_text(&doc), err);
+	if (rc == 0 && container_is_durable(l->c))
+		l->unsynced = true;
 	checkpoint_when_due(l->engine);
 	return rc;
 }

@@ -1,6 +1,6 @@
 /*
  * Containers that are being made, or whose making was cut short. A file in the container's folder
- * marks them, from before anything is made until the container is in the database. It names the
+ * marks them, from before anything is made until the container's record is durable. It names the
  * volumes that are made for this container alone. Without that file nothing is ever removed as a
  * leftover, since a lost database must not cost the containers' files.
  */
@@ -101,8 +101,15 @@ static void unmade_find_one(struct engine *e, const char *folder, const char *na
 	auto_free char *mark = xasprintf("%s/" UNMADE, dir);
 	bool hidden = name[0] == '.' && strlen(name) == 1 + ID_HOST_LEN;
 
-	if (!hidden && (name[0] == '.' || access(mark, F_OK) < 0))
+	if (!hidden && name[0] == '.')
 		return;
+	if (!hidden && access(mark, F_OK) < 0) {
+		if (!container_by_id(e, name))
+			log_warn("%s has no record in containers.db and is kept: restore a newer "
+				 "containers.db to use it, or delete it and restart the daemon",
+				 dir);
+		return;
+	}
 	if (!container_is_stored(e, name + hidden))
 		strs_add(ret, name + hidden);
 	else if (!hidden)

@@ -134,7 +134,8 @@ static bool wants_copy(const struct container *c, const struct container_mount *
 	return volumes_is_empty(m->source) && !volume_has_options(dir);
 }
 
-static int fill_one(int root, const struct container_mount *m, struct err *e)
+static int fill_one(int root, const struct container *c, const struct container_mount *m,
+		    struct err *e)
 {
 	auto_close int from = path_open(root, m->destination, O_RDONLY | O_DIRECTORY, 0);
 	auto_close int to = -1;
@@ -144,6 +145,10 @@ static int fill_one(int root, const struct container_mount *m, struct err *e)
 		return 0; /* the image has no such folder */
 	to = open(m->source, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	rc = to < 0 ? err_sys(e, "cannot open %s", m->source) : rootfs_copy_up(from, to, true, e);
+	/* Only empty volumes are filled, so files that power loss truncates would stay that way. */
+	if (rc == 0 && (container_is_durable(c) || !container_mount_is_anonymous(c, m)) &&
+	    !volumes_is_empty(m->source) && syncfs(to) < 0)
+		rc = err_sys(e, "cannot sync %s", m->source);
 	return rc < 0 ? err_wrap(e, "cannot fill volume %s with the image's %s", m->name,
 				 m->destination)
 		      : 0;
@@ -157,7 +162,7 @@ static int fill_all(int root, void *arg, struct err *e)
 	pthread_mutex_lock(&fill_lock);
 	LIST_EACH (m, &c->mounts)
 		if (rc == 0 && wants_copy(c, m))
-			rc = fill_one(root, m, e);
+			rc = fill_one(root, c, m, e);
 	pthread_mutex_unlock(&fill_lock);
 	return rc;
 }

@@ -4,6 +4,7 @@
 #include "agent/container/containers.h"
 
 #include <dirent.h>
+#include <string.h>
 
 #include "agent/container/container_live.h"
 #include "agent/container/container_make.h"
@@ -15,6 +16,7 @@
 #include "agent/engine/shim_link.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "runtime/image/snapshot.h"
 
 #define END_MS 5000 /* for processes of unknown containers to end */
 
@@ -22,18 +24,56 @@ static const char *const migrations[] = {
 	DB_DOCS("containers"),
 };
 
+static const char damage_advice[] =
+	"then restore a backup, or start without one. Containers that the database lacks are "
+	"killed and "
+	"no longer listed, and tasks are replaced. Their files and volumes are kept, but `volume "
+	"prune` would delete those volumes";
+
+/*
+ * Pins the container's layers again if images.db lost the pin, by power loss or because it is an
+ * older copy. Otherwise removing the image would delete them under the container.
+ */
+static void container_pin_layers(struct engine *e, const struct container *c)
+{
+	struct snapshot snapshot;
+	struct err err = ERR_INIT;
+	int rc;
+
+	if (c->status == CONTAINER_REMOVING || c->status == CONTAINER_DEAD)
+		return;
+	rc = snapshot_get(e->images, c->id, &snapshot, NULL);
+	if (rc == -ENOENT)
+		rc = snapshot_prepare(e->images, c->id, str_or_empty(c->image_id), &snapshot, &err);
+	if (rc == 0)
+		table_done(&snapshot_table, &snapshot);
+	else if (err.code)
+		log_warn("container %s cannot start until its image %s is loaded or pulled again: "
+			 "%s",
+			 c->name, c->config.image, err_text(&err));
+}
+
 int containers_open(struct engine *e, struct err *err)
 {
 	const struct db_options options = {.migrations = migrations,
 					   .n_migrations = ARRAY_LEN(migrations),
-					   .manual_checkpoint = true};
+					   .manual_checkpoint = true,
+					   .damage_advice = damage_advice};
 	auto_free char *path = xasprintf("%s/containers.db", e->config.data_root);
 	int rc;
 
 	e->containers = xcalloc(1, sizeof *e->containers);
 	e->containers->leaving.engine = e;
 	rc = db_open(path, &options, &e->containers->db, err);
-	return rc < 0 ? rc : containers_load(e, err);
+	if (rc == 0)
+		rc = containers_load(e, err);
+	if (rc < 0)
+		return rc;
+	CONTAINERS_EACH(entry, e)
+	{
+		container_pin_layers(e, entry->c);
+	}
+	return 0;
 }
 
 void containers_restore(struct engine *e)
@@ -88,6 +128,8 @@ void containers_left_remove(struct engine *e, const struct containers_left *left
 	STRS_EACH (dir, &left->strangers) {
 		struct err err = ERR_INIT;
 
+		log_warn("container %s has no record in containers.db: killing its processes",
+			 strrchr(dir, '/') + 1);
 		if (shim_lost_cleanup(dir, END_MS, &err) < 0 || run_dir_remove(dir, &err) < 0)
 			log_warn("cannot remove what is left of a container in %s: %s", dir,
 				 err_text(&err));
@@ -95,6 +137,7 @@ void containers_left_remove(struct engine *e, const struct containers_left *left
 	STRS_EACH (id, &left->unmade) {
 		struct err err = ERR_INIT;
 
+		log_info("removing container %s, whose creation was interrupted", id);
 		if (unmade_undo(e, id, &err) < 0)
 			log_warn("container %s was made in part when the daemon died, and cannot "
 				 "be removed: %s",

@@ -123,6 +123,12 @@ static void make_fail(struct make *m, struct engine_network_live *net, int statu
 	take_away_start(m, net, unmake_end);
 }
 
+/* Creating and removing a network are acknowledged only once they are durable. */
+static void store_sync_run(struct net_op *op)
+{
+	op->job.status = db_sync(op->nets->db_path, &op->job.err);
+}
+
 static void make_raised(struct net_op *op)
 {
 	struct make *m = container_of(op, struct make, op);
@@ -131,6 +137,10 @@ static void make_raised(struct net_op *op)
 	auto_free char *warning = NULL;
 	char text[NET_PREFIX_TEXT];
 
+	if (op->job.status < 0) {
+		make_fail(m, net, op->job.status, &op->job.err);
+		return;
+	}
 	if (!net->up && !net->pub.spec.config_only) {
 		make_fail(m, net, net->up_err.code, &net->up_err);
 		return;
@@ -178,7 +188,7 @@ static void make_probe_end(struct net_op *op)
 		return;
 	}
 	hostnet_raise(net);
-	make_start(m, net, nothing_run, make_raised);
+	make_start(m, net, store_sync_run, make_raised);
 }
 
 /* `spec` was checked. */
@@ -266,22 +276,33 @@ static void removal_answer(void *arg, int status, const struct engine_network *n
 	free(r);
 }
 
+static void remove_synced(struct net_op *op)
+{
+	struct make *m = container_of(op, struct make, op);
+
+	m->done(m->arg, op->job.status, NULL, op->job.status < 0 ? &op->job.err : NULL);
+	make_free(m);
+}
+
 static void remove_end(struct net_op *op)
 {
 	struct make *m = container_of(op, struct make, op);
 	struct engine_network_live *net = op->net;
+	struct networks *nets = op->nets;
 
 	m->status = op->job.status;
 	m->err = op->job.err;
 	if (m->status < 0) {
 		net->state = NETWORK_READY;
 		net->up = false;
-	} else {
-		network_store_delete(net);
-		network_tell(net, "destroy", NULL);
-		hostnet_drop(net);
+		make_answer(m, net);
+		return;
 	}
-	make_answer(m, net);
+	network_store_delete(net);
+	network_tell(net, "destroy", NULL);
+	hostnet_drop(net);
+	m->op = (struct net_op){.run = store_sync_run, .end = remove_synced};
+	net_op_start(nets, NULL, &m->op);
 }
 
 /* One of the swarm that could not be made here does not count: its configuration needs mending. */

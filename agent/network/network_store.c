@@ -62,11 +62,18 @@ static const char *const migrations[] = {
 						 "KEY, value TEXT NOT NULL) STRICT;",
 };
 
+static const char damage_advice[] =
+	"then restore a backup, or start without one. Local networks that the database lacks must "
+	"be "
+	"created again, and their containers disconnected and connected again. Running containers "
+	"that it lacks have no network until they are restarted";
+
 int network_store_open(struct networks *nets, struct err *e)
 {
 	struct db_options options = {.migrations = migrations,
 				     .n_migrations = ARRAY_LEN(migrations),
-				     .manual_checkpoint = true};
+				     .manual_checkpoint = true,
+				     .damage_advice = damage_advice};
 
 	return db_open(nets->db_path, &options, &nets->db, e);
 }

@@ -312,7 +312,8 @@ static int state_open(struct networks *nets, struct err *e)
 	if (rc < 0)
 		return rc;
 	overlays_settle(nets);
-	return 0;
+	/* Containers refer to the predefined networks by their IDs. */
+	return db_sync(nets->db_path, e);
 }
 
 /* None of these timers keeps a loop from ending. */

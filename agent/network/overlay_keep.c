@@ -152,8 +152,9 @@ void overlay_keep_load(struct engine_network_live *net)
 	if (rc == 0)
 		rc = overlay_table_lay(net->table, &m, &d);
 	if (rc < 0)
-		log_warn("cannot read the stored table of overlay network %s: %s", net->pub.name,
-			 e.code ? err_text(&e) : strerror(-rc));
+		log_warn("cannot read the stored table of overlay network %s (%s); no action is "
+			 "needed: a manager will send it again",
+			 net->pub.name, e.code ? err_text(&e) : strerror(-rc));
 	balancer_inherit(net->balancer);
 	if (net->behind)
 		overlay_table_doubt(net->table);

@@ -99,6 +99,14 @@ static int folder_fill(const char *dir, const struct volume *v, struct err *e)
 	return rc < 0 ? err_set(e, rc, "cannot write %s: %s", about, strerror(-rc)) : 0;
 }
 
+/* Makes the creation or removal of a volume's directory durable. */
+static int root_sync(const char *root, struct err *e)
+{
+	auto_close int fd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	return fd < 0 || fsync(fd) < 0 ? err_sys(e, "cannot sync %s", root) : 0;
+}
+
 int volume_make(const char *root, const struct volume *v, struct err *e)
 {
 	auto_free char *dir = xasprintf("%s/%s", root, v->name);
@@ -111,8 +119,10 @@ int volume_make(const char *root, const struct volume *v, struct err *e)
 	rc = volume_options_check(&v->options, e);
 	if (rc == 0)
 		rc = folder_fill(part, v, e);
-	if (rc == 0 && rename(part, dir) == 0)
-		return 1;
+	if (rc == 0 && rename(part, dir) == 0) {
+		rc = root_sync(root, e);
+		return rc < 0 ? rc : 1;
+	}
 	(void)dir_remove(AT_FDCWD, part, NULL);
 	/* Somebody else has just made it, or there is a folder without content. */
 	if (rc < 0 || access(data, F_OK) == 0)
@@ -129,7 +139,10 @@ int volume_remove(const char *root, const char *name, struct err *e)
 
 	if (rename(dir, part) < 0)
 		return dir_remove(AT_FDCWD, dir, e);
-	rc = dir_remove(AT_FDCWD, part, e);
+	/* Power loss must not bring the volume back with some of its files missing. */
+	rc = root_sync(root, e);
+	if (rc == 0)
+		rc = dir_remove(AT_FDCWD, part, e);
 	if (rc < 0)
 		(void)rename(part, dir); /* what cannot be removed stays visible */
 	return rc;
@@ -200,9 +213,18 @@ int volume_mount(const char *dir, struct err *e)
 	auto_free char *data = xasprintf("%s/_data", dir);
 	const char *name = strrchr(dir, '/');
 	struct volume v;
-	int rc = 0;
+	int rc = volume_read(dir, &v);
 
-	(void)volume_read(dir, &v);
+	/* Without its options, a container would write to the local disk instead of the device. */
+	if (rc < 0 && rc != -ENOENT)
+		return err_set(e, -EUCLEAN,
+			       "%s/" VOLUME_ABOUT
+			       " is damaged or unreadable: restore it from a backup, or "
+			       "delete that file. The volume then keeps its local data but loses "
+			       "its labels and "
+			       "options, so a device or NFS share is no longer mounted",
+			       dir);
+	rc = 0;
 	if (v.options.n) {
 		pthread_mutex_lock(&mount_lock);
 		if (!is_mounted(data))

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_connect.h"
+#include "agent/engine/engine_sync.h"
 #include "api/container/containers.h"
 #include "api/engine_api.h"
 #include "base/mem.h"
@@ -293,7 +294,7 @@ static void container_rename(struct api_req *r)
 	else if (engine_container_rename(r->ctx, c, name, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
-		api_reply_empty(r, 204);
+		engine_container_sync(r->ctx, c, done_empty, r);
 }
 
 static const struct api_route routes[] = {

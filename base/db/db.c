@@ -60,12 +60,16 @@ static int db_errno(struct db *db, int rc)
 	}
 }
 
-static int db_damaged(const char *path, const char *detail, struct err *e)
+static int db_damaged(const struct db *db, const char *detail, struct err *e)
 {
-	return err_set(e, -EUCLEAN,
-		       "the database %s is damaged (%s): stop the daemon, move it and its -wal and "
-		       "-shm files aside, then put back a copy or start with an empty one",
-		       path, detail);
+	return err_set(
+		e, -EUCLEAN,
+		"the database %s is damaged (%.60s): stop the daemon and move it and its -wal "
+		"and -shm files aside; %s",
+		db->path, detail,
+		db->damage_advice
+			? db->damage_advice
+			: "then restore a backup, or start without one and lose its records");
 }
 
 int db_fail(struct db *db, int rc, struct err *e, const char *what)
@@ -75,7 +79,7 @@ int db_fail(struct db *db, int rc, struct err *e, const char *what)
 
 	switch (code) {
 	case -EUCLEAN:
-		return db_damaged(db->path, detail, e);
+		return db_damaged(db, detail, e);
 	case -ENOSPC:
 		return err_set(e, code, "cannot %s in %s: no space left on the disk: free some",
 			       what, db->path);
@@ -132,7 +136,7 @@ static int db_check(struct db *db, struct err *e)
 	if (rc < 0)
 		return rc;
 	if (rc == DB_ROW && strcmp(db_text(st, 0), "ok") != 0)
-		return db_damaged(db->path, db_text(st, 0), e);
+		return db_damaged(db, db_text(st, 0), e);
 	return 0;
 }
 
@@ -148,7 +152,7 @@ static int db_migrate(struct db *db, const struct db_options *options, struct er
 	if (rc < 0)
 		return rc;
 	if ((version > 0 || application != 0) && application != DB_APPLICATION_ID)
-		return err_set(e, -EUCLEAN, "%s is a database of another program", db->path);
+		return db_damaged(db, "it belongs to another program", e);
 	if (version > (int64_t)options->n_migrations)
 		return err_set(e, -EPROTONOSUPPORT,
 			       "the database %s has schema version %lld and this version knows "
@@ -213,6 +217,7 @@ int db_open(const char *path, const struct db_options *options, struct db **ret,
 
 	db->path = xstrdup(path);
 	db->manual_checkpoint = options->manual_checkpoint;
+	db->damage_advice = options->damage_advice;
 	db->wal_fd = -1;
 	rc = db_connect_somehow(db, e);
 	if (rc == 0) {
@@ -263,6 +268,19 @@ int db_checkpoint(const char *path, struct err *e)
 	rc = rc == SQLITE_OK || rc == SQLITE_BUSY ? 0 : db_fail(&db, rc, e, "write back the log");
 	(void)sqlite3_close_v2(db.sq);
 	return rc;
+}
+
+/* A commit is either in the WAL, or a checkpoint has copied it to the database and synced that. */
+int db_sync(const char *path, struct err *e)
+{
+	auto_free char *wal = xasprintf("%s-wal", path);
+	/* Closing a file drops the process's POSIX locks on it, but sqlite holds none on the WAL.
+	 */
+	auto_close int fd = open(wal, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+
+	if (fd < 0 || fsync(fd) < 0)
+		return err_sys(e, "the change may not survive power loss: cannot sync %s", wal);
+	return 0;
 }
 
 int db_wal_pages(const struct db *db)

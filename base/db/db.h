@@ -10,6 +10,7 @@
  * microseconds). A crash of the process loses nothing; a power cut may lose the last commits (those
  * since the last checkpoint or durable transaction), never their order and never the file. What
  * must survive a power cut once it is acknowledged uses db_begin_durable(), which costs an fsync.
+ * An owner that must not block commits normally and then calls db_sync() on the thread pool.
  */
 #pragma once
 
@@ -35,6 +36,12 @@ struct db_options {
 	 * for the disk, such as the loop thread.
 	 */
 	bool manual_checkpoint;
+	/*
+	 * Ends the error message for a damaged file, after "stop the daemon and move it and its
+	 * -wal and -shm files aside; ". Says how to continue and what that costs, in at most about
+	 * 280 bytes. Must outlive the database. NULL selects a general text.
+	 */
+	const char *damage_advice;
 };
 
 /*
@@ -52,6 +59,11 @@ const char *db_path(const struct db *db);
  * called on the pool while the owner goes on writing. `path` as given to db_open().
  */
 int db_checkpoint(const char *path, struct err *e);
+/*
+ * Makes all earlier commits durable. Like db_checkpoint(), it may run on the thread pool while the
+ * owner continues to write.
+ */
+int db_sync(const char *path, struct err *e);
 /* Pages in the WAL after the last commit. */
 int db_wal_pages(const struct db *db);
 #define DB_WAL_PAGES 1000 /* of 4 KiB, from which a checkpoint is due */

@@ -22,6 +22,7 @@ struct db_stmt {
 struct db {
 	sqlite3 *sq;
 	char *path;
+	const char *damage_advice; /* borrowed; may be NULL */
 	struct db_stmt *cache[DB_CACHED_STATEMENTS];
 	size_t n_cached;
 	uint64_t clock;

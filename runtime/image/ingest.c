@@ -179,6 +179,8 @@ int ingest_publish(struct ingest *in, const struct ingest_image *images, size_t 
 	if (rc == 0)
 		rc = db_commit(&tx, e);
 	in->published = rc == 0;
+	for (size_t i = 0; in->published && i < in->pins.n; i++)
+		store_layer_mark_needed(held, in->pins.v[i]);
 	return rc;
 }
 

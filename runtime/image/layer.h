@@ -12,6 +12,11 @@
 #include "runtime/image/ingest.h"
 #include "runtime/image/store.h"
 
+/* Ends the message about a damaged layer. Loading alone would skip the layer, since it exists. */
+#define LAYER_DAMAGE_ADVICE                                                                   \
+	"remove the images and containers that use this layer, then load or pull the images " \
+	"again; copy out first what those containers have written outside volumes"
+
 struct layer_job {
 	const struct ingest_blob *blob;
 	const char *diff_id; /* of the tar in it, which is checked here */

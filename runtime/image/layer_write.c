@@ -75,10 +75,10 @@ static int reader_end(struct layer_reader *r, struct err *e)
 	r->ended = true;
 	digest_end(r->digest, text);
 	if (strcmp(text, r->want) != 0)
-		return err_set(e, -EUCLEAN,
-			       "the files of layer %s have been changed on the disk: load the "
-			       "image again",
-			       r->want);
+		return err_set(
+			e, -EUCLEAN,
+			"the files of layer %s have been changed on the disk: " LAYER_DAMAGE_ADVICE,
+			r->want);
 	return 0;
 }
 

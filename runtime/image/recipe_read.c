@@ -9,6 +9,7 @@
 #include <zstd.h>
 
 #include "base/limits/image.h"
+#include "runtime/image/layer.h"
 #include "runtime/image/recipe.h"
 #include "runtime/image/tree_impl.h"
 
@@ -35,7 +36,7 @@ struct recipe_reader {
 
 static int recipe_damaged(struct err *e)
 {
-	return err_set(e, -EUCLEAN, "the layer's recipe is damaged: load the image again");
+	return err_set(e, -EUCLEAN, "the layer's recipe is damaged: " LAYER_DAMAGE_ADVICE);
 }
 
 /* Uncompresses more. 0, or -errno; the end of the file is damage, as an 'E' comes before it. */
@@ -119,7 +120,8 @@ static ssize_t recipe_next_content(struct recipe_reader *r, const void **ret, st
 	if (n < 0)
 		return err_sys(e, "cannot read %s of the layer", r->path);
 	if (n == 0)
-		return err_set(e, -EUCLEAN, "%s of the layer is too short", r->path);
+		return err_set(e, -EUCLEAN,
+			       "%.200s of the layer is too short: " LAYER_DAMAGE_ADVICE, r->path);
 	*ret = r->block;
 	r->content -= (uint64_t)n;
 	if (r->content == 0)
@@ -151,7 +153,10 @@ static int recipe_begin_file(struct recipe_reader *r, struct err *e)
 	if (r->content == 0)
 		return 0;
 	r->file = tree_open_below(r->diff, r->path, O_RDONLY);
-	return r->file < 0 ? err_code(e, -EUCLEAN, "cannot read %s of the layer", r->path) : 0;
+	return r->file < 0 ? err_set(e, -EUCLEAN,
+				     "cannot open %.200s of the layer (%s): " LAYER_DAMAGE_ADVICE,
+				     r->path, strerror(-r->file))
+			   : 0;
 }
 
 static int recipe_begin(struct recipe_reader *r, struct err *e)

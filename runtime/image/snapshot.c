@@ -254,21 +254,27 @@ void snapshot_layers_done(struct snapshot_layers *l)
 	*l = (struct snapshot_layers){0};
 }
 
+int store_snapshot_delete(struct image_store *store, const char *container, struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(store->db, "DELETE FROM snapshots WHERE container = ?1", &st, e);
+
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, container);
+	return db_run(st, e);
+}
+
 static int snapshot_forget(struct image_store *store, const char *container, struct strs *trash,
 			   struct err *e)
 {
 	auto_store_lock *held = store_lock(store);
 	struct layer_numbers gone = {0};
-	auto_stmt *st = NULL;
 	auto_tx tx = {0};
 	int rc = db_begin(held->db, &tx, e);
 
 	if (rc == 0)
-		rc = db_prepare(held->db, "DELETE FROM snapshots WHERE container = ?1", &st, e);
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, container);
-	rc = db_run(st, e);
+		rc = store_snapshot_delete(held, container, e);
 	if (rc == 0 && db_changes(held->db) > 0)
 		rc = store_layers_collect(held, &gone, NULL, e);
 	if (rc == 0)

@@ -56,6 +56,11 @@ static const char *const store_schema[] = {
 	"CREATE INDEX layers_parent ON layers (parent);",
 };
 
+static const char store_damage_advice[] = "then restore a backup, or start without one. Running "
+					  "containers and all files are kept, but "
+					  "images that the database lacks must be loaded or pulled "
+					  "again before their containers can start";
+
 struct image_store *store_lock(struct image_store *store)
 {
 	pthread_mutex_lock(&store->lock);
@@ -98,11 +103,10 @@ int trash_remove(struct image_store *store, const struct strs *trash, struct err
 	return rc;
 }
 
-/* Calls for each entry of a directory of the data root. */
-static int store_each_entry(struct image_store *store, const char *dir,
-			    int (*cb)(struct image_store *store, int dirfd, const char *name,
-				      struct err *e),
-			    struct err *e)
+int store_each_entry(struct image_store *store, const char *dir,
+		     int (*cb)(struct image_store *store, int dirfd, const char *name,
+			       struct err *e),
+		     struct err *e)
 {
 	int fd = openat(store->root_fd, dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = 0;
 	DIR *stream = fd < 0 ? NULL : fdopendir(fd);
@@ -120,55 +124,9 @@ static int store_each_entry(struct image_store *store, const char *dir,
 	return rc;
 }
 
-static int sweep_ingest(struct image_store *store, int dirfd, const char *name, struct err *e)
-{
-	return trash_move(store, dirfd, name, NULL, e);
-}
-
-/* A layer's directory without its row was never finished, or already given up. */
-static int sweep_layer(struct image_store *store, int dirfd, const char *name, struct err *e)
-{
-	auto_stmt *st = NULL;
-	char *end;
-	long long n = strtoll(name, &end, 10);
-	int rc;
-
-	if (*name >= '0' && *name <= '9' && *end == '\0') {
-		if (n == LAYER_EMPTY)
-			return 0;
-		rc = db_prepare(store->db, "SELECT 1 FROM layers WHERE n = ?1", &st, e);
-		if (rc < 0)
-			return rc;
-		db_bind_int(st, 1, n);
-		rc = db_step(st, e);
-		if (rc != DB_DONE)
-			return rc < 0 ? rc : 0;
-	}
-	return trash_move(store, dirfd, name, NULL, e);
-}
-
 static int sweep_trash(struct image_store *store, int dirfd, const char *name, struct err *e)
 {
 	return dir_remove(dirfd, name, e);
-}
-
-/* Only renames and one small transaction: the files go in image_store_sweep(). */
-static int store_recover(struct image_store *store, struct err *e)
-{
-	struct layer_numbers gone = {0};
-	auto_tx tx = {0};
-	int rc = db_begin(store->db, &tx, e);
-
-	if (rc == 0)
-		rc = store_layers_collect(store, &gone, NULL, e);
-	if (rc == 0)
-		rc = db_commit(&tx, e);
-	free(gone.n.v); /* their directories are without a row now */
-	if (rc == 0)
-		rc = store_each_entry(store, DIR_INGEST, sweep_ingest, e);
-	if (rc == 0)
-		rc = store_each_entry(store, DIR_LAYERS, sweep_layer, e);
-	return rc;
 }
 
 int image_store_sweep(struct image_store *store, struct err *e)
@@ -220,7 +178,8 @@ static int store_setup(struct image_store *store, struct err *e)
 {
 	auto_free char *path = xasprintf("%s/images.db", store->root);
 	struct db_options options = {.migrations = store_schema,
-				     .n_migrations = ARRAY_LEN(store_schema)};
+				     .n_migrations = ARRAY_LEN(store_schema),
+				     .damage_advice = store_damage_advice};
 	int rc;
 
 	if (*store->root != '/')
@@ -270,6 +229,7 @@ void image_store_close(struct image_store *store)
 	pthread_mutex_destroy(&store->lock);
 	strs_done(&store->busy);
 	strs_done(&store->arriving);
+	strs_done(&store->unrecorded);
 	free(store->pins.v);
 	free(store->root);
 	free(store);

@@ -5,8 +5,10 @@
  * containers beyond their ids, no loop and no HTTP. Called by the agent.
  *
  * On disk, below the data root:
- *	images.db		images, names, layers, snapshots, and all configurations and
- *manifests layers/<n>/diff		an unpacked layer, ready as an overlayfs lower directory
+ *	images.db		images, names, layers, snapshots, configurations and manifests
+ *	last-layer		the highest layer number so far
+ *	layers/<n>/disposable	present while no image needs the layer (see store_recover.c)
+ *	layers/<n>/diff		an unpacked layer, ready as an overlayfs lower directory
  *	layers/<n>/recipe	what is needed to write its tar again, bit by bit (see recipe.h)
  *	layers/<n>/blob, digest	or the layer as it came, and its digest
  *	layers/<n>/packed	the digest of the blob that it was last sent to a registry as
@@ -32,6 +34,11 @@ struct image_store;
  * go in image_store_sweep().
  */
 int image_store_open(const char *data_root, struct image_store **ret, struct err *e);
+/*
+ * Returns the names in layers/ that the database had no record of when it was opened, and that are
+ * not leftovers of a crash. The store neither uses nor deletes them. It owns the list.
+ */
+const struct strs *image_store_unrecorded(const struct image_store *store);
 /*
  * Removes what waits to be removed; may take as long as there are files. To be called once on the
  * pool after the start, while everything else goes on.

@@ -32,6 +32,8 @@ struct image_store {
 	struct strs busy;        /* chain ids that a thread is unpacking now, */
 	struct strs arriving;    /* and of them those that still come over a network */
 	LIST_OF(int64_t) pins;   /* layers that loads rely on, once for each */
+	int64_t last_layer;      /* the highest layer number that was ever used */
+	struct strs unrecorded;  /* see image_store_unrecorded() */
 };
 
 struct image_store *store_lock(struct image_store *store);
@@ -89,12 +91,34 @@ struct layer_numbers {
 };
 int store_layers_collect(struct image_store *store, struct layer_numbers *ret_gone,
 			 struct strs *ret_chains, struct err *e);
+/* Deletes the same rows, but does not mark the directories as disposable. */
+int store_layers_forget_unused(struct image_store *store, struct err *e);
 /* Forgets and removes them at once, after what had pinned some; takes the lock itself. */
 void store_collect_now(struct image_store *store);
 /* After the commit: moves the directories into the trash; `trash` gets their names. */
 int store_discard(struct image_store *store, const struct layer_numbers *gone, struct strs *trash,
 		  struct err *e);
 
+/* Deletes a container's row, which pins its layers. */
+int store_snapshot_delete(struct image_store *store, const char *container, struct err *e);
+
+/* Recovery (store_recover.c, which defines "disposable") */
+
+/* Only renames files and runs one small transaction; image_store_sweep() deletes the files. */
+int store_recover(struct image_store *store, struct err *e);
+/* Marks a new layer directory. Returns 0 or -errno. Needs no lock. */
+int layer_dir_mark_disposable(int dir);
+/* Marks a layer durably. A failure is ignored: at worst, a crash leaves the layer unrecorded. */
+void store_layer_mark_disposable(struct image_store *store, int64_t layer);
+void store_layer_mark_needed(struct image_store *store, int64_t layer);
+/* Raises store->last_layer and its file to `layer`. */
+void store_layer_number_used(struct image_store *store, int64_t layer);
+
+/* Calls `cb` for each entry of a directory in the data root. Needs no lock. */
+int store_each_entry(struct image_store *store, const char *dir,
+		     int (*cb)(struct image_store *store, int dirfd, const char *name,
+			       struct err *e),
+		     struct err *e);
 /* Moves `name` of `dirfd` into the trash. A missing one is 0. Needs no lock. */
 int trash_move(struct image_store *store, int dirfd, const char *name, struct strs *ret_trash,
 	       struct err *e);

@@ -140,10 +140,12 @@ static int layer_insert(struct image_store *store, const struct layer_needed *ne
 			int64_t *ret, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db,
-			    "INSERT INTO layers (chain, parent, diff, size)"
-			    " VALUES (?1, nullif(?2, 0), ?3, ?4)",
-			    &st, e);
+	int rc =
+		db_prepare(store->db,
+			   "INSERT INTO layers (n, chain, parent, diff, size) VALUES (1 + max(?5,"
+			   " coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'layers'), 0)),"
+			   " ?1, nullif(?2, 0), ?3, ?4)",
+			   &st, e);
 
 	if (rc < 0)
 		return rc;
@@ -151,10 +153,13 @@ static int layer_insert(struct image_store *store, const struct layer_needed *ne
 	db_bind_int(st, 2, needed->parent);
 	db_bind_text(st, 3, needed->diff_id);
 	db_bind_int(st, 4, size);
+	db_bind_int(st, 5, store->last_layer);
 	rc = db_run(st, e);
-	if (rc == 0)
-		*ret = db_last_id(store->db);
-	return rc;
+	if (rc < 0)
+		return rc;
+	*ret = db_last_id(store->db);
+	store_layer_number_used(store, *ret);
+	return 0;
 }
 
 /* Gives the unpacked directory its number, and the number its row, or neither. */
@@ -211,6 +216,9 @@ static int layer_make(struct image_store *store, const struct layer_needed *need
 	dir = openat(needed->work_dir, needed->work, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (dir < 0)
 		return err_sys(e, "cannot open the folder for the layer");
+	rc = layer_dir_mark_disposable(dir);
+	if (rc < 0)
+		return err_code(e, rc, "cannot create a file in the layer's directory");
 	job.layer_dir = dir;
 	rc = layer_unpack(&job, ret_size, e);
 	return rc < 0 ? err_wrap(e, "layer %s", needed->diff_id) : 0;
@@ -263,6 +271,9 @@ int layer_need(struct image_store *store, const struct layer_needed *needed, int
 
 	if (rc == 0 && ours) {
 		rc = layer_make(store, needed, &lowers, &size, e);
+		/* Existing images use a replacement for lost files as soon as it is in place. */
+		if (rc == 0 && *ret != 0 && syncfs(store->layers_fd) < 0)
+			rc = err_sys(e, "cannot write the layer %s to the disk", needed->diff_id);
 		auto_store_lock *held = store_lock(store);
 
 		if (rc == 0)
@@ -292,8 +303,8 @@ static int collect_layer(struct image_store *store, int64_t layer, struct err *e
 	return db_run(st, e);
 }
 
-int store_layers_collect(struct image_store *store, struct layer_numbers *ret_gone,
-			 struct strs *ret_chains, struct err *e)
+static int layers_collect(struct image_store *store, bool mark, struct layer_numbers *ret_gone,
+			  struct strs *ret_chains, struct err *e)
 {
 	LIST_OF(int64_t) below = {0}; /* a pinned layer */
 	auto_stmt *st = NULL;
@@ -312,6 +323,9 @@ int store_layers_collect(struct image_store *store, struct layer_numbers *ret_go
 	while ((rc = db_step(st, e)) == DB_ROW) {
 		int64_t n = db_int(st, 0);
 
+		/* Pinned layers too: a crash ends the pin. */
+		if (mark)
+			store_layer_mark_disposable(store, n);
 		if (layer_is_among(store->pins.v, store->pins.n, n) ||
 		    layer_is_among(below.v, below.n, n)) {
 			*LIST_ADD(&below) = db_int(st, 2);
@@ -331,6 +345,21 @@ int store_layers_collect(struct image_store *store, struct layer_numbers *ret_go
 			     " UNION SELECT substr(ref, instr(ref, '@') + 1) FROM names"
 			     " WHERE by_digest)",
 			     e);
+	return rc;
+}
+
+int store_layers_collect(struct image_store *store, struct layer_numbers *ret_gone,
+			 struct strs *ret_chains, struct err *e)
+{
+	return layers_collect(store, true, ret_gone, ret_chains, e);
+}
+
+int store_layers_forget_unused(struct image_store *store, struct err *e)
+{
+	struct layer_numbers gone = {0};
+	int rc = layers_collect(store, false, &gone, NULL, e);
+
+	free(gone.n.v);
 	return rc;
 }
 

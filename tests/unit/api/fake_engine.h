@@ -6,6 +6,7 @@
 
 #include "unit/base/http_fixture.h"
 
+#include "agent/engine/engine_sync.h"
 #include "agent/engine/engine_connect.h"
 #include "api/engine_api.h"
 
@@ -312,6 +313,11 @@ int engine_container_rename(struct engine *e, struct container *c, const char *n
 {
 	snprintf(E.asked, sizeof E.asked, "rename %s %s", c->name, name);
 	return E.status < 0 ? err_set(err, E.status, "the fake fails") : 0;
+}
+
+void engine_container_sync(struct engine *e, struct container *c, engine_done done, void *arg)
+{
+	done(arg, 0, NULL);
 }
 
 struct engine_wait *engine_wait(struct engine *e, struct container *c, enum engine_wait_for what,
