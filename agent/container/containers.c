@@ -76,10 +76,29 @@ int containers_open(struct engine *e, struct err *err)
 	return 0;
 }
 
+/* The predefined networks get new IDs if networks.db is lost. Their names identify them. */
+static void container_rebind_networks(struct engine *e, struct container *c)
+{
+	const struct engine_network *net;
+
+	LIST_EACH (s, &c->networks.endpoints) {
+		bool predefined = strcmp(s->key, "bridge") == 0 || strcmp(s->key, "host") == 0 ||
+				  strcmp(s->key, "none") == 0;
+
+		if (!predefined || !s->value.network ||
+		    engine_network_find(e, s->key, &net, NULL) < 0 ||
+		    strcmp(net->name, s->key) != 0 || strcmp(net->id, s->value.network) == 0)
+			continue;
+		strmap_remove(&c->addresses, s->value.network);
+		str_set(&s->value.network, net->id);
+	}
+}
+
 void containers_restore(struct engine *e)
 {
 	CONTAINERS_EACH(entry, e)
 	{
+		container_rebind_networks(e, entry->c);
 		container_restore(entry->c->live);
 	}
 	execs_restore(e);

@@ -159,6 +159,7 @@ def test_networks_db(host, remedy):
     host.docker("network", "create", "net")
     run_pet(host, "--network", "net")
     host.docker("run", "-d", "--name", "plain", IMAGE, "sleep", "1000")
+    host.docker("run", "-d", "--name", "alone", "--network", "none", IMAGE, "sleep", "1000")
     back_up(host, "networks.db")
     damage_and_start_empty(host, "networks.db", "until they are restarted")
     assert state(host, "pet")["Running"]
@@ -171,7 +172,7 @@ def test_networks_db(host, remedy):
         host.docker("network", "connect", "net", "pet")
     assert_pet_restarts(host)
     host.docker("run", "--rm", "--network", "net", IMAGE, "ping", "-c", "1", "pet")
-    host.docker("restart", "-t", "0", "plain")
+    host.docker("restart", "-t", "0", "plain", "alone")
     assert "inet " in host.docker("exec", "plain", "ip", "address", "show", "eth0")
 
 
