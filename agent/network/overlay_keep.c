@@ -226,8 +226,9 @@ void overlay_keep_load(struct engine_network_live *net)
 	if (rc == 0)
 		rc = overlay_table_lay(net->table, &m, &d);
 	if (rc < 0 && rc != -ENOENT)
-		log_warn("cannot read the stored table of overlay network %s: %s", net->pub.name,
-			 e.code ? err_text(&e) : strerror(-rc));
+		log_warn("cannot read the stored table of overlay network %s (%s); no action is "
+			 "needed: a manager will send it again",
+			 net->pub.name, e.code ? err_text(&e) : strerror(-rc));
 	if (net->behind)
 		journal_replay(net);
 	balancer_inherit(net->balancer);
