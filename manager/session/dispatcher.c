@@ -597,12 +597,12 @@ static void dispatcher_check_fire(struct world_timer *t)
 	struct dispatcher *d = container_of(t, struct dispatcher, check);
 	uint64_t now = dispatcher_now_ms(d), silence = BEATS_LOST * dispatcher_beat_ms(d);
 	bool digest = now - d->last_digest_ms > DIGEST_MS;
-	bool stalled = now - d->checked_ms > CHECK_MS + LIVENESS_STALL_MS;
+	bool stalled = stall_measure(&d->stall, now) > 0;
 	struct session *s, *next;
 	struct err e = ERR_INIT;
 	int rc = manager_readable(d->manager, &e);
 
-	d->checked_ms = now;
+	stall_expect(&d->stall, now, CHECK_MS);
 	if (rc == 0)
 		d->untouched_from_ms = 0;
 	else if (!d->untouched_from_ms)
@@ -663,7 +663,7 @@ struct dispatcher *dispatcher_new(struct manager *m)
 	dispatcher_draining_init(d);
 	d->flush.fire = dispatcher_flush_fire;
 	d->check.fire = dispatcher_check_fire;
-	d->last_digest_ms = d->checked_ms = dispatcher_now_ms(d);
+	d->last_digest_ms = dispatcher_now_ms(d);
 	d->watch = (struct store_watch){
 		.changed = dispatcher_on_changed, .applied = dispatcher_on_applied, .arg = d};
 	store_watch_add(manager_store(m), &d->watch);

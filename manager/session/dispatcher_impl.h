@@ -10,6 +10,7 @@
 #include "manager/session/hosts.h"
 #include "manager/session/liveness.h"
 #include "manager/session/netmap.h"
+#include "manager/session/stall.h"
 
 /* A string in a set. */
 struct name {
@@ -95,7 +96,7 @@ struct dispatcher {
 	uint64_t flush_at_ms;       /* when `flush` fires; 0: it does not run */
 	uint64_t untouched_from_ms; /* since when there is no leader; 0: there is one */
 	uint64_t last_digest_ms;
-	uint64_t checked_ms; /* when `check` fired last */
+	struct stall_watch stall;
 	uint64_t last_serial;
 	struct hosts *hosts; /* asked whether they are there (dispatcher_hosts.c) */
 	unsigned looks;      /* at them */

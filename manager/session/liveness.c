@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "manager/session/stall.h"
 
 #define LOST_BEATS 3
 #define LOST_BEATS_NEW_LEADER 6
@@ -54,7 +55,7 @@ struct liveness {
 	char led[ID_CLUSTER_LEN + 1]; /* the last other leader; "": none that counts */
 	uint64_t led_until_ms;        /* 0: it does still */
 	struct world_timer timer;
-	uint64_t due_ms;   /* when the timer should fire */
+	struct stall_watch stall;
 	uint64_t since_ms; /* of the leader: heartbeats are counted from here */
 	bool soon;         /* the timer fires for something that does not wait */
 	bool deaf;         /* most hosts are silent, or were when it began */
@@ -112,10 +113,7 @@ static void node_revive(struct liveness *l, const char *node)
 
 static void liveness_timer_start(struct liveness *l, uint64_t ms)
 {
-	uint64_t now = liveness_now_ms(l);
-
-	if (l->due_ms > now || l->due_ms == 0) /* An overdue timer still has to show the stall. */
-		l->due_ms = now + ms;
+	stall_expect(&l->stall, liveness_now_ms(l), ms);
 	world_timer_start(manager_world(l->manager), &l->timer, ms);
 }
 
@@ -484,11 +482,10 @@ static void stall_discount(struct liveness *l, uint64_t ms)
 static void liveness_timer_fire(struct world_timer *t)
 {
 	struct liveness *l = container_of(t, struct liveness, timer);
-	uint64_t now = liveness_now_ms(l);
+	uint64_t stalled_ms = stall_measure(&l->stall, liveness_now_ms(l));
 
-	if (l->leading && now > l->due_ms + LIVENESS_STALL_MS)
-		stall_discount(l, now - l->due_ms);
-	l->due_ms = 0;
+	if (l->leading && stalled_ms)
+		stall_discount(l, stalled_ms);
 	l->soon = false;
 	if (!l->leading) {
 		report_send(l);

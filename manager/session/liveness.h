@@ -17,9 +17,6 @@ struct liveness;
 /* Of silence: from here on a host is in doubt, and counts when most of them are. */
 #define LIVENESS_DOUBT_MS 1800
 
-/* A timer that fires this much too late shows that the daemon was stalled. */
-#define LIVENESS_STALL_MS 500
-
 struct liveness *liveness_new(struct manager *m);
 void liveness_free(struct liveness *l);
 void liveness_leading(struct liveness *l, bool leading);

@@ -145,6 +145,13 @@ void sim_run(struct sim *s, uint64_t until)
 		struct sim_event *e = heap_remove(s, 0);
 
 		s->now = e->at;
+		if (e->node && !stale(e) && e->node->stalled_until > e->at) {
+			e->at = e->node->stalled_until;
+			e->sequence = s->sequence++;
+			heap_set(s, s->events++, e);
+			heap_up(s, e->place);
+			continue;
+		}
 		s->running = e->node;
 		if (!stale(e))
 			e->fire(e->arg);

@@ -597,6 +597,27 @@ struct sim_disk *sim_disk_new(struct sim *s, struct sim_node *node)
 	return d;
 }
 
+struct sim_disk *sim_disk_copy(const struct sim_disk *d, struct sim_node *node)
+{
+	struct sim_disk *copy = sim_disk_new(d->sim, node);
+
+	copy->term = d->term;
+	copy->vote = d->vote;
+	copy->start = d->start;
+	copy->count = copy->cap = d->count;
+	copy->log = xcalloc(d->count, sizeof *copy->log);
+	for (size_t i = 0; i < d->count; i++) {
+		copy->log[i] = d->log[i];
+		copy->log[i].bytes = xmemdup(d->log[i].bytes, d->log[i].len);
+	}
+	if (d->snapshot.valid) {
+		copy->snapshot = d->snapshot;
+		copy->snapshot.conf = buffer_copy(&d->snapshot.conf);
+		copy->snapshot.data = buffer_copy(&d->snapshot.data);
+	}
+	return copy;
+}
+
 void sim_disk_free(struct sim_disk *d)
 {
 	log_cut_end(d, 0);

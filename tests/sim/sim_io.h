@@ -13,6 +13,8 @@ struct sim_disk;
 
 /* What survives: made once for a node, outlives its lives. */
 struct sim_disk *sim_disk_new(struct sim *s, struct sim_node *node);
+/* Returns a disk with what is durable on `d` now, for `node`. */
+struct sim_disk *sim_disk_copy(const struct sim_disk *d, struct sim_node *node);
 void sim_disk_free(struct sim_disk *d);
 /* The storage for one life. */
 struct raft_io *sim_disk_open(struct sim_disk *d);

@@ -46,6 +46,7 @@ struct sim_node {
 	struct raft_node_options options;
 	unsigned life; /* raised at each crash */
 	int64_t wall_offset_ns;
+	uint64_t stalled_until; /* its events wait until then, in their order */
 	struct sim_world world;
 	struct raft_state_ops state; /* the program's */
 	struct raft_node *raft;      /* NULL while it is down */

@@ -22,11 +22,14 @@ static void ask_tell(const struct ask *a, const char *what, const char *why)
 	static const char *const names[] = {[ASK_INIT] = "init",
 					    [ASK_JOIN] = "join",
 					    [ASK_LEAVE] = "leave",
-					    [ASK_RECOVER] = "recover"};
+					    [ASK_RECOVER] = "recover",
+					    [ASK_NEW_CLUSTER] = "init --force-new-cluster",
+					    [ASK_RESTORE] = "restore"};
 
 	if (is_told(a))
-		sim_trace(&rig->sim, "operator at %s: %s%s%s %s", a->host->node.name,
-			  a->told[0] ? a->told : names[a->kind], what, *why ? ":" : "", why);
+		sim_trace(&rig->sim, "operator at %s: %s%s%s%s %s", a->host->node.name,
+			  a->told[0] ? a->told : names[a->kind], a->force ? " by force" : "", what,
+			  *why ? ":" : "", why);
 }
 
 static void ask_end(struct ask *a, int status, const char *why)
@@ -104,11 +107,30 @@ static void recover_begin(struct ask *a, struct api_swarm *api)
 {
 	struct in_addr in = {htonl(a->host->place.ip)};
 	char ip[INET_ADDRSTRLEN];
-	struct swarm_recover r = {.advertise_addr = ip};
+	struct swarm_recover r = {.advertise_addr = ip, .force = a->force};
+	struct swarm_init init = {.advertise_addr = ip, .force_new_cluster = true};
 
 	(void)inet_ntop(AF_INET, &in, ip, sizeof ip);
-	a->host->recovers = true;
-	api->recover(api->arg, &r, recovered, a);
+	if (a->kind == ASK_RECOVER)
+		api->recover(api->arg, &r, recovered, a);
+	else if (api->active(api->arg))
+		api->init(api->arg, &init, swarm_answered, a);
+	else
+		ask_end(a, ASK_NONE, "it is in no swarm");
+}
+
+static void restore_begin(struct ask *a, struct api_swarm *api)
+{
+	struct swarm_restore r = {.take_over = a->force, .state = store_new()};
+	struct store_load *load = store_load_new();
+	struct err e = ERR_INIT;
+
+	if (store_load_feed(load, a->backup->p, a->backup->len, &e) < 0 ||
+	    store_load_finish(load, &e) < 0)
+		sim_fail(&rig->sim, "cannot read the backup: %s", e.msg);
+	store_swap(r.state, load);
+	store_load_free(load);
+	api->restore(api->arg, &r, recovered, a);
 }
 
 static void begin_fire(void *arg)
@@ -128,8 +150,10 @@ static void begin_fire(void *arg)
 		join_begin(a, api);
 	else if (a->kind == ASK_LEAVE)
 		api->leave(api->arg, a->force, swarm_answered, a);
-	else if (a->kind == ASK_RECOVER)
+	else if (a->kind == ASK_RECOVER || a->kind == ASK_NEW_CLUSTER)
 		recover_begin(a, api);
+	else if (a->kind == ASK_RESTORE)
+		restore_begin(a, api);
 	else if (a->kind == ASK_READ)
 		(void)manager_read_barrier(m, control_answered, a);
 	else

@@ -11,6 +11,8 @@ enum ask_kind {
 	ASK_JOIN,  /* `to` is the host through which it joins */
 	ASK_LEAVE, /* with force */
 	ASK_RECOVER,
+	ASK_NEW_CLUSTER, /* init --force-new-cluster */
+	ASK_RESTORE,     /* `force` is --take-over */
 	ASK_CONTROL,
 	ASK_READ, /* until all that was acknowledged before can be read there */
 };
@@ -25,6 +27,7 @@ struct ask {
 	const struct host *to;
 	char *token;
 	bool force;
+	const struct buf *backup;
 	bool changes_role;               /* of a manager, or to one */
 	struct cluster_spec spec;        /* of a new swarm */
 	struct control_request *request; /* taken */

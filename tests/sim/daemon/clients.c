@@ -10,6 +10,7 @@
 #include "sim/daemon/story.h"
 
 #define WRITE_MS 400
+#define WRITE_SLOW_MS 2500 /* in long histories, where some recoveries should miss no write */
 
 static void written(struct ask *a)
 {
@@ -19,6 +20,8 @@ static void written(struct ask *a)
 		return;
 	story->acknowledged[i] = story->rig->sim.now;
 	story->n_acknowledged++;
+	if (story->mood == MOOD_DISASTERS)
+		lineage_acknowledged(a->host, i);
 }
 
 struct ask *client_writes(struct story *s, struct host *h)
@@ -41,19 +44,21 @@ struct ask *client_writes(struct story *s, struct host *h)
 	return a;
 }
 
+bool store_has_write(const struct store *store, unsigned write)
+{
+	char name[16];
+
+	(void)snprintf(name, sizeof name, "w%u", write);
+	return store_named(store, KIND_CONFIG, name) != NULL;
+}
+
 void writes_judge(struct story *s, const struct host *h, uint64_t by)
 {
-	const struct store *store = manager_store(h->manager);
-
-	for (unsigned i = 0; i < s->writes; i++) {
-		char name[16];
-
-		(void)snprintf(name, sizeof name, "w%u", i);
+	for (unsigned i = 0; i < s->writes; i++)
 		if (s->acknowledged[i] && s->acknowledged[i] <= by &&
-		    !store_named(store, KIND_CONFIG, name))
-			sim_fail(&s->rig->sim, "%s was acknowledged, and %s does not have it", name,
+		    !store_has_write(manager_store(h->manager), i))
+			sim_fail(&s->rig->sim, "w%u was acknowledged, and %s does not have it", i,
 				 h->node.name);
-	}
 }
 
 static void read_done(struct ask *a)
@@ -78,12 +83,13 @@ static void client_fire(void *arg)
 {
 	struct story *s = arg;
 	struct host *h = host_any(s, host_manages);
+	uint64_t pause_ms = s->mood >= MOOD_STALLS ? WRITE_SLOW_MS : WRITE_MS;
 
-	if (h && sim_once_in(&s->rig->sim, 3))
+	if (h && s->mood != MOOD_DISASTERS && sim_once_in(&s->rig->sim, 3))
 		client_reads(s, h);
 	else if (h)
 		(void)client_writes(s, h);
-	(void)sim_after(&s->rig->sim, sim_random(&s->rig->sim, 2 * WRITE_MS * SIM_MS), NULL,
+	(void)sim_after(&s->rig->sim, sim_random(&s->rig->sim, 2 * pause_ms * SIM_MS), NULL,
 			client_fire, NULL, s);
 }
 

@@ -6,6 +6,7 @@
 #include "sim/daemon/story.h"
 
 #define NIGHT_S 1200 /* at most: certificates live for an hour */
+#define STALL_MS 60000
 #define CLOCK_S 3000 /* wrong by so much at most: clocks are to agree within an hour */
 
 /* Some links stay slow: a swarm works over them, too. */
@@ -152,6 +153,30 @@ static void fault_lost(struct story *s, struct host *h)
 	start_later(s, h);
 }
 
+/* Most stalls are short; some are longer than every timeout. */
+static uint64_t stall_ms(struct sim *sim)
+{
+	return 1 + sim_random(sim, sim_once_in(sim, 2) ? STALL_MS : 4000);
+}
+
+void fault_manager_stalls(struct story *s)
+{
+	struct host *h = host_any(s, host_manages);
+
+	host_stall(h, stall_ms(&s->rig->sim));
+	rig_run(s->rig, h->node.stalled_until + 1);
+}
+
+static void fault_container(struct story *s, struct host *h)
+{
+	struct sim_container *c = h->containers;
+
+	while (c && !c->running)
+		c = c->next;
+	if (c)
+		container_exits(h, c, !sim_once_in(&s->rig->sim, 3));
+}
+
 void fault_begin(struct story *s)
 {
 	struct host *h = host_any(s, is_up);
@@ -168,7 +193,11 @@ void fault_begin(struct story *s)
 		fault_full(s, h);
 	else if (sim_once_in(sim, 12))
 		fault_upgrade(s);
-	else if (sim_once_in(sim, 12) && may_be_lost(s, h))
+	else if (sim_once_in(sim, 10))
+		host_stall(h, stall_ms(sim));
+	else if (sim_once_in(sim, 10))
+		fault_container(s, h);
+	else if (s->mood != MOOD_DISASTERS && sim_once_in(sim, 12) && may_be_lost(s, h))
 		fault_lost(s, h);
 	else if (sim_once_in(sim, s->mood == MOOD_LINKS ? 2 : 4))
 		fault_link(s, h);
@@ -178,6 +207,9 @@ void fault_begin(struct story *s)
 
 void faults_end(struct story *s)
 {
+	for (unsigned i = 0; i < s->rig->n_hosts; i++)
+		if (s->rig->hosts[i]->node.stalled_until > s->rig->sim.now)
+			rig_run(s->rig, s->rig->hosts[i]->node.stalled_until + 1);
 	for (unsigned i = 0; i < s->rig->n_hosts; i++) {
 		struct host *h = s->rig->hosts[i];
 

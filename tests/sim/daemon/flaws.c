@@ -5,10 +5,14 @@
 
 #include <string.h>
 
+#include "agent/session/knock.h"
+#include "agent/worker/worker_impl.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"
 #include "main/swarm/swarm_impl.h"
 #include "manager/raft/raft_impl.h"
+#include "manager/revive.h"
+#include "manager/session/stall.h"
 
 enum flaw flaw;
 
@@ -20,6 +24,12 @@ static const char *const names[FLAWS] = {
 	[FLAW_LEAVE_UNHEARD] = "leave-unheard",
 	[FLAW_SNAPSHOT_ANEW] = "snapshot-anew",
 	[FLAW_SECRETS_STAY] = "secrets-stay",
+	[FLAW_PHANTOM_TASK] = "phantom-task",
+	[FLAW_BLIND_RECOVERY] = "blind-recovery",
+	[FLAW_COPY_TAKES_OVER] = "copy-takes-over",
+	[FLAW_REMOVED_LEADS] = "removed-leads",
+	[FLAW_STALL_KILLS] = "stall-kills",
+	[FLAW_TAKEOVER_RIVAL] = "takeover-rival",
 };
 
 enum flaw flaw_named(const char *name)
@@ -109,4 +119,91 @@ int __wrap_swarm_state_log_forget(const char *dir, struct err *e);
 int __wrap_swarm_state_log_forget(const char *dir, struct err *e)
 {
 	return flaw == FLAW_SECRETS_STAY ? 0 : __real_swarm_state_log_forget(dir, e);
+}
+
+void __real_work_reconcile(struct work *work);
+void __wrap_work_reconcile(struct work *work);
+void __wrap_work_reconcile(struct work *work)
+{
+	if (flaw != FLAW_PHANTOM_TASK || !work->worker->assigned ||
+	    work->record.task.status.state != TASK_RUNNING || work->prepared) {
+		__real_work_reconcile(work);
+		return;
+	}
+	work->stale = false;
+	work_step(work);
+}
+
+int __real_swarm_preflight_check(const struct swarm_preflight *p, struct err *e);
+int __wrap_swarm_preflight_check(const struct swarm_preflight *p, struct err *e);
+int __wrap_swarm_preflight_check(const struct swarm_preflight *p, struct err *e)
+{
+	if (flaw == FLAW_BLIND_RECOVERY ||
+	    (flaw == FLAW_COPY_TAKES_OVER && p->swarm->state.host != p->swarm->machine.host))
+		return 0;
+	return __real_swarm_preflight_check(p, e);
+}
+
+int __real_swarm_yield(struct swarm *s, const struct call_card *card, struct err *e);
+int __wrap_swarm_yield(struct swarm *s, const struct call_card *card, struct err *e);
+int __wrap_swarm_yield(struct swarm *s, const struct call_card *card, struct err *e)
+{
+	if (flaw != FLAW_BLIND_RECOVERY &&
+	    !(flaw == FLAW_COPY_TAKES_OVER &&
+	      generation_is_from_copy(&card->generation, swarm_generation(s))))
+		return __real_swarm_yield(s, card, e);
+	swarm_generation_follow(s, card);
+	swarm_role_change(s);
+	return err_set(e, -ESTALE, "this manager gives way");
+}
+
+int __real_revive_renew(struct store *s, const struct revive_self *self, struct err *e);
+int __wrap_revive_renew(struct store *s, const struct revive_self *self, struct err *e);
+int __wrap_revive_renew(struct store *s, const struct revive_self *self, struct err *e)
+{
+	const struct node *n;
+	struct store_walk w;
+	int rc = __real_revive_renew(s, self, e);
+
+	store_walk_kind(&w, s, KIND_NODE);
+	while (flaw == FLAW_COPY_TAKES_OVER && (n = store_walk_next(&w)))
+		((struct node *)(uintptr_t)n)->foreign = false;
+	return rc;
+}
+
+int __real_swarm_founder_check(struct swarm *s, const struct generation *theirs, struct err *e);
+int __wrap_swarm_founder_check(struct swarm *s, const struct generation *theirs, struct err *e);
+int __wrap_swarm_founder_check(struct swarm *s, const struct generation *theirs, struct err *e)
+{
+	return flaw == FLAW_REMOVED_LEADS && s->state.role == ROLE_WORKER
+		       ? 0
+		       : __real_swarm_founder_check(s, theirs, e);
+}
+
+void __real_knock_start(struct knock *k, struct stream_hub *hub, const char *manager,
+			const char *address);
+void __wrap_knock_start(struct knock *k, struct stream_hub *hub, const char *manager,
+			const char *address);
+void __wrap_knock_start(struct knock *k, struct stream_hub *hub, const char *manager,
+			const char *address)
+{
+	if (flaw != FLAW_STALL_KILLS)
+		__real_knock_start(k, hub, manager, address);
+}
+
+uint64_t __real_stall_measure(struct stall_watch *w, uint64_t now_ms);
+uint64_t __wrap_stall_measure(struct stall_watch *w, uint64_t now_ms);
+uint64_t __wrap_stall_measure(struct stall_watch *w, uint64_t now_ms)
+{
+	uint64_t ms = __real_stall_measure(w, now_ms);
+
+	return flaw == FLAW_STALL_KILLS ? 0 : ms;
+}
+
+void __real_swarm_preflight_number(struct swarm_preflight *p, bool take_over);
+void __wrap_swarm_preflight_number(struct swarm_preflight *p, bool take_over);
+void __wrap_swarm_preflight_number(struct swarm_preflight *p, bool take_over)
+{
+	__real_swarm_preflight_number(p, take_over && !(flaw == FLAW_TAKEOVER_RIVAL &&
+							p->swarm->phase == SWARM_INACTIVE));
 }

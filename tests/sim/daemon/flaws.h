@@ -13,6 +13,12 @@ enum flaw {
 	FLAW_LEAVE_UNHEARD,   /* one that leaves does not wait until it has no vote */
 	FLAW_SNAPSHOT_ANEW,   /* each refused heartbeat begins a member's snapshot again */
 	FLAW_SECRETS_STAY,    /* who is no manager any more keeps its log */
+	FLAW_PHANTOM_TASK,    /* after its start, a worker believes the status that it is sent */
+	FLAW_BLIND_RECOVERY,  /* a recovery asks nobody, and every manager gives way to it */
+	FLAW_COPY_TAKES_OVER, /* --force-new-cluster takes over, also on a copy */
+	FLAW_REMOVED_LEADS,   /* workers follow a recovery on a removed manager */
+	FLAW_STALL_KILLS,     /* a manager's stall counts against the workers */
+	FLAW_TAKEOVER_RIVAL,  /* a take-over only gets the number after its backup's */
 	FLAWS
 };
 

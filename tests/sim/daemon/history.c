@@ -13,14 +13,14 @@
 
 #define FORM_MS 10000
 #define REST_MS 60000 /* within which all comes to rest once all faults are gone */
+#define SPARES 2
 #define CALM_MS 1000
 #define SILENT_MS 10000 /* without a leader, until an operator recovers the swarm */
 
-static const char *const moods[MOODS] = {[MOOD_ROLES] = "roles",
-					 [MOOD_MEMBERS] = "members",
-					 [MOOD_CRASHES] = "crashes",
-					 [MOOD_LINKS] = "links",
-					 [MOOD_CLOCKS] = "clocks"};
+static const char *const moods[MOODS] = {
+	[MOOD_ROLES] = "roles",        [MOOD_MEMBERS] = "members", [MOOD_CRASHES] = "crashes",
+	[MOOD_LINKS] = "links",        [MOOD_CLOCKS] = "clocks",   [MOOD_STALLS] = "stalls",
+	[MOOD_DISASTERS] = "disasters"};
 
 const char *host_phase(const struct host *h)
 {
@@ -47,7 +47,7 @@ bool host_manages(const struct host *h)
 	return h->manager && *host_node(h);
 }
 
-struct host *host_any(struct story *s, bool (*fits)(const struct host *h))
+struct host *host_any(struct story *s, host_filter fits)
 {
 	struct host *found = NULL;
 	unsigned n = 0;
@@ -79,7 +79,11 @@ static struct story *story_new(struct rig *r)
 	unsigned n = 3 + (unsigned)sim_random(&r->sim, 3);
 
 	s->rig = r;
-	s->mood = (enum mood)sim_random(&r->sim, MOODS);
+	s->mood = (enum mood)sim_random(&r->sim, MOODS + 2); /* Disasters have the most variety. */
+	s->mood = MIN_OF(s->mood, MOOD_DISASTERS);
+	s->members = n;
+	if (s->mood == MOOD_DISASTERS)
+		n += SPARES;
 	s->write_bytes = s->mood == MOOD_LINKS ? 8000 : 10;
 	story = s;
 	sim_record_start(&r->sim);
@@ -106,6 +110,8 @@ static void must(struct story *s, struct ask *a, const char *what)
 static void form(struct story *s)
 {
 	struct ask *init = ask_new(s, s->rig->hosts[0], ASK_INIT);
+	struct sim *sim = &s->rig->sim;
+	unsigned managers = sim_once_in(sim, 3) ? 1 : 3;
 
 	init->spec.raft.snapshot_interval = 10 + sim_random(&s->rig->sim, 60);
 	init->spec.raft.log_entries_for_slow_followers = 1 + sim_random(&s->rig->sim, 20);
@@ -113,11 +119,14 @@ static void form(struct story *s)
 		init->spec.ca.node_cert_expiry = CERT_NODE_MIN_NS;
 	ask_begin(init);
 	must(s, init, "init");
-	for (unsigned i = 1; i < s->rig->n_hosts && !s->rig->sim.failure[0]; i++)
+	for (unsigned i = 1; i < s->members && !sim->failure[0]; i++)
 		must(s,
 		     operator_join(s, s->rig->hosts[i], s->rig->hosts[0],
-				   !sim_once_in(&s->rig->sim, 4)),
+				   s->mood >= MOOD_STALLS ? i < managers : !sim_once_in(sim, 4)),
 		     "join");
+	must(s, services_start(s, s->rig->hosts[0]), "the first service");
+	if (s->mood >= MOOD_STALLS) /* until all managers vote and all tasks run */
+		rig_run(s->rig, sim->now + 3000 * SIM_MS);
 }
 
 static void pause_some(struct story *s)
@@ -144,6 +153,22 @@ static void trouble(struct story *s, int steps)
 			(void)ask_wait(s->rig, a, 8000);
 		pause_some(s);
 	}
+}
+
+/* A stalled manager must not cost a worker any of its tasks. */
+static void stalls(struct story *s, int steps)
+{
+	struct sim *sim = &s->rig->sim;
+
+	for (int i = 0; i < (steps < 0 ? 2 : steps) && !sim->failure[0]; i++) {
+		fault_manager_stalls(s);
+		rig_run(s->rig, sim->now + sim_random(sim, 10000 * SIM_MS));
+	}
+	rig_run(s->rig, sim->now + 20000 * SIM_MS);
+	for (unsigned i = 0; i < s->rig->n_hosts; i++)
+		if (!s->rig->hosts[i]->manager && s->rig->hosts[i]->stops)
+			sim_fail(sim, "a task was replaced on %s, a healthy worker",
+				 s->rig->hosts[i]->node.name);
 }
 
 /* A manager that has just come may send a client away for a moment. */
@@ -187,6 +212,27 @@ static void heal(struct story *s)
 	rig_run(s->rig, sim->now + CALM_MS * SIM_MS);
 }
 
+static void play(struct story *s, int steps)
+{
+	const struct sim *sim = &s->rig->sim;
+
+	clients_start(s);
+	if (s->mood == MOOD_DISASTERS) {
+		disasters_run(s, steps);
+		if (!sim->failure[0])
+			disasters_end(s);
+		return;
+	}
+	if (s->mood == MOOD_STALLS)
+		stalls(s, steps);
+	else
+		trouble(s, steps);
+	if (!sim->failure[0])
+		heal(s);
+	if (!sim->failure[0])
+		truth_judge(s);
+}
+
 void history_run(const struct history_options *options, struct history_result *ret)
 {
 	struct story *s = story_new(rig_new(options));
@@ -197,14 +243,8 @@ void history_run(const struct history_options *options, struct history_result *r
 	if (ret->left_out)
 		return;
 	form(s);
-	if (!sim->failure[0]) {
-		clients_start(s);
-		trouble(s, options->steps);
-	}
 	if (!sim->failure[0])
-		heal(s);
-	if (!sim->failure[0])
-		truth_judge(s);
+		play(s, options->steps);
 	ret->acknowledged = s->n_acknowledged;
 	ret->digest = sim->digest;
 	memcpy(ret->failure, sim->failure, sizeof ret->failure);

@@ -111,6 +111,7 @@ struct host *host_new(struct rig *r, unsigned place)
 	h->place.ip = 0x0a000001 + place;
 	h->place.delay_us = 50;
 	h->power = true;
+	h->image = 1;
 	r->hosts[place] = h;
 	r->n_hosts = MAX_OF(r->n_hosts, place + 1);
 	r->sim.nodes[place] = &h->node;
@@ -175,6 +176,9 @@ static void host_ended(struct host *h, bool silent)
 	h->swarm = NULL;
 	h->restarts = false;
 	h->kill_at = 0;
+	h->node.stalled_until = 0;
+	h->runner = NULL;
+	h->share = (struct engine_share_link){0};
 	h->rig->gone(h);
 }
 
@@ -183,8 +187,17 @@ void host_kill(struct host *h, bool power)
 	sim_trace(&h->rig->sim, "%s %s", h->node.name, power ? "loses power" : "is killed");
 	host_disk_lost(h);
 	host_ended(h, power);
-	if (power)
-		h->power = false;
+	if (!power)
+		return;
+	h->power = false;
+	containers_power_off(h);
+	worker_db_power_off(h);
+}
+
+void host_stall(struct host *h, uint64_t ms)
+{
+	sim_trace(&h->rig->sim, "%s stalls for %llu ms", h->node.name, (unsigned long long)ms);
+	h->node.stalled_until = MAX_OF(h->node.stalled_until, h->rig->sim.now + ms * SIM_MS);
 }
 
 void host_writes(void)
@@ -237,6 +250,7 @@ void host_lose(struct host *h)
 	sim_trace(&h->rig->sim, "%s is lost with its disk", h->node.name);
 	(void)dir_remove(AT_FDCWD, h->root, NULL);
 	h->member = 0;
+	h->containers = NULL;
 }
 
 void host_call(struct host *h, uint64_t delay, void (*fire)(void *arg), void *arg)

@@ -2,14 +2,16 @@
  * Whole daemons in the simulation: each host has a clock of its own, a disk, a place in the network
  * and, while it is on, the product's own swarm code (main/swarm, the manager, the agent's
  * session, streams), which runs unchanged. Only leaves are replaced when it is linked: libuv's
- * handles (loop.c, socket.c), cryptography (tls.c, x509.c), the kernel (kernel.c), what runs tasks
- * (engine.c). Callers: history.c and its parts; sim.h is the floor below.
+ * handles (loop.c, socket.c), cryptography (tls.c, x509.c), the kernel (kernel.c), the engine
+ * (engine.c, containers.c, images.c) and the worker's database (worker_db.c). Callers: history.c
+ * and its parts; sim.h is the floor below.
  */
 #pragma once
 
 #include <setjmp.h>
 #include <uv.h>
 
+#include "agent/engine/engine_share.h"
 #include "main/swarm/swarm.h"
 #include "sim/daemon/wire.h"
 #include "sim/sim_node.h"
@@ -22,6 +24,15 @@
 struct host_log {
 	struct sim_disk *disk;
 	uint8_t key[32]; /* digest of what it was sealed with first */
+};
+
+struct sim_container {
+	struct sim_container *next;
+	char task[ID_CLUSTER_LEN + 1];
+	char image[80]; /* its ID */
+	bool started, running;
+	int exit_code;
+	uint64_t changed; /* when; a power cut may lose recent changes */
 };
 
 struct host {
@@ -45,6 +56,12 @@ struct host {
 	struct host_log logs[HOST_DISKS];
 	unsigned n_logs;
 	struct raft_disk *open; /* the log in use */
+	struct sim_container *containers;
+	struct runner_engine *runner;   /* of the running daemon, once it has one */
+	unsigned stops;                 /* how many running containers its daemon has stopped */
+	unsigned image;                 /* the build that the services' tag names here */
+	struct engine_share_link share; /* `report` is NULL while it is detached */
+	size_t db_synced;               /* bytes of worker.db that survive a power cut */
 };
 
 struct rig {
@@ -88,6 +105,37 @@ void host_writes(void);
 
 /* The log that the daemon had open is as its disk has it (disk.c). */
 void host_disk_lost(struct host *h);
+
+/* The daemon does nothing for so long, while its kernel keeps answering. */
+void host_stall(struct host *h, uint64_t ms);
+
+/* Containers (containers.c) */
+
+struct sim_container *container_find(const struct host *h, const char *task);
+/* A running container exits. The daemon is told only if `noticed`. */
+void container_exits(struct host *h, struct sim_container *c, bool noticed);
+/* All containers die, and the latest changes to their records may be lost. */
+void containers_power_off(struct host *h);
+/* Drops some of what was appended to worker.db since it was opened (worker_db.c). */
+void worker_db_power_off(struct host *h);
+
+/* Images (images.c) */
+
+#define SIM_IMAGE "app:latest"
+void image_id_format(unsigned build, char ret[80]);
+/* Takes the leader's answer to the question which image a task is to run. `pin` may be NULL. */
+void container_pinned(struct host *h, const char *task, const struct image_pin *pin);
+
+/* Copies of DATA_ROOT/swarm (copy.c) */
+
+struct host_copy;
+/* Copies what a power cut would leave. Returns NULL if the host is in no swarm. */
+struct host_copy *host_copy_take(const struct host *h);
+/*
+ * Cuts the power, and replaces the host's directory. With `snapshot` the directory keeps its
+ * identity, as when a virtual machine is reverted.
+ */
+void host_copy_put(struct host *h, const struct host_copy *copy, bool snapshot);
 
 /* Runs until then, kills included. */
 void rig_run(struct rig *r, uint64_t until);

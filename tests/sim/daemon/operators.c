@@ -151,24 +151,28 @@ static struct ask *leave(struct story *s)
 	return a;
 }
 
-/* Of workers alone. */
-static struct ask *node_remove(struct story *s)
+struct ask *operator_remove(struct story *s, const char *node, bool force)
 {
-	struct host *h = host_any(s, host_manages);
-	struct control_request r = {.op = CONTROL_NODE_REMOVE,
-				    .force = sim_once_in(&s->rig->sim, 2)};
-	const struct truth *t = &s->truth;
-	const struct truth_node *n =
-		t->n_nodes ? &t->nodes[sim_random(&s->rig->sim, t->n_nodes)] : NULL;
-	struct ask *a = h && n && !n->manager ? ask_new(s, h, ASK_CONTROL) : NULL;
+	struct ask *a = ask_new(s, host_any(s, host_manages), ASK_CONTROL);
+	struct control_request r = {
+		.op = CONTROL_NODE_REMOVE, .id = (char *)(uintptr_t)node, .force = force};
 
 	if (!a)
 		return NULL;
-	r.id = (char *)(uintptr_t)n->id;
 	a->request = table_dup(&control_request_table, &r);
-	(void)snprintf(a->told, sizeof a->told, "rm%s %s", r.force ? " --force" : "", n->id);
+	(void)snprintf(a->told, sizeof a->told, "rm%s %s", force ? " --force" : "", node);
 	ask_begin(a);
 	return a;
+}
+
+/* Of workers alone. */
+static struct ask *node_remove(struct story *s)
+{
+	const struct truth *t = &s->truth;
+	const struct truth_node *n =
+		t->n_nodes ? &t->nodes[sim_random(&s->rig->sim, t->n_nodes)] : NULL;
+
+	return n && !n->manager ? operator_remove(s, n->id, sim_once_in(&s->rig->sim, 2)) : NULL;
 }
 
 /* New tokens, or another life for the certificates to come. */
@@ -211,6 +215,8 @@ struct ask *operator_acts(struct story *s)
 	static const unsigned roles[MOODS] = {70, 20, 35, 30, 30};
 	uint64_t dice = sim_random(&s->rig->sim, 100);
 
+	if (sim_once_in(&s->rig->sim, 6))
+		return services_act(s);
 	if (dice < roles[s->mood])
 		return role_change(s);
 	if (dice < 75)

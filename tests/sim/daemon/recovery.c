@@ -2,8 +2,6 @@
  * Swarms whose managers are lost for good, and are recovered from one that is left. What that one
  * had applied must be there afterwards; what only the others had is gone. See story.h.
  */
-#include <stdio.h>
-
 #include "manager/raft/raft_impl.h"
 #include "manager/store/store.h"
 #include "sim/daemon/story.h"
@@ -40,14 +38,6 @@ bool voters_lost(const struct host *h)
 	return there <= voters / 2;
 }
 
-static bool has_write(const struct host *h, unsigned i)
-{
-	char name[16];
-
-	(void)snprintf(name, sizeof name, "w%u", i);
-	return store_named(manager_store(h->manager), KIND_CONFIG, name) != NULL;
-}
-
 bool recovery_begin(struct story *s)
 {
 	struct host *h = furthest(s->rig);
@@ -56,10 +46,14 @@ bool recovery_begin(struct story *s)
 	if (!s->lost || !h || sim_leader(&s->rig->sim) || !voters_lost(h))
 		return false;
 	for (unsigned i = 0; i < s->writes; i++)
-		s->held[i] = has_write(h, i);
+		s->held[i] = store_has_write(manager_store(h->manager), i);
 	a = ask_new(s, h, ASK_RECOVER);
-	if (a)
-		ask_begin(a);
+	if (!a)
+		return false;
+	a->force =
+		true; /* Managers with later writes may be left, though not enough for a quorum. */
+	h->recovers = true;
+	ask_begin(a);
 	return a;
 }
 
@@ -75,7 +69,7 @@ void recovery_judge(struct story *s, const struct host *h)
 {
 	s->recovered = NULL;
 	for (unsigned i = 0; i < s->writes; i++) {
-		if (has_write(h, i))
+		if (store_has_write(manager_store(h->manager), i))
 			continue;
 		if (s->held[i] && s->acknowledged[i])
 			sim_fail(&s->rig->sim,

@@ -1,7 +1,6 @@
 /*
  * What the files of a history share: the swarm as its committed state has it, what operators and
- * clients have asked of it, and what was done to it. Included by history.c, truth.c, operators.c,
- * clients.c, recovery.c and faults.c alone.
+ * clients have asked of it, and what was done to it.
  */
 #pragma once
 
@@ -14,11 +13,13 @@
 
 /* What a history is mostly about. */
 enum mood {
-	MOOD_ROLES,   /* promote and demote, one after the other and at once */
-	MOOD_MEMBERS, /* joins, leaves and removals */
-	MOOD_CRASHES, /* kills in the middle of writing files */
-	MOOD_LINKS,   /* slow and broken links, snapshots */
-	MOOD_CLOCKS,  /* clocks that jump, and certificates that end */
+	MOOD_ROLES,     /* promote and demote, one after the other and at once */
+	MOOD_MEMBERS,   /* joins, leaves and removals */
+	MOOD_CRASHES,   /* kills in the middle of writing files */
+	MOOD_LINKS,     /* slow and broken links, snapshots */
+	MOOD_CLOCKS,    /* clocks that jump, and certificates that end */
+	MOOD_STALLS,    /* managers that stall, and nothing else */
+	MOOD_DISASTERS, /* recoveries, restores, old copies and clones, at any time */
 	MOODS
 };
 
@@ -39,6 +40,9 @@ struct truth {
 struct story {
 	struct rig *rig;
 	enum mood mood;
+	unsigned members; /* the hosts that form the swarm; the others are spares */
+	unsigned builds;  /* of the image */
+	bool forks;       /* several swarms may exist, so there is no single truth */
 	struct truth truth;
 	void (*record)(struct sim *s); /* sim_node.c's own look after each event */
 	struct ask asks[STORY_ASKS];
@@ -54,6 +58,8 @@ struct story {
 };
 
 extern struct story *story;
+
+typedef bool (*host_filter)(const struct host *h);
 
 /* truth.c */
 void truth_look(struct sim *s);
@@ -72,7 +78,7 @@ void truth_judge(struct story *s);
 /* The id of a host's node; "" while it is in no swarm, or off. */
 const char *host_node(const struct host *h);
 const char *host_phase(const struct host *h);
-struct host *host_any(struct story *s, bool (*fits)(const struct host *h));
+struct host *host_any(struct story *s, host_filter fits);
 bool host_manages(const struct host *h);
 
 /* Whether the manager that is this member of the raft group runs. */
@@ -83,8 +89,36 @@ struct ask *ask_new(struct story *s, struct host *h, enum ask_kind kind);
 struct ask *operator_acts(struct story *s);
 struct ask *operator_join(struct story *s, struct host *h, struct host *to, bool manager);
 struct ask *operator_role(struct story *s, const char *node, bool manager);
+struct ask *operator_remove(struct story *s, const char *node, bool force);
+
+/* services.c */
+struct ask *services_start(struct story *s, struct host *h);
+/* Loads an image, or creates, scales or updates a service. */
+struct ask *services_act(struct story *s);
+/* Returns "" if the tasks in `store` agree with the containers on the hosts that count. */
+const char *tasks_unrest(const struct store *store, host_filter counts);
+
+/* disasters.c */
+void disasters_run(struct story *s, int steps);
+void disasters_end(struct story *s);
+
+/* lineage.c */
+void lineages_start(struct story *s);
+/* Notices, after each event, that a host has founded or followed another generation. */
+void lineages_look(struct sim *sim);
+void lineage_acknowledged(const struct host *h, unsigned write);
+/* The host's state is about to be destroyed, or replaced with a copy of `original`'s. */
+void lineage_host_taken(const struct host *h);
+void lineage_host_copied(const struct host *h, const struct host *original);
+/* The manager on `h`, which is off, has been removed. */
+void lineage_node_removed(const struct host *h, const char *node);
+/* Returns whether the first swarm is the only one, and has kept its quorum. */
+bool lineage_is_alone(void);
+/* Returns "" if no lineage with a quorum has lost its leader or an acknowledged write. */
+const char *lineages_unrest(void);
 
 /* clients.c */
+bool store_has_write(const struct store *store, unsigned write);
 void clients_start(struct story *s);
 struct ask *client_writes(struct story *s, struct host *h);
 /* All that was acknowledged by then is in this host's state, or the history has failed. */
@@ -107,4 +141,6 @@ void recovery_judge(struct story *s, const struct host *h);
 
 /* faults.c */
 void fault_begin(struct story *s);
+/* Stalls a manager for up to a minute, and returns when it runs again. */
+void fault_manager_stalls(struct story *s);
 void faults_end(struct story *s);

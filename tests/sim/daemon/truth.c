@@ -47,6 +47,10 @@ void truth_look(struct sim *s)
 {
 	const struct host *h = host_running();
 
+	if (story->forks) {
+		lineages_look(s);
+		return;
+	}
 	story->record(s);
 	if (!h || !h->manager || h->node.past)
 		return;
@@ -85,7 +89,8 @@ void truth_removal(struct host *h, const char *path)
 	const char *name = strrchr(path, '/');
 	const struct truth *t = &story->truth;
 
-	if (strcmp(name ? name + 1 : path, "raft") != 0 || h->member == 0 || h->recovers)
+	if (strcmp(name ? name + 1 : path, "raft") != 0 || h->member == 0 || h->recovers ||
+	    story->forks)
 		return;
 	for (unsigned i = 0; i < t->n_nodes; i++)
 		if (t->nodes[i].manager && t->nodes[i].raft_id == h->member)
@@ -218,6 +223,12 @@ static const char *host_unrest(const struct truth *t, const struct host *h,
 	return "";
 }
 
+/* A node that finds no manager keeps running its tasks. */
+static bool is_reached(const struct host *h)
+{
+	return !*host_node(h) || !is_lost(h);
+}
+
 const char *truth_unrest(struct story *s)
 {
 	const struct sim_node *leader = sim_leader(&s->rig->sim);
@@ -238,7 +249,8 @@ const char *truth_unrest(struct story *s)
 			return why;
 		}
 	}
-	return "";
+	return tasks_unrest(manager_store(container_of(leader, struct host, node)->manager),
+			    is_reached);
 }
 
 /* Who has applied most. */
@@ -257,6 +269,16 @@ static const struct host *furthest(const struct rig *r)
 	return best;
 }
 
+static const char *host_error(const struct host *h)
+{
+	struct api_swarm *api = h->swarm ? swarm_api(h->swarm) : NULL;
+	struct swarm_status status = {0};
+
+	if (api)
+		api->status(api->arg, &status);
+	return str_or_empty(status.error);
+}
+
 void truth_describe(struct story *s)
 {
 	for (unsigned i = 0; i < s->rig->n_hosts; i++) {
@@ -269,6 +291,8 @@ void truth_describe(struct story *s)
 			  !n           ? "unknown"
 			  : n->manager ? "a manager"
 				       : "a worker");
+		if (*host_error(h))
+			sim_trace(&s->rig->sim, "  %s", host_error(h));
 		if (!r)
 			continue;
 		sim_trace(&s->rig->sim,

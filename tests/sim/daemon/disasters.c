@@ -1,0 +1,349 @@
+/*
+ * Histories in which operators recover, restore, revert and clone nodes at any time, whether or not
+ * that is wise. Several swarms may run at once; lineage.c judges them. In the end an operator
+ * destroys the clones and, if more than one swarm is left, lets one take over.
+ */
+#include <string.h>
+
+#include "base/mem.h"
+#include "main/swarm/swarm_impl.h"
+#include "sim/daemon/story.h"
+
+#define ASK_MS 10000
+#define REST_MS 90000
+
+static struct {
+	struct host_copy *copies[SIM_NODES]; /* the one that is kept of each host */
+	struct buf backup;
+	unsigned removed; /* hosts whose node was removed */
+} kept;
+
+static bool is_manager(const struct host *h)
+{
+	return host_is_up(h) && h->swarm->phase == SWARM_ACTIVE &&
+	       h->swarm->state.role == ROLE_MANAGER;
+}
+
+static bool has_state(const struct host *h)
+{
+	return is_manager(h) && swarm_store(h->swarm);
+}
+
+static bool is_original(const struct host *h)
+{
+	return h->node.place < story->members;
+}
+
+static struct host *spare(struct story *s)
+{
+	return s->rig->hosts[s->members + sim_random(&s->rig->sim, s->rig->n_hosts - s->members)];
+}
+
+static void pass(struct story *s, uint64_t least_ms, uint64_t most_ms)
+{
+	struct sim *sim = &s->rig->sim;
+
+	rig_run(s->rig, sim->now + (least_ms + sim_random(sim, most_ms - least_ms + 1)) * SIM_MS);
+}
+
+static void isolate(struct story *s, struct host *h, bool cut)
+{
+	sim_trace(&s->rig->sim, "%s is %s", h->node.name, cut ? "cut off" : "connected again");
+	for (unsigned i = 0; i < s->rig->n_hosts; i++) {
+		if (s->rig->hosts[i] == h)
+			continue;
+		wire_cut(&s->rig->wire, h, s->rig->hosts[i], cut);
+		wire_cut(&s->rig->wire, s->rig->hosts[i], h, cut);
+	}
+}
+
+static void start(struct host *h)
+{
+	if (!host_is_up(h))
+		host_start(h);
+	rig_run(h->rig, h->rig->sim.now + 100 * SIM_MS);
+}
+
+static bool perform(struct story *s, struct host *h, enum ask_kind kind, bool force)
+{
+	struct ask *a = ask_new(s, h, kind);
+
+	if (!a)
+		return false;
+	a->force = force;
+	a->backup = &kept.backup;
+	ask_begin(a);
+	return ask_wait(s->rig, a, ASK_MS) && a->status == 0;
+}
+
+static bool recover_somehow(struct story *s, struct host *h)
+{
+	bool init = sim_once_in(&s->rig->sim, 2);
+
+	return perform(s, h, init ? ASK_NEW_CLUSTER : ASK_RECOVER,
+		       !init && sim_once_in(&s->rig->sim, 5));
+}
+
+static void destroy(struct host *h)
+{
+	lineage_host_taken(h);
+	host_lose(h);
+}
+
+/* Copies and backups */
+
+static void copy_take(struct story *s, const struct host *h)
+{
+	sim_trace(&s->rig->sim, "%s is copied", h->node.name);
+	kept.copies[h->node.place] = host_copy_take(h);
+}
+
+static int backup_sink(void *arg, const void *p, size_t n)
+{
+	return buf_add(arg, p, n);
+}
+
+static void backup_take(struct story *s, const struct host *h)
+{
+	struct store *store = manager_store(h->manager);
+	struct store_pin *pin = store_pin(store);
+
+	sim_trace(&s->rig->sim, "a backup is taken on %s", h->node.name);
+	buf_reset(&kept.backup);
+	(void)store_pin_encode(pin, backup_sink, &kept.backup);
+	store_unpin(store, pin);
+}
+
+/* What operators do */
+
+static void revert(struct story *s, struct host *h)
+{
+	if (!kept.copies[h->node.place])
+		return;
+	sim_trace(&s->rig->sim, "an old copy is put back on %s", h->node.name);
+	lineage_host_copied(h, h);
+	host_copy_put(h, kept.copies[h->node.place], sim_once_in(&s->rig->sim, 2));
+	start(h);
+}
+
+/* With `drill` it is Docker's procedure for trying a backup. */
+static void clone_start(struct story *s, const struct host *original, bool drill)
+{
+	struct host *h = spare(s);
+	bool cut = sim_once_in(&s->rig->sim, 2);
+
+	if (!kept.copies[original->node.place])
+		return;
+	sim_trace(&s->rig->sim, "%s becomes a clone of %s", h->node.name, original->node.name);
+	destroy(h);
+	lineage_host_copied(h, original);
+	host_copy_put(h, kept.copies[original->node.place], false);
+	isolate(s, h, cut);
+	start(h);
+	pass(s, 0, 3000);
+	if (drill)
+		(void)perform(s, h, ASK_NEW_CLUSTER, false);
+	isolate(s, h, false);
+}
+
+static void recover_cut_off(struct story *s, struct host *h)
+{
+	isolate(s, h, true);
+	pass(s, 500, 6000);
+	(void)recover_somehow(s, h);
+	pass(s, 0, 6000);
+	isolate(s, h, false);
+}
+
+static bool restore(struct story *s, struct host *h, bool take_over)
+{
+	destroy(h);
+	start(h);
+	return perform(s, h, ASK_RESTORE, take_over);
+}
+
+/* The other managers lose power, and may return after the recovery. */
+static void others_off(struct story *s, const struct host *left)
+{
+	for (unsigned i = 0; i < s->rig->n_hosts; i++)
+		if (s->rig->hosts[i] != left && is_manager(s->rig->hosts[i]))
+			host_kill(s->rig->hosts[i], true);
+}
+
+static void all_start(struct story *s)
+{
+	for (unsigned i = 0; i < s->rig->n_hosts; i++)
+		start(s->rig->hosts[i]);
+}
+
+/* A dead manager is removed. Later somebody recovers it, and the swarm is without a quorum. */
+static void removed_returns(struct story *s, struct host *h)
+{
+	auto_free char *node = xstrdup(host_node(h));
+	struct ask *a;
+
+	host_kill(h, true);
+	pass(s, 2000, 3000);
+	a = operator_remove(s, node, true);
+	if (a && ask_wait(s->rig, a, ASK_MS) && a->status == 0) {
+		pass(s, 1000, 2000);
+		lineage_node_removed(h, node);
+	}
+	kept.removed |= 1u << h->node.place; /* It may have happened without an answer. */
+	isolate(s, h, true);
+	start(h);
+	(void)recover_somehow(s, h);
+	isolate(s, h, false);
+	others_off(s, h);
+	pass(s, 5000, 25000);
+	all_start(s);
+}
+
+static void disaster(struct story *s)
+{
+	struct sim *sim = &s->rig->sim;
+	struct host *any = s->rig->hosts[sim_random(sim, s->members)];
+	struct host *manager = host_any(s, is_manager);
+	uint64_t dice = sim_random(sim, 12);
+
+	if (dice == 0) {
+		copy_take(s, any);
+	} else if (dice == 1) {
+		revert(s, any);
+	} else if (dice <= 3) {
+		clone_start(s, any, dice == 3);
+	} else if (dice == 4) {
+		(void)restore(s, spare(s), sim_once_in(sim, 3));
+	} else if (dice == 5 && host_any(s, has_state)) {
+		backup_take(s, host_any(s, has_state));
+	} else if (dice == 6) {
+		(void)recover_somehow(s, any);
+	} else if (dice <= 8 && manager) {
+		recover_cut_off(s, manager);
+	} else if (dice == 9 && manager) {
+		others_off(s, manager);
+		pass(s, 1000, 4000);
+		(void)recover_somehow(s, manager);
+	} else if (dice == 10 && manager) {
+		removed_returns(s, manager);
+	} else {
+		all_start(s);
+	}
+}
+
+void disasters_run(struct story *s, int steps)
+{
+	struct sim *sim = &s->rig->sim;
+	int all = 3 + (int)sim_random(sim, 8);
+
+	buf_init(&kept.backup, 0);
+	s->forks = true;
+	lineages_start(s);
+	backup_take(s, s->rig->hosts[0]);
+	for (unsigned i = 0; i < s->members; i++)
+		copy_take(s, s->rig->hosts[i]);
+	for (int i = 0; i < (steps < 0 ? all : steps) && !sim->failure[0]; i++) {
+		if (sim_once_in(sim, 4))
+			(void)services_act(s);
+		else if (sim_once_in(sim, 4))
+			fault_begin(s);
+		else
+			disaster(s);
+		pass(s, 0, sim_once_in(sim, 4) ? 15000 : 2000);
+	}
+}
+
+/* The end */
+
+static const struct host *winner;
+
+static bool is_member(const struct host *h)
+{
+	return *host_node(h) && store_node(swarm_store(winner->swarm), host_node(h));
+}
+
+static bool leads(const struct host *h)
+{
+	return has_state(h) && manager_is_leading(h->manager);
+}
+
+static bool may_win(const struct host *h)
+{
+	return is_manager(h) && is_original(h) && !(kept.removed & 1u << h->node.place);
+}
+
+static const char *member_unrest(const struct host *h)
+{
+	const struct store *store = swarm_store(winner->swarm);
+
+	if (!is_member(h) || h->swarm->state.removed)
+		return "";
+	if (generation_compare(swarm_generation(winner->swarm), swarm_generation(h->swarm)) !=
+	    GENERATION_SAME)
+		return "a node is in another generation";
+	if (leads(h) && h != winner)
+		return "two managers lead";
+	return store_node(store, host_node(h))->status.state == NODE_READY ? "" : "a node is down";
+}
+
+static const char *swarm_unrest(void)
+{
+	if (!winner || !leads(winner))
+		winner = host_any(story, leads);
+	if (!winner)
+		return "nobody leads";
+	for (unsigned i = 0; i < rig->n_hosts; i++)
+		if (*member_unrest(rig->hosts[i]))
+			return member_unrest(rig->hosts[i]);
+	return tasks_unrest(swarm_store(winner->swarm), is_member);
+}
+
+static void rest_await(struct story *s, const char *(*unrest)(void))
+{
+	struct sim *sim = &s->rig->sim;
+	uint64_t until = sim->now + REST_MS * SIM_MS;
+
+	do
+		pass(s, 500, 500);
+	while (*unrest() && sim->now < until && !sim->failure[0]);
+	if (*unrest()) {
+		truth_describe(s);
+		sim_fail(sim, "not at rest after %u ms: %s", REST_MS, unrest());
+	}
+}
+
+/* One command has to be enough, whatever was recovered before. */
+static void take_over(struct story *s)
+{
+	struct host *h = sim_once_in(&s->rig->sim, 2) ? host_any(s, may_win) : NULL;
+
+	if (h && perform(s, h, ASK_RECOVER, true)) {
+		winner = h;
+		return;
+	}
+	for (unsigned i = 0; i < s->members; i++) {
+		h = s->rig->hosts[i];
+		if (h->swarm->state.role == ROLE_MANAGER && sim_once_in(&s->rig->sim, 2)) {
+			destroy(h);
+			start(h);
+		}
+	}
+	winner = h = spare(s);
+	if (!restore(s, h, true))
+		sim_fail(&s->rig->sim, "a backup cannot be restored: %s",
+			 s->asks[s->n_asks - 1].why);
+}
+
+void disasters_end(struct story *s)
+{
+	faults_end(s);
+	pass(s, 12000, 20000); /* for the swarms to meet */
+	rest_await(s, lineages_unrest);
+	for (unsigned i = s->members; i < s->rig->n_hosts; i++) {
+		destroy(s->rig->hosts[i]);
+		start(s->rig->hosts[i]);
+	}
+	if (!lineage_is_alone() && !s->rig->sim.failure[0])
+		take_over(s);
+	rest_await(s, swarm_unrest);
+}

@@ -1,0 +1,57 @@
+/*
+ * Simulated images. Each host has one build under the services' tag, and there is no registry. The
+ * hosts answer the leader's surveys, so the managers' own code decides which image a task runs.
+ */
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "sim/daemon/host.h"
+
+void image_id_format(unsigned build, char ret[80])
+{
+	(void)snprintf(ret, 80, "sha256:%064x", build);
+}
+
+void engine_share_attach(struct engine *e, const struct engine_share_link *link)
+{
+	((struct host *)e)->share = *link;
+}
+
+void engine_share_detach(struct engine *e)
+{
+	((struct host *)e)->share = (struct engine_share_link){0};
+}
+
+static void survey_answer(const struct host *h, const struct share_order *o)
+{
+	struct sim_container *c = o->task ? container_find(h, o->task) : NULL;
+	char id[80];
+	struct image_pin image = {
+		.platform = (char *)"linux/amd64", .id = c ? c->image : id, .tagged_ns = h->image};
+	struct share_report report = {.name = {.ref = o->name.ref, .platform = SHARE_UNUSED},
+				      .state = SHARE_FOUND,
+				      .at_registry = o->kind == SHARE_INSPECT,
+				      .query = o->query,
+				      .task = o->task};
+
+	image_id_format(h->image, id);
+	if (o->kind == SHARE_SURVEY && (c || !o->task))
+		report.image = &image;
+	if (h->share.report)
+		(void)h->share.report(h->share.arg, &report);
+}
+
+void engine_share_order(struct engine *e, const struct share_order *o)
+{
+	struct host *h = (struct host *)e;
+
+	if (o->kind == SHARE_PINNED && o->task)
+		container_pinned(h, o->task, o->image);
+	else if (o->kind == SHARE_SURVEY || o->kind == SHARE_INSPECT)
+		survey_answer(h, o);
+}
+
+int engine_share_accept(struct engine *e, struct stream *stream, struct err *err)
+{
+	return err_set(err, -EACCES, "nobody takes an image here");
+}

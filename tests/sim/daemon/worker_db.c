@@ -1,0 +1,93 @@
+/*
+ * The worker's database, in place of agent/worker/worker_store.c: a journal in the same file. Like
+ * the real one it is never synced while the daemon runs, so a power cut keeps only a prefix.
+ *
+ * An entry is a length of 4 bytes, a task's ID, and its record, which is empty for a deletion.
+ */
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/worker/worker_impl.h"
+#include "base/file.h"
+#include "base/frame.h"
+#include "base/mem.h"
+#include "sim/daemon/host.h"
+
+#define HEAD (4 + ID_CLUSTER_LEN + 1)
+
+static void entry_apply(struct worker *w, const char *id, const void *p, size_t n)
+{
+	struct work *work = work_find(w, id);
+
+	if (!work)
+		work = work_add(w, id);
+	table_done(&work_record_table, &work->record);
+	if (n && tlv_read(&work_record_table, p, n, &work->record, NULL) == 0)
+		return;
+	HASH_DEL(w->works, work);
+	free(work);
+}
+
+int worker_store_open(struct worker *w, struct err *e)
+{
+	auto_buf journal = BUF_INIT(0);
+	size_t at = 0;
+
+	(void)file_read_at(AT_FDCWD, w->config.db_path, &journal);
+	while (at + HEAD <= journal.len) {
+		const uint8_t *head = (const uint8_t *)journal.p + at;
+		size_t n = le32_get(head);
+
+		if (at + HEAD + n > journal.len)
+			break;
+		entry_apply(w, (const char *)head + 4, head + HEAD, n);
+		at += HEAD + n;
+	}
+	host_running()->db_synced = at;
+	if (at < journal.len && truncate(w->config.db_path, (off_t)at) < 0)
+		return err_sys(e, "cannot truncate %s", w->config.db_path);
+	return 0;
+}
+
+static void entry_append(const struct work *work, bool with_record)
+{
+	auto_buf entry = BUF_INIT(0);
+	auto_close int fd = -1;
+
+	host_writes();
+	if (host_running()->full)
+		return;
+	(void)buf_add(&entry, "....", 4);
+	(void)buf_add(&entry, work->id, sizeof work->id);
+	if (with_record)
+		(void)tlv_write(&work_record_table, &work->record, &entry);
+	le32_put((uint8_t *)entry.p, (uint32_t)(entry.len - HEAD));
+	fd = open(work->worker->config.db_path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+	(void)file_write_fd(fd, entry.p, entry.len);
+}
+
+void work_save(struct work *work)
+{
+	entry_append(work, true);
+}
+
+void work_forget(struct work *work)
+{
+	entry_append(work, false);
+}
+
+void worker_db_power_off(struct host *h)
+{
+	auto_free char *path = xasprintf("%s/swarm/worker.db", h->root);
+	struct sim *sim = &h->rig->sim;
+	struct stat st;
+	size_t kept;
+
+	if (stat(path, &st) < 0 || (size_t)st.st_size <= h->db_synced || sim_once_in(sim, 3))
+		return;
+	kept = h->db_synced + sim_random(sim, (size_t)st.st_size - h->db_synced);
+	if (truncate(path, (off_t)kept) < 0)
+		sim_fail(sim, "cannot truncate %s", path);
+}
