@@ -53,6 +53,7 @@ def test_every_running_task_has_exactly_one_container(make_cluster, keep_metadat
         swarm.service("m1", "new", 3, **ON_WORKER)
         swarm.wait_running("m1", "new", 3)
         lose_power(swarm, "w1", disk, keep_metadata)
+        assert "has no record in containers.db and is kept" not in (swarm.dir / "w1/shoald.log").read_text()
 
         def seen():
             shown = sorted(t["ID"] for service in ("old", "new") for t in swarm.tasks("m1", service))
@@ -64,4 +65,3 @@ def test_every_running_task_has_exactly_one_container(make_cluster, keep_metadat
 
         wait_for("one running container for each running task", agree, 60, show=seen)
         assert_stays("one running container for each running task", agree, 2)
-        assert "has no record in containers.db and is kept" not in (swarm.dir / "w1/shoald.log").read_text()

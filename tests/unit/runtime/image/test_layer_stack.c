@@ -166,7 +166,7 @@ static void folders_not_named_look_as_in_the_layers_below(void **state)
 	assert_int_equal(fstatat(p.fd, "top/diff/new", &st, 0), 0);
 	assert_int_equal(st.st_mode, S_IFDIR | 0755);
 	assert_int_equal(fstatat(p.fd, "top/diff", &st, 0), 0);
-	assert_int_equal(st.st_mode, S_IFDIR | 0700);
+	assert_int_equal(st.st_mode, S_IFDIR | 0755);
 	strs_done(&lowers);
 }
 

@@ -35,6 +35,35 @@ static void lost_layers_come_back_with_the_image(void **state)
 	image_store_close(store);
 }
 
+static void only_disposable_layers_without_a_record_are_deleted(void **state)
+{
+	auto_place p;
+	auto_sample *s = sample_simple("precious", "");
+	struct err e = ERR_INIT;
+	struct image_store *store;
+
+	skip_unless_privileged();
+	place_init(&p);
+	store = store_ok(&p);
+	load_sample(store, s, "[\"a:1\"]");
+	assert_false(exists(&p, "layers/1/disposable"));
+	image_store_close(store);
+	/* Crashes just after an image was committed, and just before a layer's row was. */
+	assert_int_equal(mknodat(p.fd, "layers/1/disposable", S_IFREG | 0600, 0), 0);
+	assert_int_equal(mkdirat(p.fd, "layers/2", 0700), 0);
+	assert_int_equal(mknodat(p.fd, "layers/2/disposable", S_IFREG | 0600, 0), 0);
+	assert_int_equal(mkdirat(p.fd, "layers/3", 0700), 0);
+	store = store_ok(&p);
+	assert_ok(image_store_sweep(store, &e), &e);
+	assert_file(&p, "layers/1/diff/file", "precious");
+	assert_false(exists(&p, "layers/1/disposable"));
+	assert_false(exists(&p, "layers/2"));
+	assert_true(exists(&p, "layers/3"));
+	assert_int_equal(image_store_unrecorded(store)->n, 1);
+	assert_string_equal(image_store_unrecorded(store)->v[0], "3");
+	image_store_close(store);
+}
+
 static int mount_snapshot(const struct snapshot *s, const char *at)
 {
 	auto_buf options = BUF_INIT(4000);
@@ -235,6 +264,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(lost_layers_come_back_with_the_image),
 		TEST(a_container_sees_the_layers_through_overlayfs),
+		TEST(only_disposable_layers_without_a_record_are_deleted),
 		TEST(an_opaque_root_hides_all_below),
 		TEST(images_without_layers_have_an_empty_root),
 	};
