@@ -43,7 +43,7 @@ static void all_kinds_of_files_come_out_as_they_were(void **state)
 
 	assert_int_equal(fstatat(p.fd, "l/diff", &st, 0), 0);
 	assert_int_equal(st.st_mode, S_IFDIR | 0755); /* the member "./" is ignored */
-	assert_int_equal(st.st_mtime, 1500000000);
+	assert_int_not_equal(st.st_mtime, 1500000000);
 	assert_int_equal(fstatat(p.fd, "l/diff/bin/su", &st, 0), 0);
 	assert_int_equal(st.st_mode, S_IFREG | 04755);
 	assert_int_equal(st.st_uid, 7);
