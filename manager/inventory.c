@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/crypt/crypto.h"
-#include "base/crypt/x509.h"
 #include "base/frame.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "model/secret.h"
 
@@ -70,7 +70,7 @@ static const char *kind_name(uint32_t kind)
 
 void inventory_take(const struct store *s, struct inventory *ret)
 {
-	struct buf bytes = BUF_INIT(0);
+	auto_buf bytes = BUF_SECRET(LIMIT_SNAPSHOT); /* for join tokens and credentials */
 	const struct object *o;
 	struct store_walk w;
 
@@ -90,12 +90,11 @@ void inventory_take(const struct store *s, struct inventory *ret)
 								.digest = digest_of(&bytes)};
 		}
 	}
-	buf_burn(&bytes); /* It has held join tokens and registry credentials. */
 }
 
 uint64_t inventory_digest(const struct store *s)
 {
-	auto_buf bytes = BUF_INIT(0);
+	auto_buf bytes = BUF_INIT(LIMIT_SNAPSHOT);
 	struct inventory all = {0};
 
 	inventory_take(s, &all);

@@ -39,7 +39,7 @@ enum stream_purpose {
 	STREAM_JOIN = 5,    /* no client certificate yet (or one that is to be renewed) */
 	STREAM_SNAPSHOT =
 		6, /* raft's InstallSnapshot, apart so that heartbeats never queue behind it */
-	STREAM_CALL = 7,  /* a manager of a recovered swarm to any node that does not find it */
+	STREAM_CALL = 7,  /* between generations of a swarm (model/call.h) */
 	STREAM_IMAGE = 8, /* any node to another that has an image for it */
 };
 

@@ -193,8 +193,8 @@ static int time_check(struct stream *s, struct err *e)
 /* What needs no store to be refused. */
 static int purpose_check(struct stream *s, uint16_t purpose, struct err *e)
 {
-	bool managers = purpose == STREAM_RAFT || purpose == STREAM_SNAPSHOT ||
-			purpose == STREAM_CONTROL || purpose == STREAM_CALL;
+	bool managers =
+		purpose == STREAM_RAFT || purpose == STREAM_SNAPSHOT || purpose == STREAM_CONTROL;
 
 	if (purpose < STREAM_RAFT || purpose > STREAM_IMAGE)
 		return err_set(e, -EPROTO, "unknown purpose %u of a stream: is one node older?",

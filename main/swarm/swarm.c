@@ -54,13 +54,13 @@ const struct store *swarm_store(const struct swarm *s)
 bool swarm_is_sole_manager(const struct swarm *s)
 {
 	struct call_card card = {0};
-	size_t n;
+	bool sole;
 
-	if (swarm_store(s))
+	if (swarm_store(s) && manager_is_leading(s->manager))
 		managers_list(swarm_store(s), &card.managers.v, &card.managers.n);
-	n = card.managers.n;
+	sole = card.managers.n == 1 && strcmp(card.managers.v[0].node, s->state.node) == 0;
 	table_done(&call_card_table, &card);
-	return n == 1;
+	return sole;
 }
 
 static int on_excuse(const struct stream_peer *peer, void *data, struct err *e)

@@ -130,8 +130,6 @@ static void agent_on_connected(void *arg, bool connected)
 		return;
 	if (s->state.role == ROLE_WORKER)
 		s->rival.why = ERR_INIT;
-	if (!swarm_is_sole_manager(s))
-		swarm_machine_accepted(s);
 	worker_report_all(s->worker);
 	swarm_role_connected(s);
 	swarm_cert_connected(s);
@@ -173,6 +171,9 @@ static void on_welcome(void *arg, const struct session_welcome *w)
 	}
 	if (w->managers.n && !managers_same(s, w))
 		managers_keep(s, w);
+	LIST_EACH (m, &w->managers)
+		if (strcmp(str_or_empty(m->node), s->state.node) != 0)
+			swarm_machine_accepted(s);
 	engine_leases_session(s->config.engine,
 			      w->leases ? LEASE_SESSION_OPEN : LEASE_SESSION_TOO_OLD);
 	swarm_role_wanted(s, w->spec.role, w->raft_id);

@@ -134,10 +134,20 @@ static void called_closed(struct stream *stream, const struct err *why, void *da
 
 static const struct stream_ops called_ops = {.recv = called_recv, .closed = called_closed};
 
+static bool earlier_call_close(struct stream *stream, void *data)
+{
+	(void)data;
+	if (stream_peer(stream)->purpose == STREAM_CALL)
+		stream_close(stream, -EALREADY, "the node has sent a newer query");
+	return true;
+}
+
 int swarm_called(struct swarm *s, struct stream *stream, struct err *e)
 {
 	if (s->phase != SWARM_ACTIVE)
 		return err_set(e, -EAGAIN, "this node is joining or leaving a swarm");
+	if (stream_peer(stream)->role != CERT_ROLE_MANAGER) /* A worker gets one at a time. */
+		stream_hub_each(s->hub, stream_peer(stream)->node_id, earlier_call_close, NULL);
 	stream_start(stream, &called_ops, s);
 	return 0;
 }

@@ -149,6 +149,7 @@ bool swarm_is_stuck(const struct swarm *s);
 bool swarm_is_steady(const struct swarm *s);
 /* Returns the store of this node's manager, or NULL if it has no swarm's state in memory. */
 const struct store *swarm_store(const struct swarm *s);
+/* Returns whether this node leads a swarm that has no other manager. */
 bool swarm_is_sole_manager(const struct swarm *s);
 /* Stops this manager, whose state is an old copy, until the others have sent it theirs. */
 void swarm_outdated_set(struct swarm *s, const struct err *why);

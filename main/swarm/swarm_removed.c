@@ -48,6 +48,9 @@ static bool founder_is_gone(const struct swarm *s, const struct generation *thei
 		return true;
 	if (!base || !base->node || s->state.managers_version <= base->version)
 		return false;
+	if (theirs->takeover > swarm_generation(s)->takeover &&
+	    strcmp(base->node, str_or_empty(theirs->node)) != 0)
+		return false; /* Another node has taken over with that state, as from a backup. */
 	LIST_EACH (m, &s->state.managers)
 		if (strcmp(m->node, base->node) == 0)
 			return false;

@@ -41,7 +41,7 @@ static void directory_take(const struct host *h, const char *relative, struct ho
 
 		f->path = xasprintf("%s/%s", relative, entries[i]->d_name);
 		f->directory = entries[i]->d_type == DT_DIR;
-		buf_init(&f->content, 0);
+		buf_init(&f->content, SIM_FILE_MAX);
 		if (!f->directory && file_read_at(AT_FDCWD, path, &f->content) == 0 &&
 		    strcmp(entries[i]->d_name, "log") == 0) {
 			f->log = h->logs[strtoul(buf_text(&f->content), NULL, 10)];

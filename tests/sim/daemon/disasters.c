@@ -236,7 +236,7 @@ void disasters_run(struct story *s, int steps)
 	struct sim *sim = &s->rig->sim;
 	int all = 3 + (int)sim_random(sim, 8);
 
-	buf_init(&kept.backup, 0);
+	buf_init(&kept.backup, SIM_FILE_MAX);
 	s->forks = true;
 	lineages_start(s);
 	backup_take(s, s->rig->hosts[0]);

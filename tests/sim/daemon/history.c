@@ -190,11 +190,12 @@ static void write_last(struct story *s)
 static void heal(struct story *s)
 {
 	struct sim *sim = &s->rig->sim;
-	uint64_t until = sim->now + REST_MS * SIM_MS;
 	const char *why = "";
+	uint64_t until;
 
-	sim_trace(sim, "all is well from here on");
 	faults_end(s);
+	sim_trace(sim, "all is well from here on");
+	until = sim->now + REST_MS * SIM_MS;
 	do {
 		rig_run(s->rig, sim->now + 200 * SIM_MS);
 		if (sim->now + (REST_MS - SILENT_MS) * SIM_MS > until && recovery_begin(s)) {

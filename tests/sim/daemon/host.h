@@ -18,7 +18,8 @@
 
 #define HOST_PORT "2377"
 #define HOST_DISKS 64
-#define HOST_TURN_US 10 /* of a daemon's loop */
+#define SIM_FILE_MAX (64u << 20) /* bytes */
+#define HOST_TURN_US 10          /* of a daemon's loop */
 
 /* A raft log: it belongs to a folder, and is gone with it. */
 struct host_log {

@@ -32,7 +32,7 @@ static void entry_apply(struct worker *w, const char *id, const void *p, size_t 
 
 int worker_store_open(struct worker *w, struct err *e)
 {
-	auto_buf journal = BUF_INIT(0);
+	auto_buf journal = BUF_INIT(SIM_FILE_MAX);
 	size_t at = 0;
 
 	(void)file_read_at(AT_FDCWD, w->config.db_path, &journal);
@@ -53,7 +53,7 @@ int worker_store_open(struct worker *w, struct err *e)
 
 static void entry_append(const struct work *work, bool with_record)
 {
-	auto_buf entry = BUF_INIT(0);
+	auto_buf entry = BUF_INIT(SIM_FILE_MAX);
 	auto_close int fd = -1;
 
 	host_writes();
