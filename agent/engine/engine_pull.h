@@ -14,6 +14,9 @@ void engine_registry_set(struct engine *e, const struct registry_settings *setti
 /* A copy of them, with what was not set filled in. */
 void engine_registry_settings(struct engine *e, struct registry_settings *ret);
 
+/* Reads the registry credentials of a service into the empty `ret`. */
+void engine_login_read(const struct bytes *auth, struct registry_login *ret);
+
 struct engine_pull;
 
 struct engine_pull_ops {

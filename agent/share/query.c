@@ -1,5 +1,6 @@
 /*
- * Requests to the managers that are repeated until the response arrives. See share.h.
+ * Requests to the managers that are repeated until the response arrives. See share.h and
+ * agent/engine/engine_share.h.
  */
 #include <string.h>
 #include <utlist.h>
@@ -34,7 +35,7 @@ static void query_closed(uv_handle_t *handle)
 	engine_release(e);
 }
 
-void share_query_cancel(struct share_query *q)
+void engine_share_cancel(struct share_query *q)
 {
 	if (uv_is_closing((uv_handle_t *)&q->timer))
 		return;
@@ -48,7 +49,7 @@ static void query_send(uv_timer_t *timer)
 
 	if (q->share->engine->closing || clock_mono_ms() >= q->until_ms ||
 	    share_report(q->share, &q->request) == -ENOTSUP)
-		share_query_cancel(q);
+		engine_share_cancel(q);
 }
 
 static struct share_query *query_start(struct share *h, enum share_state state, const char *task,
@@ -74,9 +75,10 @@ static struct share_query *query_start(struct share *h, enum share_state state, 
 	return q;
 }
 
-struct share_query *share_ask_pin(struct share *h, const char *task, share_answered done, void *arg)
+struct share_query *engine_share_ask_pin(struct engine *e, const char *task, share_answered done,
+					 void *arg)
 {
-	return query_start(h, SHARE_NEEDS_PIN, task, LIMIT_SHARE_SILENCE_MS, done, arg);
+	return query_start(e->share, SHARE_NEEDS_PIN, task, LIMIT_SHARE_SILENCE_MS, done, arg);
 }
 
 bool share_ask_keep(struct share *h, share_answered done, void *arg)
@@ -98,6 +100,6 @@ void queries_answer(struct share *h, const struct share_order *o)
 		if (!query_matches(&q->request, o))
 			continue;
 		q->response = table_dup(&share_order_table, o);
-		share_query_cancel(q);
+		engine_share_cancel(q);
 	}
 }

@@ -238,7 +238,7 @@ static void share_handles_close(struct share *share)
 void share_close(struct share *h)
 {
 	while (h->queries)
-		share_query_cancel(h->queries);
+		engine_share_cancel(h->queries);
 	share_handles_close(h);
 	engine_share_detach(h->engine);
 }

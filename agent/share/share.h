@@ -1,15 +1,14 @@
 /*
  * Images from and for other nodes, as the engine's pulls see it. The swarm's side is
- * agent/engine/engine_share.h. Called by agent/image and the worker, on the loop thread.
+ * agent/engine/engine_share.h. Called by agent/image, on the loop thread.
  */
 #pragma once
 
-#include "model/share.h"
+#include "agent/engine/engine_share.h"
 #include "runtime/registry/fetch.h"
 
 struct engine;
 struct share;
-struct share_query;
 
 struct share *share_new(struct engine *e, struct fetcher *fetcher);
 /* Ends what is sent; that holds the engine until it has. */
@@ -22,15 +21,5 @@ struct supply *share_want(struct share *h, const char *ref);
 /* That pull has ended. To the error of one that failed is added why other nodes did not help. */
 void share_want_end(struct supply *s, int status, struct err *e);
 
-/* Called once, from the loop. `response` is NULL after a timeout or a cancellation. */
-typedef void (*share_answered)(void *arg, const struct share_order *response);
-/* Asks the managers which image the task is to run. The handle is valid until `done`. */
-struct share_query *share_ask_pin(struct share *h, const char *task, share_answered done,
-				  void *arg);
-/* Asks which images a prune must keep. Outside a swarm it returns false and `done` is not called.
- */
+/* Asks which images a prune must keep. Outside a swarm it returns false and never calls `done`. */
 bool share_ask_keep(struct share *h, share_answered done, void *arg);
-void share_query_cancel(struct share_query *q);
-
-/* Reads the registry credentials of a service into the empty `ret`. */
-void share_login_read(const struct bytes *auth, struct registry_login *ret);

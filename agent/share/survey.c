@@ -75,7 +75,7 @@ static void reply_registry_told(void *arg, int status, const struct registry_ima
 	reply_send(s);
 }
 
-void share_login_read(const struct bytes *auth, struct registry_login *ret)
+void engine_login_read(const struct bytes *auth, struct registry_login *ret)
 {
 	char *text = auth->n ? xstrndup((const char *)auth->p, auth->n) : NULL;
 
@@ -100,7 +100,7 @@ static void reply_start(struct survey_reply *s, const struct share_order *o)
 		engine_image_get(e, c ? c->image_id : o->name.ref, reply_image_got, s);
 		return;
 	}
-	share_login_read(&o->registry_auth, &login);
+	engine_login_read(&o->registry_auth, &login);
 	engine_registry_inspect(e, o->name.ref, &login, reply_registry_told, s);
 	registry_login_done(&login);
 }

@@ -7,7 +7,7 @@
 
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_pull.h"
-#include "agent/share/share.h"
+#include "agent/engine/engine_share.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -29,6 +29,7 @@ struct task_image {
 	const struct task_image_ops *ops;
 	void *arg;
 	char *ref, *service;
+	char *unpinned_task;   /* its ID, to ask for a pin again after a pull without one */
 	struct image_pin *pin; /* or NULL */
 	char *by_digest;       /* the pin as a reference, or NULL */
 	char *id;              /* once the image is here */
@@ -55,6 +56,7 @@ static void image_end(struct task_image *i)
 	table_free(&image_pin_table, i->pin);
 	free(i->by_digest);
 	free(i->service);
+	free(i->unpinned_task);
 	free(i->ref);
 	free(i->id);
 	free(i);
@@ -128,6 +130,7 @@ static void image_tag_done(struct job *j)
 }
 
 static void image_pull_next(struct task_image *i);
+static void image_pinned(void *arg, const struct share_order *response);
 
 /* Keeps the earlier failure too: it names the node that did not deliver. */
 static void image_pull_failed(struct task_image *i, int status, const char *why)
@@ -161,6 +164,13 @@ static void image_pulled(void *arg, int status, const struct pull_result *result
 		return;
 	}
 	i->status = 0;
+	if (!i->pin &&
+	    i->unpinned_task) { /* the registry has recovered: the tag can be pinned now */
+		auto_free char *task = TAKE_PTR(i->unpinned_task);
+
+		i->query = engine_share_ask_pin(i->engine, task, image_pinned, i);
+		return;
+	}
 	i->id = n ? xstrdup(results[0].id) : NULL;
 	if (!i->pin || !i->id) {
 		image_end(i);
@@ -330,13 +340,16 @@ struct task_image *task_image_need(struct engine *e, const struct task *t,
 	i->ref = xstrdup(spec->image);
 	i->service = xstrdup(str_or_empty(tpl->service_name));
 	i->shared = share_is_allowed(&spec->labels);
-	share_login_read(&spec->registry_auth, &i->login);
+	engine_login_read(&spec->registry_auth, &i->login);
 	engine_hold(e);
 	/* A task that has started before is restarted because no manager is reachable. */
-	if (!pin && tpl->pins_on_request && image_is_tag(i->ref) && t->status.state < TASK_STARTING)
-		i->query = share_ask_pin(e->share, t->o.id, image_pinned, i);
-	else
+	if (!pin && tpl->pins_on_request && image_is_tag(i->ref) &&
+	    t->status.state < TASK_STARTING) {
+		i->unpinned_task = xstrdup(t->o.id);
+		i->query = engine_share_ask_pin(e, t->o.id, image_pinned, i);
+	} else {
 		image_look_for(i, pin);
+	}
 	return i;
 }
 
@@ -344,7 +357,7 @@ void task_image_give_up(struct task_image *i)
 {
 	i->given_up = true;
 	if (i->query)
-		share_query_cancel(i->query);
+		engine_share_cancel(i->query);
 	if (!i->pull)
 		return;
 	engine_image_pull_leave(TAKE_PTR(i->pull));

@@ -143,6 +143,23 @@ def test_a_registry_that_only_workers_reach_still_resolves_the_tag(swarm, regist
 
 
 @pytest.mark.slow
+def test_a_tag_is_pinned_when_the_registry_recovers_during_the_first_pull(swarm, registry):
+    def busy_until_a_worker_asks(request, *_):
+        if request.client_address[0].split(".")[2] == "1":
+            recovered.append(True)
+        return not recovered and not request.answer(503, Retry_After=0)
+
+    (old, new), recovered = two_versions(), []
+    old.push(registry)
+    registry.rules.append(busy_until_a_worker_asks)
+    service = create(swarm, old, "w1", replicas=1)
+    wait_image(swarm, service, old, 1)
+    new.push(registry)
+    swarm.scale("m1", service, 2)
+    wait_image(swarm, service, old, 2)
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["load", "push"])
 def test_later_tasks_keep_the_image_after_the_tag_and_the_leader_have_changed(swarm, registry, source):
     old, new = two_versions()
