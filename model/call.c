@@ -32,6 +32,7 @@ static const struct field call_card_fields[] = {
 	FIELD_STR(T, 8, refusal, NULL, 0),
 	FIELD_PTR(T, 9, inventory, NULL, 0, inventory),
 	FIELD_U64(T, 10, version, NULL, 0),
+	FIELD_BOOL(T, 11, held, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(call_card, call_card_fields, TABLE_REST(call_card));

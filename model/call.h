@@ -37,6 +37,7 @@ struct call_card {
 	bool manages;     /* its manager is running; earlier releases do not set this */
 	char *leader;     /* the leader's hostname, if there is a leader */
 	uint64_t version; /* of its store */
+	bool held;        /* its manager is off because its directory is a copy */
 	bool removed;     /* the caller was removed from this swarm */
 	char *refusal;    /* why it does not follow the caller's generation */
 	struct inventory *inventory;

@@ -162,7 +162,7 @@ void worker_secret(struct worker *w, const struct session_secret *s)
 {
 	struct work *work, *next;
 
-	if (w->left || !secret_used(w, s->id))
+	if (w->leaving || !secret_used(w, s->id))
 		return;
 	vault_put(w->vault, s);
 	HASH_ITER (hh, w->works, work, next) {
@@ -349,8 +349,8 @@ static void assign_merge(struct session_assign *to, const struct session_assign 
 
 void worker_assign(struct worker *w, const struct session_assign *a)
 {
-	if (w->left)
-		return; /* leaving: nothing new begins */
+	if (w->leaving)
+		return;
 	if (!a->more && w->pending.tasks.n == 0) {
 		assign_apply(w, a);
 		return;
@@ -402,6 +402,7 @@ void worker_drop_tasks(struct worker *w)
 
 void worker_leave(struct worker *w, void (*done)(void *arg), void *arg)
 {
+	w->leaving = true;
 	worker_drop_tasks(w);
 	w->left = done;
 	w->left_arg = arg;

@@ -57,7 +57,7 @@ struct worker {
 	struct session_assign pending; /* frames with `more` */
 	struct strs networks;          /* that the engine was told of */
 	struct vault *vault;           /* secrets and configs of its tasks, in memory alone */
-	bool connected, closing;
+	bool connected, closing, leaving;
 	bool assigned;         /* a manager has sent a complete set of assignments */
 	uint64_t reconcile_ms; /* loop time of the next periodic comparison */
 	unsigned reconciles;

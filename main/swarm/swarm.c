@@ -116,6 +116,8 @@ int swarm_disk_open(struct swarm *s, struct err *e)
 
 	standings_free(TAKE_PTR(s->standings)); /* of an attempt before this one */
 	rc = standings_open(&s->standings, s->dir, &s->world, s->state.raft_id, e);
+	if (rc == 0)
+		rc = swarm_machine_hold(s, e);
 	if (rc == 0 && swarm_outdated(s))
 		rc = err_set(e, -ESTALE, "%s", standings_outdated(s->standings));
 	if (rc == 0)
@@ -147,7 +149,7 @@ void swarm_outdated_set(struct swarm *s, const struct err *why)
 		"lost for good, use `shoal swarm recover` on the manager with the latest state",
 		why->msg);
 
-	if (s->phase != SWARM_ACTIVE || swarm_outdated(s))
+	if (s->phase != SWARM_ACTIVE || standings_outdated(s->standings))
 		return;
 	standings_set_outdated(s->standings, text);
 	swarm_role_change(s);
@@ -160,7 +162,7 @@ static void on_outdated(void *arg, const struct err *why)
 
 bool swarm_outdated(const struct swarm *s)
 {
-	return s->standings && standings_outdated(s->standings);
+	return swarm_machine_holds(s) || (s->standings && standings_outdated(s->standings));
 }
 
 static int known_address(void *arg, const char *node, char ret[STREAM_ADDRESS_MAX])
@@ -341,6 +343,7 @@ void swarm_stop(struct swarm *s, void (*next)(struct swarm *s))
 	swarm_cert_stop(s);
 	swarm_role_stop(s);
 	world_timer_stop(&s->world, &s->room);
+	world_timer_stop(&s->world, &s->hold);
 	swarm_follow_stop(s);
 	swarm_call_stop(s);
 	engine_leases_attach(s->config.engine, NULL, NULL);

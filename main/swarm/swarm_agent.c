@@ -171,9 +171,8 @@ static void on_welcome(void *arg, const struct session_welcome *w)
 	}
 	if (w->managers.n && !managers_same(s, w))
 		managers_keep(s, w);
-	LIST_EACH (m, &w->managers)
-		if (strcmp(str_or_empty(m->node), s->state.node) != 0)
-			swarm_machine_accepted(s);
+	if (s->state.role == ROLE_WORKER || (s->manager && w->managers.n > 1))
+		swarm_machine_accepted(s);
 	engine_leases_session(s->config.engine,
 			      w->leases ? LEASE_SESSION_OPEN : LEASE_SESSION_TOO_OLD);
 	swarm_role_wanted(s, w->spec.role, w->raft_id);

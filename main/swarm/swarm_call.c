@@ -34,6 +34,7 @@ static void card_fill(const struct swarm *s, struct call_card *ret)
 
 	table_copy(&generation_table, &ret->generation, swarm_generation(s));
 	ret->manages = s->manager && s->state.role == ROLE_MANAGER;
+	ret->held = swarm_machine_holds(s);
 	if (!store)
 		return;
 	ret->version = store_version(store);

@@ -290,6 +290,8 @@ void swarm_cert_taken(struct swarm *s, const struct session_cert *c)
 	another = swarm_role_answered(s, cert_role_of(cert), c->raft_id);
 	s->taken_ms = world_mono_ms(&s->world);
 	cert_set(s, c, cert_role_of(cert));
+	if (another) /* Its old log is not used any more. */
+		swarm_machine_accepted(s);
 	log_info("this node has a new certificate, as a %s",
 		 s->state.role == ROLE_MANAGER ? "manager" : "worker");
 	if (another) {

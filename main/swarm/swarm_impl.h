@@ -111,10 +111,11 @@ struct swarm {
 	struct yielding
 		*yielding; /* while this manager's log is being compared with a recovery's */
 	struct stream_machine machine;
-	bool copied;        /* DATA_ROOT/swarm is a copy that the swarm has not accepted yet */
-	int64_t started_ns; /* wall clock at the daemon's start */
-	struct err damage;  /* why the node's files cannot be read */
-	bool until_leads;   /* the answer waits until this manager leads */
+	bool copied; /* DATA_ROOT/swarm is a copy that the swarm has not accepted yet */
+	struct world_timer hold;
+	int64_t started_ns;       /* wall clock at the daemon's start */
+	struct err damage;        /* why the node's files cannot be read */
+	bool until_leads;         /* the answer waits until this manager leads */
 	struct world_timer ready; /* the same, until this node is what it joined as */
 	uint64_t ready_by_ms;     /* when that is given up; 0: nobody waits */
 	/* The init, join or leave that waits for its answer. */
@@ -161,6 +162,10 @@ void swarm_status_get(void *arg, struct swarm_status *ret);
 struct stream_machine swarm_machine_read(const char *dir);
 /* Sets s->machine and s->copied. DATA_ROOT/swarm must exist. */
 void swarm_machine_identify(struct swarm *s);
+/* Returns whether this manager must not use its log, because that is a copy. */
+bool swarm_machine_holds(const struct swarm *s);
+/* Returns 0, or -ESTALE for a held manager, which is restarted if the others need it. */
+int swarm_machine_hold(struct swarm *s, struct err *e);
 /* Records that the swarm has accepted this machine as the node. */
 void swarm_machine_accepted(struct swarm *s);
 

@@ -3,10 +3,15 @@
  *
  * The host ID is a digest of things that a copy does not share with its original: the directory's
  * inode and birth time, the machine ID, and the firmware's UUID. node.json keeps the ID with which
- * the swarm last accepted the node. A copy runs like the original, but calls no other node. The ID
- * also changes when a data root is moved, and is then stored again at the next session.
+ * the swarm last accepted the node.
+ *
+ * A copy calls no other node. One of several managers does not vote with a copied log either, which
+ * may lack writes that it had acknowledged: it is held, and rejoins as a new Raft member. A moved
+ * data root looks the same, so if all managers are present and cannot form a quorum without the
+ * held ones, these start with their logs.
  */
 #include <fcntl.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "base/crypt/crypto.h"
@@ -16,6 +21,7 @@
 #include "base/mem.h"
 #include "main/swarm/swarm_impl.h"
 
+#define HOLD_CHECK_MS 1000
 #define ID_BYTES_MAX 1024
 #define HOST_OTHER 1 /* Stands for a machine whose ID is unknown; no real ID is this small. */
 
@@ -73,4 +79,69 @@ void swarm_machine_accepted(struct swarm *s)
 		 s->state.node);
 	s->copied = false;
 	host_store(s, s->machine.host);
+}
+
+/* Held managers */
+
+bool swarm_machine_holds(const struct swarm *s)
+{
+	return s->copied && s->state.role == ROLE_MANAGER && s->state.managers.n > 1;
+}
+
+/* An answer from a node with this node's ID is that of the original. */
+static bool quorum_needs_copies(const struct swarm *s, const struct survey_answer *v, size_t n)
+{
+	size_t unheld = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		const struct call_card *card = v[i].card;
+
+		if (!card || card->leader || card->removed ||
+		    strcmp(v[i].node, s->state.node) == 0 ||
+		    generation_compare(swarm_generation(s), &card->generation) != GENERATION_SAME)
+			return false;
+		unheld += !card->held;
+	}
+	return unheld <= (n + 1) / 2;
+}
+
+static void hold_surveyed(void *arg, const struct survey_answer *v, size_t n)
+{
+	struct swarm *s = arg;
+
+	if (!swarm_is_steady(s) || !swarm_machine_holds(s))
+		return;
+	if (!quorum_needs_copies(s, v, n)) {
+		world_timer_start(&s->world, &s->hold, HOLD_CHECK_MS);
+		return;
+	}
+	swarm_machine_accepted(s);
+	swarm_role_change(s);
+}
+
+static void hold_fire(struct world_timer *t)
+{
+	struct swarm *s = container_of(t, struct swarm, hold);
+
+	swarm_survey(&(struct survey){.swarm = s,
+				      .hub = s->hub,
+				      .managers = s->state.managers.v,
+				      .n = s->state.managers.n,
+				      .done = hold_surveyed,
+				      .arg = s});
+}
+
+int swarm_machine_hold(struct swarm *s, struct err *e)
+{
+	if (!swarm_machine_holds(s))
+		return 0;
+	s->hold.fire = hold_fire;
+	world_timer_start(&s->world, &s->hold, HOLD_CHECK_MS);
+	return err_set(
+		e, -ESTALE,
+		"this manager's directory was copied or moved, so its state may be an old "
+		"copy. This manager does not take part, so that nothing is lost. Once most of "
+		"the other managers are running, it gets the state from them by itself. If "
+		"they are lost for good, use `shoal swarm recover` on the manager with the "
+		"latest state");
 }

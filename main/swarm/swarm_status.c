@@ -28,14 +28,14 @@ static const char *manager_trouble(const struct swarm *s)
 /* What keeps this node from its part in the swarm; NULL: nothing. */
 static const char *trouble_of(struct swarm *s)
 {
+	if (s->phase == SWARM_ACTIVE && s->refused.code == SESSION_DUPLICATE)
+		return s->refused.msg;
 	if (s->error.code)
 		return s->error.msg;
 	if (s->deaf.code)
 		return s->deaf.msg;
 	if (s->phase != SWARM_ACTIVE)
 		return NULL;
-	if (s->refused.code == SESSION_DUPLICATE)
-		return s->refused.msg;
 	if (swarm_rival_trouble(s))
 		return s->rival.why.msg;
 	if (s->doubt.code)

@@ -108,6 +108,18 @@ void node_change_poll(struct raft_node *n)
 	}
 }
 
+raft_term node_log_term(const struct raft *r, raft_index index)
+{
+	const struct raft_trail *t = &r->trail;
+
+	if (index <= t->offset)
+		return index == t->snapshot.index ? t->snapshot.term : 0;
+	for (unsigned i = t->front; i != t->back; i = (i + 1) % t->size)
+		if (index <= t->records[i].index)
+			return t->records[i].term;
+	return 0;
+}
+
 /*
  * Whether the leader has committed an entry of its own term. Before that it may know of a change
  * that a leader of before has begun and of none that another has, and two groups of which each has
@@ -115,14 +127,7 @@ void node_change_poll(struct raft_node *n)
  */
 static bool has_committed(const struct raft *r)
 {
-	const struct raft_trail *t = &r->trail;
-
-	if (r->commit_index <= t->offset)
-		return t->snapshot.index == r->commit_index && t->snapshot.term == r->current_term;
-	for (unsigned i = t->front; i != t->back; i = (i + 1) % t->size)
-		if (r->commit_index <= t->records[i].index)
-			return t->records[i].term == r->current_term;
-	return false;
+	return node_log_term(r, r->commit_index) == r->current_term;
 }
 
 /* What must hold before any change; libraft leaves dangling requests where it refuses late. */

@@ -235,3 +235,5 @@ unsigned node_send_trailing(const struct raft_node *n, uint64_t applied);
 /* raft_change.c */
 void node_change_poll(struct raft_node *n);
 void node_change_fail(struct raft_node *n, int status);
+/* Returns the term of an entry in this member's log, or 0 if the log does not have it. */
+raft_term node_log_term(const struct raft *r, raft_index index);

@@ -27,6 +27,32 @@ static int check_sender(const struct raft_node *n, const char *peer, uint64_t fr
 	return 0;
 }
 
+/*
+ * Old copies of most managers can elect a leader whose log contradicts committed entries. libraft
+ * 0.22.1 frees such a message twice, so it is refused here, and this member keeps its log.
+ */
+static int check_committed(const struct raft_node *n, const char *peer, const struct raft_msg *msg,
+			   struct err *e)
+{
+	const struct raft_append_entries *ae = &msg->message.append_entries;
+
+	if (msg->kind != RAFT_MSG_APPEND || ae->term < n->raft.current_term)
+		return 0;
+	for (unsigned i = 0; i <= ae->n_entries && ae->prev_log_index + i <= n->raft.commit_index;
+	     i++) {
+		raft_term own = node_log_term(&n->raft, ae->prev_log_index + i);
+
+		if (own && own != (i ? ae->entries[i - 1].term : ae->prev_log_term))
+			return err_set(
+				e, -EBADMSG,
+				"the log of manager %s contradicts the committed entry %llu: "
+				"managers were restored from old copies. Run `shoal swarm "
+				"recover --force` on the one whose state is to stay",
+				peer, ae->prev_log_index + i);
+	}
+	return 0;
+}
+
 static void note_capacity(struct raft_node *n, uint64_t id, unsigned kib)
 {
 	size_t free_place = LIMIT_MANAGERS;
@@ -226,6 +252,8 @@ int raft_node_receive(struct raft_node *n, const char *peer, const void *p, size
 	if (rc < 0)
 		return rc;
 	rc = check_sender(n, peer, msg.from, e);
+	if (rc == 0 && msg.to == n->raft.id)
+		rc = check_committed(n, peer, &msg, e);
 	/* Not for us: for a member that this node was before, say. */
 	if (rc < 0 || msg.to != n->raft.id || msg.from == n->raft.id ||
 	    from_second_leader(n, &msg) || answer_stale(n, peer, &msg) ||

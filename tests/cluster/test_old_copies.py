@@ -57,7 +57,7 @@ def test_an_old_copy_among_others_gets_the_state_anew(swarm):
     mark = len(swarm.log("m3"))
     swarm.tool("start", "m3")
     wait_for("m3 has all", lambda: services(swarm, "m3") == kept)
-    assert "is an old copy" in swarm.log("m3")[mark:]
+    assert "an old copy" in swarm.log("m3")[mark:]
     kept |= write(swarm, "m3", 30, 1)
     # It votes again, as another member: one of the others is enough.
     swarm.tool("stop", "m1")

@@ -1,43 +1,15 @@
 """A worker loses power, and with it all unsynced data, just after its tasks have started."""
 
 import contextlib
-import uuid
 
 import powerloss
 import pytest
+from recoverylib import lose_power, move_to_disk
 from waiting import assert_stays, wait_for
 
 pytestmark = pytest.mark.slow
 
 ON_WORKER = {"Placement": {"Constraints": ["node.role==worker"]}}
-
-
-def enter(swarm, node):
-    return ["nsenter", f"--mount={swarm.dir}/ns/{node}.mnt", "--"]
-
-
-def move_to_disk(swarm, node):
-    """Moves the node's data root to a disk that can lose power."""
-    data = swarm.dir / node / "data"
-    swarm.tool("stop", node)
-    data.rename(data.with_name("data-before"))
-    disk = powerloss.Disk(data, swarm.base / f"{node}.img", enter(swarm, node))
-    swarm.inside(node, "cp", "-a", f"{data}-before/.", str(data))
-    disk.sync()
-    swarm.tool("start", node)
-    return disk
-
-
-def lose_power(swarm, node, disk, keep_metadata):
-    swarm.tool("pause", node)  # it must not tell the managers that its disk has failed
-    disk.cut(keep_metadata)
-    swarm.tool("crash", node)
-    powerloss.clear_runtime_directory(swarm.dir / node / "run", enter(swarm, node))
-    boot_id = swarm.base / f"boot-{uuid.uuid4()}"
-    boot_id.write_text(f"{uuid.uuid4()}\n")
-    swarm.inside(node, "mount", "--bind", str(boot_id), "/proc/sys/kernel/random/boot_id")
-    disk.power_on()
-    swarm.tool("start", node)
 
 
 @powerloss.LOSSES

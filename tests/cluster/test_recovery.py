@@ -151,6 +151,10 @@ def test_two_sides_that_both_went_on_meet_again(swarm):
     here = swarm.service("m2", "this-side", 2)
     swarm.wait_running("m2", here, 2, 60)
     swarm.tool("heal")
+    wait_for("m1 refuses", lambda: "two swarms are running" in swarm.get("m1", "/info")["Swarm"]["Error"], 60)
+    assert [lost["Name"] for lost in recover(swarm, "m2", Force=True)["Lost"] if lost["Change"] == "created"] == [
+        "other-side"
+    ]
     wait_gives_way(swarm, "m2", "m1", "m3")
     wait_ready(swarm, "m2", "m1", "m2", "m3", "w1", "w2")
     names = {s["Spec"]["Name"] for s in swarm.get("m2", "/services")}

@@ -24,6 +24,8 @@ FEATURES = {
     "mutual TLS": "cluster/test_strangers.py::test_without_a_certificate_only_joining_is_served",
     "backup": "cluster/test_backup.py::test_a_backup_under_load_is_restored_beside_the_running_swarm",
     "recovery": "cluster/test_recovery.py::test_one_manager_of_three_goes_on_and_the_lost_come_back",
+    "reconciliation": "cluster/test_reconcile.py::test_tasks_are_replaced_after_their_records_and_containers_are_lost",
+    "sticky placement": "cluster/test_node_loss.py::test_a_sticky_task_waits_for_its_node_until_it_is_released",
     "virtual addresses": "cluster/test_vips.py::test_tasks_take_turns_and_see_their_client",
     "published ports": "cluster/test_mesh.py::test_every_node_answers_and_the_client_is_seen",
     "overlays": "cluster/test_swarm.py::test_tasks_find_each_other_by_name_across_hosts",

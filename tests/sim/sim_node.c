@@ -89,24 +89,12 @@ static void record_entry(struct sim_node *n, uint64_t index, const void *p, size
 	record.entries[index].hash = h;
 }
 
-/* The term of an entry in a member's log, 0 when the log does not reach there. */
-static uint64_t term_of(const struct raft_trail *t, uint64_t index)
-{
-	if (index <= t->offset)
-		return index == t->snapshot.index ? t->snapshot.term : 0;
-	for (unsigned i = t->front; i != t->back; i = (i + 1) % t->size) {
-		if (index <= t->records[i].index)
-			return t->records[i].term;
-	}
-	return 0;
-}
-
 static void record_commits(struct sim_node *n)
 {
 	const struct raft *r = &n->raft->raft;
 
 	for (; n->committed < r->commit_index; n->committed++) {
-		uint64_t index = n->committed + 1, term = term_of(&r->trail, index);
+		uint64_t index = n->committed + 1, term = node_log_term(r, index);
 
 		record_room(index);
 		if (term != 0 && record.entries[index].term != 0 &&
@@ -248,7 +236,7 @@ static void commit_by_counting(struct sim_node *n)
 		if (votes > voters / 2) {
 			sim_trace(n->sim, "%s counts to %llu of term %llu", n->name,
 				  (unsigned long long)index,
-				  (unsigned long long)term_of(&r->trail, index));
+				  (unsigned long long)node_log_term(r, index));
 			r->commit_index = index;
 			return;
 		}

@@ -14,7 +14,7 @@ target_link_libraries(shoal-sim-daemon PRIVATE shoal_api shoal_manager shoal_age
 	shoal_net shoal_image shoal_container shoal_model shoal_base)
 add_dependencies(unit-tests shoal-sim-daemon)
 foreach(call clock_gettime getrandom gethostname sysinfo get_nprocs uname setsockopt getsockopt
-		renameat unlinkat mkdir fsync)
+		renameat unlinkat mkdir fsync pthread_mutex_lock)
 	target_link_options(shoal-sim-daemon PRIVATE -Wl,--wrap=${call})
 endforeach()
 # The product's own: one that is not there any more would be replaced by nothing, unseen.

@@ -118,6 +118,7 @@ static bool op_lacks_image(const struct op *op)
 
 static void op_fire(void *arg)
 {
+	static const char *const names[] = {"created", "started", "stopped", "removed"};
 	struct op *op = arg;
 	struct host *h = op->host;
 	struct runner_state state;
@@ -130,6 +131,8 @@ static void op_fire(void *arg)
 	}
 	LL_DELETE(h->runner->ops, op);
 	rc = op_apply(op, &e);
+	sim_trace(&h->rig->sim, "%s: task %s: %s", h->node.name, op->task,
+		  rc < 0 ? e.msg : names[op->kind]);
 	state = state_of(container_find(h, op->task));
 	op->done(op->done_arg, rc, &state, &e);
 	free(op);

@@ -34,6 +34,11 @@ static bool is_original(const struct host *h)
 	return h->node.place < story->members;
 }
 
+static bool may_back_up(const struct host *h)
+{
+	return has_state(h) && is_original(h);
+}
+
 static struct host *spare(struct story *s)
 {
 	return s->rig->hosts[s->members + sim_random(&s->rig->sim, s->rig->n_hosts - s->members)];
@@ -116,14 +121,26 @@ static void backup_take(struct story *s, const struct host *h)
 
 /* What operators do */
 
+/*
+ * A manager cannot notice that its virtual machine was reverted. Only the other managers can, so
+ * that is safe only while they work.
+ */
 static void revert(struct story *s, struct host *h)
 {
+	bool snapshot = sim_once_in(&s->rig->sim, 3);
+
 	if (!kept.copies[h->node.place])
 		return;
-	sim_trace(&s->rig->sim, "an old copy is put back on %s", h->node.name);
+	if (snapshot) {
+		faults_end(s);
+		pass(s, 10000, 10000);
+	}
+	sim_trace(&s->rig->sim, "an old %s is put back on %s", snapshot ? "snapshot" : "copy",
+		  h->node.name);
 	lineage_host_copied(h, h);
-	host_copy_put(h, kept.copies[h->node.place], sim_once_in(&s->rig->sim, 2));
+	host_copy_put(h, kept.copies[h->node.place], snapshot);
 	start(h);
+	pass(s, snapshot ? 3000 : 0, 3000);
 }
 
 /* With `drill` it is Docker's procedure for trying a backup. */
@@ -214,8 +231,8 @@ static void disaster(struct story *s)
 		clone_start(s, any, dice == 3);
 	} else if (dice == 4) {
 		(void)restore(s, spare(s), sim_once_in(sim, 3));
-	} else if (dice == 5 && host_any(s, has_state)) {
-		backup_take(s, host_any(s, has_state));
+	} else if (dice == 5 && host_any(s, may_back_up)) {
+		backup_take(s, host_any(s, may_back_up));
 	} else if (dice == 6) {
 		(void)recover_somehow(s, any);
 	} else if (dice <= 8 && manager) {
@@ -259,7 +276,9 @@ static const struct host *winner;
 
 static bool is_member(const struct host *h)
 {
-	return *host_node(h) && store_node(swarm_store(winner->swarm), host_node(h));
+	return *host_node(h) &&
+	       strcmp(h->swarm->state.cluster, winner->swarm->state.cluster) == 0 &&
+	       store_node(swarm_store(winner->swarm), host_node(h));
 }
 
 static bool leads(const struct host *h)
@@ -312,6 +331,21 @@ static void rest_await(struct story *s, const char *(*unrest)(void))
 	}
 }
 
+/* A manager that the winner does not know, or knows at another address, is never called. */
+static void strangers_destroy(struct story *s)
+{
+	for (unsigned i = 0; i < s->members; i++) {
+		struct host *h = s->rig->hosts[i];
+		const struct node *n = store_node(swarm_store(winner->swarm), host_node(h));
+
+		if (h == winner || !is_manager(h) ||
+		    (n && n->call_addr && host_is_at(h, n->call_addr)))
+			continue;
+		destroy(h);
+		start(h);
+	}
+}
+
 /* One command has to be enough, whatever was recovered before. */
 static void take_over(struct story *s)
 {
@@ -345,5 +379,7 @@ void disasters_end(struct story *s)
 	}
 	if (!lineage_is_alone() && !s->rig->sim.failure[0])
 		take_over(s);
+	if (winner && !s->rig->sim.failure[0])
+		strangers_destroy(s);
 	rest_await(s, swarm_unrest);
 }

@@ -6,6 +6,7 @@
  */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -179,5 +180,13 @@ int __wrap_fsync(int fd);
 int __wrap_fsync(int fd)
 {
 	(void)fd;
+	return 0;
+}
+
+/* There is one thread, and a daemon that is killed would keep its locks for the next one. */
+int __wrap_pthread_mutex_lock(pthread_mutex_t *mutex);
+int __wrap_pthread_mutex_lock(pthread_mutex_t *mutex)
+{
+	(void)pthread_mutex_trylock(mutex);
 	return 0;
 }

@@ -79,6 +79,7 @@ void truth_judge(struct story *s);
 const char *host_node(const struct host *h);
 const char *host_phase(const struct host *h);
 struct host *host_any(struct story *s, host_filter fits);
+bool host_is_at(const struct host *h, const char *address);
 bool host_manages(const struct host *h);
 
 /* Whether the manager that is this member of the raft group runs. */

@@ -147,7 +147,7 @@ static bool truth_votes(const struct host *h)
 	return truth_manages(h) && n->raft_id;
 }
 
-static bool is_at(const struct host *h, const char *address)
+bool host_is_at(const struct host *h, const char *address)
 {
 	struct in_addr in = {htonl(h->place.ip)};
 	char ip[INET_ADDRSTRLEN];
@@ -163,7 +163,7 @@ static bool knows(const struct host *h, const struct host *other)
 
 	api->status(api->arg, &status);
 	for (size_t i = 0; i < status.n_managers; i++)
-		if (is_at(other, status.managers[i].addr))
+		if (host_is_at(other, status.managers[i].addr))
 			return true;
 	return false;
 }

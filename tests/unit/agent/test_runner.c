@@ -99,6 +99,7 @@ static void change_while(enum task_state during)
 		worker_close(worker);
 		open_worker();
 	}
+	assign("while :; do sleep 1; done"); /* as the new session does */
 	until(TASK_RUNNING);
 	assert_one_runs();
 	worker_leave(worker, on_left, &left);

@@ -70,8 +70,7 @@ static void a_worker_is_no_manager(void **state)
 	for (enum stream_purpose p = STREAM_RAFT; p <= STREAM_CALL; p++) {
 		struct stream_target t = rig_target(r, p);
 
-		if (p != STREAM_RAFT && p != STREAM_CONTROL && p != STREAM_SNAPSHOT &&
-		    p != STREAM_CALL)
+		if (p != STREAM_RAFT && p != STREAM_CONTROL && p != STREAM_SNAPSHOT)
 			continue;
 		assert_int_equal(refused_dial(r, &t).code, -EACCES);
 	}

@@ -17,6 +17,7 @@
 #include "manager/rules/service_spec.h"
 
 enum which_core {
+	STICKY,
 	REPLICATED,
 	REBALANCE,
 	GLOBAL,
@@ -98,10 +99,10 @@ static inline void cores_reset(struct cores *c)
 static inline struct cores *cores_new(uint64_t seed)
 {
 	struct core *(*const makers[CORES])(void) = {
-		core_replicated_new, core_rebalance_new, core_global_new,   core_job_new,
-		core_update_new,     core_cron_new,      core_restart_new,  core_depends_new,
-		core_allocator_new,  core_scheduler_new, core_enforcer_new, core_reaper_new,
-		core_autoscale_new,  core_removed_new,   core_keys_new,
+		core_sticky_new,  core_replicated_new, core_rebalance_new, core_global_new,
+		core_job_new,     core_update_new,     core_cron_new,      core_restart_new,
+		core_depends_new, core_allocator_new,  core_scheduler_new, core_enforcer_new,
+		core_reaper_new,  core_autoscale_new,  core_removed_new,   core_keys_new,
 	};
 	struct cores *c = xcalloc(1, sizeof *c);
 

@@ -299,6 +299,57 @@ static void test_new_leader_is_patient(void **state)
 	assert_int_equal(state_of(f, OTHER), NODE_DOWN);
 }
 
+/* The timer fires before the heartbeats that have arrived meanwhile are read. */
+static void stall(struct fixture *f, uint64_t ms)
+{
+	f->m.mono_ms += ms;
+	f->m.timer->fire(f->m.timer);
+}
+
+static void test_a_stalled_leader_blames_no_node(void **state)
+{
+	struct fixture *f = *state;
+
+	liveness_leading(f->l, true);
+	pass(f, 10 * BEAT_MS, NODE);
+	stall(f, 60 * BEAT_MS);
+	pass(f, 6 * BEAT_MS, NULL);
+	assert_int_equal(state_of(f, NODE), NODE_READY);
+	pass(f, BEAT_MS, NULL);
+	assert_int_equal(state_of(f, NODE), NODE_DOWN);
+}
+
+static void test_a_short_stall_is_only_subtracted(void **state)
+{
+	struct fixture *f = *state;
+
+	liveness_leading(f->l, true);
+	pass(f, 10 * BEAT_MS, NODE);
+	pass(f, 2 * BEAT_MS + BEAT_MS / 2, NULL);
+	stall(f, BEAT_MS);
+	assert_int_equal(state_of(f, NODE), NODE_READY);
+	pass(f, BEAT_MS, NULL);
+	assert_int_equal(state_of(f, NODE), NODE_DOWN);
+}
+
+static void test_the_nodes_of_a_stalled_follower_get_time_to_move(void **state)
+{
+	struct fixture *f = *state;
+	struct control_request r = {.id = (char *)OTHER};
+
+	liveness_leading(f->l, true);
+	pass(f, 10 * BEAT_MS, NODE);
+	strs_add(&r.ids, NODE);
+	liveness_report(f->l, &r);
+	strs_done(&r.ids);
+	pass(f, 5 * BEAT_MS, NULL);
+	liveness_report(f->l, &r); /* The follower wakes, and has not read its sockets yet. */
+	pass(f, BEAT_MS, NULL);
+	assert_int_equal(state_of(f, NODE), NODE_READY);
+	pass(f, BEAT_MS, NULL);
+	assert_int_equal(state_of(f, NODE), NODE_DOWN);
+}
+
 /* Other managers' reports count as beats, and bring a node back; what is no id is no node. */
 static void test_reports(void **state)
 {
@@ -708,6 +759,9 @@ int main(void)
 		EACH(test_what_has_left_is_no_news),
 		EACH(test_three_beats),
 		EACH(test_new_leader_is_patient),
+		EACH(test_a_stalled_leader_blames_no_node),
+		EACH(test_a_short_stall_is_only_subtracted),
+		EACH(test_the_nodes_of_a_stalled_follower_get_time_to_move),
 		EACH(test_reports),
 		EACH(test_follower_reports),
 		EACH(test_clock_jumps),

@@ -1,0 +1,182 @@
+/*
+ * Reconciliation: the worker's records, the containers and the managers' statuses disagree, as they
+ * do after a power cut or a restore, and the worker corrects the host and the status.
+ */
+#include "unit/agent/worker_rig.h"
+
+#include "base/limits/service.h"
+
+static const struct session_assign nothing = {.complete = true};
+
+static void assert_failed(const char *task)
+{
+	assert_string_equal(reported_task[(n_reported - 1) % BOXES], task);
+	assert_int_equal(last()->state, TASK_FAILED);
+	assert_non_null(strstr(last()->err, "its container is gone"));
+}
+
+static void reopen_worker(void)
+{
+	close_worker();
+	open_worker();
+}
+
+static void a_running_task_without_record_or_container_fails(void **state)
+{
+	worker_connected(worker, true);
+	assign_known(ONE, TASK_RUNNING, TASK_RUNNING, true);
+	assert_failed(ONE);
+	assert_int_equal(fake.n_ops, 0);
+}
+
+static void a_container_without_a_record_is_adopted(void **state)
+{
+	*box(ONE) =
+		(struct fake_box){.task = ONE, .exists = true, .running = true, .started = true};
+	reopen_worker();
+	worker_connected(worker, true);
+	assign_known(ONE, TASK_RUNNING, TASK_RUNNING, true);
+	assert_int_equal(fake.n_ops, 0);
+	exits(ONE, 3);
+	assert_string_equal(last()->err, "task: non-zero exit (3)");
+}
+
+static void a_container_of_no_task_is_removed_once_a_manager_has_answered(void **state)
+{
+	box(TWO)->exists = box(TWO)->running = true;
+	reopen_worker();
+	assert_int_equal(fake.n_ops, 0);
+	worker_assign(worker, &nothing);
+	answer(FAKE_STOP, 0);
+	answer(FAKE_REMOVE, 0);
+	box(ONE)->exists = box(ONE)->running = true; /* later, without any event */
+	await_op();
+	answer(FAKE_STOP, 0);
+	answer(FAKE_REMOVE, 0);
+	assert_int_equal(worker_task_count(worker), 0);
+}
+
+/* The record says that the task is being prepared, and the managers know that it ran. */
+static void a_record_that_lost_its_end_does_not_start_the_task_again(void **state)
+{
+	assign(ONE, TASK_RUNNING, true);
+	worker_close(worker);
+	answer(FAKE_PREPARE, -ESHUTDOWN);
+	uv_run(&loop, UV_RUN_DEFAULT);
+	open_worker();
+	worker_connected(worker, true);
+	assign_known(ONE, TASK_RUNNING, TASK_RUNNING, true);
+	assert_failed(ONE);
+	assert_int_equal(fake.n_ops, 0);
+}
+
+static void a_vanished_container_is_a_failure_not_a_completion(void **state)
+{
+	run_to_running(ONE);
+	close_worker();
+	box(ONE)->exists = box(ONE)->running = box(ONE)->started = false;
+	open_worker();
+	worker_connected(worker, true);
+	assert_failed(ONE);
+	assert_int_equal(last()->container->exit_code, -1);
+	assert_int_equal(last()->container->pid, 0);
+}
+
+static void a_missed_exit_is_found_periodically(void **state)
+{
+	worker_connected(worker, true);
+	run_to_running(ONE);
+	box(ONE)->running = false;
+	box(ONE)->exit_code = 9;
+	while (last()->state == TASK_RUNNING)
+		uv_run(&loop, UV_RUN_ONCE);
+	assert_string_equal(last()->err, "task: non-zero exit (9)");
+}
+
+static void after_a_start_a_dead_task_waits_for_a_manager(void **state)
+{
+	uint64_t opened_ms;
+
+	assert_int_equal(LIMIT_BOOT_WAIT_MS, 60000); /* as documented; 200 ms here */
+	run_to_running(ONE);
+	close_worker();
+	box(ONE)->running = false;
+	opened_ms = uv_now(&loop);
+	open_worker();
+	await_op();
+	assert_true(uv_now(&loop) - opened_ms >= 200);
+	answer(FAKE_REMOVE, 0);
+	answer(FAKE_PREPARE, 0);
+	answer(FAKE_START, 0);
+}
+
+static void a_task_that_was_ended_meanwhile_does_not_start_again(void **state)
+{
+	run_to_running(ONE);
+	close_worker();
+	box(ONE)->running = false;
+	open_worker();
+	worker_connected(worker, true);
+	worker_assign(worker, &nothing);
+	answer(FAKE_REMOVE, 0);
+	assert_int_equal(worker_task_count(worker), 0);
+	assert_int_equal(fake.starts, 1);
+}
+
+/* The restart could not create its container, and was under way when the session opened. */
+static void a_local_restart_that_is_stuck_is_reported(void **state)
+{
+	run_to_running(ONE);
+	exits(ONE, 1);
+	await_op();
+	answer(FAKE_REMOVE, 0);
+	worker_connected(worker, true);
+	answer(FAKE_PREPARE, -ENOENT);
+	assert_int_equal(last()->state, TASK_FAILED);
+}
+
+/* The managers' state went back to a time at which the task was wanted. */
+static void a_task_that_returns_while_it_is_removed_is_reported(void **state)
+{
+	worker_connected(worker, true);
+	run_to_running(ONE);
+	worker_assign(worker, &nothing);
+	answer(FAKE_STOP, 0);
+	assign_known(ONE, TASK_RUNNING, TASK_RUNNING, true);
+	assert_int_equal(last()->state, TASK_SHUTDOWN);
+	answer(FAKE_REMOVE, 0);
+}
+
+static void a_damaged_database_is_replaced(void **state)
+{
+	char garbage[8192];
+
+	run_to_running(ONE);
+	close_worker();
+	memset(garbage, 'x', sizeof garbage);
+	assert_int_equal(file_write_atomic(AT_FDCWD, path_of_db, garbage, sizeof garbage, 0600), 0);
+	open_worker();
+	worker_connected(worker, true);
+	assign_known(ONE, TASK_RUNNING, TASK_RUNNING, true);
+	assert_int_equal(worker_status(worker, ONE)->state, TASK_RUNNING);
+	assert_int_equal(fake.n_ops, 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		WORKER_TEST(a_running_task_without_record_or_container_fails),
+		WORKER_TEST(a_container_without_a_record_is_adopted),
+		WORKER_TEST(a_container_of_no_task_is_removed_once_a_manager_has_answered),
+		WORKER_TEST(a_record_that_lost_its_end_does_not_start_the_task_again),
+		WORKER_TEST(a_vanished_container_is_a_failure_not_a_completion),
+		WORKER_TEST(a_missed_exit_is_found_periodically),
+		WORKER_TEST(after_a_start_a_dead_task_waits_for_a_manager),
+		WORKER_TEST(a_task_that_was_ended_meanwhile_does_not_start_again),
+		WORKER_TEST(a_local_restart_that_is_stuck_is_reported),
+		WORKER_TEST(a_task_that_returns_while_it_is_removed_is_reported),
+		WORKER_TEST(a_damaged_database_is_replaced),
+	};
+
+	return RUN_TESTS(tests);
+}
