@@ -53,33 +53,41 @@ void work_reconcile(struct work *work)
 	}
 }
 
-/*
- * The managers may have moved or removed a task while the host was off, so a task that is not
- * running waits for their assignments before it starts again.
- */
 void worker_resume(struct worker *w)
 {
 	uint64_t now = uv_now(w->config.loop);
 	struct work *work, *next;
-	size_t waiting = 0;
 
+	w->hold_ms = now + BOOT_WAIT_MS;
+	w->reconcile_ms = now + RECONCILE_MS / RECONCILE_SHARES + 1;
 	HASH_ITER (hh, w->works, work, next) {
-		const struct task *t = &work->record.task;
-
-		if (!work->record.gone && task_is_live(t) && !container_inspect(work).running) {
-			work->awaits_manager = true;
-			work->due_ms = now + BOOT_WAIT_MS;
-			waiting++;
-		}
 		work->stale = true;
 		work_step(work);
 	}
-	if (waiting)
-		log_info("%zu tasks of this node are not running; they wait up to %u s for a "
-			 "manager before this node applies their restart policies",
-			 waiting, (unsigned)(BOOT_WAIT_MS / 1000));
-	w->reconcile_ms = now + RECONCILE_MS / RECONCILE_SHARES + 1;
 	worker_timer_arm(w);
+}
+
+/*
+ * The managers may have moved or removed a task while the host was off. Every start of the daemon
+ * counts as a boot, because the engine may find out only later that the containers have died.
+ */
+bool work_is_held(struct work *work)
+{
+	struct worker *w = work->worker;
+	bool starts = work->restart != RESTART_NO ||
+		      (work->record.task.status.state < TASK_RUNNING && !work->awaits_health);
+
+	if (!starts || w->assigned || uv_now(w->config.loop) >= w->hold_ms)
+		return false;
+	if (!w->hold_logged)
+		log_info(
+			"tasks that are not running wait up to %u s for a manager before this node "
+			"starts them by itself",
+			(unsigned)(BOOT_WAIT_MS / 1000));
+	w->hold_logged = true;
+	work->due_ms = w->hold_ms;
+	worker_timer_arm(w);
+	return true;
 }
 
 void worker_orphans_add(struct worker *w)

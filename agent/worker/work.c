@@ -66,9 +66,7 @@ static void container_note(struct work *work, const struct runner_state *state)
 
 static void work_later(struct work *work, uint64_t ms)
 {
-	uint64_t due = uv_now(work->worker->config.loop) + MAX_OF(ms, (uint64_t)1);
-
-	work->due_ms = work->awaits_manager ? MAX_OF(due, work->due_ms) : due;
+	work->due_ms = uv_now(work->worker->config.loop) + MAX_OF(ms, (uint64_t)1);
 	worker_timer_arm(work->worker);
 }
 
@@ -451,7 +449,8 @@ void work_step(struct work *work)
 	if (work->due_ms > uv_now(work->worker->config.loop))
 		return;
 	work->due_ms = 0;
-	work->awaits_manager = false;
+	if (work_is_held(work))
+		return;
 	if (work->restart != RESTART_NO)
 		step_restart(work);
 	else if (work->unhealthy && !task_state_final(status_of(work)->state))

@@ -288,9 +288,8 @@ static void assign_complete(struct worker *w, const struct session_assign *a)
 	HASH_ITER (hh, w->works, work, next) {
 		if (!assigned(a, work->id))
 			work_gone(work);
-		if (work->awaits_manager)
+		if (work->due_ms == w->hold_ms)
 			work->due_ms = 0;
-		work->awaits_manager = false;
 		work->stale = true;
 	}
 	worker_orphans_add(w);

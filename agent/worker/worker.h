@@ -30,8 +30,8 @@ struct worker_config {
 };
 
 /*
- * Opens its database and resumes the tasks in it. A task whose container is not running is started
- * only once a manager has confirmed it, or after LIMIT_BOOT_WAIT_MS without one.
+ * Opens its database and resumes the tasks in it. No task is started until a manager has sent its
+ * assignments, or LIMIT_BOOT_WAIT_MS have passed.
  */
 int worker_open(struct worker **ret, const struct worker_config *config, struct err *e);
 /* Containers run on. No callback comes after it. */

@@ -41,7 +41,6 @@ struct work {
 	bool removed;          /* its container was removed */
 	bool waits_for_secret; /* its start waits for a secret or config alone */
 	bool stale;            /* it must be compared with its container before the next step */
-	bool awaits_manager;   /* `due_ms` is the end of the wait after the daemon's start */
 	enum work_restart restart;
 	int exit_code; /* of the container that the restart replaces */
 	char *exit_error;
@@ -58,7 +57,9 @@ struct worker {
 	struct strs networks;          /* that the engine was told of */
 	struct vault *vault;           /* secrets and configs of its tasks, in memory alone */
 	bool connected, closing, leaving;
-	bool assigned;         /* a manager has sent a complete set of assignments */
+	bool assigned;    /* a manager has sent a complete set of assignments */
+	uint64_t hold_ms; /* until then no task is started, unless a manager answers first */
+	bool hold_logged;
 	uint64_t reconcile_ms; /* loop time of the next periodic comparison */
 	unsigned reconciles;
 	void (*left)(void *arg);
@@ -77,6 +78,8 @@ void work_forget(struct work *work);
 void work_reconcile(struct work *work);
 /* Compares all tasks after the daemon's start. */
 void worker_resume(struct worker *w);
+/* Returns whether the task has to wait for a manager before it starts, and schedules it then. */
+bool work_is_held(struct work *work);
 /* Adds a task that is to be removed for each task container without a record. */
 void worker_orphans_add(struct worker *w);
 /* Compares the next share of the tasks if it is due. */

@@ -36,6 +36,10 @@ static const char *trouble_of(struct swarm *s)
 		return s->deaf.msg;
 	if (s->phase != SWARM_ACTIVE)
 		return NULL;
+	if (s->state.removed)
+		return "this node was removed from the swarm, and has stopped its tasks: run "
+		       "`swarm "
+		       "leave` on it";
 	if (swarm_rival_trouble(s))
 		return s->rival.why.msg;
 	if (s->doubt.code)

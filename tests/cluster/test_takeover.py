@@ -159,14 +159,18 @@ def test_a_lost_manager_leaves_the_load_balancers_at_once(make_cluster):
     swarm = make_cluster(2, 0)
     swarm.service("m1", "web", {"Global": {}}, ["httpd", "-f", "-h", "/etc"])
     swarm.update("m1", "/services/web", {"EndpointSpec": {"Ports": [{"TargetPort": 80, "PublishedPort": 8080}]}})
+    fetch = ["busybox", "wget", "-q", "-Y", "off", "-O", "/dev/null", "http://10.200.0.1:8080/group"]
+
+    def all_succeed():
+        return all(swarm.tool("in", "m1", "timeout", "1", *fetch, check=False).returncode == 0 for _ in range(6))
+
     swarm.wait_running("m1", "web", 2)
+    wait_for("both tasks answer", all_succeed)
     swarm.update("m1", "/swarm", {"Dispatcher": {"HeartbeatPeriod": 60 * 10**9}})  # It is not missed in this test.
     swarm.tool("crash", "m2")
     wait_leaderless(swarm, "m1")
     succeed(swarm, "m1", "swarm", "recover")
-    fetch = ["busybox", "wget", "-q", "-T", "1", "-Y", "off", "-O", "/dev/null", "http://10.200.0.1:8080/group"]
-    wait_for("six requests in a row succeed",
-             lambda: all(swarm.tool("in", "m1", *fetch, check=False).returncode == 0 for _ in range(6)))
+    wait_for("six requests in a row succeed", all_succeed)
 
 
 @pytest.mark.parametrize("original, clone", [("w1", "w2"), ("m3", "m4")], ids=["worker", "manager"])
