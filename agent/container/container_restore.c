@@ -2,6 +2,7 @@
  * Finds out what became of containers while no daemon ran. One whose shim lives is taken over as it
  * is, one that has ended gets its end, and one whose shim was lost is killed.
  */
+#include <errno.h>
 #include <signal.h>
 
 #include "agent/container/container_run.h"
@@ -168,9 +169,14 @@ static void note_late_start(struct container_live *l, const struct shim_exit *ex
 	note_start(c, exit->started_ns);
 }
 
+static bool process_is_gone(const struct container *c)
+{
+	return c->pid > 0 && kill((pid_t)c->pid, 0) < 0 && errno == ESRCH;
+}
+
 /*
- * A container that was being started when the daemon died. This comes before anybody can ask, since
- * what the database says of it is no longer true.
+ * A container that was being started when the daemon died, or has died since. This comes before
+ * anybody can ask, since what the database says of it is no longer true.
  */
 static void look_now(struct container_live *l, struct restore *r)
 {
@@ -178,7 +184,8 @@ static void look_now(struct container_live *l, struct restore *r)
 	container_restore_run(&r->job);
 	if (r->found == FOUND_ENDED)
 		note_late_start(l, &r->exit);
-	if (r->found == FOUND_RUNNING && l->c->status != CONTAINER_REMOVING)
+	if (r->found == FOUND_RUNNING && l->c->status != CONTAINER_REMOVING &&
+	    l->c->status != CONTAINER_RUNNING)
 		note_start(l->c, r->state.started_ns);
 }
 
@@ -264,7 +271,7 @@ void container_restore(struct container_live *l)
 	r->oom = CGROUP_OOM_INIT;
 	shim_client_init(&r->client);
 	l->restoring = true;
-	if (l->c->status != CONTAINER_RUNNING)
+	if (l->c->status != CONTAINER_RUNNING || process_is_gone(l->c))
 		look_now(l, r);
 	/* Requests that come before the shim has answered are told the state as it is stored. */
 	l->c->paused = l->c->status == CONTAINER_RUNNING && cgroup_frozen_at(CGROUP_ROOT, r->group);

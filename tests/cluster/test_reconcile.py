@@ -15,9 +15,11 @@ def delete(folder, pattern):
 def test_tasks_are_replaced_after_their_records_and_containers_are_lost(swarm):
     swarm.service("m1", "web", 2, **on("w1"))
     swarm.wait_running("m1", "web", 2)
+    before = running(swarm, "w1")
     swarm.tool("crash", "w1")
     delete(directory(swarm, "w1"), "worker.db*")
     swarm.tool("start", "w1")
+    assert not set(before) & set(running(swarm, "w1"))
     wait_true_status(swarm, "m1", ["w1"], 2)
 
 

@@ -7,7 +7,7 @@ import pytest
 from recoverylib import (TIMERS, copy_put, copy_take, directory, form, info, join, on, running, services, shoal,
                          succeed, wait_error, wait_true_status)
 from swarmlib import Refused
-from waiting import assert_stays, check_latency, wait_for
+from waiting import assert_stays, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.timers(TIMERS)]
 
@@ -85,7 +85,7 @@ def test_a_recovery_behind_a_partition_gets_neither_managers_nor_workers(make_cl
     wait_leaderless(swarm, "m3")
     begin = time.monotonic()
     succeed(swarm, "m3", "swarm", "recover")
-    check_latency("recovery_with_silent_managers", time.monotonic() - begin, 3)  # LIMIT_SURVEY_MS is 1.5 s
+    assert time.monotonic() - begin >= 1.5  # It waits LIMIT_SURVEY_MS for the silent managers.
     assert [swarm.node_state("m3", m) for m in ("m1", "m2")] == ["down", "down"]
     deploy(swarm, "m1", "new", "w1")
     swarm.tool("heal")

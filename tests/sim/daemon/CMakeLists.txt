@@ -36,12 +36,13 @@ add_test(NAME sim/daemon-replay COMMAND shoal-sim-daemon --seeds ${few_seeds} --
 set_tests_properties(sim/daemon-replay PROPERTIES TIMEOUT 600)
 
 # Faults put back: each with the seed that found it last. Whatever changes the daemons' steps changes
-# all histories, and then one of the next seeds does; tests/sim/daemon/README.md has them, too.
+# all histories, and then one of the next seeds does.
 if(SHOAL_SANITIZE)
 	return() # whether a fault is seen is no matter of memory
 endif()
-foreach(found group-forgotten:148 log-shorter:8 hearsay:5 leave-unheard:48 snapshot-anew:85
-		secrets-stay:1)
+foreach(found group-forgotten:12 log-shorter:2 hearsay:53 leave-unheard:71 snapshot-anew:188
+		secrets-stay:1 phantom-task:18 blind-recovery:33 copy-takes-over:92 removed-leads:213
+		stall-kills:4 takeover-rival:21)
 	string(REPLACE ":" ";" found ${found})
 	list(GET found 0 flaw)
 	list(GET found 1 seed)
