@@ -74,7 +74,7 @@ void registry_inspect_handler(struct api_req *r)
 
 	/* What cannot be read counts as none, as docker has it. */
 	(void)registry_login_read(http_req_header(r->http, "X-Registry-Auth"), &login, NULL);
-	engine_registry_inspect(r->ctx, r->vars[0], &login, inspected, r);
+	engine_registry_inspect(r->ctx, r->vars[0], &login, false, inspected, r);
 	registry_login_done(&login);
 }
 

@@ -109,9 +109,15 @@ def given_way(api, name):
 
 
 def promote(api, name):
-    node = wait_until(f"{name} has given way", lambda: given_way(api, name), 0.05)
-    api.ask("POST", f"/nodes/{node['ID']}/update?version={node['Version']['Index']}",
-            {**node["Spec"], "Role": "manager"})
+    while True:
+        node = wait_until(f"{name} has given way", lambda: given_way(api, name), 0.05)
+        try:
+            api.ask("POST", f"/nodes/{node['ID']}/update?version={node['Version']['Index']}",
+                    {**node["Spec"], "Role": "manager"})
+            return
+        except Refused as refusal:
+            if "update out of sequence" not in str(refusal):
+                raise
 
 
 @measure(hosts=3, rounds=5, alone=True)

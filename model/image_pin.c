@@ -12,10 +12,9 @@
 
 #define T struct image_pin
 static const struct field image_pin_fields[] = {
-	FIELD_STR(T, 1, platform, NULL, 0),
-	FIELD_STR(T, 2, id, NULL, 0),
-	FIELD_STR(T, 3, digest, NULL, 0),
-	FIELD_I64(T, 4, tagged_ns, NULL, 0),
+	FIELD_STR(T, 1, platform, NULL, 0),  FIELD_STR(T, 2, id, NULL, 0),
+	FIELD_STR(T, 3, digest, NULL, 0),    FIELD_I64(T, 4, tagged_ns, NULL, 0),
+	FIELD_STR(T, 5, loaded_id, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(image_pin, image_pin_fields, TABLE_REST(image_pin));
@@ -77,7 +76,8 @@ char *image_pin_reference(const struct image_pin *pin, const char *image)
 bool image_pin_is_valid(const struct image_pin *pin)
 {
 	return (pin->id || pin->digest) && (!pin->id || pin_text_is_digest(pin->id)) &&
-	       (!pin->digest || pin_text_is_digest(pin->digest));
+	       (!pin->digest || pin_text_is_digest(pin->digest)) &&
+	       (!pin->loaded_id || pin_text_is_digest(pin->loaded_id));
 }
 
 bool image_pin_same(const struct image_pin *a, const struct image_pin *b)

@@ -15,6 +15,7 @@ struct image_pin {
 	char *platform;    /* from image_pin_platform(); NULL: all platforms, through `digest` */
 	char *id;          /* image ID */
 	char *digest;      /* of the index or manifest in the tag's repository */
+	char *loaded_id;   /* without `id`: the ID that `digest` has on one of its platforms */
 	int64_t tagged_ns; /* when the tag came to name it; 0 for a copy that the swarm made */
 	struct table_rest *rest;
 };

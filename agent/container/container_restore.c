@@ -3,7 +3,9 @@
  * is, one that has ended gets its end, and one whose shim was lost is killed.
  */
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
+#include <sys/syscall.h>
 
 #include "agent/container/container_run.h"
 #include "agent/container/container_spec.h"
@@ -169,9 +171,14 @@ static void note_late_start(struct container_live *l, const struct shim_exit *ex
 	note_start(c, exit->started_ns);
 }
 
+/* A process that has exited counts as gone even if nobody has reaped it yet. */
 static bool process_is_gone(const struct container *c)
 {
-	return c->pid > 0 && kill((pid_t)c->pid, 0) < 0 && errno == ESRCH;
+	auto_close int fd = c->pid > 0 ? (int)syscall(SYS_pidfd_open, (pid_t)c->pid, 0) : -1;
+
+	if (fd < 0)
+		return c->pid > 0 && errno == ESRCH;
+	return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) == 1;
 }
 
 /*

@@ -39,8 +39,8 @@ typedef void (*engine_logged_in)(void *arg, int status, const char *identity, co
 void engine_registry_login(struct engine *e, const struct registry_login *login,
 			   engine_logged_in done, void *arg);
 
-/* What the registry has under a name; `image` lives during the call. `login` may be NULL. */
+/* See registry_inspect(). `image` lives during the call. `login` may be NULL. */
 typedef void (*engine_registry_told)(void *arg, int status, const struct registry_image *image,
 				     const struct err *e);
 void engine_registry_inspect(struct engine *e, const char *ref, const struct registry_login *login,
-			     engine_registry_told done, void *arg);
+			     bool with_id, engine_registry_told done, void *arg);

@@ -20,6 +20,7 @@ struct question {
 	/* Of an image. */
 	engine_registry_told told;
 	char *ref;
+	bool with_id;
 	struct registry_image image;
 };
 
@@ -34,7 +35,8 @@ static void question_run(struct thread_job *j)
 	struct question *q = container_of(j, struct question, job);
 	struct registry *r = q->pulls->registry;
 
-	j->status = q->ref ? registry_inspect(r, q->ref, &q->login, &q->cancel, &q->image, &j->err)
+	j->status = q->ref ? registry_inspect(r, q->ref, &q->login, q->with_id, &q->cancel,
+					      &q->image, &j->err)
 			   : registry_check_login(r, &q->login, &q->cancel, &q->identity, &j->err);
 }
 
@@ -89,11 +91,12 @@ void engine_registry_login(struct engine *e, const struct registry_login *login,
 }
 
 void engine_registry_inspect(struct engine *e, const char *ref, const struct registry_login *login,
-			     engine_registry_told done, void *arg)
+			     bool with_id, engine_registry_told done, void *arg)
 {
 	struct question *q = question_new(e, login, arg);
 
 	q->told = done;
+	q->with_id = with_id;
 	q->ref = xstrdup(ref);
 	thread_job_start(e->config.loop, &q->job);
 }

@@ -52,7 +52,7 @@ static void reply_image_got(void *arg, int status, const struct image *image, co
 						   image->config.os, image->config.architecture),
 					   .id = xstrdup(image->id),
 					   .digest = reply_digest(s, image),
-					   .tagged_ns = image->tagged_ns};
+					   .tagged_ns = image->named_ns};
 	}
 	reply_send(s);
 }
@@ -65,6 +65,8 @@ static void reply_registry_told(void *arg, int status, const struct registry_ima
 	if (status == 0) {
 		s->report.image = xcalloc(1, sizeof *s->report.image);
 		s->report.image->digest = xstrdup(image->descriptor.digest);
+		if (digest_valid(str_or_empty(image->id)))
+			s->report.image->loaded_id = xstrdup(image->id);
 	} else if (status == -EDQUOT || status == -EREMOTEIO) {
 		s->report.registry = SHARE_REGISTRY_BUSY;
 	} else if (status == -ENOENT || status == -EACCES) {
@@ -101,7 +103,7 @@ static void reply_start(struct survey_reply *s, const struct share_order *o)
 		return;
 	}
 	engine_login_read(&o->registry_auth, &login);
-	engine_registry_inspect(e, o->name.ref, &login, reply_registry_told, s);
+	engine_registry_inspect(e, o->name.ref, &login, true, reply_registry_told, s);
 	registry_login_done(&login);
 }
 

@@ -61,23 +61,21 @@ void worker_resume(struct worker *w)
 	w->hold_ms = now + BOOT_WAIT_MS;
 	w->reconcile_ms = now + RECONCILE_MS / RECONCILE_SHARES + 1;
 	HASH_ITER (hh, w->works, work, next) {
+		work->survived = container_inspect(work).running;
 		work->stale = true;
 		work_step(work);
 	}
 	worker_timer_arm(w);
 }
 
-/*
- * The managers may have moved or removed a task while the host was off. Every start of the daemon
- * counts as a boot, because the engine may find out only later that the containers have died.
- */
+/* The managers may have moved or removed a task while the host was off. */
 bool work_is_held(struct work *work)
 {
 	struct worker *w = work->worker;
 	bool starts = work->restart != RESTART_NO ||
 		      (work->record.task.status.state < TASK_RUNNING && !work->awaits_health);
 
-	if (!starts || w->assigned || uv_now(w->config.loop) >= w->hold_ms)
+	if (!starts || work->survived || w->assigned || uv_now(w->config.loop) >= w->hold_ms)
 		return false;
 	if (!w->hold_logged)
 		log_info(

@@ -202,8 +202,8 @@ static int image_unavailable(struct task_image *i)
 		return i->status;
 	return err_set(
 		&i->err, why.code ? i->status : -ENOENT,
-		"cannot get image %.19s, to which %.70s is pinned; load it here, or run "
-		"'docker service update --force %.63s' to use the tag's current image: %.260s",
+		"cannot get image %.19s, to which %.70s is pinned; load it here, or push or load "
+		"the image to use and run 'docker service update --force %.63s': %.240s",
 		i->pin->id ? i->pin->id : i->pin->digest, i->ref, i->service,
 		why.code ? why.msg : "image sharing is off");
 }
@@ -248,7 +248,7 @@ static void newer_tag_got(void *arg, int status, const struct image *image, cons
 	struct newer_tag *n = arg;
 
 	(void)e;
-	if (status == 0 && image->tagged_ns > n->pinned_ns)
+	if (status == 0 && image->named_ns > n->pinned_ns)
 		log_warn("%s", n->warning);
 	free(n->warning);
 	free(n);
@@ -282,6 +282,10 @@ static void image_looked_for(void *arg, int status, const struct strmap *ids, co
 	id = strmap_get(ids, image_local_ref(i));
 	tagged = strmap_get(ids, i->ref);
 	i->has_tag = str_is_set(tagged);
+	/* A loaded image has no digest, but it may be the very image that the registry has. */
+	if (!str_is_set(id) && i->pin && i->has_tag &&
+	    strcmp(tagged, str_or_empty(i->pin->loaded_id)) == 0)
+		id = tagged;
 	if (i->pin && i->has_tag && strcmp(id, tagged) != 0)
 		newer_tag_warn(i);
 	if (str_is_set(id)) {

@@ -445,6 +445,7 @@ int worker_open(struct worker **ret, const struct worker_config *config, struct 
 	w->config = *config;
 	w->vault = vault_new();
 	rc = worker_store_open(w, e);
+	w->config.db_path = NULL;
 	if (rc < 0) {
 		HASH_ITER (hh, w->works, work, next) {
 			work_drop(w, work);

@@ -17,7 +17,7 @@ struct worker;
 struct worker_config {
 	uv_loop_t *loop;
 	struct runner runner;
-	const char *db_path; /* of its own database */
+	const char *db_path; /* of its own database; used only during worker_open() */
 	void *arg;
 	/* A task's status has changed; `status` lives during the call. */
 	void (*report)(void *arg, const char *task, const struct task_status *status);
@@ -30,8 +30,8 @@ struct worker_config {
 };
 
 /*
- * Opens its database and resumes the tasks in it. No task is started until a manager has sent its
- * assignments, or LIMIT_BOOT_WAIT_MS have passed.
+ * Opens its database and resumes the tasks in it. A task whose container is not running is started
+ * only once a manager has sent its assignments, or after LIMIT_BOOT_WAIT_MS without one.
  */
 int worker_open(struct worker **ret, const struct worker_config *config, struct err *e);
 /* Containers run on. No callback comes after it. */

@@ -41,6 +41,7 @@ struct work {
 	bool removed;          /* its container was removed */
 	bool waits_for_secret; /* its start waits for a secret or config alone */
 	bool stale;            /* it must be compared with its container before the next step */
+	bool survived;         /* its container was running when the daemon started */
 	enum work_restart restart;
 	int exit_code; /* of the container that the restart replaces */
 	char *exit_error;

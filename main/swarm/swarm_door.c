@@ -40,7 +40,8 @@ static int swarm_accept(struct stream *stream, const struct stream_peer *peer, v
 	if (s->manager) {
 		int rc = manager_accept(s->manager, stream, peer, e);
 
-		if ((s->copied || peer->purpose == STREAM_RAFT) && swarm_is_sole_manager(s))
+		if ((s->copied || s->displaced || peer->purpose == STREAM_RAFT) &&
+		    swarm_is_sole_manager(s))
 			sole_manager_reached(s, peer, rc == 0);
 		return rc;
 	}

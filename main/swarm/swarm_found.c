@@ -173,6 +173,7 @@ static int state_switch(struct founding *f, struct err *e)
 	if (rc < 0)
 		return rc;
 	s->damage = ERR_INIT;
+	s->displaced = false;
 	s->rival = (struct swarm_rival){0};
 	swarm_state_done(&s->state);
 	s->state = f->what.state;

@@ -1,8 +1,8 @@
 /*
  * Decides what a node does when it meets another generation of its swarm (model/generation.h).
  *
- * A take-over is followed at once. A recovery is followed by a worker only if none of its known
- * managers has a leader, and by a manager only if it loses no client write (swarm_yield.c). A
+ * A take-over is followed at once. A recovery is followed by a worker only if its known managers
+ * have no quorum, and by a manager only if it loses no client write (swarm_yield.c). A
  * generation that is not followed is a rival: `info` names it until an operator has decided.
  */
 #include "base/log.h"
@@ -113,6 +113,18 @@ static const struct call_card *leader_find(const struct swarm *s, const struct s
 	return NULL;
 }
 
+/* Returns whether most known managers are running, so that they may be electing a leader. */
+static bool quorum_is_running(const struct swarm *s, const struct survey_answer *v, size_t n)
+{
+	size_t running = 0;
+
+	for (size_t i = 0; i < n; i++)
+		running += v[i].card && v[i].card->manages && !v[i].removed &&
+			   generation_compare(swarm_generation(s), &v[i].card->generation) ==
+				   GENERATION_SAME;
+	return running > n / 2;
+}
+
 /* A manager of another generation can remove this node only if the node would follow it. */
 static void removal_check(struct swarm *s, const struct survey_answer *a)
 {
@@ -174,7 +186,7 @@ static void consulted(void *arg, const struct survey_answer *v, size_t n)
 		for (size_t i = 0; i < n && !led; i++)
 			if (v[i].removed)
 				removal_check(s, &v[i]);
-		if (s->candidate)
+		if (s->candidate && (led || !quorum_is_running(s, v, n)))
 			candidate_decide(s, led);
 	}
 	table_free(&call_card_table, TAKE_PTR(s->candidate));

@@ -111,7 +111,8 @@ struct swarm {
 	struct yielding
 		*yielding; /* while this manager's log is being compared with a recovery's */
 	struct stream_machine machine;
-	bool copied; /* DATA_ROOT/swarm is a copy that the swarm has not accepted yet */
+	bool copied;    /* DATA_ROOT/swarm is a copy that the swarm has not accepted yet */
+	bool displaced; /* it may be a copy from a release that stored no host ID */
 	struct world_timer hold;
 	int64_t started_ns;       /* wall clock at the daemon's start */
 	struct err damage;        /* why the node's files cannot be read */
@@ -202,9 +203,10 @@ struct swarm_preflight {
 	size_t managers; /* in that state */
 	/* Results */
 	char *leader;                 /* of this swarm or of a later generation, if it has one */
-	bool quorum;                  /* most managers are running, without counting this one */
+	bool quorum;                  /* most managers are running, and not only this one */
 	bool legacy;                  /* a manager of an earlier release has answered */
 	bool removed;                 /* this node was removed */
+	bool original;                /* another machine runs a manager with this node's ID */
 	struct strs running, present; /* see struct revive_self */
 	uint64_t number, takeover;    /* the highest that are known */
 	struct stream_hub *hub;

@@ -23,7 +23,6 @@
 
 #define HOLD_CHECK_MS 1000
 #define ID_BYTES_MAX 1024
-#define HOST_OTHER 1 /* Stands for a machine whose ID is unknown; no real ID is this small. */
 
 /* Returns a number of fixed length that is never 0 and fits into JSON's integers. */
 static uint64_t id_of(const struct buf *facts)
@@ -65,14 +64,16 @@ void swarm_machine_identify(struct swarm *s)
 {
 	s->machine = swarm_machine_read(s->dir);
 	/* Earlier releases stored no ID; then only the address can show that this is a copy. */
-	if (!s->state.host && !s->damage.code)
-		host_store(s, s->done || swarm_address_is_here(s->state.data_addr) ? s->machine.host
-										   : HOST_OTHER);
+	if (!s->state.host && !s->damage.code) {
+		s->displaced = !s->done && !swarm_address_is_here(s->state.data_addr);
+		host_store(s, s->machine.host);
+	}
 	s->copied = s->state.host && s->state.host != s->machine.host;
 }
 
 void swarm_machine_accepted(struct swarm *s)
 {
+	s->displaced = false;
 	if (!s->copied)
 		return;
 	log_info("%s was copied or moved; the swarm has accepted this machine as node %s", s->dir,
@@ -88,7 +89,6 @@ bool swarm_machine_holds(const struct swarm *s)
 	return s->copied && s->state.role == ROLE_MANAGER && s->state.managers.n > 1;
 }
 
-/* An answer from a node with this node's ID is that of the original. */
 static bool quorum_needs_copies(const struct swarm *s, const struct survey_answer *v, size_t n)
 {
 	size_t unheld = 0;
@@ -96,13 +96,19 @@ static bool quorum_needs_copies(const struct swarm *s, const struct survey_answe
 	for (size_t i = 0; i < n; i++) {
 		const struct call_card *card = v[i].card;
 
+		/* At this node's former address there may be nothing, this node, or the original.
+		 */
+		if (strcmp(v[i].node, s->state.node) == 0) {
+			if (card && !card->held)
+				return false;
+			continue;
+		}
 		if (!card || card->leader || card->removed ||
-		    strcmp(v[i].node, s->state.node) == 0 ||
 		    generation_compare(swarm_generation(s), &card->generation) != GENERATION_SAME)
 			return false;
 		unheld += !card->held;
 	}
-	return unheld <= (n + 1) / 2;
+	return unheld <= s->state.managers.n / 2;
 }
 
 static void hold_surveyed(void *arg, const struct survey_answer *v, size_t n)

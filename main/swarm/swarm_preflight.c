@@ -56,6 +56,7 @@ static void card_take(struct swarm_preflight *p, const struct survey_answer *a)
 		p->report->compared = xstrdup(card->leader);
 		inventory_compare(&p->inventory, card->inventory, p->report);
 	}
+	p->original = p->original || (card->manages && strcmp(a->node, p->asker.node) == 0);
 	if (order == GENERATION_OLDER || order == GENERATION_RIVAL)
 		return;
 	p->removed = p->removed || a->removed;
@@ -86,7 +87,7 @@ static void surveyed(void *arg, const struct survey_answer *v, size_t n)
 		if (v[i].card || v[i].refused)
 			strs_add(&p->present, v[i].node);
 	}
-	p->quorum = p->running.n > p->managers / 2;
+	p->quorum = p->running.n && p->running.n + (p->swarm->manager != NULL) > p->managers / 2;
 	LIST_EACH (m, &p->report->given_up)
 		m->reachable = strs_has(&p->running, m->id);
 	stream_hub_close(p->hub, hub_closed, p);
@@ -122,8 +123,8 @@ int swarm_preflight_check(const struct swarm_preflight *p, struct err *e)
 			       "this swarm works, and %.64s leads it: recovering it here would "
 			       "split it. %s",
 			       p->leader, advice);
-	/* Earlier releases do not say whether they have a leader, but accept sessions only then. */
-	if (p->quorum || (p->legacy && p->swarm->connected))
+	/* Managers keep sessions only while they have a leader. Earlier releases do not name it. */
+	if (p->quorum || (p->swarm->connected && (p->legacy || !p->swarm->manager)))
 		return err_set(e, -EBUSY,
 			       "most managers of this swarm are running and can elect a leader: "
 			       "recovering it here would split it. %s",

@@ -17,8 +17,9 @@
 struct recovering {
 	struct swarm *swarm;
 	bool dry_run, force;
-	bool init;   /* it was requested as `swarm init --force-new-cluster` */
-	bool beside; /* it becomes a separate swarm, because the original is running */
+	bool init;         /* it was requested as `swarm init --force-new-cluster` */
+	bool beside;       /* it becomes a separate swarm, because the original is running */
+	bool last_is_open; /* the last entry of the log is not known to be committed */
 	int64_t now_ns;
 	struct ancestor base;
 	struct swarm_preflight preflight;
@@ -71,6 +72,7 @@ static void live_describe(struct recovering *r)
 	raft_node_stats(manager_raft(m), &stats);
 	r->report.running = true;
 	r->report.led = stats.led;
+	r->last_is_open = stats.last_index > stats.commit_index;
 	if (stats.heard) {
 		r->report.silent_ms = xcalloc(1, sizeof(int64_t));
 		*r->report.silent_ms = (int64_t)stats.last_contact_ms;
@@ -171,6 +173,10 @@ static void recover_final_read(struct world_work *work)
 	r->report.log_kept = xasprintf("%s/%s", r->swarm->dir, r->state.old_log);
 	f.base.node = r->report.node;
 	f.base.copy = r->report.copy;
+	/* Only a leader knows that its last write was not acknowledged, so that others may lack it.
+	 */
+	if (!r->report.led || !r->last_is_open)
+		f.base.digest_before = f.base.digest;
 	f.store = TAKE_PTR(r->store);
 	f.state = r->state;
 	r->state = (struct swarm_state){0};
@@ -191,6 +197,10 @@ static int may_recover(struct recovering *r, struct err *e)
 	const struct swarm *s = r->swarm;
 	int rc = r->force ? 0 : swarm_preflight_check(&r->preflight, e);
 
+	if (r->force && r->preflight.original)
+		rc = err_set(e, -EBUSY,
+			     "this node is a copy of a manager that is still running, and cannot "
+			     "take the swarm over from it: stop the original first");
 	if (r->preflight.removed)
 		rc = err_set(e, -EACCES,
 			     "this node was removed from the swarm, which is still running: use "
@@ -232,7 +242,8 @@ static void preflight_done(struct swarm_preflight *p)
 	const struct swarm *s = r->swarm;
 
 	live_describe(r);
-	r->report.copy = !r->force && (s->copied || s->refused.code == SESSION_DUPLICATE);
+	r->report.copy =
+		!r->force && (s->copied || s->displaced || s->refused.code == SESSION_DUPLICATE);
 	swarm_preflight_number(p, r->force);
 	recover_decide(r);
 }

@@ -89,11 +89,12 @@ static void deadline_fire(struct world_timer *t)
 /* An entry with this node's ID and another host's address is the original of a copy. */
 static bool is_this_host(const struct surveying *v, const struct session_manager *m)
 {
-	const char *own = v->what.swarm->state.advertise_addr;
+	const struct swarm *s = v->what.swarm;
 	auto_free char *ip = swarm_address_ip(m->addr);
+	bool advertised = strcmp(m->addr, str_or_empty(s->state.advertise_addr)) == 0;
 
 	return strcmp(m->node, v->self) == 0 &&
-	       (strcmp(m->addr, str_or_empty(own)) == 0 || swarm_address_is_here(ip));
+	       ((advertised && !s->copied && !s->displaced) || swarm_address_is_here(ip));
 }
 
 static void query_start(struct surveying *v, const struct session_manager *m)

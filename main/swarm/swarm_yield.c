@@ -148,6 +148,11 @@ int swarm_yield(struct swarm *s, const struct call_card *card, struct err *e)
 {
 	const struct generation *theirs = &card->generation;
 
+	if (!generation_ancestor(theirs, swarm_generation(s)))
+		return refuse(s, theirs,
+			      "it cannot compare their states; upgrade the recovered manager if it "
+			      "has an earlier release",
+			      e);
 	if (s->rival.newer[0] && strcmp(s->rival.newer, str_or_empty(theirs->id)) == 0)
 		return refuse_newer(s, theirs, e);
 	if (is_from_copy(s, theirs))

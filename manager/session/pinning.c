@@ -124,30 +124,36 @@ static void pin_job_ask(struct resolution *r, enum share_kind kind, const char *
 	j->pinning->send(j->pinning->arg, &o);
 }
 
-/* Tasks from before an upgrade run without a pin. New tasks have to match them, not the tag. */
-static void pin_job_adopt(struct pin_job *j, const struct store *store, const struct template *tpl)
+/*
+ * Tasks from before an upgrade run without a pin. New tasks have to match them, not the tag.
+ * Returns the best such task to ask for its image, or NULL. `ret_any`: whether there is one at all,
+ * even on a node that cannot be asked.
+ */
+static const struct task *unpinned_task_find(const struct store *store, const struct template *tpl,
+					     const char *platform, bool *ret_any)
 {
-	const struct task *t;
+	const struct task *t, *best = NULL;
 	struct store_walk w;
 
+	*ret_any = false;
+	if (tpl->images.image)
+		return NULL;
 	for (store_walk_service_tasks(&w, store, tpl->service); (t = store_walk_next(&w));) {
 		const struct node *n = t->node ? store_node(store, t->node) : NULL;
-		auto_free char *platform = NULL;
-		const struct template *its;
+		auto_free char *its_platform = n ? node_pin_platform(n) : NULL;
+		const struct template *its = store_template(store, t->service, t->template_version);
 
-		if (t->status.state < TASK_READY || !t->status.container || !node_knows_pins(n) ||
-		    n->status.state != NODE_READY)
-			continue;
-		its = store_template(store, t->service, t->template_version);
-		platform = node_pin_platform(n);
-		if (!its || strcmp(platform, j->resolution.platform) != 0 ||
+		if (t->status.state < TASK_READY || task_state_final(t->status.state) ||
+		    !t->status.container || !n || n->status.state == NODE_DOWN || !its ||
+		    strcmp(its_platform, platform) != 0 ||
 		    !task_specs_compatible(&its->spec, &tpl->spec))
 			continue;
-		str_set(&j->resolution.task, t->o.id);
-		str_set(&j->resolution.task_node, t->node);
-		if (t->status.state == TASK_RUNNING)
-			return;
+		*ret_any = true;
+		if (node_knows_pins(n) && n->status.state == NODE_READY &&
+		    (!best || t->status.state == TASK_RUNNING))
+			best = t;
 	}
+	return best;
 }
 
 static const struct image_pin *pin_previous(const struct store *store, const struct template *t,
@@ -168,7 +174,9 @@ static struct pin_job *pin_job_get(struct pinning *p, const struct template *t,
 {
 	static const struct resolution_ops ops = {.nodes = pin_job_nodes, .ask = pin_job_ask};
 	const struct store *store = manager_store(p->manager);
+	const struct task *unpinned;
 	struct pin_job *j;
+	bool any;
 
 	DL_FOREACH (p->jobs, j) {
 		if (j->check == check && strcmp(j->template, t->o.id) == 0 &&
@@ -190,8 +198,11 @@ static struct pin_job *pin_job_get(struct pinning *p, const struct template *t,
 		.previous = table_dup(&image_pin_table, pin_previous(store, t, platform)),
 		.managers_only = !check,
 		.registry_first = !share_is_allowed(&t->spec.container->labels)};
-	if (!check && !t->images.image)
-		pin_job_adopt(j, store, t);
+	unpinned = check ? NULL : unpinned_task_find(store, t, platform, &any);
+	if (unpinned) {
+		j->resolution.task = xstrdup(unpinned->o.id);
+		j->resolution.task_node = xstrdup(unpinned->node);
+	}
 	DL_APPEND(p->jobs, j);
 	p->n_jobs++;
 	return j;
@@ -276,8 +287,8 @@ static bool template_jobs_start(struct pinning *p, const char *id)
 
 	if (!t || !self || !managers_know_pins(store))
 		return true;
-	if (!t->images.all.n)
-		return pin_job_get(p, t, platform, 0);
+	if (!t->images.all.n) /* A template of an earlier release waits until a task asks. */
+		return !t->images.image || pin_job_get(p, t, platform, 0);
 	if (t->image_check)
 		LIST_EACH (pin, &t->images.all)
 			started &= pin_job_get(p, t, pin->platform ? pin->platform : platform,
@@ -336,6 +347,7 @@ static bool pin_requested(struct pinning *p, const struct share_report *r)
 	const struct template *t;
 	char id[TEMPLATE_ID_MAX];
 	struct pin_job *j;
+	bool any;
 
 	if (!n || !task || !task->node || strcmp(task->node, r->node) != 0)
 		return leading;
@@ -345,7 +357,9 @@ static bool pin_requested(struct pinning *p, const struct share_report *r)
 	pin = t ? image_pins_find(&t->images, platform) : NULL;
 	if (!pin && !leading && (!leader || node_knows_pins(store_node(store, leader))))
 		return false;
-	if (pin || !t || !leading || !managers_know_pins(store)) {
+	/* Without a pin the node uses its own tag, like the tasks that cannot be asked. */
+	if (pin || !t || !leading || !managers_know_pins(store) ||
+	    (!unpinned_task_find(store, t, platform, &any) && any)) {
 		pinned_send(p, task, pin);
 		return true;
 	}

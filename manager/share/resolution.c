@@ -85,6 +85,7 @@ static void candidate_take(struct resolution *r, const struct share_report *foun
 static void registry_take(struct resolution *r, const struct share_report *found)
 {
 	const struct image_pin pin = {.digest = found->image ? found->image->digest : NULL,
+				      .loaded_id = found->image ? found->image->loaded_id : NULL,
 				      .tagged_ns = INT64_MAX};
 
 	r->delegated |= found->registry != SHARE_REGISTRY_UNREACHABLE;

@@ -54,6 +54,10 @@ static const char *const store_schema[] = {
 	"CREATE INDEX snapshots_image ON snapshots (image);"
 	"CREATE INDEX snapshots_layer ON snapshots (layer);"
 	"CREATE INDEX layers_parent ON layers (parent);",
+
+	/* When the name came to stand for its image; 0 for a copy that was fetched for a task. */
+	"ALTER TABLE names ADD COLUMN tagged_ns INTEGER NOT NULL DEFAULT 0;"
+	"UPDATE names SET tagged_ns = (SELECT tagged_ns FROM images WHERE id = names.image);",
 };
 
 static const char store_damage_advice[] = "then restore a backup, or start without one. Running "

@@ -56,6 +56,7 @@ struct image {
 	struct strs repo_digests;   /* familiar: "busybox@sha256:..." */
 	int64_t created_ns;         /* 0 when the image does not say */
 	int64_t tagged_ns;          /* when it was last tagged here, 0 never */
+	int64_t named_ns;           /* image_get(): the same for the tag that it was found by */
 	int64_t size;               /* bytes of all files of all layers */
 	int64_t shared_size;        /* of those that other images have as well; -1: not known */
 	int64_t n_containers;       /* containers made from it, running or not */

@@ -25,7 +25,7 @@ int image_tag_copy(struct image_store *store, const char *id, const char *tag, s
 	static const char name[] =
 		"INSERT INTO names (ref, by_digest, image) SELECT ?2, 0, id FROM images"
 		" WHERE id = ?1 AND tagged_ns = 0 ON CONFLICT (ref) DO UPDATE SET image = ?1"
-		" WHERE (SELECT tagged_ns FROM images WHERE id = names.image) = 0";
+		" WHERE names.tagged_ns = 0";
 	auto_store_lock *held = store_lock(store);
 	auto_free char *text = NULL;
 	auto_ref ref = {0};

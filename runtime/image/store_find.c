@@ -15,6 +15,7 @@ static const struct field image_fields[] = {
 	FIELD_STRS(struct image, 0, repo_digests, "RepoDigests", 0),
 	FIELD_TIME(struct image, 0, created_ns, "Created", 0),
 	FIELD_TIME(struct image, 0, tagged_ns, "Tagged", 0),
+	FIELD_I64(struct image, 0, named_ns, NULL, 0),
 	FIELD_I64(struct image, 0, size, "Size", 0),
 	FIELD_I64(struct image, 0, shared_size, "SharedSize", 0),
 	FIELD_I64(struct image, 0, n_containers, "Containers", 0),
@@ -211,6 +212,30 @@ static int fill_row(struct db_stmt *st, bool whole, struct image *ret, struct er
 	return image_config_read(text ? text : "", n, &ret->config, e);
 }
 
+/* For an ID or a digest, the time is that of the image's last tag. */
+static int fill_named_time(struct image_store *store, const char *text, struct image *ret,
+			   struct err *e)
+{
+	auto_free char *name = NULL;
+	auto_stmt *st = NULL;
+	auto_ref ref = {0};
+	int rc;
+
+	ret->named_ns = ret->tagged_ns;
+	if (image_ref_parse(text, &ref, NULL) < 0 || ref.digest)
+		return 0;
+	image_ref_default_tag(&ref);
+	name = image_ref_text(&ref);
+	rc = db_prepare(store->db, "SELECT tagged_ns FROM names WHERE ref = ?1", &st, e);
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, name);
+	rc = db_step(st, e);
+	if (rc == DB_ROW)
+		ret->named_ns = db_int(st, 0);
+	return rc < 0 ? rc : 0;
+}
+
 int image_get(struct image_store *store, const char *ref, struct image *ret, struct err *e)
 {
 	auto_store_lock *held = store_lock(store);
@@ -232,6 +257,8 @@ int image_get(struct image_store *store, const char *ref, struct image *ret, str
 		rc = fill_row(st, true, ret, e);
 	if (rc == 0)
 		rc = fill_names(held, NULL, ret, e);
+	if (rc == 0)
+		rc = fill_named_time(held, ref, ret, e);
 	if (rc < 0)
 		table_done(&image_table, ret);
 	return rc;

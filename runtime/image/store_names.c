@@ -21,9 +21,11 @@ static int name_put(struct image_store *store, const struct image_ref *ref, cons
 {
 	auto_stmt *name = NULL, *stamp = NULL;
 	auto_free char *text = image_ref_text(ref);
+	int64_t now_ns = clock_wall_ns();
 	int rc = db_prepare(store->db,
-			    "INSERT INTO names (ref, by_digest, image) VALUES (?1, ?2, ?3)"
-			    " ON CONFLICT (ref) DO UPDATE SET image = excluded.image",
+			    "INSERT INTO names (ref, by_digest, image, tagged_ns)"
+			    " VALUES (?1, ?2, ?3, ?4)"
+			    " ON CONFLICT (ref) DO UPDATE SET image = ?3, tagged_ns = ?4",
 			    &name, e);
 
 	if (rc == 0)
@@ -34,9 +36,10 @@ static int name_put(struct image_store *store, const struct image_ref *ref, cons
 	db_bind_text(name, 1, text);
 	db_bind_int(name, 2, ref->digest != NULL);
 	db_bind_text(name, 3, id);
+	db_bind_int(name, 4, now_ns);
 	rc = db_run(name, e);
 	db_bind_text(stamp, 1, id);
-	db_bind_int(stamp, 2, clock_wall_ns());
+	db_bind_int(stamp, 2, now_ns);
 	return rc < 0 ? rc : db_run(stamp, e);
 }
 

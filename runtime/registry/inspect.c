@@ -11,6 +11,7 @@
 static const struct field registry_image_fields[] = {
 	FIELD_OBJ(T, 0, descriptor, "Descriptor", 0, oci_descriptor),
 	FIELD_LIST(T, 0, platforms, "Platforms", 0, image_platform),
+	FIELD_STR(T, 0, id, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(registry_image, registry_image_fields);
@@ -38,7 +39,28 @@ static int platform_of_image(struct repository *repo, struct line *line, const s
 	return 0;
 }
 
-static int inspect(struct repository *repo, struct line *line, const char *tag,
+/* Returns NULL if the index has no image for this host, or its manifest cannot be fetched. */
+static char *id_in_index(struct repository *repo, struct line *line,
+			 const struct oci_document *index)
+{
+	struct image_platform host = {0};
+	struct err ignored = ERR_INIT;
+	const struct oci_descriptor *d = NULL;
+	struct manifest m;
+	char *id = NULL;
+
+	if (image_platform_read(NULL, &host, &ignored) == 0)
+		d = oci_best(index, &host, NULL);
+	if (d && digest_valid(str_or_empty(d->digest)) &&
+	    manifest_get(repo, line, d->digest, &host, &m, &ignored) == 0) {
+		id = xstrdup(m.document.config->digest);
+		manifest_done(&m);
+	}
+	table_done(&image_platform_table, &host);
+	return id;
+}
+
+static int inspect(struct repository *repo, struct line *line, const char *tag, bool with_id,
 		   struct registry_image *ret, struct err *e)
 {
 	struct manifest m;
@@ -54,12 +76,16 @@ static int inspect(struct repository *repo, struct line *line, const char *tag,
 			table_copy(&image_platform_table, LIST_ADD(&ret->platforms), d->platform);
 	if (m.document.manifests.n == 0)
 		rc = platform_of_image(repo, line, &m, ret, e);
+	if (m.document.config)
+		ret->id = xstrdup(m.document.config->digest);
+	else if (with_id)
+		ret->id = id_in_index(repo, line, &m.document);
 	manifest_done(&m);
 	return rc;
 }
 
 int registry_inspect(struct registry *r, const char *text, const struct registry_login *login,
-		     struct cancel *cancel, struct registry_image *ret, struct err *e)
+		     bool with_id, struct cancel *cancel, struct registry_image *ret, struct err *e)
 {
 	auto_ref ref = {0};
 	struct registry_image found = {0};
@@ -72,7 +98,7 @@ int registry_inspect(struct registry *r, const char *text, const struct registry
 	image_ref_default_tag(&ref);
 	repository_open(&repo, r, &ref, login, false);
 	line = repository_line(&repo, cancel);
-	rc = inspect(&repo, line, ref.digest ? ref.digest : ref.tag, &found, e);
+	rc = inspect(&repo, line, ref.digest ? ref.digest : ref.tag, with_id, &found, e);
 	line_free(line);
 	repository_close(&repo);
 	if (rc < 0)

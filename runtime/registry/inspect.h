@@ -10,9 +10,11 @@
 struct registry_image {
 	struct oci_descriptor descriptor; /* of the index or manifest */
 	LIST_OF(struct image_platform) platforms;
+	char *id; /* of the image for this host's platform; NULL if it is unknown */
 };
 extern const struct table registry_image_table;
 
-/* Errors as pull_run(). */
+/* `with_id`: spend another request on `id` if the name is an index. Errors as pull_run(). */
 int registry_inspect(struct registry *r, const char *ref, const struct registry_login *login,
-		     struct cancel *cancel, struct registry_image *ret, struct err *e);
+		     bool with_id, struct cancel *cancel, struct registry_image *ret,
+		     struct err *e);

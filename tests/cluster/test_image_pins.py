@@ -107,6 +107,38 @@ def test_a_worker_cannot_override_a_manager_and_logs_that(swarm):
 
 
 @pytest.mark.slow
+def test_another_name_for_an_old_image_does_not_make_it_the_latest(swarm):
+    old, new = two_versions()
+    old.load(swarm, "m1")
+    new.load(swarm, "m2")
+    service = create(swarm, old, "w1")
+    tasks = wait_image(swarm, service, new, 1)
+    shoal(swarm, "m1", "tag", old.name, f"backup-of-{service}")
+    update(swarm, service, "--force")
+    wait_image(swarm, service, new, 1, tasks)
+
+
+@pytest.mark.slow
+def test_a_worker_without_the_registry_runs_a_loaded_copy_but_no_other_image(swarm, registry):
+    old, new = two_versions()
+    new.push(registry)
+    new.load(swarm, "w1")
+    for node in ("w1", "w2"):
+        swarm.inside(node, "nft", "add table inet wall; add chain inet wall out { type filter hook output priority 0; }"
+                     f"; add rule inet wall out tcp dport {PORT} reject with tcp reset")
+    try:
+        wait_image(swarm, create(swarm, new, "w1"), new, 1)
+        old.load(swarm, "w2")
+        service = create(swarm, new, "w2")
+        wait_for("an error", lambda: any("is pinned" in task["Status"].get("Err", "")
+                                         for task in swarm.tasks("m1", service, False)), LONG_S)
+        assert not running(swarm, service)
+    finally:
+        for node in ("w1", "w2"):
+            swarm.inside(node, "nft", "delete table inet wall")
+
+
+@pytest.mark.slow
 def test_a_forced_update_follows_the_registry_and_survives_its_failure(swarm, registry):
     old, new = two_versions()
     old.push(registry)

@@ -73,7 +73,7 @@ def test_the_log_is_whole_while_nobody_takes_the_output(daemon, name):
     command = "i=0; while [ $i -lt 1000 ]; do printf '%01000d\\n' $i; i=$((i+1)); done"
     client = begin(daemon, "run", "--name", name, IMAGE, "sh", "-c", command)
     try:
-        wait_for("it is created", lambda: daemon.run("inspect", name).returncode == 0, 60)
+        wait_for("it has exited", lambda: "exited" in daemon.run("inspect", "-f", "{{.State.Status}}", name).stdout, 60)
         assert daemon.docker("wait", name) == "0"
         assert daemon.docker("logs", name).splitlines() == lines
     finally:

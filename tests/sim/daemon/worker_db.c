@@ -17,6 +17,11 @@
 
 #define HEAD (4 + ID_CLUSTER_LEN + 1)
 
+static char *journal_path(const struct host *h)
+{
+	return xasprintf("%s/swarm/worker.db", h->root);
+}
+
 static void entry_apply(struct worker *w, const char *id, const void *p, size_t n)
 {
 	struct work *work = work_find(w, id);
@@ -54,6 +59,7 @@ int worker_store_open(struct worker *w, struct err *e)
 static void entry_append(const struct work *work, bool with_record)
 {
 	auto_buf entry = BUF_INIT(SIM_FILE_MAX);
+	auto_free char *path = journal_path(host_running());
 	auto_close int fd = -1;
 
 	host_writes();
@@ -64,7 +70,7 @@ static void entry_append(const struct work *work, bool with_record)
 	if (with_record)
 		(void)tlv_write(&work_record_table, &work->record, &entry);
 	le32_put((uint8_t *)entry.p, (uint32_t)(entry.len - HEAD));
-	fd = open(work->worker->config.db_path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+	fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
 	(void)file_write_fd(fd, entry.p, entry.len);
 }
 
@@ -80,7 +86,7 @@ void work_forget(struct work *work)
 
 void worker_db_power_off(struct host *h)
 {
-	auto_free char *path = xasprintf("%s/swarm/worker.db", h->root);
+	auto_free char *path = journal_path(h);
 	struct sim *sim = &h->rig->sim;
 	struct stat st;
 	size_t kept;

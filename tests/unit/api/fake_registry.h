@@ -68,12 +68,14 @@ void engine_registry_login(struct engine *e, const struct registry_login *login,
 }
 
 void engine_registry_inspect(struct engine *e, const char *ref, const struct registry_login *login,
-			     engine_registry_told done, void *arg)
+			     bool with_id, engine_registry_told done, void *arg)
 {
 	struct image_platform platform = {(char *)"linux", (char *)"arm64", (char *)"v8"};
 	struct registry_image image = {
 		.descriptor = {.media_type = (char *)"m", .digest = (char *)"sha256:dd", .size = 7},
 		.platforms = {&platform, 1}};
+
+	assert_false(with_id);
 	struct err why = ERR_INIT;
 
 	snprintf(E.asked, sizeof E.asked, "inspect %s %s", ref, str_or_empty(login->username));

@@ -6,6 +6,7 @@
 
 #include <pthread.h>
 #include <sched.h>
+#include <sqlite3.h>
 #include <sys/mount.h>
 #include <sys/time.h>
 #include <sys/wait.h>
@@ -295,6 +296,51 @@ static void tags_move_and_leave_dangling_images(void **state)
 				   "56789abcdef",
 				   &e),
 			 -EINVAL);
+	image_store_close(store);
+}
+
+static int64_t named_ns(struct image_store *store, const char *name)
+{
+	struct err e = ERR_INIT;
+	struct image image;
+	int64_t ns;
+
+	assert_ok(image_get(store, name, &image, &e), &e);
+	ns = image.named_ns;
+	table_done(&image_table, &image);
+	return ns;
+}
+
+static void each_tag_keeps_its_time_and_older_databases_are_migrated(void **state)
+{
+	auto_place p;
+	auto_sample *a = sample_simple("a", "");
+	auto_free char *path = NULL;
+	struct err e = ERR_INIT;
+	struct image_store *store;
+	sqlite3 *db;
+	int64_t loaded_ns;
+
+	skip_unless_privileged();
+	place_init(&p);
+	store = store_ok(&p);
+	load_sample(store, a, "[\"x:1\"]");
+	loaded_ns = named_ns(store, "x:1");
+	assert_true(loaded_ns > 0);
+	image_store_close(store);
+
+	path = xasprintf("%s/images.db", p.dir);
+	assert_int_equal(sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL), SQLITE_OK);
+	assert_int_equal(
+		sqlite3_exec(db, "ALTER TABLE names DROP COLUMN tagged_ns; PRAGMA user_version = 1",
+			     NULL, NULL, NULL),
+		SQLITE_OK);
+	sqlite3_close(db);
+
+	store = store_ok(&p);
+	assert_ok(image_tag(store, "x:1", "backup", &e), &e);
+	assert_int_equal(named_ns(store, "x:1"), loaded_ns);
+	assert_true(named_ns(store, "backup") > loaded_ns);
 	image_store_close(store);
 }
 
@@ -626,6 +672,7 @@ int main(void)
 		TEST(layers_are_shared_and_go_with_their_last_image),
 		TEST(removing_follows_the_engines_rules),
 		TEST(tags_move_and_leave_dangling_images),
+		TEST(each_tag_keeps_its_time_and_older_databases_are_migrated),
 		TEST(lists_are_filtered),
 		TEST(another_process_is_kept_out),
 		TEST(cut_and_damaged_archives_leave_nothing),
