@@ -331,15 +331,25 @@ static void rest_await(struct story *s, const char *(*unrest)(void))
 	}
 }
 
-/* A manager that the winner does not know, or knows at another address, is never called. */
+/* A clone that had the node's identity last has left its own address in the winner's state. */
+static bool was_displaced(const struct host *h, const struct node *n)
+{
+	auto_free char *addr = n && n->status.addr ? xasprintf("%s:2377", n->status.addr) : NULL;
+
+	return addr && !host_is_at(h, addr) &&
+	       generation_compare(swarm_generation(winner->swarm), swarm_generation(h->swarm)) !=
+		       GENERATION_SAME;
+}
+
+/* A node that the winner does not know, or knows at another address, is never called. */
 static void strangers_destroy(struct story *s)
 {
 	for (unsigned i = 0; i < s->members; i++) {
 		struct host *h = s->rig->hosts[i];
 		const struct node *n = store_node(swarm_store(winner->swarm), host_node(h));
 
-		if (h == winner || !is_manager(h) ||
-		    (n && n->call_addr && host_is_at(h, n->call_addr)))
+		if (h == winner || (is_manager(h) ? n && n->call_addr && host_is_at(h, n->call_addr)
+						  : !was_displaced(h, n)))
 			continue;
 		destroy(h);
 		start(h);
