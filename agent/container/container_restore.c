@@ -260,6 +260,7 @@ void container_restore(struct container_live *l)
 {
 	auto_free char *dir = container_run_dir(l->engine, l->c->id);
 	struct restore *r;
+	bool died;
 
 	l->dirty = access(dir, F_OK) == 0;
 	l->mounted = l->dirty && l->c->status == CONTAINER_RUNNING;
@@ -278,8 +279,18 @@ void container_restore(struct container_live *l)
 	r->oom = CGROUP_OOM_INIT;
 	shim_client_init(&r->client);
 	l->restoring = true;
-	if (l->c->status != CONTAINER_RUNNING || process_is_gone(l->c))
+	died = l->c->status == CONTAINER_RUNNING && process_is_gone(l->c);
+	if (died || l->c->status != CONTAINER_RUNNING)
 		look_now(l, r);
+	if (died && r->found != FOUND_RUNNING) { /* The swarm's worker must not see it running. */
+		struct container_end end = r->found == FOUND_ENDED ? end_of(&r->exit) : end_lost();
+
+		container_ended(l, &end);
+		r->op.live = l;
+		restore_free(&r->op);
+		free(r);
+		return;
+	}
 	/* Requests that come before the shim has answered are told the state as it is stored. */
 	l->c->paused = l->c->status == CONTAINER_RUNNING && cgroup_frozen_at(CGROUP_ROOT, r->group);
 	op_queue(l, &r->op, NULL, NULL);

@@ -562,12 +562,12 @@ static void dispatcher_on_applied(void *arg, uint64_t version, bool swapped)
 	draining_progress(d->draining);
 	if (swapped)
 		netmap_reset(d->netmap);
-	if (d->netmap_seen == netmap_changes(d->netmap))
+	if (!swapped && d->netmap_seen == netmap_changes(d->netmap))
 		return;
 	d->netmap_seen = netmap_changes(d->netmap);
 	HASH_ITER (hh, d->sessions, s, next) {
-		if (swapped && s->opened)
-			s->complete_due = s->keys_due = true;
+		if (swapped && s->opened) /* A snapshot may change anything, even a node's role. */
+			s->complete_due = s->keys_due = s->welcome_due = true;
 		if ((swapped && s->opened) || tables_behind(s))
 			session_queue(s);
 	}

@@ -8,7 +8,7 @@ import shutil
 import tarfile
 from pathlib import Path
 
-from fakeregistry import INDEX, digest, layer_tar
+from fakeregistry import CONFIG, INDEX, digest, layer_tar
 from registrylib import listen_in
 from swarmlib import BIN
 
@@ -42,9 +42,10 @@ class Image:
         self.config = json.dumps({"architecture": "amd64", "os": "linux", "created": created, "rootfs": {
             "type": "layers", "diff_ids": [digest(tar) for tar in self.tars]}}).encode()
 
-    def push(self, registry):
+    def push(self, registry, with_config=False):
         """Behind an index, as most images are. Its name with the digest."""
-        manifest = {**registry.image(layers=self.tars), "platform": {"os": "linux", "architecture": "amd64"}}
+        change = (lambda body: body.update(config=registry.blob(self.config, CONFIG))) if with_config else None
+        manifest = {**registry.image(layers=self.tars, change=change), "platform": {"os": "linux", "architecture": "amd64"}}
         index = registry.document({"manifests": [manifest]}, INDEX, self.name.rpartition(":")[2])
         return f"{self.name}@{index['digest']}"
 

@@ -121,7 +121,7 @@ def test_another_name_for_an_old_image_does_not_make_it_the_latest(swarm):
 @pytest.mark.slow
 def test_a_worker_without_the_registry_runs_a_loaded_copy_but_no_other_image(swarm, registry):
     old, new = two_versions()
-    new.push(registry)
+    new.push(registry, with_config=True)
     new.load(swarm, "w1")
     for node in ("w1", "w2"):
         swarm.inside(node, "nft", "add table inet wall; add chain inet wall out { type filter hook output priority 0; }"

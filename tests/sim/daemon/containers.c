@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "agent/worker/runner_engine.h"
+#include "base/limits/share.h"
 #include "base/mem.h"
 #include "sim/daemon/host.h"
 
@@ -23,6 +24,7 @@ struct op {
 	char task[ID_CLUSTER_LEN + 1];
 	char image[80]; /* "": the leader has to be asked */
 	bool given_up;
+	uint64_t deadline; /* of its wait for the leader */
 	runner_done done;
 	void *done_arg;
 };
@@ -70,6 +72,8 @@ static int op_apply(const struct op *op, struct err *e)
 
 	if (!c && op->kind == OP_PREPARE && op->given_up)
 		return err_set(e, -ECANCELED, "it is not wanted any more");
+	if (!c && op->kind == OP_PREPARE && !op->image[0])
+		return err_set(e, -EAGAIN, "no manager has resolved the image");
 	if (!c && op->kind == OP_PREPARE) {
 		c = xcalloc(1, sizeof *c);
 		memcpy(c->task, op->task, sizeof c->task);
@@ -109,7 +113,8 @@ static bool op_lacks_image(const struct op *op)
 		.query = 1,
 		.task = (char *)(uintptr_t)op->task};
 
-	if (op->kind != OP_PREPARE || op->image[0] || op->given_up || container_find(h, op->task))
+	if (op->kind != OP_PREPARE || op->image[0] || op->given_up || container_find(h, op->task) ||
+	    h->rig->sim.now >= op->deadline)
 		return false;
 	if (h->share.report)
 		(void)h->share.report(h->share.arg, &request);
@@ -145,6 +150,7 @@ static struct op *op_start(struct runner_engine *r, enum op_kind kind, const cha
 
 	*op = (struct op){.host = r->host, .kind = kind, .done = done, .done_arg = done_arg};
 	(void)snprintf(op->task, sizeof op->task, "%s", task);
+	op->deadline = r->host->rig->sim.now + LIMIT_SHARE_SILENCE_MS * SIM_MS;
 	LL_APPEND(r->ops, op);
 	host_call(r->host, 1 + sim_random(&r->host->rig->sim, OP_MS * SIM_MS), op_fire, op);
 	return op;
