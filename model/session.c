@@ -20,6 +20,7 @@ static const struct field session_open_fields[] = {
 	FIELD_BOOL(T, 5, seeks, NULL, 0),
 	FIELD_BYTES(T, 6, held_key, NULL, 0),
 	FIELD_PTR(T, 7, generation, NULL, 0, generation),
+	FIELD_U64(T, 8, assigned_version, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_open, session_open_fields, TABLE_REST(session_open));

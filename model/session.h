@@ -89,6 +89,7 @@ struct session_open {
 	char *manager_addr;    /* "IP:PORT" where others reach this node's manager; empty: none */
 	struct bytes held_key; /* SHA-256 of the key whose certificate it has now */
 	struct generation *generation; /* that the node is in; NULL from earlier releases */
+	uint64_t assigned_version;     /* the store version of its latest assignments, or 0 */
 	struct table_rest *rest;
 };
 extern const struct table session_open_table;

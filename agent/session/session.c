@@ -61,6 +61,7 @@ struct session_client {
 	uint64_t heard_ms, retry_ms;
 	uint64_t beat_ms; /* when the oldest unanswered heartbeat was sent; 0: there is none */
 	uint64_t sequence;
+	uint64_t assigned_version; /* the store version of the latest assignments */
 	struct pending *pending;
 	unsigned handles;
 	bool may_withdraw; /* its manager knows of that */
@@ -263,6 +264,7 @@ static void assign_read(struct session_client *c, const struct frame_view *f)
 
 	if (!frame_read(c, f, &session_assign_table, &a))
 		return;
+	c->assigned_version = a.results_in;
 	c->config.ops->assign(c->config.arg, &a);
 	table_done(&session_assign_table, &a);
 }
@@ -561,6 +563,7 @@ static void open_send(struct session_client *c, enum session_frame type)
 
 	c->config.ops->describe(c->config.arg, &open);
 	open.seeks = true;
+	open.assigned_version = c->assigned_version;
 	open.description.withdrawn = c->going != GOING_NOT;
 	session_message_send(c, type, &session_open_table, &open);
 	table_done(&session_open_table, &open);

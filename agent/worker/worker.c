@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent/worker/worker_impl.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 
@@ -211,11 +212,16 @@ static void worker_task_add(struct worker *w, const struct session_assign *a, co
 	/* The managers wait to hear that nothing of an evicted task is left here. */
 	if (t->evicted && task_state_final(t->status.state))
 		w->config.report(w->config.arg, t->o.id, &t->status);
-	if (!tpl || task_state_final(t->status.state)) {
-		/* It ended before this node had a record of it, or it cannot be known how to run
-		 * it. */
-		log_debug("task %s is not taken up: %s", t->o.id,
-			  tpl ? "it has ended" : "its template did not come");
+	if (task_state_final(t->status.state))
+		return;
+	/* Managers omit the template of a task that this node has reported on, but it is gone. */
+	if (!tpl) {
+		const struct task_status failed = {.state = TASK_FAILED,
+						   .timestamp = clock_wall_ns(),
+						   .err = (char *)"its container is gone"};
+
+		if (t->status.state > TASK_ASSIGNED)
+			w->config.report(w->config.arg, t->o.id, &failed);
 		return;
 	}
 	work = work_add(w, t->o.id);

@@ -259,6 +259,8 @@ int swarm_start(struct swarm *s, struct err *e)
 	if (rc == 0) {
 		s->phase = SWARM_ACTIVE;
 		swarm_cert_watch(s);
+		if (s->manager && s->state.managers.n > 1) /* The swarm may have been recovered. */
+			swarm_consult(s, NULL);
 	}
 	return rc;
 }

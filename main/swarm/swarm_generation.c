@@ -175,6 +175,17 @@ static void candidate_decide(struct swarm *s, const struct call_card *led)
 	(void)swarm_rival_met(s, theirs, &e);
 }
 
+/* A manager that starts after a recovery need not wait until the recovered one calls it. */
+static void recovery_check(struct swarm *s, const struct call_card *card)
+{
+	struct err e = ERR_INIT;
+
+	if (card && card->leader && s->state.role == ROLE_MANAGER &&
+	    generation_compare(swarm_generation(s), &card->generation) == GENERATION_NEWER)
+		(void)swarm_generation_judge(s, &card->generation, card->managers.v,
+					     card->managers.n, &e);
+}
+
 static void consulted(void *arg, const struct survey_answer *v, size_t n)
 {
 	struct swarm *s = arg;
@@ -186,6 +197,8 @@ static void consulted(void *arg, const struct survey_answer *v, size_t n)
 		for (size_t i = 0; i < n && !led; i++)
 			if (v[i].removed)
 				removal_check(s, &v[i]);
+		for (size_t i = 0; i < n; i++)
+			recovery_check(s, v[i].card);
 		if (s->candidate && (led || !quorum_is_running(s, v, n)))
 			candidate_decide(s, led);
 	}

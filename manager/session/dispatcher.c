@@ -252,6 +252,20 @@ static bool generation_refuse(struct session *s, const struct generation *theirs
 	return true;
 }
 
+/*
+ * A follower that lags would have the agent stop tasks that it does not know of yet. A leader's
+ * state counts even if it is older, as after a restore.
+ */
+static bool lag_refuse(struct session *s, uint64_t assigned_version)
+{
+	struct manager *m = s->dispatcher->manager;
+
+	if (manager_is_leading(m) || store_version(manager_store(m)) >= assigned_version)
+		return false;
+	stream_close(s->stream, -EAGAIN, "this manager has not caught up with the leader yet");
+	return true;
+}
+
 static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 {
 	struct session_open open = {0};
@@ -260,7 +274,7 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 		stream_close(s->stream, -EPROTO, "a damaged message");
 		return;
 	}
-	if (generation_refuse(s, open.generation)) {
+	if (generation_refuse(s, open.generation) || lag_refuse(s, open.assigned_version)) {
 		table_done(&session_open_table, &open);
 		return;
 	}

@@ -34,6 +34,7 @@ static struct lineage lineages[LINEAGES];
 static unsigned n_lineages;
 static struct lineage *followed[SIM_NODES]; /* by each host, when it was last seen */
 static unsigned forked;                     /* hosts that run from a copy of their lineage's */
+static unsigned original_of[SIM_NODES];     /* of each clone */
 static unsigned cloned;                     /* those of them whose copy is another host's */
 
 static unsigned bit(const struct host *h)
@@ -87,6 +88,14 @@ static void follow_judge(struct host *h, struct lineage *from, struct lineage *t
 		from->successor = to;
 }
 
+/* A clone has replaced its original if that has left the lineage for another one. */
+static bool is_replacement(const struct host *h, const struct lineage *l)
+{
+	const struct lineage *of_original = followed[original_of[h->node.place]];
+
+	return of_original && of_original != l;
+}
+
 void lineages_look(struct sim *sim)
 {
 	struct host *h = host_running();
@@ -97,7 +106,8 @@ void lineages_look(struct sim *sim)
 	followed[h->node.place] = to;
 	if (from && (to->voters & bit(h)) && h->swarm->state.role == ROLE_MANAGER) {
 		from->taken |= bit(h);
-		to->copy = to->takeover == from->takeover && (from->copy || (cloned & bit(h)));
+		to->copy = to->takeover == from->takeover &&
+			   (from->copy || ((cloned & bit(h)) && !is_replacement(h, from)));
 		forked &= ~bit(h);
 	} else if (from) {
 		follow_judge(h, from, to);
@@ -142,6 +152,7 @@ void lineage_host_copied(const struct host *h, const struct host *original)
 	if (h == original)
 		return;
 	cloned |= bit(h);
+	original_of[h->node.place] = original->node.place;
 	/* A clone takes a manager's seat while that is down. An only manager has none to lose. */
 	for (unsigned i = 0; i < n_lineages; i++)
 		if (lineages[i].voters != bit(original))
