@@ -31,6 +31,7 @@ add_subdirectory(runtime)
 add_subdirectory(manager)
 add_subdirectory(agent)
 add_subdirectory(api)
+add_subdirectory(node)
 add_subdirectory(cli)
 add_subdirectory(main)
 

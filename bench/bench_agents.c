@@ -19,8 +19,8 @@
 #include "base/limits/daemon.h"
 #include "base/limits/stream.h"
 #include "base/mem.h"
-#include "model/join.h"
-#include "model/token.h"
+#include "model/wire/join.h"
+#include "model/value/token.h"
 #include "sim_agent.h"
 
 #define JOINS 32 /* at once */

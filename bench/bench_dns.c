@@ -10,8 +10,8 @@
 #include <sys/time.h>
 
 #include "base/clock.h"
-#include "net/dns_msg.h"
-#include "net/netns.h"
+#include "net/dns/dns_msg.h"
+#include "net/kernel/netns.h"
 
 #define UNDER_WAY 16
 #define LABEL_MAX 63

@@ -20,9 +20,9 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "net/bridge.h"
-#include "net/endpoint.h"
-#include "net/overlay.h"
+#include "net/bridge/bridge.h"
+#include "net/overlay/endpoint.h"
+#include "net/overlay/overlay.h"
 #include "net/sweep.h"
 
 #define NET "b1e2n3c4h"

@@ -16,7 +16,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "runtime/image/digest.h"
+#include "runtime/image/format/digest.h"
 
 #define BLOCK (256u << 10)
 

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "model/log_driver.h"
+#include "model/value/log_driver.h"
 
 #define CPUS 4
 #define MEMORY (8LL << 30)

@@ -4,11 +4,11 @@
  */
 #pragma once
 
-#include "model/network.h"
-#include "model/node.h"
-#include "model/secret.h"
-#include "model/service.h"
-#include "model/task.h"
+#include "model/swarm/network.h"
+#include "model/swarm/node.h"
+#include "model/swarm/secret.h"
+#include "model/swarm/service.h"
+#include "model/swarm/task.h"
 
 /* Declares `struct list_tag { LIST_OF(struct tag) list; }`, whose JSON is that of the list. */
 #define VIEW_LIST(tag)                    \

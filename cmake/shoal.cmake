@@ -43,8 +43,7 @@ add_link_options(-Wl,--as-needed -Wl,--gc-sections -Wl,-z,relro -Wl,-z,now)
 # A folder may depend only on what stands below it; tests/tidy checks the includes.
 function(shoal_library name)
 	cmake_parse_arguments(ARG "" "" "DEPS" ${ARGN})
-	file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c
-		${CMAKE_CURRENT_SOURCE_DIR}/*/*.c)
+	file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 	if(NOT sources)
 		return()
 	endif()

@@ -42,10 +42,10 @@ if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND NOT SHOAL_SANITIZE)
 endif()
 
 # The daemon: everything.
-file(GLOB shoald_sources CONFIGURE_DEPENDS shoald.c daemon*.c swarm/*.c)
+file(GLOB shoald_sources CONFIGURE_DEPENDS shoald.c daemon*.c)
 add_executable(shoald ${shoald_sources})
 target_include_directories(shoald PRIVATE ${PROJECT_SOURCE_DIR})
-target_link_libraries(shoald PRIVATE shoal_api shoal_manager shoal_agent shoal_scheduler shoal_net
+target_link_libraries(shoald PRIVATE shoal_node shoal_api shoal_manager shoal_agent shoal_scheduler shoal_net
 	shoal_image shoal_container shoal_model shoal_base)
 set_target_properties(shoald PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 if(NOT SHOAL_RACES) # static programs cannot have ThreadSanitizer

@@ -10,7 +10,7 @@
 #include "api/host/ping.h"
 #include "api/router.h"
 #include "main/daemon_options.h"
-#include "main/swarm/swarm.h"
+#include "node/swarm.h"
 
 struct swarm_events;
 

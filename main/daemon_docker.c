@@ -8,7 +8,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
-#include "model/log_driver.h"
+#include "model/value/log_driver.h"
 
 /* What dockerd has and Shoal has not; `same` are the values that ask for what is so here. */
 static const struct setting {

@@ -18,9 +18,9 @@
 #include "base/mem.h"
 #include "base/text/encoding.h"
 #include "main/daemon_docker.h"
-#include "model/share.h"
-#include "model/task_rights.h"
-#include "net/resolvconf.h"
+#include "model/wire/share.h"
+#include "model/host/task_rights.h"
+#include "net/dns/resolvconf.h"
 #include "runtime/container/cgroup/cgroup.h"
 
 #define T struct daemon_options

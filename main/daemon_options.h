@@ -6,7 +6,7 @@
 
 #include "agent/network/network_config.h"
 #include "base/table/table.h"
-#include "model/service.h"
+#include "model/swarm/service.h"
 #include "runtime/registry/settings.h"
 
 #define DAEMON_CONFIG_FILE "/etc/shoal/daemon.json"

@@ -10,7 +10,7 @@
 #include "base/frame.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"
-#include "model/secret.h"
+#include "model/swarm/secret.h"
 
 static uint64_t digest_of(const struct buf *bytes)
 {

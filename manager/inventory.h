@@ -8,8 +8,8 @@
 #pragma once
 
 #include "manager/store/store.h"
-#include "model/call.h"
-#include "model/recovery.h"
+#include "model/wire/call.h"
+#include "model/wire/recovery.h"
 
 /* Fills the zeroed `ret`. The caller frees it with table_done(). */
 void inventory_take(const struct store *s, struct inventory *ret);

@@ -7,7 +7,7 @@
 
 #include "manager/raft/raft_disk_read.h"
 #include "manager/store/store.h"
-#include "model/recovery.h"
+#include "model/wire/recovery.h"
 
 /*
  * All that the log in `dir` holds, what was not known to be committed included: it may have been

@@ -8,12 +8,12 @@
 
 #include "base/limits/network.h"
 #include "base/mem.h"
-#include "net/link.h"
-#include "net/netns.h"
-#include "net/nft.h"
-#include "net/probe.h"
-#include "net/transit.h"
-#include "net/verdict.h"
+#include "net/kernel/link.h"
+#include "net/kernel/netns.h"
+#include "net/firewall/nft.h"
+#include "net/kernel/probe.h"
+#include "net/overlay/transit.h"
+#include "net/firewall/verdict.h"
 
 #define BRIDGES_MAX 64          /* that are asked for: all are alike to most rules */
 #define FAR "203.0.113.1"       /* stands for any address outside (RFC 5737) */

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/table/table.h"
-#include "net/bridge.h"
+#include "net/bridge/bridge.h"
 
 /* What other nodes send to this one. */
 struct net_tunnels {

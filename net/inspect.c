@@ -11,9 +11,9 @@
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
 
-#include "net/balance_script.h"
-#include "net/netns.h"
-#include "net/segment.h"
+#include "net/balance/balance_script.h"
+#include "net/kernel/netns.h"
+#include "net/overlay/segment.h"
 
 int net_inspect(int netns_fd, uint8_t family, struct net_inspection *ret, struct err *e)
 {

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "net/balance.h"
+#include "net/balance/balance.h"
 
 struct net_inspection {
 	bool forwards;        /* packets of the family that was asked for */

@@ -3,7 +3,7 @@
  * its own that ends with the probe: a list of modules would tell neither what is built in nor what
  * a container host forbids.
  */
-#include "net/probe.h"
+#include "net/kernel/probe.h"
 
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
@@ -11,9 +11,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "net/link.h"
-#include "net/netns.h"
-#include "net/nft.h"
+#include "net/kernel/link.h"
+#include "net/kernel/netns.h"
+#include "net/firewall/nft.h"
 
 /* Those that need parameters of their own get them from `fill`. */
 static bool try_link(int nl, const char *kind, void (*fill)(struct nl_batch *))

@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 #include "base/id.h"
-#include "net/netns.h"
+#include "net/kernel/netns.h"
 
 #define RESEND_MS 300u
 #define RESET_MS 250u  /* for which connections are watched */

@@ -6,7 +6,7 @@
 
 #include <stddef.h>
 
-#include "net/addr.h"
+#include "base/addr.h"
 
 /* A ping, a connection that is closed unused, or an empty datagram. */
 enum net_reach_kind { NET_REACH_NONE, NET_REACH_ECHO, NET_REACH_TCP, NET_REACH_UDP };

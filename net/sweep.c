@@ -7,13 +7,13 @@
 #include <dirent.h>
 #include <string.h>
 
-#include "net/lan_device.h"
-#include "net/link.h"
-#include "net/mesh.h"
-#include "net/netns.h"
-#include "net/nft.h"
-#include "net/overlay.h"
-#include "net/segment.h"
+#include "net/overlay/lan_device.h"
+#include "net/kernel/link.h"
+#include "net/balance/mesh.h"
+#include "net/kernel/netns.h"
+#include "net/firewall/nft.h"
+#include "net/overlay/overlay.h"
+#include "net/overlay/segment.h"
 
 struct sweeper {
 	const struct net_host *h;

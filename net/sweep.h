@@ -7,10 +7,10 @@
 
 #include <stddef.h>
 
-#include "net/bridge.h"
-#include "net/host.h"
-#include "net/publish.h"
-#include "net/rules.h"
+#include "net/bridge/bridge.h"
+#include "net/kernel/host.h"
+#include "net/bridge/publish.h"
+#include "net/bridge/rules.h"
 
 struct net_known {
 	const struct net_bridge *bridges; /* with all fields: the table is made from them */

@@ -10,7 +10,7 @@
 #include "base/addr.h"
 #include "base/err.h"
 #include "base/table/table.h"
-#include "model/node.h"
+#include "model/swarm/node.h"
 
 enum constraint_key {
 	CONSTRAINT_UNKNOWN, /* a key that this version does not know: it matches no node */

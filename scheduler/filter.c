@@ -10,7 +10,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
-#include "model/log_driver.h"
+#include "model/value/log_driver.h"
 
 void sched_needs_init(struct sched_needs *ret, const struct sched_group *g)
 {

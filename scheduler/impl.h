@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/hash.h"
-#include "model/task_rights.h"
+#include "model/host/task_rights.h"
 #include "scheduler/constraint.h"
 #include "scheduler/scheduler.h"
 

@@ -11,8 +11,8 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "model/node.h"
-#include "model/service.h"
+#include "model/swarm/node.h"
+#include "model/swarm/service.h"
 
 /* A node with so many failures of a template within the window comes last for it. */
 #define SCHED_FAILURES 5

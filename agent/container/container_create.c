@@ -7,11 +7,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "agent/container/container_check.h"
+#include "agent/container/spec/container_check.h"
 #include "agent/container/container_make.h"
-#include "agent/container/container_merge.h"
+#include "agent/container/spec/container_merge.h"
 #include "agent/container/container_run.h"
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "agent/container/container_volumes.h"
 #include "agent/network/network.h"
 #include "agent/volume/volume_claims.h"
@@ -20,9 +20,9 @@
 #include "base/file.h"
 #include "base/id.h"
 #include "base/log.h"
-#include "model/log_driver.h"
+#include "model/value/log_driver.h"
 #include "runtime/container/spec/defaults.h"
-#include "runtime/image/platform.h"
+#include "runtime/image/format/platform.h"
 
 struct create {
 	struct job job;

@@ -1,7 +1,7 @@
 /*
  * Probing a container's health. After each interval its check is executed in it like any other
  * process, but it is neither listed nor kept. There is one probe at a time, and one that takes too
- * long is killed with all that it started. What results mean is up to model/health.c.
+ * long is killed with all that it started. What results mean is up to model/host/health.c.
  */
 #include <signal.h>
 #include <stdio.h>
@@ -13,7 +13,7 @@
 #include "base/clock.h"
 #include "base/id.h"
 #include "base/limits/engine.h"
-#include "model/health.h"
+#include "model/host/health.h"
 
 #define CODE_NOT_STARTED 126
 

@@ -2,7 +2,7 @@
  * A container in the daemon's memory: making and freeing it, its one timer, its events.
  */
 #include "agent/container/container_live.h"
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "base/clock.h"
 
 char *container_data_dir(const struct engine *e, const char *id)

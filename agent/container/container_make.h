@@ -5,7 +5,7 @@
 #pragma once
 
 #include "agent/engine/engine_impl.h"
-#include "runtime/image/snapshot.h"
+#include "runtime/image/snapshot/snapshot.h"
 
 /*
  * Whether a container with its files in `dir` could be started. Its specification is made, and

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "agent/container/container_run.h"
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "agent/container/container_watch.h"
 #include "base/log.h"
 #include "runtime/container/cgroup/cgroup.h"

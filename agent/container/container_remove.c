@@ -6,14 +6,14 @@
 #include <string.h>
 
 #include "agent/container/container_run.h"
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "agent/container/container_watch.h"
 #include "agent/container/exec_live.h"
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volumes.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "runtime/image/snapshot.h"
+#include "runtime/image/snapshot/snapshot.h"
 
 struct removal {
 	struct op op;

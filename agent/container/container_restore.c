@@ -8,7 +8,7 @@
 #include <sys/syscall.h>
 
 #include "agent/container/container_run.h"
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "agent/container/container_watch.h"
 #include "agent/network/network.h"
 #include "base/clock.h"

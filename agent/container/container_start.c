@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 
 #include "agent/container/container_run.h"
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "agent/container/container_volumes.h"
 #include "agent/container/container_watch.h"
-#include "agent/container/log_attributes.h"
+#include "agent/container/spec/log_attributes.h"
 #include "agent/engine/run_dir.h"
 #include "agent/engine/shim_link.h"
 #include "agent/network/network.h"

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "agent/container/container_watch.h"
 #include "base/clock.h"
 #include "base/file.h"

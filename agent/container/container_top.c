@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "agent/container/container_live.h"
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "base/limits/engine.h"
 #include "runtime/container/cgroup/cgroup.h"
 #include "runtime/container/process/ps.h"

@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 
 #include "agent/container/container_make.h"
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "agent/engine/engine_impl.h"
 #include "base/limits/container.h"
 #include "runtime/container/seccomp/seccomp_filter.h"

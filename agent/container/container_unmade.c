@@ -11,7 +11,7 @@
 
 #include "agent/container/container_live.h"
 #include "agent/container/container_make.h"
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "agent/volume/volume_local.h"
 #include "base/file.h"
 #include "base/limits/ids.h"

@@ -6,9 +6,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "agent/container/container_check.h"
+#include "agent/container/spec/container_check.h"
 #include "agent/container/container_op.h"
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "base/log.h"
 #include "runtime/container/cgroup/cgroup.h"
 

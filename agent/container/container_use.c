@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "agent/container/container_live.h"
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "base/clock.h"
 #include "runtime/container/cgroup/cgroup.h"
 

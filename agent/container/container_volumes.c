@@ -10,7 +10,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_spec.h"
 #include "agent/container/container_volumes.h"
 #include "agent/volume/volume_local.h"
 #include "agent/volume/volumes.h"

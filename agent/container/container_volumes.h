@@ -5,7 +5,7 @@
 #pragma once
 
 #include "agent/container/container_live.h"
-#include "runtime/image/snapshot.h"
+#include "runtime/image/snapshot/snapshot.h"
 
 /* `ret_made` gets the names of the volumes that did not exist. */
 int container_volumes_make(const struct container *c, const char *root, struct strs *ret_made,

@@ -16,7 +16,7 @@
 #include "agent/engine/shim_link.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "runtime/image/snapshot.h"
+#include "runtime/image/snapshot/snapshot.h"
 
 #define END_MS 5000 /* for processes of unknown containers to end */
 

@@ -8,7 +8,7 @@
 
 #include "agent/container/container_run.h"
 #include "agent/container/exec_live.h"
-#include "agent/container/exec_spec.h"
+#include "agent/container/spec/exec_spec.h"
 #include "agent/engine/run_dir.h"
 #include "agent/engine/shim_link.h"
 #include "agent/network/network.h"

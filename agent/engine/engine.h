@@ -11,13 +11,13 @@
 #include <uv.h>
 
 #include "base/limits/stats.h"
-#include "model/container.h"
-#include "model/exec.h"
-#include "model/network.h"
-#include "model/session.h"
+#include "model/host/container.h"
+#include "model/host/exec.h"
+#include "model/swarm/network.h"
+#include "model/wire/session.h"
 #include "runtime/container/cgroup/cgroup_stats.h"
-#include "runtime/image/file_changes.h"
-#include "runtime/image/store.h"
+#include "runtime/image/snapshot/file_changes.h"
+#include "runtime/image/store/store.h"
 
 struct engine;
 
@@ -113,7 +113,7 @@ struct container {
 	bool tmpfs_as_image;  /* false in containers of releases whose tmpfs mounts were open to all
 			       */
 	bool paused;          /* it runs, but is frozen; not stored, since the freezer knows */
-	bool awaits_listener; /* see agent/network/mesh_await.h; not stored */
+	bool awaits_listener; /* see agent/network/overlay/mesh_await.h; not stored */
 
 	struct container_live *live; /* what is not stored; agent/container's own */
 };
@@ -432,7 +432,7 @@ typedef void (*engine_used)(void *arg, const struct container_uses *uses);
  */
 void engine_container_uses(struct engine *e, const struct strs *tasks, engine_used done, void *arg);
 
-/* ---- Images: see runtime/image/store.h, here on the pool ---- */
+/* ---- Images: see runtime/image/store/store.h, here on the pool ---- */
 
 /* `loaded` lives during the call. `fd` is read and closed; a file without a name is emptied. */
 typedef void (*engine_loaded)(void *arg, int status, const struct image_loaded *loaded,
@@ -477,7 +477,7 @@ void engine_image_prune(struct engine *e, struct image_prune_options *options,
 /* What import and commit say of the image that they make. */
 struct engine_making {
 	char *name;          /* NULL: none */
-	struct strs changes; /* see runtime/image/changes.h */
+	struct strs changes; /* see runtime/image/dockerfile/changes.h */
 	char *comment, *author;
 	char *platform; /* import: "os/arch[/variant]", NULL: this machine's */
 };

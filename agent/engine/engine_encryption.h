@@ -1,10 +1,10 @@
 /*
- * The engine's side of encrypted overlays (model/encryption.h). Called by main/swarm and by the
+ * The engine's side of encrypted overlays (model/swarm/encryption.h). Called by node and by the
  * worker's runner, on the loop.
  */
 #pragma once
 
-#include "model/encryption.h"
+#include "model/swarm/encryption.h"
 
 struct engine;
 

@@ -1,11 +1,11 @@
 /*
- * How the engine reaches the managers for its single containers in overlays (model/lease.h). A part
- * of the engine's face (engine.h), for main/swarm.
+ * How the engine reaches the managers for its single containers in overlays (model/swarm/lease.h). A part
+ * of the engine's face (engine.h), for node.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
-#include "model/lease.h"
+#include "model/swarm/lease.h"
 
 typedef void engine_leases_ask(void *arg, const struct lease_wishes *w);
 /* This node is in a swarm, or (NULL) its agent stops: whoever waits gets -EAGAIN then. */

@@ -1,12 +1,12 @@
 /*
- * The engine's part in a swarm whose nodes send each other images (model/share.h). Called by main
+ * The engine's part in a swarm whose nodes send each other images (model/wire/share.h). Called by main
  * and the worker, on the loop thread.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
 #include "base/stream/stream.h"
-#include "model/share.h"
+#include "model/wire/share.h"
 
 struct engine_share_link {
 	struct stream_hub *hub;

@@ -1,12 +1,12 @@
 /*
  * Whether and why this node reaches a service or an address. It changes nothing, and sends packets
  * only to what the node's own tables name. A part of the engine's face (engine.h), for the API and
- * main/swarm.
+ * node.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
-#include "model/trace.h"
+#include "model/wire/trace.h"
 
 struct engine_trace {
 	struct trace_target target;

@@ -1,5 +1,5 @@
 /*
- * The image store for the loop: each call is a job. See engine.h and runtime/image/store.h.
+ * The image store for the loop: each call is a job. See engine.h and runtime/image/store/store.h.
  */
 #include <sys/stat.h>
 #include <unistd.h>

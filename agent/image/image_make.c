@@ -1,11 +1,11 @@
 /*
- * Images that are made here: see engine_image_import() and runtime/image/make.h.
+ * Images that are made here: see engine_image_import() and runtime/image/store/make.h.
  */
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/image_event.h"
 #include "base/clock.h"
-#include "runtime/image/changes.h"
-#include "runtime/image/make.h"
+#include "runtime/image/dockerfile/changes.h"
+#include "runtime/image/store/make.h"
 
 #define T struct engine_making
 static const struct field engine_making_fields[] = {

@@ -1,10 +1,10 @@
 /*
- * Images as an archive: see engine_image_save() and runtime/image/save.h.
+ * Images as an archive: see engine_image_save() and runtime/image/export/save.h.
  */
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/archive_out.h"
 #include "agent/engine/image_event.h"
-#include "runtime/image/save.h"
+#include "runtime/image/export/save.h"
 
 struct save_source {
 	struct archive_source source;

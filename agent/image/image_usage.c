@@ -1,6 +1,6 @@
 /*
  * What images take of the disk, and removing those that nobody needs: the loop's side of
- * runtime/image/store.h.
+ * runtime/image/store/store.h.
  */
 #include <inttypes.h>
 

@@ -9,7 +9,7 @@
 #include "agent/engine/engine_pull.h"
 #include "agent/image/pulls_impl.h"
 #include "agent/share/share.h"
-#include "runtime/image/digest.h"
+#include "runtime/image/format/digest.h"
 
 struct engine_pull {
 	struct pull_work *work;

@@ -8,7 +8,7 @@
 #include "agent/network/network_follow.h"
 #include "agent/network/network_leases.h"
 #include "base/log.h"
-#include "model/endpoint_options.h"
+#include "model/value/endpoint_options.h"
 
 struct net_box *box_find(const struct networks *nets, const char *container)
 {

@@ -8,8 +8,8 @@
 #include "agent/network/network_links.h"
 #include "agent/network/network_shared.h"
 #include "base/limits/network.h"
-#include "model/endpoint_options.h"
-#include "model/proxy.h"
+#include "model/value/endpoint_options.h"
+#include "model/host/proxy.h"
 
 static struct endpoint_settings *network_put(struct container *c,
 					     const struct engine_network_live *net)

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/addr.h"
-#include "model/network.h"
+#include "model/swarm/network.h"
 
 struct engine;
 

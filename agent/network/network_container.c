@@ -12,9 +12,9 @@
 #include "agent/network/network_members.h"
 #include "base/limits/network.h"
 #include "base/log.h"
-#include "model/endpoint_options.h"
-#include "net/proxy.h"
-#include "net/sysctls.h"
+#include "model/value/endpoint_options.h"
+#include "net/firewall/proxy.h"
+#include "net/kernel/sysctls.h"
 
 /* Before the start */
 

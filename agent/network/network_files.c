@@ -11,7 +11,7 @@
 #include "agent/network/network_links.h"
 #include "base/file.h"
 #include "base/limits/network.h"
-#include "net/resolvconf.h"
+#include "net/dns/resolvconf.h"
 
 struct network_files {
 	char *hosts_path;

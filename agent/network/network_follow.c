@@ -6,7 +6,7 @@
  */
 #include "agent/network/network_follow.h"
 
-#include "agent/network/mesh.h"
+#include "agent/network/overlay/mesh.h"
 #include "agent/network/network_leases.h"
 #include "agent/network/network_links.h"
 #include "agent/network/network_members.h"

@@ -1,5 +1,5 @@
 /*
- * Single containers in overlays: this node's side of model/lease.h. Nothing is stored for it, as a
+ * Single containers in overlays: this node's side of model/swarm/lease.h. Nothing is stored for it, as a
  * new daemon finds its wishes in the containers' endpoints.
  */
 #pragma once

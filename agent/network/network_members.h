@@ -5,7 +5,7 @@
 #pragma once
 
 #include "agent/network/networks.h"
-#include "net/rules.h"
+#include "net/bridge/rules.h"
 
 /* Whether endpoints in this network have a part in it; whether one of the container's has. */
 bool hostnet_has_members(const struct engine_network_live *net);

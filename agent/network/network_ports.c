@@ -1,18 +1,18 @@
 /*
  * Ports of the host that lead to a container: what was asked for, reserving them, and what is
- * shown. net/publish.h does the forwarding, for network_container.c. See networks.h.
+ * shown. net/bridge/publish.h does the forwarding, for network_container.c. See networks.h.
  */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/network/mesh.h"
+#include "agent/network/overlay/mesh.h"
 #include "agent/network/network_follow.h"
 #include "base/limits/network.h"
 #include "base/limits/resources.h"
-#include "model/service.h"
-#include "net/probe.h"
+#include "model/swarm/service.h"
+#include "net/kernel/probe.h"
 
 static const char *ports_protocol_name(const struct net_port *p)
 {

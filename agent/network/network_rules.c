@@ -1,14 +1,14 @@
 /*
  * Puts back firewall rules that Shoal's networks need when another program removes them. The kernel
  * tells of each change. After each look there is a pause, so that many changes at once cost little.
- * See networks.h; net/watch.h tells our own changes from others'.
+ * See networks.h; net/firewall/watch.h tells our own changes from others'.
  */
-#include "agent/network/mesh.h"
+#include "agent/network/overlay/mesh.h"
 #include "agent/network/network_members.h"
 #include "base/limits/network.h"
 #include "base/log.h"
-#include "net/pass.h"
-#include "net/rules.h"
+#include "net/firewall/pass.h"
+#include "net/bridge/rules.h"
 
 struct restore {
 	struct net_op op;

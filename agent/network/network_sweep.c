@@ -2,7 +2,7 @@
  * Removes what a crashed daemon has left of networks, at the start. It waits for the kernel, so it
  * runs on the pool, with copies of what is known. See networks.h.
  */
-#include "agent/network/mesh.h"
+#include "agent/network/overlay/mesh.h"
 #include "agent/network/network_members.h"
 #include "base/log.h"
 #include "net/sweep.h"

@@ -3,12 +3,12 @@
  * that drop containers' traffic. They are looked for on the pool, when our own bridges exist and
  * after others have changed rules. See networks.h.
  */
-#include "agent/network/balancer.h"
-#include "agent/network/mesh.h"
+#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/mesh.h"
 #include "agent/network/network_local.h"
-#include "agent/network/overlay_reach.h"
-#include "agent/network/encryption.h"
-#include "agent/network/overlay_mtu.h"
+#include "agent/network/overlay/overlay_reach.h"
+#include "agent/network/overlay/encryption.h"
+#include "agent/network/overlay/overlay_mtu.h"
 #include "base/limits/network.h"
 #include "base/log.h"
 #include "net/blocks.h"

@@ -8,11 +8,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/mesh.h"
+#include "agent/network/overlay/mesh.h"
 #include "agent/network/network_leases.h"
 #include "agent/network/network_config.h"
 #include "agent/network/network_local.h"
-#include "agent/network/encryption.h"
+#include "agent/network/overlay/encryption.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/limits/network.h"

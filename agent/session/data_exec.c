@@ -13,7 +13,7 @@
 #include "base/limits/service.h"
 #include "base/limits/stream.h"
 #include "base/mem.h"
-#include "model/exec.h"
+#include "model/host/exec.h"
 
 struct starting;
 

@@ -1,5 +1,5 @@
 /*
- * The agent's end of data streams that execute something (model/data.h). It dials the manager that
+ * The agent's end of data streams that execute something (model/wire/data.h). It dials the manager that
  * asked, shows its ticket, and joins the stream to a process in a container of one of this node's
  * tasks. Called by main with what the session passes on; knows nothing of services.
  */
@@ -7,7 +7,7 @@
 
 #include "agent/engine/engine.h"
 #include "base/stream/stream.h"
-#include "model/data.h"
+#include "model/wire/data.h"
 
 struct data_execs;
 

@@ -1,11 +1,11 @@
 /*
- * The agent's end of a data stream, whatever it is for (model/data.h): it dials the manager that
+ * The agent's end of a data stream, whatever it is for (model/wire/data.h): it dials the manager that
  * asked and shows its ticket. Shared by data_logs.c and data_exec.c, whose calls begin with it.
  */
 #pragma once
 
 #include "base/stream/stream.h"
-#include "model/data.h"
+#include "model/wire/data.h"
 
 struct data_lines {
 	struct stream_hub *hub;

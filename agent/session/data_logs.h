@@ -1,5 +1,5 @@
 /*
- * The agent's end of data streams for logs (model/data.h). It dials the manager that asked, shows
+ * The agent's end of data streams for logs (model/wire/data.h). It dials the manager that asked, shows
  * its ticket, and reads the logs of this node's tasks for it. Called by main with what the session
  * passes on; knows nothing of services.
  */
@@ -7,7 +7,7 @@
 
 #include "agent/engine/engine.h"
 #include "base/stream/stream.h"
-#include "model/data.h"
+#include "model/wire/data.h"
 
 struct data_logs;
 

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "model/session.h"
+#include "model/wire/session.h"
 
 #define KNOCK_MS 1500 /* for one manager to answer, before the next one is asked */
 

@@ -1,5 +1,5 @@
 /*
- * Measures tasks of this node as the managers ask (model/session.h, SESSION_MEASURE): one round
+ * Measures tasks of this node as the managers ask (model/wire/session.h, SESSION_MEASURE): one round
  * each period, with one report. The use of processors and the rise of a counter are averages since
  * the round before. Called by main; knows nothing of services.
  */

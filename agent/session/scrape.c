@@ -13,7 +13,7 @@
 
 #include "agent/engine/engine_impl.h"
 #include "base/limits/autoscale.h"
-#include "net/dial.h"
+#include "net/kernel/dial.h"
 
 #define PIECE (16u << 10) /* bytes read at once */
 

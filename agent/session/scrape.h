@@ -6,7 +6,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
-#include "model/exposition.h"
+#include "model/value/exposition.h"
 
 struct scrape_target {
 	int64_t pid;       /* of the container */

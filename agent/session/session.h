@@ -1,5 +1,5 @@
 /*
- * The agent's side of a session (model/session.h). It keeps a session open to any manager that
+ * The agent's side of a session (model/wire/session.h). It keeps a session open to any manager that
  * answers, sends what the worker reports, and passes on what the managers decide. Knows neither the
  * states of tasks nor networks. Called by main, on the loop thread.
  */
@@ -8,7 +8,7 @@
 #include <uv.h>
 
 #include "base/stream/stream.h"
-#include "model/session.h"
+#include "model/wire/session.h"
 
 struct session_client;
 
@@ -42,13 +42,13 @@ struct session_client_ops {
 	void (*certificate)(void *arg, const struct session_cert *c);
 	/* What is to be measured from now on; nothing, if it is empty. May be NULL. */
 	void (*measure)(void *arg, const struct session_measure *m);
-	/* A manager wants a data stream (model/data.h). May be NULL. */
+	/* A manager wants a data stream (model/wire/data.h). May be NULL. */
 	void (*data)(void *arg, const struct data_request *r);
-	/* The leader's word about an image (model/share.h). May be NULL. */
+	/* The leader's word about an image (model/wire/share.h). May be NULL. */
 	void (*share)(void *arg, const struct share_order *o);
-	/* All leases of this node (model/lease.h). May be NULL. */
+	/* All leases of this node (model/swarm/lease.h). May be NULL. */
 	void (*leases)(void *arg, const struct lease_list *l);
-	/* Another node's question or answer (model/trace.h). May be NULL. */
+	/* Another node's question or answer (model/wire/trace.h). May be NULL. */
 	void (*trace)(void *arg, const struct trace_note *n);
 	/* A manager refused this node, or could not be reached: for the log. */
 	void (*refused)(void *arg, const struct err *why);

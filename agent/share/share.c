@@ -8,7 +8,7 @@
 #include "agent/share/share_impl.h"
 #include "agent/share/wire.h"
 #include "base/clock.h"
-#include "runtime/image/digest.h"
+#include "runtime/image/format/digest.h"
 
 #define NAP_NS 100000000L /* after which who waits looks whether it is cancelled */
 

@@ -1,6 +1,6 @@
 /*
  * Tells the leader what a tag names on this node or in its registry, so that the leader can pin it
- * (model/image_pin.h). See share_impl.h.
+ * (model/value/image_pin.h). See share_impl.h.
  */
 #include <string.h>
 #include <utlist.h>

@@ -9,8 +9,8 @@
 #include "base/clock.h"
 #include "base/id.h"
 #include "base/log.h"
-#include "runtime/image/digest.h"
-#include "runtime/image/platform.h"
+#include "runtime/image/format/digest.h"
+#include "runtime/image/format/platform.h"
 
 void want_changed(struct want *w)
 {

@@ -18,7 +18,7 @@
 #include "base/id.h"
 #include "base/limits/daemon.h"
 #include "base/limits/ids.h"
-#include "model/mount.h"
+#include "model/swarm/mount.h"
 #include "runtime/container/root/mount.h"
 
 #define PART ".part-"

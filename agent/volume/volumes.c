@@ -18,7 +18,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/id.h"
-#include "model/mount.h"
+#include "model/swarm/mount.h"
 
 #define T struct volume_usage
 static const struct field volume_usage_fields[] = {

@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "model/service.h"
-#include "model/task.h"
+#include "model/swarm/service.h"
+#include "model/swarm/task.h"
 
 struct vault;
 

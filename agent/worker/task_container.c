@@ -8,9 +8,9 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "model/network.h"
-#include "model/placeholder.h"
-#include "model/task_rights.h"
+#include "model/swarm/network.h"
+#include "model/value/placeholder.h"
+#include "model/host/task_rights.h"
 
 #define NS_PER_SECOND 1000000000LL
 

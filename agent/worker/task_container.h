@@ -4,9 +4,9 @@
  */
 #pragma once
 
-#include "model/container.h"
-#include "model/service.h"
-#include "model/task.h"
+#include "model/host/container.h"
+#include "model/swarm/service.h"
+#include "model/swarm/task.h"
 
 /* What this node's operator permits tasks to do, whatever the managers say. */
 struct task_permit {

@@ -7,7 +7,7 @@
 #include "agent/engine/engine.h"
 #include "agent/worker/task_container.h"
 #include "agent/worker/vault.h"
-#include "model/secret.h"
+#include "model/swarm/secret.h"
 
 /* Whether the task has secrets or configs at all. */
 bool task_has_files(const struct template *tpl);

@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "model/share.h"
+#include "model/wire/share.h"
 
 #define SAY_MS 10000 /* between two reports: each is a write of the managers */
 

@@ -1,5 +1,5 @@
 /*
- * Provides a task's image on this host. For a tag it first gets the pin (model/image_pin.h), from
+ * Provides a task's image on this host. For a tag it first gets the pin (model/value/image_pin.h), from
  * the template or from the managers. An image that is missing is pulled from other nodes or from
  * its registry. Called by runner_engine.c, on the loop thread.
  */

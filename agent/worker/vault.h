@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "model/session.h"
+#include "model/wire/session.h"
 
 struct vault;
 

@@ -10,7 +10,7 @@
 
 #include "agent/worker/runner.h"
 #include "base/db/db.h"
-#include "model/session.h"
+#include "model/wire/session.h"
 
 struct worker;
 

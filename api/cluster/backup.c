@@ -2,7 +2,7 @@
  * Backups of the swarm: made of the state as it is when the request comes, sealed piece by piece as
  * the client takes it, so that memory stays at a piece and nothing secret leaves in the clear; and
  * read the same way, to be restored. The key comes from the client each time and is not kept. See
- * model/backup.h.
+ * model/wire/backup.h.
  */
 #include <string.h>
 
@@ -13,8 +13,8 @@
 #include "base/limits/daemon.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"
-#include "model/backup.h"
-#include "model/token.h"
+#include "model/wire/backup.h"
+#include "model/value/token.h"
 
 #define KEY_HEADER "X-Shoal-Backup-Key"
 

@@ -5,7 +5,7 @@
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "base/limits/daemon.h"
-#include "model/recovery.h"
+#include "model/wire/recovery.h"
 
 #define T struct swarm_recover
 static const struct field swarm_recover_fields[] = {

@@ -10,7 +10,7 @@
 #include "base/crypt/x509.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "model/token.h"
+#include "model/value/token.h"
 
 #define T struct swarm_init
 static const struct field swarm_init_fields[] = {

@@ -7,7 +7,7 @@
 
 #include "agent/engine/engine.h"
 #include "api/cluster/swarm.h"
-#include "model/network.h"
+#include "model/swarm/network.h"
 
 /* Lent from the engine or the store: valid until either changes. */
 struct network_ref {

@@ -17,7 +17,7 @@
 #include "base/limits/daemon.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "model/log_driver.h"
+#include "model/value/log_driver.h"
 
 #define T struct swarm_peer
 static const struct field swarm_peer_fields[] = {

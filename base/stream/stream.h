@@ -39,16 +39,16 @@ enum stream_purpose {
 	STREAM_JOIN = 5,    /* no client certificate yet (or one that is to be renewed) */
 	STREAM_SNAPSHOT =
 		6, /* raft's InstallSnapshot, apart so that heartbeats never queue behind it */
-	STREAM_CALL = 7,  /* between generations of a swarm (model/call.h) */
+	STREAM_CALL = 7,  /* between generations of a swarm (model/wire/call.h) */
 	STREAM_IMAGE = 8, /* any node to another that has an image for it */
 };
 
 /* Feature bits: what a peer without it must not be sent. Never used twice. */
 #define STREAM_FEATURE_STANDING \
 	1u /* managers say how far they have come (manager/raft/standing.h) */
-#define STREAM_FEATURE_SHARING 2u  /* reports and orders about images (model/share.h) */
-#define STREAM_FEATURE_DRAINING 4u /* managers' notes about tables (model/draining.h) */
-#define STREAM_FEATURE_TRACING 8u  /* questions and answers of traces (model/trace.h) */
+#define STREAM_FEATURE_SHARING 2u  /* reports and orders about images (model/wire/share.h) */
+#define STREAM_FEATURE_DRAINING 4u /* managers' notes about tables (model/wire/draining.h) */
+#define STREAM_FEATURE_TRACING 8u  /* questions and answers of traces (model/wire/trace.h) */
 
 /* Protocol versions that this build speaks; the highest that both sides speak is used. */
 #define STREAM_VERSION_MIN 1

@@ -1,5 +1,5 @@
 /*
- * `depends_on` of a service: the label by which the managers hold its tasks back (model/depends.h),
+ * `depends_on` of a service: the label by which the managers hold its tasks back (model/swarm/depends.h),
  * whether what it waits for can ever come, and the order in which a stack's services are made.
  */
 #include <string.h>
@@ -8,7 +8,7 @@
 #include "base/limits/service.h"
 #include "base/mem.h"
 #include "cli/compose/stack_impl.h"
-#include "model/depends.h"
+#include "model/swarm/depends.h"
 
 #define MAKER(data) ((struct service_maker *)(data))
 

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "cli/compose/project.h"
-#include "model/network.h"
-#include "model/service.h"
+#include "model/swarm/network.h"
+#include "model/swarm/service.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
 #define STACK_IMAGE_LABEL "com.docker.stack.image"

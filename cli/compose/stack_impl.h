@@ -14,7 +14,7 @@ struct service_maker {
 	struct container_spec *c;
 	struct strmap environment;
 	struct strs without; /* variables that have no value */
-	char *depends;       /* the label of model/depends.h; NULL: it waits for none */
+	char *depends;       /* the label of model/swarm/depends.h; NULL: it waits for none */
 	const char *restart; /* lent; NULL: none */
 	struct compose_node const *restart_at;
 };

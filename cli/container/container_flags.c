@@ -13,7 +13,7 @@
 #include "cli/spec/spec_flags.h"
 #include "cli/spec/spec_parse.h"
 #include "cli/text.h"
-#include "model/task_rights.h"
+#include "model/host/task_rights.h"
 
 /* Lines "key=value" of --label-file, and --label over them. */
 static int container_labels_fill(const struct flags *f, struct strmap *ret, struct err *e)

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "cli/flags.h"
-#include "model/container.h"
+#include "model/host/container.h"
 
 /*
  * Fills the zeroed `ret` from flags and "IMAGE [COMMAND] [ARG...]"; `attached`: somebody will be

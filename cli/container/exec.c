@@ -13,7 +13,7 @@
 #include "cli/container/attached.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/views.h"
-#include "model/exec.h"
+#include "model/host/exec.h"
 
 struct ended_view {
 	int64_t *exit_code;

@@ -10,7 +10,7 @@
 #include "cli/format/template_tree.h"
 #include "cli/text.h"
 #include "cli/views.h"
-#include "model/container.h"
+#include "model/host/container.h"
 
 #define DOUBLE_DIGITS 17 /* that tell any two apart */
 #define TABLE_DEPTH 8    /* of objects within one another */

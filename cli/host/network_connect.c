@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/spec/spec_parse.h"
-#include "model/container.h"
+#include "model/host/container.h"
 
 /* Takes `request`. */
 static int connect_post(struct cli *c, const struct flags *f, const char *pattern,

@@ -6,7 +6,7 @@
 #include "base/limits/daemon.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
-#include "model/trace.h"
+#include "model/wire/trace.h"
 
 static const struct {
 	const char *words;

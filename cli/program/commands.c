@@ -4,7 +4,7 @@
  */
 #include "cli/program/commands.h"
 
-#include "model/service_settings.h"
+#include "model/swarm/service_settings.h"
 
 #define DETACH                                                                            \
 	{                                                                                 \

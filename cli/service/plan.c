@@ -14,7 +14,7 @@
 #include "cli/service/service_flags.h"
 #include "cli/text.h"
 #include "cli/views.h"
-#include "model/plan.h"
+#include "model/wire/plan.h"
 
 #define SHORT_ID 12
 

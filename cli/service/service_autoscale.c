@@ -10,7 +10,7 @@
 #include "cli/call.h"
 #include "cli/service/service_flags.h"
 #include "cli/text.h"
-#include "model/autoscale.h"
+#include "model/value/autoscale.h"
 
 /* Up to the next comma that is neither in braces nor in quotes. */
 static size_t setting_length(const char *text)

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "cli/flags.h"
-#include "model/service.h"
+#include "model/swarm/service.h"
 
 /* Fills the zeroed `ret` from flags and "IMAGE [COMMAND] [ARG...]". -EINVAL with a sentence. */
 int service_spec_fill(const struct flags *f, struct service_spec *ret, struct err *e);
@@ -21,7 +21,7 @@ void service_resources(struct task_spec *t, const struct flags *f);
  */
 int service_generic(struct task_spec *t, const struct flags *f, const char *add, const char *remove,
 		    struct err *e);
-/* --privileged and devices, which stand in labels of the container: see model/task_rights.h. */
+/* --privileged and devices, which stand in labels of the container: see model/host/task_rights.h. */
 int service_rights(struct container_spec *c, const struct flags *f, const char *add,
 		   const char *remove, struct err *e);
 /* Lists of the container: those of `add` are added or replaced, those of `remove` (NULL: none) go.

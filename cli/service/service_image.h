@@ -5,7 +5,7 @@
 #pragma once
 
 #include "cli/cli.h"
-#include "model/service.h"
+#include "model/swarm/service.h"
 
 /*
  * Adds the digest to the task's image, and the image's platforms to its placement. No registry is

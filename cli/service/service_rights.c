@@ -8,8 +8,8 @@
 #include "base/mem.h"
 #include "cli/service/service_flags.h"
 #include "cli/spec/spec_flags.h"
-#include "model/share.h"
-#include "model/task_rights.h"
+#include "model/wire/share.h"
+#include "model/host/task_rights.h"
 
 static const char *rights_kind_of(const struct generic_resource *r)
 {

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "cli/flags.h"
-#include "model/service.h"
+#include "model/swarm/service.h"
 
 /* Replaces `*dst`, when the flag was given; what was there is freed. */
 void spec_opt_i64(int64_t **dst, const struct flags *f, const char *name);

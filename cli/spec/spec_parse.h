@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "model/service.h"
+#include "model/swarm/service.h"
 
 /* Calls `take` for each "key=value" or "key" (value NULL) of a list with commas; keys in any case.
  */

@@ -7,7 +7,7 @@
 #include "cli/call.h"
 #include "cli/service/plan.h"
 #include "cli/stack/stack.h"
-#include "model/plan.h"
+#include "model/wire/plan.h"
 
 /* The stack's services that its files no longer have. */
 static void removed_fill(const struct stack *s, const struct list_service_view *all,

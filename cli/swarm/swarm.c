@@ -6,8 +6,8 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/spec/spec_flags.h"
-#include "model/cluster.h"
-#include "model/node.h"
+#include "model/swarm/cluster.h"
+#include "model/swarm/node.h"
 
 #define LISTEN_DEFAULT "0.0.0.0:2377"
 

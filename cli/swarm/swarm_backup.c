@@ -18,8 +18,8 @@
 #include "cli/call.h"
 #include "cli/swarm/swarm_report.h"
 #include "cli/text.h"
-#include "model/backup.h"
-#include "model/token.h"
+#include "model/wire/backup.h"
+#include "model/value/token.h"
 
 #define KEY_HEADER "X-Shoal-Backup-Key: "
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "cli/cli.h"
-#include "model/recovery.h"
+#include "model/wire/recovery.h"
 
 void report_kept(struct cli *c, const struct recovery_report *r);
 /* Prints what a running swarm loses, or has lost (`done`), by a take-over. */

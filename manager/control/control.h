@@ -10,8 +10,8 @@
 #include "base/id.h"
 #include "manager/store/changes.h"
 #include "manager/store/store.h"
-#include "model/secret.h"
-#include "model/session.h"
+#include "model/swarm/secret.h"
+#include "model/wire/session.h"
 
 /* Numbers travel between managers: never used again once released. */
 enum control_op {

@@ -1,5 +1,5 @@
 /*
- * Records what the leader has resolved a service's tag to. See control.h and model/image_pin.h.
+ * Records what the leader has resolved a service's tag to. See control.h and model/value/image_pin.h.
  */
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /*
- * Brings a node's leases to its wishes (model/lease.h). A wish that cannot be granted becomes a
+ * Brings a node's leases to its wishes (model/swarm/lease.h). A wish that cannot be granted becomes a
  * lease that says why, so the node hears of each by the same way. See control.h.
  */
 #include <string.h>

@@ -15,9 +15,9 @@
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
-#include "model/front.h"
-#include "model/depends.h"
-#include "model/schedule.h"
+#include "model/wire/front.h"
+#include "model/swarm/depends.h"
+#include "model/swarm/schedule.h"
 #include "scheduler/constraint.h"
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"

@@ -1,10 +1,10 @@
 /*
  * What creating or updating a service means for the data in its local volumes: sticky placement
- * (model/sticky.h) needs managers that know it, and a service without it may lose its data.
+ * (model/value/sticky.h) needs managers that know it, and a service without it may lose its data.
  */
 #include "base/mem.h"
 #include "manager/control/control.h"
-#include "model/mount.h"
+#include "model/swarm/mount.h"
 
 int control_service_sticky(struct control *c, const struct service_spec *spec, struct err *e)
 {

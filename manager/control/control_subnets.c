@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/addr.h"
-#include "model/ipam.h"
+#include "model/swarm/ipam.h"
 
 #define SUBNETS_MTU_OPTION "com.docker.network.driver.mtu"
 

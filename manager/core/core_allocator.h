@@ -5,7 +5,7 @@
  * a step gives out is marked until the step ends and then taken back: it counts again when its
  * event comes, so that nothing leaks when a batch is lost and nothing is given twice in a batch.
  *
- * A task keeps its addresses until it is over (model/task.h): its agent has said that it ended, it
+ * A task keeps its addresses until it is over (model/swarm/task.h): its agent has said that it ended, it
  * was never assigned, or it is deleted. A node that is down does not free them, as its containers
  * may run on behind a broken link; nor does the constraint enforcer's word alone. What was removed
  * has let go of its ports and subnets at once, though its tasks may still run there: their network
@@ -16,7 +16,7 @@
 #pragma once
 
 #include "manager/core/core_impl.h"
-#include "model/ipam.h"
+#include "model/swarm/ipam.h"
 
 #define VNI_FIRST 4096
 #define VNI_LAST ((1u << 24) - 1)

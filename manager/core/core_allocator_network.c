@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "manager/core/core_allocator.h"
-#include "model/default_pools.h"
+#include "model/swarm/default_pools.h"
 
 struct alloc_network *alloc_network_find(const struct core_allocator *c, const char *id)
 {

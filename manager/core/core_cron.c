@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "manager/core/core_impl.h"
-#include "model/schedule.h"
+#include "model/swarm/schedule.h"
 
 struct core_cron {
 	struct core core;

@@ -8,7 +8,7 @@
 
 #include "manager/core/core_impl.h"
 #include "manager/rules/service_depends.h"
-#include "model/depends.h"
+#include "model/swarm/depends.h"
 
 /* Characters of what a service waits for, as its tasks say it. */
 #define WHY_MAX 512

@@ -9,7 +9,7 @@
 
 #include "manager/core/core_impl.h"
 #include "manager/rules/service_spec.h"
-#include "model/task_rights.h"
+#include "model/host/task_rights.h"
 #include "scheduler/constraint.h"
 
 struct core_enforcer {

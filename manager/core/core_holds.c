@@ -3,8 +3,8 @@
  */
 #include "manager/core/core_holds.h"
 
-#include "model/encryption.h"
-#include "model/proxy.h"
+#include "model/swarm/encryption.h"
+#include "model/host/proxy.h"
 
 static void holds_group_of(const struct template *template, struct sched_group *ret)
 {

@@ -7,9 +7,9 @@
 
 #include "base/clock.h"
 #include "base/limits/balancer.h"
-#include "model/schedule.h"
+#include "model/swarm/schedule.h"
 #include "scheduler/scheduler.h"
-#include "model/front.h"
+#include "model/wire/front.h"
 
 /* How long a new task waits at least for an old one to end, in ns. */
 #define OLD_TASK_WAIT_NS (60 * NS_PER_SEC)

@@ -1,5 +1,5 @@
 /*
- * The swarm's keys for encrypted overlays (model/encryption.h). While there is such a network, a
+ * The swarm's keys for encrypted overlays (model/swarm/encryption.h). While there is such a network, a
  * new key is made when the newest is old, or when a node has been removed since it was made.
  */
 #include <inttypes.h>

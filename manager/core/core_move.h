@@ -1,6 +1,6 @@
 /*
  * Moving a running task to another node, the new one first: what the rebalance and the draining of
- * nodes share. A move is a task with a mark (model/rebalance.h) in the slot of the one that it
+ * nodes share. A move is a task with a mark (model/value/rebalance.h) in the slot of the one that it
  * replaces; all of its state is in the two. Private to the cores.
  */
 #pragma once

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "manager/core/core_impl.h"
-#include "model/schedule.h"
+#include "model/swarm/schedule.h"
 
 /* What is dirty is looked at together: when there is so much of it, or after so long. */
 #define REAP_COUNT 1000

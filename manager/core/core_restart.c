@@ -16,7 +16,7 @@
 
 #include "base/clock.h"
 #include "base/limits/service.h"
-#include "model/mount.h"
+#include "model/swarm/mount.h"
 
 /* How often a task on a drained node is looked at while an update is to replace it, in ns. */
 #define UPDATE_LOOK_NS NS_PER_SEC

@@ -1,5 +1,5 @@
 /*
- * Records the node of each slot of a service with sticky placement (model/sticky.h).
+ * Records the node of each slot of a service with sticky placement (model/value/sticky.h).
  *
  * A slot takes the node of its task as soon as that is assigned, because the task may write to its
  * volumes before any report arrives. Slots keep their nodes when the service is scaled down. The

@@ -8,7 +8,7 @@
 #include "base/id.h"
 #include "base/limits/autoscale.h"
 #include "base/limits/ids.h"
-#include "model/autoscale.h"
+#include "model/value/autoscale.h"
 
 struct measure {
 	char task[ID_CLUSTER_LEN + 1];

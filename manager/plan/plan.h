@@ -8,7 +8,7 @@
 
 #include "manager/control/control.h"
 #include "manager/world/world.h"
-#include "model/plan.h"
+#include "model/wire/plan.h"
 
 struct plan;
 

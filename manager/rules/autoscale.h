@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "model/autoscale.h"
+#include "model/value/autoscale.h"
 
 /* What is known of the tasks of a service by one target. */
 struct autoscale_tally {

@@ -12,14 +12,14 @@
 #include "base/mem.h"
 #include "manager/rules/service_check.h"
 #include "base/strset.h"
-#include "model/health.h"
-#include "model/mount.h"
-#include "model/placeholder.h"
-#include "model/proxy.h"
-#include "model/seccomp_profile.h"
-#include "model/service_settings.h"
-#include "model/share.h"
-#include "model/task_rights.h"
+#include "model/host/health.h"
+#include "model/swarm/mount.h"
+#include "model/value/placeholder.h"
+#include "model/host/proxy.h"
+#include "model/value/seccomp_profile.h"
+#include "model/swarm/service_settings.h"
+#include "model/wire/share.h"
+#include "model/host/task_rights.h"
 
 static int container_missing(struct err *e, const char *what)
 {

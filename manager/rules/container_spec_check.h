@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "model/service.h"
+#include "model/swarm/service.h"
 
 /* -EINVAL, or -ENOSYS for what is not there. */
 int container_spec_check(const struct container_spec *s, struct err *e);

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 #include "base/crypt/crypto.h"
-#include "model/node.h"
+#include "model/swarm/node.h"
 
 /* It is given another, for this request (PEM); `held` is the SHA-256 of the key that it has now. */
 void node_cert_next(struct node *n, const char *csr, const struct bytes *held);

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "manager/store/store.h"
-#include "model/task.h"
+#include "model/swarm/task.h"
 
 /* An agent is told of a task from its assignment until the task is deleted. */
 bool task_is_for(const struct task *t, const char *node);

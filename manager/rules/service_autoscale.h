@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "model/service.h"
+#include "model/swarm/service.h"
 
 /*
  * A user's specification, checked already, is about to become that of `s` (of a new service: it

@@ -13,10 +13,10 @@
 #include "base/mem.h"
 #include "manager/rules/container_spec_check.h"
 #include "manager/rules/service_check.h"
-#include "model/front.h"
-#include "model/endpoint_options.h"
-#include "model/log_driver.h"
-#include "model/schedule.h"
+#include "model/wire/front.h"
+#include "model/value/endpoint_options.h"
+#include "model/value/log_driver.h"
+#include "model/swarm/schedule.h"
 #include "scheduler/constraint.h"
 
 #define NANO_CPUS_MIN 1000000  /* 0.001 CPU */

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "manager/store/store.h"
-#include "model/service.h"
+#include "model/swarm/service.h"
 
 /*
  * Checks a service's spec as far as that needs no store: names, sizes, limits, and what is not

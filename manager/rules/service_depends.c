@@ -10,8 +10,8 @@
 #include "base/mem.h"
 #include "manager/rules/service_spec.h"
 #include "manager/store/idset.h"
-#include "model/depends.h"
-#include "model/task.h"
+#include "model/swarm/depends.h"
+#include "model/swarm/task.h"
 
 static bool rolls_back(const struct service *svc)
 {

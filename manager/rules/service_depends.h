@@ -1,5 +1,5 @@
 /*
- * Whether a service waits for others (the label of model/depends.h), and what for. Pure: told from
+ * Whether a service waits for others (the label of model/swarm/depends.h), and what for. Pure: told from
  * the store alone, so that any leader tells alike. A service is held until all that it waits for
  * has come, once for each template of its tasks: those of a new service, or those that an update
  * brings. Once that template's gate is open its tasks are placed, restarted and scaled freely,

@@ -10,7 +10,7 @@
 
 #include "base/limits/secret.h"
 #include "base/mem.h"
-#include "model/secret.h"
+#include "model/swarm/secret.h"
 
 /* One secret or config of a container's specification. */
 struct ref {

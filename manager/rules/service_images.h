@@ -1,5 +1,5 @@
 /*
- * Which image pins (model/image_pin.h) a template gets when its service changes.
+ * Which image pins (model/value/image_pin.h) a template gets when its service changes.
  *
  * Two task specifications are *compatible* if they differ only in placement and registry
  * credentials. Such a change keeps running tasks, so compatible templates have the same pins. Any

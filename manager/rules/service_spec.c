@@ -11,7 +11,7 @@
 #include "manager/rules/service_autoscale.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_targets.h"
-#include "model/schedule.h"
+#include "model/swarm/schedule.h"
 #include "scheduler/constraint.h"
 
 struct object *service_template_make(const struct service *s, int64_t now_ns)

@@ -1,12 +1,12 @@
 /*
- * Data streams on a manager (model/data.h): asks nodes for them, wherever their agents are in
+ * Data streams on a manager (model/wire/data.h): asks nodes for them, wherever their agents are in
  * session, hands the streams that they dial to whoever asked, and passes on what other managers
  * ask. Knows nothing of what travels in them. Called by the manager; used by service_logs.c.
  */
 #pragma once
 
 #include "base/stream/stream.h"
-#include "model/data.h"
+#include "model/wire/data.h"
 
 struct manager;
 struct data_broker;

@@ -1,5 +1,5 @@
 /*
- * The managers' side of agents' sessions (model/session.h). Every manager serves from its own
+ * The managers' side of agents' sessions (model/wire/session.h). Every manager serves from its own
  * replica: assignments and network tables go out as the store changes, statuses and liveness go to
  * the leader. On the leader it also judges which nodes are down. Called by the manager.
  */
@@ -19,7 +19,7 @@ void dispatcher_accept(struct dispatcher *d, struct stream *s, const struct stre
 
 /* Whether a node's agent is in session here. */
 bool dispatcher_has(struct dispatcher *d, const char *node);
-/* Tells a node what it is asked for, if its agent is in session here (model/data.h). */
+/* Tells a node what it is asked for, if its agent is in session here (model/wire/data.h). */
 void dispatcher_data(struct dispatcher *d, const char *node, const struct data_request *r);
 /* Sends a frame that may be lost to a node that is in session here; NULL: to all of them. */
 void dispatcher_tell(struct dispatcher *d, const char *node, struct frame *f);

@@ -9,7 +9,7 @@
 #include "manager/rules/secret_use.h"
 #include "manager/rules/service_spec.h"
 #include "manager/session/dispatcher_impl.h"
-#include "model/secret.h"
+#include "model/swarm/secret.h"
 
 #define ASSIGN_BYTES (1u << 20) /* of one frame of assignments, about */
 

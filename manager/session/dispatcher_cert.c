@@ -8,7 +8,7 @@
 #include "base/limits/crypt.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "manager/session/certify.h"
+#include "manager/ca/certify.h"
 #include "manager/session/dispatcher_impl.h"
 
 static void cert_refuse(struct session *s, int status, const char *why)

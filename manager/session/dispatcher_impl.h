@@ -9,7 +9,7 @@
 #include "manager/session/draining.h"
 #include "manager/session/hosts.h"
 #include "manager/session/liveness.h"
-#include "manager/session/netmap.h"
+#include "manager/netmap/netmap.h"
 #include "manager/session/stall.h"
 
 /* A string in a set. */

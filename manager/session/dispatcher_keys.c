@@ -1,5 +1,5 @@
 /*
- * Keys of encrypted overlays (model/encryption.h), for agents whose node has an end of the tunnels.
+ * Keys of encrypted overlays (model/swarm/encryption.h), for agents whose node has an end of the tunnels.
  * They get all such nodes first, and with each rotation; in between, those that have changed.
  */
 #include <string.h>

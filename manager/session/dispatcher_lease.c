@@ -1,5 +1,5 @@
 /*
- * Leases (model/lease.h) in a session: the agent's wishes go to the leader under the name of the
+ * Leases (model/swarm/lease.h) in a session: the agent's wishes go to the leader under the name of the
  * session's node, and it is told what the store has for that node. See dispatcher_impl.h.
  */
 #include <string.h>

@@ -1,5 +1,5 @@
 /*
- * Passes a trace's questions and answers (model/trace.h) from one node to another. The sender's
+ * Passes a trace's questions and answers (model/wire/trace.h) from one node to another. The sender's
  * manager judges them, and none remembers them. See dispatcher_impl.h.
  */
 #include <string.h>

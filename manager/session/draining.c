@@ -12,8 +12,8 @@
 #include "base/limits/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "model/draining.h"
-#include "model/front.h"
+#include "model/wire/draining.h"
+#include "model/wire/front.h"
 
 #define DRAINING_AGAIN_MS 250    /* notes may be lost: whoever still waits asks again */
 #define DRAINING_NODES_PER_MS 50 /* a step looks at all nodes, so with more of them it is rarer */

@@ -10,8 +10,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/rules/node_cert.h"
-#include "manager/session/ca.h"
-#include "manager/session/certify.h"
+#include "manager/ca/ca.h"
+#include "manager/ca/certify.h"
 
 #define JOINS_MAX 256 /* requests served at once */
 

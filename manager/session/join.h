@@ -6,7 +6,7 @@
 
 #include "base/stream/stream.h"
 #include "manager/member/member.h"
-#include "model/join.h"
+#include "model/wire/join.h"
 
 struct join_service;
 

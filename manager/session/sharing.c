@@ -8,7 +8,7 @@
 #include "base/limits/share.h"
 #include "base/limits/stream.h"
 #include "base/log.h"
-#include "manager/session/certify.h"
+#include "manager/ca/certify.h"
 #include "manager/session/dispatcher.h"
 #include "manager/session/pinning.h"
 #include "manager/session/services.h"

@@ -1,5 +1,5 @@
 /*
- * A manager's part in the sharing of images (model/share.h): reports go from sessions to the
+ * A manager's part in the sharing of images (model/wire/share.h): reports go from sessions to the
  * leader, orders the other way. The leader looks up whether a node may have what it wants, and lets
  * manager/share/tracker.h decide the rest. pinning.h gets the reports that are for it. No byte of
  * an image passes here. Called by the dispatcher and the manager.

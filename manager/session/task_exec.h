@@ -1,6 +1,6 @@
 /*
  * Processes executed in tasks, whichever node they are on: made and remembered here as the engine
- * remembers its own, started through a data stream that the task's node dials (model/data.h). Knows
+ * remembers its own, started through a data stream that the task's node dials (model/wire/data.h). Knows
  * neither HTTP nor how a process is executed. Called by api, on the loop thread.
  *
  * One that is attached belongs to a client; when the client leaves, or this manager does, the
@@ -9,7 +9,7 @@
 #pragma once
 
 #include "base/limits/ids.h"
-#include "model/exec.h"
+#include "model/host/exec.h"
 
 struct manager;
 struct store;

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "manager/store/idset.h"
-#include "model/share.h"
+#include "model/wire/share.h"
 
 struct resolution;
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "manager/store/idset.h"
-#include "model/share.h"
+#include "model/wire/share.h"
 
 /* A node's place among all that want any image. Bytes that still arrive flow only to higher ranks.
  */

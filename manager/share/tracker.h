@@ -1,12 +1,12 @@
 /*
- * Who takes an image from whom (model/share.h): turns nodes' reports into orders. Lives in the
+ * Who takes an image from whom (model/wire/share.h): turns nodes' reports into orders. Lives in the
  * leader's memory. Has no clock, no streams and no store, and believes that whoever wants an image
  * may have it. Called by manager/session/sharing.c.
  */
 #pragma once
 
 #include "manager/store/idset.h"
-#include "model/share.h"
+#include "model/wire/share.h"
 
 struct tracker;
 

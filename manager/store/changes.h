@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "model/object.h"
+#include "model/swarm/object.h"
 
 enum change_op {
 	CHANGE_CREATE = 1,

@@ -10,7 +10,7 @@
 #include "base/limits/daemon.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"
-#include "model/secret.h"
+#include "model/swarm/secret.h"
 
 #define TASK_BYTES 1024 /* about what a task takes */
 #define OBJECT_BYTES 512

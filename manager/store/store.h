@@ -8,12 +8,12 @@
 
 #include "manager/store/changes.h"
 #include "manager/store/tree.h"
-#include "model/cluster.h"
-#include "model/lease.h"
-#include "model/network.h"
-#include "model/node.h"
-#include "model/service.h"
-#include "model/task.h"
+#include "model/swarm/cluster.h"
+#include "model/swarm/lease.h"
+#include "model/swarm/network.h"
+#include "model/swarm/node.h"
+#include "model/swarm/service.h"
+#include "model/swarm/task.h"
 
 struct store;
 

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "model/object.h"
+#include "model/swarm/object.h"
 
 struct tree {
 	unsigned refs; /* the loop's alone; other threads never look at it */

@@ -10,7 +10,7 @@
 
 #include "base/id.h"
 #include "base/stream/backoff.h"
-#include "runtime/image/digest.h"
+#include "runtime/image/format/digest.h"
 #include "runtime/registry/registry_impl.h"
 
 #define REDIRECTS 10

@@ -14,8 +14,8 @@
 #include "base/id.h"
 #include "base/limits/image.h"
 #include "base/stream/backoff.h"
-#include "runtime/image/digest.h"
-#include "runtime/image/ingest.h"
+#include "runtime/image/format/digest.h"
+#include "runtime/image/store/ingest.h"
 #include "runtime/registry/ask.h"
 #include "runtime/registry/registry_impl.h"
 

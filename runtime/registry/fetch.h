@@ -4,8 +4,8 @@
  */
 #pragma once
 
-#include "runtime/image/arrival.h"
-#include "runtime/image/store.h"
+#include "runtime/image/layer/arrival.h"
+#include "runtime/image/store/store.h"
 #include "runtime/registry/registry.h"
 #include "runtime/registry/supply.h"
 

@@ -4,7 +4,7 @@
 #include "runtime/registry/inspect.h"
 
 #include "base/limits/image.h"
-#include "runtime/image/config.h"
+#include "runtime/image/format/config.h"
 #include "runtime/registry/manifest.h"
 
 #define T struct registry_image

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "runtime/image/oci_document.h"
+#include "runtime/image/format/oci_document.h"
 #include "runtime/registry/registry.h"
 
 struct registry_image {

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/limits/image.h"
-#include "runtime/image/digest.h"
+#include "runtime/image/format/digest.h"
 
 #define DEPTH 4 /* indexes in indexes */
 #define TAGS_PAGE "1000"

@@ -4,8 +4,8 @@
  */
 #pragma once
 
-#include "runtime/image/config.h"
-#include "runtime/image/oci_document.h"
+#include "runtime/image/format/config.h"
+#include "runtime/image/format/oci_document.h"
 #include "runtime/registry/ask.h"
 
 struct manifest {

@@ -7,8 +7,8 @@
 
 #include "base/limits/image.h"
 #include "base/limits/share.h"
-#include "runtime/image/digest.h"
-#include "runtime/image/ingest.h"
+#include "runtime/image/format/digest.h"
+#include "runtime/image/store/ingest.h"
 #include "runtime/registry/manifest.h"
 
 struct layer {

@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "base/limits/image.h"
-#include "runtime/image/digest.h"
-#include "runtime/image/oci_document.h"
-#include "runtime/image/outgoing.h"
+#include "runtime/image/format/digest.h"
+#include "runtime/image/format/oci_document.h"
+#include "runtime/image/export/outgoing.h"
 #include "runtime/registry/registry_impl.h"
 #include "runtime/registry/upload.h"
 

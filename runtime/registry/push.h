@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "runtime/image/store.h"
+#include "runtime/image/store/store.h"
 #include "runtime/registry/registry.h"
 
 struct push;

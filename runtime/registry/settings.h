@@ -6,7 +6,7 @@
 #pragma once
 
 #include "base/table/table.h"
-#include "runtime/image/reference.h"
+#include "runtime/image/format/reference.h"
 
 struct registry_proxies {
 	char *http;

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "runtime/image/offer.h"
+#include "runtime/image/export/offer.h"
 #include "runtime/registry/cancel.h"
 
 enum supply_outcome {

@@ -10,7 +10,7 @@ import sys
 
 from stranger import WAIT_S, answer_of, greet
 
-REQUEST, ALIVE = 1, 4  # of model/share.h
+REQUEST, ALIVE = 1, 4  # of model/wire/share.h
 
 
 def field(number, data):

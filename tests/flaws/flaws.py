@@ -19,10 +19,10 @@ FOLLOW = [
 ]
 # So do those of a layer that is unpacked.
 UNPACK = [
-    Edit("runtime/image/tree.c",
+    Edit("runtime/image/layer/tree.c",
          "RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS |\n\t\t\t   RESOLVE_NO_XDEV,",
          "0,"),
-    Edit("runtime/image/tree.c", "(flags | O_CLOEXEC | O_NOFOLLOW),", "(flags | O_CLOEXEC),"),
+    Edit("runtime/image/layer/tree.c", "(flags | O_CLOEXEC | O_NOFOLLOW),", "(flags | O_CLOEXEC),"),
 ]
 
 FLAWS = [
@@ -97,7 +97,7 @@ FLAWS = [
          "host/test_cve.py::test_devices_are_not_made_through_a_link"),
     Flaw("CVE-2014-6407", UNPACK, "unit_runtime_image_test_layer"),
     Flaw("CVE-2014-9357", UNPACK + [Edit(
-        "runtime/image/tree.c", "if (n == 2 && at[0] == '.' && at[1] == '.')\n\t\t\treturn",
+        "runtime/image/layer/tree.c", "if (n == 2 && at[0] == '.' && at[1] == '.')\n\t\t\treturn",
         "if (0)\n\t\t\treturn")], "unit_runtime_image_test_layer"),
     # What is read-only in /proc stays writable.
     Flaw("CVE-2015-3630", [Edit(

@@ -1,5 +1,5 @@
 /*
- * Fuzzes net/dns_msg.h: any bytes as a query, as the answer to themselves, and what is built for
+ * Fuzzes net/dns/dns_msg.h: any bytes as a query, as the answer to themselves, and what is built for
  * them. tests/unit/net/test_dns_msg.c includes this and calls it with seeded garbage.
  */
 #include <assert.h>
@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "net/dns_msg.h"
+#include "net/dns/dns_msg.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

@@ -9,7 +9,7 @@
 
 #include "base/limits/autoscale.h"
 #include "base/mem.h"
-#include "model/exposition.h"
+#include "model/value/exposition.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -12,9 +12,9 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "runtime/image/blob.h"
-#include "runtime/image/digest.h"
-#include "runtime/image/layer.h"
+#include "runtime/image/layer/blob.h"
+#include "runtime/image/format/digest.h"
+#include "runtime/image/layer/layer.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

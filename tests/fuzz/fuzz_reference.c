@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "runtime/image/reference.h"
+#include "runtime/image/format/reference.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

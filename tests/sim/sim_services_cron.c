@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "model/schedule.h"
+#include "model/swarm/schedule.h"
 
 /* How long a due time may wait for its decision while all is well. */
 #define DECIDED_NS (5 * NS_PER_SEC)

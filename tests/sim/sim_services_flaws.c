@@ -10,7 +10,7 @@
 #include "manager/core/core_impl.h"
 #include "manager/rules/secret_use.h"
 #include "manager/store/changes.h"
-#include "model/schedule.h"
+#include "model/swarm/schedule.h"
 
 static enum sim_fault flaw;
 

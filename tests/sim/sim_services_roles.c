@@ -2,7 +2,7 @@
  * Managers of the services workload that are promoted and demoted: nodes of the store with a role,
  * whose membership of the raft group the product's own code keeps (manager/replica/membership.h). A
  * node that is demoted throws its log away, and asks for a new certificate once it is promoted, as
- * main/swarm/swarm.c does. See sim_services_impl.h.
+ * node/swarm.c does. See sim_services_impl.h.
  */
 #include "sim/sim_services_impl.h"
 

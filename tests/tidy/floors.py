@@ -26,6 +26,7 @@ BELOW = {
     "agent": ["base", "model", "net", "runtime", "runtime/container", "runtime/image",
               "runtime/registry"],
     "api": ["base", "model"],
+    "node": ["base", "model", "net", "manager", "agent", "api"],
     "cli": ["base", "model"],
 }
 # The rooms of a floor, and which of its other rooms each may include; "." is the floor's own folder.

@@ -10,7 +10,7 @@ from functools import lru_cache
 from pathlib import Path
 
 FLOORS = ("base", "model", "scheduler", "net", "runtime",
-          "manager", "agent", "api", "cli", "main")
+          "manager", "agent", "api", "node", "cli", "main")
 C_ROOMS = (*FLOORS, "tests", "bench")
 NOT_OURS = re.compile(r"^(build.*|\.git|__pycache__|\.pytest_cache|\.mypy_cache|\.cache|\.claude)$")
 TEXT_MAX = 4 << 20  # bytes; what is larger is data

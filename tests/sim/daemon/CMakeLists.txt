@@ -5,12 +5,11 @@ if(NOT TARGET shoal_manager OR NOT TARGET shoal_agent OR NOT TARGET shoal_api)
 	return()
 endif()
 file(GLOB own CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-file(GLOB product CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/main/swarm/*.c)
-add_executable(shoal-sim-daemon ${own} ${product}
+add_executable(shoal-sim-daemon ${own}
 	../sim.c ../sim_io.c ../sim_node.c ../sim_net.c)
 target_include_directories(shoal-sim-daemon PRIVATE ${PROJECT_SOURCE_DIR}
 	${PROJECT_SOURCE_DIR}/tests)
-target_link_libraries(shoal-sim-daemon PRIVATE shoal_api shoal_manager shoal_agent shoal_scheduler
+target_link_libraries(shoal-sim-daemon PRIVATE shoal_node shoal_api shoal_manager shoal_agent shoal_scheduler
 	shoal_net shoal_image shoal_container shoal_model shoal_base)
 add_dependencies(unit-tests shoal-sim-daemon)
 foreach(call clock_gettime getrandom gethostname sysinfo get_nprocs uname setsockopt getsockopt

@@ -9,7 +9,7 @@
 #include "agent/worker/worker_impl.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"
-#include "main/swarm/swarm_impl.h"
+#include "node/swarm_impl.h"
 #include "manager/raft/raft_impl.h"
 #include "manager/revive.h"
 #include "manager/session/stall.h"

@@ -1,6 +1,6 @@
 /*
  * Whole daemons in the simulation: each host has a clock of its own, a disk, a place in the network
- * and, while it is on, the product's own swarm code (main/swarm, the manager, the agent's
+ * and, while it is on, the product's own swarm code (node, the manager, the agent's
  * session, streams), which runs unchanged. Only leaves are replaced when it is linked: libuv's
  * handles (loop.c, socket.c), cryptography (tls.c, x509.c), the kernel (kernel.c), the engine
  * (engine.c, containers.c, images.c) and the worker's database (worker_db.c). Callers: history.c
@@ -12,7 +12,7 @@
 #include <uv.h>
 
 #include "agent/engine/engine_share.h"
-#include "main/swarm/swarm.h"
+#include "node/swarm.h"
 #include "sim/daemon/wire.h"
 #include "sim/sim_node.h"
 

@@ -20,7 +20,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "net/probe.h"
+#include "net/kernel/probe.h"
 #include "sim/daemon/host.h"
 
 int __wrap_clock_gettime(clockid_t id, struct timespec *ret);

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "model/token.h"
+#include "model/value/token.h"
 #include "sim/daemon/ask.h"
 #include "sim/daemon/history.h"
 

@@ -1,5 +1,5 @@
 /*
- * agent/container/container_devices.h: devices and folders of devices of the host, rules, bounds.
+ * agent/container/spec/container_devices.h: devices and folders of devices of the host, rules, bounds.
  */
 #include "unit/test.h"
 
@@ -10,7 +10,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "agent/container/container_devices.h"
+#include "agent/container/spec/container_devices.h"
 #include "base/file.h"
 #include "base/limits/resources.h"
 

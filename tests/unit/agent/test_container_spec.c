@@ -1,5 +1,5 @@
 /*
- * agent/container/container_spec.h, container_check.h and container_merge.h: what a user asks
+ * agent/container/spec/container_spec.h, container_check.h and container_merge.h: what a user asks
  * becomes what the shim reads. Pure.
  */
 #include "unit/test.h"
@@ -7,9 +7,9 @@
 #include <errno.h>
 #include <time.h>
 
-#include "agent/container/container_check.h"
-#include "agent/container/container_merge.h"
-#include "agent/container/container_spec.h"
+#include "agent/container/spec/container_check.h"
+#include "agent/container/spec/container_merge.h"
+#include "agent/container/spec/container_spec.h"
 #include "base/mem.h"
 #include "base/limits/engine.h"
 #include "runtime/container/spec/defaults.h"

@@ -3,7 +3,7 @@
  */
 #include "unit/test.h"
 
-#include "agent/network/keyring.h"
+#include "agent/network/overlay/keyring.h"
 #include "base/crypt/secret_memory.h"
 #include "base/limits/balancer.h"
 #include "base/mem.h"

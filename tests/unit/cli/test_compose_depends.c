@@ -6,7 +6,7 @@
 
 #include "base/limits/cli.h"
 #include "base/limits/service.h"
-#include "model/depends.h"
+#include "model/swarm/depends.h"
 
 #define JOB "deploy: {mode: replicated-job}"
 

@@ -12,7 +12,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "manager/session/certify.h"
+#include "manager/ca/certify.h"
 #include "manager/session/data.h"
 #include "manager/session/dispatcher.h"
 #include "manager/session/join.h"

@@ -1,5 +1,5 @@
 /*
- * manager/session/ca.h: tokens give roles, requests become certificates.
+ * manager/ca/ca.h: tokens give roles, requests become certificates.
  */
 #include "unit/test.h"
 
@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/limits/crypt.h"
-#include "manager/session/ca.h"
+#include "manager/ca/ca.h"
 
 #define NOW (1800000000LL * NS_PER_SEC)
 

@@ -4,7 +4,7 @@
  */
 #include "unit/manager/cores.h"
 
-#include "model/schedule.h"
+#include "model/swarm/schedule.h"
 
 #define MINUTE (60 * NS_PER_SEC)
 

@@ -6,7 +6,7 @@
 
 #include <malloc.h>
 
-#include "model/depends.h"
+#include "model/swarm/depends.h"
 
 #define DB_HEALTHY "db:service_healthy"
 #define MIGRATED "migrate:service_completed_successfully"

@@ -9,7 +9,7 @@
 #include "unit/manager/cores.h"
 
 #include "manager/rules/service_depends.h"
-#include "model/depends.h"
+#include "model/swarm/depends.h"
 #include "unit/seed.h"
 
 #define NODES 6

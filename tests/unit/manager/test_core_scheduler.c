@@ -4,8 +4,8 @@
  */
 #include "unit/manager/cores.h"
 
-#include "model/endpoint_options.h"
-#include "model/proxy.h"
+#include "model/value/endpoint_options.h"
+#include "model/host/proxy.h"
 
 #include "base/buf.h"
 #include "manager/core/wakes.h"

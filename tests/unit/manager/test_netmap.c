@@ -1,5 +1,5 @@
 /*
- * manager/session/netmap.h: an agent that is sent differences has what the store has, whatever it
+ * manager/netmap/netmap.h: an agent that is sent differences has what the store has, whatever it
  * has missed. The agent here holds its table as a set of encoded entries.
  */
 #include "unit/test.h"
@@ -11,7 +11,7 @@
 #include "base/limits/ids.h"
 #include "base/limits/stream.h"
 #include "base/mem.h"
-#include "manager/session/netmap.h"
+#include "manager/netmap/netmap.h"
 
 #define NET "net0000000000000000000000"
 #define SERVICE "service000000000000000000"

@@ -7,7 +7,7 @@
 #include "base/limits/crypt.h"
 #include "base/mem.h"
 #include "manager/rules/node_cert.h"
-#include "manager/session/ca.h"
+#include "manager/ca/ca.h"
 
 /* A key of a node, as it asks for a certificate and as it shows it. */
 struct key {

@@ -14,7 +14,7 @@
 #include "manager/raft/raft_impl.h"
 #include "manager/raft/raft_msg.h"
 #include "manager/store/changes.h"
-#include "model/object.h"
+#include "model/swarm/object.h"
 
 #define SEGMENT_MAX 8
 

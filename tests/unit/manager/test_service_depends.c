@@ -5,7 +5,7 @@
 #include "unit/manager/control_rig.h"
 
 #include "base/limits/service.h"
-#include "model/depends.h"
+#include "model/swarm/depends.h"
 
 static int make(struct store *s, const char *name, const char *label)
 {

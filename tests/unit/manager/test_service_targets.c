@@ -6,7 +6,7 @@
 
 #include "base/limits/balancer.h"
 #include "base/limits/resources.h"
-#include "model/front.h"
+#include "model/wire/front.h"
 
 static const struct service *web(const struct cores *c)
 {

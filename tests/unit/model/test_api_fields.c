@@ -14,11 +14,11 @@
 #include "base/file.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "model/cluster.h"
-#include "model/network.h"
-#include "model/node.h"
-#include "model/secret.h"
-#include "model/service.h"
+#include "model/swarm/cluster.h"
+#include "model/swarm/network.h"
+#include "model/swarm/node.h"
+#include "model/swarm/secret.h"
+#include "model/swarm/service.h"
 
 static const struct {
 	const char *name;

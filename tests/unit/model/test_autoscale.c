@@ -1,7 +1,7 @@
 /*
  * The labels of autoscaling: what they mean, and by which name they are refused; figures as text.
  */
-#include "model/autoscale.h"
+#include "model/value/autoscale.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@
 #include "base/frame.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"
-#include "model/backup.h"
+#include "model/wire/backup.h"
 
 #define FILE_MAX (8u << 20)
 

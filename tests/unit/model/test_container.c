@@ -1,11 +1,11 @@
 /*
- * model/container.h: what clients send when they create a container.
+ * model/host/container.h: what clients send when they create a container.
  */
 #include "unit/test.h"
 
 #include <errno.h>
 
-#include "model/container.h"
+#include "model/host/container.h"
 
 static void reads_what_the_docker_cli_sends(void **state)
 {

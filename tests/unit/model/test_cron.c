@@ -1,7 +1,7 @@
 /*
  * Cron expressions: what is one, when they are due, and what becomes of them where clocks change.
  */
-#include "model/cron.h"
+#include "model/value/cron.h"
 
 #include <stdio.h>
 #include <string.h>

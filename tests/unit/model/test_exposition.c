@@ -2,7 +2,7 @@
  * Prometheus' text format: what is added up, what is no counter, what is refused, and that the
  * pieces in which it arrives change nothing.
  */
-#include "model/exposition.h"
+#include "model/value/exposition.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,12 +1,12 @@
 /*
- * model/generic.h: reading, bounds, choosing and giving back; model/task_rights.h: labels.
+ * model/value/generic.h: reading, bounds, choosing and giving back; model/host/task_rights.h: labels.
  */
 #include "unit/test.h"
 
 #include "base/limits/resources.h"
 #include "base/mem.h"
-#include "model/generic.h"
-#include "model/task_rights.h"
+#include "model/value/generic.h"
+#include "model/host/task_rights.h"
 
 static struct err e;
 

@@ -1,5 +1,5 @@
 /*
- * model/health.h: what a health check may say, and what its results come to, at the bounds.
+ * model/host/health.h: what a health check may say, and what its results come to, at the bounds.
  */
 #include "unit/test.h"
 
@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/limits/engine.h"
 #include "base/mem.h"
-#include "model/health.h"
+#include "model/host/health.h"
 
 static struct healthcheck *check_read(const char *json)
 {

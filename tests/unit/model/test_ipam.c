@@ -1,12 +1,12 @@
 /*
- * model/ipam.h: pools of addresses to their bounds, and subnets that never overlap.
+ * model/swarm/ipam.h: pools of addresses to their bounds, and subnets that never overlap.
  */
 #include "unit/test.h"
 
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "model/ipam.h"
+#include "model/swarm/ipam.h"
 
 static struct net_prefix prefix(const char *text)
 {

@@ -1,5 +1,5 @@
 /*
- * model/log_driver.h: the table of log drivers and the options of those that keep a file.
+ * model/value/log_driver.h: the table of log drivers and the options of those that keep a file.
  */
 #include "unit/test.h"
 
@@ -8,7 +8,7 @@
 
 #include "base/limits/engine.h"
 #include "base/mem.h"
-#include "model/log_driver.h"
+#include "model/value/log_driver.h"
 
 static void test_drivers(void **state)
 {

@@ -6,7 +6,7 @@
 #include <errno.h>
 
 #include "base/mem.h"
-#include "model/node.h"
+#include "model/swarm/node.h"
 
 static void test_availability(void **state)
 {

@@ -1,7 +1,7 @@
 /*
  * The labels of a schedule: what they mean, and by which name they are refused.
  */
-#include "model/schedule.h"
+#include "model/swarm/schedule.h"
 
 #include <stdio.h>
 #include <string.h>

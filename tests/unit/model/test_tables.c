@@ -8,13 +8,13 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "model/backup.h"
-#include "model/call.h"
-#include "model/join.h"
-#include "model/object.h"
-#include "model/service.h"
-#include "model/session.h"
-#include "model/draining.h"
+#include "model/wire/backup.h"
+#include "model/wire/call.h"
+#include "model/wire/join.h"
+#include "model/swarm/object.h"
+#include "model/swarm/service.h"
+#include "model/wire/session.h"
+#include "model/wire/draining.h"
 
 /* What travels between nodes of different versions, besides the kinds. */
 static const struct table *const messages[] = {

@@ -1,12 +1,12 @@
 /*
- * model/task.h: the one table of transitions.
+ * model/swarm/task.h: the one table of transitions.
  */
 #include "unit/test.h"
 
 #include <errno.h>
 
 #include "base/mem.h"
-#include "model/task.h"
+#include "model/swarm/task.h"
 
 static const enum task_state all[] = {
 	TASK_NEW,    TASK_PENDING,  TASK_ASSIGNED, TASK_ACCEPTED, TASK_PREPARING,

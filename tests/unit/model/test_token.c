@@ -1,12 +1,12 @@
 /*
- * model/token.h: Swarm's texts, read strictly.
+ * model/value/token.h: Swarm's texts, read strictly.
  */
 #include "unit/test.h"
 
 #include <ctype.h>
 #include <errno.h>
 
-#include "model/token.h"
+#include "model/value/token.h"
 
 static void a_token_has_swarms_form(void **state)
 {

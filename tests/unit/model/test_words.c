@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "model/placeholder.h"
+#include "model/value/placeholder.h"
 
 static void test_placeholders(void **state)
 {

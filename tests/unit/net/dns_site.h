@@ -1,5 +1,5 @@
 /*
- * What the tests of net/dns_server.h stand on: a server on a loop of its own with one sandbox on
+ * What the tests of net/dns/dns_server.h stand on: a server on a loop of its own with one sandbox on
  * loopback, a fake upstream, and clients by UDP and TCP. For test_dns_server.c alone.
  */
 #pragma once
@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/limits/network.h"
-#include "net/dns_server.h"
+#include "net/dns/dns_server.h"
 
 #define MANY 300 /* addresses of the service "many" */
 

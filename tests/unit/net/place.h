@@ -6,8 +6,8 @@
 
 #include "unit/net/world.h"
 
-#include "net/bridge.h"
-#include "net/endpoint.h"
+#include "net/bridge/bridge.h"
+#include "net/overlay/endpoint.h"
 
 struct place {
 	int host, outside;

@@ -1,11 +1,11 @@
 /*
- * base/addr.h and net/host.h: addresses, prefixes, MACs and tags as text and back.
+ * base/addr.h and net/kernel/host.h: addresses, prefixes, MACs and tags as text and back.
  */
 #include "unit/test.h"
 
 #include "base/mem.h"
 #include "base/addr.h"
-#include "net/host.h"
+#include "net/kernel/host.h"
 
 static void prefixes(void **state)
 {

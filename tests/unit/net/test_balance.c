@@ -1,12 +1,12 @@
 /*
- * net/balance.h and net/vip.h: shares by weight and by source, and a table that is changed at
+ * net/balance/balance.h and net/balance/vip.h: shares by weight and by source, and a table that is changed at
  * random against one that is written whole. Traffic is tested with real daemons, in tests/cluster.
  */
 #include "unit/net/world.h"
 
 #include "base/limits/balancer.h"
-#include "net/mesh.h"
-#include "net/vip.h"
+#include "net/balance/mesh.h"
+#include "net/balance/vip.h"
 
 static struct net_ip ip_at(unsigned n)
 {

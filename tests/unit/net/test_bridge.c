@@ -1,12 +1,12 @@
 /*
- * net/bridge.h and net/endpoint.h in namespaces: NAT to the outside, isolation, internal networks,
+ * net/bridge/bridge.h and net/overlay/endpoint.h in namespaces: NAT to the outside, isolation, internal networks,
  * IPv6 off where there is none, each call run twice.
  */
 #include "unit/net/place.h"
 
-#include "net/link.h"
-#include "net/netns.h"
-#include "net/pass.h"
+#include "net/kernel/link.h"
+#include "net/kernel/netns.h"
+#include "net/firewall/pass.h"
 #include "net/sweep.h"
 
 static void a_container_reaches_the_outside_by_nat(void **state)

@@ -11,10 +11,10 @@
 #include <sys/ptrace.h>
 #include <sys/syscall.h>
 
-#include "net/bridge.h"
-#include "net/dns_server.h"
-#include "net/endpoint.h"
-#include "net/overlay.h"
+#include "net/bridge/bridge.h"
+#include "net/dns/dns_server.h"
+#include "net/overlay/endpoint.h"
+#include "net/overlay/overlay.h"
 #include "net/sweep.h"
 
 #define NET "k1e2t3w4o5r6k7i8d9a0b1c2d"

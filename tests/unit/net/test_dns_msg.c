@@ -1,12 +1,12 @@
 /*
- * net/dns_msg.h: queries as clients send them, answers byte by byte, and a great deal of garbage.
+ * net/dns/dns_msg.h: queries as clients send them, answers byte by byte, and a great deal of garbage.
  */
 #include "unit/test.h"
 
 #include <errno.h>
 
 #include "base/mem.h"
-#include "net/dns_msg.h"
+#include "net/dns/dns_msg.h"
 
 #include "fuzz/fuzz_dns.c" /* NOLINT(bugprone-suspicious-include): the fuzzer's own program */
 

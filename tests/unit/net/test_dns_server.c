@@ -1,5 +1,5 @@
 /*
- * net/dns_server.h over real sockets on loopback: own names, forwarding to a fake upstream and to
+ * net/dns/dns_server.h over real sockets on loopback: own names, forwarding to a fake upstream and to
  * dead ones, spoofed answers, TCP, truncation, and every bound. The part in a container's
  * namespace needs root.
  */

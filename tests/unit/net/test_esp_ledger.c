@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/limits/encryption.h"
-#include "net/esp_ledger.h"
+#include "net/overlay/esp_ledger.h"
 
 static char folder[] = "/tmp/shoal-ledger-XXXXXX";
 static const struct net_host host = {.netns_dir = folder};

@@ -1,5 +1,5 @@
 /*
- * net/lan.h: what a crash leaves of macvlan devices is finished or swept.
+ * net/overlay/lan.h: what a crash leaves of macvlan devices is finished or swept.
  */
 #include "unit/net/place.h"
 

@@ -1,13 +1,13 @@
 /*
- * net/overlay.h: two hosts with an overlay between them, tables and their reconciling, MTU, many
+ * net/overlay/overlay.h: two hosts with an overlay between them, tables and their reconciling, MTU, many
  * peers, daemons side by side.
  */
 #include "unit/net/world.h"
 
 #include "base/clock.h"
-#include "net/bridge.h"
-#include "net/endpoint.h"
-#include "net/overlay.h"
+#include "net/bridge/bridge.h"
+#include "net/overlay/endpoint.h"
+#include "net/overlay/overlay.h"
 #include "net/sweep.h"
 
 #define NET "n1e2t3w4o5r6k7i8d9a0b1c2d"

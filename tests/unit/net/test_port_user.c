@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 
 #include "base/limits/network.h"
-#include "net/publish.h"
+#include "net/bridge/publish.h"
 
 #define FILES 900 /* of each process in the crowd */
 

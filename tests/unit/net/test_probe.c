@@ -1,12 +1,12 @@
 /*
- * net/probe.h: what a host has and can, in namespaces with known links and routes.
+ * net/kernel/probe.h: what a host has and can, in namespaces with known links and routes.
  */
 #include "unit/net/world.h"
 
 #include "base/clock.h"
 #include "base/limits/network.h"
-#include "net/bridge.h"
-#include "net/probe.h"
+#include "net/bridge/bridge.h"
+#include "net/kernel/probe.h"
 
 static struct net_host host_new(void)
 {

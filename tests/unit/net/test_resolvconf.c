@@ -1,11 +1,11 @@
 /*
- * net/resolvconf.h: the files of a container, word by word.
+ * net/dns/resolvconf.h: the files of a container, word by word.
  */
 #include "unit/test.h"
 
 #include <errno.h>
 
-#include "net/resolvconf.h"
+#include "net/dns/resolvconf.h"
 
 static const char host_text[] = "# made by hand\n"
 				"; so too\n"

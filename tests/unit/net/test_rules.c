@@ -1,5 +1,5 @@
 /*
- * net/watch.h, net/rules.h and net/blocks.h: what others do to the host's nftables rules is
+ * net/firewall/watch.h, net/bridge/rules.h and net/blocks.h: what others do to the host's nftables rules is
  * noticed, our table comes back, and who drops containers' traffic is named, as the traffic itself
  * shows.
  */
@@ -7,11 +7,11 @@
 
 #include "base/limits/network.h"
 #include "net/blocks.h"
-#include "net/pass.h"
-#include "net/rules.h"
+#include "net/firewall/pass.h"
+#include "net/bridge/rules.h"
 #include "net/sweep.h"
-#include "net/verdict.h"
-#include "net/watch.h"
+#include "net/firewall/verdict.h"
+#include "net/firewall/watch.h"
 
 #define OURS "1936195585" /* the group of our bridges, as the warnings say it */
 

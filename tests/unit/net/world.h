@@ -26,8 +26,8 @@
 #include "base/file.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "net/addr.h"
-#include "net/host.h"
+#include "base/addr.h"
+#include "net/kernel/host.h"
 #include "unit/timing.h"
 
 /* What must come may take long on a busy machine; what must not come is waited for shortly. */

@@ -12,7 +12,7 @@
 #include "api/events/watch.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"
-#include "model/secret.h"
+#include "model/swarm/secret.h"
 
 #define OBJECTS 40
 #define SECRET_BYTES "c2VjcmV0" /* base64 of what the secrets here hold */

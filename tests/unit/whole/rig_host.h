@@ -21,9 +21,9 @@
 #include "base/mem.h"
 #include "manager/manager.h"
 #include "manager/raft/raft_disk.h"
-#include "manager/session/ca.h"
+#include "manager/ca/ca.h"
 #include "manager/world/world_uv.h"
-#include "model/join.h"
+#include "model/wire/join.h"
 #include "unit/timing.h"
 
 #define RIG_HOSTS 8

@@ -7,7 +7,7 @@
 #include "base/limits/service.h"
 #include "base/limits/stream.h"
 #include "manager/session/data.h"
-#include "model/data.h"
+#include "model/wire/data.h"
 
 /* ---- An agent's end, by hand ---- */
 

@@ -8,7 +8,7 @@
 #include <dirent.h>
 
 #include "base/limits/image.h"
-#include "runtime/image/store.h"
+#include "runtime/image/store/store.h"
 
 /* An image with layers; its parts can go into archives of either form. */
 struct sample {

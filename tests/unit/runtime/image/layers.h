@@ -1,5 +1,5 @@
 /*
- * Unpacking layers made in memory, one on another, for the tests of runtime/image/layer.h.
+ * Unpacking layers made in memory, one on another, for the tests of runtime/image/layer/layer.h.
  */
 #pragma once
 
@@ -8,7 +8,7 @@
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
 
-#include "runtime/image/layer.h"
+#include "runtime/image/layer/layer.h"
 
 /* Unpacks the bytes as layer `p`/NAME; `plain` are the tar's own bytes. */
 static inline int unpack_bytes(struct place *p, const char *name, const struct buf *blob,

@@ -17,7 +17,7 @@
 
 #include "base/buf.h"
 #include "base/file.h"
-#include "runtime/image/digest.h"
+#include "runtime/image/format/digest.h"
 
 struct tar {
 	struct archive *a;

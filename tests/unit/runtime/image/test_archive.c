@@ -1,12 +1,12 @@
 /*
- * runtime/image/archive.h and manifest.h: what archives of both forms hold, in any order; what is
+ * runtime/image/archive/archive.h and manifest.h: what archives of both forms hold, in any order; what is
  * malformed, too large or not what its digest says.
  */
 #include "unit/runtime/image/images.h"
 
 #include "base/limits/image.h"
-#include "runtime/image/manifest.h"
-#include "runtime/image/platform.h"
+#include "runtime/image/archive/manifest.h"
+#include "runtime/image/format/platform.h"
 
 /* Reads the tar and finds its images; what it answers is in `f`. */
 struct found {

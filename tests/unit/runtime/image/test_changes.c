@@ -1,5 +1,5 @@
 /*
- * runtime/image/changes.h: the words of Dockerfiles, honest and not.
+ * runtime/image/dockerfile/changes.h: the words of Dockerfiles, honest and not.
  */
 #include "unit/test.h"
 
@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/limits/daemon.h"
-#include "runtime/image/changes.h"
+#include "runtime/image/dockerfile/changes.h"
 
 /* Applies lines to what an image had; compares its JSON. */
 static void becomes(const char *before, const char *changes, const char *want)

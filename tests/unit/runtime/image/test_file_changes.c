@@ -1,5 +1,5 @@
 /*
- * runtime/image/file_changes.h: writable layers as overlayfs leaves them, written by hand, beside
+ * runtime/image/snapshot/file_changes.h: writable layers as overlayfs leaves them, written by hand, beside
  * the layers of an image; what a container can do to mislead who looks; the bounds.
  */
 #include "unit/runtime/image/images.h"
@@ -8,8 +8,8 @@
 #include <sys/xattr.h>
 
 #include "base/limits/engine.h"
-#include "runtime/image/file_changes.h"
-#include "runtime/image/snapshot.h"
+#include "runtime/image/snapshot/file_changes.h"
+#include "runtime/image/snapshot/snapshot.h"
 
 #define C1 "1111111111111111111111111111111111111111111111111111111111111111"
 #define TEXT (1u << 20)

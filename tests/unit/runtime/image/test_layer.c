@@ -1,5 +1,5 @@
 /*
- * runtime/image/layer.h: what comes out of honest layers, what hostile ones cannot do, and that a
+ * runtime/image/layer/layer.h: what comes out of honest layers, what hostile ones cannot do, and that a
  * layer's tar can be written again bit by bit.
  */
 #include "unit/runtime/image/layers.h"

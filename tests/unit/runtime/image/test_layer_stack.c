@@ -1,5 +1,5 @@
 /*
- * runtime/image/layer.h: layers on others: what they hide, and files behind the links of any.
+ * runtime/image/layer/layer.h: layers on others: what they hide, and files behind the links of any.
  */
 #include "unit/runtime/image/layers.h"
 

@@ -1,5 +1,5 @@
 /*
- * runtime/image/make.h: images out of tars, also on top of a container's image; nothing is left of
+ * runtime/image/store/make.h: images out of tars, also on top of a container's image; nothing is left of
  * those that fail.
  */
 #include "unit/runtime/image/images.h"
@@ -8,8 +8,8 @@
 #include <sys/wait.h>
 
 #include "base/clock.h"
-#include "runtime/image/make.h"
-#include "runtime/image/snapshot.h"
+#include "runtime/image/store/make.h"
+#include "runtime/image/snapshot/snapshot.h"
 
 #define C1 "1111111111111111111111111111111111111111111111111111111111111111"
 

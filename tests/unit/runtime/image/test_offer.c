@@ -1,12 +1,12 @@
 /*
- * runtime/image/offer.h: no part of an offer can be swapped for another image's.
+ * runtime/image/export/offer.h: no part of an offer can be swapped for another image's.
  */
 #include "unit/test.h"
 
 #include <string.h>
 
-#include "runtime/image/digest.h"
-#include "runtime/image/offer.h"
+#include "runtime/image/format/digest.h"
+#include "runtime/image/export/offer.h"
 
 struct made {
 	struct image_offer offer;

@@ -1,5 +1,5 @@
 /*
- * runtime/image/reference.h: what docker takes and shows for a name, and what it refuses.
+ * runtime/image/format/reference.h: what docker takes and shows for a name, and what it refuses.
  */
 #include "unit/test.h"
 
@@ -8,7 +8,7 @@
 
 #include "base/limits/image.h"
 #include "base/mem.h"
-#include "runtime/image/reference.h"
+#include "runtime/image/format/reference.h"
 
 #define D64 "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define D "sha256:" D64

@@ -1,11 +1,11 @@
 /*
- * runtime/image/save.h: what is saved loads again as the same images, as docker-archive and as OCI
+ * runtime/image/export/save.h: what is saved loads again as the same images, as docker-archive and as OCI
  * layout; and what removals and damage do to a save under way.
  */
 #include "unit/runtime/image/images.h"
 
 #include "base/limits/daemon.h"
-#include "runtime/image/save.h"
+#include "runtime/image/export/save.h"
 
 static struct image_saving *open_ok(struct image_store *store, const char *a, const char *b)
 {

@@ -1,5 +1,5 @@
 /*
- * runtime/image/snapshot.h: a container's writable layer over those of its image, seen through
+ * runtime/image/snapshot/snapshot.h: a container's writable layer over those of its image, seen through
  * overlayfs, found again by a new store, and removed; layers that were lost.
  */
 #include "unit/runtime/image/images.h"
@@ -8,7 +8,7 @@
 #include <sys/mount.h>
 #include <sys/wait.h>
 
-#include "runtime/image/snapshot.h"
+#include "runtime/image/snapshot/snapshot.h"
 
 #define C1 "1111111111111111111111111111111111111111111111111111111111111111"
 #define C2 "2222222222222222222222222222222222222222222222222222222222222222"

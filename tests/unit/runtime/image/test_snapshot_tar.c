@@ -1,5 +1,5 @@
 /*
- * runtime/image/snapshot_tar.h: a container's files as they are seen, and its own as a layer that
+ * runtime/image/snapshot/snapshot_tar.h: a container's files as they are seen, and its own as a layer that
  * makes an image show the same.
  */
 #include "unit/runtime/image/images.h"
@@ -10,9 +10,9 @@
 
 #include "base/clock.h"
 #include "base/limits/engine.h"
-#include "runtime/image/make.h"
-#include "runtime/image/snapshot.h"
-#include "runtime/image/snapshot_tar.h"
+#include "runtime/image/store/make.h"
+#include "runtime/image/snapshot/snapshot.h"
+#include "runtime/image/snapshot/snapshot_tar.h"
 
 #define C1 "1111111111111111111111111111111111111111111111111111111111111111"
 #define UPPER "containers/" C1 "/upper/"

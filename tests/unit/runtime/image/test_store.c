@@ -1,5 +1,5 @@
 /*
- * runtime/image/store.h: loading, finding, naming, removing; what is shared, what is collected, and
+ * runtime/image/store/store.h: loading, finding, naming, removing; what is shared, what is collected, and
  * that nothing is left of what failed.
  */
 #include "unit/runtime/image/images.h"
@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 
 #include "base/clock.h"
-#include "runtime/image/snapshot.h"
+#include "runtime/image/snapshot/snapshot.h"
 
 #define C1 "1111111111111111111111111111111111111111111111111111111111111111"
 

@@ -1,11 +1,11 @@
 /*
- * What runtime/image/store.h says of the room that images take and how they came about, and what
+ * What runtime/image/store/store.h says of the room that images take and how they came about, and what
  * pruning leaves.
  */
 #include "unit/runtime/image/images.h"
 
 #include "base/clock.h"
-#include "runtime/image/snapshot.h"
+#include "runtime/image/snapshot/snapshot.h"
 
 #define C1 "1111111111111111111111111111111111111111111111111111111111111111"
 

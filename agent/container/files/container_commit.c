@@ -1,0 +1,311 @@
+/*
+ * What a container has written becomes a layer, and with its settings an image. It is frozen only
+ * while its files are read; a mark beside them tells the next daemon to thaw it, should this one
+ * die meanwhile.
+ */
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "agent/container/spec/container_merge.h"
+#include "agent/container/container_run.h"
+#include "agent/container/files/container_walk.h"
+#include "agent/engine/image_event.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/id.h"
+#include "base/limits/image.h"
+#include "runtime/image/dockerfile/changes.h"
+#include "runtime/image/store/make.h"
+#include "runtime/image/snapshot/snapshot.h"
+#include "runtime/image/snapshot/snapshot_tar.h"
+
+struct commit {
+	struct job job;
+	struct engine *engine;
+	char *id, *base; /* the container's, and its image's */
+	char *mark;
+	char *command; /* of the container */
+	struct engine_making m;
+	struct image_run run;
+	bool frozen;
+	struct snapshot_layers below;
+	int tar;
+	size_t n_members;
+	char image[DIGEST_TEXT_LEN + 1];
+	struct err err; /* the first failure */
+	engine_image_made done;
+	void *arg;
+};
+
+static void commit_end(struct commit *c)
+{
+	struct engine *e = c->engine;
+
+	c->done(c->arg, c->err.code, c->err.code < 0 ? NULL : c->image,
+		c->err.code < 0 ? &c->err : NULL);
+	fd_close_at(&c->tar);
+	free(c->id);
+	free(c->base);
+	free(c->mark);
+	free(c->command);
+	table_done(&engine_making_table, &c->m);
+	table_done(&image_run_table, &c->run);
+	free(c);
+	engine_release(e);
+}
+
+/* `wait`: its turn among what takes long, which a frozen container is not to be kept for. */
+static void commit_job(struct commit *c, bool wait, void (*run)(struct job *j),
+		       void (*done)(struct job *j))
+{
+	c->job.run = run;
+	c->job.done = done;
+	if (wait)
+		job_start_long(c->engine, &c->job);
+	else
+		job_start(c->engine->config.loop, &c->job);
+}
+
+/* ---- The image ---- */
+
+static int config_fill(struct commit *c, struct image_config *config, struct err *e)
+{
+	struct image_history *step;
+	struct image below;
+	int rc;
+
+	/* Removed by force, it has left its layers, but not its history. */
+	if (image_get(c->engine->images, c->base, &below, NULL) == 0) {
+		table_copy(&image_config_table, config, &below.config);
+		table_done(&image_table, &below);
+		table_done(&image_run_table, &config->config);
+		strs_done(&config->rootfs.diff_ids);
+	} else {
+		rc = image_config_platform(config, NULL, e);
+		if (rc < 0)
+			return rc;
+	}
+	config->created_ns = clock_wall_ns();
+	str_set(&config->author, c->m.author);
+	str_set(&config->comment, c->m.comment);
+	step = LIST_ADD(&config->history);
+	step->created_ns = config->created_ns;
+	step->created_by = xstrdup(c->command);
+	step->author = xstrdup(c->m.author);
+	step->comment = xstrdup(c->m.comment);
+	step->empty_layer = c->n_members == 0;
+	table_copy(&image_run_table, &config->config, &c->run);
+	return image_changes_apply(&c->m.changes, &config->config, e);
+}
+
+static void make_run(struct job *j)
+{
+	struct commit *c = container_of(j, struct commit, job);
+	struct image_config config = {0};
+	const struct image_make make = {.layer = c->n_members ? c->tar : -1,
+					.below = &c->below.diff_ids,
+					.config = &config,
+					.name = c->m.name};
+
+	if (c->err.code == 0 && config_fill(c, &config, &c->err) == 0)
+		(void)image_make(c->engine->images, &make, c->image, &c->err);
+	table_done(&image_config_table, &config);
+	snapshot_layers_done(&c->below);
+}
+
+static void commit_tell(const struct commit *c)
+{
+	struct container *container = container_by_id(c->engine, c->id);
+	auto_free char *shown = image_name_shown(c->m.name);
+	struct strmap attributes = {0};
+
+	image_event_named(c->engine, c->image, c->m.name);
+	if (!container)
+		return;
+	strmap_set(&attributes, "comment", c->m.comment ? c->m.comment : "");
+	strmap_set(&attributes, "imageID", c->image);
+	strmap_set(&attributes, "imageRef", shown ? shown : "");
+	container_event_with(container->live, "commit", &attributes);
+	strmap_done(&attributes);
+}
+
+static void make_done(struct job *j)
+{
+	struct commit *c = container_of(j, struct commit, job);
+
+	if (c->err.code == 0)
+		commit_tell(c);
+	commit_end(c);
+}
+
+/* Or it has ended, or stays frozen: the log says so, and the image has what it is to have. */
+static void thawed(void *arg, int status, const struct err *e)
+{
+	commit_job(arg, true, make_run, make_done);
+}
+
+/* ---- The layer ---- */
+
+static int layer_write_down(struct commit *c, struct snapshot_tar *tar, struct err *e)
+{
+	const struct buf *piece;
+	uint64_t total = 0;
+	int rc;
+
+	while ((rc = snapshot_tar_next(tar, &piece, e)) == 1) {
+		total += piece->len;
+		if (total > (uint64_t)LIMIT_LAYER_BYTES)
+			return err_set(e, -EMSGSIZE,
+				       "the container's files are larger than %lld "
+				       "bytes",
+				       LIMIT_LAYER_BYTES);
+		rc = file_write_sparse(c->tar, piece->p, piece->len);
+		if (rc == -ENOSPC)
+			return err_set(e, rc,
+				       "no space left below %s for the container's files: "
+				       "make room, or remove some",
+				       c->engine->config.data_root);
+		if (rc < 0)
+			return err_code(e, rc, "cannot write the new layer down below %s",
+					c->engine->config.data_root);
+	}
+	c->n_members = snapshot_tar_members(tar);
+	return rc;
+}
+
+static void layer_run(struct job *j)
+{
+	struct commit *c = container_of(j, struct commit, job);
+	const struct engine *e = c->engine;
+	struct snapshot_tar *tar;
+
+	if (!c->frozen)
+		(void)unlink(c->mark);
+	c->tar = open(e->config.data_root, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+	if (c->tar < 0) {
+		(void)err_sys(&c->err, "cannot make a file for the new layer below %s",
+			      e->config.data_root);
+		return;
+	}
+	/* The container may be removed before the image is made. */
+	if (snapshot_layers_keep(e->images, c->id, &c->below, &c->err) < 0 ||
+	    snapshot_tar_open(e->images, c->id, container_made, &tar, &c->err) < 0)
+		return;
+	(void)layer_write_down(c, tar, &c->err);
+	snapshot_tar_close(tar);
+}
+
+static void layer_done(struct job *j)
+{
+	struct commit *c = container_of(j, struct commit, job);
+	struct container *container = container_by_id(c->engine, c->id);
+
+	if (c->frozen && container)
+		container_thaw_committed(container->live, c->mark, thawed, c);
+	else
+		commit_job(c, true, make_run, make_done);
+}
+
+/* One that has just ended is not frozen, and need not be. */
+static void frozen(void *arg, int status, const struct err *e)
+{
+	struct commit *c = arg;
+
+	c->frozen = status == 0;
+	commit_job(c, !c->frozen, layer_run, layer_done);
+}
+
+static void mark_run(struct job *j)
+{
+	struct commit *c = container_of(j, struct commit, job);
+	auto_close int fd = open(c->mark, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+
+	/* Without its folder it has ended, and will not be frozen. */
+	if (fd < 0 && errno != ENOENT)
+		(void)err_sys(&c->err, "cannot make %s", c->mark);
+}
+
+static void mark_done(struct job *j)
+{
+	struct commit *c = container_of(j, struct commit, job);
+	struct container *container = container_by_id(c->engine, c->id);
+
+	if (c->err.code < 0)
+		commit_end(c);
+	else if (container)
+		engine_container_pause(c->engine, container, true, frozen, c);
+	else
+		commit_job(c, !c->frozen, layer_run, layer_done);
+}
+
+/* ---- What the client says ---- */
+
+/* The settings have the same names in both. */
+static int run_of(const struct container_config *config, struct image_run *ret, struct err *e)
+{
+	auto_buf json = BUF_INIT(LIMIT_IMAGE_CONFIG);
+
+	if (json_write(&container_config_table, config, &json) < 0)
+		return err_set(e, -EMSGSIZE, "the container's settings have more than %u bytes",
+			       LIMIT_IMAGE_CONFIG);
+	return json_read(&image_run_table, json.p, json.len, ret, e);
+}
+
+/* What the client leaves out is the container's. */
+static int run_merge(const struct container *c, const struct container_config *given,
+		     struct image_run *ret, struct err *e)
+{
+	struct container_config all = {0};
+	struct image_run own = {0};
+	int rc = run_of(&c->config, given ? &own : ret, e);
+
+	if (rc < 0 || !given)
+		return rc;
+	table_copy(&container_config_table, &all, given);
+	container_config_merge(&all, &own);
+	rc = run_of(&all, ret, e);
+	table_done(&container_config_table, &all);
+	table_done(&image_run_table, &own);
+	return rc;
+}
+
+static char *command_of(const struct container_config *config)
+{
+	struct buf b = BUF_INIT(LIMIT_IMAGE_CONFIG);
+
+	STRS_EACH (word, &config->cmd)
+		(void)buf_addf(&b, "%s%s", b.len ? " " : "", word);
+	return buf_take(&b);
+}
+
+void engine_container_commit(struct engine *e, const struct container *c, struct engine_making *m,
+			     const struct container_config *config, bool pause,
+			     engine_image_made done, void *arg)
+{
+	struct commit *commit = xcalloc(1, sizeof *commit);
+	auto_free char *dir = container_run_dir(e, c->id);
+	struct err err = ERR_INIT;
+
+	if (run_merge(c, config, &commit->run, &err) < 0) {
+		table_done(&engine_making_table, m);
+		free(commit);
+		done(arg, err.code, NULL, &err);
+		return;
+	}
+	commit->engine = e;
+	commit->id = xstrdup(c->id);
+	commit->base = xstrdup(c->image_id);
+	commit->mark =
+		xasprintf("%s/" COMMIT_MARK "-%016llx", dir, (unsigned long long)random_u64());
+	commit->command = command_of(&c->config);
+	commit->m = *m;
+	*m = (struct engine_making){0};
+	commit->tar = -1;
+	commit->done = done;
+	commit->arg = arg;
+	engine_hold(e);
+	if (pause && c->status == CONTAINER_RUNNING && !c->paused)
+		commit_job(commit, true, mark_run, mark_done);
+	else
+		commit_job(commit, true, layer_run, layer_done);
+}

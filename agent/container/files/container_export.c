@@ -1,0 +1,55 @@
+/*
+ * A container's files as an archive: see engine_container_export() and
+ * runtime/image/snapshot/snapshot_tar.h.
+ */
+#include "agent/container/container_live.h"
+#include "agent/engine/archive_out.h"
+#include "runtime/image/snapshot/snapshot_tar.h"
+
+struct export
+{
+	struct archive_source source;
+	struct image_store *store;
+	char *id;
+	struct snapshot_tar *tar;
+};
+
+static int export_open(struct archive_source *source, struct err *e)
+{
+	struct export *x = container_of(source, struct export, source);
+
+	return snapshot_tar_open(x->store, x->id, NULL, &x->tar, e);
+}
+
+static int export_next(struct archive_source *source, const struct buf **ret, struct err *e)
+{
+	return snapshot_tar_next(container_of(source, struct export, source)->tar, ret, e);
+}
+
+static void export_close(struct archive_source *source)
+{
+	struct export *x = container_of(source, struct export, source);
+
+	snapshot_tar_close(x->tar);
+	free(x->id);
+	free(x);
+}
+
+static void export_ended(struct archive_source *source, struct engine *e)
+{
+	struct container *c = container_by_id(e, container_of(source, struct export, source)->id);
+
+	if (c)
+		container_event(c->live, "export", NULL, NULL);
+}
+
+void engine_container_export(struct engine *e, const struct container *c,
+			     engine_archive_opened done, void *arg)
+{
+	struct export *x = xcalloc(1, sizeof *x);
+
+	x->source = (struct archive_source){export_open, export_next, export_close, export_ended};
+	x->store = e->images;
+	x->id = xstrdup(c->id);
+	archive_out_open(e, &x->source, done, arg);
+}

@@ -1,0 +1,246 @@
+/*
+ * Reads the mounts of a container as a user writes them: see container_spec.h. Pure, except that it
+ * names volumes that have no name.
+ */
+#include <assert.h>
+#include <ctype.h>
+#include <errno.h>
+#include <string.h>
+
+#include "agent/container/spec/container_spec.h"
+#include "agent/engine/engine_impl.h"
+#include "agent/volume/volume_local.h"
+#include "base/id.h"
+#include "base/strset.h"
+#include "model/swarm/mount.h"
+
+/* What the user asked for decides, since a user may choose a name of 64 digits too. */
+bool container_mount_is_anonymous(const struct container *c, const struct container_mount *m)
+{
+	size_t n = m->name ? strlen(m->name) : 0;
+
+	if (!n)
+		return false;
+	STRS_EACH (bind, &c->host.binds)
+		if (strncmp(bind, m->name, n) == 0 && bind[n] == ':')
+			return false;
+	LIST_EACH (asked, &c->host.mounts)
+		if (asked->source && strcmp(asked->source, m->name) == 0)
+			return false;
+	return true;
+}
+
+/* Absolute, without "..", never the root. */
+static int check_target(const char *target, struct err *e)
+{
+	const char *p = target;
+
+	if (!target || target[0] != '/')
+		return err_set(e, -EINVAL,
+			       "invalid mount: the path '%.255s' in the container is not absolute",
+			       str_or_empty(target));
+	while (*(p += strspn(p, "/"))) {
+		size_t n = strcspn(p, "/");
+
+		if (n == 2 && p[0] == '.' && p[1] == '.')
+			return err_set(e, -EINVAL, "invalid mount: '..' in %.255s", target);
+		p += n;
+	}
+	if (target[strspn(target, "/.")] == '\0')
+		return err_set(e, -EINVAL, "invalid mount: destination can't be '/'");
+	return 0;
+}
+
+/* "//a//b/" is "/a/b". */
+static char *clean(const char *path)
+{
+	char *ret = xmalloc(strlen(path) + 2);
+	size_t n = 0;
+
+	while (*(path += strspn(path, "/"))) {
+		size_t part = strcspn(path, "/");
+
+		ret[n++] = '/';
+		memcpy(ret + n, path, part);
+		n += part;
+		path += part;
+	}
+	if (!n)
+		ret[n++] = '/';
+	ret[n] = '\0';
+	return ret;
+}
+
+static int mounts_add(struct container *c, struct strset *taken, const char *target,
+		      struct container_mount **ret, struct err *e)
+{
+	auto_free char *destination = NULL;
+	int rc = check_target(target, e);
+
+	if (rc < 0)
+		return rc;
+	destination = clean(target);
+	if (!strset_add(taken, destination, strlen(destination)))
+		return err_set(e, -EINVAL, "Duplicate mount point: %.255s", destination);
+	*ret = LIST_ADD(&c->mounts);
+	(*ret)->destination = TAKE_PTR(destination);
+	(*ret)->rw = true;
+	(*ret)->mode = xstrdup("");
+	(*ret)->propagation = xstrdup("");
+	return 0;
+}
+
+static int set_source(struct container_mount *m, const char *source, const char *root,
+		      struct err *e)
+{
+	char id[ID_HOST_LEN + 1];
+	int rc;
+
+	if (source && source[0] == '/') {
+		m->type = xstrdup("bind");
+		m->source = clean(source);
+		str_set(&m->propagation, "rprivate");
+		return 0;
+	}
+	if (!source || !*source) {
+		id_host(id);
+		source = id;
+	}
+	rc = volume_name_check(source, e);
+	if (rc < 0)
+		return rc;
+	m->type = xstrdup("volume");
+	m->name = xstrdup(source);
+	m->driver = xstrdup("local");
+	m->source = xasprintf("%s/%s/_data", root, source);
+	return 0;
+}
+
+/*
+ * The options of a bind by their subject. Labels are SELinux's, consistency is Docker Desktop's,
+ * and nothing is copied up, so these three have no effect here.
+ */
+enum option_kind { ACCESS, LABEL, CONSISTENCY, COPY, PROPAGATION, OPTION_KINDS };
+static const struct {
+	const char *name;
+	enum option_kind kind;
+} bind_words[] = {
+	{"rw", ACCESS},
+	{"ro", ACCESS},
+	{"z", LABEL},
+	{"Z", LABEL},
+	{"cached", CONSISTENCY},
+	{"delegated", CONSISTENCY},
+	{"consistent", CONSISTENCY},
+	{"default", CONSISTENCY},
+	{"nocopy", COPY},
+	{"private", PROPAGATION},
+	{"rprivate", PROPAGATION},
+	{"slave", PROPAGATION},
+	{"rslave", PROPAGATION},
+	{"shared", PROPAGATION},
+	{"rshared", PROPAGATION},
+};
+
+static int option_kind(const char *name)
+{
+	for (size_t i = 0; i < ARRAY_LEN(bind_words); i++)
+		if (strcmp(bind_words[i].name, name) == 0)
+			return (int)bind_words[i].kind;
+	return -EINVAL;
+}
+
+/* Each kind may come once, as with docker: "ro,rw" is a mistake. */
+static int mounts_set_options(struct container_mount *m, const char *options, struct err *e)
+{
+	auto_free char *text = xstrdup(options);
+	bool seen[OPTION_KINDS] = {false};
+	char *save = NULL;
+
+	str_set(&m->mode, options);
+	for (char *o = strtok_r(text, ",", &save); o; o = strtok_r(NULL, ",", &save)) {
+		int kind = option_kind(o);
+
+		if (kind < 0 || seen[kind])
+			return err_set(e, -EINVAL, "invalid mode: %.128s", options);
+		seen[kind] = true;
+		if (kind == ACCESS)
+			m->rw = strcmp(o, "rw") == 0;
+		else if (kind == PROPAGATION)
+			str_set(&m->propagation, o);
+	}
+	return 0;
+}
+
+/* "SOURCE:TARGET[:OPTIONS]" or "TARGET". */
+static int add_bind(struct container *c, struct strset *taken, const char *bind, const char *root,
+		    struct err *e)
+{
+	auto_free char *text = xstrdup(bind);
+	char *target = strchr(text, ':');
+	char *options = NULL;
+	struct container_mount *m;
+	int rc;
+
+	if (target) {
+		*target++ = '\0';
+		options = strchr(target, ':');
+		if (options)
+			*options++ = '\0';
+	}
+	if ((target && !*text) || (options && strchr(options, ':')))
+		return err_set(e, -EINVAL, "invalid volume specification: '%.255s'", bind);
+	rc = mounts_add(c, taken, target ? target : text, &m, e);
+	if (rc == 0)
+		rc = set_source(m, target ? text : NULL, root, e);
+	return rc == 0 && options ? mounts_set_options(m, options, e) : rc;
+}
+
+static int add_mount(struct container *c, struct strset *taken, const struct mount *in,
+		     const char *root, struct err *e)
+{
+	const char *type = str_or_empty(in->type);
+	bool bind = strcmp(type, "bind") == 0;
+	struct container_mount *m = NULL;
+	int rc = mount_check(in, e);
+
+	if (rc < 0)
+		return rc;
+	rc = mounts_add(c, taken, in->target, &m, e);
+	if (rc < 0)
+		return rc;
+	assert(m);
+	m->rw = !in->read_only;
+	if (strcmp(type, "tmpfs") == 0) {
+		m->type = xstrdup("tmpfs");
+		m->source = xstrdup("");
+		return 0;
+	}
+	rc = set_source(m, in->source, root, e);
+	if (rc == 0 && bind && in->bind && str_is_set(in->bind->propagation))
+		str_set(&m->propagation, in->bind->propagation);
+	return rc;
+}
+
+int container_mounts_make(struct container *c, const char *volumes_root, struct err *e)
+{
+	auto_strset taken = {0}; /* the destinations in c->mounts */
+	int rc = 0;
+
+	c->tmpfs_as_image = true;
+	for (size_t i = 0; rc == 0 && i < c->host.binds.n; i++)
+		rc = add_bind(c, &taken, c->host.binds.v[i], volumes_root, e);
+	for (size_t i = 0; rc == 0 && i < c->host.mounts.n; i++)
+		rc = add_mount(c, &taken, &c->host.mounts.v[i], volumes_root, e);
+	for (size_t i = 0; rc == 0 && i < c->config.volumes.n; i++) {
+		auto_free char *at = clean(c->config.volumes.v[i]);
+		struct container_mount *m;
+
+		if (strset_has(&taken, at, strlen(at)) || strmap_get(&c->host.tmpfs, at))
+			continue;
+		rc = mounts_add(c, &taken, at, &m, e);
+		if (rc == 0)
+			rc = set_source(m, NULL, volumes_root, e);
+	}
+	return rc;
+}

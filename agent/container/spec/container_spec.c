@@ -1,0 +1,578 @@
+/*
+ * See container_spec.h. Facts from moby's oci package and runc's defaults, through
+ * runtime/container/spec/defaults.h.
+ */
+#include "agent/container/spec/container_spec.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "agent/container/spec/container_check.h"
+#include "agent/container/spec/container_devices.h"
+#include "agent/container/container_volumes.h"
+#include "agent/container/spec/seccomp_spec.h"
+#include "agent/engine/run_dir.h"
+#include "base/strset.h"
+#include "model/swarm/mount.h"
+#include "model/host/proxy.h"
+#include "runtime/container/process/caps.h"
+#include "runtime/container/spec/defaults.h"
+
+#define CPU_PERIOD_US 100000 /* the kernel's defaults */
+#define CPU_PERIOD_MAX_US 1000000
+#define NANO_CPUS_SHORT 10000000 /* a millisecond of the usual period */
+#define CPU_SHARES 1024
+#define INIT_PATH "/sbin/docker-init" /* as dockerd sets it: some images look for it */
+
+/* ---- The process ---- */
+
+static bool spec_same_name(const char *env, const char *other)
+{
+	size_t n = strcspn(env, "=");
+
+	return strncmp(env, other, n) == 0 && (other[n] == '=' || !other[n]);
+}
+
+static bool has_env(const struct strs *list, const char *env)
+{
+	STRS_EACH (item, list)
+		if (spec_same_name(env, item))
+			return true;
+	return false;
+}
+
+void container_env(const struct container_config *c, bool tty, const struct strs *over,
+		   struct spec_strs *ret)
+{
+	static const struct strs nothing = {0};
+	auto_free char *hostname = xasprintf("HOSTNAME=%s", c->hostname);
+	const char *const first[] = {container_defaults.path_env, hostname,
+				     tty ? "TERM=xterm" : NULL};
+	auto_strset overridden = {0};
+
+	if (!over)
+		over = &nothing;
+	STRS_EACH (env, over)
+		(void)strset_add(&overridden, env, strcspn(env, "="));
+	for (size_t i = 0; i < ARRAY_LEN(first); i++)
+		if (first[i] && !has_env(&c->env, first[i]) && !has_env(over, first[i]))
+			spec_strs_add(ret, first[i]);
+	/* "NAME" alone removes a variable. */
+	STRS_EACH (env, &c->env)
+		if (strchr(env, '=') && !strset_has(&overridden, env, strcspn(env, "=")))
+			spec_strs_add(ret, env);
+	STRS_EACH (env, over)
+		if (strchr(env, '='))
+			spec_strs_add(ret, env);
+}
+
+static int cap_of(const char *name, struct err *e)
+{
+	int n = cap_number(name);
+
+	return n < 0 ? err_set(e, -EINVAL, "invalid CapAdd/CapDrop: unknown capability: \"%.64s\"",
+			       name)
+		     : n;
+}
+
+static bool spec_is_all(const char *name)
+{
+	return strcasecmp(name, "ALL") == 0 || strcasecmp(name, "CAP_ALL") == 0;
+}
+
+/* Docker's rule: ALL first on both sides, then what is dropped, then what is added. */
+static int set_caps(const struct host_config *h, struct spec *s, struct err *e)
+{
+	const char *names[65];
+	uint64_t caps = 0;
+	size_t n = 0;
+	int rc = caps_parse(&s->process.capabilities.bounding, &caps, e);
+
+	if (rc < 0)
+		return rc;
+	if (h->privileged)
+		caps = caps_all();
+	STRS_EACH (add, &h->cap_add)
+		if (spec_is_all(add))
+			caps = caps_all();
+	STRS_EACH (drop, &h->cap_drop) {
+		if (spec_is_all(drop))
+			caps = 0;
+		else if ((rc = cap_of(drop, e)) < 0)
+			return rc;
+		else
+			caps &= ~CAP_BIT(rc);
+	}
+	STRS_EACH (add, &h->cap_add) {
+		if (spec_is_all(add))
+			continue;
+		rc = cap_of(add, e);
+		if (rc < 0)
+			return rc;
+		caps |= CAP_BIT(rc);
+	}
+	for (int i = 0; i < 64; i++)
+		if (caps & CAP_BIT(i) && cap_name_of(i))
+			names[n++] = cap_name_of(i);
+	names[n] = NULL;
+	spec_set_capabilities(s, names);
+	return 0;
+}
+
+static int set_ulimits(const struct host_config *h, struct spec *s, struct err *e)
+{
+	for (size_t i = 0; i < h->ulimits.n; i++) {
+		const struct ulimit *u = &h->ulimits.v[i];
+		auto_free char *type = xasprintf("RLIMIT_%s", str_or_empty(u->name));
+
+		for (char *p = type; *p; p++)
+			*p = (char)toupper((unsigned char)*p);
+		if (spec_rlimit_number(type) < 0)
+			return err_set(e, -EINVAL, "invalid ulimit type: %.64s",
+				       str_or_empty(u->name));
+		if (u->hard >= 0 && (u->soft > u->hard || u->soft < 0))
+			return err_set(
+				e, -EINVAL,
+				"ulimit soft limit must be less than or equal to hard limit: "
+				"%lld > %lld",
+				(long long)u->soft, (long long)u->hard);
+		spec_add_rlimit(s, type, (uint64_t)u->soft, (uint64_t)u->hard);
+	}
+	return 0;
+}
+
+static bool has_init(const struct container *c)
+{
+	return c->host.init && *c->host.init;
+}
+
+/*
+ * The size of the client's terminal. The client's own request comes after the start, and may be too
+ * late.
+ */
+static void set_console_size(const struct container *c, struct spec_process *p)
+{
+	uint32_t rows, cols;
+
+	if (console_size_read(c->host.console_size, &rows, &cols, NULL) < 0 || !rows || !cols)
+		return;
+	p->console_size.height = rows;
+	p->console_size.width = cols;
+}
+
+static int spec_set_process(const struct container *c, struct spec *s, struct err *e)
+{
+	struct security security;
+	int rc = security_read(&c->host, &security, e);
+
+	if (rc < 0)
+		return rc;
+	if (has_init(c)) {
+		spec_strs_add(&s->process.args, INIT_PATH);
+		spec_strs_add(&s->process.args, "--");
+	}
+	spec_strs_add(&s->process.args, c->path);
+	STRS_EACH (arg, &c->args)
+		spec_strs_add(&s->process.args, arg);
+	if (str_is_set(c->config.working_dir))
+		str_set(&s->process.cwd, c->config.working_dir);
+	s->process.terminal = c->config.tty;
+	if (c->config.tty)
+		set_console_size(c, &s->process);
+	s->process.no_new_privileges = security.no_new_privileges;
+	s->process.oom_score_adj = c->host.oom_score_adj;
+	container_env(&c->config, c->config.tty, NULL, &s->process.env);
+	rc = set_caps(&c->host, s, e);
+	if (rc == 0 && security.seccomp_profile)
+		rc = seccomp_spec_make(security.seccomp_profile, &s->process.capabilities.bounding,
+				       &s->linux_.seccomp, e);
+	return rc == 0 ? set_ulimits(&c->host, s, e) : rc;
+}
+
+/* ---- Resources ---- */
+
+static void spec_set_memory(const struct host_config *h, struct spec_memory *m)
+{
+	if (h->memory)
+		m->limit = h->memory;
+	if (h->memory_reservation)
+		m->reservation = h->memory_reservation;
+	if (h->memory_swap)
+		m->swap = h->memory_swap;
+	else if (h->memory)
+		m->swap = h->memory * 2; /* docker's default: as much swap as memory */
+	if (h->memory_swappiness && *h->memory_swappiness >= 0)
+		m->swappiness = *h->memory_swappiness;
+	m->disable_oom_killer = h->oom_kill_disable && *h->oom_kill_disable;
+}
+
+static void spec_set_cpu(const struct host_config *h, struct spec_cpu *cpu)
+{
+	if (h->cpu_shares)
+		cpu->shares = h->cpu_shares;
+	if (h->nano_cpus) {
+		/*
+		 * The kernel takes no quota below a millisecond. The smallest ones get a
+		 * millisecond of each second.
+		 */
+		cpu->period = h->nano_cpus < NANO_CPUS_SHORT ? CPU_PERIOD_MAX_US : CPU_PERIOD_US;
+		cpu->quota = h->nano_cpus / 1000 * cpu->period / 1000000;
+	}
+	if (h->cpu_period)
+		cpu->period = h->cpu_period;
+	if (h->cpu_quota)
+		cpu->quota = h->cpu_quota;
+	if (str_is_set(h->cpuset_cpus))
+		str_set(&cpu->cpus, h->cpuset_cpus);
+	if (str_is_set(h->cpuset_mems))
+		str_set(&cpu->mems, h->cpuset_mems);
+}
+
+static void set_unlimited(bool v2, struct spec_resources *r)
+{
+	r->memory.limit = -1;
+	r->memory.swap = -1;
+	r->memory.reservation =
+		v2 ? 0 : -1; /* memory that is protected, or the aim of reclaiming */
+	r->cpu.shares = CPU_SHARES;
+	r->cpu.period = CPU_PERIOD_US;
+	r->cpu.quota = -1;
+	r->pids.limit = -1;
+}
+
+void container_resources(const struct host_config *h, bool all, bool v2, struct spec_resources *ret)
+{
+	if (all)
+		set_unlimited(v2, ret);
+	spec_set_memory(h, &ret->memory);
+	spec_set_cpu(h, &ret->cpu);
+	if (h->pids_limit && *h->pids_limit > 0)
+		ret->pids.limit = *h->pids_limit;
+}
+
+static void set_resources(const struct host_config *h, struct spec *s)
+{
+	container_resources(h, false, false, &s->linux_.resources);
+	for (size_t i = 0; i < h->sysctls.n; i++)
+		spec_pairs_add(&s->linux_.sysctl, h->sysctls.v[i].key, h->sysctls.v[i].value);
+	for (size_t i = 0; i < h->annotations.n; i++)
+		spec_pairs_add(&s->annotations, h->annotations.v[i].key, h->annotations.v[i].value);
+}
+
+/* ---- Mounts and namespaces ---- */
+
+static void drop_namespace(struct spec *s, const char *type)
+{
+	struct spec_linux *l = &s->linux_;
+
+	for (size_t i = 0; i < l->namespaces.n; i++) {
+		if (strcmp(l->namespaces.v[i].type, type) != 0)
+			continue;
+		free(l->namespaces.v[i].type);
+		free(l->namespaces.v[i].path);
+		l->namespaces.n--;
+		memmove(&l->namespaces.v[i], &l->namespaces.v[i + 1],
+			(l->namespaces.n - i) * sizeof *l->namespaces.v);
+		return;
+	}
+}
+
+/* Of several mounts with one destination, keeps the last: a user's mount replaces a default one. */
+static void drop_replaced_mounts(struct spec *s)
+{
+	auto_strset seen = {0};
+	size_t first = s->mounts.n;
+
+	for (size_t i = s->mounts.n; i-- > 0;) {
+		struct spec_mount *m = &s->mounts.v[i];
+
+		if (strset_add(&seen, m->destination, strlen(m->destination))) {
+			s->mounts.v[--first] = *m;
+			continue;
+		}
+		free(m->destination);
+		free(m->type);
+		free(m->source);
+		spec_strs_done(&m->options);
+	}
+	s->mounts.n -= first;
+	memmove(s->mounts.v, s->mounts.v + first, s->mounts.n * sizeof *s->mounts.v);
+}
+
+/* As with docker, read-only holds for what is mounted below as well. */
+static void bind_options(const struct container_mount *m, const struct mount_bind *asked,
+			 struct buf *ret)
+{
+	static const struct mount_bind nothing;
+	const struct mount_bind *b = asked ? asked : &nothing;
+
+	buf_addf(ret, "%s,%s,%s", b->non_recursive ? "bind" : "rbind", m->rw ? "rw" : "ro",
+		 str_is_set(m->propagation) ? m->propagation : "rprivate");
+	if (!m->rw && !b->non_recursive && !b->read_only_non_recursive)
+		buf_adds(ret, ",rro");
+}
+
+/*
+ * The runtime gives a tmpfs the mode of the image's folder that it covers. Containers of older
+ * releases may rely on what it was then: open to all.
+ */
+static const char *tmpfs_mode(const struct container *c, const char *options)
+{
+	bool given = strstr(options, "mode=") || strstr(options, "tmpcopyup");
+
+	return c->tmpfs_as_image || given ? "" : ",mode=1777";
+}
+
+static int tmpfs_options(const struct container_mount *m, const struct mount_tmpfs *asked,
+			 struct buf *ret, struct err *e)
+{
+	struct strs more = {0};
+	int rc = 0;
+
+	buf_addf(ret, "nosuid,nodev,noexec,%s", m->rw ? "rw" : "ro");
+	if (asked && asked->size_bytes)
+		buf_addf(ret, ",size=%lld", (long long)asked->size_bytes);
+	if (asked && asked->mode)
+		buf_addf(ret, ",mode=%o", asked->mode);
+	if (asked)
+		rc = mount_tmpfs_options(asked, &more, e);
+	STRS_EACH (option, &more)
+		buf_addf(ret, ",%s", option);
+	strs_done(&more);
+	return rc;
+}
+
+static int add_user_mount(const struct container_spec_input *in, size_t i, struct spec *s,
+			  struct err *e)
+{
+	const struct container_mount *m = &in->c->mounts.v[i];
+	const struct mount *asked = container_mount_asked(in->c, m);
+	bool tmpfs = strcmp(m->type, "tmpfs") == 0;
+	bool part = container_mount_subpath(in->c, m) != NULL;
+	auto_free char *path = part ? run_dir_volume(in->files_dir, i) : NULL;
+	auto_buf options = BUF_INIT(1024);
+	int rc = 0;
+
+	if (tmpfs) {
+		rc = tmpfs_options(m, asked ? asked->tmpfs : NULL, &options, e);
+		(void)buf_adds(&options, tmpfs_mode(in->c, buf_text(&options)));
+	} else {
+		bind_options(m, asked ? asked->bind : NULL, &options);
+	}
+	if (rc == 0)
+		spec_add_mount(s, m->destination, tmpfs ? "tmpfs" : "bind",
+			       tmpfs  ? "tmpfs"
+			       : part ? path
+				      : m->source,
+			       buf_text(&options));
+	return rc;
+}
+
+static size_t depth(const char *path)
+{
+	size_t n = 0;
+
+	for (; *path; path++)
+		n += *path == '/';
+	return n;
+}
+
+struct ranked_mount {
+	size_t depth, index;
+	struct spec_mount mount;
+};
+
+static int mount_order(const void *pa, const void *pb)
+{
+	const struct ranked_mount *a = pa, *b = pb;
+
+	if (a->depth != b->depth)
+		return a->depth < b->depth ? -1 : 1;
+	return a->index < b->index ? -1 : a->index > b->index;
+}
+
+/* Parents first, so that no mount hides another. Equal ones keep their order. */
+static void sort_mounts(struct spec *s)
+{
+	auto_free struct ranked_mount *v = xcalloc(s->mounts.n + 1, sizeof *v);
+
+	for (size_t i = 0; i < s->mounts.n; i++)
+		v[i] = (struct ranked_mount){depth(s->mounts.v[i].destination), i, s->mounts.v[i]};
+	qsort(v, s->mounts.n, sizeof *v, mount_order);
+	for (size_t i = 0; i < s->mounts.n; i++)
+		s->mounts.v[i] = v[i].mount;
+}
+
+/* One bind for each file, so that it may be anywhere. The container cannot write to any of them. */
+static void add_files(const struct container_spec_input *in, struct spec *s)
+{
+	for (size_t i = 0; in->files && i < in->files->list.n; i++) {
+		auto_free char *source = run_dir_file(in->files_dir, i);
+
+		spec_add_mount(s, in->files->list.v[i].target, "bind", source,
+			       "bind,ro,nosuid,nodev,noexec,rprivate");
+	}
+}
+
+static int set_mounts(const struct container_spec_input *in, struct spec *s, struct err *e)
+{
+	const struct container *c = in->c;
+	const struct {
+		const char *source, *destination;
+	} files[] = {{c->resolv_path, "/etc/resolv.conf"},
+		     {c->hostname_path, "/etc/hostname"},
+		     {c->hosts_path, "/etc/hosts"}};
+	int rc = 0;
+
+	if (c->host.shm_size) {
+		auto_free char *options = xasprintf("nosuid,noexec,nodev,mode=1777,size=%lld",
+						    (long long)c->host.shm_size);
+
+		spec_add_mount(s, "/dev/shm", "tmpfs", "shm", options);
+	}
+	for (size_t i = 0; i < ARRAY_LEN(files); i++)
+		if (files[i].source)
+			spec_add_mount(s, files[i].destination, "bind", files[i].source,
+				       "rbind,rprivate");
+	for (size_t i = 0; i < c->host.tmpfs.n; i++) {
+		const char *asked = c->host.tmpfs.v[i].value;
+		auto_free char *options = xasprintf("nosuid,nodev,noexec%s%s%s", *asked ? "," : "",
+						    asked, tmpfs_mode(c, asked));
+
+		spec_add_mount(s, c->host.tmpfs.v[i].key, "tmpfs", "tmpfs", options);
+	}
+	for (size_t i = 0; rc == 0 && i < c->mounts.n; i++)
+		rc = add_user_mount(in, i, s, e);
+	add_files(in, s);
+	drop_replaced_mounts(s);
+	if (has_init(c) && in->init)
+		spec_add_mount(s, INIT_PATH, "bind", in->init, "bind,ro,rprivate");
+	sort_mounts(s);
+	return rc;
+}
+
+char *container_cgroup_path(const struct container *c, const char *parent)
+{
+	if (str_is_set(c->host.cgroup_parent))
+		parent = c->host.cgroup_parent;
+	return xasprintf("%s%s/%s", parent[0] == '/' ? "" : "/", parent, c->id);
+}
+
+/*
+ * These settings are the container's own: ports below 1024 and ping are open to all of its users,
+ * as with docker.
+ */
+static void set_net_sysctls(const struct host_config *h, struct spec *s)
+{
+	static const struct {
+		const char *key, *value, *path;
+	} all[] = {{"net.ipv4.ip_unprivileged_port_start", "0",
+		    "/proc/sys/net/ipv4/ip_unprivileged_port_start"},
+		   {"net.ipv4.ping_group_range", "0 2147483647",
+		    "/proc/sys/net/ipv4/ping_group_range"}};
+
+	for (size_t i = 0; i < ARRAY_LEN(all); i++)
+		if (!strmap_get(&h->sysctls, all[i].key) && access(all[i].path, F_OK) == 0)
+			spec_pairs_add(&s->linux_.sysctl, all[i].key, all[i].value);
+}
+
+static void set_strings(const struct strs *from, struct spec_strs *to)
+{
+	if (!from->v)
+		return;
+	spec_strs_done(to);
+	STRS_EACH (text, from)
+		spec_strs_add(to, text);
+}
+
+static void set_linux(const struct container_spec_input *in, struct spec *s)
+{
+	const struct container *c = in->c;
+
+	s->hostname = xstrdup(c->config.hostname);
+	if (str_is_set(c->config.domainname))
+		s->domainname = xstrdup(c->config.domainname);
+	s->linux_.cgroups_path = container_cgroup_path(c, in->cgroup_parent);
+	s->root.readonly = c->host.readonly_rootfs;
+	if (in->netns || strcmp(str_or_empty(c->host.network_mode), "host") == 0)
+		drop_namespace(s, "network");
+	else
+		set_net_sysctls(&c->host, s);
+	if (in->netns)
+		(void)spec_add_namespace(s, "network", in->netns);
+	set_strings(&c->host.masked_paths, &s->linux_.masked_paths);
+	set_strings(&c->host.readonly_paths, &s->linux_.readonly_paths);
+	if (c->host.cgroupns_mode && strcmp(c->host.cgroupns_mode, "host") == 0)
+		drop_namespace(s, "cgroup");
+}
+
+/* ---- shim.json ---- */
+
+static int set_shim(const struct container_spec_input *in, struct shim_config *s, struct err *e)
+{
+	const struct container *c = in->c;
+	int64_t grace_s = container_grace_s(c);
+	struct proxy_ports proxy;
+	const struct log_driver *driver = log_driver_find(c->host.log.type);
+	struct log_options log;
+	int rc = log_options_read(&c->host.log.config, &log, e);
+
+	if (rc < 0)
+		return rc;
+	if (!driver || driver->file) {
+		s->log.path = xstrdup(c->log_path);
+		s->log.max_size = log.max_size;
+		s->log.max_file = log.max_file;
+		if (in->log_attributes)
+			s->log.attrs = xstrdup(in->log_attributes);
+	}
+	s->open_stdin = c->config.open_stdin;
+	s->stdin_once = c->config.stdin_once;
+	s->stop_signal = container_stop_signal(c);
+	s->stop_timeout =
+		grace_s < 0 ? SHIM_GRACE_MAX_S : MIN_OF(grace_s, (int64_t)SHIM_GRACE_MAX_S);
+	if (in->dns)
+		s->dns.port = 53;
+	if (container_proxy_read(&c->config, &c->host, &proxy, NULL) == 0 && proxy.wanted)
+		s->relay_port = PROXY_RELAY_PORT;
+	STRS_EACH (lower, &in->snapshot->lowers)
+		spec_strs_add(&s->overlay.lower, lower);
+	s->overlay.upper = xstrdup(in->snapshot->upper);
+	s->overlay.work = xstrdup(in->snapshot->work);
+	/* Set whatever the kernel's default is: a folder never has another place in the layers. */
+	s->overlay.options = xstrdup("redirect_dir=off");
+	if (str_is_set(c->config.user))
+		s->user = xstrdup(c->config.user);
+	STRS_EACH (group, &c->host.group_add)
+		spec_strs_add(&s->group_add, group);
+	return 0;
+}
+
+int container_spec_make(const struct container_spec_input *in, struct spec *ret,
+			struct shim_config *ret_shim, struct err *e)
+{
+	int rc;
+
+	spec_set_defaults(ret);
+	shim_config_init(ret_shim);
+	ret->process.user.uid = 0;
+	ret->process.user.gid = 0;
+	set_linux(in, ret);
+	set_resources(&in->c->host, ret);
+	rc = set_mounts(in, ret, e);
+	if (rc == 0)
+		rc = spec_set_process(in->c, ret, e);
+	if (rc == 0 && in->c->host.privileged)
+		rc = container_privileged(ret, e);
+	if (rc == 0)
+		rc = container_devices(&in->c->host, ret, e);
+	if (rc == 0)
+		rc = set_shim(in, ret_shim, e);
+	if (rc == 0)
+		rc = spec_validate(ret, e);
+	if (rc < 0) {
+		spec_done(ret);
+		shim_config_done(ret_shim);
+	}
+	return rc;
+}

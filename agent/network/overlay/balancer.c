@@ -1,0 +1,389 @@
+/*
+ * See balancer.h.
+ */
+#include "agent/network/overlay/balancer.h"
+
+#include <string.h>
+
+#include "base/limits/balancer.h"
+#include "base/log.h"
+
+struct balancer *balancer_new(struct engine_network_live *net, const struct balancer_site *site)
+{
+	struct balancer *b = xcalloc(1, sizeof *b);
+
+	b->net = net;
+	b->site = site;
+	b->whole = true;
+	return b;
+}
+
+static void balanced_free(struct balancer *b, struct balanced *s)
+{
+	HASH_DEL(b->services, s);
+	net_service_free(s->held[0]);
+	net_service_free(s->held[1]);
+	free(s->loads.v);
+	free(s->tasks.v);
+	free(s->id);
+	free(s);
+}
+
+void balancer_free(struct balancer *b)
+{
+	struct balanced *s, *next;
+
+	HASH_ITER (hh, b->services, s, next)
+		balanced_free(b, s);
+	free(b->dirty.v);
+	free(b->opening.v);
+	free(b->numbers.v);
+	free(b);
+}
+
+/* ---- What the table says ---- */
+
+struct balanced *balancer_find(const struct balancer *b, const char *service)
+{
+	struct balanced *s = NULL;
+
+	if (service)
+		HASH_FIND_STR(b->services, service, s);
+	return s;
+}
+
+/* Where the kernel cannot balance, a service's names lead to its tasks. */
+static void liveness_set(const struct balancer *b, struct balanced *s)
+{
+	s->holder.live = s->running && !b->failure.code;
+	s->holder.early = !s->served;
+}
+
+static void served_set(const struct balancer *b, struct balanced *s, bool served)
+{
+	s->served = served;
+	liveness_set(b, s);
+}
+
+void balancer_inherit(struct balancer *b)
+{
+	for (struct balanced *s = b->services; s; s = s->hh.next)
+		served_set(b, s, s->running);
+}
+
+void balancer_touch(struct balancer *b, struct balanced *s)
+{
+	liveness_set(b, s);
+	if (!s->dirty)
+		*LIST_ADD(&b->dirty) = s;
+	s->dirty = true;
+}
+
+static void front_name(struct balancer *b, struct balanced *s)
+{
+	struct net_prefix vip;
+
+	STRS_EACH (text, &s->front->vips)
+		if (net_prefix_parse(text, &vip) == 0)
+			*LIST_ADD(&s->holder.ips) = vip.ip;
+	STRS_EACH (name, &s->front->names)
+		name_holder_name(&s->holder, name);
+	if (s->front->names.n)
+		s->holder.ptr = xasprintf("%s.%s", s->front->names.v[0], b->net->pub.name);
+	network_name_add(&b->net->names, &s->holder);
+}
+
+static const char *service_of(const struct session_peer *p)
+{
+	return p->front ? p->task : p->service_id;
+}
+
+const struct name_holder *balancer_add(struct balancer *b, const struct session_peer *p)
+{
+	struct balanced *s = balancer_find(b, service_of(p));
+
+	if (!str_is_set(service_of(p)))
+		return NULL;
+	if (!s) {
+		s = xcalloc(1, sizeof *s);
+		s->id = xstrdup(service_of(p));
+		HASH_ADD_KEYPTR(hh, b->services, s->id, strlen(s->id), s);
+	}
+	if (p->front) {
+		s->front = p->front;
+		b->fronts++;
+		front_name(b, s);
+	} else {
+		*LIST_ADD(&s->tasks) = p;
+		s->running += p->running;
+		s->paused += p->running && p->paused;
+	}
+	balancer_touch(b, s);
+	return &s->holder;
+}
+
+void balancer_remove(struct balancer *b, const struct session_peer *p)
+{
+	struct balanced *s = balancer_find(b, service_of(p));
+
+	if (!s)
+		return;
+	if (p->front) {
+		names_remove(&b->net->names, &s->holder);
+		name_holder_done(&s->holder);
+		s->front = NULL;
+		b->fronts--;
+	}
+	LIST_EACH (task, &s->tasks) {
+		if (*task != p)
+			continue;
+		*task = s->tasks.v[--s->tasks.n];
+		s->running -= p->running;
+		s->paused -= p->running && p->paused;
+		break;
+	}
+	balancer_touch(b, s);
+}
+
+/* ---- A service as the kernel is to have it ---- */
+
+bool balanced_uses(const struct balanced *s, const struct session_peer *task)
+{
+	return task->running && (!task->paused || s->paused == s->running);
+}
+
+struct net_end balancer_end(const struct session_peer *task, const struct net_ip *ip, bool here)
+{
+	struct net_end end = {.ip = *ip, .here = here};
+
+	end.weight = MIN_OF(MAX_OF(task->weight, 1u), (uint32_t)LIMIT_BALANCE_WEIGHT);
+	for (const char *c = task->task; *c; c++)
+		end.key = end.key * 131 + (unsigned char)*c;
+	return end;
+}
+
+static int end_order(const void *a, const void *b)
+{
+	return net_ip_compare(&((const struct net_end *)a)->ip, &((const struct net_end *)b)->ip);
+}
+
+static struct net_end *end_find(const struct net_ends *ends, const struct net_ip *ip)
+{
+	const struct net_end key = {.ip = *ip};
+
+	return ends->n ? bsearch(&key, ends->v, ends->n, sizeof key, end_order) : NULL;
+}
+
+static void ends_keep_local(struct net_ends *ends)
+{
+	size_t n = 0;
+
+	LIST_EACH (end, ends)
+		if (end->here)
+			ends->v[n++] = *end;
+	if (n)
+		ends->n = n;
+}
+
+/*
+ * Each end weighs more by the connections that it lacks to be as busy as the busiest. Those to this
+ * node's own tasks (`inner`) count for the node.
+ */
+static void ends_level(struct net_ends *ends, const struct net_ends *inner,
+		       const struct net_loads *loads)
+{
+	auto_free uint64_t *has = xcalloc(ends->n + 1, sizeof *has);
+	uint64_t level = 0, inside = 0;
+
+	LIST_EACH (load, loads) {
+		const struct net_end *end = end_find(ends, &load->ip);
+
+		if (end)
+			has[end - ends->v] = load->connections;
+		else if (inner && end_find(inner, &load->ip))
+			inside += load->connections;
+	}
+	for (size_t i = 0; i < ends->n; i++) {
+		if (inner && ends->v[i].here)
+			has[i] = MAX_OF(has[i], inside);
+		level = MAX_OF(level, has[i] / ends->v[i].weight + 1);
+	}
+	for (size_t i = 0; i < ends->n; i++)
+		ends->v[i].weight = (uint32_t)MIN_OF(level * ends->v[i].weight - has[i],
+						     (uint64_t)LIMIT_BALANCE_SLOTS);
+}
+
+static void ends_settle(const struct balanced *s, struct net_ends *ends,
+			const struct net_ends *inner)
+{
+	if (s->front->local_first)
+		ends_keep_local(ends);
+	if (ends->n)
+		qsort(ends->v, ends->n, sizeof *ends->v, end_order);
+	if (s->front->method == BALANCE_LEAST_USED)
+		ends_level(ends, inner, &s->loads);
+}
+
+struct net_service *balancer_describe(struct balancer *b, const struct balanced *s, uint8_t family)
+{
+	struct net_service *ret = xcalloc(1, sizeof *ret);
+
+	ret->family = family;
+	ret->number = s->number;
+	if (!s->front || !b->site->describe(b->net, s, ret)) {
+		net_service_free(ret);
+		return NULL;
+	}
+	ret->by_source = s->front->method == BALANCE_BY_SOURCE;
+	ends_settle(s, &ret->tasks, NULL);
+	ends_settle(s, &ret->nodes, &ret->tasks);
+	return ret;
+}
+
+/* The lowest that is free, since those take their tasks in turn. */
+static void number_take(struct balancer *b, struct balanced *s)
+{
+	bool *at = b->numbers.n ? memchr(b->numbers.v, false, b->numbers.n) : NULL;
+
+	if (!at)
+		at = LIST_ADD(&b->numbers);
+	*at = s->numbered = true;
+	s->number = (uint32_t)(at - b->numbers.v);
+}
+
+static bool ends_lost(const struct net_ends *was, const struct net_ends *is)
+{
+	LIST_EACH (end, was)
+		if (!end_find(is, &end->ip))
+			return true;
+	return false;
+}
+
+static bool doors_changed(const struct net_service *was, const struct net_service *is)
+{
+	if (was->ports.n != is->ports.n || was->on.n != is->on.n ||
+	    (is->on.n && memcmp(was->on.v, is->on.v, is->on.n * sizeof *is->on.v) != 0))
+		return true;
+	for (size_t i = 0; i < is->ports.n; i++) {
+		const struct net_service_port *a = &was->ports.v[i], *b = &is->ports.v[i];
+
+		if (b->protocol == NET_PORT_UDP &&
+		    (a->closed || a->protocol != b->protocol || a->published != b->published))
+			return true;
+	}
+	return false;
+}
+
+/* Whether flows may lead nowhere now: to an end that has left, or past a port that is new. */
+static bool flows_may_stray(const struct net_service *was, const struct net_service *is)
+{
+	return !was || ends_lost(&was->tasks, &is->tasks) || ends_lost(&was->nodes, &is->nodes) ||
+	       doors_changed(was, is);
+}
+
+static void service_renew(struct balancer *b, struct balanced *s, struct net_change *c)
+{
+	if (s->front && !s->numbered)
+		number_take(b, s);
+	if (!s->front || !s->running)
+		served_set(b, s, false);
+	else if (!s->served)
+		*LIST_ADD(&b->opening) = s;
+	for (int v6 = 0; v6 < 2; v6++) {
+		struct net_service *was = s->held[v6];
+		struct net_service *is = balancer_describe(b, s, v6 ? AF_INET6 : AF_INET);
+
+		if (was)
+			*LIST_ADD(&c->was) = was;
+		if (is)
+			*LIST_ADD(&c->is) = is;
+		if (is && (c->whole || flows_may_stray(was, is)))
+			balancer_later(b, &s->survey_ms, LIMIT_BALANCE_STRAY_MS);
+		s->held[v6] = is;
+	}
+	if (s->front && s->front->method == BALANCE_LEAST_USED && !s->survey_ms)
+		balancer_later(b, &s->survey_ms, LIMIT_BALANCE_COUNT_MS);
+}
+
+/* After all are described, so that no number has two meanings in one change. */
+static void service_settle(struct balancer *b, struct balanced *s)
+{
+	s->dirty = false;
+	if (s->front)
+		return;
+	if (s->numbered)
+		b->numbers.v[s->number] = s->numbered = false;
+	if (!s->tasks.n)
+		balanced_free(b, s);
+}
+
+/* ---- Telling it ---- */
+
+static void change_done(struct net_change *c)
+{
+	LIST_EACH (s, &c->was)
+		net_service_free(*s);
+	free(c->was.v);
+	free(c->is.v);
+}
+
+struct balancer_work *balancer_work_begin(struct balancer *b)
+{
+	struct net_change c = {.whole = b->whole};
+	struct balancer_work *w;
+
+	if (b->failure.code && b->again_ms)
+		return NULL;
+	b->opening.n = 0;
+	for (struct balanced *s = b->services; c.whole && s; s = s->hh.next)
+		balancer_touch(b, s);
+	LIST_EACH (s, &b->dirty)
+		service_renew(b, *s, &c);
+	LIST_EACH (s, &b->dirty)
+		service_settle(b, *s);
+	b->dirty.n = 0;
+	w = b->site->begin(b->net, &c);
+	if (!w) {
+		change_done(&c);
+		return NULL;
+	}
+	w->change = c;
+	b->whole = false;
+	return w;
+}
+
+void balancer_work_run(struct balancer_work *w, const struct net_host *h)
+{
+	if (w)
+		w->status = w->run(w, h, &w->err);
+}
+
+static void whole_ended(struct balancer *b, const struct balancer_work *w)
+{
+	if (w->status < 0 && !b->failure.code)
+		log_error("network %s: %s; trying again", b->net->pub.name, err_text(&w->err));
+	if (w->status < 0)
+		balancer_later(b, &b->again_ms, LIMIT_BALANCE_AGAIN_MS);
+	b->failure = w->status < 0 ? w->err : (struct err){0};
+	for (struct balanced *s = b->services; s; s = s->hh.next)
+		liveness_set(b, s);
+}
+
+bool balancer_work_end(struct balancer *b, struct balancer_work *w)
+{
+	bool settled = !w || w->status == 0 || w->change.whole;
+
+	if (!w)
+		return true;
+	if (!settled)
+		log_info("network %s: %s; all its rules are written again", b->net->pub.name,
+			 err_text(&w->err));
+	b->whole |= w->status < 0;
+	for (size_t i = 0; w->status == 0 && i < b->opening.n; i++)
+		served_set(b, b->opening.v[i], true);
+	if (w->change.whole)
+		whole_ended(b, w);
+	change_done(&w->change);
+	b->site->end(b->net, w);
+	return settled;
+}

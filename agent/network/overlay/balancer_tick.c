@@ -1,0 +1,142 @@
+/*
+ * What balancers do some time after a change: going through their connections, and trying again
+ * what has failed. One timer serves all, and runs only while something is due. See balancer.h.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/mesh_await.h"
+#include "base/log.h"
+
+static void balancers_tick(uv_timer_t *timer);
+
+static void tick_at(struct networks *nets, uint64_t at_ms)
+{
+	uint64_t now = uv_now(nets->loop), ms = at_ms > now ? at_ms - now : 0;
+
+	if (!nets->closing &&
+	    (!uv_is_active((uv_handle_t *)&nets->tick) || uv_timer_get_due_in(&nets->tick) > ms))
+		(void)uv_timer_start(&nets->tick, balancers_tick, MAX_OF(ms, (uint64_t)1), 0);
+}
+
+void balancer_later(struct balancer *b, uint64_t *at, unsigned ms)
+{
+	*at = uv_now(b->net->nets->loop) + ms;
+	tick_at(b->net->nets, *at);
+}
+
+/* If it is not due yet, the timer is set for it. */
+static bool is_due(struct networks *nets, uint64_t at_ms)
+{
+	if (at_ms > uv_now(nets->loop))
+		tick_at(nets, at_ms);
+	return at_ms && at_ms <= uv_now(nets->loop);
+}
+
+/* No change runs beside it, so the services stay as they are. */
+struct survey_op {
+	struct net_op op;
+	char overlay[ID_HOST_LEN + 1]; /* empty: in the host's namespace */
+	LIST_OF(struct balanced *) of;
+	struct net_services services;
+	struct net_loads loads; /* in the order of `of` */
+};
+
+static void survey_fill(struct net_op *op)
+{
+	struct survey_op *y = container_of(op, struct survey_op, op);
+
+	for (struct balanced *s = op->net->balancer->services; s; s = s->hh.next) {
+		if (!is_due(op->nets, s->survey_ms))
+			continue;
+		s->survey_ms = 0;
+		*LIST_ADD(&y->of) = s;
+		for (size_t i = 0; i < ARRAY_LEN(s->held); i++)
+			if (s->held[i])
+				*LIST_ADD(&y->services) = s->held[i];
+	}
+}
+
+static void survey_run(struct net_op *op)
+{
+	struct survey_op *y = container_of(op, struct survey_op, op);
+	auto_close int fd =
+		*y->overlay ? net_overlay_open(&op->host, y->overlay, &op->job.err) : -1;
+
+	if (*y->overlay && fd < 0)
+		op->job.status = fd;
+	else if (y->services.n)
+		op->job.status = net_balance_survey(*y->overlay ? fd : op->host.netns_fd,
+						    &y->services, &y->loads, &op->job.err);
+}
+
+static void survey_end(struct net_op *op)
+{
+	struct survey_op *y = container_of(op, struct survey_op, op);
+	struct balancer *b = op->net->balancer;
+	size_t at = 0;
+
+	if (op->job.status < 0 && op->net->up)
+		log_warn("network %s: %s", op->net->pub.name, err_text(&op->job.err));
+	LIST_EACH (each, &y->of) {
+		struct balanced *s = *each;
+		bool counts = s->front && s->front->method == BALANCE_LEAST_USED;
+
+		s->loads.n = 0;
+		for (; s->numbered && at < y->loads.n && y->loads.v[at].service == s->number; at++)
+			if (counts)
+				*LIST_ADD(&s->loads) = y->loads.v[at];
+		if (counts)
+			balancer_touch(b, s);
+	}
+	b->surveying = false;
+	tick_at(op->nets, 0);
+	if (b->dirty.n)
+		overlay_sync(op->net);
+	free(y->of.v);
+	free(y->services.v);
+	free(y->loads.v);
+	free(y);
+}
+
+static void survey_start(struct balancer *b)
+{
+	struct survey_op *y = xcalloc(1, sizeof *y);
+
+	if (!b->site->in_host)
+		(void)snprintf(y->overlay, sizeof y->overlay, "%s", b->net->pub.id);
+	y->op = (struct net_op){.fill = survey_fill, .run = survey_run, .end = survey_end};
+	b->surveying = true;
+	net_op_start(b->net->nets, b->net, &y->op);
+}
+
+static void balancer_tick(struct balancer *b)
+{
+	struct networks *nets = b->net->nets;
+
+	for (struct balanced *s = b->services; s && !b->surveying; s = s->hh.next)
+		if (is_due(nets, s->survey_ms))
+			survey_start(b);
+	if (!is_due(nets, b->again_ms))
+		return;
+	b->again_ms = 0;
+	if (b->net == mesh_network(nets))
+		mesh_again(nets);
+	else if (b->net->endpoints)
+		hostnet_raise(b->net);
+	overlay_sync(b->net);
+}
+
+static void balancers_tick(uv_timer_t *timer)
+{
+	struct networks *nets = timer->data;
+
+	for (struct engine_network_live *net = NULL;
+	     !nets->closing && (net = overlay_next(nets, net));)
+		balancer_tick(net->balancer);
+	for (struct net_box *box = nets->boxes; box && !nets->closing; box = box->hh.next)
+		if (is_due(nets, box->look_ms))
+			mesh_await_look(box);
+}

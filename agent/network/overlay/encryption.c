@@ -1,0 +1,273 @@
+/*
+ * See encryption.h. One operation at a time brings the kernel to what is known now. It is repeated
+ * every few seconds, which mends what failed or what another program has removed. Without keys
+ * from a manager it leaves those of the kernel alone.
+ */
+#include "agent/network/overlay/encryption.h"
+
+#include "agent/engine/engine_encryption.h"
+#include "agent/network/overlay/keyring.h"
+#include "agent/network/overlay/overlay_mtu.h"
+#include "base/limits/encryption.h"
+#include "base/log.h"
+
+#define BUSY_AGAIN_MS 50 /* while another operation has all networks for itself */
+
+struct encryption {
+	struct networks *nets;
+	uv_timer_t timer;
+	void (*changed)(void *arg);
+	void *changed_arg;
+	struct keyring ring;
+	bool running, again;
+	bool present;           /* the kernel may have something of it */
+	struct tunnel_end *end; /* NULL: not known yet */
+	unsigned mtu_max;       /* bytes, of an encrypted overlay */
+	struct net_ip stranger; /* see struct keyring_plan */
+	unsigned ciphers;       /* likewise */
+	struct err failure;     /* of the last operation */
+};
+
+struct encryption_op {
+	struct net_op op;
+	struct net_ip addr;
+	bool probe;
+	bool fresh; /* something has changed: it is no repetition */
+	struct keyring_plan plan;
+	struct net_transit transit; /* without a life: there is none, or it was not found out */
+	unsigned mtu_max;
+};
+
+static void encryption_fire(uv_timer_t *timer);
+
+static void encryption_in(struct encryption *c, uint64_t ms)
+{
+	if (!c->nets->closing)
+		(void)uv_timer_start(&c->timer, encryption_fire, ms, 0);
+}
+
+static void encryption_make_run(struct net_op *op)
+{
+	struct encryption_op *o = container_of(op, struct encryption_op, op);
+	struct net_overlay any = {.data_ip = o->addr, .encrypted = true};
+	struct err *e = &op->job.err;
+	int rc = net_overlay_mtu_max(&op->host, &any, &o->mtu_max, e);
+
+	if (rc == 0)
+		rc = net_transit_create(&op->host, &o->addr, o->probe, &o->transit, e);
+	if (rc == 0 && o->plan.life == o->transit.life)
+		rc = net_transit_apply(&op->host, &o->transit, &o->plan.keys, e);
+	op->job.status = rc;
+}
+
+static void encryption_remove_run(struct net_op *op)
+{
+	op->job.status = net_transit_remove(&op->host, &op->job.err);
+}
+
+/* True: it is another than before. */
+static bool encryption_end_set(struct encryption *c, struct net_transit *t)
+{
+	char addr[NET_IP_TEXT];
+	struct tunnel_end end = {
+		.life = t->life, .esp = t->esp, .epoch = t->epoch, .oldest = t->oldest};
+
+	if (t->life)
+		end.addr = net_ip_format(&t->addr, addr);
+	if (t->wireguard)
+		end.wireguard = (struct bytes){t->public_key, NET_KEY_LEN};
+	if (c->end && table_equal(&tunnel_end_table, c->end, &end))
+		return false;
+	table_free(&tunnel_end_table, c->end);
+	c->end = table_dup(&tunnel_end_table, &end);
+	return true;
+}
+
+static void encryption_op_end(struct net_op *op)
+{
+	struct encryption_op *o = container_of(op, struct encryption_op, op);
+	struct encryption *c = op->nets->encryption;
+	bool removal = op->run == encryption_remove_run;
+	int status = op->job.status;
+	/* That makes a manager which was behind send its keys again. */
+	bool tell = status == -ESTALE && !o->fresh;
+
+	if (status < 0 && status != c->failure.code)
+		log_warn("encrypted overlay networks: %s", err_text(&op->job.err));
+	c->failure = status < 0 ? op->job.err : ERR_INIT;
+	c->running = false;
+	c->present = !removal || status < 0;
+	c->mtu_max = o->mtu_max;
+	c->stranger = o->plan.stranger;
+	if (c->ciphers != o->plan.ciphers)
+		network_rules_look(op->nets);
+	c->ciphers = o->plan.ciphers;
+	if (removal || o->transit.life || status == -EOPNOTSUPP)
+		tell |= encryption_end_set(c, &o->transit);
+	keyring_plan_done(&o->plan);
+	free(o);
+	encryption_in(c, c->again ? 0 : LIMIT_ENCRYPTION_LOOK_MS);
+	if (tell && c->changed)
+		c->changed(c->changed_arg);
+}
+
+static bool hostnet_is_encrypted(const struct engine_network_live *net)
+{
+	return hostnet_is(net, "overlay") && network_is_encrypted(&net->pub.spec);
+}
+
+static bool encryption_is_wanted(const struct networks *nets)
+{
+	for (const struct engine_network_live *net = nets->nets; net; net = net->hh.next)
+		if (hostnet_is_encrypted(net))
+			return true;
+	return false;
+}
+
+static void encryption_fire(uv_timer_t *timer)
+{
+	struct networks *nets = timer->data;
+	struct encryption *c = nets->encryption;
+	bool wanted = encryption_is_wanted(nets);
+	struct encryption_op *o;
+
+	if (c->running || nets->closing || (wanted ? !nets->data_ip.family : !c->present))
+		return;
+	if (!wanted && nets->first_op) {
+		encryption_in(c, BUSY_AGAIN_MS);
+		return;
+	}
+	o = xcalloc(1, sizeof *o);
+	o->fresh = c->again;
+	o->op.end = encryption_op_end;
+	c->running = true;
+	c->again = false;
+	if (!wanted) {
+		if (c->end) /* a task that comes now waits for the next end */
+			c->end->epoch = 0;
+		o->op.run = encryption_remove_run;
+		net_op_start_first(nets, &o->op);
+		return;
+	}
+	o->addr = nets->data_ip;
+	o->probe = c->stranger.family || c->failure.code == -EOPNOTSUPP;
+	keyring_plan_make(&c->ring, nets->node, &o->plan);
+	o->op.run = encryption_make_run;
+	net_op_start(nets, NULL, &o->op);
+}
+
+void encryption_look(struct networks *nets)
+{
+	nets->encryption->again = true;
+	encryption_in(nets->encryption, 0);
+}
+
+void encryption_open(struct networks *nets)
+{
+	struct encryption *c = nets->encryption = xcalloc(1, sizeof *c);
+
+	c->nets = nets;
+	c->present = net_transit_exists(&nets->host);
+	if (!c->present)
+		c->end = xcalloc(1, sizeof *c->end);
+	(void)uv_timer_init(nets->loop, &c->timer);
+	c->timer.data = nets;
+	uv_unref((uv_handle_t *)&c->timer);
+	nets->handles++;
+	encryption_look(nets);
+}
+
+void encryption_close(struct networks *nets, uv_close_cb closed)
+{
+	uv_close((uv_handle_t *)&nets->encryption->timer, closed);
+}
+
+void encryption_free(struct encryption *c)
+{
+	if (!c)
+		return;
+	keyring_clear(&c->ring);
+	table_free(&tunnel_end_table, c->end);
+	free(c);
+}
+
+bool encryption_uses(const struct networks *nets, enum net_cipher cipher)
+{
+	return nets->encryption->ciphers & 1u << cipher;
+}
+
+int encryption_with(const struct networks *nets, const char *node, struct err *e)
+{
+	const struct encryption *c = nets->encryption;
+
+	if (c->failure.code && c->failure.code != -ESTALE)
+		return err_set(e, -EIO, "%s", err_text(&c->failure));
+	return keyring_cipher(&c->ring, nets->node, node, e);
+}
+
+void encryption_warnings(const struct networks *nets, struct strs *ret)
+{
+	const struct encryption *c = nets->encryption;
+	auto_free char *text = NULL;
+	char addr[NET_IP_TEXT];
+
+	if (c->failure.code)
+		text = xasprintf("WARNING: encrypted overlay networks: %s", err_text(&c->failure));
+	else if (c->stranger.family)
+		text = xasprintf(
+			"WARNING: encrypted overlay networks do not reach the node at %s: "
+			"one kernel has only WireGuard and the other only ESP; install the "
+			"module wireguard where it is missing",
+			net_ip_format(&c->stranger, addr));
+	if (text)
+		strs_add(ret, text);
+}
+
+void engine_encryption_attach(struct engine *e, void (*changed)(void *arg), void *arg)
+{
+	struct encryption *c = engine_networks_of(e)->encryption;
+
+	c->changed = changed;
+	c->changed_arg = arg;
+}
+
+void engine_encryption_detach(struct engine *e)
+{
+	struct encryption *c = engine_networks_of(e)->encryption;
+
+	c->changed = NULL;
+	keyring_clear(&c->ring);
+}
+
+const struct tunnel_end *engine_encryption_end(struct engine *e)
+{
+	return engine_networks_of(e)->encryption->end;
+}
+
+void engine_encryption_keys(struct engine *e, const struct session_keys *keys)
+{
+	struct networks *nets = engine_networks_of(e);
+
+	keyring_lay(&nets->encryption->ring, keys);
+	if (!keys->more)
+		encryption_look(nets);
+}
+
+int engine_encryption_ready(struct engine *e, const char *network, struct err *err)
+{
+	const struct networks *nets = engine_networks_of(e);
+	const struct engine_network_live *net = hostnet_find(nets, network);
+	const struct encryption *c = nets->encryption;
+
+	if (!net || !hostnet_is_encrypted(net))
+		return 0;
+	if (c->failure.code && c->failure.code != -ESTALE)
+		return err_set(err, -EAGAIN, "network %s is encrypted, but %s", net->pub.name,
+			       err_text(&c->failure));
+	if (!c->end || !c->end->epoch)
+		return err_set(
+			err, -EINPROGRESS,
+			"network %s is encrypted, and its keys have not come from a manager yet",
+			net->pub.name);
+	return overlay_mtu_check(net, c->mtu_max, err);
+}

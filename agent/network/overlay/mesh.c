@@ -1,0 +1,483 @@
+/*
+ * See mesh.h.
+ */
+#include "agent/network/overlay/mesh.h"
+
+#include <string.h>
+
+#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/mesh_await.h"
+#include "agent/network/overlay/mesh_ports.h"
+#include "base/limits/balancer.h"
+#include "base/log.h"
+#include "net/balance/mesh.h"
+#include "net/firewall/pass.h"
+
+struct mesh {
+	struct engine_network_live *net;
+	struct engine_watch watch;
+	struct net_mesh self;
+	bool made;                     /* something of it may be in the kernel */
+	bool nodes_changed, check;     /* for the next change */
+	struct mesh_port *ports;       /* the pool's */
+	struct mesh_refusals refusals; /* of the last change */
+	struct strs refused, warnings; /* services with a closed port, and what is said of each */
+};
+
+struct engine_network_live *mesh_network(const struct networks *nets)
+{
+	return nets->mesh->net;
+}
+
+static bool is_node(const struct session_peer *p)
+{
+	return !p->node && p->node_number && p->node_number <= LIMIT_MESH_NODES;
+}
+
+/* ---- A service as the mesh has it ---- */
+
+bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, struct net_ip *ret)
+{
+	const struct container *c = engine_container_of_task(nets->engine, task);
+	struct net_box *box = c ? box_find(nets, c->id) : NULL;
+
+	if (box) /* in internal networks alone it has no way to answer a client */
+		box_gateway_want(box);
+	if (!box || c->status != CONTAINER_RUNNING || c->awaits_listener ||
+	    (c->health &&
+	     (c->health->status == HEALTH_STARTING || c->health->status == HEALTH_UNHEALTHY)))
+		return false;
+	LIST_EACH (ep, &box->eps) {
+		if (!(*ep)->gateway || !hostnet_is((*ep)->net, "bridge"))
+			continue;
+		*ret = (*ep)->ip[FAMILY_AT(family)].ip;
+		return ret->family;
+	}
+	return false;
+}
+
+/*
+ * An exit takes the first of these of which it has a task. Other nodes may hear a little sooner of
+ * a task that begins, or later of the last ones to leave; those that left earlier may end any time.
+ */
+enum task_rank { RANK_RUNNING, RANK_BEGINNING, RANK_LEFT_LAST, RANK_NONE };
+
+static enum task_rank task_rank(const struct balanced *s, const struct session_peer *task,
+				const struct net_ip *ip)
+{
+	const struct net_service *held = s->held[FAMILY_AT(ip->family)];
+
+	if (!task->leaving)
+		return balanced_uses(s, task) ? RANK_RUNNING : RANK_BEGINNING;
+	for (size_t i = 0; held && i < held->tasks.n; i++)
+		if (net_ip_equal(&held->tasks.v[i].ip, ip))
+			return RANK_LEFT_LAST;
+	return RANK_NONE;
+}
+
+static void mesh_task_add(const struct session_peer *task, const struct net_ip *ip,
+			  struct net_service *ret)
+{
+	*LIST_ADD(&ret->tasks) = balancer_end(task, ip, true);
+	LIST_EACH (p, &task->kept)
+		*LIST_ADD(&ret->kept) = (struct net_kept_target){*ip, mesh_port_of(p)};
+}
+
+static void tasks_add(struct networks *nets, const struct balanced *s, enum task_rank rank,
+		      struct net_service *ret)
+{
+	struct net_ip ip;
+
+	LIST_EACH (task, &s->tasks)
+		if (overlay_is_here(nets, *task) &&
+		    mesh_task_address(nets, (*task)->task, ret->family, &ip) &&
+		    task_rank(s, *task, &ip) == rank)
+			mesh_task_add(*task, &ip, ret);
+}
+
+/* One whose entry has not come yet is given the benefit of the doubt. */
+static bool node_is_in_reach(const struct engine_network_live *net, const char *id)
+{
+	const struct session_peer *node = overlay_table_find(net->table, str_or_empty(id));
+
+	return !node || overlay_is_in_reach(net->nets, node);
+}
+
+/* A node weighs as much as its tasks together. */
+static void node_add(const struct mesh *m, uint32_t node, uint32_t weight, struct net_service *ret)
+{
+	LIST_EACH (end, &ret->nodes) {
+		if (end->key != node)
+			continue;
+		end->weight += weight;
+		return;
+	}
+	*LIST_ADD(&ret->nodes) = (struct net_end){net_mesh_pair(ret->family, m->self.number, node),
+						  node, weight, node == m->self.number};
+}
+
+/* Of those that overlap, the widest. */
+static void on_add(const struct net_prefix *p, struct net_service *ret)
+{
+	size_t n = 0;
+
+	LIST_EACH (had, &ret->on)
+		if (net_prefix_overlap(had, p) && had->len <= p->len)
+			return;
+	LIST_EACH (had, &ret->on)
+		if (!net_prefix_overlap(had, p))
+			ret->on.v[n++] = *had;
+	ret->on.n = n;
+	*LIST_ADD(&ret->on) = net_prefix_subnet(p);
+}
+
+struct net_service_port mesh_port_of(const struct port_config *p)
+{
+	return (struct net_service_port){.protocol = p->protocol == PORT_UDP    ? NET_PORT_UDP
+						     : p->protocol == PORT_SCTP ? NET_PORT_SCTP
+										: NET_PORT_TCP,
+					 .published = (uint16_t)p->published,
+					 .target =
+						 (uint16_t)(p->target ? p->target : p->published)};
+}
+
+static void doors_add(const struct session_front *f, struct net_service *ret)
+{
+	struct net_prefix on = {.ip.family = ret->family};
+
+	if (!f->on.n)
+		on_add(&on, ret);
+	STRS_EACH (text, &f->on)
+		if (net_prefix_parse(text, &on) == 0 && on.ip.family == ret->family)
+			on_add(&on, ret);
+	LIST_EACH (p, &f->ports)
+		*LIST_ADD(&ret->ports) = mesh_port_of(p);
+}
+
+static bool mesh_describe(struct engine_network_live *net, const struct balanced *s,
+			  struct net_service *ret)
+{
+	const struct mesh *m = net->nets->mesh;
+
+	if (ret->family == AF_INET6 && !(s->front->ipv6 && m->self.ipv6))
+		return false;
+	doors_add(s->front, ret);
+	ret->translate = s->front->translate;
+	tasks_add(net->nets, s, RANK_RUNNING, ret);
+	LIST_EACH (end, &ret->tasks)
+		node_add(m, m->self.number, end->weight, ret);
+	for (enum task_rank rank = RANK_BEGINNING; !ret->tasks.n && rank < RANK_NONE; rank++)
+		tasks_add(net->nets, s, rank, ret);
+	LIST_EACH (each, &s->tasks) {
+		const struct session_peer *task = *each;
+
+		if (balanced_uses(s, task) && task->node_number &&
+		    !overlay_is_here(net->nets, task) && node_is_in_reach(net, task->node))
+			node_add(m, task->node_number, MAX_OF(task->weight, 1u), ret);
+	}
+	return true;
+}
+
+/* ---- A change ---- */
+
+struct mesh_work {
+	struct balancer_work work;
+	struct net_mesh self;
+	bool check;
+	LIST_OF(uint32_t) nodes; /* none: they are as they were */
+	atomic_bool *passes;
+	struct mesh_port **ports;
+	struct mesh_refusals refusals;
+};
+
+static int mesh_run(struct balancer_work *work, const struct net_host *h, struct err *e)
+{
+	struct mesh_work *w = container_of(work, struct mesh_work, work);
+	int rc = mesh_ports_change(w->ports, h, &work->change, &w->refusals, e);
+
+	if (rc < 0)
+		return rc;
+	if (w->check && !net_mesh_stands(h))
+		return err_set(e, -ENOENT, "another program has removed its rules");
+	if (!atomic_exchange(w->passes, true) && net_pass_iptables(h, e) < 0)
+		log_warn("networks: %s", err_text(e));
+	if (w->nodes.n)
+		rc = net_mesh_nodes(h, &w->self, w->nodes.v, w->nodes.n, e);
+	return rc < 0 ? rc : net_mesh_change(h, &w->self, &work->change, e);
+}
+
+static void node_note(void *arg, const struct session_peer *p)
+{
+	struct mesh_work *w = arg;
+
+	if (is_node(p))
+		*LIST_ADD(&w->nodes) = p->node_number;
+}
+
+static struct balancer_work *mesh_begin(struct engine_network_live *net, const struct net_change *c)
+{
+	struct mesh *m = net->nets->mesh;
+	struct mesh_work *w;
+
+	if (!m->self.number)
+		return NULL;
+	w = xcalloc(1, sizeof *w);
+	*w = (struct mesh_work){.work.run = mesh_run,
+				.self = m->self,
+				.check = m->check && !c->whole,
+				.passes = &net->nets->passes,
+				.ports = &m->ports};
+	w->self.data_ip = net->nets->data_ip;
+	if (c->whole || m->nodes_changed)
+		overlay_table_each(net->table, node_note, w);
+	m->nodes_changed = m->check = false;
+	return &w->work;
+}
+
+/* To the kernel, a container's port is this daemon's. */
+static void refusal_name_container(const struct networks *nets, struct mesh_refusal *r)
+{
+	const struct container *c = network_port_holder(nets, &r->port);
+	auto_free char *reason = NULL;
+
+	if (!c)
+		return;
+	reason = xasprintf("container %s has it: stop that, or publish another port", c->name);
+	free(r->why);
+	r->why = mesh_refusal_text(&r->port, reason);
+}
+
+/* A service is named once, with its first port. */
+static void refusal_tell(struct mesh *m, const struct mesh_refusal *r, const struct strs *told)
+{
+	for (const struct balanced *s = m->net->balancer->services; s; s = s->hh.next) {
+		auto_free char *text = NULL;
+
+		if (!s->front || !s->front->names.n || !s->numbered || s->number != r->service ||
+		    strs_has(&m->refused, s->id))
+			continue;
+		text = xasprintf("WARNING: service %s: %s", s->front->names.v[0], r->why);
+		if (!strs_has(told, text))
+			log_warn("%s", text + strlen("WARNING: "));
+		strs_add(&m->warnings, text);
+		strs_add(&m->refused, s->id);
+	}
+}
+
+static void mesh_end(struct engine_network_live *net, struct balancer_work *work)
+{
+	struct mesh_work *w = container_of(work, struct mesh_work, work);
+	struct mesh *m = net->nets->mesh;
+	struct strs told = m->warnings;
+
+	m->warnings = (struct strs){0};
+	strs_done(&m->refused);
+	LIST_EACH (r, &w->refusals) {
+		refusal_name_container(net->nets, r);
+		refusal_tell(m, r, &told);
+	}
+	if (m->refused.n && !net->balancer->again_ms)
+		balancer_later(net->balancer, &net->balancer->again_ms, LIMIT_BALANCE_AGAIN_MS);
+	strs_done(&told);
+	mesh_refusals_done(&m->refusals);
+	m->refusals = w->refusals;
+	free(w->nodes.v);
+	free(w);
+}
+
+static const struct balancer_site mesh_site = {
+	.in_host = true, .describe = mesh_describe, .begin = mesh_begin, .end = mesh_end};
+
+/* ---- Its devices ---- */
+
+static bool mesh_is_wanted(const struct mesh *m)
+{
+	return m->net->balancer->fronts && overlay_table_find(m->net->table, m->net->nets->node);
+}
+
+static void mesh_lower_run(struct net_op *op)
+{
+	mesh_ports_free(&op->nets->mesh->ports);
+	op->job.status = net_mesh_remove(&op->host, &op->job.err);
+}
+
+static void mesh_lower_end(struct net_op *op)
+{
+	struct engine_network_live *net = op->net;
+
+	if (op->job.status < 0)
+		log_error("%s", err_text(&op->job.err));
+	net->state = NETWORK_READY;
+	net->up = op->nets->mesh->made = false;
+	net->up_err = net->balancer->failure = (struct err){0};
+	net->balancer->again_ms = 0;
+	mesh_settle(op->nets);
+	free(op);
+}
+
+void mesh_settle(struct networks *nets)
+{
+	struct mesh *m = nets->mesh;
+	struct net_op *op;
+
+	if (m->net->state == NETWORK_REMOVING || nets->closing)
+		return;
+	if (mesh_is_wanted(m)) {
+		m->made = true;
+		if (!m->net->up && !m->net->balancer->again_ms) {
+			hostnet_raise(m->net);
+			network_rules_look(nets);
+		}
+	} else if (m->made) {
+		op = xcalloc(1, sizeof *op);
+		*op = (struct net_op){.alone = true, .run = mesh_lower_run, .end = mesh_lower_end};
+		m->net->state = NETWORK_REMOVING;
+		net_op_start(nets, m->net, op);
+	}
+}
+
+bool mesh_inherit(struct networks *nets)
+{
+	struct mesh *m = nets->mesh;
+
+	m->made = mesh_is_wanted(m) || m->net->behind;
+	return m->made;
+}
+
+void mesh_again(struct networks *nets)
+{
+	struct balancer *b = mesh_network(nets)->balancer;
+
+	STRS_EACH (id, &nets->mesh->refused)
+		if (balancer_find(b, id))
+			balancer_touch(b, balancer_find(b, id));
+	if (b->failure.code) /* perhaps for want of its devices */
+		b->net->up = false;
+	mesh_settle(nets);
+}
+
+/* ---- What happens ---- */
+
+void mesh_entry_changed(struct networks *nets, const struct session_peer *p, bool comes)
+{
+	struct mesh *m = nets->mesh;
+	struct net_mesh self = m->self;
+
+	m->nodes_changed |= is_node(p);
+	if (comes && is_node(p) && strcmp(p->task, nets->node) == 0)
+		self.number = p->node_number;
+	self.ipv6 |= p->front && p->front->ipv6 && net_has_ipv6();
+	m->net->balancer->whole |= self.number != m->self.number || self.ipv6 != m->self.ipv6;
+	m->self = self;
+}
+
+static void mesh_container_changed(struct mesh *m, const char *id)
+{
+	const struct session_peer *task;
+	struct container *c;
+	struct balanced *s;
+
+	if (engine_container_find(m->net->nets->engine, id, &c, NULL) < 0 || !c->task)
+		return;
+	task = overlay_table_find(m->net->table, c->task);
+	s = task ? balancer_find(m->net->balancer, task->service_id) : NULL;
+	if (!s)
+		return;
+	balancer_touch(m->net->balancer, s);
+	overlay_sync(m->net);
+}
+
+void mesh_box_changed(struct net_box *box)
+{
+	mesh_container_changed(box->nets->mesh, box->id);
+}
+
+static void mesh_on_event(void *arg, const struct engine_event *ev)
+{
+	struct mesh *m = arg;
+	struct container *c;
+
+	if (!engine_event_is_state(ev) ||
+	    engine_container_find(m->net->nets->engine, ev->id, &c, NULL) < 0)
+		return;
+	mesh_await_begin(m->net->nets, c);
+	mesh_container_changed(m, ev->id);
+}
+
+void mesh_rules_lost(struct networks *nets, bool surely)
+{
+	struct mesh *m = nets->mesh;
+
+	m->net->balancer->whole |= surely;
+	m->check = true;
+	overlay_sync(m->net);
+}
+
+const char *mesh_port_refusal(const struct networks *nets, const struct net_service_port *p)
+{
+	LIST_EACH (r, &nets->mesh->refusals)
+		if (r->port.protocol == p->protocol && r->port.host_port == p->published)
+			return r->why;
+	return NULL;
+}
+
+static bool service_holds(const struct net_service *s, const struct net_port *p)
+{
+	bool there = false;
+
+	LIST_EACH (on, &s->on)
+		there |= net_port_is_everywhere(p) || net_prefix_contains(on, &p->host_ip);
+	LIST_EACH (held, &s->ports)
+		if (there && held->protocol == p->protocol && held->published == p->host_port)
+			return true;
+	return false;
+}
+
+const char *mesh_port_holder(const struct networks *nets, const struct net_port *p)
+{
+	const struct net_service_port port = {.protocol = p->protocol, .published = p->host_port};
+
+	if (mesh_port_refusal(nets, &port))
+		return NULL;
+	for (const struct balanced *s = mesh_network(nets)->balancer->services; s; s = s->hh.next) {
+		const struct net_service *held = s->held[FAMILY_AT(p->host_ip.family)];
+
+		if (held && s->front && s->front->names.n && service_holds(held, p))
+			return s->front->names.v[0];
+	}
+	return NULL;
+}
+
+void mesh_warnings(const struct networks *nets, struct strs *ret)
+{
+	STRS_EACH (text, &nets->mesh->warnings)
+		strs_add(ret, text);
+}
+
+void mesh_open(struct networks *nets)
+{
+	struct mesh *m = xcalloc(1, sizeof *m);
+
+	nets->mesh = m;
+	m->net = hostnet_new(nets, NET_MESH, "of the routing mesh", "overlay", "swarm");
+	HASH_DEL(nets->nets, m->net);
+	m->net->state = NETWORK_READY;
+	m->net->pub.vni = NET_MESH_VNI;
+	m->net->table = overlay_table_new(m->net);
+	m->net->balancer->site = &mesh_site;
+	m->watch = (struct engine_watch){.event = mesh_on_event, .arg = m};
+	engine_watch_add(nets->engine, &m->watch);
+}
+
+void mesh_free(struct networks *nets)
+{
+	struct mesh *m = nets->mesh;
+
+	engine_watch_remove(nets->engine, &m->watch);
+	hostnet_free(m->net);
+	mesh_ports_free(&m->ports);
+	mesh_refusals_done(&m->refusals);
+	strs_done(&m->refused);
+	strs_done(&m->warnings);
+	free(m);
+}

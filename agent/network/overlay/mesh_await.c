@@ -1,0 +1,118 @@
+/*
+ * See mesh_await.h.
+ */
+#include "agent/network/overlay/mesh_await.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/mesh.h"
+#include "base/limits/balancer.h"
+#include "base/log.h"
+#include "net/bridge/sockets.h"
+
+#define PAUSE_MIN_MS 2
+#define PAUSE_SHARE 8 /* a pause is this much shorter than the wait so far */
+
+struct look {
+	struct net_op op;
+	char container[ID_HOST_LEN + 1];
+	int netns;
+	struct net_listeners found;
+};
+
+static const struct balanced *service_of(const struct networks *nets, const struct container *c)
+{
+	const char *id = strmap_get(&c->config.labels, LABEL_SERVICE_ID);
+
+	return c->task && id ? balancer_find(mesh_network(nets)->balancer, id) : NULL;
+}
+
+/* Whether the service has TCP targets, and none of them is among `found`. */
+static bool lacks_listener(const struct balanced *s, const struct net_listeners *found)
+{
+	bool lacks = false;
+
+	for (size_t i = 0; s && s->front && i < s->front->ports.n; i++) {
+		struct net_service_port p = mesh_port_of(&s->front->ports.v[i]);
+
+		if (p.protocol != NET_PORT_TCP)
+			continue;
+		if (found && net_listeners_have(found, p.target))
+			return false;
+		lacks = true;
+	}
+	return lacks;
+}
+
+static void look_later(struct net_box *box, uint64_t waited_ms)
+{
+	balancer_later(mesh_network(box->nets)->balancer, &box->look_ms,
+		       PAUSE_MIN_MS + (unsigned)(waited_ms / PAUSE_SHARE));
+}
+
+static void look_judge(const struct look *l, struct net_box *box, struct container *c)
+{
+	uint64_t waited_ms = uv_now(box->nets->loop) - box->awaited_ms;
+
+	if (l->op.job.status < 0) {
+		log_debug("task %s is not waited for: %s", c->task, err_text(&l->op.job.err));
+	} else if (lacks_listener(service_of(box->nets, c), &l->found)) {
+		if (waited_ms < LIMIT_MESH_LISTEN_MS) {
+			look_later(box, waited_ms);
+			return;
+		}
+		log_warn("task %s listens on none of its target ports after %d s, and gets "
+			 "connections all the same: correct the ports, or add a health check",
+			 c->task, LIMIT_MESH_LISTEN_MS / 1000);
+	}
+	c->awaits_listener = false;
+	mesh_box_changed(box);
+	engine_tell_ready(box->nets->engine, c);
+}
+
+static void look_run(struct net_op *op)
+{
+	struct look *l = container_of(op, struct look, op);
+	auto_close int netns = l->netns;
+
+	op->job.status = netns < 0 ? err_set(&op->job.err, -EBADF, "its network cannot be opened")
+				   : net_listeners(netns, &l->found, &op->job.err);
+}
+
+static void look_end(struct net_op *op)
+{
+	auto_free struct look *l = container_of(op, struct look, op);
+	struct net_box *box = box_find(op->nets, l->container);
+	struct container *c;
+
+	if (box && box->netns >= 0 && !op->nets->closing &&
+	    engine_container_find(op->nets->engine, box->id, &c, NULL) == 0 &&
+	    c->status == CONTAINER_RUNNING && c->awaits_listener)
+		look_judge(l, box, c);
+}
+
+void mesh_await_look(struct net_box *box)
+{
+	struct look *l = xcalloc(1, sizeof *l);
+
+	box->look_ms = 0;
+	l->op = (struct net_op){.run = look_run, .end = look_end};
+	l->netns = fcntl(box->netns, F_DUPFD_CLOEXEC, 0);
+	memcpy(l->container, box->id, sizeof l->container);
+	net_op_start(box->nets, NULL, &l->op);
+}
+
+void mesh_await_begin(struct networks *nets, struct container *c)
+{
+	const struct balanced *s = service_of(nets, c);
+	struct net_box *box = box_find(nets, c->id);
+
+	c->awaits_listener = c->status == CONTAINER_RUNNING && !c->health && box &&
+			     box->netns >= 0 && s && s->running && lacks_listener(s, NULL);
+	if (!c->awaits_listener)
+		return;
+	box->awaited_ms = uv_now(nets->loop);
+	look_later(box, 0);
+}

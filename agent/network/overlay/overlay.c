@@ -1,0 +1,324 @@
+/*
+ * Overlays, as the managers tell of them. They are made on this host when the first container needs
+ * one, told where the others are, and removed when the managers remove them. See
+ * agent/engine/engine.h.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/mesh.h"
+#include "agent/network/network_local.h"
+#include "agent/network/overlay/encryption.h"
+#include "agent/network/overlay/overlay_mtu.h"
+#include "base/limits/balancer.h"
+#include "base/log.h"
+
+struct engine_network_live *overlay_find(const struct networks *nets, const char *id)
+{
+	struct engine_network_live *net =
+		strcmp(id, SESSION_MESH) == 0 ? mesh_network(nets) : hostnet_find(nets, id);
+
+	return net && net->table ? net : NULL;
+}
+
+struct engine_network_live *overlay_next(const struct networks *nets,
+					 struct engine_network_live *net)
+{
+	if (!net)
+		return mesh_network(nets);
+	net = net == mesh_network(nets) ? nets->nets : net->hh.next;
+	while (net && !net->table)
+		net = net->hh.next;
+	return net;
+}
+
+bool overlay_is_here(const struct networks *nets, const struct session_peer *task)
+{
+	return task->node && strcmp(task->node, nets->node) == 0;
+}
+
+bool overlay_is_in_reach(const struct networks *nets, const struct session_peer *p)
+{
+	struct net_ip ip;
+
+	return net_ip_parse(str_or_empty(p->tunnel), &ip) == 0 && ip.family == nets->data_ip.family;
+}
+
+/* Making it: its devices, and its table as far as that is known. */
+
+struct raise_overlay {
+	struct net_op op;
+	struct net_overlay overlay;
+	char id[ID_HOST_LEN + 1];
+	unsigned mtu_max;
+	bool known;
+	struct net_peers peers;
+	uint64_t version;
+	struct balancer_work *balance;
+};
+
+static void raise_fill(struct net_op *op)
+{
+	struct raise_overlay *r = container_of(op, struct raise_overlay, op);
+
+	op->net->balancer->whole = true;
+	if (overlay_table_is_sure(op->net->table))
+		r->balance = balancer_work_begin(op->net->balancer);
+}
+
+static void raise_run(struct net_op *op)
+{
+	struct raise_overlay *r = container_of(op, struct raise_overlay, op);
+	struct err *e = &op->job.err;
+	int rc;
+
+	if (r->overlay.mtu)
+		(void)net_overlay_mtu_max(&op->host, &r->overlay, &r->mtu_max, NULL);
+	if (!r->overlay.data_ip.family)
+		rc = err_set(e, -EAGAIN,
+			     "this node's address for overlay traffic is not known yet");
+	else
+		rc = net_overlay_create(&op->host, &r->overlay, NULL, NULL, e);
+	if (rc == 0 && r->known)
+		rc = net_overlay_peers_apply(&op->host, r->id, r->peers.v, r->peers.n, NULL, e);
+	op->job.status = rc;
+	if (rc == 0)
+		balancer_work_run(r->balance, &op->host);
+}
+
+static void raise_end(struct net_op *op)
+{
+	struct raise_overlay *r = container_of(op, struct raise_overlay, op);
+	struct engine_network_live *net = op->net;
+	bool same = net_ip_equal(&r->overlay.data_ip, &net->nets->data_ip) &&
+		    op->host.vxlan_port == net->nets->host.vxlan_port;
+	int status = op->job.status;
+
+	net->raising = false;
+	net->mtu_max = r->mtu_max;
+	net->up = status == 0 && same;
+	if (status < 0 && status != net->up_err.code)
+		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));
+	net->up_err = op->job.err;
+	(void)balancer_work_end(net->balancer, r->balance);
+	if (status < 0)
+		balancer_later(net->balancer, &net->balancer->again_ms, LIMIT_BALANCE_AGAIN_MS);
+	else if (r->known)
+		overlay_table_applied(net->table, r->version, true);
+	free(r->peers.v);
+	free(r);
+	if (status == 0 && !same)
+		hostnet_raise(net);
+}
+
+struct net_op *overlay_raise_op(struct engine_network_live *net)
+{
+	struct raise_overlay *r = xcalloc(1, sizeof *r);
+
+	(void)snprintf(r->id, sizeof r->id, "%s", net->pub.id);
+	r->overlay = (struct net_overlay){.id = r->id,
+					  .vni = net->pub.vni,
+					  .data_ip = net->nets->data_ip,
+					  .mtu = overlay_mtu_asked(net)};
+	r->overlay.encrypted = network_is_encrypted(&net->pub.spec);
+	r->known = overlay_table_peers(net->table, &r->peers);
+	r->version = overlay_table_version(net->table);
+	net->telling = NULL; /* what comes from now on belongs behind this */
+	r->op.fill = raise_fill;
+	r->op.run = raise_run;
+	r->op.end = raise_end;
+	return &r->op;
+}
+
+/* Taking it down */
+
+struct lower {
+	struct net_op op;
+	char id[ID_HOST_LEN + 1];
+};
+
+static void lower_run(struct net_op *op)
+{
+	struct lower *l = container_of(op, struct lower, op);
+
+	op->job.status = net_overlay_remove(&op->host, l->id, &op->job.err);
+}
+
+static void lower_end(struct net_op *op)
+{
+	struct lower *l = container_of(op, struct lower, op);
+	struct engine_network_live *net = op->net;
+
+	net->up = false;
+	net->up_err = (struct err){0};
+	if (op->job.status < 0)
+		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));
+	if (net->state == NETWORK_REMOVING &&
+	    !net->dropped) { /* unless the managers have named it again */
+		overlay_keep_drop(net);
+		network_store_delete(net);
+		hostnet_drop(net);
+	}
+	encryption_look(op->nets);
+	free(l);
+}
+
+void overlay_settle(struct engine_network_live *net)
+{
+	struct lower *l;
+
+	network_swarm_settle(net);
+	if (!hostnet_is(net, "overlay") || net->endpoints || net->told || net->dropped ||
+	    net->state == NETWORK_REMOVING || net->nets->closing)
+		return;
+	log_debug("overlay network %s is removed: no endpoint is left, and the managers do not "
+		  "name it",
+		  net->pub.name);
+	net->state = NETWORK_REMOVING;
+	net->up = false; /* whoever needs it from now on makes it again, after this */
+	l = xcalloc(1, sizeof *l);
+	(void)snprintf(l->id, sizeof l->id, "%s", net->pub.id);
+	l->op.alone = true;
+	l->op.run = lower_run;
+	l->op.end = lower_end;
+	net_op_start(net->nets, net, &l->op);
+}
+
+/* What the managers say */
+
+void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_port)
+{
+	struct networks *nets = engine_networks_of(e);
+	struct engine_network_live *net;
+	struct err err = ERR_INIT;
+	struct net_ip ip = {0};
+
+	if (data_addr)
+		(void)net_ip_parse(data_addr, &ip);
+	if (!ip.family || (net_ip_equal(&ip, &nets->data_ip) && data_port == nets->host.vxlan_port))
+		return;
+	log_debug("overlay networks: this node's end of the tunnels is now %s, port %u", data_addr,
+		  data_port);
+	nets->data_ip = ip;
+	encryption_look(nets);
+	nets->host.vxlan_port = data_port;
+	nets->host.tunnels = true;
+	network_rules_renew(nets);
+	if (networks_data_keep(nets, &err) < 0)
+		log_error("the networks' database: %s", err_text(&err));
+	for (net = NULL; (net = overlay_next(nets, net));) {
+		net->up = false; /* this node's end of the tunnels has moved */
+		if (net->endpoints)
+			hostnet_raise(net);
+	}
+	if (overlay_table_is_sure(mesh_network(nets)->table))
+		mesh_settle(nets);
+}
+
+void engine_overlay_self(struct engine *e, const char *node)
+{
+	struct networks *nets = engine_networks_of(e);
+	struct err err = ERR_INIT;
+
+	if (strcmp(nets->node, node) == 0)
+		return;
+	(void)snprintf(nets->node, sizeof nets->node, "%s", node);
+	if (networks_data_keep(nets, &err) < 0)
+		log_error("the networks' database: %s", err_text(&err));
+}
+
+/* The id becomes the name of files. */
+static bool overlay_is_id(const char *id)
+{
+	size_t n = strlen(id);
+
+	return n > 0 && n <= ID_HOST_LEN && strspn(id, "0123456789abcdefghijklmnopqrstuvwxyz") == n;
+}
+
+void engine_overlay_set(struct engine *e, const struct network *n)
+{
+	struct networks *nets = engine_networks_of(e);
+	struct engine_network_live *net = hostnet_find(nets, n->o.id);
+	struct err err = ERR_INIT;
+
+	if (!net && !overlay_is_id(n->o.id)) {
+		log_error("a network of the managers has no id: \"%.64s\"", n->o.id);
+		return;
+	}
+	if (network_driver_is_local(n->spec.driver)) {
+		network_swarm_set(nets, n);
+		return;
+	}
+	if (!net)
+		net = hostnet_new(nets, n->o.id, n->spec.name, "overlay", "swarm");
+	if (!net->told)
+		log_debug("overlay network %s (%s): the managers have named it, with VXLAN id %u",
+			  n->spec.name, n->o.id, n->vni);
+	if (!net->table)
+		net->table = overlay_table_new(net);
+	net->state = NETWORK_READY;
+	if (!net->told)
+		encryption_look(nets);
+	net->told = true;
+	net->dns = true;
+	net->pub.created_ns = n->o.created;
+	net->pub.vni = n->vni;
+	table_done(&network_spec_table, &net->pub.spec);
+	table_copy(&network_spec_table, &net->pub.spec, &n->spec);
+	table_done(&ipam_table, &net->pub.ipam);
+	table_copy(&ipam_table, &net->pub.ipam, &n->ipam);
+	if (network_store_put(net, &err) < 0)
+		log_error("cannot store overlay network %s: %s", net->pub.name, err_text(&err));
+}
+
+void engine_overlay_gone(struct engine *e, const char *id)
+{
+	struct engine_network_live *net = hostnet_find(engine_networks_of(e), id);
+
+	/* As an empty table of no version. */
+	if (strcmp(id, SESSION_MESH) == 0)
+		(void)engine_overlay_peers(
+			e,
+			&(struct session_peers){.network = (char *)SESSION_MESH, .complete = true});
+	if (!net || strcmp(net->pub.scope, "swarm") != 0)
+		return;
+	log_debug("overlay network %s: no task of this node needs it any more", net->pub.name);
+	net->told = false;
+	overlay_settle(net);
+}
+
+/* Tables */
+
+int engine_overlay_peers(struct engine *e, const struct session_peers *p)
+{
+	struct engine_network_live *net =
+		p->network ? overlay_find(engine_networks_of(e), p->network) : NULL;
+
+	if (!net)
+		return network_swarm_confirm(engine_networks_of(e), p) ? 0 : -ESTALE;
+	return overlay_receive(net, p);
+}
+
+uint64_t engine_overlay_version(struct engine *e, const char *id)
+{
+	const struct engine_network_live *local = network_swarm_find(engine_networks_of(e), id);
+	const struct engine_network_live *net = overlay_find(engine_networks_of(e), id);
+
+	if (!net)
+		return local ? local->heard_version : 0;
+	/*
+	 * Without a device the table is all that is needed: the kernel is told when the device is
+	 * made.
+	 */
+	return net->up || net->raising ? overlay_table_done_version(net->table)
+				       : overlay_table_version(net->table);
+}
+
+void engine_overlay_watch(struct engine *e, void (*applied)(void *arg, const char *id), void *arg)
+{
+	struct networks *nets = engine_networks_of(e);
+
+	nets->applied = applied;
+	nets->applied_arg = arg;
+}

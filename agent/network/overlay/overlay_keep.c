@@ -1,0 +1,239 @@
+/*
+ * Tables of overlays on disk, so that a daemon that starts while no manager is in reach still knows
+ * names and places. Each network has a file, which the pool writes some moments after a change.
+ * Until then the updates are appended to a journal among the runtime files, without syncing: it
+ * only has to survive a crash of the daemon. Each record is a 32-bit length and a session_peers.
+ * The next daemon replays the journal to resolve names. Its existence also marks the table as
+ * unconfirmed, so that daemon leaves the kernel as it is until the managers have sent the table.
+ */
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "agent/network/overlay/balancer.h"
+#include "base/file.h"
+#include "base/frame.h"
+#include "base/limits/network.h"
+#include "base/log.h"
+
+#define KEEP_MS 2000 /* milliseconds from a change until it is written */
+
+static char *keep_path(const struct networks *nets, const char *id)
+{
+	return xasprintf("%s/%s", nets->tables_dir, id);
+}
+
+static char *mark_path(const struct engine_network_live *net)
+{
+	return xasprintf("%s/behind-%s", engine_config_of(net->nets->engine)->exec_root,
+			 net->pub.id);
+}
+
+static void mark_set(struct engine_network_live *net, bool behind)
+{
+	auto_free char *path = mark_path(net);
+
+	if (behind && !net->behind)
+		(void)mknod(path, S_IFREG | 0600, 0);
+	else if (!behind)
+		(void)unlink(path);
+	net->behind = behind;
+	if (!behind)
+		net->journal_len = 0;
+}
+
+/* Errors are ignored: a record that is missing only makes the replay stop earlier. */
+static void journal_append(struct engine_network_live *net, const struct session_peers *m)
+{
+	auto_free char *path = mark_path(net);
+	auto_buf record = BUF_INIT(LIMIT_PEERS_TABLE - net->journal_len);
+	auto_close int fd = open(path, O_WRONLY | O_CLOEXEC);
+	uint8_t head[sizeof(uint32_t)] = {0};
+
+	if (fd < 0 || buf_add(&record, head, sizeof head) < 0 ||
+	    tlv_write(&session_peers_table, m, &record) < 0)
+		return;
+	le32_put((uint8_t *)record.p, (uint32_t)(record.len - sizeof head));
+	if (pwrite(fd, record.p, record.len, (off_t)net->journal_len) == (ssize_t)record.len)
+		net->journal_len += record.len;
+}
+
+/* Drops the first `stored` bytes of the journal, which the table's file now covers. */
+static void journal_trim(struct engine_network_live *net, size_t stored)
+{
+	auto_free char *path = mark_path(net);
+	auto_buf rest = BUF_INIT(LIMIT_PEERS_TABLE);
+	auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+	if (fd >= 0 && stored && stored <= net->journal_len &&
+	    lseek(fd, (off_t)stored, SEEK_SET) >= 0 && file_read_fd(fd, &rest) == 0 &&
+	    file_write_passing(AT_FDCWD, path, buf_text(&rest), rest.len, 0600) == 0)
+		net->journal_len -= stored;
+}
+
+/* Applies the journal's records up to the first incomplete one. */
+static void journal_replay(struct engine_network_live *net)
+{
+	auto_free char *path = mark_path(net);
+	auto_buf bytes = BUF_INIT(LIMIT_PEERS_TABLE);
+	size_t at = 0;
+	int rc = file_read_at(AT_FDCWD, path, &bytes);
+
+	while (rc == 0 && bytes.len - at >= sizeof(uint32_t)) {
+		size_t len = le32_get((const uint8_t *)bytes.p + at), body = at + sizeof(uint32_t);
+		struct session_peers m = {0};
+		struct overlay_delta d = {0};
+
+		if (len > bytes.len - body)
+			break;
+		rc = tlv_read(&session_peers_table, bytes.p + body, len, &m, NULL);
+		if (rc == 0) {
+			(void)overlay_table_lay(net->table, &m, &d);
+			at = body + len;
+		}
+		overlay_delta_done(&d);
+		table_done(&session_peers_table, &m);
+	}
+	net->journal_len = at;
+}
+
+static void overlay_keep_soon(struct engine_network_live *net);
+
+struct keep {
+	struct net_op op;
+	char *path;
+	struct buf bytes;
+	size_t journaled; /* bytes of the journal that `bytes` cover */
+};
+
+static void keep_run(struct net_op *op)
+{
+	struct keep *k = container_of(op, struct keep, op);
+	int rc = file_write_atomic(AT_FDCWD, k->path, buf_text(&k->bytes), k->bytes.len, 0600);
+
+	op->job.status = rc < 0 ? err_code(&op->job.err, rc, "cannot write %s", k->path) : 0;
+}
+
+static void keep_end(struct net_op *op)
+{
+	struct keep *k = container_of(op, struct keep, op);
+
+	if (op->job.status < 0)
+		log_warn("cannot store an overlay's table: %s", err_text(&op->job.err));
+	else if (!op->net->changed)
+		mark_set(op->net, false);
+	else
+		journal_trim(op->net, k->journaled);
+	op->net->keeping = false;
+	if (op->net->dropped)
+		overlay_keep_drop(op->net);
+	else if (op->net->changed && op->nets->closing)
+		overlay_keep_all(op->nets);
+	else if (op->net->changed)
+		overlay_keep_soon(op->net);
+	free(k->path);
+	buf_done(&k->bytes);
+	free(k);
+}
+
+static void overlay_keep(struct engine_network_live *net)
+{
+	struct keep *k = xcalloc(1, sizeof *k);
+
+	k->bytes = BUF_INIT(LIMIT_PEERS_TABLE);
+	if (overlay_table_write(net->table, &k->bytes) < 0) {
+		log_warn("the table of overlay network %s is too large to be stored",
+			 net->pub.name);
+		buf_done(&k->bytes);
+		free(k);
+		return;
+	}
+	k->path = keep_path(net->nets, net->pub.id);
+	/* The parts of a whole table can only be replayed together. */
+	k->journaled = overlay_table_is_sure(net->table) ? net->journal_len : 0;
+	net->keeping = true;
+	k->op.aside = true; /* no change of the kernel waits for the disk */
+	k->op.run = keep_run;
+	k->op.end = keep_end;
+	net_op_start(net->nets, net, &k->op);
+}
+
+void overlay_keep_all(struct networks *nets)
+{
+	struct engine_network_live *net;
+
+	for (net = NULL; (net = overlay_next(nets, net));) {
+		if (!net->changed || net->keeping || nets->kept_last)
+			continue;
+		net->changed = false;
+		overlay_keep(net);
+	}
+}
+
+void engine_overlay_keep_last(struct engine *e)
+{
+	struct networks *nets = engine_networks_of(e);
+
+	overlay_keep_all(nets);
+	nets->kept_last = true;
+}
+
+static void on_keep(uv_timer_t *timer)
+{
+	overlay_keep_all(timer->data);
+}
+
+static void overlay_keep_soon(struct engine_network_live *net)
+{
+	net->changed = true;
+	mark_set(net, true);
+	if (!uv_is_active((uv_handle_t *)&net->nets->keep))
+		(void)uv_timer_start(&net->nets->keep, on_keep, KEEP_MS, 0);
+}
+
+void overlay_keep_update(struct engine_network_live *net, const struct session_peers *m)
+{
+	overlay_keep_soon(net);
+	if (net->dns && !net->nets->kept_last)
+		journal_append(net, m);
+}
+
+void overlay_keep_drop(struct engine_network_live *net)
+{
+	auto_free char *path = keep_path(net->nets, net->pub.id);
+
+	net->changed = false;
+	mark_set(net, false);
+	if (unlink(path) < 0 && errno != ENOENT)
+		log_warn("cannot remove %s: %s", path, strerror(errno));
+}
+
+void overlay_keep_load(struct engine_network_live *net)
+{
+	auto_free char *path = keep_path(net->nets, net->pub.id), *mark = mark_path(net);
+	auto_buf bytes = BUF_INIT(LIMIT_PEERS_TABLE);
+	struct session_peers m = {0};
+	struct overlay_delta d = {0};
+	struct err e = ERR_INIT;
+	int rc = file_read_at(AT_FDCWD, path, &bytes);
+
+	net->behind = access(mark, F_OK) == 0;
+	if (rc == -ENOENT && !(net->behind && net->dns))
+		return;
+	if (rc == 0)
+		rc = tlv_read(&session_peers_table, bytes.p, bytes.len, &m, &e);
+	if (rc == 0)
+		rc = overlay_table_lay(net->table, &m, &d);
+	if (rc < 0 && rc != -ENOENT)
+		log_warn("cannot read the stored table of overlay network %s (%s); no action is "
+			 "needed: a manager will send it again",
+			 net->pub.name, e.code ? err_text(&e) : strerror(-rc));
+	if (net->behind)
+		journal_replay(net);
+	balancer_inherit(net->balancer);
+	if (net->behind)
+		overlay_table_doubt(net->table);
+	overlay_delta_done(&d);
+	table_done(&session_peers_table, &m);
+}

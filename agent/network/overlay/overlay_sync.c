@@ -1,0 +1,144 @@
+/*
+ * Tells the kernel of an overlay's table: first where its peers are, then which of them take a
+ * service's connections. What comes while an operation waits for its turn joins that one, so a
+ * slow kernel gets fewer and larger changes. See networks.h.
+ */
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "agent/network/overlay/balancer.h"
+#include "base/log.h"
+
+struct overlay_tell {
+	struct net_op op;
+	char id[ID_HOST_LEN + 1];
+	LIST_OF(struct overlay_delta) deltas;
+	uint64_t version;
+	struct balancer_work *balance;
+	LIST_OF(int64_t) containers; /* as the process ids of their inits */
+};
+
+/* Containers in this network, which may still know the addresses that are gone. */
+static void containers_note(struct engine_network_live *net, struct overlay_tell *t)
+{
+	struct container *c;
+
+	for (struct net_box *box = net->nets->boxes; box; box = box->hh.next)
+		LIST_EACH (ep, &box->eps)
+			if ((*ep)->net == net && !box->leaving &&
+			    engine_container_find(net->nets->engine, box->id, &c, NULL) == 0 &&
+			    c->pid > 0)
+				*LIST_ADD(&t->containers) = c->pid;
+}
+
+static void tell_fill(struct net_op *op)
+{
+	struct overlay_tell *t = container_of(op, struct overlay_tell, op);
+	struct engine_network_live *net = op->net;
+	size_t added = 0, removed = 0, gone = 0;
+
+	if (net->telling == t)
+		net->telling = NULL;
+	LIST_EACH (d, &t->deltas) {
+		added += d->add.n;
+		removed += d->del.n;
+		gone += d->gone.n;
+	}
+	if (gone)
+		containers_note(net, t);
+	if (net->up && overlay_table_is_sure(net->table))
+		t->balance = balancer_work_begin(net->balancer);
+	if (t->deltas.n)
+		log_debug("overlay network %s: the kernel is told of version %" PRIu64
+			  " (%zu places added, %zu removed); %zu containers forget %zu addresses",
+			  net->pub.name, t->version, added, removed, t->containers.n, gone);
+}
+
+/*
+ * A container that has ended knows nothing. If another process has its id by now, that one only has
+ * to ask again where these addresses are.
+ */
+static void containers_forget(struct overlay_tell *t)
+{
+	struct err e = ERR_INIT;
+
+	LIST_EACH (pid, &t->containers) {
+		auto_free char *path = xasprintf("/proc/%lld/ns/net", (long long)*pid);
+		auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+		LIST_EACH (d, &t->deltas)
+			if (fd >= 0 && d->gone.n &&
+			    net_neighbours_forget(fd, d->gone.v, d->gone.n, &e) < 0)
+				log_debug("a container still has neighbours that are gone: %s",
+					  err_text(&e));
+	}
+}
+
+static int delta_run(const struct overlay_tell *t, const struct overlay_delta *d, struct err *e)
+{
+	if (d->whole)
+		return net_overlay_peers_apply(&t->op.host, t->id, d->add.v, d->add.n, NULL, e);
+	if (!d->add.n && !d->del.n)
+		return 0;
+	return net_overlay_peers_update(&t->op.host, t->id, d->add.v, d->add.n, d->del.v, d->del.n,
+					e);
+}
+
+static void tell_run(struct net_op *op)
+{
+	struct overlay_tell *t = container_of(op, struct overlay_tell, op);
+
+	for (size_t i = 0; i < t->deltas.n && op->job.status == 0; i++)
+		op->job.status = delta_run(t, &t->deltas.v[i], &op->job.err);
+	balancer_work_run(t->balance, &op->host);
+	containers_forget(t);
+}
+
+static void overlay_tell_end(struct net_op *op)
+{
+	struct overlay_tell *t = container_of(op, struct overlay_tell, op);
+	struct engine_network_live *net = op->net;
+	bool settled = balancer_work_end(net->balancer, t->balance);
+	bool failed = op->job.status < 0 && net->up; /* otherwise all is told when it is made */
+
+	if (failed)
+		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));
+	if (settled || failed)
+		overlay_table_applied(net->table, t->version, !failed);
+	else
+		overlay_sync(net);
+	LIST_EACH (d, &t->deltas)
+		overlay_delta_done(d);
+	free(t->deltas.v);
+	free(t->containers.v);
+	free(t);
+}
+
+void overlay_tell(struct engine_network_live *net, struct overlay_delta *d)
+{
+	struct overlay_tell *t = net->telling ? net->telling : xcalloc(1, sizeof *t);
+
+	t->version = overlay_table_version(net->table);
+	if (d && d->whole) {
+		free(d->add.v);
+		(void)overlay_table_peers(net->table, &d->add);
+	}
+	if (d) {
+		*LIST_ADD(&t->deltas) = *d;
+		*d = (struct overlay_delta){0};
+	}
+	if (net->telling)
+		return;
+	(void)snprintf(t->id, sizeof t->id, "%s", net->pub.id);
+	t->op = (struct net_op){
+		.alone = true, .fill = tell_fill, .run = tell_run, .end = overlay_tell_end};
+	net->telling = t;
+	net_op_start(net->nets, net, &t->op);
+}
+
+void overlay_sync(struct engine_network_live *net)
+{
+	if ((net->up || net->raising) && !net->dropped && !net->nets->closing)
+		overlay_tell(net, NULL);
+}

@@ -1,0 +1,403 @@
+/*
+ * The managers' table of one overlay: where each task is, and under which names. Whole tables and
+ * differences are added here first, on the loop. Then an operation of the network tells the kernel
+ * what it must know, in the same order. See agent/engine/engine.h.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/engine/engine_connect.h"
+#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/mesh.h"
+#include "base/crypt/crypto.h"
+#include "base/limits/network.h"
+#include "base/log.h"
+#include "net/balance/mesh.h"
+#include "net/balance/vip.h"
+
+struct peer {
+	struct session_peer s;
+	struct name_holder holder;
+	uint64_t whole; /* the whole table that it came in, as `wholes` counts */
+	UT_hash_handle hh;
+};
+
+struct overlay_table {
+	struct engine_network_live *net;
+	struct peer *peers; /* by task */
+	uint64_t version;   /* of what is here; 0: nothing is known yet */
+	uint64_t last;      /* the same, but not reset when the table becomes stale */
+	uint64_t applied;   /* of what the kernel knows */
+	bool sure;          /* see overlay_table_is_sure() */
+	uint64_t wholes;    /* whole tables that have begun to come */
+	uint64_t coming;    /* the version of one whose last part is missing; 0: none */
+};
+
+struct overlay_table *overlay_table_new(struct engine_network_live *net)
+{
+	struct overlay_table *t = xcalloc(1, sizeof *t);
+
+	t->net = net;
+	net->balancer = balancer_new(net, &balancer_vip_site);
+	return t;
+}
+
+static void table_peer_free(struct overlay_table *t, struct peer *p)
+{
+	names_remove(&t->net->names, &p->holder);
+	balancer_remove(t->net->balancer, &p->s);
+	if (t->net == mesh_network(t->net->nets))
+		mesh_entry_changed(t->net->nets, &p->s, false);
+	HASH_DEL(t->peers, p);
+	name_holder_done(&p->holder);
+	table_done(&session_peer_table, &p->s);
+	free(p);
+}
+
+void overlay_table_free(struct overlay_table *t)
+{
+	struct peer *p, *next;
+
+	if (!t)
+		return;
+	HASH_ITER (hh, t->peers, p, next)
+		table_peer_free(t, p);
+	overlay_deferred_drop(t->net);
+	balancer_free(TAKE_PTR(t->net->balancer));
+	free(t);
+}
+
+static struct peer *table_peer_find(const struct overlay_table *t, const char *task)
+{
+	struct peer *p;
+
+	HASH_FIND_STR(t->peers, task, p);
+	return p;
+}
+
+const struct session_peer *overlay_table_find(const struct overlay_table *t, const char *id)
+{
+	const struct peer *p = table_peer_find(t, id);
+
+	return p ? &p->s : NULL;
+}
+
+void overlay_table_each(const struct overlay_table *t,
+			void (*fn)(void *arg, const struct session_peer *p), void *arg)
+{
+	for (const struct peer *p = t->peers; p; p = p->hh.next)
+		fn(arg, &p->s);
+}
+
+/* Its names: the service, tasks.SERVICE, the task with and without its id, and aliases. */
+static void peer_name(struct overlay_table *t, struct peer *p)
+{
+	struct name_holder *h = &p->holder;
+	struct net_prefix address;
+	char *dot;
+
+	if (str_is_set(p->s.service)) {
+		auto_free char *tasks = xasprintf("tasks.%s", p->s.service);
+
+		name_holder_name(h, p->s.service);
+		name_holder_name(h, tasks);
+	}
+	if (str_is_set(p->s.name)) {
+		auto_free char *slot = xstrdup(p->s.name);
+
+		name_holder_name(h, slot);
+		h->ptr = xasprintf("%s.%s", slot, t->net->pub.name);
+		dot = strrchr(slot, '.');
+		if (dot && str_is_set(p->s.service) && strchr(slot, '.') != dot) {
+			*dot = '\0';
+			name_holder_name(h, slot);
+		}
+	}
+	STRS_EACH (alias, &p->s.aliases)
+		name_holder_name(h, alias);
+	STRS_EACH (text, &p->s.addresses)
+		if (net_prefix_parse(text, &address) == 0)
+			*LIST_ADD(&h->ips) = address.ip;
+	LIST_EACH (port, &p->s.ports)
+		name_holder_port(h, port);
+	h->live = p->s.running;
+	network_name_add(&t->net->names, h);
+}
+
+void overlay_table_places(const struct overlay_table *t, const struct session_peer *s,
+			  struct net_peers *ret)
+{
+	struct net_peer p = {0};
+	struct net_prefix address;
+	bool has_mac = str_is_set(s->mac) && net_mac_parse(s->mac, &p.mac) == 0;
+
+	for (size_t i = 0; s->front && i < s->front->vips.n; i++)
+		if (net_prefix_parse(s->front->vips.v[i], &address) == 0)
+			*LIST_ADD(ret) = (struct net_peer){.ip = address.ip, .mac = NET_VIP_MAC};
+	if (!s->tunnel || net_ip_parse(s->tunnel, &p.vtep) < 0 ||
+	    net_ip_equal(&p.vtep, &t->net->nets->data_ip))
+		return;
+	if (!s->node && s->node_number)
+		*LIST_ADD(ret) =
+			(struct net_peer){.mac = net_mesh_mac(s->node_number), .vtep = p.vtep};
+	/*
+	 * Both sides derive it from the first IPv4 address, or from the first address if there is
+	 * no IPv4.
+	 */
+	for (int only4 = 1; !has_mac && only4 >= 0; only4--)
+		STRS_EACH (text, &s->addresses) {
+			if (has_mac || net_prefix_parse(text, &address) < 0 ||
+			    (only4 && address.ip.family != AF_INET))
+				continue;
+			p.mac = net_mac_from_ip(&address.ip);
+			has_mac = true;
+		}
+	STRS_EACH (text, &s->addresses) {
+		if (net_prefix_parse(text, &address) < 0)
+			continue;
+		p.ip = address.ip;
+		*LIST_ADD(ret) = p;
+	}
+}
+
+static bool is_in(const struct net_peers *list, const struct net_peer *p)
+{
+	LIST_EACH (other, list)
+		if (net_ip_equal(&other->ip, &p->ip) &&
+		    memcmp(&other->mac, &p->mac, sizeof p->mac) == 0)
+			return true;
+	return false;
+}
+
+static struct peer *peer_put(struct overlay_table *t, const struct session_peer *s,
+			     struct overlay_delta *d)
+{
+	struct peer *p = table_peer_find(t, s->task);
+	struct net_peers before = {0}, after = {0};
+
+	overlay_table_places(t, s, &after);
+	if (p) {
+		overlay_table_places(t, &p->s, &before);
+		table_peer_free(t, p);
+	}
+	p = xcalloc(1, sizeof *p);
+	table_copy(&session_peer_table, &p->s, s);
+	HASH_ADD_KEYPTR(hh, t->peers, p->s.task, strlen(p->s.task), p);
+	p->holder.front = balancer_add(t->net->balancer, &p->s);
+	if (t->net == mesh_network(t->net->nets))
+		mesh_entry_changed(t->net->nets, &p->s, true);
+	peer_name(t, p);
+	LIST_EACH (old, &before)
+		if (!is_in(&after, old))
+			*LIST_ADD(&d->del) = *old;
+	LIST_EACH (place, &after)
+		*LIST_ADD(&d->add) = *place;
+	free(before.v);
+	free(after.v);
+	return p;
+}
+
+static void peer_gone(const struct peer *p, struct overlay_delta *d)
+{
+	LIST_EACH (ip, p->s.front && p->holder.front ? &p->holder.front->ips : &p->holder.ips)
+		*LIST_ADD(&d->gone) = *ip;
+}
+
+static void table_peer_drop(struct overlay_table *t, const char *task, struct overlay_delta *d)
+{
+	struct peer *p = table_peer_find(t, task);
+
+	if (!p)
+		return;
+	overlay_table_places(t, &p->s, &d->del);
+	peer_gone(p, d);
+	table_peer_free(t, p);
+}
+
+/* An address that has moved from one task to another must not be removed after it was added. */
+static void delta_settle(struct overlay_delta *d)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < d->del.n; i++)
+		if (!is_in(&d->add, &d->del.v[i]))
+			d->del.v[n++] = d->del.v[i];
+	d->del.n = n;
+}
+
+void overlay_delta_done(struct overlay_delta *d)
+{
+	free(d->add.v);
+	free(d->del.v);
+	free(d->gone.v);
+	*d = (struct overlay_delta){0};
+}
+
+bool overlay_table_peers(const struct overlay_table *t, struct net_peers *ret)
+{
+	*ret = (struct net_peers){0};
+	for (const struct peer *p = t->peers; p; p = p->hh.next)
+		overlay_table_places(t, &p->s, ret);
+	return t->version != 0;
+}
+
+const struct session_peer **engine_overlay_entries(struct engine *e, const char *id, size_t *ret_n)
+{
+	const struct engine_network_live *net = hostnet_find(engine_networks_of(e), id);
+	const struct peer *p = net && net->table ? net->table->peers : NULL;
+	const struct session_peer **v = xcalloc(HASH_COUNT(p) + 1, sizeof(struct session_peer *));
+
+	for (*ret_n = 0; p; p = p->hh.next)
+		v[(*ret_n)++] = &p->s;
+	return v;
+}
+
+const struct session_front *engine_mesh_front(struct engine *e, const char *service)
+{
+	const struct engine_network_live *net = mesh_network(engine_networks_of(e));
+	const struct peer *p = table_peer_find(net->table, service);
+
+	return p ? p->s.front : NULL;
+}
+
+/* The digest */
+
+static int task_order(const void *a, const void *b)
+{
+	return strcmp((*(struct peer *const *)a)->s.task, (*(struct peer *const *)b)->s.task);
+}
+
+static bool digest_fits(const struct overlay_table *t, const struct bytes *digest)
+{
+	size_t n = 0, count = HASH_COUNT(t->peers);
+	auto_free const struct peer **v = xcalloc(count + 1, sizeof(struct peer *));
+	auto_buf bytes = BUF_INIT(LIMIT_PEERS_TABLE);
+	uint8_t own[SHA256_LEN];
+
+	for (const struct peer *p = t->peers; p; p = p->hh.next)
+		v[n++] = p;
+	qsort(v, n, sizeof *v, task_order);
+	for (size_t i = 0; i < n; i++)
+		(void)tlv_write(&session_peer_table, &v[i]->s, &bytes);
+	crypto_sha256(buf_text(&bytes), bytes.len, own);
+	return digest->n == sizeof own && memcmp(own, digest->p, sizeof own) == 0;
+}
+
+int overlay_table_write(const struct overlay_table *t, struct buf *ret)
+{
+	struct session_peers m = {
+		.network = t->net->pub.id, .complete = true, .version = t->version};
+	int rc;
+
+	for (const struct peer *p = t->peers; p; p = p->hh.next)
+		*LIST_ADD(&m.peers) = p->s; /* lent for the encoding */
+	rc = tlv_write(&session_peers_table, &m, ret);
+	free(m.peers.v);
+	return rc;
+}
+
+/* What comes */
+
+/* After this, only a whole table helps. */
+static int stale(struct overlay_table *t, const char *why)
+{
+	log_debug("overlay network %s: the whole table is asked for, since %s", t->net->pub.name,
+		  why);
+	t->version = t->applied = 0;
+	return -ESTALE;
+}
+
+/* One part of a whole table. With the last part, peers that were in none of them are removed. */
+static int whole_lay(struct overlay_table *t, const struct session_peers *m,
+		     struct overlay_delta *d)
+{
+	struct peer *p, *next;
+
+	/* Until the last part has come, the old peers stay as well. */
+	if (HASH_COUNT(t->peers) + m->peers.n > 2 * LIMIT_NET_PEERS)
+		return stale(t, "it has too many tasks");
+	t->wholes += !t->coming || t->coming != m->version;
+	t->coming = m->more ? m->version : 0;
+	t->sure = !m->more;
+	LIST_EACH (s, &m->peers)
+		peer_put(t, s, d)->whole = t->wholes;
+	if (m->more)
+		return 0;
+	HASH_ITER (hh, t->peers, p, next)
+		if (p->whole != t->wholes) {
+			peer_gone(p, d);
+			table_peer_free(t, p);
+		}
+	if (HASH_COUNT(t->peers) > LIMIT_NET_PEERS)
+		return stale(t, "it has too many tasks");
+	t->version = t->last = m->version;
+	d->whole = true;
+	return 0;
+}
+
+static int change_lay(struct overlay_table *t, const struct session_peers *m,
+		      struct overlay_delta *d)
+{
+	if (m->from > t->version || t->version == 0)
+		return stale(t, "a difference is missing before the one that came");
+	if (HASH_COUNT(t->peers) + m->peers.n > LIMIT_NET_PEERS)
+		return stale(t, "it has too many tasks");
+	if (m->version < t->version) /* an old difference, of which all is known already */
+		return 0;
+	STRS_EACH (task, &m->gone)
+		table_peer_drop(t, task, d);
+	LIST_EACH (s, &m->peers)
+		(void)peer_put(t, s, d);
+	t->version = t->last = m->version;
+	t->sure = true;
+	delta_settle(d);
+	return 0;
+}
+
+int overlay_table_lay(struct overlay_table *t, const struct session_peers *m,
+		      struct overlay_delta *ret)
+{
+	int rc = m->complete ? whole_lay(t, m, ret) : change_lay(t, m, ret);
+
+	if (rc == 0 && m->digest.n && m->version == t->version && !digest_fits(t, &m->digest))
+		rc = stale(t, "its digest differs from the managers'");
+	ret->version = t->version;
+	return rc;
+}
+
+void overlay_table_applied(struct overlay_table *t, uint64_t version, bool ok)
+{
+	if (!ok)
+		(void)stale(t, "the kernel did not take a change");
+	else if (t->version)
+		t->applied = version;
+	if (t->net->nets->applied)
+		t->net->nets->applied(t->net->nets->applied_arg, t->net->pub.id);
+}
+
+bool overlay_table_is_sure(const struct overlay_table *t)
+{
+	return t->sure;
+}
+
+void overlay_table_doubt(struct overlay_table *t)
+{
+	(void)stale(t, "the last daemon did not store its last changes");
+	t->sure = false;
+	t->net->balancer->inherited = true;
+}
+
+uint64_t overlay_table_version(const struct overlay_table *t)
+{
+	return t->version;
+}
+
+uint64_t overlay_table_last_version(const struct overlay_table *t)
+{
+	return t->last;
+}
+
+uint64_t overlay_table_done_version(const struct overlay_table *t)
+{
+	return t->applied;
+}

@@ -1,0 +1,150 @@
+/*
+ * The life of a trace and of its paths. See trace.h.
+ */
+#include "agent/network/trace/trace.h"
+#include "base/limits/balancer.h"
+
+#include <fcntl.h>
+
+struct path *path_new(struct trace *t, enum path_kind kind)
+{
+	const struct trace_target *target = &t->request.target;
+	struct path *p;
+
+	if (t->paths.n == LIMIT_TRACE_WAYS) {
+		t->left_out++;
+		return NULL;
+	}
+	p = xcalloc(1, sizeof *p);
+	*p = (struct path){.trace = t,
+			   .kind = kind,
+			   .host = t->nets->host,
+			   .data_ip = t->nets->data_ip,
+			   .from = fcntl(t->nets->host.netns_fd, F_DUPFD_CLOEXEC, 0),
+			   .family = target->ip.family ? target->ip.family : AF_INET};
+	*LIST_ADD(&t->paths) = p;
+	return p;
+}
+
+/* All but its way and sides, which are the report's by now. */
+static void path_free(struct path *p)
+{
+	LIST_EACH (end, &p->ends) {
+		free(end->name);
+		free(end->node);
+		free(end->task);
+		free(end->node_id);
+		fd_close_at(&end->netns);
+	}
+	free(p->refusal);
+	free(p->client);
+	free(p->ends.v);
+	free(p->peers.v);
+	net_service_free(p->service);
+	fd_close_at(&p->from);
+	free(p);
+}
+
+static void trace_step(void *arg, int status, const struct err *e)
+{
+	struct trace *t = arg;
+
+	if (--t->running)
+		return;
+	LIST_EACH (p, &t->paths) {
+		*LIST_ADD(&t->report.ways) = (*p)->way;
+		path_sides_report(*p);
+		path_free(*p);
+	}
+	if (t->left_out) {
+		struct trace_way *rest = LIST_ADD(&t->report.ways);
+
+		rest->title = xstrdup("Other ports and networks");
+		trace_say(rest, "port", TRACE_NOTE, "%zu more were not tried", t->left_out);
+		trace_advise(rest, "name the port or the address");
+	}
+	t->request.done(t->request.arg, &t->report);
+	if (t->question)
+		t->nets->tracing.sides--;
+	else
+		t->nets->tracing.own--;
+	table_free(&trace_note_table, t->question);
+	table_done(&trace_report_table, &t->report);
+	free(t->paths.v);
+	free(t);
+}
+
+void trace_hold(struct trace *t)
+{
+	t->running++;
+	t->nets->busy++;
+}
+
+void trace_release(struct trace *t)
+{
+	struct networks *nets = t->nets;
+
+	trace_step(t, 0, NULL);
+	nets->busy--;
+	networks_idle(nets);
+}
+
+static void path_run(struct thread_job *job)
+{
+	struct path *p = container_of(job, struct path, job);
+
+	if (p->asked) {
+		path_look_asked(p);
+		return;
+	}
+	path_look(p);
+	if (p->from >= 0)
+		path_probe(p);
+}
+
+static void path_ended(struct thread_job *job)
+{
+	struct path *p = container_of(job, struct path, job);
+	struct networks *nets = p->trace->nets;
+	const struct engine_network_live *net = overlay_find(nets, p->overlay);
+
+	if (p->discreet)
+		path_withhold(p);
+	if (job->status < 0)
+		trace_say(&p->way, "probe", TRACE_NOTE, "%s", err_text(&job->err));
+	if (net && net->up && overlay_table_version(net->table) != p->version) {
+		trace_say(&p->way, "tables", TRACE_NOTE, "the managers' table changed meanwhile");
+		trace_advise(&p->way, "if something has failed, trace again");
+	}
+	trace_release(p->trace);
+}
+
+void trace_start(struct trace *t)
+{
+	LIST_EACH (p, &t->paths) {
+		(*p)->job = (struct thread_job){.run = path_run, .done = path_ended};
+		trace_hold(t);
+		thread_job_start(t->nets->loop, &(*p)->job);
+	}
+	t->running++;
+	network_reply(t->nets, trace_step, t, 0, NULL);
+}
+
+int engine_network_trace(struct engine *e, const struct engine_trace *request, struct err *err)
+{
+	struct networks *nets = engine_networks_of(e);
+	struct trace *t;
+
+	if (nets->tracing.own == LIMIT_TRACES)
+		return err_set(err, -EAGAIN,
+			       "%d traces are under way on this node: try again in a few seconds",
+			       LIMIT_TRACES);
+	nets->tracing.own++;
+	t = xcalloc(1, sizeof *t);
+	*t = (struct trace){
+		.nets = nets, .request = *request, .report.service = xstrdup(request->service)};
+	trace_find(t);
+	trace_ask(t);
+	trace_start(t);
+	return 0;
+}

@@ -1,0 +1,181 @@
+/*
+ * Asks the nodes of a trace's ends for their sides, while the probes are under way. What they
+ * answer is not trusted: it stands apart in the report, under their names. See trace.h.
+ */
+#include <string.h>
+#include <utlist.h>
+
+#include "agent/network/trace/trace.h"
+#include "base/limits/balancer.h"
+
+#define HOPS_MAX (2 * LIMIT_TRACE_TASKS) /* of one answer */
+
+void engine_trace_attach(struct engine *e, engine_trace_send send, void *arg)
+{
+	struct networks *nets = engine_networks_of(e);
+
+	nets->tracing.send = send;
+	nets->tracing.arg = arg;
+}
+
+int trace_note_send(struct networks *nets, const struct trace_note *n)
+{
+	return nets->tracing.send ? nets->tracing.send(nets->tracing.arg, n) : -ENOTCONN;
+}
+
+static void side_missed(struct path_end *end, const char *why)
+{
+	trace_say(&end->side, "node", TRACE_NOTE, "its side is not known: %s", why);
+	trace_advise(&end->side, "if something has failed, trace on %s", end->node);
+}
+
+static void side_ask(struct path *p, struct path_end *end)
+{
+	struct networks *nets = p->trace->nets;
+	struct trace_note n = {.number = ++nets->tracing.last_question,
+			       .to = end->node_id,
+			       .network = p->overlay,
+			       .client = p->client,
+			       .ipv6 = p->family == AF_INET6,
+			       .protocol = p->port.protocol == NET_PORT_TCP   ? PORT_TCP
+					   : p->port.protocol == NET_PORT_UDP ? PORT_UDP
+									      : PORT_SCTP,
+			       .port = p->port.published};
+	int rc;
+
+	LIST_EACH (other, &p->ends)
+		if (other->node && net_ip_equal(&other->tunnel, &end->tunnel))
+			strs_add(&n.tasks, other->task);
+	rc = p->client ? trace_note_send(nets, &n) : -ENOENT;
+	strs_done(&n.tasks);
+	if (rc < 0) {
+		side_missed(end, rc == -ENOENT    ? "the client is not in the managers' table"
+				 : rc == -ENOTSUP ? "this node's manager is too old to ask it"
+						  : "this node has no session with a manager");
+		return;
+	}
+	end->question = n.number;
+	p->trace->awaited++;
+}
+
+static void asking_closed(uv_handle_t *timer)
+{
+	struct trace *t = timer->data;
+
+	trace_release(t);
+}
+
+static void asking_end(uv_timer_t *timer)
+{
+	struct trace *t = timer->data;
+
+	LL_DELETE(t->nets->tracing.asking, t);
+	uv_close((uv_handle_t *)timer, asking_closed);
+}
+
+void trace_ask(struct trace *t)
+{
+	LIST_EACH (p, &t->paths)
+		LIST_EACH (end, &(*p)->ends)
+			if (end->leads)
+				side_ask(*p, end);
+	if (!t->awaited)
+		return;
+	trace_hold(t);
+	LL_PREPEND(t->nets->tracing.asking, t);
+	(void)uv_timer_init(t->nets->loop, &t->patience);
+	t->patience.data = t;
+	(void)uv_timer_start(&t->patience, asking_end, LIMIT_TRACE_ASK_MS, 0);
+}
+
+static void printable_make(char *text)
+{
+	for (; text && *text; text++)
+		if (*text < ' ' || *text > '~')
+			*text = '?';
+}
+
+static void side_take(struct path_end *end, const struct trace_note *n)
+{
+	end->question = 0;
+	for (size_t i = 0; i < n->hops.n && i < (size_t)HOPS_MAX; i++) {
+		const struct trace_hop *hop = &n->hops.v[i];
+
+		trace_say(&end->side, str_or_empty(hop->kind),
+			  hop->state <= TRACE_FAILED ? hop->state : TRACE_NOTE, "%s",
+			  str_or_empty(hop->text));
+		if (hop->advice)
+			trace_advise(&end->side, "%s", hop->advice);
+	}
+	LIST_EACH (hop, &end->side.hops) {
+		printable_make(hop->kind);
+		printable_make(hop->text);
+		printable_make(hop->advice);
+	}
+}
+
+static struct path_end *end_awaiting(const struct trace *t, const struct trace_note *n)
+{
+	LIST_EACH (p, &t->paths)
+		LIST_EACH (end, &(*p)->ends)
+			if (end->question && end->question == n->number &&
+			    strcmp(end->node_id, n->from) == 0)
+				return end;
+	return NULL;
+}
+
+void engine_trace_noted(struct engine *e, const struct trace_note *n)
+{
+	struct networks *nets = engine_networks_of(e);
+
+	if (!n->from || nets->closing)
+		return;
+	if (!n->answers) {
+		trace_side_answer(nets, n);
+		return;
+	}
+	for (struct trace *t = nets->tracing.asking; t; t = t->next) {
+		struct path_end *end = end_awaiting(t, n);
+
+		if (!end)
+			continue;
+		side_take(end, n);
+		if (!--t->awaited)
+			asking_end(&t->patience);
+		return;
+	}
+}
+
+/*
+ * Probes that came back count for more than what rules and sockets suggest: a task may redirect its
+ * port. But where another task listens, that one may have taken the mesh's probe.
+ */
+static void side_weigh(const struct path *p, struct path_end *end)
+{
+	bool listens = false;
+
+	LIST_EACH (other, &p->ends)
+		if (net_ip_equal(&other->tunnel, &end->tunnel) && !other->answered)
+			return;
+	LIST_EACH (hop, &end->side.hops)
+		listens |= hop->state == TRACE_OK && strcmp(hop->kind, "program") == 0;
+	LIST_EACH (hop, &end->side.hops)
+		if (hop->state == TRACE_FAILED && (strcmp(hop->kind, "firewall") == 0 ||
+						   (!listens && strcmp(hop->kind, "program") == 0)))
+			hop->state = TRACE_NOTE;
+}
+
+void path_sides_report(struct path *p)
+{
+	LIST_EACH (end, &p->ends) {
+		if (!end->leads)
+			continue;
+		if (end->question)
+			side_missed(end, "no answer came in time; it is down, busy or cut off from "
+					 "the managers, or it or a manager is too old");
+		side_weigh(p, end);
+		end->side.title = xasprintf("The same, as %s sees it", end->node);
+		end->side.node = xstrdup(end->node_id);
+		*LIST_ADD(&p->trace->report.ways) = end->side;
+	}
+}

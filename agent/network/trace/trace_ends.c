@@ -1,0 +1,212 @@
+/*
+ * The ends of a path: which tasks are probed, and what the kernel has to know for them. See
+ * trace.h.
+ */
+#include <fcntl.h>
+#include <string.h>
+
+#include "agent/network/overlay/encryption.h"
+#include "agent/network/overlay/mesh.h"
+#include "agent/network/trace/trace.h"
+#include "base/limits/balancer.h"
+#include "net/balance/mesh.h"
+
+const struct container *trace_container(const struct net_box *box)
+{
+	struct container *c;
+
+	if (!box || box->netns < 0 || box->leaving ||
+	    engine_container_find(box->nets->engine, box->id, &c, NULL) < 0)
+		return NULL;
+	return c;
+}
+
+static uint16_t target_at(const struct path *p, const struct net_ip *task)
+{
+	for (size_t i = 0; p->service && i < p->service->kept.n; i++) {
+		const struct net_kept_target *k = &p->service->kept.v[i];
+
+		if (net_ip_equal(&k->task, task) && k->port.protocol == p->port.protocol &&
+		    k->port.published == p->port.published)
+			return k->port.target;
+	}
+	return p->port.target;
+}
+
+void path_add_box(struct path *p, const struct net_box *box, const struct net_ip *ip)
+{
+	*LIST_ADD(&p->ends) = (struct path_end){.name = xstrdup(trace_container(box)->name),
+						.ip = *ip,
+						.port = target_at(p, ip),
+						.netns = fcntl(box->netns, F_DUPFD_CLOEXEC, 0)};
+}
+
+/* What a manager calls it, else what the table does, else its id. Free it. */
+static char *called(const struct path *p, const char *id, const char *in_table)
+{
+	const struct engine_trace *request = &p->trace->request;
+	char *name = request->name_of ? request->name_of(request->arg, str_or_empty(id)) : NULL;
+
+	return name ? name : xstrdup(str_is_set(in_table) ? in_table : str_or_empty(id));
+}
+
+/* The entry that says where the task is behind the tunnel; NULL: there is none. */
+static const struct session_peer *place_of(const struct path *p,
+					   const struct engine_network_live *net,
+					   const struct session_peer *task)
+{
+	return p->kind == PATH_MESH ? overlay_table_find(net->table, str_or_empty(task->node))
+				    : task;
+}
+
+/* Where this node sends the task's connections. */
+static bool end_address(const struct path *p, const struct engine_network_live *net,
+			const struct session_peer *task, struct net_ip *ret)
+{
+	const struct session_peer *self = overlay_table_find(net->table, net->nets->node);
+
+	if (p->kind != PATH_MESH)
+		return balancer_address_in(&task->addresses, p->family, ret);
+	if (overlay_is_here(net->nets, task))
+		return mesh_task_address(net->nets, task->task, p->family, ret);
+	if (self)
+		*ret = net_mesh_pair(p->family, self->node_number, task->node_number);
+	return self && task->node_number;
+}
+
+static const struct net_box *box_with(const struct networks *nets, const struct net_ip *ip,
+				      const struct engine_network_live *net)
+{
+	for (const struct net_box *box = nets->boxes; box; box = box->hh.next)
+		LIST_EACH (ep, &box->eps)
+			if ((net ? (*ep)->net == net : (*ep)->gateway) &&
+			    net_ip_equal(&(*ep)->ip[FAMILY_AT(ip->family)].ip, ip) &&
+			    trace_container(box))
+				return box;
+	return NULL;
+}
+
+void path_cipher_say(struct path *p, const char *node, const char *name)
+{
+	struct err e = ERR_INIT;
+	int cipher;
+
+	if (!p->encrypted)
+		return;
+	cipher = encryption_with(p->trace->nets, node, &e);
+	if (cipher < 0)
+		trace_say(&p->way, "encryption", cipher == -EAGAIN ? TRACE_NOTE : TRACE_FAILED,
+			  "with %s: %s", name, err_text(&e));
+	else
+		trace_say(&p->way, "encryption", TRACE_OK, "there are %s keys for %s",
+			  cipher == NET_WIREGUARD ? "WireGuard" : "ESP", name);
+}
+
+static void remote_add(struct path *p, const struct session_peer *task,
+		       const struct session_peer *place, const struct net_ip *ip)
+{
+	auto_free char *name = called(p, task->task, task->name);
+	struct path_end end = {.node = called(p, task->node, place->tunnel),
+			       .task = xstrdup(task->task),
+			       .node_id = xstrdup(str_or_empty(task->node)),
+			       .leads = true,
+			       .ip = *ip,
+			       .port = p->port.published,
+			       .netns = -1};
+
+	(void)net_ip_parse(str_or_empty(place->tunnel), &end.tunnel);
+	end.name = xasprintf("%s on %s", p->kind == PATH_MESH ? "a task" : name, end.node);
+	LIST_EACH (other, &p->ends)
+		end.leads &= !net_ip_equal(&other->tunnel, &end.tunnel);
+	if (end.leads)
+		path_cipher_say(p, end.node_id, end.node);
+	*LIST_ADD(&p->ends) = end;
+}
+
+void path_add_task(struct path *p, struct engine_network_live *net, const struct session_peer *task)
+{
+	const struct session_peer *place = place_of(p, net, task);
+	bool here = overlay_is_here(net->nets, task);
+	struct net_ip ip = {0};
+	bool placed = place && end_address(p, net, task, &ip);
+	const struct net_box *box =
+		placed && here ? box_with(net->nets, &ip, p->kind == PATH_MESH ? NULL : net) : NULL;
+
+	if (box) {
+		path_add_box(p, box, &ip);
+		if (p->asked && p->kind == PATH_MESH) /* for its bridge's name */
+			free(box_ports_copy(box, &(size_t){0}, p->device));
+	} else if (placed && !here) {
+		remote_add(p, task, place, &ip);
+		overlay_table_places(net->table, place, &p->peers);
+	} else {
+		auto_free char *name = called(p, task->task, task->name);
+
+		trace_say(&p->way, "tasks", TRACE_NOTE, "%s is out of reach: %s", name,
+			  here ? "it is not ready, or has no address for this"
+			       : "its node takes no part in this");
+	}
+}
+
+/* One of each node first, so that as many tunnels as possible are tried. */
+static void running_add(struct path *p, struct engine_network_live *net, const struct balanced *s)
+{
+	const struct session_peer *chosen[LIMIT_TRACE_TASKS];
+	size_t n = 0;
+
+	for (int round = 0; round < 2; round++)
+		for (size_t i = 0; i < s->tasks.n && n < LIMIT_TRACE_TASKS; i++) {
+			const struct session_peer *task = s->tasks.v[i];
+			bool alone = !round ||
+				     (p->kind == PATH_MESH && !overlay_is_here(net->nets, task));
+			bool taken = balanced_uses(s, task) && task->node;
+
+			for (size_t k = 0; k < n && taken; k++)
+				taken = alone ? strcmp(chosen[k]->node, task->node) != 0
+					      : chosen[k] != task;
+			if (taken)
+				chosen[n++] = task;
+		}
+	if (n == LIMIT_TRACE_TASKS && s->running > n)
+		trace_say(&p->way, "tasks", TRACE_NOTE, "only %zu of them are tried", n);
+	for (size_t i = 0; i < n; i++)
+		path_add_task(p, net, chosen[i]);
+}
+
+/* Only of its own tasks does a node know the reason. */
+static void idle_say(struct path *p, const struct networks *nets, const struct session_peer *task)
+{
+	const struct container *c = engine_container_of_task(nets->engine, task->task);
+	auto_free char *name = called(p, task->task, c ? c->name : task->name);
+	const char *why = "it starts, stops or is unhealthy, or its node is down";
+
+	if (task->paused)
+		why = "it is paused";
+	else if (c && c->status != CONTAINER_RUNNING)
+		why = "its container does not run";
+	else if (c && c->health && c->health->status != HEALTH_HEALTHY)
+		why = "it has not passed its health check";
+	else if (c)
+		why = "it is about to stop, or the managers have not heard that it runs";
+	trace_say(&p->way, "tasks", TRACE_NOTE, "%s takes no traffic: %s", name, why);
+}
+
+void path_add_service(struct path *p, struct engine_network_live *net, const struct balanced *s)
+{
+	size_t idle = 0, good = s->running - s->paused;
+
+	trace_say(&p->way, "tasks", good ? TRACE_OK : TRACE_FAILED,
+		  "%zu of %zu in the managers' table take traffic", good, s->tasks.n);
+	if (!good)
+		trace_advise(&p->way, "`shoal service ps` on a manager says why none runs");
+	LIST_EACH (task, &s->tasks)
+		if ((!(*task)->running || (*task)->paused) && idle++ < LIMIT_TRACE_TASKS)
+			idle_say(p, net->nets, *task);
+	if (s->front) {
+		p->service = balancer_describe(net->balancer, s, p->family);
+		p->levelled = s->front->method == BALANCE_LEAST_USED;
+		overlay_table_places(net->table, overlay_table_find(net->table, s->id), &p->peers);
+	}
+	if (p->service || p->kind != PATH_MESH)
+		running_add(p, net, s);
+}

@@ -1,0 +1,374 @@
+/*
+ * Which paths lead to a trace's target, by this node's tables. See trace.h.
+ */
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/engine/engine_encryption.h"
+#include "agent/network/overlay/mesh.h"
+#include "agent/network/trace/trace.h"
+#include "base/limits/network.h"
+#include "model/swarm/encryption.h"
+#include "net/balance/mesh.h"
+
+#define LABEL_SERVICE_NAME "com.docker.swarm.service.name"
+
+static bool is_same(const char *a, const char *b)
+{
+	return a && b && strcmp(a, b) == 0;
+}
+
+static struct net_service_port port_asked(const struct trace *t)
+{
+	const struct trace_target *target = &t->request.target;
+
+	return mesh_port_of(
+		&(struct port_config){.protocol = target->protocol, .published = target->port});
+}
+
+/* After a service's name, the port may be the tasks' own as well. */
+static bool port_is_meant(const struct trace *t, const struct net_service_port *p)
+{
+	const struct net_service_port asked = port_asked(t);
+	bool by_name = !t->request.target.ip.family;
+
+	if (!asked.published)
+		return by_name;
+	return p->protocol == asked.protocol &&
+	       (p->published == asked.published || (by_name && p->target == asked.published));
+}
+
+/* ---- Services and addresses in the tables ---- */
+
+/* NULL: the table does not tell. */
+static const char *balanced_name(const struct balanced *s)
+{
+	if (s->front && s->front->names.n)
+		return s->front->names.v[0];
+	return s->tasks.n ? s->tasks.v[0]->service : NULL;
+}
+
+/* Its id, or NULL. */
+static const char *service_called(const struct networks *nets, const char *name)
+{
+	const char *by_alias = NULL;
+
+	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));)
+		for (const struct balanced *s = net->balancer->services; s; s = s->hh.next) {
+			if (is_same(s->id, name) || is_same(balanced_name(s), name))
+				return s->id;
+			if (s->front ? strs_has(&s->front->names, name)
+				     : s->tasks.n && strs_has(&s->tasks.v[0]->aliases, name))
+				by_alias = s->id;
+		}
+	for (const struct net_box *box = nets->boxes; box; box = box->hh.next) {
+		const struct container *c = trace_container(box);
+
+		if (c && is_same(strmap_get(&c->config.labels, LABEL_SERVICE_NAME), name))
+			return strmap_get(&c->config.labels, LABEL_SERVICE_ID);
+	}
+	return by_alias;
+}
+
+static bool is_of_service(const struct trace *t, const struct container *c)
+{
+	return is_same(strmap_get(&c->config.labels, LABEL_SERVICE_ID), t->report.service);
+}
+
+static void service_note(struct trace *t, const char *id)
+{
+	if (!t->report.service)
+		t->report.service = xstrdup(id);
+}
+
+struct owner {
+	const char *address;
+	const struct session_peer *found;
+};
+
+static void owner_note(void *arg, const struct session_peer *p)
+{
+	struct owner *o = arg;
+	const struct strs *addresses = p->front ? &p->front->vips : &p->addresses;
+	size_t n = strlen(o->address);
+
+	if (!p->node && is_same(p->tunnel, o->address))
+		o->found = p;
+	STRS_EACH (text, addresses)
+		if (strncmp(text, o->address, n) == 0 && text[n] == '/')
+			o->found = p;
+}
+
+/* The service, task or node that has the target's address, or NULL. */
+static const struct session_peer *owner_in(const struct trace *t,
+					   const struct engine_network_live *net)
+{
+	struct owner o = {.address = t->request.target.name};
+
+	overlay_table_each(net->table, owner_note, &o);
+	return o.found;
+}
+
+void path_through(struct path *p, const struct engine_network_live *net)
+{
+	const struct err *e = net->up ? &net->balancer->failure : &net->up_err;
+
+	(void)snprintf(p->overlay, sizeof p->overlay, "%s", net->pub.id);
+	p->version = overlay_table_done_version(net->table);
+	p->encrypted = network_is_encrypted(&net->pub.spec);
+	if (e->code)
+		trace_say(&p->way, "tables", TRACE_FAILED, "%s", err_text(e));
+}
+
+/* ---- Overlays ---- */
+
+/* A container in the network, if possible of another service; NULL: there is none. */
+static struct net_ep *client_in(const struct trace *t, const struct engine_network_live *net)
+{
+	struct net_ep *own = NULL;
+
+	for (struct net_box *box = t->nets->boxes; box; box = box->hh.next)
+		LIST_EACH (ep, &box->eps) {
+			const struct container *c = (*ep)->net == net ? trace_container(box) : NULL;
+
+			if (c && !is_of_service(t, c))
+				return *ep;
+			own = c ? *ep : own;
+		}
+	return own;
+}
+
+/* The tasks' port: the one that was asked for, else the one behind a published port. */
+static struct net_service_port port_inside(const struct trace *t)
+{
+	const struct balanced *s =
+		balancer_find(mesh_network(t->nets)->balancer, t->report.service);
+	struct net_service_port ret = port_asked(t);
+
+	for (size_t i = s && s->front ? s->front->ports.n : 0; i-- > 0;) {
+		const struct net_service_port p = mesh_port_of(&s->front->ports.v[i]);
+
+		if (!t->request.target.ip.family && port_is_meant(t, &p))
+			ret = p;
+	}
+	ret.published = ret.target;
+	return ret;
+}
+
+/* What the client's DNS server answers, which is also whoever else has that name. */
+static void name_check(struct path *p, const struct net_ep *client, const struct balanced *s)
+{
+	auto_free char *name =
+		xasprintf("%s.%s", str_or_empty(balanced_name(s)), client->net->pub.name);
+	auto_free struct net_ip *ips = xcalloc(LIMIT_DNS_RECORDS, sizeof *ips);
+	struct dns_records found = {.family = p->family, .ips = ips};
+	struct name_holder lower = {0};
+	char text[NET_IP_TEXT];
+
+	name_holder_name(&lower, name);
+	STRS_EACH (each, &lower.names)
+		(void)names_lookup(client->box, each, p->family == AF_INET ? DNS_A : DNS_AAAA, NULL,
+				   &found);
+	name_holder_done(&lower);
+	if (!found.count) {
+		trace_say(&p->way, "name", TRACE_FAILED,
+			  "%s has no address while no task takes traffic", name);
+	} else if (found.count > (s->holder.live && s->front ? 1 : s->running)) {
+		trace_say(&p->way, "name", TRACE_NOTE,
+			  "%s also leads to others, which have it as a name or an alias", name);
+		trace_advise(&p->way, "if that is not meant, give them another");
+	} else if (found.count == 1) {
+		trace_say(&p->way, "name", TRACE_OK, "%s is %s", name, net_ip_format(ips, text));
+	} else {
+		trace_say(&p->way, "name", TRACE_OK, "%s is the addresses of %zu tasks", name,
+			  found.count);
+	}
+}
+
+/* The key of its entry in the table (free it), or NULL. */
+static char *client_key(const struct net_ep *client)
+{
+	char text[NET_IP_TEXT];
+	struct owner o = {.address = net_ip_format(&client->ip[!client->ip[0].ip.family].ip, text)};
+
+	overlay_table_each(client->net->table, owner_note, &o);
+	return o.found ? xstrdup(o.found->task) : NULL;
+}
+
+/* To a service, or else to one task. */
+static void overlay_path_add(struct trace *t, struct engine_network_live *net,
+			     const struct balanced *s, const struct session_peer *task)
+{
+	const struct net_ep *client = client_in(t, net);
+	struct path *p = path_new(t, PATH_OVERLAY);
+	struct err e = ERR_INIT;
+
+	if (!p)
+		return;
+	fd_close_at(&p->from);
+	p->from = client ? fcntl(client->box->netns, F_DUPFD_CLOEXEC, 0) : -1;
+	if (!client) {
+		p->way.title = xasprintf("Network %s", net->pub.name);
+		if (engine_encryption_ready(t->nets->engine, net->pub.id, &e) < 0)
+			trace_say(&p->way, "encryption", TRACE_FAILED, "%s", err_text(&e));
+		trace_say(&p->way, "probe", TRACE_NOTE, "no container of this node runs in it");
+		trace_advise(&p->way, "trace on the client's node");
+		return;
+	}
+	p->way.title =
+		xasprintf("Network %s, from %s", net->pub.name, trace_container(client->box)->name);
+	p->port = port_inside(t);
+	p->client = client_key(client);
+	if (!client->ip[0].ip.family)
+		p->family = AF_INET6;
+	path_through(p, net);
+	if (!s) {
+		path_add_task(p, net, task);
+		return;
+	}
+	name_check(p, client, s);
+	path_add_service(p, net, s);
+	if (p->service)
+		p->front = p->service->vip;
+}
+
+static void overlays_find(struct trace *t)
+{
+	bool by_name = !t->request.target.ip.family;
+
+	for (struct engine_network_live *net = mesh_network(t->nets);
+	     (net = overlay_next(t->nets, net));) {
+		const struct session_peer *owner = by_name ? NULL : owner_in(t, net);
+		const char *id = by_name                 ? t->report.service
+				 : owner && owner->front ? owner->task
+							 : NULL;
+		const struct balanced *s = balancer_find(net->balancer, id);
+
+		service_note(t, id);
+		if (s || owner)
+			overlay_path_add(t, net, s, owner);
+	}
+}
+
+/* ---- Published ports ---- */
+
+static void mesh_path_add(struct trace *t, const struct balanced *s,
+			  const struct net_service_port *port)
+{
+	const struct trace_target *target = &t->request.target;
+	struct engine_network_live *mesh = mesh_network(t->nets);
+	bool elsewhere = target->ip.family && !net_ip_equal(&target->ip, &t->nets->data_ip) &&
+			 owner_in(t, mesh);
+	struct path *p = path_new(t, elsewhere ? PATH_DIRECT : PATH_MESH);
+
+	if (!p)
+		return;
+	service_note(t, s->id);
+	p->way.title = xasprintf(
+		"Port %u/%s of %s, on %s", port->published, net_port_protocol_name(port->protocol),
+		str_or_empty(balanced_name(s)), elsewhere ? target->name : "this node");
+	p->port = *port;
+	p->front = target->ip;
+	if (elsewhere)
+		return;
+	if (!target->ip.family && s->front->ipv6 && p->data_ip.family == AF_INET6)
+		p->family = AF_INET6;
+	p->refusal = xstrdup(mesh_port_refusal(t->nets, port));
+	net_mesh_device(&p->host, p->device);
+	p->client = xstrdup(t->nets->node);
+	path_through(p, mesh);
+	path_add_service(p, mesh, s);
+}
+
+static void mesh_find(struct trace *t)
+{
+	for (const struct balanced *s = mesh_network(t->nets)->balancer->services; s;
+	     s = s->hh.next) {
+		if (!s->front ||
+		    (!t->request.target.ip.family && !is_same(s->id, t->report.service)))
+			continue;
+		LIST_EACH (config, &s->front->ports) {
+			const struct net_service_port port = mesh_port_of(config);
+
+			if (port_is_meant(t, &port))
+				mesh_path_add(t, s, &port);
+		}
+	}
+}
+
+static bool binding_is_meant(const struct trace *t, const struct net_port *port)
+{
+	const struct net_ip *ip = &t->request.target.ip;
+
+	if (net_port_is_everywhere(port))
+		return FAMILY_AT(ip->family) == FAMILY_AT(port->host_ip.family);
+	return !ip->family || net_ip_equal(ip, &port->host_ip);
+}
+
+static void box_ports_find(struct trace *t, const struct net_box *box, const char *name)
+{
+	char device[NET_IFNAME_MAX];
+	size_t n = 0;
+	auto_free struct net_port *v = box_ports_all(box, &n, device);
+
+	for (size_t i = 0; i < n; i++) {
+		const struct net_service_port port = {.protocol = v[i].protocol,
+						      .published = v[i].host_port,
+						      .target = v[i].to_port};
+		bool meant =
+			port.published && port_is_meant(t, &port) && binding_is_meant(t, &v[i]);
+		struct path *p = meant ? path_new(t, PATH_PORT) : NULL;
+
+		if (!p)
+			continue;
+		p->way.title = xasprintf("Port %u/%s of %s", port.published,
+					 net_port_protocol_name(port.protocol), name);
+		p->port = port;
+		p->family = v[i].host_ip.family ? v[i].host_ip.family : AF_INET;
+		p->relayed = p->family != v[i].to.family;
+		p->front = net_port_is_everywhere(&v[i]) ? t->request.target.ip : v[i].host_ip;
+		memcpy(p->device, device, sizeof device);
+		path_add_box(p, box, &v[i].to);
+	}
+}
+
+/* ---- Bridges ---- */
+
+static void bridges_find(struct trace *t)
+{
+	const struct net_ip *ip = &t->request.target.ip;
+
+	for (const struct net_box *box = t->nets->boxes; box; box = box->hh.next)
+		LIST_EACH (ep, &box->eps) {
+			bool meant = net_ip_equal(&(*ep)->ip[FAMILY_AT(ip->family)].ip, ip) &&
+				     hostnet_is((*ep)->net, "bridge") && trace_container(box);
+			struct path *p = meant ? path_new(t, PATH_DIRECT) : NULL;
+
+			if (!p)
+				continue;
+			p->way.title = xasprintf("Network %s, from the host", (*ep)->net->pub.name);
+			p->port = port_asked(t);
+			path_add_box(p, box, ip);
+		}
+}
+
+void trace_find(struct trace *t)
+{
+	const struct trace_target *target = &t->request.target;
+
+	if (target->ip.family)
+		bridges_find(t);
+	else if (!t->report.service)
+		service_note(t, service_called(t->nets, target->name));
+	overlays_find(t);
+	if (target->ip.family && (t->paths.n || t->report.service)) /* it is no host's */
+		return;
+	mesh_find(t);
+	for (const struct net_box *box = t->nets->boxes; box; box = box->hh.next) {
+		const struct container *c = box->ports.n ? trace_container(box) : NULL;
+
+		if (c && (target->ip.family || is_of_service(t, c)))
+			box_ports_find(t, box, c->name);
+	}
+}

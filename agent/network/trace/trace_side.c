@@ -1,0 +1,162 @@
+/*
+ * This node's side of another node's trace: a trace of one path, which sends no probe. A question
+ * only chooses among the entries of this node's own table. See trace.h.
+ */
+#include <string.h>
+
+#include "agent/network/overlay/mesh.h"
+#include "agent/network/trace/trace.h"
+#include "base/limits/balancer.h"
+#include "net/balance/mesh.h"
+
+static bool is_own_task(const struct networks *nets, const struct session_peer *task)
+{
+	return task && task->node && overlay_is_here(nets, task);
+}
+
+/* It is called as in the table, which the asker has too. */
+static void side_task_add(struct path *p, struct engine_network_live *net,
+			  const struct session_peer *task)
+{
+	size_t n = p->ends.n;
+
+	if (n == LIMIT_TRACE_TASKS || !is_own_task(net->nets, task))
+		return;
+	path_add_task(p, net, task);
+	if (p->ends.n == n || !p->discreet)
+		return;
+	free(p->ends.v[n].name);
+	p->ends.v[n].name = task->name ? xstrdup(task->name) : xasprintf("task %s", task->task);
+}
+
+/* False: the task's service does not publish that port. */
+static bool side_exit_find(struct path *p, struct engine_network_live *mesh,
+			   const struct session_peer *task)
+{
+	const struct balanced *s = balancer_find(mesh->balancer, task->service_id);
+
+	for (size_t i = 0; s && s->front && i < s->front->ports.n; i++) {
+		const struct net_service_port port = mesh_port_of(&s->front->ports.v[i]);
+
+		if (port.protocol != p->port.protocol || port.published != p->port.published)
+			continue;
+		p->port = port;
+		p->service = balancer_describe(mesh->balancer, s, p->family);
+		p->levelled = s->front->method == BALANCE_LEAST_USED;
+		LIST_EACH (each, &s->tasks)
+			if (balanced_uses(s, *each))
+				side_task_add(p, mesh, *each);
+		return true;
+	}
+	return false;
+}
+
+/* False: the table does not bear the question out. */
+static bool side_find(struct path *p, struct engine_network_live *net, const struct trace_note *q)
+{
+	const struct session_peer *client = overlay_table_find(net->table, str_or_empty(q->client));
+	const struct session_peer *task = overlay_table_find(net->table, q->tasks.v[0]);
+
+	if (!client || strcmp(client->node ? client->node : client->task, q->from) != 0 ||
+	    !is_own_task(net->nets, task))
+		return false;
+	p->family = q->ipv6 ? AF_INET6 : AF_INET;
+	p->port = mesh_port_of(&(struct port_config){.protocol = (enum port_protocol)q->protocol,
+						     .published = q->port});
+	if (net == mesh_network(net->nets)) {
+		p->kind = PATH_MESH;
+		p->pair = net_mesh_pair(p->family, client->node_number, task->node_number);
+		if (!side_exit_find(p, net, task))
+			return false;
+	} else {
+		for (size_t i = 0; i < q->tasks.n && i < LIMIT_TRACE_TASKS; i++)
+			side_task_add(p, net, overlay_table_find(net->table, q->tasks.v[i]));
+	}
+	path_through(p, net);
+	path_cipher_say(p, q->from, "the tracing node");
+	overlay_table_places(net->table, client, &p->peers);
+	return true;
+}
+
+/* A worker learns which check has failed, and nothing of the host's rules, numbers or addresses. */
+void path_withhold(struct path *p)
+{
+	static const struct {
+		const char *kind, *failure, *advice;
+	} plain[] = {
+		{"tables", "the kernel differs from what the managers said", TRACE_REWRITE},
+		{"firewall", "another program's nftables rule drops it",
+		 "`shoal info` on this node names the rule"},
+		{"conntrack", "the table of connections is full, so new ones may be dropped",
+		 TRACE_MORE_FLOWS},
+		{"encryption", "it cannot encrypt for the tracing node",
+		 "see `shoal info` on this node"},
+	};
+
+	LIST_EACH (hop, &p->way.hops)
+		for (size_t i = 0; i < ARRAY_LEN(plain); i++) {
+			bool failed = hop->state == TRACE_FAILED;
+
+			if (hop->state == TRACE_OK || strcmp(hop->kind, plain[i].kind) != 0)
+				continue;
+			str_set(&hop->text, failed ? plain[i].failure : "it could not be checked");
+			str_set(&hop->advice, failed ? plain[i].advice : "trace on this node");
+		}
+}
+
+static void side_send(struct networks *nets, const struct trace_note *q, struct trace_way *way)
+{
+	const struct trace_note answer = {.number = q->number,
+					  .answers = true,
+					  .to = q->from,
+					  .network = q->network,
+					  .client = q->client,
+					  .tasks = q->tasks,
+					  .hops = {.v = way->hops.v, .n = way->hops.n}};
+
+	(void)trace_note_send(nets, &answer);
+}
+
+static void side_done(void *arg, struct trace_report *report)
+{
+	struct trace *t = arg;
+
+	side_send(t->nets, t->question, &report->ways.v[0]);
+}
+
+static void side_refuse(struct networks *nets, const struct trace_note *q)
+{
+	struct trace_way way = {0};
+
+	trace_say(&way, "node", TRACE_NOTE, "it is busy with other traces");
+	trace_advise(&way, "trace again in a few seconds");
+	side_send(nets, q, &way);
+	table_done(&trace_way_table, &way);
+}
+
+void trace_side_answer(struct networks *nets, const struct trace_note *q)
+{
+	struct engine_network_live *net = overlay_find(nets, str_or_empty(q->network));
+	struct trace *t;
+	struct path *p;
+
+	if (nets->tracing.sides == LIMIT_TRACE_SIDES) {
+		side_refuse(nets, q);
+		return;
+	}
+	nets->tracing.sides++;
+	t = xcalloc(1, sizeof *t);
+	*t = (struct trace){.nets = nets,
+			    .request = {.done = side_done, .arg = t},
+			    .question = table_dup(&trace_note_table, q)};
+	p = path_new(t, PATH_OVERLAY);
+	fd_close_at(&p->from);
+	p->asked = true;
+	p->discreet = !q->from_manager;
+	if (!net || !q->tasks.n || !side_find(p, net, q)) {
+		trace_say(&p->way, "node", TRACE_NOTE,
+			  "its copy of the managers' table lacks the client, the task or the port");
+		trace_advise(&p->way, "trace again; if it stays so, " TRACE_REWRITE);
+	}
+	trace_start(t);
+}

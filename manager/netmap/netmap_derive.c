@@ -1,0 +1,276 @@
+/*
+ * Which entries the tables have for the store's tasks, leases, services and nodes. See
+ * netmap_impl.h.
+ */
+#include <string.h>
+
+#include "base/mem.h"
+#include "manager/netmap/netmap_impl.h"
+#include "model/wire/front.h"
+
+/* Tasks */
+
+/* A task with what its entries depend on; all but the task may be NULL. */
+struct placed_task {
+	const struct task *task;
+	const struct service *service;
+	const struct template *template;
+	const struct node *node;
+};
+
+/* A task has a place in its networks from the time it has a node until it has ended. */
+static bool task_has_place(const struct task *t)
+{
+	return t && t->node && t->status.state >= TASK_ASSIGNED && !task_is_over(t);
+}
+
+static bool netmap_node_lives(const struct node *n)
+{
+	return n && n->status.state != NODE_DOWN;
+}
+
+static struct session_peer task_peer(const struct placed_task *x)
+{
+	const struct task *t = x->task;
+
+	return (struct session_peer){.task = xstrdup(t->o.id),
+				     .node = xstrdup(t->node),
+				     .service_id = xstrdup(t->service),
+				     .weight = front_weight(x->service, x->node),
+				     .running = task_takes_traffic(t, x->node),
+				     .paused = t->status.paused};
+}
+
+static const struct endpoint_spec *ports_asked(const struct service *s)
+{
+	static const struct endpoint_spec none;
+
+	return s && s->spec.endpoint ? s->spec.endpoint : &none;
+}
+
+static void named_port_add(const struct placed_task *x, const struct port_config *p,
+			   struct session_peer *peer)
+{
+	const struct kept_targets *kept = front_kept(x->service, x->task->template_version);
+	const struct port_config *had = front_port_find(kept->ports.v, kept->ports.n, p);
+	struct port_config *own = LIST_ADD(&peer->ports);
+
+	table_copy(&port_config_table, own, p);
+	if (had)
+		own->target = had->target;
+}
+
+static void task_network_put(struct netmap *m, const struct placed_task *x,
+			     const struct attachment *a)
+{
+	struct session_peer peer = task_peer(x);
+
+	peer.tunnel = xstrdup(x->node ? x->node->data_addr : NULL);
+	STRS_EACH (addr, &a->addresses)
+		strs_add(&peer.addresses, addr);
+	netmap_names(x->task, x->template, x->node, a, &peer.aliases);
+	if (x->template) {
+		peer.service = xstrdup(x->template->service_name);
+		peer.name = task_container_name(x->template->service_name, x->task);
+	}
+	LIST_EACH (p, &ports_asked(x->service)->ports)
+		if (str_is_set(p->name))
+			named_port_add(x, p, &peer);
+	netmap_put(m, a->network, &peer);
+}
+
+static void task_entries_put(struct netmap *m, const struct task *t)
+{
+	const struct placed_task x = {t, store_service(m->store, str_or_empty(t->service)),
+				      store_template(m->store, t->service, t->template_version),
+				      store_node(m->store, t->node)};
+	struct session_peer peer;
+
+	LIST_EACH (a, &t->networks)
+		task_network_put(m, &x, a);
+	if (!service_in_mesh(x.service) || (x.template && task_spec_on_host(&x.template->spec))) {
+		netmap_remove(m, SESSION_MESH, t->o.id);
+		return;
+	}
+	peer = task_peer(&x);
+	peer.node_number = node_mesh_number(x.node);
+	peer.leaving = !task_is_wanted(t);
+	LIST_EACH (p, &front_kept(x.service, t->template_version)->ports)
+		table_copy(&port_config_table, LIST_ADD(&peer.kept), p);
+	netmap_put(m, SESSION_MESH, &peer);
+}
+
+static void task_entries_renew(struct netmap *m, struct store_walk *tasks)
+{
+	const struct task *t;
+
+	while ((t = store_walk_next(tasks)))
+		if (task_has_place(t))
+			task_entries_put(m, t);
+}
+
+static bool task_is_attached(const struct task *t, const char *network)
+{
+	LIST_EACH (a, &t->networks)
+		if (strcmp(a->network, network) == 0)
+			return true;
+	return false;
+}
+
+static void netmap_task_event(struct netmap *m, const struct task *old, const struct task *cur)
+{
+	bool is = task_has_place(cur);
+
+	if (old)
+		LIST_EACH (a, &old->networks)
+			if (!is || !task_is_attached(cur, a->network))
+				netmap_remove(m, a->network, old->o.id);
+	if (is)
+		task_entries_put(m, cur);
+	else if (old)
+		netmap_remove(m, SESSION_MESH, old->o.id);
+}
+
+/* Leases: single containers, which have a name but no service. */
+
+static void netmap_lease_event(struct netmap *m, const struct lease *old, const struct lease *cur)
+{
+	const struct node *node = cur ? store_node(m->store, cur->node) : NULL;
+	struct session_peer lent, peer;
+
+	if (!node || !cur->addresses.n) {
+		if (old && old->addresses.n)
+			netmap_remove(m, old->network, lease_key(old));
+		return;
+	}
+	lent = (struct session_peer){.node = cur->node,
+				     .tunnel = node->data_addr,
+				     .addresses = cur->addresses,
+				     .mac = cur->wish.mac,
+				     .name = cur->wish.name,
+				     .aliases = cur->wish.aliases,
+				     .running = netmap_node_lives(node)};
+	table_copy(&session_peer_table, &peer, &lent);
+	peer.task = xstrdup(lease_key(cur));
+	netmap_put(m, cur->network, &peer);
+}
+
+/* Nodes: in the mesh's table only while a port is published. */
+
+static void node_entry_renew(struct netmap *m, const char *id, const struct node *n)
+{
+	if (!n || !m->mesh_fronts || !node_mesh_number(n)) {
+		netmap_remove(m, SESSION_MESH, id);
+		return;
+	}
+	netmap_put(m, SESSION_MESH,
+		   &(struct session_peer){.task = xstrdup(id),
+					  .tunnel = xstrdup(n->data_addr),
+					  .node_number = n->number});
+}
+
+static bool node_same_for_tables(const struct node *a, const struct node *b)
+{
+	return strcmp(str_or_empty(a->data_addr), str_or_empty(b->data_addr)) == 0 &&
+	       netmap_node_lives(a) == netmap_node_lives(b) &&
+	       a->description.withdrawn == b->description.withdrawn &&
+	       node_mesh_number(a) == node_mesh_number(b) &&
+	       table_equal(&node_spec_table, &a->spec, &b->spec);
+}
+
+static void netmap_node_event(struct netmap *m, const char *id, const struct node *old,
+			      const struct node *cur)
+{
+	const struct lease *l;
+	struct store_walk w;
+
+	if (old && cur && node_same_for_tables(old, cur))
+		return;
+	node_entry_renew(m, id, cur);
+	for (store_walk_node_leases(&w, m->store, id); (l = store_walk_next(&w));)
+		netmap_lease_event(m, l, l);
+	store_walk_node_tasks(&w, m->store, id);
+	task_entries_renew(m, &w);
+}
+
+/* Services */
+
+static void front_renew(struct netmap *m, const char *network, const char *id,
+			const struct service *s)
+{
+	struct session_front *front = front_of(s, network);
+
+	if (front)
+		netmap_put(m, network, &(struct session_peer){.task = xstrdup(id), .front = front});
+	else
+		netmap_remove(m, network, id);
+}
+
+/* In each network in which `where` has a virtual address. */
+static void vip_fronts_renew(struct netmap *m, const struct service *where, const struct service *s)
+{
+	LIST_EACH (vip, &where->endpoint.vips)
+		if (vip->network && store_network(m->store, vip->network))
+			front_renew(m, vip->network, where->o.id, s);
+}
+
+static void mesh_front_renew(struct netmap *m, const char *id, const struct service *s)
+{
+	bool was_used = m->mesh_fronts > 0;
+	const struct node *n;
+	struct store_walk w;
+
+	m->mesh_fronts -= netmap_has(m, SESSION_MESH, id);
+	front_renew(m, SESSION_MESH, id, s);
+	m->mesh_fronts += netmap_has(m, SESSION_MESH, id);
+	if (was_used == (m->mesh_fronts > 0))
+		return;
+	for (store_walk_kind(&w, m->store, KIND_NODE); (n = store_walk_next(&w));)
+		node_entry_renew(m, n->o.id, n);
+}
+
+static const char *weight_label_of(const struct service *s)
+{
+	return str_or_empty(s ? strmap_get(&s->spec.labels, BALANCE_WEIGHT_LABEL) : NULL);
+}
+
+/* With the same ports, what is kept changes only with the template. */
+static bool targets_are_same(const struct service *old, const struct service *cur)
+{
+	return table_equal(&endpoint_spec_table, ports_asked(old), ports_asked(cur)) &&
+	       (!cur || !old->kept.n || old->template_version == cur->template_version);
+}
+
+static void netmap_service_event(struct netmap *m, const char *id, const struct service *old,
+				 const struct service *cur)
+{
+	struct store_walk w;
+
+	if (old)
+		vip_fronts_renew(m, old, cur);
+	if (cur)
+		vip_fronts_renew(m, cur, cur);
+	mesh_front_renew(m, id, cur);
+	if (!old || (service_in_mesh(old) == service_in_mesh(cur) && targets_are_same(old, cur) &&
+		     strcmp(weight_label_of(old), weight_label_of(cur)) == 0))
+		return;
+	store_walk_service_tasks(&w, m->store, id);
+	task_entries_renew(m, &w);
+}
+
+void netmap_event(struct netmap *m, const struct object *old, const struct object *cur)
+{
+	const struct object *o = old ? old : cur;
+
+	if (o->kind == KIND_TASK)
+		netmap_task_event(m, (const struct task *)old, (const struct task *)cur);
+	else if (o->kind == KIND_LEASE)
+		netmap_lease_event(m, (const struct lease *)old, (const struct lease *)cur);
+	else if (o->kind == KIND_NODE)
+		netmap_node_event(m, o->id, (const struct node *)old, (const struct node *)cur);
+	else if (o->kind == KIND_SERVICE)
+		netmap_service_event(m, o->id, (const struct service *)old,
+				     (const struct service *)cur);
+	else if (o->kind == KIND_NETWORK && !cur)
+		netmap_drop(m, o->id);
+}

@@ -1,0 +1,70 @@
+/*
+ * See proxy.h.
+ */
+#include "model/host/proxy.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/limits/network.h"
+#include "base/mem.h"
+
+static int proxy_list_read(const char *text, struct proxy_ports *ports, struct err *e)
+{
+	char *end;
+
+	for (const char *at = text;; at = end + 1) {
+		long port = strtol(at, &end, 10);
+
+		if (port < 1 || port > UINT16_MAX || (*end && *end != ','))
+			return err_set(e, -EINVAL,
+				       "the label " PROXY_LABEL
+				       " must be true, false, or ports of the container like "
+				       "80,443: \"%.60s\"",
+				       text);
+		if (port == PROXY_RELAY_PORT)
+			return err_set(e, -EINVAL,
+				       "the label " PROXY_LABEL
+				       " names port %d, which its relay needs: let the program "
+				       "listen on another",
+				       PROXY_RELAY_PORT);
+		if (ports->n == LIMIT_PROXY_PORTS)
+			return err_set(e, -EINVAL,
+				       "the label " PROXY_LABEL
+				       " has more than %d ports: write true for all",
+				       LIMIT_PROXY_PORTS);
+		ports->v[ports->n++] = (uint16_t)port;
+		if (!*end)
+			return 0;
+	}
+}
+
+int proxy_label_read(const struct strmap *labels, struct proxy_ports *ret, struct err *e)
+{
+	const char *text = strmap_get(labels, PROXY_LABEL);
+	struct proxy_ports ports = {.wanted = text && strcmp(text, "false") != 0};
+
+	if (ports.wanted && strcmp(text, "true") != 0 && proxy_list_read(text, &ports, e) < 0)
+		return -EINVAL;
+	*ret = ports;
+	return 0;
+}
+
+int container_proxy_read(const struct container_config *config, const struct host_config *host,
+			 struct proxy_ports *ret, struct err *e)
+{
+	const char *mode = str_or_empty(host->network_mode);
+	struct proxy_ports ports;
+
+	if (proxy_label_read(&config->labels, &ports, e) < 0)
+		return -EINVAL;
+	if (ports.wanted && (strcmp(mode, "host") == 0 || strncmp(mode, "container:", 10) == 0))
+		return err_set(
+			e, -EINVAL,
+			"the label " PROXY_LABEL
+			" needs a network of the container's own, not %.80s: leave one of them out",
+			mode);
+	*ret = ports;
+	return 0;
+}

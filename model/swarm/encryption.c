@@ -1,0 +1,123 @@
+/*
+ * See encryption.h.
+ */
+#include "model/swarm/encryption.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/addr.h"
+#include "base/clock.h"
+#include "base/crypt/secret_memory.h"
+#include "base/frame.h"
+#include "base/limits/encryption.h"
+#include "model/swarm/cluster.h"
+#include "model/swarm/network.h"
+
+#define KEY_PERIOD_DEFAULT_NS (12 * 3600 * NS_PER_SEC)
+
+#define T struct tunnel_end
+static const struct field tunnel_end_fields[] = {
+	FIELD_U64(T, 1, life, NULL, 0),
+	FIELD_STR(T, 2, addr, "Addr", 0),
+	FIELD_BYTES(T, 3, wireguard, "WireGuardPublicKey", FIELD_OMIT),
+	FIELD_BOOL(T, 4, esp, "ESP", 0),
+	FIELD_U64(T, 5, epoch, "KeyEpoch", 0),
+	FIELD_U64(T, 6, oldest, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(tunnel_end, tunnel_end_fields, TABLE_REST(tunnel_end));
+
+#define T struct overlay_key
+static const struct field overlay_key_fields[] = {
+	FIELD_U64(T, 1, epoch, NULL, 0),
+	FIELD_BYTES(T, 2, secret, NULL, FIELD_SECRET),
+	FIELD_TIME(T, 3, made, NULL, 0),
+	FIELD_U64(T, 4, nodes, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(overlay_key, overlay_key_fields, TABLE_REST(overlay_key));
+
+#define T struct tunnel_peer
+static const struct field tunnel_peer_fields[] = {
+	FIELD_STR(T, 1, node, NULL, 0),
+	FIELD_U32(T, 2, number, NULL, 0),
+	FIELD_BOOL(T, 3, down, NULL, 0),
+	FIELD_OBJ(T, 4, end, NULL, 0, tunnel_end),
+	FIELD_LIST(T, 5, keys, NULL, 0, overlay_key),
+	FIELD_TIME(T, 6, joined, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(tunnel_peer, tunnel_peer_fields, TABLE_REST(tunnel_peer));
+
+#define T struct session_keys
+static const struct field session_keys_fields[] = {
+	FIELD_BOOL(T, 1, anew, NULL, 0),   FIELD_BOOL(T, 2, more, NULL, 0),
+	FIELD_U64(T, 3, history, NULL, 0), FIELD_U64(T, 4, version, NULL, 0),
+	FIELD_U64(T, 5, epoch, NULL, 0),   FIELD_LIST(T, 6, peers, NULL, 0, tunnel_peer),
+};
+#undef T
+TABLE_DEFINE(session_keys, session_keys_fields, TABLE_REST(session_keys));
+
+bool network_is_encrypted(const struct network_spec *s)
+{
+	return strmap_get(&s->options, OPTION_ENCRYPTED) != NULL;
+}
+
+int network_key_period(const struct network_spec *s, int64_t *ret_ns, struct err *e)
+{
+	const char *text = strmap_get(&s->options, OPTION_KEY_PERIOD);
+	int64_t ns = KEY_PERIOD_DEFAULT_NS;
+
+	if (text && (duration_parse(text, &ns) < 0 || ns < LIMIT_KEY_PERIOD_S * NS_PER_SEC))
+		return err_set(e, -EINVAL,
+			       "the option " OPTION_KEY_PERIOD
+			       " must be a duration of at least %ds, like 12h: \"%.60s\"",
+			       LIMIT_KEY_PERIOD_S, text);
+	*ret_ns = MIN_OF(ns, NS_SPAN_MAX);
+	return 0;
+}
+
+bool tunnel_end_is_sound(const struct tunnel_end *end)
+{
+	struct net_ip ip;
+
+	return end->life && end->addr && net_ip_parse(end->addr, &ip) == 0 &&
+	       (end->wireguard.n == 0 || end->wireguard.n == OVERLAY_KEY_LEN);
+}
+
+uint64_t overlay_keys_history(const struct cluster *c)
+{
+	auto_free char *text = xasprintf("%s %s", c->o.id, str_or_empty(c->generation.id));
+	uint8_t digest[SHA256_LEN];
+
+	crypto_sha256(text, strlen(text), digest);
+	return le64_get(digest);
+}
+
+/* With the generation: a backup brings back keys of the swarm that were used and dropped. */
+void overlay_keys_of_pair(const struct cluster *c, const char *a, const char *b,
+			  struct overlay_keys *ret)
+{
+	bool ordered = strcmp(a, b) < 0;
+	auto_free char *use = xasprintf("pair %s %s %s %s", ordered ? a : b, ordered ? b : a,
+					c->o.id, str_or_empty(c->generation.id));
+
+	LIST_EACH (from, &c->overlay_keys) {
+		struct overlay_key *key = LIST_ADD(ret);
+
+		key->epoch = from->epoch;
+		key->secret = (struct bytes){secret_new(OVERLAY_KEY_LEN), OVERLAY_KEY_LEN};
+		crypto_derive(from->secret.p, from->secret.n, use, key->secret.p);
+	}
+}
+
+/* A node without an epoch has no traffic yet, and gets the newest with its first keys. */
+size_t overlay_keys_agreed(const struct overlay_keys *keys, uint64_t a, uint64_t b)
+{
+	size_t i = keys->n - 1;
+
+	while (i > 0 && ((a && keys->v[i].epoch > a) || (b && keys->v[i].epoch > b)))
+		i--;
+	return i;
+}

@@ -1,0 +1,109 @@
+/*
+ * See lease.h.
+ */
+#include "model/swarm/lease.h"
+
+#include <string.h>
+
+#include "base/id.h"
+#include "base/limits/ids.h"
+#include "base/limits/network.h"
+#include "base/mem.h"
+
+#define ALIAS_FRAMING 4 /* bytes beside its text, at most */
+
+#define T struct lease_wish
+static const struct field lease_wish_fields[] = {
+	FIELD_STR(T, 1, endpoint, NULL, 0),   FIELD_STR(T, 2, network, NULL, 0),
+	FIELD_STRS(T, 3, addresses, NULL, 0), FIELD_STR(T, 4, mac, NULL, 0),
+	FIELD_STR(T, 5, name, NULL, 0),       FIELD_STRS(T, 6, aliases, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(lease_wish, lease_wish_fields, TABLE_REST(lease_wish));
+
+#define T struct lease
+static const struct field lease_fields[] = {
+	OBJECT_FIELDS(T),
+	FIELD_STR(T, 10, node, NULL, 0),
+	FIELD_OBJ(T, 11, wish, NULL, 0, lease_wish),
+	FIELD_STR(T, 12, network, NULL, 0),
+	FIELD_STRS(T, 13, addresses, NULL, 0),
+	FIELD_I32(T, 14, status, NULL, 0),
+	FIELD_STR(T, 15, message, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(lease, lease_fields, TABLE_REST(lease));
+
+#define T struct lease_wishes
+static const struct field lease_wishes_fields[] = {
+	FIELD_U64(T, 1, sequence, NULL, 0),
+	FIELD_LIST(T, 2, all, NULL, 0, lease_wish),
+};
+#undef T
+TABLE_DEFINE(lease_wishes, lease_wishes_fields, TABLE_REST(lease_wishes));
+
+#define T struct lease_list
+static const struct field lease_list_fields[] = {
+	FIELD_U64(T, 1, sequence, NULL, 0),
+	FIELD_BOOL(T, 2, too_early, NULL, 0),
+	FIELD_LIST(T, 3, all, NULL, 0, lease),
+};
+#undef T
+TABLE_DEFINE(lease_list, lease_list_fields, TABLE_REST(lease_list));
+
+const char *lease_key(const struct lease *l)
+{
+	return l->o.id + strlen(l->node) + 1;
+}
+
+bool lease_names_equal(const struct lease_wish *a, const struct lease_wish *b)
+{
+	const struct lease_wish x = {.name = a->name, .aliases = a->aliases};
+	const struct lease_wish y = {.name = b->name, .aliases = b->aliases};
+
+	return table_equal(&lease_wish_table, &x, &y);
+}
+
+int lease_wish_check(const struct lease_wish *w, struct err *e)
+{
+	auto_buf bytes = BUF_INIT(LIMIT_LEASE_WISH);
+	size_t aliases = 0;
+
+	if (strlen(str_or_empty(w->endpoint)) != ID_HOST_LEN || !str_is_set(w->network) ||
+	    !str_is_set(w->name))
+		return err_set(e, -EINVAL, "an endpoint lacks its id, its network or its name");
+	STRS_EACH (alias, &w->aliases)
+		aliases += strlen(alias) + ALIAS_FRAMING;
+	if (aliases > LIMIT_LEASE_ALIASES)
+		return err_set(e, -EINVAL,
+			       "the aliases of container %.100s in network %.100s take "
+			       "more than %d bytes: give it fewer",
+			       w->name, w->network, LIMIT_LEASE_ALIASES);
+	if (tlv_write(&lease_wish_table, w, &bytes) < 0)
+		return err_set(e, -EINVAL,
+			       "the settings of container %.100s in network %.100s take "
+			       "more than %d bytes",
+			       w->name, w->network, LIMIT_LEASE_WISH);
+	return 0;
+}
+
+int lease_wishes_check(const struct lease_wishes *w, struct err *e)
+{
+	int rc = 0;
+
+	if (w->all.n > LIMIT_NODE_LEASES)
+		return err_set(e, -EINVAL, "a node asks for more than %d endpoints",
+			       LIMIT_NODE_LEASES);
+	for (size_t i = 0; rc == 0 && i < w->all.n; i++)
+		rc = lease_wish_check(&w->all.v[i], e);
+	return rc;
+}
+
+int lease_not_attachable(const char *network, struct err *e)
+{
+	return err_set(e, -EPERM,
+		       "Could not attach to network %s: rpc error: code = PermissionDenied "
+		       "desc = network %s not manually attachable: create it with --attachable, "
+		       "or run this as a service",
+		       network, network);
+}

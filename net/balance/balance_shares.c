@@ -1,0 +1,114 @@
+/*
+ * Which end gets which share of a service's connections. See balance.h.
+ */
+#include "base/limits/balancer.h"
+#include "base/mem.h"
+#include "net/balance/balance.h"
+
+#define SOURCE_SHARES 1024u /* at least; all sources move when their number changes */
+#define SOURCE_EACH 8u      /* shares of an end, at least, on average */
+
+static uint32_t common_divisor(uint32_t a, uint32_t b)
+{
+	while (b) {
+		uint32_t rest = a % b;
+
+		a = b;
+		b = rest;
+	}
+	return a;
+}
+
+/* The weights in the smallest numbers that keep their proportions, or nearly; free it. */
+static uint32_t *weights_reduce(const struct net_ends *ends, size_t *ret_sum)
+{
+	uint32_t *weights = xcalloc(ends->n, sizeof *weights), unit = 0;
+	uint64_t sum = 0;
+
+	LIST_EACH (end, ends) {
+		unit = common_divisor(unit, end->weight);
+		sum += end->weight;
+	}
+	unit = MAX_OF(unit, (uint32_t)(sum / (LIMIT_BALANCE_SLOTS + 1) + 1));
+	*ret_sum = 0;
+	for (size_t i = 0; i < ends->n; i++) {
+		weights[i] = MAX_OF(ends->v[i].weight / unit, 1u);
+		*ret_sum += weights[i];
+	}
+	return weights;
+}
+
+/*
+ * In rounds, of which the first have only the heaviest ends. A node begins with an end of its own,
+ * so that after a change not all go to the same one.
+ */
+static uint32_t *shares_in_turn(const struct net_ends *ends, size_t *ret_n)
+{
+	auto_free uint32_t *weights = weights_reduce(ends, ret_n);
+	uint32_t *shares = xcalloc(*ret_n, sizeof *shares), most = 0;
+	size_t n = 0, first = 0;
+
+	for (size_t i = 0; i < ends->n; i++) {
+		most = MAX_OF(most, weights[i]);
+		first = ends->v[i].here ? i : first;
+	}
+	for (uint32_t round = most; round > 0; round--)
+		for (size_t i = 0; i < ends->n; i++)
+			if (weights[(first + i) % ends->n] >= round)
+				shares[n++] = (uint32_t)((first + i) % ends->n);
+	return shares;
+}
+
+/* The finaliser of SplitMix64. Nodes of all versions must agree on it. */
+static uint64_t scramble(uint64_t x)
+{
+	x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9u;
+	x = (x ^ x >> 27) * 0x94d049bb133111ebu;
+	return x ^ x >> 31;
+}
+
+/* Rendezvous hashing: an end draws as many lots as it weighs, and the highest wins the share. */
+static uint32_t share_draw(const struct net_ends *ends, uint64_t share, uint32_t unit)
+{
+	uint64_t highest = 0;
+	uint32_t winner = 0;
+
+	for (size_t i = 0; i < ends->n; i++) {
+		uint64_t lot = scramble(ends->v[i].key) + share;
+
+		for (uint32_t left = MAX_OF(ends->v[i].weight / unit, 1u); left > 0; left--) {
+			lot = scramble(lot);
+			if (lot < highest)
+				continue;
+			highest = lot;
+			winner = (uint32_t)i;
+		}
+	}
+	return winner;
+}
+
+static uint32_t *shares_by_source(const struct net_ends *ends, size_t *ret_n)
+{
+	size_t n = SOURCE_SHARES;
+	uint64_t sum = 0;
+	uint32_t *shares;
+
+	while (n < ends->n * SOURCE_EACH && n < LIMIT_BALANCE_SLOTS)
+		n *= 4;
+	LIST_EACH (end, ends)
+		sum += end->weight;
+	shares = xcalloc(n, sizeof *shares);
+	for (size_t i = 0; i < n; i++)
+		shares[i] = share_draw(ends, i, (uint32_t)(sum / LIMIT_BALANCE_SLOTS + 1));
+	*ret_n = n;
+	return shares;
+}
+
+uint32_t *net_shares(const struct net_ends *ends, bool by_source, size_t *ret_n)
+{
+	*ret_n = 0;
+	if (!ends->n)
+		return NULL;
+	return by_source && ends->n > 1 ? shares_by_source(ends, ret_n)
+					: shares_in_turn(ends, ret_n);
+}

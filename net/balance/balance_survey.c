@@ -1,0 +1,138 @@
+/*
+ * The connections of a balancer's services: counting them, and forgetting those that lead nowhere.
+ * See balance.h.
+ */
+#include <string.h>
+
+#include "base/hash.h"
+#include "net/balance/balance.h"
+#include "net/bridge/conntrack.h"
+#include "net/balance/mesh.h"
+#include "net/kernel/netns.h"
+#include "net/kernel/probe.h"
+
+/* What clients ask for: a virtual address, or a port on any address of a family. No padding. */
+struct door_key {
+	struct net_ip ip;
+	uint8_t protocol;
+	uint16_t port;
+};
+
+struct door {
+	struct door_key key;
+	const struct net_service *open; /* NULL: another program has the port */
+	size_t first, n;                /* its service's ends among the loads, sorted by address */
+	UT_hash_handle hh;
+};
+
+struct survey {
+	struct door *doors;
+	struct net_loads *loads;
+	struct net_ips own; /* the namespace's addresses */
+};
+
+static int load_order(const void *a, const void *b)
+{
+	return net_ip_compare(&((const struct net_load *)a)->ip, &((const struct net_load *)b)->ip);
+}
+
+static struct door *door_find(const struct survey *y, const struct door_key *key)
+{
+	struct door *d;
+
+	/* NOLINTNEXTLINE(clang-analyzer-core.*): numbers are hashed byte by byte */
+	HASH_FIND(hh, y->doors, key, sizeof *key, d);
+	return d;
+}
+
+/* Of two services with one door the first counts. */
+static void door_add(struct survey *y, const struct door_key *key, size_t first,
+		     const struct net_service *open)
+{
+	struct door *d;
+
+	if (door_find(y, key))
+		return;
+	d = xcalloc(1, sizeof *d);
+	d->key = *key;
+	d->open = open;
+	d->first = first;
+	d->n = y->loads->n - first;
+	HASH_ADD(hh, y->doors, key, sizeof d->key, d);
+}
+
+static void service_add(struct survey *y, const struct net_service *s)
+{
+	size_t first = y->loads->n;
+
+	LIST_EACH (end, &s->tasks)
+		*LIST_ADD(y->loads) = (struct net_load){s->number, end->ip, 0};
+	LIST_EACH (end, &s->nodes)
+		*LIST_ADD(y->loads) = (struct net_load){s->number, end->ip, 0};
+	if (y->loads->n > first)
+		qsort(y->loads->v + first, y->loads->n - first, sizeof *y->loads->v, load_order);
+	if (s->vip.family)
+		door_add(y, &(struct door_key){.ip = s->vip}, first, s);
+	LIST_EACH (p, &s->ports)
+		door_add(y, &(struct door_key){{.family = s->family}, p->protocol, p->published},
+			 first, p->closed ? NULL : s);
+}
+
+/* The same port of another host or program is none of ours. */
+static bool door_is_at(const struct survey *y, const struct door *d, const struct net_ip *ip)
+{
+	for (size_t i = 0; d->open && i < d->open->on.n; i++)
+		if (net_prefix_contains(&d->open->on.v[i], ip) && net_ips_have(&y->own, ip))
+			return true;
+	return net_mesh_is_pair(ip);
+}
+
+static const struct door *door_of(const struct survey *y, const struct flow *f)
+{
+	const struct door *d = door_find(y, &(struct door_key){.ip = f->asked});
+
+	if (d)
+		return d;
+	d = door_find(y, &(struct door_key){{.family = f->asked.family}, f->protocol, f->port});
+	return d && door_is_at(y, d, &f->asked) ? d : NULL;
+}
+
+static bool flow_judge(void *arg, const struct flow *f)
+{
+	const struct survey *y = arg;
+	const struct door *d = door_of(y, f);
+	struct net_load end = {.ip = f->end}, *load = NULL;
+
+	if (!d)
+		return false;
+	if (d->n)
+		load = bsearch(&end, y->loads->v + d->first, d->n, sizeof end, load_order);
+	if (load)
+		load->connections += !f->ended;
+	return !load && (f->protocol == NET_PORT_UDP || !f->answered);
+}
+
+int net_balance_survey(int netns_fd, const struct net_services *services, struct net_loads *ret,
+		       struct err *e)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	struct survey y = {.loads = ret};
+	struct door *d, *next;
+	int rc = netns_enter(&visit, netns_fd, e);
+
+	if (rc == 0)
+		rc = net_addresses(-1, &y.own, e);
+	if (rc < 0)
+		return rc;
+	LIST_EACH (s, services)
+		service_add(&y, *s);
+	rc = conntrack_each(flow_judge, &y, e);
+	d = y.doors;
+	HASH_CLEAR(hh, y.doors);
+	for (; d; d = next) {
+		next = d->hh.next;
+		free(d);
+	}
+	free(y.own.v);
+	return rc;
+}

@@ -1,0 +1,345 @@
+/*
+ * The routing mesh's rules, in the host's namespace and on its overlay's bridge. See mesh.h. Marks
+ * of connections are left to the host's own firewall: the pair address tells which are the mesh's.
+ */
+#include "net/balance/mesh.h"
+
+#include <string.h>
+
+#include "base/limits/balancer.h"
+#include "base/limits/network.h"
+#include "net/balance/balance_script.h"
+#include "net/bridge/conntrack.h"
+#include "net/kernel/link.h"
+#include "net/firewall/loopback6.h"
+#include "net/balance/mesh_link.h"
+#include "net/kernel/netns.h"
+#include "net/firewall/nft.h"
+
+#define DNAT_PORTS "meta l4proto { tcp, udp, sctp } dnat to"
+#define TO_TARGET ": meta l4proto . th dport map @targets"
+
+struct mesh_site {
+	const struct net_mesh *mesh;
+	char device[NET_IFNAME_MAX];
+};
+
+static char *pair_text(uint8_t family, uint32_t entry, uint32_t exit, char ret[NET_IP_TEXT])
+{
+	struct net_ip ip = net_mesh_pair(family, entry, exit);
+
+	return net_ip_format(&ip, ret);
+}
+
+/*
+ * Clients whose addresses mean nothing to a task, or are not to be kept, appear as this node. They
+ * go through the mesh even to a task here, which a bridge with isolated ports would not let them
+ * reach directly.
+ */
+static void translated_rules(const char *statement, struct buf *ret)
+{
+	buf_addf(ret, "  meta mark @translated %s\n  iifgroup %u %s\n  meta iif 0 %s\n", statement,
+		 LINK_GROUP, statement, statement);
+}
+
+/*
+ * An exit without a task drops the packet: its entry will hear of that, and draw again. In a key
+ * with intervals nftables 1.0.6 gets `meta l4proto` wrong, hence `ct protocol`.
+ */
+static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf *ret)
+{
+	const struct net_mesh *m = site->mesh;
+	const char *loopback = family == AF_INET ? "127.0.0.0/8" : "::1";
+	char self[NET_IP_TEXT], seen[NET_IP_TEXT];
+	auto_free char *dnat =
+		xasprintf("dnat to %s", pair_text(family, m->number, m->number, self));
+	auto_free char *snat = xasprintf(
+		"snat to %s", m->data_ip.family == family ? net_ip_format(&m->data_ip, seen)
+							  : pair_text(family, m->number, 0, seen));
+
+	buf_adds(ret, "chain draw { meta mark vmap @ways; meta mark vmap @ways; drop; }\n"
+		      "chain exit { meta l4proto { icmp, icmpv6 } goto pinged\n"
+		      "  meta mark set meta l4proto . th dport map @exits goto draw; drop; }\n"
+		      "chain spread { meta mark != @here goto draw; meta mark vmap @ways\n");
+	translated_rules(dnat, ret);
+	buf_adds(ret, "  goto exit; }\n"
+		      "chain enter {\n"
+		      "  meta mark set meta l4proto . th dport map @ports goto spread\n"
+		      "  meta mark set $ip daddr . ct protocol . th dport map @ports_on goto "
+		      "spread; }\n");
+	buf_addf(ret,
+		 "chain from_others { type nat hook prerouting priority -101;\n"
+		 "  iifname \"%s\" goto exit; $ip daddr != %s fib daddr type local goto enter; }\n"
+		 "chain from_host { type nat hook output priority -101;\n"
+		 "  fib daddr type local goto enter; }\n"
+		 "chain leave { type nat hook postrouting priority 80; oifname != \"%s\" accept\n",
+		 site->device, loopback, site->device);
+	translated_rules(snat, ret);
+	buf_adds(ret, "}\n");
+}
+
+/* Nothing but the mesh's own connections passes its interface. */
+static void filter_chains(const struct mesh_site *site, uint8_t family, struct buf *ret)
+{
+	const struct net_ip entries = net_mesh_pair(family, MESH_NODE_MASK, 0);
+	const struct net_ip base = net_mesh_pair(family, 0, 0);
+	struct net_ip mask = {.family = family};
+	char mask_text[NET_IP_TEXT], here[NET_IP_TEXT];
+	auto_free char *exits = NULL;
+
+	for (unsigned i = 0; i < net_ip_size(family); i++)
+		mask.b[i] = (uint8_t) ~(entries.b[i] ^ base.b[i]);
+	exits = xasprintf("ct original $ip daddr & %s == %s", net_ip_format(&mask, mask_text),
+			  pair_text(family, 0, site->mesh->number, here));
+	buf_addf(
+		ret,
+		"chain answer { ct direction reply %s meta mark set 0x%x; }\n"
+		"chain arrive { ct direction reply accept; %s meta mark set 0x%x accept; drop; }\n",
+		exits, MARK_ANSWER, exits, MARK_ASKED);
+	buf_addf(ret,
+		 "chain steer { type filter hook prerouting priority -90;\n"
+		 "  iifname \"%s\" goto arrive; ct status dnat goto answer; }\n"
+		 "chain steer_errors { type route hook output priority -140;\n"
+		 "  ct state related goto answer; meta l4proto { icmp, icmpv6 } goto answer; }\n"
+		 "chain depart { tcp flags & syn == syn tcp option maxseg size set rt mtu\n"
+		 "  ct status dnat accept; meta iif 0 accept; drop; }\n"
+		 "chain departs { type filter hook postrouting priority 0;\n"
+		 "  oifname \"%s\" goto depart; }\n",
+		 site->device, site->device);
+}
+
+static void loopback6_chains(const struct mesh_site *site, struct buf *ret)
+{
+	buf_addf(ret,
+		 "chain local_guard { type filter hook prerouting priority raw;\n"
+		 "  ip6 daddr " LOOPBACK6_STAND_IN " drop; }\n"
+		 "chain local_hide { type filter hook prerouting priority -80;\n"
+		 "  ip6 daddr ::1 iifname \"%s\" ip6 daddr set " LOOPBACK6_STAND_IN "; }\n"
+		 "chain local_show { type filter hook input priority raw;\n"
+		 "  ip6 daddr " LOOPBACK6_STAND_IN " ip6 daddr set ::1; }\n",
+		 site->device);
+}
+
+/* The exit itself answers a ping to a pair address: so `network trace` tries the tunnel alone. */
+static void ping_rules(const struct mesh_site *site, uint8_t family, struct buf *ret)
+{
+	const char *icmp = family == AF_INET ? "icmp" : "icmpv6";
+	char own[NET_IP_TEXT];
+
+	buf_addf(ret, "chain pinged { %s type echo-request dnat to %s; drop; }\n", icmp,
+		 pair_text(family, site->mesh->number, 0, own));
+}
+
+/*
+ * Where tasks differ in their targets, the one that was drawn is needed twice. It is noted as the
+ * packet's destination, which the translation sets to the same.
+ */
+static void kept_rules(struct buf *ret)
+{
+	buf_adds(ret, "map kept { type $addr . inet_proto . inet_service : inet_service; }\n"
+		      "chain aim {\n"
+		      "  " DNAT_PORTS " $ip daddr : $ip daddr . meta l4proto . th dport map @kept\n"
+		      "  " DNAT_PORTS " $ip daddr " TO_TARGET "; }\n");
+}
+
+static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
+{
+	buf_adds(ret,
+		 "map ports { type inet_proto . inet_service : mark; }\n"
+		 "map ports_on { type $addr . inet_proto . inet_service : mark; flags interval; }\n"
+		 "map exits { type inet_proto . inet_service : mark; }\n"
+		 "map targets { type inet_proto . inet_service : inet_service; }\n"
+		 "set here { type mark; }\n"
+		 "set translated { type mark; }\n");
+	nat_chains(arg, family, ret);
+	kept_rules(ret);
+	filter_chains(arg, family, ret);
+	ping_rules(arg, family, ret);
+	if (family == AF_INET6)
+		loopback6_chains(arg, ret);
+}
+
+static void port_items(const struct net_service *s, const struct net_service_port *p,
+		       struct balance_items *ret)
+{
+	auto_free char *key =
+		xasprintf("%s . %u", net_port_protocol_name(p->protocol), p->published);
+	char text[NET_PREFIX_TEXT];
+
+	balance_item(ret, "exits", "%s : 0x%x", key, MARK_TASKS + s->number);
+	balance_item(ret, "targets", "%s : %u", key, p->target);
+	if (p->closed)
+		return;
+	LIST_EACH (on, &s->on) {
+		if (on->len == 0)
+			balance_item(ret, "ports", "%s : 0x%x", key, MARK_NODES + s->number);
+		else
+			balance_item(ret, "ports_on", "%s . %s : 0x%x", net_prefix_format(on, text),
+				     key, MARK_NODES + s->number);
+	}
+}
+
+static void mesh_items(const struct net_service *s, struct balance_items *ret)
+{
+	const struct balance_pool nodes = {.name = "nodes",
+					   .mark = MARK_NODES + s->number,
+					   .ends = &s->nodes,
+					   .skip_here = true};
+	const struct balance_pool tasks = {.name = "tasks",
+					   .mark = MARK_TASKS + s->number,
+					   .ends = &s->tasks,
+					   .before = DNAT_PORTS,
+					   .after = TO_TARGET};
+	const struct balance_pool mixed = {.name = "mixed",
+					   .mark = tasks.mark,
+					   .ends = &s->tasks,
+					   .before = s->family == AF_INET ? "ip daddr set"
+									  : "ip6 daddr set",
+					   .after = "goto aim"};
+	char text[NET_IP_TEXT];
+
+	LIST_EACH (k, &s->kept)
+		balance_item(ret, "kept", "%s . %s . %u : %u", net_ip_format(&k->task, text),
+			     net_port_protocol_name(k->port.protocol), k->port.published,
+			     k->port.target);
+	LIST_EACH (p, &s->ports)
+		port_items(s, p, ret);
+	balance_pool(ret, s, &nodes);
+	if (s->tasks.n)
+		balance_pool(ret, s, s->kept.n ? &mixed : &tasks);
+	LIST_EACH (end, &s->nodes)
+		if (end->here)
+			balance_item(ret, "here", "0x%x", nodes.mark);
+	if (s->translate)
+		balance_item(ret, "translated", "0x%x", nodes.mark);
+}
+
+static bool has_udp_port(const struct net_services *services, const struct net_service_port *port)
+{
+	LIST_EACH (s, services)
+		LIST_EACH (p, &(*s)->ports)
+			if (p->protocol == NET_PORT_UDP && p->published == port->published &&
+			    p->target == port->target)
+				return true;
+	return false;
+}
+
+/* Flows through a port that is no longer published would go on for as long as they are busy. */
+static int ports_forget(const struct net_change *c, struct err *e)
+{
+	LIST_OF(struct net_port) gone = {0};
+	int rc;
+
+	LIST_EACH (s, &c->was)
+		LIST_EACH (p, &(*s)->ports)
+			if (p->protocol == NET_PORT_UDP && !has_udp_port(&c->is, p))
+				*LIST_ADD(&gone) = (struct net_port){.protocol = p->protocol,
+								     .host_port = p->published};
+	rc = conntrack_forget(gone.v, gone.n, e);
+	free(gone.v);
+	return rc;
+}
+
+int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const struct net_change *c,
+		    struct err *e)
+{
+	struct mesh_site own = {.mesh = m};
+	const struct balance_site site = {
+		&own, mesh_base, mesh_items, {true, m->ipv6 || m->data_ip.family == AF_INET6}};
+	auto_buf script = BUF_INIT(LIMIT_BALANCE_SCRIPT);
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns_enter(&visit, h->netns_fd, e);
+
+	net_mesh_device(h, own.device);
+	balance_script(h->tag, &site, c, &script);
+	if (rc == 0 && c->whole)
+		rc = net_forward_on(h, AF_INET, e);
+	if (rc == 0 && c->whole && m->ipv6)
+		rc = net_forward_on(h, AF_INET6, e);
+	if (rc == 0 && c->whole)
+		rc = mesh_link_make(h, m, e);
+	if (rc == 0)
+		rc = balance_run(&script, e);
+	if (rc == 0)
+		rc = ports_forget(c, e);
+	return rc < 0 ? err_wrap(e, "cannot publish the services' ports") : 0;
+}
+
+static void nodes_map(const struct net_mesh *m, uint8_t family, const uint32_t *nodes, size_t n,
+		      const char *table, struct buf *ret)
+{
+	for (size_t i = 0; i < n; i++) {
+		const struct net_mac mac = net_mesh_mac(nodes[i]);
+		char to[NET_IP_TEXT], from[NET_IP_TEXT], text[NET_MAC_TEXT];
+
+		net_mac_format(&mac, text);
+		buf_addf(ret, "add element %s nodes_%s { %s : %s, %s : %s }\n", table,
+			 family == AF_INET ? "ip" : "ip6",
+			 pair_text(family, m->number, nodes[i], to), text,
+			 pair_text(family, nodes[i], m->number, from), text);
+	}
+}
+
+/*
+ * Only packets with a pair address pass, and none of the loopback's: this holds even when the
+ * host's own rules are flushed.
+ */
+int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m, const uint32_t *nodes,
+		   size_t n, struct err *e)
+{
+	auto_free char *table = xasprintf("bridge shoal_%s", h->tag);
+	auto_close int netns = net_overlay_open(h, NET_MESH, e);
+	auto_buf script = BUF_INIT(LIMIT_BALANCE_SCRIPT);
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns < 0 ? netns : netns_enter(&visit, netns, e);
+
+	buf_addf(&script, "add table %s\ndelete table %s\ntable %s {\n", table, table, table);
+	buf_adds(&script,
+		 "map nodes_ip { type ipv4_addr : ether_addr; }\n"
+		 "map nodes_ip6 { type ipv6_addr : ether_addr; }\n"
+		 "chain address {\n"
+		 "  ether daddr set ip daddr map @nodes_ip accept\n"
+		 "  ether daddr set ip saddr map @nodes_ip accept\n"
+		 "  ether daddr set ip6 daddr map @nodes_ip6 accept\n"
+		 "  ether daddr set ip6 saddr map @nodes_ip6 accept; }\n"
+		 "chain enter { type filter hook prerouting priority filter; policy drop;\n"
+		 "  iifname \"" MESH_PORT "\" goto address\n"
+		 "  ip daddr 240.0.0.0/4 ip saddr != 127.0.0.0/8 accept\n"
+		 "  ip saddr 240.0.0.0/4 ip daddr != 127.0.0.0/8 accept\n"
+		 "  ip6 daddr fd73:686f:616c::/96 accept\n"
+		 "  ip6 saddr fd73:686f:616c::/96 accept; }\n}\n");
+	nodes_map(m, AF_INET, nodes, n, table, &script);
+	if (m->ipv6)
+		nodes_map(m, AF_INET6, nodes, n, table, &script);
+	if (rc == 0)
+		rc = balance_run(&script, e);
+	return rc < 0 ? err_wrap(e, "cannot set the nodes of the routing mesh") : 0;
+}
+
+bool net_mesh_stands(const struct net_host *h)
+{
+	auto_free char *ask = xasprintf("list chain ip shoal_%s from_others\n", h->tag);
+	auto_buf says = BUF_INIT(LIMIT_NFT_SCRIPT);
+	auto_visit visit = NETNS_VISIT_INIT;
+
+	return netns_enter(&visit, h->netns_fd, NULL) == 0 && nft_ask(ask, 0, &says, NULL) == 0 &&
+	       strstr(buf_text(&says), "goto enter");
+}
+
+/* The overlay goes last: by it the next daemon knows that something is left. */
+int net_mesh_remove(const struct net_host *h, struct err *e)
+{
+	auto_buf script = BUF_INIT(LIMIT_NFT_SCRIPT);
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns_enter(&visit, h->netns_fd, e);
+
+	balance_script(h->tag, &(struct balance_site){0}, &(struct net_change){.whole = true},
+		       &script);
+	if (rc == 0)
+		rc = balance_run(&script, e);
+	if (rc == 0)
+		rc = mesh_policy_remove(e);
+	netns_leave(&visit);
+	return rc < 0 ? err_wrap(e, "cannot remove the routing mesh")
+		      : net_overlay_remove(h, NET_MESH, e);
+}

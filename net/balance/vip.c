@@ -1,0 +1,153 @@
+/*
+ * See vip.h. A task answers its client directly, across the bridge, where connection tracking would
+ * not see it. So a table of the bridge hands the packets of clients to the router. Containers that
+ * never use a virtual address stay bridged, and br_netfilter, which changes every bridge of the
+ * host, is not needed.
+ */
+#include "net/balance/vip.h"
+
+#include <linux/if_link.h>
+
+#include "base/limits/balancer.h"
+#include "base/limits/network.h"
+#include "net/balance/balance_script.h"
+#include "net/kernel/netns.h"
+#include "net/overlay/segment.h"
+
+#define CLIENT_KEPT "6d" /* longer than the kernel keeps an idle connection */
+
+/*
+ * A packet that meets a change half made finds no share, and draws again. A task that reaches
+ * itself would drop a packet from its own address.
+ */
+static void vip_base(const void *arg, uint8_t family, struct buf *ret)
+{
+	buf_adds(ret, "map vips { type $addr : mark; }\n"
+		      "set selves { type $addr . $addr; }\n"
+		      "chain spread { meta mark vmap @ways; meta mark vmap @ways; drop; }\n"
+		      "chain enter { type nat hook prerouting priority dstnat;\n"
+		      "  meta mark set $ip daddr map @vips goto spread; }\n"
+		      "chain leave { type nat hook postrouting priority srcnat;\n"
+		      "  meta mark set 0 $ip saddr . $ip daddr @selves masquerade; }\n");
+	if (family == AF_INET6)
+		buf_adds(ret, "chain quiet { type filter hook output priority filter;\n"
+			      "  icmpv6 type nd-redirect drop; }\n");
+}
+
+static void vip_items(const struct net_service *s, struct balance_items *ret)
+{
+	const struct balance_pool pool = {
+		.name = "tasks", .mark = MARK_TASKS + s->number, .ends = &s->tasks};
+	char text[NET_IP_TEXT];
+
+	balance_item(ret, "vips", "%s : 0x%x", net_ip_format(&s->vip, text), pool.mark);
+	balance_pool(ret, s, &pool);
+	LIST_EACH (end, &s->tasks)
+		if (end->here && net_ip_format(&end->ip, text))
+			balance_item(ret, "selves", "%s . %s", text, text);
+}
+
+static void divert_subnet(const struct net_prefix *gateway, const char *mac, struct buf *ret)
+{
+	struct net_prefix subnet = net_prefix_subnet(gateway);
+	auto_buf rules = BUF_INIT(LIMIT_NFT_SCRIPT);
+	char text[NET_PREFIX_TEXT];
+
+	net_prefix_format(&subnet, text);
+	buf_addf(&rules,
+		 "ether daddr %s $ip saddr %s update @clients_$ip { $ip saddr } accept\n"
+		 "$ip daddr @clients_$ip goto divert\n"
+		 "$ip saddr @clients_$ip $ip daddr %s goto divert\n",
+		 mac, text, text);
+	balance_text(ret, gateway->ip.family, buf_text(&rules));
+}
+
+/* The sets keep their elements, since connections depend on them. */
+static void divert_script(const char *tag, const struct net_vips *v, struct buf *ret)
+{
+	char mac[NET_MAC_TEXT];
+
+	net_mac_format(&NET_VIP_MAC, mac);
+	buf_addf(ret, "add table bridge shoal_%s\nflush table bridge shoal_%s\n", tag, tag);
+	buf_addf(ret, "table bridge shoal_%s {\n", tag);
+	for (int v6 = 0; v6 < 2; v6++) {
+		balance_text(ret, v6 ? AF_INET6 : AF_INET, "set clients_$ip { type $addr; ");
+		buf_addf(ret, "flags dynamic, timeout; timeout " CLIENT_KEPT "; size %u; }\n",
+			 LIMIT_BALANCE_CLIENTS);
+	}
+	buf_addf(ret,
+		 "chain divert { ip ttl 1 accept; ip6 hoplimit 1 accept\n"
+		 "  meta pkttype other meta l4proto { tcp, udp, sctp, icmp, icmpv6 }"
+		 "  ether daddr set %s meta pkttype set host; }\n"
+		 "chain enter { type filter hook prerouting priority filter;\n"
+		 "  icmpv6 type nd-router-solicit - nd-redirect accept\n",
+		 mac);
+	LIST_EACH (gateway, &v->gateways)
+		divert_subnet(gateway, mac, ret);
+	buf_adds(ret, "}\n}\n");
+}
+
+static int router_address(const struct net_vips *v, bool v6, struct err *e)
+{
+	/* Without one the kernel does not ask for the neighbours of packets that it forwards. */
+	static const struct net_prefix link_local = {{AF_INET6, {0xfe, 0x80, [15] = 1}}, 64};
+	auto_close int nl = -1;
+	auto_batch b = {0};
+	struct link bridge;
+	int rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
+
+	if (rc < 0)
+		return rc;
+	rc = link_get(nl, OVERLAY_BRIDGE, &bridge, e);
+	if (rc < 0)
+		return rc == -ENODEV ? err_set(e, rc, "the network has no bridge") : rc;
+	nl_batch_init(&b);
+	link_set_begin(&b, "give a bridge its MAC", bridge.index, OVERLAY_BRIDGE, 0);
+	nl_attr(&b, IFLA_ADDRESS, &NET_VIP_MAC, sizeof(struct net_mac));
+	nl_end(&b);
+	LIST_EACH (gateway, &v->gateways)
+		link_addr_add(&b, bridge.index, gateway);
+	if (v6)
+		link_addr_add(&b, bridge.index, &link_local);
+	return nl_send(nl, &b, e);
+}
+
+static int router_make(const struct net_vips *v, bool v6, struct err *e)
+{
+	static const char *const settings[][2] = {
+		{"ipv4/ip_forward", "1"},
+		{"ipv4/conf/all/rp_filter", "0"},
+		{"ipv4/conf/" OVERLAY_BRIDGE "/rp_filter", "0"},
+		{"ipv4/conf/all/send_redirects", "0"},
+		{"ipv4/conf/" OVERLAY_BRIDGE "/send_redirects", "0"},
+		{"ipv6/conf/all/forwarding", "1"},
+		/* A packet outside the window would pass untranslated, and earn a reset. */
+		{"netfilter/nf_conntrack_tcp_be_liberal", "1"},
+	};
+	int rc = v6 ? link_ip6_set(OVERLAY_BRIDGE, true, e) : 0;
+
+	for (size_t i = 0; i < ARRAY_LEN(settings) && (rc == 0 || rc == -ENOENT); i++)
+		rc = sysctl_write(settings[i][0], settings[i][1], e);
+	return rc < 0 && rc != -ENOENT ? rc : router_address(v, v6, e);
+}
+
+int net_vips_change(const struct net_host *h, const struct net_vips *v, const struct net_change *c,
+		    struct err *e)
+{
+	struct balance_site site = {.base = vip_base, .items = vip_items};
+	auto_close int netns = net_overlay_open(h, v->overlay, e);
+	auto_buf script = BUF_INIT(LIMIT_BALANCE_SCRIPT);
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns < 0 ? netns : netns_enter(&visit, netns, e);
+
+	LIST_EACH (gateway, &v->gateways)
+		site.has[gateway->ip.family == AF_INET6] = true;
+	if (c->whole)
+		divert_script(h->tag, v, &script);
+	balance_script(h->tag, &site, c, &script);
+	if (rc == 0 && c->whole)
+		rc = router_make(v, site.has[1], e);
+	if (rc == 0)
+		rc = balance_run(&script, e);
+	return rc < 0 ? err_wrap(e, "cannot set the services' virtual addresses") : 0;
+}

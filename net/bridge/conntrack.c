@@ -1,0 +1,151 @@
+/*
+ * Reading and forgetting connections. See conntrack.h.
+ */
+#include "net/bridge/conntrack.h"
+
+#include <linux/netfilter/nf_conntrack_common.h>
+#include <linux/netfilter/nf_conntrack_tcp.h>
+#include <linux/netfilter/nfnetlink.h>
+#include <linux/netfilter/nfnetlink_conntrack.h>
+#include <netinet/in.h>
+#include <string.h>
+
+#include "net/kernel/netlink.h"
+#include "net/kernel/probe.h"
+
+#define MESSAGE(type) (uint16_t)(NFNL_SUBSYS_CTNETLINK << 8 | (type))
+#define INNER_MAX 4 /* the highest type of a nested attribute that is looked at */
+
+struct walk {
+	bool (*fn)(void *arg, const struct flow *f);
+	void *arg;
+	int fd; /* the list comes by another */
+	struct nl_batch gone;
+};
+
+/* NULL where either is absent. */
+static const struct nlattr *inner(const struct nlattr *outer, unsigned type)
+{
+	const struct nlattr *a[INNER_MAX + 1];
+
+	if (!outer)
+		return NULL;
+	nl_parse(nl_data(outer), nl_len(outer), a, INNER_MAX);
+	return a[type];
+}
+
+static bool flow_read(const struct nlattr *const *a, bool v6, struct flow *ret)
+{
+	const struct nlattr *proto = inner(a[CTA_TUPLE_ORIG], CTA_TUPLE_PROTO);
+	const struct nlattr *tcp = inner(a[CTA_PROTOINFO], CTA_PROTOINFO_TCP);
+	uint8_t number = nl_u8(inner(proto, CTA_PROTO_NUM));
+
+	*ret = (struct flow){
+		.protocol = number == IPPROTO_TCP   ? NET_PORT_TCP
+			    : number == IPPROTO_UDP ? NET_PORT_UDP
+						    : NET_PORT_SCTP,
+		.asked = nl_ip(inner(inner(a[CTA_TUPLE_ORIG], CTA_TUPLE_IP),
+				     v6 ? CTA_IP_V6_DST : CTA_IP_V4_DST)),
+		.port = ntohs(nl_u16(inner(proto, CTA_PROTO_DST_PORT))),
+		.end = nl_ip(inner(inner(a[CTA_TUPLE_REPLY], CTA_TUPLE_IP),
+				   v6 ? CTA_IP_V6_SRC : CTA_IP_V4_SRC)),
+		.answered = ntohl(nl_u32(a[CTA_STATUS])) & IPS_SEEN_REPLY,
+		.ended = nl_u8(inner(tcp, CTA_PROTOINFO_TCP_STATE)) > TCP_CONNTRACK_ESTABLISHED,
+	};
+	return number == IPPROTO_TCP || number == IPPROTO_UDP || number == IPPROTO_SCTP;
+}
+
+static int flow_seen(void *arg, const struct nlmsghdr *m)
+{
+	/* With its id, a later connection between the same ports is not taken for it. */
+	static const int naming[] = {CTA_TUPLE_ORIG, CTA_ZONE, CTA_ID};
+	const size_t head = NLMSG_SPACE(sizeof(struct nfgenmsg));
+	const struct nlattr *a[CTA_MAX + 1];
+	const struct nfgenmsg *g;
+	struct walk *w = arg;
+	struct flow f;
+
+	/* It all comes again: one that is gone by now is no failure. */
+	if (!m || m->nlmsg_len < head)
+		return 0;
+	g = NLMSG_DATA(m);
+	nl_parse((const char *)m + head, m->nlmsg_len - head, a, CTA_MAX);
+	if (!flow_read(a, g->nfgen_family == AF_INET6, &f) || !w->fn(w->arg, &f))
+		return 0;
+	nl_begin(&w->gone, "forget a connection", ENOENT, MESSAGE(IPCTNL_MSG_CT_DELETE), 0, g,
+		 sizeof *g);
+	for (size_t i = 0; i < ARRAY_LEN(naming); i++) {
+		const struct nlattr *x = a[naming[i]];
+
+		if (x)
+			nl_attr(&w->gone, x->nla_type, nl_data(x), nl_len(x));
+	}
+	nl_end(&w->gone);
+	return nl_send_if_full(w->fd, &w->gone, NULL);
+}
+
+int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struct err *e)
+{
+	static const struct nfgenmsg all = {.nfgen_family = AF_UNSPEC, .version = NFNETLINK_V0};
+	struct walk w = {.fn = fn, .arg = arg};
+	auto_close int fd = -1, gone_fd = -1;
+	auto_batch ask = {0};
+	int rc = nl_open(-1, NETLINK_NETFILTER, &fd, e);
+
+	if (rc == 0)
+		rc = nl_open(-1, NETLINK_NETFILTER, &gone_fd, e);
+	if (rc < 0)
+		return rc;
+	nl_batch_init(&ask);
+	nl_batch_init(&w.gone);
+	w.fd = gone_fd;
+	nl_begin(&ask, "list connections", 0, MESSAGE(IPCTNL_MSG_CT_GET), 0, &all, sizeof all);
+	nl_end(&ask);
+	rc = nl_dump(fd, &ask, flow_seen, &w, e);
+	if (rc == 0)
+		rc = nl_send(gone_fd, &w.gone, e);
+	nl_batch_done(&w.gone);
+	/* A kernel without this interface cannot be told to forget. */
+	return rc == -EINVAL || rc == -EOPNOTSUPP || rc == -EPROTONOSUPPORT ? 0 : rc;
+}
+
+struct ports {
+	const struct net_port *v;
+	size_t n;
+	struct net_ips own; /* the host's addresses */
+};
+
+static bool is_to_port(void *arg, const struct flow *f)
+{
+	const struct net_ip any = {.family = f->asked.family};
+	const struct ports *ports = arg;
+
+	for (size_t i = 0; f->protocol == NET_PORT_UDP && i < ports->n; i++) {
+		const struct net_port *p = &ports->v[i];
+
+		if (p->protocol == NET_PORT_UDP && p->host_port == f->port &&
+		    (!p->host_ip.family || net_ip_equal(&p->host_ip, &any) ||
+		     net_ip_equal(&p->host_ip, &f->asked)))
+			/* Not what goes to that port of another host. */
+			return !net_ip_equal(&f->asked, &f->end) || net_ip_is_loopback(&f->asked) ||
+			       net_ips_have(&ports->own, &f->asked);
+	}
+	return false;
+}
+
+int conntrack_forget(const struct net_port *v, size_t n, struct err *e)
+{
+	struct ports ports = {.v = v, .n = n};
+	bool udp = false;
+	int rc;
+
+	for (size_t i = 0; i < n; i++)
+		udp |= v[i].protocol == NET_PORT_UDP;
+	if (!udp)
+		return 0;
+	rc = net_addresses(-1, &ports.own, e);
+	if (rc == 0)
+		rc = conntrack_each(is_to_port, &ports, e);
+	free(ports.own.v);
+	return rc;
+}

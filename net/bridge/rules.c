@@ -1,0 +1,107 @@
+/*
+ * See rules.h.
+ */
+#include "net/bridge/rules.h"
+
+#include <string.h>
+
+#include "base/limits/network.h"
+#include "net/bridge/borrow.h"
+#include "net/kernel/link.h"
+#include "net/kernel/netns.h"
+#include "net/firewall/nft.h"
+
+void net_members_done(struct net_members *m)
+{
+	free(m->guests.v);
+	free(m->openings.v);
+	free(m->portless.v);
+}
+
+/*
+ * The ports of the bridge stay isolated. The host answers ARP for the neighbours (RFC 3069) and
+ * routes between them, so its rules see those packets without br_netfilter.
+ */
+static int openings_route(const struct net_members *m, struct err *e)
+{
+	auto_free char *delay = xasprintf("ipv4/neigh/%s/proxy_delay", m->bridge);
+	int rc = m->openings.n > 0 ? sysctl_write(delay, "0", e) : 0;
+
+	if (rc < 0 || !*m->bridge)
+		return rc == -ENOENT ? 0 : rc;
+	return link_ip4_switch(m->bridge, "proxy_arp_pvlan", m->openings.n > 0, e);
+}
+
+/* Other machines are on such a bridge, and only our rules keep them from the host's loopback. */
+static int portless_close(const struct net_members *m, struct err *e)
+{
+	LIST_EACH (device, &m->portless) {
+		int rc = ports_loopback_close(device->name, e);
+
+		if (rc < 0 && rc != -ENODEV)
+			return rc;
+	}
+	return 0;
+}
+
+int net_members_set(const struct net_host *h, const struct net_members *m, struct err *e)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns_enter(&visit, h->netns_fd, e);
+
+	if (rc == 0)
+		rc = nft_members_set(h, m, e);
+	if (rc == 0)
+		rc = portless_close(m, e);
+	return rc < 0 ? rc : openings_route(m, e);
+}
+
+static bool has_rules(const struct net_host *h, const char *chain, const char *of_them)
+{
+	auto_buf ask = BUF_INIT(256), says = BUF_INIT(LIMIT_NFT_SCRIPT);
+
+	buf_addf(&ask, "list chain inet shoal_%s %s\n", h->tag, chain);
+	return nft_ask(buf_text(&ask), 0, &says, NULL) == 0 && strstr(buf_text(&says), of_them);
+}
+
+/* A change of our own that follows a flush makes the chains again, but leaves the sets empty. */
+static bool has_bridges(const struct net_host *h, const struct net_rules *r)
+{
+	auto_free char *ask = xasprintf("list set inet shoal_%s bridges\n", h->tag);
+	auto_buf says = BUF_INIT(LIMIT_NFT_SCRIPT);
+	bool has = nft_ask(ask, 0, &says, NULL) == 0;
+
+	for (size_t i = 0; has && i < r->bridge_count; i++) {
+		auto_free char *name = xasprintf("\"%s\"", r->bridges[i].name);
+
+		has = strstr(buf_text(&says), name);
+	}
+	return has;
+}
+
+static bool is_whole(const struct net_host *h, const struct net_rules *r)
+{
+	return has_bridges(h, r) && has_rules(h, "forward", "drop") &&
+	       has_rules(h, "postrouting", "masquerade") &&
+	       (!r->port_count || has_rules(h, "dnat_in", "jump")) &&
+	       (!r->guard || has_rules(h, NFT_GUARD, "drop"));
+}
+
+int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool if_broken,
+		      struct err *e)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = net_host_check(h, e);
+
+	for (size_t i = 0; i < r->bridge_count && rc == 0; i++)
+		rc = link_name_check(r->bridges[i].name, e);
+	if (rc == 0)
+		rc = netns_enter(&visit, h->netns_fd, e);
+	if (rc == 0 && if_broken && is_whole(h, r))
+		return 0;
+	if (rc == 0)
+		rc = nft_reset(h, r, e);
+	if (rc == 0)
+		rc = openings_route(&r->members, e);
+	return rc < 0 ? err_wrap(e, "cannot put the rules of Shoal's networks back") : 1;
+}

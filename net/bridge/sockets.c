@@ -1,0 +1,101 @@
+/*
+ * See sockets.h.
+ */
+#include "net/bridge/sockets.h"
+
+#include <linux/inet_diag.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "net/kernel/netlink.h"
+#include "net/kernel/netns.h"
+
+#define COLUMN_LOCAL 1 /* in a line of /proc/net/tcp and its like */
+#define COLUMN_PEER 2
+#define COLUMN_INODE 9
+#define WORD_DIGITS 8 /* addresses stand there as 32-bit words, in the host's byte order */
+
+static const char *column(const char *line, int n)
+{
+	for (line += strspn(line, " "); n > 0; n--) {
+		line += strcspn(line, " ");
+		line += strspn(line, " ");
+	}
+	return line;
+}
+
+/* An address with its port is "0100007F:1F90". */
+static bool socket_read(const char *line, uint8_t family, struct net_socket *ret)
+{
+	const char *local = column(line, COLUMN_LOCAL), *peer = column(line, COLUMN_PEER);
+	size_t digits = (size_t)net_ip_size(family) * 2;
+
+	if (strcspn(local, ":") != digits || !local[digits])
+		return false;
+	*ret = (struct net_socket){.ip.family = family,
+				   .port = (uint16_t)strtoul(local + digits + 1, NULL, 16),
+				   .listens = peer[strspn(peer, "0:")] == ' ',
+				   .inode = strtoul(column(line, COLUMN_INODE), NULL, 10)};
+	for (size_t i = 0; i < digits; i += WORD_DIGITS) {
+		auto_free char *text = xstrndup(local + i, WORD_DIGITS);
+		uint32_t word = (uint32_t)strtoul(text, NULL, 16);
+
+		memcpy(ret->ip.b + i / 2, &word, sizeof word);
+	}
+	return true;
+}
+
+int net_sockets_each(int netns_fd, enum net_port_protocol protocol, uint8_t family,
+		     bool (*fn)(void *arg, const struct net_socket *s), void *arg)
+{
+	auto_free char *path =
+		xasprintf("/proc/thread-self/net/%s%s", net_port_protocol_name(protocol),
+			  family == AF_INET6 ? "6" : "");
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns_enter(&visit, netns_fd, NULL);
+	struct net_socket s;
+	char line[256];
+	FILE *f;
+
+	if (rc < 0)
+		return rc;
+	f = fopen(path, "re");
+	if (!f)
+		return -errno;
+	while (fgets(line, sizeof line, f))
+		if (socket_read(line, family, &s) && !fn(arg, &s))
+			break;
+	(void)fclose(f);
+	return 0;
+}
+
+static int listener_take(void *arg, const struct nlmsghdr *m)
+{
+	struct net_listeners *l = arg;
+	uint16_t port;
+
+	if (!m || m->nlmsg_len < NLMSG_LENGTH(sizeof(struct inet_diag_msg)))
+		return 0;
+	port = ntohs(((const struct inet_diag_msg *)NLMSG_DATA(m))->id.idiag_sport);
+	l->bits[port / 8] |= 1u << port % 8;
+	return 0;
+}
+
+/* The older form of the request, which alone gives both families at once. */
+int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e)
+{
+	const struct inet_diag_req request = {.idiag_states = 1u << TCP_LISTEN};
+	auto_close int nl = -1;
+	auto_batch b = {0};
+	int rc = nl_open(netns_fd, NETLINK_SOCK_DIAG, &nl, e);
+
+	if (rc < 0)
+		return rc;
+	nl_batch_init(&b);
+	nl_begin(&b, "list the sockets that listen", 0, TCPDIAG_GETSOCK, 0, &request,
+		 sizeof request);
+	nl_end(&b);
+	return nl_dump(nl, &b, listener_take, ret, e);
+}

@@ -1,0 +1,74 @@
+/*
+ * See guard.h. The file says in which namespace of which boot: elsewhere it means nothing.
+ */
+#include "net/firewall/guard.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+
+#define GUARD_TEXT_MAX 256
+
+/* No overlay has such an id. AF_UNSPEC: the file of version 0.1, which stands for both families. */
+static char *path_of(const struct net_host *h, uint8_t family)
+{
+	const char *end = family == AF_INET ? "4" : family == AF_INET6 ? "6" : "";
+
+	return h->netns_dir ? xasprintf("%s/forward-guard%s", h->netns_dir, end) : NULL;
+}
+
+static char *here(void)
+{
+	auto_buf boot = BUF_INIT(GUARD_TEXT_MAX);
+	struct stat st;
+
+	if (file_read_at(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &boot) < 0 ||
+	    stat("/proc/thread-self/ns/net", &st) < 0)
+		return NULL;
+	return xasprintf("%" PRIuMAX " %s", (uintmax_t)st.st_ino, buf_text(&boot));
+}
+
+void guard_keep(const struct net_host *h, uint8_t family)
+{
+	auto_free char *path = path_of(h, family), *text = here();
+	auto_close int fd = -1;
+
+	if (!path || !text || dir_make(h->netns_dir, 0700, NULL) < 0)
+		return;
+	/* In place: half of it means nothing, and a crash leaves no other file. */
+	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+	if (fd >= 0)
+		(void)file_write_fd(fd, text, strlen(text));
+}
+
+void guard_forget(const struct net_host *h)
+{
+	static const uint8_t families[] = {AF_UNSPEC, AF_INET, AF_INET6};
+
+	for (size_t i = 0; i < ARRAY_LEN(families); i++) {
+		auto_free char *path = path_of(h, families[i]);
+
+		if (path)
+			(void)unlink(path);
+	}
+}
+
+static bool is_written(const struct net_host *h, uint8_t family)
+{
+	auto_free char *path = path_of(h, family), *text = here();
+	auto_buf kept = BUF_INIT(GUARD_TEXT_MAX);
+
+	return path && text && file_read_at(AT_FDCWD, path, &kept) == 0 &&
+	       strcmp(buf_text(&kept), text) == 0;
+}
+
+bool guard_is_kept(const struct net_host *h, uint8_t family)
+{
+	return is_written(h, family) || is_written(h, AF_UNSPEC);
+}

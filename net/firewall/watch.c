@@ -1,0 +1,137 @@
+/*
+ * See watch.h. The messages of one transaction end with one that says whose it was: our own carry
+ * the name that nft_run() gives its thread, and count for nothing here.
+ */
+#include "net/firewall/watch.h"
+
+#include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/limits/network.h"
+#include "base/mem.h"
+#include "net/kernel/netlink.h"
+#include "net/firewall/nft.h"
+
+#define WATCH_ATTRS 3 /* the highest that is looked at */
+
+int net_watch_open(const struct net_host *h, struct net_watch *ret, struct err *e)
+{
+	struct sockaddr_nl any = {.nl_family = AF_NETLINK};
+	int group = NFNLGRP_NFTABLES, rc = net_host_check(h, e);
+
+	*ret = NET_WATCH_INIT;
+	if (rc == 0)
+		rc = nl_open(h->netns_fd, NETLINK_NETFILTER, &ret->fd, e);
+	if (rc < 0)
+		return rc;
+	/* Who has no address of its own is told nothing. */
+	if (bind(ret->fd, (struct sockaddr *)&any, sizeof any) < 0 ||
+	    setsockopt(ret->fd, SOL_NETLINK, NETLINK_ADD_MEMBERSHIP, &group, sizeof group) < 0) {
+		rc = err_sys(e, "cannot watch the host's nftables rules");
+		net_watch_close(ret);
+		return rc;
+	}
+	(void)snprintf(ret->table, sizeof ret->table, "shoal_%s", h->tag);
+	return 0;
+}
+
+void net_watch_close(struct net_watch *w)
+{
+	fd_close_at(&w->fd);
+}
+
+static bool is_text(const struct nlattr *a, const char *text)
+{
+	return a && nl_len(a) == strlen(text) + 1 && memcmp(nl_data(a), text, nl_len(a)) == 0;
+}
+
+static void transaction_end(struct net_watch *w, const struct nlattr *who,
+			    struct net_rules_seen *seen)
+{
+	if (is_text(who, NFT_THREAD)) {
+		w->guard = w->open_guard;
+	} else {
+		seen->own |= w->open.own;
+		seen->forward |= w->open.forward;
+		seen->firewalld |= w->open.firewalld;
+		seen->others = true;
+	}
+	w->open = (struct net_rules_seen){0};
+	w->open_guard = w->guard;
+}
+
+static void take(struct net_watch *w, const struct nlmsghdr *m, struct net_rules_seen *seen)
+{
+	const size_t head = NLMSG_SPACE(sizeof(struct nfgenmsg));
+	const struct nlattr *a[WATCH_ATTRS + 1];
+	bool ours;
+
+	if (m->nlmsg_len < head || NFNL_SUBSYS_ID(m->nlmsg_type) != NFNL_SUBSYS_NFTABLES)
+		return;
+	nl_parse((const char *)m + head, m->nlmsg_len - head, a, WATCH_ATTRS);
+	ours = is_text(a[NFTA_TABLE_NAME], w->table); /* the first attribute of all of them */
+	switch (NFNL_MSG_TYPE(m->nlmsg_type)) {
+	case NFT_MSG_NEWGEN:
+		transaction_end(w, a[NFTA_GEN_PROC_NAME], seen);
+		break;
+	case NFT_MSG_NEWTABLE:
+		w->open.firewalld |= is_text(a[NFTA_TABLE_NAME], "firewalld");
+		break;
+	case NFT_MSG_NEWCHAIN:
+		w->open_guard |= ours && is_text(a[NFTA_CHAIN_NAME], NFT_GUARD);
+		break;
+	case NFT_MSG_DELCHAIN:
+		w->open_guard &= !(ours && is_text(a[NFTA_CHAIN_NAME], NFT_GUARD));
+		w->open.own |= ours;
+		break;
+	case NFT_MSG_DELRULE:
+		w->open.forward |= is_text(a[NFTA_RULE_TABLE], "filter") &&
+				   is_text(a[NFTA_RULE_CHAIN], "FORWARD");
+		w->open.own |= ours;
+		break;
+	case NFT_MSG_DELTABLE:
+	case NFT_MSG_DELSET:
+	case NFT_MSG_DELSETELEM:
+		w->open.own |= ours;
+		break;
+	default:
+		break;
+	}
+}
+
+/* False: there is no more. */
+static bool read_some(struct net_watch *w, char *p, struct net_rules_seen *seen)
+{
+	struct sockaddr_nl from = {0};
+	struct iovec iov = {p, LIMIT_RULES_MESSAGE};
+	struct msghdr mh = {
+		.msg_name = &from,
+		.msg_namelen = sizeof from,
+		.msg_iov = &iov,
+		.msg_iovlen = 1,
+	};
+	ssize_t n = recvmsg(w->fd, &mh, MSG_DONTWAIT);
+
+	if (n < 0 && errno == ENOBUFS)
+		seen->lost = true;
+	if (n < 0)
+		return errno == ENOBUFS || errno == EINTR;
+	if (from.nl_pid)
+		return true;
+	seen->lost |= (mh.msg_flags & MSG_TRUNC) != 0;
+	for (const struct nlmsghdr *m = (const struct nlmsghdr *)p; NLMSG_OK(m, n);
+	     m = NLMSG_NEXT(m, n))
+		take(w, m, seen);
+	return true;
+}
+
+void net_watch_read(struct net_watch *w, struct net_rules_seen *seen)
+{
+	auto_free char *p = xmalloc(LIMIT_RULES_MESSAGE);
+
+	for (unsigned i = 0; i < LIMIT_RULES_MESSAGES && read_some(w, p, seen); i++)
+		;
+}

@@ -1,0 +1,490 @@
+/*
+ * The host's own addresses and routes; see probe.h. Read-only. Used for choosing pools, MTUs and
+ * the address to advertise.
+ */
+#include <linux/rtnetlink.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/buf.h"
+#include "base/limits/network.h"
+#include "base/table/table.h"
+#include "net/kernel/link.h"
+#include "net/kernel/netns.h"
+#include "net/kernel/probe.h"
+
+struct local_addr {
+	int index;
+	struct net_prefix p;
+	uint8_t scope;
+	uint32_t flags;
+};
+
+struct local_route {
+	int index; /* 0: several ways out */
+	struct net_prefix to;
+	uint32_t priority;
+};
+
+struct local {
+	struct local_addr *addrs;
+	struct link *links; /* by index */
+	size_t addr_count, link_count;
+	size_t addr_cap, link_cap;
+};
+
+static void local_done(struct local *l)
+{
+	free(l->addrs);
+	free(l->links);
+}
+
+#define auto_local CLEANUP(local_done) struct local
+
+static int room(void **v, size_t *cap, size_t count, size_t size)
+{
+	if (count == LIMIT_HOST_DEVICES)
+		return -E2BIG;
+	if (count == *cap) {
+		*cap = *cap > 0 ? *cap * 2 : 32;
+		*v = xreallocarray(*v, *cap, size);
+	}
+	return 0;
+}
+
+static int take_link(void *arg, const struct link *link)
+{
+	struct local *l = arg;
+	int rc;
+
+	if (link == NULL) {
+		l->link_count = 0;
+		return 0;
+	}
+	rc = room((void **)&l->links, &l->link_cap, l->link_count, sizeof(*l->links));
+	if (rc == 0)
+		l->links[l->link_count++] = *link;
+	return rc;
+}
+
+static int take_addr(void *arg, const struct nlmsghdr *m)
+{
+	struct local *l = arg;
+	const struct nlattr *a[IFA_MAX + 1];
+	const struct ifaddrmsg *ifa;
+	struct local_addr addr = {0};
+	size_t head = NLMSG_SPACE(sizeof(*ifa));
+	int rc;
+
+	if (m == NULL) {
+		l->addr_count = 0;
+		return 0;
+	}
+	if (m->nlmsg_type != RTM_NEWADDR || m->nlmsg_len < head)
+		return 0;
+	ifa = NLMSG_DATA(m);
+	nl_parse((const char *)m + head, m->nlmsg_len - head, a, IFA_MAX);
+	addr.index = (int)ifa->ifa_index;
+	addr.p.ip = nl_ip(a[IFA_LOCAL] != NULL ? a[IFA_LOCAL] : a[IFA_ADDRESS]);
+	addr.p.len = ifa->ifa_prefixlen;
+	addr.scope = ifa->ifa_scope;
+	addr.flags = a[IFA_FLAGS] != NULL ? nl_u32(a[IFA_FLAGS]) : ifa->ifa_flags;
+	if (addr.p.ip.family == 0)
+		return 0;
+	rc = room((void **)&l->addrs, &l->addr_cap, l->addr_count, sizeof(*l->addrs));
+	if (rc == 0)
+		l->addrs[l->addr_count++] = addr;
+	return rc;
+}
+
+/* Also what an administrator routes to nowhere is not free for a pool. */
+static bool is_taken(const struct rtmsg *rt)
+{
+	return rt->rtm_type == RTN_UNICAST || rt->rtm_type == RTN_BLACKHOLE ||
+	       rt->rtm_type == RTN_UNREACHABLE || rt->rtm_type == RTN_PROHIBIT;
+}
+
+/* Routes are not kept, as a router has a million. `take` gets NULL when the list begins anew. */
+struct route_reader {
+	void (*take)(void *arg, const struct local_route *r);
+	void *arg;
+};
+
+static int take_route(void *arg, const struct nlmsghdr *m)
+{
+	const struct route_reader *reader = arg;
+	const struct nlattr *a[RTA_MAX + 1];
+	const struct rtmsg *rt;
+	struct local_route r = {0};
+	size_t head = NLMSG_SPACE(sizeof(*rt));
+
+	if (m == NULL) {
+		reader->take(reader->arg, NULL);
+		return 0;
+	}
+	if (m->nlmsg_type != RTM_NEWROUTE || m->nlmsg_len < head)
+		return 0;
+	rt = NLMSG_DATA(m);
+	nl_parse((const char *)m + head, m->nlmsg_len - head, a, RTA_MAX);
+	if (!is_taken(rt) || (rt->rtm_flags & RTM_F_CLONED) || net_ip_size(rt->rtm_family) == 0)
+		return 0;
+	r.index = (int)nl_u32(a[RTA_OIF]);
+	r.to.ip = nl_ip(a[RTA_DST]);
+	r.to.ip.family = rt->rtm_family;
+	r.to.len = rt->rtm_dst_len;
+	r.priority = nl_u32(a[RTA_PRIORITY]);
+	reader->take(reader->arg, &r);
+	return 0;
+}
+
+static int read_addrs(int nl, struct local *l, struct err *e)
+{
+	struct ifaddrmsg ifa = {0};
+	auto_batch b;
+
+	nl_batch_init(&b);
+	nl_begin(&b, "list the host's addresses", 0, RTM_GETADDR, 0, &ifa, sizeof(ifa));
+	nl_end(&b);
+	return nl_dump(nl, &b, take_addr, l, e);
+}
+
+static int read_routes(const struct net_host *h, struct route_reader reader, struct err *e)
+{
+	struct rtmsg rt = {0};
+	auto_close int nl = -1;
+	auto_batch b = {0};
+	int rc = nl_open(h->netns_fd, NETLINK_ROUTE, &nl, e);
+
+	if (rc < 0)
+		return rc;
+	nl_batch_init(&b);
+	nl_begin(&b, "list the host's routes", 0, RTM_GETROUTE, 0, &rt, sizeof(rt));
+	nl_end(&b);
+	return nl_dump(nl, &b, take_route, &reader, e);
+}
+
+static int link_order(const void *a, const void *b)
+{
+	return ((const struct link *)a)->index - ((const struct link *)b)->index;
+}
+
+static int local_read(const struct net_host *h, struct local *l, struct err *e)
+{
+	auto_close int nl = -1;
+	int rc = nl_open(h->netns_fd, NETLINK_ROUTE, &nl, e);
+
+	if (rc == 0)
+		rc = link_each(nl, take_link, l, e);
+	if (rc == 0)
+		rc = read_addrs(nl, l, e);
+	if (rc == -E2BIG)
+		return err_set(e, rc,
+			       "this host has more than %d network interfaces or addresses: remove "
+			       "some",
+			       LIMIT_HOST_DEVICES);
+	if (l->link_count)
+		qsort(l->links, l->link_count, sizeof *l->links, link_order);
+	return rc;
+}
+
+bool net_ips_have(const struct net_ips *ips, const struct net_ip *ip)
+{
+	for (size_t i = 0; i < ips->n; i++)
+		if (net_ip_equal(&ips->v[i], ip))
+			return true;
+	return false;
+}
+
+int net_addresses(int netns_fd, struct net_ips *ret, struct err *e)
+{
+	auto_close int nl = -1;
+	auto_local l = {0};
+	int rc = nl_open(netns_fd, NETLINK_ROUTE, &nl, e);
+
+	if (rc == 0)
+		rc = read_addrs(nl, &l, e);
+	if (rc < 0)
+		return rc;
+	ret->v = xcalloc(l.addr_count + 1, sizeof *ret->v);
+	for (ret->n = 0; ret->n < l.addr_count; ret->n++)
+		ret->v[ret->n] = l.addrs[ret->n].p.ip;
+	return 0;
+}
+
+bool net_is_crowded(void)
+{
+	int most = sysctl_read("netfilter/nf_conntrack_max");
+
+	return most > 0 && sysctl_read("netfilter/nf_conntrack_count") >= most - most / 10;
+}
+
+bool net_has_ipv6(void)
+{
+	return sysctl_read("ipv6/conf/all/forwarding") >= 0;
+}
+
+static const struct link *link_of(const struct local *l, int index)
+{
+	const struct link key = {.index = index};
+
+	return l->link_count ? bsearch(&key, l->links, l->link_count, sizeof key, link_order)
+			     : NULL;
+}
+
+/* Where subnets are usually taken from. */
+static const struct net_prefix private_ranges[] = {
+	{{AF_INET, {10}}, 8},
+	{{AF_INET, {172, 16}}, 12},
+	{{AF_INET, {192, 168}}, 16},
+	{{AF_INET6, {0xfc}}, 7},
+};
+
+struct subnets {
+	const struct net_host *host;
+	const struct local *local;
+	LIST_OF(struct net_prefix) list;
+	size_t routes[ARRAY_LEN(private_ranges) + 1]; /* into each of these, and to elsewhere */
+};
+
+static bool subnet_counts(const struct subnets *s, const struct net_prefix *p, int index)
+{
+	const struct link *link = link_of(s->local, index);
+
+	if (net_ip_is_link_local(&p->ip))
+		return false;
+	return link == NULL || (!(link->flags & IFF_LOOPBACK) &&
+				link_alias_id(s->host, "bridge", link->alias) == NULL);
+}
+
+static void subnets_take_route(void *arg, const struct local_route *r)
+{
+	struct subnets *s = arg;
+	size_t range = 0, before;
+
+	if (r == NULL) {
+		s->list.n = 0;
+		memset(s->routes, 0, sizeof s->routes);
+		return;
+	}
+	if (r->to.len == 0 || !subnet_counts(s, &r->to, r->index))
+		return;
+	while (range < ARRAY_LEN(private_ranges) &&
+	       !net_prefix_contains(&private_ranges[range], &r->to.ip))
+		range++;
+	before = s->routes[range]++;
+	if (before < LIMIT_HOST_ROUTES)
+		*LIST_ADD(&s->list) = net_prefix_subnet(&r->to);
+	else if (before == LIMIT_HOST_ROUTES && range < ARRAY_LEN(private_ranges))
+		*LIST_ADD(&s->list) = private_ranges[range];
+}
+
+static int subnet_order(const void *pa, const void *pb)
+{
+	const struct net_prefix *a = pa, *b = pb;
+	int order = net_ip_compare(&a->ip, &b->ip);
+
+	return order ? order : a->len - b->len;
+}
+
+/* Returns how many are left. */
+static size_t subnets_unique(struct net_prefix *v, size_t n)
+{
+	size_t left = 0;
+
+	if (n)
+		qsort(v, n, sizeof *v, subnet_order);
+	for (size_t i = 0; i < n; i++)
+		if (left == 0 || subnet_order(&v[left - 1], &v[i]) != 0)
+			v[left++] = v[i];
+	return left;
+}
+
+int net_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *ret_n,
+		     struct err *e)
+{
+	auto_local l = {0};
+	struct subnets s = {.host = h, .local = &l};
+	int rc = net_host_check(h, e);
+
+	if (rc == 0)
+		rc = local_read(h, &l, e);
+	if (rc == 0)
+		rc = read_routes(h, (struct route_reader){subnets_take_route, &s}, e);
+	if (rc < 0) {
+		free(s.list.v);
+		return rc;
+	}
+	for (size_t i = 0; i < l.addr_count; i++)
+		if (subnet_counts(&s, &l.addrs[i].p, l.addrs[i].index))
+			*LIST_ADD(&s.list) = net_prefix_subnet(&l.addrs[i].p);
+	*ret_n = subnets_unique(s.list.v, s.list.n);
+	*ret = s.list.v;
+	return 0;
+}
+
+static void foreign_add(struct net_foreigns *all, const struct link *link, struct net_ip ip)
+{
+	if (link == NULL || !link_is_foreign_bridge(link))
+		return;
+	memcpy(all->v[all->n].bridge, link->name, NET_IFNAME_MAX);
+	all->v[all->n++].ip = ip;
+}
+
+int net_foreign_bridges(const struct net_host *h, struct net_foreigns *ret, struct err *e)
+{
+	auto_local l = {0};
+	int rc = local_read(h, &l, e);
+
+	if (rc < 0)
+		return rc;
+	*ret = (struct net_foreigns){xcalloc(l.link_count + l.addr_count + 1, sizeof *ret->v), 0};
+	for (size_t i = 0; i < l.link_count; i++)
+		foreign_add(ret, &l.links[i], (struct net_ip){0});
+	for (size_t i = 0; i < l.addr_count; i++)
+		foreign_add(ret, link_of(&l, l.addrs[i].index), l.addrs[i].p.ip);
+	return 0;
+}
+
+static void default_take_route(void *arg, const struct local_route *r)
+{
+	struct local_route *best = arg;
+
+	if (r == NULL)
+		best->index = 0;
+	else if (r->to.len == 0 && r->index != 0 &&
+		 (best->index == 0 || r->to.ip.family < best->to.ip.family ||
+		  (r->to.ip.family == best->to.ip.family && r->priority < best->priority)))
+		*best = *r;
+}
+
+/* The link of the default route of the lowest metric, IPv4 before IPv6; 0 for none, or -errno. */
+static int default_index(const struct net_host *h, struct err *e)
+{
+	struct local_route best = {0};
+	int rc = read_routes(h, (struct route_reader){default_take_route, &best}, e);
+
+	return rc < 0 ? rc : best.index;
+}
+
+int net_uplink_mtu(const struct net_host *h, const struct net_ip *ip, unsigned *ret, struct err *e)
+{
+	auto_local l = {0};
+	const struct link *link;
+	char text[NET_IP_TEXT];
+	int index = 0, rc = net_host_check(h, e);
+
+	if (rc == 0)
+		rc = local_read(h, &l, e);
+	if (rc < 0)
+		return rc;
+	for (size_t i = 0; i < l.addr_count && ip->family != 0 && index == 0; i++)
+		if (net_ip_equal(&l.addrs[i].p.ip, ip))
+			index = l.addrs[i].index;
+	if (ip->family == 0)
+		index = default_index(h, e);
+	if (index < 0)
+		return index;
+	link = link_of(&l, index);
+	if (link == NULL && ip->family != 0)
+		return err_set(e, -EADDRNOTAVAIL, "%s is no address of this host",
+			       net_ip_format(ip, text));
+	if (link == NULL)
+		return err_set(e, -EADDRNOTAVAIL, "this host has no default route");
+	*ret = link->mtu;
+	return 0;
+}
+
+int net_uplink_name(const struct net_host *h, char ret[NET_IFNAME_MAX], struct err *e)
+{
+	auto_local l = {0};
+	const struct link *link;
+	int rc = local_read(h, &l, e);
+
+	if (rc == 0)
+		rc = default_index(h, e);
+	link = rc > 0 ? link_of(&l, rc) : NULL;
+	(void)snprintf(ret, NET_IFNAME_MAX, "%s", link ? link->name : "");
+	return MIN_OF(rc, 0);
+}
+
+static bool usable(const struct local_addr *a)
+{
+	return a->scope == RT_SCOPE_UNIVERSE && !net_ip_is_loopback(&a->p.ip) &&
+	       !(a->flags & (IFA_F_TENTATIVE | IFA_F_DEPRECATED | IFA_F_DADFAILED));
+}
+
+/* Whether containers hang on it: then it is no way to other hosts. */
+static bool is_for_containers(const struct link *link)
+{
+	return strncmp(link->alias, "shoal:", 6) == 0 || strcmp(link->name, "docker0") == 0 ||
+	       strcmp(link->name, "docker_gwbridge") == 0 ||
+	       (strcmp(link->kind, "bridge") == 0 && strncmp(link->name, "br-", 3) == 0);
+}
+
+/*
+ * The only usable address of `link` (NULL: of the whole host), IPv4 before IPv6. Of several, the
+ * sentence lists all.
+ */
+static int choose(const struct local *l, const struct link *only, const char *flag,
+		  struct net_ip *ret, struct err *e)
+{
+	for (int family = AF_INET;; family = AF_INET6) {
+		auto_buf list = BUF_INIT(ERR_MSG_MAX / 2);
+		const struct local_addr *found = NULL;
+		int count = 0;
+
+		for (size_t i = 0; i < l->addr_count; i++) {
+			const struct local_addr *a = &l->addrs[i];
+			const struct link *link = link_of(l, a->index);
+			char text[NET_IP_TEXT];
+
+			if (a->p.ip.family != family || !usable(a) || link == NULL ||
+			    !(link->flags & IFF_UP) || (only != NULL && link != only) ||
+			    (only == NULL && is_for_containers(link)))
+				continue;
+			buf_addf(&list, "%s%s on %s", count++ > 0 ? ", " : "",
+				 net_ip_format(&a->p.ip, text), link->name);
+			found = a;
+		}
+		if (count == 1)
+			*ret = found->p.ip;
+		if (count == 1)
+			return 0;
+		if (count > 1)
+			return err_set(e, -ENOTUNIQ,
+				       "could not choose an IP address to advertise since %s has "
+				       "multiple addresses (%s) - specify one with %s",
+				       only != NULL ? only->name : "this system", buf_text(&list),
+				       flag);
+		if (family == AF_INET6)
+			return err_set(e, -EADDRNOTAVAIL,
+				       "could not find an IP address to advertise on %s - specify "
+				       "one with %s",
+				       only != NULL ? only->name : "this system", flag);
+	}
+}
+
+int net_local_address(const struct net_host *h, const char *text, const char *flag,
+		      struct net_ip *ret, struct err *e)
+{
+	auto_local l = {0};
+	struct net_ip ip;
+	int rc = net_host_check(h, e);
+
+	if (rc < 0)
+		return rc;
+	if (text != NULL && text[0] != '\0' && net_ip_parse(text, &ip) == 0) {
+		*ret = ip;
+		return 0;
+	}
+	rc = local_read(h, &l, e);
+	if (rc < 0)
+		return rc;
+	if (text == NULL || text[0] == '\0')
+		return choose(&l, NULL, flag, ret, e);
+	for (size_t i = 0; i < l.link_count; i++)
+		if (strcmp(l.links[i].name, text) == 0)
+			return choose(&l, &l.links[i], flag, ret, e);
+	return err_set(e, -EINVAL, "%s: \"%s\" is neither an address nor an interface of this host",
+		       flag, text);
+}

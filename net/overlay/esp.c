@@ -1,0 +1,430 @@
+/*
+ * ESP for the transit namespace; see transit_private.h. States and policies are in the host's
+ * namespace and carry the id of our XFRM interface, so they apply to nothing else. A peer has a
+ * state for each epoch and direction; its outgoing policy chooses the one to send with.
+ *
+ * AES-GCM must never count from 0 twice under one key. So a state is never replaced, and its key is
+ * derived from the lives of both hosts. One more state, which carries nothing, stands for this
+ * host's life: when it is gone (a reboot, a flush) or has another address, a new life begins.
+ * So it does when a state is wanted that this life has had and lost (esp_ledger.h).
+ */
+#include <assert.h>
+#include <inttypes.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <linux/xfrm.h>
+
+#include "base/crypt/crypto.h"
+#include "base/crypt/secret_memory.h"
+#include "base/frame.h"
+#include "base/id.h"
+#include "base/limits/balancer.h"
+#include "base/table/table.h"
+#include "net/overlay/esp_ledger.h"
+#include "net/overlay/transit_private.h"
+
+#define ESP_ALGORITHM "rfc4106(gcm(aes))"
+#define ESP_KEY_BYTES 36 /* AES-256, and the salt */
+#define ESP_TAG_BITS 128
+#define ESP_WINDOW 4096 /* packets by which one may be late: processors send side by side */
+#define ESP_SCRATCH (sizeof(struct xfrm_algo_aead) + 2 * (size_t)SHA256_LEN)
+
+/* An SPI is this bit, the sender's number and the end of the epoch: unique at each receiver. */
+#define SPI_PAIR 0x80000000u
+#define SPI_LIFE 0x40000000u
+static_assert(LIMIT_MESH_NODES < 1 << 15, "a node's number is part of an SPI");
+
+enum esp_kind { ESP_STATE, ESP_POLICY_IN, ESP_POLICY_OUT };
+
+struct esp_item {
+	enum esp_kind kind;
+	struct net_ip from, to;
+	uint32_t spi;   /* of a state, or of the one that an outgoing policy chooses */
+	uint32_t lives; /* a digest of both, which the kernel keeps as the reqid */
+	/* Of a state that is wanted; without a secret its key is random. */
+	const uint8_t *secret;
+	uint64_t epoch, from_life, to_life;
+};
+
+struct esp_items {
+	struct esp_item *v;
+	size_t n;
+};
+
+struct esp {
+	int nl;
+	uint32_t id;
+	struct nl_batch b;
+	struct esp_items have, want;
+	struct esp_ledger ledger;
+};
+
+#define auto_esp CLEANUP(esp_close) struct esp
+
+static const struct xfrm_lifetime_cfg forever = {.soft_byte_limit = XFRM_INF,
+						 .hard_byte_limit = XFRM_INF,
+						 .soft_packet_limit = XFRM_INF,
+						 .hard_packet_limit = XFRM_INF};
+
+static void esp_close(struct esp *w)
+{
+	fd_close_at(&w->nl);
+	nl_batch_done(&w->b);
+	free(w->have.v);
+	free(w->want.v);
+	esp_ledger_done(&w->ledger);
+}
+
+uint32_t esp_interface_id(const struct net_host *h)
+{
+	uint8_t digest[SHA256_LEN];
+
+	crypto_sha256(h->tag, strlen(h->tag), digest);
+	return le32_get(digest) | 1;
+}
+
+static xfrm_address_t esp_address(const struct net_ip *ip)
+{
+	xfrm_address_t a;
+
+	memcpy(&a, ip->b, sizeof a);
+	return a;
+}
+
+static struct net_ip esp_ip(uint16_t family, const xfrm_address_t *a)
+{
+	struct net_ip ip = {.family = (uint8_t)family};
+
+	memcpy(ip.b, a, net_ip_size(ip.family));
+	return ip;
+}
+
+/* States come before the policies that need them. A policy stays itself whatever it chooses. */
+static int esp_order(const void *pa, const void *pb)
+{
+	const struct esp_item *a = pa, *b = pb;
+	int order = (int)a->kind - (int)b->kind;
+
+	if (!order)
+		order = net_ip_compare(&a->from, &b->from);
+	if (!order)
+		order = net_ip_compare(&a->to, &b->to);
+	if (order || a->kind != ESP_STATE)
+		return order;
+	if (a->spi != b->spi)
+		return a->spi < b->spi ? -1 : 1;
+	return (a->lives > b->lives) - (a->lives < b->lives);
+}
+
+static void esp_sort(struct esp_items *s)
+{
+	if (s->n)
+		qsort(s->v, s->n, sizeof *s->v, esp_order);
+}
+
+static const struct esp_item *esp_find(const struct esp_items *s, const struct esp_item *x)
+{
+	return s->n ? bsearch(x, s->v, s->n, sizeof *s->v, esp_order) : NULL;
+}
+
+/* What the kernel has */
+
+/* Copies the head, which is not aligned in the message. False: it is somebody else's. */
+static bool esp_parse(const struct esp *w, const struct nlmsghdr *m, void *head, size_t size,
+		      const struct nlattr *a[XFRMA_MAX + 1])
+{
+	if (!m || m->nlmsg_len < NLMSG_SPACE(size))
+		return false;
+	memcpy(head, NLMSG_DATA(m), size);
+	nl_parse((const char *)m + NLMSG_SPACE(size), m->nlmsg_len - NLMSG_SPACE(size), a,
+		 XFRMA_MAX);
+	return nl_u32(a[XFRMA_IF_ID]) == w->id;
+}
+
+static int esp_state_take(void *arg, const struct nlmsghdr *m)
+{
+	const struct nlattr *a[XFRMA_MAX + 1];
+	struct xfrm_usersa_info sa;
+	struct esp *w = arg;
+
+	if (!esp_parse(w, m, &sa, sizeof sa, a))
+		return 0;
+	/* One without a key is the kernel's request for a state, and equals none that is wanted. */
+	*LIST_ADD(&w->have) = (struct esp_item){.from = esp_ip(sa.family, &sa.saddr),
+						.to = esp_ip(sa.family, &sa.id.daddr),
+						.spi = ntohl(sa.id.spi),
+						.lives = a[XFRMA_ALG_AEAD] ? sa.reqid : 0};
+	return 0;
+}
+
+static int esp_policy_take(void *arg, const struct nlmsghdr *m)
+{
+	const struct nlattr *a[XFRMA_MAX + 1];
+	struct xfrm_user_tmpl chosen = {0};
+	struct xfrm_userpolicy_info p;
+	struct esp *w = arg;
+
+	if (!esp_parse(w, m, &p, sizeof p, a))
+		return 0;
+	if (a[XFRMA_TMPL] && nl_len(a[XFRMA_TMPL]) >= sizeof chosen)
+		memcpy(&chosen, nl_data(a[XFRMA_TMPL]), sizeof chosen);
+	*LIST_ADD(&w->have) =
+		(struct esp_item){.kind = p.dir == XFRM_POLICY_OUT ? ESP_POLICY_OUT : ESP_POLICY_IN,
+				  .from = esp_ip(p.sel.family, &p.sel.saddr),
+				  .to = esp_ip(p.sel.family, &p.sel.daddr),
+				  .spi = ntohl(chosen.id.spi),
+				  .lives = chosen.reqid};
+	return 0;
+}
+
+static int esp_open(struct esp *w, const struct net_host *h, struct err *e)
+{
+	int rc = nl_open(h->netns_fd, NETLINK_XFRM, &w->nl, e);
+
+	if (rc < 0)
+		return rc;
+	w->id = esp_interface_id(h);
+	nl_batch_init_secret(&w->b);
+	nl_begin(&w->b, "list the states of ESP", 0, XFRM_MSG_GETSA, 0, NULL, 0);
+	nl_end(&w->b);
+	rc = nl_dump(w->nl, &w->b, esp_state_take, w, e);
+	if (rc < 0)
+		return rc;
+	nl_begin(&w->b, "list the policies of ESP", 0, XFRM_MSG_GETPOLICY, 0, NULL, 0);
+	nl_end(&w->b);
+	rc = nl_dump(w->nl, &w->b, esp_policy_take, w, e);
+	esp_sort(&w->have);
+	return rc;
+}
+
+/* Changing it */
+
+static void esp_key_add(struct nl_batch *b, const struct esp_item *x)
+{
+	struct xfrm_algo_aead *aead = secret_new(ESP_SCRATCH);
+	uint8_t *key = (uint8_t *)aead->alg_key;
+
+	(void)snprintf(aead->alg_name, sizeof aead->alg_name, ESP_ALGORITHM);
+	aead->alg_key_len = 8 * ESP_KEY_BYTES;
+	aead->alg_icv_len = ESP_TAG_BITS;
+	if (!x->secret)
+		random_bytes(key, ESP_KEY_BYTES);
+	for (size_t at = 0; x->secret && at < ESP_KEY_BYTES; at += SHA256_LEN) {
+		auto_free char *use = xasprintf("esp %zu %" PRIx32 " %" PRIx64 " %" PRIx64, at,
+						x->spi, x->from_life, x->to_life);
+
+		crypto_derive(x->secret, NET_KEY_LEN, use, key + at);
+	}
+	nl_attr(b, XFRMA_ALG_AEAD, aead, sizeof *aead + ESP_KEY_BYTES);
+	secret_free(aead, ESP_SCRATCH);
+}
+
+static struct xfrm_id esp_state_id(const struct esp_item *x)
+{
+	return (struct xfrm_id){
+		.daddr = esp_address(&x->to), .spi = htonl(x->spi), .proto = IPPROTO_ESP};
+}
+
+static void esp_state_write(struct esp *w, const struct esp_item *x, bool add)
+{
+	struct xfrm_replay_state_esn replay = {.bmp_len = ESP_WINDOW / 32,
+					       .replay_window = ESP_WINDOW};
+	struct xfrm_usersa_info sa = {.id = esp_state_id(x),
+				      .saddr = esp_address(&x->from),
+				      .lft = forever,
+				      .reqid = x->lives,
+				      .family = x->to.family,
+				      .mode = XFRM_MODE_TUNNEL,
+				      .flags = XFRM_STATE_ESN};
+	struct xfrm_usersa_id id = {
+		.daddr = sa.id.daddr, .spi = sa.id.spi, .family = sa.family, .proto = sa.id.proto};
+
+	if (!add) {
+		nl_begin(&w->b, "remove a key of ESP", ESRCH, XFRM_MSG_DELSA, 0, &id, sizeof id);
+		return;
+	}
+	nl_begin(&w->b, "add a key of ESP", 0, XFRM_MSG_NEWSA, 0, &sa, sizeof sa);
+	esp_key_add(&w->b, x);
+	nl_attr(&w->b, XFRMA_REPLAY_ESN_VAL, &replay, sizeof replay);
+	nl_attr_u32(&w->b, XFRMA_IF_ID, w->id);
+}
+
+static void esp_policy_write(struct esp *w, const struct esp_item *x, bool add)
+{
+	uint8_t bits = (uint8_t)(8 * net_ip_size(x->to.family));
+	struct xfrm_userpolicy_info p = {.sel = {.daddr = esp_address(&x->to),
+						 .saddr = esp_address(&x->from),
+						 .family = x->to.family,
+						 .prefixlen_d = bits,
+						 .prefixlen_s = bits},
+					 .lft = forever,
+					 .dir = x->kind == ESP_POLICY_OUT ? XFRM_POLICY_OUT
+									  : XFRM_POLICY_IN};
+	struct xfrm_userpolicy_id id = {.sel = p.sel, .dir = p.dir};
+	struct xfrm_user_tmpl chosen = {.id = esp_state_id(x),
+					.family = x->to.family,
+					.saddr = p.sel.saddr,
+					.reqid = x->lives,
+					.mode = XFRM_MODE_TUNNEL,
+					.aalgos = ~0u,
+					.ealgos = ~0u,
+					.calgos = ~0u};
+
+	if (add) {
+		nl_begin(&w->b, "set a policy of ESP", 0, XFRM_MSG_UPDPOLICY, 0, &p, sizeof p);
+		nl_attr(&w->b, XFRMA_TMPL, &chosen, sizeof chosen);
+	} else {
+		nl_begin(&w->b, "remove a policy of ESP", ENOENT, XFRM_MSG_DELPOLICY, 0, &id,
+			 sizeof id);
+	}
+	nl_attr_u32(&w->b, XFRMA_IF_ID, w->id);
+}
+
+static int esp_write(struct esp *w, const struct esp_item *x, bool add, struct err *e)
+{
+	if (x->kind == ESP_STATE)
+		esp_state_write(w, x, add);
+	else
+		esp_policy_write(w, x, add);
+	nl_end(&w->b);
+	return nl_send_if_full(w->nl, &w->b, e);
+}
+
+/* Removals come first: a peer's next life has the same SPIs. */
+static int esp_reconcile(struct esp *w, struct err *e)
+{
+	int rc = 0;
+
+	esp_sort(&w->want);
+	for (size_t i = 0; i < w->have.n && rc == 0; i++)
+		if (!esp_find(&w->want, &w->have.v[i]))
+			rc = esp_write(w, &w->have.v[i], false, e);
+	for (size_t i = 0; i < w->want.n && rc == 0; i++) {
+		const struct esp_item *x = &w->want.v[i], *had = esp_find(&w->have, x);
+
+		if (!had || had->spi != x->spi || had->lives != x->lives)
+			rc = esp_write(w, x, true, e);
+	}
+	return rc < 0 ? rc : nl_send(w->nl, &w->b, e);
+}
+
+/* What is wanted */
+
+static struct esp_item esp_life(const struct net_ip *addr, uint64_t life)
+{
+	return (struct esp_item){.from = *addr,
+				 .to = *addr,
+				 .spi = SPI_LIFE | (uint32_t)(life >> 34),
+				 .lives = (uint32_t)life};
+}
+
+/* One direction: `x` is its policy, as far as addresses and lives go. */
+static void esp_way_want(struct esp *w, struct esp_item x, uint32_t sender,
+			 const struct net_transit_peer *p)
+{
+	for (size_t i = 0; i < p->key_count; i++) {
+		struct esp_item *state = LIST_ADD(&w->want);
+
+		*state = x;
+		state->kind = ESP_STATE;
+		state->spi = SPI_PAIR | sender << 16 | (uint16_t)p->keys[i].epoch;
+		state->epoch = p->keys[i].epoch;
+		state->secret = p->keys[i].secret;
+		if (x.kind == ESP_POLICY_OUT && i == p->sending)
+			x.spi = state->spi;
+	}
+	*LIST_ADD(&w->want) = x;
+}
+
+/* Removes all that the present one has. */
+static int esp_life_begin(struct esp *w, const struct net_host *h, struct net_transit *t,
+			  struct err *e)
+{
+	uint64_t next = random_u64() | 1;
+	int rc;
+
+	free(TAKE_PTR(w->want.v));
+	w->want.n = 0;
+	*LIST_ADD(&w->want) = esp_life(&t->addr, next);
+	rc = esp_reconcile(w, e);
+	if (rc < 0)
+		return rc;
+	esp_ledger_remove(h);
+	t->life = next;
+	return 0;
+}
+
+static bool esp_life_goes_on(struct esp *w)
+{
+	LIST_EACH (x, &w->want) {
+		struct esp_made state = {x->epoch, x->spi, x->lives};
+
+		if (x->secret &&
+		    !esp_ledger_admit(&w->ledger, state, esp_find(&w->have, x) != NULL))
+			return false;
+	}
+	return true;
+}
+
+int esp_apply(const struct net_host *h, struct net_transit *t, const struct net_transit_keys *keys,
+	      struct err *e)
+{
+	struct esp_item life = esp_life(&t->addr, t->life);
+	auto_esp w = {.nl = -1};
+	int rc = esp_open(&w, h, e);
+
+	if (rc < 0)
+		return rc;
+	if (!esp_find(&w.have, &life))
+		return err_set(e, -EAGAIN, "another program has removed the keys of ESP");
+	*LIST_ADD(&w.want) = life;
+	for (size_t i = 0; i < keys->count; i++) {
+		const struct net_transit_peer *p = &keys->peers[i];
+		struct esp_item out = {.kind = ESP_POLICY_OUT, .from = t->addr, .to = p->addr};
+		struct esp_item in = {.kind = ESP_POLICY_IN, .from = p->addr, .to = t->addr};
+
+		if (p->cipher != NET_ESP)
+			continue;
+		out.from_life = in.to_life = t->life;
+		out.to_life = in.from_life = p->life;
+		/* A recovered swarm has other keys for the same epochs. */
+		out.lives = in.lives = (uint32_t)(t->life ^ p->life ^ keys->history) | 1;
+		esp_way_want(&w, out, keys->number, p);
+		esp_way_want(&w, in, p->number, p);
+	}
+	rc = esp_ledger_read(h, keys, &w.ledger, e);
+	if (rc < 0)
+		return rc;
+	if (!esp_life_goes_on(&w)) {
+		rc = esp_life_begin(&w, h, t, e);
+		return rc < 0 ? rc
+			      : err_set(e, -EAGAIN,
+					"a key of ESP was lost, so this node changes all of them");
+	}
+	/* In this order, a daemon that is killed in between interrupts nothing. */
+	rc = esp_reconcile(&w, e);
+	return rc < 0 ? rc : esp_ledger_write(h, &w.ledger, e);
+}
+
+int esp_prepare(const struct net_host *h, struct net_transit *t, struct err *e)
+{
+	struct esp_item present = esp_life(&t->addr, t->life);
+	auto_esp w = {.nl = -1};
+	int rc = esp_open(&w, h, e);
+
+	if (rc == 0 && !esp_find(&w.have, &present))
+		rc = esp_life_begin(&w, h, t, e);
+	/* No XFRM or ESP; no AES-GCM. */
+	return rc == -EPROTONOSUPPORT || rc == -ENOSYS || rc == -ENOENT ? -EOPNOTSUPP : rc;
+}
+
+int esp_clear(const struct net_host *h, struct err *e)
+{
+	auto_esp w = {.nl = -1};
+	int rc = esp_open(&w, h, e);
+
+	esp_ledger_remove(h);
+	return rc < 0 ? rc : esp_reconcile(&w, e);
+}

@@ -1,0 +1,387 @@
+/*
+ * The transit namespace, its devices and routes; see transit.h. What has to last exactly as long as
+ * the keys in the kernel is noted in the alias of its loopback device.
+ */
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/if_link.h>
+#include <linux/rtnetlink.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+
+#include "base/file.h"
+#include "base/id.h"
+#include "base/table/table.h"
+#include "net/kernel/netns.h"
+#include "net/kernel/probe.h"
+#include "net/overlay/transit_private.h"
+
+#define LOOPBACK 1           /* its index in every namespace */
+#define TRANSIT_MTU_MIN 1280 /* bytes: below it a device loses IPv6 */
+
+static const struct {
+	const char *name, *kind;
+} devices[] = {
+	[NET_WIREGUARD] = {TRANSIT_WIREGUARD, "wireguard"},
+	[NET_ESP] = {TRANSIT_ESP, "xfrm"},
+};
+
+struct transit {
+	const struct net_host *h;
+	int netns, nl;
+	int index[ARRAY_LEN(devices)]; /* 0: there is none */
+};
+
+#define auto_transit CLEANUP(transit_close) struct transit
+#define TRANSIT_INIT(host) ((struct transit){.h = (host), .netns = -1, .nl = -1})
+
+static void transit_close(struct transit *w)
+{
+	fd_close_at(&w->netns);
+	fd_close_at(&w->nl);
+}
+
+/* No overlay has such an id. */
+static char *transit_path(const struct net_host *h)
+{
+	return xasprintf("%s/encrypted-transit", h->netns_dir);
+}
+
+bool net_transit_exists(const struct net_host *h)
+{
+	auto_free char *path = transit_path(h);
+
+	return access(path, F_OK) == 0;
+}
+
+uint16_t net_transit_port(const struct net_host *h)
+{
+	unsigned vxlan = h->vxlan_port != 0 ? h->vxlan_port : NET_VXLAN_PORT;
+
+	return (uint16_t)(vxlan < UINT16_MAX ? vxlan + 1 : vxlan - 1);
+}
+
+int transit_netns(const struct net_host *h, int *ret_fd, struct err *e)
+{
+	auto_free char *path = transit_path(h);
+	auto_close int dir = -1;
+	bool made;
+	int rc = dir_make(h->netns_dir, 0700, e);
+
+	if (rc < 0)
+		return rc;
+	dir = open(h->netns_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (dir < 0 || TEMP_FAILURE_RETRY(flock(dir, LOCK_EX)) < 0)
+		return err_sys(e, "cannot lock %s", h->netns_dir);
+	return netns_keep(path, ret_fd, &made, e);
+}
+
+static int device_find(struct transit *w, enum net_cipher cipher, struct err *e)
+{
+	struct link l = {0};
+	int rc = link_get(w->nl, devices[cipher].name, &l, e);
+
+	w->index[cipher] = l.index;
+	return rc == -ENODEV ? 0 : rc;
+}
+
+static int transit_open(struct transit *w, struct err *e)
+{
+	int rc = net_host_check(w->h, e);
+
+	if (rc == 0)
+		rc = transit_netns(w->h, &w->netns, e);
+	if (rc == 0)
+		rc = nl_open(w->netns, NETLINK_ROUTE, &w->nl, e);
+	if (rc == 0)
+		rc = device_find(w, NET_WIREGUARD, e);
+	return rc < 0 ? rc : device_find(w, NET_ESP, e);
+}
+
+static int note_read(const struct transit *w, struct net_transit *t, struct err *e)
+{
+	struct link lo = {0};
+	char *at = lo.alias;
+	int rc = link_get_index(w->nl, LOOPBACK, &lo, e);
+
+	t->life = strtoull(at, &at, 16);
+	t->history = strtoull(at, &at, 16);
+	t->version = strtoull(at, &at, 16);
+	t->epoch = strtoull(at, &at, 16);
+	t->oldest = strtoull(at, &at, 16);
+	return rc;
+}
+
+static int note_write(const struct transit *w, const struct net_transit *t, struct err *e)
+{
+	auto_free char *note = xasprintf("%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64,
+					 t->life, t->history, t->version, t->epoch, t->oldest);
+	auto_batch b;
+
+	nl_batch_init(&b);
+	link_set_begin(&b, "note the keys' version", LOOPBACK, NULL, IFF_UP);
+	nl_attr_str(&b, IFLA_IFALIAS, note);
+	nl_end(&b);
+	return nl_send(w->nl, &b, e);
+}
+
+/*
+ * Its encrypted side stays in the namespace in which it was made. Making and moving it are one
+ * batch, so no crash leaves it with the host. A kernel without its kind is no error.
+ */
+static int device_add(struct transit *w, enum net_cipher cipher, struct err *e)
+{
+	auto_free char *passing = xasprintf("shoal%d%s", (int)cipher, w->h->tag);
+	struct ifinfomsg ifi = {0};
+	auto_close int nl = -1;
+	struct link l;
+	auto_batch b;
+	int rc = nl_open(w->h->netns_fd, NETLINK_ROUTE, &nl, e);
+
+	nl_batch_init(&b);
+	if (rc < 0)
+		return rc;
+	if (link_get(w->nl, passing, &l, NULL) < 0) {
+		link_add_begin(&b, "create an encrypting device", EOPNOTSUPP, passing);
+		nl_nest(&b, IFLA_LINKINFO);
+		nl_attr_str(&b, IFLA_INFO_KIND, devices[cipher].kind);
+		if (cipher == NET_ESP) {
+			nl_nest(&b, IFLA_INFO_DATA);
+			nl_attr_u32(&b, IFLA_XFRM_IF_ID, esp_interface_id(w->h));
+			nl_unnest(&b);
+		}
+		nl_unnest(&b);
+		nl_end(&b);
+		nl_begin(&b, "move an encrypting device", ENODEV, RTM_SETLINK, 0, &ifi, sizeof ifi);
+		nl_attr_str(&b, IFLA_IFNAME, passing);
+		nl_attr_u32(&b, IFLA_NET_NS_FD, (uint32_t)w->netns);
+		nl_end(&b);
+	}
+	rc = nl_send(nl, &b, e);
+	if (rc < 0)
+		return rc;
+	rc = link_get(w->nl, passing, &l, e);
+	if (rc < 0)
+		return rc == -ENODEV ? 0 : rc;
+	w->index[cipher] = l.index;
+	link_set_begin(&b, "name an encrypting device", l.index, NULL, 0);
+	nl_attr_str(&b, IFLA_IFNAME, devices[cipher].name);
+	nl_end(&b);
+	return nl_send(w->nl, &b, e);
+}
+
+static int ciphers_prepare(struct transit *w, struct net_transit *t, bool probe, struct err *e)
+{
+	int rc = 0;
+
+	for (size_t i = 0; i < ARRAY_LEN(devices) && rc == 0; i++)
+		if (!w->index[i] && (probe || !t->life))
+			rc = device_add(w, (enum net_cipher)i, e);
+	if (rc == 0 && w->index[NET_WIREGUARD])
+		rc = wireguard_prepare(w->netns, net_transit_port(w->h), t->public_key, e);
+	if (rc < 0)
+		return rc;
+	if (!t->life)
+		t->life = random_u64() | 1;
+	if (w->index[NET_ESP])
+		rc = esp_prepare(w->h, t, e);
+	if (rc == -EOPNOTSUPP) {
+		rc = link_delete(w->nl, &w->index[NET_ESP], 1, e);
+		w->index[NET_ESP] = 0;
+	}
+	t->wireguard = w->index[NET_WIREGUARD] != 0;
+	t->esp = w->index[NET_ESP] != 0;
+	if (rc == 0 && !t->wireguard && !t->esp)
+		return err_set(
+			e, -EOPNOTSUPP,
+			"this node's kernel has neither WireGuard nor ESP: install the module "
+			"wireguard, or esp%d and xfrm_interface",
+			t->addr.family == AF_INET ? 4 : 6);
+	return rc;
+}
+
+static int devices_raise(const struct transit *w, const struct net_ip *addr, unsigned uplink,
+			 struct err *e)
+{
+	struct net_prefix own = {*addr, (uint8_t)(8 * net_ip_size(addr->family))};
+	unsigned overhead = TRANSIT_OVERHEAD(addr->family);
+	auto_batch b;
+	int rc;
+
+	nl_batch_init(&b);
+	link_addr_add(&b, LOOPBACK, &own);
+	for (size_t i = 0; i < ARRAY_LEN(devices); i++) {
+		if (!w->index[i])
+			continue;
+		link_set_begin(&b, "set up an encrypting device", w->index[i], NULL, IFF_UP);
+		nl_attr_u32(&b, IFLA_MTU, MAX_OF(uplink, TRANSIT_MTU_MIN + overhead) - overhead);
+		nl_end(&b);
+	}
+	rc = nl_send(w->nl, &b, e);
+	return rc < 0 ? rc : link_addr_only(w->nl, LOOPBACK, addr->family, &own, e);
+}
+
+int net_transit_create(const struct net_host *h, const struct net_ip *addr, bool probe,
+		       struct net_transit *ret, struct err *e)
+{
+	auto_transit w = TRANSIT_INIT(h);
+	struct net_transit t = {.addr = *addr};
+	unsigned uplink = 0;
+	int rc = net_uplink_mtu(h, addr, &uplink, e);
+
+	if (rc == 0)
+		rc = transit_open(&w, e);
+	if (rc == 0)
+		rc = note_read(&w, &t, e);
+	if (rc == 0)
+		rc = ciphers_prepare(&w, &t, probe, e);
+	if (rc == 0)
+		rc = note_write(&w, &t, e);
+	if (rc == 0)
+		rc = devices_raise(&w, addr, uplink, e);
+	if (rc == -EADDRINUSE)
+		return err_set(
+			e, rc,
+			"UDP port %u, which WireGuard needs, is in use on this node: stop the "
+			"program that has it",
+			net_transit_port(h));
+	if (rc < 0)
+		return rc;
+	*ret = t;
+	return 0;
+}
+
+/* Routes: one to each peer, through the device of its cipher */
+
+static int peer_has_addr(const void *addr, const void *peer)
+{
+	return net_ip_compare(addr, &((const struct net_transit_peer *)peer)->addr);
+}
+
+const struct net_transit_peer *transit_peer_at(const struct net_transit_keys *keys,
+					       const struct net_ip *addr)
+{
+	return keys->count
+		       ? bsearch(addr, keys->peers, keys->count, sizeof *keys->peers, peer_has_addr)
+		       : NULL;
+}
+
+/* Without a device it is removed. */
+static void route_write(struct nl_batch *b, const struct net_ip *to, int index)
+{
+	struct rtmsg rt = {.rtm_family = to->family,
+			   .rtm_dst_len = (uint8_t)(8 * net_ip_size(to->family)),
+			   .rtm_table = RT_TABLE_MAIN,
+			   .rtm_protocol = RTPROT_STATIC,
+			   .rtm_type = RTN_UNICAST};
+
+	if (index) {
+		nl_begin(b, "add a route to a node", 0, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE,
+			 &rt, sizeof rt);
+		nl_attr_u32(b, RTA_OIF, (uint32_t)index);
+	} else {
+		nl_begin(b, "remove a route to a node", ESRCH, RTM_DELROUTE, 0, &rt, sizeof rt);
+	}
+	nl_attr_ip(b, RTA_DST, to);
+	nl_end(b);
+}
+
+struct routes {
+	const struct net_transit_keys *keys;
+	int *index; /* of the device by which each peer is reached now */
+	LIST_OF(struct net_ip) stale;
+};
+
+static int route_take(void *arg, const struct nlmsghdr *m)
+{
+	size_t head = NLMSG_SPACE(sizeof(struct rtmsg));
+	const struct nlattr *a[RTA_MAX + 1];
+	const struct net_transit_peer *p;
+	struct routes *r = arg;
+	struct net_ip to;
+
+	if (!m || m->nlmsg_len < head ||
+	    ((const struct rtmsg *)NLMSG_DATA(m))->rtm_protocol != RTPROT_STATIC)
+		return 0;
+	nl_parse((const char *)m + head, m->nlmsg_len - head, a, RTA_MAX);
+	to = nl_ip(a[RTA_DST]);
+	p = transit_peer_at(r->keys, &to);
+	if (p)
+		r->index[p - r->keys->peers] = (int)nl_u32(a[RTA_OIF]);
+	else if (to.family)
+		*LIST_ADD(&r->stale) = to;
+	return 0;
+}
+
+static int routes_apply(const struct transit *w, const struct net_transit_keys *keys, struct err *e)
+{
+	auto_free int *index = xcalloc(keys->count + 1, sizeof *index);
+	struct routes r = {.keys = keys, .index = index};
+	struct rtmsg all = {0};
+	auto_batch b;
+	int rc;
+
+	nl_batch_init(&b);
+	nl_begin(&b, "list the routes to nodes", 0, RTM_GETROUTE, 0, &all, sizeof all);
+	nl_end(&b);
+	rc = nl_dump(w->nl, &b, route_take, &r, e);
+	for (size_t i = 0; i < r.stale.n && rc == 0; i++) {
+		route_write(&b, &r.stale.v[i], 0);
+		rc = nl_send_if_full(w->nl, &b, e);
+	}
+	free(r.stale.v);
+	for (size_t i = 0; i < keys->count && rc == 0; i++) {
+		if (index[i] != w->index[keys->peers[i].cipher])
+			route_write(&b, &keys->peers[i].addr, w->index[keys->peers[i].cipher]);
+		rc = nl_send_if_full(w->nl, &b, e);
+	}
+	return rc < 0 ? rc : nl_send(w->nl, &b, e);
+}
+
+int net_transit_apply(const struct net_host *h, struct net_transit *t,
+		      const struct net_transit_keys *keys, struct err *e)
+{
+	auto_transit w = TRANSIT_INIT(h);
+	int rc;
+
+	if (keys->history == t->history && keys->version < t->version)
+		return err_set(e, -ESTALE,
+			       "its manager is behind the one that this node had before");
+	t->history = keys->history;
+	t->version = keys->version;
+	rc = transit_open(&w, e);
+	if (rc == 0)
+		rc = note_write(&w, t, e);
+	if (rc == 0 && t->wireguard)
+		rc = wireguard_apply(w.netns, net_transit_port(h), keys, e);
+	if (rc == 0 && t->esp)
+		rc = esp_apply(h, t, keys, e);
+	if (rc == -EAGAIN) /* a life that is not noted is replaced the next time */
+		(void)note_write(&w, t, NULL);
+	if (rc == 0)
+		rc = routes_apply(&w, keys, e);
+	if (rc < 0 || t->epoch == keys->epoch)
+		return rc;
+	t->epoch = t->oldest = keys->epoch;
+	for (size_t i = 0; i < keys->count; i++)
+		t->oldest = MIN_OF(t->oldest, keys->peers[i].keys[keys->peers[i].sending].epoch);
+	return note_write(&w, t, e);
+}
+
+/* The devices go by hand: somebody's mount may keep the namespace alive, and with it the port. */
+int net_transit_remove(const struct net_host *h, struct err *e)
+{
+	auto_free char *path = transit_path(h);
+	auto_transit w = TRANSIT_INIT(h);
+	int rc = transit_open(&w, e);
+
+	if (rc == 0)
+		rc = note_write(&w, &(struct net_transit){0}, e);
+	if (rc == 0 && w.index[NET_ESP])
+		rc = esp_clear(h, e);
+	for (size_t i = 0; i < ARRAY_LEN(devices) && rc == 0; i++)
+		if (w.index[i])
+			rc = link_delete(w.nl, &w.index[i], 1, e);
+	return rc < 0 ? rc : netns_drop(path, e);
+}

@@ -1,0 +1,230 @@
+/*
+ * The WireGuard device of the transit namespace; see transit_private.h. The managers' key of a pair
+ * is its preshared key. That counts only in handshakes, which WireGuard repeats every two minutes
+ * and has one more minute for: the two sides need not change it at the same moment.
+ */
+#include <linux/genetlink.h>
+#include <linux/wireguard.h>
+#include <string.h>
+
+#include "base/crypt/crypto.h"
+#include "base/crypt/secret_memory.h"
+#include "base/id.h"
+#include "base/table/table.h"
+#include "net/overlay/transit_private.h"
+
+#define GENERIC_HEAD NLMSG_SPACE(sizeof(struct genlmsghdr))
+
+/* A peer that the kernel has. */
+struct wg_peer {
+	uint8_t public_key[NET_KEY_LEN];
+	struct net_ip addr;
+	bool wanted;
+};
+
+struct wg {
+	int nl;
+	uint16_t family;
+	struct nl_batch b;
+	uint8_t *scratch; /* for one key, locked */
+	bool has_key;
+	uint8_t public_key[NET_KEY_LEN];
+	uint16_t port;
+	LIST_OF(struct wg_peer) peers; /* ordered by their keys */
+};
+
+static void wg_close(struct wg *w)
+{
+	fd_close_at(&w->nl);
+	nl_batch_done(&w->b);
+	secret_free(w->scratch, NET_KEY_LEN);
+	free(w->peers.v);
+}
+
+static void wg_begin(struct wg *w, const char *what, uint8_t command)
+{
+	struct genlmsghdr g = {.cmd = command, .version = WG_GENL_VERSION};
+
+	nl_begin(&w->b, what, 0, w->family, 0, &g, sizeof g);
+	nl_attr_str(&w->b, WGDEVICE_A_IFNAME, TRANSIT_WIREGUARD);
+}
+
+static bool wg_key_take(const struct nlattr *a, uint8_t ret[NET_KEY_LEN])
+{
+	if (!a || nl_len(a) != NET_KEY_LEN)
+		return false;
+	memcpy(ret, nl_data(a), NET_KEY_LEN);
+	return true;
+}
+
+/* One that does not fit into a message goes on in the next. */
+static void wg_peer_take(struct wg *w, const struct nlattr *item)
+{
+	const struct nlattr *a[WGPEER_A_MAX + 1], *ip[WGALLOWEDIP_A_MAX + 1], *first;
+	struct wg_peer p = {0};
+
+	nl_parse(nl_data(item), nl_len(item), a, WGPEER_A_MAX);
+	if (!wg_key_take(a[WGPEER_A_PUBLIC_KEY], p.public_key))
+		return;
+	if (!w->peers.n ||
+	    memcmp(w->peers.v[w->peers.n - 1].public_key, p.public_key, NET_KEY_LEN) != 0)
+		*LIST_ADD(&w->peers) = p;
+	first = nl_item(a[WGPEER_A_ALLOWEDIPS], NULL);
+	if (!first)
+		return;
+	nl_parse(nl_data(first), nl_len(first), ip, WGALLOWEDIP_A_MAX);
+	w->peers.v[w->peers.n - 1].addr = nl_ip(ip[WGALLOWEDIP_A_IPADDR]);
+}
+
+static int wg_device_take(void *arg, const struct nlmsghdr *m)
+{
+	const struct nlattr *a[WGDEVICE_A_MAX + 1], *item = NULL;
+	struct wg *w = arg;
+
+	if (!m)
+		w->peers.n = 0;
+	if (!m || m->nlmsg_len < GENERIC_HEAD)
+		return 0;
+	nl_parse((const char *)m + GENERIC_HEAD, m->nlmsg_len - GENERIC_HEAD, a, WGDEVICE_A_MAX);
+	w->has_key |= wg_key_take(a[WGDEVICE_A_PUBLIC_KEY], w->public_key);
+	if (a[WGDEVICE_A_LISTEN_PORT])
+		w->port = nl_u16(a[WGDEVICE_A_LISTEN_PORT]);
+	while ((item = nl_item(a[WGDEVICE_A_PEERS], item)))
+		wg_peer_take(w, item);
+	return 0;
+}
+
+static int wg_key_order(const void *a, const void *b)
+{
+	return memcmp(a, b, NET_KEY_LEN);
+}
+
+static int wg_read(struct wg *w, struct err *e)
+{
+	int rc;
+
+	w->peers.n = 0;
+	wg_begin(w, "read the WireGuard device", WG_CMD_GET_DEVICE);
+	nl_end(&w->b);
+	rc = nl_dump(w->nl, &w->b, wg_device_take, w, e);
+	if (w->peers.n)
+		qsort(w->peers.v, w->peers.n, sizeof *w->peers.v, wg_key_order);
+	return rc;
+}
+
+static int wg_family_take(void *arg, const struct nlmsghdr *m)
+{
+	const struct nlattr *a[CTRL_ATTR_MAX + 1];
+
+	if (!m || m->nlmsg_len < GENERIC_HEAD)
+		return 0;
+	nl_parse((const char *)m + GENERIC_HEAD, m->nlmsg_len - GENERIC_HEAD, a, CTRL_ATTR_MAX);
+	((struct wg *)arg)->family = nl_u16(a[CTRL_ATTR_FAMILY_ID]);
+	return 0;
+}
+
+static int wg_open(struct wg *w, int netns_fd, struct err *e)
+{
+	struct genlmsghdr g = {.cmd = CTRL_CMD_GETFAMILY, .version = 1};
+	int rc = nl_open(netns_fd, NETLINK_GENERIC, &w->nl, e);
+
+	if (rc < 0)
+		return rc;
+	w->scratch = secret_new(NET_KEY_LEN);
+	nl_batch_init_secret(&w->b);
+	nl_begin(&w->b, "find WireGuard in the kernel", 0, GENL_ID_CTRL, 0, &g, sizeof g);
+	nl_attr_str(&w->b, CTRL_ATTR_FAMILY_NAME, WG_GENL_NAME);
+	nl_end(&w->b);
+	rc = nl_get(w->nl, &w->b, wg_family_take, w, e);
+	return rc < 0 ? rc : wg_read(w, e);
+}
+
+int wireguard_prepare(int netns_fd, uint16_t port, uint8_t ret_public[NET_KEY_LEN], struct err *e)
+{
+	CLEANUP(wg_close) struct wg w = {.nl = -1};
+	int rc = wg_open(&w, netns_fd, e);
+
+	if (rc == 0 && (!w.has_key || w.port != port)) {
+		wg_begin(&w, "set up WireGuard", WG_CMD_SET_DEVICE);
+		nl_attr_u16(&w.b, WGDEVICE_A_LISTEN_PORT, port);
+		if (!w.has_key) {
+			random_bytes(w.scratch, NET_KEY_LEN);
+			nl_attr(&w.b, WGDEVICE_A_PRIVATE_KEY, w.scratch, NET_KEY_LEN);
+		}
+		nl_end(&w.b);
+		rc = nl_send(w.nl, &w.b, e);
+		if (rc == 0)
+			rc = wg_read(&w, e);
+	}
+	if (rc == 0)
+		memcpy(ret_public, w.public_key, NET_KEY_LEN);
+	return rc;
+}
+
+static void wg_peer_begin(struct wg *w, const uint8_t public_key[NET_KEY_LEN], uint32_t flags)
+{
+	wg_begin(w, "change a peer of WireGuard", WG_CMD_SET_DEVICE);
+	nl_nest(&w->b, WGDEVICE_A_PEERS);
+	nl_nest(&w->b, 0);
+	nl_attr(&w->b, WGPEER_A_PUBLIC_KEY, public_key, NET_KEY_LEN);
+	nl_attr_u32(&w->b, WGPEER_A_FLAGS, flags);
+}
+
+static int wg_peer_end(struct wg *w, struct err *e)
+{
+	nl_unnest(&w->b);
+	nl_unnest(&w->b);
+	nl_end(&w->b);
+	return nl_send_if_full(w->nl, &w->b, e);
+}
+
+static void wg_peer_place(struct nl_batch *b, const struct net_ip *addr, uint16_t port)
+{
+	struct sockaddr_storage endpoint;
+	socklen_t len = net_ip_sockaddr(addr, port, &endpoint);
+
+	nl_attr(b, WGPEER_A_ENDPOINT, &endpoint, len);
+	nl_nest(b, WGPEER_A_ALLOWEDIPS);
+	nl_nest(b, 0);
+	nl_attr_u16(b, WGALLOWEDIP_A_FAMILY, addr->family);
+	nl_attr_ip(b, WGALLOWEDIP_A_IPADDR, addr);
+	nl_attr_u8(b, WGALLOWEDIP_A_CIDR_MASK, (uint8_t)(8 * net_ip_size(addr->family)));
+	nl_unnest(b);
+	nl_unnest(b);
+}
+
+static int wg_peer_put(struct wg *w, const struct net_transit_peer *p, uint16_t port, struct err *e)
+{
+	struct wg_peer *had = w->peers.n ? bsearch(p->public_key, w->peers.v, w->peers.n,
+						   sizeof *had, wg_key_order)
+					 : NULL;
+	bool placed = had && net_ip_equal(&had->addr, &p->addr);
+
+	if (had)
+		had->wanted = true;
+	if (placed && p->down) /* it keeps the key that it has, and there is room for only one */
+		return 0;
+	wg_peer_begin(w, p->public_key, placed ? 0 : WGPEER_F_REPLACE_ALLOWEDIPS);
+	crypto_derive(p->keys[p->sending].secret, NET_KEY_LEN, "wireguard", w->scratch);
+	nl_attr(&w->b, WGPEER_A_PRESHARED_KEY, w->scratch, NET_KEY_LEN);
+	if (!placed)
+		wg_peer_place(&w->b, &p->addr, port);
+	return wg_peer_end(w, e);
+}
+
+int wireguard_apply(int netns_fd, uint16_t port, const struct net_transit_keys *keys, struct err *e)
+{
+	CLEANUP(wg_close) struct wg w = {.nl = -1};
+	int rc = wg_open(&w, netns_fd, e);
+
+	for (size_t i = 0; i < keys->count && rc == 0; i++)
+		if (keys->peers[i].cipher == NET_WIREGUARD)
+			rc = wg_peer_put(&w, &keys->peers[i], port, e);
+	for (size_t i = 0; i < w.peers.n && rc == 0; i++) {
+		if (w.peers.v[i].wanted)
+			continue;
+		wg_peer_begin(&w, w.peers.v[i].public_key, WGPEER_F_REMOVE_ME);
+		rc = wg_peer_end(&w, e);
+	}
+	return rc < 0 ? rc : nl_send(w.nl, &w.b, e);
+}

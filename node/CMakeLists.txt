@@ -1,0 +1,1 @@
+shoal_library(node DEPS api manager agent net model base)

@@ -1,0 +1,462 @@
+/*
+ * What a member of a swarm runs, started and stopped in order. See swarm.h.
+ */
+#include "node/swarm.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/engine/engine_lease.h"
+#include "agent/engine/engine_encryption.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "node/swarm_impl.h"
+#include "manager/session/join.h"
+
+#define ROOM_AGAIN_MS 10000 /* until a manager is tried again that a full disk has kept off */
+
+void swarm_manager_set(struct swarm *s, struct manager *m)
+{
+	s->manager = m;
+	if (s->config.manager_changed)
+		s->config.manager_changed(s->config.arg, m);
+}
+
+void swarm_answer(struct swarm *s, int status, const struct err *e)
+{
+	swarm_done done = TAKE_PTR(s->done);
+
+	if (done)
+		done(s->done_arg, status, status == 0 ? s->state.node : NULL, e);
+}
+
+bool swarm_is_steady(const struct swarm *s)
+{
+	return s->phase == SWARM_ACTIVE && !s->changing && !s->stopping && !s->closed;
+}
+
+bool swarm_is_stuck(const struct swarm *s)
+{
+	return (s->phase == SWARM_DAMAGED || (s->phase == SWARM_STARTING && s->error.code)) &&
+	       !s->changing && !s->stopping && !s->closed && !s->done;
+}
+
+const struct store *swarm_store(const struct swarm *s)
+{
+	const struct store *store = s->manager ? manager_store(s->manager) : NULL;
+
+	return store && s->state.role == ROLE_MANAGER && store_cluster(store) ? store : NULL;
+}
+
+bool swarm_is_sole_manager(const struct swarm *s)
+{
+	struct call_card card = {0};
+	bool sole;
+
+	if (swarm_store(s) && manager_is_leading(s->manager))
+		managers_list(swarm_store(s), &card.managers.v, &card.managers.n);
+	sole = card.managers.n == 1 && strcmp(card.managers.v[0].node, s->state.node) == 0;
+	table_done(&call_card_table, &card);
+	return sole;
+}
+
+static int on_excuse(const struct stream_peer *peer, void *data, struct err *e)
+{
+	struct swarm *s = data;
+
+	return s->manager ? manager_excuse(s->manager, peer, e) : e->code;
+}
+
+/* The pieces, in the order in which they start */
+
+int swarm_hub_start(struct swarm *s, struct err *e)
+{
+	struct stream_hub_conf conf = {.features = STREAM_FEATURE_STANDING |
+						   STREAM_FEATURE_SHARING |
+						   STREAM_FEATURE_DRAINING | STREAM_FEATURE_TRACING,
+				       .excuse = on_excuse,
+				       .data = s};
+	struct tls_identity *identity = NULL;
+	int rc = swarm_state_identity(&s->state, &identity, e);
+
+	if (rc < 0)
+		return rc;
+	swarm_machine_identify(s);
+	conf.machine = s->machine;
+	s->hub = stream_hub_new(s->config.loop, &conf);
+	stream_hub_set_identity(s->hub, identity);
+	tls_identity_unref(identity);
+	if (s->state.role != ROLE_MANAGER)
+		return 0;
+	return swarm_listen(s, e);
+}
+
+int swarm_seal_key(struct swarm *s, struct seal_key **ret, struct err *e)
+{
+	auto_close int fd = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	struct err why = ERR_INIT;
+	int rc;
+
+	if (fd < 0)
+		return err_sys(e, "cannot open %s", s->dir);
+	rc = seal_key_load(fd, "raft.key", NULL, ret, &why);
+	if (rc != -ENOENT)
+		return rc < 0 ? err_set(e, rc, "%s", why.msg) : 0;
+	*ret = seal_key_new();
+	return seal_key_store(*ret, fd, "raft.key", NULL, e);
+}
+
+int swarm_disk_open(struct swarm *s, struct err *e)
+{
+	auto_free char *dir = xasprintf("%s/raft", s->dir);
+	int rc;
+
+	standings_free(TAKE_PTR(s->standings)); /* of an attempt before this one */
+	rc = standings_open(&s->standings, s->dir, &s->world, s->state.raft_id, e);
+	if (rc == 0)
+		rc = swarm_machine_hold(s, e);
+	if (rc == 0 && swarm_outdated(s))
+		rc = err_set(e, -ESTALE, "%s", standings_outdated(s->standings));
+	if (rc == 0)
+		rc = swarm_seal_key(s, &s->seal_key, e);
+	return rc < 0 ? rc : raft_disk_new(&s->disk, s->config.loop, dir, s->seal_key, e);
+}
+
+/* Who leads is asked for when it matters; but somebody may wait until this manager does. */
+static void on_manager_changed(void *arg)
+{
+	struct swarm *s = arg;
+
+	if (s->until_leads && s->manager && manager_is_leading(s->manager)) {
+		s->until_leads = false;
+		swarm_answer(s, 0, NULL);
+	}
+}
+
+static void on_doubted(void *arg, const char *why)
+{
+	swarm_role_doubted(arg, why);
+}
+
+void swarm_outdated_set(struct swarm *s, const struct err *why)
+{
+	auto_free char *text = xasprintf(
+		"%s. This manager does not take part, so that nothing is lost. Once most of the "
+		"managers are running, it gets the state from them by itself. If the others are "
+		"lost for good, use `shoal swarm recover` on the manager with the latest state",
+		why->msg);
+
+	if (s->phase != SWARM_ACTIVE || standings_outdated(s->standings))
+		return;
+	standings_set_outdated(s->standings, text);
+	swarm_role_change(s);
+}
+
+static void on_outdated(void *arg, const struct err *why)
+{
+	swarm_outdated_set(arg, why);
+}
+
+bool swarm_outdated(const struct swarm *s)
+{
+	return swarm_machine_holds(s) || (s->standings && standings_outdated(s->standings));
+}
+
+static int known_address(void *arg, const char *node, char ret[STREAM_ADDRESS_MAX])
+{
+	const struct swarm *s = arg;
+
+	LIST_EACH (m, &s->state.managers) {
+		if (strcmp(m->node, node) != 0)
+			continue;
+		(void)snprintf(ret, STREAM_ADDRESS_MAX, "%s", m->addr);
+		return 0;
+	}
+	return -ENOENT;
+}
+
+void swarm_manager_config(struct swarm *s, struct manager_config *ret)
+{
+	*ret = (struct manager_config){.world = &s->world,
+				       .hub = s->hub,
+				       .io = raft_disk_io(s->disk),
+				       .node = s->state.node,
+				       .machine = s->machine,
+				       .raft_id = s->state.raft_id,
+				       .raft = {.election_ms = s->config.election_ms,
+						.heartbeat_ms = s->config.heartbeat_ms},
+				       .standings = s->standings,
+				       .outdated = on_outdated,
+				       .arg = s,
+				       .address = known_address,
+				       .changed = on_manager_changed,
+				       .doubted = on_doubted};
+}
+
+/* The disk was full before there was a log: nothing is in the way once it has room. */
+static void room_await(struct swarm *s, const struct err *e)
+{
+	if (e->code != -ENOSPC || s->disk)
+		return;
+	seal_key_unref(TAKE_PTR(s->seal_key));
+	world_timer_start(&s->world, &s->room, ROOM_AGAIN_MS);
+}
+
+/*
+ * A manager whose log cannot be loaded stays off; the agent goes on with the other managers. An
+ * operator reads the reason in the log and in `info`.
+ */
+static void manager_start(struct swarm *s)
+{
+	struct manager_config config;
+	struct manager *m = NULL;
+	struct err e = ERR_INIT;
+	int rc = swarm_cert_keep(s, &e); /* a start as a worker would lay the log aside */
+
+	if (rc == 0)
+		rc = swarm_role_settle(s, &e);
+	if (rc == 0)
+		rc = swarm_disk_open(s, &e);
+	if (rc == 0) {
+		swarm_manager_config(s, &config);
+		rc = manager_open(&m, &config, &e);
+	}
+	if (rc == 0) {
+		s->error = ERR_INIT;
+		swarm_manager_set(s, m);
+		return;
+	}
+	if (s->error.code != e.code) /* else it was said before */
+		log_error("this node's manager stays off: %s", e.msg);
+	s->error = e;
+	room_await(s, &e);
+}
+
+static void room_fire(struct world_timer *t)
+{
+	struct swarm *s = container_of(t, struct swarm, room);
+
+	if (s->phase == SWARM_ACTIVE && s->state.role == ROLE_MANAGER && !s->manager)
+		manager_start(s);
+}
+
+int swarm_start(struct swarm *s, struct err *e)
+{
+	int rc = s->state.old_log ? swarm_log_switch(s->dir, &s->state, e) : 0;
+
+	if (rc == 0)
+		rc = swarm_hub_start(s, e);
+	if (rc < 0)
+		return rc;
+	if (s->state.role == ROLE_MANAGER)
+		manager_start(s);
+	else
+		swarm_role_leave_log(s);
+	rc = swarm_agent_start(s, e);
+	if (rc == 0) {
+		s->phase = SWARM_ACTIVE;
+		swarm_cert_watch(s);
+		if (s->manager && s->state.managers.n > 1) /* The swarm may have been recovered. */
+			swarm_consult(s, NULL);
+	}
+	return rc;
+}
+
+/*
+ * Stopping: each step ends in a callback that begins the next. Once the daemon stops as well
+ * nothing is stopped twice: what was about to be stopped for something else goes with it, and what
+ * is being stopped already ends it.
+ */
+
+struct stop {
+	struct swarm *swarm;
+	void (*next)(struct swarm *s);
+};
+
+static void swarm_stop_end(void *arg)
+{
+	struct stop *stop = arg;
+	struct swarm *s = stop->swarm;
+	void (*next)(struct swarm * s) = stop->next;
+	bool last = s->closed && !s->changing && next != swarm_closed;
+
+	s->hub = NULL;
+	s->listener = NULL;
+	if (s->disk)
+		raft_disk_free(TAKE_PTR(s->disk));
+	seal_key_unref(TAKE_PTR(s->seal_key));
+	standings_free(TAKE_PTR(s->standings));
+	free(stop);
+	s->stopping = false;
+	next(s);
+	if (last)
+		swarm_closed(s);
+}
+
+static void stop_hub(void *arg)
+{
+	struct stop *stop = arg;
+	struct swarm *s = stop->swarm;
+
+	if (s->hub)
+		stream_hub_close(s->hub, swarm_stop_end, stop);
+	else
+		swarm_stop_end(stop);
+}
+
+static void stop_manager(void *arg)
+{
+	struct stop *stop = arg;
+	struct swarm *s = stop->swarm;
+	struct manager *m = s->manager;
+
+	s->session = NULL;
+	if (s->logs)
+		data_logs_free(TAKE_PTR(s->logs));
+	if (s->execs)
+		data_execs_free(TAKE_PTR(s->execs));
+	if (s->measurer)
+		measurer_free(TAKE_PTR(s->measurer));
+	if (s->worker)
+		worker_close(TAKE_PTR(s->worker));
+	if (s->listener)
+		stream_listener_close(TAKE_PTR(s->listener));
+	if (!m) {
+		stop_hub(stop);
+		return;
+	}
+	swarm_manager_set(s, NULL);
+	manager_close(m, stop_hub, stop);
+}
+
+void swarm_stop(struct swarm *s, void (*next)(struct swarm *s))
+{
+	struct stop *stop;
+
+	if (s->closed && !s->changing && next != swarm_closed)
+		return;
+	stop = xcalloc(1, sizeof *stop);
+	stop->swarm = s;
+	stop->next = next;
+	s->stopping = true;
+	swarm_cert_stop(s);
+	swarm_role_stop(s);
+	world_timer_stop(&s->world, &s->room);
+	world_timer_stop(&s->world, &s->hold);
+	swarm_follow_stop(s);
+	swarm_call_stop(s);
+	engine_leases_attach(s->config.engine, NULL, NULL);
+	engine_encryption_detach(s->config.engine);
+	engine_share_detach(s->config.engine);
+	engine_trace_attach(s->config.engine, NULL, NULL);
+	engine_overlay_watch(s->config.engine, NULL, NULL);
+	if (s->session)
+		session_client_close(s->session, stop_manager, stop);
+	else
+		stop_manager(stop);
+}
+
+/* What the API asks */
+
+static struct manager *api_manager_of(void *arg)
+{
+	return ((struct swarm *)arg)->manager;
+}
+
+static bool api_active(void *arg)
+{
+	return ((struct swarm *)arg)->phase != SWARM_INACTIVE;
+}
+
+struct api_swarm *swarm_api(struct swarm *s)
+{
+	return &s->api;
+}
+
+/* The engine must keep working, and the operator needs it to leave or to recover the swarm. */
+static void damage_note(struct swarm *s, const struct err *why)
+{
+	swarm_state_salvage(s->dir, &s->state);
+	(void)err_set(
+		&s->damage, why->code, "cannot read this node's part of the swarm: %.200s. %s",
+		err_text(why),
+		s->state.role == ROLE_MANAGER
+			? "If the swarm has no other manager, do not leave it: `shoal swarm "
+			  "recover` rebuilds these files from the Raft log. Otherwise run "
+			  "`swarm leave --force`, which stops this node's tasks, and join again"
+			: "Run `swarm leave --force`, which stops this node's tasks, and join "
+			  "again");
+	log_error("%s", s->damage.msg);
+	swarm_machine_identify(s);
+}
+
+struct swarm *swarm_open(const struct swarm_config *config)
+{
+	struct swarm *s = xcalloc(1, sizeof *s);
+	struct err e = ERR_INIT;
+	int rc;
+
+	s->config = *config;
+	s->dir = xasprintf("%s/swarm", config->data_root);
+	if (gethostname(s->hostname, sizeof s->hostname - 1) < 0)
+		s->hostname[0] = '\0';
+	world_uv_init(&s->world, config->loop);
+	swarm_cert_init(s);
+	swarm_role_init(s);
+	s->room.fire = room_fire;
+	swarm_follow_init(s);
+	swarm_call_init(s);
+	s->api = (struct api_swarm){.arg = s,
+				    .status = swarm_status_get,
+				    .manager = api_manager_of,
+				    .active = api_active,
+				    .init = swarm_init_begin,
+				    .join = swarm_join_begin,
+				    .leave = swarm_leave_begin,
+				    .recover = swarm_recover_begin,
+				    .restore = swarm_restore_begin};
+	s->started_ns = world_wall_ns(&s->world);
+	rc = swarm_state_load(s->dir, &s->state, &e);
+	if (rc < 0 && rc != -ENOENT)
+		damage_note(s, &e);
+	if (rc == -ENOENT) /* the daemon may have died while it left */
+		swarm_networks_forget(s);
+	else
+		swarm_role_start(s); /* whatever is in its way: the engine works */
+	return s;
+}
+
+void swarm_closed(struct swarm *s)
+{
+	void (*done)(void *arg) = s->closed;
+	void *arg = s->closed_arg;
+
+	s->ended = true;
+	if (s->reads > 0)
+		return;
+	/* The worker's last operations may still come back to the runner: it goes with the process.
+	 */
+	swarm_state_done(&s->state);
+	free(s->dir);
+	free(s->peers);
+	free(s);
+	if (done)
+		done(arg);
+}
+
+void swarm_close(struct swarm *s, void (*done)(void *arg), void *arg)
+{
+	struct err e = ERR_INIT;
+
+	s->closed = done;
+	s->closed_arg = arg;
+	(void)err_set(&e, -ECANCELED, "the daemon stops");
+	world_timer_stop(&s->world, &s->ready);
+	swarm_answer(s, -ECANCELED, &e);
+	swarm_join_stop(s);
+	if (!s->changing && !s->stopping) /* else what stops it already goes on from there */
+		swarm_stop(s, swarm_closed);
+}

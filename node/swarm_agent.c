@@ -1,0 +1,447 @@
+/*
+ * The agent's callbacks: between the session, the worker and the engine's overlays.
+ */
+#include <string.h>
+#include <sys/sysinfo.h>
+#include <sys/utsname.h>
+
+#include "agent/engine/engine_lease.h"
+#include "agent/engine/engine_encryption.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/timers.h"
+#include "node/swarm_impl.h"
+#include "model/value/log_driver.h"
+
+#define LONELY_MS timer_ms(TIMER_NO_SESSION_LOG, 10000)
+#define LONELY_AGAIN_MS 600000 /* between two log lines about a missing session */
+
+static void tls_describe(const struct swarm *s, struct tls_info *ret)
+{
+	struct cert *cert = NULL;
+	const uint8_t *p;
+	size_t n;
+
+	if (cert_read(s->state.cert, strlen(s->state.cert), &cert, NULL) < 0)
+		return;
+	ret->trust_root = xstrdup(s->state.roots);
+	cert_issuer_der(cert, &p, &n);
+	ret->issuer_subject = (struct bytes){xmemdup(p, n), n};
+	cert_unref(cert);
+	if (cert_read(s->state.roots, strlen(s->state.roots), &cert, NULL) < 0)
+		return;
+	cert_public_key_der(cert, &p, &n);
+	ret->issuer_public_key = (struct bytes){xmemdup(p, n), n};
+	cert_unref(cert);
+}
+
+static void plugin_add(struct engine_description *e, const char *type, const char *name)
+{
+	struct engine_plugin *p = LIST_ADD(&e->plugins);
+
+	p->type = xstrdup(type);
+	p->name = xstrdup(name);
+}
+
+void swarm_describe(struct swarm *s, struct session_open *ret)
+{
+	struct node_description *d = &ret->description;
+	struct utsname uts;
+	struct sysinfo info;
+
+	d->hostname = xstrdup(s->hostname);
+	d->platform.os = xstrdup("linux");
+	if (uname(&uts) == 0)
+		d->platform.architecture = xstrdup(uts.machine);
+	d->resources.nano_cpus = (int64_t)get_nprocs() * 1000000000;
+	if (sysinfo(&info) == 0)
+		d->resources.memory = (int64_t)info.totalram * info.mem_unit;
+	if (s->config.generic)
+		generics_add(&d->resources.generic, s->config.generic);
+	d->privileged_tasks = s->config.permit && s->config.permit->privileged;
+	for (size_t i = 0; s->config.permit && i < s->config.permit->devices.n; i++)
+		strs_add(&d->task_devices, s->config.permit->devices.v[i]);
+	d->engine.version = xstrdup(SHOAL_VERSION);
+	for (size_t i = 0; s->config.labels && i < s->config.labels->n; i++) {
+		const char *label = s->config.labels->v[i], *equals = strchr(label, '=');
+		auto_free char *key =
+			xstrndup(label, equals ? (size_t)(equals - label) : strlen(label));
+
+		strmap_set(&d->engine.labels, key, equals ? equals + 1 : "");
+	}
+	for (const struct log_driver *log = log_drivers; log->name; log++)
+		if (log->plugin)
+			plugin_add(&d->engine, "Log", log->name);
+	plugin_add(&d->engine, "Network", "bridge");
+	plugin_add(&d->engine, "Network", "host");
+	plugin_add(&d->engine, "Network", "ipvlan");
+	plugin_add(&d->engine, "Network", "macvlan");
+	plugin_add(&d->engine, "Network", "null");
+	plugin_add(&d->engine, "Network", "overlay");
+	plugin_add(&d->engine, "Volume", "local");
+	tls_describe(s, &d->tls);
+	d->session_version = STREAM_VERSION_MAX;
+	d->feature_level = FEATURE_LEVEL;
+	ret->data_addr = xstrdup(s->state.data_addr);
+	if (s->state.role == ROLE_MANAGER)
+		ret->manager_addr = xstrdup(s->state.advertise_addr);
+}
+
+static void known_add(struct swarm *s, const char *network, struct session_open *ret)
+{
+	uint64_t version = engine_overlay_version(s->config.engine, network);
+
+	if (version)
+		*LIST_ADD(&ret->known) =
+			(struct session_known){.network = xstrdup(network), .version = version};
+}
+
+static void on_describe(void *arg, struct session_open *ret)
+{
+	struct swarm *s = arg;
+	size_t n;
+	auto_free const struct engine_network **all = engine_networks(s->config.engine, &n);
+
+	swarm_describe(s, ret);
+	swarm_cert_key(s, &ret->held_key);
+	ret->generation = table_dup(&generation_table, swarm_generation(s));
+	ret->description.tunnel =
+		table_dup(&tunnel_end_table, engine_encryption_end(s->config.engine));
+	/* Tables that outlived the last session: only their differences are sent. */
+	for (size_t i = 0; i < n; i++)
+		known_add(s, all[i]->id, ret);
+	known_add(s, SESSION_MESH, ret);
+}
+
+static void agent_on_connected(void *arg, bool connected)
+{
+	struct swarm *s = arg;
+
+	log_info("this node's session with the managers %s", connected ? "is open" : "was lost");
+	s->refused = ERR_INIT;
+	if (connected)
+		s->lonely_ms = 0;
+	swarm_call_connected(s, connected);
+	worker_connected(s->worker, connected);
+	engine_leases_session(s->config.engine, LEASE_SESSION_NONE); /* until the welcome */
+	if (!connected) /* a new session says it anew */
+		measurer_set(s->measurer, &(struct session_measure){0});
+	if (!connected)
+		return;
+	if (s->state.role == ROLE_WORKER)
+		s->rival.why = ERR_INIT;
+	worker_report_all(s->worker);
+	swarm_role_connected(s);
+	swarm_cert_connected(s);
+}
+
+static void managers_keep(struct swarm *s, const struct session_welcome *w)
+{
+	struct err e = ERR_INIT;
+
+	swarm_state_managers_set(&s->state, w->managers.v, w->managers.n, w->version);
+	if (swarm_state_update(s->dir, &s->state, &e) < 0)
+		log_error("cannot save the managers' addresses: %s", e.msg);
+}
+
+static bool managers_same(const struct swarm *s, const struct session_welcome *w)
+{
+	if (w->managers.n != s->state.managers.n || (w->version && !s->state.managers_version))
+		return false;
+	for (size_t i = 0; i < w->managers.n; i++)
+		if (!table_equal(&session_manager_table, &w->managers.v[i],
+				 &s->state.managers.v[i]))
+			return false;
+	return true;
+}
+
+static int on_judge(void *arg, const struct session_welcome *w, struct err *e)
+{
+	return swarm_generation_judge(arg, &w->generation, w->managers.v, w->managers.n, e);
+}
+
+static void on_welcome(void *arg, const struct session_welcome *w)
+{
+	struct swarm *s = arg;
+
+	if (w->data_port && w->data_port != s->state.data_port) {
+		s->state.data_port = w->data_port;
+		engine_overlay_node(s->config.engine, s->state.data_addr,
+				    (uint16_t)s->state.data_port);
+	}
+	if (w->managers.n && !managers_same(s, w))
+		managers_keep(s, w);
+	if (s->state.role == ROLE_WORKER || (s->manager && w->managers.n > 1))
+		swarm_machine_accepted(s);
+	engine_leases_session(s->config.engine,
+			      w->leases ? LEASE_SESSION_OPEN : LEASE_SESSION_TOO_OLD);
+	swarm_role_wanted(s, w->spec.role, w->raft_id);
+}
+
+static int on_own_manager(void *arg, char ret[STREAM_ADDRESS_MAX])
+{
+	return swarm_own_manager(arg, ret);
+}
+
+static void on_certificate(void *arg, const struct session_cert *c)
+{
+	swarm_cert_taken(arg, c);
+}
+
+static void on_assign(void *arg, const struct session_assign *a)
+{
+	worker_assign(((struct swarm *)arg)->worker, a);
+}
+
+static void on_secret(void *arg, const struct session_secret *secret)
+{
+	worker_secret(((struct swarm *)arg)->worker, secret);
+}
+
+static int on_peers(void *arg, const struct session_peers *p)
+{
+	return engine_overlay_peers(((struct swarm *)arg)->config.engine, p);
+}
+
+static void on_table_applied(void *arg, const char *id)
+{
+	struct swarm *s = arg;
+
+	session_client_applied(s->session, id, engine_overlay_version(s->config.engine, id));
+}
+
+static void on_keys(void *arg, const struct session_keys *k)
+{
+	engine_encryption_keys(((struct swarm *)arg)->config.engine, k);
+}
+
+static void on_tunnel_changed(void *arg)
+{
+	session_client_describe(((struct swarm *)arg)->session);
+}
+
+static void on_data(void *arg, const struct data_request *r)
+{
+	struct swarm *s = arg;
+
+	if (r->kind == DATA_KIND_LOGS)
+		data_logs_ask(s->logs, r);
+	else if (r->kind == DATA_KIND_EXEC)
+		data_execs_ask(s->execs, r);
+}
+
+static void on_measure(void *arg, const struct session_measure *m)
+{
+	measurer_set(((struct swarm *)arg)->measurer, m);
+}
+
+static void on_measured(void *arg, const struct session_measured *m)
+{
+	struct swarm *s = arg;
+
+	if (s->session)
+		session_client_measured(s->session, m);
+}
+
+static void on_leases(void *arg, const struct lease_list *l)
+{
+	engine_leases_told(((struct swarm *)arg)->config.engine, l);
+}
+
+static void on_lease_wishes(void *arg, const struct lease_wishes *w)
+{
+	session_client_leases(((struct swarm *)arg)->session, w);
+}
+
+static void on_share_order(void *arg, const struct share_order *o)
+{
+	engine_share_order(((struct swarm *)arg)->config.engine, o);
+}
+
+static int on_share_report(void *arg, const struct share_report *r)
+{
+	struct share_report whole = *r; /* lent */
+	struct swarm *s = arg;
+
+	whole.addr = s->state.advertise_addr;
+	return session_client_share(s->session, &whole);
+}
+
+static void on_trace_note(void *arg, const struct trace_note *n)
+{
+	engine_trace_noted(((struct swarm *)arg)->config.engine, n);
+}
+
+static int on_trace_send(void *arg, const struct trace_note *n)
+{
+	return session_client_trace(((struct swarm *)arg)->session, n);
+}
+
+static void on_takers_expected(void *arg, bool expected)
+{
+	swarm_door_expect(arg, GUEST_TAKER, expected);
+}
+
+static bool refusal_is_final(const struct err *why)
+{
+	return why->code == -EACCES || why->code == SESSION_DUPLICATE;
+}
+
+/* Being sent away for good is worth a line at once, anything else when it lasts. */
+static bool refusal_is_news(struct swarm *s, const struct err *why)
+{
+	uint64_t now = world_mono_ms(&s->world);
+
+	if (refusal_is_final(why))
+		return s->refused.code != why->code;
+	if (!s->lonely_ms)
+		s->lonely_ms = now + LONELY_MS;
+	if (now < s->lonely_ms)
+		return false;
+	s->lonely_ms = now + LONELY_AGAIN_MS;
+	return true;
+}
+
+static void on_refused(void *arg, const struct err *why)
+{
+	struct swarm *s = arg;
+	bool news;
+
+	/* A duplicate stays one until it has a session, whatever other managers say meanwhile. */
+	if (s->refused.code == SESSION_DUPLICATE && !refusal_is_final(why))
+		return;
+	news = refusal_is_news(s, why);
+	(void)err_set(
+		&s->refused, why->code, "this node has no session with a manager: %s%s",
+		err_text(why),
+		refusal_is_final(why)
+			? ""
+			: ". It keeps trying: a manager must be running and accept this node");
+	if (news)
+		log_warn("%s", s->refused.msg);
+	else
+		log_debug("%s", s->refused.msg);
+	if (why->code == SESSION_DUPLICATE) /* Its tasks are the other machine's. */
+		worker_drop_tasks(s->worker);
+	else if (!s->state.removed && swarm_refusal_is_removal(s->state.node, why))
+		swarm_consult(s, NULL);
+}
+
+const struct session_client_ops swarm_session_ops = {
+	.describe = on_describe,
+	.own_manager = on_own_manager,
+	.connected = agent_on_connected,
+	.judge = on_judge,
+	.welcome = on_welcome,
+	.assign = on_assign,
+	.secret = on_secret,
+	.peers = on_peers,
+	.keys = on_keys,
+	.certificate = on_certificate,
+	.data = on_data,
+	.measure = on_measure,
+	.share = on_share_order,
+	.leases = on_leases,
+	.trace = on_trace_note,
+	.refused = on_refused,
+};
+
+static void on_report(void *arg, const char *task, const struct task_status *status)
+{
+	struct swarm *s = arg;
+
+	if (s->session)
+		session_client_report(s->session, task, status);
+}
+
+static void on_network(void *arg, const struct network *n)
+{
+	engine_overlay_set(((struct swarm *)arg)->config.engine, n);
+}
+
+static void on_network_gone(void *arg, const char *network)
+{
+	engine_overlay_gone(((struct swarm *)arg)->config.engine, network);
+}
+
+void swarm_networks_forget(struct swarm *s)
+{
+	size_t n;
+	auto_free const struct engine_network **all = engine_networks(s->config.engine, &n);
+
+	engine_leases_end(s->config.engine);
+	for (size_t i = 0; i < n; i++)
+		engine_overlay_gone(s->config.engine, all[i]->id);
+	engine_overlay_gone(s->config.engine, SESSION_MESH);
+}
+
+static void runner_start(struct swarm *s)
+{
+	struct utsname uts = {0};
+	struct task_node node = {.id = s->state.node,
+				 .hostname = s->hostname,
+				 .os = "linux",
+				 .architecture = uts.machine,
+				 .permit = s->config.permit};
+
+	(void)uname(&uts);
+	if (!s->runner)
+		s->runner = runner_engine_new(s->config.engine, &node);
+}
+
+int swarm_worker_start(struct swarm *s, struct err *e)
+{
+	auto_free char *path = xasprintf("%s/worker.db", s->dir);
+	struct worker_config worker = {.loop = s->config.loop,
+				       .db_path = path,
+				       .arg = s,
+				       .report = on_report,
+				       .network_set = on_network,
+				       .network_gone = on_network_gone};
+	int rc;
+
+	runner_start(s);
+	worker.runner = runner_engine_runner(s->runner);
+	rc = worker_open(&s->worker, &worker, e);
+	if (rc < 0)
+		runner_engine_free(TAKE_PTR(s->runner));
+	else if (s->state.removed)
+		worker_drop_tasks(s->worker);
+	return rc;
+}
+
+int swarm_agent_start(struct swarm *s, struct err *e)
+{
+	struct session_client_config session = {.loop = s->config.loop,
+						.hub = s->hub,
+						.node = s->state.node,
+						.ops = &swarm_session_ops,
+						.arg = s};
+	const struct engine_share_link share = {.hub = s->hub,
+						.node = s->state.node,
+						.off = !s->config.shares_images,
+						.arg = s,
+						.report = on_share_report,
+						.expected = on_takers_expected};
+	int rc;
+
+	swarm_follow_start(s);
+	engine_overlay_self(s->config.engine, s->state.node);
+	engine_overlay_node(s->config.engine, s->state.data_addr,
+			    (uint16_t)(s->state.data_port ? s->state.data_port : DATA_PORT));
+	rc = swarm_worker_start(s, e);
+	if (rc < 0)
+		return rc;
+	s->logs = data_logs_new(s->config.engine, s->hub);
+	s->execs = data_execs_new(s->config.engine, s->hub);
+	s->measurer = measurer_new(s->config.engine, on_measured, s);
+	s->refused = ERR_INIT;
+	s->session = session_client_new(&session, s->state.managers.v, s->state.managers.n);
+	engine_overlay_watch(s->config.engine, on_table_applied, s);
+	engine_leases_attach(s->config.engine, on_lease_wishes, s);
+	engine_encryption_attach(s->config.engine, on_tunnel_changed, s);
+	engine_share_attach(s->config.engine, &share);
+	engine_trace_attach(s->config.engine, on_trace_send, s);
+	swarm_call_start(s);
+	return 0;
+}

@@ -1,0 +1,365 @@
+/*
+ * Calls (model/wire/call.h): how a recovered swarm, or an only manager with a new address, reaches the
+ * nodes that do not find it by themselves.
+ *
+ * The leader calls workers, which listen while they have no session, and the managers that were
+ * given up, which may have formed a quorum again. swarm_generation.c decides what follows. A copy
+ * of a manager calls nobody.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/limits/raft.h"
+#include "base/limits/stream.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/timers.h"
+#include "node/swarm_impl.h"
+#include "manager/inventory.h"
+#include "manager/session/join.h"
+
+#define CALL_MS timer_ms(TIMER_MANAGER_CALL, 5000)
+#define CALL_SLOW_MS 60000              /* once the recovery, start or new address is */
+#define CALL_SLOW_NS (600 * NS_PER_SEC) /* so long ago */
+#define CALL_TIMEOUT_MS 4000
+#define ALONE_MS timer_ms(TIMER_WORKER_LISTEN, 10000)
+
+/* Cards */
+
+static void card_fill(const struct swarm *s, struct call_card *ret)
+{
+	const struct store *store = swarm_store(s);
+	const struct node *leader;
+
+	table_copy(&generation_table, &ret->generation, swarm_generation(s));
+	ret->manages = s->manager && s->state.role == ROLE_MANAGER;
+	ret->held = swarm_machine_holds(s);
+	if (!store)
+		return;
+	ret->version = store_version(store);
+	managers_list(store, &ret->managers.v, &ret->managers.n);
+	if (manager_readable(s->manager, NULL) < 0 || !manager_leader(s->manager))
+		return;
+	leader = store_node(store, manager_leader(s->manager));
+	ret->leader = xstrdup(leader && leader->description.hostname ? leader->description.hostname
+								     : manager_leader(s->manager));
+}
+
+/* Sends the card and frees what it holds. An inventory that does not fit into a frame is left out.
+ */
+static void card_send(struct stream *stream, struct call_card *card)
+{
+	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
+	int rc = tlv_write(&call_card_table, card, &bytes);
+
+	if (rc < 0 && card->inventory) {
+		table_free(&inventory_table, TAKE_PTR(card->inventory));
+		buf_reset(&bytes);
+		rc = tlv_write(&call_card_table, card, &bytes);
+	}
+	if (rc == 0)
+		(void)stream_send_copy(stream, CALL_CARD, bytes.p, bytes.len);
+	table_done(&call_card_table, card);
+}
+
+/* This worker has no session, and a manager of its own generation has called. */
+static void found_by(struct swarm *s, const struct call_card *card)
+{
+	struct err e = ERR_INIT;
+
+	if (s->connected || s->state.role == ROLE_MANAGER || !card->managers.n ||
+	    !swarm_is_steady(s) || (card->version && card->version < s->state.managers_version))
+		return;
+	swarm_state_managers_set(&s->state, card->managers.v, card->managers.n, card->version);
+	if (swarm_state_update(s->dir, &s->state, &e) < 0)
+		log_error("cannot save the managers' addresses: %s", e.msg);
+	log_info("a manager of this node's swarm has called, from another address: going there");
+	swarm_role_change(s);
+}
+
+/* Only managers are believed, so that a compromised worker cannot end a swarm. */
+static int card_judge(struct swarm *s, const struct stream_peer *peer, const struct call_card *card,
+		      struct err *e)
+{
+	if (peer->role != CERT_ROLE_MANAGER || card->query)
+		return 0;
+	if (swarm_generation_judge(s, &card->generation, card->managers.v, card->managers.n, e) <
+	    0) {
+		log_debug("met node %s: %s", peer->node_id, e->msg);
+		return e->code;
+	}
+	found_by(s, card);
+	return 0;
+}
+
+static int card_read(const struct frame_view *f, struct call_card *ret)
+{
+	return f->type == CALL_CARD ? tlv_read(&call_card_table, f->payload, f->len, ret, NULL)
+				    : -EPROTO;
+}
+
+/* Being called */
+
+static void called_recv(struct stream *stream, const struct frame_view *f, void *data)
+{
+	const struct stream_peer *peer = stream_peer(stream);
+	struct call_card card = {0}, response = {0};
+	struct err e = ERR_INIT;
+	struct swarm *s = data;
+
+	if (card_read(f, &card) < 0) {
+		stream_close(stream, -EPROTO, "a damaged message");
+		return;
+	}
+	response.removed = swarm_store(s) && store_node_removed(swarm_store(s), peer->node_id);
+	if (!response.removed && card_judge(s, peer, &card, &e) == SWARM_RIVAL)
+		response.refusal = xstrdup(e.msg);
+	card_fill(s, &response);
+	if (card.wants_inventory && response.leader && !response.removed &&
+	    peer->role == CERT_ROLE_MANAGER) {
+		response.inventory = xcalloc(1, sizeof *response.inventory);
+		inventory_take(swarm_store(s), response.inventory);
+	}
+	card_send(stream, &response);
+	stream_close(stream, 0, NULL);
+	table_done(&call_card_table, &card);
+}
+
+static void called_closed(struct stream *stream, const struct err *why, void *data)
+{
+	(void)stream;
+	(void)why;
+	(void)data;
+}
+
+static const struct stream_ops called_ops = {.recv = called_recv, .closed = called_closed};
+
+static bool earlier_call_close(struct stream *stream, void *data)
+{
+	(void)data;
+	if (stream_peer(stream)->purpose == STREAM_CALL)
+		stream_close(stream, -EALREADY, "the node has sent a newer query");
+	return true;
+}
+
+int swarm_called(struct swarm *s, struct stream *stream, struct err *e)
+{
+	if (s->phase != SWARM_ACTIVE)
+		return err_set(e, -EAGAIN, "this node is joining or leaving a swarm");
+	if (stream_peer(stream)->role != CERT_ROLE_MANAGER) /* A worker gets one at a time. */
+		stream_hub_each(s->hub, stream_peer(stream)->node_id, earlier_call_close, NULL);
+	stream_start(stream, &called_ops, s);
+	return 0;
+}
+
+static void alone_fire(struct world_timer *t)
+{
+	struct swarm *s = container_of(t, struct swarm, alone);
+
+	swarm_door_expect(s, GUEST_MANAGER, !s->connected);
+}
+
+void swarm_call_connected(struct swarm *s, bool connected)
+{
+	s->connected = connected;
+	if (!connected) {
+		world_timer_start(&s->world, &s->alone, ALONE_MS);
+		return;
+	}
+	world_timer_stop(&s->world, &s->alone);
+	swarm_door_expect(s, GUEST_MANAGER, false);
+}
+
+/* Calling */
+
+struct call {
+	struct swarm *swarm;
+	struct call_round *round;
+	struct stream *stream;
+};
+
+static void round_go_on(struct swarm *s, struct call_round *r);
+
+static void call_open(struct stream *stream, void *data)
+{
+	struct call_card card = {0};
+
+	card_fill(((struct call *)data)->swarm, &card);
+	card_send(stream, &card);
+}
+
+/*
+ * Records that the called node does not follow. Earlier releases give no reason, and refuse every
+ * generation whose number is not higher than their own.
+ */
+static void refusal_note(struct swarm *s, const struct stream_peer *peer,
+			 const struct call_card *card)
+{
+	const struct generation *own = swarm_generation(s), *theirs = &card->generation;
+	const struct node *n = swarm_store(s) ? store_node(swarm_store(s), peer->node_id) : NULL;
+	const char *why = card->refusal;
+	struct err e = ERR_INIT;
+
+	if (card->removed)
+		why = "this manager was removed from the swarm; run `swarm leave --force` here";
+	else if (!why && theirs->number >= own->number &&
+		 generation_compare(own, theirs) != GENERATION_SAME)
+		why = "it belongs to another recovery of this swarm; if this one is to stay, run "
+		      "`shoal swarm recover --force` here";
+	if (!why || !n)
+		return;
+	(void)err_set(&e, -ESTALE, "node %.64s does not follow this manager: %s",
+		      n->description.hostname ? n->description.hostname : n->o.id, why);
+	(void)swarm_rival_met(s, theirs, &e);
+	memcpy(s->rival.peer, peer->node_id, sizeof s->rival.peer);
+}
+
+static void call_recv(struct stream *stream, const struct frame_view *f, void *data)
+{
+	const struct stream_peer *peer = stream_peer(stream);
+	struct swarm *s = ((struct call *)data)->swarm;
+	struct call_card card = {0};
+	struct err e = ERR_INIT;
+
+	stream_close(stream, 0, NULL);
+	if (card_read(f, &card) == 0 && card_judge(s, peer, &card, &e) != SWARM_RIVAL)
+		refusal_note(s, peer, &card);
+	table_done(&call_card_table, &card);
+}
+
+static void call_closed(struct stream *stream, const struct err *why, void *data)
+{
+	struct call *c = data;
+
+	if (why->code < 0)
+		log_debug("could not reach %s: %s", stream_peer(stream)->address, err_text(why));
+	c->round->calls--;
+	round_go_on(c->swarm, c->round);
+	free(c);
+}
+
+static const struct stream_ops call_ops = {
+	.open = call_open,
+	.recv = call_recv,
+	.closed = call_closed,
+};
+
+static char *call_address(const struct node *n)
+{
+	const char *ip = n->status.addr ? n->status.addr : n->data_addr;
+
+	if (n->call_addr)
+		return xstrdup(n->call_addr);
+	if (!ip || !*ip)
+		return NULL;
+	return xasprintf(strchr(ip, ':') ? "[%s]:%s" : "%s:%s", ip, CLUSTER_PORT_TEXT);
+}
+
+static void node_call(struct swarm *s, struct call_round *r, const struct node *n)
+{
+	auto_free char *address = call_address(n);
+	struct stream_target target = {.address = address,
+				       .purpose = STREAM_CALL,
+				       .node_id = n->o.id,
+				       .lenient = true,
+				       .timeout_ms = CALL_TIMEOUT_MS};
+	struct call *c;
+
+	if (!address)
+		return;
+	c = xcalloc(1, sizeof *c);
+	c->swarm = s;
+	c->round = r;
+	if (stream_connect(s->hub, &target, &call_ops, c, &c->stream, NULL) == 0)
+		r->calls++;
+	else
+		free(c);
+}
+
+/*
+ * While this is the only manager every node that has found it is in session here; what the store
+ * says of the others is of the life before.
+ */
+static bool is_missing(const struct swarm *s, const struct node *n, bool sole)
+{
+	if (n->foreign || strcmp(n->o.id, s->state.node) == 0)
+		return false;
+	return sole ? !manager_has_session(s->manager, n->o.id) : n->status.state != NODE_READY;
+}
+
+/* The next of them have their turn, as far as there is room: again when a call has ended. */
+static void round_go_on(struct swarm *s, struct call_round *r)
+{
+	const struct node *n;
+	struct store_walk w;
+
+	if (!r->goes_on || !s->manager)
+		return;
+	store_walk_kind_after(&w, manager_store(s->manager), KIND_NODE, r->last);
+	while (r->calls < LIMIT_CALLS && (n = store_walk_next(&w))) {
+		(void)snprintf(r->last, sizeof r->last, "%s", n->o.id);
+		if (r->managers == (n->call_addr != NULL) && is_missing(s, n, r->sole))
+			node_call(s, r, n);
+	}
+	r->goes_on = r->calls == LIMIT_CALLS;
+}
+
+static void rounds_begin(struct swarm *s)
+{
+	bool sole = swarm_is_sole_manager(s);
+
+	for (size_t i = 0; i < ARRAY_LEN(s->rounds); i++) {
+		struct call_round *r = &s->rounds[i];
+
+		if (!r->goes_on)
+			r->last[0] = '\0';
+		r->goes_on = true;
+		r->sole = sole;
+		round_go_on(s, r);
+	}
+}
+
+static void calling_fire(struct world_timer *t)
+{
+	struct swarm *s = container_of(t, struct swarm, calling);
+	const struct cluster *c = swarm_store(s) ? store_cluster(swarm_store(s)) : NULL;
+	int64_t now = world_wall_ns(&s->world);
+	bool fresh = now - s->calling_since < CALL_SLOW_NS ||
+		     (c && now - c->generation.at < CALL_SLOW_NS);
+
+	/* Other managers would tell the workers where this one is. */
+	if (c && !s->copied && manager_is_leading(s->manager) &&
+	    (c->generation.number || swarm_is_sole_manager(s)))
+		rounds_begin(s);
+	world_timer_start(&s->world, t, fresh ? CALL_MS : CALL_SLOW_MS);
+}
+
+void swarm_call_moved(struct swarm *s)
+{
+	s->calling_since = world_wall_ns(&s->world);
+	world_timer_start(&s->world, &s->calling, CALL_MS);
+}
+
+void swarm_call_start(struct swarm *s)
+{
+	s->connected = false;
+	world_timer_start(&s->world, &s->alone, ALONE_MS);
+	swarm_call_moved(s);
+}
+
+void swarm_call_init(struct swarm *s)
+{
+	s->alone.fire = alone_fire;
+	s->calling.fire = calling_fire;
+	s->rounds[0].managers = true;
+}
+
+void swarm_call_stop(struct swarm *s)
+{
+	world_timer_stop(&s->world, &s->alone);
+	world_timer_stop(&s->world, &s->calling);
+	for (size_t i = 0; i < ARRAY_LEN(s->rounds); i++)
+		s->rounds[i].goes_on = false;
+	swarm_door_expect(s, GUEST_MANAGER, false);
+}

@@ -1,0 +1,317 @@
+/*
+ * A member's certificate: renewed between half and four fifths of its life, and asked for when the
+ * node wants to know what it is in its swarm (swarm_role.c). See swarm_impl.h.
+ */
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/limits/crypt.h"
+#include "base/limits/daemon.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/timers.h"
+#include "node/swarm_impl.h"
+#include "manager/ca/ca.h"
+#include "manager/ca/certify.h"
+
+#define LOOK_MS timer_ms(TIMER_CERT_CHECK, 10000) /* The clock may be set meanwhile. */
+#define SELF_AGAIN_MS 500 /* a manager without a valid one looks whether it has its state */
+#define ASK_AGAIN_MS 5000 /* an answer that does not come by then is asked for again */
+#define PACE_MS 60000     /* between two certificates, where the managers' clocks are others */
+#define SAY_MS 60000      /* between two complaints of the same kind */
+
+static int own_cert(const struct swarm *s, struct cert **ret)
+{
+	return cert_read(s->state.cert, strlen(s->state.cert), ret, NULL);
+}
+
+static enum node_role cert_role_of(const struct cert *c)
+{
+	return cert_info(c)->role == CERT_ROLE_MANAGER ? ROLE_MANAGER : ROLE_WORKER;
+}
+
+/* Asking */
+
+int swarm_key_make(struct buf *ret_key, struct buf *ret_csr, struct err *e)
+{
+	auto_pkey *key = NULL;
+	int rc = pkey_new(&key, e);
+
+	if (rc == 0)
+		rc = buf_reserve(ret_key, LIMIT_PEM);
+	if (rc == 0)
+		rc = pkey_write(key, ret_key, e);
+	return rc == 0 ? csr_new(key, ret_csr, e) : rc;
+}
+
+void swarm_cert_key(const struct swarm *s, struct bytes *ret)
+{
+	auto_cert *cert = NULL;
+
+	if (own_cert(s, &cert) == 0)
+		*ret = (struct bytes){xmemdup(cert_info(cert)->key_sha256, SHA256_LEN), SHA256_LEN};
+}
+
+void swarm_cert_ask(struct swarm *s)
+{
+	auto_buf csr = BUF_INIT(LIMIT_FILE_SMALL);
+	struct session_cert_request r = {.listen_addr = s->state.advertise_addr,
+					 .raft_id = swarm_outdated(s) ? 0 : s->state.raft_id};
+	struct err e = ERR_INIT;
+
+	if (!s->session)
+		return;
+	buf_burn(&s->new_key);
+	if (swarm_key_make(&s->new_key, &csr, &e) < 0) {
+		log_error("a new certificate cannot be asked for: %s", e.msg);
+		return;
+	}
+	r.csr = csr.p;
+	swarm_cert_key(s, &r.held_key);
+	s->asked_ms = world_mono_ms(&s->world);
+	session_client_certify(s->session, &r);
+	free(r.held_key.p);
+	world_timer_start(&s->world, &s->renew, ASK_AGAIN_MS);
+}
+
+/* By the clock, but never soon after the last one: the managers' clocks may be others. */
+static bool renew_is_due(const struct swarm *s)
+{
+	return s->renew_ns <= world_wall_ns(&s->world) &&
+	       (!s->taken_ms || world_mono_ms(&s->world) - s->taken_ms >= PACE_MS);
+}
+
+static void renew_arm(struct swarm *s)
+{
+	int64_t left_ms = (s->renew_ns - world_wall_ns(&s->world)) / NS_PER_MS;
+
+	if (renew_is_due(s))
+		left_ms = 0;
+	else if (left_ms <= 0 || left_ms > LOOK_MS)
+		left_ms = LOOK_MS;
+	world_timer_start(&s->world, &s->renew, (uint64_t)left_ms);
+}
+
+/*
+ * Whether the certificate is valid now; s->untimely says why not. It has ended while the swarm was
+ * off, say, or it was made while a clock was wrong.
+ */
+static bool is_timely(struct swarm *s)
+{
+	int64_t now_ns = world_wall_ns(&s->world);
+	bool before = s->untimely.code == 0;
+	char now[TIME_TEXT_MAX];
+	struct err e = ERR_INIT;
+	auto_cert *cert = NULL;
+
+	if (own_cert(s, &cert) < 0 || cert_timely(cert_info(cert), now_ns, &e) == 0) {
+		s->untimely = ERR_INIT;
+		return true;
+	}
+	time_format(now_ns, now);
+	(void)err_set(&s->untimely, e.code,
+		      "%s, and this machine's clock shows %s: set it if it is wrong; else this "
+		      "node gets a new one by itself once most of the managers are running",
+		      e.msg, now);
+	if (before)
+		log_warn("%s", s->untimely.msg);
+	return false;
+}
+
+/* A manager has the swarm's key in its state: it needs nobody else, once it has the state. */
+static void cert_make(struct swarm *s)
+{
+	auto_buf csr = BUF_INIT(LIMIT_FILE_SMALL);
+	struct session_cert made = {.raft_id = s->state.raft_id, .addr = s->state.advertise_addr};
+	struct err e = ERR_INIT;
+
+	if (!s->manager || manager_readable(s->manager, NULL) < 0)
+		return;
+	buf_burn(&s->new_key);
+	if (swarm_key_make(&s->new_key, &csr, &e) == 0 &&
+	    certify_self(s->manager, csr.p, s->state.node, s->state.raft_id, &made.cert, &e) == 0)
+		swarm_cert_taken(s, &made);
+	else
+		log_debug("this manager cannot give itself a certificate: %s", err_text(&e));
+	free(made.cert);
+}
+
+static void untimely_renew(struct swarm *s)
+{
+	cert_make(s);
+	if (is_timely(s)) { /* the swarm must know the last one of each node: it gives another */
+		swarm_cert_ask(s);
+		return;
+	}
+	if (s->new_key.len == 0 || world_mono_ms(&s->world) - s->asked_ms >= ASK_AGAIN_MS)
+		swarm_cert_ask(s);
+	world_timer_start(&s->world, &s->renew, s->manager ? SELF_AGAIN_MS : ASK_AGAIN_MS);
+}
+
+static void renew_fire(struct world_timer *t)
+{
+	struct swarm *s = container_of(t, struct swarm, renew);
+
+	if (s->unkept && swarm_cert_keep(s, NULL) == 0 && s->state.role == ROLE_WORKER) {
+		swarm_role_leave_log(s);
+		swarm_role_connected(s); /* asks whether the log may go */
+	}
+	if (!is_timely(s))
+		untimely_renew(s);
+	else if (s->new_key.len > 0 || renew_is_due(s))
+		swarm_cert_ask(s);
+	else
+		renew_arm(s);
+}
+
+void swarm_cert_connected(struct swarm *s)
+{
+	if (!is_timely(s) || swarm_outdated(s))
+		swarm_cert_ask(s);
+}
+
+enum node_role swarm_cert_role(const struct swarm *s)
+{
+	auto_cert *cert = NULL;
+
+	return own_cert(s, &cert) < 0 ? s->state.role : cert_role_of(cert);
+}
+
+static void renew_plan(struct swarm *s)
+{
+	auto_cert *cert = NULL;
+
+	if (own_cert(s, &cert) < 0)
+		return;
+	s->renew_ns = ca_renew_at(cert_info(cert), world_random_u64(&s->world));
+	if (is_timely(s))
+		renew_arm(s);
+	else
+		world_timer_start(&s->world, &s->renew, 0);
+}
+
+void swarm_cert_watch(struct swarm *s)
+{
+	renew_plan(s);
+}
+
+/* The answer */
+
+/* Nothing of it is taken before all of it fits. */
+static int cert_check(const struct swarm *s, const struct session_cert *c, struct cert **ret,
+		      struct err *e)
+{
+	auto_pkey *key = NULL;
+	auto_certs chain = {0};
+	auto_certs roots = {0};
+	const struct cert_info *info;
+
+	if (c->status < 0)
+		return err_set(e, c->status, "%s", c->message ? c->message : "no reason was given");
+	if (!c->cert)
+		return err_set(e, -EPROTO, "the manager's answer is incomplete");
+	if (certs_read(c->cert, strlen(c->cert), &chain, e) < 0 ||
+	    certs_read(s->state.roots, strlen(s->state.roots), &roots, e) < 0 ||
+	    certs_verify(&chain, &roots, world_wall_ns(&s->world), e) < 0 ||
+	    pkey_read(buf_text(&s->new_key), s->new_key.len, &key, e) < 0 ||
+	    cert_match(chain.v[0], key, e) < 0)
+		return e->code;
+	info = cert_info(chain.v[0]);
+	if (strcmp(info->common_name, s->state.node) != 0)
+		return err_set(e, -EKEYREJECTED, "it was made for another node");
+	if (info->role == CERT_ROLE_MANAGER && (!c->raft_id || !c->addr))
+		return err_set(e, -EPROTO, "the manager's answer is incomplete");
+	*ret = cert_ref(chain.v[0]);
+	return 0;
+}
+
+int swarm_cert_keep(struct swarm *s, struct err *e)
+{
+	int rc = s->unkept ? swarm_state_store(s->dir, &s->state, e) : 0;
+
+	if (rc == 0)
+		s->unkept = false;
+	return rc;
+}
+
+static void cert_set(struct swarm *s, const struct session_cert *c, enum node_role role)
+{
+	struct err e = ERR_INIT;
+
+	explicit_bzero(s->state.key, strlen(s->state.key));
+	free(s->state.key);
+	s->state.key = xstrdup(buf_text(&s->new_key));
+	buf_burn(&s->new_key);
+	str_set(&s->state.cert, c->cert);
+	s->state.role = role;
+	s->state.raft_id = role == ROLE_MANAGER ? c->raft_id : 0;
+	if (role == ROLE_MANAGER)
+		str_set(&s->state.advertise_addr, c->addr);
+	s->unkept = true;
+	if (swarm_cert_keep(s, &e) < 0) /* it is tried again */
+		log_error("cannot save this node's new certificate: %s", e.msg);
+}
+
+static void identity_set(struct swarm *s)
+{
+	struct tls_identity *identity = NULL;
+	struct err e = ERR_INIT;
+
+	if (swarm_state_identity(&s->state, &identity, &e) < 0) {
+		log_error("this node's new certificate cannot be used: %s", e.msg);
+		return;
+	}
+	stream_hub_set_identity(s->hub, identity);
+	tls_identity_unref(identity);
+}
+
+static void cert_complain(struct swarm *s, const struct err *e)
+{
+	uint64_t now = world_mono_ms(&s->world);
+
+	if (s->complained_ms && now - s->complained_ms < SAY_MS)
+		return;
+	s->complained_ms = now;
+	log_warn("this node did not get a new certificate: %s", err_text(e));
+}
+
+void swarm_cert_taken(struct swarm *s, const struct session_cert *c)
+{
+	auto_cert *cert = NULL;
+	struct err e = ERR_INIT;
+	bool another;
+
+	if (s->phase != SWARM_ACTIVE || s->new_key.len == 0)
+		return;
+	if (cert_check(s, c, &cert, &e) < 0) {
+		cert_complain(s, &e);
+		return; /* it is asked for again */
+	}
+	another = swarm_role_answered(s, cert_role_of(cert), c->raft_id);
+	s->taken_ms = world_mono_ms(&s->world);
+	cert_set(s, c, cert_role_of(cert));
+	if (another) /* Its old log is not used any more. */
+		swarm_machine_accepted(s);
+	log_info("this node has a new certificate, as a %s",
+		 s->state.role == ROLE_MANAGER ? "manager" : "worker");
+	if (another) {
+		swarm_role_change(s);
+	} else {
+		identity_set(s);
+		renew_plan(s);
+		if (s->session)
+			session_client_describe(s->session); /* the old one no longer counts */
+	}
+}
+
+void swarm_cert_init(struct swarm *s)
+{
+	s->new_key = BUF_INIT(LIMIT_PEM);
+	s->renew.fire = renew_fire;
+}
+
+void swarm_cert_stop(struct swarm *s)
+{
+	world_timer_stop(&s->world, &s->renew);
+	buf_burn(&s->new_key);
+}

@@ -1,0 +1,88 @@
+/*
+ * Who may dial this node, and when. A manager always listens (swarm_follow.c). A worker does only
+ * while somebody is expected: a manager that it does not find, or nodes that take an image from it.
+ */
+#include <string.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "node/swarm_impl.h"
+
+/* Another node has connected to this one as its only manager. */
+static void sole_manager_reached(struct swarm *s, const struct stream_peer *peer, bool accepted)
+{
+	const struct node *n = store_node(swarm_store(s), peer->node_id);
+	auto_free char *address = NULL;
+
+	if (strcmp(peer->node_id, s->state.node) == 0)
+		return;
+	if (accepted && peer->purpose == STREAM_SESSION && n && n->o.created < s->started_ns)
+		swarm_machine_accepted(s);
+	if (peer->purpose != STREAM_RAFT || store_node_removed(swarm_store(s), peer->node_id) ||
+	    (n && n->manager))
+		return;
+	/* It takes this node for one of several managers, so the state here may be an old copy. */
+	address = xasprintf("%.*s:%s", (int)(strrchr(peer->address, ':') - peer->address),
+			    peer->address, CLUSTER_PORT_TEXT);
+	swarm_consult(s, &(struct session_manager){.node = (char *)(uintptr_t)peer->node_id,
+						   .addr = address});
+}
+
+static int swarm_accept(struct stream *stream, const struct stream_peer *peer, void *data,
+			struct err *e)
+{
+	struct swarm *s = data;
+
+	if (peer->purpose == STREAM_CALL)
+		return swarm_called(s, stream, e);
+	if (peer->purpose == STREAM_IMAGE)
+		return engine_share_accept(s->config.engine, stream, e);
+	if (s->manager) {
+		int rc = manager_accept(s->manager, stream, peer, e);
+
+		if ((s->copied || s->displaced || peer->purpose == STREAM_RAFT) &&
+		    swarm_is_sole_manager(s))
+			sole_manager_reached(s, peer, rc == 0);
+		return rc;
+	}
+	if (s->state.role == ROLE_MANAGER)
+		return err_set(e, -EAGAIN, "this node's manager is not running");
+	return err_set(e, -EAGAIN, "this node is not a manager");
+}
+
+/* A worker is dialled at the address from which it reaches the managers. */
+static bool door_needs_ip6(const struct swarm_state *state)
+{
+	LIST_EACH (m, &state->managers)
+		if (*str_or_empty(m->addr) == '[')
+			return true;
+	return *str_or_empty(state->advertise_addr) == '[';
+}
+
+int swarm_door_open(struct swarm *s, struct stream_listener **ret, struct err *e)
+{
+	const char *at = s->state.listen_addr;
+
+	/* Clients send 0.0.0.0 where nothing was asked for, on hosts without IPv4 too. */
+	if (at && strncmp(at, "0.0.0.0:", 8) == 0 && door_needs_ip6(&s->state)) {
+		auto_free char *both = xasprintf("[::]:%s", at + 8);
+		int rc = stream_listen(s->hub, both, swarm_accept, s, ret, e);
+
+		if (rc != -EAFNOSUPPORT)
+			return rc;
+	}
+	return stream_listen(s->hub, at, swarm_accept, s, ret, e);
+}
+
+void swarm_door_expect(struct swarm *s, enum swarm_guest guest, bool expected)
+{
+	struct err e = ERR_INIT;
+
+	s->guests = expected ? s->guests | guest : s->guests & ~(unsigned)guest;
+	if (!s->guests && s->door)
+		stream_listener_close(TAKE_PTR(s->door));
+	if (!expected || s->door || s->listener || !s->hub)
+		return;
+	if (swarm_door_open(s, &s->door, &e) < 0)
+		log_debug("no other node can dial this one: %s", e.msg);
+}

@@ -1,0 +1,263 @@
+/*
+ * A swarm of this one manager, founded on a state that there is already: recovered from its own
+ * log, or restored from a backup. The new log is written whole beside the old one before anything
+ * of the node is changed. See swarm_impl.h.
+ */
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/id.h"
+#include "base/limits/crypt.h"
+#include "base/limits/daemon.h"
+#include "base/limits/raft.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "node/swarm_impl.h"
+#include "manager/raft/raft_genesis.h"
+#include "manager/revive.h"
+#include "manager/ca/ca.h"
+#include "manager/ca/certify.h"
+
+#define LEAD_MS 30000 /* a manager alone leads at once, unless its disk is full */
+
+struct founding {
+	struct swarm *swarm;
+	struct swarm_founding what;
+	char generation[ID_CLUSTER_LEN + 1];
+	char cluster[ID_CLUSTER_LEN + 1];
+	int64_t now_ns;
+	struct buf bytes;
+	struct raft_disk *disk;
+	struct seal_key *key;
+	struct world_work work;
+	struct world_timer patience;
+	struct err err;
+	void (*done)(void *arg, const struct err *e);
+	void *arg;
+};
+
+static void founding_end(struct founding *f)
+{
+	void (*done)(void *arg, const struct err *e) = f->done;
+	struct err e = f->err;
+	void *arg = f->arg;
+
+	world_timer_stop(&f->swarm->world, &f->patience);
+	if (f->what.store)
+		store_free(f->what.store);
+	swarm_state_done(&f->what.state);
+	buf_burn(&f->bytes);
+	free(f);
+	done(arg, &e);
+}
+
+/* On the pool: the state of the new swarm, and who this node is in it */
+
+/* The authority is in the state, so that it does not matter whether old certificates have ended. */
+int swarm_identity_issue(struct swarm_state *state, const struct cluster *cluster, int64_t now_ns,
+			 struct err *e)
+{
+	auto_buf key = BUF_SECRET(LIMIT_PEM), csr = BUF_INIT(LIMIT_FILE_SMALL);
+	auto_buf pem = BUF_INIT(LIMIT_FILE_SMALL);
+	auto_ca ca = {0};
+	struct cert_request what = {.node_id = state->node,
+				    .role = CERT_ROLE_MANAGER,
+				    .cluster_id = cluster->o.id,
+				    .now_ns = now_ns,
+				    .life_ns = cluster->spec.ca.node_cert_expiry};
+	char *root_key = xstrndup((const char *)cluster->root_key.p, cluster->root_key.n);
+	int rc = ca_load(cluster->root_cert, root_key, &ca, e);
+
+	mem_burn(root_key, strlen(root_key));
+	if (rc == 0)
+		rc = swarm_key_make(&key, &csr, e);
+	if (rc == 0)
+		rc = ca_issue(&ca, csr.p, csr.len, &what, &pem, e);
+	if (rc < 0)
+		return rc;
+	str_set(&state->cluster, cluster->o.id);
+	str_set(&state->roots, cluster->root_cert);
+	free(state->cert);
+	state->cert = buf_take(&pem);
+	if (state->key)
+		mem_burn(state->key, strlen(state->key));
+	state->key = buf_take(&key);
+	return 0;
+}
+
+static void found_run(struct world_work *work)
+{
+	struct founding *f = container_of(work, struct founding, work);
+	struct swarm_state *state = &f->what.state;
+	const struct swarm_preflight *found = f->what.preflight;
+	struct revive_self self = {.node = state->node,
+				   .raft_id = state->raft_id,
+				   .addr = state->advertise_addr,
+				   .data_addr = state->data_addr,
+				   .generation = f->generation,
+				   .cluster = f->what.beside ? f->cluster : NULL,
+				   .availability = f->what.availability,
+				   .now_ns = f->now_ns,
+				   .base = f->what.base,
+				   .number = found->report->generation.number,
+				   .takeover = found->report->generation.takeover,
+				   .running = &found->running,
+				   .present = &found->present};
+	const struct cluster *cluster;
+	int rc = revive_renew(f->what.store, &self, &f->err);
+
+	if (rc < 0)
+		return;
+	cluster = store_cluster(f->what.store);
+	if (swarm_identity_issue(state, cluster, f->now_ns, &f->err) < 0)
+		return;
+	state->role = ROLE_MANAGER;
+	state->data_port = cluster->data_port ? cluster->data_port : DATA_PORT;
+	table_done(&generation_table, &state->generation);
+	table_copy(&generation_table, &state->generation, &cluster->generation);
+	f->bytes = BUF_SECRET(LIMIT_SNAPSHOT);
+	if (revive_encode(f->what.store, &f->bytes) < 0)
+		(void)err_set(&f->err, -EMSGSIZE, "the state of the swarm is too large");
+	store_free(TAKE_PTR(f->what.store)); /* here, as it takes its time */
+}
+
+/* The new log takes its place, and the node is a manager again */
+
+static void found_answered(void *arg, int status, const char *node, const struct err *e)
+{
+	struct founding *f = arg;
+
+	(void)node;
+	f->swarm->until_leads = false;
+	if (status < 0)
+		f->err = *e;
+	founding_end(f);
+}
+
+static void patience_fire(struct world_timer *t)
+{
+	struct founding *f = container_of(t, struct founding, patience);
+	struct err e = ERR_INIT;
+
+	(void)err_set(
+		&e, -ETIMEDOUT,
+		"the swarm was recovered, but this manager does not lead it yet: see its log, "
+		"and whether the disk is full");
+	swarm_answer(f->swarm, e.code, &e);
+}
+
+/* From here on the daemon may stop as always: then `found_answered` comes. */
+static void lead_await(struct founding *f)
+{
+	struct swarm *s = f->swarm;
+
+	s->changing = false;
+	s->done = found_answered;
+	s->done_arg = f;
+	f->patience.fire = patience_fire;
+	if (s->manager && !manager_is_leading(s->manager)) {
+		s->until_leads = true;
+		world_timer_start(&s->world, &f->patience, LEAD_MS);
+		return;
+	}
+	swarm_answer(s, s->manager ? 0 : s->error.code, &s->error);
+}
+
+static int state_switch(struct founding *f, struct err *e)
+{
+	struct swarm *s = f->swarm;
+	int rc;
+
+	f->what.state.host = swarm_machine_read(s->dir).host;
+	rc = swarm_state_store(s->dir, &f->what.state, e);
+	if (rc < 0)
+		return rc;
+	s->damage = ERR_INIT;
+	s->displaced = false;
+	s->rival = (struct swarm_rival){0};
+	swarm_state_done(&s->state);
+	s->state = f->what.state;
+	f->what.state = (struct swarm_state){0};
+	return 0;
+}
+
+static void log_written(void *arg, int status, const struct err *e)
+{
+	struct founding *f = arg;
+	struct swarm *s = f->swarm;
+
+	raft_disk_free(TAKE_PTR(f->disk));
+	seal_key_unref(TAKE_PTR(f->key));
+	if (status < 0)
+		f->err = *e;
+	else if (s->closed)
+		(void)err_set(&f->err, -ECANCELED, "the daemon stops: nothing was changed");
+	if (f->err.code || state_switch(f, &f->err) < 0) {
+		founding_end(f);
+		return;
+	}
+	s->error = ERR_INIT;
+	if (swarm_start(s, &f->err) < 0)
+		founding_end(f);
+	else
+		lead_await(f);
+}
+
+static int found_log_write(struct founding *f, struct err *e)
+{
+	struct swarm *s = f->swarm;
+	struct raft_genesis_config config = {.id = f->what.state.raft_id,
+					     .node = f->what.state.node,
+					     .index = f->what.index,
+					     .term = f->what.term,
+					     .state = &f->bytes};
+	auto_free char *dir = NULL;
+	int rc = swarm_log_prepare(s->dir, &dir, e);
+
+	if (rc == 0)
+		rc = swarm_seal_key(s, &f->key, e);
+	if (rc == 0)
+		rc = raft_disk_new(&f->disk, s->config.loop, dir, f->key, e);
+	if (rc == 0)
+		raft_genesis(raft_disk_io(f->disk), &config, log_written, f);
+	return rc;
+}
+
+static void found_ran(struct world_work *work)
+{
+	struct founding *f = container_of(work, struct founding, work);
+
+	if (f->swarm->closed && !f->err.code)
+		(void)err_set(&f->err, -ECANCELED, "the daemon stops: nothing was changed");
+	if (!f->err.code && found_log_write(f, &f->err) == 0)
+		return;
+	seal_key_unref(TAKE_PTR(f->key));
+	founding_end(f);
+}
+
+/* The only manager that there is. */
+static void found_self_remember(struct swarm_state *state)
+{
+	const struct session_manager self = {.node = state->node, .addr = state->advertise_addr};
+
+	swarm_state_managers_set(state, &self, 1, 0);
+}
+
+void swarm_found(struct swarm *s, struct swarm_founding *what,
+		 void (*done)(void *arg, const struct err *e), void *arg)
+{
+	struct founding *f = xcalloc(1, sizeof *f);
+
+	f->swarm = s;
+	f->what = *what;
+	*what = (struct swarm_founding){0};
+	f->what.state.raft_id = certify_raft_id(&s->world);
+	found_self_remember(&f->what.state);
+	id_cluster(f->generation);
+	id_cluster(f->cluster);
+	f->now_ns = world_wall_ns(&s->world);
+	f->done = done;
+	f->arg = arg;
+	f->work = (struct world_work){.run = found_run, .done = found_ran};
+	world_work(&s->world, &f->work);
+}

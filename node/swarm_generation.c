@@ -1,0 +1,268 @@
+/*
+ * Decides what a node does when it meets another generation of its swarm (model/value/generation.h).
+ *
+ * A take-over is followed at once. A recovery is followed by a worker only if its known managers
+ * have no quorum, and by a manager only if it loses no client write (swarm_yield.c). A
+ * generation that is not followed is a rival: `info` names it until an operator has decided.
+ */
+#include "base/log.h"
+#include "base/mem.h"
+#include "node/swarm_impl.h"
+
+#define RIVAL_SHOWN_MS 150000    /* Rivals call each other at least once a minute. */
+#define RANK_MAX (INT64_MAX / 2) /* leaves room to exceed whatever a peer claims */
+
+const struct generation *swarm_generation(const struct swarm *s)
+{
+	const struct store *store = swarm_store(s);
+
+	return store ? &store_cluster(store)->generation : &s->state.generation;
+}
+
+static void generation_store(struct swarm *s, const struct generation *g)
+{
+	struct err e = ERR_INIT;
+
+	table_done(&generation_table, &s->state.generation);
+	table_copy(&generation_table, &s->state.generation, g);
+	if (swarm_state_update(s->dir, &s->state, &e) < 0)
+		log_error("cannot save this node's generation of the swarm: %s", e.msg);
+}
+
+void swarm_generation_follow(struct swarm *s, const struct call_card *card)
+{
+	const struct generation *theirs = &card->generation, *own = swarm_generation(s);
+
+	log_warn("the swarm was recovered on node %s as generation %llu; this node leaves "
+		 "generation %llu and follows it",
+		 str_or_empty(theirs->node), (unsigned long long)theirs->number,
+		 (unsigned long long)own->number);
+	if (s->state.role == ROLE_MANAGER) {
+		if (!s->state.old_log)
+			s->state.old_log = swarm_log_old(world_wall_ns(&s->world), own);
+		log_warn("this manager gives way and continues as a worker; its state is kept in "
+			 "%s/%s",
+			 s->dir, s->state.old_log);
+	}
+	s->state.role = ROLE_WORKER;
+	s->state.raft_id = 0;
+	s->rival = (struct swarm_rival){0};
+	if (card->managers.n)
+		swarm_state_managers_set(&s->state, card->managers.v, card->managers.n, 0);
+	generation_store(s, theirs);
+}
+
+/* Rivals */
+
+const char *swarm_rival_trouble(struct swarm *s)
+{
+	struct swarm_rival *r = &s->rival;
+
+	if (world_mono_ms(&s->world) - r->met_ms > RIVAL_SHOWN_MS ||
+	    (s->manager && r->peer[0] && manager_has_session(s->manager, r->peer)))
+		r->why = ERR_INIT;
+	return r->why.code ? r->why.msg : NULL;
+}
+
+int swarm_rival_met(struct swarm *s, const struct generation *theirs, struct err *e)
+{
+	struct swarm_rival *r = &s->rival;
+
+	e->code = SWARM_RIVAL;
+	if (!swarm_rival_trouble(s))
+		log_warn("%s", e->msg);
+	r->why = *e;
+	r->peer[0] = '\0';
+	r->met_ms = world_mono_ms(&s->world);
+	r->number = MAX_OF(r->number, MIN_OF(theirs->number, (uint64_t)RANK_MAX));
+	r->takeover = MAX_OF(r->takeover, MIN_OF(theirs->takeover, (uint64_t)RANK_MAX));
+	return e->code;
+}
+
+static int refuse_rival(struct swarm *s, const struct generation *theirs, struct err *e)
+{
+	(void)err_set(
+		e, -ESTALE,
+		"two swarms were recovered from the same one: this node belongs to that of "
+		"node %.32s, and met that of node %.32s. Run `shoal swarm recover --force` on "
+		"the manager that is to stay: the other gives way then",
+		str_or_empty(swarm_generation(s)->node), str_or_empty(theirs->node));
+	return swarm_rival_met(s, theirs, e);
+}
+
+static int refuse_old(const struct generation *own, const struct generation *theirs, struct err *e)
+{
+	return err_set(e, -ESTALE,
+		       "that manager is of generation %llu of the swarm, which has ended: it was "
+		       "recovered on node %s as generation %llu",
+		       (unsigned long long)theirs->number, str_or_empty(own->node),
+		       (unsigned long long)own->number);
+}
+
+/* Asking the known managers */
+
+/* Returns the card of a manager that has a leader in this node's generation, or NULL. */
+static const struct call_card *leader_find(const struct swarm *s, const struct survey_answer *v,
+					   size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (v[i].card && v[i].card->leader && !v[i].removed &&
+		    generation_compare(swarm_generation(s), &v[i].card->generation) ==
+			    GENERATION_SAME)
+			return v[i].card;
+	return NULL;
+}
+
+/* Returns whether most known managers are running, so that they may be electing a leader. */
+static bool quorum_is_running(const struct swarm *s, const struct survey_answer *v, size_t n)
+{
+	size_t running = 0;
+
+	for (size_t i = 0; i < n; i++)
+		running += v[i].card && v[i].card->manages && !v[i].removed &&
+			   generation_compare(swarm_generation(s), &v[i].card->generation) ==
+				   GENERATION_SAME;
+	return running > n / 2;
+}
+
+/* A manager of another generation can remove this node only if the node would follow it. */
+static void removal_check(struct swarm *s, const struct survey_answer *a)
+{
+	const struct generation *theirs = a->card ? &a->card->generation : swarm_generation(s);
+	struct err e = ERR_INIT;
+
+	if (generation_compare(swarm_generation(s), theirs) == GENERATION_SAME)
+		swarm_removed(s);
+	else if (a->card)
+		(void)swarm_generation_judge(s, theirs, a->card->managers.v, a->card->managers.n,
+					     &e);
+}
+
+/* The only manager was restored from a copy that is older than the swarm's other managers. */
+static void rollback_check(struct swarm *s, const struct call_card *led)
+{
+	struct err e = ERR_INIT;
+
+	if (!swarm_is_sole_manager(s) || led->managers.n < 2 ||
+	    led->version <= store_version(swarm_store(s)))
+		return;
+	(void)err_set(&e, -ESTALE,
+		      "the state of this manager is an old copy: the swarm has other managers now, "
+		      "and %.64s leads it",
+		      led->leader);
+	swarm_state_managers_set(&s->state, led->managers.v, led->managers.n, led->version);
+	if (swarm_state_update(s->dir, &s->state, NULL) == 0)
+		swarm_outdated_set(s, &e);
+}
+
+static void candidate_decide(struct swarm *s, const struct call_card *led)
+{
+	const struct generation *theirs = &s->candidate->generation;
+	struct err e = ERR_INIT;
+
+	if (s->state.role == ROLE_MANAGER || s->connected || s->state.removed ||
+	    generation_compare(swarm_generation(s), theirs) != GENERATION_NEWER)
+		return;
+	if (!led) {
+		swarm_generation_follow(s, s->candidate);
+		swarm_role_change(s);
+		return;
+	}
+	(void)err_set(&e, -ESTALE,
+		      "a second swarm was recovered from this one on node %.32s; this node stays "
+		      "with the swarm that %.64s leads",
+		      str_or_empty(theirs->node), led->leader);
+	(void)swarm_rival_met(s, theirs, &e);
+}
+
+/* A manager that starts after a recovery need not wait until the recovered one calls it. */
+static void recovery_check(struct swarm *s, const struct call_card *card)
+{
+	struct err e = ERR_INIT;
+
+	if (card && card->leader && s->state.role == ROLE_MANAGER &&
+	    generation_compare(swarm_generation(s), &card->generation) == GENERATION_NEWER)
+		(void)swarm_generation_judge(s, &card->generation, card->managers.v,
+					     card->managers.n, &e);
+}
+
+static void consulted(void *arg, const struct survey_answer *v, size_t n)
+{
+	struct swarm *s = arg;
+	const struct call_card *led = leader_find(s, v, n);
+
+	if (swarm_is_steady(s)) {
+		if (led)
+			rollback_check(s, led);
+		for (size_t i = 0; i < n && !led; i++)
+			if (v[i].removed)
+				removal_check(s, &v[i]);
+		for (size_t i = 0; i < n; i++)
+			recovery_check(s, v[i].card);
+		if (s->candidate && (led || !quorum_is_running(s, v, n)))
+			candidate_decide(s, led);
+	}
+	table_free(&call_card_table, TAKE_PTR(s->candidate));
+	s->consulting = false;
+}
+
+void swarm_consult(struct swarm *s, const struct session_manager *only)
+{
+	const struct survey survey = {.swarm = s,
+				      .hub = s->hub,
+				      .managers = only ? only : s->state.managers.v,
+				      .n = only ? 1 : s->state.managers.n,
+				      .done = consulted,
+				      .arg = s};
+
+	if (s->consulting || !swarm_is_steady(s))
+		return;
+	s->consulting = true;
+	swarm_survey(&survey);
+}
+
+/* Deciding */
+
+static int newer_judge(struct swarm *s, const struct call_card *card, bool take_over, struct err *e)
+{
+	if (!swarm_is_steady(s))
+		return err_set(e, -ESTALE, "this node is changing its role");
+	if (swarm_founder_check(s, &card->generation, e) < 0)
+		return e->code;
+	if (take_over) {
+		swarm_generation_follow(s, card);
+		swarm_role_change(s);
+		return err_set(e, -ESTALE, "this node follows a take-over of its swarm");
+	}
+	if (s->connected && !swarm_store(s))
+		return err_set(e, -ESTALE, "this node has a session with a manager of its swarm");
+	if (s->state.role == ROLE_MANAGER)
+		return swarm_yield(s, card, e);
+	table_free(&call_card_table, s->candidate);
+	s->candidate = table_dup(&call_card_table, card);
+	swarm_consult(s, NULL);
+	return err_set(e, -ESTALE, "this node is checking whether its swarm still has a leader");
+}
+
+int swarm_generation_judge(struct swarm *s, const struct generation *theirs,
+			   const struct session_manager *managers, size_t n, struct err *e)
+{
+	const struct generation *own = swarm_generation(s);
+	enum generation_order order = generation_compare(own, theirs);
+	const struct call_card card = {
+		.generation = *theirs, /* lent */
+		.managers = {(struct session_manager *)(uintptr_t)managers, n}};
+
+	if (s->state.removed)
+		return err_set(e, -EACCES, SESSION_REMOVED, s->state.node);
+	if (order == GENERATION_OLDER)
+		return refuse_old(own, theirs, e);
+	if (order == GENERATION_RIVAL)
+		return refuse_rival(s, theirs, e);
+	if (order != GENERATION_SAME)
+		return newer_judge(s, &card, order == GENERATION_TAKEOVER, e);
+	if (s->state.generation.number != theirs->number ||
+	    s->state.generation.takeover != theirs->takeover)
+		generation_store(s, theirs);
+	return 0;
+}

@@ -1,0 +1,105 @@
+/*
+ * A raft log that takes the place of another, in steps that may be cut short anywhere; what was
+ * there is kept. See swarm_state.h.
+ */
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/limits/raft.h"
+#include "base/mem.h"
+#include "node/swarm_state.h"
+
+#define NEW_LOG "raft.new"
+
+int swarm_log_prepare(const char *dir, char **ret, struct err *e)
+{
+	auto_free char *path = xasprintf("%s/" NEW_LOG, dir);
+	int rc = dir_make(dir, 0700, e);
+
+	if (rc == 0)
+		rc = dir_remove(AT_FDCWD, path, e);
+	if (rc == 0)
+		rc = dir_make(path, 0700, e);
+	if (rc == 0)
+		*ret = TAKE_PTR(path);
+	return rc;
+}
+
+static int log_move(int dirfd, const char *dir, const char *from, const char *to, struct err *e)
+{
+	if (renameat(dirfd, from, dirfd, to) < 0 && errno != ENOENT)
+		return err_sys(e, "cannot rename %s/%s to %s", dir, from, to);
+	return fsync(dirfd) < 0 ? err_sys(e, "cannot write %s", dir) : 0;
+}
+
+static int is_kept(const struct dirent *entry)
+{
+	return strncmp(entry->d_name, SWARM_OLD_LOG, strlen(SWARM_OLD_LOG)) == 0;
+}
+
+/* Their names are dates. */
+static void old_logs_trim(int dirfd, const char *dir)
+{
+	struct dirent **v;
+	int n = scandir(dir, &v, is_kept, alphasort);
+
+	for (int i = 0; i < n; i++) {
+		if (n - i > LIMIT_OLD_LOGS)
+			(void)dir_remove(dirfd, v[i]->d_name, NULL);
+		free(v[i]);
+	}
+	if (n >= 0)
+		free(v);
+}
+
+/* Its name is its time, with the new generation's number, so that no two are the same. */
+char *swarm_log_old(int64_t now_ns, const struct generation *g)
+{
+	time_t now = (time_t)(now_ns / NS_PER_SEC);
+	struct tm tm;
+	char text[32];
+
+	(void)gmtime_r(&now, &tm);
+	(void)strftime(text, sizeof text, "%Y%m%dT%H%M%SZ", &tm);
+	return xasprintf(SWARM_OLD_LOG "%s-%llu", text, (unsigned long long)g->number);
+}
+
+/* The log says nothing without its key, which a worker does not keep. */
+static int old_log_lay(int fd, const char *dir, const char *old, struct err *e)
+{
+	if (faccessat(fd, old, F_OK, 0) == 0)
+		return 0;
+	if (linkat(fd, "raft.key", fd, "raft/raft.key", 0) < 0 && errno != EEXIST &&
+	    errno != ENOENT)
+		return err_sys(e, "cannot keep the key of %s/raft", dir);
+	return log_move(fd, dir, "raft", old, e);
+}
+
+int swarm_log_switch(const char *dir, struct swarm_state *s, struct err *e)
+{
+	auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int rc = 0;
+
+	if (fd < 0)
+		return err_sys(e, "cannot open %s", dir);
+	if (s->role != ROLE_MANAGER) {
+		rc = old_log_lay(fd, dir, s->old_log, e);
+		if (rc == 0)
+			(void)unlinkat(fd, "raft.key", 0);
+	} else if (faccessat(fd, NEW_LOG, F_OK, 0) == 0) { /* else it has its place already */
+		rc = old_log_lay(fd, dir, s->old_log, e);
+		if (rc == 0)
+			rc = log_move(fd, dir, NEW_LOG, "raft", e);
+	}
+	if (rc < 0)
+		return rc;
+	old_logs_trim(fd, dir);
+	free(TAKE_PTR(s->old_log));
+	s->log_id = s->role == ROLE_MANAGER ? s->raft_id : 0;
+	return swarm_state_update(dir, s, e);
+}

@@ -1,0 +1,160 @@
+/*
+ * The checks before a recovery or a take-over: is the swarm really without a quorum, and what
+ * would be lost?
+ *
+ * The managers of the recovered state are asked with a temporary certificate from the swarm's own
+ * authority, because this node may have none that is valid.
+ */
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "node/swarm_impl.h"
+#include "manager/inventory.h"
+#include "manager/revive.h"
+
+static void target_add(struct swarm_state *asker, const char *node, const char *address)
+{
+	if (!address)
+		return;
+	LIST_EACH (m, &asker->managers)
+		if (strcmp(m->addr, address) == 0)
+			return;
+	*LIST_ADD(&asker->managers) =
+		(struct session_manager){.node = xstrdup(node), .addr = xstrdup(address)};
+}
+
+int swarm_preflight_prepare(struct swarm_preflight *p, const struct store *store,
+			    const struct swarm_state *self, int64_t now_ns, struct err *e)
+{
+	const struct node *n;
+	struct store_walk w;
+
+	table_copy(&generation_table, &p->generation, &store_cluster(store)->generation);
+	inventory_take(store, &p->inventory);
+	LIST_EACH (m, &self->managers)
+		target_add(&p->asker, m->node, m->addr);
+	for (store_walk_kind(&w, store, KIND_NODE); (n = store_walk_next(&w));) {
+		p->managers += n->manager != NULL;
+		/* A manager that an earlier recovery gave up may be leading a rival. */
+		if (n->manager || n->status.state != NODE_READY)
+			target_add(&p->asker, n->o.id,
+				   n->manager ? n->manager->addr : n->call_addr);
+	}
+	p->asker.node = xstrdup(self->node);
+	return swarm_identity_issue(&p->asker, store_cluster(store), now_ns, e);
+}
+
+static void card_take(struct swarm_preflight *p, const struct survey_answer *a)
+{
+	const struct call_card *card = a->card;
+	enum generation_order order = generation_compare(&p->generation, &card->generation);
+
+	p->number = MAX_OF(p->number, card->generation.number);
+	p->takeover = MAX_OF(p->takeover, card->generation.takeover);
+	if (card->inventory && card->leader && !p->report->compared) {
+		p->report->compared = xstrdup(card->leader);
+		inventory_compare(&p->inventory, card->inventory, p->report);
+	}
+	p->original = p->original || (card->manages && strcmp(a->node, p->asker.node) == 0);
+	if (order == GENERATION_OLDER || order == GENERATION_RIVAL)
+		return;
+	p->removed = p->removed || a->removed;
+	p->legacy = p->legacy || (!card->manages && card->managers.n);
+	if (card->leader && !p->leader)
+		p->leader = xstrdup(card->leader);
+	if (card->manages || card->managers.n)
+		strs_add(&p->running, a->node);
+}
+
+static void hub_closed(void *arg)
+{
+	struct swarm_preflight *p = arg;
+
+	p->hub = NULL;
+	p->done(p);
+}
+
+static void surveyed(void *arg, const struct survey_answer *v, size_t n)
+{
+	struct swarm_preflight *p = arg;
+
+	for (size_t i = 0; i < n; i++) {
+		if (v[i].card)
+			card_take(p, &v[i]);
+		else
+			p->removed = p->removed || v[i].removed;
+		if (v[i].card || v[i].refused)
+			strs_add(&p->present, v[i].node);
+	}
+	p->quorum = p->running.n && p->running.n + (p->swarm->manager != NULL) > p->managers / 2;
+	LIST_EACH (m, &p->report->given_up)
+		m->reachable = strs_has(&p->running, m->id);
+	stream_hub_close(p->hub, hub_closed, p);
+}
+
+void swarm_preflight_run(struct swarm_preflight *p, void (*done)(struct swarm_preflight *p))
+{
+	struct survey survey = {.swarm = p->swarm,
+				.managers = p->asker.managers.v,
+				.n = p->asker.managers.n,
+				.wants_inventory = true,
+				.done = surveyed,
+				.arg = p};
+	struct tls_identity *identity = NULL;
+
+	p->done = done;
+	p->hub = survey.hub = stream_hub_new(p->swarm->config.loop, &(struct stream_hub_conf){0});
+	if (swarm_state_identity(&p->asker, &identity, NULL) == 0) {
+		stream_hub_set_identity(p->hub, identity);
+		tls_identity_unref(identity);
+	}
+	swarm_survey(&survey);
+}
+
+int swarm_preflight_check(const struct swarm_preflight *p, struct err *e)
+{
+	static const char *const advice =
+		"Remove lost managers with `node rm --force`. To take the swarm over anyway, run "
+		"`shoal swarm recover --force`; with --dry-run it lists what would be lost";
+
+	if (p->leader)
+		return err_set(e, -EBUSY,
+			       "this swarm works, and %.64s leads it: recovering it here would "
+			       "split it. %s",
+			       p->leader, advice);
+	/* Managers keep sessions only while they have a leader. Earlier releases do not name it. */
+	if (p->quorum || (p->swarm->connected && (p->legacy || !p->swarm->manager)))
+		return err_set(e, -EBUSY,
+			       "most managers of this swarm are running and can elect a leader: "
+			       "recovering it here would split it. %s",
+			       advice);
+	return 0;
+}
+
+void swarm_preflight_number(struct swarm_preflight *p, bool take_over)
+{
+	const struct swarm *s = p->swarm;
+	struct generation *next = &p->report->generation;
+	uint64_t now_ms = (uint64_t)MAX_OF(world_wall_ns(&s->world), 0) / NS_PER_MS;
+	uint64_t number = MAX_OF(p->number, s->rival.number);
+	uint64_t rank = MAX_OF(p->takeover, s->rival.takeover);
+
+	next->number = p->generation.number + 1;
+	next->takeover = p->generation.takeover;
+	if (!take_over)
+		return;
+	next->number = MAX_OF(next->number, number + 1);
+	rank = MAX_OF(next->takeover, rank);
+	next->takeover = MAX_OF(rank + 1, now_ms);
+}
+
+void swarm_preflight_done(struct swarm_preflight *p)
+{
+	swarm_state_done(&p->asker);
+	table_done(&generation_table, &p->generation);
+	table_done(&inventory_table, &p->inventory);
+	strs_done(&p->running);
+	strs_done(&p->present);
+	free(p->leader);
+}

@@ -1,0 +1,62 @@
+/*
+ * A join is answered when the node is what it was asked to be, so that whoever asked can go on:
+ * its agent has a session, and a manager has the swarm's state. The membership itself is older, and
+ * stays whatever comes of the wait. See swarm_impl.h.
+ */
+#include <errno.h>
+
+#include "node/swarm_impl.h"
+
+#define READY_LOOK_MS 20
+#define READY_WAIT_MS 20000 /* docker's patience as well */
+
+static bool is_ready(const struct swarm *s)
+{
+	if (s->state.role == ROLE_MANAGER)
+		return s->manager && manager_readable(s->manager, NULL) == 0;
+	return s->connected;
+}
+
+static void ready_end(struct swarm *s, int status, const struct err *e)
+{
+	s->ready_by_ms = 0;
+	world_timer_stop(&s->world, &s->ready);
+	swarm_answer(s, status, e);
+}
+
+static void ready_look(struct world_timer *t)
+{
+	struct swarm *s = container_of(t, struct swarm, ready);
+	struct err e = ERR_INIT;
+	int rc = 0;
+
+	if (!is_ready(s) && world_mono_ms(&s->world) < s->ready_by_ms) {
+		world_timer_start(&s->world, &s->ready, READY_LOOK_MS);
+		return;
+	}
+	if (!is_ready(s))
+		rc = err_set(&e, -EAGAIN,
+			     "this node has joined the swarm, but its managers have not answered "
+			     "for %d s: it keeps trying; see `info` and the daemon's log",
+			     READY_WAIT_MS / 1000);
+	ready_end(s, rc, &e);
+}
+
+void swarm_ready_await(struct swarm *s)
+{
+	s->ready.fire = ready_look;
+	s->ready_by_ms = world_mono_ms(&s->world) + READY_WAIT_MS;
+	ready_look(&s->ready);
+}
+
+void swarm_ready_cancel(struct swarm *s)
+{
+	struct err e = ERR_INIT;
+
+	if (!s->ready_by_ms)
+		return;
+	(void)err_set(&e, -ECANCELED,
+		      "this node had joined the swarm, and was asked for something else before it "
+		      "was ready");
+	ready_end(s, e.code, &e);
+}

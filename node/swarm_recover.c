@@ -1,0 +1,409 @@
+/*
+ * Recovers a swarm from this manager alone, after it has lost its quorum.
+ *
+ * The log is read and the other managers are asked first (swarm_preflight.c). Then this node's part
+ * of the swarm stops, as for a change of role, and starts again as a Raft group of one. Tasks keep
+ * running.
+ */
+#include <string.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "node/swarm_impl.h"
+#include "manager/revive.h"
+
+#define LISTEN_DEFAULT "0.0.0.0:2377" /* what clients send when nothing was asked for */
+
+struct recovering {
+	struct swarm *swarm;
+	bool dry_run, force;
+	bool init;         /* it was requested as `swarm init --force-new-cluster` */
+	bool beside;       /* it becomes a separate swarm, because the original is running */
+	bool last_is_open; /* the last entry of the log is not known to be committed */
+	int64_t now_ns;
+	struct ancestor base;
+	struct swarm_preflight preflight;
+	bool final;               /* the log is read to be gone on with */
+	struct swarm_state state; /* the new state */
+	char *log;                /* the folder */
+	struct seal_key *key;
+	struct store *store;
+	struct raft_disk_found found;
+	struct recovery_report report;
+	struct err err;
+	struct world_work work;
+	swarm_recovered done;
+	void *done_arg;
+};
+
+static void recovering_end(struct recovering *r)
+{
+	r->done(r->done_arg, r->err.code, r->err.code ? NULL : &r->report, &r->err);
+	swarm_state_done(&r->state);
+	swarm_preflight_done(&r->preflight);
+	table_done(&recovery_report_table, &r->report);
+	seal_key_unref(r->key);
+	if (r->store)
+		store_free(r->store);
+	free(r->log);
+	free(r);
+}
+
+/* What only a running manager knows */
+
+static void live_managers(struct recovering *r, struct manager *m)
+{
+	const char *leader = manager_leader(m);
+	const struct node *n = leader ? store_node(manager_store(m), leader) : NULL;
+
+	if (manager_readable(m, NULL) == 0 && leader && !r->preflight.leader)
+		r->report.leader =
+			xstrdup(n && n->description.hostname ? n->description.hostname : leader);
+}
+
+static void live_describe(struct recovering *r)
+{
+	struct manager *m = r->swarm->manager;
+	struct raft_node_stats stats;
+
+	r->report.leader = xstrdup(r->preflight.leader);
+	if (!m)
+		return;
+	raft_node_stats(manager_raft(m), &stats);
+	r->report.running = true;
+	r->report.led = stats.led;
+	r->last_is_open = stats.last_index > stats.commit_index;
+	if (stats.heard) {
+		r->report.silent_ms = xcalloc(1, sizeof(int64_t));
+		*r->report.silent_ms = (int64_t)stats.last_contact_ms;
+		r->report.open = xcalloc(1, sizeof(uint64_t));
+		*r->report.open = stats.last_index - MIN_OF(stats.commit_index, stats.last_index);
+	}
+	live_managers(r, m);
+	if (r->report.leader && r->report.given_up.n)
+		str_set(&r->preflight.leader, r->report.leader);
+}
+
+/* Reading */
+
+static void recover_report_fill(struct recovering *r)
+{
+	revive_describe(r->store, r->state.node, &r->report);
+	table_copy(&generation_table, &r->report.generation, &store_cluster(r->store)->generation);
+	r->report.last_index = r->found.last;
+	if (r->found.damage.code)
+		r->report.damage = xstrdup(r->found.damage.msg);
+}
+
+static void recover_read_run(struct world_work *work)
+{
+	struct recovering *r = container_of(work, struct recovering, work);
+
+	if (revive_read(r->log, r->key, &r->store, &r->found, &r->base, &r->err) < 0 || r->final)
+		return;
+	recover_report_fill(r);
+	(void)swarm_preflight_prepare(&r->preflight, r->store, &r->state, r->now_ns, &r->err);
+	store_free(TAKE_PTR(r->store)); /* here, as it takes its time */
+}
+
+static void recover_read_begin(struct recovering *r, void (*done)(struct world_work *work))
+{
+	r->work = (struct world_work){.run = recover_read_run, .done = done};
+	world_work(&r->swarm->world, &r->work);
+}
+
+/* Carrying it out */
+
+static void again_failed(struct swarm *s)
+{
+	s->changing = false;
+	if (s->closed)
+		swarm_closed(s);
+	else
+		swarm_role_change(s); /* tries until it can */
+}
+
+/* It has come to nothing: the node goes on as what it was. */
+static void recover_undone(struct recovering *r)
+{
+	struct swarm *s = r->swarm;
+
+	log_error("the swarm was not recovered: %s", r->err.msg);
+	recovering_end(r);
+	swarm_stop(s, again_failed);
+}
+
+static void recover_founded(void *arg, const struct err *e)
+{
+	struct recovering *r = arg;
+	struct swarm *s = r->swarm;
+
+	r->err = *e;
+	if (s->changing) {
+		recover_undone(r);
+		return;
+	}
+	if (r->err.code == 0)
+		log_warn("this node is the only manager of its swarm now, which was recovered from "
+			 "it (generation %llu)",
+			 (unsigned long long)s->state.generation.number);
+	if (r->err.code == 0 && r->report.copy)
+		log_warn("the state was a copy, so the nodes of the original swarm are not called; "
+			 "`shoal swarm recover --force` takes them over");
+	recovering_end(r);
+}
+
+/* The log may have grown since it was first read: nobody writes it now. */
+static void recover_final_read(struct world_work *work)
+{
+	struct recovering *r = container_of(work, struct recovering, work);
+	struct swarm_founding f = {.index = r->found.last + 1,
+				   .term = r->found.last_term + 1,
+				   .beside = r->beside,
+				   .base = r->base,
+				   .preflight = &r->preflight};
+
+	if (r->swarm->closed && !r->err.code)
+		(void)err_set(&r->err, -ECANCELED, "the daemon stops: nothing was changed");
+	if (r->err.code) {
+		recover_undone(r);
+		return;
+	}
+	r->state.old_log = swarm_log_old(world_wall_ns(&r->swarm->world), &r->report.generation);
+	r->report.log_kept = xasprintf("%s/%s", r->swarm->dir, r->state.old_log);
+	f.base.node = r->report.node;
+	f.base.copy = r->report.copy;
+	/* Only a leader knows that its last write was not acknowledged, so that others may lack it.
+	 */
+	if (!r->report.led || !r->last_is_open)
+		f.base.digest_before = f.base.digest;
+	f.store = TAKE_PTR(r->store);
+	f.state = r->state;
+	r->state = (struct swarm_state){0};
+	swarm_found(r->swarm, &f, recover_founded, r);
+}
+
+static void recover_stopped(struct swarm *s)
+{
+	struct recovering *r = s->recovering;
+
+	s->recovering = NULL;
+	r->final = true;
+	recover_read_begin(r, recover_final_read);
+}
+
+static int may_recover(struct recovering *r, struct err *e)
+{
+	const struct swarm *s = r->swarm;
+	int rc = r->force ? 0 : swarm_preflight_check(&r->preflight, e);
+
+	if (r->force && r->preflight.original)
+		rc = err_set(e, -EBUSY,
+			     "this node is a copy of a manager that is still running, and cannot "
+			     "take the swarm over from it: stop the original first");
+	if (r->preflight.removed)
+		rc = err_set(e, -EACCES,
+			     "this node was removed from the swarm, which is still running: use "
+			     "`swarm leave --force` here, and join again");
+	/* Docker's way to try a backup. With a cluster ID of its own it cannot disturb the
+	 * original. */
+	r->beside = rc < 0 && r->init && r->report.copy;
+	if (rc < 0 && !r->beside)
+		return rc;
+	*e = ERR_INIT;
+	if ((!swarm_is_steady(s) && !swarm_is_stuck(s)) || s->state.role != ROLE_MANAGER ||
+	    s->state.raft_id != r->state.raft_id)
+		return err_set(e, -EAGAIN, "this node is joining or leaving a swarm: try again");
+	return 0;
+}
+
+static void recover_decide(struct recovering *r)
+{
+	struct swarm *s = r->swarm;
+
+	s->reads--;
+	if (r->err.code == 0 && !r->dry_run)
+		(void)may_recover(r, &r->err);
+	if (r->err.code || r->dry_run) {
+		recovering_end(r);
+		if (s->ended) /* the daemon has stopped meanwhile */
+			swarm_closed(s);
+		return;
+	}
+	s->phase = SWARM_STARTING;
+	s->changing = true;
+	s->recovering = r;
+	swarm_stop(s, recover_stopped);
+}
+
+static void preflight_done(struct swarm_preflight *p)
+{
+	struct recovering *r = container_of(p, struct recovering, preflight);
+	const struct swarm *s = r->swarm;
+
+	live_describe(r);
+	r->report.copy =
+		!r->force && (s->copied || s->displaced || s->refused.code == SESSION_DUPLICATE);
+	swarm_preflight_number(p, r->force);
+	recover_decide(r);
+}
+
+static void first_read(struct world_work *work)
+{
+	struct recovering *r = container_of(work, struct recovering, work);
+
+	if (r->err.code)
+		recover_decide(r);
+	else
+		swarm_preflight_run(&r->preflight, preflight_done);
+}
+
+/* The request */
+
+/* Where it listened on the address that it had, it listens on the new one, at the same port. */
+static void listen_move(struct swarm_state *state, const char *old_ip, const char *address)
+{
+	auto_free char *ip = swarm_address_ip(state->listen_addr);
+
+	if (strcmp(ip, old_ip) != 0)
+		return;
+	free(ip);
+	ip = TAKE_PTR(state->listen_addr);
+	state->listen_addr = xasprintf("%.*s%s", (int)(strrchr(address, ':') - address), address,
+				       strrchr(ip, ':'));
+	if (state->listen_given && *state->listen_given)
+		str_set(&state->listen_given, state->listen_addr);
+}
+
+static int advertise_set(struct swarm_state *state, const char *wanted, struct err *e)
+{
+	auto_free char *old_ip = swarm_address_ip(state->advertise_addr);
+	auto_free char *address = NULL;
+	int rc;
+
+	if (!wanted || !*wanted) {
+		if (swarm_address_is_here(old_ip))
+			return 0;
+		return err_set(e, -EADDRNOTAVAIL,
+			       "the address %s, by which others knew this manager, no longer "
+			       "belongs to this host: give the new one with --advertise-addr",
+			       state->advertise_addr);
+	}
+	rc = swarm_address(wanted, "--advertise-addr", state->advertise_addr, &address, e);
+	if (rc < 0)
+		return rc;
+	/* Tunnels end there too, unless they had an address of their own. */
+	if (!state->data_addr || strcmp(state->data_addr, old_ip) == 0) {
+		free(state->data_addr);
+		state->data_addr = swarm_address_ip(address);
+	}
+	listen_move(state, old_ip, address);
+	str_set(&state->advertise_addr, address);
+	return 0;
+}
+
+static int addresses_set(struct swarm_state *state, const struct swarm_recover *r, struct err *e)
+{
+	auto_free char *given = NULL;
+	int rc;
+
+	if (!state->listen_addr) /* node.json is damaged. */
+		return swarm_addresses_find(state, r->listen_addr, r->advertise_addr,
+					    r->data_path_addr, e);
+	rc = advertise_set(state, r->advertise_addr, e);
+	if (rc == 0 && r->listen_addr && *r->listen_addr &&
+	    strcmp(r->listen_addr, LISTEN_DEFAULT) != 0) {
+		free(TAKE_PTR(state->listen_addr));
+		rc = swarm_listen_address(r->listen_addr, &state->listen_addr, e);
+	}
+	if (rc == 0)
+		swarm_given_renew(state, r->listen_addr, r->advertise_addr, r->data_path_addr);
+	if (rc < 0 || !r->data_path_addr || !*r->data_path_addr)
+		return rc;
+	rc = swarm_address(r->data_path_addr, "--data-path-addr", NULL, &given, e);
+	if (rc < 0)
+		return rc;
+	free(state->data_addr);
+	state->data_addr = swarm_address_ip(given);
+	return 0;
+}
+
+static int recover_check(const struct swarm *s, struct err *e)
+{
+	if (s->phase == SWARM_INACTIVE)
+		return err_set(e, -EAGAIN,
+			       "this node is not part of a swarm: there is nothing to recover. To "
+			       "make one from a backup use `shoal swarm restore`");
+	if (!swarm_is_steady(s) && !swarm_is_stuck(s))
+		return err_set(e, -EAGAIN, "this node is joining or leaving a swarm: try again");
+	if (s->state.role != ROLE_MANAGER)
+		return err_set(e, -EAGAIN,
+			       "this node is a worker and does not have the swarm's state: recover "
+			       "on a node that was a manager, or from a backup (`shoal swarm "
+			       "restore`)");
+	return 0;
+}
+
+static void recover_start(struct swarm *s, const struct swarm_recover *request, bool init,
+			  swarm_recovered done, void *done_arg)
+{
+	struct recovering *r = xcalloc(1, sizeof *r);
+	int rc = recover_check(s, &r->err);
+
+	r->swarm = s;
+	r->dry_run = request->dry_run;
+	r->force = request->force;
+	r->init = init;
+	r->now_ns = world_wall_ns(&s->world);
+	r->preflight = (struct swarm_preflight){.swarm = s, .report = &r->report};
+	r->done = done;
+	r->done_arg = done_arg;
+	if (rc == 0) {
+		swarm_ready_cancel(s);
+		swarm_state_copy(&r->state, &s->state);
+		r->log = xasprintf("%s/raft", s->dir);
+		rc = swarm_seal_key(s, &r->key, &r->err);
+	}
+	if (rc == 0)
+		rc = addresses_set(&r->state, request, &r->err);
+	if (rc < 0) {
+		recovering_end(r);
+		return;
+	}
+	s->reads++;
+	recover_read_begin(r, first_read);
+}
+
+void swarm_recover_begin(void *arg, const struct swarm_recover *request, swarm_recovered done,
+			 void *done_arg)
+{
+	recover_start(arg, request, false, done, done_arg);
+}
+
+/* Docker's `swarm init --force-new-cluster`, which never takes over a running swarm. */
+
+struct again {
+	swarm_done done;
+	void *done_arg;
+};
+
+static void again_done(void *arg, int status, const struct recovery_report *report,
+		       const struct err *e)
+{
+	struct again *a = arg;
+
+	a->done(a->done_arg, status, report ? report->node : NULL, e);
+	free(a);
+}
+
+void swarm_init_again(struct swarm *s, const struct swarm_init *r, swarm_done done, void *done_arg)
+{
+	struct swarm_recover request = {.listen_addr = r->listen_addr,
+					.advertise_addr = r->advertise_addr,
+					.data_path_addr = r->data_path_addr};
+	struct again *a = xcalloc(1, sizeof *a);
+
+	a->done = done;
+	a->done_arg = done_arg;
+	recover_start(s, &request, true, again_done, a);
+}

@@ -1,0 +1,69 @@
+/*
+ * Removed nodes. A node that was removed stops its tasks and never follows any manager again, and
+ * a swarm that is recovered on a removed manager gets none of the other nodes.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "node/swarm_impl.h"
+
+bool swarm_refusal_is_removal(const char *node, const struct err *why)
+{
+	char removed[sizeof SESSION_REMOVED + ID_CLUSTER_LEN];
+
+	(void)snprintf(removed, sizeof removed, SESSION_REMOVED, node);
+	return why->code == -EACCES && strstr(err_text(why), removed);
+}
+
+/* A manager's log is set aside, and stays there until an operator has the node leave. */
+void swarm_removed(struct swarm *s)
+{
+	bool was_manager = s->state.role == ROLE_MANAGER;
+	struct err e = ERR_INIT;
+
+	if (s->state.removed)
+		return;
+	log_warn("this node was removed from its swarm and stops its tasks%s: use `swarm leave` on "
+		 "it%s",
+		 was_manager ? "; it is no longer a manager" : "",
+		 was_manager ? "; until then it keeps the swarm's last state" : "");
+	s->state.removed = true;
+	s->state.role = ROLE_WORKER;
+	s->state.raft_id = 0;
+	if (swarm_state_update(s->dir, &s->state, &e) < 0)
+		log_error("cannot save that this node was removed: %s", e.msg);
+	worker_drop_tasks(s->worker);
+	if (was_manager)
+		swarm_role_change(s);
+}
+
+/* Workers do not hear of removals, but each node knows who the managers were at some version. */
+static bool founder_is_gone(const struct swarm *s, const struct generation *theirs)
+{
+	const struct ancestor *base = generation_ancestor(theirs, swarm_generation(s));
+
+	if (swarm_store(s) && theirs->node && store_node_removed(swarm_store(s), theirs->node))
+		return true;
+	if (!base || !base->node || s->state.managers_version <= base->version)
+		return false;
+	if (theirs->takeover > swarm_generation(s)->takeover &&
+	    strcmp(base->node, str_or_empty(theirs->node)) != 0)
+		return false; /* Another node has taken over with that state, as from a backup. */
+	LIST_EACH (m, &s->state.managers)
+		if (strcmp(m->node, base->node) == 0)
+			return false;
+	return true;
+}
+
+int swarm_founder_check(struct swarm *s, const struct generation *theirs, struct err *e)
+{
+	if (!founder_is_gone(s, theirs))
+		return 0;
+	(void)err_set(e, -ESTALE,
+		      "a second swarm was recovered on node %.32s, which is no longer a manager of "
+		      "this one, and is ignored. Run `swarm leave --force` on that node",
+		      str_or_empty(theirs->node));
+	return swarm_rival_met(s, theirs, e);
+}

@@ -1,0 +1,141 @@
+/*
+ * A backup becomes a swarm again, on a node that is in none. As a rule it is a swarm of its own: it
+ * has the services, networks, secrets, tokens and the authority of the old one, and an id of its
+ * own, so that nodes of the two never mix, whatever still runs. Only who says that the old managers
+ * are lost takes their place. See swarm_impl.h.
+ */
+#include <string.h>
+
+#include "base/id.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "node/swarm_impl.h"
+#include "manager/revive.h"
+
+struct restoring {
+	struct swarm *swarm;
+	struct swarm_founding what;
+	bool dry_run;
+	struct swarm_preflight preflight;
+	struct recovery_report report;
+	struct err err;
+	swarm_recovered done;
+	void *done_arg;
+};
+
+static void restoring_end(struct restoring *r)
+{
+	r->done(r->done_arg, r->err.code, r->err.code ? NULL : &r->report, &r->err);
+	store_free(r->what.store);
+	swarm_state_done(&r->what.state);
+	swarm_preflight_done(&r->preflight);
+	table_done(&recovery_report_table, &r->report);
+	free(r);
+}
+
+static void restore_undone(struct swarm *s)
+{
+	struct err e = ERR_INIT;
+
+	if (swarm_state_remove(s->dir, &e) < 0)
+		log_error("what a failed restore left cannot be removed: %s", e.msg);
+	swarm_state_done(&s->state);
+	s->error = ERR_INIT;
+	s->phase = SWARM_INACTIVE;
+	s->changing = false;
+	if (s->closed)
+		swarm_closed(s);
+}
+
+static void restore_founded(void *arg, const struct err *e)
+{
+	struct restoring *r = arg;
+	struct swarm *s = r->swarm;
+
+	r->err = *e;
+	if (r->err.code == 0)
+		log_warn("this node is the only manager of a swarm that was restored from a backup "
+			 "(generation %llu)",
+			 (unsigned long long)s->state.generation.number);
+	restoring_end(r);
+	if (s->changing)
+		swarm_stop(s, restore_undone);
+}
+
+static int restore_check(const struct restoring *r, struct err *e)
+{
+	const struct swarm *s = r->swarm;
+
+	if (!store_cluster(r->what.store))
+		return err_set(e, -ENODATA, "the backup does not hold the state of a swarm");
+	if (!r->dry_run && (s->phase != SWARM_INACTIVE || s->changing || s->closed))
+		return err_set(e, -EAGAIN, "this node is part of a swarm, or about to be");
+	return 0;
+}
+
+static void restore_decide(struct swarm_preflight *p)
+{
+	struct restoring *r = container_of(p, struct restoring, preflight);
+	struct swarm *s = r->swarm;
+
+	s->reads--;
+	r->report.leader = xstrdup(p->leader);
+	swarm_preflight_number(p, !r->what.beside);
+	if (restore_check(r, &r->err) < 0 || r->dry_run) {
+		restoring_end(r);
+		if (s->ended) /* The daemon has stopped meanwhile. */
+			swarm_closed(s);
+		return;
+	}
+	r->what.state.old_log = swarm_log_old(world_wall_ns(&s->world), &r->report.generation);
+	s->phase = SWARM_STARTING;
+	s->changing = true;
+	swarm_found(s, &r->what, restore_founded, r);
+}
+
+static int restore_prepare(struct restoring *r, const struct swarm_restore *request, struct err *e)
+{
+	struct swarm_founding *f = &r->what;
+	char id[ID_CLUSTER_LEN + 1];
+	int rc = restore_check(r, e);
+
+	if (rc == 0)
+		rc = node_availability_parse(request->availability, &f->availability, e);
+	if (rc == 0 && !r->dry_run)
+		rc = swarm_addresses_find(&f->state, request->listen_addr, request->advertise_addr,
+					  request->data_path_addr, e);
+	if (rc < 0)
+		return rc;
+	id_cluster(id);
+	f->state.node = xstrdup(id);
+	revive_describe(f->store, id, &r->report);
+	table_copy(&generation_table, &r->report.generation, &store_cluster(f->store)->generation);
+	return swarm_preflight_prepare(&r->preflight, f->store, &f->state,
+				       world_wall_ns(&r->swarm->world), e);
+}
+
+void swarm_restore_begin(void *arg, struct swarm_restore *request, swarm_recovered done,
+			 void *done_arg)
+{
+	struct restoring *r = xcalloc(1, sizeof *r);
+
+	*r = (struct restoring){.swarm = arg,
+				.what = {.store = request->state,
+					 .index = 1,
+					 .term = 1,
+					 .beside = !request->take_over,
+					 .preflight = &r->preflight},
+				.dry_run = request->dry_run,
+				.preflight = {.swarm = arg, .report = &r->report},
+				.done = done,
+				.done_arg = done_arg};
+	if (restore_prepare(r, request, &r->err) < 0) {
+		restoring_end(r);
+		return;
+	}
+	r->swarm->reads++;
+	if (request->take_over)
+		swarm_preflight_run(&r->preflight, restore_decide);
+	else /* A separate swarm contacts none of the old nodes. */
+		restore_decide(&r->preflight);
+}

@@ -1,0 +1,202 @@
+/*
+ * What this node is in its swarm. One manager's word may be old, and a refusal may come from one
+ * that lags behind, so they only make this node ask: the swarm answers with a certificate, after a
+ * write that its leader has committed (swarm_cert.c). Only that answer makes a manager lay its log
+ * aside, and the log goes once a later answer shows that the swarm went on without it. What runs is
+ * stopped and started again for a new role, as at a restart of the daemon: containers run on. See
+ * swarm_impl.h.
+ */
+#include <string.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "node/swarm_impl.h"
+
+#define CHANGE_AGAIN_MS 5000
+#define STRAY_MS 3000 /* as another member than a manager says, before the swarm is asked */
+
+static const char *role_name(const struct swarm *s)
+{
+	return s->state.role == ROLE_MANAGER ? "manager" : "worker";
+}
+
+/* What is heard */
+
+/*
+ * Demoted and promoted again before it heard of it, say: the group knows it as another member, or
+ * as none, and nothing would ever reach it. Not at once, as whoever says it may lag behind.
+ */
+static void stray_look(struct swarm *s, enum node_role role, uint64_t raft_id)
+{
+	if (role == ROLE_MANAGER && s->state.role == ROLE_MANAGER && raft_id != 0 &&
+	    raft_id != s->state.raft_id)
+		world_timer_start(&s->world, &s->stray, STRAY_MS);
+	else
+		world_timer_stop(&s->world, &s->stray);
+}
+
+static void stray_fire(struct world_timer *t)
+{
+	swarm_role_doubted(container_of(t, struct swarm, stray),
+			   "the managers know it as another member of their group");
+}
+
+void swarm_role_wanted(struct swarm *s, enum node_role role, uint64_t raft_id)
+{
+	stray_look(s, role, raft_id);
+	if (s->phase != SWARM_ACTIVE || s->new_key.len > 0)
+		return;
+	if (role != s->state.role || role != swarm_cert_role(s))
+		swarm_cert_ask(s);
+}
+
+void swarm_role_doubted(struct swarm *s, const char *why)
+{
+	if (s->phase != SWARM_ACTIVE || s->state.role != ROLE_MANAGER)
+		return;
+	if (!s->doubt.code) {
+		(void)err_set(&s->doubt, -EAGAIN,
+			      "this node may no longer be a manager of its swarm: %s. It keeps the "
+			      "swarm's state, and asks the other managers until one has the "
+			      "swarm's answer",
+			      why);
+		log_warn("%s", s->doubt.msg);
+	}
+	if (s->new_key.len == 0)
+		swarm_cert_ask(s);
+}
+
+void swarm_role_connected(struct swarm *s)
+{
+	if (s->phase == SWARM_ACTIVE && (s->doubt.code || s->copy))
+		swarm_cert_ask(s);
+}
+
+/* The swarm's answer */
+
+static void copy_forget(struct swarm *s)
+{
+	struct err e = ERR_INIT;
+
+	if (!s->copy)
+		return;
+	if (swarm_state_log_forget(s->dir, &e) < 0) {
+		log_error("the state that this node had as a manager cannot be removed: %s", e.msg);
+		return; /* it is tried again with the next session */
+	}
+	s->copy = false;
+}
+
+bool swarm_role_answered(struct swarm *s, enum node_role role, uint64_t raft_id)
+{
+	bool another =
+		role != s->state.role || (role == ROLE_MANAGER && raft_id != s->state.raft_id);
+
+	copy_forget(s); /* it was laid aside before this was asked */
+	if (s->doubt.code && !another)
+		log_info("this node is still a manager of its swarm, as the swarm says");
+	s->doubt = ERR_INIT;
+	return another;
+}
+
+/* Another role */
+
+int swarm_role_settle(struct swarm *s, struct err *e)
+{
+	struct swarm_state *state = &s->state;
+	uint64_t member = state->role == ROLE_MANAGER ? state->raft_id : 0;
+	struct err why = ERR_INIT;
+	int rc = 0;
+
+	if (!member || (state->log_id && state->log_id != member))
+		rc = swarm_state_log_aside(s->dir, e);
+	s->copy = swarm_state_log_is_aside(s->dir);
+	if (rc < 0 || state->log_id == member)
+		return rc;
+	state->log_id = member;
+	if (swarm_state_update(s->dir, state, &why) < 0) /* it is stored with the next change */
+		log_error("cannot save whose log this node has: %s", why.msg);
+	return 0;
+}
+
+void swarm_role_leave_log(struct swarm *s)
+{
+	struct err e = ERR_INIT;
+
+	/* By an older identity on the disk the next start would vote with an empty log. */
+	if (swarm_cert_keep(s, &e) < 0 || swarm_role_settle(s, &e) < 0)
+		log_error("the state that this node had as a manager stays in its place: %s",
+			  e.msg);
+}
+
+static void change_failed(struct swarm *s)
+{
+	s->changing = false;
+	if (s->closed)
+		swarm_closed(s);
+	else
+		world_timer_start(&s->world, &s->change, CHANGE_AGAIN_MS);
+}
+
+void swarm_role_start(struct swarm *s)
+{
+	struct err e = ERR_INIT;
+	int before = s->error.code;
+
+	s->phase = s->damage.code ? SWARM_DAMAGED : SWARM_STARTING;
+	s->error = s->damage;
+	if (s->damage.code || swarm_start(s, &e) == 0)
+		return;
+	if (e.code != before) /* else it was said */
+		log_error("this node cannot be a %s of its swarm yet: %s", role_name(s), e.msg);
+	s->error = e;
+	s->changing = true;
+	swarm_stop(s, change_failed);
+}
+
+static void change_start(struct swarm *s)
+{
+	swarm_role_start(s);
+	if (s->phase == SWARM_ACTIVE && !s->error.code)
+		log_info("this node is a %s of its swarm now", role_name(s));
+}
+
+static void change_stopped(struct swarm *s)
+{
+	s->changing = false;
+	if (s->closed)
+		swarm_closed(s);
+	else
+		change_start(s);
+}
+
+static void change_fire(struct world_timer *t)
+{
+	struct swarm *s = container_of(t, struct swarm, change);
+
+	if (s->phase == SWARM_STARTING) {
+		change_start(s);
+	} else if (s->phase == SWARM_ACTIVE) {
+		s->phase = SWARM_STARTING;
+		s->changing = true;
+		swarm_stop(s, change_stopped);
+	}
+}
+
+void swarm_role_change(struct swarm *s)
+{
+	world_timer_start(&s->world, &s->change, 0);
+}
+
+void swarm_role_init(struct swarm *s)
+{
+	s->stray.fire = stray_fire;
+	s->change.fire = change_fire;
+}
+
+void swarm_role_stop(struct swarm *s)
+{
+	s->doubt = ERR_INIT;
+	world_timer_stop(&s->world, &s->stray);
+	world_timer_stop(&s->world, &s->change);
+}

@@ -1,0 +1,376 @@
+/*
+ * See swarm_state.h.
+ */
+#include "node/swarm_state.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/id.h"
+#include "base/limits/daemon.h"
+#include "base/mem.h"
+
+#define T struct session_manager
+static const struct field saved_manager_fields[] = {
+	FIELD_STR(T, 0, node, "NodeID", 0),
+	FIELD_STR(T, 0, addr, "Addr", 0),
+};
+#undef T
+static const struct table saved_manager_table = {
+	.name = "saved_manager",
+	.fields = saved_manager_fields,
+	.n_fields = ARRAY_LEN(saved_manager_fields),
+	.size = sizeof(struct session_manager),
+};
+
+#define LOG_ASIDE "left"
+#define GONE ".gone" /* behind the folder's name, once the node is in no swarm */
+#define KEY_BEGIN "-----BEGIN PRIVATE KEY-----"
+
+static const char *const role_names[] = {"worker", "manager"};
+
+#define T struct swarm_state
+static const struct field swarm_state_fields[] = {
+	FIELD_STR(T, 0, node, "NodeID", FIELD_REQUIRED),
+	FIELD_STR(T, 0, cluster, "ClusterID", FIELD_REQUIRED),
+	FIELD_ENUM(T, 0, role, "Role", 0, role_names),
+	FIELD_U64(T, 0, raft_id, "RaftID", 0),
+	FIELD_U64(T, 0, log_id, "LogID", 0),
+	FIELD_STR(T, 0, listen_addr, "ListenAddr", 0),
+	FIELD_STR(T, 0, advertise_addr, "AdvertiseAddr", 0),
+	FIELD_STR(T, 0, data_addr, "DataAddr", 0),
+	FIELD_STR(T, 0, listen_given, "ListenGiven", 0),
+	FIELD_STR(T, 0, advertise_given, "AdvertiseGiven", 0),
+	FIELD_STR(T, 0, data_given, "DataGiven", 0),
+	FIELD_BOOL(T, 0, given_known, "GivenKnown", 0),
+	FIELD_U32(T, 0, data_port, "DataPort", 0),
+	{.json = "Managers",
+	 .offset = offsetof(T, managers),
+	 .type = FIELD_TYPE_LIST,
+	 .sub = &saved_manager_table},
+	FIELD_U64(T, 0, managers_version, "ManagersVersion", FIELD_OMIT),
+	FIELD_U64(T, 0, host, "Host", FIELD_OMIT),
+	FIELD_BOOL(T, 0, removed, "Removed", FIELD_OMIT),
+	FIELD_BOOL(T, 0, forming, "Forming", FIELD_OMIT),
+	FIELD_OBJ(T, 0, generation, "Generation", 0, generation),
+	FIELD_STR(T, 0, old_log, "OldLog", FIELD_OMIT),
+	FIELD_STR(T, 0, key, NULL, FIELD_SECRET),
+	FIELD_STR(T, 0, cert, NULL, 0),
+	FIELD_STR(T, 0, roots, NULL, 0),
+};
+#undef T
+static TABLE_DEFINE(swarm_state, swarm_state_fields);
+
+void swarm_state_done(struct swarm_state *s)
+{
+	table_done(&swarm_state_table, s);
+}
+
+void swarm_state_copy(struct swarm_state *ret, const struct swarm_state *s)
+{
+	table_copy(&swarm_state_table, ret, s);
+}
+
+void swarm_state_managers_set(struct swarm_state *s, const struct session_manager *v, size_t n,
+			      uint64_t version)
+{
+	LIST_EACH (m, &s->managers)
+		table_done(&session_manager_table, m);
+	s->managers.n = 0;
+	for (size_t i = 0; i < n; i++)
+		if (v[i].node && v[i].addr)
+			table_copy(&session_manager_table, LIST_ADD(&s->managers), &v[i]);
+	s->managers_version = version;
+}
+
+static int dir_open(const char *dir, struct err *e)
+{
+	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	return fd < 0 ? err_sys(e, "cannot open %s", dir) : fd;
+}
+
+static int text_load(int dirfd, const char *dir, const char *name, char **ret, struct err *e)
+{
+	auto_buf text = BUF_INIT(LIMIT_FILE_SMALL);
+	int rc = file_read_at(dirfd, name, &text);
+
+	if (rc == -ENOENT) /* That code would mean that the node is in no swarm. */
+		return err_set(e, -EBADMSG, "%s/%s is missing", dir, name);
+	if (rc < 0)
+		return err_code(e, rc, "cannot read %s/%s", dir, name);
+	*ret = buf_take(&text);
+	return 0;
+}
+
+/* Key and certificate are one file, as they are only good together: the certificate comes first. */
+static int identity_load(int dirfd, const char *dir, struct swarm_state *ret, struct err *e)
+{
+	auto_free char *text = NULL;
+	char *key;
+	int rc = text_load(dirfd, dir, "identity.pem", &text, e);
+
+	if (rc < 0)
+		return rc;
+	key = text ? strstr(text, KEY_BEGIN) : NULL;
+	if (!key || key == text)
+		return err_set(e, -EINVAL, "%s/identity.pem has no certificate and key", dir);
+	ret->key = xstrdup(key);
+	explicit_bzero(key, strlen(key));
+	*key = 0;
+	ret->cert = TAKE_PTR(text);
+	return 0;
+}
+
+/* What was left of a folder that was given up. */
+static int gone_remove(const char *dir, struct err *e)
+{
+	auto_free char *gone = xasprintf("%s" GONE, dir);
+
+	return dir_remove(AT_FDCWD, gone, e);
+}
+
+static int identity_check(const char *dir, const struct swarm_state *s, struct err *e)
+{
+	struct tls_identity *identity = NULL;
+
+	if (swarm_state_identity(s, &identity, e) < 0)
+		return err_wrap(e, "%s/identity.pem or roots.pem", dir);
+	tls_identity_unref(identity);
+	return 0;
+}
+
+static int state_read(const char *dir, struct swarm_state *ret, struct err *e)
+{
+	auto_buf json = BUF_INIT(LIMIT_FILE_SMALL);
+	auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int rc;
+
+	if (fd < 0 && errno == ENOENT)
+		return -ENOENT;
+	if (fd < 0)
+		return err_sys(e, "cannot open %s", dir);
+	rc = file_read_at(fd, "node.json", &json);
+	if (rc == -ENOENT)
+		return -ENOENT; /* a join that was cut short: as if it had not been */
+	if (rc < 0)
+		return err_code(e, rc, "cannot read %s/node.json", dir);
+	rc = json_read(&swarm_state_table, buf_text(&json), json.len, ret, e);
+	if (rc < 0)
+		return err_wrap(e, "%s/node.json", dir);
+	rc = identity_load(fd, dir, ret, e);
+	if (rc == 0)
+		rc = text_load(fd, dir, "roots.pem", &ret->roots, e);
+	if (rc == 0 && !ret->forming)
+		rc = identity_check(dir, ret, e);
+	if (rc < 0)
+		swarm_state_done(ret);
+	return rc;
+}
+
+/* What an init or join has written before it counted: a key, and no log that anybody could miss. */
+static int stump_remove(const char *dir, struct err *e)
+{
+	auto_free char *log = xasprintf("%s/raft", dir);
+
+	return access(log, F_OK) == 0 ? 0 : swarm_state_remove(dir, e);
+}
+
+int swarm_state_load(const char *dir, struct swarm_state *ret, struct err *e)
+{
+	int rc = gone_remove(dir, e);
+
+	if (rc == 0)
+		rc = state_read(dir, ret, e);
+	if (rc == -ENOENT && (rc = stump_remove(dir, e)) == 0)
+		return -ENOENT;
+	if (rc < 0 || !ret->forming)
+		return rc;
+	swarm_state_done(ret);
+	rc = swarm_state_remove(dir, e);
+	return rc < 0 ? rc : -ENOENT;
+}
+
+/* The certificate names the node if node.json cannot. */
+static char *node_id_salvage(int dirfd, const char *dir)
+{
+	struct swarm_state found = {0};
+	char id[ID_CLUSTER_LEN + 1];
+	auto_cert *cert = NULL;
+
+	if (identity_load(dirfd, dir, &found, NULL) == 0)
+		(void)cert_read(found.cert, strlen(found.cert), &cert, NULL);
+	swarm_state_done(&found);
+	if (cert && strlen(cert_info(cert)->common_name) == ID_CLUSTER_LEN)
+		return xstrdup(cert_info(cert)->common_name);
+	id_cluster(id);
+	return xstrdup(id);
+}
+
+void swarm_state_salvage(const char *dir, struct swarm_state *ret)
+{
+	auto_buf json = BUF_INIT(LIMIT_FILE_SMALL);
+	auto_close int fd = dir_open(dir, NULL);
+
+	if (file_read_at(fd, "node.json", &json) == 0 &&
+	    json_read(&swarm_state_table, buf_text(&json), json.len, ret, NULL) == 0)
+		return;
+	ret->node = node_id_salvage(fd, dir);
+	ret->role = faccessat(fd, "raft", F_OK, 0) == 0 ? ROLE_MANAGER : ROLE_WORKER;
+}
+
+static int text_store(int dirfd, const char *dir, const char *name, const char *text, mode_t mode,
+		      struct err *e)
+{
+	int rc = file_write_atomic(dirfd, name, text, strlen(text), mode);
+
+	return rc < 0 ? err_code(e, rc, "cannot write %s/%s", dir, name) : 0;
+}
+
+static int identity_store(int dirfd, const char *dir, const struct swarm_state *s, struct err *e)
+{
+	char *text = xasprintf("%s%s", s->cert, s->key);
+	int rc = text_store(dirfd, dir, "identity.pem", text, 0600, e);
+
+	explicit_bzero(text, strlen(text));
+	free(text);
+	return rc;
+}
+
+int swarm_state_update(const char *dir, const struct swarm_state *s, struct err *e)
+{
+	auto_buf json = BUF_INIT(LIMIT_FILE_SMALL);
+	auto_close int fd = dir_open(dir, e);
+
+	if (fd < 0)
+		return fd;
+	if (json_write(&swarm_state_table, s, &json) < 0)
+		return err_set(e, -EMSGSIZE, "the node's state is too large to be stored");
+	return text_store(fd, dir, "node.json", buf_text(&json), 0600, e);
+}
+
+int swarm_state_store(const char *dir, const struct swarm_state *s, struct err *e)
+{
+	auto_close int fd = -1;
+	int rc = dir_make(dir, 0700, e);
+
+	if (rc < 0)
+		return rc;
+	fd = dir_open(dir, e);
+	if (fd < 0)
+		return fd;
+	rc = identity_store(fd, dir, s, e);
+	if (rc == 0)
+		rc = text_store(fd, dir, "roots.pem", s->roots, 0644, e);
+	return rc < 0 ? rc : swarm_state_update(dir, s, e);
+}
+
+/* 1 when there was something to move. */
+static int aside_move(int dirfd, const char *dir, const char *name, struct err *e)
+{
+	auto_free char *to = xasprintf("%s/%s", LOG_ASIDE, name);
+	int rc;
+
+	if (faccessat(dirfd, name, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
+		return errno == ENOENT ? 0 : err_sys(e, "cannot look at %s/%s", dir, name);
+	rc = dir_remove(dirfd, to, e);
+	if (rc < 0)
+		return rc;
+	if (renameat(dirfd, name, dirfd, to) < 0)
+		return err_sys(e, "cannot move %s/%s out of the way", dir, name);
+	return 1;
+}
+
+int swarm_state_log_aside(const char *dir, struct err *e)
+{
+	auto_close int fd = dir_open(dir, e);
+	int rc;
+
+	if (fd < 0)
+		return fd;
+	if (faccessat(fd, "raft", F_OK, 0) < 0 && faccessat(fd, "raft.key", F_OK, 0) < 0)
+		return 0;
+	if (mkdirat(fd, LOG_ASIDE, 0700) < 0 && errno != EEXIST)
+		return err_sys(e, "cannot make %s/%s", dir, LOG_ASIDE);
+	rc = aside_move(fd, dir, "raft", e);
+	if (rc >= 0)
+		rc = aside_move(fd, dir, "raft.key", e);
+	if (rc >= 0 && fsync(fd) < 0)
+		return err_sys(e, "cannot write %s", dir);
+	return rc < 0 ? rc : 0;
+}
+
+bool swarm_state_log_is_aside(const char *dir)
+{
+	auto_free char *path = xasprintf("%s/%s", dir, LOG_ASIDE);
+
+	return access(path, F_OK) == 0;
+}
+
+int swarm_state_log_forget(const char *dir, struct err *e)
+{
+	auto_close int fd = dir_open(dir, e);
+
+	if (fd < 0)
+		return fd;
+	if (unlinkat(fd, LOG_ASIDE "/raft.key", 0) < 0 && errno != ENOENT)
+		return err_sys(e, "cannot remove %s/%s/raft.key", dir, LOG_ASIDE);
+	return dir_remove(fd, LOG_ASIDE, e);
+}
+
+/* A disk of its own is mounted there: what is in it goes, and what makes the node a member first.
+ */
+static int content_remove(const char *dir, struct err *e)
+{
+	auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *d = fd < 0 ? NULL : opendir(dir);
+	const struct dirent *entry;
+	int rc;
+
+	if (!d)
+		return err_sys(e, "cannot open %s", dir);
+	rc = (unlinkat(fd, "node.json", 0) < 0 && errno != ENOENT) || fsync(fd) < 0
+		     ? err_sys(e, "cannot remove %s/node.json", dir)
+		     : 0;
+	while (rc == 0 && (entry = readdir(d)))
+		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+		    strcmp(entry->d_name, "lost+found") != 0)
+			rc = dir_remove(fd, entry->d_name, e);
+	(void)closedir(d);
+	return rc;
+}
+
+int swarm_state_remove(const char *dir, struct err *e)
+{
+	auto_free char *gone = xasprintf("%s" GONE, dir);
+	int rc = gone_remove(dir, e);
+
+	if (rc < 0)
+		return rc;
+	if (renameat(AT_FDCWD, dir, AT_FDCWD, gone) == 0)
+		return gone_remove(dir, e);
+	if (errno == EBUSY)
+		return content_remove(dir, e);
+	return errno == ENOENT ? 0 : err_sys(e, "cannot remove %s", dir);
+}
+
+int swarm_state_identity(const struct swarm_state *s, struct tls_identity **ret, struct err *e)
+{
+	struct pkey *key = NULL;
+	auto_certs chain = {0}, roots = {0};
+	int rc = pkey_read(s->key, strlen(s->key), &key, e);
+
+	if (rc == 0)
+		rc = certs_read(s->cert, strlen(s->cert), &chain, e);
+	if (rc == 0)
+		rc = certs_read(s->roots, strlen(s->roots), &roots, e);
+	if (rc == 0)
+		rc = tls_identity_new(key, &chain, &roots, ret, e);
+	pkey_unref(key);
+	return rc;
+}

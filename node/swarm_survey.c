@@ -1,0 +1,135 @@
+/*
+ * Asks a list of managers, all at once, which generation they are in and whether they have a
+ * leader. A node does this before it takes a step that would be wrong if its swarm still had a
+ * quorum. The queries change nothing on the managers.
+ */
+#include <string.h>
+
+#include "base/limits/raft.h"
+#include "base/limits/stream.h"
+#include "base/mem.h"
+#include "node/swarm_impl.h"
+
+struct query {
+	struct surveying *survey;
+	struct survey_answer *answer;
+	struct stream *stream; /* NULL once it is closed */
+};
+
+struct surveying {
+	struct survey what;
+	char *self;
+	struct query *queries;
+	struct survey_answer *answers;
+	size_t n, open;
+	struct world_timer deadline;
+};
+
+static void survey_end(struct surveying *v)
+{
+	world_timer_stop(&v->what.swarm->world, &v->deadline);
+	v->what.done(v->what.arg, v->answers, v->n);
+	for (size_t i = 0; i < v->n; i++) {
+		free(v->answers[i].node);
+		table_free(&call_card_table, v->answers[i].card);
+	}
+	free(v->answers);
+	free(v->queries);
+	free(v->self);
+	free(v);
+}
+
+/* Earlier releases take it for the card of generation 0 without managers, and ignore it. */
+static void query_open(struct stream *stream, void *data)
+{
+	const struct query *q = data;
+	const struct call_card card = {.query = true,
+				       .wants_inventory = q->survey->what.wants_inventory};
+	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
+
+	if (tlv_write(&call_card_table, &card, &bytes) == 0)
+		(void)stream_send_copy(stream, CALL_CARD, bytes.p, bytes.len);
+}
+
+static void query_recv(struct stream *stream, const struct frame_view *f, void *data)
+{
+	struct survey_answer *a = ((struct query *)data)->answer;
+	struct call_card card = {0};
+
+	stream_close(stream, 0, NULL);
+	if (stream_peer(stream)->role != CERT_ROLE_MANAGER || f->type != CALL_CARD ||
+	    tlv_read(&call_card_table, f->payload, f->len, &card, NULL) < 0)
+		return;
+	a->card = xmemdup(&card, sizeof card);
+	a->removed = card.removed;
+}
+
+static void query_closed(struct stream *stream, const struct err *why, void *data)
+{
+	struct query *q = data;
+	struct surveying *v = q->survey;
+
+	(void)stream;
+	q->stream = NULL;
+	q->answer->refused = why->code == -ECONNREFUSED;
+	q->answer->removed = q->answer->removed || swarm_refusal_is_removal(v->self, why);
+	if (--v->open == 0)
+		survey_end(v);
+}
+
+static void deadline_fire(struct world_timer *t)
+{
+	const struct surveying *v = container_of(t, struct surveying, deadline);
+
+	for (size_t i = 0; i < v->n; i++)
+		if (v->queries[i].stream)
+			stream_abort(v->queries[i].stream);
+}
+
+/* An entry with this node's ID and another host's address is the original of a copy. */
+static bool is_this_host(const struct surveying *v, const struct session_manager *m)
+{
+	const struct swarm *s = v->what.swarm;
+	auto_free char *ip = swarm_address_ip(m->addr);
+	bool advertised = strcmp(m->addr, str_or_empty(s->state.advertise_addr)) == 0;
+
+	return strcmp(m->node, v->self) == 0 &&
+	       ((advertised && !s->copied && !s->displaced) || swarm_address_is_here(ip));
+}
+
+static void query_start(struct surveying *v, const struct session_manager *m)
+{
+	static const struct stream_ops ops = {
+		.open = query_open, .recv = query_recv, .closed = query_closed};
+	const struct stream_target target = {.address = m->addr, .purpose = STREAM_CALL};
+	struct query *q = &v->queries[v->n];
+
+	q->survey = v;
+	q->answer = &v->answers[v->n++];
+	q->answer->node = xstrdup(m->node);
+	if (stream_connect(v->what.hub, &target, &ops, q, &q->stream, NULL) == 0)
+		v->open++;
+	else
+		q->stream = NULL;
+}
+
+void swarm_survey(const struct survey *what)
+{
+	struct surveying *v = xcalloc(1, sizeof *v);
+
+	v->what = *what;
+	v->self = xstrdup(str_or_empty(what->swarm->state.node));
+	v->queries = xcalloc(what->n, sizeof *v->queries);
+	v->answers = xcalloc(what->n, sizeof *v->answers);
+	v->deadline.fire = deadline_fire;
+	for (size_t i = 0; i < what->n; i++) {
+		const struct session_manager *m = &what->managers[i];
+
+		if (m->node && m->addr && !is_this_host(v, m))
+			query_start(v, m);
+	}
+	if (v->open)
+		world_timer_start(&what->swarm->world, &v->deadline, LIMIT_SURVEY_MS);
+	else
+		survey_end(v);
+}

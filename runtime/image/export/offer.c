@@ -1,0 +1,177 @@
+/*
+ * See offer.h: what is offered, and its proof. offer_layers.c has the layers.
+ */
+#include "runtime/image/export/offer.h"
+
+#include <string.h>
+
+#include "runtime/image/format/digest.h"
+#include "runtime/image/format/oci_document.h"
+#include "runtime/image/store/store_impl.h"
+
+static const struct field offer_blob_fields[] = {
+	FIELD_STR(struct offer_blob, 1, digest, NULL, 0),
+	FIELD_I64(struct offer_blob, 2, size, NULL, 0),
+};
+static TABLE_DEFINE(offer_blob, offer_blob_fields);
+
+static const struct field image_offer_fields[] = {
+	FIELD_STR(struct image_offer, 1, config, NULL, 0),
+	FIELD_STR(struct image_offer, 2, manifest, NULL, 0),
+	FIELD_STR(struct image_offer, 3, index, NULL, 0),
+	FIELD_LIST(struct image_offer, 4, layers, NULL, 0, offer_blob),
+};
+TABLE_DEFINE(image_offer, image_offer_fields);
+
+/* ---- The proof ---- */
+
+static bool text_has_digest(const char *text, const char *digest)
+{
+	char is[DIGEST_TEXT_LEN + 1];
+
+	if (!text || !digest)
+		return false;
+	digest_of(text, strlen(text), is);
+	return strcmp(is, digest) == 0;
+}
+
+/* A manifest has to name the offer's configuration, an index its manifest for this platform. */
+static bool document_leads_on(const char *text, const struct image_offer *o, const char *platform)
+{
+	struct image_platform wants = {0};
+	struct oci_document d = {0};
+	bool ret = false;
+
+	if (json_read(&oci_document_table, text, strlen(text), &d, NULL) < 0)
+		return false;
+	if (d.manifests.n == 0) {
+		ret = d.config && text_has_digest(o->config, d.config->digest);
+	} else if (image_platform_read(platform, &wants, NULL) == 0) {
+		const struct oci_descriptor *best = oci_best(&d, &wants, NULL);
+
+		ret = best && text_has_digest(o->manifest, best->digest);
+	}
+	table_done(&image_platform_table, &wants);
+	table_done(&oci_document_table, &d);
+	return ret;
+}
+
+static bool offer_is_proved(const struct image_offer *o, const struct offer_wish *wish)
+{
+	if (!o->config || (o->manifest && !document_leads_on(o->manifest, o, wish->platform)))
+		return false;
+	if (o->index)
+		return text_has_digest(o->index, wish->digest) &&
+		       document_leads_on(o->index, o, wish->platform);
+	return !wish->digest || text_has_digest(o->manifest, wish->digest) ||
+	       text_has_digest(o->config, wish->digest);
+}
+
+int offer_prove(const struct image_offer *o, const struct offer_wish *wish, struct err *e)
+{
+	if (offer_is_proved(o, wish))
+		return 0;
+	return err_set(e, -EBADMSG, "it offers another image than %.300s", wish->ref);
+}
+
+static int offer_blobs_check(const struct image_offer *o, size_t n, struct err *e)
+{
+	if (o->layers.n != n)
+		return err_set(e, -EINVAL,
+			       "the manifest names %zu layers, but its configuration has %zu",
+			       o->layers.n, n);
+	LIST_EACH (blob, &o->layers)
+		if (!digest_valid(str_or_empty(blob->digest)) || blob->size < 0)
+			return err_set(e, -EINVAL,
+				       "the manifest has a layer without a sha256 digest or size");
+	return 0;
+}
+
+int offer_config(const struct image_offer *o, struct image_config *ret, struct err *e)
+{
+	int rc = image_config_read(o->config, strlen(o->config), ret, e);
+
+	if (rc < 0)
+		return rc;
+	rc = offer_blobs_check(o, ret->rootfs.diff_ids.n, e);
+	if (rc < 0)
+		table_done(&image_config_table, ret);
+	return rc;
+}
+
+/* ---- Of the store ---- */
+
+static char *column_text(struct db_stmt *st, int column)
+{
+	size_t n;
+	const char *p = db_blob(st, column, &n);
+
+	return p ? xstrndup(p, n) : NULL;
+}
+
+static int offer_read(struct image_store *store, const struct offer_wish *wish,
+		      struct image_offer *ret, struct err *e)
+{
+	auto_store_lock *held = store_lock(store);
+	char id[DIGEST_TEXT_LEN + 1];
+	auto_stmt *st = NULL;
+	bool by_id;
+	int rc = store_find(held, wish->ref, id, &by_id, e);
+
+	if (rc < 0)
+		return rc;
+	if (by_id && !digest_valid(wish->ref)) /* "db" is a name, though some id may begin so */
+		return err_set(e, -ENOENT, "No such image: %.300s", wish->ref);
+	rc = db_prepare(held->db,
+			"SELECT (SELECT data FROM content WHERE digest = id),"
+			" (SELECT data FROM content WHERE digest = manifest),"
+			" (SELECT data FROM content WHERE digest = ?2 AND digest IS NOT id"
+			"  AND digest IS NOT manifest) FROM images WHERE id = ?1",
+			&st, e);
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, id);
+	db_bind_text(st, 2, wish->digest);
+	rc = db_step(st, e);
+	if (rc != DB_ROW)
+		return rc;
+	ret->config = column_text(st, 0);
+	ret->manifest = column_text(st, 1);
+	ret->index = column_text(st, 2);
+	return 0;
+}
+
+/* Under a digest the index says which image is for a platform; under a tag the image itself. */
+static int offer_suits(const struct image_offer *o, const struct offer_wish *wish,
+		       int64_t *ret_created_ns, struct err *e)
+{
+	struct image_config config = {0};
+	int rc;
+
+	if (!offer_is_proved(o, wish))
+		return err_set(e, -ENOENT, "its image %.300s is another one", wish->ref);
+	rc = image_config_read(o->config, strlen(o->config), &config, e);
+	if (rc < 0)
+		return rc;
+	rc = image_platform_check(wish->digest ? NULL : wish->platform, &config, wish->ref, e);
+	if (rc == 0 && ret_created_ns)
+		*ret_created_ns = config.created_ns;
+	table_done(&image_config_table, &config);
+	return rc;
+}
+
+int offer_find(struct image_store *store, const struct offer_wish *wish, struct image_offer *ret,
+	       int64_t *ret_created_ns, struct err *e)
+{
+	struct image_offer o = {0};
+	int rc = offer_read(store, wish, &o, e);
+
+	if (rc < 0)
+		return rc;
+	rc = offer_suits(&o, wish, ret_created_ns, e);
+	if (rc < 0)
+		table_done(&image_offer_table, &o);
+	else
+		*ret = o;
+	return rc;
+}

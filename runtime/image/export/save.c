@@ -1,0 +1,159 @@
+/*
+ * See save.h. What the archive consists of is known before its first byte, also how long each layer
+ * will be; then one part follows the other.
+ */
+#include "runtime/image/export/save.h"
+
+#include <fcntl.h>
+
+#include "base/limits/daemon.h"
+#include "runtime/image/layer/layer.h"
+#include "runtime/image/export/save_impl.h"
+#include "runtime/image/layer/tar_out.h"
+
+struct image_saving {
+	struct image_store *store;
+	struct strs ids;
+	struct saved_images images;
+	struct saved_parts parts;
+	size_t at;     /* of the parts */
+	uint64_t done; /* bytes of that one */
+	bool begun;    /* its header is written */
+	struct layer_reader *layer;
+	struct tar_out *tar;
+	struct buf piece;
+	bool opened, ended;
+};
+
+int image_saving_open(struct image_store *store, const struct strs *names, const char *platform,
+		      struct image_saving **ret, struct err *e)
+{
+	struct image_saving *s = xcalloc(1, sizeof *s);
+	int rc = saved_images_find(store, names, platform, &s->images, e);
+
+	s->store = store;
+	buf_init(&s->piece, LIMIT_HTTP_STREAM);
+	s->tar = tar_out_new(&s->piece);
+	LIST_EACH (image, &s->images.list)
+		strs_add(&s->ids, image->id);
+	if (rc == 0)
+		rc = saved_parts_make(store, &s->images, &s->parts, e);
+	if (rc < 0) {
+		image_saving_close(s);
+		return rc;
+	}
+	*ret = s;
+	return 0;
+}
+
+const struct strs *image_saving_ids(const struct image_saving *s)
+{
+	return &s->ids;
+}
+
+static int part_begin(struct image_saving *s, const struct saved_part *part, struct err *e)
+{
+	struct archive_entry *entry = archive_entry_new();
+	char name[LAYER_NAME_MAX];
+	auto_close int dir = -1;
+	int rc;
+
+	archive_entry_set_pathname(entry, part->name);
+	archive_entry_set_filetype(entry, AE_IFREG);
+	archive_entry_set_perm(entry, 0644);
+	archive_entry_set_mtime(entry, 0, 0);
+	archive_entry_set_size(entry, (la_int64_t)part->size);
+	rc = tar_out_member(s->tar, entry, e);
+	archive_entry_free(entry);
+	s->begun = rc == 0;
+	if (rc < 0 || part->text)
+		return rc;
+	store_layer_name(part->layer.n, name);
+	dir = openat(s->store->layers_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (dir < 0)
+		return err_sys(e, "cannot open the layer %s", part->layer.diff_id);
+	return layer_reader_open_stored(dir, &part->layer.stored, &s->layer, e);
+}
+
+/* The next bytes of a part; 0 when it is complete. */
+static ssize_t part_next(struct image_saving *s, const struct saved_part *part, struct err *e)
+{
+	const void *p;
+	ssize_t n;
+	int rc;
+
+	if (part->text) {
+		n = (ssize_t)MIN_OF(part->size - s->done, (uint64_t)LIMIT_HTTP_PIECE);
+		p = part->text + s->done;
+	} else {
+		n = layer_reader_next(s->layer, &p, e);
+	}
+	if (n <= 0)
+		return n;
+	s->done += (uint64_t)n;
+	rc = s->done > part->size ? err_set(e, -EUCLEAN, "the layer %s has grown on the disk",
+					    part->layer.diff_id)
+				  : tar_out_data(s->tar, p, (size_t)n, e);
+	return rc < 0 ? rc : n;
+}
+
+static void part_end(struct image_saving *s)
+{
+	layer_reader_close(TAKE_PTR(s->layer));
+	s->begun = false;
+	s->done = 0;
+	s->at++;
+}
+
+static int saving_step(struct image_saving *s, struct err *e)
+{
+	const struct saved_part *part = &s->parts.list.v[s->at];
+	ssize_t n;
+	int rc;
+
+	if (s->at == s->parts.list.n) {
+		s->ended = true;
+		return tar_out_end(s->tar, e);
+	}
+	rc = s->begun ? 0 : part_begin(s, part, e);
+	if (rc < 0)
+		return rc;
+	n = part_next(s, part, e);
+	if (n == 0)
+		part_end(s);
+	return n < 0 ? (int)n : 0;
+}
+
+static int saving_open_dirs(struct image_saving *s, struct err *e)
+{
+	int rc = tar_out_plain(s->tar, "blobs/", NULL, 0, e);
+
+	s->opened = true;
+	return rc < 0 ? rc : tar_out_plain(s->tar, "blobs/sha256/", NULL, 0, e);
+}
+
+int image_saving_next(struct image_saving *s, const struct buf **ret, struct err *e)
+{
+	int rc = 0;
+
+	buf_reset(&s->piece);
+	if (!s->opened)
+		rc = saving_open_dirs(s, e);
+	while (rc == 0 && !s->ended && s->piece.len < LIMIT_HTTP_PIECE)
+		rc = saving_step(s, e);
+	*ret = &s->piece;
+	return rc < 0 ? rc : s->piece.len > 0;
+}
+
+void image_saving_close(struct image_saving *s)
+{
+	if (!s)
+		return;
+	layer_reader_close(s->layer);
+	tar_out_free(s->tar);
+	buf_done(&s->piece);
+	saved_parts_done(&s->parts);
+	saved_images_done(s->store, &s->images);
+	strs_done(&s->ids);
+	free(s);
+}

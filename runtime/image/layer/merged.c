@@ -1,0 +1,153 @@
+/*
+ * See merged.h. Source: the kernel's documentation of overlayfs, "whiteouts and opaque
+ * directories".
+ */
+#include "runtime/image/layer/merged.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "runtime/image/layer/tree_impl.h"
+
+/* A name as one of the roots has it. */
+struct seen {
+	char *name;
+	size_t order; /* of the root within the view */
+	enum { SEEN_FILE, SEEN_FOLDER, SEEN_GONE } is;
+};
+struct all_seen {
+	LIST_OF(struct seen) list;
+	size_t room;
+};
+
+static void seen_add(struct all_seen *all, const struct seen *s)
+{
+	if (all->list.n == all->room) {
+		all->room = MAX_OF(2 * all->room, (size_t)64);
+		all->list.v = xreallocarray(all->list.v, all->room, sizeof *all->list.v);
+	}
+	all->list.v[all->list.n++] = *s;
+}
+
+/* False when it has gone. */
+static bool look_at(int dir, const struct dirent *d, struct seen *ret)
+{
+	struct stat st;
+
+	if (d->d_type == DT_UNKNOWN || d->d_type == DT_CHR) {
+		if (fstatat(dir, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+			return false;
+		ret->is = tree_is_whiteout(&st) ? SEEN_GONE
+			  : S_ISDIR(st.st_mode) ? SEEN_FOLDER
+						: SEEN_FILE;
+	} else {
+		ret->is = d->d_type == DT_DIR ? SEEN_FOLDER : SEEN_FILE;
+	}
+	return true;
+}
+
+/* Takes the descriptor. */
+static int read_one(int fd, const char *path, size_t order, struct all_seen *all, struct err *e)
+{
+	DIR *dir = fdopendir(fd);
+
+	if (!dir) {
+		int rc = err_sys(e, "cannot read the folder /%s", path);
+
+		close(fd);
+		return rc;
+	}
+	for (struct dirent *d; (d = readdir(dir));) {
+		struct seen s = {.order = order};
+
+		if (strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0 ||
+		    !look_at(fd, d, &s))
+			continue;
+		s.name = xstrdup(d->d_name);
+		seen_add(all, &s);
+	}
+	closedir(dir);
+	return 0;
+}
+
+static int by_name(const void *a, const void *b)
+{
+	const struct seen *x = a, *y = b;
+	int order = strcmp(x->name, y->name);
+
+	return order ? order : x->order < y->order ? -1 : 1;
+}
+
+/* What is seen of `n` files of one name, top-most first. */
+static void judge(const struct merged_view *view, struct seen *s, size_t n, struct merged_name *ret)
+{
+	*ret = (struct merged_name){.name = TAKE_PTR(s->name),
+				    .root = view->root[s->order],
+				    .gone = s->is == SEEN_GONE};
+	if (s->is != SEEN_FOLDER)
+		return;
+	ret->below = xcalloc(1, sizeof *ret->below);
+	for (size_t i = 0; i < n && s[i].is == SEEN_FOLDER; i++)
+		ret->below->root[ret->below->n++] = view->root[s[i].order];
+}
+
+static void judge_each(const struct merged_view *view, struct all_seen *all, bool whiteouts,
+		       struct merged_names *ret)
+{
+	size_t n = all->list.n;
+
+	if (n == 0)
+		return;
+	qsort(all->list.v, n, sizeof *all->list.v, by_name);
+	ret->v = xcalloc(n, sizeof *ret->v);
+	for (size_t i = 0, next; i < n; i = next) {
+		struct seen *s = &all->list.v[i];
+
+		for (next = i + 1; next < n && strcmp(all->list.v[next].name, s->name) == 0;)
+			next++;
+		if (s->is != SEEN_GONE || whiteouts)
+			judge(view, s, next - i, &ret->v[ret->n++]);
+	}
+}
+
+int merged_read(const int *roots, const struct merged_view *view, const char *path, bool whiteouts,
+		struct merged_names *ret, bool *ret_opaque, struct err *e)
+{
+	struct all_seen all = {0};
+	bool opaque = false;
+	int rc = 0;
+
+	*ret = (struct merged_names){0};
+	for (size_t i = 0; rc == 0 && i < view->n && !opaque; i++) {
+		int fd = tree_open_below(roots[view->root[i]], path, O_RDONLY | O_DIRECTORY);
+
+		if (fd == -ENOENT || fd == -ENOTDIR || fd == -ELOOP)
+			continue; /* gone since its own folder was read */
+		if (fd < 0) {
+			rc = err_code(e, fd, "cannot open the folder /%s", path);
+			break;
+		}
+		opaque = tree_is_opaque(fd);
+		if (i == 0 && ret_opaque)
+			*ret_opaque = opaque;
+		rc = read_one(fd, path, i, &all, e);
+	}
+	if (rc == 0)
+		judge_each(view, &all, whiteouts, ret);
+	LIST_EACH (s, &all.list)
+		free(s->name);
+	free(all.list.v);
+	return rc;
+}
+
+void merged_names_done(struct merged_names *names)
+{
+	for (size_t i = 0; i < names->n; i++) {
+		free(names->v[i].name);
+		free(names->v[i].below);
+	}
+	free(names->v);
+	*names = (struct merged_names){0};
+}

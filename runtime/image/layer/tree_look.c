@@ -1,0 +1,163 @@
+/*
+ * What an image shows at a path while its next layer is being unpacked, and the way to a file
+ * through its links; see tree.h. The layers are looked at as overlayfs would: see its documentation
+ * in the kernel, "whiteouts and opaque directories".
+ */
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/limits/image.h"
+#include "runtime/image/layer/tree_impl.h"
+
+/* Whether a folder on the way to `path` hides what the layers below have in it. */
+static bool look_is_opaque(int root, const char *path)
+{
+	auto_free char *dir = xstrdup(path);
+	auto_close int at = fcntl(root, F_DUPFD_CLOEXEC, 0);
+
+	for (char *name = dir, *slash; (slash = strchr(name, '/')); name = slash + 1) {
+		int next;
+
+		*slash = '\0';
+		next = openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+		if (next < 0)
+			break;
+		close(at);
+		at = next;
+		if (tree_is_opaque(at))
+			return true;
+	}
+	return false;
+}
+
+/* Of one layer: an O_PATH descriptor, -ENOENT, or -ENOTDIR when those below are hidden there. */
+static int look_in(int root, const char *path)
+{
+	struct stat st;
+	int fd = tree_open_below(root, path, O_PATH);
+
+	if (fd == -ENOENT)
+		return look_is_opaque(root, path) ? -ENOTDIR : -ENOENT;
+	if (fd < 0)
+		return fd == -ELOOP ? -ENOTDIR : fd;
+	if (fstat(fd, &st) == 0 && !tree_is_whiteout(&st))
+		return fd;
+	close(fd);
+	return -ENOTDIR;
+}
+
+static int look_in_lowers(const struct tree *t, const char *path)
+{
+	if (t->hides_all)
+		return -ENOENT;
+	STRS_EACH (lower, t->lowers) {
+		auto_close int root = open(lower, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+		int fd = root < 0 ? -errno : look_in(root, path);
+
+		/* A layer itself that is missing is another trouble than a file that is. */
+		if (root < 0)
+			return fd == -ENOENT ? -EUCLEAN : fd;
+		if (fd == -ENOTDIR)
+			return -ENOENT;
+		if (fd != -ENOENT)
+			return fd;
+	}
+	return -ENOENT;
+}
+
+int tree_look_below(const struct tree *t, const char *path)
+{
+	return look_is_opaque(t->root, path) ? -ENOENT : look_in_lowers(t, path);
+}
+
+/* What is seen at `path` now, this layer's first. */
+static int look_at(const struct tree *t, const char *path)
+{
+	int fd = look_in(t->root, path);
+
+	if (fd == -ENOENT)
+		return look_in_lowers(t, path);
+	return fd == -ENOTDIR ? -ENOENT : fd;
+}
+
+/* Where the link at `path` leads; "" when there is none. */
+static int look_link(const struct tree *t, const char *path, char ret[PATH_MAX], struct err *e)
+{
+	auto_close int fd = look_at(t, path);
+	struct stat st = {0};
+	ssize_t n = 0;
+
+	*ret = '\0';
+	if (fd == -ENOENT)
+		return 0;
+	if (fd < 0)
+		return err_code(e, fd, "cannot look at /%s in the image", path);
+	if (fstat(fd, &st) == 0 && S_ISLNK(st.st_mode))
+		n = readlinkat(fd, "", ret, PATH_MAX - 1);
+	if (n < 0)
+		return err_sys(e, "cannot read the link /%s of the image", path);
+	ret[n] = '\0';
+	return 0;
+}
+
+static void path_up(struct buf *path)
+{
+	const char *slash = path->len ? strrchr(path->p, '/') : NULL;
+
+	buf_cut(path, slash ? (size_t)(slash - path->p) : 0);
+}
+
+/* Takes one part of `rest` into `at`. What a link says comes before what is left of `rest`. */
+static int resolve_step(const struct tree *t, struct buf *at, char **rest, struct err *e)
+{
+	size_t n = strcspn(*rest, "/"), before = at->len;
+	const char *left = *rest + n + strspn(*rest + n, "/");
+	char target[PATH_MAX] = "";
+	char *next;
+	int rc = 0;
+
+	if (n == 2 && memcmp(*rest, "..", 2) == 0) {
+		path_up(at); /* the root is above itself */
+	} else if (n > 0 && !(n == 1 && **rest == '.')) {
+		(void)buf_addf(at, "%s%.*s", at->len ? "/" : "", (int)n, *rest);
+		if (buf_status(at) < 0)
+			return err_set(e, -EINVAL, "links lead to a name that is too long");
+		rc = look_link(t, buf_text(at), target, e);
+	}
+	if (*target)
+		buf_cut(at, *target == '/' ? 0 : before);
+	next = xasprintf("%s%s%s", target, *target ? "/" : "", left);
+	free(*rest);
+	*rest = next;
+	return rc;
+}
+
+int tree_resolve(struct tree *t, struct buf *path, struct err *e)
+{
+	const char *slash = path->len ? strrchr(path->p, '/') : NULL;
+	auto_buf at = BUF_INIT(PATH_MAX);
+	auto_free char *rest = NULL, *name = NULL;
+	int rc = 0;
+
+	/* A folder that this layer has is no link, nor is one above it. */
+	if (!slash || tree_enter_known(t, path->p, (size_t)(slash - path->p)) == 0)
+		return 0;
+	rest = xstrndup(path->p, (size_t)(slash - path->p));
+	for (int steps = 0; rc == 0 && *rest; steps++) {
+		if (steps == LIMIT_LAYER_STEPS)
+			return err_set(
+				e, -EINVAL,
+				"the way to the member \"%.200s\" has more than %d folders and "
+				"links: they may lead in a circle",
+				path->p, LIMIT_LAYER_STEPS);
+		rc = resolve_step(t, &at, &rest, e);
+	}
+	if (rc < 0)
+		return err_wrap(e, "the member \"%.200s\"", path->p);
+	name = xasprintf("%s/%s", buf_text(&at), slash + 1);
+	return tree_path(name, path, e);
+}

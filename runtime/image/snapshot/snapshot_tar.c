@@ -1,0 +1,462 @@
+/*
+ * See snapshot_tar.h. Names of a folder are read at once, and each file is opened again by its path
+ * from the root that has it, once to be looked at and then as exactly what was looked at.
+ */
+#include "runtime/image/snapshot/snapshot_tar.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+
+#include "base/file.h"
+#include "base/hash.h"
+#include "base/limits/daemon.h"
+#include "base/limits/engine.h"
+#include "base/limits/image.h"
+#include "runtime/image/layer/merged.h"
+#include "runtime/image/snapshot/snapshot.h"
+#include "runtime/image/store/store_impl.h"
+#include "runtime/image/layer/tar_out.h"
+#include "runtime/image/layer/tree_impl.h"
+
+#define BLOCK (256u << 10)
+#define WHITEOUT ".wh."
+#define XATTR_NAMES (64u << 10) /* the kernel's own bound, as for the value of one */
+
+/* A folder whose files are being written. */
+struct folder {
+	struct merged_names names;
+	size_t at;
+	size_t path_len;
+	struct folder *up;
+	int depth;
+};
+
+/* A file with several names, under the first of them. */
+struct linked {
+	struct {
+		dev_t dev;
+		ino_t ino;
+	} key;
+	char *path;
+	UT_hash_handle hh;
+};
+
+struct snapshot_tar {
+	struct image_store *store;
+	char *container;
+	const char *const *made; /* NULL: all that is seen */
+	struct snapshot snapshot;
+	struct snapshot_layers layers; /* they stay as long as this */
+	int roots[MERGED_ROOTS];
+	size_t n_roots;
+	struct tree below; /* the layers of the image, to look what they have */
+	struct folder *folder;
+	struct linked *linked;
+	size_t linked_bytes;
+	struct buf path, piece;
+	struct tar_out *tar;
+	int file;      /* whose content is being written */
+	uint64_t left; /* bytes of it */
+	char *block;
+	size_t n_members;
+	bool ended;
+};
+
+/* ---- Opening ---- */
+
+static int root_open(struct snapshot_tar *t, const char *path, struct err *e)
+{
+	int fd = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+	if (fd < 0)
+		return err_sys(e, "cannot open the container's layer %s", path);
+	t->roots[t->n_roots++] = fd;
+	return 0;
+}
+
+static int folder_enter(struct snapshot_tar *t, const struct merged_view *view, bool *ret_opaque,
+			struct err *e)
+{
+	struct folder *f = xcalloc(1, sizeof *f);
+	int rc;
+
+	f->up = t->folder;
+	f->depth = f->up ? f->up->depth + 1 : 0;
+	f->path_len = t->path.len;
+	t->folder = f;
+	if (f->depth > LIMIT_CHANGES_DEPTH)
+		return err_set(e, -ENAMETOOLONG, "a file is more than %d folders deep",
+			       LIMIT_CHANGES_DEPTH);
+	rc = merged_read(t->roots, view, buf_text(&t->path), t->made != NULL, &f->names, ret_opaque,
+			 e);
+	return rc;
+}
+
+static void folder_leave(struct snapshot_tar *t)
+{
+	struct folder *f = t->folder;
+
+	t->folder = f->up;
+	merged_names_done(&f->names);
+	free(f);
+}
+
+static int tar_begin(struct snapshot_tar *t, struct err *e)
+{
+	struct merged_view view = {.n = 0};
+	int rc = snapshot_layers_keep(t->store, t->container, &t->layers, e);
+
+	if (rc == 0)
+		rc = snapshot_get(t->store, t->container, &t->snapshot, e);
+	if (rc == 0)
+		rc = root_open(t, t->snapshot.upper, e);
+	for (size_t i = 0; rc == 0 && !t->made && i < t->snapshot.lowers.n; i++)
+		rc = root_open(t, t->snapshot.lowers.v[i], e);
+	if (rc < 0)
+		return rc;
+	t->below = (struct tree){.root = t->roots[0], .lowers = &t->snapshot.lowers};
+	for (; view.n < t->n_roots; view.n++)
+		view.root[view.n] = (unsigned char)view.n;
+	return folder_enter(t, &view, NULL, e);
+}
+
+int snapshot_tar_open(struct image_store *store, const char *container_id, const char *const *made,
+		      struct snapshot_tar **ret, struct err *e)
+{
+	struct snapshot_tar *t = xcalloc(1, sizeof *t);
+	int rc;
+
+	t->store = store;
+	t->container = xstrdup(container_id);
+	t->made = made;
+	t->file = -1;
+	t->block = xmalloc(BLOCK);
+	buf_init(&t->path, PATH_MAX - 2);
+	buf_init(&t->piece, LIMIT_HTTP_STREAM);
+	t->tar = tar_out_new(&t->piece);
+	rc = tar_begin(t, e);
+	if (rc < 0) {
+		snapshot_tar_close(t);
+		return rc;
+	}
+	*ret = t;
+	return 0;
+}
+
+/* ---- Members ---- */
+
+static int member_write(struct snapshot_tar *t, struct archive_entry *entry, struct err *e)
+{
+	int rc = tar_out_member(t->tar, entry, e);
+
+	t->n_members += rc == 0;
+	return rc;
+}
+
+/* An empty file whose name says what it hides, beside `path` or, opaque, in it. */
+static int write_whiteout(struct snapshot_tar *t, bool opaque, struct err *e)
+{
+	const char *path = buf_text(&t->path), *slash = strrchr(path, '/');
+	size_t dir = slash ? (size_t)(slash - path) + 1 : 0;
+	auto_free char *name = opaque ? xasprintf("%s/" WHITEOUT WHITEOUT ".opq", path)
+				      : xasprintf("%.*s" WHITEOUT "%s", (int)dir, path, path + dir);
+
+	t->n_members++;
+	return tar_out_plain(t->tar, name, "", 0, e);
+}
+
+/* `fd` was opened for reading. */
+static void take_xattrs(int fd, struct archive_entry *entry)
+{
+	auto_free char *names = xmalloc(XATTR_NAMES), *value = xmalloc(XATTR_NAMES);
+	ssize_t n = flistxattr(fd, names, XATTR_NAMES);
+
+	for (const char *name = names; n > 0 && name < names + n; name += strlen(name) + 1) {
+		ssize_t size =
+			tree_xattr_allowed(name) ? fgetxattr(fd, name, value, XATTR_NAMES) : -1;
+
+		if (size >= 0)
+			archive_entry_xattr_add_entry(entry, name, value, (size_t)size);
+	}
+}
+
+/* The name under which the file was written already, or NULL; then it is remembered. */
+static int linked_before(struct snapshot_tar *t, const struct stat *st, const char **ret,
+			 struct err *e)
+{
+	struct linked *l, key = {0};
+
+	*ret = NULL;
+	if (st->st_nlink < 2 || S_ISDIR(st->st_mode))
+		return 0;
+	key.key.dev = st->st_dev;
+	key.key.ino = st->st_ino;
+	/* NOLINTNEXTLINE(clang-analyzer-core.*): numbers are hashed byte by byte */
+	HASH_FIND(hh, t->linked, &key.key, sizeof key.key, l);
+	if (l) {
+		*ret = l->path;
+		return 0;
+	}
+	t->linked_bytes += sizeof *l + t->path.len;
+	if (t->linked_bytes > LIMIT_LINKED_TEXT)
+		return err_set(
+			e, -EMSGSIZE,
+			"too many files have several names: at /%.200s their paths are longer "
+			"than %u bytes; remove hard links, or copy the files another way",
+			buf_text(&t->path), LIMIT_LINKED_TEXT);
+	l = xcalloc(1, sizeof *l);
+	l->key.dev = st->st_dev;
+	l->key.ino = st->st_ino;
+	l->path = xstrdup(buf_text(&t->path));
+	HASH_ADD(hh, t->linked, key, sizeof l->key, l);
+	return 0;
+}
+
+static void entry_fill(struct archive_entry *entry, const char *path, const struct stat *st)
+{
+	archive_entry_copy_pathname(entry, path);
+	archive_entry_set_filetype(entry, st->st_mode & S_IFMT);
+	archive_entry_set_perm(entry, st->st_mode & 07777);
+	archive_entry_set_uid(entry, st->st_uid);
+	archive_entry_set_gid(entry, st->st_gid);
+	archive_entry_set_mtime(entry, st->st_mtim.tv_sec, 0);
+	archive_entry_set_size(entry, S_ISREG(st->st_mode) ? st->st_size : 0);
+	if (S_ISCHR(st->st_mode) || S_ISBLK(st->st_mode))
+		archive_entry_set_rdev(entry, st->st_rdev);
+}
+
+/* The same file that `looked` (O_PATH) stands for, and no other that has its name by now. */
+static int open_same(int looked, int flags)
+{
+	char path[40];
+
+	(void)snprintf(path, sizeof path, "/proc/self/fd/%d", looked);
+	return open(path, flags | O_RDONLY | O_CLOEXEC);
+}
+
+static int write_file(struct snapshot_tar *t, int looked, const struct stat *st,
+		      struct archive_entry *entry, struct err *e)
+{
+	const char *before;
+	int rc = linked_before(t, st, &before, e);
+
+	if (rc < 0)
+		return rc;
+	if (before) {
+		archive_entry_copy_hardlink(entry, before);
+		archive_entry_set_size(entry, 0);
+		return member_write(t, entry, e);
+	}
+	if (t->made && st->st_size > LIMIT_LAYER_BYTES)
+		return err_set(
+			e, -EMSGSIZE,
+			"the file /%.200s is larger than the %lld bytes of a layer, in which "
+			"holes count as well: remove it first",
+			buf_text(&t->path), LIMIT_LAYER_BYTES);
+	if (S_ISREG(st->st_mode)) {
+		t->file = open_same(looked, 0);
+		if (t->file < 0)
+			return err_sys(e, "cannot read the file /%s", buf_text(&t->path));
+		take_xattrs(t->file, entry);
+		t->left = (uint64_t)st->st_size;
+	}
+	rc = member_write(t, entry, e);
+	if (t->file >= 0 && (t->left == 0 || rc < 0))
+		(void)close(TAKE_FD(t->file));
+	return rc;
+}
+
+static int write_link(struct snapshot_tar *t, int looked, struct archive_entry *entry,
+		      struct err *e)
+{
+	char target[PATH_MAX];
+	ssize_t n = readlinkat(looked, "", target, sizeof target - 1);
+
+	if (n < 0)
+		return err_sys(e, "cannot read the link /%s", buf_text(&t->path));
+	target[n] = '\0';
+	archive_entry_copy_symlink(entry, target);
+	return member_write(t, entry, e);
+}
+
+/* True for what was only made to be mounted on: the image has nothing there. */
+static bool is_made(const struct snapshot_tar *t, const struct stat *st)
+{
+	if (!S_ISDIR(st->st_mode) && !(S_ISREG(st->st_mode) && st->st_size == 0))
+		return false;
+	for (const char *const *m = t->made; m && *m; m++) {
+		if (strcmp(*m, buf_text(&t->path)) == 0) {
+			auto_close int fd = tree_look_below(&t->below, *m);
+
+			return fd < 0;
+		}
+	}
+	return false;
+}
+
+static int write_folder(struct snapshot_tar *t, int looked, const struct merged_name *name,
+			bool quiet, struct archive_entry *entry, struct err *e)
+{
+	auto_close int fd = open_same(looked, O_DIRECTORY);
+	auto_free char *path = xasprintf("%s/", buf_text(&t->path));
+	bool opaque = false;
+	int rc = 0;
+
+	if (fd >= 0)
+		take_xattrs(fd, entry);
+	archive_entry_copy_pathname(entry, path);
+	if (!quiet)
+		rc = member_write(t, entry, e);
+	if (rc == 0)
+		rc = folder_enter(t, name->below, &opaque, e);
+	return rc == 0 && t->made && opaque ? write_whiteout(t, true, e) : rc;
+}
+
+static int write_looked(struct snapshot_tar *t, int looked, const struct merged_name *name,
+			struct err *e)
+{
+	struct archive_entry *entry;
+	struct stat st;
+	bool quiet;
+	int rc = 0;
+
+	if (fstat(looked, &st) < 0)
+		return err_sys(e, "cannot look at /%s", buf_text(&t->path));
+	quiet = is_made(t, &st);
+	/* It has become something else since its folder was read; a tar knows no sockets. */
+	if (S_ISDIR(st.st_mode) != (name->below != NULL) || S_ISSOCK(st.st_mode) ||
+	    tree_is_whiteout(&st) || (quiet && !name->below))
+		return 0;
+	entry = archive_entry_new();
+	entry_fill(entry, buf_text(&t->path), &st);
+	if (S_ISDIR(st.st_mode))
+		rc = write_folder(t, looked, name, quiet, entry, e);
+	else if (S_ISLNK(st.st_mode))
+		rc = write_link(t, looked, entry, e);
+	else
+		rc = write_file(t, looked, &st, entry, e);
+	archive_entry_free(entry);
+	return rc;
+}
+
+static int write_name(struct snapshot_tar *t, const struct merged_name *name, struct err *e)
+{
+	auto_close int looked = -1;
+
+	(void)buf_addf(&t->path, "%s%s", t->path.len ? "/" : "", name->name);
+	if (buf_status(&t->path) < 0)
+		return err_set(e, -ENAMETOOLONG, "the path of a file is longer than %d bytes",
+			       PATH_MAX - 2);
+	if (name->gone)
+		return write_whiteout(t, false, e);
+	if (t->made && strncmp(name->name, WHITEOUT, strlen(WHITEOUT)) == 0)
+		return err_set(e, -EINVAL,
+			       "the file /%.200s cannot be in an image, where such a name hides "
+			       "another one: remove or rename it first",
+			       buf_text(&t->path));
+	looked = tree_open_below(t->roots[name->root], buf_text(&t->path), O_PATH);
+	/* One that has gone meanwhile is left out. */
+	if (looked == -ENOENT || looked == -ENOTDIR || looked == -ELOOP)
+		return 0;
+	if (looked < 0)
+		return err_code(e, looked, "cannot open /%s", buf_text(&t->path));
+	return write_looked(t, looked, name, e);
+}
+
+/* ---- Going on ---- */
+
+/* As many bytes as the header says, whatever the container does to the file. */
+static int content_next(struct snapshot_tar *t, struct err *e)
+{
+	size_t n = (size_t)MIN_OF(t->left, (uint64_t)BLOCK);
+	ssize_t got = read(t->file, t->block, n);
+	int rc;
+
+	if (got < 0)
+		return err_sys(e, "cannot read the file /%s", buf_text(&t->path));
+	if (got == 0)
+		memset(t->block, 0, n);
+	else
+		n = (size_t)got;
+	rc = tar_out_data(t->tar, t->block, n, e);
+	t->left -= n;
+	if (t->left == 0)
+		(void)close(TAKE_FD(t->file));
+	return rc;
+}
+
+/* Removed, its folder is in the trash, and files were missing in it. */
+static int check_still_there(struct snapshot_tar *t, struct err *e)
+{
+	struct stat was, is;
+
+	if (fstat(t->roots[0], &was) < 0 || lstat(t->snapshot.upper, &is) < 0 ||
+	    was.st_ino != is.st_ino || was.st_dev != is.st_dev)
+		return err_set(e, -ENOENT, "the container %s was removed meanwhile", t->container);
+	return 0;
+}
+
+static int tar_step(struct snapshot_tar *t, struct err *e)
+{
+	struct folder *f = t->folder;
+	int rc;
+
+	if (t->file >= 0)
+		return content_next(t, e);
+	if (!f) {
+		t->ended = true;
+		rc = check_still_there(t, e);
+		return rc < 0 ? rc : tar_out_end(t->tar, e);
+	}
+	buf_cut(&t->path, f->path_len);
+	if (f->at < f->names.n)
+		return write_name(t, &f->names.v[f->at++], e);
+	folder_leave(t);
+	return 0;
+}
+
+int snapshot_tar_next(struct snapshot_tar *t, const struct buf **ret, struct err *e)
+{
+	int rc = 0;
+
+	buf_reset(&t->piece);
+	while (rc == 0 && !t->ended && t->piece.len < LIMIT_HTTP_PIECE)
+		rc = tar_step(t, e);
+	*ret = &t->piece;
+	return rc < 0 ? rc : t->piece.len > 0;
+}
+
+size_t snapshot_tar_members(const struct snapshot_tar *t)
+{
+	return t->n_members;
+}
+
+void snapshot_tar_close(struct snapshot_tar *t)
+{
+	struct linked *l, *next;
+
+	if (!t)
+		return;
+	while (t->folder)
+		folder_leave(t);
+	HASH_ITER (hh, t->linked, l, next) {
+		HASH_DEL(t->linked, l);
+		free(l->path);
+		free(l);
+	}
+	for (size_t i = 0; i < t->n_roots; i++)
+		close(t->roots[i]);
+	snapshot_layers_done(&t->layers);
+	table_done(&snapshot_table, &t->snapshot);
+	fd_close_at(&t->file);
+	tar_out_free(t->tar);
+	buf_done(&t->path);
+	buf_done(&t->piece);
+	free(t->block);
+	free(t->container);
+	free(t);
+}

@@ -1,0 +1,223 @@
+/*
+ * See ingest.h.
+ */
+#include "runtime/image/store/ingest.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/id.h"
+#include "runtime/image/format/digest.h"
+#include "runtime/image/store/store_impl.h"
+
+struct ingest {
+	struct image_store *store;
+	char name[64]; /* below the data root */
+	int dir;
+	unsigned n_works;
+	bool published;
+	LIST_OF(int64_t) pins;
+};
+
+int ingest_open(struct image_store *store, struct ingest **ret, struct err *e)
+{
+	struct ingest *in = xcalloc(1, sizeof *in);
+	int rc = 0;
+
+	in->store = store;
+	(void)snprintf(in->name, sizeof in->name, DIR_INGEST "/%016llx",
+		       (unsigned long long)random_u64());
+	if (mkdirat(store->root_fd, in->name, 0700) < 0) {
+		free(in);
+		return err_sys(e, "cannot make a folder for the image in %s", store->root);
+	}
+	in->dir = openat(store->root_fd, in->name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (in->dir < 0) {
+		rc = err_sys(e, "cannot open the folder for the image");
+		ingest_close(in);
+		return rc;
+	}
+	*ret = in;
+	return 0;
+}
+
+int ingest_dir(const struct ingest *in)
+{
+	return in->dir;
+}
+
+/* ---- Layers ---- */
+
+/* The chain id says which layers stand on each other; OCI image specification, config.md. */
+void ingest_chain(char chain[DIGEST_TEXT_LEN + 1], const char *diff_id)
+{
+	char text[2 * DIGEST_TEXT_LEN + 2];
+	int n = snprintf(text, sizeof text, "%s %s", chain, diff_id);
+
+	if (*chain == '\0')
+		memcpy(chain, diff_id, DIGEST_TEXT_LEN + 1);
+	else
+		digest_of(text, (size_t)n, chain);
+}
+
+int ingest_has(struct ingest *in, const char *chain, int64_t *ret_layer, struct err *e)
+{
+	int rc = layer_find(in->store, chain, ret_layer, e);
+
+	if (rc > 0)
+		*LIST_ADD(&in->pins) = *ret_layer;
+	return rc;
+}
+
+int ingest_layer(struct ingest *in, const char *chain, const char *diff_id, int64_t parent,
+		 const struct ingest_blob *blob, int64_t *ret_layer, struct err *e)
+{
+	char work[24];
+	struct layer_needed needed = {
+		.chain_id = chain,
+		.diff_id = diff_id,
+		.parent = parent,
+		.blob = blob,
+		.work_dir = in->dir,
+		.work = work,
+	};
+	int rc;
+
+	(void)snprintf(work, sizeof work, "layer-%u", in->n_works++);
+	rc = layer_need(in->store, &needed, ret_layer, e);
+	if (rc == 0)
+		*LIST_ADD(&in->pins) = *ret_layer;
+	return rc;
+}
+
+/* ---- Publishing ---- */
+
+static int content_put(struct image_store *store, const char *digest, const char *text, size_t n,
+		       struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(store->db,
+			    "INSERT OR IGNORE INTO content (digest, data) VALUES (?1, ?2)", &st, e);
+
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, digest);
+	db_bind_blob(st, 2, text, n);
+	return db_run(st, e);
+}
+
+/* Only the size of what is unpacked is known for sure: that of the rows. */
+static int image_put(struct image_store *store, const struct ingest_image *image, struct err *e)
+{
+	auto_stmt *st = NULL;
+	bool manifest = image->manifest_digest && *image->manifest_digest;
+	int rc = content_put(store, image->id, image->config_text, image->config_n, e);
+
+	if (rc == 0 && manifest)
+		rc = content_put(store, image->manifest_digest, image->manifest_text,
+				 image->manifest_n, e);
+	if (rc == 0)
+		rc = db_prepare(
+			store->db,
+			"WITH RECURSIVE chain (n) AS (SELECT nullif(?2, 0) UNION ALL"
+			" SELECT parent FROM layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
+			" INSERT INTO images (id, layer, manifest, created_ns, tagged_ns, size)"
+			" VALUES (?1, nullif(?2, 0), ?3, ?4, 0, (SELECT coalesce(sum(size), 0)"
+			"  FROM layers WHERE n IN (SELECT n FROM chain)))"
+			" ON CONFLICT (id) DO UPDATE"
+			" SET manifest = coalesce(excluded.manifest, manifest)",
+			&st, e);
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, image->id);
+	db_bind_int(st, 2, image->layer);
+	db_bind_text(st, 3, manifest ? image->manifest_digest : NULL);
+	db_bind_int(st, 4, image->created_ns);
+	return db_run(st, e);
+}
+
+/* It stays as long as a name has its digest: other nodes want it as proof (offer.h). */
+static int index_put(struct image_store *store, const char *text, struct err *e)
+{
+	char digest[DIGEST_TEXT_LEN + 1];
+
+	digest_of(text, strlen(text), digest);
+	return content_put(store, digest, text, strlen(text), e);
+}
+
+static int publish_one(struct image_store *store, const struct ingest_image *image, struct err *e)
+{
+	int rc = image_put(store, image, e);
+
+	for (size_t i = 0; rc == 0 && i < image->names->n; i++)
+		rc = store_name_put(store, image->names->v[i], image->id, e);
+	return rc == 0 && image->index ? index_put(store, image->index, e) : rc;
+}
+
+/* Files are on the disk before their rows are. */
+int ingest_publish(struct ingest *in, const struct ingest_image *images, size_t n, struct err *e)
+{
+	auto_store_lock *held = NULL;
+	auto_tx tx = {0};
+	size_t bytes = 0;
+	int rc;
+
+	if (syncfs(in->store->layers_fd) < 0)
+		return err_sys(e, "cannot write the layers to the disk");
+	for (size_t i = 0; i < n; i++)
+		bytes += images[i].config_n + images[i].manifest_n +
+			 strlen(str_or_empty(images[i].index));
+	held = store_lock(in->store);
+	rc = db_room(held->db, bytes, e);
+	if (rc == 0)
+		rc = db_begin_durable(held->db, &tx, e);
+	for (size_t i = 0; rc == 0 && i < n; i++)
+		rc = publish_one(held, &images[i], e);
+	if (rc == 0)
+		rc = db_commit(&tx, e);
+	in->published = rc == 0;
+	for (size_t i = 0; in->published && i < in->pins.n; i++)
+		store_layer_mark_needed(held, in->pins.v[i]);
+	return rc;
+}
+
+/* ---- The end ---- */
+
+void store_collect_now(struct image_store *store)
+{
+	struct layer_numbers gone = {0};
+	struct strs trash = {0};
+	auto_tx tx = {0};
+
+	store_lock(store);
+	/* Should this fail as well, the next collection or start finds the same. */
+	if (db_begin(store->db, &tx, NULL) == 0 &&
+	    store_layers_collect(store, &gone, NULL, NULL) == 0 && db_commit(&tx, NULL) == 0)
+		(void)store_discard(store, &gone, &trash, NULL);
+	db_rollback(&tx);
+	store_unlock_at(&store);
+	free(gone.n.v);
+	(void)trash_remove(store, &trash, NULL);
+	strs_done(&trash);
+}
+
+void ingest_close(struct ingest *in)
+{
+	struct strs ours = {0};
+
+	LIST_EACH (pin, &in->pins)
+		layer_unpin(in->store, *pin);
+	free(in->pins.v);
+	(void)trash_move(in->store, in->store->root_fd, in->name, &ours, NULL);
+	/* First what only takes room: on a full disk the database needs some to forget the rest. */
+	(void)trash_remove(in->store, &ours, NULL);
+	/* What was unpacked in vain and no other one uses goes again. */
+	if (!in->published)
+		store_collect_now(in->store);
+	strs_done(&ours);
+	fd_close_at(&in->dir);
+	free(in);
+}

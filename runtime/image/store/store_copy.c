@@ -1,0 +1,45 @@
+/*
+ * Tags for images that were fetched for a task. See store.h.
+ */
+#include "runtime/image/store/store_impl.h"
+
+static int copy_run(struct image_store *store, const char *sql, const char *id, const char *name,
+		    struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(store->db, sql, &st, e);
+
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, id);
+	db_bind_text(st, 2, name);
+	return db_run(st, e);
+}
+
+int image_tag_copy(struct image_store *store, const char *id, const char *tag, struct err *e)
+{
+	/* Getting a digest as its name has set the time. An image with a tag is a user's. */
+	static const char mark[] =
+		"UPDATE images SET tagged_ns = 0 WHERE id = ?1 AND ?2 IS NOT NULL AND"
+		" NOT EXISTS (SELECT 1 FROM names WHERE image = ?1 AND NOT by_digest)";
+	static const char name[] =
+		"INSERT INTO names (ref, by_digest, image) SELECT ?2, 0, id FROM images"
+		" WHERE id = ?1 AND tagged_ns = 0 ON CONFLICT (ref) DO UPDATE SET image = ?1"
+		" WHERE names.tagged_ns = 0";
+	auto_store_lock *held = store_lock(store);
+	auto_free char *text = NULL;
+	auto_ref ref = {0};
+	auto_tx tx = {0};
+	int rc = image_ref_parse(tag, &ref, e);
+
+	if (rc < 0)
+		return rc;
+	image_ref_default_tag(&ref);
+	text = image_ref_text(&ref);
+	rc = db_begin_durable(held->db, &tx, e);
+	if (rc == 0)
+		rc = copy_run(held, mark, id, text, e);
+	if (rc == 0)
+		rc = copy_run(held, name, id, text, e);
+	return rc < 0 ? rc : db_commit(&tx, e);
+}

@@ -1,0 +1,378 @@
+/*
+ * The layers of the image store: unpacking each once, pinning, and forgetting those that nothing
+ * needs any more. See store_impl.h.
+ */
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "runtime/image/layer/layer.h"
+#include "runtime/image/store/store_impl.h"
+
+void store_layer_name(int64_t layer, char ret[LAYER_NAME_MAX])
+{
+	snprintf(ret, LAYER_NAME_MAX, "%lld", (long long)layer);
+}
+
+int store_lowers(struct image_store *store, int64_t layer, struct strs *ret, struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc;
+
+	if (layer == LAYER_EMPTY)
+		return 0;
+	/* A layer is always younger than the one below it. */
+	rc = db_prepare(store->db,
+			"WITH RECURSIVE chain (n) AS (SELECT ?1 UNION ALL"
+			" SELECT parent FROM layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
+			" SELECT n FROM chain ORDER BY n DESC",
+			&st, e);
+	if (rc < 0)
+		return rc;
+	db_bind_int(st, 1, layer);
+	while ((rc = db_step(st, e)) == DB_ROW) {
+		auto_free char *path = xasprintf("%s/" DIR_LAYERS "/%lld/diff", store->root,
+						 (long long)db_int(st, 0));
+
+		strs_add(ret, path);
+	}
+	return rc;
+}
+
+/* Seconds after which who waits looks again: image_store_wake() may come just before the wait. */
+#define WAKE_MISSED_S 1
+
+static void strs_take(struct strs *s, const char *text)
+{
+	for (size_t i = 0; i < s->n; i++) {
+		if (strcmp(s->v[i], text) != 0)
+			continue;
+		free(s->v[i]);
+		s->v[i] = s->v[--s->n];
+		return;
+	}
+}
+
+static void busy_add(struct image_store *store, const struct layer_needed *needed)
+{
+	strs_add(&store->busy, needed->chain_id);
+	if (needed->blob->arrival)
+		strs_add(&store->arriving, needed->chain_id);
+}
+
+static void busy_remove(struct image_store *store, const struct layer_needed *needed)
+{
+	strs_take(&store->busy, needed->chain_id);
+	if (needed->blob->arrival)
+		strs_take(&store->arriving, needed->chain_id);
+	(void)pthread_cond_broadcast(&store->unpacked);
+}
+
+/* Without the lock, which may be held while a transaction is written: see WAKE_MISSED_S. */
+void image_store_wake(struct image_store *store)
+{
+	(void)pthread_cond_broadcast(&store->unpacked);
+}
+
+/*
+ * Waits while another thread unpacks the same. Whoever has all of a layer does not wait for one
+ * that still comes over a network.
+ */
+static int busy_wait(struct image_store *store, const struct layer_needed *needed, struct err *e)
+{
+	const struct blob_arrival *arrival = needed->blob->arrival;
+	struct timespec until;
+
+	while (strs_has(&store->busy, needed->chain_id) &&
+	       (arrival || !strs_has(&store->arriving, needed->chain_id))) {
+		if (arrival && arrival->is_over(arrival->arg))
+			return err_set(e, -ECANCELED, "it was cancelled");
+		(void)clock_gettime(CLOCK_REALTIME, &until);
+		until.tv_sec += WAKE_MISSED_S;
+		(void)pthread_cond_timedwait(&store->unpacked, &store->lock, &until);
+	}
+	return 0;
+}
+
+static void layer_pin(struct image_store *store, int64_t layer)
+{
+	*LIST_ADD(&store->pins) = layer;
+}
+
+void layer_unpin(struct image_store *store, int64_t layer)
+{
+	auto_store_lock *held = store_lock(store);
+
+	for (size_t i = 0; i < held->pins.n; i++) {
+		if (held->pins.v[i] != layer)
+			continue;
+		held->pins.v[i] = held->pins.v[--held->pins.n];
+		break;
+	}
+}
+
+/* The number of a layer, 0 when it is not known; `ret_missing` when its files have been lost. */
+static int layer_known(struct image_store *store, const char *chain_id, int64_t *ret,
+		       bool *ret_missing, struct err *e)
+{
+	auto_stmt *st = NULL;
+	char path[LAYER_NAME_MAX + 8];
+	struct stat stat;
+	int rc = db_prepare(store->db, "SELECT n FROM layers WHERE chain = ?1", &st, e);
+
+	*ret = 0;
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, chain_id);
+	rc = db_step(st, e);
+	if (rc != DB_ROW)
+		return rc;
+	*ret = db_int(st, 0);
+	snprintf(path, sizeof path, "%lld/diff", (long long)*ret);
+	*ret_missing = fstatat(store->layers_fd, path, &stat, AT_SYMLINK_NOFOLLOW) < 0;
+	return 0;
+}
+
+static int layer_insert(struct image_store *store, const struct layer_needed *needed, int64_t size,
+			int64_t *ret, struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc =
+		db_prepare(store->db,
+			   "INSERT INTO layers (n, chain, parent, diff, size) VALUES (1 + max(?5,"
+			   " coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'layers'), 0)),"
+			   " ?1, nullif(?2, 0), ?3, ?4)",
+			   &st, e);
+
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, needed->chain_id);
+	db_bind_int(st, 2, needed->parent);
+	db_bind_text(st, 3, needed->diff_id);
+	db_bind_int(st, 4, size);
+	db_bind_int(st, 5, store->last_layer);
+	rc = db_run(st, e);
+	if (rc < 0)
+		return rc;
+	*ret = db_last_id(store->db);
+	store_layer_number_used(store, *ret);
+	return 0;
+}
+
+/* Gives the unpacked directory its number, and the number its row, or neither. */
+static int layer_publish(struct image_store *store, const struct layer_needed *needed, int64_t size,
+			 int64_t *ret, struct err *e)
+{
+	char name[LAYER_NAME_MAX];
+	auto_tx tx = {0};
+	int rc = db_begin(store->db, &tx, e);
+
+	if (rc == 0 && *ret == 0)
+		rc = layer_insert(store, needed, size, ret, e);
+	if (rc < 0)
+		return rc;
+	store_layer_name(*ret, name);
+	rc = trash_move(store, store->layers_fd, name, NULL, e); /* a remnant without files */
+	if (rc < 0)
+		return rc;
+	if (renameat(needed->work_dir, needed->work, store->layers_fd, name) < 0)
+		return err_sys(e, "cannot put the layer %s into place", needed->diff_id);
+	rc = db_commit(&tx, e);
+	if (rc < 0)
+		(void)renameat(store->layers_fd, name, needed->work_dir, needed->work);
+	return rc;
+}
+
+/* Another may have been faster: then its layer is the one. */
+static int layer_settle(struct image_store *store, const struct layer_needed *needed, int64_t size,
+			int64_t *ret, struct err *e)
+{
+	bool missing = false;
+	int rc = layer_known(store, needed->chain_id, ret, &missing, e);
+
+	if (rc == 0 && (*ret == 0 || missing))
+		rc = layer_publish(store, needed, size, ret, e);
+	if (rc == 0)
+		layer_pin(store, *ret);
+	return rc;
+}
+
+static int layer_make(struct image_store *store, const struct layer_needed *needed,
+		      const struct strs *lowers, int64_t *ret_size, struct err *e)
+{
+	auto_close int dir = -1;
+	struct layer_job job = {
+		.blob = needed->blob,
+		.diff_id = needed->diff_id,
+		.lowers = lowers,
+	};
+	int rc;
+
+	if (mkdirat(needed->work_dir, needed->work, 0700) < 0)
+		return err_sys(e, "cannot make a folder for the layer");
+	dir = openat(needed->work_dir, needed->work, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (dir < 0)
+		return err_sys(e, "cannot open the folder for the layer");
+	rc = layer_dir_mark_disposable(dir);
+	if (rc < 0)
+		return err_code(e, rc, "cannot create a file in the layer's directory");
+	job.layer_dir = dir;
+	rc = layer_unpack(&job, ret_size, e);
+	return rc < 0 ? err_wrap(e, "layer %s", needed->diff_id) : 0;
+}
+
+/* Waits while another thread unpacks the same. 0 with *ret when it is there, else it is ours. */
+static int layer_reserve(struct image_store *store, const struct layer_needed *needed, int64_t *ret,
+			 bool *ret_ours, struct strs *ret_lowers, struct err *e)
+{
+	auto_store_lock *held = store_lock(store);
+	bool missing = false;
+	int rc = busy_wait(held, needed, e);
+
+	if (rc == 0)
+		rc = layer_known(held, needed->chain_id, ret, &missing, e);
+	if (rc < 0)
+		return rc;
+	*ret_ours = *ret == 0 || missing;
+	if (!*ret_ours) {
+		layer_pin(held, *ret);
+		return 0;
+	}
+	rc = store_lowers(held, needed->parent, ret_lowers, e);
+	if (rc == 0)
+		busy_add(held, needed);
+	return rc;
+}
+
+int layer_find(struct image_store *store, const char *chain_id, int64_t *ret, struct err *e)
+{
+	auto_store_lock *held = store_lock(store);
+	bool missing = false;
+	int rc = layer_known(held, chain_id, ret, &missing, e);
+
+	if (rc < 0)
+		return rc;
+	if (*ret == 0 || missing)
+		return 0;
+	layer_pin(held, *ret);
+	return 1;
+}
+
+int layer_need(struct image_store *store, const struct layer_needed *needed, int64_t *ret,
+	       struct err *e)
+{
+	struct strs lowers = {0};
+	bool ours = false;
+	int64_t size = 0;
+	int rc = layer_reserve(store, needed, ret, &ours, &lowers, e);
+
+	if (rc == 0 && ours) {
+		rc = layer_make(store, needed, &lowers, &size, e);
+		/* Existing images use a replacement for lost files as soon as it is in place. */
+		if (rc == 0 && *ret != 0 && syncfs(store->layers_fd) < 0)
+			rc = err_sys(e, "cannot write the layer %s to the disk", needed->diff_id);
+		auto_store_lock *held = store_lock(store);
+
+		if (rc == 0)
+			rc = layer_settle(held, needed, size, ret, e);
+		busy_remove(held, needed);
+	}
+	strs_done(&lowers);
+	return rc;
+}
+
+static bool layer_is_among(const int64_t *layers, size_t n, int64_t layer)
+{
+	for (size_t i = 0; i < n; i++)
+		if (layers[i] == layer)
+			return true;
+	return false;
+}
+
+static int collect_layer(struct image_store *store, int64_t layer, struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(store->db, "DELETE FROM layers WHERE n = ?1", &st, e);
+
+	if (rc < 0)
+		return rc;
+	db_bind_int(st, 1, layer);
+	return db_run(st, e);
+}
+
+static int layers_collect(struct image_store *store, bool mark, struct layer_numbers *ret_gone,
+			  struct strs *ret_chains, struct err *e)
+{
+	LIST_OF(int64_t) below = {0}; /* a pinned layer */
+	auto_stmt *st = NULL;
+	int rc = db_prepare(store->db,
+			    "WITH RECURSIVE live (n) AS ("
+			    " SELECT layer FROM images WHERE layer IS NOT NULL"
+			    " UNION SELECT layer FROM snapshots WHERE layer IS NOT NULL"
+			    " UNION SELECT parent FROM layers JOIN live USING (n)"
+			    "  WHERE parent IS NOT NULL)"
+			    " SELECT n, chain, parent FROM layers"
+			    " WHERE n NOT IN (SELECT n FROM live) ORDER BY n DESC",
+			    &st, e);
+
+	if (rc < 0)
+		return rc;
+	while ((rc = db_step(st, e)) == DB_ROW) {
+		int64_t n = db_int(st, 0);
+
+		/* Pinned layers too: a crash ends the pin. */
+		if (mark)
+			store_layer_mark_disposable(store, n);
+		if (layer_is_among(store->pins.v, store->pins.n, n) ||
+		    layer_is_among(below.v, below.n, n)) {
+			*LIST_ADD(&below) = db_int(st, 2);
+			continue;
+		}
+		*LIST_ADD(&ret_gone->n) = n;
+		if (ret_chains)
+			strs_add(ret_chains, db_text(st, 1));
+	}
+	free(below.v);
+	for (size_t i = 0; rc == 0 && i < ret_gone->n.n; i++)
+		rc = collect_layer(store, ret_gone->n.v[i], e);
+	if (rc == 0)
+		rc = db_exec(store->db,
+			     "DELETE FROM content WHERE digest NOT IN (SELECT id FROM images"
+			     " UNION SELECT manifest FROM images WHERE manifest IS NOT NULL"
+			     " UNION SELECT substr(ref, instr(ref, '@') + 1) FROM names"
+			     " WHERE by_digest)",
+			     e);
+	return rc;
+}
+
+int store_layers_collect(struct image_store *store, struct layer_numbers *ret_gone,
+			 struct strs *ret_chains, struct err *e)
+{
+	return layers_collect(store, true, ret_gone, ret_chains, e);
+}
+
+int store_layers_forget_unused(struct image_store *store, struct err *e)
+{
+	struct layer_numbers gone = {0};
+	int rc = layers_collect(store, false, &gone, NULL, e);
+
+	free(gone.n.v);
+	return rc;
+}
+
+int store_discard(struct image_store *store, const struct layer_numbers *gone, struct strs *trash,
+		  struct err *e)
+{
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < gone->n.n; i++) {
+		char name[LAYER_NAME_MAX];
+
+		store_layer_name(gone->n.v[i], name);
+		rc = trash_move(store, store->layers_fd, name, trash, e);
+	}
+	return rc;
+}

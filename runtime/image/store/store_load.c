@@ -1,0 +1,177 @@
+/*
+ * Loading archives into the store, and writing layers out of it; see store.h.
+ */
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "runtime/image/format/digest.h"
+#include "runtime/image/store/ingest.h"
+#include "runtime/image/layer/layer.h"
+#include "runtime/image/archive/manifest.h"
+#include "runtime/image/store/store_impl.h"
+
+static const struct field image_loaded_fields[] = {
+	FIELD_STRS(struct image_loaded, 0, names, "Names", 0),
+	FIELD_STRS(struct image_loaded, 0, ids, "Ids", 0),
+};
+TABLE_DEFINE(image_loaded, image_loaded_fields);
+
+/* Unpacks what is missing of one image; `ret_layer` is its top. */
+static int load_layers(struct ingest *in, int fd, const struct image_load_options *options,
+		       const struct archive_image *image, int64_t *ret_layer, struct err *e)
+{
+	char chain[DIGEST_TEXT_LEN + 1] = "";
+	int rc = 0;
+
+	*ret_layer = LAYER_EMPTY;
+	for (size_t i = 0; rc == 0 && i < image->config.rootfs.diff_ids.n; i++) {
+		const char *diff_id = image->config.rootfs.diff_ids.v[i];
+		const struct ingest_blob blob = {
+			.dir = ingest_dir(in),
+			.file = *image->layers[i]->file ? image->layers[i]->file : NULL,
+			.fd = fd,
+			.start = image->layers[i]->start,
+			.size = image->layers[i]->size,
+			.digest = image->layers[i]->digest,
+			.progress = options ? options->progress : NULL,
+			.progress_arg = options ? options->progress_arg : NULL,
+		};
+
+		ingest_chain(chain, diff_id);
+		rc = ingest_layer(in, chain, diff_id, *ret_layer, &blob, ret_layer, e);
+	}
+	return rc;
+}
+
+static void load_say(const struct archive_image *image, struct image_loaded *ret)
+{
+	STRS_EACH (name, &image->names) {
+		auto_ref ref = {0};
+		auto_free char *shown = NULL;
+
+		if (image_ref_parse(name, &ref, NULL) < 0)
+			continue;
+		shown = image_ref_familiar(&ref);
+		strs_add(&ret->names, shown);
+	}
+	if (image->names.n == 0)
+		strs_add(&ret->ids, image->id);
+}
+
+static int load_images(struct ingest *in, int fd, const struct image_load_options *options,
+		       const struct archive_images *images, struct image_loaded *ret, struct err *e)
+{
+	auto_free struct ingest_image *v = xcalloc(images->images.n, sizeof *v);
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < images->images.n; i++) {
+		const struct archive_image *image = &images->images.v[i];
+
+		v[i] = (struct ingest_image){.id = image->id,
+					     .config_text = image->config_text,
+					     .config_n = image->config_n,
+					     .created_ns = image->config.created_ns,
+					     .manifest_digest = image->manifest_digest,
+					     .manifest_text = image->manifest_text,
+					     .manifest_n = image->manifest_n,
+					     .names = &image->names};
+		rc = load_layers(in, fd, options, image, &v[i].layer, e);
+	}
+	if (rc == 0 && options && options->scratch && ftruncate(fd, 0) < 0)
+		return err_sys(e, "cannot empty the copy of the archive");
+	if (rc == 0)
+		rc = ingest_publish(in, v, images->images.n, e);
+	for (size_t i = 0; rc == 0 && i < images->images.n; i++)
+		load_say(&images->images.v[i], ret);
+	return rc;
+}
+
+static int load_archive(struct ingest *in, int fd, const struct image_load_options *options,
+			struct image_loaded *ret, struct err *e)
+{
+	struct archive_images images = {0};
+	struct image_archive archive;
+	int rc = image_archive_read(fd, ingest_dir(in), &archive, e);
+
+	if (rc < 0)
+		return rc;
+	rc = archive_images_find(&archive, options ? options->platform : NULL, &images, e);
+	if (rc == 0)
+		rc = load_images(in, fd, options, &images, ret, e);
+	archive_images_done(&images);
+	image_archive_done(&archive);
+	return rc;
+}
+
+int image_load(struct image_store *store, int fd, const struct image_load_options *options,
+	       struct image_loaded *ret, struct err *e)
+{
+	struct ingest *in;
+	int rc = ingest_open(store, &in, e);
+
+	*ret = (struct image_loaded){0};
+	if (rc < 0)
+		return rc;
+	rc = load_archive(in, fd, options, ret, e);
+	ingest_close(in);
+	if (rc < 0)
+		table_done(&image_loaded_table, ret);
+	if (rc == -ENOSPC)
+		return err_wrap(e, "no space left for the image below %s", store->root);
+	return rc;
+}
+
+/* The layer's number and diff id; it is pinned. */
+static int layer_at(struct image_store *store, const char *id, size_t at, int64_t *ret,
+		    char ret_diff[DIGEST_TEXT_LEN + 1], struct err *e)
+{
+	auto_store_lock *held = store_lock(store);
+	auto_stmt *st = NULL;
+	int64_t top = 0;
+	int rc = store_image_layer(held, id, &top, e);
+
+	if (rc == 0)
+		rc = db_prepare(
+			held->db,
+			"WITH RECURSIVE chain (n) AS (SELECT ?1 UNION ALL SELECT parent FROM"
+			" layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
+			" SELECT n, diff FROM layers JOIN chain USING (n) ORDER BY n"
+			" LIMIT 1 OFFSET ?2",
+			&st, e);
+	if (rc < 0)
+		return rc;
+	db_bind_int(st, 1, top);
+	db_bind_int(st, 2, (int64_t)at);
+	rc = db_step(st, e);
+	if (rc == DB_DONE)
+		return err_set(e, -ENOENT, "the image %s has no layer %zu", id, at);
+	if (rc < 0)
+		return rc;
+	*ret = db_int(st, 0);
+	(void)snprintf(ret_diff, DIGEST_TEXT_LEN + 1, "%s", db_text(st, 1));
+	*LIST_ADD(&held->pins) = *ret;
+	return 0;
+}
+
+int image_layer_write(struct image_store *store, const char *id, size_t at, int fd, struct err *e)
+{
+	char diff_id[DIGEST_TEXT_LEN + 1], name[LAYER_NAME_MAX];
+	auto_close int dir = -1;
+	int64_t layer = LAYER_EMPTY;
+	int rc = layer_at(store, id, at, &layer, diff_id, e);
+
+	if (rc < 0)
+		return rc;
+	store_layer_name(layer, name);
+	dir = openat(store->layers_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (dir < 0)
+		rc = err_sys(e, "cannot open the layer %s", diff_id);
+	else
+		rc = layer_write(dir, diff_id, fd, e);
+	layer_unpin(store, layer);
+	return rc;
+}

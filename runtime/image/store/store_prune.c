@@ -1,0 +1,133 @@
+/*
+ * Removing the images that nobody needs; see store.h. Each goes by image_remove(), whole or not at
+ * all, and other things happen between two of them.
+ */
+#include <string.h>
+
+#include "runtime/image/store/store_impl.h"
+
+static const struct field removed_list_fields[] = {
+	FIELD_LIST(struct image_removed_list, 0, v, "", 0, image_removed),
+};
+static TABLE_DEFINE(image_removed_list, removed_list_fields, .transparent = true);
+
+static const struct field image_pruned_fields[] = {
+	FIELD_OBJ(struct image_pruned, 0, removed, "Removed", 0, image_removed_list),
+	FIELD_I64(struct image_pruned, 0, bytes, "Bytes", 0),
+};
+TABLE_DEFINE(image_pruned, image_pruned_fields);
+
+struct pruning {
+	struct image_store *store;
+	const struct image_prune_options *options;
+	struct strmap sizes; /* of layers, by chain id */
+	struct strmap kept;  /* IDs of the images that `options->keep` names */
+	struct image_pruned *ret;
+	struct err *e;
+};
+
+static int layer_sizes_by_chain(struct pruning *p)
+{
+	auto_store_lock *held = store_lock(p->store);
+	auto_stmt *st = NULL;
+	int rc = db_prepare(held->db, "SELECT chain, size FROM layers ORDER BY chain", &st, p->e);
+
+	while (rc >= 0 && (rc = db_step(st, p->e)) == DB_ROW)
+		strmap_set(&p->sizes, db_text(st, 0), db_text(st, 1));
+	return rc;
+}
+
+static int prune_find_kept(struct pruning *p)
+{
+	STRS_EACH (name, &p->options->keep) {
+		char id[DIGEST_TEXT_LEN + 1];
+		struct err why = ERR_INIT;
+		int rc = image_id(p->store, name, id, &why);
+
+		if (rc == 0)
+			strmap_set(&p->kept, id, "");
+		else if (rc != -ENOENT && rc != -EINVAL)
+			return err_set(p->e, rc, "%s", err_text(&why));
+	}
+	return 0;
+}
+
+static bool prune_wants(const struct pruning *p, const struct image *image)
+{
+	const struct image_prune_options *o = p->options;
+	const struct strmap *labels = &image->config.config.labels;
+
+	if (image->n_containers > 0 || (image->repo_tags.n > 0 && !o->tagged))
+		return false;
+	if (strmap_get(&p->kept, image->id) || (o->keep_local && image->repo_digests.n == 0))
+		return false;
+	if (o->until_ns && (image->created_ns == 0 || image->created_ns > o->until_ns))
+		return false;
+	STRS_EACH (want, &o->label)
+		if (!label_matches(labels, want))
+			return false;
+	STRS_EACH (without, &o->not_label)
+		if (label_matches(labels, without))
+			return false;
+	return true;
+}
+
+/* One name, or the image itself. What has come into use, or has gone, since it was listed is left.
+ */
+static int prune_name(struct pruning *p, const char *id, const char *ref)
+{
+	const struct image_remove_options options = {.still = id};
+	struct image_removed removed;
+	int rc = image_remove(p->store, ref, &options, &removed, p->e);
+
+	if (rc == -EBUSY || rc == -ENOENT) {
+		*p->e = ERR_INIT;
+		return 0;
+	}
+	if (rc < 0)
+		return rc;
+	STRS_EACH (gone, &removed.deleted) {
+		const char *size = strmap_get(&p->sizes, gone);
+
+		p->ret->bytes += size ? strtoll(size, NULL, 10) : 0;
+	}
+	*LIST_ADD(&p->ret->removed.v) = removed;
+	return 0;
+}
+
+static int prune_image(struct pruning *p, const struct image *image)
+{
+	int rc = 0;
+
+	if (image->repo_tags.n + image->repo_digests.n == 0)
+		return prune_name(p, image->id, image->id);
+	for (size_t i = 0; rc == 0 && i < image->repo_tags.n; i++)
+		rc = prune_name(p, image->id, image->repo_tags.v[i]);
+	/* Those of a repository went with its last tag. */
+	for (size_t i = 0; rc == 0 && i < image->repo_digests.n; i++)
+		rc = prune_name(p, image->id, image->repo_digests.v[i]);
+	return rc;
+}
+
+int image_prune(struct image_store *store, const struct image_prune_options *options,
+		struct image_pruned *ret, struct err *e)
+{
+	struct err own = ERR_INIT;
+	struct pruning p = {.store = store, .options = options, .ret = ret, .e = e ? e : &own};
+	struct image_list all = {0};
+	int rc;
+
+	*ret = (struct image_pruned){0};
+	rc = layer_sizes_by_chain(&p);
+	if (rc == 0)
+		rc = image_list(store, NULL, &all, p.e);
+	if (rc == 0)
+		rc = prune_find_kept(&p);
+	for (size_t i = 0; rc == 0 && i < all.images.n; i++)
+		if (prune_wants(&p, &all.images.v[i]))
+			rc = prune_image(&p, &all.images.v[i]);
+	table_done(&image_list_table, &all);
+	strmap_done(&p.sizes);
+	strmap_done(&p.kept);
+	return rc;
+}
