@@ -14,7 +14,7 @@
 #include "base/limits/ids.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"
-#include "manager/core/core.h"
+#include "manager/controller/controller.h"
 #include "scheduler/scheduler.h"
 
 #define NODES 1000

@@ -170,7 +170,7 @@ int swarm_machine_hold(struct swarm *s, struct err *e);
 /* Records that the swarm has accepted this machine as the node. */
 void swarm_machine_accepted(struct swarm *s);
 
-/* Listens, and takes whoever dials this node (swarm_door.c). */
+/* Listens, and takes whoever dials this node (swarm_listener.c). */
 int swarm_door_open(struct swarm *s, struct stream_listener **ret, struct err *e);
 enum swarm_guest { GUEST_MANAGER = 1, GUEST_TAKER = 2 };
 void swarm_door_expect(struct swarm *s, enum swarm_guest guest, bool expected);

@@ -477,7 +477,7 @@ void engine_image_prune(struct engine *e, struct image_prune_options *options,
 /* What import and commit say of the image that they make. */
 struct engine_making {
 	char *name;          /* NULL: none */
-	struct strs changes; /* see runtime/image/dockerfile/changes.h */
+	struct strs changes; /* see runtime/image/dockerfile/dockerfile_config.h */
 	char *comment, *author;
 	char *platform; /* import: "os/arch[/variant]", NULL: this machine's */
 };

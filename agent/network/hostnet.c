@@ -8,7 +8,7 @@
 #include "agent/network/network_local.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "net/firewall/pass.h"
+#include "net/firewall/foreign_firewall.h"
 
 struct engine_network_live *hostnet_new(struct networks *nets, const char *id, const char *name,
 					const char *driver, const char *scope)

@@ -11,7 +11,7 @@ struct net_eps {
 	size_t n;
 };
 
-/* network_box.c */
+/* network_sandbox.c */
 /* The endpoint that has the default route, and the one that is to have it; NULL: none. */
 struct net_ep *box_gateway_now(const struct net_box *box);
 struct net_ep *box_gateway_next(const struct net_box *box, const struct container *c);

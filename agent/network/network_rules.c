@@ -7,7 +7,7 @@
 #include "agent/network/network_members.h"
 #include "base/limits/network.h"
 #include "base/log.h"
-#include "net/firewall/pass.h"
+#include "net/firewall/foreign_firewall.h"
 #include "net/bridge/rules.h"
 
 struct restore {

@@ -11,7 +11,7 @@
 #include "agent/network/overlay/overlay_mtu.h"
 #include "base/limits/network.h"
 #include "base/log.h"
-#include "net/blocks.h"
+#include "net/firewall_diagnose.h"
 
 struct look {
 	struct net_op op;

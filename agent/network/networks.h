@@ -19,7 +19,7 @@
 #include "base/limits/network.h"
 #include "model/swarm/ipam.h"
 #include "net/bridge/bridge.h"
-#include "net/bridge/cross.h"
+#include "net/bridge/relay6to4.h"
 #include "net/dns/dns_server.h"
 #include "net/overlay/endpoint.h"
 #include "net/overlay/overlay.h"
@@ -386,7 +386,7 @@ int network_store_load(struct networks *nets, struct err *e);
 int network_store_set(struct networks *nets, const char *key, const char *value, struct err *e);
 int network_store_get(struct networks *nets, const char *key, struct buf *ret, struct err *e);
 
-/* network_box.c */
+/* network_sandbox.c */
 struct net_box *box_find(const struct networks *nets, const char *container);
 struct net_box *box_get(struct networks *nets, const char *container);
 /* The new endpoint has no names, addresses or row: the caller adds them. */

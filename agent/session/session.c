@@ -7,7 +7,7 @@
 #include <string.h>
 #include <uthash.h>
 
-#include "agent/session/knock.h"
+#include "agent/session/manager_probe.h"
 #include "base/limits/balancer.h"
 #include "base/limits/stream.h"
 #include "base/stream/dialer.h"

@@ -12,7 +12,7 @@
 #include "api/query.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "model/wire/front.h"
+#include "model/wire/frontend.h"
 
 /* A network inside a task: swarm's own form, whose drivers are objects. Lent from the store. */
 struct ipam_view {

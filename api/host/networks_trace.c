@@ -10,7 +10,7 @@
 #include "api/host/networks.h"
 #include "api/query.h"
 #include "base/limits/balancer.h"
-#include "model/wire/front.h"
+#include "model/wire/frontend.h"
 
 static char *trace_name_of(void *arg, const char *id)
 {

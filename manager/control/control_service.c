@@ -15,7 +15,7 @@
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
-#include "model/wire/front.h"
+#include "model/wire/frontend.h"
 #include "model/swarm/depends.h"
 #include "model/swarm/schedule.h"
 #include "scheduler/constraint.h"

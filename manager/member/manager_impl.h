@@ -90,7 +90,7 @@ void manager_calls_applied(struct manager *m, uint64_t version);
 void manager_calls_retry(struct manager *m);
 /* Answers every call that is still open: the manager stops. */
 void manager_calls_fail(struct manager *m);
-/* Where managers stand (manager_standing.c): for the link, `arg` is the manager. */
+/* Where managers stand (manager_rollback.c): for the link, `arg` is the manager. */
 bool manager_standing(void *arg, const char *node, struct standing *ret);
 int manager_stands(void *arg, const char *node, const struct standing *other, struct err *e);
 void manager_outdated(void *arg, const struct err *why);

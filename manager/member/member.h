@@ -8,7 +8,7 @@
 
 #include "base/stream/stream.h"
 #include "manager/member/forward.h"
-#include "manager/raft/standing.h"
+#include "manager/raft/rollback_detect.h"
 #include "manager/replica/replica.h"
 
 struct manager;

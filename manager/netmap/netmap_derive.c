@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "manager/netmap/netmap_impl.h"
-#include "model/wire/front.h"
+#include "model/wire/frontend.h"
 
 /* Tasks */
 

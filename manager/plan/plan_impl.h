@@ -5,7 +5,7 @@
 
 #include <assert.h>
 
-#include "manager/core/core.h"
+#include "manager/controller/controller.h"
 #include "manager/plan/plan.h"
 #include "manager/store/idset.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/stream/stream.h"
 #include "manager/raft/raft_node.h"
-#include "manager/raft/standing.h"
+#include "manager/raft/rollback_detect.h"
 
 struct raft_link;
 

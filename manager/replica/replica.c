@@ -15,8 +15,8 @@
 #include "base/limits/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "manager/core/core_autoscale.h"
-#include "manager/core/measures.h"
+#include "manager/controller/autoscale.h"
+#include "manager/controller/measures.h"
 #include "manager/replica/timekeeper.h"
 
 #define COLLECT_MS 5                   /* between two rounds of freeing what a big change dropped */

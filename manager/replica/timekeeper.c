@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"
-#include "manager/core/core_impl.h"
+#include "manager/controller/controller_impl.h"
 
 #define LOOKS 2000 /* objects that one step looks at */
 

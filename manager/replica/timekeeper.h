@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "manager/core/core.h"
+#include "manager/controller/controller.h"
 #include "manager/replica/clocks.h"
 #include "manager/world/world.h"
 

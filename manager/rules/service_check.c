@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "manager/rules/container_spec_check.h"
 #include "manager/rules/service_check.h"
-#include "model/wire/front.h"
+#include "model/wire/frontend.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/log_driver.h"
 #include "model/swarm/schedule.h"

@@ -5,7 +5,7 @@
 
 #include "base/limits/balancer.h"
 #include "manager/rules/service_spec.h"
-#include "model/wire/front.h"
+#include "model/wire/frontend.h"
 
 static void template_keep(struct service *s, const struct service *old, const struct template *t,
 			  size_t *room)

@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "model/wire/draining.h"
-#include "model/wire/front.h"
+#include "model/wire/frontend.h"
 
 #define DRAINING_AGAIN_MS 250    /* notes may be lost: whoever still waits asks again */
 #define DRAINING_NODES_PER_MS 50 /* a step looks at all nodes, so with more of them it is rarer */

@@ -16,7 +16,7 @@
 #include "base/stream/backoff.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/store/ingest.h"
-#include "runtime/registry/ask.h"
+#include "runtime/registry/request.h"
 #include "runtime/registry/registry_impl.h"
 
 #define FLUSH_BYTES (2u << 20)

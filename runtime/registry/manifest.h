@@ -6,7 +6,7 @@
 
 #include "runtime/image/format/config.h"
 #include "runtime/image/format/oci_document.h"
-#include "runtime/registry/ask.h"
+#include "runtime/registry/request.h"
 
 struct manifest {
 	char top[DIGEST_TEXT_LEN + 1]; /* digest of what the name stands for: an index, or it */

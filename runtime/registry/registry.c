@@ -7,7 +7,7 @@
 
 #include "base/limits/image.h"
 #include "base/text/base64.h"
-#include "runtime/registry/ask.h"
+#include "runtime/registry/request.h"
 #include "runtime/registry/registry_impl.h"
 
 static const struct field registry_login_fields[] = {

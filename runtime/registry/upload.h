@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "runtime/registry/ask.h"
+#include "runtime/registry/request.h"
 
 /* 1 when the repository has the blob, else 0. */
 int upload_has(struct repository *repo, struct line *line, const char *digest, struct err *e);

@@ -3,7 +3,7 @@
  * through here (the linker's --wrap), so that nothing of it is in the product. It tells the real
  * allocator after each reset that the tasks which hold addresses are gone.
  */
-#include "manager/core/core.h"
+#include "manager/controller/controller.h"
 #include "sim/sim_services_impl.h"
 
 #include "base/mem.h"

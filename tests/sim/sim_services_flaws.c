@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "manager/core/core_impl.h"
+#include "manager/controller/controller_impl.h"
 #include "manager/rules/secret_use.h"
 #include "manager/store/changes.h"
 #include "model/swarm/schedule.h"

@@ -11,7 +11,7 @@
 #include "base/limits/balancer.h"
 #include "base/log.h"
 #include "net/balance/mesh.h"
-#include "net/firewall/pass.h"
+#include "net/firewall/foreign_firewall.h"
 
 struct mesh {
 	struct engine_network_live *net;

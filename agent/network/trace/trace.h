@@ -84,7 +84,7 @@ void trace_start(struct trace *t);
 void trace_hold(struct trace *t);
 void trace_release(struct trace *t);
 
-/* trace_ask.c: asks other nodes, and adds what they have said to the report */
+/* trace_remote.c: asks other nodes, and adds what they have said to the report */
 void trace_ask(struct trace *t);
 void path_sides_report(struct path *p);
 int trace_note_send(struct networks *nets, const struct trace_note *n);

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "agent/network/trace/trace.h"
-#include "model/wire/front.h"
-#include "net/blocks.h"
+#include "model/wire/frontend.h"
+#include "net/firewall_diagnose.h"
 #include "net/inspect.h"
 
 #define FULL_PERCENT 98 /* a full table of connections is always making a little room */

@@ -1,5 +1,5 @@
 /*
- * Compiling policies to BPF: see seccomp_filter.h. A short program of our own (seccomp_front.c)
+ * Compiling policies to BPF: see seccomp_filter.h. A short program of our own (seccomp_prefilter.c)
  * comes before libseccomp's.
  */
 #include "runtime/container/seccomp/seccomp_filter.h"
@@ -19,7 +19,7 @@
 #include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/process/apart.h"
-#include "runtime/container/seccomp/seccomp_front.h"
+#include "runtime/container/seccomp/seccomp_prefilter.h"
 #include "runtime/container/seccomp/seccomp_table.h"
 
 struct compiler {

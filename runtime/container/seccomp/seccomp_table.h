@@ -1,6 +1,6 @@
 /*
  * The form of the default policy's table. Only seccomp_default.c, seccomp_filter.c and
- * seccomp_front.c (and their test) include this.
+ * seccomp_prefilter.c (and their test) include this.
  */
 #pragma once
 

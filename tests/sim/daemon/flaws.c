@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "agent/session/knock.h"
+#include "agent/session/manager_probe.h"
 #include "agent/worker/worker_impl.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "model/value/token.h"
-#include "sim/daemon/ask.h"
+#include "sim/daemon/request.h"
 #include "sim/daemon/history.h"
 
 #define STORY_WRITES 1024

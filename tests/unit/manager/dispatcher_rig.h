@@ -10,7 +10,7 @@
 #include "base/crypt/crypto.h"
 #include "base/limits/network.h"
 #include "base/limits/stream.h"
-#include "model/wire/front.h"
+#include "model/wire/frontend.h"
 
 #define NET "net0000000000000000000000"
 #define RIG_BEAT_MS 4000

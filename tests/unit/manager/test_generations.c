@@ -2,7 +2,7 @@
  * The rules by which nodes compare generations of their swarm, and by which a manager finds out
  * whether it has client writes that a recovery lacks.
  */
-#include "unit/manager/cores.h"
+#include "unit/manager/controllers.h"
 
 #include "base/limits/raft.h"
 #include "manager/inventory.h"

@@ -1,7 +1,7 @@
 /*
  * What the leader keeps of what agents measure: how long it counts, and its bounds.
  */
-#include "manager/core/measures.h"
+#include "manager/controller/measures.h"
 
 #include <string.h>
 

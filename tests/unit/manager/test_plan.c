@@ -2,7 +2,7 @@
  * Plans over a cluster in memory: what they say comes true when it is done, nothing of it is done
  * before, and their index tells whether what they depend on has moved.
  */
-#include "unit/manager/cores.h"
+#include "unit/manager/controllers.h"
 
 #include <errno.h>
 

@@ -2,11 +2,11 @@
  * manager/rules/service_targets.h: the target port of each template, as specifications change. No
  * core runs after the first one, so no template is removed.
  */
-#include "unit/manager/cores.h"
+#include "unit/manager/controllers.h"
 
 #include "base/limits/balancer.h"
 #include "base/limits/resources.h"
-#include "model/wire/front.h"
+#include "model/wire/frontend.h"
 
 static const struct service *web(const struct cores *c)
 {

@@ -2,7 +2,7 @@
  * The swarm's time among clocks that are wrong: it stays near the others', and comes back with all
  * that was written for later.
  */
-#include "unit/manager/cores.h"
+#include "unit/manager/controllers.h"
 
 #include "manager/replica/timekeeper.h"
 

@@ -6,7 +6,7 @@
 
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
-#include "net/firewall/pass.h"
+#include "net/firewall/foreign_firewall.h"
 #include "net/sweep.h"
 
 static void a_container_reaches_the_outside_by_nat(void **state)

@@ -1,13 +1,13 @@
 /*
- * net/firewall/watch.h, net/bridge/rules.h and net/blocks.h: what others do to the host's nftables rules is
+ * net/firewall/watch.h, net/bridge/rules.h and net/firewall_diagnose.h: what others do to the host's nftables rules is
  * noticed, our table comes back, and who drops containers' traffic is named, as the traffic itself
  * shows.
  */
 #include "unit/net/place.h"
 
 #include "base/limits/network.h"
-#include "net/blocks.h"
-#include "net/firewall/pass.h"
+#include "net/firewall_diagnose.h"
+#include "net/firewall/foreign_firewall.h"
 #include "net/bridge/rules.h"
 #include "net/sweep.h"
 #include "net/firewall/verdict.h"

@@ -18,7 +18,7 @@
 #include "base/file.h"
 #include "runtime/container/process/caps.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
-#include "runtime/container/seccomp/seccomp_front.h"
+#include "runtime/container/seccomp/seccomp_prefilter.h"
 #include "runtime/container/seccomp/seccomp_table.h"
 
 static uint32_t load(const struct seccomp_data *d, uint32_t at)

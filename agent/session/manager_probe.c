@@ -1,0 +1,62 @@
+/*
+ * See knock.h. A knock is a session with one heartbeat and nothing else: every manager understands
+ * that.
+ */
+#include "agent/session/manager_probe.h"
+
+#include <stdio.h>
+
+#include "model/wire/session.h"
+
+#define KNOCK_MS 1500 /* for one manager to answer, before the next one is asked */
+
+static void knock_open(struct stream *s, void *data)
+{
+	(void)data;
+	(void)stream_send_copy(s, SESSION_BEAT, NULL, 0);
+}
+
+static void knock_recv(struct stream *s, const struct frame_view *f, void *data)
+{
+	struct knock *k = data;
+
+	(void)f;
+	k->stream = NULL;
+	stream_leave(s, 0, NULL);
+	k->heard(k->arg);
+}
+
+static void knock_closed(struct stream *s, const struct err *why, void *data)
+{
+	(void)s;
+	(void)why;
+	((struct knock *)data)->stream = NULL;
+}
+
+static const struct stream_ops knock_ops = {
+	.open = knock_open,
+	.recv = knock_recv,
+	.closed = knock_closed,
+};
+
+void knock_start(struct knock *k, struct stream_hub *hub, const char *manager, const char *address)
+{
+	struct stream_target target = {
+		.address = k->address, .purpose = STREAM_SESSION, .timeout_ms = KNOCK_MS};
+
+	if (k->stream)
+		return;
+	(void)snprintf(k->address, sizeof k->address, "%s", address);
+	(void)snprintf(k->manager, sizeof k->manager, "%s", manager);
+	if (stream_connect(hub, &target, &knock_ops, k, &k->stream, NULL) < 0)
+		k->stream = NULL;
+}
+
+void knock_stop(struct knock *k)
+{
+	struct stream *s = k->stream;
+
+	k->stream = NULL;
+	if (s)
+		stream_leave(s, 0, NULL);
+}

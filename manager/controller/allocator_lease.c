@@ -1,0 +1,122 @@
+/*
+ * Leases: the addresses that were asked for, or the next free ones. A user waits for the answer, so
+ * what cannot be had now is refused. Leases go with their node. See allocator.h.
+ */
+#include <sys/socket.h>
+
+#include "manager/controller/allocator.h"
+
+static bool lease_waits(const struct lease *l)
+{
+	return l->status == 0 && !l->addresses.n;
+}
+
+static void lease_hold(struct core_allocator *c, const struct lease *l, bool hold)
+{
+	for (size_t i = 0; l && i < l->addresses.n; i++)
+		alloc_network_hold(c, l->network, l->addresses.v[i], hold);
+}
+
+void alloc_lease_event(struct core *core, const struct store *s, const struct lease *old,
+		       const struct lease *cur)
+{
+	struct core_allocator *c = container_of(core, struct core_allocator, core);
+
+	lease_hold(c, old, false);
+	lease_hold(c, cur, true);
+	if (!cur)
+		c->freed = true;
+	else if (lease_waits(cur) || !store_node(s, cur->node))
+		(void)idset_add(&c->leases, cur->o.id);
+}
+
+void alloc_lease_node_event(struct core *core, const struct store *s, const struct node *old,
+			    const struct node *cur)
+{
+	struct core_allocator *c = container_of(core, struct core_allocator, core);
+	const struct lease *l;
+	struct store_walk w;
+
+	if (cur)
+		return;
+	for (store_walk_node_leases(&w, s, old->o.id); (l = store_walk_next(&w));)
+		(void)idset_add(&c->leases, l->o.id);
+}
+
+static int lease_fixed_take(struct core_allocator *c, const struct alloc_network *n,
+			    const char *name, struct net_prefix *p, struct err *e)
+{
+	char text[NET_IP_TEXT];
+
+	(void)net_ip_format(&p->ip, text);
+	for (size_t i = 0; i < n->n_pools; i++) {
+		const struct net_prefix *subnet = addr_pool_subnet(n->pools[i]);
+
+		if (!net_prefix_contains(subnet, &p->ip))
+			continue;
+		p->len = subnet->len;
+		if (!alloc_address_fixed(c, n->pools[i], &p->ip))
+			return err_set(e, -EADDRINUSE, "Address already in use: %s in network %s",
+				       text, name);
+		return 0;
+	}
+	return err_set(e, -EINVAL, "no configured subnet of network %s contains IP address %s",
+		       name, text);
+}
+
+static int lease_fill(struct core_allocator *c, const struct store *s, struct lease *l,
+		      struct err *e)
+{
+	struct alloc_network *n = alloc_network_find(c, l->network);
+	const struct network *net = store_network(s, l->network);
+	bool has[2] = {false, false};
+
+	if (!n || !net)
+		return alloc_network_missing(c, s, l->network, e);
+	if (!n->n_pools)
+		return err_set(e, -ENOSYS,
+			       "single containers can only attach to overlays of the swarm, and %s "
+			       "is none",
+			       net->spec.name);
+	STRS_EACH (asked, &l->wish.addresses) {
+		char text[NET_PREFIX_TEXT];
+		struct net_prefix p = {0};
+
+		if (net_ip_parse(asked, &p.ip) < 0 || has[p.ip.family == AF_INET6])
+			return err_set(e, -EINVAL, "invalid address \"%.60s\"", asked);
+		has[p.ip.family == AF_INET6] = true;
+		if (lease_fixed_take(c, n, net->spec.name, &p, e) < 0)
+			return e->code;
+		strs_add(&l->addresses, net_prefix_format(&p, text));
+	}
+	return alloc_addresses(c, n, net->spec.name, &l->addresses, e);
+}
+
+bool alloc_lease_step(struct core_allocator *c, struct core_step *step, const char *id)
+{
+	const struct lease *old = (const struct lease *)store_get(step->store, KIND_LEASE, id);
+	size_t marks = c->n_marks;
+	struct err e = ERR_INIT;
+	struct lease *l;
+
+	if (old && !store_node(step->store, old->node)) {
+		changes_delete(step->out, &old->o);
+		return false;
+	}
+	if (!old || !lease_waits(old))
+		return false;
+	l = object_clone(&old->o);
+	l->status = lease_fill(c, step->store, l, &e);
+	if (l->status == -EAGAIN) {
+		object_free(&l->o);
+		return true;
+	}
+	if (l->status < 0) {
+		alloc_unmark(c, marks);
+		strs_done(&l->addresses);
+		str_set(&l->network, NULL);
+		l->message = xstrdup(e.msg);
+	}
+	changes_update(step->out, &old->o, &l->o, step->now_ns);
+	return false;
+}

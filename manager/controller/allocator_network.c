@@ -1,0 +1,345 @@
+/*
+ * Networks: a VXLAN id, and a subnet for each pool that the user left open. See allocator.h.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/mem.h"
+#include "manager/controller/allocator.h"
+#include "model/swarm/default_pools.h"
+
+struct alloc_network *alloc_network_find(const struct core_allocator *c, const char *id)
+{
+	struct alloc_network *n;
+
+	HASH_FIND(hh, c->networks, id, strlen(id), n);
+	return n;
+}
+
+static bool alloc_network_is_overlay(const struct network *n)
+{
+	return !str_is_set(n->spec.driver) || strcmp(n->spec.driver, "overlay") == 0;
+}
+
+void alloc_network_free(struct core_allocator *c, struct alloc_network *n)
+{
+	HASH_DEL(c->networks, n);
+	for (size_t i = 0; i < n->n_pools; i++)
+		addr_pool_free(n->pools[i]);
+	free(n->pools);
+	free(n->id);
+	free(n);
+}
+
+void alloc_network_turn(struct core_allocator *c, const struct network *net)
+{
+	struct net_prefix subnet;
+
+	LIST_EACH (config, &net->ipam.config)
+		if (net_prefix_parse(config->subnet, &subnet) == 0)
+			c->last_subnet[subnet.ip.family == AF_INET6] = subnet;
+}
+
+/* A network that the store says is allocated. */
+static void alloc_network_add(struct core_allocator *c, const struct network *net)
+{
+	struct alloc_network *n = xcalloc(1, sizeof *n);
+
+	n->id = xstrdup(net->o.id);
+	n->vni = net->vni;
+	n->removed = net->pending_delete;
+	n->pools = xcalloc(net->ipam.config.n, sizeof(struct addr_pool *));
+	if (net->vni) {
+		LIST_EACH (config, &net->ipam.config)
+			if (addr_pool_of(&n->pools[n->n_pools], config, NULL, NULL) == 0)
+				n->n_pools++;
+		alloc_number_take(&c->vnis, net->vni, net->o.id);
+		c->next_vni = net->vni + 1;
+		alloc_network_turn(c, net);
+	}
+	HASH_ADD_KEYPTR(hh, c->networks, n->id, strlen(n->id), n);
+}
+
+static void network_remove(struct core_allocator *c, const struct network *net)
+{
+	struct alloc_network *n = alloc_network_find(c, net->o.id);
+
+	if (n && n->vni)
+		alloc_number_drop(&c->vnis, n->vni, net->o.id);
+	if (n)
+		alloc_network_free(c, n);
+	alloc_unblock(c, net->o.id);
+	if (c->ingress && strcmp(c->ingress, net->o.id) == 0)
+		str_set(&c->ingress, NULL);
+}
+
+/* Networks that found no place may find one now. */
+static void blocked_retry(struct core_allocator *c)
+{
+	for (struct alloc_blocked *b = c->blocked; b; b = b->hh.next) {
+		(void)idset_add(&c->dirty_networks, b->id);
+		(void)idset_add(&c->dirty_services, b->id);
+	}
+}
+
+void alloc_network_event(struct core *core, const struct store *s, const struct network *old,
+			 const struct network *cur)
+{
+	struct core_allocator *c = container_of(core, struct core_allocator, core);
+
+	c->freed = true;
+	blocked_retry(c);
+	if (!cur) {
+		network_remove(c, old);
+		return;
+	}
+	if (cur->spec.ingress)
+		str_set(&c->ingress, cur->o.id);
+	if (alloc_network_find(c, cur->o.id))
+		alloc_network_find(c, cur->o.id)->removed = cur->pending_delete;
+	else if (cur->vni || !alloc_network_is_overlay(cur))
+		alloc_network_add(c, cur);
+	else
+		(void)idset_add(&c->dirty_networks, cur->o.id);
+}
+
+int alloc_network_missing(const struct core_allocator *c, const struct store *s, const char *id,
+			  struct err *e)
+{
+	const char *why = alloc_why(c, id);
+
+	if (why)
+		return err_set(e, -ENOSPC, "%s", why);
+	if (store_network(s, id) && idset_has(&c->dirty_networks, id))
+		return err_set(e, -EAGAIN, "network %s is being allocated", id);
+	return err_set(e, -ENOENT, "network %s was removed", id);
+}
+
+void alloc_network_hold(struct core_allocator *c, const char *network, const char *address,
+			bool hold)
+{
+	struct alloc_network *n = network ? alloc_network_find(c, network) : NULL;
+	struct net_prefix p;
+
+	if (!n || !address || net_prefix_parse(address, &p) < 0)
+		return;
+	for (size_t i = 0; i < n->n_pools; i++) {
+		if (!net_prefix_contains(addr_pool_subnet(n->pools[i]), &p.ip))
+			continue;
+		if (hold)
+			(void)addr_pool_take(n->pools[i], &p.ip);
+		else
+			(void)addr_pool_drop(n->pools[i], &p.ip);
+	}
+}
+
+/* Subnets */
+
+struct alloc_subnets {
+	struct net_prefix *v;
+	size_t n;
+};
+
+static void alloc_subnets_done(struct alloc_subnets *list)
+{
+	free(list->v);
+}
+
+#define auto_subnets CLEANUP(alloc_subnets_done) struct alloc_subnets
+
+/* Adds every subnet that is in use, with those of this step. */
+static void alloc_subnets_taken(const struct core_allocator *c, struct alloc_subnets *list)
+{
+	for (const struct alloc_network *net = c->networks; net; net = net->hh.next)
+		for (size_t i = 0; i < net->n_pools && !net->removed; i++)
+			*LIST_ADD(list) = *addr_pool_subnet(net->pools[i]);
+	for (size_t i = 0; i < c->n_new_subnets; i++)
+		*LIST_ADD(list) = c->new_subnets[i];
+}
+
+/* Adds the nodes' addresses: containers cannot reach a host that lies in their own subnet. */
+static void alloc_subnets_of_nodes(const struct store *s, struct alloc_subnets *list)
+{
+	const struct node *n;
+	struct store_walk w;
+	struct net_ip ip;
+
+	store_walk_kind(&w, s, KIND_NODE);
+	while ((n = store_walk_next(&w))) {
+		const char *addresses[] = {n->status.addr, n->data_addr};
+
+		for (size_t i = 0; i < ARRAY_LEN(addresses); i++)
+			if (net_ip_parse(addresses[i], &ip) == 0)
+				*LIST_ADD(list) = (struct net_prefix){
+					ip, (uint8_t)(8 * net_ip_size(ip.family))};
+	}
+}
+
+/* The subnet of this family that was given out last; NULL: none. */
+static const struct net_prefix *alloc_subnet_last(const struct core_allocator *c, uint8_t family)
+{
+	const struct net_prefix *last = &c->last_subnet[family == AF_INET6];
+
+	for (size_t i = 0; i < c->n_new_subnets; i++)
+		if (c->new_subnets[i].ip.family == family)
+			last = &c->new_subnets[i];
+	return last->ip.family ? last : NULL;
+}
+
+/*
+ * A free subnet of the default pools. Their first one, which is an ingress network's in Swarm, and
+ * those in which nodes lie are given out only when no other is left.
+ */
+static int alloc_network_subnet_choose(const struct core_allocator *c, const struct store *s,
+				       bool ingress, uint8_t family, struct net_prefix *ret,
+				       struct err *e)
+{
+	const struct net_prefix *after = ingress ? NULL : alloc_subnet_last(c, family);
+	auto_subnets shunned = {0}, taken = {0};
+	struct default_pools pools;
+
+	default_pools_of(store_cluster(s), family, &pools);
+	alloc_subnets_taken(c, &shunned);
+	alloc_subnets_of_nodes(s, &shunned);
+	if (!ingress)
+		*LIST_ADD(&shunned) = (struct net_prefix){pools.v[0].ip, pools.len};
+	if (subnet_next(pools.v, pools.n, pools.len, shunned.v, shunned.n, after, ret))
+		return 0;
+	alloc_subnets_taken(c, &taken);
+	if (subnet_next(pools.v, pools.n, pools.len, taken.v, taken.n, after, ret))
+		return 0;
+	return err_set(e, -ENOSPC,
+		       "no free subnet of %u bits is left in the swarm's address pools: "
+		       "remove networks that are not needed, or give this one a subnet",
+		       pools.len);
+}
+
+static int alloc_network_subnet_check(const struct core_allocator *c,
+				      const struct ipam_pool *config, struct net_prefix *ret,
+				      struct err *e)
+{
+	auto_subnets taken = {0};
+	char text[NET_PREFIX_TEXT];
+	int rc = ipam_pool_check(config, e);
+
+	if (rc < 0)
+		return rc;
+	(void)net_prefix_parse(config->subnet, ret);
+	*ret = net_prefix_subnet(ret);
+	alloc_subnets_taken(c, &taken);
+	LIST_EACH (other, &taken)
+		if (net_prefix_overlap(other, ret))
+			return err_set(e, -EEXIST, "subnet %s overlaps with %s of another network",
+				       config->subnet, net_prefix_format(other, text));
+	return 0;
+}
+
+/* Fills in one pool's subnet and gateway. */
+static int pool_fill(struct core_allocator *c, const struct store *s, const struct network *net,
+		     uint8_t family, struct ipam_pool *config, struct err *e)
+{
+	struct net_prefix subnet, gateway;
+	char text[NET_PREFIX_TEXT];
+	struct addr_pool *pool;
+	int rc;
+
+	if (str_is_set(config->subnet)) {
+		rc = alloc_network_subnet_check(c, config, &subnet, e);
+	} else {
+		rc = alloc_network_subnet_choose(c, s, net->spec.ingress, family, &subnet, e);
+		if (rc == 0)
+			str_set(&config->subnet, net_prefix_format(&subnet, text));
+	}
+	if (rc < 0)
+		return rc;
+	rc = addr_pool_of(&pool, config, &gateway, e);
+	if (rc < 0)
+		return rc;
+	addr_pool_free(pool);
+	str_set(&config->gateway, net_ip_format(&gateway.ip, text));
+	c->new_subnets = xreallocarray(c->new_subnets, c->n_new_subnets + 1, sizeof subnet);
+	c->new_subnets[c->n_new_subnets++] = subnet;
+	return 0;
+}
+
+static int vni_next(struct core_allocator *c, uint32_t *ret, struct err *e)
+{
+	uint32_t vni = c->next_vni;
+
+	for (uint32_t tries = 0; tries <= VNI_LAST - VNI_FIRST; tries++, vni++) {
+		if (vni < VNI_FIRST || vni > VNI_LAST)
+			vni = VNI_FIRST;
+		if (alloc_number_find(c->vnis, vni))
+			continue;
+		*ret = vni;
+		return 0;
+	}
+	return err_set(e, -ENOSPC, "no VXLAN id is left");
+}
+
+/*
+ * The subnets of one family: those that were asked for, or else one. Those of a family that is off
+ * are only kept in the specification, as docker has it.
+ */
+static int alloc_family_fill(struct core_allocator *c, const struct store *s, struct network *net,
+			     uint8_t family, struct err *e)
+{
+	size_t from = net->ipam.config.n;
+	int rc = 0;
+
+	if (!network_spec_has_family(&net->spec, family))
+		return 0;
+	LIST_EACH (config, &net->spec.ipam.config)
+		if (ipam_pool_family(config, &net->spec) == family)
+			table_copy(&ipam_pool_table, LIST_ADD(&net->ipam.config), config);
+	if (net->ipam.config.n == from)
+		(void)LIST_ADD(&net->ipam.config);
+	for (size_t i = from; rc == 0 && i < net->ipam.config.n; i++)
+		rc = pool_fill(c, s, net, family, &net->ipam.config.v[i], e);
+	return rc;
+}
+
+static int alloc_network_fill(struct core_allocator *c, const struct store *s, struct network *net,
+			      struct err *e)
+{
+	const struct ipam bare = {.driver = net->spec.ipam.driver,
+				  .options = net->spec.ipam.options};
+	int rc = vni_next(c, &net->vni, e);
+
+	if (rc < 0)
+		return rc;
+	table_done(&ipam_table, &net->ipam);
+	table_copy(&ipam_table, &net->ipam, &bare);
+	if (!str_is_set(net->ipam.driver))
+		str_set(&net->ipam.driver, "default");
+	rc = alloc_family_fill(c, s, net, AF_INET, e);
+	return rc < 0 ? rc : alloc_family_fill(c, s, net, AF_INET6, e);
+}
+
+bool alloc_network_step(struct core_allocator *c, struct core_step *step, const char *id)
+{
+	const struct network *old = store_network(step->store, id);
+	size_t subnets = c->n_new_subnets;
+	struct err e = ERR_INIT;
+	struct network *net;
+
+	if (!old || old->vni || old->pending_delete || !alloc_network_is_overlay(old))
+		return false;
+	net = object_clone(&old->o);
+	if (alloc_network_fill(c, step->store, net, &e) < 0) {
+		c->n_new_subnets = subnets;
+		alloc_block(c, step, &old->o, e.msg);
+		object_free(&net->o);
+		return false;
+	}
+	alloc_unblock(c, id);
+	alloc_mark_number(c, &c->vnis, net->vni, id);
+	c->next_vni = net->vni + 1;
+	changes_update(step->out, &old->o, &net->o, step->now_ns);
+	LIST_EACH (config, &net->ipam.config)
+		core_say(step, &old->o, "gets the VXLAN id %" PRIu32 " and the subnet %s", net->vni,
+			 config->subnet);
+	return false;
+}

@@ -1,0 +1,255 @@
+/*
+ * See controller_impl.h.
+ */
+#include "manager/controller/controller_impl.h"
+
+#include <assert.h>
+
+#include "base/clock.h"
+#include "base/limits/balancer.h"
+#include "model/swarm/schedule.h"
+#include "scheduler/scheduler.h"
+#include "model/wire/frontend.h"
+
+/* How long a new task waits at least for an old one to end, in ns. */
+#define OLD_TASK_WAIT_NS (60 * NS_PER_SEC)
+/* And how long beyond the time that the old one has to stop. */
+#define STOP_SLACK_NS (10 * NS_PER_SEC)
+
+void core_wake(struct wakes *wakes, struct idset *dirty, int64_t now_ns)
+{
+	const char *due;
+
+	while ((due = wakes_due(wakes, now_ns))) {
+		(void)idset_add(dirty, due);
+		wakes_clear(wakes, due);
+	}
+}
+
+void core_task_desire(struct core_step *step, const struct task *t, enum task_state desired)
+{
+	struct task *edit = object_clone(&t->o);
+
+	assert(desired > t->desired);
+	edit->desired = desired;
+	changes_update(step->out, &t->o, &edit->o, step->now_ns);
+}
+
+struct task *core_task_status(struct core_step *step, const struct task *t, enum task_writer writer,
+			      enum task_state state, const char *message, const char *err)
+{
+	struct task *edit = object_clone(&t->o);
+
+	assert(task_transition_allowed(writer, t->status.state, state));
+	edit->status.state = state;
+	edit->status.timestamp = step->now_ns;
+	if (task_state_final(state))
+		edit->ended = step->now_ns;
+	str_set(&edit->status.message, message);
+	str_set(&edit->status.err, err);
+	return edit;
+}
+
+enum task_state core_task_goal(const struct service *svc)
+{
+	return service_is_job(&svc->spec) ? TASK_COMPLETE : TASK_RUNNING;
+}
+
+struct task *core_task_new(struct core_step *step, const struct service *svc, uint64_t slot,
+			   enum task_state desired)
+{
+	char id[ID_CLUSTER_LEN + 1];
+	struct task *t;
+
+	step->new_id(step->new_id_arg, id);
+	t = object_new(KIND_TASK, id, step->now_ns);
+	t->service = xstrdup(svc->o.id);
+	t->template_version = svc->template_version;
+	t->slot = slot;
+	t->desired = desired == TASK_RUNNING ? core_task_goal(svc) : desired;
+	if (svc->job)
+		t->iteration = table_dup(&job_iteration_table, &svc->job->iteration);
+	t->status.state = TASK_NEW;
+	t->status.timestamp = step->now_ns;
+	t->status.message = xstrdup("created");
+	return t;
+}
+
+struct task *core_task_new_on(struct core_step *step, const struct service *svc, const char *node,
+			      enum task_state desired)
+{
+	struct task *t = core_task_new(step, svc, 0, desired);
+
+	t->global = true;
+	t->node = xstrdup(node);
+	return t;
+}
+
+bool core_task_node_up(const struct store *s, const struct task *t)
+{
+	const struct node *n = t->node ? store_node(s, t->node) : NULL;
+
+	return n && n->status.state != NODE_DOWN;
+}
+
+/* Whether nothing of the task runs any more, as far as anybody can tell. */
+static bool core_task_is_past(const struct store *s, const struct task *t)
+{
+	return task_is_over(t) || (t->node && !core_task_node_up(s, t));
+}
+
+/* How long it is waited for at most that a task ends that is not wanted any more, in ns. */
+static int64_t stop_wait(const struct store *s, const struct task *t)
+{
+	const struct template *template = store_template(s, t->service, t->template_version);
+	int64_t grace = stop_grace_of(template ? template->spec.container : NULL);
+	const struct service *svc = store_service(s, t->service);
+	int64_t drain =
+		task_has_front(svc, t) ? LIMIT_CONFIRM_ALL_MS * NS_PER_MS + front_drain_ns(svc) : 0;
+
+	return MAX_OF(OLD_TASK_WAIT_NS, drain + MIN_OF(grace, NS_SPAN_MAX) + STOP_SLACK_NS);
+}
+
+static bool may_run(const struct store *s, const struct task *t)
+{
+	return t->status.state >= TASK_ASSIGNED && !core_task_is_past(s, t);
+}
+
+int64_t core_job_wait(const struct core_step *step, const struct service *svc, const struct task *t)
+{
+	int64_t until;
+
+	if (!svc->job || task_iteration(t) >= service_iteration(svc) || !may_run(step->store, t) ||
+	    schedule_lets_overlap(&svc->spec))
+		return 0;
+	until = svc->job->last_execution + stop_wait(step->store, t);
+	return step->now_ns < until ? until : 0;
+}
+
+int64_t core_slot_wait(const struct core_step *step, const struct service *svc,
+		       const struct slot *slot, const struct task *except)
+{
+	int64_t ret = 0;
+
+	for (size_t i = 0; i < slot->n; i++) {
+		const struct task *t = slot_task(slot, i);
+
+		if (t != except && may_run(step->store, t) &&
+		    (task_iteration(t) == service_iteration(svc) || core_job_wait(step, svc, t)))
+			ret = MAX_OF(ret, stop_wait(step->store, t));
+	}
+	return ret;
+}
+
+void core_restart_rules(const struct store *s, const struct service *svc, const struct task *t,
+			struct restart_rules *ret)
+{
+	const struct template *template = store_template(s, t->service, t->template_version);
+
+	restart_rules_of(template ? &template->spec : &svc->spec.task, ret);
+	if (service_is_job(&svc->spec) && ret->condition == RESTART_ANY)
+		ret->condition = RESTART_ON_FAILURE;
+}
+
+/* How often the template has failed in this slot before `t`, for this iteration, in its window. */
+static uint64_t recent_failures(const struct slot *slot, const struct task *t, int64_t window)
+{
+	int64_t since = task_ended_ns(t) - window;
+	uint64_t n = 0;
+
+	for (size_t i = 0; i < slot->n && slot_task(slot, i) != t; i++) {
+		const struct task *other = slot_task(slot, i);
+
+		n += other->template_version == t->template_version && task_has_finished(other) &&
+		     task_iteration(other) == task_iteration(t) && task_ended_ns(other) > since;
+	}
+	return n;
+}
+
+/* Whether the policy wants another after such an end; how often is another question. */
+static bool condition_holds(const struct restart_rules *rules, const struct task *t)
+{
+	if (rules->condition == RESTART_NONE)
+		return false;
+	return rules->condition == RESTART_ANY || t->status.state != TASK_COMPLETE;
+}
+
+static bool attempts_are_left(const struct restart_rules *rules, const struct slot *slot,
+			      const struct task *t)
+{
+	if (!rules->max_attempts || !task_has_finished(t))
+		return true;
+	if (!rules->window)
+		return t->restarts < rules->max_attempts;
+	return recent_failures(slot, t, rules->window) < rules->max_attempts;
+}
+
+bool core_may_restart(const struct store *s, const struct slot *slot, const struct service *svc,
+		      const struct task *t)
+{
+	struct restart_rules rules;
+
+	core_restart_rules(s, svc, t, &rules);
+	return condition_holds(&rules, t) &&
+	       (t->template_version != svc->template_version || attempts_are_left(&rules, slot, t));
+}
+
+bool core_has_given_up(const struct store *s, const struct slot *slot, const struct service *svc,
+		       const struct task *t)
+{
+	struct restart_rules rules;
+
+	core_restart_rules(s, svc, t, &rules);
+	return task_has_finished(t) &&
+	       !(condition_holds(&rules, t) && attempts_are_left(&rules, slot, t));
+}
+
+bool core_global_fits(const struct service *svc, const struct node *n)
+{
+	return node_keeps_tasks(n) && scheduler_allows(&svc->spec.task, n);
+}
+
+/* How many iterations before the current one are kept. */
+static uint64_t iterations_kept(const struct store *s, const struct service *svc)
+{
+	return schedule_history(&svc->spec, cluster_history_kept(store_cluster(s)));
+}
+
+void core_job_retire(struct core_step *step, const struct service *svc, const struct slot *slot)
+{
+	uint64_t now = service_iteration(svc), kept = iterations_kept(step->store, svc);
+	bool runs_on = schedule_lets_overlap(&svc->spec);
+
+	for (size_t i = 0; i < slot->n; i++) {
+		const struct task *t = slot_task(slot, i);
+		bool ended = task_state_final(t->status.state);
+
+		if (task_iteration(t) >= now || t->desired == TASK_REMOVE ||
+		    !core_is_current(step, &t->o))
+			continue;
+		if (!ended && runs_on)
+			continue;
+		if (!ended || now - task_iteration(t) > kept)
+			core_task_desire(step, t, TASK_REMOVE);
+		else if (task_is_wanted(t))
+			core_task_desire(step, t, TASK_SHUTDOWN);
+	}
+}
+
+const struct task *core_slot_current(const struct service *svc, const struct slot *slot)
+{
+	uint64_t now = service_iteration(svc);
+	const struct task *ret = NULL;
+
+	for (size_t i = slot ? slot->n : 0; i > 0; i--) {
+		const struct task *t = slot_task(slot, i - 1);
+
+		if (t->desired == TASK_REMOVE || task_iteration(t) != now)
+			continue;
+		if (task_is_wanted(t))
+			return t;
+		if (!ret)
+			ret = t;
+	}
+	return ret;
+}

@@ -1,0 +1,211 @@
+/*
+ * The orchestrator of replicated jobs: slots 0 to N-1, each of which has to be completed once an
+ * iteration, and so many at a time. A slot whose task has failed for good by its restart policy
+ * stays so; the job is then never complete, until its next iteration. That one begins when all of
+ * the one before has ended, unless the schedule lets both run. Failures are the restart
+ * supervisor's.
+ */
+#include "manager/controller/controller_impl.h"
+
+struct core_job {
+	struct core core;
+	struct slots slots;
+	struct idset dirty; /* services */
+	struct wakes wakes; /* of those whose earlier iteration is still stopping */
+};
+
+/*
+ * A change of the mode can make a job smaller. What has completed beyond it goes too: clients wait
+ * until as many have completed as are wanted, and would wait for ever with more.
+ */
+static void excess_remove(struct core_step *step, const struct service *svc,
+			  const struct slot_service *tasks, size_t start)
+{
+	for (size_t i = (size_t)job_completions(&svc->spec); i < tasks->n; i++) {
+		const struct slot *slot = &tasks->v[i];
+
+		for (size_t k = 0; k < slot->n && core_fits(step, start); k++) {
+			const struct task *t = slot_task(slot, k);
+
+			if (t->desired != TASK_REMOVE &&
+			    task_iteration(t) == service_iteration(svc) &&
+			    core_is_current(step, &t->o))
+				core_task_desire(step, t, TASK_REMOVE);
+		}
+	}
+}
+
+static void history_retire(struct core_step *step, const struct service *svc,
+			   const struct slot_service *tasks, size_t start)
+{
+	for (size_t i = 0; i < tasks->n && core_fits(step, start); i++)
+		if (tasks->v[i].n)
+			core_job_retire(step, svc, &tasks->v[i]);
+}
+
+/* Until when the job waits for earlier iterations to end, in ns; 0: it does not. */
+static int64_t earlier_end(struct core_step *step, const struct service *svc,
+			   const struct slot_service *tasks)
+{
+	int64_t ret = 0;
+
+	for (size_t i = 0; i < tasks->n && service_iteration(svc); i++) {
+		const struct slot *slot = &tasks->v[i];
+
+		for (size_t k = 0; k < slot->n; k++)
+			ret = MAX_OF(ret, core_job_wait(step, svc, slot_task(slot, k)));
+	}
+	return ret;
+}
+
+static const struct task *current_of(const struct service *svc, const struct slot_service *tasks,
+				     uint64_t slot)
+{
+	return tasks && slot < tasks->n ? core_slot_current(svc, &tasks->v[slot]) : NULL;
+}
+
+/* What has not completed and may still: it runs, or the restart supervisor will follow it up. */
+static bool is_under_way(const struct task *t)
+{
+	return t && task_is_wanted(t) && t->status.state != TASK_COMPLETE;
+}
+
+/*
+ * Whether the slot needs a task: nothing was made for it yet, or what ended there lost its
+ * successor when the job was smaller for a while.
+ */
+static bool job_is_open(struct core_step *step, const struct service *svc,
+			const struct slot_service *tasks, uint64_t slot)
+{
+	const struct task *t = current_of(svc, tasks, slot);
+
+	if (!t)
+		return true;
+	return !task_is_wanted(t) && !core_has_given_up(step->store, &tasks->v[slot], svc, t);
+}
+
+/* The lowest slots that nothing was made for yet get tasks, up to what may run at a time. */
+static void core_job_fill(struct core_step *step, const struct service *svc,
+			  const struct slot_service *tasks, size_t start)
+{
+	uint64_t total = job_completions(&svc->spec), busy = 0;
+
+	for (uint64_t slot = 0; slot < total; slot++)
+		busy += is_under_way(current_of(svc, tasks, slot));
+	for (uint64_t slot = 0; slot < total && core_fits(step, start); slot++) {
+		bool stops = tasks && slot < tasks->n &&
+			     core_slot_wait(step, svc, &tasks->v[slot], NULL);
+
+		if (busy >= job_concurrency(&svc->spec))
+			return;
+		if (!job_is_open(step, svc, tasks, slot))
+			continue;
+		changes_create(
+			step->out,
+			&core_task_new(step, svc, slot, stops ? TASK_READY : TASK_RUNNING)->o);
+		busy++;
+	}
+}
+
+static void job_service_step(struct core_job *c, struct core_step *step, const char *id,
+			     size_t start)
+{
+	const struct service *svc = store_service(step->store, id);
+	const struct slot_service *tasks = slots_find(&c->slots, id);
+	size_t before = step->out->n;
+	int64_t wait;
+
+	wakes_clear(&c->wakes, id);
+	/* That of a removed service is emptied by the replicated orchestrator. */
+	if (!svc || svc->pending_delete || !svc->spec.mode.replicated_job)
+		return;
+	if (tasks)
+		history_retire(step, svc, tasks, start);
+	if (tasks && step->out->n == before)
+		excess_remove(step, svc, tasks, start);
+	if (step->out->n > before || !svc->job || !svc->job->last_execution)
+		return;
+	wait = tasks ? earlier_end(step, svc, tasks) : 0;
+	if (wait)
+		wakes_set(&c->wakes, id, wait);
+	else
+		core_job_fill(step, svc, tasks, start);
+}
+
+static int64_t job_step(struct core *core, struct core_step *step)
+{
+	struct core_job *c = container_of(core, struct core_job, core);
+	size_t start = step->out->n;
+
+	core_wake(&c->wakes, &c->dirty, step->now_ns);
+	IDSET_EACH(entry, &c->dirty)
+	{
+		size_t before = step->out->n;
+
+		if (!core_fits(step, start))
+			return step->now_ns;
+		job_service_step(c, step, entry->id, start);
+		if (core_is_clean(step, before))
+			(void)idset_remove(&c->dirty, entry->id);
+	}
+	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->wakes);
+}
+
+static void job_task_event(struct core *core, const struct store *s, const struct task *old,
+			   const struct task *cur)
+{
+	struct core_job *c = container_of(core, struct core_job, core);
+	const struct task *t = cur ? cur : old;
+
+	if (!t->iteration || t->global)
+		return;
+	slots_event(&c->slots, old, cur);
+	if (!old || !cur || old->desired != cur->desired || task_state_final(cur->status.state))
+		(void)idset_add(&c->dirty, t->service);
+}
+
+static void job_service_event(struct core *core, const struct store *s, const struct service *old,
+			      const struct service *cur)
+{
+	struct core_job *c = container_of(core, struct core_job, core);
+	const struct service *svc = cur ? cur : old;
+
+	if (svc->spec.mode.replicated_job)
+		(void)idset_add(&c->dirty, svc->o.id);
+}
+
+/* Of what is on a lost node nobody hears that it has ended. */
+static void job_node_event(struct core *core, const struct store *s, const struct node *old,
+			   const struct node *cur)
+{
+	struct core_job *c = container_of(core, struct core_job, core);
+
+	if (!cur || cur->status.state == NODE_DOWN)
+		for (size_t i = 0; i < c->wakes.n; i++)
+			(void)idset_add(&c->dirty, c->wakes.heap[i]->id);
+}
+
+static void core_job_done(struct core *core)
+{
+	struct core_job *c = container_of(core, struct core_job, core);
+
+	slots_done(&c->slots);
+	idset_done(&c->dirty);
+	wakes_done(&c->wakes);
+}
+
+static const struct core_class job_class = {
+	.name = "job",
+	.size = sizeof(struct core_job),
+	.done = core_job_done,
+	.derives = {KIND_SERVICE, KIND_TASK},
+	.task = job_task_event,
+	.service = job_service_event,
+	.node = job_node_event,
+	.step = job_step,
+};
+
+struct core *core_job_new(void)
+{
+	return core_new(&job_class);
+}

@@ -1,0 +1,176 @@
+/*
+ * The swarm's keys for encrypted overlays (model/swarm/encryption.h). While there is such a network, a
+ * new key is made when the newest is old, or when a node has been removed since it was made.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/crypt/secret_memory.h"
+#include "base/limits/encryption.h"
+#include "manager/controller/controller_impl.h"
+
+struct core_keys {
+	struct core core;
+	size_t networks; /* that are encrypted */
+	int64_t due_ns;  /* of the next look */
+};
+
+/* The shortest that a network asks for. */
+static int64_t keys_period(const struct store *s)
+{
+	int64_t shortest = NS_SPAN_MAX, ns;
+	const struct network *n;
+	struct store_walk w;
+
+	store_walk_kind(&w, s, KIND_NETWORK);
+	while ((n = store_walk_next(&w)))
+		if (network_is_encrypted(&n->spec) && network_key_period(&n->spec, &ns, NULL) == 0)
+			shortest = MIN_OF(shortest, ns);
+	return shortest;
+}
+
+static uint64_t nodes_joined_by(const struct store *s, int64_t ns)
+{
+	const struct node *n;
+	struct store_walk w;
+	uint64_t count = 0;
+
+	store_walk_kind(&w, s, KIND_NODE);
+	while ((n = store_walk_next(&w)))
+		count += n->o.created <= ns;
+	return count;
+}
+
+static int64_t keys_due(const struct core_step *step, const struct overlay_keys *keys)
+{
+	const struct overlay_key *newest = keys->n ? &keys->v[keys->n - 1] : NULL;
+
+	if (!newest || newest->made > step->now_ns) /* by a clock that was wrong */
+		return 0;
+	if (nodes_joined_by(step->store, newest->made) < newest->nodes)
+		return newest->made + LIMIT_KEY_PERIOD_S * NS_PER_SEC;
+	return newest->made + keys_period(step->store);
+}
+
+enum key_use { KEY_UNUSED, KEY_PERHAPS_USED, KEY_NAMED };
+
+/* A node sends with the epochs that it has named, or with one between them. */
+static enum key_use key_use_of(const struct store *s, uint64_t epoch)
+{
+	enum key_use use = KEY_UNUSED;
+	const struct node *n;
+	struct store_walk w;
+
+	store_walk_kind(&w, s, KIND_NODE);
+	while ((n = store_walk_next(&w))) {
+		const struct tunnel_end *end = n->description.tunnel;
+
+		if (end && (end->epoch == epoch || end->oldest == epoch))
+			return KEY_NAMED;
+		if (end && end->oldest < epoch) /* its next word may be on the way */
+			use = KEY_PERHAPS_USED;
+	}
+	return use;
+}
+
+/* Drops those that are unused, and others until there is room for one more. The newest stays. */
+static void keys_trim(const struct store *s, struct overlay_keys *keys)
+{
+	for (unsigned use = KEY_UNUSED; use <= KEY_NAMED; use++) {
+		size_t i = 0;
+
+		while (i + 1 < keys->n && (use == KEY_UNUSED || keys->n >= LIMIT_OVERLAY_KEYS)) {
+			if (key_use_of(s, keys->v[i].epoch) != use) {
+				i++;
+				continue;
+			}
+			table_done(&overlay_key_table, &keys->v[i]);
+			keys->n--;
+			memmove(&keys->v[i], &keys->v[i + 1], (keys->n - i) * sizeof *keys->v);
+		}
+	}
+}
+
+static void keys_rotate(struct core_step *step, const struct cluster *old)
+{
+	struct cluster *cluster = object_clone(&old->o);
+	struct overlay_keys *keys = &cluster->overlay_keys;
+	uint64_t epoch = keys->n ? keys->v[keys->n - 1].epoch + 1 : 1;
+	uint8_t *secret = secret_new(OVERLAY_KEY_LEN);
+	char drawn[2][ID_CLUSTER_LEN + 1]; /* 128 random bits each */
+
+	step->new_id(step->new_id_arg, drawn[0]);
+	step->new_id(step->new_id_arg, drawn[1]);
+	crypto_sha256(drawn, sizeof drawn, secret);
+	explicit_bzero(drawn, sizeof drawn);
+	keys_trim(step->store, keys);
+	*LIST_ADD(keys) = (struct overlay_key){.epoch = epoch,
+					       .secret = {secret, OVERLAY_KEY_LEN},
+					       .made = step->now_ns,
+					       .nodes = nodes_joined_by(step->store, step->now_ns)};
+	core_say(step, &old->o, "gets keys of epoch %" PRIu64 " for encrypted overlays", epoch);
+	changes_update(step->out, &old->o, &cluster->o, step->now_ns);
+}
+
+static int64_t keys_step(struct core *core, struct core_step *step)
+{
+	struct core_keys *c = container_of(core, struct core_keys, core);
+	const struct cluster *cluster = store_cluster(step->store);
+
+	if (!cluster || !c->networks)
+		return CORE_IDLE;
+	if (c->due_ns <= step->now_ns)
+		c->due_ns = keys_due(step, &cluster->overlay_keys);
+	if (c->due_ns > step->now_ns)
+		return c->due_ns;
+	if (changes_fit(step->out))
+		keys_rotate(step, cluster);
+	return step->now_ns;
+}
+
+static void keys_cluster_event(struct core *core, const struct store *s, const struct cluster *old,
+			       const struct cluster *cur)
+{
+	container_of(core, struct core_keys, core)->due_ns = 0;
+}
+
+static void keys_node_event(struct core *core, const struct store *s, const struct node *old,
+			    const struct node *cur)
+{
+	if (!cur)
+		container_of(core, struct core_keys, core)->due_ns = 0;
+}
+
+static void keys_network_event(struct core *core, const struct store *s, const struct network *old,
+			       const struct network *cur)
+{
+	struct core_keys *c = container_of(core, struct core_keys, core);
+	bool was = old && network_is_encrypted(&old->spec);
+	bool is = cur && network_is_encrypted(&cur->spec);
+
+	if (was == is)
+		return;
+	c->networks = c->networks + is - was;
+	c->due_ns = 0;
+}
+
+static void keys_done(struct core *core)
+{
+}
+
+static const struct core_class keys_class = {
+	.name = "keys",
+	.size = sizeof(struct core_keys),
+	.done = keys_done,
+	.derives = {KIND_NETWORK},
+	.cluster = keys_cluster_event,
+	.node = keys_node_event,
+	.network = keys_network_event,
+	.step = keys_step,
+};
+
+struct core *core_keys_new(void)
+{
+	return core_new(&keys_class);
+}

@@ -1,0 +1,413 @@
+/*
+ * The reaper removes what nothing needs any more: tasks that are to be removed and have ended,
+ * finished tasks beyond the history of their slot, templates without tasks, services and networks
+ * marked for deletion once they are unused. It never removes a task that may still run somewhere.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "manager/controller/controller_impl.h"
+#include "model/swarm/schedule.h"
+
+/* What is dirty is looked at together: when there is so much of it, or after so long. */
+#define REAP_COUNT 1000
+#define REAP_DELAY_NS (250 * NS_PER_MS)
+/* Finished tasks kept at most to count restarts within a window. */
+#define REAP_RESTARTS_MAX 1000
+
+/* How many services and tasks refer to a network. */
+struct network_use {
+	char *id;
+	size_t n;
+	UT_hash_handle hh;
+};
+
+struct core_reaper {
+	struct core core;
+	struct slots slots;
+	struct idset tasks;     /* to be removed */
+	struct idset histories; /* slots with finished tasks: "SERVICE.SLOT", "SERVICE@NODE" */
+	struct idset templates; /* perhaps unused */
+	struct idset services;  /* marked for deletion */
+	struct idset networks;  /* marked for deletion */
+	struct idset nodes;     /* gone */
+	struct network_use *uses;
+	int64_t due_ns; /* when to look; 0: nothing is dirty yet */
+};
+
+static bool task_has_ended(const struct store *s, const struct task *t)
+{
+	return task_is_over(t) || (t->node && !store_node(s, t->node));
+}
+
+/* Networks in use */
+
+static void network_use_add(struct core_reaper *c, const char *id, bool add)
+{
+	struct network_use *use;
+
+	if (!id)
+		return;
+	HASH_FIND(hh, c->uses, id, strlen(id), use);
+	if (!use) {
+		use = xcalloc(1, sizeof *use);
+		use->id = xstrdup(id);
+		HASH_ADD_KEYPTR(hh, c->uses, use->id, strlen(use->id), use);
+	}
+	use->n += add ? 1 : (size_t)-1;
+	if (use->n)
+		return;
+	HASH_DEL(c->uses, use);
+	free(use->id);
+	free(use);
+}
+
+static bool network_is_used(const struct core_reaper *c, const char *id)
+{
+	struct network_use *use;
+
+	HASH_FIND(hh, c->uses, id, strlen(id), use);
+	return use != NULL;
+}
+
+/* Looking */
+
+static void task_reap(struct core_reaper *c, struct core_step *step, const char *id)
+{
+	const struct task *t = store_task(step->store, id);
+
+	if (t && t->desired == TASK_REMOVE && task_has_ended(step->store, t))
+		changes_delete(step->out, &t->o);
+}
+
+/* As many as the cluster keeps. */
+static size_t history_limit(const struct store *s, const struct task *newest)
+{
+	const struct service *svc = store_service(s, newest->service);
+	uint64_t limit = cluster_history_kept(store_cluster(s));
+
+	if (newest->iteration && svc)
+		limit = MAX_OF(limit, schedule_history(&svc->spec, 0));
+	return limit;
+}
+
+/* How many of its failures are kept besides, as a restart window has to be counted in them. */
+static size_t failures_needed(const struct store *s, const struct task *newest)
+{
+	const struct template *template =
+		store_template(s, newest->service, newest->template_version);
+	struct restart_rules rules = {0};
+
+	if (template)
+		restart_rules_of(&template->spec, &rules);
+	return rules.window && rules.max_attempts
+		       ? (size_t)MIN_OF(rules.max_attempts, REAP_RESTARTS_MAX) + 1
+		       : 0;
+}
+
+static bool task_is_history(const struct store *s, const struct task *t)
+{
+	return !task_is_wanted(t) && t->desired != TASK_REMOVE && task_has_ended(s, t);
+}
+
+static const struct slot *history_slot(const struct core_reaper *c, const char *key)
+{
+	size_t n = strcspn(key, ".@");
+	auto_free char *service = xstrndup(key, n);
+
+	return key[n] == '@' ? slots_at_node(&c->slots, service, key + n + 1)
+			     : slots_at(&c->slots, service, strtoull(key + n + 1, NULL, 10));
+}
+
+/* The newest task of a slot stays in any case: it says that the slot has ended by its policy. */
+static void history_reap(struct core_reaper *c, struct core_step *step, const char *key,
+			 size_t start)
+{
+	const struct slot *slot = history_slot(c, key);
+	size_t kept = 0, failures = 0, limit, needed;
+
+	if (!slot || !slot_newest(slot))
+		return;
+	limit = history_limit(step->store, slot_newest(slot));
+	needed = failures_needed(step->store, slot_newest(slot));
+	for (size_t i = slot->n; i > 0 && core_fits(step, start); i--) {
+		const struct task *t = slot_task(slot, i - 1);
+		bool failed = task_has_finished(t);
+
+		if (!task_is_history(step->store, t))
+			continue;
+		failures += failed;
+		if (t == slot_newest(slot) || kept < limit || (failed && failures <= needed))
+			kept++;
+		else if (core_is_current(step, &t->o))
+			changes_delete(step->out, &t->o);
+	}
+}
+
+static void template_reap(struct core_step *step, const char *id)
+{
+	const struct template *t =
+		(const struct template *)store_get(step->store, KIND_TEMPLATE, id);
+	const struct service *svc = t ? store_service(step->store, t->service) : NULL;
+
+	if (!t || (svc && svc->template_version == t->template_version))
+		return;
+	if (!store_template_users(step->store, t->service, t->template_version))
+		changes_delete(step->out, &t->o);
+}
+
+static void service_reap(struct core_step *step, const char *id)
+{
+	const struct service *svc = store_service(step->store, id);
+
+	if (svc && svc->pending_delete && !store_service_task_count(step->store, id))
+		changes_delete(step->out, &svc->o);
+}
+
+static void network_reap(struct core_reaper *c, struct core_step *step, const char *id)
+{
+	const struct network *n = store_network(step->store, id);
+
+	if (n && n->pending_delete && !network_is_used(c, id))
+		changes_delete(step->out, &n->o);
+}
+
+static void history_mark(struct core_reaper *c, const struct task *t)
+{
+	char key[IDSET_ID_MAX];
+
+	if (t->global)
+		(void)snprintf(key, sizeof key, "%.30s@%.30s", t->service, t->node);
+	else
+		(void)snprintf(key, sizeof key, "%.40s.%" PRIu64, t->service, t->slot);
+	(void)idset_add(&c->histories, key);
+}
+
+static void task_mark(struct core_reaper *c, const struct store *s, const struct task *t)
+{
+	if (t->desired != TASK_REMOVE && task_is_history(s, t))
+		history_mark(c, t);
+	else if (t->desired == TASK_REMOVE && task_has_ended(s, t))
+		(void)idset_add(&c->tasks, t->o.id);
+}
+
+/* Tasks whose node was removed have ended for all that can be known. */
+static void node_reap(struct core_reaper *c, struct core_step *step, const char *id)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	if (store_node(step->store, id))
+		return;
+	store_walk_node_tasks(&w, step->store, id);
+	while ((t = store_walk_next(&w)))
+		task_mark(c, step->store, t);
+}
+
+static size_t dirty_count(const struct core_reaper *c)
+{
+	return idset_count(&c->tasks) + idset_count(&c->histories) + idset_count(&c->templates) +
+	       idset_count(&c->services) + idset_count(&c->networks) + idset_count(&c->nodes);
+}
+
+/* Looks at one entry of the set; what needed nothing leaves it. */
+static void entry_reap(struct core_reaper *c, struct idset *set, const char *id,
+		       struct core_step *step, size_t start)
+{
+	size_t before = step->out->n;
+
+	if (set == &c->nodes)
+		node_reap(c, step, id);
+	else if (set == &c->tasks)
+		task_reap(c, step, id);
+	else if (set == &c->histories)
+		history_reap(c, step, id, start);
+	else if (set == &c->services)
+		service_reap(step, id);
+	else if (set == &c->templates)
+		template_reap(step, id);
+	else
+		network_reap(c, step, id);
+	if (core_is_clean(step, before))
+		(void)idset_remove(set, id);
+}
+
+static int64_t reaper_step(struct core *core, struct core_step *step)
+{
+	struct core_reaper *c = container_of(core, struct core_reaper, core);
+	struct idset *const sets[] = {&c->nodes,    &c->tasks,     &c->histories,
+				      &c->services, &c->templates, &c->networks};
+	size_t start = step->out->n, looks = 0, n = dirty_count(c);
+
+	if (!n) {
+		c->due_ns = 0;
+		return CORE_IDLE;
+	}
+	if (!c->due_ns)
+		c->due_ns = step->now_ns + REAP_DELAY_NS;
+	if (n < REAP_COUNT && step->now_ns < c->due_ns)
+		return c->due_ns;
+	for (size_t i = 0; i < ARRAY_LEN(sets); i++) {
+		IDSET_EACH(entry, sets[i])
+		{
+			if (!core_fits(step, start) || ++looks > CORE_LOOKS)
+				return step->now_ns;
+			entry_reap(c, sets[i], entry->id, step, start);
+		}
+	}
+	c->due_ns = dirty_count(c) ? step->now_ns + REAP_DELAY_NS : 0;
+	return c->due_ns ? c->due_ns : CORE_IDLE;
+}
+
+/* Events */
+
+/* A network that is marked is looked at again when one of its users has gone. */
+static void networks_mark(struct core_reaper *c, const struct store *s, const char *id)
+{
+	const struct network *n = id ? store_network(s, id) : NULL;
+
+	if (n && n->pending_delete)
+		(void)idset_add(&c->networks, id);
+}
+
+static void task_uses(struct core_reaper *c, const struct store *s, const struct task *old,
+		      const struct task *cur)
+{
+	if (cur)
+		LIST_EACH (a, &cur->networks)
+			network_use_add(c, a->network, true);
+	if (old)
+		LIST_EACH (a, &old->networks)
+			network_use_add(c, a->network, false);
+	if (old && !cur)
+		LIST_EACH (a, &old->networks)
+			networks_mark(c, s, a->network);
+}
+
+static void reaper_task_event(struct core *core, const struct store *s, const struct task *old,
+			      const struct task *cur)
+{
+	struct core_reaper *c = container_of(core, struct core_reaper, core);
+	char key[TEMPLATE_ID_MAX];
+
+	task_uses(c, s, old, cur);
+	slots_event(&c->slots, old, cur);
+	if (cur) {
+		task_mark(c, s, cur);
+		if (!old && slots_of(&c->slots, cur)->n > 1)
+			history_mark(c, cur); /* what was the newest need not be kept any more */
+		return;
+	}
+	template_id(old->service, old->template_version, key);
+	(void)idset_add(&c->templates, key);
+	if (!slots_find(&c->slots, old->service))
+		(void)idset_add(&c->services, old->service);
+}
+
+static void reaper_service_uses(struct core_reaper *c, const struct store *s,
+				const struct service *old, const struct service *cur)
+{
+	if (cur)
+		LIST_EACH (a, &cur->spec.task.networks)
+			network_use_add(c, a->target, true);
+	if (!old)
+		return;
+	LIST_EACH (a, &old->spec.task.networks)
+		network_use_add(c, a->target, false);
+	LIST_EACH (a, &old->spec.task.networks)
+		networks_mark(c, s, a->target);
+}
+
+static void reaper_service_event(struct core *core, const struct store *s,
+				 const struct service *old, const struct service *cur)
+{
+	struct core_reaper *c = container_of(core, struct core_reaper, core);
+	char key[TEMPLATE_ID_MAX];
+
+	reaper_service_uses(c, s, old, cur);
+	if (cur && cur->pending_delete)
+		(void)idset_add(&c->services, cur->o.id);
+	if (old && (!cur || old->template_version != cur->template_version)) {
+		template_id(old->o.id, old->template_version, key);
+		(void)idset_add(&c->templates, key);
+	}
+}
+
+static void template_event(struct core *core, const struct store *s, const struct template *old,
+			   const struct template *cur)
+{
+	struct core_reaper *c = container_of(core, struct core_reaper, core);
+
+	if (cur)
+		(void)idset_add(&c->templates, cur->o.id);
+}
+
+static void network_event(struct core *core, const struct store *s, const struct network *old,
+			  const struct network *cur)
+{
+	networks_mark(container_of(core, struct core_reaper, core), s, (cur ? cur : old)->o.id);
+}
+
+static void reaper_node_event(struct core *core, const struct store *s, const struct node *old,
+			      const struct node *cur)
+{
+	struct core_reaper *c = container_of(core, struct core_reaper, core);
+
+	if (!cur)
+		(void)idset_add(&c->nodes, old->o.id);
+}
+
+/* A changed limit of the history concerns every slot; one of before is unknown at the beginning. */
+static void reaper_cluster_event(struct core *core, const struct store *s,
+				 const struct cluster *old, const struct cluster *cur)
+{
+	struct core_reaper *c = container_of(core, struct core_reaper, core);
+	const struct task *t;
+	struct store_walk w;
+
+	if (!old || !cur || cluster_task_history(old) == cluster_task_history(cur))
+		return;
+	store_walk_kind(&w, s, KIND_TASK);
+	while ((t = store_walk_next(&w)))
+		task_mark(c, s, t);
+}
+
+static void reaper_done(struct core *core)
+{
+	struct core_reaper *c = container_of(core, struct core_reaper, core);
+	struct network_use *use, *next;
+
+	HASH_ITER (hh, c->uses, use, next) {
+		HASH_DEL(c->uses, use); /* NOLINT(clang-analyzer-unix.Malloc): it is there still */
+		free(use->id);
+		free(use);
+	}
+	slots_done(&c->slots);
+	idset_done(&c->tasks);
+	idset_done(&c->histories);
+	idset_done(&c->templates);
+	idset_done(&c->services);
+	idset_done(&c->networks);
+	idset_done(&c->nodes);
+}
+
+static const struct core_class reaper_class = {
+	.name = "reaper",
+	.size = sizeof(struct core_reaper),
+	.done = reaper_done,
+	.derives = {KIND_CLUSTER, KIND_TASK, KIND_SERVICE, KIND_TEMPLATE, KIND_NETWORK},
+	.cluster = reaper_cluster_event,
+	.node = reaper_node_event,
+	.service = reaper_service_event,
+	.template = template_event,
+	.task = reaper_task_event,
+	.network = network_event,
+	.step = reaper_step,
+};
+
+struct core *core_reaper_new(void)
+{
+	return core_new(&reaper_class);
+}

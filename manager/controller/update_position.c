@@ -1,0 +1,363 @@
+/*
+ * What one place is in the midst of, and the changes made there. All of it follows from the place's
+ * tasks, so that a new leader sees the same. See update.h.
+ */
+#include "base/mem.h"
+#include "manager/controller/update.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+bool place_key(const struct task *t, char ret[IDSET_ID_MAX])
+{
+	if (t->global)
+		(void)snprintf(ret, IDSET_ID_MAX, "%s", str_or_empty(t->node));
+	else
+		(void)snprintf(ret, IDSET_ID_MAX, "%" PRIu64, t->slot);
+	return *ret;
+}
+
+const struct slot *place_find(const struct slots *slots, const struct service *svc, const char *key)
+{
+	if (svc->spec.mode.global)
+		return slots_at_node(slots, svc->o.id, key);
+	return slots_at(slots, svc->o.id, strtoull(key, NULL, 10));
+}
+
+/* Whether the task need not be replaced. */
+static bool place_fits(const struct place_look *l, const struct task *t)
+{
+	struct fits *f = l->fits;
+	size_t i;
+
+	if (t->template_version == l->svc->template_version)
+		return true;
+	if (f->version != l->svc->template_version)
+		*f = (struct fits){.version = l->svc->template_version};
+	for (i = 0; i < f->n; i++)
+		if (f->v[i].version == t->template_version)
+			return service_task_fits(l->store, l->svc, t, f->v[i].fit);
+	i = f->n < ARRAY_LEN(f->v) ? f->n++ : 0;
+	f->v[i].version = t->template_version;
+	f->v[i].fit = service_template_fit(
+		l->svc, store_template(l->store, t->service, t->template_version));
+	return service_task_fits(l->store, l->svc, t, f->v[i].fit);
+}
+
+static bool place_runs(const struct task *t)
+{
+	return t && task_is_wanted(t) && t->status.state == TASK_RUNNING;
+}
+
+/* Of two wanted tasks the one to be kept: what lives, what is further, what is newer. */
+static const struct task *place_better(const struct task *a, const struct task *b)
+{
+	if (!a || task_is_live(a) != task_is_live(b))
+		return !a || task_is_live(b) ? b : a;
+	return b->status.state >= a->status.state ? b : a;
+}
+
+/*
+ * Whether the task is on its way to take the place of another that need not be replaced, and so is
+ * none of the updater's.
+ */
+static bool place_is_moving(const struct place_look *l, const struct slot *slot,
+			    const struct task *t)
+{
+	if (!t->move || !t->move->of || t->move->up || t->move->failed || !task_is_wanted(t) ||
+	    !place_fits(l, t))
+		return false;
+	for (size_t i = 0; i < slot->n; i++) {
+		const struct task *other = slot_task(slot, i);
+
+		if (strcmp(other->o.id, t->move->of) == 0)
+			return task_is_wanted(other) && place_fits(l, other);
+	}
+	return false;
+}
+
+static size_t count_moving(const struct place_look *l, const struct slot *slot)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < slot->n && slot->wanted > 1; i++)
+		n += place_is_moving(l, slot, slot_task(slot, i));
+	return n;
+}
+
+/* The best wanted task that fits, and the best one that does not. */
+static void wanted_pair(const struct place_look *l, const struct slot *slot,
+			const struct task **ret_new, const struct task **ret_old)
+{
+	*ret_new = *ret_old = NULL;
+	for (size_t i = 0; i < slot->n; i++) {
+		const struct task *t = slot_task(slot, i);
+
+		if (!task_is_wanted(t) || (slot->wanted > 1 && place_is_moving(l, slot, t)))
+			continue;
+		if (place_fits(l, t))
+			*ret_new = place_better(*ret_new, t);
+		else
+			*ret_old = place_better(*ret_old, t);
+	}
+	/* The old one is there until the new one runs, and as long as it is good for something. */
+	if (*ret_new && *ret_old && (place_runs(*ret_new) || !task_is_live(*ret_old)))
+		*ret_old = NULL;
+}
+
+/*
+ * Whether the task is this run's to watch: it was made by it, or by an earlier one that another
+ * change of the service has ended before the task came up.
+ */
+static bool is_mine(const struct place_look *l, const struct task *t)
+{
+	const struct update_mark *m = t->update;
+
+	return m && (m->run == l->svc->update.number ||
+		     (!m->up && !m->failed && task_is_wanted(t) && place_fits(l, t)));
+}
+
+/* The newest of them, first of those still wanted. */
+static const struct task *mine_of(const struct place_look *l, const struct slot *slot)
+{
+	const struct task *mine = NULL;
+
+	for (size_t i = 0; i < slot->n; i++) {
+		const struct task *t = slot_task(slot, i);
+
+		if (t->desired != TASK_REMOVE && is_mine(l, t) &&
+		    (!mine || task_is_wanted(t) || !task_is_wanted(mine)))
+			mine = t;
+	}
+	return mine;
+}
+
+/* Whether the place has failed in this run, which counts once however often it is tried. */
+static bool has_failed_before(const struct place_look *l, const struct slot *slot,
+			      const struct task *mine)
+{
+	bool ret = mine->restarts > 0;
+
+	for (size_t i = 0; i < slot->n; i++) {
+		const struct update_mark *m = slot_task(slot, i)->update;
+
+		ret |= m && m->run == l->svc->update.number && m->failed;
+	}
+	return ret;
+}
+
+/* A task of this run that has not come up, nor been counted as failed. False: it stands for none.*/
+static bool place_coming_look(const struct place_look *l, const struct task *t, struct place *ret)
+{
+	int64_t due = l->deadline ? t->o.created + l->deadline : INT64_MAX;
+
+	ret->task = t;
+	if (task_has_finished(t))
+		ret->state = PLACE_FAILED;
+	else if (!task_is_wanted(t))
+		return false; /* its node was lost: its successor stands for it */
+	else if (place_runs(t))
+		ret->state = PLACE_UP;
+	else if (l->now_ns >= due)
+		ret->state = PLACE_FAILED;
+	else
+		*ret = (struct place){.state = PLACE_COMING, .until = due, .task = t};
+	return true;
+}
+
+/* A task of this run that came up or failed. False when that is long past. */
+static bool after_look(const struct place_look *l, const struct task *t, struct place *ret)
+{
+	const struct update_mark *m = t->update;
+	int64_t since = m->failed ? m->failed : m->up;
+
+	ret->task = t;
+	if (!m->failed && task_has_finished(t) && task_ended_ns(t) - m->up < l->rules->monitor) {
+		ret->state = PLACE_FAILED;
+		return true;
+	}
+	if (l->now_ns - since < l->rules->delay) {
+		ret->state = PLACE_RESTING;
+		ret->until = since + l->rules->delay;
+		return true;
+	}
+	if (!m->failed && !task_has_finished(t) && l->now_ns - since < l->rules->monitor) {
+		ret->state = PLACE_WATCHED;
+		ret->until = since + l->rules->monitor;
+		return true;
+	}
+	return false;
+}
+
+/* The old task still stands: whether and when another new one is tried is the restart policy's. */
+static void retry_look(const struct place_look *l, const struct slot *slot, const struct task *mine,
+		       struct place *ret)
+{
+	struct restart_rules rules;
+
+	if (!core_may_restart(l->store, slot, l->svc, mine)) {
+		ret->state = PLACE_SETTLED;
+		return;
+	}
+	restart_rules_of(&l->svc->spec.task, &rules);
+	ret->state = PLACE_RETRIED;
+	ret->until = mine->update->failed + MAX_OF(rules.delay, l->rules->delay);
+	if (l->now_ns >= ret->until)
+		ret->until = INT64_MAX;
+}
+
+/*
+ * A node that has to do without the global service, for now or for good, is the orchestrator's, and
+ * so is one that had to: what had given up there by itself is not.
+ */
+static bool node_has_it(const struct place_look *l, const struct slot *slot, const struct task *old)
+{
+	const struct task *last = old ? old : slot_newest(slot);
+	const struct node *n = store_node(l->store, last->node);
+
+	return node_keeps_tasks(n) && n->spec.availability != AVAILABILITY_PAUSE &&
+	       core_global_fits(l->svc, n) &&
+	       (old || core_has_given_up(l->store, slot, l->svc, last));
+}
+
+static bool node_is_drained(const struct place_look *l, const struct task *t)
+{
+	const struct node *n = t && t->node ? store_node(l->store, t->node) : NULL;
+
+	return n && n->spec.availability == AVAILABILITY_DRAIN;
+}
+
+/*
+ * Whether the task is the restart supervisor's answer to one of an update that failed, and has the
+ * present template already: so the place has had its turn before the updater came to it.
+ */
+static bool is_follower(const struct place_look *l, const struct slot *slot, const struct task *cur)
+{
+	const struct task *before = NULL;
+
+	if (task_is_over(cur) || cur->status.state == TASK_RUNNING)
+		return false;
+	for (size_t i = 0; i < slot->n && slot_task(slot, i) != cur; i++)
+		before = slot_task(slot, i);
+	return before && before->update && task_has_finished(before) && !place_fits(l, before);
+}
+
+/* A place where this run has nothing under way. */
+static void standing_look(const struct place_look *l, const struct slot *slot,
+			  const struct task *mine, struct place *ret)
+{
+	const struct task *newer, *old;
+
+	wanted_pair(l, slot, &newer, &old);
+	if (newer && (old ? !(mine && mine->update->failed) : is_follower(l, slot, newer))) {
+		/* what an earlier run began, or ended */
+		int64_t due = l->deadline ? newer->o.created + l->deadline : INT64_MAX;
+
+		if (l->now_ns < due)
+			*ret = (struct place){.state = PLACE_COMING, .until = due, .task = newer};
+		return;
+	}
+	if (newer || (!old && place_fits(l, slot_newest(slot))))
+		return;
+	if (l->svc->spec.mode.global && !node_has_it(l, slot, old))
+		return;
+	ret->leaves = node_is_drained(l, old);
+	if (mine && mine->update->failed && place_runs(old)) {
+		retry_look(l, slot, mine, ret);
+		return;
+	}
+	ret->state = PLACE_STALE;
+	ret->runs = place_runs(old);
+}
+
+void place_look(const struct place_look *l, const struct slot *slot, struct place *ret)
+{
+	const struct task *mine, *newer, *old;
+
+	*ret = (struct place){.state = PLACE_SETTLED, .until = INT64_MAX};
+	if (!slot || !slot->kept)
+		return;
+	mine = mine_of(l, slot);
+	ret->again = mine && has_failed_before(l, slot, mine);
+	if (mine && !mine->update->up && !mine->update->failed && place_coming_look(l, mine, ret) &&
+	    ret->state == PLACE_UP)
+		return;
+	wanted_pair(l, slot, &newer, &old);
+	if (slot->wanted - count_moving(l, slot) >
+	    (size_t)(newer != NULL) + (size_t)(old != NULL)) {
+		ret->state = PLACE_DOUBLED;
+		return;
+	}
+	if (ret->state != PLACE_SETTLED)
+		return;
+	if (mine && (mine->update->up || mine->update->failed) && after_look(l, mine, ret))
+		return;
+	standing_look(l, slot, mine, ret);
+}
+
+/* Nothing is decided on a slot of which the store has more than its events have told. */
+static bool slot_is_current(const struct slot *slot, struct core_step *step)
+{
+	for (size_t i = 0; i < slot->n; i++)
+		if (!core_is_current(step, &slot_task(slot, i)->o))
+			return false;
+	return true;
+}
+
+void place_settle(const struct place_look *l, const struct slot *slot, const struct task *up,
+		  struct core_step *step)
+{
+	struct task *edit;
+
+	if (!slot_is_current(slot, step))
+		return;
+	for (size_t i = 0; i < slot->n; i++)
+		if (slot_task(slot, i) != up && task_is_wanted(slot_task(slot, i)))
+			core_task_desire(step, slot_task(slot, i), TASK_SHUTDOWN);
+	edit = object_clone(&up->o);
+	edit->update->run = l->svc->update.number;
+	edit->update->up = step->now_ns;
+	changes_update(step->out, &up->o, &edit->o, step->now_ns);
+	core_say(step, &up->o, "is up: its place is updated");
+}
+
+void place_thin(const struct place_look *l, const struct slot *slot, struct core_step *step)
+{
+	const struct task *newer, *old;
+
+	if (!slot_is_current(slot, step))
+		return;
+	wanted_pair(l, slot, &newer, &old);
+	for (size_t i = 0; i < slot->n; i++) {
+		const struct task *t = slot_task(slot, i);
+
+		if (t != newer && t != old && task_is_wanted(t))
+			core_task_desire(step, t, TASK_SHUTDOWN);
+	}
+}
+
+void place_replace(const struct place_look *l, const struct slot *slot, struct core_step *step)
+{
+	const struct task *model = slot_newest(slot), *mine = mine_of(l, slot), *newer, *old;
+	bool idle = !core_slot_wait(step, l->svc, slot, NULL), beside;
+	enum task_state desired;
+	struct task *t;
+
+	if (!slot_is_current(slot, step))
+		return;
+	wanted_pair(l, slot, &newer, &old);
+	beside = l->rules->start_first && place_runs(old);
+	if (old && !beside)
+		core_task_desire(step, old, TASK_SHUTDOWN);
+	desired = idle || beside ? TASK_RUNNING : TASK_READY;
+	t = model->global ? core_task_new_on(step, l->svc, model->node, desired)
+			  : core_task_new(step, l->svc, model->slot, desired);
+	t->update = xcalloc(1, sizeof *t->update);
+	t->update->run = l->svc->update.number;
+	if (mine && mine->template_version == t->template_version)
+		t->restarts = mine->restarts + (mine->update->failed != 0);
+	changes_create(step->out, &t->o);
+	core_say(step, &t->o, "is made for the update%s%s%s", old ? " in place of " : "",
+		 old ? old->o.id : "", beside ? ", which runs on until this one does" : "");
+}

@@ -1,0 +1,456 @@
+/*
+ * One run of an update: finding the places, replacing so many at a time, counting what fails, and
+ * the status that users see. See update.h.
+ */
+#include "manager/controller/update.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "manager/rules/service_depends.h"
+
+#define ROLLED_BACK "update rolled back"
+#define WAITS "; waiting: "
+
+/* Status */
+
+/* Of a message without what it waits for. */
+static size_t base_length(const char *message)
+{
+	const char *tail = strstr(message, WAITS);
+
+	return tail ? (size_t)(tail - message) : strlen(message);
+}
+
+static bool is_rollback(const struct service *svc)
+{
+	return svc->update_status && svc->update_status->state >= UPDATE_ROLLBACK_STARTED;
+}
+
+static bool is_paused(const struct service *svc)
+{
+	return svc->update_status && (svc->update_status->state == UPDATE_PAUSED ||
+				      svc->update_status->state == UPDATE_ROLLBACK_PAUSED);
+}
+
+/* The copy of the service that this step writes. */
+static struct service *update_edit(struct update_step *s)
+{
+	if (!s->edit)
+		s->edit = object_clone(&s->svc->o);
+	return s->edit;
+}
+
+static void status_set(struct update_step *s, enum update_state state, const char *message)
+{
+	struct service *svc = update_edit(s);
+
+	core_say(s->step, &s->svc->o, "%s", message);
+	if (!svc->update_status)
+		svc->update_status = xcalloc(1, sizeof *svc->update_status);
+	svc->update_status->state = state;
+	str_set(&svc->update_status->message, message);
+}
+
+static void run_roll_back(struct update_step *s)
+{
+	auto_free char *why =
+		xasprintf(ROLLED_BACK " due to failure or early termination of task %s", s->failed);
+	struct service *svc = update_edit(s);
+
+	service_spec_roll_back(svc, false, s->step->store, s->step->now_ns, s->step->out);
+	status_set(s, UPDATE_ROLLBACK_STARTED, why);
+	svc->update_status->started = s->step->now_ns;
+}
+
+void update_judge(struct update_step *s)
+{
+	const struct update_run *run = &s->edit->update;
+	bool back = is_rollback(s->svc), rolls = s->rules.action == UPDATE_ROLL_BACK && !back;
+	struct err hindered = ERR_INIT;
+	auto_free char *why = NULL;
+
+	if (s->rules.action == UPDATE_CONTINUE ||
+	    (double)run->failed <= s->rules.max_failure_ratio * (double)run->total)
+		return;
+	if (rolls)
+		(void)service_previous_holds(s->step->store, s->svc, &hindered);
+	if (rolls && !hindered.code) {
+		run_roll_back(s);
+		return;
+	}
+	why = xasprintf("%s paused due to failure or early termination of task %s%s%s",
+			back ? "rollback" : "update", s->failed,
+			rolls ? ": cannot roll back service because " : "",
+			rolls ? err_text(&hindered) : "");
+	status_set(s, back ? UPDATE_ROLLBACK_PAUSED : UPDATE_PAUSED, why);
+}
+
+/* Places */
+
+static struct open_place *open_find(const struct update *u, const char *key)
+{
+	struct open_place *p;
+
+	HASH_FIND(hh, u->open, key, strlen(key), p);
+	return p;
+}
+
+static void open_drop(struct update *u, struct open_place *p)
+{
+	HASH_DEL(u->open, p);
+	free(p);
+}
+
+static bool run_counts(enum place_state state)
+{
+	return state == PLACE_COMING || state == PLACE_RESTING;
+}
+
+static bool run_is_open(const struct place *p)
+{
+	return run_counts(p->state) || p->state == PLACE_WATCHED || p->state == PLACE_RETRIED;
+}
+
+static bool waits(const struct place *p)
+{
+	const struct task_status *t = p->state == PLACE_COMING ? &p->task->status : NULL;
+
+	return t && t->state < TASK_ASSIGNED && str_is_set(t->err);
+}
+
+static enum queue queue_of(const struct place *p)
+{
+	if (p->leaves)
+		return QUEUE_LEAVING;
+	if (p->state == PLACE_RETRIED)
+		return QUEUE_RETRY;
+	return p->runs ? QUEUE_RUNNING : QUEUE_IDLE;
+}
+
+/* What the place is now, for the counts, the queues and the clock. */
+static void place_take(struct update *u, const char *key, const struct place *p)
+{
+	struct open_place *had = open_find(u, key);
+	bool due = p->state == PLACE_RETRIED && p->until == INT64_MAX;
+
+	u->coming -= had && had->state == PLACE_COMING ? 1 : 0;
+	u->coming += p->state == PLACE_COMING ? 1 : 0;
+	u->busy -= had && run_counts(had->state) ? 1 : 0;
+	u->busy += run_counts(p->state) ? 1 : 0;
+	u->waiting -= had && had->waits ? 1 : 0;
+	u->waiting += waits(p) ? 1 : 0;
+	if (had && !run_is_open(p))
+		open_drop(u, had);
+	if (!had && run_is_open(p)) {
+		had = xcalloc(1, sizeof *had + strlen(key) + 1);
+		memcpy(had->key, key, strlen(key) + 1);
+		HASH_ADD(hh, u->open, key[0], strlen(key), had);
+	}
+	if (run_is_open(p)) {
+		had->state = p->state;
+		had->waits = waits(p);
+	}
+	if (p->until == INT64_MAX)
+		wakes_clear(&u->wakes, key);
+	else
+		wakes_set(&u->wakes, key, p->until);
+	for (size_t i = 0; i < QUEUES; i++)
+		(void)idset_remove(&u->queue[i], key);
+	if (p->state == PLACE_STALE || due)
+		(void)idset_add(&u->queue[queue_of(p)], key);
+}
+
+/* What fails when its run is over, or has not begun, is noted there alone. */
+static void run_failure_count(struct update_step *s, const struct place *p)
+{
+	struct task *edit;
+
+	if (!core_is_current(s->step, &p->task->o))
+		return;
+	edit = object_clone(&p->task->o);
+	edit->update->failed = s->step->now_ns;
+	changes_update(s->step->out, &p->task->o, &edit->o, s->step->now_ns);
+	core_say(s->step, &p->task->o, "did not come up for the update, or not in time: %s",
+		 task_state_name(p->task->status.state));
+	if (!update_is_under_way(s->svc->update_status))
+		return;
+	(void)snprintf(s->failed, sizeof s->failed, "%s", p->task->o.id);
+	if (!p->again)
+		update_edit(s)->update.failed++;
+}
+
+/* Looks at a place, and does what has to be done there at once. */
+static void place_step(struct update_step *s, const char *key)
+{
+	const struct slot *slot = place_find(&s->c->slots, s->svc, key);
+	struct place p;
+
+	place_look(&s->look, slot, &p);
+	place_take(s->u, key, &p);
+	if (p.state == PLACE_UP)
+		place_settle(&s->look, slot, p.task, s->step);
+	else if (p.state == PLACE_DOUBLED)
+		place_thin(&s->look, slot, s->step);
+	else if (p.state == PLACE_FAILED && !is_paused(s->svc))
+		run_failure_count(s, &p);
+}
+
+/* Searching, in slices */
+
+static bool slots_search(struct update_step *s, const struct slot_service *tasks)
+{
+	char key[IDSET_ID_MAX];
+
+	for (s->u->pos = MAX_OF(s->u->pos, 1); tasks && s->u->pos < tasks->n; s->u->pos++) {
+		const struct slot *slot = &tasks->v[s->u->pos];
+		struct place p;
+
+		if (++*s->looks > CORE_LOOKS)
+			return false;
+		place_look(&s->look, slot, &p);
+		if (p.state == PLACE_SETTLED)
+			continue;
+		(void)snprintf(key, sizeof key, "%zu", s->u->pos);
+		(void)idset_add(&s->u->touched, key);
+	}
+	return true;
+}
+
+static bool nodes_search(struct update_step *s)
+{
+	const struct node *n;
+	struct store_walk w;
+
+	store_walk_kind_after(&w, s->step->store, KIND_NODE, str_or_empty(s->u->node));
+	while ((n = store_walk_next(&w))) {
+		if (++*s->looks > CORE_LOOKS)
+			return false;
+		(void)idset_add(&s->u->touched, n->o.id);
+		str_set(&s->u->node, n->o.id);
+	}
+	return true;
+}
+
+bool update_search(struct update_step *s)
+{
+	if (!s->u->searched)
+		s->u->searched = s->svc->spec.mode.global
+					 ? nodes_search(s)
+					 : slots_search(s, slots_find(&s->c->slots, s->u->id));
+	return s->u->searched;
+}
+
+/* A place is looked at: of a global service among all tasks of its node. */
+static bool look_fits(struct update_step *s, const char *key)
+{
+	if (s->svc->spec.mode.global)
+		*s->looks += store_node_task_count(s->step->store, key) / 4;
+	return core_fits(s->step, s->start) && ++*s->looks <= CORE_LOOKS;
+}
+
+bool update_touched(struct update_step *s)
+{
+	const char *due;
+
+	while ((due = wakes_due(&s->u->wakes, s->step->now_ns))) {
+		(void)idset_add(&s->u->touched, due);
+		wakes_clear(&s->u->wakes, due);
+	}
+	IDSET_EACH(entry, &s->u->touched)
+	{
+		size_t before = s->step->out->n;
+
+		if (!look_fits(s, entry->id))
+			return false;
+		s->step->behind = false;
+		place_step(s, entry->id);
+		if (core_is_clean(s->step, before))
+			(void)idset_remove(&s->u->touched, entry->id);
+	}
+	return idset_count(&s->u->touched) == 0;
+}
+
+/* Going on */
+
+static size_t queued(const struct update *u)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < QUEUES; i++)
+		n += idset_count(&u->queue[i]);
+	return n;
+}
+
+/* What an earlier run has begun, and is still coming up, is part of this one. */
+static void core_update_run_begin(struct update_step *s)
+{
+	struct service *svc = update_edit(s);
+
+	svc->update.total = queued(s->u) + HASH_COUNT(s->u->open);
+	if (!svc->update_status) {
+		status_set(s, UPDATE_UPDATING, "update in progress");
+		svc->update_status->started = s->step->now_ns;
+	}
+}
+
+/* A rollback that nobody asked for keeps saying why it came. */
+static void run_complete(struct update_step *s)
+{
+	struct service *svc = update_edit(s);
+	const char *why = str_or_empty(svc->update_status->message);
+	bool caused = strncmp(why, ROLLED_BACK, strlen(ROLLED_BACK)) == 0;
+	auto_free char *back = xasprintf("rollback completed%s%.*s", caused ? ": " : "",
+					 caused ? (int)base_length(why) : 0, why);
+
+	if (is_rollback(svc))
+		status_set(s, UPDATE_ROLLBACK_COMPLETED, back);
+	else
+		status_set(s, UPDATE_COMPLETED, "update completed");
+	svc->update_status->completed = s->step->now_ns;
+}
+
+/* What is replaced stays touched: it is looked at again once that is in the store, or was lost. */
+static void queue_step(struct update_step *s, const char *queued_key)
+{
+	auto_free char *key = xstrdup(queued_key); /* it leaves the queue */
+	const struct slot *slot = place_find(&s->c->slots, s->svc, key);
+	size_t before = s->step->out->n;
+	struct place p;
+
+	place_look(&s->look, slot, &p);
+	place_take(s->u, key, &p);
+	if (p.state == PLACE_STALE || (p.state == PLACE_RETRIED && p.until == INT64_MAX)) {
+		place_replace(&s->look, slot, s->step);
+		if (s->step->out->n > before) {
+			p = (struct place){.state = PLACE_COMING, .until = INT64_MAX};
+			p.task = (const struct task *)s->step->out->v[s->step->out->n - 1].object;
+			place_take(s->u, key, &p);
+		}
+		(void)idset_add(&s->u->touched, key);
+	} else if (p.state == PLACE_UP || p.state == PLACE_FAILED || p.state == PLACE_DOUBLED) {
+		(void)idset_add(&s->u->touched, key);
+	}
+}
+
+static void replace_next(struct update_step *s)
+{
+	for (size_t i = 0; i < QUEUES; i++) {
+		const size_t *busy = i == QUEUE_LEAVING ? &s->u->coming : &s->u->busy;
+
+		IDSET_EACH(entry, &s->u->queue[i])
+		{
+			if (*busy >= s->rules.parallelism)
+				break;
+			if (!look_fits(s, entry->id)) {
+				s->step->behind = true;
+				return;
+			}
+			queue_step(s, entry->id);
+		}
+	}
+}
+
+/*
+ * A run that is over stays so. What a global service has on a node that was paused, or not there,
+ * for the time of the run is replaced once it is back, so many at a time as ever, but that is no
+ * update: nothing is told of it, and nothing follows from its failure. Slots have left such nodes.
+ */
+static void catch_up(struct update_step *s)
+{
+	if (s->svc->spec.mode.global && !service_is_held(s->svc))
+		replace_next(s);
+}
+
+void update_go_on(struct update_step *s)
+{
+	if (is_paused(s->svc))
+		return;
+	if (service_update_is_over(s->svc)) {
+		catch_up(s);
+		return;
+	}
+	if (!s->svc->update.total && (queued(s->u) || s->u->open)) {
+		core_update_run_begin(s);
+		return;
+	}
+	if (!s->svc->update_status) { /* nothing was to be done */
+		update_edit(s)->update.over = s->svc->update.number;
+		return;
+	}
+	if (service_is_held(s->svc)) { /* the old tasks run on until what it waits for has come */
+		update_explain(s);
+		return;
+	}
+	replace_next(s);
+	if (!queued(s->u) && !s->u->open && !idset_count(&s->u->touched) && !s->step->behind)
+		run_complete(s);
+	else
+		update_explain(s);
+}
+
+/* Saying in the status why tasks do not come up, once the managers know */
+
+static bool has_host_port(const struct service *svc)
+{
+	if (svc->spec.endpoint)
+		LIST_EACH (p, &svc->spec.endpoint->ports)
+			if (p->mode == PUBLISH_HOST)
+				return true;
+	return false;
+}
+
+static char *wait_text(struct update_step *s, const char *key)
+{
+	const struct slot *slot = place_find(&s->c->slots, s->svc, key);
+	char *text = NULL;
+	struct place p;
+
+	place_look(&s->look, slot, &p);
+	if (waits(&p))
+		text = xasprintf("task %s: %s%s", p.task->o.id, p.task->status.err,
+				 s->rules.start_first && has_host_port(s->svc)
+					 ? " (with order start-first the old task keeps its host "
+					   "port until the new one runs: use stop-first, or a node "
+					   "where the port is free)"
+					 : "");
+	return text;
+}
+
+void update_explain(struct update_step *s)
+{
+	const struct update_status *had = (s->edit ? s->edit : s->svc)->update_status;
+	const char *message = str_or_empty(had->message);
+	size_t base = base_length(message);
+	auto_free char *text = NULL, *now = NULL;
+	const struct open_place *p = s->u->open;
+
+	for (; s->u->waiting && p && !text; p = p->hh.next)
+		if (p->waits)
+			text = wait_text(s, p->key);
+	if (!text && service_is_held(s->svc) && s->svc->gate && s->svc->gate->waits)
+		text = xstrdup(s->svc->gate->waits);
+	now = xasprintf("%.*s%s%s", (int)base, message, text ? WAITS : "", str_or_empty(text));
+	if (strcmp(now, message) != 0)
+		status_set(s, had->state, now);
+}
+
+void update_clear(struct update *u)
+{
+	struct open_place *p, *next;
+
+	HASH_ITER (hh, u->open, p, next)
+		open_drop(u, p);
+	for (size_t i = 0; i < QUEUES; i++)
+		idset_done(&u->queue[i]);
+	idset_done(&u->touched);
+	wakes_done(&u->wakes);
+	free(u->node);
+	u->node = NULL;
+	u->searched = false;
+	u->pos = u->coming = u->busy = u->waiting = 0;
+	u->fits.n = 0;
+}

@@ -1,0 +1,139 @@
+/*
+ * What managers say of themselves beside raft's messages: how far they have come, so that an old
+ * copy of one's state is noticed before it votes, and what their clocks show. Part of the manager,
+ * see manager/raft/rollback_detect.h and manager/replica/clocks.h.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "manager/member/manager_impl.h"
+#include "manager/raft/raft_link.h"
+
+#define TELL_MS 10000 /* between two times: clocks may be set */
+#define CLOCK_APART_NS (60 * NS_PER_SEC)
+#define APART_MS (3 * TELL_MS) /* without a word of it: that manager is away */
+
+bool manager_standing(void *arg, const char *node, struct standing *ret)
+{
+	struct manager *m = arg;
+	struct raft_node_stats stats;
+
+	if (!m->config.standings || m->closing || !standings_tell(m->config.standings, node, ret))
+		return false;
+	raft_node_stats(replica_raft(m->replica), &stats);
+	ret->last_index = stats.last_index;
+	ret->term = stats.term;
+	ret->wall_ns = world_wall_ns(m->config.world);
+	return true;
+}
+
+/* A leader knows how much of the log a member had in its term; it never has less. */
+static int standing_log_check(struct manager *m, const char *node, const struct standing *other,
+			      struct err *e)
+{
+	uint64_t had = raft_node_acknowledged(replica_raft(m->replica), other->raft_id);
+	struct raft_node_stats stats;
+
+	raft_node_stats(replica_raft(m->replica), &stats);
+	if (other->term != stats.term || other->last_index >= had)
+		return 0;
+	return err_set(e, -ESTALE,
+		       "the state of manager %s is an old copy: it has been put back and lacks "
+		       "what this manager had acknowledged since (its log ends at %" PRIu64
+		       ", not %" PRIu64 ")",
+		       node, other->last_index, had);
+}
+
+static bool is_apart(const struct manager *m)
+{
+	return m->apart[0] && world_mono_ms(m->config.world) - m->apart_ms < APART_MS;
+}
+
+/* Said once, and once more when it is over. */
+static void clock_compare(struct manager *m, const char *node, int64_t wall_ns)
+{
+	int64_t apart_ns = world_wall_ns(m->config.world) - wall_ns;
+	bool told = strcmp(m->apart, node) == 0;
+	char by[DURATION_TEXT_MAX];
+
+	if (apart_ns > -CLOCK_APART_NS && apart_ns < CLOCK_APART_NS) {
+		if (!told)
+			return;
+		log_info("the clocks of this manager and of %s agree again", node);
+		m->apart[0] = '\0';
+		return;
+	}
+	if (!told && is_apart(m))
+		return;
+	duration_format((apart_ns < 0 ? -apart_ns : apart_ns) / NS_PER_SEC * NS_PER_SEC, by);
+	(void)snprintf(m->apart_why, sizeof m->apart_why,
+		       "the clock of this manager is %s %s that of manager %s: certificates may be "
+		       "refused, and schedules may run late; correct the clock that is wrong",
+		       by, apart_ns > 0 ? "ahead of" : "behind", node);
+	m->apart_ms = world_mono_ms(m->config.world);
+	if (told)
+		return;
+	log_warn("%s", m->apart_why);
+	(void)snprintf(m->apart, sizeof m->apart, "%s", node);
+}
+
+const char *manager_clock_trouble(const struct manager *m)
+{
+	return is_apart(m) ? m->apart_why : NULL;
+}
+
+int manager_stands(void *arg, const char *node, const struct standing *other, struct err *e)
+{
+	struct manager *m = arg;
+	int rc;
+
+	if (!m->config.standings || m->closing)
+		return 0;
+	rc = standings_judge(m->config.standings, node, other, e);
+	if (rc == 0)
+		rc = standing_log_check(m, node, other, e);
+	if (rc == 0) {
+		clock_compare(m, node, other->wall_ns);
+		replica_clock(m->replica, other->raft_id, other->wall_ns);
+	} else if (m->outdated != other->chance) { /* it comes again and again */
+		log_warn("%s; it is ignored until it has received the state again", e->msg);
+		m->outdated = other->chance;
+	}
+	return rc;
+}
+
+void manager_outdated(void *arg, const struct err *why)
+{
+	struct manager *m = arg;
+
+	if (m->config.outdated && !m->closing && !m->gone)
+		m->config.outdated(m->config.arg, why);
+}
+
+static void telling_fire(struct world_timer *t)
+{
+	struct manager *m = container_of(t, struct manager, telling);
+	uint64_t now = world_mono_ms(m->config.world);
+
+	if (m->closing)
+		return;
+	manager_why_say(m);
+	world_timer_start(m->config.world, t, TELL_MS);
+	if (!m->config.standings)
+		return;
+	if (now - m->counted_ms >= STANDING_EVERY_MS) {
+		m->counted_ms = now;
+		standings_count(m->config.standings);
+	}
+	raft_link_tell(m->link);
+}
+
+void manager_telling_start(struct manager *m)
+{
+	m->telling.fire = telling_fire;
+	m->counted_ms = world_mono_ms(m->config.world);
+	world_timer_start(m->config.world, &m->telling, TELL_MS);
+}

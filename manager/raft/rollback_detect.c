@@ -1,0 +1,374 @@
+/*
+ * See standing.h.
+ */
+#include "manager/raft/rollback_detect.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <pthread.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/limits/daemon.h"
+#include "base/limits/raft.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "manager/world/world.h"
+
+#define FILE_NAME "standing.json"
+#define OTHERS_MAX (2 * LIMIT_MANAGERS) /* members come and go: the ones heard last are kept */
+
+#define T struct standing
+static const struct field standing_fields[] = {
+	FIELD_U64(T, 1, raft_id, "RaftID", 0), FIELD_U64(T, 2, count, "Count", 0),
+	FIELD_U64(T, 3, chance, "Chance", 0),  FIELD_U64(T, 4, last_index, NULL, 0),
+	FIELD_I64(T, 5, wall_ns, NULL, 0),     FIELD_U64(T, 6, told_count, NULL, 0),
+	FIELD_U64(T, 7, told_chance, NULL, 0), FIELD_U64(T, 8, term, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(standing, standing_fields, TABLE_REST(standing));
+
+/* What another manager has said, and what it was told. */
+struct other {
+	char *node;
+	uint64_t raft_id, count, chance;
+	uint64_t told_count, told_chance;
+	uint64_t before_count, before_chance; /* what it had said before; since this start */
+	bool speaks;                          /* it has, since the last count */
+	bool in_count;                        /* it may hear of the one that is being written */
+};
+#define T struct other
+static const struct field other_fields[] = {
+	FIELD_STR(T, 0, node, "NodeID", FIELD_REQUIRED),
+	FIELD_U64(T, 0, raft_id, "RaftID", 0),
+	FIELD_U64(T, 0, count, "Count", 0),
+	FIELD_U64(T, 0, chance, "Chance", 0),
+	FIELD_U64(T, 0, told_count, "ToldCount", 0),
+	FIELD_U64(T, 0, told_chance, "ToldChance", 0),
+};
+#undef T
+static TABLE_DEFINE(other, other_fields);
+
+struct kept {
+	struct standing own;
+	LIST_OF(struct other) others; /* the one that was met last is the last */
+	char *outdated;
+};
+#define T struct kept
+static const struct field kept_fields[] = {
+	FIELD_OBJ(T, 0, own, "Own", 0, standing),
+	FIELD_LIST(T, 0, others, "Others", 0, other),
+	FIELD_STR(T, 0, outdated, "Outdated", FIELD_OMIT),
+};
+#undef T
+static TABLE_DEFINE(kept, kept_fields);
+
+struct standings {
+	const struct world *world;
+	char *dir;
+	struct kept kept;
+	struct counting *counting; /* on the pool */
+	bool unsaved;              /* what others have said, until the next count */
+};
+
+struct counting {
+	struct world_work work;
+	struct standings *standings; /* NULL: closed meanwhile, nothing is written any more */
+	char *dir;
+	struct standing own;
+	struct buf json;
+	int status;
+};
+
+/* Held while one is written: what is closed must not write behind the back of the next life. */
+static pthread_mutex_t counting_lock = PTHREAD_MUTEX_INITIALIZER;
+
+static int json_store(const char *dir, const struct buf *json)
+{
+	auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	return fd < 0 ? -errno : file_write_atomic(fd, FILE_NAME, json->p, json->len, 0600);
+}
+
+static int kept_store(struct standings *s, struct err *e)
+{
+	auto_buf json = BUF_INIT(LIMIT_FILE_SMALL);
+	int rc = json_write(&kept_table, &s->kept, &json);
+
+	if (rc == 0)
+		rc = json_store(s->dir, &json);
+	s->unsaved &= rc < 0;
+	return rc < 0 ? err_code(e, rc, "cannot write %s/%s", s->dir, FILE_NAME) : 0;
+}
+
+static int kept_load(struct standings *s, struct err *e)
+{
+	auto_buf json = BUF_INIT(LIMIT_FILE_SMALL);
+	auto_close int fd = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int rc = fd < 0 ? -errno : file_read_at(fd, FILE_NAME, &json);
+
+	if (rc == -ENOENT)
+		return 0;
+	if (rc < 0 && rc != -EMSGSIZE)
+		return err_code(e, rc, "cannot read %s/%s", s->dir, FILE_NAME);
+	/* Starting anew is safe: the others take this manager for an old copy, and it rejoins. */
+	if (rc < 0 || json_read(&kept_table, buf_text(&json), json.len, &s->kept, NULL) < 0)
+		log_warn("%s/%s is damaged and is written anew; if the swarm has other managers, "
+			 "this one gets its state from them again",
+			 s->dir, FILE_NAME);
+	return 0;
+}
+
+static struct standing next_count(const struct standings *s)
+{
+	struct standing own = s->kept.own;
+
+	own.count++;
+	own.chance = world_random_u64(s->world) & INT64_MAX; /* as JSON's integers are */
+	return own;
+}
+
+static int start_count(struct standings *s, struct err *e)
+{
+	struct standing before = s->kept.own;
+	int rc;
+
+	s->kept.own = next_count(s);
+	rc = kept_store(s, e);
+	if (rc < 0) /* what is told must be on the disk */
+		s->kept.own = before;
+	return rc;
+}
+
+static void counting_run(struct world_work *w)
+{
+	struct counting *c = container_of(w, struct counting, work);
+
+	(void)pthread_mutex_lock(&counting_lock);
+	if (c->status == 0)
+		c->status = c->standings ? json_store(c->dir, &c->json) : -ECANCELED;
+	(void)pthread_mutex_unlock(&counting_lock);
+}
+
+static void others_told(struct kept *k, const struct standing *own)
+{
+	LIST_EACH (o, &k->others)
+		if (o->in_count) {
+			o->told_count = own->count;
+			o->told_chance = own->chance;
+		}
+}
+
+static void counting_done(struct world_work *w)
+{
+	struct counting *c = container_of(w, struct counting, work);
+	struct standings *s = c->standings;
+
+	if (s && c->status < 0)
+		log_warn("the progress of this manager cannot be recorded: cannot write %s/%s: %s",
+			 c->dir, FILE_NAME, strerror(-c->status));
+	if (s) {
+		s->counting = NULL;
+		s->unsaved |= c->status < 0;
+	}
+	if (s && c->status == 0) {
+		s->kept.own = c->own;
+		others_told(&s->kept, &c->own);
+	}
+	buf_done(&c->json);
+	free(c->dir);
+	free(c);
+}
+
+/*
+ * What the file is to say, for the count and those who hear of it at once. An old copy that counts
+ * on alone tells nobody.
+ */
+static int counted_write(struct standings *s, struct counting *c)
+{
+	struct kept *next = table_dup(&kept_table, &s->kept);
+	int rc;
+
+	next->own = c->own;
+	for (size_t i = 0; i < next->others.n; i++) {
+		struct other *o = &s->kept.others.v[i];
+
+		next->others.v[i].in_count = o->in_count = o->speaks;
+		o->speaks = false;
+	}
+	others_told(next, &c->own);
+	rc = json_write(&kept_table, next, &c->json);
+	table_free(&kept_table, next);
+	return rc;
+}
+
+void standings_count(struct standings *s)
+{
+	struct counting *c;
+
+	if (s->counting) /* the disk is slow */
+		return;
+	c = xcalloc(1, sizeof *c);
+	c->work = (struct world_work){.run = counting_run, .done = counting_done};
+	c->standings = s;
+	c->dir = xstrdup(s->dir);
+	buf_init(&c->json, LIMIT_FILE_SMALL);
+	c->own = next_count(s); /* this manager's once it is on the disk */
+	c->status = counted_write(s, c);
+	s->counting = c;
+	s->unsaved = false;
+	world_work(s->world, &c->work);
+}
+
+/* It is not written any more. */
+static void counting_drop(struct standings *s)
+{
+	if (!s->counting)
+		return;
+	(void)pthread_mutex_lock(&counting_lock);
+	s->counting->standings = NULL;
+	(void)pthread_mutex_unlock(&counting_lock);
+	s->counting = NULL;
+	s->unsaved = true;
+}
+
+int standings_open(struct standings **ret, const char *dir, const struct world *world,
+		   uint64_t raft_id, struct err *e)
+{
+	struct standings *s = xcalloc(1, sizeof *s);
+	int rc;
+
+	s->world = world;
+	s->dir = xstrdup(dir);
+	rc = kept_load(s, e);
+	if (rc == 0 && s->kept.own.raft_id != raft_id) {
+		s->kept.own.raft_id = raft_id;
+		str_set(&s->kept.outdated, NULL);
+	}
+	if (rc < 0) {
+		standings_free(s);
+		return rc;
+	}
+	if (start_count(s, e) < 0) /* the disk is full: no reason to stay away */
+		log_warn("this start of the manager cannot be recorded: %s", err_text(e));
+	*ret = s;
+	return 0;
+}
+
+void standings_free(struct standings *s)
+{
+	struct err e = ERR_INIT;
+
+	if (!s)
+		return;
+	counting_drop(s);
+	if (s->unsaved && kept_store(s, &e) < 0) /* it may have left, and its folder be gone */
+		log_debug("the progress of the other managers is not recorded: %s", err_text(&e));
+	table_done(&kept_table, &s->kept);
+	free(s->dir);
+	free(s);
+}
+
+/* Moves it to the end of the list; one that is not known yet takes the place of the first. */
+static struct other *other_get(struct standings *s, const char *node)
+{
+	struct other found = {0}, *v = s->kept.others.v;
+	size_t n = s->kept.others.n, at = 0;
+
+	while (at < n && strcmp(v[at].node, node) != 0)
+		at++;
+	if (at == n && n < OTHERS_MAX) {
+		v = LIST_ADD(&s->kept.others);
+		v->node = xstrdup(node);
+		return v;
+	}
+	if (at == n) {
+		at = 0;
+		table_done(&other_table, &v[0]);
+		found.node = xstrdup(node);
+	} else {
+		found = v[at];
+	}
+	memmove(v + at, v + at + 1, (n - at - 1) * sizeof *v);
+	v[n - 1] = found;
+	return &v[n - 1];
+}
+
+bool standings_tell(struct standings *s, const char *node, struct standing *ret)
+{
+	const struct standing *own = &s->kept.own;
+	struct other *o = other_get(s, node);
+	struct err e = ERR_INIT;
+
+	*ret = (struct standing){.raft_id = own->raft_id,
+				 .count = own->count,
+				 .chance = own->chance,
+				 .told_count = o->told_count,
+				 .told_chance = o->told_chance};
+	if (own->count == 0)
+		return false;
+	if (o->told_count == own->count && o->told_chance == own->chance)
+		return true;
+	if (s->counting) /* what is told must be on the disk first: next time */
+		return false;
+	o->told_count = own->count;
+	o->told_chance = own->chance;
+	if (kept_store(s, &e) == 0)
+		return true;
+	log_warn("what the other managers are told cannot be recorded: %s", err_text(&e));
+	o->told_count = ret->told_count;
+	o->told_chance = ret->told_chance;
+	return false;
+}
+
+/* Whether it has forgotten what it had told. */
+static bool has_forgotten(const struct other *known, const struct standing *now)
+{
+	return known->count > now->told_count ||
+	       (known->count == now->told_count && known->chance != now->told_chance);
+}
+
+int standings_judge(struct standings *s, const char *node, const struct standing *other,
+		    struct err *e)
+{
+	struct other *known = other_get(s, node);
+	bool same = known->raft_id == other->raft_id;
+
+	if (same && known->count == other->count && known->chance == other->chance) {
+		known->speaks = true;
+		return 0;
+	}
+	if (same && known->before_count == other->count && known->before_chance == other->chance)
+		return 0; /* was longer on its way than what was said after it, on another stream */
+	if (same && has_forgotten(known, other))
+		return err_set(e, -ESTALE,
+			       "the state of manager %s is an old copy: it has been put back and "
+			       "lacks what this manager had acknowledged since (it has forgotten "
+			       "all after count %" PRIu64 ", and was at %" PRIu64 ")",
+			       node, other->told_count, known->count);
+	known->before_count = known->count;
+	known->before_chance = known->chance;
+	known->raft_id = other->raft_id;
+	known->count = other->count;
+	known->chance = other->chance;
+	known->speaks = true;
+	s->unsaved = true; /* goes with the next count */
+	return 0;
+}
+
+const char *standings_outdated(const struct standings *s)
+{
+	return s->kept.outdated;
+}
+
+void standings_set_outdated(struct standings *s, const char *why)
+{
+	struct err e = ERR_INIT;
+
+	counting_drop(s);
+	str_set(&s->kept.outdated, why);
+	if (kept_store(s, &e) < 0)
+		log_error("cannot record that this manager's state is an old copy: %s",
+			  err_text(&e));
+}

@@ -1,0 +1,294 @@
+/*
+ * See front.h.
+ */
+#include "model/wire/frontend.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/addr.h"
+#include "base/clock.h"
+#include "base/limits/balancer.h"
+#include "base/mem.h"
+#include "base/strset.h"
+#include "model/swarm/cluster.h"
+#include "model/host/proxy.h"
+
+/* A label whose value is one of a few words. The first is the default. */
+struct label_choice {
+	const char *label;
+	const char *words[4];
+	const char *said;
+};
+
+static const struct label_choice method_choice = {BALANCE_LABEL,
+						  {[BALANCE_IN_TURN] = "round-robin",
+						   [BALANCE_BY_SOURCE] = "source",
+						   [BALANCE_LEAST_USED] = "least-used"},
+						  "round-robin, source or least-used"};
+static const struct label_choice local_choice = {
+	BALANCE_LOCAL_LABEL, {"false", "true"}, "true or false"};
+static const struct label_choice client_choice = {
+	PUBLISH_CLIENT_LABEL, {"keep", "translate"}, "keep or translate"};
+
+/* The word's index, or -EINVAL. */
+static int choice_read(const struct label_choice *c, const struct strmap *labels, struct err *e)
+{
+	const char *text = strmap_get(labels, c->label);
+
+	if (!text)
+		return 0;
+	for (int i = 0; c->words[i]; i++)
+		if (strcmp(text, c->words[i]) == 0)
+			return i;
+	return err_set(e, -EINVAL, "the label %s must be %s: \"%.60s\"", c->label, c->said, text);
+}
+
+/* An address is a subnet of one; 0.0.0.0 and :: are all of their family, as for a socket. */
+static int on_parse(const char *text, struct net_prefix *ret)
+{
+	if (strchr(text, '/'))
+		return net_prefix_parse(text, ret);
+	if (net_ip_parse(text, &ret->ip) < 0)
+		return -EINVAL;
+	ret->len = (uint8_t)(8 * net_ip_size(ret->ip.family));
+	if (net_ip_equal(&ret->ip, &(struct net_ip){.family = ret->ip.family}))
+		ret->len = 0;
+	return 0;
+}
+
+static int on_read(const struct strmap *labels, struct strs *ret, struct err *e)
+{
+	auto_free char *list = xstrdup(strmap_get(labels, PUBLISH_ON_LABEL));
+	char text[NET_PREFIX_TEXT], *rest = list;
+
+	for (unsigned n = 0; rest; n++) {
+		const char *item = strsep(&rest, ",");
+		struct net_prefix p;
+
+		if (n == LIMIT_PUBLISH_ON)
+			return err_set(e, -EINVAL,
+				       "the label " PUBLISH_ON_LABEL
+				       " has more than %u entries: name subnets instead",
+				       LIMIT_PUBLISH_ON);
+		if (on_parse(item + strspn(item, " "), &p) < 0)
+			return err_set(e, -EINVAL,
+				       "the label " PUBLISH_ON_LABEL " must list addresses or "
+				       "subnets, like 127.0.0.1,10.1.0.0/16: \"%.60s\" is neither",
+				       item);
+		p = net_prefix_subnet(&p);
+		if (!strs_has(ret, net_prefix_format(&p, text)))
+			strs_add(ret, text);
+	}
+	return 0;
+}
+
+/* Nanoseconds, or -EINVAL. */
+static int64_t drain_read(const struct strmap *labels, struct err *e)
+{
+	const char *text = strmap_get(labels, BALANCE_DRAIN_LABEL);
+	int64_t ns = 0;
+
+	if (!text ||
+	    (duration_parse(text, &ns) == 0 && ns >= 0 && ns <= LIMIT_BALANCE_DRAIN_S * NS_PER_SEC))
+		return ns;
+	return err_set(e, -EINVAL,
+		       "the label " BALANCE_DRAIN_LABEL
+		       " must be a duration like 5s or 2m, of at most %d minutes: \"%.60s\"",
+		       LIMIT_BALANCE_DRAIN_S / 60, text);
+}
+
+int front_labels_check(const struct strmap *labels, struct err *e)
+{
+	const char *weight = strmap_get(labels, BALANCE_WEIGHT_LABEL);
+	struct strs on = {0};
+	int rc;
+
+	if (choice_read(&method_choice, labels, e) < 0 ||
+	    choice_read(&local_choice, labels, e) < 0 ||
+	    choice_read(&client_choice, labels, e) < 0 || drain_read(labels, e) < 0)
+		return -EINVAL;
+	if (strmap_get(labels, PROXY_LABEL))
+		return err_set(e, -EINVAL,
+			       PROXY_LABEL
+			       " is a label of the containers, not of the service: give it with "
+			       "--container-label, or in a stack's labels outside deploy");
+	if (weight && !weight[strspn(weight, "0123456789")])
+		return err_set(e, -EINVAL,
+			       "the label " BALANCE_WEIGHT_LABEL
+			       " must be the name of a node label "
+			       "that holds each node's weight, from 1 to %d: \"%.60s\"",
+			       LIMIT_BALANCE_WEIGHT, weight);
+	rc = on_read(labels, &on, e);
+	strs_done(&on);
+	return rc;
+}
+
+bool task_spec_on_host(const struct task_spec *spec)
+{
+	return spec->networks.n == 1 &&
+	       strcmp(str_or_empty(spec->networks.v[0].target), "host") == 0;
+}
+
+static bool port_in_mesh(const struct port_config *p)
+{
+	return p->mode == PUBLISH_INGRESS && p->published;
+}
+
+const struct port_config *front_port_find(const struct port_config *ports, size_t n,
+					  const struct port_config *like)
+{
+	for (size_t i = 0; i < n && port_in_mesh(like); i++)
+		if (ports[i].published == like->published && ports[i].protocol == like->protocol &&
+		    port_in_mesh(&ports[i]))
+			return &ports[i];
+	return NULL;
+}
+
+const struct kept_targets *front_kept(const struct service *s, uint64_t template_version)
+{
+	static const struct kept_targets none;
+
+	if (!s ||
+	    s->template_version == template_version) /* an older leader may have gone back to it */
+		return &none;
+	LIST_EACH (k, &s->kept)
+		if (k->template_version == template_version)
+			return k;
+	return &none;
+}
+
+bool service_in_mesh(const struct service *s)
+{
+	if (!s || s->pending_delete || task_spec_on_host(&s->spec.task))
+		return false;
+	LIST_EACH (p, &s->endpoint.ports)
+		if (port_in_mesh(p))
+			return true;
+	return false;
+}
+
+static void front_mesh_fill(const struct service *s, struct session_front *f)
+{
+	LIST_EACH (p, &s->endpoint.ports)
+		if (port_in_mesh(p))
+			table_copy(&port_config_table, LIST_ADD(&f->ports), p);
+	if (on_read(&s->spec.labels, &f->on, NULL) < 0)
+		strs_done(&f->on);
+	LIST_EACH (vip, &s->endpoint.vips)
+		f->ipv6 |= strchr(str_or_empty(vip->address), ':') != NULL;
+	f->translate = choice_read(&client_choice, &s->spec.labels, NULL) > 0;
+}
+
+static void front_network_fill(const struct service *s, const char *network,
+			       struct session_front *f)
+{
+	auto_strset names = {0};
+
+	STRS_EACH (name, &f->names)
+		(void)strset_add(&names, name, strlen(name));
+	LIST_EACH (vip, &s->endpoint.vips)
+		if (vip->address && strcmp(str_or_empty(vip->network), network) == 0)
+			strs_add(&f->vips, vip->address);
+	LIST_EACH (a, &s->spec.task.networks) {
+		if (strcmp(str_or_empty(a->target), network) != 0)
+			continue;
+		STRS_EACH (alias, &a->aliases)
+			if (strset_add(&names, alias, strlen(alias)))
+				strs_add(&f->names, alias);
+	}
+}
+
+struct session_front *front_of(const struct service *s, const char *network)
+{
+	struct session_front *f;
+	int method;
+
+	if (!s || s->pending_delete) /* its addresses and ports may be another's already */
+		return NULL;
+	f = xcalloc(1, sizeof *f);
+	strs_add(&f->names, str_or_empty(s->spec.name));
+	method = choice_read(&method_choice, &s->spec.labels, NULL);
+	f->method = (uint32_t)MAX_OF(method, 0);
+	f->local_first = choice_read(&local_choice, &s->spec.labels, NULL) > 0;
+	if (strcmp(network, SESSION_MESH) != 0)
+		front_network_fill(s, network, f);
+	else if (service_in_mesh(s))
+		front_mesh_fill(s, f);
+	if (f->vips.n || f->ports.n)
+		return f;
+	table_free(&session_front_table, f);
+	return NULL;
+}
+
+uint32_t front_weight(const struct service *s, const struct node *n)
+{
+	const char *label = s && n ? strmap_get(&s->spec.labels, BALANCE_WEIGHT_LABEL) : NULL;
+	const char *text = label ? strmap_get(&n->spec.labels, label) : NULL;
+	char *end;
+	long weight;
+
+	if (!text)
+		return 0;
+	weight = strtol(text, &end, 10);
+	return !*end && weight > 1 && weight <= LIMIT_BALANCE_WEIGHT ? (uint32_t)weight : 0;
+}
+
+uint32_t node_mesh_number(const struct node *n)
+{
+	return n && n->description.feature_level >= FEATURE_NETWORKING ? n->number : 0;
+}
+
+int64_t front_drain_ns(const struct service *s)
+{
+	int64_t ns = drain_read(&s->spec.labels, NULL);
+
+	return MAX_OF(ns, FRONT_SETTLE_MS * NS_PER_MS);
+}
+
+bool task_has_front(const struct service *s, const struct task *t)
+{
+	if (!s || s->pending_delete)
+		return false;
+	LIST_EACH (a, &t->networks)
+		if (a->addresses.n)
+			return true;
+	return service_in_mesh(s);
+}
+
+bool task_is_leaving(const struct task *t)
+{
+	if (t->evicted)
+		return t->status.container && t->status.container->pid > 0;
+	return t->status.state == TASK_RUNNING && !task_is_wanted(t);
+}
+
+bool task_takes_traffic(const struct task *t, const struct node *n)
+{
+	return t->status.state == TASK_RUNNING && task_is_wanted(t) && !t->status.unhealthy && n &&
+	       n->status.state != NODE_DOWN && !n->description.withdrawn;
+}
+
+const char *task_no_traffic(const struct service *s, const struct task *t, const struct node *n)
+{
+	bool started = t->status.state == TASK_RUNNING ||
+		       (t->status.container && t->status.container->pid > 0);
+
+	if (!started || task_is_over(t) || !task_has_front(s, t))
+		return NULL;
+	if (task_takes_traffic(t, n) && t->status.paused)
+		return "paused";
+	if (task_takes_traffic(t, n))
+		return service_in_mesh(s) && !node_mesh_number(n)
+			       ? "node too old for the routing mesh"
+			       : NULL;
+	if (!n || n->status.state == NODE_DOWN)
+		return "node down";
+	if (t->status.unhealthy)
+		return "unhealthy";
+	if (task_is_leaving(t) || n->description.withdrawn)
+		return "leaving the balancers";
+	return strcmp(str_or_empty(t->status.message), TASK_AWAITS_LISTENER) == 0
+		       ? TASK_AWAITS_LISTENER
+		       : TASK_AWAITS_HEALTH;
+}

@@ -1,0 +1,180 @@
+/*
+ * See pass.h. The bridges are known by the group of their devices: two rules, whatever their number
+ * and whichever daemon's they are. What a network forbids is dropped by Shoal's own table all the
+ * same.
+ */
+#include "net/firewall/foreign_firewall.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/netfilter.h>
+#include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
+#include <nftables/libnftables.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/limits/network.h"
+#include "base/mem.h"
+#include "net/kernel/link.h"
+#include "net/kernel/netns.h"
+#include "net/firewall/nft.h"
+
+#define FIREWALL_CMD "/usr/bin/firewall-cmd"
+#define PASS_FIREWALLD_S "20" /* seconds that it may take */
+#define ZONE_CONFLICT 18      /* its exit status: the device is in another zone meanwhile */
+
+/* Its exit status, or -errno: -ENOENT when the host has no such program. */
+static int run(char *const *argv)
+{
+	char *envp[] = {(char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
+	posix_spawn_file_actions_t actions;
+	posix_spawnattr_t attr;
+	sigset_t none, all;
+	int rc, status;
+	pid_t pid;
+
+	sigemptyset(&none);
+	sigfillset(&all);
+	posix_spawn_file_actions_init(&actions);
+	for (int fd = 0; fd < 3; fd++)
+		posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", O_RDWR, 0);
+	posix_spawnattr_init(&attr);
+	posix_spawnattr_setsigmask(&attr, &none);
+	posix_spawnattr_setsigdefault(&attr, &all);
+	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+	rc = posix_spawn(&pid, argv[0], &actions, &attr, argv, envp);
+	posix_spawn_file_actions_destroy(&actions);
+	posix_spawnattr_destroy(&attr);
+	if (rc)
+		return -rc;
+	while (waitpid(pid, &status, 0) < 0)
+		if (errno != EINTR)
+			return -errno;
+	return WIFEXITED(status) ? WEXITSTATUS(status) : -EIO;
+}
+
+/*
+ * Also where the host's rules were written down as nft shows them and loaded again: iptables does
+ * not know its own any more then, and each -I would add one.
+ */
+static bool is_accepted(const char *family, const char *match)
+{
+	auto_buf ask = BUF_INIT(64), chain = BUF_INIT(LIMIT_NFT_SCRIPT);
+	char rule[2][48];
+
+	buf_addf(&ask, "list chain %s filter FORWARD\n", family);
+	if (nft_ask(buf_text(&ask), NFT_CTX_OUTPUT_TERSE, &chain, NULL) < 0)
+		return false;
+	(void)snprintf(rule[0], sizeof rule[0], "%s 0x%x ", match, LINK_GROUP);
+	(void)snprintf(rule[1], sizeof rule[1], "%s %u ", match, LINK_GROUP);
+	return strstr(buf_text(&chain), rule[0]) || strstr(buf_text(&chain), rule[1]);
+}
+
+static int accept_in(const char *program, const char *side, struct err *e)
+{
+	char group[16];
+	/* -w: another may be changing its rules just now. */
+	char *argv[] = {(char *)program,    (char *)"-w",      (char *)"5",
+			(char *)"-C",       (char *)"FORWARD", (char *)"-m",
+			(char *)"devgroup", (char *)side,      group,
+			(char *)"-j",       (char *)"ACCEPT",  NULL};
+	int rc;
+
+	(void)snprintf(group, sizeof group, "0x%x", LINK_GROUP);
+	rc = run(argv);
+	if (rc == 0 || rc == -ENOENT)
+		return 0;
+	argv[3] = (char *)"-I";
+	rc = rc < 0 ? rc : run(argv);
+	if (rc == 0)
+		return 0;
+	return err_set(e, rc < 0 ? rc : -EIO,
+		       "cannot let containers pass the host's firewall: %s -I FORWARD failed (%d)",
+		       program, rc);
+}
+
+int net_pass_iptables(const struct net_host *h, struct err *e)
+{
+	static const char *const programs[] = {"/usr/sbin/iptables", "/usr/sbin/ip6tables"};
+	static const char *const sides[] = {"--src-group", "--dst-group"};
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns_enter(&visit, h->netns_fd, e);
+
+	for (size_t i = 0; rc == 0 && i < 4; i++)
+		if (!is_accepted(i / 2 ? "ip6" : "ip", i % 2 ? "oifgroup" : "iifgroup"))
+			rc = accept_in(programs[i / 2], sides[i % 2], e);
+	return rc;
+}
+
+/* ---- firewalld ---- */
+
+static int take_any(void *arg, const struct nlmsghdr *m)
+{
+	*(bool *)arg = m != NULL;
+	return 0;
+}
+
+static bool has_firewalld(void)
+{
+	struct nfgenmsg g = {.nfgen_family = NFPROTO_INET, .version = NFNETLINK_V0};
+	auto_close int fd = -1;
+	bool found = false;
+	auto_batch b;
+
+	nl_batch_init(&b);
+	if (nl_open(-1, NETLINK_NETFILTER, &fd, NULL) < 0)
+		return false;
+	nl_begin(&b, "find firewalld's rules", ENOENT, NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETTABLE,
+		 0, &g, sizeof g);
+	nl_attr_str(&b, NFTA_TABLE_NAME, "firewalld");
+	nl_end(&b);
+	return nl_get(fd, &b, take_any, &found, NULL) == 0 && found;
+}
+
+/* Its rules lead from each device that was put into a zone to that zone's chains. */
+static bool is_in_zone(const char *rules, const char *device)
+{
+	auto_free char *text = xasprintf("iifname \"%s\" goto ", device);
+
+	return strstr(rules, text);
+}
+
+static int trust(const char *device, struct err *e)
+{
+	auto_free char *option = xasprintf("--add-interface=%s", device);
+	char *argv[] = {(char *)"/usr/bin/timeout",
+			(char *)PASS_FIREWALLD_S,
+			(char *)FIREWALL_CMD,
+			(char *)"--zone=trusted",
+			option,
+			NULL};
+	int rc = run(argv);
+
+	if (rc == 0 || rc == ZONE_CONFLICT)
+		return 0;
+	return err_set(e, rc < 0 ? rc : -EIO,
+		       "cannot let containers pass firewalld: firewall-cmd --zone=trusted %s "
+		       "failed (%d)",
+		       option, rc);
+}
+
+int net_pass_firewalld(const struct net_host *h, const char *const *devices, size_t n,
+		       struct err *e)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	auto_buf rules = BUF_INIT(LIMIT_NFT_SCRIPT);
+	int rc = netns_enter(&visit, h->netns_fd, e);
+
+	if (rc < 0 || access(FIREWALL_CMD, X_OK) < 0 || !has_firewalld())
+		return rc;
+	rc = nft_ask("list table inet firewalld\n", NFT_CTX_OUTPUT_TERSE, &rules, e);
+	for (size_t i = 0; rc == 0 && i < n; i++)
+		if (!is_in_zone(buf_text(&rules), devices[i]))
+			rc = trust(devices[i], e);
+	return rc;
+}

@@ -1,0 +1,184 @@
+/*
+ * The part of a filter that runs before libseccomp's program: see seccomp_prefilter.h.
+ */
+#include "runtime/container/seccomp/seccomp_prefilter.h"
+
+#include <errno.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <seccomp.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "runtime/container/seccomp/seccomp_table.h"
+
+#define X32_BIT 0x40000000u
+#define COMMON_FROM 424 /* from this number on a call is the same on all architectures */
+
+unsigned int seccomp_native_bit(void)
+{
+	switch (seccomp_arch_native()) {
+	case SCMP_ARCH_X86_64:
+		return SECCOMP_ON_AMD64;
+	case SCMP_ARCH_AARCH64:
+		return SECCOMP_ON_ARM64;
+	case SCMP_ARCH_PPC64LE:
+		return SECCOMP_ON_PPC64LE;
+	case SCMP_ARCH_S390X:
+		return SECCOMP_ON_S390X;
+	case SCMP_ARCH_RISCV64:
+		return SECCOMP_ON_RISCV64;
+	default:
+		return 0;
+	}
+}
+
+void seccomp_front_add_arch(struct seccomp_front *f, uint32_t token)
+{
+	if (f->arches_n < SECCOMP_ARCHES_MAX)
+		f->arches[f->arches_n++] = (struct seccomp_front_arch){.token = token};
+}
+
+void seccomp_front_name(struct seccomp_front *f, const char *name)
+{
+	for (size_t i = 0; i < f->arches_n; i++) {
+		struct seccomp_front_arch *a = &f->arches[i];
+		int nr = seccomp_syscall_resolve_name_arch(a->token, name);
+
+		/* Numbers below 0 are calls that this architecture does not have. */
+		if (nr > 0)
+			a->last = MAX_OF(a->last, (uint32_t)nr);
+	}
+}
+
+/* The number of a new call as the kernel sees it there; 0: it has none. */
+static uint32_t number_on(const struct seccomp_front_arch *a, uint32_t nr, bool native_only)
+{
+	if (native_only && a->token != seccomp_arch_native())
+		return 0;
+	return a->token == SCMP_ARCH_X32 ? nr | X32_BIT : nr;
+}
+
+int seccomp_front_young(struct seccomp_front *f, const char *name, uint32_t action, bool condition,
+			struct err *e)
+{
+	for (const struct seccomp_young *y = seccomp_young; y->name; y++) {
+		bool native_only = y->nr < COMMON_FROM;
+
+		if (strcmp(y->name, name) != 0 || !(y->arches & seccomp_native_bit()))
+			continue;
+		for (size_t i = 0; i < f->arches_n; i++)
+			f->arches[i].last =
+				MAX_OF(f->arches[i].last,
+				       number_on(&f->arches[i], (uint32_t)y->nr, native_only));
+		if (condition && action == SCMP_ACT_ALLOW)
+			continue;
+		if (f->young_n == SECCOMP_YOUNG_MAX)
+			return err_set(e, -E2BIG, "seccomp: too many rules for new calls");
+		f->young[f->young_n++] =
+			(struct seccomp_front_call){(uint32_t)y->nr, action, native_only};
+	}
+	return 0;
+}
+
+static void seccomp_put(struct buf *b, uint16_t code, uint32_t k, uint8_t jt, uint8_t jf)
+{
+	struct sock_filter f = {.code = code, .jt = jt, .jf = jf, .k = k};
+
+	buf_add(b, &f, sizeof(f));
+}
+
+/* A jump to where land() is called for it. */
+static size_t put_jump(struct buf *b)
+{
+	seccomp_put(b, BPF_JMP | BPF_JA, 0, 0, 0);
+	return b->len;
+}
+
+static void land(struct buf *b, size_t jump)
+{
+	uint32_t k = (uint32_t)((b->len - jump) / sizeof(struct sock_filter));
+
+	if (buf_status(b) == 0)
+		memcpy(b->p + jump - sizeof(struct sock_filter) + offsetof(struct sock_filter, k),
+		       &k, sizeof(k));
+}
+
+/* Judges the call whose number is loaded. Nearly all calls are older than any of these. */
+static void put_calls(const struct seccomp_front *f, const struct seccomp_front_arch *a,
+		      bool enosys, struct buf *b)
+{
+	uint32_t first = enosys ? a->last : UINT32_MAX;
+	uint8_t n = enosys ? 2 : 0;
+
+	for (size_t i = 0; i < f->young_n; i++) {
+		uint32_t nr = number_on(a, f->young[i].nr, f->young[i].native_only);
+
+		first = nr ? MIN_OF(first, nr) : first;
+		n += nr ? 2 : 0;
+	}
+	seccomp_put(b, BPF_JMP | BPF_JGE | BPF_K, first, 0, n);
+	for (size_t i = 0; i < f->young_n; i++) {
+		uint32_t nr = number_on(a, f->young[i].nr, f->young[i].native_only);
+
+		if (!nr)
+			continue;
+		/* SCMP_ACT_* are the kernel's SECCOMP_RET_*. */
+		seccomp_put(b, BPF_JMP | BPF_JEQ | BPF_K, nr, 0, 1);
+		seccomp_put(b, BPF_RET | BPF_K, f->young[i].action, 0, 0);
+	}
+	if (!enosys)
+		return;
+	seccomp_put(b, BPF_JMP | BPF_JGT | BPF_K, a->last, 0, 1);
+	seccomp_put(b, BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS, 0, 0);
+}
+
+/*
+ * SCMP_ARCH_* are the kernel's AUDIT_ARCH_* for all but x32, which has x86-64's and a bit in the
+ * number. Returns the jump that leads out of the whole.
+ */
+static size_t put_arch(const struct seccomp_front *f, const struct seccomp_front_arch *a,
+		       bool enosys, struct buf *b)
+{
+	bool x32 = a->token == SCMP_ARCH_X32,
+	     s390 = a->token == SCMP_ARCH_S390 || a->token == SCMP_ARCH_S390X;
+	size_t other, mode = 0, out;
+
+	seccomp_put(b, BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, arch), 0, 0);
+	seccomp_put(b, BPF_JMP | BPF_JEQ | BPF_K, x32 ? SCMP_ARCH_X86_64 : a->token, 1, 0);
+	other = put_jump(b);
+	seccomp_put(b, BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr), 0, 0);
+	if (x32 || a->token == SCMP_ARCH_X86_64) {
+		seccomp_put(b, BPF_JMP | BPF_JGE | BPF_K, X32_BIT, x32, !x32);
+		mode = put_jump(b);
+	}
+	/*
+	 * On this architecture a number that the kernel does not know becomes 0, which no program
+	 * calls.
+	 */
+	if (s390 && enosys) {
+		seccomp_put(b, BPF_JMP | BPF_JEQ | BPF_K, 0, 0, 1);
+		seccomp_put(b, BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS, 0, 0);
+	}
+	put_calls(f, a, enosys, b);
+	out = put_jump(b);
+	land(b, other);
+	if (mode)
+		land(b, mode);
+	return out;
+}
+
+void seccomp_front_write(const struct seccomp_front *f, bool enosys, struct buf *ret)
+{
+	size_t outs[SECCOMP_ARCHES_MAX], n = 0;
+
+	for (size_t i = 0; i < f->arches_n; i++) {
+		const struct seccomp_front_arch *a = &f->arches[i];
+
+		/* If the policy names no call, none can be newer than it. */
+		if ((enosys && a->last) || f->young_n)
+			outs[n++] = put_arch(f, a, enosys && a->last, ret);
+	}
+	while (n)
+		land(ret, outs[--n]);
+}

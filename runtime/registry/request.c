@@ -1,0 +1,397 @@
+/*
+ * See ask.h.
+ */
+#include "runtime/registry/request.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/id.h"
+#include "base/stream/backoff.h"
+#include "runtime/image/format/digest.h"
+#include "runtime/registry/registry_impl.h"
+
+#define REDIRECTS 10
+#define WAIT_MAX_S 60 /* of what a registry may ask for between two tries */
+
+void repository_open(struct repository *repo, struct registry *r, const struct image_ref *ref,
+		     const struct registry_login *login, bool push)
+{
+	*repo = (struct repository){
+		.registry = r,
+		.domain = xstrdup(ref->domain),
+		.path = xstrdup(ref->path),
+		.login = login && (str_is_set(login->username) ||
+				   str_is_set(login->identity_token) ||
+				   str_is_set(login->registry_token))
+				 ? login
+				 : NULL,
+		.push = push,
+	};
+	registry_settings_get(r, &repo->settings);
+	registry_ends_of(&repo->settings, ref->domain, push, &repo->ends);
+}
+
+void repository_close(struct repository *repo)
+{
+	registry_ends_done(&repo->ends);
+	table_done(&registry_settings_table, &repo->settings);
+	free(repo->domain);
+	free(repo->path);
+	*repo = (struct repository){0};
+}
+
+struct line *repository_line(struct repository *repo, struct cancel *cancel)
+{
+	return line_new(&repo->settings, cancel);
+}
+
+bool ask_may_pass(int code)
+{
+	return code == -ECONNRESET || code == -EREMOTEIO || code == -EDQUOT || code == -ETIMEDOUT;
+}
+
+int ask_advise(int code, struct err *e)
+{
+	static const struct {
+		int code;
+		const char *advice;
+	} all[] = {
+		{EBADMSG,
+		 "the image is damaged there, or was on its way: try again, or push it anew"},
+		{EREMOTEIO, "that is a fault of the registry: try again later"},
+		{EDQUOT, "log in to be allowed more, use a mirror, or try again later"},
+		{ETIMEDOUT, "check the network and proxies, and try again"},
+		{ECONNRESET, "check the network and proxies, and try again"},
+		{ECONNREFUSED, "check its name and port, and that it runs"},
+		{ELOOP, "its address or its storage is set up wrongly"},
+	};
+	struct err why = *e;
+
+	for (size_t i = 0; i < ARRAY_LEN(all); i++)
+		if (all[i].code == -code)
+			return err_set(e, code, "%.380s (%s)", err_text(&why), all[i].advice);
+	return code;
+}
+
+/* ---- One request ---- */
+
+struct asking {
+	struct repository *repo;
+	struct line *line;
+	const struct registry_end *end;
+	struct exchange x;
+	char *url, *certs;
+	struct err *e;
+};
+
+/* "host:port" of an address. */
+static void host_copy(const char *url, char *ret, size_t max)
+{
+	const char *host = strstr(url, "://");
+
+	host = host ? host + 3 : url;
+	(void)snprintf(ret, max, "%.*s", (int)strcspn(host, "/?"), host);
+}
+
+static bool is_same_host(const char *a, const char *b)
+{
+	char host_a[256], host_b[256];
+
+	host_copy(a, host_a, sizeof host_a);
+	host_copy(b, host_b, sizeof host_b);
+	return strcmp(host_a, host_b) == 0 &&
+	       strncmp(a, b, strcspn(a, ":")) == 0; /* nor from https to http */
+}
+
+/* The folder of the operator's certificates for the address, if there is one. */
+static char *certs_of(const struct registry_settings *s, const char *url)
+{
+	char host[256];
+	struct stat st;
+	auto_free char *path = NULL;
+
+	host_copy(url, host, sizeof host);
+	if (!*host || *host == '.')
+		return NULL;
+	path = xasprintf("%s/%s", s->certs, host);
+	return stat(path, &st) == 0 && S_ISDIR(st.st_mode) ? TAKE_PTR(path) : NULL;
+}
+
+static char *scope_of(const struct repository *repo)
+{
+	if (!repo->path)
+		return NULL;
+	return xasprintf("repository:%s:%s%s%s%s", repo->path, repo->push ? "pull,push" : "pull",
+			 repo->from ? " repository:" : "", str_or_empty(repo->from),
+			 repo->from ? ":pull" : "");
+}
+
+/* By whom, for what and where a header is taken. */
+static char *token_key(const struct asking *a)
+{
+	const struct registry_login *login = a->end->mirror ? NULL : a->repo->login;
+	auto_free char *scope = scope_of(a->repo);
+	auto_free char *who = NULL;
+	char digest[DIGEST_TEXT_LEN + 1];
+
+	if (!login)
+		return xasprintf("%s %s", a->end->base, str_or_empty(scope));
+	who = xasprintf("%s:%s:%s", str_or_empty(login->username), str_or_empty(login->password),
+			str_or_empty(login->identity_token));
+	digest_of(who, strlen(who), digest);
+	explicit_bzero(who, strlen(who));
+	return xasprintf("%s %s %s", a->end->base, str_or_empty(scope), digest);
+}
+
+/* A new header for what the registry asks; it is kept. */
+static char *token_renew(struct asking *a, const struct challenge *c, const char *key)
+{
+	const struct registry_login *login = a->end->mirror ? NULL : a->repo->login;
+	auto_free char *scope = scope_of(a->repo),
+		       *certs = certs_of(&a->repo->settings, c->realm ? c->realm : a->url);
+	char *ret = NULL;
+	int64_t seconds = 0;
+
+	tokens_drop(a->repo->registry->tokens, key);
+	if (token_fetch(a->line, c, login, scope ? scope : c->scope, a->end->unverified, certs,
+			&ret, &seconds, a->repo->ret_identity, a->e) < 0)
+		return NULL;
+	tokens_put(a->repo->registry->tokens, key, ret, seconds);
+	return ret;
+}
+
+static char *token_given(struct asking *a, const char *key)
+{
+	const struct registry_login *login = a->repo->login;
+
+	if (login && str_is_set(login->registry_token) && !a->end->mirror)
+		return xasprintf("Bearer %s", login->registry_token);
+	return a->repo->ret_identity ? NULL : tokens_get(a->repo->registry->tokens, key);
+}
+
+/* With the login that the registry wants. An answer of any status. */
+static int ask_known(struct asking *a, struct answer *ret)
+{
+	auto_free char *key = token_key(a);
+	char *token = token_given(a, key);
+	int rc;
+
+	a->x.authorization = token;
+	rc = line_exchange(a->line, &a->x, ret, a->e);
+	if (rc == 0 && ret->status == 401 && (ret->challenge.bearer || a->repo->login)) {
+		struct challenge c = ret->challenge;
+
+		ret->challenge = (struct challenge){0};
+		answer_done(ret);
+		token_free(token);
+		a->x.authorization = token = token_renew(a, &c, key);
+		challenge_done(&c);
+		rc = token ? line_exchange(a->line, &a->x, ret, a->e) : a->e->code;
+		if (rc == 0 && ret->status == 401)
+			tokens_drop(a->repo->registry->tokens, key);
+	}
+	token_free(token);
+	a->x.authorization = NULL;
+	return rc;
+}
+
+static bool is_redirect(const struct answer *a)
+{
+	return (a->status == 301 || a->status == 302 || a->status == 303 || a->status == 307 ||
+		a->status == 308) &&
+	       a->location;
+}
+
+/* Along redirects. Only to the same host does the login go; to others nothing of it. */
+static int ask_along(struct asking *a, struct answer *ret)
+{
+	/* Uploads may go elsewhere from the start. Once it has led away, nobody gets the login. */
+	bool same = is_same_host(a->end->base, a->url);
+	int rc = same ? ask_known(a, ret) : line_exchange(a->line, &a->x, ret, a->e);
+
+	for (int i = 0; rc == 0 && is_redirect(ret); i++) {
+		char *next = TAKE_PTR(ret->location);
+
+		same = same && is_same_host(a->url, next);
+		answer_done(ret);
+		if (strncmp(a->url, "https:", 6) == 0 && strncmp(next, "https:", 6) != 0 &&
+		    !a->end->unverified) {
+			rc = err_set(a->e, -EPROTO, "the registry leads from HTTPS to %.200s",
+				     next);
+			free(next);
+			return rc;
+		}
+		free(a->url);
+		a->x.url = a->url = next;
+		free(a->certs);
+		a->x.certs = a->certs = certs_of(&a->repo->settings, next);
+		if (i >= REDIRECTS)
+			return err_set(a->e, -ELOOP, "the registry leads on more than %d times",
+				       REDIRECTS);
+		rc = same ? ask_known(a, ret) : line_exchange(a->line, &a->x, ret, a->e);
+	}
+	return rc;
+}
+
+/* ---- What a refusal means ---- */
+
+struct refusal_error {
+	char *code;
+	char *message;
+};
+static const struct field refusal_error_fields[] = {
+	FIELD_STR(struct refusal_error, 0, code, "code", 0),
+	FIELD_STR(struct refusal_error, 0, message, "message", 0),
+};
+static TABLE_DEFINE(refusal_error, refusal_error_fields);
+
+struct refusal {
+	LIST_OF(struct refusal_error) errors;
+};
+static const struct field refusal_fields[] = {
+	FIELD_LIST(struct refusal, 0, errors, "errors", 0, refusal_error),
+};
+static TABLE_DEFINE(refusal, refusal_fields);
+
+/* Its own words, if it has any. */
+static void refusal_words(const struct answer *a, char *ret, size_t max)
+{
+	struct refusal r = {0};
+
+	/* An answer to HEAD has none. */
+	(void)snprintf(ret, max,
+		       a->status == 404   ? "manifest unknown"
+		       : a->status == 401 ? "authentication required"
+		       : a->status == 403 ? "requested access to the resource is denied"
+					  : "the registry answers %d",
+		       a->status);
+	if (json_read(&refusal_table, buf_text(&a->text), a->text.len, &r, NULL) < 0)
+		return;
+	if (r.errors.n && str_is_set(r.errors.v[0].message))
+		(void)snprintf(ret, max, "%.300s", r.errors.v[0].message);
+	table_done(&refusal_table, &r);
+}
+
+static int refused(const struct answer *a, struct err *e)
+{
+	char words[320];
+
+	refusal_words(a, words, sizeof words);
+	switch (a->status) {
+	case 401:
+	case 403:
+		return err_set(e, -EACCES, "%s", words);
+	case 404:
+		return err_set(e, -ENOENT, "%s", words);
+	case 413:
+		return err_set(e, -EMSGSIZE, "%s", words);
+	case 429:
+		return err_set(e, -EDQUOT, "toomanyrequests: %s", words);
+	default:
+		return err_set(e, a->status >= 500 ? -EREMOTEIO : -EPROTO, "%s", words);
+	}
+}
+
+/* ---- Again, and elsewhere ---- */
+
+static int wait_before(struct cancel *cancel, struct backoff *b, int64_t asked_s, struct err *e)
+{
+	uint64_t ms = backoff_next_ms(b, random_u64());
+
+	if (asked_s >= 0)
+		ms = (uint64_t)MIN_OF(asked_s, WAIT_MAX_S) * 1000;
+	return cancel_wait(cancel, ms, e);
+}
+
+static int ask_end(struct asking *a, struct answer *ret)
+{
+	struct backoff b = {.min_ms = 500, .max_ms = 10000};
+	auto_free char *first = xstrdup(a->url);
+	int rc;
+
+	for (int64_t n = 1;; n++) {
+		int64_t wait_s = -1;
+
+		*a->e = ERR_INIT;
+		rc = ask_along(a, ret);
+		if (rc == 0 && ret->status < 300)
+			return 0;
+		if (rc == 0) {
+			wait_s = ret->wait_s;
+			rc = refused(ret, a->e);
+			answer_done(ret);
+		} else if (a->x.take || a->x.sends || rc == -ETIMEDOUT) {
+			return rc; /* the caller knows how far it came */
+		}
+		/* Of what was sent a part may have arrived: who sends it asks how much. */
+		if (!ask_may_pass(rc) || a->x.sends || n >= a->repo->settings.attempts)
+			return rc;
+		if (wait_before(line_cancel(a->line), &b, wait_s, a->e) < 0)
+			return -ECANCELED;
+		free(a->url);
+		a->x.url = a->url = xstrdup(first);
+		free(a->certs);
+		a->x.certs = a->certs = certs_of(&a->repo->settings, first);
+	}
+}
+
+static int ask_at(struct repository *repo, struct line *line, const struct registry_end *end,
+		  const char *what, const struct exchange *x, struct answer *ret, struct err *e)
+{
+	struct asking a = {.repo = repo, .line = line, .end = end, .x = *x, .e = e};
+	int rc;
+
+	if (!what)
+		a.url = xstrdup(x->url);
+	else if (repo->path)
+		a.url = xasprintf("%s/v2/%s/%s", end->base, repo->path, what);
+	else
+		a.url = xasprintf("%s/v2/", end->base);
+	a.certs = certs_of(&repo->settings, a.url);
+	a.x.url = a.url;
+	a.x.certs = a.certs;
+	a.x.unverified = end->unverified;
+	rc = ask_end(&a, ret);
+	free(a.url);
+	free(a.certs);
+	return rc;
+}
+
+/* Whether another end may do better: any after a mirror; after HTTPS that is none, HTTP. */
+static bool goes_on(const struct registry_end *end, int rc)
+{
+	if (rc == -ECANCELED)
+		return false;
+	return end->mirror || rc == -EPROTO || rc == -ECONNREFUSED || rc == -ECONNRESET;
+}
+
+int repository_ask(struct repository *repo, struct line *line, const char *what,
+		   const struct exchange *x, struct answer *ret, struct err *e)
+{
+	struct err own = ERR_INIT, *why = e ? e : &own;
+	size_t n = repo->ends.ends.n;
+	int rc = -ENOENT;
+
+	for (size_t i = 0; i < n; i++) {
+		const struct registry_end *end = &repo->ends.ends.v[i];
+		bool plain = strncmp(end->base, "http:", 5) == 0 && !end->mirror;
+		struct err first = *why;
+
+		/* It was found out before that there is no HTTPS. */
+		if (!plain && !end->mirror && i + 1 < n &&
+		    registry_is_plain(repo->registry, repo->domain))
+			continue;
+		rc = ask_at(repo, line, end, what, x, ret, why);
+		if (rc == 0 && plain)
+			registry_note_plain(repo->registry, repo->domain);
+		/* Neither way: what HTTPS said is of more use, unless HTTP was answered. */
+		if (rc < 0 && plain && first.code && (rc == -ECONNREFUSED || rc == -EPROTO))
+			*why = first, rc = first.code;
+		if (rc == 0 || i + 1 == n || !goes_on(end, rc))
+			break;
+	}
+	return rc;
+}

@@ -1,0 +1,281 @@
+/*
+ * manager/raft/rollback_detect.h: an old copy that was put back is told from a manager that was merely
+ * away.
+ */
+#include "unit/test.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/limits/raft.h"
+#include "base/mem.h"
+#include "manager/raft/rollback_detect.h"
+#include "manager/world/world.h"
+
+#define SELF 7
+#define FILE_NAME "standing.json"
+
+static uint8_t next_random = 1;
+
+static void get_random(void *arg, void *p, size_t n)
+{
+	(void)arg;
+	memset(p, next_random++, n);
+}
+
+static void work_now(void *arg, struct world_work *w)
+{
+	(void)arg;
+	w->run(w);
+	w->done(w);
+}
+
+static struct world_work *waiting;
+
+static void work_later(void *arg, struct world_work *w)
+{
+	(void)arg;
+	assert_null(waiting);
+	waiting = w;
+}
+
+static void work_off(void)
+{
+	struct world_work *w = TAKE_PTR(waiting);
+
+	w->run(w);
+	w->done(w);
+}
+
+static const struct world world = {.random = get_random, .work = work_now};
+
+static char dir[] = "/tmp/shoal-standing-XXXXXX";
+
+static struct standings *start(void)
+{
+	struct standings *s = NULL;
+	struct err e = ERR_INIT;
+
+	assert_ok(standings_open(&s, dir, &world, SELF, &e), &e);
+	return s;
+}
+
+/* What this manager says of itself, to one that listens. */
+static int judged(struct standings *by, struct standings *s)
+{
+	struct standing own;
+	struct err e = ERR_INIT;
+	int rc;
+
+	assert_true(standings_tell(s, "m2", &own));
+	rc = standings_judge(by, "m3", &own, &e);
+	assert_int_equal(rc, e.code);
+	if (rc < 0)
+		assert_non_null(strstr(e.msg, "manager m3 is an old copy"));
+	return rc;
+}
+
+static struct standings *other_start(char other[], uint64_t raft_id)
+{
+	struct standings *s = NULL;
+	struct err e = ERR_INIT;
+
+	assert_non_null(mkdtemp(other));
+	assert_ok(standings_open(&s, other, &world, raft_id, &e), &e);
+	return s;
+}
+
+static void file_copy(const char *from, const char *to)
+{
+	auto_buf bytes = BUF_INIT(1 << 16);
+	int fd = open(dir, O_RDONLY | O_DIRECTORY);
+
+	assert_int_equal(file_read_at(fd, from, &bytes), 0);
+	assert_int_equal(file_write_atomic(fd, to, bytes.p, bytes.len, 0600), 0);
+	(void)close(fd);
+}
+
+static void old_copies_are_noticed(void **state)
+{
+	char folder[] = "/tmp/shoal-standing-XXXXXX";
+	struct standings *by = other_start(folder, 9), *s = start();
+	struct err e = ERR_INIT;
+
+	assert_int_equal(judged(by, s), 0);
+	assert_int_equal(judged(by, s), 0); /* the same again, on another stream */
+	file_copy(FILE_NAME, "copy");
+	standings_free(s);
+	s = start(); /* was merely away */
+	assert_int_equal(judged(by, s), 0);
+	standings_free(s);
+	file_copy("copy", FILE_NAME);
+	s = start(); /* as many starts as before */
+	assert_int_equal(judged(by, s), -ESTALE);
+	standings_free(s);
+	file_copy("copy", FILE_NAME);
+	s = start();
+	standings_count(s);
+	standings_count(s); /* alone it has counted further than it ever was */
+	assert_int_equal(judged(by, s), -ESTALE);
+	standings_free(s);
+	/* Remembered across a restart of the one who judges. */
+	standings_free(by);
+	assert_ok(standings_open(&by, folder, &world, 9, &e), &e);
+	file_copy("copy", FILE_NAME);
+	s = start();
+	assert_int_equal(judged(by, s), -ESTALE);
+	standings_free(s);
+	standings_free(by);
+	assert_ok(dir_remove(AT_FDCWD, folder, &e), &e);
+}
+
+/* Nobody hears of a count that is not on the disk, and one that comes too late is not written. */
+static void counts_on_a_slow_disk(void **state)
+{
+	static const struct world slow = {.random = get_random, .work = work_later};
+	char folder[] = "/tmp/shoal-standing-XXXXXX";
+	struct standings *by = other_start(folder, 9), *s = NULL;
+	struct standing before, now;
+	struct err e = ERR_INIT;
+
+	assert_ok(standings_open(&s, dir, &slow, SELF, &e), &e);
+	assert_int_equal(judged(by, s), 0);
+	assert_true(standings_tell(by, "m3", &now));
+	assert_ok(standings_judge(s, "m2", &now, &e), &e);
+	assert_true(standings_tell(s, "m2", &before));
+	standings_count(s);
+	standings_count(s); /* one at a time */
+	assert_true(standings_tell(s, "m2", &now));
+	assert_int_equal(now.count, before.count);
+	assert_false(standings_tell(s, "m5", &now));
+	work_off();
+	assert_true(standings_tell(s, "m2", &now));
+	assert_int_equal(now.count, before.count + 1);
+	assert_int_equal(judged(by, s), 0);
+	standings_count(s);
+	standings_set_outdated(s, "put back");
+	work_off();
+	standings_count(s);
+	standings_free(s);
+	s = start();
+	work_off();
+	assert_string_equal(standings_outdated(s), "put back");
+	standings_free(s);
+	s = start();
+	assert_int_equal(judged(by, s), 0);
+	standings_free(s);
+	standings_free(by);
+	assert_ok(dir_remove(AT_FDCWD, folder, &e), &e);
+	assert_ok(dir_remove(AT_FDCWD, dir, &e), &e);
+	assert_int_equal(mkdir(dir, 0700), 0);
+}
+
+/* On two streams the last word may be there before the one before it. */
+static void a_late_word_is_no_copy(void **state)
+{
+	char folder[] = "/tmp/shoal-standing-XXXXXX";
+	struct standings *by = other_start(folder, 9), *s = start();
+	struct standing first, second, third;
+	struct err e = ERR_INIT;
+
+	assert_true(standings_tell(s, "m4", &first));
+	standings_count(s);
+	assert_true(standings_tell(s, "m4", &second));
+	assert_ok(standings_judge(by, "m3", &first, &e), &e);
+	assert_ok(standings_judge(by, "m3", &second, &e), &e);
+	assert_ok(standings_judge(by, "m3", &first, &e), &e);
+	standings_count(s);
+	assert_true(standings_tell(s, "m4", &third));
+	assert_ok(standings_judge(by, "m3", &third, &e), &e);
+	assert_int_equal(standings_judge(by, "m3", &first, &e), -ESTALE);
+	standings_free(s);
+	standings_free(by);
+	e = ERR_INIT;
+	assert_ok(dir_remove(AT_FDCWD, folder, &e), &e);
+}
+
+static void file_remove(void)
+{
+	auto_free char *path = xasprintf("%s/" FILE_NAME, dir);
+
+	(void)unlink(path);
+}
+
+/* Whoever has told before and has no memory at all was put back from before there was any. */
+static void a_first_start(void **state)
+{
+	char folder[] = "/tmp/shoal-standing-XXXXXX";
+	struct standings *by = other_start(folder, 9), *s;
+	struct err e = ERR_INIT;
+
+	file_remove();
+	s = start();
+	assert_int_equal(judged(by, s), 0);
+	standings_free(s);
+	file_remove();
+	s = start();
+	assert_int_equal(judged(by, s), -ESTALE);
+	assert_null(standings_outdated(s));
+	standings_free(s);
+	standings_free(by);
+	assert_ok(dir_remove(AT_FDCWD, folder, &e), &e);
+}
+
+static void it_is_known_until_it_is_another_member(void **state)
+{
+	struct standings *s = start();
+	struct err e = ERR_INIT;
+
+	assert_null(standings_outdated(s));
+	standings_set_outdated(s, "put back");
+	standings_free(s);
+	s = start();
+	assert_string_equal(standings_outdated(s), "put back");
+	standings_free(s);
+	assert_ok(standings_open(&s, dir, &world, SELF + 1, &e), &e);
+	assert_null(standings_outdated(s));
+	standings_free(s);
+}
+
+/* Members come and go; the last ones count. */
+static void many_members(void **state)
+{
+	struct standing other = {.raft_id = 5, .count = 10, .chance = 5};
+	struct standings *s = start();
+	struct err e = ERR_INIT;
+	char node[8];
+
+	for (unsigned i = 1; i <= 3 * LIMIT_MANAGERS; i++) {
+		(void)snprintf(node, sizeof node, "m%u", i);
+		assert_ok(standings_judge(s, node, &other, &e), &e);
+	}
+	other.count = 9;
+	assert_int_equal(standings_judge(s, node, &other, &e), -ESTALE);
+	e = ERR_INIT;
+	assert_ok(standings_judge(s, "m1", &other, &e), &e); /* forgotten */
+	standings_free(s);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(old_copies_are_noticed),
+		cmocka_unit_test(counts_on_a_slow_disk),
+		cmocka_unit_test(a_late_word_is_no_copy),
+		cmocka_unit_test(a_first_start),
+		cmocka_unit_test(it_is_known_until_it_is_another_member),
+		cmocka_unit_test(many_members),
+	};
+	int failed;
+
+	if (!mkdtemp(dir))
+		return 1;
+	failed = RUN_TESTS(tests);
+	(void)dir_remove(AT_FDCWD, dir, NULL);
+	return failed;
+}
