@@ -97,8 +97,7 @@ static int read_set(struct filters *f, const char *key, json_t *set, struct err 
 	const char *value;
 	json_t *on;
 
-	json_object_foreach(set, value, on)
-	{
+	json_object_foreach (set, value, on) {
 		int rc = 0;
 
 		if (!json_is_boolean(on))
@@ -116,8 +115,7 @@ static int read_list(struct filters *f, const char *key, json_t *list, struct er
 	json_t *value;
 	size_t i;
 
-	json_array_foreach(list, i, value)
-	{
+	json_array_foreach (list, i, value) {
 		int rc;
 
 		if (!json_is_string(value))
@@ -134,8 +132,7 @@ static int read_all(struct filters *f, json_t *root, const char *const *allowed,
 	const char *key;
 	json_t *values;
 
-	json_object_foreach(root, key, values)
-	{
+	json_object_foreach (root, key, values) {
 		int rc;
 
 		if (!key_allowed(allowed, key))

@@ -99,11 +99,11 @@ static void bench_alone(const char *name, size_t group)
 
 struct leader {
 	struct store *store;
-	struct core *core[CORE_COUNT];
+	struct controller *controller[CONTROLLER_COUNT];
 	struct store_watch watch;
 	uint64_t ids;
-	double step_s[CORE_COUNT], apply_s[CORE_COUNT], longest_s[CORE_COUNT];
-	size_t changes[CORE_COUNT];
+	double step_s[CONTROLLER_COUNT], apply_s[CONTROLLER_COUNT], longest_s[CONTROLLER_COUNT];
+	size_t changes[CONTROLLER_COUNT];
 };
 
 static void leader_new_id(void *arg, char ret[ID_CLUSTER_LEN + 1])
@@ -119,8 +119,8 @@ static void leader_changed(void *arg, const struct object *old, const struct obj
 {
 	struct leader *l = arg;
 
-	for (int i = 0; i < CORE_COUNT; i++)
-		core_event(l->core[i], l->store, old, new);
+	for (int i = 0; i < CONTROLLER_COUNT; i++)
+		controller_event(l->controller[i], l->store, old, new);
 }
 
 static void leader_apply(struct leader *l, struct changes *c)
@@ -139,16 +139,16 @@ static void leader_apply(struct leader *l, struct changes *c)
 static bool leader_step(struct leader *l, int which)
 {
 	struct changes c;
-	struct core_step step = {.store = l->store,
-				 .now_ns = NS_PER_SEC,
-				 .new_id = leader_new_id,
-				 .new_id_arg = l,
-				 .out = &c};
+	struct controller_step step = {.store = l->store,
+				       .now_ns = NS_PER_SEC,
+				       .new_id = leader_new_id,
+				       .new_id_arg = l,
+				       .out = &c};
 	int64_t began = cpu_ns();
 	double took;
 
 	changes_init(&c);
-	(void)l->core[which]->class->step(l->core[which], &step);
+	(void)l->controller[which]->class->step(l->controller[which], &step);
 	took = seconds_since(began);
 	l->step_s[which] += took;
 	l->longest_s[which] = MAX_OF(l->longest_s[which], took);
@@ -250,9 +250,9 @@ static struct leader *leader_new(void)
 	struct leader *l = xcalloc(1, sizeof *l);
 
 	l->store = store_new();
-	for (int i = 0; i < CORE_COUNT; i++) {
-		l->core[i] = core_makers[i]();
-		core_reset(l->core[i], l->store);
+	for (int i = 0; i < CONTROLLER_COUNT; i++) {
+		l->controller[i] = controller_makers[i]();
+		controller_reset(l->controller[i], l->store);
 	}
 	l->watch.changed = leader_changed;
 	l->watch.arg = l;
@@ -262,8 +262,8 @@ static struct leader *leader_new(void)
 
 static void leader_free(struct leader *l)
 {
-	for (int i = 0; i < CORE_COUNT; i++)
-		core_free(l->core[i]);
+	for (int i = 0; i < CONTROLLER_COUNT; i++)
+		controller_free(l->controller[i]);
 	store_watch_remove(l->store, &l->watch);
 	store_free(l->store);
 	free(l);
@@ -271,19 +271,20 @@ static void leader_free(struct leader *l)
 
 static void report(const struct leader *l, const char *name, double whole_s)
 {
-	static const enum core_index counted[] = {CORE_REPLICATED, CORE_ALLOCATOR, CORE_SCHEDULER};
+	static const enum controller_index counted[] = {CONTROLLER_REPLICATED, CONTROLLER_ALLOCATOR,
+							CONTROLLER_SCHEDULER};
 
 	for (size_t k = 0; k < ARRAY_LEN(counted); k++) {
-		enum core_index i = counted[k];
-		const char *core = l->core[i]->class->name;
+		enum controller_index i = counted[k];
+		const char *controller = l->controller[i]->class->name;
 
-		(void)printf("%s_%s_step %.0f tasks/s\n", name, core, TASKS / l->step_s[i]);
-		(void)printf("%s_%s_step_and_apply %.0f tasks/s\n", name, core,
+		(void)printf("%s_%s_step %.0f tasks/s\n", name, controller, TASKS / l->step_s[i]);
+		(void)printf("%s_%s_step_and_apply %.0f tasks/s\n", name, controller,
 			     TASKS / (l->step_s[i] + l->apply_s[i]));
 	}
 	(void)printf("%s_created_to_assigned %.0f tasks/s\n", name, TASKS / whole_s);
-	for (int i = 0; i < CORE_COUNT; i++)
-		(void)printf("%s_%s_longest_step %.2f ms\n", name, l->core[i]->class->name,
+	for (int i = 0; i < CONTROLLER_COUNT; i++)
+		(void)printf("%s_%s_longest_step %.2f ms\n", name, l->controller[i]->class->name,
 			     l->longest_s[i] * 1e3);
 }
 
@@ -292,11 +293,11 @@ static void derive(struct leader *l, const char *name)
 {
 	double longest = 0, whole = 0;
 
-	for (int i = 0; i < CORE_COUNT; i++) {
+	for (int i = 0; i < CONTROLLER_COUNT; i++) {
 		int64_t began = cpu_ns();
 		double took;
 
-		core_reset(l->core[i], l->store);
+		controller_reset(l->controller[i], l->store);
 		took = seconds_since(began);
 		whole += took;
 		longest = MAX_OF(longest, took);
@@ -305,38 +306,38 @@ static void derive(struct leader *l, const char *name)
 	(void)printf("%s_derive_longest %.1f ms\n", name, longest * 1e3);
 }
 
-static void bench_cores(const char *name, size_t services)
+static void bench_controllers(const char *name, size_t services)
 {
 	struct leader *l = leader_new();
-	size_t before, with_cores, store_alone;
+	size_t before, with_controllers, store_alone;
 	int64_t began;
 	bool any = true;
 
 	cluster_add(l);
 	services_add(l, services, TASKS / services);
-	(void)leader_step(l, CORE_ALLOCATOR);
-	(void)leader_step(l, CORE_ALLOCATOR);
-	l->step_s[CORE_ALLOCATOR] = l->apply_s[CORE_ALLOCATOR] = 0;
+	(void)leader_step(l, CONTROLLER_ALLOCATOR);
+	(void)leader_step(l, CONTROLLER_ALLOCATOR);
+	l->step_s[CONTROLLER_ALLOCATOR] = l->apply_s[CONTROLLER_ALLOCATOR] = 0;
 	before = memory_used();
 	began = cpu_ns();
 	while (any) {
 		any = false;
-		for (int i = 0; i < CORE_COUNT; i++)
+		for (int i = 0; i < CONTROLLER_COUNT; i++)
 			any |= leader_step(l, i);
 	}
 	report(l, name, seconds_since(began));
 	if (store_count(l->store, KIND_TASK) != TASKS)
 		exit(1);
 	tasks_run(l);
-	with_cores = memory_used() - before;
+	with_controllers = memory_used() - before;
 	derive(l, name);
-	for (int i = 0; i < CORE_COUNT; i++) {
-		core_free(l->core[i]);
-		l->core[i] = core_makers[i]();
+	for (int i = 0; i < CONTROLLER_COUNT; i++) {
+		controller_free(l->controller[i]);
+		l->controller[i] = controller_makers[i]();
 	}
 	store_alone = memory_used() - before;
 	(void)printf("%s_memory_task %zu bytes\n", name, store_alone / TASKS);
-	(void)printf("%s_memory_task_on_leader %zu bytes\n", name, with_cores / TASKS);
+	(void)printf("%s_memory_task_on_leader %zu bytes\n", name, with_controllers / TASKS);
 	leader_free(l);
 }
 
@@ -344,7 +345,7 @@ int main(void)
 {
 	bench_alone("placement_groups_of_100", GROUP);
 	bench_alone("placement_groups_of_1", 1);
-	bench_cores("services_of_100", TASKS / GROUP);
-	bench_cores("one_service", 1);
+	bench_controllers("services_of_100", TASKS / GROUP);
+	bench_controllers("one_service", 1);
 	return 0;
 }

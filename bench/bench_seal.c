@@ -20,7 +20,7 @@ static void measure(struct sealer *s, const char *name, size_t n)
 
 	memset(box, 0, n + SEAL_OVERHEAD);
 	for (; (now = clock_mono_ns()) < began + SPAN_NS; count++)
-		if (seal_box(s, ad, sizeof ad, plain, n, box) < 0)
+		if (seal_record(s, ad, sizeof ad, plain, n, box) < 0)
 			exit(1);
 	(void)printf("seal_%s %.2f us\n", name, (double)(now - began) / 1e3 / (double)count);
 	(void)printf("seal_%s_bytes %.0f MB/s\n", name,

@@ -190,7 +190,7 @@ static void daemon_on_hangup(uv_signal_t *s, int number)
 	struct daemon *d = s->data;
 	struct daemon_options o;
 	struct err e = ERR_INIT;
-	enum daemon_ask ask;
+	enum daemon_request ask;
 	enum log_level level;
 
 	(void)number;

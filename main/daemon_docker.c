@@ -76,12 +76,10 @@ static json_t *options_as_flags(json_t *drivers)
 	json_t *list = json_array(), *options, *value;
 	const char *driver, *key;
 
-	json_object_foreach(drivers, driver, options)
-	{
+	json_object_foreach (drivers, driver, options) {
 		if (!json_is_object(options))
 			(void)json_array_append(list, options);
-		json_object_foreach(options, key, value)
-		{
+		json_object_foreach (options, key, value) {
 			const char *text = json_string_value(value);
 
 			(void)json_array_append_new(
@@ -98,8 +96,7 @@ void daemon_docker_as_flags(json_t *root)
 	json_t *drivers = json_object_get(root, "default-network-opts");
 	size_t i;
 
-	json_array_foreach(pools, i, pool)
-	{
+	json_array_foreach (pools, i, pool) {
 		const char *base = json_string_value(json_object_get(pool, "base"));
 		long long size = json_integer_value(json_object_get(pool, "size"));
 

@@ -248,7 +248,7 @@ static const struct flag *flag_of(int value)
 }
 
 static int read_flags(int argc, char *const *argv, struct daemon_options *o, char **ret_file,
-		      enum daemon_ask *ret_ask, struct err *e)
+		      enum daemon_request *ret_request, struct err *e)
 {
 	struct option options[ARRAY_LEN(flags) + 1];
 	char letters[2 * ARRAY_LEN(flags) + 2];
@@ -268,9 +268,9 @@ static int read_flags(int argc, char *const *argv, struct daemon_options *o, cha
 			if (rc < 0)
 				return rc;
 		} else if (flag->letter) {
-			*ret_ask = flag->letter == 'v' ? DAEMON_VERSION : DAEMON_HELP;
+			*ret_request = flag->letter == 'v' ? DAEMON_VERSION : DAEMON_HELP;
 		} else if (!flag->arg) {
-			*ret_ask = DAEMON_VALIDATE;
+			*ret_request = DAEMON_VALIDATE;
 		} else {
 			str_set(ret_file, optarg);
 		}
@@ -299,8 +299,7 @@ static int proxies_lift(const char *path, json_t *root, json_t *proxies, struct 
 	const char *key;
 	json_t *value;
 
-	json_object_foreach(proxies, key, value)
-	{
+	json_object_foreach (proxies, key, value) {
 		if (strcmp(key, "http-proxy") != 0 && strcmp(key, "https-proxy") != 0 &&
 		    strcmp(key, "no-proxy") != 0)
 			return err_set(e, -EINVAL, "%s: proxies: there is no setting \"%.64s\"",
@@ -323,8 +322,9 @@ static int options_read_keys(const char *path, json_t *root, struct daemon_optio
 		rc = proxies_lift(path, root, proxies, e);
 		json_object_del(root, "proxies");
 	}
-	json_object_foreach(root, key, value) if (rc == 0 && !field_of(key)) rc =
-		check_foreign(path, key, value, e);
+	json_object_foreach (root, key, value)
+		if (rc == 0 && !field_of(key))
+			rc = check_foreign(path, key, value, e);
 	if (rc == 0 && json_read_value(&daemon_options_table, root, ret, e) < 0)
 		rc = err_wrap(e, "%s", path);
 	return rc;
@@ -457,16 +457,16 @@ static bool has_socket(void)
 }
 
 int daemon_options_read(int argc, char *const *argv, struct daemon_options *ret,
-			enum daemon_ask *ret_ask, struct err *e)
+			enum daemon_request *ret_request, struct err *e)
 {
 	struct daemon_options file = {0};
 	auto_free char *path = NULL;
 	int rc;
 
 	*ret = (struct daemon_options){0};
-	*ret_ask = DAEMON_RUN;
-	rc = read_flags(argc, argv, ret, &path, ret_ask, e);
-	if (rc == 0 && (*ret_ask == DAEMON_RUN || *ret_ask == DAEMON_VALIDATE)) {
+	*ret_request = DAEMON_RUN;
+	rc = read_flags(argc, argv, ret, &path, ret_request, e);
+	if (rc == 0 && (*ret_request == DAEMON_RUN || *ret_request == DAEMON_VALIDATE)) {
 		rc = options_read_file(path ? path : DAEMON_CONFIG_FILE, path != NULL, &file, e);
 		if (rc == 0)
 			rc = options_merge(ret, &file, e);

@@ -40,13 +40,13 @@ struct daemon_options {
 };
 extern const struct table daemon_options_table;
 
-enum daemon_ask { DAEMON_RUN, DAEMON_HELP, DAEMON_VERSION, DAEMON_VALIDATE };
+enum daemon_request { DAEMON_RUN, DAEMON_HELP, DAEMON_VERSION, DAEMON_VALIDATE };
 
 /*
  * Reads flags and file and fills in what neither says. -EINVAL with a sentence that names the flag
  * or key; `ret` is empty then. Free with table_done(&daemon_options_table, ...).
  */
 int daemon_options_read(int argc, char *const *argv, struct daemon_options *ret,
-			enum daemon_ask *ret_ask, struct err *e);
+			enum daemon_request *ret_request, struct err *e);
 /* The text of --help. */
 void daemon_options_help(struct buf *ret);

@@ -41,7 +41,7 @@ static void settle_process(const struct daemon_options *o)
 		(void)sigaction(ignored[i], &ignore, NULL);
 	umask(022);
 	self_files_raise();
-	secret_loose_tell(on_loose);
+	secret_unlocked_report(on_loose);
 	crypto_init();
 	/* Before the first job: the pool is made then. */
 	(void)setenv("UV_THREADPOOL_SIZE", POOL_THREADS, 0);
@@ -101,7 +101,7 @@ int main(int argc, char **argv)
 	auto_buf help = BUF_INIT(HELP_MAX);
 	struct err e = ERR_INIT;
 	const char *timers = getenv(TIMERS_VARIABLE);
-	enum daemon_ask ask;
+	enum daemon_request ask;
 
 	open_standard_streams();
 	malloc_steadily();

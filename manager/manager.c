@@ -246,7 +246,7 @@ static int parts_make(struct manager *m, const struct manager_config *config, st
 					.receive = raft_receive,
 					.refused = raft_refused,
 					.reached = raft_reached,
-					.standing = manager_standing,
+					.rollback_mark = manager_rollback_mark,
 					.stands = manager_stands,
 					.outdated = manager_outdated};
 	struct forward_config forward = {.hub = config->hub,

@@ -27,7 +27,7 @@ int manager_accept(struct manager *m, struct stream *s, const struct stream_peer
 		rc = manager_readable(m, e);
 		if (rc < 0)
 			return rc;
-		if (strcmp(peer->node_id, m->node) == 0 && manager_role_is_doubted(m))
+		if (strcmp(peer->node_id, m->node) == 0 && manager_role_is_suspected(m))
 			return err_set(e, -EAGAIN,
 				       "this node may no longer be a manager: ask another one");
 	}

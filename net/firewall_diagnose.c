@@ -99,7 +99,7 @@ static void say_forward(struct finding *f, const json_t *chain, const struct net
 }
 
 /* A port of UDP, or 0 for ESP. */
-static void ask_tunnel(struct finding *f, const json_t *chain, unsigned port)
+static void request_tunnel(struct finding *f, const json_t *chain, unsigned port)
 {
 	struct verdict_packet p = {.in = f->uplink,
 				   .ipv6 = f->tunnels.family == AF_INET6,
@@ -124,7 +124,7 @@ static void ask_tunnel(struct finding *f, const json_t *chain, unsigned port)
 		say(f, chain, what, help);
 }
 
-static void ask_forward(struct finding *f, const json_t *chain)
+static void request_forward(struct finding *f, const json_t *chain)
 {
 	for (size_t i = 0; i < f->count && i < BRIDGES_MAX; i++) {
 		const struct net_bridge *b = &f->bridges[i];
@@ -137,7 +137,7 @@ static void ask_forward(struct finding *f, const json_t *chain)
 	}
 }
 
-static void ask_inbound(struct finding *f, const json_t *chain)
+static void request_inbound(struct finding *f, const json_t *chain)
 {
 	const struct verdict_packet p = {.in = f->uplink,
 					 .out = f->inbound,
@@ -150,14 +150,14 @@ static void ask_inbound(struct finding *f, const json_t *chain)
 		say_forward(f, chain, &(struct net_bridge){.name = f->inbound});
 }
 
-static void ask_input(struct finding *f, const json_t *chain)
+static void request_input(struct finding *f, const json_t *chain)
 {
 	if (f->tunnels.family)
-		ask_tunnel(f, chain, f->h->vxlan_port ? f->h->vxlan_port : NET_VXLAN_PORT);
+		request_tunnel(f, chain, f->h->vxlan_port ? f->h->vxlan_port : NET_VXLAN_PORT);
 	if (f->tunnels.wireguard)
-		ask_tunnel(f, chain, net_transit_port(f->h));
+		request_tunnel(f, chain, net_transit_port(f->h));
 	if (f->tunnels.esp)
-		ask_tunnel(f, chain, 0);
+		request_tunnel(f, chain, 0);
 }
 
 /* Shoal's own, and what firewalld drops by for the moment of a reload. */
@@ -166,28 +166,27 @@ static bool is_left_out(const char *table)
 	return strncmp(table, "shoal_", 6) == 0 || strncmp(table, "firewalld_", 10) == 0;
 }
 
-static void ask_all(struct finding *f)
+static void request_all(struct finding *f)
 {
 	const json_t *item;
 	size_t i;
 
-	json_array_foreach(f->rules, i, item)
-	{
+	json_array_foreach (f->rules, i, item) {
 		const json_t *chain = json_object_get(item, "chain");
 		const char *hook = text_at(chain, "hook");
 
 		if (is_left_out(text_at(chain, "table")))
 			continue;
 		if (strcmp(hook, "forward") == 0 && f->inbound)
-			ask_inbound(f, chain);
+			request_inbound(f, chain);
 		else if (strcmp(hook, "forward") == 0)
-			ask_forward(f, chain);
+			request_forward(f, chain);
 		else if (strcmp(hook, "input") == 0)
-			ask_input(f, chain);
+			request_input(f, chain);
 	}
 }
 
-static int blocks_find(struct finding *f, struct err *e)
+static int firewall_diagnose(struct finding *f, struct err *e)
 {
 	const struct net_host *h = f->h;
 	auto_visit visit = NETNS_VISIT_INIT;
@@ -199,28 +198,28 @@ static int blocks_find(struct finding *f, struct err *e)
 		rc = netns_enter(&visit, h->netns_fd, e);
 	/* Without the elements of sets: there may be very many. */
 	if (rc == 0)
-		rc = nft_ask("list ruleset\n", NFT_CTX_OUTPUT_JSON | NFT_CTX_OUTPUT_TERSE, &text,
-			     e);
+		rc = nft_request("list ruleset\n", NFT_CTX_OUTPUT_JSON | NFT_CTX_OUTPUT_TERSE,
+				 &text, e);
 	if (rc == 0 && text.len)
 		all = json_loadb(text.p, text.len, 0, NULL);
 	f->rules = json_object_get(all, "nftables");
 	if (rc == 0)
-		ask_all(f);
+		request_all(f);
 	json_decref(all);
 	return rc < 0 ? err_wrap(e, "cannot look for what drops containers' traffic") : 0;
 }
 
-int net_blocks_find(const struct net_host *h, const struct net_bridge *bridges, size_t count,
-		    struct net_tunnels tunnels, struct strs *ret, struct err *e)
+int net_firewall_diagnose(const struct net_host *h, const struct net_bridge *bridges, size_t count,
+			  struct net_tunnels tunnels, struct strs *ret, struct err *e)
 {
 	struct finding f = {
 		.bridges = bridges, .count = count, .h = h, .tunnels = tunnels, .ret = ret};
 
-	return blocks_find(&f, e);
+	return firewall_diagnose(&f, e);
 }
 
-int net_blocks_inbound(const struct net_host *h, const char *device, uint8_t family,
-		       struct net_tunnels tunnels, struct strs *ret, struct err *e)
+int net_firewall_diagnose_inbound(const struct net_host *h, const char *device, uint8_t family,
+				  struct net_tunnels tunnels, struct strs *ret, struct err *e)
 {
 	struct finding f = {.inbound = device,
 			    .inbound_ipv6 = family == AF_INET6,
@@ -228,5 +227,5 @@ int net_blocks_inbound(const struct net_host *h, const char *device, uint8_t fam
 			    .tunnels = tunnels,
 			    .ret = ret};
 
-	return blocks_find(&f, e);
+	return firewall_diagnose(&f, e);
 }

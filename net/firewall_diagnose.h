@@ -17,8 +17,8 @@ struct net_tunnels {
  * Appends a sentence for each chain of the host's nftables rules that drops what containers of
  * these bridges send or are sent, or what other nodes send. Reads them all: some milliseconds.
  */
-int net_blocks_find(const struct net_host *h, const struct net_bridge *bridges, size_t count,
-		    struct net_tunnels tunnels, struct strs *ret, struct err *e);
+int net_firewall_diagnose(const struct net_host *h, const struct net_bridge *bridges, size_t count,
+			  struct net_tunnels tunnels, struct strs *ret, struct err *e);
 /* The same for what comes from outside to a published port, and goes on by `device` (or NULL). */
-int net_blocks_inbound(const struct net_host *h, const char *device, uint8_t family,
-		       struct net_tunnels tunnels, struct strs *ret, struct err *e);
+int net_firewall_diagnose_inbound(const struct net_host *h, const char *device, uint8_t family,
+				  struct net_tunnels tunnels, struct strs *ret, struct err *e);

@@ -148,7 +148,7 @@ static int shares_note(void *arg, const struct nlmsghdr *message)
 	return 0;
 }
 
-static int pool_check(struct maps *m, uint32_t kind, const struct net_ends *ends, struct err *e)
+static int pool_check(struct maps *m, uint32_t kind, const struct net_backends *ends, struct err *e)
 {
 	auto_free uint32_t *wanted = net_shares(ends, m->service->by_source, &m->shares.n);
 	char text[NET_IP_TEXT];
@@ -161,7 +161,7 @@ static int pool_check(struct maps *m, uint32_t kind, const struct net_ends *ends
 	nl_end(&b);
 	rc = nl_dump(m->nl, &b, shares_note, m, e);
 	for (size_t i = 0; i < m->shares.n && rc == 0; i++) {
-		const struct net_end *end = &ends->v[wanted[i]];
+		const struct net_backend *end = &ends->v[wanted[i]];
 
 		if (!(kind == MARK_NODES && end->here) && !net_ip_equal(&end->ip, &m->shares.v[i]))
 			rc = err_set(e, -ESTALE, "the map shares does not lead to %s",

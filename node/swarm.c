@@ -74,7 +74,7 @@ static int on_excuse(const struct stream_peer *peer, void *data, struct err *e)
 
 int swarm_hub_start(struct swarm *s, struct err *e)
 {
-	struct stream_hub_conf conf = {.features = STREAM_FEATURE_STANDING |
+	struct stream_hub_conf conf = {.features = STREAM_FEATURE_ROLLBACK_MARKS |
 						   STREAM_FEATURE_SHARING |
 						   STREAM_FEATURE_DRAINING | STREAM_FEATURE_TRACING,
 				       .excuse = on_excuse,
@@ -114,12 +114,12 @@ int swarm_disk_open(struct swarm *s, struct err *e)
 	auto_free char *dir = xasprintf("%s/raft", s->dir);
 	int rc;
 
-	standings_free(TAKE_PTR(s->standings)); /* of an attempt before this one */
-	rc = standings_open(&s->standings, s->dir, &s->world, s->state.raft_id, e);
+	rollback_marks_free(TAKE_PTR(s->rollback_marks)); /* of an attempt before this one */
+	rc = rollback_marks_open(&s->rollback_marks, s->dir, &s->world, s->state.raft_id, e);
 	if (rc == 0)
 		rc = swarm_machine_hold(s, e);
 	if (rc == 0 && swarm_outdated(s))
-		rc = err_set(e, -ESTALE, "%s", standings_outdated(s->standings));
+		rc = err_set(e, -ESTALE, "%s", rollback_marks_outdated(s->rollback_marks));
 	if (rc == 0)
 		rc = swarm_seal_key(s, &s->seal_key, e);
 	return rc < 0 ? rc : raft_disk_new(&s->disk, s->config.loop, dir, s->seal_key, e);
@@ -136,9 +136,9 @@ static void on_manager_changed(void *arg)
 	}
 }
 
-static void on_doubted(void *arg, const char *why)
+static void on_suspected(void *arg, const char *why)
 {
-	swarm_role_doubted(arg, why);
+	swarm_role_suspected(arg, why);
 }
 
 void swarm_outdated_set(struct swarm *s, const struct err *why)
@@ -149,9 +149,9 @@ void swarm_outdated_set(struct swarm *s, const struct err *why)
 		"lost for good, use `shoal swarm recover` on the manager with the latest state",
 		why->msg);
 
-	if (s->phase != SWARM_ACTIVE || standings_outdated(s->standings))
+	if (s->phase != SWARM_ACTIVE || rollback_marks_outdated(s->rollback_marks))
 		return;
-	standings_set_outdated(s->standings, text);
+	rollback_marks_set_outdated(s->rollback_marks, text);
 	swarm_role_change(s);
 }
 
@@ -162,7 +162,8 @@ static void on_outdated(void *arg, const struct err *why)
 
 bool swarm_outdated(const struct swarm *s)
 {
-	return swarm_machine_holds(s) || (s->standings && standings_outdated(s->standings));
+	return swarm_machine_holds(s) ||
+	       (s->rollback_marks && rollback_marks_outdated(s->rollback_marks));
 }
 
 static int known_address(void *arg, const char *node, char ret[STREAM_ADDRESS_MAX])
@@ -188,12 +189,12 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .raft_id = s->state.raft_id,
 				       .raft = {.election_ms = s->config.election_ms,
 						.heartbeat_ms = s->config.heartbeat_ms},
-				       .standings = s->standings,
+				       .rollback_marks = s->rollback_marks,
 				       .outdated = on_outdated,
 				       .arg = s,
 				       .address = known_address,
 				       .changed = on_manager_changed,
-				       .doubted = on_doubted};
+				       .suspected = on_suspected};
 }
 
 /* The disk was full before there was a log: nothing is in the way once it has room. */
@@ -288,7 +289,7 @@ static void swarm_stop_end(void *arg)
 	if (s->disk)
 		raft_disk_free(TAKE_PTR(s->disk));
 	seal_key_unref(TAKE_PTR(s->seal_key));
-	standings_free(TAKE_PTR(s->standings));
+	rollback_marks_free(TAKE_PTR(s->rollback_marks));
 	free(stop);
 	s->stopping = false;
 	next(s);

@@ -13,8 +13,8 @@
 #include "node/swarm_impl.h"
 #include "model/value/log_driver.h"
 
-#define LONELY_MS timer_ms(TIMER_NO_SESSION_LOG, 10000)
-#define LONELY_AGAIN_MS 600000 /* between two log lines about a missing session */
+#define NO_SESSION_WARN_MS timer_ms(TIMER_NO_SESSION_LOG, 10000)
+#define NO_SESSION_WARN_AGAIN_MS 600000 /* between two log lines about a missing session */
 
 static void tls_describe(const struct swarm *s, struct tls_info *ret)
 {
@@ -120,7 +120,7 @@ static void agent_on_connected(void *arg, bool connected)
 	log_info("this node's session with the managers %s", connected ? "is open" : "was lost");
 	s->refused = ERR_INIT;
 	if (connected)
-		s->lonely_ms = 0;
+		s->no_session_warn_ms = 0;
 	swarm_call_connected(s, connected);
 	worker_connected(s->worker, connected);
 	engine_leases_session(s->config.engine, LEASE_SESSION_NONE); /* until the welcome */
@@ -157,7 +157,7 @@ static bool managers_same(const struct swarm *s, const struct session_welcome *w
 
 static int on_judge(void *arg, const struct session_welcome *w, struct err *e)
 {
-	return swarm_generation_judge(arg, &w->generation, w->managers.v, w->managers.n, e);
+	return swarm_generation_check(arg, &w->generation, w->managers.v, w->managers.n, e);
 }
 
 static void on_welcome(void *arg, const struct session_welcome *w)
@@ -225,9 +225,9 @@ static void on_data(void *arg, const struct data_request *r)
 	struct swarm *s = arg;
 
 	if (r->kind == DATA_KIND_LOGS)
-		data_logs_ask(s->logs, r);
+		data_logs_request(s->logs, r);
 	else if (r->kind == DATA_KIND_EXEC)
-		data_execs_ask(s->execs, r);
+		data_execs_request(s->execs, r);
 }
 
 static void on_measure(void *arg, const struct session_measure *m)
@@ -245,10 +245,10 @@ static void on_measured(void *arg, const struct session_measured *m)
 
 static void on_leases(void *arg, const struct lease_list *l)
 {
-	engine_leases_told(((struct swarm *)arg)->config.engine, l);
+	engine_leases_update(((struct swarm *)arg)->config.engine, l);
 }
 
-static void on_lease_wishes(void *arg, const struct lease_wishes *w)
+static void on_lease_requests(void *arg, const struct lease_requests *w)
 {
 	session_client_leases(((struct swarm *)arg)->session, w);
 }
@@ -277,9 +277,9 @@ static int on_trace_send(void *arg, const struct trace_note *n)
 	return session_client_trace(((struct swarm *)arg)->session, n);
 }
 
-static void on_takers_expected(void *arg, bool expected)
+static void on_downloaders_expected(void *arg, bool expected)
 {
-	swarm_door_expect(arg, GUEST_TAKER, expected);
+	swarm_listener_expect(arg, EXPECT_DOWNLOADER, expected);
 }
 
 static bool refusal_is_final(const struct err *why)
@@ -294,11 +294,11 @@ static bool refusal_is_news(struct swarm *s, const struct err *why)
 
 	if (refusal_is_final(why))
 		return s->refused.code != why->code;
-	if (!s->lonely_ms)
-		s->lonely_ms = now + LONELY_MS;
-	if (now < s->lonely_ms)
+	if (!s->no_session_warn_ms)
+		s->no_session_warn_ms = now + NO_SESSION_WARN_MS;
+	if (now < s->no_session_warn_ms)
 		return false;
-	s->lonely_ms = now + LONELY_AGAIN_MS;
+	s->no_session_warn_ms = now + NO_SESSION_WARN_AGAIN_MS;
 	return true;
 }
 
@@ -422,7 +422,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 						.off = !s->config.shares_images,
 						.arg = s,
 						.report = on_share_report,
-						.expected = on_takers_expected};
+						.expected = on_downloaders_expected};
 	int rc;
 
 	swarm_follow_start(s);
@@ -438,7 +438,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	s->refused = ERR_INIT;
 	s->session = session_client_new(&session, s->state.managers.v, s->state.managers.n);
 	engine_overlay_watch(s->config.engine, on_table_applied, s);
-	engine_leases_attach(s->config.engine, on_lease_wishes, s);
+	engine_leases_attach(s->config.engine, on_lease_requests, s);
 	engine_encryption_attach(s->config.engine, on_tunnel_changed, s);
 	engine_share_attach(s->config.engine, &share);
 	engine_trace_attach(s->config.engine, on_trace_send, s);

@@ -1,6 +1,6 @@
 /*
- * Calls (model/wire/call.h): how a recovered swarm, or an only manager with a new address, reaches the
- * nodes that do not find it by themselves.
+ * Calls (model/wire/call.h): how a recovered swarm, or an only manager with a new address, reaches
+ * the nodes that do not find it by themselves.
  *
  * The leader calls workers, which listen while they have no session, and the managers that were
  * given up, which may have formed a quorum again. swarm_generation.c decides what follows. A copy
@@ -84,7 +84,7 @@ static int card_judge(struct swarm *s, const struct stream_peer *peer, const str
 {
 	if (peer->role != CERT_ROLE_MANAGER || card->query)
 		return 0;
-	if (swarm_generation_judge(s, &card->generation, card->managers.v, card->managers.n, e) <
+	if (swarm_generation_check(s, &card->generation, card->managers.v, card->managers.n, e) <
 	    0) {
 		log_debug("met node %s: %s", peer->node_id, e->msg);
 		return e->code;
@@ -157,7 +157,7 @@ static void alone_fire(struct world_timer *t)
 {
 	struct swarm *s = container_of(t, struct swarm, alone);
 
-	swarm_door_expect(s, GUEST_MANAGER, !s->connected);
+	swarm_listener_expect(s, EXPECT_MANAGER, !s->connected);
 }
 
 void swarm_call_connected(struct swarm *s, bool connected)
@@ -168,7 +168,7 @@ void swarm_call_connected(struct swarm *s, bool connected)
 		return;
 	}
 	world_timer_stop(&s->world, &s->alone);
-	swarm_door_expect(s, GUEST_MANAGER, false);
+	swarm_listener_expect(s, EXPECT_MANAGER, false);
 }
 
 /* Calling */
@@ -361,5 +361,5 @@ void swarm_call_stop(struct swarm *s)
 	world_timer_stop(&s->world, &s->calling);
 	for (size_t i = 0; i < ARRAY_LEN(s->rounds); i++)
 		s->rounds[i].goes_on = false;
-	swarm_door_expect(s, GUEST_MANAGER, false);
+	swarm_listener_expect(s, EXPECT_MANAGER, false);
 }

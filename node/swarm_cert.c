@@ -15,10 +15,10 @@
 #include "manager/ca/certify.h"
 
 #define LOOK_MS timer_ms(TIMER_CERT_CHECK, 10000) /* The clock may be set meanwhile. */
-#define SELF_AGAIN_MS 500 /* a manager without a valid one looks whether it has its state */
-#define ASK_AGAIN_MS 5000 /* an answer that does not come by then is asked for again */
-#define PACE_MS 60000     /* between two certificates, where the managers' clocks are others */
-#define SAY_MS 60000      /* between two complaints of the same kind */
+#define SELF_AGAIN_MS 500     /* a manager without a valid one looks whether it has its state */
+#define REQUEST_AGAIN_MS 5000 /* an answer that does not come by then is asked for again */
+#define PACE_MS 60000         /* between two certificates, where the managers' clocks are others */
+#define SAY_MS 60000          /* between two complaints of the same kind */
 
 static int own_cert(const struct swarm *s, struct cert **ret)
 {
@@ -52,7 +52,7 @@ void swarm_cert_key(const struct swarm *s, struct bytes *ret)
 		*ret = (struct bytes){xmemdup(cert_info(cert)->key_sha256, SHA256_LEN), SHA256_LEN};
 }
 
-void swarm_cert_ask(struct swarm *s)
+void swarm_cert_request(struct swarm *s)
 {
 	auto_buf csr = BUF_INIT(LIMIT_FILE_SMALL);
 	struct session_cert_request r = {.listen_addr = s->state.advertise_addr,
@@ -71,7 +71,7 @@ void swarm_cert_ask(struct swarm *s)
 	s->asked_ms = world_mono_ms(&s->world);
 	session_client_certify(s->session, &r);
 	free(r.held_key.p);
-	world_timer_start(&s->world, &s->renew, ASK_AGAIN_MS);
+	world_timer_start(&s->world, &s->renew, REQUEST_AGAIN_MS);
 }
 
 /* By the clock, but never soon after the last one: the managers' clocks may be others. */
@@ -140,12 +140,12 @@ static void untimely_renew(struct swarm *s)
 {
 	cert_make(s);
 	if (is_timely(s)) { /* the swarm must know the last one of each node: it gives another */
-		swarm_cert_ask(s);
+		swarm_cert_request(s);
 		return;
 	}
-	if (s->new_key.len == 0 || world_mono_ms(&s->world) - s->asked_ms >= ASK_AGAIN_MS)
-		swarm_cert_ask(s);
-	world_timer_start(&s->world, &s->renew, s->manager ? SELF_AGAIN_MS : ASK_AGAIN_MS);
+	if (s->new_key.len == 0 || world_mono_ms(&s->world) - s->asked_ms >= REQUEST_AGAIN_MS)
+		swarm_cert_request(s);
+	world_timer_start(&s->world, &s->renew, s->manager ? SELF_AGAIN_MS : REQUEST_AGAIN_MS);
 }
 
 static void renew_fire(struct world_timer *t)
@@ -159,7 +159,7 @@ static void renew_fire(struct world_timer *t)
 	if (!is_timely(s))
 		untimely_renew(s);
 	else if (s->new_key.len > 0 || renew_is_due(s))
-		swarm_cert_ask(s);
+		swarm_cert_request(s);
 	else
 		renew_arm(s);
 }
@@ -167,7 +167,7 @@ static void renew_fire(struct world_timer *t)
 void swarm_cert_connected(struct swarm *s)
 {
 	if (!is_timely(s) || swarm_outdated(s))
-		swarm_cert_ask(s);
+		swarm_cert_request(s);
 }
 
 enum node_role swarm_cert_role(const struct swarm *s)

@@ -35,7 +35,7 @@ static void listen_resolve(struct swarm *s)
 static int listen_try(struct swarm *s, struct err *e)
 {
 	listen_resolve(s);
-	return swarm_door_open(s, &s->listener, e);
+	return swarm_listener_open(s, &s->listener, e);
 }
 
 static void follow_listen_fire(struct world_timer *t)
@@ -44,11 +44,11 @@ static void follow_listen_fire(struct world_timer *t)
 	struct err e = ERR_INIT;
 
 	if (listen_try(s, &e) < 0) {
-		s->deaf = e;
+		s->listen_err = e;
 		world_timer_start(&s->world, t, LISTEN_MS);
 		return;
 	}
-	s->deaf = ERR_INIT;
+	s->listen_err = ERR_INIT;
 	log_info("this manager listens on %s now", s->state.listen_addr);
 }
 
@@ -61,7 +61,7 @@ int swarm_listen(struct swarm *s, struct err *e)
 	log_warn("this manager cannot be reached yet: %s; it is retried every second, and the rest "
 		 "of the daemon keeps working",
 		 err_text(e));
-	s->deaf = *e;
+	s->listen_err = *e;
 	world_timer_start(&s->world, &s->listening, LISTEN_MS);
 	return 0;
 }
@@ -313,5 +313,5 @@ void swarm_follow_stop(struct swarm *s)
 	world_timer_stop(&s->world, &s->following);
 	world_timer_stop(&s->world, &s->listening);
 	str_set(&s->moving_to, NULL);
-	s->deaf = s->missing = ERR_INIT;
+	s->listen_err = s->missing = ERR_INIT;
 }

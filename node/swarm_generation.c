@@ -1,5 +1,6 @@
 /*
- * Decides what a node does when it meets another generation of its swarm (model/value/generation.h).
+ * Decides what a node does when it meets another generation of its swarm
+ * (model/value/generation.h).
  *
  * A take-over is followed at once. A recovery is followed by a worker only if its known managers
  * have no quorum, and by a manager only if it loses no client write (swarm_yield.c). A
@@ -134,7 +135,7 @@ static void removal_check(struct swarm *s, const struct survey_answer *a)
 	if (generation_compare(swarm_generation(s), theirs) == GENERATION_SAME)
 		swarm_removed(s);
 	else if (a->card)
-		(void)swarm_generation_judge(s, theirs, a->card->managers.v, a->card->managers.n,
+		(void)swarm_generation_check(s, theirs, a->card->managers.v, a->card->managers.n,
 					     &e);
 }
 
@@ -182,7 +183,7 @@ static void recovery_check(struct swarm *s, const struct call_card *card)
 
 	if (card && card->leader && s->state.role == ROLE_MANAGER &&
 	    generation_compare(swarm_generation(s), &card->generation) == GENERATION_NEWER)
-		(void)swarm_generation_judge(s, &card->generation, card->managers.v,
+		(void)swarm_generation_check(s, &card->generation, card->managers.v,
 					     card->managers.n, &e);
 }
 
@@ -244,7 +245,7 @@ static int newer_judge(struct swarm *s, const struct call_card *card, bool take_
 	return err_set(e, -ESTALE, "this node is checking whether its swarm still has a leader");
 }
 
-int swarm_generation_judge(struct swarm *s, const struct generation *theirs,
+int swarm_generation_check(struct swarm *s, const struct generation *theirs,
 			   const struct session_manager *managers, size_t n, struct err *e)
 {
 	const struct generation *own = swarm_generation(s);

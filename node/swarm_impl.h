@@ -58,14 +58,14 @@ struct swarm {
 	struct api_swarm api;
 	enum swarm_phase phase;
 	struct swarm_state state;
-	struct swarm_peer *peers; /* for `info` */
-	struct err error;         /* why the manager is off, though this node is one */
-	struct err deaf;          /* why this manager does not listen yet */
-	struct err stuck;         /* why this manager cannot work; of the last question */
-	struct err refused;       /* why there is no session with a manager; of the last dial */
-	uint64_t lonely_ms;       /* when that is worth a line; 0: there is a session */
-	struct err doubt;         /* why this manager may be none any more, until that is known */
-	bool copy;                /* the log of a manager that this node was lies aside */
+	struct swarm_peer *peers;    /* for `info` */
+	struct err error;            /* why the manager is off, though this node is one */
+	struct err listen_err;       /* why this manager does not listen yet */
+	struct err stuck;            /* why this manager cannot work; of the last question */
+	struct err refused;          /* why there is no session with a manager; of the last dial */
+	uint64_t no_session_warn_ms; /* when that is worth a line; 0: there is a session */
+	struct err role_suspect; /* why this manager may be none any more, until that is known */
+	bool copy;               /* the log of a manager that this node was lies aside */
 	struct stream_hub *hub;
 	struct stream_listener *listener;
 	struct world_timer listening;    /* until the next try to listen */
@@ -76,7 +76,7 @@ struct swarm {
 	struct err missing;              /* the address of this node's tunnels is not here */
 	struct seal_key *seal_key;
 	struct raft_disk *disk;
-	struct standings *standings; /* of the manager */
+	struct rollback_marks *rollback_marks; /* of the manager */
 	struct manager *manager;
 	struct runner_engine *runner;
 	struct worker *worker;
@@ -88,7 +88,7 @@ struct swarm {
 	int64_t renew_ns;       /* wall clock at which to renew the certificate */
 	struct err untimely;    /* why the certificate is not valid now */
 	uint64_t complained_ms; /* when a refused certificate was last worth a line; 0: never */
-	struct world_timer renew, change, stray;
+	struct world_timer renew, change, raft_id_mismatch;
 	struct world_timer room; /* the manager waits for some on the disk */
 	bool changing;           /* what runs is stopped, to be started in another role */
 	bool stopping;           /* what runs is being stopped, whatever for */
@@ -101,10 +101,10 @@ struct swarm {
 	bool ended;     /* if all else of it has */
 	struct world_timer calling, alone;
 	int64_t calling_since; /* wall clock: the start, or when this host's address changed */
-	struct stream_listener *door; /* of a worker, while it expects somebody: */
-	unsigned guests;              /* of enum swarm_guest */
-	struct call_round rounds[2];  /* of managers that were given up; of the others */
-	bool connected;               /* this node's agent has a session */
+	struct stream_listener *worker_listener; /* of a worker, while it expects somebody: */
+	unsigned expected_peers;                 /* of enum swarm_expected_peer */
+	struct call_round rounds[2];             /* of managers that were given up; of the others */
+	bool connected;                          /* this node's agent has a session */
 	struct swarm_rival rival;
 	struct call_card *candidate; /* a recovered swarm to follow, unless this one has a leader */
 	bool consulting;             /* the known managers are being asked */
@@ -171,9 +171,9 @@ int swarm_machine_hold(struct swarm *s, struct err *e);
 void swarm_machine_accepted(struct swarm *s);
 
 /* Listens, and takes whoever dials this node (swarm_listener.c). */
-int swarm_door_open(struct swarm *s, struct stream_listener **ret, struct err *e);
-enum swarm_guest { GUEST_MANAGER = 1, GUEST_TAKER = 2 };
-void swarm_door_expect(struct swarm *s, enum swarm_guest guest, bool expected);
+int swarm_listener_open(struct swarm *s, struct stream_listener **ret, struct err *e);
+enum swarm_expected_peer { EXPECT_MANAGER = 1, EXPECT_DOWNLOADER = 2 };
+void swarm_listener_expect(struct swarm *s, enum swarm_expected_peer expected_peer, bool expected);
 
 void swarm_init_begin(void *arg, const struct swarm_init *r, swarm_done done, void *done_arg);
 void swarm_join_begin(void *arg, const struct swarm_join *r, swarm_done done, void *done_arg);
@@ -275,7 +275,7 @@ const struct generation *swarm_generation(const struct swarm *s);
  * why the manager must be ignored for now; the node may follow it later, and restarts its part of
  * the swarm then. The code is SWARM_RIVAL if an operator has to decide.
  */
-int swarm_generation_judge(struct swarm *s, const struct generation *theirs,
+int swarm_generation_check(struct swarm *s, const struct generation *theirs,
 			   const struct session_manager *managers, size_t n, struct err *e);
 #define SWARM_RIVAL (-EXDEV)
 /* Stores that this node is a worker of `card`'s generation. The caller restarts the node. */
@@ -320,7 +320,7 @@ int swarm_key_make(struct buf *ret_key, struct buf *ret_csr, struct err *e);
  * leader commits the request, and it names the role that this node has then: it is the swarm's own
  * answer to what this node is, whichever manager it comes through.
  */
-void swarm_cert_ask(struct swarm *s);
+void swarm_cert_request(struct swarm *s);
 void swarm_cert_taken(struct swarm *s, const struct session_cert *c);
 /* SHA-256 of the key whose certificate this node has; free ret->p. */
 void swarm_cert_key(const struct swarm *s, struct bytes *ret);
@@ -344,7 +344,7 @@ void swarm_cert_stop(struct swarm *s);
  */
 void swarm_role_wanted(struct swarm *s, enum node_role role, uint64_t raft_id);
 /* This manager may be none any more: the swarm is asked until it has answered. */
-void swarm_role_doubted(struct swarm *s, const char *why);
+void swarm_role_suspected(struct swarm *s, const char *why);
 /* A session has opened: questions that waited for one can be asked. */
 void swarm_role_connected(struct swarm *s);
 /*

@@ -51,7 +51,7 @@ static int swarm_accept(struct stream *stream, const struct stream_peer *peer, v
 }
 
 /* A worker is dialled at the address from which it reaches the managers. */
-static bool door_needs_ip6(const struct swarm_state *state)
+static bool listener_needs_ip6(const struct swarm_state *state)
 {
 	LIST_EACH (m, &state->managers)
 		if (*str_or_empty(m->addr) == '[')
@@ -59,12 +59,12 @@ static bool door_needs_ip6(const struct swarm_state *state)
 	return *str_or_empty(state->advertise_addr) == '[';
 }
 
-int swarm_door_open(struct swarm *s, struct stream_listener **ret, struct err *e)
+int swarm_listener_open(struct swarm *s, struct stream_listener **ret, struct err *e)
 {
 	const char *at = s->state.listen_addr;
 
 	/* Clients send 0.0.0.0 where nothing was asked for, on hosts without IPv4 too. */
-	if (at && strncmp(at, "0.0.0.0:", 8) == 0 && door_needs_ip6(&s->state)) {
+	if (at && strncmp(at, "0.0.0.0:", 8) == 0 && listener_needs_ip6(&s->state)) {
 		auto_free char *both = xasprintf("[::]:%s", at + 8);
 		int rc = stream_listen(s->hub, both, swarm_accept, s, ret, e);
 
@@ -74,15 +74,16 @@ int swarm_door_open(struct swarm *s, struct stream_listener **ret, struct err *e
 	return stream_listen(s->hub, at, swarm_accept, s, ret, e);
 }
 
-void swarm_door_expect(struct swarm *s, enum swarm_guest guest, bool expected)
+void swarm_listener_expect(struct swarm *s, enum swarm_expected_peer expected_peer, bool expected)
 {
 	struct err e = ERR_INIT;
 
-	s->guests = expected ? s->guests | guest : s->guests & ~(unsigned)guest;
-	if (!s->guests && s->door)
-		stream_listener_close(TAKE_PTR(s->door));
-	if (!expected || s->door || s->listener || !s->hub)
+	s->expected_peers = expected ? s->expected_peers | expected_peer
+				     : s->expected_peers & ~(unsigned)expected_peer;
+	if (!s->expected_peers && s->worker_listener)
+		stream_listener_close(TAKE_PTR(s->worker_listener));
+	if (!expected || s->worker_listener || s->listener || !s->hub)
 		return;
-	if (swarm_door_open(s, &s->door, &e) < 0)
+	if (swarm_listener_open(s, &s->worker_listener, &e) < 0)
 		log_debug("no other node can dial this one: %s", e.msg);
 }

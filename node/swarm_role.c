@@ -13,7 +13,8 @@
 #include "node/swarm_impl.h"
 
 #define CHANGE_AGAIN_MS 5000
-#define STRAY_MS 3000 /* as another member than a manager says, before the swarm is asked */
+#define RAFT_ID_MISMATCH_MS \
+	3000 /* as another member than a manager says, before the swarm is asked */
 
 static const char *role_name(const struct swarm *s)
 {
@@ -26,50 +27,50 @@ static const char *role_name(const struct swarm *s)
  * Demoted and promoted again before it heard of it, say: the group knows it as another member, or
  * as none, and nothing would ever reach it. Not at once, as whoever says it may lag behind.
  */
-static void stray_look(struct swarm *s, enum node_role role, uint64_t raft_id)
+static void raft_id_check(struct swarm *s, enum node_role role, uint64_t raft_id)
 {
 	if (role == ROLE_MANAGER && s->state.role == ROLE_MANAGER && raft_id != 0 &&
 	    raft_id != s->state.raft_id)
-		world_timer_start(&s->world, &s->stray, STRAY_MS);
+		world_timer_start(&s->world, &s->raft_id_mismatch, RAFT_ID_MISMATCH_MS);
 	else
-		world_timer_stop(&s->world, &s->stray);
+		world_timer_stop(&s->world, &s->raft_id_mismatch);
 }
 
-static void stray_fire(struct world_timer *t)
+static void raft_id_mismatch_fire(struct world_timer *t)
 {
-	swarm_role_doubted(container_of(t, struct swarm, stray),
-			   "the managers know it as another member of their group");
+	swarm_role_suspected(container_of(t, struct swarm, raft_id_mismatch),
+			     "the managers know it as another member of their group");
 }
 
 void swarm_role_wanted(struct swarm *s, enum node_role role, uint64_t raft_id)
 {
-	stray_look(s, role, raft_id);
+	raft_id_check(s, role, raft_id);
 	if (s->phase != SWARM_ACTIVE || s->new_key.len > 0)
 		return;
 	if (role != s->state.role || role != swarm_cert_role(s))
-		swarm_cert_ask(s);
+		swarm_cert_request(s);
 }
 
-void swarm_role_doubted(struct swarm *s, const char *why)
+void swarm_role_suspected(struct swarm *s, const char *why)
 {
 	if (s->phase != SWARM_ACTIVE || s->state.role != ROLE_MANAGER)
 		return;
-	if (!s->doubt.code) {
-		(void)err_set(&s->doubt, -EAGAIN,
+	if (!s->role_suspect.code) {
+		(void)err_set(&s->role_suspect, -EAGAIN,
 			      "this node may no longer be a manager of its swarm: %s. It keeps the "
 			      "swarm's state, and asks the other managers until one has the "
 			      "swarm's answer",
 			      why);
-		log_warn("%s", s->doubt.msg);
+		log_warn("%s", s->role_suspect.msg);
 	}
 	if (s->new_key.len == 0)
-		swarm_cert_ask(s);
+		swarm_cert_request(s);
 }
 
 void swarm_role_connected(struct swarm *s)
 {
-	if (s->phase == SWARM_ACTIVE && (s->doubt.code || s->copy))
-		swarm_cert_ask(s);
+	if (s->phase == SWARM_ACTIVE && (s->role_suspect.code || s->copy))
+		swarm_cert_request(s);
 }
 
 /* The swarm's answer */
@@ -93,9 +94,9 @@ bool swarm_role_answered(struct swarm *s, enum node_role role, uint64_t raft_id)
 		role != s->state.role || (role == ROLE_MANAGER && raft_id != s->state.raft_id);
 
 	copy_forget(s); /* it was laid aside before this was asked */
-	if (s->doubt.code && !another)
+	if (s->role_suspect.code && !another)
 		log_info("this node is still a manager of its swarm, as the swarm says");
-	s->doubt = ERR_INIT;
+	s->role_suspect = ERR_INIT;
 	return another;
 }
 
@@ -190,13 +191,13 @@ void swarm_role_change(struct swarm *s)
 
 void swarm_role_init(struct swarm *s)
 {
-	s->stray.fire = stray_fire;
+	s->raft_id_mismatch.fire = raft_id_mismatch_fire;
 	s->change.fire = change_fire;
 }
 
 void swarm_role_stop(struct swarm *s)
 {
-	s->doubt = ERR_INIT;
-	world_timer_stop(&s->world, &s->stray);
+	s->role_suspect = ERR_INIT;
+	world_timer_stop(&s->world, &s->raft_id_mismatch);
 	world_timer_stop(&s->world, &s->change);
 }

@@ -32,8 +32,8 @@ static const char *trouble_of(struct swarm *s)
 		return s->refused.msg;
 	if (s->error.code)
 		return s->error.msg;
-	if (s->deaf.code)
-		return s->deaf.msg;
+	if (s->listen_err.code)
+		return s->listen_err.msg;
 	if (s->phase != SWARM_ACTIVE)
 		return NULL;
 	if (s->state.removed)
@@ -42,8 +42,8 @@ static const char *trouble_of(struct swarm *s)
 		       "leave` on it";
 	if (swarm_rival_trouble(s))
 		return s->rival.why.msg;
-	if (s->doubt.code)
-		return s->doubt.msg;
+	if (s->role_suspect.code)
+		return s->role_suspect.msg;
 	if (s->untimely.code && s->refused.code != -EACCES)
 		return s->untimely.msg;
 	if (!s->manager && s->refused.code)

@@ -67,7 +67,7 @@ static void tell_volumes(const struct create *cr, bool failed)
 	LIST_EACH (m, &cr->c->mounts)
 		if (m->name && strs_has(&cr->made, m->name) &&
 		    !(failed && container_mount_is_anonymous(cr->c, m)))
-			volume_tell(cr->engine, m->name, "create", NULL);
+			volume_event_emit(cr->engine, m->name, "create", NULL);
 }
 
 static void create_failed(struct create *cr)

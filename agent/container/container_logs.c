@@ -295,8 +295,7 @@ static void tell_details(struct engine_logs *l, const json_t *attrs)
 
 	if (!l->ops->details)
 		return;
-	json_object_foreach((json_t *)(uintptr_t)attrs, key, value)
-	{
+	json_object_foreach ((json_t *)(uintptr_t)attrs, key, value) {
 		if (text.len)
 			(void)buf_addc(&text, ',');
 		details_add(&text, key);

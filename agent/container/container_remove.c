@@ -74,7 +74,7 @@ static void removal_done(struct job *j)
 	live_hide(l);
 	container_event(l, "destroy", NULL, NULL);
 	STRS_EACH (name, &r->claimed)
-		volume_tell(l->engine, name, "destroy", NULL);
+		volume_event_emit(l->engine, name, "destroy", NULL);
 	waits_wake(l, WAIT_REMOVED);
 	waits_drop(l);
 	attaches_leave(&l->attaches);
@@ -86,8 +86,7 @@ static void removal_done(struct job *j)
 
 static bool is_used_by_another(struct engine *e, const struct container *c, const char *volume)
 {
-	CONTAINERS_EACH(entry, e)
-	{
+	CONTAINERS_EACH (entry, e) {
 		if (entry->c == c)
 			continue;
 		LIST_EACH (m, &entry->c->mounts)

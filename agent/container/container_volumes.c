@@ -305,7 +305,7 @@ void container_volumes_tell(struct container_live *l, bool mounted)
 			strmap_set(&more, "propagation", m->propagation);
 			strmap_set(&more, "read/write", m->rw ? "true" : "false");
 		}
-		volume_tell(l->engine, m->name, mounted ? "mount" : "unmount", &more);
+		volume_event_emit(l->engine, m->name, mounted ? "mount" : "unmount", &more);
 		strmap_done(&more);
 	}
 }
@@ -324,8 +324,7 @@ static void release_start(struct release *r);
 
 static bool is_used(struct engine *e, const char *name)
 {
-	CONTAINERS_EACH(entry, e)
-	{
+	CONTAINERS_EACH (entry, e) {
 		if (!entry->c->live->dirty)
 			continue;
 		LIST_EACH (m, &entry->c->mounts)

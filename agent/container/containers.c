@@ -69,8 +69,7 @@ int containers_open(struct engine *e, struct err *err)
 		rc = containers_load(e, err);
 	if (rc < 0)
 		return rc;
-	CONTAINERS_EACH(entry, e)
-	{
+	CONTAINERS_EACH (entry, e) {
 		container_pin_layers(e, entry->c);
 	}
 	return 0;
@@ -96,8 +95,7 @@ static void container_rebind_networks(struct engine *e, struct container *c)
 
 void containers_restore(struct engine *e)
 {
-	CONTAINERS_EACH(entry, e)
-	{
+	CONTAINERS_EACH (entry, e) {
 		container_rebind_networks(e, entry->c);
 		container_restore(entry->c->live);
 	}
@@ -106,8 +104,7 @@ void containers_restore(struct engine *e)
 
 void containers_count(const struct engine *e, struct engine_info *ret)
 {
-	CONTAINERS_EACH(entry, e)
-	{
+	CONTAINERS_EACH (entry, e) {
 		ret->total++;
 		if (entry->c->paused)
 			ret->paused++;
@@ -187,8 +184,7 @@ static void container_close(struct container_live *l)
 
 void containers_close(struct engine *e)
 {
-	CONTAINERS_EACH(entry, e)
-	{
+	CONTAINERS_EACH (entry, e) {
 		container_close(entry->c->live);
 	}
 }
@@ -215,8 +211,7 @@ static void container_let_go(struct container_live *l)
 void containers_let_go(struct engine *e)
 {
 	attaches_end(&e->containers->leaving);
-	CONTAINERS_EACH(entry, e)
-	{
+	CONTAINERS_EACH (entry, e) {
 		container_let_go(entry->c->live);
 	}
 }
@@ -235,8 +230,7 @@ void containers_free(struct engine *e)
 {
 	if (!e->containers)
 		return;
-	CONTAINERS_EACH(entry, e)
-	{
+	CONTAINERS_EACH (entry, e) {
 		container_free(entry->c->live);
 	}
 	db_close(e->containers->db);

@@ -56,8 +56,7 @@ static int find_by_prefix(struct engine *e, const char *ref, struct container **
 	*ret = NULL;
 	if (!n)
 		return 0;
-	CONTAINERS_EACH(entry, e)
-	{
+	CONTAINERS_EACH (entry, e) {
 		if (strncmp(entry->c->id, ref, n) != 0)
 			continue;
 		if (*ret)
@@ -94,8 +93,7 @@ int engine_container_find(struct engine *e, const char *ref, struct container **
 
 struct container *engine_container_of_task(struct engine *e, const char *task)
 {
-	CONTAINERS_EACH(entry, e)
-	{
+	CONTAINERS_EACH (entry, e) {
 		if (entry->c->task && strcmp(entry->c->task, task) == 0)
 			return entry->c;
 	}
@@ -116,8 +114,7 @@ struct container **engine_containers(struct engine *e, size_t *ret_n)
 	struct container **v = xcalloc(n + 1, sizeof *v);
 	size_t i = 0;
 
-	CONTAINERS_EACH(entry, e)
-	{
+	CONTAINERS_EACH (entry, e) {
 		v[i++] = entry->c;
 	}
 	qsort(v, n, sizeof *v, container_by_age);

@@ -654,7 +654,7 @@ void engine_watch_remove(struct engine *e, struct engine_watch *w);
 /* Tells those who watch events, and keeps it among the last LIMIT_EVENTS. `ev` is copied. */
 void engine_event(struct engine *e, const struct engine_event *ev);
 /* Calls their `ready`. */
-void engine_tell_ready(struct engine *e, const struct container *c);
+void engine_notify_ready(struct engine *e, const struct container *c);
 /* The events that are kept, oldest first. */
 void engine_events_each(struct engine *e, void (*cb)(void *arg, const struct engine_event *ev),
 			void *arg);

@@ -19,4 +19,4 @@ void engine_container_unlink(struct engine *e, struct container *c, const char *
 /* The entries of this node's table of an overlay, lent until the next turn. Free the array. */
 const struct session_peer **engine_overlay_entries(struct engine *e, const char *id, size_t *ret_n);
 /* The ports that a service publishes through the mesh, lent as well; NULL: none. */
-const struct session_front *engine_mesh_front(struct engine *e, const char *service);
+const struct session_frontend *engine_mesh_frontend(struct engine *e, const char *service);

@@ -40,7 +40,7 @@ void engine_registry_login(struct engine *e, const struct registry_login *login,
 			   engine_logged_in done, void *arg);
 
 /* See registry_inspect(). `image` lives during the call. `login` may be NULL. */
-typedef void (*engine_registry_told)(void *arg, int status, const struct registry_image *image,
-				     const struct err *e);
+typedef void (*engine_registry_cb)(void *arg, int status, const struct registry_image *image,
+				   const struct err *e);
 void engine_registry_inspect(struct engine *e, const char *ref, const struct registry_login *login,
-			     bool with_id, engine_registry_told done, void *arg);
+			     bool with_id, engine_registry_cb done, void *arg);

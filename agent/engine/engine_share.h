@@ -1,6 +1,6 @@
 /*
- * The engine's part in a swarm whose nodes send each other images (model/wire/share.h). Called by main
- * and the worker, on the loop thread.
+ * The engine's part in a swarm whose nodes send each other images (model/wire/share.h). Called by
+ * main and the worker, on the loop thread.
  */
 #pragma once
 
@@ -32,6 +32,6 @@ struct share_query;
 /* Called once, from the loop. `response` is NULL after a timeout or a cancellation. */
 typedef void (*share_answered)(void *arg, const struct share_order *response);
 /* Asks the managers which image the task is to run. The handle is valid until `done`. */
-struct share_query *engine_share_ask_pin(struct engine *e, const char *task, share_answered done,
-					 void *arg);
+struct share_query *engine_share_request_pin(struct engine *e, const char *task,
+					     share_answered done, void *arg);
 void engine_share_cancel(struct share_query *q);

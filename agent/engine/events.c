@@ -71,7 +71,7 @@ void engine_event(struct engine *e, const struct engine_event *ev)
 	e->watch_next = outer;
 }
 
-void engine_tell_ready(struct engine *e, const struct container *c)
+void engine_notify_ready(struct engine *e, const struct container *c)
 {
 	for (const struct engine_watch *w = e->watches; w; w = w->next)
 		if (w->ready)

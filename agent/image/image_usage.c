@@ -176,6 +176,6 @@ void engine_image_prune(struct engine *e, struct image_prune_options *options,
 	u->options = *options;
 	*options = (struct image_prune_options){0};
 	u->cb.pruned = done;
-	if (!share_ask_keep(e->share, prune_keep_known, u))
+	if (!share_request_keep(e->share, prune_keep_known, u))
 		usage_job_start(u, prune_run, prune_done);
 }

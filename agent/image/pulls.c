@@ -78,7 +78,7 @@ static void work_look(struct transfer *t)
 	struct pull_work *w = work_of(t);
 	struct pull_view view;
 
-	pull_look(w->pull, &view);
+	pull_poll(w->pull, &view);
 	for (struct engine_pull *p = w->lookers, *next; p; p = next) {
 		next = p->next;
 		if (p->ops && p->ops->look)
@@ -107,7 +107,7 @@ static void work_ended(struct transfer *t, int status, struct err *e)
 	const struct pull_result *results = pull_results(w->pull, &n);
 
 	if (w->supply)
-		share_want_end(w->supply, status, e);
+		pending_pull_end(w->supply, status, e);
 	for (size_t i = 0; i < n; i++)
 		transfer_event(t, results[i].name, results[i].tag);
 	while (w->lookers) {
@@ -171,7 +171,7 @@ static int work_new(struct pulls *p, const char *ref, const struct pull_options 
 	w = xcalloc(1, sizeof *w);
 	w->pull = pull;
 	memcpy(w->key, key, sizeof w->key);
-	w->supply = options->shared ? share_want(p->engine->share, ref) : NULL;
+	w->supply = options->shared ? pending_pull(p->engine->share, ref) : NULL;
 	pull_supply(pull, w->supply);
 	transfer_start(&p->works, &pulling, &w->transfer);
 	*ret = w;

@@ -35,7 +35,7 @@ static void pushing_look(struct transfer *t)
 
 	if (!p->ops)
 		return;
-	push_look(p->push, &view);
+	push_poll(p->push, &view);
 	p->ops->look(p->arg, &view);
 	push_view_done(&view);
 }

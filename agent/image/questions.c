@@ -18,7 +18,7 @@ struct question {
 	engine_logged_in logged_in;
 	char *identity;
 	/* Of an image. */
-	engine_registry_told told;
+	engine_registry_cb told;
 	char *ref;
 	bool with_id;
 	struct registry_image image;
@@ -27,7 +27,7 @@ struct question {
 void questions_cancel(struct pulls *p)
 {
 	for (struct question *q = p->questions; q; q = q->next)
-		cancel_say(&q->cancel);
+		cancel_signal(&q->cancel);
 }
 
 static void question_run(struct thread_job *j)
@@ -91,7 +91,7 @@ void engine_registry_login(struct engine *e, const struct registry_login *login,
 }
 
 void engine_registry_inspect(struct engine *e, const char *ref, const struct registry_login *login,
-			     bool with_id, engine_registry_told done, void *arg)
+			     bool with_id, engine_registry_cb done, void *arg)
 {
 	struct question *q = question_new(e, login, arg);
 

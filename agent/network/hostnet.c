@@ -292,12 +292,12 @@ static void raise_bridge_run(struct net_op *op)
 	struct raise_local *r = container_of(op, struct raise_local, op);
 	struct err e = ERR_INIT;
 
-	if (!atomic_exchange(&op->nets->passes, true) && net_pass_iptables(&op->host, &e) < 0)
+	if (!atomic_exchange(&op->nets->passes, true) && net_foreign_iptables(&op->host, &e) < 0)
 		log_warn("networks: %s", err_text(&e));
 	op->job.status = net_bridge_create(&op->host, &r->devices.bridge, &op->job.err);
 	if (op->job.status < 0 || r->devices.bridge.borrowed) /* not ours to put into a zone */
 		return;
-	if (net_pass_firewalld(&op->host, &r->devices.bridge.name, 1, &e) < 0)
+	if (net_foreign_firewalld(&op->host, &r->devices.bridge.name, 1, &e) < 0)
 		log_warn("networks: %s", err_text(&e));
 }
 

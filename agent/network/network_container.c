@@ -58,11 +58,11 @@ static void prepare_go(struct prepare *p)
 {
 	struct networks *nets = p->op.nets;
 	struct err e = ERR_INIT;
-	struct net_box *box = NULL;
+	struct net_sandbox *sandbox = NULL;
 	int rc = network_container_find(nets, p->c, &e);
 
 	if (rc == 0)
-		rc = box_reserve(nets, p->c, &box, &e);
+		rc = sandbox_reserve(nets, p->c, &sandbox, &e);
 	if ((rc == -ENOSPC || rc == -EADDRINUSE) && nets->leaving) {
 		/* What is missing may be given back soon. */
 		log_debug("container %.12s waits for endpoints that are being removed: %s",
@@ -78,7 +78,7 @@ static void prepare_go(struct prepare *p)
 		free(p);
 		return;
 	}
-	p->files = network_files_new(nets, p->c, box);
+	p->files = network_files_new(nets, p->c, sandbox);
 	p->op.run = prepare_run;
 	p->op.end = prepare_end;
 	net_op_start(nets, NULL, &p->op);
@@ -101,9 +101,9 @@ static void prepare_awaited(void *arg, int status, const struct err *e)
 static void prepare_begin(struct prepare *p)
 {
 	struct networks *nets = p->op.nets;
-	const struct net_box *box = box_find(nets, p->c->id);
+	const struct net_sandbox *sandbox = sandbox_find(nets, p->c->id);
 
-	if (box && box->leaving) {
+	if (sandbox && sandbox->leaving) {
 		log_debug("container %.12s waits until the endpoints of its last run are removed",
 			  p->c->id);
 		container_prepare_wait(p);
@@ -134,7 +134,7 @@ void network_container_prepare(struct engine *e, struct container *c, engine_don
 	prepare_start(engine_networks_of(e), c, !network_container_owner(c), done, arg);
 }
 
-void box_prepare(struct networks *nets, struct container *c, engine_done done, void *arg)
+void sandbox_prepare(struct networks *nets, struct container *c, engine_done done, void *arg)
 {
 	prepare_start(nets, c, false, done, arg);
 }
@@ -145,7 +145,7 @@ struct release;
 struct connect {
 	struct net_op op; /* DNS */
 	struct networks *nets;
-	struct net_box *box;
+	struct net_sandbox *sandbox;
 	struct container *c;
 	engine_done done;
 	void *arg;
@@ -185,9 +185,9 @@ static void connect_free(struct connect *n)
 	free(n);
 }
 
-static bool all_internal(const struct net_box *box)
+static bool all_internal(const struct net_sandbox *sandbox)
 {
-	LIST_EACH (ep, &box->eps)
+	LIST_EACH (ep, &sandbox->eps)
 		if (!(*ep)->hidden && !(*ep)->net->pub.spec.internal)
 			return false;
 	return true;
@@ -197,18 +197,19 @@ static int dns_serve(struct connect *n, struct err *e)
 {
 	struct dns_sandbox_options o = {
 		.lookup = names_lookup,
-		.arg = n->box,
+		.arg = n->sandbox,
 		.upstreams = n->answers.upstreams,
 		.upstream_count = n->answers.n,
-		.internal = all_internal(n->box),
+		.internal = all_internal(n->sandbox),
 		.keep_single = n->answers.keep_single,
 	};
 
 	if (n->served)
-		return dns_sandbox_update(n->box->dns, &o, e);
-	if (n->box->dns)
-		dns_sandbox_close(TAKE_PTR(n->box->dns));
-	return dns_sandbox_new(n->nets->dns, TAKE_FD(n->udp), TAKE_FD(n->tcp), &o, &n->box->dns, e);
+		return dns_sandbox_update(n->sandbox->dns, &o, e);
+	if (n->sandbox->dns)
+		dns_sandbox_close(TAKE_PTR(n->sandbox->dns));
+	return dns_sandbox_new(n->nets->dns, TAKE_FD(n->udp), TAKE_FD(n->tcp), &o, &n->sandbox->dns,
+			       e);
 }
 
 /* All parts have ended. Frees `n`. */
@@ -220,9 +221,9 @@ static int connect_finish(struct connect *n, struct err *e)
 	if (rc == 0 && n->dns)
 		rc = dns_serve(n, e);
 	if (rc == 0) {
-		box_names_add(n->box, n->c);
-		box_show(n->box, n->c);
-		LIST_EACH (ep, &n->box->eps) {
+		sandbox_names_add(n->sandbox, n->c);
+		sandbox_show(n->sandbox, n->c);
+		LIST_EACH (ep, &n->sandbox->eps) {
 			if (!(*ep)->hidden && !(*ep)->announced)
 				network_tell((*ep)->net, "connect", n->c->id);
 			(*ep)->made = (*ep)->announced = true;
@@ -325,17 +326,17 @@ static void part_start(struct connect *n, struct net_ep *ep)
 		.ip4 = ep->ip[0],
 		.ip6 = ep->ip[1],
 		.mtu = net->pub.borrowed ? net->settings.mtu : 0,
-		.guest = net->pub.borrowed,
+		.borrower = net->pub.borrowed,
 		.isolated = !overlay && !net->settings.icc,
-		.hairpin = !overlay && ep->box->ports.n > 0,
+		.hairpin = !overlay && ep->sandbox->ports.n > 0,
 	};
 	for (size_t i = 0; s && s->ipam && i < s->ipam->link_local.n && i < LIMIT_LINK_LOCAL; i++)
 		(void)net_ip_parse(s->ipam->link_local.v[i], &p->endpoint.link_local[i]);
 	if (ep->gateway)
 		(void)proxy_label_read(&n->c->config.labels, &p->proxy, NULL);
-	if (ep == box_way_out(ep->box, 0))
+	if (ep == sandbox_way_out(ep->sandbox, 0))
 		p->endpoint.gateway4 = ep_router(ep, 0);
-	if (ep == box_way_out(ep->box, 1))
+	if (ep == sandbox_way_out(ep->sandbox, 1))
 		p->endpoint.gateway6 = ep_router(ep, 1);
 	p->op.run = part_run;
 	p->op.end = container_part_end;
@@ -369,11 +370,11 @@ static void ports_add_end(struct net_op *op)
 	free(p);
 }
 
-static struct ports_part *ports_part_new(const struct net_box *box)
+static struct ports_part *ports_part_new(const struct net_sandbox *sandbox)
 {
 	char device[NET_IFNAME_MAX];
 	size_t n = 0;
-	struct net_port *v = box_ports_copy(box, &n, device);
+	struct net_port *v = sandbox_ports_copy(sandbox, &n, device);
 	struct ports_part *p;
 
 	if (!v)
@@ -390,7 +391,7 @@ static void ports_start(struct connect *n, struct ports_part *p)
 {
 	struct engine_network_live *net = NULL;
 
-	LIST_EACH (ep, &n->box->eps)
+	LIST_EACH (ep, &n->sandbox->eps)
 		if ((*ep)->gateway)
 			net = (*ep)->net;
 	p->connect = n;
@@ -405,13 +406,13 @@ static void connect_go(struct connect *n)
 	struct networks *nets = n->nets;
 	engine_done done = n->done;
 	void *arg = n->arg;
-	const struct net_ep *gateway = box_gateway_now(n->box);
-	struct ports_part *ports = gateway && !gateway->made ? ports_part_new(n->box) : NULL;
+	const struct net_ep *gateway = sandbox_gateway_now(n->sandbox);
+	struct ports_part *ports = gateway && !gateway->made ? ports_part_new(n->sandbox) : NULL;
 	struct err err;
 	int rc;
 
 	n->pending = (unsigned)n->dns + (ports ? 1 : 0);
-	LIST_EACH (ep, &n->box->eps)
+	LIST_EACH (ep, &n->sandbox->eps)
 		n->pending += !(*ep)->made;
 	if (n->pending == 0) {
 		rc = connect_finish(n, &err);
@@ -423,36 +424,36 @@ static void connect_go(struct connect *n)
 		n->op.end = dns_end;
 		net_op_start(n->nets, NULL, &n->op);
 	}
-	LIST_EACH (ep, &n->box->eps)
+	LIST_EACH (ep, &n->sandbox->eps)
 		if (!(*ep)->made)
 			part_start(n, *ep);
 	if (ports)
 		ports_start(n, ports);
 }
 
-void box_connect(struct net_box *box, struct container *c, int udp, int tcp, engine_done done,
-		 void *arg)
+void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, int tcp,
+		     engine_done done, void *arg)
 {
-	struct networks *nets = box->nets;
+	struct networks *nets = sandbox->nets;
 	const struct dns_config dns = names_settings(nets, c);
 	struct connect *n = xcalloc(1, sizeof *n);
 	struct err err = ERR_INIT;
 
 	*n = (struct connect){.nets = nets,
-			      .box = box,
+			      .sandbox = sandbox,
 			      .c = c,
 			      .done = done,
 			      .arg = arg,
-			      .netns = box->netns,
+			      .netns = sandbox->netns,
 			      .udp = udp,
 			      .tcp = tcp,
-			      .served = box->dns && udp < 0};
+			      .served = sandbox->dns && udp < 0};
 	STRS_EACH (server, &dns.nameservers)
 		strs_add(&n->servers, server);
 	STRS_EACH (option, &dns.options)
 		strs_add(&n->options, option);
 	n->dns = n->served || udp >= 0 || network_container_has_dns(nets->engine, c);
-	if (box->eps.n && box->netns < 0) {
+	if (sandbox->eps.n && sandbox->netns < 0) {
 		(void)err_set(&err, -EINVAL, "container %.12s has no network namespace", c->id);
 		network_reply(nets, done, arg, err.code, &err);
 		connect_free(n);
@@ -468,7 +469,7 @@ void box_connect(struct net_box *box, struct container *c, int udp, int tcp, eng
  */
 
 struct release {
-	struct net_box *box;
+	struct net_sandbox *sandbox;
 	engine_done done; /* NULL: the container has ended, and its box is freed */
 	void *arg;
 	unsigned pending; /* parts that are not done */
@@ -494,14 +495,14 @@ static void container_release_run(struct net_op *op)
 
 static void container_release_done(struct release *r)
 {
-	struct networks *nets = r->box->nets;
+	struct networks *nets = r->sandbox->nets;
 	struct prepare *p = TAKE_PTR(nets->waiters), *next;
 
 	nets->leaving--;
 	if (r->done)
 		r->done(r->arg, 0, NULL);
 	else
-		box_free(r->box);
+		sandbox_free(r->sandbox);
 	free(r);
 	for (; p; p = next) {
 		next = p->next;
@@ -528,8 +529,8 @@ static void ports_remove_end(struct net_op *op)
 
 	if (op->job.status < 0)
 		log_warn("networks: %s", err_text(&op->job.err));
-	if (p->release->box->leaving)
-		box_ports_drop(p->release->box);
+	if (p->release->sandbox->leaving)
+		sandbox_ports_drop(p->release->sandbox);
 	release_part_done(p->release);
 	free(p->v);
 	free(p);
@@ -566,59 +567,60 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 	p->op.run = container_release_run;
 	p->op.end = release_end;
 	ep->net->leaving++;
-	if (!ep->hidden && (ep->announced || r->box->leaving))
-		network_tell(ep->net, "disconnect", r->box->id);
-	net_op_start(r->box->nets, ep->net, &p->op);
+	if (!ep->hidden && (ep->announced || r->sandbox->leaving))
+		network_tell(ep->net, "disconnect", r->sandbox->id);
+	net_op_start(r->sandbox->nets, ep->net, &p->op);
 	network_removal_resume(ep->net);
 }
 
 /* `ports` may be NULL, or `eps` empty. */
-static void release_start(struct net_box *box, struct ports_part *ports, const struct net_eps *eps,
-			  engine_done done, void *arg)
+static void release_start(struct net_sandbox *sandbox, struct ports_part *ports,
+			  const struct net_eps *eps, engine_done done, void *arg)
 {
 	struct release *r = xcalloc(1, sizeof *r);
 
-	*r = (struct release){box, done, arg, (unsigned)eps->n + (ports ? 1 : 0)};
-	box->nets->leaving++;
+	*r = (struct release){sandbox, done, arg, (unsigned)eps->n + (ports ? 1 : 0)};
+	sandbox->nets->leaving++;
 	if (ports) {
 		ports->release = r;
 		ports->op.run = ports_remove_run;
 		ports->op.end = ports_remove_end;
-		net_op_start(box->nets, NULL, &ports->op);
+		net_op_start(sandbox->nets, NULL, &ports->op);
 	}
 	LIST_EACH (ep, eps)
 		release_part_start(r, *ep);
 }
 
-void box_unpublish(struct net_box *box, engine_done done, void *arg)
+void sandbox_unpublish(struct net_sandbox *sandbox, engine_done done, void *arg)
 {
-	struct ports_part *ports = ports_part_new(box);
+	struct ports_part *ports = ports_part_new(sandbox);
 
 	if (ports)
-		release_start(box, ports, &(struct net_eps){0}, done, arg);
+		release_start(sandbox, ports, &(struct net_eps){0}, done, arg);
 	else
-		network_reply(box->nets, done, arg, 0, NULL);
+		network_reply(sandbox->nets, done, arg, 0, NULL);
 }
 
-void box_remove(struct net_box *box, const struct net_eps *gone, engine_done done, void *arg)
+void sandbox_remove(struct net_sandbox *sandbox, const struct net_eps *gone, engine_done done,
+		    void *arg)
 {
-	release_start(box, NULL, gone, done, arg);
+	release_start(sandbox, NULL, gone, done, arg);
 }
 
-void box_abandon(struct net_box *box)
+void sandbox_abandon(struct net_sandbox *sandbox)
 {
-	if (box->dns)
-		dns_sandbox_close(TAKE_PTR(box->dns));
-	box_names_remove(box);
-	fd_close_at(&box->netns);
-	if (!box->eps.n) {
-		box_free(box);
+	if (sandbox->dns)
+		dns_sandbox_close(TAKE_PTR(sandbox->dns));
+	sandbox_names_remove(sandbox);
+	fd_close_at(&sandbox->netns);
+	if (!sandbox->eps.n) {
+		sandbox_free(sandbox);
 		return;
 	}
-	box->leaving = true;
-	release_start(box, ports_part_new(box), &(struct net_eps){box->eps.v, box->eps.n}, NULL,
-		      NULL);
-	box->eps.n = 0; /* each belongs to its part now, and is freed with it */
+	sandbox->leaving = true;
+	release_start(sandbox, ports_part_new(sandbox),
+		      &(struct net_eps){sandbox->eps.v, sandbox->eps.n}, NULL, NULL);
+	sandbox->eps.n = 0; /* each belongs to its part now, and is freed with it */
 }
 
 void network_container_release(struct engine *e, struct container *c, engine_done done, void *arg)
@@ -635,25 +637,25 @@ void network_container_release(struct engine *e, struct container *c, engine_don
 
 void network_container_idle(struct engine *e, struct container *c)
 {
-	struct net_box *box = box_find(engine_networks_of(e), c->id);
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
 
-	if (box && !box->leaving)
-		box_abandon(box);
+	if (sandbox && !sandbox->leaving)
+		sandbox_abandon(sandbox);
 	(void)leases_return(engine_networks_of(e), c, true);
-	box_show(NULL, c);
+	sandbox_show(NULL, c);
 }
 
 void network_container_renamed(struct engine *e, struct container *c)
 {
-	struct net_box *box = box_find(engine_networks_of(e), c->id);
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
 
 	leases_renamed(engine_networks_of(e), c);
-	if (box && box_is_member(box)) /* links go by name */
-		network_members_sync(box->nets, NULL, NULL);
-	for (size_t i = 0; box && i < box->eps.n; i++) {
-		if (!box->eps.v[i]->named)
+	if (sandbox && sandbox_is_member(sandbox)) /* links go by name */
+		network_members_sync(sandbox->nets, NULL, NULL);
+	for (size_t i = 0; sandbox && i < sandbox->eps.n; i++) {
+		if (!sandbox->eps.v[i]->named)
 			continue;
-		box_names_add(box, c);
+		sandbox_names_add(sandbox, c);
 		break;
 	}
 }

@@ -323,10 +323,11 @@ static bool has_containers(const struct engine_network_live *net)
 {
 	struct container *c;
 
-	for (const struct net_box *box = net->nets->boxes; box; box = box->hh.next)
-		LIST_EACH (ep, &box->eps)
+	for (const struct net_sandbox *sandbox = net->nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next)
+		LIST_EACH (ep, &sandbox->eps)
 			if ((*ep)->net == net &&
-			    (engine_container_find(net->nets->engine, box->id, &c, NULL) < 0 ||
+			    (engine_container_find(net->nets->engine, sandbox->id, &c, NULL) < 0 ||
 			     c->status != CONTAINER_RUNNING || settings_of(c, net->pub.id)))
 				return true;
 	return false;
@@ -477,7 +478,7 @@ bool network_gateway_offer_ip6(const struct net_ep *ep)
 {
 	bool wanted = false;
 
-	LIST_EACH (other, &ep->box->eps)
+	LIST_EACH (other, &ep->sandbox->eps)
 		wanted |= hostnet_is((*other)->net, "overlay") && (*other)->ip[1].ip.family;
 	if (wanted && network_gateway_add_ip6(ep->net))
 		hostnet_raise_again(ep->net);

@@ -66,7 +66,7 @@ static void strs_copy(struct strs *to, const struct strs *from)
 
 /* The container's own name leads to its addresses in the networks that inspect shows. */
 static void own_entries(struct network_files *f, const struct container *c,
-			const struct net_box *box)
+			const struct net_sandbox *sandbox)
 {
 	const char *domain = c->config.domainname;
 	int short_name = (int)strcspn(f->hostname, ".");
@@ -79,8 +79,8 @@ static void own_entries(struct network_files *f, const struct container *c,
 					: xstrdup(full);
 
 	strs_add(&f->names, names);
-	for (size_t i = 0; box && i < box->eps.n; i++) {
-		const struct net_ep *ep = box->eps.v[i];
+	for (size_t i = 0; sandbox && i < sandbox->eps.n; i++) {
+		const struct net_ep *ep = sandbox->eps.v[i];
 
 		for (size_t at = 0; !ep->hidden && at < ARRAY_LEN(ep->ip); at++)
 			if (ep->ip[at].ip.family)
@@ -109,13 +109,13 @@ static void link_entry(void *arg, const char *alias, const struct container *to,
 /*
  * "host-gateway" is the address at which containers reach the host: that of the network "bridge".
  */
-static struct net_ip host_gateway(const struct networks *nets, const struct net_box *box)
+static struct net_ip host_gateway(const struct networks *nets, const struct net_sandbox *sandbox)
 {
 	const struct engine_network_live *net = hostnet_by_name(nets, "bridge");
 
-	for (size_t i = 0; !net && box && i < box->eps.n; i++)
-		if (box->eps.v[i]->gateway)
-			net = box->eps.v[i]->net;
+	for (size_t i = 0; !net && sandbox && i < sandbox->eps.n; i++)
+		if (sandbox->eps.v[i]->gateway)
+			net = sandbox->eps.v[i]->net;
 	return net ? net->gateway[0].ip : (struct net_ip){0};
 }
 
@@ -134,7 +134,7 @@ static bool is_ipv6_off(const struct strmap *sysctls)
 }
 
 struct network_files *network_files_new(struct networks *nets, const struct container *c,
-					const struct net_box *box)
+					const struct net_sandbox *sandbox)
 {
 	struct network_files *f = xcalloc(1, sizeof *f);
 	const struct dns_config dns = names_settings(nets, c);
@@ -150,12 +150,12 @@ struct network_files *network_files_new(struct networks *nets, const struct cont
 	strs_copy(&f->search, &dns.search);
 	strs_copy(&f->options, &dns.options);
 	strs_copy(&f->extra, &c->host.extra_hosts);
-	f->gateway = host_gateway(nets, box);
+	f->gateway = host_gateway(nets, sandbox);
 	f->loopback6 = !is_ipv6_off(&c->host.sysctls);
-	own_entries(f, c, box);
+	own_entries(f, c, sandbox);
 	links_each(nets, c, link_entry, f);
-	if (box)
-		strs_copy(&f->unlinked, &box->unlinked);
+	if (sandbox)
+		strs_copy(&f->unlinked, &sandbox->unlinked);
 	return f;
 }
 

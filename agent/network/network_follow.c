@@ -16,7 +16,7 @@ struct follow {
 	struct net_op op; /* the files */
 	struct networks *nets;
 	struct container *c;
-	struct net_box *box;
+	struct net_sandbox *sandbox;
 	int udp, tcp;
 	bool had_dns;
 	bool changed; /* its files may be out of date */
@@ -30,9 +30,9 @@ struct follow {
 	void *arg;
 };
 
-static bool box_has_dns(const struct net_box *box)
+static bool sandbox_has_dns(const struct net_sandbox *sandbox)
 {
-	LIST_EACH (ep, &box->eps)
+	LIST_EACH (ep, &sandbox->eps)
 		if ((*ep)->net->dns)
 			return true;
 	return false;
@@ -75,7 +75,7 @@ static void follow_files_end(struct net_op *op)
 		log_warn("container %.12s: %s", f->c->id, err_text(&op->job.err));
 	network_files_free(f->files);
 	if (f->gone.n)
-		box_remove(f->box, &f->gone, follow_end, f);
+		sandbox_remove(f->sandbox, &f->gone, follow_end, f);
 	else
 		follow_end(f, 0, NULL);
 }
@@ -86,15 +86,15 @@ static void follow_connected(void *arg, int status, const struct err *e)
 
 	follow_note(f, status, e);
 	if (f->moved)
-		mesh_box_changed(f->box);
-	box_links_set(f->box, f->c);
+		mesh_sandbox_changed(f->sandbox);
+	sandbox_links_set(f->sandbox, f->c);
 	if (!f->changed && !f->gone.n) {
 		follow_end(f, 0, NULL);
 		return;
 	}
-	f->resolv = f->had_dns != box_has_dns(f->box);
-	f->files = network_files_new(f->nets, f->c, f->box);
-	strs_done(&f->box->unlinked);
+	f->resolv = f->had_dns != sandbox_has_dns(f->sandbox);
+	f->files = network_files_new(f->nets, f->c, f->sandbox);
+	strs_done(&f->sandbox->unlinked);
 	f->op.run = follow_files_run;
 	f->op.end = follow_files_end;
 	net_op_start(f->nets, NULL, &f->op);
@@ -116,9 +116,9 @@ static void follow_rebind(struct follow *f)
 {
 	struct err e = ERR_INIT;
 
-	box_ports_drop(f->box);
-	box_ports_show(NULL, f->c);
-	follow_note(f, box_ports_hold(f->box, f->c, &e), &e);
+	sandbox_ports_drop(f->sandbox);
+	sandbox_ports_show(NULL, f->c);
+	follow_note(f, sandbox_ports_hold(f->sandbox, f->c, &e), &e);
 }
 
 static void follow_ruled(void *arg, int status, const struct err *e)
@@ -126,7 +126,7 @@ static void follow_ruled(void *arg, int status, const struct err *e)
 	struct follow *f = arg;
 
 	follow_note(f, status, e);
-	box_connect(f->box, f->c, f->udp, f->tcp, follow_connected, f);
+	sandbox_connect(f->sandbox, f->c, f->udp, f->tcp, follow_connected, f);
 }
 
 static void follow_connect(void *arg, int status, const struct err *e)
@@ -136,7 +136,7 @@ static void follow_connect(void *arg, int status, const struct err *e)
 	follow_note(f, status, e);
 	if (f->rebinds)
 		follow_rebind(f);
-	if (box_is_member(f->box))
+	if (sandbox_is_member(f->sandbox))
 		network_members_sync(f->nets, follow_ruled, f);
 	else
 		follow_ruled(f, 0, NULL);
@@ -145,14 +145,15 @@ static void follow_connect(void *arg, int status, const struct err *e)
 static void follow_reserved(void *arg, int status, const struct err *e)
 {
 	struct follow *f = arg;
-	const struct net_ep *now = box_gateway_now(f->box), *next = box_gateway_next(f->box, f->c);
+	const struct net_ep *now = sandbox_gateway_now(f->sandbox),
+			    *next = sandbox_gateway_next(f->sandbox, f->c);
 
 	follow_note(f, status, e);
 	f->moved = now != next;
 	f->rebinds = !eps_publish_alike(now, next);
 	if (f->moved)
-		box_unpublish(f->box, follow_connect, f);
-	box_settle(f->box, f->c, &f->gone);
+		sandbox_unpublish(f->sandbox, follow_connect, f);
+	sandbox_settle(f->sandbox, f->c, &f->gone);
 	if (!f->moved)
 		follow_connect(f, 0, NULL);
 }
@@ -163,9 +164,9 @@ static struct follow *follow_new(struct engine *e, struct container *c, engine_d
 
 	f->nets = engine_networks_of(e);
 	f->c = c;
-	f->box = box_get(f->nets, c->id);
+	f->sandbox = sandbox_get(f->nets, c->id);
 	f->udp = f->tcp = -1;
-	f->had_dns = box_has_dns(f->box);
+	f->had_dns = sandbox_has_dns(f->sandbox);
 	f->done = done;
 	f->arg = arg;
 	return f;
@@ -175,17 +176,17 @@ void network_container_connect(struct engine *e, struct container *c, int netns_
 			       int dns_tcp_fd, engine_done done, void *arg)
 {
 	struct follow *f = follow_new(e, c, done, arg);
-	size_t had = f->box->eps.n;
+	size_t had = f->sandbox->eps.n;
 	struct err err = ERR_INIT;
-	int rc = box_reserve(f->nets, c, &f->box, &err);
+	int rc = sandbox_reserve(f->nets, c, &f->sandbox, &err);
 
-	fd_close_at(&f->box->netns);
-	f->box->netns = netns_fd;
+	fd_close_at(&f->sandbox->netns);
+	f->sandbox->netns = netns_fd;
 	f->udp = dns_udp_fd;
 	f->tcp = dns_tcp_fd;
-	f->changed = rc < 0 || f->box->eps.n != had;
+	f->changed = rc < 0 || f->sandbox->eps.n != had;
 	if (rc < 0) /* the last daemon did not get as far as a lease, or the gateway bridge */
-		box_prepare(f->nets, c, follow_reserved, f);
+		sandbox_prepare(f->nets, c, follow_reserved, f);
 	else
 		follow_reserved(f, rc, &err);
 	links_tell(engine_networks_of(e), c);
@@ -196,17 +197,17 @@ void network_container_follow(struct engine *e, struct container *c, engine_done
 	struct follow *f = follow_new(e, c, done, arg);
 
 	f->changed = true;
-	box_prepare(f->nets, c, follow_reserved, f);
+	sandbox_prepare(f->nets, c, follow_reserved, f);
 }
 
-void box_gateway_want(struct net_box *box)
+void sandbox_gateway_want(struct net_sandbox *sandbox)
 {
 	struct container *c;
 
-	if (box->gateway_wanted || box->leaving || !box->eps.n ||
-	    engine_container_find(box->nets->engine, box->id, &c, NULL) < 0)
+	if (sandbox->gateway_wanted || sandbox->leaving || !sandbox->eps.n ||
+	    engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) < 0)
 		return;
-	box->gateway_wanted = true;
-	if (!box_gateway_now(box))
-		engine_container_follow(box->nets->engine, c);
+	sandbox->gateway_wanted = true;
+	if (!sandbox_gateway_now(sandbox))
+		engine_container_follow(sandbox->nets->engine, c);
 }

@@ -13,27 +13,28 @@ struct net_eps {
 
 /* network_sandbox.c */
 /* The endpoint that has the default route, and the one that is to have it; NULL: none. */
-struct net_ep *box_gateway_now(const struct net_box *box);
-struct net_ep *box_gateway_next(const struct net_box *box, const struct container *c);
+struct net_ep *sandbox_gateway_now(const struct net_sandbox *sandbox);
+struct net_ep *sandbox_gateway_next(const struct net_sandbox *sandbox, const struct container *c);
 /* The endpoint with the default route of a family: that one, unless only another has the family. */
-struct net_ep *box_way_out(const struct net_box *box, int at);
+struct net_ep *sandbox_way_out(const struct net_sandbox *sandbox, int at);
 /* Where its default route of a family would lead; family 0: nowhere. */
 struct net_ip ep_router(const struct net_ep *ep, int at);
 /* Moves the default route in memory, and the endpoints that are not wanted any more to `gone`. */
-void box_settle(struct net_box *box, const struct container *c, struct net_eps *gone);
+void sandbox_settle(struct net_sandbox *sandbox, const struct container *c, struct net_eps *gone);
 /* "ethN" unless `chosen` is set. */
 void ep_ifname_set(struct net_ep *ep, const char *chosen);
 
 /* network_container.c. `done` never comes from within the call. */
-/* box_reserve(), after whatever it has to wait for. */
-void box_prepare(struct networks *nets, struct container *c, engine_done done, void *arg);
+/* sandbox_reserve(), after whatever it has to wait for. */
+void sandbox_prepare(struct networks *nets, struct container *c, engine_done done, void *arg);
 /*
  * Makes the endpoints that are not made, leads ports to them and serves DNS. Takes the sockets;
  * without them (-1) it opens its own when it needs some.
  */
-void box_connect(struct net_box *box, struct container *c, int udp, int tcp, engine_done done,
-		 void *arg);
+void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, int tcp,
+		     engine_done done, void *arg);
 /* Ends the forwarding of its ports as it is now. They stay reserved. */
-void box_unpublish(struct net_box *box, engine_done done, void *arg);
-/* Removes and frees endpoints that box_settle() gave, at least one. */
-void box_remove(struct net_box *box, const struct net_eps *gone, engine_done done, void *arg);
+void sandbox_unpublish(struct net_sandbox *sandbox, engine_done done, void *arg);
+/* Removes and frees endpoints that sandbox_settle() gave, at least one. */
+void sandbox_remove(struct net_sandbox *sandbox, const struct net_eps *gone, engine_done done,
+		    void *arg);

@@ -11,7 +11,7 @@
 #include "base/limits/network.h"
 #include "base/log.h"
 
-#define ASK_AGAIN_MS 500
+#define REQUEST_AGAIN_MS 500
 
 /* Somebody who waits for the managers. */
 struct lease_wait {
@@ -26,7 +26,7 @@ struct lease_wait {
 
 /* Once it is granted, the wish names the network's id and the addresses, should they be lost. */
 struct lease_claim {
-	struct lease_wish wish;
+	struct lease_request request;
 	char container[ID_HOST_LEN + 1];
 	struct lease_wait *wait; /* NULL: it is granted */
 	bool disowned;           /* the managers refuse it by now, and the log says so */
@@ -35,7 +35,7 @@ struct lease_claim {
 
 struct leases {
 	struct networks *nets;
-	engine_leases_ask *ask;
+	engine_leases_request *ask;
 	void *arg;
 	enum lease_session session;
 	struct lease_claim *claims;
@@ -70,7 +70,7 @@ static struct lease_claim *lease_claim_add(struct leases *all, const struct cont
 					   const char *network)
 {
 	struct lease_claim *claim = xcalloc(1, sizeof *claim);
-	struct lease_wish *w = &claim->wish;
+	struct lease_request *w = &claim->request;
 	auto_free char *id = xstrndup(c->id, 12);
 
 	(void)snprintf(claim->container, sizeof claim->container, "%s", c->id);
@@ -89,17 +89,17 @@ static struct lease_claim *lease_claim_add(struct leases *all, const struct cont
 static void lease_claim_free(struct leases *all, struct lease_claim *claim)
 {
 	HASH_DEL(all->claims, claim);
-	table_done(&lease_wish_table, &claim->wish);
+	table_done(&lease_request_table, &claim->request);
 	free(claim);
 }
 
-const struct lease_wish *lease_granted(const struct networks *nets, const char *container,
-				       const char *network)
+const struct lease_request *lease_granted(const struct networks *nets, const char *container,
+					  const char *network)
 {
 	for (const struct lease_claim *claim = nets->leases->claims; claim; claim = claim->hh.next)
 		if (!claim->wait && strcmp(claim->container, container) == 0 &&
-		    strcmp(claim->wish.network, network) == 0)
-			return &claim->wish;
+		    strcmp(claim->request.network, network) == 0)
+			return &claim->request;
 	return NULL;
 }
 
@@ -110,7 +110,7 @@ bool leases_return(struct networks *nets, const struct container *c, bool all)
 
 	HASH_ITER (hh, nets->leases->claims, claim, next) {
 		if (strcmp(claim->container, c->id) != 0 ||
-		    (!all && settings_of(c, claim->wish.network)))
+		    (!all && settings_of(c, claim->request.network)))
 			continue;
 		lease_claim_free(nets->leases, claim);
 		any = true;
@@ -125,7 +125,7 @@ void leases_renamed(struct networks *nets, const struct container *c)
 	for (struct lease_claim *claim = nets->leases->claims; claim; claim = claim->hh.next) {
 		if (strcmp(claim->container, c->id) != 0)
 			continue;
-		str_set(&claim->wish.name, c->name);
+		str_set(&claim->request.name, c->name);
 		leases_changed(nets->leases);
 	}
 }
@@ -182,18 +182,18 @@ static bool lease_wait_judge(const struct leases *all, struct lease_wait *w, boo
 		(void)err_set(&w->err, -ENOENT,
 			      "network %s not found on this host: single containers "
 			      "can attach to the swarm's networks once all managers are upgraded",
-			      open->wish.network);
+			      open->request.network);
 	else if (!all->ask)
 		(void)err_set(&w->err, -EAGAIN,
 			      "Could not attach to network %s: it is a swarm's, and "
 			      "this node is in none now. Join it, or disconnect the container",
-			      open->wish.network);
+			      open->request.network);
 	else if (late)
 		(void)err_set(&w->err, -EAGAIN,
 			      "Could not attach to network %s: it is not this host's "
 			      "own, and the swarm's managers did not answer within %d seconds. Try "
 			      "again when they do",
-			      open->wish.network, LIMIT_LEASE_TAKE_MS / 1000);
+			      open->request.network, LIMIT_LEASE_TAKE_MS / 1000);
 	return w->err.code < 0;
 }
 
@@ -222,19 +222,19 @@ static void lease_waits_look(struct leases *all, bool too_early)
 		lease_wait_end(all, w);
 	}
 	if (all->waits || (all->differs && all->session == LEASE_SESSION_OPEN))
-		leases_within(all, ASK_AGAIN_MS);
+		leases_within(all, REQUEST_AGAIN_MS);
 }
 
 static void leases_fire(uv_timer_t *timer)
 {
 	struct leases *all = ((struct networks *)timer->data)->leases;
-	struct lease_wishes wishes = {.sequence = all->sequence};
+	struct lease_requests requests = {.sequence = all->sequence};
 
 	if (all->differs && all->session == LEASE_SESSION_OPEN) {
 		for (const struct lease_claim *claim = all->claims; claim; claim = claim->hh.next)
-			*LIST_ADD(&wishes.all) = claim->wish; /* lent */
-		all->ask(all->arg, &wishes);
-		free(wishes.all.v);
+			*LIST_ADD(&requests.all) = claim->request; /* lent */
+		all->ask(all->arg, &requests);
+		free(requests.all.v);
 	}
 	lease_waits_look(all, false);
 }
@@ -267,8 +267,8 @@ static bool lease_is_lacking(const struct networks *nets, const struct container
 }
 
 /* By name, so that it finds a network that was made anew since its last run. */
-static int lease_ask(struct leases *all, struct lease_wait *w, const char *name,
-		     const struct endpoint_settings *s)
+static int lease_request(struct leases *all, struct lease_wait *w, const char *name,
+			 const struct endpoint_settings *s)
 {
 	char endpoint[ID_HOST_LEN + 1];
 	struct lease_claim *claim;
@@ -283,13 +283,13 @@ static int lease_ask(struct leases *all, struct lease_wait *w, const char *name,
 	id_host(endpoint);
 	claim = lease_claim_add(all, w->c, s, endpoint, name);
 	claim->wait = w;
-	claim->wish.mac = xstrdup(s->mac_address);
+	claim->request.mac = xstrdup(s->mac_address);
 	if (s->ipam && str_is_set(s->ipam->ip4))
-		strs_add(&claim->wish.addresses, s->ipam->ip4);
+		strs_add(&claim->request.addresses, s->ipam->ip4);
 	if (s->ipam && str_is_set(s->ipam->ip6))
-		strs_add(&claim->wish.addresses, s->ipam->ip6);
+		strs_add(&claim->request.addresses, s->ipam->ip6);
 	leases_changed(all);
-	return lease_wish_check(&claim->wish, &w->err);
+	return lease_request_check(&claim->request, &w->err);
 }
 
 bool leases_take(struct networks *nets, struct container *c, engine_done done, void *arg)
@@ -302,7 +302,7 @@ bool leases_take(struct networks *nets, struct container *c, engine_done done, v
 		if (!w)
 			w = lease_wait_new(nets->leases, LIMIT_LEASE_TAKE_MS, done, arg);
 		w->c = c;
-		if (lease_ask(nets->leases, w, s->key, &s->value) < 0)
+		if (lease_request(nets->leases, w, s->key, &s->value) < 0)
 			break;
 	}
 	if (!w)
@@ -315,7 +315,7 @@ bool leases_take(struct networks *nets, struct container *c, engine_done done, v
 
 static void lease_claim_grant(struct lease_claim *claim, const struct lease *l)
 {
-	struct lease_wish *w = &claim->wish;
+	struct lease_request *w = &claim->request;
 
 	str_set(&MAP_GET(&claim->wait->c->networks.endpoints, w->network)->network, l->network);
 	str_set(&w->network, l->network);
@@ -339,11 +339,11 @@ static void lease_claim_answer(struct lease_claim *claim, const struct lease *l)
 		log_error("the managers have forgotten container %s, and cannot give it its place "
 			  "in an overlay again: %s. Other nodes do not reach it until it is "
 			  "restarted",
-			  claim->wish.name, str_or_empty(l->message));
+			  claim->request.name, str_or_empty(l->message));
 	}
 }
 
-void engine_leases_told(struct engine *e, const struct lease_list *list)
+void engine_leases_update(struct engine *e, const struct lease_list *list)
 {
 	struct leases *all = engine_networks_of(e)->leases;
 	bool behind = list->sequence < all->sequence;
@@ -352,11 +352,11 @@ void engine_leases_told(struct engine *e, const struct lease_list *list)
 	LIST_EACH (l, &list->all) {
 		struct lease_claim *claim;
 
-		HASH_FIND_STR(all->claims, str_or_empty(l->wish.endpoint), claim);
+		HASH_FIND_STR(all->claims, str_or_empty(l->request.endpoint), claim);
 		if (!claim)
 			continue;
 		lease_claim_answer(claim, l);
-		same += lease_names_equal(&claim->wish, &l->wish);
+		same += lease_names_equal(&claim->request, &l->request);
 	}
 	all->differs = behind || same != list->all.n || same != HASH_COUNT(all->claims);
 	if (behind &&
@@ -378,7 +378,7 @@ void engine_leases_session(struct engine *e, enum lease_session state)
 	lease_waits_look(all, false);
 }
 
-void engine_leases_attach(struct engine *e, engine_leases_ask *ask, void *arg)
+void engine_leases_attach(struct engine *e, engine_leases_request *ask, void *arg)
 {
 	struct leases *all = engine_networks_of(e)->leases;
 
@@ -399,9 +399,9 @@ static void lease_claim_restore(struct leases *all, const struct container *c,
 
 	for (size_t at = 0; at < ARRAY_LEN(ep->ip); at++)
 		if (ep->ip[at].ip.family)
-			strs_add(&claim->wish.addresses, net_ip_format(&ep->ip[at].ip, ip));
+			strs_add(&claim->request.addresses, net_ip_format(&ep->ip[at].ip, ip));
 	if (!net_mac_is_zero(&ep->mac))
-		claim->wish.mac = xstrdup(net_mac_format(&ep->mac, mac));
+		claim->request.mac = xstrdup(net_mac_format(&ep->mac, mac));
 }
 
 void leases_open(struct networks *nets)
@@ -410,10 +410,11 @@ void leases_open(struct networks *nets)
 
 	nets->leases = xcalloc(1, sizeof *nets->leases);
 	nets->leases->nets = nets;
-	for (const struct net_box *box = nets->boxes; box; box = box->hh.next) {
-		if (engine_container_find(nets->engine, box->id, &c, NULL) < 0 || c->task)
+	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next) {
+		if (engine_container_find(nets->engine, sandbox->id, &c, NULL) < 0 || c->task)
 			continue;
-		LIST_EACH (ep, &box->eps)
+		LIST_EACH (ep, &sandbox->eps)
 			if (hostnet_is((*ep)->net, "overlay"))
 				lease_claim_restore(nets->leases, c, *ep);
 	}

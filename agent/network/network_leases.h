@@ -1,6 +1,6 @@
 /*
- * Single containers in overlays: this node's side of model/swarm/lease.h. Nothing is stored for it, as a
- * new daemon finds its wishes in the containers' endpoints.
+ * Single containers in overlays: this node's side of model/swarm/lease.h. Nothing is stored for it,
+ * as a new daemon finds its wishes in the containers' endpoints.
  */
 #pragma once
 
@@ -18,8 +18,8 @@ bool leases_possible(const struct networks *nets);
  */
 bool leases_take(struct networks *nets, struct container *c, engine_done done, void *arg);
 /* The endpoint's id and addresses as they were granted, or NULL. */
-const struct lease_wish *lease_granted(const struct networks *nets, const char *container,
-				       const char *network);
+const struct lease_request *lease_granted(const struct networks *nets, const char *container,
+					  const char *network);
 /* Gives back those in networks that the container has left, or `all`. False: there was none. */
 bool leases_return(struct networks *nets, const struct container *c, bool all);
 /* Waits, for a moment at most, until the managers have stored that. Never fails. */

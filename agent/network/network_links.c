@@ -126,16 +126,16 @@ int network_links_without(const struct container *c, const char *alias, struct s
 
 void network_link_removed(struct engine *e, const struct container *c, const char *alias)
 {
-	struct net_box *box = box_find(engine_networks_of(e), c->id);
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
 
-	if (box)
-		strs_add(&box->unlinked, alias);
+	if (sandbox)
+		strs_add(&sandbox->unlinked, alias);
 }
 
 void links_each(struct networks *nets, const struct container *c, links_fn *fn, void *arg)
 {
 	STRS_EACH (text, &c->host.links) {
-		const struct net_box *box;
+		const struct net_sandbox *sandbox;
 		struct container_link link;
 		struct container *to;
 
@@ -143,10 +143,10 @@ void links_each(struct networks *nets, const struct container *c, links_fn *fn, 
 		    engine_container_find(nets->engine, link.name, &to, NULL) < 0 ||
 		    strcmp(to->name, link.name) != 0) /* "db" may begin another's id */
 			continue;
-		box = box_find(nets, to->id);
-		for (size_t i = 0; box && i < box->eps.n; i++)
-			if (strcmp(box->eps.v[i]->net->pub.name, "bridge") == 0)
-				fn(arg, link.alias, to, box->eps.v[i]);
+		sandbox = sandbox_find(nets, to->id);
+		for (size_t i = 0; sandbox && i < sandbox->eps.n; i++)
+			if (strcmp(sandbox->eps.v[i]->net->pub.name, "bridge") == 0)
+				fn(arg, link.alias, to, sandbox->eps.v[i]);
 	}
 }
 
@@ -157,17 +157,17 @@ static char *link_lower(char *text)
 	return text;
 }
 
-void box_links_set(struct net_box *box, const struct container *c)
+void sandbox_links_set(struct net_sandbox *sandbox, const struct container *c)
 {
 	struct container_link link;
 
-	strs_done(&box->linked);
-	network_links_names(c, &box->linked);
-	strmap_done(&box->links);
+	strs_done(&sandbox->linked);
+	network_links_names(c, &sandbox->linked);
+	strmap_done(&sandbox->links);
 	LIST_EACH (s, &c->networks.endpoints)
 		STRS_EACH (text, &s->value.links)
 			if (link_parse(text, &link))
-				strmap_set(&box->links, link_lower(link.alias),
+				strmap_set(&sandbox->links, link_lower(link.alias),
 					   link_lower(link.name));
 }
 
@@ -175,9 +175,10 @@ void links_tell(struct networks *nets, const struct container *c)
 {
 	struct container *from;
 
-	for (const struct net_box *box = nets->boxes; box; box = box->hh.next)
-		if (strs_has(&box->linked, c->name) &&
-		    engine_container_find(nets->engine, box->id, &from, NULL) == 0)
+	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next)
+		if (strs_has(&sandbox->linked, c->name) &&
+		    engine_container_find(nets->engine, sandbox->id, &from, NULL) == 0)
 			engine_container_follow(nets->engine, from);
 }
 

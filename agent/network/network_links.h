@@ -17,6 +17,6 @@ typedef void links_fn(void *arg, const char *alias, const struct container *to,
 void links_each(struct networks *nets, const struct container *c, links_fn *fn, void *arg);
 
 /* Fills box->links and box->linked. */
-void box_links_set(struct net_box *box, const struct container *c);
+void sandbox_links_set(struct net_sandbox *sandbox, const struct container *c);
 /* The container may have another address: hosts files that lead to it follow. */
 void links_tell(struct networks *nets, const struct container *c);

@@ -21,22 +21,22 @@ bool hostnet_has_members(const struct engine_network_live *net)
 	return net->pub.borrowed || opens_by_links(net);
 }
 
-bool box_is_member(const struct net_box *box)
+bool sandbox_is_member(const struct net_sandbox *sandbox)
 {
-	LIST_EACH (ep, &box->eps)
+	LIST_EACH (ep, &sandbox->eps)
 		if (hostnet_has_members((*ep)->net))
 			return true;
 	return false;
 }
 
-static void guest_add(const struct net_ep *ep, struct net_members *ret)
+static void borrower_add(const struct net_ep *ep, struct net_members *ret)
 {
 	for (size_t at = 0; at < ARRAY_LEN(ep->ip); at++) {
-		struct net_guest guest = {.ip = ep->ip[at].ip};
+		struct net_borrower borrower = {.ip = ep->ip[at].ip};
 
-		memcpy(guest.bridge, ep->net->settings.device, sizeof guest.bridge);
-		if (guest.ip.family)
-			*LIST_ADD(&ret->guests) = guest;
+		memcpy(borrower.bridge, ep->net->settings.device, sizeof borrower.bridge);
+		if (borrower.ip.family)
+			*LIST_ADD(&ret->borrowers) = borrower;
 	}
 }
 
@@ -56,7 +56,7 @@ static void link_open(void *arg, const char *alias, const struct container *to,
 			log_warn("container %.12s does not reach all ports of %s: the links of a "
 				 "host open at most %d; expose fewer, or create a network for the "
 				 "two",
-				 w->from->box->id, alias, LIMIT_LINK_OPENINGS);
+				 w->from->sandbox->id, alias, LIMIT_LINK_OPENINGS);
 			return;
 		}
 		if (ports_key_read(key, &port, NULL) == 0)
@@ -67,8 +67,10 @@ static void link_open(void *arg, const char *alias, const struct container *to,
 
 static bool has_ports(const struct engine_network_live *net)
 {
-	for (const struct net_box *box = net->nets->boxes; box; box = box->hh.next)
-		if (box->ports.n && box_gateway_now(box) && box_gateway_now(box)->net == net)
+	for (const struct net_sandbox *sandbox = net->nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next)
+		if (sandbox->ports.n && sandbox_gateway_now(sandbox) &&
+		    sandbox_gateway_now(sandbox)->net == net)
 			return true;
 	return false;
 }
@@ -90,17 +92,18 @@ void network_members_copy(struct networks *nets, struct net_members *ret)
 	*ret = (struct net_members){0};
 	if (bridge)
 		memcpy(ret->bridge, bridge->settings.device, sizeof ret->bridge);
-	for (const struct net_box *box = nets->boxes; box; box = box->hh.next) {
-		LIST_EACH (ep, &box->eps) {
+	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next) {
+		LIST_EACH (ep, &sandbox->eps) {
 			if ((*ep)->net->pub.borrowed)
-				guest_add(*ep, ret);
+				borrower_add(*ep, ret);
 			if (opens_by_links((*ep)->net) &&
-			    engine_container_find(nets->engine, box->id, &c, NULL) == 0)
+			    engine_container_find(nets->engine, sandbox->id, &c, NULL) == 0)
 				links_each(nets, c, link_open, &(struct link_walk){*ep, ret});
 		}
 	}
 	portless_add(nets, ret);
-	nets->had_members |= ret->guests.n || ret->openings.n;
+	nets->had_members |= ret->borrowers.n || ret->openings.n;
 }
 
 struct members_sync {

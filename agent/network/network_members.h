@@ -9,7 +9,7 @@
 
 /* Whether endpoints in this network have a part in it; whether one of the container's has. */
 bool hostnet_has_members(const struct engine_network_live *net);
-bool box_is_member(const struct net_box *box);
+bool sandbox_is_member(const struct net_sandbox *sandbox);
 /* A copy for the pool, for net_members_done(). */
 void network_members_copy(struct networks *nets, struct net_members *ret);
 /* Tells the kernel. Without `done` a failure is logged. */

@@ -172,10 +172,10 @@ static enum dns_outcome names_answer(const struct name_entry *e, struct dns_reco
 	if (!e)
 		return DNS_UNKNOWN;
 	LIST_EACH (h, &e->holders) {
-		const struct name_holder *front = (*h)->front;
+		const struct name_holder *frontend = (*h)->frontend;
 
 		if (!(*h)->live || (*h)->early ||
-		    (front && front->live && strs_has(&front->names, e->name)))
+		    (frontend && frontend->live && strs_has(&frontend->names, e->name)))
 			continue;
 		outcome = DNS_FOUND;
 		LIST_EACH (ip, &(*h)->ips)
@@ -272,14 +272,14 @@ static enum dns_outcome names_better(enum dns_outcome a, enum dns_outcome b)
 enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const struct net_ip *ip,
 			      struct dns_records *ret)
 {
-	const struct net_box *box = arg;
+	const struct net_sandbox *sandbox = arg;
 	enum dns_outcome outcome = DNS_UNKNOWN;
 
 	if (type != DNS_PTR && *name == ADDRESS_SIGN)
 		return DNS_UNKNOWN;
-	if (type != DNS_PTR && strmap_get(&box->links, name))
-		name = strmap_get(&box->links, name);
-	LIST_EACH (ep, &box->eps) {
+	if (type != DNS_PTR && strmap_get(&sandbox->links, name))
+		name = strmap_get(&sandbox->links, name);
+	LIST_EACH (ep, &sandbox->eps) {
 		const struct engine_network_live *net = (*ep)->net;
 		enum dns_outcome here;
 

@@ -66,18 +66,18 @@ static int ports_range_read(const char *text, uint16_t *ret_first, uint16_t *ret
 }
 
 /* One binding as it was asked for. */
-struct port_wish {
+struct port_request {
 	struct net_port port;
 	uint16_t last;   /* of the range that begins with port.host_port */
 	bool no_address; /* it names none, so the network says where */
 };
 
-static int wish_read(const char *key, const struct port_binding *b, struct port_wish *ret,
-		     struct err *e)
+static int request_read(const char *key, const struct port_binding *b, struct port_request *ret,
+			struct err *e)
 {
 	int rc;
 
-	*ret = (struct port_wish){.no_address = !str_is_set(b->host_ip)};
+	*ret = (struct port_request){.no_address = !str_is_set(b->host_ip)};
 	rc = ports_key_read(key, &ret->port, e);
 	if (rc < 0)
 		return rc;
@@ -87,13 +87,13 @@ static int wish_read(const char *key, const struct port_binding *b, struct port_
 	return ports_range_read(b->host_port, &ret->port.host_port, &ret->last, e);
 }
 
-typedef int port_fn(void *arg, struct port_wish *w, struct err *e);
+typedef int port_fn(void *arg, struct port_request *w, struct err *e);
 
 static int one_binding(const char *key, const struct port_binding *b, port_fn *fn, void *arg,
 		       struct err *e)
 {
-	struct port_wish w;
-	int rc = wish_read(key, b, &w, e);
+	struct port_request w;
+	int rc = request_read(key, b, &w, e);
 
 	return rc < 0 ? rc : fn(arg, &w, e);
 }
@@ -124,7 +124,7 @@ static int each_port(const struct container *c, port_fn *fn, void *arg, struct e
 	return rc;
 }
 
-static int count(void *arg, struct port_wish *w, struct err *e)
+static int count(void *arg, struct port_request *w, struct err *e)
 {
 	size_t *n = arg;
 
@@ -141,7 +141,7 @@ int network_ports_check(const struct container *c, struct err *e)
 }
 
 /* For a container without IPv6. One line for all relayed ports, as they may be a range. */
-static int warn_of_ipv6(void *arg, struct port_wish *w, struct err *e)
+static int warn_of_ipv6(void *arg, struct port_request *w, struct err *e)
 {
 	static const char *const texts[] = {
 		"Ports over IPv6 are relayed by the daemon, as none of the container's networks "
@@ -178,22 +178,22 @@ void network_ports_warn(struct engine *e, const struct container *c, struct strs
 /* Taking */
 
 /* The endpoint that published ports lead to, or NULL. */
-static const struct net_ep *ports_endpoint(const struct net_box *box)
+static const struct net_ep *ports_endpoint(const struct net_sandbox *sandbox)
 {
-	LIST_EACH (ep, &box->eps)
+	LIST_EACH (ep, &sandbox->eps)
 		if ((*ep)->gateway && hostnet_is((*ep)->net, "bridge"))
 			return *ep;
 	return NULL;
 }
 
 /* Whether the port is one over IPv6 that the daemon has to relay to the container's IPv4. */
-static bool port_crosses(const struct net_ep *ep, const struct net_port *p)
+static bool port_needs_relay6to4(const struct net_ep *ep, const struct net_port *p)
 {
 	return p->host_ip.family == AF_INET6 && p->protocol != NET_PORT_SCTP && ep &&
 	       ep->ip[0].ip.family && !ep->ip[1].ip.family;
 }
 
-static bool ports_target(void *arg, struct net_cross_target *ret)
+static bool ports_target(void *arg, struct net_relay6to4_target *ret)
 {
 	const struct net_ep *ep = ports_endpoint(arg);
 
@@ -206,7 +206,7 @@ static bool ports_target(void *arg, struct net_cross_target *ret)
 
 static void port_release(struct net_published *p)
 {
-	net_crossing_end(TAKE_PTR(p->crossing));
+	net_relay6to4_end(TAKE_PTR(p->relay6to4));
 	fd_close_at(&p->fd);
 }
 
@@ -220,9 +220,9 @@ static bool ports_collide(const struct net_port *a, const struct net_port *b)
 }
 
 /* As in `-p 80:80 -p [::]:80:80`. */
-static bool is_held_already(const struct net_box *box, const struct net_port *p)
+static bool is_held_already(const struct net_sandbox *sandbox, const struct net_port *p)
 {
-	LIST_EACH (held, &box->ports)
+	LIST_EACH (held, &sandbox->ports)
 		if (ports_collide(&held->port, p) && held->port.to_port == p->to_port &&
 		    net_ip_equal(&held->port.host_ip, &p->host_ip))
 			return true;
@@ -230,21 +230,21 @@ static bool is_held_already(const struct net_box *box, const struct net_port *p)
 }
 
 /* Fills in p->host_port where it is 0. A routed network takes no port of the host. */
-static int hold_at(struct net_box *box, struct net_port *p, bool may_relay, struct err *e)
+static int hold_at(struct net_sandbox *sandbox, struct net_port *p, bool may_relay, struct err *e)
 {
-	const struct net_ep *ep = ports_endpoint(box);
+	const struct net_ep *ep = ports_endpoint(sandbox);
 	bool routed = ep && ep->net->settings.access.mode[FAMILY_AT(p->host_ip.family)] ==
 				    NET_GATEWAY_ROUTED;
 	struct net_published taken = {.fd = -1};
-	int rc = routed ? 0 : net_port_hold(&box->nets->host, p, &taken.fd, e);
+	int rc = routed ? 0 : net_port_hold(&sandbox->nets->host, p, &taken.fd, e);
 
-	if (rc == -EADDRINUSE && p->host_ip.family == AF_INET6 && is_held_already(box, p))
+	if (rc == -EADDRINUSE && p->host_ip.family == AF_INET6 && is_held_already(sandbox, p))
 		return 0;
 	if (rc == -EADDRINUSE)
-		box->refused = *p;
-	if (rc == 0 && !routed && may_relay && port_crosses(ep, p))
-		rc = net_crossing_begin(box->nets->crossings, taken.fd, p, ports_target, box,
-					&taken.crossing, e);
+		sandbox->refused = *p;
+	if (rc == 0 && !routed && may_relay && port_needs_relay6to4(ep, p))
+		rc = net_relay6to4_begin(sandbox->nets->relay6to4_set, taken.fd, p, ports_target,
+					 sandbox, &taken.relay6to4, e);
 	if (rc < 0) {
 		port_release(&taken);
 		return rc;
@@ -252,28 +252,28 @@ static int hold_at(struct net_box *box, struct net_port *p, bool may_relay, stru
 	taken.port = *p;
 	if (routed)
 		taken.port.host_port = 0;
-	*LIST_ADD(&box->ports) = taken;
+	*LIST_ADD(&sandbox->ports) = taken;
 	return 0;
 }
 
 /* With `both` the same number over IPv4 and IPv6, or neither. */
-static int hold_number(struct net_box *box, struct net_port p, bool both, struct err *e)
+static int hold_number(struct net_sandbox *sandbox, struct net_port p, bool both, struct err *e)
 {
-	int rc = hold_at(box, &p, true, e);
+	int rc = hold_at(sandbox, &p, true, e);
 
 	if (rc < 0 || !both)
 		return rc;
 	p.host_ip = NET_PORT_ANY6;
-	rc = hold_at(box, &p, true, e);
+	rc = hold_at(sandbox, &p, true, e);
 	if (rc < 0)
-		port_release(&box->ports.v[--box->ports.n]);
+		port_release(&sandbox->ports.v[--sandbox->ports.n]);
 	return rc;
 }
 
-static int hold_wish(void *arg, struct port_wish *w, struct err *e)
+static int hold_request(void *arg, struct port_request *w, struct err *e)
 {
-	struct net_box *box = arg;
-	const struct net_ep *ep = ports_endpoint(box);
+	struct net_sandbox *sandbox = arg;
+	const struct net_ep *ep = ports_endpoint(sandbox);
 	const bool has[2] = {!ep || ep->ip[0].ip.family, ep && ep->ip[1].ip.family};
 	struct net_port *p = &w->port;
 	unsigned tries = p->host_port ? w->last - p->host_port + 1u : LIMIT_PORT_TRIES;
@@ -287,7 +287,7 @@ static int hold_wish(void *arg, struct port_wish *w, struct err *e)
 		p->host_ip = NET_PORT_ANY6;
 	both = w->no_address && !p->host_ip.family && has[1];
 	at = FAMILY_AT(p->host_ip.family);
-	reached = has[at] || (port_crosses(ep, p) && net_has_ipv6());
+	reached = has[at] || (port_needs_relay6to4(ep, p) && net_has_ipv6());
 	/* Files that are meant for any host name "0.0.0.0" and "::" side by side. */
 	if (!reached && net_port_is_everywhere(p))
 		return 0;
@@ -297,13 +297,13 @@ static int hold_wish(void *arg, struct port_wish *w, struct err *e)
 			"cannot publish port %u on %s: the container has no IPv%d address to lead "
 			"it to; run it in a network that has (network create --ipv%d)",
 			p->to_port, net_ip_format(&p->host_ip, text), at ? 6 : 4, at ? 6 : 4);
-	while ((rc = hold_number(box, *p, both, e)) == -EADDRINUSE && --tries)
+	while ((rc = hold_number(sandbox, *p, both, e)) == -EADDRINUSE && --tries)
 		if (p->host_port)
 			p->host_port++;
 	return rc;
 }
 
-static int names_ipv6(void *arg, struct port_wish *w, struct err *e)
+static int names_ipv6(void *arg, struct port_request *w, struct err *e)
 {
 	const struct net_port *p = arg;
 
@@ -312,52 +312,53 @@ static int names_ipv6(void *arg, struct port_wish *w, struct err *e)
 }
 
 struct held_before {
-	struct net_box *box;
+	struct net_sandbox *sandbox;
 	const struct container *c;
 };
 
 /* A port may be on "::" only because an earlier network had IPv6. Nobody wants that relayed. */
-static int hold_again(void *arg, struct port_wish *w, struct err *e)
+static int hold_again(void *arg, struct port_request *w, struct err *e)
 {
 	const struct held_before *h = arg;
-	const struct net_ep *ep = ports_endpoint(h->box);
-	bool asked =
-		port_crosses(ep, &w->port) && (ep->net->settings.binding.family == AF_INET6 ||
-					       each_port(h->c, names_ipv6, &w->port, NULL) > 0);
+	const struct net_ep *ep = ports_endpoint(h->sandbox);
+	bool asked = port_needs_relay6to4(ep, &w->port) &&
+		     (ep->net->settings.binding.family == AF_INET6 ||
+		      each_port(h->c, names_ipv6, &w->port, NULL) > 0);
 
-	return hold_at(h->box, &w->port, asked, e);
+	return hold_at(h->sandbox, &w->port, asked, e);
 }
 
-int box_ports_hold(struct net_box *box, const struct container *c, struct err *e)
+int sandbox_ports_hold(struct net_sandbox *sandbox, const struct container *c, struct err *e)
 {
 	int rc = 0;
 
-	if (box->ports_held || !box->eps.n)
+	if (sandbox->ports_held || !sandbox->eps.n)
 		return 0;
-	if (box_gateway_now(box) && box_gateway_now(box)->net->settings.lan.kind && !c->ports.n)
+	if (sandbox_gateway_now(sandbox) && sandbox_gateway_now(sandbox)->net->settings.lan.kind &&
+	    !c->ports.n)
 		return 0;
 	if (!c->ports.n)
-		rc = each_port(c, hold_wish, box, e);
+		rc = each_port(c, hold_request, sandbox, e);
 	for (size_t i = 0; rc == 0 && i < c->ports.n; i++)
 		rc = each_binding(c->ports.v[i].key, &c->ports.v[i].value, hold_again,
-				  &(struct held_before){box, c}, e);
+				  &(struct held_before){sandbox, c}, e);
 	if (rc != -EADDRINUSE)
-		box->refused.host_port = 0;
+		sandbox->refused.host_port = 0;
 	if (rc < 0)
-		box_ports_drop(box);
+		sandbox_ports_drop(sandbox);
 	else
-		box->ports_held = true;
+		sandbox->ports_held = true;
 	return rc;
 }
 
-void box_ports_drop(struct net_box *box)
+void sandbox_ports_drop(struct net_sandbox *sandbox)
 {
-	LIST_EACH (p, &box->ports)
+	LIST_EACH (p, &sandbox->ports)
 		port_release(p);
-	free(box->ports.v);
-	box->ports.v = NULL;
-	box->ports.n = 0;
-	box->ports_held = false;
+	free(sandbox->ports.v);
+	sandbox->ports.v = NULL;
+	sandbox->ports.n = 0;
+	sandbox->ports_held = false;
 }
 
 /* Saying who has a port */
@@ -387,10 +388,11 @@ const struct container *network_port_holder(const struct networks *nets, const s
 {
 	struct container *c;
 
-	for (const struct net_box *box = nets->boxes; box; box = box->hh.next)
-		LIST_EACH (held, &box->ports)
+	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next)
+		LIST_EACH (held, &sandbox->ports)
 			if (ports_collide(&held->port, p) &&
-			    engine_container_find(nets->engine, box->id, &c, NULL) == 0)
+			    engine_container_find(nets->engine, sandbox->id, &c, NULL) == 0)
 				return c;
 	return NULL;
 }
@@ -398,10 +400,11 @@ const struct container *network_port_holder(const struct networks *nets, const s
 void network_ports_refuse(struct networks *nets, const char *container, engine_done done, void *arg,
 			  const struct err *e)
 {
-	const struct net_box *box = box_find(nets, container);
-	bool in_use = e->code == -EADDRINUSE && box && box->refused.host_port;
-	const struct container *other = in_use ? network_port_holder(nets, &box->refused) : NULL;
-	const char *service = in_use && !other ? mesh_port_holder(nets, &box->refused) : NULL;
+	const struct net_sandbox *sandbox = sandbox_find(nets, container);
+	bool in_use = e->code == -EADDRINUSE && sandbox && sandbox->refused.host_port;
+	const struct container *other =
+		in_use ? network_port_holder(nets, &sandbox->refused) : NULL;
+	const char *service = in_use && !other ? mesh_port_holder(nets, &sandbox->refused) : NULL;
 	struct port_refusal *r;
 	struct err told = *e;
 
@@ -418,7 +421,7 @@ void network_ports_refuse(struct networks *nets, const char *container, engine_d
 		return;
 	}
 	r = xcalloc(1, sizeof *r);
-	*r = (struct port_refusal){.port = box->refused, .done = done, .arg = arg};
+	*r = (struct port_refusal){.port = sandbox->refused, .done = done, .arg = arg};
 	r->op.job.err = told;
 	r->op.run = port_refusal_run;
 	r->op.end = port_refusal_end;
@@ -438,11 +441,11 @@ static void ports_forget(struct container *c)
 	c->ports.n = 0;
 }
 
-void box_ports_show(const struct net_box *box, struct container *c)
+void sandbox_ports_show(const struct net_sandbox *sandbox, struct container *c)
 {
 	ports_forget(c);
-	for (size_t i = 0; box && i < box->ports.n; i++) {
-		const struct net_port *p = &box->ports.v[i].port;
+	for (size_t i = 0; sandbox && i < sandbox->ports.n; i++) {
+		const struct net_port *p = &sandbox->ports.v[i].port;
 		struct port_binding *b;
 		char key[16], ip[NET_IP_TEXT];
 
@@ -454,19 +457,19 @@ void box_ports_show(const struct net_box *box, struct container *c)
 	}
 }
 
-static struct net_port *ports_list(const struct net_box *box, bool relayed, size_t *ret_n,
+static struct net_port *ports_list(const struct net_sandbox *sandbox, bool relayed, size_t *ret_n,
 				   char *ret_device)
 {
-	const struct net_ep *out = ports_endpoint(box);
+	const struct net_ep *out = ports_endpoint(sandbox);
 	LIST_OF(struct net_port) all = {0};
 
 	if (!out)
 		return NULL;
-	LIST_EACH (held, &box->ports) {
+	LIST_EACH (held, &sandbox->ports) {
 		struct net_port p = held->port;
 
 		p.to = out->ip[FAMILY_AT(p.host_ip.family)].ip;
-		if (!p.to.family && relayed && held->crossing)
+		if (!p.to.family && relayed && held->relay6to4)
 			p.to = out->ip[0].ip;
 		if (!p.to.family)
 			continue;
@@ -481,12 +484,14 @@ static struct net_port *ports_list(const struct net_box *box, bool relayed, size
 	return all.v;
 }
 
-struct net_port *box_ports_copy(const struct net_box *box, size_t *ret_n, char *ret_device)
+struct net_port *sandbox_ports_copy(const struct net_sandbox *sandbox, size_t *ret_n,
+				    char *ret_device)
 {
-	return ports_list(box, false, ret_n, ret_device);
+	return ports_list(sandbox, false, ret_n, ret_device);
 }
 
-struct net_port *box_ports_all(const struct net_box *box, size_t *ret_n, char *ret_device)
+struct net_port *sandbox_ports_all(const struct net_sandbox *sandbox, size_t *ret_n,
+				   char *ret_device)
 {
-	return ports_list(box, true, ret_n, ret_device);
+	return ports_list(sandbox, true, ret_n, ret_device);
 }

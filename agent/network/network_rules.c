@@ -38,7 +38,7 @@ static void rules_tell(struct networks *nets)
 	struct rules_keep *k = &nets->rules;
 	uint64_t now = uv_now(nets->loop);
 
-	if (k->told_ms && now - k->told_ms < LIMIT_RULES_TELL_MS)
+	if (k->told_ms && now - k->told_ms < LIMIT_RULES_WARN_MS)
 		return;
 	k->told_ms = now;
 	log_warn("networks: another program has removed the nftables rules of Shoal's networks "
@@ -75,14 +75,14 @@ static void restore_end(struct net_op *op)
 struct net_port *network_ports_copy(const struct networks *nets, size_t *ret_n)
 {
 	char device[NET_IFNAME_MAX];
-	const struct net_box *box;
+	const struct net_sandbox *sandbox;
 	struct net_port *all;
 	size_t n = 0;
 
 	all = xcalloc(1, sizeof *all);
 	*ret_n = 0;
-	for (box = nets->boxes; box; box = box->hh.next) {
-		auto_free struct net_port *v = box_ports_copy(box, &n, device);
+	for (sandbox = nets->sandboxes; sandbox; sandbox = sandbox->hh.next) {
+		auto_free struct net_port *v = sandbox_ports_copy(sandbox, &n, device);
 
 		if (!v)
 			continue;
@@ -128,19 +128,19 @@ struct pass {
 	struct strs devices;
 };
 
-static void pass_run(struct net_op *op)
+static void foreign_rules_run(struct net_op *op)
 {
 	struct pass *p = container_of(op, struct pass, op);
 	struct err e = ERR_INIT;
 
-	if (p->iptables && net_pass_iptables(&op->host, &e) < 0)
+	if (p->iptables && net_foreign_iptables(&op->host, &e) < 0)
 		log_warn("networks: %s", err_text(&e));
-	if (p->firewalld &&
-	    net_pass_firewalld(&op->host, (const char *const *)p->devices.v, p->devices.n, &e) < 0)
+	if (p->firewalld && net_foreign_firewalld(&op->host, (const char *const *)p->devices.v,
+						  p->devices.n, &e) < 0)
 		log_warn("networks: %s", err_text(&e));
 }
 
-static void pass_end(struct net_op *op)
+static void foreign_rules_done(struct net_op *op)
 {
 	struct pass *p = container_of(op, struct pass, op);
 
@@ -149,7 +149,7 @@ static void pass_end(struct net_op *op)
 	free(p);
 }
 
-static void pass_start(struct networks *nets)
+static void foreign_rules_start(struct networks *nets)
 {
 	struct pass *p = xcalloc(1, sizeof *p);
 	struct rules_keep *k = &nets->rules;
@@ -162,8 +162,8 @@ static void pass_start(struct networks *nets)
 			strs_add(&p->devices, net->settings.device);
 	k->due.forward = k->due.firewalld = false;
 	k->passing = true;
-	p->op.run = pass_run;
-	p->op.end = pass_end;
+	p->op.run = foreign_rules_run;
+	p->op.end = foreign_rules_done;
 	net_op_start(nets, NULL, &p->op);
 }
 
@@ -180,7 +180,7 @@ static void act(struct networks *nets)
 		rules_restore_start(nets);
 	/* A host without bridges has no rules of ours in iptables: see hostnet.c. */
 	if ((k->due.forward || k->due.firewalld) && !k->passing && atomic_load(&nets->passes))
-		pass_start(nets);
+		foreign_rules_start(nets);
 	/*
 	 * Only after the rules that let it pass, or it would be reported as blocked for a moment.
 	 */

@@ -10,37 +10,38 @@
 #include "base/log.h"
 #include "model/value/endpoint_options.h"
 
-struct net_box *box_find(const struct networks *nets, const char *container)
+struct net_sandbox *sandbox_find(const struct networks *nets, const char *container)
 {
-	struct net_box *box;
+	struct net_sandbox *sandbox;
 
-	HASH_FIND_STR(nets->boxes, container, box);
-	return box;
+	HASH_FIND_STR(nets->sandboxes, container, sandbox);
+	return sandbox;
 }
 
-struct net_box *box_get(struct networks *nets, const char *container)
+struct net_sandbox *sandbox_get(struct networks *nets, const char *container)
 {
-	struct net_box *box = box_find(nets, container);
+	struct net_sandbox *sandbox = sandbox_find(nets, container);
 
-	if (box)
-		return box;
-	box = xcalloc(1, sizeof *box);
-	(void)snprintf(box->id, sizeof box->id, "%s", container);
-	box->nets = nets;
-	box->netns = -1;
-	HASH_ADD_STR(nets->boxes, id, box);
-	return box;
+	if (sandbox)
+		return sandbox;
+	sandbox = xcalloc(1, sizeof *sandbox);
+	(void)snprintf(sandbox->id, sizeof sandbox->id, "%s", container);
+	sandbox->nets = nets;
+	sandbox->netns = -1;
+	HASH_ADD_STR(nets->sandboxes, id, sandbox);
+	return sandbox;
 }
 
-struct net_ep *box_add(struct net_box *box, struct engine_network_live *net, const char *id)
+struct net_ep *sandbox_add(struct net_sandbox *sandbox, struct engine_network_live *net,
+			   const char *id)
 {
 	struct net_ep *ep = xcalloc(1, sizeof *ep);
 
 	(void)snprintf(ep->id, sizeof ep->id, "%s", id);
-	ep->box = box;
+	ep->sandbox = sandbox;
 	ep->net = net;
 	net->endpoints++;
-	*LIST_ADD(&box->eps) = ep;
+	*LIST_ADD(&sandbox->eps) = ep;
 	return ep;
 }
 
@@ -74,18 +75,18 @@ void ep_release(struct net_ep *ep)
 	overlay_settle(net);
 }
 
-void box_free(struct net_box *box)
+void sandbox_free(struct net_sandbox *sandbox)
 {
-	LIST_EACH (ep, &box->eps)
+	LIST_EACH (ep, &sandbox->eps)
 		ep_free(*ep);
-	box_ports_drop(box);
-	fd_close_at(&box->netns);
-	strmap_done(&box->links);
-	strs_done(&box->linked);
-	strs_done(&box->unlinked);
-	HASH_DEL(box->nets->boxes, box);
-	free(box->eps.v);
-	free(box);
+	sandbox_ports_drop(sandbox);
+	fd_close_at(&sandbox->netns);
+	strmap_done(&sandbox->links);
+	strs_done(&sandbox->linked);
+	strs_done(&sandbox->unlinked);
+	HASH_DEL(sandbox->nets->sandboxes, sandbox);
+	free(sandbox->eps.v);
+	free(sandbox);
 }
 
 /* Addresses */
@@ -159,7 +160,8 @@ static int overlay_take(struct net_ep *ep, int at, const struct endpoint_setting
 /* The same for a single container, whose lease names the endpoint as well. */
 static int ep_lease_take(struct net_ep *ep, const struct container *c, struct err *e)
 {
-	const struct lease_wish *granted = lease_granted(ep->box->nets, c->id, ep->net->pub.id);
+	const struct lease_request *granted =
+		lease_granted(ep->sandbox->nets, c->id, ep->net->pub.id);
 	struct net_ip ip;
 
 	if (!granted)
@@ -208,16 +210,16 @@ static int ep_address(struct net_ep *ep, const struct container *c,
 
 /* Reserving */
 
-struct wish {
+struct request {
 	struct engine_network_live *net;
 	const struct endpoint_settings *settings;
 	const char *name;
 	bool first; /* the network of the container's mode comes first */
 };
 
-static int wish_order(const void *pa, const void *pb)
+static int request_order(const void *pa, const void *pb)
 {
-	const struct wish *a = pa, *b = pb;
+	const struct request *a = pa, *b = pb;
 
 	if (a->first != b->first)
 		return a->first ? -1 : 1;
@@ -230,11 +232,11 @@ static bool has_endpoints(const struct engine_network_live *net)
 }
 
 /* The endpoints that the container is to have, in the order of their ethN; free the array. */
-static int wishes_of(const struct networks *nets, const struct container *c, struct wish **ret,
-		     size_t *ret_n, struct err *e)
+static int requests_of(const struct networks *nets, const struct container *c, struct request **ret,
+		       size_t *ret_n, struct err *e)
 {
 	const struct networking_config *w = &c->networks;
-	struct wish *v = xcalloc(w->endpoints.n + 1, sizeof *v);
+	struct request *v = xcalloc(w->endpoints.n + 1, sizeof *v);
 	size_t n = 0;
 
 	for (size_t i = 0; i < w->endpoints.n; i++) {
@@ -248,11 +250,11 @@ static int wishes_of(const struct networks *nets, const struct container *c, str
 			return err_set(e, -ENOENT, "network %s not found", w->endpoints.v[i].key);
 		}
 		if (has_endpoints(net))
-			v[n++] = (struct wish){net, s, net->pub.name,
-					       strcmp(mode, net->pub.name) == 0 ||
-						       strcmp(mode, net->pub.id) == 0};
+			v[n++] = (struct request){net, s, net->pub.name,
+						  strcmp(mode, net->pub.name) == 0 ||
+							  strcmp(mode, net->pub.id) == 0};
 	}
-	qsort(v, n, sizeof *v, wish_order);
+	qsort(v, n, sizeof *v, request_order);
 	*ret = v;
 	*ret_n = n;
 	return 0;
@@ -264,18 +266,18 @@ static bool leads_out(const struct engine_network_live *net)
 }
 
 /* A task keeps its endpoint on the gateway bridge: that is how a new daemon knows of the wish. */
-static bool gateway_is_wanted(const struct net_box *box, const struct container *c)
+static bool gateway_is_wanted(const struct net_sandbox *sandbox, const struct container *c)
 {
-	LIST_EACH (ep, &box->eps)
+	LIST_EACH (ep, &sandbox->eps)
 		if ((*ep)->hidden && c->task)
 			return true;
-	return box->gateway_wanted;
+	return sandbox->gateway_wanted;
 }
 
 bool container_needs_gateway(const struct networks *nets, const struct container *c)
 {
-	const struct net_box *box = box_find(nets, c->id);
-	bool needs = box && gateway_is_wanted(box, c);
+	const struct net_sandbox *sandbox = sandbox_find(nets, c->id);
+	bool needs = sandbox && gateway_is_wanted(sandbox, c);
 
 	LIST_EACH (s, &c->networks.endpoints) {
 		const struct engine_network_live *net =
@@ -291,11 +293,11 @@ bool container_needs_gateway(const struct networks *nets, const struct container
 /* The one on the gateway bridge stays until another endpoint leads out, or none needs it. */
 static bool ep_is_wanted(const struct net_ep *ep, const struct container *c)
 {
-	bool needed = gateway_is_wanted(ep->box, c);
+	bool needed = gateway_is_wanted(ep->sandbox, c);
 
 	if (!ep->hidden)
 		return settings_of(c, ep->net->pub.id) != NULL;
-	LIST_EACH (other, &ep->box->eps) {
+	LIST_EACH (other, &ep->sandbox->eps) {
 		const struct engine_network_live *net = (*other)->net;
 
 		if ((*other)->hidden || !settings_of(c, net->pub.id))
@@ -307,19 +309,19 @@ static bool ep_is_wanted(const struct net_ep *ep, const struct container *c)
 	return needed;
 }
 
-struct net_ep *box_gateway_now(const struct net_box *box)
+struct net_ep *sandbox_gateway_now(const struct net_sandbox *sandbox)
 {
-	LIST_EACH (ep, &box->eps)
+	LIST_EACH (ep, &sandbox->eps)
 		if ((*ep)->gateway)
 			return *ep;
 	return NULL;
 }
 
-struct net_ep *box_way_out(const struct net_box *box, int at)
+struct net_ep *sandbox_way_out(const struct net_sandbox *sandbox, int at)
 {
 	struct net_ep *found = NULL;
 
-	LIST_EACH (ep, &box->eps)
+	LIST_EACH (ep, &sandbox->eps)
 		if (leads_out((*ep)->net) && (*ep)->ip[at].ip.family && (!found || (*ep)->gateway))
 			found = *ep;
 	return found;
@@ -345,12 +347,12 @@ struct net_ip ep_router(const struct net_ep *ep, int at)
  * The default route goes through the endpoint with the highest priority. Among equals it stays
  * where it is, so that connections live on; else the first that leads out gets it.
  */
-struct net_ep *box_gateway_next(const struct net_box *box, const struct container *c)
+struct net_ep *sandbox_gateway_next(const struct net_sandbox *sandbox, const struct container *c)
 {
 	struct net_ep *best = NULL;
 	int64_t best_priority = 0;
 
-	LIST_EACH (at, &box->eps) {
+	LIST_EACH (at, &sandbox->eps) {
 		const struct endpoint_settings *s = settings_of(c, (*at)->net->pub.id);
 		int64_t priority = s ? s->gw_priority : 0;
 
@@ -377,27 +379,27 @@ static void ep_gateway_set(struct net_ep *ep, bool gateway)
 		log_error("the networks' database: %s", err_text(&e));
 }
 
-void box_settle(struct net_box *box, const struct container *c, struct net_eps *gone)
+void sandbox_settle(struct net_sandbox *sandbox, const struct container *c, struct net_eps *gone)
 {
-	struct net_ep *now = box_gateway_now(box), *next = box_gateway_next(box, c);
+	struct net_ep *now = sandbox_gateway_now(sandbox), *next = sandbox_gateway_next(sandbox, c);
 	struct net_eps kept = {0};
 
 	if (now != next) {
 		ep_gateway_set(now, false);
 		ep_gateway_set(next, true);
 	}
-	LIST_EACH (ep, &box->eps) {
+	LIST_EACH (ep, &sandbox->eps) {
 		struct net_eps *to = ep_is_wanted(*ep, c) ? &kept : gone;
 
 		*LIST_ADD(to) = *ep;
 	}
 	LIST_EACH (ep, gone)
 		ep_unname(*ep);
-	free(box->eps.v);
-	box->eps.v = kept.v;
-	box->eps.n = kept.n;
+	free(sandbox->eps.v);
+	sandbox->eps.v = kept.v;
+	sandbox->eps.n = kept.n;
 	for (int at = 0; at < 2; at++) {
-		struct net_ep *out = box_way_out(box, at);
+		struct net_ep *out = sandbox_way_out(sandbox, at);
 
 		if (out && !out->gateway) /* the route may be new to it */
 			out->made = false;
@@ -414,7 +416,7 @@ void ep_ifname_set(struct net_ep *ep, const char *chosen)
 
 static bool ifname_is_taken(const struct net_ep *ep)
 {
-	LIST_EACH (other, &ep->box->eps)
+	LIST_EACH (other, &ep->sandbox->eps)
 		if (*other != ep && strcmp((*other)->ifname, ep->ifname) == 0)
 			return true;
 	return false;
@@ -466,67 +468,67 @@ static int hidden_follow(struct net_ep *ep, const struct container *c,
 }
 
 /* Unless it has one there. Without settings it is the hidden one. */
-static int ep_reserve(struct net_box *box, const struct container *c,
+static int ep_reserve(struct net_sandbox *sandbox, const struct container *c,
 		      struct engine_network_live *net, const struct endpoint_settings *s,
 		      struct err *e)
 {
 	static const struct endpoint_settings none;
-	int64_t index = box->eps.n ? box->eps.v[box->eps.n - 1]->index + 1 : 0;
+	int64_t index = sandbox->eps.n ? sandbox->eps.v[sandbox->eps.n - 1]->index + 1 : 0;
 	char id[ID_HOST_LEN + 1];
 	struct net_ep *ep;
 	int rc;
 
-	LIST_EACH (has, &box->eps)
+	LIST_EACH (has, &sandbox->eps)
 		if ((*has)->net == net && (*has)->hidden == !s)
 			return s ? 0 : hidden_follow(*has, c, &none, e);
 	id_host(id);
-	ep = box_add(box, net, id);
+	ep = sandbox_add(sandbox, net, id);
 	ep->index = index;
 	ep->hidden = !s;
 	rc = ep_ifname_choose(ep, c, s ? strmap_get(&s->driver_opts, ENDPOINT_IFNAME) : NULL, e);
 	return rc < 0 ? rc : ep_address(ep, c, s ? s : &none, e);
 }
 
-static int box_fill(struct net_box *box, const struct container *c, struct err *e)
+static int sandbox_fill(struct net_sandbox *sandbox, const struct container *c, struct err *e)
 {
 	struct engine_network_live *out;
-	auto_free struct wish *v = NULL;
+	auto_free struct request *v = NULL;
 	size_t n = 0;
-	int rc = wishes_of(box->nets, c, &v, &n, e);
+	int rc = requests_of(sandbox->nets, c, &v, &n, e);
 
 	for (size_t i = 0; rc == 0 && i < n; i++)
-		rc = ep_reserve(box, c, v[i].net, v[i].settings, e);
-	if (rc < 0 || !container_needs_gateway(box->nets, c))
+		rc = ep_reserve(sandbox, c, v[i].net, v[i].settings, e);
+	if (rc < 0 || !container_needs_gateway(sandbox->nets, c))
 		return rc;
-	out = hostnet_by_name(box->nets, NETWORK_GATEWAY);
+	out = hostnet_by_name(sandbox->nets, NETWORK_GATEWAY);
 	if (!out || out->state != NETWORK_READY)
 		return err_set(e, -EAGAIN, "the network " NETWORK_GATEWAY " is not there");
-	return ep_reserve(box, c, out, NULL, e);
+	return ep_reserve(sandbox, c, out, NULL, e);
 }
 
-int box_reserve(struct networks *nets, const struct container *c, struct net_box **ret,
-		struct err *e)
+int sandbox_reserve(struct networks *nets, const struct container *c, struct net_sandbox **ret,
+		    struct err *e)
 {
-	bool is_new = !box_find(nets, c->id);
-	struct net_box *box = box_get(nets, c->id);
-	size_t had = box->eps.n;
-	int rc = box_fill(box, c, e);
-	struct net_ep *gateway = is_new ? box_gateway_next(box, c) : NULL;
+	bool is_new = !sandbox_find(nets, c->id);
+	struct net_sandbox *sandbox = sandbox_get(nets, c->id);
+	size_t had = sandbox->eps.n;
+	int rc = sandbox_fill(sandbox, c, e);
+	struct net_ep *gateway = is_new ? sandbox_gateway_next(sandbox, c) : NULL;
 
 	if (gateway)
 		gateway->gateway = true;
-	for (size_t i = had; rc == 0 && i < box->eps.n; i++)
-		rc = network_store_put_endpoint(box->eps.v[i], e);
+	for (size_t i = had; rc == 0 && i < sandbox->eps.n; i++)
+		rc = network_store_put_endpoint(sandbox->eps.v[i], e);
 	if (rc < 0) {
-		while (box->eps.n > had)
-			ep_release(box->eps.v[--box->eps.n]);
+		while (sandbox->eps.n > had)
+			ep_release(sandbox->eps.v[--sandbox->eps.n]);
 		if (is_new)
-			box_free(box);
+			sandbox_free(sandbox);
 		return rc;
 	}
-	rc = box_ports_hold(box, c, e);
+	rc = sandbox_ports_hold(sandbox, c, e);
 	if (rc == 0)
-		*ret = box;
+		*ret = sandbox;
 	return rc;
 }
 
@@ -543,16 +545,16 @@ struct endpoint_settings *settings_of(const struct container *c, const char *net
 	return NULL;
 }
 
-static struct net_mac box_mac_of(const struct net_ep *ep)
+static struct net_mac sandbox_mac_of(const struct net_ep *ep)
 {
 	if (!net_mac_is_zero(&ep->mac))
 		return ep->mac;
 	return net_mac_from_ip(ep->ip[0].ip.family ? &ep->ip[0].ip : &ep->ip[1].ip);
 }
 
-static void box_show_endpoint(const struct net_ep *ep, struct endpoint_settings *s)
+static void sandbox_show_endpoint(const struct net_ep *ep, struct endpoint_settings *s)
 {
-	struct net_mac mac = box_mac_of(ep);
+	struct net_mac mac = sandbox_mac_of(ep);
 	char text[NET_IP_TEXT], mac_text[NET_MAC_TEXT];
 	const struct net_ip router4 = ep_router(ep, 0), router6 = ep_router(ep, 1);
 	bool routed = !ep->net->pub.spec.internal;
@@ -594,16 +596,16 @@ static void hide(struct container *c, struct endpoint_settings *s)
 	s->ip_prefix = s->ip6_prefix = 0;
 }
 
-void box_show(const struct net_box *box, struct container *c)
+void sandbox_show(const struct net_sandbox *sandbox, struct container *c)
 {
-	box_ports_show(box, c);
-	for (size_t i = 0; !box && i < c->networks.endpoints.n; i++)
+	sandbox_ports_show(sandbox, c);
+	for (size_t i = 0; !sandbox && i < c->networks.endpoints.n; i++)
 		hide(c, &c->networks.endpoints.v[i].value);
-	for (size_t i = 0; box && i < box->eps.n; i++) {
-		struct endpoint_settings *s = settings_of(c, box->eps.v[i]->net->pub.id);
+	for (size_t i = 0; sandbox && i < sandbox->eps.n; i++) {
+		struct endpoint_settings *s = settings_of(c, sandbox->eps.v[i]->net->pub.id);
 
-		if (s && !box->eps.v[i]->hidden)
-			box_show_endpoint(box->eps.v[i], s);
+		if (s && !sandbox->eps.v[i]->hidden)
+			sandbox_show_endpoint(sandbox->eps.v[i], s);
 	}
 }
 
@@ -635,16 +637,16 @@ static void ep_name(struct net_ep *ep, const struct container *c)
 		strs_add(&s->dns_names, name);
 }
 
-void box_names_add(struct net_box *box, const struct container *c)
+void sandbox_names_add(struct net_sandbox *sandbox, const struct container *c)
 {
-	LIST_EACH (ep, &box->eps)
+	LIST_EACH (ep, &sandbox->eps)
 		if (hostnet_is_local(
 			    (*ep)->net)) /* names in overlays come with the managers' tables */
 			ep_name(*ep, c);
 }
 
-void box_names_remove(struct net_box *box)
+void sandbox_names_remove(struct net_sandbox *sandbox)
 {
-	LIST_EACH (ep, &box->eps)
+	LIST_EACH (ep, &sandbox->eps)
 		ep_unname(*ep);
 }

@@ -75,13 +75,13 @@ int shared_resolve(struct networks *nets, struct container *c, struct err *e)
 int network_container_namespace(struct engine *e, const struct container *c, struct err *err)
 {
 	const struct networks *nets = engine_networks_of(e);
-	const struct net_box *box = box_find(nets, c->id);
+	const struct net_sandbox *sandbox = sandbox_find(nets, c->id);
 	bool of_host = strcmp(str_or_empty(c->host.network_mode), "host") == 0;
 	int fd;
 
-	if (!of_host && (!box || box->netns < 0))
+	if (!of_host && (!sandbox || sandbox->netns < 0))
 		return err_set(err, -ESRCH, "container %s has no network namespace", c->name);
-	fd = fcntl(of_host ? nets->host.netns_fd : box->netns, F_DUPFD_CLOEXEC, 0);
+	fd = fcntl(of_host ? nets->host.netns_fd : sandbox->netns, F_DUPFD_CLOEXEC, 0);
 	return fd < 0 ? err_sys(err, "cannot open the network namespace of container %s", c->name)
 		      : fd;
 }

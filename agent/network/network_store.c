@@ -154,7 +154,7 @@ int network_store_put_endpoint(const struct net_ep *ep, struct err *e)
 {
 	char ip[2][NET_PREFIX_TEXT] = {"", ""}, mac[NET_MAC_TEXT] = "";
 	auto_free char *ifname = xstrdup(ep->ifname);
-	struct endpoint_row row = {.container = ep->box->id,
+	struct endpoint_row row = {.container = ep->sandbox->id,
 				   .network = ep->net->pub.id,
 				   .index = ep->index,
 				   .hidden = ep->hidden,
@@ -274,7 +274,7 @@ static int endpoint_load(void *arg, const char *id, const char *doc, size_t n, s
 	 * device.
 	 */
 	if (net && strlen(row.container) == ID_HOST_LEN && strlen(id) == ID_HOST_LEN) {
-		ep = box_add(box_get(nets, row.container), net, id);
+		ep = sandbox_add(sandbox_get(nets, row.container), net, id);
 		ep->index = row.index;
 		ep_ifname_set(ep, row.ifname);
 		ep->hidden = row.hidden;
@@ -318,7 +318,7 @@ static int endpoints_of_this_boot(struct networks *nets, struct err *e)
 int network_store_load(struct networks *nets, struct err *e)
 {
 	struct engine_network_live *net, *next;
-	struct net_box *box, *next_box;
+	struct net_sandbox *sandbox, *next_sandbox;
 	int rc = db_doc_each(nets->db, "networks", network_load, nets, e);
 
 	if (rc < 0)
@@ -329,8 +329,8 @@ int network_store_load(struct networks *nets, struct err *e)
 	rc = db_doc_each(nets->db, "endpoints", endpoint_load, nets, e);
 	if (rc < 0)
 		return rc;
-	HASH_ITER (hh, nets->boxes, box, next_box)
-		qsort(box->eps.v, box->eps.n, sizeof(*box->eps.v), index_order);
+	HASH_ITER (hh, nets->sandboxes, sandbox, next_sandbox)
+		qsort(sandbox->eps.v, sandbox->eps.n, sizeof(*sandbox->eps.v), index_order);
 	HASH_ITER (hh, nets->nets, net, next)
 		LIST_EACH (s, &net->subnets)
 			addr_pool_rewind(s->pool);

@@ -46,7 +46,7 @@ static void known_fill(struct sweep *s, struct networks *nets)
 {
 	struct net_known *known = &s->known;
 	struct engine_network_live *net;
-	struct net_box *box;
+	struct net_sandbox *sandbox;
 
 	known->bridges = s->bridges = network_bridges_copy(nets, &s->texts, &known->bridge_count);
 	known->ports = s->ports = network_ports_copy(nets, &known->port_count);
@@ -63,8 +63,8 @@ static void known_fill(struct sweep *s, struct networks *nets)
 			strs_add(&s->parents, net->settings.lan.parent);
 	known->parents = (const char *const *)s->parents.v;
 	known->parent_count = s->parents.n;
-	for (box = nets->boxes; box; box = box->hh.next)
-		LIST_EACH (ep, &box->eps)
+	for (sandbox = nets->sandboxes; sandbox; sandbox = sandbox->hh.next)
+		LIST_EACH (ep, &sandbox->eps)
 			s->endpoints[known->endpoint_count++] = text_keep(&s->texts, (*ep)->id);
 }
 
@@ -101,10 +101,10 @@ void network_sweep(struct networks *nets)
 {
 	size_t n_nets = HASH_COUNT(nets->nets) + 1, n_eps = 1;
 	struct sweep *s = xcalloc(1, sizeof *s);
-	struct net_box *box;
+	struct net_sandbox *sandbox;
 
-	for (box = nets->boxes; box; box = box->hh.next)
-		n_eps += box->eps.n;
+	for (sandbox = nets->sandboxes; sandbox; sandbox = sandbox->hh.next)
+		n_eps += sandbox->eps.n;
 	s->overlays = xcalloc(n_nets, sizeof *s->overlays);
 	s->endpoints = xcalloc(n_eps, sizeof *s->endpoints);
 	known_fill(s, nets);

@@ -36,8 +36,8 @@ static void warnings_look_run(struct net_op *op)
 		log_info("networks: %s", err_text(&e));
 	}
 	(void)net_host_subnets(&op->host, &l->routes, &l->n_routes, &e);
-	op->job.status =
-		net_blocks_find(&op->host, l->bridges, l->n, l->tunnels, &l->found, &op->job.err);
+	op->job.status = net_firewall_diagnose(&op->host, l->bridges, l->n, l->tunnels, &l->found,
+					       &op->job.err);
 }
 
 static void look_end(struct net_op *op)
@@ -86,7 +86,7 @@ bool network_look(struct networks *nets)
 	struct look *l;
 
 	if (w->looking || is_raising(nets) ||
-	    (w->looked_ms && now - w->looked_ms < LIMIT_RULES_LOOK_MS))
+	    (w->looked_ms && now - w->looked_ms < LIMIT_RULES_CHECK_MS))
 		return false;
 	w->looking = true;
 	w->looked_ms = now;
@@ -95,7 +95,7 @@ bool network_look(struct networks *nets)
 	for (net = nets->nets; net; net = net->hh.next)
 		if (hostnet_is(net, "overlay"))
 			l->tunnels.family = nets->data_ip.family;
-	if (mesh_network(nets)->balancer->fronts > 0)
+	if (mesh_network(nets)->balancer->frontends > 0)
 		l->tunnels.family = nets->data_ip.family;
 	l->tunnels.wireguard = encryption_uses(nets, NET_WIREGUARD);
 	l->tunnels.esp = encryption_uses(nets, NET_ESP);

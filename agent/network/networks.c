@@ -25,17 +25,17 @@
 static void networks_free(struct networks *nets)
 {
 	struct engine_network_live *net, *next_net;
-	struct net_box *box, *next_box;
+	struct net_sandbox *sandbox, *next_sandbox;
 
-	HASH_ITER (hh, nets->boxes, box, next_box)
-		box_free(box);
+	HASH_ITER (hh, nets->sandboxes, sandbox, next_sandbox)
+		sandbox_free(sandbox);
 	HASH_ITER (hh, nets->nets, net, next_net)
 		hostnet_drop(net);
 	mesh_free(nets);
 	leases_free(nets);
 	encryption_free(nets->encryption);
 	db_close(nets->db);
-	net_crossings_free(nets->crossings);
+	net_relay6to4_set_free(nets->relay6to4_set);
 	if (nets->host.netns_fd >= 0)
 		close(nets->host.netns_fd);
 	net_watch_close(&nets->rules.watch);
@@ -234,12 +234,12 @@ static void overlays_settle(struct networks *nets)
 static void on_settle(uv_timer_t *timer)
 {
 	struct networks *nets = timer->data;
-	struct net_box *box, *next;
+	struct net_sandbox *sandbox, *next;
 	struct container *c;
 
-	HASH_ITER (hh, nets->boxes, box, next) {
-		if (engine_container_find(nets->engine, box->id, &c, NULL) == -ENOENT)
-			box_abandon(box);
+	HASH_ITER (hh, nets->sandboxes, sandbox, next) {
+		if (engine_container_find(nets->engine, sandbox->id, &c, NULL) == -ENOENT)
+			sandbox_abandon(sandbox);
 	}
 }
 
@@ -332,32 +332,32 @@ static void timer_open(struct networks *nets, uv_timer_t *timer)
  */
 static void running_restore(struct networks *nets)
 {
-	struct net_box *box, *next;
+	struct net_sandbox *sandbox, *next;
 	struct container *c;
 	struct err e = ERR_INIT;
 
-	HASH_ITER (hh, nets->boxes, box, next) {
-		if (engine_container_find(nets->engine, box->id, &c, NULL) < 0 ||
+	HASH_ITER (hh, nets->sandboxes, sandbox, next) {
+		if (engine_container_find(nets->engine, sandbox->id, &c, NULL) < 0 ||
 		    c->status != CONTAINER_RUNNING)
 			continue;
-		box_names_add(box, c);
-		if (box_ports_hold(box, c, &e) < 0)
+		sandbox_names_add(sandbox, c);
+		if (sandbox_ports_hold(sandbox, c, &e) < 0)
 			log_warn("networks: %s", err_text(&e));
 	}
 }
 
-static void on_crossing(uv_poll_t *poll, int status, int events)
+static void on_relay6to4(uv_poll_t *poll, int status, int events)
 {
-	net_crossings_turn(((struct networks *)poll->data)->crossings);
+	net_relay6to4_set_turn(((struct networks *)poll->data)->relay6to4_set);
 }
 
-static void crossings_serve(struct networks *nets)
+static void relay6to4_set_serve(struct networks *nets)
 {
-	(void)uv_poll_init(nets->loop, &nets->crossing, net_crossings_fd(nets->crossings));
-	nets->crossing.data = nets;
+	(void)uv_poll_init(nets->loop, &nets->relay6to4, net_relay6to4_set_fd(nets->relay6to4_set));
+	nets->relay6to4.data = nets;
 	nets->handles++;
-	(void)uv_poll_start(&nets->crossing, UV_READABLE, on_crossing);
-	uv_unref((uv_handle_t *)&nets->crossing);
+	(void)uv_poll_start(&nets->relay6to4, UV_READABLE, on_relay6to4);
+	uv_unref((uv_handle_t *)&nets->relay6to4);
 }
 
 int networks_open(struct engine *e, struct err *err)
@@ -385,7 +385,7 @@ int networks_open(struct engine *e, struct err *err)
 	if (rc == 0)
 		rc = state_open(nets, err);
 	if (rc == 0)
-		rc = net_crossings_new(&nets->crossings, err);
+		rc = net_relay6to4_set_new(&nets->relay6to4_set, err);
 	if (rc == 0)
 		rc = dns_server_new(nets->loop, &nets->dns, err);
 	if (rc < 0) {
@@ -399,7 +399,7 @@ int networks_open(struct engine *e, struct err *err)
 	timer_open(nets, &nets->tick);
 	timer_open(nets, &nets->settle);
 	timer_open(nets, &nets->rules.pause);
-	crossings_serve(nets);
+	relay6to4_set_serve(nets);
 	network_rules_open(nets);
 	encryption_open(nets);
 	(void)uv_timer_start(&nets->settle, on_settle, 0, 0);
@@ -424,12 +424,12 @@ static void on_dns_closed(void *arg)
 static void networks_on_handle_closed(uv_handle_t *handle)
 {
 	struct networks *nets = handle->data;
-	struct net_box *box;
+	struct net_sandbox *sandbox;
 
 	if (--nets->handles)
 		return;
-	for (box = nets->boxes; box; box = box->hh.next)
-		box->dns = NULL; /* ended with the server */
+	for (sandbox = nets->sandboxes; sandbox; sandbox = sandbox->hh.next)
+		sandbox->dns = NULL; /* ended with the server */
 	dns_server_close(TAKE_PTR(nets->dns), on_dns_closed, nets);
 }
 
@@ -443,7 +443,7 @@ void networks_idle(struct networks *nets)
 	uv_close((uv_handle_t *)&nets->keep, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->defer, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->settle, networks_on_handle_closed);
-	uv_close((uv_handle_t *)&nets->crossing, networks_on_handle_closed);
+	uv_close((uv_handle_t *)&nets->relay6to4, networks_on_handle_closed);
 	network_rules_close(nets, networks_on_handle_closed);
 }
 

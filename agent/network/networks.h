@@ -37,7 +37,7 @@
 #define OPTION_MTU "com.docker.network.driver.mtu"
 
 struct networks;
-struct net_box;
+struct net_sandbox;
 struct prepare; /* network_container.c's own */
 
 /* ---- Names (network_names.c) ---- */
@@ -57,7 +57,7 @@ struct name_holder {
 	bool live;  /* its names are answered; otherwise they are known, but lead nowhere */
 	bool early; /* the kernel has yet to hear of it, so its names lead nowhere for a moment */
 	/* Answers in its place for the names that it has; or NULL. */
-	const struct name_holder *front;
+	const struct name_holder *frontend;
 };
 struct name_entry;
 struct names {
@@ -74,7 +74,7 @@ void names_remove(struct names *n, struct name_holder *h);
 void names_done(struct names *n);
 /* Servers, search domains and options: of each the container's, else the daemon's. Borrowed. */
 struct dns_config names_settings(const struct networks *nets, const struct container *c);
-/* dns_lookup_fn; `arg` is the struct net_box that asks. */
+/* dns_lookup_fn; `arg` is the struct net_sandbox that asks. */
 enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const struct net_ip *ip,
 			      struct dns_records *ret);
 
@@ -169,7 +169,7 @@ struct engine_network_live {
 /* A container's endpoint in one network. */
 struct net_ep {
 	char id[ID_HOST_LEN + 1];
-	struct net_box *box;
+	struct net_sandbox *sandbox;
 	struct engine_network_live *net;
 	int64_t index;               /* its place among those of the container */
 	char ifname[NET_IFNAME_MAX]; /* in the container: ethN, unless the user chose one */
@@ -186,17 +186,17 @@ struct net_ep {
 /* A port of the host that leads to a container. */
 struct net_published {
 	struct net_port port;
-	int fd;                        /* the socket that reserves it, or -1 */
-	struct net_crossing *crossing; /* NULL: the kernel passes its packets on */
+	int fd;                          /* the socket that reserves it, or -1 */
+	struct net_relay6to4 *relay6to4; /* NULL: the kernel passes its packets on */
 };
 
 /* A container that has endpoints or waits for them. */
-struct net_box {
+struct net_sandbox {
 	char id[ID_HOST_LEN + 1];
 	struct networks *nets;
 	LIST_OF(struct net_ep *) eps; /* by their index */
 	int netns; /* the container's namespace, from its connection to its end; else -1 */
-	bool gateway_wanted; /* see box_gateway_want() */
+	bool gateway_wanted; /* see sandbox_gateway_want() */
 	uint64_t awaited_ms,
 		look_ms;      /* loop times of mesh_await.c: its begin, its next look or 0 */
 	struct strmap links;  /* by alias, in lower case: the name that DNS looks up instead */
@@ -206,7 +206,7 @@ struct net_box {
 	LIST_OF(struct net_published) ports;
 	struct net_port refused; /* the port that was in use at the last try; host_port 0: none */
 	bool ports_held;         /* `ports` are complete */
-	bool leaving;            /* its devices are being taken away: see box_abandon() */
+	bool leaving;            /* its devices are being taken away: see sandbox_abandon() */
 	UT_hash_handle hh;
 };
 
@@ -259,10 +259,10 @@ struct networks {
 	struct mesh *mesh;
 	uv_timer_t tick; /* balancer_tick.c's */
 	struct dns_server *dns;
-	struct net_crossings *crossings;
-	uv_poll_t crossing; /* of these */
+	struct net_relay6to4_set *relay6to4_set;
+	uv_poll_t relay6to4; /* of these */
 	struct engine_network_live *nets;
-	struct net_box *boxes;
+	struct net_sandbox *sandboxes;
 	atomic_bool passes; /* the host's iptables were told of Shoal's bridges */
 	size_t leaving;     /* those of them that are being removed */
 	struct prepare *
@@ -387,34 +387,35 @@ int network_store_set(struct networks *nets, const char *key, const char *value,
 int network_store_get(struct networks *nets, const char *key, struct buf *ret, struct err *e);
 
 /* network_sandbox.c */
-struct net_box *box_find(const struct networks *nets, const char *container);
-struct net_box *box_get(struct networks *nets, const char *container);
+struct net_sandbox *sandbox_find(const struct networks *nets, const char *container);
+struct net_sandbox *sandbox_get(struct networks *nets, const char *container);
 /* The new endpoint has no names, addresses or row: the caller adds them. */
-struct net_ep *box_add(struct net_box *box, struct engine_network_live *net, const char *id);
+struct net_ep *sandbox_add(struct net_sandbox *sandbox, struct engine_network_live *net,
+			   const char *id);
 /* Gives back names, addresses and row. Its devices are gone or were never made. */
 void ep_release(struct net_ep *ep);
 /* Frees memory alone: rows and devices stay. */
-void box_free(struct net_box *box);
+void sandbox_free(struct net_sandbox *sandbox);
 /* network_container.c: removes the devices of a container that has ended. Nobody waits for it. */
-void box_abandon(struct net_box *box);
+void sandbox_abandon(struct net_sandbox *sandbox);
 /*
  * Networks that did not exist when the container was made get their ids now. -ENOENT: one still
  * does not exist.
  */
 int network_container_find(struct networks *nets, struct container *c, struct err *e);
 /* Reserves the endpoints and addresses that the container lacks: all of them, or none. */
-int box_reserve(struct networks *nets, const struct container *c, struct net_box **ret,
-		struct err *e);
+int sandbox_reserve(struct networks *nets, const struct container *c, struct net_sandbox **ret,
+		    struct err *e);
 /*
  * network_follow.c: gives a task's container that has no default route an endpoint on the gateway
  * bridge, soon and until its end. May be called at any time, and again.
  */
-void box_gateway_want(struct net_box *box);
+void sandbox_gateway_want(struct net_sandbox *sandbox);
 bool container_needs_gateway(const struct networks *nets, const struct container *c);
 /* Writes into the container's settings what it has, or (NULL) that it has nothing any more. */
-void box_show(const struct net_box *box, struct container *c);
-void box_names_add(struct net_box *box, const struct container *c);
-void box_names_remove(struct net_box *box);
+void sandbox_show(const struct net_sandbox *sandbox, struct container *c);
+void sandbox_names_add(struct net_sandbox *sandbox, const struct container *c);
+void sandbox_names_remove(struct net_sandbox *sandbox);
 /* The key of c->networks that leads to this network, NULL: none. */
 struct endpoint_settings *settings_of(const struct container *c, const char *network);
 
@@ -430,30 +431,32 @@ int network_ports_check(const struct container *c, struct err *e);
  * Reserves the ports. If it runs already or has run (c->ports), they are the same as before.
  * -EADDRINUSE.
  */
-int box_ports_hold(struct net_box *box, const struct container *c, struct err *e);
+int sandbox_ports_hold(struct net_sandbox *sandbox, const struct container *c, struct err *e);
 /* The container that holds a port which is in the way of this one, or NULL. */
 const struct container *network_port_holder(const struct networks *nets, const struct net_port *p);
-/* As network_reply() after box_reserve() has failed. Of a port in use it says who has it. */
+/* As network_reply() after sandbox_reserve() has failed. Of a port in use it says who has it. */
 void network_ports_refuse(struct networks *nets, const char *container, engine_done done, void *arg,
 			  const struct err *e);
 /* Gives the ports back. No rule leads to them any more. */
-void box_ports_drop(struct net_box *box);
+void sandbox_ports_drop(struct net_sandbox *sandbox);
 /* Writes them into c->ports, or (NULL) that there are none. */
-void box_ports_show(const struct net_box *box, struct container *c);
+void sandbox_ports_show(const struct net_sandbox *sandbox, struct container *c);
 /*
  * A copy for the pool, with the container's address filled in; free it. `ret_device` gets the
  * device by which the container is reached, NET_IFNAME_MAX bytes. NULL: there are none.
  */
-struct net_port *box_ports_copy(const struct net_box *box, size_t *ret_n, char *ret_device);
+struct net_port *sandbox_ports_copy(const struct net_sandbox *sandbox, size_t *ret_n,
+				    char *ret_device);
 /* With those that are relayed, which lead to an address of the other family. */
-struct net_port *box_ports_all(const struct net_box *box, size_t *ret_n, char *ret_device);
+struct net_port *sandbox_ports_all(const struct net_sandbox *sandbox, size_t *ret_n,
+				   char *ret_device);
 
 /* network_files.c: the container's three files, written on the pool */
 struct network_files;
 /* Whether they can be made from what the container asks for. -EINVAL, in the user's terms. */
 int network_files_check(const struct container *c, struct err *e);
 struct network_files *network_files_new(struct networks *nets, const struct container *c,
-					const struct net_box *box);
+					const struct net_sandbox *sandbox);
 int network_files_write(const struct network_files *f, struct err *e);
 /* For a container that runs: its own and its links' lines in hosts, and resolv.conf if `resolv`. */
 int network_files_update(const struct network_files *f, bool resolv, struct err *e);
@@ -505,7 +508,7 @@ uint64_t overlay_table_done_version(const struct overlay_table *t);
 
 /* Whether it is complete, and no older than what the kernel has; and saying that it may be. */
 bool overlay_table_is_sure(const struct overlay_table *t);
-void overlay_table_doubt(struct overlay_table *t);
+void overlay_table_mark_stale(struct overlay_table *t);
 /* The entry of a task, service or node, or NULL; and all of them. */
 const struct session_peer *overlay_table_find(const struct overlay_table *t, const char *id);
 void overlay_table_each(const struct overlay_table *t,

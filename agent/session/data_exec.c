@@ -335,7 +335,7 @@ static void exec_on_closed(struct stream *s, const struct err *why, void *data)
 	exec_call_free(exec_call_of(data));
 }
 
-void data_execs_ask(struct data_execs *d, const struct data_request *r)
+void data_execs_request(struct data_execs *d, const struct data_request *r)
 {
 	static const struct stream_ops ops = {.open = exec_on_open,
 					      .recv = exec_on_recv,

@@ -1,7 +1,7 @@
 /*
- * The agent's end of data streams that execute something (model/wire/data.h). It dials the manager that
- * asked, shows its ticket, and joins the stream to a process in a container of one of this node's
- * tasks. Called by main with what the session passes on; knows nothing of services.
+ * The agent's end of data streams that execute something (model/wire/data.h). It dials the manager
+ * that asked, shows its ticket, and joins the stream to a process in a container of one of this
+ * node's tasks. Called by main with what the session passes on; knows nothing of services.
  */
 #pragma once
 
@@ -13,6 +13,6 @@ struct data_execs;
 
 struct data_execs *data_execs_new(struct engine *e, struct stream_hub *hub);
 /* Begins a request. One that was begun already is ignored. */
-void data_execs_ask(struct data_execs *d, const struct data_request *r);
+void data_execs_request(struct data_execs *d, const struct data_request *r);
 /* Lets go of all requests; the processes run on. No callback comes after it. */
 void data_execs_free(struct data_execs *d);

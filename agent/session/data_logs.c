@@ -271,7 +271,7 @@ static void logs_on_closed(struct stream *s, const struct err *why, void *data)
 	logs_call_free(c);
 }
 
-void data_logs_ask(struct data_logs *d, const struct data_request *r)
+void data_logs_request(struct data_logs *d, const struct data_request *r)
 {
 	static const struct stream_ops ops = {.open = logs_on_open,
 					      .recv = logs_on_recv,

@@ -8,17 +8,17 @@
 
 #include "model/wire/session.h"
 
-#define KNOCK_MS 1500 /* for one manager to answer, before the next one is asked */
+#define MANAGER_PROBE_MS 1500 /* for one manager to answer, before the next one is asked */
 
-static void knock_open(struct stream *s, void *data)
+static void manager_probe_open(struct stream *s, void *data)
 {
 	(void)data;
 	(void)stream_send_copy(s, SESSION_BEAT, NULL, 0);
 }
 
-static void knock_recv(struct stream *s, const struct frame_view *f, void *data)
+static void manager_probe_recv(struct stream *s, const struct frame_view *f, void *data)
 {
-	struct knock *k = data;
+	struct manager_probe *k = data;
 
 	(void)f;
 	k->stream = NULL;
@@ -26,33 +26,34 @@ static void knock_recv(struct stream *s, const struct frame_view *f, void *data)
 	k->heard(k->arg);
 }
 
-static void knock_closed(struct stream *s, const struct err *why, void *data)
+static void manager_probe_closed(struct stream *s, const struct err *why, void *data)
 {
 	(void)s;
 	(void)why;
-	((struct knock *)data)->stream = NULL;
+	((struct manager_probe *)data)->stream = NULL;
 }
 
-static const struct stream_ops knock_ops = {
-	.open = knock_open,
-	.recv = knock_recv,
-	.closed = knock_closed,
+static const struct stream_ops manager_probe_ops = {
+	.open = manager_probe_open,
+	.recv = manager_probe_recv,
+	.closed = manager_probe_closed,
 };
 
-void knock_start(struct knock *k, struct stream_hub *hub, const char *manager, const char *address)
+void manager_probe_start(struct manager_probe *k, struct stream_hub *hub, const char *manager,
+			 const char *address)
 {
 	struct stream_target target = {
-		.address = k->address, .purpose = STREAM_SESSION, .timeout_ms = KNOCK_MS};
+		.address = k->address, .purpose = STREAM_SESSION, .timeout_ms = MANAGER_PROBE_MS};
 
 	if (k->stream)
 		return;
 	(void)snprintf(k->address, sizeof k->address, "%s", address);
 	(void)snprintf(k->manager, sizeof k->manager, "%s", manager);
-	if (stream_connect(hub, &target, &knock_ops, k, &k->stream, NULL) < 0)
+	if (stream_connect(hub, &target, &manager_probe_ops, k, &k->stream, NULL) < 0)
 		k->stream = NULL;
 }
 
-void knock_stop(struct knock *k)
+void manager_probe_stop(struct manager_probe *k)
 {
 	struct stream *s = k->stream;
 

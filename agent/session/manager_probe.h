@@ -9,15 +9,16 @@
 #include "base/stream/stream.h"
 
 /* Used in place; zeroed before the first use. */
-struct knock {
+struct manager_probe {
 	struct stream *stream; /* NULL: no manager is being asked */
 	char address[STREAM_ADDRESS_MAX];
 	char manager[ID_CLUSTER_LEN + 1];
-	/* The manager hears this node. Does not come after knock_stop(). */
+	/* The manager hears this node. Does not come after manager_probe_stop(). */
 	void (*heard)(void *arg);
 	void *arg;
 };
 
 /* Asks the manager at "IP:PORT". Does nothing while another one is being asked. */
-void knock_start(struct knock *k, struct stream_hub *hub, const char *manager, const char *address);
-void knock_stop(struct knock *k);
+void manager_probe_start(struct manager_probe *k, struct stream_hub *hub, const char *manager,
+			 const char *address);
+void manager_probe_stop(struct manager_probe *k);

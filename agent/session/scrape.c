@@ -199,11 +199,11 @@ static void scrape_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 		body_end(s);
 }
 
-static void scrape_on_alloc(uv_handle_t *h, size_t wish, uv_buf_t *ret)
+static void scrape_on_alloc(uv_handle_t *h, size_t request, uv_buf_t *ret)
 {
 	struct scrape *s = h->data;
 
-	(void)wish;
+	(void)request;
 	*ret = uv_buf_init(s->piece, PIECE);
 }
 

@@ -48,8 +48,8 @@ struct session_client {
 	struct dialer dialer;
 	uv_timer_t beat, flush, leave, listen, resync;
 	uint64_t resync_ms, resync_pause_ms; /* the last request for whole tables, and its pause */
-	struct knock knock;
-	size_t knocked; /* the number of the manager that was asked last */
+	struct manager_probe manager_probe;
+	size_t probed; /* the number of the manager that was asked last */
 	char better[ID_CLUSTER_LEN +
 		    1]; /* a manager that hears this node, to be tried next; "": none */
 	LIST_OF(struct session_manager) managers;
@@ -627,13 +627,13 @@ static bool manager_is_silent(struct session_client *c)
 }
 
 /* Another manager hears this node: the session moves there, unless its own is back. */
-static void knock_heard(void *arg)
+static void manager_probe_heard(void *arg)
 {
 	struct session_client *c = arg;
 
 	if (!manager_is_silent(c))
 		return;
-	(void)snprintf(c->better, sizeof c->better, "%s", c->knock.manager);
+	(void)snprintf(c->better, sizeof c->better, "%s", c->manager_probe.manager);
 	stream_abort(stream_of(c));
 }
 
@@ -647,13 +647,13 @@ static void session_listen_fire(uv_timer_t *t)
 	const struct session_manager *m;
 
 	if (!manager_is_silent(c)) {
-		knock_stop(&c->knock);
+		manager_probe_stop(&c->manager_probe);
 		return;
 	}
-	for (size_t i = 0; i < c->managers.n && !c->knock.stream; i++) {
-		m = &c->managers.v[c->knocked++ % c->managers.n];
+	for (size_t i = 0; i < c->managers.n && !c->manager_probe.stream; i++) {
+		m = &c->managers.v[c->probed++ % c->managers.n];
 		if (strcmp(m->node, stream_peer(stream_of(c))->node_id) != 0)
-			knock_start(&c->knock, c->config.hub, m->node, m->addr);
+			manager_probe_start(&c->manager_probe, c->config.hub, m->node, m->addr);
 	}
 }
 
@@ -675,10 +675,10 @@ void session_client_measured(struct session_client *c, const struct session_meas
 		session_message_send(c, SESSION_MEASURED, &session_measured_table, m);
 }
 
-void session_client_leases(struct session_client *c, const struct lease_wishes *w)
+void session_client_leases(struct session_client *c, const struct lease_requests *w)
 {
 	if (c->open && !c->closing)
-		session_message_send(c, SESSION_LEASES, &lease_wishes_table, w);
+		session_message_send(c, SESSION_LEASES, &lease_requests_table, w);
 }
 
 int session_client_share(struct session_client *c, const struct share_report *r)
@@ -723,8 +723,8 @@ struct session_client *session_client_new(const struct session_client_config *co
 	(void)uv_timer_init(config->loop, &c->listen);
 	(void)uv_timer_init(config->loop, &c->resync);
 	c->resync.data = c->beat.data = c->flush.data = c->leave.data = c->listen.data = c;
-	c->knock = (struct knock){.heard = knock_heard, .arg = c};
-	c->knocked =
+	c->manager_probe = (struct manager_probe){.heard = manager_probe_heard, .arg = c};
+	c->probed =
 		(size_t)(random_u64() % (n + 1)); /* so that not all nodes go to the same manager */
 	(void)uv_timer_start(&c->listen, session_listen_fire, LISTEN_MS, LISTEN_MS);
 	(void)uv_timer_start(&c->beat, beat_fire, c->heartbeat_ms, c->heartbeat_ms);
@@ -769,6 +769,6 @@ void session_client_close(struct session_client *c, void (*done)(void *arg), voi
 	uv_close((uv_handle_t *)&c->leave, session_timer_closed);
 	uv_close((uv_handle_t *)&c->listen, session_timer_closed);
 	uv_close((uv_handle_t *)&c->resync, session_timer_closed);
-	knock_stop(&c->knock);
+	manager_probe_stop(&c->manager_probe);
 	dialer_close(&c->dialer, session_dialer_closed);
 }

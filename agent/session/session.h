@@ -87,7 +87,7 @@ void session_client_leave(struct session_client *c, void (*left)(void *arg), voi
 /* What was measured. Without a session it is dropped, since the next report comes soon. */
 void session_client_measured(struct session_client *c, const struct session_measured *m);
 /* Dropped without a session. If no answer comes, the caller asks again. */
-void session_client_leases(struct session_client *c, const struct lease_wishes *w);
+void session_client_leases(struct session_client *c, const struct lease_requests *w);
 /* Dropped without a session, as well. -ENOTSUP: its manager is too old to share images. */
 int session_client_share(struct session_client *c, const struct share_report *r);
 /* -ENOTCONN: there is no session. -ENOTSUP: its manager is too old to pass it on. */

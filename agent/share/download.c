@@ -16,7 +16,7 @@
 
 /* One part of an image, from however many nodes it takes. */
 struct taking {
-	struct want *want;
+	struct pending *pending;
 	const struct supply_part *part;
 	struct cancel *cancel;
 	struct share_request request;
@@ -42,7 +42,7 @@ static void taking_done(struct taking *t)
 
 static bool source_choose(struct taking *t)
 {
-	struct want *w = t->want;
+	struct pending *w = t->pending;
 	size_t n = w->order.sources.n;
 
 	for (size_t i = 0; i < n; i++) {
@@ -63,20 +63,20 @@ static bool source_choose(struct taking *t)
 
 static bool sources_are_unlike(const struct taking *t)
 {
-	LIST_EACH (s, &t->want->order.sources)
+	LIST_EACH (s, &t->pending->order.sources)
 		if (!strs_has(&t->unlike, s->node))
 			return false;
-	return t->want->order.sources.n > 0;
+	return t->pending->order.sources.n > 0;
 }
 
 /* Only a node that the leader still names is waited for: another may be waiting for this one. */
 static bool source_is_named(const struct taking *t)
 {
-	auto_share_lock *held = share_lock(t->want->share);
+	auto_share_lock *held = share_lock(t->pending->share);
 
-	LIST_EACH (s, &t->want->order.sources)
+	LIST_EACH (s, &t->pending->order.sources)
 		if (strcmp(s->node, t->source.node) == 0)
-			return !t->want->report.at_registry;
+			return !t->pending->report.at_registry;
 	return false;
 }
 
@@ -84,7 +84,7 @@ static bool source_is_named(const struct taking *t)
  */
 static int source_await(struct taking *t, struct err *e)
 {
-	struct want *w = t->want;
+	struct pending *w = t->pending;
 	auto_share_lock *h = share_lock(w->share);
 
 	while (!w->report.at_registry && w->order.kind != SHARE_REGISTRY) {
@@ -105,19 +105,19 @@ static int source_await(struct taking *t, struct err *e)
 
 static void source_avoid(struct taking *t)
 {
-	auto_share_lock *held = share_lock(t->want->share);
+	auto_share_lock *held = share_lock(t->pending->share);
 
 	if (!t->replaced)
-		want_avoid(t->want, t->source.node, &t->why);
+		pending_pull_avoid(t->pending, t->source.node, &t->why);
 }
 
 /* Before its bytes are handed on: whoever unpacks them may find them damaged at once. */
 static void source_note(struct taking *t)
 {
-	auto_share_lock *held = share_lock(t->want->share);
+	auto_share_lock *held = share_lock(t->pending->share);
 
 	if (t->request.blob)
-		strmap_set(&t->want->senders, t->request.blob, t->source.node);
+		strmap_set(&t->pending->senders, t->request.blob, t->source.node);
 }
 
 /* ---- From one node ---- */
@@ -147,7 +147,7 @@ static int answer_take(struct taking *t, struct wire *wire)
 	uint64_t from = t->request.from, data_ms = clock_mono_ms();
 	int rc = 0;
 
-	while (rc == 0 && !cancel_is_said(t->cancel)) {
+	while (rc == 0 && !cancel_is_signaled(t->cancel)) {
 		auto_frame *f = NULL;
 
 		rc = wire_receive(wire, &f, &t->why);
@@ -163,7 +163,7 @@ static int answer_take(struct taking *t, struct wire *wire)
 	return rc < 0 ? rc : -ECANCELED;
 }
 
-static int source_ask_once(struct taking *t)
+static int source_request_once(struct taking *t)
 {
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 	struct wire *wire;
@@ -171,7 +171,7 @@ static int source_ask_once(struct taking *t)
 
 	if (rc < 0)
 		return err_code(&t->why, rc, "cannot ask for it");
-	wire = wire_dial(t->want->share, &t->source, t->cancel);
+	wire = wire_dial(t->pending->share, &t->source, t->cancel);
 	rc = wire_send(wire, frame_take(SHARE_REQUEST, &bytes), &t->why);
 	if (rc == 0)
 		rc = answer_take(t, wire);
@@ -180,7 +180,7 @@ static int source_ask_once(struct taking *t)
 }
 
 /* Again and again, while there is hope. */
-static int source_ask(struct taking *t)
+static int source_request(struct taking *t)
 {
 	struct backoff backoff = {.min_ms = 10, .max_ms = 500};
 	uint64_t since_ms = clock_mono_ms();
@@ -188,7 +188,7 @@ static int source_ask(struct taking *t)
 	t->replaced = false;
 	for (;;) {
 		uint64_t before = t->request.from;
-		int rc = source_ask_once(t);
+		int rc = source_request_once(t);
 		uint64_t patience_ms = rc == -EBUSY ? LIMIT_SHARE_STALL_MS : PATIENCE_MS;
 
 		t->replaced = rc < 0 && (t->replaced || !source_is_named(t));
@@ -208,17 +208,17 @@ int take_blob(struct supply *s, const struct supply_part *part, struct cancel *c
 	      struct err *e)
 {
 	auto_taking t = {
-		.want = container_of(s, struct want, supply),
+		.pending = container_of(s, struct pending, supply),
 		.part = part,
 		.cancel = cancel,
 		.request = {.blob = xstrdup(part->digest), .layer = (uint32_t)part->layer}};
 	int rc;
 
 	while ((rc = source_await(&t, e)) == SUPPLY_GIVEN) {
-		rc = source_ask(&t);
+		rc = source_request(&t);
 		if (rc == 0 || t.refused)
 			return rc;
-		if (cancel_is_said(cancel))
+		if (cancel_is_signaled(cancel))
 			return err_set(e, -ECANCELED, "it was cancelled");
 		if (rc == -ENODATA)
 			strs_add(&t.unlike, t.source.node);
@@ -237,13 +237,13 @@ static int offer_gather(void *arg, const void *p, size_t n)
 
 static int offer_judge(struct taking *t, const struct image_offer *o)
 {
-	struct offer_wish wish = share_wish(&t->request.name);
+	struct offer_request request = share_download_request(&t->request.name);
 	struct image_config config = {0};
 	int rc;
 
-	if (!wish.digest)
-		wish.digest = str_or_empty(t->id);
-	rc = offer_prove(o, &wish, &t->why);
+	if (!request.digest)
+		request.digest = str_or_empty(t->id);
+	rc = offer_prove(o, &request, &t->why);
 	if (rc < 0)
 		return rc;
 	rc = offer_config(o, &config, &t->why);
@@ -251,7 +251,7 @@ static int offer_judge(struct taking *t, const struct image_offer *o)
 	return rc;
 }
 
-static int offer_ask(struct taking *t, struct image_offer *ret)
+static int offer_request(struct taking *t, struct image_offer *ret)
 {
 	auto_buf bytes = BUF_INIT(OFFER_MAX);
 	const struct supply_part part = {.take = offer_gather, .arg = &bytes};
@@ -260,7 +260,7 @@ static int offer_ask(struct taking *t, struct image_offer *ret)
 	t->part = &part;
 	t->request.from = 0;
 	t->refused = 0;
-	rc = source_ask(t);
+	rc = source_request(t);
 	t->part = NULL;
 	if (rc < 0)
 		return t->refused ? err_code(&t->why, rc, "cannot take its offer") : rc;
@@ -275,11 +275,11 @@ static int offer_ask(struct taking *t, struct image_offer *ret)
 
 int take_offer(struct supply *s, struct cancel *cancel, struct image_offer *ret, struct err *e)
 {
-	auto_taking t = {.want = container_of(s, struct want, supply), .cancel = cancel};
+	auto_taking t = {.pending = container_of(s, struct pending, supply), .cancel = cancel};
 	int rc;
 
-	while ((rc = source_await(&t, e)) == SUPPLY_GIVEN && offer_ask(&t, ret) < 0) {
-		if (cancel_is_said(cancel))
+	while ((rc = source_await(&t, e)) == SUPPLY_GIVEN && offer_request(&t, ret) < 0) {
+		if (cancel_is_signaled(cancel))
 			return err_set(e, -ECANCELED, "it was cancelled");
 		source_avoid(&t);
 	}

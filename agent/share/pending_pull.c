@@ -12,25 +12,25 @@
 #include "runtime/image/format/digest.h"
 #include "runtime/image/format/platform.h"
 
-void want_changed(struct want *w)
+void pending_pull_changed(struct pending *w)
 {
 	w->report_due = true;
 	share_wake(w->share);
 }
 
-void want_avoid(struct want *w, const char *node, const struct err *why)
+void pending_pull_avoid(struct pending *w, const char *node, const struct err *why)
 {
 	if (strs_has(&w->report.avoid, node))
 		return;
 	strs_add(&w->report.avoid, node);
 	(void)err_set(&w->why, why->code, "node %s has it, but did not deliver: %.200s", node,
 		      err_text(why));
-	want_changed(w);
+	pending_pull_changed(w);
 }
 
-const struct image_offer *wants_offer(struct share *h, const struct share_name *name)
+const struct image_offer *pending_pulls_offer(struct share *h, const struct share_name *name)
 {
-	for (const struct want *w = h->wants; w; w = w->next)
+	for (const struct pending *w = h->pendings; w; w = w->next)
 		if (w->offer.config && table_equal(&share_name_table, &w->report.name, name))
 			return &w->offer;
 	return NULL;
@@ -38,21 +38,21 @@ const struct image_offer *wants_offer(struct share *h, const struct share_name *
 
 /* ---- What the pull says, on its threads ---- */
 
-static void want_resolved(struct supply *s, const char *digest)
+static void pending_pull_resolved(struct supply *s, const char *digest)
 {
-	struct want *w = container_of(s, struct want, supply);
+	struct pending *w = container_of(s, struct pending, supply);
 	auto_share_lock *held = share_lock(w->share);
 
 	str_set(&w->report.name.digest, digest);
 	w->report.unlisted = !digest;
 	table_done(&share_order_table, &w->order);
 	w->heard_ms = clock_mono_ms();
-	want_changed(w);
+	pending_pull_changed(w);
 }
 
-static void want_begun(struct supply *s, const struct image_offer *o, bool at_registry)
+static void pending_pull_begun(struct supply *s, const struct image_offer *o, bool at_registry)
 {
-	struct want *w = container_of(s, struct want, supply);
+	struct pending *w = container_of(s, struct pending, supply);
 	auto_share_lock *held = share_lock(w->share);
 	char id[DIGEST_TEXT_LEN + 1];
 
@@ -61,32 +61,32 @@ static void want_begun(struct supply *s, const struct image_offer *o, bool at_re
 	w->report.at_registry |= at_registry;
 	table_done(&image_offer_table, &w->offer);
 	table_copy(&image_offer_table, &w->offer, o);
-	want_changed(w);
+	pending_pull_changed(w);
 }
 
-static bool want_blame(struct supply *s, const char *digest, const struct err *why)
+static bool pending_pull_blame(struct supply *s, const char *digest, const struct err *why)
 {
-	struct want *w = container_of(s, struct want, supply);
+	struct pending *w = container_of(s, struct pending, supply);
 	auto_share_lock *held = share_lock(w->share);
 	const char *node = strmap_get(&w->senders, digest);
 
 	if (!node)
 		return false;
-	want_avoid(w, node, why);
+	pending_pull_avoid(w, node, why);
 	strmap_remove(&w->senders, digest);
 	return true;
 }
 
-static void want_hold(struct supply *s)
+static void pending_pull_hold(struct supply *s)
 {
-	struct want *w = container_of(s, struct want, supply);
+	struct pending *w = container_of(s, struct pending, supply);
 
 	w->holds++;
 }
 
-static void want_release(struct supply *s)
+static void pending_pull_release(struct supply *s)
 {
-	struct want *w = container_of(s, struct want, supply);
+	struct pending *w = container_of(s, struct pending, supply);
 
 	if (--w->holds > 0)
 		return;
@@ -100,7 +100,7 @@ static void want_release(struct supply *s)
 
 /* ---- On the loop ---- */
 
-static void want_report(struct want *w)
+static void pending_pull_report(struct pending *w)
 {
 	struct share *h = w->share;
 
@@ -113,23 +113,23 @@ static void want_report(struct want *w)
 		w->report.at_registry = true;
 }
 
-void wants_report(struct share *h, bool all)
+void pending_pulls_report(struct share *h, bool all)
 {
-	for (struct want *w = h->wants; w; w = w->next)
+	for (struct pending *w = h->pendings; w; w = w->next)
 		if (all || w->report_due)
-			want_report(w);
+			pending_pull_report(w);
 }
 
-bool wants_ordered(struct share *h, const struct share_order *o)
+bool pending_pulls_ordered(struct share *h, const struct share_order *o)
 {
 	bool ret = false;
 
-	for (struct want *w = h->wants; w; w = w->next) {
+	for (struct pending *w = h->pendings; w; w = w->next) {
 		if (!table_equal(&share_name_table, &w->report.name, &o->name))
 			continue;
 		ret = true;
-		if (o->kind == SHARE_LOOK) {
-			want_report(w);
+		if (o->kind == SHARE_LOOKUP) {
+			pending_pull_report(w);
 			continue;
 		}
 		table_done(&share_order_table, &w->order);
@@ -141,7 +141,7 @@ bool wants_ordered(struct share *h, const struct share_order *o)
 	return ret;
 }
 
-static int want_name(const char *ref, struct share_name *ret)
+static int pending_pull_name(const char *ref, struct share_name *ret)
 {
 	struct image_platform platform = {0};
 	auto_ref parsed = {0};
@@ -156,43 +156,43 @@ static int want_name(const char *ref, struct share_name *ret)
 	return 0;
 }
 
-struct supply *share_want(struct share *h, const char *ref)
+struct supply *pending_pull(struct share *h, const char *ref)
 {
 	auto_share_lock *held = share_lock(h);
 	struct share_name name;
-	struct want *w;
+	struct pending *w;
 
-	if (!held->open || want_name(ref, &name) < 0)
+	if (!held->open || pending_pull_name(ref, &name) < 0)
 		return NULL;
 	w = xcalloc(1, sizeof *w);
 	w->supply = (struct supply){.offer = take_offer,
 				    .blob = take_blob,
-				    .resolved = want_resolved,
-				    .begun = want_begun,
-				    .blame = want_blame,
-				    .hold = want_hold,
-				    .release = want_release};
+				    .resolved = pending_pull_resolved,
+				    .begun = pending_pull_begun,
+				    .blame = pending_pull_blame,
+				    .hold = pending_pull_hold,
+				    .release = pending_pull_release};
 	w->share = h;
 	w->holds = 1;
-	w->report = (struct share_report){.name = name, .state = SHARE_WANTS};
+	w->report = (struct share_report){.name = name, .state = SHARE_PENDING};
 	table_copy(&share_name_table, &w->told, &name);
 	w->heard_ms = clock_mono_ms();
 	w->spread = (unsigned)random_u64();
-	LL_PREPEND(h->wants, w);
-	want_changed(w);
+	LL_PREPEND(h->pendings, w);
+	pending_pull_changed(w);
 	return &w->supply;
 }
 
-void share_want_end(struct supply *s, int status, struct err *e)
+void pending_pull_end(struct supply *s, int status, struct err *e)
 {
-	struct want *w = container_of(s, struct want, supply);
+	struct pending *w = container_of(s, struct pending, supply);
 	auto_share_lock *h = share_lock(w->share);
 
-	LL_DELETE(h->wants, w);
+	LL_DELETE(h->pendings, w);
 	w->report.state = status == 0 ? SHARE_HAS : SHARE_LACKS;
 	if (status < 0 && status != -ECANCELED)
 		w->report.state = SHARE_FAILED;
-	want_report(w);
+	pending_pull_report(w);
 	w->report.at_registry = true; /* for blobs that others have joined */
 	if (w->why.code)
 		log_warn("image %s: %s", w->report.name.ref, w->why.msg);
@@ -205,5 +205,5 @@ void share_want_end(struct supply *s, int status, struct err *e)
 		(void)err_wrap(e, "%s. And from the registry", w->why.msg);
 	else if (w->report.state == SHARE_FAILED && w->report.unlisted && !w->report.id)
 		(void)err_wrap(e, "no node offers the image, and it cannot be pulled");
-	want_release(s);
+	pending_pull_release(s);
 }

@@ -75,15 +75,15 @@ static struct share_query *query_start(struct share *h, enum share_state state, 
 	return q;
 }
 
-struct share_query *engine_share_ask_pin(struct engine *e, const char *task, share_answered done,
-					 void *arg)
+struct share_query *engine_share_request_pin(struct engine *e, const char *task,
+					     share_answered done, void *arg)
 {
 	return query_start(e->share, SHARE_NEEDS_PIN, task, LIMIT_SHARE_SILENCE_MS, done, arg);
 }
 
-bool share_ask_keep(struct share *h, share_answered done, void *arg)
+bool share_request_keep(struct share *h, share_answered done, void *arg)
 {
-	return h->link.hub && query_start(h, SHARE_PRUNES, NULL, LIMIT_SHARE_LOOK_MS, done, arg);
+	return h->link.hub && query_start(h, SHARE_PRUNES, NULL, LIMIT_SHARE_LOOKUP_MS, done, arg);
 }
 
 static bool query_matches(const struct share_report *request, const struct share_order *o)

@@ -179,7 +179,7 @@ static int send_layer(struct send *s, struct err *e)
 static int send_admit(struct send *s, struct err *e)
 {
 	auto_share_lock *h = share_lock(s->share);
-	const struct image_offer *arriving = wants_offer(h, &s->request.name);
+	const struct image_offer *arriving = pending_pulls_offer(h, &s->request.name);
 
 	if (!grant_find(h, s->node, &s->request.name))
 		return grant_missing(s->node, e);
@@ -191,7 +191,7 @@ static int send_admit(struct send *s, struct err *e)
 static int send_prepare(struct send *s, struct err *e)
 {
 	auto_frame *f = NULL;
-	struct offer_wish wish;
+	struct offer_request request;
 	int rc = wire_receive(s->wire, &f, e);
 
 	if (rc < 0)
@@ -202,8 +202,8 @@ static int send_prepare(struct send *s, struct err *e)
 	rc = send_admit(s, e);
 	if (rc < 0 || s->offer.config)
 		return rc;
-	wish = share_wish(&s->request.name);
-	return offer_find(s->store, &wish, &s->offer, NULL, e);
+	request = share_download_request(&s->request.name);
+	return offer_find(s->store, &request, &s->offer, NULL, e);
 }
 
 static int send_answer(struct send *s, struct err *e)

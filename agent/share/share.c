@@ -33,7 +33,7 @@ int share_wait(struct share *h, pthread_cond_t *cond, struct cancel *cancel, str
 {
 	struct timespec until;
 
-	if (cancel_is_said(cancel))
+	if (cancel_is_signaled(cancel))
 		return err_set(e, -ECANCELED, "it was cancelled");
 	(void)clock_gettime(CLOCK_MONOTONIC, &until);
 	until.tv_nsec += NAP_NS;
@@ -61,11 +61,11 @@ static void share_tick(uv_timer_t *t)
 {
 	auto_share_lock *h = share_lock(t->data);
 
-	wants_report(h, true);
+	pending_pulls_report(h, true);
 	wires_nudge(h, SHARE_ALIVE);
 	grants_expire(h, clock_mono_ms());
 	share_expect(h);
-	if (!h->wants && !h->grants && !h->sends)
+	if (!h->pendings && !h->grants && !h->sends)
 		(void)uv_timer_stop(t);
 }
 
@@ -73,7 +73,7 @@ static void share_woken(uv_async_t *wake)
 {
 	auto_share_lock *h = share_lock(wake->data);
 
-	wants_report(h, false);
+	pending_pulls_report(h, false);
 	wires_serve(h);
 	if (!uv_is_active((uv_handle_t *)&h->tick))
 		(void)uv_timer_start(&h->tick, share_tick, SHARE_REPEAT_MS, SHARE_REPEAT_MS);
@@ -91,11 +91,11 @@ struct look {
 static void look_run(struct job *j)
 {
 	struct look *l = container_of(j, struct look, job);
-	const struct offer_wish wish = share_wish(&l->report.name);
+	const struct offer_request request = share_download_request(&l->report.name);
 	char id[DIGEST_TEXT_LEN + 1];
 	struct image_offer offer;
 
-	if (offer_find(l->store, &wish, &offer, &l->report.created_ns, &j->err) < 0)
+	if (offer_find(l->store, &request, &offer, &l->report.created_ns, &j->err) < 0)
 		return;
 	digest_of(offer.config, strlen(offer.config), id);
 	l->report.state = SHARE_HAS;
@@ -106,10 +106,10 @@ static void look_run(struct job *j)
 /* A want that has come meanwhile is the answer. */
 static void look_answer(struct look *l)
 {
-	const struct share_order again = {.name = l->report.name, .kind = SHARE_LOOK};
+	const struct share_order again = {.name = l->report.name, .kind = SHARE_LOOKUP};
 	auto_share_lock *h = share_lock(l->share);
 
-	if (!wants_ordered(h, &again))
+	if (!pending_pulls_ordered(h, &again))
 		(void)share_report(h, &l->report);
 }
 
@@ -144,7 +144,7 @@ static bool order_is_whole(const struct share_order *o)
 	LIST_EACH (source, &o->sources)
 		if (!source->node || !source->addr)
 			return false;
-	return o->name.ref && (o->node || o->kind == SHARE_LOOK);
+	return o->name.ref && (o->node || o->kind == SHARE_LOOKUP);
 }
 
 static void transfer_ordered(struct share *share, const struct share_order *o)
@@ -155,11 +155,11 @@ static void transfer_ordered(struct share *share, const struct share_order *o)
 		return;
 	if (h->link.off) {
 		(void)share_report(h, &(struct share_report){.name = o->name});
-	} else if (o->kind == SHARE_LOOK) {
-		if (!wants_ordered(h, o))
+	} else if (o->kind == SHARE_LOOKUP) {
+		if (!pending_pulls_ordered(h, o))
 			share_look(h, &o->name);
 	} else if (strcmp(o->node, h->link.node) == 0) {
-		(void)wants_ordered(h, o);
+		(void)pending_pulls_ordered(h, o);
 	} else if (o->kind == SHARE_TAKE) {
 		grant_give(h, o);
 		share_expect(h);

@@ -17,9 +17,9 @@ void share_close(struct share *h);
 void share_free(struct share *h);
 
 /* The swarm as the supply of one pull. NULL when this node shares no images. */
-struct supply *share_want(struct share *h, const char *ref);
+struct supply *pending_pull(struct share *h, const char *ref);
 /* That pull has ended. To the error of one that failed is added why other nodes did not help. */
-void share_want_end(struct supply *s, int status, struct err *e);
+void pending_pull_end(struct supply *s, int status, struct err *e);
 
 /* Asks which images a prune must keep. Outside a swarm it returns false and never calls `done`. */
-bool share_ask_keep(struct share *h, share_answered done, void *arg);
+bool share_request_keep(struct share *h, share_answered done, void *arg);

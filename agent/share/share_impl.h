@@ -11,11 +11,11 @@
 
 /* An image that a pull of this node waits for. All but the first three are under the share's lock.
  */
-struct want {
+struct pending {
 	struct supply supply;
 	struct share *share;
 	atomic_uint holds;
-	struct want *next;
+	struct pending *next;
 	struct share_report report; /* how it stands */
 	bool report_due;
 	struct share_name told;   /* the name under which the leader knows it */
@@ -42,7 +42,7 @@ struct share {
 	pthread_cond_t ordered; /* a want has an order, or has ended */
 	bool open;              /* there is a loop to be woken */
 	uv_async_t wake;
-	struct want *wants;
+	struct pending *pendings;
 	struct grant *grants;
 	struct wire *wires;
 };
@@ -61,22 +61,22 @@ int share_wait(struct share *h, pthread_cond_t *cond, struct cancel *cancel, str
 /* On the loop. Without a link it is lost. */
 int share_report(struct share *h, const struct share_report *r);
 
-static inline struct offer_wish share_wish(const struct share_name *name)
+static inline struct offer_request share_download_request(const struct share_name *name)
 {
-	return (struct offer_wish){name->ref, name->digest, name->platform};
+	return (struct offer_request){name->ref, name->digest, name->platform};
 }
 
 /* ---- want.c; all with the lock held ---- */
 
 /* On the loop: reports those that have changed, or all. */
-void wants_report(struct share *h, bool all);
+void pending_pulls_report(struct share *h, bool all);
 /* On the loop: whether there is a want of that name. */
-bool wants_ordered(struct share *h, const struct share_order *o);
+bool pending_pulls_ordered(struct share *h, const struct share_order *o);
 /* The offer of an image that is on its way here, or NULL. */
-const struct image_offer *wants_offer(struct share *h, const struct share_name *name);
-void want_changed(struct want *w);
+const struct image_offer *pending_pulls_offer(struct share *h, const struct share_name *name);
+void pending_pull_changed(struct pending *w);
 /* That node is not asked again. */
-void want_avoid(struct want *w, const char *node, const struct err *why);
+void pending_pull_avoid(struct pending *w, const char *node, const struct err *why);
 
 /* ---- take.c: offer() and blob() of a want's supply ---- */
 

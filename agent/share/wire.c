@@ -76,7 +76,7 @@ static void wire_end(struct wire *w, int code, const char *text)
 	(void)pthread_cond_signal(&w->changed);
 	if (w->to.node)
 		return;
-	cancel_say(w->cancel);
+	cancel_signal(w->cancel);
 	fetcher_wake(w->share->fetcher);
 }
 

@@ -101,7 +101,8 @@ static const struct err *volume_err_of(const struct job *j)
 	return j->status < 0 ? &j->err : NULL;
 }
 
-void volume_tell(struct engine *e, const char *name, const char *action, const struct strmap *more)
+void volume_event_emit(struct engine *e, const char *name, const char *action,
+		       const struct strmap *more)
 {
 	struct strmap attributes = {0};
 	const struct engine_event ev = {
@@ -119,7 +120,7 @@ static void got_done(struct job *j)
 	struct volume_job *v = job_of(j);
 
 	if (v->is_new)
-		volume_tell(v->engine, v->made.name, "create", NULL);
+		volume_event_emit(v->engine, v->made.name, "create", NULL);
 	v->got(v->arg, j->status, &v->found, volume_err_of(j));
 	volume_job_free(v);
 }
@@ -258,8 +259,7 @@ bool engine_volume_users(struct engine *e, const char *name, struct strs *ret)
 {
 	bool used = volume_claims_users(e->volumes, name, ret);
 
-	CONTAINERS_EACH(entry, e)
-	{
+	CONTAINERS_EACH (entry, e) {
 		LIST_EACH (m, &entry->c->mounts) {
 			if (!m->name || strcmp(m->name, name) != 0)
 				continue;
@@ -316,7 +316,7 @@ static void volume_remove_done(struct job *j)
 	STRS_EACH (name, &v->names)
 		volume_claims_removed(v->engine->volumes, name);
 	STRS_EACH (name, &v->removed.names)
-		volume_tell(v->engine, name, "destroy", NULL);
+		volume_event_emit(v->engine, name, "destroy", NULL);
 	v->gone(v->arg, j->status, &v->removed, volume_err_of(j));
 	volume_job_free(v);
 }

@@ -7,4 +7,5 @@
 #include "agent/engine/engine_impl.h"
 
 /* Tells those who watch events. `more` (may be NULL) are attributes besides the driver. */
-void volume_tell(struct engine *e, const char *name, const char *action, const struct strmap *more);
+void volume_event_emit(struct engine *e, const char *name, const char *action,
+		       const struct strmap *more);

@@ -168,7 +168,7 @@ static void image_pulled(void *arg, int status, const struct pull_result *result
 	    i->unpinned_task) { /* the registry has recovered: the tag can be pinned now */
 		auto_free char *task = TAKE_PTR(i->unpinned_task);
 
-		i->query = engine_share_ask_pin(i->engine, task, image_pinned, i);
+		i->query = engine_share_request_pin(i->engine, task, image_pinned, i);
 		return;
 	}
 	i->id = n ? xstrdup(results[0].id) : NULL;
@@ -350,7 +350,7 @@ struct task_image *task_image_need(struct engine *e, const struct task *t,
 	if (!pin && tpl->pins_on_request && image_is_tag(i->ref) &&
 	    t->status.state < TASK_STARTING) {
 		i->unpinned_task = xstrdup(t->o.id);
-		i->query = engine_share_ask_pin(e, t->o.id, image_pinned, i);
+		i->query = engine_share_request_pin(e, t->o.id, image_pinned, i);
 	} else {
 		image_look_for(i, pin);
 	}

@@ -49,9 +49,9 @@ static void plan_answered(void *arg)
 }
 
 /* What is asked of the plan; 0, or the reason in r->err. */
-typedef int (*plan_asker)(struct api_req *r, struct plan *plan);
+typedef int (*plan_requester)(struct api_req *r, struct plan *plan);
 
-static void plan_reply(struct api_req *r, plan_asker ask)
+static void plan_reply(struct api_req *r, plan_requester ask)
 {
 	struct manager *m = api_manager(r);
 	struct planning *p;
@@ -77,72 +77,72 @@ static void plan_reply(struct api_req *r, plan_asker ask)
 	plan_run(plan, world, plan_answered, p);
 }
 
-static int update_ask(struct api_req *r, struct plan *plan)
+static int update_request(struct api_req *r, struct plan *plan)
 {
 	struct service_spec spec = {0};
 	struct control_request request = {0};
 	int rc = api_service_update_read(r, &spec, &request);
 
 	if (rc == 0)
-		rc = plan_ask(plan, &request, &r->err);
+		rc = plan_request(plan, &request, &r->err);
 	table_done(&service_spec_table, &spec);
 	return rc;
 }
 
-static int create_ask(struct api_req *r, struct plan *plan)
+static int create_request(struct api_req *r, struct plan *plan)
 {
 	struct service_spec spec = {0};
 	struct control_request request = {0};
 	int rc = api_service_create_read(r, &spec, &request);
 
 	if (rc == 0)
-		rc = plan_ask(plan, &request, &r->err);
+		rc = plan_request(plan, &request, &r->err);
 	table_done(&service_spec_table, &spec);
 	return rc;
 }
 
-static int all_ask(struct api_req *r, struct plan *plan)
+static int all_request(struct api_req *r, struct plan *plan)
 {
-	struct plan_wish wish = {0};
-	int rc = api_req_read(r, &plan_wish_table, &wish, &r->err);
+	struct plan_request request = {0};
+	int rc = api_req_read(r, &plan_request_table, &request, &r->err);
 
-	LIST_EACH (s, &wish.services)
+	LIST_EACH (s, &request.services)
 		api_service_defaults(s);
 	if (rc == 0)
-		rc = plan_ask_all(plan, &wish, &r->err);
-	table_done(&plan_wish_table, &wish);
+		rc = plan_request_all(plan, &request, &r->err);
+	table_done(&plan_request_table, &request);
 	return rc;
 }
 
 static void service_update_plan(struct api_req *r)
 {
-	plan_reply(r, update_ask);
+	plan_reply(r, update_request);
 }
 
 static void service_create_plan(struct api_req *r)
 {
-	plan_reply(r, create_ask);
+	plan_reply(r, create_request);
 }
 
 static void stack_plan(struct api_req *r)
 {
-	plan_reply(r, all_ask);
+	plan_reply(r, all_request);
 }
 
 /* Checked by the leader, whose state it is. */
 static void plan_check_handler(struct api_req *r)
 {
-	struct plan_check_wish body = {0};
+	struct plan_check_request body = {0};
 	struct control_request request = {.op = CONTROL_PLAN_CHECK};
 
-	if (api_req_read(r, &plan_check_wish_table, &body, &r->err) < 0) {
+	if (api_req_read(r, &plan_check_request_table, &body, &r->err) < 0) {
 		api_reply_error(r, &r->err);
 	} else {
 		request.ids = body.services; /* lent */
 		request.check = body.index;
 		api_control(r, &request, 200, NULL);
 	}
-	table_done(&plan_check_wish_table, &body);
+	table_done(&plan_check_request_table, &body);
 }
 
 static const struct api_route routes[] = {

@@ -48,14 +48,14 @@ static char *first_address(const struct strs *cidrs)
 	return cidrs->n ? xstrndup(cidrs->v[0], strcspn(cidrs->v[0], "/")) : NULL;
 }
 
-static void overlay_front_add(struct engine *e, const struct session_peer *p,
-			      struct overlay_view *ret)
+static void overlay_frontend_add(struct engine *e, const struct session_peer *p,
+				 struct overlay_view *ret)
 {
-	const struct session_front *published = engine_mesh_front(e, p->task);
-	struct overlay_service_view *s = MAP_PUT(&ret->services, p->front->names.v[0]);
+	const struct session_frontend *published = engine_mesh_frontend(e, p->task);
+	struct overlay_service_view *s = MAP_PUT(&ret->services, p->frontend->names.v[0]);
 
 	free(s->vip);
-	s->vip = first_address(&p->front->vips);
+	s->vip = first_address(&p->frontend->vips);
 	for (size_t i = 0; published && i < published->ports.n; i++) {
 		const struct port_config *port = &published->ports.v[i];
 		auto_free char *text =
@@ -88,8 +88,8 @@ void overlay_view_fill(struct engine *e, const char *network, bool verbose,
 
 		if (p->node && p->tunnel && !strmap_get(&nodes, p->node))
 			strmap_set(&nodes, p->node, p->tunnel);
-		if (verbose && p->front && p->front->names.n)
-			overlay_front_add(e, p, ret);
+		if (verbose && p->frontend && p->frontend->names.n)
+			overlay_frontend_add(e, p, ret);
 		else if (verbose && p->running)
 			overlay_task_add(p, ret);
 	}

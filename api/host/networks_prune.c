@@ -50,7 +50,7 @@ static void prune_controlled(void *arg, int status, const struct control_answer 
 	prune_answered(arg, status, e);
 }
 
-static void prune_ask(struct network_prune *p)
+static void prune_request(struct network_prune *p)
 {
 	const struct control_request request = {.op = CONTROL_NETWORK_REMOVE,
 						.id = p->ids.v[p->at]};
@@ -82,7 +82,7 @@ static void prune_go_on(struct network_prune *p)
 {
 	p->in_loop = true;
 	while (!p->waits && !p->err.code && p->at < p->ids.n)
-		prune_ask(p);
+		prune_request(p);
 	p->in_loop = false;
 	if (!p->waits)
 		prune_reply(p);

@@ -54,7 +54,7 @@ static void idle_task_say(struct trace_way *way, const struct service *s, const 
 
 	if (!why)
 		why = str_is_set(t->status.err) ? t->status.err : task_state_name(t->status.state);
-	trace_say(way, "tasks", TRACE_NOTE, "%s takes no traffic: %s", name, why);
+	trace_finding_add(way, "tasks", TRACE_NOTE, "%s takes no traffic: %s", name, why);
 }
 
 static void service_way_add(struct trace_report *report, const struct store *store,
@@ -80,13 +80,14 @@ static void service_way_add(struct trace_report *report, const struct store *sto
 			idle_task_say(way, s, t, n);
 		}
 	}
-	trace_say(way, "tasks", good ? TRACE_OK : TRACE_FAILED, "%zu of %zu take traffic", good,
-		  all);
+	trace_finding_add(way, "tasks", good ? TRACE_OK : TRACE_FAILED, "%zu of %zu take traffic",
+			  good, all);
 	if (!serving) {
 		trace_advise(way, "see `shoal service ps %s`", s->spec.name);
 	} else if (report->ways.n == 1) {
-		trace_say(way, "probe", TRACE_NOTE,
-			  "this node has no container in its networks, and no such port of it");
+		trace_finding_add(
+			way, "probe", TRACE_NOTE,
+			"this node has no container in its networks, and no such port of it");
 		trace_advise(way, "trace on the client's node, or on %s, which has a task",
 			     str_or_empty(serving->description.hostname));
 	}
@@ -102,7 +103,8 @@ static void trouble_way_add(struct trace_report *report, struct api_swarm *swarm
 		return;
 	way = LIST_ADD(&report->ways);
 	way->title = xstrdup("This node");
-	trace_say(way, "managers", TRACE_NOTE, "its tables may be out of date: %s", status.error);
+	trace_finding_add(way, "managers", TRACE_NOTE, "its tables may be out of date: %s",
+			  status.error);
 }
 
 static const char *target_text(const struct api_req *r)
@@ -127,7 +129,7 @@ static void report_send(struct api_req *r, struct trace_report *report)
 		return;
 	}
 	trouble_way_add(report, r->ctx);
-	report->verdict = trace_judge(report);
+	report->verdict = trace_evaluate(report);
 	api_reply_table(r, 200, &trace_report_table, report);
 }
 

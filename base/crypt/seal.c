@@ -150,8 +150,8 @@ static bool feed_ad(EVP_CIPHER_CTX *ctx, const uint8_t *header, const void *ad, 
 	       (ad_len == 0 || EVP_CipherUpdate(ctx, NULL, &n, ad, (int)ad_len) == 1);
 }
 
-int seal_box(struct sealer *s, const void *ad, size_t ad_len, const void *plain, size_t n,
-	     uint8_t *ret)
+int seal_record(struct sealer *s, const void *ad, size_t ad_len, const void *plain, size_t n,
+		uint8_t *ret)
 {
 	uint8_t nonce[SEAL_NONCE];
 	int done = 0;
@@ -184,10 +184,10 @@ static int open_prepare(struct sealer *s, const uint8_t *salt)
 	return s->open_ready ? 0 : -EIO;
 }
 
-int seal_open(struct sealer *s, const void *ad, size_t ad_len, const void *box, size_t n,
+int seal_open(struct sealer *s, const void *ad, size_t ad_len, const void *encrypted, size_t n,
 	      uint8_t *ret)
 {
-	const uint8_t *p = box;
+	const uint8_t *p = encrypted;
 	uint8_t nonce[SEAL_NONCE], tag[SEAL_TAG];
 	size_t len = n - SEAL_OVERHEAD;
 	int done = 0;

@@ -53,14 +53,14 @@ void sealer_free(struct sealer *s);
  * what the box must be opened with again (an entry's term and index, say); it is not stored.
  * 0, or -EMSGSIZE above 1 GiB.
  */
-int seal_box(struct sealer *s, const void *ad, size_t ad_len, const void *plain, size_t n,
-	     uint8_t *ret);
+int seal_record(struct sealer *s, const void *ad, size_t ad_len, const void *plain, size_t n,
+		uint8_t *ret);
 /*
  * Opens a box of `n` bytes into `ret`, which holds n - SEAL_OVERHEAD bytes and may be the place
  * of the box's own text (box + SEAL_HEADER) but not overlap it otherwise. -EBADMSG when the box,
  * the key or `ad` is not the right one; `ret` is zeroed then.
  */
-int seal_open(struct sealer *s, const void *ad, size_t ad_len, const void *box, size_t n,
+int seal_open(struct sealer *s, const void *ad, size_t ad_len, const void *encrypted, size_t n,
 	      uint8_t *ret);
 
 #define SEAL_HEADER 24

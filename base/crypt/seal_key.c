@@ -15,33 +15,33 @@
 #define KEY_FILE_PREFIX "shoal-data-key 1 "
 #define KEY_FILE_PLAIN "plain "
 #define KEY_FILE_SEALED "sealed "
-#define KEY_BOX_LEN (SEAL_KEY_LEN + SEAL_OVERHEAD)
+#define KEY_RECORD_LEN (SEAL_KEY_LEN + SEAL_OVERHEAD)
 #define KEY_FILE_MAX 512
 
 static const char key_ad[] = "shoal data key";
 
-static int key_box(const uint8_t *unlock, const uint8_t *key, uint8_t box[KEY_BOX_LEN],
-		   struct err *e)
+static int key_record(const uint8_t *unlock, const uint8_t *key, uint8_t encrypted[KEY_RECORD_LEN],
+		      struct err *e)
 {
 	struct seal_key *outer = seal_key_wrap(unlock);
 	struct sealer *s = NULL;
 	int rc = sealer_new(outer, &s, e);
 
 	if (rc == 0)
-		rc = seal_box(s, key_ad, sizeof key_ad, key, SEAL_KEY_LEN, box);
+		rc = seal_record(s, key_ad, sizeof key_ad, key, SEAL_KEY_LEN, encrypted);
 	sealer_free(s);
 	seal_key_unref(outer);
 	return rc;
 }
 
-static int key_unbox(const uint8_t *unlock, const uint8_t box[KEY_BOX_LEN], uint8_t *ret,
+static int key_unbox(const uint8_t *unlock, const uint8_t encrypted[KEY_RECORD_LEN], uint8_t *ret,
 		     struct err *e)
 {
 	struct seal_key *outer = seal_key_wrap(unlock);
 	struct sealer *s = NULL;
 	int rc = sealer_new(outer, &s, e);
 
-	if (rc == 0 && seal_open(s, key_ad, sizeof key_ad, box, KEY_BOX_LEN, ret) < 0)
+	if (rc == 0 && seal_open(s, key_ad, sizeof key_ad, encrypted, KEY_RECORD_LEN, ret) < 0)
 		rc = err_set(e, -ENOKEY, "the unlock key is not the right one");
 	sealer_free(s);
 	seal_key_unref(outer);
@@ -52,15 +52,15 @@ int seal_key_store(const struct seal_key *k, int dirfd, const char *name, const 
 		   struct err *e)
 {
 	char *text = secret_new(KEY_FILE_MAX);
-	uint8_t box[KEY_BOX_LEN];
+	uint8_t encrypted[KEY_RECORD_LEN];
 	size_t n;
-	int rc = unlock ? key_box(unlock, k->bytes, box, e) : 0;
+	int rc = unlock ? key_record(unlock, k->bytes, encrypted, e) : 0;
 
 	if (rc == 0) {
 		n = (size_t)snprintf(text, KEY_FILE_MAX, "%s%s", KEY_FILE_PREFIX,
 				     unlock ? KEY_FILE_SEALED : KEY_FILE_PLAIN);
 		if (unlock)
-			hex_encode(box, sizeof box, text + n);
+			hex_encode(encrypted, sizeof encrypted, text + n);
 		else
 			hex_encode(k->bytes, SEAL_KEY_LEN, text + n);
 		n = strlen(text);
@@ -113,16 +113,16 @@ static int key_parse(const char *text, const char *name, const uint8_t *unlock, 
 {
 	const char *rest = after(text, KEY_FILE_PREFIX);
 	const char *plain = after(rest, KEY_FILE_PLAIN), *sealed = after(rest, KEY_FILE_SEALED);
-	uint8_t box[KEY_BOX_LEN];
+	uint8_t encrypted[KEY_RECORD_LEN];
 
 	if (plain && hex_decode(plain, ret, SEAL_KEY_LEN) == 0)
 		return 0;
-	if (!sealed || hex_decode(sealed, box, sizeof box) < 0)
+	if (!sealed || hex_decode(sealed, encrypted, sizeof encrypted) < 0)
 		return err_set(e, -EBADMSG, "the data key %s is damaged", name);
 	if (!unlock)
 		return err_set(e, -ENOKEY,
 			       "Swarm is encrypted and needs to be unlocked before it can be used");
-	return key_unbox(unlock, box, ret, e);
+	return key_unbox(unlock, encrypted, ret, e);
 }
 
 int seal_key_load(int dirfd, const char *name, const uint8_t *unlock, struct seal_key **ret,

@@ -222,7 +222,7 @@ size_t secret_loose(void)
 	return loose;
 }
 
-void secret_loose_tell(void (*tell)(int why))
+void secret_unlocked_report(void (*tell)(int why))
 {
 	__atomic_store_n(&m.tell, tell, __ATOMIC_RELEASE);
 }

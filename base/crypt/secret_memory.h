@@ -29,6 +29,6 @@ size_t secret_size(const void *p);
  */
 size_t secret_loose(void);
 /* `tell` is called once, by whichever thread finds that memory cannot be locked. `why`: -errno. */
-void secret_loose_tell(void (*tell)(int why));
+void secret_unlocked_report(void (*tell)(int why));
 /* Another's memory for keys could not be locked. */
 void secret_loose_found(int why);

@@ -9,17 +9,18 @@
 #define LIMIT_BALANCE_CLIENTS (1u << 20)  /* addresses on a node that have used a virtual one */
 #define LIMIT_BALANCE_SCRIPT (256u << 20) /* bytes of one change of a balancer */
 #define LIMIT_PUBLISH_ON 32u              /* addresses and subnets that a service is published on */
-#define LIMIT_CONFIRM_NODE_MS 3000  /* for a node to confirm a table, before it counts as silent */
-#define LIMIT_CONFIRM_ALL_MS 10000  /* that a task which is to stop waits for all nodes */
-#define LIMIT_BALANCE_DRAIN_S 3600  /* that it may run on after that, by its service's label */
-#define LIMIT_BALANCE_STRAY_MS 100  /* for answers under way, before flows leave a task with it */
+#define LIMIT_CONFIRM_NODE_MS 3000 /* for a node to confirm a table, before it counts as silent */
+#define LIMIT_CONFIRM_ALL_MS 10000 /* that a task which is to stop waits for all nodes */
+#define LIMIT_BALANCE_DRAIN_S 3600 /* that it may run on after that, by its service's label */
+#define LIMIT_BALANCE_IN_FLIGHT_MS \
+	100                         /* for answers under way, before flows leave a task with it */
 #define LIMIT_BALANCE_COUNT_MS 1000 /* between two counts of connections, for the least used */
 #define LIMIT_BALANCE_AGAIN_MS 2000 /* until what failed, or a port in use, is tried again */
 #define LIMIT_TRACES 4              /* traces under way on a node; each way has a thread */
 #define LIMIT_TRACE_WAYS 8          /* networks and ports that one trace follows */
 #define LIMIT_TRACE_TASKS 16        /* tasks that it probes, or names as idle, on each */
 #define LIMIT_TRACE_WAIT_MS 2000    /* for answers to its probes, and again to find an MTU */
-#define LIMIT_TRACE_ASK_MS 3000     /* for other nodes to tell their sides, meanwhile */
+#define LIMIT_TRACE_REQUEST_MS 3000 /* for other nodes to tell their sides, meanwhile */
 #define LIMIT_TRACE_SIDES 16        /* such questions that a node works on; each has a thread */
 #define LIMIT_TRACE_NOTE 16384      /* bytes of a question or an answer */
 #define LIMIT_TRACE_NOTES 512       /* questions, and answers, that are passed on for a session */

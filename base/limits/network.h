@@ -12,8 +12,8 @@
 #define LIMIT_RULES_MESSAGES 512        /* of these taken in one turn of the loop */
 #define LIMIT_RULES_PAUSE_MS 200        /* milliseconds between two looks at rules */
 #define LIMIT_RULES_AGAIN_MS 5000       /* milliseconds until that is tried again */
-#define LIMIT_RULES_TELL_MS 60000       /* milliseconds between two lines of the log about that */
-#define LIMIT_RULES_LOOK_MS 2000        /* milliseconds between two searches for what blocks us */
+#define LIMIT_RULES_WARN_MS 60000       /* milliseconds between two lines of the log about that */
+#define LIMIT_RULES_CHECK_MS 2000       /* milliseconds between two searches for what blocks us */
 #define LIMIT_VERDICT_STEPS (1u << 20)  /* rules looked at to know what becomes of one packet */
 #define LIMIT_DEFAULT_POOLS 64          /* address pools of a swarm */
 #define LIMIT_PROXY_PORTS 64            /* ports that the label shoal.publish.proxy lists */
@@ -32,15 +32,15 @@
 #define LIMIT_LINK_PORTS 32             /* ports of a linked container that variables tell of */
 #define LIMIT_NODE_LEASES 512           /* endpoints of a node's single containers in overlays */
 #define LIMIT_LEASE_ALIASES 1024        /* bytes of the aliases of one of them */
-#define LIMIT_LEASE_WISH 2048           /* bytes of all that a node asks for one of them */
+#define LIMIT_LEASE_REQUEST 2048        /* bytes of all that a node asks for one of them */
 #define LIMIT_LEASE_TAKE_MS 15000       /* a container waits for the managers' addresses */
 #define LIMIT_LEASE_RETURN_MS 2000      /* and for them to take these back */
 #define LIMIT_NETWORKS 4096             /* networks of one host */
 #define LIMIT_PORT_USER_STEPS 200000    /* sockets and descriptors read to name who has a port */
 #define LIMIT_LAN_SUBNETS 64            /* subnets of one macvlan or ipvlan network */
 #define LIMIT_BRIDGE_TRUSTED 8          /* interfaces of the host that one bridge trusts */
-#define LIMIT_PORT_TRIES 16       /* free ports of IPv4 tried until one is free over IPv6 too */
-#define LIMIT_CROSS_CLIENTS 4096  /* relayed from IPv6 to IPv4 on a host: of TCP, and of UDP */
-#define LIMIT_CROSS_IDLE_MS 90000 /* until such a client of UDP is forgotten */
-#define LIMIT_HOST_ROUTES 16384   /* into one private range, and to elsewhere, taken one by one */
-#define LIMIT_HOST_DEVICES 65536  /* network interfaces of a host, and their addresses */
+#define LIMIT_PORT_TRIES 16           /* free ports of IPv4 tried until one is free over IPv6 too */
+#define LIMIT_RELAY6TO4_CLIENTS 4096  /* relayed from IPv6 to IPv4 on a host: of TCP, and of UDP */
+#define LIMIT_RELAY6TO4_IDLE_MS 90000 /* until such a client of UDP is forgotten */
+#define LIMIT_HOST_ROUTES 16384  /* into one private range, and to elsewhere, taken one by one */
+#define LIMIT_HOST_DEVICES 65536 /* network interfaces of a host, and their addresses */

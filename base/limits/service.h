@@ -3,8 +3,8 @@
  */
 #pragma once
 
-#define LIMIT_DATA_GUESTS 64          /* streams of one node that have not shown a ticket */
-#define LIMIT_DATA_ASKS 4096          /* streams that another manager asks for at once */
+#define LIMIT_DATA_PENDING_STREAMS 64 /* streams of one node that have not shown a ticket */
+#define LIMIT_DATA_REQUESTS 4096      /* streams that another manager asks for at once */
 #define LIMIT_TASK_EXECS 1024         /* processes in tasks that one manager has executed or may */
 #define LIMIT_EXEC_CONFIG (1u << 20)  /* bytes of one's command and environment, as JSON */
 #define LIMIT_EXEC_INPUT (256u << 10) /* bytes of its input under way that were not taken */

@@ -44,7 +44,7 @@ enum stream_purpose {
 };
 
 /* Feature bits: what a peer without it must not be sent. Never used twice. */
-#define STREAM_FEATURE_STANDING \
+#define STREAM_FEATURE_ROLLBACK_MARKS \
 	1u /* managers say how far they have come (manager/raft/rollback_detect.h) */
 #define STREAM_FEATURE_SHARING 2u  /* reports and orders about images (model/wire/share.h) */
 #define STREAM_FEATURE_DRAINING 4u /* managers' notes about tables (model/wire/draining.h) */

@@ -21,7 +21,7 @@ static void on_connected(uv_connect_t *req, int status)
 }
 
 /* The hello is the first frame of the queue; it leaves once the server has proved itself. */
-static void hello_ask(struct stream *s)
+static void hello_request(struct stream *s)
 {
 	const struct stream_hub_conf *conf = &s->hub->conf;
 	auto_frame *f = hello_write(&(struct stream_hello){.version_min = STREAM_VERSION_MIN,
@@ -78,7 +78,7 @@ int stream_connect(struct stream_hub *h, const struct stream_target *t,
 		stream_finish(s);
 		return err_code(e, rc, "cannot dial %s", t->address);
 	}
-	hello_ask(s);
+	hello_request(s);
 	stream_set_deadline(s, t->timeout_ms ? t->timeout_ms : h->conf.handshake_ms);
 	stream_start(s, ops, data);
 	*ret = s;

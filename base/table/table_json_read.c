@@ -190,8 +190,7 @@ static int strmap_read(bool set, const json_t *v, void *ret, const struct json_p
 	if (!json_is_object(v))
 		return json_bad(path, "an object", v, e);
 	m.v = xcalloc(json_object_size(v) + 1, sizeof *m.v);
-	json_object_foreach((json_t *)(uintptr_t)v, key, item)
-	{
+	json_object_foreach ((json_t *)(uintptr_t)v, key, item) {
 		struct json_path at = {.up = path, .name = key};
 
 		m.v[m.n].key = xstrdup(key);
@@ -250,8 +249,7 @@ static int map_read(const struct field *f, const json_t *v, struct table_list *r
 	if (!json_is_object(v))
 		return json_bad(path, "an object", v, e);
 	ret->v = xcalloc(json_object_size(v) + 1, size);
-	json_object_foreach((json_t *)(uintptr_t)v, key, item)
-	{
+	json_object_foreach ((json_t *)(uintptr_t)v, key, item) {
 		struct json_path at = {.up = path, .name = key};
 		char *entry = ret->v + ret->n * size;
 
@@ -382,8 +380,8 @@ static int required_check(const struct table *t, const json_t *value, const stru
 
 		if (!(f->flags & FIELD_REQUIRED))
 			continue;
-		json_object_foreach((json_t *)(uintptr_t)value, key, item) found |=
-			strcasecmp(key, f->json) == 0 && !json_is_null(item);
+		json_object_foreach ((json_t *)(uintptr_t)value, key, item)
+			found |= strcasecmp(key, f->json) == 0 && !json_is_null(item);
 		if (found)
 			continue;
 		path_write(&at, &where);
@@ -402,8 +400,7 @@ static int struct_read(const struct table *t, const json_t *value, void *ret,
 		return field_read(&t->fields[0], value, ret, path, e);
 	if (!json_is_object(value))
 		return json_bad(path, "an object", value, e);
-	json_object_foreach((json_t *)(uintptr_t)value, key, item)
-	{
+	json_object_foreach ((json_t *)(uintptr_t)value, key, item) {
 		const struct field *f = field_named(t, key);
 		struct json_path at = {.up = path, .name = key};
 

@@ -204,7 +204,7 @@ static size_t changes_by(const struct zone *z, int64_t at)
 	return low;
 }
 
-void zone_look(const struct zone *z, int64_t at, struct zone_span *ret)
+void zone_lookup(const struct zone *z, int64_t at, struct zone_span *ret)
 {
 	size_t i = changes_by(z, at);
 	struct zone_span span = {

@@ -29,7 +29,7 @@ struct zone_span {
  * is damaged.
  */
 int zone_find(const char *name, const struct zone **ret, struct err *e);
-void zone_look(const struct zone *z, int64_t at, struct zone_span *ret);
+void zone_lookup(const struct zone *z, int64_t at, struct zone_span *ret);
 
 /* For tests: a zone out of the bytes of a TZif file; free with zone_free(). */
 int zone_parse(const void *p, size_t n, struct zone **ret);

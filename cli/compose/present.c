@@ -30,7 +30,7 @@ static void dollars_double(struct compose_node *n)
 }
 
 /* Whether it says no more than the name in a list would. */
-static bool is_plain_wish(const struct compose_node *n)
+static bool is_plain_request(const struct compose_node *n)
 {
 	const struct compose_node *condition = compose_get(n, "condition");
 
@@ -46,7 +46,7 @@ static void depends_shorten(struct compose_node *service)
 	if (!map || map->type != COMPOSE_MAP)
 		return;
 	for (size_t i = 0; i < map->n; i++)
-		if (!is_plain_wish(map->v[i]))
+		if (!is_plain_request(map->v[i]))
 			return;
 	list = compose_new(COMPOSE_LIST, map);
 	for (size_t i = 0; i < map->n; i++)

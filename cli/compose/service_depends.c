@@ -1,6 +1,7 @@
 /*
- * `depends_on` of a service: the label by which the managers hold its tasks back (model/swarm/depends.h),
- * whether what it waits for can ever come, and the order in which a stack's services are made.
+ * `depends_on` of a service: the label by which the managers hold its tasks back
+ * (model/swarm/depends.h), whether what it waits for can ever come, and the order in which a
+ * stack's services are made.
  */
 #include <string.h>
 
@@ -12,15 +13,15 @@
 
 #define MAKER(data) ((struct service_maker *)(data))
 
-struct wish {
+struct request {
 	enum depend_condition condition;
 	bool required;
 	bool restart;
 };
 
-static STACK_KEY(wish_condition)
+static STACK_KEY(request_condition)
 {
-	struct wish *w = data;
+	struct request *w = data;
 
 	if (n->type != COMPOSE_TEXT || depend_condition_parse(n->text, &w->condition) < 0)
 		compose_problem(p, n,
@@ -28,38 +29,38 @@ static STACK_KEY(wish_condition)
 				"service_completed_successfully");
 }
 
-static STACK_KEY(wish_required)
+static STACK_KEY(request_required)
 {
-	compose_bool(p, n, &((struct wish *)data)->required);
+	compose_bool(p, n, &((struct request *)data)->required);
 }
 
-static STACK_KEY(wish_restart)
+static STACK_KEY(request_restart)
 {
-	compose_bool(p, n, &((struct wish *)data)->restart);
+	compose_bool(p, n, &((struct request *)data)->restart);
 }
 
-static void depends_wish_read(struct compose_project *p, const struct compose_node *n,
-			      struct wish *w)
+static void depends_request_read(struct compose_project *p, const struct compose_node *n,
+				 struct request *w)
 {
 	static const struct compose_key keys[] = {
-		{.name = "condition", .fn = wish_condition},
-		{.name = "required", .fn = wish_required},
-		{.name = "restart", .fn = wish_restart},
+		{.name = "condition", .fn = request_condition},
+		{.name = "required", .fn = request_required},
+		{.name = "restart", .fn = request_restart},
 	};
 
-	*w = (struct wish){.required = true};
+	*w = (struct request){.required = true};
 	compose_keys(p, n, keys, ARRAY_LEN(keys), w);
 }
 
 /* One that need not be there and is not in the files is not waited for. */
-static void wish_add(struct compose_project *p, const struct compose_node *n,
-		     struct service_maker *m)
+static void request_add(struct compose_project *p, const struct compose_node *n,
+			struct service_maker *m)
 {
 	const struct compose_node *services = compose_get(p->root, "services");
 	char *longer;
-	struct wish w;
+	struct request w;
 
-	depends_wish_read(p, n, &w);
+	depends_request_read(p, n, &w);
 	if (!compose_get(services, n->key)) {
 		if (w.required)
 			compose_problem(p, n,
@@ -89,7 +90,7 @@ STACK_KEY(stack_depends)
 		return;
 	}
 	for (size_t i = 0; i < n->n; i++)
-		wish_add(p, n->v[i], MAKER(data));
+		request_add(p, n->v[i], MAKER(data));
 }
 
 /* The whole stack */

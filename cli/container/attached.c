@@ -269,10 +269,10 @@ static int attached_turn(struct attached *a, int signals, bool *detached, struct
 
 int attached_run(struct attached *a, enum attached_end *ret, struct err *e)
 {
-	struct signals_wish wish = {.pass = a->proxy, .terminal = a->tty && a->input};
+	struct signals_request request = {.pass = a->proxy, .terminal = a->tty && a->input};
 	bool detached = false;
 	int signals = -1;
-	int rc = signals_open(&wish, &signals, e);
+	int rc = signals_open(&request, &signals, e);
 
 	if (rc == 0)
 		attached_resize(a);

@@ -69,8 +69,7 @@ static void bindings_add(struct strs *lines, const char *port, const json_t *bin
 	const json_t *b;
 	size_t i;
 
-	json_array_foreach(bindings, i, b)
-	{
+	json_array_foreach (bindings, i, b) {
 		const char *ip = json_string_value(json_object_get(b, "HostIp"));
 		const char *host = json_string_value(json_object_get(b, "HostPort"));
 		bool v6 = ip && strchr(ip, ':');
@@ -90,8 +89,7 @@ static int ports_collect(const json_t *ports, const struct flags *f, struct strs
 	const char *port;
 	json_t *bindings;
 
-	json_object_foreach((json_t *)(uintptr_t)ports, port, bindings)
-	{
+	json_object_foreach ((json_t *)(uintptr_t)ports, port, bindings) {
 		if (!wanted || strcmp(port, key ? key : wanted) == 0)
 			bindings_add(ret, wanted ? NULL : port, bindings);
 	}

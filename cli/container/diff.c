@@ -16,8 +16,7 @@ int cli_diff(struct cli *c, const struct flags *f)
 	path_add(&path, "/containers/%/changes", f->args[0]);
 	if (call_json(c, buf_text(&path), 0, &root, &e) < 0)
 		return cli_fail(c, &e);
-	json_array_foreach(root, i, item)
-	{
+	json_array_foreach (root, i, item) {
 		json_int_t kind = json_integer_value(json_object_get(item, "Kind"));
 		const char *raw = json_string_value(json_object_get(item, "Path"));
 		auto_free char *name = raw ? text_plain(raw, "") : NULL;

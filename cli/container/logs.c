@@ -131,7 +131,8 @@ static void event_line(struct cli *c, const json_t *event)
 	time_local_rfc(json_integer_value(json_object_get(event, "timeNano")), when);
 	plain = text_plain(str_or_empty(action), ""); /* it holds the command of an exec */
 	(void)fprintf(c->out, "%s %s %s %s", when, str_or_empty(type), plain, str_or_empty(id));
-	json_object_foreach(attributes, key, value) keys[n++] = key;
+	json_object_foreach (attributes, key, value)
+		keys[n++] = key;
 	if (n)
 		qsort(keys, n, sizeof *keys, text_order);
 	for (size_t i = 0; i < n; i++, sign = ", ") {

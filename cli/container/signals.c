@@ -81,7 +81,7 @@ static void terminal_raw(void)
 	now.raw = tcsetattr(STDIN_FILENO, TCSANOW, &raw) == 0;
 }
 
-int signals_open(const struct signals_wish *w, int *ret_fd, struct err *e)
+int signals_open(const struct signals_request *w, int *ret_fd, struct err *e)
 {
 	const int *wanted = w->pass ? passed : ending;
 	size_t n = w->pass ? ARRAY_LEN(passed) : ARRAY_LEN(ending);

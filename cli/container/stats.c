@@ -96,8 +96,7 @@ static void put_network(json_t *row, const json_t *v)
 	const char *key;
 	json_t *net;
 
-	json_object_foreach(json_object_get(v, "networks"), key, net)
-	{
+	json_object_foreach (json_object_get(v, "networks"), key, net) {
 		rx += stats_number(net, "rx_bytes", NULL);
 		tx += stats_number(net, "tx_bytes", NULL);
 	}
@@ -112,8 +111,7 @@ static void put_blocks(json_t *row, const json_t *v)
 	json_t *entry;
 	size_t i;
 
-	json_array_foreach(all, i, entry)
-	{
+	json_array_foreach (all, i, entry) {
 		const char *op = json_string_value(json_object_get(entry, "op"));
 
 		if (op && strcasecmp(op, "read") == 0)
@@ -163,8 +161,7 @@ static int names_get(const struct stats *s, struct strs *ret, struct err *e)
 	if (flag_true(s->f, "all"))
 		path_query(&path, "all", "1");
 	rc = call_json(s->c, buf_text(&path), 0, &all, e);
-	json_array_foreach(all, i, one)
-	{
+	json_array_foreach (all, i, one) {
 		const char *id = json_string_value(json_object_get(one, "Id"));
 
 		if (id)

@@ -15,8 +15,7 @@ static void add_line(struct buf *b, json_t *cells)
 	size_t i;
 	json_t *cell;
 
-	json_array_foreach(cells, i, cell)
-	{
+	json_array_foreach (cells, i, cell) {
 		if (i)
 			(void)buf_addc(b, '\t');
 		columns_add(b, str_or_empty(json_string_value(cell)));
@@ -24,7 +23,7 @@ static void add_line(struct buf *b, json_t *cells)
 	(void)buf_addc(b, '\n');
 }
 
-static int top_ask(struct cli *c, const struct flags *f, json_t **ret, struct err *e)
+static int top_request(struct cli *c, const struct flags *f, json_t **ret, struct err *e)
 {
 	auto_buf path = CALL_PATH, args = CALL_PATH;
 
@@ -43,10 +42,11 @@ int cli_top(struct cli *c, const struct flags *f)
 	struct err e = ERR_INIT;
 	size_t i;
 
-	if (top_ask(c, f, &root, &e) < 0)
+	if (top_request(c, f, &root, &e) < 0)
 		return cli_fail(c, &e);
 	add_line(&text, json_object_get(root, "Titles"));
-	json_array_foreach(json_object_get(root, "Processes"), i, row) add_line(&text, row);
+	json_array_foreach (json_object_get(root, "Processes"), i, row)
+		add_line(&text, row);
 	columns_print_wide(c->out, buf_text(&text), COLUMN_WIDTH);
 	json_decref(root);
 	return 0;

@@ -169,8 +169,7 @@ static void listing_print_table(struct cli *c, const struct listing *l)
 			tab = "\t";
 		}
 	buf_addc(&b, '\n');
-	json_array_foreach(l->rows, at, row)
-	{
+	json_array_foreach (l->rows, at, row) {
 		tab = "";
 		for (size_t i = 0; i < l->n_columns; i++)
 			if (l->columns[i].shown) {
@@ -188,8 +187,8 @@ static void print_ids(struct cli *c, const struct listing *l)
 	const json_t *row;
 	size_t at;
 
-	json_array_foreach(l->rows, at, row)(void)
-		fprintf(c->out, "%s\n", listing_cell_of(row, l->id));
+	json_array_foreach (l->rows, at, row)
+		(void)fprintf(c->out, "%s\n", listing_cell_of(row, l->id));
 }
 
 static void print_json(struct cli *c, const struct listing *l)
@@ -197,15 +196,15 @@ static void print_json(struct cli *c, const struct listing *l)
 	const json_t *row;
 	size_t at;
 
-	json_array_foreach(l->rows, at, row)
-	{
+	json_array_foreach (l->rows, at, row) {
 		json_t *shown = json_object();
 		char *text;
 		const char *key;
 		json_t *v;
 
-		json_object_foreach((json_t *)(uintptr_t)row, key, v) if (*key != '.')
-			json_object_set(shown, key, v);
+		json_object_foreach ((json_t *)(uintptr_t)row, key, v)
+			if (*key != '.')
+				json_object_set(shown, key, v);
 		text = json_dumps(shown, JSON_COMPACT | JSON_SORT_KEYS);
 		(void)fprintf(c->out, "%s\n", text ? text : "{}");
 		free(text);
@@ -233,8 +232,7 @@ static void cells_plain(json_t *row)
 	const char *key;
 	json_t *v;
 
-	json_object_foreach(row, key, v)
-	{
+	json_object_foreach (row, key, v) {
 		auto_free char *plain =
 			json_is_string(v) ? text_plain(json_string_value(v), "") : NULL;
 
@@ -254,8 +252,7 @@ static int print_template(struct cli *c, const struct listing *l, const char *fo
 	format += table ? 6 : 0;
 	if (table && print_titles(l, format, &b, &e) < 0)
 		return cli_fail(c, &e);
-	json_array_foreach(l->rows, at, row)
-	{
+	json_array_foreach (l->rows, at, row) {
 		if (table)
 			cells_plain(json_array_get(l->rows, at));
 		if (template_run(format, row, &b, &e) < 0)

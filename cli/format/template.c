@@ -57,8 +57,9 @@ static char *lack_text(const json_t *at, const char *name)
 
 	if (!json_is_object(at))
 		return xasprintf("there is no field %s: the value is not an object", name);
-	json_object_foreach((json_t *)(uintptr_t)at, key, item) if (*key != '.')
-		buf_addf(&names, "%s%s", names.len ? ", " : "", key);
+	json_object_foreach ((json_t *)(uintptr_t)at, key, item)
+		if (*key != '.')
+			buf_addf(&names, "%s%s", names.len ? ", " : "", key);
 	return xasprintf("there is no field %s; there are: %s", name, buf_text(&names));
 }
 
@@ -77,8 +78,9 @@ static const json_t *tpl_member(const json_t *at, const char *name)
 
 	if (found)
 		return found;
-	json_object_foreach((json_t *)(uintptr_t)at, key,
-			    item) if (strcasecmp(key, name) == 0) return item;
+	json_object_foreach ((json_t *)(uintptr_t)at, key, item)
+		if (strcasecmp(key, name) == 0)
+			return item;
 	return NULL;
 }
 
@@ -400,8 +402,7 @@ static int range_run(struct run *r, const struct tpl_node *n, const struct tpl_v
 	if (json_is_object(v->v)) {
 		rc = range_object(r, n, v->v);
 	} else if (json_is_array(v->v)) {
-		json_array_foreach(v->v, i, item)
-		{
+		json_array_foreach (v->v, i, item) {
 			rc = range_turn(r, n, json_integer((json_int_t)i), item);
 			if (rc == FLOW_BREAK || rc < 0)
 				break;

@@ -32,8 +32,9 @@ static json_t *fn_shown(const json_t *row)
 	const char *key;
 	json_t *v;
 
-	json_object_foreach((json_t *)(uintptr_t)row, key, v) if (*key != '.')
-		json_object_set(ret, key, v);
+	json_object_foreach ((json_t *)(uintptr_t)row, key, v)
+		if (*key != '.')
+			json_object_set(ret, key, v);
 	return ret;
 }
 
@@ -70,8 +71,7 @@ static int call_join(json_t **args, size_t n, json_t **ret, struct err *e)
 
 	if ((!json_is_array(args[0]) && !json_is_null(args[0])) || !json_is_string(args[1]))
 		return fn_wants(e, "join takes a list and a separator");
-	json_array_foreach(args[0], i, item)
-	{
+	json_array_foreach (args[0], i, item) {
 		if (i)
 			(void)buf_adds(&b, json_string_value(args[1]));
 		tpl_value_print(item, &b);

@@ -22,7 +22,8 @@ const char **tpl_keys(const json_t *object)
 	const char *key;
 	json_t *item;
 
-	json_object_foreach((json_t *)(uintptr_t)object, key, item) keys[i++] = key;
+	json_object_foreach ((json_t *)(uintptr_t)object, key, item)
+		keys[i++] = key;
 	qsort(keys, n, sizeof *keys, text_order);
 	return keys;
 }
@@ -50,8 +51,7 @@ static void list_print(const json_t *v, struct buf *ret)
 	size_t i;
 
 	buf_addc(ret, '[');
-	json_array_foreach(v, i, item)
-	{
+	json_array_foreach (v, i, item) {
 		if (i)
 			buf_addc(ret, ' ');
 		tpl_value_print(item, ret);

@@ -260,8 +260,7 @@ static void rows_plain(const json_t *rows)
 	json_t *row;
 	size_t i;
 
-	json_array_foreach(rows, i, row)
-	{
+	json_array_foreach (rows, i, row) {
 		(void)json_object_del(row, TEMPLATE_ROW);
 		(void)json_object_del(row, TEMPLATE_LABELS);
 	}

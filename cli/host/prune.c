@@ -34,8 +34,8 @@ static void report_names(struct cli *c, const char *kind, const json_t *gone)
 
 	if (json_array_size(gone))
 		(void)fprintf(c->out, "Deleted %s:\n", kind);
-	json_array_foreach(gone, i, name)(void)
-		fprintf(c->out, "%s\n", str_or_empty(json_string_value(name)));
+	json_array_foreach (gone, i, name)
+		(void)fprintf(c->out, "%s\n", str_or_empty(json_string_value(name)));
 	if (json_array_size(gone))
 		(void)fputc('\n', c->out);
 }
@@ -64,8 +64,7 @@ static void report_images(struct cli *c, const json_t *v)
 
 	if (json_array_size(gone))
 		(void)fprintf(c->out, "Deleted Images:\n");
-	json_array_foreach(gone, i, item)
-	{
+	json_array_foreach (gone, i, item) {
 		const char *name = json_string_value(json_object_get(item, "Untagged"));
 		const char *id = json_string_value(json_object_get(item, "Deleted"));
 

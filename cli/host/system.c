@@ -117,8 +117,8 @@ static void info_swarm(struct cli *c, const json_t *s)
 		size_t i;
 
 		(void)fprintf(c->out, "  Manager Addresses:\n");
-		json_array_foreach(system_at(s, "RemoteManagers"), i, manager)(void)
-			fprintf(c->out, "   %s\n", system_text_at(manager, "Addr"));
+		json_array_foreach (system_at(s, "RemoteManagers"), i, manager)
+			(void)fprintf(c->out, "   %s\n", system_text_at(manager, "Addr"));
 	}
 }
 
@@ -153,10 +153,10 @@ static void info_print(struct cli *c, const json_t *i)
 		      system_text_at(i, "ID"), system_text_at(i, "DockerRootDir"));
 	if (json_array_size(system_at(i, "Labels")))
 		(void)fprintf(c->out, " Labels:\n");
-	json_array_foreach(system_at(i, "Labels"), n, item)(void)
-		fprintf(c->out, "  %s\n", json_string_value(item));
-	json_array_foreach(system_at(i, "Warnings"), n, item)(void)
-		fprintf(c->err, "%s\n", json_string_value(item));
+	json_array_foreach (system_at(i, "Labels"), n, item)
+		(void)fprintf(c->out, "  %s\n", json_string_value(item));
+	json_array_foreach (system_at(i, "Warnings"), n, item)
+		(void)fprintf(c->err, "%s\n", json_string_value(item));
 }
 
 int cli_info(struct cli *c, const struct flags *f)

@@ -37,7 +37,7 @@ static void volume_row_fill(json_t *row, const json_t *v)
 	const char *key;
 	json_t *value;
 
-	json_object_foreach(json_object_get(v, "Labels"), key, value)
+	json_object_foreach (json_object_get(v, "Labels"), key, value)
 		strmap_set(&labels, key, json_is_string(value) ? json_string_value(value) : "");
 	for (size_t i = 0; i < ARRAY_LEN(unknown); i++)
 		cell_text(row, unknown[i], "N/A");
@@ -71,7 +71,8 @@ int cli_volume_ls(struct cli *c, const struct flags *f)
 	listing_init(&l, columns, ARRAY_LEN(columns), "Name");
 	LIST_OF(const json_t *) sorted = {0};
 
-	json_array_foreach(json_object_get(all, "Volumes"), i, v) * LIST_ADD(&sorted) = v;
+	json_array_foreach (json_object_get(all, "Volumes"), i, v)
+		*LIST_ADD(&sorted) = v;
 	if (sorted.n)
 		qsort(sorted.v, sorted.n, sizeof *sorted.v, volume_by_name);
 	LIST_EACH (volume, &sorted)

@@ -127,8 +127,7 @@ static json_t *entry_of(const struct config *f, const char *server, const char *
 		*ret_key = server;
 		return entry;
 	}
-	json_object_foreach(auths, key, entry)
-	{
+	json_object_foreach (auths, key, entry) {
 		if (is_of_server(key, server)) {
 			*ret_key = key;
 			return entry;
@@ -165,7 +164,7 @@ static int helper_get(const char *helper, const char *server, struct credentials
 		      struct err *e)
 {
 	auto_buf answer = BUF_SECRET(LIMIT_FILE_SMALL);
-	int rc = helper_ask(helper, "get", server, &answer, e);
+	int rc = helper_request(helper, "get", server, &answer, e);
 	json_t *root;
 
 	if (rc < 0)
@@ -212,7 +211,7 @@ static int helper_put(const char *helper, const char *server, const struct crede
 				 token ? TOKEN_USER : str_or_empty(what->username), "Secret",
 				 token ? what->identity_token : str_or_empty(what->password));
 	char *text = json_dumps(root, JSON_COMPACT);
-	int rc = text ? helper_ask(helper, "store", text, &answer, e)
+	int rc = text ? helper_request(helper, "store", text, &answer, e)
 		      : err_set(e, -EINVAL, "a login must be UTF-8");
 
 	burn(&text);
@@ -278,7 +277,7 @@ int credentials_remove(const struct cli *c, const char *server, struct err *e)
 		found = true;
 	}
 	if (helper) {
-		rc = helper_ask(helper, "erase", server, &answer, e);
+		rc = helper_request(helper, "erase", server, &answer, e);
 		found = found || rc == 0;
 		rc = rc == -ENOENT ? 0 : rc;
 	}

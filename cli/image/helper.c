@@ -67,8 +67,8 @@ static int helper_hear(pid_t pid, int *out, struct buf *ret)
 	return status == 0 ? 0 : strstr(buf_text(ret), NOT_FOUND) ? -ENOENT : -EREMOTEIO;
 }
 
-int helper_ask(const char *name, const char *what, const char *input, struct buf *ret,
-	       struct err *e)
+int helper_request(const char *name, const char *what, const char *input, struct buf *ret,
+		   struct err *e)
 {
 	auto_free char *program = xasprintf("docker-credential-%s", name);
 	auto_close int in = input_make(input, e);

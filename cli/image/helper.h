@@ -8,5 +8,5 @@
 #include "base/err.h"
 
 /* -ENOENT when it has no such login; what it answers is added to `ret`. */
-int helper_ask(const char *name, const char *what, const char *input, struct buf *ret,
-	       struct err *e);
+int helper_request(const char *name, const char *what, const char *input, struct buf *ret,
+		   struct err *e);

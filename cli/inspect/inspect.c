@@ -81,8 +81,7 @@ static int inspect_print(struct cli *c, const json_t *found, const char *format)
 	}
 	if (strcmp(format, "json") == 0)
 		format = "{{json .}}";
-	json_array_foreach(found, i, v)
-	{
+	json_array_foreach (found, i, v) {
 		if (template_run(format, v, &b, &e) < 0)
 			return cli_fail(c, &e);
 		buf_addc(&b, '\n');

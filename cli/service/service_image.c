@@ -96,7 +96,7 @@ static void pin_take(struct task_spec *task, const struct image_name *name, cons
 	}
 }
 
-static void pin_ask(struct cli *c, struct task_spec *task, const struct image_name *name)
+static void pin_request(struct cli *c, struct task_spec *task, const struct image_name *name)
 {
 	const char *image = task->container->image;
 	auto_buf path = CALL_PATH;
@@ -125,6 +125,6 @@ void service_image_pin(struct cli *c, struct task_spec *task)
 		return;
 	image_name_read(image, &name);
 	if (is_for_registry(c, image, &name))
-		pin_ask(c, task, &name);
+		pin_request(c, task, &name);
 	image_name_done(&name);
 }

@@ -64,10 +64,10 @@ static void caps_tidy(struct strs *set)
 }
 
 /* Moves `wish` towards `to`: what is in `from` is only removed there. */
-static void caps_move(struct strs *to, struct strs *from, const struct strs *wish,
+static void caps_move(struct strs *to, struct strs *from, const struct strs *request,
 		      const struct strs *except)
 {
-	STRS_EACH (name, wish) {
+	STRS_EACH (name, request) {
 		if (except && strs_has(except, name))
 			continue;
 		if (strs_has(from, name))
@@ -78,17 +78,17 @@ static void caps_move(struct strs *to, struct strs *from, const struct strs *wis
 }
 
 /* The wish of one flag; `had` is what the specification has already. */
-static void caps_wish(struct strs *wish, struct strs *had, const struct strs *given)
+static void caps_request(struct strs *request, struct strs *had, const struct strs *given)
 {
 	struct strs before = *had;
 
 	*had = (struct strs){0};
 	caps_add(had, &before);
 	strs_done(&before);
-	caps_add(wish, given);
-	if (strs_has(wish, CAPS_RESET)) {
+	caps_add(request, given);
+	if (strs_has(request, CAPS_RESET)) {
 		strs_done(had);
-		spec_remove(wish, CAPS_RESET, 0);
+		spec_remove(request, CAPS_RESET, 0);
 	}
 }
 
@@ -102,8 +102,8 @@ void service_caps(struct container_spec *c, const struct flags *f, bool create)
 
 	if (!flag_is_set(f, "cap-add") && !flag_is_set(f, "cap-drop"))
 		return;
-	caps_wish(&add, &c->cap_add, flag_list(f, "cap-add"));
-	caps_wish(&drop, &c->cap_drop, flag_list(f, "cap-drop"));
+	caps_request(&add, &c->cap_add, flag_list(f, "cap-add"));
+	caps_request(&drop, &c->cap_drop, flag_list(f, "cap-drop"));
 	if (create)
 		caps_tidy(&drop);
 	caps_move(&c->cap_drop, &c->cap_add, &drop, &add);

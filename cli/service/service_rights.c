@@ -31,7 +31,7 @@ static void kind_remove(struct generics *g, const char *kind)
 	g->n = kept;
 }
 
-static int rights_wish_read(const struct strs *texts, struct generics *ret, struct err *e)
+static int rights_request_read(const struct strs *texts, struct generics *ret, struct err *e)
 {
 	int rc = generics_parse(texts, ret, e);
 
@@ -49,7 +49,7 @@ int service_generic(struct task_spec *t, const struct flags *f, const char *add,
 {
 	const struct strs *adds = flag_list(f, add);
 	const struct strs *removes = remove ? flag_list(f, remove) : NULL;
-	struct generics wish = {0};
+	struct generics request = {0};
 	struct resources *r;
 	int rc;
 
@@ -62,13 +62,13 @@ int service_generic(struct task_spec *t, const struct flags *f, const char *add,
 	r = t->resources->reservations;
 	for (size_t i = 0; removes && i < removes->n; i++)
 		kind_remove(&r->generic, removes->v[i]);
-	rc = rights_wish_read(adds, &wish, e);
+	rc = rights_request_read(adds, &request, e);
 	if (rc == 0) {
-		LIST_EACH (one, &wish)
+		LIST_EACH (one, &request)
 			kind_remove(&r->generic, rights_kind_of(one));
-		generics_add(&r->generic, &wish);
+		generics_add(&r->generic, &request);
 	}
-	generics_done(&wish);
+	generics_done(&request);
 	return rc;
 }
 

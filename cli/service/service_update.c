@@ -134,19 +134,19 @@ static int networks_change(struct cli *c, struct task_spec *t, const struct flag
 			(t->networks.n - at) * sizeof *t->networks.v);
 	}
 	STRS_EACH (text, flag_list(f, "network-add")) {
-		struct network_attachment wish = {0};
-		int rc = network_parse(text, &wish, e);
+		struct network_attachment request = {0};
+		int rc = network_parse(text, &request, e);
 
 		if (rc == 0)
-			rc = network_find(c, t, wish.target, &at, e);
+			rc = network_find(c, t, request.target, &at, e);
 		if (rc == 0 && at < t->networks.n)
 			rc = err_set(e, -EEXIST, "service is already attached to network %s",
-				     wish.target);
+				     request.target);
 		if (rc < 0) {
-			table_done(&network_attachment_table, &wish);
+			table_done(&network_attachment_table, &request);
 			return rc;
 		}
-		*LIST_ADD(&t->networks) = wish;
+		*LIST_ADD(&t->networks) = request;
 	}
 	return 0;
 }

@@ -260,14 +260,14 @@ int network_parse(const char *text, struct network_attachment *ret, struct err *
 	return 0;
 }
 
-struct file_wish {
+struct file_request {
 	char *name;
 	struct file_target *file;
 };
 
 static int file_option(const char *key, const char *value, void *data, struct err *e)
 {
-	struct file_wish *w = data;
+	struct file_request *w = data;
 	char *end;
 
 	if (!value)
@@ -292,7 +292,7 @@ static int file_option(const char *key, const char *value, void *data, struct er
 
 int file_parse(const char *text, char **ret_name, struct file_target *ret, struct err *e)
 {
-	struct file_wish w = {.file = ret};
+	struct file_request w = {.file = ret};
 	int rc = 0;
 
 	ret->mode = 0444;

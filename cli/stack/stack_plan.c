@@ -26,7 +26,7 @@ static void removed_fill(const struct stack *s, const struct list_service_view *
 int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err *e)
 {
 	struct list_service_view all = {0};
-	struct plan_wish wish = {0}; /* services and networks are lent */
+	struct plan_request request = {0}; /* services and networks are lent */
 	auto_buf path = CALL_PATH;
 	auto_buf body = BUF_INIT(0);
 	int rc = stack_get(c, "services", s->name, &list_service_view_table, &all, e);
@@ -36,31 +36,31 @@ int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err
 	LIST_EACH (spec, &s->services)
 		if (stack_service_find(&all, spec->name))
 			stack_service_keep(spec, stack_service_find(&all, spec->name));
-	wish.services.v = s->services.v;
-	wish.services.n = s->services.n;
-	wish.networks.v = s->networks.v;
-	wish.networks.n = s->networks.n;
+	request.services.v = s->services.v;
+	request.services.n = s->services.n;
+	request.networks.v = s->networks.v;
+	request.networks.n = s->networks.n;
 	LIST_EACH (b, &s->secrets)
-		strs_add(&wish.secrets, b->name);
+		strs_add(&request.secrets, b->name);
 	LIST_EACH (b, &s->configs)
-		strs_add(&wish.configs, b->name);
+		strs_add(&request.configs, b->name);
 	if (flag_true(f, "prune"))
-		removed_fill(s, &all, &wish.remove);
+		removed_fill(s, &all, &request.remove);
 	path_add(&path, "/plan");
 	if (rc == 0)
-		rc = call_body(&plan_wish_table, &wish, &body, e);
+		rc = call_body(&plan_request_table, &request, &body, e);
 	if (rc == 0)
 		rc = plan_show(c, f, buf_text(&path), &body, "shoal stack deploy", e);
-	strs_done(&wish.secrets);
-	strs_done(&wish.configs);
-	strs_done(&wish.remove);
+	strs_done(&request.secrets);
+	strs_done(&request.configs);
+	strs_done(&request.remove);
 	table_done(&list_service_view_table, &all);
 	return rc;
 }
 
 int stack_plan_check(struct cli *c, const struct flags *f, const struct stack *s, struct err *e)
 {
-	struct plan_check_wish check = {.index = (uint64_t)flag_get(f, "check-index")->number};
+	struct plan_check_request check = {.index = (uint64_t)flag_get(f, "check-index")->number};
 	struct list_service_view all = {0};
 	auto_buf path = CALL_PATH;
 	auto_buf body = BUF_INIT(0);
@@ -72,10 +72,10 @@ int stack_plan_check(struct cli *c, const struct flags *f, const struct stack *s
 		removed_fill(s, &all, &check.services);
 	path_add(&path, "/plan/check");
 	if (rc == 0)
-		rc = call_body(&plan_check_wish_table, &check, &body, e);
+		rc = call_body(&plan_check_request_table, &check, &body, e);
 	if (rc == 0)
 		rc = call_do(c, "POST", buf_text(&path), &body, e);
-	table_done(&plan_check_wish_table, &check);
+	table_done(&plan_check_request_table, &check);
 	table_done(&list_service_view_table, &all);
 	return rc;
 }

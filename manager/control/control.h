@@ -32,9 +32,9 @@ enum control_op {
 		13, /* from a follower: these agents beat there. Changes nothing stored */
 	CONTROL_TASKS_ORPHANED = 14, /* tasks of nodes that have been down for a day */
 	CONTROL_BARRIER = 15, /* changes nothing: the answer's version is what a reader waits for */
-	CONTROL_NODE_LEAVE = 16,    /* a manager is about to leave: it gives up its role */
-	CONTROL_NODES_DOUBTED = 17, /* the leader may have lost these: nothing new goes there */
-	CONTROL_SECRET_CREATE = 18, /* these three: of secrets and configs, by `kind` */
+	CONTROL_NODE_LEAVE = 16,      /* a manager is about to leave: it gives up its role */
+	CONTROL_NODES_SUSPECTED = 17, /* the leader may have lost these: nothing new goes there */
+	CONTROL_SECRET_CREATE = 18,   /* these three: of secrets and configs, by `kind` */
 	CONTROL_SECRET_UPDATE = 19,
 	CONTROL_SECRET_REMOVE = 20,
 	CONTROL_SERVICE_REBALANCE = 21,
@@ -80,13 +80,13 @@ struct control_request {
 	uint32_t kind;              /* SECRET_*: KIND_SECRET or KIND_CONFIG */
 	uint64_t check;             /* SERVICE_CREATE, SERVICE_UPDATE, PLAN_CHECK: a plan's index */
 	bool stop;                  /* SERVICE_REBALANCE: the one that goes on */
-	struct lease_wishes wishes; /* NODE_LEASES */
+	struct lease_requests requests;  /* NODE_LEASES */
 	LIST_OF(struct task_load) loads; /* TASKS_MEASURED */
 	/*
 	 * NODES_ALIVE, by the manager `id`: hosts that answer it nothing, or nothing for a moment,
 	 * and managers' hosts that do.
 	 */
-	struct strs silent, doubted, present;
+	struct strs silent, suspected, present;
 	uint64_t host; /* NODE_SEEN with a description: the machine (struct stream_machine) */
 	/* IMAGE_PIN. With `version`, the template's image_check, NULL says that the tag has not
 	 * moved. */
@@ -150,7 +150,7 @@ int control_node_leases(struct control *c, const struct control_request *r, stru
 int control_task_status(struct control *c, const struct control_request *r, struct err *e);
 int control_node_seen(struct control *c, const struct control_request *r, struct err *e);
 int control_nodes_lost(struct control *c, const struct control_request *r, struct err *e);
-int control_nodes_doubted(struct control *c, const struct control_request *r, struct err *e);
+int control_nodes_suspected(struct control *c, const struct control_request *r, struct err *e);
 int control_tasks_orphaned(struct control *c, const struct control_request *r, struct err *e);
 int control_node_left(struct control *c, const struct control_request *r, struct err *e);
 int control_secret_create(struct control *c, const struct control_request *r, struct err *e);

@@ -165,7 +165,7 @@ int control_nodes_lost(struct control *c, const struct control_request *r, struc
 }
 
 /* Its tasks stay; it is ready again once anybody hears of it. */
-int control_nodes_doubted(struct control *c, const struct control_request *r, struct err *e)
+int control_nodes_suspected(struct control *c, const struct control_request *r, struct err *e)
 {
 	(void)e;
 	STRS_EACH (id, &r->ids) {

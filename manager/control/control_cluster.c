@@ -18,13 +18,13 @@ static int control_cluster_spec_check(const struct cluster *old, const struct cl
 }
 
 /* What the request leaves out stays as it is: clients send what they change, or nothing of it. */
-static int cluster_spec_update(struct cluster *cluster, const struct cluster_spec *wish,
+static int cluster_spec_update(struct cluster *cluster, const struct cluster_spec *request,
 			       struct err *e)
 {
 	struct cluster_spec spec;
 	int rc;
 
-	table_copy(&cluster_spec_table, &spec, wish);
+	table_copy(&cluster_spec_table, &spec, request);
 	table_fill(&cluster_spec_table, &spec, &cluster->spec);
 	rc = control_cluster_spec_check(cluster, &spec, e);
 	if (rc < 0) {

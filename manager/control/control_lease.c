@@ -1,6 +1,6 @@
 /*
- * Brings a node's leases to its wishes (model/swarm/lease.h). A wish that cannot be granted becomes a
- * lease that says why, so the node hears of each by the same way. See control.h.
+ * Brings a node's leases to its wishes (model/swarm/lease.h). A wish that cannot be granted becomes
+ * a lease that says why, so the node hears of each by the same way. See control.h.
  */
 #include <string.h>
 
@@ -10,7 +10,7 @@
 
 /* Other endpoints derive theirs from their addresses: with one of those it would get their frames.
  */
-static int lease_mac_check(const struct lease_wish *w, const struct network *n, struct err *e)
+static int lease_mac_check(const struct lease_request *w, const struct network *n, struct err *e)
 {
 	struct net_prefix subnet;
 	struct net_mac mac, derived;
@@ -42,9 +42,9 @@ static bool lease_macs_clash(const struct lease *a, const struct lease *b)
 {
 	struct net_mac x, y;
 
-	return str_is_set(b->wish.mac) &&
+	return str_is_set(b->request.mac) &&
 	       strcmp(str_or_empty(a->network), str_or_empty(b->network)) == 0 &&
-	       net_mac_parse(a->wish.mac, &x) == 0 && net_mac_parse(b->wish.mac, &y) == 0 &&
+	       net_mac_parse(a->request.mac, &x) == 0 && net_mac_parse(b->request.mac, &y) == 0 &&
 	       memcmp(&x, &y, sizeof x) == 0;
 }
 
@@ -76,27 +76,28 @@ static const struct lease *lease_mac_holder(const struct control *c, const struc
 
 static int lease_mac_free(const struct control *c, const struct lease *l, struct err *e)
 {
-	const struct lease *holder = str_is_set(l->wish.mac) ? lease_mac_holder(c, l) : NULL;
+	const struct lease *holder = str_is_set(l->request.mac) ? lease_mac_holder(c, l) : NULL;
 
 	if (!holder)
 		return 0;
 	return err_set(
 		e, -EADDRINUSE,
 		"the MAC address %s is in use by container %.100s in network %s: choose another",
-		l->wish.mac, holder->wish.name, store_network(c->view, l->network)->spec.name);
+		l->request.mac, holder->request.name,
+		store_network(c->view, l->network)->spec.name);
 }
 
 static int lease_network_find(const struct store *view, struct lease *l, struct err *e)
 {
 	const struct network *n;
 	const struct object *o;
-	int rc = store_resolve(view, KIND_NETWORK, l->wish.network, &o, e);
+	int rc = store_resolve(view, KIND_NETWORK, l->request.network, &o, e);
 
 	if (rc < 0)
 		return rc;
 	n = (const struct network *)o;
 	if (n->pending_delete)
-		return err_set(e, -ENOENT, "network %s not found", l->wish.network);
+		return err_set(e, -ENOENT, "network %s not found", l->request.network);
 	if (!n->spec.attachable)
 		return lease_not_attachable(n->spec.name, e);
 	if (network_driver_is_local(n->spec.driver))
@@ -105,7 +106,7 @@ static int lease_network_find(const struct store *view, struct lease *l, struct 
 			       "implemented "
 			       "on a node without a task in it: make a network of this host",
 			       n->spec.driver, n->spec.name);
-	rc = lease_mac_check(&l->wish, n, e);
+	rc = lease_mac_check(&l->request, n, e);
 	if (rc == 0)
 		l->network = xstrdup(o->id);
 	return rc;
@@ -113,7 +114,7 @@ static int lease_network_find(const struct store *view, struct lease *l, struct 
 
 /* Older managers need not heed a refusal, so only a grant raises the feature level: once, `raised`.
  */
-static void lease_create(struct control *c, const char *node, const struct lease_wish *w,
+static void lease_create(struct control *c, const char *node, const struct lease_request *w,
 			 bool *raised)
 {
 	char key[ID_CLUSTER_LEN + 1];
@@ -125,7 +126,7 @@ static void lease_create(struct control *c, const char *node, const struct lease
 	id = xasprintf("%s.%s", node, key);
 	l = object_new(KIND_LEASE, id, c->now_ns);
 	l->node = xstrdup(node);
-	table_copy(&lease_wish_table, &l->wish, w);
+	table_copy(&lease_request_table, &l->request, w);
 	l->status = lease_network_find(c->view, l, &e);
 	if (l->status == 0)
 		l->status = lease_mac_free(c, l, &e);
@@ -140,39 +141,39 @@ static void lease_create(struct control *c, const char *node, const struct lease
 	changes_create(c->out, &l->o);
 }
 
-static void lease_rename(struct control *c, const struct lease *old, const struct lease_wish *w)
+static void lease_rename(struct control *c, const struct lease *old, const struct lease_request *w)
 {
 	struct lease *l = object_clone(&old->o);
 
-	str_set(&l->wish.name, w->name);
-	strs_done(&l->wish.aliases);
+	str_set(&l->request.name, w->name);
+	strs_done(&l->request.aliases);
 	STRS_EACH (alias, &w->aliases)
-		strs_add(&l->wish.aliases, alias);
+		strs_add(&l->request.aliases, alias);
 	changes_update(c->out, &old->o, &l->o, c->now_ns);
 }
 
 /* What one entry does not take, the node asks for again. */
 int control_node_leases(struct control *c, const struct control_request *r, struct err *e)
 {
-	MAP_OF(const struct lease_wish *) open = {0};
+	MAP_OF(const struct lease_request *) open = {0};
 	const struct lease *l;
 	struct store_walk walk;
 	bool raised = false;
 
 	if (!r->id || !store_node(c->view, r->id))
 		return err_set(e, -ENOENT, "node %s is not in the swarm", str_or_empty(r->id));
-	if (lease_wishes_check(&r->wishes, e) < 0)
+	if (lease_requests_check(&r->requests, e) < 0)
 		return -EINVAL;
-	LIST_EACH (w, &r->wishes.all)
+	LIST_EACH (w, &r->requests.all)
 		*MAP_PUT(&open, w->endpoint) = w;
 	store_walk_node_leases(&walk, c->view, r->id);
 	while ((l = store_walk_next(&walk)) && changes_fit(c->out)) {
-		const struct lease_wish **at = MAP_GET(&open, l->wish.endpoint);
-		const struct lease_wish *w = at ? TAKE_PTR(*at) : NULL;
+		const struct lease_request **at = MAP_GET(&open, l->request.endpoint);
+		const struct lease_request *w = at ? TAKE_PTR(*at) : NULL;
 
 		if (!w)
 			changes_delete(c->out, &l->o);
-		else if (!lease_names_equal(w, &l->wish))
+		else if (!lease_names_equal(w, &l->request))
 			lease_rename(c, l, w);
 	}
 	LIST_EACH (w, &open) {
@@ -199,7 +200,7 @@ int control_leases_none(const struct store *view, const char *network, struct er
 				e, -EBUSY,
 				"rpc error: code = FailedPrecondition desc = network %s is in "
 				"use by container %.100s on node %.64s: %s",
-				network, l->wish.name,
+				network, l->request.name,
 				n->description.hostname ? n->description.hostname : l->node,
 				n->status.state == NODE_DOWN
 					? "that node is down; remove it if it will not come back"

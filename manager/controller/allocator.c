@@ -45,7 +45,7 @@ void alloc_number_drop(struct alloc_number **numbers, uint32_t key, const char *
 
 /* Marks */
 
-static void mark_add(struct core_allocator *c, const struct alloc_mark *mark)
+static void mark_add(struct controller_allocator *c, const struct alloc_mark *mark)
 {
 	if (c->n_marks == c->cap_marks) {
 		c->cap_marks = c->cap_marks ? c->cap_marks * 2 : 64;
@@ -54,14 +54,14 @@ static void mark_add(struct core_allocator *c, const struct alloc_mark *mark)
 	c->marks[c->n_marks++] = *mark;
 }
 
-void alloc_mark_number(struct core_allocator *c, struct alloc_number **numbers, uint32_t key,
+void alloc_mark_number(struct controller_allocator *c, struct alloc_number **numbers, uint32_t key,
 		       const char *owner)
 {
 	alloc_number_take(numbers, key, owner);
 	mark_add(c, &(struct alloc_mark){.numbers = numbers, .key = key});
 }
 
-static bool alloc_address(struct core_allocator *c, struct alloc_network *n, uint8_t family,
+static bool alloc_address(struct controller_allocator *c, struct alloc_network *n, uint8_t family,
 			  char ret[NET_PREFIX_TEXT])
 {
 	for (size_t i = 0; i < n->n_pools; i++) {
@@ -87,7 +87,7 @@ static bool addresses_have(const struct strs *addresses, uint8_t family)
 	return false;
 }
 
-int alloc_addresses(struct core_allocator *c, struct alloc_network *n, const char *name,
+int alloc_addresses(struct controller_allocator *c, struct alloc_network *n, const char *name,
 		    struct strs *addresses, struct err *e)
 {
 	bool has[2] = {false, false};
@@ -111,7 +111,8 @@ int alloc_addresses(struct core_allocator *c, struct alloc_network *n, const cha
 	return 0;
 }
 
-bool alloc_address_fixed(struct core_allocator *c, struct addr_pool *pool, const struct net_ip *ip)
+bool alloc_address_fixed(struct controller_allocator *c, struct addr_pool *pool,
+			 const struct net_ip *ip)
 {
 	if (!addr_pool_take(pool, ip))
 		return false;
@@ -119,7 +120,7 @@ bool alloc_address_fixed(struct core_allocator *c, struct addr_pool *pool, const
 	return true;
 }
 
-void alloc_unmark(struct core_allocator *c, size_t from)
+void alloc_unmark(struct controller_allocator *c, size_t from)
 {
 	while (c->n_marks > from) {
 		const struct alloc_mark *mark = &c->marks[--c->n_marks];
@@ -133,7 +134,7 @@ void alloc_unmark(struct core_allocator *c, size_t from)
 
 /* What cannot be allocated */
 
-static struct alloc_blocked *blocked_find(const struct core_allocator *c, const char *id)
+static struct alloc_blocked *blocked_find(const struct controller_allocator *c, const char *id)
 {
 	struct alloc_blocked *b;
 
@@ -141,8 +142,8 @@ static struct alloc_blocked *blocked_find(const struct core_allocator *c, const 
 	return b;
 }
 
-void alloc_block(struct core_allocator *c, const struct core_step *step, const struct object *o,
-		 const char *why)
+void alloc_block(struct controller_allocator *c, const struct controller_step *step,
+		 const struct object *o, const char *why)
 {
 	struct alloc_blocked *b = blocked_find(c, o->id);
 
@@ -153,12 +154,12 @@ void alloc_block(struct core_allocator *c, const struct core_step *step, const s
 	}
 	if (!b->why || strcmp(b->why, why) != 0) {
 		c->freed = true; /* those who wait say the new reason */
-		core_say(step, o, "cannot be given what it asks for: %s", why);
+		decision_log(step, o, "cannot be given what it asks for: %s", why);
 	}
 	str_set(&b->why, why);
 }
 
-void alloc_unblock(struct core_allocator *c, const char *id)
+void alloc_unblock(struct controller_allocator *c, const char *id)
 {
 	struct alloc_blocked *b = blocked_find(c, id);
 
@@ -171,7 +172,7 @@ void alloc_unblock(struct core_allocator *c, const char *id)
 	free(b);
 }
 
-const char *alloc_why(const struct core_allocator *c, const char *id)
+const char *alloc_why(const struct controller_allocator *c, const char *id)
 {
 	const struct alloc_blocked *b = blocked_find(c, id);
 
@@ -181,23 +182,23 @@ const char *alloc_why(const struct core_allocator *c, const char *id)
 /* Steps */
 
 /* True when all of the set was looked at; what needed no change has left it. */
-static bool set_step(struct core_allocator *c, struct core_step *step, struct idset *set,
-		     bool (*fn)(struct core_allocator *c, struct core_step *step, const char *id),
-		     size_t start, size_t *looks)
+static bool
+set_step(struct controller_allocator *c, struct controller_step *step, struct idset *set,
+	 bool (*fn)(struct controller_allocator *c, struct controller_step *step, const char *id),
+	 size_t start, size_t *looks)
 {
-	IDSET_EACH(entry, set)
-	{
+	IDSET_EACH (entry, set) {
 		size_t before = step->out->n;
 
-		if (!core_fits(step, start) || ++*looks > CORE_LOOKS)
+		if (!controller_fits(step, start) || ++*looks > CONTROLLER_LOOKS)
 			return false;
-		if (!fn(c, step, entry->id) && core_is_clean(step, before))
+		if (!fn(c, step, entry->id) && controller_is_clean(step, before))
 			(void)idset_remove(set, entry->id);
 	}
 	return true;
 }
 
-static void alloc_waiting_wake(struct core_allocator *c, int64_t now_ns)
+static void alloc_waiting_wake(struct controller_allocator *c, int64_t now_ns)
 {
 	if (!c->freed || now_ns < c->retry_ns)
 		return;
@@ -205,16 +206,16 @@ static void alloc_waiting_wake(struct core_allocator *c, int64_t now_ns)
 	c->retry_ns = now_ns + RETRY_NS;
 	for (struct alloc_blocked *b = c->blocked; b; b = b->hh.next)
 		(void)idset_add(&c->dirty_services, b->id);
-	IDSET_EACH(entry, &c->waiting)
-	{
+	IDSET_EACH (entry, &c->waiting) {
 		(void)idset_add(&c->tasks, entry->id);
 		(void)idset_remove(&c->waiting, entry->id);
 	}
 }
 
-static int64_t allocator_step(struct core *core, struct core_step *step)
+static int64_t allocator_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_allocator *c = container_of(core, struct core_allocator, core);
+	struct controller_allocator *c =
+		container_of(controller, struct controller_allocator, controller);
 	size_t start = step->out->n, looks = 0;
 
 	alloc_waiting_wake(c, step->now_ns);
@@ -227,7 +228,7 @@ static int64_t allocator_step(struct core *core, struct core_step *step)
 	if (idset_count(&c->dirty_networks) || idset_count(&c->dirty_services) ||
 	    idset_count(&c->leases) || idset_count(&c->tasks))
 		return step->now_ns;
-	return c->freed && (idset_count(&c->waiting) || c->blocked) ? c->retry_ns : CORE_IDLE;
+	return c->freed && (idset_count(&c->waiting) || c->blocked) ? c->retry_ns : CONTROLLER_IDLE;
 }
 
 /* From beginning to end */
@@ -240,14 +241,15 @@ static void numbers_clear(struct alloc_number **numbers)
 		alloc_number_drop(numbers, n->key, NULL);
 }
 
-static void allocator_begin(struct core *core)
+static void allocator_begin(struct controller *controller)
 {
-	container_of(core, struct core_allocator, core)->next_vni = VNI_FIRST;
+	container_of(controller, struct controller_allocator, controller)->next_vni = VNI_FIRST;
 }
 
-static void allocator_end(struct core *core)
+static void allocator_end(struct controller *controller)
 {
-	struct core_allocator *c = container_of(core, struct core_allocator, core);
+	struct controller_allocator *c =
+		container_of(controller, struct controller_allocator, controller);
 	struct alloc_network *n, *next;
 	struct alloc_blocked *b, *next_b;
 
@@ -269,9 +271,10 @@ static void allocator_end(struct core *core)
 
 /* The turn goes on after the newest network's number and subnet, and the highest address and port.
  */
-static void turns_find(struct core *core, const struct store *s)
+static void turns_find(struct controller *controller, const struct store *s)
 {
-	struct core_allocator *c = container_of(core, struct core_allocator, core);
+	struct controller_allocator *c =
+		container_of(controller, struct controller_allocator, controller);
 	const struct network *n, *newest = NULL;
 	struct store_walk w;
 
@@ -292,9 +295,9 @@ static void turns_find(struct core *core, const struct store *s)
 				MAX_OF(c->next_port[p->key >> 16], (p->key & 0xffff) + 1);
 }
 
-static const struct core_class allocator_class = {
+static const struct controller_class allocator_class = {
 	.name = "allocator",
-	.size = sizeof(struct core_allocator),
+	.size = sizeof(struct controller_allocator),
 	.init = allocator_begin,
 	.done = allocator_end,
 	.derives = {KIND_NETWORK, KIND_SERVICE, KIND_TASK, KIND_LEASE},
@@ -307,7 +310,7 @@ static const struct core_class allocator_class = {
 	.step = allocator_step,
 };
 
-struct core *core_allocator_new(void)
+struct controller *controller_allocator_new(void)
 {
-	return core_new(&allocator_class);
+	return controller_new(&allocator_class);
 }

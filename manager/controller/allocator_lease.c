@@ -11,16 +11,17 @@ static bool lease_waits(const struct lease *l)
 	return l->status == 0 && !l->addresses.n;
 }
 
-static void lease_hold(struct core_allocator *c, const struct lease *l, bool hold)
+static void lease_hold(struct controller_allocator *c, const struct lease *l, bool hold)
 {
 	for (size_t i = 0; l && i < l->addresses.n; i++)
 		alloc_network_hold(c, l->network, l->addresses.v[i], hold);
 }
 
-void alloc_lease_event(struct core *core, const struct store *s, const struct lease *old,
-		       const struct lease *cur)
+void alloc_lease_event(struct controller *controller, const struct store *s,
+		       const struct lease *old, const struct lease *cur)
 {
-	struct core_allocator *c = container_of(core, struct core_allocator, core);
+	struct controller_allocator *c =
+		container_of(controller, struct controller_allocator, controller);
 
 	lease_hold(c, old, false);
 	lease_hold(c, cur, true);
@@ -30,10 +31,11 @@ void alloc_lease_event(struct core *core, const struct store *s, const struct le
 		(void)idset_add(&c->leases, cur->o.id);
 }
 
-void alloc_lease_node_event(struct core *core, const struct store *s, const struct node *old,
-			    const struct node *cur)
+void alloc_lease_node_event(struct controller *controller, const struct store *s,
+			    const struct node *old, const struct node *cur)
 {
-	struct core_allocator *c = container_of(core, struct core_allocator, core);
+	struct controller_allocator *c =
+		container_of(controller, struct controller_allocator, controller);
 	const struct lease *l;
 	struct store_walk w;
 
@@ -43,7 +45,7 @@ void alloc_lease_node_event(struct core *core, const struct store *s, const stru
 		(void)idset_add(&c->leases, l->o.id);
 }
 
-static int lease_fixed_take(struct core_allocator *c, const struct alloc_network *n,
+static int lease_fixed_take(struct controller_allocator *c, const struct alloc_network *n,
 			    const char *name, struct net_prefix *p, struct err *e)
 {
 	char text[NET_IP_TEXT];
@@ -64,7 +66,7 @@ static int lease_fixed_take(struct core_allocator *c, const struct alloc_network
 		       name, text);
 }
 
-static int lease_fill(struct core_allocator *c, const struct store *s, struct lease *l,
+static int lease_fill(struct controller_allocator *c, const struct store *s, struct lease *l,
 		      struct err *e)
 {
 	struct alloc_network *n = alloc_network_find(c, l->network);
@@ -78,7 +80,7 @@ static int lease_fill(struct core_allocator *c, const struct store *s, struct le
 			       "single containers can only attach to overlays of the swarm, and %s "
 			       "is none",
 			       net->spec.name);
-	STRS_EACH (asked, &l->wish.addresses) {
+	STRS_EACH (asked, &l->request.addresses) {
 		char text[NET_PREFIX_TEXT];
 		struct net_prefix p = {0};
 
@@ -92,7 +94,7 @@ static int lease_fill(struct core_allocator *c, const struct store *s, struct le
 	return alloc_addresses(c, n, net->spec.name, &l->addresses, e);
 }
 
-bool alloc_lease_step(struct core_allocator *c, struct core_step *step, const char *id)
+bool alloc_lease_step(struct controller_allocator *c, struct controller_step *step, const char *id)
 {
 	const struct lease *old = (const struct lease *)store_get(step->store, KIND_LEASE, id);
 	size_t marks = c->n_marks;

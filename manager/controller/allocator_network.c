@@ -10,7 +10,7 @@
 #include "manager/controller/allocator.h"
 #include "model/swarm/default_pools.h"
 
-struct alloc_network *alloc_network_find(const struct core_allocator *c, const char *id)
+struct alloc_network *alloc_network_find(const struct controller_allocator *c, const char *id)
 {
 	struct alloc_network *n;
 
@@ -23,7 +23,7 @@ static bool alloc_network_is_overlay(const struct network *n)
 	return !str_is_set(n->spec.driver) || strcmp(n->spec.driver, "overlay") == 0;
 }
 
-void alloc_network_free(struct core_allocator *c, struct alloc_network *n)
+void alloc_network_free(struct controller_allocator *c, struct alloc_network *n)
 {
 	HASH_DEL(c->networks, n);
 	for (size_t i = 0; i < n->n_pools; i++)
@@ -33,7 +33,7 @@ void alloc_network_free(struct core_allocator *c, struct alloc_network *n)
 	free(n);
 }
 
-void alloc_network_turn(struct core_allocator *c, const struct network *net)
+void alloc_network_turn(struct controller_allocator *c, const struct network *net)
 {
 	struct net_prefix subnet;
 
@@ -43,7 +43,7 @@ void alloc_network_turn(struct core_allocator *c, const struct network *net)
 }
 
 /* A network that the store says is allocated. */
-static void alloc_network_add(struct core_allocator *c, const struct network *net)
+static void alloc_network_add(struct controller_allocator *c, const struct network *net)
 {
 	struct alloc_network *n = xcalloc(1, sizeof *n);
 
@@ -62,7 +62,7 @@ static void alloc_network_add(struct core_allocator *c, const struct network *ne
 	HASH_ADD_KEYPTR(hh, c->networks, n->id, strlen(n->id), n);
 }
 
-static void network_remove(struct core_allocator *c, const struct network *net)
+static void network_remove(struct controller_allocator *c, const struct network *net)
 {
 	struct alloc_network *n = alloc_network_find(c, net->o.id);
 
@@ -76,7 +76,7 @@ static void network_remove(struct core_allocator *c, const struct network *net)
 }
 
 /* Networks that found no place may find one now. */
-static void blocked_retry(struct core_allocator *c)
+static void blocked_retry(struct controller_allocator *c)
 {
 	for (struct alloc_blocked *b = c->blocked; b; b = b->hh.next) {
 		(void)idset_add(&c->dirty_networks, b->id);
@@ -84,10 +84,11 @@ static void blocked_retry(struct core_allocator *c)
 	}
 }
 
-void alloc_network_event(struct core *core, const struct store *s, const struct network *old,
-			 const struct network *cur)
+void alloc_network_event(struct controller *controller, const struct store *s,
+			 const struct network *old, const struct network *cur)
 {
-	struct core_allocator *c = container_of(core, struct core_allocator, core);
+	struct controller_allocator *c =
+		container_of(controller, struct controller_allocator, controller);
 
 	c->freed = true;
 	blocked_retry(c);
@@ -105,8 +106,8 @@ void alloc_network_event(struct core *core, const struct store *s, const struct 
 		(void)idset_add(&c->dirty_networks, cur->o.id);
 }
 
-int alloc_network_missing(const struct core_allocator *c, const struct store *s, const char *id,
-			  struct err *e)
+int alloc_network_missing(const struct controller_allocator *c, const struct store *s,
+			  const char *id, struct err *e)
 {
 	const char *why = alloc_why(c, id);
 
@@ -117,7 +118,7 @@ int alloc_network_missing(const struct core_allocator *c, const struct store *s,
 	return err_set(e, -ENOENT, "network %s was removed", id);
 }
 
-void alloc_network_hold(struct core_allocator *c, const char *network, const char *address,
+void alloc_network_hold(struct controller_allocator *c, const char *network, const char *address,
 			bool hold)
 {
 	struct alloc_network *n = network ? alloc_network_find(c, network) : NULL;
@@ -150,7 +151,7 @@ static void alloc_subnets_done(struct alloc_subnets *list)
 #define auto_subnets CLEANUP(alloc_subnets_done) struct alloc_subnets
 
 /* Adds every subnet that is in use, with those of this step. */
-static void alloc_subnets_taken(const struct core_allocator *c, struct alloc_subnets *list)
+static void alloc_subnets_taken(const struct controller_allocator *c, struct alloc_subnets *list)
 {
 	for (const struct alloc_network *net = c->networks; net; net = net->hh.next)
 		for (size_t i = 0; i < net->n_pools && !net->removed; i++)
@@ -178,7 +179,8 @@ static void alloc_subnets_of_nodes(const struct store *s, struct alloc_subnets *
 }
 
 /* The subnet of this family that was given out last; NULL: none. */
-static const struct net_prefix *alloc_subnet_last(const struct core_allocator *c, uint8_t family)
+static const struct net_prefix *alloc_subnet_last(const struct controller_allocator *c,
+						  uint8_t family)
 {
 	const struct net_prefix *last = &c->last_subnet[family == AF_INET6];
 
@@ -192,7 +194,7 @@ static const struct net_prefix *alloc_subnet_last(const struct core_allocator *c
  * A free subnet of the default pools. Their first one, which is an ingress network's in Swarm, and
  * those in which nodes lie are given out only when no other is left.
  */
-static int alloc_network_subnet_choose(const struct core_allocator *c, const struct store *s,
+static int alloc_network_subnet_choose(const struct controller_allocator *c, const struct store *s,
 				       bool ingress, uint8_t family, struct net_prefix *ret,
 				       struct err *e)
 {
@@ -216,7 +218,7 @@ static int alloc_network_subnet_choose(const struct core_allocator *c, const str
 		       pools.len);
 }
 
-static int alloc_network_subnet_check(const struct core_allocator *c,
+static int alloc_network_subnet_check(const struct controller_allocator *c,
 				      const struct ipam_pool *config, struct net_prefix *ret,
 				      struct err *e)
 {
@@ -237,8 +239,9 @@ static int alloc_network_subnet_check(const struct core_allocator *c,
 }
 
 /* Fills in one pool's subnet and gateway. */
-static int pool_fill(struct core_allocator *c, const struct store *s, const struct network *net,
-		     uint8_t family, struct ipam_pool *config, struct err *e)
+static int pool_fill(struct controller_allocator *c, const struct store *s,
+		     const struct network *net, uint8_t family, struct ipam_pool *config,
+		     struct err *e)
 {
 	struct net_prefix subnet, gateway;
 	char text[NET_PREFIX_TEXT];
@@ -264,7 +267,7 @@ static int pool_fill(struct core_allocator *c, const struct store *s, const stru
 	return 0;
 }
 
-static int vni_next(struct core_allocator *c, uint32_t *ret, struct err *e)
+static int vni_next(struct controller_allocator *c, uint32_t *ret, struct err *e)
 {
 	uint32_t vni = c->next_vni;
 
@@ -283,8 +286,8 @@ static int vni_next(struct core_allocator *c, uint32_t *ret, struct err *e)
  * The subnets of one family: those that were asked for, or else one. Those of a family that is off
  * are only kept in the specification, as docker has it.
  */
-static int alloc_family_fill(struct core_allocator *c, const struct store *s, struct network *net,
-			     uint8_t family, struct err *e)
+static int alloc_family_fill(struct controller_allocator *c, const struct store *s,
+			     struct network *net, uint8_t family, struct err *e)
 {
 	size_t from = net->ipam.config.n;
 	int rc = 0;
@@ -301,8 +304,8 @@ static int alloc_family_fill(struct core_allocator *c, const struct store *s, st
 	return rc;
 }
 
-static int alloc_network_fill(struct core_allocator *c, const struct store *s, struct network *net,
-			      struct err *e)
+static int alloc_network_fill(struct controller_allocator *c, const struct store *s,
+			      struct network *net, struct err *e)
 {
 	const struct ipam bare = {.driver = net->spec.ipam.driver,
 				  .options = net->spec.ipam.options};
@@ -318,7 +321,8 @@ static int alloc_network_fill(struct core_allocator *c, const struct store *s, s
 	return rc < 0 ? rc : alloc_family_fill(c, s, net, AF_INET6, e);
 }
 
-bool alloc_network_step(struct core_allocator *c, struct core_step *step, const char *id)
+bool alloc_network_step(struct controller_allocator *c, struct controller_step *step,
+			const char *id)
 {
 	const struct network *old = store_network(step->store, id);
 	size_t subnets = c->n_new_subnets;
@@ -339,7 +343,7 @@ bool alloc_network_step(struct core_allocator *c, struct core_step *step, const 
 	c->next_vni = net->vni + 1;
 	changes_update(step->out, &old->o, &net->o, step->now_ns);
 	LIST_EACH (config, &net->ipam.config)
-		core_say(step, &old->o, "gets the VXLAN id %" PRIu32 " and the subnet %s", net->vni,
-			 config->subnet);
+		decision_log(step, &old->o, "gets the VXLAN id %" PRIu32 " and the subnet %s",
+			     net->vni, config->subnet);
 	return false;
 }

@@ -29,7 +29,7 @@ static bool endpoint_counts(const struct service *svc)
 	return svc && !svc->pending_delete;
 }
 
-static void endpoint_hold(struct core_allocator *c, const struct service *svc, bool hold)
+static void endpoint_hold(struct controller_allocator *c, const struct service *svc, bool hold)
 {
 	LIST_EACH (vip, &svc->endpoint.vips)
 		alloc_network_hold(c, vip->network, vip->address, hold);
@@ -45,10 +45,11 @@ static void endpoint_hold(struct core_allocator *c, const struct service *svc, b
 	}
 }
 
-void alloc_service_event(struct core *core, const struct store *s, const struct service *old,
-			 const struct service *cur)
+void alloc_service_event(struct controller *controller, const struct store *s,
+			 const struct service *old, const struct service *cur)
 {
-	struct core_allocator *c = container_of(core, struct core_allocator, core);
+	struct controller_allocator *c =
+		container_of(controller, struct controller_allocator, controller);
 	bool had = endpoint_counts(old), has = endpoint_counts(cur);
 	bool same = had && has && table_equal(&endpoint_table, &old->endpoint, &cur->endpoint);
 
@@ -67,7 +68,7 @@ void alloc_service_event(struct core *core, const struct store *s, const struct 
 }
 
 /* Those it has in this network already, or new ones. */
-static int vip_add(struct core_allocator *c, const struct store *s, const struct service *old,
+static int vip_add(struct controller_allocator *c, const struct store *s, const struct service *old,
 		   const char *network, struct endpoint *ret, struct err *e)
 {
 	struct alloc_network *n = alloc_network_find(c, network);
@@ -93,8 +94,8 @@ static int vip_add(struct core_allocator *c, const struct store *s, const struct
 	return rc;
 }
 
-static int vips_fill(struct core_allocator *c, const struct store *s, const struct service *old,
-		     struct endpoint *ret, struct err *e)
+static int vips_fill(struct controller_allocator *c, const struct store *s,
+		     const struct service *old, struct endpoint *ret, struct err *e)
 {
 	if (ret->spec.mode == ENDPOINT_DNSRR)
 		return 0;
@@ -145,7 +146,7 @@ static uint32_t alloc_service_port_before(const struct service *old, const struc
 }
 
 /* 0 when none is left. */
-static uint32_t port_choose(struct core_allocator *c, const struct service *svc,
+static uint32_t port_choose(struct controller_allocator *c, const struct service *svc,
 			    enum port_protocol protocol)
 {
 	uint32_t port = c->next_port[protocol];
@@ -162,8 +163,9 @@ static uint32_t port_choose(struct core_allocator *c, const struct service *svc,
 	return 0;
 }
 
-static int port_fill(struct core_allocator *c, const struct store *s, const struct service *old,
-		     struct endpoint *ret, struct port_config *p, struct err *e)
+static int port_fill(struct controller_allocator *c, const struct store *s,
+		     const struct service *old, struct endpoint *ret, struct port_config *p,
+		     struct err *e)
 {
 	const struct alloc_number *holder;
 	const struct service *other;
@@ -189,7 +191,7 @@ static int port_fill(struct core_allocator *c, const struct store *s, const stru
 	return 0;
 }
 
-static int alloc_service_ports_fill(struct core_allocator *c, const struct store *s,
+static int alloc_service_ports_fill(struct controller_allocator *c, const struct store *s,
 				    const struct service *old, struct endpoint *ret, struct err *e)
 {
 	if (!old->spec.endpoint)
@@ -209,17 +211,18 @@ static int alloc_service_ports_fill(struct core_allocator *c, const struct store
 	return 0;
 }
 
-static void endpoint_say(const struct core_step *step, const struct service *svc)
+static void endpoint_say(const struct controller_step *step, const struct service *svc)
 {
 	LIST_EACH (vip, &svc->endpoint.vips)
-		core_say(step, &svc->o, "has the address %s in network %s", vip->address,
-			 vip->network);
+		decision_log(step, &svc->o, "has the address %s in network %s", vip->address,
+			     vip->network);
 	LIST_EACH (p, &svc->endpoint.ports)
-		core_say(step, &svc->o, "has port %" PRIu32 "/%s", p->published,
-			 port_protocol_name(p->protocol));
+		decision_log(step, &svc->o, "has port %" PRIu32 "/%s", p->published,
+			     port_protocol_name(p->protocol));
 }
 
-bool alloc_service_step(struct core_allocator *c, struct core_step *step, const char *id)
+bool alloc_service_step(struct controller_allocator *c, struct controller_step *step,
+			const char *id)
 {
 	const struct service *old = store_service(step->store, id);
 	struct endpoint endpoint = {0};

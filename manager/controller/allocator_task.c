@@ -17,17 +17,18 @@ static bool task_holds(const struct task *t)
 	return t && t->networks.n && !task_is_over(t);
 }
 
-static void networks_hold(struct core_allocator *c, const struct task *t, bool hold)
+static void networks_hold(struct controller_allocator *c, const struct task *t, bool hold)
 {
 	LIST_EACH (a, &t->networks)
 		STRS_EACH (address, &a->addresses)
 			alloc_network_hold(c, a->network, address, hold);
 }
 
-void alloc_task_event(struct core *core, const struct store *s, const struct task *old,
+void alloc_task_event(struct controller *controller, const struct store *s, const struct task *old,
 		      const struct task *cur)
 {
-	struct core_allocator *c = container_of(core, struct core_allocator, core);
+	struct controller_allocator *c =
+		container_of(controller, struct controller_allocator, controller);
 	bool had = task_holds(old), has = task_holds(cur);
 
 	/* Once it is PENDING a task's networks never change. */
@@ -45,7 +46,7 @@ void alloc_task_event(struct core *core, const struct store *s, const struct tas
 	}
 }
 
-static int attachment_add(struct core_allocator *c, const struct store *s, struct task *t,
+static int attachment_add(struct controller_allocator *c, const struct store *s, struct task *t,
 			  const char *id, const struct strs *aliases, struct err *e)
 {
 	struct alloc_network *n = alloc_network_find(c, id);
@@ -65,7 +66,7 @@ static int attachment_add(struct core_allocator *c, const struct store *s, struc
 	return alloc_addresses(c, n, net->spec.name, &a->addresses, e);
 }
 
-static int networks_fill(struct core_allocator *c, const struct store *s, struct task *t,
+static int networks_fill(struct controller_allocator *c, const struct store *s, struct task *t,
 			 struct err *e)
 {
 	const struct template *template = store_template(s, t->service, t->template_version);
@@ -88,8 +89,8 @@ static int networks_fill(struct core_allocator *c, const struct store *s, struct
 }
 
 /* Says at once why the task cannot go on; it is looked at again when something was freed. */
-static void task_wait(struct core_allocator *c, struct core_step *step, const struct task *t,
-		      const char *why)
+static void task_wait(struct controller_allocator *c, struct controller_step *step,
+		      const struct task *t, const char *why)
 {
 	struct task *edit;
 
@@ -97,20 +98,20 @@ static void task_wait(struct core_allocator *c, struct core_step *step, const st
 		(void)idset_add(&c->waiting, t->o.id);
 		return;
 	}
-	core_say(step, &t->o, "waits: %s", why);
-	edit = core_task_status(step, t, WRITER_ALLOCATOR, TASK_NEW, t->status.message, why);
+	decision_log(step, &t->o, "waits: %s", why);
+	edit = controller_task_status(step, t, WRITER_ALLOCATOR, TASK_NEW, t->status.message, why);
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
-static void networks_say(const struct core_step *step, const struct task *t)
+static void networks_say(const struct controller_step *step, const struct task *t)
 {
 	LIST_EACH (a, &t->networks)
 		STRS_EACH (address, &a->addresses)
-			core_say(step, &t->o, "gets the address %s in network %s", address,
-				 a->network);
+			decision_log(step, &t->o, "gets the address %s in network %s", address,
+				     a->network);
 }
 
-bool alloc_task_step(struct core_allocator *c, struct core_step *step, const char *id)
+bool alloc_task_step(struct controller_allocator *c, struct controller_step *step, const char *id)
 {
 	const struct task *t = store_task(step->store, id);
 	size_t marks = c->n_marks;
@@ -120,8 +121,8 @@ bool alloc_task_step(struct core_allocator *c, struct core_step *step, const cha
 
 	if (!task_is_new(t))
 		return false;
-	edit = core_task_status(step, t, WRITER_ALLOCATOR, TASK_PENDING, "pending task scheduling",
-				NULL);
+	edit = controller_task_status(step, t, WRITER_ALLOCATOR, TASK_PENDING,
+				      "pending task scheduling", NULL);
 	rc = networks_fill(c, step->store, edit, &e);
 	if (rc == 0) {
 		changes_update(step->out, &t->o, &edit->o, step->now_ns);

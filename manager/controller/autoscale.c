@@ -28,7 +28,7 @@
 struct scaler {
 	struct autoscale_window down, up;
 	int64_t looked_ns;
-	struct autoscale_look look;
+	struct autoscale_evaluate look;
 	struct autoscale_verdict verdict;
 	uint64_t replicas; /* as they were left at the last look */
 	bool held;         /* an update is under way */
@@ -37,14 +37,14 @@ struct scaler {
 	char id[];
 };
 
-struct core_autoscale {
-	struct core core;
+struct controller_autoscale {
+	struct controller controller;
 	struct idset dirty; /* services */
 	struct wakes wakes; /* when one is looked at again */
 	struct scaler *scalers;
 };
 
-static struct scaler *scaler_find(const struct core_autoscale *c, const char *id)
+static struct scaler *scaler_find(const struct controller_autoscale *c, const char *id)
 {
 	struct scaler *s;
 
@@ -52,7 +52,7 @@ static struct scaler *scaler_find(const struct core_autoscale *c, const char *id
 	return s;
 }
 
-static struct scaler *scaler_get(struct core_autoscale *c, const char *id)
+static struct scaler *scaler_get(struct controller_autoscale *c, const char *id)
 {
 	struct scaler *s = scaler_find(c, id);
 
@@ -65,7 +65,7 @@ static struct scaler *scaler_get(struct core_autoscale *c, const char *id)
 	return s;
 }
 
-static void scaler_drop(struct core_autoscale *c, struct scaler *s)
+static void scaler_drop(struct controller_autoscale *c, struct scaler *s)
 {
 	if (!s)
 		return;
@@ -105,7 +105,7 @@ static void autoscale_task_count(struct scaler *s, const struct autoscale *a, co
 }
 
 /* How many tasks were looked at. */
-static size_t service_look(struct scaler *s, const struct core_step *step,
+static size_t service_look(struct scaler *s, const struct controller_step *step,
 			   const struct service *svc, const struct autoscale *a)
 {
 	uint64_t wanted = 0;
@@ -113,7 +113,7 @@ static size_t service_look(struct scaler *s, const struct core_step *step,
 	struct store_walk w;
 	size_t n = 0;
 
-	s->look = (struct autoscale_look){.replicas = service_replicas(&svc->spec)};
+	s->look = (struct autoscale_evaluate){.replicas = service_replicas(&svc->spec)};
 	free(TAKE_PTR(s->trouble));
 	store_walk_service_tasks(&w, step->store, svc->o.id);
 	while ((t = store_walk_next(&w))) {
@@ -169,8 +169,8 @@ static char *reason_text(const struct scaler *s, const struct autoscale *a, uint
 			 (to > from ? a->up_window_ns : a->window_ns) ? window : "");
 }
 
-static void autoscale_decide(struct core_step *step, const struct service *svc, struct scaler *s,
-			     const struct autoscale *a, uint64_t to)
+static void autoscale_decide(struct controller_step *step, const struct service *svc,
+			     struct scaler *s, const struct autoscale *a, uint64_t to)
 {
 	struct service *edit = object_clone(&svc->o);
 	struct replicated_mode *mode = edit->spec.mode.replicated;
@@ -220,7 +220,7 @@ static bool autoscale_is_scaled(const struct service *svc, struct autoscale *ret
 }
 
 /* Returns how much it has looked at. */
-static size_t autoscale_service_step(struct core_autoscale *c, struct core_step *step,
+static size_t autoscale_service_step(struct controller_autoscale *c, struct controller_step *step,
 				     const char *id)
 {
 	const struct service *svc = store_service(step->store, id);
@@ -249,48 +249,50 @@ static size_t autoscale_service_step(struct core_autoscale *c, struct core_step 
 		windows_restart(s, &a, step->now_ns);
 	if (!s->replicas)
 		return n;
-	autoscale_judge(&a, &s->look, &s->verdict);
+	autoscale_assess(&a, &s->look, &s->verdict);
 	if (s->held)
 		return n;
 	to = stabilised(s, &a, step->now_ns);
 	to = autoscale_clamp(&a, to);
-	if (to != s->replicas && core_is_current(step, &svc->o))
+	if (to != s->replicas && controller_is_current(step, &svc->o))
 		autoscale_decide(step, svc, s, &a, to);
 	return n;
 }
 
-static int64_t autoscale_step(struct core *core, struct core_step *step)
+static int64_t autoscale_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_autoscale *c = container_of(core, struct core_autoscale, core);
+	struct controller_autoscale *c =
+		container_of(controller, struct controller_autoscale, controller);
 	size_t start = step->out->n, looks = 0;
 
-	core_wake(&c->wakes, &c->dirty, step->now_ns);
-	IDSET_EACH(entry, &c->dirty)
-	{
+	controller_wake(&c->wakes, &c->dirty, step->now_ns);
+	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!core_fits(step, start) || looks > CORE_LOOKS)
+		if (!controller_fits(step, start) || looks > CONTROLLER_LOOKS)
 			return step->now_ns;
 		looks += autoscale_service_step(c, step, entry->id);
-		if (core_is_clean(step, before))
+		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
 	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->wakes);
 }
 
-static void autoscale_service_event(struct core *core, const struct store *store,
+static void autoscale_service_event(struct controller *controller, const struct store *store,
 				    const struct service *old, const struct service *cur)
 {
-	struct core_autoscale *c = container_of(core, struct core_autoscale, core);
+	struct controller_autoscale *c =
+		container_of(controller, struct controller_autoscale, controller);
 	const struct service *svc = cur ? cur : old;
 
 	if (autoscale_is_set(&svc->spec.labels) || scaler_find(c, svc->o.id))
 		(void)idset_add(&c->dirty, svc->o.id);
 }
 
-static void autoscale_done(struct core *core)
+static void autoscale_done(struct controller *controller)
 {
-	struct core_autoscale *c = container_of(core, struct core_autoscale, core);
+	struct controller_autoscale *c =
+		container_of(controller, struct controller_autoscale, controller);
 
 	idset_done(&c->dirty);
 	wakes_done(&c->wakes);
@@ -298,18 +300,18 @@ static void autoscale_done(struct core *core)
 		scaler_drop(c, c->scalers);
 }
 
-static const struct core_class autoscale_class = {
+static const struct controller_class autoscale_class = {
 	.name = "autoscale",
-	.size = sizeof(struct core_autoscale),
+	.size = sizeof(struct controller_autoscale),
 	.done = autoscale_done,
 	.derives = {KIND_SERVICE},
 	.service = autoscale_service_event,
 	.step = autoscale_step,
 };
 
-struct core *core_autoscale_new(void)
+struct controller *controller_autoscale_new(void)
 {
-	return core_new(&autoscale_class);
+	return controller_new(&autoscale_class);
 }
 
 /* Showing */
@@ -354,10 +356,11 @@ static char *state_text(const struct scaler *s)
 	return xstrdup("as it should be");
 }
 
-int core_autoscale_view(const struct core *core, const struct store *store, const char *ref,
-			struct autoscale_view *ret, struct err *e)
+int controller_autoscale_view(const struct controller *controller, const struct store *store,
+			      const char *ref, struct autoscale_view *ret, struct err *e)
 {
-	const struct core_autoscale *c = container_of(core, struct core_autoscale, core);
+	const struct controller_autoscale *c =
+		container_of(controller, struct controller_autoscale, controller);
 	const struct service *svc;
 	const struct object *o;
 	struct scaler *s;

@@ -9,5 +9,5 @@
  * How the service's scaling stood at the core's last look. -ENOENT: there is no such service,
  * -EINVAL: nothing scales it, -EAGAIN: this leader has not looked yet.
  */
-int core_autoscale_view(const struct core *core, const struct store *store, const char *ref,
-			struct autoscale_view *ret, struct err *e);
+int controller_autoscale_view(const struct controller *controller, const struct store *store,
+			      const char *ref, struct autoscale_view *ret, struct err *e);

@@ -6,20 +6,28 @@
 #include <assert.h>
 #include <string.h>
 
-struct core *(*const core_makers[CORE_COUNT])(void) = {
-	[CORE_STICKY] = core_sticky_new,       [CORE_REPLICATED] = core_replicated_new,
-	[CORE_GLOBAL] = core_global_new,       [CORE_JOB] = core_job_new,
-	[CORE_CRON] = core_cron_new,           [CORE_UPDATE] = core_update_new,
-	[CORE_REBALANCE] = core_rebalance_new, [CORE_RESTART] = core_restart_new,
-	[CORE_ENFORCER] = core_enforcer_new,   [CORE_REAPER] = core_reaper_new,
-	[CORE_REMOVED] = core_removed_new,     [CORE_KEYS] = core_keys_new,
-	[CORE_DEPENDS] = core_depends_new,     [CORE_ALLOCATOR] = core_allocator_new,
-	[CORE_SCHEDULER] = core_scheduler_new, [CORE_AUTOSCALE] = core_autoscale_new,
+struct controller *(*const controller_makers[CONTROLLER_COUNT])(void) = {
+	[CONTROLLER_STICKY] = controller_sticky_new,
+	[CONTROLLER_REPLICATED] = controller_replicated_new,
+	[CONTROLLER_GLOBAL] = controller_global_new,
+	[CONTROLLER_JOB] = controller_job_new,
+	[CONTROLLER_CRON] = controller_cron_new,
+	[CONTROLLER_UPDATE] = controller_update_new,
+	[CONTROLLER_REBALANCE] = controller_rebalance_new,
+	[CONTROLLER_RESTART] = controller_restart_new,
+	[CONTROLLER_ENFORCER] = controller_enforcer_new,
+	[CONTROLLER_REAPER] = controller_reaper_new,
+	[CONTROLLER_REMOVED] = controller_removed_new,
+	[CONTROLLER_KEYS] = controller_keys_new,
+	[CONTROLLER_DEPENDS] = controller_depends_new,
+	[CONTROLLER_ALLOCATOR] = controller_allocator_new,
+	[CONTROLLER_SCHEDULER] = controller_scheduler_new,
+	[CONTROLLER_AUTOSCALE] = controller_autoscale_new,
 };
 
-struct core *core_new(const struct core_class *class)
+struct controller *controller_new(const struct controller_class *class)
 {
-	struct core *c = xcalloc(1, class->size);
+	struct controller *c = xcalloc(1, class->size);
 
 	c->class = class;
 	if (class->init)
@@ -27,16 +35,16 @@ struct core *core_new(const struct core_class *class)
 	return c;
 }
 
-void core_free(struct core *c)
+void controller_free(struct controller *c)
 {
 	c->class->done(c);
 	free(c);
 }
 
-void core_event(struct core *c, const struct store *s, const struct object *old,
-		const struct object *cur)
+void controller_event(struct controller *c, const struct store *s, const struct object *old,
+		      const struct object *cur)
 {
-	const struct core_class *class = c->class;
+	const struct controller_class *class = c->class;
 
 	assert(old || cur);
 	switch ((cur ? cur : old)->kind) {
@@ -59,9 +67,9 @@ void core_event(struct core *c, const struct store *s, const struct object *old,
 	}
 }
 
-static void core_forget(struct core *c)
+static void controller_forget(struct controller *c)
 {
-	const struct core_class *class = c->class;
+	const struct controller_class *class = c->class;
 
 	class->done(c);
 	memset((char *)c + sizeof *c, 0, class->size - sizeof *c);
@@ -70,17 +78,17 @@ static void core_forget(struct core *c)
 }
 
 /* One object for one core, or the step from one kind or core to the next. */
-static void derive_one(struct core *c, const struct store *s, struct core_derive *at)
+static void derive_one(struct controller *c, const struct store *s, struct controller_derive *at)
 {
-	const struct core_class *class = c->class;
+	const struct controller_class *class = c->class;
 	const struct object *o;
 
 	if (!at->walking && at->kind == 0)
-		core_forget(c);
-	if (at->kind == CORE_DERIVES_MAX || class->derives[at->kind] == KIND_NONE) {
+		controller_forget(c);
+	if (at->kind == CONTROLLER_DERIVES_MAX || class->derives[at->kind] == KIND_NONE) {
 		if (class->derived)
 			class->derived(c, s);
-		at->core++;
+		at->controller++;
 		at->kind = 0;
 		return;
 	}
@@ -90,20 +98,21 @@ static void derive_one(struct core *c, const struct store *s, struct core_derive
 	at->walking = o != NULL;
 	at->kind += !o;
 	if (o)
-		core_event(c, s, NULL, o);
+		controller_event(c, s, NULL, o);
 }
 
-bool core_derive(struct core *const *cores, size_t n, const struct store *s, struct core_derive *at)
+bool controller_derive(struct controller *const *controllers, size_t n, const struct store *s,
+		       struct controller_derive *at)
 {
-	for (size_t i = 0; i < CORE_DERIVE_OBJECTS && at->core < n; i++)
-		derive_one(cores[at->core], s, at);
-	return at->core < n;
+	for (size_t i = 0; i < CONTROLLER_DERIVE_OBJECTS && at->controller < n; i++)
+		derive_one(controllers[at->controller], s, at);
+	return at->controller < n;
 }
 
-void core_reset(struct core *c, const struct store *s)
+void controller_reset(struct controller *c, const struct store *s)
 {
-	struct core_derive at = {0};
+	struct controller_derive at = {0};
 
-	while (core_derive(&c, 1, s, &at))
+	while (controller_derive(&c, 1, s, &at))
 		;
 }

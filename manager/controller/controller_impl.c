@@ -16,7 +16,7 @@
 /* And how long beyond the time that the old one has to stop. */
 #define STOP_SLACK_NS (10 * NS_PER_SEC)
 
-void core_wake(struct wakes *wakes, struct idset *dirty, int64_t now_ns)
+void controller_wake(struct wakes *wakes, struct idset *dirty, int64_t now_ns)
 {
 	const char *due;
 
@@ -26,7 +26,8 @@ void core_wake(struct wakes *wakes, struct idset *dirty, int64_t now_ns)
 	}
 }
 
-void core_task_desire(struct core_step *step, const struct task *t, enum task_state desired)
+void controller_task_desire(struct controller_step *step, const struct task *t,
+			    enum task_state desired)
 {
 	struct task *edit = object_clone(&t->o);
 
@@ -35,8 +36,9 @@ void core_task_desire(struct core_step *step, const struct task *t, enum task_st
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
-struct task *core_task_status(struct core_step *step, const struct task *t, enum task_writer writer,
-			      enum task_state state, const char *message, const char *err)
+struct task *controller_task_status(struct controller_step *step, const struct task *t,
+				    enum task_writer writer, enum task_state state,
+				    const char *message, const char *err)
 {
 	struct task *edit = object_clone(&t->o);
 
@@ -50,13 +52,13 @@ struct task *core_task_status(struct core_step *step, const struct task *t, enum
 	return edit;
 }
 
-enum task_state core_task_goal(const struct service *svc)
+enum task_state controller_task_goal(const struct service *svc)
 {
 	return service_is_job(&svc->spec) ? TASK_COMPLETE : TASK_RUNNING;
 }
 
-struct task *core_task_new(struct core_step *step, const struct service *svc, uint64_t slot,
-			   enum task_state desired)
+struct task *controller_task_new(struct controller_step *step, const struct service *svc,
+				 uint64_t slot, enum task_state desired)
 {
 	char id[ID_CLUSTER_LEN + 1];
 	struct task *t;
@@ -66,7 +68,7 @@ struct task *core_task_new(struct core_step *step, const struct service *svc, ui
 	t->service = xstrdup(svc->o.id);
 	t->template_version = svc->template_version;
 	t->slot = slot;
-	t->desired = desired == TASK_RUNNING ? core_task_goal(svc) : desired;
+	t->desired = desired == TASK_RUNNING ? controller_task_goal(svc) : desired;
 	if (svc->job)
 		t->iteration = table_dup(&job_iteration_table, &svc->job->iteration);
 	t->status.state = TASK_NEW;
@@ -75,17 +77,17 @@ struct task *core_task_new(struct core_step *step, const struct service *svc, ui
 	return t;
 }
 
-struct task *core_task_new_on(struct core_step *step, const struct service *svc, const char *node,
-			      enum task_state desired)
+struct task *controller_task_new_on(struct controller_step *step, const struct service *svc,
+				    const char *node, enum task_state desired)
 {
-	struct task *t = core_task_new(step, svc, 0, desired);
+	struct task *t = controller_task_new(step, svc, 0, desired);
 
 	t->global = true;
 	t->node = xstrdup(node);
 	return t;
 }
 
-bool core_task_node_up(const struct store *s, const struct task *t)
+bool controller_task_node_up(const struct store *s, const struct task *t)
 {
 	const struct node *n = t->node ? store_node(s, t->node) : NULL;
 
@@ -93,9 +95,9 @@ bool core_task_node_up(const struct store *s, const struct task *t)
 }
 
 /* Whether nothing of the task runs any more, as far as anybody can tell. */
-static bool core_task_is_past(const struct store *s, const struct task *t)
+static bool controller_task_is_past(const struct store *s, const struct task *t)
 {
-	return task_is_over(t) || (t->node && !core_task_node_up(s, t));
+	return task_is_over(t) || (t->node && !controller_task_node_up(s, t));
 }
 
 /* How long it is waited for at most that a task ends that is not wanted any more, in ns. */
@@ -104,18 +106,20 @@ static int64_t stop_wait(const struct store *s, const struct task *t)
 	const struct template *template = store_template(s, t->service, t->template_version);
 	int64_t grace = stop_grace_of(template ? template->spec.container : NULL);
 	const struct service *svc = store_service(s, t->service);
-	int64_t drain =
-		task_has_front(svc, t) ? LIMIT_CONFIRM_ALL_MS * NS_PER_MS + front_drain_ns(svc) : 0;
+	int64_t drain = task_has_frontend(svc, t)
+				? LIMIT_CONFIRM_ALL_MS * NS_PER_MS + frontend_drain_ns(svc)
+				: 0;
 
 	return MAX_OF(OLD_TASK_WAIT_NS, drain + MIN_OF(grace, NS_SPAN_MAX) + STOP_SLACK_NS);
 }
 
 static bool may_run(const struct store *s, const struct task *t)
 {
-	return t->status.state >= TASK_ASSIGNED && !core_task_is_past(s, t);
+	return t->status.state >= TASK_ASSIGNED && !controller_task_is_past(s, t);
 }
 
-int64_t core_job_wait(const struct core_step *step, const struct service *svc, const struct task *t)
+int64_t controller_job_wait(const struct controller_step *step, const struct service *svc,
+			    const struct task *t)
 {
 	int64_t until;
 
@@ -126,8 +130,8 @@ int64_t core_job_wait(const struct core_step *step, const struct service *svc, c
 	return step->now_ns < until ? until : 0;
 }
 
-int64_t core_slot_wait(const struct core_step *step, const struct service *svc,
-		       const struct slot *slot, const struct task *except)
+int64_t controller_slot_wait(const struct controller_step *step, const struct service *svc,
+			     const struct slot *slot, const struct task *except)
 {
 	int64_t ret = 0;
 
@@ -135,14 +139,15 @@ int64_t core_slot_wait(const struct core_step *step, const struct service *svc,
 		const struct task *t = slot_task(slot, i);
 
 		if (t != except && may_run(step->store, t) &&
-		    (task_iteration(t) == service_iteration(svc) || core_job_wait(step, svc, t)))
+		    (task_iteration(t) == service_iteration(svc) ||
+		     controller_job_wait(step, svc, t)))
 			ret = MAX_OF(ret, stop_wait(step->store, t));
 	}
 	return ret;
 }
 
-void core_restart_rules(const struct store *s, const struct service *svc, const struct task *t,
-			struct restart_rules *ret)
+void controller_restart_rules(const struct store *s, const struct service *svc,
+			      const struct task *t, struct restart_rules *ret)
 {
 	const struct template *template = store_template(s, t->service, t->template_version);
 
@@ -184,27 +189,27 @@ static bool attempts_are_left(const struct restart_rules *rules, const struct sl
 	return recent_failures(slot, t, rules->window) < rules->max_attempts;
 }
 
-bool core_may_restart(const struct store *s, const struct slot *slot, const struct service *svc,
-		      const struct task *t)
+bool controller_may_restart(const struct store *s, const struct slot *slot,
+			    const struct service *svc, const struct task *t)
 {
 	struct restart_rules rules;
 
-	core_restart_rules(s, svc, t, &rules);
+	controller_restart_rules(s, svc, t, &rules);
 	return condition_holds(&rules, t) &&
 	       (t->template_version != svc->template_version || attempts_are_left(&rules, slot, t));
 }
 
-bool core_has_given_up(const struct store *s, const struct slot *slot, const struct service *svc,
-		       const struct task *t)
+bool controller_has_given_up(const struct store *s, const struct slot *slot,
+			     const struct service *svc, const struct task *t)
 {
 	struct restart_rules rules;
 
-	core_restart_rules(s, svc, t, &rules);
+	controller_restart_rules(s, svc, t, &rules);
 	return task_has_finished(t) &&
 	       !(condition_holds(&rules, t) && attempts_are_left(&rules, slot, t));
 }
 
-bool core_global_fits(const struct service *svc, const struct node *n)
+bool controller_global_fits(const struct service *svc, const struct node *n)
 {
 	return node_keeps_tasks(n) && scheduler_allows(&svc->spec.task, n);
 }
@@ -215,7 +220,8 @@ static uint64_t iterations_kept(const struct store *s, const struct service *svc
 	return schedule_history(&svc->spec, cluster_history_kept(store_cluster(s)));
 }
 
-void core_job_retire(struct core_step *step, const struct service *svc, const struct slot *slot)
+void controller_job_retire(struct controller_step *step, const struct service *svc,
+			   const struct slot *slot)
 {
 	uint64_t now = service_iteration(svc), kept = iterations_kept(step->store, svc);
 	bool runs_on = schedule_lets_overlap(&svc->spec);
@@ -225,18 +231,18 @@ void core_job_retire(struct core_step *step, const struct service *svc, const st
 		bool ended = task_state_final(t->status.state);
 
 		if (task_iteration(t) >= now || t->desired == TASK_REMOVE ||
-		    !core_is_current(step, &t->o))
+		    !controller_is_current(step, &t->o))
 			continue;
 		if (!ended && runs_on)
 			continue;
 		if (!ended || now - task_iteration(t) > kept)
-			core_task_desire(step, t, TASK_REMOVE);
+			controller_task_desire(step, t, TASK_REMOVE);
 		else if (task_is_wanted(t))
-			core_task_desire(step, t, TASK_SHUTDOWN);
+			controller_task_desire(step, t, TASK_SHUTDOWN);
 	}
 }
 
-const struct task *core_slot_current(const struct service *svc, const struct slot *slot)
+const struct task *controller_slot_current(const struct service *svc, const struct slot *slot)
 {
 	uint64_t now = service_iteration(svc);
 	const struct task *ret = NULL;

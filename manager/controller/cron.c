@@ -11,8 +11,8 @@
 #include "manager/controller/controller_impl.h"
 #include "model/swarm/schedule.h"
 
-struct core_cron {
-	struct core core;
+struct controller_cron {
+	struct controller controller;
 	struct idset dirty; /* services */
 	struct wakes wakes; /* when a service is due */
 };
@@ -61,7 +61,8 @@ static void iteration_start(struct job_status *job, int64_t now_ns, const char *
 }
 
 /* A time was meant between the last look and now. */
-static void cron_decide(struct core_step *step, const struct service *svc, const struct schedule *s)
+static void cron_decide(struct controller_step *step, const struct service *svc,
+			const struct schedule *s)
 {
 	struct service *edit = object_clone(&svc->o);
 	struct job_schedule *state = edit->job->schedule;
@@ -84,7 +85,7 @@ static void cron_decide(struct core_step *step, const struct service *svc, const
 	changes_update(step->out, &svc->o, &edit->o, now);
 }
 
-static void cron_explain(struct core_step *step, const struct service *svc, const char *why)
+static void cron_explain(struct controller_step *step, const struct service *svc, const char *why)
 {
 	struct service *edit;
 
@@ -95,7 +96,8 @@ static void cron_explain(struct core_step *step, const struct service *svc, cons
 	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
 }
 
-static void cron_service_step(struct core_cron *c, struct core_step *step, const char *id)
+static void cron_service_step(struct controller_cron *c, struct controller_step *step,
+			      const char *id)
 {
 	const struct service *svc = store_service(step->store, id);
 	struct err e = ERR_INIT;
@@ -119,29 +121,28 @@ static void cron_service_step(struct core_cron *c, struct core_step *step, const
 		cron_decide(step, svc, &s);
 }
 
-static int64_t cron_step(struct core *core, struct core_step *step)
+static int64_t cron_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_cron *c = container_of(core, struct core_cron, core);
+	struct controller_cron *c = container_of(controller, struct controller_cron, controller);
 	size_t start = step->out->n, looks = 0;
 
-	core_wake(&c->wakes, &c->dirty, step->now_ns);
-	IDSET_EACH(entry, &c->dirty)
-	{
+	controller_wake(&c->wakes, &c->dirty, step->now_ns);
+	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!core_fits(step, start) || ++looks > CORE_LOOKS / 50)
+		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS / 50)
 			return step->now_ns;
 		cron_service_step(c, step, entry->id);
-		if (core_is_clean(step, before))
+		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
 	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->wakes);
 }
 
-static void cron_service_event(struct core *core, const struct store *s, const struct service *old,
-			       const struct service *cur)
+static void cron_service_event(struct controller *controller, const struct store *s,
+			       const struct service *old, const struct service *cur)
 {
-	struct core_cron *c = container_of(core, struct core_cron, core);
+	struct controller_cron *c = container_of(controller, struct controller_cron, controller);
 	const struct service *svc = cur ? cur : old;
 	struct schedule read;
 
@@ -152,24 +153,24 @@ static void cron_service_event(struct core *core, const struct store *s, const s
 	(void)idset_add(&c->dirty, svc->o.id);
 }
 
-static void cron_done(struct core *core)
+static void cron_done(struct controller *controller)
 {
-	struct core_cron *c = container_of(core, struct core_cron, core);
+	struct controller_cron *c = container_of(controller, struct controller_cron, controller);
 
 	idset_done(&c->dirty);
 	wakes_done(&c->wakes);
 }
 
-static const struct core_class cron_class = {
+static const struct controller_class cron_class = {
 	.name = "cron",
-	.size = sizeof(struct core_cron),
+	.size = sizeof(struct controller_cron),
 	.done = cron_done,
 	.derives = {KIND_SERVICE},
 	.service = cron_service_event,
 	.step = cron_step,
 };
 
-struct core *core_cron_new(void)
+struct controller *controller_cron_new(void)
 {
-	return core_new(&cron_class);
+	return controller_new(&cron_class);
 }

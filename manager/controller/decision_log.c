@@ -22,7 +22,8 @@ static void say_task_write(const struct store *s, const struct task *t, struct b
 		(void)buf_addf(out, "%" PRIu64 ".%s", t->slot, t->o.id);
 }
 
-void core_say_line(const struct core_step *step, const struct object *o, const char *fmt, ...)
+void decision_log_line(const struct controller_step *step, const struct object *o, const char *fmt,
+		       ...)
 {
 	auto_buf line = BUF_INIT(LIMIT_LOG_LINE);
 	char text[LIMIT_LOG_LINE / 2];

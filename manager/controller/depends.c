@@ -20,13 +20,13 @@ struct awaited {
 	UT_hash_handle hh;
 };
 
-struct core_depends {
-	struct core core;
+struct controller_depends {
+	struct controller controller;
 	struct idset dirty; /* services */
 	struct awaited *awaited;
 };
 
-static void depends_await(struct core_depends *c, const char *name, const char *service)
+static void depends_await(struct controller_depends *c, const char *name, const char *service)
 {
 	struct awaited *a;
 
@@ -39,7 +39,7 @@ static void depends_await(struct core_depends *c, const char *name, const char *
 	(void)idset_add(&a->services, service);
 }
 
-static void awaited_free(struct core_depends *c, struct awaited *a)
+static void awaited_free(struct controller_depends *c, struct awaited *a)
 {
 	HASH_DEL(c->awaited, a);
 	idset_done(&a->services);
@@ -48,22 +48,21 @@ static void awaited_free(struct core_depends *c, struct awaited *a)
 }
 
 /* Whoever waits for it is looked at, and waits for it again if need be. */
-static void name_changed(struct core_depends *c, const char *name)
+static void name_changed(struct controller_depends *c, const char *name)
 {
 	struct awaited *a;
 
 	HASH_FIND(hh, c->awaited, name, strlen(name), a);
 	if (!a)
 		return;
-	IDSET_EACH(entry, &a->services)
-	{
+	IDSET_EACH (entry, &a->services) {
 		(void)idset_add(&c->dirty, entry->id);
 	}
 	awaited_free(c, a);
 }
 
 /* Nobody else may ever wait for these names, or change what is called so. */
-static void await_no_more(struct core_depends *c, const struct service *svc)
+static void await_no_more(struct controller_depends *c, const struct service *svc)
 {
 	struct depends d = {0};
 	struct awaited *a;
@@ -78,7 +77,7 @@ static void await_no_more(struct core_depends *c, const struct service *svc)
 	depends_done(&d);
 }
 
-static void gate_set(struct core_step *step, const struct service *svc, const char *waits)
+static void gate_set(struct controller_step *step, const struct service *svc, const char *waits)
 {
 	const struct service_gate *had = svc->gate;
 	struct service *edit;
@@ -94,7 +93,8 @@ static void gate_set(struct core_step *step, const struct service *svc, const ch
 	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
 }
 
-static void depends_service_step(struct core_depends *c, struct core_step *step, const char *id)
+static void depends_service_step(struct controller_depends *c, struct controller_step *step,
+				 const char *id)
 {
 	const struct service *svc = store_service(step->store, id);
 	auto_buf why = BUF_INIT(WHY_MAX);
@@ -104,7 +104,7 @@ static void depends_service_step(struct core_depends *c, struct core_step *step,
 	    (svc->gate && svc->gate->open == svc->template_version))
 		return;
 	if (service_is_held(svc)) /* else it is rolled back */
-		service_depends_look(step->store, svc, &why);
+		service_depends_evaluate(step->store, svc, &why);
 	if (why.len && depends_read(&svc->spec, &d, NULL) == 0)
 		for (size_t i = 0; i < d.n; i++)
 			depends_await(c, d.v[i].service, id);
@@ -112,28 +112,29 @@ static void depends_service_step(struct core_depends *c, struct core_step *step,
 	gate_set(step, svc, why.len ? buf_text(&why) : NULL);
 }
 
-static int64_t depends_step(struct core *core, struct core_step *step)
+static int64_t depends_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_depends *c = container_of(core, struct core_depends, core);
+	struct controller_depends *c =
+		container_of(controller, struct controller_depends, controller);
 	size_t start = step->out->n, looks = 0;
 
-	IDSET_EACH(entry, &c->dirty)
-	{
+	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!core_fits(step, start) || ++looks > CORE_LOOKS / 50)
+		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS / 50)
 			return step->now_ns;
 		depends_service_step(c, step, entry->id);
-		if (core_is_clean(step, before))
+		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
-	return idset_count(&c->dirty) ? step->now_ns : CORE_IDLE;
+	return idset_count(&c->dirty) ? step->now_ns : CONTROLLER_IDLE;
 }
 
-static void depends_service_event(struct core *core, const struct store *s,
+static void depends_service_event(struct controller *controller, const struct store *s,
 				  const struct service *old, const struct service *cur)
 {
-	struct core_depends *c = container_of(core, struct core_depends, core);
+	struct controller_depends *c =
+		container_of(controller, struct controller_depends, controller);
 
 	if (old) {
 		name_changed(c, old->spec.name);
@@ -146,10 +147,11 @@ static void depends_service_event(struct core *core, const struct store *s,
 	}
 }
 
-static void depends_task_event(struct core *core, const struct store *s, const struct task *old,
-			       const struct task *cur)
+static void depends_task_event(struct controller *controller, const struct store *s,
+			       const struct task *old, const struct task *cur)
 {
-	struct core_depends *c = container_of(core, struct core_depends, core);
+	struct controller_depends *c =
+		container_of(controller, struct controller_depends, controller);
 	const struct service *svc =
 		c->awaited ? store_service(s, (cur ? cur : old)->service) : NULL;
 
@@ -157,9 +159,10 @@ static void depends_task_event(struct core *core, const struct store *s, const s
 		name_changed(c, svc->spec.name);
 }
 
-static void depends_end(struct core *core)
+static void depends_end(struct controller *controller)
 {
-	struct core_depends *c = container_of(core, struct core_depends, core);
+	struct controller_depends *c =
+		container_of(controller, struct controller_depends, controller);
 	struct awaited *a, *next;
 
 	HASH_ITER (hh, c->awaited, a, next)
@@ -167,9 +170,9 @@ static void depends_end(struct core *core)
 	idset_done(&c->dirty);
 }
 
-static const struct core_class depends_class = {
+static const struct controller_class depends_class = {
 	.name = "depends",
-	.size = sizeof(struct core_depends),
+	.size = sizeof(struct controller_depends),
 	.done = depends_end,
 	.derives = {KIND_SERVICE},
 	.service = depends_service_event,
@@ -177,7 +180,7 @@ static const struct core_class depends_class = {
 	.step = depends_step,
 };
 
-struct core *core_depends_new(void)
+struct controller *controller_depends_new(void)
 {
-	return core_new(&depends_class);
+	return controller_new(&depends_class);
 }

@@ -12,8 +12,8 @@
 #include "model/host/task_rights.h"
 #include "scheduler/constraint.h"
 
-struct core_enforcer {
-	struct core core;
+struct controller_enforcer {
+	struct controller controller;
 	struct idset nodes; /* dirty */
 };
 
@@ -107,18 +107,18 @@ static const struct task **tasks_of(const struct store *s, const char *node, siz
 	return v;
 }
 
-static void task_reject(struct core_step *step, const struct task *t)
+static void task_reject(struct controller_step *step, const struct task *t)
 {
-	struct task *edit = core_task_status(step, t, WRITER_ENFORCER, TASK_REJECTED,
-					     "task rejected by constraint enforcer",
-					     "assigned node no longer meets constraints");
+	struct task *edit = controller_task_status(step, t, WRITER_ENFORCER, TASK_REJECTED,
+						   "task rejected by constraint enforcer",
+						   "assigned node no longer meets constraints");
 
 	edit->evicted = edit->displaced = true;
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
 /* Returns how many tasks it looked at. */
-static size_t node_judge(struct core_step *step, const char *id, size_t start)
+static size_t node_judge(struct controller_step *step, const char *id, size_t start)
 {
 	const struct node *n = store_node(step->store, id);
 	auto_free const struct task **tasks = NULL;
@@ -129,7 +129,7 @@ static size_t node_judge(struct core_step *step, const char *id, size_t start)
 		return 0;
 	table_copy(&resources_table, &left, &n->description.resources);
 	tasks = tasks_of(step->store, id, &count);
-	for (size_t i = 0; i < count && core_fits(step, start); i++) {
+	for (size_t i = 0; i < count && controller_fits(step, start); i++) {
 		const struct template *template =
 			store_template(step->store, tasks[i]->service, tasks[i]->template_version);
 
@@ -142,22 +142,22 @@ static size_t node_judge(struct core_step *step, const char *id, size_t start)
 	return count;
 }
 
-static int64_t enforcer_step(struct core *core, struct core_step *step)
+static int64_t enforcer_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_enforcer *c = container_of(core, struct core_enforcer, core);
+	struct controller_enforcer *c =
+		container_of(controller, struct controller_enforcer, controller);
 	size_t start = step->out->n, looks = 0;
 
-	IDSET_EACH(entry, &c->nodes)
-	{
+	IDSET_EACH (entry, &c->nodes) {
 		size_t before = step->out->n;
 
-		if (!core_fits(step, start) || looks > CORE_LOOKS / 5)
+		if (!controller_fits(step, start) || looks > CONTROLLER_LOOKS / 5)
 			return step->now_ns;
 		looks += 1 + node_judge(step, entry->id, start);
-		if (core_is_clean(step, before))
+		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->nodes, entry->id);
 	}
-	return idset_count(&c->nodes) ? step->now_ns : CORE_IDLE;
+	return idset_count(&c->nodes) ? step->now_ns : CONTROLLER_IDLE;
 }
 
 /* Whether anything changed that a constraint or a reservation can be about. */
@@ -168,32 +168,34 @@ static bool node_differs(const struct node *a, const struct node *b)
 	       !table_equal(&node_status_table, &a->status, &b->status);
 }
 
-static void enforcer_node_event(struct core *core, const struct store *s, const struct node *old,
-				const struct node *cur)
+static void enforcer_node_event(struct controller *controller, const struct store *s,
+				const struct node *old, const struct node *cur)
 {
-	struct core_enforcer *c = container_of(core, struct core_enforcer, core);
+	struct controller_enforcer *c =
+		container_of(controller, struct controller_enforcer, controller);
 
 	if (cur && (!old || node_differs(old, cur)))
 		(void)idset_add(&c->nodes, cur->o.id);
 }
 
-static void enforcer_done(struct core *core)
+static void enforcer_done(struct controller *controller)
 {
-	struct core_enforcer *c = container_of(core, struct core_enforcer, core);
+	struct controller_enforcer *c =
+		container_of(controller, struct controller_enforcer, controller);
 
 	idset_done(&c->nodes);
 }
 
-static const struct core_class enforcer_class = {
+static const struct controller_class enforcer_class = {
 	.name = "enforcer",
-	.size = sizeof(struct core_enforcer),
+	.size = sizeof(struct controller_enforcer),
 	.done = enforcer_done,
 	.derives = {KIND_NODE},
 	.node = enforcer_node_event,
 	.step = enforcer_step,
 };
 
-struct core *core_enforcer_new(void)
+struct controller *controller_enforcer_new(void)
 {
-	return core_new(&enforcer_class);
+	return controller_new(&enforcer_class);
 }

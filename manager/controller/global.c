@@ -8,62 +8,64 @@
 
 #include "manager/controller/controller_impl.h"
 
-struct core_global {
-	struct core core;
+struct controller_global {
+	struct controller controller;
 	struct slots slots;
 	struct idset all;      /* services of this core */
 	struct idset services; /* dirty, on all nodes */
 	struct idset nodes;    /* dirty, for all services */
 };
 
-static void slot_desire(struct core_step *step, const struct slot *slot, enum task_state desired)
+static void slot_desire(struct controller_step *step, const struct slot *slot,
+			enum task_state desired)
 {
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *t = slot_task(slot, i);
 
 		if (t->desired < desired && (desired == TASK_REMOVE || task_is_wanted(t)) &&
-		    core_is_current(step, &t->o))
-			core_task_desire(step, t, desired);
+		    controller_is_current(step, &t->o))
+			controller_task_desire(step, t, desired);
 	}
 }
 
 /* `keep` alone stays when more than one is wanted, which is nobody's intention. */
-static void slot_heal(struct core_step *step, const struct service *svc, const struct slot *slot,
-		      const struct task *keep)
+static void slot_heal(struct controller_step *step, const struct service *svc,
+		      const struct slot *slot, const struct task *keep)
 {
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *t = slot_task(slot, i);
 
 		if (t != keep && task_is_wanted(t) && task_iteration(t) == service_iteration(svc) &&
-		    core_is_current(step, &t->o))
-			core_task_desire(step, t, TASK_SHUTDOWN);
+		    controller_is_current(step, &t->o))
+			controller_task_desire(step, t, TASK_SHUTDOWN);
 	}
 }
 
-static void task_make(struct core_step *step, const struct service *svc, const struct slot *slot,
-		      const char *node)
+static void task_make(struct controller_step *step, const struct service *svc,
+		      const struct slot *slot, const char *node)
 {
-	bool busy = slot && core_slot_wait(step, svc, slot, NULL);
+	bool busy = slot && controller_slot_wait(step, svc, slot, NULL);
 
-	changes_create(step->out,
-		       &core_task_new_on(step, svc, node, busy ? TASK_READY : TASK_RUNNING)->o);
+	changes_create(
+		step->out,
+		&controller_task_new_on(step, svc, node, busy ? TASK_READY : TASK_RUNNING)->o);
 }
 
 /* One service on one node. */
-static void pair_step(struct core_global *c, struct core_step *step, const struct service *svc,
-		      const struct node *n)
+static void pair_step(struct controller_global *c, struct controller_step *step,
+		      const struct service *svc, const struct node *n)
 {
 	const struct slot *slot = slots_at_node(&c->slots, svc->o.id, n->o.id);
-	const struct task *newest = core_slot_current(svc, slot);
+	const struct task *newest = controller_slot_current(svc, slot);
 	size_t before = step->out->n;
 
 	if (slot && service_is_job(&svc->spec))
-		core_job_retire(step, svc, slot);
+		controller_job_retire(step, svc, slot);
 	if (!node_keeps_tasks(n) || n->spec.availability == AVAILABILITY_PAUSE)
 		return;
 	if (svc->job && !svc->job->last_execution)
 		return; /* its time has not come yet */
-	if (!core_global_fits(svc, n)) {
+	if (!controller_global_fits(svc, n)) {
 		if (slot && step->out->n == before)
 			slot_desire(step, slot, TASK_SHUTDOWN);
 		return;
@@ -72,26 +74,27 @@ static void pair_step(struct core_global *c, struct core_step *step, const struc
 		/* Of a service they are the updater's. */
 		if (step->out->n == before && service_is_job(&svc->spec))
 			slot_heal(step, svc, slot, newest);
-	} else if (!newest || !core_has_given_up(step->store, slot, svc, newest)) {
+	} else if (!newest || !controller_has_given_up(step->store, slot, svc, newest)) {
 		task_make(step, svc, slot, n->o.id); /* else it is for an update to start */
 	}
 }
 
 /* All that the service has, or all that it has on nodes that are gone. */
-static void tasks_remove(struct core_global *c, struct core_step *step, const char *id,
+static void tasks_remove(struct controller_global *c, struct controller_step *step, const char *id,
 			 bool gone_nodes_alone, size_t start)
 {
 	const struct slot_service *tasks = slots_find(&c->slots, id);
 
 	if (!tasks)
 		return;
-	for (struct slot_node *at = tasks->nodes; at && core_fits(step, start); at = at->hh.next)
+	for (struct slot_node *at = tasks->nodes; at && controller_fits(step, start);
+	     at = at->hh.next)
 		if (!gone_nodes_alone || !store_node(step->store, at->id))
 			slot_desire(step, &at->slot, TASK_REMOVE);
 }
 
-static void global_service_step(struct core_global *c, struct core_step *step, const char *id,
-				size_t start)
+static void global_service_step(struct controller_global *c, struct controller_step *step,
+				const char *id, size_t start)
 {
 	const struct service *svc = store_service(step->store, id);
 	const struct node *n;
@@ -105,13 +108,13 @@ static void global_service_step(struct core_global *c, struct core_step *step, c
 		return;
 	tasks_remove(c, step, id, true, start);
 	store_walk_kind(&w, step->store, KIND_NODE);
-	while (core_fits(step, start) && (n = store_walk_next(&w)))
+	while (controller_fits(step, start) && (n = store_walk_next(&w)))
 		pair_step(c, step, svc, n);
 }
 
 /* The node was removed: nothing of it will ever be heard again. */
-static void node_empty(struct core_global *c, struct core_step *step, const char *service,
-		       const char *node)
+static void node_empty(struct controller_global *c, struct controller_step *step,
+		       const char *service, const char *node)
 {
 	const struct slot *slot = slots_at_node(&c->slots, service, node);
 
@@ -119,15 +122,15 @@ static void node_empty(struct core_global *c, struct core_step *step, const char
 		slot_desire(step, slot, TASK_REMOVE);
 }
 
-static void node_step(struct core_global *c, struct core_step *step, const char *id, size_t start)
+static void node_step(struct controller_global *c, struct controller_step *step, const char *id,
+		      size_t start)
 {
 	const struct node *n = store_node(step->store, id);
 
-	IDSET_EACH(entry, &c->all)
-	{
+	IDSET_EACH (entry, &c->all) {
 		const struct service *svc = store_service(step->store, entry->id);
 
-		if (!core_fits(step, start))
+		if (!controller_fits(step, start))
 			return;
 		if (!svc || svc->pending_delete)
 			continue;
@@ -138,19 +141,19 @@ static void node_step(struct core_global *c, struct core_step *step, const char 
 	}
 }
 
-static int64_t global_step(struct core *core, struct core_step *step)
+static int64_t global_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_global *c = container_of(core, struct core_global, core);
+	struct controller_global *c =
+		container_of(controller, struct controller_global, controller);
 	struct idset *const sets[] = {&c->nodes, &c->services};
 	size_t start = step->out->n, looks = 0;
 
 	for (size_t i = 0; i < ARRAY_LEN(sets); i++) {
-		IDSET_EACH(entry, sets[i])
-		{
+		IDSET_EACH (entry, sets[i]) {
 			size_t before = step->out->n;
 
 			/* A node and a service may lead to the same task: one kind a batch. */
-			if (!core_fits(step, start) || looks > CORE_LOOKS ||
+			if (!controller_fits(step, start) || looks > CONTROLLER_LOOKS ||
 			    (i == 1 && step->out->n > start && idset_count(&c->nodes)))
 				return step->now_ns;
 			looks += 1 + store_count(step->store, i ? KIND_NODE : KIND_SERVICE);
@@ -158,19 +161,20 @@ static int64_t global_step(struct core *core, struct core_step *step)
 				global_service_step(c, step, entry->id, start);
 			else
 				node_step(c, step, entry->id, start);
-			if (core_is_clean(step, before))
+			if (controller_is_clean(step, before))
 				(void)idset_remove(sets[i], entry->id);
 		}
 	}
-	return idset_count(&c->nodes) || idset_count(&c->services) ? step->now_ns : CORE_IDLE;
+	return idset_count(&c->nodes) || idset_count(&c->services) ? step->now_ns : CONTROLLER_IDLE;
 }
 
 /* Events */
 
-static void global_task_event(struct core *core, const struct store *s, const struct task *old,
-			      const struct task *cur)
+static void global_task_event(struct controller *controller, const struct store *s,
+			      const struct task *old, const struct task *cur)
 {
-	struct core_global *c = container_of(core, struct core_global, core);
+	struct controller_global *c =
+		container_of(controller, struct controller_global, controller);
 	const struct task *t = cur ? cur : old;
 
 	if (!t->global)
@@ -180,10 +184,11 @@ static void global_task_event(struct core *core, const struct store *s, const st
 		(void)idset_add(&c->services, t->service);
 }
 
-static void global_service_event(struct core *core, const struct store *s,
+static void global_service_event(struct controller *controller, const struct store *s,
 				 const struct service *old, const struct service *cur)
 {
-	struct core_global *c = container_of(core, struct core_global, core);
+	struct controller_global *c =
+		container_of(controller, struct controller_global, controller);
 	const struct service *svc = cur ? cur : old;
 
 	if (!service_is_global(&svc->spec))
@@ -195,17 +200,19 @@ static void global_service_event(struct core *core, const struct store *s,
 		(void)idset_remove(&c->all, svc->o.id);
 }
 
-static void global_node_event(struct core *core, const struct store *s, const struct node *old,
-			      const struct node *cur)
+static void global_node_event(struct controller *controller, const struct store *s,
+			      const struct node *old, const struct node *cur)
 {
-	struct core_global *c = container_of(core, struct core_global, core);
+	struct controller_global *c =
+		container_of(controller, struct controller_global, controller);
 
 	(void)idset_add(&c->nodes, (cur ? cur : old)->o.id);
 }
 
-static void global_done(struct core *core)
+static void global_done(struct controller *controller)
 {
-	struct core_global *c = container_of(core, struct core_global, core);
+	struct controller_global *c =
+		container_of(controller, struct controller_global, controller);
 
 	slots_done(&c->slots);
 	idset_done(&c->all);
@@ -214,9 +221,9 @@ static void global_done(struct core *core)
 }
 
 /* A service is looked at on all nodes. */
-static const struct core_class global_class = {
+static const struct controller_class global_class = {
 	.name = "global",
-	.size = sizeof(struct core_global),
+	.size = sizeof(struct controller_global),
 	.done = global_done,
 	.derives = {KIND_SERVICE, KIND_TASK},
 	.task = global_task_event,
@@ -225,7 +232,7 @@ static const struct core_class global_class = {
 	.step = global_step,
 };
 
-struct core *core_global_new(void)
+struct controller *controller_global_new(void)
 {
-	return core_new(&global_class);
+	return controller_new(&global_class);
 }

@@ -14,8 +14,8 @@ static void holds_group_of(const struct template *template, struct sched_group *
 				    .endpoint = template->endpoint};
 }
 
-bool core_task_holds(const struct store *s, const struct task *t, struct sched_group *ret,
-		     bool *ret_active)
+bool controller_task_holds(const struct store *s, const struct task *t, struct sched_group *ret,
+			   bool *ret_active)
 {
 	const struct template *template;
 
@@ -30,7 +30,7 @@ bool core_task_holds(const struct store *s, const struct task *t, struct sched_g
 	return true;
 }
 
-void core_task_failed(struct scheduler *s, const struct task *t)
+void controller_task_failed(struct scheduler *s, const struct task *t)
 {
 	if (t->node && task_has_finished(t) && t->status.state != TASK_COMPLETE)
 		scheduler_failed(s, t->service, t->template_version, t->node, task_ended_ns(t));
@@ -54,19 +54,20 @@ static bool spec_needs_networking(const struct store *s, const struct task_spec 
 	       proxy.wanted;
 }
 
-void core_template_group(const struct store *s, const struct template *template,
-			 struct sched_group *ret)
+void controller_template_group(const struct store *s, const struct template *template,
+			       struct sched_group *ret)
 {
 	holds_group_of(template, ret);
 	if (spec_needs_networking(s, &template->spec))
 		ret->feature_level = FEATURE_NETWORKING;
 }
 
-bool core_service_group(const struct store *s, const struct service *svc, struct sched_group *ret)
+bool controller_service_group(const struct store *s, const struct service *svc,
+			      struct sched_group *ret)
 {
 	const struct template *template = store_template(s, svc->o.id, svc->template_version);
 
 	if (template)
-		core_template_group(s, template, ret);
+		controller_template_group(s, template, ret);
 	return template != NULL;
 }

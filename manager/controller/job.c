@@ -7,8 +7,8 @@
  */
 #include "manager/controller/controller_impl.h"
 
-struct core_job {
-	struct core core;
+struct controller_job {
+	struct controller controller;
 	struct slots slots;
 	struct idset dirty; /* services */
 	struct wakes wakes; /* of those whose earlier iteration is still stopping */
@@ -18,33 +18,33 @@ struct core_job {
  * A change of the mode can make a job smaller. What has completed beyond it goes too: clients wait
  * until as many have completed as are wanted, and would wait for ever with more.
  */
-static void excess_remove(struct core_step *step, const struct service *svc,
+static void excess_remove(struct controller_step *step, const struct service *svc,
 			  const struct slot_service *tasks, size_t start)
 {
 	for (size_t i = (size_t)job_completions(&svc->spec); i < tasks->n; i++) {
 		const struct slot *slot = &tasks->v[i];
 
-		for (size_t k = 0; k < slot->n && core_fits(step, start); k++) {
+		for (size_t k = 0; k < slot->n && controller_fits(step, start); k++) {
 			const struct task *t = slot_task(slot, k);
 
 			if (t->desired != TASK_REMOVE &&
 			    task_iteration(t) == service_iteration(svc) &&
-			    core_is_current(step, &t->o))
-				core_task_desire(step, t, TASK_REMOVE);
+			    controller_is_current(step, &t->o))
+				controller_task_desire(step, t, TASK_REMOVE);
 		}
 	}
 }
 
-static void history_retire(struct core_step *step, const struct service *svc,
+static void history_retire(struct controller_step *step, const struct service *svc,
 			   const struct slot_service *tasks, size_t start)
 {
-	for (size_t i = 0; i < tasks->n && core_fits(step, start); i++)
+	for (size_t i = 0; i < tasks->n && controller_fits(step, start); i++)
 		if (tasks->v[i].n)
-			core_job_retire(step, svc, &tasks->v[i]);
+			controller_job_retire(step, svc, &tasks->v[i]);
 }
 
 /* Until when the job waits for earlier iterations to end, in ns; 0: it does not. */
-static int64_t earlier_end(struct core_step *step, const struct service *svc,
+static int64_t earlier_end(struct controller_step *step, const struct service *svc,
 			   const struct slot_service *tasks)
 {
 	int64_t ret = 0;
@@ -53,7 +53,7 @@ static int64_t earlier_end(struct core_step *step, const struct service *svc,
 		const struct slot *slot = &tasks->v[i];
 
 		for (size_t k = 0; k < slot->n; k++)
-			ret = MAX_OF(ret, core_job_wait(step, svc, slot_task(slot, k)));
+			ret = MAX_OF(ret, controller_job_wait(step, svc, slot_task(slot, k)));
 	}
 	return ret;
 }
@@ -61,7 +61,7 @@ static int64_t earlier_end(struct core_step *step, const struct service *svc,
 static const struct task *current_of(const struct service *svc, const struct slot_service *tasks,
 				     uint64_t slot)
 {
-	return tasks && slot < tasks->n ? core_slot_current(svc, &tasks->v[slot]) : NULL;
+	return tasks && slot < tasks->n ? controller_slot_current(svc, &tasks->v[slot]) : NULL;
 }
 
 /* What has not completed and may still: it runs, or the restart supervisor will follow it up. */
@@ -74,40 +74,40 @@ static bool is_under_way(const struct task *t)
  * Whether the slot needs a task: nothing was made for it yet, or what ended there lost its
  * successor when the job was smaller for a while.
  */
-static bool job_is_open(struct core_step *step, const struct service *svc,
+static bool job_is_open(struct controller_step *step, const struct service *svc,
 			const struct slot_service *tasks, uint64_t slot)
 {
 	const struct task *t = current_of(svc, tasks, slot);
 
 	if (!t)
 		return true;
-	return !task_is_wanted(t) && !core_has_given_up(step->store, &tasks->v[slot], svc, t);
+	return !task_is_wanted(t) && !controller_has_given_up(step->store, &tasks->v[slot], svc, t);
 }
 
 /* The lowest slots that nothing was made for yet get tasks, up to what may run at a time. */
-static void core_job_fill(struct core_step *step, const struct service *svc,
-			  const struct slot_service *tasks, size_t start)
+static void controller_job_fill(struct controller_step *step, const struct service *svc,
+				const struct slot_service *tasks, size_t start)
 {
 	uint64_t total = job_completions(&svc->spec), busy = 0;
 
 	for (uint64_t slot = 0; slot < total; slot++)
 		busy += is_under_way(current_of(svc, tasks, slot));
-	for (uint64_t slot = 0; slot < total && core_fits(step, start); slot++) {
+	for (uint64_t slot = 0; slot < total && controller_fits(step, start); slot++) {
 		bool stops = tasks && slot < tasks->n &&
-			     core_slot_wait(step, svc, &tasks->v[slot], NULL);
+			     controller_slot_wait(step, svc, &tasks->v[slot], NULL);
 
 		if (busy >= job_concurrency(&svc->spec))
 			return;
 		if (!job_is_open(step, svc, tasks, slot))
 			continue;
-		changes_create(
-			step->out,
-			&core_task_new(step, svc, slot, stops ? TASK_READY : TASK_RUNNING)->o);
+		changes_create(step->out, &controller_task_new(step, svc, slot,
+							       stops ? TASK_READY : TASK_RUNNING)
+						   ->o);
 		busy++;
 	}
 }
 
-static void job_service_step(struct core_job *c, struct core_step *step, const char *id,
+static void job_service_step(struct controller_job *c, struct controller_step *step, const char *id,
 			     size_t start)
 {
 	const struct service *svc = store_service(step->store, id);
@@ -129,32 +129,31 @@ static void job_service_step(struct core_job *c, struct core_step *step, const c
 	if (wait)
 		wakes_set(&c->wakes, id, wait);
 	else
-		core_job_fill(step, svc, tasks, start);
+		controller_job_fill(step, svc, tasks, start);
 }
 
-static int64_t job_step(struct core *core, struct core_step *step)
+static int64_t job_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_job *c = container_of(core, struct core_job, core);
+	struct controller_job *c = container_of(controller, struct controller_job, controller);
 	size_t start = step->out->n;
 
-	core_wake(&c->wakes, &c->dirty, step->now_ns);
-	IDSET_EACH(entry, &c->dirty)
-	{
+	controller_wake(&c->wakes, &c->dirty, step->now_ns);
+	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!core_fits(step, start))
+		if (!controller_fits(step, start))
 			return step->now_ns;
 		job_service_step(c, step, entry->id, start);
-		if (core_is_clean(step, before))
+		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
 	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->wakes);
 }
 
-static void job_task_event(struct core *core, const struct store *s, const struct task *old,
-			   const struct task *cur)
+static void job_task_event(struct controller *controller, const struct store *s,
+			   const struct task *old, const struct task *cur)
 {
-	struct core_job *c = container_of(core, struct core_job, core);
+	struct controller_job *c = container_of(controller, struct controller_job, controller);
 	const struct task *t = cur ? cur : old;
 
 	if (!t->iteration || t->global)
@@ -164,10 +163,10 @@ static void job_task_event(struct core *core, const struct store *s, const struc
 		(void)idset_add(&c->dirty, t->service);
 }
 
-static void job_service_event(struct core *core, const struct store *s, const struct service *old,
-			      const struct service *cur)
+static void job_service_event(struct controller *controller, const struct store *s,
+			      const struct service *old, const struct service *cur)
 {
-	struct core_job *c = container_of(core, struct core_job, core);
+	struct controller_job *c = container_of(controller, struct controller_job, controller);
 	const struct service *svc = cur ? cur : old;
 
 	if (svc->spec.mode.replicated_job)
@@ -175,29 +174,29 @@ static void job_service_event(struct core *core, const struct store *s, const st
 }
 
 /* Of what is on a lost node nobody hears that it has ended. */
-static void job_node_event(struct core *core, const struct store *s, const struct node *old,
-			   const struct node *cur)
+static void job_node_event(struct controller *controller, const struct store *s,
+			   const struct node *old, const struct node *cur)
 {
-	struct core_job *c = container_of(core, struct core_job, core);
+	struct controller_job *c = container_of(controller, struct controller_job, controller);
 
 	if (!cur || cur->status.state == NODE_DOWN)
 		for (size_t i = 0; i < c->wakes.n; i++)
 			(void)idset_add(&c->dirty, c->wakes.heap[i]->id);
 }
 
-static void core_job_done(struct core *core)
+static void controller_job_done(struct controller *controller)
 {
-	struct core_job *c = container_of(core, struct core_job, core);
+	struct controller_job *c = container_of(controller, struct controller_job, controller);
 
 	slots_done(&c->slots);
 	idset_done(&c->dirty);
 	wakes_done(&c->wakes);
 }
 
-static const struct core_class job_class = {
+static const struct controller_class job_class = {
 	.name = "job",
-	.size = sizeof(struct core_job),
-	.done = core_job_done,
+	.size = sizeof(struct controller_job),
+	.done = controller_job_done,
 	.derives = {KIND_SERVICE, KIND_TASK},
 	.task = job_task_event,
 	.service = job_service_event,
@@ -205,7 +204,7 @@ static const struct core_class job_class = {
 	.step = job_step,
 };
 
-struct core *core_job_new(void)
+struct controller *controller_job_new(void)
 {
-	return core_new(&job_class);
+	return controller_new(&job_class);
 }

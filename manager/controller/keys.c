@@ -1,6 +1,7 @@
 /*
- * The swarm's keys for encrypted overlays (model/swarm/encryption.h). While there is such a network, a
- * new key is made when the newest is old, or when a node has been removed since it was made.
+ * The swarm's keys for encrypted overlays (model/swarm/encryption.h). While there is such a
+ * network, a new key is made when the newest is old, or when a node has been removed since it was
+ * made.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -10,8 +11,8 @@
 #include "base/limits/encryption.h"
 #include "manager/controller/controller_impl.h"
 
-struct core_keys {
-	struct core core;
+struct controller_keys {
+	struct controller controller;
 	size_t networks; /* that are encrypted */
 	int64_t due_ns;  /* of the next look */
 };
@@ -42,7 +43,7 @@ static uint64_t nodes_joined_by(const struct store *s, int64_t ns)
 	return count;
 }
 
-static int64_t keys_due(const struct core_step *step, const struct overlay_keys *keys)
+static int64_t keys_due(const struct controller_step *step, const struct overlay_keys *keys)
 {
 	const struct overlay_key *newest = keys->n ? &keys->v[keys->n - 1] : NULL;
 
@@ -92,7 +93,7 @@ static void keys_trim(const struct store *s, struct overlay_keys *keys)
 	}
 }
 
-static void keys_rotate(struct core_step *step, const struct cluster *old)
+static void keys_rotate(struct controller_step *step, const struct cluster *old)
 {
 	struct cluster *cluster = object_clone(&old->o);
 	struct overlay_keys *keys = &cluster->overlay_keys;
@@ -109,17 +110,17 @@ static void keys_rotate(struct core_step *step, const struct cluster *old)
 					       .secret = {secret, OVERLAY_KEY_LEN},
 					       .made = step->now_ns,
 					       .nodes = nodes_joined_by(step->store, step->now_ns)};
-	core_say(step, &old->o, "gets keys of epoch %" PRIu64 " for encrypted overlays", epoch);
+	decision_log(step, &old->o, "gets keys of epoch %" PRIu64 " for encrypted overlays", epoch);
 	changes_update(step->out, &old->o, &cluster->o, step->now_ns);
 }
 
-static int64_t keys_step(struct core *core, struct core_step *step)
+static int64_t keys_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_keys *c = container_of(core, struct core_keys, core);
+	struct controller_keys *c = container_of(controller, struct controller_keys, controller);
 	const struct cluster *cluster = store_cluster(step->store);
 
 	if (!cluster || !c->networks)
-		return CORE_IDLE;
+		return CONTROLLER_IDLE;
 	if (c->due_ns <= step->now_ns)
 		c->due_ns = keys_due(step, &cluster->overlay_keys);
 	if (c->due_ns > step->now_ns)
@@ -129,23 +130,23 @@ static int64_t keys_step(struct core *core, struct core_step *step)
 	return step->now_ns;
 }
 
-static void keys_cluster_event(struct core *core, const struct store *s, const struct cluster *old,
-			       const struct cluster *cur)
+static void keys_cluster_event(struct controller *controller, const struct store *s,
+			       const struct cluster *old, const struct cluster *cur)
 {
-	container_of(core, struct core_keys, core)->due_ns = 0;
+	container_of(controller, struct controller_keys, controller)->due_ns = 0;
 }
 
-static void keys_node_event(struct core *core, const struct store *s, const struct node *old,
-			    const struct node *cur)
+static void keys_node_event(struct controller *controller, const struct store *s,
+			    const struct node *old, const struct node *cur)
 {
 	if (!cur)
-		container_of(core, struct core_keys, core)->due_ns = 0;
+		container_of(controller, struct controller_keys, controller)->due_ns = 0;
 }
 
-static void keys_network_event(struct core *core, const struct store *s, const struct network *old,
-			       const struct network *cur)
+static void keys_network_event(struct controller *controller, const struct store *s,
+			       const struct network *old, const struct network *cur)
 {
-	struct core_keys *c = container_of(core, struct core_keys, core);
+	struct controller_keys *c = container_of(controller, struct controller_keys, controller);
 	bool was = old && network_is_encrypted(&old->spec);
 	bool is = cur && network_is_encrypted(&cur->spec);
 
@@ -155,13 +156,13 @@ static void keys_network_event(struct core *core, const struct store *s, const s
 	c->due_ns = 0;
 }
 
-static void keys_done(struct core *core)
+static void keys_done(struct controller *controller)
 {
 }
 
-static const struct core_class keys_class = {
+static const struct controller_class keys_class = {
 	.name = "keys",
-	.size = sizeof(struct core_keys),
+	.size = sizeof(struct controller_keys),
 	.done = keys_done,
 	.derives = {KIND_NETWORK},
 	.cluster = keys_cluster_event,
@@ -170,7 +171,7 @@ static const struct core_class keys_class = {
 	.step = keys_step,
 };
 
-struct core *core_keys_new(void)
+struct controller *controller_keys_new(void)
 {
-	return core_new(&keys_class);
+	return controller_new(&keys_class);
 }

@@ -1,6 +1,7 @@
 /*
  * What agents have measured of tasks, in the leader's memory alone: the last values of each task
- * and when they came. A leader begins with none. Filled by the replica, read by core_autoscale.
+ * and when they came. A leader begins with none. Filled by the replica, read by
+ * controller_autoscale.
  */
 #pragma once
 

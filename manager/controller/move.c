@@ -52,7 +52,7 @@ static enum move_state move_coming_look(const struct store *s, const struct move
 	if (has_failed(t))
 		return MOVE_FAILED;
 	if (!task_is_wanted(t))
-		return t->node && !core_task_node_up(s, t) ? MOVE_FAILED : MOVE_DROPPED;
+		return t->node && !controller_task_node_up(s, t) ? MOVE_FAILED : MOVE_DROPPED;
 	if (t->status.state == TASK_RUNNING)
 		return MOVE_RUNS;
 	*ret_until = t->o.created + rules->deadline;
@@ -82,10 +82,10 @@ enum move_state move_look(const struct store *s, const struct move_rules *rules,
 	return now_ns < *ret_until && !has_failed(t) ? MOVE_WATCHED : MOVE_OVER;
 }
 
-void move_begin(struct core_step *step, const struct service *svc, const struct task *old,
+void move_begin(struct controller_step *step, const struct service *svc, const struct task *old,
 		uint64_t run, const char *node)
 {
-	struct task *made = core_task_new(step, svc, old->slot, TASK_RUNNING);
+	struct task *made = controller_task_new(step, svc, old->slot, TASK_RUNNING);
 
 	made->move = xcalloc(1, sizeof *made->move);
 	made->move->run = run;
@@ -94,28 +94,28 @@ void move_begin(struct core_step *step, const struct service *svc, const struct 
 	if (old->template_version == svc->template_version)
 		made->restarts = old->restarts;
 	changes_create(step->out, &made->o);
-	core_say(step, &old->o, "is to leave node %s once %s runs%s%s", str_or_empty(old->node),
-		 made->o.id, node ? " on " : "", str_or_empty(node));
+	decision_log(step, &old->o, "is to leave node %s once %s runs%s%s", str_or_empty(old->node),
+		     made->o.id, node ? " on " : "", str_or_empty(node));
 }
 
-void move_settle(struct core_step *step, const struct task *cur)
+void move_settle(struct controller_step *step, const struct task *cur)
 {
 	const struct task *old = store_task(step->store, cur->move->of);
 	struct task *edit = object_clone(&cur->o);
 
 	if (old && task_is_wanted(old))
-		core_task_desire(step, old, TASK_SHUTDOWN);
+		controller_task_desire(step, old, TASK_SHUTDOWN);
 	edit->move->up = step->now_ns;
 	changes_update(step->out, &cur->o, &edit->o, step->now_ns);
-	core_say(step, &cur->o, "has taken the place of %s", cur->move->of);
+	decision_log(step, &cur->o, "has taken the place of %s", cur->move->of);
 }
 
-void move_give_up(struct core_step *step, const struct task *cur)
+void move_give_up(struct controller_step *step, const struct task *cur)
 {
 	struct task *edit = object_clone(&cur->o);
 
-	core_say(step, &cur->o, "cannot take the place of %s: it is %s",
-		 str_or_empty(cur->move->of), task_state_name(cur->status.state));
+	decision_log(step, &cur->o, "cannot take the place of %s: it is %s",
+		     str_or_empty(cur->move->of), task_state_name(cur->status.state));
 	edit->move->failed = step->now_ns;
 	/* What came up and failed then is the restart supervisor's, as any task that fails. */
 	if (task_is_wanted(cur) && !cur->move->up)
@@ -143,7 +143,7 @@ bool move_is_nowhere(const struct task *cur, int64_t now_ns, int64_t *ret_due)
 	return now_ns >= *ret_due;
 }
 
-void move_count(struct core_step *step, const struct task *cur, const struct task *old)
+void move_count(struct controller_step *step, const struct task *cur, const struct task *old)
 {
 	struct task *edit = object_clone(&old->o);
 

@@ -1,7 +1,7 @@
 /*
  * Moving a running task to another node, the new one first: what the rebalance and the draining of
- * nodes share. A move is a task with a mark (model/value/rebalance.h) in the slot of the one that it
- * replaces; all of its state is in the two. Private to the cores.
+ * nodes share. A move is a task with a mark (model/value/rebalance.h) in the slot of the one that
+ * it replaces; all of its state is in the two. Private to the cores.
  */
 #pragma once
 
@@ -36,12 +36,12 @@ bool move_is_coming(const struct task *t);
 bool move_is_unsettled(const struct task *t);
 
 /* Makes the task that is to take `old`'s place: on `node`, or NULL: where it fits best. */
-void move_begin(struct core_step *step, const struct service *svc, const struct task *old,
+void move_begin(struct controller_step *step, const struct service *svc, const struct task *old,
 		uint64_t run, const char *node);
 /* Of a move that runs, or that nothing is waited for any longer: the old task goes. */
-void move_settle(struct core_step *step, const struct task *cur);
+void move_settle(struct controller_step *step, const struct task *cur);
 /* Of one that failed or is not wanted any more: the new task goes, the old one stays. */
-void move_give_up(struct core_step *step, const struct task *cur);
+void move_give_up(struct controller_step *step, const struct task *cur);
 
 /*
  * Whether the task, on a drained node, runs on until a replacement does: where the service's order
@@ -54,4 +54,4 @@ bool move_drains(const struct store *s, const struct service *svc, const struct 
  */
 bool move_is_nowhere(const struct task *cur, int64_t now_ns, int64_t *ret_due);
 /* Of a move that failed: gives it up, and counts that on the old task, which is wanted. */
-void move_count(struct core_step *step, const struct task *cur, const struct task *old);
+void move_count(struct controller_step *step, const struct task *cur, const struct task *old);

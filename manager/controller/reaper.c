@@ -24,8 +24,8 @@ struct network_use {
 	UT_hash_handle hh;
 };
 
-struct core_reaper {
-	struct core core;
+struct controller_reaper {
+	struct controller controller;
 	struct slots slots;
 	struct idset tasks;     /* to be removed */
 	struct idset histories; /* slots with finished tasks: "SERVICE.SLOT", "SERVICE@NODE" */
@@ -44,7 +44,7 @@ static bool task_has_ended(const struct store *s, const struct task *t)
 
 /* Networks in use */
 
-static void network_use_add(struct core_reaper *c, const char *id, bool add)
+static void network_use_add(struct controller_reaper *c, const char *id, bool add)
 {
 	struct network_use *use;
 
@@ -64,7 +64,7 @@ static void network_use_add(struct core_reaper *c, const char *id, bool add)
 	free(use);
 }
 
-static bool network_is_used(const struct core_reaper *c, const char *id)
+static bool network_is_used(const struct controller_reaper *c, const char *id)
 {
 	struct network_use *use;
 
@@ -74,7 +74,7 @@ static bool network_is_used(const struct core_reaper *c, const char *id)
 
 /* Looking */
 
-static void task_reap(struct core_reaper *c, struct core_step *step, const char *id)
+static void task_reap(struct controller_reaper *c, struct controller_step *step, const char *id)
 {
 	const struct task *t = store_task(step->store, id);
 
@@ -112,7 +112,7 @@ static bool task_is_history(const struct store *s, const struct task *t)
 	return !task_is_wanted(t) && t->desired != TASK_REMOVE && task_has_ended(s, t);
 }
 
-static const struct slot *history_slot(const struct core_reaper *c, const char *key)
+static const struct slot *history_slot(const struct controller_reaper *c, const char *key)
 {
 	size_t n = strcspn(key, ".@");
 	auto_free char *service = xstrndup(key, n);
@@ -122,7 +122,7 @@ static const struct slot *history_slot(const struct core_reaper *c, const char *
 }
 
 /* The newest task of a slot stays in any case: it says that the slot has ended by its policy. */
-static void history_reap(struct core_reaper *c, struct core_step *step, const char *key,
+static void history_reap(struct controller_reaper *c, struct controller_step *step, const char *key,
 			 size_t start)
 {
 	const struct slot *slot = history_slot(c, key);
@@ -132,7 +132,7 @@ static void history_reap(struct core_reaper *c, struct core_step *step, const ch
 		return;
 	limit = history_limit(step->store, slot_newest(slot));
 	needed = failures_needed(step->store, slot_newest(slot));
-	for (size_t i = slot->n; i > 0 && core_fits(step, start); i--) {
+	for (size_t i = slot->n; i > 0 && controller_fits(step, start); i--) {
 		const struct task *t = slot_task(slot, i - 1);
 		bool failed = task_has_finished(t);
 
@@ -141,12 +141,12 @@ static void history_reap(struct core_reaper *c, struct core_step *step, const ch
 		failures += failed;
 		if (t == slot_newest(slot) || kept < limit || (failed && failures <= needed))
 			kept++;
-		else if (core_is_current(step, &t->o))
+		else if (controller_is_current(step, &t->o))
 			changes_delete(step->out, &t->o);
 	}
 }
 
-static void template_reap(struct core_step *step, const char *id)
+static void template_reap(struct controller_step *step, const char *id)
 {
 	const struct template *t =
 		(const struct template *)store_get(step->store, KIND_TEMPLATE, id);
@@ -158,7 +158,7 @@ static void template_reap(struct core_step *step, const char *id)
 		changes_delete(step->out, &t->o);
 }
 
-static void service_reap(struct core_step *step, const char *id)
+static void service_reap(struct controller_step *step, const char *id)
 {
 	const struct service *svc = store_service(step->store, id);
 
@@ -166,7 +166,7 @@ static void service_reap(struct core_step *step, const char *id)
 		changes_delete(step->out, &svc->o);
 }
 
-static void network_reap(struct core_reaper *c, struct core_step *step, const char *id)
+static void network_reap(struct controller_reaper *c, struct controller_step *step, const char *id)
 {
 	const struct network *n = store_network(step->store, id);
 
@@ -174,7 +174,7 @@ static void network_reap(struct core_reaper *c, struct core_step *step, const ch
 		changes_delete(step->out, &n->o);
 }
 
-static void history_mark(struct core_reaper *c, const struct task *t)
+static void history_mark(struct controller_reaper *c, const struct task *t)
 {
 	char key[IDSET_ID_MAX];
 
@@ -185,7 +185,7 @@ static void history_mark(struct core_reaper *c, const struct task *t)
 	(void)idset_add(&c->histories, key);
 }
 
-static void task_mark(struct core_reaper *c, const struct store *s, const struct task *t)
+static void task_mark(struct controller_reaper *c, const struct store *s, const struct task *t)
 {
 	if (t->desired != TASK_REMOVE && task_is_history(s, t))
 		history_mark(c, t);
@@ -194,7 +194,7 @@ static void task_mark(struct core_reaper *c, const struct store *s, const struct
 }
 
 /* Tasks whose node was removed have ended for all that can be known. */
-static void node_reap(struct core_reaper *c, struct core_step *step, const char *id)
+static void node_reap(struct controller_reaper *c, struct controller_step *step, const char *id)
 {
 	const struct task *t;
 	struct store_walk w;
@@ -206,15 +206,15 @@ static void node_reap(struct core_reaper *c, struct core_step *step, const char 
 		task_mark(c, step->store, t);
 }
 
-static size_t dirty_count(const struct core_reaper *c)
+static size_t dirty_count(const struct controller_reaper *c)
 {
 	return idset_count(&c->tasks) + idset_count(&c->histories) + idset_count(&c->templates) +
 	       idset_count(&c->services) + idset_count(&c->networks) + idset_count(&c->nodes);
 }
 
 /* Looks at one entry of the set; what needed nothing leaves it. */
-static void entry_reap(struct core_reaper *c, struct idset *set, const char *id,
-		       struct core_step *step, size_t start)
+static void entry_reap(struct controller_reaper *c, struct idset *set, const char *id,
+		       struct controller_step *step, size_t start)
 {
 	size_t before = step->out->n;
 
@@ -230,41 +230,41 @@ static void entry_reap(struct core_reaper *c, struct idset *set, const char *id,
 		template_reap(step, id);
 	else
 		network_reap(c, step, id);
-	if (core_is_clean(step, before))
+	if (controller_is_clean(step, before))
 		(void)idset_remove(set, id);
 }
 
-static int64_t reaper_step(struct core *core, struct core_step *step)
+static int64_t reaper_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_reaper *c = container_of(core, struct core_reaper, core);
+	struct controller_reaper *c =
+		container_of(controller, struct controller_reaper, controller);
 	struct idset *const sets[] = {&c->nodes,    &c->tasks,     &c->histories,
 				      &c->services, &c->templates, &c->networks};
 	size_t start = step->out->n, looks = 0, n = dirty_count(c);
 
 	if (!n) {
 		c->due_ns = 0;
-		return CORE_IDLE;
+		return CONTROLLER_IDLE;
 	}
 	if (!c->due_ns)
 		c->due_ns = step->now_ns + REAP_DELAY_NS;
 	if (n < REAP_COUNT && step->now_ns < c->due_ns)
 		return c->due_ns;
 	for (size_t i = 0; i < ARRAY_LEN(sets); i++) {
-		IDSET_EACH(entry, sets[i])
-		{
-			if (!core_fits(step, start) || ++looks > CORE_LOOKS)
+		IDSET_EACH (entry, sets[i]) {
+			if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
 				return step->now_ns;
 			entry_reap(c, sets[i], entry->id, step, start);
 		}
 	}
 	c->due_ns = dirty_count(c) ? step->now_ns + REAP_DELAY_NS : 0;
-	return c->due_ns ? c->due_ns : CORE_IDLE;
+	return c->due_ns ? c->due_ns : CONTROLLER_IDLE;
 }
 
 /* Events */
 
 /* A network that is marked is looked at again when one of its users has gone. */
-static void networks_mark(struct core_reaper *c, const struct store *s, const char *id)
+static void networks_mark(struct controller_reaper *c, const struct store *s, const char *id)
 {
 	const struct network *n = id ? store_network(s, id) : NULL;
 
@@ -272,7 +272,7 @@ static void networks_mark(struct core_reaper *c, const struct store *s, const ch
 		(void)idset_add(&c->networks, id);
 }
 
-static void task_uses(struct core_reaper *c, const struct store *s, const struct task *old,
+static void task_uses(struct controller_reaper *c, const struct store *s, const struct task *old,
 		      const struct task *cur)
 {
 	if (cur)
@@ -286,10 +286,11 @@ static void task_uses(struct core_reaper *c, const struct store *s, const struct
 			networks_mark(c, s, a->network);
 }
 
-static void reaper_task_event(struct core *core, const struct store *s, const struct task *old,
-			      const struct task *cur)
+static void reaper_task_event(struct controller *controller, const struct store *s,
+			      const struct task *old, const struct task *cur)
 {
-	struct core_reaper *c = container_of(core, struct core_reaper, core);
+	struct controller_reaper *c =
+		container_of(controller, struct controller_reaper, controller);
 	char key[TEMPLATE_ID_MAX];
 
 	task_uses(c, s, old, cur);
@@ -306,7 +307,7 @@ static void reaper_task_event(struct core *core, const struct store *s, const st
 		(void)idset_add(&c->services, old->service);
 }
 
-static void reaper_service_uses(struct core_reaper *c, const struct store *s,
+static void reaper_service_uses(struct controller_reaper *c, const struct store *s,
 				const struct service *old, const struct service *cur)
 {
 	if (cur)
@@ -320,10 +321,11 @@ static void reaper_service_uses(struct core_reaper *c, const struct store *s,
 		networks_mark(c, s, a->target);
 }
 
-static void reaper_service_event(struct core *core, const struct store *s,
+static void reaper_service_event(struct controller *controller, const struct store *s,
 				 const struct service *old, const struct service *cur)
 {
-	struct core_reaper *c = container_of(core, struct core_reaper, core);
+	struct controller_reaper *c =
+		container_of(controller, struct controller_reaper, controller);
 	char key[TEMPLATE_ID_MAX];
 
 	reaper_service_uses(c, s, old, cur);
@@ -335,35 +337,39 @@ static void reaper_service_event(struct core *core, const struct store *s,
 	}
 }
 
-static void template_event(struct core *core, const struct store *s, const struct template *old,
-			   const struct template *cur)
+static void template_event(struct controller *controller, const struct store *s,
+			   const struct template *old, const struct template *cur)
 {
-	struct core_reaper *c = container_of(core, struct core_reaper, core);
+	struct controller_reaper *c =
+		container_of(controller, struct controller_reaper, controller);
 
 	if (cur)
 		(void)idset_add(&c->templates, cur->o.id);
 }
 
-static void network_event(struct core *core, const struct store *s, const struct network *old,
-			  const struct network *cur)
+static void network_event(struct controller *controller, const struct store *s,
+			  const struct network *old, const struct network *cur)
 {
-	networks_mark(container_of(core, struct core_reaper, core), s, (cur ? cur : old)->o.id);
+	networks_mark(container_of(controller, struct controller_reaper, controller), s,
+		      (cur ? cur : old)->o.id);
 }
 
-static void reaper_node_event(struct core *core, const struct store *s, const struct node *old,
-			      const struct node *cur)
+static void reaper_node_event(struct controller *controller, const struct store *s,
+			      const struct node *old, const struct node *cur)
 {
-	struct core_reaper *c = container_of(core, struct core_reaper, core);
+	struct controller_reaper *c =
+		container_of(controller, struct controller_reaper, controller);
 
 	if (!cur)
 		(void)idset_add(&c->nodes, old->o.id);
 }
 
 /* A changed limit of the history concerns every slot; one of before is unknown at the beginning. */
-static void reaper_cluster_event(struct core *core, const struct store *s,
+static void reaper_cluster_event(struct controller *controller, const struct store *s,
 				 const struct cluster *old, const struct cluster *cur)
 {
-	struct core_reaper *c = container_of(core, struct core_reaper, core);
+	struct controller_reaper *c =
+		container_of(controller, struct controller_reaper, controller);
 	const struct task *t;
 	struct store_walk w;
 
@@ -374,9 +380,10 @@ static void reaper_cluster_event(struct core *core, const struct store *s,
 		task_mark(c, s, t);
 }
 
-static void reaper_done(struct core *core)
+static void reaper_done(struct controller *controller)
 {
-	struct core_reaper *c = container_of(core, struct core_reaper, core);
+	struct controller_reaper *c =
+		container_of(controller, struct controller_reaper, controller);
 	struct network_use *use, *next;
 
 	HASH_ITER (hh, c->uses, use, next) {
@@ -393,9 +400,9 @@ static void reaper_done(struct core *core)
 	idset_done(&c->nodes);
 }
 
-static const struct core_class reaper_class = {
+static const struct controller_class reaper_class = {
 	.name = "reaper",
-	.size = sizeof(struct core_reaper),
+	.size = sizeof(struct controller_reaper),
 	.done = reaper_done,
 	.derives = {KIND_CLUSTER, KIND_TASK, KIND_SERVICE, KIND_TEMPLATE, KIND_NETWORK},
 	.cluster = reaper_cluster_event,
@@ -407,7 +414,7 @@ static const struct core_class reaper_class = {
 	.step = reaper_step,
 };
 
-struct core *core_reaper_new(void)
+struct controller *controller_reaper_new(void)
 {
-	return core_new(&reaper_class);
+	return controller_new(&reaper_class);
 }

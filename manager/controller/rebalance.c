@@ -23,8 +23,8 @@ struct balance {
 	UT_hash_handle hh;
 };
 
-struct core_rebalance {
-	struct core core;
+struct controller_rebalance {
+	struct controller controller;
 	struct scheduler *s;
 	struct balance *balances;
 	struct idset dirty;  /* services */
@@ -35,8 +35,8 @@ struct core_rebalance {
 
 /* One step of one service. */
 struct balance_step {
-	struct core_rebalance *c;
-	struct core_step *step;
+	struct controller_rebalance *c;
+	struct controller_step *step;
 	struct balance *b;
 	const struct service *svc;
 	struct move_rules rules;
@@ -47,7 +47,7 @@ struct balance_step {
 	const struct task *leaves;
 };
 
-static struct balance *balance_find(const struct core_rebalance *c, const char *id)
+static struct balance *balance_find(const struct controller_rebalance *c, const char *id)
 {
 	struct balance *b;
 
@@ -55,7 +55,7 @@ static struct balance *balance_find(const struct core_rebalance *c, const char *
 	return b;
 }
 
-static struct balance *balance_get(struct core_rebalance *c, const char *id)
+static struct balance *balance_get(struct controller_rebalance *c, const char *id)
 {
 	struct balance *b = balance_find(c, id);
 
@@ -67,7 +67,7 @@ static struct balance *balance_get(struct core_rebalance *c, const char *id)
 	return b;
 }
 
-static void balance_drop(struct core_rebalance *c, struct balance *b)
+static void balance_drop(struct controller_rebalance *c, struct balance *b)
 {
 	if (!b)
 		return;
@@ -168,8 +168,7 @@ static void moves_step(struct balance_step *s)
 	int64_t next = INT64_MAX, until;
 	size_t before = s->step->out->n;
 
-	IDSET_EACH(entry, &s->b->moves)
-	{
+	IDSET_EACH (entry, &s->b->moves) {
 		until = move_step(s, entry->id);
 		next = MIN_OF(next, until);
 		if (s->step->out->n > before)
@@ -187,18 +186,17 @@ static void moves_step(struct balance_step *s)
  * How the sums would be with all moves under way at their end; and back. A task that is to go does
  * not count any more, its replacement counts where it is to run.
  */
-static void sums_shift(struct core_rebalance *c, const struct store *store, bool there)
+static void sums_shift(struct controller_rebalance *c, const struct store *store, bool there)
 {
-	IDSET_EACH(entry, &c->coming)
-	{
+	IDSET_EACH (entry, &c->coming) {
 		const struct task *newer = store_task(store, entry->id);
 		const struct task *old =
 			newer && newer->move ? store_task(store, newer->move->of) : NULL;
 		struct sched_group g;
 		bool active;
 
-		if (!old || !move_is_coming(newer) || !core_task_holds(store, old, &g, &active) ||
-		    !active)
+		if (!old || !move_is_coming(newer) ||
+		    !controller_task_holds(store, old, &g, &active) || !active)
 			continue;
 		if (there)
 			scheduler_release(c->s, &g, old->node, true);
@@ -214,11 +212,10 @@ static void sums_shift(struct core_rebalance *c, const struct store *store, bool
 	}
 }
 
-static bool is_doubled(const struct core_rebalance *c, const struct store *store,
+static bool is_doubled(const struct controller_rebalance *c, const struct store *store,
 		       const struct task *t)
 {
-	IDSET_EACH(entry, (struct idset *)(uintptr_t)&c->coming)
-	{
+	IDSET_EACH (entry, (struct idset *)(uintptr_t)&c->coming) {
 		const struct task *newer = store_task(store, entry->id);
 
 		if (newer && newer->move && strcmp(newer->move->of, t->o.id) == 0)
@@ -258,7 +255,7 @@ static bool rebalance_choose(struct balance_step *s, struct sched_move *ret)
 	bool found;
 
 	if (sticky_mode_of(&s->svc->spec.labels) != STICKY_OFF ||
-	    !core_service_group(store, s->svc, &g))
+	    !controller_service_group(store, s->svc, &g))
 		return false;
 	sums_shift(s->c, store, true);
 	found = scheduler_improve(s->c->s, &g, s->step->now_ns, may_leave, s, ret);
@@ -266,7 +263,7 @@ static bool rebalance_choose(struct balance_step *s, struct sched_move *ret)
 	return found;
 }
 
-static uint64_t nodes_hash(const struct core_rebalance *c)
+static uint64_t nodes_hash(const struct controller_rebalance *c)
 {
 	return c->nodes ? c->nodes : 1;
 }
@@ -327,7 +324,8 @@ static void service_go_on(struct balance_step *s)
 }
 
 /* True when a move has begun. */
-static bool rebalance_service_step(struct core_rebalance *c, struct core_step *step, const char *id)
+static bool rebalance_service_step(struct controller_rebalance *c, struct controller_step *step,
+				   const char *id)
 {
 	struct balance_step s = {.c = c, .step = step, .b = balance_find(c, id)};
 	size_t before = step->out->n;
@@ -349,22 +347,22 @@ static bool rebalance_service_step(struct core_rebalance *c, struct core_step *s
 	return s.began;
 }
 
-static int64_t rebalance_step(struct core *core, struct core_step *step)
+static int64_t rebalance_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_rebalance *c = container_of(core, struct core_rebalance, core);
+	struct controller_rebalance *c =
+		container_of(controller, struct controller_rebalance, controller);
 	size_t start = step->out->n, looks = 0;
 
-	core_wake(&c->wakes, &c->dirty, step->now_ns);
-	IDSET_EACH(entry, &c->dirty)
-	{
+	controller_wake(&c->wakes, &c->dirty, step->now_ns);
+	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!core_fits(step, start) || ++looks > CORE_LOOKS / 500)
+		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS / 500)
 			return step->now_ns;
 		/* The next move, of any service, is chosen when this one is in the store. */
 		if (rebalance_service_step(c, step, entry->id))
 			return step->now_ns;
-		if (core_is_clean(step, before))
+		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
 	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->wakes);
@@ -372,14 +370,15 @@ static int64_t rebalance_step(struct core *core, struct core_step *step)
 
 /* Events */
 
-static void rebalance_task_event(struct core *core, const struct store *s, const struct task *old,
-				 const struct task *cur)
+static void rebalance_task_event(struct controller *controller, const struct store *s,
+				 const struct task *old, const struct task *cur)
 {
-	struct core_rebalance *c = container_of(core, struct core_rebalance, core);
+	struct controller_rebalance *c =
+		container_of(controller, struct controller_rebalance, controller);
 	struct sched_group held, holds;
 	bool was_active = false, is_active = false;
-	bool had = core_task_holds(s, old, &held, &was_active);
-	bool has = core_task_holds(s, cur, &holds, &is_active);
+	bool had = controller_task_holds(s, old, &held, &was_active);
+	bool has = controller_task_holds(s, cur, &holds, &is_active);
 	const struct task *t = cur ? cur : old;
 
 	if (cur && has && !(had && was_active == is_active))
@@ -389,7 +388,7 @@ static void rebalance_task_event(struct core *core, const struct store *s, const
 	/* Also what one has failed that left its node before this manager led. */
 	if (cur && task_state_final(cur->status.state) &&
 	    !(old && task_state_final(old->status.state)))
-		core_task_failed(c->s, cur);
+		controller_task_failed(c->s, cur);
 	assert(t);
 	if (cur && move_is_unsettled(cur))
 		(void)idset_add(&c->coming, cur->o.id);
@@ -401,10 +400,11 @@ static void rebalance_task_event(struct core *core, const struct store *s, const
 		(void)idset_add(&c->dirty, t->service);
 }
 
-static void rebalance_service_event(struct core *core, const struct store *s,
+static void rebalance_service_event(struct controller *controller, const struct store *s,
 				    const struct service *old, const struct service *cur)
 {
-	struct core_rebalance *c = container_of(core, struct core_rebalance, core);
+	struct controller_rebalance *c =
+		container_of(controller, struct controller_rebalance, controller);
 
 	(void)s;
 	if (cur && (rebalance_is_moving(cur) || rebalance_is_auto(&cur->spec.labels)))
@@ -427,10 +427,11 @@ static uint64_t text_hash(const char *text)
 	return h;
 }
 
-static void rebalance_node_event(struct core *core, const struct store *s, const struct node *old,
-				 const struct node *cur)
+static void rebalance_node_event(struct controller *controller, const struct store *s,
+				 const struct node *old, const struct node *cur)
 {
-	struct core_rebalance *c = container_of(core, struct core_rebalance, core);
+	struct controller_rebalance *c =
+		container_of(controller, struct controller_rebalance, controller);
 	struct balance *b, *next;
 
 	(void)s;
@@ -444,14 +445,15 @@ static void rebalance_node_event(struct core *core, const struct store *s, const
 		(void)idset_add(&c->dirty, b->id);
 }
 
-static void rebalance_init(struct core *core)
+static void rebalance_init(struct controller *controller)
 {
-	container_of(core, struct core_rebalance, core)->s = scheduler_new();
+	container_of(controller, struct controller_rebalance, controller)->s = scheduler_new();
 }
 
-static void rebalance_done(struct core *core)
+static void rebalance_done(struct controller *controller)
 {
-	struct core_rebalance *c = container_of(core, struct core_rebalance, core);
+	struct controller_rebalance *c =
+		container_of(controller, struct controller_rebalance, controller);
 	struct balance *b, *next;
 
 	HASH_ITER (hh, c->balances, b, next)
@@ -462,9 +464,9 @@ static void rebalance_done(struct core *core)
 	scheduler_free(c->s);
 }
 
-static const struct core_class rebalance_class = {
+static const struct controller_class rebalance_class = {
 	.name = "rebalance",
-	.size = sizeof(struct core_rebalance),
+	.size = sizeof(struct controller_rebalance),
 	.init = rebalance_init,
 	.done = rebalance_done,
 	.derives = {KIND_NODE, KIND_TASK, KIND_SERVICE},
@@ -474,7 +476,7 @@ static const struct core_class rebalance_class = {
 	.step = rebalance_step,
 };
 
-struct core *core_rebalance_new(void)
+struct controller *controller_rebalance_new(void)
 {
-	return core_new(&rebalance_class);
+	return controller_new(&rebalance_class);
 }

@@ -18,8 +18,8 @@
 #define REMOVED_LOOKS 3
 #define REMOVED_LOOK_NS (3600 * NS_PER_SEC)
 
-struct core_removed {
-	struct core core;
+struct controller_removed {
+	struct controller controller;
 	struct wakes wakes;  /* when each object can go */
 	struct idset due;    /* those that can */
 	size_t at;           /* so many entries of the list are objects as well */
@@ -39,15 +39,14 @@ static int64_t removed_until(int64_t expiry)
 
 /* The objects */
 
-static void objects_reap(struct core_removed *c, struct core_step *step)
+static void objects_reap(struct controller_removed *c, struct controller_step *step)
 {
 	size_t start = step->out->n;
 
-	IDSET_EACH(entry, &c->due)
-	{
+	IDSET_EACH (entry, &c->due) {
 		const struct object *o = store_get(step->store, KIND_REMOVED_NODE, entry->id);
 
-		if (!core_fits(step, start))
+		if (!controller_fits(step, start))
 			return;
 		if (o)
 			changes_delete(step->out, o);
@@ -88,7 +87,7 @@ static void list_drop(struct cluster *cluster, int64_t now_ns)
 }
 
 /* When to look again. An object that has grown beyond what can be written stays as it is. */
-static int64_t list_reap(struct core_step *step, const struct cluster *old)
+static int64_t list_reap(struct controller_step *step, const struct cluster *old)
 {
 	struct cluster *edit = object_clone(&old->o);
 	size_t start = step->out->n;
@@ -109,20 +108,23 @@ static struct object *removed_make(const struct cluster *cluster, size_t i, int6
 	return &r->o;
 }
 
-static bool entry_is_settled(const struct core_step *step, const struct cluster *cluster, size_t i)
+static bool entry_is_settled(const struct controller_step *step, const struct cluster *cluster,
+			     size_t i)
 {
 	return store_get(step->store, KIND_REMOVED_NODE, cluster->blocked.v[i].key);
 }
 
 /* First each entry becomes an object; only when the store has them all the list goes. */
-static void list_move(struct core_removed *c, struct core_step *step, const struct cluster *cluster)
+static void list_move(struct controller_removed *c, struct controller_step *step,
+		      const struct cluster *cluster)
 {
-	size_t start = step->out->n, end = c->at + CORE_LOOKS;
+	size_t start = step->out->n, end = c->at + CONTROLLER_LOOKS;
 	struct cluster *edit;
 
 	while (c->at < cluster->blocked.n && c->at < end && entry_is_settled(step, cluster, c->at))
 		c->at++;
-	for (size_t i = c->at; i < cluster->blocked.n && i < end && core_fits(step, start); i++)
+	for (size_t i = c->at; i < cluster->blocked.n && i < end && controller_fits(step, start);
+	     i++)
 		if (!entry_is_settled(step, cluster, i))
 			changes_create(step->out, removed_make(cluster, i, step->now_ns));
 	if (c->at < cluster->blocked.n)
@@ -133,7 +135,7 @@ static void list_move(struct core_removed *c, struct core_step *step, const stru
 	changes_update(step->out, &cluster->o, &edit->o, step->now_ns);
 }
 
-static bool list_is_to_move(struct core_removed *c, const struct store *s,
+static bool list_is_to_move(struct controller_removed *c, const struct store *s,
 			    const struct cluster *cluster)
 {
 	if (cluster->feature_level >= FEATURE_REMOVED_NODES)
@@ -146,7 +148,7 @@ static bool list_is_to_move(struct core_removed *c, const struct store *s,
 	return c->able;
 }
 
-static bool is_sure(struct core_removed *c, int64_t now_ns)
+static bool is_sure(struct controller_removed *c, int64_t now_ns)
 {
 	if (!idset_count(&c->due) && now_ns < c->list_due_ns) {
 		c->looks = 0;
@@ -160,13 +162,14 @@ static bool is_sure(struct core_removed *c, int64_t now_ns)
 	return c->looks > REMOVED_LOOKS;
 }
 
-static int64_t removed_step(struct core *core, struct core_step *step)
+static int64_t removed_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_removed *c = container_of(core, struct core_removed, core);
+	struct controller_removed *c =
+		container_of(controller, struct controller_removed, controller);
 	const struct cluster *cluster = store_cluster(step->store);
 	bool sure;
 
-	core_wake(&c->wakes, &c->due, step->now_ns);
+	controller_wake(&c->wakes, &c->due, step->now_ns);
 	sure = is_sure(c, step->now_ns);
 	if (sure)
 		objects_reap(c, step);
@@ -185,10 +188,11 @@ static int64_t removed_step(struct core *core, struct core_step *step)
 
 /* Events */
 
-static void removed_cluster_event(struct core *core, const struct store *s,
+static void removed_cluster_event(struct controller *controller, const struct store *s,
 				  const struct cluster *old, const struct cluster *cur)
 {
-	struct core_removed *c = container_of(core, struct core_removed, core);
+	struct controller_removed *c =
+		container_of(controller, struct controller_removed, controller);
 
 	c->at = 0;
 	c->list_due_ns = INT64_MAX;
@@ -197,16 +201,17 @@ static void removed_cluster_event(struct core *core, const struct store *s,
 			MIN_OF(c->list_due_ns, removed_until(cur->blocked.v[i].value.expiry));
 }
 
-static void core_removed_node_event(struct core *core, const struct store *s,
-				    const struct node *old, const struct node *cur)
+static void controller_removed_node_event(struct controller *controller, const struct store *s,
+					  const struct node *old, const struct node *cur)
 {
-	container_of(core, struct core_removed, core)->managers = true;
+	container_of(controller, struct controller_removed, controller)->managers = true;
 }
 
-static void removed_node_event(struct core *core, const struct store *s,
+static void removed_node_event(struct controller *controller, const struct store *s,
 			       const struct removed_node *old, const struct removed_node *cur)
 {
-	struct core_removed *c = container_of(core, struct core_removed, core);
+	struct controller_removed *c =
+		container_of(controller, struct controller_removed, controller);
 
 	if (cur)
 		wakes_set(&c->wakes, cur->o.id, removed_until(cur->expiry));
@@ -214,35 +219,37 @@ static void removed_node_event(struct core *core, const struct store *s,
 		wakes_clear(&c->wakes, old->o.id);
 }
 
-static void removed_begin(struct core *core)
+static void removed_begin(struct controller *controller)
 {
-	struct core_removed *c = container_of(core, struct core_removed, core);
+	struct controller_removed *c =
+		container_of(controller, struct controller_removed, controller);
 
 	c->list_due_ns = INT64_MAX;
 	c->managers = true;
 }
 
-static void removed_done(struct core *core)
+static void removed_done(struct controller *controller)
 {
-	struct core_removed *c = container_of(core, struct core_removed, core);
+	struct controller_removed *c =
+		container_of(controller, struct controller_removed, controller);
 
 	wakes_done(&c->wakes);
 	idset_done(&c->due);
 }
 
-static const struct core_class removed_class = {
+static const struct controller_class removed_class = {
 	.name = "removed",
-	.size = sizeof(struct core_removed),
+	.size = sizeof(struct controller_removed),
 	.init = removed_begin,
 	.done = removed_done,
 	.derives = {KIND_CLUSTER, KIND_REMOVED_NODE},
 	.cluster = removed_cluster_event,
-	.node = core_removed_node_event,
+	.node = controller_removed_node_event,
 	.removed_node = removed_node_event,
 	.step = removed_step,
 };
 
-struct core *core_removed_new(void)
+struct controller *controller_removed_new(void)
 {
-	return core_new(&removed_class);
+	return controller_new(&removed_class);
 }

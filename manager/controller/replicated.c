@@ -21,7 +21,8 @@ void slot_plan_done(struct slot_plan *p)
 	*p = (struct slot_plan){0};
 }
 
-static struct replicated_service *service_find(const struct core_replicated *c, const char *id)
+static struct replicated_service *service_find(const struct controller_replicated *c,
+					       const char *id)
 {
 	struct replicated_service *r;
 
@@ -29,7 +30,8 @@ static struct replicated_service *service_find(const struct core_replicated *c, 
 	return r;
 }
 
-static struct replicated_service *replicated_service_get(struct core_replicated *c, const char *id)
+static struct replicated_service *replicated_service_get(struct controller_replicated *c,
+							 const char *id)
 {
 	struct replicated_service *r = service_find(c, id);
 
@@ -41,7 +43,7 @@ static struct replicated_service *replicated_service_get(struct core_replicated 
 	return r;
 }
 
-static void service_drop(struct core_replicated *c, struct replicated_service *r)
+static void service_drop(struct controller_replicated *c, struct replicated_service *r)
 {
 	if (!r)
 		return;
@@ -52,19 +54,19 @@ static void service_drop(struct core_replicated *c, struct replicated_service *r
 }
 
 /* Everything in the slot goes, its history too. */
-static void slot_empty(const struct slot *slot, struct core_step *step)
+static void slot_empty(const struct slot *slot, struct controller_step *step)
 {
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *t = slot_task(slot, i);
 
-		if (t->desired != TASK_REMOVE && core_is_current(step, &t->o))
-			core_task_desire(step, t, TASK_REMOVE);
+		if (t->desired != TASK_REMOVE && controller_is_current(step, &t->o))
+			controller_task_desire(step, t, TASK_REMOVE);
 	}
 }
 
-static void empty_all(const struct slot_service *tasks, struct core_step *step, size_t start)
+static void empty_all(const struct slot_service *tasks, struct controller_step *step, size_t start)
 {
-	for (size_t i = 0; i < tasks->n && core_fits(step, start); i++)
+	for (size_t i = 0; i < tasks->n && controller_fits(step, start); i++)
 		if (tasks->v[i].kept)
 			slot_empty(&tasks->v[i], step);
 }
@@ -76,7 +78,7 @@ static const struct slot *plan_slot(const struct slot_service *tasks, uint64_t n
 
 /* The plan is made once and worked off over many steps, as long as it still fits the excess. */
 static void replicated_shrink(struct replicated_service *r, const struct slot_service *tasks,
-			      size_t excess, struct core_step *step, size_t start)
+			      size_t excess, struct controller_step *step, size_t start)
 {
 	struct slot_plan *p = &r->shrink;
 	size_t left = 0;
@@ -89,16 +91,16 @@ static void replicated_shrink(struct replicated_service *r, const struct slot_se
 		slot_plan_done(p);
 		replicated_choose(tasks, excess, p);
 	}
-	for (size_t i = p->pos; i < p->n && core_fits(step, start); i++)
+	for (size_t i = p->pos; i < p->n && controller_fits(step, start); i++)
 		if (plan_slot(tasks, p->v[i]))
 			slot_empty(plan_slot(tasks, p->v[i]), step);
 }
 
 /* The lowest free slots get tasks. */
 static void grow(const struct slot_service *tasks, const struct service *svc, size_t missing,
-		 struct core_step *step, size_t start)
+		 struct controller_step *step, size_t start)
 {
-	for (uint64_t slot = 1; missing && core_fits(step, start); slot++) {
+	for (uint64_t slot = 1; missing && controller_fits(step, start); slot++) {
 		const struct slot *had = tasks && slot < tasks->n ? &tasks->v[slot] : NULL;
 		bool busy;
 
@@ -106,17 +108,17 @@ static void grow(const struct slot_service *tasks, const struct service *svc, si
 			continue;
 		/* What was removed there may still run: the restart supervisor waits for its end.
 		 */
-		busy = had && core_slot_wait(step, svc, had, NULL);
+		busy = had && controller_slot_wait(step, svc, had, NULL);
 		changes_create(
 			step->out,
-			&core_task_new(step, svc, slot, busy ? TASK_READY : TASK_RUNNING)->o);
+			&controller_task_new(step, svc, slot, busy ? TASK_READY : TASK_RUNNING)->o);
 		missing--;
 	}
 }
 
 /* One kind of change at a time, so that no task is changed twice in a batch. */
-static void replicated_service_step(struct core_replicated *c, const char *id,
-				    struct core_step *step, size_t start)
+static void replicated_service_step(struct controller_replicated *c, const char *id,
+				    struct controller_step *step, size_t start)
 {
 	const struct service *svc = store_service(step->store, id);
 	const struct slot_service *tasks = slots_find(&c->slots, id);
@@ -141,28 +143,29 @@ static void replicated_service_step(struct core_replicated *c, const char *id,
 		grow(tasks, svc, want - used, step, start);
 }
 
-static int64_t replicated_step(struct core *core, struct core_step *step)
+static int64_t replicated_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_replicated *c = container_of(core, struct core_replicated, core);
+	struct controller_replicated *c =
+		container_of(controller, struct controller_replicated, controller);
 	size_t start = step->out->n, looks = 0;
 
-	IDSET_EACH(entry, &c->dirty)
-	{
+	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!core_fits(step, start) || ++looks > CORE_LOOKS)
+		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
 			return step->now_ns;
 		replicated_service_step(c, entry->id, step, start);
-		if (core_is_clean(step, before))
+		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
-	return idset_count(&c->dirty) ? step->now_ns : CORE_IDLE;
+	return idset_count(&c->dirty) ? step->now_ns : CONTROLLER_IDLE;
 }
 
-static void replicated_task_event(struct core *core, const struct store *s, const struct task *old,
-				  const struct task *cur)
+static void replicated_task_event(struct controller *controller, const struct store *s,
+				  const struct task *old, const struct task *cur)
 {
-	struct core_replicated *c = container_of(core, struct core_replicated, core);
+	struct controller_replicated *c =
+		container_of(controller, struct controller_replicated, controller);
 	const char *service = (cur ? cur : old)->service;
 
 	slots_event(&c->slots, old, cur);
@@ -170,10 +173,11 @@ static void replicated_task_event(struct core *core, const struct store *s, cons
 		(void)idset_add(&c->dirty, service);
 }
 
-static void replicated_service_event(struct core *core, const struct store *s,
+static void replicated_service_event(struct controller *controller, const struct store *s,
 				     const struct service *old, const struct service *cur)
 {
-	struct core_replicated *c = container_of(core, struct core_replicated, core);
+	struct controller_replicated *c =
+		container_of(controller, struct controller_replicated, controller);
 	const char *id = (cur ? cur : old)->o.id;
 
 	if (!cur)
@@ -181,9 +185,10 @@ static void replicated_service_event(struct core *core, const struct store *s,
 	(void)idset_add(&c->dirty, id);
 }
 
-static void replicated_done(struct core *core)
+static void replicated_done(struct controller *controller)
 {
-	struct core_replicated *c = container_of(core, struct core_replicated, core);
+	struct controller_replicated *c =
+		container_of(controller, struct controller_replicated, controller);
 	struct replicated_service *r, *next;
 
 	HASH_ITER (hh, c->services, r, next)
@@ -193,9 +198,9 @@ static void replicated_done(struct core *core)
 }
 
 /* The tasks tell of services that are gone. */
-static const struct core_class replicated_class = {
+static const struct controller_class replicated_class = {
 	.name = "replicated",
-	.size = sizeof(struct core_replicated),
+	.size = sizeof(struct controller_replicated),
 	.done = replicated_done,
 	.derives = {KIND_SERVICE, KIND_TASK},
 	.task = replicated_task_event,
@@ -203,7 +208,7 @@ static const struct core_class replicated_class = {
 	.step = replicated_step,
 };
 
-struct core *core_replicated_new(void)
+struct controller *controller_replicated_new(void)
 {
-	return core_new(&replicated_class);
+	return controller_new(&replicated_class);
 }

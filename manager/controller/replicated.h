@@ -1,5 +1,5 @@
 /*
- * What the files of the replicated orchestrator share. Included by core_replicated*.c alone.
+ * What the files of the replicated orchestrator share. Included by controller_replicated*.c alone.
  */
 #pragma once
 
@@ -17,8 +17,8 @@ struct replicated_service {
 	UT_hash_handle hh;
 };
 
-struct core_replicated {
-	struct core core;
+struct controller_replicated {
+	struct controller controller;
 	struct slots slots;
 	struct idset dirty; /* services */
 	struct replicated_service *services;

@@ -21,8 +21,8 @@
 /* How often a task on a drained node is looked at while an update is to replace it, in ns. */
 #define UPDATE_LOOK_NS NS_PER_SEC
 
-struct core_restart {
-	struct core core;
+struct controller_restart {
+	struct controller controller;
 	struct slots slots;
 	struct idset tasks; /* dirty */
 	struct idset nodes; /* dirty: they are down, drained or gone */
@@ -33,30 +33,31 @@ struct core_restart {
 	int64_t looked_ns;
 };
 
-static bool restart_node_is_lost(const struct core_step *step, const struct task *t)
+static bool restart_node_is_lost(const struct controller_step *step, const struct task *t)
 {
 	return t->node && !node_keeps_tasks(store_node(step->store, t->node));
 }
 
 /* Why the task is to be replaced, and what follows it. */
-static void end_say(const struct core_step *step, const struct task *t, const char *next)
+static void end_say(const struct controller_step *step, const struct task *t, const char *next)
 {
 	bool lost = restart_node_is_lost(step, t);
 
-	core_say(step, &t->o, "%s%s%s%s: %s",
-		 lost ? "has to leave its node, which is down, drained or gone" : "is in state ",
-		 lost ? "" : task_state_name(t->status.state),
-		 !lost && str_is_set(t->status.err) ? ", " : "",
-		 lost ? "" : str_or_empty(t->status.err), next);
+	decision_log(step, &t->o, "%s%s%s%s: %s",
+		     lost ? "has to leave its node, which is down, drained or gone"
+			  : "is in state ",
+		     lost ? "" : task_state_name(t->status.state),
+		     !lost && str_is_set(t->status.err) ? ", " : "",
+		     lost ? "" : str_or_empty(t->status.err), next);
 }
 
-static void successor_add(struct core_step *step, const struct slot *slot,
+static void successor_add(struct controller_step *step, const struct slot *slot,
 			  const struct service *svc, const struct task *t, int64_t delay_ns)
 {
-	bool held = delay_ns > 0 || core_slot_wait(step, svc, slot, NULL) > 0;
+	bool held = delay_ns > 0 || controller_slot_wait(step, svc, slot, NULL) > 0;
 	enum task_state desired = held ? TASK_READY : TASK_RUNNING;
-	struct task *made = t->global ? core_task_new_on(step, svc, t->node, desired)
-				      : core_task_new(step, svc, t->slot, desired);
+	struct task *made = t->global ? controller_task_new_on(step, svc, t->node, desired)
+				      : controller_task_new(step, svc, t->slot, desired);
 
 	if (t->template_version == svc->template_version)
 		made->restarts = t->restarts + task_has_finished(t);
@@ -83,31 +84,31 @@ static size_t slot_standing(const struct slot *slot, uint64_t iteration)
 }
 
 /* What is left of the time for which a task is held at READY, in ns. */
-static int64_t held_ns(const struct core_step *step, const struct task *t)
+static int64_t held_ns(const struct controller_step *step, const struct task *t)
 {
 	return t->desired == TASK_READY ? MAX_OF(t->not_before - step->now_ns, 0) : 0;
 }
 
-static void restart(struct core_step *step, const struct slot *slot, const struct service *svc,
-		    const struct task *t)
+static void restart(struct controller_step *step, const struct slot *slot,
+		    const struct service *svc, const struct task *t)
 {
 	const struct node *node = t->node ? store_node(step->store, t->node) : NULL;
 	struct restart_rules rules;
 
 	/* Beside an old task that still stands nothing follows: the updater tries again. */
 	for (size_t i = 0; i < slot->n && slot->wanted > 1; i++)
-		if (!core_is_current(step, &slot_task(slot, i)->o))
+		if (!controller_is_current(step, &slot_task(slot, i)->o))
 			return;
-	core_restart_rules(step->store, svc, t, &rules);
-	core_task_desire(step, t, TASK_SHUTDOWN);
-	if (t->global && !core_global_fits(svc, node)) {
+	controller_restart_rules(step->store, svc, t, &rules);
+	controller_task_desire(step, t, TASK_SHUTDOWN);
+	if (t->global && !controller_global_fits(svc, node)) {
 		/* the orchestrator makes one when the node fits again */
 		end_say(step, t, "none follows there for now");
 		return;
 	}
 	if (slot_standing(slot, task_iteration(t)) != 1)
 		return;
-	if (!core_may_restart(step->store, slot, svc, t)) {
+	if (!controller_may_restart(step->store, slot, svc, t)) {
 		end_say(step, t, "its restart policy lets none follow");
 		return;
 	}
@@ -126,30 +127,31 @@ static bool is_completed(const struct slot *slot, uint64_t iteration)
 }
 
 /* Starts a task held at READY when it is time; else says when to look again. */
-static void raise_when_due(struct core_restart *c, struct core_step *step, const struct slot *slot,
-			   const struct service *svc, const struct task *t)
+static void raise_when_due(struct controller_restart *c, struct controller_step *step,
+			   const struct slot *slot, const struct service *svc, const struct task *t)
 {
-	int64_t due = t->not_before, wait = core_slot_wait(step, svc, slot, t);
+	int64_t due = t->not_before, wait = controller_slot_wait(step, svc, slot, t);
 
 	if (wait)
 		due = MAX_OF(due, t->o.created + wait);
 	if (service_is_job(&svc->spec) && is_completed(slot, task_iteration(t))) {
-		core_task_desire(step, t, TASK_REMOVE); /* nothing is left to be done in the slot */
+		controller_task_desire(step, t,
+				       TASK_REMOVE); /* nothing is left to be done in the slot */
 		return;
 	}
 	if (step->now_ns < due) {
 		wakes_set(&c->wakes, t->o.id, due);
 		return;
 	}
-	core_task_desire(step, t, core_task_goal(svc));
-	core_say(step, &t->o, "may start now");
+	controller_task_desire(step, t, controller_task_goal(svc));
+	decision_log(step, &t->o, "may start now");
 }
 
 /* One of an earlier iteration that was let run on has no successor, but cannot stay either. */
-static void earlier_leave(struct core_step *step, const struct task *t)
+static void earlier_leave(struct controller_step *step, const struct task *t)
 {
 	if (!task_state_final(t->status.state) && restart_node_is_lost(step, t))
-		core_task_desire(step, t, TASK_SHUTDOWN);
+		controller_task_desire(step, t, TASK_SHUTDOWN);
 }
 
 /* Whether the task is to take the place of one whose node is drained, and is on its way. */
@@ -163,7 +165,7 @@ static bool is_drain_move(const struct task *t)
  * Whether an update's new task has found no node, or not come up, for as long as one on a drained
  * node is held for it; if not, *ret_due is when it will have.
  */
-static bool task_is_stuck(const struct core_step *step, const struct service *svc,
+static bool task_is_stuck(const struct controller_step *step, const struct service *svc,
 			  const struct task *cur, int64_t *ret_due)
 {
 	struct move_rules rules;
@@ -181,7 +183,7 @@ static bool task_is_stuck(const struct core_step *step, const struct service *sv
 }
 
 /* Whether that is so of any new task of the service's update: then those behind it wait as well. */
-static bool update_is_stuck(struct core_restart *c, const struct core_step *step,
+static bool update_is_stuck(struct controller_restart *c, const struct controller_step *step,
 			    const struct service *svc)
 {
 	const struct task *t;
@@ -202,7 +204,7 @@ static bool update_is_stuck(struct core_restart *c, const struct core_step *step
 }
 
 /* Whether tasks of the service's update have failed in the slot too often to be waited for. */
-static bool update_has_failed(const struct core_step *step, const struct slot *slot,
+static bool update_has_failed(const struct controller_step *step, const struct slot *slot,
 			      const struct service *svc)
 {
 	for (size_t i = slot->n; i > 0; i--) {
@@ -210,13 +212,13 @@ static bool update_has_failed(const struct core_step *step, const struct slot *s
 
 		if (t->update && t->update->run == svc->update.number && t->update->failed)
 			return t->restarts + 1 >= LIMIT_MOVE_FAILURES ||
-			       !core_may_restart(step->store, slot, svc, t);
+			       !controller_may_restart(step->store, slot, svc, t);
 	}
 	return false;
 }
 
 /* Whether the updater is about to replace the task on a drained node: these it takes first. */
-static bool update_comes(struct core_restart *c, const struct core_step *step,
+static bool update_comes(struct controller_restart *c, const struct controller_step *step,
 			 const struct slot *slot, const struct service *svc, const struct task *t)
 {
 	const struct update_status *u = svc->update_status;
@@ -239,8 +241,8 @@ static bool update_comes(struct core_restart *c, const struct core_step *step,
  * updater where its template is to be replaced anyway. False: that will not come, and the task
  * goes.
  */
-static bool drain(struct core_restart *c, struct core_step *step, const struct slot *slot,
-		  const struct service *svc, const struct task *t)
+static bool drain(struct controller_restart *c, struct controller_step *step,
+		  const struct slot *slot, const struct service *svc, const struct task *t)
 {
 	struct move_rules rules;
 	int64_t again = 0;
@@ -254,7 +256,7 @@ static bool drain(struct core_restart *c, struct core_step *step, const struct s
 		const struct move_mark *m = slot_task(slot, i)->move;
 
 		/* Whoever has a move under way in the slot has to be done with it first. */
-		if (!core_is_current(step, &slot_task(slot, i)->o) ||
+		if (!controller_is_current(step, &slot_task(slot, i)->o) ||
 		    move_is_coming(slot_task(slot, i)) || is_drain_move(slot_task(slot, i)))
 			return true;
 		if (m && m->of && m->failed && strcmp(m->of, t->o.id) == 0)
@@ -268,7 +270,7 @@ static bool drain(struct core_restart *c, struct core_step *step, const struct s
 }
 
 /* How the replacement of such a task goes on. False: it is a task as any other now. */
-static bool drain_move_step(struct core_restart *c, struct core_step *step,
+static bool drain_move_step(struct controller_restart *c, struct controller_step *step,
 			    const struct service *svc, const struct task *t)
 {
 	const struct task *old = store_task(step->store, t->move->of);
@@ -297,17 +299,17 @@ static bool drain_move_step(struct core_restart *c, struct core_step *step,
  * A task on a drained node beside the updater's newer one, which is to run first: it does not run
  * on for one that finds no node, or does not come up, either.
  */
-static void older_leave(struct core_restart *c, struct core_step *step, const struct slot *slot,
-			const struct service *svc, const struct task *t)
+static void older_leave(struct controller_restart *c, struct controller_step *step,
+			const struct slot *slot, const struct service *svc, const struct task *t)
 {
 	const struct task *newer = slot_wanted(slot);
 	int64_t due;
 
 	if (!newer || newer->move || !move_drains(step->store, svc, t) ||
-	    !core_is_current(step, &newer->o))
+	    !controller_is_current(step, &newer->o))
 		return;
 	if (task_is_stuck(step, svc, newer, &due))
-		core_task_desire(step, t, TASK_SHUTDOWN);
+		controller_task_desire(step, t, TASK_SHUTDOWN);
 	else
 		wakes_set(&c->wakes, t->o.id,
 			  MIN_OF(due, step->now_ns + LIMIT_DRAIN_WAIT_MS * NS_PER_MS));
@@ -317,7 +319,8 @@ static void older_leave(struct core_restart *c, struct core_step *step, const st
  * A node is marked down after a few seconds of silence, which is too soon to abandon the data in a
  * local volume. Returns whether the task stays on its node for now.
  */
-static bool volume_wait(struct core_restart *c, const struct core_step *step, const struct task *t)
+static bool volume_wait(struct controller_restart *c, const struct controller_step *step,
+			const struct task *t)
 {
 	const struct node *n = t->node ? store_node(step->store, t->node) : NULL;
 	const struct template *tpl;
@@ -334,7 +337,7 @@ static bool volume_wait(struct core_restart *c, const struct core_step *step, co
 	return true;
 }
 
-static void task_step(struct core_restart *c, struct core_step *step, const char *id)
+static void task_step(struct controller_restart *c, struct controller_step *step, const char *id)
 {
 	const struct task *t = store_task(step->store, id);
 	const struct service *svc = t ? store_service(step->store, t->service) : NULL;
@@ -381,7 +384,7 @@ static void task_step(struct core_restart *c, struct core_step *step, const char
 }
 
 /* Looks again at what stands in the way of what on a node that tasks have to leave. */
-static void node_spread(struct core_restart *c, const struct store *s, const char *id)
+static void node_spread(struct controller_restart *c, const struct store *s, const char *id)
 {
 	const struct task *t, *wanted;
 	const struct slot *slot;
@@ -398,25 +401,24 @@ static void node_spread(struct core_restart *c, const struct store *s, const cha
 	}
 }
 
-static int64_t restart_step(struct core *core, struct core_step *step)
+static int64_t restart_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_restart *c = container_of(core, struct core_restart, core);
+	struct controller_restart *c =
+		container_of(controller, struct controller_restart, controller);
 	size_t start = step->out->n, looks = 0;
 
-	IDSET_EACH(node, &c->nodes)
-	{
+	IDSET_EACH (node, &c->nodes) {
 		node_spread(c, step->store, node->id);
 		(void)idset_remove(&c->nodes, node->id);
 	}
-	core_wake(&c->wakes, &c->tasks, step->now_ns);
-	IDSET_EACH(entry, &c->tasks)
-	{
+	controller_wake(&c->wakes, &c->tasks, step->now_ns);
+	IDSET_EACH (entry, &c->tasks) {
 		size_t before = step->out->n;
 
-		if (!core_fits(step, start) || ++looks > CORE_LOOKS)
+		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
 			return step->now_ns;
 		task_step(c, step, entry->id);
-		if (core_is_clean(step, before))
+		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->tasks, entry->id);
 	}
 	return idset_count(&c->tasks) ? step->now_ns : wakes_next(&c->wakes);
@@ -431,10 +433,11 @@ static bool needs_look(const struct store *s, const struct task *old, const stru
 	return t->node && (!old || !old->node) && !node_keeps_tasks(store_node(s, t->node));
 }
 
-static void restart_task_event(struct core *core, const struct store *s, const struct task *old,
-			       const struct task *cur)
+static void restart_task_event(struct controller *controller, const struct store *s,
+			       const struct task *old, const struct task *cur)
 {
-	struct core_restart *c = container_of(core, struct core_restart, core);
+	struct controller_restart *c =
+		container_of(controller, struct controller_restart, controller);
 	const struct task *t = cur ? cur : old, *wanted;
 	const struct slot *slot;
 
@@ -449,19 +452,21 @@ static void restart_task_event(struct core *core, const struct store *s, const s
 		(void)idset_add(&c->tasks, wanted->o.id);
 }
 
-static void restart_node_event(struct core *core, const struct store *s, const struct node *old,
-			       const struct node *cur)
+static void restart_node_event(struct controller *controller, const struct store *s,
+			       const struct node *old, const struct node *cur)
 {
-	struct core_restart *c = container_of(core, struct core_restart, core);
+	struct controller_restart *c =
+		container_of(controller, struct controller_restart, controller);
 
 	/* One that is back may have tasks that waited for it. */
 	if (!node_keeps_tasks(cur) || (old && old->status.state == NODE_DOWN))
 		(void)idset_add(&c->nodes, (cur ? cur : old)->o.id);
 }
 
-static void restart_done(struct core *core)
+static void restart_done(struct controller *controller)
 {
-	struct core_restart *c = container_of(core, struct core_restart, core);
+	struct controller_restart *c =
+		container_of(controller, struct controller_restart, controller);
 
 	slots_done(&c->slots);
 	idset_done(&c->tasks);
@@ -469,9 +474,9 @@ static void restart_done(struct core *core)
 	wakes_done(&c->wakes);
 }
 
-static const struct core_class restart_class = {
+static const struct controller_class restart_class = {
 	.name = "restart",
-	.size = sizeof(struct core_restart),
+	.size = sizeof(struct controller_restart),
 	.done = restart_done,
 	.derives = {KIND_TASK},
 	.task = restart_task_event,
@@ -479,7 +484,7 @@ static const struct core_class restart_class = {
 	.step = restart_step,
 };
 
-struct core *core_restart_new(void)
+struct controller *controller_restart_new(void)
 {
-	return core_new(&restart_class);
+	return controller_new(&restart_class);
 }

@@ -24,8 +24,8 @@ struct pending_group {
 	UT_hash_handle hh;
 };
 
-struct core_scheduler {
-	struct core core;
+struct controller_scheduler {
+	struct controller controller;
 	struct scheduler *s;
 	struct pending_group *groups;
 	struct idset fresh; /* groups to be placed */
@@ -40,7 +40,7 @@ static bool task_is_pending(const struct task *t)
 	return t && t->status.state == TASK_PENDING && task_is_wanted(t);
 }
 
-static struct pending_group *group_find(const struct core_scheduler *c, const char *key)
+static struct pending_group *group_find(const struct controller_scheduler *c, const char *key)
 {
 	struct pending_group *g;
 
@@ -48,7 +48,7 @@ static struct pending_group *group_find(const struct core_scheduler *c, const ch
 	return g;
 }
 
-static void group_free(struct core_scheduler *c, struct pending_group *g)
+static void group_free(struct controller_scheduler *c, struct pending_group *g)
 {
 	HASH_DEL(c->groups, g);
 	(void)idset_remove(&c->fresh, g->key);
@@ -58,7 +58,7 @@ static void group_free(struct core_scheduler *c, struct pending_group *g)
 	free(g);
 }
 
-static void pending_add(struct core_scheduler *c, const struct task *t)
+static void pending_add(struct controller_scheduler *c, const struct task *t)
 {
 	char key[TEMPLATE_ID_MAX];
 	struct pending_group *g;
@@ -76,7 +76,7 @@ static void pending_add(struct core_scheduler *c, const struct task *t)
 	(void)idset_add(&c->fresh, key);
 }
 
-static void pending_remove(struct core_scheduler *c, const struct task *t)
+static void pending_remove(struct controller_scheduler *c, const struct task *t)
 {
 	char key[TEMPLATE_ID_MAX];
 	struct pending_group *g;
@@ -89,14 +89,15 @@ static void pending_remove(struct core_scheduler *c, const struct task *t)
 
 /* What tasks hold */
 
-static void scheduler_task_event(struct core *core, const struct store *s, const struct task *old,
-				 const struct task *cur)
+static void scheduler_task_event(struct controller *controller, const struct store *s,
+				 const struct task *old, const struct task *cur)
 {
-	struct core_scheduler *c = container_of(core, struct core_scheduler, core);
+	struct controller_scheduler *c =
+		container_of(controller, struct controller_scheduler, controller);
 	struct sched_group held, holds;
 	bool was_active = false, is_active = false;
-	bool had = core_task_holds(s, old, &held, &was_active);
-	bool has = core_task_holds(s, cur, &holds, &is_active);
+	bool had = controller_task_holds(s, old, &held, &was_active);
+	bool has = controller_task_holds(s, cur, &holds, &is_active);
 
 	if (had && has && was_active == is_active)
 		return; /* nearly every report of an agent */
@@ -108,7 +109,7 @@ static void scheduler_task_event(struct core *core, const struct store *s, const
 	/* Also what one has failed that left its node before this manager led. */
 	if (cur && task_state_final(cur->status.state) &&
 	    !(old && task_state_final(old->status.state)))
-		core_task_failed(c->s, cur);
+		controller_task_failed(c->s, cur);
 	if (task_is_pending(old) && !task_is_pending(cur))
 		pending_remove(c, old);
 	if (task_is_pending(cur))
@@ -117,11 +118,11 @@ static void scheduler_task_event(struct core *core, const struct store *s, const
 
 /* Placing */
 
-static void task_assign(struct core_step *step, const struct task *t, const char *node,
+static void task_assign(struct controller_step *step, const struct task *t, const char *node,
 			const struct generics *given)
 {
-	struct task *edit = core_task_status(step, t, WRITER_SCHEDULER, TASK_ASSIGNED,
-					     "scheduler assigned task to node", NULL);
+	struct task *edit = controller_task_status(step, t, WRITER_SCHEDULER, TASK_ASSIGNED,
+						   "scheduler assigned task to node", NULL);
 
 	str_set(&edit->node, node);
 	generics_done(&edit->generic);
@@ -129,19 +130,20 @@ static void task_assign(struct core_step *step, const struct task *t, const char
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
-static void task_explain(struct core_step *step, const struct task *t, const char *why)
+static void task_explain(struct controller_step *step, const struct task *t, const char *why)
 {
 	struct task *edit;
 
 	if (t->status.err && strcmp(t->status.err, why) == 0)
 		return;
-	core_say(step, &t->o, "waits: %s", why);
-	edit = core_task_status(step, t, WRITER_SCHEDULER, TASK_PENDING, t->status.message, why);
+	decision_log(step, &t->o, "waits: %s", why);
+	edit = controller_task_status(step, t, WRITER_SCHEDULER, TASK_PENDING, t->status.message,
+				      why);
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
 /* A task whose node is given (a global service's) goes there or nowhere. */
-static void task_place_on(struct core_scheduler *c, struct core_step *step,
+static void task_place_on(struct controller_scheduler *c, struct controller_step *step,
 			  const struct sched_group *g, const struct task *t)
 {
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
@@ -151,13 +153,13 @@ static void task_place_on(struct core_scheduler *c, struct core_step *step,
 		return;
 	}
 	task_assign(step, t, t->node, scheduler_given(c->s, 0));
-	core_say(step, &t->o, "goes to node %s, which it was made for", t->node);
+	decision_log(step, &t->o, "goes to node %s, which it was made for", t->node);
 }
 
 /* Sticky placement */
 
 /* Returns the node that sticky placement has recorded for the task's slot, or NULL. */
-static const char *slot_node(const struct core_step *step, const struct task *t)
+static const char *slot_node(const struct controller_step *step, const struct task *t)
 {
 	const struct service *svc = store_service(step->store, t->service);
 
@@ -189,7 +191,7 @@ static const char *node_obstacle(const struct node *n, const char *why)
 }
 
 /* Places the task on its slot's node, or lets it wait for that. False: it may go anywhere. */
-static bool task_place_sticky(struct core_scheduler *c, struct core_step *step,
+static bool task_place_sticky(struct controller_scheduler *c, struct controller_step *step,
 			      const struct sched_group *g, const struct service *svc,
 			      const struct task *t)
 {
@@ -202,7 +204,7 @@ static bool task_place_sticky(struct core_scheduler *c, struct core_step *step,
 		return false;
 	if (n && scheduler_place_on(c->s, g, id, &why)) {
 		task_assign(step, t, id, scheduler_given(c->s, 0));
-		core_say(step, &t->o, "goes to node %s, which its slot is bound to", id);
+		decision_log(step, &t->o, "goes to node %s, which its slot is bound to", id);
 		return true;
 	}
 	if (sticky_mode_of(&svc->spec.labels) == STICKY_PREFER &&
@@ -221,18 +223,17 @@ static bool task_place_sticky(struct core_scheduler *c, struct core_step *step,
  * Tells all that wait, over as many steps as that takes; again only when the reason is another.
  * Those whose node is given have reasons of their own, unless `with_node`.
  */
-static void group_explain(struct pending_group *p, struct core_step *step, const char *why,
+static void group_explain(struct pending_group *p, struct controller_step *step, const char *why,
 			  bool with_node, size_t start)
 {
 	size_t before = step->out->n;
 
 	if (p->said && strcmp(p->said, why) == 0)
 		return;
-	IDSET_EACH(entry, &p->tasks)
-	{
+	IDSET_EACH (entry, &p->tasks) {
 		const struct task *t = store_task(step->store, entry->id);
 
-		if (!core_fits(step, start))
+		if (!controller_fits(step, start))
 			return;
 		if (task_is_pending(t) && (with_node || (!t->node && !slot_node(step, t))))
 			task_explain(step, t, why);
@@ -242,18 +243,18 @@ static void group_explain(struct pending_group *p, struct core_step *step, const
 }
 
 /* The i-th of those that were placed last. */
-static void task_take(const struct core_scheduler *c, struct core_step *step, const struct task *t,
-		      const char *node, size_t i)
+static void task_take(const struct controller_scheduler *c, struct controller_step *step,
+		      const struct task *t, const char *node, size_t i)
 {
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 
 	task_assign(step, t, node, scheduler_given(c->s, i));
 	if (step->say)
 		scheduler_reason(c->s, i, &why);
-	core_say(step, &t->o, "goes to node %s: the best %s", node, buf_text(&why));
+	decision_log(step, &t->o, "goes to node %s: the best %s", node, buf_text(&why));
 }
 
-static void tasks_place(struct core_scheduler *c, struct core_step *step,
+static void tasks_place(struct controller_scheduler *c, struct controller_step *step,
 			const struct sched_group *g, struct pending_group *p,
 			const struct task **tasks, size_t n, size_t start)
 {
@@ -272,7 +273,7 @@ static void tasks_place(struct core_scheduler *c, struct core_step *step,
 	placed = scheduler_place(c->s, g, ids, n, step->now_ns, nodes, &why);
 	for (size_t i = 0; i < placed && changes_fit(step->out); i++)
 		task_take(c, step, tasks[i], nodes[i], i);
-	for (size_t i = 0; placed == 0 && i < n && core_fits(step, start); i++)
+	for (size_t i = 0; placed == 0 && i < n && controller_fits(step, start); i++)
 		if (slot_node(step, tasks[i]))
 			task_explain(step, tasks[i], buf_text(&why));
 	if (placed == 0) /* those behind learn it when those before have left */
@@ -280,7 +281,7 @@ static void tasks_place(struct core_scheduler *c, struct core_step *step,
 }
 
 /* Whether the service waits for others (service_depends.h): its tasks are told so. */
-static bool group_is_held(struct core_step *step, struct pending_group *p,
+static bool group_is_held(struct controller_step *step, struct pending_group *p,
 			  const struct template *template, size_t start)
 {
 	const struct service *svc = store_service(step->store, template->service);
@@ -296,12 +297,12 @@ static bool group_is_held(struct core_step *step, struct pending_group *p,
 }
 
 /* Those with a node first, as nobody else can take their place. */
-static void group_place(struct core_scheduler *c, struct core_step *step, struct pending_group *p,
-			size_t start)
+static void group_place(struct controller_scheduler *c, struct controller_step *step,
+			struct pending_group *p, size_t start)
 {
 	const struct template *template =
 		(const struct template *)store_get(step->store, KIND_TEMPLATE, p->key);
-	const size_t some = MIN_OF(idset_count(&p->tasks), (size_t)CORE_SLICE);
+	const size_t some = MIN_OF(idset_count(&p->tasks), (size_t)CONTROLLER_SLICE);
 	auto_free const struct task **tasks = xcalloc(some, sizeof(struct task *));
 	const struct service *svc = template ? store_service(step->store, template->service) : NULL;
 	bool sticky = svc && sticky_mode_of(&svc->spec.labels) != STICKY_OFF;
@@ -311,12 +312,11 @@ static void group_place(struct core_scheduler *c, struct core_step *step, struct
 	if (!template || group_is_held(step, p, template, start) ||
 	    (sticky && sticky_is_outdated(svc->sticky, &svc->spec.labels)))
 		return;
-	core_template_group(step->store, template, &g);
-	IDSET_EACH(entry, &p->tasks)
-	{
+	controller_template_group(step->store, template, &g);
+	IDSET_EACH (entry, &p->tasks) {
 		const struct task *t = store_task(step->store, entry->id);
 
-		if (n == some || !core_fits(step, start))
+		if (n == some || !controller_fits(step, start))
 			break;
 		if (!task_is_pending(t))
 			continue;
@@ -329,7 +329,7 @@ static void group_place(struct core_scheduler *c, struct core_step *step, struct
 		tasks_place(c, step, &g, p, tasks, n, start);
 }
 
-static void scheduler_waiting_wake(struct core_scheduler *c, int64_t now_ns)
+static void scheduler_waiting_wake(struct controller_scheduler *c, int64_t now_ns)
 {
 	struct pending_group *g, *next;
 
@@ -341,35 +341,36 @@ static void scheduler_waiting_wake(struct core_scheduler *c, int64_t now_ns)
 		(void)idset_add(&c->fresh, g->key);
 }
 
-static int64_t scheduler_step(struct core *core, struct core_step *step)
+static int64_t scheduler_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_scheduler *c = container_of(core, struct core_scheduler, core);
+	struct controller_scheduler *c =
+		container_of(controller, struct controller_scheduler, controller);
 	size_t start = step->out->n, looks = 0;
 
 	scheduler_waiting_wake(c, step->now_ns);
-	IDSET_EACH(entry, &c->fresh)
-	{
+	IDSET_EACH (entry, &c->fresh) {
 		struct pending_group *g = group_find(c, entry->id);
 		size_t before = step->out->n;
 
-		if (!core_fits(step, start) || ++looks > CORE_LOOKS / 50)
+		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS / 50)
 			break;
 		group_place(c, step, g, start);
-		if (core_is_clean(step, before))
+		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->fresh, entry->id);
 	}
 	scheduler_rollback(c->s);
 	if (idset_count(&c->fresh))
 		return step->now_ns;
-	return c->groups && c->freed ? c->retry_ns : CORE_IDLE;
+	return c->groups && c->freed ? c->retry_ns : CONTROLLER_IDLE;
 }
 
 /* Events */
 
-static void scheduler_service_event(struct core *core, const struct store *s,
+static void scheduler_service_event(struct controller *controller, const struct store *s,
 				    const struct service *old, const struct service *cur)
 {
-	struct core_scheduler *c = container_of(core, struct core_scheduler, core);
+	struct controller_scheduler *c =
+		container_of(controller, struct controller_scheduler, controller);
 	struct pending_group *g, *next;
 	size_t len;
 
@@ -384,10 +385,11 @@ static void scheduler_service_event(struct core *core, const struct store *s,
 		}
 }
 
-static void scheduler_node_event(struct core *core, const struct store *s, const struct node *old,
-				 const struct node *cur)
+static void scheduler_node_event(struct controller *controller, const struct store *s,
+				 const struct node *old, const struct node *cur)
 {
-	struct core_scheduler *c = container_of(core, struct core_scheduler, core);
+	struct controller_scheduler *c =
+		container_of(controller, struct controller_scheduler, controller);
 
 	if (cur)
 		scheduler_node_set(c->s, cur);
@@ -396,14 +398,15 @@ static void scheduler_node_event(struct core *core, const struct store *s, const
 	c->freed = true;
 }
 
-static void scheduler_begin(struct core *core)
+static void scheduler_begin(struct controller *controller)
 {
-	container_of(core, struct core_scheduler, core)->s = scheduler_new();
+	container_of(controller, struct controller_scheduler, controller)->s = scheduler_new();
 }
 
-static void scheduler_end(struct core *core)
+static void scheduler_end(struct controller *controller)
 {
-	struct core_scheduler *c = container_of(core, struct core_scheduler, core);
+	struct controller_scheduler *c =
+		container_of(controller, struct controller_scheduler, controller);
 	struct pending_group *g, *next;
 
 	HASH_ITER (hh, c->groups, g, next)
@@ -413,15 +416,15 @@ static void scheduler_end(struct core *core)
 }
 
 /* Nothing was freed. */
-static void scheduler_derived(struct core *core, const struct store *s)
+static void scheduler_derived(struct controller *controller, const struct store *s)
 {
 	(void)s;
-	container_of(core, struct core_scheduler, core)->freed = false;
+	container_of(controller, struct controller_scheduler, controller)->freed = false;
 }
 
-static const struct core_class scheduler_class = {
+static const struct controller_class scheduler_class = {
 	.name = "scheduler",
-	.size = sizeof(struct core_scheduler),
+	.size = sizeof(struct controller_scheduler),
 	.init = scheduler_begin,
 	.done = scheduler_end,
 	.derives = {KIND_NODE, KIND_TASK},
@@ -432,7 +435,7 @@ static const struct core_class scheduler_class = {
 	.step = scheduler_step,
 };
 
-struct core *core_scheduler_new(void)
+struct controller *controller_scheduler_new(void)
 {
-	return core_new(&scheduler_class);
+	return controller_new(&scheduler_class);
 }

@@ -8,8 +8,8 @@
 #include "base/limits/service.h"
 #include "manager/controller/controller_impl.h"
 
-struct core_sticky {
-	struct core core;
+struct controller_sticky {
+	struct controller controller;
 	struct idset dirty; /* services */
 };
 
@@ -69,7 +69,7 @@ static struct sticky_status *status_derive(const struct store *s, const struct s
 	return status;
 }
 
-static void sticky_service_step(struct core_step *step, const char *id)
+static void sticky_service_step(struct controller_step *step, const char *id)
 {
 	const struct service *svc = store_service(step->store, id);
 	struct sticky_status *status = NULL;
@@ -90,47 +90,49 @@ static void sticky_service_step(struct core_step *step, const char *id)
 	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
 }
 
-static int64_t sticky_step(struct core *core, struct core_step *step)
+static int64_t sticky_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_sticky *c = container_of(core, struct core_sticky, core);
+	struct controller_sticky *c =
+		container_of(controller, struct controller_sticky, controller);
 	size_t start = step->out->n, looks = 0;
 
-	IDSET_EACH(entry, &c->dirty)
-	{
+	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!core_fits(step, start) || looks > CORE_LOOKS)
+		if (!controller_fits(step, start) || looks > CONTROLLER_LOOKS)
 			return step->now_ns;
 		looks += 1 + store_service_task_count(step->store, entry->id);
 		sticky_service_step(step, entry->id);
-		if (core_is_clean(step, before))
+		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
-	return idset_count(&c->dirty) ? step->now_ns : CORE_IDLE;
+	return idset_count(&c->dirty) ? step->now_ns : CONTROLLER_IDLE;
 }
 
-static void service_touch(struct core *core, const struct service *svc)
+static void service_touch(struct controller *controller, const struct service *svc)
 {
 	if (svc && (svc->sticky || sticky_mode_of(&svc->spec.labels) != STICKY_OFF))
-		(void)idset_add(&container_of(core, struct core_sticky, core)->dirty, svc->o.id);
+		(void)idset_add(
+			&container_of(controller, struct controller_sticky, controller)->dirty,
+			svc->o.id);
 }
 
-static void sticky_service_event(struct core *core, const struct store *s,
+static void sticky_service_event(struct controller *controller, const struct store *s,
 				 const struct service *old, const struct service *cur)
 {
-	service_touch(core, cur);
+	service_touch(controller, cur);
 }
 
-static void sticky_task_event(struct core *core, const struct store *s, const struct task *old,
-			      const struct task *cur)
+static void sticky_task_event(struct controller *controller, const struct store *s,
+			      const struct task *old, const struct task *cur)
 {
 	if (cur && cur->node && !cur->global && (!old || !old->node))
-		service_touch(core, store_service(s, cur->service));
+		service_touch(controller, store_service(s, cur->service));
 }
 
 /* A released slot takes the node of a task that has stayed there while the node was away. */
-static void sticky_node_event(struct core *core, const struct store *s, const struct node *old,
-			      const struct node *cur)
+static void sticky_node_event(struct controller *controller, const struct store *s,
+			      const struct node *old, const struct node *cur)
 {
 	const struct task *t;
 	struct store_walk w;
@@ -139,17 +141,17 @@ static void sticky_node_event(struct core *core, const struct store *s, const st
 		return;
 	for (store_walk_node_tasks(&w, s, cur->o.id); (t = store_walk_next(&w));)
 		if (task_is_live(t))
-			service_touch(core, store_service(s, t->service));
+			service_touch(controller, store_service(s, t->service));
 }
 
-static void sticky_end(struct core *core)
+static void sticky_end(struct controller *controller)
 {
-	idset_done(&container_of(core, struct core_sticky, core)->dirty);
+	idset_done(&container_of(controller, struct controller_sticky, controller)->dirty);
 }
 
-static const struct core_class sticky_class = {
+static const struct controller_class sticky_class = {
 	.name = "sticky",
-	.size = sizeof(struct core_sticky),
+	.size = sizeof(struct controller_sticky),
 	.done = sticky_end,
 	.derives = {KIND_SERVICE},
 	.node = sticky_node_event,
@@ -158,7 +160,7 @@ static const struct core_class sticky_class = {
 	.step = sticky_step,
 };
 
-struct core *core_sticky_new(void)
+struct controller *controller_sticky_new(void)
 {
-	return core_new(&sticky_class);
+	return controller_new(&sticky_class);
 }

@@ -9,7 +9,7 @@
 #include <assert.h>
 #include <string.h>
 
-static struct update *update_find(const struct core_update *c, const char *id)
+static struct update *update_find(const struct controller_update *c, const char *id)
 {
 	struct update *u;
 
@@ -17,7 +17,7 @@ static struct update *update_find(const struct core_update *c, const char *id)
 	return u;
 }
 
-static void update_drop(struct core_update *c, struct update *u)
+static void update_drop(struct controller_update *c, struct update *u)
 {
 	if (!u)
 		return;
@@ -28,7 +28,7 @@ static void update_drop(struct core_update *c, struct update *u)
 }
 
 /* What was worked out for an earlier run, or specification, is thrown away. */
-static struct update *update_get(struct core_update *c, const struct service *svc)
+static struct update *update_get(struct controller_update *c, const struct service *svc)
 {
 	struct update *u = update_find(c, svc->o.id);
 
@@ -60,8 +60,8 @@ static void service_parts(struct update_step *s)
 		update_go_on(s);
 }
 
-static void update_service_step(struct core_update *c, const char *id, struct core_step *step,
-				size_t start, size_t *looks)
+static void update_service_step(struct controller_update *c, const char *id,
+				struct controller_step *step, size_t start, size_t *looks)
 {
 	const struct service *svc = store_service(step->store, id);
 	struct update_step s = {.c = c, .step = step, .start = start, .looks = looks, .svc = svc};
@@ -74,18 +74,18 @@ static void update_service_step(struct core_update *c, const char *id, struct co
 	s.u = update_get(c, svc);
 	back = svc->update_status && svc->update_status->state >= UPDATE_ROLLBACK_STARTED;
 	update_rules_of(back ? svc->spec.rollback : svc->spec.update, &s.rules);
-	s.look = (struct place_look){.store = step->store,
-				     .svc = svc,
-				     .rules = &s.rules,
-				     .now_ns = step->now_ns,
-				     .fits = &s.u->fits};
+	s.look = (struct position_look){.store = step->store,
+					.svc = svc,
+					.rules = &s.rules,
+					.now_ns = step->now_ns,
+					.fits = &s.u->fits};
 	(void)update_deadline_of(&svc->spec.labels, &s.look.deadline, NULL);
 	service_parts(&s);
 	if (s.edit)
 		changes_update(step->out, &svc->o, &s.edit->o, step->now_ns);
 }
 
-static void wake_set(struct core_update *c, const char *id)
+static void wake_set(struct controller_update *c, const char *id)
 {
 	const struct update *u = update_find(c, id);
 	int64_t at = u ? wakes_next(&u->wakes) : INT64_MAX;
@@ -96,21 +96,21 @@ static void wake_set(struct core_update *c, const char *id)
 		wakes_set(&c->wakes, id, at);
 }
 
-static int64_t update_core_step(struct core *core, struct core_step *step)
+static int64_t update_controller_step(struct controller *controller, struct controller_step *step)
 {
-	struct core_update *c = container_of(core, struct core_update, core);
+	struct controller_update *c =
+		container_of(controller, struct controller_update, controller);
 	size_t start = step->out->n, looks = 0;
 
-	core_wake(&c->wakes, &c->dirty, step->now_ns);
-	IDSET_EACH(entry, &c->dirty)
-	{
+	controller_wake(&c->wakes, &c->dirty, step->now_ns);
+	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!core_fits(step, start) || ++looks > CORE_LOOKS)
+		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
 			return step->now_ns;
 		update_service_step(c, entry->id, step, start, &looks);
 		wake_set(c, entry->id);
-		if (core_is_clean(step, before))
+		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
 	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->wakes);
@@ -127,17 +127,18 @@ static bool update_is_quiet(const struct update *u)
 }
 
 /* A service that is as it should be is looked at again only for what is new in it. */
-static void update_task_event(struct core *core, const struct store *s, const struct task *old,
-			      const struct task *cur)
+static void update_task_event(struct controller *controller, const struct store *s,
+			      const struct task *old, const struct task *cur)
 {
-	struct core_update *c = container_of(core, struct core_update, core);
+	struct controller_update *c =
+		container_of(controller, struct controller_update, controller);
 	const struct task *t = cur ? cur : old;
 	struct update *u = update_find(c, t->service);
 	const struct slot_service *tasks;
 	char key[IDSET_ID_MAX];
 
 	slots_event(&c->slots, old, cur);
-	if (!u || !place_key(t, key))
+	if (!u || !position_key(t, key))
 		return;
 	tasks = slots_find(&c->slots, t->service);
 	if (old && t->slot && !(tasks && tasks->doubled) && update_is_quiet(u))
@@ -146,10 +147,11 @@ static void update_task_event(struct core *core, const struct store *s, const st
 	(void)idset_add(&c->dirty, t->service);
 }
 
-static void update_service_event(struct core *core, const struct store *s,
+static void update_service_event(struct controller *controller, const struct store *s,
 				 const struct service *old, const struct service *cur)
 {
-	struct core_update *c = container_of(core, struct core_update, core);
+	struct controller_update *c =
+		container_of(controller, struct controller_update, controller);
 	const char *id = (cur ? cur : old)->o.id;
 
 	if (!old || !cur || old->update.number != cur->update.number)
@@ -158,7 +160,7 @@ static void update_service_event(struct core *core, const struct store *s,
 }
 
 /* What is to leave the node has another turn than it had. */
-static void slots_touch(struct core_update *c, const struct store *s, const char *node)
+static void slots_touch(struct controller_update *c, const struct store *s, const char *node)
 {
 	const struct task *t;
 	struct store_walk w;
@@ -168,7 +170,7 @@ static void slots_touch(struct core_update *c, const struct store *s, const char
 	while ((t = store_walk_next(&w))) {
 		struct update *u = t->slot && task_is_wanted(t) ? update_find(c, t->service) : NULL;
 
-		if (!u || update_is_quiet(u) || !place_key(t, key))
+		if (!u || update_is_quiet(u) || !position_key(t, key))
 			continue;
 		(void)idset_add(&u->touched, key);
 		(void)idset_add(&c->dirty, u->id);
@@ -176,10 +178,11 @@ static void slots_touch(struct core_update *c, const struct store *s, const char
 }
 
 /* What a global service has there may have been passed over while the node could not have it. */
-static void update_node_event(struct core *core, const struct store *s, const struct node *old,
-			      const struct node *cur)
+static void update_node_event(struct controller *controller, const struct store *s,
+			      const struct node *old, const struct node *cur)
 {
-	struct core_update *c = container_of(core, struct core_update, core);
+	struct controller_update *c =
+		container_of(controller, struct controller_update, controller);
 	struct update *u, *next;
 	const struct slot_service *tasks;
 
@@ -197,9 +200,10 @@ static void update_node_event(struct core *core, const struct store *s, const st
 	}
 }
 
-static void update_done(struct core *core)
+static void update_done(struct controller *controller)
 {
-	struct core_update *c = container_of(core, struct core_update, core);
+	struct controller_update *c =
+		container_of(controller, struct controller_update, controller);
 	struct update *u, *next;
 
 	HASH_ITER (hh, c->updates, u, next)
@@ -209,18 +213,18 @@ static void update_done(struct core *core)
 	slots_done(&c->slots);
 }
 
-static const struct core_class update_class = {
+static const struct controller_class update_class = {
 	.name = "update",
-	.size = sizeof(struct core_update),
+	.size = sizeof(struct controller_update),
 	.done = update_done,
 	.derives = {KIND_SERVICE, KIND_TASK},
 	.task = update_task_event,
 	.service = update_service_event,
 	.node = update_node_event,
-	.step = update_core_step,
+	.step = update_controller_step,
 };
 
-struct core *core_update_new(void)
+struct controller *controller_update_new(void)
 {
-	return core_new(&update_class);
+	return controller_new(&update_class);
 }

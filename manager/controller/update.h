@@ -1,5 +1,5 @@
 /*
- * What the files of the updater share. Included by core_update*.c alone.
+ * What the files of the updater share. Included by controller_update*.c alone.
  *
  * A *place* is where a service wants one task: a slot of a replicated service, known by its number,
  * or a node of a global one, known by its id. What a place is in the midst of is told by its tasks
@@ -10,21 +10,22 @@
 #include "manager/controller/controller_impl.h"
 #include "manager/rules/service_spec.h"
 
-enum place_state {
-	PLACE_SETTLED, /* nothing is to be done here */
-	PLACE_STALE,   /* it has an older template and waits for its turn */
-	PLACE_RETRIED, /* the same, after a new task failed beside the old one; not before `until`
-			*/
-	PLACE_COMING,  /* its new task is on its way; it has failed by `until` */
-	PLACE_RESTING, /* it came up or failed: the next one waits until `until` (the delay) */
-	PLACE_WATCHED, /* it is up, and a failure before `until` counts (the monitor) */
-	PLACE_UP,      /* its new task has come up: to be noted */
-	PLACE_FAILED,  /* it has failed: to be counted */
-	PLACE_DOUBLED, /* tasks are wanted beside the ones that should be */
+enum position_state {
+	POSITION_SETTLED, /* nothing is to be done here */
+	POSITION_STALE,   /* it has an older template and waits for its turn */
+	POSITION_RETRIED, /* the same, after a new task failed beside the old one; not before
+			   * `until`
+			   */
+	POSITION_COMING,  /* its new task is on its way; it has failed by `until` */
+	POSITION_RESTING, /* it came up or failed: the next one waits until `until` (the delay) */
+	POSITION_WATCHED, /* it is up, and a failure before `until` counts (the monitor) */
+	POSITION_UP,      /* its new task has come up: to be noted */
+	POSITION_FAILED,  /* it has failed: to be counted */
+	POSITION_DOUBLED, /* tasks are wanted beside the ones that should be */
 };
 
-struct place {
-	enum place_state state;
+struct position {
+	enum position_state state;
 	int64_t until;           /* INT64_MAX: not by time */
 	const struct task *task; /* COMING, UP, FAILED: the new one */
 	bool runs;               /* STALE: something runs there */
@@ -43,7 +44,7 @@ struct fits {
 };
 
 /* A look at a place: what it goes by. */
-struct place_look {
+struct position_look {
 	const struct store *store;
 	const struct service *svc;
 	const struct update_rules *rules;
@@ -51,24 +52,26 @@ struct place_look {
 	int64_t now_ns;
 	struct fits *fits;
 };
-void place_look(const struct place_look *l, const struct slot *slot, struct place *ret);
+void position_look(const struct position_look *l, const struct slot *slot, struct position *ret);
 /* Of a place that is UP: notes it on the new task, and shuts the old one down. */
-void place_settle(const struct place_look *l, const struct slot *slot, const struct task *up,
-		  struct core_step *step);
+void position_settle(const struct position_look *l, const struct slot *slot, const struct task *up,
+		     struct controller_step *step);
 /* Shuts down what is wanted too many in a place that is DOUBLED. */
-void place_thin(const struct place_look *l, const struct slot *slot, struct core_step *step);
+void position_thin(const struct position_look *l, const struct slot *slot,
+		   struct controller_step *step);
 /* Makes the new task of a STALE place, and shuts the old one down where the order says so. */
-void place_replace(const struct place_look *l, const struct slot *slot, struct core_step *step);
+void position_replace(const struct position_look *l, const struct slot *slot,
+		      struct controller_step *step);
 
 /* The place of a service by its key; NULL when it has no task. */
 const struct slot *place_find(const struct slots *slots, const struct service *svc,
 			      const char *key);
 /* The key of the place that a task belongs to; false when it belongs to none. */
-bool place_key(const struct task *t, char ret[IDSET_ID_MAX]);
+bool position_key(const struct task *t, char ret[IDSET_ID_MAX]);
 
 /* A place that this run has begun and that is not settled yet. */
-struct open_place {
-	enum place_state state;
+struct open_position {
+	enum position_state state;
 	bool waits; /* its task cannot go on, and says why */
 	UT_hash_handle hh;
 	char key[];
@@ -87,7 +90,7 @@ struct update {
 	struct idset queue[QUEUES];
 	struct idset touched; /* places to be looked at again */
 	struct wakes wakes;   /* of places */
-	struct open_place *open;
+	struct open_position *open;
 	size_t coming;  /* of them COMING */
 	size_t busy;    /* of them COMING or RESTING: what parallelism counts */
 	size_t waiting; /* of them whose task cannot go on */
@@ -95,8 +98,8 @@ struct update {
 	UT_hash_handle hh;
 };
 
-struct core_update {
-	struct core core;
+struct controller_update {
+	struct controller controller;
 	struct slots slots;
 	struct idset dirty; /* services */
 	struct wakes wakes; /* of services */
@@ -105,15 +108,15 @@ struct core_update {
 
 /* One step of one service. */
 struct update_step {
-	struct core_update *c;
+	struct controller_update *c;
 	struct update *u;
-	struct core_step *step;
+	struct controller_step *step;
 	size_t start;
 	size_t *looks;
 	const struct service *svc;
 	struct service *edit; /* what becomes of it, NULL: nothing yet */
 	struct update_rules rules;
-	struct place_look look;
+	struct position_look look;
 	char failed[ID_CLUSTER_LEN + 1]; /* the task whose failure was counted last */
 };
 

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-bool place_key(const struct task *t, char ret[IDSET_ID_MAX])
+bool position_key(const struct task *t, char ret[IDSET_ID_MAX])
 {
 	if (t->global)
 		(void)snprintf(ret, IDSET_ID_MAX, "%s", str_or_empty(t->node));
@@ -26,7 +26,7 @@ const struct slot *place_find(const struct slots *slots, const struct service *s
 }
 
 /* Whether the task need not be replaced. */
-static bool place_fits(const struct place_look *l, const struct task *t)
+static bool position_fits(const struct position_look *l, const struct task *t)
 {
 	struct fits *f = l->fits;
 	size_t i;
@@ -45,13 +45,13 @@ static bool place_fits(const struct place_look *l, const struct task *t)
 	return service_task_fits(l->store, l->svc, t, f->v[i].fit);
 }
 
-static bool place_runs(const struct task *t)
+static bool position_runs(const struct task *t)
 {
 	return t && task_is_wanted(t) && t->status.state == TASK_RUNNING;
 }
 
 /* Of two wanted tasks the one to be kept: what lives, what is further, what is newer. */
-static const struct task *place_better(const struct task *a, const struct task *b)
+static const struct task *position_better(const struct task *a, const struct task *b)
 {
 	if (!a || task_is_live(a) != task_is_live(b))
 		return !a || task_is_live(b) ? b : a;
@@ -62,47 +62,47 @@ static const struct task *place_better(const struct task *a, const struct task *
  * Whether the task is on its way to take the place of another that need not be replaced, and so is
  * none of the updater's.
  */
-static bool place_is_moving(const struct place_look *l, const struct slot *slot,
-			    const struct task *t)
+static bool position_is_moving(const struct position_look *l, const struct slot *slot,
+			       const struct task *t)
 {
 	if (!t->move || !t->move->of || t->move->up || t->move->failed || !task_is_wanted(t) ||
-	    !place_fits(l, t))
+	    !position_fits(l, t))
 		return false;
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *other = slot_task(slot, i);
 
 		if (strcmp(other->o.id, t->move->of) == 0)
-			return task_is_wanted(other) && place_fits(l, other);
+			return task_is_wanted(other) && position_fits(l, other);
 	}
 	return false;
 }
 
-static size_t count_moving(const struct place_look *l, const struct slot *slot)
+static size_t count_moving(const struct position_look *l, const struct slot *slot)
 {
 	size_t n = 0;
 
 	for (size_t i = 0; i < slot->n && slot->wanted > 1; i++)
-		n += place_is_moving(l, slot, slot_task(slot, i));
+		n += position_is_moving(l, slot, slot_task(slot, i));
 	return n;
 }
 
 /* The best wanted task that fits, and the best one that does not. */
-static void wanted_pair(const struct place_look *l, const struct slot *slot,
+static void wanted_pair(const struct position_look *l, const struct slot *slot,
 			const struct task **ret_new, const struct task **ret_old)
 {
 	*ret_new = *ret_old = NULL;
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *t = slot_task(slot, i);
 
-		if (!task_is_wanted(t) || (slot->wanted > 1 && place_is_moving(l, slot, t)))
+		if (!task_is_wanted(t) || (slot->wanted > 1 && position_is_moving(l, slot, t)))
 			continue;
-		if (place_fits(l, t))
-			*ret_new = place_better(*ret_new, t);
+		if (position_fits(l, t))
+			*ret_new = position_better(*ret_new, t);
 		else
-			*ret_old = place_better(*ret_old, t);
+			*ret_old = position_better(*ret_old, t);
 	}
 	/* The old one is there until the new one runs, and as long as it is good for something. */
-	if (*ret_new && *ret_old && (place_runs(*ret_new) || !task_is_live(*ret_old)))
+	if (*ret_new && *ret_old && (position_runs(*ret_new) || !task_is_live(*ret_old)))
 		*ret_old = NULL;
 }
 
@@ -110,16 +110,16 @@ static void wanted_pair(const struct place_look *l, const struct slot *slot,
  * Whether the task is this run's to watch: it was made by it, or by an earlier one that another
  * change of the service has ended before the task came up.
  */
-static bool is_mine(const struct place_look *l, const struct task *t)
+static bool is_mine(const struct position_look *l, const struct task *t)
 {
 	const struct update_mark *m = t->update;
 
 	return m && (m->run == l->svc->update.number ||
-		     (!m->up && !m->failed && task_is_wanted(t) && place_fits(l, t)));
+		     (!m->up && !m->failed && task_is_wanted(t) && position_fits(l, t)));
 }
 
 /* The newest of them, first of those still wanted. */
-static const struct task *mine_of(const struct place_look *l, const struct slot *slot)
+static const struct task *mine_of(const struct position_look *l, const struct slot *slot)
 {
 	const struct task *mine = NULL;
 
@@ -134,7 +134,7 @@ static const struct task *mine_of(const struct place_look *l, const struct slot 
 }
 
 /* Whether the place has failed in this run, which counts once however often it is tried. */
-static bool has_failed_before(const struct place_look *l, const struct slot *slot,
+static bool has_failed_before(const struct position_look *l, const struct slot *slot,
 			      const struct task *mine)
 {
 	bool ret = mine->restarts > 0;
@@ -148,42 +148,43 @@ static bool has_failed_before(const struct place_look *l, const struct slot *slo
 }
 
 /* A task of this run that has not come up, nor been counted as failed. False: it stands for none.*/
-static bool place_coming_look(const struct place_look *l, const struct task *t, struct place *ret)
+static bool position_coming_look(const struct position_look *l, const struct task *t,
+				 struct position *ret)
 {
 	int64_t due = l->deadline ? t->o.created + l->deadline : INT64_MAX;
 
 	ret->task = t;
 	if (task_has_finished(t))
-		ret->state = PLACE_FAILED;
+		ret->state = POSITION_FAILED;
 	else if (!task_is_wanted(t))
 		return false; /* its node was lost: its successor stands for it */
-	else if (place_runs(t))
-		ret->state = PLACE_UP;
+	else if (position_runs(t))
+		ret->state = POSITION_UP;
 	else if (l->now_ns >= due)
-		ret->state = PLACE_FAILED;
+		ret->state = POSITION_FAILED;
 	else
-		*ret = (struct place){.state = PLACE_COMING, .until = due, .task = t};
+		*ret = (struct position){.state = POSITION_COMING, .until = due, .task = t};
 	return true;
 }
 
 /* A task of this run that came up or failed. False when that is long past. */
-static bool after_look(const struct place_look *l, const struct task *t, struct place *ret)
+static bool after_look(const struct position_look *l, const struct task *t, struct position *ret)
 {
 	const struct update_mark *m = t->update;
 	int64_t since = m->failed ? m->failed : m->up;
 
 	ret->task = t;
 	if (!m->failed && task_has_finished(t) && task_ended_ns(t) - m->up < l->rules->monitor) {
-		ret->state = PLACE_FAILED;
+		ret->state = POSITION_FAILED;
 		return true;
 	}
 	if (l->now_ns - since < l->rules->delay) {
-		ret->state = PLACE_RESTING;
+		ret->state = POSITION_RESTING;
 		ret->until = since + l->rules->delay;
 		return true;
 	}
 	if (!m->failed && !task_has_finished(t) && l->now_ns - since < l->rules->monitor) {
-		ret->state = PLACE_WATCHED;
+		ret->state = POSITION_WATCHED;
 		ret->until = since + l->rules->monitor;
 		return true;
 	}
@@ -191,17 +192,17 @@ static bool after_look(const struct place_look *l, const struct task *t, struct 
 }
 
 /* The old task still stands: whether and when another new one is tried is the restart policy's. */
-static void retry_look(const struct place_look *l, const struct slot *slot, const struct task *mine,
-		       struct place *ret)
+static void retry_look(const struct position_look *l, const struct slot *slot,
+		       const struct task *mine, struct position *ret)
 {
 	struct restart_rules rules;
 
-	if (!core_may_restart(l->store, slot, l->svc, mine)) {
-		ret->state = PLACE_SETTLED;
+	if (!controller_may_restart(l->store, slot, l->svc, mine)) {
+		ret->state = POSITION_SETTLED;
 		return;
 	}
 	restart_rules_of(&l->svc->spec.task, &rules);
-	ret->state = PLACE_RETRIED;
+	ret->state = POSITION_RETRIED;
 	ret->until = mine->update->failed + MAX_OF(rules.delay, l->rules->delay);
 	if (l->now_ns >= ret->until)
 		ret->until = INT64_MAX;
@@ -211,17 +212,18 @@ static void retry_look(const struct place_look *l, const struct slot *slot, cons
  * A node that has to do without the global service, for now or for good, is the orchestrator's, and
  * so is one that had to: what had given up there by itself is not.
  */
-static bool node_has_it(const struct place_look *l, const struct slot *slot, const struct task *old)
+static bool node_has_it(const struct position_look *l, const struct slot *slot,
+			const struct task *old)
 {
 	const struct task *last = old ? old : slot_newest(slot);
 	const struct node *n = store_node(l->store, last->node);
 
 	return node_keeps_tasks(n) && n->spec.availability != AVAILABILITY_PAUSE &&
-	       core_global_fits(l->svc, n) &&
-	       (old || core_has_given_up(l->store, slot, l->svc, last));
+	       controller_global_fits(l->svc, n) &&
+	       (old || controller_has_given_up(l->store, slot, l->svc, last));
 }
 
-static bool node_is_drained(const struct place_look *l, const struct task *t)
+static bool node_is_drained(const struct position_look *l, const struct task *t)
 {
 	const struct node *n = t && t->node ? store_node(l->store, t->node) : NULL;
 
@@ -232,7 +234,8 @@ static bool node_is_drained(const struct place_look *l, const struct task *t)
  * Whether the task is the restart supervisor's answer to one of an update that failed, and has the
  * present template already: so the place has had its turn before the updater came to it.
  */
-static bool is_follower(const struct place_look *l, const struct slot *slot, const struct task *cur)
+static bool is_follower(const struct position_look *l, const struct slot *slot,
+			const struct task *cur)
 {
 	const struct task *before = NULL;
 
@@ -240,12 +243,12 @@ static bool is_follower(const struct place_look *l, const struct slot *slot, con
 		return false;
 	for (size_t i = 0; i < slot->n && slot_task(slot, i) != cur; i++)
 		before = slot_task(slot, i);
-	return before && before->update && task_has_finished(before) && !place_fits(l, before);
+	return before && before->update && task_has_finished(before) && !position_fits(l, before);
 }
 
 /* A place where this run has nothing under way. */
-static void standing_look(const struct place_look *l, const struct slot *slot,
-			  const struct task *mine, struct place *ret)
+static void standing_look(const struct position_look *l, const struct slot *slot,
+			  const struct task *mine, struct position *ret)
 {
 	const struct task *newer, *old;
 
@@ -255,41 +258,42 @@ static void standing_look(const struct place_look *l, const struct slot *slot,
 		int64_t due = l->deadline ? newer->o.created + l->deadline : INT64_MAX;
 
 		if (l->now_ns < due)
-			*ret = (struct place){.state = PLACE_COMING, .until = due, .task = newer};
+			*ret = (struct position){
+				.state = POSITION_COMING, .until = due, .task = newer};
 		return;
 	}
-	if (newer || (!old && place_fits(l, slot_newest(slot))))
+	if (newer || (!old && position_fits(l, slot_newest(slot))))
 		return;
 	if (l->svc->spec.mode.global && !node_has_it(l, slot, old))
 		return;
 	ret->leaves = node_is_drained(l, old);
-	if (mine && mine->update->failed && place_runs(old)) {
+	if (mine && mine->update->failed && position_runs(old)) {
 		retry_look(l, slot, mine, ret);
 		return;
 	}
-	ret->state = PLACE_STALE;
-	ret->runs = place_runs(old);
+	ret->state = POSITION_STALE;
+	ret->runs = position_runs(old);
 }
 
-void place_look(const struct place_look *l, const struct slot *slot, struct place *ret)
+void position_look(const struct position_look *l, const struct slot *slot, struct position *ret)
 {
 	const struct task *mine, *newer, *old;
 
-	*ret = (struct place){.state = PLACE_SETTLED, .until = INT64_MAX};
+	*ret = (struct position){.state = POSITION_SETTLED, .until = INT64_MAX};
 	if (!slot || !slot->kept)
 		return;
 	mine = mine_of(l, slot);
 	ret->again = mine && has_failed_before(l, slot, mine);
-	if (mine && !mine->update->up && !mine->update->failed && place_coming_look(l, mine, ret) &&
-	    ret->state == PLACE_UP)
+	if (mine && !mine->update->up && !mine->update->failed &&
+	    position_coming_look(l, mine, ret) && ret->state == POSITION_UP)
 		return;
 	wanted_pair(l, slot, &newer, &old);
 	if (slot->wanted - count_moving(l, slot) >
 	    (size_t)(newer != NULL) + (size_t)(old != NULL)) {
-		ret->state = PLACE_DOUBLED;
+		ret->state = POSITION_DOUBLED;
 		return;
 	}
-	if (ret->state != PLACE_SETTLED)
+	if (ret->state != POSITION_SETTLED)
 		return;
 	if (mine && (mine->update->up || mine->update->failed) && after_look(l, mine, ret))
 		return;
@@ -297,16 +301,16 @@ void place_look(const struct place_look *l, const struct slot *slot, struct plac
 }
 
 /* Nothing is decided on a slot of which the store has more than its events have told. */
-static bool slot_is_current(const struct slot *slot, struct core_step *step)
+static bool slot_is_current(const struct slot *slot, struct controller_step *step)
 {
 	for (size_t i = 0; i < slot->n; i++)
-		if (!core_is_current(step, &slot_task(slot, i)->o))
+		if (!controller_is_current(step, &slot_task(slot, i)->o))
 			return false;
 	return true;
 }
 
-void place_settle(const struct place_look *l, const struct slot *slot, const struct task *up,
-		  struct core_step *step)
+void position_settle(const struct position_look *l, const struct slot *slot, const struct task *up,
+		     struct controller_step *step)
 {
 	struct task *edit;
 
@@ -314,15 +318,16 @@ void place_settle(const struct place_look *l, const struct slot *slot, const str
 		return;
 	for (size_t i = 0; i < slot->n; i++)
 		if (slot_task(slot, i) != up && task_is_wanted(slot_task(slot, i)))
-			core_task_desire(step, slot_task(slot, i), TASK_SHUTDOWN);
+			controller_task_desire(step, slot_task(slot, i), TASK_SHUTDOWN);
 	edit = object_clone(&up->o);
 	edit->update->run = l->svc->update.number;
 	edit->update->up = step->now_ns;
 	changes_update(step->out, &up->o, &edit->o, step->now_ns);
-	core_say(step, &up->o, "is up: its place is updated");
+	decision_log(step, &up->o, "is up: its place is updated");
 }
 
-void place_thin(const struct place_look *l, const struct slot *slot, struct core_step *step)
+void position_thin(const struct position_look *l, const struct slot *slot,
+		   struct controller_step *step)
 {
 	const struct task *newer, *old;
 
@@ -333,31 +338,32 @@ void place_thin(const struct place_look *l, const struct slot *slot, struct core
 		const struct task *t = slot_task(slot, i);
 
 		if (t != newer && t != old && task_is_wanted(t))
-			core_task_desire(step, t, TASK_SHUTDOWN);
+			controller_task_desire(step, t, TASK_SHUTDOWN);
 	}
 }
 
-void place_replace(const struct place_look *l, const struct slot *slot, struct core_step *step)
+void position_replace(const struct position_look *l, const struct slot *slot,
+		      struct controller_step *step)
 {
 	const struct task *model = slot_newest(slot), *mine = mine_of(l, slot), *newer, *old;
-	bool idle = !core_slot_wait(step, l->svc, slot, NULL), beside;
+	bool idle = !controller_slot_wait(step, l->svc, slot, NULL), beside;
 	enum task_state desired;
 	struct task *t;
 
 	if (!slot_is_current(slot, step))
 		return;
 	wanted_pair(l, slot, &newer, &old);
-	beside = l->rules->start_first && place_runs(old);
+	beside = l->rules->start_first && position_runs(old);
 	if (old && !beside)
-		core_task_desire(step, old, TASK_SHUTDOWN);
+		controller_task_desire(step, old, TASK_SHUTDOWN);
 	desired = idle || beside ? TASK_RUNNING : TASK_READY;
-	t = model->global ? core_task_new_on(step, l->svc, model->node, desired)
-			  : core_task_new(step, l->svc, model->slot, desired);
+	t = model->global ? controller_task_new_on(step, l->svc, model->node, desired)
+			  : controller_task_new(step, l->svc, model->slot, desired);
 	t->update = xcalloc(1, sizeof *t->update);
 	t->update->run = l->svc->update.number;
 	if (mine && mine->template_version == t->template_version)
 		t->restarts = mine->restarts + (mine->update->failed != 0);
 	changes_create(step->out, &t->o);
-	core_say(step, &t->o, "is made for the update%s%s%s", old ? " in place of " : "",
-		 old ? old->o.id : "", beside ? ", which runs on until this one does" : "");
+	decision_log(step, &t->o, "is made for the update%s%s%s", old ? " in place of " : "",
+		     old ? old->o.id : "", beside ? ", which runs on until this one does" : "");
 }

@@ -48,7 +48,7 @@ static void status_set(struct update_step *s, enum update_state state, const cha
 {
 	struct service *svc = update_edit(s);
 
-	core_say(s->step, &s->svc->o, "%s", message);
+	decision_log(s->step, &s->svc->o, "%s", message);
 	if (!svc->update_status)
 		svc->update_status = xcalloc(1, sizeof *svc->update_status);
 	svc->update_status->state = state;
@@ -91,54 +91,54 @@ void update_judge(struct update_step *s)
 
 /* Places */
 
-static struct open_place *open_find(const struct update *u, const char *key)
+static struct open_position *open_find(const struct update *u, const char *key)
 {
-	struct open_place *p;
+	struct open_position *p;
 
 	HASH_FIND(hh, u->open, key, strlen(key), p);
 	return p;
 }
 
-static void open_drop(struct update *u, struct open_place *p)
+static void open_drop(struct update *u, struct open_position *p)
 {
 	HASH_DEL(u->open, p);
 	free(p);
 }
 
-static bool run_counts(enum place_state state)
+static bool run_counts(enum position_state state)
 {
-	return state == PLACE_COMING || state == PLACE_RESTING;
+	return state == POSITION_COMING || state == POSITION_RESTING;
 }
 
-static bool run_is_open(const struct place *p)
+static bool run_is_open(const struct position *p)
 {
-	return run_counts(p->state) || p->state == PLACE_WATCHED || p->state == PLACE_RETRIED;
+	return run_counts(p->state) || p->state == POSITION_WATCHED || p->state == POSITION_RETRIED;
 }
 
-static bool waits(const struct place *p)
+static bool waits(const struct position *p)
 {
-	const struct task_status *t = p->state == PLACE_COMING ? &p->task->status : NULL;
+	const struct task_status *t = p->state == POSITION_COMING ? &p->task->status : NULL;
 
 	return t && t->state < TASK_ASSIGNED && str_is_set(t->err);
 }
 
-static enum queue queue_of(const struct place *p)
+static enum queue queue_of(const struct position *p)
 {
 	if (p->leaves)
 		return QUEUE_LEAVING;
-	if (p->state == PLACE_RETRIED)
+	if (p->state == POSITION_RETRIED)
 		return QUEUE_RETRY;
 	return p->runs ? QUEUE_RUNNING : QUEUE_IDLE;
 }
 
 /* What the place is now, for the counts, the queues and the clock. */
-static void place_take(struct update *u, const char *key, const struct place *p)
+static void position_take(struct update *u, const char *key, const struct position *p)
 {
-	struct open_place *had = open_find(u, key);
-	bool due = p->state == PLACE_RETRIED && p->until == INT64_MAX;
+	struct open_position *had = open_find(u, key);
+	bool due = p->state == POSITION_RETRIED && p->until == INT64_MAX;
 
-	u->coming -= had && had->state == PLACE_COMING ? 1 : 0;
-	u->coming += p->state == PLACE_COMING ? 1 : 0;
+	u->coming -= had && had->state == POSITION_COMING ? 1 : 0;
+	u->coming += p->state == POSITION_COMING ? 1 : 0;
 	u->busy -= had && run_counts(had->state) ? 1 : 0;
 	u->busy += run_counts(p->state) ? 1 : 0;
 	u->waiting -= had && had->waits ? 1 : 0;
@@ -160,22 +160,22 @@ static void place_take(struct update *u, const char *key, const struct place *p)
 		wakes_set(&u->wakes, key, p->until);
 	for (size_t i = 0; i < QUEUES; i++)
 		(void)idset_remove(&u->queue[i], key);
-	if (p->state == PLACE_STALE || due)
+	if (p->state == POSITION_STALE || due)
 		(void)idset_add(&u->queue[queue_of(p)], key);
 }
 
 /* What fails when its run is over, or has not begun, is noted there alone. */
-static void run_failure_count(struct update_step *s, const struct place *p)
+static void run_failure_count(struct update_step *s, const struct position *p)
 {
 	struct task *edit;
 
-	if (!core_is_current(s->step, &p->task->o))
+	if (!controller_is_current(s->step, &p->task->o))
 		return;
 	edit = object_clone(&p->task->o);
 	edit->update->failed = s->step->now_ns;
 	changes_update(s->step->out, &p->task->o, &edit->o, s->step->now_ns);
-	core_say(s->step, &p->task->o, "did not come up for the update, or not in time: %s",
-		 task_state_name(p->task->status.state));
+	decision_log(s->step, &p->task->o, "did not come up for the update, or not in time: %s",
+		     task_state_name(p->task->status.state));
 	if (!update_is_under_way(s->svc->update_status))
 		return;
 	(void)snprintf(s->failed, sizeof s->failed, "%s", p->task->o.id);
@@ -184,18 +184,18 @@ static void run_failure_count(struct update_step *s, const struct place *p)
 }
 
 /* Looks at a place, and does what has to be done there at once. */
-static void place_step(struct update_step *s, const char *key)
+static void position_step(struct update_step *s, const char *key)
 {
 	const struct slot *slot = place_find(&s->c->slots, s->svc, key);
-	struct place p;
+	struct position p;
 
-	place_look(&s->look, slot, &p);
-	place_take(s->u, key, &p);
-	if (p.state == PLACE_UP)
-		place_settle(&s->look, slot, p.task, s->step);
-	else if (p.state == PLACE_DOUBLED)
-		place_thin(&s->look, slot, s->step);
-	else if (p.state == PLACE_FAILED && !is_paused(s->svc))
+	position_look(&s->look, slot, &p);
+	position_take(s->u, key, &p);
+	if (p.state == POSITION_UP)
+		position_settle(&s->look, slot, p.task, s->step);
+	else if (p.state == POSITION_DOUBLED)
+		position_thin(&s->look, slot, s->step);
+	else if (p.state == POSITION_FAILED && !is_paused(s->svc))
 		run_failure_count(s, &p);
 }
 
@@ -207,12 +207,12 @@ static bool slots_search(struct update_step *s, const struct slot_service *tasks
 
 	for (s->u->pos = MAX_OF(s->u->pos, 1); tasks && s->u->pos < tasks->n; s->u->pos++) {
 		const struct slot *slot = &tasks->v[s->u->pos];
-		struct place p;
+		struct position p;
 
-		if (++*s->looks > CORE_LOOKS)
+		if (++*s->looks > CONTROLLER_LOOKS)
 			return false;
-		place_look(&s->look, slot, &p);
-		if (p.state == PLACE_SETTLED)
+		position_look(&s->look, slot, &p);
+		if (p.state == POSITION_SETTLED)
 			continue;
 		(void)snprintf(key, sizeof key, "%zu", s->u->pos);
 		(void)idset_add(&s->u->touched, key);
@@ -227,7 +227,7 @@ static bool nodes_search(struct update_step *s)
 
 	store_walk_kind_after(&w, s->step->store, KIND_NODE, str_or_empty(s->u->node));
 	while ((n = store_walk_next(&w))) {
-		if (++*s->looks > CORE_LOOKS)
+		if (++*s->looks > CONTROLLER_LOOKS)
 			return false;
 		(void)idset_add(&s->u->touched, n->o.id);
 		str_set(&s->u->node, n->o.id);
@@ -249,7 +249,7 @@ static bool look_fits(struct update_step *s, const char *key)
 {
 	if (s->svc->spec.mode.global)
 		*s->looks += store_node_task_count(s->step->store, key) / 4;
-	return core_fits(s->step, s->start) && ++*s->looks <= CORE_LOOKS;
+	return controller_fits(s->step, s->start) && ++*s->looks <= CONTROLLER_LOOKS;
 }
 
 bool update_touched(struct update_step *s)
@@ -260,15 +260,14 @@ bool update_touched(struct update_step *s)
 		(void)idset_add(&s->u->touched, due);
 		wakes_clear(&s->u->wakes, due);
 	}
-	IDSET_EACH(entry, &s->u->touched)
-	{
+	IDSET_EACH (entry, &s->u->touched) {
 		size_t before = s->step->out->n;
 
 		if (!look_fits(s, entry->id))
 			return false;
 		s->step->behind = false;
-		place_step(s, entry->id);
-		if (core_is_clean(s->step, before))
+		position_step(s, entry->id);
+		if (controller_is_clean(s->step, before))
 			(void)idset_remove(&s->u->touched, entry->id);
 	}
 	return idset_count(&s->u->touched) == 0;
@@ -286,7 +285,7 @@ static size_t queued(const struct update *u)
 }
 
 /* What an earlier run has begun, and is still coming up, is part of this one. */
-static void core_update_run_begin(struct update_step *s)
+static void controller_update_run_begin(struct update_step *s)
 {
 	struct service *svc = update_edit(s);
 
@@ -319,19 +318,20 @@ static void queue_step(struct update_step *s, const char *queued_key)
 	auto_free char *key = xstrdup(queued_key); /* it leaves the queue */
 	const struct slot *slot = place_find(&s->c->slots, s->svc, key);
 	size_t before = s->step->out->n;
-	struct place p;
+	struct position p;
 
-	place_look(&s->look, slot, &p);
-	place_take(s->u, key, &p);
-	if (p.state == PLACE_STALE || (p.state == PLACE_RETRIED && p.until == INT64_MAX)) {
-		place_replace(&s->look, slot, s->step);
+	position_look(&s->look, slot, &p);
+	position_take(s->u, key, &p);
+	if (p.state == POSITION_STALE || (p.state == POSITION_RETRIED && p.until == INT64_MAX)) {
+		position_replace(&s->look, slot, s->step);
 		if (s->step->out->n > before) {
-			p = (struct place){.state = PLACE_COMING, .until = INT64_MAX};
+			p = (struct position){.state = POSITION_COMING, .until = INT64_MAX};
 			p.task = (const struct task *)s->step->out->v[s->step->out->n - 1].object;
-			place_take(s->u, key, &p);
+			position_take(s->u, key, &p);
 		}
 		(void)idset_add(&s->u->touched, key);
-	} else if (p.state == PLACE_UP || p.state == PLACE_FAILED || p.state == PLACE_DOUBLED) {
+	} else if (p.state == POSITION_UP || p.state == POSITION_FAILED ||
+		   p.state == POSITION_DOUBLED) {
 		(void)idset_add(&s->u->touched, key);
 	}
 }
@@ -341,8 +341,7 @@ static void replace_next(struct update_step *s)
 	for (size_t i = 0; i < QUEUES; i++) {
 		const size_t *busy = i == QUEUE_LEAVING ? &s->u->coming : &s->u->busy;
 
-		IDSET_EACH(entry, &s->u->queue[i])
-		{
+		IDSET_EACH (entry, &s->u->queue[i]) {
 			if (*busy >= s->rules.parallelism)
 				break;
 			if (!look_fits(s, entry->id)) {
@@ -374,7 +373,7 @@ void update_go_on(struct update_step *s)
 		return;
 	}
 	if (!s->svc->update.total && (queued(s->u) || s->u->open)) {
-		core_update_run_begin(s);
+		controller_update_run_begin(s);
 		return;
 	}
 	if (!s->svc->update_status) { /* nothing was to be done */
@@ -407,9 +406,9 @@ static char *wait_text(struct update_step *s, const char *key)
 {
 	const struct slot *slot = place_find(&s->c->slots, s->svc, key);
 	char *text = NULL;
-	struct place p;
+	struct position p;
 
-	place_look(&s->look, slot, &p);
+	position_look(&s->look, slot, &p);
 	if (waits(&p))
 		text = xasprintf("task %s: %s%s", p.task->o.id, p.task->status.err,
 				 s->rules.start_first && has_host_port(s->svc)
@@ -426,7 +425,7 @@ void update_explain(struct update_step *s)
 	const char *message = str_or_empty(had->message);
 	size_t base = base_length(message);
 	auto_free char *text = NULL, *now = NULL;
-	const struct open_place *p = s->u->open;
+	const struct open_position *p = s->u->open;
 
 	for (; s->u->waiting && p && !text; p = p->hh.next)
 		if (p->waits)
@@ -440,7 +439,7 @@ void update_explain(struct update_step *s)
 
 void update_clear(struct update *u)
 {
-	struct open_place *p, *next;
+	struct open_position *p, *next;
 
 	HASH_ITER (hh, u->open, p, next)
 		open_drop(u, p);

@@ -41,9 +41,9 @@ struct manager {
 	char apart_why[ERR_MSG_MAX];    /* the sentence for it */
 	struct world_timer reviewing;   /* streams, once the state is current */
 	bool unreviewed;                /* a role, or where a manager is, has changed since */
-	struct world_timer doubting;    /* told outside of raft's calls */
-	const char *doubt; /* why this node may be no manager any more; NULL: it is one */
-	uint64_t doubted_ms;
+	struct world_timer suspecting;  /* told outside of raft's calls */
+	const char *suspicion; /* why this node may be no manager any more; NULL: it is one */
+	uint64_t suspected_ms;
 	struct world_timer absent; /* looks for managers that never came */
 	struct manager_call *absent_call;
 	struct err duplicate;  /* the latest refusal of a second machine with a node's identity */
@@ -77,7 +77,7 @@ void manager_role_applied(struct manager *m);
 /* Another manager does not take raft's streams from this one. */
 void manager_role_refused(struct manager *m, const char *node);
 /* Whether this node's agent had better ask other managers now. */
-bool manager_role_is_doubted(struct manager *m);
+bool manager_role_is_suspected(struct manager *m);
 
 /* While this manager leads, it looks for managers that joined and never came. */
 void manager_absent_watch(struct manager *m, bool leading);
@@ -91,8 +91,8 @@ void manager_calls_retry(struct manager *m);
 /* Answers every call that is still open: the manager stops. */
 void manager_calls_fail(struct manager *m);
 /* Where managers stand (manager_rollback.c): for the link, `arg` is the manager. */
-bool manager_standing(void *arg, const char *node, struct standing *ret);
-int manager_stands(void *arg, const char *node, const struct standing *other, struct err *e);
+bool manager_rollback_mark(void *arg, const char *node, struct rollback_mark *ret);
+int manager_stands(void *arg, const char *node, const struct rollback_mark *other, struct err *e);
 void manager_outdated(void *arg, const struct err *why);
 void manager_telling_start(struct manager *m);
 /* Says in the log why there is no leader, if that lasts (manager_why.c). Every 10 s. */

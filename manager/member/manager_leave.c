@@ -71,7 +71,7 @@ static void leave_answered(void *arg, int status, const struct control_answer *a
  * What the asker has seen of the node was judged when it asked; that leadership has moved since
  * has changed it.
  */
-static void leave_ask(struct manager_leaving *l)
+static void leave_request(struct manager_leaving *l)
 {
 	const struct node *n = store_node(manager_store(l->manager), l->manager->node);
 
@@ -165,7 +165,7 @@ static void leave_step(struct world_timer *t)
 	if (raft_node_is_leader(raft))
 		(void)raft_node_transfer(raft, 0, NULL, NULL, NULL); /* or is on its way */
 	else if (!l->call)
-		leave_ask(l);
+		leave_request(l);
 	leave_again(l);
 }
 

@@ -9,8 +9,8 @@
 #include "manager/member/manager_impl.h"
 #include "manager/raft/raft_link.h"
 
-#define REVIEW_MS 100  /* until it is looked again whether the state is current */
-#define DOUBT_MS 10000 /* so long after a refusal this node's agent asks others first */
+#define REVIEW_MS 100    /* until it is looked again whether the state is current */
+#define SUSPECT_MS 10000 /* so long after a refusal this node's agent asks others first */
 
 static bool stream_review(struct stream *s, void *data)
 {
@@ -61,11 +61,11 @@ void manager_role_swapped(struct manager *m)
 
 /* This manager itself */
 
-static void doubt(struct manager *m, const char *why)
+static void suspicion(struct manager *m, const char *why)
 {
-	m->doubt = why;
-	m->doubted_ms = world_mono_ms(m->config.world);
-	world_timer_start(m->config.world, &m->doubting, 0);
+	m->suspicion = why;
+	m->suspected_ms = world_mono_ms(m->config.world);
+	world_timer_start(m->config.world, &m->suspecting, 0);
 }
 
 static bool own_session_end(struct stream *s, void *data)
@@ -76,23 +76,23 @@ static bool own_session_end(struct stream *s, void *data)
 	return true;
 }
 
-static void doubting_fire(struct world_timer *t)
+static void suspecting_fire(struct world_timer *t)
 {
-	struct manager *m = container_of(t, struct manager, doubting);
+	struct manager *m = container_of(t, struct manager, suspecting);
 
 	if (m->closing)
 		return;
 	stream_hub_each(m->config.hub, m->node, own_session_end, NULL);
-	if (m->config.doubted)
-		m->config.doubted(m->config.arg, m->doubt);
+	if (m->config.suspected)
+		m->config.suspected(m->config.arg, m->suspicion);
 }
 
-bool manager_role_is_doubted(struct manager *m)
+bool manager_role_is_suspected(struct manager *m)
 {
 	if (m->gone)
 		return true;
-	return m->doubt && !raft_node_is_leader(replica_raft(m->replica)) &&
-	       world_mono_ms(m->config.world) - m->doubted_ms < DOUBT_MS;
+	return m->suspicion && !raft_node_is_leader(replica_raft(m->replica)) &&
+	       world_mono_ms(m->config.world) - m->suspected_ms < SUSPECT_MS;
 }
 
 /*
@@ -108,7 +108,7 @@ void manager_role_refused(struct manager *m, const char *node)
 		return;
 	m->cut_off = m->cut_off || (leader && strcmp(leader, node) == 0);
 	if (m->cut_off || raft_node_available(raft, NULL) < 0)
-		doubt(m, "another manager refuses it");
+		suspicion(m, "another manager refuses it");
 }
 
 static bool role_is_member(const struct node *n, uint64_t raft_id)
@@ -133,19 +133,19 @@ void manager_role_changed(struct manager *m, const struct node *old, const struc
 	if (strcmp(old->o.id, m->node) == 0 && role_is_member(old, m->config.raft_id) &&
 	    !role_is_member(cur, m->config.raft_id)) {
 		m->gone = true;
-		doubt(m, cur ? "the swarm's log says that it was demoted"
-			     : "the swarm's log says that it was removed");
+		suspicion(m, cur ? "the swarm's log says that it was demoted"
+				 : "the swarm's log says that it was removed");
 	}
 }
 
 void manager_role_init(struct manager *m)
 {
 	m->reviewing.fire = reviewing_fire;
-	m->doubting.fire = doubting_fire;
+	m->suspecting.fire = suspecting_fire;
 }
 
 void manager_role_stop(struct manager *m)
 {
 	world_timer_stop(m->config.world, &m->reviewing);
-	world_timer_stop(m->config.world, &m->doubting);
+	world_timer_stop(m->config.world, &m->suspecting);
 }

@@ -16,12 +16,13 @@
 #define CLOCK_APART_NS (60 * NS_PER_SEC)
 #define APART_MS (3 * TELL_MS) /* without a word of it: that manager is away */
 
-bool manager_standing(void *arg, const char *node, struct standing *ret)
+bool manager_rollback_mark(void *arg, const char *node, struct rollback_mark *ret)
 {
 	struct manager *m = arg;
 	struct raft_node_stats stats;
 
-	if (!m->config.standings || m->closing || !standings_tell(m->config.standings, node, ret))
+	if (!m->config.rollback_marks || m->closing ||
+	    !rollback_marks_send(m->config.rollback_marks, node, ret))
 		return false;
 	raft_node_stats(replica_raft(m->replica), &stats);
 	ret->last_index = stats.last_index;
@@ -31,8 +32,8 @@ bool manager_standing(void *arg, const char *node, struct standing *ret)
 }
 
 /* A leader knows how much of the log a member had in its term; it never has less. */
-static int standing_log_check(struct manager *m, const char *node, const struct standing *other,
-			      struct err *e)
+static int rollback_mark_log_check(struct manager *m, const char *node,
+				   const struct rollback_mark *other, struct err *e)
 {
 	uint64_t had = raft_node_acknowledged(replica_raft(m->replica), other->raft_id);
 	struct raft_node_stats stats;
@@ -85,16 +86,16 @@ const char *manager_clock_trouble(const struct manager *m)
 	return is_apart(m) ? m->apart_why : NULL;
 }
 
-int manager_stands(void *arg, const char *node, const struct standing *other, struct err *e)
+int manager_stands(void *arg, const char *node, const struct rollback_mark *other, struct err *e)
 {
 	struct manager *m = arg;
 	int rc;
 
-	if (!m->config.standings || m->closing)
+	if (!m->config.rollback_marks || m->closing)
 		return 0;
-	rc = standings_judge(m->config.standings, node, other, e);
+	rc = rollback_marks_check(m->config.rollback_marks, node, other, e);
 	if (rc == 0)
-		rc = standing_log_check(m, node, other, e);
+		rc = rollback_mark_log_check(m, node, other, e);
 	if (rc == 0) {
 		clock_compare(m, node, other->wall_ns);
 		replica_clock(m->replica, other->raft_id, other->wall_ns);
@@ -122,13 +123,13 @@ static void telling_fire(struct world_timer *t)
 		return;
 	manager_why_say(m);
 	world_timer_start(m->config.world, t, TELL_MS);
-	if (!m->config.standings)
+	if (!m->config.rollback_marks)
 		return;
-	if (now - m->counted_ms >= STANDING_EVERY_MS) {
+	if (now - m->counted_ms >= ROLLBACK_MARK_EVERY_MS) {
 		m->counted_ms = now;
-		standings_count(m->config.standings);
+		rollback_marks_count(m->config.rollback_marks);
 	}
-	raft_link_tell(m->link);
+	raft_link_notify(m->link);
 }
 
 void manager_telling_start(struct manager *m)

@@ -23,7 +23,8 @@ struct manager_config {
 	struct stream_machine machine;
 	uint64_t raft_id;
 	struct raft_node_options raft;
-	struct standings *standings; /* outlives the manager; NULL: nobody is told or judged */
+	struct rollback_marks
+		*rollback_marks; /* outlives the manager; NULL: nobody is told or judged */
 	void *arg;
 	/*
 	 * Where another manager listened as far as this node remembers, or -ENOENT: asked for those
@@ -37,7 +38,7 @@ struct manager_config {
 	 * This node may be no manager any more: its own log or other managers say so. Only the
 	 * swarm can answer that; until it has, this may come again.
 	 */
-	void (*doubted)(void *arg, const char *why);
+	void (*suspected)(void *arg, const char *why);
 	/* Another manager says that the state here is an old copy that was put back. May be NULL.
 	 */
 	void (*outdated)(void *arg, const struct err *why);

@@ -224,7 +224,7 @@ void netmap_reset(struct netmap *m)
 		net_free(m, n);
 	(void)net_get(m, SESSION_MESH);
 	m->pin = store_pin(m->store);
-	m->mesh_fronts = 0;
+	m->mesh_frontends = 0;
 	m->walked = KIND_SERVICE;
 	store_pin_walk(&m->walk, m->pin, m->walked);
 	if (derive_more(m))

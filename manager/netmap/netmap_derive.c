@@ -36,7 +36,7 @@ static struct session_peer task_peer(const struct placed_task *x)
 	return (struct session_peer){.task = xstrdup(t->o.id),
 				     .node = xstrdup(t->node),
 				     .service_id = xstrdup(t->service),
-				     .weight = front_weight(x->service, x->node),
+				     .weight = frontend_weight(x->service, x->node),
 				     .running = task_takes_traffic(t, x->node),
 				     .paused = t->status.paused};
 }
@@ -51,8 +51,8 @@ static const struct endpoint_spec *ports_asked(const struct service *s)
 static void named_port_add(const struct placed_task *x, const struct port_config *p,
 			   struct session_peer *peer)
 {
-	const struct kept_targets *kept = front_kept(x->service, x->task->template_version);
-	const struct port_config *had = front_port_find(kept->ports.v, kept->ports.n, p);
+	const struct kept_targets *kept = frontend_kept(x->service, x->task->template_version);
+	const struct port_config *had = frontend_port_find(kept->ports.v, kept->ports.n, p);
 	struct port_config *own = LIST_ADD(&peer->ports);
 
 	table_copy(&port_config_table, own, p);
@@ -95,7 +95,7 @@ static void task_entries_put(struct netmap *m, const struct task *t)
 	peer = task_peer(&x);
 	peer.node_number = node_mesh_number(x.node);
 	peer.leaving = !task_is_wanted(t);
-	LIST_EACH (p, &front_kept(x.service, t->template_version)->ports)
+	LIST_EACH (p, &frontend_kept(x.service, t->template_version)->ports)
 		table_copy(&port_config_table, LIST_ADD(&peer.kept), p);
 	netmap_put(m, SESSION_MESH, &peer);
 }
@@ -146,9 +146,9 @@ static void netmap_lease_event(struct netmap *m, const struct lease *old, const 
 	lent = (struct session_peer){.node = cur->node,
 				     .tunnel = node->data_addr,
 				     .addresses = cur->addresses,
-				     .mac = cur->wish.mac,
-				     .name = cur->wish.name,
-				     .aliases = cur->wish.aliases,
+				     .mac = cur->request.mac,
+				     .name = cur->request.name,
+				     .aliases = cur->request.aliases,
 				     .running = netmap_node_lives(node)};
 	table_copy(&session_peer_table, &peer, &lent);
 	peer.task = xstrdup(lease_key(cur));
@@ -159,7 +159,7 @@ static void netmap_lease_event(struct netmap *m, const struct lease *old, const 
 
 static void node_entry_renew(struct netmap *m, const char *id, const struct node *n)
 {
-	if (!n || !m->mesh_fronts || !node_mesh_number(n)) {
+	if (!n || !m->mesh_frontends || !node_mesh_number(n)) {
 		netmap_remove(m, SESSION_MESH, id);
 		return;
 	}
@@ -195,35 +195,37 @@ static void netmap_node_event(struct netmap *m, const char *id, const struct nod
 
 /* Services */
 
-static void front_renew(struct netmap *m, const char *network, const char *id,
-			const struct service *s)
+static void frontend_renew(struct netmap *m, const char *network, const char *id,
+			   const struct service *s)
 {
-	struct session_front *front = front_of(s, network);
+	struct session_frontend *frontend = frontend_of(s, network);
 
-	if (front)
-		netmap_put(m, network, &(struct session_peer){.task = xstrdup(id), .front = front});
+	if (frontend)
+		netmap_put(m, network,
+			   &(struct session_peer){.task = xstrdup(id), .frontend = frontend});
 	else
 		netmap_remove(m, network, id);
 }
 
 /* In each network in which `where` has a virtual address. */
-static void vip_fronts_renew(struct netmap *m, const struct service *where, const struct service *s)
+static void vip_frontends_renew(struct netmap *m, const struct service *where,
+				const struct service *s)
 {
 	LIST_EACH (vip, &where->endpoint.vips)
 		if (vip->network && store_network(m->store, vip->network))
-			front_renew(m, vip->network, where->o.id, s);
+			frontend_renew(m, vip->network, where->o.id, s);
 }
 
-static void mesh_front_renew(struct netmap *m, const char *id, const struct service *s)
+static void mesh_frontend_renew(struct netmap *m, const char *id, const struct service *s)
 {
-	bool was_used = m->mesh_fronts > 0;
+	bool was_used = m->mesh_frontends > 0;
 	const struct node *n;
 	struct store_walk w;
 
-	m->mesh_fronts -= netmap_has(m, SESSION_MESH, id);
-	front_renew(m, SESSION_MESH, id, s);
-	m->mesh_fronts += netmap_has(m, SESSION_MESH, id);
-	if (was_used == (m->mesh_fronts > 0))
+	m->mesh_frontends -= netmap_has(m, SESSION_MESH, id);
+	frontend_renew(m, SESSION_MESH, id, s);
+	m->mesh_frontends += netmap_has(m, SESSION_MESH, id);
+	if (was_used == (m->mesh_frontends > 0))
 		return;
 	for (store_walk_kind(&w, m->store, KIND_NODE); (n = store_walk_next(&w));)
 		node_entry_renew(m, n->o.id, n);
@@ -247,10 +249,10 @@ static void netmap_service_event(struct netmap *m, const char *id, const struct 
 	struct store_walk w;
 
 	if (old)
-		vip_fronts_renew(m, old, cur);
+		vip_frontends_renew(m, old, cur);
 	if (cur)
-		vip_fronts_renew(m, cur, cur);
-	mesh_front_renew(m, id, cur);
+		vip_frontends_renew(m, cur, cur);
+	mesh_frontend_renew(m, id, cur);
 	if (!old || (service_in_mesh(old) == service_in_mesh(cur) && targets_are_same(old, cur) &&
 		     strcmp(weight_label_of(old), weight_label_of(cur)) == 0))
 		return;

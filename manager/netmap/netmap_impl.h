@@ -50,7 +50,7 @@ struct netmap {
 	const struct world *world; /* NULL: everything is done at once */
 	struct net *nets;
 	uint64_t changes;
-	size_t mesh_fronts; /* services in the mesh's table */
+	size_t mesh_frontends; /* services in the mesh's table */
 	void (*ready)(void *arg);
 	void *arg;
 	/* While all is derived anew, piece by piece: from what the store was when that began. */

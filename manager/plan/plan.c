@@ -18,10 +18,10 @@
 static unsigned open_plans; /* each holds what the cores derive from the whole store */
 
 /* Whatever may change the planned services; not what decides of itself, by time or by policy. */
-static struct core *(*const makers[PLAN_CORES])(void) = {
-	core_sticky_new,  core_replicated_new, core_global_new,
-	core_job_new,     core_update_new,     core_restart_new,
-	core_depends_new, core_allocator_new,  core_scheduler_new,
+static struct controller *(*const makers[PLAN_CONTROLLERS])(void) = {
+	controller_sticky_new,  controller_replicated_new, controller_global_new,
+	controller_job_new,     controller_update_new,     controller_restart_new,
+	controller_depends_new, controller_allocator_new,  controller_scheduler_new,
 };
 
 static void new_id(void *arg, char ret[ID_CLUSTER_LEN + 1])
@@ -35,8 +35,8 @@ static void plan_changed(void *arg, const struct object *old, const struct objec
 {
 	struct plan *p = arg;
 
-	for (size_t i = 0; i < PLAN_CORES && p->ready; i++)
-		core_event(p->cores[i], p->store, old, cur);
+	for (size_t i = 0; i < PLAN_CONTROLLERS && p->ready; i++)
+		controller_event(p->controllers[i], p->store, old, cur);
 	if (cur && cur->kind == KIND_TASK)
 		(void)idset_add(&p->agents, cur->id);
 }
@@ -55,8 +55,8 @@ int plan_new(const struct store *s, int64_t now_ns, struct plan **ret, struct er
 	p->watch = (struct store_watch){.changed = plan_changed, .arg = p};
 	store_watch_add(p->store, &p->watch);
 	p->now = p->start = now_ns;
-	for (size_t i = 0; i < PLAN_CORES; i++)
-		p->cores[i] = makers[i]();
+	for (size_t i = 0; i < PLAN_CONTROLLERS; i++)
+		p->controllers[i] = makers[i]();
 	*ret = p;
 	return 0;
 }
@@ -67,8 +67,8 @@ void plan_free(struct plan *p)
 		return;
 	if (p->world)
 		world_timer_stop(p->world, &p->timer);
-	for (size_t i = 0; i < PLAN_CORES; i++)
-		core_free(p->cores[i]);
+	for (size_t i = 0; i < PLAN_CONTROLLERS; i++)
+		controller_free(p->controllers[i]);
 	store_watch_remove(p->store, &p->watch);
 	store_free(p->store);
 	store_free(p->before);
@@ -87,7 +87,7 @@ static void plan_apply(struct plan *p, struct changes *c)
 	changes_done(c);
 }
 
-int plan_ask(struct plan *p, const struct control_request *r, struct err *e)
+int plan_request(struct plan *p, const struct control_request *r, struct err *e)
 {
 	struct control_answer answer = {0};
 	struct changes changes;
@@ -143,8 +143,7 @@ static bool agents_say(struct plan *p)
 	bool any;
 
 	changes_init(&c);
-	IDSET_EACH(entry, &p->agents)
-	{
+	IDSET_EACH (entry, &p->agents) {
 		const struct task *t = store_task(p->store, entry->id);
 		enum task_state next = t ? task_next(p, t) : TASK_NEW;
 
@@ -189,7 +188,7 @@ static bool service_waits(const struct plan *p, const char *id)
 /* Puts the clock on when something that was asked for waits for that. */
 static bool time_passes(struct plan *p, int64_t next)
 {
-	if (next == CORE_IDLE)
+	if (next == CONTROLLER_IDLE)
 		return false;
 	STRS_EACH (id, &p->services) {
 		if (!service_waits(p, id))
@@ -202,23 +201,23 @@ static bool time_passes(struct plan *p, int64_t next)
 
 /* Working */
 
-static bool plan_cores_step(struct plan *p, int64_t *ret_next)
+static bool plan_controllers_step(struct plan *p, int64_t *ret_next)
 {
 	bool any = false;
 
-	*ret_next = CORE_IDLE;
-	for (size_t i = 0; i < PLAN_CORES; i++) {
+	*ret_next = CONTROLLER_IDLE;
+	for (size_t i = 0; i < PLAN_CONTROLLERS; i++) {
 		struct changes c;
-		struct core_step step = {.store = p->store,
-					 .now_ns = p->now,
-					 .new_id = new_id,
-					 .new_id_arg = p,
-					 .out = &c};
-		int64_t wish;
+		struct controller_step step = {.store = p->store,
+					       .now_ns = p->now,
+					       .new_id = new_id,
+					       .new_id_arg = p,
+					       .out = &c};
+		int64_t request;
 
 		changes_init(&c);
-		wish = p->cores[i]->class->step(p->cores[i], &step);
-		*ret_next = MIN_OF(*ret_next, wish);
+		request = p->controllers[i]->class->step(p->controllers[i], &step);
+		*ret_next = MIN_OF(*ret_next, request);
 		if (c.n) {
 			any = true;
 			plan_apply(p, &c);
@@ -247,14 +246,16 @@ bool plan_step(struct plan *p)
 	int64_t next;
 
 	if (!p->ready) {
-		p->ready = !core_derive(p->cores, PLAN_CORES, p->store, &p->derive);
+		p->ready =
+			!controller_derive(p->controllers, PLAN_CONTROLLERS, p->store, &p->derive);
 		if (p->ready)
 			agents_begin(p);
 		return true;
 	}
 	if (++p->rounds > LIMIT_PLAN_ROUNDS)
 		return false;
-	if (plan_cores_step(p, &next) || next <= p->now || agents_say(p) || idset_count(&p->agents))
+	if (plan_controllers_step(p, &next) || next <= p->now || agents_say(p) ||
+	    idset_count(&p->agents))
 		return true;
 	p->complete = !time_passes(p, next);
 	return !p->complete;

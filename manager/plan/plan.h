@@ -18,9 +18,9 @@ int plan_new(const struct store *s, int64_t now_ns, struct plan **ret, struct er
 void plan_free(struct plan *p);
 
 /* Carries a request out on the copy: fails as it would. */
-int plan_ask(struct plan *p, const struct control_request *r, struct err *e);
+int plan_request(struct plan *p, const struct control_request *r, struct err *e);
 /* The same for all of a stack: what lacks is made, services are created or updated. */
-int plan_ask_all(struct plan *p, const struct plan_wish *wish, struct err *e);
+int plan_request_all(struct plan *p, const struct plan_request *request, struct err *e);
 /* Works it out in pieces; `done` comes later, once. */
 void plan_run(struct plan *p, const struct world *world, void (*done)(void *arg), void *arg);
 /* One piece; false when there is nothing left to do. */

@@ -9,14 +9,14 @@
 #include "manager/plan/plan.h"
 #include "manager/store/idset.h"
 
-#define PLAN_CORES 9
+#define PLAN_CONTROLLERS 9
 
 struct plan {
 	struct store *store;  /* the copy, on which everything happens */
 	struct store *before; /* as it was */
 	struct store_watch watch;
-	struct core *cores[PLAN_CORES];
-	struct core_derive derive;
+	struct controller *controllers[PLAN_CONTROLLERS];
+	struct controller_derive derive;
 	bool ready; /* they have derived what they need */
 	int64_t start, now;
 	uint64_t ids;

@@ -283,7 +283,7 @@ static int disk_append(struct raft_io *io, struct raft_io_append *req,
 	struct raft_disk *d = disk_of(io);
 	struct disk_append *a = xcalloc(1, sizeof(*a) + n * sizeof(a->entries[0]));
 	size_t bytes = 0;
-	uint8_t *box;
+	uint8_t *encrypted;
 	int rv;
 
 	for (unsigned i = 0; i < n; i++)
@@ -291,15 +291,15 @@ static int disk_append(struct raft_io *io, struct raft_io_append *req,
 	a->req = req;
 	a->cb = cb;
 	a->disk = d;
-	a->sealed = box = xmalloc(bytes);
+	a->sealed = encrypted = xmalloc(bytes);
 	for (unsigned i = 0; i < n; i++) {
 		a->entries[i] = entries[i];
 		a->entries[i].batch = NULL;
-		a->entries[i].buf.base = box;
+		a->entries[i].buf.base = encrypted;
 		a->entries[i].buf.len += SEAL_OVERHEAD;
-		if (disk_seal_entry(d->sealer, &entries[i], d->next + i, box) < 0)
+		if (disk_seal_entry(d->sealer, &entries[i], d->next + i, encrypted) < 0)
 			disk_fatal(d, "sealing an entry of the raft log", "the cipher failed");
-		box += a->entries[i].buf.len;
+		encrypted += a->entries[i].buf.len;
 	}
 	d->next += n;
 	rv = d->uv.append(&d->uv, &a->put, a->entries, n, disk_on_append);

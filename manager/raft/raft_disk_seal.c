@@ -32,7 +32,7 @@ int disk_seal_entry(struct sealer *s, const struct raft_entry *entry, raft_index
 	uint8_t ad[AD_LEN];
 
 	entry_ad(entry, index, ad);
-	return seal_box(s, ad, sizeof(ad), entry->buf.base, entry->buf.len, ret);
+	return seal_record(s, ad, sizeof(ad), entry->buf.base, entry->buf.len, ret);
 }
 
 /* raft_uv itself writes the first entry of a new group: ids of members, nothing secret. */
@@ -44,7 +44,7 @@ static bool is_first(const struct raft_entry *entry, raft_index index)
 
 int disk_open_entry(struct sealer *s, struct raft_entry *entry, raft_index index)
 {
-	uint8_t *box = entry->buf.base;
+	uint8_t *encrypted = entry->buf.base;
 	uint8_t ad[AD_LEN];
 
 	if (is_first(entry, index))
@@ -52,9 +52,9 @@ int disk_open_entry(struct sealer *s, struct raft_entry *entry, raft_index index
 	if (entry->buf.len < SEAL_OVERHEAD)
 		return -EBADMSG;
 	entry_ad(entry, index, ad);
-	if (seal_open(s, ad, sizeof(ad), box, entry->buf.len, box + SEAL_HEADER) < 0)
+	if (seal_open(s, ad, sizeof(ad), encrypted, entry->buf.len, encrypted + SEAL_HEADER) < 0)
 		return -EBADMSG;
-	entry->buf.base = box + SEAL_HEADER;
+	entry->buf.base = encrypted + SEAL_HEADER;
 	entry->buf.len -= SEAL_OVERHEAD;
 	if (entry->type == RAFT_CHANGE)
 		return raft_msg_check_configuration(entry->buf.base, entry->buf.len);
@@ -107,7 +107,7 @@ int disk_seal_snapshot(struct sealer *s, const struct raft_snapshot *snapshot, u
 		int rc;
 
 		piece_ad(snapshot, len, i, ad);
-		rc = seal_box(s, ad, sizeof(ad), plain + at, n, ret);
+		rc = seal_record(s, ad, sizeof(ad), plain + at, n, ret);
 		if (rc < 0)
 			return rc;
 		piece_spend(plain + at, n);

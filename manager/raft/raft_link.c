@@ -12,7 +12,7 @@
 #include "base/stream/dialer.h"
 
 #define RAFT_FRAME 1           /* frame type of a raft message, on both purposes */
-#define STANDING_FRAME 2       /* of what a manager says of itself */
+#define ROLLBACK_MARK_FRAME 2  /* of what a manager says of itself */
 #define RAFT_REDIAL_MAX_MS 400 /* a failover must not wait for a backoff */
 
 struct peer {
@@ -64,28 +64,28 @@ static struct peer *link_peer_find(const struct raft_link *l, const char *node)
 }
 
 /* The first frame of each stream: who has forgotten what it acknowledged is not heard any more. */
-static void standing_send(struct raft_link *l, struct stream *s, bool dialled)
+static void rollback_mark_send(struct raft_link *l, struct stream *s, bool dialled)
 {
-	struct standing own = {0};
+	struct rollback_mark own = {0};
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 
-	if (l->closing || !l->config.standing || !s ||
-	    !(stream_peer(s)->features & STREAM_FEATURE_STANDING) ||
-	    !l->config.standing(l->config.arg, stream_peer(s)->node_id, &own))
+	if (l->closing || !l->config.rollback_mark || !s ||
+	    !(stream_peer(s)->features & STREAM_FEATURE_ROLLBACK_MARKS) ||
+	    !l->config.rollback_mark(l->config.arg, stream_peer(s)->node_id, &own))
 		return;
 	if (!dialled) /* what comes after it may overtake it, on the stream that this one dials */
 		own.term = 0;
-	if (tlv_write(&standing_table, &own, &bytes) == 0)
-		(void)stream_send_copy(s, STANDING_FRAME, bytes.p, bytes.len);
+	if (tlv_write(&rollback_mark_table, &own, &bytes) == 0)
+		(void)stream_send_copy(s, ROLLBACK_MARK_FRAME, bytes.p, bytes.len);
 }
 
-static void standing_receive(struct raft_link *l, struct stream *s, const struct frame_view *f)
+static void rollback_mark_receive(struct raft_link *l, struct stream *s, const struct frame_view *f)
 {
 	const char *node = stream_peer(s)->node_id;
 	struct peer *p = link_peer_find(l, node);
-	struct standing other = {0};
+	struct rollback_mark other = {0};
 	struct err e = ERR_INIT;
-	int rc = tlv_read(&standing_table, f->payload, f->len, &other, &e);
+	int rc = tlv_read(&rollback_mark_table, f->payload, f->len, &other, &e);
 
 	if (rc == 0 && l->config.stands)
 		rc = l->config.stands(l->config.arg, node, &other, &e);
@@ -93,7 +93,7 @@ static void standing_receive(struct raft_link *l, struct stream *s, const struct
 		p->outdated = rc == -ESTALE;
 	if (rc < 0)
 		stream_close(s, rc, e.msg);
-	table_done(&standing_table, &other);
+	table_done(&rollback_mark_table, &other);
 }
 
 static void frame_receive(struct raft_link *l, struct stream *s, const struct frame_view *f)
@@ -103,8 +103,8 @@ static void frame_receive(struct raft_link *l, struct stream *s, const struct fr
 
 	if (l->closing)
 		return;
-	if (f->type == STANDING_FRAME) {
-		standing_receive(l, s, f);
+	if (f->type == ROLLBACK_MARK_FRAME) {
+		rollback_mark_receive(l, s, f);
 		return;
 	}
 	if (rc == 0)
@@ -142,7 +142,7 @@ static void peer_open(struct stream *s, void *data)
 {
 	struct peer *p = data;
 
-	standing_send(p->link, s, true);
+	rollback_mark_send(p->link, s, true);
 	link_reached(p->link, p->node);
 }
 
@@ -378,16 +378,16 @@ void raft_link_accept(struct raft_link *l, struct stream *s, const struct stream
 	if (peer->purpose != STREAM_RAFT)
 		return;
 	peer_get(l, peer->node_id)->in = s;
-	standing_send(l, s, false);
+	rollback_mark_send(l, s, false);
 	link_reached(l, peer->node_id);
 }
 
-void raft_link_tell(struct raft_link *l)
+void raft_link_notify(struct raft_link *l)
 {
 	struct peer *p, *next;
 
 	HASH_ITER (hh, l->peers, p, next)
-		standing_send(l, dialer_stream(&p->dialer), true);
+		rollback_mark_send(l, dialer_stream(&p->dialer), true);
 }
 
 void raft_link_reach(struct raft_link *l, const char *node)

@@ -25,9 +25,10 @@ struct raft_link_config {
 	/* A stream to or from `node` is open. May be NULL. */
 	void (*reached)(void *arg, const char *node);
 	/* What this manager says of itself to `node`; false: nothing. May be NULL. */
-	bool (*standing)(void *arg, const char *node, struct standing *ret);
+	bool (*rollback_mark)(void *arg, const char *node, struct rollback_mark *ret);
 	/* What another says; -ESTALE: nothing of it may be heard. May be NULL. */
-	int (*stands)(void *arg, const char *node, const struct standing *other, struct err *e);
+	int (*stands)(void *arg, const char *node, const struct rollback_mark *other,
+		      struct err *e);
 	/* Another manager says that of this one. May be NULL. */
 	void (*outdated)(void *arg, const struct err *why);
 };
@@ -51,6 +52,6 @@ void raft_link_review(struct raft_link *l, bool (*is_manager)(void *arg, const c
  */
 const char *raft_link_lost(const struct raft_link *l, const char *node, const struct err **ret);
 /* Says anew to all others where this manager stands. */
-void raft_link_tell(struct raft_link *l);
+void raft_link_notify(struct raft_link *l);
 /* Whether a stream to or from this node is open now. */
 bool raft_link_is_up(const struct raft_link *l, const char *node);

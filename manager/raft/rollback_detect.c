@@ -19,15 +19,15 @@
 #define FILE_NAME "standing.json"
 #define OTHERS_MAX (2 * LIMIT_MANAGERS) /* members come and go: the ones heard last are kept */
 
-#define T struct standing
-static const struct field standing_fields[] = {
+#define T struct rollback_mark
+static const struct field rollback_mark_fields[] = {
 	FIELD_U64(T, 1, raft_id, "RaftID", 0), FIELD_U64(T, 2, count, "Count", 0),
 	FIELD_U64(T, 3, chance, "Chance", 0),  FIELD_U64(T, 4, last_index, NULL, 0),
 	FIELD_I64(T, 5, wall_ns, NULL, 0),     FIELD_U64(T, 6, told_count, NULL, 0),
 	FIELD_U64(T, 7, told_chance, NULL, 0), FIELD_U64(T, 8, term, NULL, 0),
 };
 #undef T
-TABLE_DEFINE(standing, standing_fields, TABLE_REST(standing));
+TABLE_DEFINE(rollback_mark, rollback_mark_fields, TABLE_REST(rollback_mark));
 
 /* What another manager has said, and what it was told. */
 struct other {
@@ -51,20 +51,20 @@ static const struct field other_fields[] = {
 static TABLE_DEFINE(other, other_fields);
 
 struct kept {
-	struct standing own;
+	struct rollback_mark own;
 	LIST_OF(struct other) others; /* the one that was met last is the last */
 	char *outdated;
 };
 #define T struct kept
 static const struct field kept_fields[] = {
-	FIELD_OBJ(T, 0, own, "Own", 0, standing),
+	FIELD_OBJ(T, 0, own, "Own", 0, rollback_mark),
 	FIELD_LIST(T, 0, others, "Others", 0, other),
 	FIELD_STR(T, 0, outdated, "Outdated", FIELD_OMIT),
 };
 #undef T
 static TABLE_DEFINE(kept, kept_fields);
 
-struct standings {
+struct rollback_marks {
 	const struct world *world;
 	char *dir;
 	struct kept kept;
@@ -74,9 +74,10 @@ struct standings {
 
 struct counting {
 	struct world_work work;
-	struct standings *standings; /* NULL: closed meanwhile, nothing is written any more */
+	struct rollback_marks
+		*rollback_marks; /* NULL: closed meanwhile, nothing is written any more */
 	char *dir;
-	struct standing own;
+	struct rollback_mark own;
 	struct buf json;
 	int status;
 };
@@ -91,7 +92,7 @@ static int json_store(const char *dir, const struct buf *json)
 	return fd < 0 ? -errno : file_write_atomic(fd, FILE_NAME, json->p, json->len, 0600);
 }
 
-static int kept_store(struct standings *s, struct err *e)
+static int kept_store(struct rollback_marks *s, struct err *e)
 {
 	auto_buf json = BUF_INIT(LIMIT_FILE_SMALL);
 	int rc = json_write(&kept_table, &s->kept, &json);
@@ -102,7 +103,7 @@ static int kept_store(struct standings *s, struct err *e)
 	return rc < 0 ? err_code(e, rc, "cannot write %s/%s", s->dir, FILE_NAME) : 0;
 }
 
-static int kept_load(struct standings *s, struct err *e)
+static int kept_load(struct rollback_marks *s, struct err *e)
 {
 	auto_buf json = BUF_INIT(LIMIT_FILE_SMALL);
 	auto_close int fd = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -120,18 +121,18 @@ static int kept_load(struct standings *s, struct err *e)
 	return 0;
 }
 
-static struct standing next_count(const struct standings *s)
+static struct rollback_mark next_count(const struct rollback_marks *s)
 {
-	struct standing own = s->kept.own;
+	struct rollback_mark own = s->kept.own;
 
 	own.count++;
 	own.chance = world_random_u64(s->world) & INT64_MAX; /* as JSON's integers are */
 	return own;
 }
 
-static int start_count(struct standings *s, struct err *e)
+static int start_count(struct rollback_marks *s, struct err *e)
 {
-	struct standing before = s->kept.own;
+	struct rollback_mark before = s->kept.own;
 	int rc;
 
 	s->kept.own = next_count(s);
@@ -147,11 +148,11 @@ static void counting_run(struct world_work *w)
 
 	(void)pthread_mutex_lock(&counting_lock);
 	if (c->status == 0)
-		c->status = c->standings ? json_store(c->dir, &c->json) : -ECANCELED;
+		c->status = c->rollback_marks ? json_store(c->dir, &c->json) : -ECANCELED;
 	(void)pthread_mutex_unlock(&counting_lock);
 }
 
-static void others_told(struct kept *k, const struct standing *own)
+static void others_told(struct kept *k, const struct rollback_mark *own)
 {
 	LIST_EACH (o, &k->others)
 		if (o->in_count) {
@@ -163,7 +164,7 @@ static void others_told(struct kept *k, const struct standing *own)
 static void counting_done(struct world_work *w)
 {
 	struct counting *c = container_of(w, struct counting, work);
-	struct standings *s = c->standings;
+	struct rollback_marks *s = c->rollback_marks;
 
 	if (s && c->status < 0)
 		log_warn("the progress of this manager cannot be recorded: cannot write %s/%s: %s",
@@ -185,7 +186,7 @@ static void counting_done(struct world_work *w)
  * What the file is to say, for the count and those who hear of it at once. An old copy that counts
  * on alone tells nobody.
  */
-static int counted_write(struct standings *s, struct counting *c)
+static int counted_write(struct rollback_marks *s, struct counting *c)
 {
 	struct kept *next = table_dup(&kept_table, &s->kept);
 	int rc;
@@ -203,7 +204,7 @@ static int counted_write(struct standings *s, struct counting *c)
 	return rc;
 }
 
-void standings_count(struct standings *s)
+void rollback_marks_count(struct rollback_marks *s)
 {
 	struct counting *c;
 
@@ -211,7 +212,7 @@ void standings_count(struct standings *s)
 		return;
 	c = xcalloc(1, sizeof *c);
 	c->work = (struct world_work){.run = counting_run, .done = counting_done};
-	c->standings = s;
+	c->rollback_marks = s;
 	c->dir = xstrdup(s->dir);
 	buf_init(&c->json, LIMIT_FILE_SMALL);
 	c->own = next_count(s); /* this manager's once it is on the disk */
@@ -222,21 +223,21 @@ void standings_count(struct standings *s)
 }
 
 /* It is not written any more. */
-static void counting_drop(struct standings *s)
+static void counting_drop(struct rollback_marks *s)
 {
 	if (!s->counting)
 		return;
 	(void)pthread_mutex_lock(&counting_lock);
-	s->counting->standings = NULL;
+	s->counting->rollback_marks = NULL;
 	(void)pthread_mutex_unlock(&counting_lock);
 	s->counting = NULL;
 	s->unsaved = true;
 }
 
-int standings_open(struct standings **ret, const char *dir, const struct world *world,
-		   uint64_t raft_id, struct err *e)
+int rollback_marks_open(struct rollback_marks **ret, const char *dir, const struct world *world,
+			uint64_t raft_id, struct err *e)
 {
-	struct standings *s = xcalloc(1, sizeof *s);
+	struct rollback_marks *s = xcalloc(1, sizeof *s);
 	int rc;
 
 	s->world = world;
@@ -247,7 +248,7 @@ int standings_open(struct standings **ret, const char *dir, const struct world *
 		str_set(&s->kept.outdated, NULL);
 	}
 	if (rc < 0) {
-		standings_free(s);
+		rollback_marks_free(s);
 		return rc;
 	}
 	if (start_count(s, e) < 0) /* the disk is full: no reason to stay away */
@@ -256,7 +257,7 @@ int standings_open(struct standings **ret, const char *dir, const struct world *
 	return 0;
 }
 
-void standings_free(struct standings *s)
+void rollback_marks_free(struct rollback_marks *s)
 {
 	struct err e = ERR_INIT;
 
@@ -271,7 +272,7 @@ void standings_free(struct standings *s)
 }
 
 /* Moves it to the end of the list; one that is not known yet takes the place of the first. */
-static struct other *other_get(struct standings *s, const char *node)
+static struct other *other_get(struct rollback_marks *s, const char *node)
 {
 	struct other found = {0}, *v = s->kept.others.v;
 	size_t n = s->kept.others.n, at = 0;
@@ -295,17 +296,17 @@ static struct other *other_get(struct standings *s, const char *node)
 	return &v[n - 1];
 }
 
-bool standings_tell(struct standings *s, const char *node, struct standing *ret)
+bool rollback_marks_send(struct rollback_marks *s, const char *node, struct rollback_mark *ret)
 {
-	const struct standing *own = &s->kept.own;
+	const struct rollback_mark *own = &s->kept.own;
 	struct other *o = other_get(s, node);
 	struct err e = ERR_INIT;
 
-	*ret = (struct standing){.raft_id = own->raft_id,
-				 .count = own->count,
-				 .chance = own->chance,
-				 .told_count = o->told_count,
-				 .told_chance = o->told_chance};
+	*ret = (struct rollback_mark){.raft_id = own->raft_id,
+				      .count = own->count,
+				      .chance = own->chance,
+				      .told_count = o->told_count,
+				      .told_chance = o->told_chance};
 	if (own->count == 0)
 		return false;
 	if (o->told_count == own->count && o->told_chance == own->chance)
@@ -323,14 +324,14 @@ bool standings_tell(struct standings *s, const char *node, struct standing *ret)
 }
 
 /* Whether it has forgotten what it had told. */
-static bool has_forgotten(const struct other *known, const struct standing *now)
+static bool has_forgotten(const struct other *known, const struct rollback_mark *now)
 {
 	return known->count > now->told_count ||
 	       (known->count == now->told_count && known->chance != now->told_chance);
 }
 
-int standings_judge(struct standings *s, const char *node, const struct standing *other,
-		    struct err *e)
+int rollback_marks_check(struct rollback_marks *s, const char *node,
+			 const struct rollback_mark *other, struct err *e)
 {
 	struct other *known = other_get(s, node);
 	bool same = known->raft_id == other->raft_id;
@@ -357,12 +358,12 @@ int standings_judge(struct standings *s, const char *node, const struct standing
 	return 0;
 }
 
-const char *standings_outdated(const struct standings *s)
+const char *rollback_marks_outdated(const struct rollback_marks *s)
 {
 	return s->kept.outdated;
 }
 
-void standings_set_outdated(struct standings *s, const char *why)
+void rollback_marks_set_outdated(struct rollback_marks *s, const char *why)
 {
 	struct err e = ERR_INIT;
 

@@ -17,10 +17,10 @@
 
 struct world;
 
-#define STANDING_EVERY_MS 60000 /* a copy that is older than this is noticed */
+#define ROLLBACK_MARK_EVERY_MS 60000 /* a copy that is older than this is noticed */
 
 /* What a manager says of itself. Travels between managers: numbers are never reused. */
-struct standing {
+struct rollback_mark {
 	uint64_t raft_id;
 	uint64_t count;
 	uint64_t chance;
@@ -31,35 +31,35 @@ struct standing {
 	uint64_t term; /* 0: its log is not told */
 	struct table_rest *rest;
 };
-extern const struct table standing_table;
+extern const struct table rollback_mark_table;
 
-struct standings;
+struct rollback_marks;
 
 /*
  * From the file in the folder `dir`; a member without one is at its first start, as is one that has
  * become another member. Counts this start, on the disk, before it returns. 0 or -errno when the
  * file cannot be read.
  */
-int standings_open(struct standings **ret, const char *dir, const struct world *world,
-		   uint64_t raft_id, struct err *e);
-void standings_free(struct standings *s);
+int rollback_marks_open(struct rollback_marks **ret, const char *dir, const struct world *world,
+			uint64_t raft_id, struct err *e);
+void rollback_marks_free(struct rollback_marks *s);
 /*
  * Counts on, once the pool has stored it, and with it what others have said. Where that fails the
  * last count stays, with a word in the log.
  */
-void standings_count(struct standings *s);
+void rollback_marks_count(struct rollback_marks *s);
 /*
  * What `node` is to be told, which is remembered first: false when that cannot be stored. The log's
  * index and the clock are the caller's to add.
  */
-bool standings_tell(struct standings *s, const char *node, struct standing *ret);
+bool rollback_marks_send(struct rollback_marks *s, const char *node, struct rollback_mark *ret);
 /*
  * Another manager has said where it stands: 0, and it is remembered; -ESTALE with the reason when
  * it does not know any more what it has told before.
  */
-int standings_judge(struct standings *s, const char *node, const struct standing *other,
-		    struct err *e);
+int rollback_marks_check(struct rollback_marks *s, const char *node,
+			 const struct rollback_mark *other, struct err *e);
 /* Why this manager's own state is known to be an old copy, also after a restart; NULL: it is not.
  */
-const char *standings_outdated(const struct standings *s);
-void standings_set_outdated(struct standings *s, const char *why);
+const char *rollback_marks_outdated(const struct rollback_marks *s);
+void rollback_marks_set_outdated(struct rollback_marks *s, const char *why);

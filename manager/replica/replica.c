@@ -30,11 +30,11 @@ struct replica {
 	struct store *store;
 	struct raft_node *raft;
 	struct proposer *proposer;
-	struct core *cores[CORE_COUNT];
-	struct core_derive derive;
+	struct controller *controllers[CONTROLLER_COUNT];
+	struct controller_derive derive;
 	struct measures measures;
-	size_t core_next;      /* whose turn is first: a busy core must not starve the others */
-	bool leading, closing; /* leading: the cores know what there is */
+	size_t controller_next; /* whose turn is first: a busy core must not starve the others */
+	bool leading, closing;  /* leading: the cores know what there is */
 	struct timekeeper time;
 	struct world_timer clock; /* looks at the time while nothing else does */
 	int64_t too_large_ns;     /* when it was said last that something is */
@@ -203,7 +203,8 @@ int replica_autoscale(const struct replica *r, const char *service, struct autos
 {
 	if (!r->leading)
 		return err_set(e, -EAGAIN, "this manager is about to lead: ask again");
-	return core_autoscale_view(r->cores[CORE_AUTOSCALE], r->store, service, ret, e);
+	return controller_autoscale_view(r->controllers[CONTROLLER_AUTOSCALE], r->store, service,
+					 ret, e);
 }
 
 /* The cores */
@@ -218,7 +219,7 @@ static bool lead_prepare(void *arg)
 
 	if (r->closing)
 		return true;
-	if (core_derive(r->cores, CORE_COUNT, r->store, &r->derive))
+	if (controller_derive(r->controllers, CONTROLLER_COUNT, r->store, &r->derive))
 		return false;
 	if (r->leading) /* anew, as the time was put back */
 		return true;
@@ -242,12 +243,12 @@ static void clock_fire(struct world_timer *t)
 }
 
 /* Whether the time is right; else it is put right, and what waits for it, before any core runs. */
-static bool time_is_right(struct replica *r, struct core_step *step)
+static bool time_is_right(struct replica *r, struct controller_step *step)
 {
 	enum timekeeper_verdict verdict = timekeeper_look(&r->time, step);
 
 	if (verdict == TIMEKEEPER_MENDED) {
-		r->derive = (struct core_derive){0};
+		r->derive = (struct controller_derive){0};
 		proposer_prepare(r->proposer);
 	}
 	return verdict == TIMEKEEPER_RIGHT;
@@ -257,15 +258,16 @@ static bool time_is_right(struct replica *r, struct core_step *step)
  * A step stops adding when little room is left; a few objects that are very large may pass the
  * bound all the same. Then it is taken again, one object at a time.
  */
-static int64_t core_ask(struct replica *r, struct core *core, struct core_step *step)
+static int64_t controller_request(struct replica *r, struct controller *controller,
+				  struct controller_step *step)
 {
-	int64_t wish = core->class->step(core, step);
+	int64_t request = controller->class->step(controller, step);
 
 	if (!changes_overflow(step->out))
-		return wish;
+		return request;
 	changes_truncate(step->out, 0);
 	step->out->one_only = true;
-	(void)core->class->step(core, step);
+	(void)controller->class->step(controller, step);
 	step->out->one_only = false;
 	if (!changes_overflow(step->out))
 		return step->now_ns;
@@ -287,19 +289,20 @@ static void decision_log(const char *line)
  * Runs the cores in turn until one has something to say: what one changes, the next must see, and
  * it sees it once it is applied. Returns the milliseconds until the next wish of any of them.
  */
-static uint64_t replica_cores_step(void *arg, struct proposal *p, uint64_t term)
+static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t term)
 {
 	struct replica *r = arg;
 	struct view *v = p->view;
 	size_t from = v->changes.n;
-	int64_t next = CORE_IDLE, wish;
-	struct core_step step = {.store = v->fork,
-				 .now_ns = step_time(r),
-				 .new_id = replica_new_id,
-				 .new_id_arg = r,
-				 .measures = &r->measures,
-				 .say = log_get_level() <= LOG_LEVEL_DEBUG ? decision_log : NULL,
-				 .out = &v->changes};
+	int64_t next = CONTROLLER_IDLE, request;
+	struct controller_step step = {.store = v->fork,
+				       .now_ns = step_time(r),
+				       .new_id = replica_new_id,
+				       .new_id_arg = r,
+				       .measures = &r->measures,
+				       .say = log_get_level() <= LOG_LEVEL_DEBUG ? decision_log
+										 : NULL,
+				       .out = &v->changes};
 	struct err e = ERR_INIT;
 	bool right;
 
@@ -311,18 +314,18 @@ static uint64_t replica_cores_step(void *arg, struct proposal *p, uint64_t term)
 	right = time_is_right(r, &step);
 	if (!right)
 		next = step.now_ns;
-	for (size_t i = 0; right && i < CORE_COUNT && v->changes.n == from; i++) {
-		struct core *core = r->cores[r->core_next];
+	for (size_t i = 0; right && i < CONTROLLER_COUNT && v->changes.n == from; i++) {
+		struct controller *controller = r->controllers[r->controller_next];
 
-		r->core_next = (r->core_next + 1) % CORE_COUNT;
-		wish = core_ask(r, core, &step);
-		next = MIN_OF(next, wish);
+		r->controller_next = (r->controller_next + 1) % CONTROLLER_COUNT;
+		request = controller_request(r, controller, &step);
+		next = MIN_OF(next, request);
 	}
 	if (view_take(p, from, &e) < 0) { /* cannot be: their view is the store itself */
 		assert(!"a core proposed what the store refuses");
 		return 0;
 	}
-	if (v->changes.n > from || next == CORE_IDLE)
+	if (v->changes.n > from || next == CONTROLLER_IDLE)
 		return 0; /* asked again once this is applied */
 	return next <= step.now_ns ? 1 : (uint64_t)((next - step.now_ns) / 1000000) + 1;
 }
@@ -346,8 +349,8 @@ static void replica_store_changed(void *arg, const struct object *old, const str
 		snapshots_set(r);
 	if (!r->leading)
 		return;
-	for (size_t i = 0; i < CORE_COUNT; i++)
-		core_event(r->cores[i], r->store, old, cur);
+	for (size_t i = 0; i < CONTROLLER_COUNT; i++)
+		controller_event(r->controllers[i], r->store, old, cur);
 }
 
 static void collect_fire(struct world_timer *t)
@@ -454,7 +457,7 @@ static void on_leadership(void *arg, bool leader, uint64_t term)
 
 	timekeeper_reset(&r->time);
 	measures_clear(&r->measures);
-	r->derive = (struct core_derive){0};
+	r->derive = (struct controller_derive){0};
 	if (r->leading) {
 		r->leading = false;
 		if (r->events.leading)
@@ -498,7 +501,7 @@ int replica_new(struct replica **ret, const struct replica_config *config, struc
 				   .rewind = view_rewind,
 				   .close = view_close,
 				   .prepare = lead_prepare,
-				   .step = replica_cores_step};
+				   .step = replica_controllers_step};
 	struct raft_node_config raft = {
 		.world = config->world,
 		.io = config->io,
@@ -543,8 +546,8 @@ int replica_new(struct replica **ret, const struct replica_config *config, struc
 		return rc;
 	}
 	proposer_attach(r->proposer, r->raft);
-	for (size_t i = 0; i < CORE_COUNT; i++)
-		r->cores[i] = core_makers[i]();
+	for (size_t i = 0; i < CONTROLLER_COUNT; i++)
+		r->controllers[i] = controller_makers[i]();
 	*ret = r;
 	return 0;
 }
@@ -570,8 +573,8 @@ static void raft_closed(void *arg)
 	proposer_free(r->proposer);
 	world_timer_stop(r->world, &r->collect);
 	world_timer_stop(r->world, &r->clock);
-	for (size_t i = 0; i < CORE_COUNT; i++)
-		core_free(r->cores[i]);
+	for (size_t i = 0; i < CONTROLLER_COUNT; i++)
+		controller_free(r->controllers[i]);
 	measures_clear(&r->measures);
 	store_free(r->store);
 	free(r);

@@ -78,6 +78,6 @@ int replica_barrier(struct replica *r, struct proposer_read *read, struct err *e
 
 /* What agents have measured of tasks: kept while this manager leads. */
 void replica_measured(struct replica *r, const struct task_load *loads, size_t n);
-/* How a service's scaling stands; for the leader alone. See core_autoscale_view(). */
+/* How a service's scaling stands; for the leader alone. See controller_autoscale_view(). */
 int replica_autoscale(const struct replica *r, const char *service, struct autoscale_view *ret,
 		      struct err *e);

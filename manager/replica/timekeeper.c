@@ -91,7 +91,7 @@ static void back_begin(struct timekeeper *t)
  * Whatever is later than now was written while the time was ahead. False when the batch has no room
  * for it; an object that has none alone can never be changed, and stays.
  */
-static bool object_back(const struct timekeeper *t, struct core_step *step,
+static bool object_back(const struct timekeeper *t, struct controller_step *step,
 			const struct object *old)
 {
 	const struct table *table = object_table(old->kind);
@@ -115,7 +115,7 @@ static bool kind_stays(int kind)
 	return kind == KIND_NONE || kind == KIND_CLUSTER || kind == KIND_REMOVED_NODE;
 }
 
-static bool back_step(struct timekeeper *t, struct core_step *step)
+static bool back_step(struct timekeeper *t, struct controller_step *step)
 {
 	char after[sizeof t->back_after];
 	const struct object *o;
@@ -129,7 +129,8 @@ static bool back_step(struct timekeeper *t, struct core_step *step)
 		memcpy(after, t->back_after, sizeof after);
 		store_walk_kind_after(&w, step->store, (enum object_kind)t->back_kind, after);
 		while ((o = store_walk_next(&w))) {
-			if (looks++ == LOOKS || !core_fits(step, start) || !object_back(t, step, o))
+			if (looks++ == LOOKS || !controller_fits(step, start) ||
+			    !object_back(t, step, o))
 				return false;
 			(void)snprintf(t->back_after, sizeof t->back_after, "%s", o->id);
 		}
@@ -137,7 +138,7 @@ static bool back_step(struct timekeeper *t, struct core_step *step)
 	return true;
 }
 
-enum timekeeper_verdict timekeeper_look(struct timekeeper *t, struct core_step *step)
+enum timekeeper_verdict timekeeper_look(struct timekeeper *t, struct controller_step *step)
 {
 	if (!t->back_ns) {
 		if (!t->ahead_ms ||

@@ -45,4 +45,4 @@ enum timekeeper_verdict {
 			   */
 	TIMEKEEPER_MENDED /* that is done: the cores must begin anew, as they wait for moments */
 };
-enum timekeeper_verdict timekeeper_look(struct timekeeper *t, struct core_step *step);
+enum timekeeper_verdict timekeeper_look(struct timekeeper *t, struct controller_step *step);

@@ -34,7 +34,7 @@ static uint64_t percent(uint64_t n, uint64_t of_hundred)
 
 /* What one target asks for; *ret_blind as in struct autoscale_verdict. */
 static uint64_t target_judge(const struct autoscale *a, enum autoscale_kind kind,
-			     const struct autoscale_look *l, bool *ret_blind)
+			     const struct autoscale_evaluate *l, bool *ret_blind)
 {
 	const struct autoscale_tally *t = &l->tally[kind];
 	uint64_t sum = (uint64_t)t->sum, target = (uint64_t)a->target[kind];
@@ -54,8 +54,8 @@ static uint64_t target_judge(const struct autoscale *a, enum autoscale_kind kind
 	return MIN_OF(n, MAX_OF(fair, (uint64_t)1));
 }
 
-void autoscale_judge(const struct autoscale *a, const struct autoscale_look *l,
-		     struct autoscale_verdict *ret)
+void autoscale_assess(const struct autoscale *a, const struct autoscale_evaluate *l,
+		      struct autoscale_verdict *ret)
 {
 	struct autoscale_verdict v = {0};
 	uint64_t most = MAX_OF(l->replicas * STEP_FACTOR, l->replicas + STEP_LEAST);
@@ -77,50 +77,50 @@ void autoscale_judge(const struct autoscale *a, const struct autoscale_look *l,
 	*ret = v;
 }
 
-static void wishes_drop(struct autoscale_window *w, size_t from, size_t n)
+static void requests_drop(struct autoscale_window *w, size_t from, size_t n)
 {
-	memmove(&w->wishes.v[from], &w->wishes.v[from + n],
-		(w->wishes.n - from - n) * sizeof *w->wishes.v);
-	w->wishes.n -= n;
+	memmove(&w->requests.v[from], &w->requests.v[from + n],
+		(w->requests.n - from - n) * sizeof *w->requests.v);
+	w->requests.n -= n;
 }
 
 void autoscale_window_add(struct autoscale_window *w, int64_t span_ns, int64_t now_ns,
 			  uint64_t wanted)
 {
-	struct autoscale_wish *last;
+	struct autoscale_request *last;
 	size_t old = 0;
 
-	while (old < w->wishes.n && w->wishes.v[old].at_ns < now_ns - span_ns)
+	while (old < w->requests.n && w->requests.v[old].at_ns < now_ns - span_ns)
 		old++;
 	if (old)
-		wishes_drop(w, 0, old);
-	while (w->wishes.n) {
-		last = &w->wishes.v[w->wishes.n - 1];
+		requests_drop(w, 0, old);
+	while (w->requests.n) {
+		last = &w->requests.v[w->requests.n - 1];
 		if (w->smallest ? last->wanted < wanted : last->wanted > wanted)
 			break;
-		w->wishes.n--;
+		w->requests.n--;
 	}
-	*LIST_ADD(&w->wishes) = (struct autoscale_wish){now_ns, wanted};
+	*LIST_ADD(&w->requests) = (struct autoscale_request){now_ns, wanted};
 }
 
 uint64_t autoscale_window_bound(const struct autoscale_window *w)
 {
-	return w->wishes.v[0].wanted;
+	return w->requests.v[0].wanted;
 }
 
 int64_t autoscale_window_until(const struct autoscale_window *w, int64_t span_ns, uint64_t replicas)
 {
 	int64_t ret = 0;
 
-	LIST_EACH (wish, &w->wishes)
-		if (wish->wanted >= replicas)
-			ret = wish->at_ns + span_ns;
+	LIST_EACH (request, &w->requests)
+		if (request->wanted >= replicas)
+			ret = request->at_ns + span_ns;
 	return ret;
 }
 
 void autoscale_window_clear(struct autoscale_window *w)
 {
-	free(w->wishes.v);
-	w->wishes.v = NULL;
-	w->wishes.n = 0;
+	free(w->requests.v);
+	w->requests.v = NULL;
+	w->requests.n = 0;
 }

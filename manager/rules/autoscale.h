@@ -2,7 +2,7 @@
  * How many replicas a service should have: the arithmetic of the Kubernetes Horizontal Pod
  * Autoscaler ("Algorithm details", kubernetes.io/docs/tasks/run-application/
  * horizontal-pod-autoscale), and its stabilisation windows. Pure: time and what was measured are
- * given. Called by core_autoscale.
+ * given. Called by controller_autoscale.
  */
 #pragma once
 
@@ -16,7 +16,7 @@ struct autoscale_tally {
 	uint64_t missing; /* that run and are not known */
 };
 
-struct autoscale_look {
+struct autoscale_evaluate {
 	uint64_t replicas;
 	struct autoscale_tally tally[AUTOSCALE_KINDS]; /* of kinds that are targets */
 };
@@ -34,20 +34,21 @@ void autoscale_tally_add(struct autoscale_tally *t, int64_t value);
  * Upwards, tasks that are coming or missing count as idle; downwards what is coming does not count,
  * and what is missing forbids it. One verdict at most doubles the service, or adds four.
  */
-void autoscale_judge(const struct autoscale *a, const struct autoscale_look *l,
-		     struct autoscale_verdict *ret);
+void autoscale_assess(const struct autoscale *a, const struct autoscale_evaluate *l,
+		      struct autoscale_verdict *ret);
 
 /*
  * The largest of what was wanted within a span of time, or with `smallest` the smallest. Only what
  * can still become it is kept.
  */
-struct autoscale_wish {
+struct autoscale_request {
 	int64_t at_ns;
 	uint64_t wanted;
 };
 struct autoscale_window {
 	bool smallest;
-	LIST_OF(struct autoscale_wish) wishes; /* the oldest first, each outdone by those before */
+	LIST_OF(struct autoscale_request)
+	requests; /* the oldest first, each outdone by those before */
 };
 void autoscale_window_add(struct autoscale_window *w, int64_t span_ns, int64_t now_ns,
 			  uint64_t wanted);

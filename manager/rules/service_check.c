@@ -57,7 +57,7 @@ static int resources_check(const struct resources *r, const char *which, struct 
 			       "invalid pids value %" PRId64 " in %s: must not be "
 			       "negative",
 			       r->pids, which);
-	return generics_wish_check(&r->generic, e) < 0 ? err_wrap(e, "%s", which) : 0;
+	return generics_request_check(&r->generic, e) < 0 ? err_wrap(e, "%s", which) : 0;
 }
 
 static int restart_check(const struct restart_policy *p, struct err *e)
@@ -249,7 +249,7 @@ int service_spec_check(const struct service_spec *spec, struct err *e)
 	rc = ports_check(spec, e);
 	if (rc < 0)
 		return rc;
-	rc = front_labels_check(&spec->labels, e);
+	rc = frontend_labels_check(&spec->labels, e);
 	if (rc < 0)
 		return rc;
 	rc = schedule_check(spec, e);

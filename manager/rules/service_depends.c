@@ -246,7 +246,7 @@ int service_depends_check(const struct store *view, const struct service_spec *s
 	return rc;
 }
 
-void service_depends_look(const struct store *s, const struct service *svc, struct buf *why)
+void service_depends_evaluate(const struct store *s, const struct service *svc, struct buf *why)
 {
 	struct depends d = {0};
 	struct err e = ERR_INIT;

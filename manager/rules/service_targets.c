@@ -15,14 +15,14 @@ static void template_keep(struct service *s, const struct service *old, const st
 
 	if (!t || service_template_fit(s, t) != TEMPLATE_DIFFERS)
 		return;
-	before = front_kept(old, t->template_version);
+	before = frontend_kept(old, t->template_version);
 	kept.template_version = t->template_version;
 	LIST_EACH (p, &s->spec.endpoint->ports) {
 		const struct port_config *had =
-			front_port_find(before->ports.v, before->ports.n, p);
+			frontend_port_find(before->ports.v, before->ports.n, p);
 
 		if (!had)
-			had = front_port_find(old->endpoint.ports.v, old->endpoint.ports.n, p);
+			had = frontend_port_find(old->endpoint.ports.v, old->endpoint.ports.n, p);
 		if (had && had->target != p->target && kept.ports.n < *room)
 			*LIST_ADD(&kept.ports) = (struct port_config){.protocol = p->protocol,
 								      .published = p->published,
@@ -54,7 +54,8 @@ void service_targets_change(struct service *s, const struct store *view)
 			template_keep(s, old, t, &room);
 	/* The allocator would do this a write later, which is too late for a rollback. */
 	LIST_EACH (p, &s->endpoint.ports) {
-		const struct port_config *now = front_port_find(asked->ports.v, asked->ports.n, p);
+		const struct port_config *now =
+			frontend_port_find(asked->ports.v, asked->ports.n, p);
 
 		if (now)
 			p->target = now->target;

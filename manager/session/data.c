@@ -30,21 +30,21 @@ struct data_link {
 };
 
 /* A stream that has not said what it is for, or another manager's link to this one. */
-struct data_guest {
+struct data_pending_stream {
 	struct data_broker *broker; /* NULL: let go */
 	struct stream *stream;
 	bool manager;
 	LIST_OF(struct data_request) asks; /* of that manager, for nodes in session here */
-	struct data_guest *prev, *next;
+	struct data_pending_stream *prev, *next;
 };
 
 struct data_broker {
 	struct manager *manager;
 	struct stream_hub *hub;
 	uint64_t last_id;
-	struct data_ask *asks;
+	struct data_open_request *asks;
 	struct data_link *links;
-	struct data_guest *guests;
+	struct data_pending_stream *pending_streams;
 	bool closing;
 	void (*done)(void *arg);
 	void *done_arg;
@@ -81,8 +81,8 @@ static void link_open(struct stream *s, void *data)
 	struct data_link *l = data;
 
 	l->open = true;
-	for (struct data_ask *a = l->broker->asks; a; a = a->next)
-		data_message_send(s, DATA_ASK, &a->request);
+	for (struct data_open_request *a = l->broker->asks; a; a = a->next)
+		data_message_send(s, DATA_OPEN_REQUEST, &a->request);
 }
 
 static void link_recv(struct stream *s, const struct frame_view *f, void *data)
@@ -186,7 +186,7 @@ static void own_address(struct data_broker *b, struct data_request *r)
 	str_set(&r->addr, n && n->manager ? str_or_empty(n->manager->addr) : "");
 }
 
-void data_ask(struct data_broker *b, struct data_ask *a)
+void data_open_request(struct data_broker *b, struct data_open_request *a)
 {
 	uint8_t bytes[TICKET_BYTES];
 	char hex[2 * TICKET_BYTES + 1];
@@ -206,10 +206,10 @@ void data_ask(struct data_broker *b, struct data_ask *a)
 	}
 	links_sync(b);
 	dispatcher_data(dispatcher_of(b), a->request.node, &a->request);
-	data_tell(b, DATA_ASK, &a->request);
+	data_tell(b, DATA_OPEN_REQUEST, &a->request);
 }
 
-void data_ask_done(struct data_broker *b, struct data_ask *a)
+void data_request_done(struct data_broker *b, struct data_open_request *a)
 {
 	if (a->open) {
 		data_tell(b, DATA_DROP, &a->request);
@@ -226,10 +226,10 @@ void data_ask_done(struct data_broker *b, struct data_ask *a)
 
 void data_session_open(struct data_broker *b, const char *node)
 {
-	for (struct data_ask *a = b->asks; a; a = a->next)
+	for (struct data_open_request *a = b->asks; a; a = a->next)
 		if (*a->request.ticket && strcmp(a->request.node, node) == 0)
 			dispatcher_data(dispatcher_of(b), node, &a->request);
-	for (struct data_guest *g = b->guests; g; g = g->next)
+	for (struct data_pending_stream *g = b->pending_streams; g; g = g->next)
 		LIST_EACH (r, &g->asks)
 			if (strcmp(r->node, node) == 0)
 				dispatcher_data(dispatcher_of(b), node, r);
@@ -237,29 +237,29 @@ void data_session_open(struct data_broker *b, const char *node)
 
 /* ---- Those who come ---- */
 
-static void guest_unlink(struct data_guest *g)
+static void pending_stream_unlink(struct data_pending_stream *g)
 {
 	if (!g->broker)
 		return;
 	if (g->prev)
 		g->prev->next = g->next;
 	else
-		g->broker->guests = g->next;
+		g->broker->pending_streams = g->next;
 	if (g->next)
 		g->next->prev = g->prev;
 	g->broker = NULL;
 }
 
-static void guest_free(struct data_guest *g)
+static void pending_stream_free(struct data_pending_stream *g)
 {
-	guest_unlink(g);
+	pending_stream_unlink(g);
 	LIST_EACH (r, &g->asks)
 		table_done(&data_request_table, r);
 	free(g->asks.v);
 	free(g);
 }
 
-static void guest_drop(struct data_guest *g, uint64_t id)
+static void pending_stream_drop(struct data_pending_stream *g, uint64_t id)
 {
 	for (size_t i = 0; i < g->asks.n; i++) {
 		if (g->asks.v[i].id != id)
@@ -270,7 +270,7 @@ static void guest_drop(struct data_guest *g, uint64_t id)
 	}
 }
 
-static void guest_asks(struct data_guest *g, const struct frame_view *f)
+static void pending_stream_requests(struct data_pending_stream *g, const struct frame_view *f)
 {
 	struct data_request r = {0};
 
@@ -278,8 +278,8 @@ static void guest_asks(struct data_guest *g, const struct frame_view *f)
 		stream_close(g->stream, -EPROTO, "only a manager may ask for other nodes' data");
 		return;
 	}
-	guest_drop(g, r.id);
-	if (f->type == DATA_DROP || !r.node || g->asks.n >= LIMIT_DATA_ASKS) {
+	pending_stream_drop(g, r.id);
+	if (f->type == DATA_DROP || !r.node || g->asks.n >= LIMIT_DATA_REQUESTS) {
 		table_done(&data_request_table, &r);
 		return;
 	}
@@ -295,13 +295,13 @@ static bool ticket_is(const char *ticket, const char *is)
 	return n > 0 && strlen(ticket) == n && secret_equal(ticket, is, n);
 }
 
-static void guest_ticket(struct data_guest *g, const struct frame_view *f)
+static void pending_stream_ticket(struct data_pending_stream *g, const struct frame_view *f)
 {
 	struct stream *s = g->stream;
 	struct data_broker *b = g->broker;
 	const char *node = stream_peer(s)->node_id;
 	struct data_ticket t = {0};
-	struct data_ask *a = b->asks;
+	struct data_open_request *a = b->asks;
 
 	if (tlv_read(&data_ticket_table, f->payload, f->len, &t, NULL) < 0)
 		t = (struct data_ticket){0};
@@ -314,55 +314,56 @@ static void guest_ticket(struct data_guest *g, const struct frame_view *f)
 		return;
 	}
 	str_set(&a->request.ticket, "");
-	guest_free(g);
+	pending_stream_free(g);
 	a->taken(a, s);
 }
 
-static void guest_recv(struct stream *s, const struct frame_view *f, void *data)
+static void pending_stream_recv(struct stream *s, const struct frame_view *f, void *data)
 {
-	struct data_guest *g = data;
+	struct data_pending_stream *g = data;
 
 	if (!g->broker)
 		return;
 	if (f->type == DATA_TICKET)
-		guest_ticket(g, f);
-	else if (f->type == DATA_ASK || f->type == DATA_DROP)
-		guest_asks(g, f);
+		pending_stream_ticket(g, f);
+	else if (f->type == DATA_OPEN_REQUEST || f->type == DATA_DROP)
+		pending_stream_requests(g, f);
 	else
 		stream_close(s, -EPROTO, "a ticket was expected");
 }
 
-static void guest_closed(struct stream *s, const struct err *why, void *data)
+static void pending_stream_closed(struct stream *s, const struct err *why, void *data)
 {
 	(void)s;
 	(void)why;
-	guest_free(data);
+	pending_stream_free(data);
 }
 
-static unsigned guests_of(const struct data_broker *b, const char *node)
+static unsigned pending_streams_of(const struct data_broker *b, const char *node)
 {
 	unsigned n = 0;
 
-	for (const struct data_guest *g = b->guests; g; g = g->next)
+	for (const struct data_pending_stream *g = b->pending_streams; g; g = g->next)
 		n += strcmp(stream_peer(g->stream)->node_id, node) == 0;
 	return n;
 }
 
 void data_accept(struct data_broker *b, struct stream *s, bool manager)
 {
-	static const struct stream_ops ops = {.recv = guest_recv, .closed = guest_closed};
-	struct data_guest *g = xcalloc(1, sizeof *g);
-	unsigned same = guests_of(b, stream_peer(s)->node_id);
+	static const struct stream_ops ops = {.recv = pending_stream_recv,
+					      .closed = pending_stream_closed};
+	struct data_pending_stream *g = xcalloc(1, sizeof *g);
+	unsigned same = pending_streams_of(b, stream_peer(s)->node_id);
 
 	g->broker = b;
 	g->stream = s;
 	g->manager = manager;
-	g->next = b->guests;
+	g->next = b->pending_streams;
 	if (g->next)
 		g->next->prev = g;
-	b->guests = g;
+	b->pending_streams = g;
 	stream_start(s, &ops, g);
-	if (same >= LIMIT_DATA_GUESTS)
+	if (same >= LIMIT_DATA_PENDING_STREAMS)
 		stream_close(s, -EBUSY, "too many streams of this node wait without a ticket");
 }
 
@@ -380,10 +381,10 @@ void data_broker_close(struct data_broker *b, void (*done)(void *arg), void *arg
 	b->closing = true;
 	b->done = done;
 	b->done_arg = arg;
-	while (b->guests) {
-		struct data_guest *g = b->guests;
+	while (b->pending_streams) {
+		struct data_pending_stream *g = b->pending_streams;
 
-		guest_unlink(g);
+		pending_stream_unlink(g);
 		stream_close(g->stream, -EAGAIN, "the manager stops");
 	}
 	for (struct data_link *l = b->links; l; l = l->next)

@@ -21,17 +21,17 @@ void data_accept(struct data_broker *b, struct stream *s, bool manager);
 void data_session_open(struct data_broker *b, const char *node);
 
 /* Something asked of a node; the asker's, who fills in request.node and what it is about. */
-struct data_ask {
+struct data_open_request {
 	struct data_request request;
 	/*
 	 * The node has come: the asker owns the stream, by stream_start() from within. The ticket
-	 * is used up; data_ask() again makes a new one.
+	 * is used up; data_open_request() again makes a new one.
 	 */
-	void (*taken)(struct data_ask *a, struct stream *s);
-	struct data_ask *prev, *next; /* the broker's */
+	void (*taken)(struct data_open_request *a, struct stream *s);
+	struct data_open_request *prev, *next; /* the broker's */
 	bool open;
 };
 /* Asks, or asks anew. */
-void data_ask(struct data_broker *b, struct data_ask *a);
+void data_open_request(struct data_broker *b, struct data_open_request *a);
 /* Nothing is waited for any more; request is freed. Allowed at any time. */
-void data_ask_done(struct data_broker *b, struct data_ask *a);
+void data_request_done(struct data_broker *b, struct data_open_request *a);

@@ -105,7 +105,7 @@ void dispatcher_data(struct dispatcher *d, const char *node, const struct data_r
 		session_send(s, SESSION_DATA, &data_request_table, r);
 }
 
-void dispatcher_tell(struct dispatcher *d, const char *node, struct frame *f)
+void dispatcher_send(struct dispatcher *d, const char *node, struct frame *f)
 {
 	struct session *s = node ? dispatcher_session_of(d, node) : d->sessions;
 
@@ -401,7 +401,7 @@ static void session_closed(struct stream *stream, const struct err *why, void *d
 	(void)stream;
 	if (s->dispatcher) {
 		log_debug("the session of node %s has ended: %s", s->node, err_text(why));
-		session_host_ask(s);
+		session_host_request(s);
 		session_detach(s);
 	}
 	free(s);

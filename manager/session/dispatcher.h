@@ -22,7 +22,7 @@ bool dispatcher_has(struct dispatcher *d, const char *node);
 /* Tells a node what it is asked for, if its agent is in session here (model/wire/data.h). */
 void dispatcher_data(struct dispatcher *d, const char *node, const struct data_request *r);
 /* Sends a frame that may be lost to a node that is in session here; NULL: to all of them. */
-void dispatcher_tell(struct dispatcher *d, const char *node, struct frame *f);
+void dispatcher_send(struct dispatcher *d, const char *node, struct frame *f);
 
 /* A FORWARD_DRAINING or FORWARD_TRACING note of another manager. */
 void dispatcher_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f);

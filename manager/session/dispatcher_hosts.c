@@ -11,7 +11,7 @@
 
 #define LOOKS_A_ROUND 4 /* in which each session's host is looked at once */
 #define CLOSELY_MS 1000 /* that a silent host is asked again and again before it counts */
-#define ASK_TIMEOUT_MS 900
+#define REQUEST_TIMEOUT_MS 900
 #define GONE_BEATS 4 /* after which the beats have told whether a node is down */
 #define MANAGER_WATCH_MS 5000
 #define ANY_PORT 2377 /* whether something listens there does not matter */
@@ -31,7 +31,7 @@ static void session_listen(struct session *s, uint64_t now, bool alert)
 	    (!s->silent_from_ms && !alert && (s->serial + d->looks) % LOOKS_A_ROUND != 0))
 		return;
 	ms = stream_silence_ms(s->stream);
-	if (ms < LIVENESS_DOUBT_MS) {
+	if (ms < LIVENESS_SUSPECT_MS) {
 		s->silent_from_ms = 0;
 	} else if (!s->silent_from_ms) {
 		s->silent_from_ms = now;
@@ -41,11 +41,11 @@ static void session_listen(struct session *s, uint64_t now, bool alert)
 		return;
 	d->alert = true;
 	if (now - s->silent_from_ms < CLOSELY_MS)
-		ms = LIVENESS_DOUBT_MS;
+		ms = LIVENESS_SUSPECT_MS;
 	liveness_silent(d->liveness, s->node, ms);
 }
 
-void session_host_ask(struct session *s)
+void session_host_request(struct session *s)
 {
 	const struct cluster *c = store_cluster(manager_store(s->dispatcher->manager));
 	const char *from = stream_peer(s->stream)->address, *port = strrchr(from, ':');
@@ -122,15 +122,15 @@ static void question_answered(enum stream_presence found, void *data)
 	free(q);
 }
 
-static void *question_ask(void *arg, const char *node, const char *address)
+static void *question_request(void *arg, const char *node, const char *address)
 {
 	struct dispatcher *d = arg;
 	struct question *q = xcalloc(1, sizeof *q);
 
 	q->dispatcher = d;
 	(void)snprintf(q->node, sizeof q->node, "%s", node);
-	q->probe = stream_probe(manager_hub(d->manager), address, ASK_TIMEOUT_MS, question_answered,
-				q);
+	q->probe = stream_probe(manager_hub(d->manager), address, REQUEST_TIMEOUT_MS,
+				question_answered, q);
 	if (q->probe)
 		return q;
 	free(q);
@@ -169,7 +169,7 @@ void dispatcher_hosts_init(struct dispatcher *d)
 {
 	const struct hosts_config config = {.world = manager_world(d->manager),
 					    .arg = d,
-					    .ask = question_ask,
+					    .ask = question_request,
 					    .cancel = question_cancel,
 					    .silent = host_silent};
 

@@ -127,7 +127,7 @@ void dispatcher_trace_noted(struct dispatcher *d, bool from_leader, const struct
 void dispatcher_hosts_init(struct dispatcher *d);
 void dispatcher_hosts_look(struct dispatcher *d);
 /* Its agent is gone; its host may be as well. */
-void session_host_ask(struct session *s);
+void session_host_request(struct session *s);
 /* The agent leaves the swarm; it is told once that is stored (dispatcher_leave.c). */
 void session_leaves(struct session *s);
 void session_leave_clear(struct session *s);

@@ -1,14 +1,14 @@
 /*
- * Leases (model/swarm/lease.h) in a session: the agent's wishes go to the leader under the name of the
- * session's node, and it is told what the store has for that node. See dispatcher_impl.h.
+ * Leases (model/swarm/lease.h) in a session: the agent's wishes go to the leader under the name of
+ * the session's node, and it is told what the store has for that node. See dispatcher_impl.h.
  */
 #include <string.h>
 
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
 
-static void wishes_stored(void *arg, int status, const struct control_answer *answer,
-			  const struct err *e)
+static void requests_stored(void *arg, int status, const struct control_answer *answer,
+			    const struct err *e)
 {
 	struct session *s = arg;
 
@@ -30,14 +30,14 @@ void session_leases_read(struct session *s, const struct frame_view *f)
 
 	if (!s->opened || s->leases.call)
 		return;
-	if (tlv_read(&lease_wishes_table, f->payload, f->len, &r.wishes, NULL) < 0 ||
-	    lease_wishes_check(&r.wishes, NULL) < 0) {
+	if (tlv_read(&lease_requests_table, f->payload, f->len, &r.requests, NULL) < 0 ||
+	    lease_requests_check(&r.requests, NULL) < 0) {
 		stream_close(s->stream, -EPROTO, "a damaged message");
 	} else {
-		s->leases.asked = r.wishes.sequence;
-		s->leases.call = manager_control(s->dispatcher->manager, &r, wishes_stored, s);
+		s->leases.asked = r.requests.sequence;
+		s->leases.call = manager_control(s->dispatcher->manager, &r, requests_stored, s);
 	}
-	table_done(&lease_wishes_table, &r.wishes);
+	table_done(&lease_requests_table, &r.requests);
 }
 
 void session_lease_changed(struct dispatcher *d, const struct lease *l)

@@ -1,6 +1,6 @@
 /*
- * Passes a trace's questions and answers (model/wire/trace.h) from one node to another. The sender's
- * manager judges them, and none remembers them. See dispatcher_impl.h.
+ * Passes a trace's questions and answers (model/wire/trace.h) from one node to another. The
+ * sender's manager judges them, and none remembers them. See dispatcher_impl.h.
  */
 #include <string.h>
 
@@ -15,7 +15,7 @@ static void trace_note_route(struct dispatcher *d, const char *to, bool from_lea
 	if (dispatcher_has(d, to)) {
 		auto_frame *f = frame_copy(SESSION_TRACE, p, n);
 
-		dispatcher_tell(d, to, f);
+		dispatcher_send(d, to, f);
 	} else if (!from_leader && manager_is_leading(d->manager)) {
 		forward_note_followers(manager_forward(d->manager), FORWARD_TRACING, p, n);
 	} else if (!from_leader) {

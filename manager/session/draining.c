@@ -159,7 +159,7 @@ static uint64_t version_everywhere(struct draining *g)
 static bool task_needs_draining(const struct store *s, const struct task *t)
 {
 	return t && task_is_leaving(t) &&
-	       task_has_front(store_service(s, str_or_empty(t->service)), t);
+	       task_has_frontend(store_service(s, str_or_empty(t->service)), t);
 }
 
 static struct held_task *held_add(struct draining *g, const struct object *o)
@@ -213,8 +213,8 @@ static uint32_t node_drain_ms(const struct store *s, const char *node)
 	for (store_walk_node_tasks(&w, s, node); (t = store_walk_next(&w));) {
 		const struct service *svc = store_service(s, str_or_empty(t->service));
 
-		if (!task_is_over(t) && task_has_front(svc, t))
-			ns = MAX_OF(ns, front_drain_ns(svc));
+		if (!task_is_over(t) && task_has_frontend(svc, t))
+			ns = MAX_OF(ns, frontend_drain_ns(svc));
 	}
 	return (uint32_t)MIN_OF(ns / NS_PER_MS, (int64_t)LIMIT_WITHDRAW_DRAIN_MS);
 }
@@ -260,7 +260,8 @@ static bool held_is_due(struct draining *g, struct held_task *h, const struct ta
 			  out ? "all" : "some", (int)(now - h->since_ms));
 	}
 	due = h->out_ms +
-	      (uint64_t)(front_drain_ns(store_service(draining_store(g), t->service)) / NS_PER_MS);
+	      (uint64_t)(frontend_drain_ns(store_service(draining_store(g), t->service)) /
+			 NS_PER_MS);
 	if (now < due)
 		draining_within(g, due - now);
 	return now >= due;
@@ -295,7 +296,7 @@ static bool held_tasks_look(struct draining *g)
 
 /* Notes: a follower's go to the leader, which passes them on to all. */
 
-static void draining_ask(struct draining *g, bool waits)
+static void draining_request(struct draining *g, bool waits)
 {
 	uint64_t now = draining_now_ms(g);
 
@@ -357,7 +358,7 @@ static void draining_step(struct world_timer *t)
 	if (manager_is_leading(g->config.manager))
 		g->heard_ms = draining_now_ms(g);
 	g->config.collect(g->config.arg);
-	draining_ask(g, held_tasks_look(g));
+	draining_request(g, held_tasks_look(g));
 	draining_note_send(g);
 	if (g->tasks || g->tell_all)
 		draining_within(g, DRAINING_AGAIN_MS);

@@ -12,9 +12,9 @@
 #include "base/stream/stream.h"
 #include "manager/session/liveness.h"
 
-#define ASK_MS 1000       /* between two questions */
-#define ASK_AFTER_MS 1200 /* of silence, in which a kernel on a stream would have answered */
-#define ASKED_LEAST 2     /* questions without an answer before silence means something */
+#define REQUEST_MS 1000       /* between two questions */
+#define REQUEST_AFTER_MS 1200 /* of silence, in which a kernel on a stream would have answered */
+#define ASKED_LEAST 2         /* questions without an answer before silence means something */
 
 struct host {
 	char node[ID_CLUSTER_LEN + 1];
@@ -99,7 +99,7 @@ bool hosts_answers(const struct hosts *h, const char *node)
 {
 	const struct host *host = hosts_host_find(h, node);
 
-	return host && host->answered_ms && hosts_now_ms(h) - host->answered_ms < ASK_AFTER_MS;
+	return host && host->answered_ms && hosts_now_ms(h) - host->answered_ms < REQUEST_AFTER_MS;
 }
 
 void hosts_answered(struct hosts *h, const char *node, bool asked, bool answered)
@@ -121,8 +121,8 @@ static void host_look(struct hosts *h, struct host *host)
 {
 	uint64_t now = hosts_now_ms(h);
 
-	if (!host->asked && !host->mute && now - host->answered_ms >= ASK_AFTER_MS &&
-	    (!host->asked_ms || now - host->asked_ms >= ASK_MS)) {
+	if (!host->asked && !host->mute && now - host->answered_ms >= REQUEST_AFTER_MS &&
+	    (!host->asked_ms || now - host->asked_ms >= REQUEST_MS)) {
 		host->asked_ms = now;
 		host->asked = h->config.ask(h->config.arg, host->node, host->address);
 	}
@@ -130,7 +130,7 @@ static void host_look(struct hosts *h, struct host *host)
 		h->config.silent(h->config.arg, host->node, now - host->answered_ms);
 	else if (host->unanswered > 0)
 		h->config.silent(h->config.arg, host->node,
-				 MIN_OF(now - host->answered_ms, (uint64_t)LIVENESS_DOUBT_MS));
+				 MIN_OF(now - host->answered_ms, (uint64_t)LIVENESS_SUSPECT_MS));
 }
 
 void hosts_look(struct hosts *h)

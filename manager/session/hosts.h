@@ -24,7 +24,7 @@ struct hosts_config {
 	void *(*ask)(void *arg, const char *node, const char *address);
 	void (*cancel)(void *arg, void *asked);
 	/*
-	 * This host has answered nothing for `ms`, of at most LIVENESS_DOUBT_MS as long as only
+	 * This host has answered nothing for `ms`, of at most LIVENESS_SUSPECT_MS as long as only
 	 * one question was in vain.
 	 */
 	void (*silent)(void *arg, const char *node, uint64_t ms);

@@ -31,11 +31,11 @@ struct seen {
 	bool reported;                /* to the leader since its last beat */
 	char via[ID_CLUSTER_LEN + 1]; /* the manager that has heard of it last; "": not said */
 	uint64_t silent_ms;   /* when its host was last said to be silent; 0: not since it beat */
-	uint64_t doubt_ms;    /* the same, of one that has been so for a moment only */
+	uint64_t suspect_ms;  /* the same, of one that has been so for a moment only */
 	uint64_t present_ms;  /* when another manager last said that its host answers; 0: never */
 	uint64_t reported_ms; /* of a manager: when its latest report arrived */
 	bool excused;         /* its manager has stopped reporting since it was last heard of */
-	bool silence_due, doubt_due; /* to be told to the leader */
+	bool silence_due, suspect_due; /* to be told to the leader */
 	int64_t down_ns; /* since when it is down, by the leader's time; 0 while it is not */
 	UT_hash_handle hh;
 };
@@ -45,7 +45,7 @@ struct look {
 	char after[ID_CLUSTER_LEN + 1]; /* the node that was looked at last; "": none yet */
 	struct strs lost, orphans;      /* nodes without heartbeats; down for a day */
 	struct strs silent;             /* their hosts answer nobody */
-	size_t doubted, others;         /* of all that are not down, but for this one */
+	size_t suspected, others;       /* of all that are not down, but for this one */
 };
 
 struct liveness {
@@ -56,9 +56,9 @@ struct liveness {
 	uint64_t led_until_ms;        /* 0: it does still */
 	struct world_timer timer;
 	struct stall_watch stall;
-	uint64_t since_ms; /* of the leader: heartbeats are counted from here */
-	bool soon;         /* the timer fires for something that does not wait */
-	bool deaf;         /* most hosts are silent, or were when it began */
+	uint64_t since_ms;   /* of the leader: heartbeats are counted from here */
+	bool soon;           /* the timer fires for something that does not wait */
+	bool self_suspected; /* most hosts are silent, or were when it began */
 	struct look look;
 	struct manager_call *losing, *orphaning; /* requests on their way */
 };
@@ -128,9 +128,9 @@ static void timer_soon(struct liveness *l)
 static void heard(struct liveness *l, struct seen *s, const char *via)
 {
 	s->at_ms = liveness_now_ms(l);
-	s->silent_ms = s->doubt_ms = 0;
+	s->silent_ms = s->suspect_ms = 0;
 	s->excused = false;
-	s->silence_due = s->doubt_due = false;
+	s->silence_due = s->suspect_due = false;
 	(void)snprintf(s->via, sizeof s->via, "%s", str_or_empty(via));
 }
 
@@ -159,16 +159,16 @@ void liveness_silent(struct liveness *l, const char *node, uint64_t ms)
 	struct seen *s = seen_get(l, node);
 	bool mine = strcmp(s->via, manager_self(l->manager)) == 0, sure = ms >= silence_ms(l);
 
-	if (!n || n->status.state == NODE_DOWN || ms < LIVENESS_DOUBT_MS)
+	if (!n || n->status.state == NODE_DOWN || ms < LIVENESS_SUSPECT_MS)
 		return;
-	if (!s->silent_ms && !s->doubt_ms && !s->silence_due && !s->doubt_due)
+	if (!s->silent_ms && !s->suspect_ms && !s->silence_due && !s->suspect_due)
 		log_debug("node %s is in doubt: its host has answered nothing for %" PRIu64 " ms",
 			  node, ms);
 	if (!l->leading) {
 		s->silence_due = mine && sure;
-		s->doubt_due = mine && !sure;
+		s->suspect_due = mine && !sure;
 	} else if (mine || !s->at_ms || strcmp(s->via, node) == 0) {
-		*(sure ? &s->silent_ms : &s->doubt_ms) = liveness_now_ms(l);
+		*(sure ? &s->silent_ms : &s->suspect_ms) = liveness_now_ms(l);
 	}
 	if (sure || mine)
 		timer_soon(l);
@@ -206,10 +206,10 @@ void liveness_report(struct liveness *l, const struct control_request *r)
 			s->silent_ms = liveness_now_ms(l);
 		timer_soon(l);
 	}
-	STRS_EACH (node, &r->doubted) {
+	STRS_EACH (node, &r->suspected) {
 		s = seen_via(l, node, via);
 		if (s)
-			s->doubt_ms = liveness_now_ms(l);
+			s->suspect_ms = liveness_now_ms(l);
 	}
 	STRS_EACH (node, &r->present)
 		if (strlen(node) == ID_CLUSTER_LEN)
@@ -227,9 +227,9 @@ static void report_send(struct liveness *l)
 	HASH_ITER (hh, l->seen, s, next) {
 		if (s->silence_due)
 			strs_add(&r.silent, s->node);
-		if (s->doubt_due)
-			strs_add(&r.doubted, s->node);
-		s->silence_due = s->doubt_due = false;
+		if (s->suspect_due)
+			strs_add(&r.suspected, s->node);
+		s->silence_due = s->suspect_due = false;
 		if (!s->reported) {
 			/* Not what beat here last while this manager led. */
 			if (liveness_now_ms(l) - s->at_ms <= LOST_BEATS * liveness_beat_ms(l))
@@ -240,11 +240,11 @@ static void report_send(struct liveness *l)
 			free(s);
 		}
 	}
-	if (r.ids.n || r.silent.n || r.doubted.n)
+	if (r.ids.n || r.silent.n || r.suspected.n)
 		(void)manager_control(l->manager, &r, NULL, NULL);
 	strs_done(&r.ids);
 	strs_done(&r.silent);
-	strs_done(&r.doubted);
+	strs_done(&r.suspected);
 }
 
 /* Returns whether the node's heartbeats go to another manager, which has stopped reporting. */
@@ -277,10 +277,10 @@ static bool is_fresh(struct liveness *l, uint64_t at_ms)
 	return at_ms && liveness_now_ms(l) - at_ms <= SILENCE_LASTS_MS;
 }
 
-static bool in_doubt(struct liveness *l, const struct seen *s)
+static bool is_suspect(struct liveness *l, const struct seen *s)
 {
 	return s && !is_fresh(l, s->present_ms) &&
-	       (is_fresh(l, s->silent_ms) || is_fresh(l, s->doubt_ms));
+	       (is_fresh(l, s->silent_ms) || is_fresh(l, s->suspect_ms));
 }
 
 static bool liveness_is_other(struct liveness *l, const struct node *n)
@@ -296,9 +296,9 @@ static void silence_count(struct liveness *l, const struct node *n, const struct
 	if (!liveness_is_other(l, n))
 		return;
 	look->others++;
-	if (!in_doubt(l, s))
+	if (!is_suspect(l, s))
 		return;
-	look->doubted++;
+	look->suspected++;
 	if (is_fresh(l, s->silent_ms))
 		strs_add(&look->silent, n->o.id);
 }
@@ -314,8 +314,8 @@ static size_t unheard(struct liveness *l)
 	store_walk_kind(&w, manager_store(l->manager), KIND_NODE);
 	while ((n = store_walk_next(&w))) {
 		s = liveness_is_other(l, n) ? seen_find(l, n->o.id) : NULL;
-		if (s && !is_fresh(l, s->present_ms) && !in_doubt(l, s))
-			found += in_doubt(l, seen_find(l, s->via));
+		if (s && !is_fresh(l, s->present_ms) && !is_suspect(l, s))
+			found += is_suspect(l, seen_find(l, s->via));
 	}
 	return found;
 }
@@ -329,15 +329,15 @@ static size_t unheard(struct liveness *l)
 static void silence_judge(struct liveness *l)
 {
 	struct look *look = &l->look;
-	bool most = look->doubted * 2 > look->others;
+	bool most = look->suspected * 2 > look->others;
 
-	if (most && !l->deaf)
+	if (most && !l->self_suspected)
 		log_warn("%zu of %zu nodes do not answer: the fault is probably in this manager's "
 			 "own network; they count as down only when their heartbeats stop too",
-			 look->doubted, look->others);
-	l->deaf = most || (l->deaf && look->doubted > 0);
-	if (!look->silent.n || l->deaf || l->losing ||
-	    (look->doubted + unheard(l)) * 2 > look->others)
+			 look->suspected, look->others);
+	l->self_suspected = most || (l->self_suspected && look->suspected > 0);
+	if (!look->silent.n || l->self_suspected || l->losing ||
+	    (look->suspected + unheard(l)) * 2 > look->others)
 		return;
 	STRS_EACH (id, &look->silent) {
 		log_warn("node %s is down: its host does not answer", id);
@@ -508,9 +508,9 @@ void liveness_period_changed(struct liveness *l)
 }
 
 /* Leaders are mostly replaced because they have died. What runs there stays, for six beats. */
-static void predecessor_doubt(struct liveness *l)
+static void predecessor_suspect(struct liveness *l)
 {
-	struct control_request r = {.op = CONTROL_NODES_DOUBTED};
+	struct control_request r = {.op = CONTROL_NODES_SUSPECTED};
 	const struct seen *s = seen_find(l, l->led);
 
 	if (!l->led[0] || (s && s->at_ms >= l->led_until_ms))
@@ -535,7 +535,7 @@ void liveness_leading(struct liveness *l, bool leading)
 	l->since_ms = MAX_OF(liveness_now_ms(l), (uint64_t)1);
 	if (!leading)
 		return;
-	predecessor_doubt(l);
+	predecessor_suspect(l);
 	l->led[0] = '\0';
 }
 

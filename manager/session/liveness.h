@@ -15,7 +15,7 @@
 struct liveness;
 
 /* Of silence: from here on a host is in doubt, and counts when most of them are. */
-#define LIVENESS_DOUBT_MS 1800
+#define LIVENESS_SUSPECT_MS 1800
 
 struct liveness *liveness_new(struct manager *m);
 void liveness_free(struct liveness *l);

@@ -108,8 +108,8 @@ static void pin_job_nodes(struct resolution *r, bool managers, struct idset *ret
 	}
 }
 
-static void pin_job_ask(struct resolution *r, enum share_kind kind, const char *node,
-			const char *task)
+static void pin_job_request(struct resolution *r, enum share_kind kind, const char *node,
+			    const char *task)
 {
 	const struct pin_job *j = container_of(r, struct pin_job, resolution);
 	const struct container_spec *c = template_with_tag(j->pinning, j->template)->spec.container;
@@ -172,7 +172,7 @@ static const struct image_pin *pin_previous(const struct store *store, const str
 static struct pin_job *pin_job_get(struct pinning *p, const struct template *t,
 				   const char *platform, uint64_t check)
 {
-	static const struct resolution_ops ops = {.nodes = pin_job_nodes, .ask = pin_job_ask};
+	static const struct resolution_ops ops = {.nodes = pin_job_nodes, .ask = pin_job_request};
 	const struct store *store = manager_store(p->manager);
 	const struct task *unpinned;
 	struct pin_job *j;
@@ -266,8 +266,7 @@ static bool pin_job_step(struct pin_job *j, uint64_t now_ms)
 		return false;
 	}
 	pin = image_pins_find(&t->images, j->resolution.platform);
-	IDSET_EACH(id, &j->tasks)
-	{
+	IDSET_EACH (id, &j->tasks) {
 		const struct task *task = store_task(manager_store(p->manager), id->id);
 
 		if (task)
@@ -320,8 +319,7 @@ static void pinning_step(struct world_timer *timer)
 	}
 	if (p->jobs || p->changed.head)
 		world_timer_start(world, timer, TICK_MS);
-	IDSET_EACH(id, &p->changed)
-	{
+	IDSET_EACH (id, &p->changed) {
 		if (starts++ == STARTS_PER_STEP || !template_jobs_start(p, id->id))
 			break;
 		(void)idset_remove(&p->changed, id->id);

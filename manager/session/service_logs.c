@@ -26,7 +26,7 @@ struct queued {
 
 struct part {
 	struct service_logs *logs;
-	struct data_ask ask;
+	struct data_open_request ask;
 	char node[ID_CLUSTER_LEN + 1];
 	struct stream *stream;
 	struct queued *first, **last;
@@ -264,7 +264,7 @@ static void logs_part_closed(struct stream *s, const struct err *why, void *data
 	pump_soon(p->logs);
 }
 
-static void part_taken(struct data_ask *a, struct stream *s)
+static void part_taken(struct data_open_request *a, struct stream *s)
 {
 	static const struct stream_ops ops = {.recv = part_recv, .closed = logs_part_closed};
 	struct part *p = container_of(a, struct part, ask);
@@ -274,17 +274,17 @@ static void part_taken(struct data_ask *a, struct stream *s)
 	stream_start(s, &ops, p);
 }
 
-static void part_ask(struct part *p)
+static void part_request(struct part *p)
 {
 	p->again = false;
-	data_ask(manager_services(p->logs->manager)->data, &p->ask);
+	data_open_request(manager_services(p->logs->manager)->data, &p->ask);
 }
 
 static void part_free(struct part *p)
 {
 	if (p->stream)
 		stream_leave(TAKE_PTR(p->stream), -ECANCELED, "nobody reads the logs any more");
-	data_ask_done(manager_services(p->logs->manager)->data, &p->ask);
+	data_request_done(manager_services(p->logs->manager)->data, &p->ask);
 	while (p->first)
 		logs_queue_pop(p);
 	free(p);
@@ -399,7 +399,7 @@ static void task_later(struct service_logs *l, const struct task *t)
 	p = part_new(l, t->node);
 	p->caught_up = true; /* it begins now: nothing older of it is to be waited for */
 	logs_part_add(l, p, t);
-	part_ask(p);
+	part_request(p);
 }
 
 static void logs_on_changed(void *arg, const struct object *old, const struct object *cur)
@@ -477,7 +477,7 @@ static void logs_check_fire(struct world_timer *timer)
 		if (p->ended || p->stream)
 			continue;
 		if (p->again)
-			part_ask(p);
+			part_request(p);
 		if (!n || n->status.state == NODE_DOWN || now - p->asked_ms >= LIMIT_LOG_WAIT_MS)
 			p->missing = true;
 	}
@@ -519,7 +519,7 @@ struct service_logs *service_logs(struct manager *m, const char *service, const 
 	services->logs = l;
 	tasks_begin(l);
 	for (struct part *p = l->parts; p; p = p->next)
-		part_ask(p);
+		part_request(p);
 	/* A node that is known to be down is not waited for at all. */
 	world_timer_start(world_of(l), &l->timer, 0);
 	return l;

@@ -33,8 +33,8 @@ static void order_deliver(struct sharing *h, const struct share_order *o, const 
 	auto_frame *f = frame_copy(SESSION_SHARE, p, n);
 
 	LIST_EACH (source, &o->sources)
-		dispatcher_tell(d, str_or_empty(source->node), f);
-	dispatcher_tell(d, o->node, f);
+		dispatcher_send(d, str_or_empty(source->node), f);
+	dispatcher_send(d, o->node, f);
 }
 
 static void order_give(void *arg, const struct share_order *o)
@@ -147,7 +147,7 @@ static void report_track(struct sharing *h, struct share_report *r)
 
 	if (!n)
 		return;
-	if (r->state == SHARE_WANTS && !node_may_have(store, r->node, r->name.ref)) {
+	if (r->state == SHARE_PENDING && !node_may_have(store, r->node, r->name.ref)) {
 		order_registry(h, r);
 		r->state = SHARE_LACKS;
 	}
@@ -188,7 +188,7 @@ static void report_pass_on(struct sharing *h, struct share_report *r)
 	else if (tlv_write(&share_report_table, r, &bytes) == 0 &&
 		 forward_note_leader(manager_forward(h->manager), FORWARD_SHARING, bytes.p,
 				     bytes.len) == -ENOTSUP &&
-		 r->state == SHARE_WANTS)
+		 r->state == SHARE_PENDING)
 		order_registry(h, r);
 }
 

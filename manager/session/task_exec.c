@@ -23,7 +23,7 @@ static void task_exec_forget(struct task_execs *all, struct live **at)
 	world_timer_stop(world_of(all), &x->limit);
 	world_timer_stop(world_of(all), &x->soon);
 	live_stream_drop(x, -ECANCELED, "the manager stops");
-	data_ask_done(manager_services(all->manager)->data, &x->ask);
+	data_request_done(manager_services(all->manager)->data, &x->ask);
 	buf_done(&x->request);
 	buf_done(&x->in);
 	buf_done(&x->out);
@@ -183,7 +183,7 @@ int task_exec_start(struct task_exec *v, bool detach, uint32_t rows, uint32_t co
 	x->ask.request.node = xstrdup(x->v.node);
 	x->ask.request.task = xstrdup(x->v.task);
 	world_timer_start(world_of(x->all), &x->limit, LIMIT_EXEC_OPEN_MS);
-	data_ask(manager_services(x->all->manager)->data, &x->ask);
+	data_open_request(manager_services(x->all->manager)->data, &x->ask);
 	return 0;
 }
 

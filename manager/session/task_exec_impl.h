@@ -13,7 +13,7 @@ struct live {
 	struct buf request; /* its config as JSON, until its node has it */
 	uint32_t rows, cols;
 	bool detach;
-	struct data_ask ask;
+	struct data_open_request ask;
 	struct stream *stream;
 	const struct task_exec_ops *ops; /* NULL: nobody listens */
 	void *arg;
@@ -50,7 +50,7 @@ static inline const struct world *world_of(const struct task_execs *all)
 void live_init(struct live *x);
 void live_state_set(struct live *x, enum task_exec_state state);
 /* Its node has dialled. */
-void live_taken(struct data_ask *a, struct stream *s);
+void live_taken(struct data_open_request *a, struct stream *s);
 /* It has ended in another way than by itself. */
 void live_broken(struct live *x, int code, const char *why);
 void live_stream_drop(struct live *x, int code, const char *why);

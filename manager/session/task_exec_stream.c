@@ -38,7 +38,7 @@ static void live_ended(struct live *x)
 	if (x->v.state == TASK_EXEC_ENDED)
 		return;
 	world_timer_stop(world_of(x->all), &x->limit);
-	data_ask_done(manager_services(x->all->manager)->data, &x->ask);
+	data_request_done(manager_services(x->all->manager)->data, &x->ask);
 	live_state_set(x, TASK_EXEC_ENDED);
 	x->told = !opened;
 	buf_done(&x->in);
@@ -276,7 +276,7 @@ static void live_on_closed(struct stream *s, const struct err *why, void *data)
 	live_broken(x, -ENOTCONN, text);
 }
 
-void live_taken(struct data_ask *a, struct stream *s)
+void live_taken(struct data_open_request *a, struct stream *s)
 {
 	static const struct stream_ops ops = {.recv = live_on_recv, .closed = live_on_closed};
 	struct live *x = container_of(a, struct live, ask);

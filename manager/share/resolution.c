@@ -8,7 +8,7 @@
 #include "base/limits/share.h"
 #include "base/mem.h"
 
-#define ASK_AGAIN_MS 500 /* requests are lost while a session or the leader changes */
+#define REQUEST_AGAIN_MS 500 /* requests are lost while a session or the leader changes */
 
 void resolution_done(struct resolution *r)
 {
@@ -109,11 +109,10 @@ void resolution_report(struct resolution *r, const struct share_report *found, b
 
 /* Phases */
 
-static void resolution_ask(struct resolution *r, uint64_t now_ms)
+static void resolution_request(struct resolution *r, uint64_t now_ms)
 {
 	r->asked_ms = now_ms;
-	IDSET_EACH(node, &r->inspecting)
-	{
+	IDSET_EACH (node, &r->inspecting) {
 		r->ops->ask(r, SHARE_INSPECT, node->id, NULL);
 	}
 	if (r->phase == RESOLUTION_WORKERS) {
@@ -121,8 +120,7 @@ static void resolution_ask(struct resolution *r, uint64_t now_ms)
 			r->ops->ask(r, SHARE_SURVEY, NULL, NULL);
 		return;
 	}
-	IDSET_EACH(node, &r->surveyed)
-	{
+	IDSET_EACH (node, &r->surveyed) {
 		r->ops->ask(r, SHARE_SURVEY, node->id,
 			    r->phase == RESOLUTION_TASK ? r->task : NULL);
 	}
@@ -141,12 +139,12 @@ static void resolution_enter(struct resolution *r, enum resolution_phase phase, 
 	} else {
 		r->ops->nodes(r, phase == RESOLUTION_MANAGERS, &r->surveyed);
 	}
-	resolution_ask(r, now_ms);
+	resolution_request(r, now_ms);
 }
 
 static bool survey_is_over(const struct resolution *r, uint64_t now_ms)
 {
-	return !r->surveyed.head || now_ms >= r->phase_ms + LIMIT_SHARE_LOOK_MS;
+	return !r->surveyed.head || now_ms >= r->phase_ms + LIMIT_SHARE_LOOKUP_MS;
 }
 
 static void step_managers(struct resolution *r, uint64_t now_ms)
@@ -165,15 +163,14 @@ static void step_managers(struct resolution *r, uint64_t now_ms)
 static void registry_delegate(struct resolution *r, uint64_t now_ms)
 {
 	if (r->delegated || best_is_trusted(r) ||
-	    (r->inspecting.head && now_ms < r->registry_ms + LIMIT_SHARE_LOOK_MS))
+	    (r->inspecting.head && now_ms < r->registry_ms + LIMIT_SHARE_LOOKUP_MS))
 		return;
-	IDSET_EACH(node, &r->waiting)
-	{
+	IDSET_EACH (node, &r->waiting) {
 		if (strcmp(node->id, r->leader) == 0)
 			continue;
 		r->delegated = true;
 		(void)idset_add(&r->inspecting, node->id);
-		resolution_ask(r, now_ms);
+		resolution_request(r, now_ms);
 		return;
 	}
 }
@@ -232,8 +229,8 @@ bool resolution_step(struct resolution *r, uint64_t now_ms)
 		before = r->phase;
 		step_once(r, now_ms);
 	} while (r->phase != before);
-	if (r->phase != RESOLUTION_DONE && now_ms >= r->asked_ms + ASK_AGAIN_MS)
-		resolution_ask(r, now_ms);
+	if (r->phase != RESOLUTION_DONE && now_ms >= r->asked_ms + REQUEST_AGAIN_MS)
+		resolution_request(r, now_ms);
 	return r->phase == RESOLUTION_DONE;
 }
 

@@ -15,43 +15,43 @@
 
 _Static_assert(LIMIT_SHARE_SOURCES <= 4, "COPY must be divisible by each number of sources");
 
-struct parties {
-	struct party **v;
+struct peers {
+	struct peer **v;
 	size_t n;
 };
 
 /* What one round of decisions knows of a search. */
 struct survey {
 	struct search *search;
-	const struct party *best;      /* of a tag: whose image it stands for */
-	struct parties givers;         /* in the order in which they are chosen */
-	struct parties open, managers; /* those of them that have room, and that are managers */
-	unsigned seeds;                /* sent to the registry, and nothing to pass on yet */
+	const struct peer *best;     /* of a tag: whose image it stands for */
+	struct peers seeders;        /* in the order in which they are chosen */
+	struct peers open, managers; /* those of them that have room, and that are managers */
+	unsigned seeds;              /* sent to the registry, and nothing to pass on yet */
 };
 
-struct party *search_party(const struct search *s, const char *node)
+struct peer *search_peer(const struct search *s, const char *node)
 {
-	struct party *p;
+	struct peer *p;
 
-	HASH_FIND_STR(s->parties, node, p);
+	HASH_FIND_STR(s->peers, node, p);
 	return p;
 }
 
 bool search_has_holder(const struct search *s)
 {
-	for (const struct party *p = s->parties; p; p = p->hh.next)
+	for (const struct peer *p = s->peers; p; p = p->hh.next)
 		if (!p->rank)
 			return true;
 	return false;
 }
 
-bool party_may_give(const struct party *giver, const struct party *taker)
+bool peer_may_give(const struct peer *seeder, const struct peer *downloader)
 {
-	return giver->said.id && (!giver->rank || giver->rank->value < taker->rank->value);
+	return seeder->said.id && (!seeder->rank || seeder->rank->value < downloader->rank->value);
 }
 
 /* Nodes may have different images under one tag: a manager's counts, and then the newest. */
-static bool party_outweighs(const struct party *a, const struct party *b)
+static bool peer_outweighs(const struct peer *a, const struct peer *b)
 {
 	if (a->manager != b->manager)
 		return a->manager;
@@ -64,29 +64,29 @@ static void survey_count(struct survey *v)
 {
 	struct search *s = v->search;
 
-	for (struct party *p = s->parties; p; p = p->hh.next)
+	for (struct peer *p = s->peers; p; p = p->hh.next)
 		p->load = 0;
-	for (struct party *p = s->parties; p; p = p->hh.next) {
+	for (struct peer *p = s->peers; p; p = p->hh.next) {
 		STRS_EACH (node, &p->sources) {
-			struct party *source = search_party(s, node);
+			struct peer *source = search_peer(s, node);
 
 			if (source)
 				source->load += COPY / (unsigned)p->sources.n;
 		}
 		v->seeds += p->kind == SHARE_REGISTRY && !p->said.id;
-		if (!s->name.digest && !p->rank && (!v->best || party_outweighs(p, v->best)))
+		if (!s->name.digest && !p->rank && (!v->best || peer_outweighs(p, v->best)))
 			v->best = p;
 	}
 }
 
 /* Workers that have all of it, then workers that get it; managers have other things to do. */
-enum giver_class { GIVER_WHOLE, GIVER_ARRIVING, GIVER_MANAGER, GIVER_CLASSES };
+enum seeder_class { SEEDER_WHOLE, SEEDER_ARRIVING, SEEDER_MANAGER, SEEDER_CLASSES };
 
-static enum giver_class party_class(const struct party *p)
+static enum seeder_class peer_class(const struct peer *p)
 {
 	if (p->manager)
-		return GIVER_MANAGER;
-	return p->rank ? GIVER_ARRIVING : GIVER_WHOLE;
+		return SEEDER_MANAGER;
+	return p->rank ? SEEDER_ARRIVING : SEEDER_WHOLE;
 }
 
 static void survey_narrow(struct survey *v)
@@ -102,11 +102,11 @@ static void survey_narrow(struct survey *v)
 static void survey_make(struct survey *v)
 {
 	survey_count(v);
-	for (enum giver_class c = 0; c < GIVER_CLASSES; c++) {
-		for (struct party *p = v->search->parties; p; p = p->hh.next) {
-			if (!p->said.id || party_class(p) != c)
+	for (enum seeder_class c = 0; c < SEEDER_CLASSES; c++) {
+		for (struct peer *p = v->search->peers; p; p = p->hh.next) {
+			if (!p->said.id || peer_class(p) != c)
 				continue;
-			*LIST_ADD(&v->givers) = p;
+			*LIST_ADD(&v->seeders) = p;
 			*LIST_ADD(&v->open) = p;
 			if (p->manager)
 				*LIST_ADD(&v->managers) = p;
@@ -115,56 +115,58 @@ static void survey_make(struct survey *v)
 	survey_narrow(v);
 }
 
-static const struct parties *givers_for(const struct survey *v, const struct party *taker,
-					bool full_too)
+static const struct peers *seeders_for(const struct survey *v, const struct peer *downloader,
+				       bool full_too)
 {
-	if (taker->said.avoid.n >= WALLED)
+	if (downloader->said.avoid.n >= WALLED)
 		return &v->managers;
-	return full_too ? &v->givers : &v->open;
+	return full_too ? &v->seeders : &v->open;
 }
 
 /* Whether `giver` is of use to `taker`, now or later. */
-static bool giver_fits(const struct survey *v, const struct party *giver, const struct party *taker)
+static bool seeder_fits(const struct survey *v, const struct peer *seeder,
+			const struct peer *downloader)
 {
-	const char *id = taker->said.id;
+	const char *id = downloader->said.id;
 
 	if (!id && v->best)
 		id = v->best->said.id;
-	return giver != taker && (!id || strcmp(id, giver->said.id) == 0) &&
-	       !strs_has(&taker->said.avoid, giver->said.node);
+	return seeder != downloader && (!id || strcmp(id, seeder->said.id) == 0) &&
+	       !strs_has(&downloader->said.avoid, seeder->said.node);
 }
 
-static bool giver_exists(const struct survey *v, const struct party *taker)
+static bool seeder_exists(const struct survey *v, const struct peer *downloader)
 {
-	const struct parties *all = givers_for(v, taker, true);
+	const struct peers *all = seeders_for(v, downloader, true);
 
-	LIST_EACH (giver, all)
-		if (giver_fits(v, *giver, taker))
+	LIST_EACH (seeder, all)
+		if (seeder_fits(v, *seeder, downloader))
 			return true;
 	return false;
 }
 
 /* Gives the taker `n` sources, if there are so many that have room for it within `capacity`. */
-static bool sources_find(const struct survey *v, struct party *taker, unsigned n, unsigned capacity)
+static bool sources_find(const struct survey *v, struct peer *downloader, unsigned n,
+			 unsigned capacity)
 {
-	const struct parties *from = givers_for(v, taker, capacity > CAPACITY);
-	struct party *found[LIMIT_SHARE_SOURCES];
+	const struct peers *from = seeders_for(v, downloader, capacity > CAPACITY);
+	struct peer *found[LIMIT_SHARE_SOURCES];
 	unsigned have = 0;
 
 	for (size_t i = 0; i < from->n && have < n; i++) {
-		struct party *giver = from->v[i];
+		struct peer *seeder = from->v[i];
 
-		if (giver->load + COPY / n <= capacity && party_may_give(giver, taker) &&
-		    giver_fits(v, giver, taker))
-			found[have++] = giver;
+		if (seeder->load + COPY / n <= capacity && peer_may_give(seeder, downloader) &&
+		    seeder_fits(v, seeder, downloader))
+			found[have++] = seeder;
 	}
 	if (have == 0 || have < n)
 		return false;
 	if (!v->search->name.digest)
-		str_set(&taker->id, found[0]->said.id);
+		str_set(&downloader->id, found[0]->said.id);
 	for (unsigned i = 0; i < n; i++) {
 		found[i]->load += COPY / n;
-		strs_add(&taker->sources, found[i]->said.node);
+		strs_add(&downloader->sources, found[i]->said.node);
 	}
 	return true;
 }
@@ -175,7 +177,7 @@ static unsigned seeds_allowed(const struct search *s)
 	return s->failures < 2 ? 1 : 4 * s->failures;
 }
 
-static enum share_kind party_decide(struct survey *v, struct party *p)
+static enum share_kind peer_decide(struct survey *v, struct peer *p)
 {
 	bool by_tag = !v->search->name.digest;
 
@@ -189,13 +191,13 @@ static enum share_kind party_decide(struct survey *v, struct party *p)
 	/* One that has begun waits for no room: those who fill it may be waiting for it. */
 	if (p->said.id)
 		return sources_find(v, p, 1, UINT_MAX) ? SHARE_TAKE : SHARE_REGISTRY;
-	if (giver_exists(v, p) || (!by_tag && v->seeds >= seeds_allowed(v->search)))
+	if (seeder_exists(v, p) || (!by_tag && v->seeds >= seeds_allowed(v->search)))
 		return SHARE_WAIT;
 	v->seeds++;
 	return SHARE_REGISTRY;
 }
 
-static int party_compare(const struct party *a, const struct party *b)
+static int peer_compare(const struct peer *a, const struct peer *b)
 {
 	uint64_t x = a->rank ? a->rank->value : 0, y = b->rank ? b->rank->value : 0;
 
@@ -203,25 +205,25 @@ static int party_compare(const struct party *a, const struct party *b)
 }
 
 unsigned search_decide(struct search *s, uint64_t before_ms, unsigned max,
-		       void (*decided)(void *arg, const struct search *s, const struct party *p),
+		       void (*decided)(void *arg, const struct search *s, const struct peer *p),
 		       void *arg)
 {
 	struct survey v = {.search = s};
 	unsigned n = 0;
 
-	HASH_SRT(hh, s->parties, party_compare);
+	HASH_SRT(hh, s->peers, peer_compare);
 	survey_make(&v);
-	for (struct party *p = s->parties; p && n < max; p = p->hh.next) {
+	for (struct peer *p = s->peers; p && n < max; p = p->hh.next) {
 		if (!p->rank || p->kind != SHARE_WAIT || p->came_ms >= before_ms)
 			continue;
-		p->kind = party_decide(&v, p);
+		p->kind = peer_decide(&v, p);
 		if (p->kind == SHARE_WAIT)
 			continue;
 		decided(arg, s, p);
 		survey_narrow(&v);
 		n++;
 	}
-	free(v.givers.v);
+	free(v.seeders.v);
 	free(v.open.v);
 	free(v.managers.v);
 	return n;

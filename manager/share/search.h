@@ -17,7 +17,7 @@ struct rank {
 };
 
 /* A node that has the image, or wants it. */
-struct party {
+struct peer {
 	UT_hash_handle hh; /* by said.node */
 	struct share_report said;
 	bool manager;
@@ -33,7 +33,7 @@ struct search {
 	UT_hash_handle hh;
 	char *key;
 	struct share_name name;
-	struct party *parties;
+	struct peer *peers;
 	unsigned wanting;
 	unsigned failures;            /* of nodes that were sent to the registry */
 	struct idset awaited;         /* nodes that have not answered the LOOK */
@@ -43,15 +43,15 @@ struct search {
 	bool changed;      /* since the last decision */
 };
 
-struct party *search_party(const struct search *s, const char *node);
+struct peer *search_peer(const struct search *s, const char *node);
 /* Whether a node is known that has all of the image. */
 bool search_has_holder(const struct search *s);
 /* Whether `giver` has something, and cannot come to wait for `taker`. */
-bool party_may_give(const struct party *giver, const struct party *taker);
+bool peer_may_give(const struct peer *seeder, const struct peer *downloader);
 /*
  * Gives parties that wait, and came before that time, their `kind` and `sources`, in the order of
  * their ranks, and calls `decided` for each. Stops after `max` of them; returns how many they were.
  */
 unsigned search_decide(struct search *s, uint64_t before_ms, unsigned max,
-		       void (*decided)(void *arg, const struct search *s, const struct party *p),
+		       void (*decided)(void *arg, const struct search *s, const struct peer *p),
 		       void *arg);

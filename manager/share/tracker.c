@@ -58,7 +58,7 @@ static void rank_give_back(struct tracker *t, struct rank *r)
 
 /* ---- Parties ---- */
 
-static void party_tell(void *arg, const struct search *s, const struct party *p)
+static void peer_tell(void *arg, const struct search *s, const struct peer *p)
 {
 	const struct tracker *t = arg;
 	struct share_source sources[LIMIT_SHARE_SOURCES]; /* lent, as all of the order */
@@ -70,7 +70,7 @@ static void party_tell(void *arg, const struct search *s, const struct party *p)
 				.sources.v = sources};
 
 	STRS_EACH (node, &p->sources) {
-		const struct party *source = search_party(s, node);
+		const struct peer *source = search_peer(s, node);
 
 		if (source)
 			sources[o.sources.n++] =
@@ -79,7 +79,7 @@ static void party_tell(void *arg, const struct search *s, const struct party *p)
 	t->config.order(t->config.arg, &o);
 }
 
-static void party_undecide(struct search *s, struct party *p)
+static void peer_undecide(struct search *s, struct peer *p)
 {
 	p->kind = SHARE_WAIT;
 	strs_done(&p->sources);
@@ -87,44 +87,44 @@ static void party_undecide(struct search *s, struct party *p)
 	s->changed = true;
 }
 
-static void party_drop(struct tracker *t, struct search *s, struct party *p)
+static void peer_drop(struct tracker *t, struct search *s, struct peer *p)
 {
-	party_undecide(s, p);
+	peer_undecide(s, p);
 	if (p->rank) {
 		rank_give_back(t, p->rank);
 		s->wanting--;
 	}
-	HASH_DEL(s->parties, p);
+	HASH_DEL(s->peers, p);
 	table_done(&share_report_table, &p->said);
 	free(p);
 }
 
-static struct party *party_add(struct search *s, const struct share_report *r, bool manager)
+static struct peer *peer_add(struct search *s, const struct share_report *r, bool manager)
 {
-	struct party *p = xcalloc(1, sizeof *p);
+	struct peer *p = xcalloc(1, sizeof *p);
 
 	table_copy(&share_report_table, &p->said, r);
 	p->manager = manager;
-	HASH_ADD_KEYPTR(hh, s->parties, p->said.node, strlen(p->said.node), p);
+	HASH_ADD_KEYPTR(hh, s->peers, p->said.node, strlen(p->said.node), p);
 	s->changed = true;
 	return p;
 }
 
 /* Whether it can still do as it was told. */
-static bool party_order_holds(const struct search *s, const struct party *p)
+static bool peer_order_holds(const struct search *s, const struct peer *p)
 {
 	if (p->kind == SHARE_RESOLVE)
 		return !p->said.unlisted;
 	STRS_EACH (node, &p->sources) {
-		const struct party *source = search_party(s, node);
+		const struct peer *source = search_peer(s, node);
 
-		if (!source || !party_may_give(source, p) || strs_has(&p->said.avoid, node))
+		if (!source || !peer_may_give(source, p) || strs_has(&p->said.avoid, node))
 			return false;
 	}
 	return true;
 }
 
-static void party_update(struct search *s, struct party *p, const struct share_report *r)
+static void peer_update(struct search *s, struct peer *p, const struct share_report *r)
 {
 	if (!table_equal(&share_report_table, &p->said, r)) {
 		char *key = TAKE_PTR(p->said.node); /* the hash table points to it */
@@ -136,27 +136,26 @@ static void party_update(struct search *s, struct party *p, const struct share_r
 		s->changed = true;
 	}
 	if (r->at_registry && p->kind != SHARE_REGISTRY) {
-		party_undecide(s, p);
+		peer_undecide(s, p);
 		p->kind = SHARE_REGISTRY;
-	} else if (!party_order_holds(s, p)) {
-		party_undecide(s, p);
+	} else if (!peer_order_holds(s, p)) {
+		peer_undecide(s, p);
 	}
 }
 
 /* ---- Searches ---- */
 
 /* Those who have not answered: an order is lost while a session or the leader changes. */
-static void search_ask(struct tracker *t, struct search *s, uint64_t now_ms)
+static void search_request(struct tracker *t, struct search *s, uint64_t now_ms)
 {
-	struct share_order o = {.name = s->name, .kind = SHARE_LOOK};
+	struct share_order o = {.name = s->name, .kind = SHARE_LOOKUP};
 
 	s->asked_ms = now_ms;
 	if (now_ms == s->looked_ms || idset_count(&s->awaited) > ONE_BY_ONE) {
 		t->config.order(t->config.arg, &o);
 		return;
 	}
-	IDSET_EACH(node, &s->awaited)
-	{
+	IDSET_EACH (node, &s->awaited) {
 		o.node = node->id;
 		t->config.order(t->config.arg, &o);
 	}
@@ -169,7 +168,7 @@ static void search_look(struct tracker *t, struct search *s, uint64_t now_ms)
 	s->fresh_ms = REMEMBER_MS;
 	if (!s->name.digest)
 		s->fresh_ms = MIN_OF(s->fresh_ms, idset_count(&s->awaited) * REMEMBER_TAG_MS);
-	search_ask(t, s, now_ms);
+	search_request(t, s, now_ms);
 }
 
 static struct search *search_new(struct tracker *t, const char *key, const struct share_name *name,
@@ -186,10 +185,10 @@ static struct search *search_new(struct tracker *t, const char *key, const struc
 
 static void search_free(struct tracker *t, struct search *s)
 {
-	struct party *p, *next;
+	struct peer *p, *next;
 
-	HASH_ITER (hh, s->parties, p, next)
-		party_drop(t, s, p);
+	HASH_ITER (hh, s->peers, p, next)
+		peer_drop(t, s, p);
 	HASH_DEL(t->searches, s);
 	idset_done(&s->awaited);
 	table_done(&share_name_table, &s->name);
@@ -205,39 +204,39 @@ static bool search_is_remembered(const struct search *s, uint64_t now_ms)
 static void search_wanted(struct tracker *t, struct search *s, const struct share_report *r,
 			  bool manager, uint64_t now_ms)
 {
-	struct party *p = search_party(s, r->node);
+	struct peer *p = search_peer(s, r->node);
 
 	if (p && (!p->rank || (p->said.id && !r->id))) /* it has lost the image, or begins anew */
-		party_drop(t, s, TAKE_PTR(p));
+		peer_drop(t, s, TAKE_PTR(p));
 	if (!p) {
 		if (!s->awaited.head && now_ms >= s->looked_ms + RELOOK_MS &&
 		    !search_is_remembered(s, now_ms))
 			search_look(t, s, now_ms);
-		p = party_add(s, r, manager);
+		p = peer_add(s, r, manager);
 		p->rank = rank_take(t, r->node, r->rank);
 		p->came_ms = now_ms;
 		s->wanting++;
 	}
 	p->heard_ms = now_ms;
-	party_update(s, p, r);
-	party_tell(t, s, p);
+	peer_update(s, p, r);
+	peer_tell(t, s, p);
 }
 
 /* Any report but WANTS. The bound spares sources, and those who may decide what a tag is. */
 static void search_answered(struct tracker *t, struct search *s, const struct share_report *r,
 			    bool manager)
 {
-	struct party *p = search_party(s, r->node);
+	struct peer *p = search_peer(s, r->node);
 	bool room = p || manager || r->created_ns > s->newest_ns ||
-		    HASH_COUNT(s->parties) - s->wanting < LIMIT_SHARE_HOLDERS;
+		    HASH_COUNT(s->peers) - s->wanting < LIMIT_SHARE_HOLDERS;
 
 	if (p) {
 		s->failures += r->state == SHARE_FAILED && p->kind == SHARE_REGISTRY;
-		party_drop(t, s, p);
+		peer_drop(t, s, p);
 	}
 	if (r->state != SHARE_HAS || !r->id || !room)
 		return;
-	(void)party_add(s, r, manager);
+	(void)peer_add(s, r, manager);
 	s->newest_ns = MAX_OF(s->newest_ns, r->created_ns);
 }
 
@@ -248,25 +247,25 @@ static uint64_t search_await(struct tracker *t, struct search *s, uint64_t now_m
 
 	if (!s->awaited.head)
 		return UINT64_MAX;
-	until_ms += s->name.digest && search_has_holder(s) ? GATHER_MS : LIMIT_SHARE_LOOK_MS;
+	until_ms += s->name.digest && search_has_holder(s) ? GATHER_MS : LIMIT_SHARE_LOOKUP_MS;
 	if (now_ms >= until_ms) {
 		idset_done(&s->awaited);
 		s->changed = true;
 		return UINT64_MAX;
 	}
 	if (now_ms >= s->asked_ms + RELOOK_MS)
-		search_ask(t, s, now_ms);
+		search_request(t, s, now_ms);
 	return MIN_OF(until_ms, s->asked_ms + RELOOK_MS);
 }
 
 static void search_sweep(struct tracker *t, struct search *s, uint64_t now_ms)
 {
-	struct party *p, *next;
+	struct peer *p, *next;
 
-	HASH_ITER (hh, s->parties, p, next)
+	HASH_ITER (hh, s->peers, p, next)
 		if (!t->config.is_up(t->config.arg, p->said.node) ||
 		    (p->rank && now_ms >= p->heard_ms + LIMIT_SHARE_SILENCE_MS))
-			party_drop(t, s, p);
+			peer_drop(t, s, p);
 }
 
 /* ---- The tracker ---- */
@@ -275,7 +274,7 @@ void tracker_report(struct tracker *t, const struct share_report *r, bool manage
 {
 	auto_free char *key = xasprintf("%s\n%s\n%s", r->name.ref, str_or_empty(r->name.digest),
 					r->name.platform);
-	bool wants = r->state == SHARE_WANTS;
+	bool wants = r->state == SHARE_PENDING;
 	struct search *s;
 
 	HASH_FIND_STR(t->searches, key, s);
@@ -316,7 +315,7 @@ uint64_t tracker_step(struct tracker *t, uint64_t now_ms)
 		if (!s->wanting && !search_is_remembered(s, now_ms)) {
 			search_free(t, s);
 		} else if (s->changed && left) {
-			left -= search_decide(s, before_ms, left, party_tell, t);
+			left -= search_decide(s, before_ms, left, peer_tell, t);
 			s->changed = left == 0;
 		}
 	}

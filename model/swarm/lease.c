@@ -12,20 +12,20 @@
 
 #define ALIAS_FRAMING 4 /* bytes beside its text, at most */
 
-#define T struct lease_wish
-static const struct field lease_wish_fields[] = {
+#define T struct lease_request
+static const struct field lease_request_fields[] = {
 	FIELD_STR(T, 1, endpoint, NULL, 0),   FIELD_STR(T, 2, network, NULL, 0),
 	FIELD_STRS(T, 3, addresses, NULL, 0), FIELD_STR(T, 4, mac, NULL, 0),
 	FIELD_STR(T, 5, name, NULL, 0),       FIELD_STRS(T, 6, aliases, NULL, 0),
 };
 #undef T
-TABLE_DEFINE(lease_wish, lease_wish_fields, TABLE_REST(lease_wish));
+TABLE_DEFINE(lease_request, lease_request_fields, TABLE_REST(lease_request));
 
 #define T struct lease
 static const struct field lease_fields[] = {
 	OBJECT_FIELDS(T),
 	FIELD_STR(T, 10, node, NULL, 0),
-	FIELD_OBJ(T, 11, wish, NULL, 0, lease_wish),
+	FIELD_OBJ(T, 11, request, NULL, 0, lease_request),
 	FIELD_STR(T, 12, network, NULL, 0),
 	FIELD_STRS(T, 13, addresses, NULL, 0),
 	FIELD_I32(T, 14, status, NULL, 0),
@@ -34,13 +34,13 @@ static const struct field lease_fields[] = {
 #undef T
 TABLE_DEFINE(lease, lease_fields, TABLE_REST(lease));
 
-#define T struct lease_wishes
-static const struct field lease_wishes_fields[] = {
+#define T struct lease_requests
+static const struct field lease_requests_fields[] = {
 	FIELD_U64(T, 1, sequence, NULL, 0),
-	FIELD_LIST(T, 2, all, NULL, 0, lease_wish),
+	FIELD_LIST(T, 2, all, NULL, 0, lease_request),
 };
 #undef T
-TABLE_DEFINE(lease_wishes, lease_wishes_fields, TABLE_REST(lease_wishes));
+TABLE_DEFINE(lease_requests, lease_requests_fields, TABLE_REST(lease_requests));
 
 #define T struct lease_list
 static const struct field lease_list_fields[] = {
@@ -56,17 +56,17 @@ const char *lease_key(const struct lease *l)
 	return l->o.id + strlen(l->node) + 1;
 }
 
-bool lease_names_equal(const struct lease_wish *a, const struct lease_wish *b)
+bool lease_names_equal(const struct lease_request *a, const struct lease_request *b)
 {
-	const struct lease_wish x = {.name = a->name, .aliases = a->aliases};
-	const struct lease_wish y = {.name = b->name, .aliases = b->aliases};
+	const struct lease_request x = {.name = a->name, .aliases = a->aliases};
+	const struct lease_request y = {.name = b->name, .aliases = b->aliases};
 
-	return table_equal(&lease_wish_table, &x, &y);
+	return table_equal(&lease_request_table, &x, &y);
 }
 
-int lease_wish_check(const struct lease_wish *w, struct err *e)
+int lease_request_check(const struct lease_request *w, struct err *e)
 {
-	auto_buf bytes = BUF_INIT(LIMIT_LEASE_WISH);
+	auto_buf bytes = BUF_INIT(LIMIT_LEASE_REQUEST);
 	size_t aliases = 0;
 
 	if (strlen(str_or_empty(w->endpoint)) != ID_HOST_LEN || !str_is_set(w->network) ||
@@ -79,15 +79,15 @@ int lease_wish_check(const struct lease_wish *w, struct err *e)
 			       "the aliases of container %.100s in network %.100s take "
 			       "more than %d bytes: give it fewer",
 			       w->name, w->network, LIMIT_LEASE_ALIASES);
-	if (tlv_write(&lease_wish_table, w, &bytes) < 0)
+	if (tlv_write(&lease_request_table, w, &bytes) < 0)
 		return err_set(e, -EINVAL,
 			       "the settings of container %.100s in network %.100s take "
 			       "more than %d bytes",
-			       w->name, w->network, LIMIT_LEASE_WISH);
+			       w->name, w->network, LIMIT_LEASE_REQUEST);
 	return 0;
 }
 
-int lease_wishes_check(const struct lease_wishes *w, struct err *e)
+int lease_requests_check(const struct lease_requests *w, struct err *e)
 {
 	int rc = 0;
 
@@ -95,7 +95,7 @@ int lease_wishes_check(const struct lease_wishes *w, struct err *e)
 		return err_set(e, -EINVAL, "a node asks for more than %d endpoints",
 			       LIMIT_NODE_LEASES);
 	for (size_t i = 0; rc == 0 && i < w->all.n; i++)
-		rc = lease_wish_check(&w->all.v[i], e);
+		rc = lease_request_check(&w->all.v[i], e);
 	return rc;
 }
 

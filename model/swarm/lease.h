@@ -7,7 +7,7 @@
 
 #include "model/swarm/object.h"
 
-struct lease_wish {
+struct lease_request {
 	char *endpoint;        /* its id, which the node has chosen */
 	char *network;         /* a name, an id or its beginning */
 	struct strs addresses; /* without lengths; of a family that is missing, any is given */
@@ -16,13 +16,13 @@ struct lease_wish {
 	struct strs aliases;
 	struct table_rest *rest;
 };
-extern const struct table lease_wish_table;
+extern const struct table lease_request_table;
 
 /* Its id is "NODE.KEY". Without addresses and refusal it waits for the allocator. */
 struct lease {
 	struct object o;
 	char *node;
-	struct lease_wish wish;
+	struct lease_request request;
 	char *network;         /* its id; NULL in one that is refused */
 	struct strs addresses; /* CIDR */
 	int32_t status;        /* 0, or the negative errno of a refusal */
@@ -32,12 +32,12 @@ struct lease {
 extern const struct table lease_table;
 
 /* SESSION_LEASES, from the agent. */
-struct lease_wishes {
+struct lease_requests {
 	uint64_t sequence; /* rises with each change */
-	LIST_OF(struct lease_wish) all;
+	LIST_OF(struct lease_request) all;
 	struct table_rest *rest;
 };
-extern const struct table lease_wishes_table;
+extern const struct table lease_requests_table;
 
 /* SESSION_LEASES, to the agent: after their networks, and these networks' tables. */
 struct lease_list {
@@ -50,9 +50,9 @@ extern const struct table lease_list_table;
 
 /* Its key in its network's table. */
 const char *lease_key(const struct lease *l);
-bool lease_names_equal(const struct lease_wish *a, const struct lease_wish *b);
+bool lease_names_equal(const struct lease_request *a, const struct lease_request *b);
 /* Form and bounds. -EINVAL. */
-int lease_wish_check(const struct lease_wish *w, struct err *e);
-int lease_wishes_check(const struct lease_wishes *w, struct err *e);
+int lease_request_check(const struct lease_request *w, struct err *e);
+int lease_requests_check(const struct lease_requests *w, struct err *e);
 /* -EPERM, in the words that clients know. */
 int lease_not_attachable(const char *network, struct err *e);

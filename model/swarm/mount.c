@@ -117,7 +117,9 @@ int mount_tmpfs_options(const struct mount_tmpfs *t, struct strs *ret, struct er
 	if (!json_is_array(root))
 		rc = err_set(e, -EINVAL, "TmpfsOptions.Options must be a list of lists");
 	else
-		json_array_foreach(root, i, words) if (rc == 0) rc = option_add(words, ret, e);
+		json_array_foreach (root, i, words)
+			if (rc == 0)
+				rc = option_add(words, ret, e);
 	json_decref(root);
 	return rc;
 }

@@ -239,7 +239,7 @@ int64_t cron_next(const struct cron *c, const struct zone *z, int64_t after)
 		struct zone_span s;
 		int64_t end, found;
 
-		zone_look(z, at, &s);
+		zone_lookup(z, at, &s);
 		if (at == s.since && gap_has(c, &s))
 			return at;
 		end = s.until < last ? s.until : last;

@@ -197,7 +197,7 @@ void generics_believe(const struct generics *said, struct generics *ret)
 	}
 }
 
-static int name_wish_check(const struct generic_named *n, struct err *e)
+static int name_request_check(const struct generic_named *n, struct err *e)
 {
 	if (generic_is_word(str_or_empty(n->kind), KIND_MORE) &&
 	    generic_is_word(str_or_empty(n->value), VALUE_MORE))
@@ -208,7 +208,7 @@ static int name_wish_check(const struct generic_named *n, struct err *e)
 		       str_or_empty(n->kind), str_or_empty(n->value));
 }
 
-static int number_wish_check(const struct generic_resource *r, struct err *e)
+static int number_request_check(const struct generic_resource *r, struct err *e)
 {
 	int64_t n = r->discrete ? r->discrete->value : 0;
 
@@ -220,12 +220,12 @@ static int number_wish_check(const struct generic_resource *r, struct err *e)
 		       generic_kind_of(r), n, (long long)LIMIT_GENERIC_NUMBER);
 }
 
-int generics_wish_check(const struct generics *wants, struct err *e)
+int generics_request_check(const struct generics *wants, struct err *e)
 {
 	if (wants->n > LIMIT_GENERICS)
 		return err_set(e, -EINVAL, "more than %u generic resources", LIMIT_GENERICS);
 	LIST_EACH (r, wants) {
-		int rc = r->named ? name_wish_check(r->named, e) : number_wish_check(r, e);
+		int rc = r->named ? name_request_check(r->named, e) : number_request_check(r, e);
 
 		if (rc < 0)
 			return rc;

@@ -46,7 +46,7 @@ int generics_parse(const struct strs *texts, struct generics *ret, struct err *e
  */
 void generics_believe(const struct generics *said, struct generics *ret);
 /* What a service may ask for: numbers of kinds, each kind once. */
-int generics_wish_check(const struct generics *wants, struct err *e);
+int generics_request_check(const struct generics *wants, struct err *e);
 /* Whether `has` holds that many of each kind. */
 bool generics_enough(const struct generics *has, const struct generics *wants);
 /* Appends to `ret` what a task with these wishes is given of `has`, which is enough. */

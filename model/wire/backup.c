@@ -66,7 +66,7 @@ static int piece_write(struct backup_writer *w, uint32_t kind, const void *p, si
 	(void)buf_add(out, head, sizeof head);
 	rc = buf_reserve(out, n + SEAL_OVERHEAD);
 	if (rc == 0)
-		rc = seal_box(w->sealer, ad, sizeof ad, p, n, (uint8_t *)out->p + out->len);
+		rc = seal_record(w->sealer, ad, sizeof ad, p, n, (uint8_t *)out->p + out->len);
 	if (rc < 0)
 		return rc;
 	out->len += n + SEAL_OVERHEAD;
@@ -91,14 +91,14 @@ int backup_writer_new(struct seal_key *key, const struct backup_head *head,
 	struct backup_writer *w = xcalloc(1, sizeof *w);
 	auto_buf bytes = BUF_INIT(LIMIT_BACKUP_HEAD);
 	struct backup_head own = *head;
-	uint8_t box[SEAL_OVERHEAD];
+	uint8_t encrypted[SEAL_OVERHEAD];
 	size_t from = out->len;
 	int rc = sealer_new(key, &w->sealer, e);
 
 	w->piece = BUF_SECRET(LIMIT_BACKUP_PIECE);
 	if (rc == 0)
-		rc = seal_box(w->sealer, KEY_AD, strlen(KEY_AD), "", 0, box);
-	own.key = (struct bytes){box, sizeof box};
+		rc = seal_record(w->sealer, KEY_AD, strlen(KEY_AD), "", 0, encrypted);
+	own.key = (struct bytes){encrypted, sizeof encrypted};
 	if (rc == 0)
 		rc = tlv_write(&backup_head_table, &own, &bytes);
 	if (rc == 0) {

@@ -28,19 +28,19 @@
 
 /* On the wire: never renumber. */
 enum data_frame {
-	DATA_ASK = 1,        /* struct data_request: between managers */
-	DATA_DROP = 2,       /* the same; only its id counts */
-	DATA_TICKET = 3,     /* struct data_ticket: the first word of an agent */
-	DATA_ENTRY = 4,      /* struct data_entry */
-	DATA_CAUGHT_UP = 5,  /* no payload: what was there has been said, new entries follow */
-	DATA_END = 6,        /* no payload: nothing will follow */
-	DATA_TASK_FINAL = 7, /* struct data_task: it will have no container if it has none */
-	DATA_EXEC = 8,       /* struct data_exec: the first word of the asker */
-	DATA_OPEN = 9,       /* no payload: it is about to run (detached: it runs) */
-	DATA_INPUT = 10,     /* bytes of stdin */
-	DATA_INPUT_END = 11, /* no payload */
-	DATA_TAKEN = 12,     /* u64: so many bytes of input have been taken */
-	DATA_STDOUT = 13,    /* bytes; of a terminal as well */
+	DATA_OPEN_REQUEST = 1, /* struct data_request: between managers */
+	DATA_DROP = 2,         /* the same; only its id counts */
+	DATA_TICKET = 3,       /* struct data_ticket: the first word of an agent */
+	DATA_ENTRY = 4,        /* struct data_entry */
+	DATA_CAUGHT_UP = 5,    /* no payload: what was there has been said, new entries follow */
+	DATA_END = 6,          /* no payload: nothing will follow */
+	DATA_TASK_FINAL = 7,   /* struct data_task: it will have no container if it has none */
+	DATA_EXEC = 8,         /* struct data_exec: the first word of the asker */
+	DATA_OPEN = 9,         /* no payload: it is about to run (detached: it runs) */
+	DATA_INPUT = 10,       /* bytes of stdin */
+	DATA_INPUT_END = 11,   /* no payload */
+	DATA_TAKEN = 12,       /* u64: so many bytes of input have been taken */
+	DATA_STDOUT = 13,      /* bytes; of a terminal as well */
 	DATA_STDERR = 14,
 	DATA_RESIZE = 15, /* u32 rows, u32 columns */
 	DATA_EXIT = 16,   /* struct data_exit: the last word */

@@ -98,7 +98,7 @@ static int64_t drain_read(const struct strmap *labels, struct err *e)
 		       LIMIT_BALANCE_DRAIN_S / 60, text);
 }
 
-int front_labels_check(const struct strmap *labels, struct err *e)
+int frontend_labels_check(const struct strmap *labels, struct err *e)
 {
 	const char *weight = strmap_get(labels, BALANCE_WEIGHT_LABEL);
 	struct strs on = {0};
@@ -135,8 +135,8 @@ static bool port_in_mesh(const struct port_config *p)
 	return p->mode == PUBLISH_INGRESS && p->published;
 }
 
-const struct port_config *front_port_find(const struct port_config *ports, size_t n,
-					  const struct port_config *like)
+const struct port_config *frontend_port_find(const struct port_config *ports, size_t n,
+					     const struct port_config *like)
 {
 	for (size_t i = 0; i < n && port_in_mesh(like); i++)
 		if (ports[i].published == like->published && ports[i].protocol == like->protocol &&
@@ -145,7 +145,7 @@ const struct port_config *front_port_find(const struct port_config *ports, size_
 	return NULL;
 }
 
-const struct kept_targets *front_kept(const struct service *s, uint64_t template_version)
+const struct kept_targets *frontend_kept(const struct service *s, uint64_t template_version)
 {
 	static const struct kept_targets none;
 
@@ -168,7 +168,7 @@ bool service_in_mesh(const struct service *s)
 	return false;
 }
 
-static void front_mesh_fill(const struct service *s, struct session_front *f)
+static void frontend_mesh_fill(const struct service *s, struct session_frontend *f)
 {
 	LIST_EACH (p, &s->endpoint.ports)
 		if (port_in_mesh(p))
@@ -180,8 +180,8 @@ static void front_mesh_fill(const struct service *s, struct session_front *f)
 	f->translate = choice_read(&client_choice, &s->spec.labels, NULL) > 0;
 }
 
-static void front_network_fill(const struct service *s, const char *network,
-			       struct session_front *f)
+static void frontend_network_fill(const struct service *s, const char *network,
+				  struct session_frontend *f)
 {
 	auto_strset names = {0};
 
@@ -199,9 +199,9 @@ static void front_network_fill(const struct service *s, const char *network,
 	}
 }
 
-struct session_front *front_of(const struct service *s, const char *network)
+struct session_frontend *frontend_of(const struct service *s, const char *network)
 {
-	struct session_front *f;
+	struct session_frontend *f;
 	int method;
 
 	if (!s || s->pending_delete) /* its addresses and ports may be another's already */
@@ -212,16 +212,16 @@ struct session_front *front_of(const struct service *s, const char *network)
 	f->method = (uint32_t)MAX_OF(method, 0);
 	f->local_first = choice_read(&local_choice, &s->spec.labels, NULL) > 0;
 	if (strcmp(network, SESSION_MESH) != 0)
-		front_network_fill(s, network, f);
+		frontend_network_fill(s, network, f);
 	else if (service_in_mesh(s))
-		front_mesh_fill(s, f);
+		frontend_mesh_fill(s, f);
 	if (f->vips.n || f->ports.n)
 		return f;
-	table_free(&session_front_table, f);
+	table_free(&session_frontend_table, f);
 	return NULL;
 }
 
-uint32_t front_weight(const struct service *s, const struct node *n)
+uint32_t frontend_weight(const struct service *s, const struct node *n)
 {
 	const char *label = s && n ? strmap_get(&s->spec.labels, BALANCE_WEIGHT_LABEL) : NULL;
 	const char *text = label ? strmap_get(&n->spec.labels, label) : NULL;
@@ -239,14 +239,14 @@ uint32_t node_mesh_number(const struct node *n)
 	return n && n->description.feature_level >= FEATURE_NETWORKING ? n->number : 0;
 }
 
-int64_t front_drain_ns(const struct service *s)
+int64_t frontend_drain_ns(const struct service *s)
 {
 	int64_t ns = drain_read(&s->spec.labels, NULL);
 
-	return MAX_OF(ns, FRONT_SETTLE_MS * NS_PER_MS);
+	return MAX_OF(ns, FRONTEND_SETTLE_MS * NS_PER_MS);
 }
 
-bool task_has_front(const struct service *s, const struct task *t)
+bool task_has_frontend(const struct service *s, const struct task *t)
 {
 	if (!s || s->pending_delete)
 		return false;
@@ -274,7 +274,7 @@ const char *task_no_traffic(const struct service *s, const struct task *t, const
 	bool started = t->status.state == TASK_RUNNING ||
 		       (t->status.container && t->status.container->pid > 0);
 
-	if (!started || task_is_over(t) || !task_has_front(s, t))
+	if (!started || task_is_over(t) || !task_has_frontend(s, t))
 		return NULL;
 	if (task_takes_traffic(t, n) && t->status.paused)
 		return "paused";

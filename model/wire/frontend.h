@@ -18,28 +18,28 @@
  * 0, or -EINVAL with a sentence. Older managers stored labels unchecked: for the functions below, a
  * bad value is the default.
  */
-int front_labels_check(const struct strmap *labels, struct err *e);
+int frontend_labels_check(const struct strmap *labels, struct err *e);
 
 /* Whether the routing mesh serves ports of it. False for NULL. */
 bool service_in_mesh(const struct service *s);
 /* Its front in a network, or in SESSION_MESH; NULL: it has none there. Free with table_free(). */
-struct session_front *front_of(const struct service *s, const char *network);
+struct session_frontend *frontend_of(const struct service *s, const char *network);
 /* Of its tasks on that node, as struct session_peer has it. Either may be NULL. */
-uint32_t front_weight(const struct service *s, const struct node *n);
+uint32_t frontend_weight(const struct service *s, const struct node *n);
 
 /* The one among `n` that is published in the mesh as `like` is; NULL: there is none. */
-const struct port_config *front_port_find(const struct port_config *ports, size_t n,
-					  const struct port_config *like);
+const struct port_config *frontend_port_find(const struct port_config *ports, size_t n,
+					     const struct port_config *like);
 /* The targets that tasks of this template have instead of the service's (may be NULL). Never NULL.
  */
-const struct kept_targets *front_kept(const struct service *s, uint64_t template_version);
+const struct kept_targets *frontend_kept(const struct service *s, uint64_t template_version);
 
 /* What is left for connections that a task accepted just before it left the last balancer. */
-#define FRONT_SETTLE_MS 200
+#define FRONTEND_SETTLE_MS 200
 /* How long its tasks run on after they have left the balancers: that, or more by its label. */
-int64_t front_drain_ns(const struct service *s);
+int64_t frontend_drain_ns(const struct service *s);
 /* Whether a front of its service (may be NULL), or its name in an overlay, leads to the task. */
-bool task_has_front(const struct service *s, const struct task *t);
+bool task_has_frontend(const struct service *s, const struct task *t);
 /* Whether it still runs, and the managers want it to stop. */
 bool task_is_leaving(const struct task *t);
 /* Whether it takes new connections; `n` is its node, or NULL for one that was removed. */

@@ -5,8 +5,8 @@
 
 const char *const plan_action_names[PLAN_REMOVE + 1] = {"stay", "create", "replace", "remove"};
 
-#define T struct plan_wish
-static const struct field plan_wish_fields[] = {
+#define T struct plan_request
+static const struct field plan_request_fields[] = {
 	FIELD_LIST(T, 0, services, "Services", 0, service_spec),
 	FIELD_LIST(T, 0, networks, "Networks", FIELD_OMIT, network_spec),
 	FIELD_STRS(T, 0, secrets, "Secrets", FIELD_OMIT),
@@ -14,15 +14,15 @@ static const struct field plan_wish_fields[] = {
 	FIELD_STRS(T, 0, remove, "Remove", FIELD_OMIT),
 };
 #undef T
-TABLE_DEFINE(plan_wish, plan_wish_fields);
+TABLE_DEFINE(plan_request, plan_request_fields);
 
-#define T struct plan_check_wish
-static const struct field plan_check_wish_fields[] = {
+#define T struct plan_check_request
+static const struct field plan_check_request_fields[] = {
 	FIELD_STRS(T, 0, services, "Services", 0),
 	FIELD_U64(T, 0, index, "Index", 0),
 };
 #undef T
-TABLE_DEFINE(plan_check_wish, plan_check_wish_fields);
+TABLE_DEFINE(plan_check_request, plan_check_request_fields);
 
 #define T struct plan_task
 static const struct field plan_task_fields[] = {

@@ -8,14 +8,14 @@
 #include "model/swarm/service.h"
 
 /* The body of POST /plan: what a stack would be made of. */
-struct plan_wish {
+struct plan_request {
 	LIST_OF(struct service_spec) services; /* created, or updated when there is one so named */
 	LIST_OF(struct network_spec) networks; /* made first when they are not there */
 	struct strs secrets;                   /* names that count as if they were there */
 	struct strs configs;
 	struct strs remove; /* services */
 };
-extern const struct table plan_wish_table;
+extern const struct table plan_request_table;
 
 enum plan_action {
 	PLAN_STAY,
@@ -26,11 +26,11 @@ enum plan_action {
 extern const char *const plan_action_names[PLAN_REMOVE + 1];
 
 /* The body of POST /plan/check. */
-struct plan_check_wish {
+struct plan_check_request {
 	struct strs services; /* ids or names */
 	uint64_t index;       /* of the plan for these */
 };
-extern const struct table plan_check_wish_table;
+extern const struct table plan_check_request_table;
 
 /* One slot, or one node of a global service. */
 struct plan_task {

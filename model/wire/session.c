@@ -112,8 +112,8 @@ static const struct field session_assign_fields[] = {
 #undef T
 TABLE_DEFINE(session_assign, session_assign_fields, TABLE_REST(session_assign));
 
-#define T struct session_front
-static const struct field session_front_fields[] = {
+#define T struct session_frontend
+static const struct field session_frontend_fields[] = {
 	FIELD_STRS(T, 1, names, NULL, 0),
 	FIELD_STRS(T, 2, vips, NULL, 0),
 	FIELD_LIST(T, 3, ports, NULL, 0, port_config),
@@ -124,7 +124,7 @@ static const struct field session_front_fields[] = {
 	FIELD_BOOL(T, 8, ipv6, NULL, 0),
 };
 #undef T
-TABLE_DEFINE(session_front, session_front_fields, TABLE_REST(session_front));
+TABLE_DEFINE(session_frontend, session_frontend_fields, TABLE_REST(session_frontend));
 
 #define T struct session_peer
 static const struct field session_peer_fields[] = {
@@ -139,7 +139,7 @@ static const struct field session_peer_fields[] = {
 	FIELD_BOOL(T, 9, running, NULL, 0),
 	FIELD_STR(T, 10, service_id, NULL, 0),
 	FIELD_U32(T, 11, weight, NULL, 0),
-	FIELD_PTR(T, 12, front, NULL, 0, session_front),
+	FIELD_PTR(T, 12, frontend, NULL, 0, session_frontend),
 	FIELD_U32(T, 13, node_number, NULL, 0),
 	FIELD_BOOL(T, 15, leaving, NULL, 0),
 	FIELD_LIST(T, 14, ports, NULL, 0, port_config),

@@ -66,10 +66,12 @@ enum session_frame {
 	SESSION_SECRET = 10,   /* one secret or config of a task that is assigned */
 	SESSION_MEASURE = 11,  /* a session_measure: what to measure from now on */
 	SESSION_MEASURED = 12, /* from the agent, a session_measured */
-	SESSION_LEASES = 35,   /* lease_wishes of the agent, a lease_list to it (model/swarm/lease.h) */
-	SESSION_KEYS = 16,     /* to the agent, a session_keys (model/swarm/encryption.h) */
-	SESSION_SHARE = 27, /* a share_report of the agent, a share_order to it (model/wire/share.h) */
-	SESSION_TRACE = 36, /* a trace_note for or from another node (model/wire/trace.h) */
+	SESSION_LEASES =
+		35, /* lease_requests of the agent, a lease_list to it (model/swarm/lease.h) */
+	SESSION_KEYS = 16, /* to the agent, a session_keys (model/swarm/encryption.h) */
+	SESSION_SHARE =
+		27, /* a share_report of the agent, a share_order to it (model/wire/share.h) */
+	SESSION_TRACE = 36,     /* a trace_note for or from another node (model/wire/trace.h) */
 	SESSION_WITHDRAWN = 28, /* to the agent, a session_withdrawn */
 };
 
@@ -205,7 +207,7 @@ extern const struct table session_secret_table;
 enum balance_method { BALANCE_IN_TURN, BALANCE_BY_SOURCE, BALANCE_LEAST_USED };
 
 /* Where a service takes connections, and how they are spread over its tasks. */
-struct session_front {
+struct session_frontend {
 	struct strs names;                 /* the service's, then its aliases in this network */
 	struct strs vips;                  /* CIDR; in a network's table */
 	LIST_OF(struct port_config) ports; /* in the mesh's table */
@@ -216,7 +218,7 @@ struct session_front {
 	bool ipv6;      /* its tasks have IPv6, so `ports` answer over it too */
 	struct table_rest *rest;
 };
-extern const struct table session_front_table;
+extern const struct table session_frontend_table;
 
 /*
  * An entry of a table. Most are tasks. A service has only `task` and `front`, and a node of the
@@ -235,7 +237,7 @@ struct session_peer {
 	bool paused;  /* its service's other tasks are to take these */
 	char *service_id;
 	uint32_t weight; /* among its service's tasks, up to LIMIT_BALANCE_WEIGHT; 0 stands for 1 */
-	struct session_front *front;
+	struct session_frontend *frontend;
 	uint32_t node_number; /* 1 to LIMIT_MESH_NODES: unique in the swarm, and never changed */
 	bool leaving;         /* in the mesh's table: the task is to stop */
 	LIST_OF(struct port_config) ports; /* those of a task that have names, for SRV */

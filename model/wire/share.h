@@ -45,7 +45,7 @@ extern const struct table share_name_table;
 enum share_state {
 	SHARE_LACKS = 0, /* and does not want it, or not any more */
 	SHARE_HAS = 1,
-	SHARE_WANTS = 2,
+	SHARE_PENDING = 2,
 	SHARE_FAILED = 3,    /* it wanted it, and did not get it */
 	SHARE_NEEDS_PIN = 4, /* request: which image is `task` to run? */
 	SHARE_PRUNES = 5,    /* request: which images do services name? */
@@ -86,7 +86,7 @@ extern const struct table share_report_table;
 /* On the wire: never renumber. A node leaves alone what it does not know. */
 enum share_kind {
 	SHARE_WAIT = 0,
-	SHARE_LOOK = 1,     /* who has it? */
+	SHARE_LOOKUP = 1,   /* who has it? */
 	SHARE_RESOLVE = 2,  /* no manager has the tag: ask the registry what it stands for */
 	SHARE_REGISTRY = 3, /* pull it from there */
 	SHARE_TAKE = 4,     /* from these nodes, who hear it as their permission to send */
@@ -130,7 +130,7 @@ enum share_frame {
 
 struct share_request {
 	struct share_name name;
-	char *blob;     /* a layer's digest; NULL: the image's offer (runtime/image/export/offer.h) */
+	char *blob; /* a layer's digest; NULL: the image's offer (runtime/image/export/offer.h) */
 	uint32_t layer; /* its place, from the bottom */
 	uint64_t from;  /* bytes that the taker has already */
 	struct table_rest *rest;

@@ -100,7 +100,8 @@ int trace_target_parse(const char *text, struct trace_target *ret, struct err *e
 	return 0;
 }
 
-void trace_say(struct trace_way *w, const char *kind, enum trace_state state, const char *fmt, ...)
+void trace_finding_add(struct trace_way *w, const char *kind, enum trace_state state,
+		       const char *fmt, ...)
 {
 	char text[SENTENCE_MAX];
 	va_list args;
@@ -123,7 +124,7 @@ void trace_advise(struct trace_way *w, const char *fmt, ...)
 	w->hops.v[w->hops.n - 1].advice = xstrdup(text);
 }
 
-enum trace_verdict trace_judge(const struct trace_report *r)
+enum trace_verdict trace_evaluate(const struct trace_report *r)
 {
 	bool answered = false, failed = false;
 

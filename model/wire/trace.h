@@ -69,8 +69,9 @@ struct trace_note {
 extern const struct table trace_note_table;
 
 /* Adds a hop, and what to do about the last one. */
-__attribute__((format(printf, 4, 5))) void trace_say(struct trace_way *w, const char *kind,
-						     enum trace_state state, const char *fmt, ...);
+__attribute__((format(printf, 4, 5))) void trace_finding_add(struct trace_way *w, const char *kind,
+							     enum trace_state state,
+							     const char *fmt, ...);
 __attribute__((format(printf, 2, 3))) void trace_advise(struct trace_way *w, const char *fmt, ...);
 
-enum trace_verdict trace_judge(const struct trace_report *r);
+enum trace_verdict trace_evaluate(const struct trace_report *r);

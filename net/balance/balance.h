@@ -10,15 +10,15 @@
 #include "net/bridge/publish.h"
 
 /* Where a connection can be sent: a task, or a node that has some. */
-struct net_end {
+struct net_backend {
 	struct net_ip ip;
 	uint64_t key;    /* the same on every node, so that all send one source to the same end */
 	uint32_t weight; /* at least 1 */
 	bool here;       /* on this node */
 };
 
-struct net_ends {
-	struct net_end *v;
+struct net_backends {
+	struct net_backend *v;
 	size_t n;
 };
 
@@ -40,9 +40,9 @@ struct net_service {
 	/* Unique in its table. Below LIMIT_BALANCE_TURNS it takes ends in turn, else by chance. */
 	uint32_t number;
 	bool by_source;
-	struct net_ends tasks;
+	struct net_backends tasks;
 	struct net_ip vip; /* family 0: it is the mesh's, and has the rest */
-	struct net_ends nodes;
+	struct net_backends nodes;
 	LIST_OF(struct net_service_port) ports;
 	LIST_OF(struct net_kept_target) kept;
 	LIST_OF(struct net_prefix) on; /* the host's addresses that answer, none overlapping */
@@ -65,7 +65,7 @@ struct net_change {
  * The end of each share of the connections, as indexes into `ends`; free it. By source, a change of
  * the ends moves only the shares that have to move. Pure.
  */
-uint32_t *net_shares(const struct net_ends *ends, bool by_source, size_t *ret_n);
+uint32_t *net_shares(const struct net_backends *ends, bool by_source, size_t *ret_n);
 
 /* How many connections an end has. */
 struct net_load {

@@ -106,7 +106,7 @@ void balance_pool(struct balance_items *items, const struct net_service *s,
 	else
 		balance_item(items, "ways", "0x%x : jump refuse", pool->mark);
 	for (size_t i = 0; i < n; i++) {
-		const struct net_end *end = &pool->ends->v[shares[i]];
+		const struct net_backend *end = &pool->ends->v[shares[i]];
 
 		if (!(end->here && pool->skip_here))
 			balance_item(items, "shares", "0x%x . %zu : %s", pool->mark, i,

@@ -27,7 +27,7 @@ __attribute__((format(printf, 3, 4))) void balance_item(struct balance_items *it
 struct balance_pool {
 	const char *name; /* of its kind, with which its chains' names begin */
 	uint32_t mark;
-	const struct net_ends *ends;
+	const struct net_backends *ends;
 	const char *before, *after; /* its rule around the address drawn; NULL: "dnat to", "" */
 	bool skip_here;             /* shares of ends on this node return to the calling chain */
 };

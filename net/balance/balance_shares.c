@@ -20,7 +20,7 @@ static uint32_t common_divisor(uint32_t a, uint32_t b)
 }
 
 /* The weights in the smallest numbers that keep their proportions, or nearly; free it. */
-static uint32_t *weights_reduce(const struct net_ends *ends, size_t *ret_sum)
+static uint32_t *weights_reduce(const struct net_backends *ends, size_t *ret_sum)
 {
 	uint32_t *weights = xcalloc(ends->n, sizeof *weights), unit = 0;
 	uint64_t sum = 0;
@@ -42,7 +42,7 @@ static uint32_t *weights_reduce(const struct net_ends *ends, size_t *ret_sum)
  * In rounds, of which the first have only the heaviest ends. A node begins with an end of its own,
  * so that after a change not all go to the same one.
  */
-static uint32_t *shares_in_turn(const struct net_ends *ends, size_t *ret_n)
+static uint32_t *shares_in_turn(const struct net_backends *ends, size_t *ret_n)
 {
 	auto_free uint32_t *weights = weights_reduce(ends, ret_n);
 	uint32_t *shares = xcalloc(*ret_n, sizeof *shares), most = 0;
@@ -68,7 +68,7 @@ static uint64_t scramble(uint64_t x)
 }
 
 /* Rendezvous hashing: an end draws as many lots as it weighs, and the highest wins the share. */
-static uint32_t share_draw(const struct net_ends *ends, uint64_t share, uint32_t unit)
+static uint32_t share_draw(const struct net_backends *ends, uint64_t share, uint32_t unit)
 {
 	uint64_t highest = 0;
 	uint32_t winner = 0;
@@ -87,7 +87,7 @@ static uint32_t share_draw(const struct net_ends *ends, uint64_t share, uint32_t
 	return winner;
 }
 
-static uint32_t *shares_by_source(const struct net_ends *ends, size_t *ret_n)
+static uint32_t *shares_by_source(const struct net_backends *ends, size_t *ret_n)
 {
 	size_t n = SOURCE_SHARES;
 	uint64_t sum = 0;
@@ -104,7 +104,7 @@ static uint32_t *shares_by_source(const struct net_ends *ends, size_t *ret_n)
 	return shares;
 }
 
-uint32_t *net_shares(const struct net_ends *ends, bool by_source, size_t *ret_n)
+uint32_t *net_shares(const struct net_backends *ends, bool by_source, size_t *ret_n)
 {
 	*ret_n = 0;
 	if (!ends->n)

@@ -12,21 +12,21 @@
 #include "net/kernel/probe.h"
 
 /* What clients ask for: a virtual address, or a port on any address of a family. No padding. */
-struct door_key {
+struct service_port_key {
 	struct net_ip ip;
 	uint8_t protocol;
 	uint16_t port;
 };
 
-struct door {
-	struct door_key key;
+struct service_port {
+	struct service_port_key key;
 	const struct net_service *open; /* NULL: another program has the port */
 	size_t first, n;                /* its service's ends among the loads, sorted by address */
 	UT_hash_handle hh;
 };
 
 struct survey {
-	struct door *doors;
+	struct service_port *service_ports;
 	struct net_loads *loads;
 	struct net_ips own; /* the namespace's addresses */
 };
@@ -36,29 +36,30 @@ static int load_order(const void *a, const void *b)
 	return net_ip_compare(&((const struct net_load *)a)->ip, &((const struct net_load *)b)->ip);
 }
 
-static struct door *door_find(const struct survey *y, const struct door_key *key)
+static struct service_port *service_port_find(const struct survey *y,
+					      const struct service_port_key *key)
 {
-	struct door *d;
+	struct service_port *d;
 
 	/* NOLINTNEXTLINE(clang-analyzer-core.*): numbers are hashed byte by byte */
-	HASH_FIND(hh, y->doors, key, sizeof *key, d);
+	HASH_FIND(hh, y->service_ports, key, sizeof *key, d);
 	return d;
 }
 
 /* Of two services with one door the first counts. */
-static void door_add(struct survey *y, const struct door_key *key, size_t first,
-		     const struct net_service *open)
+static void service_port_add(struct survey *y, const struct service_port_key *key, size_t first,
+			     const struct net_service *open)
 {
-	struct door *d;
+	struct service_port *d;
 
-	if (door_find(y, key))
+	if (service_port_find(y, key))
 		return;
 	d = xcalloc(1, sizeof *d);
 	d->key = *key;
 	d->open = open;
 	d->first = first;
 	d->n = y->loads->n - first;
-	HASH_ADD(hh, y->doors, key, sizeof d->key, d);
+	HASH_ADD(hh, y->service_ports, key, sizeof d->key, d);
 }
 
 static void service_add(struct survey *y, const struct net_service *s)
@@ -72,14 +73,17 @@ static void service_add(struct survey *y, const struct net_service *s)
 	if (y->loads->n > first)
 		qsort(y->loads->v + first, y->loads->n - first, sizeof *y->loads->v, load_order);
 	if (s->vip.family)
-		door_add(y, &(struct door_key){.ip = s->vip}, first, s);
+		service_port_add(y, &(struct service_port_key){.ip = s->vip}, first, s);
 	LIST_EACH (p, &s->ports)
-		door_add(y, &(struct door_key){{.family = s->family}, p->protocol, p->published},
-			 first, p->closed ? NULL : s);
+		service_port_add(y,
+				 &(struct service_port_key){
+					 {.family = s->family}, p->protocol, p->published},
+				 first, p->closed ? NULL : s);
 }
 
 /* The same port of another host or program is none of ours. */
-static bool door_is_at(const struct survey *y, const struct door *d, const struct net_ip *ip)
+static bool service_port_is_at(const struct survey *y, const struct service_port *d,
+			       const struct net_ip *ip)
 {
 	for (size_t i = 0; d->open && i < d->open->on.n; i++)
 		if (net_prefix_contains(&d->open->on.v[i], ip) && net_ips_have(&y->own, ip))
@@ -87,20 +91,22 @@ static bool door_is_at(const struct survey *y, const struct door *d, const struc
 	return net_mesh_is_pair(ip);
 }
 
-static const struct door *door_of(const struct survey *y, const struct flow *f)
+static const struct service_port *service_port_of(const struct survey *y, const struct flow *f)
 {
-	const struct door *d = door_find(y, &(struct door_key){.ip = f->asked});
+	const struct service_port *d =
+		service_port_find(y, &(struct service_port_key){.ip = f->asked});
 
 	if (d)
 		return d;
-	d = door_find(y, &(struct door_key){{.family = f->asked.family}, f->protocol, f->port});
-	return d && door_is_at(y, d, &f->asked) ? d : NULL;
+	d = service_port_find(
+		y, &(struct service_port_key){{.family = f->asked.family}, f->protocol, f->port});
+	return d && service_port_is_at(y, d, &f->asked) ? d : NULL;
 }
 
 static bool flow_judge(void *arg, const struct flow *f)
 {
 	const struct survey *y = arg;
-	const struct door *d = door_of(y, f);
+	const struct service_port *d = service_port_of(y, f);
 	struct net_load end = {.ip = f->end}, *load = NULL;
 
 	if (!d)
@@ -117,7 +123,7 @@ int net_balance_survey(int netns_fd, const struct net_services *services, struct
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	struct survey y = {.loads = ret};
-	struct door *d, *next;
+	struct service_port *d, *next;
 	int rc = netns_enter(&visit, netns_fd, e);
 
 	if (rc == 0)
@@ -127,8 +133,8 @@ int net_balance_survey(int netns_fd, const struct net_services *services, struct
 	LIST_EACH (s, services)
 		service_add(&y, *s);
 	rc = conntrack_each(flow_judge, &y, e);
-	d = y.doors;
-	HASH_CLEAR(hh, y.doors);
+	d = y.service_ports;
+	HASH_CLEAR(hh, y.service_ports);
 	for (; d; d = next) {
 		next = d->hh.next;
 		free(d);

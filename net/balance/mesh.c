@@ -322,8 +322,8 @@ bool net_mesh_stands(const struct net_host *h)
 	auto_buf says = BUF_INIT(LIMIT_NFT_SCRIPT);
 	auto_visit visit = NETNS_VISIT_INIT;
 
-	return netns_enter(&visit, h->netns_fd, NULL) == 0 && nft_ask(ask, 0, &says, NULL) == 0 &&
-	       strstr(buf_text(&says), "goto enter");
+	return netns_enter(&visit, h->netns_fd, NULL) == 0 &&
+	       nft_request(ask, 0, &says, NULL) == 0 && strstr(buf_text(&says), "goto enter");
 }
 
 /* The overlay goes last: by it the next daemon knows that something is left. */

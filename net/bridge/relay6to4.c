@@ -18,62 +18,63 @@
 #include "base/mem.h"
 #include "base/pump.h"
 
-#define CROSS_TURN_NS NS_PER_MS /* after it, a turn begins nothing more */
-#define CROSS_DATAGRAM 65535
-#define CROSS_FILES_SHARE 4 /* descriptors for each client at the bound: TCP takes 2, UDP 1 */
+#define RELAY6TO4_TURN_NS NS_PER_MS /* after it, a turn begins nothing more */
+#define RELAY6TO4_DATAGRAM 65535
+#define RELAY6TO4_FILES_SHARE 4 /* descriptors for each client at the bound: TCP takes 2, UDP 1 */
 
 /* What an event names. */
-struct cross_source {
-	void (*ready)(struct cross_source *s);
+struct relay6to4_source {
+	void (*ready)(struct relay6to4_source *s);
 };
 
-struct cross_ends {
+struct relay6to4_ends {
 	struct sockaddr_in6 client;
 	struct in6_addr asked; /* of the host: answers come from there */
 };
 
-struct cross_flow {
-	struct cross_source source;
-	struct cross_ends ends;
-	struct net_crossing *crossing;
+struct relay6to4_flow {
+	struct relay6to4_source source;
+	struct relay6to4_ends ends;
+	struct net_relay6to4 *relay6to4;
 	struct net_ip to; /* that its socket leads to */
 	int fd;
 	uint64_t used_ms;
-	struct cross_flow *prev, *next;
+	struct relay6to4_flow *prev, *next;
 	UT_hash_handle hh;
 };
 
-struct net_crossing {
-	struct cross_source source;
-	struct net_crossings *all;
+struct net_relay6to4 {
+	struct relay6to4_source source;
+	struct net_relay6to4_set *all;
 	int fd;
 	uint16_t to_port;
-	net_cross_find *find;
+	net_relay6to4_find *find;
 	void *arg;
-	struct pump *pump;        /* of TCP */
-	size_t counted;           /* of its connections, in all->connections */
-	uint64_t moved_ms;        /* when its pump last had work */
-	struct cross_flow *flows; /* of UDP, by their ends */
-	struct net_crossing *prev, *next;
+	struct pump *pump;            /* of TCP */
+	size_t counted;               /* of its connections, in all->connections */
+	uint64_t moved_ms;            /* when its pump last had work */
+	struct relay6to4_flow *flows; /* of UDP, by their ends */
+	struct net_relay6to4 *prev, *next;
 };
 
-struct net_crossings {
-	struct cross_source tick;
+struct net_relay6to4_set {
+	struct relay6to4_source tick;
 	int poll, timer;
 	size_t connections, flow_count, most; /* `most` of each */
-	struct cross_flow *flows;             /* the longest unused first */
-	struct net_crossing *ending;
+	struct relay6to4_flow *flows;         /* the longest unused first */
+	struct net_relay6to4 *ending;
 	bool ticking;
-	uint8_t datagram[CROSS_DATAGRAM];
+	uint8_t datagram[RELAY6TO4_DATAGRAM];
 };
 
-static int cross_watch(const struct net_crossings *all, int op, int fd, struct cross_source *s)
+static int relay6to4_watch(const struct net_relay6to4_set *all, int op, int fd,
+			   struct relay6to4_source *s)
 {
 	return epoll_ctl(all->poll, op, fd, &(struct epoll_event){EPOLLIN, {.ptr = s}});
 }
 
 /* While there is something that may have to be given up. */
-static void cross_tick_soon(struct net_crossings *all)
+static void relay6to4_tick_soon(struct net_relay6to4_set *all)
 {
 	const struct itimerspec once = {
 		.it_value = {PUMP_LINGER_MS / 1000, PUMP_LINGER_MS % 1000 * NS_PER_MS}};
@@ -83,7 +84,7 @@ static void cross_tick_soon(struct net_crossings *all)
 }
 
 /* A socket that leads to the container, or -1. */
-static int cross_dial(const struct net_cross_target *to, uint16_t port, int type)
+static int relay6to4_dial(const struct net_relay6to4_target *to, uint16_t port, int type)
 {
 	struct sockaddr_storage at;
 	socklen_t n = net_ip_sockaddr(&to->ip, port, &at);
@@ -98,41 +99,41 @@ static int cross_dial(const struct net_cross_target *to, uint16_t port, int type
 
 /* ---- TCP ---- */
 
-static void cross_count(struct net_crossing *x, size_t connections)
+static void relay6to4_count(struct net_relay6to4 *x, size_t connections)
 {
 	x->all->connections += connections - x->counted;
 	x->counted = connections;
 }
 
-static int cross_stream_dial(void *arg, int client, const struct sockaddr_storage *from,
-			     struct pump_greeting *ret)
+static int relay6to4_stream_dial(void *arg, int client, const struct sockaddr_storage *from,
+				 struct pump_greeting *ret)
 {
-	struct net_crossing *x = arg;
-	struct net_cross_target to;
+	struct net_relay6to4 *x = arg;
+	struct net_relay6to4_target to;
 
-	cross_count(x, pump_connections(x->pump));
+	relay6to4_count(x, pump_connections(x->pump));
 	if (x->all->connections > x->all->most || !x->find(x->arg, &to))
 		return -1;
-	return cross_dial(&to, x->to_port, SOCK_STREAM);
+	return relay6to4_dial(&to, x->to_port, SOCK_STREAM);
 }
 
-static void cross_stream_ready(struct cross_source *s)
+static void relay6to4_stream_ready(struct relay6to4_source *s)
 {
-	struct net_crossing *x = container_of(s, struct net_crossing, source);
+	struct net_relay6to4 *x = container_of(s, struct net_relay6to4, source);
 
 	if (pump_turn(x->pump, 0))
 		x->moved_ms = clock_mono_ms();
-	cross_count(x, pump_connections(x->pump));
+	relay6to4_count(x, pump_connections(x->pump));
 }
 
-static int cross_stream_begin(struct net_crossing *x)
+static int relay6to4_stream_begin(struct net_relay6to4 *x)
 {
 	/* With room for one more, so that it is refused instead of waiting. */
 	const struct pump_config config = {.listener = x->fd,
 					   .end = -1,
 					   .most = x->all->most + 1,
 					   .pieces = 1,
-					   .dial = cross_stream_dial,
+					   .dial = relay6to4_stream_dial,
 					   .arg = x};
 	int rc;
 
@@ -143,14 +144,15 @@ static int cross_stream_begin(struct net_crossing *x)
 	rc = pump_new(&config, &x->pump);
 	if (rc < 0)
 		return rc;
-	x->source.ready = cross_stream_ready;
-	return cross_watch(x->all, EPOLL_CTL_ADD, pump_fd(x->pump), &x->source) < 0 ? -errno : 0;
+	x->source.ready = relay6to4_stream_ready;
+	return relay6to4_watch(x->all, EPOLL_CTL_ADD, pump_fd(x->pump), &x->source) < 0 ? -errno
+											: 0;
 }
 
-static void cross_stream_free(struct net_crossing *x)
+static void relay6to4_stream_free(struct net_relay6to4 *x)
 {
-	(void)cross_watch(x->all, EPOLL_CTL_DEL, pump_fd(x->pump), NULL);
-	cross_count(x, 0);
+	(void)relay6to4_watch(x->all, EPOLL_CTL_DEL, pump_fd(x->pump), NULL);
+	relay6to4_count(x, 0);
 	DL_DELETE(x->all->ending, x);
 	pump_free(x->pump);
 	free(x);
@@ -159,103 +161,105 @@ static void cross_stream_free(struct net_crossing *x)
 /* ---- UDP ---- */
 
 /* One datagram between a client and the port. */
-struct cross_message {
+struct relay6to4_message {
 	struct msghdr header;
 	struct iovec bytes;
 	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct in6_pktinfo))];
 };
 
-static void cross_message_init(struct cross_message *m, struct sockaddr_in6 *client,
-			       struct iovec bytes)
+static void relay6to4_message_init(struct relay6to4_message *m, struct sockaddr_in6 *client,
+				   struct iovec bytes)
 {
-	*m = (struct cross_message){.header = {.msg_name = client,
-					       .msg_namelen = sizeof *client,
-					       .msg_iov = &m->bytes,
-					       .msg_iovlen = 1,
-					       .msg_control = m->control,
-					       .msg_controllen = sizeof m->control},
-				    .bytes = bytes};
+	*m = (struct relay6to4_message){.header = {.msg_name = client,
+						   .msg_namelen = sizeof *client,
+						   .msg_iov = &m->bytes,
+						   .msg_iovlen = 1,
+						   .msg_control = m->control,
+						   .msg_controllen = sizeof m->control},
+					.bytes = bytes};
 }
 
-static void cross_flow_free(struct cross_flow *f)
+static void relay6to4_flow_free(struct relay6to4_flow *f)
 {
-	struct net_crossings *all = f->crossing->all;
+	struct net_relay6to4_set *all = f->relay6to4->all;
 
-	(void)cross_watch(all, EPOLL_CTL_DEL, f->fd, NULL);
+	(void)relay6to4_watch(all, EPOLL_CTL_DEL, f->fd, NULL);
 	close(f->fd);
-	HASH_DEL(f->crossing->flows, f);
+	HASH_DEL(f->relay6to4->flows, f);
 	DL_DELETE(all->flows, f);
 	all->flow_count--;
 	free(f);
 }
 
-static void cross_flow_used(struct cross_flow *f)
+static void relay6to4_flow_used(struct relay6to4_flow *f)
 {
 	f->used_ms = clock_mono_ms();
-	DL_DELETE(f->crossing->all->flows, f);
-	DL_APPEND(f->crossing->all->flows, f);
+	DL_DELETE(f->relay6to4->all->flows, f);
+	DL_APPEND(f->relay6to4->all->flows, f);
 }
 
-static void cross_flow_answers(struct cross_source *s)
+static void relay6to4_flow_answers(struct relay6to4_source *s)
 {
-	struct cross_flow *f = container_of(s, struct cross_flow, source);
+	struct relay6to4_flow *f = container_of(s, struct relay6to4_flow, source);
 	const struct in6_pktinfo from = {.ipi6_addr = f->ends.asked};
-	uint8_t *datagram = f->crossing->all->datagram;
-	ssize_t n = recv(f->fd, datagram, CROSS_DATAGRAM, 0);
-	struct cross_message m;
+	uint8_t *datagram = f->relay6to4->all->datagram;
+	ssize_t n = recv(f->fd, datagram, RELAY6TO4_DATAGRAM, 0);
+	struct relay6to4_message m;
 	struct cmsghdr *control = (struct cmsghdr *)m.control;
 
 	if (n < 0) {
 		if (errno != EAGAIN) /* nobody listens */
-			cross_flow_free(f);
+			relay6to4_flow_free(f);
 		return;
 	}
-	cross_message_init(&m, &f->ends.client, (struct iovec){datagram, (size_t)n});
+	relay6to4_message_init(&m, &f->ends.client, (struct iovec){datagram, (size_t)n});
 	*control = (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof from),
 				    .cmsg_level = IPPROTO_IPV6,
 				    .cmsg_type = IPV6_PKTINFO};
 	memcpy(CMSG_DATA(control), &from, sizeof from);
-	(void)sendmsg(f->crossing->fd, &m.header, 0);
-	cross_flow_used(f);
+	(void)sendmsg(f->relay6to4->fd, &m.header, 0);
+	relay6to4_flow_used(f);
 }
 
 /* NULL: the container cannot be dialled. At the bound, the longest unused flow makes room. */
-static struct cross_flow *cross_flow_new(struct net_crossing *x, const struct cross_ends *ends,
-					 const struct net_cross_target *to)
+static struct relay6to4_flow *relay6to4_flow_new(struct net_relay6to4 *x,
+						 const struct relay6to4_ends *ends,
+						 const struct net_relay6to4_target *to)
 {
-	struct net_crossings *all = x->all;
-	auto_close int fd = cross_dial(to, x->to_port, SOCK_DGRAM);
-	struct cross_flow *f = xcalloc(1, sizeof *f);
+	struct net_relay6to4_set *all = x->all;
+	auto_close int fd = relay6to4_dial(to, x->to_port, SOCK_DGRAM);
+	struct relay6to4_flow *f = xcalloc(1, sizeof *f);
 
-	if (fd < 0 || cross_watch(all, EPOLL_CTL_ADD, fd, &f->source) < 0) {
+	if (fd < 0 || relay6to4_watch(all, EPOLL_CTL_ADD, fd, &f->source) < 0) {
 		free(f);
 		return NULL;
 	}
 	if (all->flow_count == all->most)
-		cross_flow_free(all->flows);
-	*f = (struct cross_flow){.source.ready = cross_flow_answers,
-				 .ends = *ends,
-				 .crossing = x,
-				 .to = to->ip,
-				 .fd = TAKE_FD(fd)};
+		relay6to4_flow_free(all->flows);
+	*f = (struct relay6to4_flow){.source.ready = relay6to4_flow_answers,
+				     .ends = *ends,
+				     .relay6to4 = x,
+				     .to = to->ip,
+				     .fd = TAKE_FD(fd)};
 	HASH_ADD(hh, x->flows, ends, sizeof f->ends, f);
 	DL_APPEND(all->flows, f);
 	all->flow_count++;
-	cross_tick_soon(all);
+	relay6to4_tick_soon(all);
 	return f;
 }
 
-static void cross_datagram_ready(struct cross_source *s)
+static void relay6to4_datagram_ready(struct relay6to4_source *s)
 {
-	struct net_crossing *x = container_of(s, struct net_crossing, source);
-	struct cross_ends ends = {0};
-	struct net_cross_target target;
+	struct net_relay6to4 *x = container_of(s, struct net_relay6to4, source);
+	struct relay6to4_ends ends = {0};
+	struct net_relay6to4_target target;
 	struct in6_pktinfo to;
-	struct cross_message m;
-	struct cross_flow *f;
+	struct relay6to4_message m;
+	struct relay6to4_flow *f;
 	ssize_t n;
 
-	cross_message_init(&m, &ends.client, (struct iovec){x->all->datagram, CROSS_DATAGRAM});
+	relay6to4_message_init(&m, &ends.client,
+			       (struct iovec){x->all->datagram, RELAY6TO4_DATAGRAM});
 	n = recvmsg(x->fd, &m.header, 0);
 	if (n < 0 || m.header.msg_controllen < CMSG_LEN(sizeof to))
 		return;
@@ -265,39 +269,40 @@ static void cross_datagram_ready(struct cross_source *s)
 	ends.asked = to.ipi6_addr;
 	HASH_FIND(hh, x->flows, &ends, sizeof ends, f);
 	if (f && !net_ip_equal(&f->to, &target.ip)) /* the container has moved */
-		cross_flow_free(TAKE_PTR(f));
+		relay6to4_flow_free(TAKE_PTR(f));
 	if (!f)
-		f = cross_flow_new(x, &ends, &target);
+		f = relay6to4_flow_new(x, &ends, &target);
 	if (!f)
 		return;
 	if (send(f->fd, x->all->datagram, (size_t)n, 0) < 0 && errno != EAGAIN && errno != EMSGSIZE)
-		cross_flow_free(f);
+		relay6to4_flow_free(f);
 	else
-		cross_flow_used(f);
+		relay6to4_flow_used(f);
 }
 
-static int cross_datagram_begin(struct net_crossing *x)
+static int relay6to4_datagram_begin(struct net_relay6to4 *x)
 {
-	x->source.ready = cross_datagram_ready;
+	x->source.ready = relay6to4_datagram_ready;
 	if (setsockopt(x->fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, &(int){1}, sizeof(int)) < 0 ||
-	    cross_watch(x->all, EPOLL_CTL_ADD, x->fd, &x->source) < 0)
+	    relay6to4_watch(x->all, EPOLL_CTL_ADD, x->fd, &x->source) < 0)
 		return -errno;
 	return 0;
 }
 
 /* ---- A port ---- */
 
-int net_crossing_begin(struct net_crossings *all, int fd, const struct net_port *port,
-		       net_cross_find *find, void *arg, struct net_crossing **ret, struct err *e)
+int net_relay6to4_begin(struct net_relay6to4_set *all, int fd, const struct net_port *port,
+			net_relay6to4_find *find, void *arg, struct net_relay6to4 **ret,
+			struct err *e)
 {
-	struct net_crossing *x = xcalloc(1, sizeof *x);
+	struct net_relay6to4 *x = xcalloc(1, sizeof *x);
 	int rc = fcntl(fd, F_SETFL, O_NONBLOCK) < 0 ? -errno : 0;
 
-	*x = (struct net_crossing){
+	*x = (struct net_relay6to4){
 		.all = all, .fd = fd, .to_port = port->to_port, .find = find, .arg = arg};
 	if (rc == 0)
-		rc = port->protocol == NET_PORT_TCP ? cross_stream_begin(x)
-						    : cross_datagram_begin(x);
+		rc = port->protocol == NET_PORT_TCP ? relay6to4_stream_begin(x)
+						    : relay6to4_datagram_begin(x);
 	if (rc < 0) {
 		pump_free(x->pump);
 		free(x);
@@ -308,95 +313,95 @@ int net_crossing_begin(struct net_crossings *all, int fd, const struct net_port 
 	return 0;
 }
 
-void net_crossing_end(struct net_crossing *x)
+void net_relay6to4_end(struct net_relay6to4 *x)
 {
-	struct cross_flow *f, *next;
+	struct relay6to4_flow *f, *next;
 
 	if (!x)
 		return;
 	if (x->pump) {
 		pump_end(x->pump);
-		cross_count(x, pump_connections(x->pump));
+		relay6to4_count(x, pump_connections(x->pump));
 		x->moved_ms = clock_mono_ms();
 		DL_APPEND(x->all->ending, x);
-		cross_tick_soon(x->all);
+		relay6to4_tick_soon(x->all);
 		return;
 	}
 	HASH_ITER (hh, x->flows, f, next)
-		cross_flow_free(f);
-	(void)cross_watch(x->all, EPOLL_CTL_DEL, x->fd, NULL);
+		relay6to4_flow_free(f);
+	(void)relay6to4_watch(x->all, EPOLL_CTL_DEL, x->fd, NULL);
 	free(x);
 }
 
 /* ---- All ---- */
 
-static void cross_tick(struct cross_source *s)
+static void relay6to4_tick(struct relay6to4_source *s)
 {
-	struct net_crossings *all = container_of(s, struct net_crossings, tick);
+	struct net_relay6to4_set *all = container_of(s, struct net_relay6to4_set, tick);
 	uint64_t now = clock_mono_ms(), ticks;
-	struct net_crossing *x, *next_x;
-	struct cross_flow *f, *next_f;
+	struct net_relay6to4 *x, *next_x;
+	struct relay6to4_flow *f, *next_f;
 
 	if (read(all->timer, &ticks, sizeof ticks) < 0)
 		return;
 	DL_FOREACH_SAFE (all->ending, x, next_x)
 		if (!x->counted || now - x->moved_ms >= PUMP_LINGER_MS)
-			cross_stream_free(x);
+			relay6to4_stream_free(x);
 	DL_FOREACH_SAFE (all->flows, f, next_f) {
-		if (now - f->used_ms < LIMIT_CROSS_IDLE_MS)
+		if (now - f->used_ms < LIMIT_RELAY6TO4_IDLE_MS)
 			break;
-		cross_flow_free(f);
+		relay6to4_flow_free(f);
 	}
 	all->ticking = false;
-	cross_tick_soon(all);
+	relay6to4_tick_soon(all);
 }
 
-int net_crossings_new(struct net_crossings **ret, struct err *e)
+int net_relay6to4_set_new(struct net_relay6to4_set **ret, struct err *e)
 {
-	struct net_crossings *all = xcalloc(1, sizeof *all);
+	struct net_relay6to4_set *all = xcalloc(1, sizeof *all);
 	struct rlimit files = {0};
 
 	(void)getrlimit(RLIMIT_NOFILE, &files);
-	all->most = MIN_OF(files.rlim_cur / CROSS_FILES_SHARE, (rlim_t)LIMIT_CROSS_CLIENTS);
-	all->tick.ready = cross_tick;
+	all->most = MIN_OF(files.rlim_cur / RELAY6TO4_FILES_SHARE, (rlim_t)LIMIT_RELAY6TO4_CLIENTS);
+	all->tick.ready = relay6to4_tick;
 	all->poll = epoll_create1(EPOLL_CLOEXEC);
 	all->timer = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
 	if (all->poll < 0 || all->timer < 0 ||
-	    cross_watch(all, EPOLL_CTL_ADD, all->timer, &all->tick) < 0) {
+	    relay6to4_watch(all, EPOLL_CTL_ADD, all->timer, &all->tick) < 0) {
 		int rc = err_sys(e, "cannot prepare to relay ports");
 
-		net_crossings_free(all);
+		net_relay6to4_set_free(all);
 		return rc;
 	}
 	*ret = all;
 	return 0;
 }
 
-void net_crossings_free(struct net_crossings *all)
+void net_relay6to4_set_free(struct net_relay6to4_set *all)
 {
-	struct net_crossing *x, *next;
+	struct net_relay6to4 *x, *next;
 
 	if (!all)
 		return;
 	DL_FOREACH_SAFE (all->ending, x, next)
-		cross_stream_free(x);
+		relay6to4_stream_free(x);
 	fd_close_at(&all->timer);
 	fd_close_at(&all->poll);
 	free(all);
 }
 
-int net_crossings_fd(const struct net_crossings *all)
+int net_relay6to4_set_fd(const struct net_relay6to4_set *all)
 {
 	return all->poll;
 }
 
-void net_crossings_turn(struct net_crossings *all)
+void net_relay6to4_set_turn(struct net_relay6to4_set *all)
 {
-	const int64_t end = clock_mono_ns() + CROSS_TURN_NS;
+	const int64_t end = clock_mono_ns() + RELAY6TO4_TURN_NS;
 	struct epoll_event event;
 
 	while (epoll_wait(all->poll, &event, 1, 0) == 1) {
-		struct cross_source *s = event.data.ptr;
+		struct relay6to4_source *s = event.data.ptr;
 
 		s->ready(s);
 		if (clock_mono_ns() >= end)

@@ -13,7 +13,7 @@
 
 void net_members_done(struct net_members *m)
 {
-	free(m->guests.v);
+	free(m->borrowers.v);
 	free(m->openings.v);
 	free(m->portless.v);
 }
@@ -61,7 +61,7 @@ static bool has_rules(const struct net_host *h, const char *chain, const char *o
 	auto_buf ask = BUF_INIT(256), says = BUF_INIT(LIMIT_NFT_SCRIPT);
 
 	buf_addf(&ask, "list chain inet shoal_%s %s\n", h->tag, chain);
-	return nft_ask(buf_text(&ask), 0, &says, NULL) == 0 && strstr(buf_text(&says), of_them);
+	return nft_request(buf_text(&ask), 0, &says, NULL) == 0 && strstr(buf_text(&says), of_them);
 }
 
 /* A change of our own that follows a flush makes the chains again, but leaves the sets empty. */
@@ -69,7 +69,7 @@ static bool has_bridges(const struct net_host *h, const struct net_rules *r)
 {
 	auto_free char *ask = xasprintf("list set inet shoal_%s bridges\n", h->tag);
 	auto_buf says = BUF_INIT(LIMIT_NFT_SCRIPT);
-	bool has = nft_ask(ask, 0, &says, NULL) == 0;
+	bool has = nft_request(ask, 0, &says, NULL) == 0;
 
 	for (size_t i = 0; has && i < r->bridge_count; i++) {
 		auto_free char *name = xasprintf("\"%s\"", r->bridges[i].name);

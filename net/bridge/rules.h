@@ -11,7 +11,7 @@
 #include "net/bridge/publish.h"
 
 /* A container on a borrowed bridge. Rules there are about these alone, not about other machines. */
-struct net_guest {
+struct net_borrower {
 	char bridge[NET_IFNAME_MAX];
 	struct net_ip ip;
 };
@@ -29,7 +29,7 @@ struct net_device {
 
 /* What the rules say about single containers, beside their published ports. */
 struct net_members {
-	LIST_OF(struct net_guest) guests;
+	LIST_OF(struct net_borrower) borrowers;
 	LIST_OF(struct net_opening) openings;
 	char bridge[NET_IFNAME_MAX];         /* on which the openings are, or were; "": none */
 	LIST_OF(struct net_device) portless; /* borrowed bridges to which no published port leads */

@@ -46,7 +46,7 @@ try {
 	uint8_t *out;  /* of TCP: length and query */
 };
 
-static void ask_next(struct dns_forward *f);
+static void request_next(struct dns_forward *f);
 
 static void on_closed(uv_handle_t *h)
 {
@@ -117,7 +117,7 @@ static void take_answer(struct try *t, uint8_t *p, size_t n)
 		return; /* not ours: go on waiting for the right one */
 	rcode = p[3] & 0x0f;
 	if (rcode == DNS_SERVFAIL || rcode == DNS_REFUSED) {
-		ask_next(f);
+		request_next(f);
 		return;
 	}
 	put_id(p, f->client_id);
@@ -140,7 +140,7 @@ static void on_datagram(uv_udp_t *udp, ssize_t n, const uv_buf_t *buf, const str
 	if (t->forward == NULL || n == 0)
 		return;
 	if (n < 0) /* nothing listens there (ICMP), say */
-		ask_next(t->forward);
+		request_next(t->forward);
 	else if (!(flags & UV_UDP_PARTIAL))
 		take_answer(t, (uint8_t *)buf->base, (size_t)n);
 }
@@ -153,7 +153,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 	if (t->forward == NULL)
 		return;
 	if (n < 0 || buf_add(&t->in, buf->base, (size_t)n) < 0) {
-		ask_next(t->forward);
+		request_next(t->forward);
 		return;
 	}
 	if (t->in.len < 2)
@@ -163,7 +163,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 		return;
 	if (t->in.len > 2 + want ||
 	    !dns_answers(t->forward->query, t->forward->n, (uint8_t *)t->in.p + 2, want))
-		ask_next(t->forward);
+		request_next(t->forward);
 	else
 		take_answer(t, (uint8_t *)t->in.p + 2, want);
 }
@@ -173,7 +173,7 @@ static void on_written(uv_write_t *w, int status)
 	struct try *t = w->data;
 
 	if (status < 0 && t->forward != NULL)
-		ask_next(t->forward);
+		request_next(t->forward);
 }
 
 static void on_connected(uv_connect_t *c, int status)
@@ -191,7 +191,7 @@ static void on_connected(uv_connect_t *c, int status)
 	t->write.data = t;
 	if (status < 0 || uv_read_start((uv_stream_t *)&t->u.tcp, on_alloc, on_read) < 0 ||
 	    uv_write(&t->write, (uv_stream_t *)&t->u.tcp, &buf, 1, on_written) < 0)
-		ask_next(f);
+		request_next(f);
 }
 
 static void on_timeout(uv_timer_t *timer)
@@ -199,7 +199,7 @@ static void on_timeout(uv_timer_t *timer)
 	struct try *t = timer->data;
 
 	if (t->forward != NULL)
-		ask_next(t->forward);
+		request_next(t->forward);
 }
 
 /* Gives the try a socket of the namespace that the container's own is in. Nothing here blocks. */
@@ -268,7 +268,7 @@ static struct try *try_new(struct dns_forward *f)
 	return t;
 }
 
-static void ask_next(struct dns_forward *f)
+static void request_next(struct dns_forward *f)
 {
 	struct dns_sandbox *d = f->sandbox;
 
@@ -308,5 +308,5 @@ void dns_forward_start(struct dns_sandbox *d, const struct dns_reply *r, const u
 	LIST_INSERT_HEAD(&d->forwards, f, link);
 	d->inflight++;
 	d->server->inflight++;
-	ask_next(f);
+	request_next(f);
 }

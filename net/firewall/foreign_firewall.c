@@ -25,8 +25,8 @@
 #include "net/firewall/nft.h"
 
 #define FIREWALL_CMD "/usr/bin/firewall-cmd"
-#define PASS_FIREWALLD_S "20" /* seconds that it may take */
-#define ZONE_CONFLICT 18      /* its exit status: the device is in another zone meanwhile */
+#define FIREWALLD_TIMEOUT_S "20" /* seconds that it may take */
+#define ZONE_CONFLICT 18         /* its exit status: the device is in another zone meanwhile */
 
 /* Its exit status, or -errno: -ENOENT when the host has no such program. */
 static int run(char *const *argv)
@@ -68,7 +68,7 @@ static bool is_accepted(const char *family, const char *match)
 	char rule[2][48];
 
 	buf_addf(&ask, "list chain %s filter FORWARD\n", family);
-	if (nft_ask(buf_text(&ask), NFT_CTX_OUTPUT_TERSE, &chain, NULL) < 0)
+	if (nft_request(buf_text(&ask), NFT_CTX_OUTPUT_TERSE, &chain, NULL) < 0)
 		return false;
 	(void)snprintf(rule[0], sizeof rule[0], "%s 0x%x ", match, LINK_GROUP);
 	(void)snprintf(rule[1], sizeof rule[1], "%s %u ", match, LINK_GROUP);
@@ -98,7 +98,7 @@ static int accept_in(const char *program, const char *side, struct err *e)
 		       program, rc);
 }
 
-int net_pass_iptables(const struct net_host *h, struct err *e)
+int net_foreign_iptables(const struct net_host *h, struct err *e)
 {
 	static const char *const programs[] = {"/usr/sbin/iptables", "/usr/sbin/ip6tables"};
 	static const char *const sides[] = {"--src-group", "--dst-group"};
@@ -148,7 +148,7 @@ static int trust(const char *device, struct err *e)
 {
 	auto_free char *option = xasprintf("--add-interface=%s", device);
 	char *argv[] = {(char *)"/usr/bin/timeout",
-			(char *)PASS_FIREWALLD_S,
+			(char *)FIREWALLD_TIMEOUT_S,
 			(char *)FIREWALL_CMD,
 			(char *)"--zone=trusted",
 			option,
@@ -163,8 +163,8 @@ static int trust(const char *device, struct err *e)
 		       option, rc);
 }
 
-int net_pass_firewalld(const struct net_host *h, const char *const *devices, size_t n,
-		       struct err *e)
+int net_foreign_firewalld(const struct net_host *h, const char *const *devices, size_t n,
+			  struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_buf rules = BUF_INIT(LIMIT_NFT_SCRIPT);
@@ -172,7 +172,7 @@ int net_pass_firewalld(const struct net_host *h, const char *const *devices, siz
 
 	if (rc < 0 || access(FIREWALL_CMD, X_OK) < 0 || !has_firewalld())
 		return rc;
-	rc = nft_ask("list table inet firewalld\n", NFT_CTX_OUTPUT_TERSE, &rules, e);
+	rc = nft_request("list table inet firewalld\n", NFT_CTX_OUTPUT_TERSE, &rules, e);
 	for (size_t i = 0; rc == 0 && i < n; i++)
 		if (!is_in_zone(buf_text(&rules), devices[i]))
 			rc = trust(devices[i], e);

@@ -15,13 +15,13 @@
  * iptables, which knows in which of its two tables the host keeps its rules. 0 also where there is
  * none.
  */
-int net_pass_iptables(const struct net_host *h, struct err *e);
+int net_foreign_iptables(const struct net_host *h, struct err *e);
 
 /*
  * The same for firewalld, where its nftables table is in this host's namespace: puts these devices
  * into its zone `trusted` (as docker does with one of its own that accepts as well) unless they are
  * in any. Until firewalld ends: see net_rules_seen.firewalld. By its own program, up to
- * PASS_FIREWALLD_S seconds.
+ * FIREWALLD_TIMEOUT_S seconds.
  */
-int net_pass_firewalld(const struct net_host *h, const char *const *devices, size_t n,
-		       struct err *e);
+int net_foreign_firewalld(const struct net_host *h, const char *const *devices, size_t n,
+			  struct err *e);

@@ -47,7 +47,7 @@ struct question {
 	int rc;
 };
 
-static int context_ask(struct nft_ctx *ctx, const struct question *q)
+static int context_request(struct nft_ctx *ctx, const struct question *q)
 {
 	nft_ctx_buffer_error(ctx);
 	nft_ctx_buffer_output(ctx);
@@ -77,14 +77,14 @@ static void *question_run(void *arg)
 		return NULL;
 	}
 	(void)prctl(PR_SET_NAME, NFT_THREAD);
-	q->rc = context_ask(ctx, q);
+	q->rc = context_request(ctx, q);
 	if (apart)
 		(void)fcntl(first, F_DUPFD_CLOEXEC, 0);
 	nft_ctx_free(ctx);
 	return NULL;
 }
 
-int nft_ask(const char *script, unsigned flags, struct buf *ret, struct err *e)
+int nft_request(const char *script, unsigned flags, struct buf *ret, struct err *e)
 {
 	struct question q = {script, flags, ret, e, 0};
 	pthread_t thread;
@@ -100,7 +100,7 @@ int nft_ask(const char *script, unsigned flags, struct buf *ret, struct err *e)
 
 int nft_run(const char *script, struct err *e)
 {
-	return nft_ask(script, 0, NULL, e);
+	return nft_request(script, 0, NULL, e);
 }
 
 /*
@@ -386,7 +386,7 @@ static void add_members(struct buf *s, const char *tag, const struct net_members
 {
 	char text[NET_IP_TEXT], to[NET_IP_TEXT];
 
-	LIST_EACH (g, &m->guests)
+	LIST_EACH (g, &m->borrowers)
 		buf_addf(s, "add element inet shoal_%s guests%d { %s . \"%s\" }\n", tag,
 			 g->ip.family == AF_INET ? 4 : 6, net_ip_format(&g->ip, text), g->bridge);
 	if (m->openings.n == 0)

@@ -20,7 +20,7 @@
  */
 int nft_run(const char *script, struct err *e);
 /* The same for a question; what it answers is appended to `ret`. `flags` are NFT_CTX_OUTPUT_*. */
-int nft_ask(const char *script, unsigned flags, struct buf *ret, struct err *e);
+int nft_request(const char *script, unsigned flags, struct buf *ret, struct err *e);
 
 /*
  * Adds the bridge to the table, which is made if it is missing. In the thread's namespace. `fresh`

@@ -76,8 +76,7 @@ static enum truth value_is(const char *text, const struct net_ip *ip, const json
 		return value_is(text, ip, json_object_get(elem, "val"));
 	if (!set && !json_is_array(want))
 		return text ? text_is(text, want) : ip_is(ip, want);
-	json_array_foreach(set ? set : want, i, one)
-	{
+	json_array_foreach (set ? set : want, i, one) {
 		enum truth t = json_is_array(one) ? MAYBE : value_is(text, ip, one);
 
 		if (t == YES)
@@ -187,8 +186,7 @@ static enum outcome map_take(struct judge *j, const json_t *map, enum truth t)
 
 	if (!pairs)
 		return PASSES; /* a named one, whose content is not in the text */
-	json_array_foreach(pairs, i, pair)
-	{
+	json_array_foreach (pairs, i, pair) {
 		enum truth hit =
 			left_is(j->p, json_object_get(map, "key"), json_array_get(pair, 0));
 		enum outcome o = GOES_ON;
@@ -225,8 +223,7 @@ static enum outcome rule_judge(struct judge *j, const json_t *rule)
 	enum truth t = YES;
 	size_t i;
 
-	json_array_foreach(json_object_get(rule, "expr"), i, statement)
-	{
+	json_array_foreach (json_object_get(rule, "expr"), i, statement) {
 		const json_t *match = json_object_get(statement, "match"),
 			     *map = json_object_get(statement, "vmap");
 		enum truth one = match ? match_is(j->p, match) : MAYBE;
@@ -253,8 +250,7 @@ static enum outcome chain_judge(struct judge *j, const char *chain)
 	if (j->depth == DEPTH_MAX)
 		return PASSES;
 	j->depth++;
-	json_array_foreach(j->rules, i, item)
-	{
+	json_array_foreach (j->rules, i, item) {
 		const json_t *rule = json_object_get(item, "rule");
 
 		if (++j->steps > LIMIT_VERDICT_STEPS)

@@ -1,7 +1,7 @@
 /*
  * Notices what others take away of the host's nftables rules: `nft flush ruleset`, which Debian's
  * `nftables` service begins with, or `iptables -F`. By the kernel's own messages of each change, on
- * a descriptor for the agent's loop; net_rules_restore() and net_pass_iptables() bring it back.
+ * a descriptor for the agent's loop; net_rules_restore() and net_foreign_iptables() bring it back.
  */
 #pragma once
 

@@ -318,7 +318,7 @@ static int take(struct reader *r, char *p, ssize_t n, struct err *e)
 	return 0;
 }
 
-static int ask_once(int fd, struct reader *r, char *p, struct err *e)
+static int request_once(int fd, struct reader *r, char *p, struct err *e)
 {
 	int rc = send_all(fd, r->b, e);
 
@@ -344,10 +344,10 @@ static int ask(int fd, struct nl_batch *b, uint16_t flags, nl_message_fn fn, voi
 	assert(b->count == 1);
 	((struct nlmsghdr *)b->buf.p)->nlmsg_flags |= flags;
 	p = xmalloc(NL_RECEIVE);
-	rc = ask_once(fd, &r, p, e);
+	rc = request_once(fd, &r, p, e);
 	for (int tries = 0; rc == 0 && r.failed == 0 && r.interrupted && tries < 8; tries++) {
 		(void)fn(arg, NULL);
-		rc = ask_once(fd, &r, p, e);
+		rc = request_once(fd, &r, p, e);
 	}
 	if (rc == 0 && r.failed < 0)
 		rc = err_code(e, r.failed, "cannot %s", b->steps[0].what);

@@ -100,7 +100,7 @@ static void add_pair(struct nl_batch *b, const struct net_endpoint *ep, const ch
 	struct ifinfomsg ifi = {0};
 
 	link_add_begin(b, "create a veth pair", 0, name);
-	if (ep->guest)
+	if (ep->borrower)
 		nl_attr(b, IFLA_ADDRESS, &highest, sizeof(highest));
 	nl_attr_u32(b, IFLA_MTU, mtu);
 	nl_nest(b, IFLA_LINKINFO);
@@ -287,7 +287,7 @@ static int connect_pair(const struct net_host *h, const struct net_segment *s,
 	net_endpoint_name(ep->id, name);
 	if (pair.outer.index == 0)
 		add_pair(&b, ep, name, mtu);
-	set_outer(&b, h, ep, name, &bridge, ep->guest ? bridge.mtu : mtu);
+	set_outer(&b, h, ep, name, &bridge, ep->borrower ? bridge.mtu : mtu);
 	rc = nl_send(seg.nl, &b, e);
 	if (rc == 0)
 		rc = set_inner(ep, nl_inner, mtu, true, e);

@@ -30,7 +30,7 @@ struct net_endpoint {
 	struct net_ip link_local[LIMIT_LINK_LOCAL];
 	unsigned mtu;  /* bytes; 0 takes the bridge's */
 	bool isolated; /* may not talk to other isolated ports of the bridge (icc off) */
-	bool guest;    /* the bridge is borrowed, and is to keep its own MAC and MTU */
+	bool borrower; /* the bridge is borrowed, and is to keep its own MAC and MTU */
 	bool hairpin;  /* what it sends may come back to it, as by its own published port */
 };
 
@@ -53,7 +53,7 @@ int net_endpoint_remove(const struct net_host *h, const struct net_segment *s, c
  * Lets the namespace forget where these addresses were, so that whoever connects to one is told
  * soon that there is nobody (EHOSTUNREACH). What it does not know is no error.
  */
-int net_neighbours_forget(int netns_fd, const struct net_ip *ips, size_t count, struct err *e);
+int net_neighbours_flush(int netns_fd, const struct net_ip *ips, size_t count, struct err *e);
 
 struct net_counters {
 	uint64_t rx_bytes, rx_packets, rx_errors, rx_dropped;

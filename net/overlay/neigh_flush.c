@@ -55,7 +55,7 @@ static int note(void *arg, const struct nlmsghdr *m)
 	return 0;
 }
 
-int net_neighbours_forget(int netns_fd, const struct net_ip *ips, size_t count, struct err *e)
+int net_neighbours_flush(int netns_fd, const struct net_ip *ips, size_t count, struct err *e)
 {
 	CLEANUP(forgetting_done) struct forgetting f = {.ips = ips, .count = count};
 	struct ndmsg nd = {.ndm_family = AF_UNSPEC};

@@ -31,7 +31,7 @@ struct creation {
 	struct oci_flags *f;
 	struct spec spec;
 	struct oci_container state;
-	struct container c;
+	struct launched_container c;
 	struct launch l;
 	struct notify notify;
 	struct systemd_scope scope;
@@ -427,7 +427,7 @@ static int start(const struct oci *o, struct oci_container *s, const struct spec
 			       .status = "created",
 			       .pid = (pid_t)s->record.pid,
 			       .spec = spec};
-	struct container c = CONTAINER_INIT;
+	struct launched_container c = CONTAINER_INIT;
 	int code = 0, rc;
 
 	c.sync = connect_init(s, e);

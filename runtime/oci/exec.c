@@ -25,7 +25,7 @@ struct execution {
 	struct cgroup group;
 	bool has_group;
 	struct launch l;
-	struct container c;
+	struct launched_container c;
 	int exit_code;
 };
 

@@ -134,7 +134,7 @@ static int send_fd(const char *path, const char *option, const char *name, int p
 	return 0;
 }
 
-int process_send_console(const struct oci_flags *f, struct container *c, struct err *e)
+int process_send_console(const struct oci_flags *f, struct launched_container *c, struct err *e)
 {
 	int rc = 0;
 
@@ -146,8 +146,8 @@ int process_send_console(const struct oci_flags *f, struct container *c, struct 
 	return rc;
 }
 
-int process_send_pidfd(const struct oci_flags *f, const struct container *c, const char *what,
-		       struct err *e)
+int process_send_pidfd(const struct oci_flags *f, const struct launched_container *c,
+		       const char *what, struct err *e)
 {
 	return f->pidfd_socket ? send_fd(f->pidfd_socket, "--pidfd-socket", what, c->pidfd, e) : 0;
 }
@@ -209,7 +209,8 @@ static bool reap(pid_t pid, int *ret_code)
 	return ended;
 }
 
-static void take_signals(struct container *c, struct tty *t, int signals, bool *ended, int *code)
+static void take_signals(struct launched_container *c, struct tty *t, int signals, bool *ended,
+			 int *code)
 {
 	struct signalfd_siginfo si;
 
@@ -243,7 +244,7 @@ static void take_last_notices(const struct oci *o, struct notify *n)
 		take_notice(o, n, &pf);
 }
 
-int process_wait(const struct oci *o, struct container *c, struct notify *n, struct err *e)
+int process_wait(const struct oci *o, struct launched_container *c, struct notify *n, struct err *e)
 {
 	auto_close int signals = -1;
 	struct tty t = TTY_INIT;

@@ -22,16 +22,17 @@ void process_drop_unknown_caps(const struct oci *o, struct spec_process *p);
 int process_check_terminal(const struct oci_flags *f, const struct spec_process *p, bool detached,
 			   struct err *e);
 /* Sends the terminal's master to --console-socket, if there is one. */
-int process_send_console(const struct oci_flags *f, struct container *c, struct err *e);
+int process_send_console(const struct oci_flags *f, struct launched_container *c, struct err *e);
 /* Sends a descriptor of the process to --pidfd-socket, with `what` as runc calls it. */
-int process_send_pidfd(const struct oci_flags *f, const struct container *c, const char *what,
-		       struct err *e);
+int process_send_pidfd(const struct oci_flags *f, const struct launched_container *c,
+		       const char *what, struct err *e);
 /* Writes the pid file, if one is wanted. */
 int process_write_pid(const struct oci_flags *f, pid_t pid, struct err *e);
 /*
  * Waits for the end of the process in the foreground: passes signals on, and the terminal's bytes
  * where it has one here, and its READY=1. The exit status (128 + signal) or -errno.
  */
-int process_wait(const struct oci *o, struct container *c, struct notify *n, struct err *e);
+int process_wait(const struct oci *o, struct launched_container *c, struct notify *n,
+		 struct err *e);
 /* Blocks the signals that process_wait() takes; before the process is made. */
 void process_block_signals(void);

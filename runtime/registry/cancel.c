@@ -23,7 +23,7 @@ void cancel_done(struct cancel *c)
 	(void)pthread_mutex_destroy(&c->lock);
 }
 
-void cancel_say(struct cancel *c)
+void cancel_signal(struct cancel *c)
 {
 	(void)pthread_mutex_lock(&c->lock);
 	c->wanted = true;
@@ -31,7 +31,7 @@ void cancel_say(struct cancel *c)
 	(void)pthread_mutex_unlock(&c->lock);
 }
 
-bool cancel_is_said(struct cancel *c)
+bool cancel_is_signaled(struct cancel *c)
 {
 	bool ret;
 

@@ -17,7 +17,7 @@ struct cancel {
 
 void cancel_init(struct cancel *c);
 void cancel_done(struct cancel *c);
-void cancel_say(struct cancel *c);
-bool cancel_is_said(struct cancel *c);
+void cancel_signal(struct cancel *c);
+bool cancel_is_signaled(struct cancel *c);
 /* 0 after that long, or -ECANCELED with the reason. */
 int cancel_wait(struct cancel *c, uint64_t ms, struct err *e);

@@ -22,7 +22,7 @@
 /* As Go's programs have it: this machine is never reached by a proxy. */
 #define DIRECT "localhost,127.0.0.0/8,::1"
 
-struct line {
+struct registry_conn {
 	CURL *easy;
 	struct cancel *cancel;
 	const struct registry_settings *settings;
@@ -31,7 +31,7 @@ struct line {
 
 /* One exchange while it runs. */
 struct running {
-	struct line *line;
+	struct registry_conn *conn;
 	const struct exchange *x;
 	struct answer *ret;
 	uint64_t given; /* of what is sent */
@@ -39,29 +39,30 @@ struct running {
 	struct err *e;
 };
 
-struct line *line_new(const struct registry_settings *settings, struct cancel *cancel)
+struct registry_conn *registry_conn_new(const struct registry_settings *settings,
+					struct cancel *cancel)
 {
-	struct line *line = xcalloc(1, sizeof *line);
+	struct registry_conn *conn = xcalloc(1, sizeof *conn);
 
-	line->easy = curl_easy_init();
-	if (!line->easy)
+	conn->easy = curl_easy_init();
+	if (!conn->easy)
 		abort();
-	line->cancel = cancel;
-	line->settings = settings;
-	return line;
+	conn->cancel = cancel;
+	conn->settings = settings;
+	return conn;
 }
 
-void line_free(struct line *line)
+void registry_conn_free(struct registry_conn *conn)
 {
-	if (!line)
+	if (!conn)
 		return;
-	curl_easy_cleanup(line->easy);
-	free(line);
+	curl_easy_cleanup(conn->easy);
+	free(conn);
 }
 
-struct cancel *line_cancel(struct line *line)
+struct cancel *registry_conn_cancel(struct registry_conn *conn)
 {
-	return line->cancel;
+	return conn->cancel;
 }
 
 void answer_done(struct answer *a)
@@ -77,22 +78,22 @@ void answer_done(struct answer *a)
 
 /* ---- What comes ---- */
 
-static bool header_is(const char *line, size_t n, const char *name, char **ret)
+static bool header_is(const char *conn, size_t n, const char *name, char **ret)
 {
 	size_t len = strlen(name);
 
-	if (n <= len || strncasecmp(line, name, len) != 0 || line[len] != ':')
+	if (n <= len || strncasecmp(conn, name, len) != 0 || conn[len] != ':')
 		return false;
-	line += len + 1;
+	conn += len + 1;
 	n -= len + 1;
-	while (n > 0 && (*line == ' ' || *line == '\t')) {
-		line++;
+	while (n > 0 && (*conn == ' ' || *conn == '\t')) {
+		conn++;
 		n--;
 	}
-	while (n > 0 && strchr(" \t\r\n", line[n - 1]))
+	while (n > 0 && strchr(" \t\r\n", conn[n - 1]))
 		n--;
 	free(*ret);
-	*ret = xstrndup(line, n);
+	*ret = xstrndup(conn, n);
 	return true;
 }
 
@@ -127,7 +128,7 @@ static int status_of(struct running *r)
 {
 	long status = 0;
 
-	(void)curl_easy_getinfo(r->line->easy, CURLINFO_RESPONSE_CODE, &status);
+	(void)curl_easy_getinfo(r->conn->easy, CURLINFO_RESPONSE_CODE, &status);
 	return (int)status;
 }
 
@@ -182,7 +183,7 @@ static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl
 	struct running *r = arg;
 
 	(void)a, (void)b, (void)c, (void)d;
-	return cancel_is_said(r->line->cancel);
+	return cancel_is_signaled(r->conn->cancel);
 }
 
 /* ---- What is asked ---- */
@@ -208,27 +209,27 @@ static void trust(struct running *r, const char *folder)
 			auto_free char *key =
 				xasprintf("%s/%.*s.key", folder, (int)(dot - d->d_name), d->d_name);
 
-			(void)curl_easy_setopt(r->line->easy, CURLOPT_SSLCERT, path);
-			(void)curl_easy_setopt(r->line->easy, CURLOPT_SSLKEY, key);
+			(void)curl_easy_setopt(r->conn->easy, CURLOPT_SSLCERT, path);
+			(void)curl_easy_setopt(r->conn->easy, CURLOPT_SSLKEY, key);
 		}
 	}
 	(void)closedir(dir);
 	blob = (struct curl_blob){.data = all.p, .len = all.len, .flags = CURL_BLOB_COPY};
 	if (all.len)
-		(void)curl_easy_setopt(r->line->easy, CURLOPT_CAINFO_BLOB, &blob);
+		(void)curl_easy_setopt(r->conn->easy, CURLOPT_CAINFO_BLOB, &blob);
 }
 
 static void proxy(struct running *r)
 {
-	const struct registry_proxies *p = &r->line->settings->proxies;
+	const struct registry_proxies *p = &r->conn->settings->proxies;
 	bool tls = strncmp(r->x->url, "https:", 6) == 0;
 	auto_free char *direct =
 		xasprintf(DIRECT "%s%s", str_is_set(p->none) ? "," : "", str_or_empty(p->none));
 
 	/* "" is none at all: the environment was read by the settings, as Go's programs read it. */
-	(void)curl_easy_setopt(r->line->easy, CURLOPT_PROXY,
+	(void)curl_easy_setopt(r->conn->easy, CURLOPT_PROXY,
 			       str_or_empty(tls ? p->https : p->http));
-	(void)curl_easy_setopt(r->line->easy, CURLOPT_NOPROXY, direct);
+	(void)curl_easy_setopt(r->conn->easy, CURLOPT_NOPROXY, direct);
 }
 
 static struct curl_slist *header_add(struct curl_slist *all, const char *name, const char *value)
@@ -290,7 +291,7 @@ static void options_set(struct running *r, CURL *c)
 	(void)curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
 	(void)curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
 	(void)curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L); /* waits for no name server at the end */
-	(void)curl_easy_setopt(c, CURLOPT_ERRORBUFFER, r->line->why);
+	(void)curl_easy_setopt(c, CURLOPT_ERRORBUFFER, r->conn->why);
 	(void)curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT, CONNECT_S);
 	(void)curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, 1L);
 	(void)curl_easy_setopt(c, CURLOPT_LOW_SPEED_TIME, x->stall_s ? x->stall_s : STALL_S);
@@ -369,7 +370,7 @@ static char *location_whole(const char *base, const char *location)
 
 static int failed(struct running *r, CURLcode rc)
 {
-	const char *why = *r->line->why ? r->line->why : curl_easy_strerror(rc);
+	const char *why = *r->conn->why ? r->conn->why : curl_easy_strerror(rc);
 	auto_free char *host = host_of(r->x->url);
 	int code = code_of(rc);
 
@@ -389,7 +390,7 @@ static int failed(struct running *r, CURLcode rc)
 			r->e, code,
 			"the certificate of %s is not trusted (%s): put its authority's into "
 			"%s/%s/ca.crt",
-			host, why, r->line->settings->certs, host);
+			host, why, r->conn->settings->certs, host);
 	case -EPROTO:
 		return err_set(r->e, code,
 			       "the registry %s: %s (one that speaks plain HTTP must be named in "
@@ -400,22 +401,23 @@ static int failed(struct running *r, CURLcode rc)
 	}
 }
 
-int line_exchange(struct line *line, const struct exchange *x, struct answer *ret, struct err *e)
+int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x, struct answer *ret,
+			   struct err *e)
 {
-	struct running r = {.line = line, .x = x, .ret = ret, .e = e};
+	struct running r = {.conn = conn, .x = x, .ret = ret, .e = e};
 	struct curl_slist *headers = headers_of(x);
 	auto_free char *location = NULL;
 	curl_off_t length = -1;
 	CURLcode rc;
 
 	*ret = (struct answer){.length = -1, .wait_s = -1, .text = BUF_INIT(LIMIT_IMAGE_CONFIG)};
-	*line->why = '\0';
-	options_set(&r, line->easy);
-	(void)curl_easy_setopt(line->easy, CURLOPT_HTTPHEADER, headers);
-	rc = curl_easy_perform(line->easy);
+	*conn->why = '\0';
+	options_set(&r, conn->easy);
+	(void)curl_easy_setopt(conn->easy, CURLOPT_HTTPHEADER, headers);
+	rc = curl_easy_perform(conn->easy);
 	headers_free(headers);
 	ret->status = status_of(&r);
-	(void)curl_easy_getinfo(line->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
+	(void)curl_easy_getinfo(conn->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
 	location = TAKE_PTR(ret->location);
 	ret->location = location_whole(x->url, location);
 	ret->length = length;

@@ -11,10 +11,11 @@
 #include "runtime/registry/settings.h"
 
 /* What a thread has of a connection: it stays open from one request to the next. */
-struct line;
-struct line *line_new(const struct registry_settings *settings, struct cancel *cancel);
-void line_free(struct line *line);
-struct cancel *line_cancel(struct line *line);
+struct registry_conn;
+struct registry_conn *registry_conn_new(const struct registry_settings *settings,
+					struct cancel *cancel);
+void registry_conn_free(struct registry_conn *conn);
+struct cancel *registry_conn_cancel(struct registry_conn *conn);
 
 struct exchange {
 	const char *method; /* NULL: GET */
@@ -62,4 +63,5 @@ void answer_done(struct answer *a);
  * -EPROTO (TLS; no HTTP), -EKEYREJECTED (its certificate is not trusted), -ECONNRESET, -ETIMEDOUT,
  * -EMSGSIZE, or what `take` returned.
  */
-int line_exchange(struct line *line, const struct exchange *x, struct answer *ret, struct err *e);
+int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x, struct answer *ret,
+			   struct err *e);

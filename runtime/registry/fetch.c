@@ -99,7 +99,7 @@ void fetcher_free(struct fetcher *f)
 	(void)pthread_mutex_lock(&f->lock);
 	f->closing = true;
 	for (struct blob_fetch *b = f->blobs; b; b = b->next)
-		cancel_say(&b->cancel);
+		cancel_signal(&b->cancel);
 	while (f->threads)
 		(void)pthread_cond_wait(&f->changed, &f->lock);
 	while (f->blobs)
@@ -197,14 +197,14 @@ static int blob_verify(struct blob_fetch *b)
 }
 
 /* One answer's worth of it. */
-static int blob_ask(struct blob_fetch *b, struct repository *repo, struct line *line)
+static int blob_request(struct blob_fetch *b, struct repository *repo, struct registry_conn *conn)
 {
 	auto_free char *what = xasprintf("blobs/%s", b->digest);
 	const struct exchange x = {.from = b->have, .take = blob_take, .arg = b};
 	bool whole;
 	int rc;
 
-	rc = repository_ask(repo, line, what, &x, &b->answer, &b->err);
+	rc = repository_request(repo, conn, what, &x, &b->answer, &b->err);
 	if (rc < 0)
 		return rc;
 	whole = b->answer.length >= 0;
@@ -223,19 +223,19 @@ static int blob_from_registry(struct blob_fetch *b)
 {
 	struct backoff backoff = {.min_ms = 500, .max_ms = 10000};
 	struct repository repo;
-	struct line *line;
+	struct registry_conn *conn;
 	int64_t tries = 0;
 	int rc = 0;
 
 	repository_open(&repo, b->fetcher->registry, &b->ref, &b->login, false);
-	line = repository_line(&repo, &b->cancel);
+	conn = repository_conn(&repo, &b->cancel);
 	while (b->have < b->size) {
 		uint64_t before = b->have;
 
 		blob_tell(b, FETCH_RUNNING);
 		b->err = ERR_INIT;
-		rc = blob_ask(b, &repo, line);
-		if (rc == 0 || !ask_may_pass(rc))
+		rc = blob_request(b, &repo, conn);
+		if (rc == 0 || !request_may_pass(rc))
 			break;
 		if (b->have > before) { /* a line that breaks now and then brings it all the same */
 			tries = 0;
@@ -248,7 +248,7 @@ static int blob_from_registry(struct blob_fetch *b)
 		if (rc < 0)
 			break;
 	}
-	line_free(line);
+	registry_conn_free(conn);
 	repository_close(&repo);
 	return rc;
 }
@@ -424,7 +424,7 @@ void fetch_end(struct fetch *x)
 	f = x->blob->fetcher;
 	(void)pthread_mutex_lock(&f->lock);
 	if (--x->blob->users == 0 && x->blob->threaded)
-		cancel_say(&x->blob->cancel);
+		cancel_signal(&x->blob->cancel);
 	else if (x->blob->users == 0)
 		blob_fetch_free(x->blob);
 	(void)pthread_mutex_unlock(&f->lock);
@@ -457,9 +457,9 @@ static int64_t arrival_wait(void *arg, uint64_t at, struct err *e)
 
 	(void)pthread_mutex_lock(&b->fetcher->lock);
 	while (b->have <= at && b->state != FETCH_DONE && b->state != FETCH_FAILED &&
-	       !cancel_is_said(x->cancel))
+	       !cancel_is_signaled(x->cancel))
 		(void)pthread_cond_wait(&b->fetcher->changed, &b->fetcher->lock);
-	if (cancel_is_said(x->cancel))
+	if (cancel_is_signaled(x->cancel))
 		ret = err_set(e, -ECANCELED, "it was cancelled");
 	else if (b->state == FETCH_FAILED)
 		ret = err_set(e, b->err.code, "%s", err_text(&b->err));
@@ -473,7 +473,7 @@ static bool arrival_is_over(void *arg)
 {
 	const struct fetch *x = arg;
 
-	return cancel_is_said(x->cancel);
+	return cancel_is_signaled(x->cancel);
 }
 
 struct blob_arrival fetch_arrival(struct fetch *x)

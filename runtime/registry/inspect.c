@@ -17,8 +17,8 @@ static const struct field registry_image_fields[] = {
 TABLE_DEFINE(registry_image, registry_image_fields);
 
 /* A manifest by itself does not say what it is for: its configuration does. */
-static int platform_of_image(struct repository *repo, struct line *line, const struct manifest *m,
-			     struct registry_image *ret, struct err *e)
+static int platform_of_image(struct repository *repo, struct registry_conn *conn,
+			     const struct manifest *m, struct registry_image *ret, struct err *e)
 {
 	struct image_config config = {0};
 	auto_buf text = BUF_INIT(LIMIT_IMAGE_CONFIG);
@@ -26,7 +26,7 @@ static int platform_of_image(struct repository *repo, struct line *line, const s
 
 	if (!m->document.config || oci_foreign_type(&m->document))
 		return 0;
-	rc = manifest_blob(repo, line, m->document.config, &text, e);
+	rc = manifest_blob(repo, conn, m->document.config, &text, e);
 	if (rc == 0)
 		rc = image_config_read(buf_text(&text), text.len, &config, e);
 	if (rc < 0)
@@ -40,7 +40,7 @@ static int platform_of_image(struct repository *repo, struct line *line, const s
 }
 
 /* Returns NULL if the index has no image for this host, or its manifest cannot be fetched. */
-static char *id_in_index(struct repository *repo, struct line *line,
+static char *id_in_index(struct repository *repo, struct registry_conn *conn,
 			 const struct oci_document *index)
 {
 	struct image_platform host = {0};
@@ -52,7 +52,7 @@ static char *id_in_index(struct repository *repo, struct line *line,
 	if (image_platform_read(NULL, &host, &ignored) == 0)
 		d = oci_best(index, &host, NULL);
 	if (d && digest_valid(str_or_empty(d->digest)) &&
-	    manifest_get(repo, line, d->digest, &host, &m, &ignored) == 0) {
+	    manifest_get(repo, conn, d->digest, &host, &m, &ignored) == 0) {
 		id = xstrdup(m.document.config->digest);
 		manifest_done(&m);
 	}
@@ -60,11 +60,11 @@ static char *id_in_index(struct repository *repo, struct line *line,
 	return id;
 }
 
-static int inspect(struct repository *repo, struct line *line, const char *tag, bool with_id,
-		   struct registry_image *ret, struct err *e)
+static int inspect(struct repository *repo, struct registry_conn *conn, const char *tag,
+		   bool with_id, struct registry_image *ret, struct err *e)
 {
 	struct manifest m;
-	int rc = manifest_top(repo, line, tag, &m, e);
+	int rc = manifest_top(repo, conn, tag, &m, e);
 
 	if (rc < 0)
 		return rc;
@@ -75,11 +75,11 @@ static int inspect(struct repository *repo, struct line *line, const char *tag, 
 		if (d->platform && oci_is_image(d))
 			table_copy(&image_platform_table, LIST_ADD(&ret->platforms), d->platform);
 	if (m.document.manifests.n == 0)
-		rc = platform_of_image(repo, line, &m, ret, e);
+		rc = platform_of_image(repo, conn, &m, ret, e);
 	if (m.document.config)
 		ret->id = xstrdup(m.document.config->digest);
 	else if (with_id)
-		ret->id = id_in_index(repo, line, &m.document);
+		ret->id = id_in_index(repo, conn, &m.document);
 	manifest_done(&m);
 	return rc;
 }
@@ -90,16 +90,16 @@ int registry_inspect(struct registry *r, const char *text, const struct registry
 	auto_ref ref = {0};
 	struct registry_image found = {0};
 	struct repository repo;
-	struct line *line;
+	struct registry_conn *conn;
 	int rc = image_ref_parse(text, &ref, e);
 
 	if (rc < 0)
 		return rc;
 	image_ref_default_tag(&ref);
 	repository_open(&repo, r, &ref, login, false);
-	line = repository_line(&repo, cancel);
-	rc = inspect(&repo, line, ref.digest ? ref.digest : ref.tag, with_id, &found, e);
-	line_free(line);
+	conn = repository_conn(&repo, cancel);
+	rc = inspect(&repo, conn, ref.digest ? ref.digest : ref.tag, with_id, &found, e);
+	registry_conn_free(conn);
 	repository_close(&repo);
 	if (rc < 0)
 		table_done(&registry_image_table, &found);

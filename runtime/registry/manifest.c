@@ -24,13 +24,13 @@ void manifest_done(struct manifest *m)
 	*m = (struct manifest){0};
 }
 
-int manifest_digest(struct repository *repo, struct line *line, const char *tag,
+int manifest_digest(struct repository *repo, struct registry_conn *conn, const char *tag,
 		    char ret[DIGEST_TEXT_LEN + 1], struct err *e)
 {
 	auto_free char *what = xasprintf("manifests/%s", tag);
 	const struct exchange x = {.method = "HEAD", .accept = ACCEPT};
 	struct answer a;
-	int rc = repository_ask(repo, line, what, &x, &a, e);
+	int rc = repository_request(repo, conn, what, &x, &a, e);
 
 	if (rc < 0)
 		return rc;
@@ -60,13 +60,13 @@ static int document_check(const struct answer *a, const struct oci_document *d, 
 }
 
 /* One document, by tag or digest; `ret->digest` is of its own bytes. */
-static int document_get(struct repository *repo, struct line *line, const char *tag,
+static int document_get(struct repository *repo, struct registry_conn *conn, const char *tag,
 			struct manifest *ret, struct err *e)
 {
 	auto_free char *what = xasprintf("manifests/%s", tag);
 	const struct exchange x = {.accept = ACCEPT};
 	struct answer a;
-	int rc = repository_ask(repo, line, what, &x, &a, e);
+	int rc = repository_request(repo, conn, what, &x, &a, e);
 
 	if (rc < 0)
 		return rc;
@@ -117,26 +117,26 @@ static int image_check(const struct oci_document *d, const char *tag, struct err
 	return 0;
 }
 
-int manifest_top(struct repository *repo, struct line *line, const char *tag, struct manifest *ret,
-		 struct err *e)
+int manifest_top(struct repository *repo, struct registry_conn *conn, const char *tag,
+		 struct manifest *ret, struct err *e)
 {
 	int rc;
 
 	*ret = (struct manifest){0};
-	rc = document_get(repo, line, tag, ret, e);
+	rc = document_get(repo, conn, tag, ret, e);
 	memcpy(ret->top, ret->digest, sizeof ret->top);
 	if (rc < 0)
 		manifest_done(ret);
 	return rc;
 }
 
-int manifest_get(struct repository *repo, struct line *line, const char *tag,
+int manifest_get(struct repository *repo, struct registry_conn *conn, const char *tag,
 		 const struct image_platform *wants, struct manifest *ret, struct err *e)
 {
 	int rc;
 
 	*ret = (struct manifest){0};
-	rc = document_get(repo, line, tag, ret, e);
+	rc = document_get(repo, conn, tag, ret, e);
 	memcpy(ret->top, ret->digest, sizeof ret->top);
 	for (int depth = 0; rc == 0 && ret->document.manifests.n > 0; depth++) {
 		const struct oci_descriptor *d = oci_best(&ret->document, wants, NULL);
@@ -150,7 +150,7 @@ int manifest_get(struct repository *repo, struct line *line, const char *tag,
 			rc = err_set(e, -EINVAL, "the index of %s names no sha256 digest", tag);
 			break;
 		}
-		rc = document_get(repo, line, d->digest, &next, e);
+		rc = document_get(repo, conn, d->digest, &next, e);
 		memcpy(next.top, ret->top, sizeof next.top);
 		next.index = ret->index ? TAKE_PTR(ret->index) : buf_take(&ret->text);
 		manifest_done(ret);
@@ -163,8 +163,8 @@ int manifest_get(struct repository *repo, struct line *line, const char *tag,
 	return rc;
 }
 
-int manifest_blob(struct repository *repo, struct line *line, const struct oci_descriptor *d,
-		  struct buf *ret, struct err *e)
+int manifest_blob(struct repository *repo, struct registry_conn *conn,
+		  const struct oci_descriptor *d, struct buf *ret, struct err *e)
 {
 	auto_free char *what = xasprintf("blobs/%s", str_or_empty(d->digest));
 	char digest[DIGEST_TEXT_LEN + 1];
@@ -174,7 +174,7 @@ int manifest_blob(struct repository *repo, struct line *line, const struct oci_d
 	if (!digest_valid(str_or_empty(d->digest)))
 		return err_set(e, -EINVAL, "the digest %.100s is not supported: only sha256 is",
 			       str_or_empty(d->digest));
-	rc = repository_ask(repo, line, what, &(struct exchange){0}, &a, e);
+	rc = repository_request(repo, conn, what, &(struct exchange){0}, &a, e);
 	if (rc < 0)
 		return rc;
 	digest_of(buf_text(&a.text), a.text.len, digest);
@@ -196,13 +196,13 @@ static const struct field tag_list_fields[] = {
 static TABLE_DEFINE(tag_list, tag_list_fields);
 
 /* One page. `last`: the tag after which it begins, or NULL. */
-static int tags_page(struct repository *repo, struct line *line, const char *last,
+static int tags_page(struct repository *repo, struct registry_conn *conn, const char *last,
 		     struct tag_list *ret, struct err *e)
 {
 	auto_free char *what = last ? xasprintf("tags/list?n=" TAGS_PAGE "&last=%s", last)
 				    : xstrdup("tags/list?n=" TAGS_PAGE);
 	struct answer a;
-	int rc = repository_ask(repo, line, what, &(struct exchange){0}, &a, e);
+	int rc = repository_request(repo, conn, what, &(struct exchange){0}, &a, e);
 
 	if (rc < 0)
 		return rc;
@@ -211,14 +211,15 @@ static int tags_page(struct repository *repo, struct line *line, const char *las
 	return rc;
 }
 
-int manifest_tags(struct repository *repo, struct line *line, struct strs *ret, struct err *e)
+int manifest_tags(struct repository *repo, struct registry_conn *conn, struct strs *ret,
+		  struct err *e)
 {
 	bool more = true;
 
 	while (more && ret->n <= LIMIT_REPOSITORY_TAGS) {
 		struct tag_list page = {0};
 		size_t before = ret->n;
-		int rc = tags_page(repo, line, ret->n ? ret->v[ret->n - 1] : NULL, &page, e);
+		int rc = tags_page(repo, conn, ret->n ? ret->v[ret->n - 1] : NULL, &page, e);
 
 		if (rc < 0)
 			return rc;

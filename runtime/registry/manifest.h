@@ -21,16 +21,17 @@ void manifest_done(struct manifest *m);
  * What the registry has under a tag or digest now: its digest alone, at the least cost. 1 when it
  * is known, 0 when the registry does not say it.
  */
-int manifest_digest(struct repository *repo, struct line *line, const char *tag,
+int manifest_digest(struct repository *repo, struct registry_conn *conn, const char *tag,
 		    char ret[DIGEST_TEXT_LEN + 1], struct err *e);
 /* What is under a tag or digest, be it an index or an image's manifest. */
-int manifest_top(struct repository *repo, struct line *line, const char *tag, struct manifest *ret,
-		 struct err *e);
+int manifest_top(struct repository *repo, struct registry_conn *conn, const char *tag,
+		 struct manifest *ret, struct err *e);
 /* The image for `wants`. Errors as pull_run(). */
-int manifest_get(struct repository *repo, struct line *line, const char *tag,
+int manifest_get(struct repository *repo, struct registry_conn *conn, const char *tag,
 		 const struct image_platform *wants, struct manifest *ret, struct err *e);
 /* A small blob, such as a configuration, checked. */
-int manifest_blob(struct repository *repo, struct line *line, const struct oci_descriptor *d,
-		  struct buf *ret, struct err *e);
+int manifest_blob(struct repository *repo, struct registry_conn *conn,
+		  const struct oci_descriptor *d, struct buf *ret, struct err *e);
 /* The tags of the repository, all pages of them. */
-int manifest_tags(struct repository *repo, struct line *line, struct strs *ret, struct err *e);
+int manifest_tags(struct repository *repo, struct registry_conn *conn, struct strs *ret,
+		  struct err *e);

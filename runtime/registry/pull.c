@@ -31,7 +31,7 @@ struct pull {
 	bool has_login, all_tags, has_platform;
 	struct cancel cancel;
 	struct repository repo;
-	struct line *line;
+	struct registry_conn *conn;
 	struct supply *supply; /* or NULL */
 	bool by_id;            /* asked for by its id: it gets no name, and no registry knows it */
 	unsigned offers;       /* that have failed with nobody to blame */
@@ -108,7 +108,7 @@ void pull_supply(struct pull *p, struct supply *supply)
 
 void pull_cancel(struct pull *p)
 {
-	cancel_say(&p->cancel);
+	cancel_signal(&p->cancel);
 	fetcher_wake(p->fetcher);
 }
 
@@ -158,7 +158,7 @@ static struct pull_layer *layers_look(const struct pull *p, size_t *ret_n)
 	return ret;
 }
 
-void pull_look(struct pull *p, struct pull_view *ret)
+void pull_poll(struct pull *p, struct pull_view *ret)
 {
 	(void)pthread_mutex_lock(&p->lock);
 	*ret = (struct pull_view){.image = p->image,
@@ -446,7 +446,7 @@ static int manifest_offer(struct pull *p, struct manifest *m, struct image_offer
 			  struct err *e)
 {
 	auto_buf text = BUF_INIT(LIMIT_IMAGE_CONFIG);
-	int rc = manifest_blob(&p->repo, p->line, m->document.config, &text, e);
+	int rc = manifest_blob(&p->repo, p->conn, m->document.config, &text, e);
 
 	if (rc < 0)
 		return rc;
@@ -464,7 +464,7 @@ static int image_fetch(struct pull *p, const char *tag, struct err *e)
 {
 	struct manifest m;
 	struct bringing b = {.tag = tag, .digest = m.top};
-	int rc = manifest_get(&p->repo, p->line, tag, &p->wants, &m, e);
+	int rc = manifest_get(&p->repo, p->conn, tag, &p->wants, &m, e);
 
 	if (rc < 0)
 		return rc;
@@ -504,7 +504,7 @@ static int image_is_here(struct pull *p, const char *tag, struct err *e)
 	if (digest_valid(tag))
 		memcpy(digest, tag, sizeof digest);
 	else
-		rc = manifest_digest(&p->repo, p->line, tag, digest, e);
+		rc = manifest_digest(&p->repo, p->conn, tag, digest, e);
 	if (rc <= 0)
 		return rc;
 	names_of(p, tag, digest, &names);
@@ -558,7 +558,7 @@ static int image_from_hosts(struct pull *p, const char *tag, struct err *e)
 			rc = offer_bring(p, &b, e);
 			table_done(&image_offer_table, &b.offer);
 		} else if (rc == SUPPLY_RESOLVE) {
-			int known = manifest_digest(&p->repo, p->line, tag, digest, &unlisted);
+			int known = manifest_digest(&p->repo, p->conn, tag, digest, &unlisted);
 
 			if (known == 0) /* it has the tag, and no host can prove to have the same */
 				return SUPPLY_REGISTRY;
@@ -590,7 +590,7 @@ static int refusal_say(struct pull *p, const char *tag, int rc, struct err *e)
 	if (rc == -ENOENT && !strstr(why.msg, "no matching manifest"))
 		return err_set(e, rc, "manifest for %s%c%s not found: %.250s", name,
 			       digest_valid(tag) ? '@' : ':', tag, err_text(&why));
-	return ask_advise(rc, e);
+	return request_advise(rc, e);
 }
 
 static int pull_one(struct pull *p, const char *tag, struct err *e)
@@ -613,7 +613,7 @@ static int pull_one(struct pull *p, const char *tag, struct err *e)
 
 static int pull_all(struct pull *p, struct strs *tags, struct err *e)
 {
-	int rc = manifest_tags(&p->repo, p->line, tags, e);
+	int rc = manifest_tags(&p->repo, p->conn, tags, e);
 
 	if (rc == 0 && tags->n == 0)
 		rc = err_set(e, -ENOENT, "the repository has no tags");
@@ -629,12 +629,12 @@ int pull_run(struct pull *p, struct err *e)
 	struct strs tags = {0};
 	int rc;
 
-	p->line = repository_line(&p->repo, &p->cancel);
+	p->conn = repository_conn(&p->repo, &p->cancel);
 	if (p->all_tags)
 		rc = pull_all(p, &tags, e);
 	else
 		rc = pull_one(p, p->ref.digest ? p->ref.digest : p->ref.tag, e);
-	line_free(TAKE_PTR(p->line));
+	registry_conn_free(TAKE_PTR(p->conn));
 	(void)pthread_mutex_lock(&p->lock);
 	if (p->all_tags) /* it is one of `tags` */
 		p->tag = p->results.n ? p->results.v[p->results.n - 1].tag : NULL;

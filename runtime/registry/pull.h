@@ -57,7 +57,7 @@ struct pull_view {
 	struct pull_layer *layers;
 	size_t n;
 };
-void pull_look(struct pull *p, struct pull_view *ret);
+void pull_poll(struct pull *p, struct pull_view *ret);
 void pull_view_done(struct pull_view *v);
 
 /* What has come, one for each tag; valid until pull_free(), once pull_run() has returned. */

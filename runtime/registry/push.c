@@ -91,7 +91,7 @@ void push_free(struct push *p)
 
 void push_cancel(struct push *p)
 {
-	cancel_say(&p->cancel);
+	cancel_signal(&p->cancel);
 	registry_upload_wake(p->registry);
 }
 
@@ -101,7 +101,7 @@ const struct push_result *push_results(const struct push *p, size_t *ret_n)
 	return p->results.v;
 }
 
-void push_look(struct push *p, struct push_view *ret)
+void push_poll(struct push *p, struct push_view *ret)
 {
 	(void)pthread_mutex_lock(&p->lock);
 	*ret = (struct push_view){.image = p->image, .n = p->n};
@@ -122,7 +122,7 @@ void push_view_done(struct push_view *v)
 struct pusher {
 	struct push *push;
 	struct repository repo;
-	struct line *line;
+	struct registry_conn *conn;
 	struct layer *layer;
 	pthread_t thread;
 };
@@ -180,7 +180,7 @@ static int push_offer(struct pusher *w, struct upload *u, const struct outgoing_
 		return 0;
 	w->layer->blob = *blob;
 	w->layer->blob.fd = -1;
-	rc = upload_has(&w->repo, w->line, blob->digest, e);
+	rc = upload_has(&w->repo, w->conn, blob->digest, e);
 	if (rc > 0)
 		push_tell(w, PUSH_EXISTS, 0, 0);
 	if (rc != 0)
@@ -235,7 +235,7 @@ static int push_send(struct pusher *w, struct upload *u, struct err *e)
 static int push_layer(struct pusher *w, struct err *e)
 {
 	struct upload u = {.repo = &w->repo,
-			   .line = w->line,
+			   .conn = w->conn,
 			   .digest = w->layer->blob.digest,
 			   .fd = -1,
 			   .sent = push_sent,
@@ -274,7 +274,7 @@ static void *pusher_run(void *arg)
 	struct push *p = w->push;
 
 	repository_open(&w->repo, p->registry, &p->ref, p->has_login ? &p->login : NULL, true);
-	w->line = repository_line(&w->repo, &p->cancel);
+	w->conn = repository_conn(&w->repo, &p->cancel);
 	while ((w->layer = push_next(p))) {
 		struct err e = ERR_INIT;
 		int rc;
@@ -288,7 +288,7 @@ static void *pusher_run(void *arg)
 		if (rc < 0)
 			push_failed(p, &e);
 	}
-	line_free(w->line);
+	registry_conn_free(w->conn);
 	repository_close(&w->repo);
 	return NULL;
 }
@@ -315,17 +315,17 @@ static int push_layers(struct push *p, struct err *e)
 
 /* ---- Configuration and manifest ---- */
 
-static int push_config(struct repository *repo, struct line *line,
+static int push_config(struct repository *repo, struct registry_conn *conn,
 		       const struct outgoing_image *image, struct err *e)
 {
 	auto_free char *url = NULL;
 	struct answer a;
-	int rc = upload_has(repo, line, image->id, e);
+	int rc = upload_has(repo, conn, image->id, e);
 
 	if (rc != 0)
 		return rc < 0 ? rc : 0;
-	rc = repository_ask(repo, line, "blobs/uploads/",
-			    &(struct exchange){.method = "POST", .text = ""}, &a, e);
+	rc = repository_request(repo, conn, "blobs/uploads/",
+				&(struct exchange){.method = "POST", .text = ""}, &a, e);
 	if (rc < 0)
 		return rc;
 	url = a.location ? xasprintf("%s%cdigest=%s", a.location,
@@ -334,13 +334,13 @@ static int push_config(struct repository *repo, struct line *line,
 	answer_done(&a);
 	if (!url)
 		return err_set(e, -EPROTO, "the registry does not say where to send blobs");
-	rc = repository_ask(repo, line, NULL,
-			    &(struct exchange){.method = "PUT",
-					       .url = url,
-					       .type = "application/octet-stream",
-					       .text = image->config,
-					       .size = (int64_t)image->config_n},
-			    &a, e);
+	rc = repository_request(repo, conn, NULL,
+				&(struct exchange){.method = "PUT",
+						   .url = url,
+						   .type = "application/octet-stream",
+						   .text = image->config,
+						   .size = (int64_t)image->config_n},
+				&a, e);
 	if (rc == 0)
 		answer_done(&a);
 	return rc;
@@ -383,20 +383,20 @@ static void manifest_make(const struct push *p, const struct outgoing_image *ima
 	(void)buf_adds(ret, "]}");
 }
 
-static int push_tag(struct push *p, struct repository *repo, struct line *line, const char *tag,
-		    const struct buf *manifest, const char *type, struct err *e)
+static int push_tag(struct push *p, struct repository *repo, struct registry_conn *conn,
+		    const char *tag, const struct buf *manifest, const char *type, struct err *e)
 {
 	auto_free char *what = xasprintf("manifests/%s", tag);
 	struct image_ref ref = {
 		.domain = p->ref.domain, .path = p->ref.path, .tag = (char *)(uintptr_t)tag};
 	char digest[DIGEST_TEXT_LEN + 1];
 	struct answer a;
-	int rc = repository_ask(repo, line, what,
-				&(struct exchange){.method = "PUT",
-						   .type = type,
-						   .text = buf_text(manifest),
-						   .size = (int64_t)manifest->len},
-				&a, e);
+	int rc = repository_request(repo, conn, what,
+				    &(struct exchange){.method = "PUT",
+						       .type = type,
+						       .text = buf_text(manifest),
+						       .size = (int64_t)manifest->len},
+				    &a, e);
 
 	if (rc < 0)
 		return rc;
@@ -436,7 +436,7 @@ static void layers_set(struct push *p, const struct outgoing_image *image,
 	(void)pthread_mutex_unlock(&p->lock);
 }
 
-static int push_tags(struct push *p, struct repository *repo, struct line *line,
+static int push_tags(struct push *p, struct repository *repo, struct registry_conn *conn,
 		     const struct outgoing_image *image, const struct oci_document *d,
 		     struct err *e)
 {
@@ -455,7 +455,7 @@ static int push_tags(struct push *p, struct repository *repo, struct line *line,
 	for (size_t i = 0; rc == 0 && i < image->names.n; i++) {
 		const char *tag = strrchr(image->names.v[i], ':') + 1;
 
-		rc = push_tag(p, repo, line, tag, &manifest, type, e);
+		rc = push_tag(p, repo, conn, tag, &manifest, type, e);
 	}
 	return rc < 0 ? rc
 		      : outgoing_done(p->outgoing, image, name,
@@ -467,7 +467,7 @@ static int push_image(struct push *p, const struct outgoing_image *image, struct
 {
 	struct oci_document document = {0};
 	struct repository repo;
-	struct line *line;
+	struct registry_conn *conn;
 	int rc;
 
 	if (image->manifest)
@@ -475,13 +475,13 @@ static int push_image(struct push *p, const struct outgoing_image *image, struct
 				NULL);
 	layers_set(p, image, &document);
 	repository_open(&repo, p->registry, &p->ref, p->has_login ? &p->login : NULL, true);
-	line = repository_line(&repo, &p->cancel);
+	conn = repository_conn(&repo, &p->cancel);
 	rc = push_layers(p, e);
 	if (rc == 0)
-		rc = push_config(&repo, line, image, e);
+		rc = push_config(&repo, conn, image, e);
 	if (rc == 0)
-		rc = push_tags(p, &repo, line, image, &document, e);
-	line_free(line);
+		rc = push_tags(p, &repo, conn, image, &document, e);
+	registry_conn_free(conn);
 	repository_close(&repo);
 	(void)pthread_mutex_lock(&p->lock); /* what they lent goes */
 	for (size_t i = 0; i < p->n; i++)
@@ -501,7 +501,7 @@ static int push_say(struct push *p, int rc, struct err *e)
 			       "push access denied for %s: log in with 'docker login', and check "
 			       "that you may write there: %.250s",
 			       name, err_text(&why));
-	return ask_advise(rc, e);
+	return request_advise(rc, e);
 }
 
 int push_run(struct push *p, struct err *e)

@@ -46,7 +46,7 @@ struct push_view {
 	struct push_layer *layers;
 	size_t n;
 };
-void push_look(struct push *p, struct push_view *ret);
+void push_poll(struct push *p, struct push_view *ret);
 void push_view_done(struct push_view *v);
 
 /* What the registry has now; valid until push_free(), once push_run() has returned. */

@@ -97,9 +97,9 @@ int registry_upload_begin(struct registry *r, struct cancel *cancel, struct err 
 	int rc = 0;
 
 	(void)pthread_mutex_lock(&r->lock);
-	while (r->uploads >= (uint64_t)r->settings.uploads && !cancel_is_said(cancel))
+	while (r->uploads >= (uint64_t)r->settings.uploads && !cancel_is_signaled(cancel))
 		(void)pthread_cond_wait(&r->upload_ended, &r->lock);
-	if (cancel_is_said(cancel))
+	if (cancel_is_signaled(cancel))
 		rc = err_set(e, -ECANCELED, "it was cancelled");
 	else
 		r->uploads++;
@@ -161,18 +161,18 @@ int registry_check_login(struct registry *r, const struct registry_login *login,
 {
 	struct image_ref ref = {.domain = domain_of_server(login->server)};
 	struct repository repo;
-	struct line *line;
+	struct registry_conn *conn;
 	struct answer a;
 	int rc;
 
 	*ret_identity = NULL;
 	repository_open(&repo, r, &ref, login, true);
 	repo.ret_identity = ret_identity;
-	line = repository_line(&repo, cancel);
-	rc = repository_ask(&repo, line, "", &(struct exchange){0}, &a, e);
+	conn = repository_conn(&repo, cancel);
+	rc = repository_request(&repo, conn, "", &(struct exchange){0}, &a, e);
 	if (rc == 0)
 		answer_done(&a);
-	line_free(line);
+	registry_conn_free(conn);
 	repository_close(&repo);
 	free(ref.domain);
 	return rc;

@@ -31,29 +31,29 @@ void repository_open(struct repository *repo, struct registry *r, const struct i
 		.push = push,
 	};
 	registry_settings_get(r, &repo->settings);
-	registry_ends_of(&repo->settings, ref->domain, push, &repo->ends);
+	registry_endpoints_of(&repo->settings, ref->domain, push, &repo->ends);
 }
 
 void repository_close(struct repository *repo)
 {
-	registry_ends_done(&repo->ends);
+	registry_endpoints_done(&repo->ends);
 	table_done(&registry_settings_table, &repo->settings);
 	free(repo->domain);
 	free(repo->path);
 	*repo = (struct repository){0};
 }
 
-struct line *repository_line(struct repository *repo, struct cancel *cancel)
+struct registry_conn *repository_conn(struct repository *repo, struct cancel *cancel)
 {
-	return line_new(&repo->settings, cancel);
+	return registry_conn_new(&repo->settings, cancel);
 }
 
-bool ask_may_pass(int code)
+bool request_may_pass(int code)
 {
 	return code == -ECONNRESET || code == -EREMOTEIO || code == -EDQUOT || code == -ETIMEDOUT;
 }
 
-int ask_advise(int code, struct err *e)
+int request_advise(int code, struct err *e)
 {
 	static const struct {
 		int code;
@@ -80,8 +80,8 @@ int ask_advise(int code, struct err *e)
 
 struct asking {
 	struct repository *repo;
-	struct line *line;
-	const struct registry_end *end;
+	struct registry_conn *conn;
+	const struct registry_endpoint *end;
 	struct exchange x;
 	char *url, *certs;
 	struct err *e;
@@ -156,7 +156,7 @@ static char *token_renew(struct asking *a, const struct challenge *c, const char
 	int64_t seconds = 0;
 
 	tokens_drop(a->repo->registry->tokens, key);
-	if (token_fetch(a->line, c, login, scope ? scope : c->scope, a->end->unverified, certs,
+	if (token_fetch(a->conn, c, login, scope ? scope : c->scope, a->end->unverified, certs,
 			&ret, &seconds, a->repo->ret_identity, a->e) < 0)
 		return NULL;
 	tokens_put(a->repo->registry->tokens, key, ret, seconds);
@@ -173,14 +173,14 @@ static char *token_given(struct asking *a, const char *key)
 }
 
 /* With the login that the registry wants. An answer of any status. */
-static int ask_known(struct asking *a, struct answer *ret)
+static int request_known(struct asking *a, struct answer *ret)
 {
 	auto_free char *key = token_key(a);
 	char *token = token_given(a, key);
 	int rc;
 
 	a->x.authorization = token;
-	rc = line_exchange(a->line, &a->x, ret, a->e);
+	rc = registry_conn_exchange(a->conn, &a->x, ret, a->e);
 	if (rc == 0 && ret->status == 401 && (ret->challenge.bearer || a->repo->login)) {
 		struct challenge c = ret->challenge;
 
@@ -189,7 +189,7 @@ static int ask_known(struct asking *a, struct answer *ret)
 		token_free(token);
 		a->x.authorization = token = token_renew(a, &c, key);
 		challenge_done(&c);
-		rc = token ? line_exchange(a->line, &a->x, ret, a->e) : a->e->code;
+		rc = token ? registry_conn_exchange(a->conn, &a->x, ret, a->e) : a->e->code;
 		if (rc == 0 && ret->status == 401)
 			tokens_drop(a->repo->registry->tokens, key);
 	}
@@ -206,11 +206,11 @@ static bool is_redirect(const struct answer *a)
 }
 
 /* Along redirects. Only to the same host does the login go; to others nothing of it. */
-static int ask_along(struct asking *a, struct answer *ret)
+static int request_along(struct asking *a, struct answer *ret)
 {
 	/* Uploads may go elsewhere from the start. Once it has led away, nobody gets the login. */
 	bool same = is_same_host(a->end->base, a->url);
-	int rc = same ? ask_known(a, ret) : line_exchange(a->line, &a->x, ret, a->e);
+	int rc = same ? request_known(a, ret) : registry_conn_exchange(a->conn, &a->x, ret, a->e);
 
 	for (int i = 0; rc == 0 && is_redirect(ret); i++) {
 		char *next = TAKE_PTR(ret->location);
@@ -231,7 +231,8 @@ static int ask_along(struct asking *a, struct answer *ret)
 		if (i >= REDIRECTS)
 			return err_set(a->e, -ELOOP, "the registry leads on more than %d times",
 				       REDIRECTS);
-		rc = same ? ask_known(a, ret) : line_exchange(a->line, &a->x, ret, a->e);
+		rc = same ? request_known(a, ret)
+			  : registry_conn_exchange(a->conn, &a->x, ret, a->e);
 	}
 	return rc;
 }
@@ -306,7 +307,7 @@ static int wait_before(struct cancel *cancel, struct backoff *b, int64_t asked_s
 	return cancel_wait(cancel, ms, e);
 }
 
-static int ask_end(struct asking *a, struct answer *ret)
+static int request_endpoint(struct asking *a, struct answer *ret)
 {
 	struct backoff b = {.min_ms = 500, .max_ms = 10000};
 	auto_free char *first = xstrdup(a->url);
@@ -316,7 +317,7 @@ static int ask_end(struct asking *a, struct answer *ret)
 		int64_t wait_s = -1;
 
 		*a->e = ERR_INIT;
-		rc = ask_along(a, ret);
+		rc = request_along(a, ret);
 		if (rc == 0 && ret->status < 300)
 			return 0;
 		if (rc == 0) {
@@ -327,9 +328,9 @@ static int ask_end(struct asking *a, struct answer *ret)
 			return rc; /* the caller knows how far it came */
 		}
 		/* Of what was sent a part may have arrived: who sends it asks how much. */
-		if (!ask_may_pass(rc) || a->x.sends || n >= a->repo->settings.attempts)
+		if (!request_may_pass(rc) || a->x.sends || n >= a->repo->settings.attempts)
 			return rc;
-		if (wait_before(line_cancel(a->line), &b, wait_s, a->e) < 0)
+		if (wait_before(registry_conn_cancel(a->conn), &b, wait_s, a->e) < 0)
 			return -ECANCELED;
 		free(a->url);
 		a->x.url = a->url = xstrdup(first);
@@ -338,10 +339,11 @@ static int ask_end(struct asking *a, struct answer *ret)
 	}
 }
 
-static int ask_at(struct repository *repo, struct line *line, const struct registry_end *end,
-		  const char *what, const struct exchange *x, struct answer *ret, struct err *e)
+static int request_at(struct repository *repo, struct registry_conn *conn,
+		      const struct registry_endpoint *end, const char *what,
+		      const struct exchange *x, struct answer *ret, struct err *e)
 {
-	struct asking a = {.repo = repo, .line = line, .end = end, .x = *x, .e = e};
+	struct asking a = {.repo = repo, .conn = conn, .end = end, .x = *x, .e = e};
 	int rc;
 
 	if (!what)
@@ -354,29 +356,29 @@ static int ask_at(struct repository *repo, struct line *line, const struct regis
 	a.x.url = a.url;
 	a.x.certs = a.certs;
 	a.x.unverified = end->unverified;
-	rc = ask_end(&a, ret);
+	rc = request_endpoint(&a, ret);
 	free(a.url);
 	free(a.certs);
 	return rc;
 }
 
 /* Whether another end may do better: any after a mirror; after HTTPS that is none, HTTP. */
-static bool goes_on(const struct registry_end *end, int rc)
+static bool goes_on(const struct registry_endpoint *end, int rc)
 {
 	if (rc == -ECANCELED)
 		return false;
 	return end->mirror || rc == -EPROTO || rc == -ECONNREFUSED || rc == -ECONNRESET;
 }
 
-int repository_ask(struct repository *repo, struct line *line, const char *what,
-		   const struct exchange *x, struct answer *ret, struct err *e)
+int repository_request(struct repository *repo, struct registry_conn *conn, const char *what,
+		       const struct exchange *x, struct answer *ret, struct err *e)
 {
 	struct err own = ERR_INIT, *why = e ? e : &own;
 	size_t n = repo->ends.ends.n;
 	int rc = -ENOENT;
 
 	for (size_t i = 0; i < n; i++) {
-		const struct registry_end *end = &repo->ends.ends.v[i];
+		const struct registry_endpoint *end = &repo->ends.ends.v[i];
 		bool plain = strncmp(end->base, "http:", 5) == 0 && !end->mirror;
 		struct err first = *why;
 
@@ -384,7 +386,7 @@ int repository_ask(struct repository *repo, struct line *line, const char *what,
 		if (!plain && !end->mirror && i + 1 < n &&
 		    registry_is_plain(repo->registry, repo->domain))
 			continue;
-		rc = ask_at(repo, line, end, what, x, ret, why);
+		rc = request_at(repo, conn, end, what, x, ret, why);
 		if (rc == 0 && plain)
 			registry_note_plain(repo->registry, repo->domain);
 		/* Neither way: what HTTPS said is of more use, unless HTTP was answered. */

@@ -10,7 +10,7 @@
 struct repository {
 	struct registry *registry;
 	struct registry_settings settings; /* as they were when it was opened */
-	struct registry_ends ends;
+	struct registry_endpoints ends;
 	char *domain;
 	char *path;                         /* NULL: the registry itself */
 	const struct registry_login *login; /* or NULL */
@@ -23,18 +23,18 @@ void repository_open(struct repository *repo, struct registry *r, const struct i
 		     const struct registry_login *login, bool push);
 void repository_close(struct repository *repo);
 /* A line to it, for one thread. */
-struct line *repository_line(struct repository *repo, struct cancel *cancel);
+struct registry_conn *repository_conn(struct repository *repo, struct cancel *cancel);
 
 /*
  * Asks for `what` ("manifests/latest") below the repository, or for the address x->url when `what`
  * is NULL; x->url, authorization, certs and unverified are set here. 0 with an answer of a status
  * below 300, or the reason: -ENOENT, -EACCES, -EDQUOT (too many requests), -EREMOTEIO (the registry
- * has failed), or one of line_exchange(). An exchange that breaks off within the body is not
- * repeated when x->take has seen a part of it.
+ * has failed), or one of registry_conn_exchange(). An exchange that breaks off within the body is
+ * not repeated when x->take has seen a part of it.
  */
-int repository_ask(struct repository *repo, struct line *line, const char *what,
-		   const struct exchange *x, struct answer *ret, struct err *e);
+int repository_request(struct repository *repo, struct registry_conn *conn, const char *what,
+		       const struct exchange *x, struct answer *ret, struct err *e);
 /* Whether another try of a request may end better than this one. */
-bool ask_may_pass(int code);
+bool request_may_pass(int code);
 /* Adds to an error what can be done about it, where its own words do not say so. Returns `code`. */
-int ask_advise(int code, struct err *e);
+int request_advise(int code, struct err *e);

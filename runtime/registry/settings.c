@@ -150,39 +150,39 @@ static bool is_insecure(const struct registry_settings *s, const char *domain)
 	return false;
 }
 
-static void end_add(struct registry_ends *ret, char *base, bool unverified, bool mirror)
+static void endpoint_add(struct registry_endpoints *ret, char *base, bool unverified, bool mirror)
 {
-	struct registry_end *end = LIST_ADD(&ret->ends);
+	struct registry_endpoint *end = LIST_ADD(&ret->ends);
 	size_t n = strlen(base);
 
 	while (n > 0 && base[n - 1] == '/')
 		base[--n] = '\0';
-	*end = (struct registry_end){base, unverified, mirror};
+	*end = (struct registry_endpoint){base, unverified, mirror};
 }
 
-void registry_ends_of(const struct registry_settings *s, const char *domain, bool push,
-		      struct registry_ends *ret)
+void registry_endpoints_of(const struct registry_settings *s, const char *domain, bool push,
+			   struct registry_endpoints *ret)
 {
 	bool hub = strcmp(domain, HUB) == 0, insecure = is_insecure(s, domain);
 
-	*ret = (struct registry_ends){0};
+	*ret = (struct registry_endpoints){0};
 	if (hub && !push) {
 		STRS_EACH (mirror, &s->mirrors) {
 			const char *host = strstr(mirror, "://") + 3;
 			auto_free char *at = xstrndup(host, strcspn(host, "/"));
 
-			end_add(ret, xstrdup(mirror), is_insecure(s, at), true);
+			endpoint_add(ret, xstrdup(mirror), is_insecure(s, at), true);
 		}
 	}
-	end_add(ret, xasprintf("https://%s", hub ? HUB_HOST : domain), insecure, false);
+	endpoint_add(ret, xasprintf("https://%s", hub ? HUB_HOST : domain), insecure, false);
 	if (insecure)
-		end_add(ret, xasprintf("http://%s", domain), true, false);
+		endpoint_add(ret, xasprintf("http://%s", domain), true, false);
 }
 
-void registry_ends_done(struct registry_ends *ends)
+void registry_endpoints_done(struct registry_endpoints *ends)
 {
 	LIST_EACH (end, &ends->ends)
 		free(end->base);
 	free(ends->ends.v);
-	*ends = (struct registry_ends){0};
+	*ends = (struct registry_endpoints){0};
 }

@@ -31,16 +31,16 @@ void registry_settings_fill(struct registry_settings *s);
 int registry_settings_check(const struct registry_settings *s, struct err *e);
 
 /* One way to a repository's registry. */
-struct registry_end {
+struct registry_endpoint {
 	char *base; /* "https://host:port" or with the path of a mirror, without a slash at the end
 		     */
 	bool unverified; /* any certificate will do */
 	bool mirror;
 };
-struct registry_ends {
-	LIST_OF(struct registry_end) ends;
+struct registry_endpoints {
+	LIST_OF(struct registry_endpoint) ends;
 };
 /* The ways to the registry of `domain`, the best first. For a push mirrors do not count. */
-void registry_ends_of(const struct registry_settings *s, const char *domain, bool push,
-		      struct registry_ends *ret);
-void registry_ends_done(struct registry_ends *ends);
+void registry_endpoints_of(const struct registry_settings *s, const char *domain, bool push,
+			   struct registry_endpoints *ret);
+void registry_endpoints_done(struct registry_endpoints *ends);

@@ -187,9 +187,10 @@ static void scopes_add(struct buf *b, const char *scope)
 			parameter_add(b, "scope", one);
 }
 
-int token_fetch(struct line *line, const struct challenge *c, const struct registry_login *login,
-		const char *scope, bool unverified, const char *certs, char **ret,
-		int64_t *ret_seconds, char **ret_identity, struct err *e)
+int token_fetch(struct registry_conn *conn, const struct challenge *c,
+		const struct registry_login *login, const char *scope, bool unverified,
+		const char *certs, char **ret, int64_t *ret_seconds, char **ret_identity,
+		struct err *e)
 {
 	bool refresh = login && str_is_set(login->identity_token);
 	bool named = login && str_is_set(login->username);
@@ -234,7 +235,7 @@ int token_fetch(struct line *line, const struct challenge *c, const struct regis
 				buf_text(&query));
 		x.url = url;
 	}
-	rc = line_exchange(line, &x, &a, e);
+	rc = registry_conn_exchange(conn, &x, &a, e);
 	token_free(basic);
 	if (rc < 0)
 		return err_wrap(e, "asking for a token");

@@ -21,6 +21,7 @@ void token_free(char *value);
  * What the challenge asks for: a header's value, and for how long it is good. -EACCES when the
  * login is refused.
  */
-int token_fetch(struct line *line, const struct challenge *c, const struct registry_login *login,
-		const char *scope, bool unverified, const char *certs, char **ret,
-		int64_t *ret_seconds, char **ret_identity, struct err *e);
+int token_fetch(struct registry_conn *conn, const struct challenge *c,
+		const struct registry_login *login, const char *scope, bool unverified,
+		const char *certs, char **ret, int64_t *ret_seconds, char **ret_identity,
+		struct err *e);

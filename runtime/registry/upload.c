@@ -13,11 +13,12 @@
 #define PIECE (32u << 20)  /* bytes, for registries that refuse more at once */
 #define FINISH_STALL_S 300 /* while the registry reads through what it got */
 
-int upload_has(struct repository *repo, struct line *line, const char *digest, struct err *e)
+int upload_has(struct repository *repo, struct registry_conn *conn, const char *digest,
+	       struct err *e)
 {
 	auto_free char *what = xasprintf("blobs/%s", digest);
 	struct answer a;
-	int rc = repository_ask(repo, line, what, &(struct exchange){.method = "HEAD"}, &a, e);
+	int rc = repository_request(repo, conn, what, &(struct exchange){.method = "HEAD"}, &a, e);
 
 	if (rc < 0)
 		return rc == -ENOENT ? 0 : rc;
@@ -47,8 +48,8 @@ int upload_mount(struct upload *u, const char *from, struct err *e)
 	int rc;
 
 	u->repo->from = from;
-	rc = repository_ask(u->repo, u->line, what,
-			    &(struct exchange){.method = "POST", .text = ""}, &a, e);
+	rc = repository_request(u->repo, u->conn, what,
+				&(struct exchange){.method = "POST", .text = ""}, &a, e);
 	u->repo->from = NULL;
 	if (rc < 0)
 		return rc;
@@ -62,8 +63,8 @@ int upload_mount(struct upload *u, const char *from, struct err *e)
 static int upload_begin(struct upload *u, struct err *e)
 {
 	struct answer a;
-	int rc = repository_ask(u->repo, u->line, "blobs/uploads/",
-				&(struct exchange){.method = "POST", .text = ""}, &a, e);
+	int rc = repository_request(u->repo, u->conn, "blobs/uploads/",
+				    &(struct exchange){.method = "POST", .text = ""}, &a, e);
 
 	if (rc < 0)
 		return rc;
@@ -91,7 +92,7 @@ static void upload_resume(struct upload *u)
 	uint64_t at;
 	bool known = false;
 
-	if (!u->url || repository_ask(u->repo, u->line, NULL, &x, &a, NULL) < 0) {
+	if (!u->url || repository_request(u->repo, u->conn, NULL, &x, &a, NULL) < 0) {
 		upload_done(u);
 		return;
 	}
@@ -134,7 +135,7 @@ static int upload_piece(struct upload *u, struct err *e)
 		       (unsigned long long)(u->at + n - 1));
 	if (n < u->size) /* some registries do not know the header */
 		x.range = range;
-	rc = repository_ask(u->repo, u->line, NULL, &x, &a, e);
+	rc = repository_request(u->repo, u->conn, NULL, &x, &a, e);
 	if (rc < 0)
 		return rc;
 	upload_follow(u, &a);
@@ -150,7 +151,7 @@ static int upload_finish(struct upload *u, struct err *e)
 	const struct exchange x = {
 		.method = "PUT", .url = url, .text = "", .stall_s = FINISH_STALL_S};
 	struct answer a;
-	int rc = repository_ask(u->repo, u->line, NULL, &x, &a, e);
+	int rc = repository_request(u->repo, u->conn, NULL, &x, &a, e);
 
 	if (rc == 0)
 		answer_done(&a);
@@ -180,10 +181,10 @@ int upload_run(struct upload *u, struct err *e)
 			return 0;
 		if (rc == -EMSGSIZE && !u->piece)
 			u->piece = PIECE;
-		else if (!ask_may_pass(rc) || ++tries >= u->repo->settings.attempts)
+		else if (!request_may_pass(rc) || ++tries >= u->repo->settings.attempts)
 			return err_set(e, rc, "%s", err_text(&why));
-		else if (cancel_wait(line_cancel(u->line), backoff_next_ms(&backoff, random_u64()),
-				     e) < 0)
+		else if (cancel_wait(registry_conn_cancel(u->conn),
+				     backoff_next_ms(&backoff, random_u64()), e) < 0)
 			return -ECANCELED;
 		upload_resume(u);
 		if (u->at > before) {

@@ -7,11 +7,12 @@
 #include "runtime/registry/request.h"
 
 /* 1 when the repository has the blob, else 0. */
-int upload_has(struct repository *repo, struct line *line, const char *digest, struct err *e);
+int upload_has(struct repository *repo, struct registry_conn *conn, const char *digest,
+	       struct err *e);
 
 struct upload {
 	struct repository *repo;
-	struct line *line;
+	struct registry_conn *conn;
 	const char *digest;
 	uint64_t size;
 	int fd;

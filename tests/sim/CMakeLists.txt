@@ -8,8 +8,8 @@ target_include_directories(shoal-sim PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOU
 target_link_libraries(shoal-sim PRIVATE shoal_manager)
 add_dependencies(unit-tests shoal-sim)
 # sim_services_fault.c and sim_services_flaws.c can put something flawed in the place of these.
-foreach(function core_allocator_new update_rules_of service_spec_roll_back job_completions
-		secret_is_for secrets_check changes_delete core_slot_wait cron_next schedule_read)
+foreach(function controller_allocator_new update_rules_of service_spec_roll_back job_completions
+		secret_is_for secrets_check changes_delete controller_slot_wait cron_next schedule_read)
 	# One that is not there any more would be put in the place of nothing, and nobody would know.
 	target_link_options(shoal-sim PRIVATE
 		-Wl,--wrap=${function} -Wl,--require-defined=${function})

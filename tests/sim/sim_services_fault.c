@@ -1,5 +1,5 @@
 /*
- * The fault of an allocator that forgets: the simulation's build has core_allocator_new() led
+ * The fault of an allocator that forgets: the simulation's build has controller_allocator_new() led
  * through here (the linker's --wrap), so that nothing of it is in the product. It tells the real
  * allocator after each reset that the tasks which hold addresses are gone.
  */
@@ -8,12 +8,12 @@
 
 #include "base/mem.h"
 
-struct core *__real_core_allocator_new(void);
-struct core *__wrap_core_allocator_new(void);
+struct controller *__real_controller_allocator_new(void);
+struct controller *__wrap_controller_allocator_new(void);
 
 /* The real one's class, but for what follows a reset. */
-static struct core_class forgetful_class;
-static void (*real_derived)(struct core *c, const struct store *s);
+static struct controller_class forgetful_class;
+static void (*real_derived)(struct controller *c, const struct store *s);
 
 static bool forgets;
 
@@ -22,7 +22,7 @@ void allocator_forgets(bool yes)
 	forgets = yes;
 }
 
-static void forgetful_derived(struct core *c, const struct store *s)
+static void forgetful_derived(struct controller *c, const struct store *s)
 {
 	const struct task *t;
 	struct store_walk w;
@@ -30,12 +30,12 @@ static void forgetful_derived(struct core *c, const struct store *s)
 	real_derived(c, s);
 	for (store_walk_kind(&w, s, KIND_TASK); (t = store_walk_next(&w));)
 		if (t->networks.n)
-			core_event(c, s, &t->o, NULL);
+			controller_event(c, s, &t->o, NULL);
 }
 
-struct core *__wrap_core_allocator_new(void)
+struct controller *__wrap_controller_allocator_new(void)
 {
-	struct core *ret = __real_core_allocator_new();
+	struct controller *ret = __real_controller_allocator_new();
 
 	if (!forgets)
 		return ret;

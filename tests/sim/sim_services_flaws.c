@@ -69,14 +69,16 @@ int __wrap_secrets_check(const struct store *view, const struct container_spec *
 	return flaw == SIM_FAULT_SECRET_MISSING ? 0 : __real_secrets_check(view, s, e);
 }
 
-int64_t __real_core_slot_wait(const struct core_step *step, const struct service *svc,
-			      const struct slot *slot, const struct task *except);
-int64_t __wrap_core_slot_wait(const struct core_step *step, const struct service *svc,
-			      const struct slot *slot, const struct task *except);
-int64_t __wrap_core_slot_wait(const struct core_step *step, const struct service *svc,
-			      const struct slot *slot, const struct task *except)
+int64_t __real_controller_slot_wait(const struct controller_step *step, const struct service *svc,
+				    const struct slot *slot, const struct task *except);
+int64_t __wrap_controller_slot_wait(const struct controller_step *step, const struct service *svc,
+				    const struct slot *slot, const struct task *except);
+int64_t __wrap_controller_slot_wait(const struct controller_step *step, const struct service *svc,
+				    const struct slot *slot, const struct task *except)
 {
-	return flaw == SIM_FAULT_SLOT_NOT_IDLE ? 0 : __real_core_slot_wait(step, svc, slot, except);
+	return flaw == SIM_FAULT_SLOT_NOT_IDLE
+		       ? 0
+		       : __real_controller_slot_wait(step, svc, slot, except);
 }
 
 int64_t __real_cron_next(const struct cron *c, const struct zone *z, int64_t after);

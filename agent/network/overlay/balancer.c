@@ -79,23 +79,23 @@ void balancer_touch(struct balancer *b, struct balanced *s)
 	s->dirty = true;
 }
 
-static void front_name(struct balancer *b, struct balanced *s)
+static void frontend_name(struct balancer *b, struct balanced *s)
 {
 	struct net_prefix vip;
 
-	STRS_EACH (text, &s->front->vips)
+	STRS_EACH (text, &s->frontend->vips)
 		if (net_prefix_parse(text, &vip) == 0)
 			*LIST_ADD(&s->holder.ips) = vip.ip;
-	STRS_EACH (name, &s->front->names)
+	STRS_EACH (name, &s->frontend->names)
 		name_holder_name(&s->holder, name);
-	if (s->front->names.n)
-		s->holder.ptr = xasprintf("%s.%s", s->front->names.v[0], b->net->pub.name);
+	if (s->frontend->names.n)
+		s->holder.ptr = xasprintf("%s.%s", s->frontend->names.v[0], b->net->pub.name);
 	network_name_add(&b->net->names, &s->holder);
 }
 
 static const char *service_of(const struct session_peer *p)
 {
-	return p->front ? p->task : p->service_id;
+	return p->frontend ? p->task : p->service_id;
 }
 
 const struct name_holder *balancer_add(struct balancer *b, const struct session_peer *p)
@@ -109,10 +109,10 @@ const struct name_holder *balancer_add(struct balancer *b, const struct session_
 		s->id = xstrdup(service_of(p));
 		HASH_ADD_KEYPTR(hh, b->services, s->id, strlen(s->id), s);
 	}
-	if (p->front) {
-		s->front = p->front;
-		b->fronts++;
-		front_name(b, s);
+	if (p->frontend) {
+		s->frontend = p->frontend;
+		b->frontends++;
+		frontend_name(b, s);
 	} else {
 		*LIST_ADD(&s->tasks) = p;
 		s->running += p->running;
@@ -128,11 +128,11 @@ void balancer_remove(struct balancer *b, const struct session_peer *p)
 
 	if (!s)
 		return;
-	if (p->front) {
+	if (p->frontend) {
 		names_remove(&b->net->names, &s->holder);
 		name_holder_done(&s->holder);
-		s->front = NULL;
-		b->fronts--;
+		s->frontend = NULL;
+		b->frontends--;
 	}
 	LIST_EACH (task, &s->tasks) {
 		if (*task != p)
@@ -152,9 +152,9 @@ bool balanced_uses(const struct balanced *s, const struct session_peer *task)
 	return task->running && (!task->paused || s->paused == s->running);
 }
 
-struct net_end balancer_end(const struct session_peer *task, const struct net_ip *ip, bool here)
+struct net_backend balancer_end(const struct session_peer *task, const struct net_ip *ip, bool here)
 {
-	struct net_end end = {.ip = *ip, .here = here};
+	struct net_backend end = {.ip = *ip, .here = here};
 
 	end.weight = MIN_OF(MAX_OF(task->weight, 1u), (uint32_t)LIMIT_BALANCE_WEIGHT);
 	for (const char *c = task->task; *c; c++)
@@ -164,17 +164,18 @@ struct net_end balancer_end(const struct session_peer *task, const struct net_ip
 
 static int end_order(const void *a, const void *b)
 {
-	return net_ip_compare(&((const struct net_end *)a)->ip, &((const struct net_end *)b)->ip);
+	return net_ip_compare(&((const struct net_backend *)a)->ip,
+			      &((const struct net_backend *)b)->ip);
 }
 
-static struct net_end *end_find(const struct net_ends *ends, const struct net_ip *ip)
+static struct net_backend *end_find(const struct net_backends *ends, const struct net_ip *ip)
 {
-	const struct net_end key = {.ip = *ip};
+	const struct net_backend key = {.ip = *ip};
 
 	return ends->n ? bsearch(&key, ends->v, ends->n, sizeof key, end_order) : NULL;
 }
 
-static void ends_keep_local(struct net_ends *ends)
+static void ends_keep_local(struct net_backends *ends)
 {
 	size_t n = 0;
 
@@ -189,14 +190,14 @@ static void ends_keep_local(struct net_ends *ends)
  * Each end weighs more by the connections that it lacks to be as busy as the busiest. Those to this
  * node's own tasks (`inner`) count for the node.
  */
-static void ends_level(struct net_ends *ends, const struct net_ends *inner,
+static void ends_level(struct net_backends *ends, const struct net_backends *inner,
 		       const struct net_loads *loads)
 {
 	auto_free uint64_t *has = xcalloc(ends->n + 1, sizeof *has);
 	uint64_t level = 0, inside = 0;
 
 	LIST_EACH (load, loads) {
-		const struct net_end *end = end_find(ends, &load->ip);
+		const struct net_backend *end = end_find(ends, &load->ip);
 
 		if (end)
 			has[end - ends->v] = load->connections;
@@ -213,14 +214,14 @@ static void ends_level(struct net_ends *ends, const struct net_ends *inner,
 						     (uint64_t)LIMIT_BALANCE_SLOTS);
 }
 
-static void ends_settle(const struct balanced *s, struct net_ends *ends,
-			const struct net_ends *inner)
+static void ends_settle(const struct balanced *s, struct net_backends *ends,
+			const struct net_backends *inner)
 {
-	if (s->front->local_first)
+	if (s->frontend->local_first)
 		ends_keep_local(ends);
 	if (ends->n)
 		qsort(ends->v, ends->n, sizeof *ends->v, end_order);
-	if (s->front->method == BALANCE_LEAST_USED)
+	if (s->frontend->method == BALANCE_LEAST_USED)
 		ends_level(ends, inner, &s->loads);
 }
 
@@ -230,11 +231,11 @@ struct net_service *balancer_describe(struct balancer *b, const struct balanced 
 
 	ret->family = family;
 	ret->number = s->number;
-	if (!s->front || !b->site->describe(b->net, s, ret)) {
+	if (!s->frontend || !b->site->describe(b->net, s, ret)) {
 		net_service_free(ret);
 		return NULL;
 	}
-	ret->by_source = s->front->method == BALANCE_BY_SOURCE;
+	ret->by_source = s->frontend->method == BALANCE_BY_SOURCE;
 	ends_settle(s, &ret->tasks, NULL);
 	ends_settle(s, &ret->nodes, &ret->tasks);
 	return ret;
@@ -251,7 +252,7 @@ static void number_take(struct balancer *b, struct balanced *s)
 	s->number = (uint32_t)(at - b->numbers.v);
 }
 
-static bool ends_lost(const struct net_ends *was, const struct net_ends *is)
+static bool ends_lost(const struct net_backends *was, const struct net_backends *is)
 {
 	LIST_EACH (end, was)
 		if (!end_find(is, &end->ip))
@@ -259,7 +260,7 @@ static bool ends_lost(const struct net_ends *was, const struct net_ends *is)
 	return false;
 }
 
-static bool doors_changed(const struct net_service *was, const struct net_service *is)
+static bool service_ports_changed(const struct net_service *was, const struct net_service *is)
 {
 	if (was->ports.n != is->ports.n || was->on.n != is->on.n ||
 	    (is->on.n && memcmp(was->on.v, is->on.v, is->on.n * sizeof *is->on.v) != 0))
@@ -275,17 +276,17 @@ static bool doors_changed(const struct net_service *was, const struct net_servic
 }
 
 /* Whether flows may lead nowhere now: to an end that has left, or past a port that is new. */
-static bool flows_may_stray(const struct net_service *was, const struct net_service *is)
+static bool flows_may_misroute(const struct net_service *was, const struct net_service *is)
 {
 	return !was || ends_lost(&was->tasks, &is->tasks) || ends_lost(&was->nodes, &is->nodes) ||
-	       doors_changed(was, is);
+	       service_ports_changed(was, is);
 }
 
 static void service_renew(struct balancer *b, struct balanced *s, struct net_change *c)
 {
-	if (s->front && !s->numbered)
+	if (s->frontend && !s->numbered)
 		number_take(b, s);
-	if (!s->front || !s->running)
+	if (!s->frontend || !s->running)
 		served_set(b, s, false);
 	else if (!s->served)
 		*LIST_ADD(&b->opening) = s;
@@ -297,11 +298,11 @@ static void service_renew(struct balancer *b, struct balanced *s, struct net_cha
 			*LIST_ADD(&c->was) = was;
 		if (is)
 			*LIST_ADD(&c->is) = is;
-		if (is && (c->whole || flows_may_stray(was, is)))
-			balancer_later(b, &s->survey_ms, LIMIT_BALANCE_STRAY_MS);
+		if (is && (c->whole || flows_may_misroute(was, is)))
+			balancer_later(b, &s->survey_ms, LIMIT_BALANCE_IN_FLIGHT_MS);
 		s->held[v6] = is;
 	}
-	if (s->front && s->front->method == BALANCE_LEAST_USED && !s->survey_ms)
+	if (s->frontend && s->frontend->method == BALANCE_LEAST_USED && !s->survey_ms)
 		balancer_later(b, &s->survey_ms, LIMIT_BALANCE_COUNT_MS);
 }
 
@@ -309,7 +310,7 @@ static void service_renew(struct balancer *b, struct balanced *s, struct net_cha
 static void service_settle(struct balancer *b, struct balanced *s)
 {
 	s->dirty = false;
-	if (s->front)
+	if (s->frontend)
 		return;
 	if (s->numbered)
 		b->numbers.v[s->number] = s->numbered = false;

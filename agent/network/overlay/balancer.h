@@ -11,7 +11,7 @@
 
 struct balanced {
 	char *id;
-	const struct session_front *front;          /* the table's; NULL: nothing leads to it */
+	const struct session_frontend *frontend;    /* the table's; NULL: nothing leads to it */
 	LIST_OF(const struct session_peer *) tasks; /* the table's */
 	size_t running;                             /* of them */
 	size_t paused;                              /* of those */
@@ -52,7 +52,7 @@ struct balancer {
 	LIST_OF(struct balanced *) dirty;
 	LIST_OF(struct balanced *) opening; /* those that the change under way makes `served` */
 	LIST_OF(bool) numbers;              /* those that are taken */
-	size_t fronts;
+	size_t frontends;
 	bool whole;         /* it is not known what the kernel has */
 	bool inherited;     /* it may have services of which this daemon never heard */
 	struct err failure; /* of the last whole change */
@@ -80,7 +80,8 @@ bool balancer_address_in(const struct strs *addresses, uint8_t family, struct ne
 /* Whether the task gets new connections. A paused one does only while all are: they wait there. */
 bool balanced_uses(const struct balanced *s, const struct session_peer *task);
 /* The end for a task, for sites. */
-struct net_end balancer_end(const struct session_peer *task, const struct net_ip *ip, bool here);
+struct net_backend balancer_end(const struct session_peer *task, const struct net_ip *ip,
+				bool here);
 
 /*
  * In an operation that has the network for itself: on the loop, on the pool, and on the loop. The

@@ -82,7 +82,7 @@ static void survey_end(struct net_op *op)
 		log_warn("network %s: %s", op->net->pub.name, err_text(&op->job.err));
 	LIST_EACH (each, &y->of) {
 		struct balanced *s = *each;
-		bool counts = s->front && s->front->method == BALANCE_LEAST_USED;
+		bool counts = s->frontend && s->frontend->method == BALANCE_LEAST_USED;
 
 		s->loads.n = 0;
 		for (; s->numbered && at < y->loads.n && y->loads.v[at].service == s->number; at++)
@@ -136,7 +136,8 @@ static void balancers_tick(uv_timer_t *timer)
 	for (struct engine_network_live *net = NULL;
 	     !nets->closing && (net = overlay_next(nets, net));)
 		balancer_tick(net->balancer);
-	for (struct net_box *box = nets->boxes; box && !nets->closing; box = box->hh.next)
-		if (is_due(nets, box->look_ms))
-			mesh_await_look(box);
+	for (struct net_sandbox *sandbox = nets->sandboxes; sandbox && !nets->closing;
+	     sandbox = sandbox->hh.next)
+		if (is_due(nets, sandbox->look_ms))
+			mesh_await_look(sandbox);
 }

@@ -25,7 +25,7 @@ static bool vip_describe(struct engine_network_live *net, const struct balanced 
 {
 	struct net_ip ip;
 
-	if (!balancer_address_in(&s->front->vips, ret->family, &ret->vip))
+	if (!balancer_address_in(&s->frontend->vips, ret->family, &ret->vip))
 		return false;
 	LIST_EACH (task, &s->tasks)
 		if (balanced_uses(s, *task) && overlay_is_in_reach(net->nets, *task) &&

@@ -106,7 +106,7 @@ static void encryption_op_end(struct net_op *op)
 		tell |= encryption_end_set(c, &o->transit);
 	keyring_plan_done(&o->plan);
 	free(o);
-	encryption_in(c, c->again ? 0 : LIMIT_ENCRYPTION_LOOK_MS);
+	encryption_in(c, c->again ? 0 : LIMIT_ENCRYPTION_CHECK_MS);
 	if (tell && c->changed)
 		c->changed(c->changed_arg);
 }

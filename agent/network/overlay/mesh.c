@@ -39,15 +39,15 @@ static bool is_node(const struct session_peer *p)
 bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, struct net_ip *ret)
 {
 	const struct container *c = engine_container_of_task(nets->engine, task);
-	struct net_box *box = c ? box_find(nets, c->id) : NULL;
+	struct net_sandbox *sandbox = c ? sandbox_find(nets, c->id) : NULL;
 
-	if (box) /* in internal networks alone it has no way to answer a client */
-		box_gateway_want(box);
-	if (!box || c->status != CONTAINER_RUNNING || c->awaits_listener ||
+	if (sandbox) /* in internal networks alone it has no way to answer a client */
+		sandbox_gateway_want(sandbox);
+	if (!sandbox || c->status != CONTAINER_RUNNING || c->awaits_listener ||
 	    (c->health &&
 	     (c->health->status == HEALTH_STARTING || c->health->status == HEALTH_UNHEALTHY)))
 		return false;
-	LIST_EACH (ep, &box->eps) {
+	LIST_EACH (ep, &sandbox->eps) {
 		if (!(*ep)->gateway || !hostnet_is((*ep)->net, "bridge"))
 			continue;
 		*ret = (*ep)->ip[FAMILY_AT(family)].ip;
@@ -112,8 +112,9 @@ static void node_add(const struct mesh *m, uint32_t node, uint32_t weight, struc
 		end->weight += weight;
 		return;
 	}
-	*LIST_ADD(&ret->nodes) = (struct net_end){net_mesh_pair(ret->family, m->self.number, node),
-						  node, weight, node == m->self.number};
+	*LIST_ADD(&ret->nodes) =
+		(struct net_backend){net_mesh_pair(ret->family, m->self.number, node), node, weight,
+				     node == m->self.number};
 }
 
 /* Of those that overlap, the widest. */
@@ -141,7 +142,7 @@ struct net_service_port mesh_port_of(const struct port_config *p)
 						 (uint16_t)(p->target ? p->target : p->published)};
 }
 
-static void doors_add(const struct session_front *f, struct net_service *ret)
+static void service_ports_add(const struct session_frontend *f, struct net_service *ret)
 {
 	struct net_prefix on = {.ip.family = ret->family};
 
@@ -159,10 +160,10 @@ static bool mesh_describe(struct engine_network_live *net, const struct balanced
 {
 	const struct mesh *m = net->nets->mesh;
 
-	if (ret->family == AF_INET6 && !(s->front->ipv6 && m->self.ipv6))
+	if (ret->family == AF_INET6 && !(s->frontend->ipv6 && m->self.ipv6))
 		return false;
-	doors_add(s->front, ret);
-	ret->translate = s->front->translate;
+	service_ports_add(s->frontend, ret);
+	ret->translate = s->frontend->translate;
 	tasks_add(net->nets, s, RANK_RUNNING, ret);
 	LIST_EACH (end, &ret->tasks)
 		node_add(m, m->self.number, end->weight, ret);
@@ -199,7 +200,7 @@ static int mesh_run(struct balancer_work *work, const struct net_host *h, struct
 		return rc;
 	if (w->check && !net_mesh_stands(h))
 		return err_set(e, -ENOENT, "another program has removed its rules");
-	if (!atomic_exchange(w->passes, true) && net_pass_iptables(h, e) < 0)
+	if (!atomic_exchange(w->passes, true) && net_foreign_iptables(h, e) < 0)
 		log_warn("networks: %s", err_text(e));
 	if (w->nodes.n)
 		rc = net_mesh_nodes(h, &w->self, w->nodes.v, w->nodes.n, e);
@@ -253,10 +254,10 @@ static void refusal_tell(struct mesh *m, const struct mesh_refusal *r, const str
 	for (const struct balanced *s = m->net->balancer->services; s; s = s->hh.next) {
 		auto_free char *text = NULL;
 
-		if (!s->front || !s->front->names.n || !s->numbered || s->number != r->service ||
-		    strs_has(&m->refused, s->id))
+		if (!s->frontend || !s->frontend->names.n || !s->numbered ||
+		    s->number != r->service || strs_has(&m->refused, s->id))
 			continue;
-		text = xasprintf("WARNING: service %s: %s", s->front->names.v[0], r->why);
+		text = xasprintf("WARNING: service %s: %s", s->frontend->names.v[0], r->why);
 		if (!strs_has(told, text))
 			log_warn("%s", text + strlen("WARNING: "));
 		strs_add(&m->warnings, text);
@@ -292,7 +293,7 @@ static const struct balancer_site mesh_site = {
 
 static bool mesh_is_wanted(const struct mesh *m)
 {
-	return m->net->balancer->fronts && overlay_table_find(m->net->table, m->net->nets->node);
+	return m->net->balancer->frontends && overlay_table_find(m->net->table, m->net->nets->node);
 }
 
 static void mesh_lower_run(struct net_op *op)
@@ -366,7 +367,7 @@ void mesh_entry_changed(struct networks *nets, const struct session_peer *p, boo
 	m->nodes_changed |= is_node(p);
 	if (comes && is_node(p) && strcmp(p->task, nets->node) == 0)
 		self.number = p->node_number;
-	self.ipv6 |= p->front && p->front->ipv6 && net_has_ipv6();
+	self.ipv6 |= p->frontend && p->frontend->ipv6 && net_has_ipv6();
 	m->net->balancer->whole |= self.number != m->self.number || self.ipv6 != m->self.ipv6;
 	m->self = self;
 }
@@ -387,9 +388,9 @@ static void mesh_container_changed(struct mesh *m, const char *id)
 	overlay_sync(m->net);
 }
 
-void mesh_box_changed(struct net_box *box)
+void mesh_sandbox_changed(struct net_sandbox *sandbox)
 {
-	mesh_container_changed(box->nets->mesh, box->id);
+	mesh_container_changed(sandbox->nets->mesh, sandbox->id);
 }
 
 static void mesh_on_event(void *arg, const struct engine_event *ev)
@@ -442,8 +443,8 @@ const char *mesh_port_holder(const struct networks *nets, const struct net_port 
 	for (const struct balanced *s = mesh_network(nets)->balancer->services; s; s = s->hh.next) {
 		const struct net_service *held = s->held[FAMILY_AT(p->host_ip.family)];
 
-		if (held && s->front && s->front->names.n && service_holds(held, p))
-			return s->front->names.v[0];
+		if (held && s->frontend && s->frontend->names.n && service_holds(held, p))
+			return s->frontend->names.v[0];
 	}
 	return NULL;
 }

@@ -1,7 +1,7 @@
 /*
- * This node's part of the routing mesh (net/balance/mesh.h). The mesh is an overlay that no list shows and
- * no container is in. It has its table from the managers like any other, and devices only while a
- * service publishes a port. Called by the rest of agent/network.
+ * This node's part of the routing mesh (net/balance/mesh.h). The mesh is an overlay that no list
+ * shows and no container is in. It has its table from the managers like any other, and devices only
+ * while a service publishes a port. Called by the rest of agent/network.
  */
 #pragma once
 
@@ -23,7 +23,7 @@ void mesh_settle(struct networks *nets);
 void mesh_again(struct networks *nets);
 
 /* A running container's default route leads elsewhere now, or it has begun to listen. */
-void mesh_box_changed(struct net_box *box);
+void mesh_sandbox_changed(struct net_sandbox *sandbox);
 /* Another program has removed rules of ours, or (!surely) may have. */
 void mesh_rules_lost(struct networks *nets, bool surely);
 

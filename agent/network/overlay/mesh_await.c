@@ -34,8 +34,8 @@ static bool lacks_listener(const struct balanced *s, const struct net_listeners 
 {
 	bool lacks = false;
 
-	for (size_t i = 0; s && s->front && i < s->front->ports.n; i++) {
-		struct net_service_port p = mesh_port_of(&s->front->ports.v[i]);
+	for (size_t i = 0; s && s->frontend && i < s->frontend->ports.n; i++) {
+		struct net_service_port p = mesh_port_of(&s->frontend->ports.v[i]);
 
 		if (p.protocol != NET_PORT_TCP)
 			continue;
@@ -46,21 +46,21 @@ static bool lacks_listener(const struct balanced *s, const struct net_listeners 
 	return lacks;
 }
 
-static void look_later(struct net_box *box, uint64_t waited_ms)
+static void look_later(struct net_sandbox *sandbox, uint64_t waited_ms)
 {
-	balancer_later(mesh_network(box->nets)->balancer, &box->look_ms,
+	balancer_later(mesh_network(sandbox->nets)->balancer, &sandbox->look_ms,
 		       PAUSE_MIN_MS + (unsigned)(waited_ms / PAUSE_SHARE));
 }
 
-static void look_judge(const struct look *l, struct net_box *box, struct container *c)
+static void look_judge(const struct look *l, struct net_sandbox *sandbox, struct container *c)
 {
-	uint64_t waited_ms = uv_now(box->nets->loop) - box->awaited_ms;
+	uint64_t waited_ms = uv_now(sandbox->nets->loop) - sandbox->awaited_ms;
 
 	if (l->op.job.status < 0) {
 		log_debug("task %s is not waited for: %s", c->task, err_text(&l->op.job.err));
-	} else if (lacks_listener(service_of(box->nets, c), &l->found)) {
+	} else if (lacks_listener(service_of(sandbox->nets, c), &l->found)) {
 		if (waited_ms < LIMIT_MESH_LISTEN_MS) {
-			look_later(box, waited_ms);
+			look_later(sandbox, waited_ms);
 			return;
 		}
 		log_warn("task %s listens on none of its target ports after %d s, and gets "
@@ -68,8 +68,8 @@ static void look_judge(const struct look *l, struct net_box *box, struct contain
 			 c->task, LIMIT_MESH_LISTEN_MS / 1000);
 	}
 	c->awaits_listener = false;
-	mesh_box_changed(box);
-	engine_tell_ready(box->nets->engine, c);
+	mesh_sandbox_changed(sandbox);
+	engine_notify_ready(sandbox->nets->engine, c);
 }
 
 static void look_run(struct net_op *op)
@@ -84,35 +84,35 @@ static void look_run(struct net_op *op)
 static void look_end(struct net_op *op)
 {
 	auto_free struct look *l = container_of(op, struct look, op);
-	struct net_box *box = box_find(op->nets, l->container);
+	struct net_sandbox *sandbox = sandbox_find(op->nets, l->container);
 	struct container *c;
 
-	if (box && box->netns >= 0 && !op->nets->closing &&
-	    engine_container_find(op->nets->engine, box->id, &c, NULL) == 0 &&
+	if (sandbox && sandbox->netns >= 0 && !op->nets->closing &&
+	    engine_container_find(op->nets->engine, sandbox->id, &c, NULL) == 0 &&
 	    c->status == CONTAINER_RUNNING && c->awaits_listener)
-		look_judge(l, box, c);
+		look_judge(l, sandbox, c);
 }
 
-void mesh_await_look(struct net_box *box)
+void mesh_await_look(struct net_sandbox *sandbox)
 {
 	struct look *l = xcalloc(1, sizeof *l);
 
-	box->look_ms = 0;
+	sandbox->look_ms = 0;
 	l->op = (struct net_op){.run = look_run, .end = look_end};
-	l->netns = fcntl(box->netns, F_DUPFD_CLOEXEC, 0);
-	memcpy(l->container, box->id, sizeof l->container);
-	net_op_start(box->nets, NULL, &l->op);
+	l->netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0);
+	memcpy(l->container, sandbox->id, sizeof l->container);
+	net_op_start(sandbox->nets, NULL, &l->op);
 }
 
 void mesh_await_begin(struct networks *nets, struct container *c)
 {
 	const struct balanced *s = service_of(nets, c);
-	struct net_box *box = box_find(nets, c->id);
+	struct net_sandbox *sandbox = sandbox_find(nets, c->id);
 
-	c->awaits_listener = c->status == CONTAINER_RUNNING && !c->health && box &&
-			     box->netns >= 0 && s && s->running && lacks_listener(s, NULL);
+	c->awaits_listener = c->status == CONTAINER_RUNNING && !c->health && sandbox &&
+			     sandbox->netns >= 0 && s && s->running && lacks_listener(s, NULL);
 	if (!c->awaits_listener)
 		return;
-	box->awaited_ms = uv_now(nets->loop);
-	look_later(box, 0);
+	sandbox->awaited_ms = uv_now(nets->loop);
+	look_later(sandbox, 0);
 }

@@ -11,4 +11,4 @@
 /* The container has started or ended, or its health has changed. */
 void mesh_await_begin(struct networks *nets, struct container *c);
 /* box->look_ms has come. */
-void mesh_await_look(struct net_box *box);
+void mesh_await_look(struct net_sandbox *sandbox);

@@ -233,7 +233,7 @@ void overlay_keep_load(struct engine_network_live *net)
 		journal_replay(net);
 	balancer_inherit(net->balancer);
 	if (net->behind)
-		overlay_table_doubt(net->table);
+		overlay_table_mark_stale(net->table);
 	overlay_delta_done(&d);
 	table_done(&session_peers_table, &m);
 }

@@ -24,10 +24,11 @@ static void containers_note(struct engine_network_live *net, struct overlay_tell
 {
 	struct container *c;
 
-	for (struct net_box *box = net->nets->boxes; box; box = box->hh.next)
-		LIST_EACH (ep, &box->eps)
-			if ((*ep)->net == net && !box->leaving &&
-			    engine_container_find(net->nets->engine, box->id, &c, NULL) == 0 &&
+	for (struct net_sandbox *sandbox = net->nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next)
+		LIST_EACH (ep, &sandbox->eps)
+			if ((*ep)->net == net && !sandbox->leaving &&
+			    engine_container_find(net->nets->engine, sandbox->id, &c, NULL) == 0 &&
 			    c->pid > 0)
 				*LIST_ADD(&t->containers) = c->pid;
 }
@@ -69,7 +70,7 @@ static void containers_forget(struct overlay_tell *t)
 
 		LIST_EACH (d, &t->deltas)
 			if (fd >= 0 && d->gone.n &&
-			    net_neighbours_forget(fd, d->gone.v, d->gone.n, &e) < 0)
+			    net_neighbours_flush(fd, d->gone.v, d->gone.n, &e) < 0)
 				log_debug("a container still has neighbours that are gone: %s",
 					  err_text(&e));
 	}

@@ -131,8 +131,8 @@ void overlay_table_places(const struct overlay_table *t, const struct session_pe
 	struct net_prefix address;
 	bool has_mac = str_is_set(s->mac) && net_mac_parse(s->mac, &p.mac) == 0;
 
-	for (size_t i = 0; s->front && i < s->front->vips.n; i++)
-		if (net_prefix_parse(s->front->vips.v[i], &address) == 0)
+	for (size_t i = 0; s->frontend && i < s->frontend->vips.n; i++)
+		if (net_prefix_parse(s->frontend->vips.v[i], &address) == 0)
 			*LIST_ADD(ret) = (struct net_peer){.ip = address.ip, .mac = NET_VIP_MAC};
 	if (!s->tunnel || net_ip_parse(s->tunnel, &p.vtep) < 0 ||
 	    net_ip_equal(&p.vtep, &t->net->nets->data_ip))
@@ -183,7 +183,7 @@ static struct peer *peer_put(struct overlay_table *t, const struct session_peer 
 	p = xcalloc(1, sizeof *p);
 	table_copy(&session_peer_table, &p->s, s);
 	HASH_ADD_KEYPTR(hh, t->peers, p->s.task, strlen(p->s.task), p);
-	p->holder.front = balancer_add(t->net->balancer, &p->s);
+	p->holder.frontend = balancer_add(t->net->balancer, &p->s);
 	if (t->net == mesh_network(t->net->nets))
 		mesh_entry_changed(t->net->nets, &p->s, true);
 	peer_name(t, p);
@@ -199,7 +199,8 @@ static struct peer *peer_put(struct overlay_table *t, const struct session_peer 
 
 static void peer_gone(const struct peer *p, struct overlay_delta *d)
 {
-	LIST_EACH (ip, p->s.front && p->holder.front ? &p->holder.front->ips : &p->holder.ips)
+	LIST_EACH (ip,
+		   p->s.frontend && p->holder.frontend ? &p->holder.frontend->ips : &p->holder.ips)
 		*LIST_ADD(&d->gone) = *ip;
 }
 
@@ -252,12 +253,12 @@ const struct session_peer **engine_overlay_entries(struct engine *e, const char 
 	return v;
 }
 
-const struct session_front *engine_mesh_front(struct engine *e, const char *service)
+const struct session_frontend *engine_mesh_frontend(struct engine *e, const char *service)
 {
 	const struct engine_network_live *net = mesh_network(engine_networks_of(e));
 	const struct peer *p = table_peer_find(net->table, service);
 
-	return p ? p->s.front : NULL;
+	return p ? p->s.frontend : NULL;
 }
 
 /* The digest */
@@ -380,7 +381,7 @@ bool overlay_table_is_sure(const struct overlay_table *t)
 	return t->sure;
 }
 
-void overlay_table_doubt(struct overlay_table *t)
+void overlay_table_mark_stale(struct overlay_table *t)
 {
 	(void)stale(t, "the last daemon did not store its last changes");
 	t->sure = false;

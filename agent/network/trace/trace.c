@@ -60,7 +60,7 @@ static void trace_step(void *arg, int status, const struct err *e)
 		struct trace_way *rest = LIST_ADD(&t->report.ways);
 
 		rest->title = xstrdup("Other ports and networks");
-		trace_say(rest, "port", TRACE_NOTE, "%zu more were not tried", t->left_out);
+		trace_finding_add(rest, "port", TRACE_NOTE, "%zu more were not tried", t->left_out);
 		trace_advise(rest, "name the port or the address");
 	}
 	t->request.done(t->request.arg, &t->report);
@@ -111,9 +111,10 @@ static void path_ended(struct thread_job *job)
 	if (p->discreet)
 		path_withhold(p);
 	if (job->status < 0)
-		trace_say(&p->way, "probe", TRACE_NOTE, "%s", err_text(&job->err));
+		trace_finding_add(&p->way, "probe", TRACE_NOTE, "%s", err_text(&job->err));
 	if (net && net->up && overlay_table_version(net->table) != p->version) {
-		trace_say(&p->way, "tables", TRACE_NOTE, "the managers' table changed meanwhile");
+		trace_finding_add(&p->way, "tables", TRACE_NOTE,
+				  "the managers' table changed meanwhile");
 		trace_advise(&p->way, "if something has failed, trace again");
 	}
 	trace_release(p->trace);
@@ -144,7 +145,7 @@ int engine_network_trace(struct engine *e, const struct engine_trace *request, s
 	*t = (struct trace){
 		.nets = nets, .request = *request, .report.service = xstrdup(request->service)};
 	trace_find(t);
-	trace_ask(t);
+	trace_request(t);
 	trace_start(t);
 	return 0;
 }

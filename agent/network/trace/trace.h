@@ -49,7 +49,7 @@ struct path {
 	unsigned mtu;
 	int from; /* the namespace that probes are sent from; -1: there is none */
 	uint8_t family;
-	struct net_ip front;          /* what clients dial; family 0: the ends themselves */
+	struct net_ip frontend;       /* what clients dial; family 0: the ends themselves */
 	struct net_service_port port; /* `published` is the front's; 0: none is known */
 	char *refusal;                /* another program has that port */
 	bool shut;                    /* the front does not lead to the ends, and is not probed */
@@ -85,7 +85,7 @@ void trace_hold(struct trace *t);
 void trace_release(struct trace *t);
 
 /* trace_remote.c: asks other nodes, and adds what they have said to the report */
-void trace_ask(struct trace *t);
+void trace_request(struct trace *t);
 void path_sides_report(struct path *p);
 int trace_note_send(struct networks *nets, const struct trace_note *n);
 
@@ -101,11 +101,11 @@ void path_through(struct path *p, const struct engine_network_live *net);
 void path_add_service(struct path *p, struct engine_network_live *net, const struct balanced *s);
 void path_add_task(struct path *p, struct engine_network_live *net,
 		   const struct session_peer *task);
-void path_add_box(struct path *p, const struct net_box *box, const struct net_ip *ip);
+void path_add_sandbox(struct path *p, const struct net_sandbox *sandbox, const struct net_ip *ip);
 /* In an encrypted overlay: whether there are a cipher and keys for that node. */
 void path_cipher_say(struct path *p, const char *node, const char *name);
 /* NULL: the container does not run. */
-const struct container *trace_container(const struct net_box *box);
+const struct container *trace_container(const struct net_sandbox *sandbox);
 
 /* On the path's thread: trace_look.c, trace_probe.c and trace_program.c */
 void path_look(struct path *p);

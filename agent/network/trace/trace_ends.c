@@ -11,12 +11,12 @@
 #include "base/limits/balancer.h"
 #include "net/balance/mesh.h"
 
-const struct container *trace_container(const struct net_box *box)
+const struct container *trace_container(const struct net_sandbox *sandbox)
 {
 	struct container *c;
 
-	if (!box || box->netns < 0 || box->leaving ||
-	    engine_container_find(box->nets->engine, box->id, &c, NULL) < 0)
+	if (!sandbox || sandbox->netns < 0 || sandbox->leaving ||
+	    engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) < 0)
 		return NULL;
 	return c;
 }
@@ -33,12 +33,12 @@ static uint16_t target_at(const struct path *p, const struct net_ip *task)
 	return p->port.target;
 }
 
-void path_add_box(struct path *p, const struct net_box *box, const struct net_ip *ip)
+void path_add_sandbox(struct path *p, const struct net_sandbox *sandbox, const struct net_ip *ip)
 {
-	*LIST_ADD(&p->ends) = (struct path_end){.name = xstrdup(trace_container(box)->name),
+	*LIST_ADD(&p->ends) = (struct path_end){.name = xstrdup(trace_container(sandbox)->name),
 						.ip = *ip,
 						.port = target_at(p, ip),
-						.netns = fcntl(box->netns, F_DUPFD_CLOEXEC, 0)};
+						.netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0)};
 }
 
 /* What a manager calls it, else what the table does, else its id. Free it. */
@@ -74,15 +74,16 @@ static bool end_address(const struct path *p, const struct engine_network_live *
 	return self && task->node_number;
 }
 
-static const struct net_box *box_with(const struct networks *nets, const struct net_ip *ip,
-				      const struct engine_network_live *net)
+static const struct net_sandbox *sandbox_with(const struct networks *nets, const struct net_ip *ip,
+					      const struct engine_network_live *net)
 {
-	for (const struct net_box *box = nets->boxes; box; box = box->hh.next)
-		LIST_EACH (ep, &box->eps)
+	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next)
+		LIST_EACH (ep, &sandbox->eps)
 			if ((net ? (*ep)->net == net : (*ep)->gateway) &&
 			    net_ip_equal(&(*ep)->ip[FAMILY_AT(ip->family)].ip, ip) &&
-			    trace_container(box))
-				return box;
+			    trace_container(sandbox))
+				return sandbox;
 	return NULL;
 }
 
@@ -95,11 +96,12 @@ void path_cipher_say(struct path *p, const char *node, const char *name)
 		return;
 	cipher = encryption_with(p->trace->nets, node, &e);
 	if (cipher < 0)
-		trace_say(&p->way, "encryption", cipher == -EAGAIN ? TRACE_NOTE : TRACE_FAILED,
-			  "with %s: %s", name, err_text(&e));
+		trace_finding_add(&p->way, "encryption",
+				  cipher == -EAGAIN ? TRACE_NOTE : TRACE_FAILED, "with %s: %s",
+				  name, err_text(&e));
 	else
-		trace_say(&p->way, "encryption", TRACE_OK, "there are %s keys for %s",
-			  cipher == NET_WIREGUARD ? "WireGuard" : "ESP", name);
+		trace_finding_add(&p->way, "encryption", TRACE_OK, "there are %s keys for %s",
+				  cipher == NET_WIREGUARD ? "WireGuard" : "ESP", name);
 }
 
 static void remote_add(struct path *p, const struct session_peer *task,
@@ -129,22 +131,23 @@ void path_add_task(struct path *p, struct engine_network_live *net, const struct
 	bool here = overlay_is_here(net->nets, task);
 	struct net_ip ip = {0};
 	bool placed = place && end_address(p, net, task, &ip);
-	const struct net_box *box =
-		placed && here ? box_with(net->nets, &ip, p->kind == PATH_MESH ? NULL : net) : NULL;
+	const struct net_sandbox *sandbox =
+		placed && here ? sandbox_with(net->nets, &ip, p->kind == PATH_MESH ? NULL : net)
+			       : NULL;
 
-	if (box) {
-		path_add_box(p, box, &ip);
+	if (sandbox) {
+		path_add_sandbox(p, sandbox, &ip);
 		if (p->asked && p->kind == PATH_MESH) /* for its bridge's name */
-			free(box_ports_copy(box, &(size_t){0}, p->device));
+			free(sandbox_ports_copy(sandbox, &(size_t){0}, p->device));
 	} else if (placed && !here) {
 		remote_add(p, task, place, &ip);
 		overlay_table_places(net->table, place, &p->peers);
 	} else {
 		auto_free char *name = called(p, task->task, task->name);
 
-		trace_say(&p->way, "tasks", TRACE_NOTE, "%s is out of reach: %s", name,
-			  here ? "it is not ready, or has no address for this"
-			       : "its node takes no part in this");
+		trace_finding_add(&p->way, "tasks", TRACE_NOTE, "%s is out of reach: %s", name,
+				  here ? "it is not ready, or has no address for this"
+				       : "its node takes no part in this");
 	}
 }
 
@@ -168,7 +171,7 @@ static void running_add(struct path *p, struct engine_network_live *net, const s
 				chosen[n++] = task;
 		}
 	if (n == LIMIT_TRACE_TASKS && s->running > n)
-		trace_say(&p->way, "tasks", TRACE_NOTE, "only %zu of them are tried", n);
+		trace_finding_add(&p->way, "tasks", TRACE_NOTE, "only %zu of them are tried", n);
 	for (size_t i = 0; i < n; i++)
 		path_add_task(p, net, chosen[i]);
 }
@@ -188,23 +191,23 @@ static void idle_say(struct path *p, const struct networks *nets, const struct s
 		why = "it has not passed its health check";
 	else if (c)
 		why = "it is about to stop, or the managers have not heard that it runs";
-	trace_say(&p->way, "tasks", TRACE_NOTE, "%s takes no traffic: %s", name, why);
+	trace_finding_add(&p->way, "tasks", TRACE_NOTE, "%s takes no traffic: %s", name, why);
 }
 
 void path_add_service(struct path *p, struct engine_network_live *net, const struct balanced *s)
 {
 	size_t idle = 0, good = s->running - s->paused;
 
-	trace_say(&p->way, "tasks", good ? TRACE_OK : TRACE_FAILED,
-		  "%zu of %zu in the managers' table take traffic", good, s->tasks.n);
+	trace_finding_add(&p->way, "tasks", good ? TRACE_OK : TRACE_FAILED,
+			  "%zu of %zu in the managers' table take traffic", good, s->tasks.n);
 	if (!good)
 		trace_advise(&p->way, "`shoal service ps` on a manager says why none runs");
 	LIST_EACH (task, &s->tasks)
 		if ((!(*task)->running || (*task)->paused) && idle++ < LIMIT_TRACE_TASKS)
 			idle_say(p, net->nets, *task);
-	if (s->front) {
+	if (s->frontend) {
 		p->service = balancer_describe(net->balancer, s, p->family);
-		p->levelled = s->front->method == BALANCE_LEAST_USED;
+		p->levelled = s->frontend->method == BALANCE_LEAST_USED;
 		overlay_table_places(net->table, overlay_table_find(net->table, s->id), &p->peers);
 	}
 	if (p->service || p->kind != PATH_MESH)

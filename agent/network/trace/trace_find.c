@@ -44,8 +44,8 @@ static bool port_is_meant(const struct trace *t, const struct net_service_port *
 /* NULL: the table does not tell. */
 static const char *balanced_name(const struct balanced *s)
 {
-	if (s->front && s->front->names.n)
-		return s->front->names.v[0];
+	if (s->frontend && s->frontend->names.n)
+		return s->frontend->names.v[0];
 	return s->tasks.n ? s->tasks.v[0]->service : NULL;
 }
 
@@ -58,12 +58,13 @@ static const char *service_called(const struct networks *nets, const char *name)
 		for (const struct balanced *s = net->balancer->services; s; s = s->hh.next) {
 			if (is_same(s->id, name) || is_same(balanced_name(s), name))
 				return s->id;
-			if (s->front ? strs_has(&s->front->names, name)
-				     : s->tasks.n && strs_has(&s->tasks.v[0]->aliases, name))
+			if (s->frontend ? strs_has(&s->frontend->names, name)
+					: s->tasks.n && strs_has(&s->tasks.v[0]->aliases, name))
 				by_alias = s->id;
 		}
-	for (const struct net_box *box = nets->boxes; box; box = box->hh.next) {
-		const struct container *c = trace_container(box);
+	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next) {
+		const struct container *c = trace_container(sandbox);
 
 		if (c && is_same(strmap_get(&c->config.labels, LABEL_SERVICE_NAME), name))
 			return strmap_get(&c->config.labels, LABEL_SERVICE_ID);
@@ -90,7 +91,7 @@ struct owner {
 static void owner_note(void *arg, const struct session_peer *p)
 {
 	struct owner *o = arg;
-	const struct strs *addresses = p->front ? &p->front->vips : &p->addresses;
+	const struct strs *addresses = p->frontend ? &p->frontend->vips : &p->addresses;
 	size_t n = strlen(o->address);
 
 	if (!p->node && is_same(p->tunnel, o->address))
@@ -118,7 +119,7 @@ void path_through(struct path *p, const struct engine_network_live *net)
 	p->version = overlay_table_done_version(net->table);
 	p->encrypted = network_is_encrypted(&net->pub.spec);
 	if (e->code)
-		trace_say(&p->way, "tables", TRACE_FAILED, "%s", err_text(e));
+		trace_finding_add(&p->way, "tables", TRACE_FAILED, "%s", err_text(e));
 }
 
 /* ---- Overlays ---- */
@@ -128,9 +129,10 @@ static struct net_ep *client_in(const struct trace *t, const struct engine_netwo
 {
 	struct net_ep *own = NULL;
 
-	for (struct net_box *box = t->nets->boxes; box; box = box->hh.next)
-		LIST_EACH (ep, &box->eps) {
-			const struct container *c = (*ep)->net == net ? trace_container(box) : NULL;
+	for (struct net_sandbox *sandbox = t->nets->sandboxes; sandbox; sandbox = sandbox->hh.next)
+		LIST_EACH (ep, &sandbox->eps) {
+			const struct container *c =
+				(*ep)->net == net ? trace_container(sandbox) : NULL;
 
 			if (c && !is_of_service(t, c))
 				return *ep;
@@ -146,8 +148,8 @@ static struct net_service_port port_inside(const struct trace *t)
 		balancer_find(mesh_network(t->nets)->balancer, t->report.service);
 	struct net_service_port ret = port_asked(t);
 
-	for (size_t i = s && s->front ? s->front->ports.n : 0; i-- > 0;) {
-		const struct net_service_port p = mesh_port_of(&s->front->ports.v[i]);
+	for (size_t i = s && s->frontend ? s->frontend->ports.n : 0; i-- > 0;) {
+		const struct net_service_port p = mesh_port_of(&s->frontend->ports.v[i]);
 
 		if (!t->request.target.ip.family && port_is_meant(t, &p))
 			ret = p;
@@ -168,21 +170,23 @@ static void name_check(struct path *p, const struct net_ep *client, const struct
 
 	name_holder_name(&lower, name);
 	STRS_EACH (each, &lower.names)
-		(void)names_lookup(client->box, each, p->family == AF_INET ? DNS_A : DNS_AAAA, NULL,
-				   &found);
+		(void)names_lookup(client->sandbox, each, p->family == AF_INET ? DNS_A : DNS_AAAA,
+				   NULL, &found);
 	name_holder_done(&lower);
 	if (!found.count) {
-		trace_say(&p->way, "name", TRACE_FAILED,
-			  "%s has no address while no task takes traffic", name);
-	} else if (found.count > (s->holder.live && s->front ? 1 : s->running)) {
-		trace_say(&p->way, "name", TRACE_NOTE,
-			  "%s also leads to others, which have it as a name or an alias", name);
+		trace_finding_add(&p->way, "name", TRACE_FAILED,
+				  "%s has no address while no task takes traffic", name);
+	} else if (found.count > (s->holder.live && s->frontend ? 1 : s->running)) {
+		trace_finding_add(&p->way, "name", TRACE_NOTE,
+				  "%s also leads to others, which have it as a name or an alias",
+				  name);
 		trace_advise(&p->way, "if that is not meant, give them another");
 	} else if (found.count == 1) {
-		trace_say(&p->way, "name", TRACE_OK, "%s is %s", name, net_ip_format(ips, text));
+		trace_finding_add(&p->way, "name", TRACE_OK, "%s is %s", name,
+				  net_ip_format(ips, text));
 	} else {
-		trace_say(&p->way, "name", TRACE_OK, "%s is the addresses of %zu tasks", name,
-			  found.count);
+		trace_finding_add(&p->way, "name", TRACE_OK, "%s is the addresses of %zu tasks",
+				  name, found.count);
 	}
 }
 
@@ -207,17 +211,18 @@ static void overlay_path_add(struct trace *t, struct engine_network_live *net,
 	if (!p)
 		return;
 	fd_close_at(&p->from);
-	p->from = client ? fcntl(client->box->netns, F_DUPFD_CLOEXEC, 0) : -1;
+	p->from = client ? fcntl(client->sandbox->netns, F_DUPFD_CLOEXEC, 0) : -1;
 	if (!client) {
 		p->way.title = xasprintf("Network %s", net->pub.name);
 		if (engine_encryption_ready(t->nets->engine, net->pub.id, &e) < 0)
-			trace_say(&p->way, "encryption", TRACE_FAILED, "%s", err_text(&e));
-		trace_say(&p->way, "probe", TRACE_NOTE, "no container of this node runs in it");
+			trace_finding_add(&p->way, "encryption", TRACE_FAILED, "%s", err_text(&e));
+		trace_finding_add(&p->way, "probe", TRACE_NOTE,
+				  "no container of this node runs in it");
 		trace_advise(&p->way, "trace on the client's node");
 		return;
 	}
-	p->way.title =
-		xasprintf("Network %s, from %s", net->pub.name, trace_container(client->box)->name);
+	p->way.title = xasprintf("Network %s, from %s", net->pub.name,
+				 trace_container(client->sandbox)->name);
 	p->port = port_inside(t);
 	p->client = client_key(client);
 	if (!client->ip[0].ip.family)
@@ -230,7 +235,7 @@ static void overlay_path_add(struct trace *t, struct engine_network_live *net,
 	name_check(p, client, s);
 	path_add_service(p, net, s);
 	if (p->service)
-		p->front = p->service->vip;
+		p->frontend = p->service->vip;
 }
 
 static void overlays_find(struct trace *t)
@@ -240,9 +245,9 @@ static void overlays_find(struct trace *t)
 	for (struct engine_network_live *net = mesh_network(t->nets);
 	     (net = overlay_next(t->nets, net));) {
 		const struct session_peer *owner = by_name ? NULL : owner_in(t, net);
-		const char *id = by_name                 ? t->report.service
-				 : owner && owner->front ? owner->task
-							 : NULL;
+		const char *id = by_name                    ? t->report.service
+				 : owner && owner->frontend ? owner->task
+							    : NULL;
 		const struct balanced *s = balancer_find(net->balancer, id);
 
 		service_note(t, id);
@@ -269,10 +274,10 @@ static void mesh_path_add(struct trace *t, const struct balanced *s,
 		"Port %u/%s of %s, on %s", port->published, net_port_protocol_name(port->protocol),
 		str_or_empty(balanced_name(s)), elsewhere ? target->name : "this node");
 	p->port = *port;
-	p->front = target->ip;
+	p->frontend = target->ip;
 	if (elsewhere)
 		return;
-	if (!target->ip.family && s->front->ipv6 && p->data_ip.family == AF_INET6)
+	if (!target->ip.family && s->frontend->ipv6 && p->data_ip.family == AF_INET6)
 		p->family = AF_INET6;
 	p->refusal = xstrdup(mesh_port_refusal(t->nets, port));
 	net_mesh_device(&p->host, p->device);
@@ -285,10 +290,10 @@ static void mesh_find(struct trace *t)
 {
 	for (const struct balanced *s = mesh_network(t->nets)->balancer->services; s;
 	     s = s->hh.next) {
-		if (!s->front ||
+		if (!s->frontend ||
 		    (!t->request.target.ip.family && !is_same(s->id, t->report.service)))
 			continue;
-		LIST_EACH (config, &s->front->ports) {
+		LIST_EACH (config, &s->frontend->ports) {
 			const struct net_service_port port = mesh_port_of(config);
 
 			if (port_is_meant(t, &port))
@@ -306,11 +311,11 @@ static bool binding_is_meant(const struct trace *t, const struct net_port *port)
 	return !ip->family || net_ip_equal(ip, &port->host_ip);
 }
 
-static void box_ports_find(struct trace *t, const struct net_box *box, const char *name)
+static void sandbox_ports_find(struct trace *t, const struct net_sandbox *sandbox, const char *name)
 {
 	char device[NET_IFNAME_MAX];
 	size_t n = 0;
-	auto_free struct net_port *v = box_ports_all(box, &n, device);
+	auto_free struct net_port *v = sandbox_ports_all(sandbox, &n, device);
 
 	for (size_t i = 0; i < n; i++) {
 		const struct net_service_port port = {.protocol = v[i].protocol,
@@ -327,9 +332,9 @@ static void box_ports_find(struct trace *t, const struct net_box *box, const cha
 		p->port = port;
 		p->family = v[i].host_ip.family ? v[i].host_ip.family : AF_INET;
 		p->relayed = p->family != v[i].to.family;
-		p->front = net_port_is_everywhere(&v[i]) ? t->request.target.ip : v[i].host_ip;
+		p->frontend = net_port_is_everywhere(&v[i]) ? t->request.target.ip : v[i].host_ip;
 		memcpy(p->device, device, sizeof device);
-		path_add_box(p, box, &v[i].to);
+		path_add_sandbox(p, sandbox, &v[i].to);
 	}
 }
 
@@ -339,17 +344,18 @@ static void bridges_find(struct trace *t)
 {
 	const struct net_ip *ip = &t->request.target.ip;
 
-	for (const struct net_box *box = t->nets->boxes; box; box = box->hh.next)
-		LIST_EACH (ep, &box->eps) {
+	for (const struct net_sandbox *sandbox = t->nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next)
+		LIST_EACH (ep, &sandbox->eps) {
 			bool meant = net_ip_equal(&(*ep)->ip[FAMILY_AT(ip->family)].ip, ip) &&
-				     hostnet_is((*ep)->net, "bridge") && trace_container(box);
+				     hostnet_is((*ep)->net, "bridge") && trace_container(sandbox);
 			struct path *p = meant ? path_new(t, PATH_DIRECT) : NULL;
 
 			if (!p)
 				continue;
 			p->way.title = xasprintf("Network %s, from the host", (*ep)->net->pub.name);
 			p->port = port_asked(t);
-			path_add_box(p, box, ip);
+			path_add_sandbox(p, sandbox, ip);
 		}
 }
 
@@ -365,10 +371,11 @@ void trace_find(struct trace *t)
 	if (target->ip.family && (t->paths.n || t->report.service)) /* it is no host's */
 		return;
 	mesh_find(t);
-	for (const struct net_box *box = t->nets->boxes; box; box = box->hh.next) {
-		const struct container *c = box->ports.n ? trace_container(box) : NULL;
+	for (const struct net_sandbox *sandbox = t->nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next) {
+		const struct container *c = sandbox->ports.n ? trace_container(sandbox) : NULL;
 
 		if (c && (target->ip.family || is_of_service(t, c)))
-			box_ports_find(t, box, c->name);
+			sandbox_ports_find(t, sandbox, c->name);
 	}
 }

@@ -25,19 +25,19 @@ static bool is_published_on(const struct path *p, const struct net_ip *ip)
 
 /* Chooses the host's address if none was named, ::1 last. Returns false for one that is not the
  * host's. */
-static bool front_choose(struct path *p)
+static bool frontend_choose(struct path *p)
 {
-	bool named = p->front.family, own = !named || net_ip_is_loopback(&p->front);
+	bool named = p->frontend.family, own = !named || net_ip_is_loopback(&p->frontend);
 	struct net_ips all = {0};
 
 	(void)net_addresses(p->host.netns_fd, &all, NULL);
 	LIST_EACH (ip, &all) {
-		bool vacant = !p->front.family ||
-			      (p->family == AF_INET6 && net_ip_is_loopback(&p->front));
+		bool vacant = !p->frontend.family ||
+			      (p->family == AF_INET6 && net_ip_is_loopback(&p->frontend));
 
-		own |= net_ip_equal(ip, &p->front);
+		own |= net_ip_equal(ip, &p->frontend);
 		if (!named && is_published_on(p, ip) && (vacant || net_ip_equal(ip, &p->data_ip)))
-			p->front = *ip;
+			p->frontend = *ip;
 	}
 	free(all.v);
 	return own;
@@ -45,28 +45,29 @@ static bool front_choose(struct path *p)
 
 static void port_look(struct path *p)
 {
-	bool own = front_choose(p);
+	bool own = frontend_choose(p);
 	char at[NET_IP_TEXT];
 
-	net_ip_format(&p->front, at);
+	net_ip_format(&p->frontend, at);
 	p->shut = true;
 	if (!own) {
-		trace_say(&p->way, "port", TRACE_NOTE,
-			  "%s is no address of this node, so nothing is sent to it", at);
+		trace_finding_add(&p->way, "port", TRACE_NOTE,
+				  "%s is no address of this node, so nothing is sent to it", at);
 		trace_advise(&p->way, "trace on the node that has it");
 	} else if (p->kind == PATH_MESH && !p->service) {
-		trace_say(&p->way, "port", TRACE_FAILED, "it is not published over IPv6");
+		trace_finding_add(&p->way, "port", TRACE_FAILED, "it is not published over IPv6");
 		trace_advise(&p->way, "put the service into a network that has IPv6");
-	} else if (!is_published_on(p, &p->front)) {
-		trace_say(&p->way, "port", TRACE_FAILED, "it is not published on %s",
-			  *at ? at : "any address of this node");
+	} else if (!is_published_on(p, &p->frontend)) {
+		trace_finding_add(&p->way, "port", TRACE_FAILED, "it is not published on %s",
+				  *at ? at : "any address of this node");
 		trace_advise(&p->way, "use an address that the service's label " PUBLISH_ON_LABEL
 				      " names, or change the label");
 	} else if (p->refusal) {
-		trace_say(&p->way, "port", TRACE_FAILED, "%s", p->refusal);
+		trace_finding_add(&p->way, "port", TRACE_FAILED, "%s", p->refusal);
 	} else {
-		trace_say(&p->way, "port", TRACE_OK, "port %u of %s %s port %u", p->port.published,
-			  at, p->relayed ? "is relayed over IPv4 to" : "leads to", p->port.target);
+		trace_finding_add(
+			&p->way, "port", TRACE_OK, "port %u of %s %s port %u", p->port.published,
+			at, p->relayed ? "is relayed over IPv4 to" : "leads to", p->port.target);
 		p->shut = false;
 	}
 }
@@ -92,19 +93,21 @@ static int kernel_compare(struct path *p, int overlay, struct err *e)
 	if (p->levelled)
 		p->service->tasks.n = p->service->nodes.n = 0;
 	return net_inspect_service(&p->host, mesh ? p->host.netns_fd : overlay, p->service,
-				   mesh ? &p->port : NULL, p->asked ? NULL : &p->front, e);
+				   mesh ? &p->port : NULL, p->asked ? NULL : &p->frontend, e);
 }
 
 static void tables_say(struct path *p, int rc, const struct err *e)
 {
 	if (rc == 0) {
-		trace_say(&p->way, "tables", TRACE_OK, "the kernel has what the managers said");
+		trace_finding_add(&p->way, "tables", TRACE_OK,
+				  "the kernel has what the managers said");
 	} else if (rc == -ESTALE || rc == -ENOENT) {
-		trace_say(&p->way, "tables", TRACE_FAILED,
-			  "the kernel differs from what the managers said: %s", err_text(e));
+		trace_finding_add(&p->way, "tables", TRACE_FAILED,
+				  "the kernel differs from what the managers said: %s",
+				  err_text(e));
 		trace_advise(&p->way, TRACE_REWRITE);
 	} else {
-		trace_say(&p->way, "tables", TRACE_NOTE, "%s", err_text(e));
+		trace_finding_add(&p->way, "tables", TRACE_NOTE, "%s", err_text(e));
 	}
 }
 
@@ -119,7 +122,8 @@ static void router_look(struct path *p, int netns, bool forwards)
 	if (net_inspect(netns, p->family, &seen, NULL) < 0)
 		return;
 	if (forwards && !seen.forwards) {
-		trace_say(&p->way, "forwarding", TRACE_FAILED, "%s forwards no packets", who);
+		trace_finding_add(&p->way, "forwarding", TRACE_FAILED, "%s forwards no packets",
+				  who);
 		if (host)
 			trace_advise(&p->way,
 				     "run `sysctl net.%s=1`, and look in /etc/sysctl.d for what "
@@ -130,9 +134,10 @@ static void router_look(struct path *p, int netns, bool forwards)
 			trace_advise(&p->way, TRACE_REWRITE);
 	}
 	if (seen.flows_max > 0 && seen.flows * 100LL >= (long long)seen.flows_max * FULL_PERCENT) {
-		trace_say(&p->way, "conntrack", TRACE_FAILED,
-			  "%s tracks %d connections of at most %d, so new ones may be dropped", who,
-			  seen.flows, seen.flows_max);
+		trace_finding_add(
+			&p->way, "conntrack", TRACE_FAILED,
+			"%s tracks %d connections of at most %d, so new ones may be dropped", who,
+			seen.flows, seen.flows_max);
 		trace_advise(&p->way, TRACE_MORE_FLOWS);
 	}
 }
@@ -149,14 +154,15 @@ static void firewall_look(struct path *p, bool outside)
 			tunnels.family = p->data_ip.family;
 	if (!tunnels.family && !outside)
 		return;
-	if (net_blocks_inbound(&p->host, outside ? p->device : NULL, p->family, tunnels, &found,
-			       &e) < 0)
-		trace_say(&p->way, "firewall", TRACE_NOTE, "%s", err_text(&e));
+	if (net_firewall_diagnose_inbound(&p->host, outside ? p->device : NULL, p->family, tunnels,
+					  &found, &e) < 0)
+		trace_finding_add(&p->way, "firewall", TRACE_NOTE, "%s", err_text(&e));
 	else if (!found.n)
-		trace_say(&p->way, "firewall", TRACE_OK,
-			  "no nftables rule of this host was found to drop it");
+		trace_finding_add(&p->way, "firewall", TRACE_OK,
+				  "no nftables rule of this host was found to drop it");
 	STRS_EACH (text, &found)
-		trace_say(&p->way, "firewall", TRACE_FAILED, "%s", text + strlen("WARNING: "));
+		trace_finding_add(&p->way, "firewall", TRACE_FAILED, "%s",
+				  text + strlen("WARNING: "));
 	strs_done(&found);
 }
 
@@ -183,7 +189,7 @@ void path_look_asked(struct path *p)
 
 void path_look(struct path *p)
 {
-	bool outside = *p->device && !net_ip_is_loopback(&p->front) && !p->relayed;
+	bool outside = *p->device && !net_ip_is_loopback(&p->frontend) && !p->relayed;
 
 	if (*p->device)
 		port_look(p);

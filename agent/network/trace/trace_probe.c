@@ -57,9 +57,10 @@ static void tunnel_blame(struct path *p, const struct path_end *end, const struc
 	char here[NET_IP_TEXT], there[NET_IP_TEXT];
 	bool lives = r[HOST_PING].result == 0;
 
-	trace_say(&p->way, "tunnel", TRACE_FAILED,
-		  "nothing comes back from %s through the tunnel, %s", end->node,
-		  lives ? "though its host answers a ping" : "and its host answers no ping");
+	trace_finding_add(&p->way, "tunnel", TRACE_FAILED,
+			  "nothing comes back from %s through the tunnel, %s", end->node,
+			  lives ? "though its host answers a ping"
+				: "and its host answers no ping");
 	trace_advise(&p->way, "%sopen %s between %s and %s, both ways",
 		     lives ? "" : "see that it runs, and ", port, net_ip_format(&p->data_ip, here),
 		     net_ip_format(&end->tunnel, there));
@@ -72,17 +73,18 @@ static void mtu_say(struct path *p, const struct path_end *end, const struct net
 	unsigned fits;
 
 	if (r[FULL_PING].result == 0) {
-		trace_say(&p->way, "mtu", TRACE_OK, "packets of %u bytes reach %s and come back",
-			  p->mtu, end->node);
+		trace_finding_add(&p->way, "mtu", TRACE_OK,
+				  "packets of %u bytes reach %s and come back", p->mtu, end->node);
 		return;
 	}
 	if (r[SMALL_PING].result < 0) {
-		trace_say(&p->way, "mtu", TRACE_NOTE,
-			  "it is not known for %s, where pings get no answer", end->node);
+		trace_finding_add(&p->way, "mtu", TRACE_NOTE,
+				  "it is not known for %s, where pings get no answer", end->node);
 		return;
 	}
-	trace_say(&p->way, "mtu", TRACE_FAILED,
-		  "small packets reach %s, but those of %u bytes do not", end->node, p->mtu);
+	trace_finding_add(&p->way, "mtu", TRACE_FAILED,
+			  "small packets reach %s, but those of %u bytes do not", end->node,
+			  p->mtu);
 	if (*searched)
 		return;
 	*searched = true;
@@ -99,7 +101,7 @@ static void mtu_say(struct path *p, const struct path_end *end, const struct net
 			     p->mtu - fits, fits);
 }
 
-static void front_say(struct path *p, const struct net_reach *r)
+static void frontend_say(struct path *p, const struct net_reach *r)
 {
 	const char *kind = p->kind == PATH_OVERLAY ? "vip" : "connection";
 	char at[NET_IP_TEXT];
@@ -111,15 +113,16 @@ static void front_say(struct path *p, const struct net_reach *r)
 	LIST_EACH (hop, &p->way.hops)
 		explained |= hop->state == TRACE_FAILED;
 	if (r->result == 0) {
-		trace_say(&p->way, kind, TRACE_OK, "%s answers%s", what, r->port ? "" : " a ping");
+		trace_finding_add(&p->way, kind, TRACE_OK, "%s answers%s", what,
+				  r->port ? "" : " a ping");
 		return;
 	}
 	if (r->kind == NET_REACH_UDP && r->result == -ETIMEDOUT) {
-		trace_say(&p->way, kind, TRACE_NOTE,
-			  "%s neither answers nor refuses an empty datagram", what);
+		trace_finding_add(&p->way, kind, TRACE_NOTE,
+				  "%s neither answers nor refuses an empty datagram", what);
 		return;
 	}
-	trace_say(&p->way, kind, TRACE_FAILED, "%s: %s", what, strerror(-r->result));
+	trace_finding_add(&p->way, kind, TRACE_FAILED, "%s: %s", what, strerror(-r->result));
 	if (p->kind == PATH_DIRECT)
 		trace_advise(&p->way, "trace on that node; if it answers there, open the port in "
 				      "the firewalls between");
@@ -133,13 +136,14 @@ static void front_say(struct path *p, const struct net_reach *r)
  * The front draws one end, so where some ends fail its own failure says nothing of the others. UDP
  * owes no answer: there it counts that an end is within reach, and does not refuse.
  */
-static bool is_answered(const struct path *p, const struct net_reach *front, size_t good)
+static bool is_answered(const struct path *p, const struct net_reach *frontend, size_t good)
 {
-	bool silent = front->kind == NET_REACH_UDP && front->result == -ETIMEDOUT;
+	bool silent = frontend->kind == NET_REACH_UDP && frontend->result == -ETIMEDOUT;
 
 	if (p->shut || (p->relayed && !good))
 		return false;
-	return front->result == 0 || (good && (good < p->ends.n || silent || !p->front.family));
+	return frontend->result == 0 ||
+	       (good && (good < p->ends.n || silent || !p->frontend.family));
 }
 
 void path_probe(struct path *p)
@@ -150,8 +154,8 @@ void path_probe(struct path *p)
 
 	for (size_t i = 0; i < p->ends.n; i++)
 		probes_of(p, &p->ends.v[i], all + i * PROBES);
-	if (p->front.family && !p->shut)
-		all[n] = probe_of(p, &p->front, p->port.published);
+	if (p->frontend.family && !p->shut)
+		all[n] = probe_of(p, &p->frontend, p->port.published);
 	net_reach_all(all, n + 1, LIMIT_TRACE_WAIT_MS);
 	for (size_t i = 0; i < p->ends.n; i++) {
 		struct path_end *end = &p->ends.v[i];
@@ -160,7 +164,8 @@ void path_probe(struct path *p)
 		if (end->leads && !tunnel_carries(p, end, all)) {
 			tunnel_blame(p, end, all + i * PROBES);
 		} else if (end->leads) {
-			trace_say(&p->way, "tunnel", TRACE_OK, "%s answers through it", end->node);
+			trace_finding_add(&p->way, "tunnel", TRACE_OK, "%s answers through it",
+					  end->node);
 			mtu_say(p, end, all + i * PROBES, &searched);
 		}
 	}
@@ -168,10 +173,10 @@ void path_probe(struct path *p)
 		if (!p->ends.v[i].node || tunnel_carries(p, &p->ends.v[i], all))
 			good += path_program(p, &p->ends.v[i], all[i * PROBES + TO_PROGRAM].result);
 	if (all[n].kind != NET_REACH_NONE)
-		front_say(p, &all[n]);
+		frontend_say(p, &all[n]);
 	if (!p->port.published && p->ends.n) {
-		trace_say(&p->way, "program", TRACE_NOTE,
-			  "no port is known, so only pings were sent");
+		trace_finding_add(&p->way, "program", TRACE_NOTE,
+				  "no port is known, so only pings were sent");
 		trace_advise(&p->way, "add :PORT to try the program");
 	}
 	p->way.answered = is_answered(p, &all[n], good);

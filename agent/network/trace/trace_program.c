@@ -69,18 +69,19 @@ static int sockets_blame(struct path *p, const struct path_end *end)
 		bool told = !p->discreet || net_ip_is_loopback(&l.only) ||
 			    net_socket_is_everywhere(&(struct net_socket){.ip = l.only});
 
-		trace_say(&p->way, "program", TRACE_FAILED, "%s listens on port %u of %s only",
-			  end->name, end->port,
-			  told ? net_ip_format(&l.only, text) : "another address");
+		trace_finding_add(&p->way, "program", TRACE_FAILED,
+				  "%s listens on port %u of %s only", end->name, end->port,
+				  told ? net_ip_format(&l.only, text) : "another address");
 		trace_advise(&p->way, "have it listen on %s",
 			     p->family == AF_INET ? "0.0.0.0" : "[::]");
 	} else if (*others) {
-		trace_say(&p->way, "program", TRACE_FAILED,
-			  "%s does not listen on port %u, but on %s", end->name, end->port, others);
+		trace_finding_add(&p->way, "program", TRACE_FAILED,
+				  "%s does not listen on port %u, but on %s", end->name, end->port,
+				  others);
 		trace_advise(&p->way, "use or publish the port that it listens on");
 	} else {
-		trace_say(&p->way, "program", TRACE_FAILED, "nothing listens on port %u in %s",
-			  end->port, end->name);
+		trace_finding_add(&p->way, "program", TRACE_FAILED,
+				  "nothing listens on port %u in %s", end->port, end->name);
 		trace_advise(&p->way, "its logs may say why; a health check keeps traffic away "
 				      "until it is ready");
 	}
@@ -95,11 +96,11 @@ void path_listener(struct path *p, const struct path_end *end)
 		return;
 	rc = end->netns < 0 ? -EIO : sockets_blame(p, end);
 	if (rc == 0)
-		trace_say(&p->way, "program", TRACE_OK, "%s listens on port %u", end->name,
-			  end->port);
+		trace_finding_add(&p->way, "program", TRACE_OK, "%s listens on port %u", end->name,
+				  end->port);
 	else if (rc < 0)
-		trace_say(&p->way, "program", TRACE_NOTE, "the sockets of %s cannot be read",
-			  end->name);
+		trace_finding_add(&p->way, "program", TRACE_NOTE,
+				  "the sockets of %s cannot be read", end->name);
 }
 
 bool path_program(struct path *p, const struct path_end *end, int result)
@@ -109,22 +110,24 @@ bool path_program(struct path *p, const struct path_end *end, int result)
 			  : xstrdup("a ping");
 
 	if (result == 0) {
-		trace_say(&p->way, "program", TRACE_OK, "%s answers %s", end->name, what);
+		trace_finding_add(&p->way, "program", TRACE_OK, "%s answers %s", end->name, what);
 		return true;
 	}
 	if (result == -ENOSYS) {
-		trace_say(&p->way, "program", TRACE_NOTE, "%s is not tried over SCTP", end->name);
+		trace_finding_add(&p->way, "program", TRACE_NOTE, "%s is not tried over SCTP",
+				  end->name);
 		return false;
 	}
 	if (end->port && end->netns >= 0 && sockets_blame(p, end) > 0)
 		return false;
 	if (p->port.protocol == NET_PORT_UDP && result == -ETIMEDOUT) {
-		trace_say(&p->way, "program", end->node ? TRACE_NOTE : TRACE_OK, "%s %s %s",
-			  end->name, end->node ? "does not refuse datagrams" : "listens", what);
+		trace_finding_add(&p->way, "program", end->node ? TRACE_NOTE : TRACE_OK, "%s %s %s",
+				  end->name, end->node ? "does not refuse datagrams" : "listens",
+				  what);
 		return true;
 	}
-	trace_say(&p->way, "program", TRACE_FAILED, "%s does not answer %s: %s", end->name, what,
-		  strerror(-result));
+	trace_finding_add(&p->way, "program", TRACE_FAILED, "%s does not answer %s: %s", end->name,
+			  what, strerror(-result));
 	if (!end->node)
 		trace_advise(&p->way,
 			     "see whether it is overloaded, or has firewall rules of its own");

@@ -25,11 +25,11 @@ int trace_note_send(struct networks *nets, const struct trace_note *n)
 
 static void side_missed(struct path_end *end, const char *why)
 {
-	trace_say(&end->side, "node", TRACE_NOTE, "its side is not known: %s", why);
+	trace_finding_add(&end->side, "node", TRACE_NOTE, "its side is not known: %s", why);
 	trace_advise(&end->side, "if something has failed, trace on %s", end->node);
 }
 
-static void side_ask(struct path *p, struct path_end *end)
+static void side_request(struct path *p, struct path_end *end)
 {
 	struct networks *nets = p->trace->nets;
 	struct trace_note n = {.number = ++nets->tracing.last_question,
@@ -73,19 +73,19 @@ static void asking_end(uv_timer_t *timer)
 	uv_close((uv_handle_t *)timer, asking_closed);
 }
 
-void trace_ask(struct trace *t)
+void trace_request(struct trace *t)
 {
 	LIST_EACH (p, &t->paths)
 		LIST_EACH (end, &(*p)->ends)
 			if (end->leads)
-				side_ask(*p, end);
+				side_request(*p, end);
 	if (!t->awaited)
 		return;
 	trace_hold(t);
 	LL_PREPEND(t->nets->tracing.asking, t);
 	(void)uv_timer_init(t->nets->loop, &t->patience);
 	t->patience.data = t;
-	(void)uv_timer_start(&t->patience, asking_end, LIMIT_TRACE_ASK_MS, 0);
+	(void)uv_timer_start(&t->patience, asking_end, LIMIT_TRACE_REQUEST_MS, 0);
 }
 
 static void printable_make(char *text)
@@ -101,9 +101,9 @@ static void side_take(struct path_end *end, const struct trace_note *n)
 	for (size_t i = 0; i < n->hops.n && i < (size_t)HOPS_MAX; i++) {
 		const struct trace_hop *hop = &n->hops.v[i];
 
-		trace_say(&end->side, str_or_empty(hop->kind),
-			  hop->state <= TRACE_FAILED ? hop->state : TRACE_NOTE, "%s",
-			  str_or_empty(hop->text));
+		trace_finding_add(&end->side, str_or_empty(hop->kind),
+				  hop->state <= TRACE_FAILED ? hop->state : TRACE_NOTE, "%s",
+				  str_or_empty(hop->text));
 		if (hop->advice)
 			trace_advise(&end->side, "%s", hop->advice);
 	}

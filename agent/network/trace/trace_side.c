@@ -35,14 +35,14 @@ static bool side_exit_find(struct path *p, struct engine_network_live *mesh,
 {
 	const struct balanced *s = balancer_find(mesh->balancer, task->service_id);
 
-	for (size_t i = 0; s && s->front && i < s->front->ports.n; i++) {
-		const struct net_service_port port = mesh_port_of(&s->front->ports.v[i]);
+	for (size_t i = 0; s && s->frontend && i < s->frontend->ports.n; i++) {
+		const struct net_service_port port = mesh_port_of(&s->frontend->ports.v[i]);
 
 		if (port.protocol != p->port.protocol || port.published != p->port.published)
 			continue;
 		p->port = port;
 		p->service = balancer_describe(mesh->balancer, s, p->family);
-		p->levelled = s->front->method == BALANCE_LEAST_USED;
+		p->levelled = s->frontend->method == BALANCE_LEAST_USED;
 		LIST_EACH (each, &s->tasks)
 			if (balanced_uses(s, *each))
 				side_task_add(p, mesh, *each);
@@ -128,7 +128,7 @@ static void side_refuse(struct networks *nets, const struct trace_note *q)
 {
 	struct trace_way way = {0};
 
-	trace_say(&way, "node", TRACE_NOTE, "it is busy with other traces");
+	trace_finding_add(&way, "node", TRACE_NOTE, "it is busy with other traces");
 	trace_advise(&way, "trace again in a few seconds");
 	side_send(nets, q, &way);
 	table_done(&trace_way_table, &way);
@@ -154,8 +154,9 @@ void trace_side_answer(struct networks *nets, const struct trace_note *q)
 	p->asked = true;
 	p->discreet = !q->from_manager;
 	if (!net || !q->tasks.n || !side_find(p, net, q)) {
-		trace_say(&p->way, "node", TRACE_NOTE,
-			  "its copy of the managers' table lacks the client, the task or the port");
+		trace_finding_add(
+			&p->way, "node", TRACE_NOTE,
+			"its copy of the managers' table lacks the client, the task or the port");
 		trace_advise(&p->way, "trace again; if it stays so, " TRACE_REWRITE);
 	}
 	trace_start(t);

@@ -82,7 +82,7 @@ _Noreturn static void exec_run_bridge(const struct exec *x, const struct init_ar
  * container has divided its group among groups of its own, no process may be in it. Then the new
  * one goes where the init is.
  */
-static int clone_exec(const struct exec *x, const struct init_args *a, struct container *c,
+static int clone_exec(const struct exec *x, const struct init_args *a, struct launched_container *c,
 		      int other, struct err *e)
 {
 	auto_close int back = open("/proc/self/ns/pid", O_RDONLY | O_CLOEXEC);
@@ -120,7 +120,7 @@ static int clone_exec(const struct exec *x, const struct init_args *a, struct co
 }
 
 static int exec_start(const struct exec *x, const struct buf *filter, unsigned int flags,
-		      struct container *c, int *ret_exit_code, struct err *e)
+		      struct launched_container *c, int *ret_exit_code, struct err *e)
 {
 	struct init_args a = {.launch = x->launch,
 			      .cgroup = x->cgroup,
@@ -150,10 +150,11 @@ static int exec_start(const struct exec *x, const struct buf *filter, unsigned i
 	return launch_await(c, SYNC_READY, ret_exit_code, e);
 }
 
-int launch_exec(const struct exec *x, struct container *ret, int *ret_exit_code, struct err *e)
+int launch_exec(const struct exec *x, struct launched_container *ret, int *ret_exit_code,
+		struct err *e)
 {
 	auto_buf filter = BUF_INIT(SECCOMP_BPF_MAX);
-	struct container c = CONTAINER_INIT;
+	struct launched_container c = CONTAINER_INIT;
 	unsigned int flags = 0;
 	int rc = launch_filter(x->launch, &filter, &flags, e);
 

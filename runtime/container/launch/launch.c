@@ -42,7 +42,8 @@ int launch_filter(const struct launch *l, struct buf *ret, unsigned int *ret_fla
 	return seccomp_spec_compile(&l->spec->linux_.seccomp, ret, ret_flags, e);
 }
 
-static void take_fds(struct container *c, const struct sync_message *m, const int *fds, size_t n)
+static void take_fds(struct launched_container *c, const struct sync_message *m, const int *fds,
+		     size_t n)
 {
 	size_t i = 0;
 
@@ -59,7 +60,7 @@ static void take_fds(struct container *c, const struct sync_message *m, const in
 }
 
 /* When the init dies, the socket ends. */
-int launch_await(struct container *c, uint32_t want, int *ret_exit_code, struct err *e)
+int launch_await(struct launched_container *c, uint32_t want, int *ret_exit_code, struct err *e)
 {
 	struct sync_message m;
 	int fds[4];
@@ -78,7 +79,7 @@ int launch_await(struct container *c, uint32_t want, int *ret_exit_code, struct 
 		       : err_set(e, -EPROTO, "the container's init sent an unexpected message");
 }
 
-static int go(struct container *c, struct err *e)
+static int go(struct launched_container *c, struct err *e)
 {
 	struct sync_message m = {.type = SYNC_GO};
 
@@ -87,7 +88,7 @@ static int go(struct container *c, struct err *e)
 		       : 0;
 }
 
-static int open_netns(struct container *c, struct err *e)
+static int open_netns(struct launched_container *c, struct err *e)
 {
 	char path[64];
 
@@ -175,7 +176,7 @@ _Noreturn static void launch_run_bridge(const struct making *m, struct init_args
 	bridge_end(a->sync, pidfd, &e);
 }
 
-int bridge_cross(struct container *c, struct err *e)
+int bridge_cross(struct launched_container *c, struct err *e)
 {
 	pid_t bridge = c->pid;
 	int rc;
@@ -191,7 +192,7 @@ int bridge_cross(struct container *c, struct err *e)
 }
 
 /* The bridge waits for this, and what it clones is in the same group. */
-static int launch_place(const struct launch *l, struct container *c, struct err *e)
+static int launch_place(const struct launch *l, struct launched_container *c, struct err *e)
 {
 	int rc = l->place ? l->place(l->place_arg, c->pid, e) : 0;
 
@@ -223,7 +224,7 @@ static int clone_at_root(const struct launch *l, unsigned int flags, int into, i
 	return pid;
 }
 
-static int start_init(const struct making *m, struct container *c, struct err *e)
+static int start_init(const struct making *m, struct launched_container *c, struct err *e)
 {
 	const struct namespaces *ns = &m->ns;
 	bool bridge = ns->n && (ns->user || ns->joins_user);
@@ -279,7 +280,7 @@ int launch_set_oom_score(pid_t pid, const struct spec_process *p, struct err *e)
 	return 0;
 }
 
-static int launch_prepare(struct making *m, struct container *c, struct err *e)
+static int launch_prepare(struct making *m, struct launched_container *c, struct err *e)
 {
 	const struct launch *l = m->l;
 	int rc;
@@ -297,7 +298,7 @@ static int launch_prepare(struct making *m, struct container *c, struct err *e)
 	return rc == 0 && l->spec->linux_.cgroups_path ? launch_make_cgroup(l, &m->ns, c, e) : rc;
 }
 
-static int launch_make(struct making *m, struct container *c, struct err *e)
+static int launch_make(struct making *m, struct launched_container *c, struct err *e)
 {
 	const struct spec_linux *linux_ = &m->l->spec->linux_;
 	int rc = launch_prepare(m, c, e);
@@ -314,10 +315,10 @@ static int launch_make(struct making *m, struct container *c, struct err *e)
 	return rc;
 }
 
-int launch_begin(const struct launch *l, struct container *ret, struct err *e)
+int launch_begin(const struct launch *l, struct launched_container *ret, struct err *e)
 {
 	struct making m = {.l = l, .root = ROOTFS_INIT, .filter = BUF_INIT(SECCOMP_BPF_MAX)};
-	struct container c = CONTAINER_INIT;
+	struct launched_container c = CONTAINER_INIT;
 	int rc = namespaces_open(l->spec, &m.ns, e);
 
 	if (rc < 0)
@@ -336,7 +337,7 @@ int launch_begin(const struct launch *l, struct container *ret, struct err *e)
 }
 
 /* Hooks that the runtime runs on the host, once the container's mounts exist. */
-static int run_hooks(const struct launch *l, struct container *c, struct err *e)
+static int run_hooks(const struct launch *l, struct launched_container *c, struct err *e)
 {
 	const struct spec_hooks *h = &l->spec->hooks;
 	struct hook_state s = {.id = l->id,
@@ -357,7 +358,8 @@ static int run_hooks(const struct launch *l, struct container *c, struct err *e)
 	return go(c, e);
 }
 
-int launch_finish(const struct launch *l, struct container *c, int *ret_exit_code, struct err *e)
+int launch_finish(const struct launch *l, struct launched_container *c, int *ret_exit_code,
+		  struct err *e)
 {
 	int rc = init_stops_mounted(l->spec) ? run_hooks(l, c, e) : 0;
 
@@ -368,9 +370,9 @@ int launch_finish(const struct launch *l, struct container *c, int *ret_exit_cod
 	return rc;
 }
 
-int launch_create(const struct launch *l, struct container *ret, struct err *e)
+int launch_create(const struct launch *l, struct launched_container *ret, struct err *e)
 {
-	struct container c;
+	struct launched_container c;
 	int code;
 	int rc = launch_begin(l, &c, e);
 
@@ -385,14 +387,14 @@ int launch_create(const struct launch *l, struct container *ret, struct err *e)
 	return 0;
 }
 
-int launch_detach(struct container *c, struct err *e)
+int launch_detach(struct launched_container *c, struct err *e)
 {
 	int rc = go(c, e);
 
 	return rc < 0 ? rc : launch_await(c, SYNC_GO, NULL, e);
 }
 
-int launch_start(struct container *c, struct err *e)
+int launch_start(struct launched_container *c, struct err *e)
 {
 	struct sync_message m = {.type = SYNC_START};
 
@@ -404,8 +406,8 @@ int launch_start(struct container *c, struct err *e)
 }
 
 /* Passes the listener's descriptor to the program that config.json names. Then the init goes on. */
-static int launch_pass_listener(struct container *c, const struct hook_state *state, int fd,
-				struct err *e)
+static int launch_pass_listener(struct launched_container *c, const struct hook_state *state,
+				int fd, struct err *e)
 {
 	auto_close int listener = fd;
 	int rc;
@@ -416,7 +418,7 @@ static int launch_pass_listener(struct container *c, const struct hook_state *st
 	return rc < 0 ? rc : go(c, e);
 }
 
-int launch_result(struct container *c, const struct hook_state *state, int *ret_exit_code,
+int launch_result(struct launched_container *c, const struct hook_state *state, int *ret_exit_code,
 		  struct err *e)
 {
 	struct sync_message m;
@@ -440,7 +442,7 @@ int launch_result(struct container *c, const struct hook_state *state, int *ret_
 	return err_set(e, m.code < 0 ? m.code : -EINVAL, "%s", m.text);
 }
 
-void launch_abort(struct container *c)
+void launch_abort(struct launched_container *c)
 {
 	if (c->pid > 0) {
 		(void)kill(c->pid, SIGKILL);
@@ -455,7 +457,7 @@ void launch_abort(struct container *c)
 	container_close(c);
 }
 
-void container_close(struct container *c)
+void container_close(struct launched_container *c)
 {
 	if (c->has_cgroup)
 		cgroup_done(&c->cgroup);

@@ -45,7 +45,7 @@ struct launch {
 	bool no_new_keyring;
 };
 
-struct container {
+struct launched_container {
 	pid_t pid;
 	int pidfd;
 	int sync;    /* to the init: see launch_start() */
@@ -57,43 +57,44 @@ struct container {
 	bool has_cgroup;
 };
 
-#define CONTAINER_INIT                     \
-	((struct container){.pidfd = -1,   \
-			    .sync = -1,    \
-			    .netns = -1,   \
-			    .dns_udp = -1, \
-			    .dns_tcp = -1, \
-			    .console = -1})
+#define CONTAINER_INIT                              \
+	((struct launched_container){.pidfd = -1,   \
+				     .sync = -1,    \
+				     .netns = -1,   \
+				     .dns_udp = -1, \
+				     .dns_tcp = -1, \
+				     .console = -1})
 
 /*
  * The working directory must be a folder of the runtime's own. If the root has no path of its own
  * it is attached over that folder, only in the container's mount namespace. After a failure nothing
  * is left. The caller is the parent of the init.
  */
-int launch_create(const struct launch *l, struct container *ret, struct err *e);
+int launch_create(const struct launch *l, struct launched_container *ret, struct err *e);
 /*
  * launch_create() in two steps, for a caller that writes down the pid before hooks run. After a
  * failed launch_finish() the caller calls launch_abort(). *ret_exit_code is 126 or 127 if the
  * program cannot be executed, else 0.
  */
-int launch_begin(const struct launch *l, struct container *ret, struct err *e);
-int launch_finish(const struct launch *l, struct container *c, int *ret_exit_code, struct err *e);
+int launch_begin(const struct launch *l, struct launched_container *ret, struct err *e);
+int launch_finish(const struct launch *l, struct launched_container *c, int *ret_exit_code,
+		  struct err *e);
 /* With a start_socket: from now on the init lives without its parent. */
-int launch_detach(struct container *c, struct err *e);
+int launch_detach(struct launched_container *c, struct err *e);
 /* Lets the init execute the program. The result comes on `sync`: see launch_result(). */
-int launch_start(struct container *c, struct err *e);
+int launch_start(struct launched_container *c, struct err *e);
 /*
  * Call it when `sync` is readable after launch_start(). 0 if the program runs, else -errno with
  * *ret_exit_code 126 or 127. Closes `sync`. `state` is for the listener of a seccomp filter with
  * SCMP_ACT_NOTIFY; without it such a filter fails.
  */
-int launch_result(struct container *c, const struct hook_state *state, int *ret_exit_code,
+int launch_result(struct launched_container *c, const struct hook_state *state, int *ret_exit_code,
 		  struct err *e);
 /* Kills what is left, waits for the init, removes the control group, closes everything. */
-void launch_abort(struct container *c);
+void launch_abort(struct launched_container *c);
 
 /* Closes all descriptors; the container lives on. */
-void container_close(struct container *c);
+void container_close(struct launched_container *c);
 
 /* The pid behind a descriptor, as our own procfs counts; -1 when it has ended. */
 pid_t launch_pid_of(int pidfd);
@@ -109,4 +110,5 @@ struct exec {
  * Makes a process in the namespaces of a running container, up to its program. Then it is handled
  * like a container: launch_start(), launch_result(), launch_abort() (which leaves the group alone).
  */
-int launch_exec(const struct exec *x, struct container *ret, int *ret_exit_code, struct err *e);
+int launch_exec(const struct exec *x, struct launched_container *ret, int *ret_exit_code,
+		struct err *e);

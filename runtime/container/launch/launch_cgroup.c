@@ -57,8 +57,8 @@ static int launch_give(const struct launch *l, const struct namespaces *ns, cons
 	return rc == -EPERM && geteuid() != 0 ? 0 : rc;
 }
 
-int launch_make_cgroup(const struct launch *l, const struct namespaces *ns, struct container *c,
-		       struct err *e)
+int launch_make_cgroup(const struct launch *l, const struct namespaces *ns,
+		       struct launched_container *c, struct err *e)
 {
 	int rc = (l->cgroup_held ? cgroup_create_held
 				 : cgroup_create)(CGROUP_ROOT, l->spec->linux_.cgroups_path,

@@ -32,18 +32,18 @@ pid_t launch_clone(unsigned int flags, int cgroup_fd, int exit_signal, int *ret_
  */
 pid_t bridge_clone(unsigned int flags, int *ret_pidfd);
 _Noreturn void bridge_end(int sync, int pidfd, const struct err *e);
-int bridge_cross(struct container *c, struct err *e);
+int bridge_cross(struct launched_container *c, struct err *e);
 /*
  * Waits for the init's message and takes its descriptors. 0, or why the init failed. Then
  * *ret_exit_code (may be NULL) is what the init reports; otherwise it is not changed.
  */
-int launch_await(struct container *c, uint32_t want, int *ret_exit_code, struct err *e);
+int launch_await(struct launched_container *c, uint32_t want, int *ret_exit_code, struct err *e);
 /*
  * Makes the container's group with its limits, and gives it to the user who may divide it. If the
  * group is optional and may not be made, that is success without one.
  */
-int launch_make_cgroup(const struct launch *l, const struct namespaces *ns, struct container *c,
-		       struct err *e);
+int launch_make_cgroup(const struct launch *l, const struct namespaces *ns,
+		       struct launched_container *c, struct err *e);
 /* The compiled filter of the launch, and the flags for its loading. */
 int launch_filter(const struct launch *l, struct buf *ret, unsigned int *ret_flags, struct err *e);
 /*

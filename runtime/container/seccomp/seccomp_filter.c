@@ -24,7 +24,7 @@
 
 struct compiler {
 	scmp_filter_ctx ctx;
-	struct seccomp_front front;
+	struct seccomp_prefilter prefilter;
 };
 
 static void compiler_done(struct compiler *c)
@@ -43,7 +43,7 @@ static int compiler_init(struct compiler *c, uint32_t default_action, struct err
 	if (seccomp_attr_set(c->ctx, SCMP_FLTATR_CTL_OPTIMIZE, 2) < 0 ||
 	    seccomp_attr_set(c->ctx, SCMP_FLTATR_CTL_NNP, 0) < 0)
 		return err_set(e, -ENOSYS, "seccomp: this libseccomp is too old");
-	seccomp_front_add_arch(&c->front, seccomp_arch_native());
+	seccomp_prefilter_add_arch(&c->prefilter, seccomp_arch_native());
 	return 0;
 }
 
@@ -55,8 +55,8 @@ static int add_name(struct compiler *c, const char *name, uint32_t action,
 	int rc;
 
 	if (nr == __NR_SCMP_ERROR)
-		return seccomp_front_young(&c->front, name, action, n_args > 0, e);
-	seccomp_front_name(&c->front, name);
+		return seccomp_prefilter_young(&c->prefilter, name, action, n_args > 0, e);
+	seccomp_prefilter_name(&c->prefilter, name);
 	rc = seccomp_rule_add_array(c->ctx, action, nr, n_args, args);
 	/* The action may be the default one, and the rule may exist already. */
 	if (rc < 0 && rc != -EACCES && rc != -EEXIST)
@@ -74,7 +74,7 @@ static int export(struct compiler *c, bool enosys, struct buf *ret, struct err *
 	rc = seccomp_export_bpf(c->ctx, fd);
 	if (rc < 0)
 		return err_code(e, rc, "seccomp: cannot compile the filter");
-	seccomp_front_write(&c->front, enosys, ret);
+	seccomp_prefilter_write(&c->prefilter, enosys, ret);
 	if (lseek(fd, 0, SEEK_SET) < 0)
 		return err_sys(e, "seccomp: cannot read the compiled filter");
 	rc = file_read_fd(fd, ret);
@@ -90,7 +90,7 @@ static int add_arch(struct compiler *c, uint32_t arch, struct err *e)
 	if (rc < 0 && rc != -EEXIST)
 		return err_code(e, rc, "seccomp: cannot add an architecture");
 	if (rc == 0)
-		seccomp_front_add_arch(&c->front, arch);
+		seccomp_prefilter_add_arch(&c->prefilter, arch);
 	return 0;
 }
 

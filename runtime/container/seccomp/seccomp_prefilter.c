@@ -33,16 +33,16 @@ unsigned int seccomp_native_bit(void)
 	}
 }
 
-void seccomp_front_add_arch(struct seccomp_front *f, uint32_t token)
+void seccomp_prefilter_add_arch(struct seccomp_prefilter *f, uint32_t token)
 {
 	if (f->arches_n < SECCOMP_ARCHES_MAX)
-		f->arches[f->arches_n++] = (struct seccomp_front_arch){.token = token};
+		f->arches[f->arches_n++] = (struct seccomp_prefilter_arch){.token = token};
 }
 
-void seccomp_front_name(struct seccomp_front *f, const char *name)
+void seccomp_prefilter_name(struct seccomp_prefilter *f, const char *name)
 {
 	for (size_t i = 0; i < f->arches_n; i++) {
-		struct seccomp_front_arch *a = &f->arches[i];
+		struct seccomp_prefilter_arch *a = &f->arches[i];
 		int nr = seccomp_syscall_resolve_name_arch(a->token, name);
 
 		/* Numbers below 0 are calls that this architecture does not have. */
@@ -52,15 +52,15 @@ void seccomp_front_name(struct seccomp_front *f, const char *name)
 }
 
 /* The number of a new call as the kernel sees it there; 0: it has none. */
-static uint32_t number_on(const struct seccomp_front_arch *a, uint32_t nr, bool native_only)
+static uint32_t number_on(const struct seccomp_prefilter_arch *a, uint32_t nr, bool native_only)
 {
 	if (native_only && a->token != seccomp_arch_native())
 		return 0;
 	return a->token == SCMP_ARCH_X32 ? nr | X32_BIT : nr;
 }
 
-int seccomp_front_young(struct seccomp_front *f, const char *name, uint32_t action, bool condition,
-			struct err *e)
+int seccomp_prefilter_young(struct seccomp_prefilter *f, const char *name, uint32_t action,
+			    bool condition, struct err *e)
 {
 	for (const struct seccomp_young *y = seccomp_young; y->name; y++) {
 		bool native_only = y->nr < COMMON_FROM;
@@ -76,7 +76,7 @@ int seccomp_front_young(struct seccomp_front *f, const char *name, uint32_t acti
 		if (f->young_n == SECCOMP_YOUNG_MAX)
 			return err_set(e, -E2BIG, "seccomp: too many rules for new calls");
 		f->young[f->young_n++] =
-			(struct seccomp_front_call){(uint32_t)y->nr, action, native_only};
+			(struct seccomp_prefilter_call){(uint32_t)y->nr, action, native_only};
 	}
 	return 0;
 }
@@ -105,7 +105,7 @@ static void land(struct buf *b, size_t jump)
 }
 
 /* Judges the call whose number is loaded. Nearly all calls are older than any of these. */
-static void put_calls(const struct seccomp_front *f, const struct seccomp_front_arch *a,
+static void put_calls(const struct seccomp_prefilter *f, const struct seccomp_prefilter_arch *a,
 		      bool enosys, struct buf *b)
 {
 	uint32_t first = enosys ? a->last : UINT32_MAX;
@@ -137,7 +137,7 @@ static void put_calls(const struct seccomp_front *f, const struct seccomp_front_
  * SCMP_ARCH_* are the kernel's AUDIT_ARCH_* for all but x32, which has x86-64's and a bit in the
  * number. Returns the jump that leads out of the whole.
  */
-static size_t put_arch(const struct seccomp_front *f, const struct seccomp_front_arch *a,
+static size_t put_arch(const struct seccomp_prefilter *f, const struct seccomp_prefilter_arch *a,
 		       bool enosys, struct buf *b)
 {
 	bool x32 = a->token == SCMP_ARCH_X32,
@@ -168,12 +168,12 @@ static size_t put_arch(const struct seccomp_front *f, const struct seccomp_front
 	return out;
 }
 
-void seccomp_front_write(const struct seccomp_front *f, bool enosys, struct buf *ret)
+void seccomp_prefilter_write(const struct seccomp_prefilter *f, bool enosys, struct buf *ret)
 {
 	size_t outs[SECCOMP_ARCHES_MAX], n = 0;
 
 	for (size_t i = 0; i < f->arches_n; i++) {
-		const struct seccomp_front_arch *a = &f->arches[i];
+		const struct seccomp_prefilter_arch *a = &f->arches[i];
 
 		/* If the policy names no call, none can be newer than it. */
 		if ((enosys && a->last) || f->young_n)

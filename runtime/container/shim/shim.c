@@ -221,7 +221,7 @@ static int shim_create(struct shim *s, struct documents *d, int *ret_exit_code, 
 
 static int shim_relay_start(struct shim *s, int64_t port, struct err *e)
 {
-	const struct container *c = &s->container;
+	const struct launched_container *c = &s->container;
 	const struct relay_place place = {.netns = c->netns,
 					  .pidfd = c->pidfd,
 					  .cgroup = c->has_cgroup ? &c->cgroup : NULL,

@@ -51,7 +51,7 @@ struct shim {
 	int target; /* the init of the container in which it executes a process; -1: it makes one */
 	int listener;
 	int signals;
-	struct container container;
+	struct launched_container container;
 	pid_t relay; /* of the PROXY protocol; 0: there is none, or no more */
 	struct json_log log;
 	struct output out[2];

@@ -247,7 +247,7 @@ static void loop_finish(struct shim *s)
 /* Clients may take their time with the last output: nothing of the container is held meanwhile. */
 static void let_go(struct shim *s)
 {
-	struct container *c = &s->container;
+	struct launched_container *c = &s->container;
 	int *const fds[] = {&c->pidfd, &c->sync, &c->netns, &c->dns_udp, &c->dns_tcp, &s->lock};
 
 	(void)unlinkat(s->dir, "shim.sock", 0);

@@ -170,7 +170,7 @@ void peer_flush(struct peer *p)
 
 int peer_put_fds(struct shim *s, struct peer *p, uint16_t type, uint32_t id)
 {
-	const struct container *c = &s->container;
+	const struct launched_container *c = &s->container;
 	const int fds[] = {c->pidfd, c->netns, c->dns_udp, c->dns_tcp}; /* by enum shim_fd */
 	size_t at = p->out.len;
 	uint32_t mask = 0;

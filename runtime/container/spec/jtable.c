@@ -96,8 +96,7 @@ static int read_strs(struct jt_reader *r, const char *name, json_t *v, struct sp
 
 	if (!json_is_array(v))
 		return bad(r, name, "must be a list of strings");
-	json_array_foreach(v, i, item)
-	{
+	json_array_foreach (v, i, item) {
 		if (!json_is_string(item) ||
 		    strlen(json_string_value(item)) != json_string_length(item))
 			return bad(r, name, "must be a list of strings");
@@ -113,8 +112,7 @@ static int read_u32s(struct jt_reader *r, const char *name, json_t *v, struct sp
 
 	if (!json_is_array(v))
 		return bad(r, name, "must be a list of numbers");
-	json_array_foreach(v, i, item)
-	{
+	json_array_foreach (v, i, item) {
 		double d = json_number_value(item);
 
 		if (!json_is_number(item) || d < 0 || d > UINT32_MAX || d != __builtin_trunc(d))
@@ -131,8 +129,7 @@ static int read_pairs(struct jt_reader *r, const char *name, json_t *v, struct s
 
 	if (!json_is_object(v))
 		return bad(r, name, "must be an object of strings");
-	json_object_foreach(v, key, item)
-	{
+	json_object_foreach (v, key, item) {
 		if (!json_is_string(item))
 			return bad(r, name, "must be an object of strings");
 		spec_pairs_add(ret, key, json_string_value(item));
@@ -178,8 +175,7 @@ static int read_objects(struct jt_reader *r, const struct jt_field *f, json_t *v
 	if (!json_is_array(v))
 		return bad(r, f->name, "must be a list of objects");
 	ret->v = list_room(json_array_size(v), f->type->size);
-	json_array_foreach(v, i, item)
-	{
+	json_array_foreach (v, i, item) {
 		void *at = (char *)ret->v + i * f->type->size;
 		size_t old;
 		int rc;
@@ -205,8 +201,7 @@ static int read_map(struct jt_reader *r, const struct jt_field *f, json_t *v, st
 	if (!json_is_object(v))
 		return bad(r, f->name, "must be an object of objects");
 	ret->v = list_room(json_object_size(v), f->type->size);
-	json_object_foreach(v, key, item)
-	{
+	json_object_foreach (v, key, item) {
 		void *at = (char *)ret->v + ret->n * f->type->size;
 		size_t old, inner;
 		int rc;
@@ -325,8 +320,7 @@ static int read_object(struct jt_reader *r, const struct jt_type *t, json_t *o, 
 	const char *key;
 	json_t *v;
 
-	json_object_foreach(o, key, v)
-	{
+	json_object_foreach (o, key, v) {
 		const struct jt_field *f = t->fields;
 		int rc;
 

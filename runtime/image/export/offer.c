@@ -56,22 +56,22 @@ static bool document_leads_on(const char *text, const struct image_offer *o, con
 	return ret;
 }
 
-static bool offer_is_proved(const struct image_offer *o, const struct offer_wish *wish)
+static bool offer_is_proved(const struct image_offer *o, const struct offer_request *request)
 {
-	if (!o->config || (o->manifest && !document_leads_on(o->manifest, o, wish->platform)))
+	if (!o->config || (o->manifest && !document_leads_on(o->manifest, o, request->platform)))
 		return false;
 	if (o->index)
-		return text_has_digest(o->index, wish->digest) &&
-		       document_leads_on(o->index, o, wish->platform);
-	return !wish->digest || text_has_digest(o->manifest, wish->digest) ||
-	       text_has_digest(o->config, wish->digest);
+		return text_has_digest(o->index, request->digest) &&
+		       document_leads_on(o->index, o, request->platform);
+	return !request->digest || text_has_digest(o->manifest, request->digest) ||
+	       text_has_digest(o->config, request->digest);
 }
 
-int offer_prove(const struct image_offer *o, const struct offer_wish *wish, struct err *e)
+int offer_prove(const struct image_offer *o, const struct offer_request *request, struct err *e)
 {
-	if (offer_is_proved(o, wish))
+	if (offer_is_proved(o, request))
 		return 0;
-	return err_set(e, -EBADMSG, "it offers another image than %.300s", wish->ref);
+	return err_set(e, -EBADMSG, "it offers another image than %.300s", request->ref);
 }
 
 static int offer_blobs_check(const struct image_offer *o, size_t n, struct err *e)
@@ -109,19 +109,19 @@ static char *column_text(struct db_stmt *st, int column)
 	return p ? xstrndup(p, n) : NULL;
 }
 
-static int offer_read(struct image_store *store, const struct offer_wish *wish,
+static int offer_read(struct image_store *store, const struct offer_request *request,
 		      struct image_offer *ret, struct err *e)
 {
 	auto_store_lock *held = store_lock(store);
 	char id[DIGEST_TEXT_LEN + 1];
 	auto_stmt *st = NULL;
 	bool by_id;
-	int rc = store_find(held, wish->ref, id, &by_id, e);
+	int rc = store_find(held, request->ref, id, &by_id, e);
 
 	if (rc < 0)
 		return rc;
-	if (by_id && !digest_valid(wish->ref)) /* "db" is a name, though some id may begin so */
-		return err_set(e, -ENOENT, "No such image: %.300s", wish->ref);
+	if (by_id && !digest_valid(request->ref)) /* "db" is a name, though some id may begin so */
+		return err_set(e, -ENOENT, "No such image: %.300s", request->ref);
 	rc = db_prepare(held->db,
 			"SELECT (SELECT data FROM content WHERE digest = id),"
 			" (SELECT data FROM content WHERE digest = manifest),"
@@ -131,7 +131,7 @@ static int offer_read(struct image_store *store, const struct offer_wish *wish,
 	if (rc < 0)
 		return rc;
 	db_bind_text(st, 1, id);
-	db_bind_text(st, 2, wish->digest);
+	db_bind_text(st, 2, request->digest);
 	rc = db_step(st, e);
 	if (rc != DB_ROW)
 		return rc;
@@ -142,33 +142,34 @@ static int offer_read(struct image_store *store, const struct offer_wish *wish,
 }
 
 /* Under a digest the index says which image is for a platform; under a tag the image itself. */
-static int offer_suits(const struct image_offer *o, const struct offer_wish *wish,
+static int offer_suits(const struct image_offer *o, const struct offer_request *request,
 		       int64_t *ret_created_ns, struct err *e)
 {
 	struct image_config config = {0};
 	int rc;
 
-	if (!offer_is_proved(o, wish))
-		return err_set(e, -ENOENT, "its image %.300s is another one", wish->ref);
+	if (!offer_is_proved(o, request))
+		return err_set(e, -ENOENT, "its image %.300s is another one", request->ref);
 	rc = image_config_read(o->config, strlen(o->config), &config, e);
 	if (rc < 0)
 		return rc;
-	rc = image_platform_check(wish->digest ? NULL : wish->platform, &config, wish->ref, e);
+	rc = image_platform_check(request->digest ? NULL : request->platform, &config, request->ref,
+				  e);
 	if (rc == 0 && ret_created_ns)
 		*ret_created_ns = config.created_ns;
 	table_done(&image_config_table, &config);
 	return rc;
 }
 
-int offer_find(struct image_store *store, const struct offer_wish *wish, struct image_offer *ret,
-	       int64_t *ret_created_ns, struct err *e)
+int offer_find(struct image_store *store, const struct offer_request *request,
+	       struct image_offer *ret, int64_t *ret_created_ns, struct err *e)
 {
 	struct image_offer o = {0};
-	int rc = offer_read(store, wish, &o, e);
+	int rc = offer_read(store, request, &o, e);
 
 	if (rc < 0)
 		return rc;
-	rc = offer_suits(&o, wish, ret_created_ns, e);
+	rc = offer_suits(&o, request, ret_created_ns, e);
 	if (rc < 0)
 		table_done(&image_offer_table, &o);
 	else

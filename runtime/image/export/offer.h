@@ -27,14 +27,14 @@ extern const struct table image_offer_table;
 #define OFFER_MAX (4 * LIMIT_IMAGE_CONFIG) /* bytes of one in binary form */
 
 /* Which image is wanted. */
-struct offer_wish {
+struct offer_request {
 	const char *ref;
 	const char *digest; /* of its index, manifest or configuration; NULL: any */
 	const char *platform;
 };
 
 /* Whether it is the image that is wanted: 0, or -EBADMSG. Its layers are not looked at. */
-int offer_prove(const struct image_offer *o, const struct offer_wish *wish, struct err *e);
+int offer_prove(const struct image_offer *o, const struct offer_request *request, struct err *e);
 /* Its configuration, if that and its layers fit each other; else -EINVAL. */
 int offer_config(const struct image_offer *o, struct image_config *ret, struct err *e);
 
@@ -42,8 +42,8 @@ int offer_config(const struct image_offer *o, struct image_config *ret, struct e
  * The offer for an image of the store, without layers. -ENOENT when there is none that proves to be
  * the one wanted. `ret_created_ns` may be NULL.
  */
-int offer_find(struct image_store *store, const struct offer_wish *wish, struct image_offer *ret,
-	       int64_t *ret_created_ns, struct err *e);
+int offer_find(struct image_store *store, const struct offer_request *request,
+	       struct image_offer *ret, int64_t *ret_created_ns, struct err *e);
 /* Names the layers that the store has as it has them. Others stay as the offer names them. */
 int offer_layers_find(struct image_store *store, struct image_offer *o, struct err *e);
 

@@ -26,7 +26,7 @@ static void written(struct ask *a)
 
 struct ask *client_writes(struct story *s, struct host *h)
 {
-	struct ask *a = s->writes < STORY_WRITES ? ask_new(s, h, ASK_CONTROL) : NULL;
+	struct ask *a = s->writes < STORY_WRITES ? request_new(s, h, REQUEST_CONTROL) : NULL;
 	struct control_request *r;
 
 	if (!a)
@@ -40,7 +40,7 @@ struct ask *client_writes(struct story *s, struct host *h)
 	a->request = r;
 	a->arg = (void *)(uintptr_t)s->writes++;
 	a->answered = written;
-	ask_begin(a);
+	request_begin(a);
 	return a;
 }
 
@@ -69,14 +69,14 @@ static void read_done(struct ask *a)
 
 static void client_reads(struct story *s, struct host *h)
 {
-	struct ask *a = ask_new(s, h, ASK_READ);
+	struct ask *a = request_new(s, h, REQUEST_READ);
 
 	if (manager_readable(h->manager, NULL) == 0 && !store_cluster(manager_store(h->manager)))
 		sim_fail(&s->rig->sim, "%s shows an empty swarm", h->node.name);
 	if (!a)
 		return;
 	a->answered = read_done;
-	ask_begin(a);
+	request_begin(a);
 }
 
 static void client_fire(void *arg)

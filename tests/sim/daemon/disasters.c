@@ -9,7 +9,7 @@
 #include "node/swarm_impl.h"
 #include "sim/daemon/story.h"
 
-#define ASK_MS 10000
+#define REQUEST_MS 10000
 #define REST_MS 90000
 
 static struct {
@@ -69,23 +69,23 @@ static void start(struct host *h)
 	rig_run(h->rig, h->rig->sim.now + 100 * SIM_MS);
 }
 
-static bool perform(struct story *s, struct host *h, enum ask_kind kind, bool force)
+static bool perform(struct story *s, struct host *h, enum request_kind kind, bool force)
 {
-	struct ask *a = ask_new(s, h, kind);
+	struct ask *a = request_new(s, h, kind);
 
 	if (!a)
 		return false;
 	a->force = force;
 	a->backup = &kept.backup;
-	ask_begin(a);
-	return ask_wait(s->rig, a, ASK_MS) && a->status == 0;
+	request_begin(a);
+	return request_wait(s->rig, a, REQUEST_MS) && a->status == 0;
 }
 
 static bool recover_somehow(struct story *s, struct host *h)
 {
 	bool init = sim_once_in(&s->rig->sim, 2);
 
-	return perform(s, h, init ? ASK_NEW_CLUSTER : ASK_RECOVER,
+	return perform(s, h, init ? REQUEST_NEW_CLUSTER : REQUEST_RECOVER,
 		       !init && sim_once_in(&s->rig->sim, 5));
 }
 
@@ -159,7 +159,7 @@ static void clone_start(struct story *s, const struct host *original, bool drill
 	start(h);
 	pass(s, 0, 3000);
 	if (drill)
-		(void)perform(s, h, ASK_NEW_CLUSTER, false);
+		(void)perform(s, h, REQUEST_NEW_CLUSTER, false);
 	isolate(s, h, false);
 }
 
@@ -176,7 +176,7 @@ static bool restore(struct story *s, struct host *h, bool take_over)
 {
 	destroy(h);
 	start(h);
-	return perform(s, h, ASK_RESTORE, take_over);
+	return perform(s, h, REQUEST_RESTORE, take_over);
 }
 
 /* The other managers lose power, and may return after the recovery. */
@@ -202,7 +202,7 @@ static void removed_returns(struct story *s, struct host *h)
 	host_kill(h, true);
 	pass(s, 2000, 3000);
 	a = operator_remove(s, node, true);
-	if (a && ask_wait(s->rig, a, ASK_MS) && a->status == 0) {
+	if (a && request_wait(s->rig, a, REQUEST_MS) && a->status == 0) {
 		pass(s, 1000, 2000);
 		lineage_node_removed(h, node);
 	}
@@ -361,7 +361,7 @@ static void take_over(struct story *s)
 {
 	struct host *h = sim_once_in(&s->rig->sim, 2) ? host_any(s, may_win) : NULL;
 
-	if (h && perform(s, h, ASK_RECOVER, true)) {
+	if (h && perform(s, h, REQUEST_RECOVER, true)) {
 		winner = h;
 		return;
 	}
@@ -375,7 +375,7 @@ static void take_over(struct story *s)
 	winner = h = spare(s);
 	if (!restore(s, h, true))
 		sim_fail(&s->rig->sim, "a backup cannot be restored: %s",
-			 s->asks[s->n_asks - 1].why);
+			 s->asks[s->n_requests - 1].why);
 }
 
 void disasters_end(struct story *s)

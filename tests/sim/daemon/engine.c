@@ -52,7 +52,7 @@ void engine_overlay_gone(struct engine *e, const char *id)
 {
 }
 
-void engine_leases_attach(struct engine *e, engine_leases_ask *ask, void *arg)
+void engine_leases_attach(struct engine *e, engine_leases_request *ask, void *arg)
 {
 }
 
@@ -60,7 +60,7 @@ void engine_leases_session(struct engine *e, enum lease_session state)
 {
 }
 
-void engine_leases_told(struct engine *e, const struct lease_list *list)
+void engine_leases_update(struct engine *e, const struct lease_list *list)
 {
 }
 
@@ -111,7 +111,7 @@ struct data_logs *data_logs_new(struct engine *e, struct stream_hub *hub)
 	return xcalloc(1, 1);
 }
 
-void data_logs_ask(struct data_logs *d, const struct data_request *r)
+void data_logs_request(struct data_logs *d, const struct data_request *r)
 {
 }
 
@@ -125,7 +125,7 @@ struct data_execs *data_execs_new(struct engine *e, struct stream_hub *hub)
 	return xcalloc(1, 1);
 }
 
-void data_execs_ask(struct data_execs *d, const struct data_request *r)
+void data_execs_request(struct data_execs *d, const struct data_request *r)
 {
 }
 

@@ -74,12 +74,12 @@ bool __wrap_raft_node_is_current(const struct raft_node *n)
 	return flaw == FLAW_HEARSAY || __real_raft_node_is_current(n);
 }
 
-void __real_swarm_role_doubted(struct swarm *s, const char *why);
-void __wrap_swarm_role_doubted(struct swarm *s, const char *why);
-void __wrap_swarm_role_doubted(struct swarm *s, const char *why)
+void __real_swarm_role_suspected(struct swarm *s, const char *why);
+void __wrap_swarm_role_suspected(struct swarm *s, const char *why);
+void __wrap_swarm_role_suspected(struct swarm *s, const char *why)
 {
 	if (flaw != FLAW_HEARSAY || s->phase != SWARM_ACTIVE || s->state.role != ROLE_MANAGER) {
-		__real_swarm_role_doubted(s, why);
+		__real_swarm_role_suspected(s, why);
 		return;
 	}
 	s->state.role = ROLE_WORKER;
@@ -180,15 +180,15 @@ int __wrap_swarm_founder_check(struct swarm *s, const struct generation *theirs,
 		       : __real_swarm_founder_check(s, theirs, e);
 }
 
-void __real_knock_start(struct knock *k, struct stream_hub *hub, const char *manager,
-			const char *address);
-void __wrap_knock_start(struct knock *k, struct stream_hub *hub, const char *manager,
-			const char *address);
-void __wrap_knock_start(struct knock *k, struct stream_hub *hub, const char *manager,
-			const char *address)
+void __real_manager_probe_start(struct manager_probe *k, struct stream_hub *hub,
+				const char *manager, const char *address);
+void __wrap_manager_probe_start(struct manager_probe *k, struct stream_hub *hub,
+				const char *manager, const char *address);
+void __wrap_manager_probe_start(struct manager_probe *k, struct stream_hub *hub,
+				const char *manager, const char *address)
 {
 	if (flaw != FLAW_STALL_KILLS)
-		__real_knock_start(k, hub, manager, address);
+		__real_manager_probe_start(k, hub, manager, address);
 }
 
 uint64_t __real_stall_measure(struct stall_watch *w, uint64_t now_ms);

@@ -65,7 +65,7 @@ static struct rig *rig_new(const struct history_options *options)
 
 	sim_init(&r->sim, &sim);
 	r->wire.sim = &r->sim;
-	r->gone = asks_lost;
+	r->gone = requests_lost;
 	r->founded = recovery_founded;
 	r->removes = truth_removal;
 	(void)snprintf(r->folder, sizeof r->folder, "%s", options->folder);
@@ -100,7 +100,7 @@ static void must(struct story *s, struct ask *a, const char *what)
 
 	if (sim->failure[0])
 		return;
-	if (!a || !ask_wait(s->rig, a, FORM_MS))
+	if (!a || !request_wait(s->rig, a, FORM_MS))
 		sim_fail(sim, "%s has no answer", what);
 	else if (a->status < 0)
 		sim_fail(sim, "%s failed: %s", what, a->why);
@@ -109,7 +109,7 @@ static void must(struct story *s, struct ask *a, const char *what)
 /* One host after the other, most as managers. */
 static void form(struct story *s)
 {
-	struct ask *init = ask_new(s, s->rig->hosts[0], ASK_INIT);
+	struct ask *init = request_new(s, s->rig->hosts[0], REQUEST_INIT);
 	struct sim *sim = &s->rig->sim;
 	unsigned managers = sim_once_in(sim, 3) ? 1 : 3;
 
@@ -117,7 +117,7 @@ static void form(struct story *s)
 	init->spec.raft.log_entries_for_slow_followers = 1 + sim_random(&s->rig->sim, 20);
 	if (s->mood == MOOD_CLOCKS)
 		init->spec.ca.node_cert_expiry = CERT_NODE_MIN_NS;
-	ask_begin(init);
+	request_begin(init);
 	must(s, init, "init");
 	for (unsigned i = 1; i < s->members && !sim->failure[0]; i++)
 		must(s,
@@ -150,7 +150,7 @@ static void trouble(struct story *s, int steps)
 		else
 			a = operator_acts(s);
 		if (a && sim_percent(sim, 70))
-			(void)ask_wait(s->rig, a, 8000);
+			(void)request_wait(s->rig, a, 8000);
 		pause_some(s);
 	}
 }
@@ -180,7 +180,7 @@ static void write_last(struct story *s)
 	while ((!a || a->status < 0) && s->rig->sim.now < until) {
 		a = client_writes(s, host_any(s, truth_manages));
 		if (a)
-			(void)ask_wait(s->rig, a, FORM_MS);
+			(void)request_wait(s->rig, a, FORM_MS);
 		rig_run(s->rig, s->rig->sim.now + 300 * SIM_MS);
 	}
 	if (!a || a->status < 0 || !a->done)
@@ -199,7 +199,7 @@ static void heal(struct story *s)
 	do {
 		rig_run(s->rig, sim->now + 200 * SIM_MS);
 		if (sim->now + (REST_MS - SILENT_MS) * SIM_MS > until && recovery_begin(s)) {
-			(void)ask_wait(s->rig, &s->asks[s->n_asks - 1], FORM_MS);
+			(void)request_wait(s->rig, &s->asks[s->n_requests - 1], FORM_MS);
 			until = sim->now + REST_MS * SIM_MS;
 		}
 		why = truth_unrest(s);

@@ -10,15 +10,15 @@
 #include "manager/store/store.h"
 #include "sim/daemon/story.h"
 
-#define DOUBT_MS 5000 /* in which a change that was not answered may still come */
+#define SUSPECT_MS 5000 /* in which a change that was not answered may still come */
 
-struct ask *ask_new(struct story *s, struct host *h, enum ask_kind kind)
+struct ask *request_new(struct story *s, struct host *h, enum request_kind kind)
 {
-	struct ask *a = s->n_asks < STORY_ASKS ? &s->asks[s->n_asks] : NULL;
+	struct ask *a = s->n_requests < STORY_REQUESTS ? &s->asks[s->n_requests] : NULL;
 
 	if (!a || !h)
 		return NULL;
-	s->n_asks++;
+	s->n_requests++;
 	*a = (struct ask){.kind = kind, .host = h};
 	return a;
 }
@@ -35,13 +35,13 @@ static bool is_inside(const struct host *h)
 
 struct ask *operator_join(struct story *s, struct host *h, struct host *to, bool manager)
 {
-	struct ask *a = h && to ? ask_new(s, h, ASK_JOIN) : NULL;
+	struct ask *a = h && to ? request_new(s, h, REQUEST_JOIN) : NULL;
 
 	if (!a)
 		return NULL;
 	a->to = to;
 	a->token = xstrdup(manager ? s->truth.manager_token : s->truth.worker_token);
-	ask_begin(a);
+	request_begin(a);
 	return a;
 }
 
@@ -50,7 +50,7 @@ struct ask *operator_role(struct story *s, const char *node, bool manager)
 {
 	struct host *h = host_any(s, host_manages);
 	const struct node *n = h ? store_node(manager_store(h->manager), node) : NULL;
-	struct ask *a = n ? ask_new(s, h, ASK_CONTROL) : NULL;
+	struct ask *a = n ? request_new(s, h, REQUEST_CONTROL) : NULL;
 	struct control_request r = {.op = CONTROL_NODE_UPDATE, .id = (char *)(uintptr_t)node};
 
 	if (!a)
@@ -62,14 +62,14 @@ struct ask *operator_role(struct story *s, const char *node, bool manager)
 	table_free(&node_spec_table, r.node);
 	a->changes_role = true;
 	(void)snprintf(a->told, sizeof a->told, "%s %s", manager ? "promote" : "demote", node);
-	ask_begin(a);
+	request_begin(a);
 	return a;
 }
 
 /* What has failed may have been done, or be done in a while: who asked looks again later. */
 static bool may_come(const struct story *s, const struct ask *a)
 {
-	return !a->done || (a->status < 0 && s->rig->sim.now < a->ended + DOUBT_MS * SIM_MS);
+	return !a->done || (a->status < 0 && s->rig->sim.now < a->ended + SUSPECT_MS * SIM_MS);
 }
 
 /* Of managers that go or change their role; some of them may be the same. */
@@ -77,8 +77,8 @@ static unsigned changes(const struct story *s, bool leaving)
 {
 	unsigned n = 0;
 
-	for (unsigned i = 0; i < s->n_asks; i++)
-		n += (s->asks[i].kind == ASK_LEAVE || (!leaving && s->asks[i].changes_role)) &&
+	for (unsigned i = 0; i < s->n_requests; i++)
+		n += (s->asks[i].kind == REQUEST_LEAVE || (!leaving && s->asks[i].changes_role)) &&
 		     may_come(s, &s->asks[i]);
 	return n;
 }
@@ -141,19 +141,19 @@ static void manager_left(struct ask *a)
 static struct ask *leave(struct story *s)
 {
 	struct host *h = host_any(s, is_inside);
-	struct ask *a = h && may_leave(s, h) ? ask_new(s, h, ASK_LEAVE) : NULL;
+	struct ask *a = h && may_leave(s, h) ? request_new(s, h, REQUEST_LEAVE) : NULL;
 
 	if (!a)
 		return NULL;
 	a->force = host_manages(h) || sim_once_in(&s->rig->sim, 4);
 	a->answered = host_manages(h) ? manager_left : NULL;
-	ask_begin(a);
+	request_begin(a);
 	return a;
 }
 
 struct ask *operator_remove(struct story *s, const char *node, bool force)
 {
-	struct ask *a = ask_new(s, host_any(s, host_manages), ASK_CONTROL);
+	struct ask *a = request_new(s, host_any(s, host_manages), REQUEST_CONTROL);
 	struct control_request r = {
 		.op = CONTROL_NODE_REMOVE, .id = (char *)(uintptr_t)node, .force = force};
 
@@ -161,7 +161,7 @@ struct ask *operator_remove(struct story *s, const char *node, bool force)
 		return NULL;
 	a->request = table_dup(&control_request_table, &r);
 	(void)snprintf(a->told, sizeof a->told, "rm%s %s", force ? " --force" : "", node);
-	ask_begin(a);
+	request_begin(a);
 	return a;
 }
 
@@ -181,7 +181,7 @@ static struct ask *settings(struct story *s)
 	struct host *h = host_any(s, host_manages);
 	const struct cluster *c = h ? store_cluster(manager_store(h->manager)) : NULL;
 	struct control_request r = {.op = CONTROL_CLUSTER_UPDATE};
-	struct ask *a = c ? ask_new(s, h, ASK_CONTROL) : NULL;
+	struct ask *a = c ? request_new(s, h, REQUEST_CONTROL) : NULL;
 	char worker[TOKEN_TEXT_LEN + 1], manager[TOKEN_TEXT_LEN + 1];
 	struct join_token token;
 
@@ -200,7 +200,7 @@ static struct ask *settings(struct story *s)
 	a->request = table_dup(&control_request_table, &r);
 	(void)snprintf(a->told, sizeof a->told, "rotate the %s token",
 		       r.rotate_worker_token ? "worker" : "manager");
-	ask_begin(a);
+	request_begin(a);
 	return a;
 }
 

@@ -47,13 +47,13 @@ bool recovery_begin(struct story *s)
 		return false;
 	for (unsigned i = 0; i < s->writes; i++)
 		s->held[i] = store_has_write(manager_store(h->manager), i);
-	a = ask_new(s, h, ASK_RECOVER);
+	a = request_new(s, h, REQUEST_RECOVER);
 	if (!a)
 		return false;
 	a->force =
 		true; /* Managers with later writes may be left, though not enough for a quorum. */
 	h->recovers = true;
-	ask_begin(a);
+	request_begin(a);
 	return a;
 }
 

@@ -14,17 +14,17 @@ static struct ask *asks;
 /* What clients do all the time would hide the rest. */
 static bool is_told(const struct ask *a)
 {
-	return a->kind != ASK_READ && (a->kind != ASK_CONTROL || a->told[0]);
+	return a->kind != REQUEST_READ && (a->kind != REQUEST_CONTROL || a->told[0]);
 }
 
-static void ask_tell(const struct ask *a, const char *what, const char *why)
+static void request_tell(const struct ask *a, const char *what, const char *why)
 {
-	static const char *const names[] = {[ASK_INIT] = "init",
-					    [ASK_JOIN] = "join",
-					    [ASK_LEAVE] = "leave",
-					    [ASK_RECOVER] = "recover",
-					    [ASK_NEW_CLUSTER] = "init --force-new-cluster",
-					    [ASK_RESTORE] = "restore"};
+	static const char *const names[] = {[REQUEST_INIT] = "init",
+					    [REQUEST_JOIN] = "join",
+					    [REQUEST_LEAVE] = "leave",
+					    [REQUEST_RECOVER] = "recover",
+					    [REQUEST_NEW_CLUSTER] = "init --force-new-cluster",
+					    [REQUEST_RESTORE] = "restore"};
 
 	if (is_told(a))
 		sim_trace(&rig->sim, "operator at %s: %s%s%s%s %s", a->host->node.name,
@@ -32,7 +32,7 @@ static void ask_tell(const struct ask *a, const char *what, const char *why)
 			  *why ? ":" : "", why);
 }
 
-static void ask_end(struct ask *a, int status, const char *why)
+static void request_endpoint(struct ask *a, int status, const char *why)
 {
 	struct ask **at = &asks;
 
@@ -45,28 +45,28 @@ static void ask_end(struct ask *a, int status, const char *why)
 	a->ended = rig->sim.now;
 	a->status = status;
 	(void)snprintf(a->why, sizeof a->why, "%s", why);
-	ask_tell(a, status < 0 ? " failed" : " done", why);
+	request_tell(a, status < 0 ? " failed" : " done", why);
 	if (a->request)
 		table_free(&control_request_table, TAKE_PTR(a->request));
 	if (a->answered)
 		a->answered(a);
 }
 
-void asks_lost(struct host *h)
+void requests_lost(struct host *h)
 {
 	struct ask *a, *next;
 
 	for (a = asks; a; a = next) {
 		next = a->next;
 		if (a->host == h)
-			ask_end(a, ASK_LOST, "the daemon has ended");
+			request_endpoint(a, REQUEST_LOST, "the daemon has ended");
 	}
 }
 
 static void swarm_answered(void *arg, int status, const char *node, const struct err *e)
 {
 	(void)node;
-	ask_end(arg, status, status < 0 ? err_text(e) : "");
+	request_endpoint(arg, status, status < 0 ? err_text(e) : "");
 }
 
 static void control_answered(void *arg, int status, const struct control_answer *answer,
@@ -75,7 +75,7 @@ static void control_answered(void *arg, int status, const struct control_answer 
 	struct ask *a = arg;
 
 	a->version = answer ? answer->version : 0;
-	ask_end(a, status, status < 0 ? err_text(e) : "");
+	request_endpoint(a, status, status < 0 ? err_text(e) : "");
 }
 
 static void init_begin(struct ask *a, struct api_swarm *api)
@@ -99,7 +99,7 @@ static void recovered(void *arg, int status, const struct recovery_report *repor
 		      const struct err *e)
 {
 	(void)report;
-	ask_end(arg, status, status < 0 ? err_text(e) : "");
+	request_endpoint(arg, status, status < 0 ? err_text(e) : "");
 }
 
 /* The address is named, as the kernel would be asked whether the old one is still there. */
@@ -111,12 +111,12 @@ static void recover_begin(struct ask *a, struct api_swarm *api)
 	struct swarm_init init = {.advertise_addr = ip, .force_new_cluster = true};
 
 	(void)inet_ntop(AF_INET, &in, ip, sizeof ip);
-	if (a->kind == ASK_RECOVER)
+	if (a->kind == REQUEST_RECOVER)
 		api->recover(api->arg, &r, recovered, a);
 	else if (api->active(api->arg))
 		api->init(api->arg, &init, swarm_answered, a);
 	else
-		ask_end(a, ASK_NONE, "it is in no swarm");
+		request_endpoint(a, REQUEST_NONE, "it is in no swarm");
 }
 
 static void restore_begin(struct ask *a, struct api_swarm *api)
@@ -142,34 +142,34 @@ static void begin_fire(void *arg)
 	if (a->done)
 		return;
 	/* Who stops hears nobody any more. */
-	if (!api || a->host->restarts || (a->kind >= ASK_CONTROL && !m))
-		ask_end(a, ASK_NONE, "there is no manager");
-	else if (a->kind == ASK_INIT)
+	if (!api || a->host->restarts || (a->kind >= REQUEST_CONTROL && !m))
+		request_endpoint(a, REQUEST_NONE, "there is no manager");
+	else if (a->kind == REQUEST_INIT)
 		init_begin(a, api);
-	else if (a->kind == ASK_JOIN)
+	else if (a->kind == REQUEST_JOIN)
 		join_begin(a, api);
-	else if (a->kind == ASK_LEAVE)
+	else if (a->kind == REQUEST_LEAVE)
 		api->leave(api->arg, a->force, swarm_answered, a);
-	else if (a->kind == ASK_RECOVER || a->kind == ASK_NEW_CLUSTER)
+	else if (a->kind == REQUEST_RECOVER || a->kind == REQUEST_NEW_CLUSTER)
 		recover_begin(a, api);
-	else if (a->kind == ASK_RESTORE)
+	else if (a->kind == REQUEST_RESTORE)
 		restore_begin(a, api);
-	else if (a->kind == ASK_READ)
+	else if (a->kind == REQUEST_READ)
 		(void)manager_read_barrier(m, control_answered, a);
 	else
 		(void)manager_control(m, a->request, control_answered, a);
 }
 
-void ask_begin(struct ask *a)
+void request_begin(struct ask *a)
 {
 	a->next = asks;
 	asks = a;
 	a->begun = a->host->rig->sim.now;
-	ask_tell(a, "", "");
+	request_tell(a, "", "");
 	host_call(a->host, 0, begin_fire, a);
 }
 
-bool ask_wait(struct rig *r, const struct ask *a, unsigned ms)
+bool request_wait(struct rig *r, const struct ask *a, unsigned ms)
 {
 	uint64_t until = r->sim.now + ms * SIM_MS;
 

@@ -6,23 +6,23 @@
 
 #include "sim/daemon/host.h"
 
-enum ask_kind {
-	ASK_INIT,
-	ASK_JOIN,  /* `to` is the host through which it joins */
-	ASK_LEAVE, /* with force */
-	ASK_RECOVER,
-	ASK_NEW_CLUSTER, /* init --force-new-cluster */
-	ASK_RESTORE,     /* `force` is --take-over */
-	ASK_CONTROL,
-	ASK_READ, /* until all that was acknowledged before can be read there */
+enum request_kind {
+	REQUEST_INIT,
+	REQUEST_JOIN,  /* `to` is the host through which it joins */
+	REQUEST_LEAVE, /* with force */
+	REQUEST_RECOVER,
+	REQUEST_NEW_CLUSTER, /* init --force-new-cluster */
+	REQUEST_RESTORE,     /* `force` is --take-over */
+	REQUEST_CONTROL,
+	REQUEST_READ, /* until all that was acknowledged before can be read there */
 };
 
-#define ASK_LOST (-ECONNRESET) /* the daemon ended before it answered: nobody knows */
-#define ASK_NONE (-ENOTCONN)   /* it is off, or is no manager */
+#define REQUEST_LOST (-ECONNRESET) /* the daemon ended before it answered: nobody knows */
+#define REQUEST_NONE (-ENOTCONN)   /* it is off, or is no manager */
 
 struct ask {
 	struct ask *next;
-	enum ask_kind kind;
+	enum request_kind kind;
 	struct host *host;
 	const struct host *to;
 	char *token;
@@ -43,8 +43,8 @@ struct ask {
 };
 
 /* Begins with it; `a` is the asker's, and lives until it is done. */
-void ask_begin(struct ask *a);
+void request_begin(struct ask *a);
 /* What this host was asked has no answer. */
-void asks_lost(struct host *h);
+void requests_lost(struct host *h);
 /* Runs the simulation until it is done, or for so long; then false. */
-bool ask_wait(struct rig *r, const struct ask *a, unsigned ms);
+bool request_wait(struct rig *r, const struct ask *a, unsigned ms);

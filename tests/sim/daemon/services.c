@@ -17,7 +17,7 @@
 static struct ask *service_write(struct story *s, struct host *h, const struct service *old,
 				 struct service_spec *spec)
 {
-	struct ask *a = ask_new(s, h, ASK_CONTROL);
+	struct ask *a = request_new(s, h, REQUEST_CONTROL);
 	struct control_request r = {.op = old ? CONTROL_SERVICE_UPDATE : CONTROL_SERVICE_CREATE,
 				    .id = old ? old->o.id : NULL,
 				    .version = old ? old->o.version.index : 0,
@@ -28,7 +28,7 @@ static struct ask *service_write(struct story *s, struct host *h, const struct s
 	a->request = table_dup(&control_request_table, &r);
 	(void)snprintf(a->told, sizeof a->told, "%s service %s", old ? "update" : "create",
 		       spec->name);
-	ask_begin(a);
+	request_begin(a);
 	return a;
 }
 

@@ -9,7 +9,7 @@
 #include "sim/daemon/history.h"
 
 #define STORY_WRITES 1024
-#define STORY_ASKS 2048
+#define STORY_REQUESTS 2048
 
 /* What a history is mostly about. */
 enum mood {
@@ -45,8 +45,8 @@ struct story {
 	bool forks;       /* several swarms may exist, so there is no single truth */
 	struct truth truth;
 	void (*record)(struct sim *s); /* sim_node.c's own look after each event */
-	struct ask asks[STORY_ASKS];
-	unsigned n_asks;
+	struct ask asks[STORY_REQUESTS];
+	unsigned n_requests;
 	uint64_t acknowledged[STORY_WRITES]; /* when; 0: not */
 	unsigned writes, n_acknowledged;
 	size_t write_bytes;
@@ -86,7 +86,7 @@ bool host_manages(const struct host *h);
 bool member_is_up(const struct rig *r, uint64_t id);
 
 /* operators.c: each begins with something, and returns its ask; NULL when it does not fit now. */
-struct ask *ask_new(struct story *s, struct host *h, enum ask_kind kind);
+struct ask *request_new(struct story *s, struct host *h, enum request_kind kind);
 struct ask *operator_acts(struct story *s);
 struct ask *operator_join(struct story *s, struct host *h, struct host *to, bool manager);
 struct ask *operator_role(struct story *s, const char *node, bool manager);

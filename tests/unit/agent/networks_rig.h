@@ -76,7 +76,7 @@ void engine_watch_add(struct engine *e, struct engine_watch *w)
 {
 }
 
-void engine_tell_ready(struct engine *e, const struct container *c)
+void engine_notify_ready(struct engine *e, const struct container *c)
 {
 }
 
@@ -272,14 +272,14 @@ __attribute__((unused)) static int rig_release(struct engine *e, struct containe
 }
 
 /* A container that is up: its namespace and its DNS sockets, as its shim would keep them. */
-struct box {
+struct sandbox {
 	struct container *c;
 	int netns, udp, tcp;
 };
 
-__attribute__((unused)) static struct box rig_start(struct engine *e, struct container *c)
+__attribute__((unused)) static struct sandbox rig_start(struct engine *e, struct container *c)
 {
-	struct box b = {.c = c, .netns = world_netns(), .udp = -1, .tcp = -1};
+	struct sandbox b = {.c = c, .netns = world_netns(), .udp = -1, .tcp = -1};
 	struct err err = ERR_INIT;
 	struct answer a;
 
@@ -290,7 +290,7 @@ __attribute__((unused)) static struct box rig_start(struct engine *e, struct con
 	return b;
 }
 
-__attribute__((unused)) static void rig_stop(struct engine *e, struct box *b)
+__attribute__((unused)) static void rig_stop(struct engine *e, struct sandbox *b)
 {
 	struct answer a;
 
@@ -306,7 +306,7 @@ __attribute__((unused)) static void rig_stop(struct engine *e, struct box *b)
  * Asks 127.0.0.11:53 within the container. The answer's code, and in `ret` its addresses (or the
  * name of a PTR) separated by blanks.
  */
-__attribute__((unused)) static int rig_ask(const struct box *b, const char *name, uint16_t type,
+__attribute__((unused)) static int rig_ask(const struct sandbox *b, const char *name, uint16_t type,
 					   char *ret, size_t size)
 {
 	uint8_t q[300] = {0x12, 0x34, 1, 0, 0, 1}, got[4096];

@@ -8,18 +8,18 @@
 
 #define NET "n1e2t3w4o5r6k7i8d9a0b1c2d"
 
-static struct lease_wishes asked;
+static struct lease_requests asked;
 static uv_timer_t awake; /* the networks' own timers keep no loop waiting */
 
-static void on_ask(void *arg, const struct lease_wishes *w)
+static void on_ask(void *arg, const struct lease_requests *w)
 {
-	table_done(&lease_wishes_table, &asked);
-	table_copy(&lease_wishes_table, &asked, w);
+	table_done(&lease_requests_table, &asked);
+	table_copy(&lease_requests_table, &asked, w);
 }
 
-static void ask_wait(void)
+static void request_wait(void)
 {
-	table_done(&lease_wishes_table, &asked);
+	table_done(&lease_requests_table, &asked);
 	while (!asked.sequence)
 		(void)uv_run(&rig_loop, UV_RUN_ONCE);
 }
@@ -46,7 +46,7 @@ static void node_free(struct engine *e)
 	uv_close((uv_handle_t *)&awake, NULL);
 	rig_close(e);
 	rig_free(e);
-	table_done(&lease_wishes_table, &asked);
+	table_done(&lease_requests_table, &asked);
 }
 
 static void grant(struct engine *e)
@@ -58,11 +58,11 @@ static void grant(struct engine *e)
 	struct lease_list list = {.sequence = asked.sequence};
 	struct lease *l = LIST_ADD(&list.all);
 
-	table_copy(&lease_wish_table, &l->wish, &asked.all.v[0]);
+	table_copy(&lease_request_table, &l->request, &asked.all.v[0]);
 	l->network = xstrdup(NET);
 	strs_add(&l->addresses, "10.0.9.7/24");
 	engine_overlay_set(e, &n);
-	engine_leases_told(e, &list);
+	engine_leases_update(e, &list);
 	table_done(&lease_list_table, &list);
 	table_done(&network_table, &n);
 }
@@ -74,13 +74,13 @@ static void what_the_managers_lose_is_asked_for_again(void **state)
 	uint64_t began;
 
 	network_container_prepare(e, e->containers[0], rig_done, &a);
-	ask_wait();
-	ask_wait(); /* the first was lost */
+	request_wait();
+	request_wait(); /* the first was lost */
 	grant(e);
 	rig_wait(&a);
 	assert_ok(a.status, &a.err);
-	engine_leases_told(e, &(struct lease_list){.sequence = asked.sequence});
-	ask_wait();
+	engine_leases_update(e, &(struct lease_list){.sequence = asked.sequence});
+	request_wait();
 	assert_string_equal(asked.all.v[0].network, NET);
 	assert_string_equal(asked.all.v[0].addresses.v[0], "10.0.9.7");
 

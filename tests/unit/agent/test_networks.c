@@ -73,7 +73,7 @@ static void a_container_on_the_plain_bridge(void **state)
 {
 	struct engine *e = rig_new("plain", "shoal0");
 	struct container *c;
-	struct box b;
+	struct sandbox b;
 	auto_buf text = BUF_INIT(1 << 16);
 
 	rig_open(e);
@@ -106,7 +106,7 @@ static void containers_find_each_other_by_name(void **state)
 {
 	struct engine *e = rig_new("names", "shoal0");
 	struct container *c, *d;
-	struct box a, b, stranger;
+	struct sandbox a, b, stranger;
 	auto_free char *net = NULL, *other = NULL;
 	char id[13];
 
@@ -158,7 +158,7 @@ static void renamed_while_its_endpoints_leave(void **state)
 	static const char *const names[] = {"n0", "n1", "n2", "n3", "n4", "n5"};
 	struct engine *e = rig_new("leaving", "none");
 	struct container *c;
-	struct box a;
+	struct sandbox a;
 
 	(void)mallopt(M_PERTURB, 0x5a);
 	rig_open(e);
@@ -170,7 +170,7 @@ static void renamed_while_its_endpoints_leave(void **state)
 	rig_check(e, c);
 	a = rig_start(e, c);
 	rig_stop(e, &a);
-	while (box_find(e->networks, c->id)) {
+	while (sandbox_find(e->networks, c->id)) {
 		network_container_renamed(e, c);
 		(void)uv_run(&rig_loop, UV_RUN_ONCE);
 	}
@@ -188,7 +188,7 @@ static void addresses_are_fixed_or_refused(void **state)
 	struct container *c, *d;
 	struct err err = ERR_INIT;
 	struct answer ans;
-	struct box a;
+	struct sandbox a;
 	auto_free char *net = NULL;
 
 	rig_open(e);
@@ -235,7 +235,7 @@ static void a_restart_finds_everything_again(void **state)
 	auto_free char *net = NULL, *link_before = NULL, *link_after = NULL;
 	struct container *c, *d;
 	struct answer ans;
-	struct box a, b, lost;
+	struct sandbox a, b, lost;
 
 	rig_open(e);
 	net = make(e, "mine", NULL);
@@ -277,7 +277,7 @@ static void endpoints_end_with_their_container(void **state)
 	struct engine *e = rig_new("ended", "shoal0");
 	struct container *c;
 	struct answer ans;
-	struct box b;
+	struct sandbox b;
 
 	rig_open(e);
 	free(make(e, "mine", NULL));
@@ -302,7 +302,7 @@ static void endpoints_end_with_the_host(void **state)
 	struct engine *e = rig_new("boot", "shoal0");
 	struct err err = ERR_INIT;
 	struct answer ans;
-	struct box b;
+	struct sandbox b;
 	char *net;
 
 	rig_open(e);
@@ -404,7 +404,7 @@ static void host_and_none_have_no_endpoints(void **state)
 	struct container *c, *d;
 	struct err err = ERR_INIT;
 	struct answer ans;
-	struct box b;
+	struct sandbox b;
 
 	rig_open(e);
 	c = user_container(e, "quiet", "none");
@@ -439,13 +439,13 @@ static void a_removal_waits_for_the_endpoint_of_a_disconnected_container(void **
 	struct network_spec spec = {.name = xstrdup("old")};
 	struct answer a, removal = {0};
 	struct container *c;
-	struct box box;
+	struct sandbox sandbox;
 
 	rig_open(e);
 	assert_ok(rig_create(e, &spec, &a), &a.err);
 	c = rig_container(e, "c", "old");
 	rig_check(e, c);
-	box = rig_start(e, c);
+	sandbox = rig_start(e, c);
 	c->status = CONTAINER_RUNNING;
 	assert_int_equal(rig_remove(e, "old", &a), -EBUSY);
 	assert_non_null(strstr(a.err.msg, "active endpoints"));
@@ -458,7 +458,7 @@ static void a_removal_waits_for_the_endpoint_of_a_disconnected_container(void **
 	rig_wait(&removal);
 	assert_ok(removal.status, &removal.err);
 	assert_null(hostnet_by_name(e->networks, "old"));
-	rig_stop(e, &box);
+	rig_stop(e, &sandbox);
 	free(spec.name);
 	rig_close(e);
 	rig_free(e);

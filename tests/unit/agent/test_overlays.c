@@ -14,7 +14,7 @@
 struct pair {
 	struct engine *e[HOSTS];
 	struct container *c[HOSTS];
-	struct box box[HOSTS];
+	struct sandbox sandbox[HOSTS];
 	struct network n;
 	struct session_peers table; /* whole */
 };
@@ -95,7 +95,7 @@ static void pair_start(struct pair *p)
 		(void)snprintf(name, sizeof name, "web.%d.task%d", i + 1, i);
 		(void)snprintf(address, sizeof address, "10.0.9.%d/24", i + 2);
 		p->c[i] = task_new(p->e[i], name, address);
-		p->box[i] = rig_start(p->e[i], p->c[i]);
+		p->sandbox[i] = rig_start(p->e[i], p->c[i]);
 		assert_int_equal(engine_overlay_peers(p->e[i], &p->table), 0);
 	}
 	for (int i = 0; i < HOSTS; i++)
@@ -115,11 +115,11 @@ static void pair_free(struct pair *p)
 static void pair_stop(struct pair *p)
 {
 	for (int i = 0; i < HOSTS; i++)
-		rig_stop(p->e[i], &p->box[i]);
+		rig_stop(p->e[i], &p->sandbox[i]);
 }
 
 /* The answer has both addresses, in whatever order. */
-static void assert_both(const struct box *b, const char *name)
+static void assert_both(const struct sandbox *b, const char *name)
 {
 	char got[256];
 
@@ -135,19 +135,19 @@ static void tasks_on_two_hosts_talk_by_name(void **state)
 
 	pair_start(&p);
 	for (int i = 0; i < HOSTS; i++) {
-		assert_both(&p.box[i], "web");
-		assert_both(&p.box[i], "tasks.web");
-		assert_both(&p.box[i], "front");
-		assert_answer(&p.box[i], "web.1.task0", DNS_A, "10.0.9.2");
-		assert_answer(&p.box[i], "web.2", DNS_A, "10.0.9.3");
-		assert_answer(&p.box[i], "2.9.0.10.in-addr.arpa", DNS_PTR, "web.1.task0.mesh");
+		assert_both(&p.sandbox[i], "web");
+		assert_both(&p.sandbox[i], "tasks.web");
+		assert_both(&p.sandbox[i], "front");
+		assert_answer(&p.sandbox[i], "web.1.task0", DNS_A, "10.0.9.2");
+		assert_answer(&p.sandbox[i], "web.2", DNS_A, "10.0.9.3");
+		assert_answer(&p.sandbox[i], "2.9.0.10.in-addr.arpa", DNS_PTR, "web.1.task0.mesh");
 	}
-	assert_true(world_tcp(p.box[0].netns, p.box[1].netns, "10.0.9.3", NULL));
-	assert_true(world_tcp(p.box[1].netns, p.box[0].netns, "10.0.9.2", NULL));
+	assert_true(world_tcp(p.sandbox[0].netns, p.sandbox[1].netns, "10.0.9.3", NULL));
+	assert_true(world_tcp(p.sandbox[1].netns, p.sandbox[0].netns, "10.0.9.2", NULL));
 	/* The way out is the gateway bridge. */
-	world_shows(p.box[0].netns, "dev eth1", "ip route show default");
+	world_shows(p.sandbox[0].netns, "dev eth1", "ip route show default");
 	world_shows(p.e[0]->host, "shoal_gwbridge", "ip link");
-	assert_true(world_ping(p.box[0].netns, "192.0.2.2"));
+	assert_true(world_ping(p.sandbox[0].netns, "192.0.2.2"));
 	pair_stop(&p);
 	for (int i = 0; i < HOSTS; i++)
 		engine_overlay_gone(p.e[i], NET);
@@ -163,9 +163,9 @@ static void an_internal_overlay_has_no_way_out(void **state)
 	struct pair p = pair_new("inner", true);
 
 	pair_start(&p);
-	world_hides(p.box[0].netns, "eth1", "ip link");
-	world_hides(p.box[0].netns, "default", "ip route");
-	assert_true(world_tcp(p.box[0].netns, p.box[1].netns, "10.0.9.3", NULL));
+	world_hides(p.sandbox[0].netns, "eth1", "ip link");
+	world_hides(p.sandbox[0].netns, "default", "ip route");
+	assert_true(world_tcp(p.sandbox[0].netns, p.sandbox[1].netns, "10.0.9.3", NULL));
 	pair_stop(&p);
 	pair_free(&p);
 }
@@ -218,7 +218,7 @@ static void a_whole_table_comes_in_parts(void **state)
 	struct session_peers a = {
 		.network = xstrdup(NET), .complete = true, .more = true, .version = 20};
 	struct session_peers b = {.network = xstrdup(NET), .complete = true, .version = 20};
-	struct box box;
+	struct sandbox sandbox;
 	char got[64];
 
 	table_add(&a, "task7", 1, "10.0.9.7/24", true);
@@ -228,11 +228,11 @@ static void a_whole_table_comes_in_parts(void **state)
 	assert_int_equal(engine_overlay_version(p.e[0], NET), 10);
 	assert_int_equal(engine_overlay_peers(p.e[0], &b), 0);
 	assert_int_equal(engine_overlay_version(p.e[0], NET), 20);
-	box = rig_start(p.e[0], task_new(p.e[0], "web.1.task0", "10.0.9.2/24"));
-	assert_answer(&box, "web.2.task7", DNS_A, "10.0.9.7");
-	assert_answer(&box, "web.2.task8", DNS_A, "10.0.9.8");
-	assert_int_not_equal(rig_ask(&box, "web.1.task0", DNS_A, got, sizeof got), 0);
-	rig_stop(p.e[0], &box);
+	sandbox = rig_start(p.e[0], task_new(p.e[0], "web.1.task0", "10.0.9.2/24"));
+	assert_answer(&sandbox, "web.2.task7", DNS_A, "10.0.9.7");
+	assert_answer(&sandbox, "web.2.task8", DNS_A, "10.0.9.8");
+	assert_int_not_equal(rig_ask(&sandbox, "web.1.task0", DNS_A, got, sizeof got), 0);
+	rig_stop(p.e[0], &sandbox);
 	table_done(&session_peers_table, &a);
 	table_done(&session_peers_table, &b);
 	pair_free(&p);
@@ -243,33 +243,33 @@ static void names_and_places_follow_differences(void **state)
 {
 	struct pair p = pair_new("follow", false);
 	struct session_peers m = {.network = xstrdup(NET), .from = 10, .version = 11};
-	struct box box;
+	struct sandbox sandbox;
 
 	pair_start(&p);
 	table_add(&m, "task1", 1, "10.0.9.3/24", false);
 	assert_int_equal(engine_overlay_peers(p.e[0], &m), 0);
-	assert_answer(&p.box[0], "web", DNS_A, "10.0.9.2");
-	assert_no_name(&p.box[0], "web.2"); /* known, and not running: not asked elsewhere */
+	assert_answer(&p.sandbox[0], "web", DNS_A, "10.0.9.2");
+	assert_no_name(&p.sandbox[0], "web.2"); /* known, and not running: not asked elsewhere */
 	applied_wait(p.e[0], 11);
-	assert_true(world_tcp(p.box[0].netns, p.box[1].netns, "10.0.9.3", NULL));
+	assert_true(world_tcp(p.sandbox[0].netns, p.sandbox[1].netns, "10.0.9.3", NULL));
 	/* Gone, and its address another's, here. */
-	rig_stop(p.e[1], &p.box[1]);
+	rig_stop(p.e[1], &p.sandbox[1]);
 	table_done(&session_peers_table, &m);
 	m = (struct session_peers){.network = xstrdup(NET), .from = 11, .version = 12};
 	strs_add(&m.gone, "task1");
 	table_add(&m, "task5", 0, "10.0.9.3/24", true);
-	box = rig_start(p.e[0], task_new(p.e[0], "web.3.task5", "10.0.9.3/24"));
+	sandbox = rig_start(p.e[0], task_new(p.e[0], "web.3.task5", "10.0.9.3/24"));
 	assert_int_equal(engine_overlay_peers(p.e[0], &m), 0);
 	applied_wait(p.e[0], 12);
-	assert_both(&p.box[0], "web");
-	assert_true(world_tcp(p.box[0].netns, box.netns, "10.0.9.3", NULL));
+	assert_both(&p.sandbox[0], "web");
+	assert_true(world_tcp(p.sandbox[0].netns, sandbox.netns, "10.0.9.3", NULL));
 	/* What was known before changes nothing. */
 	m.from = 9;
 	m.version = 11;
 	assert_int_equal(engine_overlay_peers(p.e[0], &m), 0);
 	assert_int_equal(engine_overlay_version(p.e[0], NET), 12);
-	rig_stop(p.e[0], &box);
-	rig_stop(p.e[0], &p.box[0]);
+	rig_stop(p.e[0], &sandbox);
+	rig_stop(p.e[0], &p.sandbox[0]);
 	table_done(&session_peers_table, &m);
 	pair_free(&p);
 }
@@ -280,7 +280,8 @@ static enum dns_outcome web_now(struct pair *p)
 	struct net_ip ips[LIMIT_DNS_RECORDS];
 	struct dns_records found = {.family = AF_INET, .ips = ips};
 
-	return names_lookup(box_find(p->e[0]->networks, p->c[0]->id), "web", DNS_A, NULL, &found);
+	return names_lookup(sandbox_find(p->e[0]->networks, p->c[0]->id), "web", DNS_A, NULL,
+			    &found);
 }
 
 static void a_name_leads_to_a_virtual_address_once_the_kernel_has_it(void **state)
@@ -291,16 +292,16 @@ static void a_name_leads_to_a_virtual_address_once_the_kernel_has_it(void **stat
 	struct answer a;
 
 	service->task = xstrdup("service");
-	service->front = xcalloc(1, sizeof *service->front);
-	strs_add(&service->front->vips, "10.0.9.100/24");
-	strs_add(&service->front->names, "web");
+	service->frontend = xcalloc(1, sizeof *service->frontend);
+	strs_add(&service->frontend->vips, "10.0.9.100/24");
+	strs_add(&service->frontend->names, "web");
 	LIST_EACH (task, &p.table.peers)
 		task->service_id = xstrdup("service");
 	pair_start(&p);
 	assert_int_equal(engine_overlay_peers(p.e[0], &m), 0);
 	assert_int_equal(web_now(&p), DNS_NO_NAME);
 	applied_wait(p.e[0], 11);
-	assert_answer(&p.box[0], "web", DNS_A, "10.0.9.100");
+	assert_answer(&p.sandbox[0], "web", DNS_A, "10.0.9.100");
 	/* Neither a change nor a new daemon takes it away again. */
 	m.from = m.version++;
 	assert_int_equal(engine_overlay_peers(p.e[0], &m), 0);
@@ -308,7 +309,8 @@ static void a_name_leads_to_a_virtual_address_once_the_kernel_has_it(void **stat
 	rig_crash(p.e[0]);
 	rig_open(p.e[0]);
 	assert_int_equal(web_now(&p), DNS_FOUND);
-	assert_ok(rig_connect(p.e[0], p.c[0], p.box[0].netns, p.box[0].udp, p.box[0].tcp, &a),
+	assert_ok(rig_connect(p.e[0], p.c[0], p.sandbox[0].netns, p.sandbox[0].udp,
+			      p.sandbox[0].tcp, &a),
 		  &a.err);
 	pair_stop(&p);
 	table_done(&session_peers_table, &m);
@@ -323,19 +325,20 @@ static void a_restart_keeps_the_last_known_good(void **state)
 
 	pair_start(&p);
 	rig_crash(p.e[0]);
-	assert_true(world_tcp(p.box[0].netns, p.box[1].netns, "10.0.9.3", NULL));
+	assert_true(world_tcp(p.sandbox[0].netns, p.sandbox[1].netns, "10.0.9.3", NULL));
 	rig_open(p.e[0]);
-	assert_ok(rig_connect(p.e[0], p.c[0], p.box[0].netns, p.box[0].udp, p.box[0].tcp, &ans),
+	assert_ok(rig_connect(p.e[0], p.c[0], p.sandbox[0].netns, p.sandbox[0].udp,
+			      p.sandbox[0].tcp, &ans),
 		  &ans.err);
-	assert_true(world_tcp(p.box[0].netns, p.box[1].netns, "10.0.9.3", NULL));
+	assert_true(world_tcp(p.sandbox[0].netns, p.sandbox[1].netns, "10.0.9.3", NULL));
 	applied_wait(p.e[0], 10);
-	assert_both(&p.box[0], "web");
+	assert_both(&p.sandbox[0], "web");
 	pair_tell(&p, 0);
 	p.table.version = 14;
 	assert_int_equal(engine_overlay_peers(p.e[0], &p.table), 0);
 	applied_wait(p.e[0], 14);
-	assert_both(&p.box[0], "web");
-	assert_true(world_tcp(p.box[0].netns, p.box[1].netns, "10.0.9.3", NULL));
+	assert_both(&p.sandbox[0], "web");
+	assert_true(world_tcp(p.sandbox[0].netns, p.sandbox[1].netns, "10.0.9.3", NULL));
 	pair_stop(&p);
 	/* With nothing in it any more, and nobody who names it, it goes at the next start. */
 	rig_crash(p.e[0]);
@@ -355,16 +358,16 @@ static void an_older_table_waits_for_the_changes_that_follow(void **state)
 	table_add(&old, "task0", 0, "10.0.9.2/24", true);
 	table_add(&change, "task7", 1, "10.0.9.7/24", true);
 	assert_int_equal(engine_overlay_peers(p.e[0], &old), 0);
-	assert_both(&p.box[0], "web");
+	assert_both(&p.sandbox[0], "web");
 	assert_int_equal(engine_overlay_peers(p.e[0], &change), 0);
-	assert_answer(&p.box[0], "web.1.task0", DNS_A, "10.0.9.2");
-	assert_answer(&p.box[0], "web.2.task7", DNS_A, "10.0.9.7");
+	assert_answer(&p.sandbox[0], "web.1.task0", DNS_A, "10.0.9.2");
+	assert_answer(&p.sandbox[0], "web.2.task7", DNS_A, "10.0.9.7");
 	applied_wait(p.e[0], 11);
 	/* Nothing follows after a restore from a backup: the older table is applied in the end. */
 	assert_int_equal(engine_overlay_peers(p.e[0], &old), 0);
 	while (engine_overlay_version(p.e[0], NET) != 5)
-		assert_answer(&p.box[0], "web.1.task0", DNS_A, "10.0.9.2");
-	assert_answer(&p.box[0], "web", DNS_A, "10.0.9.2");
+		assert_answer(&p.sandbox[0], "web.1.task0", DNS_A, "10.0.9.2");
+	assert_answer(&p.sandbox[0], "web", DNS_A, "10.0.9.2");
 	pair_stop(&p);
 	table_done(&session_peers_table, &old);
 	table_done(&session_peers_table, &change);
@@ -391,10 +394,11 @@ static void a_crash_loses_no_names(void **state)
 	net->changed = false; /* a daemon that is killed does not store it */
 	rig_crash(p.e[0]);
 	rig_open(p.e[0]);
-	assert_ok(rig_connect(p.e[0], p.c[0], p.box[0].netns, p.box[0].udp, p.box[0].tcp, &ans),
+	assert_ok(rig_connect(p.e[0], p.c[0], p.sandbox[0].netns, p.sandbox[0].udp,
+			      p.sandbox[0].tcp, &ans),
 		  &ans.err);
-	assert_answer(&p.box[0], "web.2.task1", DNS_A, "10.0.9.3");
-	assert_answer(&p.box[0], "web.2.task7", DNS_A, "10.0.9.7");
+	assert_answer(&p.sandbox[0], "web.2.task1", DNS_A, "10.0.9.3");
+	assert_answer(&p.sandbox[0], "web.2.task7", DNS_A, "10.0.9.7");
 	pair_stop(&p);
 	table_done(&session_peers_table, &change);
 	pair_free(&p);
@@ -409,7 +413,7 @@ static void an_encrypted_overlay_sends_nothing_without_keys(void **state)
 		pair_tell(&p, i);
 	pair_start(&p);
 	world_hides(p.e[0]->host, ":4789", "ss -lun");
-	assert_false(world_ping(p.box[0].netns, "10.0.9.3"));
+	assert_false(world_ping(p.sandbox[0].netns, "10.0.9.3"));
 	pair_stop(&p);
 	pair_free(&p);
 }
@@ -421,16 +425,16 @@ static void a_task_in_internal_networks_gets_the_gateway_on_request(void **state
 	struct answer a;
 
 	pair_start(&p);
-	world_hides(p.box[0].netns, "default", "ip route");
+	world_hides(p.sandbox[0].netns, "default", "ip route");
 	for (int again = 0; again < 2; again++)
-		box_gateway_want(box_find(e->networks, p.c[0]->id));
+		sandbox_gateway_want(sandbox_find(e->networks, p.c[0]->id));
 	while (e->networks->busy)
 		(void)uv_run(&rig_loop, UV_RUN_ONCE);
-	world_shows(p.box[0].netns, "default", "ip route");
+	world_shows(p.sandbox[0].netns, "default", "ip route");
 	rig_crash(e);
 	rig_open(e);
-	assert_ok(rig_connect(e, p.c[0], p.box[0].netns, -1, -1, &a), &a.err);
-	world_shows(p.box[0].netns, "default", "ip route");
+	assert_ok(rig_connect(e, p.c[0], p.sandbox[0].netns, -1, -1, &a), &a.err);
+	world_shows(p.sandbox[0].netns, "default", "ip route");
 	pair_stop(&p);
 	pair_free(&p);
 }
@@ -498,7 +502,7 @@ static void trace_end(struct pair *p, const char *side_says)
 	tracer = (struct tracer){0};
 }
 
-/* It waits for LIMIT_TRACE_ASK_MS. */
+/* It waits for LIMIT_TRACE_REQUEST_MS. */
 static void a_third_node_neither_asks_nor_answers_in_a_trace(void **state)
 {
 	struct pair p = trace_begin("third", false);

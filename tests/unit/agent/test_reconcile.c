@@ -10,7 +10,7 @@ static const struct session_assign nothing = {.complete = true};
 
 static void assert_failed(const char *task)
 {
-	assert_string_equal(reported_task[(n_reported - 1) % BOXES], task);
+	assert_string_equal(reported_task[(n_reported - 1) % SANDBOXES], task);
 	assert_int_equal(last()->state, TASK_FAILED);
 	assert_non_null(strstr(last()->err, "its container is gone"));
 }
@@ -31,7 +31,7 @@ static void a_running_task_without_record_or_container_fails(void **state)
 
 static void a_container_without_a_record_is_adopted(void **state)
 {
-	*box(ONE) =
+	*sandbox(ONE) =
 		(struct fake_box){.task = ONE, .exists = true, .running = true, .started = true};
 	reopen_worker();
 	worker_connected(worker, true);
@@ -43,13 +43,13 @@ static void a_container_without_a_record_is_adopted(void **state)
 
 static void a_container_of_no_task_is_removed_once_a_manager_has_answered(void **state)
 {
-	box(TWO)->exists = box(TWO)->running = true;
+	sandbox(TWO)->exists = sandbox(TWO)->running = true;
 	reopen_worker();
 	assert_int_equal(fake.n_ops, 0);
 	worker_assign(worker, &nothing);
 	answer(FAKE_STOP, 0);
 	answer(FAKE_REMOVE, 0);
-	box(ONE)->exists = box(ONE)->running = true; /* later, without any event */
+	sandbox(ONE)->exists = sandbox(ONE)->running = true; /* later, without any event */
 	await_op();
 	answer(FAKE_STOP, 0);
 	answer(FAKE_REMOVE, 0);
@@ -74,7 +74,7 @@ static void a_vanished_container_is_a_failure_not_a_completion(void **state)
 {
 	run_to_running(ONE);
 	close_worker();
-	box(ONE)->exists = box(ONE)->running = box(ONE)->started = false;
+	sandbox(ONE)->exists = sandbox(ONE)->running = sandbox(ONE)->started = false;
 	open_worker();
 	worker_connected(worker, true);
 	assert_failed(ONE);
@@ -86,8 +86,8 @@ static void a_missed_exit_is_found_periodically(void **state)
 {
 	worker_connected(worker, true);
 	run_to_running(ONE);
-	box(ONE)->running = false;
-	box(ONE)->exit_code = 9;
+	sandbox(ONE)->running = false;
+	sandbox(ONE)->exit_code = 9;
 	while (last()->state == TASK_RUNNING)
 		uv_run(&loop, UV_RUN_ONCE);
 	assert_string_equal(last()->err, "task: non-zero exit (9)");
@@ -100,7 +100,7 @@ static void after_a_start_a_dead_task_waits_for_a_manager(void **state)
 	assert_int_equal(LIMIT_BOOT_WAIT_MS, 60000); /* as documented; 200 ms here */
 	run_to_running(ONE);
 	close_worker();
-	box(ONE)->running = false;
+	sandbox(ONE)->running = false;
 	opened_ms = uv_now(&loop);
 	open_worker();
 	await_op();
@@ -114,7 +114,7 @@ static void a_task_that_was_ended_meanwhile_does_not_start_again(void **state)
 {
 	run_to_running(ONE);
 	close_worker();
-	box(ONE)->running = false;
+	sandbox(ONE)->running = false;
 	open_worker();
 	worker_connected(worker, true);
 	worker_assign(worker, &nothing);

@@ -65,10 +65,10 @@ static void answer_sent(uv_write_t *w, int status)
 		client_close(container_of(w, struct client, write));
 }
 
-static void room_give(uv_handle_t *h, size_t wish, uv_buf_t *ret)
+static void room_give(uv_handle_t *h, size_t request, uv_buf_t *ret)
 {
 	(void)h;
-	(void)wish;
+	(void)request;
 	*ret = uv_buf_init(server.piece, sizeof server.piece);
 }
 

@@ -41,9 +41,9 @@ static void health_changes(const char *task, bool unhealthy)
 {
 	struct runner_state state;
 
-	box(task)->starting = false;
-	box(task)->unhealthy = unhealthy;
-	state = box_state(box(task));
+	sandbox(task)->starting = false;
+	sandbox(task)->unhealthy = unhealthy;
+	state = box_state(sandbox(task));
 	fake.changed(fake.changed_arg, task, &state);
 }
 
@@ -57,13 +57,13 @@ static void one_that_has_ended_does_not_run_again(void **state)
 	for (int away = 0; away < 2; away++) {
 		if (away)
 			close_worker();
-		box(ONE)->running = true;
+		sandbox(ONE)->running = true;
 		if (away)
 			open_worker();
 		else
 			health_changes(ONE, false);
 		answer(FAKE_STOP, 0);
-		assert_false(box(ONE)->running);
+		assert_false(sandbox(ONE)->running);
 		assert_int_equal(worker_status(worker, ONE)->state, TASK_COMPLETE);
 		assert_int_equal(fake.n_ops, 0);
 	}
@@ -73,7 +73,7 @@ static void begin_with_health(void)
 {
 	assign(ONE, TASK_RUNNING, true);
 	answer(FAKE_PREPARE, 0);
-	box(ONE)->starting = true;
+	sandbox(ONE)->starting = true;
 	answer(FAKE_START, 0);
 	assert_int_equal(last()->state, TASK_STARTING);
 	assert_int_equal(last()->container->pid, 42);
@@ -130,7 +130,7 @@ static void health_is_awaited_over_a_restart(void **state)
 	health_changes(ONE, false);
 	assert_int_equal(last()->state, TASK_RUNNING);
 	/* Found unhealthy while no daemon ran. */
-	box(ONE)->unhealthy = true;
+	sandbox(ONE)->unhealthy = true;
 	close_worker();
 	open_worker();
 	answer(FAKE_STOP, 0);
@@ -161,7 +161,7 @@ static void an_unhealthy_one_is_made_anew_without_managers(void **state)
 		uv_run(&loop, UV_RUN_ONCE);
 	answer(FAKE_REMOVE, 0);
 	answer(FAKE_PREPARE, 0);
-	box(ONE)->starting = true;
+	sandbox(ONE)->starting = true;
 	answer(FAKE_START, 0);
 	assert_int_equal(last()->state, TASK_RUNNING);
 }
@@ -282,8 +282,8 @@ static void an_end_while_the_daemon_was_away_is_seen(void **state)
 	worker_connected(worker, true);
 	run_to_running(ONE);
 	close_worker();
-	box(ONE)->running = false;
-	box(ONE)->exit_code = 0;
+	sandbox(ONE)->running = false;
+	sandbox(ONE)->exit_code = 0;
 	open_worker(); /* no manager yet: its policy is `any`, so it is started again here */
 	while (fake.n_ops == 0)
 		uv_run(&loop, UV_RUN_ONCE);
@@ -304,7 +304,7 @@ static void without_managers_the_policy_lives(void **state)
 	answer(FAKE_PREPARE, 0);
 	answer(FAKE_START, 0);
 	assert_int_equal(last()->state, TASK_RUNNING);
-	assert_true(box(ONE)->running);
+	assert_true(sandbox(ONE)->running);
 }
 
 /* The daemon died when the new container was created and not started yet. */
@@ -324,7 +324,7 @@ static void a_restart_that_was_cut_short_goes_on(void **state)
 	answer(FAKE_PREPARE, 0);
 	answer(FAKE_START, 0);
 	assert_int_equal(worker_status(worker, ONE)->state, TASK_RUNNING);
-	assert_true(box(ONE)->running);
+	assert_true(sandbox(ONE)->running);
 }
 
 static void a_manager_that_comes_back_takes_the_restart_over(void **state)

@@ -16,7 +16,7 @@
 #include "base/mem.h"
 #include "base/timers.h"
 
-#define BOXES 8
+#define SANDBOXES 8
 
 /* A container as the fake has it. */
 struct fake_box {
@@ -34,8 +34,8 @@ struct fake_op {
 };
 
 static struct fake {
-	struct fake_box boxes[BOXES];
-	struct fake_op ops[BOXES];
+	struct fake_box sandboxes[SANDBOXES];
+	struct fake_op ops[SANDBOXES];
 	size_t n_ops;
 	runner_changed changed;
 	void *changed_arg;
@@ -46,19 +46,19 @@ static struct fake {
 static uv_loop_t loop;
 static char path_of_db[] = "/tmp/shoal-worker-XXXXXX";
 static struct worker *worker;
-static struct task_status reported[BOXES];
-static char reported_task[BOXES][32];
+static struct task_status reported[SANDBOXES];
+static char reported_task[SANDBOXES][32];
 static size_t n_reported;
 
-static inline struct fake_box *box(const char *task)
+static inline struct fake_box *sandbox(const char *task)
 {
-	for (size_t i = 0; i < BOXES; i++)
-		if (strcmp(fake.boxes[i].task, task) == 0)
-			return &fake.boxes[i];
-	for (size_t i = 0; i < BOXES; i++) {
-		if (!fake.boxes[i].task[0]) {
-			(void)snprintf(fake.boxes[i].task, 32, "%s", task);
-			return &fake.boxes[i];
+	for (size_t i = 0; i < SANDBOXES; i++)
+		if (strcmp(fake.sandboxes[i].task, task) == 0)
+			return &fake.sandboxes[i];
+	for (size_t i = 0; i < SANDBOXES; i++) {
+		if (!fake.sandboxes[i].task[0]) {
+			(void)snprintf(fake.sandboxes[i].task, 32, "%s", task);
+			return &fake.sandboxes[i];
 		}
 	}
 	abort();
@@ -122,7 +122,7 @@ static inline struct runner_state box_state(const struct fake_box *b)
 
 static inline void fake_inspect(void *arg, const char *task, struct runner_state *ret)
 {
-	*ret = box_state(box(task));
+	*ret = box_state(sandbox(task));
 }
 
 static inline void fake_watch(void *arg, runner_changed changed, void *changed_arg)
@@ -133,9 +133,9 @@ static inline void fake_watch(void *arg, runner_changed changed, void *changed_a
 
 static inline void fake_list(void *arg, struct strs *ret)
 {
-	for (size_t i = 0; i < BOXES; i++)
-		if (fake.boxes[i].exists)
-			strs_add(ret, fake.boxes[i].task);
+	for (size_t i = 0; i < SANDBOXES; i++)
+		if (fake.sandboxes[i].exists)
+			strs_add(ret, fake.sandboxes[i].task);
 }
 
 static const struct runner_ops fake_ops = {
@@ -153,7 +153,7 @@ static const struct runner_ops fake_ops = {
 static inline void answer(int kind, int status)
 {
 	struct fake_op op = fake.ops[0];
-	struct fake_box *b = box(op.task);
+	struct fake_box *b = sandbox(op.task);
 	struct runner_state state;
 	struct err e = ERR_INIT;
 
@@ -177,7 +177,7 @@ static inline void answer(int kind, int status)
 
 static inline void exits(const char *task, int code)
 {
-	struct fake_box *b = box(task);
+	struct fake_box *b = sandbox(task);
 	struct runner_state state;
 
 	b->running = false;
@@ -188,7 +188,7 @@ static inline void exits(const char *task, int code)
 
 static inline void on_report(void *arg, const char *task, const struct task_status *status)
 {
-	size_t i = n_reported++ % BOXES;
+	size_t i = n_reported++ % SANDBOXES;
 
 	table_done(&task_status_table, &reported[i]);
 	table_copy(&task_status_table, &reported[i], status);
@@ -197,7 +197,7 @@ static inline void on_report(void *arg, const char *task, const struct task_stat
 
 static inline const struct task_status *last(void)
 {
-	return &reported[(n_reported - 1) % BOXES];
+	return &reported[(n_reported - 1) % SANDBOXES];
 }
 
 static unsigned networks;
@@ -259,7 +259,7 @@ static inline int teardown(void **state)
 
 		(void)unlink(path);
 	}
-	for (size_t i = 0; i < BOXES; i++)
+	for (size_t i = 0; i < SANDBOXES; i++)
 		table_done(&task_status_table, &reported[i]);
 	return 0;
 }

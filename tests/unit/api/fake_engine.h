@@ -700,7 +700,7 @@ const struct session_peer **engine_overlay_entries(struct engine *e, const char 
 	return NULL;
 }
 
-const struct session_front *engine_mesh_front(struct engine *e, const char *service)
+const struct session_frontend *engine_mesh_frontend(struct engine *e, const char *service)
 {
 	return NULL;
 }

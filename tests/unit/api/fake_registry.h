@@ -68,7 +68,7 @@ void engine_registry_login(struct engine *e, const struct registry_login *login,
 }
 
 void engine_registry_inspect(struct engine *e, const char *ref, const struct registry_login *login,
-			     bool with_id, engine_registry_told done, void *arg)
+			     bool with_id, engine_registry_cb done, void *arg)
 {
 	struct image_platform platform = {(char *)"linux", (char *)"arm64", (char *)"v8"};
 	struct registry_image image = {

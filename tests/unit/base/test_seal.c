@@ -46,7 +46,7 @@ static void every_length_opens_again(void **state)
 	for (size_t i = 0; i < sizeof plain; i++)
 		plain[i] = (uint8_t)i;
 	for (size_t n = 0; n <= sizeof plain; n += n < 40 ? 1 : 40) {
-		assert_int_equal(seal_box(p.a, "ad", 2, plain, n, box), 0);
+		assert_int_equal(seal_record(p.a, "ad", 2, plain, n, box), 0);
 		assert_int_equal(seal_open(p.b, "ad", 2, box, n + SEAL_OVERHEAD, back), 0);
 		assert_memory_equal(back, plain, n);
 		/* and in place */
@@ -62,7 +62,7 @@ static void any_changed_bit_is_seen(void **state)
 	struct pair p = pair_make(), other = pair_make();
 	uint8_t box[16 + SEAL_OVERHEAD], back[16], zero[16] = {0};
 
-	assert_int_equal(seal_box(p.a, "ad", 2, "sixteen letters!", 16, box), 0);
+	assert_int_equal(seal_record(p.a, "ad", 2, "sixteen letters!", 16, box), 0);
 	for (size_t bit = 0; bit < sizeof box * 8; bit++) {
 		box[bit / 8] ^= (uint8_t)(1 << bit % 8);
 		memset(back, 1, sizeof back);
@@ -86,15 +86,15 @@ static void nonces_never_repeat(void **state)
 	struct pair p = pair_make();
 	uint8_t one[SEAL_OVERHEAD], two[SEAL_OVERHEAD];
 
-	assert_int_equal(seal_box(p.a, NULL, 0, NULL, 0, one), 0);
-	assert_int_equal(seal_box(p.a, NULL, 0, NULL, 0, two), 0);
+	assert_int_equal(seal_record(p.a, NULL, 0, NULL, 0, one), 0);
+	assert_int_equal(seal_record(p.a, NULL, 0, NULL, 0, two), 0);
 	assert_memory_equal(one, two, 16);              /* the same salt ... */
 	assert_memory_not_equal(one + 16, two + 16, 8); /* ... another counter */
-	assert_int_equal(seal_box(p.b, NULL, 0, NULL, 0, two), 0);
+	assert_int_equal(seal_record(p.b, NULL, 0, NULL, 0, two), 0);
 	assert_memory_equal(one + 16, two + 16, 8);
 	assert_memory_not_equal(one + 4, two + 4, 12); /* another sealer has another salt */
 	assert_memory_not_equal(one + 24, two + 24, 16);
-	assert_int_equal(seal_box(p.a, NULL, 0, NULL, (2u << 30), one), -EMSGSIZE);
+	assert_int_equal(seal_record(p.a, NULL, 0, NULL, (2u << 30), one), -EMSGSIZE);
 	pair_done(&p);
 }
 
@@ -128,7 +128,7 @@ static bool same_key(struct seal_key *a, struct seal_key *b)
 
 	assert_int_equal(sealer_new(a, &sa, NULL), 0);
 	assert_int_equal(sealer_new(b, &sb, NULL), 0);
-	assert_int_equal(seal_box(sa, NULL, 0, "12345678", 8, box), 0);
+	assert_int_equal(seal_record(sa, NULL, 0, "12345678", 8, box), 0);
 	same = seal_open(sb, NULL, 0, box, sizeof box, back) == 0;
 	sealer_free(sa);
 	sealer_free(sb);

@@ -160,7 +160,7 @@ static int with_a_low_limit(void)
 	uint8_t *p, *small, *beyond;
 
 	lower_limit(256 << 10);
-	secret_loose_tell(tell);
+	secret_unlocked_report(tell);
 	small = secret_new(100);
 	if (told || secret_loose())
 		return 1; /* that much was permitted */

@@ -47,7 +47,7 @@ static void offsets_are_libcs(void **state)
 		for (int64_t at = -1500000000; at < 5000000000; at += 86400 * 5 + 3607) {
 			struct zone_span s;
 
-			zone_look(z, at, &s);
+			zone_lookup(z, at, &s);
 			assert_true(s.since <= at && at < s.until);
 			if (s.offset != libc_offset(at))
 				fail_msg("%s at %lld: %d, libc %ld", names[i], (long long)at,
@@ -100,8 +100,8 @@ static void damaged_files(void **state)
 
 		bytes[i] ^= 0xff;
 		if (zone_parse(bytes, n, &z) == 0) {
-			zone_look(z, 1700000000, &s);
-			zone_look(z, 7700000000, &s);
+			zone_lookup(z, 1700000000, &s);
+			zone_lookup(z, 7700000000, &s);
 			zone_free(z);
 		}
 		bytes[i] = was;

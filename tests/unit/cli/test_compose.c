@@ -445,7 +445,7 @@ static void what_asks_for_nothing_is_taken(void **state)
 		"ports: [{target: 80, host_ip: 0.0.0.0}]",
 		"volumes: [{type: bind, source: /a, target: /b, bind: {selinux: z}}]",
 	};
-	static const char *const wishes[] = {
+	static const char *const requests[] = {
 		"userns_mode: keep-id", "privileged: true",
 		"devices: [/dev/fuse]", "pid: host",
 		"mem_limit: 1g",        "volumes: ['a:/b:fast']",
@@ -463,10 +463,10 @@ static void what_asks_for_nothing_is_taken(void **state)
 		assert_int_equal(m.p.warnings.n, 0);
 		unmake(&m);
 	}
-	for (size_t i = 0; i < ARRAY_LEN(wishes); i++) {
+	for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
 		auto_free char *file = xasprintf("services:\n  a:\n    image: i\n    %s\n"
 						 "volumes: {a: {}}\n",
-						 wishes[i]);
+						 requests[i]);
 
 		refuses(file, "c.yml:4:");
 	}

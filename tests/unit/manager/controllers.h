@@ -16,7 +16,7 @@
 #include "manager/controller/measures.h"
 #include "manager/rules/service_spec.h"
 
-enum which_core {
+enum which_controller {
 	STICKY,
 	REPLICATED,
 	REBALANCE,
@@ -31,18 +31,18 @@ enum which_core {
 	ENFORCER,
 	REAPER,
 	AUTOSCALE,
-	SERVICE_CORES, /* those before it deal with services */
-	REMOVED = SERVICE_CORES,
+	SERVICE_CONTROLLERS, /* those before it deal with services */
+	REMOVED = SERVICE_CONTROLLERS,
 	KEYS,
-	CORES
+	CONTROLLERS
 };
 
 #define GIB (1LL << 30)
 #define CPU NS_PER_SEC
 
-struct cores {
+struct controllers {
 	struct store *store;
-	struct core *core[CORES];
+	struct controller *controller[CONTROLLERS];
 	struct measures measures; /* the leader's */
 	struct store_watch watch;
 	int64_t now;
@@ -55,10 +55,10 @@ struct cores {
 	bool ticks;              /* each batch comes a moment after the one before */
 	bool many_leaders;       /* each batch of a core is followed by a new leader */
 	/* What the agents do next: a state, by default RUNNING, and a job's then COMPLETE. */
-	enum task_state (*fate)(struct cores *c, const struct task *t);
+	enum task_state (*fate)(struct controllers *c, const struct task *t);
 };
 
-static inline uint64_t cores_random(struct cores *c, uint64_t below)
+static inline uint64_t controllers_random(struct controllers *c, uint64_t below)
 {
 	c->random ^= c->random << 13;
 	c->random ^= c->random >> 7;
@@ -66,9 +66,9 @@ static inline uint64_t cores_random(struct cores *c, uint64_t below)
 	return c->random % below;
 }
 
-static inline void cores_new_id(void *arg, char ret[ID_CLUSTER_LEN + 1])
+static inline void controllers_new_id(void *arg, char ret[ID_CLUSTER_LEN + 1])
 {
-	struct cores *c = arg;
+	struct controllers *c = arg;
 
 	/* The order of ids says nothing about the order of creation. */
 	(void)snprintf(ret, ID_CLUSTER_LEN + 1, "%05" PRIx64 "%020" PRIu64,
@@ -78,50 +78,53 @@ static inline void cores_new_id(void *arg, char ret[ID_CLUSTER_LEN + 1])
 
 /* The cluster */
 
-static inline void cores_changed(void *arg, const struct object *old, const struct object *new)
+static inline void controllers_changed(void *arg, const struct object *old,
+				       const struct object *new)
 {
-	struct cores *c = arg;
+	struct controllers *c = arg;
 
 	if ((new ? new : old)->kind == KIND_TASK)
 		check_task(c->store, (const struct task *)old, (const struct task *)new);
 	if ((new ? new : old)->kind == KIND_SERVICE)
 		check_service((const struct service *)old, (const struct service *)new);
-	for (int i = 0; i < CORES; i++)
-		core_event(c->core[i], c->store, old, new);
+	for (int i = 0; i < CONTROLLERS; i++)
+		controller_event(c->controller[i], c->store, old, new);
 }
 
-static inline void cores_reset(struct cores *c)
+static inline void controllers_reset(struct controllers *c)
 {
-	for (int i = 0; i < CORES; i++)
-		core_reset(c->core[i], c->store);
+	for (int i = 0; i < CONTROLLERS; i++)
+		controller_reset(c->controller[i], c->store);
 }
 
-static inline struct cores *cores_new(uint64_t seed)
+static inline struct controllers *controllers_new(uint64_t seed)
 {
-	struct core *(*const makers[CORES])(void) = {
-		core_sticky_new,  core_replicated_new, core_rebalance_new, core_global_new,
-		core_job_new,     core_update_new,     core_cron_new,      core_restart_new,
-		core_depends_new, core_allocator_new,  core_scheduler_new, core_enforcer_new,
-		core_reaper_new,  core_autoscale_new,  core_removed_new,   core_keys_new,
+	struct controller *(*const makers[CONTROLLERS])(void) = {
+		controller_sticky_new,    controller_replicated_new, controller_rebalance_new,
+		controller_global_new,    controller_job_new,        controller_update_new,
+		controller_cron_new,      controller_restart_new,    controller_depends_new,
+		controller_allocator_new, controller_scheduler_new,  controller_enforcer_new,
+		controller_reaper_new,    controller_autoscale_new,  controller_removed_new,
+		controller_keys_new,
 	};
-	struct cores *c = xcalloc(1, sizeof *c);
+	struct controllers *c = xcalloc(1, sizeof *c);
 
 	c->store = store_new();
 	c->random = seed * 0x9e3779b97f4a7c15u + 1;
 	c->now = 1700000000 * NS_PER_SEC;
-	for (int i = 0; i < CORES; i++)
-		c->core[i] = makers[i]();
-	c->watch.changed = cores_changed;
+	for (int i = 0; i < CONTROLLERS; i++)
+		c->controller[i] = makers[i]();
+	c->watch.changed = controllers_changed;
 	c->watch.arg = c;
 	store_watch_add(c->store, &c->watch);
-	cores_reset(c);
+	controllers_reset(c);
 	return c;
 }
 
-static inline void cores_free(struct cores *c)
+static inline void controllers_free(struct controllers *c)
 {
-	for (int i = 0; i < CORES; i++)
-		core_free(c->core[i]);
+	for (int i = 0; i < CONTROLLERS; i++)
+		controller_free(c->controller[i]);
 	measures_clear(&c->measures);
 	store_watch_remove(c->store, &c->watch);
 	store_free(c->store);
@@ -129,7 +132,7 @@ static inline void cores_free(struct cores *c)
 }
 
 /* Applies and empties the batch. */
-static inline void cores_apply(struct cores *c, struct changes *batch)
+static inline void controllers_apply(struct controllers *c, struct changes *batch)
 {
 	struct store_result r;
 
@@ -144,49 +147,50 @@ static inline void cores_apply(struct cores *c, struct changes *batch)
 }
 
 /* One step of one core; true when it changed something. */
-static inline bool cores_step(struct cores *c, enum which_core which, int64_t *ret_wish)
+static inline bool controllers_step(struct controllers *c, enum which_controller which,
+				    int64_t *ret_wish)
 {
 	struct changes batch;
-	struct core_step step = {.store = c->store,
-				 .now_ns = c->now,
-				 .new_id = cores_new_id,
-				 .new_id_arg = c,
-				 .measures = &c->measures,
-				 .out = &batch};
-	int64_t wish;
+	struct controller_step step = {.store = c->store,
+				       .now_ns = c->now,
+				       .new_id = controllers_new_id,
+				       .new_id_arg = c,
+				       .measures = &c->measures,
+				       .out = &batch};
+	int64_t request;
 
 	changes_init(&batch);
-	wish = c->core[which]->class->step(c->core[which], &step);
+	request = c->controller[which]->class->step(c->controller[which], &step);
 	if (ret_wish)
-		*ret_wish = wish;
+		*ret_wish = request;
 	if (!batch.n) {
 		changes_done(&batch);
 		return false;
 	}
 	c->batches++;
 	c->changes += batch.n;
-	c->speaker = c->core[which]->class->name;
-	cores_apply(c, &batch);
+	c->speaker = c->controller[which]->class->name;
+	controllers_apply(c, &batch);
 	c->speaker = NULL;
 	check_updates(c->store);
 	check_moves(c->store);
 	if (c->many_leaders)
-		cores_reset(c);
+		controllers_reset(c);
 	return true;
 }
 
 /* Steps all cores until none has anything to say; returns when one wants to be asked again. */
-static inline int64_t cores_settle(struct cores *c)
+static inline int64_t controllers_settle(struct controllers *c)
 {
-	int64_t next, wish;
+	int64_t next, request;
 	bool any;
 
 	for (int rounds = 0; rounds < 100000; rounds++) {
-		next = CORE_IDLE;
+		next = CONTROLLER_IDLE;
 		any = false;
-		for (int i = 0; i < CORES; i++) {
-			any |= cores_step(c, (enum which_core)i, &wish);
-			next = MIN_OF(next, wish);
+		for (int i = 0; i < CONTROLLERS; i++) {
+			any |= controllers_step(c, (enum which_controller)i, &request);
+			next = MIN_OF(next, request);
 		}
 		if (!any && next > c->now)
 			return next;
@@ -197,7 +201,7 @@ static inline int64_t cores_settle(struct cores *c)
 
 /* Writes as the control API makes them */
 
-static inline void node_add(struct cores *c, const char *id, int64_t cpus, int64_t memory)
+static inline void node_add(struct controllers *c, const char *id, int64_t cpus, int64_t memory)
 {
 	struct node *n = object_new(KIND_NODE, id, c->now);
 	struct changes batch;
@@ -208,11 +212,11 @@ static inline void node_add(struct cores *c, const char *id, int64_t cpus, int64
 	n->description.resources.nano_cpus = cpus;
 	n->description.resources.memory = memory;
 	changes_create(&batch, &n->o);
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 }
 
-/* A copy to change; give it to cores_update(). */
-static inline void *cores_edit(struct cores *c, enum object_kind kind, const char *id)
+/* A copy to change; give it to controllers_update(). */
+static inline void *controllers_edit(struct controllers *c, enum object_kind kind, const char *id)
 {
 	const struct object *o = store_get(c->store, kind, id);
 
@@ -220,43 +224,45 @@ static inline void *cores_edit(struct cores *c, enum object_kind kind, const cha
 	return object_clone(o);
 }
 
-static inline void cores_update(struct cores *c, void *object)
+static inline void controllers_update(struct controllers *c, void *object)
 {
 	struct object *o = object;
 	struct changes batch;
 
 	changes_init(&batch);
 	changes_update(&batch, store_get(c->store, o->kind, o->id), o, c->now);
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 }
 
-static inline void cores_delete(struct cores *c, enum object_kind kind, const char *id)
+static inline void controllers_delete(struct controllers *c, enum object_kind kind, const char *id)
 {
 	struct changes batch;
 
 	changes_init(&batch);
 	changes_delete(&batch, store_get(c->store, kind, id));
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 }
 
-static inline void node_state(struct cores *c, const char *id, enum node_state state)
+static inline void node_state(struct controllers *c, const char *id, enum node_state state)
 {
-	struct node *n = cores_edit(c, KIND_NODE, id);
+	struct node *n = controllers_edit(c, KIND_NODE, id);
 
 	n->status.state = state;
-	cores_update(c, n);
+	controllers_update(c, n);
 }
 
-static inline void node_availability(struct cores *c, const char *id, enum node_availability a)
+static inline void node_availability(struct controllers *c, const char *id,
+				     enum node_availability a)
 {
-	struct node *n = cores_edit(c, KIND_NODE, id);
+	struct node *n = controllers_edit(c, KIND_NODE, id);
 
 	n->spec.availability = a;
-	cores_update(c, n);
+	controllers_update(c, n);
 }
 
 /* A service to be filled in further and given to service_add(). */
-static inline struct service *service_make(struct cores *c, const char *name, uint64_t replicas)
+static inline struct service *service_make(struct controllers *c, const char *name,
+					   uint64_t replicas)
 {
 	struct service *s = object_new(KIND_SERVICE, name, c->now);
 
@@ -266,7 +272,7 @@ static inline struct service *service_make(struct cores *c, const char *name, ui
 	return s;
 }
 
-static inline struct service *service_global_make(struct cores *c, const char *name)
+static inline struct service *service_global_make(struct controllers *c, const char *name)
 {
 	struct service *s = object_new(KIND_SERVICE, name, c->now);
 
@@ -276,7 +282,7 @@ static inline struct service *service_global_make(struct cores *c, const char *n
 }
 
 /* A global job when it has nothing to complete. */
-static inline struct service *service_job_make(struct cores *c, const char *name,
+static inline struct service *service_job_make(struct controllers *c, const char *name,
 					       uint64_t concurrent, uint64_t total)
 {
 	struct service *s = object_new(KIND_SERVICE, name, c->now);
@@ -357,7 +363,7 @@ static inline struct port_config *service_publish(struct service *s, uint32_t ta
 	return p;
 }
 
-static inline void service_add(struct cores *c, struct service *s)
+static inline void service_add(struct controllers *c, struct service *s)
 {
 	struct changes batch;
 
@@ -368,11 +374,11 @@ static inline void service_add(struct cores *c, struct service *s)
 	s->spec_version = s->template_version = c->versions;
 	changes_create(&batch, &s->o);
 	changes_create(&batch, service_template_make(s, c->now));
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 }
 
 /* A changed copy of a service: its specification becomes the service's. */
-static inline void service_change(struct cores *c, struct service *s)
+static inline void service_change(struct controllers *c, struct service *s)
 {
 	const struct service *old = store_service(c->store, s->o.id);
 	struct service *new = object_clone(&old->o);
@@ -382,13 +388,13 @@ static inline void service_change(struct cores *c, struct service *s)
 	service_spec_change(new, &s->spec, c->store, c->now, &batch);
 	changes_update(&batch, &old->o, &new->o, c->now);
 	object_free(&s->o);
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 }
 
 /* As `rollback=previous` does. */
-static inline void service_roll_back(struct cores *c, const char *id)
+static inline void service_roll_back(struct controllers *c, const char *id)
 {
-	struct service *s = cores_edit(c, KIND_SERVICE, id);
+	struct service *s = controllers_edit(c, KIND_SERVICE, id);
 	const struct service *old = store_service(c->store, id);
 	struct changes batch;
 
@@ -399,54 +405,55 @@ static inline void service_roll_back(struct cores *c, const char *id)
 		s->update_status->state = UPDATE_ROLLBACK_STARTED;
 	}
 	changes_update(&batch, &old->o, &s->o, c->now);
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 }
 
 /* As POST /services/{id}/rebalance does. */
-static inline void service_rebalance(struct cores *c, const char *id)
+static inline void service_rebalance(struct controllers *c, const char *id)
 {
-	struct service *s = cores_edit(c, KIND_SERVICE, id);
+	struct service *s = controllers_edit(c, KIND_SERVICE, id);
 	uint64_t number = s->rebalance ? s->rebalance->number : 0;
 
 	table_free(&rebalance_status_table, s->rebalance);
 	s->rebalance = xcalloc(1, sizeof *s->rebalance);
 	s->rebalance->number = number + 1;
 	s->rebalance->message = xstrdup("");
-	cores_update(c, s);
+	controllers_update(c, s);
 }
 
-static inline void service_simple(struct cores *c, const char *name, uint64_t replicas)
+static inline void service_simple(struct controllers *c, const char *name, uint64_t replicas)
 {
 	service_add(c, service_make(c, name, replicas));
 }
 
-static inline void service_scale(struct cores *c, const char *id, uint64_t replicas)
+static inline void service_scale(struct controllers *c, const char *id, uint64_t replicas)
 {
-	struct service *s = cores_edit(c, KIND_SERVICE, id);
+	struct service *s = controllers_edit(c, KIND_SERVICE, id);
 
 	*s->spec.mode.replicated->replicas = replicas;
 	service_change(c, s);
 }
 
 /* Any change of the task spec. */
-static inline void service_force(struct cores *c, const char *id)
+static inline void service_force(struct controllers *c, const char *id)
 {
-	struct service *s = cores_edit(c, KIND_SERVICE, id);
+	struct service *s = controllers_edit(c, KIND_SERVICE, id);
 
 	s->spec.task.force_update++;
 	service_change(c, s);
 }
 
-static inline void service_remove(struct cores *c, const char *id)
+static inline void service_remove(struct controllers *c, const char *id)
 {
-	struct service *s = cores_edit(c, KIND_SERVICE, id);
+	struct service *s = controllers_edit(c, KIND_SERVICE, id);
 
 	s->pending_delete = true;
 	str_set(&s->spec.name, id);
-	cores_update(c, s);
+	controllers_update(c, s);
 }
 
-static inline struct network *network_make(struct cores *c, const char *id, const char *subnet)
+static inline struct network *network_make(struct controllers *c, const char *id,
+					   const char *subnet)
 {
 	struct network *n = object_new(KIND_NETWORK, id, c->now);
 
@@ -458,19 +465,19 @@ static inline struct network *network_make(struct cores *c, const char *id, cons
 	return n;
 }
 
-static inline void network_add(struct cores *c, const char *id, const char *subnet)
+static inline void network_add(struct controllers *c, const char *id, const char *subnet)
 {
 	struct network *n = network_make(c, id, subnet);
 	struct changes batch;
 
 	changes_init(&batch);
 	changes_create(&batch, &n->o);
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 }
 
 /* Agents */
 
-static inline void task_report(struct cores *c, const struct task *t, enum task_state state)
+static inline void task_report(struct controllers *c, const struct task *t, enum task_state state)
 {
 	struct task *new;
 
@@ -480,11 +487,11 @@ static inline void task_report(struct cores *c, const struct task *t, enum task_
 	new->status.state = state;
 	if (task_state_final(state))
 		new->ended = c->now;
-	cores_update(c, new);
+	controllers_update(c, new);
 }
 
 /* What the agent of its node makes of the task next; false when nothing. */
-static inline bool agent_task(struct cores *c, const struct task *t)
+static inline bool agent_task(struct controllers *c, const struct task *t)
 {
 	enum task_state state = t->status.state;
 
@@ -495,7 +502,7 @@ static inline bool agent_task(struct cores *c, const struct task *t)
 		struct task *new = object_clone(&t->o);
 
 		new->evicted = false;
-		cores_update(c, new);
+		controllers_update(c, new);
 		return true;
 	}
 	if (state < TASK_ASSIGNED || state > TASK_RUNNING)
@@ -515,7 +522,7 @@ static inline bool agent_task(struct cores *c, const struct task *t)
 }
 
 /* Every agent reports once; how many tasks moved. */
-static inline size_t agents_run(struct cores *c)
+static inline size_t agents_run(struct controllers *c)
 {
 	struct strs ids = {0};
 	const struct task *t;
@@ -534,31 +541,31 @@ static inline size_t agents_run(struct cores *c)
 }
 
 /* Lets cores and agents work until nothing moves but by time. Returns the next wish. */
-static inline int64_t cores_quiet(struct cores *c)
+static inline int64_t controllers_quiet(struct controllers *c)
 {
 	int64_t next;
 
 	do
-		next = cores_settle(c);
+		next = controllers_settle(c);
 	while (agents_run(c));
 	check_unique_all(c->store);
 	return next;
 }
 
 /* Lets `span_ns` pass, with everything that happens in it. */
-static inline void cores_pass(struct cores *c, int64_t span_ns)
+static inline void controllers_pass(struct controllers *c, int64_t span_ns)
 {
 	int64_t end = c->now + span_ns, next;
 
-	while ((next = cores_quiet(c)) <= end)
+	while ((next = controllers_quiet(c)) <= end)
 		c->now = MAX_OF(c->now, next);
 	c->now = MAX_OF(c->now, end);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 }
 
 /* Looking */
 
-static inline size_t tasks_count(const struct cores *c, const char *service,
+static inline size_t tasks_count(const struct controllers *c, const char *service,
 				 bool (*is)(const struct task *t))
 {
 	const struct task *t;
@@ -582,7 +589,8 @@ static inline bool is_running(const struct task *t)
 }
 
 /* The wanted task of a slot, or NULL. */
-static inline const struct task *task_in(const struct cores *c, const char *service, uint64_t slot)
+static inline const struct task *task_in(const struct controllers *c, const char *service,
+					 uint64_t slot)
 {
 	const struct task *t;
 	struct store_walk w;

@@ -68,13 +68,13 @@ static void one_target(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		const struct judge_case *c = &cases[i];
 		struct autoscale a = {.min = c->min, .max = c->max, .tolerance = c->tolerance};
-		struct autoscale_look l = {.replicas = c->replicas};
+		struct autoscale_evaluate l = {.replicas = c->replicas};
 		struct autoscale_verdict v;
 
 		for (int kind = 0; kind < AUTOSCALE_KINDS; kind++) {
 			a.target[kind] = c->target;
 			l.tally[kind] = c->t;
-			autoscale_judge(&a, &l, &v);
+			autoscale_assess(&a, &l, &v);
 			if (v.wanted != c->wanted || v.blind != c->blind)
 				fail_msg("%s: %d, %d", c->what, (int)v.wanted, v.blind);
 			a.target[kind] = 0;
@@ -85,20 +85,20 @@ static void one_target(void **state)
 static void several_targets(void **state)
 {
 	struct autoscale a = {.min = 1, .max = 9, .target = {50, 100, 0}};
-	struct autoscale_look l = {.replicas = 3, .tally = {{30, 3, 0, 0}, {600, 3, 0, 0}}};
+	struct autoscale_evaluate l = {.replicas = 3, .tally = {{30, 3, 0, 0}, {600, 3, 0, 0}}};
 	struct autoscale_verdict v;
 
-	autoscale_judge(&a, &l, &v); /* the most that any asks for */
+	autoscale_assess(&a, &l, &v); /* the most that any asks for */
 	assert_true(v.wanted == 6 && v.by == AUTOSCALE_MEMORY && !v.blind);
 	l.tally[AUTOSCALE_MEMORY] = (struct autoscale_tally){150, 3, 0, 0};
-	autoscale_judge(&a, &l, &v);
+	autoscale_assess(&a, &l, &v);
 	assert_true(v.wanted == 2 && v.by == AUTOSCALE_MEMORY && !v.blind);
 	/* One of them is not known: the other may raise the number, and not lower it. */
 	l.tally[AUTOSCALE_MEMORY] = (struct autoscale_tally){0, 0, 0, 3};
-	autoscale_judge(&a, &l, &v);
+	autoscale_assess(&a, &l, &v);
 	assert_true(v.wanted == 3 && v.blind);
 	l.tally[AUTOSCALE_CPU].sum = 400;
-	autoscale_judge(&a, &l, &v);
+	autoscale_assess(&a, &l, &v);
 	assert_true(v.wanted == 7 && v.by == AUTOSCALE_CPU);
 }
 
@@ -121,7 +121,7 @@ static void windows(void **state)
 	autoscale_window_add(&w, 60 * S, 10 * S, 3);
 	autoscale_window_add(&w, 60 * S, 20 * S, 4);
 	assert_int_equal(autoscale_window_bound(&w), 5);
-	assert_int_equal(w.wishes.n, 2); /* 3 was outdone */
+	assert_int_equal(w.requests.n, 2); /* 3 was outdone */
 	assert_int_equal(autoscale_window_until(&w, 60 * S, 5), 60 * S);
 	assert_int_equal(autoscale_window_until(&w, 60 * S, 4), 80 * S);
 	assert_int_equal(autoscale_window_until(&w, 60 * S, 6), 0);
@@ -150,9 +150,9 @@ static void windows_are_bounded(void **state)
 
 	for (uint64_t i = 0; i < 5000; i++) {
 		autoscale_window_add(&w, span, (int64_t)i * period, LIMIT_REPLICAS - i);
-		assert_in_range(w.wishes.n, 1, span / period + 1);
+		assert_in_range(w.requests.n, 1, span / period + 1);
 	}
-	assert_int_equal(w.wishes.n, span / period + 1);
+	assert_int_equal(w.requests.n, span / period + 1);
 	autoscale_window_clear(&w);
 }
 

@@ -4,15 +4,16 @@
 #include "unit/manager/control_rig.h"
 #include "base/limits/network.h"
 
-static int wish(struct store *s, const char *node, const char *network, unsigned n)
+static int request(struct store *s, const char *node, const char *network, unsigned n)
 {
 	struct control_request r = {.op = CONTROL_NODE_LEASES, .id = xstrdup(node)};
 	int rc;
 
 	for (unsigned i = 0; i < n; i++)
-		*LIST_ADD(&r.wishes.all) = (struct lease_wish){.endpoint = xasprintf("%064u", i),
-							       .network = xstrdup(network),
-							       .name = xstrdup("single")};
+		*LIST_ADD(&r.requests.all) =
+			(struct lease_request){.endpoint = xasprintf("%064u", i),
+					       .network = xstrdup(network),
+					       .name = xstrdup("single")};
 	rc = ask(s, &r, NULL);
 	table_done(&control_request_table, &r);
 	return rc;
@@ -49,19 +50,19 @@ static const struct lease *lease_first(const struct store *s, const char *node)
 static void a_node_changes_its_own_within_bounds(void **state)
 {
 	struct store *s = with_overlay(FEATURE_NETWORKING);
-	auto_free char *long_name = xasprintf("%0*d", LIMIT_LEASE_WISH, 0);
+	auto_free char *long_name = xasprintf("%0*d", LIMIT_LEASE_REQUEST, 0);
 	uint64_t version;
 
-	assert_int_equal(wish(s, "stranger", "over", 1), -ENOENT);
-	assert_int_equal(wish(s, "other", long_name, 1), -EINVAL);
-	assert_int_equal(wish(s, "other", "over", LIMIT_NODE_LEASES + 1), -EINVAL);
-	assert_ok(wish(s, "other", "over", LIMIT_NODE_LEASES), &last);
-	assert_ok(wish(s, "self", "over", 1), &last);
+	assert_int_equal(request(s, "stranger", "over", 1), -ENOENT);
+	assert_int_equal(request(s, "other", long_name, 1), -EINVAL);
+	assert_int_equal(request(s, "other", "over", LIMIT_NODE_LEASES + 1), -EINVAL);
+	assert_ok(request(s, "other", "over", LIMIT_NODE_LEASES), &last);
+	assert_ok(request(s, "self", "over", 1), &last);
 	assert_int_equal(store_count(s, KIND_LEASE), LIMIT_NODE_LEASES + 1);
 	version = store_version(s);
-	assert_ok(wish(s, "self", "over", 1), &last);
+	assert_ok(request(s, "self", "over", 1), &last);
 	assert_int_equal(store_version(s), version);
-	assert_ok(wish(s, "other", "over", 0), &last);
+	assert_ok(request(s, "other", "over", 0), &last);
 	assert_null(lease_first(s, "other"));
 	assert_string_equal(lease_first(s, "self")->network, "network");
 	store_free(s);
@@ -71,13 +72,13 @@ static void only_a_grant_needs_the_feature_level(void **state)
 {
 	struct store *s = with_overlay(FEATURE_NETWORKING - 1);
 
-	assert_ok(wish(s, "other", "over", 1), &last);
+	assert_ok(request(s, "other", "over", 1), &last);
 	assert_non_null(strstr(lease_first(s, "other")->message, "upgrade all managers"));
 	store_free(s);
 	s = with_overlay(FEATURE_NETWORKING);
-	assert_ok(wish(s, "other", "misspelt", 1), &last);
+	assert_ok(request(s, "other", "misspelt", 1), &last);
 	assert_true(store_cluster(s)->feature_level < FEATURE_NETWORKING);
-	assert_ok(wish(s, "self", "over", 1), &last);
+	assert_ok(request(s, "self", "over", 1), &last);
 	assert_int_equal(store_cluster(s)->feature_level, FEATURE_NETWORKING);
 	store_free(s);
 }

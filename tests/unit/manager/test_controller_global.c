@@ -4,9 +4,9 @@
  */
 #include "unit/manager/controllers.h"
 
-static struct cores *three_nodes(void)
+static struct controllers *three_nodes(void)
 {
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 
 	node_add(c, "n1", 4 * CPU, 8 * GIB);
 	node_add(c, "n2", 4 * CPU, 8 * GIB);
@@ -15,7 +15,8 @@ static struct cores *three_nodes(void)
 }
 
 /* The wanted task of the node, or NULL. */
-static const struct task *task_on(const struct cores *c, const char *service, const char *node)
+static const struct task *task_on(const struct controllers *c, const char *service,
+				  const char *node)
 {
 	const struct task *t;
 	struct store_walk w;
@@ -27,178 +28,178 @@ static const struct task *task_on(const struct cores *c, const char *service, co
 	return NULL;
 }
 
-static void node_zone(struct cores *c, const char *id, const char *zone)
+static void node_zone(struct controllers *c, const char *id, const char *zone)
 {
-	struct node *n = cores_edit(c, KIND_NODE, id);
+	struct node *n = controllers_edit(c, KIND_NODE, id);
 
 	strmap_set(&n->spec.labels, "zone", zone);
-	cores_update(c, n);
+	controllers_update(c, n);
 }
 
 static void each_node_has_one(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 
 	service_add(c, service_global_make(c, "agent"));
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_running(c, "agent", 3);
 	assert_int_equal(task_on(c, "agent", "n2")->slot, 0);
 	assert_true(task_on(c, "agent", "n2")->global);
 	node_add(c, "n4", CPU, GIB);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_running(c, "agent", 4);
-	cores_reset(c);
-	cores_pass(c, NS_PER_SEC);
+	controllers_reset(c);
+	controllers_pass(c, NS_PER_SEC);
 	assert_int_equal(tasks_count(c, "agent", is_any), 4);
-	assert_true(cores_settle(c) == CORE_IDLE);
-	cores_free(c);
+	assert_true(controllers_settle(c) == CONTROLLER_IDLE);
+	controllers_free(c);
 }
 
 static void drained_and_down_nodes_do_without(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 
 	service_add(c, service_global_make(c, "agent"));
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	node_availability(c, "n1", AVAILABILITY_DRAIN);
 	node_state(c, "n2", NODE_DOWN);
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "agent", 1);
 	assert_null(task_on(c, "agent", "n1"));
-	cores_reset(c);
-	cores_pass(c, 3600 * NS_PER_SEC);
+	controllers_reset(c);
+	controllers_pass(c, 3600 * NS_PER_SEC);
 	assert_running(c, "agent", 1);
 	node_availability(c, "n1", AVAILABILITY_ACTIVE);
 	node_state(c, "n2", NODE_READY);
-	cores_pass(c, 61 * NS_PER_SEC);
+	controllers_pass(c, 61 * NS_PER_SEC);
 	assert_running(c, "agent", 3);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void what_fails_on_a_drained_node_is_back_after_it(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 
 	service_add(c, service_global_make(c, "agent"));
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	node_availability(c, "n1", AVAILABILITY_DRAIN);
 	task_report(c, task_on(c, "agent", "n1"), TASK_FAILED);
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_running(c, "agent", 2);
 	node_availability(c, "n1", AVAILABILITY_ACTIVE);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_running(c, "agent", 3);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void a_paused_node_keeps_what_it_has(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 
 	service_add(c, service_global_make(c, "agent"));
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	node_availability(c, "n1", AVAILABILITY_PAUSE);
 	service_add(c, service_global_make(c, "later"));
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "agent", 3);
 	assert_running(c, "later", 2);
 	assert_int_equal(tasks_count(c, "later", is_any), 2);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void labels_move_it(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	struct service *s = service_global_make(c, "agent");
 
 	node_zone(c, "n1", "east");
 	service_constrain(s, "node.labels.zone == east");
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_running(c, "agent", 1);
 	node_zone(c, "n2", "east");
 	node_zone(c, "n1", "west");
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "agent", 1);
 	assert_non_null(task_on(c, "agent", "n2"));
 	node_zone(c, "n1", "east");
-	cores_pass(c, 10 * NS_PER_SEC);
+	controllers_pass(c, 10 * NS_PER_SEC);
 	assert_running(c, "agent", 2);
-	s = cores_edit(c, KIND_SERVICE, "agent");
+	s = controllers_edit(c, KIND_SERVICE, "agent");
 	service_constrain(s, "node.labels.zone != east");
 	service_change(c, s);
-	cores_pass(c, 10 * NS_PER_SEC);
+	controllers_pass(c, 10 * NS_PER_SEC);
 	assert_running(c, "agent", 1);
 	assert_non_null(task_on(c, "agent", "n3"));
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void platforms_decide_too(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	struct service *s = service_global_make(c, "agent");
-	struct node *n = cores_edit(c, KIND_NODE, "n3");
+	struct node *n = controllers_edit(c, KIND_NODE, "n3");
 
 	str_set(&n->description.platform.architecture, "aarch64");
-	cores_update(c, n);
+	controllers_update(c, n);
 	service_constrain(s, "node.role == worker");
 	LIST_ADD(&s->spec.task.placement->platforms)->architecture = xstrdup("arm64");
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_int_equal(tasks_count(c, "agent", is_any), 1);
 	assert_non_null(task_on(c, "agent", "n3"));
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void without_room_it_waits_and_says_why(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	struct service *s = service_global_make(c, "agent");
 	struct node *n;
 
 	service_reserve(s, 5 * CPU, 0);
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_running(c, "agent", 0);
 	assert_int_equal(task_on(c, "agent", "n1")->status.state, TASK_PENDING);
 	assert_string_equal(task_on(c, "agent", "n1")->status.err,
 			    "no suitable node (insufficient resources on 1 node)");
-	n = cores_edit(c, KIND_NODE, "n1");
+	n = controllers_edit(c, KIND_NODE, "n1");
 	n->description.resources.nano_cpus = 8 * CPU;
-	cores_update(c, n);
-	cores_pass(c, NS_PER_SEC);
+	controllers_update(c, n);
+	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "agent", 1);
-	cores_free(c);
+	controllers_free(c);
 }
 
-static enum task_state always_fails(struct cores *c, const struct task *t)
+static enum task_state always_fails(struct controllers *c, const struct task *t)
 {
 	return t->desired == TASK_READY ? TASK_READY : TASK_FAILED;
 }
 
 static void restarts_follow_the_policy(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	struct service *s = service_global_make(c, "agent");
 
 	service_restart(s, RESTART_ON_FAILURE, NS_PER_SEC, 2, 0);
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	task_report(c, task_on(c, "agent", "n1"), TASK_COMPLETE);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	for (int i = 0; i < 3; i++) {
 		assert_non_null(task_on(c, "agent", "n2"));
 		task_report(c, task_on(c, "agent", "n2"), TASK_FAILED);
-		cores_pass(c, 2 * NS_PER_SEC);
+		controllers_pass(c, 2 * NS_PER_SEC);
 	}
 	assert_running(c, "agent", 1);
-	cores_reset(c);
-	cores_pass(c, 3600 * NS_PER_SEC);
+	controllers_reset(c);
+	controllers_pass(c, 3600 * NS_PER_SEC);
 	assert_running(c, "agent", 1);
 	service_force(c, "agent"); /* another template: all run again */
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_running(c, "agent", 3);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static bool is_first_version(const struct task *t)
@@ -208,140 +209,140 @@ static bool is_first_version(const struct task *t)
 
 static void an_update_takes_one_node_at_a_time(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 
 	service_add(c, service_global_make(c, "agent"));
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	service_force(c, "agent");
 	for (size_t left = 3; left > 0; left--) {
-		(void)cores_settle(c);
+		(void)controllers_settle(c);
 		assert_int_equal(tasks_count(c, "agent", is_first_version), left - 1);
 		assert_running(c, "agent", 2);
-		cores_reset(c);
+		controllers_reset(c);
 		while (tasks_count(c, "agent", is_running) < 3) {
 			assert_true(agents_run(c) > 0);
-			for (int i = RESTART; i < CORES; i++)
-				(void)cores_step(c, (enum which_core)i, NULL);
+			for (int i = RESTART; i < CONTROLLERS; i++)
+				(void)controllers_step(c, (enum which_controller)i, NULL);
 		}
 	}
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_running(c, "agent", 3);
 	assert_int_equal(tasks_count(c, "agent", is_first_version), 0);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void a_paused_node_is_updated_when_it_is_back(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 
 	service_add(c, service_global_make(c, "agent"));
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	node_availability(c, "n2", AVAILABILITY_PAUSE);
 	service_force(c, "agent");
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_running(c, "agent", 3);
 	assert_int_equal(tasks_count(c, "agent", is_first_version), 1);
 	node_availability(c, "n2", AVAILABILITY_ACTIVE);
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_running(c, "agent", 3);
 	assert_int_equal(tasks_count(c, "agent", is_first_version), 0);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void nothing_is_left_of_what_is_removed(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 
 	service_add(c, service_global_make(c, "agent"));
 	service_add(c, service_global_make(c, "other"));
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	node_state(c, "n1", NODE_DOWN);
-	(void)cores_quiet(c);
-	cores_delete(c, KIND_NODE, "n1");
-	cores_pass(c, NS_PER_SEC);
+	(void)controllers_quiet(c);
+	controllers_delete(c, KIND_NODE, "n1");
+	controllers_pass(c, NS_PER_SEC);
 	assert_int_equal(tasks_count(c, "agent", is_any), 2);
 	service_remove(c, "agent");
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	assert_int_equal(tasks_count(c, "agent", is_any), 0);
 	assert_null(store_service(c->store, "agent"));
 	assert_running(c, "other", 2);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void history_is_kept_by_node(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	struct service *s = service_global_make(c, "agent");
 
 	service_restart(s, RESTART_ANY, 0, 0, 0);
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	for (int i = 0; i < 12; i++) {
 		task_report(c, task_on(c, "agent", "n1"), TASK_FAILED);
 		task_report(c, task_on(c, "agent", "n2"), TASK_FAILED);
-		cores_pass(c, NS_PER_SEC);
+		controllers_pass(c, NS_PER_SEC);
 	}
 	assert_int_equal(tasks_count(c, "agent", is_any), 3 + 2 * TASK_HISTORY_DEFAULT);
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* What ended by its policy is a place of the update as any other: one at a time. */
 static void an_update_takes_what_had_given_up_in_turn(void **state)
 {
 	for (int good = 0; good < 2; good++) {
-		struct cores *c = three_nodes();
+		struct controllers *c = three_nodes();
 		struct service *s = service_global_make(c, "agent");
 
 		service_restart(s, RESTART_ON_FAILURE, NS_PER_SEC, 1, 0);
 		s->spec.update = update_make(1, "pause", "stop-first");
 		service_add(c, s);
 		c->fate = always_fails;
-		cores_pass(c, 60 * NS_PER_SEC);
+		controllers_pass(c, 60 * NS_PER_SEC);
 		assert_int_equal(c->ids, 6);
-		cores_reset(c);
+		controllers_reset(c);
 		service_force(c, "agent");
-		(void)cores_settle(c);
+		(void)controllers_settle(c);
 		assert_int_equal(c->ids, 7);
 		c->fate = good ? NULL : always_fails;
-		cores_pass(c, 60 * NS_PER_SEC);
+		controllers_pass(c, 60 * NS_PER_SEC);
 		assert_running(c, "agent", good ? 3 : 0);
 		assert_int_equal(c->ids, good ? 9 : 8); /* paused: one, and its second attempt */
 		assert_int_equal(store_service(c->store, "agent")->update_status->state,
 				 good ? UPDATE_COMPLETED : UPDATE_PAUSED);
-		cores_free(c);
+		controllers_free(c);
 	}
 }
 
 /* The window ends where the task has failed, not where somebody looks at it. */
 static void what_has_given_up_stays_so(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	struct service *s = service_global_make(c, "agent");
 	uint64_t made;
 
 	service_restart(s, RESTART_ON_FAILURE, NS_PER_SEC, 2, 10 * NS_PER_SEC);
 	service_add(c, s);
 	c->fate = always_fails;
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	made = c->ids;
 	assert_int_equal(made, 9);
 	for (int i = 0; i < 5; i++) {
-		cores_reset(c);
-		cores_pass(c, 60 * NS_PER_SEC);
-		s = cores_edit(c, KIND_SERVICE, "agent");
+		controllers_reset(c);
+		controllers_pass(c, 60 * NS_PER_SEC);
+		s = controllers_edit(c, KIND_SERVICE, "agent");
 		strmap_set(&s->spec.labels, "x", i % 2 ? "odd" : "even");
 		service_change(c, s);
-		cores_pass(c, 60 * NS_PER_SEC);
+		controllers_pass(c, 60 * NS_PER_SEC);
 		assert_int_equal(c->ids, made);
 	}
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* No task is kept beyond the limit, also where the one after it came long after its end. */
 static void history_goes_when_a_node_is_back(void **state)
 {
 	for (int64_t limit = 0; limit < 3; limit++) {
-		struct cores *c = three_nodes();
+		struct controllers *c = three_nodes();
 		struct cluster *cluster = object_new(KIND_CLUSTER, "cluster", c->now);
 		struct changes batch;
 
@@ -349,25 +350,25 @@ static void history_goes_when_a_node_is_back(void **state)
 		cluster->spec.orchestration.task_history = xmemdup(&limit, sizeof limit);
 		changes_init(&batch);
 		changes_create(&batch, &cluster->o);
-		cores_apply(c, &batch);
+		controllers_apply(c, &batch);
 		service_add(c, service_global_make(c, "agent"));
 		for (int i = 0; i < 4; i++) {
-			cores_pass(c, 60 * NS_PER_SEC);
+			controllers_pass(c, 60 * NS_PER_SEC);
 			node_availability(c, "n1", AVAILABILITY_DRAIN);
-			cores_pass(c, 60 * NS_PER_SEC);
+			controllers_pass(c, 60 * NS_PER_SEC);
 			node_availability(c, "n1", AVAILABILITY_ACTIVE);
 		}
-		cores_pass(c, 60 * NS_PER_SEC);
+		controllers_pass(c, 60 * NS_PER_SEC);
 		assert_running(c, "agent", 3);
 		assert_int_equal(tasks_count(c, "agent", is_any), 3 + limit);
-		cores_free(c);
+		controllers_free(c);
 	}
 }
 
 /* More nodes than one step takes. */
 static void many_nodes(void **state)
 {
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 
 	for (int i = 0; i < 700; i++) {
 		char id[16];
@@ -376,12 +377,12 @@ static void many_nodes(void **state)
 		node_add(c, id, CPU, GIB);
 	}
 	service_add(c, service_global_make(c, "agent"));
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_running(c, "agent", 700);
 	service_remove(c, "agent");
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	assert_int_equal(tasks_count(c, "agent", is_any), 0);
-	cores_free(c);
+	controllers_free(c);
 }
 
 int main(void)

@@ -18,116 +18,120 @@
 #define SEEDS 60
 #define STEPS 300
 
-static const char *pick(struct cores *c, const char *letter, uint64_t n)
+static const char *pick(struct controllers *c, const char *letter, uint64_t n)
 {
 	static char text[4][16];
 	static int turn;
 
 	turn = (turn + 1) % 4;
-	snprintf(text[turn], sizeof text[turn], "%s%" PRIu64, letter, cores_random(c, n));
+	snprintf(text[turn], sizeof text[turn], "%s%" PRIu64, letter, controllers_random(c, n));
 	return text[turn];
 }
 
 /* The order belongs to the name, so that a slot with two wanted tasks can be judged. */
-static struct update_config *random_update(struct cores *c, const char *id)
+static struct update_config *random_update(struct controllers *c, const char *id)
 {
 	static const char *const actions[] = {"pause", "continue", "rollback"};
 	bool start_first = id[strlen(id) - 1] % 2;
-	struct update_config *u = update_make(cores_random(c, 4), actions[cores_random(c, 3)],
-					      start_first ? "start-first" : "stop-first");
+	struct update_config *u =
+		update_make(controllers_random(c, 4), actions[controllers_random(c, 3)],
+			    start_first ? "start-first" : "stop-first");
 
-	u->delay = (int64_t)cores_random(c, 3) * NS_PER_SEC;
-	u->monitor = (int64_t)cores_random(c, 5) * NS_PER_SEC;
-	u->max_failure_ratio = (double)cores_random(c, 3) / 4;
+	u->delay = (int64_t)controllers_random(c, 3) * NS_PER_SEC;
+	u->monitor = (int64_t)controllers_random(c, 5) * NS_PER_SEC;
+	u->max_failure_ratio = (double)controllers_random(c, 3) / 4;
 	return u;
 }
 
 /* Half of them replicated; a small network is for these alone, as the others cannot be scaled. */
-static struct service *random_mode(struct cores *c, const char *id)
+static struct service *random_mode(struct controllers *c, const char *id)
 {
-	switch (cores_random(c, 6)) {
+	switch (controllers_random(c, 6)) {
 	case 0:
 		return service_global_make(c, id);
 	case 1:
 		return service_job_make(c, id, 0, 0);
 	case 2:
-		return service_job_make(c, id, 1 + cores_random(c, 3), 1 + cores_random(c, 6));
+		return service_job_make(c, id, 1 + controllers_random(c, 3),
+					1 + controllers_random(c, 6));
 	default:
-		return service_make(c, id, cores_random(c, 7));
+		return service_make(c, id, controllers_random(c, 7));
 	}
 }
 
 /* For a service of a lower number, which need not be there: they never wait for one another. */
-static void random_wait(struct cores *c, struct service *s)
+static void random_wait(struct controllers *c, struct service *s)
 {
 	static const char *const conditions[] = {"service_started", "service_healthy:optional"};
 	uint64_t number = strtoull(s->spec.name + 3, NULL, 10);
 	auto_free char *label = NULL;
 
-	if (number == 0 || cores_random(c, 3))
+	if (number == 0 || controllers_random(c, 3))
 		return;
-	label = xasprintf("svc%" PRIu64 ":%s", cores_random(c, number), conditions[number % 2]);
+	label = xasprintf("svc%" PRIu64 ":%s", controllers_random(c, number),
+			  conditions[number % 2]);
 	strmap_set(&s->spec.labels, DEPENDS_LABEL, label);
 }
 
-static void random_scaling(struct cores *c, struct service *s)
+static void random_scaling(struct controllers *c, struct service *s)
 {
 	char most[8];
 
-	snprintf(most, sizeof most, "%d", (int)(1 + cores_random(c, 8)));
+	snprintf(most, sizeof most, "%d", (int)(1 + controllers_random(c, 8)));
 	strmap_set(&s->spec.labels, "shoal.autoscale.max", most);
 	strmap_set(&s->spec.labels, "shoal.autoscale.cpu", "50");
-	strmap_set(&s->spec.labels, "shoal.autoscale.window", cores_random(c, 2) ? "5s" : "1m");
+	strmap_set(&s->spec.labels, "shoal.autoscale.window",
+		   controllers_random(c, 2) ? "5s" : "1m");
 }
 
-static struct service *random_service(struct cores *c, const char *id)
+static struct service *random_service(struct controllers *c, const char *id)
 {
 	struct service *s = random_mode(c, id);
 
 	random_wait(c, s);
 
-	if (s->spec.mode.replicated && cores_random(c, 3) == 0)
+	if (s->spec.mode.replicated && controllers_random(c, 3) == 0)
 		random_scaling(c, s);
-	service_restart(s, (enum restart_condition)cores_random(c, 3),
-			(int64_t)cores_random(c, 4) * NS_PER_SEC, cores_random(c, 4),
-			(int64_t)cores_random(c, 3) * 20 * NS_PER_SEC);
-	if (cores_random(c, 4) == 0)
+	service_restart(s, (enum restart_condition)controllers_random(c, 3),
+			(int64_t)controllers_random(c, 4) * NS_PER_SEC, controllers_random(c, 4),
+			(int64_t)controllers_random(c, 3) * 20 * NS_PER_SEC);
+	if (controllers_random(c, 4) == 0)
 		strmap_set(&s->spec.labels, UPDATE_DEADLINE_LABEL, "5s");
-	if (cores_random(c, 2))
-		service_reserve(s, (int64_t)cores_random(c, 2) * CPU / 2, GIB / 8);
-	if (cores_random(c, 4) == 0)
+	if (controllers_random(c, 2))
+		service_reserve(s, (int64_t)controllers_random(c, 2) * CPU / 2, GIB / 8);
+	if (controllers_random(c, 4) == 0)
 		service_constrain(s, "node.labels.zone != west");
-	if (cores_random(c, 2))
+	if (controllers_random(c, 2))
 		service_attach(s,
 			       pick(c, "net", s->spec.mode.replicated ? NETWORKS : NETWORKS - 1));
-	if (cores_random(c, 3) == 0)
+	if (controllers_random(c, 3) == 0)
 		service_publish(s, 80, 0);
 	s->spec.update = random_update(c, id);
 	s->spec.rollback = random_update(c, id);
-	if (s->spec.mode.replicated && cores_random(c, 2))
+	if (s->spec.mode.replicated && controllers_random(c, 2))
 		strmap_set(&s->spec.labels, REBALANCE_LABEL, "auto");
 	return s;
 }
 
-static void random_size(struct cores *c, const char *id)
+static void random_size(struct controllers *c, const char *id)
 {
-	struct service *s = cores_edit(c, KIND_SERVICE, id);
+	struct service *s = controllers_edit(c, KIND_SERVICE, id);
 
 	if (s->spec.mode.replicated)
-		*s->spec.mode.replicated->replicas = cores_random(c, 9);
+		*s->spec.mode.replicated->replicas = controllers_random(c, 9);
 	if (s->spec.mode.replicated_job)
-		*s->spec.mode.replicated_job->total_completions = cores_random(c, 7);
+		*s->spec.mode.replicated_job->total_completions = controllers_random(c, 7);
 	service_change(c, s);
 }
 
-static bool service_is_there(struct cores *c, const char *id)
+static bool service_is_there(struct controllers *c, const char *id)
 {
 	const struct service *s = store_service(c->store, id);
 
 	return s && !s->pending_delete;
 }
 
-static void service_op(struct cores *c)
+static void service_op(struct controllers *c)
 {
 	static unsigned n;
 	const char *id = pick(c, "svc", SERVICES);
@@ -139,14 +143,14 @@ static void service_op(struct cores *c)
 	}
 	if (!service_is_there(c, id))
 		return;
-	switch (cores_random(c, 10)) {
+	switch (controllers_random(c, 10)) {
 	case 7:
 		if (store_service(c->store, id)->spec.mode.replicated)
 			service_rebalance(c, id);
 		break;
 	case 8:
 	case 9:
-		s = cores_edit(c, KIND_SERVICE, id);
+		s = controllers_edit(c, KIND_SERVICE, id);
 		strmap_set(&s->spec.labels, "x", n++ % 2 ? "odd" : "even");
 		service_change(c, s);
 		break;
@@ -162,7 +166,7 @@ static void service_op(struct cores *c)
 			service_roll_back(c, id);
 		break;
 	case 4:
-		s = cores_edit(c, KIND_SERVICE, id);
+		s = controllers_edit(c, KIND_SERVICE, id);
 		service_constrain(s, n++ % 2 ? NULL : "node.labels.zone == east");
 		service_change(c, s);
 		break;
@@ -171,27 +175,27 @@ static void service_op(struct cores *c)
 	}
 }
 
-static void node_label(struct cores *c, const char *id)
+static void node_label(struct controllers *c, const char *id)
 {
-	struct node *n = cores_edit(c, KIND_NODE, id);
+	struct node *n = controllers_edit(c, KIND_NODE, id);
 
-	strmap_set(&n->spec.labels, "zone", cores_random(c, 2) ? "west" : "east");
-	cores_update(c, n);
+	strmap_set(&n->spec.labels, "zone", controllers_random(c, 2) ? "west" : "east");
+	controllers_update(c, n);
 }
 
-static void node_op(struct cores *c)
+static void node_op(struct controllers *c)
 {
 	const char *id = pick(c, "node", NODES);
 	const struct node *n = store_node(c->store, id);
 
 	if (!n) {
-		node_add(c, id, (int64_t)(1 + cores_random(c, 4)) * CPU, GIB);
+		node_add(c, id, (int64_t)(1 + controllers_random(c, 4)) * CPU, GIB);
 		return;
 	}
-	switch (cores_random(c, 10)) {
+	switch (controllers_random(c, 10)) {
 	case 0:
 		if (n->status.state == NODE_DOWN)
-			cores_delete(c, KIND_NODE, id);
+			controllers_delete(c, KIND_NODE, id);
 		break;
 	case 1:
 	case 2:
@@ -199,25 +203,25 @@ static void node_op(struct cores *c)
 		break;
 	case 3:
 	case 4:
-		node_availability(c, id, (enum node_availability)cores_random(c, 3));
+		node_availability(c, id, (enum node_availability)controllers_random(c, 3));
 		break;
 	case 5:
 		node_availability(c, id, AVAILABILITY_ACTIVE);
 		break;
 	default:
-		node_state(c, id, cores_random(c, 2) ? NODE_DOWN : NODE_READY);
+		node_state(c, id, controllers_random(c, 2) ? NODE_DOWN : NODE_READY);
 	}
 }
 
 /* Anything but what a healthy agent does at once. */
-static enum task_state random_fate(struct cores *c, const struct task *t)
+static enum task_state random_fate(struct controllers *c, const struct task *t)
 {
 	static const enum task_state ends[] = {TASK_FAILED, TASK_REJECTED, TASK_COMPLETE};
 	enum task_state goal = t->desired == TASK_READY ? TASK_READY : TASK_RUNNING;
 
-	switch (cores_random(c, 12)) {
+	switch (controllers_random(c, 12)) {
 	case 0:
-		return ends[cores_random(c, 3)];
+		return ends[controllers_random(c, 3)];
 	case 1:
 	case 2:
 		return t->status.state;
@@ -229,12 +233,12 @@ static enum task_state random_fate(struct cores *c, const struct task *t)
 }
 
 /* New tasks stay as they are prepared, those that run go on. */
-static enum task_state hardly_starts(struct cores *c, const struct task *t)
+static enum task_state hardly_starts(struct controllers *c, const struct task *t)
 {
 	return t->status.state == TASK_RUNNING ? TASK_RUNNING : TASK_PREPARING;
 }
 
-static void some_agents(struct cores *c)
+static void some_agents(struct controllers *c)
 {
 	struct strs ids = {0};
 	const struct task *t;
@@ -242,7 +246,7 @@ static void some_agents(struct cores *c)
 
 	store_walk_kind(&w, c->store, KIND_TASK);
 	while ((t = store_walk_next(&w)))
-		if (cores_random(c, 3) == 0)
+		if (controllers_random(c, 3) == 0)
 			strs_add(&ids, t->o.id);
 	STRS_EACH (id, &ids) {
 		t = store_task(c->store, id);
@@ -252,74 +256,74 @@ static void some_agents(struct cores *c)
 	strs_done(&ids);
 }
 
-static void some_loads(struct cores *c)
+static void some_loads(struct controllers *c)
 {
 	const struct task *t;
 	struct store_walk w;
 
 	store_walk_kind(&w, c->store, KIND_TASK);
 	while ((t = store_walk_next(&w))) {
-		int64_t cpu = (int64_t)cores_random(c, 200) * (CPU / 100);
+		int64_t cpu = (int64_t)controllers_random(c, 200) * (CPU / 100);
 		struct task_load load = {.task = (char *)(uintptr_t)t->o.id,
 					 .value = {&cpu, NULL, NULL}};
 
-		if (cores_random(c, 4))
+		if (controllers_random(c, 4))
 			measures_put(&c->measures, &load, c->now);
 	}
 }
 
 /* A step whose batch never arrives. */
-static void lost_step(struct cores *c)
+static void lost_step(struct controllers *c)
 {
 	struct changes batch;
-	struct core_step step = {.store = c->store,
-				 .now_ns = c->now,
-				 .new_id = cores_new_id,
-				 .new_id_arg = c,
-				 .measures = &c->measures,
-				 .out = &batch};
-	struct core *core = c->core[cores_random(c, SERVICE_CORES)];
+	struct controller_step step = {.store = c->store,
+				       .now_ns = c->now,
+				       .new_id = controllers_new_id,
+				       .new_id_arg = c,
+				       .measures = &c->measures,
+				       .out = &batch};
+	struct controller *controller = c->controller[controllers_random(c, SERVICE_CONTROLLERS)];
 
 	changes_init(&batch);
-	(void)core->class->step(core, &step);
+	(void)controller->class->step(controller, &step);
 	changes_done(&batch);
 }
 
 /* All cores over one fork, each seeing what the others changed, and no events in between. */
-static void forked_step(struct cores *c)
+static void forked_step(struct controllers *c)
 {
 	struct store *fork = store_fork(c->store);
 	struct changes batch;
-	struct core_step step = {.store = fork,
-				 .now_ns = c->now,
-				 .new_id = cores_new_id,
-				 .new_id_arg = c,
-				 .measures = &c->measures,
-				 .out = &batch};
+	struct controller_step step = {.store = fork,
+				       .now_ns = c->now,
+				       .new_id = controllers_new_id,
+				       .new_id_arg = c,
+				       .measures = &c->measures,
+				       .out = &batch};
 	struct store_result r;
-	uint64_t first = cores_random(c, CORES);
+	uint64_t first = controllers_random(c, CONTROLLERS);
 	size_t from;
 
 	changes_init(&batch);
-	for (int i = 0; i < CORES; i++) {
-		struct core *core = c->core[(first + (uint64_t)i) % CORES];
+	for (int i = 0; i < CONTROLLERS; i++) {
+		struct controller *controller = c->controller[(first + (uint64_t)i) % CONTROLLERS];
 
 		from = batch.n;
-		(void)core->class->step(core, &step);
+		(void)controller->class->step(controller, &step);
 		store_stage(fork, &batch, from, &r);
 		if (r.verdict != STORE_APPLIED)
-			fail_msg("%s: verdict %d, change %zu, object %s", core->class->name,
+			fail_msg("%s: verdict %d, change %zu, object %s", controller->class->name,
 				 r.verdict, r.change, r.id);
 	}
 	store_free(fork);
 	if (batch.n)
-		cores_apply(c, &batch);
+		controllers_apply(c, &batch);
 	changes_done(&batch);
 }
 
-static void one_op(struct cores *c)
+static void one_op(struct controllers *c)
 {
-	switch (cores_random(c, 17)) {
+	switch (controllers_random(c, 17)) {
 	case 0:
 	case 1:
 		service_op(c);
@@ -333,15 +337,15 @@ static void one_op(struct cores *c)
 		some_agents(c);
 		break;
 	case 6:
-		c->now += (int64_t)cores_random(c, 3000) * NS_PER_MS;
+		c->now += (int64_t)controllers_random(c, 3000) * NS_PER_MS;
 		break;
 	case 7:
-		if (cores_random(c, 4) == 0)
+		if (controllers_random(c, 4) == 0)
 			c->now += 61 * NS_PER_SEC;
 		break;
 	case 8:
-		if (cores_random(c, 4) == 0)
-			cores_reset(c);
+		if (controllers_random(c, 4) == 0)
+			controllers_reset(c);
 		break;
 	case 9:
 		lost_step(c);
@@ -350,19 +354,20 @@ static void one_op(struct cores *c)
 		forked_step(c);
 		break;
 	case 11:
-		(void)cores_settle(c);
+		(void)controllers_settle(c);
 		break;
 	case 12:
 		some_loads(c);
 		break;
 	default:
-		(void)cores_step(c, (enum which_core)cores_random(c, CORES), NULL);
+		(void)controllers_step(c, (enum which_controller)controllers_random(c, CONTROLLERS),
+				       NULL);
 	}
 	check_unique_all(c->store);
 }
 
 /* All nodes are back, strong enough, and of the zone that every constraint allows. */
-static void heal(struct cores *c)
+static void heal(struct controllers *c)
 {
 	for (int i = 0; i < NODES; i++) {
 		char id[16];
@@ -371,19 +376,19 @@ static void heal(struct cores *c)
 		snprintf(id, sizeof id, "node%d", i);
 		if (!store_node(c->store, id))
 			node_add(c, id, 1, 1);
-		n = cores_edit(c, KIND_NODE, id);
+		n = controllers_edit(c, KIND_NODE, id);
 		n->status.state = NODE_READY;
 		n->spec.availability = AVAILABILITY_ACTIVE;
 		n->description.resources.nano_cpus = 100 * CPU;
 		n->description.resources.memory = 100 * GIB;
 		strmap_set(&n->spec.labels, "zone", "east");
-		cores_update(c, n);
+		controllers_update(c, n);
 	}
 	c->fate = NULL;
 }
 
 /* Whether a place has come to its end by its restart policy: nothing is wanted after its newest. */
-static bool has_ended(struct cores *c, const struct task *t)
+static bool has_ended(struct controllers *c, const struct task *t)
 {
 	const struct service *s = store_service(c->store, t->service);
 	struct restart_rules rules;
@@ -403,7 +408,7 @@ static bool has_ended(struct cores *c, const struct task *t)
 	return true;
 }
 
-static size_t slots_filled(struct cores *c, const char *id)
+static size_t slots_filled(struct controllers *c, const char *id)
 {
 	bool seen[16] = {false};
 	const struct task *t;
@@ -422,7 +427,7 @@ static size_t slots_filled(struct cores *c, const char *id)
 }
 
 /* Each node has its task, or that has ended by its policy and is not wanted again. */
-static void check_global(struct cores *c, const struct service *s)
+static void check_global(struct controllers *c, const struct service *s)
 {
 	const struct task *t;
 	struct store_walk w;
@@ -445,7 +450,7 @@ static void check_global(struct cores *c, const struct service *s)
 	assert_int_equal(n, NODES);
 }
 
-static bool is_completed(struct cores *c, const struct task *t)
+static bool is_completed(struct controllers *c, const struct task *t)
 {
 	const struct task *other;
 	struct store_walk w;
@@ -462,7 +467,7 @@ static bool is_completed(struct cores *c, const struct task *t)
  * Of its iteration every slot, or node, has been completed once, or was given up, and nothing is
  * under way.
  */
-static void check_job(struct cores *c, const struct service *s)
+static void check_job(struct controllers *c, const struct service *s)
 {
 	uint64_t want = s->spec.mode.global_job ? NODES : job_completions(&s->spec);
 	const struct task *t;
@@ -479,7 +484,7 @@ static void check_job(struct cores *c, const struct service *s)
 	assert_int_equal(n, want);
 }
 
-static void check_replicated(struct cores *c, const struct service *s)
+static void check_replicated(struct controllers *c, const struct service *s)
 {
 	assert_int_equal(slots_filled(c, s->o.id), service_replicas(&s->spec));
 	for (uint64_t slot = 1; slot < 16; slot++)
@@ -489,7 +494,7 @@ static void check_replicated(struct cores *c, const struct service *s)
 }
 
 /* No more ended tasks of a place are left than are kept, but for those that a window counts. */
-static void check_history(struct cores *c, const struct service *s)
+static void check_history(struct controllers *c, const struct service *s)
 {
 	size_t limit = MAX_OF(cluster_history_kept(store_cluster(c->store)), (size_t)1);
 	struct restart_rules rules;
@@ -511,7 +516,7 @@ static void check_history(struct cores *c, const struct service *s)
 	}
 }
 
-static void check_converged(struct cores *c)
+static void check_converged(struct controllers *c)
 {
 	const struct service *s;
 	const struct template *template;
@@ -543,7 +548,7 @@ static void check_converged(struct cores *c)
 }
 
 /* What a service waits for may never come, as it was removed or has ended: then no longer. */
-static void wait_no_more(struct cores *c)
+static void wait_no_more(struct controllers *c)
 {
 	for (int i = 0; i < SERVICES; i++) {
 		char id[16];
@@ -552,14 +557,14 @@ static void wait_no_more(struct cores *c)
 		snprintf(id, sizeof id, "svc%d", i);
 		if (!service_is_there(c, id) || !service_is_held(store_service(c->store, id)))
 			continue;
-		s = cores_edit(c, KIND_SERVICE, id);
+		s = controllers_edit(c, KIND_SERVICE, id);
 		strmap_remove(&s->spec.labels, DEPENDS_LABEL);
 		service_change(c, s);
 	}
 }
 
 /* What has failed before all was well may have paused an update since. */
-static void resume(struct cores *c)
+static void resume(struct controllers *c)
 {
 	for (int i = 0; i < SERVICES; i++) {
 		const struct service *s;
@@ -568,14 +573,14 @@ static void resume(struct cores *c)
 		snprintf(id, sizeof id, "svc%d", i);
 		s = store_service(c->store, id);
 		if (s && update_is_open(s->update_status) && !update_is_under_way(s->update_status))
-			service_change(c, cores_edit(c, KIND_SERVICE, id));
+			service_change(c, controllers_edit(c, KIND_SERVICE, id));
 	}
 }
 
 /* To one replica, whatever its load. */
-static void scale_back(struct cores *c, const char *id)
+static void scale_back(struct controllers *c, const char *id)
 {
-	struct service *s = cores_edit(c, KIND_SERVICE, id);
+	struct service *s = controllers_edit(c, KIND_SERVICE, id);
 
 	strmap_done(&s->spec.labels);
 	*s->spec.mode.replicated->replicas = 1;
@@ -586,29 +591,29 @@ static void scale_back(struct cores *c, const char *id)
  * Whatever is under way, and however little of it comes up: a drained node is left. What no agent
  * has been given, and is not wanted, holds nothing there.
  */
-static void check_drain(struct cores *c)
+static void check_drain(struct controllers *c)
 {
 	const struct task *t;
 	struct store_walk w;
 
-	c->fate = cores_random(c, 2) ? NULL : hardly_starts;
+	c->fate = controllers_random(c, 2) ? NULL : hardly_starts;
 	for (int i = 0; i < SERVICES; i++) {
 		char id[16];
 
 		snprintf(id, sizeof id, "svc%d", i);
-		if (service_is_there(c, id) && cores_random(c, 2))
+		if (service_is_there(c, id) && controllers_random(c, 2))
 			service_force(c, id);
 	}
-	cores_pass(c, (int64_t)cores_random(c, 3) * NS_PER_SEC);
+	controllers_pass(c, (int64_t)controllers_random(c, 3) * NS_PER_SEC);
 	node_availability(c, "node0", AVAILABILITY_DRAIN);
-	cores_pass(c, 1200 * NS_PER_SEC);
+	controllers_pass(c, 1200 * NS_PER_SEC);
 	store_walk_node_tasks(&w, c->store, "node0");
 	while ((t = store_walk_next(&w)))
 		assert_true(t->status.state > TASK_RUNNING ||
 			    (t->status.state < TASK_ASSIGNED && !task_is_wanted(t)));
 }
 
-static void history_limit_set(struct cores *c, int64_t limit)
+static void history_limit_set(struct controllers *c, int64_t limit)
 {
 	struct cluster *cluster = object_new(KIND_CLUSTER, "cluster", c->now);
 	struct changes batch;
@@ -617,17 +622,17 @@ static void history_limit_set(struct cores *c, int64_t limit)
 	cluster->spec.orchestration.task_history = xmemdup(&limit, sizeof limit);
 	changes_init(&batch);
 	changes_create(&batch, &cluster->o);
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 }
 
 static void one_life(uint64_t seed, size_t steps)
 {
-	struct cores *c = cores_new(seed);
+	struct controllers *c = controllers_new(seed);
 	size_t batches;
 
 	c->ticks = true;
 	c->fate = random_fate;
-	history_limit_set(c, (int64_t)cores_random(c, 4));
+	history_limit_set(c, (int64_t)controllers_random(c, 4));
 	for (int i = 0; i < NETWORKS; i++) {
 		char id[16];
 
@@ -650,18 +655,18 @@ static void one_life(uint64_t seed, size_t steps)
 		else if (service_is_there(c, id) && store_service(c->store, id)->spec.mode.global)
 			service_force(c, id); /* an update may have paused */
 	}
-	cores_pass(c, 900 * NS_PER_SEC);
+	controllers_pass(c, 900 * NS_PER_SEC);
 	wait_no_more(c);
 	resume(c);
-	cores_pass(c, 900 * NS_PER_SEC);
+	controllers_pass(c, 900 * NS_PER_SEC);
 	check_converged(c);
 	batches = c->batches;
-	cores_pass(c, 24 * 3600 * NS_PER_SEC);
-	cores_reset(c);
-	cores_pass(c, 24 * 3600 * NS_PER_SEC);
+	controllers_pass(c, 24 * 3600 * NS_PER_SEC);
+	controllers_reset(c);
+	controllers_pass(c, 24 * 3600 * NS_PER_SEC);
 	assert_int_equal(c->batches, batches);
 	check_drain(c);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static uint64_t only_seed;

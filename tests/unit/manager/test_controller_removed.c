@@ -10,17 +10,17 @@
 #define DAY_NS (24 * 3600 * NS_PER_SEC)
 #define SURE_NS (4 * 3600 * NS_PER_SEC) /* until it is sure that their time has come */
 
-static const struct cluster *cluster_of(const struct cores *c)
+static const struct cluster *cluster_of(const struct controllers *c)
 {
 	return store_cluster(c->store);
 }
 
-static bool is_blocked(const struct cores *c, const char *node)
+static bool is_blocked(const struct controllers *c, const char *node)
 {
 	return MAP_GET(&cluster_of(c)->blocked, node) != NULL;
 }
 
-static bool is_object(const struct cores *c, const char *node)
+static bool is_object(const struct controllers *c, const char *node)
 {
 	return store_get(c->store, KIND_REMOVED_NODE, node) != NULL;
 }
@@ -29,7 +29,7 @@ static bool is_object(const struct cores *c, const char *node)
  */
 static void ids_of_removed_nodes(void **state)
 {
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 	struct cluster *cluster = object_new(KIND_CLUSTER, "swarm", c->now);
 	struct changes batch;
 
@@ -41,26 +41,26 @@ static void ids_of_removed_nodes(void **state)
 	MAP_PUT(&cluster->blocked, "never")->expiry = INT64_MAX;
 	changes_init(&batch);
 	changes_create(&batch, &cluster->o);
-	cores_apply(c, &batch);
-	cores_pass(c, SURE_NS);
+	controllers_apply(c, &batch);
+	controllers_pass(c, SURE_NS);
 	assert_false(is_blocked(c, "long-ago"));
 	assert_int_equal(cluster_of(c)->blocked.n, 4);
-	cores_pass(c, DAY_NS / 2 + SURE_NS);
+	controllers_pass(c, DAY_NS / 2 + SURE_NS);
 	assert_false(is_blocked(c, "just-now"));
-	cores_reset(c);
-	cores_pass(c, DAY_NS);
+	controllers_reset(c);
+	controllers_pass(c, DAY_NS);
 	assert_true(is_blocked(c, "to-come"));
-	cores_pass(c, DAY_NS);
+	controllers_pass(c, DAY_NS);
 	assert_false(is_blocked(c, "to-come"));
 	assert_int_equal(cluster_of(c)->blocked.n, 2);
 	assert_true(is_blocked(c, "overflown") && is_blocked(c, "never"));
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* The time of a sole manager's clock, until somebody has set it. */
 static void a_wrong_clock_forgets_nobody(void **state)
 {
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 	struct removed_node *removed = object_new(KIND_REMOVED_NODE, "object", c->now);
 	struct cluster *cluster = object_new(KIND_CLUSTER, "swarm", c->now);
 	int64_t right = c->now;
@@ -72,17 +72,17 @@ static void a_wrong_clock_forgets_nobody(void **state)
 	changes_init(&batch);
 	changes_create(&batch, &cluster->o);
 	changes_create(&batch, &removed->o);
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 	c->now = right + 200 * DAY_NS;
-	cores_pass(c, 2 * 3600 * NS_PER_SEC);
+	controllers_pass(c, 2 * 3600 * NS_PER_SEC);
 	assert_true(is_blocked(c, "listed") && is_object(c, "object"));
 	c->now = right + 2 * 3600 * NS_PER_SEC;
-	cores_reset(c); /* as the keeper of the time has it */
-	cores_pass(c, 80 * DAY_NS);
+	controllers_reset(c); /* as the keeper of the time has it */
+	controllers_pass(c, 80 * DAY_NS);
 	assert_true(is_blocked(c, "listed") && is_object(c, "object"));
-	cores_pass(c, DAY_NS + SURE_NS);
+	controllers_pass(c, DAY_NS + SURE_NS);
 	assert_false(is_blocked(c, "listed") || is_object(c, "object"));
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* A list so long that no entry of the log can hold it any more, as it came to be. */
@@ -93,7 +93,7 @@ static void name(char ret[ID_CLUSTER_LEN + 1], int i)
 	(void)snprintf(ret, ID_CLUSTER_LEN + 1, "removed-%017d", i);
 }
 
-static struct cluster *cluster_with(const struct cores *c, int n)
+static struct cluster *cluster_with(const struct controllers *c, int n)
 {
 	struct cluster *cluster = object_new(KIND_CLUSTER, "swarm", c->now);
 	char id[ID_CLUSTER_LEN + 1];
@@ -110,7 +110,7 @@ static struct cluster *cluster_with(const struct cores *c, int n)
 	return cluster;
 }
 
-static void manager_set(struct cores *c, const char *id, uint32_t level)
+static void manager_set(struct controllers *c, const char *id, uint32_t level)
 {
 	const struct node *old = store_node(c->store, id);
 	struct node *n = old ? object_clone(&old->o) : object_new(KIND_NODE, id, c->now);
@@ -123,10 +123,10 @@ static void manager_set(struct cores *c, const char *id, uint32_t level)
 		changes_update(&batch, &old->o, &n->o, c->now);
 	else
 		changes_create(&batch, &n->o);
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 }
 
-static void all_are_known(const struct cores *c, int step, int every)
+static void all_are_known(const struct controllers *c, int step, int every)
 {
 	char id[ID_CLUSTER_LEN + 1];
 
@@ -138,74 +138,74 @@ static void all_are_known(const struct cores *c, int step, int every)
 }
 
 /* Each second batch is lost, and now and then its leader with it. */
-static void steps_with_losses(struct cores *c)
+static void steps_with_losses(struct controllers *c)
 {
-	struct core *core = c->core[REMOVED];
+	struct controller *controller = c->controller[REMOVED];
 	int steps = 0;
 
 	for (; cluster_of(c)->blocked.n && steps < 1000; steps++) {
 		struct changes batch;
-		struct core_step step = {.store = c->store, .now_ns = c->now, .out = &batch};
+		struct controller_step step = {.store = c->store, .now_ns = c->now, .out = &batch};
 
 		changes_init(&batch);
-		(void)core->class->step(core, &step);
+		(void)controller->class->step(controller, &step);
 		assert_true(batch.bytes < LIMIT_ENTRY);
 		if (steps % 2) {
 			changes_done(&batch);
 			if (steps % 50 == 1)
-				core_reset(core, c->store);
+				controller_reset(controller, c->store);
 			continue;
 		}
-		cores_apply(c, &batch);
+		controllers_apply(c, &batch);
 		all_are_known(c, steps, 997);
 	}
-	assert_in_range(steps, MANY / CORE_SLICE, 999);
+	assert_in_range(steps, MANY / CONTROLLER_SLICE, 999);
 }
 
 static void a_long_list_becomes_objects(void **state)
 {
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 	char id[ID_CLUSTER_LEN + 1];
 	struct changes batch;
 
 	/* As a snapshot brings it: no entry of the log could. */
 	changes_init(&batch);
 	changes_create(&batch, &cluster_with(c, MANY)->o);
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 	manager_set(c, "new", FEATURE_LEVEL);
 	manager_set(c, "old", 0);
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	assert_int_equal(cluster_of(c)->blocked.n, MANY);
 	assert_int_equal(cluster_of(c)->feature_level, 1);
 	manager_set(c, "old", FEATURE_LEVEL);
 	steps_with_losses(c);
 	assert_int_equal(cluster_of(c)->feature_level, FEATURE_REMOVED_NODES);
 	all_are_known(c, 0, 1);
-	cores_pass(c, 11 * DAY_NS + SURE_NS);
+	controllers_pass(c, 11 * DAY_NS + SURE_NS);
 	name(id, 0);
 	assert_true(is_object(c, id));
 	name(id, 1);
 	assert_false(is_object(c, id));
-	cores_reset(c);
-	cores_pass(c, 10 * DAY_NS);
+	controllers_reset(c);
+	controllers_pass(c, 10 * DAY_NS);
 	name(id, 0);
 	assert_false(is_object(c, id));
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* Without an end of their life the ids would have to be kept, in whichever form. */
 static void a_list_that_cannot_be_written_stops_nobody(void **state)
 {
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 	struct changes batch;
 
 	changes_init(&batch);
 	changes_create(&batch, &cluster_with(c, 2 * MANY)->o);
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 	manager_set(c, "old", 0);
-	cores_pass(c, 12 * DAY_NS); /* half of them could go, which leaves too many */
+	controllers_pass(c, 12 * DAY_NS); /* half of them could go, which leaves too many */
 	assert_int_equal(cluster_of(c)->blocked.n, 2 * MANY);
-	cores_free(c);
+	controllers_free(c);
 }
 
 int main(void)

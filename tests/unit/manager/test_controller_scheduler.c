@@ -14,14 +14,14 @@
 
 static void pending_tasks_say_why(void **state)
 {
-	struct cores *c = cores_new(5);
+	struct controllers *c = controllers_new(5);
 	struct service *s = service_make(c, "web", 3);
 
 	node_add(c, "n1", 2 * CPU, GIB);
 	node_add(c, "n2", CPU / 2, GIB);
 	service_reserve(s, CPU, 0);
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_running(c, "web", 2);
 	for (uint64_t slot = 1; slot <= 3; slot++) {
 		const struct task *t = task_in(c, "web", slot);
@@ -31,7 +31,7 @@ static void pending_tasks_say_why(void **state)
 					    "no suitable node (insufficient resources on 2 nodes)");
 	}
 	node_state(c, "n2", NODE_DOWN);
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	for (uint64_t slot = 1; slot <= 3; slot++) {
 		const struct task *t = task_in(c, "web", slot);
 
@@ -41,14 +41,14 @@ static void pending_tasks_say_why(void **state)
 					    "tasks; insufficient resources on 1 node)");
 	}
 	node_add(c, "n3", CPU, GIB);
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "web", 3);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void a_thousand_waiting_tasks_all_say_why(void **state)
 {
-	struct cores *c = cores_new(5);
+	struct controllers *c = controllers_new(5);
 	struct service *s = service_make(c, "web", 1200);
 	const struct task *t;
 	struct store_walk w;
@@ -56,18 +56,18 @@ static void a_thousand_waiting_tasks_all_say_why(void **state)
 	node_add(c, "n1", CPU, GIB);
 	service_reserve(s, CPU, 0);
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_running(c, "web", 1);
 	store_walk_service_tasks(&w, c->store, "web");
 	while ((t = store_walk_next(&w)))
 		if (t->status.state == TASK_PENDING)
 			assert_string_equal(t->status.err,
 					    "no suitable node (insufficient resources on 1 node)");
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* As the orchestrator of global services will make them. */
-static void task_given(struct cores *c, const char *id, uint64_t slot, const char *node)
+static void task_given(struct controllers *c, const char *id, uint64_t slot, const char *node)
 {
 	struct task *t = object_new(KIND_TASK, id, c->now);
 	struct changes batch;
@@ -79,12 +79,12 @@ static void task_given(struct cores *c, const char *id, uint64_t slot, const cha
 	t->node = xstrdup(node);
 	changes_init(&batch);
 	changes_create(&batch, &t->o);
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 }
 
 static void a_given_node_is_kept_to(void **state)
 {
-	struct cores *c = cores_new(5);
+	struct controllers *c = controllers_new(5);
 	struct service *s = service_make(c, "web", 2);
 
 	node_add(c, "n1", CPU, GIB);
@@ -93,23 +93,23 @@ static void a_given_node_is_kept_to(void **state)
 	service_add(c, s);
 	task_given(c, "a", 1, "n2");
 	task_given(c, "b", 2, "n2");
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_running(c, "web", 1);
 	assert_string_equal(store_task(c->store, "a")->node, "n2");
 	assert_int_equal(store_task(c->store, "a")->status.state, TASK_RUNNING);
 	assert_string_equal(store_task(c->store, "b")->status.err,
 			    "no suitable node (insufficient resources on 1 node)");
-	cores_free(c);
+	controllers_free(c);
 }
 
-static enum task_state fails_on_n1(struct cores *c, const struct task *t)
+static enum task_state fails_on_n1(struct controllers *c, const struct task *t)
 {
 	return strcmp(t->node, "n1") == 0 ? TASK_REJECTED : TASK_RUNNING;
 }
 
 static void a_node_where_it_fails_is_left(void **state)
 {
-	struct cores *c = cores_new(6);
+	struct controllers *c = controllers_new(6);
 	struct service *s = service_make(c, "web", 3), *other;
 
 	node_add(c, "n1", 8 * CPU, GIB);
@@ -117,44 +117,44 @@ static void a_node_where_it_fails_is_left(void **state)
 	service_restart(s, RESTART_ANY, 0, 0, 0);
 	service_add(c, s);
 	c->fate = fails_on_n1;
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	/* n1 always has fewer tasks, yet after five failures it is the last choice. */
 	assert_running(c, "web", 3);
 	assert_int_equal(c->ids, 3 + SCHED_FAILURES);
-	cores_reset(c);
+	controllers_reset(c);
 	service_scale(c, "web", 6);
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "web", 6);
 	assert_int_equal(c->ids, 6 + SCHED_FAILURES);
 	/* Only for this service. */
 	c->fate = NULL;
 	other = service_make(c, "other", 1);
 	service_add(c, other);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_string_equal(task_in(c, "other", 1)->node, "n1");
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* Resources are free again when the task has ended, not when that is merely wished. */
 static void resources_are_held_to_the_end(void **state)
 {
-	struct cores *c = cores_new(7);
+	struct controllers *c = controllers_new(7);
 	struct service *s = service_make(c, "web", 1), *next = service_make(c, "next", 1);
 
 	node_add(c, "n1", CPU, GIB);
 	service_reserve(s, CPU, 0);
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	service_reserve(next, CPU, 0);
 	service_add(c, next);
 	service_scale(c, "web", 0);
-	(void)cores_settle(c);
-	cores_reset(c);
-	(void)cores_settle(c);
+	(void)controllers_settle(c);
+	controllers_reset(c);
+	(void)controllers_settle(c);
 	assert_int_equal(task_in(c, "next", 1)->status.state, TASK_PENDING);
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "next", 1);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void sets_keep_their_order(void **state)
@@ -167,8 +167,7 @@ static void sets_keep_their_order(void **state)
 	assert_true(idset_add(&s, "c"));
 	assert_false(idset_add(&s, "a"));
 	assert_true(idset_has(&s, "a"));
-	IDSET_EACH(e, &s)
-	{
+	IDSET_EACH (e, &s) {
 		assert_int_equal(buf_adds(&seen, e->id), 0);
 		assert_true(idset_remove(&s, e->id));
 	}
@@ -210,7 +209,7 @@ static void wakes_come_in_time(void **state)
 	wakes_done(&w);
 }
 
-static struct service *service_in(struct cores *c, struct network *n)
+static struct service *service_in(struct controllers *c, struct network *n)
 {
 	struct service *s = service_make(c, n->o.id, 1);
 	struct changes batch;
@@ -218,14 +217,14 @@ static struct service *service_in(struct cores *c, struct network *n)
 	service_attach(s, n->o.id);
 	changes_init(&batch);
 	changes_create(&batch, &n->o);
-	cores_apply(c, &batch);
+	controllers_apply(c, &batch);
 	return s;
 }
 
 static void an_older_node_gets_no_task_that_it_would_misread(void **state)
 {
 	static const char *const waiting[] = {"six", "lan", "option", "proxy"};
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 	struct network *six = network_make(c, "six", "fd00:6::/64");
 	struct network *lan = network_make(c, "lan", NULL);
 	struct service *s;
@@ -244,20 +243,20 @@ static void an_older_node_gets_no_task_that_it_would_misread(void **state)
 	s->spec.task.container = xcalloc(1, sizeof *s->spec.task.container);
 	strmap_set(&s->spec.task.container->labels, PROXY_LABEL, "true");
 	service_add(c, s);
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "plain", 1);
 	for (size_t i = 0; i < ARRAY_LEN(waiting); i++)
 		assert_string_equal(
 			str_or_empty(task_in(c, waiting[i], 1)->status.err),
 			"no suitable node (a newer version of Shoal is needed on 1 node)");
 
-	n = cores_edit(c, KIND_NODE, "old");
+	n = controllers_edit(c, KIND_NODE, "old");
 	n->description.feature_level = FEATURE_NETWORKING;
-	cores_update(c, n);
-	cores_pass(c, NS_PER_SEC);
+	controllers_update(c, n);
+	controllers_pass(c, NS_PER_SEC);
 	for (size_t i = 0; i < ARRAY_LEN(waiting); i++)
 		assert_running(c, waiting[i], 1);
-	cores_free(c);
+	controllers_free(c);
 }
 
 int main(void)

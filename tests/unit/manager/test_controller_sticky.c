@@ -8,7 +8,7 @@
 
 #define MINUTE (60 * NS_PER_SEC)
 
-static struct service *database(struct cores *c, uint64_t replicas, const char *sticky)
+static struct service *database(struct controllers *c, uint64_t replicas, const char *sticky)
 {
 	struct service *s = service_make(c, "db", replicas);
 	struct mount *m;
@@ -24,37 +24,37 @@ static struct service *database(struct cores *c, uint64_t replicas, const char *
 }
 
 /* The one task runs on n1, and n2 is free. */
-static struct cores *cluster(const char *sticky)
+static struct controllers *cluster(const char *sticky)
 {
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 
 	c->many_leaders = true;
 	node_add(c, "n1", 4 * CPU, 8 * GIB);
 	service_add(c, database(c, 1, sticky));
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	node_add(c, "n2", 4 * CPU, 8 * GIB);
 	return c;
 }
 
-static void label_set(struct cores *c, const char *key, const char *value)
+static void label_set(struct controllers *c, const char *key, const char *value)
 {
-	struct service *s = cores_edit(c, KIND_SERVICE, "db");
+	struct service *s = controllers_edit(c, KIND_SERVICE, "db");
 
 	if (value)
 		strmap_set(&s->spec.labels, key, value);
 	else
 		strmap_remove(&s->spec.labels, key);
 	service_change(c, s);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 }
 
-static void assert_runs_on(const struct cores *c, uint64_t slot, const char *node)
+static void assert_runs_on(const struct controllers *c, uint64_t slot, const char *node)
 {
 	assert_int_equal(task_in(c, "db", slot)->status.state, TASK_RUNNING);
 	assert_string_equal(task_in(c, "db", slot)->node, node);
 }
 
-static void assert_waits(const struct cores *c, const char *why)
+static void assert_waits(const struct controllers *c, const char *why)
 {
 	const struct task *t = task_in(c, "db", 1);
 
@@ -65,23 +65,23 @@ static void assert_waits(const struct cores *c, const char *why)
 
 static void a_task_with_a_volume_stays_on_a_down_node_for_a_while(void **state)
 {
-	struct cores *c = cluster(NULL);
+	struct controllers *c = cluster(NULL);
 	auto_free char *first = xstrdup(task_in(c, "db", 1)->o.id);
 
 	node_state(c, "n1", NODE_DOWN);
-	cores_pass(c, (LIMIT_VOLUME_WAIT_MS - 1) * NS_PER_MS);
+	controllers_pass(c, (LIMIT_VOLUME_WAIT_MS - 1) * NS_PER_MS);
 	node_state(c, "n1", NODE_READY);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 	assert_string_equal(task_in(c, "db", 1)->o.id, first);
 	node_state(c, "n1", NODE_DOWN);
-	cores_pass(c, LIMIT_VOLUME_WAIT_MS * NS_PER_MS);
+	controllers_pass(c, LIMIT_VOLUME_WAIT_MS * NS_PER_MS);
 	assert_runs_on(c, 1, "n2");
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void other_tasks_move_at_once(void **state)
 {
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 	struct service *nfs = database(c, 1, NULL);
 	struct mount *m = nfs->spec.task.container->mounts.v;
 
@@ -91,41 +91,41 @@ static void other_tasks_move_at_once(void **state)
 	node_add(c, "n1", 4 * CPU, 8 * GIB);
 	service_add(c, nfs);
 	service_simple(c, "web", 1);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	node_add(c, "n2", 4 * CPU, 8 * GIB);
 	node_state(c, "n1", NODE_DOWN);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_runs_on(c, 1, "n2");
 	assert_string_equal(task_in(c, "web", 1)->node, "n2");
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void a_sticky_task_waits_for_its_node(void **state)
 {
-	struct cores *c = cluster("true");
+	struct controllers *c = cluster("true");
 
 	node_state(c, "n1", NODE_DOWN);
-	cores_pass(c, 60 * MINUTE);
+	controllers_pass(c, 60 * MINUTE);
 	assert_waits(c, "it is down");
 	node_state(c, "n1", NODE_READY);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 	assert_runs_on(c, 1, "n1");
 	node_availability(c, "n1", AVAILABILITY_DRAIN);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 	assert_waits(c, "it is drained");
-	cores_delete(c, KIND_NODE, "n1");
-	cores_pass(c, MINUTE);
+	controllers_delete(c, KIND_NODE, "n1");
+	controllers_pass(c, MINUTE);
 	assert_waits(c, "it was removed");
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void a_reset_releases_a_slot_once(void **state)
 {
-	struct cores *c = cluster("true");
+	struct controllers *c = cluster("true");
 
 	label_set(c, STICKY_RESET_LABEL, "1"); /* A running task keeps its node. */
 	node_state(c, "n1", NODE_DOWN);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 	label_set(c, STICKY_RESET_LABEL, NULL);
 	label_set(c, STICKY_RESET_LABEL, "1");
 	assert_waits(c, STICKY_RESET_LABEL);
@@ -133,80 +133,80 @@ static void a_reset_releases_a_slot_once(void **state)
 	assert_runs_on(c, 1, "n2");
 	node_state(c, "n1", NODE_READY);
 	node_state(c, "n2", NODE_DOWN);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 	assert_int_equal(task_in(c, "db", 1)->status.state, TASK_PENDING);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void slots_keep_their_nodes_through_updates_and_scaling(void **state)
 {
-	struct cores *c = cluster("true");
+	struct controllers *c = cluster("true");
 
 	service_scale(c, "db", 2);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 	assert_runs_on(c, 2, "n2");
 	node_add(c, "n0", 4 * CPU, 8 * GIB);
 	service_simple(c, "web", 9);
 	for (int i = 0; i < 10; i++) {
 		service_force(c, "db");
-		cores_pass(c, MINUTE);
+		controllers_pass(c, MINUTE);
 	}
 	service_scale(c, "db", 0);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 	assert_int_equal(tasks_count(c, "db", is_any), 0);
 	service_scale(c, "db", 2);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 	assert_runs_on(c, 1, "n1");
 	assert_runs_on(c, 2, "n2");
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void a_preference_yields_and_follows_the_data(void **state)
 {
-	struct cores *c = cluster("prefer");
+	struct controllers *c = cluster("prefer");
 
 	node_state(c, "n1", NODE_DOWN);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 	assert_runs_on(c, 1, "n2");
 	node_state(c, "n1", NODE_READY);
 	for (int i = 0; i < 5; i++) {
 		service_force(c, "db");
-		cores_pass(c, MINUTE);
+		controllers_pass(c, MINUTE);
 		assert_runs_on(c, 1, "n2");
 	}
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* The task is pending, so only its history tells where the volume is. */
 static void the_label_can_be_added_and_removed(void **state)
 {
-	struct cores *c = cluster(NULL);
+	struct controllers *c = cluster(NULL);
 
 	node_availability(c, "n2", AVAILABILITY_PAUSE);
 	node_state(c, "n1", NODE_DOWN);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 	label_set(c, STICKY_LABEL, "true");
 	node_availability(c, "n2", AVAILABILITY_ACTIVE);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 	assert_waits(c, "it is down");
 	label_set(c, STICKY_LABEL, NULL);
 	assert_runs_on(c, 1, "n2");
 	assert_null(store_service(c->store, "db")->sticky);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void a_rebalance_moves_no_sticky_task(void **state)
 {
-	struct cores *c = cluster("true");
+	struct controllers *c = cluster("true");
 
 	node_availability(c, "n2", AVAILABILITY_PAUSE);
 	service_scale(c, "db", 4);
-	cores_pass(c, MINUTE);
+	controllers_pass(c, MINUTE);
 	node_availability(c, "n2", AVAILABILITY_ACTIVE);
 	service_rebalance(c, "db");
-	cores_pass(c, 10 * MINUTE);
+	controllers_pass(c, 10 * MINUTE);
 	assert_int_equal(tasks_count(c, "db", is_any), 4);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void the_labels_are_validated(void **state)
@@ -227,14 +227,14 @@ static void the_labels_are_validated(void **state)
 
 static void the_last_slot_keeps_its_node(void **state)
 {
-	struct cores *c = cluster("true");
+	struct controllers *c = cluster("true");
 
 	c->many_leaders = false;
 	service_scale(c, "db", LIMIT_STICKY_SLOTS);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_string_equal(sticky_node(store_service(c->store, "db")->sticky, LIMIT_STICKY_SLOTS),
 			    task_in(c, "db", LIMIT_STICKY_SLOTS)->node);
-	cores_free(c);
+	controllers_free(c);
 }
 
 int main(void)

@@ -4,9 +4,9 @@
  */
 #include "unit/manager/controllers.h"
 
-static struct cores *nodes(int n)
+static struct controllers *nodes(int n)
 {
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 	char id[8];
 
 	for (int i = 1; i <= n; i++) {
@@ -16,32 +16,32 @@ static struct cores *nodes(int n)
 	return c;
 }
 
-static const struct service *web(const struct cores *c)
+static const struct service *web(const struct controllers *c)
 {
 	return store_service(c->store, "web");
 }
 
-static void assert_state(const struct cores *c, enum update_state state)
+static void assert_state(const struct controllers *c, enum update_state state)
 {
 	assert_non_null(web(c)->update_status);
 	assert_string_equal(update_state_name(web(c)->update_status->state),
 			    update_state_name(state));
 }
 
-static void web_add(struct cores *c, uint64_t replicas, const char *action, const char *order)
+static void web_add(struct controllers *c, uint64_t replicas, const char *action, const char *order)
 {
 	struct service *s = service_make(c, "web", replicas);
 
 	service_restart(s, RESTART_ANY, NS_PER_SEC, 0, 0);
 	s->spec.update = update_make(1, action, order);
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_running(c, "web", (int)replicas);
 }
 
-static void label_set(struct cores *c, const char *key, const char *value)
+static void label_set(struct controllers *c, const char *key, const char *value)
 {
-	struct service *s = cores_edit(c, KIND_SERVICE, "web");
+	struct service *s = controllers_edit(c, KIND_SERVICE, "web");
 
 	strmap_set(&s->spec.labels, key, value);
 	service_change(c, s);
@@ -50,12 +50,12 @@ static void label_set(struct cores *c, const char *key, const char *value)
 /* Tasks of an odd number of forced updates fail, everywhere or on one node alone. */
 static const char *bad_node;
 
-static bool is_bad(const struct cores *c, const struct task *t)
+static bool is_bad(const struct controllers *c, const struct task *t)
 {
 	return store_template(c->store, t->service, t->template_version)->spec.force_update % 2;
 }
 
-static enum task_state bad_fail(struct cores *c, const struct task *t)
+static enum task_state bad_fail(struct controllers *c, const struct task *t)
 {
 	if (t->desired == TASK_READY)
 		return TASK_READY;
@@ -64,7 +64,7 @@ static enum task_state bad_fail(struct cores *c, const struct task *t)
 	return is_bad(c, t) ? TASK_FAILED : TASK_RUNNING;
 }
 
-static size_t running_with(const struct cores *c, uint64_t forced)
+static size_t running_with(const struct controllers *c, uint64_t forced)
 {
 	const struct task *t;
 	struct store_walk w;
@@ -82,86 +82,86 @@ static size_t running_with(const struct cores *c, uint64_t forced)
 static void labels_do_not_hurry_it(void **state)
 {
 	for (int order = 0; order < 2; order++) {
-		struct cores *c = nodes(1);
+		struct controllers *c = nodes(1);
 		char value[8];
 
 		web_add(c, 5, "pause", order ? "start-first" : "stop-first");
 		service_force(c, "web");
-		(void)cores_settle(c);
+		(void)controllers_settle(c);
 		for (int i = 0; i < 6; i++) {
 			snprintf(value, sizeof value, "%d", i);
 			label_set(c, "x", value);
 			if (i % 2)
-				cores_reset(c);
-			(void)cores_settle(c);
+				controllers_reset(c);
+			(void)controllers_settle(c);
 			assert_running(c, "web", order ? 5 : 4);
 			assert_int_equal(tasks_in_flight(c->store, web(c)), 1);
 			assert_state(c, UPDATE_UPDATING);
 		}
-		cores_pass(c, 60 * NS_PER_SEC);
+		controllers_pass(c, 60 * NS_PER_SEC);
 		assert_state(c, UPDATE_COMPLETED);
 		assert_int_equal(running_with(c, 1), 5);
-		cores_free(c);
+		controllers_free(c);
 	}
 }
 
 /* As a leader of the release before writes it: each change of the specification is a run. */
 static void a_run_waits_for_what_another_began(void **state)
 {
-	struct cores *c = nodes(1);
+	struct controllers *c = nodes(1);
 
 	web_add(c, 5, "pause", "stop-first");
 	service_force(c, "web");
-	(void)cores_settle(c);
+	(void)controllers_settle(c);
 	for (int i = 0; i < 4; i++) {
-		struct service *s = cores_edit(c, KIND_SERVICE, "web");
+		struct service *s = controllers_edit(c, KIND_SERVICE, "web");
 
 		s->update.number++;
 		s->update.total = s->update.failed = 0;
 		table_free(&update_status_table, TAKE_PTR(s->update_status));
-		cores_update(c, s);
-		(void)cores_settle(c);
+		controllers_update(c, s);
+		(void)controllers_settle(c);
 		assert_running(c, "web", 4);
 	}
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_state(c, UPDATE_COMPLETED);
 	assert_int_equal(running_with(c, 1), 5);
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* What it goes back to is what there was before the update, not before the label. */
 static void labels_do_not_spoil_the_way_back(void **state)
 {
-	struct cores *c = nodes(1);
+	struct controllers *c = nodes(1);
 
 	bad_node = NULL;
 	web_add(c, 3, "rollback", "stop-first");
 	service_force(c, "web");
-	(void)cores_settle(c);
+	(void)controllers_settle(c);
 	label_set(c, "x", "1");
 	c->fate = bad_fail;
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_state(c, UPDATE_ROLLBACK_COMPLETED);
 	assert_int_equal(running_with(c, 0), 3);
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* What failed is brought back by the restart supervisor, after its delay: it counts until it runs.
  */
 static void the_way_back_takes_one_at_a_time_too(void **state)
 {
-	struct cores *c = nodes(1);
+	struct controllers *c = nodes(1);
 	size_t least = 3;
 
 	bad_node = NULL;
 	web_add(c, 3, "rollback", "stop-first");
-	cores_pass(c, NS_PER_SEC);
+	controllers_pass(c, NS_PER_SEC);
 	service_force(c, "web");
-	(void)cores_quiet(c); /* all three have come up, and are watched */
+	(void)controllers_quiet(c); /* all three have come up, and are watched */
 	assert_int_equal(running_with(c, 1), 3);
 	task_report(c, task_in(c, "web", 2), TASK_FAILED);
 	for (int i = 0; i < 100; i++) {
-		(void)cores_settle(c);
+		(void)controllers_settle(c);
 		least = MIN_OF(least, tasks_count(c, "web", is_running));
 		(void)agents_run(c);
 		c->now += 100 * NS_PER_MS;
@@ -169,20 +169,20 @@ static void the_way_back_takes_one_at_a_time_too(void **state)
 	assert_state(c, UPDATE_ROLLBACK_COMPLETED);
 	assert_int_equal(running_with(c, 0), 3);
 	assert_int_equal(least, 2);
-	cores_free(c);
+	controllers_free(c);
 }
 
-static struct cores *with_a_paused_node(void)
+static struct controllers *with_a_paused_node(void)
 {
-	struct cores *c = nodes(3);
+	struct controllers *c = nodes(3);
 	struct service *s = service_global_make(c, "web");
 
 	s->spec.update = update_make(1, "rollback", "stop-first");
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	node_availability(c, "n3", AVAILABILITY_PAUSE);
 	service_force(c, "web");
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_state(c, UPDATE_COMPLETED);
 	assert_int_equal(running_with(c, 1), 2);
 	assert_int_equal(running_with(c, 0), 1);
@@ -193,16 +193,16 @@ static struct cores *with_a_paused_node(void)
 static void a_node_that_comes_back_is_no_update(void **state)
 {
 	for (int label = 0; label < 2; label++) {
-		struct cores *c = with_a_paused_node();
+		struct controllers *c = with_a_paused_node();
 
 		if (label) /* it takes away what is said of the update */
 			label_set(c, "x", "1");
-		cores_pass(c, 24 * 3600 * NS_PER_SEC);
+		controllers_pass(c, 24 * 3600 * NS_PER_SEC);
 		bad_node = "n3";
 		c->fate = bad_fail;
-		cores_reset(c);
+		controllers_reset(c);
 		node_availability(c, "n3", AVAILABILITY_ACTIVE);
-		cores_pass(c, 60 * NS_PER_SEC);
+		controllers_pass(c, 60 * NS_PER_SEC);
 		assert_int_equal(running_with(c, 1), 2);
 		assert_int_equal(running_with(c, 0), 0);
 		assert_int_equal(web(c)->spec.task.force_update, 1);
@@ -211,102 +211,102 @@ static void a_node_that_comes_back_is_no_update(void **state)
 		else
 			assert_state(c, UPDATE_COMPLETED);
 		c->fate = NULL;
-		cores_pass(c, 10 * NS_PER_SEC);
+		controllers_pass(c, 10 * NS_PER_SEC);
 		assert_int_equal(running_with(c, 1), 3);
-		cores_free(c);
+		controllers_free(c);
 	}
 }
 
 /* The only node was paused, so that there was nothing to update. */
 static void nor_is_it_where_nothing_was_updated(void **state)
 {
-	struct cores *c = nodes(1);
+	struct controllers *c = nodes(1);
 	struct service *s = service_global_make(c, "web");
 
 	s->spec.update = update_make(1, "rollback", "stop-first");
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	node_availability(c, "n1", AVAILABILITY_PAUSE);
 	service_force(c, "web");
-	cores_pass(c, 60 * NS_PER_SEC);
-	cores_reset(c);
+	controllers_pass(c, 60 * NS_PER_SEC);
+	controllers_reset(c);
 	bad_node = NULL;
 	c->fate = bad_fail;
 	node_availability(c, "n1", AVAILABILITY_ACTIVE);
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(web(c)->spec.task.force_update, 1);
 	assert_null(web(c)->update_status);
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* Its agent's clock is an hour behind, or ahead: what counts is when the leader heard of it. */
 static void clocks_of_agents_are_not_compared(void **state)
 {
 	for (int late = 0; late < 2; late++) {
-		struct cores *c = nodes(1);
+		struct controllers *c = nodes(1);
 		const struct task *first = NULL;
 		struct service *s;
 		struct task *t;
 
 		web_add(c, 5, "rollback", "stop-first");
-		s = cores_edit(c, KIND_SERVICE, "web");
+		s = controllers_edit(c, KIND_SERVICE, "web");
 		s->spec.update->delay = 20 * NS_PER_SEC;
 		s->spec.task.force_update++;
 		service_change(c, s);
-		cores_pass(c, NS_PER_SEC / 2);
+		controllers_pass(c, NS_PER_SEC / 2);
 		for (uint64_t slot = 1; !first || !first->update; slot++) {
 			first = task_in(c, "web", slot);
 			assert_non_null(first);
 		}
 		assert_int_equal(first->status.state, TASK_RUNNING);
 		if (late)
-			cores_pass(c, 30 * NS_PER_SEC);
+			controllers_pass(c, 30 * NS_PER_SEC);
 		assert_state(c, UPDATE_UPDATING);
-		t = cores_edit(c, KIND_TASK, first->o.id);
+		t = controllers_edit(c, KIND_TASK, first->o.id);
 		t->status.state = TASK_FAILED;
 		t->status.timestamp = c->now + (late ? -3600 : 3600) * NS_PER_SEC;
 		t->ended = c->now;
-		cores_update(c, t);
-		cores_pass(c, 600 * NS_PER_SEC);
+		controllers_update(c, t);
+		controllers_pass(c, 600 * NS_PER_SEC);
 		assert_state(c, late ? UPDATE_COMPLETED : UPDATE_ROLLBACK_COMPLETED);
-		cores_free(c);
+		controllers_free(c);
 	}
 }
 
 /* A rollback that would take a port from another service is none. */
 static void a_port_taken_meanwhile_pauses_it(void **state)
 {
-	struct cores *c = nodes(1);
+	struct controllers *c = nodes(1);
 	struct service *s = service_make(c, "web", 2);
 
 	bad_node = NULL;
 	s->spec.update = update_make(1, "rollback", "stop-first");
 	service_publish(s, 80, 8080);
 	service_add(c, s);
-	(void)cores_quiet(c);
-	s = cores_edit(c, KIND_SERVICE, "web");
+	(void)controllers_quiet(c);
+	s = controllers_edit(c, KIND_SERVICE, "web");
 	s->spec.endpoint->ports.v[0].published = 8081;
 	s->spec.task.force_update++;
 	service_change(c, s);
-	(void)cores_settle(c);
+	(void)controllers_settle(c);
 	s = service_make(c, "other", 1);
 	service_publish(s, 80, 8080);
 	service_add(c, s);
 	c->fate = bad_fail;
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_state(c, UPDATE_PAUSED);
 	assert_non_null(strstr(web(c)->update_status->message, "cannot roll back service because"));
 	assert_non_null(strstr(web(c)->update_status->message, "port '8080'"));
 	assert_non_null(strstr(web(c)->update_status->message, "other"));
 	assert_int_equal(running_with(c, 0), 1);
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* More attempts than tasks are kept: they are counted all the same. */
 static void attempts_beside_the_old_task_run_out(void **state)
 {
 	for (int window = 0; window < 2; window++) {
-		struct cores *c = nodes(1);
+		struct controllers *c = nodes(1);
 		struct service *s = service_make(c, "web", 1);
 		uint64_t before;
 
@@ -314,23 +314,23 @@ static void attempts_beside_the_old_task_run_out(void **state)
 		s->spec.update = update_make(1, "continue", "start-first");
 		service_restart(s, RESTART_ANY, NS_PER_SEC, 8, window * 600 * NS_PER_SEC);
 		service_add(c, s);
-		(void)cores_quiet(c);
-		cores_pass(c, NS_PER_SEC);
+		(void)controllers_quiet(c);
+		controllers_pass(c, NS_PER_SEC);
 		before = c->ids;
 		c->fate = bad_fail;
 		service_force(c, "web");
 		for (int i = 0; i < 60; i++) {
-			cores_pass(c, 60 * NS_PER_SEC);
-			cores_reset(c);
+			controllers_pass(c, 60 * NS_PER_SEC);
+			controllers_reset(c);
 		}
 		assert_int_equal(c->ids - before, 9);
 		assert_int_equal(web(c)->update.failed, 1);
 		assert_int_equal(running_with(c, 0), 1);
-		cores_free(c);
+		controllers_free(c);
 	}
 }
 
-static size_t running_on(const struct cores *c, const char *node)
+static size_t running_on(const struct controllers *c, const char *node)
 {
 	const struct task *t;
 	struct store_walk w;
@@ -345,25 +345,25 @@ static size_t running_on(const struct cores *c, const char *node)
 /* The delay of ten minutes is for those that may stay. */
 static void what_is_on_a_drained_node_comes_first(void **state)
 {
-	struct cores *c = nodes(2);
+	struct controllers *c = nodes(2);
 	struct service *s = service_make(c, "web", 20);
 
 	s->spec.update = update_make(1, "pause", "start-first");
 	s->spec.update->delay = 600 * NS_PER_SEC;
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	service_force(c, "web");
-	cores_pass(c, 10 * NS_PER_SEC);
+	controllers_pass(c, 10 * NS_PER_SEC);
 	node_availability(c, "n2", AVAILABILITY_DRAIN);
-	cores_pass(c, 30 * NS_PER_SEC);
+	controllers_pass(c, 30 * NS_PER_SEC);
 	assert_int_equal(running_on(c, "n2"), 0);
 	assert_running(c, "web", 20);
 	assert_state(c, UPDATE_UPDATING);
 	assert_in_range(running_with(c, 0), 8, 10);
-	cores_free(c);
+	controllers_free(c);
 }
 
-static enum task_state bad_hang(struct cores *c, const struct task *t)
+static enum task_state bad_hang(struct controllers *c, const struct task *t)
 {
 	return is_bad(c, t) ? TASK_PREPARING : TASK_RUNNING;
 }
@@ -372,47 +372,47 @@ static enum task_state bad_hang(struct cores *c, const struct task *t)
 static void nothing_keeps_a_drained_node(void **state)
 {
 	for (int hang = 0; hang < 2; hang++) {
-		struct cores *c = nodes(2);
+		struct controllers *c = nodes(2);
 
 		bad_node = NULL;
 		web_add(c, 4, "continue", "start-first");
-		cores_pass(c, NS_PER_SEC);
+		controllers_pass(c, NS_PER_SEC);
 		c->fate = hang ? bad_hang : bad_fail;
 		service_force(c, "web");
-		cores_pass(c, 5 * NS_PER_SEC);
+		controllers_pass(c, 5 * NS_PER_SEC);
 		node_availability(c, "n2", AVAILABILITY_DRAIN);
-		cores_pass(c, hang ? 1200 * NS_PER_SEC : 120 * NS_PER_SEC);
+		controllers_pass(c, hang ? 1200 * NS_PER_SEC : 120 * NS_PER_SEC);
 		assert_int_equal(running_on(c, "n2"), 0);
-		cores_free(c);
+		controllers_free(c);
 	}
 }
 
 /* The update waits for a service that never comes. */
 static void a_held_update_keeps_no_drained_node(void **state)
 {
-	struct cores *c = nodes(2);
+	struct controllers *c = nodes(2);
 	struct service *s;
 
 	web_add(c, 4, "pause", "start-first");
-	s = cores_edit(c, KIND_SERVICE, "web");
+	s = controllers_edit(c, KIND_SERVICE, "web");
 	strmap_set(&s->spec.labels, "shoal.depends_on", "db:service_healthy");
 	s->spec.task.force_update++;
 	service_change(c, s);
-	cores_pass(c, 3600 * NS_PER_SEC);
+	controllers_pass(c, 3600 * NS_PER_SEC);
 	assert_running(c, "web", 4);
 	node_availability(c, "n1", AVAILABILITY_DRAIN);
-	cores_pass(c, 10 * NS_PER_SEC);
+	controllers_pass(c, 10 * NS_PER_SEC);
 	assert_running(c, "web", 4); /* it may still come */
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(running_on(c, "n1"), 0);
 	assert_running(c, "web", 2);
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* A label of a node that changes while a task comes up is no failure of that task. */
 static void what_the_enforcer_moves_is_no_failure(void **state)
 {
-	struct cores *c = nodes(2);
+	struct controllers *c = nodes(2);
 	struct service *s = service_make(c, "web", 2);
 	const struct task *t;
 	struct node *n;
@@ -420,20 +420,20 @@ static void what_the_enforcer_moves_is_no_failure(void **state)
 	service_constrain(s, "node.labels.zone != west");
 	s->spec.update = update_make(1, "pause", "stop-first");
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	service_force(c, "web");
-	(void)cores_settle(c);
+	(void)controllers_settle(c);
 	for (uint64_t slot = 1; (t = task_in(c, "web", slot)) && !t->update; slot++)
 		;
 	assert_true(t && t->node);
-	n = cores_edit(c, KIND_NODE, t->node);
+	n = controllers_edit(c, KIND_NODE, t->node);
 	strmap_set(&n->spec.labels, "zone", "west");
-	cores_update(c, n);
-	cores_pass(c, 90 * NS_PER_SEC);
+	controllers_update(c, n);
+	controllers_pass(c, 90 * NS_PER_SEC);
 	assert_state(c, UPDATE_COMPLETED);
 	assert_int_equal(web(c)->update.failed, 0);
 	assert_int_equal(running_with(c, 1), 2);
-	cores_free(c);
+	controllers_free(c);
 }
 
 int main(void)

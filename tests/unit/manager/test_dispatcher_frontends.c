@@ -15,7 +15,7 @@ static void spread(void)
 static void a_service_without_tasks_has_a_front(void **state)
 {
 	struct service *s = service_make(1);
-	const struct session_front *f;
+	const struct session_frontend *f;
 
 	vip_add(s, 1);
 	vip_add(s, 2);
@@ -23,7 +23,7 @@ static void a_service_without_tasks_has_a_front(void **state)
 	strmap_set(&s->spec.labels, BALANCE_LABEL, "least-used");
 	strmap_set(&s->spec.labels, BALANCE_LOCAL_LABEL, "true");
 	spread();
-	f = entry(OVERLAY, SERVICE(1))->front;
+	f = entry(OVERLAY, SERVICE(1))->frontend;
 	assert_int_equal(f->vips.n, 2);
 	assert_string_equal(f->names.v[0], "web1");
 	assert_string_equal(f->names.v[1], "www");
@@ -37,7 +37,7 @@ static void a_service_without_tasks_has_a_front(void **state)
 static void the_mesh_is_empty_unless_a_port_is_published(void **state)
 {
 	struct service *s = SERVICE_EDIT(0);
-	const struct session_front *f;
+	const struct session_frontend *f;
 
 	assert_int_equal(agents[0].tables[MESH].wholes, 1);
 	assert_int_equal(agents[0].tables[MESH].entries.n, 0);
@@ -45,7 +45,7 @@ static void the_mesh_is_empty_unless_a_port_is_published(void **state)
 	strmap_set(&s->spec.labels, PUBLISH_ON_LABEL, "10.1.2.3/16, ::1,0.0.0.0");
 	strmap_set(&s->spec.labels, PUBLISH_CLIENT_LABEL, "translate");
 	spread();
-	f = entry(MESH, SERVICE(0))->front;
+	f = entry(MESH, SERVICE(0))->frontend;
 	assert_int_equal(f->ports.v[0].published, 8080);
 	assert_string_equal(f->on.v[0], "10.1.0.0/16");
 	assert_string_equal(f->on.v[1], "::1/128");
@@ -138,7 +138,7 @@ static bool label_is_taken(const char *label, const char *value)
 	int rc;
 
 	strmap_set(&labels, label, value);
-	rc = front_labels_check(&labels, &e);
+	rc = frontend_labels_check(&labels, &e);
 	strmap_done(&labels);
 	assert_true(rc == 0 || strstr(e.msg, label));
 	return rc == 0;

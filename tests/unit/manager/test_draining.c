@@ -27,7 +27,7 @@ static void told_within(unsigned node, uint64_t ms)
 
 static void settles(unsigned node)
 {
-	held_for(node, FRONT_SETTLE_MS - 1);
+	held_for(node, FRONTEND_SETTLE_MS - 1);
 	told_within(node, STEPS_MS);
 }
 
@@ -89,7 +89,7 @@ static void a_silent_node_is_waited_for_once(void **state)
 	agents[1].slow = true;
 	stop(0);
 	held_for(0, LIMIT_CONFIRM_NODE_MS);
-	told_within(0, FRONT_SETTLE_MS + AGAIN_MS);
+	told_within(0, FRONTEND_SETTLE_MS + AGAIN_MS);
 	stop(2); /* by another manager */
 	settles(2);
 	agent_confirm(&agents[1], OVERLAY); /* it is back, and counts again */

@@ -73,7 +73,7 @@ static void the_inventory_has_what_clients_write(void **state)
 {
 	struct inventory before = {0}, after = {0};
 	struct recovery_report report = {0};
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 	uint64_t digest;
 
 	node_add(c, "n1", 4 * CPU, 8 * GIB);
@@ -81,9 +81,9 @@ static void the_inventory_has_what_clients_write(void **state)
 	service_simple(c, "b", 1);
 	digest = inventory_digest(c->store);
 	inventory_take(c->store, &before);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	node_state(c, "n1", NODE_DOWN);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_true(inventory_digest(c->store) == digest);
 	service_scale(c, "a", 2);
 	assert_true(inventory_digest(c->store) != digest);
@@ -99,7 +99,7 @@ static void the_inventory_has_what_clients_write(void **state)
 	table_done(&recovery_report_table, &report);
 	table_done(&inventory_table, &before);
 	table_done(&inventory_table, &after);
-	cores_free(c);
+	controllers_free(c);
 }
 
 int main(void)

@@ -99,7 +99,7 @@ static void test_who_answered_and_falls_silent_is_told_of(void **state)
 	assert_in_range(r->asked, 3, 6);
 	assert_int_equal(r->told, 0);
 	pass(r, 1500, true, false); /* one question may be lost */
-	assert_true(r->silent_ms <= LIVENESS_DOUBT_MS);
+	assert_true(r->silent_ms <= LIVENESS_SUSPECT_MS);
 	pass(r, 3000, true, false);
 	assert_true(r->told > 0);
 	assert_in_range(r->silent_ms, 3000, 5000);

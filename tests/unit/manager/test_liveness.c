@@ -591,7 +591,7 @@ static void test_the_first_of_many_waits_for_the_others(void **state)
 	hosts_setup(f, 5000);
 	liveness_leading(f->l, true);
 	all_beat(f);
-	liveness_silent(f->l, OTHER, LIVENESS_DOUBT_MS);
+	liveness_silent(f->l, OTHER, LIVENESS_SUSPECT_MS);
 	liveness_silent(f->l, NODE, SILENT_MS);
 	pass(f, 250, SELF);
 	assert_int_equal(state_of(f, NODE), NODE_READY);

@@ -10,9 +10,9 @@
 #include "manager/plan/plan_impl.h"
 #include "manager/rules/plan_index.h"
 
-static struct cores *three_nodes(void)
+static struct controllers *three_nodes(void)
 {
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 
 	node_add(c, "n1", 8 * CPU, 8 * GIB);
 	node_add(c, "n2", 8 * CPU, 8 * GIB);
@@ -28,18 +28,18 @@ static struct service *with_image(struct service *s, const char *image)
 	return s;
 }
 
-static void web_add(struct cores *c, uint64_t replicas, struct update_config *update)
+static void web_add(struct controllers *c, uint64_t replicas, struct update_config *update)
 {
 	struct service *s = with_image(service_make(c, "web", replicas), "one");
 
 	s->spec.update = update;
 	service_restart(s, RESTART_ANY, NS_PER_SEC, 0, 0);
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	assert_running(c, "web", (int)replicas);
 }
 
-static const struct service *web(const struct cores *c)
+static const struct service *web(const struct controllers *c)
 {
 	return store_service(c->store, "web");
 }
@@ -83,7 +83,7 @@ static void only_n2(struct service *s)
 }
 
 /* To be freed by the caller. */
-static struct service *wish(struct cores *c, changer change)
+static struct service *request(struct controllers *c, changer change)
 {
 	struct service *s = object_clone(&web(c)->o);
 
@@ -99,9 +99,9 @@ static void plan_run_now(struct plan *p, struct plan_report *ret)
 	plan_free(p);
 }
 
-static int plan_update(struct cores *c, changer change, struct plan_report *ret)
+static int plan_update(struct controllers *c, changer change, struct plan_report *ret)
 {
-	struct service *s = wish(c, change);
+	struct service *s = request(c, change);
 	struct control_request r = {.op = CONTROL_SERVICE_UPDATE,
 				    .id = s->o.id,
 				    .version = web(c)->o.version.index,
@@ -112,7 +112,7 @@ static int plan_update(struct cores *c, changer change, struct plan_report *ret)
 	int rc;
 
 	assert_ok(plan_new(c->store, c->now, &p, &e), &e);
-	rc = plan_ask(p, &r, &e);
+	rc = plan_request(p, &r, &e);
 	if (rc == 0)
 		plan_run_now(p, ret);
 	else
@@ -123,9 +123,9 @@ static int plan_update(struct cores *c, changer change, struct plan_report *ret)
 }
 
 /* The same in earnest; the status of the request. */
-static int do_update(struct cores *c, changer change, uint64_t check)
+static int do_update(struct controllers *c, changer change, uint64_t check)
 {
-	struct service *s = wish(c, change);
+	struct service *s = request(c, change);
 	struct control_request r = {.op = CONTROL_SERVICE_UPDATE,
 				    .id = s->o.id,
 				    .version = web(c)->o.version.index,
@@ -136,7 +136,7 @@ static int do_update(struct cores *c, changer change, uint64_t check)
 	struct changes changes;
 	struct control control = {.view = fork,
 				  .now_ns = c->now,
-				  .new_id = cores_new_id,
+				  .new_id = controllers_new_id,
 				  .new_id_arg = c,
 				  .self = "",
 				  .out = &changes,
@@ -147,7 +147,7 @@ static int do_update(struct cores *c, changer change, uint64_t check)
 	changes_init(&changes);
 	rc = control_build(&control, &r, &e);
 	if (rc == 0)
-		cores_apply(c, &changes);
+		controllers_apply(c, &changes);
 	else
 		changes_done(&changes);
 	table_done(&control_answer_table, &answer);
@@ -157,7 +157,7 @@ static int do_update(struct cores *c, changer change, uint64_t check)
 }
 
 /* Each row of the plan against what is so now. */
-static void assert_came_true(struct cores *c, const struct plan_report *r)
+static void assert_came_true(struct controllers *c, const struct plan_report *r)
 {
 	assert_int_equal(r->services.n, 1);
 	LIST_EACH (row, &r->services.v[0].tasks) {
@@ -184,7 +184,7 @@ struct row {
 
 static void row_run(const struct row *row, struct update_config *update)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	struct plan_report r;
 
 	web_add(c, 5, update);
@@ -199,10 +199,10 @@ static void row_run(const struct row *row, struct update_config *update)
 	if (row->state)
 		assert_string_equal(r.services.v[0].update_state, row->state);
 	assert_int_equal(do_update(c, row->change, r.index), 0);
-	cores_pass(c, 120 * NS_PER_SEC);
+	controllers_pass(c, 120 * NS_PER_SEC);
 	assert_came_true(c, &r);
 	table_done(&plan_report_table, &r);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void comes_true(void **state)
@@ -226,7 +226,7 @@ static void comes_true(void **state)
 /* Delays are in the plan's time, and in nobody else's. */
 static void takes_its_time(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	struct update_config *u = update_make(1, "pause", "stop-first");
 	struct plan_report r;
 
@@ -236,13 +236,13 @@ static void takes_its_time(void **state)
 	assert_true(r.complete);
 	assert_in_range(r.duration, 4 * 3600 * NS_PER_SEC, 6 * 3600 * NS_PER_SEC);
 	table_done(&plan_report_table, &r);
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* An update that would stand still says so, and why. */
 static void waits(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	struct plan_report r;
 
 	web_add(c, 3, update_make(1, "pause", "stop-first"));
@@ -254,20 +254,20 @@ static void waits(void **state)
 	assert_non_null(strstr(r.services.v[0].tasks.v[0].err, "no suitable node"));
 	assert_non_null(strstr(r.services.v[0].message, "no suitable node"));
 	table_done(&plan_report_table, &r);
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* Up to its bound: rows are left out, not counts. */
 static void bounds(void **state)
 {
-	struct cores *c;
+	struct controllers *c;
 	struct plan_report r;
 
 	if (SANITIZED)
 		return; /* a list moves there for each of 20,000 rows: minutes */
 	c = three_nodes();
 	service_add(c, with_image(service_make(c, "web", LIMIT_PLAN_TASKS / 10), "one"));
-	(void)cores_settle(c);
+	(void)controllers_settle(c);
 	limit_replicas = LIMIT_PLAN_TASKS;
 	assert_int_equal(plan_update(c, at_limit, &r), 0);
 	assert_false(r.truncated);
@@ -279,13 +279,13 @@ static void bounds(void **state)
 	assert_int_equal(r.services.v[0].tasks.n, LIMIT_PLAN_TASKS);
 	assert_int_equal(r.services.v[0].create + r.services.v[0].stay, LIMIT_PLAN_TASKS + 1);
 	table_done(&plan_report_table, &r);
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* Runs the plan of a new image with that many rounds used up already; returns how many it took. */
-static size_t run_from(struct cores *c, size_t rounds, struct plan_report *ret)
+static size_t run_from(struct controllers *c, size_t rounds, struct plan_report *ret)
 {
-	struct service *s = wish(c, other_image);
+	struct service *s = request(c, other_image);
 	struct control_request r = {.op = CONTROL_SERVICE_UPDATE,
 				    .id = s->o.id,
 				    .version = web(c)->o.version.index,
@@ -295,7 +295,7 @@ static size_t run_from(struct cores *c, size_t rounds, struct plan_report *ret)
 	size_t took;
 
 	assert_ok(plan_new(c->store, c->now, &p, &e), &e);
-	assert_ok(plan_ask(p, &r, &e), &e);
+	assert_ok(plan_request(p, &r, &e), &e);
 	p->rounds = rounds;
 	while (plan_step(p))
 		;
@@ -309,7 +309,7 @@ static size_t run_from(struct cores *c, size_t rounds, struct plan_report *ret)
 /* One that does not come to rest is given up, and says that it is not all. */
 static void rounds_are_bounded(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	struct plan_report r;
 	size_t needs;
 
@@ -324,12 +324,12 @@ static void rounds_are_bounded(void **state)
 	assert_false(r.complete);
 	assert_int_equal(r.services.n, 1);
 	table_done(&plan_report_table, &r);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void refuses_as_the_request_would(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	struct control_request r = {.op = CONTROL_SERVICE_REMOVE, .id = (char *)(uintptr_t) "none"};
 	struct plan *plans[LIMIT_PLANS], *more;
 	struct err e = ERR_INIT;
@@ -337,13 +337,13 @@ static void refuses_as_the_request_would(void **state)
 	for (size_t i = 0; i < LIMIT_PLANS; i++)
 		assert_ok(plan_new(c->store, c->now, &plans[i], &e), &e);
 	assert_int_equal(plan_new(c->store, c->now, &more, &e), -EAGAIN);
-	assert_int_equal(plan_ask(plans[0], &r, &e), -ENOENT);
+	assert_int_equal(plan_request(plans[0], &r, &e), -ENOENT);
 	for (size_t i = 0; i < LIMIT_PLANS; i++)
 		plan_free(plans[i]);
-	cores_free(c);
+	controllers_free(c);
 }
 
-static uint64_t index_of_web(struct cores *c)
+static uint64_t index_of_web(struct controllers *c)
 {
 	return plan_index(c->store, &(struct strs){(char *[]){(char *)(uintptr_t) "web"}, 1});
 }
@@ -351,32 +351,32 @@ static uint64_t index_of_web(struct cores *c)
 /* What it depends on refuses; what it does not leaves it as it is. */
 static void index_moves(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	uint64_t index;
 
 	web_add(c, 3, update_make(1, "pause", "stop-first"));
 	service_simple(c, "other", 2);
-	cores_pass(c, 10 * NS_PER_SEC);
+	controllers_pass(c, 10 * NS_PER_SEC);
 	index = index_of_web(c);
 	task_report(c, task_in(c, "other", 1), TASK_FAILED);
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(index_of_web(c), index);
 	assert_int_equal(do_update(c, other_image, index - 1), -ESTALE);
 	assert_int_equal(do_update(c, other_image, index + 1), -ESTALE);
 	task_report(c, task_in(c, "web", 1), TASK_FAILED);
 	assert_int_not_equal(index_of_web(c), index);
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	task_report(c, task_in(c, "other", 1), TASK_FAILED);
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	index = index_of_web(c);
 	service_scale(c, "other", 3);
 	assert_int_not_equal(index_of_web(c), index);
-	cores_pass(c, 60 * NS_PER_SEC);
+	controllers_pass(c, 60 * NS_PER_SEC);
 	index = index_of_web(c);
 	node_availability(c, "n3", AVAILABILITY_PAUSE);
 	assert_int_equal(do_update(c, other_image, index), -ESTALE);
 	assert_int_equal(do_update(c, other_image, index_of_web(c)), 0);
-	cores_free(c);
+	controllers_free(c);
 }
 
 /* A stack: its network and secret are not there yet, one service is, one is to go. */
@@ -391,20 +391,20 @@ static void a_stack(void **state)
 		"\"Mode\":{\"Global\":{}}}],"
 		"\"Networks\":[{\"Name\":\"net\",\"Driver\":\"overlay\"}],"
 		"\"Secrets\":[\"key\"],\"Remove\":[\"old\"]}";
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	uint64_t version;
-	struct plan_wish w = {0};
+	struct plan_request w = {0};
 	struct plan_report r;
 	struct err e = ERR_INIT;
 	struct plan *p;
 
 	web_add(c, 3, NULL);
 	service_simple(c, "old", 2);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	version = store_version(c->store);
-	assert_ok(json_read(&plan_wish_table, json, strlen(json), &w, &e), &e);
+	assert_ok(json_read(&plan_request_table, json, strlen(json), &w, &e), &e);
 	assert_ok(plan_new(c->store, c->now, &p, &e), &e);
-	assert_ok(plan_ask_all(p, &w, &e), &e);
+	assert_ok(plan_request_all(p, &w, &e), &e);
 	plan_run_now(p, &r);
 	assert_true(r.complete);
 	assert_int_equal(r.services.n, 3);
@@ -419,21 +419,21 @@ static void a_stack(void **state)
 	assert_int_equal(r.services.v[2].waiting, 0);
 	assert_int_equal(store_version(c->store), version);
 	table_done(&plan_report_table, &r);
-	table_done(&plan_wish_table, &w);
-	cores_free(c);
+	table_done(&plan_request_table, &w);
+	controllers_free(c);
 }
 
 /* A piece at a time, as the loop has others to serve: none looks at more than so many tasks. */
 static void begins_in_pieces(void **state)
 {
-	struct cores *c = three_nodes();
+	struct controllers *c = three_nodes();
 	struct plan_report r = {0};
 	struct err e = ERR_INIT;
 	struct plan *p;
 	size_t n = 0;
 
 	web_add(c, 3, NULL);
-	for (unsigned i = 0; i < 5 * CORE_DERIVE_OBJECTS; i++) {
+	for (unsigned i = 0; i < 5 * CONTROLLER_DERIVE_OBJECTS; i++) {
 		struct task *t = object_new(KIND_TASK, "", c->now);
 		struct changes batch;
 
@@ -445,7 +445,7 @@ static void begins_in_pieces(void **state)
 		t->desired = TASK_RUNNING;
 		changes_init(&batch);
 		changes_create(&batch, &t->o);
-		cores_apply(c, &batch);
+		controllers_apply(c, &batch);
 	}
 	assert_ok(plan_new(c->store, c->now, &p, &e), &e);
 	for (bool more = true; more; n++)
@@ -454,7 +454,7 @@ static void begins_in_pieces(void **state)
 	plan_report_make(p, &r);
 	plan_free(p);
 	table_done(&plan_report_table, &r);
-	cores_free(c);
+	controllers_free(c);
 }
 
 int main(void)

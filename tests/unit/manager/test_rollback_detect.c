@@ -1,6 +1,6 @@
 /*
- * manager/raft/rollback_detect.h: an old copy that was put back is told from a manager that was merely
- * away.
+ * manager/raft/rollback_detect.h: an old copy that was put back is told from a manager that was
+ * merely away.
  */
 #include "unit/test.h"
 
@@ -56,37 +56,37 @@ static const struct world world = {.random = get_random, .work = work_now};
 
 static char dir[] = "/tmp/shoal-standing-XXXXXX";
 
-static struct standings *start(void)
+static struct rollback_marks *start(void)
 {
-	struct standings *s = NULL;
+	struct rollback_marks *s = NULL;
 	struct err e = ERR_INIT;
 
-	assert_ok(standings_open(&s, dir, &world, SELF, &e), &e);
+	assert_ok(rollback_marks_open(&s, dir, &world, SELF, &e), &e);
 	return s;
 }
 
 /* What this manager says of itself, to one that listens. */
-static int judged(struct standings *by, struct standings *s)
+static int judged(struct rollback_marks *by, struct rollback_marks *s)
 {
-	struct standing own;
+	struct rollback_mark own;
 	struct err e = ERR_INIT;
 	int rc;
 
-	assert_true(standings_tell(s, "m2", &own));
-	rc = standings_judge(by, "m3", &own, &e);
+	assert_true(rollback_marks_send(s, "m2", &own));
+	rc = rollback_marks_check(by, "m3", &own, &e);
 	assert_int_equal(rc, e.code);
 	if (rc < 0)
 		assert_non_null(strstr(e.msg, "manager m3 is an old copy"));
 	return rc;
 }
 
-static struct standings *other_start(char other[], uint64_t raft_id)
+static struct rollback_marks *other_start(char other[], uint64_t raft_id)
 {
-	struct standings *s = NULL;
+	struct rollback_marks *s = NULL;
 	struct err e = ERR_INIT;
 
 	assert_non_null(mkdtemp(other));
-	assert_ok(standings_open(&s, other, &world, raft_id, &e), &e);
+	assert_ok(rollback_marks_open(&s, other, &world, raft_id, &e), &e);
 	return s;
 }
 
@@ -103,34 +103,34 @@ static void file_copy(const char *from, const char *to)
 static void old_copies_are_noticed(void **state)
 {
 	char folder[] = "/tmp/shoal-standing-XXXXXX";
-	struct standings *by = other_start(folder, 9), *s = start();
+	struct rollback_marks *by = other_start(folder, 9), *s = start();
 	struct err e = ERR_INIT;
 
 	assert_int_equal(judged(by, s), 0);
 	assert_int_equal(judged(by, s), 0); /* the same again, on another stream */
 	file_copy(FILE_NAME, "copy");
-	standings_free(s);
+	rollback_marks_free(s);
 	s = start(); /* was merely away */
 	assert_int_equal(judged(by, s), 0);
-	standings_free(s);
+	rollback_marks_free(s);
 	file_copy("copy", FILE_NAME);
 	s = start(); /* as many starts as before */
 	assert_int_equal(judged(by, s), -ESTALE);
-	standings_free(s);
+	rollback_marks_free(s);
 	file_copy("copy", FILE_NAME);
 	s = start();
-	standings_count(s);
-	standings_count(s); /* alone it has counted further than it ever was */
+	rollback_marks_count(s);
+	rollback_marks_count(s); /* alone it has counted further than it ever was */
 	assert_int_equal(judged(by, s), -ESTALE);
-	standings_free(s);
+	rollback_marks_free(s);
 	/* Remembered across a restart of the one who judges. */
-	standings_free(by);
-	assert_ok(standings_open(&by, folder, &world, 9, &e), &e);
+	rollback_marks_free(by);
+	assert_ok(rollback_marks_open(&by, folder, &world, 9, &e), &e);
 	file_copy("copy", FILE_NAME);
 	s = start();
 	assert_int_equal(judged(by, s), -ESTALE);
-	standings_free(s);
-	standings_free(by);
+	rollback_marks_free(s);
+	rollback_marks_free(by);
 	assert_ok(dir_remove(AT_FDCWD, folder, &e), &e);
 }
 
@@ -139,37 +139,37 @@ static void counts_on_a_slow_disk(void **state)
 {
 	static const struct world slow = {.random = get_random, .work = work_later};
 	char folder[] = "/tmp/shoal-standing-XXXXXX";
-	struct standings *by = other_start(folder, 9), *s = NULL;
-	struct standing before, now;
+	struct rollback_marks *by = other_start(folder, 9), *s = NULL;
+	struct rollback_mark before, now;
 	struct err e = ERR_INIT;
 
-	assert_ok(standings_open(&s, dir, &slow, SELF, &e), &e);
+	assert_ok(rollback_marks_open(&s, dir, &slow, SELF, &e), &e);
 	assert_int_equal(judged(by, s), 0);
-	assert_true(standings_tell(by, "m3", &now));
-	assert_ok(standings_judge(s, "m2", &now, &e), &e);
-	assert_true(standings_tell(s, "m2", &before));
-	standings_count(s);
-	standings_count(s); /* one at a time */
-	assert_true(standings_tell(s, "m2", &now));
+	assert_true(rollback_marks_send(by, "m3", &now));
+	assert_ok(rollback_marks_check(s, "m2", &now, &e), &e);
+	assert_true(rollback_marks_send(s, "m2", &before));
+	rollback_marks_count(s);
+	rollback_marks_count(s); /* one at a time */
+	assert_true(rollback_marks_send(s, "m2", &now));
 	assert_int_equal(now.count, before.count);
-	assert_false(standings_tell(s, "m5", &now));
+	assert_false(rollback_marks_send(s, "m5", &now));
 	work_off();
-	assert_true(standings_tell(s, "m2", &now));
+	assert_true(rollback_marks_send(s, "m2", &now));
 	assert_int_equal(now.count, before.count + 1);
 	assert_int_equal(judged(by, s), 0);
-	standings_count(s);
-	standings_set_outdated(s, "put back");
+	rollback_marks_count(s);
+	rollback_marks_set_outdated(s, "put back");
 	work_off();
-	standings_count(s);
-	standings_free(s);
+	rollback_marks_count(s);
+	rollback_marks_free(s);
 	s = start();
 	work_off();
-	assert_string_equal(standings_outdated(s), "put back");
-	standings_free(s);
+	assert_string_equal(rollback_marks_outdated(s), "put back");
+	rollback_marks_free(s);
 	s = start();
 	assert_int_equal(judged(by, s), 0);
-	standings_free(s);
-	standings_free(by);
+	rollback_marks_free(s);
+	rollback_marks_free(by);
 	assert_ok(dir_remove(AT_FDCWD, folder, &e), &e);
 	assert_ok(dir_remove(AT_FDCWD, dir, &e), &e);
 	assert_int_equal(mkdir(dir, 0700), 0);
@@ -179,22 +179,22 @@ static void counts_on_a_slow_disk(void **state)
 static void a_late_word_is_no_copy(void **state)
 {
 	char folder[] = "/tmp/shoal-standing-XXXXXX";
-	struct standings *by = other_start(folder, 9), *s = start();
-	struct standing first, second, third;
+	struct rollback_marks *by = other_start(folder, 9), *s = start();
+	struct rollback_mark first, second, third;
 	struct err e = ERR_INIT;
 
-	assert_true(standings_tell(s, "m4", &first));
-	standings_count(s);
-	assert_true(standings_tell(s, "m4", &second));
-	assert_ok(standings_judge(by, "m3", &first, &e), &e);
-	assert_ok(standings_judge(by, "m3", &second, &e), &e);
-	assert_ok(standings_judge(by, "m3", &first, &e), &e);
-	standings_count(s);
-	assert_true(standings_tell(s, "m4", &third));
-	assert_ok(standings_judge(by, "m3", &third, &e), &e);
-	assert_int_equal(standings_judge(by, "m3", &first, &e), -ESTALE);
-	standings_free(s);
-	standings_free(by);
+	assert_true(rollback_marks_send(s, "m4", &first));
+	rollback_marks_count(s);
+	assert_true(rollback_marks_send(s, "m4", &second));
+	assert_ok(rollback_marks_check(by, "m3", &first, &e), &e);
+	assert_ok(rollback_marks_check(by, "m3", &second, &e), &e);
+	assert_ok(rollback_marks_check(by, "m3", &first, &e), &e);
+	rollback_marks_count(s);
+	assert_true(rollback_marks_send(s, "m4", &third));
+	assert_ok(rollback_marks_check(by, "m3", &third, &e), &e);
+	assert_int_equal(rollback_marks_check(by, "m3", &first, &e), -ESTALE);
+	rollback_marks_free(s);
+	rollback_marks_free(by);
 	e = ERR_INIT;
 	assert_ok(dir_remove(AT_FDCWD, folder, &e), &e);
 }
@@ -210,55 +210,55 @@ static void file_remove(void)
 static void a_first_start(void **state)
 {
 	char folder[] = "/tmp/shoal-standing-XXXXXX";
-	struct standings *by = other_start(folder, 9), *s;
+	struct rollback_marks *by = other_start(folder, 9), *s;
 	struct err e = ERR_INIT;
 
 	file_remove();
 	s = start();
 	assert_int_equal(judged(by, s), 0);
-	standings_free(s);
+	rollback_marks_free(s);
 	file_remove();
 	s = start();
 	assert_int_equal(judged(by, s), -ESTALE);
-	assert_null(standings_outdated(s));
-	standings_free(s);
-	standings_free(by);
+	assert_null(rollback_marks_outdated(s));
+	rollback_marks_free(s);
+	rollback_marks_free(by);
 	assert_ok(dir_remove(AT_FDCWD, folder, &e), &e);
 }
 
 static void it_is_known_until_it_is_another_member(void **state)
 {
-	struct standings *s = start();
+	struct rollback_marks *s = start();
 	struct err e = ERR_INIT;
 
-	assert_null(standings_outdated(s));
-	standings_set_outdated(s, "put back");
-	standings_free(s);
+	assert_null(rollback_marks_outdated(s));
+	rollback_marks_set_outdated(s, "put back");
+	rollback_marks_free(s);
 	s = start();
-	assert_string_equal(standings_outdated(s), "put back");
-	standings_free(s);
-	assert_ok(standings_open(&s, dir, &world, SELF + 1, &e), &e);
-	assert_null(standings_outdated(s));
-	standings_free(s);
+	assert_string_equal(rollback_marks_outdated(s), "put back");
+	rollback_marks_free(s);
+	assert_ok(rollback_marks_open(&s, dir, &world, SELF + 1, &e), &e);
+	assert_null(rollback_marks_outdated(s));
+	rollback_marks_free(s);
 }
 
 /* Members come and go; the last ones count. */
 static void many_members(void **state)
 {
-	struct standing other = {.raft_id = 5, .count = 10, .chance = 5};
-	struct standings *s = start();
+	struct rollback_mark other = {.raft_id = 5, .count = 10, .chance = 5};
+	struct rollback_marks *s = start();
 	struct err e = ERR_INIT;
 	char node[8];
 
 	for (unsigned i = 1; i <= 3 * LIMIT_MANAGERS; i++) {
 		(void)snprintf(node, sizeof node, "m%u", i);
-		assert_ok(standings_judge(s, node, &other, &e), &e);
+		assert_ok(rollback_marks_check(s, node, &other, &e), &e);
 	}
 	other.count = 9;
-	assert_int_equal(standings_judge(s, node, &other, &e), -ESTALE);
+	assert_int_equal(rollback_marks_check(s, node, &other, &e), -ESTALE);
 	e = ERR_INIT;
-	assert_ok(standings_judge(s, "m1", &other, &e), &e); /* forgotten */
-	standings_free(s);
+	assert_ok(rollback_marks_check(s, "m1", &other, &e), &e); /* forgotten */
+	rollback_marks_free(s);
 }
 
 int main(void)

@@ -8,27 +8,27 @@
 #include "base/limits/resources.h"
 #include "model/wire/frontend.h"
 
-static const struct service *web(const struct cores *c)
+static const struct service *web(const struct controllers *c)
 {
 	return store_service(c->store, "web");
 }
 
-static struct cores *publishing(unsigned ports)
+static struct controllers *publishing(unsigned ports)
 {
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 	struct service *s = service_make(c, "web", 0);
 
 	for (unsigned i = 0; i < ports; i++)
 		service_publish(s, 1, 8080 + i);
 	service_add(c, s);
-	(void)cores_quiet(c);
+	(void)controllers_quiet(c);
 	return c;
 }
 
 /* Returns the template. */
-static uint64_t update(struct cores *c, unsigned program, uint32_t target)
+static uint64_t update(struct controllers *c, unsigned program, uint32_t target)
 {
-	struct service *s = cores_edit(c, KIND_SERVICE, "web");
+	struct service *s = controllers_edit(c, KIND_SERVICE, "web");
 
 	s->spec.task.force_update = program;
 	LIST_EACH (p, &s->spec.endpoint->ports)
@@ -37,16 +37,16 @@ static uint64_t update(struct cores *c, unsigned program, uint32_t target)
 	return web(c)->template_version;
 }
 
-static uint32_t target_of(const struct cores *c, uint64_t template)
+static uint32_t target_of(const struct controllers *c, uint64_t template)
 {
-	const struct kept_targets *kept = front_kept(web(c), template);
+	const struct kept_targets *kept = frontend_kept(web(c), template);
 
 	return (kept->ports.n ? kept->ports.v : web(c)->endpoint.ports.v)->target;
 }
 
 static void a_target_goes_with_its_program(void **state)
 {
-	struct cores *c = publishing(1);
+	struct controllers *c = publishing(1);
 	uint64_t first = update(c, 0, 80), second;
 
 	assert_int_equal(target_of(c, first), 80);
@@ -59,23 +59,23 @@ static void a_target_goes_with_its_program(void **state)
 	assert_int_equal(update(c, 1, 4000), second);
 	assert_int_equal(target_of(c, first), 80);
 	assert_int_equal(target_of(c, second), 4000);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void a_target_that_comes_late_spares_the_old_program(void **state)
 {
-	struct cores *c = publishing(1);
+	struct controllers *c = publishing(1);
 	uint64_t first = update(c, 0, 80), second = update(c, 1, 80);
 
 	(void)update(c, 1, 3000);
 	assert_int_equal(target_of(c, first), 80);
 	assert_int_equal(target_of(c, second), 3000);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void at_the_bound_the_last_program_comes_first(void **state)
 {
-	struct cores *c = publishing(LIMIT_SERVICE_PORTS);
+	struct controllers *c = publishing(LIMIT_SERVICE_PORTS);
 	uint64_t last = 0;
 	size_t n = 0;
 
@@ -86,7 +86,7 @@ static void at_the_bound_the_last_program_comes_first(void **state)
 		n += k->ports.n;
 	assert_int_equal(n, LIMIT_KEPT_TARGETS);
 	assert_int_equal(target_of(c, last), 84);
-	cores_free(c);
+	controllers_free(c);
 }
 
 int main(void)

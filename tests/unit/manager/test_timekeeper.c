@@ -88,17 +88,17 @@ static void alone_it_follows_its_clock(void **state)
 }
 
 /* One step as the replica makes it; its changes are applied. */
-static enum timekeeper_verdict look(struct timekeeper *t, struct cores *c)
+static enum timekeeper_verdict look(struct timekeeper *t, struct controllers *c)
 {
 	enum timekeeper_verdict verdict;
 	struct changes batch;
-	struct core_step step = {
+	struct controller_step step = {
 		.store = c->store, .now_ns = timekeeper_now(t, c->store), .out = &batch};
 
 	changes_init(&batch);
 	verdict = timekeeper_look(t, &step);
 	if (batch.n)
-		cores_apply(c, &batch);
+		controllers_apply(c, &batch);
 	else
 		changes_done(&batch);
 	return verdict;
@@ -119,7 +119,7 @@ static void assert_nothing_later(const struct store *s, int64_t ns)
 static void what_was_written_for_later_comes_back(void **state)
 {
 	struct timekeeper t = begin();
-	struct cores *c = cores_new(1);
+	struct controllers *c = controllers_new(1);
 	struct service *job;
 	enum timekeeper_verdict verdict;
 	unsigned steps = 0;
@@ -148,7 +148,7 @@ static void what_was_written_for_later_comes_back(void **state)
 	assert_true(store_service(c->store, "job")->job->last_execution == START_NS - HOUR_NS);
 	assert_true(store_node(c->store, "before")->o.updated == START_NS - HOUR_NS);
 	assert_int_equal(look(&t, c), TIMEKEEPER_RIGHT);
-	cores_free(c);
+	controllers_free(c);
 }
 
 static void a_clock_that_was_never_set_is_not_believed(void **state)

@@ -48,7 +48,7 @@ static void on_order(void *arg, const struct share_order *o)
 {
 	struct player *p;
 
-	if (o->kind == SHARE_LOOK) {
+	if (o->kind == SHARE_LOOKUP) {
 		rig.looks++;
 		return;
 	}
@@ -106,7 +106,7 @@ static void pass(uint64_t ms)
 {
 	rig.now_ms += ms;
 	for (unsigned i = 0; i < rig.n; i++)
-		if (rig.answered < rig.looks || rig.nodes[i].says.state == SHARE_WANTS)
+		if (rig.answered < rig.looks || rig.nodes[i].says.state == SHARE_PENDING)
 			report(i);
 	rig.answered = rig.looks;
 	while (tracker_step(rig.tracker, rig.now_ms) <= rig.now_ms)
@@ -118,7 +118,7 @@ static unsigned told(enum share_kind kind)
 	unsigned ret = 0;
 
 	for (unsigned i = 0; i < rig.n; i++)
-		ret += rig.nodes[i].says.state == SHARE_WANTS && rig.nodes[i].order.kind == kind;
+		ret += rig.nodes[i].says.state == SHARE_PENDING && rig.nodes[i].order.kind == kind;
 	return ret;
 }
 
@@ -142,7 +142,7 @@ static unsigned spread(void)
 static void all_want(void)
 {
 	for (unsigned i = 0; i < rig.n; i++)
-		say(i, SHARE_WANTS, NULL);
+		say(i, SHARE_PENDING, NULL);
 }
 
 /* Nobody waits for one who came later, and nobody sends more than its share. */
@@ -230,7 +230,7 @@ static void test_what_a_tag_stands_for(void **state)
 	rig.nodes[2].says.created_ns = 2;
 	say(1, SHARE_HAS, "old");
 	say(2, SHARE_HAS, "new");
-	say(3, SHARE_WANTS, NULL);
+	say(3, SHARE_PENDING, NULL);
 	pass(1);
 	assert_int_equal(rig.nodes[3].order.kind, SHARE_RESOLVE);
 	rig.nodes[3].says.unlisted = true;
@@ -238,7 +238,7 @@ static void test_what_a_tag_stands_for(void **state)
 	assert_string_equal(rig.nodes[3].order.id, "new");
 	assert_int_equal(rig.nodes[3].order.sources.n, 1);
 	say(0, SHARE_HAS, "old");
-	say(4, SHARE_WANTS, NULL);
+	say(4, SHARE_PENDING, NULL);
 	pass(1);
 	assert_string_equal(rig.nodes[4].order.id, "old");
 	assert_int_equal(rig.nodes[4].order.sources.n, 2);
@@ -249,8 +249,8 @@ static void test_a_mute_node_holds_the_others_up_for_a_while(void **state)
 {
 	rig_init(3, "digest");
 	rig.nodes[2].mute = true;
-	say(1, SHARE_WANTS, NULL);
-	pass(LIMIT_SHARE_LOOK_MS - 1);
+	say(1, SHARE_PENDING, NULL);
+	pass(LIMIT_SHARE_LOOKUP_MS - 1);
 	assert_int_equal(told(SHARE_WAIT), 1);
 	pass(1);
 	assert_int_equal(told(SHARE_REGISTRY), 1);
@@ -264,7 +264,7 @@ static void test_behind_a_firewall_managers_come_next_and_then_the_registry(void
 	rig_init(21, "digest");
 	for (unsigned i = 0; i < 20; i++)
 		say(i, SHARE_HAS, "id");
-	say(20, SHARE_WANTS, NULL);
+	say(20, SHARE_PENDING, NULL);
 	for (int round = 0; round < 2; round++) {
 		pass(1);
 		assert_int_equal(taker->order.kind, SHARE_TAKE);
@@ -282,7 +282,7 @@ static void test_an_update_node_by_node_asks_all_once(void **state)
 {
 	rig_init(10, "digest");
 	for (unsigned i = 0; i < rig.n; i++) {
-		say(i, SHARE_WANTS, NULL);
+		say(i, SHARE_PENDING, NULL);
 		pass(1);
 		assert_int_equal(rig.nodes[i].order.kind, i ? SHARE_TAKE : SHARE_REGISTRY);
 		say(i, SHARE_HAS, "id");
@@ -300,11 +300,11 @@ static void test_who_begins_anew_is_no_source_of_those_before_it(void **state)
 	(void)spread();
 	pass(1);
 	rig.nodes[1].says.rank = 0;
-	say(1, SHARE_WANTS, NULL);
+	say(1, SHARE_PENDING, NULL);
 	say(0, SHARE_LACKS, NULL);
 	rig.nodes[0].says.rank = 0;
 	rig.nodes[0].says.at_registry = false;
-	say(0, SHARE_WANTS, NULL);
+	say(0, SHARE_PENDING, NULL);
 	(void)spread();
 	assert_int_equal(rig.nodes[2].order.kind, SHARE_REGISTRY);
 	assert_flows(LIMIT_SHARE_COPIES);
@@ -316,7 +316,7 @@ static void test_a_holder_that_missed_the_question_is_asked_again(void **state)
 	rig_init(2, NULL);
 	rig.nodes[0].mute = true;
 	say(0, SHARE_HAS, "id");
-	say(1, SHARE_WANTS, NULL);
+	say(1, SHARE_PENDING, NULL);
 	pass(1);
 	rig.nodes[0].mute = false;
 	pass(1000);
@@ -330,7 +330,7 @@ static void test_a_holder_that_is_down_is_forgotten(void **state)
 	rig_init(3, "digest");
 	say(0, SHARE_HAS, "id");
 	say(1, SHARE_HAS, "id");
-	say(2, SHARE_WANTS, NULL);
+	say(2, SHARE_PENDING, NULL);
 	pass(1);
 	assert_int_equal(rig.nodes[2].order.sources.n, 2);
 	rig.nodes[1].down = true;
@@ -348,7 +348,7 @@ static void test_in_a_large_swarm_the_newest_is_found_and_remembered(void **stat
 		say(i, SHARE_HAS, i == NODES_MAX - 1 ? "new" : "old");
 	for (unsigned i = 1; i < 3; i++) {
 		rig.nodes[i].says.unlisted = true;
-		say(i, SHARE_WANTS, NULL);
+		say(i, SHARE_PENDING, NULL);
 		pass(1);
 		assert_string_equal(rig.nodes[i].order.id, "new");
 		say(i, SHARE_HAS, "new");
@@ -366,7 +366,7 @@ static void test_bounds(void **state)
 	for (unsigned i = 0; i < 300; i++)
 		say(i, SHARE_HAS, "id");
 	for (unsigned i = 300; i < rig.n; i++)
-		say(i, SHARE_WANTS, NULL);
+		say(i, SHARE_PENDING, NULL);
 	pass(1);
 	assert_int_equal(told(SHARE_TAKE), LIMIT_SHARE_HOLDERS * LIMIT_SHARE_COPIES);
 	rig_done();
@@ -374,7 +374,7 @@ static void test_bounds(void **state)
 	rig.image.ref = ref;
 	for (unsigned i = 0; i <= LIMIT_SHARE_SEARCHES; i++) {
 		(void)snprintf(ref, sizeof ref, "app:%u", i);
-		say(0, SHARE_WANTS, NULL);
+		say(0, SHARE_PENDING, NULL);
 	}
 	assert_int_equal(rig.looks, LIMIT_SHARE_SEARCHES);
 	rig_done();

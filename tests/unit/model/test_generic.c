@@ -1,5 +1,6 @@
 /*
- * model/value/generic.h: reading, bounds, choosing and giving back; model/host/task_rights.h: labels.
+ * model/value/generic.h: reading, bounds, choosing and giving back; model/host/task_rights.h:
+ * labels.
  */
 #include "unit/test.h"
 
@@ -73,7 +74,7 @@ static void bounds(void **state)
 	for (unsigned i = 0; i < LIMIT_GENERICS; i++)
 		buf_addf(&text, "%sK%u=1", i ? "," : "", i);
 	assert_int_equal(parse(buf_text(&text), &g), 0);
-	assert_int_equal(generics_wish_check(&g, &e), 0);
+	assert_int_equal(generics_request_check(&g, &e), 0);
 	generics_done(&g);
 	buf_adds(&text, ",more=1");
 	assert_int_equal(parse(buf_text(&text), &g), -EINVAL);
@@ -91,9 +92,9 @@ static void bounds(void **state)
 	buf_reset(&text);
 	buf_addf(&text, "SSD=%lld", (long long)LIMIT_GENERIC_NUMBER);
 	assert_int_equal(parse(buf_text(&text), &g), 0);
-	assert_int_equal(generics_wish_check(&g, &e), 0);
+	assert_int_equal(generics_request_check(&g, &e), 0);
 	g.v[0].discrete->value++;
-	assert_int_equal(generics_wish_check(&g, &e), -EINVAL);
+	assert_int_equal(generics_request_check(&g, &e), -EINVAL);
 	assert_non_null(strstr(e.msg, "must be from 1 to 1000000000"));
 	generics_done(&g);
 	buf_reset(&text);
@@ -108,16 +109,16 @@ static void wishes_are_numbers_or_names(void **state)
 
 	(void)state;
 	assert_int_equal(parse("SSD=1", &g), 0);
-	assert_int_equal(generics_wish_check(&g, &e), 0);
+	assert_int_equal(generics_request_check(&g, &e), 0);
 	g.v[0].discrete->value = 0;
-	assert_int_equal(generics_wish_check(&g, &e), -EINVAL);
+	assert_int_equal(generics_request_check(&g, &e), -EINVAL);
 	generics_done(&g);
 	assert_int_equal(parse("GPU=U1,GPU=U2", &g), 0);
-	assert_int_equal(generics_wish_check(&g, &e), 0);
+	assert_int_equal(generics_request_check(&g, &e), 0);
 	str_set(&g.v[1].named->value, "U1");
-	assert_int_equal(generics_wish_check(&g, &e), -EINVAL);
+	assert_int_equal(generics_request_check(&g, &e), -EINVAL);
 	str_set(&g.v[1].named->value, "");
-	assert_int_equal(generics_wish_check(&g, &e), -EINVAL);
+	assert_int_equal(generics_request_check(&g, &e), -EINVAL);
 	generics_done(&g);
 }
 
@@ -149,7 +150,7 @@ static void named_wishes(void **state)
 			r->discrete->kind = xstrdup("GPU");
 			r->discrete->value = rows[i].more;
 		}
-		assert_int_equal(generics_wish_check(&wants, &e), 0);
+		assert_int_equal(generics_request_check(&wants, &e), 0);
 		assert_int_equal(generics_enough(&has, &wants), rows[i].given != NULL);
 		if (rows[i].given) {
 			generics_choose(&has, &wants, &given);

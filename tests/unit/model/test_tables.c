@@ -31,7 +31,7 @@ static const struct table *const messages[] = {
 	&session_cert_table,     &data_exec_table,
 	&data_exit_table,        &session_measure_table,
 	&session_measured_table, &autoscale_view_table,
-	&lease_wishes_table,     &lease_list_table,
+	&lease_requests_table,   &lease_list_table,
 	&trace_note_table,       &session_withdrawn_table,
 	&kept_targets_table,
 };

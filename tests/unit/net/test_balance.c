@@ -1,6 +1,7 @@
 /*
- * net/balance/balance.h and net/balance/vip.h: shares by weight and by source, and a table that is changed at
- * random against one that is written whole. Traffic is tested with real daemons, in tests/cluster.
+ * net/balance/balance.h and net/balance/vip.h: shares by weight and by source, and a table that is
+ * changed at random against one that is written whole. Traffic is tested with real daemons, in
+ * tests/cluster.
  */
 #include "unit/net/world.h"
 
@@ -13,12 +14,12 @@ static struct net_ip ip_at(unsigned n)
 	return (struct net_ip){AF_INET, {10, (uint8_t)(n >> 16), (uint8_t)(n >> 8), (uint8_t)n}};
 }
 
-static struct net_ends ends_of(unsigned first, unsigned n)
+static struct net_backends ends_of(unsigned first, unsigned n)
 {
-	struct net_ends ends = {0};
+	struct net_backends ends = {0};
 
 	for (unsigned i = first; i < first + n; i++)
-		*LIST_ADD(&ends) = (struct net_end){ip_at(i), i, 1, i % 3 == 0};
+		*LIST_ADD(&ends) = (struct net_backend){ip_at(i), i, 1, i % 3 == 0};
 	return ends;
 }
 
@@ -33,9 +34,9 @@ static size_t shares_of(const uint32_t *shares, size_t n, uint32_t end)
 
 static void weights_keep_their_proportions(void **state)
 {
-	struct net_end v[] = {{.weight = 20}, {.weight = 60}, {.weight = 40, .here = true}};
+	struct net_backend v[] = {{.weight = 20}, {.weight = 60}, {.weight = 40, .here = true}};
 	size_t n;
-	auto_free uint32_t *shares = net_shares(&(struct net_ends){v, 3}, false, &n);
+	auto_free uint32_t *shares = net_shares(&(struct net_backends){v, 3}, false, &n);
 
 	assert_int_equal(n, 6);
 	assert_memory_equal(shares, ((uint32_t[]){1, 2, 1, 2, 0, 1}), 6 * sizeof *shares);
@@ -44,7 +45,7 @@ static void weights_keep_their_proportions(void **state)
 static void shares_are_bounded_and_leave_nobody_out(void **state)
 {
 	for (unsigned count = 100; count <= 10000; count *= 10) {
-		struct net_ends ends = ends_of(1, count);
+		struct net_backends ends = ends_of(1, count);
 		auto_free uint32_t *shares = NULL;
 		size_t n;
 
@@ -59,7 +60,7 @@ static void shares_are_bounded_and_leave_nobody_out(void **state)
 
 static void sources_move_only_to_a_new_end(void **state)
 {
-	struct net_ends ends = ends_of(1, 8), fewer = {ends.v, 7};
+	struct net_backends ends = ends_of(1, 8), fewer = {ends.v, 7};
 	size_t n, n_before;
 	auto_free uint32_t *before = net_shares(&fewer, true, &n_before);
 	auto_free uint32_t *after = net_shares(&ends, true, &n);

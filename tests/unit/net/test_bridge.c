@@ -1,6 +1,6 @@
 /*
- * net/bridge/bridge.h and net/overlay/endpoint.h in namespaces: NAT to the outside, isolation, internal networks,
- * IPv6 off where there is none, each call run twice.
+ * net/bridge/bridge.h and net/overlay/endpoint.h in namespaces: NAT to the outside, isolation,
+ * internal networks, IPv6 off where there is none, each call run twice.
  */
 #include "unit/net/place.h"
 
@@ -50,8 +50,8 @@ static void a_firewall_of_iptables_lets_containers_pass(void **state)
 		int c, d;
 
 		world_run(p.host, "%s", moments[i][0]);
-		assert_ok(net_pass_iptables(&p.h, &e), &e);
-		assert_ok(net_pass_iptables(&p.h, &e), &e);
+		assert_ok(net_foreign_iptables(&p.h, &e), &e);
+		assert_ok(net_foreign_iptables(&p.h, &e), &e);
 		world_run(p.host, "%s", moments[i][1]);
 		world_run(p.host, "test $(iptables -S FORWARD | grep -c devgroup) = 2");
 		bridge_make(&p, &a);

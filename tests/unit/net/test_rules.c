@@ -1,7 +1,7 @@
 /*
- * net/firewall/watch.h, net/bridge/rules.h and net/firewall_diagnose.h: what others do to the host's nftables rules is
- * noticed, our table comes back, and who drops containers' traffic is named, as the traffic itself
- * shows.
+ * net/firewall/watch.h, net/bridge/rules.h and net/firewall_diagnose.h: what others do to the
+ * host's nftables rules is noticed, our table comes back, and who drops containers' traffic is
+ * named, as the traffic itself shows.
  */
 #include "unit/net/place.h"
 
@@ -55,7 +55,7 @@ static void others_are_told_from_ourselves(void **state)
 		assert_int_equal(net_rules_restore(&p.h, &all, false, &e), 1);
 		seen = seen_after(&w);
 		assert_false(seen.own);
-		assert_ok(net_pass_iptables(&p.h, &e), &e);
+		assert_ok(net_foreign_iptables(&p.h, &e), &e);
 		(void)seen_after(&w);
 		world_run(p.host, "%s", cases[i].command);
 		seen = seen_after(&w);
@@ -180,8 +180,9 @@ static size_t found(struct place *p, const struct net_bridge *b, bool overlays, 
 {
 	struct err e = ERR_INIT;
 
-	assert_ok(net_blocks_find(&p->h, b, 1,
-				  (struct net_tunnels){.family = overlays ? AF_INET : 0}, ret, &e),
+	assert_ok(net_firewall_diagnose(&p->h, b, 1,
+					(struct net_tunnels){.family = overlays ? AF_INET : 0}, ret,
+					&e),
 		  &e);
 	return ret->n;
 }
@@ -224,12 +225,12 @@ static void iptables_blocks_only_until_it_is_passed(void **state)
 	world_run(p.host, "iptables -P FORWARD DROP");
 	assert_int_equal(found(&p, &a, false, &says), 1);
 	strs_done(&says);
-	assert_ok(net_pass_iptables(&p.h, &e), &e);
+	assert_ok(net_foreign_iptables(&p.h, &e), &e);
 	assert_int_equal(found(&p, &a, false, &says), 0);
 	/* Written down by nft and loaded again: iptables does not know its rules any more. */
 	world_run(p.host, "(echo flush ruleset; nft list ruleset) >%s/rules && nft -f %s/rules",
 		  world_dir, world_dir);
-	assert_ok(net_pass_iptables(&p.h, &e), &e);
+	assert_ok(net_foreign_iptables(&p.h, &e), &e);
 	world_run(p.host, "test $(nft list ruleset | grep -c '[io]ifgroup') = 4");
 	place_done(&p);
 }
@@ -283,7 +284,7 @@ static void firewalld_lets_containers_pass(void **state)
 		  "filter_FWD_public",
 		  b.name);
 	for (int i = 0; i < 2; i++)
-		assert_ok(net_pass_firewalld(&p.h, devices, 2, &e), &e);
+		assert_ok(net_foreign_firewalld(&p.h, devices, 2, &e), &e);
 	assert_true(world_tcp(c, p.outside, "192.0.2.2", NULL));
 	assert_int_equal(found(&p, &a, false, &says), 0);
 	world_run(p.host, "test $(nft list ruleset | grep -c 'iifname.*goto') = 2");
@@ -309,14 +310,14 @@ static void a_firewall_before_the_tunnels_is_named(void **state)
 	strs_done(&says);
 	world_run(p.host, "nft insert rule inet f in udp dport 4789 accept");
 	assert_int_equal(found(&p, &a, true, &says), 0);
-	assert_int_equal(net_blocks_find(&p.h, &a, 1, encrypted, &says, NULL), 0);
+	assert_int_equal(net_firewall_diagnose(&p.h, &a, 1, encrypted, &says, NULL), 0);
 	assert_int_equal(says.n, 2);
 	assert_non_null(strstr(says.v[0], "in udp dport 4790 accept`"));
 	assert_non_null(strstr(says.v[1], "in meta l4proto esp accept`"));
 	strs_done(&says);
 	world_run(p.host, "nft insert rule inet f in meta l4proto esp accept");
 	world_run(p.host, "nft insert rule inet f in udp dport 4790 accept");
-	assert_int_equal(net_blocks_find(&p.h, &a, 1, encrypted, &says, NULL), 0);
+	assert_int_equal(net_firewall_diagnose(&p.h, &a, 1, encrypted, &says, NULL), 0);
 	assert_int_equal(says.n, 0);
 	place_done(&p);
 }

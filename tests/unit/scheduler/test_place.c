@@ -116,11 +116,11 @@ static void generic_resources_are_given_and_come_back(void **state)
 	give(w->nodes[1], "GPU=u2");
 	scheduler_node_set(w->s, w->nodes[1]);
 	{
-		struct strs wish = {0};
+		struct strs request = {0};
 
-		strs_add(&wish, "GPU=1");
-		assert_int_equal(generics_parse(&wish, &w->reservations.generic, NULL), 0);
-		strs_done(&wish);
+		strs_add(&request, "GPU=1");
+		assert_int_equal(generics_parse(&request, &w->reservations.generic, NULL), 0);
+		strs_done(&request);
 	}
 	assert_int_equal(scheduler_place(w->s, &w->group, tasks, 3, 0, nodes, &why), 2);
 	assert_string_equal(nodes[0], "n1");

@@ -143,7 +143,7 @@ static inline int fake_peers(void *arg, const struct session_peers *p)
 				break;
 			}
 	LIST_EACH (peer, &p->peers)
-		if (!peer->front && !strs_has(&h->peers, peer->task))
+		if (!peer->frontend && !strs_has(&h->peers, peer->task))
 			strs_add(&h->peers, peer->task);
 	h->net_version = p->version;
 	return 0;

@@ -213,7 +213,7 @@ static inline struct manager_config host_config(struct host *h)
 				       .raft = h->rig->raft,
 				       .arg = h,
 				       .address = host_address,
-				       .doubted = host_doubted};
+				       .suspected = host_doubted};
 }
 
 static inline void host_open(struct host *h)

@@ -80,19 +80,19 @@ static void hang_up(struct rig *r, struct dialled *d)
 
 static void streams_without_a_ticket(void **state)
 {
-	static struct dialled held[LIMIT_DATA_GUESTS], last;
+	static struct dialled held[LIMIT_DATA_PENDING_STREAMS], last;
 	struct rig *r = rig_new();
 	struct host *m = &r->hosts[0], *w = rig_worker(r, 1), *other = rig_worker(r, 2);
 
 	(void)state;
-	for (size_t i = 0; i < LIMIT_DATA_GUESTS; i++) {
+	for (size_t i = 0; i < LIMIT_DATA_PENDING_STREAMS; i++) {
 		dial(w, m, false, &held[i]);
 		RIG_UNTIL(r, held[i].open);
 	}
 	dial(w, m, false, &last);
 	RIG_UNTIL(r, last.closed);
 	assert_int_equal(last.code, -EBUSY);
-	for (size_t i = 0; i < LIMIT_DATA_GUESTS; i++)
+	for (size_t i = 0; i < LIMIT_DATA_PENDING_STREAMS; i++)
 		assert_false(held[i].closed);
 	/* Others are not kept out by it, and a place that is given up is free again. */
 	dial(other, m, false, &last);
@@ -106,7 +106,7 @@ static void streams_without_a_ticket(void **state)
 	RIG_UNTIL(r, held[3].open);
 	RIG_RUN_MS(r, 50);
 	assert_false(held[3].closed);
-	for (size_t i = 0; i < LIMIT_DATA_GUESTS; i++)
+	for (size_t i = 0; i < LIMIT_DATA_PENDING_STREAMS; i++)
 		hang_up(r, &held[i]);
 	rig_done(r);
 }
@@ -122,7 +122,7 @@ static void ask(struct stream *s, uint64_t id, const char *node)
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 
 	assert_int_equal(tlv_write(&data_request_table, &q, &bytes), 0);
-	assert_int_equal(stream_send_copy(s, DATA_ASK, bytes.p, bytes.len), 0);
+	assert_int_equal(stream_send_copy(s, DATA_OPEN_REQUEST, bytes.p, bytes.len), 0);
 }
 
 static void session_with(struct host *h, struct host *m)
@@ -146,15 +146,15 @@ static void asks_of_one_manager(void **state)
 	host_session_close(w);
 	dial(second, m, false, &d);
 	RIG_UNTIL(r, d.open);
-	for (uint64_t id = 1; id <= LIMIT_DATA_ASKS + 10; id++)
+	for (uint64_t id = 1; id <= LIMIT_DATA_REQUESTS + 10; id++)
 		ask(d.s, id, w->node);
 	RIG_RUN_MS(r, 300);
 	assert_false(d.closed);
 	w->data_asked = 0;
 	session_with(w, m);
-	RIG_UNTIL(r, w->data_asked >= LIMIT_DATA_ASKS);
+	RIG_UNTIL(r, w->data_asked >= LIMIT_DATA_REQUESTS);
 	RIG_RUN_MS(r, 300);
-	assert_int_equal(w->data_asked, LIMIT_DATA_ASKS);
+	assert_int_equal(w->data_asked, LIMIT_DATA_REQUESTS);
 	hang_up(r, &d);
 	/* A worker may ask nothing. */
 	dial(w, m, false, &d);

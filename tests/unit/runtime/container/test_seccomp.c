@@ -149,15 +149,15 @@ static void young_calls_of_other_architectures(void **state)
 /* Each architecture has its own highest number; s390's kernel shows what it does not know as 0. */
 static void the_last_call_of_each_architecture(void **state)
 {
-	struct seccomp_front f = {0};
+	struct seccomp_prefilter f = {0};
 	auto_buf p = BUF_INIT(SECCOMP_BPF_MAX);
 	struct sock_filter end = {.code = BPF_RET | BPF_K, .k = ALLOW};
 
-	seccomp_front_add_arch(&f, SCMP_ARCH_AARCH64);
-	seccomp_front_add_arch(&f, SCMP_ARCH_S390X);
-	seccomp_front_add_arch(&f, SCMP_ARCH_ARM);
-	seccomp_front_name(&f, "dup3"); /* 24, 326 and 358 */
-	seccomp_front_write(&f, true, &p);
+	seccomp_prefilter_add_arch(&f, SCMP_ARCH_AARCH64);
+	seccomp_prefilter_add_arch(&f, SCMP_ARCH_S390X);
+	seccomp_prefilter_add_arch(&f, SCMP_ARCH_ARM);
+	seccomp_prefilter_name(&f, "dup3"); /* 24, 326 and 358 */
+	seccomp_prefilter_write(&f, true, &p);
 	buf_add(&p, &end, sizeof(end));
 	assert_int_equal(judge_on(&p, AUDIT_ARCH_AARCH64, 0), ALLOW);
 	assert_int_equal(judge_on(&p, AUDIT_ARCH_AARCH64, 24), ALLOW);
@@ -173,16 +173,16 @@ static void the_last_call_of_each_architecture(void **state)
 /* 335 is uretprobe on x86-64, and another call elsewhere. */
 static void a_young_call_of_one_architecture(void **state)
 {
-	struct seccomp_front f = {0};
+	struct seccomp_prefilter f = {0};
 	auto_buf p = BUF_INIT(SECCOMP_BPF_MAX);
 	struct sock_filter end = {.code = BPF_RET | BPF_K, .k = ALLOW};
 
 	if (seccomp_arch_native() != SCMP_ARCH_X86_64)
 		skip_because("needs x86-64");
-	seccomp_front_add_arch(&f, SCMP_ARCH_X86);
-	seccomp_front_add_arch(&f, SCMP_ARCH_X86_64);
-	assert_int_equal(seccomp_front_young(&f, "uretprobe", REFUSE(28), false, NULL), 0);
-	seccomp_front_write(&f, false, &p);
+	seccomp_prefilter_add_arch(&f, SCMP_ARCH_X86);
+	seccomp_prefilter_add_arch(&f, SCMP_ARCH_X86_64);
+	assert_int_equal(seccomp_prefilter_young(&f, "uretprobe", REFUSE(28), false, NULL), 0);
+	seccomp_prefilter_write(&f, false, &p);
 	buf_add(&p, &end, sizeof(end));
 	assert_int_equal(judge_on(&p, AUDIT_ARCH_X86_64, 335), REFUSE(28));
 	assert_int_equal(judge_on(&p, AUDIT_ARCH_X86_64, 336), ALLOW);

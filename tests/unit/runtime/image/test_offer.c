@@ -31,7 +31,7 @@ static void make(struct made *m, const char *author)
 
 static bool proves(const struct image_offer *o, const char *digest, const char *platform)
 {
-	return offer_prove(o, &(struct offer_wish){"app", digest, platform}, NULL) == 0;
+	return offer_prove(o, &(struct offer_request){"app", digest, platform}, NULL) == 0;
 }
 
 /* Each part is the right one (0), another image's, missing (2) or no JSON. */
