@@ -134,7 +134,7 @@ static bool is_late(struct manager_leaving *l)
 	struct manager *m = l->manager;
 	uint64_t now = world_mono_ms(m->config.world);
 
-	if (raft_node_leader(replica_raft(m->replica)))
+	if (raft_node_available(replica_raft(m->replica), NULL) == 0)
 		l->led_ms = now;
 	return now - l->led_ms >= LEAVE_MS || now - l->begin_ms >= LEAVE_LED_MS;
 }
