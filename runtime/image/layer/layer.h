@@ -9,8 +9,8 @@
 #include <sys/types.h>
 
 #include "base/table/table.h"
-#include "runtime/image/store/ingest.h"
-#include "runtime/image/store/store.h"
+#include "runtime/image/format/digest.h"
+#include "runtime/image/layer/source.h"
 
 /* Ends the message about a damaged layer. Loading alone would skip the layer, since it exists. */
 #define LAYER_DAMAGE_ADVICE                                                                   \

@@ -254,17 +254,6 @@ void snapshot_layers_done(struct snapshot_layers *l)
 	*l = (struct snapshot_layers){0};
 }
 
-int store_snapshot_delete(struct image_store *store, const char *container, struct err *e)
-{
-	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db, "DELETE FROM snapshots WHERE container = ?1", &st, e);
-
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, container);
-	return db_run(st, e);
-}
-
 static int snapshot_forget(struct image_store *store, const char *container, struct strs *trash,
 			   struct err *e)
 {

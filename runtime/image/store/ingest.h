@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "runtime/image/layer/arrival.h"
 #include "runtime/image/format/config.h"
+#include "runtime/image/layer/source.h"
 #include "runtime/image/store/store.h"
 
 struct ingest;
@@ -17,22 +17,6 @@ int ingest_open(struct image_store *store, struct ingest **ret, struct err *e);
 void ingest_close(struct ingest *in);
 /* The folder, for the blobs of layers. */
 int ingest_dir(const struct ingest *in);
-
-/*
- * Where one layer's bytes are: in a file of `dir`, whole or still arriving, or without a name in
- * `size` bytes of `fd`.
- */
-struct ingest_blob {
-	int dir;
-	const char *file;
-	int fd;
-	uint64_t start, size;
-	const char *digest;
-	const struct blob_arrival *arrival; /* NULL: it is whole, and has that digest */
-	image_progress_cb *progress;        /* of unpacking; or NULL */
-	void *progress_arg;
-	bool holes; /* zeros in its files take no room */
-};
 
 /* Makes the chain id of the layer `diff_id` on top of `chain`, "" for the first one. */
 void ingest_chain(char chain[DIGEST_TEXT_LEN + 1], const char *diff_id);

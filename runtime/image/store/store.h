@@ -25,6 +25,7 @@
 #include "base/table/table.h"
 #include "runtime/image/format/config.h"
 #include "runtime/image/format/reference.h"
+#include "runtime/image/layer/source.h"
 
 struct image_store;
 
@@ -137,9 +138,6 @@ int image_remove(struct image_store *store, const char *ref,
 		 struct err *e);
 
 /* Loading */
-
-/* Called on the loading thread, at most a few times a second and at the end of each layer. */
-typedef void image_progress_cb(void *arg, const char *diff_id, uint64_t done, uint64_t total);
 
 struct image_load_options {
 	/* "linux/arm64/v8"; NULL takes this machine's from a multi-platform archive. */

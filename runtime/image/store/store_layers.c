@@ -354,6 +354,17 @@ int store_layers_collect(struct image_store *store, struct layer_numbers *ret_go
 	return layers_collect(store, true, ret_gone, ret_chains, e);
 }
 
+int store_snapshot_delete(struct image_store *store, const char *container, struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(store->db, "DELETE FROM snapshots WHERE container = ?1", &st, e);
+
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, container);
+	return db_run(st, e);
+}
+
 int store_layers_forget_unused(struct image_store *store, struct err *e)
 {
 	struct layer_numbers gone = {0};
