@@ -26,7 +26,7 @@ void cancel_done(struct cancel *c)
 void cancel_signal(struct cancel *c)
 {
 	(void)pthread_mutex_lock(&c->lock);
-	c->wanted = true;
+	c->signaled = true;
 	(void)pthread_cond_broadcast(&c->changed);
 	(void)pthread_mutex_unlock(&c->lock);
 }
@@ -36,7 +36,7 @@ bool cancel_is_signaled(struct cancel *c)
 	bool ret;
 
 	(void)pthread_mutex_lock(&c->lock);
-	ret = c->wanted;
+	ret = c->signaled;
 	(void)pthread_mutex_unlock(&c->lock);
 	return ret;
 }
@@ -44,7 +44,7 @@ bool cancel_is_signaled(struct cancel *c)
 int cancel_wait(struct cancel *c, uint64_t ms, struct err *e)
 {
 	struct timespec until;
-	bool said;
+	bool signaled;
 	int rc = 0;
 
 	(void)clock_gettime(CLOCK_MONOTONIC, &until);
@@ -55,9 +55,9 @@ int cancel_wait(struct cancel *c, uint64_t ms, struct err *e)
 		until.tv_nsec -= 1000000000;
 	}
 	(void)pthread_mutex_lock(&c->lock);
-	while (!c->wanted && rc == 0)
+	while (!c->signaled && rc == 0)
 		rc = pthread_cond_timedwait(&c->changed, &c->lock, &until);
-	said = c->wanted;
+	signaled = c->signaled;
 	(void)pthread_mutex_unlock(&c->lock);
-	return said ? err_set(e, -ECANCELED, "it was cancelled") : 0;
+	return signaled ? err_set(e, -ECANCELED, "it was cancelled") : 0;
 }

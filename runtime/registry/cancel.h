@@ -12,7 +12,7 @@
 struct cancel {
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
-	bool wanted;
+	bool signaled;
 };
 
 void cancel_init(struct cancel *c);

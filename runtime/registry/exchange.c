@@ -33,9 +33,9 @@ struct registry_conn {
 struct running {
 	struct registry_conn *conn;
 	const struct exchange *x;
-	struct answer *ret;
-	uint64_t given; /* of what is sent */
-	int rc;         /* of `take`, or of reading what is sent */
+	struct response *ret;
+	uint64_t n_sent; /* of what is sent */
+	int rc;          /* of `take`, or of reading what is sent */
 	struct err *e;
 };
 
@@ -65,7 +65,7 @@ struct cancel *registry_conn_cancel(struct registry_conn *conn)
 	return conn->cancel;
 }
 
-void answer_done(struct answer *a)
+void response_done(struct response *a)
 {
 	free(a->type);
 	free(a->location);
@@ -73,40 +73,40 @@ void answer_done(struct answer *a)
 	free(a->range);
 	challenge_done(&a->challenge);
 	buf_done(&a->text);
-	*a = (struct answer){0};
+	*a = (struct response){0};
 }
 
 /* ---- What comes ---- */
 
-static bool header_is(const char *conn, size_t n, const char *name, char **ret)
+static bool header_is(const char *line, size_t n, const char *name, char **ret)
 {
 	size_t len = strlen(name);
 
-	if (n <= len || strncasecmp(conn, name, len) != 0 || conn[len] != ':')
+	if (n <= len || strncasecmp(line, name, len) != 0 || line[len] != ':')
 		return false;
-	conn += len + 1;
+	line += len + 1;
 	n -= len + 1;
-	while (n > 0 && (*conn == ' ' || *conn == '\t')) {
-		conn++;
+	while (n > 0 && (*line == ' ' || *line == '\t')) {
+		line++;
 		n--;
 	}
-	while (n > 0 && strchr(" \t\r\n", conn[n - 1]))
+	while (n > 0 && strchr(" \t\r\n", line[n - 1]))
 		n--;
 	free(*ret);
-	*ret = xstrndup(conn, n);
+	*ret = xstrndup(line, n);
 	return true;
 }
 
 static size_t on_header(char *p, size_t size, size_t n, void *arg)
 {
 	struct running *r = arg;
-	struct answer *a = r->ret;
+	struct response *a = r->ret;
 	auto_free char *text = NULL;
 
 	n *= size;
 	if (n > 5 && strncmp(p, "HTTP/", 5) == 0) { /* of a proxy, or after "100 Continue" */
-		answer_done(a);
-		*a = (struct answer){
+		response_done(a);
+		*a = (struct response){
 			.length = -1, .wait_s = -1, .text = BUF_INIT(LIMIT_IMAGE_CONFIG)};
 	} else if (header_is(p, n, "WWW-Authenticate", &text)) {
 		(void)challenge_read(text, &a->challenge);
@@ -149,19 +149,19 @@ static size_t on_body(char *p, size_t size, size_t n, void *arg)
 	return n;
 }
 
-static size_t on_give(char *p, size_t size, size_t n, void *arg)
+static size_t on_read(char *p, size_t size, size_t n, void *arg)
 {
 	struct running *r = arg;
-	size_t left = (size_t)((uint64_t)r->x->size - r->given);
-	ssize_t got = pread(r->x->file, p, MIN_OF(size * n, left), (off_t)(r->x->at + r->given));
+	size_t left = (size_t)((uint64_t)r->x->size - r->n_sent);
+	ssize_t got = pread(r->x->file, p, MIN_OF(size * n, left), (off_t)(r->x->at + r->n_sent));
 
 	if (got < 0 || (got == 0 && left > 0)) {
 		r->rc = err_sys(r->e, "cannot read what is to be sent");
 		return CURL_READFUNC_ABORT;
 	}
-	r->given += (uint64_t)got;
+	r->n_sent += (uint64_t)got;
 	if (r->x->sent)
-		r->x->sent(r->x->arg, r->given);
+		r->x->sent(r->x->arg, r->n_sent);
 	return (size_t)got;
 }
 
@@ -175,7 +175,7 @@ static int on_seek(void *arg, curl_off_t offset, int origin)
 
 	if (origin != SEEK_SET)
 		return CURL_SEEKFUNC_CANTSEEK;
-	return r->given == (uint64_t)offset ? CURL_SEEKFUNC_OK : CURL_SEEKFUNC_FAIL;
+	return r->n_sent == (uint64_t)offset ? CURL_SEEKFUNC_OK : CURL_SEEKFUNC_FAIL;
 }
 
 static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
@@ -189,25 +189,25 @@ static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl
 /* ---- What is asked ---- */
 
 /* Certificates that operators trust for one host: NAME.crt of certs.d/HOST, beside the system's. */
-static void trust(struct running *r, const char *folder)
+static void trust(struct running *r, const char *dir_path)
 {
 	auto_buf all = BUF_INIT(CA_MAX);
-	DIR *dir = opendir(folder);
+	DIR *dir = opendir(dir_path);
 	struct curl_blob blob;
 
 	if (!dir)
 		return;
 	for (struct dirent *d; (d = readdir(dir));) {
 		auto_buf text = BUF_INIT(CA_MAX);
-		auto_free char *path = xasprintf("%s/%s", folder, d->d_name);
+		auto_free char *path = xasprintf("%s/%s", dir_path, d->d_name);
 		const char *dot = strrchr(d->d_name, '.');
 
 		if (dot && strcmp(dot, ".crt") == 0 && file_read_at(AT_FDCWD, path, &text) == 0) {
 			(void)buf_add(&all, text.p, text.len);
 			(void)buf_addc(&all, '\n');
 		} else if (dot && strcmp(dot, ".cert") == 0) {
-			auto_free char *key =
-				xasprintf("%s/%.*s.key", folder, (int)(dot - d->d_name), d->d_name);
+			auto_free char *key = xasprintf("%s/%.*s.key", dir_path,
+							(int)(dot - d->d_name), d->d_name);
 
 			(void)curl_easy_setopt(r->conn->easy, CURLOPT_SSLCERT, path);
 			(void)curl_easy_setopt(r->conn->easy, CURLOPT_SSLKEY, key);
@@ -267,7 +267,7 @@ static void body_set(struct running *r, CURL *c)
 
 	if (x->sends) {
 		(void)curl_easy_setopt(c, CURLOPT_UPLOAD, 1L);
-		(void)curl_easy_setopt(c, CURLOPT_READFUNCTION, on_give);
+		(void)curl_easy_setopt(c, CURLOPT_READFUNCTION, on_read);
 		(void)curl_easy_setopt(c, CURLOPT_READDATA, r);
 		(void)curl_easy_setopt(c, CURLOPT_SEEKFUNCTION, on_seek);
 		(void)curl_easy_setopt(c, CURLOPT_SEEKDATA, r);
@@ -401,8 +401,8 @@ static int failed(struct running *r, CURLcode rc)
 	}
 }
 
-int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x, struct answer *ret,
-			   struct err *e)
+int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
+			   struct response *ret, struct err *e)
 {
 	struct running r = {.conn = conn, .x = x, .ret = ret, .e = e};
 	struct curl_slist *headers = headers_of(x);
@@ -410,7 +410,7 @@ int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
 	curl_off_t length = -1;
 	CURLcode rc;
 
-	*ret = (struct answer){.length = -1, .wait_s = -1, .text = BUF_INIT(LIMIT_IMAGE_CONFIG)};
+	*ret = (struct response){.length = -1, .wait_s = -1, .text = BUF_INIT(LIMIT_IMAGE_CONFIG)};
 	*conn->why = '\0';
 	options_set(&r, conn->easy);
 	(void)curl_easy_setopt(conn->easy, CURLOPT_HTTPHEADER, headers);
@@ -423,6 +423,6 @@ int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
 	ret->length = length;
 	if (rc == CURLE_OK)
 		return 0;
-	answer_done(ret);
+	response_done(ret);
 	return failed(&r, rc);
 }

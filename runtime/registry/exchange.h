@@ -43,7 +43,7 @@ struct exchange {
 	void *arg;
 };
 
-struct answer {
+struct response {
 	int status;
 	char *type;
 	char *location; /* whole, also when the registry sent a part of an address */
@@ -56,12 +56,12 @@ struct answer {
 	struct challenge challenge;
 	struct buf text; /* at most LIMIT_IMAGE_CONFIG */
 };
-void answer_done(struct answer *a);
+void response_done(struct response *a);
 
 /*
  * 0 with an answer of any status, or: -ECANCELED, -EHOSTUNREACH (no such host), -ECONNREFUSED,
  * -EPROTO (TLS; no HTTP), -EKEYREJECTED (its certificate is not trusted), -ECONNRESET, -ETIMEDOUT,
  * -EMSGSIZE, or what `take` returned.
  */
-int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x, struct answer *ret,
-			   struct err *e);
+int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
+			   struct response *ret, struct err *e);

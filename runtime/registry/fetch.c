@@ -27,13 +27,13 @@ struct blob_fetch {
 	struct fetcher *fetcher;
 	char digest[DIGEST_TEXT_LEN + 1];
 	struct image_ref ref;
-	struct registry_login login;
+	struct registry_login creds;
 	struct supply *supply; /* held; or NULL */
 	size_t layer;
 	struct cancel cancel; /* said when nobody wants it any more */
 	unsigned users;
 	bool threaded; /* a thread works on it */
-	bool spoiled;
+	bool corrupt;
 	char file[32];
 	enum fetch_state state;
 	uint64_t have, size;
@@ -41,7 +41,7 @@ struct blob_fetch {
 	/* The thread's own while it runs. */
 	int fd;
 	struct digest *hash;
-	struct answer answer;
+	struct response response;
 	uint64_t skip; /* bytes of this answer that are there already */
 };
 
@@ -55,7 +55,7 @@ struct fetcher {
 	struct registry *registry;
 	pthread_mutex_t lock;
 	pthread_cond_t changed; /* anything: who waits looks for what it waits for */
-	struct ingest *folder;  /* made when it is first needed */
+	struct ingest *scratch; /* made when it is first needed */
 	unsigned files;         /* numbers them: a blob may come again while an old file is read */
 	struct blob_fetch *blobs;
 	unsigned threads;
@@ -81,12 +81,12 @@ static void blob_fetch_free(struct blob_fetch *b)
 	while (*at != b)
 		at = &(*at)->next;
 	*at = b->next;
-	(void)unlinkat(ingest_dir(b->fetcher->folder), b->file, 0);
+	(void)unlinkat(ingest_dir(b->fetcher->scratch), b->file, 0);
 	fd_close_at(&b->fd);
 	digest_free(b->hash);
 	cancel_done(&b->cancel);
 	image_ref_done(&b->ref);
-	registry_login_done(&b->login);
+	registry_login_done(&b->creds);
 	if (b->supply)
 		b->supply->release(b->supply);
 	free(b);
@@ -105,8 +105,8 @@ void fetcher_free(struct fetcher *f)
 	while (f->blobs)
 		blob_fetch_free(f->blobs);
 	(void)pthread_mutex_unlock(&f->lock);
-	if (f->folder)
-		ingest_close(f->folder);
+	if (f->scratch)
+		ingest_close(f->scratch);
 	(void)pthread_cond_destroy(&f->changed);
 	(void)pthread_mutex_destroy(&f->lock);
 	free(f);
@@ -122,7 +122,7 @@ void fetcher_wake(struct fetcher *f)
 
 /* ---- On a thread of its own: one blob ---- */
 
-static void blob_tell(struct blob_fetch *b, enum fetch_state state)
+static void blob_set_state(struct blob_fetch *b, enum fetch_state state)
 {
 	struct fetcher *f = b->fetcher;
 
@@ -133,12 +133,12 @@ static void blob_tell(struct blob_fetch *b, enum fetch_state state)
 }
 
 /* The first bytes of an answer: those that are there already come again from some registries. */
-static int blob_answer_begins(struct blob_fetch *b)
+static int blob_response_begin(struct blob_fetch *b)
 {
-	b->answer.begun = true;
-	if (b->answer.from > b->have)
+	b->response.begun = true;
+	if (b->response.from > b->have)
 		return err_set(&b->err, -EPROTO, "the registry sends another part than asked for");
-	b->skip = b->have - b->answer.from;
+	b->skip = b->have - b->response.from;
 	return 0;
 }
 
@@ -175,7 +175,7 @@ static int blob_keep(void *arg, const void *p, size_t n)
 static int blob_take(void *arg, const void *p, size_t n)
 {
 	struct blob_fetch *b = arg;
-	int rc = b->answer.begun ? 0 : blob_answer_begins(b);
+	int rc = b->response.begun ? 0 : blob_response_begin(b);
 	size_t over = (size_t)MIN_OF((uint64_t)n, b->skip);
 
 	if (rc < 0)
@@ -204,11 +204,11 @@ static int blob_request(struct blob_fetch *b, struct repository *repo, struct re
 	bool whole;
 	int rc;
 
-	rc = repository_request(repo, conn, what, &x, &b->answer, &b->err);
+	rc = repository_request(repo, conn, what, &x, &b->response, &b->err);
 	if (rc < 0)
 		return rc;
-	whole = b->answer.length >= 0;
-	answer_done(&b->answer);
+	whole = b->response.length >= 0;
+	response_done(&b->response);
 	if (b->have < b->size && whole) /* then it has no more of it, however often it is asked */
 		return err_set(&b->err, -EBADMSG,
 			       "the registry has %llu of the %llu bytes announced of %s",
@@ -227,15 +227,15 @@ static int blob_from_registry(struct blob_fetch *b)
 	int64_t tries = 0;
 	int rc = 0;
 
-	repository_open(&repo, b->fetcher->registry, &b->ref, &b->login, false);
+	repository_open(&repo, b->fetcher->registry, &b->ref, &b->creds, false);
 	conn = repository_conn(&repo, &b->cancel);
 	while (b->have < b->size) {
 		uint64_t before = b->have;
 
-		blob_tell(b, FETCH_RUNNING);
+		blob_set_state(b, FETCH_RUNNING);
 		b->err = ERR_INIT;
 		rc = blob_request(b, &repo, conn);
-		if (rc == 0 || !request_may_pass(rc))
+		if (rc == 0 || !request_is_retryable(rc))
 			break;
 		if (b->have > before) { /* a line that breaks now and then brings it all the same */
 			tries = 0;
@@ -243,7 +243,7 @@ static int blob_from_registry(struct blob_fetch *b)
 		}
 		if (++tries >= repo.settings.attempts)
 			break;
-		blob_tell(b, FETCH_PAUSED);
+		blob_set_state(b, FETCH_PAUSED);
 		rc = cancel_wait(&b->cancel, backoff_next_ms(&backoff, random_u64()), &b->err);
 		if (rc < 0)
 			break;
@@ -271,11 +271,11 @@ static void blob_run(struct blob_fetch *b)
 	int rc;
 
 	b->hash = digest_new();
-	b->fd = openat(ingest_dir(b->fetcher->folder), b->file,
+	b->fd = openat(ingest_dir(b->fetcher->scratch), b->file,
 		       O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
 	rc = b->fd < 0 ? err_sys(&b->err, "cannot make a file for what is fetched")
 		       : blob_fetch_all(b);
-	blob_tell(b, rc < 0 ? FETCH_FAILED : FETCH_DONE);
+	blob_set_state(b, rc < 0 ? FETCH_FAILED : FETCH_DONE);
 }
 
 /* ---- The threads ---- */
@@ -312,7 +312,7 @@ static void *fetcher_run(void *arg)
 }
 
 /* With the lock held. */
-static int fetcher_staff(struct fetcher *f, struct err *e)
+static int fetcher_add_thread(struct fetcher *f, struct err *e)
 {
 	struct registry_settings settings;
 	pthread_t thread;
@@ -348,8 +348,8 @@ static struct blob_fetch *blob_fetch_new(struct fetcher *f, const struct fetch_s
 	b->size = size;
 	memcpy(b->digest, digest, sizeof b->digest);
 	image_ref_copy(from->ref, &b->ref);
-	if (from->login)
-		table_copy(&registry_login_table, &b->login, from->login);
+	if (from->creds)
+		table_copy(&registry_login_table, &b->creds, from->creds);
 	(void)snprintf(b->file, sizeof b->file, "blob-%u", ++f->files);
 	cancel_init(&b->cancel);
 	while (*end)
@@ -363,7 +363,7 @@ static struct blob_fetch *blob_fetch_find(struct fetcher *f, const char *digest,
 {
 	for (struct blob_fetch *b = f->blobs; b; b = b->next)
 		if (strcmp(b->digest, digest) == 0 && b->size == size && b->state != FETCH_FAILED &&
-		    b->users > 0 && !b->spoiled)
+		    b->users > 0 && !b->corrupt)
 			return b;
 	return NULL;
 }
@@ -374,12 +374,12 @@ static int fetch_join(struct fetcher *f, const struct fetch_source *from, const 
 {
 	struct blob_fetch *b;
 
-	if (!f->folder && ingest_open(f->store, &f->folder, e) < 0)
+	if (!f->scratch && ingest_open(f->store, &f->scratch, e) < 0)
 		return e->code;
 	b = blob_fetch_find(f, digest, size);
 	*ret = b ? b : blob_fetch_new(f, from, digest, size);
 	(*ret)->users++;
-	return b ? 0 : fetcher_staff(f, e);
+	return b ? 0 : fetcher_add_thread(f, e);
 }
 
 int fetch_begin(struct fetcher *f, const struct fetch_source *from, const char *digest,
@@ -431,16 +431,16 @@ void fetch_end(struct fetch *x)
 	free(x);
 }
 
-void fetch_spoil(struct fetch *x)
+void fetch_mark_corrupt(struct fetch *x)
 {
 	(void)pthread_mutex_lock(&x->blob->fetcher->lock);
-	x->blob->spoiled = true;
+	x->blob->corrupt = true;
 	(void)pthread_mutex_unlock(&x->blob->fetcher->lock);
 }
 
 int fetch_dir(const struct fetch *x)
 {
-	return ingest_dir(x->blob->fetcher->folder);
+	return ingest_dir(x->blob->fetcher->scratch);
 }
 
 const char *fetch_file(const struct fetch *x)
@@ -482,7 +482,7 @@ struct blob_arrival fetch_arrival(struct fetch *x)
 		.wait = arrival_wait, .is_over = arrival_is_over, .arg = x, .size = x->blob->size};
 }
 
-struct fetch_view fetch_look(const struct fetch *x)
+struct fetch_view fetch_poll(const struct fetch *x)
 {
 	struct blob_fetch *b = x->blob;
 	struct fetch_view ret;

@@ -22,7 +22,7 @@ void fetcher_wake(struct fetcher *f);
 /* Where a blob is, and who may have it. */
 struct fetch_source {
 	const struct image_ref *ref;
-	const struct registry_login *login; /* or NULL */
+	const struct registry_login *creds; /* or NULL */
 	struct supply *supply;              /* asked first; or NULL */
 	size_t layer;                       /* for it: the blob's place in the image */
 };
@@ -38,7 +38,7 @@ struct fetch *fetch_watch(struct fetcher *f, const char *digest, uint64_t size,
 			  struct cancel *cancel);
 void fetch_end(struct fetch *x);
 /* What has come of it is damaged: whoever wants that blob next fetches it anew. */
-void fetch_spoil(struct fetch *x);
+void fetch_mark_corrupt(struct fetch *x);
 
 /* The file, valid until fetch_end(), and how far it has come. */
 int fetch_dir(const struct fetch *x);
@@ -50,4 +50,4 @@ struct fetch_view {
 	enum fetch_state state;
 	uint64_t have, size;
 };
-struct fetch_view fetch_look(const struct fetch *x);
+struct fetch_view fetch_poll(const struct fetch *x);

@@ -84,7 +84,7 @@ static int inspect(struct repository *repo, struct registry_conn *conn, const ch
 	return rc;
 }
 
-int registry_inspect(struct registry *r, const char *text, const struct registry_login *login,
+int registry_inspect(struct registry *r, const char *text, const struct registry_login *creds,
 		     bool with_id, struct cancel *cancel, struct registry_image *ret, struct err *e)
 {
 	auto_ref ref = {0};
@@ -96,7 +96,7 @@ int registry_inspect(struct registry *r, const char *text, const struct registry
 	if (rc < 0)
 		return rc;
 	image_ref_default_tag(&ref);
-	repository_open(&repo, r, &ref, login, false);
+	repository_open(&repo, r, &ref, creds, false);
 	conn = repository_conn(&repo, cancel);
 	rc = inspect(&repo, conn, ref.digest ? ref.digest : ref.tag, with_id, &found, e);
 	registry_conn_free(conn);

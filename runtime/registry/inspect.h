@@ -15,6 +15,6 @@ struct registry_image {
 extern const struct table registry_image_table;
 
 /* `with_id`: spend another request on `id` if the name is an index. Errors as pull_run(). */
-int registry_inspect(struct registry *r, const char *ref, const struct registry_login *login,
+int registry_inspect(struct registry *r, const char *ref, const struct registry_login *creds,
 		     bool with_id, struct cancel *cancel, struct registry_image *ret,
 		     struct err *e);

@@ -29,7 +29,7 @@ int manifest_digest(struct repository *repo, struct registry_conn *conn, const c
 {
 	auto_free char *what = xasprintf("manifests/%s", tag);
 	const struct exchange x = {.method = "HEAD", .accept = ACCEPT};
-	struct answer a;
+	struct response a;
 	int rc = repository_request(repo, conn, what, &x, &a, e);
 
 	if (rc < 0)
@@ -37,11 +37,11 @@ int manifest_digest(struct repository *repo, struct registry_conn *conn, const c
 	rc = a.digest && digest_valid(a.digest);
 	if (rc)
 		memcpy(ret, a.digest, DIGEST_TEXT_LEN + 1);
-	answer_done(&a);
+	response_done(&a);
 	return rc;
 }
 
-static int document_check(const struct answer *a, const struct oci_document *d, const char *tag,
+static int document_check(const struct response *a, const struct oci_document *d, const char *tag,
 			  struct err *e)
 {
 	if (d->schema_version == 1)
@@ -65,7 +65,7 @@ static int document_get(struct repository *repo, struct registry_conn *conn, con
 {
 	auto_free char *what = xasprintf("manifests/%s", tag);
 	const struct exchange x = {.accept = ACCEPT};
-	struct answer a;
+	struct response a;
 	int rc = repository_request(repo, conn, what, &x, &a, e);
 
 	if (rc < 0)
@@ -84,14 +84,14 @@ static int document_get(struct repository *repo, struct registry_conn *conn, con
 		ret->document.media_type = TAKE_PTR(a.type);
 	ret->text = a.text;
 	a.text = (struct buf){0};
-	answer_done(&a);
+	response_done(&a);
 	return rc;
 }
 
-static int none_fits(const struct oci_document *index, const struct image_platform *wants,
+static int none_fits(const struct oci_document *index, const struct image_platform *platform,
 		     struct err *e)
 {
-	auto_free char *text = image_platform_text(wants);
+	auto_free char *text = image_platform_text(platform);
 	auto_buf offered = BUF_INIT(256);
 
 	LIST_EACH (d, &index->manifests) {
@@ -131,7 +131,7 @@ int manifest_top(struct repository *repo, struct registry_conn *conn, const char
 }
 
 int manifest_get(struct repository *repo, struct registry_conn *conn, const char *tag,
-		 const struct image_platform *wants, struct manifest *ret, struct err *e)
+		 const struct image_platform *platform, struct manifest *ret, struct err *e)
 {
 	int rc;
 
@@ -139,11 +139,11 @@ int manifest_get(struct repository *repo, struct registry_conn *conn, const char
 	rc = document_get(repo, conn, tag, ret, e);
 	memcpy(ret->top, ret->digest, sizeof ret->top);
 	for (int depth = 0; rc == 0 && ret->document.manifests.n > 0; depth++) {
-		const struct oci_descriptor *d = oci_best(&ret->document, wants, NULL);
+		const struct oci_descriptor *d = oci_best(&ret->document, platform, NULL);
 		struct manifest next = {0};
 
 		if (!d || depth >= DEPTH) {
-			rc = none_fits(&ret->document, wants, e);
+			rc = none_fits(&ret->document, platform, e);
 			break;
 		}
 		if (!digest_valid(str_or_empty(d->digest))) {
@@ -168,7 +168,7 @@ int manifest_blob(struct repository *repo, struct registry_conn *conn,
 {
 	auto_free char *what = xasprintf("blobs/%s", str_or_empty(d->digest));
 	char digest[DIGEST_TEXT_LEN + 1];
-	struct answer a;
+	struct response a;
 	int rc;
 
 	if (!digest_valid(str_or_empty(d->digest)))
@@ -180,7 +180,7 @@ int manifest_blob(struct repository *repo, struct registry_conn *conn,
 	digest_of(buf_text(&a.text), a.text.len, digest);
 	*ret = a.text;
 	a.text = (struct buf){0};
-	answer_done(&a);
+	response_done(&a);
 	if (strcmp(digest, d->digest) != 0)
 		return err_set(e, -EBADMSG, "the registry sends %s for the blob %s", digest,
 			       d->digest);
@@ -201,13 +201,13 @@ static int tags_page(struct repository *repo, struct registry_conn *conn, const 
 {
 	auto_free char *what = last ? xasprintf("tags/list?n=" TAGS_PAGE "&last=%s", last)
 				    : xstrdup("tags/list?n=" TAGS_PAGE);
-	struct answer a;
+	struct response a;
 	int rc = repository_request(repo, conn, what, &(struct exchange){0}, &a, e);
 
 	if (rc < 0)
 		return rc;
 	rc = json_read(&tag_list_table, buf_text(&a.text), a.text.len, ret, e);
-	answer_done(&a);
+	response_done(&a);
 	return rc;
 }
 

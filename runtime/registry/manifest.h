@@ -28,7 +28,7 @@ int manifest_top(struct repository *repo, struct registry_conn *conn, const char
 		 struct manifest *ret, struct err *e);
 /* The image for `wants`. Errors as pull_run(). */
 int manifest_get(struct repository *repo, struct registry_conn *conn, const char *tag,
-		 const struct image_platform *wants, struct manifest *ret, struct err *e);
+		 const struct image_platform *platform, struct manifest *ret, struct err *e);
 /* A small blob, such as a configuration, checked. */
 int manifest_blob(struct repository *repo, struct registry_conn *conn,
 		  const struct oci_descriptor *d, struct buf *ret, struct err *e);

@@ -26,9 +26,9 @@ struct pull {
 	struct image_store *store;
 	struct fetcher *fetcher;
 	struct image_ref ref;
-	struct image_platform wants;
-	struct registry_login login;
-	bool has_login, all_tags, has_platform;
+	struct image_platform platform;
+	struct registry_login creds;
+	bool has_creds, all_tags, has_platform;
 	struct cancel cancel;
 	struct repository repo;
 	struct registry_conn *conn;
@@ -55,7 +55,7 @@ int pull_new(struct image_store *store, struct registry *registry, struct fetche
 	int rc = image_ref_parse(ref, &p->ref, e);
 
 	if (rc == 0)
-		rc = image_platform_read(options->platform, &p->wants, e);
+		rc = image_platform_read(options->platform, &p->platform, e);
 	if (rc < 0) {
 		image_ref_done(&p->ref);
 		free(p);
@@ -69,12 +69,12 @@ int pull_new(struct image_store *store, struct registry *registry, struct fetche
 	p->store = store;
 	p->fetcher = fetcher;
 	if (options->login) {
-		table_copy(&registry_login_table, &p->login, options->login);
-		p->has_login = true;
+		table_copy(&registry_login_table, &p->creds, options->login);
+		p->has_creds = true;
 	}
 	(void)pthread_mutex_init(&p->lock, NULL);
 	cancel_init(&p->cancel);
-	repository_open(&p->repo, registry, &p->ref, p->has_login ? &p->login : NULL, false);
+	repository_open(&p->repo, registry, &p->ref, p->has_creds ? &p->creds : NULL, false);
 	*ret = p;
 	return 0;
 }
@@ -95,8 +95,8 @@ void pull_free(struct pull *p)
 	repository_close(&p->repo);
 	cancel_done(&p->cancel);
 	(void)pthread_mutex_destroy(&p->lock);
-	registry_login_done(&p->login);
-	table_done(&image_platform_table, &p->wants);
+	registry_login_done(&p->creds);
+	table_done(&image_platform_table, &p->platform);
 	image_ref_done(&p->ref);
 	free(p);
 }
@@ -120,7 +120,7 @@ const struct pull_result *pull_results(const struct pull *p, size_t *ret_n)
 
 /* ---- For who looks on ---- */
 
-static void layer_look(const struct layer *l, struct pull_layer *ret)
+static void layer_poll(const struct layer *l, struct pull_layer *ret)
 {
 	static const enum pull_phase phases[] = {
 		[FETCH_WAITING] = PULL_WAITING,    [FETCH_RUNNING] = PULL_DOWNLOADING,
@@ -135,7 +135,7 @@ static void layer_look(const struct layer *l, struct pull_layer *ret)
 	ret->total = l->total;
 	/* While it comes in that is what people want to see, though it may be unpacked already. */
 	if (l->fetch && l->phase < PULL_DONE) {
-		struct fetch_view v = fetch_look(l->fetch);
+		struct fetch_view v = fetch_poll(l->fetch);
 
 		if (v.state == FETCH_DONE && l->phase == PULL_EXTRACTING)
 			return;
@@ -146,7 +146,7 @@ static void layer_look(const struct layer *l, struct pull_layer *ret)
 }
 
 /* With the lock held. */
-static struct pull_layer *layers_look(const struct pull *p, size_t *ret_n)
+static struct pull_layer *layers_poll(const struct pull *p, size_t *ret_n)
 {
 	struct pull_layer *ret = xcalloc(MAX_OF(p->n, p->n_last) + 1, sizeof *ret);
 
@@ -154,7 +154,7 @@ static struct pull_layer *layers_look(const struct pull *p, size_t *ret_n)
 	if (!p->layers && p->n_last)
 		memcpy(ret, p->last, p->n_last * sizeof *ret);
 	for (size_t i = 0; p->layers && i < p->n; i++)
-		layer_look(&p->layers[i], &ret[i]);
+		layer_poll(&p->layers[i], &ret[i]);
 	return ret;
 }
 
@@ -165,7 +165,7 @@ void pull_poll(struct pull *p, struct pull_view *ret)
 				  .known = p->known,
 				  .tag = xstrdup(p->tag),
 				  .repository = p->ref.path};
-	ret->layers = layers_look(p, &ret->n);
+	ret->layers = layers_poll(p, &ret->n);
 	(void)pthread_mutex_unlock(&p->lock);
 }
 
@@ -176,8 +176,8 @@ void pull_view_done(struct pull_view *v)
 	*v = (struct pull_view){0};
 }
 
-static void layer_tell(struct pull *p, struct layer *l, enum pull_phase phase, uint64_t done,
-		       uint64_t total)
+static void layer_set_progress(struct pull *p, struct layer *l, enum pull_phase phase,
+			       uint64_t done, uint64_t total)
 {
 	(void)pthread_mutex_lock(&p->lock);
 	l->phase = phase;
@@ -186,17 +186,17 @@ static void layer_tell(struct pull *p, struct layer *l, enum pull_phase phase, u
 	(void)pthread_mutex_unlock(&p->lock);
 }
 
-struct telling {
+struct progress_ctx {
 	struct pull *pull;
 	struct layer *layer;
 };
 
 static void extracted(void *arg, const char *diff_id, uint64_t done, uint64_t total)
 {
-	struct telling *t = arg;
+	struct progress_ctx *t = arg;
 
 	(void)diff_id;
-	layer_tell(t->pull, t->layer, PULL_EXTRACTING, done, total);
+	layer_set_progress(t->pull, t->layer, PULL_EXTRACTING, done, total);
 }
 
 /* ---- Layers ---- */
@@ -205,7 +205,7 @@ static void extracted(void *arg, const char *diff_id, uint64_t done, uint64_t to
 static int layers_begin(struct pull *p, struct ingest *in, struct supply *supply, struct err *e)
 {
 	struct fetch_source from = {
-		.ref = &p->ref, .login = p->has_login ? &p->login : NULL, .supply = supply};
+		.ref = &p->ref, .creds = p->has_creds ? &p->creds : NULL, .supply = supply};
 	bool below = true; /* on a layer that is to be unpacked none is there yet */
 
 	for (size_t i = 0; i < p->n; i++) {
@@ -214,7 +214,7 @@ static int layers_begin(struct pull *p, struct ingest *in, struct supply *supply
 		int rc = below ? ingest_has(in, l->chain, &l->layer, e) : 0;
 
 		if (rc > 0) {
-			layer_tell(p, l, PULL_EXISTS, 0, 0);
+			layer_set_progress(p, l, PULL_EXISTS, 0, 0);
 			continue;
 		}
 		below = false;
@@ -235,13 +235,13 @@ static int layer_unpack_as_it_comes(struct pull *p, struct ingest *in, struct la
 				    int64_t parent, struct err *e)
 {
 	struct blob_arrival arrival = fetch_arrival(l->fetch);
-	struct telling telling = {p, l};
+	struct progress_ctx progress_ctx = {p, l};
 	const struct ingest_blob blob = {.dir = fetch_dir(l->fetch),
 					 .file = fetch_file(l->fetch),
 					 .digest = l->blob->digest,
 					 .arrival = &arrival,
 					 .progress = extracted,
-					 .progress_arg = &telling};
+					 .progress_arg = &progress_ctx};
 	int64_t there = arrival.wait(arrival.arg, 0, e); /* from now on there is a file */
 
 	if (there < 0)
@@ -262,10 +262,10 @@ static int layers_unpack(struct pull *p, struct ingest *in, int64_t *ret_top, st
 			if (rc < 0) {
 				memcpy(p->failed, l->blob->digest, sizeof p->failed);
 				if (rc == -EBADMSG)
-					fetch_spoil(l->fetch);
+					fetch_mark_corrupt(l->fetch);
 				return rc;
 			}
-			layer_tell(p, l, PULL_DONE, 0, 0);
+			layer_set_progress(p, l, PULL_DONE, 0, 0);
 		}
 		parent = l->layer;
 	}
@@ -299,7 +299,7 @@ static void layers_end(struct pull *p)
 
 	(void)pthread_mutex_lock(&p->lock);
 	free(p->last);
-	p->last = layers_look(p, &p->n_last);
+	p->last = layers_poll(p, &p->n_last);
 	layers = TAKE_PTR(p->layers);
 	n = p->n;
 	p->n = 0;
@@ -347,14 +347,14 @@ static void result_add(struct pull *p, const char *tag, const char *digest, cons
 }
 
 /* An image of which all is known but its layers' bytes. */
-struct bringing {
+struct pending_image {
 	const char *tag;    /* or digest, as it was asked for */
 	const char *digest; /* that the registry has it under; NULL: not known */
 	struct image_offer offer;
 	struct supply *supply; /* of its layers; NULL: the registry */
 };
 
-static int image_publish(struct pull *p, struct ingest *in, const struct bringing *b,
+static int image_publish(struct pull *p, struct ingest *in, const struct pending_image *b,
 			 int64_t created_ns, int64_t top, struct err *e)
 {
 	char id[DIGEST_TEXT_LEN + 1], manifest[DIGEST_TEXT_LEN + 1] = "";
@@ -387,7 +387,7 @@ static int image_publish(struct pull *p, struct ingest *in, const struct bringin
 	return rc;
 }
 
-static int image_ingest(struct pull *p, struct ingest *in, const struct bringing *b,
+static int image_ingest(struct pull *p, struct ingest *in, const struct pending_image *b,
 			int64_t created_ns, struct err *e)
 {
 	int64_t top;
@@ -409,16 +409,16 @@ static void platform_note(struct pull *p, const struct image_config *config)
 	struct pull_result *result = &p->results.v[p->results.n - 1];
 	auto_free char *wanted = NULL, *found = NULL;
 
-	if (!p->has_platform || image_platform_score(&p->wants, &is) > 0)
+	if (!p->has_platform || image_platform_score(&p->platform, &is) > 0)
 		return;
-	wanted = image_platform_text(&p->wants);
+	wanted = image_platform_text(&p->platform);
 	found = image_platform_text(&is);
 	result->warning = xasprintf("image with reference %s was found but does not match the "
 				    "specified platform: wanted %s, actual: %s",
 				    result->name, wanted, found);
 }
 
-static int image_bring(struct pull *p, const struct bringing *b, struct err *e)
+static int image_pull(struct pull *p, const struct pending_image *b, struct err *e)
 {
 	struct image_config config = {0};
 	struct ingest *in;
@@ -463,14 +463,14 @@ static int manifest_offer(struct pull *p, struct manifest *m, struct image_offer
 static int image_fetch(struct pull *p, const char *tag, struct err *e)
 {
 	struct manifest m;
-	struct bringing b = {.tag = tag, .digest = m.top};
-	int rc = manifest_get(&p->repo, p->conn, tag, &p->wants, &m, e);
+	struct pending_image b = {.tag = tag, .digest = m.top};
+	int rc = manifest_get(&p->repo, p->conn, tag, &p->platform, &m, e);
 
 	if (rc < 0)
 		return rc;
 	rc = manifest_offer(p, &m, &b.offer, e);
 	if (rc == 0)
-		rc = image_bring(p, &b, e);
+		rc = image_pull(p, &b, e);
 	table_done(&image_offer_table, &b.offer);
 	manifest_done(&m);
 	return rc;
@@ -485,7 +485,7 @@ static bool image_is_ours(struct pull *p, const char *name, char ret[DIGEST_TEXT
 		return false;
 	/* Under one digest there may be one image for each platform. */
 	ret_ours = image_platform_score(
-			   &p->wants,
+			   &p->platform,
 			   &(struct image_platform){.os = image.config.os,
 						    .architecture = image.config.architecture,
 						    .variant = image.config.variant}) > 0;
@@ -531,12 +531,12 @@ static int image_is_here(struct pull *p, const char *tag, struct err *e)
  * bytes, those that are left keep layers in another form, or a blob was shared with a pull that
  * ended.
  */
-static int offer_bring(struct pull *p, const struct bringing *b, struct err *e)
+static int offer_pull(struct pull *p, const struct pending_image *b, struct err *e)
 {
 	int rc;
 
 	p->failed[0] = '\0';
-	rc = image_bring(p, b, e);
+	rc = image_pull(p, b, e);
 	if (rc == 0 || rc == -ECANCELED || rc == -ENOSPC)
 		return rc;
 	if (rc == -EBADMSG && p->supply->blame(p->supply, p->failed, e))
@@ -547,7 +547,7 @@ static int offer_bring(struct pull *p, const struct bringing *b, struct err *e)
 /* 0 when it is here, SUPPLY_REGISTRY, or -errno. */
 static int image_from_hosts(struct pull *p, const char *tag, struct err *e)
 {
-	struct bringing b = {.tag = tag, .digest = p->ref.digest, .supply = p->supply};
+	struct pending_image b = {.tag = tag, .digest = p->ref.digest, .supply = p->supply};
 	char digest[DIGEST_TEXT_LEN + 1];
 	struct err unlisted = ERR_INIT;
 	int rc;
@@ -555,7 +555,7 @@ static int image_from_hosts(struct pull *p, const char *tag, struct err *e)
 	do {
 		rc = p->supply->offer(p->supply, &p->cancel, &b.offer, e);
 		if (rc == SUPPLY_GIVEN) {
-			rc = offer_bring(p, &b, e);
+			rc = offer_pull(p, &b, e);
 			table_done(&image_offer_table, &b.offer);
 		} else if (rc == SUPPLY_RESOLVE) {
 			int known = manifest_digest(&p->repo, p->conn, tag, digest, &unlisted);
@@ -576,7 +576,7 @@ static int image_from_hosts(struct pull *p, const char *tag, struct err *e)
 
 /* ---- The whole ---- */
 
-static int refusal_say(struct pull *p, const char *tag, int rc, struct err *e)
+static int pull_error(struct pull *p, const char *tag, int rc, struct err *e)
 {
 	auto_free char *name = image_ref_familiar_name(&p->ref);
 	struct err why = *e;
@@ -608,7 +608,7 @@ static int pull_one(struct pull *p, const char *tag, struct err *e)
 		return err_set(e, -ENOENT, "No such image: sha256:%s: load it on a node", tag);
 	if (rc == SUPPLY_REGISTRY && (rc = image_is_here(p, tag, e)) == 0)
 		rc = image_fetch(p, tag, e);
-	return rc < 0 ? refusal_say(p, tag, rc, e) : 0;
+	return rc < 0 ? pull_error(p, tag, rc, e) : 0;
 }
 
 static int pull_all(struct pull *p, struct strs *tags, struct err *e)
@@ -618,7 +618,7 @@ static int pull_all(struct pull *p, struct strs *tags, struct err *e)
 	if (rc == 0 && tags->n == 0)
 		rc = err_set(e, -ENOENT, "the repository has no tags");
 	if (rc < 0)
-		return refusal_say(p, "*", rc, e);
+		return pull_error(p, "*", rc, e);
 	for (size_t i = 0; rc == 0 && i < tags->n; i++)
 		rc = pull_one(p, tags->v[i], e);
 	return rc;

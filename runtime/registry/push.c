@@ -24,8 +24,8 @@
 
 struct layer {
 	const struct outgoing_layer *layer;
-	const struct oci_descriptor *as_it_came; /* in the manifest; or NULL */
-	struct outgoing_blob blob;               /* what the registry has; no file */
+	const struct oci_descriptor *original; /* in the manifest; or NULL */
+	struct outgoing_blob blob;             /* what the registry has; no file */
 	struct push_layer shown;
 };
 
@@ -33,8 +33,8 @@ struct push {
 	struct image_store *store;
 	struct registry *registry;
 	struct image_ref ref;
-	struct registry_login login;
-	bool has_login;
+	struct registry_login creds;
+	bool has_creds;
 	struct cancel cancel;
 	struct outgoing *outgoing;
 	LIST_OF(struct push_result) results;
@@ -47,7 +47,7 @@ struct push {
 };
 
 int push_new(struct image_store *store, struct registry *registry, const char *ref,
-	     const struct registry_login *login, struct push **ret, struct err *e)
+	     const struct registry_login *creds, struct push **ret, struct err *e)
 {
 	struct push *p = xcalloc(1, sizeof *p);
 	int rc = image_ref_parse(ref, &p->ref, e);
@@ -61,9 +61,9 @@ int push_new(struct image_store *store, struct registry *registry, const char *r
 	}
 	p->store = store;
 	p->registry = registry;
-	if (login) {
-		table_copy(&registry_login_table, &p->login, login);
-		p->has_login = true;
+	if (creds) {
+		table_copy(&registry_login_table, &p->creds, creds);
+		p->has_creds = true;
 	}
 	(void)pthread_mutex_init(&p->lock, NULL);
 	cancel_init(&p->cancel);
@@ -84,7 +84,7 @@ void push_free(struct push *p)
 	free(p->layers);
 	cancel_done(&p->cancel);
 	(void)pthread_mutex_destroy(&p->lock);
-	registry_login_done(&p->login);
+	registry_login_done(&p->creds);
 	image_ref_done(&p->ref);
 	free(p);
 }
@@ -127,7 +127,8 @@ struct pusher {
 	pthread_t thread;
 };
 
-static void push_tell(struct pusher *w, enum push_phase phase, uint64_t done, uint64_t total)
+static void push_set_progress(struct pusher *w, enum push_phase phase, uint64_t done,
+			      uint64_t total)
 {
 	(void)pthread_mutex_lock(&w->push->lock);
 	w->layer->shown.phase = phase;
@@ -140,7 +141,7 @@ static void push_sent(void *arg, uint64_t n)
 {
 	struct pusher *w = arg;
 
-	push_tell(w, PUSH_PUSHING, n, w->layer->blob.size);
+	push_set_progress(w, PUSH_PUSHING, n, w->layer->blob.size);
 }
 
 /* Whether the registry takes it over from another of its repositories. */
@@ -182,28 +183,28 @@ static int push_offer(struct pusher *w, struct upload *u, const struct outgoing_
 	w->layer->blob.fd = -1;
 	rc = upload_has(&w->repo, w->conn, blob->digest, e);
 	if (rc > 0)
-		push_tell(w, PUSH_EXISTS, 0, 0);
+		push_set_progress(w, PUSH_EXISTS, 0, 0);
 	if (rc != 0)
 		return rc;
 	upload_done(u);
 	rc = push_mount(w, u, e);
 	if (rc > 0)
-		push_tell(w, PUSH_MOUNTED, 0, 0);
+		push_set_progress(w, PUSH_MOUNTED, 0, 0);
 	return rc;
 }
 
 /* The forms that are known without making them; first the one that keeps the image's digest. */
 static int push_offer_known(struct pusher *w, struct upload *u, struct err *e)
 {
-	const struct oci_descriptor *came = w->layer->as_it_came;
+	const struct oci_descriptor *original = w->layer->original;
 	struct outgoing_blob known = {0};
 
-	if (came) {
+	if (original) {
 		int rc;
 
-		(void)snprintf(known.digest, sizeof known.digest, "%s", came->digest);
-		known.size = (uint64_t)came->size;
-		known.zstd = strstr(str_or_empty(came->media_type), "zstd");
+		(void)snprintf(known.digest, sizeof known.digest, "%s", original->digest);
+		known.size = (uint64_t)original->size;
+		known.zstd = strstr(str_or_empty(original->media_type), "zstd");
 		rc = push_offer(w, u, &known, e);
 		if (rc != 0)
 			return rc;
@@ -225,10 +226,10 @@ static int push_send(struct pusher *w, struct upload *u, struct err *e)
 	if (rc != 0)
 		return rc;
 	u->size = w->layer->blob.size = blob.size;
-	push_tell(w, PUSH_PUSHING, 0, u->size);
+	push_set_progress(w, PUSH_PUSHING, 0, u->size);
 	rc = upload_run(u, e);
 	if (rc == 0)
-		push_tell(w, PUSH_DONE, 0, 0);
+		push_set_progress(w, PUSH_DONE, 0, 0);
 	return rc;
 }
 
@@ -273,13 +274,13 @@ static void *pusher_run(void *arg)
 	struct pusher *w = arg;
 	struct push *p = w->push;
 
-	repository_open(&w->repo, p->registry, &p->ref, p->has_login ? &p->login : NULL, true);
+	repository_open(&w->repo, p->registry, &p->ref, p->has_creds ? &p->creds : NULL, true);
 	w->conn = repository_conn(&w->repo, &p->cancel);
 	while ((w->layer = push_next(p))) {
 		struct err e = ERR_INIT;
 		int rc;
 
-		push_tell(w, PUSH_WAITING, 0, 0);
+		push_set_progress(w, PUSH_WAITING, 0, 0);
 		rc = registry_upload_begin(p->registry, &p->cancel, &e);
 		if (rc == 0) {
 			rc = push_layer(w, &e);
@@ -319,7 +320,7 @@ static int push_config(struct repository *repo, struct registry_conn *conn,
 		       const struct outgoing_image *image, struct err *e)
 {
 	auto_free char *url = NULL;
-	struct answer a;
+	struct response a;
 	int rc = upload_has(repo, conn, image->id, e);
 
 	if (rc != 0)
@@ -331,7 +332,7 @@ static int push_config(struct repository *repo, struct registry_conn *conn,
 	url = a.location ? xasprintf("%s%cdigest=%s", a.location,
 				     strchr(a.location, '?') ? '&' : '?', image->id)
 			 : NULL;
-	answer_done(&a);
+	response_done(&a);
 	if (!url)
 		return err_set(e, -EPROTO, "the registry does not say where to send blobs");
 	rc = repository_request(repo, conn, NULL,
@@ -342,7 +343,7 @@ static int push_config(struct repository *repo, struct registry_conn *conn,
 						   .size = (int64_t)image->config_n},
 				&a, e);
 	if (rc == 0)
-		answer_done(&a);
+		response_done(&a);
 	return rc;
 }
 
@@ -390,7 +391,7 @@ static int push_tag(struct push *p, struct repository *repo, struct registry_con
 	struct image_ref ref = {
 		.domain = p->ref.domain, .path = p->ref.path, .tag = (char *)(uintptr_t)tag};
 	char digest[DIGEST_TEXT_LEN + 1];
-	struct answer a;
+	struct response a;
 	int rc = repository_request(repo, conn, what,
 				    &(struct exchange){.method = "PUT",
 						       .type = type,
@@ -400,7 +401,7 @@ static int push_tag(struct push *p, struct repository *repo, struct registry_con
 
 	if (rc < 0)
 		return rc;
-	answer_done(&a);
+	response_done(&a);
 	digest_of(buf_text(manifest), manifest->len, digest);
 	*LIST_ADD(&p->results) = (struct push_result){.name = image_ref_familiar(&ref),
 						      .tag = xstrdup(tag),
@@ -423,7 +424,7 @@ static void layers_set(struct push *p, const struct outgoing_image *image,
 		layers[i].blob.fd = -1;
 		if (d->layers.n == image->layers.n &&
 		    digest_valid(str_or_empty(d->layers.v[i].digest)))
-			layers[i].as_it_came = &d->layers.v[i];
+			layers[i].original = &d->layers.v[i];
 		(void)snprintf(layers[i].shown.id, sizeof layers[i].shown.id, "%s",
 			       l->diff_id + strlen("sha256:"));
 	}
@@ -474,7 +475,7 @@ static int push_image(struct push *p, const struct outgoing_image *image, struct
 		(void)json_read(&oci_document_table, image->manifest, image->manifest_n, &document,
 				NULL);
 	layers_set(p, image, &document);
-	repository_open(&repo, p->registry, &p->ref, p->has_login ? &p->login : NULL, true);
+	repository_open(&repo, p->registry, &p->ref, p->has_creds ? &p->creds : NULL, true);
 	conn = repository_conn(&repo, &p->cancel);
 	rc = push_layers(p, e);
 	if (rc == 0)
@@ -485,13 +486,13 @@ static int push_image(struct push *p, const struct outgoing_image *image, struct
 	repository_close(&repo);
 	(void)pthread_mutex_lock(&p->lock); /* what they lent goes */
 	for (size_t i = 0; i < p->n; i++)
-		p->layers[i].as_it_came = NULL;
+		p->layers[i].original = NULL;
 	(void)pthread_mutex_unlock(&p->lock);
 	table_done(&oci_document_table, &document);
 	return rc;
 }
 
-static int push_say(struct push *p, int rc, struct err *e)
+static int push_error(struct push *p, int rc, struct err *e)
 {
 	auto_free char *name = image_ref_familiar_name(&p->ref);
 	struct err why = *e;
@@ -522,5 +523,5 @@ int push_run(struct push *p, struct err *e)
 	for (size_t i = 0; rc == 0 && i < n; i++)
 		rc = images[i].names.n ? push_image(p, &images[i], e) : 0;
 	outgoing_close(p->outgoing);
-	return rc < 0 ? push_say(p, rc, e) : 0;
+	return rc < 0 ? push_error(p, rc, e) : 0;
 }

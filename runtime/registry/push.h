@@ -15,7 +15,7 @@ struct push;
  * reference. All that is given is copied; `login` may be NULL.
  */
 int push_new(struct image_store *store, struct registry *registry, const char *ref,
-	     const struct registry_login *login, struct push **ret, struct err *e);
+	     const struct registry_login *creds, struct push **ret, struct err *e);
 void push_free(struct push *p);
 
 /*

@@ -26,12 +26,12 @@ static void burn(char **text)
 	*text = NULL;
 }
 
-void registry_login_done(struct registry_login *login)
+void registry_login_done(struct registry_login *creds)
 {
-	burn(&login->password);
-	burn(&login->identity_token);
-	burn(&login->registry_token);
-	table_done(&registry_login_table, login);
+	burn(&creds->password);
+	burn(&creds->identity_token);
+	burn(&creds->registry_token);
+	table_done(&registry_login_table, creds);
 }
 
 int registry_login_read(const char *header, struct registry_login *ret, struct err *e)
@@ -156,22 +156,22 @@ static char *domain_of_server(const char *server)
 	return TAKE_PTR(ret);
 }
 
-int registry_check_login(struct registry *r, const struct registry_login *login,
+int registry_check_login(struct registry *r, const struct registry_login *creds,
 			 struct cancel *cancel, char **ret_identity, struct err *e)
 {
-	struct image_ref ref = {.domain = domain_of_server(login->server)};
+	struct image_ref ref = {.domain = domain_of_server(creds->server)};
 	struct repository repo;
 	struct registry_conn *conn;
-	struct answer a;
+	struct response a;
 	int rc;
 
 	*ret_identity = NULL;
-	repository_open(&repo, r, &ref, login, true);
+	repository_open(&repo, r, &ref, creds, true);
 	repo.ret_identity = ret_identity;
 	conn = repository_conn(&repo, cancel);
 	rc = repository_request(&repo, conn, "", &(struct exchange){0}, &a, e);
 	if (rc == 0)
-		answer_done(&a);
+		response_done(&a);
 	registry_conn_free(conn);
 	repository_close(&repo);
 	free(ref.domain);

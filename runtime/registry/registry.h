@@ -32,11 +32,11 @@ extern const struct table registry_login_table; /* for reading JSON */
  */
 int registry_login_read(const char *header, struct registry_login *ret, struct err *e);
 /* Overwrites what is secret. */
-void registry_login_done(struct registry_login *login);
+void registry_login_done(struct registry_login *creds);
 
 /*
  * Tries a login, as `docker login` does. `ret_identity` gets an identity token, if the registry
  * gives one. -EACCES when it is refused.
  */
-int registry_check_login(struct registry *r, const struct registry_login *login,
+int registry_check_login(struct registry *r, const struct registry_login *creds,
 			 struct cancel *cancel, char **ret_identity, struct err *e);

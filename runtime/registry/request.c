@@ -17,26 +17,26 @@
 #define WAIT_MAX_S 60 /* of what a registry may ask for between two tries */
 
 void repository_open(struct repository *repo, struct registry *r, const struct image_ref *ref,
-		     const struct registry_login *login, bool push)
+		     const struct registry_login *creds, bool push)
 {
 	*repo = (struct repository){
 		.registry = r,
 		.domain = xstrdup(ref->domain),
 		.path = xstrdup(ref->path),
-		.login = login && (str_is_set(login->username) ||
-				   str_is_set(login->identity_token) ||
-				   str_is_set(login->registry_token))
-				 ? login
+		.creds = creds && (str_is_set(creds->username) ||
+				   str_is_set(creds->identity_token) ||
+				   str_is_set(creds->registry_token))
+				 ? creds
 				 : NULL,
 		.push = push,
 	};
 	registry_settings_get(r, &repo->settings);
-	registry_endpoints_of(&repo->settings, ref->domain, push, &repo->ends);
+	registry_endpoints_of(&repo->settings, ref->domain, push, &repo->endpoints);
 }
 
 void repository_close(struct repository *repo)
 {
-	registry_endpoints_done(&repo->ends);
+	registry_endpoints_done(&repo->endpoints);
 	table_done(&registry_settings_table, &repo->settings);
 	free(repo->domain);
 	free(repo->path);
@@ -48,7 +48,7 @@ struct registry_conn *repository_conn(struct repository *repo, struct cancel *ca
 	return registry_conn_new(&repo->settings, cancel);
 }
 
-bool request_may_pass(int code)
+bool request_is_retryable(int code)
 {
 	return code == -ECONNRESET || code == -EREMOTEIO || code == -EDQUOT || code == -ETIMEDOUT;
 }
@@ -78,10 +78,10 @@ int request_advise(int code, struct err *e)
 
 /* ---- One request ---- */
 
-struct asking {
+struct request {
 	struct repository *repo;
 	struct registry_conn *conn;
-	const struct registry_endpoint *end;
+	const struct registry_endpoint *endpoint;
 	struct exchange x;
 	char *url, *certs;
 	struct err *e;
@@ -130,50 +130,50 @@ static char *scope_of(const struct repository *repo)
 }
 
 /* By whom, for what and where a header is taken. */
-static char *token_key(const struct asking *a)
+static char *token_key(const struct request *a)
 {
-	const struct registry_login *login = a->end->mirror ? NULL : a->repo->login;
+	const struct registry_login *creds = a->endpoint->mirror ? NULL : a->repo->creds;
 	auto_free char *scope = scope_of(a->repo);
 	auto_free char *who = NULL;
 	char digest[DIGEST_TEXT_LEN + 1];
 
-	if (!login)
-		return xasprintf("%s %s", a->end->base, str_or_empty(scope));
-	who = xasprintf("%s:%s:%s", str_or_empty(login->username), str_or_empty(login->password),
-			str_or_empty(login->identity_token));
+	if (!creds)
+		return xasprintf("%s %s", a->endpoint->base, str_or_empty(scope));
+	who = xasprintf("%s:%s:%s", str_or_empty(creds->username), str_or_empty(creds->password),
+			str_or_empty(creds->identity_token));
 	digest_of(who, strlen(who), digest);
 	explicit_bzero(who, strlen(who));
-	return xasprintf("%s %s %s", a->end->base, str_or_empty(scope), digest);
+	return xasprintf("%s %s %s", a->endpoint->base, str_or_empty(scope), digest);
 }
 
 /* A new header for what the registry asks; it is kept. */
-static char *token_renew(struct asking *a, const struct challenge *c, const char *key)
+static char *token_renew(struct request *a, const struct challenge *c, const char *key)
 {
-	const struct registry_login *login = a->end->mirror ? NULL : a->repo->login;
+	const struct registry_login *creds = a->endpoint->mirror ? NULL : a->repo->creds;
 	auto_free char *scope = scope_of(a->repo),
 		       *certs = certs_of(&a->repo->settings, c->realm ? c->realm : a->url);
 	char *ret = NULL;
 	int64_t seconds = 0;
 
 	tokens_drop(a->repo->registry->tokens, key);
-	if (token_fetch(a->conn, c, login, scope ? scope : c->scope, a->end->unverified, certs,
+	if (token_fetch(a->conn, c, creds, scope ? scope : c->scope, a->endpoint->unverified, certs,
 			&ret, &seconds, a->repo->ret_identity, a->e) < 0)
 		return NULL;
 	tokens_put(a->repo->registry->tokens, key, ret, seconds);
 	return ret;
 }
 
-static char *token_given(struct asking *a, const char *key)
+static char *token_given(struct request *a, const char *key)
 {
-	const struct registry_login *login = a->repo->login;
+	const struct registry_login *creds = a->repo->creds;
 
-	if (login && str_is_set(login->registry_token) && !a->end->mirror)
-		return xasprintf("Bearer %s", login->registry_token);
+	if (creds && str_is_set(creds->registry_token) && !a->endpoint->mirror)
+		return xasprintf("Bearer %s", creds->registry_token);
 	return a->repo->ret_identity ? NULL : tokens_get(a->repo->registry->tokens, key);
 }
 
 /* With the login that the registry wants. An answer of any status. */
-static int request_known(struct asking *a, struct answer *ret)
+static int request_authenticated(struct request *a, struct response *ret)
 {
 	auto_free char *key = token_key(a);
 	char *token = token_given(a, key);
@@ -181,11 +181,11 @@ static int request_known(struct asking *a, struct answer *ret)
 
 	a->x.authorization = token;
 	rc = registry_conn_exchange(a->conn, &a->x, ret, a->e);
-	if (rc == 0 && ret->status == 401 && (ret->challenge.bearer || a->repo->login)) {
+	if (rc == 0 && ret->status == 401 && (ret->challenge.bearer || a->repo->creds)) {
 		struct challenge c = ret->challenge;
 
 		ret->challenge = (struct challenge){0};
-		answer_done(ret);
+		response_done(ret);
 		token_free(token);
 		a->x.authorization = token = token_renew(a, &c, key);
 		challenge_done(&c);
@@ -198,7 +198,7 @@ static int request_known(struct asking *a, struct answer *ret)
 	return rc;
 }
 
-static bool is_redirect(const struct answer *a)
+static bool is_redirect(const struct response *a)
 {
 	return (a->status == 301 || a->status == 302 || a->status == 303 || a->status == 307 ||
 		a->status == 308) &&
@@ -206,19 +206,20 @@ static bool is_redirect(const struct answer *a)
 }
 
 /* Along redirects. Only to the same host does the login go; to others nothing of it. */
-static int request_along(struct asking *a, struct answer *ret)
+static int request_follow_redirects(struct request *a, struct response *ret)
 {
 	/* Uploads may go elsewhere from the start. Once it has led away, nobody gets the login. */
-	bool same = is_same_host(a->end->base, a->url);
-	int rc = same ? request_known(a, ret) : registry_conn_exchange(a->conn, &a->x, ret, a->e);
+	bool same = is_same_host(a->endpoint->base, a->url);
+	int rc = same ? request_authenticated(a, ret)
+		      : registry_conn_exchange(a->conn, &a->x, ret, a->e);
 
 	for (int i = 0; rc == 0 && is_redirect(ret); i++) {
 		char *next = TAKE_PTR(ret->location);
 
 		same = same && is_same_host(a->url, next);
-		answer_done(ret);
+		response_done(ret);
 		if (strncmp(a->url, "https:", 6) == 0 && strncmp(next, "https:", 6) != 0 &&
-		    !a->end->unverified) {
+		    !a->endpoint->unverified) {
 			rc = err_set(a->e, -EPROTO, "the registry leads from HTTPS to %.200s",
 				     next);
 			free(next);
@@ -231,7 +232,7 @@ static int request_along(struct asking *a, struct answer *ret)
 		if (i >= REDIRECTS)
 			return err_set(a->e, -ELOOP, "the registry leads on more than %d times",
 				       REDIRECTS);
-		rc = same ? request_known(a, ret)
+		rc = same ? request_authenticated(a, ret)
 			  : registry_conn_exchange(a->conn, &a->x, ret, a->e);
 	}
 	return rc;
@@ -258,7 +259,7 @@ static const struct field refusal_fields[] = {
 static TABLE_DEFINE(refusal, refusal_fields);
 
 /* Its own words, if it has any. */
-static void refusal_words(const struct answer *a, char *ret, size_t max)
+static void refusal_message(const struct response *a, char *ret, size_t max)
 {
 	struct refusal r = {0};
 
@@ -276,23 +277,23 @@ static void refusal_words(const struct answer *a, char *ret, size_t max)
 	table_done(&refusal_table, &r);
 }
 
-static int refused(const struct answer *a, struct err *e)
+static int refused(const struct response *a, struct err *e)
 {
-	char words[320];
+	char message[320];
 
-	refusal_words(a, words, sizeof words);
+	refusal_message(a, message, sizeof message);
 	switch (a->status) {
 	case 401:
 	case 403:
-		return err_set(e, -EACCES, "%s", words);
+		return err_set(e, -EACCES, "%s", message);
 	case 404:
-		return err_set(e, -ENOENT, "%s", words);
+		return err_set(e, -ENOENT, "%s", message);
 	case 413:
-		return err_set(e, -EMSGSIZE, "%s", words);
+		return err_set(e, -EMSGSIZE, "%s", message);
 	case 429:
-		return err_set(e, -EDQUOT, "toomanyrequests: %s", words);
+		return err_set(e, -EDQUOT, "toomanyrequests: %s", message);
 	default:
-		return err_set(e, a->status >= 500 ? -EREMOTEIO : -EPROTO, "%s", words);
+		return err_set(e, a->status >= 500 ? -EREMOTEIO : -EPROTO, "%s", message);
 	}
 }
 
@@ -307,7 +308,7 @@ static int wait_before(struct cancel *cancel, struct backoff *b, int64_t asked_s
 	return cancel_wait(cancel, ms, e);
 }
 
-static int request_endpoint(struct asking *a, struct answer *ret)
+static int request_endpoint(struct request *a, struct response *ret)
 {
 	struct backoff b = {.min_ms = 500, .max_ms = 10000};
 	auto_free char *first = xstrdup(a->url);
@@ -317,18 +318,18 @@ static int request_endpoint(struct asking *a, struct answer *ret)
 		int64_t wait_s = -1;
 
 		*a->e = ERR_INIT;
-		rc = request_along(a, ret);
+		rc = request_follow_redirects(a, ret);
 		if (rc == 0 && ret->status < 300)
 			return 0;
 		if (rc == 0) {
 			wait_s = ret->wait_s;
 			rc = refused(ret, a->e);
-			answer_done(ret);
+			response_done(ret);
 		} else if (a->x.take || a->x.sends || rc == -ETIMEDOUT) {
 			return rc; /* the caller knows how far it came */
 		}
 		/* Of what was sent a part may have arrived: who sends it asks how much. */
-		if (!request_may_pass(rc) || a->x.sends || n >= a->repo->settings.attempts)
+		if (!request_is_retryable(rc) || a->x.sends || n >= a->repo->settings.attempts)
 			return rc;
 		if (wait_before(registry_conn_cancel(a->conn), &b, wait_s, a->e) < 0)
 			return -ECANCELED;
@@ -340,22 +341,22 @@ static int request_endpoint(struct asking *a, struct answer *ret)
 }
 
 static int request_at(struct repository *repo, struct registry_conn *conn,
-		      const struct registry_endpoint *end, const char *what,
-		      const struct exchange *x, struct answer *ret, struct err *e)
+		      const struct registry_endpoint *endpoint, const char *what,
+		      const struct exchange *x, struct response *ret, struct err *e)
 {
-	struct asking a = {.repo = repo, .conn = conn, .end = end, .x = *x, .e = e};
+	struct request a = {.repo = repo, .conn = conn, .endpoint = endpoint, .x = *x, .e = e};
 	int rc;
 
 	if (!what)
 		a.url = xstrdup(x->url);
 	else if (repo->path)
-		a.url = xasprintf("%s/v2/%s/%s", end->base, repo->path, what);
+		a.url = xasprintf("%s/v2/%s/%s", endpoint->base, repo->path, what);
 	else
-		a.url = xasprintf("%s/v2/", end->base);
+		a.url = xasprintf("%s/v2/", endpoint->base);
 	a.certs = certs_of(&repo->settings, a.url);
 	a.x.url = a.url;
 	a.x.certs = a.certs;
-	a.x.unverified = end->unverified;
+	a.x.unverified = endpoint->unverified;
 	rc = request_endpoint(&a, ret);
 	free(a.url);
 	free(a.certs);
@@ -363,36 +364,36 @@ static int request_at(struct repository *repo, struct registry_conn *conn,
 }
 
 /* Whether another end may do better: any after a mirror; after HTTPS that is none, HTTP. */
-static bool goes_on(const struct registry_endpoint *end, int rc)
+static bool should_try_next(const struct registry_endpoint *endpoint, int rc)
 {
 	if (rc == -ECANCELED)
 		return false;
-	return end->mirror || rc == -EPROTO || rc == -ECONNREFUSED || rc == -ECONNRESET;
+	return endpoint->mirror || rc == -EPROTO || rc == -ECONNREFUSED || rc == -ECONNRESET;
 }
 
 int repository_request(struct repository *repo, struct registry_conn *conn, const char *what,
-		       const struct exchange *x, struct answer *ret, struct err *e)
+		       const struct exchange *x, struct response *ret, struct err *e)
 {
 	struct err own = ERR_INIT, *why = e ? e : &own;
-	size_t n = repo->ends.ends.n;
+	size_t n = repo->endpoints.list.n;
 	int rc = -ENOENT;
 
 	for (size_t i = 0; i < n; i++) {
-		const struct registry_endpoint *end = &repo->ends.ends.v[i];
-		bool plain = strncmp(end->base, "http:", 5) == 0 && !end->mirror;
+		const struct registry_endpoint *endpoint = &repo->endpoints.list.v[i];
+		bool plain = strncmp(endpoint->base, "http:", 5) == 0 && !endpoint->mirror;
 		struct err first = *why;
 
 		/* It was found out before that there is no HTTPS. */
-		if (!plain && !end->mirror && i + 1 < n &&
+		if (!plain && !endpoint->mirror && i + 1 < n &&
 		    registry_is_plain(repo->registry, repo->domain))
 			continue;
-		rc = request_at(repo, conn, end, what, x, ret, why);
+		rc = request_at(repo, conn, endpoint, what, x, ret, why);
 		if (rc == 0 && plain)
 			registry_note_plain(repo->registry, repo->domain);
 		/* Neither way: what HTTPS said is of more use, unless HTTP was answered. */
 		if (rc < 0 && plain && first.code && (rc == -ECONNREFUSED || rc == -EPROTO))
 			*why = first, rc = first.code;
-		if (rc == 0 || i + 1 == n || !goes_on(end, rc))
+		if (rc == 0 || i + 1 == n || !should_try_next(endpoint, rc))
 			break;
 	}
 	return rc;

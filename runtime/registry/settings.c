@@ -152,12 +152,12 @@ static bool is_insecure(const struct registry_settings *s, const char *domain)
 
 static void endpoint_add(struct registry_endpoints *ret, char *base, bool unverified, bool mirror)
 {
-	struct registry_endpoint *end = LIST_ADD(&ret->ends);
+	struct registry_endpoint *endpoint = LIST_ADD(&ret->list);
 	size_t n = strlen(base);
 
 	while (n > 0 && base[n - 1] == '/')
 		base[--n] = '\0';
-	*end = (struct registry_endpoint){base, unverified, mirror};
+	*endpoint = (struct registry_endpoint){base, unverified, mirror};
 }
 
 void registry_endpoints_of(const struct registry_settings *s, const char *domain, bool push,
@@ -179,10 +179,10 @@ void registry_endpoints_of(const struct registry_settings *s, const char *domain
 		endpoint_add(ret, xasprintf("http://%s", domain), true, false);
 }
 
-void registry_endpoints_done(struct registry_endpoints *ends)
+void registry_endpoints_done(struct registry_endpoints *endpoints)
 {
-	LIST_EACH (end, &ends->ends)
-		free(end->base);
-	free(ends->ends.v);
-	*ends = (struct registry_endpoints){0};
+	LIST_EACH (endpoint, &endpoints->list)
+		free(endpoint->base);
+	free(endpoints->list.v);
+	*endpoints = (struct registry_endpoints){0};
 }

@@ -38,9 +38,9 @@ struct registry_endpoint {
 	bool mirror;
 };
 struct registry_endpoints {
-	LIST_OF(struct registry_endpoint) ends;
+	LIST_OF(struct registry_endpoint) list;
 };
 /* The ways to the registry of `domain`, the best first. For a push mirrors do not count. */
 void registry_endpoints_of(const struct registry_settings *s, const char *domain, bool push,
 			   struct registry_endpoints *ret);
-void registry_endpoints_done(struct registry_endpoints *ends);
+void registry_endpoints_done(struct registry_endpoints *endpoints);

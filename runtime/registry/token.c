@@ -15,19 +15,19 @@
 #define TOKEN_EARLY_S 5 /* before its end a new one is fetched */
 #define CLIENT "shoal"
 
-struct token_answer {
+struct token_response {
 	char *token;
 	char *access_token;
 	char *refresh_token;
 	int64_t expires_in;
 };
-static const struct field token_answer_fields[] = {
-	FIELD_STR(struct token_answer, 0, token, "token", 0),
-	FIELD_STR(struct token_answer, 0, access_token, "access_token", 0),
-	FIELD_STR(struct token_answer, 0, refresh_token, "refresh_token", 0),
-	FIELD_I64(struct token_answer, 0, expires_in, "expires_in", 0),
+static const struct field token_response_fields[] = {
+	FIELD_STR(struct token_response, 0, token, "token", 0),
+	FIELD_STR(struct token_response, 0, access_token, "access_token", 0),
+	FIELD_STR(struct token_response, 0, refresh_token, "refresh_token", 0),
+	FIELD_I64(struct token_response, 0, expires_in, "expires_in", 0),
 };
-static TABLE_DEFINE(token_answer, token_answer_fields);
+static TABLE_DEFINE(token_response, token_response_fields);
 
 /* ---- Those that are known ---- */
 
@@ -116,9 +116,9 @@ void tokens_drop(struct tokens *t, const char *key)
 
 /* ---- A new one ---- */
 
-static char *basic_of(const struct registry_login *login)
+static char *basic_of(const struct registry_login *creds)
 {
-	char *plain = xasprintf("%s:%s", login->username, str_or_empty(login->password));
+	char *plain = xasprintf("%s:%s", creds->username, str_or_empty(creds->password));
 	char *coded = base64_encode(plain, strlen(plain));
 	char *ret = xasprintf("Basic %s", coded);
 
@@ -136,10 +136,10 @@ static void parameter_add(struct buf *b, const char *name, const char *value)
 	curl_free(coded);
 }
 
-static int token_read(const struct answer *a, const char *realm, char **ret, int64_t *ret_seconds,
+static int token_read(const struct response *a, const char *realm, char **ret, int64_t *ret_seconds,
 		      char **ret_identity, struct err *e)
 {
-	struct token_answer t = {0};
+	struct token_response t = {0};
 	const char *token;
 
 	if (a->status == 401 || a->status == 403)
@@ -148,7 +148,7 @@ static int token_read(const struct answer *a, const char *realm, char **ret, int
 	if (a->status >= 300)
 		return err_set(e, -EREMOTEIO, "the token server %.200s answers %d", realm,
 			       a->status);
-	if (json_read(&token_answer_table, buf_text(&a->text), a->text.len, &t, e) < 0)
+	if (json_read(&token_response_table, buf_text(&a->text), a->text.len, &t, e) < 0)
 		return err_set(e, -EPROTO, "the token server %.200s answers no JSON", realm);
 	token = str_is_set(t.token) ? t.token : t.access_token;
 	if (str_is_set(token)) {
@@ -157,19 +157,19 @@ static int token_read(const struct answer *a, const char *realm, char **ret, int
 		if (ret_identity)
 			*ret_identity = xstrdup(t.refresh_token);
 	}
-	table_done(&token_answer_table, &t);
+	table_done(&token_response_table, &t);
 	return *ret ? 0 : err_set(e, -EPROTO, "the token server %.200s gives no token", realm);
 }
 
 /* Whether a password may go there: not in the clear, unless the registry itself is spoken to so. */
-static int realm_check(const char *realm, bool unverified, const struct registry_login *login,
+static int realm_check(const char *realm, bool unverified, const struct registry_login *creds,
 		       struct err *e)
 {
 	if (strncmp(realm, "https://", 8) == 0)
 		return 0;
 	if (strncmp(realm, "http://", 7) != 0)
 		return err_set(e, -EPROTO, "the registry names a token server %.200s", realm);
-	if (login && !unverified)
+	if (creds && !unverified)
 		return err_set(e, -EACCES,
 			       "the registry wants the password sent to %.200s, in the clear",
 			       realm);
@@ -188,17 +188,17 @@ static void scopes_add(struct buf *b, const char *scope)
 }
 
 int token_fetch(struct registry_conn *conn, const struct challenge *c,
-		const struct registry_login *login, const char *scope, bool unverified,
+		const struct registry_login *creds, const char *scope, bool unverified,
 		const char *certs, char **ret, int64_t *ret_seconds, char **ret_identity,
 		struct err *e)
 {
-	bool refresh = login && str_is_set(login->identity_token);
-	bool named = login && str_is_set(login->username);
-	char *basic = named && !refresh ? basic_of(login) : NULL;
+	bool refresh = creds && str_is_set(creds->identity_token);
+	bool named = creds && str_is_set(creds->username);
+	char *basic = named && !refresh ? basic_of(creds) : NULL;
 	auto_buf query = BUF_SECRET(LIMIT_IMAGE_CONFIG);
 	auto_free char *url = NULL;
 	struct exchange x = {.unverified = unverified, .certs = certs, .authorization = basic};
-	struct answer a;
+	struct response a;
 	int rc;
 
 	*ret = NULL;
@@ -207,7 +207,7 @@ int token_fetch(struct registry_conn *conn, const struct challenge *c,
 		*ret_seconds = INT32_MAX;
 		return basic ? 0 : err_set(e, -EACCES, "no basic auth credentials");
 	}
-	rc = realm_check(c->realm, unverified, refresh || named ? login : NULL, e);
+	rc = realm_check(c->realm, unverified, refresh || named ? creds : NULL, e);
 	if (rc < 0) {
 		token_free(basic);
 		return rc;
@@ -222,7 +222,7 @@ int token_fetch(struct registry_conn *conn, const struct challenge *c,
 	parameter_add(&query, "client_id", CLIENT);
 	if (refresh) {
 		parameter_add(&query, "grant_type", "refresh_token");
-		parameter_add(&query, "refresh_token", login->identity_token);
+		parameter_add(&query, "refresh_token", creds->identity_token);
 		x.method = "POST";
 		x.type = "application/x-www-form-urlencoded";
 		x.text = buf_text(&query);
@@ -230,7 +230,7 @@ int token_fetch(struct registry_conn *conn, const struct challenge *c,
 		x.url = c->realm;
 	} else {
 		if (named)
-			parameter_add(&query, "account", login->username);
+			parameter_add(&query, "account", creds->username);
 		url = xasprintf("%s%c%s", c->realm, strchr(c->realm, '?') ? '&' : '?',
 				buf_text(&query));
 		x.url = url;
@@ -241,6 +241,6 @@ int token_fetch(struct registry_conn *conn, const struct challenge *c,
 		return err_wrap(e, "asking for a token");
 	rc = token_read(&a, c->realm, ret, ret_seconds, ret_identity, e);
 	a.text.secret = true;
-	answer_done(&a);
+	response_done(&a);
 	return rc;
 }

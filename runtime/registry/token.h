@@ -22,6 +22,6 @@ void token_free(char *value);
  * login is refused.
  */
 int token_fetch(struct registry_conn *conn, const struct challenge *c,
-		const struct registry_login *login, const char *scope, bool unverified,
+		const struct registry_login *creds, const char *scope, bool unverified,
 		const char *certs, char **ret, int64_t *ret_seconds, char **ret_identity,
 		struct err *e);

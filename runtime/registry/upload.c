@@ -17,12 +17,12 @@ int upload_has(struct repository *repo, struct registry_conn *conn, const char *
 	       struct err *e)
 {
 	auto_free char *what = xasprintf("blobs/%s", digest);
-	struct answer a;
+	struct response a;
 	int rc = repository_request(repo, conn, what, &(struct exchange){.method = "HEAD"}, &a, e);
 
 	if (rc < 0)
 		return rc == -ENOENT ? 0 : rc;
-	answer_done(&a);
+	response_done(&a);
 	return 1;
 }
 
@@ -33,7 +33,7 @@ void upload_done(struct upload *u)
 }
 
 /* Each answer says where to go on. */
-static void upload_follow(struct upload *u, struct answer *a)
+static void upload_follow(struct upload *u, struct response *a)
 {
 	if (a->location) {
 		free(u->url);
@@ -44,7 +44,7 @@ static void upload_follow(struct upload *u, struct answer *a)
 int upload_mount(struct upload *u, const char *from, struct err *e)
 {
 	auto_free char *what = xasprintf("blobs/uploads/?mount=%s&from=%s", u->digest, from);
-	struct answer a;
+	struct response a;
 	int rc;
 
 	u->repo->from = from;
@@ -56,26 +56,26 @@ int upload_mount(struct upload *u, const char *from, struct err *e)
 	rc = a.status == 201;
 	if (!rc) /* it waits for the blob itself instead */
 		upload_follow(u, &a);
-	answer_done(&a);
+	response_done(&a);
 	return rc;
 }
 
 static int upload_begin(struct upload *u, struct err *e)
 {
-	struct answer a;
+	struct response a;
 	int rc = repository_request(u->repo, u->conn, "blobs/uploads/",
 				    &(struct exchange){.method = "POST", .text = ""}, &a, e);
 
 	if (rc < 0)
 		return rc;
 	upload_follow(u, &a);
-	answer_done(&a);
+	response_done(&a);
 	u->at = 0;
 	return u->url ? 0 : err_set(e, -EPROTO, "the registry does not say where to send blobs");
 }
 
 /* How much has arrived: "0-1023". */
-static bool upload_range(const struct answer *a, uint64_t *ret)
+static bool upload_range(const struct response *a, uint64_t *ret)
 {
 	const char *dash = a->range ? strrchr(a->range, '-') : NULL;
 	uint64_t last = dash ? strtoull(dash + 1, NULL, 10) : 0;
@@ -88,7 +88,7 @@ static bool upload_range(const struct answer *a, uint64_t *ret)
 static void upload_resume(struct upload *u)
 {
 	const struct exchange x = {.url = u->url};
-	struct answer a;
+	struct response a;
 	uint64_t at;
 	bool known = false;
 
@@ -98,7 +98,7 @@ static void upload_resume(struct upload *u)
 	}
 	known = upload_range(&a, &at) && at <= u->size;
 	upload_follow(u, &a);
-	answer_done(&a);
+	response_done(&a);
 	if (known)
 		u->at = at;
 	else
@@ -125,7 +125,7 @@ static int upload_piece(struct upload *u, struct err *e)
 			     .at = u->at,
 			     .sent = upload_sent,
 			     .arg = u};
-	struct answer a;
+	struct response a;
 	int rc;
 
 	if (u->piece && n > u->piece)
@@ -139,7 +139,7 @@ static int upload_piece(struct upload *u, struct err *e)
 	if (rc < 0)
 		return rc;
 	upload_follow(u, &a);
-	answer_done(&a);
+	response_done(&a);
 	u->at += n;
 	return 0;
 }
@@ -150,11 +150,11 @@ static int upload_finish(struct upload *u, struct err *e)
 		xasprintf("%s%cdigest=%s", u->url, strchr(u->url, '?') ? '&' : '?', u->digest);
 	const struct exchange x = {
 		.method = "PUT", .url = url, .text = "", .stall_s = FINISH_STALL_S};
-	struct answer a;
+	struct response a;
 	int rc = repository_request(u->repo, u->conn, NULL, &x, &a, e);
 
 	if (rc == 0)
-		answer_done(&a);
+		response_done(&a);
 	return rc;
 }
 
@@ -181,7 +181,7 @@ int upload_run(struct upload *u, struct err *e)
 			return 0;
 		if (rc == -EMSGSIZE && !u->piece)
 			u->piece = PIECE;
-		else if (!request_may_pass(rc) || ++tries >= u->repo->settings.attempts)
+		else if (!request_is_retryable(rc) || ++tries >= u->repo->settings.attempts)
 			return err_set(e, rc, "%s", err_text(&why));
 		else if (cancel_wait(registry_conn_cancel(u->conn),
 				     backoff_next_ms(&backoff, random_u64()), e) < 0)

@@ -50,14 +50,14 @@ static void challenges_are_read_as_registries_write_them(void **state)
 static void want_ends(const struct registry_settings *s, const char *domain, bool push,
 		      const char *want)
 {
-	struct registry_endpoints ends;
+	struct registry_endpoints endpoints;
 	auto_buf text = BUF_INIT(1024);
 
-	registry_endpoints_of(s, domain, push, &ends);
-	LIST_EACH (end, &ends.ends)
-		(void)buf_addf(&text, "%s%s ", end->base, end->unverified ? "!" : "");
+	registry_endpoints_of(s, domain, push, &endpoints);
+	LIST_EACH (endpoint, &endpoints.list)
+		(void)buf_addf(&text, "%s%s ", endpoint->base, endpoint->unverified ? "!" : "");
 	assert_string_equal(buf_text(&text), want);
-	registry_endpoints_done(&ends);
+	registry_endpoints_done(&endpoints);
 }
 
 static void who_is_asked_and_how(void **state)
