@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "agent/network/network_local.h"
+#include "agent/network/local/network_local.h"
 
 const struct network_config *network_config_of(struct engine *e)
 {

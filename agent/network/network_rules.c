@@ -4,7 +4,7 @@
  * See networks.h; net/firewall/watch.h tells our own changes from others'.
  */
 #include "agent/network/overlay/mesh.h"
-#include "agent/network/network_members.h"
+#include "agent/network/endpoint/network_members.h"
 #include "base/limits/network.h"
 #include "base/log.h"
 #include "net/firewall/foreign_firewall.h"

@@ -3,7 +3,7 @@
  * runs on the pool, with copies of what is known. See networks.h.
  */
 #include "agent/network/overlay/mesh.h"
-#include "agent/network/network_members.h"
+#include "agent/network/endpoint/network_members.h"
 #include "base/log.h"
 #include "net/sweep.h"
 

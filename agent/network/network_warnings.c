@@ -5,7 +5,7 @@
  */
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
-#include "agent/network/network_local.h"
+#include "agent/network/local/network_local.h"
 #include "agent/network/overlay/overlay_reach.h"
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/overlay_mtu.h"

@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "agent/network/overlay/mesh.h"
-#include "agent/network/network_leases.h"
+#include "agent/network/endpoint/network_leases.h"
 #include "agent/network/network_config.h"
-#include "agent/network/network_local.h"
+#include "agent/network/local/network_local.h"
 #include "agent/network/overlay/encryption.h"
 #include "base/clock.h"
 #include "base/file.h"

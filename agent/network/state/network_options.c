@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/network_local.h"
+#include "agent/network/local/network_local.h"
 #include "base/limits/network.h"
 
 #define MTU_MIN 68    /* RFC 791 */

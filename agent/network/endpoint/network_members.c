@@ -1,12 +1,12 @@
 /*
  * See network_members.h.
  */
-#include "agent/network/network_members.h"
+#include "agent/network/endpoint/network_members.h"
 
 #include <string.h>
 
-#include "agent/network/network_follow.h"
-#include "agent/network/network_links.h"
+#include "agent/network/endpoint/network_follow.h"
+#include "agent/network/endpoint/network_links.h"
 #include "base/limits/network.h"
 #include "base/log.h"
 

@@ -1,7 +1,7 @@
 /*
  * See network_links.h.
  */
-#include "agent/network/network_links.h"
+#include "agent/network/endpoint/network_links.h"
 #include "base/limits/network.h"
 #include "base/strset.h"
 

@@ -6,7 +6,7 @@
  */
 #include <string.h>
 
-#include "agent/network/network_local.h"
+#include "agent/network/local/network_local.h"
 #include "base/log.h"
 
 void network_swarm_set(struct networks *nets, const struct network *n)

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/network_follow.h"
-#include "agent/network/network_leases.h"
+#include "agent/network/endpoint/network_follow.h"
+#include "agent/network/endpoint/network_leases.h"
 #include "base/log.h"
 #include "model/value/endpoint_options.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "agent/network/network_config.h"
-#include "agent/network/network_local.h"
+#include "agent/network/local/network_local.h"
 #include "base/clock.h"
 #include "base/limits/network.h"
 

@@ -1,7 +1,7 @@
 /*
  * See network_leases.h and agent/engine/engine_lease.h.
  */
-#include "agent/network/network_leases.h"
+#include "agent/network/endpoint/network_leases.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "agent/network/network_config.h"
-#include "agent/network/network_local.h"
+#include "agent/network/local/network_local.h"
 #include "base/limits/network.h"
 
 static int spec_name_check(const char *name, struct err *e)

@@ -4,9 +4,9 @@
  */
 #include <string.h>
 
-#include "agent/network/network_leases.h"
-#include "agent/network/network_links.h"
-#include "agent/network/network_shared.h"
+#include "agent/network/endpoint/network_leases.h"
+#include "agent/network/endpoint/network_links.h"
+#include "agent/network/endpoint/network_shared.h"
 #include "base/limits/network.h"
 #include "model/value/endpoint_options.h"
 #include "model/host/proxy.h"

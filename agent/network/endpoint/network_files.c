@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/network_links.h"
+#include "agent/network/endpoint/network_links.h"
 #include "base/file.h"
 #include "base/limits/network.h"
 #include "net/dns/resolvconf.h"

@@ -1,7 +1,7 @@
 /*
  * See network_shared.h.
  */
-#include "agent/network/network_shared.h"
+#include "agent/network/endpoint/network_shared.h"
 
 #include <fcntl.h>
 #include <string.h>

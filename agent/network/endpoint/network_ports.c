@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "agent/network/overlay/mesh.h"
-#include "agent/network/network_follow.h"
+#include "agent/network/endpoint/network_follow.h"
 #include "base/limits/network.h"
 #include "base/limits/resources.h"
 #include "model/swarm/service.h"

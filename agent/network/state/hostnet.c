@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/network_local.h"
+#include "agent/network/local/network_local.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "net/firewall/foreign_firewall.h"

@@ -4,12 +4,12 @@
  * is finished or undone, as the container was stored. What is new is made before what is old goes.
  * A step that fails does not stop the later ones, so the container keeps all that it can have.
  */
-#include "agent/network/network_follow.h"
+#include "agent/network/endpoint/network_follow.h"
 
 #include "agent/network/overlay/mesh.h"
-#include "agent/network/network_leases.h"
-#include "agent/network/network_links.h"
-#include "agent/network/network_members.h"
+#include "agent/network/endpoint/network_leases.h"
+#include "agent/network/endpoint/network_links.h"
+#include "agent/network/endpoint/network_members.h"
 #include "base/log.h"
 
 struct follow {

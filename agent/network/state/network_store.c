@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/network_follow.h"
+#include "agent/network/endpoint/network_follow.h"
 #include "base/file.h"
 #include "base/limits/daemon.h"
 #include "base/log.h"

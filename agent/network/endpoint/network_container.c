@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/network_follow.h"
-#include "agent/network/network_leases.h"
-#include "agent/network/network_local.h"
-#include "agent/network/network_members.h"
+#include "agent/network/endpoint/network_follow.h"
+#include "agent/network/endpoint/network_leases.h"
+#include "agent/network/local/network_local.h"
+#include "agent/network/endpoint/network_members.h"
 #include "base/limits/network.h"
 #include "base/log.h"
 #include "model/value/endpoint_options.h"
