@@ -3,12 +3,16 @@
  * tells of each change. After each look there is a pause, so that many changes at once cost little.
  * See networks.h; net/firewall/watch.h tells our own changes from others'.
  */
-#include "agent/network/overlay/mesh.h"
 #include "agent/network/endpoint/network_members.h"
+#include "agent/network/endpoint/network_ports.h"
+#include "agent/network/networks.h"
+#include "agent/network/overlay/mesh.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
 #include "base/limits/network.h"
 #include "base/log.h"
-#include "net/firewall/foreign_firewall.h"
 #include "net/bridge/rules.h"
+#include "net/firewall/foreign_firewall.h"
 
 struct restore {
 	struct net_op op;

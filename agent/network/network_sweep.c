@@ -2,8 +2,11 @@
  * Removes what a crashed daemon has left of networks, at the start. It waits for the kernel, so it
  * runs on the pool, with copies of what is known. See networks.h.
  */
-#include "agent/network/overlay/mesh.h"
 #include "agent/network/endpoint/network_members.h"
+#include "agent/network/networks.h"
+#include "agent/network/overlay/mesh.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
 #include "base/log.h"
 #include "net/sweep.h"
 

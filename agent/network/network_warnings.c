@@ -3,12 +3,15 @@
  * that drop containers' traffic. They are looked for on the pool, when our own bridges exist and
  * after others have changed rules. See networks.h.
  */
+#include "agent/network/networks.h"
 #include "agent/network/overlay/balancer.h"
-#include "agent/network/overlay/mesh.h"
-#include "agent/network/local/network_local.h"
-#include "agent/network/overlay/overlay_reach.h"
 #include "agent/network/overlay/encryption.h"
+#include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/overlay_mtu.h"
+#include "agent/network/overlay/overlay_reach.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
 #include "base/limits/network.h"
 #include "base/log.h"
 #include "net/firewall_diagnose.h"

@@ -8,19 +8,20 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/overlay/mesh.h"
+#include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_leases.h"
-#include "agent/network/network_config.h"
-#include "agent/network/local/network_local.h"
+#include "agent/network/endpoint/network_ports.h"
+#include "agent/network/local/local.h"
+#include "agent/network/local/network_defaults.h"
 #include "agent/network/overlay/encryption.h"
+#include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/overlay.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_store.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/limits/network.h"
 #include "base/log.h"
-
-#define SETTING_NODE "node"
-#define SETTING_DATA_ADDR "data_addr"
-#define SETTING_DATA_PORT "data_port"
 
 static void networks_free(struct networks *nets)
 {
@@ -245,41 +246,6 @@ static void on_settle(uv_timer_t *timer)
 
 /* Opening */
 
-static int networks_data_read(struct networks *nets, struct err *e)
-{
-	auto_buf addr = BUF_INIT(LIMIT_NETWORK_NAME), port = BUF_INIT(LIMIT_NETWORK_NAME);
-	auto_buf node = BUF_INIT(LIMIT_NETWORK_NAME);
-	const struct engine_config *config = engine_config_of(nets->engine);
-	int rc = network_store_get(nets, SETTING_DATA_ADDR, &addr, e);
-
-	if (rc < 0)
-		return rc;
-	rc = network_store_get(nets, SETTING_DATA_PORT, &port, e);
-	if (rc < 0)
-		return rc;
-	rc = network_store_get(nets, SETTING_NODE, &node, e);
-	if (rc < 0)
-		return rc;
-	(void)snprintf(nets->node, sizeof nets->node, "%s", buf_text(&node));
-	(void)net_ip_parse(buf_text(&addr), &nets->data_ip);
-	nets->host.tunnels = nets->data_ip.family;
-	nets->host.vxlan_port = config->data_port;
-	if (port.len)
-		nets->host.vxlan_port = (uint16_t)strtoul(buf_text(&port), NULL, 10);
-	return 0;
-}
-
-int networks_data_keep(struct networks *nets, struct err *e)
-{
-	char addr[NET_IP_TEXT], port[16];
-	int rc = network_store_set(nets, SETTING_DATA_ADDR, net_ip_format(&nets->data_ip, addr), e);
-
-	if (rc == 0)
-		rc = network_store_set(nets, SETTING_NODE, nets->node, e);
-	(void)snprintf(port, sizeof port, "%u", nets->host.vxlan_port);
-	return rc < 0 ? rc : network_store_set(nets, SETTING_DATA_PORT, port, e);
-}
-
 static void raise_all(struct networks *nets)
 {
 	struct engine_network_live *net;
@@ -360,6 +326,14 @@ static void relay6to4_set_serve(struct networks *nets)
 	uv_unref((uv_handle_t *)&nets->relay6to4);
 }
 
+static void networks_idle(struct networks *nets);
+
+static const struct networks_hooks hooks = {
+	.idle = networks_idle,
+	.rules_look = network_rules_look,
+	.rules_renew = network_rules_renew,
+};
+
 int networks_open(struct engine *e, struct err *err)
 {
 	const struct engine_config *config = engine_config_of(e);
@@ -367,6 +341,7 @@ int networks_open(struct engine *e, struct err *err)
 	int rc;
 
 	nets->engine = e;
+	nets->hooks = &hooks;
 	nets->loop = config->loop;
 	nets->rules.watch = NET_WATCH_INIT;
 	nets->db_path = xasprintf("%s/networks.db", config->data_root);
@@ -433,7 +408,7 @@ static void networks_on_handle_closed(uv_handle_t *handle)
 	dns_server_close(TAKE_PTR(nets->dns), on_dns_closed, nets);
 }
 
-void networks_idle(struct networks *nets)
+static void networks_idle(struct networks *nets)
 {
 	if (!nets->closing || nets->busy || uv_is_closing((uv_handle_t *)&nets->settle))
 		return;

@@ -4,12 +4,17 @@
  */
 #include <string.h>
 
+#include "agent/network/endpoint/container.h"
+#include "agent/network/endpoint/endpoint.h"
+#include "agent/network/endpoint/network_files.h"
 #include "agent/network/endpoint/network_leases.h"
 #include "agent/network/endpoint/network_links.h"
+#include "agent/network/endpoint/network_ports.h"
 #include "agent/network/endpoint/network_shared.h"
+#include "agent/network/state/hostnet.h"
 #include "base/limits/network.h"
-#include "model/value/endpoint_options.h"
 #include "model/host/proxy.h"
+#include "model/value/endpoint_options.h"
 
 static struct endpoint_settings *network_put(struct container *c,
 					     const struct engine_network_live *net)

@@ -6,10 +6,16 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/endpoint/network_follow.h"
+#include "agent/network/endpoint/container.h"
+#include "agent/network/endpoint/endpoint.h"
+#include "agent/network/endpoint/network_files.h"
 #include "agent/network/endpoint/network_leases.h"
-#include "agent/network/local/network_local.h"
 #include "agent/network/endpoint/network_members.h"
+#include "agent/network/endpoint/network_ports.h"
+#include "agent/network/local/local.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
+#include "agent/network/state/sandbox.h"
 #include "base/limits/network.h"
 #include "base/log.h"
 #include "model/value/endpoint_options.h"

@@ -2,6 +2,8 @@
  * The three files that a container sees of its networks: hosts, resolv.conf and hostname. Their
  * contents are copied on the loop. The pool reads the host's files and writes these.
  */
+#include "agent/network/endpoint/network_files.h"
+
 #include <ctype.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -9,6 +11,7 @@
 #include <string.h>
 
 #include "agent/network/endpoint/network_links.h"
+#include "agent/network/state/hostnet.h"
 #include "base/file.h"
 #include "base/limits/network.h"
 #include "net/dns/resolvconf.h"

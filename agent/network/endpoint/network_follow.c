@@ -4,12 +4,16 @@
  * is finished or undone, as the container was stored. What is new is made before what is old goes.
  * A step that fails does not stop the later ones, so the container keeps all that it can have.
  */
-#include "agent/network/endpoint/network_follow.h"
-
-#include "agent/network/overlay/mesh.h"
+#include "agent/network/endpoint/container.h"
+#include "agent/network/endpoint/endpoint.h"
+#include "agent/network/endpoint/network_files.h"
 #include "agent/network/endpoint/network_leases.h"
 #include "agent/network/endpoint/network_links.h"
 #include "agent/network/endpoint/network_members.h"
+#include "agent/network/endpoint/network_ports.h"
+#include "agent/network/overlay/mesh.h"
+#include "agent/network/state/network_op.h"
+#include "agent/network/state/sandbox.h"
 #include "base/log.h"
 
 struct follow {
@@ -198,16 +202,4 @@ void network_container_follow(struct engine *e, struct container *c, engine_done
 
 	f->changed = true;
 	sandbox_prepare(f->nets, c, follow_reserved, f);
-}
-
-void sandbox_gateway_want(struct net_sandbox *sandbox)
-{
-	struct container *c;
-
-	if (sandbox->gateway_wanted || sandbox->leaving || !sandbox->eps.n ||
-	    engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) < 0)
-		return;
-	sandbox->gateway_wanted = true;
-	if (!sandbox_gateway_now(sandbox))
-		engine_container_follow(sandbox->nets->engine, c);
 }

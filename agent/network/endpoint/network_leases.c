@@ -8,6 +8,9 @@
 
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_lease.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
+#include "agent/network/state/sandbox.h"
 #include "base/limits/network.h"
 #include "base/log.h"
 

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 
 /* After the endpoints are loaded. The timer is nets->lease_timer. */
 void leases_open(struct networks *nets);

@@ -2,11 +2,14 @@
  * See network_links.h.
  */
 #include "agent/network/endpoint/network_links.h"
-#include "base/limits/network.h"
-#include "base/strset.h"
 
 #include <ctype.h>
 #include <string.h>
+
+#include "agent/network/endpoint/container.h"
+#include "agent/network/state/sandbox.h"
+#include "base/limits/network.h"
+#include "base/strset.h"
 
 struct container_link {
 	char name[DNS_NAME_TEXT];

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 
 /* The form of each: "NAME" or "NAME:ALIAS". -EINVAL. */
 int links_check(const struct strs *links, struct err *e);

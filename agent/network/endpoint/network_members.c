@@ -5,8 +5,11 @@
 
 #include <string.h>
 
-#include "agent/network/endpoint/network_follow.h"
 #include "agent/network/endpoint/network_links.h"
+#include "agent/network/endpoint/network_ports.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
+#include "agent/network/state/sandbox.h"
 #include "base/limits/network.h"
 #include "base/log.h"
 

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 #include "net/bridge/rules.h"
 
 /* Whether endpoints in this network have a part in it; whether one of the container's has. */

@@ -2,13 +2,18 @@
  * Ports of the host that lead to a container: what was asked for, reserving them, and what is
  * shown. net/bridge/publish.h does the forwarding, for network_container.c. See networks.h.
  */
+#include "agent/network/endpoint/network_ports.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/network/endpoint/container.h"
 #include "agent/network/overlay/mesh.h"
-#include "agent/network/endpoint/network_follow.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
+#include "agent/network/state/sandbox.h"
 #include "base/limits/network.h"
 #include "base/limits/resources.h"
 #include "model/swarm/service.h"
@@ -210,15 +215,6 @@ static void port_release(struct net_published *p)
 	fd_close_at(&p->fd);
 }
 
-/* Whether the two cannot both be held. */
-static bool ports_collide(const struct net_port *a, const struct net_port *b)
-{
-	return a->protocol == b->protocol && a->host_port == b->host_port &&
-	       FAMILY_AT(a->host_ip.family) == FAMILY_AT(b->host_ip.family) &&
-	       (net_port_is_everywhere(a) || net_port_is_everywhere(b) ||
-		net_ip_equal(&a->host_ip, &b->host_ip));
-}
-
 /* As in `-p 80:80 -p [::]:80:80`. */
 static bool is_held_already(const struct net_sandbox *sandbox, const struct net_port *p)
 {
@@ -382,19 +378,6 @@ static void port_refusal_end(struct net_op *op)
 
 	r->done(r->arg, -EADDRINUSE, &op->job.err);
 	free(r);
-}
-
-const struct container *network_port_holder(const struct networks *nets, const struct net_port *p)
-{
-	struct container *c;
-
-	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
-	     sandbox = sandbox->hh.next)
-		LIST_EACH (held, &sandbox->ports)
-			if (ports_collide(&held->port, p) &&
-			    engine_container_find(nets->engine, sandbox->id, &c, NULL) == 0)
-				return c;
-	return NULL;
 }
 
 void network_ports_refuse(struct networks *nets, const char *container, engine_done done, void *arg,

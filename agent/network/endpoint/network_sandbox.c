@@ -5,45 +5,16 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/endpoint/network_follow.h"
+#include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_leases.h"
+#include "agent/network/endpoint/network_ports.h"
+#include "agent/network/local/local.h"
+#include "agent/network/overlay/overlay.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_store.h"
+#include "agent/network/state/sandbox.h"
 #include "base/log.h"
 #include "model/value/endpoint_options.h"
-
-struct net_sandbox *sandbox_find(const struct networks *nets, const char *container)
-{
-	struct net_sandbox *sandbox;
-
-	HASH_FIND_STR(nets->sandboxes, container, sandbox);
-	return sandbox;
-}
-
-struct net_sandbox *sandbox_get(struct networks *nets, const char *container)
-{
-	struct net_sandbox *sandbox = sandbox_find(nets, container);
-
-	if (sandbox)
-		return sandbox;
-	sandbox = xcalloc(1, sizeof *sandbox);
-	(void)snprintf(sandbox->id, sizeof sandbox->id, "%s", container);
-	sandbox->nets = nets;
-	sandbox->netns = -1;
-	HASH_ADD_STR(nets->sandboxes, id, sandbox);
-	return sandbox;
-}
-
-struct net_ep *sandbox_add(struct net_sandbox *sandbox, struct engine_network_live *net,
-			   const char *id)
-{
-	struct net_ep *ep = xcalloc(1, sizeof *ep);
-
-	(void)snprintf(ep->id, sizeof ep->id, "%s", id);
-	ep->sandbox = sandbox;
-	ep->net = net;
-	net->endpoints++;
-	*LIST_ADD(&sandbox->eps) = ep;
-	return ep;
-}
 
 static void ep_unname(struct net_ep *ep)
 {
@@ -309,14 +280,6 @@ static bool ep_is_wanted(const struct net_ep *ep, const struct container *c)
 	return needed;
 }
 
-struct net_ep *sandbox_gateway_now(const struct net_sandbox *sandbox)
-{
-	LIST_EACH (ep, &sandbox->eps)
-		if ((*ep)->gateway)
-			return *ep;
-	return NULL;
-}
-
 struct net_ep *sandbox_way_out(const struct net_sandbox *sandbox, int at)
 {
 	struct net_ep *found = NULL;
@@ -404,14 +367,6 @@ void sandbox_settle(struct net_sandbox *sandbox, const struct container *c, stru
 		if (out && !out->gateway) /* the route may be new to it */
 			out->made = false;
 	}
-}
-
-void ep_ifname_set(struct net_ep *ep, const char *chosen)
-{
-	if (str_is_set(chosen))
-		(void)snprintf(ep->ifname, sizeof ep->ifname, "%s", chosen);
-	else
-		(void)snprintf(ep->ifname, sizeof ep->ifname, "eth%u", (unsigned)ep->index);
 }
 
 static bool ifname_is_taken(const struct net_ep *ep)
@@ -533,17 +488,6 @@ int sandbox_reserve(struct networks *nets, const struct container *c, struct net
 }
 
 /* What inspect shows */
-
-struct endpoint_settings *settings_of(const struct container *c, const char *network)
-{
-	for (size_t i = 0; i < c->networks.endpoints.n; i++) {
-		struct endpoint_settings *s = &c->networks.endpoints.v[i].value;
-
-		if (s->network && strcmp(s->network, network) == 0)
-			return s;
-	}
-	return NULL;
-}
 
 static struct net_mac sandbox_mac_of(const struct net_ep *ep)
 {

@@ -6,6 +6,9 @@
 #include <fcntl.h>
 #include <string.h>
 
+#include "agent/network/endpoint/container.h"
+#include "agent/network/state/sandbox.h"
+
 #define MODE_SHARED "container:"
 
 const char *network_container_owner(const struct container *c)

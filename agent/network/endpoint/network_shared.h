@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 
 /* Judges a new container of this mode, and ties it to its owner's id. -EINVAL. */
 int shared_resolve(struct networks *nets, struct container *c, struct err *e);

@@ -6,8 +6,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/network_config.h"
-#include "agent/network/local/network_local.h"
+#include "agent/network/local/local.h"
+#include "agent/network/local/network_defaults.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
+#include "agent/network/state/network_store.h"
+#include "agent/network/state/sandbox.h"
 #include "base/clock.h"
 #include "base/limits/network.h"
 
@@ -16,42 +20,6 @@ struct network_waiter {
 	void *arg;
 	struct network_waiter *next;
 };
-
-/* Answers */
-
-struct reply {
-	struct net_op op;
-	engine_done done;
-	void *arg;
-};
-
-static void nothing_run(struct net_op *op)
-{
-	(void)op;
-}
-
-static void reply_end(struct net_op *op)
-{
-	struct reply *r = container_of(op, struct reply, op);
-
-	r->done(r->arg, op->job.status, op->job.status < 0 ? &op->job.err : NULL);
-	free(r);
-}
-
-void network_reply(struct networks *nets, engine_done done, void *arg, int status,
-		   const struct err *e)
-{
-	struct reply *r = xcalloc(1, sizeof *r);
-
-	r->done = done;
-	r->arg = arg;
-	r->op.run = nothing_run;
-	r->op.end = reply_end;
-	r->op.job.status = status;
-	if (e)
-		r->op.job.err = *e;
-	net_op_start(nets, NULL, &r->op);
-}
 
 /* Making and removing */
 

@@ -5,8 +5,9 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "agent/network/network_config.h"
-#include "agent/network/local/network_local.h"
+#include "agent/network/local/local.h"
+#include "agent/network/local/network_defaults.h"
+#include "agent/network/state/hostnet.h"
 #include "base/limits/network.h"
 
 static int spec_name_check(const char *name, struct err *e)

@@ -4,8 +4,9 @@
  */
 #include <string.h>
 
-#include "agent/network/network_config.h"
-#include "agent/network/local/network_local.h"
+#include "agent/network/local/local.h"
+#include "agent/network/local/network_defaults.h"
+#include "agent/network/state/hostnet.h"
 
 /* `host` and the subnets of all other networks here; free the array. */
 static struct net_prefix *network_subnets_taken(const struct engine_network_live *net,

@@ -6,7 +6,10 @@
  */
 #include <string.h>
 
-#include "agent/network/local/network_local.h"
+#include "agent/network/local/local.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
+#include "agent/network/state/network_store.h"
 #include "base/log.h"
 
 void network_swarm_set(struct networks *nets, const struct network *n)

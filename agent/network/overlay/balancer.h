@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 #include "net/balance/balance.h"
 
 struct balanced {

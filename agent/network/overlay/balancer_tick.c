@@ -8,6 +8,9 @@
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/mesh_await.h"
+#include "agent/network/overlay/overlay.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
 #include "base/log.h"
 
 static void balancers_tick(uv_timer_t *timer);

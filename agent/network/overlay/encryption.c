@@ -8,6 +8,8 @@
 #include "agent/engine/engine_encryption.h"
 #include "agent/network/overlay/keyring.h"
 #include "agent/network/overlay/overlay_mtu.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
 #include "base/limits/encryption.h"
 #include "base/log.h"
 
@@ -100,7 +102,7 @@ static void encryption_op_end(struct net_op *op)
 	c->mtu_max = o->mtu_max;
 	c->stranger = o->plan.stranger;
 	if (c->ciphers != o->plan.ciphers)
-		network_rules_look(op->nets);
+		op->nets->hooks->rules_look(op->nets);
 	c->ciphers = o->plan.ciphers;
 	if (removal || o->transit.life || status == -EOPNOTSUPP)
 		tell |= encryption_end_set(c, &o->transit);

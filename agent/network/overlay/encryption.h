@@ -1,11 +1,11 @@
 /*
- * This node's end of the encrypted tunnels (net/overlay/transit.h), which is there while the node has an
- * encrypted overlay. For the other files of this room; agent/engine/engine_encryption.h is its
- * face.
+ * This node's end of the encrypted tunnels (net/overlay/transit.h), which is there while the node
+ * has an encrypted overlay. For the other files of this room; agent/engine/engine_encryption.h is
+ * its face.
  */
 #pragma once
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 #include "model/swarm/encryption.h"
 #include "net/overlay/transit.h"
 

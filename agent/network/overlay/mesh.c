@@ -8,6 +8,10 @@
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh_await.h"
 #include "agent/network/overlay/mesh_ports.h"
+#include "agent/network/overlay/overlay.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
+#include "agent/network/state/sandbox.h"
 #include "base/limits/balancer.h"
 #include "base/log.h"
 #include "net/balance/mesh.h"
@@ -327,7 +331,7 @@ void mesh_settle(struct networks *nets)
 		m->made = true;
 		if (!m->net->up && !m->net->balancer->again_ms) {
 			hostnet_raise(m->net);
-			network_rules_look(nets);
+			nets->hooks->rules_look(nets);
 		}
 	} else if (m->made) {
 		op = xcalloc(1, sizeof *op);

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 #include "net/balance/balance.h"
 
 /* Before the stored tables are read. */

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 
 /* The container has started or ended, or its health has changed. */
 void mesh_await_begin(struct networks *nets, struct container *c);

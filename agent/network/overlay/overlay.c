@@ -3,14 +3,19 @@
  * one, told where the others are, and removed when the managers remove them. See
  * agent/engine/engine.h.
  */
+#include "agent/network/overlay/overlay.h"
+
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/network/local/local.h"
 #include "agent/network/overlay/balancer.h"
-#include "agent/network/overlay/mesh.h"
-#include "agent/network/local/network_local.h"
 #include "agent/network/overlay/encryption.h"
+#include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay_mtu.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
+#include "agent/network/state/network_store.h"
 #include "base/limits/balancer.h"
 #include "base/log.h"
 
@@ -204,7 +209,7 @@ void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_
 	encryption_look(nets);
 	nets->host.vxlan_port = data_port;
 	nets->host.tunnels = true;
-	network_rules_renew(nets);
+	nets->hooks->rules_renew(nets);
 	if (networks_data_keep(nets, &err) < 0)
 		log_error("the networks' database: %s", err_text(&err));
 	for (net = NULL; (net = overlay_next(nets, net));) {

@@ -12,6 +12,8 @@
 #include <sys/stat.h>
 
 #include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/overlay.h"
+#include "agent/network/state/network_op.h"
 #include "base/file.h"
 #include "base/frame.h"
 #include "base/limits/network.h"

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 
 /* Bytes; 0: none. */
 unsigned overlay_mtu_asked(const struct engine_network_live *net);

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/overlay.h"
+#include "agent/network/state/hostnet.h"
 #include "net/balance/mesh.h"
 
 #define ROUTE_BITS_MIN 8 /* wider routes stand for the default one, as those of VPNs do */

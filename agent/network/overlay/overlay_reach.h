@@ -4,6 +4,6 @@
  */
 #pragma once
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 
 void overlay_reach_warnings(const struct networks *nets, struct strs *ret);

@@ -8,6 +8,7 @@
  * do go back when a swarm is restored from a backup, so updates are deferred for DEFER_MS at most.
  */
 #include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/overlay.h"
 
 #define DEFER_MS 1000 /* ten times the longest pause between a manager's updates */
 #define DEFER_MAX 256 /* messages for one network */

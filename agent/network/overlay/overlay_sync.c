@@ -8,6 +8,8 @@
 #include <stdio.h>
 
 #include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/overlay.h"
+#include "agent/network/state/network_op.h"
 #include "base/log.h"
 
 struct overlay_tell {

@@ -3,12 +3,16 @@
  * differences are added here first, on the loop. Then an operation of the network tells the kernel
  * what it must know, in the same order. See agent/engine/engine.h.
  */
+#include "agent/network/overlay/overlay_table.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "agent/engine/engine_connect.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/overlay.h"
+#include "agent/network/state/hostnet.h"
 #include "base/crypt/crypto.h"
 #include "base/limits/network.h"
 #include "base/log.h"
@@ -33,11 +37,19 @@ struct overlay_table {
 	uint64_t coming;    /* the version of one whose last part is missing; 0: none */
 };
 
+static void overlay_table_free(struct overlay_table *t);
+
+static const struct overlay_ops ops = {
+	.raise_op = overlay_raise_op,
+	.table_free = overlay_table_free,
+};
+
 struct overlay_table *overlay_table_new(struct engine_network_live *net)
 {
 	struct overlay_table *t = xcalloc(1, sizeof *t);
 
 	t->net = net;
+	net->ops = &ops;
 	net->balancer = balancer_new(net, &balancer_vip_site);
 	return t;
 }
@@ -54,12 +66,10 @@ static void table_peer_free(struct overlay_table *t, struct peer *p)
 	free(p);
 }
 
-void overlay_table_free(struct overlay_table *t)
+static void overlay_table_free(struct overlay_table *t)
 {
 	struct peer *p, *next;
 
-	if (!t)
-		return;
 	HASH_ITER (hh, t->peers, p, next)
 		table_peer_free(t, p);
 	overlay_deferred_drop(t->net);

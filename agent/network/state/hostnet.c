@@ -2,10 +2,12 @@
  * One network of this host in memory: its addresses, what its options mean, finding it, and making
  * its devices. See networks.h.
  */
+#include "agent/network/state/hostnet.h"
+
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/local/network_local.h"
+#include "agent/network/state/network_op.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "net/firewall/foreign_firewall.h"
@@ -37,7 +39,8 @@ void hostnet_pools_free(struct engine_network_live *net)
 void hostnet_free(struct engine_network_live *net)
 {
 	hostnet_pools_free(net);
-	overlay_table_free(net->table);
+	if (net->table)
+		net->ops->table_free(net->table);
 	names_done(&net->names);
 	table_done(&engine_network_table, &net->pub);
 	free(net);
@@ -311,7 +314,7 @@ static void raise_local_end(struct net_op *op)
 	net->up_err = op->job.err;
 	if (!net->up && net->state == NETWORK_READY)
 		log_error("network %s: %s", net->pub.name, err_text(&net->up_err));
-	network_rules_look(op->nets);
+	op->nets->hooks->rules_look(op->nets);
 	free(r);
 }
 
@@ -334,7 +337,7 @@ void hostnet_raise(struct engine_network_live *net)
 	/* The operator may have made a borrowed bridge anew, or cleared its addresses. */
 	if ((net->up && !net->pub.borrowed) || net->raising || (!local && !net->table))
 		return;
-	op = local ? raise_local_op(net) : overlay_raise_op(net);
+	op = local ? raise_local_op(net) : net->ops->raise_op(net);
 	op->alone = true;
 	net->raising = true;
 	net_op_start(net->nets, net, op);

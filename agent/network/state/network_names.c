@@ -3,11 +3,13 @@
  * goes into the index at once, so a question costs one look-up for each network, however many tasks
  * there are. Addresses are in the same index, after a character that no name has.
  */
+#include "agent/network/state/network_names.h"
+
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 #include "base/strset.h"
 
 #define ADDRESS_SIGN '@'

@@ -1,7 +1,9 @@
 /*
  * Operations that block: the queue of each network. See networks.h.
  */
-#include "agent/network/networks.h"
+#include "agent/network/state/network_op.h"
+
+#include "agent/network/state/hostnet.h"
 
 static void net_op_done(struct job *j);
 
@@ -80,7 +82,7 @@ static void net_op_done(struct job *j)
 			hostnet_free(net);
 	}
 	nets->busy--;
-	networks_idle(nets);
+	nets->hooks->idle(nets);
 }
 
 void net_op_start(struct networks *nets, struct engine_network_live *net, struct net_op *op)
@@ -113,4 +115,38 @@ void net_op_start_first(struct networks *nets, struct net_op *op)
 	nets->busy++;
 	if (!nets->flying)
 		op_launch(op);
+}
+
+struct reply {
+	struct net_op op;
+	engine_done done;
+	void *arg;
+};
+
+static void nothing_run(struct net_op *op)
+{
+	(void)op;
+}
+
+static void reply_end(struct net_op *op)
+{
+	struct reply *r = container_of(op, struct reply, op);
+
+	r->done(r->arg, op->job.status, op->job.status < 0 ? &op->job.err : NULL);
+	free(r);
+}
+
+void network_reply(struct networks *nets, engine_done done, void *arg, int status,
+		   const struct err *e)
+{
+	struct reply *r = xcalloc(1, sizeof *r);
+
+	r->done = done;
+	r->arg = arg;
+	r->op.run = nothing_run;
+	r->op.end = reply_end;
+	r->op.job.status = status;
+	if (e)
+		r->op.job.err = *e;
+	net_op_start(nets, NULL, &r->op);
 }

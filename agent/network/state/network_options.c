@@ -2,11 +2,12 @@
  * What the options of bridge, macvlan and ipvlan networks mean; their names are docker's. One that
  * is not supported is refused by its name. Pure.
  */
+#include "agent/network/state/network_options.h"
+
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/local/network_local.h"
 #include "base/limits/network.h"
 
 #define MTU_MIN 68    /* RFC 791 */

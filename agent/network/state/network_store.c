@@ -2,17 +2,18 @@
  * Networks and endpoints on disk, one row each, in JSON. A daemon that starts again knows them
  * before anybody tells it, so its sweep does not touch what running containers use.
  */
-#include <fcntl.h>
+#include "agent/network/state/network_store.h"
+
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/network/endpoint/network_follow.h"
-#include "base/file.h"
-#include "base/limits/daemon.h"
+#include "agent/network/state/network_op.h"
 #include "base/log.h"
 
 #define DOC_MAX (256u << 10) /* bytes of a row */
-#define SETTING_BOOT "boot_id"
+#define SETTING_NODE "node"
+#define SETTING_DATA_ADDR "data_addr"
+#define SETTING_DATA_PORT "data_port"
 
 #define T struct engine_network
 static const struct field engine_network_fields[] = {
@@ -31,17 +32,6 @@ static const struct field engine_network_fields[] = {
 #undef T
 TABLE_DEFINE(engine_network, engine_network_fields);
 
-struct endpoint_row {
-	char *container;
-	char *network;
-	int64_t index;
-	bool hidden;
-	bool gateway;
-	char *ip4;
-	char *ip6;
-	char *mac;
-	char *ifname;
-};
 #define T struct endpoint_row
 static const struct field endpoint_row_fields[] = {
 	FIELD_STR(T, 0, container, "Container", FIELD_REQUIRED),
@@ -55,7 +45,7 @@ static const struct field endpoint_row_fields[] = {
 	FIELD_STR(T, 0, ifname, "Interface", FIELD_OMIT),
 };
 #undef T
-static TABLE_DEFINE(endpoint_row, endpoint_row_fields);
+TABLE_DEFINE(endpoint_row, endpoint_row_fields);
 
 static const char *const migrations[] = {
 	DB_DOCS("networks") DB_DOCS("endpoints") "CREATE TABLE settings (key TEXT NOT NULL PRIMARY "
@@ -203,136 +193,37 @@ int network_store_get(struct networks *nets, const char *key, struct buf *ret, s
 	return rc < 0 ? rc : 0;
 }
 
-/* Loading. A row that cannot be read must not keep the others from being used. */
-
-static void left_out(const char *what, const char *id, struct err *e)
+int networks_data_read(struct networks *nets, struct err *e)
 {
-	log_error("the stored %s %s is left out: %s", what, id, err_text(e));
-	*e = ERR_INIT;
-}
+	auto_buf addr = BUF_INIT(LIMIT_NETWORK_NAME), port = BUF_INIT(LIMIT_NETWORK_NAME);
+	auto_buf node = BUF_INIT(LIMIT_NETWORK_NAME);
+	const struct engine_config *config = engine_config_of(nets->engine);
+	int rc = network_store_get(nets, SETTING_DATA_ADDR, &addr, e);
 
-static int network_load(void *arg, const char *id, const char *doc, size_t n, struct err *e)
-{
-	struct networks *nets = arg;
-	struct engine_network pub = {0};
-	struct engine_network_live *net;
-	int rc = json_read(&engine_network_table, doc, n, &pub, e);
-
-	if (rc == 0 && (strcmp(pub.id, id) != 0 || hostnet_by_name(nets, pub.name)))
-		rc = err_set(e, -EBADMSG, "another one has its id or name");
-	if (rc < 0) {
-		table_done(&engine_network_table, &pub);
-		left_out("network", id, e);
-		return 0;
-	}
-	net = hostnet_new(nets, pub.id, pub.name, pub.driver, pub.scope);
-	pub.live = net;
-	HASH_DEL(nets->nets, net); /* its key moves */
-	table_done(&engine_network_table, &net->pub);
-	net->pub = pub;
-	HASH_ADD_KEYPTR(hh, nets->nets, net->pub.id, strlen(net->pub.id), net);
-	net->state = NETWORK_READY;
-	if (hostnet_is(net, "overlay")) {
-		net->dns = true;
-		net->table = overlay_table_new(net);
-	}
-	net->predefined = hostnet_is(net, "host") || strcmp(net->pub.name, "none") == 0 ||
-			  strcmp(net->pub.name, "bridge") == 0 ||
-			  strcmp(net->pub.name, NETWORK_GATEWAY) == 0;
-	if (hostnet_configure(net, e) < 0) {
-		left_out("network", net->pub.name, e);
-		hostnet_drop(net);
-	}
+	if (rc < 0)
+		return rc;
+	rc = network_store_get(nets, SETTING_DATA_PORT, &port, e);
+	if (rc < 0)
+		return rc;
+	rc = network_store_get(nets, SETTING_NODE, &node, e);
+	if (rc < 0)
+		return rc;
+	(void)snprintf(nets->node, sizeof nets->node, "%s", buf_text(&node));
+	(void)net_ip_parse(buf_text(&addr), &nets->data_ip);
+	nets->host.tunnels = nets->data_ip.family;
+	nets->host.vxlan_port = config->data_port;
+	if (port.len)
+		nets->host.vxlan_port = (uint16_t)strtoul(buf_text(&port), NULL, 10);
 	return 0;
 }
 
-static void row_address(struct net_ep *ep, int at, const char *text)
+int networks_data_keep(struct networks *nets, struct err *e)
 {
-	if (!text || !*text || net_prefix_parse(text, &ep->ip[at]) < 0)
-		return;
-	if (at == 1 && ep->hidden)
-		(void)network_gateway_add_ip6(ep->net);
-	(void)hostnet_address_take(ep->net, &ep->ip[at].ip);
-}
+	char addr[NET_IP_TEXT], port[16];
+	int rc = network_store_set(nets, SETTING_DATA_ADDR, net_ip_format(&nets->data_ip, addr), e);
 
-static int endpoint_load(void *arg, const char *id, const char *doc, size_t n, struct err *e)
-{
-	struct networks *nets = arg;
-	struct endpoint_row row = {0};
-	struct engine_network_live *net;
-	struct net_ep *ep;
-	int rc = json_read(&endpoint_row_table, doc, n, &row, e);
-
-	if (rc < 0) {
-		table_done(&endpoint_row_table, &row);
-		left_out("endpoint", id, e);
-		return 0;
-	}
-	net = hostnet_find(nets, row.network);
-	/*
-	 * An endpoint of a network that was removed is not known to the sweep, which removes its
-	 * device.
-	 */
-	if (net && strlen(row.container) == ID_HOST_LEN && strlen(id) == ID_HOST_LEN) {
-		ep = sandbox_add(sandbox_get(nets, row.container), net, id);
-		ep->index = row.index;
-		ep_ifname_set(ep, row.ifname);
-		ep->hidden = row.hidden;
-		ep->gateway = row.gateway;
-		row_address(ep, 0, row.ip4);
-		row_address(ep, 1, row.ip6);
-		if (str_is_set(row.mac))
-			(void)net_mac_parse(row.mac, &ep->mac);
-	}
-	table_done(&endpoint_row_table, &row);
-	return 0;
-}
-
-static int index_order(const void *a, const void *b)
-{
-	const struct net_ep *x = *(struct net_ep *const *)a, *y = *(struct net_ep *const *)b;
-
-	return x->index < y->index ? -1 : x->index > y->index;
-}
-
-/*
- * Endpoints end with the host. After a reboot, those that were stored no longer exist, and their
- * addresses are free.
- */
-static int endpoints_of_this_boot(struct networks *nets, struct err *e)
-{
-	auto_buf stored = BUF_INIT(LIMIT_FILE_SMALL), now = BUF_INIT(LIMIT_FILE_SMALL);
-	int rc = network_store_get(nets, SETTING_BOOT, &stored, e);
-
-	if (rc < 0)
-		return rc;
-	rc = file_read_at(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &now);
-	if (rc < 0)
-		return err_code(e, rc, "cannot read this host's boot id");
-	if (strcmp(buf_text(&stored), buf_text(&now)) == 0)
-		return 0;
-	rc = db_exec(nets->db, "DELETE FROM endpoints", e);
-	return rc < 0 ? rc : network_store_set(nets, SETTING_BOOT, buf_text(&now), e);
-}
-
-int network_store_load(struct networks *nets, struct err *e)
-{
-	struct engine_network_live *net, *next;
-	struct net_sandbox *sandbox, *next_sandbox;
-	int rc = db_doc_each(nets->db, "networks", network_load, nets, e);
-
-	if (rc < 0)
-		return rc;
-	rc = endpoints_of_this_boot(nets, e);
-	if (rc < 0)
-		return rc;
-	rc = db_doc_each(nets->db, "endpoints", endpoint_load, nets, e);
-	if (rc < 0)
-		return rc;
-	HASH_ITER (hh, nets->sandboxes, sandbox, next_sandbox)
-		qsort(sandbox->eps.v, sandbox->eps.n, sizeof(*sandbox->eps.v), index_order);
-	HASH_ITER (hh, nets->nets, net, next)
-		LIST_EACH (s, &net->subnets)
-			addr_pool_rewind(s->pool);
-	return 0;
+	if (rc == 0)
+		rc = network_store_set(nets, SETTING_NODE, nets->node, e);
+	(void)snprintf(port, sizeof port, "%u", nets->host.vxlan_port);
+	return rc < 0 ? rc : network_store_set(nets, SETTING_DATA_PORT, port, e);
 }

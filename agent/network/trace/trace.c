@@ -2,9 +2,12 @@
  * The life of a trace and of its paths. See trace.h.
  */
 #include "agent/network/trace/trace.h"
-#include "base/limits/balancer.h"
 
 #include <fcntl.h>
+
+#include "agent/network/overlay/overlay.h"
+#include "agent/network/state/network_op.h"
+#include "base/limits/balancer.h"
 
 struct path *path_new(struct trace *t, enum path_kind kind)
 {
@@ -86,7 +89,7 @@ void trace_release(struct trace *t)
 
 	trace_step(t, 0, NULL);
 	nets->busy--;
-	networks_idle(nets);
+	nets->hooks->idle(nets);
 }
 
 static void path_run(struct thread_job *job)

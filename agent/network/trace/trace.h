@@ -8,6 +8,7 @@
 #include "agent/engine/engine_trace.h"
 #include "agent/engine/thread_job.h"
 #include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/overlay_table.h"
 
 #define TRACE_REWRITE "restart shoald on this node, which writes all of it again; containers run on"
 #define TRACE_MORE_FLOWS "raise the sysctl net.netfilter.nf_conntrack_max"

@@ -5,8 +5,11 @@
 #include <fcntl.h>
 #include <string.h>
 
+#include "agent/network/endpoint/network_ports.h"
+#include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/overlay.h"
 #include "agent/network/trace/trace.h"
 #include "base/limits/balancer.h"
 #include "net/balance/mesh.h"

@@ -6,7 +6,11 @@
 #include <string.h>
 
 #include "agent/engine/engine_encryption.h"
+#include "agent/network/endpoint/network_ports.h"
+#include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/overlay.h"
+#include "agent/network/state/hostnet.h"
 #include "agent/network/trace/trace.h"
 #include "base/limits/network.h"
 #include "model/swarm/encryption.h"

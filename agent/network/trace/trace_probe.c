@@ -5,8 +5,8 @@
 
 #include "agent/network/trace/trace.h"
 #include "base/limits/balancer.h"
-#include "net/reach.h"
 #include "net/overlay/transit.h"
+#include "net/reach.h"
 
 /* An end's probes. All but the first are sent once for each other node. */
 enum { TO_PROGRAM, SMALL_PING, FULL_PING, HOST_PING, PROBES };

@@ -4,7 +4,9 @@
  */
 #include <string.h>
 
+#include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/overlay.h"
 #include "agent/network/trace/trace.h"
 #include "base/limits/balancer.h"
 #include "net/balance/mesh.h"

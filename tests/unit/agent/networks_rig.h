@@ -6,7 +6,11 @@
 
 #include "unit/net/world.h"
 
-#include "agent/network/networks.h"
+#include "agent/network/network.h"
+#include "agent/network/overlay/overlay.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_store.h"
+#include "agent/network/state/sandbox.h"
 
 struct engine {
 	struct engine_config config;

@@ -4,14 +4,24 @@
  */
 #pragma once
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 
-#define OPTION_BINDING "com.docker.network.bridge.host_binding_ipv4"
-#define OPTION_IPV4 "com.docker.network.enable_ipv4"
-#define OPTION_IPV6 "com.docker.network.enable_ipv6"
-
-/* network_options.c */
-int network_option_bool(const char *key, const char *text, bool *ret, struct err *e);
+/* network_create.c */
+/* Asks again for the removal that waits, if one does. */
+void network_removal_resume(struct engine_network_live *net);
+/*
+ * Calls `cb` once the gateway bridge exists, or with the reason why it cannot be made. If it exists
+ * already, true is returned and `cb` is not called.
+ */
+typedef void network_gateway_cb(void *arg, int status, const struct err *e);
+bool network_gateway_want(struct networks *nets, network_gateway_cb *cb, void *arg);
+/*
+ * Gives the gateway bridge its IPv6 subnet; true if that is new. It is not stored: the bridge has
+ * it, and the host forwards IPv6, only once a container needs it.
+ */
+bool network_gateway_add_ip6(struct engine_network_live *net);
+/* Whether this endpoint on the gateway bridge is to have IPv6. If so, the bridge gets it. */
+bool network_gateway_offer_ip6(const struct net_ep *ep);
 
 /* network_spec.c */
 /*
@@ -31,19 +41,6 @@ int network_choose(struct engine_network_live *net, const struct net_prefix *hos
 /* One of `host` that a bridge's subnet overlaps (with `same`: equals), or NULL. */
 const struct net_prefix *network_route_met(const struct engine_network_live *net,
 					   const struct net_prefix *host, size_t n_host, bool same);
-
-/* hostnet.c */
-/* What is to be removed of a network, as a copy for the pool. */
-struct network_devices {
-	char id[ID_HOST_LEN + 1];
-	char device[NET_IFNAME_MAX];
-	struct net_bridge bridge; /* without a name: none */
-	struct net_lan lan;       /* without a kind: none */
-};
-void hostnet_devices_to_remove(const struct engine_network_live *net, struct network_devices *ret);
-/* Blocks. */
-int network_devices_remove(const struct net_host *h, const struct network_devices *d,
-			   struct err *e);
 
 /* network_swarm.c: such networks with the scope of the swarm */
 void network_swarm_set(struct networks *nets, const struct network *n);

@@ -4,16 +4,37 @@
  */
 #pragma once
 
-#include "agent/network/networks.h"
+#include "agent/network/state/state.h"
 
 struct net_eps {
 	struct net_ep **v;
 	size_t n;
 };
 
+/* network_check.c */
+
+/*
+ * Networks that did not exist when the container was made get their ids now. -ENOENT: one still
+ * does not exist.
+ */
+int network_container_find(struct networks *nets, struct container *c, struct err *e);
+
 /* network_sandbox.c */
-/* The endpoint that has the default route, and the one that is to have it; NULL: none. */
-struct net_ep *sandbox_gateway_now(const struct net_sandbox *sandbox);
+
+/* Gives back names, addresses and row. Its devices are gone or were never made. */
+void ep_release(struct net_ep *ep);
+/* Frees memory alone: rows and devices stay. */
+void sandbox_free(struct net_sandbox *sandbox);
+/* Reserves the endpoints and addresses that the container lacks: all of them, or none. */
+int sandbox_reserve(struct networks *nets, const struct container *c, struct net_sandbox **ret,
+		    struct err *e);
+bool container_needs_gateway(const struct networks *nets, const struct container *c);
+/* Writes into the container's settings what it has, or (NULL) that it has nothing any more. */
+void sandbox_show(const struct net_sandbox *sandbox, struct container *c);
+void sandbox_names_add(struct net_sandbox *sandbox, const struct container *c);
+void sandbox_names_remove(struct net_sandbox *sandbox);
+
+/* The endpoint that is to have the default route. */
 struct net_ep *sandbox_gateway_next(const struct net_sandbox *sandbox, const struct container *c);
 /* The endpoint with the default route of a family: that one, unless only another has the family. */
 struct net_ep *sandbox_way_out(const struct net_sandbox *sandbox, int at);
@@ -21,8 +42,6 @@ struct net_ep *sandbox_way_out(const struct net_sandbox *sandbox, int at);
 struct net_ip ep_router(const struct net_ep *ep, int at);
 /* Moves the default route in memory, and the endpoints that are not wanted any more to `gone`. */
 void sandbox_settle(struct net_sandbox *sandbox, const struct container *c, struct net_eps *gone);
-/* "ethN" unless `chosen` is set. */
-void ep_ifname_set(struct net_ep *ep, const char *chosen);
 
 /* network_container.c. `done` never comes from within the call. */
 /* sandbox_reserve(), after whatever it has to wait for. */
@@ -38,3 +57,6 @@ void sandbox_unpublish(struct net_sandbox *sandbox, engine_done done, void *arg)
 /* Removes and frees endpoints that sandbox_settle() gave, at least one. */
 void sandbox_remove(struct net_sandbox *sandbox, const struct net_eps *gone, engine_done done,
 		    void *arg);
+
+/* network_container.c: removes the devices of a container that has ended. Nobody waits for it. */
+void sandbox_abandon(struct net_sandbox *sandbox);

@@ -1,0 +1,102 @@
+/*
+ * See sandbox.h.
+ */
+#include "agent/network/state/sandbox.h"
+
+#include <stdio.h>
+#include <string.h>
+
+struct net_sandbox *sandbox_find(const struct networks *nets, const char *container)
+{
+	struct net_sandbox *sandbox;
+
+	HASH_FIND_STR(nets->sandboxes, container, sandbox);
+	return sandbox;
+}
+
+struct net_sandbox *sandbox_get(struct networks *nets, const char *container)
+{
+	struct net_sandbox *sandbox = sandbox_find(nets, container);
+
+	if (sandbox)
+		return sandbox;
+	sandbox = xcalloc(1, sizeof *sandbox);
+	(void)snprintf(sandbox->id, sizeof sandbox->id, "%s", container);
+	sandbox->nets = nets;
+	sandbox->netns = -1;
+	HASH_ADD_STR(nets->sandboxes, id, sandbox);
+	return sandbox;
+}
+
+struct net_ep *sandbox_add(struct net_sandbox *sandbox, struct engine_network_live *net,
+			   const char *id)
+{
+	struct net_ep *ep = xcalloc(1, sizeof *ep);
+
+	(void)snprintf(ep->id, sizeof ep->id, "%s", id);
+	ep->sandbox = sandbox;
+	ep->net = net;
+	net->endpoints++;
+	*LIST_ADD(&sandbox->eps) = ep;
+	return ep;
+}
+
+void ep_ifname_set(struct net_ep *ep, const char *chosen)
+{
+	if (str_is_set(chosen))
+		(void)snprintf(ep->ifname, sizeof ep->ifname, "%s", chosen);
+	else
+		(void)snprintf(ep->ifname, sizeof ep->ifname, "eth%u", (unsigned)ep->index);
+}
+
+struct endpoint_settings *settings_of(const struct container *c, const char *network)
+{
+	for (size_t i = 0; i < c->networks.endpoints.n; i++) {
+		struct endpoint_settings *s = &c->networks.endpoints.v[i].value;
+
+		if (s->network && strcmp(s->network, network) == 0)
+			return s;
+	}
+	return NULL;
+}
+
+struct net_ep *sandbox_gateway_now(const struct net_sandbox *sandbox)
+{
+	LIST_EACH (ep, &sandbox->eps)
+		if ((*ep)->gateway)
+			return *ep;
+	return NULL;
+}
+
+void sandbox_gateway_want(struct net_sandbox *sandbox)
+{
+	struct container *c;
+
+	if (sandbox->gateway_wanted || sandbox->leaving || !sandbox->eps.n ||
+	    engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) < 0)
+		return;
+	sandbox->gateway_wanted = true;
+	if (!sandbox_gateway_now(sandbox))
+		engine_container_follow(sandbox->nets->engine, c);
+}
+
+bool ports_collide(const struct net_port *a, const struct net_port *b)
+{
+	return a->protocol == b->protocol && a->host_port == b->host_port &&
+	       FAMILY_AT(a->host_ip.family) == FAMILY_AT(b->host_ip.family) &&
+	       (net_port_is_everywhere(a) || net_port_is_everywhere(b) ||
+		net_ip_equal(&a->host_ip, &b->host_ip));
+}
+
+const struct container *network_port_holder(const struct networks *nets, const struct net_port *p)
+{
+	struct container *c;
+
+	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next)
+		LIST_EACH (held, &sandbox->ports)
+			if (ports_collide(&held->port, p) &&
+			    engine_container_find(nets->engine, sandbox->id, &c, NULL) == 0)
+				return c;
+	return NULL;
+}
