@@ -11,7 +11,6 @@
 #include "net/kernel/link.h"
 #include "net/balance/mesh.h"
 #include "net/kernel/netns.h"
-#include "net/firewall/nft.h"
 #include "net/overlay/overlay.h"
 #include "net/overlay/segment.h"
 

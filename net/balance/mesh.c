@@ -9,6 +9,7 @@
 #include "base/limits/balancer.h"
 #include "base/limits/network.h"
 #include "net/balance/balance_script.h"
+#include "net/bridge/bridge.h"
 #include "net/bridge/conntrack.h"
 #include "net/kernel/link.h"
 #include "net/firewall/loopback6.h"

@@ -10,8 +10,7 @@
 #include "net/balance/balance.h"
 #include "net/overlay/overlay.h"
 
-#define NET_MESH "mesh"   /* its overlay's id */
-#define NET_MESH_VNI 4095 /* the managers give out those above it */
+#define NET_MESH "mesh" /* its overlay's id; its VNI is NET_MESH_VNI */
 
 struct net_mesh {
 	uint32_t number;       /* this node's, from 1 to LIMIT_MESH_NODES */

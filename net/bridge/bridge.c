@@ -13,7 +13,7 @@
 #include "net/bridge/borrow.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
-#include "net/firewall/nft.h"
+#include "net/bridge/ruleset.h"
 
 #define MTU_DEFAULT 1500 /* bytes */
 

@@ -16,6 +16,7 @@
 #include "net/kernel/link.h"
 #include "net/firewall/loopback6.h"
 #include "net/kernel/netns.h"
+#include "net/bridge/ruleset.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/probe.h"
 

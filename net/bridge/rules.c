@@ -9,6 +9,7 @@
 #include "net/bridge/borrow.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
+#include "net/bridge/ruleset.h"
 #include "net/firewall/nft.h"
 
 void net_members_done(struct net_members *m)

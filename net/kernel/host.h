@@ -16,6 +16,7 @@
 #define NET_TAG_MAX 8     /* characters of a tag */
 #define NET_IFNAME_MAX 16 /* bytes of an interface's name, NUL included */
 #define NET_VXLAN_PORT 4789
+#define NET_MESH_VNI 4095 /* the managers give out those above it */
 
 struct net_host {
 	int netns_fd;          /* the host's network namespace; -1: the calling thread's */
