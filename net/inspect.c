@@ -196,6 +196,7 @@ static int mesh_port_check(struct maps *m, const struct net_service_port *p,
 int net_inspect_service(const struct net_host *h, int netns_fd, const struct net_service *s,
 			const struct net_service_port *port, const struct net_ip *at, struct err *e)
 {
+	const char *mesh_chain = at ? "published_ports" : "exit_node";
 	auto_free char *table = xasprintf("shoal_%s", h->tag);
 	auto_close int nl = -1;
 	int rc = nl_open(netns_fd, NETLINK_NETFILTER, &nl, e);
@@ -205,7 +206,7 @@ int net_inspect_service(const struct net_host *h, int netns_fd, const struct net
 			 .service = s};
 
 	if (rc == 0)
-		rc = chain_check(&m, port && !at ? "exit" : "enter", e);
+		rc = chain_check(&m, port ? mesh_chain : "prerouting", e);
 	if (rc == 0)
 		rc = port ? mesh_port_check(&m, port, at, e)
 			  : key_check(&m, "vips", s->vip.b, net_ip_size(s->family), e);

@@ -79,14 +79,14 @@ static void way_add(struct balance_items *items, const struct net_service *s,
 	auto_free char *chain = NULL, *draw = NULL;
 
 	if (s->by_source && shares > 1) {
-		chain = xasprintf("%s_source_%zu", pool->name, shares);
+		chain = xasprintf("%s_hash_%zu", pool->name, shares);
 		draw = xasprintf("jhash %s saddr mod %zu seed 0x%x", family_word(s->family), shares,
 				 pool->mark - s->number);
 	} else if (s->number < LIMIT_BALANCE_TURNS && shares > 1) {
-		chain = xasprintf("%s_turn_%u", pool->name, s->number);
+		chain = xasprintf("%s_round_robin_%u", pool->name, s->number);
 		draw = xasprintf("numgen inc mod %zu", shares);
 	} else {
-		chain = xasprintf("%s_chance_%zu", pool->name, shares);
+		chain = xasprintf("%s_random_%zu", pool->name, shares);
 		draw = xasprintf("numgen random mod %zu", shares);
 	}
 	balance_item(items, CHAINS, "%s : %s meta mark . %s map @shares %s", chain,
@@ -104,7 +104,7 @@ void balance_pool(struct balance_items *items, const struct net_service *s,
 	if (n)
 		way_add(items, s, pool, n);
 	else
-		balance_item(items, "ways", "0x%x : jump refuse", pool->mark);
+		balance_item(items, "ways", "0x%x : jump no_backends", pool->mark);
 	for (size_t i = 0; i < n; i++) {
 		const struct net_backend *end = &pool->ends->v[shares[i]];
 
@@ -201,7 +201,7 @@ static void base_write(struct writer *w, const struct balance_site *site, uint8_
 	balance_text(w->script, family,
 		     "map ways { type mark : verdict; }\n"
 		     "map shares { typeof meta mark . numgen inc mod 2 : $ip daddr; }\n"
-		     "chain refuse { meta l4proto tcp reject with tcp reset; reject; }\n");
+		     "chain no_backends { meta l4proto tcp reject with tcp reset; reject; }\n");
 	balance_text(w->script, family, buf_text(&own));
 	buf_adds(w->script, "}\n");
 }

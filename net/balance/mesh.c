@@ -58,22 +58,26 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 		"snat to %s", m->data_ip.family == family ? net_ip_format(&m->data_ip, seen)
 							  : pair_text(family, m->number, 0, seen));
 
-	buf_adds(ret, "chain draw { meta mark vmap @ways; meta mark vmap @ways; drop; }\n"
-		      "chain exit { meta l4proto { icmp, icmpv6 } goto pinged\n"
-		      "  meta mark set meta l4proto . th dport map @exits goto draw; drop; }\n"
-		      "chain spread { meta mark != @here goto draw; meta mark vmap @ways\n");
+	buf_adds(ret,
+		 "chain select_backend { meta mark vmap @ways; meta mark vmap @ways; drop; }\n"
+		 "chain exit_node { meta l4proto { icmp, icmpv6 } goto exit_ping\n"
+		 "  meta mark set meta l4proto . th dport map @exits goto select_backend; drop; }\n"
+		 "chain select_node { meta mark != @here goto select_backend\n"
+		 "  meta mark vmap @ways\n");
 	translated_rules(dnat, ret);
-	buf_adds(ret, "  goto exit; }\n"
-		      "chain enter {\n"
-		      "  meta mark set meta l4proto . th dport map @ports goto spread\n"
-		      "  meta mark set $ip daddr . ct protocol . th dport map @ports_on goto "
-		      "spread; }\n");
+	buf_adds(ret, "  goto exit_node; }\n"
+		      "chain published_ports {\n"
+		      "  meta mark set meta l4proto . th dport map @ports goto select_node\n"
+		      "  meta mark set $ip daddr . ct protocol . th dport map @ports_on "
+		      "goto select_node; }\n");
 	buf_addf(ret,
-		 "chain from_others { type nat hook prerouting priority -101;\n"
-		 "  iifname \"%s\" goto exit; $ip daddr != %s fib daddr type local goto enter; }\n"
-		 "chain from_host { type nat hook output priority -101;\n"
-		 "  fib daddr type local goto enter; }\n"
-		 "chain leave { type nat hook postrouting priority 80; oifname != \"%s\" accept\n",
+		 "chain nat_prerouting { type nat hook prerouting priority -101;\n"
+		 "  iifname \"%s\" goto exit_node\n"
+		 "  $ip daddr != %s fib daddr type local goto published_ports; }\n"
+		 "chain nat_output { type nat hook output priority -101;\n"
+		 "  fib daddr type local goto published_ports; }\n"
+		 "chain nat_postrouting { type nat hook postrouting priority 80;\n"
+		 "  oifname != \"%s\" accept\n",
 		 site->device, loopback, site->device);
 	translated_rules(snat, ret);
 	buf_adds(ret, "}\n");
@@ -92,31 +96,32 @@ static void filter_chains(const struct mesh_site *site, uint8_t family, struct b
 		mask.b[i] = (uint8_t) ~(entries.b[i] ^ base.b[i]);
 	exits = xasprintf("ct original $ip daddr & %s == %s", net_ip_format(&mask, mask_text),
 			  pair_text(family, 0, site->mesh->number, here));
-	buf_addf(
-		ret,
-		"chain answer { ct direction reply %s meta mark set 0x%x; }\n"
-		"chain arrive { ct direction reply accept; %s meta mark set 0x%x accept; drop; }\n",
-		exits, MARK_ANSWER, exits, MARK_ASKED);
 	buf_addf(ret,
-		 "chain steer { type filter hook prerouting priority -90;\n"
-		 "  iifname \"%s\" goto arrive; ct status dnat goto answer; }\n"
-		 "chain steer_errors { type route hook output priority -140;\n"
-		 "  ct state related goto answer; meta l4proto { icmp, icmpv6 } goto answer; }\n"
-		 "chain depart { tcp flags & syn == syn tcp option maxseg size set rt mtu\n"
+		 "chain mark_reply { ct direction reply %s meta mark set 0x%x; }\n"
+		 "chain mesh_in { ct direction reply accept\n"
+		 "  %s meta mark set 0x%x accept; drop; }\n",
+		 exits, MARK_ANSWER, exits, MARK_ASKED);
+	buf_addf(ret,
+		 "chain mangle_prerouting { type filter hook prerouting priority -90;\n"
+		 "  iifname \"%s\" goto mesh_in; ct status dnat goto mark_reply; }\n"
+		 "chain mangle_output { type route hook output priority -140;\n"
+		 "  ct state related goto mark_reply\n"
+		 "  meta l4proto { icmp, icmpv6 } goto mark_reply; }\n"
+		 "chain mesh_out { tcp flags & syn == syn tcp option maxseg size set rt mtu\n"
 		 "  ct status dnat accept; meta iif 0 accept; drop; }\n"
-		 "chain departs { type filter hook postrouting priority 0;\n"
-		 "  oifname \"%s\" goto depart; }\n",
+		 "chain filter_postrouting { type filter hook postrouting priority 0;\n"
+		 "  oifname \"%s\" goto mesh_out; }\n",
 		 site->device, site->device);
 }
 
 static void loopback6_chains(const struct mesh_site *site, struct buf *ret)
 {
 	buf_addf(ret,
-		 "chain local_guard { type filter hook prerouting priority raw;\n"
+		 "chain loopback6_filter { type filter hook prerouting priority raw;\n"
 		 "  ip6 daddr " LOOPBACK6_STAND_IN " drop; }\n"
-		 "chain local_hide { type filter hook prerouting priority -80;\n"
+		 "chain loopback6_rewrite { type filter hook prerouting priority -80;\n"
 		 "  ip6 daddr ::1 iifname \"%s\" ip6 daddr set " LOOPBACK6_STAND_IN "; }\n"
-		 "chain local_show { type filter hook input priority raw;\n"
+		 "chain loopback6_restore { type filter hook input priority raw;\n"
 		 "  ip6 daddr " LOOPBACK6_STAND_IN " ip6 daddr set ::1; }\n",
 		 site->device);
 }
@@ -127,7 +132,7 @@ static void ping_rules(const struct mesh_site *site, uint8_t family, struct buf 
 	const char *icmp = family == AF_INET ? "icmp" : "icmpv6";
 	char own[NET_IP_TEXT];
 
-	buf_addf(ret, "chain pinged { %s type echo-request dnat to %s; drop; }\n", icmp,
+	buf_addf(ret, "chain exit_ping { %s type echo-request dnat to %s; drop; }\n", icmp,
 		 pair_text(family, site->mesh->number, 0, own));
 }
 
@@ -138,7 +143,7 @@ static void ping_rules(const struct mesh_site *site, uint8_t family, struct buf 
 static void kept_rules(struct buf *ret)
 {
 	buf_adds(ret, "map kept { type $addr . inet_proto . inet_service : inet_service; }\n"
-		      "chain aim {\n"
+		      "chain dnat_task_port {\n"
 		      "  " DNAT_PORTS " $ip daddr : $ip daddr . meta l4proto . th dport map @kept\n"
 		      "  " DNAT_PORTS " $ip daddr " TO_TARGET "; }\n");
 }
@@ -196,7 +201,7 @@ static void mesh_items(const struct net_service *s, struct balance_items *ret)
 					   .ends = &s->tasks,
 					   .before = s->family == AF_INET ? "ip daddr set"
 									  : "ip6 daddr set",
-					   .after = "goto aim"};
+					   .after = "goto dnat_task_port"};
 	char text[NET_IP_TEXT];
 
 	LIST_EACH (k, &s->kept)
@@ -298,13 +303,13 @@ int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m, const uin
 	buf_adds(&script,
 		 "map nodes_ip { type ipv4_addr : ether_addr; }\n"
 		 "map nodes_ip6 { type ipv6_addr : ether_addr; }\n"
-		 "chain address {\n"
+		 "chain set_dest_mac {\n"
 		 "  ether daddr set ip daddr map @nodes_ip accept\n"
 		 "  ether daddr set ip saddr map @nodes_ip accept\n"
 		 "  ether daddr set ip6 daddr map @nodes_ip6 accept\n"
 		 "  ether daddr set ip6 saddr map @nodes_ip6 accept; }\n"
-		 "chain enter { type filter hook prerouting priority filter; policy drop;\n"
-		 "  iifname \"" MESH_PORT "\" goto address\n"
+		 "chain prerouting { type filter hook prerouting priority filter; policy drop;\n"
+		 "  iifname \"" MESH_PORT "\" goto set_dest_mac\n"
 		 "  ip daddr 240.0.0.0/4 ip saddr != 127.0.0.0/8 accept\n"
 		 "  ip saddr 240.0.0.0/4 ip daddr != 127.0.0.0/8 accept\n"
 		 "  ip6 daddr fd73:686f:616c::/96 accept\n"
@@ -319,12 +324,13 @@ int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m, const uin
 
 bool net_mesh_stands(const struct net_host *h)
 {
-	auto_free char *ask = xasprintf("list chain ip shoal_%s from_others\n", h->tag);
+	auto_free char *ask = xasprintf("list chain ip shoal_%s nat_prerouting\n", h->tag);
 	auto_buf says = BUF_INIT(LIMIT_NFT_SCRIPT);
 	auto_visit visit = NETNS_VISIT_INIT;
 
 	return netns_enter(&visit, h->netns_fd, NULL) == 0 &&
-	       nft_request(ask, 0, &says, NULL) == 0 && strstr(buf_text(&says), "goto enter");
+	       nft_request(ask, 0, &says, NULL) == 0 &&
+	       strstr(buf_text(&says), "goto published_ports");
 }
 
 /* The overlay goes last: by it the next daemon knows that something is left. */

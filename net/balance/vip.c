@@ -24,13 +24,13 @@ static void vip_base(const void *arg, uint8_t family, struct buf *ret)
 {
 	buf_adds(ret, "map vips { type $addr : mark; }\n"
 		      "set selves { type $addr . $addr; }\n"
-		      "chain spread { meta mark vmap @ways; meta mark vmap @ways; drop; }\n"
-		      "chain enter { type nat hook prerouting priority dstnat;\n"
-		      "  meta mark set $ip daddr map @vips goto spread; }\n"
-		      "chain leave { type nat hook postrouting priority srcnat;\n"
+		      "chain select_backend { meta mark vmap @ways; meta mark vmap @ways; drop; }\n"
+		      "chain prerouting { type nat hook prerouting priority dstnat;\n"
+		      "  meta mark set $ip daddr map @vips goto select_backend; }\n"
+		      "chain postrouting { type nat hook postrouting priority srcnat;\n"
 		      "  meta mark set 0 $ip saddr . $ip daddr @selves masquerade; }\n");
 	if (family == AF_INET6)
-		buf_adds(ret, "chain quiet { type filter hook output priority filter;\n"
+		buf_adds(ret, "chain drop_redirects { type filter hook output priority filter;\n"
 			      "  icmpv6 type nd-redirect drop; }\n");
 }
 
@@ -56,8 +56,8 @@ static void divert_subnet(const struct net_prefix *gateway, const char *mac, str
 	net_prefix_format(&subnet, text);
 	buf_addf(&rules,
 		 "ether daddr %s $ip saddr %s update @clients_$ip { $ip saddr } accept\n"
-		 "$ip daddr @clients_$ip goto divert\n"
-		 "$ip saddr @clients_$ip $ip daddr %s goto divert\n",
+		 "$ip daddr @clients_$ip goto to_router\n"
+		 "$ip saddr @clients_$ip $ip daddr %s goto to_router\n",
 		 mac, text, text);
 	balance_text(ret, gateway->ip.family, buf_text(&rules));
 }
@@ -76,10 +76,10 @@ static void divert_script(const char *tag, const struct net_vips *v, struct buf 
 			 LIMIT_BALANCE_CLIENTS);
 	}
 	buf_addf(ret,
-		 "chain divert { ip ttl 1 accept; ip6 hoplimit 1 accept\n"
+		 "chain to_router { ip ttl 1 accept; ip6 hoplimit 1 accept\n"
 		 "  meta pkttype other meta l4proto { tcp, udp, sctp, icmp, icmpv6 }"
 		 "  ether daddr set %s meta pkttype set host; }\n"
-		 "chain enter { type filter hook prerouting priority filter;\n"
+		 "chain prerouting { type filter hook prerouting priority filter;\n"
 		 "  icmpv6 type nd-router-solicit - nd-redirect accept\n",
 		 mac);
 	LIST_EACH (gateway, &v->gateways)

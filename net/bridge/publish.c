@@ -118,8 +118,8 @@ static void add_base(struct buf *s, const char *tag)
 		{"chain", "dnat_out { type nat hook output priority -100; }"},
 		{"chain", "dnat_post { type nat hook postrouting priority 90; }"},
 		{"chain", "localnet { type filter hook prerouting priority raw; }"},
-		{"chain", "local6_hide { type filter hook prerouting priority -90; }"},
-		{"chain", "local6_show { type filter hook input priority raw; }"},
+		{"chain", "loopback6_rewrite { type filter hook prerouting priority -90; }"},
+		{"chain", "loopback6_restore { type filter hook input priority raw; }"},
 	};
 	static const char *const rules[] = {
 		"dnat_ports dnat ip to ip daddr . meta l4proto . th dport map @ports_at",
@@ -137,8 +137,8 @@ static void add_base(struct buf *s, const char *tag)
 		"localnet ip saddr 127.0.0.0/8 iifname @borrowed drop",
 		"localnet ip6 daddr ::1 iif != lo drop",
 		("localnet ip6 daddr " LOOPBACK6_STAND_IN " drop"),
-		("local6_hide ip6 daddr ::1 iif != lo ip6 daddr set " LOOPBACK6_STAND_IN),
-		("local6_show ip6 daddr " LOOPBACK6_STAND_IN " ip6 daddr set ::1"),
+		("loopback6_rewrite ip6 daddr ::1 iif != lo ip6 daddr set " LOOPBACK6_STAND_IN),
+		("loopback6_restore ip6 daddr " LOOPBACK6_STAND_IN " ip6 daddr set ::1"),
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(parts); i++)

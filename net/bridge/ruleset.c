@@ -49,7 +49,7 @@ static void add_forgery(struct buf *s, const struct net_host *h)
 		"ip saddr 169.254.0.0/16 drop",
 		"ip6 saddr fe80::/10 drop",
 	};
-	auto_free char *judge = xasprintf("inet shoal_%s forged", h->tag);
+	auto_free char *judge = xasprintf("inet shoal_%s vxlan_antispoof", h->tag);
 
 	if (!h->tunnels)
 		return;
@@ -64,7 +64,7 @@ static void add_forgery(struct buf *s, const struct net_host *h)
 			 chain, hooks[i], chain);
 		buf_addf(s,
 			 "add rule %s udp dport %u iifname @bridges ct direction original "
-			 "@th,96,24 >= %u goto forged\n",
+			 "@th,96,24 >= %u goto vxlan_antispoof\n",
 			 chain, h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT, NET_MESH_VNI);
 	}
 }
