@@ -1,5 +1,5 @@
 /*
- * See cancel.h.
+ * The cancellation flag, built on a mutex and a condition variable. See cancel.h.
  */
 #include "runtime/registry/cancel.h"
 

@@ -1,5 +1,8 @@
 /*
- * A word from another thread that work is not wanted any more; who waits hears it at once.
+ * A cancellation flag for blocking work.
+ *
+ * One thread sets the flag. The thread that does the work polls it, or sleeps in cancel_wait() and
+ * wakes at once.
  */
 #pragma once
 
@@ -19,5 +22,5 @@ void cancel_init(struct cancel *c);
 void cancel_done(struct cancel *c);
 void cancel_signal(struct cancel *c);
 bool cancel_is_signaled(struct cancel *c);
-/* 0 after that long, or -ECANCELED with the reason. */
+/* Sleeps for `ms` milliseconds. Returns 0, or -ECANCELED as soon as the flag is set. */
 int cancel_wait(struct cancel *c, uint64_t ms, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See challenge.h.
+ * The parser for WWW-Authenticate headers. See challenge.h.
  */
 #include "runtime/registry/challenge.h"
 
@@ -9,7 +9,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 
-#define VALUE_MAX 4096 /* bytes of one parameter */
+#define VALUE_MAX 4096 /* maximum bytes in one parameter */
 
 void challenge_done(struct challenge *c)
 {
@@ -29,7 +29,7 @@ static bool is_token(char c)
 	return c > ' ' && c < 127 && !strchr("()<>@,;:\\\"/[]?={}", c);
 }
 
-/* The value after "=": a token, or a quoted string. Where it ends; NULL when it is malformed. */
+/* Parses the token or quoted string after "=". Returns its end, or NULL if it is malformed. */
 static const char *value_read(const char *p, struct buf *ret)
 {
 	buf_reset(ret);
@@ -57,7 +57,7 @@ static void parameter_put(struct challenge *c, const char *name, size_t n, const
 		str_set(&c->scope, buf_text(value));
 }
 
-/* The parameters of one challenge; where the next begins, or NULL. */
+/* Parses one challenge's parameters. Returns the start of the next challenge, or NULL on error. */
 static const char *parameters_read(const char *p, struct challenge *ret)
 {
 	auto_buf value = BUF_INIT(VALUE_MAX);
@@ -68,7 +68,7 @@ static const char *parameters_read(const char *p, struct challenge *ret)
 		while (is_token(*end))
 			end++;
 		if (end == name || *end != '=')
-			return name; /* the end, or the name of another scheme */
+			return name; /* the end of the header, or the next scheme */
 		p = value_read(end + 1, &value);
 		if (!p || buf_status(&value) < 0)
 			return NULL;

@@ -1,21 +1,23 @@
 /*
- * WWW-Authenticate, as registries send it: which kind of login they want, and where a token comes
- * from. RFC 9110 §11.6.1 and the distribution specification's token flow. Pure.
+ * The parser for WWW-Authenticate headers.
+ *
+ * The header says which authentication scheme a registry requires and where to get a token. See RFC
+ * 9110 §11.6.1 and the token flow of the distribution specification.
  */
 #pragma once
 
 #include <stdbool.h>
 
 struct challenge {
-	bool bearer; /* else Basic */
-	char *realm; /* of Bearer: the address of the token server */
+	bool bearer; /* false: Basic */
+	char *realm; /* Bearer only: the URL of the token server */
 	char *service;
-	char *scope; /* NULL when the registry leaves it to us */
+	char *scope; /* NULL if the registry does not name one */
 };
 
 /*
- * Reads one header's value, which may hold several challenges; Bearer wins. False when it has
- * neither kind. `ret` is replaced if the new one is better.
+ * Parses one header value, which may contain several challenges. A Basic or Bearer challenge
+ * replaces `*ret`, except that Basic never replaces Bearer. Returns whether `*ret` was replaced.
  */
 bool challenge_read(const char *value, struct challenge *ret);
 void challenge_done(struct challenge *c);

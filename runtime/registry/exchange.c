@@ -1,5 +1,5 @@
 /*
- * See exchange.h.
+ * HTTP exchanges on top of libcurl's easy interface. See exchange.h.
  */
 #include "runtime/registry/exchange.h"
 
@@ -16,10 +16,10 @@
 #include "base/limits/image.h"
 
 #define CONNECT_S 15L
-#define STALL_S 30L          /* without a byte, until the exchange is given up */
-#define RECEIVE (256L << 10) /* bytes that are read at once */
-#define CA_MAX (4u << 20)    /* bytes of the certificates of one host */
-/* As Go's programs have it: this machine is never reached by a proxy. */
+#define STALL_S 30L          /* default inactivity timeout */
+#define RECEIVE (256L << 10) /* size of libcurl's receive buffer */
+#define CA_MAX (4u << 20)    /* maximum bytes of one host's CA certificates */
+/* As in Go, requests to the local host never use a proxy. */
 #define DIRECT "localhost,127.0.0.0/8,::1"
 
 struct registry_conn {
@@ -29,13 +29,13 @@ struct registry_conn {
 	char why[CURL_ERROR_SIZE];
 };
 
-/* One exchange while it runs. */
+/* The state of an exchange in progress. */
 struct running {
 	struct registry_conn *conn;
 	const struct exchange *x;
 	struct response *ret;
-	uint64_t n_sent; /* of what is sent */
-	int rc;          /* of `take`, or of reading what is sent */
+	uint64_t n_sent; /* bytes of the request body handed to libcurl */
+	int rc;          /* the error from `take`, or from reading the request body */
 	struct err *e;
 };
 
@@ -76,7 +76,7 @@ void response_done(struct response *a)
 	*a = (struct response){0};
 }
 
-/* ---- What comes ---- */
+/* ---- libcurl callbacks ---- */
 
 static bool header_is(const char *line, size_t n, const char *name, char **ret)
 {
@@ -104,7 +104,7 @@ static size_t on_header(char *p, size_t size, size_t n, void *arg)
 	auto_free char *text = NULL;
 
 	n *= size;
-	if (n > 5 && strncmp(p, "HTTP/", 5) == 0) { /* of a proxy, or after "100 Continue" */
+	if (n > 5 && strncmp(p, "HTTP/", 5) == 0) { /* drop a proxy's or "100 Continue" headers */
 		response_done(a);
 		*a = (struct response){
 			.length = -1, .wait_s = -1, .text = BUF_INIT(LIMIT_IMAGE_CONFIG)};
@@ -141,7 +141,7 @@ static size_t on_body(char *p, size_t size, size_t n, void *arg)
 		r->rc = r->x->take(r->x->arg, p, n);
 		return r->rc < 0 ? 0 : n;
 	}
-	/* Of what only explains a refusal the beginning will do. */
+	/* The body of an error response may be truncated. */
 	if (buf_add(&r->ret->text, p, n) < 0 && status_of(r) < 300) {
 		r->rc = -EMSGSIZE;
 		return 0;
@@ -166,8 +166,8 @@ static size_t on_read(char *p, size_t size, size_t n, void *arg)
 }
 
 /*
- * On a connection that was closed meanwhile it begins again, unless something was sent: the
- * registry may have kept that, and has to be asked.
+ * libcurl rewinds to retry on a connection that the peer had closed. Allow that only if nothing was
+ * sent: the registry may have stored some bytes, so the caller must query the offset first.
  */
 static int on_seek(void *arg, curl_off_t offset, int origin)
 {
@@ -186,9 +186,12 @@ static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl
 	return cancel_is_signaled(r->conn->cancel);
 }
 
-/* ---- What is asked ---- */
+/* ---- Building the request ---- */
 
-/* Certificates that operators trust for one host: NAME.crt of certs.d/HOST, beside the system's. */
+/*
+ * Loads a host's directory in certs.d. Each NAME.crt is trusted in addition to the system's CAs;
+ * NAME.cert and NAME.key are a client certificate.
+ */
 static void trust(struct running *r, const char *dir_path)
 {
 	auto_buf all = BUF_INIT(CA_MAX);
@@ -226,7 +229,7 @@ static void proxy(struct running *r)
 	auto_free char *direct =
 		xasprintf(DIRECT "%s%s", str_is_set(p->none) ? "," : "", str_or_empty(p->none));
 
-	/* "" is none at all: the environment was read by the settings, as Go's programs read it. */
+	/* "" disables proxies. The settings have already read the environment, by Go's rules. */
 	(void)curl_easy_setopt(r->conn->easy, CURLOPT_PROXY,
 			       str_or_empty(tls ? p->https : p->http));
 	(void)curl_easy_setopt(r->conn->easy, CURLOPT_NOPROXY, direct);
@@ -250,7 +253,7 @@ static struct curl_slist *headers_of(const struct exchange *x)
 	all = header_add(all, "Authorization", x->authorization);
 	all = header_add(all, "Content-Type", x->text ? str_or_empty(x->type) : x->type);
 	all = header_add(all, "Content-Range", x->range);
-	return header_add(all, "Expect", ""); /* a registry that refuses says so soon enough */
+	return header_add(all, "Expect", ""); /* do not wait for "100 Continue" */
 }
 
 static void headers_free(struct curl_slist *all)
@@ -290,7 +293,8 @@ static void options_set(struct running *r, CURL *c)
 	(void)curl_easy_setopt(c, CURLOPT_URL, x->url);
 	(void)curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
 	(void)curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
-	(void)curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L); /* waits for no name server at the end */
+	/* do not wait for a pending DNS lookup */
+	(void)curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L);
 	(void)curl_easy_setopt(c, CURLOPT_ERRORBUFFER, r->conn->why);
 	(void)curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT, CONNECT_S);
 	(void)curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, 1L);
@@ -303,7 +307,7 @@ static void options_set(struct running *r, CURL *c)
 	(void)curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, on_progress);
 	(void)curl_easy_setopt(c, CURLOPT_XFERINFODATA, r);
 	(void)curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
-	/* Not RESUME_FROM: with that a refusal or a redirect with a body would count as a fault. */
+	/* CURLOPT_RESUME_FROM would fail on an error response or a redirect that has a body. */
 	if (x->from) {
 		auto_free char *range = xasprintf("%llu-", (unsigned long long)x->from);
 
@@ -319,7 +323,7 @@ static void options_set(struct running *r, CURL *c)
 	body_set(r, c);
 }
 
-/* ---- How it ended ---- */
+/* ---- Results and errors ---- */
 
 static int code_of(CURLcode rc)
 {
@@ -353,7 +357,7 @@ static char *host_of(const char *url)
 	return xstrndup(host, strcspn(host, "/?"));
 }
 
-/* The whole address that a Location stands for; NULL for one that is none. */
+/* Resolves a Location header against `base`. Returns NULL if it is missing or invalid. */
 static char *location_whole(const char *base, const char *location)
 {
 	CURLU *u = location ? curl_url() : NULL;
@@ -378,7 +382,7 @@ static int failed(struct running *r, CURLcode rc)
 		return err_set(r->e, r->rc, "the answer of %s is larger than %u bytes", host,
 			       LIMIT_IMAGE_CONFIG);
 	if (r->rc < 0)
-		return r->rc; /* whoever returned it has said why */
+		return r->rc; /* the callback has set the message */
 	switch (code) {
 	case -ECANCELED:
 		return err_set(r->e, code, "it was cancelled");

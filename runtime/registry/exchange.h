@@ -1,6 +1,8 @@
 /*
- * One HTTP request to a registry and its answer, by libcurl, on a thread that may wait. Follows no
- * redirect, knows no login and tries nothing twice: see ask.h. Used inside runtime/registry only.
+ * A single blocking HTTP request to a registry, made with libcurl.
+ *
+ * An exchange is one request and its response. Redirects, authentication and retries are left to
+ * request.h. This header is private to runtime/registry.
  */
 #pragma once
 
@@ -10,8 +12,9 @@
 #include "runtime/registry/challenge.h"
 #include "runtime/registry/settings.h"
 
-/* What a thread has of a connection: it stays open from one request to the next. */
+/* A connection that is kept alive between requests. It belongs to one thread. */
 struct registry_conn;
+/* Creates a connection. `settings` and `cancel` are borrowed and must outlive it. */
 struct registry_conn *registry_conn_new(const struct registry_settings *settings,
 					struct cancel *cancel);
 void registry_conn_free(struct registry_conn *conn);
@@ -20,25 +23,29 @@ struct cancel *registry_conn_cancel(struct registry_conn *conn);
 struct exchange {
 	const char *method; /* NULL: GET */
 	const char *url;
-	const char *certs;         /* a folder of certs.d for this host; NULL: none */
-	bool unverified;           /* any certificate will do */
+	const char *certs;         /* the host's directory in certs.d, or NULL */
+	bool unverified;           /* skip TLS certificate verification */
 	const char *accept;        /* or NULL */
 	const char *authorization; /* the header's value, or NULL */
-	uint64_t from;             /* asks for the bytes from here on */
+	uint64_t from;             /* request the body from this offset on */
 	/*
-	 * What is sent: a text of `type`, or `size` bytes of a file, from a place in it on, with
-	 * what Content-Range says of them.
+	 * The request body has the content type `type` and is `size` bytes long. It comes from
+	 * `text` or, if `sends` is set, from `file` at offset `at`. `range` is the Content-Range
+	 * header.
 	 */
 	const char *type;
 	const char *text;
 	int64_t size;
-	int file; /* counts when `sends` */
+	int file; /* used only if `sends` is set */
 	bool sends;
 	uint64_t at;
 	const char *range;
-	void (*sent)(void *arg, uint64_t n); /* how much of it has gone out; or NULL */
-	long stall_s; /* without a byte, until it is given up; 0: the usual */
-	/* Takes the body of an answer below 300; its -errno ends the exchange. NULL: it is kept. */
+	void (*sent)(void *arg, uint64_t n); /* upload progress, or NULL */
+	long stall_s;                        /* inactivity timeout; 0 for the default */
+	/*
+	 * Receives the body of a response with a status below 300. Returning -errno aborts the
+	 * exchange. If NULL, the body is stored in the response's `text`.
+	 */
 	int (*take)(void *arg, const void *p, size_t n);
 	void *arg;
 };
@@ -46,22 +53,24 @@ struct exchange {
 struct response {
 	int status;
 	char *type;
-	char *location; /* whole, also when the registry sent a part of an address */
+	char *location; /* absolute, even if the registry sent a relative URL */
 	char *digest;
-	char *range;    /* of an upload: what has arrived */
-	int64_t length; /* as announced; -1 */
-	bool begun;     /* who takes the body has seen its first bytes: his own mark */
-	uint64_t from;  /* where the body begins in the whole: 0 unless the answer says so */
-	int64_t wait_s; /* Retry-After; -1 */
+	char *range;    /* the bytes of an upload that the registry has received */
+	int64_t length; /* Content-Length, or -1 */
+	bool begun;     /* for the caller, to note that the body has begun */
+	uint64_t from;  /* the offset from Content-Range, or 0 */
+	int64_t wait_s; /* Retry-After, or -1 */
 	struct challenge challenge;
-	struct buf text; /* at most LIMIT_IMAGE_CONFIG */
+	struct buf text; /* at most LIMIT_IMAGE_CONFIG bytes */
 };
 void response_done(struct response *a);
 
 /*
- * 0 with an answer of any status, or: -ECANCELED, -EHOSTUNREACH (no such host), -ECONNREFUSED,
- * -EPROTO (TLS; no HTTP), -EKEYREJECTED (its certificate is not trusted), -ECONNRESET, -ETIMEDOUT,
- * -EMSGSIZE, or what `take` returned.
+ * Performs the exchange. Returns 0 for a response with any status; free it with response_done().
+ *
+ * Errors: -ECANCELED, -EHOSTUNREACH (unknown host), -ECONNREFUSED, -EPROTO (TLS failed, or the peer
+ * does not speak HTTP), -EKEYREJECTED (untrusted certificate), -ECONNRESET, -ETIMEDOUT, -EMSGSIZE,
+ * or the error from `take`.
  */
 int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
 			   struct response *ret, struct err *e);

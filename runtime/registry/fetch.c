@@ -1,6 +1,8 @@
 /*
- * See fetch.h. Threads come as there is work for them, at most as many as the settings allow, and
- * end when there is none. One lock for all: it is held for moments only.
+ * Blob downloads. See fetch.h.
+ *
+ * Threads are started on demand, up to the configured limit, and exit when the queue is empty. One
+ * lock protects all shared state and is held only briefly.
  */
 #include "runtime/registry/fetch.h"
 
@@ -21,42 +23,46 @@
 
 #define FLUSH_BYTES (2u << 20)
 
-/* One blob. */
+/* The download of one blob. */
 struct blob_fetch {
 	struct blob_fetch *next;
 	struct fetcher *fetcher;
 	char digest[DIGEST_TEXT_LEN + 1];
 	struct image_ref ref;
 	struct registry_login creds;
-	struct supply *supply; /* held; or NULL */
+	struct supply *supply; /* we hold a reference; may be NULL */
 	size_t layer;
-	struct cancel cancel; /* said when nobody wants it any more */
+	struct cancel cancel; /* signaled when the last user leaves */
 	unsigned users;
-	bool threaded; /* a thread works on it */
+	bool threaded; /* a thread is working on it */
 	bool corrupt;
 	char file[32];
 	enum fetch_state state;
 	uint64_t have, size;
 	struct err err;
-	/* The thread's own while it runs. */
+	/* These belong to the download thread. */
 	int fd;
 	struct digest *hash;
 	struct response response;
-	uint64_t skip; /* bytes of this answer that are there already */
+	uint64_t skip; /* bytes of this response that the file already has */
 };
 
 struct fetch {
 	struct blob_fetch *blob;
-	struct cancel *cancel; /* of the user */
+	struct cancel *cancel; /* the caller's */
 };
 
 struct fetcher {
 	struct image_store *store;
 	struct registry *registry;
 	pthread_mutex_t lock;
-	pthread_cond_t changed; /* anything: who waits looks for what it waits for */
-	struct ingest *scratch; /* made when it is first needed */
-	unsigned files;         /* numbers them: a blob may come again while an old file is read */
+	pthread_cond_t changed; /* broadcast on every change */
+	struct ingest *scratch; /* created on first use */
+	/*
+	 * makes file names unique, because a blob may be downloaded again while its old file is
+	 * read
+	 */
+	unsigned files;
 	struct blob_fetch *blobs;
 	unsigned threads;
 	bool closing;
@@ -73,7 +79,7 @@ struct fetcher *fetcher_new(struct image_store *store, struct registry *registry
 	return f;
 }
 
-/* With the lock held; the thread of it has ended or never began. */
+/* The caller holds the lock, and no thread is working on the blob. */
 static void blob_fetch_free(struct blob_fetch *b)
 {
 	struct blob_fetch **at = &b->fetcher->blobs;
@@ -120,7 +126,7 @@ void fetcher_wake(struct fetcher *f)
 	image_store_wake(f->store);
 }
 
-/* ---- On a thread of its own: one blob ---- */
+/* ---- Downloading one blob, on a download thread ---- */
 
 static void blob_set_state(struct blob_fetch *b, enum fetch_state state)
 {
@@ -132,7 +138,7 @@ static void blob_set_state(struct blob_fetch *b, enum fetch_state state)
 	(void)pthread_mutex_unlock(&f->lock);
 }
 
-/* The first bytes of an answer: those that are there already come again from some registries. */
+/* Handles the start of a response. Some registries ignore Range and resend bytes that we have. */
 static int blob_response_begin(struct blob_fetch *b)
 {
 	b->response.begun = true;
@@ -161,7 +167,7 @@ static int blob_keep(void *arg, const void *p, size_t n)
 			return err_sys(&b->err, "cannot keep what is fetched");
 		done += written > 0 ? (size_t)written : 0;
 	}
-	/* The disk works while the rest comes, not only when the image is published. */
+	/* Start writeback now, so that the sync before the image is published is short. */
 	if ((b->have + n) / FLUSH_BYTES != b->have / FLUSH_BYTES)
 		(void)sync_file_range(b->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
 	digest_add(b->hash, at, n);
@@ -196,7 +202,7 @@ static int blob_verify(struct blob_fetch *b)
 		       text);
 }
 
-/* One answer's worth of it. */
+/* Requests the rest of the blob once. */
 static int blob_request(struct blob_fetch *b, struct repository *repo, struct registry_conn *conn)
 {
 	auto_free char *what = xasprintf("blobs/%s", b->digest);
@@ -209,7 +215,7 @@ static int blob_request(struct blob_fetch *b, struct repository *repo, struct re
 		return rc;
 	whole = b->response.length >= 0;
 	response_done(&b->response);
-	if (b->have < b->size && whole) /* then it has no more of it, however often it is asked */
+	if (b->have < b->size && whole) /* the response was complete, so a retry cannot help */
 		return err_set(&b->err, -EBADMSG,
 			       "the registry has %llu of the %llu bytes announced of %s",
 			       (unsigned long long)b->have, (unsigned long long)b->size, b->digest);
@@ -237,7 +243,7 @@ static int blob_from_registry(struct blob_fetch *b)
 		rc = blob_request(b, &repo, conn);
 		if (rc == 0 || !request_is_retryable(rc))
 			break;
-		if (b->have > before) { /* a line that breaks now and then brings it all the same */
+		if (b->have > before) { /* progress resets the retry budget */
 			tries = 0;
 			backoff_reset(&backoff);
 		}
@@ -253,7 +259,7 @@ static int blob_from_registry(struct blob_fetch *b)
 	return rc;
 }
 
-/* The registry goes on where other hosts have stopped. */
+/* Tries other nodes first. The registry resumes at the offset where they stopped. */
 static int blob_fetch_all(struct blob_fetch *b)
 {
 	const struct supply_part part = {
@@ -278,7 +284,7 @@ static void blob_run(struct blob_fetch *b)
 	blob_set_state(b, rc < 0 ? FETCH_FAILED : FETCH_DONE);
 }
 
-/* ---- The threads ---- */
+/* ---- Download threads ---- */
 
 static struct blob_fetch *next_waiting(struct fetcher *f)
 {
@@ -311,7 +317,7 @@ static void *fetcher_run(void *arg)
 	return NULL;
 }
 
-/* With the lock held. */
+/* Starts a thread unless the limit has been reached. The caller holds the lock. */
 static int fetcher_add_thread(struct fetcher *f, struct err *e)
 {
 	struct registry_settings settings;
@@ -332,7 +338,7 @@ static int fetcher_add_thread(struct fetcher *f, struct err *e)
 	return 0;
 }
 
-/* ---- Users ---- */
+/* ---- Handles ---- */
 
 static struct blob_fetch *blob_fetch_new(struct fetcher *f, const struct fetch_source *from,
 					 const char *digest, uint64_t size)
@@ -358,7 +364,7 @@ static struct blob_fetch *blob_fetch_new(struct fetcher *f, const struct fetch_s
 	return b;
 }
 
-/* One that may still end well. */
+/* Finds a download of the blob that can still succeed. */
 static struct blob_fetch *blob_fetch_find(struct fetcher *f, const char *digest, uint64_t size)
 {
 	for (struct blob_fetch *b = f->blobs; b; b = b->next)
@@ -368,7 +374,7 @@ static struct blob_fetch *blob_fetch_find(struct fetcher *f, const char *digest,
 	return NULL;
 }
 
-/* With the lock held. */
+/* The caller holds the lock. */
 static int fetch_join(struct fetcher *f, const struct fetch_source *from, const char *digest,
 		      uint64_t size, struct blob_fetch **ret, struct err *e)
 {
@@ -448,7 +454,7 @@ const char *fetch_file(const struct fetch *x)
 	return x->blob->file;
 }
 
-/* The end of the file is told only once its digest is known to be right. */
+/* Reports end of file only after the digest has been verified. */
 static int64_t arrival_wait(void *arg, uint64_t at, struct err *e)
 {
 	struct fetch *x = arg;

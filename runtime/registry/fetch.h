@@ -1,6 +1,9 @@
 /*
- * Fetching blobs: each once, whoever asks for it, a few at a time, and on from where it stopped
- * when a line breaks. What has arrived can be read while the rest comes. Used by pulls.
+ * Blob downloads for pulls.
+ *
+ * The fetcher downloads each blob once, however many pulls need it, and limits the number of
+ * concurrent downloads. It resumes after a broken connection. A blob can be read while it is still
+ * downloading. A struct fetch is one pull's handle on a download.
  */
 #pragma once
 
@@ -12,35 +15,37 @@
 struct fetcher;
 struct fetch;
 
-/* Its files lie in a folder of their own below the store, and go with it. */
+/* Creates a fetcher. Its files are in a temporary directory of the store, removed with it. */
 struct fetcher *fetcher_new(struct image_store *store, struct registry *registry);
-/* Nobody may be using it any more; what runs is cancelled and waited for. */
+/* Cancels running downloads, waits for them and frees the fetcher, which must be unused. */
 void fetcher_free(struct fetcher *f);
-/* Whoever waits, here or for a layer, looks again whether it is cancelled. */
+/* Wakes all threads that wait for a blob or a layer, so that they check for cancellation. */
 void fetcher_wake(struct fetcher *f);
 
-/* Where a blob is, and who may have it. */
+/* Where to download a blob from, and with which credentials. */
 struct fetch_source {
 	const struct image_ref *ref;
 	const struct registry_login *creds; /* or NULL */
-	struct supply *supply;              /* asked first; or NULL */
-	size_t layer;                       /* for it: the blob's place in the image */
+	struct supply *supply;              /* tried before the registry, or NULL */
+	size_t layer;                       /* the blob's index in the image, for `supply` */
 };
 
 /*
- * Begins to fetch a blob, or joins who fetches it already. -EINVAL for a digest of another kind.
- * `cancel` ends the waiting of this user alone. fetch_end() follows in any case.
+ * Starts a download, or joins a running download of the same blob. `cancel` interrupts only this
+ * caller's waits. Returns -EINVAL unless the digest is sha256. Call fetch_end() on `*ret` even
+ * after an error.
  */
 int fetch_begin(struct fetcher *f, const struct fetch_source *from, const char *digest,
 		uint64_t size, struct cancel *cancel, struct fetch **ret, struct err *e);
-/* Only joins: NULL when nobody fetches that blob. */
+/* Joins an existing download. Returns NULL if there is none. */
 struct fetch *fetch_watch(struct fetcher *f, const char *digest, uint64_t size,
 			  struct cancel *cancel);
+/* Releases the handle, which may be NULL. Releasing the last one cancels the download. */
 void fetch_end(struct fetch *x);
-/* What has come of it is damaged: whoever wants that blob next fetches it anew. */
+/* Marks the data as corrupt, so that the next request for the blob starts a new download. */
 void fetch_mark_corrupt(struct fetch *x);
 
-/* The file, valid until fetch_end(), and how far it has come. */
+/* These return the blob's directory, file name and progress, all valid until fetch_end(). */
 int fetch_dir(const struct fetch *x);
 const char *fetch_file(const struct fetch *x);
 struct blob_arrival fetch_arrival(struct fetch *x);
@@ -50,4 +55,5 @@ struct fetch_view {
 	enum fetch_state state;
 	uint64_t have, size;
 };
+/* Returns the current state of the download. */
 struct fetch_view fetch_poll(const struct fetch *x);

@@ -1,5 +1,5 @@
 /*
- * See inspect.h.
+ * Inspecting an image in a registry. See inspect.h.
  */
 #include "runtime/registry/inspect.h"
 
@@ -16,7 +16,7 @@ static const struct field registry_image_fields[] = {
 #undef T
 TABLE_DEFINE(registry_image, registry_image_fields);
 
-/* A manifest by itself does not say what it is for: its configuration does. */
+/* A manifest does not state its platform, so read it from the image configuration. */
 static int platform_of_image(struct repository *repo, struct registry_conn *conn,
 			     const struct manifest *m, struct registry_image *ret, struct err *e)
 {

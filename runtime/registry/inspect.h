@@ -1,6 +1,7 @@
 /*
- * What a registry has under a name, without pulling it: GET /distribution/{name}/json. Blocks.
- * Called by the agent.
+ * Inspecting an image in a registry without pulling it.
+ *
+ * The agent uses this for GET /distribution/{name}/json. The call blocks.
  */
 #pragma once
 
@@ -10,11 +11,14 @@
 struct registry_image {
 	struct oci_descriptor descriptor; /* of the index or manifest */
 	LIST_OF(struct image_platform) platforms;
-	char *id; /* of the image for this host's platform; NULL if it is unknown */
+	char *id; /* the image ID for this host's platform, or NULL if unknown */
 };
 extern const struct table registry_image_table;
 
-/* `with_id`: spend another request on `id` if the name is an index. Errors as pull_run(). */
+/*
+ * Looks up `ref`; free `ret` with table_done(). If `ref` names an index, `id` costs another request
+ * and is filled in only with `with_id`. Errors as for pull_run().
+ */
 int registry_inspect(struct registry *r, const char *ref, const struct registry_login *creds,
 		     bool with_id, struct cancel *cancel, struct registry_image *ret,
 		     struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See manifest.h.
+ * Fetching and verifying manifests, indexes and tag lists. See manifest.h.
  */
 #include "runtime/registry/manifest.h"
 
@@ -8,7 +8,7 @@
 #include "base/limits/image.h"
 #include "runtime/image/format/digest.h"
 
-#define DEPTH 4 /* indexes in indexes */
+#define DEPTH 4 /* maximum nesting of indexes */
 #define TAGS_PAGE "1000"
 #define ACCEPT                                                   \
 	"application/vnd.oci.image.index.v1+json, "              \
@@ -59,7 +59,7 @@ static int document_check(const struct response *a, const struct oci_document *d
 	return 0;
 }
 
-/* One document, by tag or digest; `ret->digest` is of its own bytes. */
+/* Fetches one manifest or index. `ret->digest` is computed from the bytes received. */
 static int document_get(struct repository *repo, struct registry_conn *conn, const char *tag,
 			struct manifest *ret, struct err *e)
 {
@@ -80,7 +80,7 @@ static int document_get(struct repository *repo, struct registry_conn *conn, con
 			     str_or_empty(a.type));
 	if (rc == 0)
 		rc = document_check(&a, &ret->document, tag, e);
-	if (rc == 0 && !ret->document.media_type) /* OCI's may leave it to the header */
+	if (rc == 0 && !ret->document.media_type) /* optional in OCI; use Content-Type */
 		ret->document.media_type = TAKE_PTR(a.type);
 	ret->text = a.text;
 	a.text = (struct buf){0};
@@ -195,7 +195,7 @@ static const struct field tag_list_fields[] = {
 };
 static TABLE_DEFINE(tag_list, tag_list_fields);
 
-/* One page. `last`: the tag after which it begins, or NULL. */
+/* Fetches the page that follows the tag `last`, or the first page if `last` is NULL. */
 static int tags_page(struct repository *repo, struct registry_conn *conn, const char *last,
 		     struct tag_list *ret, struct err *e)
 {
@@ -226,7 +226,7 @@ int manifest_tags(struct repository *repo, struct registry_conn *conn, struct st
 		STRS_EACH (tag, &page.tags)
 			if (ret->n <= LIMIT_REPOSITORY_TAGS && !strs_has(ret, tag))
 				strs_add(ret, tag);
-		more = ret->n > before; /* pages may be smaller than asked for */
+		more = ret->n > before; /* a short page need not be the last one */
 		table_done(&tag_list_table, &page);
 	}
 	if (ret->n > LIMIT_REPOSITORY_TAGS)

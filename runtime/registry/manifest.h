@@ -1,6 +1,8 @@
 /*
- * Which image a name stands for at its registry: manifests and indexes, fetched and checked. Used
- * inside runtime/registry only.
+ * Fetching and verifying manifests, indexes and tag lists.
+ *
+ * These functions resolve a name to an image. Every `tag` parameter also accepts a digest. This
+ * header is private to runtime/registry.
  */
 #pragma once
 
@@ -9,29 +11,29 @@
 #include "runtime/registry/request.h"
 
 struct manifest {
-	char top[DIGEST_TEXT_LEN + 1]; /* digest of what the name stands for: an index, or it */
+	char top[DIGEST_TEXT_LEN + 1]; /* digest of the index, if any; otherwise `digest` */
 	char digest[DIGEST_TEXT_LEN + 1];
 	struct buf text;
-	char *index;                  /* the text of `top`, if that is one */
-	struct oci_document document; /* of an image: it has a configuration and layers */
+	char *index;                  /* the text of the index, or NULL */
+	struct oci_document document; /* the parsed `text` */
 };
 void manifest_done(struct manifest *m);
 
 /*
- * What the registry has under a tag or digest now: its digest alone, at the least cost. 1 when it
- * is known, 0 when the registry does not say it.
+ * Resolves `tag` to a digest with a HEAD request. Returns 1 on success, 0 if the registry does not
+ * report a digest, or -errno.
  */
 int manifest_digest(struct repository *repo, struct registry_conn *conn, const char *tag,
 		    char ret[DIGEST_TEXT_LEN + 1], struct err *e);
-/* What is under a tag or digest, be it an index or an image's manifest. */
+/* Fetches the index or manifest that `tag` names, without selecting a platform. */
 int manifest_top(struct repository *repo, struct registry_conn *conn, const char *tag,
 		 struct manifest *ret, struct err *e);
-/* The image for `wants`. Errors as pull_run(). */
+/* Fetches the image manifest for `platform`, following indexes. Errors as for pull_run(). */
 int manifest_get(struct repository *repo, struct registry_conn *conn, const char *tag,
 		 const struct image_platform *platform, struct manifest *ret, struct err *e);
-/* A small blob, such as a configuration, checked. */
+/* Fetches a small blob, such as a configuration, into memory and verifies its digest. */
 int manifest_blob(struct repository *repo, struct registry_conn *conn,
 		  const struct oci_descriptor *d, struct buf *ret, struct err *e);
-/* The tags of the repository, all pages of them. */
+/* Lists all tags of the repository, following pagination. */
 int manifest_tags(struct repository *repo, struct registry_conn *conn, struct strs *ret,
 		  struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See pull.h.
+ * Pulling an image from other nodes or from its registry. See pull.h.
  */
 #include "runtime/registry/pull.h"
 
@@ -15,9 +15,9 @@ struct layer {
 	char chain[DIGEST_TEXT_LEN + 1];
 	const char *diff_id;
 	const struct offer_blob *blob;
-	struct fetch *fetch; /* NULL: not needed */
-	int64_t layer;       /* its number once the store has it */
-	/* For who looks on. */
+	struct fetch *fetch; /* NULL if the store already has the layer */
+	int64_t layer;       /* its number in the store, once it has one */
+	/* Progress, for pull_poll(). */
 	enum pull_phase phase;
 	uint64_t done, total;
 };
@@ -33,18 +33,18 @@ struct pull {
 	struct repository repo;
 	struct registry_conn *conn;
 	struct supply *supply; /* or NULL */
-	bool by_id;            /* asked for by its id: it gets no name, and no registry knows it */
-	unsigned offers;       /* that have failed with nobody to blame */
-	char failed[DIGEST_TEXT_LEN + 1]; /* the blob that could not be unpacked */
+	bool by_id;            /* requested by ID, so it gets no name and no registry has it */
+	unsigned offers;       /* failed offers that could not be blamed on a node */
+	char failed[DIGEST_TEXT_LEN + 1]; /* the blob that failed to unpack */
 	LIST_OF(struct pull_result) results;
-	/* Of the image under way: who looks on holds the lock. */
+	/* The image being pulled. The lock protects these members against pull_poll(). */
 	pthread_mutex_t lock;
 	unsigned image;
 	const char *tag;
 	bool known;
 	struct layer *layers;
 	size_t n;
-	struct pull_layer *last; /* as they were when `layers` went */
+	struct pull_layer *last; /* the final progress, saved when `layers` is freed */
 	size_t n_last;
 };
 
@@ -118,7 +118,7 @@ const struct pull_result *pull_results(const struct pull *p, size_t *ret_n)
 	return p->results.v;
 }
 
-/* ---- For who looks on ---- */
+/* ---- Progress ---- */
 
 static void layer_poll(const struct layer *l, struct pull_layer *ret)
 {
@@ -133,7 +133,7 @@ static void layer_poll(const struct layer *l, struct pull_layer *ret)
 	ret->phase = l->phase;
 	ret->done = l->done;
 	ret->total = l->total;
-	/* While it comes in that is what people want to see, though it may be unpacked already. */
+	/* Unpacking overlaps the download. Show the download until it is complete. */
 	if (l->fetch && l->phase < PULL_DONE) {
 		struct fetch_view v = fetch_poll(l->fetch);
 
@@ -145,7 +145,7 @@ static void layer_poll(const struct layer *l, struct pull_layer *ret)
 	}
 }
 
-/* With the lock held. */
+/* The caller holds the lock. */
 static struct pull_layer *layers_poll(const struct pull *p, size_t *ret_n)
 {
 	struct pull_layer *ret = xcalloc(MAX_OF(p->n, p->n_last) + 1, sizeof *ret);
@@ -201,12 +201,12 @@ static void extracted(void *arg, const char *diff_id, uint64_t done, uint64_t to
 
 /* ---- Layers ---- */
 
-/* What the store lacks begins to come in; what it has stays until the end. */
+/* Pins the layers that the store has, and starts downloading the others. */
 static int layers_begin(struct pull *p, struct ingest *in, struct supply *supply, struct err *e)
 {
 	struct fetch_source from = {
 		.ref = &p->ref, .creds = p->has_creds ? &p->creds : NULL, .supply = supply};
-	bool below = true; /* on a layer that is to be unpacked none is there yet */
+	bool below = true; /* false after the first missing layer: those above are missing too */
 
 	for (size_t i = 0; i < p->n; i++) {
 		struct layer *l = &p->layers[i];
@@ -242,7 +242,7 @@ static int layer_unpack_as_it_comes(struct pull *p, struct ingest *in, struct la
 					 .arrival = &arrival,
 					 .progress = extracted,
 					 .progress_arg = &progress_ctx};
-	int64_t there = arrival.wait(arrival.arg, 0, e); /* from now on there is a file */
+	int64_t there = arrival.wait(arrival.arg, 0, e); /* wait for the file to exist */
 
 	if (there < 0)
 		return (int)there;
@@ -273,7 +273,7 @@ static int layers_unpack(struct pull *p, struct ingest *in, int64_t *ret_top, st
 	return 0;
 }
 
-/* The blobs of the offer beside the layers of its configuration. */
+/* Pairs the offer's blobs with the diff IDs from its configuration. */
 static void layers_set(struct pull *p, const struct image_offer *o, const struct strs *diff_ids)
 {
 	struct layer *layers = xcalloc(diff_ids->n + 1, sizeof *layers);
@@ -311,7 +311,7 @@ static void layers_end(struct pull *p)
 
 /* ---- One image ---- */
 
-/* The names that it gets: the tag, if it was asked for by one, and its digest, if known. */
+/* Builds the image's names: one with the tag, unless that is a digest, and one with `digest`. */
 static void names_of(const struct pull *p, const char *tag, const char *digest, struct strs *ret)
 {
 	struct image_ref ref = {.domain = p->ref.domain, .path = p->ref.path};
@@ -346,12 +346,12 @@ static void result_add(struct pull *p, const char *tag, const char *digest, cons
 						      .newer = newer};
 }
 
-/* An image of which all is known but its layers' bytes. */
+/* An image whose metadata is known and whose layers are still to be downloaded. */
 struct pending_image {
-	const char *tag;    /* or digest, as it was asked for */
-	const char *digest; /* that the registry has it under; NULL: not known */
+	const char *tag;    /* the requested tag or digest */
+	const char *digest; /* its digest in the registry, or NULL if unknown */
 	struct image_offer offer;
-	struct supply *supply; /* of its layers; NULL: the registry */
+	struct supply *supply; /* the source of its layers; NULL for the registry */
 };
 
 static int image_publish(struct pull *p, struct ingest *in, const struct pending_image *b,
@@ -401,7 +401,7 @@ static int image_ingest(struct pull *p, struct ingest *in, const struct pending_
 	return rc < 0 ? rc : image_publish(p, in, b, created_ns, top, e);
 }
 
-/* There is only this one, and who asked for another may still want to know. */
+/* A single-platform image is pulled even if another platform was requested. Warn about that. */
 static void platform_note(struct pull *p, const struct image_config *config)
 {
 	const struct image_platform is = {
@@ -441,7 +441,7 @@ static int image_pull(struct pull *p, const struct pending_image *b, struct err 
 
 /* ---- From the registry ---- */
 
-/* Takes the texts out of `m`. */
+/* Fetches the configuration and builds an offer, which takes over the texts in `m`. */
 static int manifest_offer(struct pull *p, struct manifest *m, struct image_offer *ret,
 			  struct err *e)
 {
@@ -483,7 +483,7 @@ static bool image_is_ours(struct pull *p, const char *name, char ret[DIGEST_TEXT
 
 	if (image_get(p->store, name, &image, NULL) < 0)
 		return false;
-	/* Under one digest there may be one image for each platform. */
+	/* An index digest covers several platforms, so check which one we have. */
 	ret_ours = image_platform_score(
 			   &p->platform,
 			   &(struct image_platform){.os = image.config.os,
@@ -494,7 +494,10 @@ static bool image_is_ours(struct pull *p, const char *name, char ret[DIGEST_TEXT
 	return ret_ours;
 }
 
-/* 1 when the store has just that image under that name, 2 when it was given the name now. */
+/*
+ * Checks whether the store already has the image. Returns 0 if not, 1 if it has it under this name,
+ * 2 if it only had to be tagged, or -errno.
+ */
 static int image_is_here(struct pull *p, const char *tag, struct err *e)
 {
 	char digest[DIGEST_TEXT_LEN + 1], id[DIGEST_TEXT_LEN + 1], named[DIGEST_TEXT_LEN + 1];
@@ -524,12 +527,12 @@ static int image_is_here(struct pull *p, const char *tag, struct err *e)
 	return rc;
 }
 
-/* ---- From other hosts ---- */
+/* ---- From other nodes ---- */
 
 /*
- * 0, -errno, SUPPLY_REGISTRY, or -EAGAIN when another offer may do better: a host has sent damaged
- * bytes, those that are left keep layers in another form, or a blob was shared with a pull that
- * ended.
+ * Pulls an offered image. Returns 0, -errno, SUPPLY_REGISTRY, or -EAGAIN if another offer may
+ * succeed. That is the case if a node sent corrupt data, if the remaining nodes store the layers in
+ * another form, or if a download was shared with a pull that has ended.
  */
 static int offer_pull(struct pull *p, const struct pending_image *b, struct err *e)
 {
@@ -544,7 +547,7 @@ static int offer_pull(struct pull *p, const struct pending_image *b, struct err 
 	return ++p->offers < LIMIT_SHARE_OFFERS ? -EAGAIN : SUPPLY_REGISTRY;
 }
 
-/* 0 when it is here, SUPPLY_REGISTRY, or -errno. */
+/* Returns 0 once the image is in the store, SUPPLY_REGISTRY to fall back, or -errno. */
 static int image_from_hosts(struct pull *p, const char *tag, struct err *e)
 {
 	struct pending_image b = {.tag = tag, .digest = p->ref.digest, .supply = p->supply};
@@ -560,9 +563,10 @@ static int image_from_hosts(struct pull *p, const char *tag, struct err *e)
 		} else if (rc == SUPPLY_RESOLVE) {
 			int known = manifest_digest(&p->repo, p->conn, tag, digest, &unlisted);
 
-			if (known == 0) /* it has the tag, and no host can prove to have the same */
+			/* the tag exists, but offers cannot be verified without a digest */
+			if (known == 0)
 				return SUPPLY_REGISTRY;
-			if (known == -EDQUOT || known == -EREMOTEIO) /* it may have the tag */
+			if (known == -EDQUOT || known == -EREMOTEIO) /* the tag may exist */
 				return err_set(e, known, "%s", unlisted.msg);
 			b.digest = known > 0 ? digest : NULL;
 			p->supply->resolved(p->supply, b.digest);
@@ -570,11 +574,11 @@ static int image_from_hosts(struct pull *p, const char *tag, struct err *e)
 	} while (rc == -EAGAIN || rc == SUPPLY_RESOLVE);
 	if (rc != SUPPLY_REGISTRY)
 		return rc;
-	*e = b.digest ? ERR_INIT : unlisted; /* it would say the same again */
+	*e = b.digest ? ERR_INIT : unlisted; /* the registry would repeat this error */
 	return e->code ? e->code : rc;
 }
 
-/* ---- The whole ---- */
+/* ---- Running the pull ---- */
 
 static int pull_error(struct pull *p, const char *tag, int rc, struct err *e)
 {
@@ -636,7 +640,7 @@ int pull_run(struct pull *p, struct err *e)
 		rc = pull_one(p, p->ref.digest ? p->ref.digest : p->ref.tag, e);
 	registry_conn_free(TAKE_PTR(p->conn));
 	(void)pthread_mutex_lock(&p->lock);
-	if (p->all_tags) /* it is one of `tags` */
+	if (p->all_tags) /* p->tag points into `tags` */
 		p->tag = p->results.n ? p->results.v[p->results.n - 1].tag : NULL;
 	(void)pthread_mutex_unlock(&p->lock);
 	strs_done(&tags);

@@ -1,7 +1,9 @@
 /*
- * Pulling an image from its registry into the store: which manifest it is, layers side by side,
- * each unpacked as it arrives, and the image once all of it is there. Blocks; made for a thread of
- * its own. Called by the agent.
+ * Pulling an image into the store.
+ *
+ * A pull resolves the manifest, downloads the layers in parallel, unpacks each as it arrives, and
+ * publishes the image once it is complete. pull_run() blocks, so the agent gives it a thread of its
+ * own.
  */
 #pragma once
 
@@ -11,32 +13,33 @@
 struct pull;
 
 struct pull_options {
-	const char *platform; /* "linux/arm64"; NULL: this machine's */
+	const char *platform; /* such as "linux/arm64"; NULL for the host's */
 	const struct registry_login *login;
 	bool all_tags;
-	bool shared; /* a task's image, for which the engine gives the pull a supply */
+	bool shared; /* a task's image, which may come from other nodes */
 };
 
-/* -EINVAL for what is no reference. All that is given is copied. */
+/* Creates a pull, copying `ref` and `options`. Returns -EINVAL for an invalid reference. */
 int pull_new(struct image_store *store, struct registry *registry, struct fetcher *fetcher,
 	     const char *ref, const struct pull_options *options, struct pull **ret, struct err *e);
 void pull_free(struct pull *p);
-/* Other hosts to be asked first, or NULL. It has to live until pull_run() returns. */
+/* Sets a source to try before the registry, or NULL. It must live until pull_run() returns. */
 void pull_supply(struct pull *p, struct supply *supply);
 
 /*
- * 0, or: -ENOENT no such image, or none for the platform; -EACCES; -EINVAL what is no image;
- * -EBADMSG damaged; -ENOSPC; -ECANCELED; or why the registry cannot be reached. Nothing is left of
- * an image that did not come whole.
+ * Runs the pull. An image that fails leaves nothing behind in the store.
+ *
+ * Errors: -ENOENT (no such image, or none for the platform), -EACCES, -EINVAL (not an image),
+ * -EBADMSG (corrupt data), -ENOSPC, -ECANCELED, or a connection error.
  */
 int pull_run(struct pull *p, struct err *e);
-/* From any thread: pull_run() returns soon. */
+/* Makes pull_run() return soon. Any thread may call this. */
 void pull_cancel(struct pull *p);
 
-/* From any thread, while it runs and after: how far it is. */
+/* The progress of one layer. */
 enum pull_phase {
 	PULL_PENDING,
-	PULL_WAITING, /* for its turn */
+	PULL_WAITING, /* for a free download thread */
 	PULL_DOWNLOADING,
 	PULL_RETRYING,
 	PULL_DOWNLOADED,
@@ -45,28 +48,30 @@ enum pull_phase {
 	PULL_EXISTS,
 };
 struct pull_layer {
-	char id[13]; /* the start of its blob's digest */
+	char id[13]; /* a prefix of the blob's digest */
 	enum pull_phase phase;
-	uint64_t done, total; /* bytes of the phase */
+	uint64_t done, total; /* bytes, within the current phase */
 };
 struct pull_view {
-	unsigned image; /* counts the images of a pull of all tags, from 1 */
-	bool known;     /* which layers it has; none for one that is here */
-	char *tag;      /* or digest; free() */
+	unsigned image; /* the number of the current image, from 1 (for `all_tags`) */
+	bool known;     /* `layers` is known; it is empty if the image is up to date */
+	char *tag;      /* tag or digest */
 	const char *repository;
 	struct pull_layer *layers;
 	size_t n;
 };
+/* Reports progress. Any thread may call this, during or after pull_run(). */
 void pull_poll(struct pull *p, struct pull_view *ret);
 void pull_view_done(struct pull_view *v);
 
-/* What has come, one for each tag; valid until pull_free(), once pull_run() has returned. */
+/* The result for one tag. */
 struct pull_result {
-	char *name;    /* familiar, with its tag or digest */
+	char *name;    /* in familiar form, with its tag or digest */
 	char *tag;     /* as in pull_view */
-	char *digest;  /* of the manifest or index that the registry has under that name */
-	char *id;      /* of the image */
-	bool newer;    /* than what was here */
-	char *warning; /* NULL; it is for another platform than was asked for */
+	char *digest;  /* of the manifest or index that the name resolved to */
+	char *id;      /* the image ID */
+	bool newer;    /* the name was new, or referred to another image before */
+	char *warning; /* set if the image is not for the requested platform */
 };
+/* Returns the results once pull_run() has returned. They are valid until pull_free(). */
 const struct pull_result *pull_results(const struct pull *p, size_t *ret_n);

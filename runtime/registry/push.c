@@ -1,6 +1,8 @@
 /*
- * See push.h. Each layer is taken by one of a few threads; the bound on uploads is that of the
- * registry's memory, for all pushes together.
+ * Pushing images. See push.h.
+ *
+ * Each push has a few threads that take one layer at a time. The limit on concurrent uploads is
+ * kept in struct registry and applies to all pushes together.
  */
 #include "runtime/registry/push.h"
 
@@ -24,8 +26,8 @@
 
 struct layer {
 	const struct outgoing_layer *layer;
-	const struct oci_descriptor *original; /* in the manifest; or NULL */
-	struct outgoing_blob blob;             /* what the registry has; no file */
+	const struct oci_descriptor *original; /* its entry in the stored manifest, or NULL */
+	struct outgoing_blob blob;             /* the form that the registry has; `fd` is unused */
 	struct push_layer shown;
 };
 
@@ -38,12 +40,12 @@ struct push {
 	struct cancel cancel;
 	struct outgoing *outgoing;
 	LIST_OF(struct push_result) results;
-	/* Of the image under way; who looks on holds the lock, and so do the threads. */
+	/* The image being pushed. The upload threads and push_poll() take the lock. */
 	pthread_mutex_t lock;
 	unsigned image;
 	struct layer *layers;
 	size_t n, next;
-	struct err err; /* of the first that failed */
+	struct err err; /* the first error of any upload thread */
 };
 
 int push_new(struct image_store *store, struct registry *registry, const char *ref,
@@ -117,7 +119,7 @@ void push_view_done(struct push_view *v)
 	*v = (struct push_view){0};
 }
 
-/* ---- One layer, on a thread ---- */
+/* ---- One layer, on an upload thread ---- */
 
 struct pusher {
 	struct push *push;
@@ -144,7 +146,7 @@ static void push_sent(void *arg, uint64_t n)
 	push_set_progress(w, PUSH_PUSHING, n, w->layer->blob.size);
 }
 
-/* Whether the registry takes it over from another of its repositories. */
+/* Tries a cross-repository mount. Returns 1 if the blob was mounted, 0 if not, or -errno. */
 static int push_mount(struct pusher *w, struct upload *u, struct err *e)
 {
 	struct strs names = {0};
@@ -158,7 +160,7 @@ static int push_mount(struct pusher *w, struct upload *u, struct err *e)
 		    strcmp(from.path, w->push->ref.path) == 0)
 			continue;
 		rc = upload_mount(u, from.path, NULL);
-		if (rc <= 0) { /* then it is sent, whatever stood against it */
+		if (rc <= 0) { /* on any failure, fall back to uploading */
 			rc = 0;
 			continue;
 		}
@@ -170,14 +172,15 @@ static int push_mount(struct pusher *w, struct upload *u, struct err *e)
 	return rc;
 }
 
-/* Whether the registry has the layer as this blob, or takes it over; else `u` is ready to send it.
+/*
+ * Returns 1 if the registry has this blob or has mounted it, 0 if it must be uploaded, or -errno.
  */
 static int push_offer(struct pusher *w, struct upload *u, const struct outgoing_blob *blob,
 		      struct err *e)
 {
 	int rc;
 
-	if (strcmp(w->layer->blob.digest, blob->digest) == 0) /* was offered before */
+	if (strcmp(w->layer->blob.digest, blob->digest) == 0) /* already tried */
 		return 0;
 	w->layer->blob = *blob;
 	w->layer->blob.fd = -1;
@@ -193,7 +196,10 @@ static int push_offer(struct pusher *w, struct upload *u, const struct outgoing_
 	return rc;
 }
 
-/* The forms that are known without making them; first the one that keeps the image's digest. */
+/*
+ * Tries the digests that are known without compressing the layer. The one from the original
+ * manifest comes first, because it preserves the image's digest.
+ */
 static int push_offer_known(struct pusher *w, struct upload *u, struct err *e)
 {
 	const struct oci_descriptor *original = w->layer->original;
@@ -347,7 +353,7 @@ static int push_config(struct repository *repo, struct registry_conn *conn,
 	return rc;
 }
 
-/* Whether the registry has just the blobs that the manifest names. */
+/* Returns whether the manifest lists exactly the blobs that the registry now has. */
 static bool manifest_holds(const struct push *p, const struct oci_document *d)
 {
 	if (!d->config || d->layers.n != p->n)
@@ -358,7 +364,7 @@ static bool manifest_holds(const struct push *p, const struct oci_document *d)
 	return true;
 }
 
-/* Docker's form, which the oldest registries take, unless a layer asks for OCI's. */
+/* Uses Docker's format, which even old registries accept, unless a zstd layer requires OCI's. */
 static void manifest_make(const struct push *p, const struct outgoing_image *image, struct buf *ret,
 			  const char **ret_type)
 {
@@ -484,7 +490,7 @@ static int push_image(struct push *p, const struct outgoing_image *image, struct
 		rc = push_tags(p, &repo, conn, image, &document, e);
 	registry_conn_free(conn);
 	repository_close(&repo);
-	(void)pthread_mutex_lock(&p->lock); /* what they lent goes */
+	(void)pthread_mutex_lock(&p->lock); /* `original` points into `document` */
 	for (size_t i = 0; i < p->n; i++)
 		p->layers[i].original = NULL;
 	(void)pthread_mutex_unlock(&p->lock);

@@ -1,7 +1,8 @@
 /*
- * Pushing images from the store to their registry: what it lacks of them, layers side by side, and
- * the manifest once all of it is there. An image that was pulled keeps its digest. Blocks; made for
- * a thread of its own. Called by the agent.
+ * Pushing images from the store to their registry.
+ *
+ * A push uploads the layers that the registry lacks, in parallel, and then the manifest. An image
+ * that was pulled keeps its digest. push_run() blocks, so the agent gives it a thread of its own.
  */
 #pragma once
 
@@ -11,49 +12,51 @@
 struct push;
 
 /*
- * `ref`: one tag, or all of the repository where it has none. -EINVAL for what is no such
- * reference. All that is given is copied; `login` may be NULL.
+ * Creates a push of one tag or, if `ref` has no tag, of all tags of the repository. Copies `ref`
+ * and `creds`; `creds` may be NULL. Returns -EINVAL for an invalid reference or one with a digest.
  */
 int push_new(struct image_store *store, struct registry *registry, const char *ref,
 	     const struct registry_login *creds, struct push **ret, struct err *e);
 void push_free(struct push *p);
 
 /*
- * 0, or: -ENOENT no such image here; -EACCES; or why the registry cannot be reached or refuses it.
- * What is there of an image that did not come whole the registry throws away itself.
+ * Runs the push. Errors: -ENOENT (no such local image), -EACCES, or a connection or registry error.
+ * It is left to the registry to clean up after a failed push.
  */
 int push_run(struct push *p, struct err *e);
-/* From any thread: push_run() returns soon. */
+/* Makes push_run() return soon. Any thread may call this. */
 void push_cancel(struct push *p);
 
-/* From any thread, while it runs and after: how far it is. */
+/* The progress of one layer. */
 enum push_phase {
 	PUSH_PREPARING,
-	PUSH_WAITING, /* for its turn */
+	PUSH_WAITING, /* for a free upload slot */
 	PUSH_PUSHING,
 	PUSH_EXISTS,
-	PUSH_MOUNTED, /* the registry has it from another repository */
+	PUSH_MOUNTED, /* mounted from another repository of the registry */
 	PUSH_DONE,
 };
 struct push_layer {
-	char id[13]; /* the start of its diff id */
+	char id[13]; /* a prefix of the diff ID */
 	enum push_phase phase;
 	uint64_t done, total;
-	char from[256]; /* of PUSH_MOUNTED */
+	char from[256]; /* the source repository, for PUSH_MOUNTED */
 };
 struct push_view {
-	unsigned image; /* counts the images, from 1 */
+	unsigned image; /* the number of the current image, from 1 */
 	struct push_layer *layers;
 	size_t n;
 };
+/* Reports progress. Any thread may call this, during or after push_run(). */
 void push_poll(struct push *p, struct push_view *ret);
 void push_view_done(struct push_view *v);
 
-/* What the registry has now; valid until push_free(), once push_run() has returned. */
+/* The result for one tag. */
 struct push_result {
-	char *name; /* familiar, with its tag */
+	char *name; /* in familiar form, with its tag */
 	char *tag;
 	char *digest;
-	uint64_t size; /* bytes of the manifest */
+	uint64_t size; /* of the manifest, in bytes */
 };
+/* Returns the results once push_run() has returned. They are valid until push_free(). */
 const struct push_result *push_results(const struct push *p, size_t *ret_n);

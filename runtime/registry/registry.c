@@ -1,5 +1,5 @@
 /*
- * See registry.h.
+ * The registry client's shared state, and credentials. See registry.h.
  */
 #include <string.h>
 
@@ -142,7 +142,7 @@ void registry_note_plain(struct registry *r, const char *domain)
 	(void)pthread_mutex_unlock(&r->lock);
 }
 
-/* "https://index.docker.io/v1/" is how clients call Docker Hub. */
+/* Extracts the domain. Clients refer to Docker Hub as "https://index.docker.io/v1/". */
 static char *domain_of_server(const char *server)
 {
 	const char *host = strstr(str_or_empty(server), "://");

@@ -1,7 +1,8 @@
 /*
- * Registries of images: what the daemon keeps of them between requests. Tokens live here, and so
- * does the knowledge of who speaks plain HTTP. Made for threads that may wait; several may use one
- * registry at once. Called by the agent, which gives it its settings.
+ * The registry client's shared state.
+ *
+ * One struct registry serves all registries. It holds the settings, caches tokens and remembers
+ * which registries use plain HTTP. The agent creates it, and several threads may use it at once.
  */
 #pragma once
 
@@ -12,31 +13,32 @@ struct registry;
 
 struct registry *registry_new(void);
 void registry_free(struct registry *r);
-/* From the next request on. */
+/* Copies the settings. Pulls and pushes that are running may still use the old ones. */
 void registry_set(struct registry *r, const struct registry_settings *settings);
-/* A copy, with all that was not set filled in. */
+/* Copies the settings, with defaults filled in, to `ret`. Free it with table_done(). */
 void registry_settings_get(struct registry *r, struct registry_settings *ret);
 
-/* How a user is known to a registry: what X-Registry-Auth and POST /auth have. */
+/* A user's credentials, as sent in X-Registry-Auth and to POST /auth. */
 struct registry_login {
 	char *username;
 	char *password;
 	char *server;
-	char *identity_token; /* for tokens, in place of a password */
-	char *registry_token; /* a token as it is */
+	char *identity_token; /* an OAuth2 refresh token, used instead of a password */
+	char *registry_token; /* a bearer token, sent unchanged */
 };
-extern const struct table registry_login_table; /* for reading JSON */
+extern const struct table registry_login_table; /* for parsing JSON */
 /*
- * Reads X-Registry-Auth: base64 of JSON, in either alphabet. -EINVAL for what is none; `ret` is
- * empty then, and for a header that is missing.
+ * Parses an X-Registry-Auth header: JSON in standard or URL-safe base64. Returns -EINVAL if it is
+ * malformed. `ret` is empty in that case, and if `header` is NULL.
  */
 int registry_login_read(const char *header, struct registry_login *ret, struct err *e);
-/* Overwrites what is secret. */
+/* Wipes the secrets and frees the members. */
 void registry_login_done(struct registry_login *creds);
 
 /*
- * Tries a login, as `docker login` does. `ret_identity` gets an identity token, if the registry
- * gives one. -EACCES when it is refused.
+ * Verifies credentials, as `docker login` does. `*ret_identity` is set to the identity token, which
+ * the caller frees, or to NULL if the registry issues none. Returns -EACCES if the registry rejects
+ * the credentials.
  */
 int registry_check_login(struct registry *r, const struct registry_login *creds,
 			 struct cancel *cancel, char **ret_identity, struct err *e);

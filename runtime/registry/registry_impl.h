@@ -1,5 +1,5 @@
 /*
- * What the files of runtime/registry know of the registries' memory.
+ * The definition of struct registry, which is private to runtime/registry.
  */
 #pragma once
 
@@ -8,19 +8,19 @@
 
 struct registry {
 	pthread_mutex_t lock;
-	struct registry_settings settings; /* under the lock */
-	struct strs plain;                 /* domains that speak HTTP; under the lock */
+	struct registry_settings settings; /* protected by the lock */
+	struct strs plain;                 /* domains that use plain HTTP; protected by the lock */
 	struct tokens *tokens;
-	pthread_cond_t upload_ended; /* or one that waits is cancelled */
-	unsigned uploads;            /* under way; under the lock */
+	pthread_cond_t upload_ended; /* also broadcast when a push is cancelled */
+	unsigned uploads;            /* in progress; protected by the lock */
 };
 
-/* Waits for a turn among all uploads. -ECANCELED. */
+/* Waits for an upload slot. Returns 0 or -ECANCELED. registry_upload_end() releases the slot. */
 int registry_upload_begin(struct registry *r, struct cancel *cancel, struct err *e);
 void registry_upload_end(struct registry *r);
-/* Whoever waits looks again whether it is cancelled. */
+/* Wakes the threads that wait for a slot, so that they check for cancellation. */
 void registry_upload_wake(struct registry *r);
 
-/* Whether a domain answered in plain HTTP, and only so. */
+/* Returns whether the domain is known to support only plain HTTP. */
 bool registry_is_plain(struct registry *r, const char *domain);
 void registry_note_plain(struct registry *r, const char *domain);

@@ -1,5 +1,5 @@
 /*
- * See ask.h.
+ * Authentication, redirects, retries and endpoint fallback. See request.h.
  */
 #include "runtime/registry/request.h"
 
@@ -14,7 +14,7 @@
 #include "runtime/registry/registry_impl.h"
 
 #define REDIRECTS 10
-#define WAIT_MAX_S 60 /* of what a registry may ask for between two tries */
+#define WAIT_MAX_S 60 /* the longest Retry-After that we honour */
 
 void repository_open(struct repository *repo, struct registry *r, const struct image_ref *ref,
 		     const struct registry_login *creds, bool push)
@@ -87,7 +87,7 @@ struct request {
 	struct err *e;
 };
 
-/* "host:port" of an address. */
+/* Copies the "host:port" part of a URL. */
 static void host_copy(const char *url, char *ret, size_t max)
 {
 	const char *host = strstr(url, "://");
@@ -103,10 +103,10 @@ static bool is_same_host(const char *a, const char *b)
 	host_copy(a, host_a, sizeof host_a);
 	host_copy(b, host_b, sizeof host_b);
 	return strcmp(host_a, host_b) == 0 &&
-	       strncmp(a, b, strcspn(a, ":")) == 0; /* nor from https to http */
+	       strncmp(a, b, strcspn(a, ":")) == 0; /* the schemes must match too */
 }
 
-/* The folder of the operator's certificates for the address, if there is one. */
+/* Returns the certs.d directory for the URL's host, or NULL if there is none. */
 static char *certs_of(const struct registry_settings *s, const char *url)
 {
 	char host[256];
@@ -129,7 +129,7 @@ static char *scope_of(const struct repository *repo)
 			 repo->from ? ":pull" : "");
 }
 
-/* By whom, for what and where a header is taken. */
+/* Builds the token cache key from the endpoint, the scope and a hash of the credentials. */
 static char *token_key(const struct request *a)
 {
 	const struct registry_login *creds = a->endpoint->mirror ? NULL : a->repo->creds;
@@ -146,7 +146,7 @@ static char *token_key(const struct request *a)
 	return xasprintf("%s %s %s", a->endpoint->base, str_or_empty(scope), digest);
 }
 
-/* A new header for what the registry asks; it is kept. */
+/* Answers the challenge with a new Authorization value and caches it. Returns NULL on error. */
 static char *token_renew(struct request *a, const struct challenge *c, const char *key)
 {
 	const struct registry_login *creds = a->endpoint->mirror ? NULL : a->repo->creds;
@@ -172,7 +172,7 @@ static char *token_given(struct request *a, const char *key)
 	return a->repo->ret_identity ? NULL : tokens_get(a->repo->registry->tokens, key);
 }
 
-/* With the login that the registry wants. An answer of any status. */
+/* Sends the request, and once more with a new token after a 401. Returns 0 for any status. */
 static int request_authenticated(struct request *a, struct response *ret)
 {
 	auto_free char *key = token_key(a);
@@ -205,10 +205,13 @@ static bool is_redirect(const struct response *a)
 	       a->location;
 }
 
-/* Along redirects. Only to the same host does the login go; to others nothing of it. */
+/* Follows redirects. Credentials are sent only to the registry's own host. */
 static int request_follow_redirects(struct request *a, struct response *ret)
 {
-	/* Uploads may go elsewhere from the start. Once it has led away, nobody gets the login. */
+	/*
+	 * An upload URL may be on another host from the start. After the first request to another
+	 * host, no later one carries credentials.
+	 */
 	bool same = is_same_host(a->endpoint->base, a->url);
 	int rc = same ? request_authenticated(a, ret)
 		      : registry_conn_exchange(a->conn, &a->x, ret, a->e);
@@ -238,7 +241,7 @@ static int request_follow_redirects(struct request *a, struct response *ret)
 	return rc;
 }
 
-/* ---- What a refusal means ---- */
+/* ---- Error responses ---- */
 
 struct refusal_error {
 	char *code;
@@ -258,12 +261,12 @@ static const struct field refusal_fields[] = {
 };
 static TABLE_DEFINE(refusal, refusal_fields);
 
-/* Its own words, if it has any. */
+/* Extracts the registry's error message, or makes one up from the status. */
 static void refusal_message(const struct response *a, char *ret, size_t max)
 {
 	struct refusal r = {0};
 
-	/* An answer to HEAD has none. */
+	/* A response to HEAD has no body. */
 	(void)snprintf(ret, max,
 		       a->status == 404   ? "manifest unknown"
 		       : a->status == 401 ? "authentication required"
@@ -297,7 +300,7 @@ static int refused(const struct response *a, struct err *e)
 	}
 }
 
-/* ---- Again, and elsewhere ---- */
+/* ---- Retries and fallback ---- */
 
 static int wait_before(struct cancel *cancel, struct backoff *b, int64_t asked_s, struct err *e)
 {
@@ -326,9 +329,9 @@ static int request_endpoint(struct request *a, struct response *ret)
 			rc = refused(ret, a->e);
 			response_done(ret);
 		} else if (a->x.take || a->x.sends || rc == -ETIMEDOUT) {
-			return rc; /* the caller knows how far it came */
+			return rc; /* the caller knows where to resume */
 		}
-		/* Of what was sent a part may have arrived: who sends it asks how much. */
+		/* Do not retry an upload here; the caller resumes from the registry's offset. */
 		if (!request_is_retryable(rc) || a->x.sends || n >= a->repo->settings.attempts)
 			return rc;
 		if (wait_before(registry_conn_cancel(a->conn), &b, wait_s, a->e) < 0)
@@ -363,7 +366,9 @@ static int request_at(struct repository *repo, struct registry_conn *conn,
 	return rc;
 }
 
-/* Whether another end may do better: any after a mirror; after HTTPS that is none, HTTP. */
+/*
+ * Whether to try the next endpoint: always after a mirror, and HTTP after HTTPS failed to connect.
+ */
 static bool should_try_next(const struct registry_endpoint *endpoint, int rc)
 {
 	if (rc == -ECANCELED)
@@ -383,14 +388,14 @@ int repository_request(struct repository *repo, struct registry_conn *conn, cons
 		bool plain = strncmp(endpoint->base, "http:", 5) == 0 && !endpoint->mirror;
 		struct err first = *why;
 
-		/* It was found out before that there is no HTTPS. */
+		/* Skip HTTPS if the registry is already known not to support it. */
 		if (!plain && !endpoint->mirror && i + 1 < n &&
 		    registry_is_plain(repo->registry, repo->domain))
 			continue;
 		rc = request_at(repo, conn, endpoint, what, x, ret, why);
 		if (rc == 0 && plain)
 			registry_note_plain(repo->registry, repo->domain);
-		/* Neither way: what HTTPS said is of more use, unless HTTP was answered. */
+		/* If HTTP could not connect either, the HTTPS error is more useful. */
 		if (rc < 0 && plain && first.code && (rc == -ECONNREFUSED || rc == -EPROTO))
 			*why = first, rc = first.code;
 		if (rc == 0 || i + 1 == n || !should_try_next(endpoint, rc))

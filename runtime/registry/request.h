@@ -1,6 +1,8 @@
 /*
- * Requests about one repository, as one user may make them: over mirrors, with tokens, along
- * redirects, and again where that may help. Used inside runtime/registry only.
+ * Requests to one repository on behalf of one user.
+ *
+ * This layer adds mirrors, authentication, redirects and retries to exchange.h. It is private to
+ * runtime/registry.
  */
 #pragma once
 
@@ -9,32 +11,35 @@
 
 struct repository {
 	struct registry *registry;
-	struct registry_settings settings; /* as they were when it was opened */
+	struct registry_settings settings; /* a copy from the time it was opened */
 	struct registry_endpoints endpoints;
 	char *domain;
-	char *path;                         /* NULL: the registry itself */
+	char *path;                         /* NULL for requests to the registry itself */
 	const struct registry_login *creds; /* or NULL */
 	bool push;
-	const char *from;    /* another one, of which a blob is to be had as well; or NULL */
-	char **ret_identity; /* for a login: gets the identity token, if there is one */
+	const char *from;    /* the source repository during a blob mount, or NULL */
+	char **ret_identity; /* for `docker login`: receives the identity token, if any */
 };
 
+/* Prepares requests to the repository of `ref`. `creds` is borrowed and may be NULL. */
 void repository_open(struct repository *repo, struct registry *r, const struct image_ref *ref,
 		     const struct registry_login *creds, bool push);
 void repository_close(struct repository *repo);
-/* A line to it, for one thread. */
+/* Creates a connection for one thread. Free it before closing the repository. */
 struct registry_conn *repository_conn(struct repository *repo, struct cancel *cancel);
 
 /*
- * Asks for `what` ("manifests/latest") below the repository, or for the address x->url when `what`
- * is NULL; x->url, authorization, certs and unverified are set here. 0 with an answer of a status
- * below 300, or the reason: -ENOENT, -EACCES, -EDQUOT (too many requests), -EREMOTEIO (the registry
- * has failed), or one of registry_conn_exchange(). An exchange that breaks off within the body is
- * not repeated when x->take has seen a part of it.
+ * Requests the path `what` (such as "manifests/latest") in the repository, or x->url if `what` is
+ * NULL. Ignores x->authorization, x->certs and x->unverified, and sets them itself.
+ *
+ * Returns 0 for a response with a status below 300; free it with response_done(). Errors: -ENOENT,
+ * -EACCES, -EDQUOT (rate limited), -EREMOTEIO (server error), or one from registry_conn_exchange().
+ * A broken transfer that uses x->take or x->sends is not retried, because only the caller knows
+ * where to resume.
  */
 int repository_request(struct repository *repo, struct registry_conn *conn, const char *what,
 		       const struct exchange *x, struct response *ret, struct err *e);
-/* Whether another try of a request may end better than this one. */
+/* Returns whether the error may be transient. */
 bool request_is_retryable(int code);
-/* Adds to an error what can be done about it, where its own words do not say so. Returns `code`. */
+/* Appends a remedy to an error message that lacks one. Returns `code`. */
 int request_advise(int code, struct err *e);

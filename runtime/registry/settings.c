@@ -1,5 +1,5 @@
 /*
- * See settings.h.
+ * Defaults, validation and endpoint selection for the registry settings. See settings.h.
  */
 #include "runtime/registry/settings.h"
 
@@ -63,7 +63,7 @@ static bool is_url(const char *text)
 	return *host && *host != '/' && !strpbrk(host, "@?# \t\r\n");
 }
 
-/* "host", "host:port" or a subnet; as dockerd does, "http://" before it is passed over. */
+/* Strips the scheme from an entry of insecure-registries, as dockerd does. */
 static const char *insecure_of(const char *text)
 {
 	const char *host = strstr(text, "://");
@@ -116,7 +116,7 @@ int registry_settings_check(const struct registry_settings *s, struct err *e)
 	return check_numbers(s, e);
 }
 
-/* The host of "host:port" or "[::1]:port". */
+/* Returns the host of "host:port" or "[::1]:port". */
 static char *host_of(const char *domain)
 {
 	const char *end;
@@ -128,7 +128,7 @@ static char *host_of(const char *domain)
 	return xstrndup(domain, strcspn(domain, ":"));
 }
 
-/* This machine's own, and those that the operator names. */
+/* A registry is insecure if it is on the loopback interface or listed in insecure-registries. */
 static bool is_insecure(const struct registry_settings *s, const char *domain)
 {
 	auto_free char *host = host_of(domain);

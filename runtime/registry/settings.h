@@ -1,7 +1,8 @@
 /*
- * What an operator says of registries: mirrors, those that may be spoken to without a certificate,
- * proxies, how much is moved at once. The names are those of dockerd's daemon.json. Pure but for
- * certificates, which are read from the disk when a registry is first asked.
+ * The operator's registry settings, and the endpoints that follow from them.
+ *
+ * The settings cover mirrors, insecure registries, proxies and concurrency limits. Their names are
+ * those of dockerd's daemon.json. Nothing here does I/O.
  */
 #pragma once
 
@@ -11,36 +12,35 @@
 struct registry_proxies {
 	char *http;
 	char *https;
-	char *none; /* names, domains, addresses and subnets that are reached directly */
+	char *none; /* hosts, domains, addresses and subnets that bypass the proxy */
 };
 
 struct registry_settings {
-	struct strs mirrors;  /* of Docker Hub, tried first: "https://mirror.example/" */
+	struct strs mirrors;  /* URLs of Docker Hub mirrors, which are tried first */
 	struct strs insecure; /* "host", "host:port" or subnets */
 	struct registry_proxies proxies;
-	int64_t downloads; /* layers fetched at once, of all images; 0: the default */
+	int64_t downloads; /* concurrent downloads across all pulls; 0 for the default */
 	int64_t uploads;
-	int64_t attempts; /* for each request */
-	char *certs;      /* folder of trusted certificates: HOST[:PORT]/ca.crt */
+	int64_t attempts; /* per request */
+	char *certs;      /* the directory that contains HOST[:PORT]/ca.crt */
 };
 extern const struct table registry_settings_table;
 
-/* Fills what is not set: dockerd's defaults, and the proxies of the environment. */
+/* Fills unset members with dockerd's defaults and the proxy variables of the environment. */
 void registry_settings_fill(struct registry_settings *s);
-/* -EINVAL with the reason for what is no address or number. */
+/* Validates the settings. Returns 0 or -EINVAL. */
 int registry_settings_check(const struct registry_settings *s, struct err *e);
 
-/* One way to a repository's registry. */
+/* One URL at which a registry can be reached. */
 struct registry_endpoint {
-	char *base; /* "https://host:port" or with the path of a mirror, without a slash at the end
-		     */
-	bool unverified; /* any certificate will do */
+	char *base;      /* "https://host:port", plus a mirror's path; no trailing slash */
+	bool unverified; /* skip TLS certificate verification */
 	bool mirror;
 };
 struct registry_endpoints {
 	LIST_OF(struct registry_endpoint) list;
 };
-/* The ways to the registry of `domain`, the best first. For a push mirrors do not count. */
+/* Lists the endpoints for `domain` in the order to try them. Pushes do not use mirrors. */
 void registry_endpoints_of(const struct registry_settings *s, const char *domain, bool push,
 			   struct registry_endpoints *ret);
 void registry_endpoints_done(struct registry_endpoints *endpoints);

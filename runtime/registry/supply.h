@@ -1,7 +1,8 @@
 /*
- * Other hosts as the source of one pull, asked before the registry. The agent implements it
- * (agent/share); pulls and the fetcher call it, from several threads at once. Whatever it brings is
- * checked like a registry's bytes.
+ * The interface through which a pull gets an image from other nodes.
+ *
+ * A supply is tried before the registry. agent/share implements it; pulls and the fetcher call it
+ * from several threads at once. Its data is verified like data from a registry.
  */
 #pragma once
 
@@ -10,31 +11,42 @@
 
 enum supply_outcome {
 	SUPPLY_GIVEN = 0,
-	SUPPLY_REGISTRY, /* ask there, from now on */
-	SUPPLY_RESOLVE,  /* find out there what the tag stands for, say so, and ask again */
+	SUPPLY_REGISTRY, /* use the registry from now on */
+	SUPPLY_RESOLVE,  /* resolve the tag at the registry, call resolved(), and call again */
 };
 
-/* Which bytes are wanted, and who takes them. An error of take() ends the call that asks. */
+/* A requested blob and the callback that receives it. An error from take() aborts the transfer. */
 struct supply_part {
 	const char *digest;
-	size_t layer; /* its place in the image */
+	size_t layer; /* the blob's index in the image */
 	int (*take)(void *arg, const void *p, size_t n);
 	void *arg;
 };
 
 struct supply {
-	/* Both wait for their turn, and return an outcome or -errno. The offer is proved. */
+	/*
+	 * These two block, and return an enum supply_outcome or -errno. offer() returns only offers
+	 * that it has verified.
+	 */
 	int (*offer)(struct supply *s, struct cancel *cancel, struct image_offer *ret,
 		     struct err *e);
 	int (*blob)(struct supply *s, const struct supply_part *part, struct cancel *cancel,
 		    struct err *e);
-	/* After SUPPLY_RESOLVE. NULL: the registry does not know the tag, or does not answer. */
+	/*
+	 * Answers SUPPLY_RESOLVE. `digest` is NULL if the registry lacks the tag or is unreachable.
+	 */
 	void (*resolved)(struct supply *s, const char *digest);
-	/* The layers of this image are on their way, and may be passed on. */
+	/* Reports that the layers are being downloaded, so that other nodes can be served too. */
 	void (*begun)(struct supply *s, const struct image_offer *o, bool at_registry);
-	/* That blob was damaged: who sent it is not asked again. False if no host did. */
+	/*
+	 * Reports a corrupt blob, so that its sender is not used again. Returns false if no node
+	 * sent it.
+	 */
 	bool (*blame)(struct supply *s, const char *digest, const struct err *why);
-	/* A blob that others have joined is fetched on after its pull has ended. Neither blocks. */
+	/*
+	 * Reference counting, because a download that other pulls have joined outlives the pull
+	 * that started it. Neither call blocks.
+	 */
 	void (*hold)(struct supply *s);
 	void (*release)(struct supply *s);
 };

@@ -1,5 +1,5 @@
 /*
- * See token.h.
+ * The token cache and the client of the token server. See token.h.
  */
 #include "runtime/registry/token.h"
 
@@ -11,8 +11,8 @@
 #include "base/limits/image.h"
 #include "base/text/base64.h"
 
-#define TOKEN_S 60      /* seconds that a token is good for when its maker does not say */
-#define TOKEN_EARLY_S 5 /* before its end a new one is fetched */
+#define TOKEN_S 60      /* lifetime of a token if the server states none */
+#define TOKEN_EARLY_S 5 /* renew a token this long before it expires */
 #define CLIENT "shoal"
 
 struct token_response {
@@ -29,7 +29,7 @@ static const struct field token_response_fields[] = {
 };
 static TABLE_DEFINE(token_response, token_response_fields);
 
-/* ---- Those that are known ---- */
+/* ---- The cache ---- */
 
 struct token {
 	char *key, *value;
@@ -55,7 +55,7 @@ struct tokens *tokens_new(void)
 	return t;
 }
 
-/* With the lock held: forgets `key` and those that have ended. */
+/* Drops `key` and all expired tokens. The caller holds the lock. */
 static void tokens_sweep(struct tokens *t, const char *key)
 {
 	uint64_t now = clock_mono_ms();
@@ -98,7 +98,7 @@ void tokens_put(struct tokens *t, const char *key, const char *value, int64_t se
 {
 	(void)pthread_mutex_lock(&t->lock);
 	tokens_sweep(t, key);
-	if (t->known.n >= LIMIT_TOKENS) /* anyone will do: it is fetched again */
+	if (t->known.n >= LIMIT_TOKENS) /* evict any token; it can be fetched again */
 		t->known.v[0].until_ms = 0, tokens_sweep(t, NULL);
 	*LIST_ADD(&t->known) = (struct token){
 		.key = xstrdup(key),
@@ -114,7 +114,7 @@ void tokens_drop(struct tokens *t, const char *key)
 	(void)pthread_mutex_unlock(&t->lock);
 }
 
-/* ---- A new one ---- */
+/* ---- Fetching a token ---- */
 
 static char *basic_of(const struct registry_login *creds)
 {
@@ -161,7 +161,7 @@ static int token_read(const struct response *a, const char *realm, char **ret, i
 	return *ret ? 0 : err_set(e, -EPROTO, "the token server %.200s gives no token", realm);
 }
 
-/* Whether a password may go there: not in the clear, unless the registry itself is spoken to so. */
+/* Refuses to send credentials over plain HTTP, unless the registry itself is insecure. */
 static int realm_check(const char *realm, bool unverified, const struct registry_login *creds,
 		       struct err *e)
 {
@@ -176,7 +176,7 @@ static int realm_check(const char *realm, bool unverified, const struct registry
 	return 0;
 }
 
-/* In an address there is one parameter for each. */
+/* A GET request has one query parameter for each scope. */
 static void scopes_add(struct buf *b, const char *scope)
 {
 	auto_free char *copy = xstrdup(str_or_empty(scope));

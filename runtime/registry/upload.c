@@ -1,6 +1,8 @@
 /*
- * See upload.h. The distribution specification's chunked upload, as few pieces as the registry
- * takes: some take one alone.
+ * The chunked upload of the distribution specification. See upload.h.
+ *
+ * A blob is sent in one chunk, because some registries accept no more. It is split only if the
+ * registry rejects it as too large.
  */
 #include "runtime/registry/upload.h"
 
@@ -10,8 +12,8 @@
 #include "base/id.h"
 #include "base/stream/backoff.h"
 
-#define PIECE (32u << 20)  /* bytes, for registries that refuse more at once */
-#define FINISH_STALL_S 300 /* while the registry reads through what it got */
+#define PIECE (32u << 20)  /* chunk size after a rejection */
+#define FINISH_STALL_S 300 /* the registry may take this long to verify the blob */
 
 int upload_has(struct repository *repo, struct registry_conn *conn, const char *digest,
 	       struct err *e)
@@ -32,7 +34,7 @@ void upload_done(struct upload *u)
 	u->url = NULL;
 }
 
-/* Each answer says where to go on. */
+/* Each response gives the URL for the next request. */
 static void upload_follow(struct upload *u, struct response *a)
 {
 	if (a->location) {
@@ -54,7 +56,7 @@ int upload_mount(struct upload *u, const char *from, struct err *e)
 	if (rc < 0)
 		return rc;
 	rc = a.status == 201;
-	if (!rc) /* it waits for the blob itself instead */
+	if (!rc) /* the registry has started an upload session instead */
 		upload_follow(u, &a);
 	response_done(&a);
 	return rc;
@@ -74,7 +76,7 @@ static int upload_begin(struct upload *u, struct err *e)
 	return u->url ? 0 : err_set(e, -EPROTO, "the registry does not say where to send blobs");
 }
 
-/* How much has arrived: "0-1023". */
+/* Parses the Range header, such as "0-1023", into the number of bytes received. */
 static bool upload_range(const struct response *a, uint64_t *ret)
 {
 	const char *dash = a->range ? strrchr(a->range, '-') : NULL;
@@ -84,7 +86,7 @@ static bool upload_range(const struct response *a, uint64_t *ret)
 	return dash != NULL;
 }
 
-/* After a fault. What the registry does not know any more begins anew. */
+/* Queries the offset after an error. If the registry has lost the session, the upload restarts. */
 static void upload_resume(struct upload *u)
 {
 	const struct exchange x = {.url = u->url};
@@ -133,7 +135,7 @@ static int upload_piece(struct upload *u, struct err *e)
 	x.size = (int64_t)n;
 	(void)snprintf(range, sizeof range, "%llu-%llu", (unsigned long long)u->at,
 		       (unsigned long long)(u->at + n - 1));
-	if (n < u->size) /* some registries do not know the header */
+	if (n < u->size) /* some registries do not support Content-Range */
 		x.range = range;
 	rc = repository_request(u->repo, u->conn, NULL, &x, &a, e);
 	if (rc < 0)

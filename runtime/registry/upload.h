@@ -1,12 +1,15 @@
 /*
- * Bringing one blob to a repository: found there already, taken over from another repository of the
- * same registry, or sent, and on from where it stopped when a line breaks. Blocks. Used by pushes.
+ * Uploading one blob to a repository.
+ *
+ * A push first checks whether the blob exists, then tries to mount it from another repository of
+ * the same registry, and only then uploads it. An upload resumes after a broken connection. All
+ * calls block.
  */
 #pragma once
 
 #include "runtime/registry/request.h"
 
-/* 1 when the repository has the blob, else 0. */
+/* Returns 1 if the repository has the blob, 0 if not, or -errno. */
 int upload_has(struct repository *repo, struct registry_conn *conn, const char *digest,
 	       struct err *e);
 
@@ -16,15 +19,16 @@ struct upload {
 	const char *digest;
 	uint64_t size;
 	int fd;
-	void (*sent)(void *arg, uint64_t n); /* how much of it the registry has; or NULL */
+	void (*sent)(void *arg, uint64_t n); /* reports the bytes sent so far, or NULL */
 	void *arg;
-	/* Its own: */
-	char *url; /* where it goes on; NULL: it is to begin */
+	/* Private state; zero it initially. */
+	char *url; /* the URL of the upload session; NULL if none has been started */
 	uint64_t at;
-	uint64_t piece; /* the most that is sent at once; 0: all */
+	uint64_t piece; /* maximum bytes per request; 0 for no limit */
 };
 
-/* 1 when the registry has taken it over from the repository `from`, else 0. */
+/* Tries to mount the blob from the repository `from`. Returns 1 if mounted, 0 if not, or -errno. */
 int upload_mount(struct upload *u, const char *from, struct err *e);
+/* Uploads `size` bytes from `fd`, retrying after transient errors. */
 int upload_run(struct upload *u, struct err *e);
 void upload_done(struct upload *u);
