@@ -59,5 +59,5 @@ int cancel_wait(struct cancel *c, uint64_t ms, struct err *e)
 		rc = pthread_cond_timedwait(&c->changed, &c->lock, &until);
 	signaled = c->signaled;
 	(void)pthread_mutex_unlock(&c->lock);
-	return signaled ? err_set(e, -ECANCELED, "it was cancelled") : 0;
+	return signaled ? err_set(e, -ECANCELED, "the operation was cancelled") : 0;
 }

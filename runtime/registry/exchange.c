@@ -156,7 +156,7 @@ static size_t on_read(char *p, size_t size, size_t n, void *arg)
 	ssize_t got = pread(r->x->file, p, MIN_OF(size * n, left), (off_t)(r->x->at + r->n_sent));
 
 	if (got < 0 || (got == 0 && left > 0)) {
-		r->rc = err_sys(r->e, "cannot read what is to be sent");
+		r->rc = err_sys(r->e, "cannot read the blob to upload");
 		return CURL_READFUNC_ABORT;
 	}
 	r->n_sent += (uint64_t)got;
@@ -379,29 +379,30 @@ static int failed(struct running *r, CURLcode rc)
 	int code = code_of(rc);
 
 	if (r->rc == -EMSGSIZE)
-		return err_set(r->e, r->rc, "the answer of %s is larger than %u bytes", host,
+		return err_set(r->e, r->rc, "the response from %s is larger than %u bytes", host,
 			       LIMIT_IMAGE_CONFIG);
 	if (r->rc < 0)
 		return r->rc; /* the callback has set the message */
 	switch (code) {
 	case -ECANCELED:
-		return err_set(r->e, code, "it was cancelled");
+		return err_set(r->e, code, "the operation was cancelled");
 	case -EHOSTUNREACH:
-		return err_set(r->e, code, "the registry %s is not found: check its name and DNS",
-			       host);
-	case -EKEYREJECTED:
 		return err_set(
 			r->e, code,
-			"the certificate of %s is not trusted (%s): put its authority's into "
-			"%s/%s/ca.crt",
-			host, why, r->conn->settings->certs, host);
+			"cannot resolve registry %s: check its name and the DNS configuration",
+			host);
+	case -EKEYREJECTED:
+		return err_set(r->e, code,
+			       "the certificate of %s is not trusted (%s): put its CA certificate "
+			       "in %s/%s/ca.crt",
+			       host, why, r->conn->settings->certs, host);
 	case -EPROTO:
 		return err_set(r->e, code,
-			       "the registry %s: %s (one that speaks plain HTTP must be named in "
+			       "registry %s: %s (a registry that uses plain HTTP must be listed in "
 			       "insecure-registries)",
 			       host, why);
 	default:
-		return err_set(r->e, code, "the registry %s: %s", host, why);
+		return err_set(r->e, code, "registry %s: %s", host, why);
 	}
 }
 

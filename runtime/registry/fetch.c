@@ -143,7 +143,8 @@ static int blob_response_begin(struct blob_fetch *b)
 {
 	b->response.begun = true;
 	if (b->response.from > b->have)
-		return err_set(&b->err, -EPROTO, "the registry sends another part than asked for");
+		return err_set(&b->err, -EPROTO,
+			       "the registry sent a different byte range than was requested");
 	b->skip = b->have - b->response.from;
 	return 0;
 }
@@ -155,16 +156,17 @@ static int blob_keep(void *arg, const void *p, size_t n)
 	int rc;
 
 	if (n > b->size - b->have)
-		return err_set(&b->err, -EBADMSG, "%s is larger than the %llu bytes announced",
-			       b->digest, (unsigned long long)b->size);
+		return err_set(&b->err, -EBADMSG,
+			       "blob %s is larger than its declared size of %llu bytes", b->digest,
+			       (unsigned long long)b->size);
 	rc = file_room(b->fd, n);
 	if (rc < 0)
-		return err_code(&b->err, rc, "cannot keep what is fetched");
+		return err_code(&b->err, rc, "cannot write the downloaded blob");
 	for (size_t done = 0; done < n;) {
 		ssize_t written = pwrite(b->fd, at + done, n - done, (off_t)(b->have + done));
 
 		if (written < 0 && errno != EINTR)
-			return err_sys(&b->err, "cannot keep what is fetched");
+			return err_sys(&b->err, "cannot write the downloaded blob");
 		done += written > 0 ? (size_t)written : 0;
 	}
 	/* Start writeback now, so that the sync before the image is published is short. */
@@ -217,10 +219,11 @@ static int blob_request(struct blob_fetch *b, struct repository *repo, struct re
 	response_done(&b->response);
 	if (b->have < b->size && whole) /* the response was complete, so a retry cannot help */
 		return err_set(&b->err, -EBADMSG,
-			       "the registry has %llu of the %llu bytes announced of %s",
+			       "the registry has only %llu of the declared %llu bytes of blob %s",
 			       (unsigned long long)b->have, (unsigned long long)b->size, b->digest);
 	if (b->have < b->size)
-		return err_set(&b->err, -ECONNRESET, "the line broke after %llu of %llu bytes",
+		return err_set(&b->err, -ECONNRESET,
+			       "the connection was lost after %llu of %llu bytes",
 			       (unsigned long long)b->have, (unsigned long long)b->size);
 	return 0;
 }
@@ -279,7 +282,7 @@ static void blob_run(struct blob_fetch *b)
 	b->hash = digest_new();
 	b->fd = openat(ingest_dir(b->fetcher->scratch), b->file,
 		       O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-	rc = b->fd < 0 ? err_sys(&b->err, "cannot make a file for what is fetched")
+	rc = b->fd < 0 ? err_sys(&b->err, "cannot create a file for the download")
 		       : blob_fetch_all(b);
 	blob_set_state(b, rc < 0 ? FETCH_FAILED : FETCH_DONE);
 }
@@ -332,7 +335,7 @@ static int fetcher_add_thread(struct fetcher *f, struct err *e)
 		return 0;
 	rc = pthread_create(&thread, NULL, fetcher_run, f);
 	if (rc != 0)
-		return f->threads ? 0 : err_code(e, -rc, "cannot begin a thread for a download");
+		return f->threads ? 0 : err_code(e, -rc, "cannot start a download thread");
 	(void)pthread_detach(thread);
 	f->threads++;
 	return 0;
@@ -396,7 +399,7 @@ int fetch_begin(struct fetcher *f, const struct fetch_source *from, const char *
 
 	*ret = NULL;
 	if (!digest_valid(str_or_empty(digest)))
-		return err_set(e, -EINVAL, "the digest %.100s is not supported: only sha256 is",
+		return err_set(e, -EINVAL, "unsupported digest %.100s: only sha256 is supported",
 			       str_or_empty(digest));
 	(void)pthread_mutex_lock(&f->lock);
 	rc = fetch_join(f, from, digest, size, &b, e);
@@ -466,7 +469,7 @@ static int64_t arrival_wait(void *arg, uint64_t at, struct err *e)
 	       !cancel_is_signaled(x->cancel))
 		(void)pthread_cond_wait(&b->fetcher->changed, &b->fetcher->lock);
 	if (cancel_is_signaled(x->cancel))
-		ret = err_set(e, -ECANCELED, "it was cancelled");
+		ret = err_set(e, -ECANCELED, "the operation was cancelled");
 	else if (b->state == FETCH_FAILED)
 		ret = err_set(e, b->err.code, "%s", err_text(&b->err));
 	else

@@ -45,14 +45,13 @@ static int document_check(const struct response *a, const struct oci_document *d
 			  struct err *e)
 {
 	if (d->schema_version == 1)
-		return err_set(
-			e, -EINVAL,
-			"%s is an image of schema 1, which registries have given up: push it "
-			"again with a current client",
-			tag);
+		return err_set(e, -EINVAL,
+			       "%s uses the obsolete manifest schema 1: push the image again with "
+			       "a current client",
+			       tag);
 	if (d->schema_version != 2)
-		return err_set(e, -EINVAL, "%s: the registry sends no manifest, but %.100s", tag,
-			       str_or_empty(a->type));
+		return err_set(e, -EINVAL, "%s: expected a manifest, but the registry sent %.100s",
+			       tag, str_or_empty(a->type));
 	if (d->manifests.n > LIMIT_ARCHIVE_IMAGES || d->layers.n > LIMIT_IMAGE_LAYERS)
 		return err_set(e, -EMSGSIZE, "%s has more than %d images or %d layers", tag,
 			       LIMIT_ARCHIVE_IMAGES, LIMIT_IMAGE_LAYERS);
@@ -72,12 +71,12 @@ static int document_get(struct repository *repo, struct registry_conn *conn, con
 		return rc;
 	digest_of(buf_text(&a.text), a.text.len, ret->digest);
 	if (digest_valid(tag) && strcmp(tag, ret->digest) != 0)
-		rc = err_set(e, -EBADMSG, "the registry sends %s for the manifest %s", ret->digest,
-			     tag);
+		rc = err_set(e, -EBADMSG, "digest mismatch: the registry sent %s for manifest %s",
+			     ret->digest, tag);
 	if (rc == 0 &&
 	    json_read(&oci_document_table, buf_text(&a.text), a.text.len, &ret->document, NULL) < 0)
-		rc = err_set(e, -EINVAL, "%s: the registry sends no manifest, but %.100s", tag,
-			     str_or_empty(a.type));
+		rc = err_set(e, -EINVAL, "%s: expected a manifest, but the registry sent %.100s",
+			     tag, str_or_empty(a.type));
 	if (rc == 0)
 		rc = document_check(&a, &ret->document, tag, e);
 	if (rc == 0 && !ret->document.media_type) /* optional in OCI; use Content-Type */
@@ -111,7 +110,8 @@ static int image_check(const struct oci_document *d, const char *tag, struct err
 	const char *foreign = oci_foreign_type(d);
 
 	if (foreign)
-		return err_set(e, -EINVAL, "%s is no image, but %.200s", tag, foreign);
+		return err_set(e, -EINVAL, "%s is not an image: its media type is %.200s", tag,
+			       foreign);
 	if (!d->config)
 		return err_set(e, -EINVAL, "the manifest of %s has no configuration", tag);
 	return 0;
@@ -147,7 +147,8 @@ int manifest_get(struct repository *repo, struct registry_conn *conn, const char
 			break;
 		}
 		if (!digest_valid(str_or_empty(d->digest))) {
-			rc = err_set(e, -EINVAL, "the index of %s names no sha256 digest", tag);
+			rc = err_set(e, -EINVAL,
+				     "the index of %s has an entry without a sha256 digest", tag);
 			break;
 		}
 		rc = document_get(repo, conn, d->digest, &next, e);
@@ -172,7 +173,7 @@ int manifest_blob(struct repository *repo, struct registry_conn *conn,
 	int rc;
 
 	if (!digest_valid(str_or_empty(d->digest)))
-		return err_set(e, -EINVAL, "the digest %.100s is not supported: only sha256 is",
+		return err_set(e, -EINVAL, "unsupported digest %.100s: only sha256 is supported",
 			       str_or_empty(d->digest));
 	rc = repository_request(repo, conn, what, &(struct exchange){0}, &a, e);
 	if (rc < 0)
@@ -182,8 +183,8 @@ int manifest_blob(struct repository *repo, struct registry_conn *conn,
 	a.text = (struct buf){0};
 	response_done(&a);
 	if (strcmp(digest, d->digest) != 0)
-		return err_set(e, -EBADMSG, "the registry sends %s for the blob %s", digest,
-			       d->digest);
+		return err_set(e, -EBADMSG, "digest mismatch: the registry sent %s for blob %s",
+			       digest, d->digest);
 	return 0;
 }
 
@@ -232,7 +233,7 @@ int manifest_tags(struct repository *repo, struct registry_conn *conn, struct st
 	if (ret->n > LIMIT_REPOSITORY_TAGS)
 		return err_set(
 			e, -EMSGSIZE,
-			"the repository has more than %d tags: pull those that you need by name",
+			"the repository has more than %d tags: pull the tags that you need by name",
 			LIMIT_REPOSITORY_TAGS);
 	return 0;
 }

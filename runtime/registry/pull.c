@@ -451,7 +451,8 @@ static int manifest_offer(struct pull *p, struct manifest *m, struct image_offer
 	if (rc < 0)
 		return rc;
 	if (strlen(buf_text(&text)) != text.len)
-		return err_set(e, -EINVAL, "the configuration of %s is no text", m->digest);
+		return err_set(e, -EINVAL, "the image configuration of %s contains a NUL byte",
+			       m->digest);
 	ret->config = buf_take(&text);
 	ret->manifest = buf_take(&m->text);
 	ret->index = TAKE_PTR(m->index);

@@ -312,7 +312,7 @@ static int push_layers(struct push *p, struct err *e)
 		n++;
 	}
 	if (n == 0 && p->n > 0)
-		return err_set(e, -EAGAIN, "cannot begin a thread for an upload");
+		return err_set(e, -EAGAIN, "cannot start an upload thread");
 	for (size_t i = 0; i < n; i++)
 		(void)pthread_join(workers[i].thread, NULL);
 	if (p->err.code)
@@ -340,7 +340,7 @@ static int push_config(struct repository *repo, struct registry_conn *conn,
 			 : NULL;
 	response_done(&a);
 	if (!url)
-		return err_set(e, -EPROTO, "the registry does not say where to send blobs");
+		return err_set(e, -EPROTO, "the registry did not return an upload URL");
 	rc = repository_request(repo, conn, NULL,
 				&(struct exchange){.method = "PUT",
 						   .url = url,
@@ -506,7 +506,7 @@ static int push_error(struct push *p, int rc, struct err *e)
 	if (rc == -EACCES)
 		return err_set(e, rc,
 			       "push access denied for %s: log in with 'docker login', and check "
-			       "that you may write there: %.250s",
+			       "that you have write access: %.250s",
 			       name, err_text(&why));
 	return request_advise(rc, e);
 }

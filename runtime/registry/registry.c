@@ -100,7 +100,7 @@ int registry_upload_begin(struct registry *r, struct cancel *cancel, struct err 
 	while (r->uploads >= (uint64_t)r->settings.uploads && !cancel_is_signaled(cancel))
 		(void)pthread_cond_wait(&r->upload_ended, &r->lock);
 	if (cancel_is_signaled(cancel))
-		rc = err_set(e, -ECANCELED, "it was cancelled");
+		rc = err_set(e, -ECANCELED, "the operation was cancelled");
 	else
 		r->uploads++;
 	(void)pthread_mutex_unlock(&r->lock);

@@ -59,14 +59,14 @@ int request_advise(int code, struct err *e)
 		int code;
 		const char *advice;
 	} all[] = {
-		{EBADMSG,
-		 "the image is damaged there, or was on its way: try again, or push it anew"},
-		{EREMOTEIO, "that is a fault of the registry: try again later"},
-		{EDQUOT, "log in to be allowed more, use a mirror, or try again later"},
+		{EBADMSG, "the image is corrupt in the registry or was corrupted in transit: try "
+			  "again, or push it again"},
+		{EREMOTEIO, "this is an error in the registry: try again later"},
+		{EDQUOT, "log in to raise the rate limit, use a mirror, or try again later"},
 		{ETIMEDOUT, "check the network and proxies, and try again"},
 		{ECONNRESET, "check the network and proxies, and try again"},
-		{ECONNREFUSED, "check its name and port, and that it runs"},
-		{ELOOP, "its address or its storage is set up wrongly"},
+		{ECONNREFUSED, "check the registry's name and port, and that it is running"},
+		{ELOOP, "the registry's URL or storage backend is misconfigured"},
 	};
 	struct err why = *e;
 
@@ -223,7 +223,7 @@ static int request_follow_redirects(struct request *a, struct response *ret)
 		response_done(ret);
 		if (strncmp(a->url, "https:", 6) == 0 && strncmp(next, "https:", 6) != 0 &&
 		    !a->endpoint->unverified) {
-			rc = err_set(a->e, -EPROTO, "the registry leads from HTTPS to %.200s",
+			rc = err_set(a->e, -EPROTO, "refusing a redirect from HTTPS to %.200s",
 				     next);
 			free(next);
 			return rc;
@@ -233,8 +233,7 @@ static int request_follow_redirects(struct request *a, struct response *ret)
 		free(a->certs);
 		a->x.certs = a->certs = certs_of(&a->repo->settings, next);
 		if (i >= REDIRECTS)
-			return err_set(a->e, -ELOOP, "the registry leads on more than %d times",
-				       REDIRECTS);
+			return err_set(a->e, -ELOOP, "too many redirects (limit %d)", REDIRECTS);
 		rc = same ? request_authenticated(a, ret)
 			  : registry_conn_exchange(a->conn, &a->x, ret, a->e);
 	}
@@ -271,7 +270,7 @@ static void refusal_message(const struct response *a, char *ret, size_t max)
 		       a->status == 404   ? "manifest unknown"
 		       : a->status == 401 ? "authentication required"
 		       : a->status == 403 ? "requested access to the resource is denied"
-					  : "the registry answers %d",
+					  : "the registry returned HTTP status %d",
 		       a->status);
 	if (json_read(&refusal_table, buf_text(&a->text), a->text.len, &r, NULL) < 0)
 		return;

@@ -146,10 +146,10 @@ static int token_read(const struct response *a, const char *realm, char **ret, i
 		return err_set(e, -EACCES,
 			       "unauthorized: incorrect username or password, or no access");
 	if (a->status >= 300)
-		return err_set(e, -EREMOTEIO, "the token server %.200s answers %d", realm,
+		return err_set(e, -EREMOTEIO, "token server %.200s returned HTTP status %d", realm,
 			       a->status);
 	if (json_read(&token_response_table, buf_text(&a->text), a->text.len, &t, e) < 0)
-		return err_set(e, -EPROTO, "the token server %.200s answers no JSON", realm);
+		return err_set(e, -EPROTO, "token server %.200s returned invalid JSON", realm);
 	token = str_is_set(t.token) ? t.token : t.access_token;
 	if (str_is_set(token)) {
 		*ret = xasprintf("Bearer %s", token);
@@ -158,7 +158,7 @@ static int token_read(const struct response *a, const char *realm, char **ret, i
 			*ret_identity = xstrdup(t.refresh_token);
 	}
 	table_done(&token_response_table, &t);
-	return *ret ? 0 : err_set(e, -EPROTO, "the token server %.200s gives no token", realm);
+	return *ret ? 0 : err_set(e, -EPROTO, "token server %.200s returned no token", realm);
 }
 
 /* Refuses to send credentials over plain HTTP, unless the registry itself is insecure. */
@@ -168,11 +168,14 @@ static int realm_check(const char *realm, bool unverified, const struct registry
 	if (strncmp(realm, "https://", 8) == 0)
 		return 0;
 	if (strncmp(realm, "http://", 7) != 0)
-		return err_set(e, -EPROTO, "the registry names a token server %.200s", realm);
-	if (creds && !unverified)
-		return err_set(e, -EACCES,
-			       "the registry wants the password sent to %.200s, in the clear",
+		return err_set(e, -EPROTO,
+			       "the registry's token server %.200s is not an HTTP or HTTPS URL",
 			       realm);
+	if (creds && !unverified)
+		return err_set(
+			e, -EACCES,
+			"refusing to send credentials to token server %.200s over plain HTTP",
+			realm);
 	return 0;
 }
 
@@ -238,7 +241,7 @@ int token_fetch(struct registry_conn *conn, const struct challenge *c,
 	rc = registry_conn_exchange(conn, &x, &a, e);
 	token_free(basic);
 	if (rc < 0)
-		return err_wrap(e, "asking for a token");
+		return err_wrap(e, "cannot get a token");
 	rc = token_read(&a, c->realm, ret, ret_seconds, ret_identity, e);
 	a.text.secret = true;
 	response_done(&a);

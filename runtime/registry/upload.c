@@ -73,7 +73,7 @@ static int upload_begin(struct upload *u, struct err *e)
 	upload_follow(u, &a);
 	response_done(&a);
 	u->at = 0;
-	return u->url ? 0 : err_set(e, -EPROTO, "the registry does not say where to send blobs");
+	return u->url ? 0 : err_set(e, -EPROTO, "the registry did not return an upload URL");
 }
 
 /* Parses the Range header, such as "0-1023", into the number of bytes received. */
