@@ -1,5 +1,5 @@
 /*
- * See archive.h.
+ * Reading and indexing the members of an image archive. See archive.h.
  */
 #include "runtime/image/archive/archive.h"
 
@@ -24,8 +24,8 @@
 #include "runtime/image/format/digest.h"
 
 #define ARCHIVE_BLOCK (256u << 10)
-#define ARCHIVE_LINKS 8          /* links to links that are followed */
-#define ARCHIVE_REST (16u << 20) /* bytes after the archive's end that are taken and dropped */
+#define ARCHIVE_LINKS 8          /* maximum length of a chain of links */
+#define ARCHIVE_REST (16u << 20) /* maximum trailing bytes to read and discard */
 #define BLOBS "blobs/sha256/"
 
 struct reading {
@@ -37,9 +37,9 @@ struct reading {
 	struct digest *digest;
 	struct image_archive *ret;
 	struct err *e;
-	size_t room; /* members that there is memory for */
-	bool stays;  /* members need not be copied: */
-	off_t begin; /* the archive begins there in its file */
+	size_t room; /* allocated capacity of the member list */
+	bool stays;  /* members stay in the archive and are not copied */
+	off_t begin; /* the archive's offset in its file; -1 if not seekable */
 };
 
 static la_ssize_t reading_block(struct archive *a, void *arg, const void **ret)
@@ -56,7 +56,7 @@ static la_ssize_t reading_block(struct archive *a, void *arg, const void **ret)
 	return n;
 }
 
-/* What is not passed over here libarchive reads, and so finds an archive that ends too early. */
+/* Never seeks past the end. libarchive then reads instead, and detects the truncation. */
 static la_int64_t reading_skip(struct archive *a, void *arg, la_int64_t n)
 {
 	const struct reading *r = arg;
@@ -78,8 +78,8 @@ static int reading_failed(struct reading *r)
 }
 
 /*
- * A name inside the archive in its plain form: `name` taken from the folder of `base` (NULL: from
- * the top). Only text: such names never become paths.
+ * Normalises `name`, relative to the directory of the member `base` or, if that is NULL, to the
+ * top. The result is only a lookup key and is never used as a path.
  */
 static char *member_name(const char *base, const char *name)
 {
@@ -113,7 +113,7 @@ static int member_sparse(const struct archive_member *m, struct err *e)
 	return err_set(e, -EINVAL, "the archive's member %.200s is sparse", m->name);
 }
 
-/* One that stays in the archive is hashed later, beside the others. */
+/* Records the position of a member that stays in the archive. members_hash() hashes it later. */
 static int member_note(struct reading *r, struct archive_entry *entry, struct archive_member *m)
 {
 	*m->file = '\0';
@@ -121,14 +121,14 @@ static int member_note(struct reading *r, struct archive_entry *entry, struct ar
 	m->size = (uint64_t)archive_entry_size(entry);
 	if (archive_read_data_skip(r->a) != ARCHIVE_OK)
 		return reading_failed(r);
-	/* Its size is not to be believed unless it has taken that much of the archive. */
+	/* Trust the stated size only if the member really occupies that many bytes. */
 	if (archive_entry_sparse_count(entry) > 0 ||
 	    m->size > (uint64_t)(r->begin + archive_filter_bytes(r->a, 0)) - m->start)
 		return member_sparse(m, r->e);
 	return 0;
 }
 
-/* Its content goes into the digest and into a file. */
+/* Copies a member to a file and hashes it. */
 static int member_store(struct reading *r, struct archive_member *m)
 {
 	auto_close int fd = openat(r->dir, m->file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -142,7 +142,7 @@ static int member_store(struct reading *r, struct archive_member *m)
 	while ((rc = archive_read_data_block(r->a, &p, &n, &at)) == ARCHIVE_OK) {
 		if (n == 0)
 			continue;
-		/* A sparse member would be another one on the disk than in the digest. */
+		/* For a sparse member, the file on disk would not match the digest. */
 		if ((uint64_t)at != m->size)
 			return member_sparse(m, r->e);
 		rc = file_write_bulk(fd, p, n);
@@ -156,7 +156,7 @@ static int member_store(struct reading *r, struct archive_member *m)
 	return rc == ARCHIVE_EOF ? 0 : reading_failed(r);
 }
 
-/* A member that is named after its digest must have it. */
+/* Verifies a member that is named after its digest. */
 static int member_verify(const struct archive_member *m, struct err *e)
 {
 	size_t n = strlen(BLOBS);
@@ -168,7 +168,7 @@ static int member_verify(const struct archive_member *m, struct err *e)
 		       m->name, m->digest);
 }
 
-/* The members that stay in the archive; each of a few threads takes the next one. */
+/* The work queue of the threads that hash members in place. */
 struct hashing {
 	struct image_archive *archive;
 	atomic_size_t next;
@@ -228,7 +228,7 @@ static int members_hash(struct image_archive *a, struct err *e)
 	return rc;
 }
 
-/* Zeroed. The memory doubles: there may be as many as the bound says. */
+/* Appends a zeroed member. The capacity doubles, because the list can be very long. */
 static struct archive_member *member_add(struct reading *r)
 {
 	struct archive_member *m;
@@ -275,7 +275,7 @@ static int reading_member(struct reading *r, struct archive_entry *entry)
 	return 0;
 }
 
-/* By name; of several with one name the last comes first, as it is the one that counts. */
+/* Sorts by name. Among duplicates the last member sorts first, because it overrides the others. */
 static int member_order(const void *a, const void *b)
 {
 	const struct archive_member *ma = a, *mb = b;
@@ -304,7 +304,7 @@ static int reading_run(struct reading *r)
 		if (rc < 0)
 			return rc;
 	}
-	/* Whoever sends the archive would see a broken pipe if its padding were left unread. */
+	/* Drain the padding, or the sender would get a broken pipe. */
 	while (rest < ARCHIVE_REST && (n = reading_block(r->a, r, &ignored)) > 0)
 		rest += (size_t)n;
 	if (r->ret->members.n > 0)
@@ -323,7 +323,7 @@ int image_archive_read(int fd, int dirfd, struct image_archive *ret, struct err 
 	int rc;
 
 	*ret = (struct image_archive){.dir = dirfd, .fd = fd};
-	r.begin = lseek(fd, 0, SEEK_CUR); /* not of a pipe */
+	r.begin = lseek(fd, 0, SEEK_CUR); /* fails for a pipe */
 	if (utf8)
 		before = uselocale(utf8);
 	r.a = archive_read_new();
@@ -356,7 +356,7 @@ static const struct archive_member *member_find(const struct image_archive *a, c
 {
 	size_t lo = 0, hi = a->members.n;
 
-	while (lo < hi) { /* the first of its name */
+	while (lo < hi) { /* find the first member with this name */
 		size_t mid = (lo + hi) / 2;
 
 		if (strcmp(a->members.v[mid].name, name) < 0)
@@ -387,7 +387,7 @@ const struct archive_member *image_archive_blob(const struct image_archive *a, c
 		return NULL;
 	name = xasprintf(BLOBS "%s", digest + strlen("sha256:"));
 	m = image_archive_find(a, name);
-	/* Through a link it could be another one. */
+	/* A link could point at a blob with another digest. */
 	return m && strcmp(m->digest, digest) == 0 ? m : NULL;
 }
 

@@ -1,8 +1,10 @@
 /*
- * An image archive, read as a stream: its members come in any order and may be gigabytes. Each is
- * hashed, and found by name afterwards. Of a plain tar in a file they stay where they
- * are; else each is put into a file of its own under a number (never under a name of the
- * archive's). What the members mean is in manifest.h. Used inside runtime/image only.
+ * Reading an image archive as a stream.
+ *
+ * Members come in any order and may be gigabytes long, so all are hashed first and looked up by
+ * name afterwards. If the archive is an uncompressed, seekable file, the members stay in it.
+ * Otherwise each is copied to a numbered file; names from the archive are never used as paths.
+ * manifest.h interprets the members.
  */
 #pragma once
 
@@ -13,34 +15,36 @@
 #include "runtime/image/format/reference.h"
 
 struct archive_member {
-	char *name; /* without leading "./" or "/" */
-	char *link; /* the member that this one stands for; NULL for a file */
+	char *name; /* without a leading "./" or "/" */
+	char *link; /* the target's name for a link; NULL for a file */
 	uint64_t size;
 	char digest[DIGEST_TEXT_LEN + 1];
-	char file[12]; /* its name in the directory; "" when it stays in the archive, from */
+	char file[12]; /* its file in `dir`, or "" if it stays in the archive at offset `start` */
 	uint64_t start;
-	size_t number; /* in the archive's order */
+	size_t number; /* its position in the archive, from 1 */
 };
 
 struct image_archive {
-	int dir;                                /* borrowed: where the members are, */
-	int fd;                                 /* or the archive itself */
+	int dir; /* the directory with the copied members; borrowed */
+	int fd;  /* the archive; borrowed */
 	LIST_OF(struct archive_member) members; /* sorted by name */
 };
 
 /*
- * Reads the tar (plain, gzip, zstd, bzip2 or xz) from `fd`, which must live as long as `ret`, to
- * its end and puts its files into the empty directory `dirfd`. A member called blobs/sha256/<hex>
- * must be what it says. -EBADMSG for a damaged archive or such a member, -EINVAL for what is no
- * archive, -EMSGSIZE past a bound, -ENOSPC. The caller removes the directory, also after an error.
+ * Reads a tar (uncompressed, gzip, zstd, bzip2 or xz) from `fd` to its end, copying members into
+ * the empty directory `dirfd` if necessary. `fd` must outlive `ret`. A member named
+ * blobs/sha256/<hex> must have that digest. The caller removes the directory, even after an error.
+ *
+ * Errors: -EBADMSG (corrupt archive, or digest mismatch), -EINVAL (unusable member), -EMSGSIZE (a
+ * limit was exceeded), -ENOSPC.
  */
 int image_archive_read(int fd, int dirfd, struct image_archive *ret, struct err *e);
 void image_archive_done(struct image_archive *a);
 
-/* Finds a file by its name, through links inside the archive. NULL when there is none. */
+/* Finds a file by name, following links within the archive. Returns NULL if there is none. */
 const struct archive_member *image_archive_find(const struct image_archive *a, const char *name);
-/* Finds the blob of an OCI layout by its digest. NULL when there is none. */
+/* Finds a blob of an OCI layout by digest. Returns NULL if there is none. */
 const struct archive_member *image_archive_blob(const struct image_archive *a, const char *digest);
-/* Adds a member's bytes to `ret`; -EMSGSIZE past its bound. */
+/* Appends a member's content to `ret`. Returns -EMSGSIZE if it exceeds the buffer's limit. */
 int image_archive_text(const struct image_archive *a, const struct archive_member *m,
 		       struct buf *ret, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * Images of a docker-archive; see manifest.h. OCI layouts are in oci.c.
+ * Finding the images in a docker-archive. See manifest.h; oci.c handles OCI layouts.
  */
 #include <string.h>
 
@@ -123,7 +123,7 @@ static void archive_image_done(struct archive_image *image)
 	strs_done(&image->names);
 }
 
-/* Drops the images of other platforms; it is an error when none is left. */
+/* Drops the images of other platforms, and fails if none is left. */
 static int images_choose(struct archive_images *all, const char *platform, struct err *e)
 {
 	struct err why = ERR_INIT;

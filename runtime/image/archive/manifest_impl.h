@@ -1,16 +1,16 @@
 /*
- * What manifest.c and oci.c share.
+ * Helpers shared by manifest.c and oci.c.
  */
 #pragma once
 
 #include "runtime/image/archive/manifest.h"
 
-/* The image of `ret` with the configuration of these bytes, which it takes over; new or not. */
+/* Finds or adds the image with this configuration. A new image takes over the buffer's data. */
 int archive_image_add(struct archive_images *ret, struct buf *config,
 		      struct archive_image **ret_image, struct err *e);
-/* Adds a name, checked and in its whole form; without a tag it is "latest". */
+/* Validates a name and adds its full form to the image. The default tag is "latest". */
 int archive_image_name(struct archive_image *image, const char *name, struct err *e);
 
-/* Images of an OCI layout; see archive_images_find(). */
+/* Finds the images of an OCI layout. See archive_images_find(). */
 int oci_layout_find(const struct image_archive *a, const char *platform, struct archive_images *ret,
 		    struct err *e);

@@ -1,6 +1,8 @@
 /*
- * Images of an OCI layout: index.json, indexes below it, manifests; see manifest.h. Signatures,
- * charts and whatever else registries keep lie beside images in it, and are left aside.
+ * Finding the images in an OCI layout. See manifest.h.
+ *
+ * The search goes from index.json through nested indexes to manifests. Signatures, charts and other
+ * artifacts are skipped.
  */
 #include <string.h>
 
@@ -8,16 +10,16 @@
 #include "runtime/image/archive/manifest_impl.h"
 #include "runtime/image/format/oci_document.h"
 
-#define INDEX_DEPTH 4 /* indexes in indexes */
+#define INDEX_DEPTH 4 /* maximum nesting of indexes */
 
-/* What following a descriptor may find beside errors: something else than an image. */
+/* The result for a descriptor that refers to something other than an image. */
 #define OCI_ASIDE 1
 
 struct oci_reading {
 	const struct image_archive *a;
 	struct image_platform wants;
 	struct archive_images *ret;
-	struct buf aside; /* the types of what was left aside, for the reader of an error */
+	struct buf aside; /* the media types that were skipped, for an error message */
 	struct err *e;
 };
 
@@ -64,7 +66,7 @@ static int leave_aside(struct oci_reading *r, const char *type)
 	return OCI_ASIDE;
 }
 
-/* The name that an index gives an image, NULL when it gives none that has a repository in it. */
+/* Returns the image name from the annotations, or NULL if there is none or only a bare tag. */
 static const char *oci_name(const struct oci_descriptor *d)
 {
 	const char *name = strmap_get(&d->annotations, OCI_NAME_WHOLE);
@@ -120,7 +122,7 @@ static int oci_image(struct oci_reading *r, const struct archive_member *m, stru
 static int oci_choose(struct oci_reading *r, const struct oci_document *index, const char *name,
 		      int depth);
 
-/* Follows a descriptor to the image that it stands for. OCI_ASIDE when it stands for none. */
+/* Adds the image that a descriptor refers to. Returns OCI_ASIDE if it is not an image. */
 static int oci_follow(struct oci_reading *r, const struct oci_descriptor *d, const char *name,
 		      int depth)
 {
@@ -146,7 +148,7 @@ static int oci_follow(struct oci_reading *r, const struct oci_descriptor *d, con
 	return rc;
 }
 
-/* Nothing of the index fits: because its images are for others, or because it has none. */
+/* Handles an index without a match: -ENOENT if it has other platforms, otherwise OCI_ASIDE. */
 static int oci_none(struct oci_reading *r, const struct oci_document *index, const bool *tried)
 {
 	auto_free char *wants = image_platform_text(&r->wants);
@@ -188,8 +190,8 @@ static bool same_name(const struct oci_descriptor *a, const struct oci_descripto
 }
 
 /*
- * The top of a layout lists images under their names, and may list one image once for each
- * platform: of those that share a name and say their platform one is taken.
+ * Processes index.json, which may list an image once for each platform. Of the entries that have
+ * the same name and state a platform, only the best match is loaded.
  */
 static int oci_top(struct oci_reading *r, const struct oci_document *top)
 {

@@ -1,5 +1,5 @@
 /*
- * See changes.h. Source: the Dockerfile reference.
+ * The instructions that change an image configuration, as the Dockerfile reference defines them.
  */
 #include "runtime/image/dockerfile/dockerfile_config.h"
 
@@ -21,11 +21,11 @@ static const char *const protocols[] = {"tcp", "udp", "sctp"};
 
 struct changing {
 	struct image_run *run;
-	struct words_vars vars; /* of its environment */
-	char *exposed;          /* see ports_exposed(); NULL at first */
-	bool dir_clean;         /* the working directory is one of the changes' */
-	bool cmd_set;           /* by one of the changes */
-	bool only_check;        /* what no later change depends on is not kept */
+	struct words_vars vars; /* an index of run->env */
+	char *exposed;          /* see ports_exposed(); created on first use */
+	bool dir_clean;         /* run->working_dir is already normalised */
+	bool cmd_set;           /* one of the changes was CMD */
+	bool only_check;        /* keep only the results that later changes depend on */
 	struct err *e;
 };
 
@@ -44,7 +44,7 @@ static void strs_replace(struct strs *to, struct strs *from)
 	*from = (struct strs){0};
 }
 
-/* True for ["a", "b"]; anything else is words for a shell. */
+/* Parses the exec form, ["a", "b"]. Returns false for anything else, which is the shell form. */
 static bool exec_form(const char *text, struct strs *ret)
 {
 	struct exec_form form = {0};
@@ -78,7 +78,7 @@ static int change_cmd(struct changing *c, const char *text)
 	return 0;
 }
 
-/* The arguments were meant for the program before it. */
+/* Also clears an inherited CMD, whose arguments were meant for the old entrypoint. */
 static int change_entrypoint(struct changing *c, const char *text)
 {
 	struct strs words = {0};
@@ -90,7 +90,7 @@ static int change_entrypoint(struct changing *c, const char *text)
 	return 0;
 }
 
-/* "a=b c='d e'", or the older "a b c" for one of them, as "NAME=value". */
+/* Parses "a=b c='d e'", or the legacy form "a b c" for one pair, into "NAME=value" strings. */
 static int pairs_read(struct changing *c, const char *what, const char *text, struct strs *ret)
 {
 	size_t n = strcspn(text, BLANKS "=");
@@ -154,7 +154,7 @@ struct ports {
 	size_t first, last, protocol;
 };
 
-/* "80", "8000-8010/udp" */
+/* Parses a port or a range, such as "80" or "8000-8010/udp". */
 static bool ports_read(const char *text, struct ports *ret)
 {
 	char *end;
@@ -174,7 +174,7 @@ static bool ports_read(const char *text, struct ports *ret)
 	return ret->protocol < ARRAY_LEN(protocols);
 }
 
-/* For each port of each protocol, whether it is exposed. */
+/* Returns a table with one flag for each protocol and port, set if the port is exposed. */
 static char *ports_exposed(struct changing *c)
 {
 	struct ports p;
@@ -221,7 +221,7 @@ static int change_expose(struct changing *c, const char *text)
 	return rc;
 }
 
-/* ---- The others ---- */
+/* ---- Other instructions ---- */
 
 static int change_volume(struct changing *c, const char *text)
 {
@@ -250,7 +250,7 @@ static int change_user(struct changing *c, const char *text)
 	return 0;
 }
 
-/* Goes on from a path without a '/' at its end. */
+/* Appends `path` to `clean`, which has no trailing slash, and resolves "." and "..". */
 static void path_add(struct buf *clean, const char *path)
 {
 	size_t n;
@@ -268,7 +268,7 @@ static void path_add(struct buf *clean, const char *path)
 	}
 }
 
-/* One that does not begin with '/' goes on from the one before. */
+/* A relative path is resolved against the previous working directory. */
 static int change_workdir(struct changing *c, const char *text)
 {
 	auto_free char *path = NULL;
@@ -317,7 +317,7 @@ static int change_onbuild(struct changing *c, const char *text)
 	return 0;
 }
 
-/* Takes "--interval=30s" and the like off `*text`. */
+/* Parses leading options such as "--interval=30s", and advances `*text` past them. */
 static int health_options(struct changing *c, struct image_health *h, const char **text)
 {
 	const struct {
@@ -416,7 +416,7 @@ static int change_apply(struct changing *c, const char *line)
 	for (size_t i = 0; i < ARRAY_LEN(known); i++) {
 		if (strlen(known[i].name) != n || strncasecmp(known[i].name, line, n) != 0)
 			continue;
-		/* An empty command is one as well: it takes away what was there. */
+		/* CMD and ENTRYPOINT may be empty, which clears them. */
 		if (!*text && i > 1)
 			return err_set(c->e, -EINVAL, "%s requires at least one argument",
 				       known[i].name);
@@ -428,7 +428,7 @@ static int change_apply(struct changing *c, const char *line)
 		       (int)MIN_OF(n, (size_t)40), line);
 }
 
-/* Joins lines that end with a backslash, and leaves comments and blanks out. */
+/* Joins continuation lines, and skips comments and blank lines. */
 static int changes_apply_text(struct changing *c, const char *text)
 {
 	auto_buf line = BUF_INIT(LIMIT_IMAGE_CONFIG);

@@ -1,16 +1,17 @@
 /*
- * Changes to how an image is run, in the words of a Dockerfile, as import and commit take them:
- * CMD, ENTRYPOINT, ENV, EXPOSE, HEALTHCHECK, LABEL, ONBUILD, STOPSIGNAL, USER, VOLUME and WORKDIR.
- * Pure: knows no store.
+ * Applying Dockerfile instructions to an image configuration.
+ *
+ * This implements the --change option of import and commit. The supported instructions are CMD,
+ * ENTRYPOINT, ENV, EXPOSE, HEALTHCHECK, LABEL, ONBUILD, STOPSIGNAL, USER, VOLUME and WORKDIR.
  */
 #pragma once
 
 #include "runtime/image/format/config.h"
 
 /*
- * Applies them in their order; a text may have several lines. -EINVAL with what is wrong, -EMSGSIZE
- * when they become longer than a configuration may be.
+ * Applies the changes in order; each may have several lines. Returns 0, -EINVAL, or -EMSGSIZE if
+ * they expand beyond the size limit of a configuration. `run` may be partly changed on failure.
  */
 int image_changes_apply(const struct strs *changes, struct image_run *run, struct err *e);
-/* The same for changes to an image that is not known yet. So quick that a loop may ask. */
+/* Validates the changes without an image. This is fast enough to call on the event loop. */
 int image_changes_check(const struct strs *changes, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See words.h. The rules are those of the Dockerfile reference, "Environment replacement".
+ * The Dockerfile lexer. It follows "Environment replacement" in the Dockerfile reference.
  */
 #include "runtime/image/dockerfile/words.h"
 
@@ -12,7 +12,7 @@
 #define BLANKS " \t"
 
 struct words_var {
-	size_t at; /* in the list */
+	size_t at; /* its index in the list */
 	UT_hash_handle hh;
 	char name[];
 };
@@ -110,7 +110,7 @@ static size_t name_length(const char *text)
 	return n;
 }
 
-/* "{name}" or "{name:-word}"; the word is taken as it is. */
+/* Expands "{name}", "{name:-word}" or "{name:+word}". The word itself is not expanded. */
 static int braces(struct reading *r)
 {
 	const char *name = r->at + 1, *end = strchr(name, '}'), *value;
@@ -168,7 +168,7 @@ static int quoted(struct reading *r)
 	return rc;
 }
 
-/* Up to one of `ends`, or the end of the text. */
+/* Reads up to an unquoted character from `ends`, or to the end of the text. */
 static int word(struct reading *r, const char *ends)
 {
 	int rc = 0;

@@ -1,29 +1,30 @@
 /*
- * Words as Dockerfiles have them: quotes, escapes, and variables. Pure text. Used by the reader of
- * changes to an image.
+ * The Dockerfile lexer: word splitting, quotes, escapes and variable expansion.
  */
 #pragma once
 
 #include "base/err.h"
 #include "base/table/table.h"
 
-/* The variables of a list of "NAME=value", found at once by their names. */
+/* A hash index over a list of "NAME=value" strings. */
 struct words_vars {
 	struct strs *list;
 	struct words_var *by_name;
-	size_t left; /* bytes that all words together may still have: a variable may double itself
-		      */
+	/* the remaining budget of output bytes, because expansion can grow exponentially */
+	size_t left;
 };
+/* Indexes `list`, which is borrowed. */
 void words_vars_init(struct words_vars *v, struct strs *list);
-/* The list stays. */
+/* Frees the index, but not the list. */
 void words_vars_done(struct words_vars *v);
-/* Takes a "NAME=value" into the list, in the place of the one before. */
+/* Adds "NAME=value" to the list, replacing any earlier value. */
 void words_vars_set(struct words_vars *v, const char *text);
 
 /*
- * Adds the words of `text`, without quotes and with the variables put in: $a, ${a}, ${a:-else},
- * ${a:+then}. -EINVAL for an open quote or another form, -EMSGSIZE when nothing is `left`.
+ * Splits `text` into words and adds them to `ret`. Removes quotes and expands $a, ${a},
+ * ${a:-default} and ${a:+alternative}. Returns -EINVAL for an unclosed quote or an unsupported
+ * expansion, or -EMSGSIZE if the budget is used up.
  */
 int words_split(const char *text, struct words_vars *vars, struct strs *ret, struct err *e);
-/* The same for all of `text` as one word; free it. */
+/* Like words_split(), but treats `text` as one word. The caller frees `*ret`. */
 int words_whole(const char *text, struct words_vars *vars, char **ret, struct err *e);

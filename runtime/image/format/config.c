@@ -1,5 +1,5 @@
 /*
- * The tables of an image's configuration; see config.h.
+ * Parsing and validating image configurations. See config.h.
  */
 #include "runtime/image/format/config.h"
 

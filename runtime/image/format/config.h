@@ -1,7 +1,8 @@
 /*
- * The image configuration of the OCI image specification 1.1 (config.md) with Docker's additions,
- * as plain structs. Used by the image store and by the agent, which lays a container's own settings
- * over it.
+ * The image configuration.
+ *
+ * These structs follow config.md of the OCI image specification 1.1, with Docker's extensions. The
+ * image store parses them, and the agent merges a container's own settings over them.
  */
 #pragma once
 
@@ -61,15 +62,15 @@ struct image_config {
 	LIST_OF(struct image_history) history;
 };
 
-/* Fills in for which machines it is: "os/arch[/variant]", NULL: this one's. 0 or -EINVAL. */
+/* Sets the platform from "os/arch[/variant]", or to the host's if NULL. Returns 0 or -EINVAL. */
 int image_config_platform(struct image_config *c, const char *platform, struct err *e);
 
 extern const struct table image_config_table;
 extern const struct table image_run_table;
 
 /*
- * Reads and checks a configuration: it must have a root file system of layers, at most
- * LIMIT_IMAGE_LAYERS, with sha256 diff ids. -EINVAL with the reason; `ret` is zeroed then. Free
- * with table_done(&image_config_table, ret).
+ * Parses and validates a configuration. Its rootfs must be of type "layers" and have at most
+ * LIMIT_IMAGE_LAYERS sha256 diff IDs. Returns 0, -EINVAL or -EMSGSIZE. On success, free `ret` with
+ * table_done(&image_config_table, ret).
  */
 int image_config_read(const char *text, size_t n, struct image_config *ret, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See digest.h. OpenSSL's EVP interface picks the machine's SHA instructions.
+ * SHA-256 through OpenSSL's EVP interface, which uses the CPU's SHA instructions. See digest.h.
  */
 #include "runtime/image/format/digest.h"
 
@@ -13,7 +13,7 @@ struct digest {
 	EVP_MD_CTX *ctx;
 };
 
-/* Can only fail without memory, which nothing here survives. */
+/* This can only fail if memory runs out, which is fatal anyway. */
 static void digest_start(struct digest *d)
 {
 	if (EVP_DigestInit_ex(d->ctx, EVP_sha256(), NULL) != 1)

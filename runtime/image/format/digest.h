@@ -1,6 +1,7 @@
 /*
- * SHA-256 over a stream, as the text that image formats use ("sha256:<64 hex digits>"). Used inside
- * runtime/image only.
+ * Streaming SHA-256 digests.
+ *
+ * The result is in the text form that image formats use: "sha256:" and 64 hex digits.
  */
 #pragma once
 
@@ -11,14 +12,14 @@
 
 struct digest;
 
-/* Never NULL. Free with digest_free(); NULL is allowed there. */
+/* Never returns NULL. digest_free() accepts NULL. */
 struct digest *digest_new(void);
 void digest_free(struct digest *d);
 void digest_add(struct digest *d, const void *p, size_t n);
-/* The digest of all that was added; the next digest_add() starts anew. */
+/* Writes the digest of all data added so far, and resets `d` for reuse. */
 void digest_end(struct digest *d, char ret[DIGEST_TEXT_LEN + 1]);
 
-/* The digest of one piece of memory. */
+/* Computes the digest of one buffer. */
 void digest_of(const void *p, size_t n, char ret[DIGEST_TEXT_LEN + 1]);
 
 void digest_free_at(struct digest **d);

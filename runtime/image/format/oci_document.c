@@ -1,5 +1,5 @@
 /*
- * See oci_document.h.
+ * Manifests and indexes. See oci_document.h.
  */
 #include "runtime/image/format/oci_document.h"
 
@@ -26,7 +26,7 @@ static const struct field document_fields[] = {
 };
 TABLE_DEFINE(oci_document, document_fields);
 
-/* True for no type at all: it is for those who say one that it means something. */
+/* A missing type matches, because only a stated type can rule a document out. */
 static bool type_is_one_of(const char *type, const char *const *all)
 {
 	if (!type || !*type)
@@ -61,7 +61,7 @@ static bool type_is_config(const char *type)
 	return type_is_one_of(type, all);
 }
 
-/* Attestations say by their platform or an annotation what they are, others by their type. */
+/* Attestations are recognised by their platform or an annotation, other artifacts by their type. */
 bool oci_is_image(const struct oci_descriptor *d)
 {
 	return type_is_document(d->media_type) && type_is_config(d->artifact_type) &&
@@ -75,7 +75,7 @@ const char *oci_foreign_type(const struct oci_document *manifest)
 		return manifest->media_type;
 	if (manifest->config && !type_is_config(manifest->config->media_type))
 		return manifest->config->media_type;
-	/* Some signatures have an image's configuration. Layers of all kinds are named tars. */
+	/* Some signatures have an image configuration. All real layer types contain "tar". */
 	LIST_EACH (layer, &manifest->layers)
 		if (layer->media_type && *layer->media_type && !strstr(layer->media_type, "tar"))
 			return layer->media_type;

@@ -1,6 +1,9 @@
 /*
- * Manifests and indexes of the OCI image specification 1.1 and of Docker's distribution, schema 2,
- * as archives and registries have them, and what in them is an image. Pure.
+ * Manifests and indexes.
+ *
+ * A document is a manifest or an index, in the format of the OCI image specification 1.1 or of
+ * Docker's schema 2. Archives and registries use the same documents, and both may also hold
+ * artifacts that are not images.
  */
 #pragma once
 
@@ -10,8 +13,12 @@
 #define OCI_MANIFEST_TYPE "application/vnd.oci.image.manifest.v1+json"
 #define OCI_INDEX_TYPE "application/vnd.oci.image.index.v1+json"
 #define OCI_CONFIG_TYPE "application/vnd.oci.image.config.v1+json"
-#define OCI_LAYER_TYPE "application/vnd.oci.image.layer.v1.tar" /* "+gzip", "+zstd" */
-/* Annotations with the name of an image: all of it, and its tag (or again all). */
+/* may be followed by "+gzip" or "+zstd" */
+#define OCI_LAYER_TYPE "application/vnd.oci.image.layer.v1.tar"
+/*
+ * Annotations that name an image. The first has the full reference; the second has the tag or the
+ * full reference.
+ */
 #define OCI_NAME_WHOLE "io.containerd.image.name"
 #define OCI_NAME_REF "org.opencontainers.image.ref.name"
 
@@ -24,7 +31,7 @@ struct oci_descriptor {
 	struct strmap annotations;
 };
 
-/* A manifest or an index: which of the two, its members say. */
+/* A manifest has `config` and `layers`; an index has `manifests`. */
 struct oci_document {
 	int64_t schema_version;
 	char *media_type;
@@ -36,10 +43,13 @@ struct oci_document {
 extern const struct table oci_descriptor_table;
 extern const struct table oci_document_table;
 
-/* Whether it leads to an image: attestations, signatures, charts and the like do not. */
+/* Returns whether the descriptor refers to an image, and not an attestation, signature or chart. */
 bool oci_is_image(const struct oci_descriptor *d);
-/* The type of what a manifest holds that is none of an image; NULL for an image's. */
+/* Returns the media type that shows that a manifest is not an image's, or NULL if it is one. */
 const char *oci_foreign_type(const struct oci_document *manifest);
-/* The best of an index for a platform, but for those tried (NULL: none is); NULL: none fits. */
+/*
+ * Returns the index entry that best matches the platform, or NULL if none does. Skips entries whose
+ * flag is set in `tried`, which may be NULL.
+ */
 const struct oci_descriptor *oci_best(const struct oci_document *index,
 				      const struct image_platform *wants, const bool *tried);

@@ -1,5 +1,5 @@
 /*
- * Shell patterns over image names, as Go's path.Match reads them; see image_ref_match().
+ * Glob patterns for image names, with the syntax of Go's path.Match. See image_ref_match().
  */
 #include <string.h>
 
@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "runtime/image/format/reference.h"
 
-/* Reads one character of a class, perhaps escaped. NULL when the pattern ends too early. */
+/* Reads one possibly escaped character of a class. Returns NULL if the pattern ends there. */
 static const char *class_char(const char *p, unsigned char *ret)
 {
 	if (*p == '\\')
@@ -19,8 +19,8 @@ static const char *class_char(const char *p, unsigned char *ret)
 }
 
 /*
- * Reads the class behind a '[' and says whether `c` is in it. Returns what follows the closing
- * bracket, or NULL when the class is malformed.
+ * Reads the class after a '[' and tests whether it contains `c`. Returns the position after the
+ * closing bracket, or NULL if the class is malformed.
  */
 static const char *class_read(const char *p, unsigned char c, bool *ret_in)
 {
@@ -49,7 +49,9 @@ static const char *class_read(const char *p, unsigned char c, bool *ret_in)
 	return p + 1;
 }
 
-/* Reads one element that is not a star; NULL when malformed. */
+/*
+ * Matches `c` against one element other than '*'. Returns the next element, or NULL if malformed.
+ */
 static const char *element_read(const char *p, unsigned char c, bool *ret_match)
 {
 	switch (*p) {
@@ -80,7 +82,7 @@ static bool pattern_valid(const char *p)
 	return p != NULL;
 }
 
-/* `p` is valid. Only the last star ever needs another try, as no star passes a slash. */
+/* `p` must be valid. Only the last '*' needs backtracking, because no '*' matches a slash. */
 static bool pattern_match(const char *p, const char *s)
 {
 	const char *star = NULL, *from = NULL;

@@ -1,5 +1,7 @@
 /*
- * See platform.h. Names are Go's GOOS and GOARCH, as the OCI image specification asks.
+ * Image platforms. See platform.h.
+ *
+ * Names are Go's GOOS and GOARCH values, as the OCI image specification requires.
  */
 #include "runtime/image/format/platform.h"
 
@@ -17,7 +19,7 @@ static const struct field platform_fields[] = {
 TABLE_DEFINE(image_platform, platform_fields);
 
 static const struct {
-	const char *machine; /* uname -m, and what users write */
+	const char *machine; /* from uname -m, or an alias that users type */
 	const char *architecture;
 	const char *variant;
 } platform_machines[] = {

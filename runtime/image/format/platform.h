@@ -1,5 +1,5 @@
 /*
- * Platforms as images name them: "linux/arm64/v8". Used inside runtime/image only.
+ * Image platforms, such as "linux/arm64/v8".
  */
 #pragma once
 
@@ -13,16 +13,22 @@ struct image_platform {
 };
 extern const struct table image_platform_table;
 
-/* Reads "os/arch[/variant]"; NULL gives this machine's. -EINVAL with the reason. */
+/*
+ * Parses "os/arch[/variant]", or gives the host's platform if `text` is NULL. Returns 0 or -EINVAL.
+ * Free `ret` with table_done().
+ */
 int image_platform_read(const char *text, struct image_platform *ret, struct err *e);
 /*
- * How well what is `offered` serves who `wants`: 0 not at all, more is better. An arm of a higher
- * variant runs what lower ones do.
+ * Rates how well `offered` suits `wants`: 0 if it cannot run there, and higher is better. A higher
+ * variant can run images for lower ones.
  */
 int image_platform_score(const struct image_platform *wants, const struct image_platform *offered);
-/* 0 when the image `ref` serves who wants `platform` (NULL: anybody), -ENOENT, or -EINVAL. */
 struct image_config;
+/*
+ * Checks that the image `ref` can run on `platform`; NULL accepts any image. Returns 0, -ENOENT if
+ * it cannot, or -EINVAL if `platform` is malformed.
+ */
 int image_platform_check(const char *platform, const struct image_config *config, const char *ref,
 			 struct err *e);
-/* "os/arch[/variant]" in new memory. */
+/* Formats "os/arch[/variant]". The caller frees the result. */
 char *image_platform_text(const struct image_platform *p);

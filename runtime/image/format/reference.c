@@ -1,5 +1,5 @@
 /*
- * The grammar of image references; see reference.h.
+ * Parsing and formatting image references. See reference.h.
  */
 #include "runtime/image/format/reference.h"
 
@@ -16,7 +16,7 @@
 #define ALNUM "0123456789abcdefghijklmnopqrstuvwxyz"
 #define HEX "0123456789abcdef"
 
-/* A piece of the text that is being read; not terminated. */
+/* A part of the input. It is not NUL-terminated. */
 struct span {
 	const char *p;
 	size_t n;
@@ -48,7 +48,7 @@ static bool span_has_upper(struct span s)
 	return false;
 }
 
-/* One label of a host's name: letters, digits and inner hyphens. */
+/* A DNS label consists of letters, digits and inner hyphens. */
 static bool host_label_valid(struct span s)
 {
 	if (s.n == 0 || s.p[0] == '-' || s.p[s.n - 1] == '-')
@@ -90,7 +90,7 @@ static bool domain_valid(struct span s)
 	return host_valid(span_of(s.p, end));
 }
 
-/* Words of a-z0-9 joined by ".", "_", "__" or any number of "-". */
+/* A component consists of runs of a-z0-9 separated by ".", "_", "__" or any number of "-". */
 static bool path_component_valid(struct span s)
 {
 	size_t i = 0;
@@ -157,7 +157,7 @@ bool digest_valid(const char *text)
 	       digest_span_valid((struct span){text, DIGEST_TEXT_LEN});
 }
 
-/* Is what stands before the first slash a registry, or already a part of the path? */
+/* Returns whether the text before the first slash is a registry and not part of the path. */
 static bool first_is_domain(struct span s)
 {
 	return span_is(s, "localhost") || memchr(s.p, '.', s.n) || memchr(s.p, ':', s.n) ||
@@ -306,7 +306,7 @@ char *image_ref_text(const struct image_ref *ref)
 	return with_tag(name, ref);
 }
 
-/* The short name, or the whole one where the short one would read as another registry's. */
+/* Keeps the domain if the short name would be parsed as belonging to another registry. */
 char *image_ref_familiar_name(const struct image_ref *ref)
 {
 	size_t skip = strlen(OFFICIAL_PREFIX);
@@ -326,7 +326,7 @@ char *image_ref_familiar(const struct image_ref *ref)
 {
 	auto_free char *name = image_ref_familiar_name(ref), *text = with_tag(name, ref);
 
-	/* "sha256:..." may be a name with a tag, and 64 digits a name: short, both read as ids. */
+	/* Use the full form if the familiar one would be mistaken for an image ID. */
 	if (ref->path &&
 	    (is_bare_hex(text) || digest_span_valid((struct span){text, strlen(text)})))
 		return image_ref_text(ref);

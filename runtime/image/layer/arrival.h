@@ -1,6 +1,7 @@
 /*
- * A file that somebody still writes to, for those who read it meanwhile: how far it is there. The
- * fetcher of a layer gives one to who unpacks the layer.
+ * The progress of a file that is still being downloaded.
+ *
+ * The fetcher provides a struct blob_arrival so that a layer can be unpacked while it arrives.
  */
 #pragma once
 
@@ -11,12 +12,12 @@
 
 struct blob_arrival {
 	/*
-	 * Blocks until the file has more than `at` bytes, or all that it will have: how many they
-	 * are. -errno with the reason when the rest does not come.
+	 * Blocks until the file has more than `at` bytes or is complete. Returns its current size,
+	 * or -errno if the download failed.
 	 */
 	int64_t (*wait)(void *arg, uint64_t at, struct err *e);
-	/* Whether nobody wants it any more; who waits looks again after image_store_wake(). */
+	/* Returns whether the pull was cancelled. Waiters check again after image_store_wake(). */
 	bool (*is_over)(void *arg);
 	void *arg;
-	uint64_t size; /* of the whole file, as announced */
+	uint64_t size; /* the declared size of the complete file */
 };

@@ -1,6 +1,8 @@
 /*
- * See blob.h. gzip is inflated by isa-l, about twice as fast as by zlib; zstd by its own library.
- * Both read the whole file: a compressed stream may consist of several, one after the other.
+ * Decompressing a layer blob. See blob.h.
+ *
+ * gzip is decoded with isa-l, which is about twice as fast as zlib, and zstd with libzstd. Both
+ * read to the end of the file, because it may contain several concatenated streams.
  */
 #include "runtime/image/layer/blob.h"
 
@@ -20,12 +22,12 @@ enum blob_form { BLOB_PLAIN, BLOB_GZIP, BLOB_ZSTD };
 struct blob {
 	struct blob_source from;
 	enum blob_form form;
-	uint64_t position; /* of what was read from the file */
+	uint64_t position; /* bytes read from the file */
 	uint8_t *in;
 	size_t in_at, in_n;
 	uint8_t *out;
-	bool begun;  /* the first compressed stream has begun, */
-	bool within; /* and one has not ended */
+	bool begun;  /* the first gzip stream has started */
+	bool within; /* in the middle of a compressed stream */
 	struct inflate_state *gzip;
 	ZSTD_DStream *zstd;
 };
@@ -38,7 +40,7 @@ void blob_filters(struct archive *a)
 	(void)archive_read_support_filter_xz(a);
 }
 
-/* Bytes of the file, at most `max`; 0 at its end. */
+/* Reads up to `max` bytes, waiting for the download if necessary. Returns 0 at the end. */
 static ssize_t blob_read(struct blob *blob, void *p, size_t max, struct err *e)
 {
 	ssize_t n;
@@ -62,7 +64,7 @@ static ssize_t blob_read(struct blob *blob, void *p, size_t max, struct err *e)
 	return n;
 }
 
-/* Makes sure that there is input, unless the file has ended: whether there is. */
+/* Refills the input buffer if it is empty. Returns 1 if there is input, 0 at the end, or -errno. */
 static int blob_fill(struct blob *blob, struct err *e)
 {
 	ssize_t n;
@@ -89,7 +91,7 @@ static enum blob_form form_of(const uint8_t *p, size_t n)
 
 static int blob_look(struct blob *blob, struct err *e)
 {
-	/* What arrives may come in pieces of a byte. */
+	/* A download may deliver fewer bytes than the magic number has. */
 	while (blob->in_n < MAGIC_MAX) {
 		ssize_t n = blob_read(blob, blob->in + blob->in_n, BLOB_BLOCK - blob->in_n, e);
 
@@ -179,7 +181,7 @@ static ssize_t blob_next_plain(struct blob *blob, const void **ret, struct err *
 	return rc;
 }
 
-/* Another stream may follow; anything else after the first is dropped, as gzip does. */
+/* Starts the next stream. Returns false for trailing garbage, which is ignored as gzip does. */
 static bool gzip_begin(struct blob *blob)
 {
 	const uint8_t *p = blob->in + blob->in_at;
@@ -206,7 +208,7 @@ static const char *gzip_why(int rc)
 	}
 }
 
-/* Inflates what there is of input into `out`. The bytes that came of it. */
+/* Inflates the available input into `out`. Returns the number of bytes produced. */
 static ssize_t gzip_run(struct blob *blob, struct err *e)
 {
 	struct inflate_state *s = blob->gzip;

@@ -1,7 +1,9 @@
 /*
- * A layer as it is stored or sent: a tar, plain or compressed by gzip or zstd, read as a stream of
- * uncompressed blocks, also while it is still being fetched. Which form it has, its first bytes
- * say; names and media types are not trusted. Used inside runtime/image only.
+ * Decompressing a layer blob.
+ *
+ * A blob is a layer as it is stored or sent: a tar that is uncompressed, or compressed with gzip or
+ * zstd. It can be read while it is still downloading. The format is detected from its first bytes;
+ * file names and media types are not trusted.
  */
 #pragma once
 
@@ -16,29 +18,29 @@
 
 struct blob;
 
-/* `size` bytes of a file that can be sought in; it stays the caller's and must live as long. */
+/* A range of a seekable file. The descriptor is borrowed and must outlive the blob. */
 struct blob_source {
 	int fd;
 	uint64_t start, size;
-	const struct blob_arrival *arrival; /* NULL: all of it is there */
+	const struct blob_arrival *arrival; /* NULL if the file is complete */
 };
 int blob_open(const struct blob_source *from, struct blob **ret, struct err *e);
-/* All of a file. */
+/* Like blob_open(), for a whole file. */
 int blob_open_file(int fd, struct blob **ret, struct err *e);
 void blob_close(struct blob *blob);
 void blob_close_at(struct blob **blob);
 #define auto_blob CLEANUP(blob_close_at) struct blob
 
-/* True when the bytes of the blob are those of the tar. */
+/* Returns whether the blob is an uncompressed tar. */
 bool blob_is_plain(const struct blob *blob);
 /*
- * The next block, valid until the next call: its length, 0 at the end, or -EBADMSG for damaged
- * compression, or -errno of reading.
+ * Reads the next block of the tar, which is valid until the next call. Returns its length, 0 at the
+ * end, -EBADMSG for corrupt compressed data, or another -errno.
  */
 ssize_t blob_next(struct blob *blob, const void **ret, struct err *e);
-/* Bytes of the stored form that were read so far. */
+/* Returns the number of stored (compressed) bytes consumed so far. */
 uint64_t blob_position(const struct blob *blob);
 
-/* Allows libarchive's reader the compressions that archives may have, and nothing else. */
 struct archive;
+/* Enables exactly the compression formats that we accept in a libarchive reader. */
 void blob_filters(struct archive *a);

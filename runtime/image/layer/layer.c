@@ -1,6 +1,8 @@
 /*
- * See layer.h. One pass over the tar: each block is uncompressed, hashed, remembered for the recipe
- * and given to libarchive's tar reader, whose members go to tree.h.
+ * Unpacking a layer. See layer.h.
+ *
+ * The tar is read in one pass. Each block is decompressed, hashed, passed to the recipe writer and
+ * parsed by libarchive. The members are created through tree.h.
  */
 #include "runtime/image/layer/layer.h"
 
@@ -25,7 +27,7 @@
 #define LAYER_BLOB "blob"
 #define LAYER_DIFF "diff"
 #define PROGRESS_MS 200
-/* A file of this size is worth a request to the disk of its own. */
+/* Writeback is started early for files of at least this size. */
 #define EARLY_BYTES (256 << 10)
 #define WHITEOUT ".wh."
 #define WHITEOUT_META ".wh..wh."
@@ -35,7 +37,7 @@ struct unpack {
 	const struct layer_job *job;
 	struct archive *a;
 	struct blob *blob;
-	struct digest *digest; /* NULL when the blob's digest says it all */
+	struct digest *digest; /* NULL if the blob is uncompressed, so its digest is the diff ID */
 	struct recipe_writer *recipe;
 	struct tree tree;
 	struct buf path;
@@ -45,7 +47,7 @@ struct unpack {
 	uint64_t n_members;
 	uint64_t blob_size;
 	uint64_t told_ms;
-	int rc; /* of the source, where libarchive only knows "failed" */
+	int rc; /* the read error, for which libarchive reports only a generic failure */
 	struct err *e;
 };
 
@@ -55,14 +57,14 @@ static void unpack_tell(struct unpack *u, bool end)
 
 	if (!u->job->blob->progress)
 		return;
-	/* That all of it has been read is told once, at the end. */
+	/* Report 100% only once, at the end. */
 	if (!end && (now < u->told_ms + PROGRESS_MS || done >= u->blob_size))
 		return;
 	u->told_ms = now;
 	u->job->blob->progress(u->job->blob->progress_arg, u->job->diff_id, done, u->blob_size);
 }
 
-/* The next block of the tar, from the blob to all who want it. Its length, 0 at the end. */
+/* Reads, hashes and records the next block of the tar. Returns its length, or 0 at the end. */
 static ssize_t unpack_block(struct unpack *u, const void **ret)
 {
 	ssize_t n = blob_next(u->blob, ret, u->e);
@@ -124,7 +126,7 @@ static int member_xattrs(struct unpack *u, struct archive_entry *entry, int fd)
 	return rc;
 }
 
-/* Copies a file's content. A sparse one has holes between its blocks. */
+/* Copies a file's content. `exact` is false for a sparse member, which has holes between blocks. */
 static int member_content(struct unpack *u, int fd, uint64_t start, bool exact)
 {
 	const void *p;
@@ -176,7 +178,7 @@ static int member_file(struct unpack *u, struct archive_entry *entry)
 		close(fd);
 		return rc;
 	}
-	/* The disk works while the rest is unpacked, not only when the image is published. */
+	/* Start writeback now, so that the sync before the image is published is short. */
 	if (size >= EARLY_BYTES)
 		(void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
 	return tree_file_end(path, fd, &meta, u->e);
@@ -232,7 +234,10 @@ static int member_put(struct unpack *u, struct archive_entry *entry)
 	}
 }
 
-/* Whiteouts stand for what is hidden; see the OCI image specification, layer.md. */
+/*
+ * Handles a whiteout, which deletes a file of a lower layer. See layer.md in the OCI image
+ * specification.
+ */
 static int member_whiteout(struct unpack *u, const char *base)
 {
 	char *path = u->path.p, *at = path + (base - path);
@@ -243,7 +248,7 @@ static int member_whiteout(struct unpack *u, const char *base)
 		return tree_opaque(&u->tree, path, u->e);
 	}
 	if (strncmp(base, WHITEOUT_META, strlen(WHITEOUT_META)) == 0)
-		return 0; /* bookkeeping of aufs */
+		return 0; /* aufs metadata */
 	if (*hidden == '\0' || strcmp(hidden, ".") == 0 || strcmp(hidden, "..") == 0)
 		return err_set(u->e, -EINVAL, "the member \"%.200s\" hides nothing", path);
 	memmove(at, hidden, strlen(hidden) + 1);
@@ -261,7 +266,7 @@ static int unpack_member(struct unpack *u, struct archive_entry *entry)
 			       (unsigned long long)max);
 	if (!name)
 		return err_set(u->e, -EINVAL, "a member of the layer has no name");
-	/* The last number means "leave it" to chown(2). */
+	/* chown(2) treats the ID -1 as "do not change". */
 	if (archive_entry_uid(entry) < 0 || archive_entry_uid(entry) >= UINT32_MAX ||
 	    archive_entry_gid(entry) < 0 || archive_entry_gid(entry) >= UINT32_MAX)
 		return err_set(u->e, -EINVAL, "the member \"%.200s\" has no valid owner", name);
@@ -304,7 +309,7 @@ static int unpack_members(struct unpack *u)
 		if (rc < 0)
 			return rc;
 	}
-	/* What follows the end of the archive counts for the digest. */
+	/* The bytes after the end-of-archive marker are part of the digest. */
 	while ((n = unpack_block(u, &ignored)) > 0)
 		;
 	return n < 0 ? (int)n : tree_finish(&u->tree, u->e);
@@ -325,7 +330,7 @@ static int unpack_verify(struct unpack *u)
 	return 0;
 }
 
-/* Out of the archive that it stands in. */
+/* Copies a blob out of the archive that contains it. */
 static int blob_copy(const struct ingest_blob *blob, int layer_dir, struct err *e)
 {
 	auto_close int fd =
@@ -351,8 +356,8 @@ static int blob_copy(const struct ingest_blob *blob, int layer_dir, struct err *
 }
 
 /*
- * Keeps a compressed blob as it came, as nobody else could make the same bytes again, and a plain
- * one's recipe where it holds.
+ * Saves what is needed to reproduce the layer. That is the recipe for an uncompressed layer, if one
+ * is possible, and otherwise the original blob. Compressing again would not give the same bytes.
  */
 static int unpack_keep(struct unpack *u)
 {
@@ -382,7 +387,7 @@ static int unpack_run(struct unpack *u)
 	return rc < 0 ? rc : unpack_keep(u);
 }
 
-/* `file` is the blob's own, if it has one. */
+/* Opens the blob. `file` is its descriptor if it has a file of its own. */
 static int unpack_source(struct unpack *u, int file)
 {
 	const struct ingest_blob *b = u->job->blob;

@@ -1,6 +1,5 @@
 /*
- * A layer's tar again, from its recipe or from the blob that was kept, and the blob itself; see
- * layer.h.
+ * Reading a stored layer, from its recipe or from its original blob. See layer.h.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -17,11 +16,11 @@
 #define BLOB_DIGEST "digest"
 
 struct layer_reader {
-	char want[DIGEST_TEXT_LEN + 1]; /* the digest of all that is read */
+	char want[DIGEST_TEXT_LEN + 1]; /* the expected digest of the output */
 	struct digest *digest;
-	struct recipe_reader *recipe; /* or: */
+	struct recipe_reader *recipe; /* set if reading from a recipe */
 	int fd;
-	struct blob *blob; /* or its bytes as they are: */
+	struct blob *blob; /* set if decoding `fd`; otherwise `block` buffers its raw bytes */
 	char *block;
 	bool ended;
 };
@@ -119,7 +118,9 @@ void layer_reader_close(struct layer_reader *r)
 
 void layer_digest_note(int layer_dir, const char *digest)
 {
-	/* In place: all write the same, and half of it is no digest. */
+	/*
+	 * Writing in place is safe: all writers write the same text, and a partial one is invalid.
+	 */
 	auto_close int fd =
 		openat(layer_dir, BLOB_DIGEST, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
 

@@ -1,6 +1,7 @@
 /*
- * See merged.h. Source: the kernel's documentation of overlayfs, "whiteouts and opaque
- * directories".
+ * Merging directories. See merged.h.
+ *
+ * This follows "whiteouts and opaque directories" in the kernel's overlayfs documentation.
  */
 #include "runtime/image/layer/merged.h"
 
@@ -11,10 +12,10 @@
 
 #include "runtime/image/layer/tree_impl.h"
 
-/* A name as one of the roots has it. */
+/* A directory entry in one root. */
 struct seen {
 	char *name;
-	size_t order; /* of the root within the view */
+	size_t order; /* the root's position in the view */
 	enum { SEEN_FILE, SEEN_FOLDER, SEEN_GONE } is;
 };
 struct all_seen {
@@ -31,7 +32,7 @@ static void seen_add(struct all_seen *all, const struct seen *s)
 	all->list.v[all->list.n++] = *s;
 }
 
-/* False when it has gone. */
+/* Determines the entry's type. Returns false if it no longer exists. */
 static bool look_at(int dir, const struct dirent *d, struct seen *ret)
 {
 	struct stat st;
@@ -48,7 +49,7 @@ static bool look_at(int dir, const struct dirent *d, struct seen *ret)
 	return true;
 }
 
-/* Takes the descriptor. */
+/* Adds the entries of one directory, and closes `fd`. */
 static int read_one(int fd, const char *path, size_t order, struct all_seen *all, struct err *e)
 {
 	DIR *dir = fdopendir(fd);
@@ -80,7 +81,7 @@ static int by_name(const void *a, const void *b)
 	return order ? order : x->order < y->order ? -1 : 1;
 }
 
-/* What is seen of `n` files of one name, top-most first. */
+/* Merges `n` entries with the same name, topmost first. */
 static void judge(const struct merged_view *view, struct seen *s, size_t n, struct merged_name *ret)
 {
 	*ret = (struct merged_name){.name = TAKE_PTR(s->name),
@@ -124,7 +125,7 @@ int merged_read(const int *roots, const struct merged_view *view, const char *pa
 		int fd = tree_open_below(roots[view->root[i]], path, O_RDONLY | O_DIRECTORY);
 
 		if (fd == -ENOENT || fd == -ENOTDIR || fd == -ELOOP)
-			continue; /* gone since its own folder was read */
+			continue; /* removed or replaced since its parent was read */
 		if (fd < 0) {
 			rc = err_code(e, fd, "cannot open the folder /%s", path);
 			break;

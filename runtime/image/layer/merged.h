@@ -1,6 +1,8 @@
 /*
- * The folders of layers that lie over each other, as overlayfs shows them: which names there are,
- * and whose each is. Used by who reads a container's files without a mount.
+ * Listing a directory across stacked layers, as overlayfs would show it.
+ *
+ * This allows a container's files to be read without a mount. A root is the top directory of one
+ * layer.
  */
 #pragma once
 
@@ -10,9 +12,9 @@
 #include "base/err.h"
 #include "base/limits/image.h"
 
-#define MERGED_ROOTS (LIMIT_IMAGE_LAYERS + 1) /* a container's own layer is the first one */
+#define MERGED_ROOTS (LIMIT_IMAGE_LAYERS + 1) /* the container's writable layer comes first */
 
-/* Which of the roots have a part in a folder, top-most first. */
+/* The indexes of the roots that contribute to a directory, topmost first. */
 struct merged_view {
 	unsigned char root[MERGED_ROOTS];
 	size_t n;
@@ -20,9 +22,9 @@ struct merged_view {
 
 struct merged_name {
 	char *name;
-	unsigned char root;        /* whose it is */
-	bool gone;                 /* a whiteout */
-	struct merged_view *below; /* a folder's, else NULL */
+	unsigned char root;        /* the root that provides the file */
+	bool gone;                 /* it is a whiteout */
+	struct merged_view *below; /* the view of a directory; otherwise NULL */
 };
 struct merged_names {
 	struct merged_name *v;
@@ -30,9 +32,9 @@ struct merged_names {
 };
 
 /*
- * The names in the folder `path` ("" for the roots themselves), sorted. Whiteouts are among them
- * with `whiteouts`. `ret_opaque` (may be NULL): the top-most one hides all that is below it. A
- * folder that has gone meanwhile is empty.
+ * Lists the directory `path` ("" for the top), sorted by name. Includes whiteouts only if
+ * `whiteouts` is set. `*ret_opaque`, unless NULL, is set if the topmost directory is opaque. A
+ * directory that was removed concurrently is listed as empty.
  */
 int merged_read(const int *roots, const struct merged_view *view, const char *path, bool whiteouts,
 		struct merged_names *ret, bool *ret_opaque, struct err *e);

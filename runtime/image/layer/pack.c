@@ -1,5 +1,7 @@
 /*
- * See pack.h. isa-l deflates several times as fast as zlib, into a few per cent more.
+ * Compressing a layer with gzip. See pack.h.
+ *
+ * isa-l deflates several times faster than zlib, and its output is only a few percent larger.
  */
 #include "runtime/image/layer/pack.h"
 
@@ -33,7 +35,7 @@ static int packing_flush(struct packing *w, struct err *e)
 	return 0;
 }
 
-/* No bytes are the end. */
+/* Compresses `n` bytes. `n` == 0 finishes the stream. */
 static int packing_add(struct packing *w, const void *p, size_t n, struct err *e)
 {
 	w->gzip.next_in = n ? (uint8_t *)(uintptr_t)p : w->out;

@@ -1,12 +1,16 @@
 /*
- * How to write a layer's tar again, bit by bit, from its unpacked files: all bytes of the tar that
- * are not the content of a file (headers, padding), and the names of the files between them,
- * compressed by zstd. So a layer is stored once, unpacked, and can still be saved or pushed under
- * its diff id. Where a recipe cannot work (sparse members, a path that comes twice) the layer's
- * blob is kept instead; the writer says so. Used inside runtime/image only.
+ * Recipes, which reproduce a layer's tar byte for byte from its unpacked files.
  *
- * The file: zstd of "shoal-recipe 1\n", then records: 'L' length bytes | 'F' size length path |
- * 'E' length of the whole tar. Numbers are base-128 varints.
+ * A recipe is the equivalent of Docker's tar-split data. It holds all bytes of the tar except file
+ * contents (that is, headers and padding), and the paths of the files that go between them. A layer
+ * can therefore be stored only in unpacked form, and still be saved or pushed under its diff ID. If
+ * no recipe is possible (sparse members, duplicate paths), the blob is kept instead.
+ *
+ * The file is compressed with zstd. It starts with "shoal-recipe 1\n", followed by these records,
+ * in which numbers are base-128 varints:
+ *   'L' length bytes        literal bytes of the tar
+ *   'F' size length path    the content of a file
+ *   'E' length              the end, with the length of the whole tar
  */
 #pragma once
 
@@ -21,36 +25,36 @@
 
 struct recipe_writer;
 
-/* Makes `dirfd`/recipe. */
+/* Creates the file "recipe" in `dirfd`. */
 int recipe_writer_open(int dirfd, struct recipe_writer **ret, struct err *e);
 void recipe_writer_close(struct recipe_writer *w);
 void recipe_writer_close_at(struct recipe_writer **w);
 #define auto_recipe_writer CLEANUP(recipe_writer_close_at) struct recipe_writer
 
 /*
- * The next bytes of the tar, as its reader takes them in; nothing happens for a writer that is
- * NULL, here and below. `consumed` is the reader's place: what stands before it and is not in a
- * file will never be asked for.
+ * Adds the next bytes that the tar parser reads. `consumed` is the parser's offset: earlier bytes
+ * that are not file content can be written as literals. This function and the next two do nothing
+ * if `w` is NULL.
  */
 void recipe_add(struct recipe_writer *w, const void *p, size_t n, uint64_t consumed);
-/* The content of `path` stands at `start` and is `size` bytes long. */
+/* Records that the content of `path` is the `size` bytes at offset `start` of the tar. */
 void recipe_file(struct recipe_writer *w, uint64_t start, uint64_t size, const char *path);
-/* A piece of that content, as it was unpacked; pieces must come in order. */
+/* Checks a chunk of that content, as it was unpacked, against the tar. Chunks must be in order. */
 void recipe_match(struct recipe_writer *w, uint64_t at, const void *p, size_t n);
-/* 0, -ENOTSUP when this layer needs its blob, or -errno of writing. */
+/* Finishes the recipe. Returns 0, -ENOTSUP if the blob must be kept instead, or a write error. */
 int recipe_end(struct recipe_writer *w, struct err *e);
 
 /*
- * Puts the tar together again from `layerfd`/recipe and the files below `layerfd`/diff, piece by
- * piece, so that no reader of it is ever waited for.
+ * A reader that rebuilds the tar from `layerfd`/recipe and `layerfd`/diff. The caller pulls one
+ * chunk at a time, so a slow consumer blocks no thread.
  */
 struct recipe_reader;
 int recipe_open(int layerfd, struct recipe_reader **ret, struct err *e);
 /*
- * The next bytes, valid until the next call: their number, 0 at the end, -EUCLEAN when the recipe
- * or a file is damaged. The caller checks the digest of what came out.
+ * Reads the next bytes, which are valid until the next call. Returns their number, 0 at the end, or
+ * -EUCLEAN if the recipe or a file is damaged. The caller must verify the digest of the output.
  */
 ssize_t recipe_next(struct recipe_reader *r, const void **ret, struct err *e);
 void recipe_close(struct recipe_reader *r);
-/* Bytes of the whole tar, as the recipe says without the files. Errors as recipe_next(). */
+/* Computes the tar's length from the recipe alone. Errors as for recipe_next(). */
 int recipe_length(int layerfd, uint64_t *ret, struct err *e);

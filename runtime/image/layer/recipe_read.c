@@ -1,5 +1,5 @@
 /*
- * Putting a layer's tar together again; see recipe.h.
+ * Rebuilding a layer's tar from its recipe. See recipe.h.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -18,20 +18,20 @@
 
 struct recipe_reader {
 	int fd;
-	int diff; /* the layer's files */
+	int diff; /* the directory with the layer's files */
 	ZSTD_DCtx *zstd;
 	char in[RECIPE_IN];
 	size_t in_n, in_at;
-	char text[RECIPE_TEXT]; /* uncompressed */
+	char text[RECIPE_TEXT]; /* decompressed recipe data */
 	size_t text_n, text_at;
-	uint64_t literal; /* bytes left of the record under way */
-	uint64_t content; /* the same of a file's */
+	uint64_t literal; /* bytes left in the current 'L' record */
+	uint64_t content; /* bytes left in the current file */
 	int file;
 	char path[PATH_MAX];
-	char block[RECIPE_TEXT]; /* of the file */
+	char block[RECIPE_TEXT]; /* file content */
 	uint64_t written;
 	bool begun, ended;
-	bool measures; /* only the length is wanted: no file is looked at */
+	bool measures; /* only compute the length, and open no files */
 };
 
 static int recipe_damaged(struct err *e)
@@ -39,7 +39,7 @@ static int recipe_damaged(struct err *e)
 	return err_set(e, -EUCLEAN, "the layer's recipe is damaged: " LAYER_DAMAGE_ADVICE);
 }
 
-/* Uncompresses more. 0, or -errno; the end of the file is damage, as an 'E' comes before it. */
+/* Decompresses more data. End of file means corruption, because an 'E' record must come first. */
 static int recipe_fill(struct recipe_reader *r, struct err *e)
 {
 	r->text_n = 0;
@@ -92,7 +92,7 @@ static int recipe_number(struct recipe_reader *r, uint64_t *ret, struct err *e)
 	return 0;
 }
 
-/* Counts what is given out. */
+/* Counts `n` bytes of output against the size limit. */
 static ssize_t recipe_give(struct recipe_reader *r, size_t n, struct err *e)
 {
 	r->written += n;
@@ -174,7 +174,7 @@ static int recipe_begin(struct recipe_reader *r, struct err *e)
 	return rc;
 }
 
-/* Reads what leads to the next bytes; at the end the length must be what it says. */
+/* Reads the next record header. For 'E', also verifies the total length. */
 static int recipe_record(struct recipe_reader *r, struct err *e)
 {
 	uint64_t total;

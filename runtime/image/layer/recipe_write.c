@@ -1,5 +1,5 @@
 /*
- * Writing a layer's recipe while it is unpacked; see recipe.h.
+ * Writing a layer's recipe while the layer is unpacked. See recipe.h.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -14,19 +14,20 @@
 #include "runtime/image/layer/recipe.h"
 
 #define RECIPE_LEVEL 1                /* tar headers compress tenfold at any level */
-#define RECIPE_WINDOW_MAX (16u << 20) /* bytes of the tar that may wait for their meaning */
+#define RECIPE_WINDOW_MAX (16u << 20) /* maximum bytes not yet classified as literal or content */
 #define RECIPE_OUT (64u << 10)
 
 struct recipe_writer {
 	int fd;
-	int rc;     /* the first failure of writing */
-	bool unfit; /* the layer needs its blob */
+	int rc;     /* the first write error */
+	bool unfit; /* no recipe is possible, so the blob must be kept */
 	ZSTD_CCtx *zstd;
 	char *out;
-	struct buf window; /* the tar's bytes from `base` - `skip` on */
-	size_t skip;       /* bytes at the window's start that are dealt with */
-	uint64_t base;     /* place in the tar of the first byte that is not */
-	uint64_t file_end; /* where the current file ends; at or before `base` when there is none */
+	struct buf window; /* the tar's bytes from offset `base` - `skip` on */
+	size_t skip;       /* bytes at the start of the window that are already processed */
+	uint64_t base;     /* the tar offset of the first unprocessed byte */
+	/* the tar offset at which the current file ends; at most `base` if there is none */
+	uint64_t file_end;
 };
 
 static void recipe_put(struct recipe_writer *w, const void *p, size_t n, ZSTD_EndDirective end)
@@ -103,7 +104,7 @@ static void recipe_release(struct recipe_writer *w, size_t n)
 	w->base += n;
 }
 
-/* Writes the window's bytes before `until` as they are. */
+/* Writes the window's bytes before the offset `until` as an 'L' record. */
 static void recipe_literal(struct recipe_writer *w, uint64_t until)
 {
 	size_t n;
@@ -135,7 +136,7 @@ void recipe_file(struct recipe_writer *w, uint64_t start, uint64_t size, const c
 {
 	if (!w || w->unfit || size == 0)
 		return;
-	/* The file before was not read whole, or this one starts where nothing is known. */
+	/* The previous file was not read completely, or this one starts before the window. */
 	if (w->base < w->file_end || start < w->base) {
 		w->unfit = true;
 		return;

@@ -10,12 +10,12 @@
 
 #include "runtime/image/layer/arrival.h"
 
-/* Called on the loading thread, at most a few times a second and at the end of each layer. */
+/* Reports progress on the unpacking thread, a few times a second and at the end of each layer. */
 typedef void image_progress_cb(void *arg, const char *diff_id, uint64_t done, uint64_t total);
 
 /*
- * Where one layer's bytes are: in a file of `dir`, whole or still arriving, or without a name in
- * `size` bytes of `fd`.
+ * The location of a layer's blob. If `file` is set, it is that file in `dir`, which may still be
+ * downloading. Otherwise it is the `size` bytes at offset `start` of `fd`.
  */
 struct ingest_blob {
 	int dir;
@@ -23,8 +23,8 @@ struct ingest_blob {
 	int fd;
 	uint64_t start, size;
 	const char *digest;
-	const struct blob_arrival *arrival; /* NULL: it is whole, and has that digest */
-	image_progress_cb *progress;        /* of unpacking; or NULL */
+	const struct blob_arrival *arrival; /* NULL if it is complete and `digest` is verified */
+	image_progress_cb *progress;        /* or NULL */
 	void *progress_arg;
-	bool holes; /* zeros in its files take no room */
+	bool holes; /* write runs of zeros in its files as holes */
 };

@@ -1,7 +1,9 @@
 /*
- * See tar_out.h. The format is POSIX pax: a ustar header, preceded by an extended header where that
- * is not enough. The headers are written here because libarchive's writer treats names as text: it
- * converts paths between character sets and percent-encodes the names of extended attributes.
+ * A streaming tar writer. See tar_out.h.
+ *
+ * The format is POSIX pax: a ustar header, preceded by an extended header where that is not enough.
+ * The headers are written here because libarchive's writer treats names as text: it converts paths
+ * between character sets and percent-encodes the names of extended attributes.
  */
 #include "runtime/image/layer/tar_out.h"
 

@@ -1,6 +1,8 @@
 /*
- * Writing a tar piece by piece into memory, for whoever gives it on as it is taken: saved images,
- * layers of containers. What the members are is the caller's. Used inside runtime/image only.
+ * A streaming tar writer.
+ *
+ * It appends to a buffer that the caller drains as the client reads. It is used to save images and
+ * to export and commit containers.
  */
 #pragma once
 
@@ -13,14 +15,14 @@
 
 struct tar_out;
 
-/* All that is written is added to `to`, which may be emptied between two calls. */
+/* Creates a writer that appends to `to`. The caller may empty `to` between calls. */
 struct tar_out *tar_out_new(struct buf *to);
-void tar_out_free(struct tar_out *t); /* NULL is allowed */
+void tar_out_free(struct tar_out *t); /* accepts NULL */
 
-/* The header of a member; archive_entry_size() bytes of content follow by tar_out_data(). */
+/* Writes a member's header. Pass its archive_entry_size() bytes of content to tar_out_data(). */
 int tar_out_member(struct tar_out *t, struct archive_entry *entry, struct err *e);
 int tar_out_data(struct tar_out *t, const void *p, size_t n, struct err *e);
-/* A plain file, or with `text` NULL a folder, of root's and without a time. */
+/* Writes a regular file, or a directory if `text` is NULL, owned by root and with mtime 0. */
 int tar_out_plain(struct tar_out *t, const char *name, const char *text, size_t n, struct err *e);
-/* What ends the archive. */
+/* Writes the end-of-archive marker. */
 int tar_out_end(struct tar_out *t, struct err *e);

@@ -1,6 +1,8 @@
 /*
- * Finding and making the places of a layer's files; see tree.h. What is put there is in
- * tree_file.c, the way there through links in tree_look.c, what hides files in tree_hide.c.
+ * Opening and creating the parent directories of a layer's members. See tree.h.
+ *
+ * tree_file.c creates the files, tree_look.c resolves symbolic links, and tree_hide.c handles
+ * whiteouts.
  */
 #include "runtime/image/layer/tree.h"
 
@@ -38,7 +40,7 @@ bool tree_is_whiteout(const struct stat *st)
 	return S_ISCHR(st->st_mode) && st->st_rdev == makedev(0, 0);
 }
 
-/* Gives a folder that no member describes the metadata that it has in the layers below. */
+/* Gives an implicitly created directory the owner and mode that it has in the lower layers. */
 static int tree_inherit(struct tree *t, int fd, const char *path, struct err *e)
 {
 	struct stat st = {.st_mode = 0755};
@@ -105,7 +107,7 @@ int tree_path(const char *name, struct buf *ret, struct err *e)
 	return 0;
 }
 
-/* A new folder at `name` of `dirfd`, open. */
+/* Creates the directory `name` in `dirfd`. Returns its descriptor or -errno. */
 static int tree_mkdir(struct tree *t, int dirfd, const char *name, const char *path, struct err *e)
 {
 	auto_close int fd = -1;
@@ -120,7 +122,7 @@ static int tree_mkdir(struct tree *t, int dirfd, const char *name, const char *p
 	return rc < 0 ? rc : TAKE_FD(fd);
 }
 
-/* One step down. A folder that is missing is made; one that was hidden becomes opaque. */
+/* Opens one path component, creating it if needed. A whiteout becomes an opaque directory. */
 static int tree_step(struct tree *t, int dirfd, const char *name, const char *path, struct err *e)
 {
 	int fd = openat(dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);

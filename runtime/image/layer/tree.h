@@ -1,9 +1,10 @@
 /*
- * Making a layer's files below one directory, as a hostile tar asks for them: links on the way to a
- * file are taken apart here, as a container with this layer would follow them, and the kernel
- * resolves what comes of it below the root without following any: nothing is ever opened, changed
- * or removed through a link. Whiteouts become what overlayfs understands. Used by the unpacking of
- * layers only; the directory must be nobody else's.
+ * Creating a layer's files safely from an untrusted tar.
+ *
+ * Symbolic links in a member's parent path are resolved here, as they would be in a container. The
+ * kernel then looks up the result beneath the root without following any link, so nothing is ever
+ * opened, changed or removed through one. Whiteouts are converted to their overlayfs form. No other
+ * process may modify the directory meanwhile.
  */
 #pragma once
 
@@ -18,69 +19,70 @@
 
 struct tree {
 	int root;                  /* borrowed */
-	const struct strs *lowers; /* directories of the layers below, top-most first; borrowed */
-	int parent;                /* the directory opened last, -1 none */
+	const struct strs *lowers; /* directories of the lower layers, topmost first; borrowed */
+	int parent;                /* the most recently opened directory, or -1 */
 	struct buf parent_path;    /* its path, "" for the root */
-	struct buf dir_times;      /* times of folders, set when all is in place */
-	struct buf hiding;         /* folders with whiteouts in them, looked through at the end */
-	bool hides_all;            /* nothing of the layers below is to be seen */
-	bool replaced;             /* a file of this layer has given way to a later one */
+	struct buf dir_times;      /* directory mtimes, applied by tree_finish() */
+	struct buf hiding;         /* directories with whiteouts, checked by tree_finish() */
+	bool hides_all;            /* the root is opaque */
+	bool replaced;             /* a member has overwritten an earlier one */
 };
 
-/* What all kinds of files have. */
+/* The metadata common to all file types. */
 struct tree_meta {
 	uid_t uid;
 	gid_t gid;
-	mode_t mode; /* permissions with setuid, setgid and sticky */
+	mode_t mode; /* permissions, including setuid, setgid and sticky */
 	struct timespec mtime;
 };
 
-/* Gives the root directory the owner root:root and the mode 0755. */
+/* Initialises `t`, and gives the root directory the owner root:root and the mode 0755. */
 int tree_init(struct tree *t, int root, const struct strs *lowers, struct err *e);
 void tree_done(struct tree *t);
 
 /*
- * Brings a member's name into the form that all others here take: no leading "/" or "./", no empty
- * part. -EINVAL for one with "..", too deep or too long; "" is the root itself.
+ * Normalises a member's name for the other functions: no leading "/" or "./", and no empty
+ * components. The root is "". Returns -EINVAL if the name contains "..", or is too deep or too
+ * long.
  */
 int tree_path(const char *name, struct buf *ret, struct err *e);
 /*
- * Replaces the folder of such a path by the one that it is when links, of this layer and of those
- * below it, are followed inside the image's root; its last part stays. To be done before anything
- * below takes the path. -EINVAL for links that lead in a circle.
+ * Resolves symbolic links, of this layer and the lower ones, in all but the last component of
+ * `path`. The result stays inside the image's root. Call this before passing a path to the
+ * functions below. Returns -EINVAL for a link loop.
  */
 int tree_resolve(struct tree *t, struct buf *path, struct err *e);
 
-/* Each replaces what an earlier member put there, except that a folder stays a folder. */
+/* These replace an earlier member at `path`, except that tree_dir() keeps a directory. */
 int tree_dir(struct tree *t, const char *path, const struct tree_meta *meta, struct err *e);
 int tree_symlink(struct tree *t, const char *path, const char *target, const struct tree_meta *meta,
 		 struct err *e);
 int tree_hardlink(struct tree *t, const char *path, const char *target, struct err *e);
-/* `type` is S_IFCHR, S_IFBLK or S_IFIFO. */
+/* Creates a special file. `type` is S_IFCHR, S_IFBLK or S_IFIFO. */
 int tree_node(struct tree *t, const char *path, mode_t type, dev_t device,
 	      const struct tree_meta *meta, struct err *e);
 /*
- * A new empty file, opened for writing. Once it is written tree_file_own() gives it its owner and
- * mode, then come its attributes (a change of owner would drop capabilities), and tree_file_end()
- * sets its times and closes it.
+ * Creates an empty file and opens it for writing. After writing, call tree_file_own() to set the
+ * owner and mode. Then set extended attributes, because chown would clear capabilities. Finally,
+ * tree_file_end() sets the times and closes the file.
  */
 int tree_file(struct tree *t, const char *path, int *ret_fd, struct err *e);
 int tree_file_own(const char *path, int fd, const struct tree_meta *meta, struct err *e);
 int tree_file_end(const char *path, int fd, const struct tree_meta *meta, struct err *e);
 
-/* Hides what lower layers have at `path`; what this layer has there stays. */
+/* Hides `path` in the lower layers. A file of this layer at `path` is kept. */
 int tree_whiteout(struct tree *t, const char *path, struct err *e);
-/* Hides all that lower layers have in the folder `path`. */
+/* Hides everything that the lower layers have in the directory `path`. */
 int tree_opaque(struct tree *t, const char *path, struct err *e);
 
 /*
- * Sets an extended attribute of a file or folder, if it is one that an image may set: user.*,
- * security.capability, system.posix_acl_*; others (trusted.*: overlayfs trusts those) are ignored.
+ * Sets an extended attribute if images may set it: user.*, security.capability or
+ * system.posix_acl_*. Others are ignored, in particular trusted.*, which controls overlayfs.
  */
 int tree_xattr_fd(int fd, const char *path, const char *name, const void *value, size_t n,
 		  struct err *e);
-/* Opens a folder made by tree_dir(), for its attributes. */
+/* Opens a directory created by tree_dir(), to set its attributes. The caller closes `*ret_fd`. */
 int tree_dir_open(struct tree *t, const char *path, int *ret_fd, struct err *e);
 
-/* Settles what is hidden, then the times of the folders, as nothing changes them any more. */
+/* Finalises the whiteouts, and then sets the directory mtimes. Call this last. */
 int tree_finish(struct tree *t, struct err *e);

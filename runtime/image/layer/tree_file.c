@@ -1,5 +1,5 @@
 /*
- * Making files of every kind in the places that tree.c finds; see tree.h.
+ * Creating a layer's files, directories, links and devices. See tree.h.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -18,7 +18,7 @@ static void times_of(const struct tree_meta *meta, struct timespec ret[2])
 	ret[1] = meta->mtime;
 }
 
-/* Finds and clears the place of a member that is not a folder. */
+/* Opens the parent of a non-directory member, and removes whatever has its name. */
 static int tree_place(struct tree *t, const char *path, const char **ret_name, struct err *e)
 {
 	int rc = tree_parent(t, path, ret_name, e);
@@ -28,7 +28,7 @@ static int tree_place(struct tree *t, const char *path, const char **ret_name, s
 	return rc < 0 ? rc : 0;
 }
 
-/* Owner, then mode (chown clears setuid). Links have no mode. */
+/* Sets the owner before the mode, because chown clears the setuid bit. */
 int tree_file_own(const char *path, int fd, const struct tree_meta *meta, struct err *e)
 {
 	if (fchown(fd, meta->uid, meta->gid) < 0)
@@ -125,7 +125,7 @@ int tree_hardlink(struct tree *t, const char *path, const char *target, struct e
 		return err_code(e, from == -ELOOP ? -EINVAL : from,
 				"the hard link %s leads to %s, which cannot be reached", path,
 				target);
-	/* Without AT_SYMLINK_FOLLOW a link at the end is linked itself, never followed. */
+	/* Without AT_SYMLINK_FOLLOW, a target that is a symbolic link is not followed. */
 	if (linkat(from, slash ? slash + 1 : target, t->parent, name, 0) < 0)
 		return err_sys(e, "cannot make the hard link %s to %s", path, target);
 	return 0;
@@ -137,7 +137,7 @@ int tree_node(struct tree *t, const char *path, mode_t type, dev_t device,
 	const char *name;
 	int rc;
 
-	/* The image may not bring a whiteout of its own making: see tree_whiteout(). */
+	/* overlayfs treats the character device 0:0 as a whiteout, so handle it as one. */
 	if (S_ISCHR(type) && device == makedev(0, 0))
 		return tree_whiteout(t, path, e);
 	rc = tree_place(t, path, &name, e);
@@ -189,7 +189,7 @@ int tree_xattr_fd(int fd, const char *path, const char *name, const void *value,
 		return 0;
 	if (fsetxattr(fd, name, value, n, 0) == 0)
 		return 0;
-	/* A file system without user attributes is no reason to refuse an image; caps are. */
+	/* Tolerate a file system without extended attributes, unless capabilities would be lost. */
 	if ((errno == ENOTSUP || errno == EPERM) && strcmp(name, "security.capability") != 0)
 		return 0;
 	return err_sys(e, "cannot set the attribute %s of %s", name, path);
@@ -210,7 +210,7 @@ int tree_finish(struct tree *t, struct err *e)
 
 		memcpy(&meta.mtime, t->dir_times.p + at, sizeof meta.mtime);
 		times_of(&meta, times);
-		/* A folder that later gave way to something else has no time to set. */
+		/* Skip a directory that a later member has replaced. */
 		if (fd >= 0 && futimens(fd, times) < 0)
 			return err_sys(e, "cannot set the time of %s", path);
 		at += sizeof meta.mtime + strlen(path) + 1;

@@ -1,8 +1,10 @@
 /*
- * What a layer hides of those below it, in the form that overlayfs understands; see tree.h. It
- * passes over a whiteout only where a folder of several layers is put together: anywhere else, and
- * so wherever nothing is hidden, a whiteout would be seen as a file that cannot be touched. And of
- * a layer's own root it does not read that it is opaque.
+ * Whiteouts and opaque directories in the form that overlayfs expects. See tree.h.
+ *
+ * overlayfs has two quirks. It filters out whiteouts only in a directory that is merged from
+ * several layers; elsewhere a whiteout shows up as an inaccessible file. So whiteouts that hide
+ * nothing are removed. It also ignores the opaque attribute on a layer's root, so an opaque root is
+ * emulated by hiding each name separately.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -29,7 +31,7 @@ bool tree_is_opaque(int fd)
 	return fgetxattr(fd, "trusted.overlay.opaque", &c, 1) == 1 && c == 'y';
 }
 
-/* That t->parent has a whiteout; those of one folder mostly come in a row. */
+/* Records that t->parent contains a whiteout. Consecutive duplicates are common and are skipped. */
 static int hide_remember(struct tree *t, struct err *e)
 {
 	const struct buf *b = &t->hiding;
@@ -73,7 +75,7 @@ int tree_opaque(struct tree *t, const char *path, struct err *e)
 typedef int hide_name_cb(struct tree *t, int dirfd, const char *dir, const char *name,
 			 struct err *e);
 
-/* Calls `cb` for each name in the folder `dirfd`. */
+/* Calls `cb` for each name in the directory `dirfd`. */
 static int hide_each(struct tree *t, int dirfd, const char *path, hide_name_cb *cb, struct err *e)
 {
 	int own = openat(dirfd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = 0;
@@ -96,7 +98,7 @@ static bool hide_is_needed(const struct tree *t, const char *path)
 {
 	auto_close int fd = tree_look_below(t, path);
 
-	return fd != -ENOENT; /* in doubt it stays */
+	return fd != -ENOENT; /* keep the whiteout if the lookup fails */
 }
 
 /* Removes a whiteout that hides nothing. */
@@ -112,7 +114,7 @@ static int hide_check(struct tree *t, int dirfd, const char *dir, const char *na
 	return unlinkat(dirfd, name, 0) < 0 ? err_sys(e, "cannot remove %s", path) : 0;
 }
 
-/* Hides `name` of the root of a layer below; of a folder that is here too, what it has there. */
+/* Hides `name` in a lower layer's root. If this layer has that directory too, makes it opaque. */
 static int hide_from_root(struct tree *t, int dirfd, const char *dir, const char *name,
 			  struct err *e)
 {
@@ -130,7 +132,7 @@ static int hide_root(struct tree *t, struct err *e)
 {
 	int rc = 0;
 
-	t->hides_all = false; /* what is below must be seen, to be hidden one by one */
+	t->hides_all = false; /* lookups must see the lower files in order to hide each */
 	STRS_EACH (lower, t->lowers) {
 		auto_close int root = open(lower, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
@@ -151,7 +153,7 @@ int tree_hide_end(struct tree *t, struct err *e)
 		const char *path = t->hiding.p + at;
 		auto_close int fd = tree_open_below(t->root, path, O_RDONLY | O_DIRECTORY);
 
-		/* A folder that later gave way to something else hides nothing any more. */
+		/* Skip a directory that a later member has replaced. */
 		if (fd >= 0)
 			rc = hide_each(t, fd, path, hide_check, e);
 		at += strlen(path) + 1;

@@ -1,5 +1,5 @@
 /*
- * What the files of tree.h share.
+ * Low-level helpers of tree.h. The code that reads layers and snapshots uses some of them too.
  */
 #pragma once
 
@@ -7,33 +7,39 @@
 
 #include "runtime/image/layer/tree.h"
 
-/* openat2() below `dirfd` that follows no link and crosses no mount. A descriptor or -errno. */
+/*
+ * Opens `path` beneath `dirfd` without following links or crossing mounts. Returns a descriptor or
+ * -errno.
+ */
 int tree_open_below(int dirfd, const char *path, int flags);
-/* Whether images may have this extended attribute. */
+/* Returns whether images may have this extended attribute. */
 bool tree_xattr_allowed(const char *name);
-/* Whether it is what hides a file of the layers below. */
+/* Returns whether the file is an overlayfs whiteout. */
 bool tree_is_whiteout(const struct stat *st);
 
 /*
- * What the layers below show at `path`, past all that this one hides: an O_PATH descriptor of it, a
- * link itself, or -ENOENT.
+ * Looks up `path` in the lower layers, honouring opaque directories of this layer. Returns an
+ * O_PATH descriptor (of a link itself, not its target), -ENOENT or another -errno.
  */
 int tree_look_below(const struct tree *t, const char *path);
 
-/* Makes the folder `path` (its first `n` bytes) t->parent if this layer has it, else -errno. */
+/* Opens the first `n` bytes of `path` as t->parent. Fails if this layer lacks that directory. */
 int tree_enter_known(struct tree *t, const char *path, size_t n);
-/* Makes the folder `path` (its first `n` bytes) t->parent, with all that is missing of it. */
+/* Like tree_enter_known(), but creates missing directories. */
 int tree_enter(struct tree *t, const char *path, size_t n, struct err *e);
-/* Makes the folder of `path` t->parent; `ret_name` points at its last part. */
+/* Opens the parent of `path` as t->parent, and points `*ret_name` at the last component. */
 int tree_parent(struct tree *t, const char *path, const char **ret_name, struct err *e);
-/* To be called when a folder has gone. */
+/* Closes the cached t->parent. */
 void tree_forget_parent(struct tree *t);
 
 enum tree_claimed { TREE_FREE, TREE_IS_DIR, TREE_WAS_HIDDEN };
-/* Clears `name` of t->parent for a new member; a folder stays for a folder. */
+/*
+ * Frees `name` in t->parent for a new member. If `dir` is set, an existing directory is kept.
+ * Returns an enum tree_claimed or -errno.
+ */
 int tree_claim(struct tree *t, const char *name, const char *path, bool dir, struct err *e);
 
 int tree_set_opaque(int fd, const char *path, struct err *e);
 bool tree_is_opaque(int fd);
-/* Now that all is in place: leaves only those whiteouts that hide something. */
+/* Emulates an opaque root and removes whiteouts that hide nothing, once all members exist. */
 int tree_hide_end(struct tree *t, struct err *e);

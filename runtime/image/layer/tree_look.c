@@ -1,7 +1,8 @@
 /*
- * What an image shows at a path while its next layer is being unpacked, and the way to a file
- * through its links; see tree.h. The layers are looked at as overlayfs would: see its documentation
- * in the kernel, "whiteouts and opaque directories".
+ * Path lookup and symbolic link resolution in a partly unpacked image. See tree.h.
+ *
+ * Lookups see the current layer and the lower ones as overlayfs would. See "whiteouts and opaque
+ * directories" in the kernel's overlayfs documentation.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -13,7 +14,7 @@
 #include "base/limits/image.h"
 #include "runtime/image/layer/tree_impl.h"
 
-/* Whether a folder on the way to `path` hides what the layers below have in it. */
+/* Returns whether any ancestor of `path` in this layer is opaque. */
 static bool look_is_opaque(int root, const char *path)
 {
 	auto_free char *dir = xstrdup(path);
@@ -34,7 +35,10 @@ static bool look_is_opaque(int root, const char *path)
 	return false;
 }
 
-/* Of one layer: an O_PATH descriptor, -ENOENT, or -ENOTDIR when those below are hidden there. */
+/*
+ * Looks up `path` in one layer. Returns an O_PATH descriptor, -ENOENT if the search should continue
+ * in the lower layers, or -ENOTDIR if this layer hides the path.
+ */
 static int look_in(int root, const char *path)
 {
 	struct stat st;
@@ -58,7 +62,7 @@ static int look_in_lowers(const struct tree *t, const char *path)
 		auto_close int root = open(lower, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 		int fd = root < 0 ? -errno : look_in(root, path);
 
-		/* A layer itself that is missing is another trouble than a file that is. */
+		/* Do not mistake a missing layer for a missing file. */
 		if (root < 0)
 			return fd == -ENOENT ? -EUCLEAN : fd;
 		if (fd == -ENOTDIR)
@@ -74,7 +78,7 @@ int tree_look_below(const struct tree *t, const char *path)
 	return look_is_opaque(t->root, path) ? -ENOENT : look_in_lowers(t, path);
 }
 
-/* What is seen at `path` now, this layer's first. */
+/* Looks up `path` in this layer, and then in the lower ones. */
 static int look_at(const struct tree *t, const char *path)
 {
 	int fd = look_in(t->root, path);
@@ -84,7 +88,7 @@ static int look_at(const struct tree *t, const char *path)
 	return fd == -ENOTDIR ? -ENOENT : fd;
 }
 
-/* Where the link at `path` leads; "" when there is none. */
+/* Reads the target of the link at `path`, or gives "" if there is no link. */
 static int look_link(const struct tree *t, const char *path, char ret[PATH_MAX], struct err *e)
 {
 	auto_close int fd = look_at(t, path);
@@ -111,7 +115,7 @@ static void path_up(struct buf *path)
 	buf_cut(path, slash ? (size_t)(slash - path->p) : 0);
 }
 
-/* Takes one part of `rest` into `at`. What a link says comes before what is left of `rest`. */
+/* Moves one component from `rest` to `at`. For a link, prepends its target to `rest` instead. */
 static int resolve_step(const struct tree *t, struct buf *at, char **rest, struct err *e)
 {
 	size_t n = strcspn(*rest, "/"), before = at->len;
@@ -121,7 +125,7 @@ static int resolve_step(const struct tree *t, struct buf *at, char **rest, struc
 	int rc = 0;
 
 	if (n == 2 && memcmp(*rest, "..", 2) == 0) {
-		path_up(at); /* the root is above itself */
+		path_up(at); /* ".." of the root is the root */
 	} else if (n > 0 && !(n == 1 && **rest == '.')) {
 		(void)buf_addf(at, "%s%.*s", at->len ? "/" : "", (int)n, *rest);
 		if (buf_status(at) < 0)
@@ -143,7 +147,9 @@ int tree_resolve(struct tree *t, struct buf *path, struct err *e)
 	auto_free char *rest = NULL, *name = NULL;
 	int rc = 0;
 
-	/* A folder that this layer has is no link, nor is one above it. */
+	/*
+	 * Fast path: if this layer has the parent as a real directory, there is no link to resolve.
+	 */
 	if (!slash || tree_enter_known(t, path->p, (size_t)(slash - path->p)) == 0)
 		return 0;
 	rest = xstrndup(path->p, (size_t)(slash - path->p));
