@@ -73,7 +73,7 @@ static int reading_failed(struct reading *r)
 
 	if (r->rc < 0)
 		return r->rc;
-	return err_set(r->e, -EBADMSG, "the archive is damaged or not a tar: %s",
+	return err_set(r->e, -EBADMSG, "the archive is corrupt or not a tar: %s",
 		       text ? text : "unknown");
 }
 
@@ -110,7 +110,8 @@ static char *member_name(const char *base, const char *name)
 
 static int member_sparse(const struct archive_member *m, struct err *e)
 {
-	return err_set(e, -EINVAL, "the archive's member %.200s is sparse", m->name);
+	return err_set(e, -EINVAL, "archive member %.200s is a sparse file, which is not supported",
+		       m->name);
 }
 
 /* Records the position of a member that stays in the archive. members_hash() hashes it later. */
@@ -147,8 +148,7 @@ static int member_store(struct reading *r, struct archive_member *m)
 			return member_sparse(m, r->e);
 		rc = file_write_bulk(fd, p, n);
 		if (rc < 0)
-			return err_code(r->e, rc, "cannot store the archive's member %.200s",
-					m->name);
+			return err_code(r->e, rc, "cannot store archive member %.200s", m->name);
 		digest_add(r->digest, p, n);
 		m->size += n;
 	}
@@ -164,8 +164,8 @@ static int member_verify(const struct archive_member *m, struct err *e)
 	if (strncmp(m->name, BLOBS, n) != 0 || strlen(m->name + n) != ID_HOST_LEN ||
 	    strcmp(m->name + n, m->digest + strlen("sha256:")) == 0)
 		return 0;
-	return err_set(e, -EBADMSG, "the archive's member %s is damaged: its content is %s",
-		       m->name, m->digest);
+	return err_set(e, -EBADMSG, "archive member %s is corrupt: its digest is %s", m->name,
+		       m->digest);
 }
 
 /* The work queue of the threads that hash members in place. */
@@ -251,7 +251,8 @@ static int reading_member(struct reading *r, struct archive_entry *entry)
 	int rc;
 
 	if (!name || strlen(name) >= PATH_MAX)
-		return err_set(r->e, -EINVAL, "a member of the archive has no usable name");
+		return err_set(r->e, -EINVAL,
+			       "the name of an archive member is missing or too long");
 	if (!link && type != AE_IFREG && type != AE_IFLNK)
 		return 0;
 	if (r->ret->members.n >= LIMIT_ARCHIVE_MEMBERS)
@@ -418,7 +419,7 @@ int image_archive_text(const struct image_archive *a, const struct archive_membe
 				    : member_read(a, m, ret);
 
 	if (rc == -EMSGSIZE)
-		return err_set(e, rc, "the archive's member %.200s is larger than %zu bytes",
-			       m->name, ret->max);
-	return rc < 0 ? err_code(e, rc, "cannot read the archive's member %.200s", m->name) : 0;
+		return err_set(e, rc, "archive member %.200s is larger than %zu bytes", m->name,
+			       ret->max);
+	return rc < 0 ? err_code(e, rc, "cannot read archive member %.200s", m->name) : 0;
 }

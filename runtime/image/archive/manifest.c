@@ -63,10 +63,10 @@ int archive_image_name(struct archive_image *image, const char *name, struct err
 	int rc = image_ref_parse(name, &ref, e);
 
 	if (rc < 0)
-		return err_wrap(e, "the archive's image name \"%.200s\"", name);
+		return err_wrap(e, "image name \"%.200s\" in the archive", name);
 	if (ref.digest)
-		return err_set(e, -EINVAL, "the archive's image name \"%.200s\" has a digest",
-			       name);
+		return err_set(e, -EINVAL,
+			       "image name \"%.200s\" in the archive must not have a digest", name);
 	image_ref_default_tag(&ref);
 	text = image_ref_text(&ref);
 	if (!strs_has(&image->names, text))
@@ -80,10 +80,10 @@ static int docker_layers(const struct image_archive *a, const struct docker_imag
 	const struct strs *diff_ids = &image->config.rootfs.diff_ids;
 
 	if (from->layers.n != diff_ids->n)
-		return err_set(e, -EINVAL,
-			       "manifest.json names %zu layers, but the configuration of %s has "
-			       "%zu",
-			       from->layers.n, image->id, diff_ids->n);
+		return err_set(
+			e, -EINVAL,
+			"manifest.json lists %zu layers, but the configuration of %s has %zu",
+			from->layers.n, image->id, diff_ids->n);
 	for (size_t i = 0; i < diff_ids->n; i++) {
 		image->layers[i] = image_archive_find(a, from->layers.v[i]);
 		if (!image->layers[i])
@@ -175,7 +175,7 @@ int archive_images_find(const struct image_archive *a, const char *platform,
 			     "the archive has neither manifest.json (docker save) nor index.json "
 			     "(OCI layout): it is not an image");
 	if (rc == 0 && ret->images.n == 0)
-		rc = err_set(e, -EINVAL, "the archive holds no image");
+		rc = err_set(e, -EINVAL, "the archive contains no image");
 	if (rc == 0 && manifest)
 		rc = images_choose(ret, platform, e);
 	if (rc < 0)

@@ -85,7 +85,7 @@ static int oci_layers(struct oci_reading *r, const struct oci_document *manifest
 
 	if (manifest->layers.n != diff_ids->n)
 		return err_set(r->e, -EINVAL,
-			       "the manifest %s names %zu layers, but its configuration has %zu",
+			       "manifest %s lists %zu layers, but its configuration has %zu",
 			       image->manifest_digest, manifest->layers.n, diff_ids->n);
 	for (size_t i = 0; rc == 0 && i < diff_ids->n; i++)
 		rc = oci_blob(r, &manifest->layers.v[i], "layer", &image->layers[i]);
@@ -140,7 +140,7 @@ static int oci_follow(struct oci_reading *r, const struct oci_descriptor *d, con
 	else if (document.manifests.n == 0)
 		rc = oci_image(r, m, &text, &document, name);
 	else if (depth >= INDEX_DEPTH)
-		rc = err_set(r->e, -EINVAL, "the archive's indexes are more than %d deep",
+		rc = err_set(r->e, -EINVAL, "the archive's indexes are nested more than %d deep",
 			     INDEX_DEPTH);
 	else
 		rc = oci_choose(r, &document, name, depth + 1);
@@ -222,7 +222,7 @@ static int oci_top(struct oci_reading *r, const struct oci_document *top)
 		free(group.manifests.v); /* shallow copies */
 	}
 	if (rc >= 0 && r->ret->images.n == 0 && r->aside.len)
-		return err_set(r->e, -EINVAL, "the archive holds no image, only:%s",
+		return err_set(r->e, -EINVAL, "the archive contains no image, only:%s",
 			       buf_text(&r->aside));
 	return MIN_OF(rc, 0);
 }

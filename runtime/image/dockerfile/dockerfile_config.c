@@ -284,9 +284,8 @@ static int change_workdir(struct changing *c, const char *text)
 		(void)buf_adds(&clean, before);
 	path_add(&clean, path);
 	if (buf_status(&clean) < 0)
-		return err_set(c->e, -EMSGSIZE,
-			       "the path of WORKDIR is longer than %d bytes: %.60s", PATH_MAX - 1,
-			       text);
+		return err_set(c->e, -EMSGSIZE, "the WORKDIR path is longer than %d bytes: %.60s",
+			       PATH_MAX - 1, text);
 	str_set(&c->run->working_dir, clean.len ? clean.p : "/");
 	c->dir_clean = true;
 	return 0;
@@ -339,13 +338,13 @@ static int health_options(struct changing *c, struct image_health *h, const char
 		       strncmp(option, options[i].name, strlen(options[i].name)) != 0)
 			i++;
 		if (i == ARRAY_LEN(options))
-			return err_set(c->e, -EINVAL, "unknown flag of HEALTHCHECK: %.60s", option);
+			return err_set(c->e, -EINVAL, "unknown HEALTHCHECK flag: %.60s", option);
 		value = option + strlen(options[i].name);
 		if (options[i].value == &h->retries)
 			h->retries = strtoll(value, &end, 10);
 		if (options[i].value == &h->retries ? !*value || *end || h->retries < 0
 						    : duration_parse(value, options[i].value) < 0)
-			return err_set(c->e, -EINVAL, "invalid value of HEALTHCHECK: %.60s",
+			return err_set(c->e, -EINVAL, "invalid value for HEALTHCHECK flag: %.60s",
 				       option);
 		*text += n + strspn(*text + n, BLANKS);
 	}
@@ -362,7 +361,8 @@ static int health_test(struct changing *c, struct image_health *h, const char *t
 		return 0;
 	}
 	if (n != 3 || strncasecmp(text, "CMD", n) != 0 || !text[n])
-		return err_set(c->e, -EINVAL, "HEALTHCHECK takes NONE, or CMD and a command");
+		return err_set(c->e, -EINVAL,
+			       "HEALTHCHECK requires NONE, or CMD followed by a command");
 	text += n + strspn(text + n, BLANKS);
 	if (exec_form(text, &words)) {
 		strs_add(&h->test, "CMD");
@@ -423,8 +423,8 @@ static int change_apply(struct changing *c, const char *line)
 		return known[i].apply(c, text);
 	}
 	return err_set(c->e, -EINVAL,
-		       "%.*s is not a valid change command: CMD, ENTRYPOINT, ENV, EXPOSE, "
-		       "HEALTHCHECK, LABEL, ONBUILD, STOPSIGNAL, USER, VOLUME and WORKDIR are",
+		       "%.*s is not a valid change command: use CMD, ENTRYPOINT, ENV, EXPOSE, "
+		       "HEALTHCHECK, LABEL, ONBUILD, STOPSIGNAL, USER, VOLUME or WORKDIR",
 		       (int)MIN_OF(n, (size_t)40), line);
 }
 

@@ -90,7 +90,7 @@ static int put(struct reading *r, const char *text, size_t n)
 {
 	if (n > r->vars->left)
 		return err_set(r->e, -EMSGSIZE,
-			       "with their variables put in, the changes are longer than %u bytes",
+			       "the changes are longer than %u bytes after variable expansion",
 			       LIMIT_IMAGE_CONFIG);
 	r->vars->left -= n;
 	return buf_add(&r->word, text, n);
@@ -117,7 +117,7 @@ static int braces(struct reading *r)
 	size_t n = name_length(name);
 
 	if (!end || n == 0)
-		return err_set(r->e, -EINVAL, "\"$%.60s\" is no variable", r->at);
+		return err_set(r->e, -EINVAL, "invalid variable reference \"$%.60s\"", r->at);
 	value = value_of(r->vars, name, n);
 	r->at = end + 1;
 	if (name[n] == '}')

@@ -71,16 +71,15 @@ static int config_check(const struct image_config *c, struct err *e)
 	const struct image_rootfs *rootfs = &c->rootfs;
 
 	if (!rootfs->type)
-		return err_set(e, -EINVAL, "it has no root file system: is it an image at all?");
+		return err_set(e, -EINVAL, "it has no rootfs, so this is probably not an image");
 	if (strcmp(rootfs->type, "layers") != 0)
-		return err_set(e, -EINVAL, "its root file system is of the unknown type \"%.60s\"",
-			       rootfs->type);
+		return err_set(e, -EINVAL, "unknown rootfs type \"%.60s\"", rootfs->type);
 	if (rootfs->diff_ids.n > LIMIT_IMAGE_LAYERS)
-		return err_set(e, -EMSGSIZE, "it has %zu layers, and at most %d can be mounted",
+		return err_set(e, -EMSGSIZE, "it has %zu layers, but at most %d can be mounted",
 			       rootfs->diff_ids.n, LIMIT_IMAGE_LAYERS);
 	STRS_EACH (id, &rootfs->diff_ids)
 		if (!digest_valid(id))
-			return err_set(e, -EINVAL, "\"%.100s\" is not a sha256 diff id", id);
+			return err_set(e, -EINVAL, "\"%.100s\" is not a sha256 diff ID", id);
 	return 0;
 }
 
@@ -89,7 +88,7 @@ int image_config_read(const char *text, size_t n, struct image_config *ret, stru
 	int rc;
 
 	if (n > LIMIT_IMAGE_CONFIG)
-		return err_set(e, -EMSGSIZE, "the image's configuration is larger than %u bytes",
+		return err_set(e, -EMSGSIZE, "the image configuration is larger than %u bytes",
 			       LIMIT_IMAGE_CONFIG);
 	rc = json_read(&image_config_table, text, n, ret, e);
 	if (rc == 0) {
@@ -97,7 +96,7 @@ int image_config_read(const char *text, size_t n, struct image_config *ret, stru
 		if (rc < 0)
 			table_done(&image_config_table, ret);
 	}
-	return rc < 0 ? err_wrap(e, "the image's configuration") : 0;
+	return rc < 0 ? err_wrap(e, "invalid image configuration") : 0;
 }
 
 int image_config_platform(struct image_config *c, const char *platform, struct err *e)

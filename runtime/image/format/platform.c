@@ -60,7 +60,8 @@ int image_platform_read(const char *text, struct image_platform *ret, struct err
 	copy = xstrdup(text);
 	architecture = strchr(copy, '/');
 	if (!architecture || architecture == copy || architecture[1] == '\0')
-		return err_set(e, -EINVAL, "the platform \"%.60s\" is not os/arch[/variant]", text);
+		return err_set(e, -EINVAL, "invalid platform \"%.60s\": expected os/arch[/variant]",
+			       text);
 	*architecture++ = '\0';
 	variant = strchr(architecture, '/');
 	if (variant)

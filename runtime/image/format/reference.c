@@ -173,7 +173,7 @@ static int name_split(struct span name, struct image_ref *ret, struct err *e)
 		domain = span_of(name.p, slash);
 		path = span_of(slash + 1, end);
 		if (!domain_valid(domain))
-			return err_set(e, -EINVAL, "\"%.*s\" is not a registry's host[:port]",
+			return err_set(e, -EINVAL, "\"%.*s\" is not a valid registry host[:port]",
 				       (int)domain.n, domain.p);
 	}
 	if (span_is(domain, LEGACY_DOMAIN))
@@ -183,8 +183,8 @@ static int name_split(struct span name, struct image_ref *ret, struct err *e)
 			       path.p);
 	if (!path_valid(path))
 		return err_set(e, -EINVAL,
-			       "\"%.*s\" is not a repository's name (a-z, 0-9, inner . _ - and / "
-			       "between parts)",
+			       "\"%.*s\" is not a valid repository name (use a-z and 0-9, "
+			       "separated by . _ - or /)",
 			       (int)path.n, path.p);
 	ret->domain = xstrndup(domain.p, domain.n);
 	ret->path = span_is(domain, DEFAULT_DOMAIN) && !memchr(path.p, '/', path.n)
@@ -215,7 +215,8 @@ static int ref_split(const char *text, struct image_ref *ret, struct err *e)
 	if (*colon == ':' && colon < end) {
 		tag = span_of(colon + 1, end);
 		if (!tag_valid(tag))
-			return err_set(e, -EINVAL, "\"%.*s\" is not a tag", (int)tag.n, tag.p);
+			return err_set(e, -EINVAL, "\"%.*s\" is not a valid tag", (int)tag.n,
+				       tag.p);
 		ret->tag = xstrndup(tag.p, tag.n);
 		end = colon;
 	}
@@ -235,14 +236,15 @@ int image_ref_parse(const char *text, struct image_ref *ret, struct err *e)
 
 	*ret = (struct image_ref){0};
 	if (*text == '\0')
-		return err_set(e, -EINVAL, "invalid reference format: the image's name is empty");
+		return err_set(e, -EINVAL, "invalid reference format: the image name is empty");
 	if (strlen(text) > LIMIT_IMAGE_REF)
 		return err_set(e, -EINVAL, "invalid reference format: longer than %d characters",
 			       LIMIT_IMAGE_REF);
 	if (is_bare_hex(text))
-		return err_set(e, -EINVAL,
-			       "invalid reference format: 64 hex digits (%s) can only be an id",
-			       text);
+		return err_set(
+			e, -EINVAL,
+			"invalid reference format: 64 hex digits (%s) can only be an image ID",
+			text);
 	rc = ref_split(text, ret, e);
 	if (rc < 0) {
 		image_ref_done(ret);

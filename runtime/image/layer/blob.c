@@ -121,7 +121,7 @@ int blob_open_file(int fd, struct blob **ret, struct err *e)
 	struct stat st;
 
 	if (fstat(fd, &st) < 0)
-		return err_sys(e, "cannot look at the layer's blob");
+		return err_sys(e, "cannot stat the layer's blob");
 	from.size = (uint64_t)st.st_size;
 	return blob_open(&from, ret, e);
 }
@@ -166,7 +166,7 @@ bool blob_is_plain(const struct blob *blob)
 
 static int blob_damaged(const char *why, struct err *e)
 {
-	return err_set(e, -EBADMSG, "the compression is damaged: %s", why);
+	return err_set(e, -EBADMSG, "the compressed data is corrupt: %s", why);
 }
 
 static ssize_t blob_next_plain(struct blob *blob, const void **ret, struct err *e)
@@ -199,12 +199,12 @@ static const char *gzip_why(int rc)
 {
 	switch (rc) {
 	case ISAL_INCORRECT_CHECKSUM:
-		return "the checksum of a gzip stream does not match";
+		return "gzip checksum mismatch";
 	case ISAL_INVALID_WRAPPER:
 	case ISAL_UNSUPPORTED_METHOD:
-		return "the head of a gzip stream is not valid";
+		return "invalid gzip header";
 	default:
-		return "a gzip stream is not valid";
+		return "invalid gzip stream";
 	}
 }
 
@@ -259,7 +259,7 @@ ssize_t blob_next(struct blob *blob, const void **ret, struct err *e)
 		}
 		n = blob->form == BLOB_GZIP ? gzip_run(blob, e) : zstd_run(blob, e);
 		if (n == 0 && !more && blob->within)
-			return blob_damaged("it ends in the middle", e);
+			return blob_damaged("unexpected end of file", e);
 	}
 	*ret = blob->out;
 	return n;

@@ -99,7 +99,7 @@ static int unpack_failed(struct unpack *u)
 
 	if (u->rc < 0)
 		return u->rc;
-	return err_set(u->e, -EBADMSG, "the layer's tar is damaged: %s", text ? text : "unknown");
+	return err_set(u->e, -EBADMSG, "the layer's tar is corrupt: %s", text ? text : "unknown");
 }
 
 static struct tree_meta member_meta(struct archive_entry *entry)
@@ -222,7 +222,7 @@ static int member_put(struct unpack *u, struct archive_entry *entry)
 	case AE_IFLNK:
 		target = archive_entry_symlink(entry);
 		if (!target || *target == '\0')
-			return err_set(u->e, -EINVAL, "the symbolic link %s leads nowhere", path);
+			return err_set(u->e, -EINVAL, "symbolic link %s has an empty target", path);
 		return tree_symlink(&u->tree, path, target, &meta, u->e);
 	case AE_IFCHR:
 	case AE_IFBLK:
@@ -230,7 +230,8 @@ static int member_put(struct unpack *u, struct archive_entry *entry)
 		return tree_node(&u->tree, path, type,
 				 type == AE_IFIFO ? 0 : archive_entry_rdev(entry), &meta, u->e);
 	default:
-		return err_set(u->e, -EINVAL, "%s is of a kind that no layer may have", path);
+		return err_set(u->e, -EINVAL, "%s has a file type that is not allowed in a layer",
+			       path);
 	}
 }
 
@@ -250,7 +251,8 @@ static int member_whiteout(struct unpack *u, const char *base)
 	if (strncmp(base, WHITEOUT_META, strlen(WHITEOUT_META)) == 0)
 		return 0; /* aufs metadata */
 	if (*hidden == '\0' || strcmp(hidden, ".") == 0 || strcmp(hidden, "..") == 0)
-		return err_set(u->e, -EINVAL, "the member \"%.200s\" hides nothing", path);
+		return err_set(u->e, -EINVAL, "invalid whiteout \"%.200s\": it names no file",
+			       path);
 	memmove(at, hidden, strlen(hidden) + 1);
 	return tree_whiteout(&u->tree, path, u->e);
 }
@@ -269,7 +271,7 @@ static int unpack_member(struct unpack *u, struct archive_entry *entry)
 	/* chown(2) treats the ID -1 as "do not change". */
 	if (archive_entry_uid(entry) < 0 || archive_entry_uid(entry) >= UINT32_MAX ||
 	    archive_entry_gid(entry) < 0 || archive_entry_gid(entry) >= UINT32_MAX)
-		return err_set(u->e, -EINVAL, "the member \"%.200s\" has no valid owner", name);
+		return err_set(u->e, -EINVAL, "member \"%.200s\" has an invalid UID or GID", name);
 	rc = tree_path(name, &u->path, u->e);
 	if (rc < 0)
 		return rc;
@@ -325,7 +327,8 @@ static int unpack_verify(struct unpack *u)
 		memcpy(text, u->job->blob->digest, sizeof text);
 	if (strcmp(text, u->job->diff_id) != 0)
 		return err_set(u->e, -EBADMSG,
-			       "the layer's content is %s, but the image's configuration says %s",
+			       "digest mismatch: the layer's diff ID is %s, but the image "
+			       "configuration expects %s",
 			       text, u->job->diff_id);
 	return 0;
 }
@@ -340,7 +343,7 @@ static int blob_copy(const struct ingest_blob *blob, int layer_dir, struct err *
 	int rc = fd < 0 ? -errno : file_room(fd, left);
 
 	if (rc < 0)
-		return err_code(e, rc, "cannot keep the layer's blob");
+		return err_code(e, rc, "cannot store the layer's blob");
 	while (left > 0) {
 		ssize_t n = copy_file_range(blob->fd, &from, fd, NULL, left, 0);
 
@@ -348,8 +351,9 @@ static int blob_copy(const struct ingest_blob *blob, int layer_dir, struct err *
 		if (n < 0 && (errno == EXDEV || errno == EINVAL || errno == EOPNOTSUPP))
 			n = sendfile(fd, blob->fd, &from, left);
 		if (n <= 0)
-			return n < 0 ? err_sys(e, "cannot keep the layer's blob")
-				     : err_set(e, -EIO, "the archive has become shorter");
+			return n < 0 ? err_sys(e, "cannot store the layer's blob")
+				     : err_set(e, -EIO,
+					       "the archive was truncated while it was being read");
 		left -= (uint64_t)n;
 	}
 	return 0;
@@ -371,7 +375,7 @@ static int unpack_keep(struct unpack *u)
 	if (!u->job->blob->file)
 		return blob_copy(u->job->blob, u->job->layer_dir, u->e);
 	if (linkat(u->job->blob->dir, u->job->blob->file, u->job->layer_dir, LAYER_BLOB, 0) < 0)
-		return err_sys(u->e, "cannot keep the layer's blob");
+		return err_sys(u->e, "cannot store the layer's blob");
 	return 0;
 }
 
@@ -400,7 +404,7 @@ static int unpack_source(struct unpack *u, int file)
 		from.size = b->arrival->size;
 	} else {
 		if (fstat(file, &st) < 0)
-			return err_sys(u->e, "cannot look at the layer's blob");
+			return err_sys(u->e, "cannot stat the layer's blob");
 		from.size = (uint64_t)st.st_size;
 	}
 	u->blob_size = from.size;
@@ -416,10 +420,10 @@ static int unpack_open(struct unpack *u, int file, int *ret_root)
 	if (!blob_is_plain(u->blob))
 		u->digest = digest_new();
 	if (mkdirat(u->job->layer_dir, LAYER_DIFF, 0700) < 0)
-		return err_sys(u->e, "cannot make the layer's folder");
+		return err_sys(u->e, "cannot create the layer's directory");
 	*ret_root = openat(u->job->layer_dir, LAYER_DIFF, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (*ret_root < 0)
-		return err_sys(u->e, "cannot open the layer's folder");
+		return err_sys(u->e, "cannot open the layer's directory");
 	rc = tree_init(&u->tree, *ret_root, u->job->lowers, u->e);
 	if (rc < 0 || u->digest)
 		return rc;

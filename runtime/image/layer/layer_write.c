@@ -64,7 +64,7 @@ int layer_reader_open_stored(int layer_dir, const struct layer_stored *stored,
 	if ((*ret)->fd >= 0)
 		return 0;
 	layer_reader_close(*ret);
-	return err_sys(e, "cannot open the blob of the layer %s", stored->digest);
+	return err_sys(e, "cannot open the blob of layer %s", stored->digest);
 }
 
 static int reader_end(struct layer_reader *r, struct err *e)
@@ -74,10 +74,9 @@ static int reader_end(struct layer_reader *r, struct err *e)
 	r->ended = true;
 	digest_end(r->digest, text);
 	if (strcmp(text, r->want) != 0)
-		return err_set(
-			e, -EUCLEAN,
-			"the files of layer %s have been changed on the disk: " LAYER_DAMAGE_ADVICE,
-			r->want);
+		return err_set(e, -EUCLEAN,
+			       "the files of layer %s were modified on disk: " LAYER_DAMAGE_ADVICE,
+			       r->want);
 	return 0;
 }
 
@@ -86,7 +85,7 @@ static ssize_t reader_next_block(struct layer_reader *r, const void **ret, struc
 	ssize_t n = read(r->fd, r->block, BLOCK);
 
 	*ret = r->block;
-	return n < 0 ? err_sys(e, "cannot read the blob of the layer %s", r->want) : n;
+	return n < 0 ? err_sys(e, "cannot read the blob of layer %s", r->want) : n;
 }
 
 ssize_t layer_reader_next(struct layer_reader *r, const void **ret, struct err *e)
@@ -167,7 +166,7 @@ int layer_stored(int layer_dir, const char *diff_id, struct layer_stored *ret, s
 		return rc;
 	if (fstat(fd, &st) < 0 || pread(fd, magic, sizeof magic, 0) < 0 ||
 	    lseek(fd, 0, SEEK_SET) < 0)
-		return err_sys(e, "cannot look at the layer's blob");
+		return err_sys(e, "cannot stat the layer's blob");
 	ret->size = (uint64_t)st.st_size;
 	if (blob_is_plain(blob))
 		return 0;
@@ -187,7 +186,7 @@ int layer_write(int layer_dir, const char *diff_id, int fd, struct err *e)
 		int rc = file_write_fd(fd, p, (size_t)n);
 
 		if (rc < 0)
-			n = err_code(e, rc, "cannot write the layer out");
+			n = err_code(e, rc, "cannot write the layer's tar");
 		if (n < 0)
 			break;
 	}

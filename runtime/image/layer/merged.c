@@ -55,7 +55,7 @@ static int read_one(int fd, const char *path, size_t order, struct all_seen *all
 	DIR *dir = fdopendir(fd);
 
 	if (!dir) {
-		int rc = err_sys(e, "cannot read the folder /%s", path);
+		int rc = err_sys(e, "cannot read directory /%s", path);
 
 		close(fd);
 		return rc;
@@ -127,7 +127,7 @@ int merged_read(const int *roots, const struct merged_view *view, const char *pa
 		if (fd == -ENOENT || fd == -ENOTDIR || fd == -ELOOP)
 			continue; /* removed or replaced since its parent was read */
 		if (fd < 0) {
-			rc = err_code(e, fd, "cannot open the folder /%s", path);
+			rc = err_code(e, fd, "cannot open directory /%s", path);
 			break;
 		}
 		opaque = tree_is_opaque(fd);

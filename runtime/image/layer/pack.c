@@ -27,7 +27,7 @@ static int packing_flush(struct packing *w, struct err *e)
 	int rc = file_write_bulk(w->fd, w->out, n);
 
 	if (rc < 0)
-		return err_code(e, rc, "cannot keep the compressed layer");
+		return err_code(e, rc, "cannot write the compressed layer");
 	digest_add(w->digest, w->out, n);
 	w->size += n;
 	w->gzip.next_out = w->out;
@@ -45,7 +45,7 @@ static int packing_add(struct packing *w, const void *p, size_t n, struct err *e
 		int rc = isal_deflate(&w->gzip);
 
 		if (rc != COMP_OK)
-			return err_set(e, -EIO, "cannot compress the layer: isa-l says %d", rc);
+			return err_set(e, -EIO, "cannot compress the layer: isa-l error %d", rc);
 		rc = w->gzip.avail_out == 0 || n == 0 ? packing_flush(w, e) : 0;
 		if (rc < 0)
 			return rc;

@@ -118,10 +118,11 @@ static ssize_t recipe_next_content(struct recipe_reader *r, const void **ret, st
 	ssize_t n = read(r->file, r->block, (size_t)MIN_OF(r->content, (uint64_t)RECIPE_TEXT));
 
 	if (n < 0)
-		return err_sys(e, "cannot read %s of the layer", r->path);
+		return err_sys(e, "cannot read the layer's file %s", r->path);
 	if (n == 0)
 		return err_set(e, -EUCLEAN,
-			       "%.200s of the layer is too short: " LAYER_DAMAGE_ADVICE, r->path);
+			       "the layer's file %.200s is truncated: " LAYER_DAMAGE_ADVICE,
+			       r->path);
 	*ret = r->block;
 	r->content -= (uint64_t)n;
 	if (r->content == 0)
@@ -153,10 +154,11 @@ static int recipe_begin_file(struct recipe_reader *r, struct err *e)
 	if (r->content == 0)
 		return 0;
 	r->file = tree_open_below(r->diff, r->path, O_RDONLY);
-	return r->file < 0 ? err_set(e, -EUCLEAN,
-				     "cannot open %.200s of the layer (%s): " LAYER_DAMAGE_ADVICE,
-				     r->path, strerror(-r->file))
-			   : 0;
+	return r->file < 0
+		       ? err_set(e, -EUCLEAN,
+				 "cannot open the layer's file %.200s (%s): " LAYER_DAMAGE_ADVICE,
+				 r->path, strerror(-r->file))
+		       : 0;
 }
 
 static int recipe_begin(struct recipe_reader *r, struct err *e)

@@ -61,7 +61,7 @@ int recipe_writer_open(int dirfd, struct recipe_writer **ret, struct err *e)
 			0600);
 
 	if (fd < 0)
-		return err_sys(e, "cannot make the layer's recipe");
+		return err_sys(e, "cannot create the layer's recipe");
 	w = xcalloc(1, sizeof *w);
 	w->fd = fd;
 	w->zstd = ZSTD_createCCtx();

@@ -47,8 +47,9 @@ void tar_out_free(struct tar_out *t)
 static int tar_add(struct tar_out *t, const void *p, size_t n, struct err *e)
 {
 	if (n > 0 && buf_add(t->to, p, n) < 0)
-		return err_set(e, -EMSGSIZE,
-			       "cannot write the archive: a piece is larger than its buffer");
+		return err_set(
+			e, -EMSGSIZE,
+			"cannot write the archive: a chunk is larger than the output buffer");
 	return 0;
 }
 

@@ -47,14 +47,13 @@ static int tree_inherit(struct tree *t, int fd, const char *path, struct err *e)
 	auto_close int below = tree_look_below(t, path);
 
 	if (below < 0 && below != -ENOENT)
-		return err_code(e, below, "cannot look at the folder /%s in the layers below",
-				path);
+		return err_code(e, below, "cannot stat directory /%s in the lower layers", path);
 	if (below >= 0 && fstat(below, &st) < 0)
-		return err_sys(e, "cannot look at the folder /%s in the layers below", path);
+		return err_sys(e, "cannot stat directory /%s in the lower layers", path);
 	if (below >= 0 && !S_ISDIR(st.st_mode))
 		st = (struct stat){.st_mode = 0755};
 	if (fchown(fd, st.st_uid, st.st_gid) < 0 || fchmod(fd, st.st_mode & 07777) < 0)
-		return err_sys(e, "cannot make the folder %s", path);
+		return err_sys(e, "cannot set the owner and mode of directory %s", path);
 	return 0;
 }
 
@@ -88,12 +87,12 @@ int tree_path(const char *name, struct buf *ret, struct err *e)
 		size_t n = strcspn(at, "/");
 
 		if (n == 2 && at[0] == '.' && at[1] == '.')
-			return err_set(e, -EINVAL, "the member \"%.200s\" leads out of the layer",
+			return err_set(e, -EINVAL, "member \"%.200s\" points outside the layer",
 				       name);
 		if (n > 0 && !(n == 1 && at[0] == '.')) {
 			if (++depth > LIMIT_LAYER_DEPTH)
 				return err_set(e, -EINVAL,
-					       "the member \"%.200s\" is more than %d folders deep",
+					       "member \"%.200s\" is more than %d directories deep",
 					       name, LIMIT_LAYER_DEPTH);
 			if (ret->len > 0)
 				(void)buf_addc(ret, '/');
@@ -103,7 +102,7 @@ int tree_path(const char *name, struct buf *ret, struct err *e)
 		at += *at == '/';
 	}
 	if (buf_status(ret) < 0 || ret->len >= PATH_MAX - 1)
-		return err_set(e, -EINVAL, "the member \"%.200s...\" has too long a name", name);
+		return err_set(e, -EINVAL, "the name of member \"%.200s...\" is too long", name);
 	return 0;
 }
 
@@ -114,10 +113,10 @@ static int tree_mkdir(struct tree *t, int dirfd, const char *name, const char *p
 	int rc;
 
 	if (mkdirat(dirfd, name, 0700) < 0)
-		return err_sys(e, "cannot make the folder %s", path);
+		return err_sys(e, "cannot create directory %s", path);
 	fd = openat(dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0)
-		return err_sys(e, "cannot open the folder %s", path);
+		return err_sys(e, "cannot open directory %s", path);
 	rc = tree_inherit(t, fd, path, e);
 	return rc < 0 ? rc : TAKE_FD(fd);
 }
@@ -134,11 +133,12 @@ static int tree_step(struct tree *t, int dirfd, const char *name, const char *pa
 	if (errno == ENOENT)
 		return tree_mkdir(t, dirfd, name, path, e);
 	if (errno != ENOTDIR && errno != ELOOP)
-		return err_sys(e, "cannot open the folder %s", path);
+		return err_sys(e, "cannot open directory %s", path);
 	if (fstatat(dirfd, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return err_sys(e, "cannot look at %s", path);
+		return err_sys(e, "cannot stat %s", path);
 	if (!tree_is_whiteout(&st))
-		return err_set(e, -EINVAL, "a member lies below %s, which is not a folder", path);
+		return err_set(e, -EINVAL,
+			       "cannot create a member inside %s: it is not a directory", path);
 	if (unlinkat(dirfd, name, 0) < 0)
 		return err_sys(e, "cannot replace %s", path);
 	fd = tree_mkdir(t, dirfd, name, path, e);
@@ -208,7 +208,7 @@ int tree_enter(struct tree *t, const char *path, size_t n, struct err *e)
 	if (rc == 0)
 		return 0;
 	if (rc != -ENOENT && rc != -ENOTDIR && rc != -ELOOP)
-		return err_code(e, rc, "cannot open the folder %s", dir);
+		return err_code(e, rc, "cannot open directory %s", dir);
 	fd = tree_walk(t, dir, e);
 	if (fd < 0)
 		return fd;
@@ -222,7 +222,7 @@ int tree_parent(struct tree *t, const char *path, const char **ret_name, struct 
 	const char *slash = strrchr(path, '/');
 
 	if (*path == '\0')
-		return err_set(e, -EINVAL, "the layer's root is not given as a folder");
+		return err_set(e, -EINVAL, "the member for the layer's root is not a directory");
 	*ret_name = slash ? slash + 1 : path;
 	return tree_enter(t, path, slash ? (size_t)(slash - path) : 0, e);
 }
@@ -232,7 +232,7 @@ int tree_claim(struct tree *t, const char *name, const char *path, bool dir, str
 	struct stat st;
 
 	if (fstatat(t->parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return errno == ENOENT ? TREE_FREE : err_sys(e, "cannot look at %s", path);
+		return errno == ENOENT ? TREE_FREE : err_sys(e, "cannot stat %s", path);
 	if (dir && S_ISDIR(st.st_mode))
 		return TREE_IS_DIR;
 	if (tree_is_whiteout(&st)) {

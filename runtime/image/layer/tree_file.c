@@ -49,7 +49,7 @@ static int tree_own_at(int dirfd, const char *name, const char *path, bool link,
 	if (!link && fchmodat(dirfd, name, meta->mode & 07777, 0) < 0)
 		return err_sys(e, "cannot set the mode of %s", path);
 	if (utimensat(dirfd, name, times, AT_SYMLINK_NOFOLLOW) < 0)
-		return err_sys(e, "cannot set the time of %s", path);
+		return err_sys(e, "cannot set the modification time of %s", path);
 	return 0;
 }
 
@@ -58,7 +58,7 @@ static int tree_dir_remember(struct tree *t, const char *path, const struct tree
 {
 	(void)buf_add(&t->dir_times, &meta->mtime, sizeof meta->mtime);
 	if (buf_add(&t->dir_times, path, strlen(path) + 1) < 0)
-		return err_set(e, -EMSGSIZE, "the layer has too many folders");
+		return err_set(e, -EMSGSIZE, "the layer has too many directories");
 	return 0;
 }
 
@@ -75,7 +75,7 @@ int tree_dir(struct tree *t, const char *path, const struct tree_meta *meta, str
 		if (claimed < 0)
 			return claimed;
 		if (claimed != TREE_IS_DIR && mkdirat(t->parent, name, 0700) < 0)
-			return err_sys(e, "cannot make the folder %s", path);
+			return err_sys(e, "cannot create directory %s", path);
 	}
 	rc = tree_enter(t, path, strlen(path), e);
 	if (rc == 0 && claimed == TREE_WAS_HIDDEN)
@@ -92,7 +92,7 @@ int tree_dir_open(struct tree *t, const char *path, int *ret_fd, struct err *e)
 	if (rc < 0)
 		return rc;
 	*ret_fd = fcntl(t->parent, F_DUPFD_CLOEXEC, 0);
-	return *ret_fd < 0 ? err_sys(e, "cannot open the folder %s", path) : 0;
+	return *ret_fd < 0 ? err_sys(e, "cannot open directory %s", path) : 0;
 }
 
 int tree_symlink(struct tree *t, const char *path, const char *target, const struct tree_meta *meta,
@@ -104,7 +104,7 @@ int tree_symlink(struct tree *t, const char *path, const char *target, const str
 	if (rc < 0)
 		return rc;
 	if (symlinkat(target, t->parent, name) < 0)
-		return err_sys(e, "cannot make the symbolic link %s", path);
+		return err_sys(e, "cannot create symbolic link %s", path);
 	return tree_own_at(t->parent, name, path, true, meta, e);
 }
 
@@ -123,11 +123,11 @@ int tree_hardlink(struct tree *t, const char *path, const char *target, struct e
 	from = tree_open_below(t->root, dir, O_PATH | O_DIRECTORY);
 	if (from < 0)
 		return err_code(e, from == -ELOOP ? -EINVAL : from,
-				"the hard link %s leads to %s, which cannot be reached", path,
+				"cannot create hard link %s: cannot reach its target %s", path,
 				target);
 	/* Without AT_SYMLINK_FOLLOW, a target that is a symbolic link is not followed. */
 	if (linkat(from, slash ? slash + 1 : target, t->parent, name, 0) < 0)
-		return err_sys(e, "cannot make the hard link %s to %s", path, target);
+		return err_sys(e, "cannot create hard link %s to %s", path, target);
 	return 0;
 }
 
@@ -144,7 +144,7 @@ int tree_node(struct tree *t, const char *path, mode_t type, dev_t device,
 	if (rc < 0)
 		return rc;
 	if (mknodat(t->parent, name, type | 0600, device) < 0)
-		return err_sys(e, "cannot make the device or pipe %s", path);
+		return err_sys(e, "cannot create device or FIFO %s", path);
 	return tree_own_at(t->parent, name, path, false, meta, e);
 }
 
@@ -157,7 +157,7 @@ int tree_file(struct tree *t, const char *path, int *ret_fd, struct err *e)
 		return rc;
 	*ret_fd =
 		openat(t->parent, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
-	return *ret_fd < 0 ? err_sys(e, "cannot make the file %s", path) : 0;
+	return *ret_fd < 0 ? err_sys(e, "cannot create file %s", path) : 0;
 }
 
 int tree_file_end(const char *path, int fd, const struct tree_meta *meta, struct err *e)
@@ -167,9 +167,9 @@ int tree_file_end(const char *path, int fd, const struct tree_meta *meta, struct
 
 	times_of(meta, times);
 	if (futimens(fd, times) < 0)
-		rc = err_sys(e, "cannot set the time of %s", path);
+		rc = err_sys(e, "cannot set the modification time of %s", path);
 	if (close(fd) < 0 && rc == 0)
-		rc = err_sys(e, "cannot write the file %s", path);
+		rc = err_sys(e, "cannot write file %s", path);
 	return rc;
 }
 
@@ -192,7 +192,7 @@ int tree_xattr_fd(int fd, const char *path, const char *name, const void *value,
 	/* Tolerate a file system without extended attributes, unless capabilities would be lost. */
 	if ((errno == ENOTSUP || errno == EPERM) && strcmp(name, "security.capability") != 0)
 		return 0;
-	return err_sys(e, "cannot set the attribute %s of %s", name, path);
+	return err_sys(e, "cannot set extended attribute %s on %s", name, path);
 }
 
 int tree_finish(struct tree *t, struct err *e)
@@ -212,7 +212,7 @@ int tree_finish(struct tree *t, struct err *e)
 		times_of(&meta, times);
 		/* Skip a directory that a later member has replaced. */
 		if (fd >= 0 && futimens(fd, times) < 0)
-			return err_sys(e, "cannot set the time of %s", path);
+			return err_sys(e, "cannot set the modification time of %s", path);
 		at += sizeof meta.mtime + strlen(path) + 1;
 	}
 	return 0;

@@ -20,7 +20,7 @@
 int tree_set_opaque(int fd, const char *path, struct err *e)
 {
 	if (fsetxattr(fd, "trusted.overlay.opaque", "y", 1, 0) < 0)
-		return err_sys(e, "cannot hide what lies under the folder %s", path);
+		return err_sys(e, "cannot mark directory %s as opaque", path);
 	return 0;
 }
 
@@ -42,7 +42,7 @@ static int hide_remember(struct tree *t, struct err *e)
 	    (b->len == n || b->p[b->len - n - 1] == '\0'))
 		return 0;
 	if (buf_add(&t->hiding, path, n) < 0)
-		return err_set(e, -EMSGSIZE, "the layer hides files in too many folders");
+		return err_set(e, -EMSGSIZE, "the layer has whiteouts in too many directories");
 	return 0;
 }
 
@@ -57,9 +57,9 @@ int tree_whiteout(struct tree *t, const char *path, struct err *e)
 	if (mknodat(t->parent, name, S_IFCHR, makedev(0, 0)) == 0)
 		return hide_remember(t, e);
 	if (errno != EEXIST)
-		return err_sys(e, "cannot hide %s", path);
+		return err_sys(e, "cannot create a whiteout for %s", path);
 	if (fstatat(t->parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return err_sys(e, "cannot look at %s", path);
+		return err_sys(e, "cannot stat %s", path);
 	return S_ISDIR(st.st_mode) ? tree_opaque(t, path, e) : 0;
 }
 
@@ -82,7 +82,7 @@ static int hide_each(struct tree *t, int dirfd, const char *path, hide_name_cb *
 	DIR *dir = own < 0 ? NULL : fdopendir(own);
 
 	if (!dir) {
-		rc = err_sys(e, "cannot read the folder /%s", path);
+		rc = err_sys(e, "cannot read directory /%s", path);
 		if (own >= 0)
 			close(own);
 		return rc;
@@ -108,7 +108,7 @@ static int hide_check(struct tree *t, int dirfd, const char *dir, const char *na
 	struct stat st;
 
 	if (fstatat(dirfd, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return err_sys(e, "cannot look at %s", path);
+		return err_sys(e, "cannot stat %s", path);
 	if (!tree_is_whiteout(&st) || hide_is_needed(t, path))
 		return 0;
 	return unlinkat(dirfd, name, 0) < 0 ? err_sys(e, "cannot remove %s", path) : 0;
@@ -123,7 +123,7 @@ static int hide_from_root(struct tree *t, int dirfd, const char *dir, const char
 	if (!hide_is_needed(t, name) || mknodat(t->root, name, S_IFCHR, makedev(0, 0)) == 0)
 		return 0;
 	if (errno != EEXIST)
-		return err_sys(e, "cannot hide %s", name);
+		return err_sys(e, "cannot create a whiteout for %s", name);
 	own = tree_open_below(t->root, name, O_RDONLY | O_DIRECTORY);
 	return own < 0 ? 0 : tree_set_opaque(own, name, e);
 }
@@ -137,7 +137,7 @@ static int hide_root(struct tree *t, struct err *e)
 		auto_close int root = open(lower, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
 		if (root < 0)
-			return err_sys(e, "cannot open the layer below, %s", lower);
+			return err_sys(e, "cannot open lower layer %s", lower);
 		rc = hide_each(t, root, "", hide_from_root, e);
 		if (rc < 0)
 			break;

@@ -99,11 +99,11 @@ static int look_link(const struct tree *t, const char *path, char ret[PATH_MAX],
 	if (fd == -ENOENT)
 		return 0;
 	if (fd < 0)
-		return err_code(e, fd, "cannot look at /%s in the image", path);
+		return err_code(e, fd, "cannot look up /%s in the image", path);
 	if (fstat(fd, &st) == 0 && S_ISLNK(st.st_mode))
 		n = readlinkat(fd, "", ret, PATH_MAX - 1);
 	if (n < 0)
-		return err_sys(e, "cannot read the link /%s of the image", path);
+		return err_sys(e, "cannot read symbolic link /%s in the image", path);
 	ret[n] = '\0';
 	return 0;
 }
@@ -129,7 +129,8 @@ static int resolve_step(const struct tree *t, struct buf *at, char **rest, struc
 	} else if (n > 0 && !(n == 1 && **rest == '.')) {
 		(void)buf_addf(at, "%s%.*s", at->len ? "/" : "", (int)n, *rest);
 		if (buf_status(at) < 0)
-			return err_set(e, -EINVAL, "links lead to a name that is too long");
+			return err_set(e, -EINVAL,
+				       "the path is too long after resolving symbolic links");
 		rc = look_link(t, buf_text(at), target, e);
 	}
 	if (*target)
@@ -155,15 +156,14 @@ int tree_resolve(struct tree *t, struct buf *path, struct err *e)
 	rest = xstrndup(path->p, (size_t)(slash - path->p));
 	for (int steps = 0; rc == 0 && *rest; steps++) {
 		if (steps == LIMIT_LAYER_STEPS)
-			return err_set(
-				e, -EINVAL,
-				"the way to the member \"%.200s\" has more than %d folders and "
-				"links: they may lead in a circle",
-				path->p, LIMIT_LAYER_STEPS);
+			return err_set(e, -EINVAL,
+				       "the path of member \"%.200s\" has more than %d directories "
+				       "and symbolic links: the links may form a loop",
+				       path->p, LIMIT_LAYER_STEPS);
 		rc = resolve_step(t, &at, &rest, e);
 	}
 	if (rc < 0)
-		return err_wrap(e, "the member \"%.200s\"", path->p);
+		return err_wrap(e, "member \"%.200s\"", path->p);
 	name = xasprintf("%s/%s", buf_text(&at), slash + 1);
 	return tree_path(name, path, e);
 }
