@@ -1,5 +1,5 @@
 /*
- * See offer.h: what is offered, and its proof. offer_layers.c has the layers.
+ * Building and verifying offers. See offer.h; offer_layers.c handles the layers.
  */
 #include "runtime/image/export/offer.h"
 
@@ -23,7 +23,7 @@ static const struct field image_offer_fields[] = {
 };
 TABLE_DEFINE(image_offer, image_offer_fields);
 
-/* ---- The proof ---- */
+/* ---- Verification ---- */
 
 static bool text_has_digest(const char *text, const char *digest)
 {
@@ -35,7 +35,10 @@ static bool text_has_digest(const char *text, const char *digest)
 	return strcmp(is, digest) == 0;
 }
 
-/* A manifest has to name the offer's configuration, an index its manifest for this platform. */
+/*
+ * Checks one link of the chain. A manifest must refer to the offer's configuration, and an index
+ * must refer to its manifest for this platform.
+ */
 static bool document_leads_on(const char *text, const struct image_offer *o, const char *platform)
 {
 	struct image_platform wants = {0};
@@ -99,7 +102,7 @@ int offer_config(const struct image_offer *o, struct image_config *ret, struct e
 	return rc;
 }
 
-/* ---- Of the store ---- */
+/* ---- Offering a stored image ---- */
 
 static char *column_text(struct db_stmt *st, int column)
 {
@@ -120,7 +123,7 @@ static int offer_read(struct image_store *store, const struct offer_request *req
 
 	if (rc < 0)
 		return rc;
-	if (by_id && !digest_valid(request->ref)) /* "db" is a name, though some id may begin so */
+	if (by_id && !digest_valid(request->ref)) /* "db" is a name here, not an ID prefix */
 		return err_set(e, -ENOENT, "No such image: %.300s", request->ref);
 	rc = db_prepare(held->db,
 			"SELECT (SELECT data FROM content WHERE digest = id),"
@@ -141,7 +144,7 @@ static int offer_read(struct image_store *store, const struct offer_request *req
 	return 0;
 }
 
-/* Under a digest the index says which image is for a platform; under a tag the image itself. */
+/* For a digest, the index determines the platform. For a tag, the image's configuration does. */
 static int offer_suits(const struct image_offer *o, const struct offer_request *request,
 		       int64_t *ret_created_ns, struct err *e)
 {

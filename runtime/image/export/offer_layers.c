@@ -1,5 +1,5 @@
 /*
- * The layers of an offer, as the store keeps them. See offer.h.
+ * Reading the layers of an offer in their stored form. See offer.h.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -10,13 +10,13 @@
 
 struct offer_layer {
 	struct image_store *store;
-	int64_t n; /* pinned; 0: none */
+	int64_t n; /* the number of the pinned layer, or 0 */
 	int dir;
 	struct layer_stored stored;
-	int blob;                 /* a compressed one, or: */
-	struct layer_reader *tar; /* which can only be read from its start */
+	int blob;                 /* the compressed blob, or -1 */
+	struct layer_reader *tar; /* used otherwise; it cannot seek */
 	uint64_t skip;
-	const char *piece; /* what is left of the tar's last one */
+	const char *piece; /* the unread rest of the tar's current chunk */
 	size_t piece_n;
 };
 
@@ -157,7 +157,7 @@ ssize_t offer_layer_read(struct offer_layer *l, void *p, size_t max, struct err 
 void offer_layer_close(struct offer_layer *l)
 {
 	offer_layer_done(l);
-	if (l->n) /* its image may have been removed meanwhile */
+	if (l->n) /* its image may have been removed while it was pinned */
 		store_collect_now(l->store);
 	free(l);
 }

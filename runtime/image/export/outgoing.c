@@ -1,5 +1,5 @@
 /*
- * See outgoing.h.
+ * Preparing images for a push. See outgoing.h.
  */
 #include "runtime/image/export/outgoing.h"
 
@@ -15,14 +15,14 @@
 #include "runtime/image/layer/pack.h"
 #include "runtime/image/export/save_impl.h"
 
-#define PACKED "packed" /* beside a layer: "DIGEST SIZE KIND" of the blob that it was sent as */
+#define PACKED "packed" /* in a layer's directory: "DIGEST SIZE KIND" of the pushed blob */
 #define SOURCES_MAX "64"
 
 struct outgoing {
 	struct image_store *store;
 	struct saved_images found;
-	LIST_OF(struct outgoing_image) images; /* of them, lent */
-	struct ingest *folder;                 /* for what is compressed */
+	LIST_OF(struct outgoing_image) images; /* their strings are borrowed from `found` */
+	struct ingest *folder;                 /* holds the temporary compressed layers */
 };
 
 int outgoing_open(struct image_store *store, const char *name, struct outgoing **ret, struct err *e)
@@ -103,7 +103,10 @@ static int packed_read(int dir, struct outgoing_blob *ret)
 	return 0;
 }
 
-/* Should it be lost it is found out again. It is written where a crash leaves nothing. */
+/*
+ * Errors are ignored, because this is a cache. The file is written in the ingest directory and then
+ * renamed, so that a crash leaves no temporary file behind.
+ */
 static void packed_write(struct outgoing *o, int dir, const struct outgoing_blob *blob)
 {
 	auto_free char *text =
@@ -123,7 +126,7 @@ bool outgoing_blob_known(struct outgoing *o, const struct outgoing_layer *layer,
 	return dir >= 0 && packed_read(dir, ret) == 0;
 }
 
-/* Into a file that nobody else sees. */
+/* Compresses the layer into an unlinked temporary file. */
 static int outgoing_pack(struct outgoing *o, int dir, const struct outgoing_layer *layer,
 			 struct outgoing_blob *ret, struct err *e)
 {

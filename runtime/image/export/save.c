@@ -1,6 +1,7 @@
 /*
- * See save.h. What the archive consists of is known before its first byte, also how long each layer
- * will be; then one part follows the other.
+ * Streaming images as an archive. See save.h.
+ *
+ * All files of the archive and their sizes are determined first. They are then written in order.
  */
 #include "runtime/image/export/save.h"
 
@@ -16,9 +17,9 @@ struct image_saving {
 	struct strs ids;
 	struct saved_images images;
 	struct saved_parts parts;
-	size_t at;     /* of the parts */
-	uint64_t done; /* bytes of that one */
-	bool begun;    /* its header is written */
+	size_t at;     /* the index of the current part */
+	uint64_t done; /* bytes of it written so far */
+	bool begun;    /* its header has been written */
 	struct layer_reader *layer;
 	struct tar_out *tar;
 	struct buf piece;
@@ -75,7 +76,7 @@ static int part_begin(struct image_saving *s, const struct saved_part *part, str
 	return layer_reader_open_stored(dir, &part->layer.stored, &s->layer, e);
 }
 
-/* The next bytes of a part; 0 when it is complete. */
+/* Writes the next bytes of a part. Returns their number, or 0 when the part is complete. */
 static ssize_t part_next(struct image_saving *s, const struct saved_part *part, struct err *e)
 {
 	const void *p;

@@ -1,8 +1,10 @@
 /*
- * Images as one archive that is docker-archive and OCI layout at once, as docker writes it since
- * version 25: given out piece by piece, so that nothing waits for who reads it. Layers come out as
- * they went in, uncompressed, and stay in the store as long as they are wanted here. Made for pool
- * threads, one at a time for each archive; called by the agent.
+ * Streaming images as an archive, for `docker save`.
+ *
+ * As in Docker 25 and later, the archive is both a docker-archive and an OCI layout. Layers are
+ * written in their stored form, and are pinned until the archive is closed. The caller pulls one
+ * chunk at a time, so a slow client blocks no thread. The agent calls this on the thread pool, from
+ * one thread at a time for each archive.
  */
 #pragma once
 
@@ -12,17 +14,18 @@
 struct image_saving;
 
 /*
- * Looks for the images: a name with a tag stands for itself, one without for all tags of its
- * repository, an id for an image without a name. `platform` ("linux/arm64", or NULL) must be
- * theirs. -ENOENT, -EINVAL, -EMSGSIZE beyond LIMIT_ARCHIVE_IMAGES.
+ * Finds the images to save. A name without a tag selects all tags of its repository, and an image
+ * given by ID is saved without a name. If `platform` is not NULL, the images must match it.
+ *
+ * Errors: -ENOENT, -EINVAL, -EMSGSIZE (more than LIMIT_ARCHIVE_IMAGES).
  */
 int image_saving_open(struct image_store *store, const struct strs *names, const char *platform,
 		      struct image_saving **ret, struct err *e);
 /*
- * The next piece, valid until the next call: 1, 0 when there is none any more, -EUCLEAN when files
- * of the store are damaged. About LIMIT_HTTP_PIECE bytes.
+ * Produces the next chunk of about LIMIT_HTTP_PIECE bytes, which is valid until the next call.
+ * Returns 1, 0 at the end, or -EUCLEAN if files in the store are damaged.
  */
 int image_saving_next(struct image_saving *s, const struct buf **ret, struct err *e);
-/* The ids of the images in it. */
+/* Returns the IDs of the images in the archive. `s` owns the list. */
 const struct strs *image_saving_ids(const struct image_saving *s);
 void image_saving_close(struct image_saving *s);

@@ -1,5 +1,5 @@
 /*
- * Which images are to be saved, and under which names; see save.h.
+ * Resolving the images to save and their names. See save.h.
  */
 #include <string.h>
 
@@ -44,7 +44,7 @@ static char *copy_of(struct db_stmt *st, int column, size_t *ret_n)
 	return p ? xstrndup(p, *ret_n) : NULL;
 }
 
-/* `ret_layer` is the top one. */
+/* Reads the configuration and manifest, and sets `*ret_layer` to the top layer. */
 static int image_texts(struct finding *f, struct saved_image *image, int64_t *ret_layer)
 {
 	auto_stmt *st = NULL;
@@ -79,7 +79,7 @@ static int platform_check(struct finding *f, const struct saved_image *image, co
 	return rc;
 }
 
-/* `name` (whole) may be NULL. */
+/* Adds an image, unless it is already listed, and its full name `name`, which may be NULL. */
 static int found(struct finding *f, const char *id, const char *name, const char *given)
 {
 	struct saved_image *image = NULL;
@@ -109,7 +109,7 @@ static int found(struct finding *f, const char *id, const char *name, const char
 	return rc;
 }
 
-/* All tags of a repository. 1 when it has any. */
+/* Adds all tags of a repository. Returns 1 if it has any, 0 if not, or -errno. */
 static int find_repository(struct finding *f, const struct image_ref *ref, const char *given)
 {
 	auto_free char *name = image_ref_name(ref);
@@ -181,7 +181,7 @@ void saved_images_done(struct image_store *store, struct saved_images *images)
 	}
 	free(images->list.v);
 	*images = (struct saved_images){0};
-	/* Images may have been removed meanwhile. */
+	/* Images may have been removed while their layers were pinned. */
 	if (any)
 		store_collect_now(store);
 }

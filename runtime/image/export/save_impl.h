@@ -1,5 +1,5 @@
 /*
- * What the files of saving images share: what was found, and what is written of it.
+ * The images and files of a saved archive. This header is private to runtime/image/export.
  */
 #pragma once
 
@@ -11,15 +11,15 @@
 struct saved_layer {
 	int64_t n;
 	char diff_id[DIGEST_TEXT_LEN + 1];
-	struct layer_stored stored; /* how it is written; found out by saved_parts_make() */
+	struct layer_stored stored; /* filled in by saved_parts_make() */
 };
 
 struct saved_image {
 	char *id;
-	struct strs names; /* whole, with tags */
+	struct strs names; /* full references with tags */
 	char *config;
 	size_t config_n;
-	char *manifest; /* as it came, or NULL */
+	char *manifest; /* the stored manifest, or NULL */
 	size_t manifest_n;
 	LIST_OF(struct saved_layer) layers;
 };
@@ -28,15 +28,15 @@ struct saved_images {
 	size_t configs_n;
 };
 
-/* Finds all, and pins their layers, which stay pinned after an error as well. */
+/* Finds the images and pins their layers. Call saved_images_done() even after an error. */
 int saved_images_find(struct image_store *store, const struct strs *names, const char *platform,
 		      struct saved_images *ret, struct err *e);
 void saved_images_done(struct image_store *store, struct saved_images *images);
 
-/* A file of the archive: a text, or the tar of a layer. */
+/* A file of the archive: either text in memory or a layer. */
 struct saved_part {
 	char *name;
-	char *text; /* NULL: a layer */
+	char *text; /* NULL for a layer */
 	uint64_t size;
 	struct saved_layer layer;
 };
@@ -44,7 +44,7 @@ struct saved_parts {
 	LIST_OF(struct saved_part) list;
 };
 
-/* All files of the archive, in their order. */
+/* Lists all files of the archive in order. Call saved_parts_done() even after an error. */
 int saved_parts_make(struct image_store *store, struct saved_images *images,
 		     struct saved_parts *ret, struct err *e);
 void saved_parts_done(struct saved_parts *parts);

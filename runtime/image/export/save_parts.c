@@ -1,7 +1,8 @@
 /*
- * What a saved archive consists of: the blobs of the OCI layout, its index, and what docker's own
- * form has besides; see save.h. Sources: OCI image specification 1.1 (image-layout.md), Docker
- * image specification 1.2 (manifest.json, repositories).
+ * Planning the files of a saved archive. See save.h.
+ *
+ * The archive has the blobs and the index of an OCI layout (image-layout.md in the OCI image
+ * specification 1.1), plus manifest.json and repositories (Docker image specification 1.2).
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -15,7 +16,7 @@
 
 #define BLOBS "blobs/sha256/"
 
-/* An item of manifest.json. */
+/* An entry of manifest.json. */
 struct saved_item {
 	char *config;
 	struct strs repo_tags;
@@ -36,7 +37,7 @@ static const struct field saved_items_fields[] = {
 };
 static TABLE_DEFINE(saved_items, saved_items_fields, .transparent = true);
 
-/* The file "repositories", which older readers look at: {"busybox":{"latest":"<top layer>"}}. */
+/* The legacy file "repositories": {"busybox":{"latest":"<top layer>"}}. */
 struct saved_tags {
 	struct strmap tags;
 };
@@ -56,7 +57,7 @@ static TABLE_DEFINE(saved_repositories, saved_repositories_fields, .transparent 
 struct making {
 	struct image_store *store;
 	struct saved_parts *ret;
-	struct strmap blobs; /* which are there */
+	struct strmap blobs; /* the digests that were already added */
 	struct oci_document index;
 	struct saved_items items;
 	struct saved_repositories repositories;
@@ -68,7 +69,7 @@ static const char *hex_of(const char *digest)
 	return digest + strlen("sha256:");
 }
 
-/* `text` is taken. */
+/* Takes ownership of `text`. */
 static void part_text(struct making *m, const char *name, char *text, size_t n)
 {
 	struct saved_part *part = LIST_ADD(&m->ret->list);
@@ -91,7 +92,7 @@ static int part_table(struct making *m, const char *name, const struct table *t,
 	return 0;
 }
 
-/* A blob that is not there yet; `text` stays the caller's. */
+/* Adds a copy of `text` as a blob, unless the archive already has it. */
 static void part_blob(struct making *m, const char *digest, const char *text, size_t n)
 {
 	auto_free char *name = xasprintf(BLOBS "%s", hex_of(digest));
@@ -102,7 +103,7 @@ static void part_blob(struct making *m, const char *digest, const char *text, si
 	part_text(m, name, xmemdup(text, n), n);
 }
 
-/* A layer that is not there yet; images that share one have it in the same form. */
+/* Determines a layer's stored form, and adds it unless the archive already has it. */
 static int part_layer(struct making *m, struct saved_layer *layer)
 {
 	char name[LAYER_NAME_MAX];
@@ -123,7 +124,7 @@ static int part_layer(struct making *m, struct saved_layer *layer)
 	rc = layer_stored(dir, layer->diff_id, &layer->stored, m->e);
 	if (rc < 0)
 		return err_wrap(m->e, "layer %s", layer->diff_id);
-	/* The same layer may stand on several others. */
+	/* The same blob may occur on top of different parents. */
 	if (strmap_get(&m->blobs, layer->stored.digest))
 		return 0;
 	strmap_set(&m->blobs, layer->stored.digest, "");
@@ -142,7 +143,7 @@ static void descriptor_set(struct oci_descriptor *d, const char *type, const cha
 	d->size = (int64_t)size;
 }
 
-/* Whether a manifest speaks of the layers as they are written here: then it can stay. */
+/* Returns whether the stored manifest lists the blobs that we write, so that it can be reused. */
 static bool manifest_fits(const struct saved_image *image)
 {
 	struct oci_document is = {0};
@@ -187,7 +188,7 @@ static int manifest_make(struct making *m, struct saved_image *image, struct buf
 	return rc;
 }
 
-/* One descriptor for each name, or one without a name. */
+/* Adds one descriptor for each name, or a single one for an unnamed image. */
 static void index_add(struct making *m, const struct saved_image *image, const char *digest,
 		      size_t size)
 {

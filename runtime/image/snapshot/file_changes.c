@@ -1,6 +1,8 @@
 /*
- * See file_changes.h. One folder is open at a time, in each layer that has it: every step opens it
- * again by its path from the layer's root, below which no link is followed.
+ * Comparing a container's writable layer with its image. See file_changes.h.
+ *
+ * Only one directory is open at a time in each layer. Every step opens it by its path from the
+ * layer's root, without following symbolic links.
  */
 #include "runtime/image/snapshot/file_changes.h"
 
@@ -16,7 +18,7 @@
 #include "runtime/image/snapshot/snapshot.h"
 #include "runtime/image/layer/tree_impl.h"
 
-/* Folders of layers, top-most first. */
+/* One open directory for each layer, topmost first. */
 struct layers {
 	int fd[LIMIT_IMAGE_LAYERS];
 	size_t n;
@@ -28,25 +30,26 @@ struct changes {
 	const char *const *made;
 	struct layers roots;
 	int root;
-	struct buf path; /* of the folder that is looked at, "" for the root */
+	struct buf path; /* of the current directory, "" for the root */
 	size_t n_seen, files_max;
 	struct buf *ret;
 };
 
-/* Which of the roots have a part in what is seen at some path; ends where a layer hides the rest.
+/*
+ * The indexes of the layers that contribute to a directory, down to the first that hides the rest.
  */
 struct view {
 	unsigned char layer[LIMIT_IMAGE_LAYERS];
 	size_t n;
 };
 
-/* What is known of a name once its folder is closed again. */
+/* What we remember about a name after its directory is closed. */
 struct entry {
 	const char *name;
 	enum { NOTHING, GONE, FILE_HERE, FOLDER } now;
-	bool had;           /* the image has something there */
-	bool same;          /* of the same kind, mode and owner */
-	struct view *below; /* a folder's */
+	bool had;           /* the image has this path */
+	bool same;          /* same type, mode and owner as in the image */
+	struct view *below; /* only for a directory */
 };
 
 static void layers_done(struct layers *l)
@@ -87,7 +90,7 @@ bool file_changes_next(const struct buf *b, size_t *at, struct file_change *ret)
 	return true;
 }
 
-/* Adds the names in a folder; `fd` stays open. */
+/* Adds the names in a directory to `names`. `fd` stays open. */
 static int read_names(struct changes *c, int fd, struct strs *names, struct err *e)
 {
 	int own = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -133,7 +136,7 @@ static int open_lowers(const struct changes *c, const struct view *v, struct lay
 	return 0;
 }
 
-/* What the image shows at `name`: 1 and its stat and view, 0 when nothing. */
+/* Looks up `name` in the image. Returns 1 and fills in `ret` and `below`, or 0 if it is absent. */
 static int look_below(const struct view *v, const struct layers *l, const char *name,
 		      struct stat *ret, struct view *below)
 {
@@ -182,7 +185,10 @@ static bool is_made(const struct changes *c, const struct stat *st)
 	return false;
 }
 
-/* c->path is the entry's. `now` is NULL for what the writable layer does not have. */
+/*
+ * Classifies the entry at c->path. `now` is NULL if the writable layer lacks it, and `was` is NULL
+ * if the image lacks it.
+ */
 static void judge(const struct changes *c, const struct stat *now, const struct stat *was,
 		  const struct view *below, struct entry *ret)
 {
@@ -219,7 +225,7 @@ static int judge_each(struct changes *c, const struct view *v, int upper, const 
 			continue;
 		is = fstatat(upper, names->v[i], &now, AT_SYMLINK_NOFOLLOW) == 0;
 		if (!is && !hidden)
-			continue; /* removed while we look: the container runs */
+			continue; /* the running container has just removed it */
 		had = look_below(v, l, names->v[i], &was, &below);
 		rc = path_push(c, names->v[i], e);
 		if (rc < 0)
@@ -246,7 +252,9 @@ static int tell(struct changes *c, const struct entry *n, int depth, bool hidden
 		return rc;
 	own = c->ret->len;
 	rc = walk(c, n->below, depth + 1, hidden, e);
-	/* Its being there means nothing by itself: something in it may have come and gone. */
+	/*
+	 * Drop an unchanged directory. It may have been copied up for a file that no longer exists.
+	 */
 	if (rc == 0 && n->same && c->ret->len == own)
 		buf_cut(c->ret, start);
 	return rc;
@@ -267,7 +275,7 @@ static int tell_each(struct changes *c, const struct entry *entries, size_t n, i
 	return rc;
 }
 
-/* Opens the folder c->path wherever it is, and reads all that there is to know in it. */
+/* Reads the directory c->path in all layers that have it, and classifies its entries. */
 static int read_folder(struct changes *c, const struct view *v, bool *hidden, struct strs *names,
 		       struct entry **ret, struct err *e)
 {
@@ -295,8 +303,8 @@ static int read_folder(struct changes *c, const struct view *v, bool *hidden, st
 }
 
 /*
- * The folder c->path of the writable layer. `hidden`: nothing of the layers below shows through, so
- * what they have and it has not is deleted.
+ * Reports the changes under c->path. `hidden` means that an ancestor is opaque, so every file of
+ * the image that the writable layer lacks counts as deleted.
  */
 static int walk(struct changes *c, const struct view *v, int depth, bool hidden, struct err *e)
 {

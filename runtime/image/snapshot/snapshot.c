@@ -1,5 +1,5 @@
 /*
- * See snapshot.h.
+ * Creating, measuring and removing the writable layers of containers. See snapshot.h.
  */
 #include "runtime/image/snapshot/snapshot.h"
 
@@ -14,7 +14,7 @@
 #include "base/limits/ids.h"
 #include "runtime/image/store/store_impl.h"
 
-#define USAGE_DEPTH 256 /* folders open at once; what lies deeper is not counted */
+#define USAGE_DEPTH 256 /* limits open descriptors; deeper files are not counted */
 
 static const struct field snapshot_fields[] = {
 	FIELD_STR(struct snapshot, 0, image_id, "ImageId", 0),
@@ -48,7 +48,7 @@ static int snapshot_fill(struct image_store *store, const char *container, const
 	return rc;
 }
 
-/* 1 and the row, 0 when there is none. */
+/* Reads the snapshot's row. Returns 1 if it exists, 0 if not, or -errno. */
 static int snapshot_row(struct image_store *store, const char *container, char **ret_image,
 			int64_t *ret_layer, struct err *e)
 {
@@ -248,7 +248,7 @@ void snapshot_layers_done(struct snapshot_layers *l)
 	LIST_EACH (pin, &l->pins)
 		layer_unpin(l->store, *pin);
 	if (l->pins.n)
-		store_collect_now(l->store); /* the container may have gone */
+		store_collect_now(l->store); /* the container may have been removed */
 	free(l->pins.v);
 	strs_done(&l->diff_ids);
 	*l = (struct snapshot_layers){0};
@@ -291,14 +291,14 @@ int snapshot_remove(struct image_store *store, const char *container_id, struct 
 	if (rc == 0) {
 		auto_free char *path = xasprintf(DIR_CONTAINERS "/%s", container_id);
 
-		(void)unlinkat(store->root_fd, path, AT_REMOVEDIR); /* if nothing else is in it */
+		(void)unlinkat(store->root_fd, path, AT_REMOVEDIR); /* only if it is empty */
 		rc = trash_remove(store, &trash, e);
 	}
 	strs_done(&trash);
 	return rc;
 }
 
-/* Adds up what is below a folder; links of one file count each time, as docker's sizes do. */
+/* Sums the file sizes under a directory. Each hard link is counted separately. */
 static int usage_below(int dirfd, const char *name, int depth, int64_t *ret, struct err *e)
 {
 	int fd = openat(dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC), rc = 0;
@@ -315,7 +315,7 @@ static int usage_below(int dirfd, const char *name, int depth, int64_t *ret, str
 		if (strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0)
 			continue;
 		if (fstatat(fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-			continue; /* a running container removes files while they are counted */
+			continue; /* a running container may have just removed it */
 		if (S_ISDIR(st.st_mode) && depth < USAGE_DEPTH)
 			rc = usage_below(fd, d->d_name, depth + 1, ret, e);
 		else if (S_ISREG(st.st_mode) || S_ISLNK(st.st_mode))

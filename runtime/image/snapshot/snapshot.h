@@ -1,7 +1,9 @@
 /*
- * The writable layer of a container over the layers of its image: directories for one overlayfs
- * mount, which the container runtime makes. A snapshot pins its image's layers until it is removed.
- * Made for pool threads; called by the agent.
+ * The writable layers of containers.
+ *
+ * A snapshot is the set of directories for one overlayfs mount; the container runtime does the
+ * mounting. It pins its image's layers until it is removed. The agent calls these functions on the
+ * thread pool.
  */
 #pragma once
 
@@ -14,37 +16,39 @@ struct snapshot {
 	char *image_id; /* "sha256:..." */
 	char *upper;    /* absolute paths */
 	char *work;
-	struct strs lowers; /* top-most first, as overlayfs wants them; at least one */
+	struct strs lowers; /* topmost first, as overlayfs expects; at least one */
 };
 extern const struct table snapshot_table;
 
 /*
- * Makes containers/<container_id>/{upper,work}, or finds them, and pins the layers of `image_id`
- * (a full id). Safe to repeat: also pins again what a power cut forgot. -ENOENT without the image,
- * -EINVAL for a container id that is not 64 hex digits, -EEXIST when it stands on another image.
+ * Creates containers/<container_id>/{upper,work} and pins the layers of `image_id`, a full ID. This
+ * is idempotent, and restores a pin that was lost in a power failure.
+ *
+ * Errors: -ENOENT (no such image), -EINVAL (the container ID is not 64 hex digits), -EEXIST (the
+ * container uses another image).
  */
 int snapshot_prepare(struct image_store *store, const char *container_id, const char *image_id,
 		     struct snapshot *ret, struct err *e);
-/* -ENOENT when it was never prepared. */
+/* Finds an existing snapshot, or returns -ENOENT. Free `ret` with table_done(). */
 int snapshot_get(struct image_store *store, const char *container_id, struct snapshot *ret,
 		 struct err *e);
 
-/* The layers below a container, which stay until then, whatever becomes of the container. */
+/* Pins on a container's image layers. They last even if the container is removed. */
 struct snapshot_layers {
-	struct image_store *store; /* NULL: none are kept */
-	struct strs diff_ids;      /* from the bottom */
+	struct image_store *store; /* NULL if nothing is pinned */
+	struct strs diff_ids;      /* bottom first */
 	LIST_OF(int64_t) pins;
 };
-/* -ENOENT as snapshot_get(). */
+/* Pins the layers until snapshot_layers_done(). Returns -ENOENT if there is no snapshot. */
 int snapshot_layers_keep(struct image_store *store, const char *container_id,
 			 struct snapshot_layers *ret, struct err *e);
 void snapshot_layers_done(struct snapshot_layers *l);
 
 /*
- * Removes upper, work and the pin, and layers that nobody needs any more. The overlay must be
- * unmounted. Other files of the container's directory stay. A missing snapshot is 0.
+ * Removes upper, work, the pin and any layers that become unused. The overlay must be unmounted.
+ * Other files in the container's directory are kept. A missing snapshot is not an error.
  */
 int snapshot_remove(struct image_store *store, const char *container_id, struct err *e);
-/* Bytes of the files that the container wrote. */
+/* Computes the total size of the files in the writable layer. */
 int snapshot_usage(struct image_store *store, const char *container_id, int64_t *ret_bytes,
 		   struct err *e);

@@ -1,6 +1,8 @@
 /*
- * See snapshot_tar.h. Names of a folder are read at once, and each file is opened again by its path
- * from the root that has it, once to be looked at and then as exactly what was looked at.
+ * Streaming a container's files as a tar. See snapshot_tar.h.
+ *
+ * Each directory is listed in one go. Each file is then opened with O_PATH from the root of its
+ * layer, and reopened through that descriptor for reading, so it cannot be swapped in between.
  */
 #include "runtime/image/snapshot/snapshot_tar.h"
 
@@ -24,9 +26,9 @@
 
 #define BLOCK (256u << 10)
 #define WHITEOUT ".wh."
-#define XATTR_NAMES (64u << 10) /* the kernel's own bound, as for the value of one */
+#define XATTR_NAMES (64u << 10) /* the kernel's limit for the name list and for a value */
 
-/* A folder whose files are being written. */
+/* A directory whose entries are being written. */
 struct folder {
 	struct merged_names names;
 	size_t at;
@@ -35,7 +37,7 @@ struct folder {
 	int depth;
 };
 
-/* A file with several names, under the first of them. */
+/* A file with several hard links, and the first path under which it was written. */
 struct linked {
 	struct {
 		dev_t dev;
@@ -48,19 +50,19 @@ struct linked {
 struct snapshot_tar {
 	struct image_store *store;
 	char *container;
-	const char *const *made; /* NULL: all that is seen */
+	const char *const *made; /* NULL for the merged file system */
 	struct snapshot snapshot;
-	struct snapshot_layers layers; /* they stay as long as this */
+	struct snapshot_layers layers; /* pinned until the tar is closed */
 	int roots[MERGED_ROOTS];
 	size_t n_roots;
-	struct tree below; /* the layers of the image, to look what they have */
+	struct tree below; /* for lookups in the image's layers */
 	struct folder *folder;
 	struct linked *linked;
 	size_t linked_bytes;
 	struct buf path, piece;
 	struct tar_out *tar;
-	int file;      /* whose content is being written */
-	uint64_t left; /* bytes of it */
+	int file;      /* the file whose content is being written, or -1 */
+	uint64_t left; /* bytes of it still to write */
 	char *block;
 	size_t n_members;
 	bool ended;
@@ -157,7 +159,7 @@ static int member_write(struct snapshot_tar *t, struct archive_entry *entry, str
 	return rc;
 }
 
-/* An empty file whose name says what it hides, beside `path` or, opaque, in it. */
+/* Writes an OCI whiteout for the current path or, with `opaque`, the opaque marker inside it. */
 static int write_whiteout(struct snapshot_tar *t, bool opaque, struct err *e)
 {
 	const char *path = buf_text(&t->path), *slash = strrchr(path, '/');
@@ -169,7 +171,7 @@ static int write_whiteout(struct snapshot_tar *t, bool opaque, struct err *e)
 	return tar_out_plain(t->tar, name, "", 0, e);
 }
 
-/* `fd` was opened for reading. */
+/* Copies the extended attributes that images may have. `fd` must be open for reading. */
 static void take_xattrs(int fd, struct archive_entry *entry)
 {
 	auto_free char *names = xmalloc(XATTR_NAMES), *value = xmalloc(XATTR_NAMES);
@@ -184,7 +186,10 @@ static void take_xattrs(int fd, struct archive_entry *entry)
 	}
 }
 
-/* The name under which the file was written already, or NULL; then it is remembered. */
+/*
+ * Finds the path under which a hard link to this file was already written. If there is none, sets
+ * `*ret` to NULL and remembers the current path.
+ */
 static int linked_before(struct snapshot_tar *t, const struct stat *st, const char **ret,
 			 struct err *e)
 {
@@ -229,7 +234,7 @@ static void entry_fill(struct archive_entry *entry, const char *path, const stru
 		archive_entry_set_rdev(entry, st->st_rdev);
 }
 
-/* The same file that `looked` (O_PATH) stands for, and no other that has its name by now. */
+/* Reopens the O_PATH descriptor `looked`, even if its name now refers to another file. */
 static int open_same(int looked, int flags)
 {
 	char path[40];
@@ -283,7 +288,7 @@ static int write_link(struct snapshot_tar *t, int looked, struct archive_entry *
 	return member_write(t, entry, e);
 }
 
-/* True for what was only made to be mounted on: the image has nothing there. */
+/* Returns whether the current path is a mount point that the daemon created and the image lacks. */
 static bool is_made(const struct snapshot_tar *t, const struct stat *st)
 {
 	if (!S_ISDIR(st->st_mode) && !(S_ISREG(st->st_mode) && st->st_size == 0))
@@ -327,7 +332,7 @@ static int write_looked(struct snapshot_tar *t, int looked, const struct merged_
 	if (fstat(looked, &st) < 0)
 		return err_sys(e, "cannot look at /%s", buf_text(&t->path));
 	quiet = is_made(t, &st);
-	/* It has become something else since its folder was read; a tar knows no sockets. */
+	/* Skip sockets, mount points, and files whose type changed since the directory was read. */
 	if (S_ISDIR(st.st_mode) != (name->below != NULL) || S_ISSOCK(st.st_mode) ||
 	    tree_is_whiteout(&st) || (quiet && !name->below))
 		return 0;
@@ -359,7 +364,7 @@ static int write_name(struct snapshot_tar *t, const struct merged_name *name, st
 			       "another one: remove or rename it first",
 			       buf_text(&t->path));
 	looked = tree_open_below(t->roots[name->root], buf_text(&t->path), O_PATH);
-	/* One that has gone meanwhile is left out. */
+	/* Skip a file that was removed since the directory was read. */
 	if (looked == -ENOENT || looked == -ENOTDIR || looked == -ELOOP)
 		return 0;
 	if (looked < 0)
@@ -367,9 +372,9 @@ static int write_name(struct snapshot_tar *t, const struct merged_name *name, st
 	return write_looked(t, looked, name, e);
 }
 
-/* ---- Going on ---- */
+/* ---- Streaming ---- */
 
-/* As many bytes as the header says, whatever the container does to the file. */
+/* Writes exactly the size in the header, and pads with zeros if the file has shrunk. */
 static int content_next(struct snapshot_tar *t, struct err *e)
 {
 	size_t n = (size_t)MIN_OF(t->left, (uint64_t)BLOCK);
@@ -389,7 +394,7 @@ static int content_next(struct snapshot_tar *t, struct err *e)
 	return rc;
 }
 
-/* Removed, its folder is in the trash, and files were missing in it. */
+/* Detects that the container was removed, in which case the tar may be missing files. */
 static int check_still_there(struct snapshot_tar *t, struct err *e)
 {
 	struct stat was, is;

@@ -1,8 +1,9 @@
 /*
- * A container's files as a tar, given out piece by piece: all that it sees of its image and of its
- * own, or its own alone as a layer for an image. Nothing is mounted, no link is followed, and what
- * is opened is what was looked at, so the container may run and change things meanwhile. Made for
- * pool threads, one at a time for each tar; called by the agent.
+ * Streaming a container's files as a tar, for `docker export` and `docker commit`.
+ *
+ * Nothing is mounted, no symbolic link is followed, and a file is read through the descriptor that
+ * was used to stat it. So this is safe while the container runs and modifies files. The agent calls
+ * it on the thread pool, from one thread at a time for each tar.
  */
 #pragma once
 
@@ -15,19 +16,25 @@ struct image_store;
 struct snapshot_tar;
 
 /*
- * All files as they are seen. With `made` the writable layer alone, in which whiteouts are those of
- * images; this NULL-ended list names (without the first '/') what was made in it to be mounted on,
- * and is left out where the image has nothing there. -ENOENT when the container has no files.
+ * Opens a tar of the container's merged file system if `made` is NULL.
+ *
+ * Otherwise the tar is an image layer that holds only the writable layer, with OCI whiteouts.
+ * `made` is then a NULL-terminated list of mount points that the daemon created, without a leading
+ * '/'. Those that the image lacks are left out. The list must outlive the tar.
+ *
+ * Returns -ENOENT if the container has no snapshot.
  */
 int snapshot_tar_open(struct image_store *store, const char *container_id, const char *const *made,
 		      struct snapshot_tar **ret, struct err *e);
 /*
- * The next piece, valid until the next call: 1, 0 when there is none any more, -ENOENT when the
- * container was removed meanwhile, -ENAMETOOLONG beyond LIMIT_CHANGES_DEPTH folders or PATH_MAX,
- * -EMSGSIZE beyond LIMIT_LINKED_TEXT, -EINVAL for a name that would hide another one in an image.
- * About LIMIT_HTTP_PIECE bytes.
+ * Produces the next chunk of about LIMIT_HTTP_PIECE bytes, which is valid until the next call.
+ * Returns 1, or 0 at the end.
+ *
+ * Errors: -ENOENT (the container was removed), -ENAMETOOLONG (beyond LIMIT_CHANGES_DEPTH
+ * directories or PATH_MAX), -EMSGSIZE (beyond LIMIT_LINKED_TEXT or LIMIT_LAYER_BYTES), -EINVAL (a
+ * file's name would make it a whiteout).
  */
 int snapshot_tar_next(struct snapshot_tar *t, const struct buf **ret, struct err *e);
-/* Files, folders and whiteouts that were given out. */
+/* Returns the number of members written so far, including whiteouts. */
 size_t snapshot_tar_members(const struct snapshot_tar *t);
-void snapshot_tar_close(struct snapshot_tar *t); /* NULL is allowed */
+void snapshot_tar_close(struct snapshot_tar *t); /* accepts NULL */

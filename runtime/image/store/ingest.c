@@ -1,5 +1,5 @@
 /*
- * See ingest.h.
+ * Adding images to the store. See ingest.h.
  */
 #include "runtime/image/store/ingest.h"
 
@@ -15,7 +15,7 @@
 
 struct ingest {
 	struct image_store *store;
-	char name[64]; /* below the data root */
+	char name[64]; /* relative to the data root */
 	int dir;
 	unsigned n_works;
 	bool published;
@@ -51,7 +51,7 @@ int ingest_dir(const struct ingest *in)
 
 /* ---- Layers ---- */
 
-/* The chain id says which layers stand on each other; OCI image specification, config.md. */
+/* The chain ID is defined in config.md of the OCI image specification. */
 void ingest_chain(char chain[DIGEST_TEXT_LEN + 1], const char *diff_id)
 {
 	char text[2 * DIGEST_TEXT_LEN + 2];
@@ -109,7 +109,7 @@ static int content_put(struct image_store *store, const char *digest, const char
 	return db_run(st, e);
 }
 
-/* Only the size of what is unpacked is known for sure: that of the rows. */
+/* Inserts or updates the image's row. Its size is the sum of its unpacked layers. */
 static int image_put(struct image_store *store, const struct ingest_image *image, struct err *e)
 {
 	auto_stmt *st = NULL;
@@ -139,7 +139,7 @@ static int image_put(struct image_store *store, const struct ingest_image *image
 	return db_run(st, e);
 }
 
-/* It stays as long as a name has its digest: other nodes want it as proof (offer.h). */
+/* Stores the index while a name has its digest. Other nodes need it to verify an offer. */
 static int index_put(struct image_store *store, const char *text, struct err *e)
 {
 	char digest[DIGEST_TEXT_LEN + 1];
@@ -157,7 +157,7 @@ static int publish_one(struct image_store *store, const struct ingest_image *ima
 	return rc == 0 && image->index ? index_put(store, image->index, e) : rc;
 }
 
-/* Files are on the disk before their rows are. */
+/* The files must be durable before the rows that refer to them. */
 int ingest_publish(struct ingest *in, const struct ingest_image *images, size_t n, struct err *e)
 {
 	auto_store_lock *held = NULL;
@@ -184,7 +184,7 @@ int ingest_publish(struct ingest *in, const struct ingest_image *images, size_t 
 	return rc;
 }
 
-/* ---- The end ---- */
+/* ---- Cleanup ---- */
 
 void store_collect_now(struct image_store *store)
 {
@@ -193,7 +193,7 @@ void store_collect_now(struct image_store *store)
 	auto_tx tx = {0};
 
 	store_lock(store);
-	/* Should this fail as well, the next collection or start finds the same. */
+	/* Ignore errors: the next collection or daemon start finds the same layers. */
 	if (db_begin(store->db, &tx, NULL) == 0 &&
 	    store_layers_collect(store, &gone, NULL, NULL) == 0 && db_commit(&tx, NULL) == 0)
 		(void)store_discard(store, &gone, &trash, NULL);
@@ -212,9 +212,9 @@ void ingest_close(struct ingest *in)
 		layer_unpin(in->store, *pin);
 	free(in->pins.v);
 	(void)trash_move(in->store, in->store->root_fd, in->name, &ours, NULL);
-	/* First what only takes room: on a full disk the database needs some to forget the rest. */
+	/* Delete the temporary files first: on a full disk, the database needs space to commit. */
 	(void)trash_remove(in->store, &ours, NULL);
-	/* What was unpacked in vain and no other one uses goes again. */
+	/* Delete the layers of a failed ingest, unless something else uses them. */
 	if (!in->published)
 		store_collect_now(in->store);
 	strs_done(&ours);

@@ -1,7 +1,8 @@
 /*
- * Bringing images into the store, wherever their parts come from: an archive, a registry, another
- * node. Layers are unpacked as they are given, and everything becomes visible at once in the end,
- * or not at all. Blocks on the disk: for threads that may. Used by store_load.c and by who pulls.
+ * Adding images to the store atomically.
+ *
+ * An ingest is one load, pull, import or commit. Layers are unpacked as they are supplied, and the
+ * images become visible together at the end, or not at all. All calls block on the disk.
  */
 #pragma once
 
@@ -11,18 +12,21 @@
 
 struct ingest;
 
-/* Makes a folder of its own below the store, which is gone after ingest_close(). */
+/* Starts an ingest and creates its temporary directory, which ingest_close() removes. */
 int ingest_open(struct image_store *store, struct ingest **ret, struct err *e);
-/* Forgets what is not part of a published image. */
+/* Ends the ingest and unpins its layers. If nothing was published, deletes the unused ones. */
 void ingest_close(struct ingest *in);
-/* The folder, for the blobs of layers. */
+/* Returns the temporary directory, for layer blobs. The caller must not close it. */
 int ingest_dir(const struct ingest *in);
 
-/* Makes the chain id of the layer `diff_id` on top of `chain`, "" for the first one. */
+/* Updates `chain` to the chain ID of the layer `diff_id` on top of it. Start with "". */
 void ingest_chain(char chain[DIGEST_TEXT_LEN + 1], const char *diff_id);
-/* Whether the store has a layer, by its chain id: 1 and its number, which stays until the end. */
+/*
+ * Looks up a layer by chain ID. Returns 1 and its number, 0 if the store lacks it, or -errno. The
+ * layer stays pinned until ingest_close().
+ */
 int ingest_has(struct ingest *in, const char *chain, int64_t *ret_layer, struct err *e);
-/* Unpacks a layer on top of `parent` (0: none), unless the store has it meanwhile. */
+/* Unpacks a layer on top of `parent` (0 for none), unless the store already has it, and pins it. */
 int ingest_layer(struct ingest *in, const char *chain, const char *diff_id, int64_t parent,
 		 const struct ingest_blob *blob, int64_t *ret_layer, struct err *e);
 
@@ -32,13 +36,13 @@ struct ingest_image {
 	const char *config_text;
 	size_t config_n;
 	int64_t created_ns;
-	const char *manifest_digest; /* NULL or "" without one */
+	const char *manifest_digest; /* NULL or "" if there is no manifest */
 	const char *manifest_text;
 	size_t manifest_n;
-	const char *index; /* the text that a digest of its names stands for, if not the manifest */
-	const struct strs *names; /* whole references, with a tag or a digest */
-	int64_t layer;            /* the top one, 0 for an image without layers */
+	const char *index;        /* the text of the index that it was pulled by, or NULL */
+	const struct strs *names; /* full references, each with a tag or a digest */
+	int64_t layer;            /* the top layer, or 0 for an image without layers */
 };
 
-/* Makes images visible, all or none; to be called once, last. */
+/* Makes the images visible in one transaction. Call this after all their layers are added. */
 int ingest_publish(struct ingest *in, const struct ingest_image *images, size_t n, struct err *e);

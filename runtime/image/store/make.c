@@ -1,6 +1,7 @@
 /*
- * See make.h. The new layer becomes a plain tar in the store's folder for what is being loaded;
- * from there it goes the way of all others.
+ * Creating an image from a tar. See make.h.
+ *
+ * The tar is decompressed into the ingest directory, and then unpacked like any other layer.
  */
 #include "runtime/image/store/make.h"
 
@@ -27,11 +28,11 @@ struct making {
 	const struct image_make *make;
 	struct ingest *in;
 	char chain[DIGEST_TEXT_LEN + 1];
-	int64_t top; /* layer */
+	int64_t top; /* the number of the top layer so far */
 	struct err *e;
 };
 
-/* Writes what comes out of the compression, if there is any, and hashes it. */
+/* Writes and hashes the decompressed tar. */
 static int layer_copy(struct archive *a, int to, struct digest *digest, struct err *e)
 {
 	uint64_t total = 0;
@@ -86,7 +87,7 @@ static int layer_stage(int from, int dir, char ret_digest[DIGEST_TEXT_LEN + 1], 
 	return rc;
 }
 
-/* They are there, and stay until the image is. */
+/* Checks that the base layers exist, and pins them. */
 static int layers_below(struct making *m, struct strs *diff_ids)
 {
 	const struct strs *below = m->make->below;
@@ -150,7 +151,7 @@ static int making_publish(struct making *m, char ret[DIGEST_TEXT_LEN + 1])
 	if (rc == 0 && json_write(&image_config_table, config, &text) < 0)
 		rc = err_set(m->e, -EMSGSIZE, "the image's configuration is larger than %u bytes",
 			     LIMIT_IMAGE_CONFIG);
-	/* Whoever loads the image elsewhere will judge it the same way. */
+	/* Apply the checks that a later load of this image would apply. */
 	if (rc == 0)
 		rc = image_config_read(text.p, text.len, &read, m->e);
 	if (rc == 0) {

@@ -1,6 +1,8 @@
 /*
- * New images out of files: a root file system that is imported, or what a container has written
- * over its image. Made for pool threads; called by the agent.
+ * Creating an image from a tar, for `docker import` and `docker commit`.
+ *
+ * The tar is a whole root file system or a container's writable layer. The agent calls this on the
+ * thread pool.
  */
 #pragma once
 
@@ -9,18 +11,18 @@
 
 struct image_make {
 	/*
-	 * The tar of the new layer, plain or compressed by gzip, bzip2, xz or zstd, read from its
-	 * start; -1 for no layer.
+	 * A descriptor of the new layer's tar, or -1 for no new layer. The tar is read from offset
+	 * 0 and may be compressed with gzip, bzip2, xz or zstd.
 	 */
 	int layer;
-	const struct strs *below; /* diff ids of layers that are kept, from the bottom; or NULL */
-	struct image_config *config; /* all but rootfs, which is filled in */
+	const struct strs *below;    /* diff IDs of the base layers, bottom first; or NULL */
+	struct image_config *config; /* image_make() fills in its rootfs */
 	const char *name;            /* or NULL */
 };
 
 /*
- * The image is there whole, with its name, or not at all; its id is in `ret`. A name that is taken
- * moves. Errors as image_load(); -ENOENT when a layer below is not there.
+ * Creates and names the image atomically, and writes its ID to `ret`. An existing name moves to the
+ * new image. Errors as for image_load(), and -ENOENT if a base layer is missing.
  */
 int image_make(struct image_store *store, const struct image_make *make,
 	       char ret[DIGEST_TEXT_LEN + 1], struct err *e);

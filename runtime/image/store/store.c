@@ -1,5 +1,5 @@
 /*
- * Opening, sweeping and closing the image store; see store.h.
+ * Opening and closing the image store, its schema and its trash. See store.h.
  */
 #include "runtime/image/store/store.h"
 
@@ -15,24 +15,26 @@
 #include "base/limits/daemon.h"
 #include "runtime/image/store/store_impl.h"
 
-/* Released versions never change: add at the end. */
+/* Schema migrations. Never change a released one; append a new one. */
 static const char *const store_schema[] = {
-	/* A layer's number is never used again, so that a stale directory is never taken for it. */
+	/*
+	 * Layer numbers are never reused, so a stale directory is never mistaken for a new layer.
+	 */
 	"CREATE TABLE layers ("
 	" n INTEGER PRIMARY KEY AUTOINCREMENT,"
 	" chain TEXT NOT NULL UNIQUE,"
-	" parent INTEGER REFERENCES layers (n)," /* NULL for the bottom */
+	" parent INTEGER REFERENCES layers (n)," /* NULL for the bottom layer */
 	" diff TEXT NOT NULL,"
 	" size INTEGER NOT NULL"
 	") STRICT;"
-	/* Configurations and manifests, byte by byte as they came. */
+	/* Configurations, manifests and indexes, byte for byte as they were received. */
 	"CREATE TABLE content ("
 	" digest TEXT NOT NULL PRIMARY KEY,"
 	" data BLOB NOT NULL"
 	") STRICT;"
 	"CREATE TABLE images ("
 	" id TEXT NOT NULL PRIMARY KEY REFERENCES content (digest),"
-	" layer INTEGER REFERENCES layers (n)," /* NULL without any */
+	" layer INTEGER REFERENCES layers (n)," /* NULL if it has no layers */
 	" manifest TEXT REFERENCES content (digest),"
 	" created_ns INTEGER NOT NULL,"
 	" tagged_ns INTEGER NOT NULL,"
@@ -40,12 +42,12 @@ static const char *const store_schema[] = {
 	") STRICT;"
 	"CREATE INDEX images_layer ON images (layer);"
 	"CREATE TABLE names ("
-	" ref TEXT NOT NULL PRIMARY KEY," /* whole: docker.io/library/busybox:latest */
+	" ref TEXT NOT NULL PRIMARY KEY," /* in full: docker.io/library/busybox:latest */
 	" by_digest INTEGER NOT NULL,"
 	" image TEXT NOT NULL REFERENCES images (id)"
 	") STRICT;"
 	"CREATE INDEX names_image ON names (image);"
-	/* A container's image may be gone (removed by force): its layers are not. */
+	/* A container's image may be removed by force, but its layers must stay. */
 	"CREATE TABLE snapshots ("
 	" container TEXT NOT NULL PRIMARY KEY,"
 	" image TEXT NOT NULL,"
@@ -55,7 +57,7 @@ static const char *const store_schema[] = {
 	"CREATE INDEX snapshots_layer ON snapshots (layer);"
 	"CREATE INDEX layers_parent ON layers (parent);",
 
-	/* When the name came to stand for its image; 0 for a copy that was fetched for a task. */
+	/* When the name was assigned to its image; 0 for a copy that was fetched for a task. */
 	"ALTER TABLE names ADD COLUMN tagged_ns INTEGER NOT NULL DEFAULT 0;"
 	"UPDATE names SET tagged_ns = (SELECT tagged_ns FROM images WHERE id = names.image);",
 };
@@ -84,7 +86,7 @@ int trash_move(struct image_store *store, int dirfd, const char *name, struct st
 
 	snprintf(to, sizeof to, DIR_TRASH "/%016llx", (unsigned long long)random_u64());
 	if (renameat(dirfd, name, store->root_fd, to) < 0) {
-		/* On a full disk even the trash's folder may not be able to grow. */
+		/* On a full disk, the trash directory may have no space for another entry. */
 		if (errno == ENOSPC || errno == EDQUOT)
 			return dir_remove(dirfd, name, e);
 		return errno == ENOENT ? 0 : err_sys(e, "cannot move %s into the trash", name);

@@ -1,21 +1,26 @@
 /*
- * The images of one host: which there are, their names, configurations and unpacked layers, and who
- * uses them. Everything here may block on the disk and is made for pool threads; a store may be
- * used by several of them at once (it holds its own lock, never while unpacking). Knows no
- * containers beyond their ids, no loop and no HTTP. Called by the agent.
+ * The image store of one host.
  *
- * On disk, below the data root:
- *	images.db		images, names, layers, snapshots, configurations and manifests
- *	last-layer		the highest layer number so far
- *	layers/<n>/disposable	present while no image needs the layer (see store_recover.c)
- *	layers/<n>/diff		an unpacked layer, ready as an overlayfs lower directory
- *	layers/<n>/recipe	what is needed to write its tar again, bit by bit (see recipe.h)
- *	layers/<n>/blob, digest	or the layer as it came, and its digest
- *	layers/<n>/packed	the digest of the blob that it was last sent to a registry as
- *	ingest/<random>/	what is being loaded; swept when the store is opened
- *	containers/<id>/	upper and work of a container (see snapshot.h)
- * A layer is known by its chain id and shared by all images and containers that stand on it. Its
- * directory is a small number, so that 125 of them fit into the options of one mount.
+ * The store keeps images with their names, configurations and unpacked layers, and records which
+ * containers use them. The agent calls it on the thread pool, because every call may block on the
+ * disk. It is thread-safe, and never holds its lock while unpacking.
+ *
+ * A layer is identified by its chain ID and shared by all images and containers that are based on
+ * it. Its directory is named by a small number, so that 125 layers fit into the options of one
+ * mount.
+ *
+ * The layout under the data root:
+ *   images.db               images, names, layers, snapshots, configurations and manifests
+ *   last-layer              the highest layer number so far
+ *   layers/<n>/disposable   present while no image needs the layer (see store_recover.c)
+ *   layers/<n>/diff         the unpacked layer, an overlayfs lower directory
+ *   layers/<n>/recipe       the data needed to reproduce its tar (see recipe.h)
+ *   layers/<n>/blob         instead of a recipe: the original blob
+ *   layers/<n>/digest       the cached digest of that blob
+ *   layers/<n>/packed       the digest under which the layer was last pushed
+ *   ingest/<random>/        images being added; cleared when the store is opened
+ *   containers/<id>/        a container's upper and work directories (see snapshot.h)
+ *   trash/                  directories waiting to be deleted
  */
 #pragma once
 
@@ -30,9 +35,9 @@
 struct image_store;
 
 /*
- * Opens or makes the store below `data_root` (an absolute path; made with mode 0710), and moves
- * what a crash left behind out of the way. One process at a time: -EBUSY otherwise. Fast: the files
- * go in image_store_sweep().
+ * Opens or creates the store in `data_root`, an absolute path that is created with mode 0710.
+ * Returns -EBUSY if another process has it open. Leftovers of a crash are only moved to the trash,
+ * which keeps this fast; image_store_sweep() deletes them.
  */
 int image_store_open(const char *data_root, struct image_store **ret, struct err *e);
 /*
@@ -41,31 +46,31 @@ int image_store_open(const char *data_root, struct image_store **ret, struct err
  */
 const struct strs *image_store_unrecorded(const struct image_store *store);
 /*
- * Removes what waits to be removed; may take as long as there are files. To be called once on the
- * pool after the start, while everything else goes on.
+ * Empties the trash, which can take a long time. Call this once after startup, on the thread pool.
+ * The store can be used meanwhile.
  */
 int image_store_sweep(struct image_store *store, struct err *e);
-/* Whoever waits for a layer that another is having fetched looks whether it still wants it. */
+/* Wakes the threads that wait for another thread's layer, so that they check for cancellation. */
 void image_store_wake(struct image_store *store);
-/* Nothing may be using the store any more. */
+/* Closes the store, which must no longer be in use. */
 void image_store_close(struct image_store *store);
 
-/* An image as lists and inspect show it. Free with table_done(&image_table, ...). */
+/* An image, for list and inspect. Free it with table_done(&image_table, ...). */
 struct image {
-	char *id;                   /* "sha256:..." of the configuration */
+	char *id;                   /* the digest of the configuration */
 	struct strs repo_tags;      /* familiar: "busybox:latest" */
 	struct strs repo_digests;   /* familiar: "busybox@sha256:..." */
-	int64_t created_ns;         /* 0 when the image does not say */
-	int64_t tagged_ns;          /* when it was last tagged here, 0 never */
-	int64_t named_ns;           /* image_get(): the same for the tag that it was found by */
-	int64_t size;               /* bytes of all files of all layers */
-	int64_t shared_size;        /* of those that other images have as well; -1: not known */
-	int64_t n_containers;       /* containers made from it, running or not */
-	struct strs containers;     /* their ids; in lists with details */
-	char *manifest_digest;      /* of its OCI manifest, NULL when it came without one */
-	int64_t manifest_size;      /* bytes of it */
-	char *config_text;          /* the configuration as it came; NULL in lists */
-	struct image_config config; /* parsed; in lists only labels and platform are of use */
+	int64_t created_ns;         /* 0 if the configuration has no time */
+	int64_t tagged_ns;          /* when it was last tagged here; 0 if never */
+	int64_t named_ns;           /* image_get() only: when the requested tag was set */
+	int64_t size;               /* total bytes of the files in all layers */
+	int64_t shared_size;        /* bytes shared with other images; -1 if not computed */
+	int64_t n_containers;       /* containers that use it, running or not */
+	struct strs containers;     /* their IDs; only in lists with `details` */
+	char *manifest_digest;      /* NULL if it has no manifest */
+	int64_t manifest_size;      /* in bytes */
+	char *config_text;          /* the original JSON; NULL in lists */
+	struct image_config config; /* the parsed configuration */
 };
 extern const struct table image_table;
 
@@ -74,34 +79,37 @@ struct image_list {
 };
 extern const struct table image_list_table;
 
-/* Finding */
+/* ---- Lookup ---- */
 
 /*
- * Finds an image by name (":latest" is assumed), by digest, by id or by the start of an id.
- * -ENOENT "No such image: ...", -EINVAL for what can be none of them.
+ * Finds an image by name (the default tag is "latest"), digest, ID or ID prefix. Returns -ENOENT
+ * ("No such image: ...") if there is none, or -EINVAL if `ref` is malformed.
  */
 int image_get(struct image_store *store, const char *ref, struct image *ret, struct err *e);
 
-/* The id alone, at less cost. Errors as above. */
+/* Like image_get(), but cheaper, because it returns only the ID. */
 int image_id(struct image_store *store, const char *ref, char ret[DIGEST_TEXT_LEN + 1],
 	     struct err *e);
 
 struct image_filters {
-	struct strs reference; /* patterns; any matches */
-	struct strs label;     /* "k" or "k=v"; all match */
-	struct strs before;    /* images made before any of these images (at most one) */
+	struct strs reference; /* patterns, of which one must match */
+	struct strs label;     /* "k" or "k=v"; all must match */
+	struct strs before;    /* only images created before all of these */
 	struct strs since;
-	bool *dangling; /* NULL: both */
-	bool details;   /* fills shared_size and containers */
+	bool *dangling; /* NULL for no filter */
+	bool details;   /* also fill in shared_size and containers */
 };
 
-/* Newest first. -ENOENT when `before` or `since` names no image, -EINVAL for a bad pattern. */
+/*
+ * Lists the images, newest first. `filters` may be NULL. Returns -ENOENT if `before` or `since`
+ * names an unknown image, or -EINVAL for a malformed pattern.
+ */
 int image_list(struct image_store *store, const struct image_filters *filters,
 	       struct image_list *ret, struct err *e);
 
-/* Names */
+/* ---- Names ---- */
 
-/* Gives the image another name; a name that is taken moves. */
+/* Adds the name `target` to the image `source`. If another image has that name, it moves. */
 int image_tag(struct image_store *store, const char *source, const char *target, struct err *e);
 /*
  * Tags an image that was fetched for a task, and leaves its `tagged_ns` at 0 to mark it as a copy.
@@ -111,67 +119,68 @@ int image_tag_copy(struct image_store *store, const char *id, const char *tag, s
 
 struct image_remove_options {
 	bool force;
-	/* Containers of this host that run now: even force does not take their image away. */
+	/* The IDs of running containers. Their images are not removed, even with `force`. */
 	struct strs running;
 	/*
-	 * NULL, or an id: what is named must still be that image's, and one that is named by its id
-	 * must have no other name; else it is -ENOENT.
+	 * An optional image ID that guards against races. The removal fails with -ENOENT if `ref`
+	 * no longer refers to this image, or if `ref` is an ID and the image now has a name.
 	 */
 	const char *still;
 };
 
 struct image_removed {
 	struct strs untagged; /* familiar names, in the order of removal */
-	struct strs deleted;  /* the image's id, then chain ids of layers nobody needs any more */
-	char *id;             /* the image that was named */
+	struct strs deleted;  /* the image ID, then the chain IDs of the deleted layers */
+	char *id;             /* the image that `ref` referred to */
 };
 extern const struct table image_removed_table;
 
 /*
- * As the Engine's DELETE /images/{name}: a name is untagged, and the image goes with its last one;
- * an id with names in several repositories, or one in use, needs `force`. An image that running
- * containers use stays, and loses no more than the name. -ENOENT, or
- * -EBUSY for a conflict (409) with the reason.
+ * Implements DELETE /images/{name}. A name is untagged, and the image is deleted with its last
+ * name. `force` is required to remove an image that a container uses, or to remove by ID an image
+ * with several names. The image of a running container can at most be untagged.
+ *
+ * Returns 0, -ENOENT, or -EBUSY for a conflict (HTTP 409).
  */
 int image_remove(struct image_store *store, const char *ref,
 		 const struct image_remove_options *options, struct image_removed *ret,
 		 struct err *e);
 
-/* Loading */
+/* ---- Loading ---- */
 
 struct image_load_options {
-	/* "linux/arm64/v8"; NULL takes this machine's from a multi-platform archive. */
+	/* Such as "linux/arm64/v8". NULL selects the host's from a multi-platform archive. */
 	const char *platform;
 	image_progress_cb *progress; /* or NULL */
 	void *progress_arg;
-	/* The file is a copy for this load alone: it is emptied, so that it need not reach the
-	 * disk. */
+	/* The file is a temporary copy. It is truncated before the sync, so it is never flushed. */
 	bool scratch;
 };
 
 struct image_loaded {
-	struct strs names; /* familiar names given, in the archive's order */
-	struct strs ids;   /* ids of images that came without a name */
+	struct strs names; /* familiar names, in archive order */
+	struct strs ids;   /* IDs of the images that have no name */
 };
 extern const struct table image_loaded_table;
 
 /*
- * Reads an archive (docker-archive or OCI layout; plain, gzip or zstd) from `fd`, a file or a
- * stream, to its end. All images of it are stored or none. -EINVAL for a malformed archive,
- * -EBADMSG for a digest that does not match, -EMSGSIZE past a bound, -ENOSPC, -EIO; nothing is left
- * behind then.
+ * Loads a docker-archive or OCI layout, optionally compressed, from `fd`. That may be a file or a
+ * stream, and is read to its end. Either all images are stored or nothing is left behind.
+ *
+ * Errors: -EINVAL (malformed archive), -EBADMSG (corrupt data), -EMSGSIZE (a limit was exceeded),
+ * -ENOSPC, -EIO.
  */
 int image_load(struct image_store *store, int fd, const struct image_load_options *options,
 	       struct image_loaded *ret, struct err *e);
 
-/* Writing out */
+/* ---- Reading layers ---- */
 
-/* Writes the tar of an image's layer `at` (from the bottom), exactly as its diff id says. */
+/* Writes the original tar of the image's layer `at` to `fd`. The bottom layer is 0. */
 int image_layer_write(struct image_store *store, const char *id, size_t at, int fd, struct err *e);
 
-/* What takes room */
+/* ---- Disk usage and history ---- */
 
-/* Usage of the disk, in bytes: each layer counted once. */
+/* The store's disk usage. `layers_size` is in bytes and counts each layer once. */
 struct image_usage {
 	int64_t layers_size;
 	int64_t n_layers;
@@ -179,13 +188,13 @@ struct image_usage {
 };
 int image_usage(struct image_store *store, struct image_usage *ret, struct err *e);
 
-/* A step in which an image came about, as the Engine's API has it. */
+/* An entry of an image's history, as in GET /images/{name}/history. */
 struct image_step {
-	char *id;         /* of the image, or "<missing>" */
-	int64_t created;  /* seconds */
-	char *created_by; /* "" when it is not known, as the comment */
-	struct strs tags; /* familiar */
-	int64_t size;     /* bytes of the layer that it made */
+	char *id;         /* the image ID, or "<missing>" */
+	int64_t created;  /* Unix time in seconds */
+	char *created_by; /* "" if unknown, like `comment` */
+	struct strs tags; /* in familiar form */
+	int64_t size;     /* bytes in the layer that this step created */
 	char *comment;
 };
 struct image_steps {
@@ -193,19 +202,22 @@ struct image_steps {
 };
 extern const struct table image_steps_table;
 
-/* The last step first. `platform` (or NULL) must be the image's. Errors as image_get(). */
+/*
+ * Returns the image's history, newest step first. If `platform` is not NULL, the image must match
+ * it. Errors as for image_get().
+ */
 int image_steps(struct image_store *store, const char *ref, const char *platform,
 		struct image_steps *ret, struct err *e);
 
-/* Removing what nobody needs */
+/* ---- Pruning ---- */
 
 struct image_prune_options {
-	bool tagged;           /* those with tags as well */
-	int64_t until_ns;      /* made before it; 0: always */
-	struct strs label;     /* "k" or "k=v": all match */
-	struct strs not_label; /* none matches */
-	struct strs keep;      /* names and IDs of images that stay */
-	bool keep_local;       /* images without a registry's digest stay */
+	bool tagged;           /* also remove images that have tags */
+	int64_t until_ns;      /* only images created up to this time; 0 for all */
+	struct strs label;     /* "k" or "k=v"; all must match */
+	struct strs not_label; /* none may match */
+	struct strs keep;      /* names and IDs of images to keep */
+	bool keep_local;       /* keep images that have no registry digest */
 };
 struct image_pruned {
 	struct image_removed_list {
@@ -215,9 +227,8 @@ struct image_pruned {
 };
 extern const struct table image_pruned_table;
 /*
- * Removes images that no container of this host has, one after the other, each whole or not at all.
- * Images that come into use meanwhile, or get a name, stay. `ret` says what has gone, also after an
- * error.
+ * Removes, one at a time, the matching images that no container uses. An image that gains a
+ * container or a name meanwhile is kept. `ret` lists what was removed, even after an error.
  */
 int image_prune(struct image_store *store, const struct image_prune_options *options,
 		struct image_pruned *ret, struct err *e);

@@ -18,7 +18,7 @@ static int copy_run(struct image_store *store, const char *sql, const char *id, 
 
 int image_tag_copy(struct image_store *store, const char *id, const char *tag, struct err *e)
 {
-	/* Getting a digest as its name has set the time. An image with a tag is a user's. */
+	/* Naming the image by digest has set tagged_ns. Reset it, unless the image has a tag. */
 	static const char mark[] =
 		"UPDATE images SET tagged_ns = 0 WHERE id = ?1 AND ?2 IS NOT NULL AND"
 		" NOT EXISTS (SELECT 1 FROM names WHERE image = ?1 AND NOT by_digest)";

@@ -1,5 +1,5 @@
 /*
- * Finding and listing images; see store.h.
+ * Finding and listing images. See store.h.
  */
 #include <stdio.h>
 #include <string.h>
@@ -43,7 +43,7 @@ static int no_such_image(const char *text, struct err *e)
 	return err_set(e, -ENOENT, "No such image: %.300s", name);
 }
 
-/* 1 and the id when there is exactly one row, 0 for none, -EEXIST for more, or -errno. */
+/* Returns 1 and the ID if there is exactly one row, 0 for none, -EEXIST for several, or -errno. */
 static int find_one(struct db_stmt *st, char ret_id[DIGEST_TEXT_LEN + 1], struct err *e)
 {
 	int rc = db_step(st, e);
@@ -66,7 +66,7 @@ static int find_name(struct image_store *store, struct image_ref *ref,
 		return rc;
 	image_ref_default_tag(ref);
 	if (ref->digest)
-		str_set(&ref->tag, NULL); /* the digest is the stronger name */
+		str_set(&ref->tag, NULL); /* the digest takes precedence */
 	text = image_ref_text(ref);
 	db_bind_text(st, 1, text);
 	return find_one(st, ret_id, e);
@@ -150,7 +150,7 @@ int store_names(struct image_store *store, const char *id, struct strs *ret, str
 	return rc;
 }
 
-/* 1 when any pattern matches or there is none, 0, or -EINVAL. */
+/* Returns 1 if any pattern matches or there are no patterns, 0 if not, or -EINVAL. */
 static int name_wanted(const struct image_ref *ref, const struct strs *patterns, struct err *e)
 {
 	if (!patterns || patterns->n == 0)
@@ -264,7 +264,7 @@ int image_get(struct image_store *store, const char *ref, struct image *ret, str
 	return rc;
 }
 
-/* What the filters say about times, looked up once. */
+/* The creation times of the images in the `before` and `since` filters. */
 struct list_bounds {
 	int64_t before_ns;
 	int64_t since_ns;
@@ -314,7 +314,6 @@ static int list_bounds(struct image_store *store, const struct image_filters *f,
 	return rc;
 }
 
-/* "k" asks for the label, "k=v" for its value too. */
 bool label_matches(const struct strmap *labels, const char *want)
 {
 	const char *equals = strchr(want, '=');
@@ -354,7 +353,8 @@ static int list_run(struct image_store *store, const struct image_filters *f,
 	while (rc >= 0 && (rc = db_step(st, e)) == DB_ROW) {
 		struct image image = {0};
 
-		if (fill_row(st, false, &image, e) < 0) { /* listed, so that it can be removed */
+		/* still list it, so that it can be removed */
+		if (fill_row(st, false, &image, e) < 0) {
 			log_warn("image %s: %s", image.id, err_text(e));
 			*e = ERR_INIT;
 		}

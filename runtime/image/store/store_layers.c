@@ -1,6 +1,8 @@
 /*
- * The layers of the image store: unpacking each once, pinning, and forgetting those that nothing
- * needs any more. See store_impl.h.
+ * The layers of the image store. See store_impl.h.
+ *
+ * Each layer is unpacked once, pinned while it is in use, and garbage-collected when nothing refers
+ * to it.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -24,7 +26,7 @@ int store_lowers(struct image_store *store, int64_t layer, struct strs *ret, str
 
 	if (layer == LAYER_EMPTY)
 		return 0;
-	/* A layer is always younger than the one below it. */
+	/* A layer always has a higher number than its parent. */
 	rc = db_prepare(store->db,
 			"WITH RECURSIVE chain (n) AS (SELECT ?1 UNION ALL"
 			" SELECT parent FROM layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
@@ -42,7 +44,7 @@ int store_lowers(struct image_store *store, int64_t layer, struct strs *ret, str
 	return rc;
 }
 
-/* Seconds after which who waits looks again: image_store_wake() may come just before the wait. */
+/* Waiters poll at this interval, because image_store_wake() may come just before they wait. */
 #define WAKE_MISSED_S 1
 
 static void strs_take(struct strs *s, const char *text)
@@ -71,15 +73,15 @@ static void busy_remove(struct image_store *store, const struct layer_needed *ne
 	(void)pthread_cond_broadcast(&store->unpacked);
 }
 
-/* Without the lock, which may be held while a transaction is written: see WAKE_MISSED_S. */
+/* Does not take the lock, which may be held during a slow commit. See WAKE_MISSED_S. */
 void image_store_wake(struct image_store *store)
 {
 	(void)pthread_cond_broadcast(&store->unpacked);
 }
 
 /*
- * Waits while another thread unpacks the same. Whoever has all of a layer does not wait for one
- * that still comes over a network.
+ * Waits while another thread unpacks the same layer. A caller with a complete blob does not wait
+ * for a thread that is still downloading.
  */
 static int busy_wait(struct image_store *store, const struct layer_needed *needed, struct err *e)
 {
@@ -114,7 +116,7 @@ void layer_unpin(struct image_store *store, int64_t layer)
 	}
 }
 
-/* The number of a layer, 0 when it is not known; `ret_missing` when its files have been lost. */
+/* Finds a layer's number, or 0 if it has no row. Sets `*ret_missing` if its files are lost. */
 static int layer_known(struct image_store *store, const char *chain_id, int64_t *ret,
 		       bool *ret_missing, struct err *e)
 {
@@ -162,7 +164,7 @@ static int layer_insert(struct image_store *store, const struct layer_needed *ne
 	return 0;
 }
 
-/* Gives the unpacked directory its number, and the number its row, or neither. */
+/* Inserts the layer's row and renames its directory into place, or does neither. */
 static int layer_publish(struct image_store *store, const struct layer_needed *needed, int64_t size,
 			 int64_t *ret, struct err *e)
 {
@@ -175,7 +177,7 @@ static int layer_publish(struct image_store *store, const struct layer_needed *n
 	if (rc < 0)
 		return rc;
 	store_layer_name(*ret, name);
-	rc = trash_move(store, store->layers_fd, name, NULL, e); /* a remnant without files */
+	rc = trash_move(store, store->layers_fd, name, NULL, e); /* a remnant without diff/ */
 	if (rc < 0)
 		return rc;
 	if (renameat(needed->work_dir, needed->work, store->layers_fd, name) < 0)
@@ -186,7 +188,7 @@ static int layer_publish(struct image_store *store, const struct layer_needed *n
 	return rc;
 }
 
-/* Another may have been faster: then its layer is the one. */
+/* Publishes and pins the unpacked layer. If another thread was faster, uses its copy instead. */
 static int layer_settle(struct image_store *store, const struct layer_needed *needed, int64_t size,
 			int64_t *ret, struct err *e)
 {
@@ -224,7 +226,10 @@ static int layer_make(struct image_store *store, const struct layer_needed *need
 	return rc < 0 ? err_wrap(e, "layer %s", needed->diff_id) : 0;
 }
 
-/* Waits while another thread unpacks the same. 0 with *ret when it is there, else it is ours. */
+/*
+ * Waits for other threads that unpack this layer. Then pins it if it exists, or else marks it as
+ * busy and sets `*ret_ours`, which tells the caller to unpack it.
+ */
 static int layer_reserve(struct image_store *store, const struct layer_needed *needed, int64_t *ret,
 			 bool *ret_ours, struct strs *ret_lowers, struct err *e)
 {
@@ -271,7 +276,9 @@ int layer_need(struct image_store *store, const struct layer_needed *needed, int
 
 	if (rc == 0 && ours) {
 		rc = layer_make(store, needed, &lowers, &size, e);
-		/* Existing images use a replacement for lost files as soon as it is in place. */
+		/*
+		 * This replaces lost files that existing images will use at once, so sync it first.
+		 */
 		if (rc == 0 && *ret != 0 && syncfs(store->layers_fd) < 0)
 			rc = err_sys(e, "cannot write the layer %s to the disk", needed->diff_id);
 		auto_store_lock *held = store_lock(store);
@@ -306,7 +313,7 @@ static int collect_layer(struct image_store *store, int64_t layer, struct err *e
 static int layers_collect(struct image_store *store, bool mark, struct layer_numbers *ret_gone,
 			  struct strs *ret_chains, struct err *e)
 {
-	LIST_OF(int64_t) below = {0}; /* a pinned layer */
+	LIST_OF(int64_t) below = {0}; /* ancestors of pinned layers */
 	auto_stmt *st = NULL;
 	int rc = db_prepare(store->db,
 			    "WITH RECURSIVE live (n) AS ("
@@ -323,7 +330,7 @@ static int layers_collect(struct image_store *store, bool mark, struct layer_num
 	while ((rc = db_step(st, e)) == DB_ROW) {
 		int64_t n = db_int(st, 0);
 
-		/* Pinned layers too: a crash ends the pin. */
+		/* Mark pinned layers too, because pins do not survive a crash. */
 		if (mark)
 			store_layer_mark_disposable(store, n);
 		if (layer_is_among(store->pins.v, store->pins.n, n) ||

@@ -1,5 +1,5 @@
 /*
- * Loading archives into the store, and writing layers out of it; see store.h.
+ * Loading archives into the store, and reading single layers from it. See store.h.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -20,7 +20,7 @@ static const struct field image_loaded_fields[] = {
 };
 TABLE_DEFINE(image_loaded, image_loaded_fields);
 
-/* Unpacks what is missing of one image; `ret_layer` is its top. */
+/* Unpacks the image's missing layers, and sets `*ret_layer` to its top layer. */
 static int load_layers(struct ingest *in, int fd, const struct image_load_options *options,
 		       const struct archive_image *image, int64_t *ret_layer, struct err *e)
 {
@@ -125,7 +125,7 @@ int image_load(struct image_store *store, int fd, const struct image_load_option
 	return rc;
 }
 
-/* The layer's number and diff id; it is pinned. */
+/* Finds the number and diff ID of the image's layer `at`, and pins it. */
 static int layer_at(struct image_store *store, const char *id, size_t at, int64_t *ret,
 		    char ret_diff[DIGEST_TEXT_LEN + 1], struct err *e)
 {

@@ -1,6 +1,7 @@
 /*
- * Naming and removing images; see store.h. What is removed when follows the Engine's rules for
- * DELETE /images/{name}.
+ * Tagging and removing images. See store.h.
+ *
+ * Removal follows Docker's rules for DELETE /images/{name}.
  */
 #include <string.h>
 
@@ -14,7 +15,7 @@ static const struct field image_removed_fields[] = {
 };
 TABLE_DEFINE(image_removed, image_removed_fields);
 
-#define SHORT_ID 12 /* digits of an id that people see */
+#define SHORT_ID 12 /* hex digits of an ID in messages */
 
 static int name_put(struct image_store *store, const struct image_ref *ref, const char *id,
 		    struct err *e)
@@ -75,18 +76,18 @@ int image_tag(struct image_store *store, const char *source, const char *target,
 	return rc < 0 ? rc : db_commit(&tx, e);
 }
 
-/* One removal; lives in one transaction. */
+/* The state of one removal, which runs in a single transaction. */
 struct removing {
 	struct image_store *store;
 	const struct image_remove_options *options;
 	char id[DIGEST_TEXT_LEN + 1];
-	struct strs names; /* whole */
+	struct strs names; /* in full form */
 	struct strs containers;
 	struct image_removed *ret;
 	struct err *e;
 };
 
-/* Are all names in one repository, with at most one tag? */
+/* Returns whether all names are in one repository and at most one is a tag. */
 static bool names_are_single(const struct strs *names)
 {
 	struct image_ref first = {0};
@@ -159,7 +160,7 @@ static int conflict(struct removing *r, bool forcible, const char *why, const ch
 		       container ? SHORT_ID : 0, container ? container : "");
 }
 
-/* Running containers keep their image always, stopped ones and several names without force. */
+/* A running container always conflicts. Stopped containers and names do so only without force. */
 static int removing_conflict(struct removing *r, bool names_count)
 {
 	STRS_EACH (container, &r->containers)
@@ -174,7 +175,9 @@ static int removing_conflict(struct removing *r, bool names_count)
 	return 0;
 }
 
-/* Takes one name away. 1 when others are left, 0 when the image is to go with it. */
+/*
+ * Removes one name. Returns 1 if other names remain, 0 if the image should be deleted, or -errno.
+ */
 static int removing_by_name(struct removing *r, const char *given)
 {
 	struct strs left = {0};
@@ -207,7 +210,7 @@ static int removing_by_name(struct removing *r, const char *given)
 			    strcmp(other.path, ref.path) == 0;
 	}
 	strs_done(&r->names);
-	/* A repository's digests go with its last tag. */
+	/* Removing a repository's last tag also removes its digests. */
 	for (size_t i = 0; rc == 0 && i < left.n; i++) {
 		auto_ref other = {0};
 
@@ -264,7 +267,7 @@ static int removing_run(struct removing *r, const char *given, struct layer_numb
 		names_count = !names_are_single(&r->names);
 	} else {
 		rc = removing_by_name(r, given);
-		/* What runs keeps its image, without the name. */
+		/* The image of a running container is only untagged. */
 		if (rc != 0 || removing_is_used(r))
 			return rc < 0 ? rc : 0;
 	}

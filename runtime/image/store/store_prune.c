@@ -1,6 +1,7 @@
 /*
- * Removing the images that nobody needs; see store.h. Each goes by image_remove(), whole or not at
- * all, and other things happen between two of them.
+ * Pruning unused images. See store.h.
+ *
+ * Each removal is a separate image_remove() transaction, so other operations can run in between.
  */
 #include <string.h>
 
@@ -20,8 +21,8 @@ TABLE_DEFINE(image_pruned, image_pruned_fields);
 struct pruning {
 	struct image_store *store;
 	const struct image_prune_options *options;
-	struct strmap sizes; /* of layers, by chain id */
-	struct strmap kept;  /* IDs of the images that `options->keep` names */
+	struct strmap sizes; /* layer sizes by chain ID */
+	struct strmap kept;  /* IDs of the images in `options->keep` */
 	struct image_pruned *ret;
 	struct err *e;
 };
@@ -72,8 +73,7 @@ static bool prune_wants(const struct pruning *p, const struct image *image)
 	return true;
 }
 
-/* One name, or the image itself. What has come into use, or has gone, since it was listed is left.
- */
+/* Removes one name or ID. Skips an image that has come into use or vanished since it was listed. */
 static int prune_name(struct pruning *p, const char *id, const char *ref)
 {
 	const struct image_remove_options options = {.still = id};
@@ -103,7 +103,7 @@ static int prune_image(struct pruning *p, const struct image *image)
 		return prune_name(p, image->id, image->id);
 	for (size_t i = 0; rc == 0 && i < image->repo_tags.n; i++)
 		rc = prune_name(p, image->id, image->repo_tags.v[i]);
-	/* Those of a repository went with its last tag. */
+	/* Digests in a repository that had a tag are already gone. */
 	for (size_t i = 0; rc == 0 && i < image->repo_digests.n; i++)
 		rc = prune_name(p, image->id, image->repo_digests.v[i]);
 	return rc;

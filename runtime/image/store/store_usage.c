@@ -1,5 +1,5 @@
 /*
- * What takes room in the store: layers, and how images share them and came about. See store.h.
+ * Disk usage, shared sizes and image history. See store.h.
  */
 #include <string.h>
 
@@ -25,7 +25,7 @@ int image_usage(struct image_store *store, struct image_usage *ret, struct err *
 	return 0;
 }
 
-/* Of each image that shares any, the bytes of layers that others have as well, by its id. */
+/* Maps the ID of each image that shares layers to the total size of those layers. */
 static int shared_sizes(struct image_store *store, struct strmap *ret, struct err *e)
 {
 	auto_stmt *st = NULL;
@@ -76,7 +76,7 @@ int store_list_details(struct image_store *store, struct image_list *list, struc
 	return rc;
 }
 
-/* How an image came about */
+/* ---- History ---- */
 
 static const struct field image_step_fields[] = {
 	FIELD_STR(struct image_step, 0, id, "Id", 0),
@@ -94,7 +94,7 @@ static const struct field image_steps_fields[] = {
 TABLE_DEFINE(image_steps, image_steps_fields, .transparent = true);
 
 struct layer_sizes {
-	LIST_OF(int64_t) list; /* from the bottom */
+	LIST_OF(int64_t) list; /* bottom first */
 };
 
 static int layer_sizes(struct image_store *store, const char *id, struct layer_sizes *ret,
@@ -136,7 +136,7 @@ static void steps_fill(const struct image *image, const struct layer_sizes *size
 		step->created = h->created_ns / NS_PER_SEC;
 		step->created_by = xstrdup(h->created_by ? h->created_by : "");
 		step->comment = xstrdup(h->comment ? h->comment : "");
-		/* A history that speaks of more layers than there are is the image's own fault. */
+		/* Tolerate a history that lists more layers than the image has. */
 		if (!h->empty_layer && layer < sizes->list.n)
 			step->size = sizes->list.v[layer++];
 	}
