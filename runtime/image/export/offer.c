@@ -74,14 +74,14 @@ int offer_prove(const struct image_offer *o, const struct offer_request *request
 {
 	if (offer_is_proved(o, request))
 		return 0;
-	return err_set(e, -EBADMSG, "it offers another image than %.300s", request->ref);
+	return err_set(e, -EBADMSG, "the offered image does not match %.300s", request->ref);
 }
 
 static int offer_blobs_check(const struct image_offer *o, size_t n, struct err *e)
 {
 	if (o->layers.n != n)
 		return err_set(e, -EINVAL,
-			       "the manifest names %zu layers, but its configuration has %zu",
+			       "the manifest lists %zu layers, but its configuration has %zu",
 			       o->layers.n, n);
 	LIST_EACH (blob, &o->layers)
 		if (!digest_valid(str_or_empty(blob->digest)) || blob->size < 0)
@@ -152,7 +152,9 @@ static int offer_suits(const struct image_offer *o, const struct offer_request *
 	int rc;
 
 	if (!offer_is_proved(o, request))
-		return err_set(e, -ENOENT, "its image %.300s is another one", request->ref);
+		return err_set(e, -ENOENT,
+			       "the stored image %.300s does not match the requested digest",
+			       request->ref);
 	rc = image_config_read(o->config, strlen(o->config), &config, e);
 	if (rc < 0)
 		return rc;

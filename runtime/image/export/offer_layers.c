@@ -44,12 +44,14 @@ static int offer_layer_find(struct offer_layer *l, const struct strs *diff_ids, 
 		ingest_chain(chain, diff_ids->v[i]);
 	rc = layer_find(l->store, chain, &n, e);
 	if (rc <= 0)
-		return rc < 0 ? rc : err_set(e, -ENOENT, "it lacks the layer %s", diff_ids->v[at]);
+		return rc < 0 ? rc
+			      : err_set(e, -ENOENT, "the node does not have layer %s",
+					diff_ids->v[at]);
 	l->n = n;
 	store_layer_name(n, name);
 	l->dir = openat(l->store->layers_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (l->dir < 0)
-		return err_sys(e, "cannot open the layer %s", diff_ids->v[at]);
+		return err_sys(e, "cannot open layer %s", diff_ids->v[at]);
 	return layer_stored(l->dir, diff_ids->v[at], &l->stored, e);
 }
 
@@ -92,12 +94,13 @@ static int offer_layer_begin(struct offer_layer *l, const struct image_offer *o,
 	if (rc < 0)
 		return rc;
 	if (strcmp(l->stored.digest, digest) != 0)
-		return err_set(e, -ENODATA, "it keeps the layer %.80s in another form", digest);
+		return err_set(e, -ENODATA, "the node stores layer %.80s in a different form",
+			       digest);
 	if (!str_is_set(l->stored.compression))
 		return layer_reader_open(l->dir, digest, &l->tar, e);
 	l->blob = openat(l->dir, "blob", O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
 	if (l->blob < 0 || lseek(l->blob, (off_t)l->skip, SEEK_SET) < 0)
-		return err_sys(e, "cannot open the blob of the layer %s", digest);
+		return err_sys(e, "cannot open the blob of layer %s", digest);
 	return 0;
 }
 
@@ -151,7 +154,7 @@ ssize_t offer_layer_read(struct offer_layer *l, void *p, size_t max, struct err 
 	if (l->tar)
 		return offer_tar_read(l, p, max, e);
 	n = read(l->blob, p, max);
-	return n < 0 ? err_sys(e, "cannot read the blob of the layer %s", l->stored.digest) : n;
+	return n < 0 ? err_sys(e, "cannot read the blob of layer %s", l->stored.digest) : n;
 }
 
 void offer_layer_close(struct offer_layer *l)

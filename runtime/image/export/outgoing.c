@@ -85,7 +85,7 @@ static int outgoing_layer_dir(struct outgoing *o, const struct outgoing_layer *l
 
 	store_layer_name(layer->n, name);
 	fd = openat(o->store->layers_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	return fd < 0 ? err_sys(e, "cannot open the layer %s", layer->diff_id) : fd;
+	return fd < 0 ? err_sys(e, "cannot open layer %s", layer->diff_id) : fd;
 }
 
 static int packed_read(int dir, struct outgoing_blob *ret)
@@ -138,7 +138,7 @@ static int outgoing_pack(struct outgoing *o, int dir, const struct outgoing_laye
 	store_layer_name(layer->n, name);
 	fd = openat(ingest_dir(o->folder), name, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	if (fd < 0)
-		return err_sys(e, "cannot make a file for the compressed layer");
+		return err_sys(e, "cannot create a file for the compressed layer");
 	(void)unlinkat(ingest_dir(o->folder), name, 0);
 	rc = layer_pack(dir, layer->diff_id, fd, &packed, e);
 	if (rc < 0)
@@ -168,7 +168,7 @@ int outgoing_blob_open(struct outgoing *o, const struct outgoing_layer *layer,
 		ret->zstd = strcmp(stored.compression, "zstd") == 0;
 		ret->fd = openat(dir, "blob", O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
 		if (ret->fd < 0)
-			return err_sys(e, "cannot open the blob of the layer %s", layer->diff_id);
+			return err_sys(e, "cannot open the blob of layer %s", layer->diff_id);
 	} else {
 		rc = outgoing_pack(o, dir, layer, ret, e);
 	}

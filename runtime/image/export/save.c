@@ -72,7 +72,7 @@ static int part_begin(struct image_saving *s, const struct saved_part *part, str
 	store_layer_name(part->layer.n, name);
 	dir = openat(s->store->layers_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (dir < 0)
-		return err_sys(e, "cannot open the layer %s", part->layer.diff_id);
+		return err_sys(e, "cannot open layer %s", part->layer.diff_id);
 	return layer_reader_open_stored(dir, &part->layer.stored, &s->layer, e);
 }
 
@@ -92,9 +92,11 @@ static ssize_t part_next(struct image_saving *s, const struct saved_part *part, 
 	if (n <= 0)
 		return n;
 	s->done += (uint64_t)n;
-	rc = s->done > part->size ? err_set(e, -EUCLEAN, "the layer %s has grown on the disk",
-					    part->layer.diff_id)
-				  : tar_out_data(s->tar, p, (size_t)n, e);
+	rc = s->done > part->size
+		     ? err_set(e, -EUCLEAN,
+			       "layer %s was modified on disk: it is larger than expected",
+			       part->layer.diff_id)
+		     : tar_out_data(s->tar, p, (size_t)n, e);
 	return rc < 0 ? rc : n;
 }
 

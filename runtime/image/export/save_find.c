@@ -93,8 +93,8 @@ static int found(struct finding *f, const char *id, const char *name, const char
 		if (f->ret->list.n >= LIMIT_ARCHIVE_IMAGES ||
 		    f->ret->configs_n > LIMIT_ARCHIVE_CONFIGS)
 			return err_set(f->e, -EMSGSIZE,
-				       "an archive has no more than %d images and %u bytes of "
-				       "configurations: save fewer at once",
+				       "an archive is limited to %d images and %u bytes of "
+				       "configurations: save fewer images at once",
 				       LIMIT_ARCHIVE_IMAGES, LIMIT_ARCHIVE_CONFIGS);
 		image = LIST_ADD(&f->ret->list);
 		image->id = xstrdup(id);

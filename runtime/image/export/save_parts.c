@@ -120,7 +120,7 @@ static int part_layer(struct making *m, struct saved_layer *layer)
 	store_layer_name(layer->n, name);
 	dir = openat(m->store->layers_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (dir < 0)
-		return err_sys(m->e, "cannot open the layer %s", layer->diff_id);
+		return err_sys(m->e, "cannot open layer %s", layer->diff_id);
 	rc = layer_stored(dir, layer->diff_id, &layer->stored, m->e);
 	if (rc < 0)
 		return err_wrap(m->e, "layer %s", layer->diff_id);

@@ -75,7 +75,7 @@ static int record(struct changes *c, enum file_change_kind kind, struct err *e)
 {
 	(void)buf_addf(c->ret, "%d/%s", (int)kind, buf_text(&c->path));
 	if (buf_add(c->ret, "", 1) < 0)
-		return err_set(e, -E2BIG, "the changed files' names have more than %zu bytes",
+		return err_set(e, -E2BIG, "the names of the changed files exceed %zu bytes",
 			       c->ret->max);
 	return 0;
 }
@@ -98,7 +98,7 @@ static int read_names(struct changes *c, int fd, struct strs *names, struct err 
 	int rc = 0;
 
 	if (!dir) {
-		rc = err_sys(e, "cannot read the folder /%s", buf_text(&c->path));
+		rc = err_sys(e, "cannot read directory /%s", buf_text(&c->path));
 		if (own >= 0)
 			close(own);
 		return rc;
@@ -129,8 +129,8 @@ static int open_lowers(const struct changes *c, const struct view *v, struct lay
 					 O_RDONLY | O_DIRECTORY);
 
 		if (fd < 0)
-			return err_code(e, fd, "cannot open /%s in the layer %s",
-					buf_text(&c->path), c->lowers->v[v->layer[i]]);
+			return err_code(e, fd, "cannot open /%s in layer %s", buf_text(&c->path),
+					c->lowers->v[v->layer[i]]);
 		ret->fd[ret->n++] = fd;
 	}
 	return 0;
@@ -286,7 +286,7 @@ static int read_folder(struct changes *c, const struct view *v, bool *hidden, st
 	if (is_gone(fd))
 		return 0;
 	if (fd < 0)
-		return err_code(e, fd, "cannot open the folder /%s", buf_text(&c->path));
+		return err_code(e, fd, "cannot open directory /%s", buf_text(&c->path));
 	*hidden = *hidden || tree_is_opaque(fd);
 	rc = read_names(c, fd, names, e);
 	if (rc == 0)
@@ -313,7 +313,7 @@ static int walk(struct changes *c, const struct view *v, int depth, bool hidden,
 	int rc;
 
 	if (depth > LIMIT_CHANGES_DEPTH)
-		return err_set(e, -ENAMETOOLONG, "a changed file is more than %d folders deep",
+		return err_set(e, -ENAMETOOLONG, "a changed file is more than %d directories deep",
 			       LIMIT_CHANGES_DEPTH);
 	rc = read_folder(c, v, &hidden, &names, &entries, e);
 	if (rc == 0 && entries)

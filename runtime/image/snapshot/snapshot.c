@@ -27,7 +27,7 @@ TABLE_DEFINE(snapshot, snapshot_fields);
 static int container_check(const char *id, struct err *e)
 {
 	if (strlen(id) != ID_HOST_LEN || strspn(id, "0123456789abcdef") != ID_HOST_LEN)
-		return err_set(e, -EINVAL, "\"%.100s\" is not a container's id", id);
+		return err_set(e, -EINVAL, "\"%.100s\" is not a valid container ID", id);
 	return 0;
 }
 
@@ -75,7 +75,7 @@ static int snapshot_pin(struct image_store *store, const char *container, const 
 	int rc = snapshot_row(store, container, &known, ret_layer, e);
 
 	if (rc == 1 && strcmp(known, image) != 0)
-		return err_set(e, -EEXIST, "the container %s stands on another image, %s",
+		return err_set(e, -EEXIST, "container %s already uses a different image, %s",
 			       container, known);
 	if (rc != 0)
 		return rc < 0 ? rc : 0;
@@ -125,7 +125,7 @@ static int snapshot_upper(int dir, const char *lower, struct err *e)
 	}
 	if ((mkdirat(dir, "upper.new", 0700) < 0 && errno != EEXIST) ||
 	    !upper_set_default(dir, "upper.new") || renameat(dir, "upper.new", dir, "upper") < 0)
-		return err_sys(e, "cannot make the container's writable layer");
+		return err_sys(e, "cannot create the container's writable layer");
 	return 0;
 }
 
@@ -136,12 +136,13 @@ static int snapshot_dirs(struct image_store *store, const char *container,
 	auto_close int dir = -1;
 
 	if (mkdirat(store->root_fd, path, 0710) < 0 && errno != EEXIST)
-		return err_sys(e, "cannot make the container's folder %s/%s", store->root, path);
+		return err_sys(e, "cannot create the container's directory %s/%s", store->root,
+			       path);
 	dir = openat(store->root_fd, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (dir < 0)
-		return err_sys(e, "cannot open the container's folder %s/%s", store->root, path);
+		return err_sys(e, "cannot open the container's directory %s/%s", store->root, path);
 	if (mkdirat(dir, "work", 0700) < 0 && errno != EEXIST)
-		return err_sys(e, "cannot make the container's work folder");
+		return err_sys(e, "cannot create the container's work directory");
 	STRS_EACH (lower, &snapshot->lowers)
 		if (access(lower, F_OK) < 0)
 			return err_set(e, -errno,
@@ -306,7 +307,7 @@ static int usage_below(int dirfd, const char *name, int depth, int64_t *ret, str
 	struct stat st;
 
 	if (!dir) {
-		rc = errno == ENOENT ? 0 : err_sys(e, "cannot read the folder %s", name);
+		rc = errno == ENOENT ? 0 : err_sys(e, "cannot read directory %s", name);
 		if (fd >= 0)
 			close(fd);
 		return rc;

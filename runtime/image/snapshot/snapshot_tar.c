@@ -91,7 +91,7 @@ static int folder_enter(struct snapshot_tar *t, const struct merged_view *view, 
 	f->path_len = t->path.len;
 	t->folder = f;
 	if (f->depth > LIMIT_CHANGES_DEPTH)
-		return err_set(e, -ENAMETOOLONG, "a file is more than %d folders deep",
+		return err_set(e, -ENAMETOOLONG, "a file is more than %d directories deep",
 			       LIMIT_CHANGES_DEPTH);
 	rc = merged_read(t->roots, view, buf_text(&t->path), t->made != NULL, &f->names, ret_opaque,
 			 e);
@@ -208,11 +208,10 @@ static int linked_before(struct snapshot_tar *t, const struct stat *st, const ch
 	}
 	t->linked_bytes += sizeof *l + t->path.len;
 	if (t->linked_bytes > LIMIT_LINKED_TEXT)
-		return err_set(
-			e, -EMSGSIZE,
-			"too many files have several names: at /%.200s their paths are longer "
-			"than %u bytes; remove hard links, or copy the files another way",
-			buf_text(&t->path), LIMIT_LINKED_TEXT);
+		return err_set(e, -EMSGSIZE,
+			       "too many hard-linked files: at /%.200s their paths exceed %u "
+			       "bytes; remove some hard links, or copy the files another way",
+			       buf_text(&t->path), LIMIT_LINKED_TEXT);
 	l = xcalloc(1, sizeof *l);
 	l->key.dev = st->st_dev;
 	l->key.ino = st->st_ino;
@@ -257,15 +256,14 @@ static int write_file(struct snapshot_tar *t, int looked, const struct stat *st,
 		return member_write(t, entry, e);
 	}
 	if (t->made && st->st_size > LIMIT_LAYER_BYTES)
-		return err_set(
-			e, -EMSGSIZE,
-			"the file /%.200s is larger than the %lld bytes of a layer, in which "
-			"holes count as well: remove it first",
-			buf_text(&t->path), LIMIT_LAYER_BYTES);
+		return err_set(e, -EMSGSIZE,
+			       "file /%.200s exceeds the layer size limit of %lld bytes (holes "
+			       "count too): remove it first",
+			       buf_text(&t->path), LIMIT_LAYER_BYTES);
 	if (S_ISREG(st->st_mode)) {
 		t->file = open_same(looked, 0);
 		if (t->file < 0)
-			return err_sys(e, "cannot read the file /%s", buf_text(&t->path));
+			return err_sys(e, "cannot read file /%s", buf_text(&t->path));
 		take_xattrs(t->file, entry);
 		t->left = (uint64_t)st->st_size;
 	}
@@ -282,7 +280,7 @@ static int write_link(struct snapshot_tar *t, int looked, struct archive_entry *
 	ssize_t n = readlinkat(looked, "", target, sizeof target - 1);
 
 	if (n < 0)
-		return err_sys(e, "cannot read the link /%s", buf_text(&t->path));
+		return err_sys(e, "cannot read symbolic link /%s", buf_text(&t->path));
 	target[n] = '\0';
 	archive_entry_copy_symlink(entry, target);
 	return member_write(t, entry, e);
@@ -330,7 +328,7 @@ static int write_looked(struct snapshot_tar *t, int looked, const struct merged_
 	int rc = 0;
 
 	if (fstat(looked, &st) < 0)
-		return err_sys(e, "cannot look at /%s", buf_text(&t->path));
+		return err_sys(e, "cannot stat /%s", buf_text(&t->path));
 	quiet = is_made(t, &st);
 	/* Skip sockets, mount points, and files whose type changed since the directory was read. */
 	if (S_ISDIR(st.st_mode) != (name->below != NULL) || S_ISSOCK(st.st_mode) ||
@@ -360,8 +358,8 @@ static int write_name(struct snapshot_tar *t, const struct merged_name *name, st
 		return write_whiteout(t, false, e);
 	if (t->made && strncmp(name->name, WHITEOUT, strlen(WHITEOUT)) == 0)
 		return err_set(e, -EINVAL,
-			       "the file /%.200s cannot be in an image, where such a name hides "
-			       "another one: remove or rename it first",
+			       "file /%.200s cannot be stored in an image, because its name marks "
+			       "a whiteout: remove or rename it first",
 			       buf_text(&t->path));
 	looked = tree_open_below(t->roots[name->root], buf_text(&t->path), O_PATH);
 	/* Skip a file that was removed since the directory was read. */
@@ -382,7 +380,7 @@ static int content_next(struct snapshot_tar *t, struct err *e)
 	int rc;
 
 	if (got < 0)
-		return err_sys(e, "cannot read the file /%s", buf_text(&t->path));
+		return err_sys(e, "cannot read file /%s", buf_text(&t->path));
 	if (got == 0)
 		memset(t->block, 0, n);
 	else
@@ -401,7 +399,9 @@ static int check_still_there(struct snapshot_tar *t, struct err *e)
 
 	if (fstat(t->roots[0], &was) < 0 || lstat(t->snapshot.upper, &is) < 0 ||
 	    was.st_ino != is.st_ino || was.st_dev != is.st_dev)
-		return err_set(e, -ENOENT, "the container %s was removed meanwhile", t->container);
+		return err_set(e, -ENOENT,
+			       "container %s was removed while its files were being read",
+			       t->container);
 	return 0;
 }
 

@@ -32,11 +32,12 @@ int ingest_open(struct image_store *store, struct ingest **ret, struct err *e)
 		       (unsigned long long)random_u64());
 	if (mkdirat(store->root_fd, in->name, 0700) < 0) {
 		free(in);
-		return err_sys(e, "cannot make a folder for the image in %s", store->root);
+		return err_sys(e, "cannot create a temporary directory for the image in %s",
+			       store->root);
 	}
 	in->dir = openat(store->root_fd, in->name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (in->dir < 0) {
-		rc = err_sys(e, "cannot open the folder for the image");
+		rc = err_sys(e, "cannot open the temporary directory for the image");
 		ingest_close(in);
 		return rc;
 	}
@@ -166,7 +167,7 @@ int ingest_publish(struct ingest *in, const struct ingest_image *images, size_t 
 	int rc;
 
 	if (syncfs(in->store->layers_fd) < 0)
-		return err_sys(e, "cannot write the layers to the disk");
+		return err_sys(e, "cannot sync the layers to disk");
 	for (size_t i = 0; i < n; i++)
 		bytes += images[i].config_n + images[i].manifest_n +
 			 strlen(str_or_empty(images[i].index));

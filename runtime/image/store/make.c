@@ -53,7 +53,7 @@ static int layer_copy(struct archive *a, int to, struct digest *digest, struct e
 	}
 	if (rc == ARCHIVE_EOF)
 		return 0;
-	return err_set(e, -EBADMSG, "the compression is damaged: %s", archive_error_string(a));
+	return err_set(e, -EBADMSG, "the compressed data is corrupt: %s", archive_error_string(a));
 }
 
 static int layer_stage(int from, int dir, char ret_digest[DIGEST_TEXT_LEN + 1], struct err *e)
@@ -71,14 +71,15 @@ static int layer_stage(int from, int dir, char ret_digest[DIGEST_TEXT_LEN + 1], 
 	(void)archive_read_support_format_raw(a);
 	if (to < 0 || fstat(from, &st) < 0 || lseek(from, 0, SEEK_SET) < 0 || st.st_size == 0) {
 		(void)archive_read_free(a);
-		return to >= 0 && st.st_size == 0 ? err_set(e, -EINVAL, "the archive is empty")
-						  : err_sys(e, "cannot make a file for the layer");
+		return to >= 0 && st.st_size == 0
+			       ? err_set(e, -EINVAL, "the archive is empty")
+			       : err_sys(e, "cannot create a file for the layer");
 	}
 	rc = archive_read_open_fd(a, from, BLOCK);
 	if (rc == ARCHIVE_OK)
 		rc = archive_read_next_header(a, &entry);
 	if (rc != ARCHIVE_OK)
-		rc = err_set(e, -EBADMSG, "the compression is damaged: %s",
+		rc = err_set(e, -EBADMSG, "the compressed data is corrupt: %s",
 			     archive_error_string(a));
 	else
 		rc = layer_copy(a, to, digest, e);
@@ -100,8 +101,7 @@ static int layers_below(struct making *m, struct strs *diff_ids)
 		ingest_chain(m->chain, below->v[i]);
 		has = ingest_has(m->in, m->chain, &m->top, m->e);
 		if (has == 0)
-			has = err_set(m->e, -ENOENT,
-				      "the layer %s of the container's image is not there",
+			has = err_set(m->e, -ENOENT, "layer %s of the container's image is missing",
 				      below->v[i]);
 		rc = has < 0 ? has : 0;
 	}
@@ -131,7 +131,8 @@ static int name_whole(const char *name, struct strs *ret, struct err *e)
 	if (!name || rc < 0)
 		return rc;
 	if (ref.digest)
-		return err_set(e, -EINVAL, "an image cannot be given a digest: \"%.200s\"", name);
+		return err_set(e, -EINVAL,
+			       "the name of a new image cannot have a digest: \"%.200s\"", name);
 	image_ref_default_tag(&ref);
 	text = image_ref_text(&ref);
 	strs_add(ret, text);
@@ -149,7 +150,7 @@ static int making_publish(struct making *m, char ret[DIGEST_TEXT_LEN + 1])
 	int rc = name_whole(m->make->name, &names, m->e);
 
 	if (rc == 0 && json_write(&image_config_table, config, &text) < 0)
-		rc = err_set(m->e, -EMSGSIZE, "the image's configuration is larger than %u bytes",
+		rc = err_set(m->e, -EMSGSIZE, "the image configuration is larger than %u bytes",
 			     LIMIT_IMAGE_CONFIG);
 	/* Apply the checks that a later load of this image would apply. */
 	if (rc == 0)
@@ -181,6 +182,5 @@ int image_make(struct image_store *store, const struct image_make *make,
 	if (rc == 0)
 		rc = making_publish(&m, ret);
 	ingest_close(m.in);
-	return rc == -ENOSPC ? err_wrap(e, "no space left for the image below %s", store->root)
-			     : rc;
+	return rc == -ENOSPC ? err_wrap(e, "no space left for the image in %s", store->root) : rc;
 }

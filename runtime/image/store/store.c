@@ -118,7 +118,7 @@ int store_each_entry(struct image_store *store, const char *dir,
 	DIR *stream = fd < 0 ? NULL : fdopendir(fd);
 
 	if (!stream) {
-		rc = err_sys(e, "cannot read the folder %s/%s", store->root, dir);
+		rc = err_sys(e, "cannot read directory %s/%s", store->root, dir);
 		if (fd >= 0)
 			close(fd);
 		return rc;
@@ -152,12 +152,12 @@ static int store_dirs(struct image_store *store, struct err *e)
 
 	for (size_t i = 0; i < ARRAY_LEN(dirs); i++)
 		if (mkdirat(store->root_fd, dirs[i].name, dirs[i].mode) < 0 && errno != EEXIST)
-			return err_sys(e, "cannot make the folder %s/%s", store->root,
+			return err_sys(e, "cannot create directory %s/%s", store->root,
 				       dirs[i].name);
 	store->layers_fd =
 		openat(store->root_fd, DIR_LAYERS, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (store->layers_fd < 0)
-		return err_sys(e, "cannot open the folder %s/" DIR_LAYERS, store->root);
+		return err_sys(e, "cannot open directory %s/" DIR_LAYERS, store->root);
 	return 0;
 }
 
@@ -168,7 +168,7 @@ static int store_own(struct image_store *store, struct err *e)
 	store->lock_fd = openat(store->root_fd, "images.lock",
 				O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (store->lock_fd < 0)
-		return err_sys(e, "cannot make %s/images.lock", store->root);
+		return err_sys(e, "cannot create %s/images.lock", store->root);
 	rc = file_wait_lock(store->lock_fd, LIMIT_TAKEOVER_MS);
 	if (rc < 0)
 		return rc == -EWOULDBLOCK ? err_set(e, -EBUSY,

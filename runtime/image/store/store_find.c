@@ -112,9 +112,10 @@ int store_find(struct image_store *store, const char *text, char ret_id[DIGEST_T
 	if (rc == 1)
 		return 0;
 	if (rc == -EEXIST)
-		return err_set(e, -ENOENT,
-			       "No such image: %.100s: several ids begin so, give more of it",
-			       text);
+		return err_set(
+			e, -ENOENT,
+			"No such image: %.100s: the ID prefix is ambiguous, use a longer one",
+			text);
 	if (rc == 0 && parsed < 0 && strncmp(text, "sha256:", 7) != 0)
 		return err_set(e, parsed, "%s", bad.msg);
 	return rc < 0 ? rc : no_such_image(text, e);

@@ -91,7 +91,7 @@ static int busy_wait(struct image_store *store, const struct layer_needed *neede
 	while (strs_has(&store->busy, needed->chain_id) &&
 	       (arrival || !strs_has(&store->arriving, needed->chain_id))) {
 		if (arrival && arrival->is_over(arrival->arg))
-			return err_set(e, -ECANCELED, "it was cancelled");
+			return err_set(e, -ECANCELED, "the operation was cancelled");
 		(void)clock_gettime(CLOCK_REALTIME, &until);
 		until.tv_sec += WAKE_MISSED_S;
 		(void)pthread_cond_timedwait(&store->unpacked, &store->lock, &until);
@@ -181,7 +181,7 @@ static int layer_publish(struct image_store *store, const struct layer_needed *n
 	if (rc < 0)
 		return rc;
 	if (renameat(needed->work_dir, needed->work, store->layers_fd, name) < 0)
-		return err_sys(e, "cannot put the layer %s into place", needed->diff_id);
+		return err_sys(e, "cannot move layer %s into place", needed->diff_id);
 	rc = db_commit(&tx, e);
 	if (rc < 0)
 		(void)renameat(store->layers_fd, name, needed->work_dir, needed->work);
@@ -214,10 +214,10 @@ static int layer_make(struct image_store *store, const struct layer_needed *need
 	int rc;
 
 	if (mkdirat(needed->work_dir, needed->work, 0700) < 0)
-		return err_sys(e, "cannot make a folder for the layer");
+		return err_sys(e, "cannot create a directory for the layer");
 	dir = openat(needed->work_dir, needed->work, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (dir < 0)
-		return err_sys(e, "cannot open the folder for the layer");
+		return err_sys(e, "cannot open the layer's directory");
 	rc = layer_dir_mark_disposable(dir);
 	if (rc < 0)
 		return err_code(e, rc, "cannot create a file in the layer's directory");
@@ -280,7 +280,7 @@ int layer_need(struct image_store *store, const struct layer_needed *needed, int
 		 * This replaces lost files that existing images will use at once, so sync it first.
 		 */
 		if (rc == 0 && *ret != 0 && syncfs(store->layers_fd) < 0)
-			rc = err_sys(e, "cannot write the layer %s to the disk", needed->diff_id);
+			rc = err_sys(e, "cannot sync layer %s to disk", needed->diff_id);
 		auto_store_lock *held = store_lock(store);
 
 		if (rc == 0)

@@ -82,7 +82,7 @@ static int load_images(struct ingest *in, int fd, const struct image_load_option
 		rc = load_layers(in, fd, options, image, &v[i].layer, e);
 	}
 	if (rc == 0 && options && options->scratch && ftruncate(fd, 0) < 0)
-		return err_sys(e, "cannot empty the copy of the archive");
+		return err_sys(e, "cannot truncate the temporary copy of the archive");
 	if (rc == 0)
 		rc = ingest_publish(in, v, images->images.n, e);
 	for (size_t i = 0; rc == 0 && i < images->images.n; i++)
@@ -121,7 +121,7 @@ int image_load(struct image_store *store, int fd, const struct image_load_option
 	if (rc < 0)
 		table_done(&image_loaded_table, ret);
 	if (rc == -ENOSPC)
-		return err_wrap(e, "no space left for the image below %s", store->root);
+		return err_wrap(e, "no space left for the image in %s", store->root);
 	return rc;
 }
 
@@ -169,7 +169,7 @@ int image_layer_write(struct image_store *store, const char *id, size_t at, int 
 	store_layer_name(layer, name);
 	dir = openat(store->layers_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (dir < 0)
-		rc = err_sys(e, "cannot open the layer %s", diff_id);
+		rc = err_sys(e, "cannot open layer %s", diff_id);
 	else
 		rc = layer_write(dir, diff_id, fd, e);
 	layer_unpin(store, layer);

@@ -262,7 +262,7 @@ static int removing_run(struct removing *r, const char *given, struct layer_numb
 	str_set(&r->ret->id, r->id);
 	if (r->options->still &&
 	    (strcmp(r->options->still, r->id) != 0 || (by_id && r->names.n > 0)))
-		return err_set(r->e, -ENOENT, "%.200s is another image's name by now", given);
+		return err_set(r->e, -ENOENT, "%.200s now refers to a different image", given);
 	if (by_id) {
 		names_count = !names_are_single(&r->names);
 	} else {
