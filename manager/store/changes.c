@@ -1,6 +1,8 @@
 /*
- * See changes.h. The binary form: a version byte, then for each change the varints op, kind and
- * expected version, the id and the object, each with its length before it.
+ * Building, encoding and decoding batches of changes.
+ *
+ * The encoding starts with a format byte. Each change follows as three varints (operation, kind,
+ * expected version), the length-prefixed ID and, except for a delete, the length-prefixed object.
  */
 #include "manager/store/changes.h"
 
@@ -11,7 +13,7 @@
 #include "base/mem.h"
 
 #define CHANGES_FORMAT 1
-/* What one more change may need at most is not known; a step stops this far before the bound. */
+/* The size of the next change is unknown, so a step stops this many bytes short of the limit. */
 #define CHANGES_RESERVE (256u << 10)
 
 void changes_init(struct changes *c)
@@ -67,7 +69,7 @@ static int change_encode(const struct change *change, struct buf *scratch, struc
 	return buf_join(ret, scratch);
 }
 
-/* The size is counted as changes come, so that a step knows when to stop. */
+/* Adds the change to the running size estimate, which tells a step when to stop. */
 static void change_measure(struct changes *c, struct change *change)
 {
 	buf_reset(&c->scratch);
@@ -204,7 +206,10 @@ int changes_decode(const void *bytes, size_t n, struct changes *ret, struct err 
 	return rc;
 }
 
-/* Secrets, and the swarm itself, which has the authority's key. What cannot be read is not kept. */
+/*
+ * The cluster object counts because it holds the CA key. A batch that cannot be parsed is never
+ * applied, so it does not count.
+ */
 bool changes_hold_secrets(const void *bytes, size_t n)
 {
 	const uint8_t *p = bytes, *end = p + n, *at;

@@ -1,8 +1,9 @@
 /*
- * A batch of changes to the store: what a write or a step of a core proposes, and what one raft
- * entry carries. Each change names the version it was made from; the batch is applied whole or
- * rejected whole, identically on every manager. Written by the cores, the control API and the
- * dispatcher; read by the store alone.
+ * Batches of changes to the store.
+ *
+ * A batch is what a request or a controller step proposes, and what one Raft entry carries. Each
+ * change records the object version that it is based on. The store applies a batch atomically or
+ * rejects it, with the same result on every manager.
  */
 #pragma once
 
@@ -19,48 +20,48 @@ enum change_op {
 struct change {
 	enum change_op op;
 	enum object_kind kind;
-	uint64_t expect;       /* version that the stored object must have; 0 for a create */
-	char *id;              /* its own copy */
-	struct object *object; /* the new object, one reference of it; NULL for a delete */
-	size_t bytes;          /* about what it takes in the encoded batch */
+	uint64_t expect;       /* required version of the stored object; 0 for a create */
+	char *id;              /* owned */
+	struct object *object; /* the new object (holds a reference); NULL for a delete */
+	size_t bytes;          /* estimated encoded size */
 };
 
 struct changes {
 	struct change *v;
 	size_t n;
 	size_t cap;
-	size_t bytes;  /* about what the encoded batch takes, and no less */
-	bool one_only; /* it fits no more than one thing */
+	size_t bytes;  /* upper estimate of the encoded size */
+	bool one_only; /* changes_fit() returns false after the first change */
 	struct buf scratch;
 };
 
 void changes_init(struct changes *c);
 void changes_done(struct changes *c);
-/* Forgets the changes from `n` on: a builder that fails midway takes its part back. */
+/* Drops the changes from index `n` on, so that a builder that fails midway can undo its part. */
 void changes_truncate(struct changes *c, size_t n);
 
 /*
- * Each takes the new object over (made by object_new() or object_clone()), and sets its `updated`
- * to `now_ns`. `old` is the object as the store has it.
+ * These append one change. They take ownership of `object`, which comes from object_new() or
+ * object_clone(). `old` is the object currently in the store. An update sets `updated` to `now_ns`.
  */
 void changes_create(struct changes *c, struct object *object);
 void changes_update(struct changes *c, const struct object *old, struct object *object,
 		    int64_t now_ns);
 void changes_delete(struct changes *c, const struct object *old);
 
-/* Whether there is room for more within LIMIT_BATCH and LIMIT_ENTRY, with some reserve. */
+/* Returns true if more changes fit within LIMIT_BATCH and LIMIT_ENTRY, with a safety margin. */
 bool changes_fit(const struct changes *c);
-/* Whether it is more than one entry takes. */
+/* Returns true if the batch is too large for one Raft entry. */
 bool changes_overflow(const struct changes *c);
 
-/* The binary form; 0, or -EMSGSIZE past the bound of `ret`. */
+/* Encodes the batch. Returns -EMSGSIZE if it exceeds the limit of `ret`. */
 int changes_encode(const struct changes *c, struct buf *ret);
-/* Appends the changes from `from` on to a batch that changes_encode() or this began. */
+/* Appends the changes from index `from` on to `ret`, which is empty or holds an encoded batch. */
 int changes_encode_from(const struct changes *c, size_t from, struct buf *ret);
-/* Whether a batch in that form changes an object that has secrets in it. */
+/* Returns true if an encoded batch changes an object that contains secret data. */
 bool changes_hold_secrets(const void *p, size_t n);
 /*
- * Reads changes_encode()'s form into the empty `ret`. -EBADMSG when it is damaged; `ret` is empty
- * then.
+ * Decodes a batch into `ret`, which must be empty. If the data is corrupt, returns -EBADMSG and
+ * leaves `ret` empty.
  */
 int changes_decode(const void *p, size_t n, struct changes *ret, struct err *e);

@@ -1,6 +1,8 @@
 /*
- * See history.h. Templates are in the ring as well, unseen, so that what the tasks' changes keep
- * of them is counted.
+ * The ring of recent store changes.
+ *
+ * Templates are recorded too, although watchers never see them, so that the memory which task
+ * entries keep alive through their templates counts towards the limit.
  */
 #include "manager/store/history.h"
 
@@ -12,21 +14,21 @@
 #include "base/mem.h"
 #include "model/swarm/secret.h"
 
-#define TASK_BYTES 1024 /* about what a task takes */
+#define TASK_BYTES 1024 /* approximate size of a task */
 #define OBJECT_BYTES 512
 
 struct history {
 	struct store *store;
 	struct store_watch watch;
-	struct history_entry *ring; /* LIMIT_WATCH_CHANGES, the change at `place` in place % that */
-	uint64_t first, end;        /* places */
-	uint64_t fresh;             /* of the first of the batch that is being told */
+	struct history_entry *ring; /* LIMIT_WATCH_CHANGES entries, indexed by position */
+	uint64_t first, end;        /* positions */
+	uint64_t fresh;             /* position of the first change of the batch being recorded */
 	uint64_t oldest, version;
 	size_t bytes;
-	bool full; /* something was forgotten since the start */
+	bool full; /* an entry has been evicted since the start or the last swap */
 	struct buf scratch;
 	struct history_follower *followers;
-	struct history_follower *next; /* of a walk through them */
+	struct history_follower *next; /* cursor while notifying followers */
 };
 
 bool object_is_going(const struct object *o)
@@ -35,7 +37,7 @@ bool object_is_going(const struct object *o)
 	       (o->kind == KIND_SERVICE && ((const struct service *)o)->pending_delete);
 }
 
-/* ---- The ring ---- */
+/* ---- Ring buffer ---- */
 
 static struct history_entry *entry_at(const struct history *h, uint64_t place)
 {
@@ -46,7 +48,7 @@ static void forget_first(struct history *h)
 {
 	struct history_entry *e = entry_at(h, h->first);
 
-	if (h->first++ < h->fresh) /* else the batch is being told, and has no version yet */
+	if (h->first++ < h->fresh) /* the batch being recorded has no version yet */
 		h->oldest = e->version;
 	h->bytes -= e->bytes;
 	object_unref(e->o);
@@ -63,7 +65,7 @@ static size_t history_size_of(struct history *h, const struct object *o)
 	return OBJECT_BYTES + h->scratch.len;
 }
 
-/* A secret or config without its bytes. */
+/* Returns a copy of a secret or config without its payload. */
 static const struct object *without_bytes(const struct object *o)
 {
 	struct secret_spec spec = ((const struct secret *)o)->spec;
@@ -107,7 +109,7 @@ static void history_add(struct history *h, enum history_action action, const str
 	h->bytes += e->bytes;
 }
 
-/* ---- The store ---- */
+/* ---- Store callbacks ---- */
 
 static bool is_told(const struct object *o)
 {
@@ -153,11 +155,11 @@ static void history_on_applied(void *arg, uint64_t version, bool swapped)
 		history_tell_lost(h, "the manager's state was replaced by a snapshot");
 		return;
 	}
-	/* Their batch's version is known only now. */
+	/* The batch's version is only known now. */
 	for (uint64_t at = MAX_OF(h->fresh, h->first); at < h->end; at++)
 		entry_at(h, at)->version = version;
 	if (h->first > h->fresh)
-		h->oldest = version; /* it has forgotten some of itself */
+		h->oldest = version; /* part of this batch has already been evicted */
 	h->fresh = h->end;
 	for (struct history_follower *f = h->followers; f; f = h->next) {
 		h->next = f->next;
@@ -190,7 +192,7 @@ void history_free(struct history *h)
 	free(h);
 }
 
-/* ---- Following ---- */
+/* ---- Followers ---- */
 
 void history_follow(struct history *h, struct history_follower *f)
 {

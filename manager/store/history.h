@@ -1,8 +1,9 @@
 /*
- * The last changes of a store, in order, for those who follow it: a ring with a bound, in memory.
- * Versions are the store's own, the same on every manager, so that a follower can go on at another
- * one where it stopped. Holds neither the bytes of secrets and configs nor the cluster's object
- * with its keys. Owned by the manager; read by api/events/watch.c.
+ * A bounded in-memory ring of the store's most recent changes.
+ *
+ * The manager owns the history, and api/events/watch.c reads it. Versions are store versions, which
+ * are the same on every manager, so a client can resume its watch on another one. The history omits
+ * the payloads of secrets and configs, and the cluster object, which holds keys.
  */
 #pragma once
 
@@ -13,45 +14,47 @@ struct history;
 enum history_action { HISTORY_CREATE, HISTORY_UPDATE, HISTORY_REMOVE };
 
 struct history_entry {
-	uint64_t version; /* of the store once its batch was applied */
+	uint64_t version; /* store version after the batch was applied */
 	enum history_action action;
-	const struct object *o;          /* as it became; as it was when it was removed */
-	const struct template *template; /* of a task; NULL when it is gone */
+	const struct object *o;          /* the new state, or the last state if removed */
+	const struct template *template; /* for a task; NULL if the template is gone */
 	size_t bytes;
 };
 
-/* Whoever follows. From the loop; the follower may be removed from within. */
+/* A subscriber. Callbacks run on the event loop and may call history_unfollow(). */
 struct history_follower {
 	void (*news)(void *arg);
-	/* The store was replaced by a snapshot, or the manager stops: what was between is unknown.
+	/*
+	 * Called when changes were lost: a snapshot replaced the store, or the manager is stopping.
 	 */
 	void (*lost)(void *arg, const char *why);
 	void *arg;
-	struct history_follower *prev, *next; /* the history's */
+	struct history_follower *prev, *next; /* private to the history */
 };
 
 struct history *history_new(struct store *s);
-/* Followers are told with `lost`. */
+/* Calls `lost` on every follower and frees the history. */
 void history_free(struct history *h);
 void history_follow(struct history *h, struct history_follower *f);
 void history_unfollow(struct history *h, struct history_follower *f);
 
-/* The store's version, up to which all changes are here. */
+/* Returns the store version up to which changes have been recorded. */
 uint64_t history_version(const struct history *h);
-/* The lowest version from which on nothing is missing. */
+/* Returns the lowest version after which all changes are still in the ring. */
 uint64_t history_oldest(const struct history *h);
 
 /*
- * Places count the changes and do not change while others are forgotten. The first change of a
- * version above `version`: 0; -EOVERFLOW with the reason when some of those are forgotten.
+ * Finds the position of the first change after `version`. A position is a sequence number, which is
+ * stable as older entries are evicted. Returns -EOVERFLOW if any change after `version` has been
+ * evicted.
  */
 int history_find(const struct history *h, uint64_t version, uint64_t *ret_place, struct err *e);
-/* NULL: nothing is there yet. What is forgotten must not be asked for. */
+/* Returns the entry at a position, or NULL if it does not exist yet or has been evicted. */
 const struct history_entry *history_at(const struct history *h, uint64_t place);
-/* The place of the next change. */
+/* Returns the position that the next change will get. */
 uint64_t history_end(const struct history *h);
-/* Whether a reader at this place is so far behind that what it needs is forgotten soon, or is. */
+/* Returns true if the entry at this position has been evicted or soon will be. */
 bool history_is_behind(const struct history *h, uint64_t place);
 
-/* Whether users are not to see it any more, though it is kept until its tasks are gone. */
+/* Returns true if the object is hidden from users and only kept until its tasks are gone. */
 bool object_is_going(const struct object *o);

@@ -1,5 +1,5 @@
 /*
- * See idset.h.
+ * An insertion-ordered set of IDs, built on uthash.
  */
 #include "manager/store/idset.h"
 

@@ -1,6 +1,8 @@
 /*
- * A set of short strings (ids) in the order in which they came: what is dirty in a core. Walking it
- * is the same for the same history. Knows nothing of what the ids stand for.
+ * An insertion-ordered set of IDs.
+ *
+ * Controllers use it for their dirty sets. Iteration order depends only on the sequence of
+ * operations, which keeps the controllers deterministic.
  */
 #pragma once
 
@@ -9,7 +11,7 @@
 
 #include "base/hash.h"
 
-#define IDSET_ID_MAX 64 /* bytes with the NUL: a template's id is the longest */
+#define IDSET_ID_MAX 64 /* bytes including the NUL; template IDs are the longest */
 
 struct idset_entry {
 	UT_hash_handle hh;
@@ -20,15 +22,15 @@ struct idset {
 	struct idset_entry *head;
 };
 
-/* False when it was in it already. */
+/* Adds a copy of `id`. Returns false if it was already present. */
 bool idset_add(struct idset *s, const char *id);
-/* False when it was not in it. */
+/* Removes `id`. Returns false if it was not present. */
 bool idset_remove(struct idset *s, const char *id);
 bool idset_has(const struct idset *s, const char *id);
 size_t idset_count(const struct idset *s);
 void idset_done(struct idset *s);
 
-/* Walks the set; what `entry` stands for may be removed meanwhile. */
+/* Iterates in insertion order. The loop body may remove the current entry. */
 #define IDSET_EACH(entry, set)                                                 \
 	for (struct idset_entry *entry = (set)->head,                          \
 				*entry##_next = entry ? entry->hh.next : NULL; \

@@ -1,5 +1,5 @@
 /*
- * The store's trees: finding, walking, forking. See store.h.
+ * The store's indexes, lookups, iterators and forks.
  */
 #include "manager/store/store.h"
 
@@ -8,14 +8,14 @@
 #include "base/mem.h"
 #include "manager/store/store_impl.h"
 
-#define COLLECT_BUDGET 4000 /* nodes freed a turn: well below a millisecond */
+#define COLLECT_BUDGET 4000 /* tree nodes freed per call; takes well under a millisecond */
 
 struct name_key {
 	enum object_kind kind;
 	const char *name;
 };
 
-/* Orders and matches. A match gives the object's place against the key. */
+/* Comparison functions. compare_x() orders two objects, and match_x() an object and a key. */
 
 static int compare_id(const struct object *a, const struct object *b)
 {
@@ -39,7 +39,7 @@ static int compare_u64(uint64_t a, uint64_t b)
 	return a < b ? -1 : a > b;
 }
 
-/* By kind first, so that only seven characters of the name are left. */
+/* The top byte is the kind, which leaves room for seven characters of the name. */
 static uint64_t rank_name(enum object_kind kind, const char *name)
 {
 	return (uint64_t)kind << 56 | tree_text_rank(name) >> 8;
@@ -116,7 +116,7 @@ static int match_node_task(const struct object *o, const void *key)
 	return strcmp(((const struct task *)o)->node, ((const struct store_key *)key)->id);
 }
 
-/* Templates have ids "SERVICE.VERSION", leases "NODE.KEY": those of one owner share a prefix. */
+/* Template IDs are "SERVICE.VERSION" and lease IDs "NODE.KEY", so the owner is a prefix. */
 static int match_owner_prefix(const struct object *o, const void *key)
 {
 	const char *owner = ((const struct store_key *)key)->id;
@@ -126,7 +126,7 @@ static int match_owner_prefix(const struct object *o, const void *key)
 	return by_owner ? by_owner : compare_u64((unsigned char)o->id[n], '.');
 }
 
-/* Which trees besides its kind's an object belongs to. */
+/* These predicates select the secondary indexes that an object belongs to. */
 static bool store_has_name(const struct object *o)
 {
 	return o && object_name(o);
@@ -158,7 +158,7 @@ void store_roots_put(struct store_roots *r, const struct object *old, const stru
 {
 	struct tree **kind = &r->kinds[old ? old->kind : cur->kind];
 
-	object_ref(old); /* the trees may hold the last ones while it is still compared with */
+	object_ref(old); /* the trees may drop their last reference while we still compare it */
 	tree_change(&r->names, &order_name, store_has_name, old, cur);
 	tree_change(&r->service_tasks, &order_service_task, has_service, old, cur);
 	tree_change(&r->node_tasks, &order_node_task, store_has_node, old, cur);
@@ -276,10 +276,10 @@ void store_walk_kind_after(struct store_walk *w, const struct store *s, enum obj
 	w->key = (struct store_key){.id = id};
 	tree_walk_start(&w->tree, s->now.kinds[kind],
 			&(struct tree_key){.match = match_after, .key = &w->key});
-	w->tree.key.match = NULL; /* what follows is behind it too */
+	w->tree.key.match = NULL; /* all later objects match too */
 }
 
-/* Of an index whose rank is that of `key->id`. */
+/* Builds a key for an index that is ranked by `key->id`. */
 static struct tree_key key_ranked(tree_match match, const struct store_key *key)
 {
 	return (struct tree_key){
@@ -358,7 +358,7 @@ void store_watch_add(struct store *s, struct store_watch *w)
 {
 	struct store_watch **at = &s->watches;
 
-	while (*at) /* at the end: watchers are told in the order in which they came */
+	while (*at) /* append, so that watchers are notified in registration order */
 		at = &(*at)->next;
 	w->next = NULL;
 	*at = w;
@@ -380,7 +380,7 @@ struct store *store_fork(const struct store *s)
 
 	fork->fork = true;
 	fork->now = store_roots_ref(&s->now);
-	fork->now.version++; /* what the entry will get */
+	fork->now.version++; /* the version that the Raft entry will get */
 	fork->mark = store_roots_ref(&fork->now);
 	return fork;
 }

@@ -1,8 +1,10 @@
 /*
- * The replicated state of the cluster, in memory: typed, immutable, reference-counted objects with
- * indexes, versions and watchers. It changes only by store_apply() and store_swap(), on the loop
- * thread, with what raft committed; applying is deterministic: no clock, no randomness, no I/O.
- * Knows nothing of raft, of sessions, or of what the objects mean beyond their indexes.
+ * The replicated cluster state, in memory.
+ *
+ * The store holds typed, immutable, reference-counted objects, with indexes, versions and watchers.
+ * It changes only through store_apply() and store_swap(), on the event loop, with data that Raft
+ * has committed. Applying is deterministic: it uses no clock, randomness or I/O. The store does not
+ * depend on Raft or sessions, and interprets objects only to index them.
  */
 #pragma once
 
@@ -20,31 +22,36 @@ struct store;
 struct store *store_new(void);
 void store_free(struct store *s);
 
-/* The counter that every applied batch raises by one: Version.Index of what it changed. */
+/* Returns the number of batches applied. A changed object gets it as its Version.Index. */
 uint64_t store_version(const struct store *s);
 
-/* Objects. What is returned lives until the next change; keep it longer with object_ref(). */
+/*
+ * Returns the object with this ID, or NULL. Like every object that the store returns, it is valid
+ * until the next change; use object_ref() to keep it longer.
+ */
 const struct object *store_get(const struct store *s, enum object_kind kind, const char *id);
-/* By the name that is unique within the kind (services, networks, the cluster). */
+/* Looks up an object of a kind with unique names, such as a service. Returns NULL if not found. */
 const struct object *store_named(const struct store *s, enum object_kind kind, const char *name);
 size_t store_count(const struct store *s, enum object_kind kind);
 
 #define store_cluster(s) ((const struct cluster *)store_named(s, KIND_CLUSTER, "default"))
 #define store_node(s, id) ((const struct node *)store_get(s, KIND_NODE, id))
-/* Whether a node of that id was removed, and its certificate must open nothing any more. */
+/* Returns true if the node was removed from the swarm, so its certificate must be rejected. */
 bool store_node_removed(const struct store *s, const char *id);
 #define store_service(s, id) ((const struct service *)store_get(s, KIND_SERVICE, id))
 #define store_task(s, id) ((const struct task *)store_get(s, KIND_TASK, id))
 #define store_network(s, id) ((const struct network *)store_get(s, KIND_NETWORK, id))
-/* The template that a task runs, NULL when it is gone. */
+/* Returns a version of a service's task template, or NULL if it has been deleted. */
 const struct template *store_template(const struct store *s, const char *service,
 				      uint64_t template_version);
 
 /*
- * Walking a kind in the order of ids, the tasks of a service in the order of (template version,
- *id), or those of a node in the order of ids. The store must not change meanwhile (a fork may), and
- *the key must live as long. No end call is needed. struct store_walk w; for (store_walk_kind(&w, s,
- *KIND_NODE); (node = store_walk_next(&w));)
+ * An iterator over objects. Objects are visited in ID order, except that a service's tasks are
+ * ordered by (template version, ID). The store being iterated must not change, although its forks
+ * may, and the key must outlive the iterator. No cleanup is needed.
+ *
+ * struct store_walk w;
+ * for (store_walk_kind(&w, s, KIND_NODE); (node = store_walk_next(&w));)
  */
 struct store_walk {
 	struct tree_walk tree;
@@ -54,112 +61,117 @@ struct store_walk {
 	} key;
 };
 void store_walk_kind(struct store_walk *w, const struct store *s, enum object_kind kind);
-/* Continues after the object with this id ("": from the start), for a walk that was left. */
+/* Resumes an iteration after the object with this ID, or from the start if `id` is "". */
 void store_walk_kind_after(struct store_walk *w, const struct store *s, enum object_kind kind,
 			   const char *id);
 void store_walk_service_tasks(struct store_walk *w, const struct store *s, const char *service);
 void store_walk_node_tasks(struct store_walk *w, const struct store *s, const char *node);
 void store_walk_node_leases(struct store_walk *w, const struct store *s, const char *node);
-/* The templates of one service. */
 void store_walk_service_templates(struct store_walk *w, const struct store *s, const char *service);
+/* Returns the next object, or NULL at the end. */
 const void *store_walk_next(struct store_walk *w);
 
-/* Counting, in O(log n). */
+/* These count tasks in O(log n). */
 size_t store_service_task_count(const struct store *s, const char *service);
 size_t store_node_task_count(const struct store *s, const char *node);
-/* Tasks that refer to this template; it may go when none does and its service has moved on. */
+/* Counts the tasks that use a template. An unused one can go once its service has a newer one. */
 size_t store_template_users(const struct store *s, const char *service, uint64_t template_version);
 
 /*
- * Finds an object by full id, by the name it has, or by a prefix of its id that only it has:
- * -ENOENT "service x not found", -EINVAL when the prefix is not unique.
+ * Finds an object by full ID, name (hostname for a node) or unique ID prefix. Returns -ENOENT if
+ * nothing matches, and -EINVAL if `ref` is empty or ambiguous.
  */
 int store_resolve(const struct store *view, enum object_kind kind, const char *ref,
 		  const struct object **ret, struct err *e);
 
-/* Watching */
+/* ---- Watching ---- */
 struct store_watch {
 	/*
-	 * After a batch was applied, once for each of its changes in order. `old` is NULL for a
-	 * create, `cur` for a delete; both live until the callback returns. The store must not be
-	 * changed.
+	 * Called for each change, in order, after the whole batch has been applied. `old` is NULL
+	 * for a create and `cur` for a delete. Both are valid until the callback returns. It must
+	 * not modify the store.
 	 */
 	void (*changed)(void *arg, const struct object *old, const struct object *cur);
-	/* After all changes of a batch (or after a swap: `swapped`, everything may differ). */
+	/* Called once per batch, last. If `swapped` is set, any object may have changed. */
 	void (*applied)(void *arg, uint64_t version, bool swapped);
 	void *arg;
-	struct store_watch *next; /* the store's */
+	struct store_watch *next; /* private to the store */
 };
 void store_watch_add(struct store *s, struct store_watch *w);
 void store_watch_remove(struct store *s, struct store_watch *w);
 
-/* Applying */
+/* ---- Applying ---- */
 enum store_verdict {
 	STORE_APPLIED,
-	STORE_STALE,   /* a version did not match: "update out of sequence" */
-	STORE_EXISTS,  /* a create of an id or name that is taken */
-	STORE_MISSING, /* an update or delete of what is not there */
+	STORE_STALE,   /* version mismatch: "update out of sequence" */
+	STORE_EXISTS,  /* the ID or name is already in use */
+	STORE_MISSING, /* the object to update or delete does not exist */
 };
 struct store_result {
 	enum store_verdict verdict;
-	uint64_t version; /* the store's after the batch */
-	size_t change;    /* which change was refused */
-	char id[64];      /* its object */
+	uint64_t version; /* store version after the batch */
+	size_t change;    /* index of the rejected change */
+	char id[64];      /* ID of its object */
 };
 /*
- * Applies an encoded batch whole or not at all. The verdict is an expected outcome (0 is returned);
- * -EBADMSG means that the bytes are damaged, which is a bug or a broken disk.
+ * Applies an encoded batch atomically. Returns 0 even if the batch is rejected; `ret` has the
+ * verdict. Returns -EBADMSG if the data is corrupt, which indicates a bug or a failing disk.
  */
 int store_apply(struct store *s, const void *p, size_t n, struct store_result *ret, struct err *e);
-/* The same without going through bytes; the objects of `c` are shared with it from then on. */
+/* Like store_apply(), for a decoded batch. The store then shares the objects in `c`. */
 void store_apply_changes(struct store *s, const struct changes *c, struct store_result *ret);
 
 /*
- * A fork is a store of its own that starts as `s` is, made in O(1): on it a proposal is built
- * without touching what is committed. It has no watchers. All that is staged on it gets the one
- * version that the entry will get, if nothing else is applied before it.
+ * Returns an O(1) copy of the store, without watchers, on which a proposal can be built. Everything
+ * staged on the fork gets the version that the Raft entry will get if nothing else is applied
+ * first. Free it with store_free().
  */
 struct store *store_fork(const struct store *s);
-/* Stages the changes from `from` on. On a refusal nothing of them is staged. */
+/* Applies the changes from index `from` on to a fork, atomically. */
 void store_stage(struct store *fork, const struct changes *c, size_t from,
 		 struct store_result *ret);
-/* Takes the fork back to where it was at the last store_mark(), or at its start. */
+/* store_rewind() returns a fork to its state at the last store_mark(), or at its creation. */
 void store_mark(struct store *fork);
 void store_rewind(struct store *fork);
 
-/* Frees a part of what was dropped; false when nothing is left. Called each turn of the loop. */
+/* Frees a bounded amount of garbage. Returns true if more remains; call it again later. */
 bool store_collect(struct store *s);
 
-/* Snapshots: pinned in O(1) on the loop, encoded on any thread, released on the loop. */
+/*
+ * A pin is an immutable view of the store for taking a snapshot. Create it (in O(1)) and release it
+ * on the event loop. It can be encoded on any thread.
+ */
 struct store_pin;
 struct store_pin *store_pin(struct store *s);
-/* Appends pieces of the snapshot through `sink` (0, or an error that ends it). */
+/* Encodes a snapshot and passes it to `sink` in chunks. An error from `sink` aborts it. */
 int store_pin_encode(const struct store_pin *pin, int (*sink)(void *arg, const void *p, size_t n),
 		     void *arg);
 void store_unpin(struct store *s, struct store_pin *pin);
 
 /*
- * The same bytes, made on the loop as somebody takes them: of the store as it is now, however long
- * that lasts. store_save_next() adds a piece to the empty `out`: 1 while there is more, 0 with the
- * last one, -EMSGSIZE.
+ * An incremental encoder for use on the event loop. It produces the same bytes as
+ * store_pin_encode(), for the state at the time of store_save_new(). store_save_next() writes the
+ * next chunk to `out`, which must be empty. It returns 1 if more follows, 0 with the last chunk, or
+ * -EMSGSIZE.
  */
 struct store_save;
 struct store_save *store_save_new(const struct store *s);
 int store_save_next(struct store_save *save, struct buf *out);
 void store_save_free(struct store_save *save);
 
-/* Walking what was pinned, on the loop, piece by piece over many turns. */
+/* Iterates over pinned objects. The iteration may span many event-loop iterations. */
 void store_pin_walk(struct store_walk *w, const struct store_pin *pin, enum object_kind kind);
 uint64_t store_pin_version(const struct store_pin *pin);
 
 /*
- * Restoring, in slices so that the loop is never held: begin, feed all bytes in pieces of any size,
- * finish; then swap the new store's content in (watchers are told once with `swapped`).
+ * An incremental snapshot decoder. Feed it the snapshot in chunks of any size, call
+ * store_load_finish(), and install the result with store_swap().
  */
 struct store_load;
 struct store_load *store_load_new(void);
 int store_load_feed(struct store_load *l, const void *p, size_t n, struct err *e);
-/* -EBADMSG when the snapshot is cut short. */
+/* Returns -EBADMSG if the snapshot is truncated. */
 int store_load_finish(struct store_load *l, struct err *e);
 void store_load_free(struct store_load *l);
+/* Moves the loaded state into `s` and notifies watchers once. The caller still frees `l`. */
 void store_swap(struct store *s, struct store_load *l);

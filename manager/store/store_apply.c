@@ -1,5 +1,5 @@
 /*
- * Applying batches of changes: whole or not at all, the same on every manager. See store.h.
+ * Applying batches of changes, atomically and deterministically.
  */
 #include <stdio.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "manager/store/store_impl.h"
 
-/* What a batch did, kept until the watchers have been told. */
+/* The old and new objects of a batch, kept alive until the watchers have been notified. */
 struct applied {
 	struct {
 		const struct object *old, *cur;
@@ -29,7 +29,7 @@ static const struct object *roots_get(const struct store *s, const struct change
 	return store_get(s, c->kind, c->id);
 }
 
-/* Whether another object of the kind has the name that this change would give. */
+/* Returns true if another object of the same kind already has the new name. */
 static bool apply_name_is_taken(const struct store *s, const struct change *c)
 {
 	const char *name = c->object ? object_name(c->object) : NULL;
@@ -50,7 +50,7 @@ static enum store_verdict change_judge(const struct store *s, const struct chang
 	return apply_name_is_taken(s, c) ? STORE_EXISTS : STORE_APPLIED;
 }
 
-/* Works on `s`'s trees, which the caller has kept a copy of, with the version that they say. */
+/* Applies the changes at version s->now.version. The caller restores the roots on rejection. */
 static enum store_verdict changes_apply(struct store *s, const struct changes *c, size_t from,
 					struct applied *done, struct store_result *ret)
 {

@@ -1,22 +1,22 @@
 /*
- * What the files of the store share. Included by manager/store/store*.c alone.
+ * Private definitions shared by the store's source files.
  */
 #pragma once
 
 #include "manager/store/store.h"
 
-/* Which trees there are. All are persistent, so that copying the roots is copying the store. */
+/* The indexes. All are persistent trees, so copying the roots copies the store. */
 struct store_roots {
-	struct tree *kinds[KIND_LIMIT]; /* by id */
+	struct tree *kinds[KIND_LIMIT]; /* by ID */
 	struct tree *names;             /* by (kind, name) */
-	struct tree *service_tasks;     /* by (service, template version, id) */
-	struct tree *node_tasks;        /* by (node, id) */
+	struct tree *service_tasks;     /* by (service, template version, ID) */
+	struct tree *node_tasks;        /* by (node, ID) */
 	uint64_t version;
 };
 
 struct store {
 	struct store_roots now;
-	struct store_roots mark; /* of a fork: where store_rewind() goes back to */
+	struct store_roots mark; /* forks only: the state that store_rewind() restores */
 	bool fork;
 	struct store_watch *watches;
 	struct tree *garbage;
@@ -26,14 +26,14 @@ struct store_pin {
 	struct store_roots roots;
 };
 
-/* Takes a reference to every tree. */
+/* Returns a copy of the roots, with a new reference to each tree. */
 struct store_roots store_roots_ref(const struct store_roots *r);
-/* Drops them: at once, or onto a list that store_collect() works off. */
+/* These drop the references. The second leaves the freeing to store_collect(). */
 void store_roots_unref(struct store_roots *r);
 void store_roots_discard(struct store_roots *r, struct tree **garbage);
 
-/* Puts `cur` in the place of `old` (either may be NULL) in every tree. */
+/* Replaces `old` with `cur` in every index. One of them may be NULL. */
 void store_roots_put(struct store_roots *r, const struct object *old, const struct object *cur);
 
-/* The trees of a finished load, which is empty then. */
+/* Moves the roots out of a finished load, leaving it empty. */
 struct store_roots store_load_take(struct store_load *l);

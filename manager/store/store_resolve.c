@@ -1,5 +1,5 @@
 /*
- * What people call an object by: its id, its name or the beginning of its id. See store.h.
+ * Resolving a user-supplied ID, name or ID prefix to an object.
  */
 #include "base/mem.h"
 #include "manager/store/store.h"
@@ -7,7 +7,7 @@
 #include <errno.h>
 #include <string.h>
 
-/* The only object whose id begins with `prefix`; *ret is NULL when there is none or several. */
+/* Counts the objects whose ID starts with `prefix`, up to 2. Sets *ret to the last match. */
 static size_t resolve_find_prefix(const struct store *view, enum object_kind kind,
 				  const char *prefix, const struct object **ret)
 {

@@ -1,7 +1,9 @@
 /*
- * Snapshots of the store: a head, then each object with its kind and version, then the end with
- * their number. Written on the pool from what was pinned; read in pieces of any size. The raft
- * wrapper seals them; a cut or damaged one is still refused here. See store.h.
+ * Encoding and decoding store snapshots.
+ *
+ * A snapshot consists of a header, one record per object with its kind and version, and a trailer
+ * with the object count. The Raft wrapper encrypts snapshots, but truncated or malformed ones are
+ * rejected here as well.
  */
 #include <string.h>
 
@@ -10,9 +12,9 @@
 
 #define SNAPSHOT_MAGIC "shoalst1"
 #define SNAPSHOT_PIECE (64u << 10)
-#define SNAPSHOT_LOAD (1u << 20)   /* bytes read at once, besides what an object has begun */
-#define SNAPSHOT_OBJECT (8u << 20) /* bytes of one object, well above what an entry can carry */
-#define SNAPSHOT_END 0             /* in the place of a kind */
+#define SNAPSHOT_LOAD (1u << 20)   /* bytes decoded at once, plus any partial object */
+#define SNAPSHOT_OBJECT (8u << 20) /* maximum object size, well above a Raft entry's */
+#define SNAPSHOT_END 0             /* marks the trailer, in place of a kind */
 
 struct sink {
 	int (*write)(void *arg, const void *p, size_t n);
@@ -85,7 +87,7 @@ struct store_save {
 	uint64_t version;
 	struct buf object;
 	int kind;
-	char *last; /* id of the kind's object that was written last */
+	char *last; /* ID of the last object of this kind that was written */
 	uint64_t count;
 	bool begun;
 };
@@ -95,7 +97,7 @@ struct store_save *store_save_new(const struct store *s)
 	struct store_save *save = xcalloc(1, sizeof *save);
 
 	save->view = store_fork(s);
-	save->version = store_version(s); /* a fork has the next one's already */
+	save->version = store_version(s); /* the fork's own version is one higher */
 	save->object = BUF_SECRET(SNAPSHOT_OBJECT);
 	save->kind = KIND_NONE + 1;
 	return save;
@@ -111,7 +113,7 @@ void store_save_free(struct store_save *save)
 	free(save);
 }
 
-/* Objects of one kind, as far as the piece goes. */
+/* Writes objects of the current kind until the chunk is full. */
 static int kind_save(struct store_save *save, struct buf *out)
 {
 	const struct object *o = NULL;
@@ -152,7 +154,7 @@ int store_save_next(struct store_save *save, struct buf *out)
 
 struct store_load {
 	struct store_roots roots;
-	struct buf rest; /* of what came, the part of an object that is not whole yet */
+	struct buf rest; /* input that does not form a complete record yet */
 	bool begun, ended;
 	uint64_t count;
 };
@@ -210,12 +212,12 @@ static int object_load(struct store_load *l, uint64_t kind, uint64_t version, co
 	return rc;
 }
 
-/* Takes one record from [*p, end). 0; 1 when it is not whole yet; -EBADMSG. */
+/* Decodes one record from [*p, end). Returns 0, 1 if it is incomplete, or -EBADMSG. */
 static int record_load(struct store_load *l, const uint8_t **p, const uint8_t *end, struct err *e)
 {
 	const uint8_t *at = *p;
 	uint64_t kind, version, n;
-	bool more = end - at < 32; /* a number that ends here may be cut, not damaged */
+	bool more = end - at < 32; /* a varint this close to the end may just be incomplete */
 
 	if (tlv_varint_read(&at, end, &kind) < 0 || tlv_varint_read(&at, end, &version) < 0)
 		return more ? 1 : load_damaged(e, "a number is too long");

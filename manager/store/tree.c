@@ -1,5 +1,5 @@
 /*
- * See tree.h.
+ * A persistent weight-balanced tree with path copying.
  */
 #include "manager/store/tree.h"
 
@@ -39,7 +39,7 @@ static void size_update(struct tree *t)
 	t->size = (unsigned)(tree_size(t->left) + tree_size(t->right) + 1);
 }
 
-/* The node for the caller alone: itself when nobody else holds it, else a copy. */
+/* Copy on write: returns `t` if it is unshared, otherwise a copy. The result is "owned". */
 static struct tree *tree_own(struct tree *t)
 {
 	struct tree *copy;
@@ -79,7 +79,7 @@ static struct tree *rotate_right(struct tree *t)
 	return l;
 }
 
-/* Restores the balance of an owned node after one of its subtrees changed by one. */
+/* Rebalances an owned node after one of its subtrees grew or shrank by one node. */
 static struct tree *balance(struct tree *t)
 {
 	size_update(t);
@@ -110,7 +110,7 @@ uint64_t tree_text_rank(const char *text)
 	return left == 8 ? 0 : rank << 8 * left;
 }
 
-/* An object on its way into a tree or out of it. */
+/* An object that is being inserted or removed, with its rank. */
 struct placing {
 	const struct tree_order *order;
 	const struct object *object;
@@ -122,7 +122,7 @@ static struct placing placing_of(const struct tree_order *order, const struct ob
 	return (struct placing){order, o, order->rank ? order->rank(o) : 0};
 }
 
-/* On which side of `t` it belongs. */
+/* Compares the object with node `t`. Negative means that it belongs to the left. */
 static int placing_side(const struct placing *p, const struct tree *t)
 {
 	if (p->rank != t->rank)
@@ -167,7 +167,7 @@ struct tree *tree_put(struct tree *t, const struct tree_order *order, const stru
 	return placed_put(t, &p);
 }
 
-/* Takes the smallest node out of a tree; it is returned in *ret_first, owned and alone. */
+/* Detaches the smallest node, owned, into *ret_first. Returns the rest of the tree. */
 static struct tree *first_take(struct tree *t, struct tree **ret_first)
 {
 	struct tree *rest;
@@ -183,7 +183,7 @@ static struct tree *first_take(struct tree *t, struct tree **ret_first)
 	return balance(t);
 }
 
-/* Frees an owned node alone and joins its subtrees. */
+/* Frees one owned node and returns its subtrees, joined. */
 static struct tree *tree_node_remove(struct tree *t)
 {
 	struct tree *left = t->left, *right = t->right, *first;
@@ -218,7 +218,7 @@ struct tree *tree_remove(struct tree *t, const struct tree_order *order, const s
 	struct placing p = placing_of(order, o);
 	const struct tree *at = t;
 
-	/* Looked up first: a path must not be copied for nothing. */
+	/* Search first, to avoid copying a path when the object is absent. */
 	while (at) {
 		int side = placing_side(&p, at);
 
@@ -229,7 +229,7 @@ struct tree *tree_remove(struct tree *t, const struct tree_order *order, const s
 	return t;
 }
 
-/* Where a node stands against what is looked for, as a tree_match. */
+/* Compares a node with a key. The result is that of a tree_match. */
 static int node_side(const struct tree *t, const struct tree_key *key)
 {
 	if (key->ranked && t->rank != key->rank)
@@ -251,7 +251,7 @@ const struct object *tree_find(const struct tree *t, const struct tree_key *key)
 	return found;
 }
 
-/* How many objects come before all that match (`after`: or match). */
+/* Counts the objects that precede the matches. If `after` is set, includes the matches. */
 static size_t count_before(const struct tree *t, const struct tree_key *key, bool after)
 {
 	size_t n = 0;
@@ -324,8 +324,7 @@ void tree_discard(struct tree **garbage, struct tree *t)
 		t->refs--;
 		return;
 	}
-	/* A tree that waits hangs on the list by its left side; its own left is moved to the right.
-	 */
+	/* The garbage list is linked through `left`, so rotate right until that pointer is free. */
 	while (t->left) {
 		struct tree *l = t->left;
 

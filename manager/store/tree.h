@@ -1,9 +1,12 @@
 /*
- * A persistent ordered tree of objects: a weight-balanced binary tree whose nodes are shared
- * between versions and counted. A root can be kept in O(1) and read later, also by another thread
- * while the loop goes on, because shared nodes are never changed: a change copies the path to them.
- * Nodes that nobody else holds are changed in place. The store's only container.
- * (Balance: Adams' trees with the parameters 3 and 2 of Hirai and Yamamoto, 2011.)
+ * A persistent ordered tree of objects, the store's only container.
+ *
+ * It is a weight-balanced binary tree whose reference-counted nodes are shared between versions. A
+ * change copies the path to the affected node and never modifies a shared node. A root can
+ * therefore be retained in O(1) and read later, even by another thread while the event loop makes
+ * changes. Unshared nodes are modified in place.
+ *
+ * Balancing follows Adams' trees, with the parameters 3 and 2 from Hirai and Yamamoto (2011).
  */
 #pragma once
 
@@ -14,70 +17,72 @@
 #include "model/swarm/object.h"
 
 struct tree {
-	unsigned refs; /* the loop's alone; other threads never look at it */
-	unsigned size; /* of the subtree */
+	unsigned refs; /* accessed only on the event loop */
+	unsigned size; /* nodes in this subtree */
 	struct tree *left, *right;
 	const struct object *object;
 	uint64_t rank; /* see struct tree_order */
 };
 
 struct tree_order {
-	/* Orders two objects of one tree; never 0 for two different ids. */
+	/* Compares two objects. Must not return 0 for different IDs. */
 	int (*compare)(const struct object *a, const struct object *b);
 	/*
-	 * A number that never orders two objects the other way round than compare() does. The node
-	 * keeps it, so that most steps down a tree look at nothing but nodes. NULL: none.
+	 * Optional. Returns an abbreviated sort key that never contradicts compare(). Nodes cache
+	 * it, so most steps of a search do not dereference an object.
 	 */
 	uint64_t (*rank)(const struct object *o);
 };
 
-/* Orders an object against a key: negative when the object comes before all that match it. */
+/* Compares an object with a key. Negative means that the object precedes all matches. */
 typedef int (*tree_match)(const struct object *o, const void *key);
 
 struct tree_key {
 	tree_match match;
-	const void *key; /* lent, as long as a walk */
-	bool ranked;     /* what matches has this rank in the tree */
+	const void *key; /* borrowed; must outlive the iteration */
+	bool ranked;     /* all matching objects have `rank` */
 	uint64_t rank;
 };
 
-/* The rank of an order that begins with strcmp() of this text. */
+/* Returns the rank for an order whose first criterion is strcmp() on `text`. */
 uint64_t tree_text_rank(const char *text);
 
-/* NULL is the empty tree. */
+/* NULL is the empty tree, here and below. */
 struct tree *tree_ref(struct tree *t);
 void tree_unref(struct tree *t);
 
 /*
- * Each consumes the caller's reference to `t` and returns the new root. put() adds the object or
- * takes the place of the one that is equal in order, and takes a reference of its own; remove()
- * leaves the tree as it is when nothing is equal to `o`.
+ * Both consume the caller's reference to `t` and return the new root. tree_put() inserts the
+ * object, or replaces an equal one, and takes its own reference to it. tree_remove() does nothing
+ * if no object is equal to `o`.
  */
 struct tree *tree_put(struct tree *t, const struct tree_order *order, const struct object *o);
 struct tree *tree_remove(struct tree *t, const struct tree_order *order, const struct object *o);
 
-/* The first object that matches the key (order gives 0), or NULL. */
+/* Returns the first object that matches the key, or NULL. */
 const struct object *tree_find(const struct tree *t, const struct tree_key *key);
-/* How many objects match the key, in O(log n). */
+/* Counts the objects that match the key, in O(log n). */
 size_t tree_count(const struct tree *t, const struct tree_key *key);
 static inline size_t tree_size(const struct tree *t)
 {
 	return t ? t->size : 0;
 }
 
-/* In-order walk over what matches the key (NULL: all). */
+/* Maximum depth for an in-order iteration. */
 #define TREE_DEPTH 64
 struct tree_walk {
 	const struct tree *path[TREE_DEPTH];
 	unsigned depth;
-	struct tree_key key; /* `match` is NULL when all is walked over */
+	struct tree_key key; /* `match` is NULL to visit every object */
 };
+/* Starts an in-order iteration over the objects that match `key`, or all if it is NULL. */
 void tree_walk_start(struct tree_walk *w, const struct tree *t, const struct tree_key *key);
 const struct object *tree_walk_next(struct tree_walk *w);
 
 /*
- * Frees up to `budget` nodes of trees whose last reference is gone, so that dropping a big one
- * never holds the loop: *garbage is a list that tree_discard() fills. False when it is empty.
+ * Incremental freeing, so that dropping a large tree never blocks the event loop. tree_discard()
+ * drops a reference and, if it was the last, adds the tree to the list *garbage. tree_collect()
+ * frees up to `budget` nodes from the list and returns true if any remain.
  */
 void tree_discard(struct tree **garbage, struct tree *t);
 bool tree_collect(struct tree **garbage, size_t budget);
