@@ -156,13 +156,15 @@ static int object_decode(const uint8_t **p, const uint8_t *end, struct change *c
 	int rc;
 
 	if (changes_bytes_read(p, end, &at, &n) < 0)
-		return err_set(e, -EBADMSG, "a batch of changes is cut short");
+		return err_set(e, -EBADMSG, "batch of changes is truncated");
 	o = xcalloc(1, table->size);
 	rc = tlv_read(table, at, n, o, e);
 	o->kind = change->kind;
 	o->refs = 1;
 	if (rc == 0 && (!o->id || strcmp(o->id, change->id) != 0))
-		rc = err_set(e, -EBADMSG, "a batch of changes names %s and holds another object",
+		rc = err_set(e, -EBADMSG,
+			     "batch of changes is corrupt: the change for %s contains a different "
+			     "object",
 			     change->id);
 	if (rc < 0) {
 		object_free(o);
@@ -182,10 +184,11 @@ static int change_decode(const uint8_t **p, const uint8_t *end, struct changes *
 
 	if (tlv_varint_read(p, end, &op) < 0 || tlv_varint_read(p, end, &kind) < 0 ||
 	    tlv_varint_read(p, end, &expect) < 0 || changes_bytes_read(p, end, &at, &n) < 0)
-		return err_set(e, -EBADMSG, "a batch of changes is cut short");
+		return err_set(e, -EBADMSG, "batch of changes is truncated");
 	if (op < CHANGE_CREATE || op > CHANGE_DELETE || kind == KIND_NONE || kind >= KIND_LIMIT ||
 	    n == 0 || memchr(at, '\0', n))
-		return err_set(e, -EBADMSG, "a batch of changes has a change that cannot be");
+		return err_set(e, -EBADMSG,
+			       "batch of changes has an invalid operation, kind or ID");
 	id = xstrndup((const char *)at, n);
 	change = change_add(ret, (enum change_op)op, (enum object_kind)kind, id, expect);
 	return op == CHANGE_DELETE ? 0 : object_decode(p, end, change, e);
@@ -198,7 +201,7 @@ int changes_decode(const void *bytes, size_t n, struct changes *ret, struct err 
 
 	if (n == 0 || *p++ != CHANGES_FORMAT)
 		return err_set(e, -EBADMSG,
-			       "a batch of changes has a format that this version does not know");
+			       "batch of changes has a format that this version does not support");
 	while (rc == 0 && p < end)
 		rc = change_decode(&p, end, ret, e);
 	if (rc < 0)

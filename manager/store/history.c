@@ -184,7 +184,7 @@ struct history *history_new(struct store *s)
 void history_free(struct history *h)
 {
 	store_watch_remove(h->store, &h->watch);
-	history_tell_lost(h, "the manager stops");
+	history_tell_lost(h, "the manager is stopping");
 	while (h->first < h->end)
 		forget_first(h);
 	buf_done(&h->scratch);
@@ -232,8 +232,8 @@ int history_find(const struct history *h, uint64_t version, uint64_t *ret_place,
 	if (version < h->oldest)
 		return err_set(e, -EOVERFLOW,
 			       "the changes after version %" PRIu64
-			       " are no longer all kept, only those after %" PRIu64
-			       ": list again, and watch from the version that the list gives",
+			       " are no longer available (the history starts after version %" PRIu64
+			       "): list again, and watch from the version that the list returns",
 			       version, h->oldest);
 	while (low < high) {
 		uint64_t middle = low + (high - low) / 2;

@@ -49,8 +49,7 @@ int store_resolve(const struct store *view, enum object_kind kind, const char *r
 	size_t n = 1;
 
 	if (!str_is_set(ref))
-		return err_set(e, -EINVAL, "the name or id of a %s is missing",
-			       object_kind_name(kind));
+		return err_set(e, -EINVAL, "a %s name or ID is required", object_kind_name(kind));
 	*ret = store_get(view, kind, ref);
 	if (!*ret)
 		*ret = store_named(view, kind, ref);
@@ -59,7 +58,7 @@ int store_resolve(const struct store *view, enum object_kind kind, const char *r
 	if (!*ret)
 		n = resolve_find_prefix(view, kind, ref, ret);
 	if (n > 1)
-		return err_set(e, -EINVAL, "%s %s is ambiguous: use more of its id",
+		return err_set(e, -EINVAL, "%s %s is ambiguous: use a longer ID prefix",
 			       object_kind_name(kind), ref);
 	return *ret ? 0 : err_set(e, -ENOENT, "%s %s not found", object_kind_name(kind), ref);
 }

@@ -186,7 +186,7 @@ struct store_roots store_load_take(struct store_load *l)
 
 static int load_damaged(struct err *e, const char *why)
 {
-	return err_set(e, -EBADMSG, "the snapshot of the cluster's state is damaged: %s", why);
+	return err_set(e, -EBADMSG, "the snapshot of the cluster state is corrupt: %s", why);
 }
 
 static int object_load(struct store_load *l, uint64_t kind, uint64_t version, const uint8_t *p,
@@ -196,14 +196,14 @@ static int object_load(struct store_load *l, uint64_t kind, uint64_t version, co
 	int rc;
 
 	if (kind >= KIND_LIMIT)
-		return load_damaged(e, "it has a kind of object that cannot be");
+		return load_damaged(e, "invalid object kind");
 	o = xcalloc(1, object_table((enum object_kind)kind)->size);
 	rc = tlv_read(object_table((enum object_kind)kind), p, n, o, e);
 	o->kind = (enum object_kind)kind;
 	o->refs = 1;
 	o->version.index = version;
 	if (rc == 0 && !o->id)
-		rc = load_damaged(e, "it has an object without an id");
+		rc = load_damaged(e, "an object has no ID");
 	if (rc == 0) {
 		store_roots_put(&l->roots, NULL, o);
 		l->count++;
@@ -247,8 +247,8 @@ static int head_load(struct store_load *l, const uint8_t **p, const uint8_t *end
 		return 1;
 	if (memcmp(*p, SNAPSHOT_MAGIC, magic) != 0)
 		return err_set(e, -EBADMSG,
-			       "the snapshot of the cluster's state has a format that this version "
-			       "does not know");
+			       "the snapshot of the cluster state has a format that this version "
+			       "does not support");
 	if (tlv_varint_read(&at, end, &l->roots.version) < 0)
 		return (size_t)(end - *p) < magic + 10 ? 1
 						       : load_damaged(e, "a number is too long");
@@ -268,7 +268,7 @@ static int piece_load(struct store_load *l, const void *bytes, size_t n, struct 
 	end = p + l->rest.len;
 	while (rc == 0 && p < end) {
 		if (l->ended)
-			return load_damaged(e, "something follows its end");
+			return load_damaged(e, "unexpected data after its end");
 		rc = l->begun ? record_load(l, &p, end, e) : head_load(l, &p, end, e);
 	}
 	buf_shift(&l->rest, (size_t)(p - (const uint8_t *)l->rest.p));
@@ -292,5 +292,5 @@ int store_load_feed(struct store_load *l, const void *bytes, size_t n, struct er
 
 int store_load_finish(struct store_load *l, struct err *e)
 {
-	return l->ended ? 0 : load_damaged(e, "its end is missing");
+	return l->ended ? 0 : load_damaged(e, "it is truncated");
 }
