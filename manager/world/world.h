@@ -1,7 +1,9 @@
 /*
- * The world as the manager sees it: clocks, timers, randomness and the pool. The daemon gives the
- * real one (manager/world/world_uv.h), the simulation its own (tests/sim), so that a run of the
- * manager is decided by a seed. Nothing in the manager asks the kernel or libuv for these directly.
+ * The manager's environment ("world"): clocks, timers, randomness and the thread pool.
+ *
+ * The daemon injects the real implementation (manager/world/world_uv.h). The simulator (tests/sim)
+ * injects its own, so that a seed determines a whole run. Manager code must not get these services
+ * directly from the kernel or libuv.
  */
 #pragma once
 
@@ -9,17 +11,20 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Zeroed and with `fire` set by its owner before the first start; lives inside its owner. */
+/* A one-shot timer, embedded in its owner. Zero it and set `fire` before first use. */
 struct world_timer {
 	void (*fire)(struct world_timer *t);
-	void *impl; /* the world's own */
+	void *impl; /* private to the implementation */
 };
 
-/* One leaf for the pool: `run` there, then `done` on the loop. Lives until `done` was called. */
+/*
+ * A job. `run` executes on the thread pool, then `done` on the event loop. The struct must stay
+ * valid until `done` is called.
+ */
 struct world_work {
 	void (*run)(struct world_work *w);
 	void (*done)(struct world_work *w);
-	void *impl; /* the world's own */
+	void *impl; /* private to the implementation */
 };
 
 struct world {
@@ -30,16 +35,16 @@ struct world {
 	void (*timer_start)(void *arg, struct world_timer *t, uint64_t delay_ms);
 	void (*timer_stop)(void *arg, struct world_timer *t);
 	void (*work)(void *arg, struct world_work *w);
-	bool (*busy)(void *arg); /* NULL: never */
+	bool (*busy)(void *arg); /* optional; NULL means never busy */
 };
 
-/* Nanoseconds since the epoch; may jump. */
+/* Returns wall-clock time in nanoseconds since the epoch. It may jump. */
 static inline int64_t world_wall_ns(const struct world *w)
 {
 	return w->wall_ns(w->arg);
 }
 
-/* Milliseconds of a clock that never goes back. */
+/* Returns monotonic time in milliseconds. */
 static inline uint64_t world_mono_ms(const struct world *w)
 {
 	return w->mono_ms(w->arg);
@@ -58,14 +63,14 @@ static inline uint64_t world_random_u64(const struct world *w)
 	return n;
 }
 
-/* Fires once after `delay_ms`; a running timer starts anew. */
+/* Arms the timer to fire once after `delay_ms`. Restarts it if it is already armed. */
 static inline void world_timer_start(const struct world *w, struct world_timer *t,
 				     uint64_t delay_ms)
 {
 	w->timer_start(w->arg, t, delay_ms);
 }
 
-/* After it the timer holds nothing of the world and its memory may go. Allowed at any time. */
+/* Stops the timer, whether or not it is armed. Its memory may be freed afterwards. */
 static inline void world_timer_stop(const struct world *w, struct world_timer *t)
 {
 	w->timer_stop(w->arg, t);
@@ -76,7 +81,7 @@ static inline void world_work(const struct world *w, struct world_work *work)
 	w->work(w->arg, work);
 }
 
-/* This turn of the loop has gone on for long: what can wait should have one of its own. */
+/* Returns true if this event-loop iteration has run long, so non-urgent work should yield. */
 static inline bool world_is_busy(const struct world *w)
 {
 	return w->busy && w->busy(w->arg);

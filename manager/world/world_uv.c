@@ -1,6 +1,8 @@
 /*
- * The world of libuv, see world_uv.h. A timer's handle lives until the loop has closed it, so that
- * a timer's owner may go at any time.
+ * The libuv implementation of struct world.
+ *
+ * Each timer's libuv handle is allocated separately and lives until libuv has closed it, so the
+ * owner can be freed as soon as it has stopped the timer.
  */
 #include "manager/world/world_uv.h"
 
@@ -31,14 +33,14 @@ static void loop_random(void *arg, void *p, size_t n)
 	random_bytes(p, n);
 }
 
-/* Of both kinds `data` is the struct world_timer, NULL once it was stopped. */
+/* In both handle types, `data` points to the struct world_timer, or is NULL once stopped. */
 union soon {
 	uv_handle_t handle;
 	uv_timer_t timer;
-	uv_idle_t idle; /* the next turn of the loop */
+	uv_idle_t idle; /* for a zero delay: fires in the next loop iteration */
 };
 
-/* This loop's timers are being fired. */
+/* True while this thread's loop is running a timer callback. */
 static _Thread_local bool firing;
 
 static void uv_on_handle_closed(uv_handle_t *handle)
@@ -57,7 +59,7 @@ static void loop_timer_stop(void *arg, struct world_timer *t)
 	uv_close(&soon->handle, uv_on_handle_closed);
 }
 
-/* Ended before it fires: whoever fires may start it anew, or go. */
+/* Stops the timer before firing it, because the callback may restart or free it. */
 static void on_soon(uv_idle_t *handle)
 {
 	struct world_timer *t = handle->data;
@@ -89,10 +91,10 @@ static union soon *soon_new(uv_loop_t *loop, struct world_timer *t, uint64_t del
 }
 
 /*
- * Timers that are started while timers fire must not fire in the same turn, or a chain of them
- * keeps the loop from its sockets: libuv (before 1.45) fires whatever is due by its clock until
- * nothing is. So no delay means an idle handle, of which each turn runs those that it found; and
- * the clock, which a delay has to be counted from, is not put on meanwhile.
+ * A timer started from a timer callback must not fire in the same loop iteration. Before 1.45,
+ * libuv keeps firing timers until none is due, so a chain of them would starve I/O. A zero delay
+ * therefore uses an idle handle, which runs at most once per iteration. Inside a timer callback,
+ * the loop's cached time is not advanced either; its lag is added to the delay instead.
  */
 static void loop_timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
 {
@@ -131,7 +133,7 @@ static void on_ran(uv_work_t *uv, int status)
 	struct job *job = container_of(uv, struct job, uv);
 	struct world_work *work = job->work;
 
-	(void)status; /* jobs are never taken back */
+	(void)status; /* jobs are never cancelled */
 	free(job);
 	work->done(work);
 }

@@ -1,6 +1,5 @@
 /*
- * The real world: clocks of the kernel, timers and the pool of a libuv loop. Made by main for the
- * manager; see manager/world/world.h.
+ * The daemon's implementation of struct world, based on a libuv loop and the kernel's clocks.
  */
 #pragma once
 
@@ -8,5 +7,5 @@
 
 #include "manager/world/world.h"
 
-/* `loop` must outlive all timers and work. */
+/* `loop` must outlive all timers and jobs. */
 void world_uv_init(struct world *w, uv_loop_t *loop);
