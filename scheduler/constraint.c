@@ -1,5 +1,5 @@
 /*
- * See constraint.h.
+ * Parsing and matching placement constraints.
  */
 #include "scheduler/constraint.h"
 
@@ -21,7 +21,7 @@ static const struct {
 #define NODE_LABELS "node.labels."
 #define ENGINE_LABELS "engine.labels."
 
-/* [p, end) without the white space around it. */
+/* Returns a copy of [p, end) without leading and trailing whitespace. */
 static char *trimmed(const char *p, const char *end)
 {
 	while (p < end && isspace((unsigned char)*p))
@@ -50,7 +50,7 @@ static bool value_is_sound(const char *s)
 	return *s != '\0';
 }
 
-/* Sets key and label from the text of the key. */
+/* Parses a key into c->key and c->label. */
 static void key_read(const char *text, struct constraint *c)
 {
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++)
@@ -67,7 +67,7 @@ static void key_read(const char *text, struct constraint *c)
 	}
 }
 
-/* An address is a subnet of one. */
+/* Parses the value as a subnet. A single address becomes a full-length prefix. */
 static void ip_read(struct constraint *c)
 {
 	if (net_prefix_parse(c->value, &c->ip) == 0)
@@ -153,7 +153,7 @@ static bool ip_match(const struct constraint *c, const struct node *n)
 	return net_prefix_contains(&c->ip, &ip) != c->negate;
 }
 
-/* What the node has for the key; NULL is the empty value. */
+/* Returns the node's value for the key, or NULL if it has none. */
 static const char *node_value(const struct constraint *c, const struct node *n)
 {
 	switch (c->key) {

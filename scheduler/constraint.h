@@ -1,6 +1,8 @@
 /*
- * Placement constraints: "node.labels.disk == ssd" and the like, in Swarm's form. Pure. The control
- * API validates with constraints_parse(), placement and the constraint enforcer match with it.
+ * Placement constraints in Swarm's syntax, such as "node.labels.disk == ssd".
+ *
+ * The control API validates constraints by parsing them. The scheduler and the constraint enforcer
+ * match them against nodes. All functions are pure.
  */
 #pragma once
 
@@ -13,7 +15,7 @@
 #include "model/swarm/node.h"
 
 enum constraint_key {
-	CONSTRAINT_UNKNOWN, /* a key that this version does not know: it matches no node */
+	CONSTRAINT_UNKNOWN, /* a key that this version does not know; matches no node */
 	CONSTRAINT_NODE_ID,
 	CONSTRAINT_HOSTNAME,
 	CONSTRAINT_IP,
@@ -26,10 +28,10 @@ enum constraint_key {
 
 struct constraint {
 	enum constraint_key key;
-	bool negate;          /* != */
-	char *label;          /* of the two label keys */
-	char *value;          /* compared without regard to case */
-	struct net_prefix ip; /* of CONSTRAINT_IP; family 0: neither an address nor a subnet */
+	bool negate;          /* the operator is != */
+	char *label;          /* label name, for the two label keys */
+	char *value;          /* compared case-insensitively */
+	struct net_prefix ip; /* for CONSTRAINT_IP; family 0 if the value is invalid */
 };
 
 struct constraints {
@@ -38,18 +40,18 @@ struct constraints {
 };
 
 /*
- * Reads `texts` into `ret` (free with constraints_done()). -EINVAL with a sentence for the user;
- * `ret` is empty then.
+ * Parses `texts` into `ret`, which the caller frees with constraints_done(). On a syntax error,
+ * returns -EINVAL and leaves `ret` empty.
  */
 int constraints_parse(const struct strs *texts, struct constraints *ret, struct err *e);
 void constraints_done(struct constraints *c);
 /*
- * Reads the key of a placement preference ("node.labels.rack") into `ret` (its value stays NULL;
- * free label with free()). -EINVAL with a sentence for the user, also for a key that no node can
- * have.
+ * Parses the key of a placement preference, such as "node.labels.rack". The caller frees
+ * ret->label; ret->value stays NULL. Returns -EINVAL for an invalid or unknown key, and for
+ * node.ip.
  */
 int spread_key_parse(const char *text, struct constraint *ret, struct err *e);
-/* What the node has for the key; "" when it has nothing. */
+/* Returns the node's value for the constraint's key, or "" if it has none. */
 const char *constraint_value(const struct constraint *c, const struct node *n);
-/* Whether the node satisfies all of them. A label that the node lacks is the empty value. */
+/* Returns true if the node satisfies all constraints. A missing label counts as "". */
 bool constraints_match(const struct constraints *c, const struct node *n);

@@ -1,6 +1,8 @@
 /*
- * The filters: whether a node can take a task of a group, and the sentence when none can. See
- * scheduler.h; called by place.c.
+ * Node filters.
+ *
+ * The filters decide whether a node can take a task of a group. If no node can, their results make
+ * up the "no suitable node" message.
  */
 #include "scheduler/impl.h"
 
@@ -71,7 +73,10 @@ static bool plugin_has(const struct node *n, const char *type, const char *name,
 	return false;
 }
 
-/* Volume drivers beyond the built-in one, and log drivers where the node names the ones it has. */
+/*
+ * Checks that the node has the volume and log plugins that the task needs. A node that lists no log
+ * plugins is assumed to have them all.
+ */
 static bool plugins_fit(const struct task_spec *spec, const struct node *n)
 {
 	const struct log_driver *log;
@@ -94,7 +99,7 @@ static bool plugins_fit(const struct task_spec *spec, const struct node *n)
 	return plugin_has(n, "Log", spec->log_driver->name, &any) || !any;
 }
 
-/* One name an architecture: nodes say what the kernel does, images say what Go does. */
+/* Normalises an architecture name. Nodes report the kernel's names, and images use Go's. */
 static const char *arch_name(const char *arch)
 {
 	static const char *const same[][2] = {{"x86_64", "amd64"}, {"aarch64", "arm64"}};
@@ -194,7 +199,7 @@ struct reason {
 	enum sched_filter filter;
 };
 
-/* Most nodes first, then in the order of the filters. */
+/* Sorts by descending node count, then in filter order. */
 static int reason_compare(const void *pa, const void *pb)
 {
 	const struct reason *a = pa, *b = pb;
@@ -220,7 +225,7 @@ static void reason_write(const struct reason *r, struct buf *why)
 		[FILTER_PORT] = {"host-mode port already in use on ", ""},
 	};
 
-	if (r->filter == FILTER_REPLICAS) /* Swarm's own words, without a number */
+	if (r->filter == FILTER_REPLICAS) /* Swarm's exact wording, which has no count */
 		(void)buf_adds(why, "max replicas per node limit exceed");
 	else
 		(void)buf_addf(why, "%s%" PRIu32 " %s%s", texts[r->filter].before, r->nodes,

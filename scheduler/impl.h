@@ -1,6 +1,7 @@
 /*
- * What the files of this folder share: nodes with their sums, services with their counts and
- * failures a node. Private to the folder.
+ * Private definitions of the scheduler.
+ *
+ * It keeps resource totals for each node, and per-node task counts and failures for each service.
  */
 #pragma once
 
@@ -10,30 +11,30 @@
 #include "scheduler/scheduler.h"
 
 struct sched_port {
-	uint32_t key;  /* protocol and number */
-	uint32_t uses; /* more than one only while the store is being healed */
+	uint32_t key;  /* protocol and port number */
+	uint32_t uses; /* above 1 only while an inconsistent store is being repaired */
 };
 
 struct sched_node {
 	char *id;
-	const struct node *n; /* NULL: unknown or gone, though tasks may hold something there */
-	uint64_t serial;      /* never used again: orders the counts of a service */
-	uint64_t hash;        /* of the id: breaks ties */
-	uint32_t index;       /* its place in scheduler.nodes and in scratch arrays */
-	uint32_t active;      /* tasks that are wanted here */
-	uint32_t held;        /* tasks that hold something here */
-	bool ready;           /* takes new tasks */
-	int64_t cpus;         /* nano CPUs that are not reserved; below 0 when overcommitted */
-	int64_t memory;       /* likewise, bytes */
+	const struct node *n; /* NULL if unknown or removed; tasks may still hold resources */
+	uint64_t serial;      /* never reused; sort key for a service's counts */
+	uint64_t hash;        /* hash of the ID, for breaking ties */
+	uint32_t index;       /* index into scheduler.nodes and the scratch arrays */
+	uint32_t active;      /* tasks that should be running here */
+	uint32_t held;        /* tasks that hold resources here */
+	bool ready;           /* accepts new tasks */
+	int64_t cpus;         /* unreserved nano-CPUs; negative if overcommitted */
+	int64_t memory;       /* unreserved bytes; negative if overcommitted */
 	int64_t reserved_cpus, reserved_memory;
-	struct generics generic_held; /* what tasks were given here */
-	struct generics generic_free; /* what the node has beyond that */
+	struct generics generic_held; /* generic resources assigned to tasks */
+	struct generics generic_free; /* generic resources still available */
 	struct sched_port *ports;
 	size_t n_ports;
 	UT_hash_handle hh;
 };
 
-/* Active tasks of a service on one node. */
+/* The number of a service's active tasks on one node. */
 struct sched_count {
 	struct sched_node *node;
 	uint32_t active;
@@ -42,13 +43,13 @@ struct sched_count {
 struct sched_failures {
 	struct sched_node *node;
 	uint64_t template_version;
-	int64_t at[SCHED_FAILURES]; /* the latest ones, in no order */
+	int64_t at[SCHED_FAILURES]; /* times of the latest failures, unordered */
 	uint32_t n;
 };
 
 struct sched_service {
 	char *id;
-	struct sched_count *counts; /* by the nodes' serials */
+	struct sched_count *counts; /* sorted by node serial */
 	size_t n_counts, cap_counts;
 	struct sched_failures *failures;
 	size_t n_failures;
@@ -58,41 +59,41 @@ struct sched_service {
 struct sched_placed {
 	struct sched_node *node;
 	struct sched_group group;
-	struct generics *given; /* of `group`; NULL: none */
+	struct generics *given; /* owns group.given; may be NULL */
 	struct {
-		size_t fitting;       /* nodes */
-		uint32_t same, total; /* tasks that this one had: of the service, in all */
+		size_t fitting;       /* number of eligible nodes */
+		uint32_t same, total; /* the node's prior task counts: of this service, overall */
 		bool failing;
 	} why;
 };
 
 struct scheduler {
 	struct sched_node *by_id;
-	struct sched_node **nodes; /* dense; a hole is NULL */
+	struct sched_node **nodes; /* by index; unused entries are NULL */
 	size_t n_nodes, cap_nodes;
 	uint64_t serial;
 	struct sched_service *services;
-	struct sched_placed *placed; /* to be rolled back */
+	struct sched_placed *placed; /* tentative placements, undone by scheduler_rollback() */
 	size_t n_placed, cap_placed;
-	size_t last_placed; /* of these, where the last placement begins */
-	void *scratch;      /* of scheduler_place() */
+	size_t last_placed; /* index in `placed` of the latest call's first placement */
+	void *scratch;      /* reused by each placement */
 	size_t scratch_size;
 };
 
-/* What a group needs of a node, worked out once. */
+/* A group's requirements, parsed once per placement. */
 struct sched_needs {
 	int64_t cpus;
 	int64_t memory;
-	uint32_t max_replicas; /* 0: no bound */
+	uint32_t max_replicas; /* per node; 0 means no limit */
 	bool has_ports;
-	bool nothing_fits;              /* its constraints cannot be read */
-	const struct generics *generic; /* NULL: none */
+	bool nothing_fits;              /* the constraints or task rights cannot be parsed */
+	const struct generics *generic; /* may be NULL */
 	struct task_rights rights;
 	const struct sched_group *g;
 	struct constraints constraints;
 };
 
-/* The filters in their order; the first that refuses is the reason. */
+/* The filters, in evaluation order. The first to reject a node is reported as the reason. */
 enum sched_filter {
 	FILTER_READY,
 	FILTER_RESOURCES,
@@ -108,34 +109,39 @@ enum sched_filter {
 	FILTER_NONE = FILTER_MAX,
 };
 
-/* How good a node is for a task of the group: see place.c for the order. */
+/* A node's sort key for one task. place.c describes the order. */
 struct sched_rank {
 	bool failing;
-	uint32_t same;  /* tasks of the service there */
-	uint32_t total; /* tasks there in all */
+	uint32_t same;  /* the service's tasks on the node */
+	uint32_t total; /* all tasks on the node */
 	uint64_t tie;
 	struct sched_node *node;
 };
 
 void sched_needs_init(struct sched_needs *ret, const struct sched_group *g);
 void sched_needs_done(struct sched_needs *n);
-/* FILTER_NONE when the node fits; `same` is how many tasks of the service it has. */
+/*
+ * Returns the first filter that rejects the node, or FILTER_NONE. `same` is the number of the
+ * service's tasks on it.
+ */
 enum sched_filter sched_filter_node(const struct sched_needs *needs, const struct sched_node *node,
 				    uint32_t same);
-/* The filters that can change while a group is being placed. */
+/* Rechecks only the filters whose result can change while a group is being placed. */
 bool sched_still_fits(const struct sched_needs *needs, const struct sched_node *node,
 		      uint32_t same);
+/* Appends the "no suitable node" message, given how many nodes each filter rejected. */
 void sched_explain(const uint32_t refused[FILTER_MAX], struct buf *why);
 
 uint64_t sched_hash(const char *text);
 uint64_t sched_mix(uint64_t x);
-/* Entry `i` of a heap of `n` goes down to where it belongs. */
+/* Sifts entry `i` down in a heap of `n` entries. */
 void sched_heap_sink(struct sched_rank *heap, size_t n, size_t i);
-/* Whether the template fails too often on this node. */
+/* Returns true if the template failed SCHED_FAILURES times on the node within the window. */
 bool sched_is_failing(const struct sched_failures *f, uint64_t template_version, int64_t now_ns);
-/* A port's key, or 0 when it takes no port of the host. */
+/* Returns a key for the port, or 0 if it does not occupy a fixed host port. */
 uint32_t sched_port_key(const struct port_config *p);
 struct sched_service *sched_service_find(const struct scheduler *s, const char *id);
 struct sched_node *sched_node_find(const struct scheduler *s, const char *id);
+/* Like scheduler_hold(), for a node that has already been looked up. */
 void sched_hold_on(struct scheduler *s, const struct sched_group *g, struct sched_node *node,
 		   bool active);

@@ -1,18 +1,19 @@
 /*
- * Finding a better place for a task that runs: the same tree and ranks as in place.c, looked at
- * from each node that has tasks of the service. A move must make things better, not only no worse,
- * so that moves come to an end: where it goes has, with the task, still fewer than where it comes
- * from had. See scheduler.h.
+ * Finding a better node for a running task.
+ *
+ * This evaluates each node that runs the service, using the same tree and ranking as place.c. A
+ * move must be a strict improvement, so that rebalancing terminates: afterwards, the destination
+ * must still have fewer tasks than the source had before.
  */
 #include "scheduler/placing.h"
 
 #include <stdlib.h>
 
-/* What a move from a node would gain. */
+/* The benefit of moving one task off a node. */
 struct gain {
-	size_t level;  /* of the preferences, from 0; then the node's own count, then its total */
-	uint64_t gap;  /* how many more tasks there are where it comes from */
-	uint32_t load; /* tasks there in all */
+	size_t level;  /* preference level, from 0; then the node's service count; then its total */
+	uint64_t gap;  /* how many more tasks the source has than the destination */
+	uint32_t load; /* all tasks on the source node */
 	uint64_t serial;
 	const struct sched_node *from, *to;
 };
@@ -22,7 +23,10 @@ static bool may_be_left(const struct node *n)
 	return n && n->status.state == NODE_READY && n->spec.availability != AVAILABILITY_DRAIN;
 }
 
-/* The node's count, then its total, against the best of the same leaf. False: no gain. */
+/*
+ * Compares the node with the best node of its leaf, by the service's tasks and then by all tasks.
+ * Returns false if a move gains nothing.
+ */
 static bool leaf_gain(const struct spread_branch *leaf, size_t level, uint32_t same,
 		      struct gain *ret)
 {
@@ -43,7 +47,7 @@ static bool leaf_gain(const struct spread_branch *leaf, size_t level, uint32_t s
 	return true;
 }
 
-/* The highest level at which the task could go to a branch with fewer tasks. */
+/* Finds the level nearest the root at which a task could move to a less loaded branch. */
 static bool node_gain(struct placing *p, const struct sched_node *from, struct gain *ret)
 {
 	struct spread_branch *leaf = spread_leaf(&p->tree, from->n, 0);

@@ -1,6 +1,8 @@
 /*
- * The sums that placement works with: what is free on a node, how many tasks of a service it has,
- * what failed there. Kept by differences, never recounted. See scheduler.h.
+ * The scheduler's bookkeeping.
+ *
+ * This tracks each node's free resources, and each service's task counts and failures per node. The
+ * totals are updated incrementally and never recomputed.
  */
 #include "scheduler/impl.h"
 
@@ -28,7 +30,7 @@ struct sched_service *sched_service_find(const struct scheduler *s, const char *
 	return service;
 }
 
-/* A hole of the dense array, or a new place at its end. */
+/* Returns an unused index in s->nodes, growing the array if there is none. */
 static uint32_t index_take(struct scheduler *s)
 {
 	for (size_t i = s->n_nodes; i > 0 && HASH_COUNT(s->by_id) < s->n_nodes; i--)
@@ -133,7 +135,7 @@ void scheduler_free(struct scheduler *s)
 	free(s);
 }
 
-/* What is not held of what the node says that it has. */
+/* Recomputes the free generic resources: those advertised minus those held. */
 static void generics_refresh(struct sched_node *node)
 {
 	generics_done(&node->generic_free);
@@ -180,7 +182,7 @@ void scheduler_node_remove(struct scheduler *s, const char *id)
 		node_free(s, node);
 }
 
-/* Where the node's count is, or would be put. */
+/* Returns the index of the node's count, or the index at which to insert it. */
 static size_t count_find(const struct sched_service *service, const struct sched_node *node)
 {
 	size_t lo = 0, hi = service->n_counts;
@@ -335,7 +337,7 @@ void scheduler_rollback(struct scheduler *s)
 	}
 }
 
-/* The earliest of those that are kept. They may come in any order when a leader starts. */
+/* Returns the oldest recorded failure. A new leader may report failures in any order. */
 static int64_t *failures_oldest(struct sched_failures *f)
 {
 	int64_t *oldest = &f->at[0];
@@ -365,7 +367,7 @@ bool sched_is_failing(const struct sched_failures *f, uint64_t template_version,
 	return true;
 }
 
-/* Failures that no longer count: of an older template, or too long ago. */
+/* Drops failures that belong to an older template or lie outside the window. */
 static void failures_prune(struct sched_service *service, uint64_t template_version, int64_t now_ns)
 {
 	for (size_t i = service->n_failures; i > 0; i--) {

@@ -1,8 +1,10 @@
 /*
- * Ordering: a heap of the nodes that fit (in each leaf of the tree of preferences, see spread.h),
- * worked out once a group, from which each task takes the best. Nodes where the template keeps
- * failing come last, then fewest tasks of the service first, then fewest tasks in all; ties are
- * broken by a hash, so that not the same node is always first.
+ * Ranking nodes and placing tasks.
+ *
+ * For each group, the eligible nodes are put into one heap per leaf of the preference tree (see
+ * spread.h), and each task takes the top node. Nodes on which the template keeps failing rank last.
+ * Otherwise the node with the fewest tasks of the service wins, then the one with the fewest tasks
+ * overall. A hash breaks ties, so that the same node does not always come first.
  */
 #include "scheduler/placing.h"
 
@@ -58,7 +60,7 @@ void sched_heap_sink(struct sched_rank *heap, size_t n, size_t i)
 	heap[i] = moving;
 }
 
-/* Memory for heap and arrays, kept from call to call. */
+/* Lays out the heap and the per-node arrays in scratch memory, which is reused across calls. */
 static void scratch_reserve(struct scheduler *s, struct placing *p)
 {
 	size_t size = s->n_nodes * (sizeof(struct sched_rank) + sizeof(struct spread_branch *) +
@@ -92,7 +94,7 @@ static void history_fill(const struct scheduler *s, const struct sched_group *g,
 			sched_is_failing(&service->failures[i], g->template_version, now_ns);
 }
 
-/* Which leaf each node that fits belongs to; all nodes count for the branches. */
+/* Finds the leaf of each eligible node. Tasks on all nodes count towards the branch totals. */
 static void leaves_find(const struct scheduler *s, const struct sched_group *g, uint64_t seed,
 			struct placing *p)
 {
@@ -185,7 +187,7 @@ void scheduler_reason(const struct scheduler *s, size_t i, struct buf *ret)
 		p->why.total, p->why.failing ? ", though the service keeps failing there" : "");
 }
 
-/* Gives the best node of a leaf to one task. */
+/* Places one task on the best node of a leaf. Returns the node's ID. */
 static const char *heap_take(struct scheduler *s, const struct sched_group *g, struct placing *p,
 			     struct spread_branch *leaf)
 {

@@ -1,14 +1,15 @@
 /*
- * What one placement works on: which nodes fit a group, and how good each is. Made by place.c, for
- * placing and for finding better places. Private to the folder.
+ * Working state of one placement: the nodes that are eligible for a group, and their ranking.
+ *
+ * place.c builds it, and improve.c uses it too. It is private to the scheduler.
  */
 #pragma once
 
 #include "scheduler/spread.h"
 
 /*
- * All arrays live in the scheduler's scratch, those but the heap are by the nodes' indexes. Each
- * leaf of the tree of preferences has a part of the heap.
+ * The arrays live in the scheduler's scratch memory. All but `heap` are indexed by node index. Each
+ * leaf of the preference tree owns a slice of `heap`.
  */
 struct placing {
 	struct sched_needs needs;
@@ -16,12 +17,12 @@ struct placing {
 	bool *failing;
 	struct sched_rank *heap;
 	struct spread_tree tree;
-	struct spread_branch **leaves; /* NULL: the node does not fit */
+	struct spread_branch **leaves; /* NULL for an ineligible node */
 	uint32_t refused[FILTER_MAX];
-	bool no_failing; /* set before: a node where the template keeps failing does not fit */
+	bool no_failing; /* input: exclude nodes on which the template keeps failing */
 };
 
-/* Works out everything for the group, in the zeroed `p`. `seed` breaks ties. */
+/* Filters and ranks the nodes. `p` must be zeroed, except for `no_failing`. `seed` breaks ties. */
 void placing_init(struct scheduler *s, const struct sched_group *g, uint64_t seed, int64_t now_ns,
 		  struct placing *p);
 void placing_done(struct placing *p);

@@ -1,8 +1,9 @@
 /*
- * Placement: which node a task goes to. Pure and incremental: it is told of nodes and of tasks
- * that hold resources on them, keeps their sums, and answers for one group of tasks of one template
- * at a time. No clock, no loop, no I/O, no store; the same calls give the same answers everywhere.
- * Called by the manager's scheduler core and by the placement bench.
+ * Task placement: choosing a node for each task.
+ *
+ * The caller reports nodes and the tasks that hold resources on them. The scheduler keeps running
+ * totals and places one group of tasks with the same template at a time. It is deterministic and
+ * uses no clock, event loop, I/O or store. manager/controller/scheduler.c connects it to the store.
  */
 #pragma once
 
@@ -14,89 +15,91 @@
 #include "model/swarm/node.h"
 #include "model/swarm/service.h"
 
-/* A node with so many failures of a template within the window comes last for it. */
+/* A node ranks last for a template that has failed there this many times within the window. */
 #define SCHED_FAILURES 5
 #define SCHED_FAILURE_WINDOW_NS (5 * 60 * 1000000000LL)
 
-/* Room for any explanation, in bytes. */
+/* Buffer size that is sufficient for any explanation, in bytes. */
 #define SCHED_WHY_MAX 512
 
 struct scheduler;
 
-/* Tasks that are alike for placement: of one template. The pointers are the caller's. */
+/* Tasks that share a template and so have the same requirements. All pointers are borrowed. */
 struct sched_group {
 	const char *service;
 	uint64_t template_version;
 	const struct task_spec *spec;
 	const struct endpoint_spec *endpoint; /* for host-mode ports; may be NULL */
-	uint32_t feature_level;               /* that a node needs for new ones */
-	/* Of hold and release: what this one task has been given of generic resources; or NULL. */
+	uint32_t feature_level;               /* minimum feature level of a node for new tasks */
+	/* For hold and release only: the generic resources assigned to the task, or NULL. */
 	const struct generics *given;
 };
 
 struct scheduler *scheduler_new(void);
 void scheduler_free(struct scheduler *s);
 
-/* A node is new or has changed. `n` must live until the next call for the same id. */
+/* Adds or updates a node. `n` must stay valid until the next call for the same ID. */
 void scheduler_node_set(struct scheduler *s, const struct node *n);
-/* The node is gone; what tasks hold on it stays known until they let go. */
+/* Removes a node. Resources that tasks hold on it are tracked until they are released. */
 void scheduler_node_remove(struct scheduler *s, const char *id);
 
 /*
- * A task holds (or lets go) its reservations and ports on a node. `active`: it is wanted, and
- * counts when tasks are spread. Both calls for one task must say the same.
+ * These record that a task holds or releases its reservations and ports on a node. An `active` task
+ * is one that should be running, and counts when tasks are spread. A release must have the same
+ * arguments as the matching hold.
  */
 void scheduler_hold(struct scheduler *s, const struct sched_group *g, const char *node,
 		    bool active);
 void scheduler_release(struct scheduler *s, const struct sched_group *g, const char *node,
 		       bool active);
 
-/* A task of the template failed or was rejected on the node at that time (ns). */
+/* Records that a task of the template failed or was rejected on the node. */
 void scheduler_failed(struct scheduler *s, const char *service, uint64_t template_version,
 		      const char *node, int64_t at_ns);
 
 /*
- * Places the first tasks of `n` (ids) and returns how many; ret_nodes[i] is the node's id, valid
- * until nodes change. When that is less than `n`, `why` says it in Swarm's words: "no suitable node
- * (insufficient resources on 2 nodes; ...)". What is placed counts at once, until rollback.
+ * Places up to `n` tasks, given by ID, in order, and returns how many were placed. ret_nodes[i]
+ * receives the node's ID, which is valid until the nodes change. If a task is left over, `why`
+ * explains it in Swarm's words: "no suitable node (insufficient resources on 2 nodes; ...)".
+ * Placements hold their resources until scheduler_rollback().
  */
 size_t scheduler_place(struct scheduler *s, const struct sched_group *g, const char *const *tasks,
 		       size_t n, int64_t now_ns, const char **ret_nodes, struct buf *why);
 
-/* The same for one task whose node is given already: whether it may run there. */
+/* Places one task on a given node. Returns false, and explains in `why`, if it does not fit. */
 bool scheduler_place_on(struct scheduler *s, const struct sched_group *g, const char *node,
 			struct buf *why);
 
-/* Whether constraints and platforms allow the node, whatever it does and has free. */
+/* Returns true if constraints and platforms allow the node, ignoring its state and resources. */
 bool scheduler_allows(const struct task_spec *spec, const struct node *n);
 
 struct sched_move {
-	const char *from, *to; /* nodes' ids, valid until nodes change */
+	const char *from, *to; /* node IDs, valid until the nodes change */
 };
 /*
- * The move of one of the group's tasks that improves most how they are spread, by the order in
- * which nodes are chosen: branches of the preferences first, then tasks of the service on the node,
- * then tasks in all. False when no move improves it. A node is left only when `may_leave` says that
- * it has a task which can go; it is asked for the best moves first.
+ * Finds the single move that most improves the spread of the group's tasks. The criteria are those
+ * of placement: preference branches, then the service's tasks per node, then all tasks per node.
+ * `may_leave` is called for candidate source nodes, best first, and returns true if the node has a
+ * movable task. Returns false if no move is an improvement.
  */
 bool scheduler_improve(struct scheduler *s, const struct sched_group *g, int64_t now_ns,
 		       bool (*may_leave)(void *arg, const char *node), void *arg,
 		       struct sched_move *ret);
 
 /*
- * What the i-th task of the last scheduler_place() or scheduler_place_on() is given of its node's
- * generic resources; valid until rollback.
+ * Returns the generic resources assigned to task `i` of the last scheduler_place() or
+ * scheduler_place_on(). The result is valid until scheduler_rollback().
  */
 const struct generics *scheduler_given(const struct scheduler *s, size_t i);
 
 /*
- * Why the i-th task of the last scheduler_place() goes to its node, in words: how many nodes
- * fitted, and what this one had when it was chosen.
+ * Appends an explanation of the node chosen for task `i` of the last scheduler_place(): how many
+ * nodes were eligible, and how many tasks this one had.
  */
 void scheduler_reason(const struct scheduler *s, size_t i, struct buf *ret);
 
 /*
- * Takes back all that was placed: the caller tells with scheduler_hold() what came true. The groups
- * that were placed must still be valid.
+ * Undoes all placements, whose groups must still be valid. The caller reports the ones that were
+ * committed with scheduler_hold().
  */
 void scheduler_rollback(struct scheduler *s);

@@ -1,5 +1,5 @@
 /*
- * See spread.h.
+ * Building and searching the tree of placement preferences.
  */
 #include "scheduler/spread.h"
 
@@ -22,7 +22,7 @@ static void children_free(struct spread_branch *b)
 {
 	struct spread_branch *child = b->children, *next;
 
-	HASH_CLEAR(hh, b->children); /* the table; the list through the children stays */
+	HASH_CLEAR(hh, b->children); /* frees the table but leaves the children linked */
 	for (; child; child = next) {
 		next = child->hh.next;
 		children_free(child);
@@ -126,7 +126,7 @@ struct spread_branch *spread_best_below(struct spread_branch *b)
 {
 	while (b->children) {
 		b = spread_least(b);
-		assert(b); /* there is room below */
+		assert(b); /* some node below is eligible */
 	}
 	return b;
 }
