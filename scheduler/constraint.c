@@ -109,9 +109,8 @@ int spread_key_parse(const char *text, struct constraint *ret, struct err *e)
 	if (ret->key != CONSTRAINT_UNKNOWN && ret->key != CONSTRAINT_IP)
 		return 0;
 	return err_set(e, -EINVAL,
-		       "placement preference: \"%.100s\" cannot be spread over: it must be "
-		       "node.labels.NAME, engine.labels.NAME, or another key of constraints than "
-		       "node.ip",
+		       "placement preference: cannot spread over \"%.100s\": use node.labels.NAME, "
+		       "engine.labels.NAME, or any other constraint key except node.ip",
 		       str_or_empty(text));
 }
 

@@ -179,12 +179,13 @@ void scheduler_reason(const struct scheduler *s, size_t i, struct buf *ret)
 	const struct placement *placement = p->group.spec->placement;
 
 	assert(s->last_placed + i < s->n_placed);
-	(void)buf_addf(
-		ret,
-		"of %zu that fit%s, with %" PRIu32 " tasks of the service and %" PRIu32 " in all%s",
-		p->why.fitting,
-		placement && placement->preferences.n ? " and by its preferences" : "", p->why.same,
-		p->why.total, p->why.failing ? ", though the service keeps failing there" : "");
+	(void)buf_addf(ret,
+		       "of %zu eligible%s, with %" PRIu32 " tasks of the service and %" PRIu32
+		       " in total%s",
+		       p->why.fitting,
+		       placement && placement->preferences.n ? " and by placement preferences" : "",
+		       p->why.same, p->why.total,
+		       p->why.failing ? ", although the service keeps failing there" : "");
 }
 
 /* Places one task on the best node of a leaf. Returns the node's ID. */
