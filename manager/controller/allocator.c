@@ -1,6 +1,8 @@
 /*
- * The allocator: what of the cluster may be given only once. See allocator.h; this file keeps
- * what is in use and runs the steps: networks, then leases and services, then tasks.
+ * The allocator's bookkeeping and step function.
+ *
+ * Each step allocates networks, then leases and services, then tasks. allocator.h describes the
+ * design.
  */
 #include "manager/controller/allocator.h"
 
@@ -8,7 +10,7 @@
 
 #include "base/clock.h"
 
-/* Tasks that wait are tried again at most so often, in ns. */
+/* Minimum interval between retries of blocked objects. */
 #define RETRY_NS (100 * NS_PER_MS)
 
 struct alloc_number *alloc_number_find(struct alloc_number *numbers, uint32_t key)
@@ -19,7 +21,7 @@ struct alloc_number *alloc_number_find(struct alloc_number *numbers, uint32_t ke
 	return n;
 }
 
-/* The first owner keeps it, should the store ever have two. */
+/* If the store ever has two owners for a number, the first one keeps it. */
 void alloc_number_take(struct alloc_number **numbers, uint32_t key, const char *owner)
 {
 	struct alloc_number *n = alloc_number_find(*numbers, key);
@@ -43,7 +45,7 @@ void alloc_number_drop(struct alloc_number **numbers, uint32_t key, const char *
 	free(n);
 }
 
-/* Marks */
+/* ---- Tentative allocations ---- */
 
 static void mark_add(struct controller_allocator *c, const struct alloc_mark *mark)
 {
@@ -132,7 +134,7 @@ void alloc_unmark(struct controller_allocator *c, size_t from)
 	}
 }
 
-/* What cannot be allocated */
+/* ---- Blocked objects ---- */
 
 static struct alloc_blocked *blocked_find(const struct controller_allocator *c, const char *id)
 {
@@ -153,7 +155,7 @@ void alloc_block(struct controller_allocator *c, const struct controller_step *s
 		HASH_ADD_KEYPTR(hh, c->blocked, b->id, strlen(b->id), b);
 	}
 	if (!b->why || strcmp(b->why, why) != 0) {
-		c->freed = true; /* those who wait say the new reason */
+		c->freed = true; /* make waiting tasks report the new reason */
 		decision_log(step, o, "cannot be given what it asks for: %s", why);
 	}
 	str_set(&b->why, why);
@@ -179,9 +181,9 @@ const char *alloc_why(const struct controller_allocator *c, const char *id)
 	return b ? b->why : NULL;
 }
 
-/* Steps */
+/* ---- Steps ---- */
 
-/* True when all of the set was looked at; what needed no change has left it. */
+/* Processes a dirty set and removes clean entries. Returns false if the step's budget ran out. */
 static bool
 set_step(struct controller_allocator *c, struct controller_step *step, struct idset *set,
 	 bool (*fn)(struct controller_allocator *c, struct controller_step *step, const char *id),
@@ -231,7 +233,7 @@ static int64_t allocator_step(struct controller *controller, struct controller_s
 	return c->freed && (idset_count(&c->waiting) || c->blocked) ? c->retry_ns : CONTROLLER_IDLE;
 }
 
-/* From beginning to end */
+/* ---- Lifecycle ---- */
 
 static void numbers_clear(struct alloc_number **numbers)
 {
@@ -269,7 +271,9 @@ static void allocator_end(struct controller *controller)
 	free(c->new_subnets);
 }
 
-/* The turn goes on after the newest network's number and subnet, and the highest address and port.
+/*
+ * Restores the round-robin cursors: after the newest network's VXLAN ID and subnet, and after the
+ * highest address and port in use.
  */
 static void turns_find(struct controller *controller, const struct store *s)
 {

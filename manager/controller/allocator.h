@@ -1,17 +1,18 @@
 /*
- * What the files of the allocator share. Included by controller_allocator*.c alone.
+ * Private definitions of the allocator, which assigns subnets, addresses, VXLAN IDs and ports.
  *
- * The store is the only truth: pools, VXLAN ids and ports in use are derived from its objects. What
- * a step gives out is marked until the step ends and then taken back: it counts again when its
- * event comes, so that nothing leaks when a batch is lost and nothing is given twice in a batch.
+ * The store is the source of truth: what is in use is derived from its objects. A step marks what
+ * it allocates and releases the marks when it ends. The allocation becomes permanent when its store
+ * event arrives. So a lost batch leaks nothing, and nothing is allocated twice within a batch.
  *
- * A task keeps its addresses until it is over (model/swarm/task.h): its agent has said that it
- * ended, it was never assigned, or it is deleted. A node that is down does not free them, as its
- * containers may run on behind a broken link; nor does the constraint enforcer's word alone. What
- * was removed has let go of its ports and subnets at once, though its tasks may still run there:
- * their network keeps its VXLAN id for as long, and so never meets another that has the subnet now.
- * Addresses, subnets and VXLAN ids are given out in turn, so that what was freed is used again as
- * late as can be, when no host remembers it.
+ * A task keeps its addresses until task_is_over() or until it is deleted. A node going down does
+ * not free them, because its containers may still be running behind a network partition. Neither
+ * does a rejection by the constraint enforcer. A removed service or network releases its ports and
+ * subnets at once, even if tasks still run. That is safe because their network keeps its VXLAN ID,
+ * which isolates it from the subnet's next owner.
+ *
+ * Addresses, subnets and VXLAN IDs are allocated round-robin. This delays reuse as long as
+ * possible, so that hosts have forgotten the previous owner.
  */
 #pragma once
 
@@ -24,33 +25,33 @@
 #define PORT_LAST 32767
 #define PROTOCOLS (PORT_SCTP + 1)
 
-/* A network's pools; only those of networks that are allocated, or need not be. */
+/* A network's address pools. Exists once the network is allocated, or if it needs no allocation. */
 struct alloc_network {
 	char *id;
-	uint32_t vni;             /* 0: not an overlay, its tasks get no address from us */
-	bool removed;             /* its subnets are free for others */
-	struct addr_pool **pools; /* one a subnet */
+	uint32_t vni;             /* 0 if not an overlay; the allocator then assigns no addresses */
+	bool removed;             /* its subnets may be reused */
+	struct addr_pool **pools; /* one per subnet */
 	size_t n_pools;
 	UT_hash_handle hh;
 };
 
-/* Who has a published port, or a VXLAN id. */
+/* The owner of a published port or a VXLAN ID. */
 struct alloc_number {
 	uint32_t key;
-	char *owner; /* the object's id */
+	char *owner; /* object ID */
 	UT_hash_handle hh;
 };
 
-/* An object that cannot be allocated now, and why. */
+/* An object whose allocation failed, with the reason. */
 struct alloc_blocked {
 	char *id;
 	char *why;
 	UT_hash_handle hh;
 };
 
-/* Marked in this step alone. */
+/* A tentative allocation, released at the end of the step. */
 struct alloc_mark {
-	struct addr_pool *pool; /* NULL: a number */
+	struct addr_pool *pool; /* NULL for a port or VXLAN ID */
 	struct net_ip ip;
 	struct alloc_number **numbers;
 	uint32_t key;
@@ -60,51 +61,57 @@ struct controller_allocator {
 	struct controller controller;
 	struct alloc_network *networks;
 	struct alloc_number *vnis;
-	struct alloc_number *ports; /* ingress; protocol << 16 | port */
+	struct alloc_number *ports; /* ingress ports, keyed by protocol << 16 | port */
 	uint32_t next_vni;
 	uint32_t next_port[PROTOCOLS];
-	struct net_prefix last_subnet[2]; /* IPv4, IPv6; family 0: none yet */
-	char *ingress;                    /* the ingress network's id, NULL where there is none */
+	struct net_prefix last_subnet[2]; /* IPv4 and IPv6; family 0 if none yet */
+	char *ingress;                    /* ID of the ingress network, or NULL */
 
 	struct idset dirty_networks;
 	struct idset dirty_services;
-	struct idset leases;  /* without addresses, or without their node */
-	struct idset tasks;   /* NEW, to be looked at */
-	struct idset waiting; /* NEW, until something is freed */
+	struct idset leases;  /* leases that need addresses, or whose node was removed */
+	struct idset tasks;   /* NEW tasks to allocate */
+	struct idset waiting; /* NEW tasks that are blocked until something is freed */
 	struct alloc_blocked *blocked;
 	bool freed;
 	int64_t retry_ns;
 
 	struct alloc_mark *marks;
 	size_t n_marks, cap_marks;
-	struct net_prefix *new_subnets; /* given out in this step */
+	struct net_prefix *new_subnets; /* allocated in this step */
 	size_t n_new_subnets;
 };
 
 /* allocator.c */
 struct alloc_number *alloc_number_find(struct alloc_number *numbers, uint32_t key);
 void alloc_number_take(struct alloc_number **numbers, uint32_t key, const char *owner);
-/* Only the owner's; NULL drops whoever's it is. */
+/* Releases the number if `owner` holds it, or unconditionally if `owner` is NULL. */
 void alloc_number_drop(struct alloc_number **numbers, uint32_t key, const char *owner);
+/* Reserves a number until the end of the step. */
 void alloc_mark_number(struct controller_allocator *c, struct alloc_number **numbers, uint32_t key,
 		       const char *owner);
 /*
- * Adds to `addresses` (CIDR) the next one of each of the network's families of which there is none
- * in it yet. -ENOSPC names the network by `name`.
+ * Appends to `addresses` (in CIDR form) the next free address of each of the network's families
+ * that the list lacks. Returns -ENOSPC if a family is exhausted; the message calls the network
+ * `name`.
  */
 int alloc_addresses(struct controller_allocator *c, struct alloc_network *n, const char *name,
 		    struct strs *addresses, struct err *e);
-/* Takes this address; false when somebody has it. */
+/* Reserves a specific address until the end of the step. Returns false if it is in use. */
 bool alloc_address_fixed(struct controller_allocator *c, struct addr_pool *pool,
 			 const struct net_ip *ip);
-/* Takes back what was marked from `from` on. */
+/* Releases the marks from index `from` on. */
 void alloc_unmark(struct controller_allocator *c, size_t from);
+/* Records why an object cannot be allocated. It is retried when something is freed. */
 void alloc_block(struct controller_allocator *c, const struct controller_step *step,
 		 const struct object *o, const char *why);
 void alloc_unblock(struct controller_allocator *c, const char *id);
-/* NULL when it is not blocked. */
+/* Returns why the object is blocked, or NULL if it is not. */
 const char *alloc_why(const struct controller_allocator *c, const char *id);
-/* Why a network is not there yet: -EAGAIN while it is being allocated, else the reason. */
+/*
+ * Explains why a network has no pools. Returns -EAGAIN if its allocation is pending, -ENOSPC if
+ * that failed, or -ENOENT if the network was removed.
+ */
 int alloc_network_missing(const struct controller_allocator *c, const struct store *s,
 			  const char *id, struct err *e);
 
@@ -113,12 +120,12 @@ struct alloc_network *alloc_network_find(const struct controller_allocator *c, c
 void alloc_network_event(struct controller *controller, const struct store *s,
 			 const struct network *old, const struct network *cur);
 void alloc_network_free(struct controller_allocator *c, struct alloc_network *n);
-/* The turn of subnets goes on after this network's. */
+/* Makes round-robin subnet allocation continue after this network's subnets. */
 void alloc_network_turn(struct controller_allocator *c, const struct network *net);
-/* The steps return true when they have to look again though they changed nothing. */
+/* Each alloc_x_step() returns true if the object must stay dirty although nothing changed. */
 bool alloc_network_step(struct controller_allocator *c, struct controller_step *step,
 			const char *id);
-/* An address of the network, as a task or a service holds it. */
+/* Takes or releases a network address on behalf of a task, service or lease. */
 void alloc_network_hold(struct controller_allocator *c, const char *network, const char *address,
 			bool hold);
 

@@ -1,6 +1,9 @@
 /*
- * Leases: the addresses that were asked for, or the next free ones. A user waits for the answer, so
- * what cannot be had now is refused. Leases go with their node. See allocator.h.
+ * Allocating addresses for leases, which attach standalone containers to overlays.
+ *
+ * A lease gets the requested addresses, or the next free ones. A user is waiting for the result, so
+ * a request that cannot be satisfied now fails instead of waiting. Leases are deleted together with
+ * their node.
  */
 #include <sys/socket.h>
 

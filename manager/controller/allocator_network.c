@@ -1,5 +1,5 @@
 /*
- * Networks: a VXLAN id, and a subnet for each pool that the user left open. See allocator.h.
+ * Allocating networks: a VXLAN ID, and a subnet for each pool that does not specify one.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -42,7 +42,7 @@ void alloc_network_turn(struct controller_allocator *c, const struct network *ne
 			c->last_subnet[subnet.ip.family == AF_INET6] = subnet;
 }
 
-/* A network that the store says is allocated. */
+/* Starts tracking a network that is allocated in the store, or needs no allocation. */
 static void alloc_network_add(struct controller_allocator *c, const struct network *net)
 {
 	struct alloc_network *n = xcalloc(1, sizeof *n);
@@ -75,7 +75,7 @@ static void network_remove(struct controller_allocator *c, const struct network 
 		str_set(&c->ingress, NULL);
 }
 
-/* Networks that found no place may find one now. */
+/* Marks blocked networks and services dirty, since they may be allocatable now. */
 static void blocked_retry(struct controller_allocator *c)
 {
 	for (struct alloc_blocked *b = c->blocked; b; b = b->hh.next) {
@@ -136,7 +136,7 @@ void alloc_network_hold(struct controller_allocator *c, const char *network, con
 	}
 }
 
-/* Subnets */
+/* ---- Subnets ---- */
 
 struct alloc_subnets {
 	struct net_prefix *v;
@@ -150,7 +150,7 @@ static void alloc_subnets_done(struct alloc_subnets *list)
 
 #define auto_subnets CLEANUP(alloc_subnets_done) struct alloc_subnets
 
-/* Adds every subnet that is in use, with those of this step. */
+/* Appends every subnet in use, including those allocated in this step. */
 static void alloc_subnets_taken(const struct controller_allocator *c, struct alloc_subnets *list)
 {
 	for (const struct alloc_network *net = c->networks; net; net = net->hh.next)
@@ -160,7 +160,7 @@ static void alloc_subnets_taken(const struct controller_allocator *c, struct all
 		*LIST_ADD(list) = c->new_subnets[i];
 }
 
-/* Adds the nodes' addresses: containers cannot reach a host that lies in their own subnet. */
+/* Appends the nodes' addresses. Containers cannot reach a host inside their own subnet. */
 static void alloc_subnets_of_nodes(const struct store *s, struct alloc_subnets *list)
 {
 	const struct node *n;
@@ -178,7 +178,7 @@ static void alloc_subnets_of_nodes(const struct store *s, struct alloc_subnets *
 	}
 }
 
-/* The subnet of this family that was given out last; NULL: none. */
+/* Returns the most recently allocated subnet of a family, or NULL. */
 static const struct net_prefix *alloc_subnet_last(const struct controller_allocator *c,
 						  uint8_t family)
 {
@@ -191,8 +191,8 @@ static const struct net_prefix *alloc_subnet_last(const struct controller_alloca
 }
 
 /*
- * A free subnet of the default pools. Their first one, which is an ingress network's in Swarm, and
- * those in which nodes lie are given out only when no other is left.
+ * Chooses a free subnet from the default pools. The first subnet, which Swarm uses for ingress, and
+ * subnets that contain a node's address are used only as a last resort.
  */
 static int alloc_network_subnet_choose(const struct controller_allocator *c, const struct store *s,
 				       bool ingress, uint8_t family, struct net_prefix *ret,
@@ -238,7 +238,7 @@ static int alloc_network_subnet_check(const struct controller_allocator *c,
 	return 0;
 }
 
-/* Fills in one pool's subnet and gateway. */
+/* Fills in a pool's subnet and gateway. */
 static int pool_fill(struct controller_allocator *c, const struct store *s,
 		     const struct network *net, uint8_t family, struct ipam_pool *config,
 		     struct err *e)
@@ -283,8 +283,8 @@ static int vni_next(struct controller_allocator *c, uint32_t *ret, struct err *e
 }
 
 /*
- * The subnets of one family: those that were asked for, or else one. Those of a family that is off
- * are only kept in the specification, as docker has it.
+ * Allocates the requested subnets of one family, or a default one if none was requested. As in
+ * Docker, subnets of a disabled family stay in the spec and have no effect.
  */
 static int alloc_family_fill(struct controller_allocator *c, const struct store *s,
 			     struct network *net, uint8_t family, struct err *e)

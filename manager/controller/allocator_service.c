@@ -1,6 +1,5 @@
 /*
- * Services: a virtual address of each family in each of their overlays, and published ports. See
- * allocator.h.
+ * Allocating services: published ports, and one virtual IP per family in each overlay.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -23,7 +22,7 @@ bool alloc_service_has_ingress(const struct service *svc)
 	return false;
 }
 
-/* What a removed service had is free, whatever becomes of its tasks. */
+/* A removed service releases its ports and addresses without waiting for its tasks. */
 static bool endpoint_counts(const struct service *svc)
 {
 	return svc && !svc->pending_delete;
@@ -67,7 +66,7 @@ void alloc_service_event(struct controller *controller, const struct store *s,
 		alloc_unblock(c, old->o.id);
 }
 
-/* Those it has in this network already, or new ones. */
+/* Adds the service's virtual IPs in one network, keeping any that it already has. */
 static int vip_add(struct controller_allocator *c, const struct store *s, const struct service *old,
 		   const char *network, struct endpoint *ret, struct err *e)
 {
@@ -117,7 +116,7 @@ static int vips_fill(struct controller_allocator *c, const struct store *s,
 	return 0;
 }
 
-/* Whether the spec asks for this very port, so that it is not free for one that is chosen. */
+/* Returns true if the spec explicitly publishes this port, so it must not be auto-assigned. */
 static bool port_is_named(const struct service *svc, enum port_protocol protocol, uint32_t port)
 {
 	LIST_EACH (p, &svc->spec.endpoint->ports)
@@ -126,7 +125,7 @@ static bool port_is_named(const struct service *svc, enum port_protocol protocol
 	return false;
 }
 
-/* The port that was chosen for the same target before; 0 when there is none. */
+/* Returns the port that was previously auto-assigned for the same target, or 0. */
 static uint32_t alloc_service_port_before(const struct service *old, const struct port_config *want,
 					  const struct endpoint *so_far)
 {
@@ -145,7 +144,7 @@ static uint32_t alloc_service_port_before(const struct service *old, const struc
 	return 0;
 }
 
-/* 0 when none is left. */
+/* Returns the next free port in the dynamic range, or 0 if there is none. */
 static uint32_t port_choose(struct controller_allocator *c, const struct service *svc,
 			    enum port_protocol protocol)
 {

@@ -1,6 +1,5 @@
 /*
- * Tasks: one address of each family in each network, then NEW becomes PENDING. See
- * allocator.h.
+ * Allocating tasks: one address per family in each network, then from NEW to PENDING.
  */
 #include <stdio.h>
 #include <string.h>
@@ -31,7 +30,7 @@ void alloc_task_event(struct controller *controller, const struct store *s, cons
 		container_of(controller, struct controller_allocator, controller);
 	bool had = task_holds(old), has = task_holds(cur);
 
-	/* Once it is PENDING a task's networks never change. */
+	/* A task's networks never change once it is PENDING. */
 	if (had && !(has && old->status.state >= TASK_PENDING)) {
 		networks_hold(c, old, false);
 		c->freed = true;
@@ -88,7 +87,7 @@ static int networks_fill(struct controller_allocator *c, const struct store *s, 
 	return rc;
 }
 
-/* Says at once why the task cannot go on; it is looked at again when something was freed. */
+/* Records in the task's status why it is blocked. It is retried when something is freed. */
 static void task_wait(struct controller_allocator *c, struct controller_step *step,
 		      const struct task *t, const char *why)
 {

@@ -1,10 +1,11 @@
 /*
- * Scales services by what their tasks use: looks at each every LIMIT_AUTOSCALE_MS, lets
- * manager/rules/autoscale.h judge, and writes only what was decided, with the reason. What was
- * wanted within the windows is kept in memory alone: a new leader begins its windows with the
- * replicas that the service has, so that nothing is made smaller before a whole window has passed
- * under it; so it is when the number was changed by somebody else, or when nobody looked for a
- * while.
+ * The autoscaler, which scales services by the load on their tasks.
+ *
+ * Every LIMIT_AUTOSCALE_MS it evaluates each autoscaled service with manager/rules/autoscale.h.
+ * Only decisions and their reasons are stored; the stabilisation windows live in memory. A new
+ * leader seeds the windows with the current replica count, so it never scales down before it has
+ * observed a full window. The windows are also reset when someone else changes the count, or after
+ * a gap in the evaluations.
  */
 #include "manager/controller/autoscale.h"
 
@@ -24,15 +25,15 @@
 #define PERIOD_NS (timer_ms(TIMER_AUTOSCALE, LIMIT_AUTOSCALE_MS) * NS_PER_MS)
 #define STALE_NS (LIMIT_AUTOSCALE_STALE * LIMIT_AUTOSCALE_MS * NS_PER_MS)
 
-/* One service. */
+/* The state of one autoscaled service. */
 struct scaler {
 	struct autoscale_window down, up;
 	int64_t looked_ns;
 	struct autoscale_evaluate look;
 	struct autoscale_verdict verdict;
-	uint64_t replicas; /* as they were left at the last look */
-	bool held;         /* an update is under way */
-	char *trouble;     /* of one task of which nothing is known */
+	uint64_t replicas; /* the count after the last evaluation */
+	bool held;         /* suspended during an update */
+	char *trouble;     /* why one of the tasks has no measurement */
 	UT_hash_handle hh;
 	char id[];
 };
@@ -40,7 +41,7 @@ struct scaler {
 struct controller_autoscale {
 	struct controller controller;
 	struct idset dirty; /* services */
-	struct wakes wakes; /* when one is looked at again */
+	struct wakes wakes; /* next evaluation of each service */
 	struct scaler *scalers;
 };
 
@@ -76,7 +77,7 @@ static void scaler_drop(struct controller_autoscale *c, struct scaler *s)
 	free(s);
 }
 
-/* Looking */
+/* ---- Collecting measurements ---- */
 
 static void autoscale_task_count(struct scaler *s, const struct autoscale *a, const struct task *t,
 				 const struct measure *m, int64_t now_ns)
@@ -104,7 +105,7 @@ static void autoscale_task_count(struct scaler *s, const struct autoscale *a, co
 	}
 }
 
-/* How many tasks were looked at. */
+/* Tallies the measurements of the service's tasks. Returns the number of tasks visited. */
 static size_t service_look(struct scaler *s, const struct controller_step *step,
 			   const struct service *svc, const struct autoscale *a)
 {
@@ -126,13 +127,13 @@ static size_t service_look(struct scaler *s, const struct controller_step *step,
 			step->measures ? measures_get(step->measures, t->o.id, step->now_ns) : NULL,
 			step->now_ns);
 	}
-	for (int k = 0; k < AUTOSCALE_KINDS; k++) /* those that are still to be made */
+	for (int k = 0; k < AUTOSCALE_KINDS; k++) /* tasks that have not been created yet */
 		if (wanted < s->look.replicas)
 			s->look.tally[k].coming += s->look.replicas - wanted;
 	return n;
 }
 
-/* Deciding */
+/* ---- Deciding ---- */
 
 static void average_text(const struct scaler *s, enum autoscale_kind kind, struct buf *ret)
 {
@@ -149,7 +150,7 @@ static const char *autoscale_target_name(const struct autoscale *a, enum autosca
 	return kind == AUTOSCALE_METRIC ? a->metric : autoscale_kind_name(kind);
 }
 
-/* Why the service goes to `to` replicas, for people. */
+/* Returns a user-facing reason for scaling to `to` replicas. The caller frees it. */
 static char *reason_text(const struct scaler *s, const struct autoscale *a, uint64_t to)
 {
 	enum autoscale_kind by = s->verdict.by;
@@ -192,7 +193,7 @@ static void autoscale_decide(struct controller_step *step, const struct service 
 	s->replicas = to;
 }
 
-/* What the windows let through of what is wanted. */
+/* Records the recommendation and returns the replica count that the windows allow. */
 static uint64_t stabilised(struct scaler *s, const struct autoscale *a, int64_t now_ns)
 {
 	uint64_t n = s->look.replicas, wanted = s->verdict.wanted, most, least;
@@ -219,7 +220,7 @@ static bool autoscale_is_scaled(const struct service *svc, struct autoscale *ret
 	       autoscale_read(&svc->spec.labels, ret, NULL) == 0;
 }
 
-/* Returns how much it has looked at. */
+/* Returns the amount of work done, for the step's budget. */
 static size_t autoscale_service_step(struct controller_autoscale *c, struct controller_step *step,
 				     const char *id)
 {
@@ -239,7 +240,7 @@ static size_t autoscale_service_step(struct controller_autoscale *c, struct cont
 	anew = !s->looked_ns || s->replicas != service_replicas(&svc->spec) ||
 	       step->now_ns - s->looked_ns > STALE_NS;
 	if (!anew && step->now_ns - s->looked_ns < PERIOD_NS)
-		return 1; /* it is in the wakes */
+		return 1; /* a wake-up is already scheduled */
 	n = service_look(s, step, svc, &a);
 	wakes_set(&c->wakes, id, step->now_ns + PERIOD_NS);
 	s->looked_ns = step->now_ns;
@@ -314,7 +315,7 @@ struct controller *controller_autoscale_new(void)
 	return controller_new(&autoscale_class);
 }
 
-/* Showing */
+/* ---- Status reporting ---- */
 
 static void gauges_show(const struct scaler *s, const struct autoscale *a,
 			struct autoscale_view *ret)

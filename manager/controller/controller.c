@@ -1,5 +1,5 @@
 /*
- * See core.h: what all cores have in common. What one of them is about is its own.
+ * The controller framework: construction, event dispatch and state derivation.
  */
 #include "manager/controller/controller.h"
 
@@ -77,7 +77,7 @@ static void controller_forget(struct controller *c)
 		class->init(c);
 }
 
-/* One object for one core, or the step from one kind or core to the next. */
+/* Replays one object to one controller, or advances to the next kind or controller. */
 static void derive_one(struct controller *c, const struct store *s, struct controller_derive *at)
 {
 	const struct controller_class *class = c->class;

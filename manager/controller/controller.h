@@ -1,10 +1,14 @@
 /*
- * The shape of the manager's cores: orchestrators, restart supervisor, allocator, scheduler,
- * reaper, constraint enforcer. A core is a step function: given the store and the time it yields
- * changes; it has no other effect, and no clock, randomness or I/O of its own. What it keeps
- * between steps is only derived from the store (what is dirty, sums a node), told by events and
- * rebuilt by controller_reset() when leadership starts. The leader runs all cores in turn between
- * two proposals; a step sees the store with all earlier steps applied.
+ * The interface of the manager's controllers.
+ *
+ * The orchestrators, updater, restart supervisor, allocator, scheduler and the like are
+ * controllers. A controller is a step function: given the store and the time, it produces changes.
+ * It has no other side effects, and no clock, randomness or I/O of its own.
+ *
+ * State kept between steps, such as dirty sets and per-node totals, is derived from the store.
+ * Events keep it current, and controller_derive() rebuilds it when a manager becomes leader. The
+ * leader steps the controllers in order between two proposals, and each step sees the changes of
+ * all earlier steps.
  */
 #pragma once
 
@@ -16,38 +20,41 @@
 
 struct measures;
 
-/* What a step is given besides the store. */
+/* The inputs and output of one step. */
 struct controller_step {
 	const struct store *store;
-	int64_t now_ns; /* wall clock of the leader; never goes back between steps */
-	/* A fresh object id; the proposer's randomness. */
+	int64_t now_ns; /* the leader's wall clock; never decreases between steps */
+	/* Generates an object ID from the proposer's source of randomness. */
 	void (*new_id)(void *arg, char ret[ID_CLUSTER_LEN + 1]);
 	void *new_id_arg;
-	const struct measures *measures; /* of tasks, by their agents; NULL: there are none */
-	/* Takes a line about each decision, see decision_log(); NULL: nobody listens. */
+	const struct measures *measures; /* task load reported by agents; may be NULL */
+	/* Receives one line per decision (see decision_log()). May be NULL. */
 	void (*say)(const char *line);
-	struct changes *out; /* stop adding when changes_fit() says so; the rest comes next step */
-	bool behind;         /* the core's own: its events lag behind the store it was given */
+	struct changes *out; /* add changes while changes_fit(); leave the rest for the next step */
+	bool behind;         /* set by the controller when its events lag behind `store` */
 };
 
 struct controller;
-/* Kinds of objects that a core derives from, at most. */
+/* Maximum number of object kinds from which a controller derives its state. */
 #define CONTROLLER_DERIVES_MAX 5
 
-/* What one core is. Whatever may be NULL or empty is left out of its initialiser. */
+/* The operations of one controller. Optional members may be left out of the initialiser. */
 struct controller_class {
 	const char *name;
-	size_t size; /* of its struct, which begins with the struct core */
-	/* What it begins with besides zeros, or NULL; and its end, which frees what it keeps. */
+	size_t size; /* of its struct, whose first member is a struct controller */
+	/* `init` is optional and runs on zeroed memory. `done` frees the controller's state. */
 	void (*init)(struct controller *c);
 	void (*done)(struct controller *c);
-	/* The kinds whose objects it is told of as if they were new, in this order. */
+	/*
+	 * The kinds whose objects are replayed as create events, in this order, to derive the
+	 * state.
+	 */
 	enum object_kind derives[CONTROLLER_DERIVES_MAX];
-	/* After that: what it derives of its own sums. Short, as it is one piece; or NULL. */
+	/* Optional. Runs after the replay. It cannot yield, so it must be quick. */
 	void (*derived)(struct controller *c, const struct store *s);
 	/*
-	 * One applied change: `old` NULL for a create, `cur` for a delete. Cheap. NULL: objects of
-	 * the kind mean nothing to it.
+	 * Optional event handlers, called once per applied change. `old` is NULL for a create, and
+	 * `cur` for a delete. They must be cheap.
 	 */
 	void (*cluster)(struct controller *c, const struct store *s, const struct cluster *old,
 			const struct cluster *cur);
@@ -66,8 +73,8 @@ struct controller_class {
 	void (*removed_node)(struct controller *c, const struct store *s,
 			     const struct removed_node *old, const struct removed_node *cur);
 	/*
-	 * Adds its changes to step->out. Returns the wall time (ns) at which it wants to step again
-	 * though nothing changed, or CONTROLLER_IDLE. Must be cheap when nothing is dirty: O(1).
+	 * Appends changes to step->out. Returns the wall time (ns) at which to step again even
+	 * without events, or CONTROLLER_IDLE. Must be O(1) when nothing is dirty.
 	 */
 	int64_t (*step)(struct controller *c, struct controller_step *step);
 };
@@ -78,11 +85,11 @@ struct controller {
 struct controller *controller_new(const struct controller_class *class);
 void controller_free(struct controller *c);
 /*
- * Forgets all and derives it again: leadership starts, or the store was swapped. In pieces, as the
- * loop is not to be held while a hundred thousand tasks are looked at: `at` begins as zeros, and
- * the store stays as it is until false says that all the cores have all.
+ * Discards the controllers' state and derives it from the store again, after a leader election or a
+ * store swap. The work is incremental so that a large store does not block the event loop. Zero
+ * `at`, then call controller_derive() until it returns false. The store must not change in between.
  */
-#define CONTROLLER_DERIVE_OBJECTS 1000 /* a piece */
+#define CONTROLLER_DERIVE_OBJECTS 1000 /* objects per call */
 struct controller_derive {
 	size_t controller, kind;
 	bool walking;
@@ -90,38 +97,36 @@ struct controller_derive {
 };
 bool controller_derive(struct controller *const *controllers, size_t n, const struct store *s,
 		       struct controller_derive *at);
-/* One core, at once. */
+/* Like controller_derive(), for one controller and in a single call. */
 void controller_reset(struct controller *c, const struct store *s);
-/* One applied change, of whatever kind. */
+/* Dispatches an applied change to the handler for its kind. */
 void controller_event(struct controller *c, const struct store *s, const struct object *old,
 		      const struct object *cur);
 
-struct controller *
-controller_replicated_new(void); /* slots of replicated services, scaling, replacement */
-struct controller *
-controller_update_new(void); /* changed templates: rolling updates and rollbacks */
-struct controller *controller_rebalance_new(void); /* running tasks to where there are fewer */
-struct controller *
-controller_global_new(void); /* a task on each node that fits: global services, jobs */
-struct controller *controller_job_new(void);       /* completions of replicated jobs */
-struct controller *controller_cron_new(void);      /* iterations of scheduled jobs */
-struct controller *controller_depends_new(void);   /* whether what a service waits for has come */
-struct controller *controller_autoscale_new(void); /* replicas by what tasks use */
-struct controller *controller_restart_new(void); /* failed tasks: policy, delay, attempts, window */
-struct controller *
-controller_reaper_new(void); /* old finished tasks, unused templates, removed services */
-struct controller *
-controller_removed_new(void); /* how long removed nodes are remembered, and where */
-struct controller *
-controller_enforcer_new(void);                /* constraints and reservations that no longer hold */
-struct controller *controller_keys_new(void); /* of encrypted overlays */
-struct controller *controller_allocator_new(void); /* addresses, VXLAN ids, VIPs; NEW to PENDING */
-struct controller *controller_sticky_new(void);    /* the node of each slot, for sticky placement */
-struct controller *controller_scheduler_new(void); /* PENDING to ASSIGNED; feeds scheduler/ */
+/*
+ * Constructors. Each controller is described at the top of its source file, and
+ * README.md has an overview.
+ */
+struct controller *controller_replicated_new(void);
+struct controller *controller_update_new(void);
+struct controller *controller_rebalance_new(void);
+struct controller *controller_global_new(void);
+struct controller *controller_job_new(void);
+struct controller *controller_cron_new(void);
+struct controller *controller_depends_new(void);
+struct controller *controller_autoscale_new(void);
+struct controller *controller_restart_new(void);
+struct controller *controller_reaper_new(void);
+struct controller *controller_removed_new(void);
+struct controller *controller_enforcer_new(void);
+struct controller *controller_keys_new(void);
+struct controller *controller_allocator_new(void);
+struct controller *controller_sticky_new(void);
+struct controller *controller_scheduler_new(void);
 
-/* All of them, in the order in which a leader lets them step. */
+/* All controllers, in the order in which the leader steps them. */
 enum controller_index {
-	CONTROLLER_STICKY, /* first: it reads tasks that the others may replace and remove */
+	CONTROLLER_STICKY, /* first: it reads tasks that the others may replace or remove */
 	CONTROLLER_REPLICATED,
 	CONTROLLER_GLOBAL,
 	CONTROLLER_JOB,

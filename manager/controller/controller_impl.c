@@ -1,5 +1,5 @@
 /*
- * See controller_impl.h.
+ * Shared controller helpers: creating and editing tasks, restart policies and job iterations.
  */
 #include "manager/controller/controller_impl.h"
 
@@ -11,9 +11,9 @@
 #include "scheduler/scheduler.h"
 #include "model/wire/frontend.h"
 
-/* How long a new task waits at least for an old one to end, in ns. */
+/* Minimum timeout for a new task that waits for an old one to exit. */
 #define OLD_TASK_WAIT_NS (60 * NS_PER_SEC)
-/* And how long beyond the time that the old one has to stop. */
+/* Margin added to the old task's drain time and stop grace period. */
 #define STOP_SLACK_NS (10 * NS_PER_SEC)
 
 void controller_wake(struct wakes *wakes, struct idset *dirty, int64_t now_ns)
@@ -94,13 +94,13 @@ bool controller_task_node_up(const struct store *s, const struct task *t)
 	return n && n->status.state != NODE_DOWN;
 }
 
-/* Whether nothing of the task runs any more, as far as anybody can tell. */
+/* Returns true if the task is over, or its node is down or removed. */
 static bool controller_task_is_past(const struct store *s, const struct task *t)
 {
 	return task_is_over(t) || (t->node && !controller_task_node_up(s, t));
 }
 
-/* How long it is waited for at most that a task ends that is not wanted any more, in ns. */
+/* Returns how long (ns) to wait at most for an unwanted task to exit. */
 static int64_t stop_wait(const struct store *s, const struct task *t)
 {
 	const struct template *template = store_template(s, t->service, t->template_version);
@@ -156,7 +156,7 @@ void controller_restart_rules(const struct store *s, const struct service *svc,
 		ret->condition = RESTART_ON_FAILURE;
 }
 
-/* How often the template has failed in this slot before `t`, for this iteration, in its window. */
+/* Counts the earlier failures of t's template and iteration in the slot, within the window. */
 static uint64_t recent_failures(const struct slot *slot, const struct task *t, int64_t window)
 {
 	int64_t since = task_ended_ns(t) - window;
@@ -171,7 +171,7 @@ static uint64_t recent_failures(const struct slot *slot, const struct task *t, i
 	return n;
 }
 
-/* Whether the policy wants another after such an end; how often is another question. */
+/* Returns true if the restart condition matches how the task ended. Ignores the attempt limit. */
 static bool condition_holds(const struct restart_rules *rules, const struct task *t)
 {
 	if (rules->condition == RESTART_NONE)
@@ -214,7 +214,7 @@ bool controller_global_fits(const struct service *svc, const struct node *n)
 	return node_keeps_tasks(n) && scheduler_allows(&svc->spec.task, n);
 }
 
-/* How many iterations before the current one are kept. */
+/* Returns how many past iterations are kept. */
 static uint64_t iterations_kept(const struct store *s, const struct service *svc)
 {
 	return schedule_history(&svc->spec, cluster_history_kept(store_cluster(s)));

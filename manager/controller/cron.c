@@ -1,9 +1,11 @@
 /*
- * Starts scheduled jobs: at each time that the schedule means, the next iteration begins, or is
- * skipped by the schedule's policies. Up to when that was decided, and how the last time, stands in
- * the service (JobStatus.Schedule), so that no time is looked at twice and a new leader goes on
- * where the old one stopped. Time comes with the step; a zone is read from the host's database
- * once, when the service is first seen.
+ * The cron controller, which starts scheduled jobs.
+ *
+ * At each scheduled time it starts the next iteration, or skips it according to the schedule's
+ * policies. The service records the last decision and the time up to which the schedule has been
+ * evaluated (JobStatus.Schedule). So no time is handled twice, and a new leader resumes where the
+ * old one stopped. A time zone is loaded from the host's database once, when its service is first
+ * seen.
  */
 #include <inttypes.h>
 
@@ -14,11 +16,13 @@
 struct controller_cron {
 	struct controller controller;
 	struct idset dirty; /* services */
-	struct wakes wakes; /* when a service is due */
+	struct wakes wakes; /* next scheduled time of each service */
 };
 
-/* Whether every slot, or node, that has been begun is done with, and a replicated job has begun
- * all. */
+/*
+ * Returns true if the current iteration is incomplete: a task is still to finish, or a replicated
+ * job has not started all of its slots.
+ */
 static bool is_busy(const struct store *s, const struct service *svc)
 {
 	uint64_t total = job_completions(&svc->spec), begun = 0;
@@ -42,7 +46,7 @@ static bool is_busy(const struct store *s, const struct service *svc)
 	return begun < total;
 }
 
-/* Whether the schedule means a time in (since, now], both in ns. */
+/* Returns true if a scheduled time lies in (since_ns, now_ns]. */
 static bool cron_is_meant(const struct schedule *s, int64_t since_ns, int64_t now_ns)
 {
 	int64_t next = cron_next(&s->cron, s->zone, since_ns / NS_PER_SEC);
@@ -60,7 +64,7 @@ static void iteration_start(struct job_status *job, int64_t now_ns, const char *
 		xasprintf("iteration %" PRIu64 " was started%s", job->iteration.index, why);
 }
 
-/* A time was meant between the last look and now. */
+/* Starts or skips an iteration, given that a scheduled time has passed since the last check. */
 static void cron_decide(struct controller_step *step, const struct service *svc,
 			const struct schedule *s)
 {
@@ -108,7 +112,8 @@ static void cron_service_step(struct controller_cron *c, struct controller_step 
 	if (!svc || svc->pending_delete || !svc->job || !svc->job->schedule ||
 	    !schedule_is_set(&svc->spec))
 		return;
-	if (schedule_read(&svc->spec, &s, &e) < 0) { /* another manager knew the zone */
+	/* it was accepted by a manager that had the time zone */
+	if (schedule_read(&svc->spec, &s, &e) < 0) {
 		cron_explain(step, svc, err_text(&e));
 		return;
 	}
@@ -148,8 +153,9 @@ static void cron_service_event(struct controller *controller, const struct store
 
 	if (!svc->job)
 		return;
+	/* load the time zone outside the step */
 	if (cur && schedule_is_set(&svc->spec))
-		(void)schedule_read(&svc->spec, &read, NULL); /* the zone, for the step */
+		(void)schedule_read(&svc->spec, &read, NULL);
 	(void)idset_add(&c->dirty, svc->o.id);
 }
 

@@ -1,5 +1,5 @@
 /*
- * What the cores tell of their decisions, one line each. See controller_impl.h.
+ * Formatting the controllers' decision log, one line per decision.
  */
 #include "manager/controller/controller_impl.h"
 
@@ -10,7 +10,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* As its container is called: "web.3.ID", of a global service "web.NODE.ID". */
+/* Names a task like its container: "web.3.ID", or "web.NODE.ID" for a global service. */
 static void say_task_write(const struct store *s, const struct task *t, struct buf *out)
 {
 	const struct service *svc = store_service(s, t->service);

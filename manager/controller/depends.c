@@ -1,8 +1,10 @@
 /*
- * Opens the gates of services that wait for others (service_depends.h): notes in the service what
- * it waits for, and then that it waits no longer, for the template that it has. The scheduler
- * places none of its tasks and the updater replaces none before that. A service that waits is
- * looked at again whenever something of what it waits for changes.
+ * The dependency controller, which releases services that wait for other services.
+ *
+ * It records in the service's gate which dependencies are unmet (manager/rules/service_depends.h),
+ * and opens the gate for the current template once all are met. Until then the scheduler places
+ * none of its tasks, and the updater replaces none. A waiting service is reevaluated whenever a
+ * dependency changes.
  */
 #include <string.h>
 
@@ -10,10 +12,10 @@
 #include "manager/rules/service_depends.h"
 #include "model/swarm/depends.h"
 
-/* Characters of what a service waits for, as its tasks say it. */
+/* Maximum length of the description of unmet dependencies, which appears in task status. */
 #define WHY_MAX 512
 
-/* Who waits for the service of a name, which need not be there. */
+/* The services that wait for the service with this name, which need not exist. */
 struct awaited {
 	char *name;
 	struct idset services;
@@ -47,7 +49,7 @@ static void awaited_free(struct controller_depends *c, struct awaited *a)
 	free(a);
 }
 
-/* Whoever waits for it is looked at, and waits for it again if need be. */
+/* Marks the services that wait for `name` dirty. Those that still wait will register again. */
 static void name_changed(struct controller_depends *c, const char *name)
 {
 	struct awaited *a;
@@ -61,7 +63,7 @@ static void name_changed(struct controller_depends *c, const char *name)
 	awaited_free(c, a);
 }
 
-/* Nobody else may ever wait for these names, or change what is called so. */
+/* Unregisters the service's waits. They would leak if the awaited names never changed again. */
 static void await_no_more(struct controller_depends *c, const struct service *svc)
 {
 	struct depends d = {0};
@@ -103,7 +105,7 @@ static void depends_service_step(struct controller_depends *c, struct controller
 	if (!svc || svc->pending_delete || !depends_is_set(&svc->spec) ||
 	    (svc->gate && svc->gate->open == svc->template_version))
 		return;
-	if (service_is_held(svc)) /* else it is rolled back */
+	if (service_is_held(svc)) /* false during a rollback, which never waits */
 		service_depends_evaluate(step->store, svc, &why);
 	if (why.len && depends_read(&svc->spec, &d, NULL) == 0)
 		for (size_t i = 0; i < d.n; i++)

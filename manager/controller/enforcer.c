@@ -1,9 +1,13 @@
 /*
- * The constraint enforcer: when a node changes, tasks on it that its labels, role or resources no
- * longer allow are rejected; the restart supervisor then finds them another place. Only nodes that
- * take tasks are judged: a drained or down one is left altogether, a paused one is left alone.
- * Constraints are those that the service has now, but for tasks that an update has yet to replace:
- * a service's own change is no cause, the update replaces its tasks in its own time.
+ * The constraint enforcer.
+ *
+ * When a node changes, it rejects the tasks that the node's labels, role or resources no longer
+ * allow. The restart supervisor then replaces them. Only ready, active nodes are checked: drained
+ * and down nodes are evacuated anyway, and paused ones keep their tasks.
+ *
+ * Tasks are checked against the service's current constraints, except that a task awaiting an
+ * update is checked against its own template. Changing a service's constraints therefore causes a
+ * rolling update instead of rejections.
  */
 #include <string.h>
 
@@ -38,7 +42,7 @@ static bool constraints_hold(const struct store *s, const struct node *n, const 
 	return ret;
 }
 
-/* Whether the node's operator permits still what the task asks for. */
+/* Returns true if the node still permits the privileges and devices that the task needs. */
 static bool rights_hold(const struct node *n, const struct template *template)
 {
 	const struct node_description *d = &n->description;
@@ -54,7 +58,7 @@ static bool rights_hold(const struct node *n, const struct template *template)
 	return ret;
 }
 
-/* Takes what the task has reserved from what is left; false when it is not there. */
+/* Subtracts the task's reservations from `left`. Returns false if they do not fit. */
 static bool resources_take(struct resources *left, const struct task *t,
 			   const struct template *template)
 {
@@ -73,7 +77,7 @@ static bool resources_take(struct resources *left, const struct task *t,
 	return true;
 }
 
-/* The older task stays when there is not enough for both. */
+/* Sorts oldest first, so that older tasks stay when resources are short. */
 static int enforcer_by_age(const void *pa, const void *pb)
 {
 	const struct task *a = *(const struct task *const *)pa,
@@ -90,7 +94,7 @@ static bool task_is_judged(const struct task *t)
 	       task_is_wanted(t);
 }
 
-/* The node's tasks by age; free with free(). */
+/* Returns the node's assigned, live tasks, oldest first. The caller frees the array. */
 static const struct task **tasks_of(const struct store *s, const char *node, size_t *ret_n)
 {
 	const struct task **v = xcalloc(store_node_task_count(s, node), sizeof(struct task *));
@@ -117,7 +121,7 @@ static void task_reject(struct controller_step *step, const struct task *t)
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
-/* Returns how many tasks it looked at. */
+/* Checks the tasks on one node. Returns their number, for the step's budget. */
 static size_t node_judge(struct controller_step *step, const char *id, size_t start)
 {
 	const struct node *n = store_node(step->store, id);

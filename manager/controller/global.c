@@ -1,8 +1,10 @@
 /*
- * The orchestrator of what runs once on each node: global services and global jobs. It makes a task
- * for every node that the service's constraints and platforms allow, also where there is no room
- * yet, and shuts down what a node must not have any more. Failures are the restart supervisor's;
- * so are nodes that are down or drained, but for their return. A paused node keeps what it has.
+ * The orchestrator for global services and global jobs.
+ *
+ * It creates a task for every node that the constraints and platforms allow, even if the node lacks
+ * free resources, and shuts down tasks on nodes that no longer qualify. A paused node keeps its
+ * tasks. The restart supervisor handles failed tasks and nodes that are down or drained; this
+ * controller creates a new task when such a node returns.
  */
 #include <string.h>
 
@@ -11,9 +13,9 @@
 struct controller_global {
 	struct controller controller;
 	struct slots slots;
-	struct idset all;      /* services of this core */
-	struct idset services; /* dirty, on all nodes */
-	struct idset nodes;    /* dirty, for all services */
+	struct idset all;      /* all global services and jobs */
+	struct idset services; /* dirty: reconcile on every node */
+	struct idset nodes;    /* dirty: reconcile every service */
 };
 
 static void slot_desire(struct controller_step *step, const struct slot *slot,
@@ -28,7 +30,7 @@ static void slot_desire(struct controller_step *step, const struct slot *slot,
 	}
 }
 
-/* `keep` alone stays when more than one is wanted, which is nobody's intention. */
+/* Shuts down the current iteration's wanted tasks other than `keep`. There should be none. */
 static void slot_heal(struct controller_step *step, const struct service *svc,
 		      const struct slot *slot, const struct task *keep)
 {
@@ -51,7 +53,7 @@ static void task_make(struct controller_step *step, const struct service *svc,
 		&controller_task_new_on(step, svc, node, busy ? TASK_READY : TASK_RUNNING)->o);
 }
 
-/* One service on one node. */
+/* Reconciles one service on one node. */
 static void pair_step(struct controller_global *c, struct controller_step *step,
 		      const struct service *svc, const struct node *n)
 {
@@ -64,22 +66,23 @@ static void pair_step(struct controller_global *c, struct controller_step *step,
 	if (!node_keeps_tasks(n) || n->spec.availability == AVAILABILITY_PAUSE)
 		return;
 	if (svc->job && !svc->job->last_execution)
-		return; /* its time has not come yet */
+		return; /* a scheduled job that has not started yet */
 	if (!controller_global_fits(svc, n)) {
 		if (slot && step->out->n == before)
 			slot_desire(step, slot, TASK_SHUTDOWN);
 		return;
 	}
 	if (slot && newest && task_is_wanted(newest)) {
-		/* Of a service they are the updater's. */
+		/* Only for jobs: the updater handles duplicate tasks of a service. */
 		if (step->out->n == before && service_is_job(&svc->spec))
 			slot_heal(step, svc, slot, newest);
 	} else if (!newest || !controller_has_given_up(step->store, slot, svc, newest)) {
-		task_make(step, svc, slot, n->o.id); /* else it is for an update to start */
+		/* if it has given up, only an update starts another */
+		task_make(step, svc, slot, n->o.id);
 	}
 }
 
-/* All that the service has, or all that it has on nodes that are gone. */
+/* Removes all of the service's tasks, or only those on removed nodes. */
 static void tasks_remove(struct controller_global *c, struct controller_step *step, const char *id,
 			 bool gone_nodes_alone, size_t start)
 {
@@ -112,7 +115,7 @@ static void global_service_step(struct controller_global *c, struct controller_s
 		pair_step(c, step, svc, n);
 }
 
-/* The node was removed: nothing of it will ever be heard again. */
+/* Removes the service's tasks from a removed node, which will never report again. */
 static void node_empty(struct controller_global *c, struct controller_step *step,
 		       const char *service, const char *node)
 {
@@ -152,7 +155,10 @@ static int64_t global_step(struct controller *controller, struct controller_step
 		IDSET_EACH (entry, sets[i]) {
 			size_t before = step->out->n;
 
-			/* A node and a service may lead to the same task: one kind a batch. */
+			/*
+			 * A dirty node and a dirty service could create the same task, so handle
+			 * only one of the two sets per batch.
+			 */
 			if (!controller_fits(step, start) || looks > CONTROLLER_LOOKS ||
 			    (i == 1 && step->out->n > start && idset_count(&c->nodes)))
 				return step->now_ns;
@@ -168,7 +174,7 @@ static int64_t global_step(struct controller *controller, struct controller_step
 	return idset_count(&c->nodes) || idset_count(&c->services) ? step->now_ns : CONTROLLER_IDLE;
 }
 
-/* Events */
+/* ---- Events ---- */
 
 static void global_task_event(struct controller *controller, const struct store *s,
 			      const struct task *old, const struct task *cur)
@@ -220,7 +226,7 @@ static void global_done(struct controller *controller)
 	idset_done(&c->nodes);
 }
 
-/* A service is looked at on all nodes. */
+/* Nodes need no replay, because a dirty service is reconciled on every node. */
 static const struct controller_class global_class = {
 	.name = "global",
 	.size = sizeof(struct controller_global),

@@ -1,5 +1,5 @@
 /*
- * See holds.h.
+ * Converting tasks and templates to scheduler groups.
  */
 #include "manager/controller/holds.h"
 
@@ -36,7 +36,7 @@ void controller_task_failed(struct scheduler *s, const struct task *t)
 		scheduler_failed(s, t->service, t->template_version, t->node, task_ended_ns(t));
 }
 
-/* An older node would fail such a task, or run it without what it asks for. */
+/* Returns true if the task needs networking features that an older node would reject or ignore. */
 static bool spec_needs_networking(const struct store *s, const struct task_spec *spec)
 {
 	struct proxy_ports proxy = {0};

@@ -1,20 +1,25 @@
 /*
- * What tasks are to placement (scheduler/): what they hold on nodes, and where they failed. For the
- * cores that feed it.
+ * Adapters from store objects to the placement library in scheduler/.
+ *
+ * The scheduler and rebalance controllers use them to report the resources that tasks hold on
+ * nodes, and where tasks have failed.
  */
 #pragma once
 
 #include "manager/store/store.h"
 #include "scheduler/scheduler.h"
 
-/* False when the task (NULL: none) holds nothing on any node. `ret` is lent from the store. */
+/*
+ * Describes what the task holds on its node. `ret` borrows from the store. Returns false if `t` is
+ * NULL or holds nothing.
+ */
 bool controller_task_holds(const struct store *s, const struct task *t, struct sched_group *ret,
 			   bool *ret_active);
-/* Notes a task that has ended badly. */
+/* Reports the task to the scheduler if it failed or was rejected. */
 void controller_task_failed(struct scheduler *s, const struct task *t);
-/* A group of tasks that are to be placed. */
+/* Describes a template's tasks as a group to be placed. */
 void controller_template_group(const struct store *s, const struct template *template,
 			       struct sched_group *ret);
-/* A group of the service's tasks as they would be made now; false when it has no template. */
+/* Likewise for the service's current template. Returns false if that does not exist. */
 bool controller_service_group(const struct store *s, const struct service *svc,
 			      struct sched_group *ret);

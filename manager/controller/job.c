@@ -1,9 +1,10 @@
 /*
- * The orchestrator of replicated jobs: slots 0 to N-1, each of which has to be completed once an
- * iteration, and so many at a time. A slot whose task has failed for good by its restart policy
- * stays so; the job is then never complete, until its next iteration. That one begins when all of
- * the one before has ended, unless the schedule lets both run. Failures are the restart
- * supervisor's.
+ * The orchestrator for replicated jobs.
+ *
+ * A job has slots 0 to N-1. Each must complete once per iteration, with a limited number running
+ * concurrently. The restart supervisor handles failed tasks. If the restart policy gives up on a
+ * slot, the iteration never completes. The next iteration starts once all tasks of the previous one
+ * have exited, unless the schedule allows overlap.
  */
 #include "manager/controller/controller_impl.h"
 
@@ -11,12 +12,12 @@ struct controller_job {
 	struct controller controller;
 	struct slots slots;
 	struct idset dirty; /* services */
-	struct wakes wakes; /* of those whose earlier iteration is still stopping */
+	struct wakes wakes; /* timeouts of jobs whose previous iteration is still stopping */
 };
 
 /*
- * A change of the mode can make a job smaller. What has completed beyond it goes too: clients wait
- * until as many have completed as are wanted, and would wait for ever with more.
+ * Removes the slots that an update cut from the job, including completed ones. Clients wait until
+ * the completed count equals the requested count, and would hang if it were higher.
  */
 static void excess_remove(struct controller_step *step, const struct service *svc,
 			  const struct slot_service *tasks, size_t start)
@@ -43,7 +44,7 @@ static void history_retire(struct controller_step *step, const struct service *s
 			controller_job_retire(step, svc, &tasks->v[i]);
 }
 
-/* Until when the job waits for earlier iterations to end, in ns; 0: it does not. */
+/* Returns the time (ns) until which the job waits for earlier iterations to exit, or 0. */
 static int64_t earlier_end(struct controller_step *step, const struct service *svc,
 			   const struct slot_service *tasks)
 {
@@ -64,15 +65,15 @@ static const struct task *current_of(const struct service *svc, const struct slo
 	return tasks && slot < tasks->n ? controller_slot_current(svc, &tasks->v[slot]) : NULL;
 }
 
-/* What has not completed and may still: it runs, or the restart supervisor will follow it up. */
+/* Returns true if the slot may still complete: its task is running or will be restarted. */
 static bool is_under_way(const struct task *t)
 {
 	return t && task_is_wanted(t) && t->status.state != TASK_COMPLETE;
 }
 
 /*
- * Whether the slot needs a task: nothing was made for it yet, or what ended there lost its
- * successor when the job was smaller for a while.
+ * Returns true if the slot needs a task. Either it has none yet, or its replacement task was
+ * removed while the job was temporarily smaller.
  */
 static bool job_is_open(struct controller_step *step, const struct service *svc,
 			const struct slot_service *tasks, uint64_t slot)
@@ -84,7 +85,7 @@ static bool job_is_open(struct controller_step *step, const struct service *svc,
 	return !task_is_wanted(t) && !controller_has_given_up(step->store, &tasks->v[slot], svc, t);
 }
 
-/* The lowest slots that nothing was made for yet get tasks, up to what may run at a time. */
+/* Creates tasks in the lowest open slots, up to the concurrency limit. */
 static void controller_job_fill(struct controller_step *step, const struct service *svc,
 				const struct slot_service *tasks, size_t start)
 {
@@ -116,7 +117,7 @@ static void job_service_step(struct controller_job *c, struct controller_step *s
 	int64_t wait;
 
 	wakes_clear(&c->wakes, id);
-	/* That of a removed service is emptied by the replicated orchestrator. */
+	/* The replicated orchestrator removes the tasks of a removed job. */
 	if (!svc || svc->pending_delete || !svc->spec.mode.replicated_job)
 		return;
 	if (tasks)
@@ -173,7 +174,7 @@ static void job_service_event(struct controller *controller, const struct store 
 		(void)idset_add(&c->dirty, svc->o.id);
 }
 
-/* Of what is on a lost node nobody hears that it has ended. */
+/* Tasks on a lost node never report their exit, so recheck the jobs that are waiting. */
 static void job_node_event(struct controller *controller, const struct store *s,
 			   const struct node *old, const struct node *cur)
 {

@@ -1,7 +1,8 @@
 /*
- * The swarm's keys for encrypted overlays (model/swarm/encryption.h). While there is such a
- * network, a new key is made when the newest is old, or when a node has been removed since it was
- * made.
+ * Key rotation for encrypted overlays (model/swarm/encryption.h).
+ *
+ * While an encrypted network exists, this controller generates a new key when the newest has
+ * reached its rotation period, or when a node has been removed since it was generated.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -13,11 +14,11 @@
 
 struct controller_keys {
 	struct controller controller;
-	size_t networks; /* that are encrypted */
-	int64_t due_ns;  /* of the next look */
+	size_t networks; /* number of encrypted networks */
+	int64_t due_ns;  /* time of the next check */
 };
 
-/* The shortest that a network asks for. */
+/* Returns the shortest rotation period of any encrypted network. */
 static int64_t keys_period(const struct store *s)
 {
 	int64_t shortest = NS_SPAN_MAX, ns;
@@ -47,7 +48,7 @@ static int64_t keys_due(const struct controller_step *step, const struct overlay
 {
 	const struct overlay_key *newest = keys->n ? &keys->v[keys->n - 1] : NULL;
 
-	if (!newest || newest->made > step->now_ns) /* by a clock that was wrong */
+	if (!newest || newest->made > step->now_ns) /* it was generated while the clock was wrong */
 		return 0;
 	if (nodes_joined_by(step->store, newest->made) < newest->nodes)
 		return newest->made + LIMIT_KEY_PERIOD_S * NS_PER_SEC;
@@ -56,7 +57,7 @@ static int64_t keys_due(const struct controller_step *step, const struct overlay
 
 enum key_use { KEY_UNUSED, KEY_PERHAPS_USED, KEY_NAMED };
 
-/* A node sends with the epochs that it has named, or with one between them. */
+/* A node may send with the two epochs that it reported, or any epoch between them. */
 static enum key_use key_use_of(const struct store *s, uint64_t epoch)
 {
 	enum key_use use = KEY_UNUSED;
@@ -69,13 +70,13 @@ static enum key_use key_use_of(const struct store *s, uint64_t epoch)
 
 		if (end && (end->epoch == epoch || end->oldest == epoch))
 			return KEY_NAMED;
-		if (end && end->oldest < epoch) /* its next word may be on the way */
+		if (end && end->oldest < epoch) /* its next report may be in flight */
 			use = KEY_PERHAPS_USED;
 	}
 	return use;
 }
 
-/* Drops those that are unused, and others until there is room for one more. The newest stays. */
+/* Drops unused keys, then others if needed to make space for one more. Keeps the newest. */
 static void keys_trim(const struct store *s, struct overlay_keys *keys)
 {
 	for (unsigned use = KEY_UNUSED; use <= KEY_NAMED; use++) {

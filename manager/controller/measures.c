@@ -1,5 +1,5 @@
 /*
- * See measures.h.
+ * The table of task load measurements.
  */
 #include "manager/controller/measures.h"
 
@@ -17,7 +17,7 @@ static bool measures_is_stale(const struct measure *m, int64_t now_ns)
 	return now_ns - m->at_ns > STALE_NS;
 }
 
-/* Tasks that are gone are not heard of again. */
+/* Periodically drops stale entries, since nothing else removes those of deleted tasks. */
 static void prune(struct measures *m, int64_t now_ns)
 {
 	struct measure *one, *next;

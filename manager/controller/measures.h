@@ -1,7 +1,8 @@
 /*
- * What agents have measured of tasks, in the leader's memory alone: the last values of each task
- * and when they came. A leader begins with none. Filled by the replica, read by
- * controller_autoscale.
+ * The latest load measurements of each task, with their arrival times.
+ *
+ * They exist only in the leader's memory, so a new leader starts with none. The replica adds the
+ * agents' reports, and the autoscaler reads them.
  */
 #pragma once
 
@@ -25,8 +26,8 @@ struct measures {
 	int64_t pruned_ns;
 };
 
-/* Takes the task's values in place of its last. What is out of range counts as absent. */
+/* Replaces the task's measurements. Values that are out of range count as missing. */
 void measures_put(struct measures *m, const struct task_load *l, int64_t now_ns);
-/* NULL: nothing that still says something. */
+/* Returns the task's measurements, or NULL if there are none or they are stale. */
 const struct measure *measures_get(const struct measures *m, const char *task, int64_t now_ns);
 void measures_clear(struct measures *m);

@@ -1,5 +1,5 @@
 /*
- * See move.h.
+ * The state machine for moving a task to another node.
  */
 #include "manager/controller/move.h"
 
@@ -7,7 +7,7 @@
 #include "base/limits/service.h"
 #include "base/mem.h"
 
-/* All at once would be no move "one at a time": one is what the default is as well. */
+/* Moves follow the update settings, except that unlimited parallelism becomes the default of 1. */
 void move_rules_of(const struct service *svc, struct move_rules *ret)
 {
 	struct update_rules update;
@@ -40,7 +40,7 @@ static bool has_failed(const struct task *t)
 	return task_state_final(t->status.state) && t->status.state != TASK_SHUTDOWN;
 }
 
-/* Where it was to go has no room for it any more, or it cannot be given what it needs. */
+/* Returns true if a rebalance move is blocked because scheduling or allocation failed. */
 static bool cannot_go_on(const struct task *t)
 {
 	return t->move->run && t->status.state < TASK_ASSIGNED && str_is_set(t->status.err);
@@ -117,7 +117,7 @@ void move_give_up(struct controller_step *step, const struct task *cur)
 	decision_log(step, &cur->o, "cannot take the place of %s: it is %s",
 		     str_or_empty(cur->move->of), task_state_name(cur->status.state));
 	edit->move->failed = step->now_ns;
-	/* What came up and failed then is the restart supervisor's, as any task that fails. */
+	/* If it failed after coming up, the restart supervisor handles it like any failed task. */
 	if (task_is_wanted(cur) && !cur->move->up)
 		edit->desired = TASK_SHUTDOWN;
 	changes_update(step->out, &cur->o, &edit->o, step->now_ns);

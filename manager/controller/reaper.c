@@ -1,7 +1,9 @@
 /*
- * The reaper removes what nothing needs any more: tasks that are to be removed and have ended,
- * finished tasks beyond the history of their slot, templates without tasks, services and networks
- * marked for deletion once they are unused. It never removes a task that may still run somewhere.
+ * The reaper, which garbage-collects the store.
+ *
+ * It deletes tasks that are marked for removal and have exited, finished tasks beyond the history
+ * limit, and unused templates. It also deletes services and networks that are marked for deletion,
+ * once nothing uses them. It never deletes a task that may still be running on a node of the swarm.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,13 +13,13 @@
 #include "manager/controller/controller_impl.h"
 #include "model/swarm/schedule.h"
 
-/* What is dirty is looked at together: when there is so much of it, or after so long. */
+/* Dirty objects are processed in batches: once this many accumulate, or after this delay. */
 #define REAP_COUNT 1000
 #define REAP_DELAY_NS (250 * NS_PER_MS)
-/* Finished tasks kept at most to count restarts within a window. */
+/* Maximum number of finished tasks kept for counting restarts within a window. */
 #define REAP_RESTARTS_MAX 1000
 
-/* How many services and tasks refer to a network. */
+/* The number of services and tasks that refer to a network. */
 struct network_use {
 	char *id;
 	size_t n;
@@ -29,12 +31,12 @@ struct controller_reaper {
 	struct slots slots;
 	struct idset tasks;     /* to be removed */
 	struct idset histories; /* slots with finished tasks: "SERVICE.SLOT", "SERVICE@NODE" */
-	struct idset templates; /* perhaps unused */
+	struct idset templates; /* possibly unused */
 	struct idset services;  /* marked for deletion */
 	struct idset networks;  /* marked for deletion */
-	struct idset nodes;     /* gone */
+	struct idset nodes;     /* removed */
 	struct network_use *uses;
-	int64_t due_ns; /* when to look; 0: nothing is dirty yet */
+	int64_t due_ns; /* time of the next pass; 0 if nothing is dirty */
 };
 
 static bool task_has_ended(const struct store *s, const struct task *t)
@@ -42,7 +44,7 @@ static bool task_has_ended(const struct store *s, const struct task *t)
 	return task_is_over(t) || (t->node && !store_node(s, t->node));
 }
 
-/* Networks in use */
+/* ---- Network reference counts ---- */
 
 static void network_use_add(struct controller_reaper *c, const char *id, bool add)
 {
@@ -72,7 +74,7 @@ static bool network_is_used(const struct controller_reaper *c, const char *id)
 	return use != NULL;
 }
 
-/* Looking */
+/* ---- Reaping ---- */
 
 static void task_reap(struct controller_reaper *c, struct controller_step *step, const char *id)
 {
@@ -82,7 +84,7 @@ static void task_reap(struct controller_reaper *c, struct controller_step *step,
 		changes_delete(step->out, &t->o);
 }
 
-/* As many as the cluster keeps. */
+/* Returns how many finished tasks a slot keeps. A scheduled job may raise the cluster's limit. */
 static size_t history_limit(const struct store *s, const struct task *newest)
 {
 	const struct service *svc = store_service(s, newest->service);
@@ -93,7 +95,7 @@ static size_t history_limit(const struct store *s, const struct task *newest)
 	return limit;
 }
 
-/* How many of its failures are kept besides, as a restart window has to be counted in them. */
+/* Returns how many failed tasks must be kept regardless, to evaluate the restart window. */
 static size_t failures_needed(const struct store *s, const struct task *newest)
 {
 	const struct template *template =
@@ -121,7 +123,7 @@ static const struct slot *history_slot(const struct controller_reaper *c, const 
 			     : slots_at(&c->slots, service, strtoull(key + n + 1, NULL, 10));
 }
 
-/* The newest task of a slot stays in any case: it says that the slot has ended by its policy. */
+/* Trims a slot's history. The newest task stays: it shows if the restart policy has given up. */
 static void history_reap(struct controller_reaper *c, struct controller_step *step, const char *key,
 			 size_t start)
 {
@@ -193,7 +195,7 @@ static void task_mark(struct controller_reaper *c, const struct store *s, const 
 		(void)idset_add(&c->tasks, t->o.id);
 }
 
-/* Tasks whose node was removed have ended for all that can be known. */
+/* Treats the tasks of a removed node as exited, since it will never report again. */
 static void node_reap(struct controller_reaper *c, struct controller_step *step, const char *id)
 {
 	const struct task *t;
@@ -212,7 +214,7 @@ static size_t dirty_count(const struct controller_reaper *c)
 	       idset_count(&c->services) + idset_count(&c->networks) + idset_count(&c->nodes);
 }
 
-/* Looks at one entry of the set; what needed nothing leaves it. */
+/* Processes one entry of a dirty set, and removes it if it needed no change. */
 static void entry_reap(struct controller_reaper *c, struct idset *set, const char *id,
 		       struct controller_step *step, size_t start)
 {
@@ -261,9 +263,9 @@ static int64_t reaper_step(struct controller *controller, struct controller_step
 	return c->due_ns ? c->due_ns : CONTROLLER_IDLE;
 }
 
-/* Events */
+/* ---- Events ---- */
 
-/* A network that is marked is looked at again when one of its users has gone. */
+/* Rechecks a network that is marked for deletion, for example because it lost a user. */
 static void networks_mark(struct controller_reaper *c, const struct store *s, const char *id)
 {
 	const struct network *n = id ? store_network(s, id) : NULL;
@@ -298,7 +300,7 @@ static void reaper_task_event(struct controller *controller, const struct store 
 	if (cur) {
 		task_mark(c, s, cur);
 		if (!old && slots_of(&c->slots, cur)->n > 1)
-			history_mark(c, cur); /* what was the newest need not be kept any more */
+			history_mark(c, cur); /* the previous newest task may now be deleted */
 		return;
 	}
 	template_id(old->service, old->template_version, key);
@@ -364,7 +366,7 @@ static void reaper_node_event(struct controller *controller, const struct store 
 		(void)idset_add(&c->nodes, old->o.id);
 }
 
-/* A changed limit of the history concerns every slot; one of before is unknown at the beginning. */
+/* A new history limit affects every slot. During derivation, the task replay covers them. */
 static void reaper_cluster_event(struct controller *controller, const struct store *s,
 				 const struct cluster *old, const struct cluster *cur)
 {
@@ -387,7 +389,7 @@ static void reaper_done(struct controller *controller)
 	struct network_use *use, *next;
 
 	HASH_ITER (hh, c->uses, use, next) {
-		HASH_DEL(c->uses, use); /* NOLINT(clang-analyzer-unix.Malloc): it is there still */
+		HASH_DEL(c->uses, use); /* NOLINT(clang-analyzer-unix.Malloc): not freed yet */
 		free(use->id);
 		free(use);
 	}

@@ -1,10 +1,11 @@
 /*
- * The rebalance: moves running tasks of a replicated service, so many at a time, to nodes where
- * placement would rather have them, each new one first; ends when no move would improve the spread.
- * A run begins when a user asks for it, or with the label shoal.rebalance=auto when the nodes that
- * take tasks are not those of before. How far it is stands in the service and on the tasks that it
- * makes, so that a new leader goes on where the old one stood. While an update has the service in
- * hand nothing is moved, and what was on its way is given up.
+ * The rebalancer, which moves running tasks to less loaded nodes.
+ *
+ * It moves a limited number of a replicated service's tasks at a time, starting each replacement
+ * first, until no move would improve the spread. A run starts on request or, with the label
+ * shoal.rebalance=auto, when the set of schedulable nodes changes. Progress is stored in the
+ * service and its tasks, so a new leader can resume. Updates take precedence: while one is open, no
+ * move starts and pending moves are abandoned.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -16,10 +17,10 @@
 #include "manager/controller/move.h"
 #include "manager/rules/service_spec.h"
 
-/* A service that is rebalanced, now or by its policy, or has tasks that were made by that. */
+/* A service that is being rebalanced, rebalances automatically, or has tasks from a rebalance. */
 struct balance {
 	char *id;
-	struct idset moves; /* tasks that were made, as far as they are not done with */
+	struct idset moves; /* replacement tasks whose move is not over */
 	UT_hash_handle hh;
 };
 
@@ -28,22 +29,22 @@ struct controller_rebalance {
 	struct scheduler *s;
 	struct balance *balances;
 	struct idset dirty;  /* services */
-	struct idset coming; /* replacements on their way, of all services */
-	struct wakes wakes;  /* of services */
-	uint64_t nodes;      /* a hash of those that take tasks, in any order */
+	struct idset coming; /* unsettled replacement tasks of all services */
+	struct wakes wakes;  /* by service */
+	uint64_t nodes;      /* order-independent hash of the schedulable nodes */
 };
 
-/* One step of one service. */
+/* The context of one step for one service. */
 struct balance_step {
 	struct controller_rebalance *c;
 	struct controller_step *step;
 	struct balance *b;
 	const struct service *svc;
 	struct move_rules rules;
-	struct service *edit; /* what becomes of it, NULL: nothing yet */
-	uint64_t busy;        /* moves that parallelism counts */
-	bool stale;           /* a task awaits an update that has not begun */
-	bool began;           /* a move */
+	struct service *edit; /* modified copy of the service, or NULL */
+	uint64_t busy;        /* moves that count against the parallelism */
+	bool stale;           /* a task is waiting for an update that has not started */
+	bool began;           /* this step started a move */
 	const struct task *leaves;
 };
 
@@ -78,7 +79,7 @@ static void balance_drop(struct controller_rebalance *c, struct balance *b)
 	free(b);
 }
 
-/* Status */
+/* ---- Status ---- */
 
 static struct rebalance_status *status_edit(struct balance_step *s)
 {
@@ -133,9 +134,9 @@ static void rebalance_complete(struct balance_step *s)
 			       r->moved, r->moved == 1 ? "task was" : "tasks were");
 }
 
-/* Moves under way */
+/* ---- Moves in progress ---- */
 
-/* Returns when to look at it again. */
+/* Advances one move. Returns when to check it again. */
 static int64_t move_step(struct balance_step *s, const char *id)
 {
 	const struct task *t = store_task(s->step->store, id);
@@ -144,7 +145,7 @@ static int64_t move_step(struct balance_step *s, const char *id)
 	int64_t until;
 	enum move_state state = move_look(s->step->store, &s->rules, t, s->step->now_ns, &until);
 
-	/* An update has precedence; but what runs already has taken the place. */
+	/* An update takes precedence, unless the replacement is already running. */
 	if (state == MOVE_COMING && (!mine || update_is_open(s->svc->update_status)))
 		state = MOVE_DROPPED;
 	if (state == MOVE_RUNS) {
@@ -162,7 +163,10 @@ static int64_t move_step(struct balance_step *s, const char *id)
 	return until;
 }
 
-/* One that changes something a step: what is moved may have been moved to there itself. */
+/*
+ * Stops at the first move that makes a change, because one move's old task may be another move's
+ * new task.
+ */
 static void moves_step(struct balance_step *s)
 {
 	int64_t next = INT64_MAX, until;
@@ -180,11 +184,11 @@ static void moves_step(struct balance_step *s)
 		wakes_set(&s->c->wakes, s->b->id, next);
 }
 
-/* The next one */
+/* ---- Choosing the next move ---- */
 
 /*
- * How the sums would be with all moves under way at their end; and back. A task that is to go does
- * not count any more, its replacement counts where it is to run.
+ * Adjusts the scheduler's totals as if all pending moves had finished: the old task stops counting,
+ * and its replacement counts on the destination. With `there` false, undoes the adjustment.
  */
 static void sums_shift(struct controller_rebalance *c, const struct store *store, bool there)
 {
@@ -224,7 +228,7 @@ static bool is_doubled(const struct controller_rebalance *c, const struct store 
 	return false;
 }
 
-/* Whether the node has a task of the service that could go: the newest, which has done least. */
+/* Returns true if the node has a movable task. Picks the newest, which has done the least work. */
 static bool may_leave(void *arg, const char *node)
 {
 	struct balance_step *s = arg;
@@ -269,8 +273,8 @@ static uint64_t nodes_hash(const struct controller_rebalance *c)
 }
 
 /*
- * By its policy: what nodes take tasks has changed since the spread was looked at. A run begins
- * only when it has something to do.
+ * Automatic rebalancing: reevaluates the spread if the set of schedulable nodes has changed. Starts
+ * a run only if there is a task to move.
  */
 static void look_again(struct balance_step *s)
 {
@@ -323,7 +327,7 @@ static void service_go_on(struct balance_step *s)
 		move_next(s);
 }
 
-/* True when a move has begun. */
+/* Returns true if a move was started. */
 static bool rebalance_service_step(struct controller_rebalance *c, struct controller_step *step,
 				   const char *id)
 {
@@ -339,7 +343,7 @@ static bool rebalance_service_step(struct controller_rebalance *c, struct contro
 	}
 	move_rules_of(s.svc, &s.rules);
 	moves_step(&s);
-	/* What the moves have come to must be known to whoever begins the next. */
+	/* Start the next move only once the results of earlier ones are in the store. */
 	if (!s.edit && step->out->n == before)
 		service_go_on(&s);
 	if (s.edit)
@@ -359,7 +363,7 @@ static int64_t rebalance_step(struct controller *controller, struct controller_s
 
 		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS / 500)
 			return step->now_ns;
-		/* The next move, of any service, is chosen when this one is in the store. */
+		/* Choose the next move, for any service, only once this one is in the store. */
 		if (rebalance_service_step(c, step, entry->id))
 			return step->now_ns;
 		if (controller_is_clean(step, before))
@@ -368,7 +372,7 @@ static int64_t rebalance_step(struct controller *controller, struct controller_s
 	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->wakes);
 }
 
-/* Events */
+/* ---- Events ---- */
 
 static void rebalance_task_event(struct controller *controller, const struct store *s,
 				 const struct task *old, const struct task *cur)
@@ -385,7 +389,7 @@ static void rebalance_task_event(struct controller *controller, const struct sto
 		scheduler_hold(c->s, &holds, cur->node, is_active);
 	if (old && had && !(has && was_active == is_active))
 		scheduler_release(c->s, &held, old->node, was_active);
-	/* Also what one has failed that left its node before this manager led. */
+	/* This includes failures replayed from before this manager became leader. */
 	if (cur && task_state_final(cur->status.state) &&
 	    !(old && task_state_final(old->status.state)))
 		controller_task_failed(c->s, cur);

@@ -1,9 +1,11 @@
 /*
- * Removed nodes are remembered as long as a certificate of theirs may be valid: see
- * manager_accept.c. Each is an object of its own. Managers of the first version know only the list
- * in the cluster object, which each removal writes anew; so a list that is short stays there, where
- * every version reads it, and a long one moves once all managers can follow. At each moment every
- * node stands in at least one of the two.
+ * Expiry and migration of the records of removed nodes.
+ *
+ * A removed node is remembered as long as one of its certificates may be valid (see
+ * manager/manager_accept.c). Normally each record is an object of its own. Managers of the first
+ * release only know the list in the cluster object, which every removal rewrites. So a short list
+ * stays there, where all versions can read it, and a long one is migrated to objects once all
+ * managers support them. Each node is always in at least one of the two.
  */
 #include <string.h>
 
@@ -11,33 +13,36 @@
 #include "base/limits/raft.h"
 #include "manager/controller/controller_impl.h"
 
-/* How long one is kept when its certificate has ended: other managers' clocks may be others. */
+/* How long a record is kept after the certificate expires, to allow for clock skew. */
 #define REMOVED_SLACK_NS (24 * 3600 * NS_PER_SEC)
 #define REMOVED_RETRY_NS (3600 * NS_PER_SEC)
-/* A clock that is ahead for a while forgets nobody: their time has come each time it is looked. */
+/*
+ * Expiry is confirmed this many times, an hour apart, so that a clock that is briefly ahead does
+ * not drop records.
+ */
 #define REMOVED_LOOKS 3
 #define REMOVED_LOOK_NS (3600 * NS_PER_SEC)
 
 struct controller_removed {
 	struct controller controller;
-	struct wakes wakes;  /* when each object can go */
-	struct idset due;    /* those that can */
-	size_t at;           /* so many entries of the list are objects as well */
-	int64_t list_due_ns; /* when the next of them can go; INT64_MAX: none */
-	int looks;           /* so often was there something that can go */
-	int64_t look_ns;     /* the next time */
-	bool managers;       /* they have changed since a step looked at them */
-	bool able;           /* every manager knows the objects */
+	struct wakes wakes;  /* expiry time of each object */
+	struct idset due;    /* expired objects */
+	size_t at;           /* number of leading list entries already copied to objects */
+	int64_t list_due_ns; /* earliest expiry in the list, or INT64_MAX */
+	int looks;           /* consecutive checks that found an expired record */
+	int64_t look_ns;     /* time of the next check */
+	bool managers;       /* nodes have changed since `able` was computed */
+	bool able;           /* every manager supports the objects */
 };
 
-/* When it can go. One whose sum has overflowed never does. */
+/* Returns when a record may be dropped, or INT64_MAX (never) if its expiry has overflowed. */
 static int64_t removed_until(int64_t expiry)
 {
 	return expiry > 0 && expiry < INT64_MAX - REMOVED_SLACK_NS ? expiry + REMOVED_SLACK_NS
 								   : INT64_MAX;
 }
 
-/* The objects */
+/* ---- Records as objects ---- */
 
 static void objects_reap(struct controller_removed *c, struct controller_step *step)
 {
@@ -55,7 +60,7 @@ static void objects_reap(struct controller_removed *c, struct controller_step *s
 	}
 }
 
-/* The list */
+/* ---- Records in the cluster object's list ---- */
 
 static bool managers_are_able(const struct store *s)
 {
@@ -70,7 +75,7 @@ static bool managers_are_able(const struct store *s)
 	return true;
 }
 
-/* Drops those whose time has come by `now_ns`. */
+/* Drops the entries that have expired by `now_ns`. */
 static void list_drop(struct cluster *cluster, int64_t now_ns)
 {
 	size_t kept = 0;
@@ -86,7 +91,10 @@ static void list_drop(struct cluster *cluster, int64_t now_ns)
 	cluster->blocked.n = kept;
 }
 
-/* When to look again. An object that has grown beyond what can be written stays as it is. */
+/*
+ * Drops expired entries and returns when to check again. If the cluster object is too large for a
+ * Raft entry, it is left unchanged.
+ */
 static int64_t list_reap(struct controller_step *step, const struct cluster *old)
 {
 	struct cluster *edit = object_clone(&old->o);
@@ -114,7 +122,7 @@ static bool entry_is_settled(const struct controller_step *step, const struct cl
 	return store_get(step->store, KIND_REMOVED_NODE, cluster->blocked.v[i].key);
 }
 
-/* First each entry becomes an object; only when the store has them all the list goes. */
+/* Copies each entry to an object, and clears the list only once the store has all of them. */
 static void list_move(struct controller_removed *c, struct controller_step *step,
 		      const struct cluster *cluster)
 {
@@ -139,7 +147,7 @@ static bool list_is_to_move(struct controller_removed *c, const struct store *s,
 			    const struct cluster *cluster)
 {
 	if (cluster->feature_level >= FEATURE_REMOVED_NODES)
-		return cluster->blocked.n > 0; /* a manager of the first version has led since */
+		return cluster->blocked.n > 0; /* added by a leader of the first release */
 	if (cluster->blocked.n <= LIMIT_REMOVED_IN_ONE)
 		return false;
 	if (c->managers)
@@ -186,7 +194,7 @@ static int64_t removed_step(struct controller *controller, struct controller_ste
 	return MIN_OF(c->list_due_ns, wakes_next(&c->wakes));
 }
 
-/* Events */
+/* ---- Events ---- */
 
 static void removed_cluster_event(struct controller *controller, const struct store *s,
 				  const struct cluster *old, const struct cluster *cur)

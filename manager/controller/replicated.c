@@ -1,8 +1,10 @@
 /*
- * The orchestrator of replicated services: as many slots as the service has replicas, one wanted
- * task in each. It makes tasks, sets their desired state, and knows nothing of nodes, addresses or
- * failures. A slot whose task has ended for good by its restart policy stays taken: the newest task
- * of a slot tells, as whoever shuts a task down makes its successor in the same batch.
+ * The orchestrator for replicated services.
+ *
+ * It keeps one slot per replica, by creating tasks and setting their desired state. Nodes,
+ * addresses and failures are left to other controllers. A slot stays occupied even if the restart
+ * policy has given up on it. Its newest task shows that, because whichever controller shuts a task
+ * down creates the successor in the same batch.
  */
 #include "manager/controller/replicated.h"
 
@@ -53,7 +55,7 @@ static void service_drop(struct controller_replicated *c, struct replicated_serv
 	free(r);
 }
 
-/* Everything in the slot goes, its history too. */
+/* Marks every task in the slot for removal, including its history. */
 static void slot_empty(const struct slot *slot, struct controller_step *step)
 {
 	for (size_t i = 0; i < slot->n; i++) {
@@ -76,7 +78,7 @@ static const struct slot *plan_slot(const struct slot_service *tasks, uint64_t n
 	return number < tasks->n && tasks->v[number].kept ? &tasks->v[number] : NULL;
 }
 
-/* The plan is made once and worked off over many steps, as long as it still fits the excess. */
+/* Scales down. The list of slots is reused across steps as long as it matches the excess. */
 static void replicated_shrink(struct replicated_service *r, const struct slot_service *tasks,
 			      size_t excess, struct controller_step *step, size_t start)
 {
@@ -96,7 +98,7 @@ static void replicated_shrink(struct replicated_service *r, const struct slot_se
 			slot_empty(plan_slot(tasks, p->v[i]), step);
 }
 
-/* The lowest free slots get tasks. */
+/* Scales up by creating tasks in the lowest free slots. */
 static void grow(const struct slot_service *tasks, const struct service *svc, size_t missing,
 		 struct controller_step *step, size_t start)
 {
@@ -106,7 +108,9 @@ static void grow(const struct slot_service *tasks, const struct service *svc, si
 
 		if (had && had->kept)
 			continue;
-		/* What was removed there may still run: the restart supervisor waits for its end.
+		/*
+		 * A removed task may still run. Create the new one READY; the restart supervisor
+		 * starts it after the old one exits.
 		 */
 		busy = had && controller_slot_wait(step, svc, had, NULL);
 		changes_create(
@@ -116,7 +120,7 @@ static void grow(const struct slot_service *tasks, const struct service *svc, si
 	}
 }
 
-/* One kind of change at a time, so that no task is changed twice in a batch. */
+/* Makes one kind of change per step, so that no task is changed twice in a batch. */
 static void replicated_service_step(struct controller_replicated *c, const char *id,
 				    struct controller_step *step, size_t start)
 {
@@ -197,7 +201,7 @@ static void replicated_done(struct controller *controller)
 	slots_done(&c->slots);
 }
 
-/* The tasks tell of services that are gone. */
+/* Replaying the tasks also finds those whose service no longer exists. */
 static const struct controller_class replicated_class = {
 	.name = "replicated",
 	.size = sizeof(struct controller_replicated),

@@ -1,11 +1,11 @@
 /*
- * What the files of the replicated orchestrator share. Included by controller_replicated*.c alone.
+ * Private definitions of the orchestrator for replicated services.
  */
 #pragma once
 
 #include "manager/controller/controller_impl.h"
 
-/* Slots still to be worked through, in order. */
+/* An ordered list of slots to process, with a cursor. */
 struct slot_plan {
 	uint64_t *v;
 	size_t n, pos;
@@ -27,5 +27,5 @@ struct controller_replicated {
 void slot_plan_add(struct slot_plan *p, uint64_t slot);
 void slot_plan_done(struct slot_plan *p);
 
-/* Which slots go when `excess` of them must, worst first. */
+/* Chooses `excess` slots to remove and appends them to `ret` in removal order. */
 void replicated_choose(const struct slot_service *service, size_t excess, struct slot_plan *ret);

@@ -1,7 +1,8 @@
 /*
- * Scaling down: which slots go. Tasks without a node go first, then those that are the n-th copy of
- * the service on their node with the highest n, so that the rest is balanced; among equals, what
- * does not run goes before what runs. See replicated.h.
+ * Choosing the slots to remove when scaling down.
+ *
+ * Tasks without a node go first. Next come tasks on the nodes with the most replicas, so that the
+ * remaining ones stay balanced. On a tie, tasks that are not running go before those that are.
  */
 #include "base/mem.h"
 #include "manager/controller/replicated.h"
@@ -11,10 +12,10 @@
 
 struct candidate {
 	uint64_t slot;
-	const char *node; /* NULL: not exactly one task with a node */
-	uint64_t head;    /* its first bytes, as a number of the same order: most differ there */
+	const char *node; /* node of the newest wanted task, or NULL */
+	uint64_t head;    /* first bytes of `node` as an integer, for fast comparison */
 	bool running;
-	size_t copy; /* the n-th on its node, from 1 */
+	size_t copy; /* this is the n-th replica on its node, counting from 1 */
 };
 
 static bool choose_runs(const struct slot *slot)
@@ -34,7 +35,7 @@ static uint64_t head_of(const char *node)
 	return be64toh(head);
 }
 
-/* Counting order: running ones are the first copies of their nodes. */
+/* Groups by node for numbering. Running tasks get the lowest numbers. */
 static int by_node(const void *pa, const void *pb)
 {
 	const struct candidate *a = pa, *b = pb;
@@ -50,7 +51,7 @@ static int by_node(const void *pa, const void *pb)
 	return a->slot < b->slot ? -1 : a->slot > b->slot;
 }
 
-/* The worst first. */
+/* Sorts in removal order. */
 static int by_worth(const void *pa, const void *pb)
 {
 	const struct candidate *a = pa, *b = pb;

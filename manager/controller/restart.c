@@ -1,11 +1,14 @@
 /*
- * The restart supervisor: a wanted task that has ended, or whose node is down, drained or gone, is
- * shut down and, where its restart policy says so, followed by a new one in the same slot and the
- * same batch. The new one is held at READY until its delay has passed and nothing of the slot runs
- * any more (a minute at most, or its time to stop), then raised to RUNNING. Where the service's
- * order is start-first, a task on a drained node runs on until its replacement does, or has found
- * no node for half a minute. What it needs to know of the past stands in the tasks themselves, so
- * that a new leader decides alike.
+ * The restart supervisor.
+ *
+ * It shuts down a wanted task that has exited, or whose node is down, drained or removed. If the
+ * restart policy allows, it creates a successor in the same slot and batch. The successor is held
+ * at READY until the restart delay has passed and the slot's other tasks have exited, then raised
+ * to RUNNING. The wait for them times out after a minute, or longer if they need more time to stop.
+ *
+ * With start-first order, a task on a drained node keeps running until its replacement runs or has
+ * been unschedulable for LIMIT_DRAIN_WAIT_MS. All history is kept in the tasks, so a new leader
+ * makes the same decisions.
  */
 #include "manager/controller/move.h"
 #include "manager/rules/service_depends.h"
@@ -18,16 +21,16 @@
 #include "base/limits/service.h"
 #include "model/swarm/mount.h"
 
-/* How often a task on a drained node is looked at while an update is to replace it, in ns. */
+/* Polling interval for a task on a drained node that an update is about to replace. */
 #define UPDATE_LOOK_NS NS_PER_SEC
 
 struct controller_restart {
 	struct controller controller;
 	struct slots slots;
 	struct idset tasks; /* dirty */
-	struct idset nodes; /* dirty: they are down, drained or gone */
-	struct wakes wakes; /* tasks held at READY */
-	/* The service whose update was looked at last: whether it is stuck, and when that was. */
+	struct idset nodes; /* dirty: down, drained, removed, or back from being down */
+	struct wakes wakes; /* by task: restart delays and other timeouts */
+	/* Cache for update_is_stuck(): the service, the result, and when it was computed. */
 	char looked[ID_CLUSTER_LEN + 1];
 	bool is_stuck;
 	int64_t looked_ns;
@@ -38,7 +41,7 @@ static bool restart_node_is_lost(const struct controller_step *step, const struc
 	return t->node && !node_keeps_tasks(store_node(step->store, t->node));
 }
 
-/* Why the task is to be replaced, and what follows it. */
+/* Logs why the task is shut down, followed by `next`. */
 static void end_say(const struct controller_step *step, const struct task *t, const char *next)
 {
 	bool lost = restart_node_is_lost(step, t);
@@ -61,7 +64,7 @@ static void successor_add(struct controller_step *step, const struct slot *slot,
 
 	if (t->template_version == svc->template_version)
 		made->restarts = t->restarts + task_has_finished(t);
-	/* It had to leave its node before it came up: the update waits for this one instead. */
+	/* It lost its node before it came up, so the update waits for the successor instead. */
 	if (t->update && !t->update->up && !t->update->failed && !task_has_finished(t))
 		made->update = table_dup(&update_mark_table, t->update);
 	if (held)
@@ -72,7 +75,7 @@ static void successor_add(struct controller_step *step, const struct slot *slot,
 		     : "another follows at once");
 }
 
-/* The wanted tasks that stand for the slot: of a job, those of its iteration. */
+/* Counts the slot's wanted tasks in the given job iteration. */
 static size_t slot_standing(const struct slot *slot, uint64_t iteration)
 {
 	size_t n = 0;
@@ -83,7 +86,7 @@ static size_t slot_standing(const struct slot *slot, uint64_t iteration)
 	return n;
 }
 
-/* What is left of the time for which a task is held at READY, in ns. */
+/* Returns the remaining restart delay (ns) of a task that is held at READY. */
 static int64_t held_ns(const struct controller_step *step, const struct task *t)
 {
 	return t->desired == TASK_READY ? MAX_OF(t->not_before - step->now_ns, 0) : 0;
@@ -95,14 +98,14 @@ static void restart(struct controller_step *step, const struct slot *slot,
 	const struct node *node = t->node ? store_node(step->store, t->node) : NULL;
 	struct restart_rules rules;
 
-	/* Beside an old task that still stands nothing follows: the updater tries again. */
+	/* If an older task is still wanted, there will be no successor: the updater retries. */
 	for (size_t i = 0; i < slot->n && slot->wanted > 1; i++)
 		if (!controller_is_current(step, &slot_task(slot, i)->o))
 			return;
 	controller_restart_rules(step->store, svc, t, &rules);
 	controller_task_desire(step, t, TASK_SHUTDOWN);
 	if (t->global && !controller_global_fits(svc, node)) {
-		/* the orchestrator makes one when the node fits again */
+		/* The global orchestrator creates a task when the node qualifies again. */
 		end_say(step, t, "none follows there for now");
 		return;
 	}
@@ -116,7 +119,10 @@ static void restart(struct controller_step *step, const struct slot *slot,
 		      restart_node_is_lost(step, t) ? held_ns(step, t) : rules.delay);
 }
 
-/* A job's task that was to leave its node, and ended well before it heard of it. */
+/*
+ * Returns true if a job's task in the slot has completed. One that was told to leave its node can
+ * complete before the order arrives.
+ */
 static bool is_completed(const struct slot *slot, uint64_t iteration)
 {
 	for (size_t i = 0; i < slot->n; i++)
@@ -126,7 +132,7 @@ static bool is_completed(const struct slot *slot, uint64_t iteration)
 	return false;
 }
 
-/* Starts a task held at READY when it is time; else says when to look again. */
+/* Starts a task that is held at READY if it is due, and otherwise schedules a wake-up. */
 static void raise_when_due(struct controller_restart *c, struct controller_step *step,
 			   const struct slot *slot, const struct service *svc, const struct task *t)
 {
@@ -135,8 +141,7 @@ static void raise_when_due(struct controller_restart *c, struct controller_step 
 	if (wait)
 		due = MAX_OF(due, t->o.created + wait);
 	if (service_is_job(&svc->spec) && is_completed(slot, task_iteration(t))) {
-		controller_task_desire(step, t,
-				       TASK_REMOVE); /* nothing is left to be done in the slot */
+		controller_task_desire(step, t, TASK_REMOVE); /* the slot is done */
 		return;
 	}
 	if (step->now_ns < due) {
@@ -147,14 +152,14 @@ static void raise_when_due(struct controller_restart *c, struct controller_step 
 	decision_log(step, &t->o, "may start now");
 }
 
-/* One of an earlier iteration that was let run on has no successor, but cannot stay either. */
+/* Shuts down a task of an earlier, overlapping iteration if it loses its node. No restart. */
 static void earlier_leave(struct controller_step *step, const struct task *t)
 {
 	if (!task_state_final(t->status.state) && restart_node_is_lost(step, t))
 		controller_task_desire(step, t, TASK_SHUTDOWN);
 }
 
-/* Whether the task is to take the place of one whose node is drained, and is on its way. */
+/* Returns true if the task is the unsettled replacement for a task on a drained node. */
 static bool is_drain_move(const struct task *t)
 {
 	return t->move && t->move->of && !t->move->run && !t->move->up && !t->move->failed &&
@@ -162,8 +167,8 @@ static bool is_drain_move(const struct task *t)
 }
 
 /*
- * Whether an update's new task has found no node, or not come up, for as long as one on a drained
- * node is held for it; if not, *ret_due is when it will have.
+ * Returns true if an update's new task has been unschedulable for LIMIT_DRAIN_WAIT_MS or has missed
+ * its start deadline. Otherwise sets *ret_due to when that will be the case.
  */
 static bool task_is_stuck(const struct controller_step *step, const struct service *svc,
 			  const struct task *cur, int64_t *ret_due)
@@ -182,7 +187,7 @@ static bool task_is_stuck(const struct controller_step *step, const struct servi
 	return step->now_ns >= due;
 }
 
-/* Whether that is so of any new task of the service's update: then those behind it wait as well. */
+/* Returns true if any new task of the update is stuck, which blocks the positions after it. */
 static bool update_is_stuck(struct controller_restart *c, const struct controller_step *step,
 			    const struct service *svc)
 {
@@ -190,7 +195,7 @@ static bool update_is_stuck(struct controller_restart *c, const struct controlle
 	struct store_walk w;
 	int64_t due;
 
-	/* All its tasks on drained nodes ask at the same time. */
+	/* Cache the result, because all of its tasks on drained nodes ask in the same step. */
 	if (c->looked_ns == step->now_ns && strcmp(c->looked, svc->o.id) == 0)
 		return c->is_stuck;
 	(void)snprintf(c->looked, sizeof c->looked, "%s", svc->o.id);
@@ -203,7 +208,7 @@ static bool update_is_stuck(struct controller_restart *c, const struct controlle
 	return c->is_stuck;
 }
 
-/* Whether tasks of the service's update have failed in the slot too often to be waited for. */
+/* Returns true if the update has failed too often in this slot to be worth waiting for. */
 static bool update_has_failed(const struct controller_step *step, const struct slot *slot,
 			      const struct service *svc)
 {
@@ -217,7 +222,7 @@ static bool update_has_failed(const struct controller_step *step, const struct s
 	return false;
 }
 
-/* Whether the updater is about to replace the task on a drained node: these it takes first. */
+/* Returns true if the updater will soon replace this task. It does drained nodes first. */
 static bool update_comes(struct controller_restart *c, const struct controller_step *step,
 			 const struct slot *slot, const struct service *svc, const struct task *t)
 {
@@ -227,19 +232,19 @@ static bool update_comes(struct controller_restart *c, const struct controller_s
 	if (service_update_is_over(svc))
 		return false;
 	if (!u)
-		return true; /* it has not begun yet */
+		return true; /* the update has not started yet */
 	if (!update_is_under_way(u) || update_has_failed(step, slot, svc))
 		return false;
-	if (service_is_held(svc)) /* what it waits for may come while the node is drained */
+	if (service_is_held(svc)) /* its dependencies may yet be met during the drain */
 		return step->now_ns <
 		       MAX_OF(u->started, n->o.updated) + LIMIT_DRAIN_WAIT_MS * NS_PER_MS;
 	return !update_is_stuck(c, step, svc);
 }
 
 /*
- * A task on a drained node runs on until its replacement does, which is made here, or by the
- * updater where its template is to be replaced anyway. False: that will not come, and the task
- * goes.
+ * Keeps a task on a drained node running until its replacement runs. The replacement is created
+ * here, or by the updater if the task is outdated anyway. Returns false if none is coming, so the
+ * task must stop now.
  */
 static bool drain(struct controller_restart *c, struct controller_step *step,
 		  const struct slot *slot, const struct service *svc, const struct task *t)
@@ -255,7 +260,7 @@ static bool drain(struct controller_restart *c, struct controller_step *step,
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct move_mark *m = slot_task(slot, i)->move;
 
-		/* Whoever has a move under way in the slot has to be done with it first. */
+		/* Wait for any move that is already in progress in the slot. */
 		if (!controller_is_current(step, &slot_task(slot, i)->o) ||
 		    move_is_coming(slot_task(slot, i)) || is_drain_move(slot_task(slot, i)))
 			return true;
@@ -269,7 +274,7 @@ static bool drain(struct controller_restart *c, struct controller_step *step,
 	return true;
 }
 
-/* How the replacement of such a task goes on. False: it is a task as any other now. */
+/* Advances a drain move. Returns false if `t` should now be handled like any other task. */
 static bool drain_move_step(struct controller_restart *c, struct controller_step *step,
 			    const struct service *svc, const struct task *t)
 {
@@ -289,15 +294,15 @@ static bool drain_move_step(struct controller_restart *c, struct controller_step
 	if (state != MOVE_COMING || restart_node_is_lost(step, t))
 		move_count(step, t, old);
 	else if (move_is_nowhere(t, step->now_ns, &due))
-		move_settle(step, t); /* it waits for a node by itself from now on */
+		move_settle(step, t); /* stop the old task; the new one stays pending */
 	else
 		wakes_set(&c->wakes, t->o.id, MIN_OF(until, due));
 	return true;
 }
 
 /*
- * A task on a drained node beside the updater's newer one, which is to run first: it does not run
- * on for one that finds no node, or does not come up, either.
+ * Handles a task on a drained node whose start-first replacement was created by the updater. As
+ * with a drain move, the old task is shut down if the new one is stuck.
  */
 static void older_leave(struct controller_restart *c, struct controller_step *step,
 			const struct slot *slot, const struct service *svc, const struct task *t)
@@ -351,10 +356,10 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 		return;
 	}
 	if (service_is_job(&svc->spec) && t->status.state == TASK_COMPLETE)
-		return; /* what it was made for */
+		return; /* a completed job task stays as it is */
 	/*
-	 * The events of this batch are still to come. The updater may have put a task beside this
-	 * one, which changes nothing of this one.
+	 * Wait if events are outstanding. Compare the task counts too, because the updater may have
+	 * added a task to the slot without changing this one.
 	 */
 	if (!slot || !slot_has(slot, t) ||
 	    slots_find(&c->slots, t->service)->tasks !=
@@ -364,7 +369,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 	}
 	if (is_drain_move(t) && drain_move_step(c, step, svc, t))
 		return;
-	if (slot_wanted(slot) != t) { /* the updater's: it waits for the newer one */
+	if (slot_wanted(slot) != t) { /* an older task that is waiting for its replacement */
 		older_leave(c, step, slot, svc, t);
 		return;
 	}
@@ -372,8 +377,8 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 	    (move_drains(step->store, svc, t) && drain(c, step, slot, svc, t)))
 		return;
 	/*
-	 * One that could not even be prepared (there is no such image, say) ends long before its
-	 * delay has passed: whoever followed it at once would turn in a circle.
+	 * A task that fails during preparation, for example on a missing image, ends before its
+	 * restart delay is over. Replacing it at once would cause a tight loop.
 	 */
 	if (task_state_final(t->status.state) && held_ns(step, t) && !restart_node_is_lost(step, t))
 		wakes_set(&c->wakes, id, t->not_before);
@@ -383,7 +388,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 		raise_when_due(c, step, slot, svc, t);
 }
 
-/* Looks again at what stands in the way of what on a node that tasks have to leave. */
+/* Marks the node's wanted tasks dirty, and the wanted task of each slot that has a task there. */
 static void node_spread(struct controller_restart *c, const struct store *s, const char *id)
 {
 	const struct task *t, *wanted;
@@ -458,7 +463,7 @@ static void restart_node_event(struct controller *controller, const struct store
 	struct controller_restart *c =
 		container_of(controller, struct controller_restart, controller);
 
-	/* One that is back may have tasks that waited for it. */
+	/* A node that comes back may have tasks that were waiting for it. */
 	if (!node_keeps_tasks(cur) || (old && old->status.state == NODE_DOWN))
 		(void)idset_add(&c->nodes, (cur ? cur : old)->o.id);
 }

@@ -1,7 +1,9 @@
 /*
- * Feeds placement (scheduler/): tells it of nodes and of what tasks hold there, gathers PENDING
- * tasks by template, and writes where they go, or in Status.Err why they cannot. Tasks that fit
- * nowhere wait until a node or what is free on it has changed.
+ * The scheduler controller, which connects the store to the placement library in scheduler/.
+ *
+ * It reports nodes and the resources that tasks hold, and groups PENDING tasks by template. It then
+ * assigns each task a node, or records in Status.Err why there is none. Unschedulable tasks are
+ * retried when a node or its free resources change.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -13,14 +15,14 @@
 #include "manager/controller/controller_impl.h"
 #include "manager/rules/service_depends.h"
 
-/* Groups that fit nowhere are tried again at most so often, in ns. */
+/* Minimum interval between retries of unschedulable groups. */
 #define RETRY_NS (100 * NS_PER_MS)
 
 /* The pending tasks of one template. */
 struct pending_group {
 	char *key;
 	struct idset tasks;
-	char *said; /* the explanation that all of them have; NULL: not all, or none */
+	char *said; /* the explanation that all of these tasks already have, or NULL */
 	UT_hash_handle hh;
 };
 
@@ -29,11 +31,11 @@ struct controller_scheduler {
 	struct scheduler *s;
 	struct pending_group *groups;
 	struct idset fresh; /* groups to be placed */
-	bool freed;         /* something has changed that may let a waiting group in */
-	int64_t retry_ns;   /* not before */
+	bool freed;         /* something changed that may make a waiting group schedulable */
+	int64_t retry_ns;   /* earliest time for the next retry */
 };
 
-/* Pending tasks */
+/* ---- Pending tasks ---- */
 
 static bool task_is_pending(const struct task *t)
 {
@@ -87,7 +89,7 @@ static void pending_remove(struct controller_scheduler *c, const struct task *t)
 		group_free(c, g);
 }
 
-/* What tasks hold */
+/* ---- Resources held by tasks ---- */
 
 static void scheduler_task_event(struct controller *controller, const struct store *s,
 				 const struct task *old, const struct task *cur)
@@ -100,13 +102,13 @@ static void scheduler_task_event(struct controller *controller, const struct sto
 	bool has = controller_task_holds(s, cur, &holds, &is_active);
 
 	if (had && has && was_active == is_active)
-		return; /* nearly every report of an agent */
+		return; /* the common case for an agent's status report */
 	if (has)
 		scheduler_hold(c->s, &holds, cur->node, is_active);
 	if (had)
 		scheduler_release(c->s, &held, old->node, was_active);
 	c->freed |= had;
-	/* Also what one has failed that left its node before this manager led. */
+	/* This includes failures replayed from before this manager became leader. */
 	if (cur && task_state_final(cur->status.state) &&
 	    !(old && task_state_final(old->status.state)))
 		controller_task_failed(c->s, cur);
@@ -116,7 +118,7 @@ static void scheduler_task_event(struct controller *controller, const struct sto
 		pending_add(c, cur);
 }
 
-/* Placing */
+/* ---- Placement ---- */
 
 static void task_assign(struct controller_step *step, const struct task *t, const char *node,
 			const struct generics *given)
@@ -142,7 +144,7 @@ static void task_explain(struct controller_step *step, const struct task *t, con
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
-/* A task whose node is given (a global service's) goes there or nowhere. */
+/* Places a task whose node is predetermined (a global task or a move), or explains why not. */
 static void task_place_on(struct controller_scheduler *c, struct controller_step *step,
 			  const struct sched_group *g, const struct task *t)
 {
@@ -156,7 +158,7 @@ static void task_place_on(struct controller_scheduler *c, struct controller_step
 	decision_log(step, &t->o, "goes to node %s, which it was made for", t->node);
 }
 
-/* Sticky placement */
+/* ---- Sticky placement ---- */
 
 /* Returns the node that sticky placement has recorded for the task's slot, or NULL. */
 static const char *slot_node(const struct controller_step *step, const struct task *t)
@@ -190,7 +192,7 @@ static const char *node_obstacle(const struct node *n, const char *why)
 	return n->spec.availability == AVAILABILITY_DRAIN ? "it is drained" : why;
 }
 
-/* Places the task on its slot's node, or lets it wait for that. False: it may go anywhere. */
+/* Places the task on its slot's node or makes it wait. Returns false if it may go anywhere. */
 static bool task_place_sticky(struct controller_scheduler *c, struct controller_step *step,
 			      const struct sched_group *g, const struct service *svc,
 			      const struct task *t)
@@ -220,8 +222,8 @@ static bool task_place_sticky(struct controller_scheduler *c, struct controller_
 }
 
 /*
- * Tells all that wait, over as many steps as that takes; again only when the reason is another.
- * Those whose node is given have reasons of their own, unless `with_node`.
+ * Writes `why` to the status of all waiting tasks, over several steps if necessary. Skips tasks
+ * that are tied to a node, which have their own reasons, unless `with_node` is set.
  */
 static void group_explain(struct pending_group *p, struct controller_step *step, const char *why,
 			  bool with_node, size_t start)
@@ -242,7 +244,7 @@ static void group_explain(struct pending_group *p, struct controller_step *step,
 		str_set(&p->said, why);
 }
 
-/* The i-th of those that were placed last. */
+/* Assigns task `i` of the last scheduler_place() call. */
 static void task_take(const struct controller_scheduler *c, struct controller_step *step,
 		      const struct task *t, const char *node, size_t i)
 {
@@ -266,7 +268,7 @@ static void tasks_place(struct controller_scheduler *c, struct controller_step *
 
 	for (size_t i = 0; i < n; i++)
 		ids[i] = tasks[i]->o.id;
-	/* Among equal nodes the slot decides, and not chance: a plan is to say which. */
+	/* Break ties by slot instead of the random task ID, so that a plan can predict the node. */
 	(void)snprintf(first, sizeof first, "%" PRIu64 ".%" PRIu64, tasks[0]->slot,
 		       tasks[0]->restarts);
 	ids[0] = first;
@@ -276,11 +278,11 @@ static void tasks_place(struct controller_scheduler *c, struct controller_step *
 	for (size_t i = 0; placed == 0 && i < n && controller_fits(step, start); i++)
 		if (slot_node(step, tasks[i]))
 			task_explain(step, tasks[i], buf_text(&why));
-	if (placed == 0) /* those behind learn it when those before have left */
+	if (placed == 0) /* otherwise the rest are explained in a later step */
 		group_explain(p, step, buf_text(&why), false, start);
 }
 
-/* Whether the service waits for others (service_depends.h): its tasks are told so. */
+/* Returns true if the service is waiting for dependencies, and says so in its tasks' status. */
 static bool group_is_held(struct controller_step *step, struct pending_group *p,
 			  const struct template *template, size_t start)
 {
@@ -296,7 +298,7 @@ static bool group_is_held(struct controller_step *step, struct pending_group *p,
 	return true;
 }
 
-/* Those with a node first, as nobody else can take their place. */
+/* Places a group. Tasks that are tied to a node go first, since they have no alternative. */
 static void group_place(struct controller_scheduler *c, struct controller_step *step,
 			struct pending_group *p, size_t start)
 {
@@ -364,7 +366,7 @@ static int64_t scheduler_step(struct controller *controller, struct controller_s
 	return c->groups && c->freed ? c->retry_ns : CONTROLLER_IDLE;
 }
 
-/* Events */
+/* ---- Events ---- */
 
 static void scheduler_service_event(struct controller *controller, const struct store *s,
 				    const struct service *old, const struct service *cur)
@@ -415,7 +417,7 @@ static void scheduler_end(struct controller *controller)
 	scheduler_free(c->s);
 }
 
-/* Nothing was freed. */
+/* The replayed events did not free anything. */
 static void scheduler_derived(struct controller *controller, const struct store *s)
 {
 	(void)s;

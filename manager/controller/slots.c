@@ -1,5 +1,7 @@
 /*
- * See slots.h. Most slots have one task, so that one is kept without an array.
+ * The index of tasks by service and slot.
+ *
+ * Most slots have a single task, which is stored inline instead of in an array.
  */
 #include "manager/controller/slots.h"
 
@@ -82,7 +84,7 @@ static struct slot *slot_get(struct slot_service *service, const struct task *t)
 	return &service->v[number];
 }
 
-/* By age. Of one moment are two where the one has failed as soon as it was there. */
+/* Orders by creation time. A task that fails at once can tie with its successor. */
 static bool task_older(const struct task *a, const struct task *b)
 {
 	if (a->o.created != b->o.created)
@@ -97,7 +99,7 @@ static void slot_insert(struct slot *slot, const struct task *t)
 	const struct task *one = slot->one;
 	size_t at;
 
-	assert(slot->n < 1u << 21); /* LIMIT_TASK_HISTORY is far below */
+	assert(slot->n < 1u << 21); /* far above LIMIT_TASK_HISTORY */
 	if (!slot->n++) {
 		slot->one = t;
 		return;
@@ -139,7 +141,7 @@ static void slot_remove(struct slot *slot, const struct task *t)
 	}
 }
 
-/* What the task is for the counts; `sign` is 1 or -1. */
+/* Adds the task to the counts if `sign` is 1, or subtracts it if -1. */
 static void slot_count(struct slot_service *service, struct slot *slot, const struct task *t,
 		       int sign)
 {
@@ -199,7 +201,7 @@ static void task_remove(struct slots *s, const struct task *t)
 		slots_service_free(s, service);
 }
 
-/* Most changes leave a task where it is: service, slot and age never change. */
+/* An update replaces the pointer in place: a task's service, slot and age never change. */
 static void task_replace(struct slots *s, const struct task *old, const struct task *cur)
 {
 	struct slot_service *service = slots_find(s, old->service);

@@ -1,7 +1,8 @@
 /*
- * The slots of services and the tasks in each, as the cores need them: derived from the store, kept
- * by its events. It points at the store's own objects: after all events of a batch it is as the
- * store is. Called by the cores alone.
+ * An index of tasks by service and slot, for the controllers.
+ *
+ * It is maintained from store events and points to the store's own objects. It matches the store
+ * once all events of a batch have been delivered.
  */
 #pragma once
 
@@ -10,16 +11,16 @@
 
 struct slot {
 	union {
-		const struct task *one; /* n is 1 */
+		const struct task *one; /* if n is 1 */
 		const struct task **many;
 	};
-	/* Four cores have a slot for each task: the counts share a word. */
+	/* Bit fields save memory, because several controllers each keep an entry for every slot. */
 	uint64_t n : 22;
-	uint64_t kept : 21;   /* whose desired state is not REMOVE: the slot is taken */
-	uint64_t wanted : 21; /* that should run */
+	uint64_t kept : 21;   /* tasks not marked REMOVE; the slot is occupied if nonzero */
+	uint64_t wanted : 21; /* tasks that should be running */
 };
 
-/* A node is the slot of the tasks that a global service has there. */
+/* For a global service, each node acts as a slot. */
 struct slot_node {
 	char *id;
 	struct slot slot;
@@ -28,12 +29,12 @@ struct slot_node {
 
 struct slot_service {
 	char *id;
-	struct slot *v; /* by slot number */
+	struct slot *v; /* indexed by slot number */
 	size_t n;
-	struct slot_node *nodes; /* of a global service */
-	size_t tasks;            /* in all */
-	size_t used;             /* slots that are taken */
-	size_t doubled;          /* slots with more than one wanted task */
+	struct slot_node *nodes; /* for a global service */
+	size_t tasks;            /* total number of tasks */
+	size_t used;             /* number of occupied slots */
+	size_t doubled;          /* number of slots with more than one wanted task */
 	UT_hash_handle hh;
 };
 
@@ -41,26 +42,26 @@ struct slots {
 	struct slot_service *services;
 };
 
-/* One change of a task. */
+/* Updates the index for one task event. */
 void slots_event(struct slots *s, const struct task *old, const struct task *cur);
 void slots_done(struct slots *s);
 
-/* NULL when the service has no task. */
+/* Returns the service's slots, or NULL if it has no tasks. */
 struct slot_service *slots_find(const struct slots *s, const char *service);
-/* NULL when the slot has no task. */
+/* These return a slot by number or node, or NULL if it has no tasks. */
 const struct slot *slots_at(const struct slots *s, const char *service, uint64_t number);
 const struct slot *slots_at_node(const struct slots *s, const char *service, const char *node);
-/* The slot of the task's own kind; NULL when the task's events are still to come. */
+/* Returns the task's slot. May return NULL if the task's events have not been delivered yet. */
 const struct slot *slots_of(const struct slots *s, const struct task *t);
 
-/* The tasks of a slot, the oldest first. */
+/* Returns the slot's task `i`. Tasks are ordered oldest first. */
 static inline const struct task *slot_task(const struct slot *slot, size_t i)
 {
 	return slot->n == 1 ? slot->one : slot->many[i];
 }
 
-/* The newest task that is wanted, or NULL. */
+/* Returns the newest wanted task, or NULL. */
 const struct task *slot_wanted(const struct slot *slot);
-/* The newest task that is not to be removed, or NULL. */
+/* Returns the newest task that is not marked for removal, or NULL. */
 const struct task *slot_newest(const struct slot *slot);
 bool slot_has(const struct slot *slot, const struct task *t);

@@ -1,9 +1,9 @@
 /*
  * Records the node of each slot of a service with sticky placement (model/value/sticky.h).
  *
- * A slot takes the node of its task as soon as that is assigned, because the task may write to its
+ * A slot is bound to a node as soon as its task is assigned, because the task may write to its
  * volumes before any report arrives. Slots keep their nodes when the service is scaled down. The
- * scheduler's controller places the slot's later tasks there.
+ * scheduler controller places the slot's later tasks there.
  */
 #include "base/limits/service.h"
 #include "manager/controller/controller_impl.h"
@@ -16,7 +16,7 @@ struct controller_sticky {
 /* What is known about one slot. */
 struct evidence {
 	const struct sticky_slot *stored;
-	const struct task *live;   /* the newest task that is wanted, on a node that keeps it */
+	const struct task *live;   /* the newest live task on a node that is not down or drained */
 	const struct task *newest; /* the newest task that was ever assigned */
 };
 
@@ -130,7 +130,7 @@ static void sticky_task_event(struct controller *controller, const struct store 
 		service_touch(controller, store_service(s, cur->service));
 }
 
-/* A released slot takes the node of a task that has stayed there while the node was away. */
+/* Rebinds a released slot if its task survived while the node was unavailable. */
 static void sticky_node_event(struct controller *controller, const struct store *s,
 			      const struct node *old, const struct node *cur)
 {

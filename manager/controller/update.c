@@ -1,8 +1,9 @@
 /*
- * The updater: brings the tasks of a service to its current template, so many places at a time and
- * in the order that its configuration says, watches the new ones, and pauses or rolls back when too
- * many fail. It replaces tasks that run an older template; that a place has a task at all, and that
- * one which has ended is followed by another, is the orchestrators' and the restart supervisor's.
+ * The updater, which performs rolling updates and rollbacks.
+ *
+ * It replaces tasks that run an outdated template, with the configured parallelism and order. It
+ * monitors the new tasks, and pauses or rolls back if too many fail. Filling empty positions is
+ * left to the orchestrators, and restarting tasks to the restart supervisor.
  */
 #include "manager/controller/update.h"
 
@@ -27,7 +28,7 @@ static void update_drop(struct controller_update *c, struct update *u)
 	free(u);
 }
 
-/* What was worked out for an earlier run, or specification, is thrown away. */
+/* Returns the service's working state, which is reset if the run or the spec has changed. */
 static struct update *update_get(struct controller_update *c, const struct service *svc)
 {
 	struct update *u = update_find(c, svc->o.id);
@@ -55,7 +56,7 @@ static void service_parts(struct update_step *s)
 	}
 	if (s->edit && *s->failed)
 		update_judge(s);
-	/* What a failure leads to must be known to whoever replaces the next. */
+	/* Replace no more tasks until the outcome of a failure is in the store. */
 	if (!s->edit)
 		update_go_on(s);
 }
@@ -116,7 +117,7 @@ static int64_t update_controller_step(struct controller *controller, struct cont
 	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->wakes);
 }
 
-/* Whether nothing is left to be done, or to be watched. */
+/* Returns true if nothing is left to replace or monitor. */
 static bool update_is_quiet(const struct update *u)
 {
 	bool ret = u->searched && !u->open && !idset_count(&u->touched);
@@ -126,7 +127,7 @@ static bool update_is_quiet(const struct update *u)
 	return ret;
 }
 
-/* A service that is as it should be is looked at again only for what is new in it. */
+/* Once a replicated service has converged, only new tasks and duplicates trigger a recheck. */
 static void update_task_event(struct controller *controller, const struct store *s,
 			      const struct task *old, const struct task *cur)
 {
@@ -159,7 +160,7 @@ static void update_service_event(struct controller *controller, const struct sto
 	(void)idset_add(&c->dirty, id);
 }
 
-/* What is to leave the node has another turn than it had. */
+/* Reevaluates the node's slots, whose priority depends on whether the node is drained. */
 static void slots_touch(struct controller_update *c, const struct store *s, const char *node)
 {
 	const struct task *t;
@@ -177,7 +178,7 @@ static void slots_touch(struct controller_update *c, const struct store *s, cons
 	}
 }
 
-/* What a global service has there may have been passed over while the node could not have it. */
+/* A global service's task may have been skipped while its node was unavailable, so recheck it. */
 static void update_node_event(struct controller *controller, const struct store *s,
 			      const struct node *old, const struct node *cur)
 {

@@ -1,9 +1,10 @@
 /*
- * What the files of the updater share. Included by controller_update*.c alone.
+ * Private definitions of the updater.
  *
- * A *place* is where a service wants one task: a slot of a replicated service, known by its number,
- * or a node of a global one, known by its id. What a place is in the midst of is told by its tasks
- * and the marks on them, never by what the updater remembers.
+ * A position is where a service needs one task: a slot of a replicated service, keyed by number, or
+ * a node of a global service, keyed by ID. A run is the work of one update or rollback. A
+ * position's state is computed from its tasks and their update marks alone, never from the
+ * updater's memory.
  */
 #pragma once
 
@@ -11,31 +12,29 @@
 #include "manager/rules/service_spec.h"
 
 enum position_state {
-	POSITION_SETTLED, /* nothing is to be done here */
-	POSITION_STALE,   /* it has an older template and waits for its turn */
-	POSITION_RETRIED, /* the same, after a new task failed beside the old one; not before
-			   * `until`
-			   */
-	POSITION_COMING,  /* its new task is on its way; it has failed by `until` */
-	POSITION_RESTING, /* it came up or failed: the next one waits until `until` (the delay) */
-	POSITION_WATCHED, /* it is up, and a failure before `until` counts (the monitor) */
-	POSITION_UP,      /* its new task has come up: to be noted */
-	POSITION_FAILED,  /* it has failed: to be counted */
-	POSITION_DOUBLED, /* tasks are wanted beside the ones that should be */
+	POSITION_SETTLED, /* nothing to do */
+	POSITION_STALE,   /* has an outdated task and is queued for replacement */
+	POSITION_RETRIED, /* like STALE after a failed attempt; retry at `until` */
+	POSITION_COMING,  /* the new task is starting; it counts as failed at `until` */
+	POSITION_RESTING, /* came up or failed; the update delay lasts until `until` */
+	POSITION_WATCHED, /* is up; the monitor period lasts until `until` */
+	POSITION_UP,      /* the new task is running, which has not been recorded yet */
+	POSITION_FAILED,  /* the new task failed, which has not been recorded yet */
+	POSITION_DOUBLED, /* has surplus wanted tasks */
 };
 
 struct position {
 	enum position_state state;
-	int64_t until;           /* INT64_MAX: not by time */
-	const struct task *task; /* COMING, UP, FAILED: the new one */
-	bool runs;               /* STALE: something runs there */
-	bool leaves;             /* STALE, RETRIED: that is on a drained node */
-	bool again;              /* FAILED: this place has failed in this run before */
+	int64_t until;           /* INT64_MAX if the state does not expire */
+	const struct task *task; /* COMING, UP, FAILED: the new task */
+	bool runs;               /* STALE: the old task is running */
+	bool leaves;             /* STALE, RETRIED: the old task is on a drained node */
+	bool again;              /* FAILED: this position has already failed in this run */
 };
 
-/* Which of an older service's templates fit the one it has, as far as they were compared. */
+/* A cache of how older templates compare with the service's current one. */
 struct fits {
-	uint64_t version; /* the service's */
+	uint64_t version; /* the current template version */
 	struct {
 		uint64_t version;
 		enum template_fit fit;
@@ -43,57 +42,57 @@ struct fits {
 	size_t n;
 };
 
-/* A look at a place: what it goes by. */
+/* The inputs for evaluating a position. */
 struct position_look {
 	const struct store *store;
 	const struct service *svc;
 	const struct update_rules *rules;
-	int64_t deadline; /* ns; 0: none */
+	int64_t deadline; /* time (ns) allowed for a new task to start; 0 means no limit */
 	int64_t now_ns;
 	struct fits *fits;
 };
 void position_look(const struct position_look *l, const struct slot *slot, struct position *ret);
-/* Of a place that is UP: notes it on the new task, and shuts the old one down. */
+/* Marks the new task of an UP position as up, and shuts the other tasks down. */
 void position_settle(const struct position_look *l, const struct slot *slot, const struct task *up,
 		     struct controller_step *step);
-/* Shuts down what is wanted too many in a place that is DOUBLED. */
+/* Shuts down the surplus tasks of a DOUBLED position. */
 void position_thin(const struct position_look *l, const struct slot *slot,
 		   struct controller_step *step);
-/* Makes the new task of a STALE place, and shuts the old one down where the order says so. */
+/* Creates the new task of a STALE position. With stop-first, also shuts the old one down. */
 void position_replace(const struct position_look *l, const struct slot *slot,
 		      struct controller_step *step);
 
-/* The place of a service by its key; NULL when it has no task. */
+/* Returns the slot for a position key, or NULL if it has no tasks. */
 const struct slot *place_find(const struct slots *slots, const struct service *svc,
 			      const char *key);
-/* The key of the place that a task belongs to; false when it belongs to none. */
+/* Writes the key of the task's position. Returns false if it has none. */
 bool position_key(const struct task *t, char ret[IDSET_ID_MAX]);
 
-/* A place that this run has begun and that is not settled yet. */
+/* A position that this run has started and that has not settled yet. */
 struct open_position {
 	enum position_state state;
-	bool waits; /* its task cannot go on, and says why */
+	bool waits; /* its task is blocked, with the reason in its status */
 	UT_hash_handle hh;
 	char key[];
 };
 
-/* In this order. What is to leave a drained node does not wait for the delay after others. */
+/* The replacement queues, by priority. Tasks on drained nodes skip the update delay. */
 enum queue { QUEUE_LEAVING, QUEUE_IDLE, QUEUE_RUNNING, QUEUE_RETRY, QUEUES };
 
-/* One service under an update. What of it is worked out here is thrown away with each run. */
+/* The updater's working state for one service. It is discarded when a new run starts. */
 struct update {
 	char *id;
 	uint64_t run, spec_version;
-	bool searched; /* all places were looked at */
-	size_t pos;    /* the next slot to look at */
-	char *node;    /* or the last node that was looked at */
+	bool searched; /* the initial scan of all positions is complete */
+	size_t pos;    /* scan cursor: the next slot */
+	char *node;    /* scan cursor of a global service: the last node */
 	struct idset queue[QUEUES];
-	struct idset touched; /* places to be looked at again */
-	struct wakes wakes;   /* of places */
+	struct idset touched; /* positions to reevaluate */
+	struct wakes wakes;   /* by position */
 	struct open_position *open;
-	size_t coming;  /* of them COMING */
-	size_t busy;    /* of them COMING or RESTING: what parallelism counts */
-	size_t waiting; /* of them whose task cannot go on */
+	size_t coming;  /* open positions that are COMING */
+	size_t busy;    /* those COMING or RESTING, which count against the parallelism */
+	size_t waiting; /* those whose task is blocked */
 	struct fits fits;
 	UT_hash_handle hh;
 };
@@ -102,11 +101,11 @@ struct controller_update {
 	struct controller controller;
 	struct slots slots;
 	struct idset dirty; /* services */
-	struct wakes wakes; /* of services */
+	struct wakes wakes; /* by service */
 	struct update *updates;
 };
 
-/* One step of one service. */
+/* The context of one step for one service. */
 struct update_step {
 	struct controller_update *c;
 	struct update *u;
@@ -114,19 +113,20 @@ struct update_step {
 	size_t start;
 	size_t *looks;
 	const struct service *svc;
-	struct service *edit; /* what becomes of it, NULL: nothing yet */
+	struct service *edit; /* modified copy of the service, or NULL */
 	struct update_rules rules;
 	struct position_look look;
-	char failed[ID_CLUSTER_LEN + 1]; /* the task whose failure was counted last */
+	char failed[ID_CLUSTER_LEN + 1]; /* ID of the last task whose failure was counted */
 };
 
-/* The parts of a step. False when it has to go on in the next step. */
+/* These scan all positions and reevaluate touched ones. They return false if work remains. */
 bool update_search(struct update_step *s);
 bool update_touched(struct update_step *s);
-/* Begins the run, ends it, replaces what is next, tells what it waits for. */
+/* Advances the run: starts it, replaces the next positions, or completes it. */
 void update_go_on(struct update_step *s);
 void update_clear(struct update *u);
 
-/* What follows from a failure that was counted. */
+/* Pauses or rolls back the update if the failure ratio has been exceeded. */
 void update_judge(struct update_step *s);
+/* Sets the suffix of the status message that says what the update is waiting for. */
 void update_explain(struct update_step *s);

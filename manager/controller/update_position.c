@@ -1,6 +1,8 @@
 /*
- * What one place is in the midst of, and the changes made there. All of it follows from the place's
- * tasks, so that a new leader sees the same. See update.h.
+ * Evaluating and changing a single position of an update.
+ *
+ * The state follows from the position's tasks alone, so a new leader reaches the same result.
+ * update.h defines the terms.
  */
 #include "base/mem.h"
 #include "manager/controller/update.h"
@@ -25,7 +27,7 @@ const struct slot *place_find(const struct slots *slots, const struct service *s
 	return slots_at(slots, svc->o.id, strtoull(key, NULL, 10));
 }
 
-/* Whether the task need not be replaced. */
+/* Returns true if the task is up to date and need not be replaced. */
 static bool position_fits(const struct position_look *l, const struct task *t)
 {
 	struct fits *f = l->fits;
@@ -50,7 +52,7 @@ static bool position_runs(const struct task *t)
 	return t && task_is_wanted(t) && t->status.state == TASK_RUNNING;
 }
 
-/* Of two wanted tasks the one to be kept: what lives, what is further, what is newer. */
+/* Returns the better of two wanted tasks. Prefers live, then further along, then newer (`b`). */
 static const struct task *position_better(const struct task *a, const struct task *b)
 {
 	if (!a || task_is_live(a) != task_is_live(b))
@@ -59,8 +61,8 @@ static const struct task *position_better(const struct task *a, const struct tas
 }
 
 /*
- * Whether the task is on its way to take the place of another that need not be replaced, and so is
- * none of the updater's.
+ * Returns true if the task is a move that replaces an up-to-date task. The updater ignores such
+ * tasks.
  */
 static bool position_is_moving(const struct position_look *l, const struct slot *slot,
 			       const struct task *t)
@@ -86,7 +88,7 @@ static size_t count_moving(const struct position_look *l, const struct slot *slo
 	return n;
 }
 
-/* The best wanted task that fits, and the best one that does not. */
+/* Finds the best wanted task that is up to date, and the best one that is outdated. */
 static void wanted_pair(const struct position_look *l, const struct slot *slot,
 			const struct task **ret_new, const struct task **ret_old)
 {
@@ -101,14 +103,14 @@ static void wanted_pair(const struct position_look *l, const struct slot *slot,
 		else
 			*ret_old = position_better(*ret_old, t);
 	}
-	/* The old one is there until the new one runs, and as long as it is good for something. */
+	/* Keep the old task only while it is live and the new one is not running yet. */
 	if (*ret_new && *ret_old && (position_runs(*ret_new) || !task_is_live(*ret_old)))
 		*ret_old = NULL;
 }
 
 /*
- * Whether the task is this run's to watch: it was made by it, or by an earlier one that another
- * change of the service has ended before the task came up.
+ * Returns true if this run monitors the task. It does if it created the task, or if an earlier run
+ * did and was superseded before the task came up.
  */
 static bool is_mine(const struct position_look *l, const struct task *t)
 {
@@ -118,7 +120,7 @@ static bool is_mine(const struct position_look *l, const struct task *t)
 		     (!m->up && !m->failed && task_is_wanted(t) && position_fits(l, t)));
 }
 
-/* The newest of them, first of those still wanted. */
+/* Returns the newest task that this run monitors, preferring wanted ones, or NULL. */
 static const struct task *mine_of(const struct position_look *l, const struct slot *slot)
 {
 	const struct task *mine = NULL;
@@ -133,7 +135,7 @@ static const struct task *mine_of(const struct position_look *l, const struct sl
 	return mine;
 }
 
-/* Whether the place has failed in this run, which counts once however often it is tried. */
+/* Returns true if the position already failed in this run. It counts once, despite retries. */
 static bool has_failed_before(const struct position_look *l, const struct slot *slot,
 			      const struct task *mine)
 {
@@ -147,7 +149,10 @@ static bool has_failed_before(const struct position_look *l, const struct slot *
 	return ret;
 }
 
-/* A task of this run that has not come up, nor been counted as failed. False: it stands for none.*/
+/*
+ * Evaluates a task of this run that is not yet marked as up or failed. Returns false if the task no
+ * longer represents the position.
+ */
 static bool position_coming_look(const struct position_look *l, const struct task *t,
 				 struct position *ret)
 {
@@ -157,7 +162,7 @@ static bool position_coming_look(const struct position_look *l, const struct tas
 	if (task_has_finished(t))
 		ret->state = POSITION_FAILED;
 	else if (!task_is_wanted(t))
-		return false; /* its node was lost: its successor stands for it */
+		return false; /* it lost its node, and its successor takes over */
 	else if (position_runs(t))
 		ret->state = POSITION_UP;
 	else if (l->now_ns >= due)
@@ -167,7 +172,7 @@ static bool position_coming_look(const struct position_look *l, const struct tas
 	return true;
 }
 
-/* A task of this run that came up or failed. False when that is long past. */
+/* Evaluates a task that is marked up or failed. Returns false once delay and monitor are over. */
 static bool after_look(const struct position_look *l, const struct task *t, struct position *ret)
 {
 	const struct update_mark *m = t->update;
@@ -191,7 +196,7 @@ static bool after_look(const struct position_look *l, const struct task *t, stru
 	return false;
 }
 
-/* The old task still stands: whether and when another new one is tried is the restart policy's. */
+/* The new task failed and the old one still runs. The restart policy decides about a retry. */
 static void retry_look(const struct position_look *l, const struct slot *slot,
 		       const struct task *mine, struct position *ret)
 {
@@ -209,8 +214,9 @@ static void retry_look(const struct position_look *l, const struct slot *slot,
 }
 
 /*
- * A node that has to do without the global service, for now or for good, is the orchestrator's, and
- * so is one that had to: what had given up there by itself is not.
+ * Returns true if the updater should replace a global service's task on this node. An ineligible
+ * node is left to the orchestrator. So is one without a wanted task, unless the restart policy gave
+ * up there.
  */
 static bool node_has_it(const struct position_look *l, const struct slot *slot,
 			const struct task *old)
@@ -231,8 +237,8 @@ static bool node_is_drained(const struct position_look *l, const struct task *t)
 }
 
 /*
- * Whether the task is the restart supervisor's answer to one of an update that failed, and has the
- * present template already: so the place has had its turn before the updater came to it.
+ * Returns true if `cur` is still starting and succeeds a failed task of an earlier update. The
+ * restart supervisor gave it the current template, so the position is already being updated.
  */
 static bool is_follower(const struct position_look *l, const struct slot *slot,
 			const struct task *cur)
@@ -246,7 +252,7 @@ static bool is_follower(const struct position_look *l, const struct slot *slot,
 	return before && before->update && task_has_finished(before) && !position_fits(l, before);
 }
 
-/* A place where this run has nothing under way. */
+/* Evaluates a position in which this run has nothing in progress. */
 static void standing_look(const struct position_look *l, const struct slot *slot,
 			  const struct task *mine, struct position *ret)
 {
@@ -254,7 +260,7 @@ static void standing_look(const struct position_look *l, const struct slot *slot
 
 	wanted_pair(l, slot, &newer, &old);
 	if (newer && (old ? !(mine && mine->update->failed) : is_follower(l, slot, newer))) {
-		/* what an earlier run began, or ended */
+		/* A replacement left over from an earlier run is still starting. */
 		int64_t due = l->deadline ? newer->o.created + l->deadline : INT64_MAX;
 
 		if (l->now_ns < due)
@@ -300,7 +306,7 @@ void position_look(const struct position_look *l, const struct slot *slot, struc
 	standing_look(l, slot, mine, ret);
 }
 
-/* Nothing is decided on a slot of which the store has more than its events have told. */
+/* Returns false if the store has changes to the slot whose events are still outstanding. */
 static bool slot_is_current(const struct slot *slot, struct controller_step *step)
 {
 	for (size_t i = 0; i < slot->n; i++)

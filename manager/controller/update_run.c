@@ -1,6 +1,8 @@
 /*
- * One run of an update: finding the places, replacing so many at a time, counting what fails, and
- * the status that users see. See update.h.
+ * One run of an update.
+ *
+ * This finds the outdated positions, replaces them with the configured parallelism, counts failures
+ * and maintains the UpdateStatus that users see.
  */
 #include "manager/controller/update.h"
 
@@ -15,9 +17,9 @@
 #define ROLLED_BACK "update rolled back"
 #define WAITS "; waiting: "
 
-/* Status */
+/* ---- Status ---- */
 
-/* Of a message without what it waits for. */
+/* Returns the length of a status message without its "waiting" suffix. */
 static size_t base_length(const char *message)
 {
 	const char *tail = strstr(message, WAITS);
@@ -36,7 +38,7 @@ static bool is_paused(const struct service *svc)
 				      svc->update_status->state == UPDATE_ROLLBACK_PAUSED);
 }
 
-/* The copy of the service that this step writes. */
+/* Returns the copy of the service that this step will write, creating it on first use. */
 static struct service *update_edit(struct update_step *s)
 {
 	if (!s->edit)
@@ -89,7 +91,7 @@ void update_judge(struct update_step *s)
 	status_set(s, back ? UPDATE_ROLLBACK_PAUSED : UPDATE_PAUSED, why);
 }
 
-/* Places */
+/* ---- Positions ---- */
 
 static struct open_position *open_find(const struct update *u, const char *key)
 {
@@ -131,7 +133,7 @@ static enum queue queue_of(const struct position *p)
 	return p->runs ? QUEUE_RUNNING : QUEUE_IDLE;
 }
 
-/* What the place is now, for the counts, the queues and the clock. */
+/* Updates the counters, queues and wake-ups for a position's current state. */
 static void position_take(struct update *u, const char *key, const struct position *p)
 {
 	struct open_position *had = open_find(u, key);
@@ -164,7 +166,7 @@ static void position_take(struct update *u, const char *key, const struct positi
 		(void)idset_add(&u->queue[queue_of(p)], key);
 }
 
-/* What fails when its run is over, or has not begun, is noted there alone. */
+/* Marks the new task as failed. The failure counts against the update only while that is active. */
 static void run_failure_count(struct update_step *s, const struct position *p)
 {
 	struct task *edit;
@@ -183,7 +185,7 @@ static void run_failure_count(struct update_step *s, const struct position *p)
 		update_edit(s)->update.failed++;
 }
 
-/* Looks at a place, and does what has to be done there at once. */
+/* Evaluates a position and makes the changes that need not wait in a queue. */
 static void position_step(struct update_step *s, const char *key)
 {
 	const struct slot *slot = place_find(&s->c->slots, s->svc, key);
@@ -199,7 +201,7 @@ static void position_step(struct update_step *s, const char *key)
 		run_failure_count(s, &p);
 }
 
-/* Searching, in slices */
+/* ---- Incremental scan ---- */
 
 static bool slots_search(struct update_step *s, const struct slot_service *tasks)
 {
@@ -244,7 +246,10 @@ bool update_search(struct update_step *s)
 	return s->u->searched;
 }
 
-/* A place is looked at: of a global service among all tasks of its node. */
+/*
+ * Charges one position to the step's budget, and returns false if that is exhausted. For a global
+ * service the cost grows with the number of tasks on the node.
+ */
 static bool look_fits(struct update_step *s, const char *key)
 {
 	if (s->svc->spec.mode.global)
@@ -273,7 +278,7 @@ bool update_touched(struct update_step *s)
 	return idset_count(&s->u->touched) == 0;
 }
 
-/* Going on */
+/* ---- Advancing the run ---- */
 
 static size_t queued(const struct update *u)
 {
@@ -284,7 +289,7 @@ static size_t queued(const struct update *u)
 	return n;
 }
 
-/* What an earlier run has begun, and is still coming up, is part of this one. */
+/* The run's total includes tasks from an earlier run that are still starting. */
 static void controller_update_run_begin(struct update_step *s)
 {
 	struct service *svc = update_edit(s);
@@ -296,7 +301,7 @@ static void controller_update_run_begin(struct update_step *s)
 	}
 }
 
-/* A rollback that nobody asked for keeps saying why it came. */
+/* An automatic rollback keeps its cause in the final message. */
 static void run_complete(struct update_step *s)
 {
 	struct service *svc = update_edit(s);
@@ -312,10 +317,10 @@ static void run_complete(struct update_step *s)
 	svc->update_status->completed = s->step->now_ns;
 }
 
-/* What is replaced stays touched: it is looked at again once that is in the store, or was lost. */
+/* Replaces a queued position. It stays touched, so it is rechecked even if the batch is lost. */
 static void queue_step(struct update_step *s, const char *queued_key)
 {
-	auto_free char *key = xstrdup(queued_key); /* it leaves the queue */
+	auto_free char *key = xstrdup(queued_key); /* the queue entry is about to be freed */
 	const struct slot *slot = place_find(&s->c->slots, s->svc, key);
 	size_t before = s->step->out->n;
 	struct position p;
@@ -354,9 +359,10 @@ static void replace_next(struct update_step *s)
 }
 
 /*
- * A run that is over stays so. What a global service has on a node that was paused, or not there,
- * for the time of the run is replaced once it is back, so many at a time as ever, but that is no
- * update: nothing is told of it, and nothing follows from its failure. Slots have left such nodes.
+ * Replaces outdated global tasks on nodes that were paused or unavailable during the run. The usual
+ * parallelism applies, but a finished run is not reopened: no status is reported, and a failure has
+ * no consequences. Replicated services need no catching up, because their slots are updated
+ * regardless of the node.
  */
 static void catch_up(struct update_step *s)
 {
@@ -376,11 +382,11 @@ void update_go_on(struct update_step *s)
 		controller_update_run_begin(s);
 		return;
 	}
-	if (!s->svc->update_status) { /* nothing was to be done */
+	if (!s->svc->update_status) { /* there was nothing to replace */
 		update_edit(s)->update.over = s->svc->update.number;
 		return;
 	}
-	if (service_is_held(s->svc)) { /* the old tasks run on until what it waits for has come */
+	if (service_is_held(s->svc)) { /* keep the old tasks until the dependencies are met */
 		update_explain(s);
 		return;
 	}
@@ -391,7 +397,7 @@ void update_go_on(struct update_step *s)
 		update_explain(s);
 }
 
-/* Saying in the status why tasks do not come up, once the managers know */
+/* ---- Reporting why new tasks are blocked ---- */
 
 static bool has_host_port(const struct service *svc)
 {

@@ -1,11 +1,11 @@
 /*
- * See wakes.h.
+ * The controllers' timer queue, a binary heap with a hash index.
  */
 #include "manager/controller/wakes.h"
 
 #include <string.h>
 
-/* By time, then by id: the order is the same whatever the history. */
+/* Orders by time, then by ID, so that the result does not depend on insertion order. */
 static bool wake_before(const struct wake *a, const struct wake *b)
 {
 	return a->at_ns != b->at_ns ? a->at_ns < b->at_ns : strcmp(a->id, b->id) < 0;
@@ -17,7 +17,7 @@ static void heap_put(struct wakes *w, size_t place, struct wake *wake)
 	wake->place = place;
 }
 
-/* Moves the wake at `place` up or down to where it belongs. */
+/* Sifts the entry at `place` up or down to restore the heap order. */
 static void heap_fix(struct wakes *w, size_t place)
 {
 	struct wake *moving = w->heap[place];

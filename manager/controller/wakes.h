@@ -1,6 +1,8 @@
 /*
- * Things that a core looks at again at a given time: a heap of (time, id), one time an id. No clock
- * of its own.
+ * A timer queue for controllers.
+ *
+ * It is a min-heap of (time, ID) pairs with at most one entry per ID. The caller supplies the
+ * current time.
  */
 #pragma once
 
@@ -12,7 +14,7 @@
 
 struct wake {
 	int64_t at_ns;
-	size_t place; /* in the heap */
+	size_t place; /* index in the heap */
 	UT_hash_handle hh;
 	char id[];
 };
@@ -23,11 +25,11 @@ struct wakes {
 	size_t n, cap;
 };
 
-/* Sets when the id is due, in place of an earlier answer. */
+/* Sets the time at which the ID is due, replacing any previous time. */
 void wakes_set(struct wakes *w, const char *id, int64_t at_ns);
 void wakes_clear(struct wakes *w, const char *id);
-/* The earliest time, INT64_MAX when there is none. */
+/* Returns the earliest time, or INT64_MAX if the queue is empty. */
 int64_t wakes_next(const struct wakes *w);
-/* The id that is due by `now_ns` for longest, or NULL; valid until the next call. */
+/* Returns the ID that is most overdue at `now_ns`, or NULL. It is valid until it is cleared. */
 const char *wakes_due(const struct wakes *w, int64_t now_ns);
 void wakes_done(struct wakes *w);
