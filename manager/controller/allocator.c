@@ -156,7 +156,7 @@ void alloc_block(struct controller_allocator *c, const struct controller_step *s
 	}
 	if (!b->why || strcmp(b->why, why) != 0) {
 		c->freed = true; /* make waiting tasks report the new reason */
-		decision_log(step, o, "cannot be given what it asks for: %s", why);
+		decision_log(step, o, "cannot be allocated: %s", why);
 	}
 	str_set(&b->why, why);
 }

@@ -80,8 +80,8 @@ static int lease_fill(struct controller_allocator *c, const struct store *s, str
 		return alloc_network_missing(c, s, l->network, e);
 	if (!n->n_pools)
 		return err_set(e, -ENOSYS,
-			       "single containers can only attach to overlays of the swarm, and %s "
-			       "is none",
+			       "standalone containers can only attach to overlay networks of the "
+			       "swarm, and %s is not one",
 			       net->spec.name);
 	STRS_EACH (asked, &l->request.addresses) {
 		char text[NET_PREFIX_TEXT];

@@ -343,7 +343,7 @@ bool alloc_network_step(struct controller_allocator *c, struct controller_step *
 	c->next_vni = net->vni + 1;
 	changes_update(step->out, &old->o, &net->o, step->now_ns);
 	LIST_EACH (config, &net->ipam.config)
-		decision_log(step, &old->o, "gets the VXLAN id %" PRIu32 " and the subnet %s",
+		decision_log(step, &old->o, "is assigned VXLAN ID %" PRIu32 " and subnet %s",
 			     net->vni, config->subnet);
 	return false;
 }

@@ -213,7 +213,7 @@ static int alloc_service_ports_fill(struct controller_allocator *c, const struct
 static void endpoint_say(const struct controller_step *step, const struct service *svc)
 {
 	LIST_EACH (vip, &svc->endpoint.vips)
-		decision_log(step, &svc->o, "has the address %s in network %s", vip->address,
+		decision_log(step, &svc->o, "has address %s in network %s", vip->address,
 			     vip->network);
 	LIST_EACH (p, &svc->endpoint.ports)
 		decision_log(step, &svc->o, "has port %" PRIu32 "/%s", p->published,

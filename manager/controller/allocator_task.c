@@ -97,7 +97,7 @@ static void task_wait(struct controller_allocator *c, struct controller_step *st
 		(void)idset_add(&c->waiting, t->o.id);
 		return;
 	}
-	decision_log(step, &t->o, "waits: %s", why);
+	decision_log(step, &t->o, "is waiting: %s", why);
 	edit = controller_task_status(step, t, WRITER_ALLOCATOR, TASK_NEW, t->status.message, why);
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
@@ -106,7 +106,7 @@ static void networks_say(const struct controller_step *step, const struct task *
 {
 	LIST_EACH (a, &t->networks)
 		STRS_EACH (address, &a->addresses)
-			decision_log(step, &t->o, "gets the address %s in network %s", address,
+			decision_log(step, &t->o, "is assigned address %s in network %s", address,
 				     a->network);
 }
 

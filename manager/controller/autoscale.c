@@ -101,7 +101,8 @@ static void autoscale_task_count(struct scaler *s, const struct autoscale *a, co
 		if (!s->trouble && m && *m->error)
 			s->trouble = xasprintf("task %s: %s", t->o.id, m->error);
 		else if (!s->trouble && !young)
-			s->trouble = xasprintf("task %s: its node has not reported it", t->o.id);
+			s->trouble =
+				xasprintf("task %s: its node has sent no measurements", t->o.id);
 	}
 }
 
@@ -344,17 +345,19 @@ static char *state_text(const struct scaler *s)
 	uint64_t n = s->look.replicas, wanted = s->verdict.wanted;
 
 	if (!n)
-		return xstrdup("rests: it has no replicas; scale it to begin");
+		return xstrdup("inactive at 0 replicas; scale the service up to resume");
 	if (s->held)
-		return xstrdup("held while an update is under way");
+		return xstrdup("suspended while an update is in progress");
 	if (s->verdict.blind)
-		return xasprintf("not made smaller while something is not known%s%s",
+		return xasprintf("not scaling down: measurements are not available%s%s",
 				 s->trouble ? ": " : " yet", str_or_empty(s->trouble));
 	if (wanted < n)
-		return xasprintf("%" PRIu64 " would be enough: waits for its window", wanted);
+		return xasprintf("%" PRIu64
+				 " would be enough: waiting for the stabilisation window",
+				 wanted);
 	if (wanted > n)
-		return xasprintf("%" PRIu64 " are wanted", wanted);
-	return xstrdup("as it should be");
+		return xasprintf("%" PRIu64 " recommended", wanted);
+	return xstrdup("on target");
 }
 
 int controller_autoscale_view(const struct controller *controller, const struct store *store,
@@ -372,12 +375,11 @@ int controller_autoscale_view(const struct controller *controller, const struct 
 	svc = (const struct service *)o;
 	if (!autoscale_is_scaled(svc, &a))
 		return err_set(e, -EINVAL,
-			       "service %s is not scaled by its load: it has no label "
-			       "shoal.autoscale.max",
+			       "service %s is not autoscaled: it has no shoal.autoscale.max label",
 			       ref);
 	s = scaler_find(c, o->id);
 	if (!s || !s->looked_ns)
-		return err_set(e, -EAGAIN, "the leader has not looked at service %s yet", ref);
+		return err_set(e, -EAGAIN, "the leader has not evaluated service %s yet", ref);
 	*ret = (struct autoscale_view){.min = a.min,
 				       .max = a.max,
 				       .replicas = service_replicas(&svc->spec),

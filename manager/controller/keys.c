@@ -111,7 +111,8 @@ static void keys_rotate(struct controller_step *step, const struct cluster *old)
 					       .secret = {secret, OVERLAY_KEY_LEN},
 					       .made = step->now_ns,
 					       .nodes = nodes_joined_by(step->store, step->now_ns)};
-	decision_log(step, &old->o, "gets keys of epoch %" PRIu64 " for encrypted overlays", epoch);
+	decision_log(step, &old->o, "gets a new key (epoch %" PRIu64 ") for encrypted overlays",
+		     epoch);
 	changes_update(step->out, &old->o, &cluster->o, step->now_ns);
 }
 

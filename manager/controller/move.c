@@ -94,8 +94,8 @@ void move_begin(struct controller_step *step, const struct service *svc, const s
 	if (old->template_version == svc->template_version)
 		made->restarts = old->restarts;
 	changes_create(step->out, &made->o);
-	decision_log(step, &old->o, "is to leave node %s once %s runs%s%s", str_or_empty(old->node),
-		     made->o.id, node ? " on " : "", str_or_empty(node));
+	decision_log(step, &old->o, "will leave node %s once %s is running%s%s",
+		     str_or_empty(old->node), made->o.id, node ? " on " : "", str_or_empty(node));
 }
 
 void move_settle(struct controller_step *step, const struct task *cur)
@@ -107,14 +107,14 @@ void move_settle(struct controller_step *step, const struct task *cur)
 		controller_task_desire(step, old, TASK_SHUTDOWN);
 	edit->move->up = step->now_ns;
 	changes_update(step->out, &cur->o, &edit->o, step->now_ns);
-	decision_log(step, &cur->o, "has taken the place of %s", cur->move->of);
+	decision_log(step, &cur->o, "has replaced %s", cur->move->of);
 }
 
 void move_give_up(struct controller_step *step, const struct task *cur)
 {
 	struct task *edit = object_clone(&cur->o);
 
-	decision_log(step, &cur->o, "cannot take the place of %s: it is %s",
+	decision_log(step, &cur->o, "cannot replace %s: its state is %s",
 		     str_or_empty(cur->move->of), task_state_name(cur->status.state));
 	edit->move->failed = step->now_ns;
 	/* If it failed after coming up, the restart supervisor handles it like any failed task. */

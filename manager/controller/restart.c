@@ -47,7 +47,7 @@ static void end_say(const struct controller_step *step, const struct task *t, co
 	bool lost = restart_node_is_lost(step, t);
 
 	decision_log(step, &t->o, "%s%s%s%s: %s",
-		     lost ? "has to leave its node, which is down, drained or gone"
+		     lost ? "must leave its node, which is down, drained or removed"
 			  : "is in state ",
 		     lost ? "" : task_state_name(t->status.state),
 		     !lost && str_is_set(t->status.err) ? ", " : "",
@@ -71,8 +71,9 @@ static void successor_add(struct controller_step *step, const struct slot *slot,
 		made->not_before = step->now_ns + delay_ns;
 	changes_create(step->out, &made->o);
 	end_say(step, t,
-		held ? "another follows, held until its delay is over and nothing of the slot runs"
-		     : "another follows at once");
+		held ? "its replacement starts after the restart delay, once the slot's other "
+		       "tasks have exited"
+		     : "its replacement starts immediately");
 }
 
 /* Counts the slot's wanted tasks in the given job iteration. */
@@ -106,13 +107,13 @@ static void restart(struct controller_step *step, const struct slot *slot,
 	controller_task_desire(step, t, TASK_SHUTDOWN);
 	if (t->global && !controller_global_fits(svc, node)) {
 		/* The global orchestrator creates a task when the node qualifies again. */
-		end_say(step, t, "none follows there for now");
+		end_say(step, t, "not replaced while the node is ineligible");
 		return;
 	}
 	if (slot_standing(slot, task_iteration(t)) != 1)
 		return;
 	if (!controller_may_restart(step->store, slot, svc, t)) {
-		end_say(step, t, "its restart policy lets none follow");
+		end_say(step, t, "its restart policy allows no replacement");
 		return;
 	}
 	successor_add(step, slot, svc, t,

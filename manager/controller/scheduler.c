@@ -138,7 +138,7 @@ static void task_explain(struct controller_step *step, const struct task *t, con
 
 	if (t->status.err && strcmp(t->status.err, why) == 0)
 		return;
-	decision_log(step, &t->o, "waits: %s", why);
+	decision_log(step, &t->o, "is waiting: %s", why);
 	edit = controller_task_status(step, t, WRITER_SCHEDULER, TASK_PENDING, t->status.message,
 				      why);
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
@@ -155,7 +155,7 @@ static void task_place_on(struct controller_scheduler *c, struct controller_step
 		return;
 	}
 	task_assign(step, t, t->node, scheduler_given(c->s, 0));
-	decision_log(step, &t->o, "goes to node %s, which it was made for", t->node);
+	decision_log(step, &t->o, "is assigned to node %s, for which it was created", t->node);
 }
 
 /* ---- Sticky placement ---- */
@@ -206,7 +206,7 @@ static bool task_place_sticky(struct controller_scheduler *c, struct controller_
 		return false;
 	if (n && scheduler_place_on(c->s, g, id, &why)) {
 		task_assign(step, t, id, scheduler_given(c->s, 0));
-		decision_log(step, &t->o, "goes to node %s, which its slot is bound to", id);
+		decision_log(step, &t->o, "is assigned to node %s, to which its slot is bound", id);
 		return true;
 	}
 	if (sticky_mode_of(&svc->spec.labels) == STICKY_PREFER &&
@@ -253,7 +253,7 @@ static void task_take(const struct controller_scheduler *c, struct controller_st
 	task_assign(step, t, node, scheduler_given(c->s, i));
 	if (step->say)
 		scheduler_reason(c->s, i, &why);
-	decision_log(step, &t->o, "goes to node %s: the best %s", node, buf_text(&why));
+	decision_log(step, &t->o, "is assigned to node %s: the best %s", node, buf_text(&why));
 }
 
 static void tasks_place(struct controller_scheduler *c, struct controller_step *step,

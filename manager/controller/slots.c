@@ -120,7 +120,7 @@ static size_t slot_find(const struct slot *slot, const struct task *t)
 	for (size_t i = 0; i < slot->n; i++)
 		if (slot_task(slot, i) == t)
 			return i;
-	assert(!"a task that the slot does not have");
+	assert(!"task is not in its slot");
 	return 0;
 }
 

@@ -329,7 +329,7 @@ void position_settle(const struct position_look *l, const struct slot *slot, con
 	edit->update->run = l->svc->update.number;
 	edit->update->up = step->now_ns;
 	changes_update(step->out, &up->o, &edit->o, step->now_ns);
-	decision_log(step, &up->o, "is up: its place is updated");
+	decision_log(step, &up->o, "is running: its position is up to date");
 }
 
 void position_thin(const struct position_look *l, const struct slot *slot,
@@ -370,6 +370,7 @@ void position_replace(const struct position_look *l, const struct slot *slot,
 	if (mine && mine->template_version == t->template_version)
 		t->restarts = mine->restarts + (mine->update->failed != 0);
 	changes_create(step->out, &t->o);
-	decision_log(step, &t->o, "is made for the update%s%s%s", old ? " in place of " : "",
-		     old ? old->o.id : "", beside ? ", which runs on until this one does" : "");
+	decision_log(step, &t->o, "is created by the update%s%s%s", old ? " to replace " : "",
+		     old ? old->o.id : "",
+		     beside ? ", which keeps running until the new task is up" : "");
 }

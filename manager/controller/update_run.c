@@ -176,7 +176,7 @@ static void run_failure_count(struct update_step *s, const struct position *p)
 	edit = object_clone(&p->task->o);
 	edit->update->failed = s->step->now_ns;
 	changes_update(s->step->out, &p->task->o, &edit->o, s->step->now_ns);
-	decision_log(s->step, &p->task->o, "did not come up for the update, or not in time: %s",
+	decision_log(s->step, &p->task->o, "failed or timed out during the update: %s",
 		     task_state_name(p->task->status.state));
 	if (!update_is_under_way(s->svc->update_status))
 		return;
