@@ -1,5 +1,5 @@
 /*
- * The tables of requests and their dispatch. See control.h.
+ * The tables of requests and responses, and the dispatch to builders.
  */
 #include "manager/control/control.h"
 
@@ -99,7 +99,7 @@ int control_build(struct control *c, const struct control_request *r, struct err
 			       "this manager does not know the request (number %" PRIu32
 			       "): is it older than the one that sent it?",
 			       r->op);
-	strs_done(&c->answer->warnings); /* of an earlier run */
+	strs_done(&c->answer->warnings); /* the builder may have run before */
 	rc = builders[r->op](c, r, e);
 	if (rc < 0)
 		changes_truncate(c->out, before);

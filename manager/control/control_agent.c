@@ -1,5 +1,5 @@
 /*
- * What agents report and what the leader concludes from their silence. See control.h.
+ * Requests that record agents' reports and changes in node liveness.
  */
 #include <string.h>
 
@@ -11,12 +11,13 @@
 #include "manager/rules/node_cert.h"
 
 /*
- * Whether a report says something new. States only rise, and reports of one state only by their
- * time, so that batches that come twice or by two managers change nothing.
+ * Returns true if the report is newer than the stored status. States only advance, and reports of
+ * the same state are ordered by timestamp. So a batch is idempotent, even if it arrives through two
+ * managers.
  */
 static bool report_is_news(const struct task *t, const struct task_status *s)
 {
-	/* A task that the enforcer has rejected is over once its agent says that it has ended. */
+	/* A task that the enforcer rejected is over only when its agent reports that it exited. */
 	if (t->evicted && task_state_final(s->state))
 		return true;
 	if (!task_transition_allowed(WRITER_AGENT, t->status.state, s->state))
@@ -35,13 +36,13 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 		const struct task *old = store_task(c->view, report->task);
 		struct task *t;
 
-		/* An agent speaks for its own tasks alone. */
+		/* An agent may only report on its own tasks. */
 		if (!old || !old->node || strcmp(old->node, r->id) != 0 ||
 		    !report_is_news(old, &report->status))
 			continue;
 		t = object_clone(&old->o);
 		if (old->evicted) {
-			t->evicted = false; /* the status stays the enforcer's: REJECTED */
+			t->evicted = false; /* keep the enforcer's REJECTED status */
 		} else {
 			table_done(&task_status_table, &t->status);
 			table_copy(&task_status_table, &t->status, &report->status);
@@ -53,7 +54,7 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 	return 0;
 }
 
-/* What it offers to tasks, within the bounds that its own daemon keeps. */
+/* Copies a node's description, enforcing the limits that its own daemon should have applied. */
 static void description_take(struct node_description *to, const struct node_description *said)
 {
 	struct tunnel_end *tunnel = said->tunnel ? NULL : TAKE_PTR(to->tunnel);
@@ -73,8 +74,9 @@ static void description_take(struct node_description *to, const struct node_desc
 }
 
 /*
- * A number that no node has; 0 if there is none. The search starts at the store's version, which
- * only rises: so a removed node's number, which connections may still use, is not the next one.
+ * Returns an unused node number, or 0 if none is left. The search starts at the store version,
+ * which only increases. This avoids reusing a removed node's number at once, while connections may
+ * still refer to it.
  */
 static uint32_t node_number_choose(const struct store *view)
 {
@@ -94,7 +96,10 @@ static uint32_t node_number_choose(const struct store *view)
 	return 0;
 }
 
-/* Tunnels are of one family. Such a node still serves what needs none, so it is only told. */
+/*
+ * Sets a warning if the node's data path is of another IP family than the leader's. The node is not
+ * rejected, because it can still run tasks that need no tunnels.
+ */
 static void tunnel_family_tell(struct node *n, const struct node *leader)
 {
 	struct net_ip own, theirs;
@@ -124,7 +129,7 @@ int control_node_seen(struct control *c, const struct control_request *r, struct
 		str_set(&n->data_addr, str_is_set(r->data_addr) ? r->data_addr : r->addr);
 	}
 	tunnel_family_tell(n, c->self ? store_node(c->view, c->self) : NULL);
-	/* A manager whose host has got another address: the others find it there. */
+	/* Record a manager's new address, so that the other managers can find it. */
 	if (str_is_set(r->manager_addr) && n->manager && n->spec.role == ROLE_MANAGER)
 		str_set(&n->manager->addr, r->manager_addr);
 	if (r->description) {
@@ -164,7 +169,7 @@ int control_nodes_lost(struct control *c, const struct control_request *r, struc
 	return 0;
 }
 
-/* Its tasks stay; it is ready again once anybody hears of it. */
+/* The nodes keep their tasks, and become ready again as soon as any manager hears from them. */
 int control_nodes_suspected(struct control *c, const struct control_request *r, struct err *e)
 {
 	(void)e;
@@ -178,7 +183,7 @@ int control_nodes_suspected(struct control *c, const struct control_request *r, 
 	return 0;
 }
 
-/* Stops at what one entry takes; the dispatcher asks again while there are more. */
+/* Orphans as many tasks as fit in one entry. The dispatcher repeats the request for the rest. */
 static void node_orphan(struct control *c, const char *node, const char *why)
 {
 	const struct task *old;
@@ -214,7 +219,7 @@ int control_tasks_orphaned(struct control *c, const struct control_request *r, s
 	return 0;
 }
 
-/* What one entry does not take of its tasks is orphaned when the node has been down for a day. */
+/* Tasks that do not fit in this entry are orphaned once the node has been down for a day. */
 int control_node_left(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct node *n = r->id ? store_node(c->view, r->id) : NULL;

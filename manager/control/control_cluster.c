@@ -1,5 +1,5 @@
 /*
- * The settings of the cluster and its join tokens. See control.h.
+ * Requests that change the swarm's settings, join tokens and feature level.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -17,7 +17,7 @@ static int control_cluster_spec_check(const struct cluster *old, const struct cl
 	return cluster_spec_check(s, e);
 }
 
-/* What the request leaves out stays as it is: clients send what they change, or nothing of it. */
+/* Fields that the request omits keep their values, because clients may send only what changed. */
 static int cluster_spec_update(struct cluster *cluster, const struct cluster_spec *request,
 			       struct err *e)
 {
@@ -79,8 +79,9 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
 		object_free(&cluster->o);
 		return rc;
 	}
+	/* certificates with the old lifetime still exist */
 	if (r->cluster)
-		cluster->cert_longest = cluster_cert_life(old); /* as there are such ones */
+		cluster->cert_longest = cluster_cert_life(old);
 	if (r->rotate_worker_token)
 		str_set(&cluster->tokens.worker, r->worker_token);
 	if (r->rotate_manager_token)

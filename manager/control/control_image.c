@@ -1,5 +1,5 @@
 /*
- * Records what the leader has resolved a service's tag to. See control.h and model/value/image_pin.h.
+ * Records the image that the leader has resolved a service's tag to (model/value/image_pin.h).
  */
 #include <string.h>
 
@@ -33,14 +33,14 @@ static void pin_record(struct control *c, const struct template *target,
 static void pin_replace_tasks(struct control *c, const struct service *old)
 {
 	struct service *s = object_clone(&old->o);
-	struct service_spec spec = old->spec; /* shallow */
+	struct service_spec spec = old->spec; /* shallow copy */
 
 	spec.task.image_revision = service_image_revision_next(c->view, s);
 	service_spec_change(s, &spec, c->view, c->now_ns, c->out);
 	changes_update(c->out, &old->o, &s->o, c->now_ns);
 }
 
-/* With several platforms there is a result for each, and any of them may replace the tasks. */
+/* Completes a recheck of the tag. Each platform has a result, and any may trigger an update. */
 static void pin_check_finish(struct control *c, const struct template *old,
 			     const struct control_request *r)
 {

@@ -1,6 +1,8 @@
 /*
- * Brings a node's leases to its wishes (model/swarm/lease.h). A wish that cannot be granted becomes
- * a lease that says why, so the node hears of each by the same way. See control.h.
+ * Reconciles a node's leases with its requests (model/swarm/lease.h).
+ *
+ * A request that cannot be granted becomes a lease that holds the error, so the node learns of
+ * success and failure in the same way.
  */
 #include <string.h>
 
@@ -8,7 +10,9 @@
 #include "base/mem.h"
 #include "manager/control/control.h"
 
-/* Other endpoints derive theirs from their addresses: with one of those it would get their frames.
+/*
+ * Rejects a MAC address that another endpoint would derive from its IP address, because this
+ * container would receive that endpoint's frames.
  */
 static int lease_mac_check(const struct lease_request *w, const struct network *n, struct err *e)
 {
@@ -56,7 +60,7 @@ static bool lease_is_dropped(const struct changes *out, const struct lease *l)
 	return false;
 }
 
-/* Who has its MAC address in its network, after the changes so far; NULL: nobody. */
+/* Returns the lease with the same MAC address and network, including pending changes, or NULL. */
 static const struct lease *lease_mac_holder(const struct control *c, const struct lease *l)
 {
 	const struct lease *other;
@@ -112,7 +116,9 @@ static int lease_network_find(const struct store *view, struct lease *l, struct 
 	return rc;
 }
 
-/* Older managers need not heed a refusal, so only a grant raises the feature level: once, `raised`.
+/*
+ * Older managers can safely ignore a refused lease, so only a grant raises the feature level.
+ * `raised` ensures that this happens once per request.
  */
 static void lease_create(struct control *c, const char *node, const struct lease_request *w,
 			 bool *raised)
@@ -152,7 +158,7 @@ static void lease_rename(struct control *c, const struct lease *old, const struc
 	changes_update(c->out, &old->o, &l->o, c->now_ns);
 }
 
-/* What one entry does not take, the node asks for again. */
+/* The node repeats its request if some leases did not fit in this entry. */
 int control_node_leases(struct control *c, const struct control_request *r, struct err *e)
 {
 	MAP_OF(const struct lease_request *) open = {0};

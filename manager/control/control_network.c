@@ -1,5 +1,5 @@
 /*
- * Networks of the cluster. See control.h.
+ * Requests that create and remove swarm-scoped networks.
  */
 #include <string.h>
 
@@ -55,7 +55,7 @@ static bool option_has_effect(const struct network_spec *s, const char *key)
 	return strcmp(key, "com.docker.network.driver.mtu") == 0;
 }
 
-/* One sentence, as the answer has room for one. */
+/* Joins all warnings into one, because the API response has a single Warning field. */
 static void network_spec_warn(const struct store *view, const struct network_spec *s,
 			      struct strs *warnings)
 {
@@ -74,7 +74,7 @@ int control_network_create(struct control *c, const struct control_request *r, s
 {
 	char id[ID_CLUSTER_LEN + 1];
 	struct network *n;
-	bool local; /* each node makes it for itself, and judges its addresses */
+	bool local; /* each node creates such a network and validates its addresses itself */
 	int rc;
 
 	if (!r->network)
@@ -143,7 +143,7 @@ int control_network_remove(struct control *c, const struct control_request *r, s
 	if (rc < 0)
 		return rc;
 	n = object_clone(o);
-	/* The reaper removes it once no task has an address in it; its subnet is free at once. */
+	/* The reaper deletes it once no task is attached. Its name and subnets are free at once. */
 	n->pending_delete = true;
 	str_set(&n->spec.name, o->id);
 	changes_update(c->out, o, &n->o, c->now_ns);

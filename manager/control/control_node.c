@@ -1,5 +1,5 @@
 /*
- * Nodes: what operators may change of them, their coming and their removal. See control.h.
+ * Requests that join, update, certify and remove nodes.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -22,7 +22,7 @@ static size_t managers_count(const struct store *view)
 	return count;
 }
 
-/* Raft takes no more: one that is called a manager and never votes would only confuse. */
+/* Enforces Raft's member limit. A manager that could never vote would only be confusing. */
 static int managers_room(const struct store *view, struct err *e)
 {
 	if (managers_count(view) < LIMIT_MANAGERS)
@@ -33,7 +33,7 @@ static int managers_room(const struct store *view, struct err *e)
 		       LIMIT_MANAGERS);
 }
 
-/* One of an older version would not heed all that this swarm's state holds. */
+/* Rejects a manager whose version would ignore parts of the swarm's state. */
 static int node_version_check(const struct store *view, const struct node *n, struct err *e)
 {
 	const struct cluster *cluster = store_cluster(view);
@@ -90,7 +90,9 @@ int control_node_update(struct control *c, const struct control_request *r, stru
 	n = object_clone(o);
 	table_done(&node_spec_table, &n->spec);
 	table_copy(&node_spec_table, &n->spec, r->node);
-	/* Its vote goes with its role; one that is promoted gets one with its certificate. */
+	/*
+	 * A demoted node loses its Raft membership. A promoted one gains it with its certificate.
+	 */
 	if (n->spec.role != ROLE_MANAGER)
 		table_free(&manager_status_table, TAKE_PTR(n->manager));
 	changes_update(c->out, o, &n->o, c->now_ns);
@@ -114,7 +116,10 @@ int control_node_certify(struct control *c, const struct control_request *r, str
 	if (n->spec.role == ROLE_MANAGER) {
 		if (!n->manager)
 			n->manager = xcalloc(1, sizeof *n->manager);
-		/* A member that has lost its log must not vote again: it comes back as another. */
+		/*
+		 * A member that lost its log must not vote under its old Raft ID, so it gets a new
+		 * one.
+		 */
 		if (!r->held_raft_id || n->manager->raft_id != r->held_raft_id)
 			n->manager->raft_id = r->raft_id;
 		str_set(&n->manager->addr, r->addr);
@@ -124,7 +129,7 @@ int control_node_certify(struct control *c, const struct control_request *r, str
 	return 0;
 }
 
-/* The removed node's certificate must never open a door again while it is valid. */
+/* Blocks a removed node's certificates for as long as any of them may be valid. */
 static void certificate_block(struct control *c, const char *node)
 {
 	const struct cluster *old = store_cluster(c->view);
@@ -179,8 +184,8 @@ int control_node_remove(struct control *c, const struct control_request *r, stru
 }
 
 /*
- * What stays is a worker that is down: it has no vote any more, its tasks go elsewhere, and it can
- * be removed like any other.
+ * The node remains as a worker that is down. It has no vote, its tasks are rescheduled, and it can
+ * be removed like any other node.
  */
 int control_node_leave(struct control *c, const struct control_request *r, struct err *e)
 {

@@ -1,10 +1,10 @@
 /*
- * A user asks for a service to be rebalanced, or for that to stop. See control.h.
+ * The request that starts or stops rebalancing a service.
  */
 #include "base/mem.h"
 #include "manager/control/control.h"
 
-/* Whether an update has the service's tasks in hand: going on, or paused on its way. */
+/* Rejects a service with sticky placement, or with an update that is active or paused. */
 static int rebalance_update_check(const struct service *svc, struct err *e)
 {
 	const struct update_status *u = svc->update_status;
@@ -54,7 +54,7 @@ static void rebalance_start(struct service *svc, int64_t now_ns)
 	svc->rebalance = r;
 }
 
-/* One that goes on already is what was asked for. */
+/* Idempotent: starting an active rebalance or stopping an inactive one does nothing. */
 int control_service_rebalance(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct object *o;

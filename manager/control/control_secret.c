@@ -1,6 +1,7 @@
 /*
- * Secrets and configs: creating, relabelling and removing them. No sentence here has a byte of
- * their contents. See control.h.
+ * Requests that create, relabel and remove secrets and configs.
+ *
+ * Error messages must never include any of their data.
  */
 #include <ctype.h>
 #include <inttypes.h>
@@ -82,7 +83,7 @@ int control_secret_create(struct control *c, const struct control_request *r, st
 	return 0;
 }
 
-/* Whether a spec says something else than labels anew; what it leaves out stays. */
+/* Returns true if `cur` changes nothing but labels. Omitted fields count as unchanged. */
 static bool only_labels_differ(const struct secret_spec *old, const struct secret_spec *cur)
 {
 	if (str_is_set(cur->name) && strcmp(cur->name, old->name) != 0)

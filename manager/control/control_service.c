@@ -1,5 +1,5 @@
 /*
- * Creating, changing and removing services. See control.h.
+ * Requests that create, update and remove services.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -37,7 +37,7 @@ static int own_network_check(const struct service_spec *spec, const struct netwo
 	return 0;
 }
 
-/* Networks are given by name or id; stored by id, so that a rename or a new one changes nothing. */
+/* Replaces network names with IDs, so that later reuse of a name cannot affect the service. */
 static int networks_resolve(const struct store *view, struct service_spec *spec, struct err *e)
 {
 	if (spec->task.networks.n == 0 && spec->networks.n > 0) {
@@ -92,7 +92,7 @@ static int service_name_check(const struct store *view, const char *name, const 
 			table_free(&type##_table, TAKE_PTR(p));    \
 	} while (0)
 
-/* What says nothing is left out: some clients send it, and tasks are not replaced for that. */
+/* Drops empty sections. Some clients send them, and that must not cause tasks to be replaced. */
 static void spec_plain(struct service_spec *spec)
 {
 	DROP_EMPTY(placement, spec->task.placement);
@@ -101,7 +101,7 @@ static void spec_plain(struct service_spec *spec)
 		DROP_EMPTY(privileges, spec->task.container->privileges);
 }
 
-/* What is stored as it is though it will not do what was meant: Swarm says nothing of it. */
+/* Warns about constraints with unknown keys. They never match, yet Swarm accepts them silently. */
 static void constraints_warn(struct control *c, const struct service_spec *spec)
 {
 	const struct placement *p = spec->task.placement;
@@ -125,7 +125,7 @@ static void constraints_warn(struct control *c, const struct service_spec *spec)
 	constraints_done(&parsed);
 }
 
-/* A preference is a wish: one that means nothing here is kept, and tasks are placed without it. */
+/* Warns about invalid preferences. They are only hints, so they are stored and then ignored. */
 static void preferences_warn(struct control *c, const struct service_spec *spec)
 {
 	for (size_t i = 0; spec->task.placement && i < spec->task.placement->preferences.n; i++) {
@@ -139,8 +139,7 @@ static void preferences_warn(struct control *c, const struct service_spec *spec)
 	}
 }
 
-/* A program that listens on the node itself needs no port published; what is named is only kept
- * free. */
+/* A task on the host network needs no published ports. Any that are listed are only reserved. */
 static void ports_warn(struct control *c, const struct service_spec *spec)
 {
 	if (spec->endpoint && spec->endpoint->ports.n && task_spec_on_host(&spec->task))
@@ -174,8 +173,9 @@ static size_t spec_size(const struct service_spec *spec)
 }
 
 /*
- * An update writes it up to three times at once: in the service, as what to roll back to, and its
- * template. What an older version has taken may be changed as long as it does not grow.
+ * Limits the spec's size, because an update writes up to three copies in one entry: the spec, the
+ * previous spec and the template. A larger spec that an older version accepted may still be updated
+ * if it does not grow.
  */
 static int size_check(const struct service_spec *spec, const struct service_spec *old,
 		      struct err *e)
@@ -191,7 +191,7 @@ static int size_check(const struct service_spec *spec, const struct service_spec
 		spec->name, (size + 1023) >> 10, LIMIT_SERVICE_SPEC >> 10);
 }
 
-/* Checks a spec against the store and makes it the one to be stored. `self`: of an update. */
+/* Validates a spec and normalises it for storage. `self` is the service's ID, for an update. */
 static int spec_prepare(struct control *c, struct service_spec *spec, const char *self,
 			struct err *e)
 {
@@ -222,7 +222,7 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	return 0;
 }
 
-/* What is allowed, and may not go as its writer thinks. */
+/* Warns about start-first with host-mode ports, which is valid but can stall an update. */
 static void service_spec_warn(const struct service_spec *spec, struct strs *warnings)
 {
 	if (!spec->endpoint || service_is_job(spec) ||
@@ -240,7 +240,7 @@ static void service_spec_warn(const struct service_spec *spec, struct strs *warn
 	}
 }
 
-/* What has a schedule waits for it. */
+/* A job starts at once, unless it has a schedule. */
 static void job_create(struct service *s, int64_t now_ns)
 {
 	s->job = xcalloc(1, sizeof *s->job);
@@ -298,8 +298,8 @@ static const char *service_mode_name(const struct service_mode *m)
 }
 
 /*
- * Whoever has seen the specification as it is may change it: what an update writes of itself into
- * the service meanwhile is no other's change, as it would be with Swarm.
+ * Accepts any version since the spec last changed. Unlike in Swarm, status that the controllers
+ * wrote to the service in the meantime does not cause a conflict.
  */
 static int service_update_check(const struct service *old, const struct control_request *r,
 				struct err *e)
@@ -328,7 +328,7 @@ static int service_update_check(const struct service *old, const struct control_
 	return 0;
 }
 
-/* As the older specification is stored it was checked; what it refers to may have changed. */
+/* The previous spec was valid when it was stored, but what it refers to may have changed. */
 static int previous_check(struct control *c, struct service *s, struct err *e)
 {
 	int rc = spec_prepare(c, s->previous_spec, s->o.id, e);
@@ -346,7 +346,7 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
 		return rc;
 	service_spec_roll_back(s, true, c->view, c->now_ns, c->out);
 	if (service_is_job(&s->spec))
-		return 0; /* it runs anew as it was: nothing is replaced */
+		return 0; /* a job is rerun, so there is no rolling update to report */
 	s->update_status = xcalloc(1, sizeof *s->update_status);
 	s->update_status->state = UPDATE_ROLLBACK_STARTED;
 	s->update_status->started = c->now_ns;
@@ -355,8 +355,8 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
 }
 
 /*
- * One that says nothing new changes nothing, but for an update that has paused, which goes on, and
- * for a job, which runs again unless it is to rest.
+ * Applies the spec. An identical spec changes nothing, except that it resumes a paused update and,
+ * unless `rests` is set, reruns an unscheduled job.
  */
 static void control_service_spec_change(struct control *c, struct service *s,
 					const struct service_spec *spec, bool rests)
@@ -364,7 +364,7 @@ static void control_service_spec_change(struct control *c, struct service *s,
 	bool paused = update_is_open(s->update_status) && !update_is_under_way(s->update_status);
 	bool runs = s->job && !schedule_is_set(spec) && !rests;
 	uint64_t template = s->template_version;
-	struct job_status before = s->job ? *s->job : (struct job_status){0}; /* its numbers */
+	struct job_status before = s->job ? *s->job : (struct job_status){0}; /* shallow copy */
 
 	if (!paused && !runs && table_equal(&service_spec_table, &s->spec, spec))
 		return;
@@ -375,7 +375,7 @@ static void control_service_spec_change(struct control *c, struct service *s,
 	s->job->last_execution = before.last_execution;
 }
 
-/* Who changes a service without credentials for its registry leaves it those that it has. */
+/* If the update has no registry credentials, keeps those of the current or previous spec. */
 static void auth_keep(const struct service *s, bool before, struct service_spec *spec)
 {
 	const struct service_spec *from = before && s->previous_spec ? s->previous_spec : &s->spec;
@@ -389,13 +389,14 @@ static void auth_keep(const struct service *s, bool before, struct service_spec 
 }
 
 /*
- * Returns whether the update is a `stack deploy` that keeps the service's tasks. Docker's client
- * does not say so, and scaling must not change the image, so its specification has to be unchanged.
+ * Returns true if the update is a `stack deploy` that keeps the service's tasks. Docker's client
+ * does not flag this, and scaling must not change the image, so its spec has to be unchanged to
+ * qualify.
  */
 static bool service_is_redeployed(const struct service *s, const struct service_spec *spec,
 				  bool rests)
 {
-	struct service_spec rest = *spec; /* shallow */
+	struct service_spec rest = *spec; /* shallow copy */
 
 	rest.task = s->spec.task;
 	return strmap_get(&spec->labels, STACK_IMAGE_LABEL) && spec->task.container &&
@@ -483,8 +484,8 @@ int control_service_update(struct control *c, const struct control_request *r, s
 }
 
 /*
- * The service stays, marked, until its tasks have ended: the reaper removes it then. To users it is
- * gone at once, and its name is free: the mark renames it to its id.
+ * Marks the service for deletion; the reaper deletes it once its tasks have exited. Users no longer
+ * see it, and renaming it to its ID frees its name at once.
  */
 int control_service_remove(struct control *c, const struct control_request *r, struct err *e)
 {

@@ -1,6 +1,8 @@
 /*
- * What creating or updating a service means for the data in its local volumes: sticky placement
- * (model/value/sticky.h) needs managers that know it, and a service without it may lose its data.
+ * Checks that protect the data in a service's local volumes.
+ *
+ * Sticky placement (model/value/sticky.h) requires that all managers support it. A service that
+ * uses a local volume without it gets a warning, because a task that moves leaves its data behind.
  */
 #include "base/mem.h"
 #include "manager/control/control.h"

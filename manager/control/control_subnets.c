@@ -1,5 +1,5 @@
 /*
- * See control_subnets.h.
+ * Validating the addressing of a new swarm network.
  */
 #include "manager/control/control_subnets.h"
 
@@ -27,7 +27,7 @@ static int subnets_mtu_check(const struct network_spec *s, struct err *e)
 	return 0;
 }
 
-/* False: it is still to be chosen, or of a family that the network does not have. */
+/* Parses the pool's subnet. Returns false if it is unset or belongs to a disabled family. */
 static bool subnet_in_effect(const struct network_spec *s, const struct ipam_pool *config,
 			     struct net_prefix *ret)
 {
@@ -35,7 +35,7 @@ static bool subnet_in_effect(const struct network_spec *s, const struct ipam_poo
 	       network_spec_has_family(s, ret->ip.family);
 }
 
-/* Against the subnets `ipam` of the network `of`, which may be its own. */
+/* Checks for overlap with the subnets `ipam` of network `of`, which may be the same network. */
 static int subnet_apart_check(const struct ipam_pool *config, const struct net_prefix *mine,
 			      const struct network_spec *of, const struct ipam *ipam, struct err *e)
 {
@@ -79,7 +79,10 @@ static int subnets_families_check(const struct network_spec *s, struct err *e)
 		return err_set(e, -EINVAL, "IPv4 or IPv6 must be enabled");
 	LIST_EACH (config, &s->ipam.config)
 		n6 += ipam_pool_family(config, s) == AF_INET6;
-	/* Without IPv4 a MAC is made of an address's last bytes, which differ within one pool. */
+	/*
+	 * Without IPv4, MAC addresses come from an address's last bytes, which are unique only
+	 * within one subnet.
+	 */
 	if (s->enable_ipv6 && n6 > 1)
 		return err_set(e, -EINVAL,
 			       "an overlay network has one IPv6 subnet, not %zu: leave the others "

@@ -1,12 +1,11 @@
 /*
- * Judges the addresses that a new network of the swarm asks for: families, subnets, and the MTU
- * that they need. Pure; called by control_network.c.
+ * Validation of a new swarm network's IP families, subnets and MTU.
  */
 #pragma once
 
 #include "manager/control/control.h"
 
-/* 0, or why the network cannot be made. */
+/* Returns 0, or a negative errno with the reason that the network cannot be created. */
 int control_subnets_check(const struct store *view, const struct network_spec *s, struct err *e);
-/* Adds a clause to `text` if a subnet would hide a node from the network's containers. */
+/* Appends a warning to `text` if a subnet contains a node, which containers could not reach. */
 void control_subnets_warn(const struct store *view, const struct network_spec *s, struct buf *text);
