@@ -96,8 +96,8 @@ int control_build(struct control *c, const struct control_request *r, struct err
 
 	if (r->op >= CONTROL_OP_MAX || !builders[r->op])
 		return err_set(e, -ENOSYS,
-			       "this manager does not know the request (number %" PRIu32
-			       "): is it older than the one that sent it?",
+			       "this manager does not support request type %" PRIu32
+			       ": it may run an older version than the manager that sent it",
 			       r->op);
 	strs_done(&c->answer->warnings); /* the builder may have run before */
 	rc = builders[r->op](c, r, e);

@@ -11,7 +11,8 @@ static int control_cluster_spec_check(const struct cluster *old, const struct cl
 				      struct err *e)
 {
 	if (strcmp(s->name, old->spec.name) != 0)
-		return err_set(e, -EINVAL, "the swarm is always named %s", old->spec.name);
+		return err_set(e, -EINVAL, "the swarm cannot be renamed: its name must be %s",
+			       old->spec.name);
 	if (s->ca.force_rotate != old->spec.ca.force_rotate)
 		return err_set(e, -ENOSYS, "rotating the root certificate is not implemented");
 	return cluster_spec_check(s, e);
@@ -49,7 +50,7 @@ int control_feature_need(struct control *c, uint32_t level, const char *what, st
 	while ((n = store_walk_next(&w)))
 		if (n->spec.role == ROLE_MANAGER && n->description.feature_level < level)
 			return err_set(e, -EINVAL,
-				       "%s needs a newer version of Shoal than the manager %s has: "
+				       "%s requires a newer version of Shoal than manager %s runs: "
 				       "upgrade all managers first",
 				       what, n->o.id);
 	cluster = object_clone(&old->o);
@@ -65,7 +66,7 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
 	int rc = 0;
 
 	if (!old)
-		return err_set(e, -ENOENT, "this node has no swarm");
+		return err_set(e, -ENOENT, "this node is not part of a swarm");
 	if (old->o.version.index != r->version)
 		return err_set(e, -ESTALE,
 			       "rpc error: code = Unknown desc = update out of sequence: the swarm "

@@ -36,7 +36,7 @@ static int lease_mac_check(const struct lease_request *w, const struct network *
 		    !strs_has(&w->addresses, net_ip_format(&ip, text)))
 			return err_set(
 				e, -EINVAL,
-				"the MAC address %s belongs to %s in network %s: choose another",
+				"MAC address %s is reserved for %s in network %s: choose another",
 				w->mac, text, n->spec.name);
 	}
 	return 0;
@@ -106,9 +106,9 @@ static int lease_network_find(const struct store *view, struct lease *l, struct 
 		return lease_not_attachable(n->spec.name, e);
 	if (network_driver_is_local(n->spec.driver))
 		return err_set(e, -ENOSYS,
-			       "attaching a single container to the swarm's %s network %s is not "
-			       "implemented "
-			       "on a node without a task in it: make a network of this host",
+			       "attaching a standalone container to swarm-scoped %s network %s is "
+			       "not implemented on a node that runs no task in it: create a local "
+			       "network instead",
 			       n->spec.driver, n->spec.name);
 	rc = lease_mac_check(&l->request, n, e);
 	if (rc == 0)
@@ -137,8 +137,9 @@ static void lease_create(struct control *c, const char *node, const struct lease
 	if (l->status == 0)
 		l->status = lease_mac_free(c, l, &e);
 	if (l->status == 0 && !*raised)
-		l->status = control_feature_need(c, FEATURE_NETWORKING,
-						 "a single container in an overlay network", &e);
+		l->status = control_feature_need(
+			c, FEATURE_NETWORKING,
+			"attaching a standalone container to an overlay network", &e);
 	*raised |= l->status == 0;
 	if (l->status < 0) {
 		str_set(&l->network, NULL);
@@ -210,7 +211,7 @@ int control_leases_none(const struct store *view, const char *network, struct er
 				n->description.hostname ? n->description.hostname : l->node,
 				n->status.state == NODE_DOWN
 					? "that node is down; remove it if it will not come back"
-					: "stop or disconnect it there");
+					: "stop or disconnect the container on that node");
 	}
 	return 0;
 }

@@ -13,7 +13,8 @@ static int control_network_spec_check(const struct network_spec *s, struct err *
 	int64_t period;
 
 	if (!str_is_set(s->name) || strlen(s->name) > NAME_MAX_LEN)
-		return err_set(e, -EINVAL, "invalid network name \"%.80s\": 1 to 63 characters",
+		return err_set(e, -EINVAL,
+			       "invalid network name \"%.80s\": it must have 1 to 63 characters",
 			       str_or_empty(s->name));
 	for (size_t i = 0; i < ARRAY_LEN(reserved); i++)
 		if (strcmp(s->name, reserved[i]) == 0)
@@ -23,20 +24,20 @@ static int control_network_spec_check(const struct network_spec *s, struct err *
 	if (str_is_set(s->driver) && strcmp(s->driver, "overlay") != 0 &&
 	    !network_driver_is_local(s->driver))
 		return err_set(e, -ENOSYS,
-			       "network driver \"%s\" is not implemented with the scope of the "
-			       "swarm: use overlay, bridge, macvlan or ipvlan",
+			       "network driver \"%s\" is not implemented for swarm scope: use "
+			       "overlay, bridge, macvlan or ipvlan",
 			       s->driver);
 	if (s->ingress)
 		return err_set(e, -ENOSYS,
-			       "ingress networks are not implemented: published ports answer on "
-			       "every node without one");
+			       "ingress networks are not implemented: published ports are "
+			       "reachable on every node without one");
 	if (s->config_only)
 		return err_set(e, -EPERM,
-			       "a configuration network belongs to one host: leave --scope out");
+			       "a config-only network is local to one host: omit --scope");
 	if (str_is_set(s->config_from.network) && !network_driver_is_local(s->driver))
 		return err_set(e, -EINVAL,
-			       "an overlay is the same on all nodes, so it takes no node's "
-			       "configuration (ConfigFrom): give it its own");
+			       "an overlay network cannot use ConfigFrom, because it must be the "
+			       "same on all nodes: configure it directly");
 	if (network_is_encrypted(s) && network_driver_is_local(s->driver))
 		return err_set(e, -EINVAL, "a %s network cannot be encrypted: use an overlay",
 			       s->driver);
@@ -89,7 +90,7 @@ int control_network_create(struct control *c, const struct control_request *r, s
 		return err_set(e, -EEXIST, "network with name %s already exists", r->network->name);
 	if (local)
 		rc = control_feature_need(c, FEATURE_NETWORKING,
-					  "a network of the swarm that is no overlay", e);
+					  "a swarm-scoped network other than an overlay", e);
 	else if (r->network->enable_ipv6)
 		rc = control_feature_need(c, FEATURE_NETWORKING, "IPv6 in an overlay network", e);
 	else if (network_is_encrypted(r->network))

@@ -28,8 +28,8 @@ static int managers_room(const struct store *view, struct err *e)
 	if (managers_count(view) < LIMIT_MANAGERS)
 		return 0;
 	return err_set(e, -EINVAL,
-		       "a swarm has at most %d managers: demote or remove one first, or let the "
-		       "node be a worker",
+		       "a swarm can have at most %d managers: demote or remove one first, or make "
+		       "this node a worker",
 		       LIMIT_MANAGERS);
 }
 
@@ -42,8 +42,8 @@ static int node_version_check(const struct store *view, const struct node *n, st
 	    n->description.feature_level >= cluster->feature_level)
 		return 0;
 	return err_set(e, -EINVAL,
-		       "node %s has an older version of Shoal than this swarm's managers need: "
-		       "upgrade it first, or let it be a worker",
+		       "node %s runs a version of Shoal that is too old for a manager of this "
+		       "swarm: upgrade it first, or make it a worker",
 		       n->o.id);
 }
 
@@ -71,8 +71,8 @@ static int node_update_check(struct control *c, const struct node *old,
 			       "another node first");
 	if (strcmp(old->o.id, c->self) == 0)
 		return err_set(e, -EBUSY,
-			       "node %s leads the swarm, and no other manager can take its place "
-			       "yet: try again when another one is reachable",
+			       "node %s is the leader and no other manager can take over yet: try "
+			       "again when another manager is reachable",
 			       old->o.id);
 	return 0;
 }
@@ -110,7 +110,8 @@ int control_node_certify(struct control *c, const struct control_request *r, str
 	if (!str_is_set(r->csr))
 		return err_set(e, -EINVAL, "the certificate request of node %s is missing", r->id);
 	if (old->spec.role == ROLE_MANAGER && (!r->raft_id || !r->addr))
-		return err_set(e, -EAGAIN, "node %s has become a manager meanwhile", r->id);
+		return err_set(e, -EAGAIN, "node %s was promoted to manager during the request",
+			       r->id);
 	n = object_clone(&old->o);
 	node_cert_next(n, r->csr, &r->held_key);
 	if (n->spec.role == ROLE_MANAGER) {
@@ -168,8 +169,8 @@ int control_node_remove(struct control *c, const struct control_request *r, stru
 			       o->id);
 	if (n->spec.role == ROLE_MANAGER && strcmp(o->id, c->self) == 0)
 		return err_set(e, -EBUSY,
-			       "node %s is the leader: ask another manager, or use `swarm leave "
-			       "--force` on it",
+			       "node %s is the leader: send the request to another manager, or run "
+			       "`swarm leave --force` on it",
 			       o->id);
 	if (!r->force && n->status.state == NODE_READY)
 		return err_set(
@@ -197,8 +198,10 @@ int control_node_leave(struct control *c, const struct control_request *r, struc
 	if (old->spec.role != ROLE_MANAGER)
 		return 0;
 	if (managers_count(c->view) == 1 || strcmp(old->o.id, c->self) == 0)
-		return err_set(e, -EBUSY, "node %s leads the swarm: another manager has to first",
-			       old->o.id);
+		return err_set(
+			e, -EBUSY,
+			"node %s is the leader: another manager must take over before it can leave",
+			old->o.id);
 	n = object_clone(&old->o);
 	n->spec.role = ROLE_WORKER;
 	table_free(&manager_status_table, TAKE_PTR(n->manager));
@@ -215,9 +218,9 @@ int control_node_join(struct control *c, const struct control_request *r, struct
 	int rc;
 
 	if (!r->new_node || !r->new_node->o.id || strlen(r->new_node->o.id) != ID_CLUSTER_LEN)
-		return err_set(e, -EINVAL, "the joining node's id is missing");
+		return err_set(e, -EINVAL, "the joining node's ID is missing or invalid");
 	if (store_node(c->view, r->new_node->o.id))
-		return err_set(e, -EEXIST, "node %s has joined already", r->new_node->o.id);
+		return err_set(e, -EEXIST, "node %s has already joined", r->new_node->o.id);
 	rc = r->new_node->spec.role == ROLE_MANAGER ? node_version_check(c->view, r->new_node, e)
 						    : 0;
 	if (rc == 0 && r->new_node->spec.role == ROLE_MANAGER)

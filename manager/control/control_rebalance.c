@@ -17,7 +17,8 @@ static int rebalance_update_check(const struct service *svc, struct err *e)
 	if (!update_is_open(u))
 		return 0;
 	return err_set(e, -EBUSY,
-		       "service %s cannot be rebalanced: its update is %s; let it end first",
+		       "service %s cannot be rebalanced while its update state is %s: wait for the "
+		       "update to finish",
 		       svc->spec.name, update_state_name(u->state));
 }
 
@@ -29,10 +30,9 @@ static int service_check(const struct service *svc, const char *name, struct err
 		return 0;
 	return err_set(e, -EINVAL,
 		       service_is_job(&svc->spec)
-			       ? "service %s is a job: its tasks run to their end where they are, "
-				 "only replicated services can be rebalanced"
-			       : "service %s is global: it has a task on each node already, only "
-				 "replicated services can be rebalanced",
+			       ? "service %s is a job: only replicated services can be rebalanced"
+			       : "service %s is global and already runs on every eligible node: "
+				 "only replicated services can be rebalanced",
 		       svc->spec.name);
 }
 

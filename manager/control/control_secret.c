@@ -31,7 +31,7 @@ static bool kind_is_known(enum object_kind kind)
 
 static int not_a_kind(struct err *e)
 {
-	return err_set(e, -EINVAL, "neither a secret nor a config is asked for");
+	return err_set(e, -EINVAL, "the request is for neither a secret nor a config");
 }
 
 static int secret_spec_check(const struct secret_spec *s, enum object_kind kind, struct err *e)
@@ -48,7 +48,8 @@ static int secret_spec_check(const struct secret_spec *s, enum object_kind kind,
 		return err_set(e, -ENOSYS, "%s driver \"%.80s\" is not implemented", what,
 			       str_or_empty(s->driver->name));
 	if (s->templating && (!s->templating->name || strcmp(s->templating->name, "golang") != 0))
-		return err_set(e, -EINVAL, "template driver \"%.80s\" is unknown: there is golang",
+		return err_set(e, -EINVAL,
+			       "unknown template driver \"%.80s\": only golang is supported",
 			       str_or_empty(s->templating->name));
 	if (s->data.n < 1 || s->data.n > max)
 		return err_set(e, -EINVAL, "%s data must be 1 to %zu bytes, not %zu", what, max,

@@ -115,10 +115,9 @@ static void constraints_warn(struct control *c, const struct service_spec *spec)
 		if (parsed.v[i].key != CONSTRAINT_UNKNOWN)
 			continue;
 		text = xasprintf(
-			"no node can satisfy the constraint \"%.200s\": its key is unknown "
-			"(there are node.id, node.hostname, node.ip, node.role, "
-			"node.platform.os, node.platform.arch, node.labels.NAME and "
-			"engine.labels.NAME)",
+			"no node can satisfy the constraint \"%.200s\": its key is unknown (valid "
+			"keys are node.id, node.hostname, node.ip, node.role, node.platform.os, "
+			"node.platform.arch, node.labels.NAME and engine.labels.NAME)",
 			p->constraints.v[i]);
 		strs_add(&c->answer->warnings, text);
 	}
@@ -158,7 +157,7 @@ static void depends_warn(struct control *c, const struct service_spec *spec)
 
 		if (d.v[i].optional || store_named(c->view, KIND_SERVICE, d.v[i].service))
 			continue;
-		text = xasprintf("service %s waits for %s, which is not there", spec->name,
+		text = xasprintf("service %s depends on %s, which does not exist", spec->name,
 				 d.v[i].service);
 		strs_add(&c->answer->warnings, text);
 	}
@@ -184,11 +183,10 @@ static int size_check(const struct service_spec *spec, const struct service_spec
 
 	if (size <= LIMIT_SERVICE_SPEC || (old && size <= spec_size(old)))
 		return 0;
-	return err_set(
-		e, -EMSGSIZE,
-		"the specification of service %s takes %zu KiB, and may take %u: put what is "
-		"large into configs, or into the image",
-		spec->name, (size + 1023) >> 10, LIMIT_SERVICE_SPEC >> 10);
+	return err_set(e, -EMSGSIZE,
+		       "the specification of service %s is %zu KiB, over the limit of %u KiB: move "
+		       "large data into configs or the image",
+		       spec->name, (size + 1023) >> 10, LIMIT_SERVICE_SPEC >> 10);
 }
 
 /* Validates a spec and normalises it for storage. `self` is the service's ID, for an update. */
@@ -230,9 +228,9 @@ static void service_spec_warn(const struct service_spec *spec, struct strs *warn
 		return;
 	LIST_EACH (p, &spec->endpoint->ports) {
 		auto_free char *text = xasprintf(
-			"start-first with the host-mode port %" PRIu32
-			": an update needs a node for each new task where that port is free, and "
-			"waits while there is none; use stop-first, or have more nodes than tasks",
+			"start-first with host-mode port %" PRIu32
+			": each new task needs a node on which that port is free, and the update "
+			"waits until there is one; use stop-first, or have more nodes than tasks",
 			p->published);
 
 		if (p->mode == PUBLISH_HOST && p->published)
@@ -323,8 +321,10 @@ static int service_update_check(const struct service *old, const struct control_
 					 "does not have a previous spec",
 					 old->spec.name);
 	if (r->service->name && strcmp(r->service->name, old->spec.name) != 0)
-		return err_set(e, -EINVAL, "renaming services is not supported: %s stays %s",
-			       r->service->name, old->spec.name);
+		return err_set(
+			e, -EINVAL,
+			"renaming services is not supported: cannot use the name %s for service %s",
+			r->service->name, old->spec.name);
 	return 0;
 }
 
@@ -333,7 +333,7 @@ static int previous_check(struct control *c, struct service *s, struct err *e)
 {
 	int rc = spec_prepare(c, s->previous_spec, s->o.id, e);
 
-	return rc < 0 ? err_wrap(e, "the previous specification of service %s no longer holds",
+	return rc < 0 ? err_wrap(e, "the previous specification of service %s is no longer valid",
 				 s->spec.name)
 		      : 0;
 }

@@ -85,9 +85,7 @@ static int subnets_families_check(const struct network_spec *s, struct err *e)
 	 */
 	if (s->enable_ipv6 && n6 > 1)
 		return err_set(e, -EINVAL,
-			       "an overlay network has one IPv6 subnet, not %zu: leave the others "
-			       "out",
-			       n6);
+			       "an overlay network can have only one IPv6 subnet, not %zu", n6);
 	return 0;
 }
 
@@ -118,12 +116,12 @@ void control_subnets_warn(const struct store *view, const struct network_spec *s
 			if (net_ip_parse(n->data_addr, &ip) < 0 ||
 			    !net_prefix_contains(&subnet, &ip))
 				continue;
-			(void)buf_addf(
-				text,
-				"%ssubnet %s holds the address %s of node %.100s, which this "
-				"network's containers will not reach: choose another subnet",
-				text->len ? "; " : "", config->subnet, n->data_addr,
-				str_or_empty(n->description.hostname));
+			(void)buf_addf(text,
+				       "%ssubnet %s contains the address %s of node %.100s, which "
+				       "containers in this network will be unable to reach: choose "
+				       "another subnet",
+				       text->len ? "; " : "", config->subnet, n->data_addr,
+				       str_or_empty(n->description.hostname));
 			return;
 		}
 	}
