@@ -1,5 +1,5 @@
 /*
- * See autoscale.h.
+ * Replica recommendations and stabilisation windows for autoscaling.
  */
 #include "manager/rules/autoscale.h"
 
@@ -8,8 +8,8 @@
 
 #include "base/mem.h"
 
-#define STEP_FACTOR 2 /* one verdict at most doubles a service, */
-#define STEP_LEAST 4  /* or adds so many */
+#define STEP_FACTOR 2 /* one recommendation at most doubles a service, */
+#define STEP_LEAST 4  /* or adds this many replicas if that is more */
 
 void autoscale_tally_add(struct autoscale_tally *t, int64_t value)
 {
@@ -24,7 +24,7 @@ static uint64_t times(uint64_t a, uint64_t b)
 	return __builtin_mul_overflow(a, b, &ret) ? UINT64_MAX : ret;
 }
 
-/* So many percent of n. */
+/* Returns `of_hundred` percent of `n`, saturating. */
 static uint64_t percent(uint64_t n, uint64_t of_hundred)
 {
 	uint64_t whole = times(n / 100, of_hundred), rest = n % 100 * of_hundred / 100;
@@ -32,7 +32,7 @@ static uint64_t percent(uint64_t n, uint64_t of_hundred)
 	return whole > UINT64_MAX - rest ? UINT64_MAX : whole + rest;
 }
 
-/* What one target asks for; *ret_blind as in struct autoscale_verdict. */
+/* Returns the recommendation for one target. Sets *ret_blind if measurements are missing. */
 static uint64_t target_judge(const struct autoscale *a, enum autoscale_kind kind,
 			     const struct autoscale_evaluate *l, bool *ret_blind)
 {

@@ -1,5 +1,5 @@
 /*
- * See container_spec_check.h.
+ * Validating a service's ContainerSpec.
  */
 #include "manager/rules/container_spec_check.h"
 
@@ -26,15 +26,14 @@ static int container_missing(struct err *e, const char *what)
 	return err_set(e, -ENOSYS, "%s is not implemented", what);
 }
 
-/* No label is ever set here: asking for none, as SDKs do in so many words, is asking for nothing.
- */
+/* Returns true if an SELinux label is requested. SDKs may send a context that sets none. */
 static bool selinux_asks(const struct selinux_context *c)
 {
 	return str_is_set(c->user) || str_is_set(c->role) || str_is_set(c->type) ||
 	       str_is_set(c->level);
 }
 
-/* What the container's specification may have that nothing carries out yet. */
+/* Validates the health check and rejects unimplemented features. */
 static int container_features_check(const struct container_spec *s, struct err *e)
 {
 	const struct privileges *p = s->privileges;
@@ -96,7 +95,7 @@ static int privileges_check(const struct privileges *p, struct err *e)
 	return container_profile_check(p->seccomp, e);
 }
 
-/* With or without "CAP_", in any case of letters. */
+/* Names are case-insensitive, and the "CAP_" prefix is optional. */
 static int capabilities_check(const struct strs *list, const char *what, struct err *e)
 {
 	static const char *const names[] = {"ALL",
@@ -180,7 +179,7 @@ static int ulimits_check(const struct container_spec *s, struct err *e)
 	return 0;
 }
 
-/* "IP HOST [ALIAS…]"; "host-gateway" is an address that each node has of its own. */
+/* Each entry is "IP HOST [ALIAS...]". Each node substitutes its own address for "host-gateway". */
 static int hosts_check(const struct strs *hosts, struct err *e)
 {
 	STRS_EACH (line, hosts) {
@@ -198,7 +197,7 @@ static int hosts_check(const struct strs *hosts, struct err *e)
 	return 0;
 }
 
-/* What a resolver cannot be told: a container would start, and find no name. */
+/* With an invalid name server, the container would start but resolve no names. */
 static int container_dns_check(const struct dns_config *d, struct err *e)
 {
 	STRS_EACH (server, &d->nameservers) {
@@ -235,7 +234,7 @@ static int container_values_check(const struct container_spec *s, struct err *e)
 	return placeholders_check_all(s, e);
 }
 
-/* What no program can be started with, on whatever node. */
+/* Rejects strings that execve() would refuse on any node. */
 static int strings_check(const struct container_spec *s, struct err *e)
 {
 	const struct strs *const lists[] = {&s->command, &s->args, &s->env};

@@ -1,11 +1,11 @@
 /*
- * What a task's container may be asked to be, as far as that needs no node: what makes no sense is
- * refused before it is stored, and not by each task again, and what is not there by its name.
- * Pure. Called by service_check.c.
+ * Validation of a service's ContainerSpec, as far as it does not depend on a node.
+ *
+ * An invalid spec is rejected once, before it is stored, instead of failing in every task.
  */
 #pragma once
 
 #include "model/swarm/service.h"
 
-/* -EINVAL, or -ENOSYS for what is not there. */
+/* Returns 0, -EINVAL, or -ENOSYS with the name of an unimplemented feature. */
 int container_spec_check(const struct container_spec *s, struct err *e);

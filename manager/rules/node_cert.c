@@ -1,5 +1,5 @@
 /*
- * See node_cert.h.
+ * Tracking a node's latest certificate key.
  */
 #include "manager/rules/node_cert.h"
 
@@ -14,7 +14,7 @@ static void bytes_take(struct bytes *to, const void *p, size_t n)
 	*to = (struct bytes){n ? xmemdup(p, n) : NULL, n};
 }
 
-/* One that has never asked for another has the one that it began with. */
+/* A node that has never renewed its certificate has only one, so any key matches. */
 static bool cert_is_last(const struct node *n, const uint8_t key_sha256[SHA256_LEN])
 {
 	auto_csr *csr = NULL;

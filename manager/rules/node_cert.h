@@ -1,7 +1,9 @@
 /*
- * By which certificate a node is known when that is not valid now: its last one, as an older one
- * may have been copied long ago. And the one before, while nobody can tell whether the last one has
- * reached it. Pure.
+ * Which expired certificate still identifies a node.
+ *
+ * Only the most recently issued one does, because an older one may have been copied long ago. The
+ * one before it also counts until the node has proved that it received the latest. All functions
+ * are pure.
  */
 #pragma once
 
@@ -10,10 +12,11 @@
 #include "base/crypt/crypto.h"
 #include "model/swarm/node.h"
 
-/* It is given another, for this request (PEM); `held` is the SHA-256 of the key that it has now. */
+/* Records a new certificate for `csr` (PEM). `held` is the SHA-256 of the node's current key. */
 void node_cert_next(struct node *n, const char *csr, const struct bytes *held);
-/* It has shown that it has the certificate of this key. */
+/* Records that the node has presented the certificate for this key. */
 void node_cert_shown(struct node *n, const struct bytes *key);
-/* What it has now is known to nobody: any that is valid otherwise will do. */
+/* Forgets the node's keys, after which any otherwise valid certificate is accepted. */
 void node_cert_forget(struct node *n);
+/* Returns true if a certificate for this key still identifies the node. */
 bool node_cert_counts(const struct node *n, const uint8_t key_sha256[SHA256_LEN]);

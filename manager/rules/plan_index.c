@@ -1,5 +1,5 @@
 /*
- * See plan_index.h.
+ * Computing and verifying a plan's check index.
  */
 #include "manager/rules/plan_index.h"
 
@@ -20,7 +20,7 @@ static uint64_t kind_latest(const struct store *s, enum object_kind kind)
 	return ret;
 }
 
-/* Of other services what they are to be counts, and not each step on the way there. */
+/* For other services only spec changes and removals count, not their progress. */
 static uint64_t specs_latest(const struct store *s)
 {
 	const struct service *svc;

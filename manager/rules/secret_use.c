@@ -1,5 +1,5 @@
 /*
- * See secret_use.h.
+ * Finding the secrets and configs that a node's tasks need.
  */
 #include "manager/rules/secret_use.h"
 

@@ -1,5 +1,5 @@
 /*
- * See service_autoscale.h.
+ * Reconciling a user's replica count with the autoscaler's.
  */
 #include "manager/rules/service_autoscale.h"
 
@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 
-/* Whether the specification is scaled; if not, nothing is noted of it any more. */
+/* Returns true if the spec is autoscaled. If not, clears the service's autoscaling status. */
 static bool scaled(struct service *s, const struct service_spec *spec, struct autoscale *ret)
 {
 	if (spec->mode.replicated && autoscale_is_set(&spec->labels) &&
@@ -74,7 +74,7 @@ void service_autoscale_keep(struct service *s, struct service_spec *to)
 	if (!scaled(s, to, &a))
 		return;
 	if (!s->autoscale)
-		note_asked(s, n); /* what comes back was scaled, what is was not */
+		note_asked(s, n); /* the rollback turns autoscaling back on */
 	else
 		n = service_replicas(&s->spec);
 	replicas_set(to, autoscale_clamp(&a, n));

@@ -1,18 +1,19 @@
 /*
- * How many replicas a scaled service has when its specification is changed: users' numbers are
- * brought between the bounds, and what was decided by the load is not undone by a specification
- * that only repeats the number that its user began with. Pure; called where specifications change.
+ * The replica count of an autoscaled service when its spec changes.
+ *
+ * The user's count is clamped to the autoscaling range. A spec that only repeats the count the user
+ * last gave does not undo the autoscaler's decisions.
  */
 #pragma once
 
 #include "model/swarm/service.h"
 
 /*
- * A user's specification, checked already, is about to become that of `s` (of a new service: it
- * has it). Changes its replicas, and what `s` notes of its scaling. Adds sentences for the user
- * where it gets another number than it says.
+ * Adjusts the replicas in `spec`, a validated spec that is about to be applied to `s`, and updates
+ * the autoscaling status of `s`. For a new service, `spec` is already its own. Adds a warning if
+ * the count differs from the requested one.
  */
 void service_autoscale_fit(struct service *s, bool is_new, struct service_spec *spec,
 			   struct strs *warnings);
-/* `s` is about to be rolled back to `to`, with the replicas that it has. */
+/* Adjusts `to`, the target of a rollback, so that an autoscaled `s` keeps its replica count. */
 void service_autoscale_keep(struct service *s, struct service_spec *to);

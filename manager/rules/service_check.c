@@ -1,6 +1,7 @@
 /*
- * What a service's specification may say, as far as that needs no store: the bounds of Swarm, and
- * by name what Shoal does not do yet. See service_check.h.
+ * Validating a service spec without the store.
+ *
+ * This applies Swarm's limits and rejects features that Shoal does not implement.
  */
 #include <ctype.h>
 #include <inttypes.h>
@@ -23,7 +24,7 @@
 #define MEMORY_MIN (4LL << 20) /* 4 MiB */
 #define PORT_MAX 65535
 
-/* Letters, digits and hyphens, not at the ends: a DNS label, since DNS answers to it. */
+/* The name is served by DNS, so it must be a DNS label, except that underscores are allowed. */
 static bool service_name_is_valid(const char *name)
 {
 	size_t n = strlen(name);
@@ -93,7 +94,7 @@ static bool port_is_twice(const struct endpoint_spec *spec, const struct port_co
 	return false;
 }
 
-/* A new task of a global service is to run where the old one is, which has the port. */
+/* A global service's new task runs on the old one's node, where the host port is still in use. */
 static int start_first_check(const struct service_spec *s, struct err *e)
 {
 	if (!service_is_global(s))
@@ -172,7 +173,7 @@ static int task_check(const struct task_spec *t, struct err *e)
 	return log_driver_check(t->log_driver->name, &t->log_driver->options, e);
 }
 
-/* Of TaskTemplate.Networks, and of Networks, where old clients have them. */
+/* Checks TaskTemplate.Networks, or the top-level Networks field that old clients use. */
 static int service_networks_check(const struct network_attachment *v, size_t n, const char *where,
 				  struct err *e)
 {

@@ -1,6 +1,5 @@
 /*
- * What a service's specification may say, and whether what it names is there. Pure. Called when a
- * service is created or changed.
+ * Validation of a service spec, for creating or updating a service.
  */
 #pragma once
 
@@ -8,14 +7,11 @@
 #include "model/swarm/service.h"
 
 /*
- * Checks a service's spec as far as that needs no store: names, sizes, limits, and what is not
- * there yet (-ENOSYS by its name).
+ * Validates everything that does not depend on the store, such as names, sizes and limits. Returns
+ * 0, -EINVAL, or -ENOSYS with the name of an unimplemented feature.
  */
 int service_spec_check(const struct service_spec *spec, struct err *e);
-/* The files that its secrets and configs become: targets, owners, bounds. Part of the above. */
+/* Validates the targets, owners and number of secrets and configs, for service_spec_check(). */
 int service_files_check(const struct container_spec *s, struct err *e);
-/*
- * Looks for what its secrets and configs name in the store: -EINVAL naming those that are not
- * there, or when they are too large together.
- */
+/* Returns -EINVAL if a referenced secret or config does not exist, or their total is too large. */
 int secrets_check(const struct store *view, const struct container_spec *s, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See service_depends.h.
+ * Evaluating service dependencies and detecting cycles.
  */
 #include "manager/rules/service_depends.h"
 
@@ -29,14 +29,14 @@ bool service_is_held(const struct service *svc)
 	       !(svc->gate && svc->gate->open == svc->template_version);
 }
 
-/* Counting the places (slots, or nodes) of what is waited for */
+/* Counts of a dependency's positions (slots, or nodes of a global service) by state. */
 
 struct places {
 	size_t wanted, started, running, complete;
-	const struct task *lost; /* its place's last task failed, and none follows it */
+	const struct task *lost; /* a failed task that will not be restarted, or NULL */
 };
 
-/* Those that show what the service is to be now. A job's iteration may have an older template. */
+/* Returns true if the task is current. A job's current iteration may use an older template. */
 static bool depends_counts(const struct store *s, const struct service *svc, const struct task *t)
 {
 	if (t->desired == TASK_REMOVE || task_iteration(t) != service_iteration(svc))
@@ -51,7 +51,7 @@ static bool has_started(const struct task *t)
 		t->status.container->pid > 0);
 }
 
-/* The tasks of one place; of a global service it counts as long as its node is to have one. */
+/* Counts one position. For a global service, it is required only if its node should run a task. */
 static void place_count(const struct store *s, struct places *p, const struct task **tasks,
 			size_t n)
 {
@@ -97,7 +97,7 @@ static void places_count(const struct store *s, const struct service *svc, struc
 						       : service_replicas(&svc->spec);
 }
 
-/* A global service has come to nothing before it has a task at all. */
+/* A global service with no tasks yet does not satisfy any condition. */
 static bool is_met(const struct service *svc, const struct places *p, enum depend_condition c)
 {
 	size_t have = c == DEPEND_STARTED   ? p->started
@@ -107,7 +107,7 @@ static bool is_met(const struct service *svc, const struct places *p, enum depen
 	return have >= p->wanted && (p->wanted || !service_is_global(&svc->spec));
 }
 
-/* Why it may never come. */
+/* Appends a hint if the condition may never be met. */
 static void obstacle(const struct service *svc, const struct places *p, enum depend_condition c,
 		     struct buf *why)
 {
@@ -154,11 +154,11 @@ static void depend_look(const struct store *s, const struct depend *d, struct bu
 	obstacle(svc, &p, d->condition, why);
 }
 
-/* Who waits for whom */
+/* ---- Cycle detection ---- */
 
 struct walk_step {
 	char *name;
-	size_t from; /* who waits for it */
+	size_t from; /* index of the service that depends on this one */
 };
 
 struct walk {
@@ -177,7 +177,7 @@ static void walk_done(struct walk *w)
 	idset_done(&w->seen);
 }
 
-/* "a -> b -> a": from the service itself to the step that waits for it. */
+/* Reports the cycle as "a -> b -> a". Entry `at` is the one that depends on the service itself. */
 static int cycle(const struct walk *w, size_t at, struct err *e)
 {
 	auto_free char *text = xasprintf("%s -> %s", w->v[at].name, w->self->name);
@@ -195,7 +195,7 @@ static int cycle(const struct walk *w, size_t at, struct err *e)
 		       w->self->name, text);
 }
 
-/* Adds those that the step at `from` waits for. */
+/* Adds the dependencies of entry `from` to the search. */
 static int walk_add(struct walk *w, size_t from, struct depends *d, struct err *e)
 {
 	for (size_t i = 0; i < d->n; i++) {
@@ -214,7 +214,7 @@ static int walk_add(struct walk *w, size_t from, struct depends *d, struct err *
 	return 0;
 }
 
-/* What a stored service says is followed as far as it can be read. */
+/* Follows a stored service's dependencies, unless its label cannot be parsed. */
 static int walk_on(struct walk *w, size_t at, struct err *e)
 {
 	const struct service *svc =
@@ -251,13 +251,13 @@ void service_depends_evaluate(const struct store *s, const struct service *svc, 
 	struct depends d = {0};
 	struct err e = ERR_INIT;
 
-	if (depends_read(&svc->spec, &d, &e) < 0) { /* a newer manager knew it */
+	if (depends_read(&svc->spec, &d, &e) < 0) { /* a newer manager accepted this label */
 		(void)buf_addf(why, "for what this manager cannot read: %s", err_text(&e));
 		return;
 	}
 	for (size_t i = 0; i < d.n; i++)
 		depend_look(s, &d.v[i], why);
-	/* An update that was rolled back may have brought back what nobody would be let write. */
+	/* A rollback may have restored a cycle that validation would have rejected. */
 	if (why->len && service_depends_check(s, &svc->spec, &e) < 0)
 		(void)buf_addf(why, " (%s)", err_text(&e));
 	depends_done(&d);

@@ -1,26 +1,24 @@
 /*
- * Whether a service waits for others (the label of model/swarm/depends.h), and what for. Pure: told
- * from the store alone, so that any leader tells alike. A service is held until all that it waits
- * for has come, once for each template of its tasks: those of a new service, or those that an
- * update brings. Once that template's gate is open its tasks are placed, restarted and scaled
- * freely, whatever becomes of what was waited for. A rollback waits for nothing.
+ * Dependencies between services (model/swarm/depends.h).
+ *
+ * A service is held until its dependencies are met. This happens once per task template: at
+ * creation, and for each update that changes the template. Once the template's gate is open, its
+ * tasks are placed, restarted and scaled regardless of the dependencies. A rollback never waits.
+ * The functions read only the store, so every leader gets the same result.
  */
 #pragma once
 
 #include "manager/store/store.h"
 
-/* Whether the service's own template is held back. */
+/* Returns true if the service's current template is waiting for dependencies. */
 bool service_is_held(const struct service *svc);
-/* Whether the tasks of this one of its templates are. */
+/* Returns true if the tasks of this template version must wait. */
 bool service_holds(const struct service *svc, uint64_t template_version);
 
 /*
- * Looks whether what the service waits for is there. Appends what is not: "for db to be healthy,
- * for migrate to complete"; nothing when all of it is.
+ * Appends the service's unmet dependencies to `why`, for example "for db to be healthy, for migrate
+ * to complete". Appends nothing if all are met.
  */
 void service_depends_evaluate(const struct store *s, const struct service *svc, struct buf *why);
-/*
- * Checks a specification's label: -EINVAL when it cannot be read, or when the service would wait
- * for itself by way of others, naming them.
- */
+/* Validates the dependency label. Returns -EINVAL if it is malformed or would create a cycle. */
 int service_depends_check(const struct store *view, const struct service_spec *spec, struct err *e);

@@ -1,6 +1,7 @@
 /*
- * The secrets and configs that a service names, and the files that they become. No sentence here
- * has a byte of their contents. See service_check.h.
+ * Validating a service's secret and config references and their target files.
+ *
+ * Error messages must never include any of their data.
  */
 #include "manager/rules/service_check.h"
 
@@ -12,7 +13,7 @@
 #include "base/mem.h"
 #include "model/swarm/secret.h"
 
-/* One secret or config of a container's specification. */
+/* A common view of a secret reference or a config reference. */
 struct ref {
 	enum object_kind kind;
 	char **id, **name;
@@ -43,7 +44,7 @@ static bool owner_is_valid(const char *s)
 		      strtoull(s, NULL, 10) < UINT32_MAX);
 }
 
-/* A path below / that names a file and leads nowhere else. */
+/* The target must name a file, and must not have "." or ".." components. */
 static bool target_is_valid(const char *name)
 {
 	size_t n = strlen(name);

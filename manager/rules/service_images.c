@@ -1,5 +1,5 @@
 /*
- * See service_images.h.
+ * Inheriting image pins between the templates of a service.
  */
 #include "manager/rules/service_images.h"
 
@@ -12,7 +12,7 @@ static const char *images_name(const struct task_spec *spec)
 	return spec->container ? str_or_empty(spec->container->image) : "";
 }
 
-/* Returns a shallow copy without what may change while tasks keep running. */
+/* Returns a shallow copy without the fields that may change while tasks keep running. */
 static struct task_spec images_spec_lend(const struct task_spec *from,
 					 struct container_spec *container)
 {
@@ -47,7 +47,7 @@ void service_images_save(const struct store *view, const struct service *s, stru
 	ret->force_update = t->spec.force_update;
 }
 
-/* A leader of an earlier release changes the previous specification without its saved pins. */
+/* Saved pins may be stale: an older leader changes the previous spec without updating them. */
 static bool images_belong_to(const struct image_pins *pins, const struct task_spec *spec)
 {
 	return pins->image && strcmp(pins->image, images_name(spec)) == 0 &&

@@ -11,7 +11,7 @@
 
 bool task_specs_compatible(const struct task_spec *a, const struct task_spec *b);
 
-/* Copies the pins of the service's current template into the empty `ret`, for a rollback. */
+/* Copies the pins of the service's current template into `ret`, which is empty, for a rollback. */
 void service_images_save(const struct store *view, const struct service *s, struct image_pins *ret);
 /*
  * Gives a new template the pins of a compatible one. Without one it gets `saved`, if that is not

@@ -1,6 +1,8 @@
 /*
- * See service_spec.h. Templates of a service are few (one for each version that a task still runs),
- * so they are compared where it matters instead of being indexed.
+ * Spec changes, rollbacks and template comparison.
+ *
+ * A service has few templates (one per version that a task still uses), so they are searched
+ * linearly instead of being indexed.
  */
 #include "manager/rules/service_spec.h"
 
@@ -36,7 +38,7 @@ struct object *service_template_make(const struct service *s, int64_t now_ns)
 	return &t->o;
 }
 
-/* The one with which new tasks would be as the specification says; NULL when there is none. */
+/* Returns an existing template that matches the service's spec, or NULL. */
 static const struct template *template_like(const struct store *view, const struct service *s)
 {
 	const struct template *t;
@@ -51,8 +53,8 @@ static const struct template *template_like(const struct store *view, const stru
 }
 
 /*
- * Each update starts the job anew. One with a schedule uses the template from its next time on,
- * unless it is told to start now (--force).
+ * An update reruns a job. A scheduled job instead uses the new template at its next scheduled time,
+ * unless the update has --force.
  */
 static void job_update(const struct service_spec *old, struct service *s, int64_t now_ns)
 {
@@ -80,7 +82,7 @@ static bool tasks_are_equal(const struct service_spec *a, const struct service_s
 	       endpoint_host_ports_equal(a->endpoint, b->endpoint);
 }
 
-/* `saved`: the image pins that `spec` had before, or NULL. */
+/* `saved` holds the image pins that `spec` had before, or is NULL. */
 static void spec_set(struct service *s, const struct service_spec *spec,
 		     const struct image_pins *saved, const struct store *view, int64_t now_ns,
 		     struct changes *out)
@@ -108,7 +110,7 @@ static void spec_set(struct service *s, const struct service_spec *spec,
 	service_targets_change(s, view);
 }
 
-/* Runs of the updater */
+/* ---- Update runs ---- */
 
 bool service_update_is_over(const struct service *s)
 {
@@ -124,7 +126,7 @@ static void run_begin(struct service *s)
 	table_free(&update_status_table, TAKE_PTR(s->update_status));
 }
 
-/* Users are told of an update until they change something. */
+/* Clears the status of a finished update, which is shown only until the next change. */
 static void run_leave(struct service *s)
 {
 	if (!service_update_is_over(s))
@@ -171,9 +173,9 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 	table_done(&image_pins_table, &saved);
 }
 
-/* Whether a specification can be the service's */
+/* ---- Checks against the store ---- */
 
-/* Host-mode ports of two services go together: the scheduler keeps their tasks apart. */
+/* Two services may share a host-mode port, because the scheduler keeps their tasks apart. */
 static int port_conflict(const struct endpoint_spec *mine, const struct port_config *theirs,
 			 const struct service *other, struct err *e)
 {
@@ -201,7 +203,7 @@ int service_ports_check(const struct store *view, const struct service_spec *spe
 		return 0;
 	store_walk_kind(&w, view, KIND_SERVICE);
 	while ((other = store_walk_next(&w))) {
-		/* One that is being removed has let go of its ports. */
+		/* A service that is being removed has released its ports. */
 		if ((self && strcmp(other->o.id, self) == 0) || other->pending_delete)
 			continue;
 		LIST_EACH (theirs, &other->endpoint.ports)
@@ -221,7 +223,7 @@ static int gone(const char *what, const char *which, struct err *e)
 	return err_set(e, -ENOENT, "%s %s, which the previous spec uses, is gone", what, which);
 }
 
-/* Whether what the specification names is still there: networks, secrets, configs. */
+/* Checks that the networks, secrets and configs in the spec still exist. */
 static int names_check(const struct store *view, const struct service_spec *s, struct err *e)
 {
 	LIST_EACH (a, &s->task.networks) {
@@ -255,7 +257,7 @@ int service_previous_holds(const struct store *view, const struct service *s, st
 	return rc < 0 ? rc : service_ports_check(view, s->previous_spec, s->o.id, e);
 }
 
-/* Templates and tasks */
+/* ---- Templates and tasks ---- */
 
 bool service_template_lend(const struct store *s, const struct task *t, struct template *ret)
 {
@@ -271,8 +273,8 @@ bool service_template_lend(const struct store *s, const struct task *t, struct t
 }
 
 /*
- * Lent, without the credentials for the image: they count for tasks that are yet to be made, and
- * replace none that runs.
+ * Returns a shallow copy without registry credentials. They matter only for new tasks, so changing
+ * them must not replace running ones.
  */
 static struct task_spec spec_lend(const struct task_spec *from, struct container_spec *container)
 {
@@ -301,7 +303,7 @@ enum template_fit service_template_fit(const struct service *s, const struct tem
 	b = spec_lend(&s->spec.task, &container_b);
 	if (table_equal(&task_spec_table, &a, &b))
 		return TEMPLATE_SAME;
-	a.placement = b.placement = NULL; /* where they may be placed is looked at for each task */
+	a.placement = b.placement = NULL; /* placement is checked per task */
 	return table_equal(&task_spec_table, &a, &b) ? TEMPLATE_MOVES : TEMPLATE_DIFFERS;
 }
 
@@ -311,7 +313,7 @@ static bool node_allows(const struct node *n, const struct placement *p)
 	bool ret;
 
 	if (!n)
-		return false; /* not placed yet: it will be by the older constraints */
+		return false; /* not placed yet, and it would be placed by the old constraints */
 	if (!p || !p->constraints.n)
 		return true;
 	if (constraints_parse(&p->constraints, &c, NULL) < 0)

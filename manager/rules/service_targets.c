@@ -1,5 +1,5 @@
 /*
- * See service_targets.h.
+ * Keeping the old target ports for tasks that an update has not replaced yet.
  */
 #include "manager/rules/service_targets.h"
 
@@ -47,12 +47,14 @@ void service_targets_change(struct service *s, const struct store *view)
 	if (!old || !asked || !old->spec.endpoint ||
 	    (!old->kept.n && table_equal(&endpoint_spec_table, asked, old->spec.endpoint)))
 		return;
-	/* The last one first: most of the others have only tasks that have ended. */
+	/*
+	 * Space is limited, so start with the latest template. Most others have only exited tasks.
+	 */
 	template_keep(s, old, store_template(view, s->o.id, old->template_version), &room);
 	for (store_walk_service_templates(&w, view, s->o.id); (t = store_walk_next(&w));)
 		if (t->template_version != old->template_version)
 			template_keep(s, old, t, &room);
-	/* The allocator would do this a write later, which is too late for a rollback. */
+	/* The allocator would do this one write later, which is too late for a rollback. */
 	LIST_EACH (p, &s->endpoint.ports) {
 		const struct port_config *now =
 			frontend_port_find(asked->ports.v, asked->ports.n, p);

@@ -1,10 +1,12 @@
 /*
- * A published port's target belongs to the program: when it changes, tasks that are to be replaced
- * keep the one that they had, and the others follow at once. Pure; called by service_spec.c.
+ * Target ports during an update.
+ *
+ * A published port's target depends on the application. When it changes, tasks that are due to be
+ * replaced keep their old target, and all others switch at once.
  */
 #pragma once
 
 #include "manager/store/store.h"
 
-/* Sets s->kept and its endpoint's targets. `s` has a new specification, not yet in `view`. */
+/* Updates s->kept and the endpoint's targets. `s` has a new spec that is not in `view` yet. */
 void service_targets_change(struct service *s, const struct store *view);
