@@ -57,7 +57,8 @@ static int container_one_of(const char *value, const char *const *names, const c
 	for (; *names; names++)
 		if (strcmp(value, *names) == 0)
 			return 0;
-	return err_set(e, -EINVAL, "invalid ContainerSpec.%s: \"%.64s\" is not known", what, value);
+	return err_set(e, -EINVAL, "invalid ContainerSpec.%s: unknown value \"%.64s\"", what,
+		       value);
 }
 
 static int container_profile_check(const struct seccomp_opts *o, struct err *e)
@@ -166,15 +167,14 @@ static int ulimits_check(const struct container_spec *s, struct err *e)
 	LIST_EACH (u, &s->ulimits) {
 		if (!str_is_set(u->name))
 			return err_set(e, -EINVAL,
-				       "invalid ContainerSpec.Ulimits: one has no name");
+				       "invalid ContainerSpec.Ulimits: an entry has no name");
 		if (container_one_of(u->name, names, "Ulimits", e) < 0)
 			return e->code;
 		if (u->hard != -1 && (u->soft > u->hard || u->soft == -1))
-			return err_set(
-				e, -EINVAL,
-				"invalid ContainerSpec.Ulimits: the soft limit of %s is above "
-				"the hard one",
-				u->name);
+			return err_set(e, -EINVAL,
+				       "invalid ContainerSpec.Ulimits: the soft limit of %s "
+				       "exceeds the hard limit",
+				       u->name);
 	}
 	return 0;
 }
@@ -190,8 +190,8 @@ static int hosts_check(const struct strs *hosts, struct err *e)
 		if ((strcmp(ip, "host-gateway") != 0 && net_ip_parse(ip, &parsed) < 0) ||
 		    !line[n + strspn(line + n, " \t")])
 			return err_set(e, -EINVAL,
-				       "invalid ContainerSpec.Hosts: \"%.128s\" is not an address "
-				       "and a name",
+				       "invalid ContainerSpec.Hosts: \"%.128s\" must be an IP "
+				       "address followed by a hostname",
 				       line);
 	}
 	return 0;
@@ -244,8 +244,8 @@ static int strings_check(const struct container_spec *s, struct err *e)
 		STRS_EACH (text, lists[i])
 			if (strlen(text) > LIMIT_EXEC_STRING)
 				return err_set(e, -EINVAL,
-					       "ContainerSpec.%s: %.40s… has %zu bytes: a program "
-					       "can be given at most %d in one",
+					       "ContainerSpec.%s: %.40s… is %zu bytes long: the "
+					       "limit for one entry is %d",
 					       names[i], text, strlen(text), LIMIT_EXEC_STRING);
 	return 0;
 }

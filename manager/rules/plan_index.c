@@ -65,8 +65,9 @@ int plan_check(const struct store *s, const struct strs *services, uint64_t inde
 
 	if (now == index)
 		return 0;
-	return err_set(e, -ESTALE,
-		       "the state has moved since the plan was made (check index %" PRIu64
-		       ", now %" PRIu64 "): nothing was done; make the plan again",
-		       index, now);
+	return err_set(
+		e, -ESTALE,
+		"the cluster state has changed since the plan was created (check index %" PRIu64
+		", now %" PRIu64 "): nothing was applied; create a new plan",
+		index, now);
 }

@@ -50,18 +50,21 @@ void service_autoscale_fit(struct service *s, bool is_new, struct service_spec *
 		return;
 	if (s->autoscale && asked != now && asked && now && asked == s->autoscale->asked) {
 		n = now;
-		autoscale_warn(warnings,
-			       xasprintf("service %s keeps its %" PRIu64 " replicas, to which it "
-					 "was scaled by its load since %" PRIu64 " were asked for",
-					 spec->name, now, asked));
+		autoscale_warn(
+			warnings,
+			xasprintf("service %s keeps its %" PRIu64
+				  " autoscaled replicas, because the requested count of %" PRIu64
+				  " is unchanged",
+				  spec->name, now, asked));
 	} else if (!s->autoscale || asked != now) {
 		note_asked(s, asked);
 	}
 	if (autoscale_clamp(&a, n) != n)
 		autoscale_warn(warnings,
 			       xasprintf("service %s gets %" PRIu64 " replicas, not %" PRIu64
-					 ": " AUTOSCALE_LABEL ".min and .max keep it from %" PRIu64
-					 " to %" PRIu64,
+					 ": " AUTOSCALE_LABEL
+					 ".min and .max limit it to between %" PRIu64
+					 " and %" PRIu64,
 					 spec->name, autoscale_clamp(&a, n), n, a.min, a.max));
 	replicas_set(spec, autoscale_clamp(&a, n));
 }

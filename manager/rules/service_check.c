@@ -69,7 +69,7 @@ static int restart_check(const struct restart_policy *p, struct err *e)
 		return err_set(e, -EINVAL, "TaskSpec: restart-window cannot be negative");
 	if (p && ((p->delay && *p->delay > NS_SPAN_MAX) || (p->window && *p->window > NS_SPAN_MAX)))
 		return err_set(e, -EINVAL,
-			       "TaskSpec: restart-delay and restart-window are at most 73 years");
+			       "TaskSpec: restart-delay and restart-window cannot exceed 73 years");
 	return 0;
 }
 
@@ -103,7 +103,7 @@ static int start_first_check(const struct service_spec *s, struct err *e)
 		if (p->mode == PUBLISH_HOST && p->published)
 			return err_set(
 				e, -EINVAL,
-				"a global service with the host-mode port %" PRIu32
+				"a global service with host-mode port %" PRIu32
 				" cannot be updated start-first: the new task would wait forever "
 				"for the port that the old one on its node holds; use "
 				"stop-first",
@@ -123,8 +123,8 @@ static int ports_check(const struct service_spec *s, struct err *e)
 		if (p->target < 1 || p->target > PORT_MAX || p->published > PORT_MAX)
 			return err_set(e, -EINVAL,
 				       "EndpointSpec: port %" PRIu32 ":%" PRIu32
-				       ": a target port is between 1 and %d, a published one at "
-				       "most %d",
+				       ": the target port must be between 1 and %d, and the "
+				       "published port at most %d",
 				       p->published, p->target, PORT_MAX, PORT_MAX);
 		if (port_is_twice(spec, p))
 			return err_set(e, -EINVAL,
@@ -193,15 +193,15 @@ static int mode_check(const struct service_spec *spec, struct err *e)
 	if (n == 0)
 		return err_set(e, -EINVAL, "the service's mode is missing");
 	if (service_replicas(spec) > LIMIT_REPLICAS)
-		return err_set(e, -EINVAL, "%" PRIu64 " replicas are too many: at most %u",
+		return err_set(e, -EINVAL, "%" PRIu64 " replicas exceed the limit of %u",
 			       service_replicas(spec), LIMIT_REPLICAS);
 	if (job_completions(spec) > LIMIT_REPLICAS)
-		return err_set(e, -EINVAL, "%" PRIu64 " completions are too many: at most %u",
+		return err_set(e, -EINVAL, "%" PRIu64 " completions exceed the limit of %u",
 			       job_completions(spec), LIMIT_REPLICAS);
 	if (service_is_job(spec) && (spec->update || spec->rollback))
 		return err_set(e, -EINVAL,
 			       "update and rollback configuration is not supported for jobs: a job "
-			       "starts anew when its task template changes");
+			       "runs again when its task template changes");
 	return 0;
 }
 
@@ -222,8 +222,8 @@ int service_spec_check(const struct service_spec *spec, struct err *e)
 
 	if (!spec->name || !service_name_is_valid(spec->name))
 		return err_set(e, -EINVAL,
-			       "invalid service name \"%s\": only 63 letters, digits, '-' and '_' "
-			       "are allowed, with a letter or digit at both ends",
+			       "invalid service name \"%s\": use at most 63 letters, digits, '-' "
+			       "and '_', with a letter or digit at both ends",
 			       str_or_empty(spec->name));
 	rc = mode_check(spec, e);
 	if (rc < 0)

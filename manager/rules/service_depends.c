@@ -191,7 +191,7 @@ static int cycle(const struct walk *w, size_t at, struct err *e)
 		text = longer;
 	}
 	return err_set(e, -EINVAL,
-		       "label " DEPENDS_LABEL ": service %s would wait for itself: %.400s",
+		       "label " DEPENDS_LABEL ": service %s has a dependency cycle: %.400s",
 		       w->self->name, text);
 }
 
@@ -204,11 +204,11 @@ static int walk_add(struct walk *w, size_t from, struct depends *d, struct err *
 		if (!idset_add(&w->seen, d->v[i].service))
 			continue;
 		if (w->n > LIMIT_DEPENDS_WALK)
-			return err_set(e, -EINVAL,
-				       "label " DEPENDS_LABEL
-				       ": service %s waits for more than %u others by way of one "
-				       "another",
-				       w->self->name, LIMIT_DEPENDS_WALK);
+			return err_set(
+				e, -EINVAL,
+				"label " DEPENDS_LABEL
+				": service %s has more than %u direct and indirect dependencies",
+				w->self->name, LIMIT_DEPENDS_WALK);
 		w->v[w->n++] = (struct walk_step){TAKE_PTR(d->v[i].service), from};
 	}
 	return 0;

@@ -68,7 +68,7 @@ static int ref_check(const struct ref *r, struct err *e)
 	if (r->runtime)
 		return err_set(e, -ENOSYS, "ContainerSpec.Configs.Runtime is not implemented");
 	if (!str_is_set(*r->id) || !*name)
-		return err_set(e, -EINVAL, "malformed %s reference: its id and name are needed",
+		return err_set(e, -EINVAL, "malformed %s reference: both ID and name are required",
 			       what);
 	if (!r->file)
 		return err_set(e, -EINVAL, "malformed %s reference %.80s: no target provided", what,
@@ -91,7 +91,7 @@ int service_files_check(const struct container_spec *s, struct err *e)
 	int rc = 0;
 
 	if (n > LIMIT_TASK_FILES)
-		return err_set(e, -EINVAL, "%zu secrets and configs are too many: at most %d", n,
+		return err_set(e, -EINVAL, "%zu secrets and configs exceed the limit of %d", n,
 			       LIMIT_TASK_FILES);
 	for (size_t i = 0; rc == 0 && i < n; i++) {
 		struct ref r = ref_at(s, i);
@@ -131,15 +131,14 @@ int secrets_check(const struct store *view, const struct container_spec *s, stru
 		total += ((const struct secret *)o)->spec.data.n;
 	}
 	if (absent.len)
-		return err_set(
-			e, -EINVAL,
-			"rpc error: code = InvalidArgument desc = not found: %s (id and name "
-			"must belong together)",
-			buf_text(&absent));
+		return err_set(e, -EINVAL,
+			       "rpc error: code = InvalidArgument desc = not found: %s (the ID and "
+			       "name must match)",
+			       buf_text(&absent));
 	if (total > LIMIT_TASK_PAYLOAD)
 		return err_set(e, -EINVAL,
-			       "the secrets and configs of a service may have %u bytes together, "
-			       "not %zu",
+			       "the secrets and configs of a service are limited to %u bytes in "
+			       "total, but these have %zu",
 			       LIMIT_TASK_PAYLOAD, total);
 	return 0;
 }
