@@ -1,5 +1,5 @@
 /*
- * Running the cores over a copy of the store. See plan.h.
+ * Running the controllers and simulated agents on a copy of the store.
  */
 #include "manager/plan/plan.h"
 
@@ -13,11 +13,11 @@
 #include "base/mem.h"
 #include "manager/plan/plan_impl.h"
 
-#define PIECE_MS 2 /* of work a turn of the loop */
+#define PIECE_MS 2 /* time budget per event-loop iteration */
 
-static unsigned open_plans; /* each holds what the cores derive from the whole store */
+static unsigned open_plans; /* limited, because each holds state derived from the whole store */
 
-/* Whatever may change the planned services; not what decides of itself, by time or by policy. */
+/* The controllers that react to a request. Those that act on time or policy are left out. */
 static struct controller *(*const makers[PLAN_CONTROLLERS])(void) = {
 	controller_sticky_new,  controller_replicated_new, controller_global_new,
 	controller_job_new,     controller_update_new,     controller_restart_new,
@@ -83,7 +83,7 @@ static void plan_apply(struct plan *p, struct changes *c)
 	struct store_result r;
 
 	store_apply_changes(p->store, c, &r);
-	assert(r.verdict == STORE_APPLIED); /* nobody else writes to the copy */
+	assert(r.verdict == STORE_APPLIED); /* nothing else writes to the copy */
 	changes_done(c);
 }
 
@@ -113,7 +113,7 @@ int plan_request(struct plan *p, const struct control_request *r, struct err *e)
 	return rc;
 }
 
-/* Agents */
+/* ---- Simulated agents ---- */
 
 static bool node_is_up(const struct plan *p, const struct task *t)
 {
@@ -122,7 +122,7 @@ static bool node_is_up(const struct plan *p, const struct task *t)
 	return n && n->status.state != NODE_DOWN;
 }
 
-/* What its agent makes of the task next: its own state when nothing. */
+/* Returns the state that the task's agent would report next, or its current state if none. */
 static enum task_state task_next(const struct plan *p, const struct task *t)
 {
 	enum task_state state = t->status.state;
@@ -136,7 +136,7 @@ static enum task_state task_next(const struct plan *p, const struct task *t)
 	return state == TASK_RUNNING && t->desired == TASK_COMPLETE ? TASK_COMPLETE : TASK_RUNNING;
 }
 
-/* False when no agent has anything to say. */
+/* Applies the agents' status reports. Returns false if there were none. */
 static bool agents_say(struct plan *p)
 {
 	struct changes c;
@@ -167,9 +167,9 @@ static bool agents_say(struct plan *p)
 	return any;
 }
 
-/* Time */
+/* ---- Simulated time ---- */
 
-/* Whether something of the service only waits for time to pass. */
+/* Returns true if the service may be waiting for a timer. */
 static bool service_waits(const struct plan *p, const char *id)
 {
 	const struct service *svc = store_service(p->store, id);
@@ -185,7 +185,7 @@ static bool service_waits(const struct plan *p, const char *id)
 	return false;
 }
 
-/* Puts the clock on when something that was asked for waits for that. */
+/* Advances the clock to `next` if a planned service is waiting. Returns false if none is. */
 static bool time_passes(struct plan *p, int64_t next)
 {
 	if (next == CONTROLLER_IDLE)
@@ -199,7 +199,7 @@ static bool time_passes(struct plan *p, int64_t next)
 	return false;
 }
 
-/* Working */
+/* ---- Running ---- */
 
 static bool plan_controllers_step(struct plan *p, int64_t *ret_next)
 {
@@ -228,7 +228,7 @@ static bool plan_controllers_step(struct plan *p, int64_t *ret_next)
 	return any;
 }
 
-/* The tasks that the services have already: their agents may have something to say as well. */
+/* Queues the services' existing tasks, whose agents may also have something to report. */
 static void agents_begin(struct plan *p)
 {
 	const struct task *t;

@@ -1,8 +1,9 @@
 /*
- * What requests would do, without doing it: they are carried out on a copy of the store by the
- * builders that would carry them out, and then the cores themselves run on the copy until it is
- * quiet, with a clock that is put on and agents on which every task runs at once. Called by the
- * API, on any manager, on the loop thread.
+ * Plans: dry runs of requests.
+ *
+ * The real builders apply the requests to a copy of the store. The real controllers then run on
+ * that copy until it converges, with a simulated clock and simulated agents that start every task
+ * at once. Any manager can compute a plan. All functions run on the event loop.
  */
 #pragma once
 
@@ -12,18 +13,18 @@
 
 struct plan;
 
-/* -EAGAIN when LIMIT_PLANS are being worked out. */
+/* Creates a plan from the store. Returns -EAGAIN if LIMIT_PLANS plans already exist. */
 int plan_new(const struct store *s, int64_t now_ns, struct plan **ret, struct err *e);
-/* Also one that is still being worked out; `done` does not come then. */
+/* Frees a plan. If it is still running, it is cancelled and `done` is not called. */
 void plan_free(struct plan *p);
 
-/* Carries a request out on the copy: fails as it would. */
+/* Applies a request to the copy. Returns the error that the real request would. */
 int plan_request(struct plan *p, const struct control_request *r, struct err *e);
-/* The same for all of a stack: what lacks is made, services are created or updated. */
+/* Applies a whole stack: creates missing objects, and creates, updates or removes services. */
 int plan_request_all(struct plan *p, const struct plan_request *request, struct err *e);
-/* Works it out in pieces; `done` comes later, once. */
+/* Runs the plan incrementally on the event loop. Calls `done` once, after this has returned. */
 void plan_run(struct plan *p, const struct world *world, void (*done)(void *arg), void *arg);
-/* One piece; false when there is nothing left to do. */
+/* Does one unit of work. Returns false when the plan is finished. */
 bool plan_step(struct plan *p);
-/* What has become of the services that were asked for; free with table_done(). */
+/* Reports the outcome for the requested services. Free `ret` with table_done(). */
 void plan_report_make(const struct plan *p, struct plan_report *ret);

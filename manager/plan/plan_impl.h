@@ -1,5 +1,5 @@
 /*
- * What the files of plans share. Included by plan*.c alone.
+ * Private definitions shared by the plan's source files.
  */
 #pragma once
 
@@ -12,18 +12,18 @@
 #define PLAN_CONTROLLERS 9
 
 struct plan {
-	struct store *store;  /* the copy, on which everything happens */
-	struct store *before; /* as it was */
+	struct store *store;  /* the working copy */
+	struct store *before; /* the initial state */
 	struct store_watch watch;
 	struct controller *controllers[PLAN_CONTROLLERS];
 	struct controller_derive derive;
-	bool ready; /* they have derived what they need */
+	bool ready; /* the controllers have derived their state */
 	int64_t start, now;
 	uint64_t ids;
-	struct idset agents;  /* tasks whose agent may have something to say */
-	struct strs services; /* ids of those that are planned */
+	struct idset agents;  /* tasks whose simulated agent may have a report */
+	struct strs services; /* IDs of the planned services */
 	size_t rounds;
-	bool complete; /* all is quiet */
+	bool complete; /* the simulation has converged */
 	const struct world *world;
 	struct world_timer timer;
 	void (*done)(void *arg);

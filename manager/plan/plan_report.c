@@ -1,6 +1,5 @@
 /*
- * What a plan has come to: the wanted tasks of each service before and after, place by place. See
- * plan.h.
+ * A plan's report, which compares each service's wanted tasks before and after, by position.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +9,7 @@
 #include "manager/plan/plan_impl.h"
 #include "manager/rules/plan_index.h"
 
-/* What stands for each place, in their order; free with free(). */
+/* Returns the newest wanted task of each position, in order. The caller frees the array. */
 static const struct task **report_places_of(const struct store *s, const char *service,
 					    size_t *ret_n)
 {

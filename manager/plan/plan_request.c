@@ -1,12 +1,12 @@
 /*
- * All of a stack asked of a plan at once. See plan.h.
+ * Applying all requests of a stack to a plan.
  */
 #include "base/mem.h"
 #include "manager/plan/plan_impl.h"
 
 static int network_request(struct plan *p, const struct network_spec *spec, struct err *e)
 {
-	struct network_spec copy = *spec; /* lent */
+	struct network_spec copy = *spec; /* shallow copy */
 	struct control_request r = {.op = CONTROL_NETWORK_CREATE, .network = &copy};
 
 	if (spec->name && store_named(p->store, KIND_NETWORK, spec->name))
@@ -14,7 +14,7 @@ static int network_request(struct plan *p, const struct network_spec *spec, stru
 	return plan_request(p, &r, e);
 }
 
-/* Its bytes do not matter: no agent will see them. */
+/* Creates a missing secret or config with dummy data, which no agent will see. */
 static int secret_request(struct plan *p, enum object_kind kind, const char *name, struct err *e)
 {
 	struct secret_spec spec = {.name = xstrdup(name)};
