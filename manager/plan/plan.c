@@ -46,7 +46,8 @@ int plan_new(const struct store *s, int64_t now_ns, struct plan **ret, struct er
 	struct plan *p;
 
 	if (open_plans >= LIMIT_PLANS)
-		return err_set(e, -EAGAIN, "%u plans are being made: try again when one is done",
+		return err_set(e, -EAGAIN,
+			       "%u plans are already in progress: try again when one has finished",
 			       LIMIT_PLANS);
 	open_plans++;
 	p = xcalloc(1, sizeof *p);

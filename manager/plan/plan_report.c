@@ -75,7 +75,8 @@ static void task_report(const struct plan *p, const struct task *old, const stru
 		row->slot = cur->slot;
 		report_node_name(p->store, cur, &row->to, &row->to_hostname);
 		if (has_no_place(cur))
-			str_set(&row->err, cur->status.err ? cur->status.err : "it is not placed");
+			str_set(&row->err,
+				cur->status.err ? cur->status.err : "not assigned to a node");
 	}
 }
 
