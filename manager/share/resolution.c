@@ -1,5 +1,5 @@
 /*
- * See resolution.h.
+ * The state machine that resolves a tag to an image ID or digest.
  */
 #include "manager/share/resolution.h"
 
@@ -8,7 +8,7 @@
 #include "base/limits/share.h"
 #include "base/mem.h"
 
-#define REQUEST_AGAIN_MS 500 /* requests are lost while a session or the leader changes */
+#define REQUEST_AGAIN_MS 500 /* requests can be lost when a session or the leader changes */
 
 void resolution_done(struct resolution *r)
 {
@@ -29,7 +29,7 @@ static void resolution_finish(struct resolution *r, const struct image_pin *resu
 	r->phase = RESOLUTION_DONE;
 }
 
-/* Candidates */
+/* ---- Candidates ---- */
 
 /* Returns whether a user put the best image on a manager. Workers cannot override that. */
 static bool best_is_trusted(const struct resolution *r)
@@ -55,7 +55,7 @@ static bool candidate_wins(const struct resolution *r, const struct share_report
 	return strcmp(a->id, b->id) > 0;
 }
 
-/* An image that was tagged before the previous result must not come back when that is offline. */
+/* Rejects an image older than the previous result, even if the node that has that is offline. */
 static bool candidate_is_stale(const struct resolution *r, const struct image_pin *image)
 {
 	return r->previous && !image_pin_same(image, r->previous) &&
@@ -72,7 +72,7 @@ static void candidate_take(struct resolution *r, const struct share_report *foun
 	    (strcmp(str_or_empty(image->platform), r->platform) != 0 ||
 	     candidate_is_stale(r, image) || !candidate_wins(r, found, manager)))
 		return;
-	/* The registry may have the tag, so only a worker that has to run it gets a say. */
+	/* The registry may have the tag, so accept it only from workers that have to run it. */
 	if (r->registry_busy && !manager && !idset_has(&r->waiting, found->node))
 		return;
 	table_free(&image_pin_table, r->best);
@@ -107,7 +107,7 @@ void resolution_report(struct resolution *r, const struct share_report *found, b
 	}
 }
 
-/* Phases */
+/* ---- Phases ---- */
 
 static void resolution_request(struct resolution *r, uint64_t now_ms)
 {

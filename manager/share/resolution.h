@@ -1,7 +1,10 @@
 /*
- * Resolves one tag for one platform: a state machine that asks nodes and chooses among their
- * responses. It has no clock, streams or store. docs/images.md lists the order of precedence.
- * Called by manager/session/pinning.c.
+ * Resolving an image tag for one platform.
+ *
+ * This state machine queries nodes and chooses among their responses. It tries the managers, then
+ * the registry, then the workers, and stops at the first that decides. If a task already runs
+ * without a pin, its image takes precedence. It uses no clock, streams or store;
+ * manager/session/pinning.c drives it.
  */
 #pragma once
 
@@ -11,9 +14,9 @@
 struct resolution;
 
 struct resolution_ops {
-	/* Adds the managers, or the workers, whose response is worth waiting for. */
+	/* Adds the managers, or the workers, whose responses should be awaited. */
 	void (*nodes)(struct resolution *r, bool managers, struct idset *ret);
-	/* Sends SHARE_SURVEY or SHARE_INSPECT. `node` NULL: to all nodes. `task` may be NULL. */
+	/* Sends SHARE_SURVEY or SHARE_INSPECT to `node`, or to all if NULL. `task` may be NULL. */
 	void (*ask)(struct resolution *r, enum share_kind kind, const char *node, const char *task);
 };
 
@@ -29,7 +32,7 @@ enum resolution_phase {
 struct resolution {
 	/* Input. resolution_done() frees all but `ops` and `leader`. */
 	const struct resolution_ops *ops;
-	const char *leader; /* its node ID */
+	const char *leader; /* the leader's node ID */
 	char *platform;
 	struct image_pin *previous; /* what the tag was last resolved to, or NULL */
 	char *task, *task_node;     /* a task that already runs without a pin, or NULL */
@@ -38,7 +41,7 @@ struct resolution {
 	bool registry_first; /* the service does not share images */
 
 	enum resolution_phase phase;
-	struct image_pin *result; /* once done; NULL: nothing has the tag */
+	struct image_pin *result; /* set when done; NULL if the tag was not found */
 
 	/* Private. */
 	struct idset surveyed, inspecting; /* nodes whose response is outstanding */
@@ -51,9 +54,9 @@ struct resolution {
 };
 
 void resolution_done(struct resolution *r);
-/* Takes a SHARE_FOUND. `manager`: it comes from one. Call resolution_step() afterwards. */
+/* Handles a SHARE_FOUND, from a manager if `manager` is set. Call resolution_step() next. */
 void resolution_report(struct resolution *r, const struct share_report *found, bool manager);
 /* Sends due requests and handles timeouts. Call it a few times a second until it returns true. */
 bool resolution_step(struct resolution *r, uint64_t now_ms);
-/* Returns whether the result is another image than the previous one. */
+/* Returns true if the result is a different image from the previous one. */
 bool resolution_moved(const struct resolution *r);

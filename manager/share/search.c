@@ -1,5 +1,7 @@
 /*
- * See search.h. README.md has the reasons for the rules.
+ * Choosing where each node downloads an image from.
+ *
+ * README.md explains the reasons for the rules.
  */
 #include "manager/share/search.h"
 
@@ -8,10 +10,10 @@
 
 #include "base/limits/share.h"
 
-/* The load of sending one copy. A taker spreads it evenly over one to four sources. */
+/* The load of uploading one copy. A downloader splits it evenly over one to four sources. */
 #define COPY 12
 #define CAPACITY (LIMIT_SHARE_COPIES * COPY)
-#define WALLED 3 /* nodes that did not deliver, after which only managers are tried */
+#define WALLED 3 /* after this many failed sources, only managers are tried */
 
 _Static_assert(LIMIT_SHARE_SOURCES <= 4, "COPY must be divisible by each number of sources");
 
@@ -20,13 +22,13 @@ struct peers {
 	size_t n;
 };
 
-/* What one round of decisions knows of a search. */
+/* Working state for one round of decisions. */
 struct survey {
 	struct search *search;
-	const struct peer *best;     /* of a tag: whose image it stands for */
-	struct peers seeders;        /* in the order in which they are chosen */
-	struct peers open, managers; /* those of them that have room, and that are managers */
-	unsigned seeds;              /* sent to the registry, and nothing to pass on yet */
+	const struct peer *best;     /* for a tag: the peer whose image defines it */
+	struct peers seeders;        /* in order of preference */
+	struct peers open, managers; /* the seeders with spare capacity; those that are managers */
+	unsigned seeds; /* peers pulling from the registry that have nothing to share yet */
 };
 
 struct peer *search_peer(const struct search *s, const char *node)
@@ -50,7 +52,7 @@ bool peer_may_give(const struct peer *seeder, const struct peer *downloader)
 	return seeder->said.id && (!seeder->rank || seeder->rank->value < downloader->rank->value);
 }
 
-/* Nodes may have different images under one tag: a manager's counts, and then the newest. */
+/* Nodes may have different images under one tag. Prefer a manager's, then the newest. */
 static bool peer_outweighs(const struct peer *a, const struct peer *b)
 {
 	if (a->manager != b->manager)
@@ -79,7 +81,7 @@ static void survey_count(struct survey *v)
 	}
 }
 
-/* Workers that have all of it, then workers that get it; managers have other things to do. */
+/* Prefer workers with the whole image, then workers still downloading. Managers are busy. */
 enum seeder_class { SEEDER_WHOLE, SEEDER_ARRIVING, SEEDER_MANAGER, SEEDER_CLASSES };
 
 static enum seeder_class peer_class(const struct peer *p)
@@ -123,7 +125,7 @@ static const struct peers *seeders_for(const struct survey *v, const struct peer
 	return full_too ? &v->seeders : &v->open;
 }
 
-/* Whether `giver` is of use to `taker`, now or later. */
+/* Returns true if `seeder` is useful to `downloader`, now or later. */
 static bool seeder_fits(const struct survey *v, const struct peer *seeder,
 			const struct peer *downloader)
 {
@@ -145,7 +147,7 @@ static bool seeder_exists(const struct survey *v, const struct peer *downloader)
 	return false;
 }
 
-/* Gives the taker `n` sources, if there are so many that have room for it within `capacity`. */
+/* Assigns `n` sources to the downloader, if that many seeders can stay within `capacity`. */
 static bool sources_find(const struct survey *v, struct peer *downloader, unsigned n,
 			 unsigned capacity)
 {
@@ -171,7 +173,10 @@ static bool sources_find(const struct survey *v, struct peer *downloader, unsign
 	return true;
 }
 
-/* One failure may be that node's own. If they go on, all learn the reason soon. */
+/*
+ * Returns how many nodes may pull from the registry at once. One failure may be specific to a node.
+ * After two, let more nodes pull, so that all tasks report the error quickly.
+ */
 static unsigned seeds_allowed(const struct search *s)
 {
 	return s->failures < 2 ? 1 : 4 * s->failures;
@@ -188,7 +193,9 @@ static enum share_kind peer_decide(struct survey *v, struct peer *p)
 	for (unsigned n = LIMIT_SHARE_SOURCES; n > 0; n--)
 		if (sources_find(v, p, n, CAPACITY))
 			return SHARE_TAKE;
-	/* One that has begun waits for no room: those who fill it may be waiting for it. */
+	/*
+	 * A started download must not wait for capacity: the peers using it may depend on this one.
+	 */
 	if (p->said.id)
 		return sources_find(v, p, 1, UINT_MAX) ? SHARE_TAKE : SHARE_REGISTRY;
 	if (seeder_exists(v, p) || (!by_tag && v->seeds >= seeds_allowed(v->search)))

@@ -1,13 +1,18 @@
 /*
- * One image that nodes want: who has it, who wants it, and what each of them is to do. Pure.
- * tracker.c keeps searches up to date; search.c decides.
+ * A search: the distribution state of one image.
+ *
+ * It records which nodes have the image, which are downloading it, and each node's orders. A seeder
+ * is a node that others can download from, even if its own download is incomplete. tracker.c keeps
+ * searches up to date, and search.c makes the decisions.
  */
 #pragma once
 
 #include "manager/store/idset.h"
 #include "model/wire/share.h"
 
-/* A node's place among all that want any image. Bytes that still arrive flow only to higher ranks.
+/*
+ * A node's order among the downloaders of all images. Incomplete images flow only to higher ranks,
+ * which prevents deadlock.
  */
 struct rank {
 	UT_hash_handle hh;
@@ -16,17 +21,17 @@ struct rank {
 	char node[];
 };
 
-/* A node that has the image, or wants it. */
+/* A node that has the image or needs it. */
 struct peer {
-	UT_hash_handle hh; /* by said.node */
+	UT_hash_handle hh; /* keyed by said.node */
 	struct share_report said;
 	bool manager;
 	uint64_t came_ms, heard_ms;
-	struct rank *rank; /* NULL: it has all of the image */
+	struct rank *rank; /* NULL if it has the complete image */
 	enum share_kind kind;
-	struct strs sources; /* with SHARE_TAKE */
-	char *id;            /* with it, for a tag: the image that was chosen */
-	unsigned load;       /* what it sends; counted anew by search_decide() */
+	struct strs sources; /* for SHARE_TAKE */
+	char *id;            /* for SHARE_TAKE of a tag: the chosen image ID */
+	unsigned load;       /* upload load, recomputed by search_decide() */
 };
 
 struct search {
@@ -35,22 +40,23 @@ struct search {
 	struct share_name name;
 	struct peer *peers;
 	unsigned wanting;
-	unsigned failures;            /* of nodes that were sent to the registry */
-	struct idset awaited;         /* nodes that have not answered the LOOK */
-	uint64_t looked_ms, asked_ms; /* when that was first sent, and last */
-	uint64_t fresh_ms; /* for how long its answers are good for nodes that come later */
-	int64_t newest_ns; /* of the holders' images */
-	bool changed;      /* since the last decision */
+	unsigned failures;            /* failed pulls from the registry */
+	struct idset awaited;         /* nodes that have not responded to SHARE_LOOKUP */
+	uint64_t looked_ms, asked_ms; /* when the lookup was first and last sent */
+	uint64_t fresh_ms; /* how long the lookup's results stay valid for later downloaders */
+	int64_t newest_ns; /* creation time of the newest image that a node has */
+	bool changed;      /* changed since the last decision */
 };
 
+/* Returns the node's entry, or NULL. */
 struct peer *search_peer(const struct search *s, const char *node);
-/* Whether a node is known that has all of the image. */
+/* Returns true if some node is known to have the complete image. */
 bool search_has_holder(const struct search *s);
-/* Whether `giver` has something, and cannot come to wait for `taker`. */
+/* Returns true if `seeder` has data to offer and can never end up waiting for `downloader`. */
 bool peer_may_give(const struct peer *seeder, const struct peer *downloader);
 /*
- * Gives parties that wait, and came before that time, their `kind` and `sources`, in the order of
- * their ranks, and calls `decided` for each. Stops after `max` of them; returns how many they were.
+ * Assigns `kind` and `sources` to the waiting peers that arrived before `before_ms`, in rank order,
+ * and calls `decided` for each. Returns the number of decisions, at most `max`.
  */
 unsigned search_decide(struct search *s, uint64_t before_ms, unsigned max,
 		       void (*decided)(void *arg, const struct search *s, const struct peer *p),

@@ -1,5 +1,5 @@
 /*
- * See tracker.h.
+ * Tracking which nodes have or need each image.
  */
 #include "manager/share/tracker.h"
 
@@ -8,17 +8,17 @@
 #include "base/limits/share.h"
 #include "manager/share/search.h"
 
-#define GATHER_MS 100  /* that more holders of a digest are waited for once one is known */
-#define RELOOK_MS 1000 /* between two LOOKs, at least */
-#define ONE_BY_ONE 64  /* nodes that are asked again singly, not with all others */
+#define GATHER_MS 100  /* wait for more holders of a digest once one is known */
+#define RELOOK_MS 1000 /* minimum interval between lookups */
+#define ONE_BY_ONE 64  /* retry up to this many nodes individually; beyond that, broadcast */
 /*
- * An update comes node by node, and all are not asked for each. A tag may get another image at any
- * time, so its holders are remembered only in proportion to what asking costs.
+ * Lookup results are cached, so that a rolling update does not query all nodes for every task. A
+ * tag can move at any time, so its results are cached only in proportion to the cost of a lookup.
  */
 #define REMEMBER_MS 30000
-#define REMEMBER_TAG_MS 10 /* for each node */
+#define REMEMBER_TAG_MS 10 /* per node queried */
 #define SWEEP_MS 1000
-#define DECISIONS 64 /* in one step */
+#define DECISIONS 64 /* maximum per step */
 
 struct tracker {
 	struct tracker_config config;
@@ -30,7 +30,7 @@ struct tracker {
 
 /* ---- Ranks ---- */
 
-/* `known`: what an earlier leader has given it, or 0. */
+/* References the node's rank. `known` is the rank that an earlier leader assigned, or 0. */
 static struct rank *rank_take(struct tracker *t, const char *node, uint64_t known)
 {
 	size_t n = strlen(node) + 1;
@@ -56,12 +56,12 @@ static void rank_give_back(struct tracker *t, struct rank *r)
 	free(r);
 }
 
-/* ---- Parties ---- */
+/* ---- Peers ---- */
 
 static void peer_tell(void *arg, const struct search *s, const struct peer *p)
 {
 	const struct tracker *t = arg;
-	struct share_source sources[LIMIT_SHARE_SOURCES]; /* lent, as all of the order */
+	struct share_source sources[LIMIT_SHARE_SOURCES]; /* borrowed, like the whole order */
 	struct share_order o = {.name = s->name,
 				.kind = p->kind,
 				.node = p->said.node,
@@ -110,7 +110,7 @@ static struct peer *peer_add(struct search *s, const struct share_report *r, boo
 	return p;
 }
 
-/* Whether it can still do as it was told. */
+/* Returns true if the peer can still follow its current order. */
 static bool peer_order_holds(const struct search *s, const struct peer *p)
 {
 	if (p->kind == SHARE_RESOLVE)
@@ -145,7 +145,7 @@ static void peer_update(struct search *s, struct peer *p, const struct share_rep
 
 /* ---- Searches ---- */
 
-/* Those who have not answered: an order is lost while a session or the leader changes. */
+/* Sends or repeats the lookup. Orders can be lost when a session or the leader changes. */
 static void search_request(struct tracker *t, struct search *s, uint64_t now_ms)
 {
 	struct share_order o = {.name = s->name, .kind = SHARE_LOOKUP};
@@ -206,7 +206,7 @@ static void search_wanted(struct tracker *t, struct search *s, const struct shar
 {
 	struct peer *p = search_peer(s, r->node);
 
-	if (p && (!p->rank || (p->said.id && !r->id))) /* it has lost the image, or begins anew */
+	if (p && (!p->rank || (p->said.id && !r->id))) /* it lost the image or restarted */
 		peer_drop(t, s, TAKE_PTR(p));
 	if (!p) {
 		if (!s->awaited.head && now_ms >= s->looked_ms + RELOOK_MS &&
@@ -222,7 +222,10 @@ static void search_wanted(struct tracker *t, struct search *s, const struct shar
 	peer_tell(t, s, p);
 }
 
-/* Any report but WANTS. The bound spares sources, and those who may decide what a tag is. */
+/*
+ * Handles any report other than SHARE_PENDING. LIMIT_SHARE_HOLDERS does not apply to existing
+ * peers, which may be sources, or to nodes that could decide what a tag means.
+ */
 static void search_answered(struct tracker *t, struct search *s, const struct share_report *r,
 			    bool manager)
 {
@@ -240,7 +243,7 @@ static void search_answered(struct tracker *t, struct search *s, const struct sh
 	s->newest_ns = MAX_OF(s->newest_ns, r->created_ns);
 }
 
-/* Asks again, or gives up. Returns when that is due next; UINT64_MAX: no answer is waited for. */
+/* Repeats or times out the lookup. Returns the next deadline, or UINT64_MAX if none is pending. */
 static uint64_t search_await(struct tracker *t, struct search *s, uint64_t now_ms)
 {
 	uint64_t until_ms = s->looked_ms;
@@ -280,7 +283,7 @@ void tracker_report(struct tracker *t, const struct share_report *r, bool manage
 	HASH_FIND_STR(t->searches, key, s);
 	if (!s && !wants)
 		return;
-	if (!s && HASH_COUNT(t->searches) >= LIMIT_SHARE_SEARCHES) { /* it asks again */
+	if (!s && HASH_COUNT(t->searches) >= LIMIT_SHARE_SEARCHES) { /* the node will retry */
 		t->config.order(t->config.arg,
 				&(struct share_order){.name = r->name, .node = r->node});
 		return;

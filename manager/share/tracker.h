@@ -1,7 +1,9 @@
 /*
- * Who takes an image from whom (model/wire/share.h): turns nodes' reports into orders. Lives in the
- * leader's memory. Has no clock, no streams and no store, and believes that whoever wants an image
- * may have it. Called by manager/session/sharing.c.
+ * The tracker, which coordinates image transfers between nodes (model/wire/share.h).
+ *
+ * It turns the nodes' reports into orders, and lives only in the leader's memory. It uses no clock,
+ * streams or store, and assumes that a node is authorised for any image that it requests.
+ * manager/session/sharing.c drives it.
  */
 #pragma once
 
@@ -12,17 +14,17 @@ struct tracker;
 
 struct tracker_config {
 	void *arg;
-	/* Adds the nodes whose answer to a LOOK is worth waiting for. */
+	/* Adds the nodes whose responses to SHARE_LOOKUP should be awaited. */
 	void (*nodes)(void *arg, struct idset *ret);
 	bool (*is_up)(void *arg, const char *node);
-	/* Must not call the tracker. */
+	/* Sends an order. Must not call back into the tracker. */
 	void (*order)(void *arg, const struct share_order *o);
 };
 
 struct tracker *tracker_new(const struct tracker_config *config);
-void tracker_free(struct tracker *t); /* NULL is allowed */
+void tracker_free(struct tracker *t); /* accepts NULL */
 
-/* `manager`: it comes from one. tracker_step() is due after it. */
+/* Handles a report, from a manager if `manager` is set. Call tracker_step() afterwards. */
 void tracker_report(struct tracker *t, const struct share_report *r, bool manager, uint64_t now_ms);
-/* Decides what can be decided. Returns when it is due again; UINT64_MAX: after the next report. */
+/* Makes pending decisions. Returns when to call it again, or UINT64_MAX to wait for a report. */
 uint64_t tracker_step(struct tracker *t, uint64_t now_ms);
