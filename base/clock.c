@@ -298,3 +298,32 @@ void duration_format(int64_t ns, char ret[DURATION_TEXT_MAX])
 	else
 		(void)snprintf(ret, DURATION_TEXT_MAX, "%s%s", sign, small);
 }
+
+void duration_human(int64_t ns, char ret[DURATION_TEXT_MAX])
+{
+	int64_t s = ns / NS_PER_SEC, minutes = s / SECONDS_A_MINUTE;
+	int hours = (int)((s + SECONDS_AN_HOUR / 2) / SECONDS_AN_HOUR);
+
+	if (s < 1)
+		(void)snprintf(ret, DURATION_TEXT_MAX, "Less than a second");
+	else if (s == 1)
+		(void)snprintf(ret, DURATION_TEXT_MAX, "1 second");
+	else if (minutes < 1)
+		(void)snprintf(ret, DURATION_TEXT_MAX, "%d seconds", (int)s);
+	else if (minutes == 1)
+		(void)snprintf(ret, DURATION_TEXT_MAX, "About a minute");
+	else if (minutes < 60)
+		(void)snprintf(ret, DURATION_TEXT_MAX, "%d minutes", (int)minutes);
+	else if (hours == 1)
+		(void)snprintf(ret, DURATION_TEXT_MAX, "About an hour");
+	else if (hours < 48)
+		(void)snprintf(ret, DURATION_TEXT_MAX, "%d hours", hours);
+	else if (hours < 24 * 7 * 2)
+		(void)snprintf(ret, DURATION_TEXT_MAX, "%d days", hours / 24);
+	else if (hours < 24 * 30 * 2)
+		(void)snprintf(ret, DURATION_TEXT_MAX, "%d weeks", hours / 24 / 7);
+	else if (hours < 24 * 365 * 2)
+		(void)snprintf(ret, DURATION_TEXT_MAX, "%d months", hours / 24 / 30);
+	else /* Docker does not round the hours here. */
+		(void)snprintf(ret, DURATION_TEXT_MAX, "%d years", (int)(minutes / 60 / 24 / 365));
+}

@@ -33,3 +33,5 @@ int duration_parse(const char *text, int64_t *ret_ns);
 /* A duration as Go prints it: "1m30s", "1.5s", "0s". */
 #define DURATION_TEXT_MAX 64
 void duration_format(int64_t ns, char ret[DURATION_TEXT_MAX]);
+/* Formats a duration as Docker's listings do: "Less than a second", "About an hour", "3 weeks". */
+void duration_human(int64_t ns, char ret[DURATION_TEXT_MAX]);

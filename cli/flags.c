@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "cli/text.h"
 
 /* "-n, --last" or "--replicas", as messages call a flag. */
@@ -23,15 +24,12 @@ static void flag_title(const struct flag *d, char *ret, size_t n)
 
 static int value_bool(const char *text, int64_t *ret)
 {
-	static const char *const yes[] = {"true", "1", "t", "T", "TRUE", "True"};
-	static const char *const no[] = {"false", "0", "f", "F", "FALSE", "False"};
+	bool value;
 
-	for (size_t i = 0; i < ARRAY_LEN(yes); i++)
-		if (strcmp(text, yes[i]) == 0 || strcmp(text, no[i]) == 0) {
-			*ret = strcmp(text, yes[i]) == 0;
-			return 0;
-		}
-	return -EINVAL;
+	if (bool_parse(text, &value) < 0)
+		return -EINVAL;
+	*ret = value;
+	return 0;
 }
 
 static int value_number(const char *text, bool negative, int64_t *ret)
@@ -110,7 +108,7 @@ static int value_take(const struct flag *d, const char *text, struct flag_value 
 		rc = duration_parse(text, &v->number);
 		break;
 	case FLAG_BYTES:
-		rc = size_parse(text, &v->number);
+		rc = size_parse(text, SIZE_DECIMAL, &v->number);
 		break;
 	case FLAG_CPUS:
 		rc = cpus_parse(text, &v->number);

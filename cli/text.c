@@ -14,46 +14,10 @@
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/parse.h"
 
 #define MINUTE 60LL
 #define HOUR (60 * MINUTE)
-
-void duration_human(int64_t ns, char ret[TEXT_SHORT])
-{
-	int64_t s = ns / NS_PER_SEC;
-	int64_t hours = (int64_t)((double)ns / (double)NS_PER_SEC / (double)HOUR + 0.5);
-	static const struct {
-		int64_t below; /* hours */
-		int64_t unit;
-		const char *name;
-	} steps[] = {
-		{48, 1, "hours"},
-		{24 * 7 * 2, 24, "days"},
-		{24 * 30 * 2, 24 * 7, "weeks"},
-		{24 * 365 * 2, 24 * 30, "months"},
-		{INT64_MAX, 24 * 365, "years"},
-	};
-	size_t i = 0;
-
-	if (s < 1)
-		(void)snprintf(ret, TEXT_SHORT, "Less than a second");
-	else if (s == 1)
-		(void)snprintf(ret, TEXT_SHORT, "1 second");
-	else if (s < MINUTE)
-		(void)snprintf(ret, TEXT_SHORT, "%" PRId64 " seconds", s);
-	else if (s < 2 * MINUTE)
-		(void)snprintf(ret, TEXT_SHORT, "About a minute");
-	else if (s < HOUR)
-		(void)snprintf(ret, TEXT_SHORT, "%" PRId64 " minutes", (int64_t)(s / MINUTE));
-	else if (hours == 1)
-		(void)snprintf(ret, TEXT_SHORT, "About an hour");
-	else {
-		while (hours >= steps[i].below)
-			i++;
-		(void)snprintf(ret, TEXT_SHORT, "%" PRId64 " %s", hours / steps[i].unit,
-			       steps[i].name);
-	}
-}
 
 static void size_scaled(double size, double base, int digits, const char *const *units, size_t n,
 			char ret[TEXT_SHORT])
@@ -81,51 +45,12 @@ void size_binary(double bytes, char ret[TEXT_SHORT])
 	size_scaled(bytes, 1024, 4, units, ARRAY_LEN(units), ret);
 }
 
-/* A plain decimal number: strtod() would take "0x1", "inf" and "nan", too. */
-static int text_decimal(const char *text, char **ret_end, double *ret)
-{
-	if (strspn(text, "0123456789.") == 0)
-		return -EINVAL;
-	if (text[0] == '0' && (text[1] == 'x' || text[1] == 'X'))
-		return -EINVAL;
-	*ret = strtod(text, ret_end);
-	return *ret_end == text ? -EINVAL : 0;
-}
-
-int size_parse(const char *text, int64_t *ret)
-{
-	static const char letters[] = "kmgtp";
-	char *end;
-	double v;
-	double factor = 1;
-
-	if (text_decimal(text, &end, &v) < 0)
-		return -EINVAL;
-	if (*end == ' ')
-		end++;
-	for (size_t i = 0; *end && letters[i]; i++)
-		if ((*end | 0x20) == letters[i]) {
-			factor = (double)(1LL << (10 * (i + 1)));
-			end++;
-			break;
-		}
-	if (factor > 1 && (*end == 'i' || *end == 'I') && (end[1] | 0x20) == 'b')
-		end++;
-	if (*end == 'b' || *end == 'B')
-		end++;
-	v *= factor;
-	if (*end || !(v >= 0 && v < 9.2e18))
-		return -EINVAL;
-	*ret = (int64_t)v;
-	return 0;
-}
-
 int cpus_parse(const char *text, int64_t *ret)
 {
-	char *end;
+	const char *end;
 	double v;
 
-	if (text_decimal(text, &end, &v) < 0 || *end || !(v >= 0 && v < 1e9))
+	if (decimal_parse(text, &end, &v) < 0 || *end || !(v >= 0 && v < 1e9))
 		return -EINVAL;
 	*ret = (int64_t)(v * 1e9 + 0.5);
 	return 0;

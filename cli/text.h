@@ -12,14 +12,10 @@
 
 #define TEXT_SHORT 64
 
-/* "2 minutes", "About an hour": a length of time in ns. */
-void duration_human(int64_t ns, char ret[TEXT_SHORT]);
 /* "1.23MB" in powers of 1000 with that many significant digits. */
 void size_human(double bytes, int digits, char ret[TEXT_SHORT]);
 /* "1.5GiB" in powers of 1024 with four significant digits. */
 void size_binary(double bytes, char ret[TEXT_SHORT]);
-/* Reads "512m", "1.5GiB", "100" (powers of 1024) as bytes. 0 or -EINVAL. */
-int size_parse(const char *text, int64_t *ret);
 /* Reads "0.5" as billionths. 0 or -EINVAL. */
 int cpus_parse(const char *text, int64_t *ret);
 

@@ -15,8 +15,6 @@ struct container *containers_find(struct api_req *r);
 bool containers_is_running(const struct container *c);
 /* "Up 5 seconds", "Exited (0) 2 minutes ago". */
 char *containers_status_text(const struct container *c, int64_t now_ns);
-/* "Less than a second", "About a minute", "3 weeks". */
-void containers_duration_text(int64_t ns, char *ret, size_t room);
 
 /*
  * Adds a container as it is listed. `images`: what the containers' images are called, and what that

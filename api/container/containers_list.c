@@ -15,41 +15,12 @@
 
 /* Status text, as docker words it */
 
-void containers_duration_text(int64_t ns, char *ret, size_t room)
-{
-	int64_t s = ns / NS_PER_SEC, m = s / 60, h = (s + 1800) / 3600;
-
-	if (s < 1)
-		snprintf(ret, room, "Less than a second");
-	else if (s == 1)
-		snprintf(ret, room, "1 second");
-	else if (s < 60)
-		snprintf(ret, room, "%d seconds", (int)s);
-	else if (m == 1)
-		snprintf(ret, room, "About a minute");
-	else if (m < 60)
-		snprintf(ret, room, "%d minutes", (int)m);
-	else if (h == 1)
-		snprintf(ret, room, "About an hour");
-	else if (h < 48)
-		snprintf(ret, room, "%d hours", (int)h);
-	else if (h < 24 * 7 * 2)
-		snprintf(ret, room, "%d days", (int)(h / 24));
-	else if (h < 24 * 30 * 2)
-		snprintf(ret, room, "%d weeks", (int)(h / 24 / 7));
-	else if (h < 24 * 365 * 2)
-		snprintf(ret, room, "%d months", (int)(h / 24 / 30));
-	else
-		snprintf(ret, room, "%d years", (int)(s / 3600 / 24 / 365));
-}
-
 char *containers_status_text(const struct container *c, int64_t now_ns)
 {
-	char since[64];
+	char since[DURATION_TEXT_MAX];
 
-	containers_duration_text(
-		now_ns - (c->status == CONTAINER_RUNNING ? c->started_ns : c->finished_ns), since,
-		sizeof since);
+	duration_human(now_ns - (c->status == CONTAINER_RUNNING ? c->started_ns : c->finished_ns),
+		       since);
 	switch (c->status) {
 	case CONTAINER_RUNNING:
 		if (c->paused || !c->health)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/parse.h"
 
 #define T struct port_view
 static const struct field port_view_fields[] = {
@@ -49,22 +50,18 @@ void ports_view_make(const struct container *c, struct ports_view *ret)
 }
 
 struct port_range {
-	long first, last;
+	uint16_t first, last;
 	const char *type;
 };
 
 static bool ports_range_read(const char *text, struct port_range *ret)
 {
-	char *end;
+	const char *end;
 
-	ret->first = ret->last = strtol(text, &end, 10);
-	if (end != text && *end == '-') {
-		text = end + 1;
-		ret->last = strtol(text, &end, 10);
-	}
+	if (port_range_parse(text, &end, &ret->first, &ret->last) < 0 || !ret->first)
+		return false;
 	ret->type = *end == '/' ? end + 1 : "tcp";
-	return end != text && (!*end || (*end == '/' && end[1])) && ret->first >= 1 &&
-	       ret->first <= ret->last && ret->last <= UINT16_MAX;
+	return !*end || (*end == '/' && end[1]);
 }
 
 static const char *const keys[] = {"publish", "expose"};

@@ -5,6 +5,7 @@
 
 #include "base/limits/cli.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "cli/compose/stack_impl.h"
 #include "cli/text.h"
 
@@ -12,19 +13,10 @@
 
 /* Ports */
 
-static bool mounts_range_read(const char *text, uint32_t *first, uint32_t *last)
+static bool mounts_range_read(const char *text, uint16_t *first, uint16_t *last)
 {
-	char *end;
-	unsigned long a = strtoul(text, &end, 10);
-	unsigned long b = a;
-
-	if (end == text || *text < '0' || *text > '9')
-		return false;
-	if (*end == '-' && end[1] >= '0' && end[1] <= '9')
-		b = strtoul(end + 1, &end, 10);
-	*first = (uint32_t)a;
-	*last = (uint32_t)b;
-	return !*end && a >= 1 && b <= 65535 && a <= b && b - a < LIMIT_COMPOSE_PORTS;
+	return port_range_parse(text, NULL, first, last) == 0 && *first &&
+	       (unsigned)(*last - *first) < LIMIT_COMPOSE_PORTS;
 }
 
 /* "[PUBLISHED:]TARGET[/PROTOCOL]", each a port or a range. */
@@ -34,7 +26,7 @@ static void mounts_port_short(struct compose_project *p, const struct compose_no
 	auto_free char *text = xstrdup(n->text);
 	char *slash = strchr(text, '/');
 	enum port_protocol protocol = PORT_TCP;
-	uint32_t t1, t2, p1 = 0, p2 = 0;
+	uint16_t t1, t2, p1 = 0, p2 = 0;
 	char *colon;
 
 	if (slash)
@@ -63,7 +55,7 @@ static void mounts_port_short(struct compose_project *p, const struct compose_no
 				n->text);
 		return;
 	}
-	for (uint32_t i = 0; i <= t2 - t1; i++) {
+	for (uint32_t i = 0; t1 + i <= t2; i++) {
 		struct port_config *port = LIST_ADD(&ep->ports);
 
 		port->target = t1 + i;
@@ -387,7 +379,8 @@ static bool mounts_tmpfs_option(const char *option, struct mount_tmpfs *t)
 	char *end;
 
 	if (strncmp(option, "size=", 5) == 0)
-		return size_parse(option + 5, &t->size_bytes) == 0 && t->size_bytes >= 0;
+		return size_parse(option + 5, SIZE_DECIMAL, &t->size_bytes) == 0 &&
+		       t->size_bytes >= 0;
 	if (strncmp(option, "mode=", 5) == 0) {
 		t->mode = (uint32_t)strtoul(option + 5, &end, 8);
 		return option[5] && !*end && t->mode <= 07777;

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "cli/text.h"
 
 static bool values_is_absent(const struct compose_node *n)
@@ -161,7 +162,7 @@ void compose_bytes(struct compose_project *p, const struct compose_node *n, int6
 
 	if (!text)
 		return;
-	if (size_parse(text, &v) < 0 || v < 0)
+	if (size_parse(text, SIZE_DECIMAL, &v) < 0 || v < 0)
 		values_wrong(p, n, "size (like 512M)");
 	else
 		*ret = v;

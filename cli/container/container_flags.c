@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "base/text/encoding.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/spec/spec_parse.h"
@@ -139,7 +140,7 @@ static int swap_fill(const struct flags *f, struct host_config *h, struct err *e
 
 	if (!text)
 		return 0;
-	if (strcmp(text, "-1") != 0 && size_parse(text, &bytes) < 0)
+	if (strcmp(text, "-1") != 0 && size_parse(text, SIZE_DECIMAL, &bytes) < 0)
 		return err_set(e, -EINVAL,
 			       "invalid value for --memory-swap: it must be a size like 1g, or -1");
 	h->memory_swap = bytes;

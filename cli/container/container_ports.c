@@ -6,11 +6,12 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/parse.h"
 #include "cli/container/container_flags.h"
 #include "cli/spec/spec_parse.h"
 
 struct range {
-	unsigned first, last; /* 0: none was given */
+	uint16_t first, last; /* 0: none was given */
 };
 
 /* What one -p says, cut out of a copy of it. */
@@ -23,16 +24,7 @@ struct publish {
 /* "80" or "80-82" */
 static int publish_range_read(const char *text, struct range *ret)
 {
-	char *end;
-
-	ret->first = ret->last = (unsigned)strtoul(text, &end, 10);
-	if (!strchr("0123456789", *text) || !*text)
-		return -EINVAL;
-	if (*end == '-') {
-		text = end + 1;
-		ret->last = (unsigned)strtoul(text, &end, 10);
-	}
-	return *end || end == text || ret->last < ret->first || ret->last > 65535 ? -EINVAL : 0;
+	return port_range_parse(text, NULL, &ret->first, &ret->last);
 }
 
 /* What stands before the port: "8080", "127.0.0.1:8080", "[::1]:8080", "127.0.0.1:". */
@@ -79,7 +71,7 @@ static void publish_add(const struct publish *p, struct container_create *ret)
 {
 	bool one = p->port.first == p->port.last;
 
-	for (unsigned i = 0; i <= p->port.last - p->port.first; i++) {
+	for (unsigned i = 0; p->port.first + i <= p->port.last; i++) {
 		auto_free char *key = xasprintf("%u/%s", p->port.first + i, p->protocol);
 		struct port_binding *b;
 
@@ -144,8 +136,8 @@ int container_ports_fill(const struct flags *f, struct container_create *ret, st
 				       "invalid port %s for --expose: it must be like 80, 80-82 or "
 				       "80/udp",
 				       item);
-		for (; p.port.first <= p.port.last; p.port.first++) {
-			auto_free char *key = xasprintf("%u/%s", p.port.first, p.protocol);
+		for (unsigned port = p.port.first; port <= p.port.last; port++) {
+			auto_free char *key = xasprintf("%u/%s", port, p.protocol);
 
 			if (!strs_has(&ret->config.exposed_ports, key))
 				strs_add(&ret->config.exposed_ports, key);

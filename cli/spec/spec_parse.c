@@ -9,6 +9,7 @@
 
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "cli/text.h"
 
 /*
@@ -141,7 +142,7 @@ static int spec_tmpfs_option(const char *key, const char *value, struct mount *m
 	char *end;
 
 	if (strcmp(key, "tmpfs-size") == 0) {
-		if (size_parse(value, &tmpfs_of(m)->size_bytes) < 0)
+		if (size_parse(value, SIZE_DECIMAL, &tmpfs_of(m)->size_bytes) < 0)
 			return err_set(e, -EINVAL, "invalid value for tmpfs-size: %s", value);
 	} else if (strcmp(key, "tmpfs-mode") == 0) {
 		tmpfs_of(m)->mode = (uint32_t)strtoul(value, &end, 8);
@@ -343,19 +344,6 @@ static int port_option(const char *key, const char *value, void *data, struct er
 	return rc < 0 ? err_set(e, rc, "invalid field %s=%s", key, str_or_empty(value)) : 0;
 }
 
-/* "80" or "80-82" */
-static int port_range(const char *text, uint32_t *first, uint32_t *last)
-{
-	auto_free char *copy = xstrdup(text);
-	char *dash = strchr(copy, '-');
-
-	if (dash)
-		*dash = 0;
-	if (port_number(copy, first) < 0 || port_number(dash ? dash + 1 : copy, last) < 0)
-		return -EINVAL;
-	return *first <= *last ? 0 : -EINVAL;
-}
-
 /* "8080:80/udp", "80", "8080-8082:80-82", or "8080-8082:80" for three that lead to one. */
 static int spec_port_short(const char *text, struct endpoint_spec *ret)
 {
@@ -363,7 +351,8 @@ static int spec_port_short(const char *text, struct endpoint_spec *ret)
 	char *slash = strchr(copy, '/');
 	char *colon = strchr(copy, ':');
 	enum port_protocol protocol = 0;
-	uint32_t p1 = 0, p2 = 0, t1, t2, n;
+	uint16_t p1 = 0, p2 = 0, t1, t2;
+	int n;
 
 	if (slash)
 		*slash = 0;
@@ -371,13 +360,13 @@ static int spec_port_short(const char *text, struct endpoint_spec *ret)
 		*colon = 0;
 	if (slash && port_protocol_parse(slash + 1, &protocol) < 0)
 		return -EINVAL;
-	if (port_range(colon ? colon + 1 : copy, &t1, &t2) < 0 ||
-	    (colon && port_range(copy, &p1, &p2) < 0) || !t1)
+	if (port_range_parse(colon ? colon + 1 : copy, NULL, &t1, &t2) < 0 ||
+	    (colon && port_range_parse(copy, NULL, &p1, &p2) < 0) || !t1)
 		return -EINVAL;
 	n = 1 + (t1 == t2 ? p2 - p1 : t2 - t1);
 	if (colon && p2 - p1 + 1 != n)
 		return -EINVAL;
-	for (uint32_t i = 0; i < n; i++)
+	for (int i = 0; i < n; i++)
 		*LIST_ADD(&ret->ports) = (struct port_config){.protocol = protocol,
 							      .target = t1 == t2 ? t1 : t1 + i,
 							      .published = colon ? p1 + i : 0};

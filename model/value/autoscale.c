@@ -11,8 +11,8 @@
 #include "base/limits/autoscale.h"
 #include "base/limits/service.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "model/value/exposition.h"
-#include "model/value/size.h"
 
 #define MAX AUTOSCALE_LABEL ".max"
 #define MIN AUTOSCALE_LABEL ".min"
@@ -132,7 +132,7 @@ static int memory_read(const struct strmap *labels, int64_t *ret, struct err *e)
 
 	if (!text)
 		return 0;
-	if (size_text_read(text, &bytes) < 0 || bytes < 1 || bytes > LIMIT_METRIC_VALUE)
+	if (size_parse(text, SIZE_INTEGER, &bytes) < 0 || bytes < 1 || bytes > LIMIT_METRIC_VALUE)
 		return err_set(e, -EINVAL, "label " MEMORY ": \"%.40s\" is not a size like 256m",
 			       text);
 	*ret = bytes;

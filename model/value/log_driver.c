@@ -9,13 +9,13 @@
 
 #include "base/limits/engine.h"
 #include "base/mem.h"
-#include "model/value/size.h"
+#include "base/parse.h"
 
 static int read_max_size(const char *value, struct log_options *ret, struct err *e)
 {
 	if (strcmp(value, "-1") == 0)
 		return 0;
-	return size_text_read(value, &ret->max_size) == 0
+	return size_parse(value, SIZE_INTEGER, &ret->max_size) == 0
 		       ? 0
 		       : err_set(e, -EINVAL, "invalid max-size of the log: %.64s", value);
 }
@@ -31,17 +31,10 @@ static int read_max_file(const char *value, struct log_options *ret, struct err 
 	return 0;
 }
 
-/* As Go reads it. */
 static int read_compress(const char *value, struct log_options *ret, struct err *e)
 {
-	static const char *const words[] = {"0", "f", "F", "false", "False", "FALSE",
-					    "1", "t", "T", "true",  "True",  "TRUE"};
-
-	for (size_t i = 0; i < ARRAY_LEN(words); i++)
-		if (strcmp(words[i], value) == 0) {
-			ret->compress = i >= ARRAY_LEN(words) / 2;
-			return 0;
-		}
+	if (bool_parse(value, &ret->compress) == 0)
+		return 0;
 	return err_set(e, -EINVAL, "the log option compress must be true or false, not %.64s",
 		       value);
 }
@@ -61,7 +54,7 @@ static int read_buffer(const char *value, struct log_options *ret, struct err *e
 	int64_t bytes;
 
 	(void)ret;
-	return size_text_read(value, &bytes) == 0
+	return size_parse(value, SIZE_INTEGER, &bytes) == 0
 		       ? 0
 		       : err_set(e, -EINVAL, "invalid max-buffer-size of the log: %.64s", value);
 }

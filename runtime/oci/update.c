@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "runtime/oci/bundle.h"
 #include "runtime/oci/state.h"
 #include "runtime/oci/systemd.h"
@@ -16,21 +17,12 @@
 /* Bytes, with Docker's units: "512m", "1g", "-1". */
 static int parse_bytes(const char *name, const char *text, int64_t *ret, struct err *e)
 {
-	static const char units[] = "bkmgt";
-	char *end;
-	long long n;
-	const char *unit;
-
 	if (!text)
 		return 0;
-	errno = 0;
-	n = strtoll(text, &end, 10);
-	unit = *end ? strchr(units, *end | 0x20) : units;
-	if (errno || end == text || n < -1 || !unit ||
-	    (*end && end[1] && strcasecmp(end + 1, "b") != 0) ||
-	    (n > 0 && n > INT64_MAX >> (10 * (unit - units))))
+	if (strcmp(text, "-1") == 0)
+		*ret = -1;
+	else if (size_parse(text, SIZE_INTEGER, ret) < 0)
 		return err_set(e, -EINVAL, "invalid value for %s: %.32s", name, text);
-	*ret = n < 0 ? n : n << (10 * (unit - units));
 	return 0;
 }
 

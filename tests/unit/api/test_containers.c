@@ -6,27 +6,6 @@
 #include "api/container/containers.h"
 #include "base/limits/engine.h"
 
-static void durations(void **state)
-{
-	static const struct {
-		int64_t s;
-		const char *text;
-	} cases[] = {
-		{0, "Less than a second"},  {1, "1 second"},          {59, "59 seconds"},
-		{60, "About a minute"},     {119, "About a minute"},  {120, "2 minutes"},
-		{3599, "59 minutes"},       {3600, "About an hour"},  {5399, "About an hour"},
-		{5400, "2 hours"},          {47 * 3600, "47 hours"},  {48 * 3600, "2 days"},
-		{14 * 86400, "2 weeks"},    {59 * 86400, "8 weeks"},  {60 * 86400, "2 months"},
-		{729 * 86400, "24 months"}, {730 * 86400, "2 years"},
-	};
-	char text[64];
-
-	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-		containers_duration_text(cases[i].s * NS_PER_SEC, text, sizeof text);
-		assert_string_equal(text, cases[i].text);
-	}
-}
-
 static void want_status(struct container *c, int64_t now_s, const char *text)
 {
 	auto_free char *got = containers_status_text(c, now_s * NS_PER_SEC);
@@ -363,7 +342,6 @@ static void attach_holds_both_ways(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(durations),
 		TEST(statuses),
 		TEST(lists),
 		TEST(inspects),

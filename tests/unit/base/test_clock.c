@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/mem.h"
 
 static void formats_as_go_does(void **state)
 {
@@ -103,6 +104,27 @@ static void durations(void **state)
 	assert_int_equal(duration_parse("9999999999h", &d), -ERANGE);
 }
 
+static void durations_in_words(void **state)
+{
+	static const struct {
+		int64_t s;
+		const char *text;
+	} cases[] = {
+		{0, "Less than a second"},  {1, "1 second"},          {59, "59 seconds"},
+		{60, "About a minute"},     {119, "About a minute"},  {120, "2 minutes"},
+		{3599, "59 minutes"},       {3600, "About an hour"},  {5399, "About an hour"},
+		{5400, "2 hours"},          {47 * 3600, "47 hours"},  {48 * 3600, "2 days"},
+		{14 * 86400, "2 weeks"},    {59 * 86400, "8 weeks"},  {60 * 86400, "2 months"},
+		{729 * 86400, "24 months"}, {730 * 86400, "2 years"},
+	};
+	char text[DURATION_TEXT_MAX];
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		duration_human(cases[i].s * NS_PER_SEC, text);
+		assert_string_equal(text, cases[i].text);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -112,6 +134,7 @@ int main(void)
 		TEST(refuses_what_is_no_time),
 		TEST(query_times),
 		TEST(durations),
+		TEST(durations_in_words),
 	};
 
 	return RUN_TESTS(tests);

@@ -11,24 +11,9 @@
 
 static void lengths_of_time(void **state)
 {
-	static const struct {
-		int64_t seconds;
-		const char *text;
-	} cases[] = {
-		{0, "Less than a second"}, {1, "1 second"},         {59, "59 seconds"},
-		{60, "About a minute"},    {119, "About a minute"}, {120, "2 minutes"},
-		{3599, "59 minutes"},      {3600, "About an hour"}, {5399, "About an hour"},
-		{5400, "2 hours"},         {47 * 3600, "47 hours"}, {48 * 3600, "2 days"},
-		{13 * 86400, "13 days"},   {14 * 86400, "2 weeks"}, {60 * 86400, "2 months"},
-		{730 * 86400, "2 years"},
-	};
 	char text[TEXT_SHORT];
 
 	(void)state;
-	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-		duration_human(cases[i].seconds * NS_PER_SEC, text);
-		assert_string_equal(text, cases[i].text);
-	}
 	duration_format(0, text);
 	assert_string_equal(text, "0s");
 	duration_format(90 * NS_PER_SEC + 500 * NS_PER_MS, text);
@@ -41,8 +26,6 @@ static void lengths_of_time(void **state)
 
 static void sizes(void **state)
 {
-	static const char *const bad[] = {"",    "x",   "1x",     "-1", "0x10",
-					  "inf", "nan", "1.5.gb", "1kk"};
 	char text[TEXT_SHORT];
 	int64_t v;
 
@@ -53,14 +36,6 @@ static void sizes(void **state)
 	assert_string_equal(text, "999B");
 	size_binary(1536.0 * 1024 * 1024, text);
 	assert_string_equal(text, "1.5GiB");
-	assert_int_equal(size_parse("64m", &v), 0);
-	assert_int_equal(v, 64 << 20);
-	assert_int_equal(size_parse("1.5GiB", &v), 0);
-	assert_int_equal(v, 3LL << 29);
-	assert_int_equal(size_parse("100b", &v), 0);
-	assert_int_equal(v, 100);
-	for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
-		assert_int_equal(size_parse(bad[i], &v), -EINVAL);
 	assert_int_equal(cpus_parse("1.25", &v), 0);
 	assert_int_equal(v, 1250000000);
 	assert_int_equal(cpus_parse("1.25x", &v), -EINVAL);
