@@ -41,7 +41,7 @@ static void archive_job(struct engine_archive *a, void (*run)(struct job *j),
 	a->job.run = run;
 	a->job.done = done;
 	a->job.err = ERR_INIT;
-	job_start(a->engine->config.loop, &a->job);
+	engine_job_start(a->engine, &a->job, JOB_POOL);
 }
 
 void engine_archive_close(struct engine_archive *a)
@@ -129,5 +129,5 @@ void archive_out_open(struct engine *e, struct archive_source *s, engine_archive
 	a->busy = true;
 	a->job.run = full ? refuse_run : open_run;
 	a->job.done = open_done;
-	job_start_long(e, &a->job);
+	engine_job_start(e, &a->job, JOB_LONG);
 }

@@ -67,3 +67,10 @@ const struct engine_config *engine_config_of(struct engine *e)
 {
 	return &e->config;
 }
+
+void engine_job_start(struct engine *e, struct job *j, enum job_run_mode mode)
+{
+	j->mode = mode;
+	j->queue = &e->long_jobs;
+	job_start(e->config.loop, j);
+}

@@ -61,10 +61,9 @@ struct engine {
 	struct deferred *deferred, **deferred_end;
 
 	struct kept_event events[LIMIT_EVENTS];
-	size_t events_at, n_events;                /* oldest, number */
-	unsigned n_archives;                       /* that are being given out */
-	struct job *long_jobs, **long_jobs_end;    /* that wait */
-	unsigned n_long;                           /* that run */
+	size_t events_at, n_events; /* oldest, number */
+	unsigned n_archives;        /* that are being given out */
+	struct job_queue long_jobs;
 	struct engine_watch *watches, *watch_next; /* the next one of a walk under way */
 
 	unsigned holds; /* jobs, handles and operations that engine_close() waits for */
@@ -81,16 +80,12 @@ void engine_hold(struct engine *e);
 void engine_release(struct engine *e);
 /* Runs `d` soon, from the loop. */
 void engine_defer(struct engine *e, struct deferred *d);
+/* Starts `j` in the given mode on the engine's loop, with the engine's queue for long jobs. */
+void engine_job_start(struct engine *e, struct job *j, enum job_run_mode mode);
 /* Before the first engine_defer(). */
 int engine_defer_open(struct engine *e, struct err *err);
 
 void events_done(struct engine *e); /* events.c */
-
-/*
- * job_start() for work that takes as long as there are files: no more than LIMIT_LONG_JOBS of it
- * run at once, so that the pool stays with others; the rest waits for its turn (job_long.c).
- */
-void job_start_long(struct engine *e, struct job *j);
 
 /* ---- container_index.c ---- */
 

@@ -54,7 +54,7 @@ static void image_job_start(struct image_job *i, void (*run)(struct job *j),
 {
 	i->job.run = run;
 	i->job.done = done;
-	job_start(i->engine->config.loop, &i->job);
+	engine_job_start(i->engine, &i->job, JOB_POOL);
 }
 
 static void image_job_free(struct image_job *i)
@@ -118,7 +118,7 @@ void engine_image_load(struct engine *e, int fd, const char *platform, engine_lo
 	i->cb.loaded = done;
 	i->job.run = load_run;
 	i->job.done = load_done;
-	job_start_long(e, &i->job);
+	engine_job_start(e, &i->job, JOB_LONG);
 }
 
 /* ---- List and get ---- */

@@ -91,5 +91,5 @@ void engine_image_import(struct engine *e, int fd, struct engine_making *m, engi
 	i->done = done;
 	i->arg = arg;
 	engine_hold(e);
-	job_start_long(e, &i->job);
+	engine_job_start(e, &i->job, JOB_LONG);
 }

@@ -4,11 +4,11 @@
  */
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_pull.h"
-#include "agent/engine/thread_job.h"
+#include "agent/engine/job.h"
 #include "agent/image/pulls_impl.h"
 
 struct question {
-	struct thread_job job;
+	struct job job;
 	struct pulls *pulls;
 	struct question *next;
 	struct registry_login login;
@@ -30,7 +30,7 @@ void questions_cancel(struct pulls *p)
 		cancel_signal(&q->cancel);
 }
 
-static void question_run(struct thread_job *j)
+static void question_run(struct job *j)
 {
 	struct question *q = container_of(j, struct question, job);
 	struct registry *r = q->pulls->registry;
@@ -40,7 +40,7 @@ static void question_run(struct thread_job *j)
 			   : registry_check_login(r, &q->login, &q->cancel, &q->identity, &j->err);
 }
 
-static void question_done(struct thread_job *j)
+static void question_done(struct job *j)
 {
 	struct question *q = container_of(j, struct question, job), **at = &q->pulls->questions;
 	struct engine *e = q->pulls->engine;
@@ -87,7 +87,7 @@ void engine_registry_login(struct engine *e, const struct registry_login *login,
 	struct question *q = question_new(e, login, arg);
 
 	q->logged_in = done;
-	thread_job_start(e->config.loop, &q->job);
+	engine_job_start(e, &q->job, JOB_THREAD);
 }
 
 void engine_registry_inspect(struct engine *e, const char *ref, const struct registry_login *login,
@@ -98,5 +98,5 @@ void engine_registry_inspect(struct engine *e, const char *ref, const struct reg
 	q->told = done;
 	q->with_id = with_id;
 	q->ref = xstrdup(ref);
-	thread_job_start(e->config.loop, &q->job);
+	engine_job_start(e, &q->job, JOB_THREAD);
 }

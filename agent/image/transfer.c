@@ -19,7 +19,7 @@ static void transfer_look(uv_timer_t *timer)
 	t->kind->look(t);
 }
 
-static void transfer_run(struct thread_job *j)
+static void transfer_run(struct job *j)
 {
 	struct transfer *t = container_of(j, struct transfer, job);
 
@@ -35,7 +35,7 @@ static void transfer_closed(uv_handle_t *h)
 	engine_release(e);
 }
 
-static void transfer_ended(struct thread_job *j)
+static void transfer_ended(struct job *j)
 {
 	struct transfer *t = container_of(j, struct transfer, job);
 
@@ -67,7 +67,7 @@ void transfer_start(struct transfers *all, const struct transfer_class *kind, st
 	engine_hold(all->engine);
 	(void)uv_timer_init(loop, &t->timer);
 	(void)uv_timer_start(&t->timer, transfer_look, LOOK_MS, LOOK_MS);
-	thread_job_start(loop, &t->job);
+	engine_job_start(all->engine, &t->job, JOB_THREAD);
 }
 
 void transfers_cancel(struct transfers *all)

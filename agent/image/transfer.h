@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "agent/engine/thread_job.h"
+#include "agent/engine/job.h"
 
 struct engine;
 struct transfer;
@@ -30,7 +30,7 @@ struct transfer {
 	const struct transfer_class *kind;
 	struct transfers *all;
 	struct transfer *next;
-	struct thread_job job;
+	struct job job;
 	uv_timer_t timer;
 };
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "agent/engine/thread_job.h"
+#include "agent/engine/job.h"
 #include "agent/share/wire.h"
 #include "base/clock.h"
 #include "base/limits/share.h"
@@ -71,7 +71,7 @@ static int grant_missing(const char *node, struct err *e)
 /* ---- One request, on its thread ---- */
 
 struct send {
-	struct thread_job job;
+	struct job job;
 	struct share *share;
 	struct image_store *store;
 	char node[ID_CLUSTER_LEN + 1];
@@ -223,14 +223,14 @@ static int send_answer(struct send *s, struct err *e)
 	return 0;
 }
 
-static void send_run(struct thread_job *j)
+static void send_run(struct job *j)
 {
 	j->status = send_answer(container_of(j, struct send, job), &j->err);
 }
 
 /* ---- On the loop ---- */
 
-static void send_done(struct thread_job *j)
+static void send_done(struct job *j)
 {
 	struct send *s = container_of(j, struct send, job);
 	struct share *h = s->share;
@@ -264,6 +264,6 @@ int engine_share_accept(struct engine *e, struct stream *stream, struct err *err
 	s->job.done = send_done;
 	h->sends++;
 	engine_hold(e);
-	thread_job_start(e->config.loop, &s->job);
+	engine_job_start(e, &s->job, JOB_THREAD);
 	return 0;
 }

@@ -60,10 +60,7 @@ static void commit_job(struct commit *c, bool wait, void (*run)(struct job *j),
 {
 	c->job.run = run;
 	c->job.done = done;
-	if (wait)
-		job_start_long(c->engine, &c->job);
-	else
-		job_start(c->engine->config.loop, &c->job);
+	engine_job_start(c->engine, &c->job, wait ? JOB_LONG : JOB_POOL);
 }
 
 /* ---- The image ---- */
