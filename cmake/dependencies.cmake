@@ -1,8 +1,20 @@
 # Every library comes from Debian's packages; ARCHITECTURE.md says why each is there.
 pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
-# 0.15 (plain bookworm) lets a new leader commit entries of older terms by counting replicas,
-# which Raft §5.4.2 forbids: never build with it.
-pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft>=0.22.1)
+# manager/raft works around defects in libraft, and several workarounds are needed for safety and
+# depend on the library's internals. Add a version here only after checking each one against it.
+# Never add 0.15 (plain Debian 12): it lets a new leader commit entries of earlier terms by counting
+# replicas, which Raft §5.4.2 forbids.
+set(SHOAL_RAFT_TESTED 0.22.1)
+pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft)
+# RAFT_VERSION is cached, so it would miss an upgrade of the library.
+execute_process(COMMAND ${PKG_CONFIG_EXECUTABLE} --modversion raft
+	OUTPUT_VARIABLE raft_installed OUTPUT_STRIP_TRAILING_WHITESPACE)
+if(NOT raft_installed IN_LIST SHOAL_RAFT_TESTED)
+	list(JOIN SHOAL_RAFT_TESTED " or " raft_tested)
+	message(FATAL_ERROR "libraft ${raft_installed} is not supported: Shoal's workarounds for "
+		"defects in libraft (see manager/raft/README.md) are tested only with ${raft_tested}. "
+		"Install libraft-dev from Debian 13 or from Debian 12's backports; deploy/deps does this.")
+endif()
 pkg_check_modules(MHD REQUIRED IMPORTED_TARGET libmicrohttpd)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
