@@ -15,6 +15,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/parse.h"
+#include "base/text/utf8.h"
 
 #define MINUTE 60LL
 #define HOUR (60 * MINUTE)
@@ -89,21 +90,12 @@ static bool begins_character(char c)
 	return ((unsigned char)c & 0xc0) != 0x80;
 }
 
-size_t text_width(const char *text)
-{
-	size_t n = 0;
-
-	for (; *text; text++)
-		n += begins_character(*text);
-	return n;
-}
-
 char *text_cut(const char *text, size_t width)
 {
 	const char *end = text;
 	size_t n = 0;
 
-	if (text_width(text) <= width)
+	if (utf8_count(text) <= width)
 		return xstrdup(text);
 	for (; *end; end++) {
 		n += begins_character(*end);

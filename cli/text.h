@@ -45,7 +45,5 @@ size_t text_distance(const char *a, const char *b);
  */
 bool text_nearer(const char *text, const char *name, size_t *best);
 #define TEXT_FAR 3
-/* Characters (not bytes) of a UTF-8 text. */
-size_t text_width(const char *text);
 /* An id without its "sha256:", cut to 12 characters unless `whole`. Free with free(). */
 char *id_short(const char *id, bool whole);

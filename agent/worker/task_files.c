@@ -5,14 +5,13 @@
  */
 #include "agent/worker/task_files.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #include "base/limits/secret.h"
 #include "base/mem.h"
 #include "base/crypt/secret_memory.h"
-
-#define WORD_MAX 40 /* characters of a template that a message may quote */
+#include "base/template/template.h"
+#include "model/value/placeholder.h"
 
 struct making {
 	const struct task *task;
@@ -66,12 +65,16 @@ static const char *files_env_value(const struct making *m, const char *key)
 	return "";
 }
 
-static int call_env(const struct making *m, const char *key, struct buf *out, struct err *e)
+static int call_env(const void *arg, const char *key, struct buf *out, struct err *e)
 {
+	const struct making *m = arg;
+	const char *text = files_env_value(m, key);
 	auto_free char *value = NULL;
-	int rc = task_template_expand(files_env_value(m, key), m->task, m->tpl, m->node, &value, e);
+	int rc = task_template_expand(text, m->task, m->tpl, m->node, &value, e);
 
-	return rc == 0 ? buf_adds(out, value) : rc;
+	if (rc == 0)
+		rc = buf_adds(out, value);
+	return rc < 0 ? rc : template_expand_steps(text);
 }
 
 static int call_file(const struct making *m, bool secret, const char *asked, struct buf *out,
@@ -90,75 +93,38 @@ static int call_file(const struct making *m, bool secret, const char *asked, str
 	return item ? buf_add(out, item->data, item->n) : files_absent(e, kind, asked);
 }
 
-/* Quotes no more than the first word: the rest may be part of somebody's secret. */
-static int not_known(const char *text, size_t n, struct err *e)
+static int call_secret(const void *arg, const char *name, struct buf *out, struct err *e)
 {
-	size_t word = 0;
-
-	while (word < MIN_OF(n, (size_t)WORD_MAX) &&
-	       (isalnum((unsigned char)text[word]) || text[word] == '.' || text[word] == '_'))
-		word++;
-	return err_set(e, -EINVAL,
-		       "its template's function \"%.*s\" is not known: there are .Service, .Node, "
-		       ".Task, env, secret and config",
-		       (int)word, text);
+	return call_file(arg, true, name, out, e);
 }
 
-/* FUNCTION "ARGUMENT": 1 and the argument, or 0 if it is something else. */
-static int call_match(const char *text, size_t n, const char *function, char **ret)
+static int call_config(const void *arg, const char *name, struct buf *out, struct err *e)
 {
-	size_t len = strlen(function);
-	const char *at = text + len, *end = text + n;
-
-	if (n <= len || strncmp(text, function, len) != 0 || *at != ' ')
-		return 0;
-	at += strspn(at, " ");
-	if (end - at < 2 || *at != '"' || end[-1] != '"' ||
-	    memchr(at + 1, '"', (size_t)(end - at) - 2) || memchr(at, '\\', (size_t)(end - at)))
-		return 0;
-	*ret = xstrndup(at + 1, (size_t)(end - at) - 2);
-	return 1;
+	return call_file(arg, false, name, out, e);
 }
 
-static int action_expand(const struct making *m, const char *text, size_t n, struct buf *out,
-			 struct err *e)
+static int files_field(const void *arg, const char *name, size_t n, struct buf *out)
 {
-	auto_free char *argument = NULL;
+	const struct making *m = arg;
 
-	if (call_match(text, n, "env", &argument))
-		return call_env(m, argument, out, e);
-	if (call_match(text, n, "secret", &argument))
-		return call_file(m, true, argument, out, e);
-	if (call_match(text, n, "config", &argument))
-		return call_file(m, false, argument, out, e);
-	if (task_template_value(text, n, m->task, m->tpl, m->node, out) == -EINVAL)
-		return not_known(text, n, e);
-	return 0;
+	return task_template_value(name, n, m->task, m->tpl, m->node, out);
 }
 
 /* Expands the whole text into `out`, whose memory does not move. */
 static int files_text_expand(const struct making *m, const struct vault_item *item, struct buf *out,
 			     struct err *e)
 {
-	const char *at = item->data, *end = at + item->n, *open, *close;
-	int rc = 0;
+	static const struct template_function functions[] = {
+		{"env", call_env}, {"secret", call_secret}, {"config", call_config}, {0}};
+	const struct template_scope scope = {
+		.field = files_field,
+		.map = PLACEHOLDER_LABELS,
+		.functions = functions,
+		.names = ".Service, .Node, .Task, env, secret or config",
+		.arg = m,
+	};
+	int rc = template_expand(item->data, item->n, &scope, out, e);
 
-	while (rc == 0 && (open = memmem(at, (size_t)(end - at), "{{", 2))) {
-		const char *name = open + 2;
-
-		close = memmem(name, (size_t)(end - name), "}}", 2);
-		if (!close)
-			return err_set(e, -EINVAL, "its template has a \"{{\" without its \"}}\"");
-		(void)buf_add(out, at, (size_t)(open - at));
-		at = close + 2;
-		while (name < close && *name == ' ')
-			name++;
-		while (close > name && close[-1] == ' ')
-			close--;
-		rc = action_expand(m, name, (size_t)(close - name), out, e);
-	}
-	if (rc == 0)
-		rc = buf_add(out, at, (size_t)(end - at));
 	return rc == -EMSGSIZE ? err_set(e, -EINVAL, "it is larger than %u bytes when expanded",
 					 LIMIT_FILE_EXPANDED)
 			       : rc;

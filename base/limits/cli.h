@@ -10,7 +10,6 @@
 #define LIMIT_COMPOSE_FILE (4u << 20) /* bytes of a file, an environment file or a text in it */
 #define LIMIT_COMPOSE_FILES 64u       /* files given, extended or named by env_file */
 #define LIMIT_COMPOSE_DEPTH 64u       /* lists and maps within one another */
-#define LIMIT_TEMPLATE_DEPTH 64u      /* blocks and parentheses of --format within one another */
 #define LIMIT_COMPOSE_NODES 100000u   /* values of all files, those of aliases counted each time */
 #define LIMIT_COMPOSE_LIST 2048u      /* entries of a list or map */
 #define LIMIT_COMPOSE_NESTED 16u      /* variables within one another's defaults */

@@ -1,12 +1,13 @@
 /*
  * Filling templates in. See template.h.
  */
-#include "cli/format/template.h"
+#include "base/template/template.h"
 
 #include <string.h>
 
+#include "base/limits/template.h"
 #include "base/mem.h"
-#include "cli/format/template_tree.h"
+#include "base/template/template_tree.h"
 
 struct variable {
 	char *name;
@@ -15,7 +16,9 @@ struct variable {
 
 struct run {
 	const json_t *whole;
-	bool header;
+	struct template_options options;
+	const struct template_scope *scope; /* set only by template_expand() */
+	size_t steps, max_steps;
 	LIST_OF(struct variable) variables; /* the innermost last */
 	struct buf *ret;
 	struct err *e;
@@ -84,14 +87,14 @@ static const json_t *tpl_member(const json_t *at, const char *name)
 	return NULL;
 }
 
-static void field_follow(struct tpl_value *v, const char *name)
+static void field_follow(const struct run *r, struct tpl_value *v, const char *name)
 {
 	const json_t *found = tpl_member(v->v, name);
 	const char *nothing = NULL;
 	json_t *empty = NULL;
 	char *lack = NULL;
 	bool known = !is_row(v->v) && (!found || json_is_null(found)) && json_is_object(v->v) &&
-		     tpl_left_out(name, &empty, &nothing);
+		     r->options.omitted && r->options.omitted(name, &empty, &nothing);
 
 	if (!found && !known)
 		lack = lack_text(v->v, name);
@@ -101,12 +104,13 @@ static void field_follow(struct tpl_value *v, const char *name)
 	v->nothing = nothing;
 }
 
-static int fields_follow(struct tpl_value *v, const struct strs *fields, size_t n, struct err *e)
+static int fields_follow(const struct run *r, struct tpl_value *v, const struct strs *fields,
+			 size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		if (tpl_needed(v, e) < 0)
-			return e->code;
-		field_follow(v, fields->v[i]);
+		if (tpl_needed(v, r->e) < 0)
+			return -EINVAL;
+		field_follow(r, v, fields->v[i]);
 	}
 	return 0;
 }
@@ -198,7 +202,7 @@ static int term_run(struct run *r, const struct tpl_term *t, const json_t *dot,
 {
 	int rc = term_begin(r, t, dot, ret);
 
-	return rc < 0 ? rc : fields_follow(ret, &t->fields, t->fields.n, r->e);
+	return rc < 0 ? rc : fields_follow(r, ret, &t->fields, t->fields.n);
 }
 
 /* The title of a label's column: the last part of its name. */
@@ -223,20 +227,20 @@ static int label_run(struct run *r, const struct tpl_command *c, const json_t *d
 	int rc = term_begin(r, t, dot, ret);
 
 	if (rc == 0)
-		rc = fields_follow(ret, &t->fields, t->fields.n - 1, r->e);
+		rc = fields_follow(r, ret, &t->fields, t->fields.n - 1);
 	if (rc == 0)
 		rc = term_run(r, &c->terms.v[1], dot, &name);
 	text = json_string_value(name.v);
 	labels = json_object_get(ret->v, TEMPLATE_LABELS);
 	if (rc == 0 && !text)
 		rc = err_set(r->e, -EINVAL, "template: Label takes the name of a label");
-	else if (rc == 0 && !labels && !r->header)
+	else if (rc == 0 && !labels && !r->options.header)
 		rc = err_set(r->e, -EINVAL, "template: this value has no labels");
 	if (rc == 0) {
 		found = json_object_get(labels, text);
-		value_set(ret, r->header ? label_title(text)
-			       : found   ? tpl_lent(found)
-					 : json_string(""));
+		value_set(ret, r->options.header ? label_title(text)
+			       : found           ? tpl_lent(found)
+						 : json_string(""));
 	}
 	value_done(&name);
 	return rc;
@@ -283,7 +287,7 @@ static int function_call(struct run *r, const struct tpl_function *f, struct tpl
 		rc = err_set(r->e, -EINVAL, "template: %s takes %s%d argument%s, not %zu", f->name,
 			     f->min == f->max ? "" : "at least ", f->min, f->min == 1 ? "" : "s",
 			     n);
-	else if (r->header && f->plain_in_header)
+	else if (r->options.header && f->plain_in_header)
 		made = json_incref(values[0]);
 	else
 		rc = f->call(values, n, &made, r->e);
@@ -362,6 +366,17 @@ static int pipe_run(struct run *r, const struct tpl_pipe *p, const json_t *dot,
 
 static int nodes_run(struct run *r, const struct tpl_nodes *nodes, const json_t *dot);
 
+/* Adds `n` to the steps taken and enforces the limits on steps and output. */
+static int steps_take(struct run *r, size_t n)
+{
+	r->steps += n;
+	if (buf_status(r->ret) < 0)
+		return err_set(r->e, -EMSGSIZE, "template: the result is too large");
+	if (r->steps > r->max_steps)
+		return err_set(r->e, -EINVAL, "template takes more than %zu steps", r->max_steps);
+	return 0;
+}
+
 /* One turn of {{range}}: its variables are the item, or the key and the item. */
 static int range_turn(struct run *r, const struct tpl_node *n, json_t *key, json_t *item)
 {
@@ -374,7 +389,9 @@ static int range_turn(struct run *r, const struct tpl_node *n, json_t *key, json
 	} else if (n->pipe.names[0]) {
 		variable_add(r, n->pipe.names[0], item);
 	}
-	rc = nodes_run(r, &n->body, item);
+	rc = steps_take(r, 1);
+	if (rc == 0)
+		rc = nodes_run(r, &n->body, item);
 	variables_cut(r, before);
 	json_decref(key);
 	return rc;
@@ -447,6 +464,19 @@ static int node_run(struct run *r, const struct tpl_node *n, const json_t *dot)
 	return rc;
 }
 
+static int placeholder_run(struct run *r, const struct tpl_node *n)
+{
+	const struct template_scope *scope = r->scope;
+	int rc;
+
+	if (n->kind == TPL_CALL) {
+		rc = n->function->call(scope->arg, n->text, r->ret, r->e);
+		return rc < 0 ? rc : steps_take(r, (size_t)rc);
+	}
+	rc = scope->field(scope->arg, n->text, strlen(n->text), r->ret);
+	return rc == -EINVAL ? tpl_unknown(scope, n->text, r->e) : 0;
+}
+
 static int nodes_run(struct run *r, const struct tpl_nodes *nodes, const json_t *dot)
 {
 	size_t before = r->variables.n;
@@ -454,11 +484,15 @@ static int nodes_run(struct run *r, const struct tpl_nodes *nodes, const json_t 
 
 	LIST_EACH (n, &nodes->list) {
 		if (n->kind == TPL_TEXT)
-			(void)buf_adds(r->ret, n->text);
+			(void)buf_add(r->ret, n->bytes, n->len);
+		else if (n->kind == TPL_FIELD || n->kind == TPL_CALL)
+			rc = placeholder_run(r, n);
 		else if (n->kind == TPL_BREAK || n->kind == TPL_CONTINUE)
 			rc = n->kind == TPL_BREAK ? FLOW_BREAK : FLOW_CONTINUE;
 		else
 			rc = node_run(r, n, dot);
+		if (rc == FLOW_ON)
+			rc = steps_take(r, 1);
 		if (rc != FLOW_ON)
 			break;
 	}
@@ -466,30 +500,39 @@ static int nodes_run(struct run *r, const struct tpl_nodes *nodes, const json_t 
 	return rc;
 }
 
-static int tpl_fill(const char *text, const json_t *value, bool header, struct buf *ret,
-		    struct err *e)
+int template_execute(const char *text, const json_t *value, const struct template_options *options,
+		     struct buf *ret, struct err *e)
 {
-	struct run r = {.whole = value, .header = header, .ret = ret, .e = e};
-	struct tpl_nodes nodes = {0};
+	struct run r = {.whole = value,
+			.options = *options,
+			.max_steps = LIMIT_TEMPLATE_STEPS,
+			.ret = ret,
+			.e = e};
+	CLEANUP(tpl_done) struct tpl_nodes nodes = {0};
 	int rc = tpl_parse(text, &nodes, e);
 
 	if (rc == 0)
 		rc = nodes_run(&r, &nodes, value);
-	if (rc > 0)
-		rc = err_set(e, -EINVAL, "template: break and continue only work in a range");
 	free(r.variables.v);
-	tpl_done(&nodes);
-	if (rc == 0 && buf_status(ret) < 0)
-		rc = err_set(e, -EMSGSIZE, "template: the result is too large");
+	if (rc > 0)
+		return err_set(e, -EINVAL, "template: break and continue only work in a range");
+	return rc < 0 ? rc : steps_take(&r, 0);
+}
+
+int template_expand(const char *text, size_t n, const struct template_scope *scope, struct buf *ret,
+		    struct err *e)
+{
+	struct run r = {.scope = scope, .max_steps = LIMIT_PLACEHOLDER_STEPS, .ret = ret, .e = e};
+	const char *at = text;
+	int rc = 0;
+
+	/* One placeholder at a time, so that a large config does not need a large tree. */
+	while (rc == 0 && (size_t)(at - text) < n) {
+		CLEANUP(tpl_done) struct tpl_nodes nodes = {0};
+
+		rc = tpl_parse_placeholder(&at, text + n, scope, &nodes, e);
+		if (rc == 0)
+			rc = nodes_run(&r, &nodes, NULL);
+	}
 	return rc;
-}
-
-int template_run(const char *text, const json_t *value, struct buf *ret, struct err *e)
-{
-	return tpl_fill(text, value, false, ret, e);
-}
-
-int template_header(const char *text, const json_t *names, struct buf *ret, struct err *e)
-{
-	return tpl_fill(text, names, true, ret, e);
 }

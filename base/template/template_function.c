@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits/daemon.h"
+#include "base/limits/template.h"
 #include "base/mem.h"
-#include "cli/format/template_tree.h"
-#include "cli/text.h"
+#include "base/template/template_tree.h"
+#include "base/text/utf8.h"
 
 #define PRINTF_WIDTH 1000 /* letters that a value is padded to at most */
 
@@ -19,7 +19,7 @@ static int fn_wants(struct err *e, const char *what)
 
 static int text_make(struct buf *b, json_t **ret, struct err *e)
 {
-	*ret = json_stringn(buf_text(b), b->len);
+	*ret = buf_status(b) < 0 ? NULL : json_stringn(buf_text(b), b->len);
 	return *ret ? 0 : fn_wants(e, "the text is not UTF-8, or too large");
 }
 
@@ -65,7 +65,7 @@ static int call_split(json_t **args, size_t n, json_t **ret, struct err *e)
 
 static int call_join(json_t **args, size_t n, json_t **ret, struct err *e)
 {
-	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
+	auto_buf b = BUF_INIT(LIMIT_TEMPLATE_VALUE);
 	const json_t *item;
 	size_t i;
 
@@ -133,7 +133,7 @@ static int call_truncate(json_t **args, size_t n, json_t **ret, struct err *e)
 
 static int call_pad(json_t **args, size_t n, json_t **ret, struct err *e)
 {
-	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
+	auto_buf b = BUF_INIT(LIMIT_TEMPLATE_VALUE);
 
 	if (!json_is_string(args[0]) || !json_is_integer(args[1]) || !json_is_integer(args[2]))
 		return fn_wants(e,
@@ -223,7 +223,7 @@ static int call_slice(json_t **args, size_t n, json_t **ret, struct err *e)
 /* Go puts a blank between two values of which neither is a text; println between all. */
 static int call_print(json_t **args, size_t n, json_t **ret, struct err *e)
 {
-	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
+	auto_buf b = BUF_INIT(LIMIT_TEMPLATE_VALUE);
 
 	for (size_t i = 0; i < n; i++) {
 		if (i && !json_is_string(args[i]) && !json_is_string(args[i - 1]))
@@ -235,7 +235,7 @@ static int call_print(json_t **args, size_t n, json_t **ret, struct err *e)
 
 static int call_println(json_t **args, size_t n, json_t **ret, struct err *e)
 {
-	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
+	auto_buf b = BUF_INIT(LIMIT_TEMPLATE_VALUE);
 
 	for (size_t i = 0; i < n; i++) {
 		if (i)
@@ -299,7 +299,7 @@ static int number_format(struct buf *b, const struct form *f, const json_t *v, s
 
 static int verb_print(struct buf *b, const struct form *f, const json_t *v, struct err *e)
 {
-	auto_buf text = BUF_INIT(LIMIT_HTTP_ANSWER);
+	auto_buf text = BUF_INIT(LIMIT_TEMPLATE_VALUE);
 	size_t len;
 	int blanks;
 
@@ -311,7 +311,7 @@ static int verb_print(struct buf *b, const struct form *f, const json_t *v, stru
 		return e->code;
 	if (f->verb == 's' && f->digits >= 0 && (size_t)f->digits < text.len)
 		buf_cut(&text, (size_t)f->digits);
-	len = text_width(buf_text(&text));
+	len = utf8_count(buf_text(&text));
 	blanks = len < (size_t)f->width ? f->width - (int)len : 0;
 	for (int i = 0; i < blanks && !f->left; i++)
 		(void)buf_addc(b, f->zeros ? '0' : ' ');
@@ -321,7 +321,7 @@ static int verb_print(struct buf *b, const struct form *f, const json_t *v, stru
 
 static int call_printf(json_t **args, size_t n, json_t **ret, struct err *e)
 {
-	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
+	auto_buf b = BUF_INIT(LIMIT_TEMPLATE_VALUE);
 	const char *p = json_string_value(args[0]);
 	size_t used = 1;
 	struct form f;

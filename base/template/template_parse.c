@@ -5,10 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits/cli.h"
-#include "base/limits/daemon.h"
+#include "base/limits/template.h"
 #include "base/mem.h"
-#include "cli/format/template_tree.h"
+#include "base/template/template_tree.h"
 
 struct reader {
 	const char *at;
@@ -118,7 +117,7 @@ static bool escape_read(struct reader *r, struct buf *ret)
 /* "text", `text` and 'c' */
 static int parse_text_read(struct reader *r, json_t **ret)
 {
-	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
+	auto_buf b = BUF_INIT(LIMIT_TEMPLATE_VALUE);
 	const char *start = r->at;
 	char quote = *r->at++;
 
@@ -399,8 +398,10 @@ static bool text_take(struct reader *r, struct tpl_nodes *ret)
 	while (trim && len && strchr(" \t\r\n", text[len - 1]))
 		len--;
 	text[len] = 0;
-	if (len)
-		*LIST_ADD(&ret->list) = (struct tpl_node){.text = TAKE_PTR(text)};
+	if (len) {
+		*LIST_ADD(&ret->list) = (struct tpl_node){.text = text, .bytes = text, .len = len};
+		text = NULL;
+	}
 	r->at = open ? open + 2 + trim : end;
 	return open != NULL;
 }

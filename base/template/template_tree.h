@@ -8,6 +8,7 @@
 
 #include "base/err.h"
 #include "base/table/table.h"
+#include "base/template/template.h"
 
 struct tpl_pipe;
 
@@ -38,7 +39,17 @@ struct tpl_pipe {
 	LIST_OF(struct tpl_command) commands;
 };
 
-enum tpl_kind { TPL_TEXT, TPL_PRINT, TPL_IF, TPL_RANGE, TPL_WITH, TPL_BREAK, TPL_CONTINUE };
+enum tpl_kind {
+	TPL_TEXT,
+	TPL_PRINT,
+	TPL_IF,
+	TPL_RANGE,
+	TPL_WITH,
+	TPL_BREAK,
+	TPL_CONTINUE,
+	TPL_FIELD, /* a placeholder that names a field of the scope */
+	TPL_CALL,  /* a placeholder that calls a function of the scope */
+};
 
 struct tpl_node;
 struct tpl_nodes {
@@ -47,7 +58,10 @@ struct tpl_nodes {
 
 struct tpl_node {
 	enum tpl_kind kind;
-	char *text;
+	char *text;        /* owned: unescaped text, a field name or a call's argument */
+	const char *bytes; /* what TPL_TEXT prints; points into `text` or into the template */
+	size_t len;
+	const struct template_function *function;
 	struct tpl_pipe pipe;
 	struct tpl_nodes body;
 	struct tpl_nodes otherwise; /* behind {{else}} */
@@ -55,6 +69,14 @@ struct tpl_node {
 
 /* Reads the text into the zeroed `ret`; -EINVAL with what is wrong where. Free in any case. */
 int tpl_parse(const char *text, struct tpl_nodes *ret, struct err *e);
+/*
+ * Like tpl_parse(), for template_expand(). Parses the text up to and including the next placeholder
+ * and advances `*at` past it. The tree points into the text.
+ */
+int tpl_parse_placeholder(const char **at, const char *end, const struct template_scope *scope,
+			  struct tpl_nodes *ret, struct err *e);
+/* Reports that `action` is not a placeholder of `scope`, and returns -EINVAL. */
+int tpl_unknown(const struct template_scope *scope, const char *action, struct err *e);
 void tpl_done(struct tpl_nodes *nodes);
 
 /* A value while a template is filled in. */
@@ -69,11 +91,6 @@ void tpl_value_print(const json_t *v, struct buf *ret);
 bool tpl_value_true(const json_t *v);
 /* The object's keys in order, NULL behind the last; free with free(). */
 const char **tpl_keys(const json_t *object);
-/*
- * What the API leaves out of its answers while it is empty, by the member's name: a value of its
- * type, and how a null of that is printed. False for a name that no object has.
- */
-bool tpl_left_out(const char *name, json_t **ret, const char **ret_nothing);
 
 /* A function by its name, or NULL. */
 struct tpl_function {

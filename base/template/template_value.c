@@ -1,5 +1,5 @@
 /*
- * Values of templates as Go has them: how they are printed, what is empty, what the API leaves out.
+ * Values of templates as Go has them: how they are printed, what is empty.
  * See template_tree.h.
  */
 #include <math.h>
@@ -7,13 +7,14 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "cli/format/template_tree.h"
-#include "cli/text.h"
-#include "cli/views.h"
-#include "model/host/container.h"
+#include "base/template/template_tree.h"
 
 #define DOUBLE_DIGITS 17 /* that tell any two apart */
-#define TABLE_DEPTH 8    /* of objects within one another */
+
+static int key_order(const void *a, const void *b)
+{
+	return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
 
 const char **tpl_keys(const json_t *object)
 {
@@ -24,7 +25,7 @@ const char **tpl_keys(const json_t *object)
 
 	json_object_foreach ((json_t *)(uintptr_t)object, key, item)
 		keys[i++] = key;
-	qsort(keys, n, sizeof *keys, text_order);
+	qsort(keys, n, sizeof *keys, key_order);
 	return keys;
 }
 
@@ -110,85 +111,4 @@ bool tpl_value_true(const json_t *v)
 	if (json_is_array(v))
 		return json_array_size(v) > 0;
 	return !json_is_object(v) || json_object_size(v) > 0;
-}
-
-/* Left out */
-
-static const struct field *field_find(const struct table *t, const char *name, unsigned depth)
-{
-	const struct field *found = NULL;
-
-	for (size_t i = 0; i < t->n_fields; i++)
-		if (t->fields[i].json && strcasecmp(t->fields[i].json, name) == 0)
-			return &t->fields[i];
-	for (size_t i = 0; !found && depth && i < t->n_fields; i++)
-		if (t->fields[i].sub)
-			found = field_find(t->fields[i].sub, name, depth - 1);
-	return found;
-}
-
-static json_t *empty_of(const struct field *f, const char **ret_nothing)
-{
-	*ret_nothing = "<nil>";
-	switch ((enum field_type)f->type) {
-	case FIELD_TYPE_BOOL:
-		return json_false();
-	case FIELD_TYPE_I32:
-	case FIELD_TYPE_U32:
-	case FIELD_TYPE_I64:
-	case FIELD_TYPE_U64:
-	case FIELD_TYPE_DOUBLE:
-		return json_integer(0);
-	case FIELD_TYPE_TIME:
-		return json_string("0001-01-01T00:00:00Z");
-	case FIELD_TYPE_ENUM:
-	case FIELD_TYPE_STR:
-	case FIELD_TYPE_BYTES:
-		return json_string("");
-	case FIELD_TYPE_STRS:
-	case FIELD_TYPE_LIST:
-		*ret_nothing = "[]";
-		return json_null();
-	case FIELD_TYPE_SET:
-	case FIELD_TYPE_STRMAP:
-	case FIELD_TYPE_MAP:
-		*ret_nothing = "map[]";
-		return json_null();
-	case FIELD_TYPE_OBJ:
-		return json_object();
-	case FIELD_TYPE_RAW:
-	case FIELD_TYPE_OPT_BOOL:
-	case FIELD_TYPE_OPT_I64:
-	case FIELD_TYPE_OPT_U64:
-	case FIELD_TYPE_PTR:
-		break;
-	}
-	return json_null();
-}
-
-bool tpl_left_out(const char *name, json_t **ret, const char **ret_nothing)
-{
-	static const struct table *const objects[] = {
-		&container_config_table, &host_config_table, &endpoint_settings_table,
-		&service_view_table,     &task_view_table,   &node_table,
-		&network_table,          &secret_table,
-	};
-	/* Of containers and images; no struct of the model has them. */
-	static const char *const others[] = {"Health", "SizeRw", "SizeRootFs", "GraphDriver",
-					     "ImageManifestDescriptor"};
-	const struct field *found = NULL;
-
-	for (size_t i = 0; !found && i < ARRAY_LEN(objects); i++)
-		found = field_find(objects[i], name, TABLE_DEPTH);
-	if (found) {
-		*ret = empty_of(found, ret_nothing);
-		return true;
-	}
-	for (size_t i = 0; i < ARRAY_LEN(others); i++)
-		if (strcmp(others[i], name) == 0) {
-			*ret = json_null();
-			*ret_nothing = "<nil>";
-			return true;
-		}
-	return false;
 }

@@ -7,6 +7,7 @@
 
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/text/utf8.h"
 #include "cli/format/template.h"
 #include "cli/text.h"
 
@@ -91,7 +92,7 @@ static void widths_of(const char *text, size_t *widths, size_t n)
 			if (*p != '\t') /* the last cell of a line is not padded */
 				break;
 			if (i < n)
-				widths[i] = MAX_OF(widths[i], text_width(cell) + CELL_PADDING);
+				widths[i] = MAX_OF(widths[i], utf8_count(cell) + CELL_PADDING);
 			p++;
 		}
 	}
@@ -131,7 +132,7 @@ void columns_print_wide(FILE *out, const char *text, size_t width)
 			p += len;
 			if (*p != '\t')
 				break;
-			(void)fprintf(out, "%*s", (int)(widths[i] - text_width(cell)), "");
+			(void)fprintf(out, "%*s", (int)(widths[i] - utf8_count(cell)), "");
 			p++;
 		}
 		(void)fputc('\n', out);

@@ -6,52 +6,35 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/limits/template.h"
 #include "base/mem.h"
-
-#define VALUES_MAX (64u << 10) /* bytes that the values may add to the text */
+#include "base/template/template.h"
 
 int placeholders_expand(const char *text, placeholder_value value, const void *arg, char **ret,
 			struct err *e)
 {
-	auto_buf out = BUF_INIT(strlen(text) + VALUES_MAX);
-	const char *at = text, *open;
+	const struct template_scope scope = {.field = value,
+					     .map = PLACEHOLDER_LABELS,
+					     .names = ".Service, .Node or .Task",
+					     .arg = arg};
+	auto_buf out = BUF_INIT(strlen(text) + LIMIT_PLACEHOLDER_GROWTH);
+	struct err why = ERR_INIT;
+	int rc = template_expand(text, strlen(text), &scope, &out, &why);
 
-	while ((open = strstr(at, "{{"))) {
-		const char *name = open + 2 + strspn(open + 2, " ");
-		const char *close = strstr(name, "}}");
-		size_t n;
-
-		if (!close)
-			return err_set(e, -EINVAL, "\"%.80s\" has \"{{\" without \"}}\"", text);
-		for (n = (size_t)(close - name); n > 0 && name[n - 1] == ' '; n--)
-			;
-		(void)buf_add(&out, at, (size_t)(open - at));
-		if (value(arg, name, n, &out) == -EINVAL)
-			return err_set(e, -EINVAL,
-				       "\"{{%.*s}}\" in \"%.80s\" is unknown: use .Service, .Node "
-				       "or .Task",
-				       (int)MIN_OF(n, (size_t)60), name, text);
-		at = close + 2;
-	}
-	(void)buf_adds(&out, at);
-	if (buf_status(&out) < 0)
+	if (rc == -EMSGSIZE)
 		return err_set(e, -EINVAL, "\"%.80s\" becomes too long when it is expanded", text);
+	if (rc < 0)
+		return err_set(e, rc, "cannot expand \"%.80s\": %s", text, why.msg);
 	*ret = buf_take(&out);
 	return 0;
 }
 
-const char *placeholder_label(char *key)
+const char *placeholder_label(const char *name)
 {
-	static const char dotted[] = ".Service.Labels.", index[] = "index .Service.Labels \"";
-	size_t n = strlen(key);
+	static const char prefix[] = PLACEHOLDER_LABELS ".";
+	size_t n = sizeof prefix - 1;
 
-	if (strncmp(key, dotted, sizeof dotted - 1) == 0 && n > sizeof dotted - 1)
-		return key + sizeof dotted - 1;
-	if (strncmp(key, index, sizeof index - 1) != 0 || n <= sizeof index || key[n - 1] != '"' ||
-	    strcspn(key + sizeof index - 1, "\"\\") != n - sizeof index)
-		return NULL;
-	key[n - 1] = '\0';
-	return key + sizeof index - 1;
+	return strncmp(name, prefix, n) == 0 && name[n] ? name + n : NULL;
 }
 
 static int value_known(const void *arg, const char *name, size_t n, struct buf *ret)

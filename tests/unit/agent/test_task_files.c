@@ -110,8 +110,8 @@ static void what_cannot_be_made_says_why(void **state)
 		{"{{printf 1}}", -EINVAL, "function \"printf\" is not known"},
 		{"{{range $i}}", -EINVAL, "function \"range\" is not known"},
 		{"{{secret \"absent\"}}", -EINVAL, "secret \"absent\", which the service"},
-		{"{{secret k}}", -EINVAL, "function \"secret\" is not known"},
-		{"{{env \"a\" \"b\"}}", -EINVAL, "not known"},
+		{"{{secret k}}", -EINVAL, "function \"secret\" takes one argument"},
+		{"{{env \"a\" \"b\"}}", -EINVAL, "takes one argument"},
 		{"{{$pa$$word}}", -EINVAL, "function \"\" is not known"},
 	};
 

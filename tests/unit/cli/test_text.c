@@ -6,7 +6,7 @@
 #include "cli/text.h"
 
 #include "base/clock.h"
-#include "base/limits/cli.h"
+#include "base/limits/template.h"
 #include "unit/test.h"
 
 static void lengths_of_time(void **state)

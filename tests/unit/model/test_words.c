@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "base/limits/template.h"
 #include "base/mem.h"
 #include "model/value/placeholder.h"
 
@@ -33,7 +34,7 @@ static int too_much(const void *arg, const char *name, size_t n, struct buf *ret
 	(void)arg;
 	(void)name;
 	(void)n;
-	for (size_t i = 0; i < 65; i++)
+	for (size_t i = 0; i <= LIMIT_PLACEHOLDER_GROWTH / 1024; i++)
 		(void)buf_addf(ret, "%1024d", 1);
 	return 0;
 }
