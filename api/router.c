@@ -302,20 +302,10 @@ static bool version_fits(const struct api_route *route, int minor)
 /* What to do meanwhile, where many come by. */
 static const char *instead_of(const char *name)
 {
-	static const char *const all[][2] = {
-		{"ImageCreate",
-		 ", which pulls no images: where the image is there, save it (docker "
-		 "save), and load it here (docker load, shoal load)"},
-		{"ImagePush", ": save the image (docker save) where it was built"},
-		{"ImageBuild",
-		 ": build it elsewhere, save it (docker save), and load it here (docker "
-		 "load, shoal load)"},
-	};
-
-	for (size_t i = 0; i < ARRAY_LEN(all); i++)
-		if (strcmp(all[i][0], name) == 0)
-			return all[i][1];
-	return "";
+	if (strcmp(name, "ImageBuild") != 0)
+		return "";
+	return ": build it elsewhere, save it (docker save), and load it here (docker load, "
+	       "shoal load)";
 }
 
 void api_router_request(struct http_req *req, void *data)

@@ -274,11 +274,6 @@ const struct cert *tls_identity_cert(const struct tls_identity *id)
 	return id->cert;
 }
 
-const struct certs *tls_identity_roots(const struct tls_identity *id)
-{
-	return &id->roots;
-}
-
 /* A server shows its roots as well: a node that joins compares them with its token. */
 static bool show_roots(struct tls *t)
 {

@@ -26,4 +26,3 @@ struct tls_identity *tls_identity_ref(struct tls_identity *id);
 void tls_identity_unref(struct tls_identity *id);
 /* The node's own certificate; lives as long as the identity. */
 const struct cert *tls_identity_cert(const struct tls_identity *id);
-const struct certs *tls_identity_roots(const struct tls_identity *id);

@@ -83,7 +83,6 @@ static struct pkey *pkey_wrap(EVP_PKEY *evp)
 {
 	struct pkey *k = xcalloc(1, sizeof *k);
 
-	k->refs = 1;
 	k->evp = evp;
 	return k;
 }
@@ -129,15 +128,9 @@ int pkey_write(const struct pkey *k, struct buf *ret, struct err *e)
 	return 0;
 }
 
-struct pkey *pkey_ref(struct pkey *k)
-{
-	__atomic_add_fetch(&k->refs, 1, __ATOMIC_RELAXED);
-	return k;
-}
-
 void pkey_unref(struct pkey *k)
 {
-	if (!k || __atomic_sub_fetch(&k->refs, 1, __ATOMIC_ACQ_REL) > 0)
+	if (!k)
 		return;
 	EVP_PKEY_free(k->evp);
 	free(k);

@@ -64,7 +64,6 @@ int pkey_read(const char *pem, size_t n, struct pkey **ret, struct err *e);
  * leaves copies behind) and burn it with buf_burn(). 0 or -EMSGSIZE.
  */
 int pkey_write(const struct pkey *k, struct buf *ret, struct err *e);
-struct pkey *pkey_ref(struct pkey *k);
 void pkey_unref(struct pkey *k);
 void pkey_unref_at(struct pkey **k);
 /* Overwrites what the buffer holds, then empties it. */

@@ -10,7 +10,6 @@
 #include "base/crypt/x509.h"
 
 struct pkey {
-	int refs;
 	EVP_PKEY *evp;
 };
 

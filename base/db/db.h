@@ -152,14 +152,9 @@ typedef int db_doc_cb(void *arg, const char *id, const char *doc, size_t n, stru
 
 /* Stores a document, new or not. -EEXIST when a unique column is another document's. */
 int db_doc_put(struct db *db, const char *table, const char *id, const char *doc, struct err *e);
-/* As db_doc_put(), but -EEXIST also when the id is taken. */
-int db_doc_add(struct db *db, const char *table, const char *id, const char *doc, struct err *e);
 /* Adds the document to `ret`. -ENOENT when it is missing. */
 int db_doc_get(struct db *db, const char *table, const char *id, struct buf *ret, struct err *e);
 /* 0, or -ENOENT when it is missing. */
 int db_doc_delete(struct db *db, const char *table, const char *id, struct err *e);
 /* All documents in the order of their ids. The callback must not change the table. */
 int db_doc_each(struct db *db, const char *table, db_doc_cb *cb, void *arg, struct err *e);
-/* Those whose computed column equals `value`. */
-int db_doc_find(struct db *db, const char *table, const char *column, const char *value,
-		db_doc_cb *cb, void *arg, struct err *e);

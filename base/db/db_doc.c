@@ -42,14 +42,6 @@ int db_doc_put(struct db *db, const char *table, const char *id, const char *doc
 	return rc < 0 ? rc : doc_write(st, id, doc, e);
 }
 
-int db_doc_add(struct db *db, const char *table, const char *id, const char *doc, struct err *e)
-{
-	auto_stmt *st = NULL;
-	int rc = doc_prepare(db, &st, e, "INSERT INTO %s (id, doc) VALUES (?1, ?2)", table);
-
-	return rc < 0 ? rc : doc_write(st, id, doc, e);
-}
-
 int db_doc_get(struct db *db, const char *table, const char *id, struct buf *ret, struct err *e)
 {
 	auto_stmt *st = NULL;
@@ -109,17 +101,4 @@ int db_doc_each(struct db *db, const char *table, db_doc_cb *cb, void *arg, stru
 	int rc = doc_prepare(db, &st, e, "SELECT id, doc FROM %s ORDER BY id", table);
 
 	return rc < 0 ? rc : doc_walk(st, cb, arg, e);
-}
-
-int db_doc_find(struct db *db, const char *table, const char *column, const char *value,
-		db_doc_cb *cb, void *arg, struct err *e)
-{
-	auto_stmt *st = NULL;
-	int rc = doc_prepare(db, &st, e, "SELECT id, doc FROM %s WHERE %s = ?1 ORDER BY id", table,
-			     column);
-
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, value);
-	return doc_walk(st, cb, arg, e);
 }

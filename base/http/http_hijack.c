@@ -39,7 +39,7 @@ struct http_hijack {
 	size_t queued;                      /* bytes of these */
 	int fd;                             /* until the stream has it */
 	enum hijack_end end;
-	bool open, in_opened, taken, paused, eof, lost, told, refused, closing, listed;
+	bool open, paused, eof, lost, told, refused, closing, listed;
 	int handles;
 };
 
@@ -403,8 +403,6 @@ void http_hijack_close(struct http_hijack *h)
 {
 	if (h->closing)
 		return;
-	if (h->in_opened && h->taken)
-		return;
 	uv_read_stop(&h->u.stream);
 	uv_timer_stop(&h->timer);
 	if (!h->lost)
@@ -419,18 +417,6 @@ void http_hijack_close(struct http_hijack *h)
 	else if (h->server && h->server->closing)
 		uv_timer_start(&h->timer, on_close_patience, LIMIT_HTTP_LINGER_MS, 0);
 	/* Else a client that is still there may take its time. */
-}
-
-int http_hijack_take_fd(struct http_hijack *h, struct buf *ret_early)
-{
-	uv_os_fd_t fd;
-
-	if (!h->in_opened || h->taken || uv_fileno((uv_handle_t *)&h->u.stream, &fd) < 0)
-		abort(); /* only once, and only from `opened` */
-	h->taken = true;
-	buf_add(ret_early, h->early.p, h->early.len);
-	fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-	return fd < 0 ? -errno : fd;
 }
 
 /* Beginnings */
@@ -502,15 +488,8 @@ static void hijack_start(struct http_req *req, int fd, const char *extra, size_t
 	}
 	if (headless)
 		write_head(h, req);
-	h->in_opened = true;
 	h->cb.opened(h, h->cb.data);
-	h->in_opened = false;
 	h->open = true;
-	if (h->taken) {
-		h->closing = true;
-		close_now(h);
-		return;
-	}
 	if (h->server->closing) {
 		(void)say_cut(h);
 		tell_end(h);

@@ -223,32 +223,12 @@ const char *http_req_header(const struct http_req *req, const char *name)
 			 : NULL;
 }
 
-int64_t http_req_content_length(const struct http_req *req)
-{
-	return req->content_length;
-}
-
-bool http_req_upgrade(const struct http_req *req)
-{
-	return req->upgrade;
-}
-
-struct http_server *http_req_server(const struct http_req *req)
-{
-	return req->server;
-}
-
 void http_req_own(struct http_req *req, void *state,
 		  void (*gone)(struct http_req *req, void *state), void (*done)(void *state))
 {
 	req->state = state;
 	req->gone = gone;
 	req->done = done;
-}
-
-void *http_req_state(const struct http_req *req)
-{
-	return req->state;
 }
 
 bool http_req_is_gone(const struct http_req *req)

@@ -66,11 +66,6 @@ const struct http_query *http_req_query(const struct http_req *req);
 const char *http_req_arg(const struct http_req *req, const char *name);
 /* A header by name in any case; NULL when it is missing or the client has gone. */
 const char *http_req_header(const struct http_req *req, const char *name);
-/* Bytes of the body: 0 none, -1 chunked (not known before). */
-int64_t http_req_content_length(const struct http_req *req);
-/* True when the client asked for "Connection: Upgrade". */
-bool http_req_upgrade(const struct http_req *req);
-struct http_server *http_req_server(const struct http_req *req);
 
 /*
  * The owner's state. `gone` (may be NULL) is called at most once, from the loop, when the client
@@ -80,7 +75,6 @@ struct http_server *http_req_server(const struct http_req *req);
  */
 void http_req_own(struct http_req *req, void *state,
 		  void (*gone)(struct http_req *req, void *state), void (*done)(void *state));
-void *http_req_state(const struct http_req *req);
 bool http_req_is_gone(const struct http_req *req);
 
 /*
@@ -181,9 +175,3 @@ void http_hijack_end(struct http_hijack *h);
  * closes and frees; no callback follows.
  */
 void http_hijack_close(struct http_hijack *h);
-/*
- * Instead of all the above, from within `opened` only: the descriptor (non-blocking) is the
- * caller's, `h` is freed later by itself. `ret_early` gets the bytes that came with the request.
- * The descriptor or -errno.
- */
-int http_hijack_take_fd(struct http_hijack *h, struct buf *ret_early);

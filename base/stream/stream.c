@@ -226,11 +226,6 @@ const struct stream_peer *stream_peer(const struct stream *s)
 	return &s->peer;
 }
 
-struct stream_hub *stream_hub_of(const struct stream *s)
-{
-	return s->hub;
-}
-
 bool stream_is_open(const struct stream *s)
 {
 	return s->state == STREAM_OPEN;

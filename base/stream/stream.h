@@ -258,7 +258,6 @@ void stream_probe_cancel(struct stream_probe *p);
 void stream_address_ip(const char *address, char ret[STREAM_ADDRESS_MAX]);
 
 const struct stream_peer *stream_peer(const struct stream *s);
-struct stream_hub *stream_hub_of(const struct stream *s);
 /* Has the stream been let in and not begun to close? */
 bool stream_is_open(const struct stream *s);
 /* The root under which the peer was verified, for a joining node to keep; NULL before. */

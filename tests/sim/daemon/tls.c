@@ -71,11 +71,6 @@ const struct cert *tls_identity_cert(const struct tls_identity *id)
 	return id->chain.v[0];
 }
 
-const struct certs *tls_identity_roots(const struct tls_identity *id)
-{
-	return &id->roots;
-}
-
 int tls_init(struct tls *t, struct tls_identity *id, bool server, const char *expect_node,
 	     const uint8_t *root_sha256, int64_t now_ns)
 {

@@ -88,12 +88,6 @@ int pkey_write(const struct pkey *k, struct buf *ret, struct err *e)
 	return 0;
 }
 
-struct pkey *pkey_ref(struct pkey *k)
-{
-	k->refs++;
-	return k;
-}
-
 void pkey_unref(struct pkey *k)
 {
 	if (k && --k->refs == 0)

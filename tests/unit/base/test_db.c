@@ -289,7 +289,7 @@ static int collect(void *arg, const char *id, const char *doc, size_t n, struct 
 	return buf_addf(all, "%s=%s ", id, doc);
 }
 
-static void documents_are_found_by_id_and_column(void **state)
+static void documents_are_found_by_id(void **state)
 {
 	auto_place p;
 	struct err e = ERR_INIT;
@@ -299,10 +299,9 @@ static void documents_are_found_by_id_and_column(void **state)
 
 	place_init(&p);
 	db = open_ok(&p);
-	assert_ok(db_doc_add(db, "things", "2", "{\"Name\":\"b\",\"Spec\":{\"Kind\":\"k\"}}", &e),
+	assert_ok(db_doc_put(db, "things", "2", "{\"Name\":\"b\",\"Spec\":{\"Kind\":\"k\"}}", &e),
 		  &e);
 	assert_ok(db_doc_put(db, "things", "1", "{\"Name\":\"a\"}", &e), &e);
-	assert_int_equal(db_doc_add(db, "things", "1", "{\"Name\":\"z\"}", &e), -EEXIST);
 	assert_int_equal(db_doc_put(db, "things", "1", "{\"Name\":\"b\"}", &e), -EEXIST);
 	assert_true(db_doc_put(db, "things", "3", "not json", &e) < 0);
 	assert_ok(db_doc_put(db, "things", "1", "{\"Name\":\"c\"}", &e), &e);
@@ -310,11 +309,6 @@ static void documents_are_found_by_id_and_column(void **state)
 	assert_string_equal(buf_text(&b),
 			    "1={\"Name\":\"c\"} 2={\"Name\":\"b\",\"Spec\":{\"Kind\":\"k\"}} ");
 	buf_reset(&b);
-	assert_ok(db_doc_find(db, "things", "kind", "k", collect, &b, &e), &e);
-	assert_ok(db_doc_find(db, "things", "name", "c", collect, &b, &e), &e);
-	assert_ok(db_doc_find(db, "things", "name", "a", collect, &b, &e), &e);
-	assert_string_equal(buf_text(&b), "2={\"Name\":\"b\",\"Spec\":{\"Kind\":\"k\"}} "
-					  "1={\"Name\":\"c\"} ");
 	assert_int_equal(db_doc_get(db, "things", "1", &small, &e), -EMSGSIZE);
 	assert_ok(db_doc_delete(db, "things", "1", &e), &e);
 	assert_int_equal(db_doc_delete(db, "things", "1", &e), -ENOENT);
@@ -420,7 +414,7 @@ static int add_while_there_is_room(struct db *db, int from)
 
 		snprintf(id, sizeof id, "%d", from);
 		snprintf(doc, sizeof doc, "{\"Name\":\"%d\"}", from);
-		assert_ok(db_doc_add(db, "things", id, doc, &e), &e);
+		assert_ok(db_doc_put(db, "things", id, doc, &e), &e);
 	}
 	assert_int_equal(e.code, -ENOSPC);
 	return from;
@@ -490,7 +484,7 @@ int main(void)
 		TEST(a_transaction_left_is_rolled_back),
 		TEST(survives_kill_in_the_middle_of_transactions),
 		TEST(a_damaged_file_is_named),
-		TEST(documents_are_found_by_id_and_column),
+		TEST(documents_are_found_by_id),
 		TEST(more_statements_than_the_cache_holds),
 		TEST(values_of_all_kinds_come_back),
 		TEST(checkpoints_empty_the_log),

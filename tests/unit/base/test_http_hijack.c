@@ -261,46 +261,6 @@ static void gone_after_half_close(void **state)
 	fix_stop();
 }
 
-static int taken_fd;
-
-static void take_opened(struct http_hijack *h, void *data)
-{
-	taken_fd = http_hijack_take_fd(h, &F.got);
-}
-
-static void take(struct http_req *req)
-{
-	struct http_hijack_cb c = {.opened = take_opened};
-
-	http_reply_hijack(req, "text/plain", &c);
-}
-
-static void descriptor_is_given_away(void **state)
-{
-	static const char *const requests[] = {
-		"GET /a HTTP/1.1\r\nHost: x\r\n" UPGRADE "\r\nearly",
-		"GET /a HTTP/1.1\r\nHost: x\r\n\r\nearly",
-	};
-
-	fix_start(take, 0, 0, 0);
-	for (size_t i = 0; i < 2; i++) {
-		auto_buf b = BUF_INIT(1 << 20);
-		int fd = cl_open();
-
-		taken_fd = -1;
-		buf_reset(&F.got);
-		cl_send(fd, requests[i]);
-		fix_wait(taken_fd >= 0 && http_server_clients(F.server) == 0);
-		assert_string_equal(F.got.p, "early");
-		assert_int_equal(write(taken_fd, "raw", 3), 3);
-		cl_expect(fd, &b, "\r\n\r\nraw");
-		close(taken_fd);
-		assert_true(cl_read_until(fd, &b, NULL));
-		close(fd);
-	}
-	fix_stop();
-}
-
 static void stop_tells_them(void **state)
 {
 	auto_buf b = BUF_INIT(1 << 20);
@@ -356,7 +316,6 @@ int main(void)
 		TEST(input_that_is_left_spoils_no_end),
 		TEST(queue_is_bounded_and_pause_holds),
 		TEST(gone_after_half_close),
-		TEST(descriptor_is_given_away),
 		TEST(stop_tells_them),
 		TEST(who_is_slow_hears_of_a_stop),
 	};
