@@ -12,6 +12,7 @@
 
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_volumes.h"
+#include "agent/engine/run_dir.h"
 #include "agent/volume/volume_local.h"
 #include "agent/volume/volumes.h"
 #include "base/clock.h"
@@ -21,21 +22,6 @@
 #include "runtime/container/root/mount_overlay.h"
 #include "runtime/container/root/path.h"
 #include "runtime/container/root/rootfs.h"
-
-#define VOLUMES_DIR "volumes"
-
-/* c->mounts has HostConfig.Binds first and HostConfig.Mounts next, each in its order. */
-const struct mount *container_mount_asked(const struct container *c,
-					  const struct container_mount *m)
-{
-	size_t at = (size_t)(m - c->mounts.v);
-	const struct mount *asked;
-
-	if (at < c->host.binds.n || at - c->host.binds.n >= c->host.mounts.n)
-		return NULL;
-	asked = &c->host.mounts.v[at - c->host.binds.n];
-	return asked->target && strcmp(asked->target, m->destination) == 0 ? asked : NULL;
-}
 
 /* The folder of "ROOT/NAME/_data"; free() it. */
 static char *volume_dir(const struct container_mount *m)
@@ -196,19 +182,6 @@ int container_volumes_fill(const struct container *c, const struct snapshot *s, 
 
 /* Starting */
 
-const char *container_mount_subpath(const struct container *c, const struct container_mount *m)
-{
-	const struct mount *asked = container_mount_asked(c, m);
-	const char *subpath = asked && asked->volume ? asked->volume->subpath : NULL;
-
-	return strcmp(m->type, "volume") == 0 && str_is_set(subpath) ? subpath : NULL;
-}
-
-char *run_dir_volume(const char *dir, size_t index)
-{
-	return xasprintf("%s/" VOLUMES_DIR "/%zu", dir, index);
-}
-
 /* Makes a file or a folder, like the one that will be mounted on it. */
 static int make_target(const char *path, bool folder, struct err *e)
 {
@@ -254,7 +227,7 @@ static int mount_subpath(const char *data, const char *subpath, const char *path
 
 int container_volumes_mount(const struct container *c, const char *dir, struct err *e)
 {
-	auto_free char *folder = xasprintf("%s/" VOLUMES_DIR, dir);
+	auto_free char *folder = xasprintf("%s/" RUN_DIR_VOLUMES, dir);
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < c->mounts.n; i++) {

@@ -19,18 +19,8 @@ int container_volumes_fill(const struct container *c, const struct snapshot *s, 
  * Mounts what its volumes' options ask for, and parts of volumes below the runtime directory `dir`.
  */
 int container_volumes_mount(const struct container *c, const char *dir, struct err *e);
-/* The place of such a part, by the index of its mount; free() it. */
-char *run_dir_volume(const char *dir, size_t index);
 /* Unmounts the parts of the first `n` mounts. */
 int run_dir_volumes_unmount(const char *dir, size_t n, struct err *e);
-
-/*
- * Its entry in HostConfig.Mounts, or NULL; and the part of the volume that it asks for, NULL: all.
- * `m` must be an element of c->mounts.
- */
-const struct mount *container_mount_asked(const struct container *c,
-					  const struct container_mount *m);
-const char *container_mount_subpath(const struct container *c, const struct container_mount *m);
 
 /* On the loop: the events that they are in use, or no longer. */
 void container_volumes_tell(struct container_live *l, bool mounted);

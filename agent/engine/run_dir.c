@@ -117,3 +117,8 @@ int run_dir_remove(const char *dir, struct err *e)
 
 	return rc == 0 ? dir_remove(AT_FDCWD, dir, e) : rc;
 }
+
+char *run_dir_volume(const char *dir, size_t index)
+{
+	return xasprintf("%s/" RUN_DIR_VOLUMES "/%zu", dir, index);
+}

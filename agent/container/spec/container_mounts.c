@@ -244,3 +244,24 @@ int container_mounts_make(struct container *c, const char *volumes_root, struct 
 	}
 	return rc;
 }
+
+/* c->mounts has HostConfig.Binds first and HostConfig.Mounts next, each in its order. */
+const struct mount *container_mount_asked(const struct container *c,
+					  const struct container_mount *m)
+{
+	size_t at = (size_t)(m - c->mounts.v);
+	const struct mount *asked;
+
+	if (at < c->host.binds.n || at - c->host.binds.n >= c->host.mounts.n)
+		return NULL;
+	asked = &c->host.mounts.v[at - c->host.binds.n];
+	return asked->target && strcmp(asked->target, m->destination) == 0 ? asked : NULL;
+}
+
+const char *container_mount_subpath(const struct container *c, const struct container_mount *m)
+{
+	const struct mount *asked = container_mount_asked(c, m);
+	const char *subpath = asked && asked->volume ? asked->volume->subpath : NULL;
+
+	return strcmp(m->type, "volume") == 0 && str_is_set(subpath) ? subpath : NULL;
+}

@@ -9,8 +9,8 @@
 
 #include "agent/container/spec/container_check.h"
 #include "agent/container/spec/container_devices.h"
-#include "agent/container/container_volumes.h"
 #include "agent/container/spec/seccomp_spec.h"
+#include "agent/engine/engine_impl.h"
 #include "agent/engine/run_dir.h"
 #include "base/strset.h"
 #include "model/swarm/mount.h"

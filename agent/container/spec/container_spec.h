@@ -56,3 +56,10 @@ int container_mounts_make(struct container *c, const char *volumes_root, struct 
  * container.
  */
 bool container_mount_is_anonymous(const struct container *c, const struct container_mount *m);
+/*
+ * Its entry in HostConfig.Mounts, or NULL; and the part of the volume that it asks for, NULL: all.
+ * `m` must be an element of c->mounts.
+ */
+const struct mount *container_mount_asked(const struct container *c,
+					  const struct container_mount *m);
+const char *container_mount_subpath(const struct container *c, const struct container_mount *m);
