@@ -1,6 +1,8 @@
 /*
- * runtime/container/cgroup/cgroup.h: paths, conversions, and both layouts over plain folders that
- * stand for the control group file systems (files appear as they are written to).
+ * Tests for runtime/container/cgroup/cgroup.h.
+ *
+ * They cover paths, unit conversions, and cgroup v1 and v2. Ordinary directories stand in for the
+ * cgroup file systems, except in the last test.
  */
 #include "unit/test.h"
 
@@ -137,7 +139,7 @@ static void limits_of_v2(void **state)
 	expect("p/c/memory.swap.max", "500000");
 	expect("p/c/memory.low", "5000");
 	expect("p/c/cpu.weight", "100");
-	expect("p/c/cpu.max", "50000"); /* the kernel keeps the period */
+	expect("p/c/cpu.max", "50000"); /* the period is not written, so it stays */
 	expect("p/c/cpuset.cpus", "0-1");
 	expect("p/c/pids.max", "max");
 	expect("p/c/io.max", "8:0 rbps=1");
@@ -161,7 +163,7 @@ static void limits_of_v2(void **state)
 	assert_int_equal(cgroup_kill(&c, 9, &e), 0);
 	expect("p/c/cgroup.kill", "1");
 	cgroup_done(&c);
-	/* A file of the group alone, never a path. */
+	/* A unified key must name a file of the cgroup, not a path. */
 	spec_pairs_add(&s.linux_.resources.unified, "../x.y", "1");
 	s.linux_.resources.memory.swap = SPEC_UNSET;
 	put("p/c/cgroup.procs", "");
@@ -211,7 +213,7 @@ static void limits_of_v1(void **state)
 	expect("devices/p/c/devices.deny", "a");
 	expect("devices/p/c/devices.allow", "c 1:* rw");
 	cgroup_done(&c);
-	/* What the host cannot do is said, not passed over. */
+	/* A limit that the host cannot enforce is an error and is not silently ignored. */
 	s.linux_.resources.cpu.cpus = xstrdup("0");
 	assert_int_equal(cgroup_create(dir, "/p/c", &s.linux_.resources, &c, &e), -ENOSYS);
 	assert_non_null(strstr(e.msg, "cpuset"));
@@ -230,7 +232,7 @@ static void a_group_in_use_is_left_alone(void **state)
 	assert_int_equal(cgroup_open(dir, "/none", &c, &e), -ENOENT);
 }
 
-/* systemd's own tree is left alone where it has made a place for containers. */
+/* If systemd has created shoal.slice, containers go there and stay out of the rest of its tree. */
 static void containers_live_in_the_slice_that_is_there(void **state)
 {
 	auto_free char *v1 = xasprintf("%s/home1", dir), *v2 = xasprintf("%s/home2", dir);
@@ -243,7 +245,7 @@ static void containers_live_in_the_slice_that_is_there(void **state)
 	assert_string_equal(cgroup_home(v2), "/shoal.slice/containers");
 }
 
-/* Who counts in shares of a processor needs both, and an update may say one alone. */
+/* A CPU percentage needs both the quota and the period, but an update may give only one. */
 static void a_quota_is_completed_from_the_group(void **state)
 {
 	auto_free char *v1 = xasprintf("%s/v1", dir), *v2 = xasprintf("%s/v2", dir);
@@ -292,7 +294,6 @@ struct dev {
 	uint32_t type, access, major, minor;
 };
 
-/* Runs the device program as the kernel would: r1 points at {access << 16 | type, major, minor}. */
 static void what_was_read_and_written(void **state)
 {
 	struct cgroup c = {.v2 = true};
@@ -320,6 +321,7 @@ static void what_was_read_and_written(void **state)
 	close(c.dir[CGROUP_UNIFIED]);
 }
 
+/* Runs the device program as the kernel would: r1 points at {access << 16 | type, major, minor}. */
 static int device_verdict(const struct spec *s, struct dev d)
 {
 	uint32_t ctx[3] = {d.access << 16 | d.type, d.major, d.minor};
@@ -379,16 +381,16 @@ static void the_device_program(void **state)
 	spec_done(&s);
 	spec_set_defaults(&s);
 	assert_int_equal(device_verdict(&s, (struct dev){C, R | W, 1, 3}), 1);
-	assert_int_equal(device_verdict(&s, (struct dev){C, R, 1, 1}), 0); /* mem */
+	assert_int_equal(device_verdict(&s, (struct dev){C, R, 1, 1}), 0); /* /dev/mem */
 	assert_int_equal(device_verdict(&s, (struct dev){B, R, 8, 0}), 0);
-	assert_int_equal(device_verdict(&s, (struct dev){B, M, 8, 0}), 1); /* nodes may be made */
+	assert_int_equal(device_verdict(&s, (struct dev){B, M, 8, 0}), 1); /* mknod is allowed */
 	assert_int_equal(device_verdict(&s, (struct dev){B, M | R, 8, 0}), 0);
 	assert_int_equal(device_verdict(&s, (struct dev){C, R | W, 136, 999}), 1);
 	spec_add_device_rule(&s, true, 'b', 8, 1, "r");
 	assert_int_equal(device_verdict(&s, (struct dev){B, R, 8, 1}), 1);
 	assert_int_equal(device_verdict(&s, (struct dev){B, W, 8, 1}), 0);
 	assert_int_equal(device_verdict(&s, (struct dev){B, R | W, 8, 1}), 0);
-	spec_add_device_rule(&s, true, 'b', 8, 1, "w"); /* rules for one device add up */
+	spec_add_device_rule(&s, true, 'b', 8, 1, "w"); /* rules for a device accumulate */
 	assert_int_equal(device_verdict(&s, (struct dev){B, R | W, 8, 1}), 1);
 	assert_int_equal(device_verdict(&s, (struct dev){B, R | W, 8, 2}), 0);
 	spec_add_device_rule(&s, false, 'c', 1, 3, "w");
@@ -427,7 +429,7 @@ static pid_t start_member(const struct cgroup *c, int *ret_pipe)
 	return pid;
 }
 
-/* The real thing, where the host lets us: v2's tree, be it without controllers. */
+/* Uses the host's real cgroup v2 hierarchy, if there is one. It need not have controllers. */
 static void a_real_group_of_v2(void **state)
 {
 	const char *root = access(UNIFIED "/cgroup.procs", W_OK) == 0 ? UNIFIED : CGROUP_ROOT;

@@ -1,6 +1,7 @@
 /*
- * runtime/container/process/hooks.h: what a hook may take. That it is then killed is shown in
- * tests/host.
+ * Tests for the timeout in runtime/container/process/hooks.h.
+ *
+ * The tests in tests/host check that a hook is killed when it expires.
  */
 #include "unit/test.h"
 

@@ -1,5 +1,5 @@
 /*
- * runtime/container/shim/json_log.h: the form of a line, splitting at 16 KiB, rotation.
+ * Tests for runtime/container/shim/json_log.h: the line format, splitting at 16 KiB, and rotation.
  */
 #include "unit/test.h"
 
@@ -102,7 +102,7 @@ static void lines_are_put_together_from_pieces(void **state)
 			    "\"}\n{\"log\":\"two\",\"stream\":\"stdout\",\"time\":\"" TIME "\"}\n");
 }
 
-/* Whatever the sizes of the reads: 16384 bytes is one piece, and its newline comes apart. */
+/* For any read size, 16384 bytes fill one record and the newline goes into the next. */
 static void long_lines_are_split_as_docker_splits_them(void **state)
 {
 	static const struct {
@@ -184,7 +184,7 @@ static void one_file_starts_over(void **state)
 	assert_int_equal(size_of(".1"), -1);
 }
 
-/* Whoever has it open reads on to its end, and finds the next one by its name. */
+/* A reader that has the old file open can finish it, and then open the new one by name. */
 static void what_starts_over_is_still_read(void **state)
 {
 	struct json_log l;

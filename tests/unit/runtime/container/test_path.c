@@ -1,6 +1,7 @@
 /*
- * runtime/container/root/path.h: links that want to lead out of a root, and folders made on the
- * way.
+ * Tests for runtime/container/root/path.h.
+ *
+ * Symbolic links must not escape the root, and missing parent directories are created.
  */
 #include "unit/test.h"
 
@@ -32,7 +33,7 @@ static int remove_root(void **state)
 	return dir_remove(AT_FDCWD, dir, NULL);
 }
 
-/* Where a descriptor is, below the root; NULL when it is not. */
+/* Returns the descriptor's path relative to the root, and fails the test if it is outside. */
 static const char *where(int fd)
 {
 	static char text[512];

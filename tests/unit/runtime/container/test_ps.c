@@ -1,5 +1,5 @@
 /*
- * The host's ps as it is run, and what is taken of its table: only lines of the given processes.
+ * Tests for running the host's ps and filtering its output down to the given processes.
  */
 #include "unit/test.h"
 
@@ -34,7 +34,7 @@ static void test_table(void **state)
 				    "   30 ?\n  307 ? x\n",
 				    ours, 2),
 			    "PID|TTY|CMD\n7|?|sh -c  a b\n30|?\n");
-	/* Lines of threads go with the process before them. */
+	/* A thread's line belongs to the preceding process. */
 	assert_string_equal(rows_of("LWP PID\n- 7\n8 -\n- 9\n10 -\n", ours, 2),
 			    "LWP|PID\n-|7\n8|-\n");
 	assert_string_equal(rows_of("PPID CMD\n7 x\n", ours, 2),
@@ -72,7 +72,7 @@ static void test_run(void **state)
 	assert_int_equal(strtol(buf_text(&out), NULL, 10), getpid());
 	assert_int_equal(ps_run(refused, 10000, &none, &e), -EINVAL);
 	assert_non_null(strstr(err_text(&e), "unknown gnu long option"));
-	/* Bounds: of its output, and of its time. */
+	/* The output size and the run time are both limited. */
 	assert_int_equal(ps_run(all, 10000, &small, &e), -EMSGSIZE);
 	assert_int_equal(ps_run(all, 0, &out, &e), -ETIMEDOUT);
 }

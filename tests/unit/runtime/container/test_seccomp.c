@@ -1,6 +1,8 @@
 /*
- * runtime/container/seccomp/seccomp_filter.h: Docker's default policy, judged by running the
- * compiled program here (a small BPF interpreter), and the cache.
+ * Tests for runtime/container/seccomp/seccomp_filter.h.
+ *
+ * They check Docker's default policy by running the compiled program in a small BPF interpreter,
+ * and they check the filter cache.
  */
 #include "unit/test.h"
 
@@ -29,7 +31,7 @@ static uint32_t load(const struct seccomp_data *d, uint32_t at)
 	return v;
 }
 
-/* What the kernel would do: enough of classic BPF for what libseccomp writes. */
+/* Interprets the subset of classic BPF that libseccomp generates. */
 static uint32_t run(const struct buf *program, const struct seccomp_data *d)
 {
 	const struct sock_filter *f = (const struct sock_filter *)program->p;
@@ -119,13 +121,13 @@ static void young_calls_and_those_to_come(void **state)
 	assert_int_equal(judge(&p, 452, 0, 0), ALLOW);         /* fchmodat2 */
 	assert_int_equal(judge(&p, 466, 0, 0), ALLOW);         /* removexattrat */
 	assert_int_equal(judge(&p, 459, 0, 0), REFUSE(EPERM)); /* lsm_get_self_attr */
-	/* Younger than the policy: as a kernel without it would answer. */
+	/* A system call that is newer than the policy gets ENOSYS, as from an older kernel. */
 	assert_int_equal(judge(&p, 600, 0, 0), REFUSE(ENOSYS));
 }
 
 #define X32 0x40000000u
 
-/* A 32-bit program's libc asks for new calls first, as any other does. */
+/* A 32-bit libc also tries new system calls first and falls back on ENOSYS. */
 static void young_calls_of_other_architectures(void **state)
 {
 	auto_buf p = BUF_INIT(SECCOMP_BPF_MAX);
@@ -142,11 +144,11 @@ static void young_calls_of_other_architectures(void **state)
 	assert_int_equal(judge_on(&p, AUDIT_ARCH_X86_64, X32 | 165), REFUSE(EPERM)); /* mount */
 	assert_int_equal(judge_on(&p, AUDIT_ARCH_X86_64, X32 | 452), ALLOW);
 	assert_int_equal(judge_on(&p, AUDIT_ARCH_X86_64, X32 | 600), REFUSE(ENOSYS));
-	/* One that the policy does not have is none of its business. */
+	/* An architecture that the policy does not list is killed, and does not get ENOSYS. */
 	assert_int_equal(judge_on(&p, AUDIT_ARCH_ARM, 600), SECCOMP_RET_KILL_THREAD);
 }
 
-/* Each architecture has its own highest number; s390's kernel shows what it does not know as 0. */
+/* Each architecture has its own highest number. On s390 the kernel reports unknown calls as 0. */
 static void the_last_call_of_each_architecture(void **state)
 {
 	struct seccomp_prefilter f = {0};
@@ -170,7 +172,7 @@ static void the_last_call_of_each_architecture(void **state)
 	assert_int_equal(judge_on(&p, AUDIT_ARCH_X86_64, 9999), ALLOW);
 }
 
-/* 335 is uretprobe on x86-64, and another call elsewhere. */
+/* 335 is uretprobe on x86-64, but a different system call on other architectures. */
 static void a_young_call_of_one_architecture(void **state)
 {
 	struct seccomp_prefilter f = {0};
@@ -189,7 +191,7 @@ static void a_young_call_of_one_architecture(void **state)
 	assert_int_equal(judge_on(&p, AUDIT_ARCH_I386, 335), ALLOW);
 }
 
-/* A tracer answers for new calls itself; without a call that is named none is newer. */
+/* No ENOSYS if the default action traces or logs, or if the policy names no known system call. */
 static void who_gets_enosys(void **state)
 {
 	static const struct {
@@ -238,7 +240,7 @@ static void capabilities_open_their_calls(void **state)
 	assert_int_equal(judge(&p, SYS_mount, 0, 0), REFUSE(EPERM));
 }
 
-/* The table has no name twice in one rule, and every name is a call somewhere. */
+/* No rule of the table repeats a name consecutively, and every name has a plausible length. */
 static void the_table_is_clean(void **state)
 {
 	for (const struct seccomp_rule *r = seccomp_default_rules; r->names; r++) {
@@ -300,7 +302,10 @@ static void the_form_of_the_specification(void **state)
 #define LT (char *)"SCMP_CMP_LT"
 #define EQ (char *)"SCMP_CMP_EQ"
 
-/* Conditions that libseccomp 2.5.4 turns round and round; where it does not, they must hold. */
+/*
+ * libseccomp 2.5.4 loops forever on these conditions. Versions that finish must compile them
+ * correctly.
+ */
 static void policies_without_an_end_are_refused(void **state)
 {
 	struct spec_seccomp_arg args[3][3] = {
@@ -332,7 +337,7 @@ static void policies_without_an_end_are_refused(void **state)
 		assert_int_equal(judge(&p, SYS_close, 0, 5), REFUSE(EPERM));
 	}
 
-	/* One of them alone has an end, and comes out as it should; so does its error. */
+	/* One rule alone compiles correctly, and an error in it is reported. */
 	s.syscalls.v = &rules[2];
 	s.syscalls.n = 1;
 	buf_reset(&p);
@@ -375,7 +380,7 @@ static void the_cache_is_made_once_and_damage_is_seen(void **state)
 
 #define THREADS 8
 
-/* What one thread of many finds: the file that stands there when it has been told so. */
+/* One of several concurrent callers, and the cache file that it found. */
 struct asker {
 	pthread_t thread;
 	pthread_barrier_t *together;
@@ -396,7 +401,7 @@ static void *ask(void *data)
 	return NULL;
 }
 
-/* A file that were made twice would be another one for those who came first. */
+/* If the file were created twice, the earlier callers would see a different inode. */
 static void many_at_once_make_one_file(void **state)
 {
 	char dir[] = "/tmp/shoal-seccomp-XXXXXX";

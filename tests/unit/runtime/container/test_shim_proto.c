@@ -1,6 +1,8 @@
 /*
- * runtime/container/shim/shim_proto.h: frames survive any splitting, garbage is refused, and bodies
- * of older and newer peers are read.
+ * Tests for runtime/container/shim/shim_proto.h.
+ *
+ * Frames must survive any fragmentation, garbage must be rejected, and bodies from older and newer
+ * peers must be readable.
  */
 #include "unit/test.h"
 
@@ -91,7 +93,7 @@ static void errors(void **state)
 	assert_true(shim_parse(b.p, b.len, &f) > 0);
 	assert_int_equal(shim_get_error(&f, &out), 0);
 	assert_int_equal(strlen(out.text), sizeof(out.text) - 1);
-	/* A text longer than its body. */
+	/* The text's length exceeds the frame body. */
 	memcpy((uint8_t *)f.body + 8, "\xff\xff\xff\xff", 4);
 	assert_int_equal(shim_get_error(&f, &out), -EPROTO);
 }
@@ -113,7 +115,7 @@ static void bounds(void **state)
 	}
 	assert_int_equal(shim_parser_next(&p, &f), 1);
 	assert_int_equal(f.len, LIMIT_SHIM_FRAME);
-	/* One byte above the bound in the header. */
+	/* The header declares one byte more than the limit. */
 	assert_int_equal(shim_parser_next(&p, &f), 0);
 	assert_int_equal(
 		shim_parser_feed(&p, "\x01\x00\x01\x00\x01\x00\x00\x00\x00\x00\x00\x00", 12), 0);

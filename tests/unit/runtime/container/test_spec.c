@@ -1,6 +1,7 @@
 /*
- * runtime/container/spec/spec.h and shim_config.h: what is read is written again, and garbage is
- * refused by the name of the property.
+ * Tests for runtime/container/spec/spec.h and shim_config.h.
+ *
+ * Documents must survive a round trip, and errors must name the invalid property.
  */
 #include "unit/test.h"
 
@@ -57,7 +58,7 @@ static void defaults_survive_writing_and_reading(void **state)
 	assert_int_equal(t.process.capabilities.ambient.n, 0);
 }
 
-/* Under ASan: what was read leaves as much room behind its lists as what was filled by hand. */
+/* Parsed lists must have the spare capacity that appending assumes. ASan detects an overflow. */
 static void lists_that_were_read_can_grow(void **state)
 {
 	for (int n = 0; n < 10; n++) {
@@ -79,7 +80,7 @@ static void lists_that_were_read_can_grow(void **state)
 	}
 }
 
-/* `open`, so many times `item` (with its number where it says %d), `close`. */
+/* Writes `open`, then `item` `n` times with its index in place of %d, then `close`. */
 static void list_write(struct buf *b, const char *open, const char *item, const char *close, int n)
 {
 	const char *at = strstr(item, "%d");
@@ -256,7 +257,7 @@ static void bad_values_are_named(void **state)
 	refused(HEAD "}," NS "},\"mounts\":[{\"destination\":\"\"}]}", -EINVAL, "mounts[0]");
 }
 
-/* What a bundle may be and the engine's own containers never are. */
+/* A bundle may omit things that the engine's own containers always have. */
 static void bundles_may_say_less(void **state)
 {
 	static const char *const good[] = {
@@ -290,7 +291,7 @@ static void numbers_beyond_64_bits_are_no_crash(void **state)
 	assert_int_equal(s.process.rlimits.v[0].hard, UINT64_MAX);
 }
 
-/* Every prefix and every byte changed: refused or read, never a crash (run under ASan). */
+/* Truncated or corrupted documents are rejected or parsed, but never crash (run under ASan). */
 static void broken_documents_are_refused(void **state)
 {
 	auto_buf b = BUF_INIT(LIMIT_SPEC_JSON);

@@ -1,5 +1,5 @@
 /*
- * runtime/container/process/user.h: names and numbers, and files that want to be misread.
+ * Tests for runtime/container/process/user.h: names, numeric IDs and misleading passwd files.
  */
 #include "unit/test.h"
 
@@ -60,7 +60,7 @@ static void names_and_numbers(void **state)
 	expect("2147483647", 2147483647, 0, "/", 1);
 }
 
-/* CVE-2016-3697, CVE-2026-30892: what is a number is a number. */
+/* CVE-2016-3697, CVE-2026-30892: a numeric user or group is never looked up as a name. */
 static void a_numeric_name_never_counts(void **state)
 {
 	expect("1000", 1000, 0, "/", 1);
@@ -118,7 +118,7 @@ static void empty_files(void **state)
 	user_info_done(&u);
 }
 
-/* The image's passwd may be a link: it is followed inside the root alone. */
+/* The image's passwd may be a symbolic link, which must be resolved inside the root. */
 static void files_are_opened_inside_the_root(void **state)
 {
 	char dir[] = "/tmp/shoal-user-XXXXXX";
@@ -139,7 +139,7 @@ static void files_are_opened_inside_the_root(void **state)
 	assert_ok(user_resolve(root, "me", NULL, &u, &e), &e);
 	assert_int_equal(u.uid, 7);
 	user_info_done(&u);
-	/* Neither pipes, which would block, nor files without end. */
+	/* Reject FIFOs, which would block, and oversized files. */
 	assert_int_equal(mkfifoat(root, "etc/group", 0644), 0);
 	assert_int_equal(user_resolve(root, "me", NULL, &u, &e), -EINVAL);
 	assert_int_equal(unlinkat(root, "etc/group", 0), 0);

@@ -1,5 +1,5 @@
 /*
- * Image archives made in memory for the tests of runtime/image, and what a store may leave behind.
+ * Helpers for the tests of runtime/image: in-memory image archives, and checks on the store.
  */
 #pragma once
 
@@ -10,7 +10,7 @@
 #include "base/limits/image.h"
 #include "runtime/image/store/store.h"
 
-/* An image with layers; its parts can go into archives of either form. */
+/* An image with layers, which can be written as a docker-archive or an OCI layout. */
 struct sample {
 	struct tar layers[LIMIT_IMAGE_LAYERS + 1];
 	char diff_ids[LIMIT_IMAGE_LAYERS + 1][DIGEST_TEXT_LEN + 1];
@@ -38,7 +38,7 @@ static inline void sample_free_at(struct sample **s)
 }
 #define auto_sample CLEANUP(sample_free_at) struct sample
 
-/* The next layer, open for members. */
+/* Starts the next layer and returns its tar. */
 static inline struct tar *sample_layer(struct sample *s)
 {
 	struct tar *t = &s->layers[s->n++];
@@ -47,7 +47,7 @@ static inline struct tar *sample_layer(struct sample *s)
 	return t;
 }
 
-/* Ends all layers and writes the configuration; `more` is JSON of further members or "". */
+/* Finishes the layers and writes the configuration. `more` has extra JSON members, or is "". */
 static inline void sample_end(struct sample *s, const char *more)
 {
 	buf_addf(&s->config, "{\"architecture\":\"amd64\",\"os\":\"linux\"%s,\"rootfs\":{", more);
@@ -62,7 +62,7 @@ static inline void sample_end(struct sample *s, const char *more)
 	digest_of(s->config.p, s->config.len, s->id);
 }
 
-/* One layer with one file. */
+/* Creates an image that has one layer with one file. */
 static inline struct sample *sample_simple(const char *content, const char *more)
 {
 	struct sample *s = sample_new();
@@ -77,7 +77,7 @@ static inline const char *hex_of(const char *digest)
 	return digest + strlen("sha256:");
 }
 
-/* An item of manifest.json. `tags` is JSON: "[\"a:1\"]" or "null". */
+/* Writes an entry of manifest.json. `tags` is JSON: "[\"a:1\"]" or "null". */
 static inline void docker_item(const struct sample *s, const char *tags, struct buf *ret)
 {
 	buf_addf(ret, "{\"Config\":\"%s.json\",\"RepoTags\":%s,\"Layers\":[", hex_of(s->id), tags);
@@ -98,7 +98,7 @@ static inline void docker_parts(const struct sample *s, struct tar *t)
 	tar_bytes(t, name, s->config.p, s->config.len);
 }
 
-/* What `docker save` of one image writes. */
+/* Writes a docker-archive with one image. */
 static inline void docker_archive(const struct sample *s, const char *tags, struct tar *t)
 {
 	auto_buf manifest = BUF_INIT(1u << 20);
@@ -120,7 +120,7 @@ static inline void put_blob(struct tar *t, const void *p, size_t n, char ret[DIG
 	tar_bytes(t, name, p, n);
 }
 
-/* Blobs and manifest of an OCI layout; `ret` is the descriptor of the manifest, without "}". */
+/* Writes the blobs of an OCI layout. Appends the manifest's descriptor, without "}", to `ret`. */
 static inline void oci_parts(const struct sample *s, struct tar *t, struct buf *ret)
 {
 	auto_buf manifest = BUF_INIT(1u << 20);
@@ -158,7 +158,7 @@ static inline void oci_index(struct tar *t, const char *manifests)
 	tar_end(t);
 }
 
-/* Loads the bytes of a tar. */
+/* Loads an archive from memory. */
 static inline int load_bytes(struct image_store *store, const void *p, size_t n,
 			     struct image_loaded *ret, struct err *e)
 {
@@ -173,7 +173,7 @@ static inline int load_tar(struct image_store *store, const struct tar *t, struc
 	return load_bytes(store, buf_text(&t->bytes), t->bytes.len, ret, e);
 }
 
-/* As `docker load` of what docker_archive() writes. */
+/* Loads the sample into the store as a docker-archive. */
 static inline void load_sample(struct image_store *store, const struct sample *s, const char *tags)
 {
 	auto_tar t;
@@ -207,7 +207,7 @@ static inline struct image_store *store_ok(const struct place *p)
 	return store;
 }
 
-/* Only `n` layers (and the empty one), and nothing unfinished. */
+/* Asserts that the store has `n` layers besides the empty one, and no leftovers. */
 static inline void assert_layers(const struct place *p, int n)
 {
 	assert_int_equal(n_entries(p, "layers"), n + 1);

@@ -1,5 +1,5 @@
 /*
- * Unpacking layers made in memory, one on another, for the tests of runtime/image/layer/layer.h.
+ * Helpers that unpack and stack in-memory layers, for the tests of runtime/image/layer/layer.h.
  */
 #pragma once
 
@@ -10,7 +10,7 @@
 
 #include "runtime/image/layer/layer.h"
 
-/* Unpacks the bytes as layer `p`/NAME; `plain` are the tar's own bytes. */
+/* Unpacks `blob` as a layer in the directory `name` of `p`. */
 static inline int unpack_bytes(struct place *p, const char *name, const struct buf *blob,
 			       const char *diff_id, const struct strs *lowers, int64_t *ret_size,
 			       struct err *e)
@@ -48,7 +48,7 @@ static inline int unpack(struct place *p, struct tar *t, struct err *e)
 	return unpack_over(p, "l", t, NULL, e);
 }
 
-/* Writes the layer out again and compares. */
+/* Asserts that the layer reproduces the tar `t`. */
 static inline void assert_same_again(struct place *p, const char *name, struct tar *t)
 {
 	struct err e = ERR_INIT;
@@ -82,7 +82,7 @@ static inline bool is_opaque_at(const struct place *p, const char *path)
 	return fgetxattr(fd, "trusted.overlay.opaque", value, sizeof value) == 1 && value[0] == 'y';
 }
 
-/* Unpacks it as the layer NAME, and adds it to the lowers of the next. */
+/* Unpacks the tar as the layer `name`, and puts it on top of `lowers`. */
 static inline void stack(struct place *p, const char *name, struct tar *t, struct strs *lowers)
 {
 	struct err e = ERR_INIT;

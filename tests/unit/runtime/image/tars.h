@@ -1,5 +1,5 @@
 /*
- * Tars, honest and hostile, made in memory for the tests of runtime/image.
+ * Helpers that build valid and malicious tars in memory, for the tests of runtime/image.
  */
 #pragma once
 
@@ -47,7 +47,7 @@ static inline void tar_init(struct tar *t)
 	tar_init_filter(t, ARCHIVE_FILTER_NONE);
 }
 
-/* Closes the tar; its bytes stay. */
+/* Finishes the tar, and keeps its bytes. */
 static inline void tar_end(struct tar *t)
 {
 	assert_int_equal(archive_write_close(t->a), ARCHIVE_OK);
@@ -125,7 +125,7 @@ static inline void tar_node(struct tar *t, const char *name, mode_t type, unsign
 	tar_put(t, entry, NULL, 0);
 }
 
-/* A file in memory at its start. */
+/* Returns a memfd with these bytes, positioned at offset 0. */
 static inline int bytes_fd(const void *p, size_t n)
 {
 	int fd = memfd_create("tar", MFD_CLOEXEC);
@@ -141,7 +141,7 @@ static inline void tar_digest(const struct tar *t, char ret[DIGEST_TEXT_LEN + 1]
 	digest_of(buf_text(&t->bytes), t->bytes.len, ret);
 }
 
-/* A temporary folder that goes with its scope. */
+/* A temporary directory. auto_place removes it at the end of the scope. */
 struct place {
 	char dir[64];
 	int fd;
@@ -164,7 +164,7 @@ static inline void place_done(struct place *p)
 }
 #define auto_place CLEANUP(place_done) struct place
 
-/* The whole of a file below the folder. */
+/* Asserts that the file `path` in the directory contains exactly `text`. */
 static inline void assert_file(const struct place *p, const char *path, const char *text)
 {
 	auto_buf b = BUF_INIT(1u << 20);

@@ -1,6 +1,8 @@
 /*
- * runtime/image/archive/archive.h and manifest.h: what archives of both forms hold, in any order; what is
- * malformed, too large or not what its digest says.
+ * Tests for runtime/image/archive/archive.h and manifest.h.
+ *
+ * They cover both archive formats with members in any order, and archives that are malformed, too
+ * large or do not match their digests.
  */
 #include "unit/runtime/image/images.h"
 
@@ -8,7 +10,7 @@
 #include "runtime/image/archive/manifest.h"
 #include "runtime/image/format/platform.h"
 
-/* Reads the tar and finds its images; what it answers is in `f`. */
+/* The result of reading a tar and finding its images. */
 struct found {
 	struct place place;
 	struct image_archive archive;
@@ -88,7 +90,7 @@ static void members_come_in_any_order_and_compression(void **state)
 		buf_adds(&item, "[");
 		docker_item(s, "[\"x\",\"y:2\",\"x:latest\"]", &item);
 		buf_adds(&item, "]");
-		tar_bytes(&t, "./manifest.json", item.p, item.len); /* first instead of last */
+		tar_bytes(&t, "./manifest.json", item.p, item.len); /* normally the last member */
 		tar_text(&t, "repositories", "{}");
 		docker_parts(s, &t);
 		tar_end(&t);
@@ -131,7 +133,7 @@ static void links_between_members_are_followed_inside_only(void **state)
 	char name[128];
 
 	tar_text(sample_layer(s), "a", "1");
-	tar_text(sample_layer(s), "a", "1"); /* the same layer twice, as old `docker save` links */
+	tar_text(sample_layer(s), "a", "1"); /* old `docker save` links such duplicates */
 	sample_end(s, "");
 	tar_init(&t);
 	snprintf(name, sizeof name, "%s.json", hex_of(s->id));
@@ -148,7 +150,7 @@ static void links_between_members_are_followed_inside_only(void **state)
 	find(&t, NULL, &f);
 	assert_found(&f, 0, s, "docker.io/library/x:1 ");
 
-	/* Links that lead out, around, or to the host's files are links to nothing. */
+	/* Links that escape the archive, loop or name host files resolve to nothing. */
 	static const char *const bad[] = {"/etc/passwd", "../../../etc/passwd", "loop", ""};
 	for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
 		auto_tar h;
@@ -245,7 +247,7 @@ static void oci_layouts_are_read(void **state)
 	assert_int_equal(strlen(f.images.images.v[0].manifest_digest), DIGEST_TEXT_LEN);
 }
 
-/* A manifest of something else, as registries keep it; `d` gets its descriptor without "}". */
+/* Adds the manifest of a non-image artifact. Appends its descriptor, without "}", to `d`. */
 static void foreign(struct tar *t, const char *config_type, const char *layer_type, struct buf *d)
 {
 	auto_buf manifest = BUF_INIT(4096);
@@ -284,11 +286,11 @@ static void foreign_artifacts_are_left_aside(void **state)
 	buf_adds(&d, ",\"annotations\":{\"org.opencontainers.image.ref.name\":\"1.0\"}},");
 	foreign(&t, OCI_CONFIG, "application/vnd.dev.cosign.simplesigning.v1+json", &d);
 	buf_adds(&d, "},");
-	/* An index of them alone, and one that has an image behind them. */
+	/* One index has only artifacts, and another has an image after them. */
 	buf_addf(&index, "{\"schemaVersion\":2,\"manifests\":[");
 	foreign(&t, "application/vnd.oci.empty.v1+json", "text/plain", &index);
 	buf_adds(&index, "}");
-	put_blob(&t, buf_text(&index), index.len, digest); /* cut short: no JSON, never read */
+	put_blob(&t, buf_text(&index), index.len, digest); /* truncated JSON, which is never read */
 	buf_addf(&d, "{\"mediaType\":\"text/plain\",\"digest\":\"%s\"},", digest);
 	auto_buf only = BUF_INIT(10000);
 	buf_addf(&only, "%s]}", buf_text(&index));
@@ -349,7 +351,7 @@ static void platforms_are_chosen(void **state)
 			 i + 1 < ARRAY_LEN(offers) ? "," : "");
 	}
 	oci_index(&flat, buf_text(&list));
-	/* The same list behind one more index, as buildx writes it. */
+	/* The same list in a nested index, as buildx writes it. */
 	buf_addf(&index, "{\"schemaVersion\":2,\"manifests\":[%s]}", buf_text(&list));
 	put_blob(&nested, index.p, index.len, digest);
 	buf_reset(&top);
@@ -404,7 +406,7 @@ static void wrong_digests_and_sizes_are_noticed(void **state)
 			    "0123456789abcdef\"}");
 	assert_refused(&missing, -EINVAL, "not in the archive");
 
-	/* A blob that is a link to another one is not the blob. */
+	/* A link named after a digest does not count as that blob. */
 	tar_init(&link);
 	tar_text(&link, "other", "{\"schemaVersion\":2,\"manifests\":[]}");
 	tar_symlink(&link,
@@ -550,7 +552,7 @@ static void archives_end_at_so_many_bytes_of_configurations(void **state)
 	while (config.len < LIMIT_IMAGE_CONFIG)
 		buf_addc(&config, ' ');
 	for (size_t i = 0; i < n; i++) {
-		config.p[config.len - 1 - i] = '\n'; /* another digest each time */
+		config.p[config.len - 1 - i] = '\n'; /* a different digest each time */
 		snprintf(name, sizeof name, "%zu", i);
 		tar_bytes(&t, name, config.p, config.len);
 		buf_addf(&items, "%s{\"Config\":\"%s\"}", i ? "," : "[", name);

@@ -1,5 +1,5 @@
 /*
- * runtime/image/dockerfile/dockerfile_config.h: the words of Dockerfiles, honest and not.
+ * Tests for runtime/image/dockerfile/dockerfile_config.h, with valid and malicious instructions.
  */
 #include "unit/test.h"
 
@@ -9,7 +9,7 @@
 #include "base/limits/daemon.h"
 #include "runtime/image/dockerfile/dockerfile_config.h"
 
-/* Applies lines to what an image had; compares its JSON. */
+/* Applies `changes` to the configuration `before`, and compares the resulting JSON. */
 static void becomes(const char *before, const char *changes, const char *want)
 {
 	struct strs all = {0};
@@ -123,7 +123,10 @@ static void what_makes_no_sense_is_refused(void **state)
 	refused("VOLUME [\"\"]", "empty string");
 }
 
-/* As much as a request line may have, `text` with a number in it again and again. */
+/*
+ * Checks that validation is fast for the largest possible request. That is `begin` followed by
+ * repetitions of `text`, with a counter in place of '#'.
+ */
 static void costs_little(const char *begin, const char *text, int code)
 {
 	auto_buf all = BUF_INIT(LIMIT_HTTP_HEADERS);
@@ -169,7 +172,7 @@ static void whatever_is_asked_costs_little(void **state)
 	costs_little(path.p, "WORKDIR b/..\n", 0);
 }
 
-/* None of them is too long, and all of them would fill the memory. */
+/* Each variable is within the limit, but together they would exhaust memory. */
 static void all_words_together_have_a_bound(void **state)
 {
 	auto_buf text = BUF_INIT(LIMIT_HTTP_HEADERS);

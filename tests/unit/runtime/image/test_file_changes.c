@@ -1,6 +1,8 @@
 /*
- * runtime/image/snapshot/file_changes.h: writable layers as overlayfs leaves them, written by hand, beside
- * the layers of an image; what a container can do to mislead who looks; the bounds.
+ * Tests for runtime/image/snapshot/file_changes.h.
+ *
+ * The tests write the upper directory directly, in the form that overlayfs would. They also cover
+ * misleading symbolic links and the limits.
  */
 #include "unit/runtime/image/images.h"
 
@@ -22,7 +24,7 @@ static struct box {
 	int upper;
 } box;
 
-/* Three layers: `gone` and all of `o` but `o/over` are hidden in them; `d` is in two of them. */
+/* Three layers. `gone` and all of `o` except `o/over` are hidden, and `d` spans the layers. */
 static void box_init(void)
 {
 	auto_sample *s = sample_new();
@@ -83,7 +85,7 @@ static void opaque(const char *path)
 	assert_int_equal(fsetxattr(fd, "trusted.overlay.opaque", "y", 1, 0), 0);
 }
 
-/* "C /d,A /d/new": all changes in their order. */
+/* Compares all changes, in order, with a list such as "C /d,A /d/new". */
 static void assert_changes(const char *want)
 {
 	auto_buf all = BUF_INIT(TEXT), text = BUF_INIT(TEXT);
@@ -142,7 +144,7 @@ static void an_opaque_folder_deletes_what_it_hides(void **state)
 	folder("d");
 	opaque("d");
 	put("d/new");
-	/* Below it nothing has to be marked to hide. */
+	/* Subdirectories of an opaque directory hide the image without a mark of their own. */
 	folder("d/sub");
 	put("d/sub/x");
 	assert_changes("C /d,D /d/high,A /d/new,C /d/sub,C /d/sub/x,D /d/sub/y");
@@ -178,7 +180,7 @@ static void what_was_made_to_be_mounted_on(void **state)
 	box_done();
 }
 
-/* Links to the host are told as links, whatever the image has there. */
+/* Links to the host's files are reported but not followed, whatever the image has there. */
 static void links_are_not_followed(void **state)
 {
 	skip_unless_privileged();
@@ -190,7 +192,7 @@ static void links_are_not_followed(void **state)
 	box_done();
 }
 
-/* Makes `n` folders within one another. */
+/* Creates `n` nested directories. */
 static void nest(int n, const char *name)
 {
 	int fd = dup(box.upper);
@@ -244,7 +246,7 @@ static void depth_and_length_are_bounded(void **state)
 	box_done();
 }
 
-/* Files `from` to `to` below twenty folders, whose paths have 3,999 characters each, about. */
+/* Creates the files numbered from `from` up to `to` in the directory `deep`. */
 static void put_deep(int deep, size_t from, size_t to)
 {
 	char name[32];
@@ -255,7 +257,7 @@ static void put_deep(int deep, size_t from, size_t to)
 	}
 }
 
-/* The bound of a daemon, in its own figure: what is looked at is more than an answer may say. */
+/* Reaches the daemon's real limit, LIMIT_CHANGES_TEXT, with long paths. */
 static void names_are_bounded_in_all(void **state)
 {
 	char name[200], path[20 * sizeof name];
@@ -308,7 +310,7 @@ static void files_are_bounded(void **state)
 	assert_ok(changes_status(3, TEXT, &e), &e);
 	assert_int_equal(changes_status(2, TEXT, &e), -E2BIG);
 	assert_non_null(strstr(e.msg, "more than 2 files"));
-	/* Also those that only the image has are looked at here. */
+	/* In an opaque directory, names that only the image has count too. */
 	folder("d");
 	opaque("d");
 	assert_ok(changes_status(8, TEXT, &e), &e);

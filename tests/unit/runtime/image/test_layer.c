@@ -1,6 +1,8 @@
 /*
- * runtime/image/layer/layer.h: what comes out of honest layers, what hostile ones cannot do, and that a
- * layer's tar can be written again bit by bit.
+ * Tests for runtime/image/layer/layer.h.
+ *
+ * Valid layers must unpack correctly, malicious ones must not touch anything outside, and a layer's
+ * tar must be reproduced byte for byte.
  */
 #include "unit/runtime/image/layers.h"
 
@@ -77,7 +79,10 @@ static void all_kinds_of_files_come_out_as_they_were(void **state)
 	assert_same_again(&p, "l", &t);
 }
 
-/* Each tries to read, write or make something outside the layer: see CVE-2014-6407, 2014-9357. */
+/*
+ * Each case tries to reach a file outside the layer; see CVE-2014-6407 and CVE-2014-9357. The
+ * inside_* cases are accepted and confined to the layer, and the hostile_* cases are rejected.
+ */
 static void inside_link_parent(struct tar *t, const char *outside)
 {
 	tar_symlink(t, "door", outside);
@@ -305,7 +310,7 @@ static void hostile_layers_touch_nothing_outside(void **state)
 	}
 }
 
-/* Links themselves may be replaced, and are never written through. */
+/* A member replaces a symbolic link, and never writes through it. */
 static void members_replace_links_instead_of_following_them(void **state)
 {
 	auto_place p;
@@ -322,7 +327,7 @@ static void members_replace_links_instead_of_following_them(void **state)
 	tar_symlink(&t, "a", outside);
 	tar_text(&t, "a", "mine");
 	tar_symlink(&t, "b", outside);
-	tar_hardlink(&t, "c", "b"); /* the link itself */
+	tar_hardlink(&t, "c", "b"); /* links to the symbolic link itself */
 	tar_symlink(&t, "d", p.dir);
 	tar_dir(&t, "d", 0755);
 	tar_text(&t, "d/in", "in");
@@ -339,7 +344,7 @@ static void members_replace_links_instead_of_following_them(void **state)
 	assert_file(&p, "l/diff/e", "file now");
 	assert_int_equal(fstatat(p.fd, "secret", &st, 0), 0);
 	assert_int_equal(st.st_mode & 07777, 0600);
-	/* Paths that came twice: the recipe cannot hold, so the blob was kept. */
+	/* Duplicate paths rule out a recipe, so the blob was kept. */
 	assert_false(exists(&p, "l/recipe"));
 	assert_true(exists(&p, "l/blob"));
 	assert_same_again(&p, "l", &t);
@@ -375,7 +380,7 @@ static void sparse_files_keep_their_content(void **state)
 	free(content);
 }
 
-/* Bytes that do not compress, the same each time. */
+/* Returns deterministic, incompressible bytes. */
 static char *noise(size_t n)
 {
 	char *p = malloc(n);
@@ -422,13 +427,13 @@ static void compressed_layers_are_the_same(void **state)
 		}
 		assert_int_equal(size, (1 << 20) + 12345);
 		assert_int_equal(exists(&p, "l/recipe"), i == 0);
-		assert_int_equal(exists(&p, "l/blob"), i != 0); /* as it came, for other hosts */
+		assert_int_equal(exists(&p, "l/blob"), i != 0); /* kept for other nodes */
 		assert_same_again(&p, "l", &plain);
 	}
 	free(content);
 }
 
-/* Builders write a layer as several gzip or zstd streams, one after the other. */
+/* Some builders write a layer as several concatenated gzip or zstd streams. */
 static void a_layer_of_several_streams_is_one(void **state)
 {
 	static const int filters[] = {ARCHIVE_FILTER_GZIP, ARCHIVE_FILTER_ZSTD};
@@ -469,7 +474,7 @@ static void a_layer_of_several_streams_is_one(void **state)
 	}
 }
 
-/* A file that is written while it is unpacked, a few bytes at a time. */
+/* Simulates a download: the file grows by a few bytes at a time while it is unpacked. */
 struct slow {
 	int fd;
 	const struct buf *from;
@@ -579,7 +584,7 @@ static void truncated_and_damaged_layers_are_refused(void **state)
 		}
 		tar_end(&t);
 		if (i == 0)
-			tar_digest(&t, diff_id); /* of the tar; the others hold the same one */
+			tar_digest(&t, diff_id); /* the same for the compressed forms */
 		for (size_t at = 0; at < t.bytes.len; at += 4096) {
 			struct buf part = {.p = t.bytes.p, .len = at, .cap = at, .max = at};
 			struct err e = ERR_INIT;
@@ -588,7 +593,8 @@ static void truncated_and_damaged_layers_are_refused(void **state)
 			int rc;
 
 			snprintf(name, sizeof name, "t%d", n++);
-			if (i == 0) /* a plain blob's digest is known to be wrong before */
+			/* an uncompressed blob's digest reveals this before unpacking */
+			if (i == 0)
 				continue;
 			rc = unpack_bytes(&p, name, &part, diff_id, NULL, &size, &e);
 			if (rc != -EBADMSG)
@@ -679,7 +685,7 @@ static void bounds_of_a_layer_hold(void **state)
 	auto_buf deep = BUF_INIT(8192);
 
 	skip_unless_privileged();
-	for (uint64_t max = 2; max <= 3; max++) { /* LIMIT_LAYER_ENTRIES stands for 0 */
+	for (uint64_t max = 2; max <= 3; max++) { /* instead of LIMIT_LAYER_ENTRIES */
 		auto_place p;
 		auto_tar t;
 		char diff_id[DIGEST_TEXT_LEN + 1];
@@ -703,7 +709,7 @@ static void bounds_of_a_layer_hold(void **state)
 		job.layer_dir = dir;
 		assert_int_equal(layer_unpack(&job, &size, &e), max == 3 ? 0 : -EMSGSIZE);
 	}
-	for (int over = 0; over <= 1; over++) { /* a header may promise what it wants */
+	for (int over = 0; over <= 1; over++) { /* a header can declare any size */
 		auto_place p;
 		auto_tar t;
 
@@ -713,7 +719,7 @@ static void bounds_of_a_layer_hold(void **state)
 		archive_entry_set_size(entry, LIMIT_LAYER_BYTES + over);
 		assert_int_equal(archive_write_header(t.a, entry), ARCHIVE_OK);
 		archive_entry_free(entry);
-		t.bytes.max = 64u << 10; /* of the content only this comes */
+		t.bytes.max = 64u << 10; /* truncates the content */
 		archive_write_free(t.a);
 		t.a = NULL;
 		assert_int_equal(unpack(&p, &t, &e), over ? -EMSGSIZE : -EBADMSG);
@@ -750,6 +756,6 @@ int main(void)
 		TEST(bounds_of_a_layer_hold),
 	};
 
-	umask(077); /* modes must not depend on it */
+	umask(077); /* modes must not depend on the umask */
 	return RUN_TESTS(tests);
 }

@@ -1,5 +1,7 @@
 /*
- * runtime/image/layer/layer.h: layers on others: what they hide, and files behind the links of any.
+ * Tests for stacked layers in runtime/image/layer/layer.h.
+ *
+ * They cover whiteouts, and members whose paths go through symbolic links in any layer.
  */
 #include "unit/runtime/image/layers.h"
 
@@ -21,7 +23,7 @@ static void whiteouts_become_overlays(void **state)
 	tar_text(&t, "a/.wh.gone", "");
 	tar_text(&t, "b/.wh..wh..opq", "");
 	tar_text(&t, "b/new", "n");
-	tar_text(&t, "kept", "k"); /* what this layer has wins over its own whiteout */
+	tar_text(&t, "kept", "k"); /* a layer's whiteout does not hide its own file */
 	tar_text(&t, ".wh.kept", "");
 	tar_text(&t, ".wh.later", "");
 	tar_text(&t, "later", "l");
@@ -47,7 +49,7 @@ static void whiteouts_become_overlays(void **state)
 	strs_done(&lowers);
 }
 
-/* overlayfs shows a whiteout where it puts nothing together. */
+/* overlayfs would expose a whiteout in a directory that it does not merge. */
 static void whiteouts_that_hide_nothing_are_left_out(void **state)
 {
 	auto_place p;
@@ -70,11 +72,11 @@ static void whiteouts_that_hide_nothing_are_left_out(void **state)
 	stack(&p, "middle", &middle, &lowers);
 	tar_init(&t);
 	tar_dir(&t, "a", 0755);
-	tar_text(&t, "a/b/.wh.gone", ""); /* before what makes it needless */
+	tar_text(&t, "a/b/.wh.gone", ""); /* made redundant by the next member */
 	tar_text(&t, "a/.wh..wh..opq", "");
 	tar_text(&t, ".wh.never", "");
 	tar_text(&t, "file/.wh.x", "");
-	tar_text(&t, "o/.wh.under", ""); /* hidden by the layer between */
+	tar_text(&t, "o/.wh.under", ""); /* already hidden by the middle layer */
 	tar_text(&t, "o/.wh.middle", "");
 	tar_text(&t, "w/.wh.under", "");
 	tar_node(&t, "odd", AE_IFCHR, 0, 0);
@@ -109,15 +111,15 @@ static void files_behind_links_land_where_a_container_finds_them(void **state)
 	tar_symlink(&base, "was", "usr");
 	stack(&p, "base", &base, &lowers);
 	tar_init(&t);
-	tar_symlink(&t, "lib", "usr/lib"); /* usr/lib comes with the first file in it */
+	tar_symlink(&t, "lib", "usr/lib"); /* usr/lib is created with its first file */
 	tar_text(&t, "lib/f", "f");
 	tar_symlink(&t, "usr/up", "../../../../etc/./conf.d/");
 	tar_text(&t, "usr/up/sub/g", "g");
 	tar_hardlink(&t, "h", "lib/f");
-	tar_text(&t, "sbin/new", "new"); /* links of the layers below, too */
+	tar_text(&t, "sbin/new", "new"); /* through a lower layer's link */
 	tar_text(&t, "sbin/.wh.old", "");
 	tar_text(&t, "var/run/pid", "1");
-	tar_dir(&t, "was", 0755); /* a folder that is named replaces a link */
+	tar_dir(&t, "was", 0755); /* an explicit directory replaces a link */
 	tar_text(&t, "was/x", "x");
 	stack(&p, "l", &t, &lowers);
 	assert_file(&p, "l/diff/usr/lib/f", "f");
@@ -179,6 +181,6 @@ int main(void)
 		TEST(folders_not_named_look_as_in_the_layers_below),
 	};
 
-	umask(077); /* modes must not depend on it */
+	umask(077); /* modes must not depend on the umask */
 	return RUN_TESTS(tests);
 }

@@ -1,6 +1,8 @@
 /*
- * runtime/image/store/make.h: images out of tars, also on top of a container's image; nothing is left of
- * those that fail.
+ * Tests for runtime/image/store/make.h.
+ *
+ * Images are created from tars, alone or on top of a container's image. A failure must leave
+ * nothing behind.
  */
 #include "unit/runtime/image/images.h"
 
@@ -83,10 +85,10 @@ static void a_layer_goes_on_top_of_a_containers_image(void **state)
 	load_sample(store, s, "[\"a:1\"]");
 	assert_ok(snapshot_prepare(store, C1, s->id, &snapshot, &e), &e);
 	table_done(&snapshot_table, &snapshot);
-	/* The image's layers are the container's as well. */
+	/* The container keeps the layers of the removed image. */
 	assert_ok(image_remove(store, "a:1", &force, &removed, &e), &e);
 	table_done(&image_removed_table, &removed);
-	/* They stay for the new one, though the container goes as well. */
+	/* The pins keep them after the container is removed too. */
 	assert_ok(snapshot_layers_keep(store, C1, &below, &e), &e);
 	assert_ok(snapshot_remove(store, C1, &e), &e);
 	tar_init(&t);
@@ -99,7 +101,7 @@ static void a_layer_goes_on_top_of_a_containers_image(void **state)
 	assert_int_equal(image.size, 9);
 	assert_int_equal(image.repo_tags.n, 0);
 	table_done(&image_table, &image);
-	assert_ok(make_of(store, NULL, &below.diff_ids, "same:1", id, &e), &e); /* nothing new */
+	assert_ok(make_of(store, NULL, &below.diff_ids, "same:1", id, &e), &e); /* no new layer */
 	assert_layers(&p, 2);
 	snapshot_layers_done(&below);
 	assert_layers(&p, 2);

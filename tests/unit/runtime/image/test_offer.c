@@ -1,5 +1,5 @@
 /*
- * runtime/image/export/offer.h: no part of an offer can be swapped for another image's.
+ * Tests for runtime/image/export/offer.h: verification detects any substituted part of an offer.
  */
 #include "unit/test.h"
 
@@ -34,7 +34,7 @@ static bool proves(const struct image_offer *o, const char *digest, const char *
 	return offer_prove(o, &(struct offer_request){"app", digest, platform}, NULL) == 0;
 }
 
-/* Each part is the right one (0), another image's, missing (2) or no JSON. */
+/* Each part is correct (0), from another image (1), missing (2) or not JSON (3). */
 static void test_only_the_whole_chain_proves_it(void **state)
 {
 	struct made good, bad;

@@ -1,5 +1,5 @@
 /*
- * runtime/image/format/reference.h: what docker takes and shows for a name, and what it refuses.
+ * Tests for runtime/image/format/reference.h: names are parsed, shown and rejected as in Docker.
  */
 #include "unit/test.h"
 
@@ -41,7 +41,7 @@ static void names_are_filled_in_and_shown_as_users_know_them(void **state)
 		{"a__b-c---d.e_f", "docker.io/library/a__b-c---d.e_f", "a__b-c---d.e_f",
 		 "a__b-c---d.e_f"},
 		{"host:5000", "docker.io/library/host:5000", "host:5000", "host"},
-		/* Short, these would be another registry's, or ids. */
+		/* In short form, these would be parsed as another registry's names or as IDs. */
 		{"index.docker.io/bocker.io/boox", "docker.io/bocker.io/boox",
 		 "docker.io/bocker.io/boox", "docker.io/bocker.io/boox"},
 		{"docker.io/localhost/x:1", "docker.io/localhost/x:1", "docker.io/localhost/x:1",

@@ -1,6 +1,8 @@
 /*
- * runtime/image/export/save.h: what is saved loads again as the same images, as docker-archive and as OCI
- * layout; and what removals and damage do to a save under way.
+ * Tests for runtime/image/export/save.h.
+ *
+ * A saved archive must load as the same images, both as a docker-archive and as an OCI layout. The
+ * tests also remove and corrupt images during a save.
  */
 #include "unit/runtime/image/images.h"
 
@@ -36,7 +38,7 @@ static void save(struct image_store *store, const char *a, const char *b, struct
 	image_saving_close(s);
 }
 
-/* The same archive without one of its files; `ret_names` gets those of all. */
+/* Copies the archive without `file`. Adds all names outside blobs/ to `ret_names`. */
 static void without(const struct buf *all, const char *file, struct tar *ret, struct buf *ret_names)
 {
 	struct archive *a = archive_read_new();
@@ -59,7 +61,7 @@ static void without(const struct buf *all, const char *file, struct tar *ret, st
 	tar_end(ret);
 }
 
-/* Loads into an empty store and compares names and layers. */
+/* Loads the archive into an empty store, and compares the names and the number of layers. */
 static void assert_loads(const void *p, size_t n, const char *names, int n_layers)
 {
 	auto_place place;
@@ -137,7 +139,7 @@ static void an_id_is_saved_without_a_name(void **state)
 	image_store_close(store);
 }
 
-/* The manifest names the layers as they are saved: its digest stays. */
+/* A manifest that lists the saved blobs is reused, so its digest is preserved. */
 static void a_manifest_that_fits_stays(void **state)
 {
 	auto_place p;
@@ -165,7 +167,7 @@ static void a_manifest_that_fits_stays(void **state)
 	image_store_close(store);
 }
 
-/* The same bytes, compressed. */
+/* Compresses the tar in place. */
 static void gzip(struct tar *t)
 {
 	struct archive_entry *entry = tar_entry("x", AE_IFREG, 0644);
@@ -183,7 +185,7 @@ static void gzip(struct tar *t)
 	t->bytes = z.bytes;
 }
 
-/* Nobody else could make its bytes again: blob and manifest keep their digests. */
+/* Recompressing would change the bytes. The blob and the manifest must keep their digests. */
 static void a_compressed_layer_is_saved_as_it_came(void **state)
 {
 	auto_place p;

@@ -1,6 +1,8 @@
 /*
- * runtime/image/snapshot/snapshot.h: a container's writable layer over those of its image, seen through
- * overlayfs, found again by a new store, and removed; layers that were lost.
+ * Tests for runtime/image/snapshot/snapshot.h.
+ *
+ * A snapshot is mounted with overlayfs, found again after the store is reopened, and removed. The
+ * tests also cover recovery from lost and unrecorded layers.
  */
 #include "unit/runtime/image/images.h"
 
@@ -48,7 +50,10 @@ static void only_disposable_layers_without_a_record_are_deleted(void **state)
 	load_sample(store, s, "[\"a:1\"]");
 	assert_false(exists(&p, "layers/1/disposable"));
 	image_store_close(store);
-	/* Crashes just after an image was committed, and just before a layer's row was. */
+	/*
+	 * Simulate a crash just after an image was committed, and one just before a layer's row
+	 * was.
+	 */
 	assert_int_equal(mknodat(p.fd, "layers/1/disposable", S_IFREG | 0600, 0), 0);
 	assert_int_equal(mkdirat(p.fd, "layers/2", 0700), 0);
 	assert_int_equal(mknodat(p.fd, "layers/2/disposable", S_IFREG | 0600, 0), 0);
@@ -88,7 +93,7 @@ static void three_layers(struct sample *s)
 	t = sample_layer(s);
 	tar_text(t, ".wh.gone", "");
 	tar_text(t, "o/.wh..wh..opq", "");
-	tar_text(t, "o/.wh.under", ""); /* hidden already: a whiteout would be seen */
+	tar_text(t, "o/.wh.under", ""); /* already hidden; must not become visible */
 	tar_text(t, "o/over", "2");
 	tar_text(t, "fresh/.wh.never", "");
 	tar_text(t, "fresh/new", "2");
@@ -119,7 +124,9 @@ static void check_mounted(const struct place *p)
 	assert_int_equal(file_write_atomic(p->fd, "mnt/new", "12345", 5, 0600), 0);
 }
 
-/* Checks the container in its own mount namespace. The child's status; 77 << 8 without overlayfs.
+/*
+ * Mounts the snapshot and runs `check` in a child with its own mount namespace. Returns the child's
+ * wait status, which is 77 << 8 if overlayfs is unavailable.
  */
 static int see_mounted(struct place *p, const struct snapshot *snapshot,
 		       void (*check)(const struct place *p))
@@ -136,8 +143,8 @@ static int see_mounted(struct place *p, const struct snapshot *snapshot,
 			_exit(77);
 		assert_int_equal(mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
 		if (mount_snapshot(snapshot, at) < 0)
-			_exit(errno == EINVAL || errno == ENODEV ? 77 : 1); /* no overlay here */
-		close(p->fd); /* it looks into the old namespace */
+			_exit(errno == EINVAL || errno == ENODEV ? 77 : 1); /* no overlayfs */
+		close(p->fd); /* it belongs to the old namespace */
 		p->fd = open(p->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 		check(p);
 		assert_int_equal(umount(at), 0);
@@ -172,7 +179,7 @@ static void a_container_sees_the_layers_through_overlayfs(void **state)
 	assert_ok(snapshot_usage(store, C1, &bytes, &e), &e);
 	if (status == 0)
 		assert_int_equal(bytes, 5);
-	assert_ok(snapshot_prepare(store, C1, s->id, &again, &e), &e); /* harmless */
+	assert_ok(snapshot_prepare(store, C1, s->id, &again, &e), &e); /* idempotent */
 	assert_string_equal(again.upper, snapshot.upper);
 	table_done(&snapshot_table, &again);
 	table_done(&snapshot_table, &snapshot);
@@ -201,7 +208,7 @@ static void check_bare(const struct place *p)
 	assert_file(p, "mnt/later", "4");
 }
 
-/* As a whole root filesystem is put over another: nothing of the old one is to be seen. */
+/* This happens when a whole root file system replaces another. Nothing old may stay visible. */
 static void an_opaque_root_hides_all_below(void **state)
 {
 	auto_place p;
@@ -229,7 +236,7 @@ static void an_opaque_root_hides_all_below(void **state)
 	tar_text(t, ".wh..wh..opq", "");
 	tar_text(t, ".wh.middle", "");
 	tar_text(t, "file", "3");
-	tar_text(t, "lib/f", "3"); /* what was a link is hidden */
+	tar_text(t, "lib/f", "3"); /* the lower layer's link is hidden */
 	tar_text(sample_layer(s), "later", "4");
 	sample_end(s, "");
 	load_sample(store, s, "[\"a:1\"]");

@@ -1,6 +1,8 @@
 /*
- * runtime/image/snapshot/snapshot_tar.h: a container's files as they are seen, and its own as a layer that
- * makes an image show the same.
+ * Tests for runtime/image/snapshot/snapshot_tar.h.
+ *
+ * They export a container's merged files, and check that committing its writable layer gives an
+ * image with the same files.
  */
 #include "unit/runtime/image/images.h"
 
@@ -19,7 +21,7 @@
 
 static const char *const made[] = {"dev", "etc", "etc/hosts", NULL};
 
-/* An image with two layers and a container on it, whose upper directory `p`/UPPER is. */
+/* Creates an image with two layers and a container of it, whose upper directory is UPPER in `p`. */
 static struct image_store *container_ok(const struct place *p, struct sample *s)
 {
 	struct image_store *store = store_ok(p);
@@ -65,7 +67,7 @@ static int tar_all(struct image_store *store, const char *const *own, struct buf
 	return rc;
 }
 
-/* "name=content" or "name>target" for each member, in its order. */
+/* Compares the members, in order, with a list of "name=content" and "name>target". */
 static void names_are(const struct buf *tar, const char *want)
 {
 	struct archive *a = archive_read_new();
@@ -142,7 +144,7 @@ static void its_own_files_are_a_layer(void **state)
 	auto_free char *opaque = xasprintf("%s/" UPPER "opaque", p.dir);
 	assert_int_equal(setxattr(opaque, "trusted.overlay.opaque", "y", 1, 0), 0);
 	assert_ok(tar_all(store, made, &all, &e), &e);
-	/* What is there to be mounted on is the runtime's; the image's own folder is not. */
+	/* Mount points are left out, except for etc/, which the image has too. */
 	names_are(&all, "dir/ dir/new=new etc/ .wh.gone hard>dir/new link>/etc/shadow opaque/ "
 			"opaque/.wh..wh..opq ");
 
@@ -202,7 +204,7 @@ static void attributes_owners_and_modes_are_kept(void **state)
 	image_store_close(store);
 }
 
-/* Files grow, shrink and vanish while they are given out: the tar stays one. */
+/* Files shrink, vanish and change type during the export, and the tar must stay valid. */
 static void a_running_container_does_not_break_it(void **state)
 {
 	auto_place p;
@@ -290,7 +292,7 @@ static void what_no_layer_may_have_is_refused(void **state)
 	image_store_close(store);
 }
 
-/* Each of them has another name somewhere, which may come at the very end. */
+/* Each file has a second link that could come last in the tar, so its path must be remembered. */
 static void too_many_hard_links_are_refused(void **state)
 {
 	auto_place p;

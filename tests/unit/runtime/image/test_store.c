@@ -1,6 +1,8 @@
 /*
- * runtime/image/store/store.h: loading, finding, naming, removing; what is shared, what is collected, and
- * that nothing is left of what failed.
+ * Tests for runtime/image/store/store.h.
+ *
+ * They cover loading, lookup, tagging, removal, layer sharing and garbage collection. A failure
+ * must leave nothing behind.
  */
 #include "unit/runtime/image/images.h"
 
@@ -74,7 +76,7 @@ static void loads_shows_and_finds_an_image(void **state)
 	assert_int_equal(image_get(store, "Bad Name", &image, &e), -EINVAL);
 	image_store_close(store);
 
-	store = store_ok(&p); /* all of it is on the disk */
+	store = store_ok(&p); /* the image is persistent */
 	assert_ok(image_get(store, "hello:1", &image, &e), &e);
 	table_done(&image_table, &image);
 	image_store_close(store);
@@ -177,14 +179,16 @@ static void layers_are_shared_and_go_with_their_last_image(void **state)
 	assert_layers(&p, 2);
 	assert_ok(image_remove(store, b->id, NULL, &removed, &e), &e);
 	assert_int_equal(removed.deleted.n, 3);
-	assert_string_equal(removed.deleted.v[2], a->diff_ids[0]); /* the bottom's chain id */
+	assert_string_equal(removed.deleted.v[2], a->diff_ids[0]); /* the bottom layer's chain ID */
 	table_done(&image_removed_table, &removed);
 	assert_layers(&p, 0);
 	assert_int_equal(image_remove(store, b->id, NULL, &removed, &e), -ENOENT);
 	image_store_close(store);
 }
 
-/* Removes and compares what was untagged ("a b") and how many ids were deleted; -errno if refused.
+/*
+ * Removes `ref`, and compares the untagged names ("a b ") and the number of deleted IDs. If the
+ * removal fails, checks that the message contains `why` and returns -errno.
  */
 static int remove_is(struct image_store *store, const char *ref, bool force, const char *running,
 		     const char *untagged, size_t n_deleted, const char *why)
@@ -225,20 +229,20 @@ static void removing_follows_the_engines_rules(void **state)
 	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
-	/* By name: untagged only, while there are others. */
+	/* Removing by name only untags, as long as other names remain. */
 	load_sample(store, s, "[\"a:1\",\"a:2\",\"b:1\"]");
 	assert_int_equal(remove_is(store, "a:1", false, NULL, "a:1 ", 0, NULL), 0);
-	/* By id with names in several repositories: only by force. */
+	/* Removing by ID needs force if the image has names in several repositories. */
 	assert_int_equal(remove_is(store, s->id, false, NULL, "", 0, "must be forced"), -EBUSY);
 	assert_int_equal(remove_is(store, s->id, true, NULL, "a:2 b:1 ", 2, NULL), 0);
-	/* Two tags of one repository are as bad as two repositories. */
+	/* The same goes for two tags in one repository. */
 	load_sample(store, s, "[\"a:1\",\"a:2\"]");
 	assert_int_equal(remove_is(store, s->id, false, NULL, "", 0, "must be forced"), -EBUSY);
 	assert_int_equal(remove_is(store, "a:1", false, NULL, "a:1 ", 0, NULL), 0);
 	assert_int_equal(remove_is(store, hex_of(s->id), false, NULL, "a:2 ", 2, NULL), 0);
 	assert_layers(&p, 0);
 
-	/* A stopped container: only by force; a running one: never. */
+	/* A stopped container requires force, and a running one always conflicts. */
 	load_sample(store, s, "[\"a:1\"]");
 	assert_ok(snapshot_prepare(store, C1, s->id, &snapshot, &e), &e);
 	table_done(&snapshot_table, &snapshot);
@@ -247,16 +251,16 @@ static void removing_follows_the_engines_rules(void **state)
 	assert_int_equal(remove_is(store, s->id, false, C1, "", 0, "running container 1111"),
 			 -EBUSY);
 	assert_int_equal(remove_is(store, s->id, true, C1, "", 0, "cannot be forced"), -EBUSY);
-	assert_ok(image_get(store, "a:1", &image, &e), &e); /* a refused removal untags nothing */
+	assert_ok(image_get(store, "a:1", &image, &e), &e); /* a failed removal untags nothing */
 	assert_int_equal(image.n_containers, 1);
 	table_done(&image_table, &image);
-	/* By name it loses that, and runs on. */
+	/* Forcing by name only untags the image of a running container. */
 	assert_int_equal(remove_is(store, "a:1", true, C1, "a:1 ", 0, NULL), 0);
 	assert_ok(image_tag(store, s->id, "a:1", &e), &e);
-	/* With another name left the tag may go. */
+	/* A tag can be removed without force if another name remains. */
 	assert_ok(image_tag(store, "a:1", "b:1", &e), &e);
 	assert_int_equal(remove_is(store, "b:1", false, C1, "b:1 ", 0, NULL), 0);
-	/* By force the image goes, and its layers stay for the container. */
+	/* Force deletes the image of a stopped container, but keeps its layers. */
 	assert_int_equal(remove_is(store, "a:1", true, NULL, "a:1 ", 1, NULL), 0);
 	assert_layers(&p, 1);
 	assert_ok(snapshot_get(store, C1, &snapshot, &e), &e);
@@ -425,7 +429,7 @@ static void another_process_is_kept_out(void **state)
 	assert_int_equal(image_store_open("relative/path", &other, &e), -EINVAL);
 }
 
-/* Every archive cut short, and damaged everywhere, leaves nothing. */
+/* Truncated and corrupted archives leave nothing behind. */
 static void cut_and_damaged_archives_leave_nothing(void **state)
 {
 	static const int filters[] = {ARCHIVE_FILTER_NONE, ARCHIVE_FILTER_GZIP};
@@ -448,7 +452,7 @@ static void cut_and_damaged_archives_leave_nothing(void **state)
 		store = store_ok(&p);
 		tar_init_filter(&t, filters[i]);
 		docker_archive(s, "[\"a:1\"]", &t);
-		/* The last two blocks only say that the end has come. */
+		/* The last two blocks are only the end-of-archive marker. */
 		whole = filters[i] == ARCHIVE_FILTER_NONE ? t.bytes.len - 1024 : t.bytes.len;
 		for (size_t at = 0; at < whole; at += 4096) {
 			struct image_loaded loaded;
@@ -466,7 +470,7 @@ static void cut_and_damaged_archives_leave_nothing(void **state)
 
 			t.bytes.p[at] ^= 1;
 			if (load_tar(store, &t, &loaded, &e) == 0) {
-				/* Only padding may change without notice. */
+				/* Only a change in padding may go undetected. */
 				struct image_removed removed;
 
 				assert_int_equal(filters[i], ARCHIVE_FILTER_NONE);
@@ -503,7 +507,7 @@ static void a_full_disk_is_said_and_leaves_nothing(void **state)
 	tar_init(&t);
 	docker_archive(s, "[\"a:1\"]", &t);
 	place_init(&p);
-	pid = fork(); /* the mounts are this child's own */
+	pid = fork(); /* the child gets its own mount namespace */
 	if (pid == 0) {
 		if (unshare(CLONE_NEWNS) < 0)
 			_exit(77);
@@ -542,7 +546,7 @@ static void a_full_disk_is_said_and_leaves_nothing(void **state)
 	assert_int_equal(status, 0);
 }
 
-/* A daemon killed at any moment of a load leaves a store that opens and sweeps clean. */
+/* If the daemon is killed at any point of a load, the store opens and a sweep cleans it up. */
 static void kill_during_a_load_leaves_only_what_is_swept(void **state)
 {
 	auto_place p;
@@ -568,7 +572,7 @@ static void kill_during_a_load_leaves_only_what_is_swept(void **state)
 		struct err e = ERR_INIT;
 		struct image_store *store;
 		struct image image;
-		/* The moment of the end, spread over the load: a signal that nobody handles. */
+		/* An unhandled SIGALRM kills the child, a little later in each round. */
 		struct itimerval moment = {.it_value.tv_usec = 1 + round * 700};
 		int status;
 		pid_t pid = fork();
@@ -635,7 +639,7 @@ static void concurrent_loads_unpack_a_layer_once(void **state)
 	sample_end(s, "");
 	tar_init(&t);
 	docker_archive(s, "[\"a:1\"]", &t);
-	/* The same bottom layer, and a second one that is not what it says. */
+	/* The same bottom layer, and a second layer that does not match its diff ID. */
 	s->layers[1].bytes.p[600] ^= 1;
 	tar_init(&bad);
 	docker_archive(s, "[\"bad:1\"]", &bad);
@@ -646,7 +650,9 @@ static void concurrent_loads_unpack_a_layer_once(void **state)
 	}
 	for (size_t i = 0; i < ARRAY_LEN(racers); i++) {
 		pthread_join(racers[i].thread, NULL);
-		/* Where the good layer was there already, the bad one was never looked at. */
+		/*
+		 * A bad load succeeds if the good layer already existed, as its copy is never read.
+		 */
 		if (i % 2 && racers[i].rc < 0)
 			assert_int_equal(racers[i].rc, -EBADMSG);
 		else

@@ -1,6 +1,5 @@
 /*
- * What runtime/image/store/store.h says of the room that images take and how they came about, and what
- * pruning leaves.
+ * Tests for disk usage, image history and pruning in runtime/image/store/store.h.
  */
 #include "unit/runtime/image/images.h"
 
@@ -9,7 +8,7 @@
 
 #define C1 "1111111111111111111111111111111111111111111111111111111111111111"
 
-/* "base" (4 bytes) below one file of `n` bytes. */
+/* Creates an image with a shared 4-byte base layer, and a second layer with `content`. */
 static struct sample *two_layers(const char *content, const char *more)
 {
 	struct sample *s = sample_new();
@@ -99,7 +98,7 @@ static void shared_layers_are_told_from_own_ones(void **state)
 	image_store_close(store);
 }
 
-/* Prunes and compares how many images went, and their bytes. */
+/* Prunes, and compares the number of removals and the bytes reclaimed. */
 static void prune_is(struct image_store *store, const struct image_prune_options *options, size_t n,
 		     int64_t bytes)
 {
@@ -133,13 +132,13 @@ static void pruning_leaves_what_is_used_or_not_meant(void **state)
 	load_sample(store, bare, "null");
 	assert_ok(snapshot_prepare(store, C1, used->id, &snapshot, &e), &e);
 	table_done(&snapshot_table, &snapshot);
-	prune_is(store, &o, 1, 4); /* the one without a name */
+	prune_is(store, &o, 1, 4); /* the dangling image */
 	prune_is(store, &o, 0, 0);
 	o.tagged = true;
 	o.until_ns = 1000 * NS_PER_SEC;
 	prune_is(store, &o, 0, 0);
 	o.until_ns = clock_wall_ns();
-	prune_is(store, &o, 2, 3); /* both names of a; what it shares with b stays */
+	prune_is(store, &o, 2, 3); /* both tags of a; the layer shared with b stays */
 	o.until_ns = 0;
 	o.not_label = (struct strs){&keep, 1};
 	prune_is(store, &o, 0, 0);
@@ -149,12 +148,12 @@ static void pruning_leaves_what_is_used_or_not_meant(void **state)
 	o.label = (struct strs){&keep_1, 1};
 	prune_is(store, &o, 1, 9);
 	o.label = (struct strs){0};
-	prune_is(store, &o, 0, 0); /* a container has the last one, with both its names */
+	prune_is(store, &o, 0, 0); /* the last image is in use, and keeps both tags */
 	assert_layers(&p, 1);
 	image_store_close(store);
 }
 
-/* Between the list and the removal somebody may have given the image a name, or its name away. */
+/* Between listing and removal, an image may gain a name, or its name may move to another image. */
 static void a_name_that_moved_is_not_pruned(void **state)
 {
 	auto_place p;

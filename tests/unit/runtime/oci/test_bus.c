@@ -1,6 +1,8 @@
 /*
- * D-Bus as the command speaks it, with a stand-in at the other end: what is sent byte by byte,
- * answers and ends of jobs in every order, and another side that is silent, gone or talks nonsense.
+ * Tests for the D-Bus client of shoal-oci, against a fake server.
+ *
+ * They cover the encoding, replies and job completions in any order, and a server that is silent,
+ * disconnects or sends garbage.
  */
 #include "unit/test.h"
 
@@ -19,7 +21,7 @@ static int bus_ms = TEST_DEADLINE_MS;
 
 #define UNIT "a.scope"
 
-/* What the stand-in says after "OK", all at once: it does not look at what it is told. */
+/* What the fake server sends after "OK". It sends all of it at once and ignores the requests. */
 static struct buf script;
 static pid_t server;
 static char path[64];
@@ -54,7 +56,7 @@ _Noreturn static void serve(int listener, const char *greeting, bool stays)
 	int fd = accept(listener, NULL, NULL);
 	ssize_t n = 0;
 
-	/* Up to the end of the second line of the client's. */
+	/* Read the client's first two lines. */
 	for (int lines = 0; fd >= 0 && lines < 2 && (n = read(fd, text, 1)) > 0;)
 		lines += text[0] == '\n';
 	if (n <= 0 || write(fd, greeting, strlen(greeting)) < 0 ||
@@ -85,7 +87,7 @@ static void start_server(const char *greeting, bool stays)
 
 #define GREETING "DATA\r\nOK 0123456789abcdef\r\n"
 
-/* A message from the stand-in. */
+/* Appends a message to the fake server's script. */
 static void say(uint8_t type, uint32_t reply_to, const char *member, const char *error,
 		const char *types, const struct buf *body)
 {
@@ -169,7 +171,7 @@ static void test_values(void **state)
 	buf_done(&b);
 }
 
-/* No length in a text leads out of it. */
+/* No length field causes a read beyond the buffer. */
 static void test_cut_values(void **state)
 {
 	struct buf b = BUF_INIT(64), cut;
@@ -188,7 +190,7 @@ static void test_cut_values(void **state)
 		at = from;
 		(void)bus_get_types(&b, &at);
 	}
-	b.p[7] = 0; /* inside */
+	b.p[7] = 0; /* a NUL inside the string */
 	at = 0;
 	assert_null(bus_get_str(&b, &at));
 	memset(b.p, 0xff, 4);
@@ -204,7 +206,7 @@ static void test_answers(void **state)
 	struct bus b;
 	size_t at = 0;
 
-	say_str(ANSWER, 1, NULL, ":1.7"); /* of Hello */
+	say_str(ANSWER, 1, NULL, ":1.7"); /* the reply to Hello */
 	say_str(SIGNAL, 0, NULL, "NameAcquired");
 	say_str(ANSWER, 7, NULL, "to nobody");
 	say_str(ANSWER, 2, NULL, "word");
@@ -220,7 +222,7 @@ static void test_answers(void **state)
 	assert_int_equal(bus_call(&b, &method, NULL, NULL, &e), -EEXIST);
 	assert_int_equal(bus_call(&b, &method, NULL, NULL, &e), -EIO);
 	assert_string_equal(e.msg, "Member of systemd: some.Error");
-	/* Then it is silent. */
+	/* The script has ended, so the next call times out. */
 	b.end_ms = clock_mono_ms() + SHORT_MS;
 	assert_int_equal(bus_call(&b, &method, NULL, NULL, &e), -ETIMEDOUT);
 	bus_done(&b);
@@ -233,9 +235,9 @@ static void test_jobs(void **state)
 	struct bus b;
 
 	say_str(ANSWER, 1, NULL, ":1.7");
-	say_removed("/job/1", UNIT, "canceled");  /* an older one */
-	say_removed("/job/2", "other", "failed"); /* of another unit */
-	say_removed("/job/2", UNIT, "done");      /* before the answer that names it */
+	say_removed("/job/1", UNIT, "canceled");  /* an older job */
+	say_removed("/job/2", "other", "failed"); /* another unit */
+	say_removed("/job/2", UNIT, "done");      /* before the reply that names the job */
 	say_str(ANSWER, 2, NULL, "/job/2");
 	say_removed("/job/3", UNIT, "failed");
 	start_server(GREETING, true);
@@ -285,7 +287,7 @@ static void test_who_is_not_let_in(void **state)
 	assert_int_equal(open_code(&e), -EINVAL);
 }
 
-/* Whatever a header says, nothing is read that is not there. */
+/* A corrupt header never causes a read beyond the message. */
 static void test_nonsense(void **state)
 {
 	struct err e;
@@ -315,7 +317,7 @@ static void test_size(void **state)
 	struct err e = ERR_INIT;
 	struct bus b;
 
-	/* The answer to Hello is as large as a message may be, and then one byte more. */
+	/* The reply to Hello first has the maximum size, and then exceeds it. */
 	for (size_t i = 0; i < LIMIT_BUS_MESSAGE - 32; i++)
 		buf_addc(&body, 'x');
 	say(ANSWER, 1, NULL, NULL, "s", &body);

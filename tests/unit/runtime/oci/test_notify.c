@@ -1,6 +1,8 @@
 /*
- * The proxy for NOTIFY_SOCKET: which message counts, its bounds of size and time, and that a host
- * that does not read holds nobody for good.
+ * Tests for the NOTIFY_SOCKET proxy.
+ *
+ * They check which messages are forwarded, the size and time limits, and that a host which does not
+ * read cannot block the proxy forever.
  */
 #include "unit/test.h"
 
@@ -20,8 +22,8 @@
 
 struct pair {
 	struct notify n;
-	int host, container; /* the far ends */
-	int living, ended;   /* of two processes */
+	int host, container; /* the peers' sockets */
+	int living, ended;   /* pidfds of a running and an exited process */
 };
 
 static int pidfd_of(pid_t pid)
@@ -35,7 +37,7 @@ static int set_up(void **state)
 	int a[2], b[2];
 	pid_t pid;
 
-	/* Before: it must hold none of the ends. */
+	/* Fork first, so that the child inherits none of the sockets. */
 	pid = fork();
 	if (pid == 0)
 		_exit(0);
@@ -115,7 +117,7 @@ static void test_time(void **state)
 	struct err e = ERR_INIT;
 	uint64_t began = clock_mono_ms();
 
-	/* Words that are not the word do not make it longer. */
+	/* Messages other than READY=1 do not extend the timeout. */
 	for (int i = 0; i < 5; i++)
 		assert_int_equal(send(p->container, "STATUS=x", 8, 0), 8);
 	assert_int_equal(notify_await(&p->n, p->living, 100, &e), -ETIMEDOUT);
@@ -133,7 +135,7 @@ static void test_end(void **state)
 	assert_string_equal(heard(p), "");
 }
 
-/* What it has said before its end counts; the host reads, and so nobody waits. */
+/* Messages sent before the container exited are forwarded. The host reads, so nothing blocks. */
 static void test_last_words(void **state)
 {
 	struct pair *p = *state;

@@ -1,5 +1,5 @@
 /*
- * Limits of config.json as properties of systemd: names and values as they are sent.
+ * Tests for converting the resource limits of config.json to systemd properties.
  */
 #include "unit/test.h"
 
@@ -10,7 +10,7 @@
 #include "runtime/oci/bus.h"
 #include "runtime/oci/systemd_props.h"
 
-/* "Name=value " of all in the text: numbers, and sets as hexadecimal bytes. */
+/* Formats each encoded property as "Name=value ", with sets as hexadecimal bytes. */
 static const char *shown(const struct spec_resources *r)
 {
 	static char text[4096];
@@ -80,7 +80,10 @@ static void test_limits(void **state)
 				      "TasksMax=max ");
 }
 
-/* systemd keeps whole percents: what it writes at a reload must not be less than was asked for. */
+/*
+ * systemd stores whole percents. The quota that it writes on a reload must not be lower than
+ * requested.
+ */
 static void test_quotas_are_rounded_up(void **state)
 {
 	static const struct {
@@ -113,7 +116,9 @@ static void test_sets(void **state)
 	str_set(&c->cpus, "0-2,7,8");
 	str_set(&c->mems, "0");
 	assert_string_equal(shown(&s.linux_.resources), "AllowedCPUs=8701 AllowedMemoryNodes=01 ");
-	/* What is none, or more than there can be, is refused where it is set. */
+	/*
+	 * Invalid and oversized sets are left out here; they are rejected where they are applied.
+	 */
 	for (const char **p = (const char *[]){"x", "3-1", "1;2", "8192", "-1", "1-", NULL}; *p;
 	     p++) {
 		str_set(&c->cpus, *p);

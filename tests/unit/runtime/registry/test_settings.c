@@ -1,5 +1,5 @@
 /*
- * What operators say of registries: what is refused, and what holds where they say nothing.
+ * Tests for the validation and the defaults in runtime/registry/settings.h.
  */
 #include "runtime/registry/settings.h"
 
@@ -34,8 +34,7 @@ static void what_is_refused(void **state)
 		assert_non_null(strstr(e.msg, all[i].why));
 		table_done(&registry_settings_table, &s);
 	}
-	strs_add(&good.insecure,
-		 "http://r.example:5000"); /* as people write it, and dockerd takes it */
+	strs_add(&good.insecure, "http://r.example:5000"); /* dockerd accepts a scheme too */
 	assert_int_equal(registry_settings_check(&good, NULL), 0);
 	table_done(&registry_settings_table, &good);
 }

@@ -1,5 +1,5 @@
 /*
- * runtime/registry: what registries and operators write: challenges, logins, who is asked where.
+ * Tests for runtime/registry: challenges, credentials, endpoint selection and the token cache.
  */
 #include "unit/test.h"
 
