@@ -1,7 +1,9 @@
 /*
- * Changes of the raft group: adding, promoting, demoting, removing members and handing leadership
- * over, one at a time. libraft's callbacks are not used (only raft_uv fires them): what became of
- * a change is read from the group as committed. Part of the raft node.
+ * Configuration changes and leadership transfer.
+ *
+ * The leader adds, promotes, demotes or removes one member at a time (Ongaro's dissertation,
+ * chapter 4). The outcome is read from the committed configuration, because libraft's completion
+ * callbacks fire only under raft_uv.
  */
 #include "manager/raft/raft_impl.h"
 
@@ -41,7 +43,7 @@ void node_change_fail(struct raft_node *n, int status)
 	change_finish(n, status, &e);
 }
 
-/* Whether the committed group shows what was asked for. */
+/* Returns whether the committed configuration contains the requested change. */
 static bool reached(const struct raft_node *n)
 {
 	const struct raft_server *s =
@@ -121,16 +123,16 @@ raft_term node_log_term(const struct raft *r, raft_index index)
 }
 
 /*
- * Whether the leader has committed an entry of its own term. Before that it may know of a change
- * that a leader of before has begun and of none that another has, and two groups of which each has
- * a majority could come to be (the flaw in single-server changes that Ongaro found in 2015).
+ * Returns whether the leader has committed an entry in its own term. Until then, an earlier leader
+ * may have started a configuration change that this one has not seen, and a second change could
+ * produce two disjoint quorums (the bug in single-server changes that Ongaro reported in 2015).
  */
 static bool has_committed(const struct raft *r)
 {
 	return node_log_term(r, r->commit_index) == r->current_term;
 }
 
-/* What must hold before any change; libraft leaves dangling requests where it refuses late. */
+/* Checks the preconditions first, because libraft leaves a dangling request if it refuses late. */
 static int may_change(const struct raft_node *n, struct err *e)
 {
 	if (!n->started || n->closing || n->raft.state != RAFT_LEADER)
@@ -175,7 +177,7 @@ static int raft_change_start(struct raft_node *n, enum change_kind kind, uint64_
 	return 0;
 }
 
-/* libraft's answer to a request just made; the change is taken back when it refused. */
+/* Converts libraft's result to an error, and clears the pending change if libraft refused it. */
 static int change_started(struct raft_node *n, int rv, const char *what, struct err *e)
 {
 	if (rv == 0)

@@ -1,6 +1,8 @@
 /*
- * The raft_io on a real disk, see raft_disk.h: seals what goes down to raft_uv, opens what comes
- * up, and looks at each result first.
+ * The raft_io implementation for a real disk; see raft_disk.h.
+ *
+ * It encrypts data on the way to raft_uv, decrypts it on the way back, and checks every result
+ * before libraft sees it.
  */
 #include "manager/raft/raft_disk.h"
 
@@ -24,7 +26,7 @@ static struct raft_disk *disk_of_uv(struct raft_io *uv)
 	return container_of(uv, struct raft_disk, uv);
 }
 
-/* The sentence that the node will pass on. */
+/* Sets the error message that the Raft node reports. */
 __attribute__((format(printf, 2, 3))) static void say(struct raft_disk *d, const char *fmt, ...)
 {
 	va_list args;
@@ -34,7 +36,7 @@ __attribute__((format(printf, 2, 3))) static void say(struct raft_disk *d, const
 	va_end(args);
 }
 
-/* What raft_uv said, with the folder's name. */
+/* If `rv` is an error, records raft_uv's message with the directory as a prefix. Returns `rv`. */
 static int disk_failed(struct raft_disk *d, int rv)
 {
 	if (rv != 0)
@@ -47,7 +49,7 @@ static int disk_init(struct raft_io *io, raft_id id, const char *address)
 	struct raft_disk *d = disk_of(io);
 	int rv;
 
-	/* raft_uv tries the file system out first, for which it needs a little room. */
+	/* raft_uv probes the file system first, which needs some free space. */
 	disk_reserve_give(d);
 	rv = d->uv.init(&d->uv, id, address);
 	disk_reserve(d);
@@ -136,7 +138,7 @@ static int open_all(struct raft_disk *d, struct raft_snapshot *snapshot, raft_in
 	return 0;
 }
 
-/* What raft_uv has loaded is all that there was. */
+/* Returns whether raft_uv loaded the state of the newest snapshot and the right term and vote. */
 static bool disk_is_all(struct raft_disk *d, raft_term term, raft_id voted_for,
 			const struct raft_snapshot *snapshot)
 {
@@ -156,7 +158,7 @@ static int disk_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 	if (!disk_check_open(d, d->io.errmsg, sizeof(d->io.errmsg)))
 		return RAFT_CORRUPT;
 	rv = d->uv.load(&d->uv, term, voted_for, snapshot, start_index, entries, n_entries);
-	/* A length with a wrong bit passes the end of its file. */
+	/* A corrupted length field points past the end of the file and shows up as a short read. */
 	if (rv == RAFT_MALFORMED || (rv == RAFT_IOERR && strstr(d->uv.errmsg, "short read")))
 		rv = RAFT_CORRUPT;
 	if (rv != 0)
@@ -248,7 +250,7 @@ static int disk_send(struct raft_io *io, struct raft_io_send *req, const struct 
 	(void)req;
 	(void)m;
 	(void)cb;
-	return RAFT_INVALID; /* the node sends */
+	return RAFT_INVALID; /* the Raft node sends messages itself */
 }
 
 /* Appending */
@@ -327,7 +329,7 @@ struct disk_put {
 	unsigned trailing;
 	int status;
 	const struct raft_snapshot *plain;
-	struct raft_snapshot sealed; /* as `plain`, but for its bytes */
+	struct raft_snapshot sealed; /* a copy of `plain` that points to the encrypted data */
 	struct raft_buffer buf;
 };
 
@@ -486,7 +488,7 @@ static int disk_random(struct raft_io *io, int min, int max)
 	return d->uv.random(&d->uv, min, max);
 }
 
-/* raft_uv wants a network: it gets one on which nothing ever happens. */
+/* raft_uv requires a transport, so it gets one that does nothing. */
 
 static int no_init(struct raft_uv_transport *t, raft_id id, const char *address)
 {
@@ -569,7 +571,7 @@ int raft_disk_new(struct raft_disk **ret, uv_loop_t *loop, const char *dir, stru
 	}
 	disk_watch(d);
 	raft_uv_set_disk_retry(&d->uv, DISK_RETRY_MS);
-	/* It would drop what it cannot read, acknowledged or not. */
+	/* Auto recovery would discard unreadable entries, even acknowledged ones. */
 	raft_uv_set_auto_recovery(&d->uv, false);
 	*ret = d;
 	return 0;

@@ -1,8 +1,10 @@
 /*
- * The raft log of a manager on a real disk: libraft's raft_uv, which only stores, with every entry
- * and snapshot sealed under the manager's data key. A disk that fails ends the process with a line
- * that names it, as libraft would corrupt memory; a full one only stops new writes. It knows no
- * connection. Made by main for manager/raft/raft_node.h.
+ * Encrypted on-disk storage for the Raft log.
+ *
+ * This wraps libraft's raft_uv, using only its storage, and encrypts every entry and snapshot with
+ * the manager's data key. An I/O error terminates the process with a message that names the
+ * directory, because libraft would otherwise corrupt memory. A full disk only blocks new writes.
+ * The node layer creates the storage and passes it to manager/raft/raft_node.h.
  */
 #pragma once
 
@@ -15,14 +17,14 @@ struct raft_disk;
 struct raft_io;
 
 /*
- * Opens the folder `dir` (made with mode 0700 when missing), which nobody else may use. Takes a
- * reference of `key`. What is stored under another key is refused when the node is started.
+ * Opens the directory `dir`, creating it with mode 0700 if needed. Nothing else may use it. Takes a
+ * reference to `key`. A log encrypted with another key is rejected later, by raft_node_start().
  */
 int raft_disk_new(struct raft_disk **ret, uv_loop_t *loop, const char *dir, struct seal_key *key,
 		  struct err *e);
-/* For raft_node_config.io. A snapshot that it was given to store is zeros once it is stored. */
+/* Returns the storage for raft_node_config.io. Storing a snapshot zeroes the caller's buffer. */
 struct raft_io *raft_disk_io(struct raft_disk *d);
-/* 0, or -ENOSPC when the log takes nothing more until the disk has room again. */
+/* Returns 0, or -ENOSPC if the disk is too full to append to the log. */
 int raft_disk_room(const struct raft_disk *d, struct err *e);
-/* After the node was closed, or could not be made. */
+/* Call after the Raft node has closed, or if creating it failed. */
 void raft_disk_free(struct raft_disk *d);

@@ -1,12 +1,14 @@
 /*
- * Tells a torn end of the log from damage, before raft_uv loads it: that cuts an open segment off
- * at the first batch that it cannot read, and takes an older snapshot for one that it cannot. Only
- * what a crash left half written, and nobody was told of, may go so. Part of the raft disk.
+ * Distinguishes a torn write from corruption when the log is loaded.
  *
- * raft_uv writes one thing at a time, whole blocks into a file of zeros, and a disk writes whole
- * sectors. So a batch that a crash tore has a sector without a single byte of it, and nothing
- * comes after it in another segment. All that a batch is made of has bytes that are not zero in
- * every sector, since entries are sealed.
+ * raft_uv truncates an open segment at the first batch that it cannot read, and falls back to an
+ * older snapshot if it cannot read the newest. That is safe only for a write that a crash
+ * interrupted, because such a write was never acknowledged.
+ *
+ * raft_uv issues one write at a time, in whole blocks, into a zero-filled file, and disks write
+ * whole sectors. A torn batch therefore has a sector in which all of its bytes are zero, and no
+ * later segment has data. An intact batch has non-zero bytes in every sector, because entries are
+ * encrypted.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -20,7 +22,7 @@
 
 #define FORMAT 1
 #define SECTOR 512
-#define BATCH_HEAD 16 /* two checksums, the number of entries */
+#define BATCH_HEAD 16 /* two checksums and the entry count */
 #define ENTRY_HEAD 16 /* term, type, length */
 #define SEGMENT_BYTES (64u << 20)
 
@@ -47,13 +49,13 @@ static bool check_is_zero(const uint8_t *p, size_t n)
 	return n == 0 || (p[0] == 0 && memcmp(p, p + 1, n - 1) == 0);
 }
 
-/* An open segment, and where the batch in question begins. */
+/* The contents of an open segment. `at` is the offset of the current batch. */
 struct segment {
 	const uint8_t *p;
 	size_t len, at;
 };
 
-/* Whether a sector has nothing of what stands from `from` to `to`. */
+/* Returns whether the part of [from, to) that lies in some sector is all zeros. */
 static bool lacks_sector(const struct segment *s, size_t from, size_t to)
 {
 	while (from < to && from < s->len) {
@@ -66,7 +68,7 @@ static bool lacks_sector(const struct segment *s, size_t from, size_t to)
 	return false;
 }
 
-/* Where the entries' bytes begin if there were `n` entries; 0 when there is no room for them. */
+/* Returns the offset of the entry data in a batch of `n` entries, or 0 if they cannot fit. */
 static size_t data_at(const struct segment *s, uint64_t n)
 {
 	size_t room = s->len - s->at;
@@ -96,7 +98,9 @@ static bool head_is_whole(const struct segment *s, uint64_t n)
 	return crc == le32_get(s->p + s->at);
 }
 
-/* The end of the batch as its head has it, which must be whole; 0 when it passes the segment's. */
+/*
+ * Returns the end offset of the batch, or 0 if it overruns the segment. The header must be valid.
+ */
 static size_t batch_end(const struct segment *s)
 {
 	uint64_t n = le64_get(s->p + s->at + 8);
@@ -112,7 +116,7 @@ static size_t batch_end(const struct segment *s)
 	return end;
 }
 
-/* The batch cannot be read: true when that is because a part of it was never written. */
+/* Returns whether an unreadable batch is unreadable because part of it was never written. */
 static bool is_torn(const struct segment *s)
 {
 	uint64_t n;
@@ -125,7 +129,10 @@ static bool is_torn(const struct segment *s)
 		end = batch_end(s);
 		return end > 0 && lacks_sector(s, data_at(s, n), end);
 	}
-	/* A number of entries with one wrong bit would reach into what was never written. */
+	/*
+	 * Rule out a flipped bit in the entry count: it could extend the header into unwritten
+	 * space.
+	 */
 	for (unsigned bit = 0; bit < 64; bit++) {
 		if (head_is_whole(s, n ^ 1ull << bit))
 			return false;
@@ -134,7 +141,7 @@ static bool is_torn(const struct segment *s)
 	return end > 0 && lacks_sector(s, s->at, end);
 }
 
-/* Goes to the first batch that cannot be read; false when there is none before the zeros. */
+/* Advances to the first unreadable batch. Returns false if every batch is readable. */
 static bool find_unreadable(struct segment *s)
 {
 	while (s->at < s->len && !check_is_zero(s->p + s->at, s->len - s->at)) {
@@ -193,13 +200,13 @@ static enum found check_look_at(int dirfd, const char *name, size_t *ret_at)
 	struct segment s = {.at = sizeof(uint64_t)};
 
 	if (file_read_at(dirfd, name, &bytes) < 0)
-		return FOUND_WHOLE; /* raft_uv will say why */
+		return FOUND_WHOLE; /* raft_uv will report the error */
 	s.p = (const uint8_t *)bytes.p;
 	s.len = bytes.len;
 	if (check_is_zero(s.p, s.len))
 		return FOUND_NOTHING;
 	if (s.len < sizeof(uint64_t) || le64_get(s.p) != FORMAT)
-		return FOUND_WHOLE; /* it refuses that */
+		return FOUND_WHOLE; /* raft_uv will reject the format */
 	if (!find_unreadable(&s))
 		return FOUND_WHOLE;
 	*ret_at = s.at;
@@ -234,7 +241,7 @@ bool disk_check_open(const struct raft_disk *d, char *why, size_t size)
 	return !damaged;
 }
 
-/* The newest snapshot that was stored whole, by the names of its two files. */
+/* Returns the index of the newest snapshot that has both its data and its .meta file, or 0. */
 static uint64_t newest_snapshot(const struct raft_disk *d, char name[static NAME_MAX + 1])
 {
 	DIR *dir = opendir(d->dir);

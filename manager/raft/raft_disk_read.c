@@ -1,9 +1,11 @@
 /*
- * See raft_disk_read.h. raft_uv has closed segments (FIRST-LAST), open ones (open-COUNTER), whose
- * first index follows from those before, and snapshots (snapshot-TERM-INDEX-TIME). A segment is a
- * number of its format, then batches: two checksums, the number of entries, 16 bytes for each,
- * their bytes. The checksums are not looked at, since each entry is a sealed box bound to its
- * place.
+ * Parser for raft_uv's files; see raft_disk_read.h.
+ *
+ * The directory holds closed segments (FIRST-LAST), open segments (open-COUNTER), which continue
+ * from the preceding segment, and snapshots (snapshot-TERM-INDEX-TIME). A segment is a format
+ * number followed by batches. A batch is two checksums, an entry count, a 16-byte header per entry,
+ * and the entry data. The checksums are ignored, because decryption authenticates each entry and
+ * its index.
  */
 #include "manager/raft/raft_disk_read.h"
 
@@ -22,14 +24,15 @@
 #include "manager/raft/raft_impl.h"
 
 #define SEGMENT_FORMAT 1
-#define BATCH_HEAD 16             /* checksums and number of entries */
-#define SEGMENT_BYTES (64u << 20) /* eight times what raft_uv makes */
+#define BATCH_HEAD 16             /* two checksums and the entry count */
+#define SEGMENT_BYTES (64u << 20) /* eight times raft_uv's segment size */
 #define NAME_BYTES 96
 
 struct file {
 	char name[NAME_BYTES];
 	bool open;
-	uint64_t first, last; /* of a snapshot: term and index; of an open segment: its counter */
+	/* An index range. For a snapshot, its term and index; for an open segment, its counter. */
+	uint64_t first, last;
 };
 
 struct scan {
@@ -43,7 +46,7 @@ struct scan {
 	uint64_t next; /* index of the next entry in the files */
 };
 
-/* The files */
+/* Listing the files */
 
 static void name_take(struct scan *s, const char *name)
 {
@@ -71,7 +74,7 @@ static void name_take(struct scan *s, const char *name)
 	}
 }
 
-/* Closed segments first; the newest snapshot last, as raft_uv counts. */
+/* Sorts closed segments before open ones, and snapshots from oldest to newest, as raft_uv does. */
 static int file_compare(const void *pa, const void *pb)
 {
 	const struct file *a = pa, *b = pb;
@@ -102,7 +105,7 @@ static int files_list(struct scan *s, struct err *e)
 	return 0;
 }
 
-/* Only the first damage counts: what follows it is not read. */
+/* Records only the first damage, because reading stops there. */
 __attribute__((format(printf, 2, 3))) static void damage(struct scan *s, const char *fmt, ...)
 {
 	struct err *e = &s->found->damage;
@@ -154,7 +157,7 @@ static int snapshot_read(struct scan *s, const struct file *f, struct err *e)
 	return rc;
 }
 
-/* The newest that can be read. Behind an older one entries may be missing, which is seen later. */
+/* Reads the newest readable snapshot. segments_read() detects a gap after an older one. */
 static void snapshots_read(struct scan *s)
 {
 	struct err first = ERR_INIT;
@@ -191,7 +194,7 @@ static int entry_give(struct scan *s, const struct raft_entry *entry, struct err
 	return s->reader->batch(s->reader->arg, head + ENVELOPE_LEN, le32_get(head + 4), e);
 }
 
-/* One entry at its place; false ends the reading. */
+/* Processes the next entry. Returns false if reading must stop. */
 static bool entry_take(struct scan *s, const char *name, struct raft_entry *entry)
 {
 	uint64_t index = s->next++;
@@ -213,7 +216,7 @@ static bool entry_take(struct scan *s, const char *name, struct raft_entry *entr
 	return true;
 }
 
-/* What was made ahead and not written yet is zeros. */
+/* Preallocated space that has not been written yet is all zeros. */
 static bool read_is_zero(const uint8_t *p, const uint8_t *end)
 {
 	while (p < end && *p == 0)
@@ -221,7 +224,7 @@ static bool read_is_zero(const uint8_t *p, const uint8_t *end)
 	return p == end;
 }
 
-/* One batch. The bytes that it takes; 0 when it is none. */
+/* Processes one batch. Returns its size in bytes, or 0 if it is invalid. */
 static size_t batch_take(struct scan *s, const char *name, uint8_t *p, size_t left)
 {
 	uint64_t n = left < BATCH_HEAD ? 0 : le64_get(p + 8);
@@ -274,7 +277,7 @@ static bool segment_read(struct scan *s, const struct file *f)
 	return true;
 }
 
-/* The first of the closed segments without a gap behind it. */
+/* Returns the position of the first segment in the last contiguous run of closed segments. */
 static size_t segments_begin(const struct scan *s)
 {
 	size_t n = 0;

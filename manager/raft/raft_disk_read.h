@@ -1,8 +1,10 @@
 /*
- * What lies in the folder of a raft log, read as far as it can be read and without changing a byte:
- * for recovering a swarm from one manager, whose log may be damaged, and for saying beforehand what
- * it holds, also while that manager runs. Knows the files of raft_uv and how they are sealed, and
- * nothing of what is replicated. Called by manager/recovery.c, on the pool.
+ * Read-only access to a Raft log without libraft.
+ *
+ * This reads as much of a log directory as it can and never modifies it. It is used to recover a
+ * swarm from one manager, whose log may be damaged, and to preview a recovery, even while that
+ * manager is running. It understands raft_uv's files and their encryption, but not the replicated
+ * state. manager/revive.c calls it on the thread pool.
  */
 #pragma once
 
@@ -11,22 +13,22 @@
 
 struct raft_disk_reader {
 	void *arg;
-	/* The state that a snapshot holds: none, or one before all batches. */
+	/* Receives the state in the snapshot, if there is one, before any batch. */
 	int (*snapshot)(void *arg, const void *p, size_t n, struct err *e);
-	/* Each batch behind it, in order, known to be committed or not. */
+	/* Receives each later batch in order, whether or not it is known to be committed. */
 	int (*batch)(void *arg, const void *p, size_t n, struct err *e);
 };
 
 struct raft_disk_found {
-	uint64_t snapshot;  /* index of the snapshot that was taken; 0: none */
-	uint64_t last;      /* index of the last entry that could be read */
-	uint64_t last_term; /* its term */
-	struct err damage;  /* what was not read, and why; code 0: all was */
+	uint64_t snapshot;  /* index of the snapshot that was used, or 0 */
+	uint64_t last;      /* index of the last readable entry */
+	uint64_t last_term; /* term of that entry */
+	struct err damage;  /* what could not be read and why; code 0 if nothing */
 };
 
 /*
- * 0 when there is something, damaged behind it or not; -ENOENT when there is no log, -EBADMSG when
- * nothing of it can be read. An error of the reader ends it as damage does.
+ * Reads the log in `dir`. Returns 0 if anything was read, even if damage follows it; -ENOENT if
+ * there is no log; -EBADMSG if nothing is readable. An error from a callback is treated as damage.
  */
 int raft_disk_read(const char *dir, struct seal_key *key, const struct raft_disk_reader *reader,
 		   struct raft_disk_found *ret, struct err *e);

@@ -1,7 +1,10 @@
 /*
- * How entries and snapshots are sealed. An entry is one box, bound to its index, term and type, so
- * that it cannot be moved. A snapshot is u64 magic, u64 length of the plain text, and a box for
- * each MiB of it, bound to the snapshot's index and term and to its place. Part of the raft disk.
+ * Encryption of log entries and snapshots.
+ *
+ * An entry is one encrypted record. Its index, term and type are the associated data, so it cannot
+ * be moved to another position. A snapshot is a u64 magic number, the u64 plaintext length, and one
+ * record per MiB. Each of those is bound to the snapshot's length, index and term and to its own
+ * position.
  */
 #include <string.h>
 #include <sys/mman.h>
@@ -35,7 +38,7 @@ int disk_seal_entry(struct sealer *s, const struct raft_entry *entry, raft_index
 	return seal_record(s, ad, sizeof(ad), entry->buf.base, entry->buf.len, ret);
 }
 
-/* raft_uv itself writes the first entry of a new group: ids of members, nothing secret. */
+/* raft_uv writes the bootstrap entry itself, unencrypted. It holds only member IDs. */
 static bool is_first(const struct raft_entry *entry, raft_index index)
 {
 	return index == 1 && entry->term == 1 && entry->type == RAFT_CHANGE &&
@@ -80,7 +83,7 @@ static void piece_ad(const struct raft_snapshot *snapshot, size_t plain, size_t 
 	le64_put(ret + 24, piece);
 }
 
-/* Overwrites what is sealed now and gives its pages back, lest a state is held twice. */
+/* Zeroes an encrypted piece's plaintext and releases its pages, to avoid holding two copies. */
 static void piece_spend(uint8_t *p, size_t n)
 {
 	size_t page = (size_t)sysconf(_SC_PAGESIZE);
@@ -116,7 +119,7 @@ int disk_seal_snapshot(struct sealer *s, const struct raft_snapshot *snapshot, u
 	return 0;
 }
 
-/* Each piece is opened where it lies and moved to the front, where only what was read before is. */
+/* Each piece is decrypted in place, then moved down over data that has already been consumed. */
 int disk_open_snapshot(struct sealer *s, struct raft_snapshot *snapshot)
 {
 	struct raft_buffer *buf = &snapshot->bufs[0];

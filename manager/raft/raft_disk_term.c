@@ -1,7 +1,9 @@
 /*
- * A second note of the term and the vote. raft_uv keeps them in two files without a checksum: one
- * wrong bit and this manager could vote twice in a term. The note is not synced, which would hold
- * up elections: it may be behind, as terms only grow, but never ahead. Part of the raft disk.
+ * A checksummed second copy of the current term and vote.
+ *
+ * raft_uv stores both in two files without a checksum, so one flipped bit could make this manager
+ * vote twice in a term. The copy is not synced, because that would slow down elections. It may
+ * therefore be behind raft_uv's files, but never ahead of them.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -14,7 +16,7 @@
 #define NOTE_NAME "term"
 #define NOTE_MAGIC 0x316d726554536853ull /* "ShSTerm1" */
 #define NOTE_LEN 32
-#define TERMS_BEHIND (1ull << 20) /* more than any note can be behind */
+#define TERMS_BEHIND (1ull << 20) /* a larger lag than this means corruption */
 
 static int note_open(const struct raft_disk *d, int flags)
 {
@@ -32,7 +34,7 @@ void disk_term_note(const struct raft_disk *d, uint64_t term, uint64_t vote)
 	le64_put(note + 8, term);
 	le64_put(note + 16, vote);
 	le64_put(note + 24, disk_crc(note, 24));
-	/* On a full disk the note of before stays. */
+	/* If the disk is full, the previous copy remains. */
 	if (fd >= 0 && pwrite(fd, note, sizeof(note), 0) < 0)
 		return;
 }
@@ -46,7 +48,7 @@ bool disk_term_check(const struct raft_disk *d, uint64_t term, uint64_t vote, ch
 
 	if (fd < 0 || pread(fd, note, sizeof(note), 0) != NOTE_LEN ||
 	    le64_get(note) != NOTE_MAGIC || le64_get(note + 24) != disk_crc(note, 24))
-		return true; /* an older release's, or lost */
+		return true; /* the copy was lost, or the log is from an older release */
 	noted = le64_get(note + 8);
 	noted_vote = le64_get(note + 16);
 	if (term >= noted && term - noted < TERMS_BEHIND &&

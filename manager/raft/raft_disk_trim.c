@@ -1,7 +1,8 @@
 /*
- * Before the log is loaded: segments that raft_uv had only set aside. It would read each of them, 8
- * MiB of zeros, to find that out and remove it, and the daemon's start would wait for that. Part of
- * the raft disk.
+ * Deletes unused preallocated segments before the log is loaded.
+ *
+ * raft_uv would read each one in full (8 MiB of zeros) before deleting it, which delays the
+ * daemon's start.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -10,7 +11,7 @@
 #include "base/mem.h"
 #include "manager/raft/raft_disk_impl.h"
 
-/* Nothing was ever written to it. Where the file system cannot tell, it seems to be written. */
+/* Returns true if the file was never written, and false if the file system cannot tell. */
 static bool is_blank(int dirfd, const char *name)
 {
 	auto_close int fd = openat(dirfd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);

@@ -1,8 +1,10 @@
 /*
- * Sees the errors that raft_uv 0.22.1 keeps to itself. It retries a failed write with a timer that
- * holds the wrong pointer, and goes on after a failed truncation; only its trace says so. What a
- * full disk explains is waited out, everything else ends the process. Part of the raft disk; the
- * tests inject an error at each call and so hold on to these words.
+ * Detects I/O errors that raft_uv does not report, and handles a full disk.
+ *
+ * raft_uv 0.22.1 retries a failed write with a timer that holds the wrong pointer, and carries on
+ * after a failed truncation. Only its trace messages reveal either. If a full disk explains the
+ * error, we wait for space; any other error terminates the process. The tests inject an error into
+ * each system call, so they notice if the wording of the trace messages changes.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -17,9 +19,9 @@
 
 #define RESERVE_NAME "reserve"
 #define RESERVE_BYTES (256u << 10)
-/* Room that raft_uv needs for its next segment, and some. */
+/* Space for raft_uv's next segment, plus a margin. */
 #define FULL_BYTES (10u << 20)
-#define SEGMENT_KIB 8192 /* of raft_uv */
+#define SEGMENT_KIB 8192 /* raft_uv's segment size */
 #define WARN_EVERY_MS 60000
 #define FULL_TEXT                                                                          \
 	"the disk of %s is full: this manager cannot store changes until space is freed; " \
@@ -51,9 +53,9 @@ static void speak_of_full(struct raft_disk *d)
 }
 
 /*
- * raft_uv counts the files that it has made ahead. At its start it tries to make them once; if
- * there was no room, it only tries again when something is appended, for which no file would be
- * there: as soon as the disk has room for a segment, that counts.
+ * raft_uv reports the size of its preallocated segments as its capacity. If preallocation fails at
+ * startup, it retries only on the next append, but nothing is appended without capacity. To break
+ * that cycle, report one segment as soon as the disk has space for it.
  */
 unsigned short disk_capacity(struct raft_disk *d)
 {
@@ -79,7 +81,7 @@ static void only_full(struct raft_disk *d, const char *what, const char *why)
 	speak_of_full(d);
 }
 
-/* A retry tells of the failure before it: there may have been no room then. */
+/* Handles a retry. The first is tolerated, because the disk may have been full at the failure. */
 static void watch_again(struct raft_disk *d, _Atomic unsigned *retries, const char *what)
 {
 	if (disk_is_full(d)) {
@@ -95,7 +97,7 @@ static bool starts(const char *text, const char *with)
 	return strncmp(text, with, strlen(with)) == 0;
 }
 
-/* On the loop, or on the pool. */
+/* Runs on the event loop or on the thread pool. */
 static void on_trace(struct raft_tracer *t, int type, const void *info)
 {
 	struct raft_disk *d = t->impl;
@@ -145,7 +147,7 @@ void disk_reserve(const struct raft_disk *d)
 	auto_free char *path = reserve_path(d);
 	auto_close int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 
-	/* Without it a full disk is met a little sooner, that is all. */
+	/* Ignore errors: without the reserve, a full disk merely takes effect a little sooner. */
 	if (fd >= 0)
 		(void)posix_fallocate(fd, 0, RESERVE_BYTES);
 }

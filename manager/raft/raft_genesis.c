@@ -1,5 +1,7 @@
 /*
- * See raft_genesis.h. The state is stored as a snapshot that a leader has sent would be.
+ * Creates a Raft log from a given state; see raft_genesis.h.
+ *
+ * The state is stored in the same way as a snapshot received from a leader.
  */
 #include "manager/raft/raft_genesis.h"
 
@@ -11,7 +13,7 @@
 #include "manager/raft/raft_heap.h"
 #include "manager/raft/raft_impl.h"
 
-#define TICK_MS 1000 /* it has to have one */
+#define TICK_MS 1000 /* unused, but raft_io.start() requires an interval */
 
 struct genesis {
 	struct raft_io *io;

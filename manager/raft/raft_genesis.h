@@ -1,7 +1,9 @@
 /*
- * Writes a raft log that begins with a given state, for a group of one member: what a recovered or
- * restored swarm starts from. Goes through `struct raft_io` alone, so that it works on real disks
- * (manager/raft/raft_disk.h) and on the simulation's. Called by main, on the loop.
+ * Creates a single-member Raft log that starts from a given state.
+ *
+ * A recovered or restored swarm starts from such a log. The code uses only `struct raft_io`, so it
+ * works with both real storage (manager/raft/raft_disk.h) and simulated storage. The node layer
+ * calls it on the event loop.
  */
 #pragma once
 
@@ -10,21 +12,22 @@
 
 struct raft_io;
 
-/* The form that a state has in a snapshot: begin, add the state's bytes, end. */
+/* Writes the snapshot header. Append the encoded state next, then call raft_genesis_end(). */
 void raft_genesis_begin(struct buf *state);
-/* 0, or -EMSGSIZE when it has passed the buffer's bound. */
+/* Pads the snapshot. Returns 0, or -EMSGSIZE if it exceeds the buffer's limit. */
 int raft_genesis_end(struct buf *state);
 
 struct raft_genesis_config {
-	uint64_t id;          /* of the member */
-	const char *node;     /* the node's id */
-	uint64_t index, term; /* that the state gets; 1 at least */
-	struct buf *state;    /* taken */
+	uint64_t id;          /* Raft ID of the member */
+	const char *node;     /* its node ID */
+	uint64_t index, term; /* of the initial snapshot; at least 1 */
+	struct buf *state;    /* raft_genesis() takes over its contents */
 };
 
 /*
- * `io` is opened and empty, and is closed when `done` comes: 0 once all is on the disk. `config` is
- * only read during the call. A disk that fails ends the process, as always.
+ * Writes the log to `io`, which must be open and empty. Closes `io`, then calls `done`, with 0 if
+ * everything is on disk. `config` is only read during the call. As usual, a disk failure terminates
+ * the process.
  */
 void raft_genesis(struct raft_io *io, const struct raft_genesis_config *config,
 		  void (*done)(void *arg, int status, const struct err *e), void *arg);

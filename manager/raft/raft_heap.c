@@ -1,5 +1,5 @@
 /*
- * See raft_heap.h.
+ * The allocator for libraft; see raft_heap.h.
  */
 #include "manager/raft/raft_heap.h"
 
@@ -13,7 +13,7 @@
 #include "manager/raft/raft_impl.h"
 #include "manager/store/changes.h"
 
-static _Thread_local bool copying_secrets; /* raft_uv takes memory on the pool as well */
+static _Thread_local bool copying_secrets; /* raft_uv also allocates on the thread pool */
 
 static void *heap_malloc(void *data, size_t size)
 {
@@ -29,7 +29,7 @@ static void heap_free(void *data, void *p)
 		return;
 	}
 	if (p)
-		explicit_bzero(p, malloc_usable_size(p)); /* snapshots */
+		explicit_bzero(p, malloc_usable_size(p)); /* it may be a snapshot with secrets */
 	free(p);
 }
 
@@ -39,7 +39,7 @@ static void *heap_calloc(void *data, size_t count, size_t size)
 	return xcalloc(count, size);
 }
 
-/* libraft does it to lists of its own alone; that none of these is locked is for it to decide. */
+/* libraft reallocates only its own arrays, but those may have been allocated in locked memory. */
 static void *heap_realloc(void *data, void *p, size_t size)
 {
 	void *ret;
@@ -69,7 +69,7 @@ static void heap_aligned_free(void *data, size_t alignment, void *p)
 	free(p);
 }
 
-/* libraft does not survive every failed allocation: as all small ones, they abort. */
+/* These functions abort when out of memory, because libraft mishandles some failed allocations. */
 void raft_heap_use(void)
 {
 	static struct raft_heap heap = {
@@ -86,7 +86,7 @@ void raft_heap_use(void)
 
 void *raft_heap_new(size_t n, bool secret)
 {
-	raft_heap_use(); /* what frees it has to be ours */
+	raft_heap_use(); /* raft_free() must use this allocator */
 	return secret ? secret_new(n) : xcalloc(1, n);
 }
 
@@ -116,7 +116,7 @@ static bool heap_any_is_secret(const struct raft_entry *entries, size_t n)
 	return false;
 }
 
-/* To libraft an entry without a batch owns its buffer. */
+/* libraft frees an entry's buffer individually if its `batch` is NULL. */
 static void segment_split(struct raft_entry *entries, size_t n)
 {
 	void *segment = entries[0].batch;

@@ -1,7 +1,9 @@
 /*
- * The memory of libraft, and of what is handed to it. libraft keeps the latest entries as they are
- * until the trailing log lets them go, in memory that it copies and frees itself: those with
- * secrets lie in locked memory, and whoever frees need not know. Used by the raft wrapper alone.
+ * The allocator for libraft and for buffers that are passed to it.
+ *
+ * libraft keeps recent entries in plaintext until the log is compacted, and it copies and frees
+ * them itself. This allocator puts entries that contain secrets in locked memory, and raft_free()
+ * handles both kinds of memory. It is private to manager/raft.
  */
 #pragma once
 
@@ -10,16 +12,16 @@
 
 struct raft_entry;
 
-/* libraft uses it from now on. Again: nothing. */
+/* Installs the allocator in libraft. Idempotent. */
 void raft_heap_use(void);
-/* `n` zeroed bytes for raft_free(), in locked memory where that is wanted. Never NULL. */
+/* Returns `n` zeroed bytes, in locked memory if `secret` is set. Free them with raft_free(). */
 void *raft_heap_new(size_t n, bool secret);
-/* From here to raft_heap_secret(false) what libraft takes memory for is a copy of a secret. */
+/* While `secret` is set, raft_malloc() on this thread returns locked memory. */
 void raft_heap_secret(bool secret);
-/* Whether an entry of `n` bytes (an envelope, raft_impl.h) holds secrets. */
+/* Returns whether an entry of `n` bytes, including its envelope (raft_impl.h), contains secrets. */
 bool raft_entry_is_secret(const void *p, size_t n);
 /*
- * Of entries as raft_uv has loaded them, a segment of the log in one piece of memory: if some of a
- * segment hold secrets, each of it gets a piece of its own, and these get locked ones.
+ * Moves loaded entries that contain secrets to locked memory. raft_uv loads each segment as one
+ * allocation, so every entry of an affected segment gets an allocation of its own.
  */
 void raft_entries_split(struct raft_entry *entries, size_t n);

@@ -1,7 +1,8 @@
 /*
- * Inside the raft node only: its struct, shared by raft_node.c (life, proposals, events),
- * raft_receive.c (what others send), raft_io.c (what libraft asks of us), raft_tell.c,
- * raft_snapshot.c, raft_send.c and raft_change.c. Nobody else includes it.
+ * Internals of the Raft node.
+ *
+ * This header defines struct raft_node, the formats of entries and snapshots, and the functions
+ * that the node's source files share. It is private to manager/raft.
  */
 #pragma once
 
@@ -13,16 +14,16 @@
 #include "manager/raft/raft_size.h"
 
 /*
- * The envelope of an entry's payload: u8 version, u8 kind, u16 zero, u32 length, u64 nonce, u64
- * term. libraft does not tell the state machine the term.
+ * Each entry starts with an envelope: u8 version, u8 kind, u16 zero, u32 length, u64 nonce, u64
+ * term. The term is included because libraft does not pass it to the state machine.
  */
 #define ENVELOPE_LEN 24
 #define ENVELOPE_VERSION 1
 enum envelope_kind { ENVELOPE_BATCH = 1, ENVELOPE_BARRIER };
 
-/* The head of a snapshot's bytes, so that none is empty: u8 version, u8 padding, 6 zero. */
+/* Each snapshot starts with a header, so none is empty: u8 version, u8 padding, 6 zero bytes. */
 #define SNAPSHOT_HEAD_LEN 8
-#define SNAPSHOT_HEAD_PAD 1 /* where in it: with how many bytes the state was filled up */
+#define SNAPSHOT_HEAD_PAD 1 /* offset of the padding length in the header */
 #define SNAPSHOT_VERSION 1
 
 enum change_kind {
@@ -48,7 +49,7 @@ struct node_proposal {
 
 struct node_change {
 	enum change_kind kind;
-	enum change_kind then; /* for a transfer that another change of this very node needs */
+	enum change_kind then; /* the change to this node that required the transfer */
 	uint64_t id;
 	char node[ID_CLUSTER_LEN + 1];
 	raft_change_done cb;
@@ -57,7 +58,7 @@ struct node_change {
 	struct raft_transfer transfer;
 };
 
-/* A snapshot being taken: pinned on the loop, encoded on the pool, then put on the disk. */
+/* A snapshot in progress: pinned on the event loop, encoded on the thread pool, then stored. */
 struct node_take {
 	bool busy;
 	void *pin;
@@ -66,17 +67,17 @@ struct node_take {
 	struct world_work work;
 	unsigned trailing;
 	const struct raft_snapshot *snapshot;
-	struct raft_io_snapshot_put *req; /* libraft's */
+	struct raft_io_snapshot_put *req; /* libraft's request to us */
 	raft_io_snapshot_put_cb cb;
-	struct raft_io_snapshot_put put; /* ours, at the storage */
+	struct raft_io_snapshot_put put; /* our request to the storage */
 };
 
 enum install_stage {
 	INSTALL_NONE,
 	INSTALL_RECEIVING,
-	INSTALL_PREPARING, /* on the pool */
-	INSTALL_READY,     /* waits until no snapshot is being taken */
-	INSTALL_STORING,   /* handed to libraft */
+	INSTALL_PREPARING, /* being decoded on the thread pool */
+	INSTALL_READY,     /* waiting for libraft to finish with another snapshot */
+	INSTALL_STORING,   /* passed to libraft */
 };
 
 struct node_install {
@@ -84,7 +85,7 @@ struct node_install {
 	struct raft_msg begin;
 	char peer[ID_CLUSTER_LEN + 1];
 	struct buf bytes;
-	const void *base; /* what libraft will hand to restore */
+	const void *base; /* the buffer that libraft will pass to fsm_restore() */
 	void *prepared;
 	int status;
 	struct err err;
@@ -94,24 +95,24 @@ struct node_install {
 	struct raft_io_snapshot_put put;
 };
 
-/* A snapshot's way to one member. */
+/* A snapshot transfer to one member. */
 struct node_transfer {
 	struct raft_node *node;
-	uint64_t id; /* the member's; 0 while the place is free */
+	uint64_t id; /* the member's Raft ID; 0 if the slot is unused */
 	char peer[ID_CLUSTER_LEN + 1];
-	bool waits; /* until the bytes were read */
+	bool waits; /* waiting for the snapshot to be read from disk */
 	struct raft_snapshot_out *out;
 	uint64_t index, term;        /* of the snapshot */
-	size_t len;                  /* of it, once all was given */
-	uint64_t given_ms, asked_ms; /* when all was given; when it was last asked for it */
-	unsigned failed;             /* times in a row */
+	size_t len;                  /* its size, set once it is fully sent */
+	uint64_t given_ms, asked_ms; /* when it was fully sent; when the member was last probed */
+	unsigned failed;             /* consecutive failures */
 	uint64_t retry_ms;
 };
 
 struct node_send {
-	struct node_source *source; /* what the next transfers begin with */
+	struct node_source *source; /* the snapshot that new transfers use */
 	bool reading;
-	uint64_t read_index; /* of the newest snapshot when that began */
+	uint64_t read_index; /* index of the newest snapshot when the read began */
 	struct raft_io_snapshot_get get;
 	uint64_t count;
 	struct node_transfer to[LIMIT_MANAGERS];
@@ -119,10 +120,10 @@ struct node_send {
 
 struct raft_node {
 	struct raft raft;
-	struct raft_io io; /* what libraft sees; `disk` does the storing */
+	struct raft_io io; /* what libraft sees; it delegates storage to `disk` */
 	struct raft_fsm fsm;
 	struct raft_io *disk;
-	struct raft_tracer tracer; /* into the log at debug level */
+	struct raft_tracer tracer; /* writes libraft's trace to the debug log */
 	const struct world *world;
 	struct raft_state_ops state;
 	struct raft_node_events events;
@@ -133,17 +134,17 @@ struct raft_node {
 	raft_io_recv_cb recv;
 	struct err load_err;
 
-	unsigned inside; /* calls into libraft that have not returned */
+	unsigned inside; /* nesting depth of calls into libraft */
 	bool polling;
 	bool started;
 	bool closing;
-	unsigned jobs; /* on the pool */
+	unsigned jobs; /* pending on the thread pool */
 	raft_io_close_cb io_closed;
 	bool disk_closed;
 	void (*closed)(void *arg);
 	void *closed_arg;
 
-	/* As last told to the manager */
+	/* The state last reported to the manager */
 	bool leader;
 	uint64_t term;
 	char leader_node[ID_CLUSTER_LEN + 1];
@@ -152,27 +153,27 @@ struct raft_node {
 	struct raft_member members[LIMIT_MANAGERS];
 	size_t member_count;
 
-	uint64_t contact_ms; /* when the leader was last heard; 0 never */
-	uint64_t led_ms;     /* when this node was last seen to lead; 0 never */
-	uint64_t begun_ms;   /* when this member was started */
-	uint64_t ticked_ms;  /* the last tick; 0: none yet */
-	bool hearing;        /* a late one was left out for what waits in the sockets */
-	/* The last term in which this manager led, and since when. */
+	uint64_t contact_ms; /* when the leader was last heard from; 0 if never */
+	uint64_t led_ms;     /* when this node was last the leader; 0 if never */
+	uint64_t begun_ms;   /* when this node started */
+	uint64_t ticked_ms;  /* time of the last tick; 0 before the first */
+	bool hearing;        /* the last tick was late and was skipped; see hears_first() */
+	/* The last term in which this node was the leader, and when that began. */
 	uint64_t led_term, led_since_ms;
 	/*
-	 * Whether the state is at least as new as what this manager has shown before it was started
-	 * anew: once an entry of a leader's own term was applied, and all that this leader had
-	 * committed when we heard of it.
+	 * Whether the state is at least as new as any that this manager served before it restarted.
+	 * That holds once it has applied an entry of the current term and has reached
+	 * `fresh_index`, the commit index reported by the leader of `fresh_term`.
 	 */
 	bool fresh;
 	uint64_t fresh_term, fresh_index;
-	uint64_t applied_term; /* of the last batch or barrier */
-	uint64_t heard_commit; /* what the leader last said is committed */
+	uint64_t applied_term; /* term of the last applied batch or barrier */
+	uint64_t heard_commit; /* the commit index that the leader last reported */
 	struct {
 		uint64_t id, heard_ms;
 		unsigned kib;
-	} capacity[LIMIT_MANAGERS]; /* free log space as the others last said */
-	/* As a leader: up to where each member was told, in `told_term`, what is committed. */
+	} capacity[LIMIT_MANAGERS]; /* free log space, as last reported by each member */
+	/* On the leader: the commit index last sent to each member in `told_term`. */
 	struct {
 		uint64_t id, index;
 	} told[LIMIT_MANAGERS];
@@ -180,22 +181,22 @@ struct raft_node {
 	struct node_proposal proposal;
 	struct node_change change;
 	struct raft_size size;
-	uint64_t interval, trailing; /* of raft_node_set_snapshots() */
+	uint64_t interval, trailing; /* see raft_node_set_snapshots() */
 	struct node_take take;
 	struct node_install install;
 	struct node_send send;
 	struct {
 		uint64_t index, term;
-	} last_snapshot; /* the last one that was stored */
+	} last_snapshot; /* the last stored snapshot */
 };
 
-/* Around each call into libraft: what it changed is told once the outermost has returned. */
+/* Bracket every call into libraft with these. The outermost node_leave() delivers the events. */
 void node_enter(struct raft_node *n);
 void node_leave(struct raft_node *n);
 
 /*
- * libraft cannot bear what has happened ("storing ... failed"): says so and ends the process.
- * `why` may be NULL: what the storage said last.
+ * Logs that `what` failed and exits the process, for errors that libraft cannot survive. If `why`
+ * is NULL, the storage's last error message is used.
  */
 void node_fatal(const struct raft_node *n, const char *what, const char *why)
 	__attribute__((noreturn));
@@ -207,7 +208,7 @@ void node_io_maybe_closed(struct raft_node *n);
 /* raft_tell.c */
 void node_told(struct raft_node *n, const struct raft_message *m, unsigned entries);
 void node_tell(struct raft_node *n);
-/* An AppendEntries without entries behind the one at `index`. */
+/* Sends an empty AppendEntries whose previous entry is at `index` and `term`. */
 void node_tell_at(struct raft_node *n, const struct raft_server *to, uint64_t index, uint64_t term);
 
 /* raft_snapshot.c */
@@ -219,7 +220,7 @@ int node_snapshot_receive(struct raft_node *n, const char *peer, struct raft_msg
 void node_install_maybe_deliver(struct raft_node *n);
 void node_install_drop(struct raft_node *n);
 void node_snapshot_maybe_take(struct raft_node *n);
-/* Until bytes say otherwise, libraft takes a snapshot after so many entries. */
+/* Resets libraft's snapshot threshold to the configured number of entries. */
 void node_snapshot_set_interval(struct raft_node *n);
 
 /* raft_send.c */
@@ -229,7 +230,7 @@ void node_send_wanted(struct raft_node *n, uint64_t id);
 void node_send_heard(struct raft_node *n, uint64_t id, const struct raft_append_entries_result *r);
 void node_send_tick(struct raft_node *n);
 void node_send_stop(struct raft_node *n);
-/* How much of the log behind `applied` others still need, in entries; at least 1. */
+/* Returns how many entries up to `applied` other members still need; at least 1. */
 unsigned node_send_trailing(const struct raft_node *n, uint64_t applied);
 
 /* raft_change.c */

@@ -1,7 +1,9 @@
 /*
- * What libraft asks of us: the raft_io between it and the storage. Messages go out as frames,
- * results of the disk are seen here first, sizes are counted, snapshots take the way round by the
- * pool. Part of the raft node; knows neither raft_uv nor the simulation.
+ * The raft_io that libraft calls.
+ *
+ * It sits between libraft and the storage. It encodes outgoing messages as frames, checks storage
+ * results before libraft sees them, tracks the log's size, and routes snapshots through the thread
+ * pool. It works with any storage, real or simulated.
  */
 #include <raft.h>
 #include <string.h>
@@ -72,7 +74,7 @@ static bool is_sole_voter(const struct raft_configuration *c, raft_id id)
 	return own && voters == 1;
 }
 
-/* Whether this member starts as the only voter of what it has stored. */
+/* Returns whether this member is the only voter in the latest stored configuration. */
 static bool starts_alone(const struct raft_node *n, const struct raft_snapshot *snapshot,
 			 const struct raft_entry *entries, size_t count)
 {
@@ -92,9 +94,9 @@ static bool starts_alone(const struct raft_node *n, const struct raft_snapshot *
 }
 
 /*
- * A sole voter leads as soon as it starts; libraft 0.22.1 does so without a new term. After a
- * crash it would then give an index and term out a second time, of which a member that was
- * catching up may hold the first.
+ * A sole voter becomes leader as soon as it starts, and libraft 0.22.1 does not start a new term
+ * for that. After a crash it could reuse an index and term for a different entry, while a member
+ * that was catching up still holds the original.
  */
 static int raise_term(struct raft_node *n, raft_term *term, raft_id *voted_for)
 {
@@ -110,8 +112,9 @@ static int raise_term(struct raft_node *n, raft_term *term, raft_id *voted_for)
 }
 
 /*
- * Releases up to 0.1 could store a snapshot with a group of before its place, as they forgot of
- * some changes that they were committed: a later change that the log still has counts.
+ * Repairs a snapshot with an outdated configuration, which releases up to 0.1 could store because
+ * they missed some commits. Uses the latest configuration entry that the snapshot covers, if the
+ * log still has it.
  */
 static void mend_group(struct raft_snapshot *s, raft_index start, const struct raft_entry *entries,
 		       size_t count)
@@ -157,11 +160,13 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 }
 
 /*
- * At each tick of a leader, libraft 0.22.1 gives up every follower that has said nothing since the
- * last tick at which a majority had: it then sends entries with heartbeats only. A heartbeat comes
- * once in two ticks, and later still after a write, so that silence is the rule in a quiet group.
- * What it compares with is set back, so that silence means an election timeout without a word; a
- * leader that a majority does not answer for so long steps down, as before.
+ * Stops libraft 0.22.1 from treating quiet followers as unreachable.
+ *
+ * On each leader tick, libraft gives up on any follower that has not responded since the last tick
+ * at which a quorum had, and then sends it entries only with heartbeats. Heartbeats go out at most
+ * every second tick, so in an idle cluster this happens all the time. Moving the reference time
+ * back makes only a full election timeout of silence count. A leader that has not heard from a
+ * quorum for that long still steps down.
  */
 static void be_patient(struct raft_node *n)
 {
@@ -181,9 +186,9 @@ static void be_patient(struct raft_node *n)
 }
 
 /*
- * A tick that comes so late was held up with everything else on a busy machine, and what the leader
- * has said meanwhile waits in the sockets. It is heard before its silence counts: a follower leaves
- * that tick out.
+ * Returns whether a non-leader should skip this tick. A very late tick means that the whole process
+ * was stalled, so the leader's messages may be waiting in the sockets. They must be read before the
+ * election timeout is checked. Two ticks in a row are never skipped.
  */
 static bool hears_first(struct raft_node *n)
 {
@@ -209,14 +214,14 @@ static void io_on_tick(struct raft_io *disk)
 		node_send_tick(n);
 }
 
-/* Messages come by raft_node_receive(), never from the storage. */
+/* Messages arrive through raft_node_receive(), never from the storage. */
 static void io_on_recv(struct raft_io *disk, struct raft_message *message)
 {
 	(void)disk;
 	(void)message;
 }
 
-/* Ticks at half the heartbeat, lest one that comes a moment early delays it to the next. */
+/* Ticks twice per heartbeat interval, so that a slightly early tick cannot double the interval. */
 static int io_start(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb recv)
 {
 	struct raft_node *n = node_of(io);
@@ -310,9 +315,9 @@ static int io_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req,
 }
 
 /*
- * Frames of one AppendEntries, each complete in itself; what is past the bound comes later. While
- * much waits to be sent already, entries would only queue: libraft sends them again and again until
- * it hears of the first. The follower is told no more then than that its leader lives.
+ * Sends an AppendEntries as one or more self-contained frames, up to LIMIT_RAFT_SEND bytes; the
+ * rest is sent later. Under backpressure it sends only a heartbeat, because libraft resends entries
+ * until they are acknowledged and the copies would pile up.
  */
 static void send_append(struct raft_node *n, const struct raft_message *m, struct buf *frame)
 {
@@ -335,7 +340,7 @@ static void send_append(struct raft_node *n, const struct raft_message *m, struc
 	node_told(n, m, first);
 }
 
-/* What this member asks and answers about votes; a pre-vote only asks who would vote. */
+/* Logs outgoing vote and pre-vote messages. */
 static void vote_log(const struct raft_message *m)
 {
 	const struct raft_request_vote *asked = &m->request_vote;

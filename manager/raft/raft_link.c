@@ -1,5 +1,5 @@
 /*
- * See raft_link.h.
+ * The transport for Raft messages; see raft_link.h.
  */
 #include "manager/raft/raft_link.h"
 
@@ -11,36 +11,36 @@
 #include "base/mem.h"
 #include "base/stream/dialer.h"
 
-#define RAFT_FRAME 1           /* frame type of a raft message, on both purposes */
-#define ROLLBACK_MARK_FRAME 2  /* of what a manager says of itself */
-#define RAFT_REDIAL_MAX_MS 400 /* a failover must not wait for a backoff */
+#define RAFT_FRAME 1           /* frame type of a Raft message, also on snapshot streams */
+#define ROLLBACK_MARK_FRAME 2  /* frame type of a rollback mark */
+#define RAFT_REDIAL_MAX_MS 400 /* a failover must not wait for a long backoff */
 
 struct peer {
 	struct raft_link *link;
 	char node[ID_CLUSTER_LEN + 1];
 	char address[STREAM_ADDRESS_MAX];
 	struct dialer dialer;
-	struct stream *in; /* the last one it opened to us */
-	struct err why;    /* the last dial has failed, or the stream has ended */
-	bool outdated;     /* it was told that its state is an old copy */
+	struct stream *in; /* the latest stream that the peer opened to us */
+	struct err why;    /* why the last dial failed or the stream closed */
+	bool outdated;     /* we told the peer that its state is an old copy */
 	struct snapshot_send *snapshot;
 	UT_hash_handle hh;
 };
 
-/* A snapshot on its way to a peer. */
+/* A snapshot being sent to a peer. */
 struct snapshot_send {
-	struct peer *peer; /* NULL once the peer was forgotten */
+	struct peer *peer; /* NULL once detached from the peer */
 	struct raft_link *link;
 	struct stream *stream;
 	struct raft_snapshot_out *out;
 	struct buf frame;
 };
 
-/* An accepted stream: who is at its other end stands in the stream itself. */
+/* Accepted streams need no struct of their own, because stream_peer() identifies the sender. */
 struct raft_link {
 	struct raft_link_config config;
 	struct peer *peers;
-	unsigned open; /* dialers, accepted and snapshot streams whose end has not come */
+	unsigned open; /* dialers, accepted streams and snapshot streams not yet closed */
 	bool closing;
 	void (*done)(void *arg);
 	void *done_arg;
@@ -63,7 +63,7 @@ static struct peer *link_peer_find(const struct raft_link *l, const char *node)
 	return p;
 }
 
-/* The first frame of each stream: who has forgotten what it acknowledged is not heard any more. */
+/* The mark is a stream's first frame, so an old copy is rejected before any of its messages. */
 static void rollback_mark_send(struct raft_link *l, struct stream *s, bool dialled)
 {
 	struct rollback_mark own = {0};
@@ -73,7 +73,8 @@ static void rollback_mark_send(struct raft_link *l, struct stream *s, bool diall
 	    !(stream_peer(s)->features & STREAM_FEATURE_ROLLBACK_MARKS) ||
 	    !l->config.rollback_mark(l->config.arg, stream_peer(s)->node_id, &own))
 		return;
-	if (!dialled) /* what comes after it may overtake it, on the stream that this one dials */
+	/* Omit the log position: later messages on our dialled stream could overtake this mark. */
+	if (!dialled)
 		own.term = 0;
 	if (tlv_write(&rollback_mark_table, &own, &bytes) == 0)
 		(void)stream_send_copy(s, ROLLBACK_MARK_FRAME, bytes.p, bytes.len);
@@ -150,7 +151,7 @@ static void link_refused(struct raft_link *l, const char *node, const struct err
 {
 	const struct peer *p = link_peer_find(l, node);
 
-	/* The end of a stream that this manager has closed itself is about the other's state. */
+	/* If we closed the stream ourselves, -ESTALE refers to the peer's state and not to ours. */
 	if (why->code == -ESTALE && !l->closing && !(p && p->outdated) && l->config.outdated)
 		l->config.outdated(l->config.arg, why);
 	if (why->code == -EACCES && !l->closing && l->config.refused)
@@ -212,7 +213,7 @@ static void link_peer_drop(struct peer *p)
 	dialer_close(&p->dialer, link_peer_closed);
 }
 
-/* The stream to a peer; a new manager does not know yet where the others listen. */
+/* Returns the dialled stream, or else the accepted one: a new manager knows no addresses yet. */
 static struct stream *peer_stream(const struct peer *p)
 {
 	struct stream *s = dialer_stream(&p->dialer);
@@ -228,7 +229,10 @@ static void link_send(void *arg, const char *node, const void *p, size_t n)
 	if (l->closing)
 		return;
 	s = peer_stream(peer_get(l, node));
-	/* The group waits for it: whatever else this turn of the loop does comes after. */
+	/*
+	 * Flush now instead of at the end of the loop iteration, since commit latency depends on
+	 * it.
+	 */
 	if (s && stream_send_copy(s, RAFT_FRAME, p, n) == 0)
 		stream_push(s);
 }
@@ -249,7 +253,7 @@ static void snapshot_pump(struct snapshot_send *s)
 		int rc = raft_snapshot_out_next(s->out, &s->frame);
 
 		if (rc == 0)
-			return; /* until the peer has it */
+			return; /* keep the stream open until the peer acknowledges */
 		if (rc < 0) {
 			stream_close(s->stream, 0, NULL);
 			return;
@@ -310,7 +314,7 @@ static void link_send_snapshot(void *arg, const char *node, struct raft_snapshot
 		return;
 	}
 	p = peer_get(l, node);
-	if (p->snapshot) { /* raft has given up on the one before */
+	if (p->snapshot) { /* Raft has abandoned the previous transfer */
 		p->snapshot->peer = NULL;
 		stream_abort(p->snapshot->stream);
 		p->snapshot = NULL;
@@ -347,7 +351,7 @@ struct raft_transport raft_link_transport(struct raft_link *l)
 				       .end_snapshot = link_end_snapshot};
 }
 
-/* What others open to us */
+/* Accepted streams */
 
 static void accepted_recv(struct stream *s, const struct frame_view *f, void *data)
 {
@@ -359,7 +363,7 @@ static void accepted_closed(struct stream *s, const struct err *why, void *data)
 	struct raft_link *l = data;
 	struct peer *p = link_peer_find(l, stream_peer(s)->node_id);
 
-	if (p) /* else it was closed here, as the node is no manager */
+	if (p) /* otherwise we closed it because the node is not a manager */
 		link_refused(l, stream_peer(s)->node_id, why);
 	if (p && p->in == s)
 		p->in = NULL;
@@ -404,7 +408,7 @@ void raft_link_forget(struct raft_link *l, const char *node)
 		link_peer_drop(p);
 }
 
-/* Whether it was dialled where it is no more. */
+/* Returns whether the peer's address has changed since it was dialled. */
 static bool peer_has_moved(const struct peer *p)
 {
 	const struct raft_link_config *c = &p->link->config;
@@ -477,7 +481,7 @@ void raft_link_close(struct raft_link *l, void (*done)(void *arg), void *arg)
 	l->closing = true;
 	l->done = done;
 	l->done_arg = arg;
-	l->open++; /* held until all that follows has been said */
+	l->open++; /* keep the link alive until the end of this function */
 	HASH_ITER (hh, l->peers, p, next)
 		link_peer_drop(p);
 	stream_hub_each(l->config.hub, NULL, accepted_abort, l);

@@ -1,8 +1,10 @@
 /*
- * Raft's messages over cluster streams: one stream to each other manager, kept by a dialer, and one
- * more for each snapshot, so that heartbeats never queue behind it; that one stays open until the
- * snapshot has arrived. What cannot be sent is dropped: raft sends again. Knows addresses only by
- * asking. Called by the manager.
+ * The transport for Raft messages between managers.
+ *
+ * A dialer keeps one stream open to each other manager. Each snapshot gets a stream of its own, so
+ * that heartbeats never queue behind it; that stream stays open until the snapshot is acknowledged.
+ * Messages that cannot be sent are dropped, because Raft retransmits. Addresses come from a
+ * callback.
  */
 #pragma once
 
@@ -15,43 +17,43 @@ struct raft_link;
 struct raft_link_config {
 	struct stream_hub *hub;
 	void *arg;
-	/* Where a manager listens ("IP:PORT"); -ENOENT while that is not known. */
+	/* Looks up a manager's address ("IP:PORT"). Returns -ENOENT if it is not known yet. */
 	int (*address)(void *arg, const char *node, char ret[STREAM_ADDRESS_MAX]);
-	/* A message from `node`; an error closes the stream. */
+	/* Delivers a message from `node`. Returning an error closes the stream. */
 	int (*receive)(void *arg, const char *node, const void *p, size_t n, struct err *e);
-	/* `node` does not take a stream of this manager, or has closed it, as it may not have it.
-	 */
+	/* Called when `node` refuses or closes one of our streams with -EACCES. */
 	void (*refused)(void *arg, const char *node);
-	/* A stream to or from `node` is open. May be NULL. */
+	/* Called when a stream to or from `node` opens. May be NULL. */
 	void (*reached)(void *arg, const char *node);
-	/* What this manager says of itself to `node`; false: nothing. May be NULL. */
+	/* Fills in the rollback mark for `node`, or returns false to send none. May be NULL. */
 	bool (*rollback_mark)(void *arg, const char *node, struct rollback_mark *ret);
-	/* What another says; -ESTALE: nothing of it may be heard. May be NULL. */
+	/* Checks the rollback mark from `node`. -ESTALE means an old copy. May be NULL. */
 	int (*stands)(void *arg, const char *node, const struct rollback_mark *other,
 		      struct err *e);
-	/* Another manager says that of this one. May be NULL. */
+	/* Called when another manager reports that our state is an old copy. May be NULL. */
 	void (*outdated)(void *arg, const struct err *why);
 };
 
 struct raft_link *raft_link_new(const struct raft_link_config *config);
-/* Closes all streams; `done` comes once nothing uses the link, which is freed then. */
+/* Closes all streams, then calls `done` and frees the link. */
 void raft_link_close(struct raft_link *l, void (*done)(void *arg), void *arg);
 
+/* Returns the transport for raft_node_config. */
 struct raft_transport raft_link_transport(struct raft_link *l);
-/* Takes an accepted stream of STREAM_RAFT or STREAM_SNAPSHOT. Calls stream_start(). */
+/* Takes over an accepted STREAM_RAFT or STREAM_SNAPSHOT stream and calls stream_start(). */
 void raft_link_accept(struct raft_link *l, struct stream *s, const struct stream_peer *peer);
-/* Another manager: a stream to it is kept, so that an election need not wait for one. */
+/* Keeps a stream open to this manager, so that an election does not have to wait for one. */
 void raft_link_reach(struct raft_link *l, const char *node);
-/* The node is no manager any more, or has moved: what leads to it is closed. */
+/* Closes the streams to a node that is no longer a manager or has moved. */
 void raft_link_forget(struct raft_link *l, const char *node);
-/* What leads to nodes that are no managers, or to where one was before, is closed. */
+/* Closes the streams to nodes that are no longer managers, and redials managers that have moved. */
 void raft_link_review(struct raft_link *l, bool (*is_manager)(void *arg, const char *node));
 /*
- * The managers to which there is no stream, and why: the one after `node` (NULL: the first), or
- * NULL. Valid until the loop's next turn.
+ * Iterates over unreachable managers. Returns the one after `node` (the first if `node` is NULL)
+ * and its error in `ret`, or NULL at the end. Both are valid for this event-loop iteration.
  */
 const char *raft_link_lost(const struct raft_link *l, const char *node, const struct err **ret);
-/* Says anew to all others where this manager stands. */
+/* Sends the current rollback mark to all connected managers. */
 void raft_link_notify(struct raft_link *l);
-/* Whether a stream to or from this node is open now. */
+/* Returns whether a stream to or from `node` is open. */
 bool raft_link_is_up(const struct raft_link *l, const char *node);

@@ -1,6 +1,8 @@
 /*
- * The codec of raft's messages, see raft_msg.h. Whatever comes in was sent by an authenticated
- * manager, yet nothing of it reaches libraft before it was checked: libraft asserts.
+ * Encoding and decoding of Raft messages; see raft_msg.h.
+ *
+ * Although all input comes from authenticated managers, it is fully validated, because libraft
+ * aborts on invalid messages.
  */
 #include "manager/raft/raft_msg.h"
 
@@ -14,15 +16,15 @@
 
 #define HEADER_LEN 20
 #define ENTRY_HEADER 16
-/* An entry as it stands in the log: the largest batch with the wrapper's envelope. */
+/* The largest log entry: the largest batch plus its envelope. */
 #define ENTRY_MAX (LIMIT_ENTRY + 64)
-/* Bytes of entries in a frame, unless one alone has more: each is a word from the leader. */
+/* Entry bytes per frame, unless one entry is larger. Each frame resets the election timer. */
 #define ENTRIES_MAX (256u << 10)
 
 struct reader {
 	const uint8_t *p;
 	size_t n;
-	bool short_of; /* something was read past the end */
+	bool short_of; /* a read went past the end */
 };
 
 static const uint8_t *read_bytes(struct reader *r, size_t n)
@@ -262,7 +264,7 @@ int raft_msg_check_configuration(const void *p, size_t n)
 	return r.n < 8 ? 0 : -EBADMSG;
 }
 
-/* Sizes of all entries, checked, before anything is allocated. */
+/* Validates all entries and returns their total size, before anything is allocated. */
 static int check_entries(struct reader r, unsigned count, uint64_t term, size_t *ret_bytes)
 {
 	size_t bytes = 0;

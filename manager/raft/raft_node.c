@@ -1,10 +1,9 @@
 /*
- * The raft node: its life, proposals, and what it tells the manager. See raft_node.h; the parts
- * are in raft_receive.c, raft_io.c, raft_snapshot.c and raft_change.c.
+ * Lifecycle, proposals and events of the Raft node; see raft_node.h.
  *
- * libraft's own callbacks for apply, barrier, change and transfer stay NULL: raft_uv alone fires
- * them, and the simulation would never hear. Instead each call into libraft is bracketed by
- * node_enter() and node_leave(), and after the outermost the node looks at what has changed.
+ * libraft's callbacks for apply, barrier, change and transfer are left NULL, because only raft_uv
+ * fires them and they would never run in the simulator. Instead, node_enter() and node_leave()
+ * bracket every call into libraft, and the outermost node_leave() polls for changes.
  */
 #include "manager/raft/raft_node.h"
 
@@ -24,10 +23,10 @@
 #include "manager/raft/raft_impl.h"
 #include "manager/store/changes.h"
 
-/* Free log space that a majority must have: an entry of the largest size, and twice over. */
+/* Free log space that a quorum must have to accept a batch or a barrier. */
 #define CAPACITY_BATCH_KIB 4096u
 #define CAPACITY_BARRIER_KIB 1024u
-#define SILENT_ELECTIONS 3 /* in which a member has to answer its leader */
+#define SILENT_ELECTIONS 3 /* election timeouts after which a member is unresponsive */
 
 void node_fatal(const struct raft_node *n, const char *what, const char *why)
 {
@@ -39,7 +38,7 @@ void node_fatal(const struct raft_node *n, const char *what, const char *why)
 	_exit(EX_IOERR);
 }
 
-/* Telling the manager */
+/* Events */
 
 static void proposal_finish(struct raft_node *n, int status, const struct err *e)
 {
@@ -81,7 +80,8 @@ static bool poll_leadership(struct raft_node *n)
 		return false;
 	}
 	n->term = term;
-	n->leader = leader && !n->leader; /* a new term as leader: lost first, gained next time */
+	/* If re-elected in a new term, report the loss now and the gain in the next round. */
+	n->leader = leader && !n->leader;
 	if (!n->leader && n->change.kind != CHANGE_TRANSFER)
 		node_change_fail(n, -EINPROGRESS);
 	if (n->events.leadership)
@@ -96,7 +96,9 @@ static bool poll_leader(struct raft_node *n)
 	if (strcmp(str_or_empty(leader), n->leader_node) == 0)
 		return false;
 	(void)snprintf(n->leader_node, sizeof(n->leader_node), "%s", str_or_empty(leader));
-	/* Of one that was only not heard for a moment the rest may still come. */
+	/*
+	 * Drop a partial snapshot only for a different leader; a briefly silent one may finish it.
+	 */
 	if (n->install.stage == INSTALL_RECEIVING && leader && strcmp(leader, n->install.peer) != 0)
 		node_install_drop(n);
 	log_debug("raft: in term %" PRIu64 " the leader is %s", raft_node_term(n),
@@ -143,7 +145,7 @@ static void poll_fresh(struct raft_node *n, uint64_t applied)
 {
 	uint64_t term = raft_node_term(n);
 
-	/* Nothing was applied yet, and no term known, by one that has just joined. */
+	/* A member that has just joined has applied nothing, and both terms are 0. */
 	if (n->fresh || n->applied_term == 0 || n->applied_term != term)
 		return;
 	n->fresh = raft_node_is_leader(n) || (n->fresh_term == term && applied >= n->fresh_index);
@@ -162,7 +164,7 @@ static bool poll_applied(struct raft_node *n)
 	return true;
 }
 
-/* What is told may call the node again; that round is seen here, not nested. */
+/* Delivers events. If a handler calls the node again, the loop picks that up without recursing. */
 static void node_poll(struct raft_node *n)
 {
 	bool more = true;
@@ -201,7 +203,7 @@ void node_leave(struct raft_node *n)
 		node_poll(n);
 }
 
-/* Life */
+/* Lifecycle */
 
 static void defaults(struct raft_node_options *o)
 {
@@ -214,7 +216,7 @@ static void defaults(struct raft_node_options *o)
 
 static void trace_log(struct raft_tracer *t, int type, const void *info)
 {
-	/* Each tick and each heartbeat, many times a second. */
+	/* Filter out what libraft traces on every tick and heartbeat. */
 	static const char *const routine[] = {"> timeout as", "> recv append entries",
 					      "no new entries", "send success result",
 					      "heartbeat (no entries)"};
@@ -234,15 +236,18 @@ static void node_set_options(struct raft_node *n)
 	struct raft *r = &n->raft;
 
 	n->tracer = (struct raft_tracer){.impl = n, .version = 2, .emit = trace_log};
-	/* It formats each trace, also where nobody listens. */
+	/* libraft formats every trace message if a tracer is set, even if it is then discarded. */
 	r->tracer = log_get_level() <= LOG_LEVEL_DEBUG ? &n->tracer : NULL;
 	raft_set_election_timeout(r, n->options.election_ms);
 	raft_set_heartbeat_timeout(r, n->options.heartbeat_ms);
-	/* It only reminds us so often that a member needs one, see raft_send.c. */
+	/*
+	 * This only sets how often libraft reports that a member needs a snapshot; see raft_send.c.
+	 */
 	raft_set_install_snapshot_timeout(r, 2 * n->options.heartbeat_ms);
 	raft_set_pre_vote(r, true);
 	node_snapshot_set_interval(n);
-	/* Checked by propose(): libraft asserts when a new leader's own barrier meets full disks.
+	/*
+	 * may_propose() checks space instead: libraft asserts if a new leader's barrier finds none.
 	 */
 	raft_set_capacity_threshold(r, 0);
 }
@@ -351,7 +356,7 @@ void raft_node_close(struct raft_node *n, void (*done)(void *arg), void *arg)
 	raft_close(&n->raft, node_on_closed);
 }
 
-/* Looking */
+/* Status */
 
 bool raft_node_is_leader(const struct raft_node *n)
 {
@@ -414,7 +419,7 @@ bool raft_node_is_answered(const struct raft_node *n, uint64_t id)
 	uint64_t last = n->led_since_ms;
 
 	if (n->led_term != n->raft.current_term)
-		return true; /* leads since the last tick */
+		return true; /* became leader after the last tick */
 	for (size_t i = 0; i < LIMIT_MANAGERS; i++)
 		if (n->capacity[i].id == id)
 			last = MAX_OF(last, n->capacity[i].heard_ms);
@@ -456,7 +461,7 @@ void raft_node_stats(const struct raft_node *n, struct raft_node_stats *ret)
 		ret->last_contact_ms = world_mono_ms(n->world) - n->contact_ms;
 }
 
-/* Proposing */
+/* Proposals */
 
 static unsigned capacity_of(const struct raft_node *n, uint64_t id)
 {
@@ -505,7 +510,7 @@ static int may_propose(const struct raft_node *n, size_t len, struct err *e)
 	return 0;
 }
 
-/* The payload as libraft takes it: an envelope and zeros up to a multiple of 8. */
+/* Wraps a batch in an envelope, padded to a multiple of 8 bytes as libraft requires. */
 static struct raft_buffer envelope(const void *p, size_t len, bool secret,
 				   const struct node_proposal *own)
 {

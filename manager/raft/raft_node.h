@@ -1,9 +1,11 @@
 /*
- * One member of the managers' raft group: libraft behind the one wrapper of the project. Storage
- * comes as a `struct raft_io` (manager/raft/raft_disk.h, or the simulation's), time and randomness
- * as a world, the network as two functions, the replicated state as `struct raft_state_ops`. It
- * knows nothing of objects, TLS or HTTP. manager/replica/proposer.h and the manager call it, on the
- * loop thread.
+ * One member of the managers' Raft cluster.
+ *
+ * This is the project's only interface to libraft. All dependencies are injected: storage as a
+ * `struct raft_io` (manager/raft/raft_disk.h or the simulator's), time and randomness as a `struct
+ * world`, the network as a `struct raft_transport`, and the state machine as `struct
+ * raft_state_ops`. The node knows nothing about swarm objects, TLS or HTTP. All functions must be
+ * called on the event loop.
  */
 #pragma once
 
@@ -20,156 +22,165 @@ struct raft_io;
 struct raft_node;
 struct raft_snapshot_out;
 
-/* A member's role: a spare only waits, a voter counts. */
+/* Only voters count towards the quorum. A new member is a spare until it is promoted. */
 enum raft_node_role { RAFT_NODE_SPARE, RAFT_NODE_VOTER };
 
 struct raft_member {
-	uint64_t id;                   /* raft's, never used twice */
-	char node[ID_CLUSTER_LEN + 1]; /* the node's; its network address comes from the store */
+	uint64_t id;                   /* Raft ID; never reused */
+	char node[ID_CLUSTER_LEN + 1]; /* node ID; the network address is in the store */
 	enum raft_node_role role;
 };
 
-/* What is replicated. All but the functions marked "pool" run on the loop. */
+/* The replicated state machine. Callbacks run on the event loop unless stated otherwise. */
 struct raft_state_ops {
 	void *arg;
 	/*
-	 * Applies a committed batch: deterministic, without clock, randomness or I/O. `own` says
-	 * that this manager proposed it in its present term. The result (0, or -errno of a
-	 * rejection) and the version go to the proposal's callback.
+	 * Applies a committed batch. It must be deterministic: no clock, randomness or I/O. `own`
+	 * is set if this manager proposed the batch in its current term. The result (0, or -errno
+	 * if the batch is rejected) and the version are passed to the proposal's callback.
 	 */
 	int (*apply)(void *arg, uint64_t index, const void *p, size_t n, bool own,
 		     uint64_t *ret_version);
-	/* Pins the state in O(1). */
+	/* Pins the current state for a snapshot, in O(1). */
 	void *(*snapshot_pin)(void *arg);
-	/* Pool. Writes what is pinned; `out` is bounded by LIMIT_SNAPSHOT. 0 or -errno. */
+	/* Encodes the pinned state, on the thread pool. `out` is limited to LIMIT_SNAPSHOT. */
 	int (*snapshot_encode)(void *arg, void *pin, struct buf *out);
 	void (*snapshot_unpin)(void *arg, void *pin);
-	/* Pool. Makes a new state from a snapshot's bytes without touching the present one. */
+	/* Decodes a snapshot on the thread pool, without touching the current state. */
 	int (*restore_prepare)(void *arg, const void *p, size_t n, void **ret, struct err *e);
-	/* Swaps the new state in; or throws it away. Each takes `prepared`. */
+	/* Install or discard the prepared state. Both take ownership of `prepared`. */
 	void (*restore_commit)(void *arg, void *prepared, uint64_t index);
 	void (*restore_discard)(void *arg, void *prepared);
 };
 
-/* What the manager is told. Each may be NULL. Called after libraft has returned, never inside. */
+/* Notifications to the manager. Each may be NULL. None is called from inside libraft. */
 struct raft_node_events {
 	void *arg;
 	void (*leadership)(void *arg, bool leader, uint64_t term);
-	/* `node` is the leader's node id, NULL while none is known. */
+	/* The leader has changed. `node` is its node ID, or NULL if it is unknown. */
 	void (*leader)(void *arg, const char *node);
-	/* The members as last committed. */
+	/* The committed configuration has changed. */
 	void (*members)(void *arg, const struct raft_member *m, size_t n);
-	/* After one or more entries were applied. */
+	/* One or more entries have been applied, up to `index`. */
 	void (*applied)(void *arg, uint64_t index);
 };
 
-/* Both may drop what they are given: raft sends again. `peer` is a node id. */
+/* The network. It may drop anything, because Raft retransmits. `peer` is a node ID. */
 struct raft_transport {
 	void *arg;
-	/* One frame of at most LIMIT_FRAME bytes, copied before it returns. */
+	/* Sends one frame of at most LIMIT_FRAME bytes, which it must copy. */
 	void (*send)(void *arg, const char *peer, const void *p, size_t n);
-	/* Whether much waits already to be sent to `peer`. NULL: never. */
+	/* Returns whether the send queue to `peer` is full (backpressure). May be NULL. */
 	bool (*is_busy)(void *arg, const char *peer);
 	/*
-	 * Takes `out`: frames for a connection of their own, pulled as it drains. It stays open
-	 * until end_snapshot(): if it ends before, the snapshot is lost and is sent again.
+	 * Takes ownership of `out` and sends its frames on a separate connection as that drains.
+	 * The connection must stay open until end_snapshot(); if it closes earlier, the snapshot is
+	 * sent again.
 	 */
 	void (*send_snapshot)(void *arg, const char *peer, struct raft_snapshot_out *out);
-	/* `peer` has the snapshot, or is not to have it. NULL: raft_snapshot_out_next() says so. */
+	/*
+	 * Ends a transfer that is complete or cancelled. May be NULL, since
+	 * raft_snapshot_out_next() also reports it.
+	 */
 	void (*end_snapshot)(void *arg, const char *peer);
 };
 
 /*
- * The next frame, replacing what `frame` holds: 1; 0 after the last one; -ECANCELED when it is not
- * wanted any more, -EMSGSIZE when it cannot be sent.
+ * Replaces the contents of `frame` with the next frame. Returns 1, or 0 if none is left, -ECANCELED
+ * if the transfer has been ended, or -EMSGSIZE if the frame does not fit.
  */
 int raft_snapshot_out_next(struct raft_snapshot_out *out, struct buf *frame);
-/* Its connection has ended. */
+/* The transport calls this when the snapshot's connection has closed. */
 void raft_snapshot_out_free(struct raft_snapshot_out *out);
 
-/* Zero means the default. */
+/* A zero field selects the default. */
 struct raft_node_options {
-	unsigned election_ms;  /* 300 */
-	unsigned heartbeat_ms; /* 50 */
-	unsigned install_ms;   /* 10000: after it, and a time for its size, a snapshot that was
-				* given but not installed is sent again */
-	size_t snapshot_bytes; /* 64 MiB: least log before a snapshot is taken */
-	size_t trailing_bytes; /* 32 MiB: log kept behind a snapshot */
+	unsigned election_ms;  /* default 300 */
+	unsigned heartbeat_ms; /* default 50 */
+	/*
+	 * How long a member may take to install a snapshot, plus an allowance for its size, before
+	 * it is resent. The default is 10000.
+	 */
+	unsigned install_ms;
+	size_t snapshot_bytes; /* minimum log growth between snapshots; default 64 MiB */
+	size_t trailing_bytes; /* log kept before a snapshot; default 32 MiB */
 };
 
 struct raft_node_config {
 	const struct world *world;
-	struct raft_io *io; /* storage; lives longer than the node */
-	uint64_t id;        /* of this member, not 0, never used twice */
-	const char *node;   /* this node's id */
+	struct raft_io *io; /* storage; must outlive the node */
+	uint64_t id;        /* Raft ID; non-zero and never reused */
+	const char *node;   /* node ID */
 	struct raft_state_ops state;
 	struct raft_node_events events;
 	struct raft_transport transport;
 	struct raft_node_options options;
 };
 
-/* Prepares a node; nothing is loaded yet. Fails with the reason when the storage cannot be used. */
+/* Creates a node without loading the log. Fails if the storage is unusable. */
 int raft_node_new(struct raft_node **ret, const struct raft_node_config *config, struct err *e);
 
-/* Makes this node the only voter of a new group. -EEXIST when the storage holds one already. */
+/* Makes this node the only voter of a new cluster. Returns -EEXIST if a log already exists. */
 int raft_node_bootstrap(struct raft_node *n, struct err *e);
 
 /*
- * Bounds in entries beside those of the options in bytes, from now on; 0: bytes alone. A snapshot
- * is taken `interval` entries after the last one, and at most `trailing` entries stay behind the
- * next: whichever bound is met first.
+ * Sets limits in entries, which apply in addition to the byte limits in the options; 0 disables
+ * one. A snapshot is taken at most `interval` entries after the previous one, and at most
+ * `trailing` entries are kept before it.
  */
 void raft_node_set_snapshots(struct raft_node *n, uint64_t interval, uint64_t trailing);
 
 /*
- * Loads the snapshot and the log and takes part from now on. On failure (the log cannot be read,
- * -EBADMSG when it was damaged or tampered with) the node must be closed; nothing was changed.
+ * Loads the snapshot and the log, and starts participating in Raft. Returns -EBADMSG if the log is
+ * damaged or was tampered with. After any failure the log is unchanged, and the caller must close
+ * the node.
  */
 int raft_node_start(struct raft_node *n, struct err *e);
 
-/* Stops, fails what is open with -EINPROGRESS, frees the node and then calls `done`. */
+/* Fails pending requests with -EINPROGRESS, stops and frees the node, then calls `done`. */
 void raft_node_close(struct raft_node *n, void (*done)(void *arg), void *arg);
 
 /*
- * A frame that came from `peer` (as its certificate says), on whichever connection. 0, or -EBADMSG
- * with the reason: the connection is then to be closed.
+ * Processes a frame from `peer`, the node ID in the connection's certificate. Returns 0, or
+ * -EBADMSG, in which case the caller must close the connection.
  */
 int raft_node_receive(struct raft_node *n, const char *peer, const void *p, size_t len,
 		      struct err *e);
 
 bool raft_node_is_leader(const struct raft_node *n);
 uint64_t raft_node_term(const struct raft_node *n);
-/* The leader's node id, this one's included; NULL while none is known. Until the next call. */
+/* Returns the leader's node ID (possibly our own) or NULL. Valid until the next call. */
 const char *raft_node_leader(const struct raft_node *n);
 /*
- * 0 while this manager is in touch with a leader (or is one); -EHOSTUNREACH with the reason when it
- * has not heard of one for an election timeout, or has just started and may lag behind what it has
- * shown before: swarm reads and writes are refused then.
+ * Returns 0 if this manager is the leader or is in contact with it. Returns -EHOSTUNREACH if it has
+ * not heard from a leader for an election timeout, or if it has just started and may be behind the
+ * state that it served before. Swarm reads and writes must then be refused.
  */
 int raft_node_available(const struct raft_node *n, struct err *e);
-/* Since when, in ms, this member knows of no leader: at most since it was started. */
+/* Returns the milliseconds since this member last had a leader, or since it started. */
 uint64_t raft_node_silence_ms(const struct raft_node *n);
 
 /*
- * Whether what is applied here is all that was committed, as far as this manager can know: it leads
- * and has applied an entry of its own term, or is in touch with a leader and has applied all that
- * this one said was committed.
+ * Returns whether this manager has applied everything that it knows to be committed. A leader must
+ * have applied an entry of its own term. A follower must be in contact with the leader and have
+ * reached its commit index.
  */
 bool raft_node_is_current(const struct raft_node *n);
 /*
- * Whether the member has answered this leader within the last three election timeouts, or may still
- * do so, as it has not led for longer. A connection stands for seconds after its other end has
- * gone.
+ * On the leader, returns whether the member has responded within the last three election timeouts,
+ * or leadership began less than that long ago. An open connection is no proof, because it outlives
+ * a dead peer by seconds.
  */
 bool raft_node_is_answered(const struct raft_node *n, uint64_t id);
 
-/* status 0, the rejection of `apply`, or -EINPROGRESS: leadership was lost, the outcome unknown. */
+/* `status` is 0, the error from `apply`, or -EINPROGRESS (leadership lost, outcome unknown). */
 typedef void (*raft_propose_cb)(void *arg, int status, uint64_t version, const struct err *e);
 
 /*
- * Proposes a batch (copied), or with n == 0 a barrier: `cb` is called once it and all before it
- * are applied here. One at a time: -EBUSY. -EHOSTUNREACH when this is not the leader, -ENOSPC when
- * a majority's disks are full, -EMSGSIZE past LIMIT_ENTRY; `cb` is not called then.
+ * Proposes a copy of a batch, or a barrier if `len` is 0. Calls `cb` once that entry has been
+ * applied locally. Fails without calling `cb` if another proposal is in flight (-EBUSY), this is
+ * not the leader (-EHOSTUNREACH), no quorum has free disk space (-ENOSPC), or the batch exceeds
+ * LIMIT_ENTRY (-EMSGSIZE).
  */
 int raft_node_propose(struct raft_node *n, const void *p, size_t len, raft_propose_cb cb, void *arg,
 		      struct err *e);
@@ -177,15 +188,16 @@ int raft_node_propose(struct raft_node *n, const void *p, size_t len, raft_propo
 typedef void (*raft_change_done)(void *arg, int status, const struct err *e);
 
 /*
- * 0 when this manager leads, and the members as committed are all there are: no change is on its
- * way, of a leader before this one neither. Else as the calls below.
+ * Returns 0 if this manager is the leader and no configuration change is in progress, including one
+ * from an earlier leader. Otherwise fails like the functions below.
  */
 int raft_node_is_settled(const struct raft_node *n, struct err *e);
 
 /*
- * Changes of the group, one at a time (-EBUSY), only by the leader (-EHOSTUNREACH). Adding makes a
- * spare; promoting makes it a voter once it has caught up. Demoting and removing this very node
- * first hands leadership over and then answers -EAGAIN: the new leader has to do it.
+ * Configuration changes. Only one can run at a time (-EBUSY), and only on the leader
+ * (-EHOSTUNREACH). A new member starts as a spare, and promotion makes it a voter once it has
+ * caught up. A leader that is asked to demote or remove itself transfers leadership and completes
+ * with -EAGAIN; the new leader must make the change.
  */
 int raft_node_add(struct raft_node *n, uint64_t id, const char *node, raft_change_done cb,
 		  void *arg, struct err *e);
@@ -195,14 +207,14 @@ int raft_node_demote(struct raft_node *n, uint64_t id, raft_change_done cb, void
 		     struct err *e);
 int raft_node_remove(struct raft_node *n, uint64_t id, raft_change_done cb, void *arg,
 		     struct err *e);
-/* Hands leadership to the voter `id`, 0 for the one that is most up to date. */
+/* Transfers leadership to the voter `id`, or to the most up-to-date voter if `id` is 0. */
 int raft_node_transfer(struct raft_node *n, uint64_t id, raft_change_done cb, void *arg,
 		       struct err *e);
 
-/* On the leader: up to where the member `id` is known to have the log; 0 on others. */
+/* Returns the match index of another member, or 0 if this node is not the leader. */
 uint64_t raft_node_acknowledged(const struct raft_node *n, uint64_t id);
 
-/* The members as last committed; valid until the next call into the node. */
+/* Returns the committed configuration and its size. Valid until the next call into the node. */
 size_t raft_node_members(const struct raft_node *n, const struct raft_member **ret);
 
 struct raft_node_stats {
@@ -211,12 +223,12 @@ struct raft_node_stats {
 	uint64_t commit_index;
 	uint64_t applied_index;
 	uint64_t snapshot_index;
-	uint64_t log_entries;     /* since the log's start */
-	uint64_t log_bytes;       /* of these, rounded up */
-	uint64_t snapshot_bytes;  /* of the last snapshot */
-	uint64_t last_contact_ms; /* since the leader was heard, 0 on the leader */
-	bool heard;               /* of a leader, since this member was started */
-	bool led;                 /* it leads, or led last as far as it knows */
+	uint64_t log_entries;     /* entries currently in the log */
+	uint64_t log_bytes;       /* their approximate size */
+	uint64_t snapshot_bytes;  /* size of the last snapshot */
+	uint64_t last_contact_ms; /* time since the leader was heard from; 0 on the leader */
+	bool heard;               /* a leader has been known since this member started */
+	bool led;                 /* this member is or was the leader of the current term */
 };
 
 void raft_node_stats(const struct raft_node *n, struct raft_node_stats *ret);

@@ -1,6 +1,8 @@
 /*
- * What other members send, before libraft sees it: where libraft 0.22.1 would draw the wrong
- * conclusion from a message, it is answered, corrected or dropped here. Part of the raft node.
+ * Filters incoming Raft messages before libraft sees them.
+ *
+ * libraft 0.22.1 mishandles some valid messages. The functions here answer, correct or drop those.
+ * README.md lists all the workarounds.
  */
 #include <raft.h>
 #include <string.h>
@@ -11,7 +13,7 @@
 #include "manager/raft/raft_heap.h"
 #include "manager/raft/raft_impl.h"
 
-/* As libraft's own answers to AppendEntries say. */
+/* The values that libraft puts in its own AppendEntries responses. */
 #define RESULT_VERSION 2
 #define RESULT_FEATURE_CAPACITY 1
 
@@ -28,8 +30,9 @@ static int check_sender(const struct raft_node *n, const char *peer, uint64_t fr
 }
 
 /*
- * Old copies of most managers can elect a leader whose log contradicts committed entries. libraft
- * 0.22.1 frees such a message twice, so it is refused here, and this member keeps its log.
+ * If a majority of managers is restored from old copies, they can elect a leader whose log
+ * contradicts committed entries. libraft 0.22.1 frees such a message twice, so reject it here and
+ * keep our log.
  */
 static int check_committed(const struct raft_node *n, const char *peer, const struct raft_msg *msg,
 			   struct err *e)
@@ -67,7 +70,10 @@ static void note_capacity(struct raft_node *n, uint64_t id, unsigned kib)
 			free_place = i;
 	}
 	if (free_place == LIMIT_MANAGERS) {
-		/* Members come and go: what is unknown counts as enough. */
+		/*
+		 * The table has filled up with former members. Clear it; unknown means enough
+		 * space.
+		 */
 		memset(n->capacity, 0, sizeof(n->capacity));
 		free_place = 0;
 	}
@@ -83,8 +89,9 @@ static bool from_second_leader(const struct raft_node *n, const struct raft_msg 
 }
 
 /*
- * Tells a leader of an older term that its time is over. libraft 0.22.1 does so as well, but leaves
- * the index in its answer unset: read in a later term, it could count for a success.
+ * Rejects a message from the leader of an older term, and returns true if it did. libraft 0.22.1
+ * would also respond, but leaves the rejected index unset, so in a later term its response could be
+ * mistaken for a success.
  */
 static bool answer_stale(struct raft_node *n, const char *peer, const struct raft_msg *msg)
 {
@@ -109,9 +116,10 @@ static bool answer_stale(struct raft_node *n, const char *peer, const struct raf
 }
 
 /*
- * A rejection that was overtaken by a later success: libraft 0.22.1 would set its next index below
- * what it knows to match, count that as too much in flight, and never send an entry again. True
- * when there is nothing in it; else it is made to tell what is known by now.
+ * Handles a rejection that arrives after a later success. libraft 0.22.1 would lower the next index
+ * below the match index, conclude that too much is in flight, and never send an entry again.
+ * Returns true if the rejection is obsolete; otherwise raises its last log index to the match
+ * index.
  */
 static bool receive_is_overtaken(struct raft_node *n, struct raft_msg *msg)
 {
@@ -145,11 +153,13 @@ static void note_contact(struct raft_node *n, const struct raft_msg *msg)
 }
 
 /*
- * Who counts as a voter is for the candidate to know: this member may not have received yet that it
- * is one by now, and the candidate's group may have no majority without it. libraft 0.22.1 grants
- * nothing as a spare, so that a group whose leader dies while it promotes a member would have no
- * leader ever after. A vote that does not count is not counted by the candidate. Nor does libraft
- * let a spare forget a leader that it has not heard of for long, for whose sake it would refuse.
+ * Passes a message to libraft, letting a spare grant votes.
+ *
+ * In Raft, the candidate's configuration decides whose votes count. This member may have been
+ * promoted without knowing it yet, and the candidate may need it for a quorum. libraft 0.22.1 never
+ * votes as a spare, so a cluster whose leader dies during a promotion could stay leaderless
+ * forever. A spare also never forgets a silent leader, which would make it reject the request, so
+ * that is cleared too.
  */
 static void receive_as_voter(struct raft_node *n, struct raft_msg *msg)
 {
@@ -173,14 +183,14 @@ static void receive_as_voter(struct raft_node *n, struct raft_msg *msg)
 	role = servers[i].role;
 	servers[i].role = RAFT_VOTER;
 	n->recv(&n->io, &msg->message);
-	if (c->servers == servers) /* a vote changes no group */
+	if (c->servers == servers) /* always true: RequestVote does not change the configuration */
 		servers[i].role = role;
 }
 
 /*
- * An AppendEntries that ends before what is known to be committed, but was sent by a leader who
- * knows of more: libraft 0.22.1 would set the commit index back to its end, and take a snapshot by
- * that index of a state that is further on.
+ * Protects the commit index from an AppendEntries that ends before it but carries a higher leader
+ * commit index. libraft 0.22.1 would lower the commit index to the end of that message, and could
+ * then label a snapshot of newer state with the older index.
  */
 static void keep_commit_index(const struct raft_node *n, struct raft_msg *msg)
 {
@@ -192,10 +202,10 @@ static void keep_commit_index(const struct raft_node *n, struct raft_msg *msg)
 }
 
 /*
- * An AppendEntries that was overtaken by a snapshot and begins before it: libraft 0.22.1 looks for
- * the first entries in what is left of its log, finds none, and appends them behind its end. All
- * that a snapshot holds is committed, so the leader has it as well: the message is taken as one
- * that begins there, and the answer tells the leader how far this log goes.
+ * Handles a delayed AppendEntries that starts before the compacted part of the log ends. libraft
+ * 0.22.1 would fail to find its first entries and append them to the end of the log. Replace it
+ * with an empty message that starts at the snapshot. That is safe, because the snapshot is
+ * committed and so matches the leader's log. The response tells the leader where our log ends.
  */
 static void begin_at_snapshot(const struct raft_node *n, struct raft_msg *msg)
 {
@@ -210,9 +220,10 @@ static void begin_at_snapshot(const struct raft_node *n, struct raft_msg *msg)
 }
 
 /*
- * The group changes in single steps, so that a change behind the open one says that the open one is
- * committed. libraft 0.22.1 forgets the open one then, and would later roll back past it, to a
- * group that is no more. So it is told before: by the same message without its entries.
+ * The configuration changes one step at a time, so a new configuration entry implies that the
+ * pending one is committed. libraft 0.22.1 forgets the pending one instead, and could later roll
+ * back past it to an obsolete configuration. Make it commit that entry first, by delivering the
+ * same message without entries.
  */
 static void settle_open_change(struct raft_node *n, const struct raft_msg *msg)
 {
@@ -230,9 +241,9 @@ static void settle_open_change(struct raft_node *n, const struct raft_msg *msg)
 }
 
 /*
- * An answer to whether others would vote, of which nobody needs to know any more: a leader was
- * heard meanwhile. libraft 0.22.1 looks at it all the same, by what only a candidate has: where
- * that reads as zero, it takes over the term that was asked about, and the leader has to step down.
+ * Returns whether this is a pre-vote response that arrived after we stopped being a candidate.
+ * libraft 0.22.1 would still read its candidate state. If that reads as zero, it adopts the term of
+ * the pre-vote, which forces the leader to step down.
  */
 static bool is_late_answer(const struct raft_node *n, const struct raft_msg *msg)
 {
@@ -254,7 +265,7 @@ int raft_node_receive(struct raft_node *n, const char *peer, const void *p, size
 	rc = check_sender(n, peer, msg.from, e);
 	if (rc == 0 && msg.to == n->raft.id)
 		rc = check_committed(n, peer, &msg, e);
-	/* Not for us: for a member that this node was before, say. */
+	/* The message may be addressed to a previous Raft ID of this node. */
 	if (rc < 0 || msg.to != n->raft.id || msg.from == n->raft.id ||
 	    from_second_leader(n, &msg) || answer_stale(n, peer, &msg) ||
 	    receive_is_overtaken(n, &msg) || is_late_answer(n, &msg)) {

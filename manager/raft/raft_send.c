@@ -1,9 +1,10 @@
 /*
- * Snapshots for other members. libraft 0.22.1 takes a follower's refusal of a heartbeat for the end
- * of a snapshot that is still on its way and wants to send it anew, with each heartbeat. So its
- * wish is only a reminder here that a member needs one. The transfer is the node's own: one for
- * each member, all from the same bytes, until the member has it or its connection ends. Part of the
- * raft node.
+ * Sends snapshots to other members.
+ *
+ * libraft 0.22.1 takes a rejected heartbeat to mean that a snapshot transfer has failed, and
+ * restarts the transfer on every heartbeat. Its InstallSnapshot message is therefore treated only
+ * as a hint that the member needs a snapshot. This file runs the transfers itself: one per member,
+ * all sharing one copy of the data, until the member acknowledges it or the connection closes.
  */
 #include <string.h>
 
@@ -12,14 +13,14 @@
 #include "base/mem.h"
 #include "manager/raft/raft_impl.h"
 
-#define CHUNK (128u << 10) /* bytes in a frame: each is a sign of life on a slow connection */
-#define PACE 10000         /* bytes in a millisecond that installing takes at most */
-#define PAUSE_MS 100       /* before the third try in a row, doubled for each one after it */
+#define CHUNK (128u << 10) /* bytes per frame; each frame also serves as a heartbeat */
+#define PACE 10000         /* slowest expected install rate, in bytes per millisecond */
+#define PAUSE_MS 100       /* backoff before the third attempt; doubles after that */
 #define PAUSE_DOUBLINGS 4
-#define FREED_AT_ONCE (1u << 20) /* bytes; more would hold the loop, overwritten as they are */
-#define LATELY_MS 3000 /* a member that was heard since needs what it has not got of the log */
+#define FREED_AT_ONCE (1u << 20) /* bytes; zeroing more would stall the event loop */
+#define LATELY_MS 3000           /* keep log entries for members heard from within this time */
 
-/* What the transfers of one snapshot share. */
+/* A snapshot in memory, shared by all of its transfers. */
 struct node_source {
 	unsigned refs;
 	struct raft_install_snapshot head;
@@ -28,11 +29,11 @@ struct node_source {
 };
 
 struct raft_snapshot_out {
-	struct node_transfer *transfer; /* NULL once nobody waits for its end */
+	struct node_transfer *transfer; /* NULL once the transfer has been ended */
 	uint64_t from, to, number;
 	struct buf begin;
 	bool begun;
-	struct node_source *source; /* NULL once all was given */
+	struct node_source *source; /* NULL once all data has been sent */
 	size_t offset;
 };
 
@@ -60,7 +61,7 @@ static void source_unref(struct node_source *s)
 	freeing_done(&s->freeing);
 }
 
-/* Takes `snapshot`. */
+/* Takes ownership of `snapshot`. */
 static struct node_source *source_new(const struct world *world, struct raft_snapshot *snapshot)
 {
 	struct node_source *s = xcalloc(1, sizeof(*s));
@@ -77,7 +78,7 @@ static struct node_source *source_new(const struct world *world, struct raft_sna
 	return s;
 }
 
-/* Whether the log goes on where the snapshot at `index` ends. */
+/* Returns whether the log still has the entries that follow `index`. */
 static bool log_reaches(const struct raft_node *n, uint64_t index)
 {
 	const struct raft_trail *t = &n->raft.trail;
@@ -96,7 +97,7 @@ static struct node_transfer *transfer_find(struct raft_node *n, uint64_t id)
 	return NULL;
 }
 
-/* The member's place, which may have been that of another whose transfer is over. */
+/* Returns the member's slot, reusing an idle one if necessary, or NULL if all are busy. */
 static struct node_transfer *transfer_get(struct raft_node *n, uint64_t id)
 {
 	struct node_transfer *t = transfer_find(n, id);
@@ -141,7 +142,10 @@ static void transfer_end(struct node_transfer *t)
 		transport->end_snapshot(transport->arg, t->peer);
 }
 
-/* Releases up to 0.1 may have stored a snapshot with a group of before its place. */
+/*
+ * Encodes the "begin" frame. Snapshots from releases up to 0.1 may hold an outdated configuration,
+ * which is replaced here.
+ */
 static int begin_encode(const struct raft_node *n, struct raft_snapshot_out *out)
 {
 	const struct raft *r = &n->raft;
@@ -219,7 +223,7 @@ static void source_read(struct raft_node *n)
 		node_fatal(n, "reading the last snapshot", NULL);
 }
 
-/* libraft's part: it is given a snapshot without content, which it hands to node_send_wanted(). */
+/* Gives libraft an empty snapshot. When libraft sends it, io_send() calls node_send_wanted(). */
 
 int node_send_promise(struct raft_node *n, struct raft_io_snapshot_get *req,
 		      raft_io_snapshot_get_cb cb)
@@ -249,7 +253,7 @@ void node_send_wanted(struct raft_node *n, uint64_t id)
 	t->index = n->send.read_index;
 }
 
-/* What becomes of it */
+/* Completion and timeouts */
 
 void node_send_heard(struct raft_node *n, uint64_t id, const struct raft_append_entries_result *r)
 {
@@ -263,8 +267,8 @@ void node_send_heard(struct raft_node *n, uint64_t id, const struct raft_append_
 }
 
 /*
- * Asks a member that was given all of a snapshot whether it has it: libraft's heartbeats speak of
- * the newest one, which may be another by now.
+ * Times out a transfer, or probes whether the member has installed the snapshot. libraft's
+ * heartbeats cannot tell, because they refer to the newest snapshot, which may be a later one.
  */
 static void transfer_look(struct node_transfer *t, uint64_t now)
 {
@@ -305,7 +309,10 @@ void node_send_stop(struct raft_node *n)
 	source_unref(TAKE_PTR(n->send.source));
 }
 
-/* The last entry that the member has, or will have by the snapshot that it is sent or waits for. */
+/*
+ * Returns the last index that the member has, or will have after its pending snapshot. Returns
+ * UINT64_MAX if no entries need to be kept for it.
+ */
 static uint64_t needed_by(const struct raft_node *n, uint64_t id, uint64_t now)
 {
 	raft_index match = 0;
@@ -335,7 +342,7 @@ unsigned node_send_trailing(const struct raft_node *n, uint64_t applied)
 		if (c->servers[i].id != n->raft.id)
 			first = MIN_OF(first, needed_by(n, c->servers[i].id, now));
 	}
-	/* A follower that lacks more than a snapshot is long gets there sooner by another one. */
+	/* Keep at most a snapshot's worth of log: beyond that, sending a new snapshot is faster. */
 	return (unsigned)MIN_OF(
 		applied - first + 1,
 		(uint64_t)raft_size_trailing(
@@ -343,7 +350,7 @@ unsigned node_send_trailing(const struct raft_node *n, uint64_t applied)
 			MAX_OF((uint64_t)n->options.snapshot_bytes, n->size.snapshot_bytes)));
 }
 
-/* For the transport */
+/* Functions for the transport */
 
 int raft_snapshot_out_next(struct raft_snapshot_out *out, struct buf *frame)
 {

@@ -1,5 +1,7 @@
 /*
- * The size of the raft log, see raft_size.h. Between two marks the size is rounded to the mark.
+ * Tracks the size of the Raft log; see raft_size.h.
+ *
+ * The size at an index between two marks is rounded down to the earlier mark.
  */
 #include "manager/raft/raft_size.h"
 
@@ -40,7 +42,7 @@ void raft_size_add(struct raft_size *s, size_t len)
 	s->marks[s->count++] = (struct raft_size_mark){.index = s->last, .bytes = s->bytes};
 }
 
-/* The last mark at or before `index`: its place + 1, or 0. */
+/* Returns the number of marks at or before `index`. */
 static size_t mark_before(const struct raft_size *s, uint64_t index)
 {
 	size_t low = 0, high = s->count;

@@ -1,7 +1,9 @@
 /*
- * Snapshots of the raft node: taking one (pinned on the loop, encoded on the pool) and installing
- * one (received, made into a state on the pool, then handed to libraft, which only swaps). Part of
- * the raft node.
+ * The state machine interface: taking and installing snapshots, and applying entries.
+ *
+ * To take a snapshot, the state is pinned on the event loop and encoded on the thread pool. A
+ * received snapshot is decoded on the thread pool before it is passed to libraft, so that the
+ * restore callback only has to swap the state in.
  */
 #include "manager/raft/raft_impl.h"
 
@@ -13,19 +15,19 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-/* Taking */
+/* Taking a snapshot */
 
-/* Bytes of log after which one is due. */
+/* Returns how many bytes of log trigger the next snapshot. */
 static uint64_t snapshot_bound(const struct raft_node *n)
 {
 	return MAX_OF((uint64_t)n->options.snapshot_bytes, n->size.snapshot_bytes);
 }
 
 /*
- * libraft 0.22.1 records a committed change of the group one event after it was applied, yet takes
- * a snapshot in between, which then holds the group as it was before: after a restart, a member
- * would count other voters than the rest. Such a moment is let pass; it asks again at its next
- * event.
+ * libraft 0.22.1 records a committed configuration one event after applying it, and may take a
+ * snapshot in between. That snapshot would hold the previous configuration, so after a restart this
+ * member would disagree with the others about the voters. Returns true in that window; libraft
+ * retries on its next event.
  */
 static bool group_is_behind(const struct raft_node *n)
 {
@@ -49,7 +51,7 @@ void raft_node_set_snapshots(struct raft_node *n, uint64_t interval, uint64_t tr
 	node_snapshot_set_interval(n);
 }
 
-/* One that is sent is in memory whole. The next one waits for it, unless much was written since. */
+/* A snapshot being sent is held in memory, so defer the next unless the log has grown a lot. */
 static bool another_is_sent(const struct raft_node *n)
 {
 	return (n->send.source || n->send.reading) &&
@@ -63,7 +65,7 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
 
 	if (group_is_behind(n) || another_is_sent(n))
 		return RAFT_BUSY;
-	/* Where the log may be cut is decided now, as libraft counts entries and we bound bytes. */
+	/* Convert the byte limit on the trailing log to the entry count that libraft needs. */
 	node_snapshot_set_interval(n);
 	trailing = raft_size_trailing(&n->size, raft_last_applied(&n->raft),
 				      n->options.trailing_bytes);
@@ -72,7 +74,7 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
 	raft_set_snapshot_trailing(&n->raft, trailing);
 	raft_size_snapshot(&n->size, raft_last_applied(&n->raft));
 	n->take.pin = n->state.snapshot_pin(n->state.arg);
-	/* The bytes follow when the pool has made them, in node_snapshot_put(). */
+	/* The buffer is filled in later, on the thread pool; see node_snapshot_put(). */
 	*bufs = raft_calloc(1, sizeof(**bufs));
 	*n_bufs = 1;
 	return *bufs ? 0 : RAFT_NOMEM;
@@ -117,7 +119,7 @@ static void take_finish(struct raft_node *n, int status)
 	node_leave(n);
 }
 
-/* libraft cuts its log now: others may need more of it than when the snapshot was begun. */
+/* libraft is about to compact the log. Members may now need more than when the snapshot began. */
 static void cut_log(struct raft_node *n, uint64_t index)
 {
 	unsigned trailing = MAX_OF(n->take.trailing, node_send_trailing(n, index));
@@ -134,8 +136,9 @@ static void snapshot_on_put(struct raft_io_snapshot_put *put, int status)
 
 	if (status != 0 && status != RAFT_CANCELED)
 		node_fatal(n, "storing a snapshot", NULL);
+	/* The storage has already zeroed the buffer; doing it again would stall the event loop. */
 	if (status == 0)
-		t->bytes.secret = false; /* the storage has overwritten it: it takes long here */
+		t->bytes.secret = false;
 	if (status == 0 && !n->closing) {
 		n->size.snapshot_bytes = t->bytes.len;
 		n->last_snapshot.index = t->snapshot->index;
@@ -148,9 +151,9 @@ static void snapshot_on_put(struct raft_io_snapshot_put *put, int status)
 }
 
 /*
- * libraft cannot bear that a snapshot fails: it hears of one that cuts nothing off the log. The
- * last one that was stored counts for others and at a start, and the next one is tried when as much
- * was written again.
+ * libraft cannot handle a failed snapshot, so report success but keep the whole log. Transfers and
+ * restarts go on using the last stored snapshot. The next attempt comes when the log has grown by
+ * the usual amount again.
  */
 static void take_failed(struct raft_node *n)
 {
@@ -210,7 +213,7 @@ int node_snapshot_put(struct raft_node *n, unsigned trailing, struct raft_io_sna
 	t->cb = cb;
 	t->work = (struct world_work){.run = take_run, .done = take_done};
 	t->bytes = BUF_SECRET(LIMIT_SNAPSHOT);
-	/* As much as last time and a little more, lest it is copied as it grows. */
+	/* Reserve a little more than the last snapshot's size, to avoid copying as it grows. */
 	(void)buf_reserve(&t->bytes, MIN_OF(n->size.snapshot_bytes / 8 * 9, LIMIT_SNAPSHOT));
 	n->jobs++;
 	world_work(n->world, &t->work);
@@ -223,7 +226,7 @@ void node_snapshot_maybe_take(struct raft_node *n)
 		raft_set_snapshot_threshold(&n->raft, 1);
 }
 
-/* Installing */
+/* Installing a snapshot */
 
 void node_install_drop(struct raft_node *n)
 {
@@ -282,8 +285,8 @@ static void install_done(struct world_work *work)
 }
 
 /*
- * libraft 0.22.1 loses its way (and leaks) when a snapshot comes while it takes or installs one:
- * it gets this one only when it is free.
+ * Passes a decoded snapshot to libraft once it is idle. libraft 0.22.1 misbehaves and leaks if a
+ * snapshot arrives while it is taking or installing another.
  */
 void node_install_maybe_deliver(struct raft_node *n)
 {
@@ -300,13 +303,13 @@ void node_install_maybe_deliver(struct raft_node *n)
 	in->base = in->bytes.p;
 	m->install_snapshot.data = (struct raft_buffer){.base = in->bytes.p, .len = in->bytes.len};
 	(void)buf_take(&in->bytes);
-	in->begin.kind = 0; /* what it holds is libraft's now */
+	in->begin.kind = 0; /* libraft now owns the message's contents */
 	in->stage = INSTALL_STORING;
 	m->server_address = in->peer;
 	node_enter(n);
 	n->recv(&n->io, m);
 	node_leave(n);
-	/* Not stored: libraft had something newer and has freed it. */
+	/* If libraft did not store the snapshot, it had newer state and has freed it. */
 	if (n->install.stage == INSTALL_STORING && !n->install.req)
 		node_install_drop(n);
 }
@@ -343,7 +346,7 @@ static int put_install(struct raft_node *n, struct raft_io_snapshot_put *req,
 	return 0;
 }
 
-/* libraft has made `buf` ours. At the start nothing is prepared yet. */
+/* Takes ownership of `buf`. At startup the snapshot has not been decoded yet. */
 static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 {
 	struct raft_node *n = fsm->data;
@@ -355,13 +358,15 @@ static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 		prepared = TAKE_PTR(in->prepared);
 	else if (raft_snapshot_prepare(n, buf->base, buf->len, &prepared, &n->load_err) < 0)
 		return RAFT_CORRUPT;
-	/* Its last entry counts as applied: on an idle group no other may come for long. */
+	/*
+	 * Count the snapshot's last entry as applied: an idle cluster may not append another soon.
+	 */
 	n->applied_term = in->stage == INSTALL_STORING
 				  ? in->begin.message.install_snapshot.last_term
 				  : n->last_snapshot.term;
 	n->state.restore_commit(n->state.arg, prepared, index);
 	if (in->stage == INSTALL_STORING)
-		free(buf->base); /* which the storage has overwritten */
+		free(buf->base); /* already zeroed by the storage */
 	else
 		raft_free(buf->base);
 	buf->base = NULL;
@@ -381,7 +386,7 @@ static void begin_install(struct raft_node *n, const char *peer, struct raft_msg
 	memset(msg, 0, sizeof(*msg));
 }
 
-/* A piece of a snapshot is a word from its leader, before which heartbeats may have to queue. */
+/* Treats a snapshot chunk as a heartbeat, since real ones may be delayed by the transfer. */
 static void note_life(struct raft_node *n)
 {
 	if (n->raft.state != RAFT_FOLLOWER ||
@@ -431,7 +436,7 @@ int node_snapshot_receive(struct raft_node *n, const char *peer, struct raft_msg
 	return 0;
 }
 
-/* Applying */
+/* Applying entries */
 
 static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
 {

@@ -1,8 +1,9 @@
 /*
- * Telling followers what is committed. libraft lets them know with the next entry or heartbeat,
- * which in a quiet group comes up to a heartbeat and a half later; whoever reads there, or has
- * written by way of a follower, would wait for it. So a leader that has nothing more to send says
- * it at once, in an AppendEntries without entries. Part of the raft node.
+ * Sends the commit index to followers without delay.
+ *
+ * libraft sends it only with the next entry or heartbeat, which in an idle cluster can take one and
+ * a half heartbeat intervals. Reads on a follower, and writes forwarded by one, would have to wait
+ * that long. A leader with nothing else to send therefore sends an empty AppendEntries immediately.
  */
 #include <raft.h>
 #include <string.h>
@@ -12,7 +13,7 @@
 #include "base/mem.h"
 #include "manager/raft/raft_impl.h"
 
-/* Where the member's mark is kept; NULL when there is no room, which only costs a message. */
+/* Returns the slot for the commit index last sent to a member, or NULL if the table is full. */
 static uint64_t *mark_of(struct raft_node *n, uint64_t id)
 {
 	if (n->told_term != n->raft.current_term) {
@@ -28,7 +29,7 @@ static uint64_t *mark_of(struct raft_node *n, uint64_t id)
 	return NULL;
 }
 
-/* An AppendEntries leaves with so many entries, which says it as well, as far as it goes. */
+/* Records the commit index that an outgoing AppendEntries with `entries` entries conveys. */
 void node_told(struct raft_node *n, const struct raft_message *m, unsigned entries)
 {
 	uint64_t *mark = mark_of(n, m->server_id);
@@ -53,13 +54,13 @@ void node_tell_at(struct raft_node *n, const struct raft_server *to, uint64_t in
 		n->transport.send(n->transport.arg, to->address, frame.p, frame.len);
 }
 
-/* After each round: those who have all there is, and do not know that all of it is committed. */
+/* Notifies each member that has the whole log but does not know that all of it is committed. */
 void node_tell(struct raft_node *n)
 {
 	struct raft *r = &n->raft;
 	raft_index last, match;
 
-	/* The last entry is of this term once any of this term was applied. */
+	/* Once an entry of this term has been applied, the last entry must be of this term too. */
 	if (r->state != RAFT_LEADER || n->applied_term != r->current_term)
 		return;
 	last = raft_last_index(r);

@@ -1,5 +1,5 @@
 /*
- * See standing.h.
+ * Storage and comparison of rollback marks; see rollback_detect.h.
  */
 #include "manager/raft/rollback_detect.h"
 
@@ -17,7 +17,7 @@
 #include "manager/world/world.h"
 
 #define FILE_NAME "standing.json"
-#define OTHERS_MAX (2 * LIMIT_MANAGERS) /* members come and go: the ones heard last are kept */
+#define OTHERS_MAX (2 * LIMIT_MANAGERS) /* the most recently seen managers are kept */
 
 #define T struct rollback_mark
 static const struct field rollback_mark_fields[] = {
@@ -29,14 +29,14 @@ static const struct field rollback_mark_fields[] = {
 #undef T
 TABLE_DEFINE(rollback_mark, rollback_mark_fields, TABLE_REST(rollback_mark));
 
-/* What another manager has said, and what it was told. */
+/* The marks last received from and sent to another manager. */
 struct other {
 	char *node;
 	uint64_t raft_id, count, chance;
 	uint64_t told_count, told_chance;
-	uint64_t before_count, before_chance; /* what it had said before; since this start */
-	bool speaks;                          /* it has, since the last count */
-	bool in_count;                        /* it may hear of the one that is being written */
+	uint64_t before_count, before_chance; /* the previously received mark; not stored */
+	bool speaks;                          /* it has sent a mark since our last increment */
+	bool in_count;                        /* the mark being written is recorded as sent to it */
 };
 #define T struct other
 static const struct field other_fields[] = {
@@ -52,7 +52,7 @@ static TABLE_DEFINE(other, other_fields);
 
 struct kept {
 	struct rollback_mark own;
-	LIST_OF(struct other) others; /* the one that was met last is the last */
+	LIST_OF(struct other) others; /* least recently seen first */
 	char *outdated;
 };
 #define T struct kept
@@ -68,21 +68,20 @@ struct rollback_marks {
 	const struct world *world;
 	char *dir;
 	struct kept kept;
-	struct counting *counting; /* on the pool */
-	bool unsaved;              /* what others have said, until the next count */
+	struct counting *counting; /* the write running on the thread pool */
+	bool unsaved;              /* there are changes that the next increment must store */
 };
 
 struct counting {
 	struct world_work work;
-	struct rollback_marks
-		*rollback_marks; /* NULL: closed meanwhile, nothing is written any more */
+	struct rollback_marks *rollback_marks; /* NULL if the write was cancelled */
 	char *dir;
 	struct rollback_mark own;
 	struct buf json;
 	int status;
 };
 
-/* Held while one is written: what is closed must not write behind the back of the next life. */
+/* Held during a write, so that a cancelled write cannot overwrite a newer file. */
 static pthread_mutex_t counting_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static int json_store(const char *dir, const struct buf *json)
@@ -113,7 +112,7 @@ static int kept_load(struct rollback_marks *s, struct err *e)
 		return 0;
 	if (rc < 0 && rc != -EMSGSIZE)
 		return err_code(e, rc, "cannot read %s/%s", s->dir, FILE_NAME);
-	/* Starting anew is safe: the others take this manager for an old copy, and it rejoins. */
+	/* Starting over is safe: the others treat this manager as an old copy, and it rejoins. */
 	if (rc < 0 || json_read(&kept_table, buf_text(&json), json.len, &s->kept, NULL) < 0)
 		log_warn("%s/%s is damaged and is written anew; if the swarm has other managers, "
 			 "this one gets its state from them again",
@@ -126,7 +125,7 @@ static struct rollback_mark next_count(const struct rollback_marks *s)
 	struct rollback_mark own = s->kept.own;
 
 	own.count++;
-	own.chance = world_random_u64(s->world) & INT64_MAX; /* as JSON's integers are */
+	own.chance = world_random_u64(s->world) & INT64_MAX; /* JSON integers are signed */
 	return own;
 }
 
@@ -137,7 +136,7 @@ static int start_count(struct rollback_marks *s, struct err *e)
 
 	s->kept.own = next_count(s);
 	rc = kept_store(s, e);
-	if (rc < 0) /* what is told must be on the disk */
+	if (rc < 0) /* never send a mark that is not on disk */
 		s->kept.own = before;
 	return rc;
 }
@@ -183,8 +182,8 @@ static void counting_done(struct world_work *w)
 }
 
 /*
- * What the file is to say, for the count and those who hear of it at once. An old copy that counts
- * on alone tells nobody.
+ * Encodes the file with the new mark. The mark is recorded as sent only to managers that are in
+ * contact, so an old copy that runs in isolation does not catch up with what its peers remember.
  */
 static int counted_write(struct rollback_marks *s, struct counting *c)
 {
@@ -208,21 +207,21 @@ void rollback_marks_count(struct rollback_marks *s)
 {
 	struct counting *c;
 
-	if (s->counting) /* the disk is slow */
+	if (s->counting) /* the previous write is still running */
 		return;
 	c = xcalloc(1, sizeof *c);
 	c->work = (struct world_work){.run = counting_run, .done = counting_done};
 	c->rollback_marks = s;
 	c->dir = xstrdup(s->dir);
 	buf_init(&c->json, LIMIT_FILE_SMALL);
-	c->own = next_count(s); /* this manager's once it is on the disk */
+	c->own = next_count(s); /* takes effect once it is on disk */
 	c->status = counted_write(s, c);
 	s->counting = c;
 	s->unsaved = false;
 	world_work(s->world, &c->work);
 }
 
-/* It is not written any more. */
+/* Cancels the pending write. */
 static void counting_drop(struct rollback_marks *s)
 {
 	if (!s->counting)
@@ -251,7 +250,7 @@ int rollback_marks_open(struct rollback_marks **ret, const char *dir, const stru
 		rollback_marks_free(s);
 		return rc;
 	}
-	if (start_count(s, e) < 0) /* the disk is full: no reason to stay away */
+	if (start_count(s, e) < 0) /* a full disk must not prevent the start */
 		log_warn("this start of the manager cannot be recorded: %s", err_text(e));
 	*ret = s;
 	return 0;
@@ -264,14 +263,15 @@ void rollback_marks_free(struct rollback_marks *s)
 	if (!s)
 		return;
 	counting_drop(s);
-	if (s->unsaved && kept_store(s, &e) < 0) /* it may have left, and its folder be gone */
+	/* After the node has left the swarm, the directory may be gone. */
+	if (s->unsaved && kept_store(s, &e) < 0)
 		log_debug("the progress of the other managers is not recorded: %s", err_text(&e));
 	table_done(&kept_table, &s->kept);
 	free(s->dir);
 	free(s);
 }
 
-/* Moves it to the end of the list; one that is not known yet takes the place of the first. */
+/* Finds or adds a manager and moves it to the end of the list. A full list evicts the first. */
 static struct other *other_get(struct rollback_marks *s, const char *node)
 {
 	struct other found = {0}, *v = s->kept.others.v;
@@ -311,7 +311,7 @@ bool rollback_marks_send(struct rollback_marks *s, const char *node, struct roll
 		return false;
 	if (o->told_count == own->count && o->told_chance == own->chance)
 		return true;
-	if (s->counting) /* what is told must be on the disk first: next time */
+	if (s->counting) /* a write is running, so this cannot be recorded yet */
 		return false;
 	o->told_count = own->count;
 	o->told_chance = own->chance;
@@ -323,7 +323,7 @@ bool rollback_marks_send(struct rollback_marks *s, const char *node, struct roll
 	return false;
 }
 
-/* Whether it has forgotten what it had told. */
+/* Returns whether the sender has forgotten a mark that we received from it. */
 static bool has_forgotten(const struct other *known, const struct rollback_mark *now)
 {
 	return known->count > now->told_count ||
@@ -341,7 +341,7 @@ int rollback_marks_check(struct rollback_marks *s, const char *node,
 		return 0;
 	}
 	if (same && known->before_count == other->count && known->before_chance == other->chance)
-		return 0; /* was longer on its way than what was said after it, on another stream */
+		return 0; /* an earlier mark, overtaken by a later one on another stream */
 	if (same && has_forgotten(known, other))
 		return err_set(e, -ESTALE,
 			       "the state of manager %s is an old copy: it has been put back and "
@@ -354,7 +354,7 @@ int rollback_marks_check(struct rollback_marks *s, const char *node,
 	known->count = other->count;
 	known->chance = other->chance;
 	known->speaks = true;
-	s->unsaved = true; /* goes with the next count */
+	s->unsaved = true; /* stored with the next increment */
 	return 0;
 }
 

@@ -1,11 +1,16 @@
 /*
- * How far this manager and the others have come, remembered beside the raft log. An old copy of a
- * swarm folder that is put back (a backup, a snapshot of a virtual machine) has forgotten what it
- * had acknowledged, and must not vote by it; raft itself does not notice. So each manager counts
- * its starts, and its minutes while it runs, and gives each count a number of chance. It tells the
- * others at the start of each stream (manager/raft/raft_link.h), and with it what it has told them
- * before: both sides remember that, and whoever has forgotten what the other one has heard is an
- * old copy. Called by the manager; main keeps it open, on the loop thread.
+ * Detects managers whose state was rolled back to an old copy.
+ *
+ * A manager that is restored from a file backup or a virtual machine snapshot has lost votes and
+ * entries that it had acknowledged. It must not vote, but Raft cannot detect this.
+ *
+ * Each manager therefore keeps a counter on disk, which it increments at every start and once a
+ * minute, and pairs each value with a random nonce (`chance`). This is its rollback mark. At the
+ * start of each stream (manager/raft/raft_link.h) it sends its current mark and the previous one
+ * that it sent to that peer. Both sides store the marks, so a manager that has forgotten a mark
+ * that its peer has received is an old copy.
+ *
+ * The node layer owns the object and the manager uses it, both on the event loop.
  */
 #pragma once
 
@@ -17,18 +22,18 @@
 
 struct world;
 
-#define ROLLBACK_MARK_EVERY_MS 60000 /* a copy that is older than this is noticed */
+#define ROLLBACK_MARK_EVERY_MS 60000 /* copies older than this are detected */
 
-/* What a manager says of itself. Travels between managers: numbers are never reused. */
+/* The message that managers exchange. Field numbers are on the wire and must never be reused. */
 struct rollback_mark {
 	uint64_t raft_id;
 	uint64_t count;
 	uint64_t chance;
-	uint64_t last_index; /* of its raft log in `term` */
-	int64_t wall_ns;     /* its clock at that moment */
-	uint64_t told_count; /* what it has told this manager before */
+	uint64_t last_index; /* the sender's last log index in `term` */
+	int64_t wall_ns;     /* the sender's wall clock */
+	uint64_t told_count; /* the mark previously sent to this receiver */
 	uint64_t told_chance;
-	uint64_t term; /* 0: its log is not told */
+	uint64_t term; /* 0 if the log position is omitted */
 	struct table_rest *rest;
 };
 extern const struct table rollback_mark_table;
@@ -36,30 +41,29 @@ extern const struct table rollback_mark_table;
 struct rollback_marks;
 
 /*
- * From the file in the folder `dir`; a member without one is at its first start, as is one that has
- * become another member. Counts this start, on the disk, before it returns. 0 or -errno when the
- * file cannot be read.
+ * Loads the marks from the directory `dir`; a missing or damaged file counts as a first start. A
+ * new `raft_id` clears the outdated flag. Increments the counter and tries to store it before
+ * returning. Returns 0, or -errno if the file cannot be read.
  */
 int rollback_marks_open(struct rollback_marks **ret, const char *dir, const struct world *world,
 			uint64_t raft_id, struct err *e);
 void rollback_marks_free(struct rollback_marks *s);
 /*
- * Counts on, once the pool has stored it, and with it what others have said. Where that fails the
- * last count stays, with a word in the log.
+ * Increments the counter and stores it, with the marks received from others, on the thread pool.
+ * The new value is used only once it is on disk. A failure is logged and keeps the old value.
  */
 void rollback_marks_count(struct rollback_marks *s);
 /*
- * What `node` is to be told, which is remembered first: false when that cannot be stored. The log's
- * index and the clock are the caller's to add.
+ * Fills in the mark for `node`, after recording on disk that it was sent. Returns false if that
+ * cannot be recorded now. The caller adds the log position and the clock.
  */
 bool rollback_marks_send(struct rollback_marks *s, const char *node, struct rollback_mark *ret);
 /*
- * Another manager has said where it stands: 0, and it is remembered; -ESTALE with the reason when
- * it does not know any more what it has told before.
+ * Checks and records the mark from another manager. Returns 0, or -ESTALE if that manager has
+ * forgotten a mark that it sent earlier.
  */
 int rollback_marks_check(struct rollback_marks *s, const char *node,
 			 const struct rollback_mark *other, struct err *e);
-/* Why this manager's own state is known to be an old copy, also after a restart; NULL: it is not.
- */
+/* Returns why our own state is known to be an old copy, or NULL. This survives restarts. */
 const char *rollback_marks_outdated(const struct rollback_marks *s);
 void rollback_marks_set_outdated(struct rollback_marks *s, const char *why);
