@@ -38,8 +38,8 @@ void node_change_fail(struct raft_node *n, int status)
 	if (n->change.kind == CHANGE_NONE)
 		return;
 	(void)err_set(&e, status,
-		      "leadership was lost: the managers may or may not have been changed; check "
-		      "them and try again");
+		      "leadership was lost while changing the managers: the outcome is unknown; "
+		      "check the managers and try again");
 	change_finish(n, status, &e);
 }
 
@@ -72,12 +72,12 @@ static void poll_transfer(struct raft_node *n)
 		return;
 	if (n->raft.state == RAFT_LEADER) {
 		(void)err_set(&e, -ETIMEDOUT,
-			      "leadership could not be handed over within %u ms: no voter was up "
-			      "to date in time",
+			      "cannot transfer leadership within %u ms: no voter caught up in time",
 			      n->options.election_ms);
 		change_finish(n, e.code, &e);
 	} else if (n->change.then != CHANGE_NONE) {
-		(void)err_set(&e, -EAGAIN, "leadership was handed to %s, which has to do this now",
+		(void)err_set(&e, -EAGAIN,
+			      "leadership was transferred to %s, which must now make this change",
 			      leader ? leader : "another manager");
 		change_finish(n, e.code, &e);
 	} else {
@@ -102,10 +102,10 @@ void node_change_poll(struct raft_node *n)
 	} else if (reached(n)) {
 		change_finish(n, 0, NULL);
 	} else {
-		(void)err_set(&e, -ETIMEDOUT,
-			      "the manager %s did not catch up with the log in time; it stays as "
-			      "it was",
-			      n->change.node);
+		(void)err_set(
+			&e, -ETIMEDOUT,
+			"manager %s did not catch up with the log in time; its role is unchanged",
+			n->change.node);
 		change_finish(n, e.code, &e);
 	}
 }
@@ -137,16 +137,17 @@ static int may_change(const struct raft_node *n, struct err *e)
 {
 	if (!n->started || n->closing || n->raft.state != RAFT_LEADER)
 		return err_set(e, -EHOSTUNREACH,
-			       "this manager is not the leader: only the leader changes members");
+			       "this manager is not the leader: only the leader can change the "
+			       "Raft configuration");
 	if (!has_committed(&n->raft))
 		return err_set(
 			e, -EBUSY,
-			"this manager has just begun to lead the swarm; try again in a moment");
+			"this manager has only just become the leader; try again in a moment");
 	if (n->change.kind != CHANGE_NONE || n->raft.configuration_uncommitted_index != 0 ||
 	    n->raft.leader_state.promotee_id != 0 || n->raft.leader_state.transferee != 0)
-		return err_set(e, -EBUSY,
-			       "another change of the managers is in progress; try again when it "
-			       "is done");
+		return err_set(
+			e, -EBUSY,
+			"another change to the managers is in progress; try again when it is done");
 	return 0;
 }
 
@@ -159,11 +160,11 @@ static int raft_change_start(struct raft_node *n, enum change_kind kind, uint64_
 			     const char *node, raft_change_done cb, void *arg)
 {
 	static const char *const texts[] = {
-		[CHANGE_ADD] = "adds the member",
-		[CHANGE_PROMOTE] = "gives a vote to",
-		[CHANGE_DEMOTE] = "takes the vote of",
-		[CHANGE_REMOVE] = "removes the member",
-		[CHANGE_TRANSFER] = "hands leadership over",
+		[CHANGE_ADD] = "adding member",
+		[CHANGE_PROMOTE] = "promoting member",
+		[CHANGE_DEMOTE] = "demoting member",
+		[CHANGE_REMOVE] = "removing member",
+		[CHANGE_TRANSFER] = "transferring leadership",
 	};
 	struct node_change *c = &n->change;
 
@@ -173,7 +174,7 @@ static int raft_change_start(struct raft_node *n, enum change_kind kind, uint64_
 	c->cb = cb;
 	c->arg = arg;
 	(void)snprintf(c->node, sizeof(c->node), "%s", node);
-	log_debug("raft: %s %s", texts[kind], node[0] ? node : "to whichever voter is up to date");
+	log_debug("raft: %s %s", texts[kind], node[0] ? node : "to an up-to-date voter");
 	return 0;
 }
 
@@ -196,12 +197,12 @@ int raft_node_add(struct raft_node *n, uint64_t id, const char *node, raft_chang
 	if (rc < 0)
 		return rc;
 	if (id == 0 || !node[0] || strlen(node) > ID_CLUSTER_LEN)
-		return err_set(e, -EINVAL, "\"%s\" cannot be the id of a manager", node);
+		return err_set(e, -EINVAL, "invalid manager ID \"%s\"", node);
 	if (c->n >= LIMIT_MANAGERS)
-		return err_set(e, -E2BIG, "a swarm has at most %d managers", LIMIT_MANAGERS);
+		return err_set(e, -E2BIG, "a swarm can have at most %d managers", LIMIT_MANAGERS);
 	for (unsigned i = 0; i < c->n; i++) {
 		if (c->servers[i].id == id || strcmp(c->servers[i].address, node) == 0)
-			return err_set(e, -EEXIST, "%s is a manager already", node);
+			return err_set(e, -EEXIST, "%s is already a manager", node);
 	}
 	(void)raft_change_start(n, CHANGE_ADD, id, node, cb, arg);
 	node_enter(n);
@@ -227,8 +228,7 @@ static int hand_over(struct raft_node *n, uint64_t id, enum change_kind then, ra
 		return err_set(e, -EBUSY,
 			       "this is the only voting manager: promote another one first");
 	if (rv != 0)
-		return err_set(e, -EINVAL, "leadership cannot be handed over: %s",
-			       raft_strerror(rv));
+		return err_set(e, -EINVAL, "cannot transfer leadership: %s", raft_strerror(rv));
 	return 0;
 }
 
@@ -243,10 +243,9 @@ static int assign(struct raft_node *n, uint64_t id, enum change_kind kind, raft_
 		return rc;
 	s = change_server_of(&n->raft.configuration, id);
 	if (!s)
-		return err_set(e, -ENOENT, "no manager has the raft id %llx",
-			       (unsigned long long)id);
+		return err_set(e, -ENOENT, "no manager has Raft ID %llx", (unsigned long long)id);
 	if (s->role == role)
-		return err_set(e, -EALREADY, "the manager %s has this role already", s->address);
+		return err_set(e, -EALREADY, "manager %s already has this role", s->address);
 	if (id == n->raft.id)
 		return hand_over(n, 0, kind, cb, arg, e);
 	(void)raft_change_start(n, kind, id, s->address, cb, arg);
@@ -279,8 +278,7 @@ int raft_node_remove(struct raft_node *n, uint64_t id, raft_change_done cb, void
 		return rc;
 	s = change_server_of(&n->raft.configuration, id);
 	if (!s)
-		return err_set(e, -ENOENT, "no manager has the raft id %llx",
-			       (unsigned long long)id);
+		return err_set(e, -ENOENT, "no manager has Raft ID %llx", (unsigned long long)id);
 	if (id == n->raft.id)
 		return hand_over(n, 0, CHANGE_REMOVE, cb, arg, e);
 	(void)raft_change_start(n, CHANGE_REMOVE, id, s->address, cb, arg);

@@ -120,7 +120,7 @@ static int open_all(struct raft_disk *d, struct raft_snapshot *snapshot, raft_in
 {
 	if (snapshot && disk_open_snapshot(d->sealer, snapshot) < 0) {
 		say(d,
-		    "%s: snapshot-%llu-%llu-* was damaged, changed, or sealed under "
+		    "%s: snapshot-%llu-%llu-* is damaged, was modified, or is encrypted with "
 		    "another key",
 		    d->dir, snapshot->term, snapshot->index);
 		return RAFT_CORRUPT;
@@ -129,8 +129,7 @@ static int open_all(struct raft_disk *d, struct raft_snapshot *snapshot, raft_in
 		if (disk_open_entry(d->sealer, &entries[i], start + i) == 0)
 			continue;
 		say(d,
-		    "%s: entry %llu of the log was damaged, changed, or sealed under "
-		    "another key",
+		    "%s: log entry %llu is damaged, was modified, or is encrypted with another key",
 		    d->dir, start + i);
 		return RAFT_CORRUPT;
 	}
@@ -210,7 +209,7 @@ static int disk_bootstrap(struct raft_io *io, const struct raft_configuration *c
 static int disk_recover(struct raft_io *io, const struct raft_configuration *conf)
 {
 	(void)conf;
-	say(disk_of(io), "%s: sealed logs are not recovered this way", disk_of(io)->dir);
+	say(disk_of(io), "%s: raft_recover() does not support encrypted logs", disk_of(io)->dir);
 	return RAFT_INVALID;
 }
 
@@ -300,7 +299,7 @@ static int disk_append(struct raft_io *io, struct raft_io_append *req,
 		a->entries[i].buf.base = encrypted;
 		a->entries[i].buf.len += SEAL_OVERHEAD;
 		if (disk_seal_entry(d->sealer, &entries[i], d->next + i, encrypted) < 0)
-			disk_fatal(d, "sealing an entry of the raft log", "the cipher failed");
+			disk_fatal(d, "encrypting a raft log entry", "the cipher failed");
 		encrypted += a->entries[i].buf.len;
 	}
 	d->next += n;
@@ -374,7 +373,7 @@ static void put_ran(uv_work_t *work, int cancelled)
 	(void)cancelled;
 	d->jobs--;
 	if (p->status < 0)
-		disk_fatal(d, "sealing a snapshot", "the cipher failed");
+		disk_fatal(d, "encrypting a snapshot", "the cipher failed");
 	if (d->closing) {
 		put_finish(p, RAFT_CANCELED);
 		maybe_closed(d);
@@ -439,7 +438,7 @@ static void get_ran(uv_work_t *work, int cancelled)
 	(void)cancelled;
 	if (g->status < 0)
 		disk_fatal(g->disk, "reading the last snapshot",
-			   "it was damaged, changed, or sealed under another key");
+			   "it is damaged, was modified, or is encrypted with another key");
 	free(g);
 	got.disk->jobs--;
 	got.cb(got.req, got.snapshot, 0);
@@ -563,8 +562,7 @@ int raft_disk_new(struct raft_disk **ret, uv_loop_t *loop, const char *dir, stru
 	d->key = seal_key_ref(key);
 	rc = sealer_new(key, &d->sealer, e);
 	if (rc == 0 && raft_uv_init(&d->uv, loop, dir, &d->transport) != 0)
-		rc = err_set(e, -EINVAL, "the raft log cannot be kept in %s: %s", dir,
-			     d->uv.errmsg);
+		rc = err_set(e, -EINVAL, "cannot store the raft log in %s: %s", dir, d->uv.errmsg);
 	if (rc < 0) {
 		raft_disk_free(d);
 		return rc;

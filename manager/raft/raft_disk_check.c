@@ -232,8 +232,8 @@ bool disk_check_open(const struct raft_disk *d, char *why, size_t size)
 	}
 	if (damaged)
 		(void)snprintf(why, size,
-			       "%s/%s was damaged: the entries from byte %zu on were complete once "
-			       "and can no longer be read",
+			       "%s/%s is damaged: the entries from byte %zu on were fully written "
+			       "but can no longer be read",
 			       d->dir, damaged, at);
 	free(files);
 	if (dir)
@@ -277,10 +277,9 @@ bool disk_check_snapshot(const struct raft_disk *d, uint64_t loaded, uint64_t la
 
 	if (newest <= loaded || newest <= last)
 		return true;
-	(void)snprintf(
-		why, size,
-		"%s/%s was damaged, and neither an older snapshot nor the log has all that it "
-		"held",
-		d->dir, name);
+	(void)snprintf(why, size,
+		       "%s/%s is damaged, and its state cannot be rebuilt from an older snapshot "
+		       "and the log",
+		       d->dir, name);
 	return false;
 }

@@ -127,10 +127,10 @@ static int snapshot_give(struct scan *s, const struct raft_buffer *plain, struct
 	size_t pad;
 
 	if (plain->len < SNAPSHOT_HEAD_LEN || head[0] != SNAPSHOT_VERSION)
-		return err_set(e, -EBADMSG, "it has a format that this version does not know");
+		return err_set(e, -EBADMSG, "its format is not supported by this version");
 	pad = head[SNAPSHOT_HEAD_PAD];
 	if (pad > 7 || pad > plain->len - SNAPSHOT_HEAD_LEN)
-		return err_set(e, -EBADMSG, "it cannot end as it says");
+		return err_set(e, -EBADMSG, "its padding is invalid");
 	return s->reader->snapshot(s->reader->arg, head + SNAPSHOT_HEAD_LEN,
 				   plain->len - SNAPSHOT_HEAD_LEN - pad, e);
 }
@@ -150,7 +150,7 @@ static int snapshot_read(struct scan *s, const struct file *f, struct err *e)
 	memcpy(b.base, buf_text(&bytes), b.len);
 	buf_done(&bytes);
 	if (disk_open_snapshot(s->sealer, &snapshot) < 0)
-		rc = err_set(e, -EBADMSG, "it was damaged, or sealed under another key");
+		rc = err_set(e, -EBADMSG, "it is damaged, or is encrypted with another key");
 	else
 		rc = snapshot_give(s, &b, e);
 	raft_free(b.base);
@@ -188,7 +188,7 @@ static int entry_give(struct scan *s, const struct raft_entry *entry, struct err
 		return 0;
 	if (entry->buf.len < ENVELOPE_LEN || head[0] != ENVELOPE_VERSION ||
 	    le32_get(head + 4) > entry->buf.len - ENVELOPE_LEN)
-		return err_set(e, -EBADMSG, "another version of shoald wrote it");
+		return err_set(e, -EBADMSG, "it was written by another version of shoald");
 	if (head[1] != ENVELOPE_BATCH)
 		return 0;
 	return s->reader->batch(s->reader->arg, head + ENVELOPE_LEN, le32_get(head + 4), e);
@@ -203,11 +203,11 @@ static bool entry_take(struct scan *s, const char *name, struct raft_entry *entr
 	if (index <= s->found->snapshot)
 		return true;
 	if (disk_open_entry(s->sealer, entry, index) < 0)
-		(void)err_set(&e, -EBADMSG, "it was damaged, or sealed under another key");
+		(void)err_set(&e, -EBADMSG, "it is damaged, or is encrypted with another key");
 	else
 		(void)entry_give(s, entry, &e);
 	if (e.code) {
-		damage(s, "entry %llu of the log (%s/%s) and what follows it cannot be read: %s",
+		damage(s, "cannot read the log from entry %llu on (%s/%s): %s",
 		       (unsigned long long)index, s->dir, name, e.msg);
 		return false;
 	}
@@ -253,13 +253,13 @@ static bool segment_read(struct scan *s, const struct file *f)
 	uint8_t *p = (uint8_t *)bytes.p, *end = p + bytes.len;
 
 	if (rc < 0) {
-		damage(s, "%s/%s cannot be read: %s", s->dir, f->name, strerror(-rc));
+		damage(s, "cannot read %s/%s: %s", s->dir, f->name, strerror(-rc));
 		return false;
 	}
 	if (f->open && read_is_zero(p, end))
 		return true;
 	if (bytes.len < 8 || le64_get(p) != SEGMENT_FORMAT) {
-		damage(s, "%s/%s does not begin as a segment of the log", s->dir, f->name);
+		damage(s, "%s/%s does not start with a valid segment header", s->dir, f->name);
 		return false;
 	}
 	for (p += 8; p < end;) {
@@ -268,8 +268,8 @@ static bool segment_read(struct scan *s, const struct file *f)
 		if (n == 0 && !s->found->damage.code && f->open && read_is_zero(p, end))
 			return true;
 		if (n == 0) {
-			damage(s, "%s/%s ends in something that is no entry, behind entry %llu",
-			       s->dir, f->name, (unsigned long long)s->next - 1);
+			damage(s, "%s/%s contains invalid data after entry %llu", s->dir, f->name,
+			       (unsigned long long)s->next - 1);
 			return false;
 		}
 		p += n;
@@ -298,8 +298,8 @@ static void segments_read(struct scan *s)
 	s->next = s->segments.v[at].open ? s->found->snapshot + 1 : s->segments.v[at].first;
 	if (s->next > s->found->snapshot + 1) {
 		damage(s,
-		       "entries %llu to %llu of the log are missing in %s, or the snapshot that "
-		       "held them cannot be read",
+		       "log entries %llu to %llu are missing from %s, or the snapshot that "
+		       "contained them is unreadable",
 		       (unsigned long long)s->found->snapshot + 1, (unsigned long long)s->next - 1,
 		       s->dir);
 		return;
@@ -326,7 +326,7 @@ int raft_disk_read(const char *dir, struct seal_key *key, const struct raft_disk
 		snapshots_read(&s);
 		segments_read(&s);
 		if (ret->last == 0)
-			rc = err_set(e, -EBADMSG, "nothing of the raft log can be read: %s",
+			rc = err_set(e, -EBADMSG, "cannot read any of the raft log: %s",
 				     ret->damage.code ? ret->damage.msg : "it is empty");
 	}
 	sealer_free(s.sealer);

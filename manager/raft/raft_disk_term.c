@@ -55,8 +55,8 @@ bool disk_term_check(const struct raft_disk *d, uint64_t term, uint64_t vote, ch
 	    (term != noted || noted_vote == 0 || vote == noted_vote))
 		return true;
 	(void)snprintf(why, size,
-		       "%s/metadata1 or metadata2 was damaged: they have term %llu, %s/" NOTE_NAME
-		       " has %llu, or another vote",
+		       "%s/metadata1 or metadata2 is damaged: the term (%llu) or vote does not "
+		       "match %s/" NOTE_NAME " (term %llu)",
 		       d->dir, (unsigned long long)term, d->dir, (unsigned long long)noted);
 	return false;
 }

@@ -29,8 +29,8 @@
 
 void disk_fatal(const struct raft_disk *d, const char *what, const char *why)
 {
-	log_error("raft: %s failed on the disk of %s: %s; the log cannot be trusted any more: "
-		  "shoald ends, containers stay; look at the disk and start shoald again",
+	log_error("raft: %s failed on the disk of %s: %s; the log can no longer be trusted, so "
+		  "shoald is exiting (containers keep running); check the disk and restart shoald",
 		  what, d->dir, why && why[0] ? why : "input/output error");
 	_exit(EX_IOERR);
 }
@@ -112,7 +112,7 @@ static void on_trace(struct raft_tracer *t, int type, const void *info)
 	if (starts(text, "truncate segment "))
 		only_full(d, "closing a segment of the raft log", text);
 	else if (starts(text, "retry creating segment"))
-		watch_again(d, &d->segment_retries, "making a segment of the raft log");
+		watch_again(d, &d->segment_retries, "creating a segment of the raft log");
 	else if (starts(text, "completed creation of"))
 		d->segment_retries = 0;
 	else if (starts(text, "retry snapshot write"))
@@ -126,7 +126,7 @@ static void on_trace(struct raft_tracer *t, int type, const void *info)
 	else if (strcmp(text, "clear truncate work") == 0 && !d->truncated)
 		disk_fatal(d, "truncating the raft log", NULL);
 	else if (strstr(text, "has non-zero trail"))
-		log_warn("raft: in %s: %s: what a crash left half-written there is dropped", d->dir,
+		log_warn("raft: in %s: %s: discarding a write that a crash left incomplete", d->dir,
 			 text);
 }
 

@@ -64,8 +64,7 @@ static void genesis_put(struct raft_io_snapshot_put *put, int status)
 	struct genesis *s = container_of(put, struct genesis, put);
 
 	if (status != 0)
-		(void)err_set(&s->err, -EIO, "the new raft log cannot be written: %s",
-			      s->io->errmsg);
+		(void)err_set(&s->err, -EIO, "cannot write the new raft log: %s", s->io->errmsg);
 	s->io->close(s->io, genesis_closed);
 }
 
@@ -93,14 +92,14 @@ static int io_begin(struct genesis *s, const struct raft_genesis_config *config)
 	if (rv == 0)
 		rv = s->io->load(s->io, &term, &vote, &snapshot, &start, &entries, &n);
 	if (rv == 0 && (snapshot || n > 0 || term != 0))
-		return err_set(&s->err, -EEXIST, "there is a raft log already");
+		return err_set(&s->err, -EEXIST, "a raft log already exists");
 	if (rv == 0)
 		rv = s->io->start(s->io, TICK_MS, genesis_on_tick, genesis_on_recv);
 	if (rv == 0)
 		rv = s->io->set_term(s->io, config->term);
 	if (rv != 0)
 		return err_set(&s->err, rv == RAFT_NOSPACE ? -ENOSPC : -EIO,
-			       "the new raft log cannot be made: %s", s->io->errmsg);
+			       "cannot create the new raft log: %s", s->io->errmsg);
 	return 0;
 }
 
@@ -126,11 +125,12 @@ void raft_genesis(struct raft_io *io, const struct raft_genesis_config *config,
 	raft_configuration_init(&s->snapshot.configuration);
 	if (raft_configuration_add(&s->snapshot.configuration, config->id, s->node, RAFT_VOTER) !=
 	    0)
-		(void)err_set(&s->err, -EINVAL, "\"%s\" cannot be a member", s->node);
+		(void)err_set(&s->err, -EINVAL, "cannot add \"%s\" to the Raft configuration",
+			      s->node);
 	else if (io_begin(s, config) == 0 &&
 		 io->snapshot_put(io, 0, &s->put, &s->snapshot, genesis_put) == 0)
 		return;
 	if (!s->err.code)
-		(void)err_set(&s->err, -EIO, "the new raft log cannot be written: %s", io->errmsg);
+		(void)err_set(&s->err, -EIO, "cannot write the new raft log: %s", io->errmsg);
 	io->close(io, genesis_closed);
 }

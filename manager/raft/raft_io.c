@@ -347,7 +347,7 @@ static void vote_log(const struct raft_message *m)
 	const struct raft_request_vote_result *given = &m->request_vote_result;
 
 	if (m->type == RAFT_REQUEST_VOTE)
-		log_debug("raft: asks %s for its %s in term %llu", m->server_address,
+		log_debug("raft: asking %s for its %s in term %llu", m->server_address,
 			  asked->pre_vote ? "pre-vote" : "vote", asked->term);
 	else if (m->type == RAFT_REQUEST_VOTE_RESULT)
 		log_debug("raft: %s %s the %s in term %llu",

@@ -100,7 +100,7 @@ static void rollback_mark_receive(struct raft_link *l, struct stream *s, const s
 static void frame_receive(struct raft_link *l, struct stream *s, const struct frame_view *f)
 {
 	struct err e = ERR_INIT;
-	int rc = f->type == RAFT_FRAME ? 0 : err_set(&e, -EPROTO, "an unknown frame");
+	int rc = f->type == RAFT_FRAME ? 0 : err_set(&e, -EPROTO, "unknown frame type");
 
 	if (l->closing)
 		return;
@@ -275,7 +275,7 @@ static void snapshot_recv(struct stream *stream, const struct frame_view *f, voi
 {
 	(void)f;
 	(void)data;
-	stream_close(stream, -EPROTO, "nothing is expected on a snapshot's connection");
+	stream_close(stream, -EPROTO, "unexpected frame on a snapshot connection");
 }
 
 static void snapshot_closed(struct stream *stream, const struct err *why, void *data)

@@ -485,7 +485,7 @@ int raft_msg_decode(const void *p, size_t n, struct raft_msg *ret, struct err *e
 		rc = -EBADMSG;
 	if (rc < 0) {
 		raft_msg_done(ret);
-		return err_set(e, rc, "raft frame of kind %u and %zu bytes is not valid", kind, n);
+		return err_set(e, rc, "invalid raft frame of kind %u (%zu bytes)", kind, n);
 	}
 	return 0;
 }

@@ -32,8 +32,8 @@ void node_fatal(const struct raft_node *n, const char *what, const char *why)
 {
 	if (!why)
 		why = n->disk->errmsg[0] ? n->disk->errmsg : "input/output error";
-	log_error("raft: %s failed: %s; the manager cannot go on with a log that it cannot trust: "
-		  "shoald ends, containers stay",
+	log_error("raft: %s failed: %s; the log can no longer be trusted, so shoald is exiting "
+		  "(containers keep running)",
 		  what, why);
 	_exit(EX_IOERR);
 }
@@ -56,7 +56,7 @@ static void proposal_lost(struct raft_node *n)
 	n->proposal.version = 0;
 	(void)err_set(&e, -EINPROGRESS,
 		      "leadership was lost before the write was confirmed: its outcome is unknown; "
-		      "check whether it was made before trying again");
+		      "check whether it took effect before trying again");
 	proposal_finish(n, -EINPROGRESS, &e);
 }
 
@@ -102,7 +102,7 @@ static bool poll_leader(struct raft_node *n)
 	if (n->install.stage == INSTALL_RECEIVING && leader && strcmp(leader, n->install.peer) != 0)
 		node_install_drop(n);
 	log_debug("raft: in term %" PRIu64 " the leader is %s", raft_node_term(n),
-		  leader ? leader : "not known");
+		  leader ? leader : "unknown");
 	if (n->events.leader)
 		n->events.leader(n->events.arg, leader);
 	return true;
@@ -116,7 +116,7 @@ static void members_log(const struct raft_node *n)
 		return;
 	for (size_t i = 0; i < n->member_count; i++)
 		(void)buf_addf(&line, "%s%s%s", i ? ", " : "", n->members[i].node,
-			       n->members[i].role == RAFT_NODE_VOTER ? "" : " (without a vote)");
+			       n->members[i].role == RAFT_NODE_VOTER ? "" : " (non-voter)");
 	log_debug("raft: the members are %s", buf_text(&line));
 }
 
@@ -257,12 +257,12 @@ int raft_node_new(struct raft_node **ret, const struct raft_node_config *config,
 	struct raft_node *n;
 
 	if (config->id == 0 || strlen(config->node) > ID_CLUSTER_LEN || !config->node[0])
-		return err_set(e, -EINVAL, "\"%s\" cannot be the id of a manager", config->node);
+		return err_set(e, -EINVAL, "invalid manager ID \"%s\"", config->node);
 	if (config->options.heartbeat_ms && config->options.election_ms &&
 	    config->options.heartbeat_ms * 2 > config->options.election_ms)
 		return err_set(e, -EINVAL,
-			       "raft's heartbeat of %u ms must be at most half of its election "
-			       "timeout of %u ms",
+			       "the raft heartbeat interval (%u ms) must be at most half of the "
+			       "election timeout (%u ms)",
 			       config->options.heartbeat_ms, config->options.election_ms);
 	raft_heap_use();
 	n = xcalloc(1, sizeof(*n));
@@ -278,7 +278,7 @@ int raft_node_new(struct raft_node **ret, const struct raft_node_config *config,
 	node_io_init(n);
 	node_fsm_init(n);
 	if (raft_init(&n->raft, &n->io, &n->fsm, config->id, n->node) != 0) {
-		(void)err_set(e, -EIO, "the raft log cannot be used: %s", raft_errmsg(&n->raft));
+		(void)err_set(e, -EIO, "cannot open the raft log: %s", raft_errmsg(&n->raft));
 		free(n);
 		return -EIO;
 	}
@@ -298,10 +298,10 @@ int raft_node_bootstrap(struct raft_node *n, struct err *e)
 		rv = raft_bootstrap(&n->raft, &c);
 	raft_configuration_close(&c);
 	if (rv == RAFT_CANTBOOTSTRAP)
-		return err_set(e, -EEXIST, "there is a raft log already: %s", n->disk->errmsg);
+		return err_set(e, -EEXIST, "a raft log already exists: %s", n->disk->errmsg);
 	if (rv != 0)
 		return err_set(e, rv == RAFT_NOSPACE ? -ENOSPC : -EIO,
-			       "the raft log cannot be made: %s", n->disk->errmsg);
+			       "cannot create the raft log: %s", n->disk->errmsg);
 	return 0;
 }
 
@@ -316,11 +316,11 @@ int raft_node_start(struct raft_node *n, struct err *e)
 		if (n->load_err.code || rv == RAFT_CORRUPT)
 			return err_set(
 				e, -EBADMSG,
-				"the raft log cannot be loaded: %s; if there are other managers, "
-				"let this node leave the swarm by force and join it again, else "
-				"recover what can be read (swarm init --force-new-cluster)",
+				"cannot load the raft log: %s; if there are other managers, force "
+				"this node to leave the swarm and join it again; otherwise recover "
+				"the readable part with `swarm init --force-new-cluster`",
 				n->load_err.code ? err_text(&n->load_err) : n->disk->errmsg);
-		return err_set(e, -EIO, "the raft log cannot be loaded: %s", n->disk->errmsg);
+		return err_set(e, -EIO, "cannot load the raft log: %s", n->disk->errmsg);
 	}
 	n->started = true;
 	node_poll(n);
@@ -385,7 +385,7 @@ int raft_node_available(const struct raft_node *n, struct err *e)
 
 	if (!n->fresh && (raft_node_is_leader(n) || raft_node_leader(n)))
 		return err_set(e, -EHOSTUNREACH,
-			       "this manager has just started and does not have all changes yet");
+			       "this manager has just started and has not caught up yet");
 	if (raft_node_is_leader(n))
 		return 0;
 	if (raft_node_leader(n) && now - n->contact_ms < n->options.election_ms)
@@ -393,10 +393,10 @@ int raft_node_available(const struct raft_node *n, struct err *e)
 	if (heard == 0)
 		return err_set(e, -EHOSTUNREACH,
 			       "this manager knows of no leader: more than half of the managers "
-			       "must run and reach each other");
+			       "must be running and connected");
 	return err_set(e, -EHOSTUNREACH,
-		       "this manager has not heard of a leader for %llu ms: more than half of the "
-		       "managers must run and reach each other",
+		       "this manager has not heard from a leader for %llu ms: more than half of "
+		       "the managers must be running and connected",
 		       (unsigned long long)(now - heard));
 }
 
@@ -495,7 +495,8 @@ static int may_propose(const struct raft_node *n, size_t len, struct err *e)
 	if (!raft_node_is_leader(n) || n->raft.leader_state.transferee != 0) {
 		leader = raft_node_leader(n);
 		return err_set(e, -EHOSTUNREACH, "this manager is not the leader%s%s",
-			       leader ? ", which is " : "; none is known", str_or_empty(leader));
+			       leader ? "; the leader is " : "; no leader is known",
+			       str_or_empty(leader));
 	}
 	if (n->proposal.busy)
 		return err_set(e, -EBUSY, "another raft entry is in flight");
@@ -505,8 +506,8 @@ static int may_propose(const struct raft_node *n, size_t len, struct err *e)
 			       len, LIMIT_ENTRY);
 	if (!has_room(n, len > 0 ? CAPACITY_BATCH_KIB : CAPACITY_BARRIER_KIB))
 		return err_set(e, -ENOSPC,
-			       "the disks of too many managers are full: free space under their "
-			       "data roots");
+			       "the disks of too many managers are full: free up space in their "
+			       "data directories");
 	return 0;
 }
 
@@ -551,7 +552,7 @@ int raft_node_propose(struct raft_node *n, const void *p, size_t len, raft_propo
 	if (rc != 0) {
 		raft_free(buf.base);
 		own->busy = false;
-		rc = err_set(e, -EHOSTUNREACH, "raft has refused the entry: %s", raft_strerror(rc));
+		rc = err_set(e, -EHOSTUNREACH, "raft rejected the entry: %s", raft_strerror(rc));
 	}
 	node_leave(n);
 	return rc;

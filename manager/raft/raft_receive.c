@@ -23,8 +23,9 @@ static int check_sender(const struct raft_node *n, const char *peer, uint64_t fr
 
 	for (unsigned i = 0; i < c->n; i++) {
 		if (c->servers[i].id == from && strcmp(c->servers[i].address, peer) != 0)
-			return err_set(e, -EBADMSG, "the node %s sends as the manager %s", peer,
-				       c->servers[i].address);
+			return err_set(e, -EBADMSG,
+				       "node %s sent a message with the Raft ID of manager %s",
+				       peer, c->servers[i].address);
 	}
 	return 0;
 }
@@ -46,12 +47,11 @@ static int check_committed(const struct raft_node *n, const char *peer, const st
 		raft_term own = node_log_term(&n->raft, ae->prev_log_index + i);
 
 		if (own && own != (i ? ae->entries[i - 1].term : ae->prev_log_term))
-			return err_set(
-				e, -EBADMSG,
-				"the log of manager %s contradicts the committed entry %llu: "
-				"managers were restored from old copies. Run `shoal swarm "
-				"recover --force` on the one whose state is to stay",
-				peer, ae->prev_log_index + i);
+			return err_set(e, -EBADMSG,
+				       "the log of manager %s contradicts committed entry %llu: "
+				       "managers were restored from old copies. Run `shoal swarm "
+				       "recover --force` on the one whose state you want to keep",
+				       peer, ae->prev_log_index + i);
 	}
 	return 0;
 }

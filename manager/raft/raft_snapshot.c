@@ -158,13 +158,13 @@ static void snapshot_on_put(struct raft_io_snapshot_put *put, int status)
 static void take_failed(struct raft_node *n)
 {
 	if (n->take.status == -EMSGSIZE)
-		log_error("raft: the swarm's state is larger than a snapshot may be (%u MiB): the "
-			  "log of this manager keeps growing until the state is smaller; remove "
-			  "services, secrets or configs that nobody needs",
+		log_error("raft: the swarm's state exceeds the snapshot size limit (%u MiB), so "
+			  "this manager's log will keep growing; remove unused services, secrets "
+			  "or configs",
 			  LIMIT_SNAPSHOT >> 20);
 	else
-		log_error("raft: the swarm's state cannot be written as a snapshot: %s; the log of "
-			  "this manager grows until it can",
+		log_error("raft: cannot write a snapshot of the swarm's state: %s; this manager's "
+			  "log will grow until a snapshot succeeds",
 			  strerror(-n->take.status));
 	buf_done(&n->take.bytes);
 	raft_set_snapshot_trailing(&n->raft, UINT_MAX);
@@ -247,11 +247,11 @@ static int raft_snapshot_prepare(struct raft_node *n, const void *p, size_t len,
 
 	if (len < SNAPSHOT_HEAD_LEN || head[0] != SNAPSHOT_VERSION)
 		return err_set(e, -EBADMSG,
-			       "the snapshot has a format that this version does not know");
+			       "the snapshot's format is not supported by this version");
 	len -= SNAPSHOT_HEAD_LEN;
 	pad = head[SNAPSHOT_HEAD_PAD];
 	if (pad > 7 || pad > len)
-		return err_set(e, -EBADMSG, "the snapshot is damaged: it cannot end as it says");
+		return err_set(e, -EBADMSG, "the snapshot is damaged: its padding is invalid");
 	return n->state.restore_prepare(n->state.arg, head + SNAPSHOT_HEAD_LEN, len - pad, ret, e);
 }
 
@@ -275,7 +275,7 @@ static void install_done(struct world_work *work)
 		return;
 	}
 	if (in->status < 0) {
-		log_error("raft: the snapshot that %s sent cannot be read: %s", in->peer,
+		log_error("raft: cannot read the snapshot from %s: %s", in->peer,
 			  err_text(&in->err));
 		node_install_drop(n);
 		return;
@@ -406,7 +406,8 @@ static int add_chunk(struct raft_node *n, const char *peer, const struct raft_ms
 		return 0;
 	if (in->bytes.len != msg->offset || buf_add(&in->bytes, msg->chunk, msg->chunk_len) < 0) {
 		node_install_drop(n);
-		return err_set(e, -EBADMSG, "a piece of the snapshot from %s is out of place",
+		return err_set(e, -EBADMSG,
+			       "a chunk of the snapshot from %s has the wrong offset or size",
 			       peer);
 	}
 	note_life(n);
@@ -430,7 +431,7 @@ int node_snapshot_receive(struct raft_node *n, const char *peer, struct raft_msg
 	}
 	if (msg->message.install_snapshot.data.len < SNAPSHOT_HEAD_LEN) {
 		raft_msg_done(msg);
-		return err_set(e, -EBADMSG, "the snapshot from %s has no content", peer);
+		return err_set(e, -EBADMSG, "the snapshot from %s is empty", peer);
 	}
 	begin_install(n, peer, msg);
 	return 0;
@@ -451,12 +452,13 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
 
 	*result = NULL;
 	if (buf->len < ENVELOPE_LEN || head[0] != ENVELOPE_VERSION)
-		node_fatal(n, "applying a raft entry", "another version of shoald wrote it");
+		node_fatal(n, "applying a raft entry",
+			   "it was written by another version of shoald");
 	len = le32_get(head + 4);
 	nonce = le64_get(head + 8);
 	n->applied_term = le64_get(head + 16);
 	if (len > buf->len - ENVELOPE_LEN)
-		node_fatal(n, "applying a raft entry", "its length is wrong");
+		node_fatal(n, "applying a raft entry", "its length is invalid");
 	own = p->busy && !p->applied && p->nonce == nonce;
 	if (head[1] == ENVELOPE_BATCH)
 		status = n->state.apply(n->state.arg, index, head + ENVELOPE_LEN, len, own,

@@ -114,8 +114,8 @@ static int kept_load(struct rollback_marks *s, struct err *e)
 		return err_code(e, rc, "cannot read %s/%s", s->dir, FILE_NAME);
 	/* Starting over is safe: the others treat this manager as an old copy, and it rejoins. */
 	if (rc < 0 || json_read(&kept_table, buf_text(&json), json.len, &s->kept, NULL) < 0)
-		log_warn("%s/%s is damaged and is written anew; if the swarm has other managers, "
-			 "this one gets its state from them again",
+		log_warn("%s/%s is damaged and will be recreated; if the swarm has other managers, "
+			 "this one will fetch its state from them again",
 			 s->dir, FILE_NAME);
 	return 0;
 }
@@ -166,8 +166,8 @@ static void counting_done(struct world_work *w)
 	struct rollback_marks *s = c->rollback_marks;
 
 	if (s && c->status < 0)
-		log_warn("the progress of this manager cannot be recorded: cannot write %s/%s: %s",
-			 c->dir, FILE_NAME, strerror(-c->status));
+		log_warn("cannot record this manager's progress: cannot write %s/%s: %s", c->dir,
+			 FILE_NAME, strerror(-c->status));
 	if (s) {
 		s->counting = NULL;
 		s->unsaved |= c->status < 0;
@@ -251,7 +251,7 @@ int rollback_marks_open(struct rollback_marks **ret, const char *dir, const stru
 		return rc;
 	}
 	if (start_count(s, e) < 0) /* a full disk must not prevent the start */
-		log_warn("this start of the manager cannot be recorded: %s", err_text(e));
+		log_warn("cannot record the start of this manager: %s", err_text(e));
 	*ret = s;
 	return 0;
 }
@@ -265,7 +265,7 @@ void rollback_marks_free(struct rollback_marks *s)
 	counting_drop(s);
 	/* After the node has left the swarm, the directory may be gone. */
 	if (s->unsaved && kept_store(s, &e) < 0)
-		log_debug("the progress of the other managers is not recorded: %s", err_text(&e));
+		log_debug("cannot record the progress of the other managers: %s", err_text(&e));
 	table_done(&kept_table, &s->kept);
 	free(s->dir);
 	free(s);
@@ -317,7 +317,7 @@ bool rollback_marks_send(struct rollback_marks *s, const char *node, struct roll
 	o->told_chance = own->chance;
 	if (kept_store(s, &e) == 0)
 		return true;
-	log_warn("what the other managers are told cannot be recorded: %s", err_text(&e));
+	log_warn("cannot record the progress reported to the other managers: %s", err_text(&e));
 	o->told_count = ret->told_count;
 	o->told_chance = ret->told_chance;
 	return false;
@@ -344,9 +344,9 @@ int rollback_marks_check(struct rollback_marks *s, const char *node,
 		return 0; /* an earlier mark, overtaken by a later one on another stream */
 	if (same && has_forgotten(known, other))
 		return err_set(e, -ESTALE,
-			       "the state of manager %s is an old copy: it has been put back and "
-			       "lacks what this manager had acknowledged since (it has forgotten "
-			       "all after count %" PRIu64 ", and was at %" PRIu64 ")",
+			       "the state of manager %s is an old copy: it was restored and lacks "
+			       "changes that it had acknowledged (its counter went back to %" PRIu64
+			       " from %" PRIu64 ")",
 			       node, other->told_count, known->count);
 	known->before_count = known->count;
 	known->before_chance = known->chance;
