@@ -1,5 +1,5 @@
 /*
- * See clocks.h.
+ * The median of the managers' clocks; see clocks.h.
  */
 #include "manager/replica/clocks.h"
 

@@ -1,6 +1,8 @@
 /*
- * See membership.h. The difference is looked for anew each time and the first found is worked on,
- * so that nothing has to be remembered across leaders.
+ * Reconciles the Raft configuration; see membership.h.
+ *
+ * Each step compares the configuration with the store from scratch and fixes the first difference,
+ * so a new leader needs no state from its predecessor.
  */
 #include "manager/replica/membership.h"
 
@@ -11,12 +13,12 @@
 #include "base/mem.h"
 
 #define MEMBERSHIP_RETRY_MS 500
-#define UNVOTE_MS 10000    /* so long it waits for other changes to end, */
-#define UNVOTE_RETRY_MS 50 /* looking this often */
+#define UNVOTE_MS 10000    /* how long membership_unvote() waits for other changes */
+#define UNVOTE_RETRY_MS 50 /* how often it retries meanwhile */
 
-/* A manager whose role is about to end. */
+/* A manager that is about to lose its role. */
 struct unvote {
-	char node[ID_CLUSTER_LEN + 1]; /* "": none */
+	char node[ID_CLUSTER_LEN + 1]; /* empty if there is none */
 	uint64_t until_ms;
 	membership_done done; /* NULL once called */
 	void *arg;
@@ -28,9 +30,9 @@ struct membership {
 	struct world_timer timer;
 	bool busy, stopped;
 	struct unvote unvote;
-	bool (*reached)(void *arg, const char *node); /* NULL: all are */
+	bool (*reached)(void *arg, const char *node); /* NULL means that all are reachable */
 	void *reached_arg;
-	char after[ID_CLUSTER_LEN + 1]; /* the manager that was worked on last: others' turn */
+	char after[ID_CLUSTER_LEN + 1]; /* round-robin position: the last manager tried */
 };
 
 static void membership_step(struct membership *m);
@@ -70,7 +72,7 @@ static bool membership_is_manager(const struct node *n)
 	return n && n->spec.role == ROLE_MANAGER && n->manager && n->manager->raft_id;
 }
 
-/* The next manager with an id above `after` that is not a voter yet. */
+/* Returns the first reachable manager with a node ID after `after` that is not yet a voter. */
 static const struct node *candidate_after(struct membership *m, const char *after,
 					  const struct raft_member *v, size_t n)
 {
@@ -92,8 +94,8 @@ static const struct node *candidate_after(struct membership *m, const char *afte
 }
 
 /*
- * Managers that are no members yet, or not yet voters. 1 when a change was begun. They take turns:
- * one that never comes up must not keep the others out.
+ * Adds or promotes one manager. Returns 1 if a change was started, 0 if none is needed, or -errno.
+ * Candidates are tried round-robin, so that one that never catches up cannot block the others.
  */
 static int manager_add(struct membership *m, const struct raft_member *v, size_t n, struct err *e)
 {
@@ -144,7 +146,7 @@ static const struct raft_member *voter_of(const struct raft_member *v, size_t n,
 	return NULL;
 }
 
-/* 1 when a change was begun, or it is over; else why it has to wait. */
+/* Returns 1 if a change was started or the request has completed, or -errno to retry later. */
 static int unvote_step(struct membership *m, const struct raft_member *v, size_t n, struct err *e)
 {
 	struct raft_node *raft = replica_raft(m->replica);
@@ -211,7 +213,7 @@ static void membership_step(struct membership *m)
 		return;
 	}
 	n = raft_node_members(replica_raft(m->replica), &v);
-	m->busy = true; /* the answer may come before the call returns */
+	m->busy = true; /* the callback may run before the call returns */
 	rc = m->unvote.done ? unvote_step(m, v, n, &e) : member_drop(m, v, n, &e);
 	if (rc == 0 && !m->unvote.done)
 		rc = manager_add(m, v, n, &e);

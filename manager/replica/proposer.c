@@ -1,7 +1,8 @@
 /*
- * The proposal queue, see proposer.h. Places of a write: waiting -> flying -> answered. What is
- * built into an entry but finds no room, or was rejected along with others, waits again at the
- * front.
+ * The queue of writes; see proposer.h.
+ *
+ * A write waits, is in flight, and then completes. A write that does not fit in the entry, or was
+ * rejected together with others, returns to the front of the queue.
  */
 #include "manager/replica/proposer.h"
 
@@ -11,16 +12,16 @@
 #include "base/limits/raft.h"
 #include "base/mem.h"
 
-/* Steps come before users' writes at least once in so many entries. */
+/* Pending controller steps run before client writes at least once in this many entries. */
 #define STEP_SHARE 2
 #define RETRY_MS 1000
-#define PUT_OFF_MOST 3 /* turns of the loop */
+#define PUT_OFF_MOST 3 /* event-loop iterations for which an entry may be deferred */
 
 enum place { PLACE_NONE, PLACE_WAITING, PLACE_FLYING };
 
 enum flying { FLY_NOTHING, FLY_BARRIER, FLY_BATCH };
 
-/* In which turn of the loop the next entry is built: after a long one, in one of its own. */
+/* When to build the next entry. After a long event-loop iteration it gets one of its own. */
 enum turn { TURN_ANY, TURN_NEXT, TURN_OWN };
 
 struct proposer {
@@ -28,32 +29,32 @@ struct proposer {
 	struct proposer_ops ops;
 	struct raft_node *node;
 	bool leader;
-	bool ready; /* the barrier of this term was applied */
+	bool ready; /* this term's barrier has been applied */
 	bool prepared;
-	bool prepare_due;  /* a piece of it */
-	bool prepare_anew; /* once nothing is in flight */
+	bool prepare_due;  /* the next call to `prepare` is due */
+	bool prepare_anew; /* prepare again once nothing is in flight */
 	bool closing;
 	bool running; /* proposer_run() is on the stack */
-	bool again;   /* proposer_run() was asked for meanwhile */
+	bool again;   /* proposer_run() was called while it was running */
 	bool step_due;
 	unsigned since_step;
 	uint64_t term;
 	uint64_t last_version;
 
 	enum flying flying;
-	bool flying_steps; /* the entry holds steps */
+	bool flying_steps; /* the entry in flight contains controller changes */
 	struct proposal proposal;
-	struct proposer_write waiting, sent; /* heads of rings */
+	struct proposer_write waiting, sent; /* heads of circular lists */
 	struct proposer_read readers, served;
-	size_t waits; /* writes and readers */
+	size_t waits; /* waiting writes and readers */
 	struct world_timer step_timer;
 	struct world_timer retry_timer;
 	struct world_timer turn_timer;
 	enum turn turn;
-	unsigned put_off; /* how often the next entry was */
+	unsigned put_off; /* how many times the next entry has been deferred */
 };
 
-/* Rings of writes and of readers. */
+/* Circular lists of writes and readers */
 
 static void write_push(struct proposer_write *head, struct proposer_write *w, bool front)
 {
@@ -143,7 +144,7 @@ static void on_turn_timer(struct world_timer *t)
 {
 	struct proposer *p = container_of(t, struct proposer, turn_timer);
 
-	/* The loop may not have looked at its sockets since; but it must go on some time. */
+	/* If the loop is still busy, it may not have polled its sockets. Defer, but not forever. */
 	if (++p->put_off < PUT_OFF_MOST && world_is_busy(p->world)) {
 		world_timer_start(p->world, t, 0);
 		return;
@@ -224,7 +225,7 @@ static bool overfull(const struct proposal *prop)
 	return prop->bytes.failed || prop->changes > LIMIT_BATCH;
 }
 
-/* Runs one waiting write against the view. False when the entry has no room for it. */
+/* Builds one waiting write against the view. Returns false if it does not fit in the entry. */
 static bool build_write(struct proposer *p, struct proposer_write *w)
 {
 	struct proposal *prop = &p->proposal;
@@ -244,7 +245,10 @@ static bool build_write(struct proposer *p, struct proposer_write *w)
 			     LIMIT_ENTRY, LIMIT_BATCH);
 	if (rc < 0 || prop->changes == changes)
 		proposal_rewind(p, len, changes);
-	/* That there is nothing to do may be so because of what only this entry will make true. */
+	/*
+	 * A no-op may depend on earlier changes in this entry, so it waits for the entry if there
+	 * are any.
+	 */
 	if (rc < 0 || prop->changes == 0) {
 		answer_write(p, w, rc < 0 ? rc : 0, rc < 0 ? 0 : p->last_version, &e);
 		return true;
@@ -266,7 +270,9 @@ static void build_writes(struct proposer *p)
 			return;
 		if (!build_write(p, w))
 			return;
-		/* Memory of an answered write is gone; one that flies is the last of the sent. */
+		/*
+		 * `w` may have been freed by now. If it joined the entry, it is the last in `sent`.
+		 */
 		if (p->sent.prev != &p->sent && p->sent.prev->alone)
 			return;
 	}
@@ -285,7 +291,7 @@ static void build_steps(struct proposer *p)
 		return;
 	delay_ms = p->ops.step(p->ops.arg, prop, p->term);
 	if (overfull(prop)) {
-		/* Steps bound themselves by what is left; this one did not look. */
+		/* Steps should stay within the remaining space, but this one did not. */
 		proposal_rewind(p, len, changes);
 		p->step_due = changes > 0;
 	}
@@ -295,7 +301,7 @@ static void build_steps(struct proposer *p)
 		world_timer_start(p->world, &p->step_timer, delay_ms);
 }
 
-/* The entry was not taken: everything waits again, in its order. */
+/* Returns the entry's writes and readers to their queues, in order. */
 static void proposer_unsend(struct proposer *p)
 {
 	while (p->sent.prev != &p->sent) {
@@ -317,7 +323,7 @@ static void proposer_unsend(struct proposer *p)
 	p->step_due = p->step_due || p->flying_steps;
 }
 
-/* Rejected as a whole: one of many was at odds with another. Each gets an entry of its own. */
+/* If an entry with several writers was rejected, retries each write in an entry of its own. */
 static bool retry_alone(struct proposer *p, int status)
 {
 	struct proposer_write *w = p->sent.next;
@@ -357,7 +363,10 @@ static void on_proposed(void *arg, int status, uint64_t version, const struct er
 		e = &rejected;
 	}
 	if (p->flying_steps && status < 0 && p->sent.next == &p->sent) {
-		/* Made of the state as it is, rejected by the state as it is: no use in haste. */
+		/*
+		 * The steps were built from the state that rejected them, so an immediate retry
+		 * would fail too.
+		 */
 		p->step_due = false;
 		world_timer_start(p->world, &p->step_timer, RETRY_MS);
 	}
@@ -367,7 +376,7 @@ static void on_proposed(void *arg, int status, uint64_t version, const struct er
 	proposer_run(p);
 }
 
-/* All readers that wait now are served by the entry that leaves. */
+/* Attaches all waiting readers to the entry that is about to be proposed. */
 static void board_readers(struct proposer *p)
 {
 	while (p->readers.next != &p->readers) {
@@ -382,7 +391,9 @@ static void board_readers(struct proposer *p)
 
 static void fly(struct proposer *p, enum flying what);
 
-/* Clients are told; the steps try again when there may be room. Reading needs less of it. */
+/*
+ * Handles full disks: fails the writes and retries later. Readers try a barrier, which is smaller.
+ */
 static void no_room(struct proposer *p, enum flying what, const struct err *e)
 {
 	world_timer_start(p->world, &p->retry_timer, RETRY_MS);
@@ -402,8 +413,7 @@ static void proposer_refused(struct proposer *p, enum flying what, const struct 
 	if (e->code == -ENOSPC) {
 		no_room(p, what, e);
 	} else if (e->code == -EBUSY || raft_node_is_leader(p->node)) {
-		/* Leadership is being handed over: it is lost or back within an election timeout.
-		 */
+		/* A leadership transfer is in progress. It ends within an election timeout. */
 		world_timer_start(p->world, &p->retry_timer, 20);
 	}
 }
@@ -419,7 +429,7 @@ static void fly(struct proposer *p, enum flying what)
 		p->flying = FLY_NOTHING;
 		proposer_refused(p, what, &e);
 	}
-	buf_reset(&p->proposal.bytes); /* raft has a copy of its own */
+	buf_reset(&p->proposal.bytes); /* the Raft node has made a copy */
 }
 
 static void build_and_fly(struct proposer *p)
@@ -432,7 +442,7 @@ static void build_and_fly(struct proposer *p)
 	prop->last = false;
 	prop->view = p->ops.open ? p->ops.open(p->ops.arg, prop) : NULL;
 	p->flying_steps = false;
-	/* Users' writes leave first, but cannot starve the steps. */
+	/* Client writes go first, but must not starve the controllers. */
 	steps_first = p->step_due && ++p->since_step >= STEP_SHARE;
 	if (steps_first)
 		build_steps(p);
@@ -455,7 +465,7 @@ static bool has_work(const struct proposer *p)
 	return p->waiting.next != &p->waiting || p->readers.next != &p->readers || p->step_due;
 }
 
-/* A piece of it in each turn of the loop, however often this is called meanwhile. */
+/* Calls `prepare` at most once per event-loop iteration. Returns whether it has finished. */
 static bool proposer_piece(struct proposer *p)
 {
 	if (p->prepared || !p->prepare_due)
@@ -467,7 +477,7 @@ static bool proposer_piece(struct proposer *p)
 	return p->prepared;
 }
 
-/* The last entry was applied in this turn, perhaps: both together are too much for it. */
+/* Defers building if this iteration is already long, for example from applying the last entry. */
 static bool may_build(struct proposer *p)
 {
 	if (p->turn == TURN_ANY && world_is_busy(p->world)) {

@@ -1,9 +1,10 @@
 /*
- * The queue of everything that wants to change the replicated state: one raft entry is in flight,
- * what arrives meanwhile waits, is run against the applied state when its turn comes, and leaves
- * together with the others. Also shares one barrier among waiting readers, and asks the step
- * functions for work when the leader is idle. It does not know what the bytes of a batch mean.
- * Called by the manager's API, dispatcher and cores, on the loop thread.
+ * The queue of writes to the replicated state.
+ *
+ * One Raft entry is in flight at a time. Writes that arrive meanwhile wait, and are then built
+ * against the applied state and batched into the next entry. Waiting readers share one barrier. The
+ * proposer also polls a step callback, through which the controllers add their changes. It does not
+ * interpret the bytes of a batch. All functions must be called on the event loop.
  */
 #pragma once
 
@@ -17,92 +18,98 @@
 
 struct proposer;
 
-/* The entry that is being built. */
+/* The entry being built. */
 struct proposal {
-	struct buf bytes; /* its changes in binary form, bounded by LIMIT_ENTRY */
-	unsigned changes; /* how many, at most LIMIT_BATCH */
-	void *view; /* from proposer_ops.open: what a builder reads, changes of `bytes` included */
-	bool last;  /* nothing else is built into it: the view need not know of what is added */
+	struct buf bytes; /* the encoded changes; at most LIMIT_ENTRY bytes */
+	unsigned changes; /* their number; at most LIMIT_BATCH */
+	void *view;       /* the state that builders read, with these changes applied */
+	bool last;        /* no other builder follows, so the view need not be updated */
 };
 
 struct proposer_ops {
 	void *arg;
-	/* A view of the applied state over which the proposal's changes are laid; may be NULL. */
+	/* Returns a view of the applied state that the proposal's changes overlay. May be NULL. */
 	void *(*open)(void *arg, struct proposal *p);
-	/* Undoes what was added after this point. The bytes and the count are set back already. */
+	/*
+	 * Undoes the last builder's changes to the view. `bytes` and `changes` are already reset.
+	 */
 	void (*rewind)(void *arg, struct proposal *p);
 	void (*close)(void *arg, struct proposal *p);
 	/*
-	 * A new leader, its barrier applied, gets ready in pieces: false when there is more to do,
-	 * which is asked for in the next turn of the loop. Writes wait until then, so that the
-	 * state stays as it is. May be NULL.
+	 * Prepares a new leader after its barrier has been applied. Returns false if there is more
+	 * to do; it is then called again in the next event-loop iteration. Writes wait until it
+	 * returns true, so the state does not change meanwhile. May be NULL.
 	 */
 	bool (*prepare)(void *arg);
 	/*
-	 * The step functions: append the next system changes, if any. Called on the leader after
-	 * is prepared, each time something was applied and when a wake-up is due. Returns the
-	 * milliseconds until it wants to be asked again without a change, 0 for never.
+	 * Appends the controllers' next changes, if any. Called on a prepared leader after each
+	 * applied entry and when a wake-up is due. Returns the milliseconds until it should be
+	 * called again even if nothing changes, or 0 for never.
 	 */
 	uint64_t (*step)(void *arg, struct proposal *p, uint64_t term);
 };
 
 /*
- * One write, inside its caller's memory until `done`.
- *   build: reads the view, appends changes; 0, or -errno with the reason, which is its answer.
- *          Appending nothing answers 0 with the version of the last entry: at once, or with the
- *          entry that is being built when that holds changes of others already. It may be called
- *          again (never after `done`) when the entry had no room or was rejected because of others.
- *   done:  0 and the version; what build or apply said; -EINPROGRESS: leadership was lost, the
- *          outcome is unknown; -EHOSTUNREACH: not the leader, nothing was done; -ENOSPC: disks
- * full.
+ * A write. The caller owns the memory and must keep it valid until `done` is called.
+ *
+ * `build` reads the view and appends changes. It returns 0, or -errno to reject the write. It may
+ * be called again if the entry was full or was rejected because of another write. If it appends
+ * nothing, the write succeeds: immediately if the entry is still empty, and otherwise when that
+ * entry is applied.
+ *
+ * `done` receives 0 and the version, the error from `build` or from applying the entry, or:
+ * - -EINPROGRESS: leadership was lost and the outcome is unknown.
+ * - -EHOSTUNREACH: this is not the leader and nothing was written.
+ * - -ENOSPC: the disks are full.
  */
 struct proposer_write {
 	int (*build)(struct proposer_write *w, struct proposal *p, struct err *e);
 	void (*done)(struct proposer_write *w, int status, uint64_t version, const struct err *e);
-	struct proposer_write *prev, *next; /* the proposer's own */
-	int place;                          /* the proposer's own: where it is */
-	bool alone;                         /* the proposer's own: gets an entry of its own */
-	unsigned changes;                   /* the proposer's own: how many it has added */
+	struct proposer_write *prev, *next; /* private */
+	int place;                          /* private: waiting or in flight */
+	bool alone;                         /* private: must be retried in an entry of its own */
+	unsigned changes;                   /* private: the number of changes that it added */
 };
 
-/* One reader that waits for a barrier; inside its caller's memory until `done`. */
+/* A reader waiting for a barrier. The caller must keep it valid until `done` is called. */
 struct proposer_read {
-	/* 0: what was acknowledged before the call is applied here. Else as for a write. */
+	/* 0 means that all earlier acknowledged writes are applied here. Errors as for writes. */
 	void (*done)(struct proposer_read *r, int status, const struct err *e);
-	struct proposer_read *prev, *next; /* the proposer's own */
-	int place;                         /* the proposer's own */
+	struct proposer_read *prev, *next; /* private */
+	int place;                         /* private */
 };
 
 /*
- * The node comes by proposer_attach(), as its events call the proposer. At the end close the node,
- * attach NULL, and free the proposer then.
+ * Creates a proposer. The Raft node is attached afterwards, because its events call the proposer.
+ * To shut down, close the node, attach NULL, then free the proposer.
  */
 int proposer_new(struct proposer **ret, const struct world *world, const struct proposer_ops *ops);
 void proposer_attach(struct proposer *p, struct raft_node *node);
-/* Answers all that wait (-EHOSTUNREACH, what is in flight -EINPROGRESS) and frees it. */
+/* Fails waiting requests with -EHOSTUNREACH and in-flight ones with -EINPROGRESS; frees `p`. */
 void proposer_free(struct proposer *p);
 
-/* From raft_node_events. */
+/* Call from raft_node_events.leadership. */
 void proposer_leadership(struct proposer *p, bool leader, uint64_t term);
 
 /*
- * Queues a write; the caller owns `w` again once `done` was called, which may be before this
- * returns 0. On failure `done` is not called: -EAGAIN when LIMIT_PROPOSALS wait already,
- * -EHOSTUNREACH when this is not the leader (the sentence names it).
+ * Queues a write. `done` may be called before this returns. Fails without calling `done` if
+ * LIMIT_PROPOSALS requests are already waiting (-EAGAIN) or this is not the leader (-EHOSTUNREACH;
+ * the message names the leader).
  */
 int proposer_write(struct proposer *p, struct proposer_write *w, struct err *e);
-/* The client has gone: drops a write that still waits (true); one in flight goes on (false). */
+/* Cancels a waiting write and returns true. Returns false if it is already in flight. */
 bool proposer_cancel(struct proposer *p, struct proposer_write *w);
 
-/* Queues a reader; failures as for a write. All readers that wait share one barrier. */
+/* Queues a reader. Fails like proposer_write(). All waiting readers share one barrier. */
 int proposer_read(struct proposer *p, struct proposer_read *r, struct err *e);
 bool proposer_cancel_read(struct proposer *p, struct proposer_read *r);
 
-/* The leader gets ready anew, before the next write or step: `prepare` is asked again. */
+/* Runs `prepare` again before the next write or step. */
 void proposer_prepare(struct proposer *p);
-/* Asks the step functions soon: something they look at has changed outside the store. */
+/* Requests a call to `step`, because something outside the store has changed. */
 void proposer_wake(struct proposer *p);
 
-/* The leader has applied its barrier, is prepared and may run its steps. */
+/* Returns whether this is the leader, has applied its barrier and is prepared. */
 bool proposer_ready(const struct proposer *p);
+/* Returns the number of queued writes and readers. */
 size_t proposer_waiting(const struct proposer *p);

@@ -1,6 +1,8 @@
 /*
- * See replica.h. The view of a proposal is a fork of the store on which what the entry holds
- * already is staged, so that writers that leave together see each other.
+ * Connects the store, Raft, the proposer and the controllers; see replica.h.
+ *
+ * A proposal's view is a fork of the store with the entry's changes staged on it, so each write in
+ * an entry sees the writes before it.
  */
 #include "manager/replica/replica.h"
 
@@ -19,9 +21,9 @@
 #include "manager/controller/measures.h"
 #include "manager/replica/timekeeper.h"
 
-#define COLLECT_MS 5                   /* between two rounds of freeing what a big change dropped */
-#define TOO_LARGE_NS (60 * NS_PER_SEC) /* between two lines about what cannot be changed */
-#define CLOCK_MS 5000                  /* between two looks at the time by a leader */
+#define COLLECT_MS 5                   /* interval between rounds of incremental freeing */
+#define TOO_LARGE_NS (60 * NS_PER_SEC) /* rate limit for the "too large" error */
+#define CLOCK_MS 5000                  /* how often the leader checks the cluster time */
 
 struct replica {
 	const struct world *world;
@@ -33,18 +35,18 @@ struct replica {
 	struct controller *controllers[CONTROLLER_COUNT];
 	struct controller_derive derive;
 	struct measures measures;
-	size_t controller_next; /* whose turn is first: a busy core must not starve the others */
-	bool leading, closing;  /* leading: the cores know what there is */
+	size_t controller_next; /* round-robin, so that no controller is starved */
+	bool leading, closing;  /* `leading` is set once the controllers are initialised */
 	struct timekeeper time;
-	struct world_timer clock; /* looks at the time while nothing else does */
-	int64_t too_large_ns;     /* when it was said last that something is */
+	struct world_timer clock; /* checks the cluster time even when idle */
+	int64_t too_large_ns;     /* when the "too large" error was last logged */
 	struct store_watch watch;
 	struct world_timer collect;
 	void (*closed)(void *arg);
 	void *closed_arg;
 };
 
-/* What a proposal's builders see and fill. */
+/* The state that a proposal's builders read, and the changes that they add. */
 struct view {
 	struct store *fork;
 	struct changes changes;
@@ -107,9 +109,9 @@ static int verdict_error(const struct store_result *result, struct err *e)
 }
 
 /*
- * Lays what was added from `from` on over the view, if others are still to see it, and puts it into
- * the entry. What a core adds to the store as it is needs no verdict: it has one when it is
- * applied.
+ * Encodes the changes from index `from` on into the entry, and stages them on the view if other
+ * builders follow. The last builder is a controller working on the unmodified store, so its changes
+ * are validated only when they are applied.
  */
 static int view_take(struct proposal *p, size_t from, struct err *e)
 {
@@ -207,11 +209,11 @@ int replica_autoscale(const struct replica *r, const char *service, struct autos
 					 ret, e);
 }
 
-/* The cores */
+/* Controllers */
 
 /*
- * The cores of a new leader learn what there is, in pieces: held for as long as a hundred thousand
- * tasks take, the loop would send no heartbeat, and the others would elect the next one.
+ * Initialises a new leader's controllers from the store, one slice per call. With 100,000 tasks,
+ * doing it all at once would block heartbeats long enough to trigger another election.
  */
 static bool lead_prepare(void *arg)
 {
@@ -221,7 +223,7 @@ static bool lead_prepare(void *arg)
 		return true;
 	if (controller_derive(r->controllers, CONTROLLER_COUNT, r->store, &r->derive))
 		return false;
-	if (r->leading) /* anew, as the time was put back */
+	if (r->leading) /* reinitialised after the cluster time was set back */
 		return true;
 	r->leading = true;
 	world_timer_start(r->world, &r->clock, CLOCK_MS);
@@ -242,7 +244,7 @@ static void clock_fire(struct world_timer *t)
 	world_timer_start(r->world, t, CLOCK_MS);
 }
 
-/* Whether the time is right; else it is put right, and what waits for it, before any core runs. */
+/* Returns false while the cluster time is being corrected. No controller may run until then. */
 static bool time_is_right(struct replica *r, struct controller_step *step)
 {
 	enum timekeeper_verdict verdict = timekeeper_look(&r->time, step);
@@ -255,8 +257,9 @@ static bool time_is_right(struct replica *r, struct controller_step *step)
 }
 
 /*
- * A step stops adding when little room is left; a few objects that are very large may pass the
- * bound all the same. Then it is taken again, one object at a time.
+ * Runs one controller step and returns when it wants to run next. A step stops when little space is
+ * left, but a few very large objects can still overflow the entry. The step is then repeated with a
+ * single object.
  */
 static int64_t controller_request(struct replica *r, struct controller *controller,
 				  struct controller_step *step)
@@ -286,8 +289,8 @@ static void decision_log(const char *line)
 }
 
 /*
- * Runs the cores in turn until one has something to say: what one changes, the next must see, and
- * it sees it once it is applied. Returns the milliseconds until the next wish of any of them.
+ * Runs the controllers round-robin until one produces changes. It stops there, because the next one
+ * must see those changes applied. Returns the milliseconds until the earliest wake-up.
  */
 static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t term)
 {
@@ -307,7 +310,10 @@ static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t
 	bool right;
 
 	(void)term;
-	/* A step must see exactly the store that its events told it of. */
+	/*
+	 * A controller must see exactly the state that its events described, so the entry must be
+	 * empty.
+	 */
 	if (!r->leading || from > 0)
 		return 1;
 	store_mark(v->fork);
@@ -321,16 +327,16 @@ static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t
 		request = controller_request(r, controller, &step);
 		next = MIN_OF(next, request);
 	}
-	if (view_take(p, from, &e) < 0) { /* cannot be: their view is the store itself */
+	if (view_take(p, from, &e) < 0) { /* impossible: their view is the store itself */
 		assert(!"a core proposed what the store refuses");
 		return 0;
 	}
 	if (v->changes.n > from || next == CONTROLLER_IDLE)
-		return 0; /* asked again once this is applied */
+		return 0; /* called again after the next entry is applied */
 	return next <= step.now_ns ? 1 : (uint64_t)((next - step.now_ns) / 1000000) + 1;
 }
 
-/* On every manager, at the moment when it has the settings. */
+/* Applies the swarm's snapshot settings to the local Raft node. Runs on every manager. */
 static void snapshots_set(struct replica *r)
 {
 	const struct cluster *c = store_cluster(r->store);
@@ -372,7 +378,7 @@ static void replica_store_applied(void *arg, uint64_t version, bool swapped)
 	world_timer_start(r->world, &r->collect, COLLECT_MS);
 }
 
-/* What raft replicates */
+/* The state machine */
 
 static int state_apply(void *arg, uint64_t index, const void *p, size_t n, bool own,
 		       uint64_t *ret_version)
@@ -384,7 +390,8 @@ static int state_apply(void *arg, uint64_t index, const void *p, size_t n, bool 
 
 	(void)index;
 	(void)own;
-	/* The entry was checked when it left and is sealed on disk: a damaged one is our own bug.
+	/*
+	 * Entries are validated when proposed and authenticated on disk, so a bad one is our bug.
 	 */
 	assert(rc == 0);
 	if (rc < 0)
@@ -423,7 +430,7 @@ static int state_prepare(void *arg, const void *p, size_t n, void **ret, struct 
 	int rc;
 
 	(void)arg;
-	(void)malloc_trim(0); /* the new state stands beside the old one for a while */
+	(void)malloc_trim(0); /* both states will be in memory for a while */
 	rc = store_load_feed(load, p, n, e);
 	if (rc == 0)
 		rc = store_load_finish(load, e);
@@ -449,7 +456,7 @@ static void state_discard(void *arg, void *prepared)
 	store_load_free(prepared);
 }
 
-/* What raft tells */
+/* Raft events */
 
 static void on_leadership(void *arg, bool leader, uint64_t term)
 {
@@ -568,7 +575,7 @@ static void raft_closed(void *arg)
 	void (*closed)(void *arg) = r->closed;
 	void *closed_arg = r->closed_arg;
 
-	/* Not before: until here raft may answer the proposal that was in flight. */
+	/* Free the proposer only now, because Raft may complete its proposal while closing. */
 	proposer_attach(r->proposer, NULL);
 	proposer_free(r->proposer);
 	world_timer_stop(r->world, &r->collect);

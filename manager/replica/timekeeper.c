@@ -1,5 +1,5 @@
 /*
- * See timekeeper.h.
+ * Cluster time and its correction; see timekeeper.h.
  */
 #include "manager/replica/timekeeper.h"
 
@@ -12,7 +12,7 @@
 #include "base/timers.h"
 #include "manager/controller/controller_impl.h"
 
-#define LOOKS 2000 /* objects that one step looks at */
+#define LOOKS 2000 /* objects examined per step */
 
 void timekeeper_hear(struct timekeeper *t, uint64_t member, int64_t wall_ns)
 {
@@ -26,7 +26,7 @@ void timekeeper_reset(struct timekeeper *t)
 	t->back_ns = 0;
 }
 
-/* The latest time that the leaders before this one have written where moments are waited for. */
+/* Returns the latest update time among the kinds of object that have deadlines. */
 static int64_t written_time(const struct store *s)
 {
 	static const enum object_kind kinds[] = {KIND_TASK, KIND_SERVICE, KIND_NODE};
@@ -50,8 +50,8 @@ static void ahead_note(struct timekeeper *t, int64_t clocks_ns)
 }
 
 /*
- * It never goes back by itself, not even behind a leader before this one whose clock was ahead:
- * what waits for a moment that was written down would wait until the clock reaches it.
+ * This never goes backwards, even if the previous leader's clock was ahead, because stored
+ * deadlines would then be delayed by the difference.
  */
 int64_t timekeeper_now(struct timekeeper *t, const struct store *s)
 {
@@ -88,8 +88,8 @@ static void back_begin(struct timekeeper *t)
 }
 
 /*
- * Whatever is later than now was written while the time was ahead. False when the batch has no room
- * for it; an object that has none alone can never be changed, and stays.
+ * Moves an object's future timestamps back; they were written while the time was ahead. Returns
+ * false if the batch is full. An object that is too large even for an empty batch is skipped.
  */
 static bool object_back(const struct timekeeper *t, struct controller_step *step,
 			const struct object *old)
@@ -109,7 +109,7 @@ static bool object_back(const struct timekeeper *t, struct controller_step *step
 	return before == 0;
 }
 
-/* Ends of certificates are later than now as they should be. */
+/* These kinds hold certificate expiry times, which are meant to be in the future. */
 static bool kind_stays(int kind)
 {
 	return kind == KIND_NONE || kind == KIND_CLUSTER || kind == KIND_REMOVED_NODE;

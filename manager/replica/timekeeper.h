@@ -1,8 +1,10 @@
 /*
- * The swarm's time: what the leader writes into the store and by which its cores wait for moments.
- * It goes on whatever the clock of this host does, stays near the middle of the managers' clocks,
- * and does not go back but when all of it was found to be ahead: then the moments in the store go
- * back with it. Called by the replica, on the loop thread.
+ * Cluster time: the time that the leader writes into the store and uses for deadlines.
+ *
+ * It advances with the monotonic clock, whatever this host's wall clock does, and stays close to
+ * the median of the managers' clocks. It goes backwards only if it is found to be far ahead of
+ * them, and the timestamps in the store are then moved back with it. The replica calls this on the
+ * event loop.
  */
 #pragma once
 
@@ -12,37 +14,38 @@
 #include "manager/replica/clocks.h"
 #include "manager/world/world.h"
 
-/* So far ahead of the managers' clocks, for so long, and it is put back. */
+/* The cluster time is set back once it has been this far ahead for this long. */
 #define TIMEKEEPER_AHEAD_NS (60 * 1000000000LL)
 #define TIMEKEEPER_SURE_MS 10000
-/* 1 January 2026: a clock that is behind this has never been set. */
+/* 1 January 2026. A clock that shows an earlier time has never been set. */
 #define TIMEKEEPER_FLOOR_NS (1767225600 * 1000000000LL)
 
-/* In place; zeros but for `world`. */
+/* Initialise by zeroing it and setting `world`. */
 struct timekeeper {
 	const struct world *world;
 	struct clocks clocks;
-	bool timed;          /* `now_ns` is of this term */
-	int64_t now_ns;      /* when it was last asked for, */
-	uint64_t mono_ms;    /* by the monotonic clock */
-	int64_t ahead_ns;    /* of the managers' clocks */
-	uint64_t ahead_ms;   /* since when it is too far; 0: it is not */
-	int64_t back_ns;     /* by how much the store's moments go back; 0: they do not */
-	int back_kind;       /* where that stands */
-	char back_after[64]; /* the id of the object before */
+	bool timed;          /* `now_ns` has been initialised in this term */
+	int64_t now_ns;      /* the last time returned */
+	uint64_t mono_ms;    /* the monotonic time at that moment */
+	int64_t ahead_ns;    /* how far it is ahead of the managers' clocks */
+	uint64_t ahead_ms;   /* since when it has been too far ahead; 0 if it is not */
+	int64_t back_ns;     /* the correction being applied to the store; 0 if none */
+	int back_kind;       /* the kind of object being corrected */
+	char back_after[64]; /* the ID of the last corrected object */
 };
 
-/* Another manager's clock. */
+/* Records another manager's wall clock. */
 void timekeeper_hear(struct timekeeper *t, uint64_t member, int64_t wall_ns);
-/* Leadership has come or gone: the next question begins from what the store holds. */
+/* Call when leadership changes. The next timekeeper_now() starts from the store's timestamps. */
 void timekeeper_reset(struct timekeeper *t);
+/* Returns the cluster time in nanoseconds since the epoch. */
 int64_t timekeeper_now(struct timekeeper *t, const struct store *s);
 
-/* What comes of a look at the time before the cores run. */
+/* The result of timekeeper_look(). */
 enum timekeeper_verdict {
 	TIMEKEEPER_RIGHT,
-	TIMEKEEPER_WRONG, /* moments are being put back: changes were added, or there is more to do
-			   */
-	TIMEKEEPER_MENDED /* that is done: the cores must begin anew, as they wait for moments */
+	TIMEKEEPER_WRONG, /* a correction is in progress */
+	TIMEKEEPER_MENDED /* it is complete; the controllers must recompute their deadlines */
 };
+/* Checks the time before the controllers run, and adds any corrections to `step`. */
 enum timekeeper_verdict timekeeper_look(struct timekeeper *t, struct controller_step *step);
