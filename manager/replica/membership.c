@@ -54,7 +54,7 @@ static void change_done(void *arg, int status, const struct err *e)
 
 	m->busy = false;
 	if (status < 0 && status != -EINPROGRESS)
-		log_warn("the raft group could not be changed: %s", e ? err_text(e) : "");
+		log_warn("cannot change the Raft configuration: %s", e ? err_text(e) : "");
 	step_later(m, status < 0 ? MEMBERSHIP_RETRY_MS : 0);
 }
 
@@ -175,9 +175,9 @@ int membership_unvote(struct membership *m, const char *node, membership_done do
 	struct unvote *u = &m->unvote;
 
 	if (u->node[0] || m->stopped)
-		return err_set(e, -EBUSY,
-			       "another manager's role is being taken: try again when that is "
-			       "done");
+		return err_set(
+			e, -EBUSY,
+			"another manager is being demoted or removed: try again when that is done");
 	*u = (struct unvote){
 		.until_ms = world_mono_ms(m->world) + UNVOTE_MS, .done = done, .arg = arg};
 	(void)snprintf(u->node, sizeof u->node, "%s", node);
@@ -209,7 +209,7 @@ static void membership_step(struct membership *m)
 	if (m->busy || m->stopped)
 		return;
 	if (!replica_is_leading(m->replica)) {
-		unvote_fail(m, -EHOSTUNREACH, "this manager leads the swarm no more: try again");
+		unvote_fail(m, -EHOSTUNREACH, "this manager is no longer the leader: try again");
 		return;
 	}
 	n = raft_node_members(replica_raft(m->replica), &v);
@@ -248,7 +248,7 @@ void membership_reach(struct membership *m, bool (*reached)(void *arg, const cha
 void membership_stop(struct membership *m)
 {
 	if (!m->stopped)
-		unvote_fail(m, -EAGAIN, "this manager stops: nothing was changed");
+		unvote_fail(m, -EAGAIN, "this manager is shutting down: nothing was changed");
 	m->stopped = true;
 	world_timer_stop(m->world, &m->timer);
 }

@@ -198,11 +198,11 @@ void proposer_free(struct proposer *p)
 	world_timer_stop(p->world, &p->retry_timer);
 	world_timer_stop(p->world, &p->turn_timer);
 	(void)err_set(&e, -EINPROGRESS,
-		      "the manager stops before the write was confirmed: its outcome is unknown; "
-		      "check whether it was made before trying again");
+		      "the manager shut down before the write was confirmed: its outcome is "
+		      "unknown; check whether it took effect before trying again");
 	answer_writes(p, &p->sent, -EINPROGRESS, 0, &e);
 	answer_readers(p, &p->served, -EINPROGRESS, &e);
-	refuse_waiting(p, -EHOSTUNREACH, "the manager stops: nothing was written");
+	refuse_waiting(p, -EHOSTUNREACH, "the manager is shutting down: nothing was written");
 	buf_done(&p->proposal.bytes);
 	free(p);
 }
@@ -239,10 +239,10 @@ static bool build_write(struct proposer *p, struct proposer_write *w)
 		return false;
 	}
 	if (overfull(prop) && rc >= 0)
-		rc = err_set(&e, -EMSGSIZE,
-			     "the change is larger than the %u bytes or %u objects that one raft "
-			     "entry takes",
-			     LIMIT_ENTRY, LIMIT_BATCH);
+		rc = err_set(
+			&e, -EMSGSIZE,
+			"the change exceeds the limit of %u bytes or %u objects per raft entry",
+			LIMIT_ENTRY, LIMIT_BATCH);
 	if (rc < 0 || prop->changes == changes)
 		proposal_rewind(p, len, changes);
 	/*
@@ -534,9 +534,9 @@ void proposer_leadership(struct proposer *p, bool leader, uint64_t term)
 	if (!leader) {
 		world_timer_stop(p->world, &p->step_timer);
 		world_timer_stop(p->world, &p->retry_timer);
-		refuse_waiting(p, -EHOSTUNREACH,
-			       "this manager is no longer the leader: nothing was written, try "
-			       "again");
+		refuse_waiting(
+			p, -EHOSTUNREACH,
+			"this manager is no longer the leader: nothing was written; try again");
 	}
 	proposer_run(p);
 }
@@ -548,12 +548,12 @@ static int may_queue(const struct proposer *p, struct err *e)
 	if (p->closing || !p->leader) {
 		leader = p->node ? raft_node_leader(p->node) : NULL;
 		return err_set(e, -EHOSTUNREACH, "this manager is not the leader%s%s",
-			       leader ? ", which is " : "; none is known", str_or_empty(leader));
+			       leader ? "; the leader is " : "; no leader is known",
+			       str_or_empty(leader));
 	}
 	if (p->waits >= LIMIT_PROPOSALS)
 		return err_set(e, -EAGAIN,
-			       "%u requests are already waiting for the managers to agree; try "
-			       "again later",
+			       "%u requests are already waiting to be committed; try again later",
 			       LIMIT_PROPOSALS);
 	return 0;
 }

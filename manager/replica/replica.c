@@ -99,9 +99,10 @@ static int verdict_error(const struct store_result *result, struct err *e)
 	case STORE_APPLIED:
 		return 0;
 	case STORE_EXISTS:
-		return err_set(e, -EEXIST, "%s, or its name, exists already", result->id);
+		return err_set(e, -EEXIST, "%s, or an object with the same name, already exists",
+			       result->id);
 	case STORE_MISSING:
-		return err_set(e, -ENOENT, "%s is gone", result->id);
+		return err_set(e, -ENOENT, "%s no longer exists", result->id);
 	default:
 		return err_set(e, -ESTALE, "update out of sequence: %s has changed meanwhile",
 			       result->id);
@@ -129,8 +130,7 @@ static int view_take(struct proposal *p, size_t from, struct err *e)
 	p->changes = (unsigned)v->changes.n;
 	rc = changes_encode_from(&v->changes, from, &p->bytes);
 	return rc < 0 ? err_set(e, rc,
-				"the change is larger than the %u KiB that one write to the swarm "
-				"may take",
+				"the change exceeds the limit of %u KiB for one write to the swarm",
 				LIMIT_ENTRY >> 10)
 		      : 0;
 }
@@ -204,7 +204,8 @@ int replica_autoscale(const struct replica *r, const char *service, struct autos
 		      struct err *e)
 {
 	if (!r->leading)
-		return err_set(e, -EAGAIN, "this manager is about to lead: ask again");
+		return err_set(e, -EAGAIN,
+			       "this manager is still taking over as the leader: try again");
 	return controller_autoscale_view(r->controllers[CONTROLLER_AUTOSCALE], r->store, service,
 					 ret, e);
 }
@@ -276,7 +277,7 @@ static int64_t controller_request(struct replica *r, struct controller *controll
 		return step->now_ns;
 	if (step->now_ns >= r->too_large_ns + TOO_LARGE_NS) {
 		r->too_large_ns = step->now_ns;
-		log_error("%s %s has grown too large to be changed: make it smaller, or remove it",
+		log_error("%s %s is too large to be updated: make it smaller or remove it",
 			  object_kind_name(step->out->v[0].kind), step->out->v[0].id);
 	}
 	changes_truncate(step->out, 0);
@@ -328,7 +329,7 @@ static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t
 		next = MIN_OF(next, request);
 	}
 	if (view_take(p, from, &e) < 0) { /* impossible: their view is the store itself */
-		assert(!"a core proposed what the store refuses");
+		assert(!"a controller proposed a change that the store rejects");
 		return 0;
 	}
 	if (v->changes.n > from || next == CONTROLLER_IDLE)

@@ -76,9 +76,8 @@ static void back_begin(struct timekeeper *t)
 	char by[DURATION_TEXT_MAX];
 
 	duration_format(t->ahead_ns / NS_PER_SEC * NS_PER_SEC, by);
-	log_warn("the swarm's time is %s ahead of the managers' clocks, because a leader's clock "
-		 "was "
-		 "wrong: it is put back, and so are the times that were set by it",
+	log_warn("the swarm's time is %s ahead of the managers' clocks because a leader's clock "
+		 "was wrong; setting it back, along with the timestamps based on it",
 		 by);
 	t->back_ns = t->ahead_ns;
 	t->now_ns -= t->back_ns;
