@@ -1,5 +1,5 @@
 /*
- * See forward.h.
+ * Both ends of the control stream between a follower and the leader; see forward.h.
  */
 #include "manager/member/forward.h"
 
@@ -15,9 +15,9 @@
 #include "base/stream/dialer.h"
 
 #define FORWARD_REDIAL_MAX_MS 400
-#define FORWARD_IN_MAX 20000 /* requests of one follower that wait for an answer */
+#define FORWARD_IN_MAX 20000 /* pending requests per follower */
 
-enum forward_frame { FORWARD_REQUEST = 1, FORWARD_ANSWER = 2 }; /* and enum forward_note */
+enum forward_frame { FORWARD_REQUEST = 1, FORWARD_ANSWER = 2 }; /* see also enum forward_note */
 
 struct forward_request {
 	uint64_t id;
@@ -34,7 +34,7 @@ static TABLE_DEFINE(forward_request, forward_request_fields, TABLE_REST(forward_
 
 struct forward_answer {
 	uint64_t id;
-	int32_t status; /* 0 or negative errno (Linux' numbers) */
+	int32_t status; /* 0 or a negative Linux errno */
 	char *message;
 	struct control_answer answer;
 	struct table_rest *rest;
@@ -49,7 +49,7 @@ static const struct field forward_answer_fields[] = {
 #undef T
 static TABLE_DEFINE(forward_answer, forward_answer_fields, TABLE_REST(forward_answer));
 
-/* A request of ours at the leader. */
+/* A request that we have sent to the leader. */
 struct forward_out {
 	uint64_t id;
 	control_done done;
@@ -57,7 +57,7 @@ struct forward_out {
 	UT_hash_handle hh;
 };
 
-/* A follower's stream. It lives until its last request is answered. */
+/* A follower's stream. The struct lives until the stream has closed and no request is pending. */
 struct forward_peer {
 	struct forward *forward;
 	struct stream *stream; /* NULL once closed */
@@ -74,12 +74,12 @@ struct forward_in {
 struct forward {
 	struct forward_config config;
 	struct dialer dialer;
-	char leader[ID_CLUSTER_LEN + 1]; /* whom the dialer leads to; "" none */
+	char leader[ID_CLUSTER_LEN + 1]; /* the node being dialled; empty if none */
 	char address[STREAM_ADDRESS_MAX];
 	struct forward_out *sent;
-	struct forward_peer *peers; /* whose stream is open */
+	struct forward_peer *peers; /* followers with an open stream */
 	uint64_t last_id;
-	unsigned open; /* the dialer and the peers */
+	unsigned open; /* references held by the dialer and the peers */
 	bool closing;
 	void (*done)(void *arg);
 	void *done_arg;
@@ -94,7 +94,7 @@ static void forward_release(struct forward *f)
 	free(f);
 }
 
-/* What a manager must have to be sent such a note; 0: the frame is no note. */
+/* Returns the stream feature that a type of note requires, or 0 if the frame is not a note. */
 static unsigned note_feature(unsigned type)
 {
 	if (type == FORWARD_SHARING)
@@ -104,7 +104,7 @@ static unsigned note_feature(unsigned type)
 	return type == FORWARD_DRAINING ? STREAM_FEATURE_DRAINING : 0;
 }
 
-/* Our side */
+/* The follower's side */
 
 static void sent_fail(struct forward *f)
 {
@@ -115,7 +115,7 @@ static void sent_fail(struct forward *f)
 		      "the connection to the leader was lost before the write was confirmed: its "
 		      "outcome is unknown; check whether it was made before trying again");
 	HASH_ITER (hh, f->sent, out, next) {
-		HASH_DEL(f->sent, out); /* NOLINT(clang-analyzer-unix.Malloc): it is there still */
+		HASH_DEL(f->sent, out); /* NOLINT(clang-analyzer-unix.Malloc): false positive */
 		if (out->done)
 			out->done(out->arg, e.code, NULL, &e);
 		free(out);
@@ -211,7 +211,7 @@ void forward_leader_changed(struct forward *f)
 
 	if (f->closing || (leader && strcmp(leader, f->leader) == 0 && s))
 		return;
-	if (s) /* at once: the old one may be unreachable, and the new one is waited for */
+	if (s) /* abort, because the old leader may be unreachable and requests are waiting */
 		stream_abort(s);
 	dialer_kick(&f->dialer);
 }
@@ -362,7 +362,7 @@ void forward_note_followers(struct forward *f, enum forward_note kind, const voi
 		(void)note_send(peer->stream, kind, p, n);
 }
 
-/* The end */
+/* Shutdown */
 
 static void forward_dialer_closed(struct dialer *d, void *data)
 {

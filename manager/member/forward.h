@@ -1,7 +1,9 @@
 /*
- * How a follower hands requests to the leader: one control stream to it, requests and answers with
- * numbers. When the stream breaks, what was sent has an unknown outcome and is answered so. Called
- * by the manager.
+ * Forwards requests from a follower to the leader.
+ *
+ * Each follower keeps one control stream to the leader, on which requests and responses are matched
+ * by ID. If the stream breaks, pending requests fail with an unknown outcome. The stream also
+ * carries notes, which are best-effort messages without a response.
  */
 #pragma once
 
@@ -11,53 +13,54 @@
 struct forward;
 struct forward_in;
 
-/* 0 and the answer; what the leader said; -EINPROGRESS: the outcome is unknown. */
+/* `status` is 0 with a response, the leader's error, or -EINPROGRESS if the outcome is unknown. */
 typedef void (*control_done)(void *arg, int status, const struct control_answer *answer,
 			     const struct err *e);
 
 struct forward_config {
 	struct stream_hub *hub;
 	void *arg;
-	/* The leader's node id, NULL while none is known or it is this node. */
+	/* Returns the leader's node ID, or NULL if it is unknown or is this node. */
 	const char *(*leader)(void *arg);
 	int (*address)(void *arg, const char *node, char ret[STREAM_ADDRESS_MAX]);
-	void (*open)(void *arg); /* there is a connection to the leader now */
+	void (*open)(void *arg); /* the stream to the leader has opened */
 	/*
-	 * A request of another manager, to be answered once by forward_answer(), now or later. The
-	 * request belongs to `in` and lives until then.
+	 * Handles a follower's request. Call forward_answer() exactly once, now or later; `r` is
+	 * valid until then.
 	 */
 	void (*serve)(void *arg, struct forward_in *in, const struct control_request *r);
-	/* What the leader, or a follower, has sent as a note. */
+	/* Handles a note from the leader or from a follower. */
 	void (*noted)(void *arg, bool from_leader, const struct frame_view *note);
 };
 
 struct forward *forward_new(const struct forward_config *config);
-/* Answers all that is open, closes the streams, then calls `done`; it is freed then. */
+/* Fails pending requests and closes the streams, then calls `done` and frees `f`. */
 void forward_close(struct forward *f, void (*done)(void *arg), void *arg);
 
-/* Another node leads now, or none. */
+/* Call when the leader changes or becomes unknown. */
 void forward_leader_changed(struct forward *f);
 
 /*
- * Sends to the leader. `ret_id` (may be NULL) names the request for forward_cancel(). -EHOSTUNREACH
- * while there is no connection to a leader, -EAGAIN above LIMIT_PROPOSALS; `done` is not called
- * then.
+ * Sends a request to the leader. `ret_id`, which may be NULL, receives the ID for forward_cancel().
+ * Fails without calling `done` if there is no connection to the leader (-EHOSTUNREACH) or
+ * LIMIT_PROPOSALS requests are pending (-EAGAIN).
  */
 int forward_send(struct forward *f, const struct control_request *r, control_done done, void *arg,
 		 uint64_t *ret_id, struct err *e);
-/* The asker has gone: `done` does not come any more. */
+/* Suppresses a request's `done` callback. The leader may still execute the request. */
 void forward_cancel(struct forward *f, uint64_t id);
 
-/* The frame types of notes. On the wire: never renumber. */
+/* The frame types of notes. They are on the wire, so never renumber them. */
 enum forward_note { FORWARD_SHARING = 3, FORWARD_DRAINING = 4, FORWARD_TRACING = 5 };
 /*
- * Notes get no answer. They are dropped where there is no connection, where it is busy, and for
- * managers that are too old for their kind, which is -ENOTSUP.
+ * Send a note to the leader, or to all followers. It is dropped if the stream is down or under
+ * backpressure (-EAGAIN), or if the peer is too old for this kind of note (-ENOTSUP).
  */
 int forward_note_leader(struct forward *f, enum forward_note kind, const void *p, size_t n);
 void forward_note_followers(struct forward *f, enum forward_note kind, const void *p, size_t n);
 
-/* Takes an accepted stream of STREAM_CONTROL. Calls stream_start(). */
+/* Takes over an accepted STREAM_CONTROL stream and calls stream_start(). */
 void forward_accept(struct forward *f, struct stream *s);
+/* Sends the response to a follower's request and frees `in`. */
 void forward_answer(struct forward_in *in, int status, const struct control_answer *answer,
 		    const struct err *e);

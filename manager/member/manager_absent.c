@@ -1,8 +1,9 @@
 /*
- * Managers that will not come: they joined, and the answer was lost or the node was, before it had
- * started; or they have left without giving up their role, as one does that was promoted in that
- * moment, or could not read its log. The leader makes such a one a worker that is down. See
- * manager_impl.h.
+ * Demotes managers that will never come back.
+ *
+ * A manager may join and never start, because the join response or the node itself was lost. It may
+ * also leave without giving up its role, for example if it was being promoted at that moment or
+ * could not read its log. The leader turns such a node into a worker that is down.
  */
 #include <string.h>
 
@@ -11,7 +12,7 @@
 #include "manager/member/manager_impl.h"
 
 #define LOOK_MS 5000
-#define ABSENT_NS (30 * NS_PER_SEC) /* from its joining on */
+#define ABSENT_NS (30 * NS_PER_SEC) /* counted from when the node joined */
 
 static bool absent_is_member(struct manager *m, const char *node)
 {
@@ -30,7 +31,7 @@ static bool has_left(const struct node *n)
 	       strcmp(n->status.message, NODE_HAS_LEFT) == 0;
 }
 
-/* Whom an agent's session or raft has ever reached may come again, whatever became of it since. */
+/* A node that has ever opened a session, or is in the Raft configuration, may still return. */
 static bool never_came(struct manager *m, const struct node *n, int64_t now)
 {
 	return n->manager && !n->description.engine.version && now - n->o.created > ABSENT_NS &&

@@ -1,6 +1,9 @@
 /*
- * Requests on their way: to the queue when this manager leads, else to the leader; answered once
- * their effect can be read here. See manager.h.
+ * Routes control requests to the leader.
+ *
+ * A request goes to the local write queue if this manager is the leader, and is forwarded
+ * otherwise. It completes once its effect is visible in the local store. A call is one such request
+ * in progress. See member.h.
  */
 #include <string.h>
 
@@ -9,45 +12,45 @@
 #include "manager/member/manager_impl.h"
 #include "manager/replica/membership.h"
 
-/* How long an answer of the leader may wait for this manager to catch up. */
+/* How long to wait for the local store to reach the version in the leader's response. */
 #define CATCH_UP_MS 10000
 /*
- * How long a request waits for a connection to the leader: raft knows a new one at once, and
- * dialling it takes a handshake, on a busy machine a long one. Nothing was sent, so the outcome is
- * known.
+ * How long a request waits for a connection to the leader. Raft learns of a new leader at once, but
+ * connecting to it takes a handshake, which is slow on a busy host. Nothing has been sent yet, so a
+ * timeout has a known outcome.
  */
 #define CONNECT_MS 3000
-#define LEADER_MS 3000    /* without a leader, until nobody waits for one: elections take less */
-#define LEADER_LOOK_MS 20 /* between two looks for one */
-#define YIELD_MS 50 /* from the leader's answer that another has to lead until it hands over */
+#define LEADER_MS 3000    /* how long to wait for an election; longer than one takes */
+#define LEADER_LOOK_MS 20 /* polling interval during that wait */
+#define YIELD_MS 50       /* delay between responding and transferring leadership */
 
 enum call_state {
-	CALL_WRITE,   /* in the queue here */
-	CALL_CONNECT, /* waits for a connection to the leader */
-	CALL_UNVOTE,  /* waits until the manager whose role it ends votes no more */
-	CALL_SENT,    /* at the leader */
-	CALL_CATCHUP, /* answered by the leader; not applied here yet */
-	CALL_READ,    /* waits for a barrier here */
-	CALL_YIELD,   /* waits until another leads, who carries it out */
-	CALL_LEADER,  /* only waits until somebody leads */
+	CALL_WRITE,   /* in the local write queue */
+	CALL_CONNECT, /* waiting for a connection to the leader */
+	CALL_UNVOTE,  /* waiting for the target manager to stop being a voter */
+	CALL_SENT,    /* sent to the leader */
+	CALL_CATCHUP, /* committed, but not yet applied here */
+	CALL_READ,    /* waiting for a local barrier */
+	CALL_YIELD,   /* waiting for a new leader to execute it */
+	CALL_LEADER,  /* only waiting for a leader to be elected */
 };
 
 struct manager_call {
 	struct manager *manager;
 	enum call_state state;
-	control_done done; /* NULL once the asker has gone */
+	control_done done; /* NULL once cancelled or completed */
 	void *arg;
-	struct control_request *request; /* its own copy, in a queue here */
+	struct control_request *request; /* a copy, made if the request has to wait here */
 	struct control_answer answer;
 	struct replica_op op;
 	struct proposer_read read;
 	uint64_t sent_id;
-	bool entering; /* the asker's call has not returned yet */
-	bool ended;    /* and was answered meanwhile */
-	bool unvoting; /* a manager has no vote until this has ended */
-	bool reading;  /* changes nothing: only this manager's state counts */
+	bool entering; /* the function that started the call has not returned yet */
+	bool ended;    /* it completed while `entering` was set */
+	bool unvoting; /* it must call membership_unvote_end() */
+	bool reading;  /* a read barrier, which fails unless we catch up */
 	struct world_timer timer;
-	uint64_t late_ms; /* when a leader is waited for no longer */
+	uint64_t late_ms; /* deadline for a leader to be elected */
 	struct manager_call *prev, *next;
 };
 
@@ -105,7 +108,7 @@ static void call_end(struct manager_call *c, int status, const struct err *e)
 		manager_call_free(c);
 }
 
-/* Back to the asker: the call, or NULL when it was answered already. */
+/* Finishes starting a call. Returns it, or frees it and returns NULL if it has completed. */
 static struct manager_call *call_entered(struct manager_call *c, int rc, const struct err *e)
 {
 	if (rc < 0) {
@@ -119,7 +122,7 @@ static struct manager_call *call_entered(struct manager_call *c, int rc, const s
 	return NULL;
 }
 
-/* Here, as the leader */
+/* Executing a request as the leader */
 
 static int call_build(struct replica_op *op, struct control *control, struct err *e)
 {
@@ -135,8 +138,9 @@ static void call_written(struct replica_op *op, int status, uint64_t version, co
 }
 
 /*
- * The leader cannot take its own vote away: it hands leadership over, and whoever leads then can.
- * The answer of the next one would not come through this node, so the asker has to ask again.
+ * Handles a forced removal of this leader, which cannot remove itself. It transfers leadership
+ * instead. The client must retry elsewhere, because the new leader's response would not reach this
+ * node.
  */
 static int call_is_about_me(struct manager *m, const struct control_request *r, struct err *e)
 {
@@ -146,7 +150,8 @@ static int call_is_about_me(struct manager *m, const struct control_request *r, 
 	    store_resolve(manager_store(m), KIND_NODE, r->id, &o, NULL) < 0 ||
 	    strcmp(o->id, m->node) != 0)
 		return 0;
-	/* Not at once: the asker's connection goes with the leadership, and the answer before it.
+	/*
+	 * Delay the transfer so that the response goes out before the client's connection is lost.
 	 */
 	world_timer_start(m->config.world, &m->yielding, YIELD_MS);
 	return err_set(e, -EAGAIN,
@@ -155,7 +160,9 @@ static int call_is_about_me(struct manager *m, const struct control_request *r, 
 		       o->id);
 }
 
-/* The manager whose role the request ends; NULL: none, or it will be refused. */
+/*
+ * Returns the manager that the request demotes or removes, or NULL if none or it is bound to fail.
+ */
 static const struct node *outgoing_node(struct manager *m, const struct control_request *r)
 {
 	bool demotes = r->op == CONTROL_NODE_UPDATE && r->node && r->node->role == ROLE_WORKER;
@@ -172,7 +179,7 @@ static const struct node *outgoing_node(struct manager *m, const struct control_
 	return n;
 }
 
-/* Those that stay must be able to agree among themselves, or nothing can be changed any more. */
+/* Checks that the remaining voters can form a quorum; otherwise the swarm would be stuck. */
 static int majority_check(struct manager *m, const struct node *leaving, struct err *e)
 {
 	const struct raft_member *v;
@@ -208,14 +215,14 @@ static void call_yielded(void *arg, int status, const struct control_answer *ans
 	call_end(c, status, e);
 }
 
-/* 1 when somebody else is to carry it out and `done` comes from there. */
+/* Checks the quorum. If the request demotes this leader, passes it to a successor and returns 1. */
 static int call_yield(struct manager_call *c, const struct control_request *r, struct err *e)
 {
 	struct manager *m = c->manager;
 	const struct node *n = outgoing_node(m, r);
 	int rc = n ? majority_check(m, n, e) : 0;
 
-	/* Whoever leaves does so in any case, and need not ask again. */
+	/* A leaving node leaves regardless, so return an error that it does not retry. */
 	if (rc < 0 && r->op == CONTROL_NODE_LEAVE)
 		return e->code = -EPERM;
 	if (rc < 0 || !n || strcmp(n->o.id, m->node) != 0 || r->op != CONTROL_NODE_UPDATE ||
@@ -251,14 +258,14 @@ static void call_unvoted(void *arg, int status, const struct err *e)
 	}
 }
 
-/* 1 when the call waits for it. */
+/* Makes the target manager a non-voter first. Returns 1 if the call is waiting for that. */
 static int call_unvote(struct manager_call *c, const struct control_request *r, struct err *e)
 {
 	const struct node *n = outgoing_node(c->manager, r);
 	int rc;
 
 	if (!n || strcmp(n->o.id, c->manager->node) == 0)
-		return 0; /* nothing to take away, or to be refused */
+		return 0; /* no other manager loses its role */
 	rc = membership_unvote(c->manager->membership, n->o.id, call_unvoted, c, e);
 	if (rc < 0)
 		return rc;
@@ -269,13 +276,13 @@ static int call_unvote(struct manager_call *c, const struct control_request *r, 
 	return 1;
 }
 
-/* At the leader */
+/* Forwarding a request to the leader */
 
 static void catch_up_late(struct world_timer *t)
 {
 	struct manager_call *c = container_of(t, struct manager_call, timer);
 	struct err e = ERR_INIT;
-	int rc = 0; /* it is committed; only this manager lags behind */
+	int rc = 0; /* a write is committed, even though this manager lags */
 
 	if (c->reading)
 		rc = err_set(&e, -EAGAIN,
@@ -291,7 +298,7 @@ static int stops(struct err *e)
 		       "this manager stops: nothing was done; ask another one, or try again");
 }
 
-/* It ends with its manager; what has left for the log or the leader was answered before. */
+/* Completes a call at shutdown. Calls that were proposed or forwarded have already completed. */
 static void manager_call_stop(struct manager_call *c)
 {
 	struct err e = ERR_INIT;
@@ -331,14 +338,14 @@ void manager_calls_applied(struct manager *m, uint64_t version)
 {
 	struct manager_call *c = m->calls;
 
-	for (; c; c = m->calls_next) { /* whoever is answered may cancel others */
+	for (; c; c = m->calls_next) { /* a callback may cancel other calls */
 		m->calls_next = c->next;
 		if (c->state == CALL_CATCHUP && c->answer.version <= version)
 			call_end(c, 0, NULL);
 	}
 }
 
-/* What changes nothing stored, and is for the leader's memory alone. */
+/* Returns whether the request only updates the leader's memory and stores nothing. */
 static bool call_is_news(const struct control_request *r)
 {
 	return r->op == CONTROL_NODES_ALIVE || r->op == CONTROL_TASKS_MEASURED;
@@ -364,12 +371,12 @@ static int call_news(struct manager_call *c, const struct control_request *r, st
 
 static void connect_late(struct world_timer *t);
 
-/* 0 when it waits; else `rc`, which is why it cannot be sent now. */
+/* Makes the call wait for a connection and returns 0, or returns the error if it cannot wait. */
 static int call_wait(struct manager_call *c, const struct control_request *r, int rc, struct err *e)
 {
 	struct manager *m = c->manager;
 
-	/* Without contact to a leader nobody waits: that is answered at once. */
+	/* Fail immediately if there is no contact with a leader at all. */
 	if (rc != -EHOSTUNREACH || call_is_news(r) ||
 	    raft_node_is_leader(replica_raft(m->replica)) || manager_readable(m, NULL) < 0)
 		return rc;
@@ -390,7 +397,7 @@ static void call_read(struct proposer_read *read, int status, const struct err *
 	struct err lost = ERR_INIT;
 
 	c->answer.version = store_version(manager_store(c->manager));
-	if (status == -EINPROGRESS) { /* "outcome unknown" is for writes */
+	if (status == -EINPROGRESS) { /* "outcome unknown" applies only to writes */
 		e = &lost;
 		status = err_set(&lost, -EHOSTUNREACH,
 				 "this manager lost leadership before it could answer: try again");
@@ -398,7 +405,7 @@ static void call_read(struct proposer_read *read, int status, const struct err *
 	call_end(c, status, e);
 }
 
-/* Also one that waited for a leader, which this manager has become meanwhile. */
+/* Also used for a read that was waiting for a leader when this manager was elected. */
 static int call_barrier(struct manager_call *c, struct err *e)
 {
 	c->state = CALL_READ;
@@ -406,7 +413,7 @@ static int call_barrier(struct manager_call *c, struct err *e)
 	return replica_barrier(c->manager->replica, &c->read, e);
 }
 
-/* A read has no outcome to be unsure of: whoever leads next is asked. */
+/* Retries a read with the next leader, which is safe because reads are idempotent. */
 static bool call_wait_again(struct manager_call *c)
 {
 	const struct control_request nothing = {.op = CONTROL_BARRIER};
@@ -422,7 +429,7 @@ static bool call_wait_again(struct manager_call *c)
 	return call_wait(c, &nothing, -EHOSTUNREACH, &e) == 0;
 }
 
-/* To the queue here, or to the leader; it may have been answered when this returns. */
+/* Queues the request locally or forwards it. The call may complete before this returns. */
 static int call_route(struct manager_call *c, const struct control_request *r, struct err *e)
 {
 	struct manager *m = c->manager;
@@ -440,12 +447,14 @@ static int call_route(struct manager_call *c, const struct control_request *r, s
 			rc = call_unvote(c, r, e);
 		return rc == 0 ? call_write(c, r, e) : rc;
 	}
-	/* One that has just joined may leave before it has the state. */
+	/* A manager that has just joined may leave before it has received the state. */
 	rc = r->op == CONTROL_NODE_LEAVE ? 0 : manager_readable(m, e);
 	return rc == 0 ? forward_send(m->forward, r, call_answered, c, &c->sent_id, e) : rc;
 }
 
-/* Out of the wait: on its way, or answered by what is in its way. */
+/*
+ * Retries a waiting call. If there is still no connection, it keeps waiting unless `last` is set.
+ */
 static void call_retry(struct manager_call *c, bool last)
 {
 	struct manager *m = c->manager;
@@ -453,7 +462,7 @@ static void call_retry(struct manager_call *c, bool last)
 	int rc;
 
 	m->calls_waiting--;
-	c->state = CALL_SENT; /* unless it is written here */
+	c->state = CALL_SENT; /* call_route() changes this if we are the leader */
 	c->entering = true;
 	rc = call_route(c, c->request, &e);
 	if (rc == -EHOSTUNREACH && !last) {
@@ -501,7 +510,9 @@ struct manager_call *manager_control(struct manager *m, const struct control_req
 	return call_entered(c, rc, &e);
 }
 
-/* A follower asks the leader to change nothing: the answer's version is what it waits for. */
+/*
+ * A follower sends the leader a no-op, then waits until it has applied the version in the response.
+ */
 struct manager_call *manager_read_barrier(struct manager *m, control_done done, void *arg)
 {
 	const struct control_request nothing = {.op = CONTROL_BARRIER};
@@ -509,14 +520,14 @@ struct manager_call *manager_read_barrier(struct manager *m, control_done done, 
 	return manager_control(m, &nothing, done, arg);
 }
 
-/* Whether the call goes on waiting; else `ret` says how it ends. */
+/* Returns true if the call keeps waiting. Otherwise `ret` is its result. */
 static bool call_leader_await(struct manager_call *c, int *ret, struct err *e)
 {
 	struct manager *m = c->manager;
 
-	/* What manager_readable() looks at is being closed, part by part. */
+	/* During shutdown, the parts that manager_readable() uses may already be closed. */
 	*ret = m->closing ? stops(e) : manager_readable(m, e);
-	/* With a leader this manager may still be without the state, and for long. */
+	/* The deadline is needed because catching up can take long even when there is a leader. */
 	if (*ret != -EHOSTUNREACH || world_mono_ms(m->config.world) >= c->late_ms ||
 	    raft_node_silence_ms(replica_raft(m->replica)) >= LEADER_MS)
 		return false;
@@ -559,7 +570,7 @@ void manager_cancel(struct manager_call *c)
 	case CALL_WRITE:
 		if (replica_cancel(c->manager->replica, &c->op))
 			manager_call_free(c);
-		break; /* one that has left goes on, and frees the call when it ends */
+		break; /* a write in flight continues, and frees the call when it completes */
 	case CALL_SENT:
 		forward_cancel(c->manager->forward, c->sent_id);
 		manager_call_free(c);
@@ -576,7 +587,7 @@ void manager_cancel(struct manager_call *c)
 	}
 }
 
-/* Requests of other managers */
+/* Requests from other managers */
 
 static void served(void *arg, int status, const struct control_answer *answer, const struct err *e)
 {
@@ -588,7 +599,7 @@ void manager_serve(struct manager *m, struct forward_in *in, const struct contro
 	struct err e = ERR_INIT;
 
 	if (!raft_node_is_leader(replica_raft(m->replica))) {
-		/* never handed on: two managers that each think the other leads would play ball */
+		/* Never forward again: two managers that each think the other leads would loop. */
 		forward_answer(in, err_set(&e, -EHOSTUNREACH, "this manager is not the leader"),
 			       NULL, &e);
 		return;

@@ -11,12 +11,12 @@
 #include "base/mem.h"
 #include "manager/member/manager_impl.h"
 
-#define ALIVE_MS 1800  /* A living host answers every second on sessions and Raft streams. */
-#define SHOWN_MS 60000 /* The refused machine tries each manager again well within this time. */
+#define ALIVE_MS 1800  /* a live host acknowledges keepalives every second */
+#define SHOWN_MS 60000 /* the refused machine retries well within this time */
 
 struct search {
 	const struct stream_peer *peer;
-	const char *address; /* of the other machine; NULL: none was found */
+	const char *address; /* of the other machine, or NULL if none was found */
 };
 
 static bool machines_differ(const struct stream_machine *a, const struct stream_machine *b)
@@ -36,7 +36,7 @@ static bool stream_check(struct stream *s, void *data)
 	return !search->address;
 }
 
-/* Returns the address of another machine that is this node now, or NULL. */
+/* Returns the address of another machine that currently has this node's identity, or NULL. */
 static const char *holder_find(struct manager *m, const struct stream_peer *peer, const char *ip)
 {
 	const struct node *n = store_node(manager_store(m), peer->node_id);

@@ -1,9 +1,11 @@
 /*
- * A manager that gives up its role, because it leaves or is demoted: it hands leadership over, asks
- * the new leader to take its vote, and asks again until that is known to be done: one that went
- * while it is about to get a vote would leave the others waiting for it. The leader cuts it off as
- * it agrees, so the answer may be lost: that it has no vote any more is then learnt from the
- * leader's refusal; others may not know yet that it has got one.
+ * Gives up the manager role when this node leaves or is demoted.
+ *
+ * The manager transfers leadership, asks the new leader to remove it as a voter, and retries until
+ * that is confirmed. If it left during its own promotion, the others would be left with a voter
+ * that never responds. The leader disconnects the manager when it commits the change, so the
+ * response may be lost. A refusal by the leader therefore also counts as confirmation. A refusal by
+ * a follower does not, because the follower may not have seen the promotion yet.
  */
 #include <string.h>
 
@@ -11,19 +13,19 @@
 #include "manager/member/manager_impl.h"
 #include "manager/raft/raft_link.h"
 
-#define LEAVE_MS 5000 /* without a leader for so long, it leaves without the others' consent; */
-#define LEAVE_LED_MS 60000 /* with one, which may be busy with its members, after this */
+#define LEAVE_MS 5000      /* leave without consent after this long without a leader */
+#define LEAVE_LED_MS 60000 /* or after this long in total, if the leader is busy */
 #define LEAVE_RETRY_MS 50
 
 struct manager_leaving {
 	struct manager *manager;
-	struct control_request *request; /* what takes its vote */
+	struct control_request *request; /* the request that ends its role */
 	control_done done;
 	void *arg;
 	struct manager_call *call;
 	struct world_timer timer;
 	uint64_t begin_ms;
-	uint64_t led_ms; /* when a leader was there last */
+	uint64_t led_ms; /* when a leader was last available */
 };
 
 static void leave_end(struct manager_leaving *l, int status, const struct err *e)
@@ -44,7 +46,7 @@ static void leave_again(struct manager_leaving *l)
 	world_timer_start(l->manager->config.world, &l->timer, LEAVE_RETRY_MS);
 }
 
-/* Whether another answer may come if it is asked once more. */
+/* Returns whether the error is transient. */
 static bool may_pass(int status)
 {
 	return status == -EAGAIN || status == -EBUSY || status == -EHOSTUNREACH ||
@@ -68,8 +70,8 @@ static void leave_answered(void *arg, int status, const struct control_answer *a
 }
 
 /*
- * What the asker has seen of the node was judged when it asked; that leadership has moved since
- * has changed it.
+ * Uses the node's current version. The client's version was checked when its request arrived, and
+ * the leadership transfer has changed the node since.
  */
 static void leave_request(struct manager_leaving *l)
 {
@@ -79,14 +81,15 @@ static void leave_request(struct manager_leaving *l)
 	l->call = manager_control(l->manager, l->request, leave_answered, l);
 }
 
-/* Nobody is there who could lead, or could come to. */
+/* Returns whether there is no other voter, and no connected manager that could become one. */
 static bool leave_is_last(struct manager *m)
 {
 	const struct store *s = manager_store(m);
 	const struct node *n;
 	struct store_walk w;
 
-	if (!store_cluster(s) || manager_has_heir(m)) /* without the state others let it in */
+	/* without state, another manager must have admitted it */
+	if (!store_cluster(s) || manager_has_heir(m))
 		return false;
 	store_walk_kind(&w, s, KIND_NODE);
 	while ((n = store_walk_next(&w)))
@@ -96,7 +99,7 @@ static bool leave_is_last(struct manager *m)
 	return true;
 }
 
-/* Whether other nodes are there that would lose their swarm with this manager. */
+/* Returns whether other ready nodes would lose their swarm if this manager left. */
 static bool is_needed(struct manager *m)
 {
 	const struct node *n;
@@ -114,7 +117,7 @@ void manager_leave_asked(struct manager *m)
 	m->among_others = !leave_is_last(m);
 }
 
-/* Nobody is left to take its vote. */
+/* Finishes when no other manager is left to execute the request. */
 static void leave_last(struct manager_leaving *l)
 {
 	struct manager *m = l->manager;
@@ -162,8 +165,9 @@ static void leave_step(struct world_timer *t)
 		leave_end(l, e.code, &e);
 		return;
 	}
+	/* may already be in progress */
 	if (raft_node_is_leader(raft))
-		(void)raft_node_transfer(raft, 0, NULL, NULL, NULL); /* or is on its way */
+		(void)raft_node_transfer(raft, 0, NULL, NULL, NULL);
 	else if (!l->call)
 		leave_request(l);
 	leave_again(l);
@@ -192,7 +196,7 @@ void manager_leave(struct manager *m, control_done done, void *arg)
 	manager_give_up(m, &r, done, arg);
 }
 
-/* A manager that was told to be a worker may stop before the answer is here: because of it. */
+/* A demotion restarts the manager, possibly before the response arrives, so check the store. */
 static bool is_carried_out(const struct manager_leaving *l)
 {
 	const struct node *n = store_node(manager_store(l->manager), l->manager->node);

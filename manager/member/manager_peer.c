@@ -1,6 +1,7 @@
 /*
- * Which peers may come in, and for what: the certificate says who it is, the store says what it
- * may. See member.h and manager_impl.h.
+ * Authorises incoming streams.
+ *
+ * The certificate identifies the peer, and the store decides what it may do.
  */
 #include <stdio.h>
 #include <string.h>
@@ -19,7 +20,7 @@ static bool purpose_is_managers(enum stream_purpose purpose)
 	return purpose_is_raft(purpose) || purpose == STREAM_CONTROL;
 }
 
-/* A manager that has just joined has no state yet: only what brings it some may come in. */
+/* A manager that has just joined has no state, so it accepts only Raft streams from managers. */
 static int stateless_check(const struct stream_peer *peer, struct err *e)
 {
 	if (peer->role == CERT_ROLE_MANAGER && purpose_is_raft(peer->purpose))
@@ -50,8 +51,8 @@ int manager_peer_check(const struct manager *m, const struct stream_peer *peer, 
 	if (n && (!purpose_is_managers(peer->purpose) || manager_peer_is_manager(m, peer)))
 		return 0;
 	/*
-	 * Raft itself brings what this manager lacks, and sorts out who is a member: this state may
-	 * be older than the day on which the present leader joined, or became a manager again.
+	 * Our state may predate the current leader's join or promotion. Accept the stream: Raft
+	 * will bring us up to date, and it checks membership itself.
 	 */
 	if (purpose_is_raft(peer->purpose) && peer->role == CERT_ROLE_MANAGER &&
 	    (!n || !raft_node_is_current(replica_raft(m->replica))))
@@ -67,15 +68,17 @@ int manager_peer_check(const struct manager *m, const struct stream_peer *peer, 
 }
 
 /*
- * Members whose certificate is not valid now: a swarm that was switched off for longer than its
- * certificates live, or a clock that was wrong. The certificate still proves who it is; whether it
- * is a member, and this its last certificate, is for the state to say: an older one may have been
- * copied long ago.
+ * Peers whose certificate is outside its validity period
+ *
+ * This happens if the swarm was powered off for longer than its certificates last, or a clock was
+ * wrong. The certificate still proves the peer's identity. The store decides whether the peer is a
+ * member and whether this is its latest certificate, since an older one could have been stolen long
+ * ago.
  */
 
 /*
- * What a manager has in its log counts only once there is a leader, and that takes the others.
- * Until then those are managers of whom this node last heard that they are.
+ * The log cannot be applied without a leader, and electing one needs the other managers. Until
+ * then, trust the nodes that we last knew as managers, for Raft streams only.
  */
 static bool is_remembered(struct manager *m, const struct stream_peer *peer)
 {
@@ -114,8 +117,8 @@ int manager_excuse(struct manager *m, const struct stream_peer *peer, struct err
 	if (n)
 		return older_refuse(peer, e);
 	/*
-	 * The list of those that were removed need not name it for longer than it was valid. But a
-	 * follower may not have heard yet of one that has just joined.
+	 * A removed node is forgotten once its certificate has expired, so an unknown node was
+	 * removed. Only the leader can be sure: a follower may not have seen a recent join.
 	 */
 	if (manager_is_leading(m))
 		return err_set(e, -EACCES, SESSION_REMOVED, peer->node_id);

@@ -1,16 +1,18 @@
 /*
- * What a manager makes of roles, its own and others'. A stream is closed only for what the current
- * state says: one that is read anew from the log passes days on which the present leader was a
- * worker. Of this manager itself neither a refusal nor its log is believed here: main asks the
- * swarm. See manager_impl.h.
+ * Reacts to changes in the roles of this and other managers.
+ *
+ * Streams are closed only on the basis of current state, because replaying the log passes through
+ * times when the current leader was a worker. For this manager's own role, neither a refusal nor
+ * its own log is conclusive. Both only raise a suspicion, which the node layer verifies with the
+ * leader.
  */
 #include <string.h>
 
 #include "manager/member/manager_impl.h"
 #include "manager/raft/raft_link.h"
 
-#define REVIEW_MS 100    /* until it is looked again whether the state is current */
-#define SUSPECT_MS 10000 /* so long after a refusal this node's agent asks others first */
+#define REVIEW_MS 100    /* how often to recheck whether the state is current */
+#define SUSPECT_MS 10000 /* how long our agent avoids this manager after a refusal */
 
 static bool stream_review(struct stream *s, void *data)
 {
@@ -22,7 +24,7 @@ static bool stream_review(struct stream *s, void *data)
 	return true;
 }
 
-/* Whom the state does not know yet, a later one may. */
+/* An unknown node counts as a manager, because a later state may contain it. */
 static bool role_is_manager(void *arg, const char *node)
 {
 	const struct manager *m = arg;
@@ -59,7 +61,7 @@ void manager_role_swapped(struct manager *m)
 	m->unreviewed = true;
 }
 
-/* This manager itself */
+/* This manager's own role */
 
 static void suspicion(struct manager *m, const char *why)
 {
@@ -96,8 +98,8 @@ bool manager_role_is_suspected(struct manager *m)
 }
 
 /*
- * A leader has a majority, whatever the others say, and whom a leader counts in is refused only by
- * those that lag behind.
+ * A leader ignores refusals, because it has a quorum. A follower that is in contact with the leader
+ * ignores refusals from other followers, which must be lagging.
  */
 void manager_role_refused(struct manager *m, const char *node)
 {
@@ -121,7 +123,7 @@ void manager_role_changed(struct manager *m, const struct node *old, const struc
 	const char *was_at = old->manager ? old->manager->addr : NULL;
 	const char *is_at = cur && cur->manager ? cur->manager->addr : NULL;
 
-	if (!cur) { /* for good: its id is never used again */
+	if (!cur) { /* permanent, because node IDs are never reused */
 		raft_link_forget(m->link, old->o.id);
 		stream_hub_close_node(m->config.hub, old->o.id, -EACCES,
 				      "this node was removed from the swarm");
@@ -129,7 +131,7 @@ void manager_role_changed(struct manager *m, const struct node *old, const struc
 		   (was_at && strcmp(was_at, is_at) != 0)) {
 		m->unreviewed = true;
 	}
-	/* In another life this node may have been demoted before: the log tells of that too. */
+	/* Compare Raft IDs, because the log may also contain a demotion under an earlier one. */
 	if (strcmp(old->o.id, m->node) == 0 && role_is_member(old, m->config.raft_id) &&
 	    !role_is_member(cur, m->config.raft_id)) {
 		m->gone = true;

@@ -1,7 +1,9 @@
 /*
- * What managers say of themselves beside raft's messages: how far they have come, so that an old
- * copy of one's state is noticed before it votes, and what their clocks show. Part of the manager,
- * see manager/raft/rollback_detect.h and manager/replica/clocks.h.
+ * Exchanges rollback marks and clock readings with the other managers.
+ *
+ * The marks expose an old copy of a manager's state before it can vote; see
+ * manager/raft/rollback_detect.h. The clock readings feed manager/replica/clocks.h and the warning
+ * about clock skew.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,9 +14,9 @@
 #include "manager/member/manager_impl.h"
 #include "manager/raft/raft_link.h"
 
-#define TELL_MS 10000 /* between two times: clocks may be set */
+#define TELL_MS 10000 /* send interval; clocks can be changed at any time */
 #define CLOCK_APART_NS (60 * NS_PER_SEC)
-#define APART_MS (3 * TELL_MS) /* without a word of it: that manager is away */
+#define APART_MS (3 * TELL_MS) /* a skew warning expires after this long */
 
 bool manager_rollback_mark(void *arg, const char *node, struct rollback_mark *ret)
 {
@@ -31,7 +33,7 @@ bool manager_rollback_mark(void *arg, const char *node, struct rollback_mark *re
 	return true;
 }
 
-/* A leader knows how much of the log a member had in its term; it never has less. */
+/* Within one term, a member's log can never be shorter than its match index on the leader. */
 static int rollback_mark_log_check(struct manager *m, const char *node,
 				   const struct rollback_mark *other, struct err *e)
 {
@@ -53,7 +55,7 @@ static bool is_apart(const struct manager *m)
 	return m->apart[0] && world_mono_ms(m->config.world) - m->apart_ms < APART_MS;
 }
 
-/* Said once, and once more when it is over. */
+/* Logs clock skew once when it appears, and once when it ends. */
 static void clock_compare(struct manager *m, const char *node, int64_t wall_ns)
 {
 	int64_t apart_ns = world_wall_ns(m->config.world) - wall_ns;
@@ -99,7 +101,7 @@ int manager_stands(void *arg, const char *node, const struct rollback_mark *othe
 	if (rc == 0) {
 		clock_compare(m, node, other->wall_ns);
 		replica_clock(m->replica, other->raft_id, other->wall_ns);
-	} else if (m->outdated != other->chance) { /* it comes again and again */
+	} else if (m->outdated != other->chance) { /* log once, although it keeps reconnecting */
 		log_warn("%s; it is ignored until it has received the state again", e->msg);
 		m->outdated = other->chance;
 	}

@@ -1,7 +1,8 @@
 /*
- * Why a manager has no leader, as far as it is known: certificates, clocks, versions and addresses
- * are what keeps managers apart, and the ends of the streams between them say so. Part of the
- * manager, see manager.h.
+ * Explains why this manager has no leader.
+ *
+ * Managers usually fail to connect because of certificates, clocks, versions or addresses. The
+ * errors of the streams between them say which, so they are appended to the "no leader" error.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -12,8 +13,8 @@
 #include "manager/member/manager_impl.h"
 #include "manager/raft/raft_link.h"
 
-#define REASONS_MAX 2 /* more would not fit into the sentence */
-#define SAY_EVERY 6   /* looks in a row */
+#define REASONS_MAX 2 /* more would not fit in an error message */
+#define SAY_EVERY 6   /* repeat the warning once in this many checks */
 
 static const char *name_of(struct manager *m, const char *node)
 {
@@ -22,7 +23,7 @@ static const char *name_of(struct manager *m, const char *node)
 	return n && n->description.hostname ? n->description.hostname : node;
 }
 
-/* One that is merely not there says less than one that does not let this one in. */
+/* Returns whether the error only means that the peer is absent. Refusals are reported first. */
 static bool is_silence(int code)
 {
 	return code == -ECONNREFUSED || code == -ETIMEDOUT || code == -ECONNRESET ||
@@ -63,7 +64,7 @@ int manager_readable(struct manager *m, struct err *e)
 	return err_set(e, rc, "%s (%s)", text, buf_text(&reasons));
 }
 
-/* An election is no trouble: only what is found twice in a row is worth a line. */
+/* An ordinary election is not worth a warning, so log only after two failed checks in a row. */
 void manager_why_say(struct manager *m)
 {
 	struct err e = ERR_INIT;

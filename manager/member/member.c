@@ -1,5 +1,5 @@
 /*
- * See member.h: what is known here without asking anybody.
+ * Accessors for the manager's local state; see member.h.
  */
 #include "manager/member/member.h"
 

@@ -1,8 +1,10 @@
 /*
- * This node as a member among the managers: the replicated state, its time, who leads, and requests
- * that are carried out here or sent to the leader. It works the same whether this manager leads or
- * follows. Below the services that a manager gives (manager/session), which know their manager by
- * this header alone; api and main see it through manager/manager.h.
+ * This node as one of the swarm's managers.
+ *
+ * This header gives access to the replicated state, the cluster time and the leader, and executes
+ * requests locally or through the leader. It works the same on the leader and on followers. The
+ * services in manager/session use the manager only through this header; higher layers include
+ * manager/manager.h.
  */
 #pragma once
 
@@ -14,102 +16,103 @@
 struct manager;
 struct services;
 
-/* What it is opened with, see manager_open(). */
+/* The arguments of manager_open() and manager_bootstrap(). */
 struct manager_config {
 	const struct world *world;
-	struct stream_hub *hub; /* its identity is this node's */
-	struct raft_io *io;     /* the raft log, opened; lives longer than the manager */
-	const char *node;       /* this node's id */
+	struct stream_hub *hub; /* has this node's identity */
+	struct raft_io *io;     /* the open Raft log; must outlive the manager */
+	const char *node;       /* this node's ID */
 	struct stream_machine machine;
 	uint64_t raft_id;
 	struct raft_node_options raft;
 	struct rollback_marks
-		*rollback_marks; /* outlives the manager; NULL: nobody is told or judged */
+		*rollback_marks; /* Must outlive the manager. NULL disables rollback detection. */
 	void *arg;
 	/*
-	 * Where another manager listened as far as this node remembers, or -ENOENT: asked for those
-	 * that the store does not know. After a restart the managers must find each other before
-	 * any of them can apply the log that says where they are. May be NULL.
+	 * Looks up the last known address of a manager that is not in the store, or returns
+	 * -ENOENT. After a restart, the managers must find each other before they can apply the log
+	 * that contains their addresses. May be NULL.
 	 */
 	int (*address)(void *arg, const char *node, char ret[STREAM_ADDRESS_MAX]);
-	/* May be NULL. Who leads, or how this manager stands, has changed. */
+	/* Called when the leader or this manager's leadership changes. May be NULL. */
 	void (*changed)(void *arg);
 	/*
-	 * This node may be no manager any more: its own log or other managers say so. Only the
-	 * swarm can answer that; until it has, this may come again.
+	 * Called when its own log or another manager suggests that this node is no longer a
+	 * manager. Only the leader can confirm that. May be called repeatedly.
 	 */
 	void (*suspected)(void *arg, const char *why);
-	/* Another manager says that the state here is an old copy that was put back. May be NULL.
-	 */
+	/* Called when another manager reports that our state is an old copy. May be NULL. */
 	void (*outdated)(void *arg, const struct err *why);
 };
 
 /*
- * Leaving was asked of this node. Call it at once, and manager_leave() when the node is ready: one
- * that has become the last manager meanwhile does not take the swarm's state away from nodes that
- * need it.
+ * Call as soon as this node is asked to leave, and call manager_leave() when it is ready. If it has
+ * become the last manager in between and other nodes still need it, manager_leave() refuses.
  */
 void manager_leave_asked(struct manager *m);
 /*
- * This node is about to leave the swarm: hands leadership over and has the others take its vote, so
- * that they do not count on it any more. `done` always comes: 0, also when it is the last manager,
- * or with the reason: -ETIMEDOUT or -EPERM when the others could not agree, and -EBUSY when it must
- * stay, see above.
+ * Transfers leadership and has the other managers remove this one from the Raft configuration.
+ * `done` is always called, with one of:
+ * - 0: it was removed, or it is the last manager.
+ * - -ETIMEDOUT or -EPERM: the other managers could not commit the change.
+ * - -EBUSY: it must stay; see manager_leave_asked().
  */
 void manager_leave(struct manager *m, control_done done, void *arg);
 /*
- * Whether a peer whose certificate is not valid now may come in all the same, because the state
- * knows it as a member: 0. `e` comes with what is wrong with the certificate; it, or that the node
- * was removed, is the refusal.
+ * Decides whether to accept a peer whose certificate is outside its validity period. On entry, `e`
+ * holds the certificate error. Returns 0 if the peer is a known member; otherwise that error, or
+ * -EACCES if the node was removed or the certificate was superseded.
  */
 int manager_excuse(struct manager *m, const struct stream_peer *peer, struct err *e);
 
 /* Requests */
 
 /*
- * Carries a request out, here or at the leader. `done` comes once its effect can be read here: 0
- * and the answer; a refusal; -EINPROGRESS: the outcome is unknown; -EHOSTUNREACH: there is no
- * leader. It may come before this returns. The request is only read during the call. Returns a
- * handle for manager_cancel(), valid until `done`; NULL when `done` has come already.
+ * manager_control() executes a request, locally or on the leader, and calls `done` once its effect
+ * is visible in the local store. `done` receives 0 and the response, the reason for a rejection,
+ * -EINPROGRESS if the outcome is unknown, or -EHOSTUNREACH if there is no leader. `r` is only read
+ * during the call.
+ *
+ * It returns a handle for manager_cancel() that is valid until `done` is called, or NULL if `done`
+ * has already been called.
  */
 struct manager_call;
 struct manager_call *manager_control(struct manager *m, const struct control_request *r,
 				     control_done done, void *arg);
-/* The asker has gone: `done` does not come any more; a write that still waits is dropped. */
+/* Suppresses `done`, and drops the write if it is still queued. `call` may be NULL. */
 void manager_cancel(struct manager_call *call);
 
 /*
- * Whether reads of the swarm may be answered now: 0, or -EHOSTUNREACH with the reason when this
- * manager has had no contact with a leader for an election timeout (manager_why.c).
+ * Returns 0 if swarm reads may be served. Returns -EHOSTUNREACH if this manager has had no contact
+ * with a leader for an election timeout, or has not caught up since it started.
  */
 int manager_readable(struct manager *m, struct err *e);
 /*
- * For who asks while there is no leader: `done` comes with 0 as soon as reads may be answered. One
- * that is being elected is waited for; without one for longer than that the answer is the reason,
- * at once.
+ * Calls `done` with 0 as soon as reads may be served, waiting a few seconds for an election if
+ * necessary. Fails immediately if there has already been no leader for that long. Returns a handle
+ * as manager_control() does.
  */
 struct manager_call *manager_await(struct manager *m, control_done done, void *arg);
-/* That another manager's clock shows another time, and what to do; NULL: none does. */
+/* Returns a warning if another manager's clock differs from ours; else NULL. */
 const char *manager_clock_trouble(const struct manager *m);
 /* Returns a message if two machines have recently claimed one node identity; else NULL. */
 const char *manager_duplicate_trouble(const struct manager *m);
-/* For ?consistent=1: `done` comes when all that was acknowledged before has been applied here. */
+/* Calls `done` once all previously acknowledged writes are applied here (?consistent=1). */
 struct manager_call *manager_read_barrier(struct manager *m, control_done done, void *arg);
 
 struct store *manager_store(struct manager *m);
-/* The leader's node id, NULL while none is known. Until the loop's next turn. */
+/* Returns the leader's node ID, or NULL if unknown. Valid for this event-loop iteration. */
 const char *manager_leader(struct manager *m);
 bool manager_is_leading(const struct manager *m);
-/* Whether a manager node can be reached from here, as `node ls` shows it. */
+/* Returns whether a manager is reachable from this one, as shown by `node ls`. */
 enum node_reachability manager_reachability(struct manager *m, const char *node);
 const struct world *manager_world(struct manager *m);
-/* This node's id, and the hub of its streams. */
+/* Returns this node's ID. */
 const char *manager_self(const struct manager *m);
 struct stream_hub *manager_hub(const struct manager *m);
-/* The leader's time, by which it writes; for the leader alone. */
+/* Returns the cluster time. Call only on the leader. */
 int64_t manager_now_ns(struct manager *m);
 struct raft_node *manager_raft(struct manager *m);
 struct forward *manager_forward(const struct manager *m);
-/* What is served with it (manager/session/services.h): kept here for its parts to find each other.
- */
+/* Returns the services (manager/session/services.h), which use this to find each other. */
 struct services *manager_services(const struct manager *m);
