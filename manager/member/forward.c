@@ -113,7 +113,7 @@ static void sent_fail(struct forward *f)
 
 	(void)err_set(&e, -EINPROGRESS,
 		      "the connection to the leader was lost before the write was confirmed: its "
-		      "outcome is unknown; check whether it was made before trying again");
+		      "outcome is unknown; check whether it took effect before trying again");
 	HASH_ITER (hh, f->sent, out, next) {
 		HASH_DEL(f->sent, out); /* NOLINT(clang-analyzer-unix.Malloc): false positive */
 		if (out->done)
@@ -163,7 +163,7 @@ static void leader_recv(struct stream *s, const struct frame_view *v, void *data
 	}
 	if (v->type != FORWARD_ANSWER ||
 	    tlv_read(&forward_answer_table, v->payload, v->len, &answer, &e) < 0) {
-		stream_close(s, -EPROTO, "a damaged answer");
+		stream_close(s, -EPROTO, "malformed response");
 		return;
 	}
 	HASH_FIND(hh, f->sent, &answer.id, sizeof answer.id, out);
@@ -229,11 +229,12 @@ int forward_send(struct forward *f, const struct control_request *r, control_don
 		return err_set(e, -EHOSTUNREACH,
 			       "this manager has no connection to the swarm's leader");
 	if (HASH_COUNT(f->sent) >= LIMIT_PROPOSALS)
-		return err_set(e, -EAGAIN, "too many requests wait for the leader: try again");
+		return err_set(e, -EAGAIN,
+			       "too many requests are waiting for the leader: try again");
 	if (tlv_write(&forward_request_table, &message, &bytes) < 0)
 		return err_set(
 			e, -EMSGSIZE,
-			"the request is larger than the %u KiB that managers can send each other",
+			"the request exceeds the limit of %u KiB for messages between managers",
 			LIMIT_FRAME >> 10);
 	rc = stream_send_copy(s, FORWARD_REQUEST, bytes.p, bytes.len);
 	if (rc < 0)
@@ -284,7 +285,7 @@ static void forward_peer_recv(struct stream *s, const struct frame_view *v, void
 	if (v->type != FORWARD_REQUEST || p->waiting >= FORWARD_IN_MAX ||
 	    tlv_read(&forward_request_table, v->payload, v->len, &in->message, NULL) < 0) {
 		free(in);
-		stream_close(s, -EPROTO, "a damaged request, or too many of them");
+		stream_close(s, -EPROTO, "malformed request, or too many pending requests");
 		return;
 	}
 	p->waiting++;
@@ -333,7 +334,7 @@ void forward_answer(struct forward_in *in, int status, const struct control_answ
 	if (p->stream && (tlv_write(&forward_answer_table, &message, &bytes) < 0 ||
 			  stream_send_copy(p->stream, FORWARD_ANSWER, bytes.p, bytes.len) < 0))
 		stream_close(p->stream, -ENOBUFS,
-			     "the manager that asked reads its answers too slowly");
+			     "the requesting manager is reading its responses too slowly");
 	table_done(&forward_request_table, &in->message);
 	free(in);
 	p->waiting--;

@@ -53,7 +53,7 @@ static void given_up(void *arg, int status, const struct control_answer *answer,
 	(void)answer;
 	m->absent_call = NULL;
 	if (status < 0)
-		log_debug("a manager that has gone could not be made a worker: %s", err_text(e));
+		log_debug("cannot demote an absent manager: %s", err_text(e));
 }
 
 static void look_fire(struct world_timer *t)
@@ -72,9 +72,9 @@ static void look_fire(struct world_timer *t)
 	while (!m->absent_call && (n = store_walk_next(&w))) {
 		if (!absent_is_gone(m, n, now))
 			continue;
-		log_warn("node %s should be a manager but %s: it now counts as a worker that is "
+		log_warn("node %s is a manager but %s: demoting it to a worker and marking it "
 			 "down; remove it with `node rm`",
-			 n->o.id, has_left(n) ? "has left" : "never started after it had joined");
+			 n->o.id, has_left(n) ? "has left" : "never started after joining");
 		r.id = n->o.id;
 		m->absent_call = manager_control(m, &r, given_up, m);
 		return;

@@ -155,7 +155,7 @@ static int call_is_about_me(struct manager *m, const struct control_request *r, 
 	 */
 	world_timer_start(m->config.world, &m->yielding, YIELD_MS);
 	return err_set(e, -EAGAIN,
-		       "node %s leads the swarm: leadership is being handed to another manager; "
+		       "node %s is the leader and is transferring leadership to another manager; "
 		       "try again there in a moment",
 		       o->id);
 }
@@ -295,7 +295,8 @@ static void catch_up_late(struct world_timer *t)
 static int stops(struct err *e)
 {
 	return err_set(e, -EAGAIN,
-		       "this manager stops: nothing was done; ask another one, or try again");
+		       "this manager is shutting down: nothing was done; use another manager, or "
+		       "try again");
 }
 
 /* Completes a call at shutdown. Calls that were proposed or forwarded have already completed. */
@@ -320,7 +321,7 @@ static void call_answered(void *arg, int status, const struct control_answer *an
 			return;
 		e = &lost;
 		status = err_set(&lost, -EHOSTUNREACH,
-				 "the leader was lost before it had answered: try again");
+				 "the leader was lost before it responded: try again");
 	}
 	if (status < 0 || answer->version <= store_version(manager_store(c->manager))) {
 		if (status == 0)
@@ -381,7 +382,8 @@ static int call_wait(struct manager_call *c, const struct control_request *r, in
 	    raft_node_is_leader(replica_raft(m->replica)) || manager_readable(m, NULL) < 0)
 		return rc;
 	if (m->calls_waiting >= LIMIT_PROPOSALS)
-		return err_set(e, -EAGAIN, "too many requests wait for the leader: try again");
+		return err_set(e, -EAGAIN,
+			       "too many requests are waiting for the leader: try again");
 	c->state = CALL_CONNECT;
 	if (!c->request)
 		c->request = table_dup(&control_request_table, r);
@@ -400,7 +402,7 @@ static void call_read(struct proposer_read *read, int status, const struct err *
 	if (status == -EINPROGRESS) { /* "outcome unknown" applies only to writes */
 		e = &lost;
 		status = err_set(&lost, -EHOSTUNREACH,
-				 "this manager lost leadership before it could answer: try again");
+				 "this manager lost leadership before it could respond: try again");
 	}
 	call_end(c, status, e);
 }

@@ -124,11 +124,10 @@ static void leave_last(struct manager_leaving *l)
 	struct err e = ERR_INIT;
 
 	if (l->request->op == CONTROL_NODE_LEAVE && m->among_others && is_needed(m))
-		(void)err_set(
-			&e, -EBUSY,
-			"the other managers have gone meanwhile: this one is the last, and the "
-			"swarm's state would go with it. Promote another node first, or leave "
-			"again with `--force`");
+		(void)err_set(&e, -EBUSY,
+			      "the other managers have left in the meantime: this is the last one, "
+			      "and the swarm's state would be lost with it. Promote another node "
+			      "first, or leave again with `--force`");
 	leave_end(l, e.code, &e);
 }
 
@@ -159,8 +158,8 @@ static void leave_step(struct world_timer *t)
 	}
 	if (is_late(l)) {
 		(void)err_set(&e, -ETIMEDOUT,
-			      "the other managers did not take this one's vote in time: remove "
-			      "node %s on one of them",
+			      "the other managers did not remove this one from the Raft cluster in "
+			      "time: remove node %s on one of them",
 			      m->node);
 		leave_end(l, e.code, &e);
 		return;
@@ -215,9 +214,10 @@ void manager_leaving_end(struct manager *m)
 		return;
 	if (!is_carried_out(l))
 		rc = l->call ? err_set(&e, -EINPROGRESS,
-				       "the manager stops before the change was confirmed: its "
-				       "outcome is unknown; check whether it was made before "
+				       "the manager shut down before the change was confirmed: its "
+				       "outcome is unknown; check whether it took effect before "
 				       "trying again")
-			     : err_set(&e, -EAGAIN, "the manager stops: nothing was changed");
+			     : err_set(&e, -EAGAIN,
+				       "the manager is shutting down: nothing was changed");
 	leave_end(l, rc, &e);
 }

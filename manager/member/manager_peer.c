@@ -59,8 +59,8 @@ int manager_peer_check(const struct manager *m, const struct stream_peer *peer, 
 		return 0;
 	if (!raft_node_is_current(replica_raft(m->replica)))
 		return err_set(e, -EAGAIN,
-			       "this manager is behind the others and cannot tell yet what node %s "
-			       "is: try again, or ask another one",
+			       "this manager has not caught up and cannot verify node %s yet: try "
+			       "again, or use another manager",
 			       peer->node_id);
 	if (!n)
 		return err_set(e, -EACCES, "node %s is not in the swarm", peer->node_id);
@@ -94,8 +94,8 @@ static int older_refuse(const struct stream_peer *peer, struct err *e)
 
 	(void)snprintf(text, sizeof text, "%s", e->msg);
 	return err_set(e, peer->purpose == STREAM_SESSION ? -EACCES : e->code,
-		       "%s, and is not the latest one that this node was given: remove the node, "
-		       "let it leave the swarm and join again",
+		       "%s, and is not the latest one issued to this node: remove the node, then "
+		       "make it leave the swarm and join again",
 		       text);
 }
 

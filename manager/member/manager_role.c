@@ -74,7 +74,8 @@ static bool own_session_end(struct stream *s, void *data)
 {
 	(void)data;
 	if (stream_peer(s)->purpose == STREAM_SESSION)
-		stream_close(s, -EAGAIN, "this node may no longer be a manager: ask another one");
+		stream_close(s, -EAGAIN,
+			     "this node may no longer be a manager: use another manager");
 	return true;
 }
 

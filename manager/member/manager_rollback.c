@@ -44,9 +44,8 @@ static int rollback_mark_log_check(struct manager *m, const char *node,
 	if (other->term != stats.term || other->last_index >= had)
 		return 0;
 	return err_set(e, -ESTALE,
-		       "the state of manager %s is an old copy: it has been put back and lacks "
-		       "what this manager had acknowledged since (its log ends at %" PRIu64
-		       ", not %" PRIu64 ")",
+		       "the state of manager %s is an old copy: it was restored and lacks changes "
+		       "that it had acknowledged (its log ends at %" PRIu64 ", not %" PRIu64 ")",
 		       node, other->last_index, had);
 }
 
@@ -74,7 +73,7 @@ static void clock_compare(struct manager *m, const char *node, int64_t wall_ns)
 	duration_format((apart_ns < 0 ? -apart_ns : apart_ns) / NS_PER_SEC * NS_PER_SEC, by);
 	(void)snprintf(m->apart_why, sizeof m->apart_why,
 		       "the clock of this manager is %s %s that of manager %s: certificates may be "
-		       "refused, and schedules may run late; correct the clock that is wrong",
+		       "rejected and schedules may run late; correct the clock that is wrong",
 		       by, apart_ns > 0 ? "ahead of" : "behind", node);
 	m->apart_ms = world_mono_ms(m->config.world);
 	if (told)
@@ -102,7 +101,7 @@ int manager_stands(void *arg, const char *node, const struct rollback_mark *othe
 		clock_compare(m, node, other->wall_ns);
 		replica_clock(m->replica, other->raft_id, other->wall_ns);
 	} else if (m->outdated != other->chance) { /* log once, although it keeps reconnecting */
-		log_warn("%s; it is ignored until it has received the state again", e->msg);
+		log_warn("%s; ignoring it until it has fetched the state again", e->msg);
 		m->outdated = other->chance;
 	}
 	return rc;
