@@ -1,6 +1,8 @@
 /*
- * See data.h. A ticket is random, for one node and for one stream; the node's certificate has to be
- * its own. Links to the other managers are kept once something was asked.
+ * The broker for data streams; see data.h.
+ *
+ * A ticket is random and is valid for one stream from one node, whose certificate must match. Links
+ * to the other managers are opened at the first request and then kept.
  */
 #include "manager/session/data.h"
 
@@ -19,7 +21,7 @@
 
 #define TICKET_BYTES 16
 
-/* To another manager, that this one asks through it. */
+/* A link to another manager, which relays our requests to its agents. */
 struct data_link {
 	struct data_broker *broker;
 	char node[ID_CLUSTER_LEN + 1];
@@ -29,12 +31,12 @@ struct data_link {
 	struct data_link *next;
 };
 
-/* A stream that has not said what it is for, or another manager's link to this one. */
+/* A stream that has not presented a ticket yet, or another manager's link to us. */
 struct data_pending_stream {
-	struct data_broker *broker; /* NULL: let go */
+	struct data_broker *broker; /* NULL once detached */
 	struct stream *stream;
 	bool manager;
-	LIST_OF(struct data_request) asks; /* of that manager, for nodes in session here */
+	LIST_OF(struct data_request) asks; /* that manager's pending requests */
 	struct data_pending_stream *prev, *next;
 };
 
@@ -64,7 +66,7 @@ static struct dispatcher *dispatcher_of(const struct data_broker *b)
 	return manager_services(b->manager)->dispatcher;
 }
 
-/* ---- Links to the others ---- */
+/* Links to other managers */
 
 static int link_target(struct stream_target *ret, void *data, struct err *e)
 {
@@ -140,7 +142,7 @@ static bool data_is_manager(const struct data_broker *b, const char *node)
 	return n && n->spec.role == ROLE_MANAGER;
 }
 
-/* One to each other manager, as the store has them now. */
+/* Reconciles the links with the managers in the store. */
 static void links_sync(struct data_broker *b)
 {
 	LIST_OF(struct session_manager) all = {0};
@@ -169,7 +171,7 @@ static void links_sync(struct data_broker *b)
 	free(all.v);
 }
 
-/* ---- What is asked here ---- */
+/* Our own requests */
 
 static void data_tell(struct data_broker *b, enum data_frame type, const struct data_request *r)
 {
@@ -235,7 +237,7 @@ void data_session_open(struct data_broker *b, const char *node)
 				dispatcher_data(dispatcher_of(b), node, r);
 }
 
-/* ---- Those who come ---- */
+/* Incoming streams */
 
 static void pending_stream_unlink(struct data_pending_stream *g)
 {
@@ -287,7 +289,7 @@ static void pending_stream_requests(struct data_pending_stream *g, const struct 
 	*(struct data_request *)LIST_ADD(&g->asks) = r;
 }
 
-/* Nothing is learnt of a ticket from how long this takes. One that was used is "". */
+/* Compares tickets in constant time. A spent ticket is empty and never matches. */
 static bool ticket_is(const char *ticket, const char *is)
 {
 	size_t n = strlen(is);

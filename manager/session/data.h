@@ -1,7 +1,10 @@
 /*
- * Data streams on a manager (model/wire/data.h): asks nodes for them, wherever their agents are in
- * session, hands the streams that they dial to whoever asked, and passes on what other managers
- * ask. Knows nothing of what travels in them. Called by the manager; used by service_logs.c.
+ * The broker for data streams (model/wire/data.h).
+ *
+ * Logs and exec traffic use streams of their own. The broker asks a node to open one, through
+ * whichever manager has the node's session, and passes the stream to the requester when the node
+ * connects. It also relays other managers' requests to its own agents. It does not interpret the
+ * data. service_logs.c and task_exec.c use it.
  */
 #pragma once
 
@@ -12,26 +15,26 @@ struct manager;
 struct data_broker;
 
 struct data_broker *data_broker_new(struct manager *m);
-/* Whoever asked has ended by then. `done` comes once it is freed. */
+/* Closes the broker, then calls `done` and frees it. All requests must have ended already. */
 void data_broker_close(struct data_broker *b, void (*done)(void *arg), void *arg);
 
-/* Takes a STREAM_DATA of a node of the store; `manager`: it may ask for other nodes' streams. */
+/* Takes over an authorised STREAM_DATA stream. Only a `manager` may relay requests over it. */
 void data_accept(struct data_broker *b, struct stream *s, bool manager);
-/* A node's agent is in session with this manager: it is told what it is asked for. */
+/* Sends a node its pending requests. Call when its agent opens a session here. */
 void data_session_open(struct data_broker *b, const char *node);
 
-/* Something asked of a node; the asker's, who fills in request.node and what it is about. */
+/* A request for a stream. The caller owns it, and fills in request.node and the subject. */
 struct data_open_request {
 	struct data_request request;
 	/*
-	 * The node has come: the asker owns the stream, by stream_start() from within. The ticket
-	 * is used up; data_open_request() again makes a new one.
+	 * Called when the node connects. It takes over the stream and must call stream_start(). The
+	 * ticket is now spent; calling data_open_request() again issues a new one.
 	 */
 	void (*taken)(struct data_open_request *a, struct stream *s);
-	struct data_open_request *prev, *next; /* the broker's */
+	struct data_open_request *prev, *next; /* private */
 	bool open;
 };
-/* Asks, or asks anew. */
+/* Sends the request, or resends it, with a new ticket. */
 void data_open_request(struct data_broker *b, struct data_open_request *a);
-/* Nothing is waited for any more; request is freed. Allowed at any time. */
+/* Withdraws the request and frees the contents of a->request. Safe to call at any time. */
 void data_request_done(struct data_broker *b, struct data_open_request *a);

@@ -1,5 +1,5 @@
 /*
- * Sessions: who is connected, what they say, and when they are told. See dispatcher.h.
+ * Session lifecycle, incoming messages and the pacing of updates; see dispatcher.h.
  */
 #include <stdio.h>
 #include <string.h>
@@ -13,18 +13,18 @@
 #include "manager/session/services.h"
 #include "manager/session/sharing.h"
 
-/* Between two flushes of one session's tables: at most, at least, and by the sessions here. */
+/* The interval between table updates to one session. It grows with the number of sessions. */
 #define FLUSH_PACE_MS 100u
 #define FLUSH_PACE_MIN_MS 10u
 #define FLUSH_SESSIONS_PER_MS 2
-/* In one turn of the loop, which others wait for: sessions, milliseconds, bytes of tables. */
+/* Limits per event-loop iteration: sessions, milliseconds and bytes of tables. */
 #define FLUSH_TURN 200
 #define FLUSH_TURN_MS 3
 #define FLUSH_TURN_BYTES (1u << 20)
 #define CHECK_MS 250
 #define DIGEST_MS 60000
 #define BEATS_LOST 3
-#define OUT_OF_TOUCH_MS 3000 /* without a leader: agents are sent to other managers */
+#define OUT_OF_TOUCH_MS 3000 /* close all sessions after this long without a leader */
 
 static uint64_t dispatcher_now_ms(struct dispatcher *d)
 {
@@ -62,8 +62,8 @@ void session_send(struct session *s, enum session_frame type, const struct table
 }
 
 /*
- * As which member the node counts: while it still does as another than it is to be, that one, as it
- * throws its log away when it hears that it is another.
+ * Returns the node's Raft ID. Prefers the ID in the current configuration, because a node discards
+ * its log when it is given a different one.
  */
 static uint64_t member_now(struct manager *m, const struct node *n)
 {
@@ -114,7 +114,7 @@ void dispatcher_send(struct dispatcher *d, const char *node, struct frame *f)
 			(void)stream_send(s->stream, f);
 }
 
-/* The pace of telling */
+/* Pacing */
 
 static void flush_arm(struct dispatcher *d, uint64_t at_ms)
 {
@@ -145,7 +145,7 @@ static struct session *dispatcher_queue_pop(struct dispatcher *d)
 	return s;
 }
 
-/* Changes are gathered for longer where many have to hear of them, or the agent is still busy. */
+/* Changes are batched for longer if there are many sessions or the agent is still busy. */
 static unsigned session_pace_ms(const struct session *s)
 {
 	unsigned ms =
@@ -180,7 +180,7 @@ static void dispatcher_flush_fire(struct world_timer *t)
 		struct session *s = dispatcher_queue_pop(d);
 		uint64_t due = session_due_ms(s);
 
-		if (due > now) { /* behind the others, who may be due */
+		if (due > now) { /* not due yet; others in the queue may be */
 			next = MIN_OF(next, due);
 			queue_add(d, s);
 			continue;
@@ -216,7 +216,7 @@ static void session_unqueue(struct session *s)
 		d->queue_end = &(*d->queue_end)->queue_next;
 }
 
-/* A session that has ended, was replaced, or whose dispatcher has gone. */
+/* Detaches a session that has closed or been replaced, or whose dispatcher is being freed. */
 static void session_detach(struct session *s)
 {
 	session_unqueue(s);
@@ -232,7 +232,7 @@ static void session_detach(struct session *s)
 	s->dispatcher = NULL;
 }
 
-/* What agents say */
+/* Messages from agents */
 
 static void session_heard(struct session *s)
 {
@@ -240,7 +240,9 @@ static void session_heard(struct session *s)
 	liveness_beat(s->dispatcher->liveness, s->node);
 }
 
-/* A node of another generation only learns of this one; it returns if it decides to follow. */
+/*
+ * Tells a node from another generation about ours, and closes its session. It may then follow us.
+ */
 static bool generation_refuse(struct session *s, const struct generation *theirs)
 {
 	const struct cluster *c = store_cluster(manager_store(s->dispatcher->manager));
@@ -253,8 +255,8 @@ static bool generation_refuse(struct session *s, const struct generation *theirs
 }
 
 /*
- * A follower that lags would have the agent stop tasks that it does not know of yet. A leader's
- * state counts even if it is older, as after a restore.
+ * A lagging follower would make the agent stop tasks that the follower has not seen yet. The
+ * leader's state is authoritative even if it is older, as it is after a restore.
  */
 static bool lag_refuse(struct session *s, uint64_t assigned_version)
 {
@@ -285,7 +287,10 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 	s->balances = open.description.feature_level >= FEATURE_NETWORKING;
 	if (!s->opened) {
 		s->opened = s->complete_due = true;
-		/* A manager of another version may have derived other entries for what it holds. */
+		/*
+		 * Verify the agent's tables: a manager of another version may have derived them
+		 * differently.
+		 */
 		s->digests_due = open.known.n > 0;
 		draining_session_open(s->dispatcher->draining);
 		log_debug("node %s has opened a session from %s", s->node,
@@ -293,7 +298,7 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 		session_welcome(s, SESSION_WELCOME);
 		data_session_open(manager_services(s->dispatcher->manager)->data, s->node);
 	}
-	if (open.description.withdrawn) /* it may have said so to another manager */
+	if (open.description.withdrawn) /* it may have withdrawn through another manager */
 		draining_withdraw(s->dispatcher->draining,
 				  store_node(manager_store(s->dispatcher->manager), s->node));
 	session_nets_set(s, &open);
@@ -383,7 +388,7 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 	case SESSION_LEAVE:
 		session_leaves(s);
 		break;
-	default: /* of a later version */
+	default: /* from a later version */
 		break;
 	}
 }
@@ -452,7 +457,7 @@ void dispatcher_accept(struct dispatcher *d, struct stream *stream, const struct
 	stream_start(stream, &session_ops, s);
 }
 
-/* What the store tells */
+/* Store events */
 
 static bool managers_changed(const struct node *old, const struct node *cur)
 {
@@ -473,7 +478,7 @@ static void welcome_soon(struct session *s)
 	session_queue(s);
 }
 
-/* Two machines opened a session as one node at the same time, and the other one was stored last. */
+/* If two machines opened sessions as the same node at once, the one stored last wins. */
 static void session_host_check(struct dispatcher *d, const struct node *old, const struct node *cur)
 {
 	struct session *s =
@@ -516,7 +521,7 @@ void dispatcher_members(struct dispatcher *d)
 	}
 }
 
-/* Agents beat in the new time as soon as they hear of it: nobody is silent until then. */
+/* Restarts all timeouts when the heartbeat period changes, since agents must first learn of it. */
 static void dispatcher_cluster_event(struct dispatcher *d, const struct cluster *old,
 				     const struct cluster *cur)
 {
@@ -566,7 +571,7 @@ static bool tables_behind(const struct session *s)
 	return false;
 }
 
-/* Tables may have moved with this batch for agents whose tasks did not. */
+/* A batch can change network tables even for agents whose tasks are unchanged. */
 static void dispatcher_on_applied(void *arg, uint64_t version, bool swapped)
 {
 	struct dispatcher *d = arg;
@@ -587,7 +592,7 @@ static void dispatcher_on_applied(void *arg, uint64_t version, bool swapped)
 	}
 }
 
-/* A table, or a digest, for which sessions wait is there. */
+/* Called when a table or digest that sessions are waiting for is ready. */
 static void on_tables_ready(void *arg)
 {
 	struct dispatcher *d = arg;
@@ -605,7 +610,7 @@ static void digests_soon(struct session *s)
 		session_queue(s);
 }
 
-/* Silent agents, and a manager that is out of touch itself. */
+/* The periodic check. Closes silent sessions, and all sessions if we have lost the leader. */
 static void dispatcher_check_fire(struct world_timer *t)
 {
 	struct dispatcher *d = container_of(t, struct dispatcher, check);

@@ -1,7 +1,9 @@
 /*
- * The managers' side of agents' sessions (model/wire/session.h). Every manager serves from its own
- * replica: assignments and network tables go out as the store changes, statuses and liveness go to
- * the leader. On the leader it also judges which nodes are down. Called by the manager.
+ * The manager's end of agent sessions (model/wire/session.h).
+ *
+ * Every manager serves its agents from its own replica. It sends them assignments and network
+ * tables as the store changes, and forwards their task statuses and heartbeats to the leader. On
+ * the leader, the dispatcher also decides which nodes are down.
  */
 #pragma once
 
@@ -11,27 +13,26 @@
 struct dispatcher;
 
 struct dispatcher *dispatcher_new(struct manager *m);
-/* Closes the sessions; nothing comes back after it. */
+/* Closes all sessions and frees the dispatcher. No callbacks follow. */
 void dispatcher_free(struct dispatcher *d);
 
-/* Takes an accepted STREAM_SESSION of a node that is in the store. Calls stream_start(). */
+/* Takes over an authorised STREAM_SESSION stream and calls stream_start(). */
 void dispatcher_accept(struct dispatcher *d, struct stream *s, const struct stream_peer *peer);
 
-/* Whether a node's agent is in session here. */
+/* Returns whether the node's agent has a session here. */
 bool dispatcher_has(struct dispatcher *d, const char *node);
-/* Tells a node what it is asked for, if its agent is in session here (model/wire/data.h). */
+/* Sends a data request (model/wire/data.h) to the node, if it has a session here. */
 void dispatcher_data(struct dispatcher *d, const char *node, const struct data_request *r);
-/* Sends a frame that may be lost to a node that is in session here; NULL: to all of them. */
+/* Sends a best-effort frame to a node with a session here, or to all of them if `node` is NULL. */
 void dispatcher_send(struct dispatcher *d, const char *node, struct frame *f);
 
-/* A FORWARD_DRAINING or FORWARD_TRACING note of another manager. */
+/* Handles a FORWARD_DRAINING or FORWARD_TRACING note from another manager. */
 void dispatcher_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f);
-/* The raft group has changed: managers are told as which of its members they count. */
+/* Call when the Raft configuration changes. Sends managers their current Raft IDs. */
 void dispatcher_members(struct dispatcher *d);
-/* This manager leads from now on, or no more. */
+/* Call when this manager gains or loses leadership. */
 void dispatcher_leading(struct dispatcher *d, bool leading);
-/* Another manager leads; NULL: none is known to, or this one does. */
+/* Call when the leader changes. `other` is NULL if it is unknown or is this manager. */
 void dispatcher_leader(struct dispatcher *d, const char *other);
-/* Another manager says who is alive, and whose host is silent (CONTROL_NODES_ALIVE). On the leader.
- */
+/* Handles a follower's liveness report (CONTROL_NODES_ALIVE) on the leader. */
 void dispatcher_alive(struct dispatcher *d, const struct control_request *r);

@@ -1,6 +1,7 @@
 /*
- * Which versions of their tables the agents' kernels have, and the tasks that wait for that
- * (draining.h). See dispatcher_impl.h.
+ * Tracks which table versions each agent has applied to its kernel.
+ *
+ * Tasks that are draining wait for these confirmations; see draining.h.
  */
 #include <string.h>
 
@@ -22,12 +23,12 @@ void session_applied(struct session *s, const struct frame_view *f)
 		s->keeps_up &= n->applied == n->version;
 	}
 	table_done(&session_known_table, &known);
-	if (s->queued) /* its turn may be earlier now */
+	if (s->queued) /* it may be due sooner now */
 		session_queue(s);
 	draining_progress(s->dispatcher->draining);
 }
 
-/* The version of the store up to which its kernel lacks nothing; 0: that is not known. */
+/* Returns the store version up to which the node's kernel is up to date, or 0 if unknown. */
 static uint64_t session_confirmed(const struct session *s)
 {
 	const struct dispatcher *d = s->dispatcher;

@@ -1,5 +1,5 @@
 /*
- * What a session's agent is to run, and the tables of its networks: building and sending them.
+ * Builds and sends an agent's assignments, secrets and network tables.
  */
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +11,7 @@
 #include "manager/session/dispatcher_impl.h"
 #include "model/swarm/secret.h"
 
-#define ASSIGN_BYTES (1u << 20) /* of one frame of assignments, about */
+#define ASSIGN_BYTES (1u << 20) /* approximate size of one assignment frame */
 
 void names_add(struct name **set, const char *text)
 {
@@ -44,10 +44,7 @@ void names_clear(struct name **set)
 	}
 }
 
-/*
- * Whether the agent must hear of this change. Not of the statuses that agents write themselves: at
- * each step of each task it would be told what it has just said.
- */
+/* Returns whether the agent needs this change. Statuses that it reported itself are not echoed. */
 static bool change_concerns(const struct task *old, const struct task *cur)
 {
 	if (!old || !cur || old->status.state < TASK_ASSIGNED)
@@ -97,14 +94,14 @@ void sessions_template_changed(struct dispatcher *d, const struct template *old,
 	}
 }
 
-/* The message that is being filled. Its objects are lent from the store for the encoding. */
+/* The message being built. Its objects are borrowed from the store. */
 struct assign {
 	struct session *session;
 	const struct store *store;
 	struct session_assign message;
 	size_t bytes;
 	struct buf scratch;
-	struct name *sent; /* templates and networks in this message */
+	struct name *sent; /* templates and networks already in this message */
 };
 
 static void assign_send(struct assign *a, bool more)
@@ -179,7 +176,7 @@ static void secret_want(void *arg, const char *id)
 
 static void secret_send(struct session *s, const struct secret *secret)
 {
-	struct session_secret message = {.id = secret->o.id, /* lent */
+	struct session_secret message = {.id = secret->o.id, /* borrowed */
 					 .templated = secret->spec.templating != NULL,
 					 .data = secret->spec.data};
 	struct buf bytes = BUF_INIT(LIMIT_FRAME);
@@ -193,7 +190,7 @@ static void secret_send(struct session *s, const struct secret *secret)
 	buf_done(&bytes);
 }
 
-/* One after the other as the stream takes them; `drain` comes back for the rest. */
+/* Sends pending secrets until there is backpressure. The drain callback resumes the rest. */
 static void secrets_send(struct session *s)
 {
 	const struct store *store = manager_store(s->dispatcher->manager);
@@ -213,7 +210,7 @@ static void secrets_send(struct session *s)
 	}
 }
 
-/* While it leaves the balancers, its agent is told that it is to run. Lent. */
+/* Returns a shallow copy of the task. While it is draining, the copy says that it should run. */
 static struct task task_as_told(struct session *s, const struct task *t)
 {
 	struct task told = *t;
@@ -226,9 +223,9 @@ static struct task task_as_told(struct session *s, const struct task *t)
 }
 
 /*
- * With a task that may be new to the agent comes all that it needs. What was sent before does not
- * count: the agent forgets a template and a network with the last of its tasks. A task of which the
- * agent has reported is one that it has.
+ * Adds a task. If it may be new to the agent, its template and secrets are sent too, even if they
+ * were sent before, because the agent drops them with the last task that uses them. A task is not
+ * new once the agent has reported a status for it.
  */
 static void assign_task(struct assign *a, const struct task *t)
 {
@@ -247,7 +244,7 @@ static void assign_task(struct assign *a, const struct task *t)
 	assign_count(a, &task_table, t);
 }
 
-/* Adds the networks of the node's leases to `used`, and to the message if these are to be told. */
+/* Adds the networks of the node's leases to `used`, and to the message if the leases are due. */
 static void assign_leases(struct assign *a, struct name **used)
 {
 	struct session *s = a->session;
@@ -265,7 +262,7 @@ static void assign_leases(struct assign *a, struct name **used)
 	}
 }
 
-/* Networks in which the node has no living task and no lease any more. */
+/* Withdraws the networks in which the node no longer has a live task or a lease. */
 static void networks_prune(struct assign *a)
 {
 	struct session_net *n, *next;
@@ -333,7 +330,8 @@ static void assignments_send(struct session *s)
 	assign_send(&a, false);
 	s->version = a.message.results_in;
 	s->complete_due = s->templates_due = false;
-	draining_progress(s->dispatcher->draining); /* it may have fewer tables now */
+	/* the session may have fewer tables to confirm now */
+	draining_progress(s->dispatcher->draining);
 	names_clear(&s->dirty);
 	free(a.message.tasks.v);
 	free(a.message.templates.v);
@@ -362,12 +360,12 @@ static void tables_send(struct session *s)
 
 		if (before == netmap_version(map, n->id))
 			continue;
-		if (paced && before) { /* a network that is new to the agent cannot wait */
+		if (paced && before) { /* a table that is new to the agent is never delayed */
 			session_queue(s);
 			continue;
 		}
 		n->version = netmap_frames(map, n->id, before, peers_send, s);
-		if (n->version == before) /* it is being made */
+		if (n->version == before) /* the table is still being encoded */
 			continue;
 		s->keeps_up = false;
 		if (!paced)
@@ -377,7 +375,8 @@ static void tables_send(struct session *s)
 	}
 }
 
-/* Those that are not there yet come with the next call; what moves meanwhile has the next minute.
+/*
+ * Digests that are not ready are sent by a later call. A table that has changed skips this round.
  */
 static void digests_send(struct session *s)
 {
@@ -401,7 +400,7 @@ void session_flush(struct session *s)
 {
 
 	if (!s->opened || !stream_writable(s->stream))
-		return; /* `drain` queues it again */
+		return; /* the drain callback queues it again */
 	if (s->welcome_due)
 		session_welcome(s, SESSION_MANAGERS);
 	s->welcome_due = false;

@@ -1,7 +1,8 @@
 /*
- * New certificates for members: when one grows old, and when its node's role has changed. The
- * request is stored first, and with it a new manager's place in the raft group, so that a
- * certificate never says more than the store. See dispatcher_impl.h.
+ * Renews a node's certificate when it is about to expire or the node's role has changed.
+ *
+ * The request is committed first, along with a new manager's Raft ID and address, so that a
+ * certificate never grants more than the store does.
  */
 #include <string.h>
 
@@ -68,7 +69,7 @@ static int session_cert_check(const struct session_cert_request *r, struct err *
 	return csr_read(r->csr, strlen(r->csr), &csr, e);
 }
 
-/* One at a time: a node that asks again before it was answered is answered once. */
+/* Ignores a request while another from the same session is pending. */
 void session_cert_requested(struct session *s, const struct session_cert_request *r)
 {
 	struct manager *m = s->dispatcher->manager;
@@ -84,7 +85,7 @@ void session_cert_requested(struct session *s, const struct session_cert_request
 		cert_refuse(s, rc, err_text(&e));
 		return;
 	}
-	if (request.held_key.n == 0) /* an older version: that of its session */
+	if (request.held_key.n == 0) /* older agents omit it; use the session's key */
 		request.held_key = (struct bytes){
 			(uint8_t *)(uintptr_t)stream_peer(s->stream)->key_sha256, SHA256_LEN};
 	if (n && n->spec.role == ROLE_MANAGER) {

@@ -1,7 +1,9 @@
 /*
- * Which hosts are silent: those of sessions, by what their kernels answer on them; those of agents
- * whose session has ended, and of other managers, by being asked. liveness.c judges what it means.
- * See dispatcher_impl.h.
+ * Detects hosts that have stopped responding.
+ *
+ * A host with a session is monitored through its kernel's TCP acknowledgements. Other managers, and
+ * agents whose session has ended, are probed with a connection (hosts.h). liveness.c decides what a
+ * silence means.
  */
 #include <stdio.h>
 #include <string.h>
@@ -9,18 +11,19 @@
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
 
-#define LOOKS_A_ROUND 4 /* in which each session's host is looked at once */
-#define CLOSELY_MS 1000 /* that a silent host is asked again and again before it counts */
+#define LOOKS_A_ROUND 4 /* each session's host is checked once in this many checks */
+#define CLOSELY_MS 1000 /* how long a silent host is retried before its silence counts */
 #define REQUEST_TIMEOUT_MS 900
-#define GONE_BEATS 4 /* after which the beats have told whether a node is down */
+#define GONE_BEATS 4 /* heartbeat periods to probe for; heartbeats have decided by then */
 #define MANAGER_WATCH_MS 5000
-#define ANY_PORT 2377 /* whether something listens there does not matter */
+#define ANY_PORT 2377 /* a refused connection also proves that the host is up */
 
 /* Sessions */
 
 /*
- * A beat to a silent host: TCP repeats it until it is answered, so that a few lost packets are no
- * silence. Only an agent that would have told another manager by now is missed for it.
+ * Checks a session's host. A silent one is sent a heartbeat, which TCP retransmits, so that a few
+ * lost packets do not count as silence. Only agents that would have failed over to another manager
+ * by now (`seeks`) are checked.
  */
 static void session_listen(struct session *s, uint64_t now, bool alert)
 {
@@ -71,7 +74,7 @@ static bool stream_listen_to(struct stream *s, void *data)
 	return true;
 }
 
-/* The leader hears which managers' hosts answer here: it alone may be cut off from one. */
+/* Tells the leader which managers' hosts respond to us, in case only the leader has lost one. */
 static void present_tell(struct dispatcher *d, const struct raft_member *v, size_t n)
 {
 	struct control_request r = {.op = CONTROL_NODES_ALIVE,
@@ -85,7 +88,7 @@ static void present_tell(struct dispatcher *d, const struct raft_member *v, size
 	strs_done(&r.present);
 }
 
-/* All managers do so, so that a new leader knows since when the host of the last one is silent. */
+/* Every manager monitors the others, so a new leader knows how long the old one has been silent. */
 static void managers_listen(struct dispatcher *d)
 {
 	const char *self = manager_self(d->manager);
@@ -105,7 +108,7 @@ static void managers_listen(struct dispatcher *d)
 		present_tell(d, v, n);
 }
 
-/* Asking */
+/* Probes */
 
 struct question {
 	struct dispatcher *dispatcher;

@@ -1,6 +1,9 @@
 /*
- * Keys of encrypted overlays (model/swarm/encryption.h), for agents whose node has an end of the tunnels.
- * They get all such nodes first, and with each rotation; in between, those that have changed.
+ * Distributes the keys of encrypted overlay networks (model/swarm/encryption.h).
+ *
+ * Only nodes with a tunnel endpoint get keys. An agent receives the keys for all such nodes when
+ * its session starts and at each rotation. In between, it receives only the nodes that have
+ * changed.
  */
 #include <string.h>
 
@@ -46,7 +49,7 @@ void keys_object_changed(struct dispatcher *d, const struct object *old, const s
 	}
 }
 
-/* A description that confirms no new epoch may be an agent's request for all keys. */
+/* An agent requests all keys again by sending a description that confirms no new epoch. */
 void session_keys_described(struct session *s, const struct tunnel_end *end)
 {
 	uint64_t epoch = end ? end->epoch : 0;
@@ -83,7 +86,7 @@ static void keys_add(struct session *s, struct session_keys *m, const char *node
 	p->down = n->status.state == NODE_DOWN;
 	p->joined = n->o.created;
 	known = *end_of(n);
-	known.rest = NULL; /* of any size, as an agent has sent it */
+	known.rest = NULL; /* drop unknown fields, whose size the agent controls */
 	table_copy(&tunnel_end_table, &p->end, &known);
 	overlay_keys_of_pair(store_cluster(store), s->node, node, &p->keys);
 }

@@ -1,6 +1,8 @@
 /*
- * Leases (model/swarm/lease.h) in a session: the agent's wishes go to the leader under the name of
- * the session's node, and it is told what the store has for that node. See dispatcher_impl.h.
+ * Relays leases (model/swarm/lease.h) between an agent and the leader.
+ *
+ * The agent's requests are forwarded under its session's node ID, and it is sent the leases that
+ * the store has for that node.
  */
 #include <string.h>
 
@@ -16,14 +18,16 @@ static void requests_stored(void *arg, int status, const struct control_answer *
 	(void)e;
 	s->leases.call = NULL;
 	if (status < 0 && status != -ENOSYS)
-		return; /* the agent asks again */
+		return; /* the agent will retry */
 	s->leases.too_early = status == -ENOSYS;
 	s->leases.answered = s->leases.asked;
 	s->leases.due = true;
 	session_queue(s);
 }
 
-/* One at a time. The answer shows the agent that later ones were passed over. */
+/*
+ * Ignores requests while one is pending. The response's sequence number tells the agent to resend.
+ */
 void session_leases_read(struct session *s, const struct frame_view *f)
 {
 	struct control_request r = {.op = CONTROL_NODE_LEASES, .id = s->node};
@@ -51,7 +55,9 @@ void session_lease_changed(struct dispatcher *d, const struct lease *l)
 	session_queue(s);
 }
 
-/* A container must find the others from its first moment on. */
+/*
+ * A lease waits for its network's table, so that the container can reach its peers from the start.
+ */
 static bool lease_awaits_table(const struct session *s, const struct lease *l)
 {
 	const struct session_net *n = NULL;
@@ -72,7 +78,7 @@ void session_leases_send(struct session *s)
 		return;
 	store_walk_node_leases(&w, manager_store(s->dispatcher->manager), s->node);
 	while ((l = store_walk_next(&w)) && !lease_awaits_table(s, l))
-		*LIST_ADD(&list.all) = *l; /* lent */
+		*LIST_ADD(&list.all) = *l; /* borrowed */
 	s->leases.due = l != NULL;
 	if (!l)
 		session_send(s, SESSION_LEASES, &lease_list_table, &list);

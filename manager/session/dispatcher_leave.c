@@ -1,6 +1,8 @@
 /*
- * Nodes that leave on purpose: the agent says so once nothing of its tasks is left there, and the
- * swarm need not wait for three missed heartbeats to know. See dispatcher_impl.h.
+ * Handles nodes that leave the swarm deliberately.
+ *
+ * The agent reports this once all its tasks are gone, so the swarm does not have to wait for three
+ * missed heartbeats.
  */
 #include <string.h>
 
@@ -14,7 +16,7 @@ static void left_done(void *arg, int status, const struct control_answer *answer
 
 	(void)answer;
 	s->leave_call = NULL;
-	if (status < 0) /* silence will say it then */
+	if (status < 0) /* missed heartbeats will mark it down instead */
 		log_warn("node %s leaves, and the leader could not be told: %s", s->node,
 			 e ? err_text(e) : "");
 	(void)stream_send_copy(s->stream, SESSION_LEAVE, NULL, 0);
@@ -26,7 +28,7 @@ void session_leaves(struct session *s)
 	struct control_request r = {.op = CONTROL_NODE_LEFT, .id = s->node};
 
 	s->left = true;
-	session_seen_drop(s); /* or it would be ready again */
+	session_seen_drop(s); /* a pending description would mark it ready again */
 	liveness_left(d->liveness, s->node);
 	s->leave_call = manager_control(d->manager, &r, left_done, s);
 }

@@ -1,7 +1,8 @@
 /*
- * What agents are to measure, for services that are scaled by their load: each is told of the tasks
- * that it has of such services, whenever these may have changed. What they report is collected here
- * and goes to the leader's memory, all sessions' together. See dispatcher_impl.h.
+ * Collects load measurements for autoscaled services.
+ *
+ * Each agent is told which of its tasks to measure whenever that set may have changed. The reports
+ * of all sessions are batched here and sent to the leader, which keeps them only in memory.
  */
 #include <stdio.h>
 #include <string.h>
@@ -55,7 +56,7 @@ void measure_service_changed(struct dispatcher *d, const struct service *old,
 	}
 }
 
-/* The group of the task's service; its id stands in for the group's in `services`. */
+/* Finds or adds the service's group. `services` holds the service IDs, parallel to m->groups. */
 static struct session_measure_group *
 measure_group_of(struct session_measure *m, struct strs *services, const struct service *s)
 {
@@ -108,7 +109,7 @@ void session_measure_send(struct session *s)
 	table_done(&session_measure_table, &m);
 }
 
-/* An agent speaks for its own tasks alone. */
+/* An agent may report only on its own tasks. */
 static bool may_report(const struct session *s, const char *task)
 {
 	const struct store *store = manager_store(s->dispatcher->manager);
@@ -149,7 +150,7 @@ static void load_drop(struct dispatcher *d, struct load *one)
 	free(one);
 }
 
-/* Without a leader they are lost: the next come soon, and old ones say nothing. */
+/* Without a leader, measurements are dropped. They go stale quickly, and new ones follow soon. */
 void loads_send(struct dispatcher *d)
 {
 	while (d->loads) {
@@ -160,7 +161,7 @@ void loads_send(struct dispatcher *d)
 			if (r.loads.n == LIMIT_AUTOSCALE_LOADS)
 				break;
 			HASH_DEL(d->loads->by_task, one);
-			*LIST_ADD(&r.loads) = one->load; /* moved */
+			*LIST_ADD(&r.loads) = one->load; /* ownership moves to the request */
 			free(one);
 		}
 		(void)manager_control(d->manager, &r, NULL, NULL);

@@ -1,6 +1,5 @@
 /*
- * What agents say of themselves and of their tasks, on its way to the leader: who is there and what
- * it has to offer, once, and statuses, batch by batch. See dispatcher_impl.h.
+ * Forwards node descriptions and task statuses from agents to the leader.
  */
 #include <stdio.h>
 #include <string.h>
@@ -9,9 +8,9 @@
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
 
-#define REPORTS_MAX 16 /* batches of one agent on their way; it is paused above */
+#define REPORTS_MAX 16 /* batches in flight per agent before its stream is paused */
 
-/* Who is there */
+/* Node descriptions */
 
 void session_seen_drop(struct session *s)
 {
@@ -30,7 +29,7 @@ static void seen_done(void *arg, int status, const struct control_answer *answer
 		table_free(&control_request_table, TAKE_PTR(s->seen));
 	else
 		log_debug("the leader could not be told of node %s: %s", s->node,
-			  e ? err_text(e) : ""); /* again at the next check */
+			  e ? err_text(e) : ""); /* retried at the next check */
 }
 
 void session_seen_send(struct session *s)
@@ -57,13 +56,13 @@ void session_seen(struct session *s, const struct session_open *open)
 		.host = stream_peer(s->stream)->machine.host,
 		.held_key = open->held_key};
 
-	if (!r.held_key.n) /* an older version: that of its session */
+	if (!r.held_key.n) /* older agents omit it; use the session's key */
 		r.held_key = (struct bytes){
 			(uint8_t *)(uintptr_t)stream_peer(s->stream)->key_sha256, SHA256_LEN};
 	if (at && strlen(at) < STREAM_ADDRESS_MAX)
 		r.manager_addr = open->manager_addr;
 	stream_address_ip(stream_peer(s->stream)->address, addr);
-	if (is_loopback(addr) && r.manager_addr) /* its own manager's session */
+	if (is_loopback(addr) && r.manager_addr) /* a manager's session with itself */
 		stream_address_ip(r.manager_addr, addr);
 	session_seen_drop(s);
 	s->seen = table_dup(&control_request_table, &r);
@@ -76,18 +75,19 @@ void sessions_number(struct dispatcher *d)
 		const struct node *n = store_node(manager_store(d->manager), s->node);
 		const struct control_request r = {.op = CONTROL_NODE_SEEN, .id = s->node};
 
+		/* The next periodic check sends it. */
 		if (s->balances && !s->seen && !s->left && n && !n->number)
-			s->seen = table_dup(&control_request_table, &r); /* for the next check */
+			s->seen = table_dup(&control_request_table, &r);
 	}
 }
 
-/* Statuses */
+/* Task statuses */
 
-/* A batch of statuses on its way to the leader. */
+/* A batch of statuses that is in flight to the leader. */
 struct report {
 	struct dispatcher *dispatcher;
 	char node[ID_CLUSTER_LEN + 1];
-	uint64_t serial; /* of the session it came on: another may have taken its place */
+	uint64_t serial; /* identifies the session, which may have been replaced since */
 	uint64_t sequence;
 	struct manager_call *call;
 	struct report *prev, *next;
@@ -119,7 +119,7 @@ static void report_done(void *arg, int status, const struct control_answer *answ
 			session_send(s, SESSION_STATUS_TAKEN, &session_taken_table, &taken);
 		else
 			log_debug("statuses of node %s were not taken: %s", r->node,
-				  e ? err_text(e) : ""); /* the agent sends them again */
+				  e ? err_text(e) : ""); /* the agent will resend them */
 		if (s->paused && s->reports < REPORTS_MAX / 2) {
 			s->paused = false;
 			stream_resume(s->stream);
@@ -148,10 +148,10 @@ void session_reported(struct session *s, const struct session_status *status)
 		s->paused = true;
 		stream_pause(s->stream);
 	}
-	request.reports.v = status->reports.v; /* lent */
+	request.reports.v = status->reports.v; /* borrowed */
 	request.reports.n = status->reports.n;
 	call = manager_control(d->manager, &request, report_done, r);
-	if (call) /* else it was answered already, and `r` is gone */
+	if (call) /* otherwise it has already completed and `r` is freed */
 		r->call = call;
 }
 

@@ -1,6 +1,7 @@
 /*
- * Passes a trace's questions and answers (model/wire/trace.h) from one node to another. The
- * sender's manager judges them, and none remembers them. See dispatcher_impl.h.
+ * Relays the queries and responses of a network trace (model/wire/trace.h) between nodes.
+ *
+ * The sender's manager validates and rate-limits them. No manager stores them.
  */
 #include <string.h>
 
@@ -23,7 +24,7 @@ static void trace_note_route(struct dispatcher *d, const char *to, bool from_lea
 	}
 }
 
-/* Answers count apart, so that a node which is asked much can still ask. */
+/* Responses have their own limit, so that a node that gets many queries can still send its own. */
 static bool trace_note_is_in_pace(struct session *s, bool answers)
 {
 	uint64_t now = world_mono_ms(manager_world(s->dispatcher->manager));
@@ -33,7 +34,7 @@ static bool trace_note_is_in_pace(struct session *s, bool answers)
 	return s->traces.notes[answers]++ < LIMIT_TRACE_NOTES;
 }
 
-/* The asker has the client in that network, and the other node a task. */
+/* The querying node must host the client in that network, and the responding node the task. */
 static bool trace_note_is_allowed(const struct dispatcher *d, const struct trace_note *n)
 {
 	return n->to && n->network && n->client && n->tasks.n &&

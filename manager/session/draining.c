@@ -1,5 +1,5 @@
 /*
- * See draining.h.
+ * Holds tasks until all nodes have stopped routing to them; see draining.h.
  */
 #include "manager/session/draining.h"
 
@@ -15,28 +15,28 @@
 #include "model/wire/draining.h"
 #include "model/wire/frontend.h"
 
-#define DRAINING_AGAIN_MS 250    /* notes may be lost: whoever still waits asks again */
-#define DRAINING_NODES_PER_MS 50 /* a step looks at all nodes, so with more of them it is rarer */
+#define DRAINING_AGAIN_MS 250    /* retry interval, because notes can be lost */
+#define DRAINING_NODES_PER_MS 50 /* a step visits all nodes, so large swarms step less often */
 
-/* A task that is to stop. Kept until it has, so that it is held once. */
+/* A task that must stop. It is remembered until it has stopped, so that it is held only once. */
 struct held_task {
 	char id[ID_CLUSTER_LEN + 1];
-	uint64_t version; /* of the store, from which on no table leads to it */
+	uint64_t version; /* the first store version whose tables do not route to it */
 	uint64_t since_ms;
-	uint64_t out_ms; /* since when no node leads to it; 0: one may */
+	uint64_t out_ms; /* when all nodes had stopped routing to it; 0 if not yet */
 	bool released;
-	bool whole_node; /* `id` is that of a node which has withdrawn; kept until it is told */
+	bool whole_node; /* `id` is a withdrawn node, which is remembered until it is notified */
 	UT_hash_handle hh;
 };
 
-/* How far a node has come, in whichever manager's session. */
+/* The progress of one node, whichever manager has its session. */
 struct node_progress {
 	uint32_t number;
-	uint64_t version; /* that it has confirmed */
-	uint64_t told;    /* what this manager has told the others of it */
-	uint64_t owed;    /* the oldest version that it was asked for in vain; 0: none */
+	uint64_t version; /* the highest version that it has confirmed */
+	uint64_t told;    /* the version that we last announced for it */
+	uint64_t owed;    /* the oldest version that it still has to confirm; 0 if none */
 	uint64_t owed_ms;
-	bool silent; /* it has owed that for too long, and is not waited for */
+	bool silent; /* that confirmation is overdue, so the node is not waited for */
 	UT_hash_handle hh;
 };
 
@@ -44,15 +44,15 @@ struct draining {
 	struct draining_config config;
 	struct held_task *tasks;
 	struct node_progress *nodes; /* at most LIMIT_MESH_NODES */
-	uint64_t wanted;             /* the highest version that any manager has asked for */
-	uint64_t needed;             /* the highest that tasks held here have needed */
-	uint64_t asked, asked_ms;    /* what this manager asked for last, and when */
-	uint64_t heard_ms;           /* when confirmations could last have come from the others */
-	bool tell_all;               /* also what the others were told before */
-	bool behind;                 /* a node in session here has not confirmed `wanted` */
-	struct drain_note note;      /* being filled */
+	uint64_t wanted;             /* the highest version that any manager has requested */
+	uint64_t needed;             /* the highest version that tasks held here have needed */
+	uint64_t asked, asked_ms;    /* the version that we last requested, and when */
+	uint64_t heard_ms;           /* when confirmations could last have reached us */
+	bool tell_all;               /* announce all nodes, even those announced before */
+	bool behind;                 /* a node with a session here has not confirmed `wanted` */
+	struct drain_note note;      /* the note being built */
 	struct world_timer step;
-	uint64_t step_ms; /* when it fires; 0: it does not run */
+	uint64_t step_ms; /* when `step` fires; 0 if it is not running */
 };
 
 static uint64_t draining_now_ms(const struct draining *g)
@@ -82,7 +82,7 @@ static void draining_soon(struct draining *g)
 
 /* Nodes */
 
-/* NULL for a node without a number: it is too old to balance. */
+/* Returns NULL for a node without a number, which is too old to do load balancing. */
 static struct node_progress *progress_of(struct draining *g, uint32_t number)
 {
 	struct node_progress *p;
@@ -137,7 +137,7 @@ static bool node_is_awaited(struct draining *g, const struct node *n, struct nod
 	return !p->silent;
 }
 
-/* The version that all nodes have which are waited for. */
+/* Returns the highest version, up to `wanted`, that every awaited node has confirmed. */
 static uint64_t version_everywhere(struct draining *g)
 {
 	uint64_t version = g->wanted;
@@ -155,7 +155,7 @@ static uint64_t version_everywhere(struct draining *g)
 
 /* Tasks */
 
-/* Whether it is to stop, and may still have connections by a front. */
+/* Returns whether the task must stop and may still get connections through a frontend. */
 static bool task_needs_draining(const struct store *s, const struct task *t)
 {
 	return t && task_is_leaving(t) &&
@@ -188,7 +188,8 @@ bool draining_holds(struct draining *g, const struct task *t)
 		return !h->released;
 	n = store_node(draining_store(g), t->node);
 	h = held_add(g, &t->o);
-	h->released = !n || n->status.state == NODE_DOWN; /* it left the tables long ago */
+	/* a down node's tasks already get no traffic */
+	h->released = !n || n->status.state == NODE_DOWN;
 	return !h->released;
 }
 
@@ -203,7 +204,7 @@ void draining_withdraw(struct draining *g, const struct node *n)
 		held_add(g, &n->o)->whole_node = true;
 }
 
-/* The longest of its tasks' times to settle; 0: no front leads to any. */
+/* Returns the longest drain time among the node's tasks, or 0 if none is behind a frontend. */
 static uint32_t node_drain_ms(const struct store *s, const char *node)
 {
 	const struct task *t;
@@ -219,7 +220,7 @@ static uint32_t node_drain_ms(const struct store *s, const char *node)
 	return (uint32_t)MIN_OF(ns / NS_PER_MS, (int64_t)LIMIT_WITHDRAW_DRAIN_MS);
 }
 
-/* Returns whether it is done with: the node was told, or has stopped waiting. */
+/* Returns true once the node has been notified, or has given up waiting. */
 static bool held_node_look(struct draining *g, const struct held_task *h, uint64_t everywhere)
 {
 	uint32_t drain_ms = node_drain_ms(draining_store(g), h->id);
@@ -231,8 +232,8 @@ static bool held_node_look(struct draining *g, const struct held_task *h, uint64
 }
 
 /*
- * A task's own node is waited for even when it is silent. It would not stop the task any sooner,
- * but then at once, while its own kernel still leads to it.
+ * A task's own node is waited for even if it is overdue. Releasing the task would not stop it any
+ * sooner, but the node would then stop it while its own kernel still routes to it.
  */
 static bool held_is_out(struct draining *g, const struct held_task *h, const struct task *t,
 			uint64_t everywhere)
@@ -243,7 +244,7 @@ static bool held_is_out(struct draining *g, const struct held_task *h, const str
 	return h->version <= everywhere && !(own && own->silent && own->version < h->version);
 }
 
-/* Whether it has been out of all tables for as long as its service asks. */
+/* Returns whether the task has been out of all tables for its service's drain time. */
 static bool held_is_due(struct draining *g, struct held_task *h, const struct task *t,
 			uint64_t everywhere)
 {
@@ -251,7 +252,7 @@ static bool held_is_due(struct draining *g, struct held_task *h, const struct ta
 	bool out = held_is_out(g, h, t, everywhere);
 
 	if (!out && now - h->since_ms < LIMIT_CONFIRM_ALL_MS) {
-		h->out_ms = 0; /* also when a node is back that was not waited for */
+		h->out_ms = 0; /* also resets it if an overdue node has returned */
 		return false;
 	}
 	if (!h->out_ms) {
@@ -267,7 +268,7 @@ static bool held_is_due(struct draining *g, struct held_task *h, const struct ta
 	return now >= due;
 }
 
-/* Releases what is due. Returns whether a task still waits for nodes. */
+/* Releases the tasks that are due. Returns whether any is still waiting for nodes. */
 static bool held_tasks_look(struct draining *g)
 {
 	uint64_t everywhere = version_everywhere(g);
@@ -285,7 +286,7 @@ static bool held_tasks_look(struct draining *g)
 		}
 		if (over) {
 			HASH_DEL(g->tasks,
-				 h); /* NOLINT(clang-analyzer-unix.Malloc): it is there still */
+				 h); /* NOLINT(clang-analyzer-unix.Malloc): false positive */
 			free(h);
 		} else if (!h->released && !h->out_ms) {
 			waits = true;
@@ -294,7 +295,7 @@ static bool held_tasks_look(struct draining *g)
 	return waits;
 }
 
-/* Notes: a follower's go to the leader, which passes them on to all. */
+/* Notes between managers. Followers send them to the leader, which broadcasts them. */
 
 static void draining_request(struct draining *g, bool waits)
 {
@@ -320,7 +321,7 @@ static void draining_note_send(struct draining *g)
 		else
 			rc = forward_note_leader(f, FORWARD_DRAINING, bytes.p, bytes.len);
 	}
-	if (rc == -ENOTSUP) /* an older leader passes nothing on */
+	if (rc == -ENOTSUP) /* an older leader relays nothing, so let the timeouts run */
 		g->heard_ms = draining_now_ms(g);
 	g->tell_all = rc < 0 && rc != -ENOTSUP;
 	table_done(&drain_note_table, &g->note);
@@ -376,7 +377,7 @@ void draining_session_open(struct draining *g)
 		draining_soon(g);
 }
 
-/* While there was no leader, nobody could be heard: that time does not count. */
+/* Restarts the timeouts, because no confirmation could arrive while there was no leader. */
 void draining_leader_changed(struct draining *g)
 {
 	for (struct node_progress *p = g->nodes; p; p = p->hh.next)

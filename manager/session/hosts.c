@@ -1,5 +1,5 @@
 /*
- * See hosts.h.
+ * Schedules host probes and evaluates their results; see hosts.h.
  */
 #include "manager/session/hosts.h"
 
@@ -12,19 +12,19 @@
 #include "base/stream/stream.h"
 #include "manager/session/liveness.h"
 
-#define REQUEST_MS 1000       /* between two questions */
-#define REQUEST_AFTER_MS 1200 /* of silence, in which a kernel on a stream would have answered */
-#define ASKED_LEAST 2         /* questions without an answer before silence means something */
+#define REQUEST_MS 1000       /* interval between probes */
+#define REQUEST_AFTER_MS 1200 /* silence before probing; longer than the keepalive interval */
+#define ASKED_LEAST 2         /* failed probes before a silence counts in full */
 
 struct host {
 	char node[ID_CLUSTER_LEN + 1];
 	char address[STREAM_ADDRESS_MAX];
 	uint64_t until_ms;
-	uint64_t asked_ms;    /* 0: never */
-	uint64_t answered_ms; /* 0: never */
-	unsigned unanswered;  /* since it last answered */
-	void *asked;          /* a question on its way */
-	bool mute;            /* it has not answered the first one */
+	uint64_t asked_ms;    /* 0 if never */
+	uint64_t answered_ms; /* 0 if never */
+	unsigned unanswered;  /* failed probes since its last response */
+	void *asked;          /* the probe in flight */
+	bool mute;            /* it failed its first probe, so it is not probed again */
 	UT_hash_handle hh;
 };
 
@@ -114,7 +114,7 @@ void hosts_answered(struct hosts *h, const char *node, bool asked, bool answered
 	else if (asked && host->answered_ms)
 		host->unanswered++;
 	else if (asked)
-		host->mute = true; /* it may never answer: its silence means nothing */
+		host->mute = true; /* it may be firewalled, so its silence means nothing */
 }
 
 static void host_look(struct hosts *h, struct host *host)

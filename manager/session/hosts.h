@@ -1,9 +1,10 @@
 /*
- * Hosts of which no stream tells whether they are there: of an agent whose session has ended, of
- * another manager. They are asked once a second (base/stream/stream.h, stream_probe()). One that
- * has answered and then is silent is told of, again and again; one that never answers such
- * questions, behind a firewall, is left alone. Knows neither sessions nor what follows. Called by
- * the dispatcher.
+ * Probes hosts whose liveness no open stream reveals.
+ *
+ * These are other managers, and agents whose session has ended. Each is probed once a second
+ * (stream_probe() in base/stream/stream.h). A host that has responded and then goes silent is
+ * reported repeatedly. A host that never responds may be behind a firewall, so it is ignored. This
+ * file knows nothing about sessions or the consequences of a silence.
  */
 #pragma once
 
@@ -18,14 +19,14 @@ struct hosts_config {
 	const struct world *world;
 	void *arg;
 	/*
-	 * Asks the host at "IP:PORT"; what comes of it goes to hosts_answered(). Returns what
-	 * `cancel` takes, or NULL when it cannot be asked.
+	 * Starts a probe of "IP:PORT", whose result must be passed to hosts_answered(). Returns a
+	 * handle for `cancel`, or NULL if the probe cannot be started.
 	 */
 	void *(*ask)(void *arg, const char *node, const char *address);
 	void (*cancel)(void *arg, void *asked);
 	/*
-	 * This host has answered nothing for `ms`, of at most LIVENESS_SUSPECT_MS as long as only
-	 * one question was in vain.
+	 * Reports that the host has been silent for `ms`. After only one failed probe, `ms` is
+	 * capped at LIVENESS_SUSPECT_MS.
 	 */
 	void (*silent)(void *arg, const char *node, uint64_t ms);
 };
@@ -34,16 +35,16 @@ struct hosts *hosts_new(const struct hosts_config *config);
 void hosts_free(struct hosts *h);
 
 /*
- * From now on, for `for_ms`, the host of this node is asked whenever nothing else has been heard of
- * it. Not more than LIMIT_HOSTS_ASKED at once: those above are not watched.
+ * For the next `for_ms`, probes the node's host whenever nothing else has been heard from it. Hosts
+ * beyond the first LIMIT_HOSTS_ASKED are not watched.
  */
 void hosts_watch(struct hosts *h, const char *node, const char *address, uint64_t for_ms);
 void hosts_forget(struct hosts *h, const char *node);
-/* It has answered something else `ms` ago. Nothing for a host that is not watched. */
+/* Records other traffic from the host, `ms` ago. Ignored if the host is not watched. */
 void hosts_heard(struct hosts *h, const char *node, uint64_t ms);
-/* Whether it has answered anything lately. */
+/* Returns whether the host has responded recently. */
 bool hosts_answers(const struct hosts *h, const char *node);
-/* The answer, or its absence; `asked` false: this host could not ask. */
+/* Records the result of a probe. `asked` is false if the probe could not be sent. */
 void hosts_answered(struct hosts *h, const char *node, bool asked, bool answered);
-/* Time has passed: asks those whose turn it is, and tells of the silent. */
+/* Starts the probes that are due and reports silent hosts. Call periodically. */
 void hosts_look(struct hosts *h);

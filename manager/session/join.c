@@ -1,5 +1,5 @@
 /*
- * See join.h.
+ * Serves join requests; see join.h.
  */
 #include "manager/session/join.h"
 
@@ -13,10 +13,10 @@
 #include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
 
-#define JOINS_MAX 256 /* requests served at once */
+#define JOINS_MAX 256 /* concurrent join requests */
 
 struct join {
-	struct join_service *service; /* NULL once the service has gone */
+	struct join_service *service; /* NULL once the service has been freed */
 	struct stream *stream;        /* NULL once closed */
 	struct manager_call *call;
 	struct join_answer answer;
@@ -196,7 +196,7 @@ static void join_service_closed(struct stream *s, const struct err *why, void *d
 	(void)s;
 	(void)why;
 	j->stream = NULL;
-	join_release(j); /* a request on its way to the leader still comes back to it */
+	join_release(j); /* kept until a pending request to the leader completes */
 }
 
 static const struct stream_ops join_ops = {

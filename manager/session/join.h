@@ -1,6 +1,8 @@
 /*
- * Taking nodes in: a join stream's request is checked against the tokens, a certificate is issued,
- * and the node's object goes to the leader. Any manager serves it. Called by the manager.
+ * Admits new nodes to the swarm.
+ *
+ * Any manager can serve a join request. It checks the join token, issues a certificate, and sends
+ * the new node object to the leader.
  */
 #pragma once
 
@@ -11,9 +13,9 @@
 struct join_service;
 
 struct join_service *join_service_new(struct manager *m);
-/* Streams that are still open are closed; nothing comes back after it. */
+/* Aborts open join streams and frees the service. No callbacks follow. */
 void join_service_free(struct join_service *j);
-/* Takes an accepted STREAM_JOIN. Calls stream_start(). */
+/* Takes over an accepted STREAM_JOIN stream and calls stream_start(). */
 void join_accept(struct join_service *j, struct stream *s);
-/* The managers' addresses as the store has them. */
+/* Returns the managers' node IDs and addresses. The caller frees the array and its elements. */
 void managers_list(const struct store *s, struct session_manager **ret_v, size_t *ret_n);

@@ -1,7 +1,8 @@
 /*
- * See liveness.h. Only a monotonic clock tells who is down, so that a clock that jumps kills no
- * node. How long a node has been down outlives its leader: that is told by the leaders' time, which
- * the moment was written in and which never goes back.
+ * The failure detector for nodes; see liveness.h.
+ *
+ * Timeouts use the monotonic clock, so a jump of the wall clock cannot mark a node down. How long a
+ * node has been down must survive a change of leader, so that is measured in cluster time.
  */
 #include "manager/session/liveness.h"
 
@@ -16,51 +17,51 @@
 
 #define LOST_BEATS 3
 #define LOST_BEATS_NEW_LEADER 6
-#define REPORT_BEATS 2 /* A working follower reports at least once in so many. */
+#define REPORT_BEATS 2 /* a healthy follower reports at least once in this many periods */
 #define CHECKS_PER_BEAT 4
-#define LOOKED_AT_ONCE 1000   /* nodes */
-#define SOON_MS 50            /* to what must not wait for the next check */
-#define SILENCE_MS 3500       /* of a host that is gone, at the default heartbeat and below */
-#define SILENCE_TENTHS 7      /* of a heartbeat, where that is more */
-#define SILENCE_LASTS_MS 1500 /* that a word about a host counts */
+#define LOOKED_AT_ONCE 1000   /* nodes checked per event-loop iteration */
+#define SOON_MS 50            /* delay for news that cannot wait for the next check */
+#define SILENCE_MS 3500       /* minimum silence before a host counts as down */
+#define SILENCE_TENTHS 7      /* or this many tenths of the heartbeat period, if longer */
+#define SILENCE_LASTS_MS 1500 /* how long a report about a host stays valid */
 #define ORPHAN_NS (24LL * 3600 * 1000000000)
 
 struct seen {
 	char node[ID_CLUSTER_LEN + 1];
 	uint64_t at_ms;
-	bool reported;                /* to the leader since its last beat */
-	char via[ID_CLUSTER_LEN + 1]; /* the manager that has heard of it last; "": not said */
-	uint64_t silent_ms;   /* when its host was last said to be silent; 0: not since it beat */
-	uint64_t suspect_ms;  /* the same, of one that has been so for a moment only */
-	uint64_t present_ms;  /* when another manager last said that its host answers; 0: never */
-	uint64_t reported_ms; /* of a manager: when its latest report arrived */
-	bool excused;         /* its manager has stopped reporting since it was last heard of */
-	bool silence_due, suspect_due; /* to be told to the leader */
-	int64_t down_ns; /* since when it is down, by the leader's time; 0 while it is not */
+	bool reported;                /* its last heartbeat has been reported to the leader */
+	char via[ID_CLUSTER_LEN + 1]; /* the manager that last heard from it; empty if unknown */
+	uint64_t silent_ms;   /* when its host was last reported silent; reset by a heartbeat */
+	uint64_t suspect_ms;  /* likewise, for a silence that is only long enough to be suspect */
+	uint64_t present_ms;  /* when another manager last reported that its host responds */
+	uint64_t reported_ms; /* for a manager: when its latest report arrived */
+	bool excused;         /* its manager has stopped reporting since its last heartbeat */
+	bool silence_due, suspect_due; /* to be reported to the leader */
+	int64_t down_ns;               /* cluster time at which it went down; 0 if it is not down */
 	UT_hash_handle hh;
 };
 
-/* What the leader finds at a look at all nodes; many of them take some turns of the loop. */
+/* The results of the leader's scan of all nodes, which may take several event-loop iterations. */
 struct look {
-	char after[ID_CLUSTER_LEN + 1]; /* the node that was looked at last; "": none yet */
-	struct strs lost, orphans;      /* nodes without heartbeats; down for a day */
-	struct strs silent;             /* their hosts answer nobody */
-	size_t suspected, others;       /* of all that are not down, but for this one */
+	char after[ID_CLUSTER_LEN + 1]; /* the last node scanned; empty at the start */
+	struct strs lost, orphans;      /* nodes that missed heartbeats; nodes down for a day */
+	struct strs silent;             /* nodes whose hosts do not respond */
+	size_t suspected, others;       /* suspect nodes; all other nodes that are not down */
 };
 
 struct liveness {
 	struct manager *manager;
 	struct seen *seen;
 	bool leading;
-	char led[ID_CLUSTER_LEN + 1]; /* the last other leader; "": none that counts */
-	uint64_t led_until_ms;        /* 0: it does still */
+	char led[ID_CLUSTER_LEN + 1]; /* the previous leader, if it was another manager */
+	uint64_t led_until_ms;        /* when its leadership ended; 0 if it has not */
 	struct world_timer timer;
 	struct stall_watch stall;
-	uint64_t since_ms;   /* of the leader: heartbeats are counted from here */
-	bool soon;           /* the timer fires for something that does not wait */
-	bool self_suspected; /* most hosts are silent, or were when it began */
+	uint64_t since_ms;   /* on the leader: missed heartbeats count from here */
+	bool soon;           /* the timer is set to SOON_MS */
+	bool self_suspected; /* most hosts went silent, and some still are */
 	struct look look;
-	struct manager_call *losing, *orphaning; /* requests on their way */
+	struct manager_call *losing, *orphaning; /* requests in flight */
 };
 
 static uint64_t liveness_beat_ms(struct liveness *l)
@@ -89,7 +90,7 @@ static struct seen *seen_get(struct liveness *l, const char *node)
 
 	if (!s) {
 		s = xcalloc(1, sizeof *s);
-		s->reported = true; /* only what has beaten here is news */
+		s->reported = true; /* only heartbeats received here are reported */
 		(void)snprintf(s->node, sizeof s->node, "%s", node);
 		HASH_ADD_STR(l->seen, node, s);
 	}
@@ -97,8 +98,8 @@ static struct seen *seen_get(struct liveness *l, const char *node)
 }
 
 /*
- * A node that is heard of again after it was declared down or was doubted, without a new session. A
- * new node is only ready when its first session has described it.
+ * Marks a down or unknown node ready when it is heard from again without a new session. A new node
+ * becomes ready only when its first session has described it.
  */
 static void node_revive(struct liveness *l, const char *node)
 {
@@ -143,11 +144,11 @@ void liveness_beat(struct liveness *l, const char *node)
 	s->reported = false;
 	if (l->leading)
 		node_revive(l, node);
-	else if (is_news) /* another manager may just be missing it */
+	else if (is_news) /* another manager may be about to report it silent */
 		timer_soon(l);
 }
 
-/* How long a host has to be silent: an operator who wants more patience sets a longer heartbeat. */
+/* Returns how long a host must be silent. Operators can raise it with the heartbeat period. */
 static uint64_t silence_ms(struct liveness *l)
 {
 	return MAX_OF(liveness_beat_ms(l) * SILENCE_TENTHS / 10, (uint64_t)SILENCE_MS);
@@ -179,7 +180,7 @@ void liveness_left(struct liveness *l, const char *node)
 	seen_get(l, node)->reported = true;
 }
 
-/* Only who has heard of a node last can miss its host. */
+/* Only the manager that last heard from a node may report its host as silent. */
 static struct seen *seen_via(struct liveness *l, const char *node, const char *via)
 {
 	struct seen *s = seen_find(l, node);
@@ -216,7 +217,7 @@ void liveness_report(struct liveness *l, const struct control_request *r)
 			seen_get(l, node)->present_ms = liveness_now_ms(l);
 }
 
-/* A follower's part: who has beaten here since the last report. */
+/* On a follower, reports the heartbeats and silences seen since the last report. */
 static void report_send(struct liveness *l)
 {
 	struct control_request r = {.op = CONTROL_NODES_ALIVE,
@@ -231,7 +232,10 @@ static void report_send(struct liveness *l)
 			strs_add(&r.suspected, s->node);
 		s->silence_due = s->suspect_due = false;
 		if (!s->reported) {
-			/* Not what beat here last while this manager led. */
+			/*
+			 * Skip stale heartbeats, such as those from when this manager was the
+			 * leader.
+			 */
 			if (liveness_now_ms(l) - s->at_ms <= LOST_BEATS * liveness_beat_ms(l))
 				strs_add(&r.ids, s->node);
 			s->reported = true;
@@ -256,7 +260,7 @@ static bool reporter_is_silent(struct liveness *l, const struct seen *s)
 	       liveness_now_ms(l) - via->reported_ms > REPORT_BEATS * liveness_beat_ms(l);
 }
 
-/* `s` may be NULL here and below: nothing was ever heard of it. */
+/* Here and below, `s` is NULL if the node has never been heard from. */
 static bool liveness_node_is_lost(struct liveness *l, const struct node *n, struct seen *s)
 {
 	uint64_t now = liveness_now_ms(l), beat = liveness_beat_ms(l);
@@ -265,9 +269,10 @@ static bool liveness_node_is_lost(struct liveness *l, const struct node *n, stru
 		return false;
 	if (!s || s->at_ms < l->since_ms)
 		return now - l->since_ms > LOST_BEATS_NEW_LEADER * beat;
-	if (n->status.state == NODE_UNKNOWN) /* heard of while the doubt was being written */
+	/* it was heard from while UNKNOWN was being committed */
+	if (n->status.state == NODE_UNKNOWN)
 		node_revive(l, n->o.id);
-	/* The agent needs time to notice that, and to move to another manager. */
+	/* If its manager has failed, the agent needs time to notice and move to another. */
 	s->excused = s->excused || reporter_is_silent(l, s);
 	return now - s->at_ms > (s->excused ? LOST_BEATS_NEW_LEADER : LOST_BEATS) * beat;
 }
@@ -288,7 +293,7 @@ static bool liveness_is_other(struct liveness *l, const struct node *n)
 	return n->status.state != NODE_DOWN && strcmp(n->o.id, manager_self(l->manager)) != 0;
 }
 
-/* Silent is what the manager that heard of it last says so of, and no other manager contradicts. */
+/* A host is silent if the manager that last heard from it says so and no other disagrees. */
 static void silence_count(struct liveness *l, const struct node *n, const struct seen *s)
 {
 	struct look *look = &l->look;
@@ -303,7 +308,7 @@ static void silence_count(struct liveness *l, const struct node *n, const struct
 		strs_add(&look->silent, n->o.id);
 }
 
-/* Those that are not in doubt, but the manager that heard of them last is. */
+/* Counts the nodes that are not suspect themselves, but whose manager is. */
 static size_t unheard(struct liveness *l)
 {
 	const struct node *n;
@@ -321,10 +326,10 @@ static size_t unheard(struct liveness *l)
 }
 
 /*
- * More than half of the others at once: then it is rather this manager, or the network around it,
- * that has failed. They have as long as they ever had, until nobody is in doubt any more. Nodes of
- * a manager that is silent itself may be cut off with it: until they come to another one they count
- * among those, and make it wait, no longer.
+ * Marks silent hosts as lost, unless more than half of the other nodes are suspect. In that case
+ * this manager or its network has probably failed, so only heartbeats count until no node is
+ * suspect. Nodes whose manager is suspect may have been cut off with it. They count towards that
+ * majority, but only until they reach another manager.
  */
 static void silence_judge(struct liveness *l)
 {
@@ -380,8 +385,9 @@ static bool node_has_live_tasks(struct liveness *l, const char *node)
 }
 
 /*
- * Whether it has been down for a day. A leader remembers when it saw that first: a later change of
- * the node, its labels say, does not begin the day anew.
+ * Returns whether the node has been down for a day and still has tasks. The leader remembers the
+ * first time that it saw, so a later update of the node, such as its labels, does not restart the
+ * day.
  */
 static bool node_is_given_up(struct liveness *l, const struct node *n, struct seen *s,
 			     int64_t now_ns)
@@ -421,7 +427,7 @@ static void node_look(struct liveness *l, const struct node *n, int64_t now_ns)
 	}
 }
 
-/* True once all nodes were looked at. */
+/* Scans the next slice of nodes. Returns true when the scan is complete. */
 static bool look_more(struct liveness *l)
 {
 	int64_t now_ns = manager_now_ns(l->manager);
@@ -442,7 +448,7 @@ static void look_judge(struct liveness *l)
 	struct control_request orphans = {.op = CONTROL_TASKS_ORPHANED};
 
 	silence_judge(l);
-	lost.ids = l->look.lost; /* lent */
+	lost.ids = l->look.lost; /* borrowed */
 	orphans.ids = l->look.orphans;
 	if (lost.ids.n && !l->losing)
 		l->losing = manager_control(l->manager, &lost, liveness_lost_done, l);
@@ -457,8 +463,9 @@ static void timer_arm(struct liveness *l)
 }
 
 /*
- * The leader read no heartbeats for `ms`. A short stall is taken off every node's silence. After a
- * longer one agents may have closed their sessions, so they get as long as with a new leader.
+ * Compensates for `ms` in which the leader read no heartbeats. A short stall is subtracted from
+ * every node's silence. After a longer one, agents may have closed their sessions, so they get the
+ * same grace period as after an election.
  */
 static void stall_discount(struct liveness *l, uint64_t ms)
 {
@@ -507,7 +514,9 @@ void liveness_period_changed(struct liveness *l)
 	timer_arm(l);
 }
 
-/* Leaders are mostly replaced because they have died. What runs there stays, for six beats. */
+/*
+ * Marks the previous leader UNKNOWN, since it has probably died. Its tasks stay for six heartbeats.
+ */
 static void predecessor_suspect(struct liveness *l)
 {
 	struct control_request r = {.op = CONTROL_NODES_SUSPECTED};

@@ -1,12 +1,14 @@
 /*
- * Which nodes are alive, as the leader sees it: each manager says which agents beat there, and a
- * node that nobody has heard of for three heartbeats (six after a change of leader) is declared
- * down. So is, much sooner, one whose host answers nothing any more; that of most of the others at
- * once is taken for the managers' own trouble, and counts for nothing. Tasks of a node that has
- * been down for a day are given up. The node that led before is in doubt (UNKNOWN) until it is
- * heard of: nothing new is placed there. Time in which the leader, or the follower that has a
- * node's session, was stalled does not count against the node. Followers only collect and report.
- * Called by the dispatcher.
+ * The failure detector for nodes.
+ *
+ * Followers report which agents send them heartbeats, and the leader decides:
+ * - A node is down after three missed heartbeats, or six after a change of leader.
+ * - A node is down much sooner if its host stops responding altogether. If most hosts do so at
+ *   once, the fault is assumed to be the manager's, and only heartbeats count.
+ * - The tasks of a node that has been down for a day are orphaned.
+ * - The previous leader is UNKNOWN until it is heard from, so it gets no new tasks.
+ * - Time during which the leader, or the follower with a node's session, was stalled does not count
+ *   against the node.
  */
 #pragma once
 
@@ -14,26 +16,26 @@
 
 struct liveness;
 
-/* Of silence: from here on a host is in doubt, and counts when most of them are. */
+/* After this much silence a host is suspect, and counts towards "most hosts are silent". */
 #define LIVENESS_SUSPECT_MS 1800
 
 struct liveness *liveness_new(struct manager *m);
 void liveness_free(struct liveness *l);
 void liveness_leading(struct liveness *l, bool leading);
-/* The heartbeat is another from now on: agents hear of it now, so their silence begins anew. */
+/* Call when the heartbeat period changes. Restarts all timeouts, since agents must learn of it. */
 void liveness_period_changed(struct liveness *l);
-/* Another manager leads (or, NULL, none is known to, or this one does). */
+/* Call when the leader changes. `other` is NULL if it is unknown or is this manager. */
 void liveness_leader(struct liveness *l, const char *other);
-/* An agent is in session here, which a new leader does not know yet. */
+/* Includes a node with a session here in the next report, for the benefit of a new leader. */
 void liveness_again(struct liveness *l, const char *node);
-/* An agent has beaten at this manager. */
+/* Records a heartbeat from an agent with a session here. */
 void liveness_beat(struct liveness *l, const char *node);
-/* An agent has gone on purpose: that it was heard of is no news any more. */
+/* Records that a node is leaving deliberately, so that its last heartbeat is not reported. */
 void liveness_left(struct liveness *l, const char *node);
 /*
- * The host of a node has answered nothing for `ms`, by what this manager sees. It counts where this
- * manager was the last to hear of the node, or only the node's own manager was.
+ * Records that a node's host has not responded to this manager for `ms`. It is ignored if a third
+ * manager, other than the node itself, was the last to hear from the node.
  */
 void liveness_silent(struct liveness *l, const char *node, uint64_t ms);
-/* Another manager's report (CONTROL_NODES_ALIVE), on the leader. */
+/* Handles a follower's report (CONTROL_NODES_ALIVE) on the leader. */
 void liveness_report(struct liveness *l, const struct control_request *r);

@@ -1,5 +1,5 @@
 /*
- * See pinning.h.
+ * Runs the jobs that resolve image tags to pins; see pinning.h.
  */
 #include "manager/session/pinning.h"
 
@@ -23,8 +23,8 @@ struct pin_job {
 	struct pin_job *prev, *next;
 	char template[TEMPLATE_ID_MAX];
 	uint64_t query;
-	uint64_t check;     /* the template's image_check if this job is for that, else 0 */
-	struct idset tasks; /* whose agents wait for SHARE_PINNED */
+	uint64_t check;     /* the template's image_check if this job runs that check, else 0 */
+	struct idset tasks; /* tasks whose agents are waiting for SHARE_PINNED */
 	struct manager_call *call;
 	bool committing, finished;
 };
@@ -57,7 +57,7 @@ static bool node_knows_pins(const struct node *n)
 	return n && n->description.feature_level >= FEATURE_RECONCILE;
 }
 
-/* An older manager does not respond to a survey, and its image would be passed over. */
+/* An older manager does not respond to a survey, so its image would be overlooked. */
 static bool managers_know_pins(const struct store *store)
 {
 	const struct node *n;
@@ -125,9 +125,9 @@ static void pin_job_request(struct resolution *r, enum share_kind kind, const ch
 }
 
 /*
- * Tasks from before an upgrade run without a pin. New tasks have to match them, not the tag.
- * Returns the best such task to ask for its image, or NULL. `ret_any`: whether there is one at all,
- * even on a node that cannot be asked.
+ * Tasks from before an upgrade run without a pin, and new tasks must match them instead of the tag.
+ * Returns the best such task to query for its image, or NULL. Sets `ret_any` if any exists, even on
+ * a node that cannot be queried.
  */
 static const struct task *unpinned_task_find(const struct store *store, const struct template *tpl,
 					     const char *platform, bool *ret_any)
@@ -250,7 +250,7 @@ static void pin_job_commit(struct pin_job *j)
 	j->call = manager_control(m, &r, pin_job_committed, j);
 }
 
-/* Returns true when the job is over. */
+/* Returns true when the job has finished. */
 static bool pin_job_step(struct pin_job *j, uint64_t now_ms)
 {
 	struct pinning *p = j->pinning;
@@ -275,7 +275,7 @@ static bool pin_job_step(struct pin_job *j, uint64_t now_ms)
 	return true;
 }
 
-/* Starts the jobs that a template needs without any task having asked. False: try again later. */
+/* Starts the jobs that a template needs before any task asks. Returns false to be retried later. */
 static bool template_jobs_start(struct pinning *p, const char *id)
 {
 	const struct store *store = manager_store(p->manager);
@@ -355,7 +355,7 @@ static bool pin_requested(struct pinning *p, const struct share_report *r)
 	pin = t ? image_pins_find(&t->images, platform) : NULL;
 	if (!pin && !leading && (!leader || node_knows_pins(store_node(store, leader))))
 		return false;
-	/* Without a pin the node uses its own tag, like the tasks that cannot be asked. */
+	/* Without a pin, the node resolves the tag itself, as the older tasks did. */
 	if (pin || !t || !leading || !managers_know_pins(store) ||
 	    (!unpinned_task_find(store, t, platform, &any) && any)) {
 		pinned_send(p, task, pin);
@@ -411,7 +411,7 @@ bool pinning_report(struct pinning *p, const struct share_report *r)
 	return true;
 }
 
-/* The store */
+/* Store events */
 
 static void pinning_on_changed(void *arg, const struct object *old, const struct object *cur)
 {

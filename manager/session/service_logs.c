@@ -1,7 +1,9 @@
 /*
- * See service_logs.h. One data stream a node (a part); tasks that come later have one of their own.
- * Where each task's log has been read to is kept by what was received, so that a part which is
- * asked again neither loses nor doubles an entry.
+ * Merges the logs of a service's tasks; see service_logs.h.
+ *
+ * A part is one data stream from one node. There is one per node at the start, and each later task
+ * gets its own. Each task's read position is derived from the entries received, so a part that
+ * reconnects neither loses nor duplicates an entry.
  */
 #include "manager/session/service_logs.h"
 
@@ -16,7 +18,7 @@
 #include "manager/session/services.h"
 #include "manager/store/history.h"
 
-#define CHECK_MS 250 /* between looks at parts that are waited for */
+#define CHECK_MS 250 /* how often unconnected parts are checked */
 #define MISSING_MAX (16u << 10)
 
 struct queued {
@@ -31,9 +33,9 @@ struct part {
 	struct stream *stream;
 	struct queued *first, **last;
 	size_t bytes;
-	bool caught_up; /* what it sends from now on is not waited for */
+	bool caught_up; /* it has sent its backlog, so merging no longer waits for it */
 	bool ended, missing, paused;
-	bool again; /* its stream broke: to be asked anew */
+	bool again; /* its stream broke and must be requested again */
 	uint64_t asked_ms;
 	struct part *next;
 };
@@ -48,7 +50,7 @@ struct service_logs {
 	size_t n_tasks;
 	struct world_timer timer, soon;
 	struct store_watch watch;
-	bool paused, failed, gone; /* `gone`: the service was removed, or is about to be */
+	bool paused, failed, gone; /* `gone`: the service has been or is being removed */
 	struct service_logs *prev, *next;
 };
 
@@ -57,7 +59,7 @@ static const struct world *world_of(const struct service_logs *l)
 	return manager_world(l->manager);
 }
 
-/* ---- Entries ---- */
+/* Merging entries */
 
 static void logs_queue_pop(struct part *p)
 {
@@ -80,7 +82,10 @@ static bool holds_up(const struct part *p)
 	return !p->first && !p->ended && !p->missing && !p->caught_up;
 }
 
-/* The part with the oldest entry; NULL when there is none, or an older one may still come. */
+/*
+ * Returns the part with the oldest entry, or NULL if there is none or an older one may still
+ * arrive.
+ */
 static struct part *logs_part_next(struct service_logs *l)
 {
 	struct part *found = NULL;
@@ -94,7 +99,7 @@ static struct part *logs_part_next(struct service_logs *l)
 	return found;
 }
 
-/* Of a task that is to be placed yet. */
+/* Returns whether the requested task has yet to be assigned to a node. */
 static bool is_awaited(const struct service_logs *l)
 {
 	const struct task *t =
@@ -103,7 +108,7 @@ static bool is_awaited(const struct service_logs *l)
 	return t && !task_state_final(t->status.state);
 }
 
-/* A node that is away may be waited for as long as its tasks may still say something. */
+/* When following, a missing node is waited for as long as its tasks may still produce output. */
 static bool is_hopeless(const struct service_logs *l, const struct part *p)
 {
 	if (!p->missing)
@@ -196,7 +201,7 @@ void service_logs_resume(struct service_logs *l)
 	pump_soon(l);
 }
 
-/* ---- A part's stream ---- */
+/* A part's stream */
 
 static bool position_note(struct part *p, const struct data_entry *d)
 {
@@ -245,7 +250,7 @@ static void part_recv(struct stream *s, const struct frame_view *f, void *data)
 		p->ended = true;
 		stream_close(s, 0, NULL);
 		break;
-	default: /* of a later version */
+	default: /* from a later version */
 		break;
 	}
 	pump_soon(p->logs);
@@ -290,7 +295,7 @@ static void part_free(struct part *p)
 	free(p);
 }
 
-/* ---- Which tasks ---- */
+/* Selecting tasks */
 
 static bool is_read(const struct service_logs *l, const char *task)
 {
@@ -334,7 +339,7 @@ static void logs_part_add(struct service_logs *l, struct part *p, const struct t
 	l->n_tasks++;
 }
 
-/* Its node need not wait for a container that was never made. */
+/* Tells the node that the task has ended, so it stops waiting for a container to be created. */
 static void task_final(struct service_logs *l, const char *task)
 {
 	for (struct part *p = l->parts; p; p = p->next)
@@ -362,7 +367,7 @@ static bool logs_has_node(const struct task *t)
 	return str_is_set(t->node) && t->status.state >= TASK_ASSIGNED;
 }
 
-/* Those that are there at the start: one part a node. */
+/* Creates one part per node for the tasks that exist at the start. */
 static void tasks_begin(struct service_logs *l)
 {
 	const struct store *store = manager_store(l->manager);
@@ -397,7 +402,7 @@ static void task_later(struct service_logs *l, const struct task *t)
 	if (!logs_has_node(t) || l->n_tasks >= LIMIT_LOG_TASKS || is_read(l, t->o.id))
 		return;
 	p = part_new(l, t->node);
-	p->caught_up = true; /* it begins now: nothing older of it is to be waited for */
+	p->caught_up = true; /* a new task has no backlog to wait for */
 	logs_part_add(l, p, t);
 	part_request(p);
 }
@@ -445,7 +450,7 @@ static void logs_on_applied(void *arg, uint64_t version, bool swapped)
 		task_later(l, t);
 }
 
-/* What has been said to its end, of tasks that are history. */
+/* Frees the parts that have been fully delivered and whose tasks have been deleted. */
 static void parts_prune(struct service_logs *l)
 {
 	struct part **at = &l->parts, *p;
@@ -465,7 +470,9 @@ static void parts_prune(struct service_logs *l)
 	}
 }
 
-/* Those that do not come do not hold the others up. */
+/*
+ * Reconnects broken parts, and marks unresponsive ones missing so that they do not block the rest.
+ */
 static void logs_check_fire(struct world_timer *timer)
 {
 	struct service_logs *l = container_of(timer, struct service_logs, timer);
@@ -486,7 +493,7 @@ static void logs_check_fire(struct world_timer *timer)
 	logs_pump(l);
 }
 
-/* ---- The calls ---- */
+/* Public functions */
 
 struct service_logs *service_logs(struct manager *m, const char *service, const char *task,
 				  const struct service_logs_options *options,
@@ -520,7 +527,7 @@ struct service_logs *service_logs(struct manager *m, const char *service, const 
 	tasks_begin(l);
 	for (struct part *p = l->parts; p; p = p->next)
 		part_request(p);
-	/* A node that is known to be down is not waited for at all. */
+	/* Check immediately, so that nodes known to be down are not waited for. */
 	world_timer_start(world_of(l), &l->timer, 0);
 	return l;
 }

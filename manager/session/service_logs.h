@@ -1,8 +1,9 @@
 /*
- * The logs of a service or of one task, from all nodes that have some, as one stream: what is there
- * is merged by time, then what is added comes as it comes. Nodes that cannot be reached do not hold
- * it up; they are named at the end. A connection that breaks is taken up where it was. Called by
- * api, on the loop thread.
+ * Merges the logs of a service or task from all nodes into one stream.
+ *
+ * Existing entries are merged by timestamp, and new entries follow as they arrive. Unreachable
+ * nodes do not block the stream; they are listed at the end. A broken connection resumes where it
+ * left off. The api layer calls this on the event loop.
  */
 #pragma once
 
@@ -17,36 +18,39 @@ struct service_logs;
 
 struct service_logs_options {
 	bool follow, out, err;
-	int64_t tail;     /* entries of each task; negative: all */
-	int64_t since_ns; /* 0: from the start */
-	int64_t until_ns; /* 0: no end */
+	int64_t tail;     /* entries per task; negative for all */
+	int64_t since_ns; /* 0 for no lower bound */
+	int64_t until_ns; /* 0 for no upper bound */
 };
 
 struct service_log_entry {
-	const char *node, *service, *task; /* ids */
-	int stream;                        /* 1 or 2 */
+	const char *node, *service, *task; /* IDs */
+	int stream;                        /* 1 for stdout, 2 for stderr */
 	int64_t time_ns;
 	const char *text;
 	size_t n;
 };
 
-/* From the loop, never from within the calls. */
+/* These are called from the event loop, never from inside the functions that set them up. */
 struct service_logs_ops {
-	/* false: no more for now, until service_logs_resume(). The entry was taken. */
+	/* Consumes an entry. Returning false pauses the stream until service_logs_resume(). */
 	bool (*entry)(void *arg, const struct service_log_entry *entry);
-	/* The last. `missing` (NULL: nothing is) names what could not be had. Close it then. */
+	/*
+	 * The last callback; it must call service_logs_close(). `missing` describes the logs that
+	 * could not be retrieved, or is NULL.
+	 */
 	void (*end)(void *arg, const char *missing);
 };
 
 /*
- * One of `service` and `task` (ids) is set. NULL with the reason: -E2BIG for more than
- * LIMIT_LOG_TASKS tasks.
+ * Starts reading logs. Exactly one of the IDs `service` and `task` must be set. Returns NULL, with
+ * -E2BIG in `e`, if the service has more than LIMIT_LOG_TASKS tasks.
  */
 struct service_logs *service_logs(struct manager *m, const char *service, const char *task,
 				  const struct service_logs_options *options,
 				  const struct service_logs_ops *ops, void *arg, struct err *e);
 void service_logs_resume(struct service_logs *l);
-/* No callback follows. */
+/* Frees the reader. No callbacks follow. */
 void service_logs_close(struct service_logs *l);
-/* The manager stops: ends this one and all behind it. */
+/* Ends `l` and all readers after it in the list, at manager shutdown. */
 void service_logs_fail(struct service_logs *l);

@@ -1,5 +1,5 @@
 /*
- * See services.h.
+ * Opens and closes the manager's services; see services.h.
  */
 #include "manager/session/services.h"
 

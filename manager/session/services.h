@@ -1,7 +1,8 @@
 /*
- * What a manager serves beside its replica: agents' sessions, nodes that join, streams that nodes
- * dial, and what users have through these: logs and processes of tasks on any node. Opened and
- * closed by manager/manager.c; the parts find each other here, by manager_services().
+ * The services that a manager runs on top of its replica.
+ *
+ * They handle agent sessions, joins, data streams, service logs, exec in tasks and image sharing.
+ * manager/manager.c opens and closes them, and they find each other through manager_services().
  */
 #pragma once
 
@@ -11,12 +12,12 @@ struct services {
 	struct dispatcher *dispatcher;
 	struct join_service *joins;
 	struct data_broker *data;
-	struct service_logs *logs; /* whom they are read for */
+	struct service_logs *logs; /* list of active log readers */
 	struct task_execs *execs;
-	struct sharing *sharing; /* of images */
+	struct sharing *sharing; /* image sharing */
 };
 
 struct services *services_open(struct manager *m);
-/* Ends what is open; `done` comes once no stream is left. Then services_free(). */
+/* Stops all services and calls `done` once their streams have closed. Then call services_free(). */
 void services_close(struct services *s, void (*done)(void *arg), void *arg);
 void services_free(struct services *s);

@@ -1,5 +1,5 @@
 /*
- * See sharing.h.
+ * Routes the reports and orders of image sharing; see sharing.h.
  */
 #include "manager/session/sharing.h"
 
@@ -14,19 +14,19 @@
 #include "manager/session/services.h"
 #include "manager/share/tracker.h"
 
-#define STEP_MS 5 /* reports that come within so long are decided on together */
+#define STEP_MS 5 /* reports that arrive within this time are handled together */
 
 struct sharing {
 	struct manager *manager;
-	struct tracker *tracker; /* of the leader, while images are wanted */
+	struct tracker *tracker; /* exists only on the leader, while pulls are pending */
 	struct pinning *pinning;
 	struct world_timer step;
 	bool step_soon;
 };
 
-/* ---- Orders ---- */
+/* Orders */
 
-/* To those whom it concerns, as far as they are in session here. */
+/* Delivers an order to its node and its sources, if they have sessions here. */
 static void order_deliver(struct sharing *h, const struct share_order *o, const void *p, size_t n)
 {
 	struct dispatcher *d = manager_services(h->manager)->dispatcher;
@@ -62,9 +62,9 @@ static void order_registry(struct sharing *h, const struct share_report *r)
 	order_give(h, &o);
 }
 
-/* ---- On the leader ---- */
+/* On the leader */
 
-/* The last leader is in doubt for a moment. */
+/* UNKNOWN counts, because the previous leader is briefly in that state after an election. */
 static bool node_may_answer(const struct node *n)
 {
 	return n && (n->status.state == NODE_READY || n->status.state == NODE_UNKNOWN);
@@ -117,7 +117,7 @@ static bool template_names(const struct template *tpl, const char *ref)
 	return strcmp(image, ref) == 0;
 }
 
-/* Only for a task that it has to run, of a service that lets its image be shared. */
+/* A node may download an image only for one of its tasks whose service allows sharing. */
 static bool node_may_have(const struct store *store, const char *node, const char *ref)
 {
 	const struct task *t;
@@ -160,7 +160,7 @@ static void report_track(struct sharing *h, struct share_report *r)
 	h->step_soon = true;
 }
 
-/* ---- Reports ---- */
+/* Reports */
 
 static bool report_read(const struct frame_view *f, struct share_report *ret)
 {
@@ -168,7 +168,7 @@ static bool report_read(const struct frame_view *f, struct share_report *ret)
 	       ret->name.platform;
 }
 
-/* An agent speaks for itself alone. */
+/* Sets the sender from the authenticated peer, so that an agent can report only for itself. */
 static void report_sign(struct share_report *r, const struct stream_peer *peer)
 {
 	auto_free char *own = r->addr;

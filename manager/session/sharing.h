@@ -1,8 +1,9 @@
 /*
- * A manager's part in the sharing of images (model/wire/share.h): reports go from sessions to the
- * leader, orders the other way. The leader looks up whether a node may have what it wants, and lets
- * manager/share/tracker.h decide the rest. pinning.h gets the reports that are for it. No byte of
- * an image passes here. Called by the dispatcher and the manager.
+ * The manager's part in peer-to-peer image sharing (model/wire/share.h).
+ *
+ * Reports travel from agent sessions to the leader, and orders travel back. The leader checks
+ * whether a node is entitled to the image that it requests, and leaves the rest to
+ * manager/share/tracker.h. Reports about pins go to pinning.h. No image data passes through here.
  */
 #pragma once
 
@@ -13,7 +14,7 @@ struct sharing;
 struct sharing *sharing_new(struct manager *m);
 void sharing_free(struct sharing *h);
 
-/* A SESSION_SHARE of an agent that is in session here. -EPROTO for a damaged one. */
+/* Handles a SESSION_SHARE frame from a local session. Returns -EPROTO if it is malformed. */
 int sharing_reported(struct sharing *h, const struct stream_peer *peer, const struct frame_view *f);
-/* What another manager passes on: an order if it comes from the leader, else a report. */
+/* Handles a note from another manager: an order if it is from the leader, otherwise a report. */
 void sharing_noted(struct sharing *h, bool from_leader, const struct frame_view *f);

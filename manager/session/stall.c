@@ -1,6 +1,7 @@
 /*
- * Measures how late a timer fires; see stall.h. Times are those of the monotonic clock, which the
- * callers pass in.
+ * Measures how late a timer fires; see stall.h.
+ *
+ * The callers pass in monotonic times.
  */
 #include "manager/session/stall.h"
 

@@ -1,6 +1,7 @@
 /*
- * See task_exec.h: which processes there are, of whom and where. How one of them goes is
- * task_exec_stream.c's.
+ * Creates, finds and expires execs in tasks; see task_exec.h.
+ *
+ * task_exec_stream.c handles the I/O of a running exec.
  */
 #include "manager/session/task_exec_impl.h"
 
@@ -12,7 +13,7 @@
 #include "base/limits/service.h"
 #include "base/mem.h"
 
-/* ---- Made, started, forgotten ---- */
+/* Lifecycle */
 
 static void task_exec_forget(struct task_execs *all, struct live **at)
 {
@@ -35,7 +36,7 @@ static void task_exec_forget(struct task_execs *all, struct live **at)
 	free(x);
 }
 
-/* What nobody will start or has asked for in LIMIT_EXEC_KEPT_MS, and at the bound the oldest. */
+/* Frees execs that have been idle for LIMIT_EXEC_KEPT_MS and, at the limit, the oldest idle one. */
 static void exec_forget_old(struct task_execs *all)
 {
 	uint64_t now = world_mono_ms(world_of(all));
@@ -187,7 +188,7 @@ int task_exec_start(struct task_exec *v, bool detach, uint32_t rows, uint32_t co
 	return 0;
 }
 
-/* ---- Nodes that go down ---- */
+/* Node failures */
 
 static void node_lost(struct task_execs *all, const char *node)
 {
@@ -242,7 +243,7 @@ void task_execs_free(struct task_execs *all)
 	store_watch_remove(manager_store(all->manager), &all->watch);
 	for (struct live *x = all->first; x; x = x->next)
 		live_broken(x, -EAGAIN, "the manager stops; the process may run on");
-	/* Nobody will take what is left: each client hears of the end now. */
+	/* Remaining output cannot be delivered any more, so notify each client now. */
 	for (struct live *x = all->first; x; x = x->next) {
 		const struct task_exec_ops *ops = TAKE_PTR(x->ops);
 

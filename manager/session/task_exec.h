@@ -1,10 +1,12 @@
 /*
- * Processes executed in tasks, whichever node they are on: made and remembered here as the engine
- * remembers its own, started through a data stream that the task's node dials (model/wire/data.h). Knows
- * neither HTTP nor how a process is executed. Called by api, on the loop thread.
+ * Runs commands in tasks on any node.
  *
- * One that is attached belongs to a client; when the client leaves, or this manager does, the
- * process runs on, as one does whose local client leaves, and how it ends is not heard of here.
+ * The manager keeps exec instances as the engine does for local containers, and starts each through
+ * a data stream that the task's node opens (model/wire/data.h). This file knows nothing about HTTP
+ * or how the process is run. The api layer calls it on the event loop.
+ *
+ * If an attached client disconnects or this manager stops, the process keeps running, as it does
+ * with a local exec, and its exit status is not recorded here.
  */
 #pragma once
 
@@ -18,63 +20,77 @@ struct task_execs;
 
 enum task_exec_state {
 	TASK_EXEC_CREATED,
-	TASK_EXEC_STARTING, /* its node is waited for */
+	TASK_EXEC_STARTING, /* waiting for the node */
 	TASK_EXEC_RUNNING,
 	TASK_EXEC_ENDED,
 };
 
-/* From the loop, never from within the calls. */
+/* These are called from the event loop, never from inside the functions below. */
 struct task_exec_ops {
-	/* It is about to run (detached: it runs), or why not; nothing follows the latter. */
+	/*
+	 * The process is about to run (if detached, is running) or has failed. Nothing follows a
+	 * failure.
+	 */
 	void (*opened)(void *arg, int status, const struct err *e);
-	/* 1 or 2 as `stream`. false: it cannot be taken now, until task_exec_resume(). */
+	/*
+	 * Offers stdout (1) or stderr (2) data. Returning false defers it until task_exec_resume().
+	 */
 	bool (*output)(void *arg, int stream, const void *p, size_t n);
-	/* Input may be given again. */
+	/* More input may be written. */
 	void (*drain)(void *arg);
-	/* It has ended and all of its output was given; x->error says if it was lost instead. */
+	/*
+	 * The exec has ended and all output was delivered. `error` is set if contact was lost
+	 * instead.
+	 */
 	void (*end)(void *arg);
 };
 
 struct task_exec {
 	char id[ID_HOST_LEN + 1];
-	char *task, *node, *container; /* ids */
+	char *task, *node, *container; /* IDs */
 	struct exec_config config;
 	enum task_exec_state state;
-	bool has_code; /* it ended as exit_code says */
+	bool has_code; /* `exit_code` is valid */
 	int32_t exit_code;
-	char *error; /* why nothing more is known of it; NULL */
+	char *error; /* why it failed or was lost; otherwise NULL */
 };
 
 struct task_execs *task_execs_new(struct manager *m);
-/* Ends all of it: the manager stops. */
+/* Ends and frees all execs, at manager shutdown. */
 void task_execs_free(struct task_execs *all);
 
 /*
- * Makes one (`config` is moved). `task`: a task's id or a prefix of it, "SERVICE.SLOT", for a
- * global service "SERVICE.NODE" (node by name or id), or a container's name (either of these and
- * ".ID"). -ENOENT; -ESRCH: the task is not running, or its node is down; -EINVAL; -EPERM for
- * privileges; -EMSGSIZE; -EBUSY beyond LIMIT_TASK_EXECS.
+ * Creates an exec, taking over the contents of `config` on success. The manager owns `*ret`.
+ *
+ * `task` is a task ID or a prefix of one; "SERVICE.SLOT"; "SERVICE.NODE" for a global service, with
+ * the node's name or ID; or a container name, which is either of those followed by ".ID".
+ *
+ * Returns -ENOENT if there is no such task, -ESRCH if it is not running, -EHOSTUNREACH if its node
+ * is down, -EPERM for a privileged exec, -EINVAL or -EMSGSIZE for a bad configuration, or -EBUSY
+ * beyond LIMIT_TASK_EXECS.
  */
 int task_exec_create(struct manager *m, const char *task, struct exec_config *config,
 		     struct task_exec **ret, struct err *e);
-/* NULL: not made here, or forgotten LIMIT_EXEC_KEPT_MS after its end. Until the loop's next turn.
+/*
+ * Returns the exec, valid for this event-loop iteration, or NULL if it was not created here or has
+ * expired. It may expire LIMIT_EXEC_KEPT_MS after it ends.
  */
 struct task_exec *task_exec_find(struct manager *m, const char *id);
 /*
- * Starts it; rows and cols are 0 for what its config says. -EBUSY: it was started before. With
- * `detach` of the callbacks only `opened` comes. Output waits for the first task_exec_resume().
+ * Starts the exec, or returns -EBUSY if it was started before. If `rows` or `cols` is 0, the
+ * configured size is used. With `detach`, only `opened` is called.
  */
 int task_exec_start(struct task_exec *x, bool detach, uint32_t rows, uint32_t cols,
 		    const struct task_exec_ops *ops, void *arg, struct err *e);
-/* 0; 1: taken, but wait for `drain` before more. */
+/* Queues input. Returns 1 if the caller must wait for `drain` before writing more, otherwise 0. */
 int task_exec_write(struct task_exec *x, const void *p, size_t n);
 void task_exec_close_stdin(struct task_exec *x);
 void task_exec_resume(struct task_exec *x);
-/* Its client has gone: no callback follows. */
+/* Call when the client disconnects. No callbacks follow. */
 void task_exec_leave(struct task_exec *x);
-/* -ESRCH when it has ended. */
+/* Resizes the terminal. Returns -ESRCH if the exec has ended. */
 int task_exec_resize(struct task_exec *x, uint32_t rows, uint32_t cols, struct err *e);
 
-/* The task that `ref` means, as for task_exec_create(). */
+/* Resolves `ref` to a task, as described for task_exec_create(). */
 int task_exec_target(const struct store *store, const char *ref, const struct task **ret,
 		     struct err *e);

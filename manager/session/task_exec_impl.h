@@ -1,5 +1,7 @@
 /*
- * What the files of processes in tasks share. Included by task_exec*.c alone.
+ * Internals of exec in tasks.
+ *
+ * This header is private to the task_exec*.c files.
  */
 #pragma once
 
@@ -8,23 +10,23 @@
 #include "manager/session/task_exec.h"
 
 struct live {
-	struct task_exec v; /* what others see of it */
+	struct task_exec v; /* the public part */
 	struct task_execs *all;
-	struct buf request; /* its config as JSON, until its node has it */
+	struct buf request; /* the configuration as JSON, until it is sent to the node */
 	uint32_t rows, cols;
 	bool detach;
 	struct data_open_request ask;
 	struct stream *stream;
-	const struct task_exec_ops *ops; /* NULL: nobody listens */
+	const struct task_exec_ops *ops; /* NULL if no client is attached */
 	void *arg;
-	struct buf out; /* output that waits for the client: one piece */
+	struct buf out; /* one frame of output waiting for the client */
 	int out_stream;
-	struct buf in; /* input that waits for the node */
+	struct buf in; /* input waiting for the node */
 	size_t under_way;
 	bool in_over, in_full, paused;
-	bool left;         /* the client has: what it said is still passed on */
-	bool told;         /* the client has heard of the end */
-	uint64_t since_ms; /* of the state */
+	bool left;         /* the client has left; its remaining input is still forwarded */
+	bool told;         /* the client has been told that the exec ended */
+	uint64_t since_ms; /* when the current state was entered */
 	struct world_timer limit, soon;
 	struct live *next;
 };
@@ -46,11 +48,11 @@ static inline const struct world *world_of(const struct task_execs *all)
 	return manager_world(all->manager);
 }
 
-/* task_exec_stream.c; `x->all` is set, the rest is zero. */
+/* task_exec_stream.c: initialises an exec whose `all` is set. */
 void live_init(struct live *x);
 void live_state_set(struct live *x, enum task_exec_state state);
-/* Its node has dialled. */
+/* Takes over the data stream once the node has connected. */
 void live_taken(struct data_open_request *a, struct stream *s);
-/* It has ended in another way than by itself. */
+/* Ends the exec with an error instead of an exit code. */
 void live_broken(struct live *x, int code, const char *why);
 void live_stream_drop(struct live *x, int code, const char *why);

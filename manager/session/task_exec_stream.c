@@ -1,7 +1,9 @@
 /*
- * How one process that is executed in a task goes: the data stream to its node, joined to its
- * client. Output is passed on as it comes and waits in TCP for a slow client; input waits here for
- * a node that has not taken what is under way, so that neither queue grows. See task_exec.h.
+ * Connects an exec's client to the data stream of the task's node; see task_exec.h.
+ *
+ * Both directions have backpressure, so no queue grows without bound. A slow client pauses the
+ * stream, which leaves output in TCP. Input waits here while the node has LIMIT_EXEC_INPUT bytes
+ * unacknowledged.
  */
 #include "manager/session/task_exec_impl.h"
 
@@ -13,7 +15,7 @@
 #include "base/mem.h"
 
 #define INPUT_PIECE (64u << 10)
-#define ERRNO_MAX 4095 /* the kernel's bound */
+#define ERRNO_MAX 4095 /* the kernel's highest errno */
 
 void live_state_set(struct live *x, enum task_exec_state state)
 {
@@ -21,7 +23,7 @@ void live_state_set(struct live *x, enum task_exec_state state)
 	x->since_ms = world_mono_ms(world_of(x->all));
 }
 
-/* ---- The stream's end ---- */
+/* Closing */
 
 void live_stream_drop(struct live *x, int code, const char *why)
 {
@@ -30,7 +32,7 @@ void live_stream_drop(struct live *x, int code, const char *why)
 	x->paused = false;
 }
 
-/* Nothing more comes of it. The client hears of it once it has taken the output. */
+/* Marks the exec as ended. The client is notified once it has consumed the remaining output. */
 static void live_ended(struct live *x)
 {
 	bool opened = x->v.state == TASK_EXEC_RUNNING;
@@ -74,9 +76,9 @@ static void limit_fire(struct world_timer *t)
 	live_broken(x, -ETIMEDOUT, why);
 }
 
-/* ---- Output ---- */
+/* Output */
 
-/* False: the client has to take what waits first. */
+/* Delivers buffered output. Returns false if the client is not ready for it. */
 static bool live_out_flush(struct live *x)
 {
 	if (x->out.len && x->ops && !x->ops->output(x->arg, x->out_stream, x->out.p, x->out.len))
@@ -119,7 +121,7 @@ static void output_read(struct live *x, int stream, const struct frame_view *f)
 	stream_pause(x->stream);
 }
 
-/* ---- Input ---- */
+/* Input */
 
 static void in_flush(struct live *x)
 {
@@ -156,7 +158,7 @@ void task_exec_close_stdin(struct task_exec *v)
 	in_flush(x);
 }
 
-/* The client has left: what it had said before comes first. */
+/* After the client has left, closes the stream once the node has received all of its input. */
 static void left_look(struct live *x)
 {
 	if (x->left && !x->in.len && !x->under_way)
@@ -202,7 +204,7 @@ int task_exec_resize(struct task_exec *v, uint32_t rows, uint32_t cols, struct e
 	return 0;
 }
 
-/* ---- What the node says ---- */
+/* Messages from the node */
 
 static void exit_read(struct live *x, const struct frame_view *f)
 {
@@ -255,10 +257,10 @@ static void live_on_recv(struct stream *s, const struct frame_view *f, void *dat
 	case DATA_EXIT:
 		exit_read(x, f);
 		break;
-	case DATA_END: /* of a node that took it for something else */
+	case DATA_END: /* an older node treated this as a request for logs */
 		live_broken(x, -ENOSYS, "the task's node is too old to execute something in it");
 		break;
-	default: /* of a later version */
+	default: /* from a later version */
 		break;
 	}
 }
@@ -299,9 +301,9 @@ void task_exec_leave(struct task_exec *v)
 	struct live *x = live_of(v);
 	x->ops = NULL;
 	if (x->v.state == TASK_EXEC_STARTING && x->detach)
-		return; /* it is wanted all the same */
+		return; /* a detached exec starts even without its client */
 	x->left = true;
-	task_exec_resume(v); /* no output holds it up any more */
+	task_exec_resume(v); /* output is discarded from now on */
 	left_look(x);
 }
 

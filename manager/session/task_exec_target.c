@@ -1,5 +1,5 @@
 /*
- * Which task a user means by "SERVICE.SLOT" and the like. See task_exec.h.
+ * Resolves references such as "SERVICE.SLOT" to a task; see task_exec.h.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -9,12 +9,12 @@
 #include "manager/session/task_exec.h"
 #include "manager/store/store.h"
 
-/* "SERVICE.PLACE", or "SERVICE.PLACE.ID" as containers are called. */
+/* A parsed "SERVICE.PLACE" or "SERVICE.PLACE.ID". PLACE is a slot number or a node. */
 struct target {
 	const struct service *service;
 	const char *place;
-	uint64_t slot;           /* of one whose place is a number */
-	const struct node *node; /* or the node that it names */
+	uint64_t slot;           /* if PLACE is a number */
+	const struct node *node; /* if PLACE names a node */
 	bool numbered;
 };
 
@@ -25,7 +25,7 @@ static bool node_is(const struct node *n, const char *name)
 	       (n->spec.name && strcmp(n->spec.name, name) == 0);
 }
 
-/* -EINVAL when several nodes have the name. */
+/* Finds a node by ID, name or hostname; `*ret` may be NULL. Returns -EINVAL if ambiguous. */
 static int node_named(const struct store *store, const char *name, const struct node **ret,
 		      struct err *e)
 {
@@ -53,7 +53,7 @@ static bool target_is_of(const struct target *t, const struct task *task)
 	return t->numbered && !task->global && task->slot == t->slot;
 }
 
-/* Running before not running, wanted before what is to go, newer before older. */
+/* Prefers running tasks, then tasks that are meant to keep running, then newer tasks. */
 static bool target_is_better(const struct task *a, const struct task *b)
 {
 	bool a_runs = a->status.state == TASK_RUNNING, b_runs = b->status.state == TASK_RUNNING;
@@ -95,7 +95,7 @@ static int place_find(const struct store *store, const struct target *t, const s
 	return 0;
 }
 
-/* "web.1.ID" names a task by the id at its end. */
+/* Finds the task by the ID at the end of a container name such as "web.1.ID". */
 static const struct task *task_at_end(const struct store *store, const char *place)
 {
 	const char *dot = strrchr(place, '.');
