@@ -58,7 +58,7 @@ static void data_message_send(struct stream *s, enum data_frame type, const stru
 
 	if (tlv_write(&data_request_table, r, &bytes) < 0 ||
 	    stream_send_copy(s, (uint16_t)type, bytes.p, bytes.len) < 0)
-		stream_close(s, -ENOBUFS, "the manager does not read what it is asked");
+		stream_close(s, -ENOBUFS, "the manager is not reading its data requests");
 }
 
 static struct dispatcher *dispatcher_of(const struct data_broker *b)
@@ -277,7 +277,8 @@ static void pending_stream_requests(struct data_pending_stream *g, const struct 
 	struct data_request r = {0};
 
 	if (!g->manager || tlv_read(&data_request_table, f->payload, f->len, &r, NULL) < 0) {
-		stream_close(g->stream, -EPROTO, "only a manager may ask for other nodes' data");
+		stream_close(g->stream, -EPROTO,
+			     "only a manager may request data from other nodes");
 		return;
 	}
 	pending_stream_drop(g, r.id);
@@ -312,7 +313,7 @@ static void pending_stream_ticket(struct data_pending_stream *g, const struct fr
 		a = a->next;
 	table_done(&data_ticket_table, &t);
 	if (!a) {
-		stream_close(s, -EACCES, "the ticket is not known, or was used before");
+		stream_close(s, -EACCES, "the ticket is unknown or has already been used");
 		return;
 	}
 	str_set(&a->request.ticket, "");
@@ -331,7 +332,7 @@ static void pending_stream_recv(struct stream *s, const struct frame_view *f, vo
 	else if (f->type == DATA_OPEN_REQUEST || f->type == DATA_DROP)
 		pending_stream_requests(g, f);
 	else
-		stream_close(s, -EPROTO, "a ticket was expected");
+		stream_close(s, -EPROTO, "expected a ticket");
 }
 
 static void pending_stream_closed(struct stream *s, const struct err *why, void *data)
@@ -366,7 +367,8 @@ void data_accept(struct data_broker *b, struct stream *s, bool manager)
 	b->pending_streams = g;
 	stream_start(s, &ops, g);
 	if (same >= LIMIT_DATA_PENDING_STREAMS)
-		stream_close(s, -EBUSY, "too many streams of this node wait without a ticket");
+		stream_close(s, -EBUSY,
+			     "too many streams from this node have not presented a ticket");
 }
 
 struct data_broker *data_broker_new(struct manager *m)
@@ -387,7 +389,7 @@ void data_broker_close(struct data_broker *b, void (*done)(void *arg), void *arg
 		struct data_pending_stream *g = b->pending_streams;
 
 		pending_stream_unlink(g);
-		stream_close(g->stream, -EAGAIN, "the manager stops");
+		stream_close(g->stream, -EAGAIN, "the manager is shutting down");
 	}
 	for (struct data_link *l = b->links; l; l = l->next)
 		if (!l->dialer.closing)

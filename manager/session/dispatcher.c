@@ -58,7 +58,7 @@ void session_send(struct session *s, enum session_frame type, const struct table
 
 	if (tlv_write(t, message, &bytes) < 0 ||
 	    stream_send_copy(s->stream, (uint16_t)type, bytes.p, bytes.len) < 0)
-		stream_close(s->stream, -ENOBUFS, "the agent does not read what it is sent");
+		stream_close(s->stream, -ENOBUFS, "the agent is not reading its messages");
 }
 
 /*
@@ -250,7 +250,8 @@ static bool generation_refuse(struct session *s, const struct generation *theirs
 	if (!c || !theirs || generation_compare(&c->generation, theirs) == GENERATION_SAME)
 		return false;
 	session_welcome(s, SESSION_WELCOME);
-	stream_close(s->stream, -ESTALE, "this manager is in another generation of the swarm");
+	stream_close(s->stream, -ESTALE,
+		     "this manager belongs to a different generation of the swarm");
 	return true;
 }
 
@@ -273,7 +274,7 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 	struct session_open open = {0};
 
 	if (tlv_read(&session_open_table, f->payload, f->len, &open, NULL) < 0) {
-		stream_close(s->stream, -EPROTO, "a damaged message");
+		stream_close(s->stream, -EPROTO, "malformed message");
 		return;
 	}
 	if (generation_refuse(s, open.generation) || lag_refuse(s, open.assigned_version)) {
@@ -293,7 +294,7 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 		 */
 		s->digests_due = open.known.n > 0;
 		draining_session_open(s->dispatcher->draining);
-		log_debug("node %s has opened a session from %s", s->node,
+		log_debug("node %s opened a session from %s", s->node,
 			  stream_peer(s->stream)->address);
 		session_welcome(s, SESSION_WELCOME);
 		data_session_open(manager_services(s->dispatcher->manager)->data, s->node);
@@ -312,7 +313,7 @@ static void status_read(struct session *s, const struct frame_view *f)
 	struct session_status status = {0};
 
 	if (tlv_read(&session_status_table, f->payload, f->len, &status, NULL) < 0)
-		stream_close(s->stream, -EPROTO, "a damaged message");
+		stream_close(s->stream, -EPROTO, "malformed message");
 	else
 		session_reported(s, &status);
 	table_done(&session_status_table, &status);
@@ -323,7 +324,7 @@ static void cert_read_request(struct session *s, const struct frame_view *f)
 	struct session_cert_request r = {0};
 
 	if (tlv_read(&session_cert_request_table, f->payload, f->len, &r, NULL) < 0)
-		stream_close(s->stream, -EPROTO, "a damaged message");
+		stream_close(s->stream, -EPROTO, "malformed message");
 	else
 		session_cert_requested(s, &r);
 	table_done(&session_cert_request_table, &r);
@@ -334,7 +335,7 @@ static void measured_read(struct session *s, const struct frame_view *f)
 	struct session_measured m = {0};
 
 	if (tlv_read(&session_measured_table, f->payload, f->len, &m, NULL) < 0)
-		stream_close(s->stream, -EPROTO, "a damaged message");
+		stream_close(s->stream, -EPROTO, "malformed message");
 	else
 		session_measured(s, &m);
 	table_done(&session_measured_table, &m);
@@ -345,7 +346,7 @@ static void share_read(struct session *s, const struct frame_view *f)
 	struct sharing *h = manager_services(s->dispatcher->manager)->sharing;
 
 	if (sharing_reported(h, stream_peer(s->stream), f) < 0)
-		stream_close(s->stream, -EPROTO, "a damaged message");
+		stream_close(s->stream, -EPROTO, "malformed message");
 }
 
 static void dispatcher_session_recv(struct stream *stream, const struct frame_view *f, void *data)
@@ -405,7 +406,7 @@ static void session_closed(struct stream *stream, const struct err *why, void *d
 
 	(void)stream;
 	if (s->dispatcher) {
-		log_debug("the session of node %s has ended: %s", s->node, err_text(why));
+		log_debug("the session of node %s ended: %s", s->node, err_text(why));
 		session_host_request(s);
 		session_detach(s);
 	}
@@ -434,7 +435,7 @@ static void session_replace(struct session *s, int code, const char *reason)
 {
 	struct stream *stream = s->stream;
 
-	log_debug("the session of node %s is closed: %s", s->node, reason);
+	log_debug("closing the session of node %s: %s", s->node, reason);
 	session_detach(s);
 	stream_start(stream, &gone_ops, s);
 	stream_close(stream, code, reason);
@@ -698,7 +699,7 @@ void dispatcher_free(struct dispatcher *d)
 	world_timer_stop(manager_world(d->manager), &d->flush);
 	world_timer_stop(manager_world(d->manager), &d->check);
 	HASH_ITER (hh, d->sessions, s, next)
-		session_replace(s, -ESHUTDOWN, "this manager stops");
+		session_replace(s, -ESHUTDOWN, "this manager is shutting down");
 	reports_clear(d);
 	loads_clear(d);
 	hosts_free(d->hosts);

@@ -13,7 +13,7 @@ void session_applied(struct session *s, const struct frame_view *f)
 	struct session_known known = {0};
 
 	if (tlv_read(&session_known_table, f->payload, f->len, &known, NULL) < 0) {
-		stream_close(s->stream, -EPROTO, "a damaged message");
+		stream_close(s->stream, -EPROTO, "malformed message");
 		return;
 	}
 	s->keeps_up = true;

@@ -113,7 +113,7 @@ static void assign_send(struct assign *a, bool more)
 	if (tlv_write(&session_assign_table, &a->message, &bytes) == 0)
 		f = frame_take(SESSION_ASSIGN, &bytes);
 	if (!f || stream_send(a->session->stream, f) < 0)
-		stream_close(a->session->stream, -ENOBUFS, "assignments cannot be sent");
+		stream_close(a->session->stream, -ENOBUFS, "cannot send assignments");
 	frame_unref(f);
 	buf_done(&bytes);
 	a->message.tasks.n = a->message.templates.n = a->message.networks.n = 0;
@@ -185,7 +185,7 @@ static void secret_send(struct session *s, const struct secret *secret)
 	if (tlv_write(&session_secret_table, &message, &bytes) == 0)
 		f = frame_take(SESSION_SECRET, &bytes);
 	if (!f || stream_send(s->stream, f) < 0)
-		stream_close(s->stream, -ENOBUFS, "a secret cannot be sent");
+		stream_close(s->stream, -ENOBUFS, "cannot send a secret");
 	frame_unref(f);
 	buf_done(&bytes);
 }
@@ -345,7 +345,7 @@ static void peers_send(void *arg, struct frame *f)
 
 	s->dispatcher->turn_bytes += f->len;
 	if (stream_send(s->stream, f) < 0)
-		stream_close(s->stream, -ENOBUFS, "network tables cannot be sent");
+		stream_close(s->stream, -ENOBUFS, "cannot send network tables");
 }
 
 static void tables_send(struct session *s)

@@ -16,7 +16,7 @@ static void cert_refuse(struct session *s, int status, const char *why)
 {
 	struct session_cert answer = {.status = status, .message = (char *)(uintptr_t)why};
 
-	log_warn("node %s gets no new certificate: %s", s->node, why);
+	log_warn("cannot renew the certificate of node %s: %s", s->node, why);
 	session_send(s, SESSION_CERT, &session_cert_table, &answer);
 }
 
@@ -29,7 +29,8 @@ static int session_cert_make(struct session *s, struct session_cert *ret, struct
 	if (!n)
 		return err_set(e, -ENOENT, "node %s is not in the swarm", s->node);
 	if (n->spec.role == ROLE_MANAGER && !n->manager)
-		return err_set(e, -EAGAIN, "node %s has become a manager meanwhile", s->node);
+		return err_set(e, -EAGAIN, "node %s was promoted to manager in the meantime",
+			       s->node);
 	if (n->spec.role == ROLE_MANAGER) {
 		role = CERT_ROLE_MANAGER;
 		ret->raft_id = n->manager->raft_id;
@@ -65,7 +66,7 @@ static int session_cert_check(const struct session_cert_request *r, struct err *
 	auto_csr *csr = NULL;
 
 	if (!r->csr || strlen(r->csr) > LIMIT_PEM)
-		return err_set(e, -EINVAL, "its request is missing or too long");
+		return err_set(e, -EINVAL, "the certificate request is missing or too long");
 	return csr_read(r->csr, strlen(r->csr), &csr, e);
 }
 

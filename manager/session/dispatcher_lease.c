@@ -36,7 +36,7 @@ void session_leases_read(struct session *s, const struct frame_view *f)
 		return;
 	if (tlv_read(&lease_requests_table, f->payload, f->len, &r.requests, NULL) < 0 ||
 	    lease_requests_check(&r.requests, NULL) < 0) {
-		stream_close(s->stream, -EPROTO, "a damaged message");
+		stream_close(s->stream, -EPROTO, "malformed message");
 	} else {
 		s->leases.asked = r.requests.sequence;
 		s->leases.call = manager_control(s->dispatcher->manager, &r, requests_stored, s);

@@ -17,7 +17,7 @@ static void left_done(void *arg, int status, const struct control_answer *answer
 	(void)answer;
 	s->leave_call = NULL;
 	if (status < 0) /* missed heartbeats will mark it down instead */
-		log_warn("node %s leaves, and the leader could not be told: %s", s->node,
+		log_warn("cannot tell the leader that node %s is leaving: %s", s->node,
 			 e ? err_text(e) : "");
 	(void)stream_send_copy(s->stream, SESSION_LEAVE, NULL, 0);
 }

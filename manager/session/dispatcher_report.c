@@ -28,7 +28,7 @@ static void seen_done(void *arg, int status, const struct control_answer *answer
 	if (status == 0)
 		table_free(&control_request_table, TAKE_PTR(s->seen));
 	else
-		log_debug("the leader could not be told of node %s: %s", s->node,
+		log_debug("cannot report node %s to the leader: %s", s->node,
 			  e ? err_text(e) : ""); /* retried at the next check */
 }
 
@@ -118,7 +118,7 @@ static void report_done(void *arg, int status, const struct control_answer *answ
 		if (status == 0)
 			session_send(s, SESSION_STATUS_TAKEN, &session_taken_table, &taken);
 		else
-			log_debug("statuses of node %s were not taken: %s", r->node,
+			log_debug("cannot store the task statuses of node %s: %s", r->node,
 				  e ? err_text(e) : ""); /* the agent will resend them */
 		if (s->paused && s->reports < REPORTS_MAX / 2) {
 			s->paused = false;

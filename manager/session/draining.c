@@ -130,9 +130,9 @@ static bool node_is_awaited(struct draining *g, const struct node *n, struct nod
 	}
 	p->silent = g->heard_ms >= p->owed_ms + LIMIT_CONFIRM_NODE_MS;
 	if (p->silent)
-		log_warn("node %s has not confirmed its network tables for %d ms: until it does, "
-			 "other nodes' tasks stop without waiting for it, and connections through "
-			 "it may fail",
+		log_warn("node %s has not confirmed its network tables for %d ms; until it does, "
+			 "tasks on other nodes will stop without waiting for it, and connections "
+			 "through it may fail",
 			 n->o.id, LIMIT_CONFIRM_NODE_MS);
 	return !p->silent;
 }
@@ -257,7 +257,7 @@ static bool held_is_due(struct draining *g, struct held_task *h, const struct ta
 	}
 	if (!h->out_ms) {
 		h->out_ms = now;
-		log_debug("task %s has left the balancers of %s nodes after %d ms", h->id,
+		log_debug("task %s left the load balancers of %s nodes after %d ms", h->id,
 			  out ? "all" : "some", (int)(now - h->since_ms));
 	}
 	due = h->out_ms +

@@ -145,7 +145,7 @@ static int join_judge(struct join *j, const struct join_request *r, struct err *
 	int rc;
 
 	if (!r->token || !r->csr || !r->hostname || strlen(r->hostname) > 255)
-		return err_set(e, -EINVAL, "the request to join is incomplete");
+		return err_set(e, -EINVAL, "the join request is incomplete");
 	if (!cluster)
 		return err_set(e, -EAGAIN, "this manager does not have the swarm's state yet");
 	rc = ca_join_role(r->token, cluster->tokens.worker, cluster->tokens.manager, &role, e);
@@ -176,14 +176,13 @@ static void join_service_recv(struct stream *s, const struct frame_view *f, void
 
 	if (!j->service || j->asked || f->type != JOIN_REQUEST ||
 	    tlv_read(&join_request_table, f->payload, f->len, &r, NULL) < 0) {
-		stream_close(s, -EPROTO, "a damaged request to join");
+		stream_close(s, -EPROTO, "malformed join request");
 		return;
 	}
 	j->asked = true;
 	rc = join_judge(j, &r, &e);
 	if (rc < 0) {
-		log_warn("a node at %s was not let into the swarm: %s", stream_peer(s)->address,
-			 e.msg);
+		log_warn("rejected a join request from %s: %s", stream_peer(s)->address, e.msg);
 		join_reply(j, rc, e.msg);
 	}
 	table_done(&join_request_table, &r);

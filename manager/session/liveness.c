@@ -108,7 +108,7 @@ static void node_revive(struct liveness *l, const char *node)
 
 	if (!n || n->status.state == NODE_READY || !n->description.hostname)
 		return;
-	log_debug("node %s is heard of again", node);
+	log_debug("node %s is responding again", node);
 	(void)manager_control(l->manager, &r, NULL, NULL);
 }
 
@@ -163,8 +163,8 @@ void liveness_silent(struct liveness *l, const char *node, uint64_t ms)
 	if (!n || n->status.state == NODE_DOWN || ms < LIVENESS_SUSPECT_MS)
 		return;
 	if (!s->silent_ms && !s->suspect_ms && !s->silence_due && !s->suspect_due)
-		log_debug("node %s is in doubt: its host has answered nothing for %" PRIu64 " ms",
-			  node, ms);
+		log_debug("node %s is suspect: its host has not responded for %" PRIu64 " ms", node,
+			  ms);
 	if (!l->leading) {
 		s->silence_due = mine && sure;
 		s->suspect_due = mine && !sure;
@@ -337,15 +337,16 @@ static void silence_judge(struct liveness *l)
 	bool most = look->suspected * 2 > look->others;
 
 	if (most && !l->self_suspected)
-		log_warn("%zu of %zu nodes do not answer: the fault is probably in this manager's "
-			 "own network; they count as down only when their heartbeats stop too",
+		log_warn("%zu of %zu nodes are not responding, so the fault is probably in this "
+			 "manager's network; they will be marked down only if their heartbeats "
+			 "stop too",
 			 look->suspected, look->others);
 	l->self_suspected = most || (l->self_suspected && look->suspected > 0);
 	if (!look->silent.n || l->self_suspected || l->losing ||
 	    (look->suspected + unheard(l)) * 2 > look->others)
 		return;
 	STRS_EACH (id, &look->silent) {
-		log_warn("node %s is down: its host does not answer", id);
+		log_warn("node %s is down: its host is not responding", id);
 		strs_add(&look->lost, id);
 	}
 }
@@ -524,10 +525,9 @@ static void predecessor_suspect(struct liveness *l)
 
 	if (!l->led[0] || (s && s->at_ms >= l->led_until_ms))
 		return;
-	log_debug(
-		"node %s led before and has not been heard of since: nothing new goes there until "
-		"it is",
-		l->led);
+	log_debug("node %s, the previous leader, has not been heard from since the election; it "
+		  "gets no new tasks until it is",
+		  l->led);
 	strs_add(&r.ids, l->led);
 	(void)manager_control(l->manager, &r, NULL, NULL);
 	strs_done(&r.ids);

@@ -138,7 +138,7 @@ static char *missing_text(const struct service_logs *l)
 	struct buf text = BUF_INIT(MISSING_MAX);
 
 	if (l->failed)
-		return xstrdup("the manager stops");
+		return xstrdup("the manager is shutting down");
 	for (const struct part *p = l->parts; p; p = p->next) {
 		const char *sign = " (tasks ";
 
@@ -223,7 +223,7 @@ static void logs_entry_read(struct part *p, const struct frame_view *f)
 	    !position_note(p, &q->entry)) {
 		table_done(&data_entry_table, &q->entry);
 		free(q);
-		stream_close(p->stream, -EPROTO, "a damaged message");
+		stream_close(p->stream, -EPROTO, "malformed message");
 		return;
 	}
 	*p->last = q;
@@ -288,7 +288,8 @@ static void part_request(struct part *p)
 static void part_free(struct part *p)
 {
 	if (p->stream)
-		stream_leave(TAKE_PTR(p->stream), -ECANCELED, "nobody reads the logs any more");
+		stream_leave(TAKE_PTR(p->stream), -ECANCELED,
+			     "the client has stopped reading the logs");
 	data_request_done(manager_services(p->logs->manager)->data, &p->ask);
 	while (p->first)
 		logs_queue_pop(p);
@@ -504,7 +505,8 @@ struct service_logs *service_logs(struct manager *m, const char *service, const 
 
 	if (service && store_service_task_count(manager_store(m), service) > LIMIT_LOG_TASKS) {
 		(void)err_set(e, -E2BIG,
-			      "service %s has more than %d tasks: ask for the logs of one of them",
+			      "service %s has more than %d tasks: request the logs of a single "
+			      "task instead",
 			      service, LIMIT_LOG_TASKS);
 		return NULL;
 	}
@@ -559,6 +561,6 @@ void service_logs_fail(struct service_logs *l)
 	for (struct service_logs *next; l; l = next) {
 		next = l->next;
 		l->failed = true;
-		l->ops->end(l->arg, "the manager stops");
+		l->ops->end(l->arg, "the manager is shutting down");
 	}
 }

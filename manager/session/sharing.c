@@ -43,9 +43,9 @@ static void order_give(void *arg, const struct share_order *o)
 	struct sharing *h = arg;
 
 	if (o->kind == SHARE_REGISTRY)
-		log_debug("node %s takes image %s from its registry", o->node, o->name.ref);
+		log_debug("node %s will pull image %s from its registry", o->node, o->name.ref);
 	LIST_EACH (source, &o->sources)
-		log_debug("node %s takes image %s from node %s", o->node, o->name.ref,
+		log_debug("node %s will download image %s from node %s", o->node, o->name.ref,
 			  source->node);
 	if (tlv_write(&share_order_table, o, &bytes) < 0)
 		return;

@@ -23,7 +23,7 @@ static void task_exec_forget(struct task_execs *all, struct live **at)
 	all->n--;
 	world_timer_stop(world_of(all), &x->limit);
 	world_timer_stop(world_of(all), &x->soon);
-	live_stream_drop(x, -ECANCELED, "the manager stops");
+	live_stream_drop(x, -ECANCELED, "the manager is shutting down");
 	data_request_done(manager_services(all->manager)->data, &x->ask);
 	buf_done(&x->request);
 	buf_done(&x->in);
@@ -64,8 +64,8 @@ static int exec_target_check(const struct store *store, const struct task *t, st
 			       str_is_set(t->status.err) ? ", " : "", str_or_empty(t->status.err));
 	if (!n || n->status.state == NODE_DOWN)
 		return err_set(e, -EHOSTUNREACH,
-			       "node %s, which runs task %s, is down: nothing can be executed "
-			       "there until it is back",
+			       "node %s, which runs task %s, is down: cannot exec in the task "
+			       "until the node is back",
 			       str_or_empty(t->node), t->o.id);
 	return 0;
 }
@@ -78,8 +78,8 @@ static int exec_config_check(const struct exec_config *config, struct buf *ret_j
 		return err_set(e, -EINVAL, "No exec command specified");
 	if (config->privileged)
 		return err_set(e, -EPERM,
-			       "a privileged process can be executed in a task on its own node "
-			       "alone: use \"docker exec --privileged\" there");
+			       "a privileged exec is allowed only on the task's own node: use "
+			       "\"docker exec --privileged\" there");
 	if (json_write(&exec_config_table, config, ret_json) < 0)
 		return err_set(e, -EMSGSIZE,
 			       "the command and its environment are larger than %u bytes",
@@ -133,8 +133,8 @@ int task_exec_create(struct manager *m, const char *task, struct exec_config *co
 		exec_forget_old(all);
 	if (rc == 0 && all->n >= LIMIT_TASK_EXECS)
 		rc = err_set(e, -EBUSY,
-			     "%d processes started in tasks through this manager are still "
-			     "running: end some of them first, or ask another manager",
+			     "%d execs started through this manager are still running: stop some "
+			     "of them first, or use another manager",
 			     LIMIT_TASK_EXECS);
 	if (rc < 0) {
 		buf_done(&json);
@@ -167,7 +167,7 @@ int task_exec_start(struct task_exec *v, bool detach, uint32_t rows, uint32_t co
 		return err_set(e, -EBUSY, "Error: Exec command %s is already running, or has run",
 			       x->v.id);
 	if (!t)
-		return err_set(e, -ESRCH, "task %s is no more", x->v.task);
+		return err_set(e, -ESRCH, "task %s no longer exists", x->v.task);
 	rc = exec_target_check(store, t, e);
 	if (rc < 0)
 		return rc;
@@ -193,7 +193,7 @@ int task_exec_start(struct task_exec *v, bool detach, uint32_t rows, uint32_t co
 static void node_lost(struct task_execs *all, const char *node)
 {
 	auto_free char *why = xasprintf(
-		"node %s is down: the process is lost, or runs on without being seen", node);
+		"node %s is down: lost contact with the process, which may still be running", node);
 
 	for (struct live *x = all->first, *next; x; x = next) {
 		next = x->next;
@@ -242,7 +242,8 @@ void task_execs_free(struct task_execs *all)
 {
 	store_watch_remove(manager_store(all->manager), &all->watch);
 	for (struct live *x = all->first; x; x = x->next)
-		live_broken(x, -EAGAIN, "the manager stops; the process may run on");
+		live_broken(x, -EAGAIN,
+			    "the manager is shutting down; the process may still be running");
 	/* Remaining output cannot be delivered any more, so notify each client now. */
 	for (struct live *x = all->first; x; x = x->next) {
 		const struct task_exec_ops *ops = TAKE_PTR(x->ops);

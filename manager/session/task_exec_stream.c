@@ -69,8 +69,8 @@ void live_broken(struct live *x, int code, const char *why)
 static void limit_fire(struct world_timer *t)
 {
 	struct live *x = container_of(t, struct live, limit);
-	auto_free char *why = xasprintf("node %s, which runs task %s, does not answer: nothing was "
-					"executed; see \"node ls\"",
+	auto_free char *why = xasprintf("node %s, which runs task %s, is not responding: nothing "
+					"was executed; see \"node ls\"",
 					x->v.node, x->v.task);
 
 	live_broken(x, -ETIMEDOUT, why);
@@ -162,7 +162,8 @@ void task_exec_close_stdin(struct task_exec *v)
 static void left_look(struct live *x)
 {
 	if (x->left && !x->in.len && !x->under_way)
-		live_broken(x, -ECANCELED, "its client has left; the process may run on");
+		live_broken(x, -ECANCELED,
+			    "the client disconnected; the process may still be running");
 }
 
 static void live_taken_read(struct live *x, const struct frame_view *f)
@@ -170,7 +171,7 @@ static void live_taken_read(struct live *x, const struct frame_view *f)
 	uint64_t n = f->len == sizeof n ? le64_get(f->payload) : UINT64_MAX;
 
 	if (n > x->under_way) {
-		live_broken(x, -EPROTO, "the task's node sent what makes no sense");
+		live_broken(x, -EPROTO, "the task's node sent an invalid message");
 		return;
 	}
 	x->under_way -= n;
@@ -211,12 +212,12 @@ static void exit_read(struct live *x, const struct frame_view *f)
 	struct data_exit end = {0};
 
 	if (tlv_read(&data_exit_table, f->payload, f->len, &end, NULL) < 0) {
-		live_broken(x, -EPROTO, "the task's node sent what makes no sense");
+		live_broken(x, -EPROTO, "the task's node sent an invalid message");
 		return;
 	}
 	if (end.code) {
 		live_broken(x, end.code > 0 && end.code <= ERRNO_MAX ? -end.code : -EIO,
-			    str_is_set(end.error) ? end.error : "it did not run");
+			    str_is_set(end.error) ? end.error : "the process did not start");
 	} else {
 		x->v.has_code = true;
 		x->v.exit_code = end.exit_code;
@@ -258,7 +259,8 @@ static void live_on_recv(struct stream *s, const struct frame_view *f, void *dat
 		exit_read(x, f);
 		break;
 	case DATA_END: /* an older node treated this as a request for logs */
-		live_broken(x, -ENOSYS, "the task's node is too old to execute something in it");
+		live_broken(x, -ENOSYS,
+			    "the task's node runs a version that is too old for exec in tasks");
 		break;
 	default: /* from a later version */
 		break;
@@ -268,9 +270,9 @@ static void live_on_recv(struct stream *s, const struct frame_view *f, void *dat
 static void live_on_closed(struct stream *s, const struct err *why, void *data)
 {
 	struct live *x = data;
-	auto_free char *text = xasprintf("the connection to node %s is lost, and with it the "
-					 "process, which may run on: %s",
-					 x->v.node, err_text(why));
+	auto_free char *text =
+		xasprintf("lost the connection to node %s; the process may still be running: %s",
+			  x->v.node, err_text(why));
 
 	(void)s;
 	x->stream = NULL;
@@ -292,7 +294,7 @@ void live_taken(struct data_open_request *a, struct stream *s)
 	stream_start(s, &ops, x);
 	if (tlv_write(&data_exec_table, &asked, &bytes) < 0 ||
 	    stream_send_copy(s, DATA_EXEC, bytes.p, bytes.len) < 0)
-		stream_close(s, -EMSGSIZE, "the command could not be sent");
+		stream_close(s, -EMSGSIZE, "cannot send the command");
 	buf_done(&x->request);
 }
 

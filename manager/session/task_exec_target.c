@@ -39,7 +39,7 @@ static int node_named(const struct store *store, const char *name, const struct 
 			continue;
 		if (*ret)
 			return err_set(e, -EINVAL,
-				       "several nodes are called %.64s: name the node by its id",
+				       "several nodes are named %.64s: specify the node by its ID",
 				       name);
 		*ret = n;
 	}
@@ -71,12 +71,13 @@ static int place_missing(const struct target *t, struct err *e)
 
 	if (t->service->spec.mode.global || t->service->spec.mode.global_job)
 		return err_set(e, -ENOENT,
-			       "global service %s has no task on a node %.64s: its tasks are "
-			       "%s.NODE, see \"service ps %s\"",
+			       "global service %s has no task on node %.64s: its tasks are named "
+			       "%s.NODE; see \"service ps %s\"",
 			       name, t->place, name, name);
-	return err_set(e, -ENOENT,
-		       "service %s has no slot %.64s: its tasks are %s.SLOT, see \"service ps %s\"",
-		       name, t->place, name, name);
+	return err_set(
+		e, -ENOENT,
+		"service %s has no slot %.64s: its tasks are named %s.SLOT; see \"service ps %s\"",
+		name, t->place, name, name);
 }
 
 static int place_find(const struct store *store, const struct target *t, const struct task **ret,
