@@ -1,5 +1,5 @@
 /*
- * See netmap.h.
+ * Stores the network tables and computes their deltas; see netmap.h.
  */
 #include "manager/netmap/netmap.h"
 
@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "manager/netmap/netmap_impl.h"
 
-#define DERIVE_TURN 500 /* objects that are looked at in one turn of the loop */
+#define DERIVE_TURN 500 /* objects processed per event-loop iteration */
 
 static struct net *net_find(const struct netmap *m, const char *id)
 {
@@ -28,7 +28,8 @@ static struct net *net_get(struct netmap *m, const char *id)
 		return n;
 	n = xcalloc(1, sizeof *n);
 	(void)snprintf(n->id, sizeof n->id, "%s", id);
-	n->floor = n->version = MAX_OF(store_version(m->store), (uint64_t)1); /* 0 is no table */
+	/* version 0 means no table */
+	n->floor = n->version = MAX_OF(store_version(m->store), (uint64_t)1);
 	HASH_ADD_STR(m->nets, id, n);
 	return n;
 }
@@ -71,7 +72,7 @@ size_t ring_since(const struct net *n, uint64_t version)
 	return found;
 }
 
-/* Notes that this entry has changed, or goes, at the store's present version. */
+/* Records in the ring that the entry changed or was removed at the store's current version. */
 static void net_touch(struct netmap *m, struct net *n, struct entry *e)
 {
 	struct ring_item *item = e->changed ? &n->ring[e->at] : NULL;
@@ -83,7 +84,8 @@ static void net_touch(struct netmap *m, struct net *n, struct entry *e)
 		n->floor = n->ring[n->first].version;
 		n->first = (n->first + 1) % RING;
 		n->count--;
-	} else if (n->count == n->capacity) { /* it does not wrap before it has its full size */
+		/* the ring wraps only once it has reached its full size */
+	} else if (n->count == n->capacity) {
 		n->capacity = MIN_OF(MAX_OF(2 * n->capacity, (size_t)RING_MIN), (size_t)RING);
 		n->ring = xreallocarray(n->ring, n->capacity, sizeof *n->ring);
 	}
@@ -160,7 +162,7 @@ void netmap_drop(struct netmap *m, const char *network)
 		net_free(m, n);
 }
 
-/* What came before is not known: whoever has another version needs the whole table. */
+/* Finishes a reset. Earlier changes are unknown, so any other version needs the whole table. */
 static void derived(struct netmap *m)
 {
 	struct net *n, *next;
@@ -174,7 +176,10 @@ static void derived(struct netmap *m)
 	m->changes++;
 }
 
-/* Services, then tasks. Those that have come since the beginning were told of by netmap_event(). */
+/*
+ * Processes a slice of the services, tasks and leases, in that order. Returns true if more remain.
+ * Objects created since the reset began are handled by netmap_event().
+ */
 static bool derive_more(struct netmap *m)
 {
 	const struct object *o = NULL;
@@ -287,7 +292,7 @@ static struct frame *netmap_message_frame(const struct session_peers *message)
 	return f;
 }
 
-/* The difference as one frame; NULL when it is long or would not fit. */
+/* Encodes the delta from version `from` as one frame. Returns NULL if it is too large. */
 static struct frame *delta_make(struct net *n, uint64_t from)
 {
 	struct session_peers message = {.network = n->id, .from = from, .version = n->version};
@@ -300,12 +305,12 @@ static struct frame *delta_make(struct net *n, uint64_t from)
 
 		if (item->version <= from)
 			break;
-		if (item->outdated) /* each task is named once, as it is now */
+		if (item->outdated) /* send each entry once, in its current state */
 			continue;
 		said++;
 		e = netmap_entry_find(n, item->task);
 		if (e)
-			*LIST_ADD(&message.peers) = e->peer; /* lent for the encoding */
+			*LIST_ADD(&message.peers) = e->peer; /* borrowed */
 		else
 			strs_add(&message.gone, item->task);
 	}
@@ -321,7 +326,7 @@ static void whole_send(const struct whole *w, void (*send)(void *arg, struct fra
 		send(arg, *f);
 }
 
-/* The difference, when it is known and short. */
+/* Returns the cached or newly encoded delta, or NULL if the whole table must be sent. */
 static struct frame *delta_get(struct net *n, uint64_t from)
 {
 	if (from < n->floor || from > n->version || from == 0)

@@ -1,8 +1,10 @@
 /*
- * Who is where in each network: the tables that agents need for their tunnels and their DNS,
- * derived from the store and versioned by it, so that any manager can serve a difference to any
- * agent. What changed lately is kept in a bounded ring a network; whoever is further behind gets
- * the whole table. Called by the dispatcher.
+ * The network tables that agents need for tunnels, load balancing and DNS.
+ *
+ * A table lists the endpoints in one network and their nodes. Tables are derived from the store and
+ * use its version numbers, so any manager can send a delta to any agent. Each network keeps its
+ * recent changes in a bounded ring; an agent that is further behind gets the whole table. The
+ * dispatcher is the only caller.
  */
 #pragma once
 
@@ -14,39 +16,39 @@
 struct netmap;
 
 /*
- * What takes longer than a turn of the loop may is done piece by piece, or on the pool; `ready`
- * comes when something of it is there: whoever waited asks again. Without a world all is done at
- * once. The store must not be changed by `ready`.
+ * Creates the tables. Work that is too long for one event-loop iteration is done in slices or on
+ * the thread pool, and `ready` is called when some of it finishes, so that waiting callers can
+ * retry. `ready` must not modify the store. If `world` is NULL, all work is synchronous.
  */
 struct netmap *netmap_new(struct store *s, const struct world *world, void (*ready)(void *arg),
 			  void *arg);
 void netmap_free(struct netmap *m);
 
-/* Derives everything again: at the start, and after the store was swapped. */
+/* Derives all tables from scratch. Call after the store was replaced by a snapshot. */
 void netmap_reset(struct netmap *m);
-/* One applied change, as store_watch.changed() tells it. */
+/* Updates the tables for one change, as reported by store_watch.changed(). */
 void netmap_event(struct netmap *m, const struct object *old, const struct object *cur);
 
-/* False while a reset is under way: versions say nothing then. */
+/* Returns false while a reset is in progress. Versions are meaningless until it completes. */
 bool netmap_is_derived(const struct netmap *m);
-/* Counts every change of any table; a reset counts too. */
+/* Returns a counter that increases with every change to any table, and with every reset. */
 uint64_t netmap_changes(const struct netmap *m);
 
-/* Whether a table has this entry, and it is that node or a container on it. */
+/* Returns whether the table has the entry `key`, and it is `node` or a container on `node`. */
 bool netmap_is_on(const struct netmap *m, const char *network, const char *key, const char *node);
-/* The version of a network's table: what an agent that has all of it says. 0: it has no entry. */
+/* Returns the current version of a network's table, or 0 if it has no table. */
 uint64_t netmap_version(const struct netmap *m, const char *network);
 /*
- * Calls `send` with the frames (SESSION_PEERS) that bring an agent from version `from` to now; none
- * when there is nothing new, or not yet. A frame is made once and shared by all that need the same.
- * Returns the version reached, which may be older than now: the rest comes with the next call.
+ * Calls `send` with the SESSION_PEERS frames that update an agent from version `from`. Sends
+ * nothing if the agent is up to date or the frames are not ready. Frames are encoded once and
+ * shared. Returns the version reached; if that is not the current one, call again for the rest.
  */
 uint64_t netmap_frames(struct netmap *m, const char *network, uint64_t from,
 		       void (*send)(void *arg, struct frame *f), void *arg);
 /*
- * A frame that lets an agent at `version` check what it has: the digest of the whole table, or NULL
- * when there is none of this version (yet). Unref it.
+ * Returns a frame with the digest of the table at `version`, which the agent uses to verify its
+ * copy, or NULL if that is not available (yet). The caller must unref the frame.
  */
 struct frame *netmap_digest(struct netmap *m, const char *network, uint64_t version);
-/* Now and then: gives back what was not asked for since the last time. */
+/* Frees the cached whole tables that were not used since the last call. Call periodically. */
 void netmap_tidy(struct netmap *m);

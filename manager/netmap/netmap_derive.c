@@ -1,6 +1,5 @@
 /*
- * Which entries the tables have for the store's tasks, leases, services and nodes. See
- * netmap_impl.h.
+ * Derives table entries from the store's tasks, leases, services and nodes.
  */
 #include <string.h>
 
@@ -10,7 +9,7 @@
 
 /* Tasks */
 
-/* A task with what its entries depend on; all but the task may be NULL. */
+/* A task and the objects that its entries depend on. All but the task may be NULL. */
 struct placed_task {
 	const struct task *task;
 	const struct service *service;
@@ -18,7 +17,7 @@ struct placed_task {
 	const struct node *node;
 };
 
-/* A task has a place in its networks from the time it has a node until it has ended. */
+/* A task is listed in its networks from when it is assigned to a node until it has ended. */
 static bool task_has_place(const struct task *t)
 {
 	return t && t->node && t->status.state >= TASK_ASSIGNED && !task_is_over(t);
@@ -131,7 +130,7 @@ static void netmap_task_event(struct netmap *m, const struct task *old, const st
 		netmap_remove(m, SESSION_MESH, old->o.id);
 }
 
-/* Leases: single containers, which have a name but no service. */
+/* Leases, which are standalone containers with a name but no service */
 
 static void netmap_lease_event(struct netmap *m, const struct lease *old, const struct lease *cur)
 {
@@ -155,7 +154,7 @@ static void netmap_lease_event(struct netmap *m, const struct lease *old, const 
 	netmap_put(m, cur->network, &peer);
 }
 
-/* Nodes: in the mesh's table only while a port is published. */
+/* Nodes, which are in the mesh table only while some port is published */
 
 static void node_entry_renew(struct netmap *m, const char *id, const struct node *n)
 {
@@ -207,7 +206,7 @@ static void frontend_renew(struct netmap *m, const char *network, const char *id
 		netmap_remove(m, network, id);
 }
 
-/* In each network in which `where` has a virtual address. */
+/* Updates the frontend of `s` in each network in which `where` has a virtual IP. */
 static void vip_frontends_renew(struct netmap *m, const struct service *where,
 				const struct service *s)
 {
@@ -236,7 +235,7 @@ static const char *weight_label_of(const struct service *s)
 	return str_or_empty(s ? strmap_get(&s->spec.labels, BALANCE_WEIGHT_LABEL) : NULL);
 }
 
-/* With the same ports, what is kept changes only with the template. */
+/* If the ports are unchanged, the kept target ports can change only with the template. */
 static bool targets_are_same(const struct service *old, const struct service *cur)
 {
 	return table_equal(&endpoint_spec_table, ports_asked(old), ports_asked(cur)) &&

@@ -1,5 +1,7 @@
 /*
- * What the files of the network tables share. Included by manager/netmap/netmap*.c alone.
+ * Internals of the network tables.
+ *
+ * This header is private to manager/netmap.
  */
 #pragma once
 
@@ -8,79 +10,80 @@
 #include "manager/netmap/netmap.h"
 #include "manager/world/world.h"
 
-/* Never changed once it is in a table: it is replaced. So the pool may read what is held. */
+/* A table entry. `peer` is immutable, so the thread pool can read it while holding a reference. */
 struct entry {
-	unsigned refs; /* the loop's alone */
+	unsigned refs; /* used only on the event loop */
 	struct session_peer peer;
-	uint64_t changed;  /* version of the ring's item about it, */
-	size_t at;         /* which is here, unless that is another's by now */
-	UT_hash_handle hh; /* the loop's alone, too */
+	uint64_t changed;  /* the version of its latest ring item */
+	size_t at;         /* that item's position, unless it has been overwritten */
+	UT_hash_handle hh; /* used only on the event loop */
 };
 
 struct ring_item {
 	uint64_t version;
 	char task[ID_CLUSTER_LEN + 1];
-	bool outdated; /* a later one is about the same task */
+	bool outdated; /* a later item refers to the same entry */
 };
 
-/* All of a table at one version, encoded once for all that need it. */
+/* A whole table at one version, encoded once for all agents. */
 struct whole {
 	uint64_t version;
-	LIST_OF(struct frame *) frames; /* the table; none when only the digest was wanted */
+	LIST_OF(struct frame *) frames; /* empty if only the digest was requested */
 	struct frame *digest;
-	bool used; /* since the last netmap_tidy() */
+	bool used; /* used since the last netmap_tidy() */
 };
 
 struct net {
 	char id[ID_CLUSTER_LEN + 1];
 	uint64_t version;
-	uint64_t floor; /* changes after this version are all in the ring */
+	uint64_t floor; /* the ring has all changes after this version */
 	struct entry *entries;
 	struct ring_item *ring;
 	size_t first, count, capacity;
-	uint64_t cached_from; /* `cached` leads from here to `version` */
+	uint64_t cached_from; /* `cached` is the delta from this version to `version` */
 	struct frame *cached;
-	struct whole *whole;   /* the last one made; may be older than `version` */
-	struct making *making; /* the next one */
+	struct whole *whole;   /* the last one encoded; may be older than `version` */
+	struct making *making; /* the one being encoded on the thread pool */
 	UT_hash_handle hh;
 };
 
 struct netmap {
 	struct store *store;
-	const struct world *world; /* NULL: everything is done at once */
+	const struct world *world; /* NULL makes all work synchronous */
 	struct net *nets;
 	uint64_t changes;
-	size_t mesh_frontends; /* services in the mesh's table */
+	size_t mesh_frontends; /* number of services in the mesh table */
 	void (*ready)(void *arg);
 	void *arg;
-	/* While all is derived anew, piece by piece: from what the store was when that began. */
+	/* The state of a reset in progress, which walks the store as it was at the start. */
 	struct store_pin *pin;
 	struct store_walk walk;
 	enum object_kind walked;
 	struct world_timer next;
 };
 
-#define RING 4096     /* changes of one network that are remembered */
-#define RING_MIN 4    /* slots that a ring starts with; it doubles up to RING */
-#define RING_NEAR 512 /* changes that go as a difference */
+#define RING 4096     /* changes remembered per network */
+#define RING_MIN 4    /* initial ring capacity; it doubles up to RING */
+#define RING_NEAR 512 /* a delta must have fewer changes than this */
 
-/* How many changes of the ring are later than this version; not counted beyond RING_NEAR. */
+/* Returns the number of ring items after `version`, capped at RING_NEAR. */
 size_t ring_since(const struct net *n, uint64_t version);
 void entry_unref(struct entry *e);
-/* Adds or replaces an entry, and takes what `peer` holds. The same again is no change. */
+/* Adds or replaces an entry, taking over the contents of `peer`. An identical entry is a no-op. */
 void netmap_put(struct netmap *m, const char *network, struct session_peer *peer);
 void netmap_remove(struct netmap *m, const char *network, const char *key);
 bool netmap_has(const struct netmap *m, const char *network, const char *key);
-/* The whole table, of a network that is gone. */
+/* Deletes the table of a removed network. */
 void netmap_drop(struct netmap *m, const char *network);
-/* Adds the names that a task has in one network beside its service's and its own. */
+/* Adds a task's DNS names in one network to `ret`, other than its own and its service's name. */
 void netmap_names(const struct task *t, const struct template *tpl, const struct node *node,
 		  const struct attachment *a, struct strs *ret);
 
 /*
- * The whole table, or at least its digest, as it is now: at once when it is small; else NULL, and
- * `ready` comes once it was made on the pool.
+ * Returns the whole table, or just its digest unless `frames` is set. A small table is encoded
+ * immediately. For a large one, this may return a slightly older version, or NULL; in that case
+ * `ready` is called once the thread pool has encoded it.
  */
 struct whole *whole_get(struct netmap *m, struct net *n, bool frames);
-/* Its last one, of whatever version, and what is being made. */
+/* Frees the cached whole table and abandons any encoding in progress. */
 void whole_drop(struct net *n);

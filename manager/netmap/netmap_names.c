@@ -1,6 +1,8 @@
 /*
- * The further names by which a task is found in a network: its aliases, those of its service's
- * tasks, and its host name, which members of clusters tell one another. See netmap_impl.h.
+ * Computes the additional DNS names of a task in a network.
+ *
+ * These are each alias, "tasks." plus each alias, and the task's hostname, which clustered
+ * applications often advertise to their peers.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -10,7 +12,7 @@
 #include "manager/netmap/netmap_impl.h"
 #include "model/value/placeholder.h"
 
-#define SHORT_ID 12 /* of a container: its host name, where none is set */
+#define SHORT_ID 12 /* length of a short container ID, the default hostname */
 
 struct named_task {
 	const struct task *task;
@@ -29,7 +31,7 @@ static const char *names_node_value(const struct node *n, const char *key)
 		       : NULL;
 }
 
-/* As the agent fills them in (agent/worker/task_container.c). */
+/* Expands a placeholder in the same way as the agent (agent/worker/task_container.c). */
 static int word_value(const void *arg, const char *name, size_t n, struct buf *ret)
 {
 	const struct named_task *x = arg;
@@ -80,6 +82,7 @@ void netmap_names(const struct task *t, const struct template *tpl, const struct
 		strs_add(ret, alias);
 		strs_add(ret, tasks);
 	}
-	if (t->status.state == TASK_RUNNING) /* before, nobody is told of it */
+	/* nothing can have learnt the hostname before it runs */
+	if (t->status.state == TASK_RUNNING)
 		host_name_add(&x, ret);
 }

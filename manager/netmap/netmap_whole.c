@@ -1,7 +1,8 @@
 /*
- * Whole tables and their digests, for all agents that need them at one version: sorted, encoded and
- * hashed once, and on the pool when that takes longer than a turn of the loop may. See
- * netmap_impl.h.
+ * Encodes whole tables and their digests.
+ *
+ * A table is sorted, encoded and hashed once per version and shared by all agents. Large tables are
+ * processed on the thread pool, so that they do not block the event loop.
  */
 #include <string.h>
 
@@ -10,17 +11,17 @@
 #include "base/limits/stream.h"
 #include "manager/netmap/netmap_impl.h"
 
-#define PART_BYTES (512u << 10) /* of a table that goes in several frames */
-#define AT_ONCE 300             /* entries that are encoded within a millisecond */
+#define PART_BYTES (512u << 10) /* approximate bytes per frame */
+#define AT_ONCE 300             /* entries that can be encoded within a millisecond */
 
 struct making {
 	struct world_work work;
 	struct netmap *map;
-	struct net *net; /* NULL: it has gone meanwhile, and perhaps the map */
+	struct net *net; /* NULL if the network, and possibly the map, has been freed */
 	char id[ID_CLUSTER_LEN + 1];
 	struct entry **entries;
 	size_t n;
-	bool frames; /* not the digest alone */
+	bool frames; /* encode the frames as well as the digest */
 	struct whole *whole;
 };
 
@@ -52,7 +53,7 @@ static int entry_order(const void *a, const void *b)
 		      (*(struct entry *const *)b)->peer.task);
 }
 
-/* Adds a part of the table and begins the next one. */
+/* Encodes the collected entries as one frame and starts the next. */
 static void whole_part_end(struct making *k, struct session_peers *message, bool more)
 {
 	struct frame *f;
@@ -74,7 +75,7 @@ static void whole_encode(struct making *k, struct buf *bytes)
 		(void)tlv_write(&session_peer_table, &k->entries[i]->peer, bytes);
 		if (!k->frames)
 			continue;
-		*LIST_ADD(&message.peers) = k->entries[i]->peer; /* lent */
+		*LIST_ADD(&message.peers) = k->entries[i]->peer; /* borrowed */
 		if (i + 1 == k->n || bytes->len - part < PART_BYTES)
 			continue;
 		whole_part_end(k, &message, true);
@@ -151,8 +152,8 @@ static void making_done(struct world_work *w)
 }
 
 /*
- * A large table may be a little old, and the changes since then follow as a difference. A small one
- * is cheap to encode again, which spares the agent an outdated view.
+ * Returns whether the cached table can be used. A large one may be slightly old, since a delta
+ * follows it. A small one is cheap to encode again, which spares the agent an outdated view.
  */
 static bool whole_fits(const struct net *n, bool frames)
 {
