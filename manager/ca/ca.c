@@ -1,5 +1,5 @@
 /*
- * See ca.h.
+ * The certificate authority; see ca.h.
  */
 #include "manager/ca/ca.h"
 

@@ -1,5 +1,5 @@
 /*
- * See certify.h.
+ * Issues certificates with the root key in the store; see certify.h.
  */
 #include "manager/ca/certify.h"
 

@@ -1,7 +1,8 @@
 /*
- * What a node needs from the managers to be one of the swarm: its certificate, and as a manager an
- * id in the raft group and an address. Shared by the join service and the dispatcher, which gives
- * members new certificates.
+ * Gives a node its identity in the swarm.
+ *
+ * Every node needs a certificate, and a manager also needs a Raft ID and an address. Both joining
+ * and certificate renewal use these functions.
  */
 #pragma once
 
@@ -10,21 +11,21 @@
 #include "manager/member/member.h"
 
 /*
- * Issues a certificate with the cluster's root to a PEM request. *ret is PEM, free with free().
- * -EAGAIN before this manager has the swarm's state; else as ca_issue().
+ * Signs a PEM request with the swarm's root key. The caller frees the PEM certificate in `*ret`.
+ * Fails like ca_issue(), or with -EAGAIN if this manager does not have the swarm's state yet.
  */
 int certify(struct manager *m, const char *csr, const char *node, enum cert_role role, char **ret,
 	    struct err *e);
 /*
- * A manager gives itself a new certificate: when its own is not valid any more no other could. Only
- * where the state is up to date and has the node as this member of the raft group; the reason else.
+ * Issues a certificate to this manager itself, for when its own is no longer valid and it cannot
+ * ask another. Fails unless the state is readable and lists the node as a manager with `raft_id`.
  */
 int certify_self(struct manager *m, const char *csr, const char *node, uint64_t raft_id, char **ret,
 		 struct err *e);
-/* Never 0, and never more than JSON's integers hold. */
+/* Returns a random non-zero Raft ID of 63 bits, so that it fits in a JSON integer. */
 uint64_t certify_raft_id(const struct world *world);
 /*
- * "IP:PORT" where a new manager listens: what it says itself, completed by where it dials from.
- * `wanted` may be NULL. Free with free().
+ * Returns a node's listen address as "IP:PORT". If `wanted` is NULL or has no specific IP, the
+ * peer's source IP is used; the port defaults to 2377. The caller frees the result.
  */
 char *certify_address(const char *wanted, const struct stream_peer *peer);
