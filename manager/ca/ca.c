@@ -73,9 +73,10 @@ int ca_join_role(const char *text, const char *worker, const char *manager, enum
 	is_worker = secret_text_equal(worker, text);
 	is_manager = secret_text_equal(manager, text);
 	if (!(is_worker | is_manager))
-		return err_set(e, -EACCES,
-			       "the join token is not valid: it is another cluster's or has been "
-			       "rotated (see swarm join-token on a manager)");
+		return err_set(
+			e, -EACCES,
+			"the join token is not valid: it belongs to another swarm or has been "
+			"rotated; run `swarm join-token` on a manager to get the current one");
 	*ret = is_manager ? CERT_ROLE_MANAGER : CERT_ROLE_WORKER;
 	return 0;
 }

@@ -47,7 +47,8 @@ int certify_self(struct manager *m, const char *csr, const char *node, uint64_t 
 	if (rc < 0)
 		return rc;
 	if (!n || n->spec.role != ROLE_MANAGER || !n->manager || n->manager->raft_id != raft_id)
-		return err_set(e, -EAGAIN, "the swarm does not know this node as this manager");
+		return err_set(e, -EAGAIN,
+			       "the swarm does not list this node as a manager with this Raft ID");
 	return certify(m, csr, node, CERT_ROLE_MANAGER, ret, e);
 }
 
