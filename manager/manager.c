@@ -1,5 +1,5 @@
 /*
- * See manager.h: the parts put together, and who may come in.
+ * Creates, connects and shuts down the parts of a manager; see manager.h.
  */
 #include "manager/manager.h"
 
@@ -15,9 +15,9 @@
 #include "manager/session/services.h"
 #include "manager/session/sharing.h"
 
-#define HAND_OVER_MS 1000 /* how long a closing leader waits for its successor */
+#define HAND_OVER_MS 1000 /* how long a stopping leader waits for its successor */
 
-/* What the parts ask */
+/* Callbacks for the Raft link, forwarding and membership */
 
 static int address_of(void *arg, const char *node, char ret[STREAM_ADDRESS_MAX])
 {
@@ -28,7 +28,7 @@ static int address_of(void *arg, const char *node, char ret[STREAM_ADDRESS_MAX])
 		(void)snprintf(ret, STREAM_ADDRESS_MAX, "%s", n->manager->addr);
 		return 0;
 	}
-	/* An old state may not know it as a manager yet. */
+	/* An outdated store may not list the node as a manager yet. */
 	return m->config.address ? m->config.address(m->config.arg, node, ret) : -ENOENT;
 }
 
@@ -83,7 +83,7 @@ static void alive(struct manager *m, const struct control_request *r)
 
 /* The first write */
 
-/* The first two objects of a cluster. */
+/* The write that creates a cluster's first two objects. */
 struct first_write {
 	struct replica_op op;
 	struct object *cluster, *self;
@@ -112,7 +112,7 @@ static void first_done(struct replica_op *op, int status, uint64_t version, cons
 	free(w);
 }
 
-/* A group of one elects itself at its first timeout; the write waits for that. */
+/* Submits the first write, if any. It has to wait until this sole voter has become the leader. */
 static void first_try(struct manager *m)
 {
 	struct first_write *w = TAKE_PTR(m->first);
@@ -123,7 +123,7 @@ static void first_try(struct manager *m)
 		first_done(&w->op, rc, 0, &e);
 }
 
-/* What the replica tells */
+/* Replica events */
 
 static void tell_changed(struct manager *m)
 {
@@ -224,7 +224,7 @@ static void manager_on_applied(void *arg)
 	manager_calls_applied(m, store_version(replica_store(m->replica)));
 }
 
-/* Coming and going */
+/* Startup and shutdown */
 
 static void forward_noted(void *arg, bool from_leader, const struct frame_view *note)
 {
@@ -351,7 +351,7 @@ int manager_bootstrap(struct manager **ret, const struct manager_config *config,
 	return 0;
 }
 
-/* What goes last: nothing calls the parts any more. */
+/* Frees the manager once its last part has closed. */
 static void closed_all(struct manager *m)
 {
 	void (*done)(void *arg) = m->closed;
@@ -371,7 +371,7 @@ static void manager_part_closed(void *arg)
 	closed_all(arg);
 }
 
-/* Its writes were answered with it; what still waits for something else is answered now. */
+/* Closing the replica completed its writes. Complete the calls that wait for anything else. */
 static void replica_closed(void *arg)
 {
 	manager_calls_fail(arg);

@@ -1,8 +1,10 @@
 /*
- * A manager of the cluster: its replica, its links to the other managers, and the services that it
- * gives to users, agents and joining nodes. It works the same whether it leads or follows: what
- * changes something goes to the leader, what is read comes from here. Called by api and main, on
- * the loop thread; knows neither HTTP nor how tasks are run.
+ * The public interface of a swarm manager.
+ *
+ * A manager consists of its replica, its links to the other managers, and the services that it
+ * offers to clients, agents and joining nodes. It works the same as leader or follower: writes go
+ * to the leader, and reads are served locally. It knows nothing about HTTP or how tasks are run.
+ * The api and node layers call it on the event loop.
  */
 #pragma once
 
@@ -14,23 +16,24 @@
 #include "manager/session/task_exec.h"
 #include "manager/store/history.h"
 
-/* Loads what is stored and takes part. The reason when it cannot. */
+/* Starts a manager from its stored Raft log. */
 int manager_open(struct manager **ret, const struct manager_config *config, struct err *e);
 /*
- * Makes a new cluster: `cluster` and `self` are its first two objects (taken over); `done` comes
- * when they are stored. The raft log must be empty. In place of manager_open().
+ * Creates a new cluster; use it instead of manager_open(), with an empty Raft log. `cluster` and
+ * `self` are the first two objects. On success it takes ownership of them, and calls `done` when
+ * they are committed.
  */
 int manager_bootstrap(struct manager **ret, const struct manager_config *config,
 		      struct cluster *cluster, struct node *self, control_done done, void *arg,
 		      struct err *e);
-/* Hands leadership over if it leads, answers what is open, closes, then calls `done`. */
+/* Transfers leadership if it can, completes pending requests, frees `m`, then calls `done`. */
 void manager_close(struct manager *m, void (*done)(void *arg), void *arg);
 
-/* A stream of any purpose: authorises its peer by the store and takes it. */
+/* Authorises the peer of an incoming stream and, on success, takes over the stream. */
 int manager_accept(struct manager *m, struct stream *s, const struct stream_peer *peer,
 		   struct err *e);
 
-/* Whether a node's agent is in session with this manager. */
+/* Returns whether the node's agent has a session with this manager. */
 bool manager_has_session(struct manager *m, const char *node);
-/* The last changes of its store. */
+/* Returns the history of recent changes to the store. */
 struct history *manager_history(struct manager *m);

@@ -1,5 +1,5 @@
 /*
- * Streams that others open, each taken by its part once its peer may come in (manager_peer.c).
+ * Authorises each incoming stream and passes it to the part that serves its purpose.
  */
 #include <string.h>
 
@@ -23,7 +23,8 @@ int manager_accept(struct manager *m, struct stream *s, const struct stream_peer
 		rc = manager_duplicate_check(m, peer, e);
 	if (rc < 0)
 		return rc;
-	if (peer->purpose == STREAM_SESSION) { /* an agent had better try another one */
+	/* Send the agent elsewhere if this manager cannot serve it. */
+	if (peer->purpose == STREAM_SESSION) {
 		rc = manager_readable(m, e);
 		if (rc < 0)
 			return rc;

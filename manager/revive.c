@@ -1,5 +1,5 @@
 /*
- * See revive.h.
+ * Reads and converts the state for a recovery; see revive.h.
  */
 #include "manager/revive.h"
 
@@ -10,11 +10,11 @@
 #include "manager/raft/raft_genesis.h"
 #include "manager/rules/node_cert.h"
 
-/* Reading */
+/* Reading the log */
 
 struct reading {
 	struct store *store;
-	struct store *before; /* as it was before the latest batch; NULL: there was none */
+	struct store *before; /* the state before the latest batch, or NULL */
 };
 
 static int on_snapshot(void *arg, const void *p, size_t n, struct err *e)
@@ -30,7 +30,7 @@ static int on_snapshot(void *arg, const void *p, size_t n, struct err *e)
 	return rc;
 }
 
-/* What the managers rejected when it was applied is rejected again. */
+/* A batch that the managers rejected when they applied it is rejected here too. */
 static int on_batch(void *arg, const void *p, size_t n, struct err *e)
 {
 	struct reading *r = arg;
@@ -80,7 +80,7 @@ bool revive_has_newer_writes(const struct ancestor *own, const struct ancestor *
 	return own->digest != base->digest && own->digest != base->digest_before;
 }
 
-/* Telling */
+/* Reporting */
 
 static int64_t last_change(const struct store *s)
 {
@@ -120,7 +120,7 @@ void revive_describe(const struct store *s, const char *node, struct recovery_re
 	}
 }
 
-/* Another life of it */
+/* Creating the new generation */
 
 static void self_set(struct node *n, const struct revive_self *self)
 {
@@ -132,13 +132,13 @@ static void self_set(struct node *n, const struct revive_self *self)
 	if (self->availability)
 		n->spec.availability = self->availability;
 	str_set(&n->data_addr, self->data_addr);
-	node_cert_forget(n); /* it is another from now on */
+	node_cert_forget(n); /* it gets a new certificate */
 }
 
 /*
- * Makes a manager a worker, and keeps its address in order to call it. Unless it has just answered,
- * its tasks leave the load balancers. If only its daemon is stopped they may still be running, so
- * they are not replaced before its heartbeats are overdue.
+ * Demotes another manager, keeping its address so that it can be contacted. Unless it has just
+ * responded, its tasks are taken out of the load balancers. If only its daemon is stopped they may
+ * still be running, so they are not replaced until its heartbeats are overdue.
  */
 static void manager_give_up(struct node *n, const struct revive_self *self)
 {
@@ -197,7 +197,7 @@ static void nodes_renew(const struct store *s, const struct revive_self *self, s
 	}
 }
 
-/* Their nodes are another swarm's: whatever they do there, here they are no more. */
+/* Orphans all assigned tasks, because their nodes stay in the original swarm. */
 static void tasks_lose(const struct store *s, const struct revive_self *self, struct changes *out)
 {
 	const struct task *old;

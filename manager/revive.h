@@ -1,7 +1,9 @@
 /*
- * The state from which a swarm is recovered or restored: read from a manager's raft log, or given
- * by a backup, and made that of a swarm of one manager. Works on a store of its own, so that all of
- * it runs on the pool. Called by main; knows neither streams nor how the new log is written.
+ * Prepares the state from which a swarm is recovered or restored.
+ *
+ * The state is read from a manager's Raft log or from a backup, and is converted to that of a swarm
+ * with one manager. These functions work on a private store, so they can run on the thread pool.
+ * The node layer calls them, and writes the new log with manager/raft/raft_genesis.h.
  */
 #pragma once
 
@@ -10,9 +12,10 @@
 #include "model/wire/recovery.h"
 
 /*
- * All that the log in `dir` holds, what was not known to be committed included: it may have been
- * acknowledged. Errors as raft_disk_read(). *ret is the caller's, for store_free(). `ret_base` gets
- * the log's position and digests, and owns no memory.
+ * Reads the log in `dir` into a new store, which the caller frees with store_free(). Entries that
+ * are not known to be committed are included, because they may have been acknowledged. `ret_base`
+ * receives the log's position and digests, and owns no memory. Fails like raft_disk_read(), or with
+ * -ENODATA if the log does not contain a swarm.
  */
 int revive_read(const char *dir, struct seal_key *key, struct store **ret,
 		struct raft_disk_found *ret_found, struct ancestor *ret_base, struct err *e);
@@ -22,24 +25,25 @@ int revive_read(const char *dir, struct seal_key *key, struct store **ret,
  */
 bool revive_has_newer_writes(const struct ancestor *own, const struct ancestor *base);
 
-/* What there is, when it was changed last, which managers besides `node` there are. */
+/* Reports the object counts, the time of the last change, and the managers other than `node`. */
 void revive_describe(const struct store *s, const char *node, struct recovery_report *ret);
 
-/* The one manager of the new swarm. */
+/* Describes the only manager of the recovered swarm. */
 struct revive_self {
 	const char *node;
 	uint64_t raft_id;
-	const char *addr;       /* of its cluster port: "IP:PORT" */
-	const char *data_addr;  /* of its tunnels */
-	const char *generation; /* a new id for that */
+	const char *addr;       /* its cluster address, "IP:PORT" */
+	const char *data_addr;  /* its tunnel address */
+	const char *generation; /* the ID of the new generation */
 	/*
-	 * Of a swarm beside the one that the state is from: its own id. The nodes do not come along
-	 * and their tasks are lost, so that all is started anew. NULL: it is the same swarm.
+	 * A new cluster ID, to create a separate swarm from the state. The other nodes are then
+	 * deleted and all tasks are orphaned, so everything is restarted. NULL keeps the same
+	 * swarm.
 	 */
 	const char *cluster;
-	enum node_availability availability; /* active leaves an existing node as it is */
+	enum node_availability availability; /* "active" keeps an existing node's setting */
 	int64_t now_ns;
-	struct ancestor base;      /* the state that it starts from */
+	struct ancestor base;      /* the state that the recovery starts from */
 	uint64_t number, takeover; /* of the new generation */
 	/*
 	 * The IDs of the other managers that have just answered as managers, and of those whose
@@ -49,10 +53,11 @@ struct revive_self {
 };
 
 /*
- * The other managers become workers, which they learn when they come back; ids and versions stay.
- * -ENODATA when the state is that of no swarm, -EACCES when the node was removed from it.
+ * Converts the state, demoting all other managers; they find out when they reconnect. Object IDs
+ * and versions are kept. Returns -ENODATA if the state is not a complete swarm, or -EACCES if this
+ * node was removed from it.
  */
 int revive_renew(struct store *s, const struct revive_self *self, struct err *e);
 
-/* As raft_genesis() takes it. 0 or -EMSGSIZE. */
+/* Encodes the state for raft_genesis(). Returns 0 or -EMSGSIZE. */
 int revive_encode(struct store *s, struct buf *ret);
