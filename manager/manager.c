@@ -137,7 +137,7 @@ static void on_leading(void *arg, bool leading)
 
 	if (m->closing)
 		return;
-	log_info("this manager %s the swarm", leading ? "leads" : "does not lead any more");
+	log_info("this manager %s the swarm", leading ? "leads" : "no longer leads");
 	if (leading)
 		first_try(m);
 	dispatcher_leading(m->services->dispatcher, leading);
@@ -394,7 +394,7 @@ static void parts_close(struct manager *m)
 	services_close(m->services, manager_part_closed, m);
 	history_free(m->history);
 	if (m->first) {
-		(void)err_set(&e, -ECANCELED, "the manager stops");
+		(void)err_set(&e, -ECANCELED, "the manager is shutting down");
 		first_done(&TAKE_PTR(m->first)->op, -ECANCELED, 0, &e);
 	}
 	forward_close(m->forward, manager_part_closed, m);

@@ -17,7 +17,7 @@ int manager_accept(struct manager *m, struct stream *s, const struct stream_peer
 	int rc;
 
 	if (m->closing)
-		return err_set(e, -EAGAIN, "this manager stops");
+		return err_set(e, -EAGAIN, "this manager is shutting down");
 	rc = manager_peer_check(m, peer, e);
 	if (rc == 0)
 		rc = manager_duplicate_check(m, peer, e);
@@ -30,7 +30,7 @@ int manager_accept(struct manager *m, struct stream *s, const struct stream_peer
 			return rc;
 		if (strcmp(peer->node_id, m->node) == 0 && manager_role_is_suspected(m))
 			return err_set(e, -EAGAIN,
-				       "this node may no longer be a manager: ask another one");
+				       "this node may no longer be a manager: use another manager");
 	}
 	switch (peer->purpose) {
 	case STREAM_RAFT:
@@ -50,7 +50,7 @@ int manager_accept(struct manager *m, struct stream *s, const struct stream_peer
 		join_accept(m->services->joins, s);
 		return 0;
 	default:
-		return err_set(e, -ENOSYS, "this manager serves no streams of purpose %d",
+		return err_set(e, -ENOSYS, "this manager does not support stream purpose %d",
 			       (int)peer->purpose);
 	}
 }

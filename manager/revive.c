@@ -247,9 +247,9 @@ int revive_renew(struct store *s, const struct revive_self *self, struct err *e)
 	struct changes changes;
 
 	if (!cluster || !cluster->root_cert || !cluster->root_key.n)
-		return err_set(e, -ENODATA,
-			       "this is not the complete state of a swarm: its certificate "
-			       "authority is missing");
+		return err_set(
+			e, -ENODATA,
+			"the swarm's state is incomplete: its certificate authority is missing");
 	if (store_node_removed(s, self->node))
 		return err_set(e, -EACCES,
 			       "this node was removed from the swarm: recover it on another "
@@ -262,7 +262,7 @@ int revive_renew(struct store *s, const struct revive_self *self, struct err *e)
 	store_apply_changes(s, &changes, &result);
 	changes_done(&changes);
 	if (result.verdict != STORE_APPLIED)
-		return err_set(e, -EBADMSG, "the state of the swarm contradicts itself at %s",
+		return err_set(e, -EBADMSG, "the swarm's state is inconsistent at object %s",
 			       result.id);
 	return 0;
 }
