@@ -1,5 +1,7 @@
 /*
- * User namespaces: see userns.h.
+ * User namespaces.
+ *
+ * This file writes ID maps, directly or through the shadow package's helpers. See userns.h.
  */
 #include "runtime/container/userns.h"
 
@@ -20,7 +22,7 @@
 #include "base/limits/container.h"
 #include "base/mem.h"
 
-#define MAP_LINE 40 /* bytes of one range as text */
+#define MAP_LINE 40 /* maximum bytes per line of a map */
 
 static int write_proc(pid_t pid, const char *file, const char *text)
 {
@@ -35,13 +37,13 @@ static int write_proc(pid_t pid, const char *file, const char *text)
 	return write(fd, text, n) == (ssize_t)n ? 0 : -errno;
 }
 
-/* Whether a user who is not root may write this map: one range with the user's own id alone. */
+/* Returns true if the map holds only `id`, the one map that a non-root user may write. */
 static bool is_own(const struct spec_id_maps *l, uint32_t id)
 {
 	return l->n == 1 && l->v[0].size == 1 && l->v[0].host_id == id;
 }
 
-/* newuidmap PID INSIDE OUTSIDE COUNT ...: the set-uid helper of the shadow package. */
+/* Runs one of the shadow package's setuid helpers: newuidmap PID INSIDE OUTSIDE COUNT ... */
 static int run_helper(const char *program, pid_t pid, const struct spec_id_maps *l, struct err *e)
 {
 	char **argv = xcalloc(l->n * 3 + 3, sizeof(*argv));
@@ -100,9 +102,7 @@ int userns_write_maps(pid_t pid, const struct spec_id_maps *uids, const struct s
 	if (rc < 0)
 		return rc;
 	if (!root && is_own(gids, getegid())) {
-		/*
-		 * Without this the kernel refuses the map, since dropping groups could give access.
-		 */
+		/* The kernel requires this first, because dropping a group can grant access. */
 		rc = write_proc(pid, "setgroups", "deny");
 		return rc < 0 ? err_code(e, rc, "cannot deny setgroups")
 			      : write_map(pid, "gid_map", gids, e);
@@ -138,10 +138,7 @@ int userns_make(const struct spec_id_maps *uids, const struct spec_id_maps *gids
 
 int userns_become_root(struct err *e)
 {
-	/*
-	 * The kernel denies this if a user who is not root has made the map. Then there are none to
-	 * drop.
-	 */
+	/* EPERM means that an unprivileged user wrote the map, which disables setgroups(). */
 	if (syscall(SYS_setgroups, 0, NULL) < 0 && errno != EPERM)
 		return err_sys(e, "cannot drop groups in the user namespace");
 	if (syscall(SYS_setresgid, 0, 0, 0) < 0 || syscall(SYS_setresuid, 0, 0, 0) < 0)

@@ -1,7 +1,9 @@
 /*
- * User namespaces: writing the id maps of one, and making one that exists only to carry maps, for
- * mounts that show other owners. Called in the parent of the container's init. The rooms cgroup,
- * root and launch all stand on it, so it is in none of them.
+ * User namespaces.
+ *
+ * These functions write the ID maps of a user namespace and create namespaces that exist only to
+ * carry the maps of an ID-mapped mount. The cgroup, root and launch modules all depend on them, so
+ * they belong to none of those.
  */
 #pragma once
 
@@ -12,19 +14,20 @@
 #include "runtime/container/spec/spec.h"
 
 /*
- * Gives the user namespace of `pid`, a child of the caller, its maps. Root writes them. Another
- * user writes a map of the own id alone, and leaves others to newuidmap and newgidmap.
+ * Writes the ID maps of the user namespace of `pid`, a child of the caller. Root writes any map
+ * directly. Other users can write only a map of their own ID, and run newuidmap and newgidmap for
+ * anything else.
  */
 int userns_write_maps(pid_t pid, const struct spec_id_maps *uids, const struct spec_id_maps *gids,
 		      struct err *e);
-/* A descriptor of a user namespace that has these maps and no process. */
+/* Creates a user namespace with these maps and no processes. Returns a descriptor or -errno. */
 int userns_make(const struct spec_id_maps *uids, const struct spec_id_maps *gids, struct err *e);
-/* In a namespace with maps: becomes user and group 0 there, without other groups. */
+/* Switches to UID and GID 0 of the current user namespace and drops supplementary groups. */
 int userns_become_root(struct err *e);
 /*
- * Whether the caller is an ordinary user to the host: not root, or root in a user namespace only.
- * Such a caller can make control groups only below those that it was given, and the kernel loads no
- * device program for it. Without device rules its container can open no more than the user could:
- * it cannot make device nodes, and the host's keep their permissions.
+ * Returns true if the caller is unprivileged on the host: not root, or root only in a user
+ * namespace. Such a caller can create cgroups only in a delegated subtree and cannot load a device
+ * filter. Its containers are safe without one, because they cannot create device nodes and the
+ * host's nodes keep their permissions.
  */
 bool userns_is_ordinary(void);

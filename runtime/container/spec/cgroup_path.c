@@ -1,5 +1,7 @@
 /*
- * linux.cgroupsPath as a clean path: see cgroup_path.h. Pure.
+ * Cgroup paths.
+ *
+ * This file normalises linux.cgroupsPath without touching the host. See cgroup_path.h.
  */
 #include "runtime/container/spec/cgroup_path.h"
 
@@ -11,7 +13,7 @@
 
 #define PATH_LEN_MAX 1024
 
-/* "a-b.slice:prefix:name" as systemd lays it out: each dash in a slice's name is one level. */
+/* Expands "a-b.slice:prefix:name" as systemd does: each dash in the slice name adds a level. */
 static int expand_systemd(const char *text, char **ret, struct err *e)
 {
 	size_t n = strcspn(text, ":");

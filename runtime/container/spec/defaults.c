@@ -1,5 +1,7 @@
 /*
- * Docker's defaults as data: see defaults.h.
+ * Docker's container defaults.
+ *
+ * This file holds the data and copies it into a spec. See defaults.h.
  */
 #include "runtime/container/spec/defaults.h"
 
@@ -59,7 +61,7 @@ static const char *const capabilities[] = {
 static const char *const namespaces[] = {"mount", "network", "uts", "pid", "ipc", "cgroup", NULL};
 
 static const struct default_device_rule device_rules[] = {
-	{false, 'a', -1, -1, "rwm"}, {true, 'c', -1, -1, "m"}, /* nodes may be made, not opened */
+	{false, 'a', -1, -1, "rwm"}, {true, 'c', -1, -1, "m"}, /* allow mknod only */
 	{true, 'b', -1, -1, "m"},    {true, 'c', 1, 3, "rwm"}, /* null */
 	{true, 'c', 1, 5, "rwm"},                              /* zero */
 	{true, 'c', 1, 7, "rwm"},                              /* full */

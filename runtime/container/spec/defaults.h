@@ -1,6 +1,8 @@
 /*
- * What Docker gives every container unless it is told otherwise: pure data for the engine, and the
- * function that puts it into a spec. Facts from moby's oci package (28) and runtime-spec 1.2.
+ * Docker's container defaults.
+ *
+ * These are the settings that Docker gives every container unless told otherwise. They follow the
+ * oci package of moby 28 and runtime-spec 1.2.
  */
 #pragma once
 
@@ -13,7 +15,7 @@ struct default_mount {
 	const char *destination;
 	const char *type;
 	const char *source;
-	const char *options; /* separated by commas */
+	const char *options; /* comma-separated */
 };
 
 struct default_device_rule {
@@ -25,24 +27,26 @@ struct default_device_rule {
 };
 
 struct container_defaults {
-	const struct default_mount *mounts; /* ends with a NULL destination */
-	const char *const *masked_paths;    /* each ends with NULL */
+	const struct default_mount *mounts; /* terminated by a NULL destination */
+	const char *const *masked_paths;    /* this list and the next three are NULL-terminated */
 	const char *const *readonly_paths;
 	const char *const *capabilities;
 	const char *const *namespaces;
-	const struct default_device_rule *device_rules; /* ends with a type of 0 */
+	const struct default_device_rule *device_rules; /* terminated by type 0 */
 	const char *path_env;                           /* "PATH=..." */
-	int64_t shm_size;                               /* bytes of /dev/shm */
+	int64_t shm_size;                               /* size of /dev/shm in bytes */
 };
 
 extern const struct container_defaults container_defaults;
 
 /*
- * Fills a fresh spec (spec_init() done here) with Docker's defaults for an unprivileged
- * container: mounts, masked and read-only paths, all five capability sets (ambient and
- * inheritable empty), new namespaces, device rules. The caller adds process, root, hostname,
- * limits and cgroupsPath.
+ * Initialises `s` with Docker's defaults for an unprivileged container: mounts, masked and
+ * read-only paths, capabilities, new namespaces and device rules. The caller adds the process,
+ * root, hostname, limits and cgroupsPath, and calls spec_done().
  */
 void spec_set_defaults(struct spec *s);
-/* Sets bounding, effective and permitted to `caps` (a NULL-terminated list); the others empty. */
+/*
+ * Sets the bounding, effective and permitted sets to the NULL-terminated list `caps`, and empties
+ * the inheritable and ambient sets.
+ */
 void spec_set_capabilities(struct spec *s, const char *const *caps);

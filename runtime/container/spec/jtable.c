@@ -1,6 +1,7 @@
 /*
- * JSON by table: see jtable.h. Documents are checked strictly, and every message names the property
- * by its path.
+ * Table-driven JSON: parsing and freeing.
+ *
+ * Types are checked strictly, and every error names the property by its path. See jtable.h.
  */
 #include "runtime/container/spec/jtable.h"
 
@@ -11,7 +12,7 @@
 
 #define PATH_MAX_LEN 256
 
-/* All lists look like this: {T *v; size_t n}. */
+/* The layout that all lists share: {T *v; size_t n}. */
 struct jt_list {
 	void *v;
 	size_t n;
@@ -156,7 +157,7 @@ static void path_pop(struct jt_reader *r, size_t old)
 	r->path[old] = 0;
 }
 
-/* Room for as many entries as spec_add_*() expects behind a list: up to the next power of two. */
+/* Allocates a list with the capacity that spec_add_*() assumes: the next power of two. */
 static void *list_room(size_t n, size_t size)
 {
 	size_t room = 1;
@@ -222,7 +223,7 @@ static int read_map(struct jt_reader *r, const struct jt_field *f, json_t *v, st
 	return 0;
 }
 
-/* Go's tools write 2^64-1 for "no limit". jansson takes such a number only as a real. */
+/* Go programs write 2^64-1 for "no limit", which jansson can parse only as a real. */
 static int read_number(struct jt_reader *r, const struct jt_field *f, json_t *v, char *at)
 {
 	double d = json_number_value(v);

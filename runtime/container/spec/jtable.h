@@ -1,7 +1,9 @@
 /*
- * JSON by table: reading, writing and freeing all follow from one static table for each struct.
- * Only for the documents of a runtime directory (config.json, shim.json, state.json). jansson does
- * the syntax. Knows nothing of what the documents mean.
+ * Table-driven JSON.
+ *
+ * One static table per struct drives parsing, serialising and freeing; jansson handles the syntax.
+ * It is used only for the runtime's own documents, such as config.json, shim.json and state.json,
+ * and knows nothing about their meaning.
  */
 #pragma once
 
@@ -17,26 +19,26 @@
 enum jt_kind {
 	JT_STR,   /* char * */
 	JT_BOOL,  /* bool */
-	JT_I64,   /* int64_t, SPEC_UNSET when absent; the document may say up to 2^63-1 */
-	JT_U64,   /* uint64_t, 0 when absent; jansson's -1 is UINT64_MAX, as Go's tools write it */
+	JT_I64,   /* int64_t; SPEC_UNSET if absent */
+	JT_U64,   /* uint64_t; 0 if absent; -1 is read as UINT64_MAX */
 	JT_STRS,  /* struct spec_strs */
 	JT_U32S,  /* struct spec_u32s */
 	JT_PAIRS, /* struct spec_pairs */
-	JT_OBJ,   /* a struct in place, described by `type` */
+	JT_OBJ,   /* an embedded struct, described by `type` */
 	JT_OBJS,  /* {T *v; size_t n}, described by `type` */
-	JT_MAP, /* the same as an object; a T begins with a `char *` for its name, not in `type` */
-	JT_NO, /* known to the specification, but refused by name with -ENOSYS unless it is empty */
-	JT_SKIP, /* known, but without a meaning on Linux or for a runtime: ignored */
+	JT_MAP,   /* like JT_OBJS, from a JSON object; T starts with a `char *` key not in `type` */
+	JT_NO,    /* unsupported: rejected with -ENOSYS unless it is empty */
+	JT_SKIP,  /* ignored: has no meaning on Linux or for a runtime */
 };
 
 struct jt_type;
 
 struct jt_field {
-	const char *name; /* NULL ends a table */
+	const char *name; /* NULL terminates the table */
 	enum jt_kind kind;
 	size_t off;
 	const struct jt_type *type;
-	size_t has; /* JT_OBJ: offset + 1 of a bool "it was there", or 0 */
+	size_t has; /* JT_OBJ: 1 + the offset of a bool that records presence, or 0 */
 };
 
 struct jt_type {
@@ -44,7 +46,7 @@ struct jt_type {
 	const struct jt_field *fields;
 };
 
-/* Entries of tables; each checks the member's C type when it is compiled. */
+/* Table entries. JT_CHECK verifies the member's C type at compile time. */
 #define JT_CHECK(s, m, t) \
 	(offsetof(s, m) + 0 * sizeof(char[_Generic(((s *)0)->m, t : 1, default : -1)]))
 #define JT_STR_(s, m, json)                                   \
@@ -104,15 +106,18 @@ struct jt_type {
 		NULL, JT_SKIP, 0, NULL, 0 \
 	}
 
+/* Zeroes the struct at `p` and sets its JT_I64 members to SPEC_UNSET. */
 void jt_init(const struct jt_type *t, void *p);
+/* Frees the members of the struct at `p` and initialises it again. */
 void jt_done(const struct jt_type *t, void *p);
 /*
- * Reads a document of at most LIMIT_SPEC_JSON bytes. Messages begin with `what`. `strict` refuses
- * unknown properties. After a failure `p` is empty. 0, -EINVAL or -ENOSYS.
+ * Parses a document of at most LIMIT_SPEC_JSON bytes into `p`, which is left empty on failure.
+ * Error messages start with `what`. If `strict` is set, unknown properties are rejected. Returns 0,
+ * -EINVAL or -ENOSYS.
  */
 int jt_parse(const struct jt_type *t, const char *json, size_t n, bool strict, const char *what,
 	     void *p, struct err *e);
-/* Leaves out what is unset, empty or false. 0 or -EMSGSIZE. */
+/* Appends `p` as JSON, omitting unset, empty and false members. Returns 0 or -EMSGSIZE. */
 int jt_write(const struct jt_type *t, const void *p, struct buf *ret);
-/* A string as JSON, quoted. */
+/* Appends `s` as a quoted JSON string. */
 void jt_write_text(struct buf *b, const char *s);

@@ -1,5 +1,7 @@
 /*
- * The writing half of jtable.h: what is unset, empty or false is left out.
+ * Table-driven JSON: serialising.
+ *
+ * Unset, empty and false members are omitted. See jtable.h.
  */
 #include <inttypes.h>
 

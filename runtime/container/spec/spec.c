@@ -1,7 +1,8 @@
 /*
- * The tables of config.json (runtime-spec 1.2, config.md and config-linux.md). Properties that the
- * specification knows and this runtime does not are listed as such. So they are refused by name,
- * and not taken for typing errors.
+ * The JSON tables of config.json.
+ *
+ * They follow config.md and config-linux.md of runtime-spec 1.2. Properties that this runtime does
+ * not support are listed too, so that they are reported as unsupported and not as typos.
  */
 #include "runtime/container/spec/spec.h"
 
@@ -389,8 +390,8 @@ void spec_done(struct spec *s)
 }
 
 /*
- * "dev/" and "/x/../dev" become "/dev", so that a mount has one name. Relative paths begin at the
- * root.
+ * Normalises a mount destination: "dev/" and "/x/../dev" both become "/dev". A relative path is
+ * relative to the root.
  */
 static void clean_destination(char **path)
 {
@@ -417,8 +418,8 @@ static void clean_destination(char **path)
 }
 
 /*
- * "net/ipv4/conf/eth0.5/x" becomes "net.ipv4.conf.eth0/5.x": the first separator decides which one
- * parts the words.
+ * Converts a sysctl key to dotted form: "net/ipv4/conf/eth0.5/x" becomes "net.ipv4.conf.eth0/5.x".
+ * The first dot or slash in the key is its separator.
  */
 static void clean_sysctl(char *key)
 {

@@ -1,7 +1,9 @@
 /*
- * The OCI runtime configuration (config.json, runtime-spec 1.2) as plain structs. The shim and
- * shoal-oci read it, the engine writes it. Reading, writing and freeing follow from one table for
- * each struct (spec.c). Knows nothing of how a container is made.
+ * The OCI runtime configuration.
+ *
+ * These structs represent config.json of runtime-spec 1.2. The engine writes the file, and the shim
+ * and shoal-oci read it. The tables in spec.c drive parsing, serialising and freeing. Nothing here
+ * knows how a container is created.
  */
 #pragma once
 
@@ -15,12 +17,12 @@
 
 #define SPEC_OCI_VERSION "1.2.0"
 
-/* The value of an optional number that the document does not have. */
+/* The value of an optional number that is absent from the document. */
 #define SPEC_UNSET INT64_MIN
 
-/* A list of strings; each and the array come from malloc. */
+/* A list of strings. The array and each string are heap-allocated. */
 struct spec_strs {
-	char **v; /* n entries, no NULL at the end */
+	char **v; /* n entries, not NULL-terminated */
 	size_t n;
 };
 
@@ -29,7 +31,7 @@ struct spec_u32s {
 	size_t n;
 };
 
-/* "key": "value" objects (annotations, sysctl), in the document's order. */
+/* One member of a JSON object of strings (annotations, sysctl). Document order is kept. */
 struct spec_pair {
 	char *key;
 	char *value;
@@ -66,23 +68,23 @@ struct spec_console_size {
 	int64_t width;
 };
 
-/* execCPUAffinity: lists like "0-2,7", for before and after the process joins its control group. */
+/* execCPUAffinity: CPU lists such as "0-2,7", for before and after the process joins its cgroup. */
 struct spec_affinity {
 	char *initial;
 	char *final;
 };
 
 struct spec_io_priority {
-	char *class_; /* "IOPRIO_CLASS_BE", ...; NULL: as inherited */
+	char *class_; /* "IOPRIO_CLASS_BE", ...; NULL: inherited */
 	int64_t priority;
 };
 
 struct spec_scheduler {
-	char *policy; /* "SCHED_OTHER", ...; NULL: as inherited */
+	char *policy; /* "SCHED_OTHER", ...; NULL: inherited */
 	int64_t nice;
 	int64_t priority;
 	struct spec_strs flags; /* "SCHED_FLAG_RESET_ON_FORK", ... */
-	int64_t runtime;        /* nanoseconds, of SCHED_DEADLINE */
+	int64_t runtime;        /* nanoseconds; SCHED_DEADLINE only */
 	int64_t deadline;
 	int64_t period;
 };
@@ -95,7 +97,7 @@ struct spec_process {
 	struct spec_strs env;
 	char *cwd;
 	struct spec_capabilities capabilities;
-	bool has_capabilities; /* false: the runtime's own are left as they are */
+	bool has_capabilities; /* false: keep the runtime's capabilities */
 	struct {
 		struct spec_rlimit *v;
 		size_t n;
@@ -105,11 +107,11 @@ struct spec_process {
 	char *apparmor_profile;
 	char *selinux_label;
 	struct spec_io_priority io_priority;
-	struct spec_affinity exec_affinity; /* only for further processes */
+	struct spec_affinity exec_affinity; /* exec processes only */
 	struct spec_scheduler scheduler;
 };
 
-/* A range of a user namespace's ids. */
+/* One range of a user namespace's ID map. */
 struct spec_id_map {
 	int64_t container_id;
 	int64_t host_id;
@@ -121,12 +123,12 @@ struct spec_id_maps {
 	size_t n;
 };
 
-/* A program of the host that is run at a point of the container's life. */
+/* A program that runs at a given point in the container's lifecycle. */
 struct spec_hook {
 	char *path;
-	struct spec_strs args; /* args[0] included; empty: the path alone */
+	struct spec_strs args; /* includes args[0]; empty: use the path */
 	struct spec_strs env;
-	int64_t timeout; /* seconds; SPEC_UNSET: as long as it takes */
+	int64_t timeout; /* seconds; SPEC_UNSET: LIMIT_HOOK_MS applies */
 };
 
 struct spec_hook_list {
@@ -144,22 +146,22 @@ struct spec_hooks {
 };
 
 struct spec_root {
-	char *path; /* absolute, or relative to the bundle; NULL if layers are given instead */
+	char *path; /* absolute or relative to the bundle; NULL if layers are used instead */
 	bool readonly;
 };
 
 struct spec_mount {
-	char *destination; /* absolute inside the root */
+	char *destination; /* absolute path inside the container */
 	char *type;        /* NULL or "bind" for bind mounts */
 	char *source;
 	struct spec_strs options;
-	struct spec_id_maps uid_maps; /* of the mount's owners, with "idmap" and "ridmap" */
+	struct spec_id_maps uid_maps; /* for ID-mapped mounts ("idmap", "ridmap") */
 	struct spec_id_maps gid_maps;
 };
 
 struct spec_namespace {
 	char *type; /* pid, mount, uts, ipc, network, cgroup, user, time */
-	char *path; /* NULL: a new one */
+	char *path; /* NULL: create a new namespace */
 };
 
 struct spec_device {
@@ -174,17 +176,17 @@ struct spec_device {
 
 struct spec_device_rule {
 	bool allow;
-	char *type;    /* a, c, b; NULL is a */
+	char *type;    /* a, c, b; NULL means a */
 	int64_t major; /* SPEC_UNSET: any */
 	int64_t minor;
-	char *access; /* of "rwm" */
+	char *access; /* a subset of "rwm" */
 };
 
-/* Bytes; SPEC_UNSET is "not named", -1 is "no limit". */
+/* Sizes are in bytes. SPEC_UNSET means not specified, and -1 means unlimited. */
 struct spec_memory {
 	int64_t limit;
 	int64_t reservation;
-	int64_t swap; /* memory and swap together, as v1 counts */
+	int64_t swap; /* memory plus swap, as in cgroup v1 */
 	int64_t swappiness;
 	int64_t kernel_tcp;
 	bool disable_oom_killer;
@@ -197,7 +199,7 @@ struct spec_cpu {
 	int64_t period;
 	int64_t burst;
 	int64_t idle;
-	int64_t realtime_runtime; /* microseconds, v1 alone */
+	int64_t realtime_runtime; /* microseconds; cgroup v1 only */
 	int64_t realtime_period;
 	char *cpus; /* "0-2,7" */
 	char *mems;
@@ -214,7 +216,7 @@ struct spec_weight_device {
 	int64_t leaf_weight;
 };
 
-/* Bytes or operations a second. */
+/* A rate limit in bytes or operations per second. */
 struct spec_throttle_device {
 	int64_t major;
 	int64_t minor;
@@ -245,7 +247,7 @@ struct spec_hugepage {
 };
 
 struct spec_network_priority {
-	char *name; /* of an interface */
+	char *name; /* interface name */
 	int64_t priority;
 };
 
@@ -258,7 +260,7 @@ struct spec_network {
 };
 
 struct spec_rdma {
-	char *name; /* of a device */
+	char *name; /* device name */
 	int64_t hca_handles;
 	int64_t hca_objects;
 };
@@ -276,12 +278,12 @@ struct spec_resources {
 		struct spec_hugepage *v;
 		size_t n;
 	} hugepages;
-	struct spec_network network; /* v1 alone */
+	struct spec_network network; /* cgroup v1 only */
 	struct {
 		struct spec_rdma *v;
 		size_t n;
 	} rdma;
-	struct spec_pairs unified; /* v2 files written as they are */
+	struct spec_pairs unified; /* cgroup v2 files, written verbatim */
 };
 
 struct spec_seccomp_arg {
@@ -310,16 +312,16 @@ struct spec_seccomp {
 		struct spec_seccomp_rule *v;
 		size_t n;
 	} syscalls;
-	char *listener_path; /* a socket that gets the descriptor of SCMP_ACT_NOTIFY */
+	char *listener_path; /* socket that receives the SCMP_ACT_NOTIFY descriptor */
 	char *listener_metadata;
 };
 
 struct spec_personality {
-	char *domain; /* "LINUX" or "LINUX32"; NULL: as inherited */
+	char *domain; /* "LINUX" or "LINUX32"; NULL: inherited */
 	struct spec_strs flags;
 };
 
-/* The distance of a time namespace's clock from the host's. */
+/* The offset of a time namespace's clock from the host's. */
 struct spec_time_offset {
 	char *clock; /* "monotonic" or "boottime" */
 	int64_t secs;
@@ -338,12 +340,12 @@ struct spec_linux {
 	struct spec_resources resources;
 	char *cgroups_path; /* "/parent/id", or systemd's "slice:prefix:name" */
 	char *rootfs_propagation;
-	char *mount_label; /* SELinux's, for what is mounted new */
+	char *mount_label; /* SELinux label for new file systems */
 	struct spec_seccomp seccomp;
 	struct spec_strs masked_paths;
 	struct spec_strs readonly_paths;
 	struct spec_pairs sysctl;
-	struct spec_id_maps uid_maps; /* of the container's user namespace */
+	struct spec_id_maps uid_maps; /* for the container's user namespace */
 	struct spec_id_maps gid_maps;
 	struct {
 		struct spec_time_offset *v;
@@ -362,35 +364,36 @@ struct spec {
 		struct spec_mount *v;
 		size_t n;
 	} mounts;
-	struct spec_linux linux_; /* "linux" is a macro of gnu17 */
+	struct spec_linux linux_; /* "linux" is a predefined macro in gnu17 */
 	struct spec_pairs annotations;
 	struct spec_hooks hooks;
 };
 
-/* Every optional number is SPEC_UNSET after it. Needed before filling a struct by hand. */
+/* Initialises `s` with every optional number SPEC_UNSET. Call it before filling a spec in code. */
 void spec_init(struct spec *s);
 void spec_done(struct spec *s);
 #define auto_spec CLEANUP(spec_done) struct spec
 
 enum spec_flags {
-	SPEC_STRICT =
-		1, /* refuse properties that are not in the structs, instead of ignoring them */
+	SPEC_STRICT = 1, /* reject unknown properties instead of ignoring them */
 	/*
-	 * Accept what the specification allows and the engine never makes: no `process` (such a
-	 * container can be created, but not started), and a mount namespace that is not new.
+	 * Accept two things that the specification allows but the engine never generates: a missing
+	 * `process` (such a container can be created but not started), and a mount namespace that
+	 * is not new.
 	 */
 	SPEC_BUNDLE = 2,
 };
 
 /*
- * Reads and checks a config.json of `n` bytes (at most LIMIT_SPEC_JSON). `s` is initialised here
- * and needs spec_done() only after 0. -EINVAL names the property: "config.json: linux.uidMappings
- * ...". -ENOSYS: the property is known to the specification, but not to this runtime.
+ * Parses and validates a config.json of `n` bytes (at most LIMIT_SPEC_JSON). Initialises `s`, which
+ * needs spec_done() only on success. Returns -EINVAL for an invalid property and -ENOSYS for one
+ * that this runtime does not support. The message names the property: "config.json:
+ * linux.uidMappings ...".
  */
 int spec_parse(const char *json, size_t n, unsigned int flags, struct spec *s, struct err *e);
 /*
- * process.json and resources.json: the same parts of a config.json as documents of their own, whose
- * unknown properties are ignored, as the specification asks for.
+ * The same for the `process` and `linux.resources` objects as separate documents. Unknown
+ * properties are ignored, as the specification requires.
  */
 int spec_process_parse(const char *json, size_t n, struct spec_process *p, struct err *e);
 void spec_process_done(struct spec_process *p);
@@ -398,32 +401,35 @@ int spec_resources_parse(const char *json, size_t n, struct spec_resources *r, s
 void spec_resources_init(struct spec_resources *r);
 void spec_resources_done(struct spec_resources *r);
 /*
- * The checks of spec_parse() beyond syntax, for structs that were filled by hand. 0 or
- * -EINVAL/-ENOSYS.
+ * Runs the semantic checks of spec_parse() on a spec that was filled in code. Returns 0, -EINVAL or
+ * -ENOSYS.
  */
 int spec_validate(const struct spec *s, struct err *e);
-/* Writes config.json. 0, or -EMSGSIZE past the bound of `ret`. */
+/* Appends the spec as config.json. Returns 0, or -EMSGSIZE if it exceeds the limit of `ret`. */
 int spec_write(const struct spec *s, struct buf *ret);
 
-/* Helpers to fill a spec: each copies its arguments. */
+/* Helpers for filling a spec. Each copies its arguments. */
 void spec_strs_add(struct spec_strs *l, const char *s);
 void spec_strs_done(struct spec_strs *l);
 void spec_u32s_add(struct spec_u32s *l, uint32_t v);
 void spec_pairs_add(struct spec_pairs *l, const char *key, const char *value);
-/* Options are separated by commas; `type` and `source` may be NULL. The mount stays the spec's. */
+/*
+ * Adds a mount with comma-separated `options`; `type` and `source` may be NULL. Here and below, the
+ * spec owns the returned entry, which is valid until its list grows again.
+ */
 struct spec_mount *spec_add_mount(struct spec *s, const char *destination, const char *type,
 				  const char *source, const char *options);
 struct spec_namespace *spec_add_namespace(struct spec *s, const char *type, const char *path);
 struct spec_rlimit *spec_add_rlimit(struct spec *s, const char *type, uint64_t soft, uint64_t hard);
-/* Makes the node in /dev and adds the rule that allows it with `access` ("rwm"). */
+/* Adds a device node and a device rule that allows `access` ("rwm") to it. */
 struct spec_device *spec_add_device(struct spec *s, const char *path, char type, int64_t major,
 				    int64_t minor, const char *access);
-/* `type` is one of "acbp", `major` and `minor` may be SPEC_UNSET. */
+/* Adds a device rule. `type` is 'a', 'c' or 'b'; `major` and `minor` may be SPEC_UNSET. */
 struct spec_device_rule *spec_add_device_rule(struct spec *s, bool allow, char type, int64_t major,
 					      int64_t minor, const char *access);
-/* Whether there is a `process`, even a wrong one. */
+/* Returns true if the spec has a `process`, valid or not. */
 bool spec_has_process(const struct spec *s);
-/* Whether the container has a namespace of the type ("pid") other than the caller's. */
+/* Returns true if the spec creates or joins a namespace of this type, such as "pid". */
 bool spec_has_namespace(const struct spec *s, const char *type);
-/* The RLIMIT_* number of a name, or -EINVAL. */
+/* Returns the RLIMIT_* constant with this name, or -EINVAL. */
 int spec_rlimit_number(const char *type);

@@ -1,5 +1,7 @@
 /*
- * Lists of processors: see spec_affinity.h. Pure.
+ * CPU lists of execCPUAffinity.
+ *
+ * This file parses and validates them. See spec_affinity.h.
  */
 #include "runtime/container/spec/spec_affinity.h"
 

@@ -1,10 +1,12 @@
 /*
- * The processors of execCPUAffinity. It has its own header because libc's sched.h, which has the
- * sets, cannot be included together with the kernel's headers of spec_attrs.c.
+ * CPU lists of execCPUAffinity.
+ *
+ * This is a separate header because libc's sched.h, which defines cpu_set_t, conflicts with the
+ * kernel headers that spec_attrs.c includes.
  */
 #pragma once
 
 #include <sched.h>
 
-/* Reads "0-2,7" as a set. -EINVAL for anything else, and for an empty set. */
+/* Parses a list such as "0-2,7". Returns -EINVAL if it is malformed or empty. */
 int spec_affinity_read(const char *text, cpu_set_t *ret);

@@ -1,6 +1,8 @@
 /*
- * Scheduling and the priority of input and output, from the names of runtime-spec 1.2 to what the
- * kernel takes. Pure. See spec_attrs.h.
+ * Process scheduling attributes in config.json.
+ *
+ * This file translates the scheduler and I/O priority names of runtime-spec 1.2 to the kernel's
+ * values. See spec_attrs.h.
  */
 #include "runtime/container/spec/spec_attrs.h"
 
@@ -24,7 +26,7 @@ static const struct word policies[] = {
 	{"SCHED_FIFO", SCHED_FIFO},
 	{"SCHED_RR", SCHED_RR},
 	{"SCHED_DEADLINE", SCHED_DEADLINE},
-	{"SCHED_ISO", 4}, /* reserved: the kernel itself refuses it */
+	{"SCHED_ISO", 4}, /* reserved; the kernel rejects it */
 };
 
 static const struct word flags[] = {

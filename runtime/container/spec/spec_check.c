@@ -1,6 +1,8 @@
 /*
- * Checks config.json beyond its syntax. Values that could harm the kernel or an image are refused
- * by name before anything is made.
+ * Semantic validation of config.json.
+ *
+ * Invalid and dangerous values are rejected before anything is created. Each error names the
+ * property.
  */
 #include <ctype.h>
 #include <errno.h>
@@ -152,7 +154,7 @@ static int spec_check_mounts(const struct spec *s, struct err *e)
 	return 0;
 }
 
-/* Only settings of a namespace that the container has for itself. */
+/* Allows only sysctls that belong to one of the container's namespaces. */
 static int check_sysctl(const struct spec *s, struct err *e)
 {
 	static const char *const ipc[] = {
@@ -192,7 +194,7 @@ static int check_cpuset(const char *name, const char *text, struct err *e)
 			       "config.json: linux.resources.cpu.%s must be a list like "
 			       "0-2,7",
 			       name);
-	/* No machine has processors with so many digits (CVE-2018-20699). */
+	/* Reject CPU numbers that no host can have (CVE-2018-20699). */
 	for (const char *p = text; *p;) {
 		size_t digits = strspn(p, "0123456789");
 
@@ -239,7 +241,7 @@ static int check_device_rules(const struct spec_resources *r, struct err *e)
 	return 0;
 }
 
-/* Ranges must not overflow. The kernel checks for overlaps. */
+/* Checks that no range overflows. The kernel checks for overlaps. */
 static int check_maps(const struct spec_id_maps *l, const char *what, struct err *e)
 {
 	if (l->n > LIMIT_ID_MAPS)

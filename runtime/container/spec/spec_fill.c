@@ -1,15 +1,14 @@
 /*
- * The helpers that fill a spec by hand, for the engine and for the command's `spec`: see spec.h.
+ * Building a spec in code.
+ *
+ * The engine and `shoal-oci spec` use these helpers. See spec.h.
  */
 #include <string.h>
 
 #include "base/mem.h"
 #include "runtime/container/spec/spec_internal.h"
 
-/*
- * Adds one zeroed entry to a list. Lists grow to powers of two, so their capacity need not be
- * stored.
- */
+/* Appends a zeroed entry. Lists grow in powers of two, so their capacity need not be stored. */
 static void *spec_list_add(void *list, size_t size)
 {
 	struct {

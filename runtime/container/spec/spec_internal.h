@@ -1,14 +1,16 @@
 /*
- * What the files of the spec room share. Nobody else includes this.
+ * Internal functions of the spec module.
+ *
+ * No other module includes this header.
  */
 #pragma once
 
 #include "runtime/container/spec/spec.h"
 
-/* Every optional number unset. */
+/* Initialises a device with every optional number SPEC_UNSET. */
 void spec_device_init(struct spec_device *d);
-/* As spec_validate(). With `bundle`, also takes what SPEC_BUNDLE allows. */
+/* Like spec_validate(). If `bundle` is set, also accepts what SPEC_BUNDLE allows. */
 int spec_check(const struct spec *s, bool bundle, struct err *e);
-/* Checks of these parts, in whichever document they are. 0 or -EINVAL. */
+/* Validate one object, whether it is part of config.json or separate. Return 0 or -EINVAL. */
 int spec_process_check(const struct spec_process *p, struct err *e);
 int spec_resources_check(const struct spec_resources *r, struct err *e);
