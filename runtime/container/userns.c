@@ -71,8 +71,8 @@ static int run_helper(const char *program, pid_t pid, const struct spec_id_maps 
 	free(argv);
 	if (child < 0 || status != 0)
 		return err_set(e, -EPERM,
-			       "%s refused the id maps of the user namespace: see /etc/subuid and "
-			       "/etc/subgid",
+			       "%s rejected the ID maps of the user namespace; check /etc/subuid "
+			       "and /etc/subgid",
 			       program);
 	return 0;
 }
@@ -123,7 +123,7 @@ int userns_make(const struct spec_id_maps *uids, const struct spec_id_maps *gids
 			pause();
 	}
 	if (pid < 0)
-		return err_sys(e, "cannot make a user namespace");
+		return err_sys(e, "cannot create a user namespace");
 	rc = userns_write_maps(pid, uids, gids, e);
 	if (rc == 0) {
 		snprintf(path, sizeof(path), "/proc/%d/ns/user", (int)pid);
@@ -143,7 +143,7 @@ int userns_become_root(struct err *e)
 		return err_sys(e, "cannot drop groups in the user namespace");
 	if (syscall(SYS_setresgid, 0, 0, 0) < 0 || syscall(SYS_setresuid, 0, 0, 0) < 0)
 		return err_sys(e, "cannot become root in the user namespace: linux.uidMappings and "
-				  "gidMappings must have the container's 0");
+				  "gidMappings must map container ID 0");
 	return 0;
 }
 

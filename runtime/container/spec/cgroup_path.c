@@ -28,7 +28,7 @@ static int expand_systemd(const char *text, char **ret, struct err *e)
 	     (len < 7 || strcmp(slice + len - 6, ".slice") != 0 || slice[0] == '-' ||
 	      strstr(slice, "--") || slice[len - 7] == '-')))
 		return err_set(e, -EINVAL,
-			       "config.json: linux.cgroupsPath: %.128s is not of systemd's form "
+			       "config.json: linux.cgroupsPath: %.128s is not in systemd's format "
 			       "slice:prefix:name",
 			       text);
 	for (size_t i = 1; i < len - 6; i++)
@@ -66,8 +66,7 @@ int cgroup_path_clean(const char *path, char **ret, struct err *e)
 
 		if (n == 2 && memcmp(p, "..", 2) == 0)
 			return err_set(e, -EINVAL,
-				       "config.json: linux.cgroupsPath must not have "
-				       "..");
+				       "config.json: linux.cgroupsPath must not contain \"..\"");
 		if (n > 0 && !(n == 1 && *p == '.')) {
 			buf_addc(&b, '/');
 			buf_add(&b, p, n);
@@ -76,8 +75,8 @@ int cgroup_path_clean(const char *path, char **ret, struct err *e)
 	}
 	if (b.len == 0 || buf_status(&b) < 0)
 		return err_set(e, -EINVAL,
-			       "config.json: linux.cgroupsPath must name a group below "
-			       "the root, in at most %d characters",
+			       "config.json: linux.cgroupsPath must name a non-root cgroup in at "
+			       "most %d characters",
 			       PATH_LEN_MAX);
 	*ret = buf_take(&b);
 	return 0;

@@ -117,7 +117,7 @@ static int read_u32s(struct jt_reader *r, const char *name, json_t *v, struct sp
 		double d = json_number_value(item);
 
 		if (!json_is_number(item) || d < 0 || d > UINT32_MAX || d != __builtin_trunc(d))
-			return bad(r, name, "must be a list of numbers below 2^32");
+			return bad(r, name, "must be a list of integers from 0 to 2^32-1");
 		spec_u32s_add(ret, (uint32_t)d);
 	}
 	return 0;
@@ -229,7 +229,7 @@ static int read_number(struct jt_reader *r, const struct jt_field *f, json_t *v,
 	double d = json_number_value(v);
 
 	if (!json_is_number(v) || d != __builtin_trunc(d))
-		return bad(r, f->name, "must be a whole number");
+		return bad(r, f->name, "must be an integer");
 	if (d < (f->kind == JT_U64 ? -1.0 : -9223372036854774784.0) ||
 	    d > (f->kind == JT_U64 ? 18446744073709551616.0 : 9223372036854774784.0))
 		return bad(r, f->name, "is out of range");
@@ -330,8 +330,8 @@ static int read_object(struct jt_reader *r, const struct jt_type *t, json_t *o, 
 		if (!f->name) {
 			if (!r->strict)
 				continue;
-			return err_set(r->e, -EINVAL, "%s%.64s is not a property of this document",
-				       r->path, key);
+			return err_set(r->e, -EINVAL, "%s%.64s is not a known property", r->path,
+				       key);
 		}
 		if (json_is_null(v))
 			continue;

@@ -41,7 +41,7 @@ int spec_affinity_check(const char *text, const char *name, struct err *e)
 	if (!text || spec_affinity_read(text, &set) == 0)
 		return 0;
 	return err_set(e, -EINVAL,
-		       "config.json: process.execCPUAffinity.%s must be a list like 0-2,7 of "
-		       "numbers below %d, and %.64s is not",
+		       "config.json: process.execCPUAffinity.%s must be a list such as 0-2,7 of "
+		       "CPUs below %d, not %.64s",
 		       name, CPU_SETSIZE, text);
 }

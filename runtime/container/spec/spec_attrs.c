@@ -63,14 +63,14 @@ int spec_scheduler_read(const struct spec_scheduler *s, struct sched_attr *ret, 
 	*ret = (struct sched_attr){.size = sizeof(*ret)};
 	if (word_find(policies, ARRAY_LEN(policies), s->policy, &ret->sched_policy) < 0)
 		return err_set(e, -EINVAL,
-			       "config.json: process.scheduler.policy %.64s is not known",
+			       "config.json: process.scheduler.policy: unknown policy %.64s",
 			       s->policy);
 	for (size_t i = 0; i < s->flags.n; i++) {
 		unsigned int bit;
 
 		if (word_find(flags, ARRAY_LEN(flags), s->flags.v[i], &bit) < 0)
 			return err_set(e, -EINVAL,
-				       "config.json: process.scheduler.flags: %.64s is not known",
+				       "config.json: process.scheduler.flags: unknown flag %.64s",
 				       s->flags.v[i]);
 		ret->sched_flags |= bit;
 	}
@@ -78,14 +78,14 @@ int spec_scheduler_read(const struct spec_scheduler *s, struct sched_attr *ret, 
 	if (s->nice != SPEC_UNSET && (s->nice < -20 || s->nice > 19))
 		return err_set(e, -EINVAL, "config.json: process.scheduler.nice is out of range");
 	if (s->priority != SPEC_UNSET && s->priority != 0 && !real_time)
-		return err_set(e, -EINVAL,
-			       "config.json: process.scheduler.priority is for SCHED_FIFO and "
-			       "SCHED_RR alone");
+		return err_set(
+			e, -EINVAL,
+			"config.json: process.scheduler.priority requires SCHED_FIFO or SCHED_RR");
 	if ((s->runtime > 0 || s->deadline > 0 || s->period > 0) &&
 	    ret->sched_policy != SCHED_DEADLINE)
 		return err_set(e, -EINVAL,
-			       "config.json: process.scheduler.runtime, deadline and period are "
-			       "for SCHED_DEADLINE alone");
+			       "config.json: process.scheduler.runtime, deadline and period "
+			       "require SCHED_DEADLINE");
 	ret->sched_nice = s->nice == SPEC_UNSET ? 0 : (int32_t)s->nice;
 	ret->sched_priority = s->priority < 0 || s->priority > 99 ? 0 : (unsigned int)s->priority;
 	ret->sched_runtime = (uint64_t)MAX_OF(s->runtime, 0);
@@ -100,7 +100,7 @@ int spec_io_priority_read(const struct spec_io_priority *p, int *ret, struct err
 
 	if (word_find(io_classes, ARRAY_LEN(io_classes), p->class_, &class_) < 0)
 		return err_set(e, -EINVAL,
-			       "config.json: process.ioPriority.class %.64s is not known",
+			       "config.json: process.ioPriority.class: unknown class %.64s",
 			       p->class_);
 	if (p->priority != SPEC_UNSET && (p->priority < 0 || p->priority > 7))
 		return err_set(e, -EINVAL,

@@ -83,13 +83,12 @@ int spec_process_check(const struct spec_process *p, struct err *e)
 
 		if (!r->type || spec_rlimit_number(r->type) < 0)
 			return err_set(e, -EINVAL,
-				       "config.json: process.rlimits: type %.64s is "
-				       "not known",
+				       "config.json: process.rlimits: unknown type %.64s",
 				       r->type ? r->type : "(none)");
 		if (r->soft > r->hard)
 			return err_set(e, -EINVAL,
-				       "config.json: process.rlimits: the soft limit "
-				       "of %s is above the hard one",
+				       "config.json: process.rlimits: the soft limit of %s exceeds "
+				       "the hard limit",
 				       r->type);
 	}
 	return spec_attrs_check(p, e);
@@ -106,14 +105,12 @@ static int check_namespaces(const struct spec *s, bool bundle, struct err *e)
 
 		if (!ns->type || !spec_one_of(ns->type, known))
 			return err_set(e, -EINVAL,
-				       "config.json: linux.namespaces: type %.64s is "
-				       "not known",
+				       "config.json: linux.namespaces: unknown type %.64s",
 				       ns->type ? ns->type : "(none)");
 		for (size_t j = 0; j < i; j++)
 			if (strcmp(s->linux_.namespaces.v[j].type, ns->type) == 0)
 				return err_set(e, -EINVAL,
-					       "config.json: linux.namespaces: %s is "
-					       "there twice",
+					       "config.json: linux.namespaces: %s is listed twice",
 					       ns->type);
 		if (str_is_set(ns->path) && ns->path[0] != '/')
 			return err_set(e, -EINVAL,
@@ -124,8 +121,7 @@ static int check_namespaces(const struct spec *s, bool bundle, struct err *e)
 	}
 	if (!mount && !bundle)
 		return err_set(e, -EINVAL,
-			       "config.json: linux.namespaces must have a new mount "
-			       "namespace");
+			       "config.json: linux.namespaces must include a new mount namespace");
 	return 0;
 }
 
@@ -147,8 +143,8 @@ static int spec_check_mounts(const struct spec *s, struct err *e)
 				       "config.json: mounts[%zu].destination must be a path", i);
 		if (!m->uid_maps.n != !m->gid_maps.n)
 			return err_set(e, -EINVAL,
-				       "config.json: mounts[%zu]: uidMappings and gidMappings go "
-				       "together",
+				       "config.json: mounts[%zu]: uidMappings and gidMappings must "
+				       "be set together",
 				       i);
 	}
 	return 0;
@@ -176,11 +172,12 @@ static int check_sysctl(const struct spec *s, struct err *e)
 			ok = spec_has_namespace(s, "user");
 		if (!ok || strstr(k, "..") || strstr(k, "//"))
 			return err_set(e, -EINVAL,
-				       "config.json: linux.sysctl: %.128s is a setting of the "
-				       "whole host, which a container cannot change for itself%s",
+				       "config.json: linux.sysctl: %.128s cannot be set because it "
+				       "would affect the whole host%s",
 				       k,
-				       strncmp(k, "net.", 4) == 0 ? ": it shares the host's network"
-								  : "");
+				       strncmp(k, "net.", 4) == 0
+					       ? ": the container uses the host's network"
+					       : "");
 	}
 	return 0;
 }
@@ -234,8 +231,8 @@ static int check_device_rules(const struct spec_resources *r, struct err *e)
 		if ((d->type && !spec_one_of(d->type, types)) ||
 		    (d->access && d->access[strspn(d->access, "rwm")]))
 			return err_set(e, -EINVAL,
-				       "config.json: linux.resources.devices[%zu] is "
-				       "bad",
+				       "config.json: linux.resources.devices[%zu] has an invalid "
+				       "type or access",
 				       i);
 	}
 	return 0;
@@ -291,8 +288,7 @@ static int check_time_offsets(const struct spec *s, struct err *e)
 	for (size_t i = 0; i < s->linux_.time_offsets.n; i++)
 		if (!spec_one_of(s->linux_.time_offsets.v[i].clock, clocks))
 			return err_set(e, -EINVAL,
-				       "config.json: linux.timeOffsets: the clock %.64s is not "
-				       "known",
+				       "config.json: linux.timeOffsets: unknown clock %.64s",
 				       s->linux_.time_offsets.v[i].clock);
 	return 0;
 }
@@ -395,7 +391,9 @@ static int check_linux(const struct spec_linux *l, struct err *e)
 	if (rc == 0 && l->cgroups_path)
 		rc = cgroup_path_clean(l->cgroups_path, &path, e);
 	if (rc == 0 && l->rootfs_propagation && !spec_one_of(l->rootfs_propagation, propagations))
-		rc = err_set(e, -EINVAL, "config.json: linux.rootfsPropagation is not known");
+		rc = err_set(
+			e, -EINVAL,
+			"config.json: linux.rootfsPropagation is not a known propagation mode");
 	return rc;
 }
 
