@@ -1,6 +1,8 @@
 /*
- * See apart.h. The answer comes through a pipe: a code, then the result or the error's message. A
- * process that was killed leaves no answer.
+ * Running a function in a child process with a CPU time limit.
+ *
+ * The child writes its return code to a pipe, followed by its output or error message. A child that
+ * was killed writes nothing. See apart.h.
  */
 #include "runtime/container/process/apart.h"
 
@@ -18,17 +20,14 @@
 static _Noreturn void apart_work(apart_cb *work, const void *arg, unsigned int seconds, size_t max,
 				 int out)
 {
-	/* Soft and hard limit are equal, so it is killed at once and dumps no core. */
+	/* With equal soft and hard limits, the kernel sends SIGKILL and no core is dumped. */
 	const struct rlimit limit = {seconds, seconds};
 	struct buf content = BUF_INIT(max);
 	struct err e = ERR_INIT;
 	const char *text;
 	int rc = -EIO;
 
-	/*
-	 * Closes what it inherited: otherwise somebody could wait for a lock or a connection that
-	 * is still open here.
-	 */
+	/* Close inherited descriptors, so that the child keeps no lock or connection open. */
 	if (out > STDERR_FILENO + 1)
 		(void)syscall(SYS_close_range, STDERR_FILENO + 1, out - 1, 0);
 	(void)syscall(SYS_close_range, out + 1, ~0U, 0);

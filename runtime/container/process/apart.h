@@ -1,6 +1,7 @@
 /*
- * Runs work that may never end in a process of its own, for a library that may not come back from
- * what an outsider gives it. Called by seccomp_filter.c.
+ * Running a function in a child process with a CPU time limit.
+ *
+ * This contains library calls that may never return on untrusted input. seccomp_filter.c uses it.
  */
 #pragma once
 
@@ -8,14 +9,14 @@
 #include "base/err.h"
 
 /*
- * Runs in the other process, and adds to `ret`. It may allocate memory, but take no lock that
- * another thread may hold.
+ * Runs in the forked child and appends its result to `ret`. It may allocate memory, but must not
+ * take a lock that another thread could have held at the fork.
  */
 typedef int apart_cb(const void *arg, struct buf *ret, struct err *e);
 
 /*
- * Calls `work` there and returns what it returns. -ETIME when it has used that many seconds of
- * processor time, however long a busy machine takes for them.
+ * Calls `work` in a child process and returns its result, or -ETIME once it has used `seconds` of
+ * CPU time. Wall-clock time is not limited, so a busy host causes no timeout.
  */
 int apart_run(apart_cb *work, const void *arg, unsigned int seconds, struct buf *ret,
 	      struct err *e);

@@ -1,5 +1,7 @@
 /*
- * Capabilities: see caps.h. It uses the raw system calls instead of libcap, to keep the shim small.
+ * Linux capabilities.
+ *
+ * This file uses raw system calls instead of libcap to keep the shim small. See caps.h.
  */
 #include "runtime/container/process/caps.h"
 
@@ -123,7 +125,7 @@ int cap_sets_limit(const struct cap_sets *s, struct err *e)
 			continue;
 		if (prctl(PR_CAPBSET_DROP, i, 0, 0, 0) == 0)
 			continue;
-		if (errno == EINVAL) /* past the last one of this kernel */
+		if (errno == EINVAL) /* past this kernel's last capability */
 			return 0;
 		return err_sys(e, "cannot drop %s from the bounding set",
 			       cap_name_of(i) ? cap_name_of(i) : "a capability");
@@ -132,7 +134,8 @@ int cap_sets_limit(const struct cap_sets *s, struct err *e)
 }
 
 /*
- * Capabilities that the runtime does not have cannot be given. They are left out, as with Docker.
+ * Returns the caller's permitted set. Capabilities outside it cannot be granted and are skipped
+ * silently, as in Docker.
  */
 static uint64_t caps_held(void)
 {

@@ -1,6 +1,8 @@
 /*
- * Capabilities by name and as bits, and the five sets of a process. Called by launch, seccomp and
- * the engine.
+ * Linux capabilities.
+ *
+ * These functions convert between capability names and bit masks, and apply the five capability
+ * sets of a process. The launch and seccomp modules and the engine use them.
  */
 #pragma once
 
@@ -11,16 +13,16 @@
 
 #define CAP_BIT(n) (1ULL << (n))
 
-/* "CAP_CHOWN" (any case, prefix optional) to its number; -EINVAL when the name is unknown. */
+/* Returns the number of a capability name (any case, "CAP_" optional), or -EINVAL. */
 int cap_number(const char *name);
-/* "CAP_CHOWN", or NULL past the last known one. */
+/* Returns the name of a capability, such as "CAP_CHOWN", or NULL if the number is unknown. */
 const char *cap_name_of(int number);
-/* The bits of a list of names. -EINVAL names the unknown one. */
+/* Converts a list of names to a bit mask. Returns -EINVAL for an unknown name. */
 int caps_parse(const struct spec_strs *names, uint64_t *ret, struct err *e);
-/* All capabilities that this kernel knows. */
+/* Returns the mask of all capabilities that the running kernel supports. */
 uint64_t caps_all(void);
 
-/* The five sets as bits. */
+/* The five capability sets as bit masks. */
 struct cap_sets {
 	uint64_t bounding;
 	uint64_t effective;
@@ -30,7 +32,7 @@ struct cap_sets {
 };
 
 int cap_sets_parse(const struct spec_capabilities *c, struct cap_sets *ret, struct err *e);
-/* Drops what is not in the bounding set; before the change of user. */
+/* Reduces the bounding set to s->bounding. Call it before changing the user. */
 int cap_sets_limit(const struct cap_sets *s, struct err *e);
-/* Sets the rest; after the change of user, with PR_SET_KEEPCAPS on. */
+/* Applies the other four sets. Call it after changing the user with PR_SET_KEEPCAPS on. */
 int cap_sets_apply(const struct cap_sets *s, struct err *e);

@@ -1,6 +1,8 @@
 /*
- * Running hooks: see hooks.h. Input and output are files in memory, so no hook can make us wait for
- * a pipe. We wait only for its end, and not longer than its time.
+ * OCI lifecycle hooks.
+ *
+ * A hook's input and output are memfds, not pipes, so it cannot block the runtime on I/O. The
+ * runtime waits only for its exit, with a timeout. See hooks.h.
  */
 #include "runtime/container/process/hooks.h"
 
@@ -26,7 +28,7 @@
 
 #define OUTPUT_SHOWN 256
 
-/* The members in the order in which runc writes them. */
+/* The members are in the order in which runc writes them. */
 struct state_json {
 	char *version;
 	char *id;
@@ -73,8 +75,8 @@ static char **vector(const struct spec_strs *l, char *first)
 }
 
 /*
- * The child's half. It inherits nothing that the runtime has open. A hook runs even if its bundle
- * is gone, or is closed to the root of a user namespace.
+ * Executes the hook in the child, without any of the runtime's descriptors. The hook runs even if
+ * the bundle was removed or is inaccessible from the user namespace.
  */
 _Noreturn static void run_child(const struct spec_hook *h, const struct hook_state *s, int in,
 				int out)
@@ -108,7 +110,7 @@ static pid_t hook_start(const struct spec_hook *h, const struct hook_state *s, i
 	return pid;
 }
 
-/* The wait status, or -ETIMEDOUT after the hook was killed. */
+/* Waits for the hook and stores its wait status. Returns 0, or kills it and returns -ETIMEDOUT. */
 static int hook_await(pid_t pid, int pidfd, int timeout_ms, int *ret_status)
 {
 	uint64_t end = clock_mono_ms() + (uint64_t)timeout_ms;
@@ -131,7 +133,7 @@ static int hook_await(pid_t pid, int pidfd, int timeout_ms, int *ret_status)
 	return late ? -ETIMEDOUT : 0;
 }
 
-/* The beginning of its output, as one line for the message. */
+/* Reads the start of the hook's output as a single line for an error message. */
 static void read_output(int fd, char ret[OUTPUT_SHOWN])
 {
 	ssize_t n = pread(fd, ret, OUTPUT_SHOWN - 1, 0);

@@ -1,6 +1,8 @@
 /*
- * The last steps of a process before its program: see process.h. Where libc would look for other
- * threads, raw system calls are used.
+ * Final process setup and execve().
+ *
+ * Raw system calls are used where libc's wrappers would try to synchronise other threads. See
+ * process.h.
  */
 #include "runtime/container/process/process.h"
 
@@ -23,12 +25,12 @@
 #define CANDIDATE_MAX 4096
 
 /*
- * By system calls, because libc hides two signals of its own, which its posix_spawn() leaves
+ * Uses raw system calls because libc hides two internal signals, which its posix_spawn() leaves
  * ignored.
  */
 void process_reset_signals(void)
 {
-	static const uint64_t dfl[8]; /* the kernel's struct sigaction: SIG_DFL and nothing else */
+	static const uint64_t dfl[8]; /* the kernel's struct sigaction for SIG_DFL */
 	static const uint64_t none;
 
 	for (int s = 1; s < _NSIG; s++)
@@ -61,8 +63,7 @@ int process_set_user(const struct process *p, struct err *e)
 	if (prctl(PR_SET_KEEPCAPS, 1, 0, 0, 0) < 0)
 		return err_sys(e, "cannot keep capabilities");
 	/*
-	 * Denied in a user namespace that was made by a user other than root. Then there are none
-	 * to set.
+	 * An unprivileged user namespace denies setgroups(), which is fine if there are no groups.
 	 */
 	if (syscall(SYS_setgroups, p->n_gids, p->gids) < 0 && (errno != EPERM || p->n_gids))
 		return err_sys(e, "cannot set the additional groups");
@@ -70,7 +71,7 @@ int process_set_user(const struct process *p, struct err *e)
 		return err_sys(e, "cannot become group %u", p->gid);
 	if (syscall(SYS_setresuid, p->uid, p->uid, p->uid) < 0)
 		return err_sys(e, "cannot become user %u", p->uid);
-	/* Set only now, since a change of user clears it. */
+	/* Changing the user clears the parent-death signal, so set it afterwards. */
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) < 0)
 		return err_sys(e, "cannot tie the container to its shim");
 	return 0;
@@ -93,7 +94,10 @@ static int load_filter(const struct process *p, int *ret_listener, struct err *e
 	return 0;
 }
 
-/* After a change of user the effective set is empty; the filter needs CAP_SYS_ADMIN. */
+/*
+ * Restores the effective set, which a change of user clears. Loading a filter without no_new_privs
+ * requires CAP_SYS_ADMIN.
+ */
 static int raise_effective(struct err *e)
 {
 	struct cap_sets all = {.effective = ~0ULL, .permitted = ~0ULL};
@@ -126,7 +130,7 @@ const char *process_getenv(const struct spec_strs *env, const char *name)
 {
 	size_t n = strlen(name);
 
-	/* The last one counts, as for programs that put the environment into a map. */
+	/* The last definition wins, as in programs that load the environment into a map. */
 	for (size_t i = env->n; i-- > 0;)
 		if (strncmp(env->v[i], name, n) == 0 && env->v[i][n] == '=')
 			return env->v[i] + n + 1;
@@ -144,13 +148,13 @@ char **process_env(const struct spec_strs *env, const char *home)
 	return ret;
 }
 
-/* Go's present words, and those by which dockerd before 23 recognises a status of 126. */
+/* The message combines Go's wording with the phrase that dockerd before 23 maps to status 126. */
 static int is_folder(const char *path, struct err *e)
 {
 	return err_set(e, -EISDIR, "exec: \"%.200s\": is a directory: permission denied", path);
 }
 
-/* A program named with a path. The messages are those of Go's os/exec and runc. */
+/* Executes `path`. The error messages copy those of Go's os/exec and runc. */
 static int exec_path(const struct process *p, const char *path, char **argv, int *ret_exit_code,
 		     struct err *e)
 {
@@ -172,7 +176,7 @@ static int exec_path(const struct process *p, const char *path, char **argv, int
 		return is_folder(path, e);
 	if (code == EACCES || code == EPERM)
 		return err_set(e, -code, "exec: \"%.200s\": permission denied", path);
-	if (code == ENOENT) { /* it is there, its interpreter is not */
+	if (code == ENOENT) { /* the file exists, but its interpreter does not */
 		*ret_exit_code = 127;
 		return err_set(e, -code, "exec %.200s: no such file or directory", path);
 	}
@@ -180,7 +184,7 @@ static int exec_path(const struct process *p, const char *path, char **argv, int
 		       code == ENOEXEC ? "exec format error" : strerror(code));
 }
 
-/* The program behind a bare name, in `ret` (CANDIDATE_MAX bytes); false when there is none. */
+/* Looks up `name` in $PATH. `ret` holds CANDIDATE_MAX bytes. Returns false if it is not found. */
 static bool search_path(const struct process *p, const char *name, char *ret)
 {
 	const char *path = process_getenv(&p->spec->env, "PATH");
@@ -191,7 +195,7 @@ static bool search_path(const struct process *p, const char *name, char *ret)
 		struct stat st;
 
 		path += n + (path[n] == ':');
-		/* Relative folders (and the empty one) are not searched, as in Go's os/exec. */
+		/* Skip relative and empty entries, as Go's os/exec does. */
 		if (ret[0] != '/' || n == 0 || len >= CANDIDATE_MAX)
 			continue;
 		if (stat(ret, &st) == 0 && S_ISREG(st.st_mode) && (st.st_mode & 0111))

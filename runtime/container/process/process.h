@@ -1,7 +1,9 @@
 /*
- * What a process gets just before its program: limits, user, capabilities and filter; and executing
- * the program, with Docker's messages when that fails. Called in the container's init and by exec,
- * in a single-threaded child that may be left half-way after a failure.
+ * Final process setup and execve().
+ *
+ * These functions apply resource limits, the user, capabilities and the seccomp filter, and then
+ * execute the program. They run in the container's init or in an exec process. The caller must be a
+ * single-threaded child, and must exit after a failure because nothing is rolled back.
  */
 #pragma once
 
@@ -18,44 +20,43 @@ struct process {
 	struct cap_sets caps;
 	const struct buf *filter;  /* struct sock_filter array, or NULL */
 	unsigned int filter_flags; /* SECCOMP_FILTER_FLAG_* */
-	char **env;                /* NULL-terminated; the strings are the spec's or the heap's */
-	const char *personality;   /* of linux.personality.domain, or NULL */
+	char **env;                /* NULL-terminated; see process_env() */
+	const char *personality;   /* linux.personality.domain, or NULL */
 };
 
-/*
- * Sets every signal as a program expects it, and blocks none. Whoever started us may ignore some.
- */
+/* Resets all signals to their defaults and unblocks them, since both states are inherited. */
 void process_reset_signals(void);
-/* Scheduler, ioPriority and personality; before capabilities go. */
+/* Applies the scheduler, I/O priority and personality. Call it before dropping capabilities. */
 int process_set_attrs(const struct process *p, struct err *e);
-/* The labels of AppArmor and SELinux for the program; `proc` is a procfs that can be trusted. */
+/* Sets the AppArmor profile and SELinux label for execve(). `proc` must be a trusted procfs. */
 int process_set_labels(const struct process *p, int proc, struct err *e);
 
-/* Resource limits and the file mode mask. */
+/* Applies the rlimits and the umask. */
 int process_set_limits(const struct process *p, struct err *e);
 /*
- * Sets groups and user, and keeps all capabilities for the next steps if nothing forbids that. From
- * now on the process dies with its parent.
+ * Reduces the bounding set and switches to the process's groups and user, keeping the permitted
+ * capabilities for process_restrict(). From then on the process dies with its parent.
  */
 int process_set_user(const struct process *p, struct err *e);
 /*
- * Sets capabilities, no_new_privs and the filter, in an order in which each is still allowed. With
- * SECCOMP_FILTER_FLAG_NEW_LISTENER in filter_flags, *ret_listener is the filter's descriptor, else
- * -1.
+ * Applies the capabilities, no_new_privs and the seccomp filter, in an order in which each step is
+ * still permitted. *ret_listener receives the filter's notification descriptor if filter_flags has
+ * SECCOMP_FILTER_FLAG_NEW_LISTENER, and -1 otherwise.
  */
 int process_restrict(const struct process *p, int *ret_listener, struct err *e);
-/*
- * Whether the program can be found and executed, as far as that can be known before. Errors are
- * those of process_exec().
- */
+/* Checks that the program exists and looks executable. Fails like process_exec(). */
 int process_find(const struct process *p, int *ret_exit_code, struct err *e);
 /*
- * Executes the program. Returns only after a failure: -errno, Docker's message, and *ret_exit_code
- * 127 (not found) or 126 (cannot be executed).
+ * Executes the program. Returns only on failure, with -errno and Docker's message. *ret_exit_code
+ * is then 127 (not found) or 126 (not executable).
  */
 int process_exec(const struct process *p, int *ret_exit_code, struct err *e);
-/* The environment with HOME=`home` added where the spec has none. Free the array alone. */
+/*
+ * Returns `env` as a NULL-terminated array, with HOME=`home` added if it has no HOME. The strings
+ * are borrowed from `env`, so free only the array.
+ */
 char **process_env(const struct spec_strs *env, const char *home);
+/* Returns the value of a variable in `env`, or NULL. */
 const char *process_getenv(const struct spec_strs *env, const char *name);
-/* Puts the caller on the processors of a checked list; NULL: leaves it where it is. */
+/* Sets the caller's CPU affinity from a validated list. Does nothing if `text` is NULL. */
 int process_set_affinity(const char *text, struct err *e);

@@ -1,5 +1,7 @@
 /*
- * The processors that a further process may use (execCPUAffinity). Part of process.h.
+ * CPU affinity of exec processes.
+ *
+ * This file applies execCPUAffinity. See process.h.
  */
 #include <errno.h>
 
@@ -11,7 +13,7 @@ int process_set_affinity(const char *text, struct err *e)
 	cpu_set_t set;
 
 	if (!text || spec_affinity_read(text, &set) < 0)
-		return 0; /* checked when it was read */
+		return 0; /* already validated by the parser */
 	if (sched_setaffinity(0, sizeof(set), &set) < 0)
 		return err_sys(e, "cannot set process.execCPUAffinity to %s", text);
 	return 0;

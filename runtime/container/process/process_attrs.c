@@ -1,6 +1,8 @@
 /*
- * Sets what a process has besides its user: scheduling, priority of input and output, personality,
- * and the label of a security module. Part of process.h; the names are those of runtime-spec 1.2.
+ * Process attributes.
+ *
+ * This file applies the scheduler, I/O priority, personality and security labels of runtime-spec
+ * 1.2. See process.h.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,12 +19,12 @@
 #include "runtime/container/root/path.h"
 #include "runtime/container/spec/spec_attrs.h"
 
-/* Flags of a personality that the kernel also takes away from set-user-ID programs. */
+/* The personality flags that the kernel also clears for setuid programs. */
 #define UNSAFE                                                                       \
 	((unsigned int)(READ_IMPLIES_EXEC | ADDR_NO_RANDOMIZE | ADDR_COMPAT_LAYOUT | \
 			MMAP_PAGE_ZERO))
 
-/* Flags that weaken a program, such as fixed addresses, are not inherited from the caller. */
+/* Sets the personality. Flags that weaken security, such as disabled ASLR, are never inherited. */
 static int set_personality(const char *domain, struct err *e)
 {
 	unsigned int now = (unsigned int)personality(0xffffffff);

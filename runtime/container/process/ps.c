@@ -1,5 +1,7 @@
 /*
- * See ps.h.
+ * Listing a container's processes with the host's ps.
+ *
+ * This file runs ps and filters its output. See ps.h.
  */
 #include "runtime/container/process/ps.h"
 
@@ -19,10 +21,10 @@
 #include "base/mem.h"
 
 #define PS_PATH "/usr/bin/ps"
-#define COMPLAINT_MAX 512 /* bytes of ps's error message */
+#define COMPLAINT_MAX 512 /* bytes of stderr to keep */
 #define BLANKS " \t\v\f\r"
 
-/* ---- Running it ---- */
+/* ---- Running ps ---- */
 
 static int ps_spawn(char *const *argv, const int out[2], const int err[2], pid_t *ret,
 		    struct err *e)
@@ -49,7 +51,7 @@ static int ps_spawn(char *const *argv, const int out[2], const int err[2], pid_t
 	return rc ? err_code(e, -rc, "cannot execute the host's " PS_PATH) : 0;
 }
 
-/* One read: 1, 0 at the end, or -errno. The rest of a long error message is dropped. */
+/* Reads once. Returns 1, 0 at EOF, or -errno. If `drop` is set, excess data is discarded. */
 static int ps_take(int fd, struct buf *b, bool drop)
 {
 	char piece[8192];
@@ -133,9 +135,9 @@ int ps_run(char *const *argv, int timeout_ms, struct buf *ret, struct err *e)
 	return rc;
 }
 
-/* ---- Its table ---- */
+/* ---- Parsing its output ---- */
 
-/* Whether `pid` is among those that cgroup_pids() has found. */
+/* Returns true if `pid` is in `pids`, a result of cgroup_pids(). */
 static bool ps_has_pid(const struct buf *pids, long pid)
 {
 	const pid_t *v = (const pid_t *)pids->p;
@@ -146,7 +148,7 @@ static bool ps_has_pid(const struct buf *pids, long pid)
 	return false;
 }
 
-/* The words of a line, at most `max`; the last one is the rest of the line. */
+/* Splits a line into at most `max` columns. The last one holds the rest of the line. */
 static void split(const char *line, size_t len, size_t max, struct ps_row *ret)
 {
 	const char *end = line + len;
@@ -177,7 +179,7 @@ int ps_table(const char *table, const struct buf *pids,
 {
 	struct ps_row r;
 	size_t len = strcspn(table, "\n"), columns, at = 0;
-	bool before = false; /* the line before was about one of our processes */
+	bool before = false; /* the previous line belonged to the container */
 
 	split(table, len, PS_COLUMNS_MAX, &r);
 	columns = r.n;

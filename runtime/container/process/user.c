@@ -1,6 +1,7 @@
 /*
- * Users and groups of an image: see user.h. Lines that are not complete are skipped, never read as
- * 0.
+ * User and group lookup inside a container.
+ *
+ * Incomplete lines are skipped, so a missing ID is never read as 0. See user.h.
  */
 #include "runtime/container/process/user.h"
 
@@ -19,7 +20,7 @@
 #define ID_MAX 2147483647u
 #define LINE_FIELDS 7
 
-/* A piece of one of the files; never NUL-terminated. */
+/* A slice of one of the files. It is not NUL-terminated. */
 struct piece {
 	const char *p;
 	size_t n;
@@ -38,7 +39,7 @@ static bool piece_is(struct piece a, const char *text)
 	return strlen(text) == a.n && memcmp(a.p, text, a.n) == 0;
 }
 
-/* 0, -ENOENT when it is not a number at all, -ERANGE. */
+/* Parses an ID. Returns 0, -ENOENT if the text is not a number, or -ERANGE. */
 static int piece_id(struct piece a, uint32_t *ret)
 {
 	uint64_t v = 0;
@@ -62,7 +63,7 @@ static int piece_id(struct piece a, uint32_t *ret)
 	return 0;
 }
 
-/* Takes the next line of `text` apart at its colons; false at the end. */
+/* Consumes the next line of `text` and splits it at colons. Returns false at the end. */
 static bool next_line(struct piece *text, struct piece fields[LINE_FIELDS], size_t *ret_n)
 {
 	const char *end;
@@ -89,7 +90,7 @@ static bool next_line(struct piece *text, struct piece fields[LINE_FIELDS], size
 	return true;
 }
 
-/* The first line of passwd for a name (by_id false) or a number. */
+/* Finds the first passwd entry that matches `id` if `by_id` is set, or `name` otherwise. */
 static bool user_find(struct piece passwd, bool by_id, uint32_t id, const char *name,
 		      struct user_info *u)
 {
@@ -218,7 +219,7 @@ static int user_resolve_from(struct piece passwd, struct piece group, const char
 		rc = resolve_group(group, group_name, &u->gid, e);
 	if (rc < 0)
 		return rc;
-	/* The primary group is among the additional ones as well (CVE-2022-36109). */
+	/* The primary group must also be a supplementary group (CVE-2022-36109). */
 	gids_add(&u->additional_gids, u->gid);
 	if (!*group_name && u->name)
 		add_member_groups(group, u->name, &u->additional_gids);
@@ -252,7 +253,7 @@ int user_resolve_text(const char *passwd, size_t passwd_len, const char *group, 
 	return 0;
 }
 
-/* A missing file is empty; anything but a plain file of bounded size is refused. */
+/* Reads a regular file of limited size. A missing file counts as empty. */
 static int user_read_file(int root_fd, const char *path, struct buf *ret, struct err *e)
 {
 	auto_close int fd = path_open(root_fd, path, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0);

@@ -1,7 +1,9 @@
 /*
- * Who a container runs as: the image's USER (or --user), looked up in the image's own /etc/passwd
- * and /etc/group. A bounded parser reads them through openat2() below the root. Called by the
- * container's init, so that no root has to be mounted on the host, and by exec.
+ * User and group lookup inside a container.
+ *
+ * The image's USER, or --user, is resolved against the image's own /etc/passwd and /etc/group,
+ * which are opened with openat2() and parsed with size limits. The lookup runs in the container's
+ * init or in an exec process, so the root file system is never mounted on the host.
  */
 #pragma once
 
@@ -16,23 +18,24 @@ struct user_info {
 	uint32_t uid;
 	uint32_t gid;
 	struct spec_u32s additional_gids;
-	char *home; /* "/" when the user is not known */
-	char *name; /* as in passwd, NULL when the user is not known */
+	char *home; /* "/" if the user has no passwd entry */
+	char *name; /* NULL if the user has no passwd entry */
 };
 
 void user_info_done(struct user_info *u);
 
 /*
- * `user` is "", "name", "uid", "name:group", "uid:gid" and so on, as Docker takes it; `groups`
- * are names or numbers to add (--group-add), NULL-terminated, or NULL. Text that is a whole
- * number is an id, never a name (CVE-2016-3697). `root_fd` is the root file system; missing files
- * are empty ones. 0; -ENOENT when a name is not in the files; -EINVAL for numbers above 2^31-1
- * (Docker's bound) or bad text. The sentence is Docker's: "unable to find user x: no matching
- * entries in passwd file".
+ * Resolves `user` in the root file system `root_fd`. It takes Docker's forms: "", "name", "uid",
+ * "name:group", "uid:gid" and so on. `groups` is NULL or a NULL-terminated list of additional names
+ * or numbers (--group-add). A numeric string is always an ID, never a name (CVE-2016-3697). Missing
+ * files count as empty. Free `ret` with user_info_done().
+ *
+ * Returns -EINVAL for bad syntax or an ID above Docker's limit of 2^31-1, and -ENOENT for an
+ * unknown name, with Docker's message "unable to find user x: no matching entries in passwd file".
  */
 int user_resolve(int root_fd, const char *user, const char *const *groups, struct user_info *ret,
 		 struct err *e);
-/* The same with the text of the files instead of a root. */
+/* Like user_resolve(), but takes the contents of the two files. */
 int user_resolve_text(const char *passwd, size_t passwd_len, const char *group, size_t group_len,
 		      const char *user, const char *const *groups, struct user_info *ret,
 		      struct err *e);
