@@ -44,12 +44,12 @@ static int apart_answer(const struct buf *answer, struct buf *ret, struct err *e
 	int rc;
 
 	if (answer->len < sizeof rc)
-		return err_set(e, -ETIME, "it did not finish in time");
+		return err_set(e, -ETIME, "the child process timed out");
 	memcpy(&rc, answer->p, sizeof rc);
 	if (rc < 0)
 		return err_set(e, rc, "%s", answer->p + sizeof rc);
 	return buf_add(ret, answer->p + sizeof rc, answer->len - sizeof rc) < 0
-		       ? err_set(e, -EMSGSIZE, "the answer is too long")
+		       ? err_set(e, -EMSGSIZE, "the child process returned too much data")
 		       : rc;
 }
 
@@ -60,7 +60,7 @@ int apart_run(apart_cb *work, const void *arg, unsigned int seconds, struct buf 
 	pid_t child;
 
 	if (pipe2(ends, O_CLOEXEC) < 0)
-		return err_sys(e, "cannot make a pipe");
+		return err_sys(e, "cannot create a pipe");
 	child = fork();
 	if (child == 0)
 		apart_work(work, arg, seconds, ret->max, ends[1]);
@@ -73,6 +73,6 @@ int apart_run(apart_cb *work, const void *arg, unsigned int seconds, struct buf 
 	close(ends[0]);
 	while (waitpid(child, NULL, 0) < 0 && errno == EINTR)
 		;
-	return rc < 0 ? err_code(e, rc, "cannot read the answer of a process")
+	return rc < 0 ? err_code(e, rc, "cannot read the result of the child process")
 		      : apart_answer(&answer, ret, e);
 }

@@ -169,7 +169,7 @@ int cap_sets_apply(const struct cap_sets *s, struct err *e)
 		if (!(s->ambient & permitted & inheritable & CAP_BIT(i)))
 			continue;
 		if (prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, i, 0, 0) < 0)
-			return err_sys(e, "cannot raise %s as ambient", cap_name_of(i));
+			return err_sys(e, "cannot raise the ambient capability %s", cap_name_of(i));
 	}
 	return 0;
 }

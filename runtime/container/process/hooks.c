@@ -169,15 +169,15 @@ static int run_one(const struct spec_hook *h, const char *name, const struct hoo
 	if (pid < 0)
 		return err_sys(e, "cannot run the %s hook %s", name, h->path);
 	if (hook_await(pid, pidfd, ms, &status) < 0)
-		return err_set(e, -ETIMEDOUT, "the %s hook %s was killed: it took more than %d ms",
+		return err_set(e, -ETIMEDOUT, "the %s hook %s timed out after %d ms and was killed",
 			       name, h->path, ms);
 	if (status == 0)
 		return 0;
 	read_output(out, text);
 	if (WIFSIGNALED(status))
-		return err_set(e, -ECANCELED, "the %s hook %s died of signal %d: %s", name, h->path,
-			       WTERMSIG(status), text);
-	return err_set(e, -ECANCELED, "the %s hook %s ended with status %d: %s", name, h->path,
+		return err_set(e, -ECANCELED, "the %s hook %s was killed by signal %d: %s", name,
+			       h->path, WTERMSIG(status), text);
+	return err_set(e, -ECANCELED, "the %s hook %s exited with status %d: %s", name, h->path,
 		       WEXITSTATUS(status), text);
 }
 

@@ -68,12 +68,12 @@ int process_set_user(const struct process *p, struct err *e)
 	if (syscall(SYS_setgroups, p->n_gids, p->gids) < 0 && (errno != EPERM || p->n_gids))
 		return err_sys(e, "cannot set the additional groups");
 	if (syscall(SYS_setresgid, p->gid, p->gid, p->gid) < 0)
-		return err_sys(e, "cannot become group %u", p->gid);
+		return err_sys(e, "cannot switch to group %u", p->gid);
 	if (syscall(SYS_setresuid, p->uid, p->uid, p->uid) < 0)
-		return err_sys(e, "cannot become user %u", p->uid);
+		return err_sys(e, "cannot switch to user %u", p->uid);
 	/* Changing the user clears the parent-death signal, so set it afterwards. */
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) < 0)
-		return err_sys(e, "cannot tie the container to its shim");
+		return err_sys(e, "cannot set the parent-death signal");
 	return 0;
 }
 

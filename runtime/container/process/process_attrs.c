@@ -81,8 +81,8 @@ int process_set_labels(const struct process *p, int proc, struct err *e)
 		rc = write_label(proc, "self/attr/exec", label);
 		if (rc < 0)
 			return err_code(e, rc,
-					"cannot set process.selinuxLabel %.128s: SELinux does not "
-					"take it, or is not in this kernel",
+					"cannot set process.selinuxLabel %.128s: SELinux rejected "
+					"it or is not available",
 					label);
 	}
 	if (str_is_set(profile)) {
@@ -91,8 +91,8 @@ int process_set_labels(const struct process *p, int proc, struct err *e)
 		rc = write_label(proc, "self/attr/apparmor/exec", text);
 		if (rc < 0)
 			return err_code(e, rc,
-					"cannot set process.apparmorProfile %.128s: AppArmor does "
-					"not take it, or is not in this kernel",
+					"cannot set process.apparmorProfile %.128s: AppArmor "
+					"rejected it or is not available",
 					profile);
 	}
 	return 0;

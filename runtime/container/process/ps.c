@@ -97,9 +97,11 @@ static int ps_judge(int rc, int status, struct buf *complaint, struct err *e)
 	char *line = complaint->len ? complaint->p : NULL;
 
 	if (rc == -ETIMEDOUT)
-		return err_set(e, rc, "the host's ps did not end in time and was killed");
+		return err_set(e, rc, "the host's ps timed out and was killed");
 	if (rc == -EMSGSIZE)
-		return err_set(e, rc, "the output of the host's ps is too long: ask for less");
+		return err_set(e, rc,
+			       "the output of the host's ps is too long; select fewer columns or "
+			       "processes");
 	if (rc < 0)
 		return err_code(e, rc, "cannot read the output of ps");
 	if (status == 0)
@@ -117,7 +119,7 @@ int ps_run(char *const *argv, int timeout_ms, struct buf *ret, struct err *e)
 	int status = 0;
 	pid_t pid = -1;
 	int rc = pipe2(out, O_CLOEXEC) < 0 || pipe2(err, O_CLOEXEC) < 0
-			 ? err_sys(e, "cannot make a pipe")
+			 ? err_sys(e, "cannot create a pipe")
 			 : ps_spawn(argv, out, err, &pid, e);
 
 	fd_close_at(&out[1]);
@@ -207,8 +209,7 @@ int ps_args_check(const char *args, struct err *e)
 	for (const char *p = args; *p; p++)
 		if ((unsigned char)*p < ' ' || *p == 0x7f)
 			return err_set(e, -EINVAL,
-				       "the arguments of ps must not have control "
-				       "characters");
+				       "ps arguments must not contain control characters");
 	for (const char *p = strchr(args, '='); p; p = strchr(p + 1, '=')) {
 		const char *key = p, *title = p + 1 + strspn(p + 1, BLANKS);
 

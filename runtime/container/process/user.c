@@ -210,9 +210,7 @@ static int user_resolve_from(struct piece passwd, struct piece group, const char
 	int rc;
 
 	if (strchr(group_name, ':'))
-		return err_set(e, -EINVAL,
-			       "%.128s is not a user, or a user and a group with one "
-			       "colon between them",
+		return err_set(e, -EINVAL, "invalid user %.128s: expected USER or USER:GROUP",
 			       user);
 	rc = resolve_name(passwd, name, u, e);
 	if (rc == 0 && *group_name)
@@ -265,7 +263,7 @@ static int user_read_file(int root_fd, const char *path, struct buf *ret, struct
 	if (fd < 0)
 		return err_code(e, fd, "cannot open the image's %s", path);
 	if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
-		return err_set(e, -EINVAL, "the image's %s is not a plain file", path);
+		return err_set(e, -EINVAL, "the image's %s is not a regular file", path);
 	rc = file_read_fd(fd, ret);
 	return rc < 0 ? err_code(e, rc, "cannot read the image's %s", path) : 0;
 }
