@@ -1,5 +1,7 @@
 /*
- * See memory_mount.h.
+ * A small tmpfs on the host.
+ *
+ * The mount is retried without "noswap" on kernels that reject the option. See memory_mount.h.
  */
 #include "runtime/container/root/memory_mount.h"
 
@@ -17,7 +19,7 @@ int memory_mount(const char *dir, size_t bytes, size_t files, struct err *e)
 
 	if (mkdir(dir, 0700) < 0 && errno != EEXIST)
 		return err_sys(e, "cannot make %s", dir);
-	bytes += files * PAGE; /* each file needs whole pages, and the folder an inode too */
+	bytes += files * PAGE; /* each file occupies whole pages */
 	for (int i = 0; rc == -EINVAL && i < 2; i++) {
 		(void)snprintf(options, sizeof options, "mode=0700,size=%zu,nr_inodes=%zu%s", bytes,
 			       files + 1, i == 0 ? ",noswap" : "");

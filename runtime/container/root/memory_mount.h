@@ -1,6 +1,8 @@
 /*
- * A small file system in memory below a folder of the host, for data that must not be on a disk.
- * Called by the engine on the pool.
+ * A small tmpfs on the host.
+ *
+ * It holds data that must never reach a disk, such as secrets. The engine calls these functions on
+ * its thread pool.
  */
 #pragma once
 
@@ -9,9 +11,9 @@
 #include "base/err.h"
 
 /*
- * Makes `dir` and mounts a tmpfs on it that has room for `bytes` in `files` files. Only root can
- * use it. From kernel 6.4 on it is never swapped.
+ * Creates `dir` and mounts a tmpfs on it with space for `bytes` in `files` files. Only root can
+ * access it. On Linux 6.4 and later it is never swapped.
  */
 int memory_mount(const char *dir, size_t bytes, size_t files, struct err *e);
-/* Unmounts whatever is mounted there, also from before a crash. 0 if there is nothing. */
+/* Unmounts everything on `dir`, including mounts left by a crash. Succeeds if there are none. */
 int memory_unmount(const char *dir, struct err *e);

@@ -1,5 +1,7 @@
 /*
- * Mounts as descriptors: see mount.h.
+ * Descriptor-based mounts.
+ *
+ * This file parses mount options and wraps the kernel's new mount API. See mount.h.
  */
 #include "runtime/container/root/mount.h"
 
@@ -16,10 +18,10 @@
 
 enum kind {
 	OPT_ATTR, /* sets `set`, clears `clear` */
-	OPT_REC,  /* the same for all below */
+	OPT_REC,  /* the same, recursively */
 	OPT_BIND, /* bind, rbind */
 	OPT_PROPAGATION,
-	OPT_FLAG, /* a flag of the file system's own */
+	OPT_FLAG, /* passed on to the file system */
 	OPT_IDMAP,
 	OPT_COPY_UP,
 	OPT_REMOUNT,
@@ -84,7 +86,7 @@ static const struct option {
 	{"lazytime", OPT_FLAG, 0, 0, false},
 	{"mand", OPT_FLAG, 0, 0, false},
 	{"remount", OPT_REMOUNT, 0, 0, false},
-	{"iversion", OPT_NOTHING, 0, 0, false}, /* file systems handle these three themselves */
+	{"iversion", OPT_NOTHING, 0, 0, false}, /* these three are left to the file system */
 	{"acl", OPT_NOTHING, 0, 0, false},
 	{"noacl", OPT_NOTHING, 0, 0, false},
 	{"idmap", OPT_IDMAP, 0, 0, false},
@@ -145,7 +147,7 @@ const char *mount_option_name(size_t i)
 	return i < ARRAY_LEN(options) ? options[i].name : NULL;
 }
 
-/* Judges the combination of type and options. */
+/* Validates the combination of type and options. */
 static int mount_check_params(const struct spec_mount *m, const struct mount_options *o,
 			      struct err *e)
 {
@@ -183,7 +185,7 @@ int mount_options_parse(const struct spec_mount *m, struct mount_options *ret, s
 	return 0;
 }
 
-/* The kernel's message about a file system's options, if it has one. */
+/* Sets an error from errno, adding the message that the kernel left on `fs`, if any. */
 static int fs_error(int fs, const char *type, struct err *e)
 {
 	int code = errno;
@@ -260,7 +262,7 @@ int mount_set(int fd, uint64_t set, uint64_t clear, uint64_t propagation, bool r
 {
 	struct mount_attr attr = {.attr_set = set, .attr_clr = clear, .propagation = propagation};
 
-	/* Changing how access times are kept has to clear the old way. */
+	/* Setting an atime mode requires clearing the old one. */
 	if (set & MOUNT_ATTR__ATIME)
 		attr.attr_clr |= MOUNT_ATTR__ATIME;
 	if (mount_setattr(fd, "", AT_EMPTY_PATH | (recursive ? AT_RECURSIVE : 0), &attr,

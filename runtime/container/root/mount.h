@@ -1,7 +1,8 @@
 /*
- * Mounts as descriptors. They are made detached (fsopen, open_tree), get their attributes, and are
- * attached to a target that is a descriptor too. Nothing here takes a path inside a container's
- * root. Called by rootfs.c and its neighbours.
+ * Descriptor-based mounts.
+ *
+ * A mount is created detached with fsopen() or open_tree(), given its attributes, and then attached
+ * to a target that is also a descriptor. No function here takes a path inside a container's root.
  */
 #pragma once
 
@@ -11,43 +12,49 @@
 #include "base/err.h"
 #include "runtime/container/spec/spec.h"
 
-/* The options of a mount, as the runtime specification names them. */
+/* The parsed `options` of a mount in config.json. */
 struct mount_options {
-	uint64_t set; /* MOUNT_ATTR_* of this mount */
+	uint64_t set; /* MOUNT_ATTR_* for this mount only */
 	uint64_t clear;
-	uint64_t rec_set; /* the same for all mounts below ("rro", ...) */
+	uint64_t rec_set; /* the same, applied recursively ("rro", ...) */
 	uint64_t rec_clear;
 	bool bind;
 	bool recursive;       /* rbind */
-	bool remount;         /* changes a mount that is there already */
+	bool remount;         /* modifies an existing mount */
 	uint64_t propagation; /* MS_PRIVATE, ... or 0 */
 	bool propagation_rec;
-	bool idmap; /* shows owners through a user namespace's maps */
+	bool idmap; /* an ID-mapped mount */
 	bool idmap_rec;
-	bool copy_up;            /* a tmpfs that begins with a copy of the image's folder */
-	struct spec_strs params; /* for the file system: "key" or "key=value" */
+	bool copy_up;            /* a tmpfs that starts with a copy of the directory it covers */
+	struct spec_strs params; /* file system options: "key" or "key=value" */
 };
 
 void mount_options_done(struct mount_options *o);
-/* As with mount(2), options for a file system have no effect on a bind mount. */
+/*
+ * Parses the options of `m`; free them with mount_options_done(). As with mount(2), file system
+ * options have no effect on a bind mount.
+ */
 int mount_options_parse(const struct spec_mount *m, struct mount_options *ret, struct err *e);
 
-/* A detached mount of a new file system; `attrs` are MOUNT_ATTR_*. Descriptor or -errno. */
+/*
+ * Creates a detached mount of a new file system with the MOUNT_ATTR_* flags `attrs`. Returns a
+ * descriptor or -errno.
+ */
 int mount_new(const char *type, const char *source, const struct spec_strs *params, uint64_t attrs,
 	      struct err *e);
-/* The names of all options that are known, for `features`; NULL past the last. */
+/* Returns the name of the i-th known option, or NULL past the last. Used by `features`. */
 const char *mount_option_name(size_t i);
-/* A detached copy of what the host has at `path`. */
+/* Creates a detached bind mount of a host path. Returns a descriptor or -errno. */
 int mount_clone_path(const char *path, bool recursive, struct err *e);
-/* A detached copy of what is at the descriptor (O_PATH will do). */
+/* The same for a descriptor, which may be O_PATH. */
 int mount_clone_fd(int fd, bool recursive);
-/* Changes attributes (and propagation, MS_* or 0). 0 or -errno. */
+/* Sets and clears MOUNT_ATTR_* flags, and sets the propagation (MS_*) unless it is 0. */
 int mount_set(int fd, uint64_t set, uint64_t clear, uint64_t propagation, bool recursive);
-/* Shows the owners of a mount through the maps of a user namespace. 0 or -errno. */
+/* Makes a mount ID-mapped with the maps of a user namespace. */
 int mount_set_idmap(int fd, int userns_fd, bool recursive);
-/* Applies all of `o` but the id map to a mount. */
+/* Applies the attributes and the propagation in `o`, but not the ID mapping. */
 int mount_set_options(int fd, const struct mount_options *o, struct err *e);
-/* Changes the mount at the target and its file system: "remount". */
+/* Implements "remount": reconfigures the mount at the target and its file system. */
 int mount_change(int target_fd, const struct mount_options *o, struct err *e);
-/* Puts a detached mount on the target. 0 or -errno. */
+/* Attaches a detached mount to the target. */
 int mount_attach(int fd, int target_fd);

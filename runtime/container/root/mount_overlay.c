@@ -1,7 +1,9 @@
 /*
- * See mount_overlay.h. From 6.7 on (and in some 6.6) the kernel takes each layer in a call of its
- * own. Before that, all paths have to fit into one page of text. It is found out by trying, since
- * distributions port changes back.
+ * Overlay mounts.
+ *
+ * Linux 6.7 and some 6.6 kernels accept one fsconfig() call per layer. Older kernels need all paths
+ * in one page of options. Support is probed, because distributions backport features. See
+ * mount_overlay.h.
  */
 #include "runtime/container/root/mount_overlay.h"
 
@@ -20,13 +22,13 @@
 #include "runtime/container/root/mount.h"
 
 #define FSCONFIG_TEXT_MAX 255 /* bytes */
-#define OVERLAY_TEXT_MAX 4095 /* a page: the bound of the classic mount data */
+#define OVERLAY_TEXT_MAX 4095 /* one page, the limit for mount(2) options */
 
-/* ---- A call for each layer ---- */
+/* ---- One fsconfig() call per layer ---- */
 
 /*
- * Before 6.5 the kernel takes any word here, and the mount fails later. So a kernel that knows
- * "lowerdir+" must also refuse a word that does not exist.
+ * Probes for "lowerdir+". Kernels before 6.5 accept any option here and fail only at mount time, so
+ * also check that a made-up option is rejected.
  */
 static bool takes_layers(void)
 {
@@ -76,9 +78,9 @@ static int overlay_by_layers(const struct mount_layers *o, struct err *e)
 	return fd;
 }
 
-/* ---- One text for all ---- */
+/* ---- Fallback: one option string for mount(2) ---- */
 
-/* The length of the part that both paths share, up to and including a slash. */
+/* Returns the length of the common directory prefix within `n` bytes, including its slash. */
 static size_t common(const char *a, const char *b, size_t n)
 {
 	size_t end = 0;
@@ -89,7 +91,7 @@ static size_t common(const char *a, const char *b, size_t n)
 	return end;
 }
 
-/* Escapes the characters that would end a path in the text. */
+/* Appends a path, escaping the separators of the option string. */
 static void add_path(struct buf *b, const char *path)
 {
 	for (; *path; path++) {
@@ -100,8 +102,8 @@ static void add_path(struct buf *b, const char *path)
 }
 
 /*
- * Writes the paths as they are seen from the folder that they share, and returns the length of
- * that.
+ * Writes the options with paths relative to their common directory, and returns the length of that
+ * directory's path.
  */
 static size_t write_text(const struct mount_layers *o, struct buf *ret)
 {
@@ -136,8 +138,8 @@ static int mount_from(const char *dir, const char *at, const char *text, struct 
 }
 
 /*
- * The overlay is mounted over the working directory (in a mount namespace of our own), copied from
- * there, and unmounted again.
+ * Mounts the overlay over the working directory, clones that mount, and unmounts the original. The
+ * caller must be in its own mount namespace.
  */
 static int overlay_by_text(const struct mount_layers *o, struct err *e)
 {
@@ -171,7 +173,7 @@ int mount_overlay(const struct mount_layers *o, struct err *e)
 	return all_short(o) && takes_layers() ? overlay_by_layers(o, e) : overlay_by_text(o, e);
 }
 
-/* ---- From a daemon's pool ---- */
+/* ---- Mounting from the daemon's thread pool ---- */
 
 struct apart {
 	const struct mount_layers *overlay;
@@ -186,7 +188,7 @@ static int apart_run(const struct apart *a)
 {
 	auto_close int root = -1;
 
-	/* This also gives the thread a working directory of its own. */
+	/* CLONE_NEWNS also gives the thread its own working directory. */
 	if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
 		return err_sys(a->e, "cannot make a mount namespace");
 	if (chdir(a->dir) < 0)

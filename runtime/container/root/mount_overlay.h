@@ -1,29 +1,31 @@
 /*
- * Shows the layers of a container as one tree, in whichever way this kernel mounts an overlay.
- * Called by the shim for a container's root, and on the engine's pool to read a folder of an image.
+ * Overlay mounts.
+ *
+ * These functions mount a container's layers with whichever interface the kernel supports. The shim
+ * uses them for a container's root, and the engine on its thread pool to read an image's files.
  */
 #pragma once
 
 #include "base/err.h"
 #include "runtime/container/spec/spec.h"
 
-/* What an overlay is made of. */
+/* The directories of an overlay. */
 struct mount_layers {
-	struct spec_strs lower; /* topmost first; empty: there is no overlay */
-	char *upper;            /* NULL: a read-only one */
+	struct spec_strs lower; /* topmost first; empty: no overlay */
+	char *upper;            /* NULL: read-only overlay */
 	char *work;
-	char *options; /* further overlayfs options, "index=off,metacopy=off", or NULL */
+	char *options; /* extra overlayfs options, such as "index=off,metacopy=off", or NULL */
 };
 
 /*
- * A detached overlay of the layers: a descriptor or -errno. Only for a process with one thread, or
- * from within mount_overlay_apart(): some kernels need a place to mount it for a moment, and a
- * working directory from which the paths are short.
+ * Creates a detached overlay mount and returns a descriptor or -errno. Call it only in a
+ * single-threaded process or through mount_overlay_apart(): the fallback for older kernels mounts
+ * over the working directory for a moment, and changes that directory to shorten the layer paths.
  */
 int mount_overlay(const struct mount_layers *o, struct err *e);
 /*
- * Calls `use` with such an overlay's descriptor, in a thread with a mount namespace and a working
- * directory of its own, and waits for it. `dir` is a folder outside of all layers. The result of
+ * Mounts the overlay in a new thread with its own mount namespace and working directory, calls
+ * `use` there, and waits for it. `dir` is a directory outside all layers. Returns the result of
  * `use`, or -errno.
  */
 int mount_overlay_apart(const struct mount_layers *o, const char *dir,

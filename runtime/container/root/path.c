@@ -1,5 +1,8 @@
 /*
- * Paths inside a container's root: see path.h.
+ * Safe path resolution inside a container's root.
+ *
+ * Missing components are created one at a time, and the path is then resolved again from the root.
+ * See path.h.
  */
 #include "runtime/container/root/path.h"
 
@@ -14,8 +17,8 @@
 
 #include "base/mem.h"
 
-#define TRIES 64 /* for EAGAIN: something was renamed on the way */
-#define DEPTH 64 /* folders that one call may make, and links that it may follow */
+#define TRIES 64 /* retries after EAGAIN, which a concurrent rename causes */
+#define DEPTH 64 /* directories created plus symlinks followed in one call */
 #define LINK_MAX_LEN 4095
 
 int path_open(int root_fd, const char *path, int flags, unsigned int path_flags)
@@ -38,13 +41,13 @@ int path_open(int root_fd, const char *path, int flags, unsigned int path_flags)
 	return -EAGAIN;
 }
 
-/* Finds the last component. *ret_n gets its length. NULL if there is none. */
+/* Returns the last component, or NULL if there is none. Stores its offset and its length. */
 static const char *last_component(const char *path, size_t *ret_head, size_t *ret_n)
 {
 	size_t n = strlen(path);
 	size_t start;
 
-	/* Slashes and "." at the end do not change which file it is. */
+	/* Ignore trailing slashes and "." components. */
 	while (n && (path[n - 1] == '/' || (path[n - 1] == '.' && (n == 1 || path[n - 2] == '/'))))
 		n--;
 	start = n;
@@ -75,8 +78,8 @@ static int open_parent(int root_fd, const char *path, unsigned int path_flags, c
 }
 
 /*
- * The target of the dangling link `name` in the folder of `path`, as the next path to try. It is
- * opened below the root like any other path, so a wrong guess cannot lead out of it.
+ * Returns the path that the dangling symlink `name`, the last component of `path`, points to. The
+ * caller resolves it inside the root like any other path, so a wrong result cannot escape.
  */
 static char *follow_dangling(int parent, const char *path, const char *name)
 {
@@ -109,10 +112,7 @@ static int make_dir(int root_fd, const char *path, unsigned int path_flags, int 
 		return parent;
 	if (mkdirat(parent, name, 0755) < 0 && errno != EEXIST)
 		return -errno;
-	/*
-	 * Try again from the root: the name may be a link to another place in it, even to a missing
-	 * file.
-	 */
+	/* Resolve again from the root: the name may be a symlink, possibly a dangling one. */
 	fd = path_open(root_fd, path, O_PATH | O_DIRECTORY, path_flags);
 	if (fd != -ENOENT || (path_flags & PATH_NO_LINKS))
 		return fd;

@@ -1,7 +1,9 @@
 /*
- * Paths inside a container's root. Whatever the container could have changed is opened here and
- * nowhere else, by openat2(RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS) from a descriptor of the root.
- * So no link leads out of it. Called by the runtime and by the engine.
+ * Safe path resolution inside a container's root.
+ *
+ * The runtime and the engine must open every path that a container could have modified through
+ * these functions. They use openat2(RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS) on a descriptor of the
+ * root, so no symlink can escape it. They return a descriptor or -errno.
  */
 #pragma once
 
@@ -11,21 +13,19 @@
 #include "base/err.h"
 
 enum path_flags {
-	PATH_NO_LINKS = 1, /* no symbolic link anywhere in the path, not even at its end */
+	PATH_NO_LINKS = 1, /* reject symlinks in every component, including the last */
 };
 
-/* openat2() below `root_fd`; `flags` are open()'s, O_CLOEXEC is added. Descriptor or -errno. */
+/* Opens `path` inside `root_fd` with the open(2) `flags` and O_CLOEXEC. */
 int path_open(int root_fd, const char *path, int flags, unsigned int path_flags);
-/* An O_PATH descriptor of the folder `path`, with missing folders made (mode 0755). Or -errno. */
+/* Opens the directory `path` with O_PATH, creating it and its parents (0755) if needed. */
 int path_make_dir(int root_fd, const char *path, unsigned int path_flags);
-/*
- * An O_PATH descriptor of the file `path`; a missing one is made empty (0644), with its folders.
- */
+/* Opens the file `path` with O_PATH, creating it empty (0644) and its parents if needed. */
 int path_make_file(int root_fd, const char *path, unsigned int path_flags);
 /*
- * The folder that holds `path`, made if missing, and the last component in `ret_name` (256 bytes).
- * -EINVAL when there is none, or it is "." or "..".
+ * Opens the parent directory of `path`, creating it if needed, and copies the last component to
+ * `ret_name` (256 bytes). Returns -EINVAL if that component is missing, too long or "..".
  */
 int path_open_parent(int root_fd, const char *path, unsigned int path_flags, char *ret_name);
-/* The path /proc/self/fd/N of a descriptor; `ret` holds 64 bytes. */
+/* Formats "/proc/self/fd/N" into `ret` and returns it. */
 char *path_fd_text(int fd, char ret[64]);

@@ -1,5 +1,8 @@
 /*
- * A container's file system: see rootfs.h.
+ * Building a container's root file system.
+ *
+ * This file holds the main sequence: attaching the root, mounting, the terminal, sysctls and
+ * pivot_root(). See rootfs.h.
  */
 #include "runtime/container/root/rootfs.h"
 
@@ -48,8 +51,8 @@ static bool on_proc(int fd)
 }
 
 /*
- * A new procfs that is not attached anywhere. So nothing of an image or a volume can cover or
- * replace its files (CVE-2025-52881).
+ * The procfs is never attached, so no image or volume can cover or replace its files
+ * (CVE-2025-52881).
  */
 int rootfs_open_proc(struct rootfs *r, struct err *e)
 {
@@ -57,10 +60,7 @@ int rootfs_open_proc(struct rootfs *r, struct err *e)
 
 	r->proc = mount_new("proc", "proc", NULL,
 			    MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC, NULL);
-	/*
-	 * A user namespace without a pid namespace of its own may not mount one: the host's is
-	 * used.
-	 */
+	/* A user namespace without its own PID namespace may not mount procfs. Use the host's. */
 	if (r->proc == -EPERM)
 		r->proc = openat(AT_FDCWD, "/proc", O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (r->proc < 0)
@@ -72,11 +72,11 @@ int rootfs_open_proc(struct rootfs *r, struct err *e)
 
 enum space {
 	SPACE_NEW,
-	SPACE_JOINED, /* made by somebody for the container: ours to change */
-	SPACE_HOSTS,  /* shared with others, who would see the container's mounts */
+	SPACE_JOINED, /* prepared for the container, so we may modify it */
+	SPACE_HOSTS,  /* shared with processes that would see the container's mounts */
 };
 
-/* What kind of mount namespace we are in by now. */
+/* Returns the kind of mount namespace that the container runs in. */
 static enum space space_of(const struct spec *s)
 {
 	for (size_t i = 0; i < s->linux_.namespaces.n; i++) {
@@ -89,9 +89,8 @@ static enum space space_of(const struct spec *s)
 }
 
 /*
- * No mount of the container reaches the host, until set_root_propagation(). Later mounts of the
- * host below the root's folder do arrive, if that is asked for, because it could not be set up
- * afterwards.
+ * Stops mounts under the root from propagating to the host until set_root_propagation(). If slave
+ * propagation is requested it is set now, because a private mount cannot become a slave later.
  */
 static int part_root(struct rootfs *r, struct err *e)
 {
@@ -108,7 +107,7 @@ int rootfs_open(struct rootfs *r, struct err *e)
 	auto_close int at = -1;
 	int rc;
 
-	/* In a namespace that was joined we begin at its root. */
+	/* Joining a mount namespace resets the working directory to its root. */
 	if (space == SPACE_JOINED && r->spec->root.path && chdir(r->spec->root.path) < 0)
 		return err_sys(e, "cannot enter the root %s in the mount namespace that is joined",
 			       r->spec->root.path);
@@ -132,7 +131,7 @@ int rootfs_open(struct rootfs *r, struct err *e)
 	return rc < 0 ? rc : rootfs_check_label(r, e);
 }
 
-/* Files of /proc that lxcfs and the like may cover. Nothing else may be mounted there. */
+/* Rejects mounts inside /proc, except on the files that tools such as lxcfs replace. */
 static int check_proc_target(const struct spec_mount *m, int source, int target, struct err *e)
 {
 	static const char *const files[] = {
@@ -190,7 +189,7 @@ static int mount_bind(struct rootfs *r, size_t i, const struct mount_options *o,
 	rc = check_proc_target(m, r->sources[i], target, e);
 	if (rc == 0)
 		rc = mount_set_options(r->sources[i], o, e);
-	/* Unless config.json says otherwise, no mount made here reaches the host. */
+	/* By default, mounts under the bind mount do not propagate to the host. */
 	if (rc == 0 && !o->propagation)
 		rc = mount_set(r->sources[i], 0, 0, MS_PRIVATE, true);
 	if (rc == 0)
@@ -209,9 +208,9 @@ static bool has_mode(const struct mount_options *o)
 }
 
 /*
- * The target of a tmpfs, which gets the folder's mode unless another one is asked for. A missing
- * folder is made open to all, as a tmpfs is by default: the next start finds the folder and must
- * not differ.
+ * Opens the target of a tmpfs. Unless a mode is given, the tmpfs inherits the directory's mode. A
+ * missing directory is created with the tmpfs default of 01777, so that the next start, which finds
+ * the directory, gets the same mode.
  */
 static int open_tmpfs_target(struct rootfs *r, const struct spec_mount *m, unsigned int flags,
 			     struct mount_options *o, struct err *e)
@@ -240,7 +239,7 @@ static int mount_fs(struct rootfs *r, size_t i, struct mount_options *o, struct 
 	bool kernel = is_type(m, "proc") || is_type(m, "sysfs");
 	bool tmpfs = is_type(m, "tmpfs");
 	bool dev = tmpfs && strcmp(m->destination, "/dev") == 0;
-	/* A link in the image must not redirect proc, sysfs or our /dev. */
+	/* A symlink in the image must not redirect proc, sysfs or /dev. */
 	unsigned int flags = kernel || dev ? PATH_NO_LINKS : 0;
 	auto_close int target =
 		tmpfs ? open_tmpfs_target(r, m, flags, o, e) : open_target(r, m, true, flags, e);
@@ -254,7 +253,7 @@ static int mount_fs(struct rootfs *r, size_t i, struct mount_options *o, struct 
 	rc = check_proc_target(m, target, target, e);
 	if (rc < 0 && !is_type(m, "proc"))
 		return rc;
-	/* Other mounts are made below a tmpfs before it becomes read-only. */
+	/* Keep a tmpfs writable until the mount points below it have been created. */
 	r->late_ro[i] = tmpfs && (attrs & MOUNT_ATTR_RDONLY);
 	if (r->late_ro[i])
 		attrs &= ~(uint64_t)MOUNT_ATTR_RDONLY;
@@ -313,16 +312,19 @@ static int mount_one(struct rootfs *r, size_t i, struct err *e)
 }
 
 /*
- * The null device that covers masked files. It is ours, never a path of the image (CVE-2025-31133).
- * Without a /dev of ours it is the host's, mounted read-only, so that the container cannot change
- * its mode.
+ * Opens the null device that masks files. It is never opened through the image (CVE-2025-31133). If
+ * we did not create /dev, the host's device is used and mounted read-only, so that the container
+ * cannot change its mode.
  */
 static int open_null(struct rootfs *r, struct err *e)
 {
 	struct stat st;
 
 	if (r->own_userns && r->dev < 0) {
-		/* The first default device is the host's, which the container cannot change. */
+		/*
+		 * The first default device is the host's /dev/null, which the container cannot
+		 * modify.
+		 */
 		r->null = TAKE_FD(r->devices[0]);
 		return 0;
 	}
@@ -355,8 +357,8 @@ int rootfs_mount(struct rootfs *r, struct err *e)
 }
 
 /*
- * The terminal is opened by descriptors alone: TIOCGPTPEER needs no path that could have been
- * replaced (CVE-2025-52565).
+ * Opens the slave of the master `opened`, which it takes ownership of. TIOCGPTPEER avoids a path
+ * that could have been replaced (CVE-2025-52565).
  */
 static int open_pair(int opened, int *ret_master, int *ret_slave, struct err *e)
 {
@@ -369,10 +371,7 @@ static int open_pair(int opened, int *ret_master, int *ret_slave, struct err *e)
 		return err_code(e, master, "cannot open a terminal: /dev/pts/ptmx");
 	if (fstatfs(master, &st) < 0 || st.f_type != DEVPTS_SUPER_MAGIC)
 		return err_set(e, -EINVAL, "cannot open a terminal: /dev/pts is not a devpts");
-	/*
-	 * Waiting was only to be avoided while opening. The flag would stay for whoever gets the
-	 * master.
-	 */
+	/* O_NONBLOCK was only for open(). Clear it, or the receiver of the master inherits it. */
 	if (fcntl(master, F_SETFL, 0) < 0 || ioctl(master, TIOCSPTLCK, &unlock) < 0)
 		return err_sys(e, "cannot unlock the terminal");
 	slave = ioctl(master, TIOCGPTPEER, O_RDWR | O_NOCTTY | O_CLOEXEC);
@@ -400,10 +399,7 @@ int rootfs_console(struct rootfs *r, int *ret_master, int *ret_slave, struct err
 	int master = open_own_master(r);
 	int rc;
 
-	/*
-	 * Without a devpts of its own the container gets a terminal of the host's, which can still
-	 * be reached here.
-	 */
+	/* Without its own devpts the container uses the host's, which is still reachable here. */
 	if (master == -ENOENT)
 		master = open("/dev/ptmx", O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
 	rc = open_pair(master == -1 ? -errno : master, ret_master, ret_slave, e);
@@ -419,7 +415,7 @@ int rootfs_console(struct rootfs *r, int *ret_master, int *ret_slave, struct err
 	return 0;
 }
 
-/* Writes a file of the private procfs. */
+/* Writes a file in the private procfs. */
 static int rootfs_write_proc(const struct rootfs *r, const char *path, const char *value,
 			     struct err *e)
 {
@@ -442,7 +438,10 @@ static int set_sysctls(struct rootfs *r, struct err *e)
 		auto_free char *path = xasprintf("sys/%s", p->key);
 		int rc;
 
-		/* "net.ipv4.conf.eth0/100.x": as sysctl(8), dots and slashes change places. */
+		/*
+		 * Swap dots and slashes as sysctl(8) does, for keys like
+		 * "net.ipv4.conf.eth0/100.x".
+		 */
 		for (char *c = path + 4; *c; c++)
 			*c = *c == '.' ? '/' : *c == '/' ? '.' : *c;
 		rc = rootfs_write_proc(r, path, p->value, e);
@@ -481,9 +480,8 @@ static int set_late_readonly(struct rootfs *r, struct err *e)
 }
 
 /*
- * For a host whose root is a ramfs, which cannot be exchanged by pivot_root(): the new root is
- * moved over it. No path leads to what is below, but it still exists, so the host's proc and sysfs
- * are unmounted first.
+ * Moves the new root over "/", for hosts that run from a ramfs, where pivot_root() fails. The old
+ * mounts become unreachable but still exist, so unmount the host's /proc and /sys first.
  */
 static int move_root(struct err *e)
 {
@@ -504,7 +502,7 @@ static int pivot(struct rootfs *r, struct err *e)
 		return chroot(".") < 0 ? err_sys(e, "cannot change the root") : 0;
 	if (r->no_pivot)
 		return move_root(e);
-	/* The old root is now mounted over the new one, and is unmounted from there. */
+	/* This stacks the old root on top of the new one, from where it is then unmounted. */
 	if (syscall(SYS_pivot_root, ".", ".") < 0)
 		return err_sys(e, "cannot change the root");
 	if (umount2(".", MNT_DETACH) < 0)

@@ -1,6 +1,8 @@
 /*
- * The mount of type "cgroup": v2's one tree, or for v1 a tmpfs with a folder for each hierarchy.
- * Each shows the container's own group as its root, through the cgroup namespace.
+ * Mounts of type "cgroup".
+ *
+ * On cgroup v2 this is the unified hierarchy. On v1 it is a tmpfs with one directory per hierarchy.
+ * In both cases the container sees its own cgroup as the root.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -20,12 +22,10 @@
 
 #define PROC_CGROUP_MAX (16 << 10)
 
-/* The container's own group as a detached mount. Descriptor or -errno. */
+/* Creates a detached bind mount of the container's cgroup. Returns a descriptor or -errno. */
 static int clone_group(const struct cgroup *c, const char *controller, uint64_t attrs)
 {
-	/*
-	 * Opened again by its path, because our parent's descriptor is of its own mount namespace.
-	 */
+	/* Reopen it by path, because the parent's descriptor belongs to another mount namespace. */
 	auto_free char *path = xasprintf("%s%s%s%s", CGROUP_ROOT, controller ? "/" : "",
 					 str_or_empty(controller), c->path);
 	auto_close int fd = mount_clone_path(path, false, NULL);
@@ -35,8 +35,8 @@ static int clone_group(const struct cgroup *c, const char *controller, uint64_t 
 }
 
 /*
- * Without a cgroup namespace a new mount would show the host's whole tree, so the container's own
- * group is mounted instead.
+ * Bind-mounts the container's cgroup. Without a cgroup namespace, a new mount would expose the
+ * host's whole hierarchy.
  */
 static int show_group(const struct cgroup *c, const char *controller, int target, uint64_t attrs)
 {
@@ -46,8 +46,9 @@ static int show_group(const struct cgroup *c, const char *controller, int target
 }
 
 /*
- * The same view as a new mount within the cgroup namespace, in a third of the calls and without the
- * lock on all groups. -1 if the container has no group of its own in the hierarchy.
+ * Returns a bind mount that looks like a new mount in the cgroup namespace, but needs a third of
+ * the system calls and avoids the global cgroup lock. Returns -1 if the container has no cgroup in
+ * this hierarchy.
  */
 static int clone_joined(const struct rootfs *r, const char *controller, uint64_t attrs)
 {
@@ -60,7 +61,7 @@ static int clone_joined(const struct rootfs *r, const char *controller, uint64_t
 	return -1;
 }
 
-/* Mounts the hierarchy of `controllers` ("cpu,cpuacct" or "name=systemd") into its folder. */
+/* Mounts the hierarchy of `controllers` ("cpu,cpuacct" or "name=systemd") in `tmpfs`. */
 static int mount_v1(const struct rootfs *r, int tmpfs, const char *controllers, uint64_t attrs,
 		    struct err *e)
 {
@@ -77,7 +78,7 @@ static int mount_v1(const struct rootfs *r, int tmpfs, const char *controllers, 
 	for (char *save = NULL, *one = strtok_r(copy, ",", &save); one;
 	     one = strtok_r(NULL, ",", &save)) {
 		spec_strs_add(&params, one);
-		/* Programs look for each controller under its own name. */
+		/* Programs expect to find each controller under its own name. */
 		if (!named && strcmp(one, controllers) != 0 &&
 		    symlinkat(controllers, tmpfs, one) < 0) {
 			spec_strs_done(&params);
@@ -97,7 +98,7 @@ static int mount_v1(const struct rootfs *r, int tmpfs, const char *controllers, 
 	return rc < 0 ? err_code(e, rc, "cannot mount the control groups of %s", name) : 0;
 }
 
-/* Each line of /proc/self/cgroup is "number:controllers:path"; "0::" is v2's. */
+/* Mounts each v1 hierarchy in /proc/self/cgroup. Lines are "ID:controllers:path"; "0::" is v2. */
 static int mount_all_v1(struct rootfs *r, int tmpfs, uint64_t attrs, struct err *e)
 {
 	auto_buf text = BUF_INIT(PROC_CGROUP_MAX);

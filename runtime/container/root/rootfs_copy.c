@@ -1,6 +1,8 @@
 /*
- * tmpcopyup: copies a folder of the image into the tmpfs that will cover it. Everything is opened
- * from descriptors and no link is followed. The container does not run yet.
+ * The tmpcopyup mount option.
+ *
+ * This file copies a directory of the image into the tmpfs that will cover it, before the container
+ * runs. All files are opened relative to descriptors, and symlinks are never followed.
  */
 #include <dirent.h>
 #include <errno.h>

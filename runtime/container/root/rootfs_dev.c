@@ -1,7 +1,9 @@
 /*
- * /dev: the devices and links that every container has, and those of linux.devices. A tmpfs of
- * our own is filled before anyone else can reach it; another /dev is opened without following
- * links (CVE-2026-41579, CVE-2026-47766).
+ * Populating /dev.
+ *
+ * This file creates the default devices and symlinks and those in linux.devices. A new tmpfs is
+ * normally populated before it is attached. Any other /dev is opened without following symlinks
+ * (CVE-2026-41579, CVE-2026-47766).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -32,8 +34,8 @@ static const struct {
 };
 
 /*
- * Makes a node with exactly this mode, whatever the umask. If the right one exists already, it
- * stays.
+ * Creates a device node, or keeps an existing one of the same type and number. The caller clears
+ * the umask.
  */
 static int make_node(int dir, const char *name, mode_t mode, dev_t dev, uid_t uid, gid_t gid,
 		     struct err *e)
@@ -63,13 +65,13 @@ const char *rootfs_default_device(size_t i, unsigned int *ret_major, unsigned in
 	return defaults[i].name;
 }
 
-/* In a user namespace nodes cannot be made, so the host's is mounted on a file. */
+/* Bind-mounts the host's device on an empty file, because a user namespace may not use mknod. */
 static int show_device(int source, int dir, const char *name, struct err *e)
 {
 	auto_close int target = -1;
 	int rc;
 
-	/* Something that exists already is not opened: it may be anything. */
+	/* Unlike O_CREAT, mknodat() does not open an existing file, which could be anything. */
 	if (mknodat(dir, name, S_IFREG | 0666, 0) < 0 && errno != EEXIST)
 		return err_sys(e, "cannot make the device %s", name);
 	target = openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
@@ -85,7 +87,7 @@ int rootfs_fill_dev(struct rootfs *r, int dev, struct err *e)
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(defaults); i++) {
-		/* If the image has something under this name, it stays. */
+		/* Keep whatever the image has under this name. */
 		if (r->dev < 0 && !r->own_userns &&
 		    faccessat(dev, defaults[i].name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
 			continue;
@@ -102,8 +104,8 @@ int rootfs_fill_dev(struct rootfs *r, int dev, struct err *e)
 }
 
 /*
- * Without a tmpfs, missing devices are added to the image's own folder. If it cannot be written or
- * is a link, it stays as it is.
+ * Adds the missing devices to the image's own /dev when no tmpfs is mounted there. Does nothing if
+ * it is read-only or a symlink.
  */
 int rootfs_fill_image_dev(struct rootfs *r, struct err *e)
 {
@@ -156,7 +158,7 @@ int rootfs_make_devices(struct rootfs *r, struct err *e)
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < r->spec->linux_.devices.n; i++) {
-		/* Reserved for the link to the container's own devpts, as with runc. */
+		/* As in runc, /dev/ptmx is reserved for the symlink to the container's devpts. */
 		if (strcmp(r->spec->linux_.devices.v[i].path, "/dev/ptmx") != 0)
 			rc = rootfs_make_device(r, i, e);
 	}

@@ -1,6 +1,8 @@
 /*
- * linux.mountLabel: the SELinux label of the file systems that are made for a container. proc and
- * sysfs keep the labels that the policy gives to their files, and what is bound keeps its own.
+ * SELinux mount labels.
+ *
+ * linux.mountLabel applies to the file systems that are created for a container. proc and sysfs
+ * keep the labels that the policy assigns, and bind mounts keep their own.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +15,7 @@
 #include "runtime/container/root/rootfs.h"
 
 #define OPTION "context="
-#define FILE_SYSTEMS_MAX 8192 /* bytes of /proc/filesystems */
+#define FILE_SYSTEMS_MAX 8192 /* bytes read from /proc/filesystems */
 
 static const char *label_of(const struct rootfs *r)
 {
@@ -22,7 +24,7 @@ static const char *label_of(const struct rootfs *r)
 	return str_is_set(label) ? label : NULL;
 }
 
-/* If SELinux is off, its own file system does not exist either. */
+/* The kernel registers selinuxfs only if SELinux is enabled. */
 static bool has_selinux(int proc)
 {
 	auto_close int fd = path_open(proc, "filesystems", O_RDONLY, 0);

@@ -1,7 +1,9 @@
 /*
- * Masked paths (a null device over files, an empty read-only folder over folders) and read-only
- * paths. Missing ones are skipped. A path is opened once, below the root, and what was opened is
- * covered.
+ * Masked and read-only paths.
+ *
+ * Files are masked with the null device, and directories with an empty read-only tmpfs. Missing
+ * paths are skipped. Each path is resolved once inside the root, and the mount is attached to that
+ * descriptor.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +16,7 @@
 #include "runtime/container/root/path.h"
 #include "runtime/container/root/rootfs.h"
 
-/* The target, or -ENOENT if there is nothing to protect. */
+/* Opens the target. Returns -ENOENT, without setting `e`, if there is nothing to protect. */
 static int open_path(struct rootfs *r, const char *path, struct err *e)
 {
 	int fd = path_open(r->root, path, O_PATH, 0);
@@ -50,7 +52,7 @@ static int mask_one(struct rootfs *r, const char *path, int *empty, struct err *
 		return err_sys(e, "cannot look at %s", path);
 	if (!S_ISDIR(st.st_mode)) {
 		cover = mount_clone_fd(r->null, false);
-		/* A mount that our parent has made can be copied only once it is attached. */
+		/* A mount created by the parent cannot be cloned until it has been attached. */
 		if (cover == -EINVAL && r->own_userns)
 			cover = fcntl(r->null, F_DUPFD_CLOEXEC, 3);
 		rc = cover >= 0 && r->null_of_host
@@ -59,7 +61,9 @@ static int mask_one(struct rootfs *r, const char *path, int *empty, struct err *
 		if (rc < 0)
 			return err_code(e, rc, "cannot mask %s", path);
 	} else {
-		/* One empty file system serves all folders; the first copy is attached itself. */
+		/*
+		 * All directories share one empty tmpfs: attach it the first time, then clone it.
+		 */
 		if (*empty < 0) {
 			*empty = make_empty(r, e);
 			if (*empty < 0)

@@ -1,6 +1,8 @@
 /*
- * What a container shows of the host, opened on the host: see rootfs_sources(). Only here does the
- * runtime resolve the host's paths of config.json.
+ * Host-side sources of a container's mounts.
+ *
+ * This file opens the host paths in config.json: bind mount sources, devices and the root. See
+ * rootfs_sources() in rootfs.h.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,7 +19,7 @@
 
 bool rootfs_needs_parent(const struct spec *s)
 {
-	/* A user who may not mount on the host may do so in the container's own namespaces. */
+	/* An unprivileged user can mount only inside the container's namespaces. */
 	if (geteuid() != 0)
 		return false;
 	if (spec_has_namespace(s, "user"))
@@ -35,7 +37,7 @@ bool rootfs_needs_parent(const struct spec *s)
 	return false;
 }
 
-/* `shared` is the namespace with the container's own maps, made when it is first needed. */
+/* ID-maps mount `i`. *shared caches a user namespace with the container's own maps. */
 static int set_idmap(struct rootfs *r, size_t i, bool recursive, int *shared, struct err *e)
 {
 	const struct spec_mount *m = &r->spec->mounts.v[i];
@@ -86,7 +88,7 @@ static int open_source(struct rootfs *r, size_t i, int *shared, struct err *e)
 	return o.idmap ? set_idmap(r, i, o.idmap_rec, shared, e) : 0;
 }
 
-/* A mount of the host's device, which must be the one that config.json describes. */
+/* Creates a detached mount of a host device, and checks its type and number. */
 static int open_device(const char *path, mode_t type, dev_t dev, struct err *e)
 {
 	auto_close int fd = mount_clone_path(path, false, e);
@@ -136,7 +138,8 @@ static int open_devices(struct rootfs *r, struct err *e)
 }
 
 /*
- * Before the mount namespace is made private, since a copy of a shared mount keeps its peer group.
+ * This must run before the mount namespace becomes private, so that the clone of a shared mount
+ * stays in its peer group.
  */
 int rootfs_sources(struct rootfs *r, struct err *e)
 {
