@@ -18,7 +18,7 @@ int memory_mount(const char *dir, size_t bytes, size_t files, struct err *e)
 	int rc = -EINVAL;
 
 	if (mkdir(dir, 0700) < 0 && errno != EEXIST)
-		return err_sys(e, "cannot make %s", dir);
+		return err_sys(e, "cannot create %s", dir);
 	bytes += files * PAGE; /* each file occupies whole pages */
 	for (int i = 0; rc == -EINVAL && i < 2; i++) {
 		(void)snprintf(options, sizeof options, "mode=0700,size=%zu,nr_inodes=%zu%s", bytes,
@@ -28,9 +28,9 @@ int memory_mount(const char *dir, size_t bytes, size_t files, struct err *e)
 			     : 0;
 	}
 	if (rc < 0)
-		return err_code(e, rc, "cannot mount memory on %s", dir);
+		return err_code(e, rc, "cannot mount a tmpfs on %s", dir);
 	if (mount(NULL, dir, NULL, MS_PRIVATE, NULL) < 0)
-		return err_sys(e, "cannot keep %s apart", dir);
+		return err_sys(e, "cannot make the mount on %s private", dir);
 	return 0;
 }
 

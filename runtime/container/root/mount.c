@@ -154,9 +154,9 @@ static int mount_check_params(const struct spec_mount *m, const struct mount_opt
 	const char *bad = NULL;
 
 	if (o->copy_up && (!m->type || strcmp(m->type, "tmpfs") != 0))
-		bad = "tmpcopyup is for mounts of the type tmpfs";
+		bad = "tmpcopyup requires a tmpfs mount";
 	if ((o->idmap || m->uid_maps.n) && !o->bind)
-		bad = "idmap and mappings are for bind mounts";
+		bad = "idmap and ID mappings require a bind mount";
 	return bad ? err_set(e, -EINVAL, "config.json: mounts: %.128s: %s", m->destination, bad)
 		   : 0;
 }

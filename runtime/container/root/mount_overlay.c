@@ -133,7 +133,7 @@ static int mount_from(const char *dir, const char *at, const char *text, struct 
 	if (chdir(dir) < 0)
 		return err_sys(e, "cannot enter %s", dir);
 	if (mount("overlay", at, "overlay", 0, text) < 0)
-		return err_sys(e, "cannot mount overlay");
+		return err_sys(e, "cannot mount the overlay");
 	return 0;
 }
 
@@ -151,18 +151,19 @@ static int overlay_by_text(const struct mount_layers *o, struct err *e)
 	int rc;
 
 	if (buf_status(&text) < 0)
-		return err_set(e, -E2BIG,
-			       "the paths of the layers are longer than the kernel takes");
+		return err_set(
+			e, -E2BIG,
+			"the layer paths exceed the kernel's limit for overlay mount options");
 	if (back < 0 || !getcwd(cwd, sizeof(cwd)))
 		return err_sys(e, "cannot find the runtime directory");
 	rc = mount_from(dir, cwd, buf_text(&text), e);
 	if (fchdir(back) < 0 && rc == 0)
-		rc = err_sys(e, "cannot go back to %s", cwd);
+		rc = err_sys(e, "cannot return to %s", cwd);
 	if (rc < 0)
 		return rc;
 	fd = mount_clone_path(cwd, false, e);
 	if (fd >= 0 && umount2(cwd, MNT_DETACH) < 0)
-		return err_sys(e, "cannot take the overlay from %s", cwd);
+		return err_sys(e, "cannot unmount the overlay from %s", cwd);
 	return fd < 0 ? fd : TAKE_FD(fd);
 }
 
@@ -190,7 +191,7 @@ static int apart_run(const struct apart *a)
 
 	/* CLONE_NEWNS also gives the thread its own working directory. */
 	if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
-		return err_sys(a->e, "cannot make a mount namespace");
+		return err_sys(a->e, "cannot create a mount namespace");
 	if (chdir(a->dir) < 0)
 		return err_sys(a->e, "cannot enter %s", a->dir);
 	root = mount_overlay(a->overlay, a->e);

@@ -64,9 +64,9 @@ int rootfs_open_proc(struct rootfs *r, struct err *e)
 	if (r->proc == -EPERM)
 		r->proc = openat(AT_FDCWD, "/proc", O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (r->proc < 0)
-		return err_code(e, r->proc, "cannot open a private proc");
+		return err_code(e, r->proc, "cannot open a private procfs");
 	if (!on_proc(r->proc) || fstat(r->proc, &st) < 0 || st.st_ino != PROC_ROOT_INO)
-		return err_set(e, -EINVAL, "the private proc is not what it should be");
+		return err_set(e, -EINVAL, "the private /proc is not the root of a procfs");
 	return 0;
 }
 
@@ -98,7 +98,7 @@ static int part_root(struct rootfs *r, struct err *e)
 	bool slave = name && strstr(name, "slave");
 	int rc = mount_set(r->root, 0, 0, slave ? MS_SLAVE : MS_PRIVATE, true);
 
-	return rc < 0 ? err_code(e, rc, "cannot separate the root from the host's mounts") : 0;
+	return rc < 0 ? err_code(e, rc, "cannot isolate the root from the host's mounts") : 0;
 }
 
 int rootfs_open(struct rootfs *r, struct err *e)
@@ -109,7 +109,7 @@ int rootfs_open(struct rootfs *r, struct err *e)
 
 	/* Joining a mount namespace resets the working directory to its root. */
 	if (space == SPACE_JOINED && r->spec->root.path && chdir(r->spec->root.path) < 0)
-		return err_sys(e, "cannot enter the root %s in the mount namespace that is joined",
+		return err_sys(e, "cannot enter the root %s in the joined mount namespace",
 			       r->spec->root.path);
 	rc = r->sources ? 0 : rootfs_sources(r, e);
 	if (rc < 0)
@@ -182,7 +182,7 @@ static int mount_bind(struct rootfs *r, size_t i, const struct mount_options *o,
 	int rc;
 
 	if (fstat(r->sources[i], &st) < 0)
-		return err_sys(e, "cannot look at %s", m->source);
+		return err_sys(e, "cannot stat %s", m->source);
 	target = open_target(r, m, S_ISDIR(st.st_mode), 0, e);
 	if (target < 0)
 		return target;
@@ -227,7 +227,7 @@ static int open_tmpfs_target(struct rootfs *r, const struct spec_mount *m, unsig
 	if (there == -ENOENT && fchmodat(target, ".", 01777, 0) < 0)
 		return err_sys(e, "cannot set the mode of the mount target %s", m->destination);
 	if (fstat(target, &st) < 0)
-		return err_sys(e, "cannot look at the mount target %s", m->destination);
+		return err_sys(e, "cannot stat the mount target %s", m->destination);
 	mode = xasprintf("mode=%o", st.st_mode & 07777);
 	spec_strs_add(&o->params, mode);
 	return TAKE_FD(target);
@@ -333,7 +333,7 @@ static int open_null(struct rootfs *r, struct err *e)
 				  : openat(r->dev, "null", O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	if (r->null < 0 || fstat(r->null, &st) < 0 || !S_ISCHR(st.st_mode) ||
 	    st.st_rdev != makedev(1, 3))
-		return err_set(e, -EINVAL, "the null device is not what it should be");
+		return err_set(e, -EINVAL, "/dev/null is not the null device");
 	return 0;
 }
 
@@ -376,7 +376,7 @@ static int open_pair(int opened, int *ret_master, int *ret_slave, struct err *e)
 		return err_sys(e, "cannot unlock the terminal");
 	slave = ioctl(master, TIOCGPTPEER, O_RDWR | O_NOCTTY | O_CLOEXEC);
 	if (slave < 0)
-		return err_sys(e, "cannot open the terminal's other end");
+		return err_sys(e, "cannot open the terminal's slave device");
 	*ret_master = TAKE_FD(master);
 	*ret_slave = slave;
 	return 0;
@@ -407,7 +407,7 @@ int rootfs_console(struct rootfs *r, int *ret_master, int *ret_slave, struct err
 		return rc;
 	target = path_make_file(r->root, "/dev/console", PATH_NO_LINKS);
 	if (target < 0)
-		return err_code(e, target, "cannot make /dev/console");
+		return err_code(e, target, "cannot create /dev/console");
 	copy = mount_clone_fd(*ret_slave, false);
 	rc = copy < 0 ? copy : mount_attach(copy, target);
 	if (rc < 0)
@@ -425,7 +425,7 @@ static int rootfs_write_proc(const struct rootfs *r, const char *path, const cha
 	if (fd < 0)
 		return err_code(e, fd, "cannot open /proc/%s", path);
 	if (!on_proc(fd))
-		return err_set(e, -EINVAL, "/proc/%s is not in proc", path);
+		return err_set(e, -EINVAL, "/proc/%s is not on a procfs", path);
 	if (write(fd, value, n) != (ssize_t)n)
 		return err_sys(e, "cannot write %.64s to /proc/%s", value, path);
 	return 0;

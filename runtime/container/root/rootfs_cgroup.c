@@ -82,7 +82,7 @@ static int mount_v1(const struct rootfs *r, int tmpfs, const char *controllers, 
 		if (!named && strcmp(one, controllers) != 0 &&
 		    symlinkat(controllers, tmpfs, one) < 0) {
 			spec_strs_done(&params);
-			return err_sys(e, "cannot make /sys/fs/cgroup/%s", one);
+			return err_sys(e, "cannot create /sys/fs/cgroup/%s", one);
 		}
 	}
 	fd = params.n ? clone_joined(r, params.v[0], attrs) : -1;
@@ -92,10 +92,10 @@ static int mount_v1(const struct rootfs *r, int tmpfs, const char *controllers, 
 	if (fd < 0)
 		return fd;
 	if (mkdirat(tmpfs, name, 0755) < 0)
-		return err_sys(e, "cannot make /sys/fs/cgroup/%s", name);
+		return err_sys(e, "cannot create /sys/fs/cgroup/%s", name);
 	dir = openat(tmpfs, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	rc = dir < 0 ? -errno : mount_attach(fd, dir);
-	return rc < 0 ? err_code(e, rc, "cannot mount the control groups of %s", name) : 0;
+	return rc < 0 ? err_code(e, rc, "cannot mount the %s cgroup hierarchy", name) : 0;
 }
 
 /* Mounts each v1 hierarchy in /proc/self/cgroup. Lines are "ID:controllers:path"; "0::" is v2. */
@@ -134,11 +134,11 @@ static int show_all_v1(struct rootfs *r, int tmpfs, uint64_t attrs, struct err *
 		if (r->cgroup->dir[h] < 0 || !name)
 			continue;
 		if (mkdirat(tmpfs, name, 0755) < 0)
-			return err_sys(e, "cannot make /sys/fs/cgroup/%s", name);
+			return err_sys(e, "cannot create /sys/fs/cgroup/%s", name);
 		dir = openat(tmpfs, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 		rc = dir < 0 ? -errno : show_group(r->cgroup, name, dir, attrs);
 		if (rc < 0)
-			return err_code(e, rc, "cannot show the control group of %s", name);
+			return err_code(e, rc, "cannot bind-mount the container's %s cgroup", name);
 	}
 	return 0;
 }
@@ -151,10 +151,10 @@ static int mount_v2(struct rootfs *r, const struct spec_mount *m, uint64_t attrs
 
 	if (!r->own_cgroupns) {
 		if (!r->cgroup)
-			return err_set(e, -EINVAL,
-				       "config.json: mounts: %.128s needs a control group or a "
-				       "cgroup namespace",
-				       m->destination);
+			return err_set(
+				e, -EINVAL,
+				"config.json: mounts: %.128s needs a cgroup or a cgroup namespace",
+				m->destination);
 		rc = show_group(r->cgroup, NULL, target, attrs);
 	} else {
 		fd = mount_new("cgroup2", "cgroup", NULL, attrs, e);

@@ -94,7 +94,7 @@ static int copy_one(int from, int to, const char *name, int depth, struct err *e
 	int rc;
 
 	if (fstatat(from, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return err_sys(e, "cannot look at %.64s", name);
+		return err_sys(e, "cannot stat %.64s", name);
 	if (S_ISDIR(st.st_mode))
 		rc = copy_folder(from, to, name, &st, depth, e);
 	else if (S_ISREG(st.st_mode))
@@ -115,10 +115,11 @@ static int copy_dir(int from, int to, int depth, struct err *e)
 
 	if (!d) {
 		fd_close_at(&copy);
-		return err_sys(e, "cannot read a folder");
+		return err_sys(e, "cannot read a directory");
 	}
 	if (depth > LIMIT_LAYER_DEPTH)
-		rc = err_set(e, -ELOOP, "folders are nested more than %d deep", LIMIT_LAYER_DEPTH);
+		rc = err_set(e, -ELOOP, "directories are nested more than %d levels deep",
+			     LIMIT_LAYER_DEPTH);
 	while (rc == 0 && (de = readdir(d)))
 		if (strcmp(de->d_name, ".") != 0 && strcmp(de->d_name, "..") != 0)
 			rc = copy_one(from, to, de->d_name, depth, e);
@@ -131,9 +132,9 @@ int rootfs_copy_up(int from, int to, bool take_mode, struct err *e)
 	struct stat st;
 
 	if (fstat(from, &st) < 0)
-		return err_sys(e, "cannot look at the folder");
+		return err_sys(e, "cannot stat the directory");
 	if (take_mode && (fchmodat(to, ".", st.st_mode & 07777, 0) < 0 ||
 			  fchownat(to, ".", st.st_uid, st.st_gid, 0) < 0))
-		return err_sys(e, "cannot take over the folder's mode");
+		return err_sys(e, "cannot copy the directory's mode and owner");
 	return copy_dir(from, to, 0, e);
 }

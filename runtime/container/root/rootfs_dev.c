@@ -44,15 +44,18 @@ static int make_node(int dir, const char *name, mode_t mode, dev_t dev, uid_t ui
 
 	if (mknodat(dir, name, mode, dev) < 0) {
 		if (errno != EEXIST)
-			return err_sys(e, "cannot make the device %s", name);
+			return err_sys(e, "cannot create the device %s", name);
 		if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-			return err_sys(e, "cannot look at the device %s", name);
+			return err_sys(e, "cannot stat the device %s", name);
 		if ((st.st_mode & S_IFMT) != (mode & S_IFMT) || st.st_rdev != dev)
-			return err_set(e, -EEXIST, "the device %s is there, but another one", name);
+			return err_set(
+				e, -EEXIST,
+				"cannot create the device %s: a different file already exists",
+				name);
 		return 0;
 	}
 	if ((uid || gid) && fchownat(dir, name, uid, gid, AT_SYMLINK_NOFOLLOW) < 0)
-		return err_sys(e, "cannot give the device %s to its owner", name);
+		return err_sys(e, "cannot set the owner of the device %s", name);
 	return 0;
 }
 
@@ -73,10 +76,10 @@ static int show_device(int source, int dir, const char *name, struct err *e)
 
 	/* Unlike O_CREAT, mknodat() does not open an existing file, which could be anything. */
 	if (mknodat(dir, name, S_IFREG | 0666, 0) < 0 && errno != EEXIST)
-		return err_sys(e, "cannot make the device %s", name);
+		return err_sys(e, "cannot create the device %s", name);
 	target = openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	if (target < 0)
-		return err_sys(e, "cannot make the device %s", name);
+		return err_sys(e, "cannot create the device %s", name);
 	rc = mount_attach(source, target);
 	return rc < 0 ? err_code(e, rc, "cannot mount the device %s", name) : 0;
 }
@@ -99,7 +102,7 @@ int rootfs_fill_dev(struct rootfs *r, int dev, struct err *e)
 	umask(old);
 	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(links); i++)
 		if (symlinkat(links[i].target, dev, links[i].name) < 0 && errno != EEXIST)
-			rc = err_sys(e, "cannot make /dev/%s", links[i].name);
+			rc = err_sys(e, "cannot create /dev/%s", links[i].name);
 	return rc;
 }
 
@@ -143,7 +146,8 @@ static int rootfs_make_device(struct rootfs *r, size_t i, struct err *e)
 	int rc;
 
 	if (dir < 0)
-		return err_code(e, dir, "cannot open the folder of the device %s", d->path);
+		return err_code(e, dir, "cannot open the parent directory of the device %s",
+				d->path);
 	if (r->own_userns && type != S_IFIFO)
 		return show_device(r->devices[ARRAY_LEN(defaults) + i], dir, name, e);
 	old = umask(0);

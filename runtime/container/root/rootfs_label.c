@@ -40,8 +40,8 @@ int rootfs_check_label(const struct rootfs *r, struct err *e)
 	if (!label_of(r) || has_selinux(r->proc))
 		return 0;
 	return err_set(e, -ENOSYS,
-		       "cannot set linux.mountLabel %.128s: SELinux is not in this kernel, or is "
-		       "off",
+		       "cannot set linux.mountLabel %.128s: SELinux is disabled or not supported "
+		       "by this kernel",
 		       label_of(r));
 }
 
@@ -72,6 +72,6 @@ int rootfs_set_label(const struct rootfs *r, const char *type, int fd, struct er
 		return 0;
 	dir = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (dir < 0 || fsetxattr(dir, "security.selinux", label, strlen(label) + 1, 0) < 0)
-		return err_sys(e, "cannot set linux.mountLabel %.128s of %s", label, type);
+		return err_sys(e, "cannot set linux.mountLabel %.128s on %s", label, type);
 	return 0;
 }

@@ -49,7 +49,7 @@ static int mask_one(struct rootfs *r, const char *path, int *empty, struct err *
 	if (target < 0)
 		return target == -ENOENT ? 0 : target;
 	if (fstat(target, &st) < 0)
-		return err_sys(e, "cannot look at %s", path);
+		return err_sys(e, "cannot stat %s", path);
 	if (!S_ISDIR(st.st_mode)) {
 		cover = mount_clone_fd(r->null, false);
 		/* A mount created by the parent cannot be cloned until it has been attached. */

@@ -51,8 +51,8 @@ static int set_idmap(struct rootfs *r, size_t i, bool recursive, int *shared, st
 			return own;
 	} else if (!l->uid_maps.n || !l->gid_maps.n) {
 		return err_set(e, -EINVAL,
-			       "config.json: mounts: the idmap of %.128s needs mappings, its own "
-			       "or those of linux.uidMappings",
+			       "config.json: mounts: idmap on %.128s needs mappings on the mount "
+			       "or in linux.uidMappings",
 			       m->destination);
 	} else if (*shared < 0) {
 		*shared = userns_make(&l->uid_maps, &l->gid_maps, e);
@@ -61,7 +61,8 @@ static int set_idmap(struct rootfs *r, size_t i, bool recursive, int *shared, st
 	}
 	rc = mount_set_idmap(r->sources[i], own >= 0 ? own : *shared, recursive);
 	return rc < 0 ? err_code(e, rc,
-				 "cannot map the owners of %s (does its file system allow it?)",
+				 "cannot create an ID-mapped mount of %s (its file system may not "
+				 "support it)",
 				 m->source)
 		      : 0;
 }
@@ -98,7 +99,7 @@ static int open_device(const char *path, mode_t type, dev_t dev, struct err *e)
 		return fd;
 	if (fstat(fd, &st) < 0 || (st.st_mode & S_IFMT) != type || st.st_rdev != dev)
 		return err_set(e, -EINVAL,
-			       "%s of the host is not the device that the container is to have",
+			       "%s on the host does not have the expected device type and number",
 			       path);
 	return TAKE_FD(fd);
 }
