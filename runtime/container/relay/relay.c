@@ -1,5 +1,7 @@
 /*
- * The relay's loop; see relay.h. The header is that of HAProxy's "The PROXY protocol".
+ * The event loop of the PROXY protocol relay.
+ *
+ * The header format is defined in HAProxy's "The PROXY protocol". See relay.h.
  */
 #include "runtime/container/relay/relay.h"
 
@@ -12,13 +14,13 @@
 #include "base/mem.h"
 #include "base/pump.h"
 
-#define RELAY_ORIGINAL_DST 80 /* netfilter's socket option, the same for both families */
+#define RELAY_ORIGINAL_DST 80 /* SO_ORIGINAL_DST, the same for IPv4 and IPv6 */
 #define RELAY_PIECES 8
 
 struct relay_header {
 	uint8_t signature[12];
 	uint8_t command, transport;
-	uint16_t length;       /* of `addresses`, in network order */
+	uint16_t length;       /* bytes used in `addresses`, in network byte order */
 	uint8_t addresses[36]; /* source, destination, and their ports */
 };
 
@@ -47,7 +49,7 @@ static void relay_header_make(const struct relay_address *from, const struct rel
 	ret->n = (uint8_t)(offsetof(struct relay_header, addresses) + ntohs(h.length));
 }
 
-/* A listener of both families shows clients of IPv4 as ::ffff:A.B.C.D. */
+/* Converts a socket address, unmapping the ::ffff:A.B.C.D that a dual-stack listener reports. */
 static struct relay_address relay_address_of(const struct sockaddr_storage *sa)
 {
 	static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
@@ -60,7 +62,7 @@ static struct relay_address relay_address_of(const struct sockaddr_storage *sa)
 	return a;
 }
 
-/* `arg` is the relay's own port. */
+/* Connects to the client's original destination. `arg` points to the relay's own port. */
 static int relay_dial(void *arg, int client, const struct sockaddr_storage *source,
 		      struct pump_greeting *ret)
 {
@@ -73,7 +75,7 @@ static int relay_dial(void *arg, int client, const struct sockaddr_storage *sour
 		       &meant, &n) < 0)
 		return -1;
 	to = relay_address_of(&meant);
-	if (to.port == *(const uint16_t *)arg) /* it would dial itself without end */
+	if (to.port == *(const uint16_t *)arg) /* it would connect to itself forever */
 		return -1;
 	relay_header_make(&from, &to, ret);
 	fd = socket(to.ip.family, SOCK_STREAM | SOCK_NONBLOCK, 0);

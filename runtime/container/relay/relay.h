@@ -1,6 +1,8 @@
 /*
- * Passes TCP connections on to where they were going before they were redirected, each after a
- * header of the PROXY protocol, version 2, that names its client. Called by the shim.
+ * The PROXY protocol relay.
+ *
+ * The relay accepts redirected TCP connections and forwards each to its original destination,
+ * preceded by a PROXY protocol version 2 header with the client's address. The shim starts it.
  */
 #pragma once
 
@@ -12,16 +14,19 @@
 
 struct relay_place {
 	int netns;
-	int pidfd;                   /* of the container's init, with which the relay ends */
-	const struct cgroup *cgroup; /* NULL: the caller's */
+	int pidfd;                   /* the container's init; the relay exits when it does */
+	const struct cgroup *cgroup; /* NULL: stay in the caller's cgroup */
 	uint16_t port;
 };
 
-/* Forks the relay, and returns once it listens without privileges. The caller has one thread. */
+/*
+ * Forks the relay and stores its PID. Returns once the relay is listening and has dropped its
+ * privileges. The caller must be single-threaded.
+ */
 int relay_start(const struct relay_place *place, pid_t *ret, struct err *e);
 
 /*
- * The relay's loop, for `most` connections at a time; more wait in the backlog. Returns when the
- * process `pidfd` has ended and its last bytes are passed on.
+ * Runs the relay's event loop with at most `most` connections; others wait in the backlog. Returns
+ * once the process `pidfd` has exited and its remaining data has been forwarded.
  */
 void relay_serve(int listener, uint16_t port, int pidfd, size_t most);

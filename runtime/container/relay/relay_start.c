@@ -1,6 +1,8 @@
 /*
- * The relay's process: in the container's network and control group, but not among its processes or
- * files. See relay.h.
+ * Starting and confining the PROXY protocol relay.
+ *
+ * The relay joins the container's network namespace and cgroup, but not its PID or mount namespace.
+ * See relay.h.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -20,14 +22,13 @@
 #include "base/mem.h"
 #include "runtime/container/relay/relay.h"
 
-#define RELAY_ID 65533    /* of its user and group: Debian gives it to no account */
-#define RELAY_OWN_FILES 8 /* descriptors besides those of connections */
+#define RELAY_ID 65533    /* UID and GID; Debian never assigns it to an account */
+#define RELAY_OWN_FILES 8 /* descriptors not used for connections */
 
-/* Where its two inherited descriptors are put, in place of standard streams that it has no use for.
- */
+/* The two inherited descriptors replace stdin and stdout, which the relay does not need. */
 enum { RELAY_PIDFD, RELAY_REPORT };
 
-/* For both families, where the kernel has both. */
+/* Listens on IPv4 and IPv6, or on IPv4 only if the kernel has no IPv6. */
 static int relay_listen(uint16_t port, struct err *e)
 {
 	auto_close int fd = socket(AF_INET6, SOCK_STREAM | SOCK_NONBLOCK, 0);
@@ -44,7 +45,7 @@ static int relay_listen(uint16_t port, struct err *e)
 	return TAKE_FD(fd);
 }
 
-/* Takes the descriptors that it may have, and returns for how many connections they are enough. */
+/* Sets RLIMIT_NOFILE as high as needed or allowed, and returns how many connections it permits. */
 static size_t relay_room(void)
 {
 	const rlim_t wanted = 2 * LIMIT_RELAY_CONNECTIONS + RELAY_OWN_FILES;
@@ -57,7 +58,7 @@ static size_t relay_room(void)
 	return (files.rlim_cur - RELAY_OWN_FILES) / 2;
 }
 
-/* Sockets of the Internet and memory. Nothing that names a file or a process. */
+/* Loads a seccomp filter that allows IP sockets and memory, but no access to files or processes. */
 static int relay_filter(struct err *e)
 {
 	static const int calls[] = {
@@ -85,13 +86,13 @@ static int relay_filter(struct err *e)
 	return rc < 0 ? err_code(e, rc, "cannot limit its system calls") : 0;
 }
 
-/* Returns its listener. */
+/* Joins the container and drops privileges. Returns the listening socket or -errno. */
 static int relay_settle(const struct relay_place *place, size_t *ret_most, struct err *e)
 {
 	sigset_t all;
 	int listener;
 
-	/* A signal to all of the container's processes is meant for its programs. */
+	/* Signals sent to the container's whole cgroup are not meant for the relay. */
 	sigfillset(&all);
 	(void)sigprocmask(SIG_SETMASK, &all, NULL);
 	(void)prctl(PR_SET_NAME, "shoal-relay", 0, 0, 0);

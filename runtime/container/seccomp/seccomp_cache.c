@@ -1,6 +1,8 @@
 /*
- * The cache of compiled default policies: one file per policy version, machine and capability
- * set; a header with a checksum, then the program.
+ * The cache of compiled default seccomp filters.
+ *
+ * There is one file per policy version, architecture and capability set. It holds a header with a
+ * checksum, followed by the BPF program.
  */
 #include "runtime/container/seccomp/seccomp_filter.h"
 
@@ -18,7 +20,7 @@
 
 struct header {
 	char magic[8];
-	uint64_t sum; /* FNV-1a of the program: finds damaged files, not forged ones */
+	uint64_t sum; /* FNV-1a of the program; detects corruption, not tampering */
 	uint32_t bytes;
 	uint32_t zero;
 };
@@ -82,8 +84,8 @@ static int filter_write(const char *cache, const char *path, uint64_t caps, stru
 }
 
 /*
- * One thread compiles, and the others wait for its file. The first hundred containers of a daemon
- * may start at once, and each compilation takes milliseconds and megabytes.
+ * Compiles the filter under a lock, so that only one thread does the work. A daemon may start a
+ * hundred containers at once, and each compilation takes milliseconds and megabytes.
  */
 static int filter_make(const char *cache, const char *path, uint64_t caps, struct err *e)
 {

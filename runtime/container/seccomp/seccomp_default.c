@@ -1,8 +1,10 @@
 /*
- * Docker's default seccomp policy as a table (moby/profiles seccomp 0.2): which system calls are
- * allowed to everyone, and which only with a capability, on an architecture, or with certain
- * arguments. All others fail with EPERM. seccomp_filter.c compiles it. Whoever changes the policy
- * changes SECCOMP_DEFAULT_VERSION too, so that cached filters are made again.
+ * Docker's default seccomp policy.
+ *
+ * The table follows seccomp 0.2 of moby/profiles. A system call is allowed always, or only with a
+ * capability, on an architecture or with certain arguments; all others fail with EPERM.
+ * seccomp_filter.c compiles the table. Increment SECCOMP_DEFAULT_VERSION with every change, to
+ * invalidate cached filters.
  */
 #include "runtime/container/seccomp/seccomp_table.h"
 
@@ -12,7 +14,7 @@
 #include "runtime/container/process/caps.h"
 
 #define ANY_ARCH (~0u)
-#define CLONE_NAMESPACES 0x7e020000 /* the CLONE_NEW* flags that make a namespace */
+#define CLONE_NAMESPACES 0x7e020000 /* the CLONE_NEW* flags */
 
 static const char everyone[] =
 	"_llseek _newselect accept accept4 access adjtimex alarm bind brk cachestat "
@@ -83,14 +85,13 @@ static const char everyone[] =
 const struct seccomp_rule seccomp_default_rules[] = {
 	{.names = everyone, .arches = ANY_ARCH},
 	{.names = "process_vm_readv process_vm_writev ptrace", .arches = ANY_ARCH},
-	/*
-	 * All sockets but the kernel's crypto sockets (AF_ALG) and those to the hypervisor
-	 * (AF_VSOCK).
-	 */
+	/* Allow all socket families except AF_ALG (38) and AF_VSOCK (40). */
 	WITH_ARG("socket", 0, SCMP_CMP_LT, 38, 0),
 	WITH_ARG("socket", 0, SCMP_CMP_EQ, 39, 0),
 	WITH_ARG("socket", 0, SCMP_CMP_GT, 40, 0),
-	/* Linux and Linux32, with and without UNAME26, and asking which is set. */
+	/*
+	 * Allow PER_LINUX and PER_LINUX32, with or without UNAME26, and querying the current value.
+	 */
 	WITH_ARG("personality", 0, SCMP_CMP_EQ, 0, 0),
 	WITH_ARG("personality", 0, SCMP_CMP_EQ, 8, 0),
 	WITH_ARG("personality", 0, SCMP_CMP_EQ, 0x20000, 0),
@@ -119,7 +120,10 @@ const struct seccomp_rule seccomp_default_rules[] = {
 	 .without_caps = CAP_BIT(CAP_SYS_ADMIN),
 	 .arches = SECCOMP_ON_S390X,
 	 .arg = {.index = 1, .op = SCMP_CMP_MASKED_EQ, .value = CLONE_NAMESPACES}},
-	/* A filter cannot see its arguments. glibc uses clone() if it gets ENOSYS. */
+	/*
+	 * A filter cannot inspect the arguments of clone3(). On ENOSYS, glibc falls back to
+	 * clone().
+	 */
 	{.names = "clone3",
 	 .without_caps = CAP_BIT(CAP_SYS_ADMIN),
 	 .arches = ANY_ARCH,
@@ -140,8 +144,8 @@ const struct seccomp_rule seccomp_default_rules[] = {
 };
 
 /*
- * Calls that are newer than the libseccomp of Debian 12, by number. The numbers are the same on
- * every architecture of Linux but Alpha (asm-generic/unistd.h); uretprobe is only on x86-64.
+ * System calls that the libseccomp of Debian 12 does not know. Their numbers are the same on every
+ * architecture except Alpha (asm-generic/unistd.h). uretprobe exists only on x86-64.
  */
 const struct seccomp_young seccomp_young[] = {
 	{"cachestat", 451, ANY_ARCH},         {"fchmodat2", 452, ANY_ARCH},

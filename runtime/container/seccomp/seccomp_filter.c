@@ -1,6 +1,8 @@
 /*
- * Compiling policies to BPF: see seccomp_filter.h. A short program of our own (seccomp_prefilter.c)
- * comes before libseccomp's.
+ * Compiling seccomp policies to BPF.
+ *
+ * A filter is a short prefilter (seccomp_prefilter.c) followed by libseccomp's program. See
+ * seccomp_filter.h.
  */
 #include "runtime/container/seccomp/seccomp_filter.h"
 
@@ -39,7 +41,7 @@ static int compiler_init(struct compiler *c, uint32_t default_action, struct err
 	c->ctx = seccomp_init(default_action);
 	if (!c->ctx)
 		return err_set(e, -EINVAL, "seccomp: the default action is not usable");
-	/* A sorted tree costs each call of the container some 9 comparisons instead of 300. */
+	/* A binary tree costs about 9 comparisons per system call instead of 300. */
 	if (seccomp_attr_set(c->ctx, SCMP_FLTATR_CTL_OPTIMIZE, 2) < 0 ||
 	    seccomp_attr_set(c->ctx, SCMP_FLTATR_CTL_NNP, 0) < 0)
 		return err_set(e, -ENOSYS, "seccomp: this libseccomp is too old");
@@ -47,7 +49,7 @@ static int compiler_init(struct compiler *c, uint32_t default_action, struct err
 	return 0;
 }
 
-/* Adds one name with its conditions. */
+/* Adds a rule for one system call, with its argument conditions. */
 static int add_name(struct compiler *c, const char *name, uint32_t action,
 		    const struct scmp_arg_cmp *args, unsigned int n_args, struct err *e)
 {
@@ -58,7 +60,7 @@ static int add_name(struct compiler *c, const char *name, uint32_t action,
 		return seccomp_prefilter_young(&c->prefilter, name, action, n_args > 0, e);
 	seccomp_prefilter_name(&c->prefilter, name);
 	rc = seccomp_rule_add_array(c->ctx, action, nr, n_args, args);
-	/* The action may be the default one, and the rule may exist already. */
+	/* Ignore rules that repeat the default action (-EACCES) or another rule (-EEXIST). */
 	if (rc < 0 && rc != -EACCES && rc != -EEXIST)
 		return err_code(e, rc, "seccomp: cannot add a rule for %s", name);
 	return 0;
@@ -258,7 +260,8 @@ static int flags_parse(const struct spec_seccomp *s, unsigned int *ret, struct e
 }
 
 /*
- * Whether a rule asks a listener, which must then be named. No listener can answer for all calls.
+ * Validates the use of SCMP_ACT_NOTIFY and adds the flags that it needs. It requires a
+ * listenerPath, and must not block the system calls that hand over the listener.
  */
 static int check_notify(const struct spec_seccomp *s, unsigned int *flags, struct err *e)
 {
@@ -288,7 +291,9 @@ static int check_notify(const struct spec_seccomp *s, unsigned int *flags, struc
 			       "config.json: linux.seccomp: SCMP_ACT_NOTIFY needs listenerPath");
 	if (notify)
 		*flags |= SECCOMP_FILTER_FLAG_NEW_LISTENER;
-	/* The kernel returns one number both for "this thread failed" and for the listener. */
+	/*
+	 * seccomp() returns the listener, so TSYNC must report failure as ESRCH and not as a TID.
+	 */
 	if (notify && (*flags & SECCOMP_FILTER_FLAG_TSYNC))
 		*flags |= SECCOMP_FILTER_FLAG_TSYNC_ESRCH;
 	return 0;
@@ -317,7 +322,7 @@ static int add_spec_arch(struct compiler *c, const char *name, struct err *e)
 	if (strncmp(name, "SCMP_ARCH_", 10) == 0)
 		for (size_t i = 0; i < sizeof(lower) - 1 && name[10 + i]; i++)
 			lower[i] = (char)(name[10 + i] | 0x20);
-	/* "x86_64": '_' | 0x20 is DEL. */
+	/* Lowercasing turned the '_' of "X86_64" into DEL; restore it. */
 	for (char *p = lower; *p; p++)
 		if (*p == 0x7f)
 			*p = '_';
@@ -349,14 +354,16 @@ static int policy_compile(const void *arg, struct buf *ret, struct err *e)
 		rc = add_spec_rule(&c, &s->syscalls.v[i], e);
 	if (rc < 0)
 		return rc;
-	/* A policy that allows by default does not need the fallback, and a tracer has its own. */
+	/*
+	 * Skip the ENOSYS fallback if the default action allows the call or leaves it to a tracer.
+	 */
 	return export(&c,
 		      action != SCMP_ACT_ALLOW && action != SCMP_ACT_LOG &&
 			      (action & SECCOMP_RET_ACTION_FULL) != SECCOMP_RET_TRACE,
 		      ret, e);
 }
 
-/* With several conditions in one rule libseccomp 2.5.4 may never finish. */
+/* libseccomp 2.5.4 can loop forever on rules with several conditions. */
 static bool may_have_no_end(const struct spec_seccomp *s)
 {
 	for (size_t i = 0; i < s->syscalls.n; i++)

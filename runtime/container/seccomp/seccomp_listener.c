@@ -1,6 +1,7 @@
 /*
- * Passes the listener of a seccomp filter to the program that answers its questions: see
- * seccomp_filter.h.
+ * Seccomp notification listeners.
+ *
+ * This file sends a filter's notification descriptor to the seccomp agent. See seccomp_filter.h.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -43,7 +44,7 @@ static int write_state(const struct hook_state *s, struct buf *ret)
 
 	jt_write(&process_state_type, &p, ret);
 	if (ret->len)
-		ret->p[ret->len - 1] = ','; /* the closing brace follows the state */
+		ret->p[ret->len - 1] = ','; /* reopen the object to append the state */
 	buf_adds(ret, "\"state\":");
 	hook_state_write(s, ret);
 	return buf_addc(ret, '}');

@@ -1,5 +1,7 @@
 /*
- * The part of a filter that runs before libseccomp's program: see seccomp_prefilter.h.
+ * The seccomp prefilter.
+ *
+ * This file generates the BPF instructions that run before libseccomp's. See seccomp_prefilter.h.
  */
 #include "runtime/container/seccomp/seccomp_prefilter.h"
 
@@ -13,7 +15,7 @@
 #include "runtime/container/seccomp/seccomp_table.h"
 
 #define X32_BIT 0x40000000u
-#define COMMON_FROM 424 /* from this number on a call is the same on all architectures */
+#define COMMON_FROM 424 /* numbers from here on are the same on all architectures */
 
 unsigned int seccomp_native_bit(void)
 {
@@ -45,13 +47,13 @@ void seccomp_prefilter_name(struct seccomp_prefilter *f, const char *name)
 		struct seccomp_prefilter_arch *a = &f->arches[i];
 		int nr = seccomp_syscall_resolve_name_arch(a->token, name);
 
-		/* Numbers below 0 are calls that this architecture does not have. */
+		/* A negative number means that this architecture lacks the call. */
 		if (nr > 0)
 			a->last = MAX_OF(a->last, (uint32_t)nr);
 	}
 }
 
-/* The number of a new call as the kernel sees it there; 0: it has none. */
+/* Returns the number of a young system call on this architecture, or 0 if it has none. */
 static uint32_t number_on(const struct seccomp_prefilter_arch *a, uint32_t nr, bool native_only)
 {
 	if (native_only && a->token != seccomp_arch_native())
@@ -88,7 +90,7 @@ static void seccomp_put(struct buf *b, uint16_t code, uint32_t k, uint8_t jt, ui
 	buf_add(b, &f, sizeof(f));
 }
 
-/* A jump to where land() is called for it. */
+/* Emits a forward jump. Pass the result to land() at the jump's target. */
 static size_t put_jump(struct buf *b)
 {
 	seccomp_put(b, BPF_JMP | BPF_JA, 0, 0, 0);
@@ -104,7 +106,10 @@ static void land(struct buf *b, size_t jump)
 		       &k, sizeof(k));
 }
 
-/* Judges the call whose number is loaded. Nearly all calls are older than any of these. */
+/*
+ * Emits the checks on the loaded system call number. Most calls are older than all of these, so the
+ * first comparison skips the rest.
+ */
 static void put_calls(const struct seccomp_prefilter *f, const struct seccomp_prefilter_arch *a,
 		      bool enosys, struct buf *b)
 {
@@ -123,7 +128,7 @@ static void put_calls(const struct seccomp_prefilter *f, const struct seccomp_pr
 
 		if (!nr)
 			continue;
-		/* SCMP_ACT_* are the kernel's SECCOMP_RET_*. */
+		/* SCMP_ACT_* values equal the kernel's SECCOMP_RET_* values. */
 		seccomp_put(b, BPF_JMP | BPF_JEQ | BPF_K, nr, 0, 1);
 		seccomp_put(b, BPF_RET | BPF_K, f->young[i].action, 0, 0);
 	}
@@ -134,8 +139,9 @@ static void put_calls(const struct seccomp_prefilter *f, const struct seccomp_pr
 }
 
 /*
- * SCMP_ARCH_* are the kernel's AUDIT_ARCH_* for all but x32, which has x86-64's and a bit in the
- * number. Returns the jump that leads out of the whole.
+ * Emits the section for one architecture and returns its jump to the end of the prefilter.
+ * SCMP_ARCH_* equals the kernel's AUDIT_ARCH_*, except that x32 uses x86-64's value and sets a bit
+ * in the system call number.
  */
 static size_t put_arch(const struct seccomp_prefilter *f, const struct seccomp_prefilter_arch *a,
 		       bool enosys, struct buf *b)
@@ -152,10 +158,7 @@ static size_t put_arch(const struct seccomp_prefilter *f, const struct seccomp_p
 		seccomp_put(b, BPF_JMP | BPF_JGE | BPF_K, X32_BIT, x32, !x32);
 		mode = put_jump(b);
 	}
-	/*
-	 * On this architecture a number that the kernel does not know becomes 0, which no program
-	 * calls.
-	 */
+	/* On s390 the kernel reports an unknown system call as number 0, which no program uses. */
 	if (s390 && enosys) {
 		seccomp_put(b, BPF_JMP | BPF_JEQ | BPF_K, 0, 0, 1);
 		seccomp_put(b, BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS, 0, 0);
@@ -175,7 +178,7 @@ void seccomp_prefilter_write(const struct seccomp_prefilter *f, bool enosys, str
 	for (size_t i = 0; i < f->arches_n; i++) {
 		const struct seccomp_prefilter_arch *a = &f->arches[i];
 
-		/* If the policy names no call, none can be newer than it. */
+		/* The ENOSYS fallback needs a policy that names at least one call. */
 		if ((enosys && a->last) || f->young_n)
 			outs[n++] = put_arch(f, a, enosys && a->last, ret);
 	}

@@ -1,8 +1,9 @@
 /*
- * A short program before libseccomp's, with a part for each architecture of the policy. It handles
- * calls that libseccomp is too old to know by name. And it answers ENOSYS for calls that are newer
- * than the policy, since libc falls back to older calls only after ENOSYS. Used by
- * seccomp_filter.c.
+ * The seccomp prefilter.
+ *
+ * This short BPF program runs before libseccomp's and has one section per architecture. It handles
+ * "young" system calls, which libseccomp is too old to know by name. It also returns ENOSYS for
+ * calls that are newer than the policy, because libc falls back to older calls only on ENOSYS.
  */
 #pragma once
 
@@ -13,12 +14,12 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-#define SECCOMP_ARCHES_MAX 32 /* more than libseccomp knows */
+#define SECCOMP_ARCHES_MAX 32 /* more than libseccomp supports */
 #define SECCOMP_YOUNG_MAX 64
 
 struct seccomp_prefilter_arch {
 	uint32_t token; /* SCMP_ARCH_* */
-	uint32_t last;  /* the highest number that the policy names there; 0: none */
+	uint32_t last;  /* highest system call number in the policy; 0: none */
 };
 
 struct seccomp_prefilter_call {
@@ -34,21 +35,21 @@ struct seccomp_prefilter {
 	size_t young_n;
 };
 
-/* Adds an architecture of the policy. All come before the calls, each once. */
+/* Adds an architecture. Add each one once, before any system call. */
 void seccomp_prefilter_add_arch(struct seccomp_prefilter *f, uint32_t token);
-/* Tells of a call that the policy names, with any action: so the policy knows it. */
+/* Records that the policy names this system call, with any action, so it is not a newer one. */
 void seccomp_prefilter_name(struct seccomp_prefilter *f, const char *name);
 /*
- * Adds a call that libseccomp does not know. If it is allowed only under a condition, it is
- * refused; if it is refused under a condition, it is always refused. Names that nobody knows are
- * skipped, as by every runtime.
+ * Adds a rule for a system call that libseccomp does not know. Conditions are not evaluated: a
+ * conditional allow is dropped, and any other action applies unconditionally. Unknown names are
+ * skipped, as in other runtimes.
  */
 int seccomp_prefilter_young(struct seccomp_prefilter *f, const char *name, uint32_t action,
 			    bool condition, struct err *e);
 /*
- * Adds the program to `ret`. With `enosys` it also answers for newer calls. All others go on to the
- * next part.
+ * Appends the prefilter to `ret`. If `enosys` is set, calls newer than the policy return ENOSYS.
+ * Calls that it does not handle fall through to the program that follows.
  */
 void seccomp_prefilter_write(const struct seccomp_prefilter *f, bool enosys, struct buf *ret);
-/* The SECCOMP_ON_* bit of this machine. */
+/* Returns the SECCOMP_ON_* bit of the native architecture. */
 unsigned int seccomp_native_bit(void);

@@ -1,15 +1,14 @@
 /*
- * The form of the default policy's table. Only seccomp_default.c, seccomp_filter.c and
- * seccomp_prefilter.c (and their test) include this.
+ * The table format of the default seccomp policy.
+ *
+ * Only the seccomp module and its tests include this header.
  */
 #pragma once
 
 #include <seccomp.h>
 #include <stdint.h>
 
-/*
- * Part of a cached filter's name: change it whenever the table or the compiler of filters changes.
- */
+/* Part of a cached filter's file name. Increment it whenever the table or the compiler changes. */
 #define SECCOMP_DEFAULT_VERSION 2
 
 enum seccomp_on {
@@ -21,19 +20,20 @@ enum seccomp_on {
 };
 
 struct seccomp_rule {
-	const char *names;     /* separated by blanks; NULL ends the table */
-	uint64_t caps;         /* needs one of these capabilities, 0: none */
-	uint64_t without_caps; /* only without these */
-	unsigned int arches;   /* the native architectures for which it counts */
+	const char *names;     /* space-separated; NULL terminates the table */
+	uint64_t caps;         /* requires one of these capabilities; 0: none */
+	uint64_t without_caps; /* applies only without these capabilities */
+	unsigned int arches;   /* native architectures to which the rule applies */
 	int refuse_errno;      /* 0: allow */
 	struct {
 		unsigned int index;
 		enum scmp_compare op; /* _SCMP_CMP_MIN: no condition */
-		uint64_t value;       /* the mask of SCMP_CMP_MASKED_EQ */
+		uint64_t value;       /* the mask, for SCMP_CMP_MASKED_EQ */
 		uint64_t value_two;
 	} arg;
 };
 
+/* A system call that libseccomp may be too old to know by name. */
 struct seccomp_young {
 	const char *name;
 	int nr;
