@@ -41,7 +41,7 @@ static void relay_header_make(const struct relay_address *from, const struct rel
 		.length = htons((uint16_t)(2 * n + sizeof ports)),
 	};
 
-	static_assert(sizeof h <= sizeof ret->bytes, "a header is a greeting");
+	static_assert(sizeof h <= sizeof ret->bytes, "the header must fit in a pump_greeting");
 	memcpy(h.addresses, from->ip.b, n);
 	memcpy(h.addresses + n, to->ip.b, n);
 	memcpy(h.addresses + 2 * n, ports, sizeof ports);

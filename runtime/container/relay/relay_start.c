@@ -83,7 +83,7 @@ static int relay_filter(struct err *e)
 	if (rc == 0)
 		rc = seccomp_load(filter);
 	seccomp_release(filter);
-	return rc < 0 ? err_code(e, rc, "cannot limit its system calls") : 0;
+	return rc < 0 ? err_code(e, rc, "cannot load its seccomp filter") : 0;
 }
 
 /* Joins the container and drops privileges. Returns the listening socket or -errno. */
@@ -99,16 +99,16 @@ static int relay_settle(const struct relay_place *place, size_t *ret_most, struc
 	if (place->cgroup && cgroup_join_self(place->cgroup, e) < 0)
 		return e->code;
 	if (setns(place->netns, CLONE_NEWNET) < 0)
-		return err_sys(e, "cannot enter the container's network");
+		return err_sys(e, "cannot enter the container's network namespace");
 	if (syscall(SYS_close_range, STDERR_FILENO + 1, ~0U, 0) < 0 || chdir("/") < 0)
-		return err_sys(e, "cannot let go of the shim's files");
+		return err_sys(e, "cannot close the shim's files");
 	*ret_most = relay_room();
 	listener = relay_listen(place->port, e);
 	if (listener < 0)
 		return listener;
 	if (setgroups(0, NULL) < 0 || setresgid(RELAY_ID, RELAY_ID, RELAY_ID) < 0 ||
 	    setresuid(RELAY_ID, RELAY_ID, RELAY_ID) < 0 || prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) < 0)
-		return err_sys(e, "cannot give up its privileges");
+		return err_sys(e, "cannot drop its privileges");
 	return relay_filter(e) < 0 ? e->code : listener;
 }
 
@@ -135,7 +135,7 @@ int relay_start(const struct relay_place *place, pid_t *ret, struct err *e)
 	pid_t pid;
 
 	if (pipe2(ends, O_CLOEXEC) < 0)
-		return err_sys(e, "cannot make a pipe");
+		return err_sys(e, "cannot create a pipe");
 	pid = fork();
 	if (pid == 0)
 		relay_main(place, ends[1]);
@@ -143,10 +143,10 @@ int relay_start(const struct relay_place *place, pid_t *ret, struct err *e)
 		(void)err_sys(&said, "cannot fork");
 	close(ends[1]);
 	if (pid > 0 && read(ends[0], &said, sizeof said) != sizeof said)
-		(void)err_set(&said, -ECHILD, "it ended at once");
+		(void)err_set(&said, -ECHILD, "it exited immediately");
 	close(ends[0]);
 	if (said.code < 0)
-		return err_set(e, said.code, "cannot start the relay of the PROXY protocol: %s",
+		return err_set(e, said.code, "cannot start the PROXY protocol relay: %s",
 			       err_text(&said));
 	*ret = pid;
 	return 0;

@@ -49,13 +49,13 @@ int seccomp_filter_load(const char *path, struct buf *ret, struct err *e)
 	}
 	if (file.len < sizeof(h)) {
 		buf_done(&file);
-		return err_set(e, -EINVAL, "the seccomp filter %s is cut short", path);
+		return err_set(e, -EINVAL, "the seccomp filter %s is truncated", path);
 	}
 	memcpy(&h, file.p, sizeof(h));
 	buf_shift(&file, sizeof(h));
 	if (memcmp(h.magic, magic, sizeof(magic)) != 0 || h.bytes != file.len || h.bytes % 8 != 0 ||
 	    h.bytes == 0 || h.sum != checksum(file.p, file.len))
-		rc = err_set(e, -EINVAL, "the seccomp filter %s is damaged; remove it", path);
+		rc = err_set(e, -EINVAL, "the seccomp filter %s is corrupt; remove it", path);
 	else
 		rc = buf_add(ret, file.p, file.len);
 	buf_done(&file);

@@ -40,7 +40,7 @@ static int compiler_init(struct compiler *c, uint32_t default_action, struct err
 	memset(c, 0, sizeof(*c));
 	c->ctx = seccomp_init(default_action);
 	if (!c->ctx)
-		return err_set(e, -EINVAL, "seccomp: the default action is not usable");
+		return err_set(e, -EINVAL, "seccomp: invalid default action");
 	/* A binary tree costs about 9 comparisons per system call instead of 300. */
 	if (seccomp_attr_set(c->ctx, SCMP_FLTATR_CTL_OPTIMIZE, 2) < 0 ||
 	    seccomp_attr_set(c->ctx, SCMP_FLTATR_CTL_NNP, 0) < 0)
@@ -72,7 +72,7 @@ static int export(struct compiler *c, bool enosys, struct buf *ret, struct err *
 	int rc;
 
 	if (fd < 0)
-		return err_sys(e, "seccomp: cannot make a memory file");
+		return err_sys(e, "seccomp: cannot create a memfd");
 	rc = seccomp_export_bpf(c->ctx, fd);
 	if (rc < 0)
 		return err_code(e, rc, "seccomp: cannot compile the filter");
@@ -81,7 +81,7 @@ static int export(struct compiler *c, bool enosys, struct buf *ret, struct err *
 		return err_sys(e, "seccomp: cannot read the compiled filter");
 	rc = file_read_fd(fd, ret);
 	if (rc < 0 || ret->len % sizeof(struct sock_filter))
-		return err_set(e, -E2BIG, "seccomp: the filter is larger than the kernel takes");
+		return err_set(e, -E2BIG, "seccomp: the filter exceeds the kernel's size limit");
 	return 0;
 }
 
@@ -221,7 +221,7 @@ static int action_parse(const char *text, int64_t errno_ret, uint32_t *ret, stru
 			return 0;
 		}
 	}
-	return err_set(e, -EINVAL, "config.json: linux.seccomp: action %.64s is not known",
+	return err_set(e, -EINVAL, "config.json: linux.seccomp: unknown action %.64s",
 		       text ? text : "(none)");
 }
 
@@ -236,7 +236,9 @@ static int arg_parse(const struct spec_seccomp_arg *a, struct scmp_arg_cmp *ret,
 					     .datum_b = a->value_two};
 		return 0;
 	}
-	return err_set(e, -EINVAL, "config.json: linux.seccomp: a condition of an argument is bad");
+	return err_set(
+		e, -EINVAL,
+		"config.json: linux.seccomp: an argument condition has an invalid index or op");
 }
 
 static int flags_parse(const struct spec_seccomp *s, unsigned int *ret, struct err *e)
@@ -251,7 +253,7 @@ static int flags_parse(const struct spec_seccomp *s, unsigned int *ret, struct e
 			k++;
 		if (k == ARRAY_LEN(filter_flags))
 			return err_set(e, -EINVAL,
-				       "config.json: linux.seccomp.flags: %.64s is not known",
+				       "config.json: linux.seccomp.flags: unknown flag %.64s",
 				       s->flags.v[i]);
 		bits |= filter_flags[k].flag;
 	}
@@ -280,11 +282,11 @@ static int check_notify(const struct spec_seccomp *s, unsigned int *flags, struc
 		for (size_t k = 0; k < r->names.n; k++)
 			if (strcmp(r->names.v[k], "sendmsg") == 0 ||
 			    strcmp(r->names.v[k], "recvmsg") == 0)
-				return err_set(e, -EINVAL,
-					       "config.json: linux.seccomp: SCMP_ACT_NOTIFY "
-					       "cannot be used for %s, which passes the listener "
-					       "on",
-					       r->names.v[k]);
+				return err_set(
+					e, -EINVAL,
+					"config.json: linux.seccomp: SCMP_ACT_NOTIFY cannot be "
+					"used for %s, which is needed to hand over the listener",
+					r->names.v[k]);
 	}
 	if (notify && !s->listener_path)
 		return err_set(e, -EINVAL,
@@ -306,7 +308,9 @@ static int add_spec_rule(struct compiler *c, const struct spec_seccomp_rule *r, 
 	int rc = action_parse(r->action, r->errno_ret, &action, e);
 
 	if (rc == 0 && r->args.n > ARRAY_LEN(args))
-		rc = err_set(e, -EINVAL, "config.json: linux.seccomp: more than 6 conditions");
+		rc = err_set(
+			e, -EINVAL,
+			"config.json: linux.seccomp: a rule has more than 6 argument conditions");
 	for (size_t i = 0; rc == 0 && i < r->args.n; i++)
 		rc = arg_parse(&r->args.v[i], &args[i], e);
 	for (size_t i = 0; rc == 0 && i < r->names.n; i++)
@@ -328,9 +332,7 @@ static int add_spec_arch(struct compiler *c, const char *name, struct err *e)
 			*p = '_';
 	arch = seccomp_arch_resolve_name(lower);
 	if (!arch)
-		return err_set(e, -EINVAL,
-			       "config.json: linux.seccomp: architecture %.64s is not "
-			       "known",
+		return err_set(e, -EINVAL, "config.json: linux.seccomp: unknown architecture %.64s",
 			       name);
 	return add_arch(c, arch, e);
 }
@@ -379,9 +381,9 @@ static int policy_compile_apart(const struct policy *p, struct buf *ret, struct 
 	if (rc != -ETIME)
 		return rc;
 	return err_set(e, -EINVAL,
-		       "config.json: linux.seccomp: libseccomp did not finish the filter in %d "
-		       "seconds: its rules with several conditions for one call are too entangled; "
-		       "give each rule one condition, or each call one rule",
+		       "config.json: linux.seccomp: libseccomp did not compile the filter within "
+		       "%d seconds because its multi-condition rules are too complex; use one "
+		       "condition per rule, or one rule per system call",
 		       LIMIT_SECCOMP_SECONDS);
 }
 

@@ -75,14 +75,14 @@ int seccomp_listener_send(const struct hook_state *state, int listener, struct e
 	struct sockaddr_un a = {.sun_family = AF_UNIX};
 
 	if (strlen(path) >= sizeof(a.sun_path))
-		return err_set(e, -ENAMETOOLONG,
-			       "config.json: linux.seccomp.listenerPath is longer than a socket's "
-			       "address");
+		return err_set(
+			e, -ENAMETOOLONG,
+			"config.json: linux.seccomp.listenerPath is too long for a socket address");
 	memcpy(a.sun_path, path, strlen(path) + 1);
 	if (write_state(state, &text) < 0)
 		return err_set(e, -EMSGSIZE, "the state for the seccomp listener is too large");
 	if (fd < 0 || connect(fd, (struct sockaddr *)&a, sizeof(a)) < 0 ||
 	    listener_send_all(fd, &text, listener) < 0)
-		return err_sys(e, "cannot pass the seccomp filter's listener to %s", path);
+		return err_sys(e, "cannot send the seccomp listener to %s", path);
 	return 0;
 }

@@ -76,7 +76,9 @@ int seccomp_prefilter_young(struct seccomp_prefilter *f, const char *name, uint3
 		if (condition && action == SCMP_ACT_ALLOW)
 			continue;
 		if (f->young_n == SECCOMP_YOUNG_MAX)
-			return err_set(e, -E2BIG, "seccomp: too many rules for new calls");
+			return err_set(e, -E2BIG,
+				       "seccomp: too many rules for system calls that libseccomp "
+				       "does not know");
 		f->young[f->young_n++] =
 			(struct seccomp_prefilter_call){(uint32_t)y->nr, action, native_only};
 	}
