@@ -1,7 +1,9 @@
 /*
- * Making and opening a container's control group in each hierarchy: see cgroup.h. Its processes
- * and its end are in cgroup_tree.c, limits in cgroup_v1.c and cgroup_v2.c, the device program of
- * v2 in cgroup_devices.c.
+ * Creating, opening and updating cgroups.
+ *
+ * This file manages a container's directory in each hierarchy. cgroup_tree.c handles its processes
+ * and removal, cgroup_v1.c and cgroup_v2.c its limits, and cgroup_devices.c the v2 device filter.
+ * See cgroup.h.
  */
 #include "runtime/container/cgroup/cgroup.h"
 
@@ -17,7 +19,7 @@
 #include "base/mem.h"
 #include "runtime/container/cgroup/cgroup_internal.h"
 
-#define PIDS_MAX (4u << 20) /* bytes of pids */
+#define PIDS_MAX (4u << 20) /* bytes in a list of PIDs */
 #define MOVE_ROUNDS 100
 
 static const char *const v1_names[CGROUP_HIERARCHIES] = {
@@ -103,9 +105,7 @@ const char *cgroup_home(const char *root)
 {
 	auto_free char *slice = xasprintf("%s/shoal.slice", root);
 
-	/*
-	 * A group below the slice: a controller that is in use there cannot be switched off again.
-	 */
+	/* Use a child of the slice, so that systemd cannot disable the controllers in use there. */
 	return is_v2(root) && access(slice, F_OK) == 0 ? "/shoal.slice/containers" : "/shoal";
 }
 
@@ -128,7 +128,7 @@ int cgroup_set_cpuset(const struct cgroup *c, int hierarchy, const char *file, c
 	char text[CGROUP_VALUE_MAX];
 	int rc;
 
-	/* Without a cpuset group there is no set of its own either. */
+	/* Without a cpuset cgroup there is no set to clear. */
 	if (!set || !*set || c->dir[hierarchy] < 0)
 		return 0;
 	if (cgroup_is_set(set))
@@ -141,7 +141,7 @@ int cgroup_set_cpuset(const struct cgroup *c, int hierarchy, const char *file, c
 	return cgroup_write(c->dir[hierarchy], file, text, e);
 }
 
-/* Which hierarchies a container needs; without `r`, all in which it may have a group. */
+/* Returns true if the limits `r` need hierarchy `h`, or, if `r` is NULL, if any limits could. */
 static bool cgroup_is_wanted(int h, bool v2, const struct spec_resources *r)
 {
 	if (v2)
@@ -172,17 +172,14 @@ static int open_root(const char *root, int h, bool v2)
 
 	if (fd < 0)
 		return -errno;
-	/* On a hybrid host, v2's tree may not be mounted at its usual place. */
+	/* On a hybrid host, the directory may exist without cgroup2 being mounted on it. */
 	if (h == CGROUP_UNIFIED && !v2 &&
 	    (fstatfs(fd, &st) < 0 || st.f_type != CGROUP2_SUPER_MAGIC))
 		return -ENOENT;
 	return TAKE_FD(fd);
 }
 
-/*
- * v1: a new cpuset cannot be used before it has processors and nodes. By default it gets its
- * parent's.
- */
+/* v1: a new cpuset is unusable until it has CPUs and memory nodes, so copy the parent's. */
 static void inherit_cpuset(int parent, int dir)
 {
 	static const char *const files[] = {"cpuset.cpus", "cpuset.mems"};
@@ -196,8 +193,7 @@ static void inherit_cpuset(int parent, int dir)
 	}
 }
 
-/* Removes what cgroup_walk() made on its way: the groups at the end of `path` that are longer than
- * `n`. */
+/* Undoes cgroup_walk(): removes trailing components of `path` while it is longer than `n`. */
 static void unmake(int root_fd, const char *path, size_t n)
 {
 	auto_free char *text = xstrdup(path);
@@ -208,8 +204,7 @@ static void unmake(int root_fd, const char *path, size_t n)
 		*slash = 0;
 }
 
-/* Opens `name` in `at`, making it if it is missing and `ret_made` is given. Descriptor or -errno.
- */
+/* Opens `name` in `at`, creating it if `ret_made` is given. Returns a descriptor or -errno. */
 static int cgroup_step(int h, int at, const char *name, bool *ret_made, struct err *e)
 {
 	int next;
@@ -231,9 +226,8 @@ static int cgroup_step(int h, int at, const char *name, bool *ret_made, struct e
 }
 
 /*
- * Walks `path` from the root of hierarchy `h`. With `ret_had`, missing groups are made, and it gets
- * the length of the part of the path that existed. After a failure nothing is left of what was
- * made.
+ * Opens c->path in hierarchy `h`. If `ret_had` is given, creates missing cgroups and stores the
+ * length of the prefix that already existed. A failure removes whatever was created.
  */
 static int cgroup_walk(struct cgroup *c, int h, int root_fd, size_t *ret_had, struct err *e)
 {
@@ -286,7 +280,7 @@ static int cgroup_make_in(struct cgroup *c, int h, bool held, size_t *ret_had, s
 	int rc;
 
 	if (root_fd == -ENOENT && h != CGROUP_DEVICES)
-		return 0; /* limits that need it are refused when they are set */
+		return 0; /* limits that need this hierarchy fail when they are set */
 	if (root_fd < 0)
 		return err_code(e, root_fd, "cannot open the control groups of %s",
 				h == CGROUP_UNIFIED ? "v2" : v1_names[h]);
@@ -406,7 +400,7 @@ bool cgroup_frozen_at(const char *root, const char *path)
 	return frozen;
 }
 
-/* Processes that fork meanwhile are found in a later round. One that has ended is no error. */
+/* Moves all processes into hierarchy `h`, repeating until no new ones have been forked. */
 static int move_all(const struct cgroup *c, int h, struct err *e)
 {
 	for (int round = 0; round < MOVE_ROUNDS; round++) {
@@ -431,7 +425,10 @@ static int move_all(const struct cgroup *c, int h, struct err *e)
 	return err_set(e, -EBUSY, "the processes of %s fork faster than they are moved", c->path);
 }
 
-/* Nobody was moved into this group, so a later update must not find it. */
+/*
+ * Removes the cgroups that a failed update added, or a later update would skip moving the processes
+ * into them.
+ */
 static void take_back(struct cgroup *c, const bool *added)
 {
 	const char *name = strrchr(c->path, '/') + 1;
@@ -492,9 +489,8 @@ int cgroup_update_devices(const struct cgroup *c, const struct spec_resources *r
 }
 
 /*
- * On v1 "0" is written to the file `tasks` instead of cgroup.procs. For a single thread that moves
- * itself the kernel then need not wait for a grace period, which takes milliseconds in each
- * hierarchy.
+ * On v1, write to `tasks` instead of cgroup.procs. When a single thread moves itself, the kernel
+ * skips an RCU grace period that takes milliseconds per hierarchy.
  */
 int cgroup_join_self(const struct cgroup *c, struct err *e)
 {

@@ -1,8 +1,10 @@
 /*
- * Control groups, v2 and v1 (also on hybrid hosts): one container's group in every hierarchy that
- * is needed, its limits, its devices, its end. Nothing outside the given path is touched except
- * missing parents, which are made, and on v2 their subtree_control. Called by launch, the shim, and
- * the daemon.
+ * Container cgroups.
+ *
+ * These functions create, limit, freeze, kill and remove a container's cgroup in every hierarchy
+ * that it needs, on v2, v1 and hybrid hosts. They touch nothing outside the given path, except that
+ * missing parents are created and, on v2, controllers are enabled in the parents'
+ * cgroup.subtree_control. The launch module, the shim and the daemon use them.
  */
 #pragma once
 
@@ -18,8 +20,7 @@
 #define CGROUP_ROOT "/sys/fs/cgroup"
 
 enum cgroup_hierarchy {
-	CGROUP_UNIFIED, /* v2: the only one on a v2 host; on a hybrid host for what v1 does not have
-			 */
+	CGROUP_UNIFIED, /* v2; on a hybrid host, used only for controllers that v1 lacks */
 	CGROUP_MEMORY,
 	CGROUP_CPU,
 	CGROUP_CPUACCT,
@@ -36,86 +37,88 @@ enum cgroup_hierarchy {
 };
 
 struct cgroup {
-	bool v2;                        /* a pure v2 host */
-	char *root;                     /* the tree that it is below */
-	char *path;                     /* clean, begins with '/' */
-	int dir[CGROUP_HIERARCHIES];    /* the group's directories, -1 where not used */
-	int parent[CGROUP_HIERARCHIES]; /* their parents, to remove them by */
+	bool v2;                        /* the host has only v2 */
+	char *root;                     /* mount point, normally CGROUP_ROOT */
+	char *path;                     /* normalised, starts with '/' */
+	int dir[CGROUP_HIERARCHIES];    /* the cgroup's directories; -1 if unused */
+	int parent[CGROUP_HIERARCHIES]; /* their parents, needed for removal */
 };
 
 void cgroup_done(struct cgroup *c);
 
 /*
- * The group below which containers are made by default. Where systemd has made the daemon's slice
- * it is in there, since the rest of the tree is systemd's own.
+ * Returns the default parent cgroup of containers. It is inside shoal.slice if that exists, because
+ * systemd owns the rest of the hierarchy.
  */
 const char *cgroup_home(const char *root);
 
 /*
- * Makes the group `path` below the file system tree `root` (CGROUP_ROOT; tests give their own), and
- * sets the limits and device rules of `r`. After a failure nothing is left. -EBUSY if the group
- * exists and has processes, or cannot have any (v2: it is frozen, or divided among groups below).
+ * Creates the cgroup `path` under `root` (CGROUP_ROOT except in tests) and applies the limits and
+ * device rules in `r`. Free `ret` with cgroup_done(). A failure leaves nothing behind. Returns
+ * -EBUSY if the cgroup already has processes or, on v2, if it is frozen or enables controllers for
+ * child cgroups.
  */
 int cgroup_create(const char *root, const char *path, const struct spec_resources *r,
 		  struct cgroup *ret, struct err *e);
-/* The same for a group that exists already, with a process in it that keeps it. */
+/* The same for an existing cgroup that a placeholder process keeps alive. */
 int cgroup_create_held(const char *root, const char *path, const struct spec_resources *r,
 		       struct cgroup *ret, struct err *e);
-/* Opens an existing one. -ENOENT when it is in no hierarchy. */
+/* Opens an existing cgroup. Returns -ENOENT if it exists in no hierarchy. */
 int cgroup_open(const char *root, const char *path, struct cgroup *ret, struct err *e);
-/* v1: takes `from`'s group of that controller into `c`. -ENOENT: it has none. */
+/* v1: moves the directory for `controller` from `from` to `c`. Returns -ENOENT if there is none. */
 int cgroup_take(struct cgroup *c, struct cgroup *from, const char *controller, struct err *e);
 /*
- * Applies limits to a group in use (docker update). If a limit needs a hierarchy without a group,
- * the group is made there and gets the processes. An empty line for the processors or memory nodes
- * removes the set: then those of the group above are allowed.
+ * Applies limits to a cgroup in use (docker update). If a limit needs another hierarchy, the cgroup
+ * is created there and the processes are moved into it. A cpuset of "\n" clears the set, which
+ * allows all CPUs or memory nodes of the parent.
  */
 int cgroup_update(struct cgroup *c, const struct spec_resources *r, struct err *e);
 /*
- * If only one of quota and period is given, takes the other from the group as it is, for callers
- * who count in shares of a processor.
+ * If `p` has only one of quota and period, fills in the other from the cgroup. This is for callers
+ * that express the limit as a fraction of a CPU.
  */
 void cgroup_complete_quota(const struct cgroup *c, struct spec_cpu *p);
 /*
- * Replaces the device rules of a group in use by those of `r`, in one step. On v1, which takes
- * rules one by one, this does nothing: for a moment even /dev/null would be denied.
+ * Atomically replaces the device rules of a cgroup in use. Does nothing on v1, where rules are
+ * written one at a time and even /dev/null would be denied for a moment.
  */
 int cgroup_update_devices(const struct cgroup *c, const struct spec_resources *r, struct err *e);
-/* v2: lets `owner` make groups below it, through the files that the kernel lists for this. */
+/* v2: delegates the cgroup to `owner`, by changing the owner of the files that the kernel lists. */
 int cgroup_give(const struct cgroup *c, uid_t owner, struct err *e);
-/* v2: the group of a process, which must be below `below`, else -EBUSY. */
+/* v2: opens the cgroup of a process. Returns -EBUSY unless it is a descendant of `below`. */
 int cgroup_open_of(pid_t pid, const struct cgroup *below, struct cgroup *ret, struct err *e);
-/* Moves the calling, single-threaded process into it. For v2, clone into dir[CGROUP_UNIFIED]. */
+/* Moves the single-threaded caller into the cgroup. On v2, prefer CLONE_INTO_CGROUP. */
 int cgroup_join_self(const struct cgroup *c, struct err *e);
 
-/* Sends a signal to each process in it and below. SIGKILL uses cgroup.kill where there is one. */
+/*
+ * Signals every process in the cgroup and its descendants. SIGKILL uses cgroup.kill if it exists.
+ */
 int cgroup_kill(const struct cgroup *c, int signal, struct err *e);
-/* Whether any process is left. */
+/* Returns true if the cgroup or a descendant has any process. */
 bool cgroup_populated(const struct cgroup *c);
-/* Waits until none is left: 0, or -ETIMEDOUT. */
+/* Waits until no process is left. Returns 0 or -ETIMEDOUT. */
 int cgroup_wait_empty(const struct cgroup *c, int timeout_ms);
+/* Requests a freeze or a thaw without waiting for it. See also cgroup_pause(). */
 int cgroup_freeze(const struct cgroup *c, bool frozen, struct err *e);
 bool cgroup_is_frozen(const struct cgroup *c);
-/* The same for a group by its path. False if there is none. */
+/* Like cgroup_is_frozen(), by path. Returns false if the cgroup does not exist. */
 bool cgroup_frozen_at(const char *root, const char *path);
 /*
- * Freezes or thaws it and waits for that. What does not freeze in time is thawed again; a thaw that
- * takes longer goes on.
+ * Freezes or thaws the cgroup and waits for the result. A freeze that times out is undone; a thaw
+ * that times out continues. Returns -ESRCH if the cgroup disappears meanwhile.
  */
 int cgroup_pause(const struct cgroup *c, bool frozen, int timeout_ms, struct err *e);
-/* How many of its processes the kernel has killed for lack of memory; 0 if that is not counted. */
+/* Returns the number of OOM kills in the cgroup, or 0 if the kernel does not count them. */
 uint64_t cgroup_oom_kills(const struct cgroup *c);
-/*
- * Removes the group and those below it. -EBUSY while it has processes. Missing groups are no error.
- */
+/* Removes the cgroup and its descendants, if they exist. Returns -EBUSY while processes remain. */
 int cgroup_remove(const struct cgroup *c, struct err *e);
 
-/* Adds the processes in it and below to `ret`, as pid_t. 0 or -errno. */
+/* Appends the PIDs in the cgroup and its descendants to `ret`, as pid_t values. */
 int cgroup_pids(const struct cgroup *c, struct buf *ret);
-/* The name of a hierarchy's controller ("memory"); NULL for v2's. */
+/* Returns a hierarchy's controller name, such as "memory", or NULL for CGROUP_UNIFIED. */
 const char *cgroup_controller_name(int hierarchy);
 
-/* v1's blkio.weight (10..1000) as v2's io.weight (1..10000). */
+/* Converts v1's blkio.weight (10..1000) to v2's io.weight (1..10000). */
 uint64_t cgroup_weight_of_blkio(uint64_t weight);
-/* v1's cpu.shares (2..262144) as v2's cpu.weight (1..10000). */
+/* Converts v1's cpu.shares (2..262144) to v2's cpu.weight (1..10000). */
 uint64_t cgroup_weight_of_shares(uint64_t shares);

@@ -1,6 +1,8 @@
 /*
- * v2's device rules: a small BPF program that looks at type, access and number of a device. It goes
- * through the rules from the last one on, which gives v1's result. Called by cgroup.c alone.
+ * The cgroup v2 device filter.
+ *
+ * Device rules are compiled to a small BPF program that checks a device's type, number and access
+ * mode. It evaluates the rules from last to first, which gives the same result as v1.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +17,7 @@
 #include "runtime/container/userns.h"
 
 #define INSNS_MAX 4096
-#define ATTACHED_MAX 64 /* programs on one group: the kernel takes no more */
+#define ATTACHED_MAX 64 /* the kernel's limit of programs per cgroup */
 
 struct program {
 	struct bpf_insn *insns;
@@ -37,7 +39,7 @@ static void put_return(struct program *p, int value)
 	devices_put(p, BPF_JMP | BPF_EXIT, 0, 0, 0, 0);
 }
 
-/* r2 type, r3 access, r4 major, r5 minor (struct bpf_cgroup_dev_ctx). */
+/* Loads struct bpf_cgroup_dev_ctx: r2 = type, r3 = access, r4 = major, r5 = minor. */
 static void put_head(struct program *p)
 {
 	devices_put(p, BPF_LDX | BPF_MEM | BPF_W, BPF_REG_2, BPF_REG_1, 0, 0);
@@ -60,8 +62,8 @@ static int access_bits(const char *text)
 }
 
 /*
- * One rule. If it is about the device, it decides those bits of the access that no later rule has
- * decided. One refused bit refuses the access. It is allowed once no bit is left.
+ * Emits one rule. A rule that matches the device decides the access bits that no later rule has
+ * decided. Access is denied if any bit is denied, and allowed once no bit remains.
  */
 static void put_rule(struct program *p, const struct spec_device_rule *d)
 {
@@ -72,7 +74,7 @@ static void put_rule(struct program *p, const struct spec_device_rule *d)
 	bool some = bits != 7 && !any_type;
 	int left = 2 + (any_type ? 0 : 1) + (!some ? 0 : d->allow ? 2 : 3) + major + minor;
 
-	/* A jump's offset counts from the instruction after it. */
+	/* Jump offsets are relative to the next instruction. */
 	if (!any_type)
 		devices_put(p, BPF_JMP | BPF_JNE | BPF_K, BPF_REG_2, 0, (int16_t)(--left), type);
 	if (major)
@@ -101,11 +103,10 @@ int cgroup_device_program(const struct spec_resources *r, void *ret_insns, size_
 		const struct spec_device_rule *d = &r->devices.v[i];
 
 		put_rule(&p, d);
-		if (!d->type || d->type[0] == 'a') /* this rule decides everything, so the ones
-						      before it never count */
+		if (!d->type || d->type[0] == 'a') /* this rule overrides all earlier ones */
 			return p.n > max ? -E2BIG : (int)p.n;
 	}
-	put_return(&p, 1); /* without rules: v1's initial value */
+	put_return(&p, 1); /* no rule matched: allow, as v1 does by default */
 	return p.n > max ? -E2BIG : (int)p.n;
 }
 
@@ -127,7 +128,7 @@ static int load(const struct bpf_insn *insns, size_t n)
 	return bpf(BPF_PROG_LOAD, &attr);
 }
 
-/* The programs that are attached to the group itself, as descriptors. Their number, or -errno. */
+/* Opens the programs attached directly to the cgroup. Returns their count or -errno. */
 static int devices_attached(int dir, int ret[ATTACHED_MAX])
 {
 	uint32_t ids[ATTACHED_MAX] = {0};
@@ -174,9 +175,9 @@ static void devices_detach(int dir, int prog)
 }
 
 /*
- * If there are several programs, all must allow an access, so the old one has to go. One is
- * replaced in one step. More than one are removed once the new one is attached, so that nothing is
- * ever allowed that neither the old rules nor the new ones allow.
+ * Attaches `prog` and removes the old programs, because an access needs the approval of all of
+ * them. A single old program is replaced atomically. Several are detached only after the new one is
+ * attached, so the cgroup is never unfiltered.
  */
 static int attach_alone(int dir, int prog)
 {

@@ -1,6 +1,8 @@
 /*
- * Limits that few containers have: block devices, huge pages, network classes and priorities, RDMA.
- * What the host's version of control groups does not know is refused by name.
+ * Less common cgroup limits.
+ *
+ * This file applies limits for block I/O, huge pages, network classes and priorities, and RDMA. A
+ * limit that the host's cgroup version lacks is an error.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -22,7 +24,7 @@ uint64_t cgroup_weight_of_blkio(uint64_t weight)
 	return weight >= 1000 ? 10000 : 1 + (weight - 10) * 9999 / 990;
 }
 
-/* The bfq scheduler has files of its own in both versions. The first that is there. */
+/* Writes to `first`, or to `second` if that does not exist. The BFQ scheduler has its own files. */
 static int write_either(int dir, const char *first, const char *second, const char *value,
 			struct err *e)
 {
@@ -90,7 +92,7 @@ static int set_v1_weights(int dir, const struct spec_block_io *b, struct err *e)
 	return rc;
 }
 
-/* io.bfq.weight counts as v1 did, io.weight does not. `device` is "major:minor ", or empty. */
+/* io.bfq.weight uses v1's scale, but io.weight does not. `device` is "major:minor " or empty. */
 static int set_v2_weight(int dir, const char *device, int64_t weight, struct err *e)
 {
 	char text[96];
@@ -147,7 +149,7 @@ static int set_block_io(const struct cgroup *c, const struct spec_block_io *b, s
 	return rc;
 }
 
-/* On a hybrid host the controller may be in v1's tree or in v2's. */
+/* On a hybrid host the controller may be in either the v1 or the v2 hierarchy. */
 static int set_hugepages(const struct cgroup *c, const struct spec_resources *r, struct err *e)
 {
 	bool v1 = c->dir[CGROUP_HUGETLB] >= 0;
@@ -166,7 +168,7 @@ static int set_hugepages(const struct cgroup *c, const struct spec_resources *r,
 		rc = cgroup_write(dir, file, text, e);
 		if (rc < 0)
 			return rc;
-		/* Reservations have a limit of their own where the kernel has it. */
+		/* Newer kernels limit reservations separately. */
 		snprintf(file, sizeof(file), "hugetlb.%.16s.rsvd.%s", p->page_size, last);
 		rc = cgroup_write(dir, file, text, NULL);
 		if (rc < 0 && rc != -ENOENT)

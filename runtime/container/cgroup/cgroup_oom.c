@@ -1,5 +1,8 @@
 /*
- * See cgroup_oom.h. Facts from the kernel's cgroup-v1/memory.rst and cgroup-v2.rst.
+ * OOM kill notifications.
+ *
+ * This file follows cgroup-v1/memory.rst and cgroup-v2.rst in the kernel's documentation. See
+ * cgroup_oom.h.
  */
 #include "runtime/container/cgroup/cgroup_oom.h"
 
@@ -16,7 +19,7 @@
 
 #define KEY "\noom_kill "
 
-/* v1 must be told which descriptor to signal. */
+/* v1 notifies through an eventfd, which has to be registered. */
 static int listen_v1(int dir, struct cgroup_oom *ret)
 {
 	char text[32];

@@ -1,6 +1,9 @@
 /*
- * The place of a group in v2's one tree: passing controllers down the path, and whether processes
- * may be in it. If the kernel refuses, the message names the group at fault. See cgroup_internal.h.
+ * Placing a cgroup in the v2 hierarchy.
+ *
+ * This file enables controllers along a cgroup's path, checks that the cgroup can hold processes,
+ * and delegates it. Error messages name the cgroup that causes the problem, which may be an
+ * ancestor.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -12,9 +15,9 @@
 #include "runtime/container/cgroup/cgroup_internal.h"
 
 #define NAME_LEN_MAX 32
-#define GROUP_TEXT_MAX 128 /* bytes of a group's path in a sentence */
+#define GROUP_TEXT_MAX 128 /* bytes of a cgroup path in a message */
 
-/* The path of an open group, as this process sees it. */
+/* Stores the path of an open cgroup as this process sees it. */
 static void group_text(int dir, char ret[GROUP_TEXT_MAX])
 {
 	char link[64];
@@ -26,7 +29,7 @@ static void group_text(int dir, char ret[GROUP_TEXT_MAX])
 		 n < 0 ? "(unknown)" : "");
 }
 
-/* Whether a file of words has this one. */
+/* Returns true if the whitespace-separated list in `file` contains `word`. */
 static bool place_has_word(int dir, const char *file, const char *word)
 {
 	char text[CGROUP_VALUE_MAX];
@@ -58,17 +61,18 @@ void cgroup_v2_enable_controllers(int dir)
 		n += (size_t)snprintf(all + n, NAME_LEN_MAX, "%s+%.28s", n ? " " : "", p);
 	rc = cgroup_write(dir, "cgroup.subtree_control", all, NULL);
 	/*
-	 * -EBUSY: there are processes in it. For some controllers the kernel would still do it, and
-	 * make the group threaded, and no process may be in the groups below such a one.
+	 * -EBUSY means that the cgroup has processes. Enabling some controllers individually would
+	 * succeed, but would make the cgroup threaded, and its children could then hold no
+	 * processes.
 	 */
 	if (rc == 0 || rc == -EBUSY)
 		return;
-	/* Switches on what it can: for some controllers the kernel has conditions. */
+	/* Some controllers have preconditions, so enable as many as possible one by one. */
 	for (char *p = all; (p = strtok_r(p, " ", &save)); p = NULL)
 		(void)cgroup_write(dir, "cgroup.subtree_control", p, NULL);
 }
 
-/* The group from which `controller` is not passed on, at `dir` or above; -1 if there is none. */
+/* Opens the nearest ancestor of `dir` that has `controller` available. Returns -1 if none has. */
 static int find_gap(int dir, const char *controller)
 {
 	int at = openat(dir, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -122,7 +126,7 @@ int cgroup_v2_not_made(int parent, const char *name, int code, struct err *e)
 	char group[GROUP_TEXT_MAX];
 
 	group_text(parent, group);
-	/* The kernel's error for a bound of this group, or of one above. */
+	/* EAGAIN means that this cgroup or an ancestor has reached a limit. */
 	if (code == -EAGAIN)
 		return err_set(e, code,
 			       "cannot make the control group %.64s in %s: there, or further up, "
@@ -147,7 +151,7 @@ int cgroup_v2_check_place(int dir, struct err *e)
 			       "the control group %s is frozen, by itself or by one above it "
 			       "(cgroup.freeze): no process could run in it",
 			       group);
-	/* Groups with controllers below them may have no processes. A new group has none below. */
+	/* A cgroup that enables controllers for its children may not contain processes. */
 	if (cgroup_read(dir, "cgroup.subtree_control", text, sizeof(text)) > 1)
 		return err_set(e, -EBUSY,
 			       "the control group %s gives controllers to groups below it (its "

@@ -1,5 +1,7 @@
 /*
- * Reading what a group has used: see cgroup_stats.h.
+ * Cgroup resource usage.
+ *
+ * This file parses the accounting files of v1 and v2. See cgroup_stats.h.
  */
 #include "runtime/container/cgroup/cgroup_stats.h"
 
@@ -13,7 +15,7 @@
 
 #define NS_PER_US 1000ULL
 
-/* A file with one number; `missing` for "max" and if there is no such file. */
+/* Reads a file that holds one number. Returns `missing` if it is absent or holds "max". */
 static uint64_t stats_number(int dir, const char *file, uint64_t missing)
 {
 	char text[64];
@@ -120,7 +122,7 @@ static void add_io(struct cgroup_io_entry *v, size_t *n, const uint64_t device[2
 	(*n)++;
 }
 
-/* "254:0 Read 4096"; the sum over all devices at the end has no device. */
+/* Parses lines such as "254:0 Read 4096". The final total has no device and is skipped. */
 static void read_io_v1(int dir, const char *file, struct cgroup_io_entry *v, size_t *n)
 {
 	char text[CGROUP_VALUE_MAX], op[16];
@@ -134,7 +136,7 @@ static void read_io_v1(int dir, const char *file, struct cgroup_io_entry *v, siz
 			add_io(v, n, d, op, value);
 }
 
-/* "254:0 rbytes=1 wbytes=2 rios=3 wios=4 dbytes=0 dios=0" */
+/* Parses lines such as "254:0 rbytes=1 wbytes=2 rios=3 wios=4 dbytes=0 dios=0". */
 static void read_io_v2(int dir, struct cgroup_io *ret)
 {
 	char text[CGROUP_VALUE_MAX], *save = NULL;

@@ -1,14 +1,15 @@
 /*
- * What a container's group has used so far, in one form for both versions of control groups.
- * Called by shoal-oci and the engine.
+ * Cgroup resource usage.
+ *
+ * These functions report usage in the same format for v1 and v2. shoal-oci and the engine use them.
  */
 #pragma once
 
 #include "runtime/container/cgroup/cgroup.h"
 
-#define CGROUP_RAW_MAX 80 /* members of memory.stat */
+#define CGROUP_RAW_MAX 80 /* entries kept from memory.stat */
 
-/* Bytes; a limit of UINT64_MAX is none. */
+/* Sizes are in bytes. A limit of UINT64_MAX means unlimited. */
 struct cgroup_memory_stats {
 	uint64_t limit;
 	uint64_t usage;
@@ -25,17 +26,17 @@ struct cgroup_stats {
 	uint64_t cpu_total_ns, cpu_user_ns, cpu_kernel_ns;
 	uint64_t periods, throttled_periods, throttled_ns;
 	struct cgroup_memory_stats memory;
-	struct cgroup_memory_stats swap; /* v1: memory and swap together, v2: swap alone */
+	struct cgroup_memory_stats swap; /* v1: memory plus swap; v2: swap only */
 	uint64_t cache;
 	struct cgroup_raw raw[CGROUP_RAW_MAX]; /* memory.stat */
 	size_t n_raw;
-	uint64_t pids, pids_limit; /* a limit of 0 is none */
+	uint64_t pids, pids_limit; /* a limit of 0 means unlimited */
 };
 
-/* What the host does not count is 0. */
+/* Reads CPU, memory and PID usage. Values that the host does not track are 0. */
 void cgroup_stats_read(const struct cgroup *c, struct cgroup_stats *ret);
 
-#define CGROUP_IO_MAX 128 /* entries of one kind: a device has up to six */
+#define CGROUP_IO_MAX 128 /* entries per list; a device has up to six */
 
 struct cgroup_io_entry {
 	uint64_t major, minor;
@@ -47,5 +48,5 @@ struct cgroup_io {
 	size_t n_bytes, n_ops;
 };
 
-/* What it has read from and written to block devices. Further entries are left out. */
+/* Reads block I/O usage. Entries beyond CGROUP_IO_MAX are dropped. */
 void cgroup_io_read(const struct cgroup *c, struct cgroup_io *ret);

@@ -1,6 +1,8 @@
 /*
- * The processes of a container's control group and its end: killing, waiting, freezing, counting,
- * removing. See cgroup.h.
+ * Operations on a cgroup and its descendants.
+ *
+ * This file lists, kills, freezes and waits for a container's processes, and removes its cgroups.
+ * See cgroup.h.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -17,10 +19,10 @@
 #include "base/mem.h"
 #include "runtime/container/cgroup/cgroup_internal.h"
 
-#define DEPTH_MAX 32        /* groups below the container's own that are looked at */
-#define PROCS_MAX (1 << 20) /* bytes of a cgroup.procs */
+#define DEPTH_MAX 32        /* levels of child cgroups to visit */
+#define PROCS_MAX (1 << 20) /* bytes read from cgroup.procs */
 
-/* Sends `signal` to every process of one group; the number sent to, or -errno. */
+/* Sends `signal` to every process in one cgroup. Returns how many were signalled, or -errno. */
 static int kill_in(int dir, int signal)
 {
 	auto_buf b = BUF_INIT(PROCS_MAX);
@@ -32,14 +34,14 @@ static int kill_in(int dir, int signal)
 	for (const char *p = buf_text(&b); *p; p += strcspn(p, "\n"), p += *p == '\n') {
 		pid_t pid = (pid_t)strtol(p, NULL, 10);
 
-		/* 0 stands for a process that this pid namespace cannot see. */
+		/* Processes outside our PID namespace are listed as 0. */
 		if (pid > 0 && kill(pid, signal) == 0)
 			n++;
 	}
 	return n;
 }
 
-/* A descriptor of the first process of one group, or -1. */
+/* Returns a pidfd for the first process in one cgroup, or -1. */
 static int open_first(int dir)
 {
 	char text[32];
@@ -53,7 +55,10 @@ static int open_first(int dir)
 
 enum tree_op { TREE_KILL, TREE_REMOVE, TREE_COUNT, TREE_FIND };
 
-/* Goes through the groups below `dir`, deepest first. The sum of the results, or -errno. */
+/*
+ * Applies `op` to `dir` and its descendants, deepest first. Returns the number of processes
+ * (TREE_KILL, TREE_COUNT), the number of failures (TREE_REMOVE), or a pidfd or 0 (TREE_FIND).
+ */
 static int tree_run(int dir, enum tree_op op, int signal, int depth)
 {
 	int copy = openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -94,7 +99,7 @@ static int tree_run(int dir, enum tree_op op, int signal, int depth)
 	return sum;
 }
 
-/* One hierarchy has all processes of a container: v2's, or any of v1's. */
+/* Returns the directory of a hierarchy that holds all of the container's processes, or -1. */
 static int main_dir(const struct cgroup *c)
 {
 	static const int order[] = {CGROUP_UNIFIED, CGROUP_DEVICES, CGROUP_PIDS,   CGROUP_MEMORY,
@@ -167,9 +172,8 @@ int cgroup_kill(const struct cgroup *c, int signal, struct err *e)
 		return 0;
 	}
 	/*
-	 * Frozen processes cannot escape the signal by forking. Without a freezer, new ones are
-	 * found in the second round, or by the caller, who waits for the group to be empty and
-	 * kills again.
+	 * Freeze first, so that no process escapes the signal by forking. Without a freezer, new
+	 * processes are caught by the second pass or by the caller, which waits and kills again.
 	 */
 	frozen = cgroup_freeze(c, true, NULL) == 0;
 	for (int i = 0; i < 2; i++)
@@ -202,7 +206,7 @@ int cgroup_wait_empty(const struct cgroup *c, int timeout_ms)
 
 		if (now >= end)
 			return -ETIMEDOUT;
-		/* A process that cannot be watched is gone or about to be: look again soon. */
+		/* Without a pidfd the process has exited or is exiting, so check again shortly. */
 		(void)poll(&pf, 1, pf.fd < 0 ? 1 : (int)(end - now));
 	}
 	return 0;
@@ -224,7 +228,7 @@ bool cgroup_is_frozen(const struct cgroup *c)
 
 	if (c->v2)
 		return cgroup_read_key(c->dir[CGROUP_UNIFIED], "cgroup.events", "frozen", 0) != 0;
-	/* FREEZING counts as well: somebody has asked for it. */
+	/* FREEZING counts too, because a freeze has been requested. */
 	return c->dir[CGROUP_FREEZER] >= 0 &&
 	       cgroup_read(c->dir[CGROUP_FREEZER], "freezer.state", text, sizeof(text)) > 0 &&
 	       strncmp(text, "FR", 2) == 0;
@@ -240,7 +244,7 @@ static bool has_settled(const struct cgroup *c, bool frozen)
 	       strcmp(text, frozen ? "FROZEN\n" : "THAWED\n") == 0;
 }
 
-/* The open folder of a removed group has no files. */
+/* Returns true if the cgroup was removed, in which case its open directory is empty. */
 static bool tree_is_gone(const struct cgroup *c)
 {
 	int dir = c->dir[c->v2 ? CGROUP_UNIFIED : CGROUP_FREEZER];
@@ -249,12 +253,12 @@ static bool tree_is_gone(const struct cgroup *c)
 	return cgroup_read(dir, "cgroup.procs", text, sizeof(text)) < 0;
 }
 
-/* Waits until it is frozen, or thawed: 0, -ETIMEDOUT, or -ESRCH if it is gone. */
+/* Waits for a freeze or thaw. Returns 0, -ETIMEDOUT, or -ESRCH if the cgroup was removed. */
 static int cgroup_wait_frozen(const struct cgroup *c, bool frozen, int timeout_ms)
 {
 	uint64_t end = clock_mono_ms() + (uint64_t)timeout_ms;
 
-	/* v1's freezer has no events. It goes on with its work when its state is read. */
+	/* Poll, because the v1 freezer has no events and updates its state only when it is read. */
 	while (!has_settled(c, frozen)) {
 		if (tree_is_gone(c))
 			return -ESRCH;
@@ -292,7 +296,7 @@ uint64_t cgroup_oom_kills(const struct cgroup *c)
 	return cgroup_read_key(c->dir[CGROUP_MEMORY], "memory.oom_control", "oom_kill", 0);
 }
 
-/* Groups that an update has added since this one was opened are empty by now as well. */
+/* Removes the v1 cgroups that an update created after `c` was opened. They are empty by now. */
 static void remove_added(const struct cgroup *c)
 {
 	for (int h = 0; !c->v2 && h < CGROUP_HIERARCHIES; h++) {

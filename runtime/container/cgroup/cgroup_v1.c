@@ -1,6 +1,7 @@
 /*
- * Limits in the hierarchies of v1. A limit whose controller the host does not have is an error, and
- * is never skipped silently.
+ * Resource limits on cgroup v1.
+ *
+ * A limit whose controller the host lacks is an error; it is not skipped silently.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -31,8 +32,8 @@ static int v1_set(const struct cgroup *c, int h, const char *file, int64_t value
 }
 
 /*
- * The limit of memory and swap may never be below that of memory. So the order of writing depends
- * on whether they rise or fall: try one first, then the other.
+ * The memory+swap limit may never be below the memory limit, so the write order depends on whether
+ * they rise or fall. Try the memory limit first, and if that fails, write swap first.
  */
 static int v1_set_memory(const struct cgroup *c, const struct spec_memory *m, struct err *e)
 {
@@ -51,7 +52,7 @@ static int v1_set_memory(const struct cgroup *c, const struct spec_memory *m, st
 		rc = v1_set(c, CGROUP_MEMORY, limit, m->limit, "limit of memory", e);
 	if (rc == 0 && m->swap != SPEC_UNSET && m->swap != 0) {
 		rc = v1_set(c, CGROUP_MEMORY, swap, m->swap, "limit of swap", e);
-		if (rc == -ENOENT) /* the kernel does not count swap: nothing to limit */
+		if (rc == -ENOENT) /* swap accounting is disabled */
 			rc = 0;
 	}
 	if (rc == 0)
@@ -68,8 +69,8 @@ static int v1_set_memory(const struct cgroup *c, const struct spec_memory *m, st
 }
 
 /*
- * A time in each period; 0 means "not given". At each write the kernel compares the two with each
- * other and with the group above. So the order depends on whether they rise or fall.
+ * Sets a CPU time per period; 0 means not specified. The kernel validates the ratio against the
+ * parent cgroup on every write, so the order depends on whether the values rise or fall.
  */
 static int set_share(const struct cgroup *c, const char *period_file, int64_t period,
 		     const char *time_file, int64_t time, const char *what, struct err *e)
@@ -159,7 +160,7 @@ static void number_text(int64_t n, char ret[24])
 		snprintf(ret, 24, "%lld", (long long)n);
 }
 
-/* Each rule is one write. Both files stay open for all rules. */
+/* Writes one rule to devices.deny (files[0]) or devices.allow (files[1]). */
 static int write_rule(const struct spec_device_rule *d, const int files[2], struct err *e)
 {
 	const char *access = str_is_set(d->access) ? d->access : "rwm";

@@ -1,5 +1,7 @@
 /*
- * Limits in the one hierarchy of v2, with v1's units converted as crun and runc do.
+ * Resource limits on cgroup v2.
+ *
+ * config.json uses the units of v1, which are converted in the same way as in crun and runc.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -10,9 +12,9 @@
 #include "runtime/container/cgroup/cgroup_internal.h"
 
 /*
- * The default of 1024 shares becomes the default weight of 100, and the ends meet: the curve that
- * runc and crun took in 2025, quadratic in log2 of the shares. Here it is linear between powers of
- * two, which needs no floating point functions.
+ * Follows the curve that runc and crun adopted in 2025. It is quadratic in log2(shares) and maps
+ * the minimum, the default (1024 to 100) and the maximum onto each other. Interpolating linearly
+ * between powers of two avoids floating-point functions.
  */
 uint64_t cgroup_weight_of_shares(uint64_t shares)
 {
@@ -42,7 +44,7 @@ static int v2_set(int dir, const char *file, int64_t value, struct err *e)
 			 : cgroup_write_num(dir, file, value, e);
 }
 
-/* On v1 the kernel refuses a limit below what is used. On v2 it would kill processes for it. */
+/* Implements checkBeforeUpdate. v1 rejects a limit below current usage, but v2 would OOM-kill. */
 static int check_usage(int dir, const struct spec_memory *m, struct err *e)
 {
 	char text[32];
@@ -56,7 +58,7 @@ static int check_usage(int dir, const struct spec_memory *m, struct err *e)
 		       strtoll(text, NULL, 10));
 }
 
-/* The value of memory.max; -1 without a limit. */
+/* Returns the current memory.max, or -1 if it is unlimited. */
 static int64_t limit_now(int dir)
 {
 	char text[32];
@@ -66,7 +68,7 @@ static int64_t limit_now(int dir)
 	return strtoll(text, NULL, 10);
 }
 
-/* v1 limits memory and swap together, v2 swap alone. */
+/* config.json limits memory plus swap, as v1 does, whereas v2 limits swap separately. */
 static int v2_set_memory(int dir, const struct spec_memory *m, struct err *e)
 {
 	int64_t swap = m->swap;
@@ -99,7 +101,7 @@ static int v2_set_memory(int dir, const struct spec_memory *m, struct err *e)
 	rc = v2_set(dir, "memory.max", m->limit, e);
 	if (rc == 0 && swap != SPEC_UNSET) {
 		rc = v2_set(dir, "memory.swap.max", swap, NULL);
-		if (rc == -ENOENT) /* the kernel does not count swap: nothing to limit */
+		if (rc == -ENOENT) /* swap accounting is disabled */
 			rc = 0;
 		else if (rc < 0)
 			rc = v2_set(dir, "memory.swap.max", swap, e);
@@ -108,8 +110,8 @@ static int v2_set_memory(int dir, const struct spec_memory *m, struct err *e)
 }
 
 /*
- * One file holds both quota and period; the one that is not given stays as it is. The burst may
- * never be above the quota, so the order depends on whether they rise or fall.
+ * cpu.max holds both quota and period; a value that is not given is preserved. The burst may never
+ * exceed the quota, so the write order depends on whether they rise or fall.
  */
 static int set_bandwidth(int dir, const struct spec_cpu *p, struct err *e)
 {
