@@ -42,9 +42,9 @@ int cgroup_write(int dir, const char *file, const char *value, struct err *e)
 	if (fd < 0 && errno == ENOENT)
 		return cgroup_v2_missing(dir, file, e);
 	if (fd < 0)
-		return err_sys(e, "cannot open the control group's %s", file);
+		return err_sys(e, "cannot open the cgroup file %s", file);
 	if (write(fd, value, n) != (ssize_t)n)
-		return err_sys(e, "cannot write %.64s to the control group's %s", value, file);
+		return err_sys(e, "cannot write %.64s to the cgroup file %s", value, file);
 	return 0;
 }
 
@@ -137,7 +137,8 @@ int cgroup_set_cpuset(const struct cgroup *c, int hierarchy, const char *file, c
 		return 0;
 	rc = cgroup_read(c->parent[hierarchy], parents, text, sizeof(text));
 	if (rc < 0)
-		return err_code(e, rc, "cannot read %s of the group above %s", parents, c->path);
+		return err_code(e, rc, "cannot read %s of the parent cgroup of %s", parents,
+				c->path);
 	return cgroup_write(c->dir[hierarchy], file, text, e);
 }
 
@@ -268,7 +269,7 @@ static int check_empty(const struct cgroup *c, int h, struct err *e)
 	char text[64];
 
 	if (cgroup_read(c->dir[h], "cgroup.procs", text, sizeof(text)) > 0)
-		return err_set(e, -EBUSY, "the control group %s exists and has processes in it",
+		return err_set(e, -EBUSY, "the cgroup %s already exists and has processes in it",
 			       c->path);
 	return 0;
 }
@@ -282,13 +283,13 @@ static int cgroup_make_in(struct cgroup *c, int h, bool held, size_t *ret_had, s
 	if (root_fd == -ENOENT && h != CGROUP_DEVICES)
 		return 0; /* limits that need this hierarchy fail when they are set */
 	if (root_fd < 0)
-		return err_code(e, root_fd, "cannot open the control groups of %s",
+		return err_code(e, root_fd, "cannot open the %s cgroup hierarchy",
 				h == CGROUP_UNIFIED ? "v2" : v1_names[h]);
 	rc = cgroup_walk(c, h, root_fd, ret_had, &why);
 	if (rc < 0 && why.code)
 		return err_set(e, rc, "%s", err_text(&why));
 	if (rc < 0)
-		return err_code(e, rc, "cannot make the control group %s in %s", c->path,
+		return err_code(e, rc, "cannot create the cgroup %s in the %s hierarchy", c->path,
 				h == CGROUP_UNIFIED ? "v2" : v1_names[h]);
 	rc = !held && *ret_had == strlen(c->path) ? check_empty(c, h, e) : 0;
 	return rc == 0 && c->v2 ? cgroup_v2_check_place(c->dir[h], e) : rc;
@@ -363,7 +364,7 @@ int cgroup_open(const char *root, const char *path, struct cgroup *ret, struct e
 	}
 	if (!any) {
 		cgroup_done(&c);
-		return err_set(e, -ENOENT, "there is no control group %s", path);
+		return err_set(e, -ENOENT, "the cgroup %s does not exist", path);
 	}
 	*ret = c;
 	return 0;
@@ -380,7 +381,7 @@ int cgroup_take(struct cgroup *c, struct cgroup *from, const char *controller, s
 		c->parent[h] = TAKE_FD(from->parent[h]);
 		return 0;
 	}
-	return err_set(e, -ENOENT, "there is no control group %s of the controller %.32s",
+	return err_set(e, -ENOENT, "the cgroup %s does not exist for the controller %.32s",
 		       from->path, controller);
 }
 
@@ -422,7 +423,8 @@ static int move_all(const struct cgroup *c, int h, struct err *e)
 		    (!after.len || memcmp(after.p, before.p, after.len) == 0))
 			return 0;
 	}
-	return err_set(e, -EBUSY, "the processes of %s fork faster than they are moved", c->path);
+	return err_set(e, -EBUSY, "cannot move the processes of %s: they fork too quickly",
+		       c->path);
 }
 
 /*

@@ -13,8 +13,8 @@
 
 static int more_refuse(const char *what, struct err *e)
 {
-	return err_set(e, -ENOSYS,
-		       "config.json: linux.resources.%s is not there in control groups v2", what);
+	return err_set(e, -ENOSYS, "config.json: linux.resources.%s is not supported on cgroup v2",
+		       what);
 }
 
 uint64_t cgroup_weight_of_blkio(uint64_t weight)
@@ -141,7 +141,7 @@ static int set_block_io(const struct cgroup *c, const struct spec_block_io *b, s
 
 	if (!has_block_io(b))
 		return 0;
-	rc = c->v2 ? 0 : cgroup_need(c, h, "limits of block devices", e);
+	rc = c->v2 ? 0 : cgroup_need(c, h, "block I/O limits", e);
 	if (rc == 0)
 		rc = c->v2 ? set_v2_weights(c->dir[h], b, e) : set_v1_weights(c->dir[h], b, e);
 	for (int i = 0; rc == 0 && i < 4; i++)
@@ -159,7 +159,7 @@ static int set_hugepages(const struct cgroup *c, const struct spec_resources *r,
 	for (size_t i = 0; i < r->hugepages.n; i++) {
 		const struct spec_hugepage *p = &r->hugepages.v[i];
 		const char *last = v1 ? "limit_in_bytes" : "max";
-		int rc = dir >= 0 ? 0 : cgroup_need(c, CGROUP_HUGETLB, "limit of huge pages", e);
+		int rc = dir >= 0 ? 0 : cgroup_need(c, CGROUP_HUGETLB, "huge page limit", e);
 
 		if (rc < 0)
 			return rc;
@@ -212,7 +212,7 @@ static int set_rdma(const struct cgroup *c, const struct spec_resources *r, stru
 		const struct spec_rdma *d = &r->rdma.v[i];
 		int n = snprintf(text, sizeof(text), "%.64s", d->name);
 
-		rc = c->v2 ? 0 : cgroup_need(c, h, "limits of RDMA", e);
+		rc = c->v2 ? 0 : cgroup_need(c, h, "RDMA limits", e);
 		if (d->hca_handles != SPEC_UNSET)
 			n += snprintf(text + n, sizeof(text) - (size_t)n, " hca_handle=%u",
 				      (unsigned int)d->hca_handles);

@@ -100,24 +100,24 @@ int cgroup_v2_missing(int dir, const char *file, struct err *e)
 	if (faccessat(dir, "cgroup.controllers", F_OK, 0) < 0 ||
 	    strcmp(controller, "cgroup") == 0 ||
 	    place_has_word(dir, "cgroup.controllers", controller))
-		return err_set(e, -ENOENT, "this kernel has no %s for the control group %s", file,
+		return err_set(e, -ENOENT, "this kernel does not provide %s in the cgroup %s", file,
 			       own);
 	gap = find_gap(dir, controller);
 	if (gap < 0)
 		return err_set(e, -ENOENT,
-			       "cannot set %s: the controller %s is not there; cgroup.controllers "
-			       "in the uppermost control group names those that are",
+			       "cannot set %s: the %s controller is not available; see "
+			       "cgroup.controllers in the root cgroup",
 			       file, controller);
 	group_text(gap, group);
 	if (cgroup_read(gap, "cgroup.procs", text, sizeof(text)) > 0)
 		return err_set(e, -ENOENT,
-			       "cannot set %s: the control group %s has processes of its own, so "
-			       "the controller %s cannot be given to groups below it; move them to "
-			       "a group below it, or choose another linux.cgroupsPath",
+			       "cannot set %s: the cgroup %s has processes of its own, so the %s "
+			       "controller cannot be enabled for its children; move them to a "
+			       "child cgroup, or choose another linux.cgroupsPath",
 			       file, group, controller);
 	return err_set(e, -ENOENT,
-		       "cannot set %s: the controller %s is not given to the groups below %s (its "
-		       "cgroup.subtree_control), and could not be switched on there",
+		       "cannot set %s: the %s controller is not in cgroup.subtree_control of %s "
+		       "and could not be enabled there",
 		       file, controller, group);
 }
 
@@ -129,10 +129,10 @@ int cgroup_v2_not_made(int parent, const char *name, int code, struct err *e)
 	/* EAGAIN means that this cgroup or an ancestor has reached a limit. */
 	if (code == -EAGAIN)
 		return err_set(e, code,
-			       "cannot make the control group %.64s in %s: there, or further up, "
-			       "cgroup.max.descendants or cgroup.max.depth is reached",
+			       "cannot create the cgroup %.64s in %s: cgroup.max.descendants or "
+			       "cgroup.max.depth has been reached there or in an ancestor",
 			       name, group);
-	return err_code(e, code, "cannot make the control group %.64s in %s", name, group);
+	return err_code(e, code, "cannot create the cgroup %.64s in %s", name, group);
 }
 
 int cgroup_v2_check_place(int dir, struct err *e)
@@ -143,21 +143,21 @@ int cgroup_v2_check_place(int dir, struct err *e)
 	if (cgroup_read(dir, "cgroup.type", text, sizeof(text)) > 0 &&
 	    (strcmp(text, "threaded\n") == 0 || strcmp(text, "domain invalid\n") == 0))
 		return err_set(e, -EOPNOTSUPP,
-			       "the control group %s is \"%.*s\": it, or one above it, is for "
-			       "single threads (cgroup.type); choose another linux.cgroupsPath",
+			       "the cgroup %s has cgroup.type \"%.*s\" because it or an ancestor "
+			       "is threaded; choose another linux.cgroupsPath",
 			       group, (int)strcspn(text, "\n"), text);
 	if (cgroup_read_key(dir, "cgroup.events", "frozen", 0) != 0)
 		return err_set(e, -EBUSY,
-			       "the control group %s is frozen, by itself or by one above it "
-			       "(cgroup.freeze): no process could run in it",
+			       "the cgroup %s or an ancestor is frozen (cgroup.freeze), so no "
+			       "process can run in it",
 			       group);
 	/* A cgroup that enables controllers for its children may not contain processes. */
 	if (cgroup_read(dir, "cgroup.subtree_control", text, sizeof(text)) > 1)
-		return err_set(e, -EBUSY,
-			       "the control group %s gives controllers to groups below it (its "
-			       "cgroup.subtree_control is not empty), so no process may be in it; "
-			       "name one below it in linux.cgroupsPath",
-			       group);
+		return err_set(
+			e, -EBUSY,
+			"the cgroup %s cannot hold processes because its cgroup.subtree_control is "
+			"not empty; set linux.cgroupsPath to a child cgroup",
+			group);
 	return 0;
 }
 
@@ -172,10 +172,10 @@ int cgroup_give(const struct cgroup *c, uid_t owner, struct err *e)
 	if (n >= 0)
 		text[n] = 0;
 	if (fchown(dir, owner, (gid_t)-1) < 0)
-		return err_sys(e, "cannot give the control group %s to user %u", c->path, owner);
+		return err_sys(e, "cannot delegate the cgroup %s to user %u", c->path, owner);
 	for (char *p = text; (p = strtok_r(p, "\n", &save)); p = NULL)
 		if (fchownat(dir, p, owner, (gid_t)-1, AT_SYMLINK_NOFOLLOW) < 0 && errno != ENOENT)
-			return err_sys(e, "cannot give the control group's %s to user %u", p,
+			return err_sys(e, "cannot delegate the cgroup file %s to user %u", p,
 				       owner);
 	return 0;
 }
@@ -188,13 +188,13 @@ int cgroup_open_of(pid_t pid, const struct cgroup *below, struct cgroup *ret, st
 
 	snprintf(file, sizeof(file), "/proc/%d/cgroup", (int)pid);
 	if (cgroup_read(AT_FDCWD, file, text, sizeof(text)) < 0)
-		return err_set(e, -ESRCH, "the container's init is gone");
+		return err_set(e, -ESRCH, "the container's init has exited");
 	text[strcspn(text, "\n")] = 0;
 	path = strncmp(text, "0::", 3) == 0 ? text + 3 : "";
 	if (strncmp(path, below->path, n) != 0 || path[n] != '/')
 		return err_set(e, -EBUSY,
-			       "the control group %s may hold no processes, and the container's "
-			       "init is in none below it",
+			       "the cgroup %s cannot hold processes, and the container's init is "
+			       "not in one of its descendants",
 			       below->path);
 	return cgroup_open(CGROUP_ROOT, path, ret, e);
 }

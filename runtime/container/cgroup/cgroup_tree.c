@@ -217,7 +217,7 @@ int cgroup_freeze(const struct cgroup *c, bool frozen, struct err *e)
 	if (c->v2)
 		return cgroup_write_num(c->dir[CGROUP_UNIFIED], "cgroup.freeze", frozen, e);
 	if (c->dir[CGROUP_FREEZER] < 0)
-		return err_set(e, -ENOSYS, "this host has no freezer control groups");
+		return err_set(e, -ENOSYS, "this host has no freezer cgroup controller");
 	return cgroup_write(c->dir[CGROUP_FREEZER], "freezer.state", frozen ? "FROZEN" : "THAWED",
 			    e);
 }
@@ -277,11 +277,11 @@ int cgroup_pause(const struct cgroup *c, bool frozen, int timeout_ms, struct err
 		return rc;
 	rc = cgroup_wait_frozen(c, frozen, timeout_ms);
 	if (rc == -ESRCH)
-		return err_set(e, rc, "its processes have ended");
+		return err_set(e, rc, "its processes have exited");
 	if (rc < 0) {
 		if (frozen)
 			(void)cgroup_freeze(c, false, NULL);
-		return err_set(e, rc, "its processes do not %s within %d ms",
+		return err_set(e, rc, "its processes did not %s within %d ms",
 			       frozen ? "freeze" : "thaw", timeout_ms);
 	}
 	return 0;
@@ -323,7 +323,7 @@ int cgroup_remove(const struct cgroup *c, struct err *e)
 			continue;
 		tree_run(c->dir[h], TREE_REMOVE, 0, 0);
 		if (unlinkat(c->parent[h], name, AT_REMOVEDIR) < 0 && errno != ENOENT)
-			rc = err_sys(e, "cannot remove the control group %s", c->path);
+			rc = err_sys(e, "cannot remove the cgroup %s", c->path);
 	}
 	remove_added(c);
 	return rc;

@@ -16,7 +16,7 @@ int cgroup_need(const struct cgroup *c, int h, const char *what, struct err *e)
 {
 	if (c->dir[h] >= 0)
 		return 0;
-	return err_set(e, -ENOSYS, "this host has no %s control groups, so the %s cannot be set",
+	return err_set(e, -ENOSYS, "this host has no %s cgroup controller, so the %s cannot be set",
 		       cgroup_controller_name(h), what);
 }
 
@@ -43,26 +43,25 @@ static int v1_set_memory(const struct cgroup *c, const struct spec_memory *m, st
 
 	if (m->limit != SPEC_UNSET && m->swap != SPEC_UNSET && m->swap != -1 && m->limit > m->swap)
 		return err_set(e, -EINVAL,
-			       "the limit of memory and swap must not be below that of "
-			       "memory");
+			       "the memory+swap limit must not be lower than the memory limit");
 	if (m->swap != SPEC_UNSET && m->limit != SPEC_UNSET && c->dir[CGROUP_MEMORY] >= 0 &&
 	    cgroup_write_num(c->dir[CGROUP_MEMORY], limit, m->limit, NULL) < 0)
-		rc = v1_set(c, CGROUP_MEMORY, swap, m->swap, "limit of swap", e);
+		rc = v1_set(c, CGROUP_MEMORY, swap, m->swap, "swap limit", e);
 	if (rc == 0)
-		rc = v1_set(c, CGROUP_MEMORY, limit, m->limit, "limit of memory", e);
+		rc = v1_set(c, CGROUP_MEMORY, limit, m->limit, "memory limit", e);
 	if (rc == 0 && m->swap != SPEC_UNSET && m->swap != 0) {
-		rc = v1_set(c, CGROUP_MEMORY, swap, m->swap, "limit of swap", e);
+		rc = v1_set(c, CGROUP_MEMORY, swap, m->swap, "swap limit", e);
 		if (rc == -ENOENT) /* swap accounting is disabled */
 			rc = 0;
 	}
 	if (rc == 0)
 		rc = v1_set(c, CGROUP_MEMORY, "memory.soft_limit_in_bytes", m->reservation,
-			    "reservation of memory", e);
+			    "memory reservation", e);
 	if (rc == 0)
 		rc = v1_set(c, CGROUP_MEMORY, "memory.swappiness", m->swappiness, "swappiness", e);
 	if (rc == 0)
 		rc = v1_set(c, CGROUP_MEMORY, "memory.kmem.tcp.limit_in_bytes", m->kernel_tcp,
-			    "limit of TCP memory", e);
+			    "TCP memory limit", e);
 	if (rc == 0 && m->disable_oom_killer)
 		rc = v1_set(c, CGROUP_MEMORY, "memory.oom_control", 1, "OOM killer", e);
 	return rc;
@@ -95,14 +94,14 @@ static int set_share(const struct cgroup *c, const char *period_file, int64_t pe
 static int set_realtime(const struct cgroup *c, const struct spec_cpu *p, struct err *e)
 {
 	int rc = set_share(c, "cpu.rt_period_us", p->realtime_period, "cpu.rt_runtime_us",
-			   p->realtime_runtime, "time of real-time processes", e);
+			   p->realtime_runtime, "real-time CPU runtime", e);
 
 	if (rc != -EINVAL)
 		return rc;
 	return err_set(e, rc,
-		       "the control group %s cannot have this time for real-time processes: it is "
-		       "more than its period, or than the groups above grant (cpu.rt_runtime_us, 0 "
-		       "in a new one): raise it there first, from the top down",
+		       "cannot set the real-time runtime of the cgroup %s: it exceeds its period "
+		       "or the budget of a parent cgroup (cpu.rt_runtime_us, 0 by default); raise "
+		       "the parents' budgets first, from the top down",
 		       c->path);
 }
 
@@ -137,13 +136,12 @@ int cgroup_v1_set(const struct cgroup *c, const struct spec_resources *r, struct
 
 	if (r->unified.n)
 		return err_set(e, -ENOSYS,
-			       "config.json: linux.resources.unified needs a host with "
-			       "control groups v2");
+			       "config.json: linux.resources.unified requires cgroup v2");
 	rc = v1_set_memory(c, &r->memory, e);
 	if (rc == 0)
 		rc = v1_set_cpu(c, &r->cpu, e);
 	if (rc == 0 && r->pids.limit != SPEC_UNSET && r->pids.limit != 0) {
-		rc = cgroup_need(c, CGROUP_PIDS, "limit of processes", e);
+		rc = cgroup_need(c, CGROUP_PIDS, "PID limit", e);
 		if (rc == 0 && r->pids.limit < 0)
 			rc = cgroup_write(c->dir[CGROUP_PIDS], "pids.max", "max", e);
 		else if (rc == 0)
@@ -174,7 +172,7 @@ static int write_rule(const struct spec_device_rule *d, const int files[2], stru
 	else
 		n = snprintf(text, sizeof(text), "%s %s:%s %s", d->type, major, minor, access);
 	if (write(files[d->allow], text, (size_t)n) != n)
-		return err_sys(e, "cannot write %s to the control group's devices.%s", text,
+		return err_sys(e, "cannot write %s to the cgroup file devices.%s", text,
 			       d->allow ? "allow" : "deny");
 	return 0;
 }
@@ -190,7 +188,7 @@ int cgroup_v1_set_devices(const struct cgroup *c, const struct spec_resources *r
 	allow = openat(c->dir[CGROUP_DEVICES], "devices.allow", O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
 	deny = openat(c->dir[CGROUP_DEVICES], "devices.deny", O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
 	if (allow < 0 || deny < 0)
-		return err_sys(e, "cannot open the control group's devices.allow and devices.deny");
+		return err_sys(e, "cannot open the cgroup files devices.allow and devices.deny");
 	for (size_t i = 0; rc == 0 && i < r->devices.n; i++)
 		rc = write_rule(&r->devices.v[i], (const int[]){deny, allow}, e);
 	return rc;

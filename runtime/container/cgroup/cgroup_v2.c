@@ -53,8 +53,7 @@ static int check_usage(int dir, const struct spec_memory *m, struct err *e)
 	    cgroup_read(dir, "memory.current", text, sizeof(text)) < 0 ||
 	    strtoll(text, NULL, 10) <= m->limit)
 		return 0;
-	return err_set(e, -EBUSY,
-		       "the limit of memory is below the %lld bytes that are used already",
+	return err_set(e, -EBUSY, "the memory limit is below the current usage of %lld bytes",
 		       strtoll(text, NULL, 10));
 }
 
@@ -78,23 +77,23 @@ static int v2_set_memory(int dir, const struct spec_memory *m, struct err *e)
 		int64_t limit = m->limit == SPEC_UNSET ? limit_now(dir) : m->limit;
 
 		if (limit < 0)
-			return err_set(e, -EINVAL, "a limit of swap needs a limit of memory");
+			return err_set(e, -EINVAL, "a swap limit requires a memory limit");
 		if (swap < limit)
-			return err_set(e, -EINVAL,
-				       "the limit of memory and swap must not be below "
-				       "that of memory");
+			return err_set(
+				e, -EINVAL,
+				"the memory+swap limit must not be lower than the memory limit");
 		swap -= limit;
 	} else if (swap == 0) {
 		swap = SPEC_UNSET;
 	}
 	if (m->disable_oom_killer || m->kernel_tcp != SPEC_UNSET ||
 	    (m->swappiness != SPEC_UNSET && m->swappiness != -1))
-		return err_set(e, -ENOSYS,
-			       "config.json: linux.resources.memory.%s is not there in control "
-			       "groups v2",
-			       m->disable_oom_killer         ? "disableOOMKiller"
-			       : m->kernel_tcp != SPEC_UNSET ? "kernelTCP"
-							     : "swappiness");
+		return err_set(
+			e, -ENOSYS,
+			"config.json: linux.resources.memory.%s is not supported on cgroup v2",
+			m->disable_oom_killer         ? "disableOOMKiller"
+			: m->kernel_tcp != SPEC_UNSET ? "kernelTCP"
+						      : "swappiness");
 	rc = check_usage(dir, m, e);
 	if (rc < 0)
 		return rc;
@@ -145,7 +144,7 @@ static int v2_set_cpu(const struct cgroup *c, const struct spec_cpu *p, struct e
 	    (p->realtime_period != SPEC_UNSET && p->realtime_period != 0))
 		return err_set(e, -ENOSYS,
 			       "config.json: linux.resources.cpu.realtimeRuntime and "
-			       "realtimePeriod are not there in control groups v2");
+			       "realtimePeriod are not supported on cgroup v2");
 	if (p->shares != SPEC_UNSET && p->shares > 0)
 		rc = cgroup_write_num(dir, "cpu.weight",
 				      (int64_t)cgroup_weight_of_shares((uint64_t)p->shares), e);
@@ -177,8 +176,8 @@ int cgroup_v2_set(const struct cgroup *c, const struct spec_resources *r, struct
 
 		if (strchr(p->key, '/') || !strchr(p->key, '.'))
 			return err_set(e, -EINVAL,
-				       "config.json: linux.resources.unified: %.64s is "
-				       "not a file of a control group",
+				       "config.json: linux.resources.unified: %.64s is not a valid "
+				       "cgroup file name",
 				       p->key);
 		rc = cgroup_write(dir, p->key, p->value, e);
 	}
