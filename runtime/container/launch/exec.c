@@ -1,6 +1,8 @@
 /*
- * The parent's half of a further process in a running container: see launch.h. The program and its
- * settings come from config.json or process.json, never from the container.
+ * Starting a process in a running container: the parent's side.
+ *
+ * The program and its settings come from config.json or process.json, never from the container. See
+ * launch.h.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -28,7 +30,7 @@ static const struct {
 	{"cgroup", CLONE_NEWCGROUP}, {"time", CLONE_NEWTIME},
 };
 
-/* The namespaces in which the container's init differs from us. */
+/* Returns the CLONE_NEW* flags of the namespaces that `pid` does not share with us. */
 static unsigned int foreign(pid_t pid)
 {
 	unsigned int flags = 0;
@@ -49,8 +51,8 @@ static unsigned int foreign(pid_t pid)
 }
 
 /*
- * A user who is not root on the host may join the pid namespace only through the user namespace
- * that owns it. A process in between does that, since we could not come back.
+ * Runs the bridge process. An unprivileged user can join the PID namespace only after joining the
+ * user namespace that owns it. That cannot be undone, so an intermediate process does it.
  */
 _Noreturn static void exec_run_bridge(const struct exec *x, const struct init_args *a)
 {
@@ -59,7 +61,7 @@ _Noreturn static void exec_run_bridge(const struct exec *x, const struct init_ar
 	int pidfd = -1, rc = 0;
 	pid_t pid;
 
-	/* From here on the container could look into this process (CVE-2016-9962). */
+	/* Keep the container from inspecting this process once it has joined (CVE-2016-9962). */
 	(void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
 	child.unshared &= ~(unsigned int)(CLONE_NEWPID | CLONE_NEWUSER);
 	if (setns(x->pidfd, CLONE_NEWUSER | CLONE_NEWPID) < 0)
@@ -78,9 +80,9 @@ _Noreturn static void exec_run_bridge(const struct exec *x, const struct init_ar
 }
 
 /*
- * Clones into the container's pid namespace, after which the caller returns to its own. If the
- * container has divided its group among groups of its own, no process may be in it. Then the new
- * one goes where the init is.
+ * Clones a child into the container's PID namespace, then restores the caller's. If the container
+ * has enabled controllers for child cgroups, its own cgroup cannot hold processes, so the child
+ * joins the init's cgroup instead.
  */
 static int clone_exec(const struct exec *x, const struct init_args *a, struct launched_container *c,
 		      int other, struct err *e)
@@ -135,7 +137,10 @@ static int exec_start(const struct exec *x, const struct buf *filter, unsigned i
 		return err_sys(e, "cannot make a socket pair");
 	c->sync = pair[0];
 	a.sync = pair[1];
-	/* Attributes that the process inherits from us: it has them before it joins the group. */
+	/*
+	 * Set the initial affinity on ourselves, so that the child has it before it joins the
+	 * cgroup.
+	 */
 	rc = process_set_affinity(x->launch->spec->process.exec_affinity.initial, e);
 	if (rc == 0)
 		rc = clone_exec(x, &a, c, pair[0], e);

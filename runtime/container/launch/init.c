@@ -1,7 +1,8 @@
 /*
- * The container's init, from its clone to its program: see init.h. It runs in the new namespaces
- * while the host's root is still visible. So nothing of the container is executed or trusted before
- * rootfs_enter().
+ * The container's init, from clone3() to execve().
+ *
+ * It starts in the new namespaces with the host's root still visible, so nothing from the container
+ * may be executed or trusted before rootfs_enter(). See init.h.
  */
 #include "runtime/container/launch/init.h"
 
@@ -97,7 +98,7 @@ _Noreturn static void init_give_up(struct init *i, const struct err *e, int exit
 	_exit(exit_code ? exit_code : 1);
 }
 
-/* Waits until the parent says GO. Without a parent the init must end. */
+/* Waits for SYNC_GO, and exits if the parent has died. */
 static void await_go(struct init *i)
 {
 	struct sync_message m;
@@ -108,8 +109,8 @@ static void await_go(struct init *i)
 }
 
 /*
- * On v1 the init joins the group here, while it has only one thread and still has its parent's
- * rights. On v2 the clone was made in it.
+ * On v1 the init joins its cgroups here, while it still has its parent's privileges. On v2 it was
+ * cloned into its cgroup.
  */
 static int join_cgroup(const struct init_args *a, struct err *e)
 {
@@ -128,7 +129,7 @@ int init_await_place(const struct init_args *a, struct err *e)
 	return err_set(e, -EPIPE, "the runtime is gone");
 }
 
-/* After joining the group, which becomes the root of the namespace. */
+/* Must run after joining the cgroup, which becomes the root of the new namespace. */
 static int make_cgroupns(struct init *i, struct err *e)
 {
 	if (i->a->new_cgroupns && unshare(CLONE_NEWCGROUP) < 0)
@@ -137,7 +138,8 @@ static int make_cgroupns(struct init *i, struct err *e)
 }
 
 /*
- * A time namespace holds only for children, until a process enters it. Its clocks are set before.
+ * A new time namespace applies only to children until a process enters it explicitly. Its offsets
+ * must be set before that.
  */
 static int make_timens(struct init *i, struct err *e)
 {
@@ -170,8 +172,8 @@ static int make_timens(struct init *i, struct err *e)
 }
 
 /*
- * So that the container finds no keys of whoever started it. The keyring has no name, since one of
- * that name that somebody else has made would be joined.
+ * Joins a new session keyring, so that the container cannot read the keys of whoever started it.
+ * The keyring is anonymous, because a name could match an existing keyring, which would be joined.
  */
 static int make_keyring(struct init *i, struct err *e)
 {
@@ -193,7 +195,7 @@ static int set_names(struct init *i, struct err *e)
 	return 0;
 }
 
-/* By name, in the container's own files. */
+/* Resolves launch->user and launch->groups in the container's passwd and group files. */
 static int look_up_user(struct init *i, struct err *e)
 {
 	const struct launch *l = i->a->launch;
@@ -205,7 +207,7 @@ static int look_up_user(struct init *i, struct err *e)
 	return user_resolve(i->root.root, str_or_empty(l->user), groups, &i->user, e);
 }
 
-/* The user from the image's own files, or the numbers of config.json. HOME comes from there too. */
+/* Determines the user, by name from the image or by ID from config.json, and its default HOME. */
 static int init_find_user(struct init *i, struct err *e)
 {
 	const struct spec_user *u = &i->spec->process.user;
@@ -259,7 +261,7 @@ static int set_stdio(struct init *i, struct err *e)
 
 		if (dup2(fds[k], k) < 0)
 			return err_sys(e, "cannot set up the standard streams");
-		/* So that a user who is not root can open /dev/stdout again. */
+		/* Let a non-root user reopen /dev/stdout. */
 		if (fstat(k, &st) == 0 && (S_ISFIFO(st.st_mode) || i->spec->process.terminal) &&
 		    st.st_uid != i->process.uid)
 			(void)!fchown(k, i->process.uid, (gid_t)-1);
@@ -283,8 +285,8 @@ static int make_rootfs(struct init *i, struct err *e)
 }
 
 /*
- * The working directory is opened, and then checked from inside. Links in proc that lead to open
- * descriptors are not followed (CVE-2024-21626).
+ * Enters the working directory and verifies that it is inside the root. Magic links in /proc are
+ * not followed (CVE-2024-21626).
  */
 static int enter_cwd(struct init *i, struct err *e)
 {
@@ -313,7 +315,7 @@ static struct hook_state init_hook_state(const struct init *i, const char *statu
 				   .env = self_environment()};
 }
 
-/* These hooks are programs of the container, in its root. */
+/* startContainer hooks are programs inside the container and run in its root. */
 static int run_start_hooks(struct init *i, struct err *e)
 {
 	struct hook_state s = init_hook_state(i, "created");
@@ -329,8 +331,8 @@ bool init_stops_mounted(const struct spec *s)
 }
 
 /*
- * The runtime's hooks run when the container's mounts exist. Then those run that belong to the
- * container's namespaces.
+ * Once the mounts exist, waits for the parent to run the prestart and createRuntime hooks, and then
+ * runs the createContainer hooks in the container's namespaces.
  */
 static int stop_mounted(struct init *i, struct err *e)
 {
@@ -346,7 +348,7 @@ static int stop_mounted(struct init *i, struct err *e)
 	return hooks_run(&i->spec->hooks.create_container, "createContainer", &s, e);
 }
 
-/* All steps before the program that any process of a container needs. */
+/* Performs the setup that the init and exec processes share. */
 static int setup_process(struct init *i, struct err *e)
 {
 	int rc = set_stdio(i, e);
@@ -431,7 +433,7 @@ static int report_ready(struct init *i, struct err *e)
 	return 0;
 }
 
-/* The parent waits for the answer, because it must not end before its end means nothing to us. */
+/* Clears the parent-death signal and acknowledges it. The parent must not exit before that. */
 static void outlive_parent(struct init *i)
 {
 	struct sync_message m = {.type = SYNC_GO};
@@ -442,8 +444,8 @@ static void outlive_parent(struct init *i)
 }
 
 /*
- * The order to start comes from the parent, or from a process that connects to a socket which
- * outlives the parent.
+ * Waits for SYNC_START, either from the parent or from a client of start_socket, which outlives the
+ * parent.
  */
 static void await_start(struct init *i)
 {
@@ -479,8 +481,8 @@ static int init_pass_listener(struct init *i, int listener, struct err *e)
 }
 
 /*
- * The kernel refuses a program that was found. Whoever started the container has been told that it
- * runs, or is gone. So the message goes to the program's own output, as with runc.
+ * Handles an execve() failure of a program that passed process_find(). The starter has already been
+ * told that the container runs, or has exited, so print to the program's stderr as runc does.
  */
 _Noreturn static void fail_as_program(const struct err *e)
 {
@@ -488,7 +490,7 @@ _Noreturn static void fail_as_program(const struct err *e)
 	_exit(1);
 }
 
-/* From READY to the program. */
+/* Reports SYNC_READY, waits for SYNC_START and executes the program. */
 _Noreturn static void init_finish(struct init *i)
 {
 	const struct launch *l = i->a->launch;
@@ -531,7 +533,7 @@ static void init_begin(struct init *i, const struct init_args *a, struct err *e)
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
 	process_reset_signals();
 	(void)setsid();
-	(void)umask(0022); /* for folders that are made as targets of mounts */
+	(void)umask(0022); /* for directories created as mount targets */
 	i->root.spec = i->spec;
 	i->root.layers = a->launch->layers;
 	i->root.cgroup = a->cgroup;
@@ -554,9 +556,9 @@ _Noreturn void init_run(const struct init_args *a)
 	int rc;
 
 	/*
-	 * No other process of the container may look into this one, or find one of its descriptors.
-	 * In a user namespace that begins with this process there is no other yet, and its maps
-	 * could not be written.
+	 * Keep other processes in the container from inspecting this one or its descriptors. Skip
+	 * this in a new user namespace: it has no other process yet, and the parent could not write
+	 * the ID maps.
 	 */
 	if (!(a->unshared & CLONE_NEWUSER))
 		(void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
@@ -568,7 +570,7 @@ _Noreturn void init_run(const struct init_args *a)
 		await_go(&i);
 	if (rc == 0)
 		rc = init_setup(&i, &e);
-	/* Creating a container fails at once if its program does not exist. */
+	/* Fail at creation time if the program is missing, unless a hook could still provide it. */
 	if (rc == 0 && a->launch->id && !i.spec->hooks.start_container.n && i.spec->process.args.n)
 		rc = process_find(&i.process, &exit_code, &e);
 	if (rc < 0)
@@ -577,8 +579,8 @@ _Noreturn void init_run(const struct init_args *a)
 }
 
 /*
- * Joins all namespaces in which the container's init differs from us. It is done at once, or, if
- * one of them does not belong to its user namespace, with the user namespace last.
+ * Joins all namespaces that the container does not share with us in one call. If its user namespace
+ * does not own all of them, that fails, and the user namespace is joined last.
  */
 static int join_container(struct init *i, struct err *e)
 {
@@ -594,8 +596,8 @@ static int join_container(struct init *i, struct err *e)
 }
 
 /*
- * In our own mount namespace the container's root is a folder like others, and does not come with
- * the namespaces.
+ * Opens the container's root if it shares our mount namespace, in which case setns() will not
+ * change our root.
  */
 static int open_shared_root(const struct init *i, int *ret, struct err *e)
 {
@@ -606,18 +608,15 @@ static int open_shared_root(const struct init *i, int *ret, struct err *e)
 		return 0;
 	snprintf(path, sizeof(path), "/proc/%d/root", (int)x->pid);
 	*ret = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	/*
-	 * Checked afterwards, so that it was this process's root and not that of a later one with
-	 * the same id.
-	 */
+	/* Check afterwards that the init is still alive, in case its PID was reused. */
 	if (*ret < 0 || syscall(SYS_pidfd_send_signal, x->pidfd, 0, NULL, 0) < 0)
 		return err_sys(e, "cannot open the container's root");
 	return 0;
 }
 
 /*
- * The container's programs run already. So this process is not dumpable before it joins them
- * (CVE-2016-9962), and paths in proc are looked up in a procfs that nobody can change.
+ * Untrusted code already runs in the container. The process must therefore be non-dumpable before
+ * it joins (CVE-2016-9962), and uses a private procfs that the container cannot modify.
  */
 static int setup_exec(struct init *i, struct err *e)
 {

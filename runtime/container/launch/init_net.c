@@ -1,6 +1,7 @@
 /*
- * What a container's init does in its network namespace: the loopback interface, and the sockets on
- * which the daemon answers DNS.
+ * Network setup in the container's init.
+ *
+ * The init brings up the loopback interface and binds the sockets on which the daemon serves DNS.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -36,7 +37,7 @@ static int bind_dns(int type, int port, struct err *e)
 	auto_close int fd = socket(AF_INET, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	int on = 1;
 
-	/* With this, a program of the container that sets it too can still bind 0.0.0.0:53. */
+	/* SO_REUSEADDR lets a program in the container that also sets it bind 0.0.0.0:53. */
 	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) < 0 ||
 	    bind(fd, (struct sockaddr *)&a, sizeof(a)) < 0 ||
 	    (type == SOCK_STREAM && listen(fd, DNS_BACKLOG) < 0))

@@ -1,5 +1,8 @@
 /*
- * The parent's half of making a container: see launch.h.
+ * Creating a container: the parent's side.
+ *
+ * The parent prepares the cgroup and the host's resources, clones the init and guides it through
+ * its setup. See launch.h.
  */
 #include "runtime/container/launch/launch.h"
 
@@ -20,14 +23,14 @@
 #include "runtime/container/seccomp/seccomp_filter.h"
 #include "runtime/container/userns.h"
 
-#define ABORT_MS 1000 /* for killed processes to be gone */
+#define ABORT_MS 1000 /* time for killed processes to exit */
 
-/* The state of a launch while it is under way, besides its container. */
+/* Temporary state while a container is being created. */
 struct making {
 	const struct launch *l;
 	struct namespaces ns;
 	struct rootfs root;
-	bool has_root; /* `root` was prepared for the init */
+	bool has_root; /* the parent has prepared `root` for the init */
 	struct buf filter;
 	unsigned int filter_flags;
 };
@@ -59,7 +62,7 @@ static void take_fds(struct launched_container *c, const struct sync_message *m,
 		close(fds[i++]);
 }
 
-/* When the init dies, the socket ends. */
+/* If the init dies, the socket reports EOF. */
 int launch_await(struct launched_container *c, uint32_t want, int *ret_exit_code, struct err *e)
 {
 	struct sync_message m;
@@ -115,8 +118,7 @@ pid_t launch_pid_of(int pidfd)
 }
 
 /*
- * The init may be faster than the bridge, but waits for its end. So the bridge's message comes
- * first.
+ * The child blocks until the bridge exits, so the bridge's message always reaches the parent first.
  */
 pid_t bridge_clone(unsigned int flags, int *ret_pidfd)
 {
@@ -148,9 +150,9 @@ _Noreturn void bridge_end(int sync, int pidfd, const struct err *e)
 }
 
 /*
- * New namespaces belong to the user namespace of their maker, and root of a new user namespace may
- * not join the host's. So if namespaces are both made and joined, a process in between joins first,
- * and then clones the init as its own sibling.
+ * Runs the bridge process. A new namespace is owned by its creator's user namespace, and root in a
+ * new user namespace cannot join the host's namespaces. So the bridge joins the existing namespaces
+ * first, and then clones the init as its own sibling.
  */
 _Noreturn static void launch_run_bridge(const struct making *m, struct init_args *a)
 {
@@ -191,7 +193,7 @@ int bridge_cross(struct launched_container *c, struct err *e)
 	return rc;
 }
 
-/* The bridge waits for this, and what it clones is in the same group. */
+/* Calls l->place on the waiting child. If that is the bridge, the init inherits its cgroup. */
 static int launch_place(const struct launch *l, struct launched_container *c, struct err *e)
 {
 	int rc = l->place ? l->place(l->place_arg, c->pid, e) : 0;
@@ -200,9 +202,9 @@ static int launch_place(const struct launch *l, struct launched_container *c, st
 }
 
 /*
- * The root is attached over the working directory. That is its own path, where hooks look for it,
- * so the init also finds it if its user namespace has no access to the way there. A root that is
- * the host's own, or is made of layers, is attached where we are.
+ * Clones the init with the root's path as its working directory, over which the root is attached.
+ * Hooks expect it there, and the init reaches it even if its user namespace cannot traverse the
+ * path. A root that is "/" or an overlay is attached over the current working directory.
  */
 static int clone_at_root(const struct launch *l, unsigned int flags, int into, int *ret_pidfd,
 			 struct err *e)
@@ -336,7 +338,7 @@ int launch_begin(const struct launch *l, struct launched_container *ret, struct 
 	return 0;
 }
 
-/* Hooks that the runtime runs on the host, once the container's mounts exist. */
+/* Runs the hooks that execute on the host, once the container's mounts exist. */
 static int run_hooks(const struct launch *l, struct launched_container *c, struct err *e)
 {
 	const struct spec_hooks *h = &l->spec->hooks;
@@ -405,7 +407,7 @@ int launch_start(struct launched_container *c, struct err *e)
 	return 0;
 }
 
-/* Passes the listener's descriptor to the program that config.json names. Then the init goes on. */
+/* Sends the seccomp listener to the socket that config.json names, then lets the init continue. */
 static int launch_pass_listener(struct launched_container *c, const struct hook_state *state,
 				int fd, struct err *e)
 {
@@ -435,7 +437,7 @@ int launch_result(struct launched_container *c, const struct hook_state *state, 
 			*ret_exit_code = 126;
 	}
 	close(TAKE_FD(c->sync));
-	/* Executing the program has closed the other end. */
+	/* EOF means success: execve() closed the other end. */
 	if (rc <= 0)
 		return *ret_exit_code ? rc : 0;
 	*ret_exit_code = m.exit_code;

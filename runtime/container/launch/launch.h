@@ -1,7 +1,10 @@
 /*
- * Makes a container: its control group, its namespaces, and its init up to the point where only the
- * program is missing. Then starts it. Also puts a further process into a running container. Used by
- * the shim and by shoal-oci. The caller must have a single thread, since it is cloned.
+ * Creating and starting containers.
+ *
+ * Creating a container sets up its cgroup, its namespaces and its init process, which then waits
+ * just before execve(). Starting it executes the program. Exec processes, which are added to a
+ * running container, take the same two steps. The shim and shoal-oci use this module. The caller is
+ * cloned, so it must be single-threaded.
  */
 #pragma once
 
@@ -16,31 +19,32 @@
 
 struct launch {
 	const struct spec *spec;
-	/* Settings beyond the specification. All of them may be left out. */
-	const struct mount_layers *layers; /* instead of root.path, if there are any */
-	const char *user;                  /* instead of process.user; see user.h */
-	const struct spec_strs *groups;    /* more of them, by name or number */
-	const char *seccomp_filter; /* a file of seccomp_filter_ensure(), instead of linux.seccomp
-				     */
-	bool dns;                   /* sockets on 127.0.0.11 are made in its network namespace */
+	/* Optional settings beyond the OCI specification. */
+	const struct mount_layers *layers; /* if not empty, replaces root.path */
+	const char *user;                  /* replaces process.user; see user.h */
+	const struct spec_strs *groups;    /* additional groups, by name or number */
+	const char *seccomp_filter; /* from seccomp_filter_ensure(); replaces linux.seccomp */
+	bool dns;                   /* bind DNS sockets to 127.0.0.11 in the container */
 	uint16_t dns_port;
 
-	const char *id; /* for hooks; NULL: none are run */
+	const char *id; /* passed to hooks; if set, creation also checks that the program exists */
 	const char *bundle;
-	int stdio[3];     /* become 0, 1, 2 of the container; not used with a terminal */
-	int start_socket; /* a listening SOCK_SEQPACKET, if launch_start() is to come from another
-			     process; 0: the caller starts it */
-	unsigned int preserve_fds; /* number of descriptors from 3 on that the program gets */
-	bool detached; /* the process outlives its parent, from launch_detach() or launch_start() on
-			*/
+	int stdio[3]; /* the container's descriptors 0, 1 and 2; unused with a terminal */
 	/*
-	 * Puts the init into its group if the caller has no right to, or not to all of it. NULL:
-	 * the init is cloned into it, or joins it. The init waits for that.
+	 * A listening SOCK_SEQPACKET socket through which another process starts the container, or
+	 * 0 if the caller does.
+	 */
+	int start_socket;
+	unsigned int preserve_fds; /* descriptors from 3 on that the program inherits */
+	bool detached; /* the process outlives its parent after launch_detach() or launch_start() */
+	/*
+	 * Moves the init into its cgroup when the caller lacks the privileges to; the init waits
+	 * for it. If NULL, the init is cloned into the cgroup or joins it itself.
 	 */
 	int (*place)(void *arg, pid_t pid, struct err *e);
 	void *place_arg;
-	bool cgroup_held;     /* its group exists, with a process that keeps it */
-	bool cgroup_optional; /* if its group may not be made, it goes without one */
+	bool cgroup_held;     /* the cgroup exists and a placeholder process keeps it alive */
+	bool cgroup_optional; /* run without a cgroup if creating one is not permitted */
 	bool no_pivot;
 	bool no_new_keyring;
 };
@@ -48,11 +52,11 @@ struct launch {
 struct launched_container {
 	pid_t pid;
 	int pidfd;
-	int sync;    /* to the init: see launch_start() */
+	int sync;    /* socket to the init; see launch_start() */
 	int netns;   /* -1 without a network namespace */
-	int dns_udp; /* -1 unless wanted */
+	int dns_udp; /* -1 unless requested */
 	int dns_tcp;
-	int console; /* the terminal's master, -1 without */
+	int console; /* terminal master; -1 without a terminal */
 	struct cgroup cgroup;
 	bool has_cgroup;
 };
@@ -66,49 +70,50 @@ struct launched_container {
 				     .console = -1})
 
 /*
- * The working directory must be a folder of the runtime's own. If the root has no path of its own
- * it is attached over that folder, only in the container's mount namespace. After a failure nothing
- * is left. The caller is the parent of the init.
+ * Creates a container whose init is a child of the caller. A failure leaves nothing behind. The
+ * working directory must belong to the runtime: a root without its own path is attached over it, in
+ * the container's mount namespace only. Release `ret` with container_close() or launch_abort().
  */
 int launch_create(const struct launch *l, struct launched_container *ret, struct err *e);
 /*
- * launch_create() in two steps, for a caller that writes down the pid before hooks run. After a
- * failed launch_finish() the caller calls launch_abort(). *ret_exit_code is 126 or 127 if the
- * program cannot be executed, else 0.
+ * launch_create() in two steps, for a caller that records the PID before hooks run. If
+ * launch_finish() fails, the caller must call launch_abort(). *ret_exit_code is then 126 or 127 if
+ * the program cannot be executed.
  */
 int launch_begin(const struct launch *l, struct launched_container *ret, struct err *e);
 int launch_finish(const struct launch *l, struct launched_container *c, int *ret_exit_code,
 		  struct err *e);
-/* With a start_socket: from now on the init lives without its parent. */
+/* Lets the init outlive its parent. Requires a start_socket. */
 int launch_detach(struct launched_container *c, struct err *e);
-/* Lets the init execute the program. The result comes on `sync`: see launch_result(). */
+/* Tells the init to execute the program. The outcome arrives on `sync`; see launch_result(). */
 int launch_start(struct launched_container *c, struct err *e);
 /*
- * Call it when `sync` is readable after launch_start(). 0 if the program runs, else -errno with
- * *ret_exit_code 126 or 127. Closes `sync`. `state` is for the listener of a seccomp filter with
- * SCMP_ACT_NOTIFY; without it such a filter fails.
+ * Reads the outcome of launch_start() once `sync` is readable, and closes `sync`. Returns 0 if the
+ * program runs, or else -errno with *ret_exit_code 126 or 127. `state` is sent to the seccomp
+ * listener; if it is NULL, a filter with SCMP_ACT_NOTIFY fails.
  */
 int launch_result(struct launched_container *c, const struct hook_state *state, int *ret_exit_code,
 		  struct err *e);
-/* Kills what is left, waits for the init, removes the control group, closes everything. */
+/* Kills all processes, reaps the init, removes the cgroup and closes all descriptors. */
 void launch_abort(struct launched_container *c);
 
-/* Closes all descriptors; the container lives on. */
+/* Closes all descriptors. The container keeps running. */
 void container_close(struct launched_container *c);
 
-/* The pid behind a descriptor, as our own procfs counts; -1 when it has ended. */
+/* Returns the PID of a pidfd as our procfs sees it, or -1 if the process has been reaped. */
 pid_t launch_pid_of(int pidfd);
 
 struct exec {
-	const struct launch *launch; /* its spec's process is what is executed */
-	pid_t pid;                   /* of the container's init, and its descriptor */
+	const struct launch *launch; /* spec->process is the process to run */
+	pid_t pid;                   /* PID and pidfd of the container's init */
 	int pidfd;
-	const struct cgroup *cgroup; /* NULL: the caller's own */
+	const struct cgroup *cgroup; /* NULL: stay in the caller's cgroup */
 };
 
 /*
- * Makes a process in the namespaces of a running container, up to its program. Then it is handled
- * like a container: launch_start(), launch_result(), launch_abort() (which leaves the group alone).
+ * Creates a process in the namespaces of a running container, stopped just before execve(). Handle
+ * it like a container, with launch_start(), launch_result() and launch_abort(), which does not
+ * touch the cgroup in this case.
  */
 int launch_exec(const struct exec *x, struct launched_container *ret, int *ret_exit_code,
 		struct err *e);

@@ -1,6 +1,8 @@
 /*
- * The control group of a new container. Its parent makes it, and gives it to the container's user
- * if the container may make groups of its own in it. See launch_internal.h.
+ * The cgroup of a new container.
+ *
+ * The parent creates the cgroup, and delegates it to the container's user if the container may
+ * create child cgroups. See launch_internal.h.
  */
 #include <errno.h>
 #include <string.h>
@@ -17,7 +19,7 @@ static bool has_option(const struct spec_mount *m, const char *option)
 	return false;
 }
 
-/* Whether the container can write to its group: the last such mount counts. */
+/* Returns true if the container's last cgroup mount is writable. */
 static bool is_writable(const struct spec *s)
 {
 	bool writable = false;
@@ -28,7 +30,7 @@ static bool is_writable(const struct spec *s)
 	return writable;
 }
 
-/* The host's id of the process's user; -1 where that is not known or not mapped. */
+/* Returns the host UID of the process's user, or -1 if it is unknown or unmapped. */
 static int64_t host_uid(const struct spec *s, const struct namespaces *ns)
 {
 	int64_t uid = s->process.user.uid == SPEC_UNSET ? 0 : s->process.user.uid;
@@ -44,7 +46,7 @@ static int64_t host_uid(const struct spec *s, const struct namespaces *ns)
 	return -1;
 }
 
-/* The specification's "cgroup ownership". A user who is not root gives away what is possible. */
+/* Implements "cgroup ownership" of the runtime-spec. For a non-root caller it is best effort. */
 static int launch_give(const struct launch *l, const struct namespaces *ns, const struct cgroup *c,
 		       struct err *e)
 {

@@ -1,5 +1,7 @@
 /*
- * What the files of launch.h share. Nobody else includes this.
+ * Internal functions of the launch module.
+ *
+ * They are shared by the parent's side of containers and of exec processes.
  */
 #pragma once
 
@@ -7,47 +9,45 @@
 
 #define JOIN_MAX 9
 
-/* linux.namespaces, opened. */
+/* The parsed linux.namespaces, with the namespaces to join opened. */
 struct namespaces {
-	unsigned int flags; /* to be made by the clone */
-	bool cgroup, time;  /* made later, by the init */
-	bool network;       /* it has one, made or joined */
-	bool user;          /* a new one */
+	unsigned int flags; /* CLONE_NEW* flags for the clone */
+	bool cgroup, time;  /* created later, by the init */
+	bool network;       /* created or joined */
+	bool user;          /* created */
 	bool joins_user;
-	struct joined join[JOIN_MAX]; /* ends with a descriptor of -1 */
+	struct joined join[JOIN_MAX]; /* terminated by fd -1 */
 	size_t n;
-	int pid_back; /* the caller's own pid namespace, when it has joined another */
+	int pid_back; /* the caller's original PID namespace if it joined another, else -1 */
 };
 
+/* Opens the namespaces to join. The caller enters a joined PID namespace for its children. */
 int namespaces_open(const struct spec *s, struct namespaces *ret, struct err *e);
-/* Closes, and takes the caller back to its own pid namespace. */
+/* Closes the descriptors and restores the caller's PID namespace. */
 void namespaces_done(struct namespaces *ns);
 
-/* clone3() with a descriptor of the child; `cgroup_fd` -1: the group stays. */
+/* Calls clone3() and stores a pidfd. The child starts in `cgroup_fd` unless that is -1. */
 pid_t launch_clone(unsigned int flags, int cgroup_fd, int exit_signal, int *ret_pidfd);
 /*
- * A process that joins namespaces and then clones the init as its own sibling (CLONE_PARENT). These
- * are its clone, its end, in which it reports the init, and its parent's half: c->pid is first the
- * bridge's, then the init's.
+ * The bridge is an intermediate process that joins namespaces and then clones the init as its own
+ * sibling (CLONE_PARENT). It calls bridge_clone(), and then bridge_end() to report the init and
+ * exit. The parent calls bridge_cross(), which changes c->pid from the bridge to the init.
  */
 pid_t bridge_clone(unsigned int flags, int *ret_pidfd);
 _Noreturn void bridge_end(int sync, int pidfd, const struct err *e);
 int bridge_cross(struct launched_container *c, struct err *e);
 /*
- * Waits for the init's message and takes its descriptors. 0, or why the init failed. Then
- * *ret_exit_code (may be NULL) is what the init reports; otherwise it is not changed.
+ * Waits for the message `want` and stores its descriptors in `c`. If the init reports a failure,
+ * returns that error and stores the init's exit code in *ret_exit_code, which may be NULL.
  */
 int launch_await(struct launched_container *c, uint32_t want, int *ret_exit_code, struct err *e);
 /*
- * Makes the container's group with its limits, and gives it to the user who may divide it. If the
- * group is optional and may not be made, that is success without one.
+ * Creates the container's cgroup with its limits and delegates it if needed. Succeeds without a
+ * cgroup if it is optional and creating it is not permitted.
  */
 int launch_make_cgroup(const struct launch *l, const struct namespaces *ns,
 		       struct launched_container *c, struct err *e);
-/* The compiled filter of the launch, and the flags for its loading. */
+/* Loads or compiles the seccomp filter, if any, and stores the flags to install it with. */
 int launch_filter(const struct launch *l, struct buf *ret, unsigned int *ret_flags, struct err *e);
-/*
- * Sets oom_score_adj from outside, because in a user namespace of its own the init could not lower
- * it.
- */
+/* Sets oom_score_adj from the parent, because an init in a user namespace could not lower it. */
 int launch_set_oom_score(pid_t pid, const struct spec_process *p, struct err *e);

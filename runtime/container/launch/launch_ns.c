@@ -1,5 +1,7 @@
 /*
- * The parent's part in a container's namespaces: which are made, which are joined, and by whom.
+ * A container's namespaces: the parent's side.
+ *
+ * This file decides which namespaces are created and which are joined, and by which process.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -45,7 +47,7 @@ static size_t namespaces_kind_of(const char *type)
 	return i;
 }
 
-/* If a path leads to the host's own namespace, no sysctl may be set through it. */
+/* Rejects sysctls for a joined namespace that turns out to be the host's. */
 static int check_own(const struct spec *s, size_t kind, int fd, struct err *e)
 {
 	char path[64];
@@ -70,7 +72,7 @@ static int check_own(const struct spec *s, size_t kind, int fd, struct err *e)
 	return 0;
 }
 
-/* The container's root becomes the root of the mount namespace that it joins. */
+/* Rejects joining the host's mount namespace, whose root would be replaced by the container's. */
 static int namespaces_check_mounts(int fd, const char *path, struct err *e)
 {
 	static const char *const hosts[] = {"/proc/self/ns/mnt", "/proc/1/ns/mnt"};
@@ -90,9 +92,7 @@ static int namespaces_check_mounts(int fd, const char *path, struct err *e)
 	return 0;
 }
 
-/*
- * The parent joins a pid namespace, which holds only for its children. The init joins the others.
- */
+/* The parent joins the PID namespace, as that affects only children. The init joins the others. */
 static int join_pid(struct namespaces *out, int fd, const char *path, struct err *e)
 {
 	out->pid_back = open("/proc/self/ns/pid", O_RDONLY | O_CLOEXEC);
@@ -184,7 +184,7 @@ static int join_all(const struct joined *list, bool user, struct err *e)
 }
 
 /*
- * Root joins the user namespace last, because it loses rights there. Another user joins it first,
+ * Root joins the user namespace last, because it loses privileges there. Other users join it first,
  * to gain them.
  */
 int namespaces_join(const struct joined *list, struct err *e)

@@ -1,5 +1,8 @@
 /*
- * Keeping the runtime's program out of reach: see self.h.
+ * Protecting the runtime from its containers.
+ *
+ * This file re-executes the binary read-only, hides the command line and restores the file limit.
+ * See self.h.
  */
 #include "runtime/container/launch/self.h"
 
@@ -21,7 +24,7 @@
 #include "base/mem.h"
 #include "runtime/container/root/mount.h"
 
-/* The command line, followed by the environment, as the kernel has laid them out. */
+/* The contiguous memory in which the kernel placed the command line and the environment. */
 static struct {
 	char *at;
 	size_t n;
@@ -30,7 +33,7 @@ static struct {
 
 #define SEALS (F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE)
 
-/* Whether nobody can write to our program: its mount is read-only, or it is sealed. */
+/* Checks whether our binary is on a read-only mount or is a sealed memfd. */
 static int is_safe(bool *ret, struct err *e)
 {
 	auto_close int exe = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
@@ -42,7 +45,7 @@ static int is_safe(bool *ret, struct err *e)
 	return 0;
 }
 
-/* For a user who may not mount. */
+/* Copies our binary to a sealed memfd, for a user who may not mount. */
 static int sealed_copy(struct err *e)
 {
 	auto_close int exe = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
@@ -81,7 +84,7 @@ int self_protect(char **argv, struct err *e)
 	return err_sys(e, "cannot execute the runtime's own binary");
 }
 
-/* The end of the strings that follow one another in memory, from `end` on. */
+/* Skips the strings of `v` that lie contiguously from `end` on, and returns the new end. */
 static char *self_follow(char **v, char *end)
 {
 	for (; *v && *v == end; v++)
@@ -131,13 +134,13 @@ char **self_environment(void)
 	return ret;
 }
 
-/* Descriptors */
+/* ---- The file descriptor limit ---- */
 
 #define FILES_NAME "SHOAL_SOFT_NOFILE"
 
 static struct {
 	bool raised;
-	rlim_t soft; /* as it was set for us */
+	rlim_t soft; /* the original soft limit */
 } files;
 
 void self_files_raise(void)

@@ -1,6 +1,9 @@
 /*
- * Protects the runtime's own program from what it starts. Called first of all by the shim, and by
- * the commands of shoal-oci that make processes in a container.
+ * Protecting the runtime from its containers.
+ *
+ * These functions keep the runtime's binary, command line, environment and raised file limit away
+ * from container processes. The shim calls them at startup, as do the commands of shoal-oci that
+ * create processes in a container.
  */
 #pragma once
 
@@ -9,32 +12,31 @@
 #include "base/err.h"
 
 /*
- * A container could execute /proc/self/exe and later write to the file behind it (CVE-2019-5736).
- * It cannot if the program is on a read-only mount that nobody else can reach. So, unless that is
- * the case already, the caller is executed again from such a mount, or from a sealed copy in memory
- * if it may not mount. Then this does not return.
+ * Makes sure that the binary is not writable. A container could otherwise execute /proc/self/exe
+ * and later overwrite the file (CVE-2019-5736). Unless the binary is already read-only, the caller
+ * re-executes itself from a detached read-only mount, or from a sealed memfd if it may not mount,
+ * and this function does not return.
  */
 int self_protect(char **argv, struct err *e);
 
 /*
- * Until it executes its program, a new process in a container has its maker's command line and
- * environment. /proc shows the command line to all of its pid namespace: paths of the host, and
- * what exec was given with --env. So they are blank while the process is cloned. self_words() is
- * told of them once. self_hide() is false if there is nothing to hide; otherwise self_show() undoes
- * it.
+ * Until execve(), a new container process has its parent's command line and environment. /proc
+ * shows the command line to the whole PID namespace, including host paths and the values of `exec
+ * --env`, so both are blanked during the clone. self_words() records their location once.
+ * self_hide() blanks them and returns false if there is nothing to hide; self_show() restores them.
  */
 void self_words(char **argv);
 bool self_hide(void);
 void self_show(void);
-/* The environment before it was hidden, for a program of the host that the new process executes. */
+/* Returns the environment from before self_hide(), for hooks that the new process runs. */
 char **self_environment(void);
 
 /*
- * A daemon with thousands of connections takes as many descriptors as it may have. Programs that it
- * starts get the soft limit that was set for the daemon. Some know only select(), and others close
- * every descriptor up to the limit. self_files_raise() remembers that limit. self_files_given()
- * writes it as a line of the environment ("" if nothing was raised). The program that is spawned
- * first calls self_files_restore(), which sets it back.
+ * The daemon raises RLIMIT_NOFILE to the hard limit, but its children need the original soft limit:
+ * some programs use select(), and others close every descriptor up to the limit. self_files_raise()
+ * raises it and remembers the old value. self_files_given() formats that value as an environment
+ * entry, or "" if nothing was raised. The spawned program restores it by calling
+ * self_files_restore() first.
  */
 #define SELF_FILES_TEXT 48
 void self_files_raise(void);
