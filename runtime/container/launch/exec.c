@@ -74,7 +74,7 @@ _Noreturn static void exec_run_bridge(const struct exec *x, const struct init_ar
 		if (pid == 0)
 			init_exec(&child);
 		if (pid < 0)
-			err_sys(&e, "cannot make a process in the container");
+			err_sys(&e, "cannot create a process in the container");
 	}
 	bridge_end(a->sync, pidfd, &e);
 }
@@ -112,7 +112,7 @@ static int clone_exec(const struct exec *x, const struct init_args *a, struct la
 	}
 	if (c->pid < 0) {
 		c->pid = 0;
-		rc = rc < 0 ? rc : err_sys(e, "cannot make a process in the container");
+		rc = rc < 0 ? rc : err_sys(e, "cannot create a process in the container");
 	}
 	if (inner.path)
 		cgroup_done(&inner);
@@ -134,7 +134,7 @@ static int exec_start(const struct exec *x, const struct buf *filter, unsigned i
 	int rc;
 
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
-		return err_sys(e, "cannot make a socket pair");
+		return err_sys(e, "cannot create a socket pair");
 	c->sync = pair[0];
 	a.sync = pair[1];
 	/*

@@ -126,14 +126,14 @@ int init_await_place(const struct init_args *a, struct err *e)
 		return 0;
 	if (sync_recv(a->sync, &m, NULL, 0, &n) > 0 && m.type == SYNC_GO)
 		return 0;
-	return err_set(e, -EPIPE, "the runtime is gone");
+	return err_set(e, -EPIPE, "the runtime has exited");
 }
 
 /* Must run after joining the cgroup, which becomes the root of the new namespace. */
 static int make_cgroupns(struct init *i, struct err *e)
 {
 	if (i->a->new_cgroupns && unshare(CLONE_NEWCGROUP) < 0)
-		return err_sys(e, "cannot make a cgroup namespace");
+		return err_sys(e, "cannot create a cgroup namespace");
 	return 0;
 }
 
@@ -150,7 +150,7 @@ static int make_timens(struct init *i, struct err *e)
 	if (!i->a->new_timens)
 		return 0;
 	if (unshare(CLONE_NEWTIME) < 0)
-		return err_sys(e, "cannot make a time namespace");
+		return err_sys(e, "cannot create a time namespace");
 	for (size_t k = 0; k < i->spec->linux_.time_offsets.n; k++) {
 		const struct spec_time_offset *o = &i->spec->linux_.time_offsets.v[k];
 		int n;
@@ -180,7 +180,7 @@ static int make_keyring(struct init *i, struct err *e)
 	if (i->a->launch->no_new_keyring)
 		return 0;
 	if (syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL, 0, 0, 0) < 0 && errno != ENOSYS)
-		return err_sys(e, "cannot make a session keyring (see --no-new-keyring)");
+		return err_sys(e, "cannot create a session keyring (see --no-new-keyring)");
 	return 0;
 }
 
@@ -254,7 +254,7 @@ static int set_stdio(struct init *i, struct err *e)
 		if (ws.ws_row && ws.ws_col)
 			(void)ioctl(i->slave, TIOCSWINSZ, &ws);
 		if (ioctl(i->slave, TIOCSCTTY, 0) < 0)
-			return err_sys(e, "cannot take the terminal");
+			return err_sys(e, "cannot set the controlling terminal");
 	}
 	for (int k = 0; k < 3; k++) {
 		struct stat st;
@@ -342,7 +342,7 @@ static int stop_mounted(struct init *i, struct err *e)
 	if (!init_stops_mounted(i->spec))
 		return 0;
 	if (sync_send(i->sync, &m, NULL, 0) < 0)
-		return err_set(e, -EPIPE, "the runtime is gone");
+		return err_set(e, -EPIPE, "the runtime has exited");
 	await_go(i);
 	s = init_hook_state(i, "creating");
 	return hooks_run(&i->spec->hooks.create_container, "createContainer", &s, e);
@@ -427,7 +427,7 @@ static int report_ready(struct init *i, struct err *e)
 		fds[n++] = i->dns_tcp;
 	}
 	if (sync_send(i->sync, &m, fds, n) < 0)
-		return err_set(e, -EPIPE, "the runtime is gone");
+		return err_set(e, -EPIPE, "the runtime has exited");
 	for (size_t k = 0; k < n; k++)
 		close(fds[k]);
 	return 0;
@@ -474,7 +474,7 @@ static int init_pass_listener(struct init *i, int listener, struct err *e)
 	if (listener < 0)
 		return 0;
 	if (sync_send(i->sync, &m, &listener, 1) < 0)
-		return err_sys(e, "cannot pass on the descriptor of the seccomp filter");
+		return err_sys(e, "cannot send the seccomp listener to the runtime");
 	close(listener);
 	await_go(i);
 	return 0;

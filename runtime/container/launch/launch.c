@@ -71,7 +71,7 @@ int launch_await(struct launched_container *c, uint32_t want, int *ret_exit_code
 	int rc = sync_recv(c->sync, &m, fds, ARRAY_LEN(fds), &n);
 
 	if (rc <= 0)
-		return err_set(e, -ECHILD, "the container's init died while it was set up");
+		return err_set(e, -ECHILD, "the container's init died during setup");
 	if (m.type == SYNC_FAILED && ret_exit_code)
 		*ret_exit_code = m.exit_code;
 	if (m.type == SYNC_FAILED)
@@ -87,7 +87,7 @@ static int go(struct launched_container *c, struct err *e)
 	struct sync_message m = {.type = SYNC_GO};
 
 	return sync_send(c->sync, &m, NULL, 0) < 0
-		       ? err_set(e, -ESRCH, "the container's init died while it was set up")
+		       ? err_set(e, -ESRCH, "the container's init died during setup")
 		       : 0;
 }
 
@@ -173,7 +173,7 @@ _Noreturn static void launch_run_bridge(const struct making *m, struct init_args
 		if (pid == 0)
 			init_run(a);
 		if (pid < 0)
-			err_sys(&e, "cannot make the container's namespaces");
+			err_sys(&e, "cannot create the container's namespaces");
 	}
 	bridge_end(a->sync, pidfd, &e);
 }
@@ -189,7 +189,7 @@ int bridge_cross(struct launched_container *c, struct err *e)
 		;
 	c->pid = rc < 0 ? 0 : launch_pid_of(c->pidfd);
 	if (rc == 0 && c->pid <= 0)
-		return err_set(e, -ESRCH, "the container's init died while it was set up");
+		return err_set(e, -ESRCH, "the container's init died during setup");
 	return rc;
 }
 
@@ -220,9 +220,9 @@ static int clone_at_root(const struct launch *l, unsigned int flags, int into, i
 	}
 	pid = launch_clone(flags, into, SIGCHLD, ret_pidfd);
 	if (pid < 0)
-		err_sys(e, "cannot make the container's namespaces");
+		err_sys(e, "cannot create the container's namespaces");
 	if (pid != 0 && back >= 0 && fchdir(back) < 0)
-		err_sys(e, "cannot go back to the runtime's own folder");
+		err_sys(e, "cannot return to the runtime's working directory");
 	return pid;
 }
 
@@ -247,7 +247,7 @@ static int start_init(const struct making *m, struct launched_container *c, stru
 	int pair[2], rc;
 
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
-		return err_sys(e, "cannot make a socket pair");
+		return err_sys(e, "cannot create a socket pair");
 	c->sync = pair[0];
 	a.sync = pair[1];
 	c->pid = clone_at_root(m->l, bridge ? 0 : ns->flags, into, &c->pidfd, e);
@@ -401,9 +401,9 @@ int launch_start(struct launched_container *c, struct err *e)
 	struct sync_message m = {.type = SYNC_START};
 
 	if (c->sync < 0)
-		return err_set(e, -EALREADY, "the container is started already");
+		return err_set(e, -EALREADY, "the container has already been started");
 	if (sync_send(c->sync, &m, NULL, 0) < 0)
-		return err_set(e, -ESRCH, "the container's init is gone");
+		return err_set(e, -ESRCH, "the container's init has exited");
 	return 0;
 }
 
@@ -415,7 +415,7 @@ static int launch_pass_listener(struct launched_container *c, const struct hook_
 	int rc;
 
 	if (!state || listener < 0)
-		return err_set(e, -ENOSYS, "seccomp: nobody takes the filter's notifications");
+		return err_set(e, -ENOSYS, "seccomp: no listener is available for SCMP_ACT_NOTIFY");
 	rc = seccomp_listener_send(state, listener, e);
 	return rc < 0 ? rc : go(c, e);
 }

@@ -65,8 +65,8 @@ static int check_own(const struct spec *s, size_t kind, int fd, struct err *e)
 
 		if (flag == kinds[kind].flag)
 			return err_set(e, -EINVAL,
-				       "config.json: linux.sysctl: %.128s would be set for the "
-				       "host: the %s namespace is the host's own",
+				       "config.json: linux.sysctl: %.128s would affect the host, "
+				       "because the container joins the host's %s namespace",
 				       key, kinds[kind].type);
 	}
 	return 0;
@@ -79,16 +79,15 @@ static int namespaces_check_mounts(int fd, const char *path, struct err *e)
 	struct stat host, other;
 
 	if (fstat(fd, &other) < 0)
-		return err_sys(e, "cannot look at the mount namespace %s", path);
+		return err_sys(e, "cannot stat the mount namespace %s", path);
 	for (size_t i = 0; i < ARRAY_LEN(hosts); i++)
 		if (stat(hosts[i], &host) == 0 && host.st_ino == other.st_ino &&
 		    host.st_dev == other.st_dev)
-			return err_set(
-				e, -EINVAL,
-				"config.json: linux.namespaces: the mount namespace %s is the "
-				"host's own, whose root would be changed: leave the entry out "
-				"to run in it",
-				path);
+			return err_set(e, -EINVAL,
+				       "config.json: linux.namespaces: the mount namespace %s is "
+				       "the host's, and joining it would change the host's root; "
+				       "omit the entry to run in it",
+				       path);
 	return 0;
 }
 

@@ -40,7 +40,7 @@ static int is_safe(bool *ret, struct err *e)
 	struct statfs st;
 
 	if (exe < 0 || fstatfs(exe, &st) < 0)
-		return err_sys(e, "cannot look at the runtime's own binary");
+		return err_sys(e, "cannot inspect the runtime's own binary");
 	*ret = (st.f_flags & ST_RDONLY) || fcntl(exe, F_GET_SEALS) == SEALS;
 	return 0;
 }
