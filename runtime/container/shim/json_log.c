@@ -1,6 +1,8 @@
 /*
- * Docker's json-file log: see json_log.h. The form of a line, its escapes and the splitting are
- * those of moby's jsonfilelog and copier, byte for byte, since readers depend on them.
+ * The json-file log writer.
+ *
+ * The record format, escaping and splitting match moby's jsonfilelog and copier byte for byte,
+ * because log readers depend on them. See json_log.h.
  */
 #include "runtime/container/shim/json_log.h"
 
@@ -16,10 +18,10 @@
 #include "base/limits/container.h"
 #include "base/mem.h"
 
-/* Escapes may make a piece of 16 KiB six times as long. One read is split into such pieces. */
+/* The size of the largest record. Escaping can expand a piece sixfold. */
 #define OUT_MAX (LIMIT_LOG_PIECE * 6 + LIMIT_LOG_ATTRIBUTES + 256)
 
-/* The length of the UTF-8 character at `p`, 0 when it is not one. */
+/* Returns the length of the UTF-8 sequence at `p`, or 0 if it is invalid. */
 static size_t utf8_len(const unsigned char *p, size_t n)
 {
 	static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
@@ -139,8 +141,8 @@ void json_log_close(struct json_log *l)
 }
 
 /*
- * Replaces the only file by a new one. Whoever follows it still has the old one open, and reads it
- * to its end. If no file can be made, the old one is emptied.
+ * Rotates with max-file=1 by replacing the file, so that followers can finish reading the old one.
+ * Falls back to truncating it if no new file can be created.
  */
 static void start_over(struct json_log *l)
 {
@@ -178,7 +180,7 @@ static void rotate(struct json_log *l)
 	}
 	close(l->fd);
 	/*
-	 * Without a file (no descriptors or inodes are left) lines are lost until the next attempt.
+	 * If this fails (no descriptors or inodes), lines are lost until log_flush() can reopen it.
 	 */
 	(void)open_file(l);
 }
@@ -193,7 +195,7 @@ static void log_flush(struct json_log *l)
 		l->size += (int64_t)l->out.len;
 	} else {
 		l->lost++;
-		/* Half a line would damage the next one for every reader. */
+		/* Remove a partial record, which would corrupt the next one. */
 		if (l->fd >= 0)
 			(void)!ftruncate(l->fd, l->size);
 	}
@@ -207,9 +209,7 @@ static void log_put(struct json_log *l, struct json_stream *s, const char *p, si
 		return;
 	if (l->out.len + n * 6 + (l->attrs ? strlen(l->attrs) : 0) + 256 > OUT_MAX)
 		log_flush(l);
-	/*
-	 * Like Docker, it checks the size before each line, so the last line may exceed the bound.
-	 */
+	/* Like Docker, check the size before each record, so the last one may exceed the limit. */
 	if (l->max_size && l->size + (int64_t)l->out.len >= l->max_size) {
 		log_flush(l);
 		rotate(l);
@@ -237,7 +237,7 @@ void json_log_add(struct json_log *l, struct json_stream *s, const char *p, size
 		size_t k = newline ? (size_t)(newline - p) : n;
 		size_t take = MIN_OF(k, sizeof(s->piece) - s->n);
 
-		/* A line that is complete need not be copied. */
+		/* Fast path: a complete line needs no copy. */
 		if (newline && s->n == 0 && k < sizeof(s->piece) && !s->partial) {
 			log_put(l, s, p, k, true, now_ns);
 			p += k + 1;

@@ -1,6 +1,8 @@
 /*
- * The start of a shim: it becomes a daemon, reads its two documents, creates the container and
- * tells whoever spawned it. Then comes shim_loop().
+ * Shim startup.
+ *
+ * The shim daemonises, reads config.json and shim.json, creates the container, reports to the
+ * process that spawned it, and enters shim_loop().
  */
 #include "runtime/container/shim/shim.h"
 
@@ -39,12 +41,12 @@ struct documents {
 	struct shim_config config;
 };
 
-/* Descriptors that the spawner gives to the shim; -1: it was not given. */
+/* Descriptors passed by the spawner; -1 if absent. */
 struct given {
 	int channel, lock, target;
 };
 
-/* Closes everything except 0, 1, 2 and what was given. No program may inherit these. */
+/* Closes all descriptors except stdio and those in `g`, which become close-on-exec. */
 static void close_others(const struct given *g)
 {
 	const int keep[] = {g->channel, g->lock, g->target};
@@ -117,12 +119,12 @@ static int open_signals(struct shim *s, struct err *e)
 	sigset_t set;
 
 	/*
-	 * SIGTERM (a host that shuts down) stops the container, and the shim with it: see
-	 * end_begin(); SIGKILL takes the container along at once.
+	 * Only two signals stop the shim. SIGTERM (host shutdown) stops the container gracefully
+	 * first; see end_begin(). SIGKILL kills the container along with the shim.
 	 */
 	for (size_t i = 0; i < ARRAY_LEN(ignored); i++)
 		(void)sigaction(ignored[i], &ignore, NULL);
-	/* If SIGCHLD were ignored, the container's status would be lost. */
+	/* If SIGCHLD were ignored, the container's exit status would be lost. */
 	(void)sigaction(SIGCHLD, &dfl, NULL);
 	sigemptyset(&set);
 	sigaddset(&set, SIGCHLD);
@@ -133,7 +135,7 @@ static int open_signals(struct shim *s, struct err *e)
 	return s->signals < 0 ? err_sys(e, "cannot make a signal descriptor") : 0;
 }
 
-/* A relative name, because the directory's path may be longer than a socket's address can be. */
+/* Binds a relative path, because the absolute one may be too long for a socket address. */
 static int open_socket(struct shim *s, struct err *e)
 {
 	struct sockaddr_un a = {.sun_family = AF_UNIX, .sun_path = "shim.sock"};
@@ -158,7 +160,10 @@ static int shim_write_pid(struct shim *s, struct err *e)
 	return 0;
 }
 
-/* A process in the container of another shim, whose control group is not ours to end or remove. */
+/*
+ * Creates an exec process. The cgroup belongs to the container's shim, so we never kill or remove
+ * it.
+ */
 static int create_exec(struct shim *s, const struct launch *l, int *ret_exit_code, struct err *e)
 {
 	const char *path = l->spec->linux_.cgroups_path;
@@ -240,7 +245,7 @@ static int shim_setup(struct shim *s, const char *dir, int *ret_exit_code, struc
 	s->dir = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (s->dir < 0 || fchdir(s->dir) < 0)
 		return err_sys(e, "cannot enter the runtime directory %s", dir);
-	/* This comes first, so that a shim that hangs can be found and killed. */
+	/* Write the PID first, so that a shim that hangs can be found and killed. */
 	rc = shim_write_pid(s, e);
 	(void)unlinkat(s->dir, "exit.json", 0);
 	if (rc == 0)
@@ -267,8 +272,7 @@ static int shim_setup(struct shim *s, const char *dir, int *ret_exit_code, struc
 }
 
 /*
- * Gives back memory that only the creation needed: free heap, and the pages of the program's code,
- * of which the loop needs only a few again.
+ * Drops the binary's read-only pages to reduce RSS. The event loop faults in the few that it needs.
  */
 static int drop_code(struct dl_phdr_info *info, size_t size, void *data)
 {
@@ -283,7 +287,7 @@ static int drop_code(struct dl_phdr_info *info, size_t size, void *data)
 		if (ph->p_type == PT_LOAD && !(ph->p_flags & PF_W))
 			(void)madvise((void *)from, to - from, MADV_DONTNEED);
 	}
-	return 1; /* the program itself is the first */
+	return 1; /* stop after the first object, which is the executable */
 }
 
 static void shim_shrink(void)
@@ -307,7 +311,7 @@ static void shim_init(struct shim *s)
 	s->log.fd = -1;
 }
 
-/* Reports why there is no container, on the channel or to a person at a terminal. */
+/* Reports a failed creation on the spawner's channel, or on stderr if there is none. */
 static int report_failure(int channel, int exit_code, const struct err *e)
 {
 	struct shim_error se = {.code = (uint32_t)-e->code, .exit_code = (uint32_t)exit_code};

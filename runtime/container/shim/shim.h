@@ -1,7 +1,9 @@
 /*
- * The shim: one single-threaded process for each container, which is the parent of its init and the
- * owner of its stdio and log; and one for each further process that is executed in it. The files
- * shim*.c share this header. main/shoal-shim.c calls shim_main().
+ * The shim process.
+ *
+ * Each container, and each exec process, has one single-threaded shim that is its parent and owns
+ * its stdio and log. This header is shared by the shim's own source files; main/shoal-shim.c calls
+ * shim_main().
  */
 #pragma once
 
@@ -15,131 +17,137 @@
 #include "runtime/container/shim/shim_proto.h"
 #include "runtime/container/shim/shim_spool.h"
 
-#define SHIM_QUEUE_HIGH (256u << 10) /* bytes waiting for a client at which output is not read */
-#define SHIM_PATIENCE_MS 2000        /* milliseconds that a program with a log waits for a client */
-#define SHIM_DRAIN_MS 1000           /* milliseconds for output held open after the end */
+#define SHIM_QUEUE_HIGH (256u << 10) /* bytes queued for a client before backpressure starts */
+#define SHIM_PATIENCE_MS 2000 /* how long a stalled client may block a program that has a log */
+#define SHIM_DRAIN_MS 1000    /* how long to wait for EOF on the output after the exit */
 
-/* A connection to shim.sock, or the channel of whoever spawned the shim. */
+/* A client: a connection to shim.sock, or the channel to the process that spawned the shim. */
 struct peer {
 	int fd;
 	struct shim_parser parser;
 	struct buf out;
-	size_t sent;        /* bytes of `out` that were sent */
-	struct spool spool; /* frames that come after those of `out` */
+	size_t sent;        /* bytes of `out` already sent */
+	struct spool spool; /* frames that follow those in `out` */
 	size_t fds_at;      /* offset in `out` of the frame that carries `fds` */
 	int fds[SHIM_FDS_MAX];
 	size_t n_fds;
 	bool subscribed;
 	unsigned int streams; /* enum shim_streams when attached */
-	bool owner;           /* attached before the program began, which therefore waits for it */
-	bool gone;            /* to be closed at the end of this turn */
-	uint64_t progress_ms; /* when it last took some output */
+	bool owner;           /* attached before the start, so the program always waits for it */
+	bool gone;            /* close at the end of this loop iteration */
+	uint64_t progress_ms; /* when it last accepted output */
 };
 
-/* One output of the container. */
+/* The container's stdout or stderr. */
 struct output {
 	int fd;
 	uint16_t frame; /* SHIM_STDOUT or SHIM_STDERR */
 	unsigned int stream;
-	int owed; /* bytes that the pipe held when the program ended */
+	int owed; /* unread bytes that were in the pipe when the program exited */
 	struct json_stream log;
 };
 
 struct shim {
 	int dir;    /* the runtime directory, also the working directory */
-	int lock;   /* on that directory: there is a shim */
-	int target; /* the init of the container in which it executes a process; -1: it makes one */
+	int lock;   /* flock on that directory; shows that a shim is alive */
+	int target; /* pidfd of the container to exec into; -1: create a container */
 	int listener;
 	int signals;
 	struct launched_container container;
-	pid_t relay; /* of the PROXY protocol; 0: there is none, or no more */
+	pid_t relay; /* the PROXY protocol relay; 0 if it is not running */
 	struct json_log log;
 	struct output out[2];
-	int in; /* the container's stdin, -1 when closed or never open */
+	int in; /* the container's stdin; -1 if closed or never opened */
 	struct buf in_buf;
-	bool in_closing; /* close when in_buf is empty */
+	bool in_closing; /* close `in` once in_buf is empty */
 	bool terminal;
 	bool stdin_once;
 	int stop_signal;
-	uint64_t grace_ms; /* from the stop signal to SIGKILL when the host shuts down */
+	uint64_t grace_ms; /* time from the stop signal to SIGKILL at host shutdown */
 	bool ending;       /* the host is shutting down */
 	uint64_t kill_ms;  /* when SIGKILL is due in that case */
-	char *keep;        /* a folder that outlives the boot, for exit.json; or NULL */
+	char *keep;        /* persistent directory for a copy of exit.json, or NULL */
 	struct shim_state state;
 	char error[ERR_MSG_MAX]; /* why the program could not be executed */
-	bool starting;           /* SHIM_START was received, and its result is awaited */
-	int start_code;          /* 126 or 127 in that case */
-	struct peer *starter;    /* the peer that waits for the answer to SHIM_START */
-	struct peer *spawner;    /* the spawner's channel; NULL: it has gone, or there was none */
+	bool starting;           /* SHIM_START was received and its outcome is pending */
+	int start_code;          /* 126 or 127 if the start failed */
+	struct peer *starter;    /* the peer waiting for the response to SHIM_START */
+	struct peer *spawner;    /* the spawner's channel; NULL if closed or absent */
 	uint32_t start_id;
-	uint64_t alone_ms; /* since when there is no daemon; 0: there is one */
-	bool exited;       /* the init is reaped */
+	uint64_t alone_ms; /* when the daemon disconnected; 0 while it is connected */
+	bool exited;       /* the init has been reaped */
 	uint64_t exited_ms;
 	struct peer *peers[LIMIT_SHIM_CLIENTS];
 	size_t n_peers;
 };
 
 /*
- * The program: `argv` is DIR [FD [LOCK [PIDFD]]], FD a socket of shim_spawn(). LOCK holds a lock on
- * DIR: as long as the shim has it, there is a shim, whatever else of it can be seen. With PIDFD, a
- * descriptor of a container's init, the shim executes a further process in that container: DIR is
- * then that process's own. Returns the exit status.
+ * Runs the shim and returns its exit status. The arguments are DIR [FD [LOCK [PIDFD]]]:
+ * - DIR is the runtime directory.
+ * - FD is the socket to shim_spawn().
+ * - LOCK is a descriptor that holds a lock on DIR. The lock, not shim.sock or shim.pid, is what
+ *   proves that a shim is alive.
+ * - PIDFD refers to a container's init. The shim then runs an exec process in that container, and
+ *   DIR is the exec's own directory.
  */
 int shim_main(int argc, char **argv);
 
-/* shim_loop.c: serves until the container has ended and all is told. */
+/* Runs the event loop until the container has exited and all clients have been served. */
 int shim_loop(struct shim *s);
 
-/* shim_end.c */
-/* SIGTERM: the host shuts down. Stops the container as its configuration says. */
+/* ---- Host shutdown and exit.json (shim_end.c) ---- */
+/* Handles SIGTERM, which means a host shutdown: starts a graceful stop of the container. */
 void end_begin(struct shim *s);
-/*
- * Kills the container if it did not end in time. Returns the milliseconds to the next call, or -1.
- */
+/* Kills the container once its grace period is over. Returns the ms until the next call, or -1. */
 int end_step(struct shim *s);
-/* From now on no client may delay the host's shutdown. */
+/* Returns true once slow clients may no longer delay the host's shutdown. */
 bool end_is_due(const struct shim *s);
-/* Writes exit.json, here and in the lasting folder. */
+/* Writes exit.json to the runtime directory and to the persistent directory. */
 void end_write(struct shim *s);
-/* Removes the exit.json of an earlier run from the lasting folder. */
+/* Removes the exit.json of a previous run from the persistent directory. */
 void end_forget(struct shim *s);
 
-/* shim_dns.c */
+/* ---- DNS while the daemon is down (shim_dns.c) ---- */
 /*
- * The DNS socket, if the shim itself has to answer, or -1. It may also limit how long the loop
- * waits.
+ * Returns the DNS socket if the shim has to answer queries itself, else -1. May lower the poll
+ * timeout.
  */
 int dns_wanted(struct shim *s, int *timeout_ms);
-/* Answers the questions on it: there is no answer now. */
+/* Answers pending queries with SERVFAIL. */
 void dns_refuse(struct shim *s);
 
-/* shim_peer.c */
-/* Sends a signal to the container's init, or to `all` of its processes. */
+/* ---- Clients (shim_peer.c) ---- */
+/* Signals the container's init or, if `all` is set, all of its processes. */
 int shim_signal(struct shim *s, int signal, bool all, struct err *e);
+/* Adds a client and takes ownership of `fd`. Returns NULL if there are too many clients. */
 struct peer *peer_add(struct shim *s, int fd);
 void peers_remove_gone(struct shim *s);
 void peer_read(struct shim *s, struct peer *p);
 void peer_flush(struct peer *p);
+/* Sends an event with the current state to all subscribers. */
 void peers_event(struct shim *s, uint16_t type);
 void peers_output(struct shim *s, const struct output *o, const void *data, size_t n);
 void peers_end_of_output(struct shim *s);
-/* Puts a frame that carries the container's descriptors in the queue. */
+/* Queues a frame that carries copies of the container's descriptors. */
 int peer_put_fds(struct shim *s, struct peer *p, uint16_t type, uint32_t id);
+/* Responds to the pending SHIM_START request, if its client is still connected. */
 void shim_answer_start(struct shim *s, int rc, const struct err *e);
-/* Ends a container whose program was not started. -EALREADY: it was. */
+/* Kills a container that has not been started. Returns -EALREADY if it has. */
 int shim_abort_created(struct shim *s);
 
-/* shim_stdio.c */
+/* ---- Standard streams (shim_stdio.c) ---- */
+/* Creates the stdio pipes unless there is a terminal. The caller closes the container's ends. */
 int stdio_open(struct shim *s, const struct spec *spec, bool open_stdin, int ret_container[3],
 	       struct err *e);
-/* Takes the terminal over once the container is created. */
+/* Adopts the terminal master once the container has been created. */
 void stdio_take_console(struct shim *s);
 void stdio_read(struct shim *s, struct output *o);
+/* Queues input for the container. Drops it if stdin is closed or the queue is full. */
 void stdio_feed(struct shim *s, const void *data, size_t n);
 void stdio_write(struct shim *s);
 void stdio_close_stdin(struct shim *s);
-/* The program has ended: the rest of its output is read, however slow the clients are. */
+/* Records how much output is left at the program's exit. That much is read despite backpressure. */
 void stdio_owe(struct shim *s);
 bool stdio_ended(const struct shim *s);
-/* Closes what is still open: no process of the container is left. */
+/* Closes all remaining streams, after the container has exited. */
 void stdio_close(struct shim *s);

@@ -1,6 +1,7 @@
 /*
- * The daemon's side of a connection to a shim, and its requests. See shim_client.h. shim_spawn.c
- * spawns shims and handles lost ones.
+ * The daemon's client for shims: connections and requests.
+ *
+ * shim_spawn.c starts shims and cleans up after those that died. See shim_client.h.
  */
 #include "runtime/container/shim/shim_client.h"
 
@@ -17,8 +18,7 @@
 #include "base/limits/container.h"
 #include "base/mem.h"
 
-#define HELD_MAX \
-	(4u << 20) /* bytes of events and output that may come while an answer is awaited */
+#define HELD_MAX (4u << 20) /* bytes of frames held back while waiting for a response */
 
 void shim_fds_done(struct shim_fds *fds)
 {
@@ -126,8 +126,8 @@ int shim_client_flush(struct shim_client *c)
 }
 
 /*
- * The descriptors that came with a SHIM_FDS or SHIM_READY frame, by its mask (see
- * shim_get_u32s(), shim_get_state()). 0, or -EPROTO when their number is another.
+ * Assigns the descriptors received with a SHIM_FDS or SHIM_READY frame according to its mask.
+ * Returns -EPROTO if there are too few.
  */
 static int shim_client_take_fds(struct shim_client *c, uint32_t mask, struct shim_fds *ret)
 {
@@ -145,7 +145,7 @@ static int shim_client_take_fds(struct shim_client *c, uint32_t mask, struct shi
 		}
 		if (bit < ARRAY_LEN(by_bit))
 			*by_bit[bit] = c->fds[n++];
-		else /* of a newer shim */
+		else /* sent by a newer shim */
 			close(c->fds[n++]);
 	}
 	while (n < c->n_fds)
@@ -186,7 +186,7 @@ static int client_send_all(struct shim_client *c, uint64_t end_ms, struct err *e
 	}
 }
 
-/* Reads until the frame with this id comes. Other frames are kept for shim_client_next(). */
+/* Reads until the frame with this ID arrives. Other frames are held for shim_client_next(). */
 static int client_await(struct shim_client *c, uint32_t id, uint64_t end_ms, struct shim_frame *ret,
 			struct err *e)
 {
@@ -211,7 +211,7 @@ static int client_await(struct shim_client *c, uint32_t id, uint64_t end_ms, str
 	}
 }
 
-/* The shim's own sentence. */
+/* Converts a SHIM_ERROR frame to an error with the shim's message. */
 static int client_failed(const struct shim_frame *f, int *ret_exit_code, struct err *e)
 {
 	struct shim_error se;
@@ -253,9 +253,7 @@ static int call_ok(struct shim_client *c, uint16_t type, const uint32_t *v, size
 	return call(c, type, v, n, SHIM_OK, timeout_ms, &f, NULL, e);
 }
 
-/*
- * Through /proc/self/fd, because the directory's path may be longer than a socket's address can be.
- */
+/* Connects through /proc/self/fd, because the real path may be too long for a socket address. */
 static int connect_to(const char *dir, struct err *e)
 {
 	auto_close int d = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);

@@ -1,5 +1,7 @@
 /*
- * The tables of shim.json: see shim_config.h.
+ * The shim's configuration file.
+ *
+ * This file holds the JSON tables and the validation of shim.json. See shim_config.h.
  */
 #include "runtime/container/shim/shim_config.h"
 

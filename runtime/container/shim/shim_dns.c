@@ -1,7 +1,9 @@
 /*
- * While no daemon runs, nobody answers the container's DNS questions, and each would wait for its
- * resolver's timeout. So after a while, which is longer than a restart of the daemon takes, the
- * shim answers that it does not know now.
+ * DNS while the daemon is down.
+ *
+ * The daemon normally answers a container's DNS queries. Without it, each query would block until
+ * the resolver times out. So once the daemon has been away for longer than a restart takes, the
+ * shim answers with SERVFAIL.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -12,8 +14,8 @@
 #include "base/mem.h"
 #include "runtime/container/shim/shim.h"
 
-#define ALONE_MS 3000 /* milliseconds without a daemon before the shim answers */
-#define TURN_MAX 32   /* questions in one turn */
+#define ALONE_MS 3000 /* time without a daemon before the shim answers */
+#define TURN_MAX 32   /* queries per loop iteration */
 #define HEAD 12
 #define SERVFAIL 2
 
@@ -43,7 +45,9 @@ int dns_wanted(struct shim *s, int *timeout_ms)
 	return -1;
 }
 
-/* The end of the first question's name, type and class; 0 if it is no question. */
+/*
+ * Returns the offset just past the question section, or 0 unless this is a single-question query.
+ */
 static size_t question_end(const uint8_t *p, size_t n)
 {
 	size_t at = HEAD;
@@ -69,9 +73,9 @@ void dns_refuse(struct shim *s)
 			return;
 		if (!end)
 			continue;
-		p[2] = (uint8_t)((p[2] | 0x80) & ~0x06); /* a complete answer without authority */
+		p[2] = (uint8_t)((p[2] | 0x80) & ~0x06); /* set QR; clear AA and TC */
 		p[3] = 0x80 | SERVFAIL;
-		memset(p + 6, 0, 6); /* with nothing but the question */
+		memset(p + 6, 0, 6); /* no records besides the question */
 		(void)!sendto(s->container.dns_udp, p, end, MSG_DONTWAIT | MSG_NOSIGNAL,
 			      (struct sockaddr *)&from, from_len);
 	}

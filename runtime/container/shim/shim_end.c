@@ -1,6 +1,8 @@
 /*
- * How a shim ends its container when the host shuts down, and how the container's exit status is
- * kept over a reboot.
+ * Host shutdown and exit.json.
+ *
+ * This file stops the container when the host shuts down, and records its exit status so that it
+ * survives a reboot.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -13,7 +15,7 @@
 #include "base/mem.h"
 #include "runtime/container/shim/shim.h"
 
-#define KILL_AGAIN_MS 500 /* milliseconds after which SIGKILL is repeated */
+#define KILL_AGAIN_MS 500 /* interval at which SIGKILL is repeated */
 
 void end_begin(struct shim *s)
 {
@@ -25,7 +27,7 @@ void end_begin(struct shim *s)
 	s->kill_ms = clock_mono_ms() + s->grace_ms;
 	if (s->grace_ms)
 		(void)shim_signal(s, s->stop_signal, false, NULL);
-	/* A frozen container would never take the signal. */
+	/* A frozen container would never handle the signal. */
 	if (s->container.has_cgroup)
 		(void)cgroup_freeze(&s->container.cgroup, false, NULL);
 }
@@ -70,7 +72,7 @@ static int exit_text(const struct shim *s, struct buf *b)
 }
 
 /*
- * No fsync: a host that shuts down writes everything, and after a crash the file would not be true.
+ * No fsync: a clean shutdown flushes the file, and after a host crash it would be outdated anyway.
  */
 static void write_at(int dir, const struct buf *b)
 {

@@ -1,6 +1,8 @@
 /*
- * The shim's loop: one poll() for everything, from the created container to its end and the last
- * message to the clients.
+ * The shim's event loop.
+ *
+ * A single poll() loop runs from the container's creation until the last message has been sent to
+ * the clients.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -21,15 +23,15 @@
 #include "base/mem.h"
 #include "runtime/container/shim/shim.h"
 
-#define FIXED 7 /* descriptors besides the peers' */
+#define FIXED 7 /* polled descriptors that are not peers */
 #define REMOVE_TRIES 50
 #define REMOVE_PAUSE_NS (2 * NS_PER_MS)
 
 /*
- * Whether the program has to wait for this client. If there is a log, which nobody may delay, a
- * client that takes nothing for a while gets the rest from a spool. Without a log, or if the spool
- * is full, the program waits for clients that were there before it began, and later ones are
- * dropped.
+ * Returns true if this client applies backpressure to the program. If there is a log, a stalled
+ * client must not delay it for long, so its output is spooled to disk. Without a log, or once the
+ * spool is full, the program waits for clients that attached before it started, and later clients
+ * are dropped.
  */
 static bool waits_for(struct shim *s, struct peer *p, uint64_t now, int *timeout_ms)
 {
@@ -61,7 +63,7 @@ static bool output_paused(struct shim *s, int *timeout_ms)
 	return paused;
 }
 
-/* Without a pid namespace of its own, other processes of the container may outlive its init. */
+/* Kills the remaining processes, which outlive the init if the container has no PID namespace. */
 static void loop_kill_rest(struct shim *s)
 {
 	if (s->container.has_cgroup && cgroup_populated(&s->container.cgroup))
@@ -74,7 +76,7 @@ static void loop_reap(struct shim *s)
 	pid_t pid;
 
 	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
-		if (pid == s->relay) { /* a container that nobody reaches must not seem to run */
+		if (pid == s->relay) { /* an unreachable container must not appear to be running */
 			s->relay = 0;
 			loop_kill_rest(s);
 		}
@@ -86,7 +88,7 @@ static void loop_reap(struct shim *s)
 		s->state.finished_ns = clock_wall_ns();
 		s->state.exit_code = WIFSIGNALED(status) ? 128 + (uint32_t)WTERMSIG(status)
 							 : (uint32_t)WEXITSTATUS(status);
-		if (!s->relay) /* which first passes on the last bytes */
+		if (!s->relay) /* otherwise let the relay drain first */
 			loop_kill_rest(s);
 	}
 }
@@ -116,14 +118,14 @@ static void on_sync(struct shim *s)
 	s->state.phase = SHIM_RUNNING;
 	s->state.started_ns = clock_wall_ns();
 	/*
-	 * It tells first when it began, because whoever asked passes that on at once, and it cannot
-	 * be changed later.
+	 * Send the event with the start time before the response. The requester reports that time
+	 * immediately and cannot correct it later.
 	 */
 	peers_event(s, SHIM_STARTED);
 	shim_answer_start(s, 0, NULL);
 }
 
-/* Only root and the shim's own user may speak to it, whatever the socket's mode. */
+/* Accepts only root and the shim's own user, regardless of the socket's mode. */
 static void on_connect(struct shim *s)
 {
 	int fd = accept4(s->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
@@ -155,7 +157,10 @@ static size_t loop_fill(struct shim *s, struct pollfd *pf, bool paused, int dns)
 	memcpy(pf, fixed, sizeof(fixed));
 	for (size_t i = 0; i < s->n_peers; i++) {
 		struct peer *p = s->peers[i];
-		/* While the container does not take its input, clients cannot send more. */
+		/*
+		 * Backpressure: stop reading from clients while the container is not consuming its
+		 * stdin.
+		 */
 		bool full = (p->streams & SHIM_STREAM_STDIN) && s->in_buf.len >= LIMIT_SHIM_STDIN;
 
 		pf[FIXED + i] = (struct pollfd){
@@ -175,14 +180,14 @@ static void loop_turn(struct shim *s, int timeout_ms)
 	size_t n, n_peers = s->n_peers;
 
 	peers_remove_gone(s);
-	/* The caller may have been waiting for a removed peer, and no event would wake it up. */
+	/* The caller may be waiting for a peer that was just removed, so do not block. */
 	if (s->n_peers < n_peers)
 		timeout_ms = 0;
 	n_peers = s->n_peers;
 	n = loop_fill(s, pf, paused, dns);
 	if (poll(pf, n, timeout_ms) <= 0)
 		return;
-	/* Clients come first: the answer to a kill must not wait behind a flood of output. */
+	/* Serve clients first, so that a kill request is not delayed by a flood of output. */
 	for (size_t i = 0; i < n_peers; i++) {
 		struct peer *p = s->peers[i];
 
@@ -209,8 +214,8 @@ static void loop_turn(struct shim *s, int timeout_ms)
 }
 
 /*
- * The kernel does not tell when the last dying process has left a group of v1, hence the retries.
- * They can only be necessary for processes that are not our children.
+ * Retries, because cgroup v1 has no notification for the exit of its last process. That matters
+ * only for processes that are not our children.
  */
 static void remove_cgroup(struct shim *s)
 {
@@ -244,7 +249,9 @@ static void loop_finish(struct shim *s)
 	peers_event(s, SHIM_EXITED);
 }
 
-/* Clients may take their time with the last output: nothing of the container is held meanwhile. */
+/*
+ * Releases all of the container's resources, since clients may take long to read the last output.
+ */
 static void let_go(struct shim *s)
 {
 	struct launched_container *c = &s->container;
@@ -269,10 +276,7 @@ int shim_loop(struct shim *s)
 {
 	while (!s->exited)
 		loop_turn(s, end_step(s));
-	/*
-	 * Its last output is still in the pipes. If somebody else holds them open, that is not
-	 * waited for.
-	 */
+	/* Drain the pipes, but only for a limited time, in case another process keeps them open. */
 	while (!stdio_ended(s) || s->relay) {
 		uint64_t gone = clock_mono_ms() - s->exited_ms;
 
@@ -282,7 +286,7 @@ int shim_loop(struct shim *s)
 	}
 	loop_finish(s);
 	let_go(s);
-	while (!all_sent(s) && !end_is_due(s)) /* or gone */
+	while (!all_sent(s) && !end_is_due(s)) /* disconnected clients do not count */
 		loop_turn(s, s->ending ? SHIM_PATIENCE_MS : -1);
 	return 0;
 }

@@ -1,6 +1,9 @@
 /*
- * The shim's clients. Their number is bounded, and so is what may wait for each. They get all
- * output of the program, however slowly they take it. shim_loop.c decides who waits for whom.
+ * The shim's clients.
+ *
+ * This file handles requests and queues output. The number of clients and the size of each queue
+ * are limited. Slow clients still receive all output; shim_loop.c decides when they apply
+ * backpressure.
  */
 #include <ctype.h>
 #include <dirent.h>
@@ -21,7 +24,7 @@
 #include "base/mem.h"
 #include "runtime/container/shim/shim.h"
 
-#define SESSION_ROUNDS 8 /* times that /proc is searched for what is left of a session */
+#define SESSION_ROUNDS 8 /* passes over /proc when killing a session */
 
 struct peer *peer_add(struct shim *s, int fd)
 {
@@ -41,7 +44,7 @@ struct peer *peer_add(struct shim *s, int fd)
 	return p;
 }
 
-/* Passes on the input that a disconnected client has left in its socket. */
+/* Forwards the input that a disconnected client left in its socket. */
 static void peer_drain_input(struct shim *s, struct peer *p)
 {
 	uint8_t data[LIMIT_SHIM_READ];
@@ -62,12 +65,12 @@ static void peer_free(struct shim *s, struct peer *p)
 {
 	if (p->streams & SHIM_STREAM_STDIN)
 		peer_drain_input(s, p);
-	/* Docker's StdinOnce: input ends with the client that gave it. */
+	/* Docker's StdinOnce: close stdin when the attached client disconnects. */
 	if ((p->streams & SHIM_STREAM_STDIN) && s->stdin_once)
 		stdio_close_stdin(s);
 	if (s->starter == p)
 		s->starter = NULL;
-	/* Only the spawner knows of a container that was not started: it ends with it. */
+	/* Only the spawner knows about a container that was never started, so kill it now. */
 	if (s->spawner == p) {
 		s->spawner = NULL;
 		(void)shim_abort_created(s);
@@ -101,7 +104,7 @@ static void check_put(struct peer *p, int rc)
 		p->gone = true;
 }
 
-/* Sends everything before the frame that carries descriptors, then that frame with them. */
+/* Sends the data up to the frame that carries descriptors, or that frame with its descriptors. */
 static ssize_t send_some(struct peer *p)
 {
 	bool with = p->n_fds && p->sent == p->fds_at;
@@ -131,7 +134,7 @@ static ssize_t send_some(struct peer *p)
 	return n;
 }
 
-/* Whether there is something to send. */
+/* Returns true if there is data to send, refilling the queue from the spool if necessary. */
 static bool has_more(struct peer *p)
 {
 	if (p->gone || p->sent < p->out.len)
@@ -159,7 +162,7 @@ void peer_flush(struct peer *p)
 		p->progress_ms = clock_mono_ms();
 	}
 	if (p->sent == p->out.len) {
-		/* An idle shim holds no buffers. */
+		/* Free the buffer to keep an idle shim small. */
 		buf_done(&p->out);
 		p->sent = 0;
 	} else if (p->sent > SHIM_QUEUE_HIGH && !p->n_fds) {
@@ -171,7 +174,7 @@ void peer_flush(struct peer *p)
 int peer_put_fds(struct shim *s, struct peer *p, uint16_t type, uint32_t id)
 {
 	const struct launched_container *c = &s->container;
-	const int fds[] = {c->pidfd, c->netns, c->dns_udp, c->dns_tcp}; /* by enum shim_fd */
+	const int fds[] = {c->pidfd, c->netns, c->dns_udp, c->dns_tcp}; /* in enum shim_fd order */
 	size_t at = p->out.len;
 	uint32_t mask = 0;
 	int rc;
@@ -251,7 +254,7 @@ static void peer_on_state(struct shim *s, struct peer *p, uint32_t id)
 	check_put(p, shim_put_state(&p->out, SHIM_STATE, id, &state, 0));
 }
 
-/* The session of a living process of /proc, or -1. Its name may hold blanks and brackets. */
+/* Returns the session ID of a live process, or -1. Its name may contain spaces and parentheses. */
 static long peer_session_of(const char *pid)
 {
 	char path[64], text[512];
@@ -276,8 +279,8 @@ static long peer_session_of(const char *pid)
 }
 
 /*
- * Kills all that an executed process has started, by its session. It is repeated in case something
- * forks faster than it is killed.
+ * Signals everything that an exec process has started, by session ID. SIGKILL is repeated to catch
+ * processes that fork meanwhile.
  */
 static void kill_session(long session, int signal)
 {

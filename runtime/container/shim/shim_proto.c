@@ -1,5 +1,7 @@
 /*
- * Frames of shim.sock: see shim_proto.h.
+ * The protocol of shim.sock.
+ *
+ * This file encodes and decodes frames. See shim_proto.h.
  */
 #include "runtime/container/shim/shim_proto.h"
 #include "base/limits/container.h"
@@ -7,7 +9,7 @@
 #include <errno.h>
 #include <string.h>
 
-/* Reads a body. Beyond its end every field is 0 or ""; a field that is cut is remembered. */
+/* A cursor over a frame body. Fields past the end read as 0 or ""; a truncated field sets `cut`. */
 struct reader {
 	const uint8_t *p;
 	size_t left;

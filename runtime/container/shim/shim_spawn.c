@@ -1,6 +1,8 @@
 /*
- * Spawning a shim from a daemon with threads, reading what it left behind, and ending what a lost
- * shim left running. See shim_client.h.
+ * Spawning shims and cleaning up after them.
+ *
+ * This file starts a shim from the multi-threaded daemon, reads its exit.json, and kills what a
+ * dead shim left running. See shim_client.h.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -31,7 +33,7 @@
 
 #define KILL_ROUNDS 8
 #define LOCK_PAUSE_NS (5 * NS_PER_MS)
-#define ABORT_MS 5000 /* milliseconds for killed processes to be gone */
+#define ABORT_MS 5000 /* time for killed processes to exit */
 
 int shim_binary_open(const char *path, struct err *e)
 {
@@ -43,11 +45,11 @@ int shim_binary_open(const char *path, struct err *e)
 	return TAKE_FD(fd);
 }
 
-/* posix_spawn() is vfork() underneath: no other thread's locks or memory are copied. */
+/* posix_spawn() uses vfork() semantics, so other threads' locks and memory are not copied. */
 static int shim_spawn_process(int binary_fd, const char *dir, int channel, int lock, int target,
 			      pid_t *ret, struct err *e)
 {
-	/* Free numbers, other than those that are executed or passed on. */
+	/* Pick descriptor numbers that collide with neither the binary nor those being passed. */
 	int as = MAX_OF(MAX_OF(channel, target), MAX_OF(binary_fd, lock)) + 1;
 	const int given[] = {channel, lock, target};
 	char path[64], number[ARRAY_LEN(given)][16];
@@ -82,7 +84,7 @@ static int shim_spawn_process(int binary_fd, const char *dir, int channel, int l
 	return rc ? err_code(e, -rc, "cannot execute the shim") : 0;
 }
 
-/* The creation hangs. The container's process dies with the shim. */
+/* Kills a shim that hangs during creation. The container's init dies with it. */
 static void kill_shim(const char *dir)
 {
 	auto_free char *path = xasprintf("%s/shim.pid", dir);
@@ -101,8 +103,8 @@ static void kill_shim(const char *dir)
 }
 
 /*
- * Takes the lock on a runtime directory that a shim holds as long as it lives. -EBUSY: there is
- * one.
+ * Takes the lock that a shim holds on its runtime directory for life. Returns a descriptor, or
+ * -EBUSY if a shim has it.
  */
 static int take_lock(const char *dir)
 {
@@ -122,7 +124,7 @@ static bool spawn_is_gone(const char *dir)
 	return lock != -EBUSY;
 }
 
-/* Nothing tells when a lock becomes free. */
+/* Sleeps between polls, as there is no event for a released lock. Returns false at the deadline. */
 static bool wait_a_little(uint64_t end_ms)
 {
 	const struct timespec pause = {.tv_nsec = LOCK_PAUSE_NS};
@@ -151,7 +153,10 @@ int shim_find(const char *dir, int timeout_ms, struct shim_client *c, struct shi
 	int rc;
 
 	for (;;) {
-		/* In this order: a shim that ends in between has left its exit.json. */
+		/*
+		 * Check the lock first: a shim that exits in between has then written its
+		 * exit.json.
+		 */
 		gone = spawn_is_gone(dir);
 		rc = shim_connect(dir, timeout_ms, c, ret_state, e);
 		if (gone || (rc != -ENOENT && rc != -ECONNREFUSED))
@@ -163,7 +168,7 @@ int shim_find(const char *dir, int timeout_ms, struct shim_client *c, struct shi
 	return err_set(e, -ETIMEDOUT, "the shim of %s does not answer", dir);
 }
 
-/* A shim that is still starting, to which `c` is connected. */
+/* Spawns a shim and connects `c` to it, without waiting for it to become ready. */
 static int spawn_connected(int binary_fd, const char *dir, int target, struct shim_client *c,
 			   struct err *e)
 {
@@ -181,14 +186,14 @@ static int spawn_connected(int binary_fd, const char *dir, int target, struct sh
 	(void)fcntl(c->fd, F_SETFL, O_NONBLOCK);
 	rc = shim_spawn_process(binary_fd, dir, pair[1], lock, target, &pid, e);
 	close(pair[1]);
-	/* This process forks and ends at once. The shim itself becomes a child of init. */
+	/* The spawned process forks and exits at once, and the shim is reparented to init. */
 	if (rc == 0)
 		while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
 			;
 	return rc;
 }
 
-/* No message came, or none that can be understood, so nothing of it may stay. */
+/* Returns true if the shim sent no valid message, in which case it must be killed. */
 static bool is_stuck(int rc)
 {
 	return rc == -ETIMEDOUT || rc == -ECONNRESET || rc == -EPROTO;
@@ -263,7 +268,7 @@ static int spawn_kill_group(const char *path, int timeout_ms, struct err *e)
 
 	if (rc < 0)
 		return rc == -ENOENT ? 0 : rc;
-	/* Repeated, in case something forks faster than it is killed. */
+	/* Repeat to catch processes that fork while they are being killed. */
 	for (int i = 0; i < KILL_ROUNDS; i++) {
 		rc = cgroup_kill(&c, SIGKILL, e);
 		if (rc == 0)

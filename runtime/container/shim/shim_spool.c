@@ -1,5 +1,7 @@
 /*
- * See shim_spool.h.
+ * On-disk spool for stalled clients.
+ *
+ * Frames are appended to an O_TMPFILE file and read back in order. See shim_spool.h.
  */
 #include "runtime/container/shim/shim_spool.h"
 
@@ -45,7 +47,7 @@ int spool_put(struct spool *s, uint16_t type, const void *body, size_t n)
 	return rc;
 }
 
-/* One frame, from its header on. */
+/* Moves one frame, including its header, to `out`. */
 static int spool_take_one(struct spool *s, struct buf *out)
 {
 	uint8_t piece[SHIM_HEADER_LEN + LIMIT_SHIM_FRAME];
@@ -62,7 +64,7 @@ static int spool_take_one(struct spool *s, struct buf *out)
 	return rc;
 }
 
-/* What was taken gives its space on disk back, because a slow client's file could grow for ever. */
+/* Punches a hole over the consumed part, or a client that never catches up would fill the disk. */
 static void free_taken(struct spool *s)
 {
 	if (s->from - s->freed < FREE_STEP)

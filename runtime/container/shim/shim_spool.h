@@ -1,7 +1,9 @@
 /*
- * Output that waits on disk for a client that takes nothing for a while, so that neither the
- * program nor its log has to wait. It holds frames of shim_proto.h in an unnamed file beside the
- * log. Only the shim uses it, one for each such client.
+ * On-disk spool for stalled clients.
+ *
+ * Output for a client that has stopped reading is written to disk, so that it blocks neither the
+ * program nor its log. Each spool holds frames (shim_proto.h) in an unnamed file in the log's
+ * directory.
  */
 #pragma once
 
@@ -13,19 +15,20 @@
 
 struct spool {
 	int fd;         /* -1: none */
-	off_t from, to; /* what waits */
-	off_t freed;    /* bytes at its beginning that take no space on disk any more */
+	off_t from, to; /* the range that has not been sent */
+	off_t freed;    /* leading bytes whose disk space has been released */
 };
 
 #define SPOOL_INIT ((struct spool){.fd = -1})
 
-/* `log` is a file in the folder in which it is made. 0 or -errno. */
+/* Creates the spool in the directory that contains the file `log`. */
 int spool_open(struct spool *s, const char *log);
 void spool_close(struct spool *s);
-/* Adds one frame. 0 or -errno. */
+/* Appends one frame. */
 int spool_put(struct spool *s, uint16_t type, const void *body, size_t n);
-/* Moves some complete frames to `out`. It closes with the last ones. 0 or -errno. */
+/* Moves a batch of whole frames to `out`, and closes the spool once it is empty. */
 int spool_take(struct spool *s, struct buf *out);
+/* Returns true if the spool holds unsent frames. */
 bool spool_waits(const struct spool *s);
-/* Whether LIMIT_SHIM_SPOOL bytes wait, so that nothing more may be added. */
+/* Returns true if the spool holds LIMIT_SHIM_SPOOL bytes or more. */
 bool spool_is_full(const struct spool *s);

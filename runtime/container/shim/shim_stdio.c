@@ -1,6 +1,8 @@
 /*
- * The container's standard streams as the shim holds them: pipes or a terminal. Output goes to the
- * log and the attached clients, and their input to the container.
+ * The container's standard streams.
+ *
+ * The shim holds them as pipes or a terminal. It copies output to the log and to attached clients,
+ * and the clients' input to the container.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -30,7 +32,7 @@ int stdio_open(struct shim *s, const struct spec *spec, bool open_stdin, int ret
 {
 	int rc = 0;
 
-	/* Beyond LIMIT_SHIM_STDIN, only the last input of disconnected clients is added. */
+	/* The space beyond LIMIT_SHIM_STDIN is for the remaining input of disconnected clients. */
 	buf_init(&s->in_buf, LIMIT_SHIM_QUEUE);
 	s->terminal = spec->process.terminal;
 	if (s->terminal)
@@ -85,7 +87,7 @@ void stdio_read(struct shim *s, struct output *o)
 
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
-	/* A terminal whose last process has ended fails with EIO. */
+	/* A terminal master returns EIO once the last process has closed the slave. */
 	if (n <= 0) {
 		end_output(s, o);
 		return;
@@ -120,7 +122,7 @@ void stdio_write(struct shim *s)
 			continue;
 		if (n < 0 && errno == EAGAIN)
 			return;
-		if (n < 0) { /* nobody reads it any more */
+		if (n < 0) { /* the container has closed its stdin */
 			close_in(s);
 			return;
 		}
@@ -138,7 +140,7 @@ void stdio_feed(struct shim *s, const void *data, size_t n)
 	stdio_write(s);
 }
 
-/* On a terminal, input ends only by the character that the user types. */
+/* A terminal's input cannot be closed; only the EOF character ends it. */
 void stdio_close_stdin(struct shim *s)
 {
 	if (s->terminal)
