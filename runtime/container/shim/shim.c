@@ -83,13 +83,13 @@ static int become_daemon(const struct given *g, struct err *e)
 	(void)setsid();
 	for (int i = 0; i < 3; i++)
 		if (dup2(null, i) < 0)
-			return err_sys(e, "cannot leave the terminal");
+			return err_sys(e, "cannot redirect stdio to /dev/null");
 	TAKE_FD(null);
 	close_others(g);
 	(void)prctl(PR_SET_NAME, "shoal-shim", 0, 0, 0);
 	umask(077);
 	if (prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) < 0)
-		return err_sys(e, "cannot become the reaper of the container's orphans");
+		return err_sys(e, "cannot become a child subreaper");
 	return 0;
 }
 
@@ -132,7 +132,7 @@ static int open_signals(struct shim *s, struct err *e)
 	if (sigprocmask(SIG_BLOCK, &set, NULL) < 0)
 		return err_sys(e, "cannot block signals");
 	s->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-	return s->signals < 0 ? err_sys(e, "cannot make a signal descriptor") : 0;
+	return s->signals < 0 ? err_sys(e, "cannot create a signalfd") : 0;
 }
 
 /* Binds a relative path, because the absolute one may be too long for a socket address. */

@@ -165,7 +165,7 @@ static int client_wait_for(int fd, short events, uint64_t end_ms, struct err *e)
 		if (n > 0)
 			return 0;
 		if (n == 0)
-			return err_set(e, -ETIMEDOUT, "the shim does not answer");
+			return err_set(e, -ETIMEDOUT, "the shim is not responding");
 		if (errno != EINTR)
 			return err_sys(e, "cannot wait for the shim");
 	}
@@ -198,16 +198,16 @@ static int client_await(struct shim_client *c, uint32_t id, uint64_t end_ms, str
 				return 0;
 			if (shim_put(&c->held, ret->type, ret->id, ret->body, ret->len) < 0)
 				return err_set(e, -ENOBUFS,
-					       "the shim sent too much while it was to answer");
+					       "the shim sent too much data before its response");
 		}
 		if (rc < 0)
-			return err_set(e, rc, "the shim sends garbage");
+			return err_set(e, rc, "the shim sent a malformed message");
 		rc = client_wait_for(c->fd, POLLIN, end_ms, e);
 		if (rc < 0)
 			return rc;
 		rc = shim_client_read(c);
 		if (rc < 0)
-			return err_code(e, rc, "the shim is gone");
+			return err_code(e, rc, "lost the connection to the shim");
 	}
 }
 
@@ -217,7 +217,7 @@ static int client_failed(const struct shim_frame *f, int *ret_exit_code, struct 
 	struct shim_error se;
 
 	if (shim_get_error(f, &se) < 0 || se.code == 0 || se.code > 4095)
-		return err_set(e, -EPROTO, "the shim sends garbage");
+		return err_set(e, -EPROTO, "the shim sent a malformed message");
 	if (ret_exit_code)
 		*ret_exit_code = (int)se.exit_code;
 	return err_set(e, -(int)se.code, "%s", se.text);
@@ -231,7 +231,7 @@ static int call(struct shim_client *c, uint16_t type, const uint32_t *v, size_t 
 	int rc;
 
 	if (shim_put_u32s(&c->out, type, id, v, n) < 0)
-		return err_set(e, -ENOBUFS, "too much waits to be sent to the shim");
+		return err_set(e, -ENOBUFS, "the send queue to the shim is full");
 	rc = client_send_all(c, end, e);
 	if (rc < 0)
 		return rc;
@@ -241,7 +241,7 @@ static int call(struct shim_client *c, uint16_t type, const uint32_t *v, size_t 
 	if (ret->type == SHIM_ERROR)
 		return client_failed(ret, ret_exit_code, e);
 	if (ret->type != answer)
-		return err_set(e, -EPROTO, "the shim answers with another message");
+		return err_set(e, -EPROTO, "the shim sent an unexpected response");
 	return 0;
 }
 
@@ -284,7 +284,7 @@ int shim_connect(const char *dir, int timeout_ms, struct shim_client *c,
 	}
 	rc = call(c, SHIM_HELLO, &version, 1, SHIM_STATE, timeout_ms, &f, NULL, e);
 	if (rc == 0 && shim_get_state(&f, ret_state, NULL) < 0)
-		rc = err_set(e, -EPROTO, "the shim sends garbage");
+		rc = err_set(e, -EPROTO, "the shim sent a malformed message");
 	if (rc < 0)
 		shim_client_done(c);
 	return rc;
@@ -296,7 +296,7 @@ int shim_get_status(struct shim_client *c, int timeout_ms, struct shim_state *re
 	int rc = call(c, SHIM_GET_STATE, NULL, 0, SHIM_STATE, timeout_ms, &f, NULL, e);
 
 	if (rc == 0 && shim_get_state(&f, ret, NULL) < 0)
-		rc = err_set(e, -EPROTO, "the shim sends garbage");
+		rc = err_set(e, -EPROTO, "the shim sent a malformed message");
 	return rc;
 }
 
@@ -309,7 +309,7 @@ int shim_get_fds(struct shim_client *c, int timeout_ms, struct shim_fds *ret, st
 	if (rc < 0)
 		return rc;
 	if (shim_get_u32s(&f, &mask, 1) < 0 || shim_client_take_fds(c, mask, ret) < 0)
-		return err_set(e, -EPROTO, "the shim sends garbage");
+		return err_set(e, -EPROTO, "the shim sent a malformed message");
 	return 0;
 }
 
@@ -359,6 +359,6 @@ int shim_client_await_ready(struct shim_client *c, int timeout_ms, struct shim_s
 		return client_failed(&f, ret_exit_code, e);
 	if (f.type != SHIM_READY || shim_get_state(&f, ret_state, &mask) < 0 ||
 	    shim_client_take_fds(c, mask, ret_fds) < 0)
-		return err_set(e, -EPROTO, "the shim sends garbage");
+		return err_set(e, -EPROTO, "the shim sent a malformed message");
 	return 0;
 }

@@ -82,7 +82,8 @@ static int shim_config_check(const struct shim_config *c, struct err *e)
 	if (c->relay_port != SPEC_UNSET && (c->relay_port < 1 || c->relay_port > 65535))
 		return err_set(e, -EINVAL, "shim.json: relayPort is out of range");
 	if (!o->upper != !o->work)
-		return err_set(e, -EINVAL, "shim.json: overlay.upper and overlay.work go together");
+		return err_set(e, -EINVAL,
+			       "shim.json: overlay.upper and overlay.work must be set together");
 	if (o->upper && o->lower.n == 0)
 		return err_set(e, -EINVAL, "shim.json: overlay.lower must not be empty");
 	for (size_t i = 0; i < o->lower.n; i++)

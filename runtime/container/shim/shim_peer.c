@@ -224,7 +224,7 @@ static void peer_on_start(struct shim *s, struct peer *p, uint32_t id)
 	int rc;
 
 	if (s->state.phase != SHIM_CREATED || s->starting || s->exited) {
-		peer_answer(p, id, -EALREADY, 0, "the container is started already");
+		peer_answer(p, id, -EALREADY, 0, "the container has already been started");
 		return;
 	}
 	rc = launch_start(&s->container, &e);
@@ -309,7 +309,7 @@ int shim_signal(struct shim *s, int signal, bool all, struct err *e)
 	if (all && s->container.has_cgroup)
 		return cgroup_kill(&s->container.cgroup, signal, e);
 	if (syscall(SYS_pidfd_send_signal, s->container.pidfd, signal, NULL, 0) < 0)
-		return err_sys(e, "cannot send the signal %d", signal);
+		return err_sys(e, "cannot send signal %d", signal);
 	if (all)
 		kill_session((long)s->state.pid, signal);
 	return 0;
@@ -336,7 +336,7 @@ static void on_resize(struct shim *s, struct peer *p, const struct shim_frame *f
 	int rc = 0;
 
 	if (shim_get_u32s(f, v, 2) < 0 || v[0] > UINT16_MAX || v[1] > UINT16_MAX) {
-		peer_answer(p, f->id, -EINVAL, 0, "the size is out of range");
+		peer_answer(p, f->id, -EINVAL, 0, "the terminal size is out of range");
 		return;
 	}
 	ws.ws_row = (unsigned short)v[0];
@@ -353,7 +353,7 @@ static void on_attach(struct shim *s, struct peer *p, const struct shim_frame *f
 	uint32_t streams;
 
 	if (shim_get_u32s(f, &streams, 1) < 0 || (streams & ~7u) || !streams) {
-		peer_answer(p, f->id, -EINVAL, 0, "the streams to attach are not known");
+		peer_answer(p, f->id, -EINVAL, 0, "invalid set of streams to attach");
 		return;
 	}
 	if (s->exited) {
@@ -373,7 +373,8 @@ static void peer_on_frame(struct shim *s, struct peer *p, const struct shim_fram
 		peer_on_state(s, p, f->id);
 		break;
 	case SHIM_ABORT:
-		peer_answer(p, f->id, shim_abort_created(s), 0, "the container has been started");
+		peer_answer(p, f->id, shim_abort_created(s), 0,
+			    "the container has already been started");
 		break;
 	case SHIM_START:
 		peer_on_start(s, p, f->id);
@@ -411,7 +412,7 @@ static void peer_on_frame(struct shim *s, struct peer *p, const struct shim_fram
 		p->streams &= ~(unsigned int)SHIM_STREAM_STDIN;
 		break;
 	default:
-		peer_answer(p, f->id, -ENOSYS, 0, "this shim does not know that request");
+		peer_answer(p, f->id, -ENOSYS, 0, "this shim does not support the request");
 		break;
 	}
 }

@@ -165,7 +165,7 @@ int shim_find(const char *dir, int timeout_ms, struct shim_client *c, struct shi
 			break;
 	}
 	kill_shim(dir);
-	return err_set(e, -ETIMEDOUT, "the shim of %s does not answer", dir);
+	return err_set(e, -ETIMEDOUT, "the shim of %s is not responding", dir);
 }
 
 /* Spawns a shim and connects `c` to it, without waiting for it to become ready. */
@@ -179,9 +179,10 @@ static int spawn_connected(int binary_fd, const char *dir, int target, struct sh
 
 	shim_client_init(c);
 	if (lock < 0)
-		return err_code(e, lock, "cannot lock %s: an earlier shim may still be there", dir);
+		return err_code(e, lock, "cannot lock %s: a previous shim may still be running",
+				dir);
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
-		return err_sys(e, "cannot make a socket pair");
+		return err_sys(e, "cannot create a socket pair");
 	c->fd = pair[0];
 	(void)fcntl(c->fd, F_SETFL, O_NONBLOCK);
 	rc = shim_spawn_process(binary_fd, dir, pair[1], lock, target, &pid, e);
@@ -252,7 +253,7 @@ int shim_exit_read(const char *dir, struct shim_exit *ret, struct err *e)
 	    time_parse(time, &x.finished_ns) < 0 ||
 	    (started && time_parse(started, &x.started_ns) < 0)) {
 		json_decref(root);
-		return err_set(e, -EINVAL, "%s is damaged", path);
+		return err_set(e, -EINVAL, "%s is corrupt", path);
 	}
 	x.oom_killed = oom;
 	snprintf(x.error, sizeof(x.error), "%s", error);
@@ -277,7 +278,7 @@ static int spawn_kill_group(const char *path, int timeout_ms, struct err *e)
 			break;
 	}
 	if (rc == -ETIMEDOUT)
-		err_set(e, rc, "processes of %s do not end after SIGKILL", path);
+		err_set(e, rc, "processes in the cgroup %s did not exit after SIGKILL", path);
 	else if (rc == 0)
 		rc = cgroup_remove(&c, e);
 	cgroup_done(&c);

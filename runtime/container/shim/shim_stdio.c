@@ -19,7 +19,7 @@ static int make_pipe(int *ret_ours, int *ret_theirs, bool we_write, struct err *
 	int p[2];
 
 	if (pipe2(p, O_CLOEXEC) < 0)
-		return err_sys(e, "cannot make a pipe");
+		return err_sys(e, "cannot create a pipe");
 	*ret_ours = p[we_write];
 	*ret_theirs = p[!we_write];
 	if (fcntl(*ret_ours, F_SETFL, O_NONBLOCK) < 0)
