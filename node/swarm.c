@@ -1,5 +1,8 @@
 /*
- * What a member of a swarm runs, started and stopped in order. See swarm.h.
+ * Starting and stopping a swarm member.
+ *
+ * This file starts the stream hub, the manager and the agent in that order, and stops them in
+ * reverse. See swarm.h.
  */
 #include "node/swarm.h"
 
@@ -16,7 +19,7 @@
 #include "node/swarm_impl.h"
 #include "manager/session/join.h"
 
-#define ROOM_AGAIN_MS 10000 /* until a manager is tried again that a full disk has kept off */
+#define ROOM_AGAIN_MS 10000 /* retry interval for starting a manager on a full disk */
 
 void swarm_manager_set(struct swarm *s, struct manager *m)
 {
@@ -70,7 +73,7 @@ static int on_excuse(const struct stream_peer *peer, void *data, struct err *e)
 	return s->manager ? manager_excuse(s->manager, peer, e) : e->code;
 }
 
-/* The pieces, in the order in which they start */
+/* ---- Starting the components, in order ---- */
 
 int swarm_hub_start(struct swarm *s, struct err *e)
 {
@@ -114,7 +117,7 @@ int swarm_disk_open(struct swarm *s, struct err *e)
 	auto_free char *dir = xasprintf("%s/raft", s->dir);
 	int rc;
 
-	rollback_marks_free(TAKE_PTR(s->rollback_marks)); /* of an attempt before this one */
+	rollback_marks_free(TAKE_PTR(s->rollback_marks)); /* left by a previous attempt */
 	rc = rollback_marks_open(&s->rollback_marks, s->dir, &s->world, s->state.raft_id, e);
 	if (rc == 0)
 		rc = swarm_machine_hold(s, e);
@@ -125,7 +128,10 @@ int swarm_disk_open(struct swarm *s, struct err *e)
 	return rc < 0 ? rc : raft_disk_new(&s->disk, s->config.loop, dir, s->seal_key, e);
 }
 
-/* Who leads is asked for when it matters; but somebody may wait until this manager does. */
+/*
+ * Leadership is normally queried on demand. This callback only completes a request that is waiting
+ * for this manager to become the leader.
+ */
 static void on_manager_changed(void *arg)
 {
 	struct swarm *s = arg;
@@ -197,7 +203,7 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .suspected = on_suspected};
 }
 
-/* The disk was full before there was a log: nothing is in the way once it has room. */
+/* Schedules a retry if the start failed on a full disk before the Raft log was opened. */
 static void room_await(struct swarm *s, const struct err *e)
 {
 	if (e->code != -ENOSPC || s->disk)
@@ -207,15 +213,16 @@ static void room_await(struct swarm *s, const struct err *e)
 }
 
 /*
- * A manager whose log cannot be loaded stays off; the agent goes on with the other managers. An
- * operator reads the reason in the log and in `info`.
+ * Starts the manager. If that fails, the agent carries on with the other managers, and the reason
+ * is reported in the log and in `info`.
  */
 static void manager_start(struct swarm *s)
 {
 	struct manager_config config;
 	struct manager *m = NULL;
 	struct err e = ERR_INIT;
-	int rc = swarm_cert_keep(s, &e); /* a start as a worker would lay the log aside */
+	/* save the role first, or a restart as a worker would set the log aside */
+	int rc = swarm_cert_keep(s, &e);
 
 	if (rc == 0)
 		rc = swarm_role_settle(s, &e);
@@ -230,7 +237,7 @@ static void manager_start(struct swarm *s)
 		swarm_manager_set(s, m);
 		return;
 	}
-	if (s->error.code != e.code) /* else it was said before */
+	if (s->error.code != e.code) /* log each error once */
 		log_error("this node's manager stays off: %s", e.msg);
 	s->error = e;
 	room_await(s, &e);
@@ -260,16 +267,18 @@ int swarm_start(struct swarm *s, struct err *e)
 	if (rc == 0) {
 		s->phase = SWARM_ACTIVE;
 		swarm_cert_watch(s);
-		if (s->manager && s->state.managers.n > 1) /* The swarm may have been recovered. */
+		if (s->manager && s->state.managers.n > 1) /* the swarm may have been recovered */
 			swarm_consult(s, NULL);
 	}
 	return rc;
 }
 
 /*
- * Stopping: each step ends in a callback that begins the next. Once the daemon stops as well
- * nothing is stopped twice: what was about to be stopped for something else goes with it, and what
- * is being stopped already ends it.
+ * ---- Stopping ----
+ *
+ * Each step ends in a callback that begins the next. Nothing is stopped twice during daemon
+ * shutdown: a new stop for another reason is skipped, and a stop already in progress finishes the
+ * shutdown.
  */
 
 struct stop {
@@ -360,7 +369,7 @@ void swarm_stop(struct swarm *s, void (*next)(struct swarm *s))
 		stop_manager(stop);
 }
 
-/* What the API asks */
+/* ---- API callbacks, opening and closing ---- */
 
 static struct manager *api_manager_of(void *arg)
 {
@@ -377,7 +386,10 @@ struct api_swarm *swarm_api(struct swarm *s)
 	return &s->api;
 }
 
-/* The engine must keep working, and the operator needs it to leave or to recover the swarm. */
+/*
+ * Records that the swarm's files are unreadable. The daemon keeps running, because the operator
+ * needs it in order to leave or recover the swarm.
+ */
 static void damage_note(struct swarm *s, const struct err *why)
 {
 	swarm_state_salvage(s->dir, &s->state);
@@ -423,10 +435,10 @@ struct swarm *swarm_open(const struct swarm_config *config)
 	rc = swarm_state_load(s->dir, &s->state, &e);
 	if (rc < 0 && rc != -ENOENT)
 		damage_note(s, &e);
-	if (rc == -ENOENT) /* the daemon may have died while it left */
+	if (rc == -ENOENT) /* the daemon may have crashed while leaving */
 		swarm_networks_forget(s);
 	else
-		swarm_role_start(s); /* whatever is in its way: the engine works */
+		swarm_role_start(s); /* a failure does not affect the engine */
 	return s;
 }
 
@@ -438,7 +450,8 @@ void swarm_closed(struct swarm *s)
 	s->ended = true;
 	if (s->reads > 0)
 		return;
-	/* The worker's last operations may still come back to the runner: it goes with the process.
+	/*
+	 * Leak the runner: the worker's last operations may still call it before the process exits.
 	 */
 	swarm_state_done(&s->state);
 	free(s->dir);
@@ -458,6 +471,6 @@ void swarm_close(struct swarm *s, void (*done)(void *arg), void *arg)
 	world_timer_stop(&s->world, &s->ready);
 	swarm_answer(s, -ECANCELED, &e);
 	swarm_join_stop(s);
-	if (!s->changing && !s->stopping) /* else what stops it already goes on from there */
+	if (!s->changing && !s->stopping) /* otherwise the stop in progress calls swarm_closed() */
 		swarm_stop(s, swarm_closed);
 }

@@ -1,7 +1,10 @@
 /*
- * This node's life in a swarm: init, join, leave, and what runs while it is in one: the hub of its
- * streams, on a manager the manager, and the worker with its session. The only place that knows
- * both manager and agent. Made by main/shoald.c; the API calls it by struct api_swarm.
+ * This node's swarm membership.
+ *
+ * The node layer implements init, join, leave and recovery, and runs the components of a member:
+ * the stream hub, the manager if this node is one, and the worker with its session. It connects the
+ * manager and agent layers, which do not know each other. main/daemon.c opens it, and the API calls
+ * it through struct api_swarm.
  */
 #pragma once
 
@@ -18,30 +21,34 @@ struct swarm_config {
 	uv_loop_t *loop;
 	struct engine *engine;
 	const char *data_root;
-	const struct strs *labels;          /* of the engine */
-	const struct generics *generic;     /* what tasks can reserve of this node */
-	const struct task_permit *permit;   /* what they may have of it */
-	bool shares_images;                 /* with other nodes */
-	unsigned election_ms, heartbeat_ms; /* of raft; 0: the defaults */
-	/* The manager has come or gone: what reads its store (events) attaches or lets go. */
+	const struct strs *labels;          /* engine labels */
+	const struct generics *generic;     /* generic resources that tasks can reserve */
+	const struct task_permit *permit;   /* privileges and devices that tasks may use */
+	bool shares_images;                 /* share images with other nodes */
+	unsigned election_ms, heartbeat_ms; /* Raft timeouts; 0: default */
+	/*
+	 * Called when the manager starts or stops (`m` is NULL), so that readers of its store, such
+	 * as the event stream, can attach or detach.
+	 */
 	void (*manager_changed)(void *arg, struct manager *m);
 	void *arg;
 };
 
 /*
- * Resumes the stored membership, if there is one. Whatever prevents that, such as a damaged file,
- * is reported in the log and in `info`, and the rest of the daemon keeps working.
+ * Resumes the stored membership, if any. It never fails: a problem such as a corrupt file is
+ * reported in the log and in `info`, and the rest of the daemon keeps working.
  */
 struct swarm *swarm_open(const struct swarm_config *config);
 /*
- * Before its tasks end with the host: they leave all nodes' balancers, until the next daemon runs.
- * `done` comes within a bound, perhaps at once, but not after swarm_close(), which has to follow.
+ * Removes this node's tasks from the load balancers of all nodes until the daemon restarts. Call it
+ * before a host shutdown, and follow it with swarm_close(). `done` is called within a bounded time,
+ * possibly synchronously, and never after swarm_close().
  */
 void swarm_withdraw(struct swarm *s, void (*done)(void *arg), void *arg);
-/* Hands leadership on, closes everything; tasks live on. */
+/* Transfers leadership, stops all components and frees `s`. Tasks keep running. */
 void swarm_close(struct swarm *s, void (*done)(void *arg), void *arg);
 
-/* For the routes; lives as long as the swarm. */
+/* Returns the interface for the API routes. It is valid until swarm_close(). */
 struct api_swarm *swarm_api(struct swarm *s);
-/* For /_ping's header. */
+/* Returns the value of the Swarm header of /_ping, as a static string. */
 const char *swarm_ping(struct swarm *s);

@@ -1,6 +1,8 @@
 /*
- * Which addresses a node listens on and tells others: what users give to --listen-addr,
- * --advertise-addr and --data-path-addr.
+ * Node addresses.
+ *
+ * This file parses and resolves the values of --listen-addr, --advertise-addr and --data-path-addr,
+ * and the addresses given to `swarm join`.
  */
 #include <errno.h>
 #include <netdb.h>
@@ -13,7 +15,7 @@
 #include "node/swarm_impl.h"
 #include "net/kernel/probe.h"
 
-/* Cuts "HOST:PORT", "HOST" or "[IP6]:PORT"; the parts are copies. Without a port it is `other`. */
+/* Splits "HOST:PORT", "HOST" or "[IP6]:PORT" into new strings. The default port is `other`. */
 static int host_port_cut_by(const char *text, const char *other, char **ret_host, char **ret_port,
 			    struct err *e)
 {
@@ -139,7 +141,7 @@ bool swarm_address_is_ip(const char *text)
 	return net_ip_parse(text, &ip) == 0;
 }
 
-/* A socket can be bound to what is here, and to nothing else. */
+/* Tests with bind(), which succeeds only for a local address. */
 bool swarm_address_is_here(const char *text)
 {
 	struct sockaddr_storage sa;
@@ -160,7 +162,7 @@ static bool is_wildcard(const char *text)
 	       strncmp(text, "[::]", 4) == 0 || strcmp(text, "::") == 0;
 }
 
-/* Without an address to advertise, the one to listen on is advertised if it is a certain one. */
+/* Without an advertise address, the listen address is advertised unless it is a wildcard. */
 void swarm_given_keep(struct swarm_state *state, const char *listen, const char *advertise,
 		      const char *data)
 {
@@ -197,7 +199,7 @@ int swarm_address_towards(const char *address, char **ret, struct err *e)
 		return rc;
 	if (net_ip_parse(host, &ip) < 0)
 		return err_set(e, -EINVAL, "\"%s\" is not an address", host);
-	n = net_ip_sockaddr(&ip, 9, &sa); /* a datagram socket sends nothing when it connects */
+	n = net_ip_sockaddr(&ip, 9, &sa); /* connect() on a UDP socket sends nothing */
 	fd = socket(ip.family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0 || connect(fd, (struct sockaddr *)&sa, n) < 0)
 		return err_sys(e, "there is no route to %s", host);

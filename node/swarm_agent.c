@@ -1,5 +1,8 @@
 /*
- * The agent's callbacks: between the session, the worker and the engine's overlays.
+ * Wiring the agent.
+ *
+ * This file starts the worker and its session with a manager, and forwards messages between the
+ * session, the worker and the engine.
  */
 #include <string.h>
 #include <sys/sysinfo.h>
@@ -14,7 +17,7 @@
 #include "model/value/log_driver.h"
 
 #define NO_SESSION_WARN_MS timer_ms(TIMER_NO_SESSION_LOG, 10000)
-#define NO_SESSION_WARN_AGAIN_MS 600000 /* between two log lines about a missing session */
+#define NO_SESSION_WARN_AGAIN_MS 600000 /* interval between warnings about a missing session */
 
 static void tls_describe(const struct swarm *s, struct tls_info *ret)
 {
@@ -107,7 +110,7 @@ static void on_describe(void *arg, struct session_open *ret)
 	ret->generation = table_dup(&generation_table, swarm_generation(s));
 	ret->description.tunnel =
 		table_dup(&tunnel_end_table, engine_encryption_end(s->config.engine));
-	/* Tables that outlived the last session: only their differences are sent. */
+	/* Report the overlay table versions that we have, so that the manager sends only deltas. */
 	for (size_t i = 0; i < n; i++)
 		known_add(s, all[i]->id, ret);
 	known_add(s, SESSION_MESH, ret);
@@ -123,8 +126,8 @@ static void agent_on_connected(void *arg, bool connected)
 		s->no_session_warn_ms = 0;
 	swarm_call_connected(s, connected);
 	worker_connected(s->worker, connected);
-	engine_leases_session(s->config.engine, LEASE_SESSION_NONE); /* until the welcome */
-	if (!connected) /* a new session says it anew */
+	engine_leases_session(s->config.engine, LEASE_SESSION_NONE); /* until the welcome message */
+	if (!connected) /* the next session requests measurements again */
 		measurer_set(s->measurer, &(struct session_measure){0});
 	if (!connected)
 		return;
@@ -260,7 +263,7 @@ static void on_share_order(void *arg, const struct share_order *o)
 
 static int on_share_report(void *arg, const struct share_report *r)
 {
-	struct share_report whole = *r; /* lent */
+	struct share_report whole = *r; /* shallow copy */
 	struct swarm *s = arg;
 
 	whole.addr = s->state.advertise_addr;
@@ -287,7 +290,10 @@ static bool refusal_is_final(const struct err *why)
 	return why->code == -EACCES || why->code == SESSION_DUPLICATE;
 }
 
-/* Being sent away for good is worth a line at once, anything else when it lasts. */
+/*
+ * Returns true if a refusal should be logged: immediately if it is permanent, and otherwise once it
+ * has persisted.
+ */
 static bool refusal_is_news(struct swarm *s, const struct err *why)
 {
 	uint64_t now = world_mono_ms(&s->world);
@@ -307,7 +313,7 @@ static void on_refused(void *arg, const struct err *why)
 	struct swarm *s = arg;
 	bool news;
 
-	/* A duplicate stays one until it has a session, whatever other managers say meanwhile. */
+	/* Keep reporting a duplicate identity until a session opens, despite transient errors. */
 	if (s->refused.code == SESSION_DUPLICATE && !refusal_is_final(why))
 		return;
 	news = refusal_is_news(s, why);
@@ -321,7 +327,7 @@ static void on_refused(void *arg, const struct err *why)
 		log_warn("%s", s->refused.msg);
 	else
 		log_debug("%s", s->refused.msg);
-	if (why->code == SESSION_DUPLICATE) /* Its tasks are the other machine's. */
+	if (why->code == SESSION_DUPLICATE) /* the tasks belong to the other host */
 		worker_drop_tasks(s->worker);
 	else if (!s->state.removed && swarm_refusal_is_removal(s->state.node, why))
 		swarm_consult(s, NULL);

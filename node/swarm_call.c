@@ -1,10 +1,13 @@
 /*
- * Calls (model/wire/call.h): how a recovered swarm, or an only manager with a new address, reaches
- * the nodes that do not find it by themselves.
+ * Calls from a manager to nodes that cannot find it.
  *
- * The leader calls workers, which listen while they have no session, and the managers that were
- * given up, which may have formed a quorum again. swarm_generation.c decides what follows. A copy
- * of a manager calls nobody.
+ * Nodes normally connect to a manager. After a recovery, or when the only manager changes its
+ * address, they may not know where it is, so the leader calls them instead. In a call the two sides
+ * exchange cards, which state their generation and managers (model/wire/call.h).
+ *
+ * The leader calls workers, which listen while they have no session, and the managers dropped by a
+ * recovery, which may have regained a quorum. swarm_generation.c decides what each side does next.
+ * A manager that runs from a copied directory never calls.
  */
 #include <stdio.h>
 #include <string.h>
@@ -20,12 +23,12 @@
 #include "manager/session/join.h"
 
 #define CALL_MS timer_ms(TIMER_MANAGER_CALL, 5000)
-#define CALL_SLOW_MS 60000              /* once the recovery, start or new address is */
-#define CALL_SLOW_NS (600 * NS_PER_SEC) /* so long ago */
+#define CALL_SLOW_MS 60000              /* the call interval after CALL_SLOW_NS */
+#define CALL_SLOW_NS (600 * NS_PER_SEC) /* since the last recovery, start or address change */
 #define CALL_TIMEOUT_MS 4000
 #define ALONE_MS timer_ms(TIMER_WORKER_LISTEN, 10000)
 
-/* Cards */
+/* ---- Cards ---- */
 
 static void card_fill(const struct swarm *s, struct call_card *ret)
 {
@@ -46,8 +49,7 @@ static void card_fill(const struct swarm *s, struct call_card *ret)
 								     : manager_leader(s->manager));
 }
 
-/* Sends the card and frees what it holds. An inventory that does not fit into a frame is left out.
- */
+/* Sends the card and frees its contents. The inventory is omitted if it does not fit in a frame. */
 static void card_send(struct stream *stream, struct call_card *card)
 {
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
@@ -63,7 +65,7 @@ static void card_send(struct stream *stream, struct call_card *card)
 	table_done(&call_card_table, card);
 }
 
-/* This worker has no session, and a manager of its own generation has called. */
+/* Adopts the caller's manager list if this worker has no session and the list is not stale. */
 static void found_by(struct swarm *s, const struct call_card *card)
 {
 	struct err e = ERR_INIT;
@@ -78,7 +80,9 @@ static void found_by(struct swarm *s, const struct call_card *card)
 	swarm_role_change(s);
 }
 
-/* Only managers are believed, so that a compromised worker cannot end a swarm. */
+/*
+ * Acts on a card. Only managers are trusted, so that a compromised worker cannot take down a swarm.
+ */
 static int card_judge(struct swarm *s, const struct stream_peer *peer, const struct call_card *card,
 		      struct err *e)
 {
@@ -99,7 +103,7 @@ static int card_read(const struct frame_view *f, struct call_card *ret)
 				    : -EPROTO;
 }
 
-/* Being called */
+/* ---- Incoming calls ---- */
 
 static void called_recv(struct stream *stream, const struct frame_view *f, void *data)
 {
@@ -147,7 +151,7 @@ int swarm_called(struct swarm *s, struct stream *stream, struct err *e)
 {
 	if (s->phase != SWARM_ACTIVE)
 		return err_set(e, -EAGAIN, "this node is joining or leaving a swarm");
-	if (stream_peer(stream)->role != CERT_ROLE_MANAGER) /* A worker gets one at a time. */
+	if (stream_peer(stream)->role != CERT_ROLE_MANAGER) /* one call at a time per worker */
 		stream_hub_each(s->hub, stream_peer(stream)->node_id, earlier_call_close, NULL);
 	stream_start(stream, &called_ops, s);
 	return 0;
@@ -171,7 +175,7 @@ void swarm_call_connected(struct swarm *s, bool connected)
 	swarm_listener_expect(s, EXPECT_MANAGER, false);
 }
 
-/* Calling */
+/* ---- Outgoing calls ---- */
 
 struct call {
 	struct swarm *swarm;
@@ -190,8 +194,8 @@ static void call_open(struct stream *stream, void *data)
 }
 
 /*
- * Records that the called node does not follow. Earlier releases give no reason, and refuse every
- * generation whose number is not higher than their own.
+ * Records that the called node refuses to follow this manager. Older releases give no reason, and
+ * refuse every generation whose number is not higher than their own.
  */
 static void refusal_note(struct swarm *s, const struct stream_peer *peer,
 			 const struct call_card *card)
@@ -278,8 +282,8 @@ static void node_call(struct swarm *s, struct call_round *r, const struct node *
 }
 
 /*
- * While this is the only manager every node that has found it is in session here; what the store
- * says of the others is of the life before.
+ * Returns true if the node needs a call. A sole manager goes by its own sessions, because the node
+ * status in the store may predate the recovery.
  */
 static bool is_missing(const struct swarm *s, const struct node *n, bool sole)
 {
@@ -288,7 +292,7 @@ static bool is_missing(const struct swarm *s, const struct node *n, bool sole)
 	return sole ? !manager_has_session(s->manager, n->o.id) : n->status.state != NODE_READY;
 }
 
-/* The next of them have their turn, as far as there is room: again when a call has ended. */
+/* Calls the next missing nodes, at most LIMIT_CALLS at a time. Runs again when a call ends. */
 static void round_go_on(struct swarm *s, struct call_round *r)
 {
 	const struct node *n;
@@ -328,7 +332,10 @@ static void calling_fire(struct world_timer *t)
 	bool fresh = now - s->calling_since < CALL_SLOW_NS ||
 		     (c && now - c->generation.at < CALL_SLOW_NS);
 
-	/* Other managers would tell the workers where this one is. */
+	/*
+	 * Without a recovery only a sole manager calls; otherwise workers learn its address from
+	 * the other managers.
+	 */
 	if (c && !s->copied && manager_is_leading(s->manager) &&
 	    (c->generation.number || swarm_is_sole_manager(s)))
 		rounds_begin(s);

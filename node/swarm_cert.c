@@ -1,6 +1,8 @@
 /*
- * A member's certificate: renewed between half and four fifths of its life, and asked for when the
- * node wants to know what it is in its swarm (swarm_role.c). See swarm_impl.h.
+ * The node's certificate.
+ *
+ * The certificate is renewed after 50% to 80% of its lifetime. Requesting one is also how a node
+ * asks the leader for its current role (swarm_role.c).
  */
 #include <string.h>
 
@@ -14,11 +16,12 @@
 #include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
 
-#define LOOK_MS timer_ms(TIMER_CERT_CHECK, 10000) /* The clock may be set meanwhile. */
-#define SELF_AGAIN_MS 500     /* a manager without a valid one looks whether it has its state */
-#define REQUEST_AGAIN_MS 5000 /* an answer that does not come by then is asked for again */
-#define PACE_MS 60000         /* between two certificates, where the managers' clocks are others */
-#define SAY_MS 60000          /* between two complaints of the same kind */
+#define LOOK_MS timer_ms(TIMER_CERT_CHECK, 10000) /* in case the clock is changed */
+#define SELF_AGAIN_MS 500 /* how often a manager without a valid certificate tries to self-issue \
+			   */
+#define REQUEST_AGAIN_MS 5000 /* retry interval for an unanswered request */
+#define PACE_MS 60000         /* minimum time between renewals, in case of clock skew */
+#define SAY_MS 60000          /* minimum time between warnings */
 
 static int own_cert(const struct swarm *s, struct cert **ret)
 {
@@ -30,7 +33,7 @@ static enum node_role cert_role_of(const struct cert *c)
 	return cert_info(c)->role == CERT_ROLE_MANAGER ? ROLE_MANAGER : ROLE_WORKER;
 }
 
-/* Asking */
+/* ---- Requesting a certificate ---- */
 
 int swarm_key_make(struct buf *ret_key, struct buf *ret_csr, struct err *e)
 {
@@ -74,7 +77,7 @@ void swarm_cert_request(struct swarm *s)
 	world_timer_start(&s->world, &s->renew, REQUEST_AGAIN_MS);
 }
 
-/* By the clock, but never soon after the last one: the managers' clocks may be others. */
+/* Renewal is rate-limited, because with clock skew a new certificate could be due immediately. */
 static bool renew_is_due(const struct swarm *s)
 {
 	return s->renew_ns <= world_wall_ns(&s->world) &&
@@ -93,8 +96,8 @@ static void renew_arm(struct swarm *s)
 }
 
 /*
- * Whether the certificate is valid now; s->untimely says why not. It has ended while the swarm was
- * off, say, or it was made while a clock was wrong.
+ * Returns true if the certificate is valid now, or else sets s->untimely. It may have expired while
+ * the swarm was down, or been issued by a wrong clock.
  */
 static bool is_timely(struct swarm *s)
 {
@@ -118,7 +121,7 @@ static bool is_timely(struct swarm *s)
 	return false;
 }
 
-/* A manager has the swarm's key in its state: it needs nobody else, once it has the state. */
+/* A manager that has loaded its store has the CA key and can issue its own certificate. */
 static void cert_make(struct swarm *s)
 {
 	auto_buf csr = BUF_INIT(LIMIT_FILE_SMALL);
@@ -139,7 +142,7 @@ static void cert_make(struct swarm *s)
 static void untimely_renew(struct swarm *s)
 {
 	cert_make(s);
-	if (is_timely(s)) { /* the swarm must know the last one of each node: it gives another */
+	if (is_timely(s)) { /* replace the self-issued one, which the swarm has not recorded */
 		swarm_cert_request(s);
 		return;
 	}
@@ -154,7 +157,7 @@ static void renew_fire(struct world_timer *t)
 
 	if (s->unkept && swarm_cert_keep(s, NULL) == 0 && s->state.role == ROLE_WORKER) {
 		swarm_role_leave_log(s);
-		swarm_role_connected(s); /* asks whether the log may go */
+		swarm_role_connected(s); /* asks whether the old log can be deleted */
 	}
 	if (!is_timely(s))
 		untimely_renew(s);
@@ -195,9 +198,9 @@ void swarm_cert_watch(struct swarm *s)
 	renew_plan(s);
 }
 
-/* The answer */
+/* ---- Handling the response ---- */
 
-/* Nothing of it is taken before all of it fits. */
+/* Validates the whole response before any of it is used. The caller owns *ret. */
 static int cert_check(const struct swarm *s, const struct session_cert *c, struct cert **ret,
 		      struct err *e)
 {
@@ -248,7 +251,7 @@ static void cert_set(struct swarm *s, const struct session_cert *c, enum node_ro
 	if (role == ROLE_MANAGER)
 		str_set(&s->state.advertise_addr, c->addr);
 	s->unkept = true;
-	if (swarm_cert_keep(s, &e) < 0) /* it is tried again */
+	if (swarm_cert_keep(s, &e) < 0) /* retried in renew_fire() */
 		log_error("cannot save this node's new certificate: %s", e.msg);
 }
 
@@ -285,12 +288,12 @@ void swarm_cert_taken(struct swarm *s, const struct session_cert *c)
 		return;
 	if (cert_check(s, c, &cert, &e) < 0) {
 		cert_complain(s, &e);
-		return; /* it is asked for again */
+		return; /* the request is retried */
 	}
 	another = swarm_role_answered(s, cert_role_of(cert), c->raft_id);
 	s->taken_ms = world_mono_ms(&s->world);
 	cert_set(s, c, cert_role_of(cert));
-	if (another) /* Its old log is not used any more. */
+	if (another) /* a copied log is no longer in use */
 		swarm_machine_accepted(s);
 	log_info("this node has a new certificate, as a %s",
 		 s->state.role == ROLE_MANAGER ? "manager" : "worker");
@@ -300,7 +303,7 @@ void swarm_cert_taken(struct swarm *s, const struct session_cert *c)
 		identity_set(s);
 		renew_plan(s);
 		if (s->session)
-			session_client_describe(s->session); /* the old one no longer counts */
+			session_client_describe(s->session); /* supersedes the old certificate */
 	}
 }
 

@@ -1,7 +1,10 @@
 /*
- * A host's addresses change: DHCP gives another one, the network comes up after the daemon. What
- * the user did not fix by hand follows: where a manager is found, where the tunnels of overlay
- * networks end, and on what a manager listens. Nobody else has to do anything. See swarm_impl.h.
+ * Following changes of the host's address.
+ *
+ * A host's address can change, for example through DHCP or because the network comes up after the
+ * daemon. This file polls for changes and updates whatever the user did not set explicitly: a
+ * manager's advertise address, its listen address, and the data path address at which overlay
+ * tunnels end.
  */
 #include <string.h>
 
@@ -9,18 +12,18 @@
 #include "base/mem.h"
 #include "node/swarm_impl.h"
 
-#define LOOK_MS 500    /* between two looks at this host's addresses */
-#define LISTEN_MS 1000 /* between two tries to listen */
+#define LOOK_MS 500    /* interval for polling the host's addresses */
+#define LISTEN_MS 1000 /* retry interval for listening */
 /*
- * Looks that have to find the same: while a network comes up there are passing addresses. More of
- * them where the user may have named the one that is missing, which may come back.
+ * How many consecutive polls must agree, since addresses are transient while a network comes up.
+ * Wait longer if the user may have chosen the missing address, which could come back.
  */
 #define LOOKS 2
 #define LOOKS_NAMED 60
 
-/* Listening */
+/* ---- Listening ---- */
 
-/* An interface that was named for it may have another address by now. */
+/* Resolves --listen-addr again, because a named interface may have a new address. */
 static void listen_resolve(struct swarm *s)
 {
 	const char *given = s->state.listen_given;
@@ -56,7 +59,7 @@ int swarm_listen(struct swarm *s, struct err *e)
 {
 	int rc = listen_try(s, e);
 
-	if (rc == 0 || s->done) /* who has just asked for it is told */
+	if (rc == 0 || s->done) /* report the error to a waiting init or join */
 		return rc;
 	log_warn("this manager cannot be reached yet: %s; it is retried every second, and the rest "
 		 "of the daemon keeps working",
@@ -81,14 +84,14 @@ int swarm_own_manager(const struct swarm *s, char ret[STREAM_ADDRESS_MAX])
 	return 0;
 }
 
-/* Following */
+/* ---- Tracking the address ---- */
 
 static bool follow_is_given(const char *text)
 {
 	return text && *text;
 }
 
-/* By which address this host is known: a manager's to the others, else that of its tunnels. */
+/* Returns the stored IP: a manager's advertise address, or else the data path address. */
 static char *host_known(const struct swarm_state *state)
 {
 	char *ip = swarm_address_ip(str_or_empty(state->advertise_addr));
@@ -118,9 +121,9 @@ static int given_find(const char *given, const char *flag, char **ret, struct er
 }
 
 /*
- * The address of this host as others see it: what was named; else the one from which the other
- * managers are reached; else, for a manager alone, the one it has as long as it is here, then the
- * only one that can be meant.
+ * Determines the IP at which others reach this host. In order of preference, it is the one that the
+ * user gave, the source address towards another manager, the stored one if the host still has it,
+ * or the host's only candidate.
  */
 static int follow_host_find(const struct swarm_state *state, char **ret, struct err *e)
 {
@@ -138,8 +141,8 @@ static int follow_host_find(const struct swarm_state *state, char **ret, struct 
 }
 
 /*
- * Where the tunnels end: an address that this host has. The one that is advertised may be gone for
- * good, or never have been here, but in front of a router that translates it.
+ * Determines the data path address, which must be local. The advertise address may not be: it can
+ * have disappeared, or belong to a NAT router.
  */
 static int data_find(const struct swarm_state *state, const char *host, char **ret, struct err *e)
 {
@@ -157,7 +160,7 @@ static int data_find(const struct swarm_state *state, const char *host, char **r
 		     : given_find("", "--data-path-addr", ret, e);
 }
 
-/* 1: something is another than is known; 0: nothing is; or why that cannot be said. */
+/* Returns 1 if the current addresses differ from the stored ones, 0 if not, or -errno. */
 static int follow_moved(const struct swarm_state *state, char **ret_host, char **ret_data,
 			struct err *e)
 {
@@ -188,8 +191,7 @@ static void moved_take(struct swarm *s, const char *host, const char *data)
 	swarm_call_moved(s);
 }
 
-/* Said once: an address that was named and is not here helps nobody, and only its user knows why.
- */
+/* Warns once if the data path address is not on this host, which only the operator can fix. */
 static void missing_tell(struct swarm *s)
 {
 	if (!s->state.data_addr || swarm_address_is_here(s->state.data_addr)) {
@@ -210,7 +212,7 @@ static void missing_tell(struct swarm *s)
 	log_warn("%s", s->missing.msg);
 }
 
-/* An interface to listen on has another address. What was accepted stays. */
+/* Listens again if the listen interface has a new address. Existing connections stay open. */
 static void listen_follow(struct swarm *s)
 {
 	auto_free char *was = xstrdup(s->state.listen_addr);
@@ -220,11 +222,11 @@ static void listen_follow(struct swarm *s)
 	if (!s->listener || strcmp(was, s->state.listen_addr) == 0)
 		return;
 	stream_listener_close(TAKE_PTR(s->listener));
-	if (swarm_listen(s, &e) < 0) /* an init or join is under way */
+	if (swarm_listen(s, &e) < 0) /* an init or join is in progress */
 		world_timer_start(&s->world, &s->listening, LISTEN_MS);
 }
 
-/* Whether what was found is another than the user named, or may have named. */
+/* Returns true if `data` differs from an address that the user gave, or may have given. */
 static bool is_against_name(const struct swarm_state *state, const char *data)
 {
 	auto_free char *named = swarm_address_ip(
@@ -242,8 +244,8 @@ static bool stream_drop(struct stream *stream, void *data)
 }
 
 /*
- * What goes on from an address that is gone gets no answer, and would be missed before it notices:
- * everything is dialled anew, from the address that is there.
+ * Aborts all non-loopback connections after the address has disappeared, so that they reconnect
+ * from the new one. Otherwise peers would consider this node down before the connections time out.
  */
 static void streams_renew(struct swarm *s)
 {
@@ -295,7 +297,7 @@ void swarm_follow_start(struct swarm *s)
 {
 	auto_free char *host = NULL, *data = NULL;
 
-	/* At a start nothing uses the old one yet. */
+	/* At startup nothing uses the old address yet, so switch immediately. */
 	if (!s->done && follow_moved(&s->state, &host, &data, NULL) == 1 && data &&
 	    !is_against_name(&s->state, data))
 		moved_take(s, host, data);

@@ -1,7 +1,8 @@
 /*
- * A swarm of this one manager, founded on a state that there is already: recovered from its own
- * log, or restored from a backup. The new log is written whole beside the old one before anything
- * of the node is changed. See swarm_impl.h.
+ * Founding a single-manager swarm on existing state.
+ *
+ * The state comes from this manager's Raft log (recovery) or from a backup (restore). The new log
+ * is written completely, next to the old one, before anything else on the node changes.
  */
 #include <string.h>
 
@@ -18,7 +19,7 @@
 #include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
 
-#define LEAD_MS 30000 /* a manager alone leads at once, unless its disk is full */
+#define LEAD_MS 30000 /* a sole manager elects itself at once unless its disk is full */
 
 struct founding {
 	struct swarm *swarm;
@@ -51,9 +52,9 @@ static void founding_end(struct founding *f)
 	done(arg, &e);
 }
 
-/* On the pool: the state of the new swarm, and who this node is in it */
+/* ---- On the thread pool: build the new state and this node's identity ---- */
 
-/* The authority is in the state, so that it does not matter whether old certificates have ended. */
+/* The CA is part of the state, so this works even if all old certificates have expired. */
 int swarm_identity_issue(struct swarm_state *state, const struct cluster *cluster, int64_t now_ns,
 			 struct err *e)
 {
@@ -118,10 +119,10 @@ static void found_run(struct world_work *work)
 	f->bytes = BUF_SECRET(LIMIT_SNAPSHOT);
 	if (revive_encode(f->what.store, &f->bytes) < 0)
 		(void)err_set(&f->err, -EMSGSIZE, "the state of the swarm is too large");
-	store_free(TAKE_PTR(f->what.store)); /* here, as it takes its time */
+	store_free(TAKE_PTR(f->what.store)); /* slow, so do it off the event loop */
 }
 
-/* The new log takes its place, and the node is a manager again */
+/* ---- Switching to the new log and starting the manager ---- */
 
 static void found_answered(void *arg, int status, const char *node, const struct err *e)
 {
@@ -146,7 +147,10 @@ static void patience_fire(struct world_timer *t)
 	swarm_answer(f->swarm, e.code, &e);
 }
 
-/* From here on the daemon may stop as always: then `found_answered` comes. */
+/*
+ * Waits for leadership. From here on the daemon can shut down normally, which calls
+ * found_answered().
+ */
 static void lead_await(struct founding *f)
 {
 	struct swarm *s = f->swarm;
@@ -235,7 +239,7 @@ static void found_ran(struct world_work *work)
 	founding_end(f);
 }
 
-/* The only manager that there is. */
+/* Records this node as the only manager. */
 static void found_self_remember(struct swarm_state *state)
 {
 	const struct session_manager self = {.node = state->node, .addr = state->advertise_addr};

@@ -1,17 +1,20 @@
 /*
- * Decides what a node does when it meets another generation of its swarm
- * (model/value/generation.h).
+ * Handling other generations of the swarm.
  *
- * A take-over is followed at once. A recovery is followed by a worker only if its known managers
- * have no quorum, and by a manager only if it loses no client write (swarm_yield.c). A
- * generation that is not followed is a rival: `info` names it until an operator has decided.
+ * Every recovery starts a new generation (model/value/generation.h). This file decides whether a
+ * node that meets another generation follows it, that is, switches to it.
+ *
+ * A take-over is followed immediately. A worker follows an ordinary recovery only if its known
+ * managers have no quorum, and a manager only if that loses no client write (swarm_yield.c). A
+ * generation that is not followed is a rival, which `info` reports until an operator resolves the
+ * conflict.
  */
 #include "base/log.h"
 #include "base/mem.h"
 #include "node/swarm_impl.h"
 
-#define RIVAL_SHOWN_MS 150000    /* Rivals call each other at least once a minute. */
-#define RANK_MAX (INT64_MAX / 2) /* leaves room to exceed whatever a peer claims */
+#define RIVAL_SHOWN_MS 150000    /* rivals call each other at least once a minute */
+#define RANK_MAX (INT64_MAX / 2) /* leaves headroom above any value that a peer claims */
 
 const struct generation *swarm_generation(const struct swarm *s)
 {
@@ -53,7 +56,7 @@ void swarm_generation_follow(struct swarm *s, const struct call_card *card)
 	generation_store(s, theirs);
 }
 
-/* Rivals */
+/* ---- Rivals ---- */
 
 const char *swarm_rival_trouble(struct swarm *s)
 {
@@ -100,7 +103,7 @@ static int refuse_old(const struct generation *own, const struct generation *the
 		       (unsigned long long)own->number);
 }
 
-/* Asking the known managers */
+/* ---- Consulting the known managers ---- */
 
 /* Returns the card of a manager that has a leader in this node's generation, or NULL. */
 static const struct call_card *leader_find(const struct swarm *s, const struct survey_answer *v,
@@ -114,7 +117,7 @@ static const struct call_card *leader_find(const struct swarm *s, const struct s
 	return NULL;
 }
 
-/* Returns whether most known managers are running, so that they may be electing a leader. */
+/* Returns true if a majority of the known managers is running and could elect a leader. */
 static bool quorum_is_running(const struct swarm *s, const struct survey_answer *v, size_t n)
 {
 	size_t running = 0;
@@ -139,7 +142,9 @@ static void removal_check(struct swarm *s, const struct survey_answer *a)
 					     &e);
 }
 
-/* The only manager was restored from a copy that is older than the swarm's other managers. */
+/*
+ * Detects that this supposedly sole manager was restored from a copy that predates other managers.
+ */
 static void rollback_check(struct swarm *s, const struct call_card *led)
 {
 	struct err e = ERR_INIT;
@@ -176,7 +181,7 @@ static void candidate_decide(struct swarm *s, const struct call_card *led)
 	(void)swarm_rival_met(s, theirs, &e);
 }
 
-/* A manager that starts after a recovery need not wait until the recovered one calls it. */
+/* Lets a manager that starts after a recovery react without waiting to be called. */
 static void recovery_check(struct swarm *s, const struct call_card *card)
 {
 	struct err e = ERR_INIT;
@@ -222,7 +227,7 @@ void swarm_consult(struct swarm *s, const struct session_manager *only)
 	swarm_survey(&survey);
 }
 
-/* Deciding */
+/* ---- Deciding ---- */
 
 static int newer_judge(struct swarm *s, const struct call_card *card, bool take_over, struct err *e)
 {
@@ -251,7 +256,7 @@ int swarm_generation_check(struct swarm *s, const struct generation *theirs,
 	const struct generation *own = swarm_generation(s);
 	enum generation_order order = generation_compare(own, theirs);
 	const struct call_card card = {
-		.generation = *theirs, /* lent */
+		.generation = *theirs, /* shallow copy */
 		.managers = {(struct session_manager *)(uintptr_t)managers, n}};
 
 	if (s->state.removed)

@@ -1,5 +1,8 @@
 /*
- * `swarm init` and `swarm leave`: a cluster of one is made; a member becomes none.
+ * `swarm init` and `swarm leave`.
+ *
+ * Init creates a CA and a cluster with this node as its only manager. Leave stops the node's tasks,
+ * gives up its vote and deletes its swarm state.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -15,7 +18,7 @@
 #include "manager/ca/certify.h"
 #include "model/swarm/default_pools.h"
 
-/* Undoes what a failed init has made, then answers. */
+/* Removes what a failed init created, and completes the request. */
 static void init_undone(struct swarm *s)
 {
 	struct err e = ERR_INIT;
@@ -77,7 +80,7 @@ int swarm_addresses_find(struct swarm_state *state, const char *listen, const ch
 	return rc;
 }
 
-/* The authority, this node's key and its certificate. */
+/* Creates the CA, the join tokens, and this node's key and certificate. */
 static int identity_make(struct swarm_state *state, struct cluster *cluster, struct err *e)
 {
 	auto_ca ca = {0};
@@ -138,7 +141,7 @@ static struct node *self_make(struct swarm *s, enum node_availability availabili
 	struct session_open open = {0};
 
 	swarm_describe(s, &open);
-	n->description = open.description; /* taken */
+	n->description = open.description; /* ownership moves to the node */
 	free(open.data_addr);
 	free(open.manager_addr);
 	n->spec.role = ROLE_MANAGER;
@@ -201,7 +204,7 @@ static int init_run(struct swarm *s, const struct swarm_init *r,
 	s->state.data_port = cluster->data_port ? cluster->data_port : DATA_PORT;
 	s->state.forming = true;
 	init_self_remember(&s->state);
-	/* What is removed is left of a leave or join that was cut short. */
+	/* swarm_state_remove() clears the remains of an interrupted leave or join. */
 	if (identity_make(&s->state, cluster, e) < 0 || swarm_state_remove(s->dir, e) < 0 ||
 	    swarm_state_store(s->dir, &s->state, e) < 0 || swarm_hub_start(s, e) < 0 ||
 	    swarm_disk_open(s, e) < 0) {
@@ -246,14 +249,14 @@ void swarm_init_begin(void *arg, const struct swarm_init *r, swarm_done done, vo
 		init_fail(s, &e);
 }
 
-/* Leaving */
+/* ---- Leaving ---- */
 
 static void leave_stopped(struct swarm *s)
 {
 	struct err e = ERR_INIT;
 	int rc;
 
-	/* The worker has no tasks left, so nothing comes back to its runner. */
+	/* The worker has no tasks left, so its runner can be freed safely. */
 	if (s->runner)
 		runner_engine_free(TAKE_PTR(s->runner));
 	rc = swarm_state_remove(s->dir, &e);
@@ -274,7 +277,7 @@ static void leave_vote_gone(void *arg, int status, const struct control_answer *
 	(void)answer;
 	if (s->closed)
 		return;
-	if (status == -EBUSY) { /* it stays, and gets its tasks anew */
+	if (status == -EBUSY) { /* it stays in the swarm and is assigned tasks again */
 		s->phase = SWARM_ACTIVE;
 		swarm_answer(s, status, e);
 		swarm_role_change(s);
@@ -314,7 +317,7 @@ static void leave_withdrawn(void *arg)
 	worker_leave(s->worker, leave_tasks_gone, s);
 }
 
-/* Nothing of the swarm is running, so a worker is started only to remove the tasks' containers. */
+/* Leaves a swarm that could not start. A worker is started only to remove the tasks' containers. */
 static void leave_stuck(struct swarm *s)
 {
 	struct err e = ERR_INIT;

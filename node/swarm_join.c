@@ -1,6 +1,8 @@
 /*
- * `swarm join`: asks the managers that the user names, one after the other, for a certificate, with
- * the token that pins their root; then starts what a member runs.
+ * `swarm join`.
+ *
+ * The node requests a certificate from the given managers, one after another. The join token pins
+ * their root CA. The node then saves its identity and starts its components.
  */
 #include <string.h>
 
@@ -19,14 +21,14 @@ struct joining {
 	struct swarm *swarm;
 	struct swarm_join request;
 	struct join_token token;
-	size_t next; /* of the remote addresses */
-	/* Looking one of them up, on the pool, and what was found: "IP:PORT". */
+	size_t next; /* index into request.remote_addrs */
+	/* DNS lookup of one remote address on the thread pool, and the resulting "IP:PORT" list. */
 	uv_work_t look;
 	struct strs found;
 	size_t next_found;
 	struct err look_err;
 	bool looking;
-	bool over; /* nobody waits for it any more */
+	bool over; /* finished or cancelled */
 	struct stream_hub *hub;
 	struct stream *stream;
 	char *address;
@@ -47,7 +49,7 @@ static void joining_end(void *arg)
 	free(j->csr);
 	free(j);
 	s->reads--;
-	if (s->ended) /* the daemon has stopped meanwhile */
+	if (s->ended) /* the daemon shut down meanwhile */
 		swarm_closed(s);
 }
 
@@ -80,7 +82,7 @@ static void join_fail(struct joining *j, const struct err *e)
 
 static void join_next(struct joining *j);
 
-/* The answer */
+/* ---- Handling the response ---- */
 
 static int answer_take(struct joining *j, struct join_answer *a, struct err *e)
 {
@@ -124,7 +126,7 @@ static void join_finish(struct joining *j)
 
 	if (!s->state.data_addr)
 		rc = swarm_address_towards(j->address, &s->state.data_addr, &e);
-	if (rc == 0) /* what a leave or join that was cut short has left */
+	if (rc == 0) /* clear the remains of an interrupted leave or join */
 		rc = swarm_state_remove(s->dir, &e);
 	if (rc == 0)
 		rc = swarm_state_store(s->dir, &s->state, &e);
@@ -222,7 +224,7 @@ static void look_done(uv_work_t *w, int status)
 	join_next(j);
 }
 
-/* Names are looked up one at a time, when their turn comes. */
+/* Resolves the next remote address. Names are resolved only when they are needed. */
 static void join_look(struct joining *j)
 {
 	strs_done(&j->found);
@@ -251,7 +253,7 @@ static void join_next(struct joining *j)
 		join_fail(j, &j->last);
 }
 
-/* The request */
+/* ---- Starting the request ---- */
 
 static int join_check(const struct swarm *s, const struct swarm_join *r, struct join_token *token,
 		      struct err *e)
@@ -270,7 +272,7 @@ static int join_check(const struct swarm *s, const struct swarm_join *r, struct 
 	return join_token_parse(r->token, token, e);
 }
 
-/* The joining node's own addresses; a manager's are settled by those that let it in. */
+/* Resolves the joining node's own addresses. The swarm has the final say on a manager's. */
 static int join_addresses(struct swarm_state *state, const struct swarm_join *r, struct err *e)
 {
 	auto_free char *given = NULL;
@@ -283,9 +285,10 @@ static int join_addresses(struct swarm_state *state, const struct swarm_join *r,
 	if (r->advertise_addr && *r->advertise_addr)
 		rc = swarm_address(r->advertise_addr, "--advertise-addr", state->listen_addr,
 				   &state->advertise_addr, e);
+	/* ":PORT": the manager fills in our source IP */
 	else if (strncmp(state->listen_addr, "0.0.0.0:", 8) == 0 ||
 		 strncmp(state->listen_addr, "[::]:", 5) == 0)
-		state->advertise_addr = xstrdup(port); /* ":PORT": the address it dials from */
+		state->advertise_addr = xstrdup(port);
 	else
 		state->advertise_addr = xstrdup(state->listen_addr);
 	if (rc == 0 && r->data_path_addr && *r->data_path_addr)

@@ -1,6 +1,8 @@
 /*
- * Who may dial this node, and when. A manager always listens (swarm_follow.c). A worker does only
- * while somebody is expected: a manager that it does not find, or nodes that take an image from it.
+ * Incoming cluster connections.
+ *
+ * A manager always listens (swarm_follow.c). A worker listens only while it expects a peer: a call
+ * from a manager that it cannot find, or nodes that download an image from it.
  */
 #include <string.h>
 
@@ -8,7 +10,7 @@
 #include "base/mem.h"
 #include "node/swarm_impl.h"
 
-/* Another node has connected to this one as its only manager. */
+/* Handles a connection to a sole manager, which can reveal whether its directory is current. */
 static void sole_manager_reached(struct swarm *s, const struct stream_peer *peer, bool accepted)
 {
 	const struct node *n = store_node(swarm_store(s), peer->node_id);
@@ -21,7 +23,7 @@ static void sole_manager_reached(struct swarm *s, const struct stream_peer *peer
 	if (peer->purpose != STREAM_RAFT || store_node_removed(swarm_store(s), peer->node_id) ||
 	    (n && n->manager))
 		return;
-	/* It takes this node for one of several managers, so the state here may be an old copy. */
+	/* Raft traffic from an unknown manager suggests that our state is an outdated copy. */
 	address = xasprintf("%.*s:%s", (int)(strrchr(peer->address, ':') - peer->address),
 			    peer->address, CLUSTER_PORT_TEXT);
 	swarm_consult(s, &(struct session_manager){.node = (char *)(uintptr_t)peer->node_id,
@@ -50,7 +52,7 @@ static int swarm_accept(struct stream *stream, const struct stream_peer *peer, v
 	return err_set(e, -EAGAIN, "this node is not a manager");
 }
 
-/* A worker is dialled at the address from which it reaches the managers. */
+/* Peers connect to the address from which a worker reaches the managers, so its family matters. */
 static bool listener_needs_ip6(const struct swarm_state *state)
 {
 	LIST_EACH (m, &state->managers)
@@ -63,7 +65,7 @@ int swarm_listener_open(struct swarm *s, struct stream_listener **ret, struct er
 {
 	const char *at = s->state.listen_addr;
 
-	/* Clients send 0.0.0.0 where nothing was asked for, on hosts without IPv4 too. */
+	/* Clients send 0.0.0.0 by default, even on IPv6-only hosts. */
 	if (at && strncmp(at, "0.0.0.0:", 8) == 0 && listener_needs_ip6(&s->state)) {
 		auto_free char *both = xasprintf("[::]:%s", at + 8);
 		int rc = stream_listen(s->hub, both, swarm_accept, s, ret, e);

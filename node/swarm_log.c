@@ -1,6 +1,8 @@
 /*
- * A raft log that takes the place of another, in steps that may be cut short anywhere; what was
- * there is kept. See swarm_state.h.
+ * Replacing the Raft log.
+ *
+ * After a recovery the old log is archived and, on a manager, a new one takes its place. Every step
+ * is idempotent, so the switch can resume after a crash. See swarm_state.h.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -42,7 +44,7 @@ static int is_kept(const struct dirent *entry)
 	return strncmp(entry->d_name, SWARM_OLD_LOG, strlen(SWARM_OLD_LOG)) == 0;
 }
 
-/* Their names are dates. */
+/* Deletes all but the newest LIMIT_OLD_LOGS archived logs. Their names sort by date. */
 static void old_logs_trim(int dirfd, const char *dir)
 {
 	struct dirent **v;
@@ -57,7 +59,7 @@ static void old_logs_trim(int dirfd, const char *dir)
 		free(v);
 }
 
-/* Its name is its time, with the new generation's number, so that no two are the same. */
+/* The generation number keeps two names from the same second distinct. */
 char *swarm_log_old(int64_t now_ns, const struct generation *g)
 {
 	time_t now = (time_t)(now_ns / NS_PER_SEC);
@@ -69,7 +71,7 @@ char *swarm_log_old(int64_t now_ns, const struct generation *g)
 	return xasprintf(SWARM_OLD_LOG "%s-%llu", text, (unsigned long long)g->number);
 }
 
-/* The log says nothing without its key, which a worker does not keep. */
+/* Archives the log with a link to its encryption key, because a worker deletes the original. */
 static int old_log_lay(int fd, const char *dir, const char *old, struct err *e)
 {
 	if (faccessat(fd, old, F_OK, 0) == 0)
@@ -91,7 +93,7 @@ int swarm_log_switch(const char *dir, struct swarm_state *s, struct err *e)
 		rc = old_log_lay(fd, dir, s->old_log, e);
 		if (rc == 0)
 			(void)unlinkat(fd, "raft.key", 0);
-	} else if (faccessat(fd, NEW_LOG, F_OK, 0) == 0) { /* else it has its place already */
+	} else if (faccessat(fd, NEW_LOG, F_OK, 0) == 0) { /* otherwise it is already in place */
 		rc = old_log_lay(fd, dir, s->old_log, e);
 		if (rc == 0)
 			rc = log_move(fd, dir, NEW_LOG, "raft", e);

@@ -1,14 +1,14 @@
 /*
- * Identifies the machine that a node runs on, in order to notice copies of DATA_ROOT/swarm.
+ * Detecting copies of DATA_ROOT/swarm.
  *
- * The host ID is a digest of things that a copy does not share with its original: the directory's
- * inode and birth time, the machine ID, and the firmware's UUID. node.json keeps the ID with which
- * the swarm last accepted the node.
+ * The host ID is a digest of properties that a copy does not share with its original: the
+ * directory's inode and birth time, the machine ID and the firmware UUID. node.json stores the host
+ * ID with which the swarm last accepted the node.
  *
- * A copy calls no other node. One of several managers does not vote with a copied log either, which
- * may lack writes that it had acknowledged: it is held, and rejoins as a new Raft member. A moved
- * data root looks the same, so if all managers are present and cannot form a quorum without the
- * held ones, these start with their logs.
+ * A copy never calls other nodes. A copied manager that has peers is "held": it does not vote,
+ * because its log may lack writes that it acknowledged, and it rejoins as a new Raft member. A
+ * moved data root looks like a copy, so held managers do start with their logs if all managers are
+ * reachable and there is no quorum without them.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -24,7 +24,7 @@
 #define HOLD_CHECK_MS 1000
 #define ID_BYTES_MAX 1024
 
-/* Returns a number of fixed length that is never 0 and fits into JSON's integers. */
+/* Hashes `facts` to a non-zero number that has a fixed length and fits in a JSON integer. */
 static uint64_t id_of(const struct buf *facts)
 {
 	uint8_t sum[SHA256_LEN];
@@ -33,7 +33,7 @@ static uint64_t id_of(const struct buf *facts)
 	return le64_get(sum) >> 2 | 1ULL << 62;
 }
 
-/* Whatever a host lacks is left out. */
+/* Properties that the host lacks are skipped. */
 struct stream_machine swarm_machine_read(const char *dir)
 {
 	auto_buf host = BUF_INIT(ID_BYTES_MAX), boot = BUF_INIT(ID_BYTES_MAX);
@@ -63,7 +63,7 @@ static void host_store(struct swarm *s, uint64_t host)
 void swarm_machine_identify(struct swarm *s)
 {
 	s->machine = swarm_machine_read(s->dir);
-	/* Earlier releases stored no ID; then only the address can show that this is a copy. */
+	/* Older releases stored no host ID, so only a missing address can reveal a copy. */
 	if (!s->state.host && !s->damage.code) {
 		s->displaced = !s->done && !swarm_address_is_here(s->state.data_addr);
 		host_store(s, s->machine.host);
@@ -82,7 +82,7 @@ void swarm_machine_accepted(struct swarm *s)
 	host_store(s, s->machine.host);
 }
 
-/* Held managers */
+/* ---- Held managers ---- */
 
 bool swarm_machine_holds(const struct swarm *s)
 {
@@ -96,8 +96,7 @@ static bool quorum_needs_copies(const struct swarm *s, const struct survey_answe
 	for (size_t i = 0; i < n; i++) {
 		const struct call_card *card = v[i].card;
 
-		/* At this node's former address there may be nothing, this node, or the original.
-		 */
+		/* Our stored address may lead to nothing, to this node, or to the original. */
 		if (strcmp(v[i].node, s->state.node) == 0) {
 			if (card && !card->held)
 				return false;

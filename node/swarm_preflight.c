@@ -1,9 +1,9 @@
 /*
- * The checks before a recovery or a take-over: is the swarm really without a quorum, and what
- * would be lost?
+ * Preflight checks for a recovery or take-over.
  *
- * The managers of the recovered state are asked with a temporary certificate from the swarm's own
- * authority, because this node may have none that is valid.
+ * They determine whether the swarm has really lost its quorum, and what would be lost. The managers
+ * are queried with a temporary certificate from the swarm's CA, because this node may have no valid
+ * one.
  */
 #include <string.h>
 
@@ -36,7 +36,7 @@ int swarm_preflight_prepare(struct swarm_preflight *p, const struct store *store
 		target_add(&p->asker, m->node, m->addr);
 	for (store_walk_kind(&w, store, KIND_NODE); (n = store_walk_next(&w));) {
 		p->managers += n->manager != NULL;
-		/* A manager that an earlier recovery gave up may be leading a rival. */
+		/* Include managers dropped by an earlier recovery, which may be leading a rival. */
 		if (n->manager || n->status.state != NODE_READY)
 			target_add(&p->asker, n->o.id,
 				   n->manager ? n->manager->addr : n->call_addr);
@@ -123,7 +123,7 @@ int swarm_preflight_check(const struct swarm_preflight *p, struct err *e)
 			       "this swarm works, and %.64s leads it: recovering it here would "
 			       "split it. %s",
 			       p->leader, advice);
-	/* Managers keep sessions only while they have a leader. Earlier releases do not name it. */
+	/* An open session implies a leader, even though older releases do not report its name. */
 	if (p->quorum || (p->swarm->connected && (p->legacy || !p->swarm->manager)))
 		return err_set(e, -EBUSY,
 			       "most managers of this swarm are running and can elect a leader: "

@@ -1,14 +1,15 @@
 /*
- * A join is answered when the node is what it was asked to be, so that whoever asked can go on:
- * its agent has a session, and a manager has the swarm's state. The membership itself is older, and
- * stays whatever comes of the wait. See swarm_impl.h.
+ * Waiting for a joined node to become ready.
+ *
+ * A join returns only once the node is usable: a worker has a session, or a manager has the swarm's
+ * state. The membership has already been saved by then and remains even if the wait times out.
  */
 #include <errno.h>
 
 #include "node/swarm_impl.h"
 
 #define READY_LOOK_MS 20
-#define READY_WAIT_MS 20000 /* docker's patience as well */
+#define READY_WAIT_MS 20000 /* the same as Docker's timeout */
 
 static bool is_ready(const struct swarm *s)
 {

@@ -1,8 +1,8 @@
 /*
- * Recovers a swarm from this manager alone, after it has lost its quorum.
+ * Recovering a swarm that has lost its quorum.
  *
- * The log is read and the other managers are asked first (swarm_preflight.c). Then this node's part
- * of the swarm stops, as for a change of role, and starts again as a Raft group of one. Tasks keep
+ * The manager first reads its log and queries the other managers (swarm_preflight.c). It then stops
+ * its components, as for a role change, and restarts as a single-member Raft cluster. Tasks keep
  * running.
  */
 #include <string.h>
@@ -12,20 +12,20 @@
 #include "node/swarm_impl.h"
 #include "manager/revive.h"
 
-#define LISTEN_DEFAULT "0.0.0.0:2377" /* what clients send when nothing was asked for */
+#define LISTEN_DEFAULT "0.0.0.0:2377" /* what clients send by default */
 
 struct recovering {
 	struct swarm *swarm;
 	bool dry_run, force;
-	bool init;         /* it was requested as `swarm init --force-new-cluster` */
-	bool beside;       /* it becomes a separate swarm, because the original is running */
-	bool last_is_open; /* the last entry of the log is not known to be committed */
+	bool init;         /* requested as `swarm init --force-new-cluster` */
+	bool beside;       /* becomes a separate swarm, because the original is running */
+	bool last_is_open; /* the last log entry is not known to be committed */
 	int64_t now_ns;
 	struct ancestor base;
 	struct swarm_preflight preflight;
-	bool final;               /* the log is read to be gone on with */
+	bool final;               /* this is the second read, after the manager has stopped */
 	struct swarm_state state; /* the new state */
-	char *log;                /* the folder */
+	char *log;                /* the Raft log directory */
 	struct seal_key *key;
 	struct store *store;
 	struct raft_disk_found found;
@@ -49,7 +49,7 @@ static void recovering_end(struct recovering *r)
 	free(r);
 }
 
-/* What only a running manager knows */
+/* ---- Details that only a running manager knows ---- */
 
 static void live_managers(struct recovering *r, struct manager *m)
 {
@@ -84,7 +84,7 @@ static void live_describe(struct recovering *r)
 		str_set(&r->preflight.leader, r->report.leader);
 }
 
-/* Reading */
+/* ---- Reading the log ---- */
 
 static void recover_report_fill(struct recovering *r)
 {
@@ -103,7 +103,7 @@ static void recover_read_run(struct world_work *work)
 		return;
 	recover_report_fill(r);
 	(void)swarm_preflight_prepare(&r->preflight, r->store, &r->state, r->now_ns, &r->err);
-	store_free(TAKE_PTR(r->store)); /* here, as it takes its time */
+	store_free(TAKE_PTR(r->store)); /* slow, so do it off the event loop */
 }
 
 static void recover_read_begin(struct recovering *r, void (*done)(struct world_work *work))
@@ -112,7 +112,7 @@ static void recover_read_begin(struct recovering *r, void (*done)(struct world_w
 	world_work(&r->swarm->world, &r->work);
 }
 
-/* Carrying it out */
+/* ---- Performing the recovery ---- */
 
 static void again_failed(struct swarm *s)
 {
@@ -120,10 +120,10 @@ static void again_failed(struct swarm *s)
 	if (s->closed)
 		swarm_closed(s);
 	else
-		swarm_role_change(s); /* tries until it can */
+		swarm_role_change(s); /* retries until it succeeds */
 }
 
-/* It has come to nothing: the node goes on as what it was. */
+/* Handles a failed recovery by restarting the node in its previous role. */
 static void recover_undone(struct recovering *r)
 {
 	struct swarm *s = r->swarm;
@@ -153,7 +153,10 @@ static void recover_founded(void *arg, const struct err *e)
 	recovering_end(r);
 }
 
-/* The log may have grown since it was first read: nobody writes it now. */
+/*
+ * Continues after the second read, which is needed because the log may have grown before the
+ * manager stopped.
+ */
 static void recover_final_read(struct world_work *work)
 {
 	struct recovering *r = container_of(work, struct recovering, work);
@@ -173,7 +176,8 @@ static void recover_final_read(struct world_work *work)
 	r->report.log_kept = xasprintf("%s/%s", r->swarm->dir, r->state.old_log);
 	f.base.node = r->report.node;
 	f.base.copy = r->report.copy;
-	/* Only a leader knows that its last write was not acknowledged, so that others may lack it.
+	/*
+	 * Only a leader can know that its last write was never acknowledged and may be discarded.
 	 */
 	if (!r->report.led || !r->last_is_open)
 		f.base.digest_before = f.base.digest;
@@ -205,8 +209,10 @@ static int may_recover(struct recovering *r, struct err *e)
 		rc = err_set(e, -EACCES,
 			     "this node was removed from the swarm, which is still running: use "
 			     "`swarm leave --force` here, and join again");
-	/* Docker's way to try a backup. With a cluster ID of its own it cannot disturb the
-	 * original. */
+	/*
+	 * Docker users test a backup this way. A new cluster ID keeps it from disturbing the
+	 * original.
+	 */
 	r->beside = rc < 0 && r->init && r->report.copy;
 	if (rc < 0 && !r->beside)
 		return rc;
@@ -226,7 +232,7 @@ static void recover_decide(struct recovering *r)
 		(void)may_recover(r, &r->err);
 	if (r->err.code || r->dry_run) {
 		recovering_end(r);
-		if (s->ended) /* the daemon has stopped meanwhile */
+		if (s->ended) /* the daemon shut down meanwhile */
 			swarm_closed(s);
 		return;
 	}
@@ -258,9 +264,9 @@ static void first_read(struct world_work *work)
 		swarm_preflight_run(&r->preflight, preflight_done);
 }
 
-/* The request */
+/* ---- Starting the request ---- */
 
-/* Where it listened on the address that it had, it listens on the new one, at the same port. */
+/* If the node listened on its old IP, moves the listen address to the new one, keeping the port. */
 static void listen_move(struct swarm_state *state, const char *old_ip, const char *address)
 {
 	auto_free char *ip = swarm_address_ip(state->listen_addr);
@@ -292,7 +298,7 @@ static int advertise_set(struct swarm_state *state, const char *wanted, struct e
 	rc = swarm_address(wanted, "--advertise-addr", state->advertise_addr, &address, e);
 	if (rc < 0)
 		return rc;
-	/* Tunnels end there too, unless they had an address of their own. */
+	/* The data path address follows unless it was a different address. */
 	if (!state->data_addr || strcmp(state->data_addr, old_ip) == 0) {
 		free(state->data_addr);
 		state->data_addr = swarm_address_ip(address);
@@ -307,7 +313,7 @@ static int addresses_set(struct swarm_state *state, const struct swarm_recover *
 	auto_free char *given = NULL;
 	int rc;
 
-	if (!state->listen_addr) /* node.json is damaged. */
+	if (!state->listen_addr) /* node.json is corrupt */
 		return swarm_addresses_find(state, r->listen_addr, r->advertise_addr,
 					    r->data_path_addr, e);
 	rc = advertise_set(state, r->advertise_addr, e);

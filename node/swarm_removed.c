@@ -1,6 +1,8 @@
 /*
- * Removed nodes. A node that was removed stops its tasks and never follows any manager again, and
- * a swarm that is recovered on a removed manager gets none of the other nodes.
+ * Removed nodes.
+ *
+ * A node that was removed from the swarm stops its tasks and never follows a manager again. Other
+ * nodes ignore a swarm that was recovered on a removed manager.
  */
 #include <stdio.h>
 #include <string.h>
@@ -17,7 +19,7 @@ bool swarm_refusal_is_removal(const char *node, const struct err *why)
 	return why->code == -EACCES && strstr(err_text(why), removed);
 }
 
-/* A manager's log is set aside, and stays there until an operator has the node leave. */
+/* A manager's log is set aside and kept until an operator runs `swarm leave`. */
 void swarm_removed(struct swarm *s)
 {
 	bool was_manager = s->state.role == ROLE_MANAGER;
@@ -39,7 +41,10 @@ void swarm_removed(struct swarm *s)
 		swarm_role_change(s);
 }
 
-/* Workers do not hear of removals, but each node knows who the managers were at some version. */
+/*
+ * Returns true if `theirs` was recovered on a node that is no longer a manager. Workers are not
+ * told about removals, but can tell from a manager list that is newer than the recovered state.
+ */
 static bool founder_is_gone(const struct swarm *s, const struct generation *theirs)
 {
 	const struct ancestor *base = generation_ancestor(theirs, swarm_generation(s));
@@ -50,7 +55,7 @@ static bool founder_is_gone(const struct swarm *s, const struct generation *thei
 		return false;
 	if (theirs->takeover > swarm_generation(s)->takeover &&
 	    strcmp(base->node, str_or_empty(theirs->node)) != 0)
-		return false; /* Another node has taken over with that state, as from a backup. */
+		return false; /* another node took over with that state, e.g. from a backup */
 	LIST_EACH (m, &s->state.managers)
 		if (strcmp(m->node, base->node) == 0)
 			return false;

@@ -1,8 +1,9 @@
 /*
- * A backup becomes a swarm again, on a node that is in none. As a rule it is a swarm of its own: it
- * has the services, networks, secrets, tokens and the authority of the old one, and an id of its
- * own, so that nodes of the two never mix, whatever still runs. Only who says that the old managers
- * are lost takes their place. See swarm_impl.h.
+ * Restoring a swarm from a backup.
+ *
+ * The node must not be in a swarm. By default the result is a separate swarm: it has the services,
+ * networks, secrets, tokens and CA of the old one, but a new cluster ID, so their nodes never mix.
+ * It replaces the old swarm only if the operator requests a take-over.
  */
 #include <string.h>
 
@@ -83,7 +84,7 @@ static void restore_decide(struct swarm_preflight *p)
 	swarm_preflight_number(p, !r->what.beside);
 	if (restore_check(r, &r->err) < 0 || r->dry_run) {
 		restoring_end(r);
-		if (s->ended) /* The daemon has stopped meanwhile. */
+		if (s->ended) /* the daemon shut down meanwhile */
 			swarm_closed(s);
 		return;
 	}
@@ -136,6 +137,6 @@ void swarm_restore_begin(void *arg, struct swarm_restore *request, swarm_recover
 	r->swarm->reads++;
 	if (request->take_over)
 		swarm_preflight_run(&r->preflight, restore_decide);
-	else /* A separate swarm contacts none of the old nodes. */
+	else /* a separate swarm contacts none of the old nodes */
 		restore_decide(&r->preflight);
 }

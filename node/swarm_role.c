@@ -1,10 +1,13 @@
 /*
- * What this node is in its swarm. One manager's word may be old, and a refusal may come from one
- * that lags behind, so they only make this node ask: the swarm answers with a certificate, after a
- * write that its leader has committed (swarm_cert.c). Only that answer makes a manager lay its log
- * aside, and the log goes once a later answer shows that the swarm went on without it. What runs is
- * stopped and started again for a new role, as at a restart of the daemon: containers run on. See
- * swarm_impl.h.
+ * Promotion and demotion.
+ *
+ * A single manager may lag, so a role or refusal that it reports only makes this node request a
+ * certificate (swarm_cert.c). The leader commits that request, which makes the role in the
+ * certificate authoritative.
+ *
+ * Only such a response makes a manager set its Raft log aside. The log is deleted when a later
+ * response shows that the swarm has a quorum without it. A role change restarts all components,
+ * like a daemon restart, while containers keep running.
  */
 #include <string.h>
 
@@ -14,18 +17,18 @@
 
 #define CHANGE_AGAIN_MS 5000
 #define RAFT_ID_MISMATCH_MS \
-	3000 /* as another member than a manager says, before the swarm is asked */
+	3000 /* how long our Raft ID may differ from a manager's view before we ask the leader */
 
 static const char *role_name(const struct swarm *s)
 {
 	return s->state.role == ROLE_MANAGER ? "manager" : "worker";
 }
 
-/* What is heard */
+/* ---- Unconfirmed reports ---- */
 
 /*
- * Demoted and promoted again before it heard of it, say: the group knows it as another member, or
- * as none, and nothing would ever reach it. Not at once, as whoever says it may lag behind.
+ * A node that missed a demotion and re-promotion has a stale Raft ID and would get no messages.
+ * Wait before acting, because the reporting manager may lag.
  */
 static void raft_id_check(struct swarm *s, enum node_role role, uint64_t raft_id)
 {
@@ -73,7 +76,7 @@ void swarm_role_connected(struct swarm *s)
 		swarm_cert_request(s);
 }
 
-/* The swarm's answer */
+/* ---- The leader's response ---- */
 
 static void copy_forget(struct swarm *s)
 {
@@ -83,7 +86,7 @@ static void copy_forget(struct swarm *s)
 		return;
 	if (swarm_state_log_forget(s->dir, &e) < 0) {
 		log_error("the state that this node had as a manager cannot be removed: %s", e.msg);
-		return; /* it is tried again with the next session */
+		return; /* retried with the next session */
 	}
 	s->copy = false;
 }
@@ -93,14 +96,14 @@ bool swarm_role_answered(struct swarm *s, enum node_role role, uint64_t raft_id)
 	bool another =
 		role != s->state.role || (role == ROLE_MANAGER && raft_id != s->state.raft_id);
 
-	copy_forget(s); /* it was laid aside before this was asked */
+	copy_forget(s); /* it was set aside before this request */
 	if (s->role_suspect.code && !another)
 		log_info("this node is still a manager of its swarm, as the swarm says");
 	s->role_suspect = ERR_INIT;
 	return another;
 }
 
-/* Another role */
+/* ---- Changing the role ---- */
 
 int swarm_role_settle(struct swarm *s, struct err *e)
 {
@@ -115,7 +118,7 @@ int swarm_role_settle(struct swarm *s, struct err *e)
 	if (rc < 0 || state->log_id == member)
 		return rc;
 	state->log_id = member;
-	if (swarm_state_update(s->dir, state, &why) < 0) /* it is stored with the next change */
+	if (swarm_state_update(s->dir, state, &why) < 0) /* saved with the next update */
 		log_error("cannot save whose log this node has: %s", why.msg);
 	return 0;
 }
@@ -124,7 +127,7 @@ void swarm_role_leave_log(struct swarm *s)
 {
 	struct err e = ERR_INIT;
 
-	/* By an older identity on the disk the next start would vote with an empty log. */
+	/* Save the role first, or the next start could vote as a manager with an empty log. */
 	if (swarm_cert_keep(s, &e) < 0 || swarm_role_settle(s, &e) < 0)
 		log_error("the state that this node had as a manager stays in its place: %s",
 			  e.msg);
@@ -148,7 +151,7 @@ void swarm_role_start(struct swarm *s)
 	s->error = s->damage;
 	if (s->damage.code || swarm_start(s, &e) == 0)
 		return;
-	if (e.code != before) /* else it was said */
+	if (e.code != before) /* log each error once */
 		log_error("this node cannot be a %s of its swarm yet: %s", role_name(s), e.msg);
 	s->error = e;
 	s->changing = true;

@@ -1,5 +1,7 @@
 /*
- * See swarm_state.h.
+ * The node's swarm state on disk.
+ *
+ * Files are replaced atomically and in an order that is safe against crashes. See swarm_state.h.
  */
 #include "node/swarm_state.h"
 
@@ -29,7 +31,7 @@ static const struct table saved_manager_table = {
 };
 
 #define LOG_ASIDE "left"
-#define GONE ".gone" /* behind the folder's name, once the node is in no swarm */
+#define GONE ".gone" /* suffix of the directory while it is being deleted */
 #define KEY_BEGIN "-----BEGIN PRIVATE KEY-----"
 
 static const char *const role_names[] = {"worker", "manager"};
@@ -100,7 +102,7 @@ static int text_load(int dirfd, const char *dir, const char *name, char **ret, s
 	auto_buf text = BUF_INIT(LIMIT_FILE_SMALL);
 	int rc = file_read_at(dirfd, name, &text);
 
-	if (rc == -ENOENT) /* That code would mean that the node is in no swarm. */
+	if (rc == -ENOENT) /* -ENOENT would mean that the node is not in a swarm */
 		return err_set(e, -EBADMSG, "%s/%s is missing", dir, name);
 	if (rc < 0)
 		return err_code(e, rc, "cannot read %s/%s", dir, name);
@@ -108,7 +110,7 @@ static int text_load(int dirfd, const char *dir, const char *name, char **ret, s
 	return 0;
 }
 
-/* Key and certificate are one file, as they are only good together: the certificate comes first. */
+/* The certificate and key share one file, in that order, so that they are replaced together. */
 static int identity_load(int dirfd, const char *dir, struct swarm_state *ret, struct err *e)
 {
 	auto_free char *text = NULL;
@@ -127,7 +129,7 @@ static int identity_load(int dirfd, const char *dir, struct swarm_state *ret, st
 	return 0;
 }
 
-/* What was left of a folder that was given up. */
+/* Deletes the remains of an interrupted swarm_state_remove(). */
 static int gone_remove(const char *dir, struct err *e)
 {
 	auto_free char *gone = xasprintf("%s" GONE, dir);
@@ -157,7 +159,7 @@ static int state_read(const char *dir, struct swarm_state *ret, struct err *e)
 		return err_sys(e, "cannot open %s", dir);
 	rc = file_read_at(fd, "node.json", &json);
 	if (rc == -ENOENT)
-		return -ENOENT; /* a join that was cut short: as if it had not been */
+		return -ENOENT; /* an interrupted join */
 	if (rc < 0)
 		return err_code(e, rc, "cannot read %s/node.json", dir);
 	rc = json_read(&swarm_state_table, buf_text(&json), json.len, ret, e);
@@ -173,7 +175,7 @@ static int state_read(const char *dir, struct swarm_state *ret, struct err *e)
 	return rc;
 }
 
-/* What an init or join has written before it counted: a key, and no log that anybody could miss. */
+/* Removes the files of an init or join that never wrote node.json, unless there is a Raft log. */
 static int stump_remove(const char *dir, struct err *e)
 {
 	auto_free char *log = xasprintf("%s/raft", dir);
@@ -196,7 +198,7 @@ int swarm_state_load(const char *dir, struct swarm_state *ret, struct err *e)
 	return rc < 0 ? rc : -ENOENT;
 }
 
-/* The certificate names the node if node.json cannot. */
+/* Returns the node ID from the certificate, or a random one if that is unreadable too. */
 static char *node_id_salvage(int dirfd, const char *dir)
 {
 	struct swarm_state found = {0};
@@ -270,7 +272,7 @@ int swarm_state_store(const char *dir, const struct swarm_state *s, struct err *
 	return rc < 0 ? rc : swarm_state_update(dir, s, e);
 }
 
-/* 1 when there was something to move. */
+/* Moves `name` into LOG_ASIDE. Returns 1, 0 if it does not exist, or -errno. */
 static int aside_move(int dirfd, const char *dir, const char *name, struct err *e)
 {
 	auto_free char *to = xasprintf("%s/%s", LOG_ASIDE, name);
@@ -323,8 +325,7 @@ int swarm_state_log_forget(const char *dir, struct err *e)
 	return dir_remove(fd, LOG_ASIDE, e);
 }
 
-/* A disk of its own is mounted there: what is in it goes, and what makes the node a member first.
- */
+/* Empties a directory that is a mount point. node.json goes first, which ends the membership. */
 static int content_remove(const char *dir, struct err *e)
 {
 	auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

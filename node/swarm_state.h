@@ -1,7 +1,9 @@
 /*
- * What a node keeps of its swarm on disk: who it is, its key and certificates, where the managers
- * are. In DATA_ROOT/swarm, which exists only while the node is in a swarm. Called by
- * node/swarm.c.
+ * The node's swarm state on disk.
+ *
+ * DATA_ROOT/swarm exists only while the node is in a swarm. It holds node.json (IDs, role and
+ * addresses), identity.pem (certificate and key), roots.pem and, on a manager, the Raft log and its
+ * encryption key. `dir` below is that directory.
  */
 #pragma once
 
@@ -9,43 +11,43 @@
 #include "model/swarm/node.h"
 #include "model/wire/session.h"
 
-#define SWARM_OLD_LOG "raft.old-" /* how the name of a raft log begins that was put aside */
+#define SWARM_OLD_LOG "raft.old-" /* name prefix of an archived Raft log */
 
 struct swarm_state {
 	char *node;
 	char *cluster;
 	enum node_role role;
-	uint64_t raft_id;     /* of a manager */
-	uint64_t log_id;      /* the member whose log lies here; 0: none, or that of `raft_id` */
-	char *listen_addr;    /* "IP:PORT" of a manager's cluster port */
-	char *advertise_addr; /* "IP:PORT": where others reach it */
-	char *data_addr;      /* of its tunnels */
+	uint64_t raft_id;     /* managers only */
+	uint64_t log_id;      /* Raft ID that owns the log on disk; 0: no log, or `raft_id` */
+	char *listen_addr;    /* "IP:PORT" of the cluster port */
+	char *advertise_addr; /* "IP:PORT" at which other nodes reach it */
+	char *data_addr;      /* IP at which its overlay tunnels end */
 	/*
-	 * What the user named for them: an address or an interface, perhaps with a port; empty:
-	 * nothing, so that they follow the host's own.
+	 * What the user gave for these three: an address or interface, with an optional port. If
+	 * empty, the address follows the host's.
 	 */
 	char *listen_given, *advertise_given, *data_given;
-	bool given_known; /* false: an earlier release wrote this, which did not keep it */
+	bool given_known; /* false: written by an older release that did not record them */
 	uint32_t data_port;
 	LIST_OF(struct session_manager) managers;
-	uint64_t managers_version; /* of the store that the list is from; 0: unknown */
-	uint64_t host;             /* the machine that the swarm last accepted as this node */
-	bool removed;              /* the managers have confirmed that this node was removed */
-	bool forming;              /* an init that has not been answered: it counts as not made */
-	struct generation generation; /* of the swarm: the newest that this node has met */
-	char *old_log; /* while a new raft log takes the place of this one: where it is put */
-	/* In files of their own. */
-	char *key;   /* PEM, in memory only while it is made or read */
+	uint64_t managers_version;    /* store version of the list; 0: unknown */
+	uint64_t host;                /* host ID that the swarm last accepted for this node */
+	bool removed;                 /* the managers have confirmed that this node was removed */
+	bool forming;                 /* init has not completed; undone at the next start */
+	struct generation generation; /* the newest generation that this node follows */
+	char *old_log; /* during a log switch: the name under which the old log is archived */
+	/* Stored in the PEM files, not in node.json. */
+	char *key;   /* PEM */
 	char *cert;  /* PEM */
 	char *roots; /* PEM */
 };
 
 void swarm_state_done(struct swarm_state *s);
-/* `ret` is zeroed; key and certificate go along. */
+/* Makes a deep copy, including the key and certificate. `ret` must be zeroed. */
 void swarm_state_copy(struct swarm_state *ret, const struct swarm_state *s);
 /*
- * 0; -ENOENT: this node is in no swarm. An init or a leave that was cut short is undone, or carried
- * out, first.
+ * Loads the state, after rolling back an interrupted init or finishing an interrupted leave.
+ * Returns -ENOENT if this node is not in a swarm.
  */
 int swarm_state_load(const char *dir, struct swarm_state *ret, struct err *e);
 /*
@@ -56,33 +58,29 @@ void swarm_state_salvage(const char *dir, struct swarm_state *ret);
 /* Replaces the list of managers in memory. */
 void swarm_state_managers_set(struct swarm_state *s, const struct session_manager *v, size_t n,
 			      uint64_t version);
-/* Writes everything, key and certificate first and node.json last: it makes the rest count. */
+/* Writes all files. node.json goes last, because it commits the others. */
 int swarm_state_store(const char *dir, const struct swarm_state *s, struct err *e);
-/* node.json alone: the managers have moved. */
+/* Writes only node.json. */
 int swarm_state_update(const char *dir, const struct swarm_state *s, struct err *e);
 /*
- * The raft log and its key leave their places for the folder "left" beside them, where they lie as
- * they did: this node is not that member any more. What was aside before goes. Nothing happens when
- * there is no log. It may be called again after a crash in the middle.
+ * Moves the Raft log and its key into the subdirectory "left", replacing any there, because this
+ * node no longer has that Raft ID. Does nothing if there is no log, and can be repeated after a
+ * crash.
  */
 int swarm_state_log_aside(const char *dir, struct err *e);
 bool swarm_state_log_is_aside(const char *dir);
-/* The key goes first, without which the log says nothing. */
+/* Deletes the log that was set aside. The key goes first, which makes the log unreadable. */
 int swarm_state_log_forget(const char *dir, struct err *e);
-/* The node has left: all of it goes at one moment, though a crash may delay what is on the disk. */
+/* Removes the directory atomically. After a crash, swarm_state_load() deletes what remains. */
 int swarm_state_remove(const char *dir, struct err *e);
-/*
- * A folder for a raft log that is made beside the present one, DIR/raft.new: empty, whatever an
- * earlier attempt has left there.
- */
+/* Creates an empty DIR/raft.new for a new Raft log and returns its path. The caller frees *ret. */
 int swarm_log_prepare(const char *dir, char **ret, struct err *e);
 /*
- * It takes the place of DIR/raft, which is put aside as DIR/s->old_log; of a worker there is no new
- * one. node.json has to say so already: after a crash on the way it is called again, and goes on
- * from there.
+ * Archives DIR/raft under the name s->old_log and, on a manager, moves the new log into its place.
+ * node.json must already record old_log, so that the call is repeated after a crash.
  */
 int swarm_log_switch(const char *dir, struct swarm_state *s, struct err *e);
-/* The name for a log that is put aside now, as `g` has begun. Free with free(). */
+/* Returns a name for archiving a log, from the time and the number of `g`. The caller frees it. */
 char *swarm_log_old(int64_t now_ns, const struct generation *g);
-/* The identity for cluster streams from the PEM texts. */
+/* Builds the TLS identity for cluster streams from the PEM texts. The caller unrefs *ret. */
 int swarm_state_identity(const struct swarm_state *s, struct tls_identity **ret, struct err *e);

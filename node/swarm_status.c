@@ -1,11 +1,13 @@
 /*
- * The node's state in its swarm as `info` and `_ping` show it. Swarm.Error holds one message, so
- * the order of the checks here decides which problem an operator sees first.
+ * The node's swarm status in `info` and `_ping`.
+ *
+ * Swarm.Error holds a single message, so the order of the checks here decides which problem an
+ * operator sees first.
  */
 #include "base/mem.h"
 #include "node/swarm_impl.h"
 
-/* The managers as the agent knows them, in the API's form: kept until the next question. */
+/* Converts the known managers to the API's form. The list is valid until the next call. */
 static void peers_fill(struct swarm *s)
 {
 	s->peers = xreallocarray(s->peers, s->state.managers.n, sizeof *s->peers);
@@ -25,7 +27,7 @@ static const char *manager_trouble(const struct swarm *s)
 	return manager_clock_trouble(s->manager);
 }
 
-/* What keeps this node from its part in the swarm; NULL: nothing. */
+/* Returns the node's most important problem, or NULL if it is healthy. */
 static const char *trouble_of(struct swarm *s)
 {
 	if (s->phase == SWARM_ACTIVE && s->refused.code == SESSION_DUPLICATE)

@@ -1,7 +1,8 @@
 /*
- * Asks a list of managers, all at once, which generation they are in and whether they have a
- * leader. A node does this before it takes a step that would be wrong if its swarm still had a
- * quorum. The queries change nothing on the managers.
+ * Surveying managers.
+ *
+ * A survey asks a list of managers in parallel for their generation and leader. A node runs one
+ * before any step that would be wrong if its swarm still had a quorum. The queries are read-only.
  */
 #include <string.h>
 
@@ -39,7 +40,7 @@ static void survey_end(struct surveying *v)
 	free(v);
 }
 
-/* Earlier releases take it for the card of generation 0 without managers, and ignore it. */
+/* Older releases read a query as a card of generation 0 without managers, and ignore it. */
 static void query_open(struct stream *stream, void *data)
 {
 	const struct query *q = data;
@@ -86,7 +87,9 @@ static void deadline_fire(struct world_timer *t)
 			stream_abort(v->queries[i].stream);
 }
 
-/* An entry with this node's ID and another host's address is the original of a copy. */
+/*
+ * An entry with this node's ID but another host's address is the original of which we are a copy.
+ */
 static bool is_this_host(const struct surveying *v, const struct session_manager *m)
 {
 	const struct swarm *s = v->what.swarm;

@@ -1,10 +1,12 @@
 /*
- * A manager gives way to a recovery only if that loses no client write.
+ * A manager steps down for a recovery only if no client write is lost.
  *
- * Every acknowledged write is in the logs of most managers, and none of those gives way, so a swarm
- * with newer writes keeps its quorum. The log is read from the disk, because a manager without a
- * leader has not applied all of it. It is read twice: first while the manager runs, so that a
- * refusal disturbs nothing, and again after it has stopped, when no write can be added.
+ * Every acknowledged write is in the logs of a majority of the managers, and none of those steps
+ * down, so a swarm with newer writes keeps its quorum.
+ *
+ * The log is read from disk, because a manager without a leader has not applied all of it. It is
+ * read twice: first while the manager runs, so that a refusal disturbs nothing, and again after it
+ * has stopped, when no write can be added.
  */
 #include <stdio.h>
 #include <string.h>
@@ -54,7 +56,7 @@ static void yielding_end(struct yielding *y)
 	free(y);
 }
 
-/* A log that is empty or unreadable has nothing to lose, and is kept in any case. */
+/* An empty or unreadable log counts as having no newer writes. It is archived in any case. */
 static void log_read(struct world_work *work)
 {
 	struct yielding *y = container_of(work, struct yielding, work);
@@ -102,7 +104,7 @@ static void first_read_done(struct world_work *work)
 	if (y->newer || !swarm_is_steady(s) || s->state.role != ROLE_MANAGER ||
 	    generation_compare(swarm_generation(s), &y->own) != GENERATION_SAME) {
 		yielding_end(y);
-		if (s->ended) /* The daemon has stopped meanwhile. */
+		if (s->ended) /* the daemon shut down meanwhile */
 			swarm_closed(s);
 		return;
 	}
@@ -131,7 +133,9 @@ static int yielding_start(struct swarm *s, const struct call_card *card, struct 
 	return 0;
 }
 
-/* The recovery ran on a copy if the node that it ran on is still a manager in this swarm. */
+/*
+ * The recovery used a copy if it says so, or if its source node is still a manager of this swarm.
+ */
 static bool is_from_copy(struct swarm *s, const struct generation *theirs)
 {
 	const struct ancestor *base = generation_ancestor(theirs, swarm_generation(s));
