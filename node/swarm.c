@@ -150,9 +150,9 @@ static void on_suspected(void *arg, const char *why)
 void swarm_outdated_set(struct swarm *s, const struct err *why)
 {
 	auto_free char *text = xasprintf(
-		"%s. This manager does not take part, so that nothing is lost. Once most of the "
-		"managers are running, it gets the state from them by itself. If the others are "
-		"lost for good, use `shoal swarm recover` on the manager with the latest state",
+		"%s. This manager stays out of the quorum to prevent data loss, and resynchronises "
+		"automatically once a majority of the managers is running. If the others are "
+		"permanently lost, run `shoal swarm recover` on the manager with the latest state",
 		why->msg);
 
 	if (s->phase != SWARM_ACTIVE || rollback_marks_outdated(s->rollback_marks))
@@ -238,7 +238,7 @@ static void manager_start(struct swarm *s)
 		return;
 	}
 	if (s->error.code != e.code) /* log each error once */
-		log_error("this node's manager stays off: %s", e.msg);
+		log_error("cannot start this node's manager: %s", e.msg);
 	s->error = e;
 	room_await(s, &e);
 }
@@ -394,7 +394,7 @@ static void damage_note(struct swarm *s, const struct err *why)
 {
 	swarm_state_salvage(s->dir, &s->state);
 	(void)err_set(
-		&s->damage, why->code, "cannot read this node's part of the swarm: %.200s. %s",
+		&s->damage, why->code, "cannot read this node's swarm state: %.200s. %s",
 		err_text(why),
 		s->state.role == ROLE_MANAGER
 			? "If the swarm has no other manager, do not leave it: `shoal swarm "
@@ -467,7 +467,7 @@ void swarm_close(struct swarm *s, void (*done)(void *arg), void *arg)
 
 	s->closed = done;
 	s->closed_arg = arg;
-	(void)err_set(&e, -ECANCELED, "the daemon stops");
+	(void)err_set(&e, -ECANCELED, "the daemon is shutting down");
 	world_timer_stop(&s->world, &s->ready);
 	swarm_answer(s, -ECANCELED, &e);
 	swarm_join_stop(s);

@@ -105,8 +105,8 @@ int swarm_host_addresses(const char *text, struct strs *ret, struct err *e)
 		return rc;
 	rc = *name ? getaddrinfo(name, NULL, &hints, &list) : EAI_NONAME;
 	if (rc != 0)
-		return err_set(e, -EHOSTUNREACH, "no address is known for the host \"%.255s\": %s",
-			       name, rc == EAI_SYSTEM ? strerror(errno) : gai_strerror(rc));
+		return err_set(e, -EHOSTUNREACH, "cannot resolve the host \"%.255s\": %s", name,
+			       rc == EAI_SYSTEM ? strerror(errno) : gai_strerror(rc));
 	for (const struct addrinfo *a = list; a; a = a->ai_next)
 		address_add(a->ai_addr, port, ret);
 	freeaddrinfo(list);
@@ -198,7 +198,7 @@ int swarm_address_towards(const char *address, char **ret, struct err *e)
 	if (rc < 0)
 		return rc;
 	if (net_ip_parse(host, &ip) < 0)
-		return err_set(e, -EINVAL, "\"%s\" is not an address", host);
+		return err_set(e, -EINVAL, "\"%s\" is not an IP address", host);
 	n = net_ip_sockaddr(&ip, 9, &sa); /* connect() on a UDP socket sends nothing */
 	fd = socket(ip.family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0 || connect(fd, (struct sockaddr *)&sa, n) < 0)
@@ -206,7 +206,8 @@ int swarm_address_towards(const char *address, char **ret, struct err *e)
 	n = sizeof sa;
 	if (getsockname(fd, (struct sockaddr *)&sa, &n) < 0 ||
 	    net_ip_from_sockaddr((struct sockaddr *)&sa, &ip, NULL) < 0)
-		return err_set(e, -EADDRNOTAVAIL, "the address towards %s is not known", host);
+		return err_set(e, -EADDRNOTAVAIL,
+			       "cannot determine the source address for reaching %s", host);
 	*ret = xstrdup(net_ip_format(&ip, text));
 	return 0;
 }

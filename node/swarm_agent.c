@@ -120,7 +120,7 @@ static void agent_on_connected(void *arg, bool connected)
 {
 	struct swarm *s = arg;
 
-	log_info("this node's session with the managers %s", connected ? "is open" : "was lost");
+	log_info("this node's session with a manager %s", connected ? "is open" : "was lost");
 	s->refused = ERR_INIT;
 	if (connected)
 		s->no_session_warn_ms = 0;
@@ -317,12 +317,11 @@ static void on_refused(void *arg, const struct err *why)
 	if (s->refused.code == SESSION_DUPLICATE && !refusal_is_final(why))
 		return;
 	news = refusal_is_news(s, why);
-	(void)err_set(
-		&s->refused, why->code, "this node has no session with a manager: %s%s",
-		err_text(why),
-		refusal_is_final(why)
-			? ""
-			: ". It keeps trying: a manager must be running and accept this node");
+	(void)err_set(&s->refused, why->code, "this node has no session with a manager: %s%s",
+		      err_text(why),
+		      refusal_is_final(why)
+			      ? ""
+			      : ". Retrying; a manager must be running and accept this node");
 	if (news)
 		log_warn("%s", s->refused.msg);
 	else

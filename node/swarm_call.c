@@ -76,7 +76,7 @@ static void found_by(struct swarm *s, const struct call_card *card)
 	swarm_state_managers_set(&s->state, card->managers.v, card->managers.n, card->version);
 	if (swarm_state_update(s->dir, &s->state, &e) < 0)
 		log_error("cannot save the managers' addresses: %s", e.msg);
-	log_info("a manager of this node's swarm has called, from another address: going there");
+	log_info("manager address changed; reconnecting");
 	swarm_role_change(s);
 }
 
@@ -90,7 +90,7 @@ static int card_judge(struct swarm *s, const struct stream_peer *peer, const str
 		return 0;
 	if (swarm_generation_check(s, &card->generation, card->managers.v, card->managers.n, e) <
 	    0) {
-		log_debug("met node %s: %s", peer->node_id, e->msg);
+		log_debug("call with node %s: %s", peer->node_id, e->msg);
 		return e->code;
 	}
 	found_by(s, card);
@@ -113,7 +113,7 @@ static void called_recv(struct stream *stream, const struct frame_view *f, void 
 	struct swarm *s = data;
 
 	if (card_read(f, &card) < 0) {
-		stream_close(stream, -EPROTO, "a damaged message");
+		stream_close(stream, -EPROTO, "malformed message");
 		return;
 	}
 	response.removed = swarm_store(s) && store_node_removed(swarm_store(s), peer->node_id);
@@ -209,8 +209,8 @@ static void refusal_note(struct swarm *s, const struct stream_peer *peer,
 		why = "this manager was removed from the swarm; run `swarm leave --force` here";
 	else if (!why && theirs->number >= own->number &&
 		 generation_compare(own, theirs) != GENERATION_SAME)
-		why = "it belongs to another recovery of this swarm; if this one is to stay, run "
-		      "`shoal swarm recover --force` here";
+		why = "it belongs to another recovery of this swarm; to keep this one, run `shoal "
+		      "swarm recover --force` here";
 	if (!why || !n)
 		return;
 	(void)err_set(&e, -ESTALE, "node %.64s does not follow this manager: %s",
@@ -237,7 +237,7 @@ static void call_closed(struct stream *stream, const struct err *why, void *data
 	struct call *c = data;
 
 	if (why->code < 0)
-		log_debug("could not reach %s: %s", stream_peer(stream)->address, err_text(why));
+		log_debug("cannot reach %s: %s", stream_peer(stream)->address, err_text(why));
 	c->round->calls--;
 	round_go_on(c->swarm, c->round);
 	free(c);

@@ -17,8 +17,9 @@
 #include "manager/ca/certify.h"
 
 #define LOOK_MS timer_ms(TIMER_CERT_CHECK, 10000) /* in case the clock is changed */
-#define SELF_AGAIN_MS 500 /* how often a manager without a valid certificate tries to self-issue \
-			   */
+#define SELF_AGAIN_MS                                                              \
+	500 /* how often a manager without a valid certificate tries to self-issue \
+	     */
 #define REQUEST_AGAIN_MS 5000 /* retry interval for an unanswered request */
 #define PACE_MS 60000         /* minimum time between renewals, in case of clock skew */
 #define SAY_MS 60000          /* minimum time between warnings */
@@ -66,7 +67,7 @@ void swarm_cert_request(struct swarm *s)
 		return;
 	buf_burn(&s->new_key);
 	if (swarm_key_make(&s->new_key, &csr, &e) < 0) {
-		log_error("a new certificate cannot be asked for: %s", e.msg);
+		log_error("cannot request a new certificate: %s", e.msg);
 		return;
 	}
 	r.csr = csr.p;
@@ -113,8 +114,9 @@ static bool is_timely(struct swarm *s)
 	}
 	time_format(now_ns, now);
 	(void)err_set(&s->untimely, e.code,
-		      "%s, and this machine's clock shows %s: set it if it is wrong; else this "
-		      "node gets a new one by itself once most of the managers are running",
+		      "%s, and this host's clock shows %s. Correct the clock if it is wrong; "
+		      "otherwise the certificate is renewed automatically once a majority of the "
+		      "managers is running",
 		      e.msg, now);
 	if (before)
 		log_warn("%s", s->untimely.msg);
@@ -135,7 +137,7 @@ static void cert_make(struct swarm *s)
 	    certify_self(s->manager, csr.p, s->state.node, s->state.raft_id, &made.cert, &e) == 0)
 		swarm_cert_taken(s, &made);
 	else
-		log_debug("this manager cannot give itself a certificate: %s", err_text(&e));
+		log_debug("this manager cannot issue its own certificate: %s", err_text(&e));
 	free(made.cert);
 }
 
@@ -212,7 +214,7 @@ static int cert_check(const struct swarm *s, const struct session_cert *c, struc
 	if (c->status < 0)
 		return err_set(e, c->status, "%s", c->message ? c->message : "no reason was given");
 	if (!c->cert)
-		return err_set(e, -EPROTO, "the manager's answer is incomplete");
+		return err_set(e, -EPROTO, "the manager's response is incomplete");
 	if (certs_read(c->cert, strlen(c->cert), &chain, e) < 0 ||
 	    certs_read(s->state.roots, strlen(s->state.roots), &roots, e) < 0 ||
 	    certs_verify(&chain, &roots, world_wall_ns(&s->world), e) < 0 ||
@@ -221,9 +223,9 @@ static int cert_check(const struct swarm *s, const struct session_cert *c, struc
 		return e->code;
 	info = cert_info(chain.v[0]);
 	if (strcmp(info->common_name, s->state.node) != 0)
-		return err_set(e, -EKEYREJECTED, "it was made for another node");
+		return err_set(e, -EKEYREJECTED, "it was issued for another node");
 	if (info->role == CERT_ROLE_MANAGER && (!c->raft_id || !c->addr))
-		return err_set(e, -EPROTO, "the manager's answer is incomplete");
+		return err_set(e, -EPROTO, "the manager's response is incomplete");
 	*ret = cert_ref(chain.v[0]);
 	return 0;
 }
@@ -261,7 +263,7 @@ static void identity_set(struct swarm *s)
 	struct err e = ERR_INIT;
 
 	if (swarm_state_identity(&s->state, &identity, &e) < 0) {
-		log_error("this node's new certificate cannot be used: %s", e.msg);
+		log_error("cannot use this node's new certificate: %s", e.msg);
 		return;
 	}
 	stream_hub_set_identity(s->hub, identity);
@@ -275,7 +277,7 @@ static void cert_complain(struct swarm *s, const struct err *e)
 	if (s->complained_ms && now - s->complained_ms < SAY_MS)
 		return;
 	s->complained_ms = now;
-	log_warn("this node did not get a new certificate: %s", err_text(e));
+	log_warn("cannot renew this node's certificate: %s", err_text(e));
 }
 
 void swarm_cert_taken(struct swarm *s, const struct session_cert *c)
@@ -295,7 +297,7 @@ void swarm_cert_taken(struct swarm *s, const struct session_cert *c)
 	cert_set(s, c, cert_role_of(cert));
 	if (another) /* a copied log is no longer in use */
 		swarm_machine_accepted(s);
-	log_info("this node has a new certificate, as a %s",
+	log_info("this node has received a new %s certificate",
 		 s->state.role == ROLE_MANAGER ? "manager" : "worker");
 	if (another) {
 		swarm_role_change(s);

@@ -52,7 +52,7 @@ static void follow_listen_fire(struct world_timer *t)
 		return;
 	}
 	s->listen_err = ERR_INIT;
-	log_info("this manager listens on %s now", s->state.listen_addr);
+	log_info("this manager is now listening on %s", s->state.listen_addr);
 }
 
 int swarm_listen(struct swarm *s, struct err *e)
@@ -61,8 +61,8 @@ int swarm_listen(struct swarm *s, struct err *e)
 
 	if (rc == 0 || s->done) /* report the error to a waiting init or join */
 		return rc;
-	log_warn("this manager cannot be reached yet: %s; it is retried every second, and the rest "
-		 "of the daemon keeps working",
+	log_warn("this manager cannot listen yet: %s; retrying every second while the rest of the "
+		 "daemon keeps working",
 		 err_text(e));
 	s->listen_err = *e;
 	world_timer_start(&s->world, &s->listening, LISTEN_MS);
@@ -180,9 +180,9 @@ static void moved_take(struct swarm *s, const char *host, const char *data)
 	struct swarm_state *state = &s->state;
 	struct err e = ERR_INIT;
 
-	log_info("this host's address is %s now, that of its tunnels %s (it was %s): the swarm is "
-		 "told",
-		 host, data, state->data_addr ? state->data_addr : "not known");
+	log_info("this host's address is now %s, with data path address %s (was %s); notifying the "
+		 "swarm",
+		 host, data, state->data_addr ? state->data_addr : "unknown");
 	if (state->role == ROLE_MANAGER)
 		swarm_address_set_ip(&state->advertise_addr, host);
 	str_set(&state->data_addr, data);
@@ -201,14 +201,14 @@ static void missing_tell(struct swarm *s)
 	if (s->missing.code)
 		return;
 	(void)err_set(&s->missing, -EADDRNOTAVAIL,
-		      "the address of this node's tunnels, %s, is not on this host: overlay "
-		      "networks do not work here until it is%s",
+		      "this node's data path address %s is not on this host, so overlay networks "
+		      "do not work here%s",
 		      s->state.data_addr,
 		      follow_is_given(s->state.data_given) ||
 				      follow_is_given(s->state.advertise_given)
-			      ? ". It was named when this node came into its swarm; if the host "
-				"must have another for good, leave the swarm and join it again"
-			      : "; look at the host's network");
+			      ? ". It was set when this node joined the swarm; to change it "
+				"permanently, leave the swarm and join again"
+			      : "; check the host's network configuration");
 	log_warn("%s", s->missing.msg);
 }
 

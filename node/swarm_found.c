@@ -118,7 +118,7 @@ static void found_run(struct world_work *work)
 	table_copy(&generation_table, &state->generation, &cluster->generation);
 	f->bytes = BUF_SECRET(LIMIT_SNAPSHOT);
 	if (revive_encode(f->what.store, &f->bytes) < 0)
-		(void)err_set(&f->err, -EMSGSIZE, "the state of the swarm is too large");
+		(void)err_set(&f->err, -EMSGSIZE, "the swarm's state is too large");
 	store_free(TAKE_PTR(f->what.store)); /* slow, so do it off the event loop */
 }
 
@@ -140,10 +140,9 @@ static void patience_fire(struct world_timer *t)
 	struct founding *f = container_of(t, struct founding, patience);
 	struct err e = ERR_INIT;
 
-	(void)err_set(
-		&e, -ETIMEDOUT,
-		"the swarm was recovered, but this manager does not lead it yet: see its log, "
-		"and whether the disk is full");
+	(void)err_set(&e, -ETIMEDOUT,
+		      "the swarm was recovered, but this manager is not the leader yet; check the "
+		      "daemon's log and the free disk space");
 	swarm_answer(f->swarm, e.code, &e);
 }
 
@@ -195,7 +194,8 @@ static void log_written(void *arg, int status, const struct err *e)
 	if (status < 0)
 		f->err = *e;
 	else if (s->closed)
-		(void)err_set(&f->err, -ECANCELED, "the daemon stops: nothing was changed");
+		(void)err_set(&f->err, -ECANCELED,
+			      "the daemon is shutting down; nothing was changed");
 	if (f->err.code || state_switch(f, &f->err) < 0) {
 		founding_end(f);
 		return;
@@ -232,7 +232,8 @@ static void found_ran(struct world_work *work)
 	struct founding *f = container_of(work, struct founding, work);
 
 	if (f->swarm->closed && !f->err.code)
-		(void)err_set(&f->err, -ECANCELED, "the daemon stops: nothing was changed");
+		(void)err_set(&f->err, -ECANCELED,
+			      "the daemon is shutting down; nothing was changed");
 	if (!f->err.code && found_log_write(f, &f->err) == 0)
 		return;
 	seal_key_unref(TAKE_PTR(f->key));

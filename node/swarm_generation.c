@@ -30,22 +30,21 @@ static void generation_store(struct swarm *s, const struct generation *g)
 	table_done(&generation_table, &s->state.generation);
 	table_copy(&generation_table, &s->state.generation, g);
 	if (swarm_state_update(s->dir, &s->state, &e) < 0)
-		log_error("cannot save this node's generation of the swarm: %s", e.msg);
+		log_error("cannot save this node's swarm generation: %s", e.msg);
 }
 
 void swarm_generation_follow(struct swarm *s, const struct call_card *card)
 {
 	const struct generation *theirs = &card->generation, *own = swarm_generation(s);
 
-	log_warn("the swarm was recovered on node %s as generation %llu; this node leaves "
-		 "generation %llu and follows it",
+	log_warn("the swarm was recovered on node %s as generation %llu; this node is switching to "
+		 "it from generation %llu",
 		 str_or_empty(theirs->node), (unsigned long long)theirs->number,
 		 (unsigned long long)own->number);
 	if (s->state.role == ROLE_MANAGER) {
 		if (!s->state.old_log)
 			s->state.old_log = swarm_log_old(world_wall_ns(&s->world), own);
-		log_warn("this manager gives way and continues as a worker; its state is kept in "
-			 "%s/%s",
+		log_warn("this manager is stepping down to worker; its state is archived in %s/%s",
 			 s->dir, s->state.old_log);
 	}
 	s->state.role = ROLE_WORKER;
@@ -85,19 +84,18 @@ int swarm_rival_met(struct swarm *s, const struct generation *theirs, struct err
 
 static int refuse_rival(struct swarm *s, const struct generation *theirs, struct err *e)
 {
-	(void)err_set(
-		e, -ESTALE,
-		"two swarms were recovered from the same one: this node belongs to that of "
-		"node %.32s, and met that of node %.32s. Run `shoal swarm recover --force` on "
-		"the manager that is to stay: the other gives way then",
-		str_or_empty(swarm_generation(s)->node), str_or_empty(theirs->node));
+	(void)err_set(e, -ESTALE,
+		      "the swarm was recovered twice: this node follows the recovery on node "
+		      "%.32s, and has met the one on node %.32s. Run `shoal swarm recover --force` "
+		      "on the manager that you want to keep; the other one then steps down",
+		      str_or_empty(swarm_generation(s)->node), str_or_empty(theirs->node));
 	return swarm_rival_met(s, theirs, e);
 }
 
 static int refuse_old(const struct generation *own, const struct generation *theirs, struct err *e)
 {
 	return err_set(e, -ESTALE,
-		       "that manager is of generation %llu of the swarm, which has ended: it was "
+		       "that manager belongs to the obsolete generation %llu: the swarm was "
 		       "recovered on node %s as generation %llu",
 		       (unsigned long long)theirs->number, str_or_empty(own->node),
 		       (unsigned long long)own->number);
@@ -153,8 +151,8 @@ static void rollback_check(struct swarm *s, const struct call_card *led)
 	    led->version <= store_version(swarm_store(s)))
 		return;
 	(void)err_set(&e, -ESTALE,
-		      "the state of this manager is an old copy: the swarm has other managers now, "
-		      "and %.64s leads it",
+		      "this manager's state is an outdated copy: the swarm now has other managers, "
+		      "and %.64s is its leader",
 		      led->leader);
 	swarm_state_managers_set(&s->state, led->managers.v, led->managers.n, led->version);
 	if (swarm_state_update(s->dir, &s->state, NULL) == 0)
@@ -176,7 +174,7 @@ static void candidate_decide(struct swarm *s, const struct call_card *led)
 	}
 	(void)err_set(&e, -ESTALE,
 		      "a second swarm was recovered from this one on node %.32s; this node stays "
-		      "with the swarm that %.64s leads",
+		      "in the swarm led by %.64s",
 		      str_or_empty(theirs->node), led->leader);
 	(void)swarm_rival_met(s, theirs, &e);
 }
@@ -238,7 +236,8 @@ static int newer_judge(struct swarm *s, const struct call_card *card, bool take_
 	if (take_over) {
 		swarm_generation_follow(s, card);
 		swarm_role_change(s);
-		return err_set(e, -ESTALE, "this node follows a take-over of its swarm");
+		return err_set(e, -ESTALE,
+			       "this node is switching to the generation that took over its swarm");
 	}
 	if (s->connected && !swarm_store(s))
 		return err_set(e, -ESTALE, "this node has a session with a manager of its swarm");

@@ -24,7 +24,7 @@ static void init_undone(struct swarm *s)
 	struct err e = ERR_INIT;
 
 	if (swarm_state_remove(s->dir, &e) < 0)
-		log_error("what a failed init left cannot be removed: %s", e.msg);
+		log_error("cannot clean up after a failed init: %s", e.msg);
 	swarm_state_done(&s->state);
 	s->phase = SWARM_INACTIVE;
 	swarm_answer(s, s->error.code, &s->error);
@@ -49,7 +49,7 @@ static int init_check(const struct swarm *s, const struct swarm_init *r, struct 
 	if (r->subnet_size && (r->subnet_size < 8 || r->subnet_size > 29))
 		return err_set(e, -EINVAL,
 			       "invalid subnet size %" PRId64
-			       ": 8 to 29 bits (those of IPv6 always have 64)",
+			       ": must be 8 to 29 bits (IPv6 subnets always use 64)",
 			       r->subnet_size);
 	if (r->data_path_port && (r->data_path_port < 1024 || r->data_path_port > 49151))
 		return err_set(e, -EINVAL, "invalid data path port %" PRId64 ": 1024 to 49151",
@@ -183,7 +183,8 @@ static void init_stored(void *arg, int status, const struct control_answer *answ
 	}
 	s->phase = SWARM_ACTIVE;
 	swarm_cert_watch(s);
-	log_info("this node is the first manager of a new swarm, at %s", s->state.advertise_addr);
+	log_info("created a new swarm with this node as its first manager, at %s",
+		 s->state.advertise_addr);
 	swarm_answer(s, 0, NULL);
 }
 
@@ -284,7 +285,7 @@ static void leave_vote_gone(void *arg, int status, const struct control_answer *
 		return;
 	}
 	if (status < 0)
-		log_warn("this manager leaves its swarm anyway: %s", err_text(e));
+		log_warn("this manager is leaving its swarm anyway: %s", err_text(e));
 	swarm_stop(s, leave_stopped);
 }
 

@@ -89,10 +89,10 @@ static int answer_take(struct joining *j, struct join_answer *a, struct err *e)
 	struct swarm_state *state = &j->swarm->state;
 
 	if (a->status < 0)
-		return err_set(e, a->status, "the swarm did not let this node in: %s",
+		return err_set(e, a->status, "the swarm rejected this node: %s",
 			       a->message ? a->message : "no reason was given");
 	if (!a->node || !a->cluster || !a->cert || !a->roots)
-		return err_set(e, -EPROTO, "the manager's answer is incomplete");
+		return err_set(e, -EPROTO, "the manager's response is incomplete");
 	state->node = TAKE_PTR(a->node);
 	state->cluster = TAKE_PTR(a->cluster);
 	state->cert = TAKE_PTR(a->cert);
@@ -154,7 +154,7 @@ static void join_recv(struct stream *stream, const struct frame_view *f, void *d
 		return;
 	j->answered = true;
 	if (f->type != JOIN_ANSWER)
-		rc = err_set(&e, -EPROTO, "cannot understand the manager's answer");
+		rc = err_set(&e, -EPROTO, "unexpected response from the manager");
 	else
 		rc = tlv_read(&join_answer_table, f->payload, f->len, &answer, &e);
 	if (rc == 0)

@@ -87,5 +87,5 @@ void swarm_listener_expect(struct swarm *s, enum swarm_expected_peer expected_pe
 	if (!expected || s->worker_listener || s->listener || !s->hub)
 		return;
 	if (swarm_listener_open(s, &s->worker_listener, &e) < 0)
-		log_debug("no other node can dial this one: %s", e.msg);
+		log_debug("cannot listen for connections from other nodes: %s", e.msg);
 }

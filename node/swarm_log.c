@@ -78,7 +78,7 @@ static int old_log_lay(int fd, const char *dir, const char *old, struct err *e)
 		return 0;
 	if (linkat(fd, "raft.key", fd, "raft/raft.key", 0) < 0 && errno != EEXIST &&
 	    errno != ENOENT)
-		return err_sys(e, "cannot keep the key of %s/raft", dir);
+		return err_sys(e, "cannot archive the encryption key of %s/raft", dir);
 	return log_move(fd, dir, "raft", old, e);
 }
 

@@ -57,7 +57,7 @@ static void host_store(struct swarm *s, uint64_t host)
 
 	s->state.host = host;
 	if (swarm_state_update(s->dir, &s->state, &e) < 0)
-		log_error("cannot save which machine this node runs on: %s", e.msg);
+		log_error("cannot save this node's host ID: %s", e.msg);
 }
 
 void swarm_machine_identify(struct swarm *s)
@@ -76,7 +76,7 @@ void swarm_machine_accepted(struct swarm *s)
 	s->displaced = false;
 	if (!s->copied)
 		return;
-	log_info("%s was copied or moved; the swarm has accepted this machine as node %s", s->dir,
+	log_info("%s was copied or moved; the swarm has accepted this host as node %s", s->dir,
 		 s->state.node);
 	s->copied = false;
 	host_store(s, s->machine.host);
@@ -144,9 +144,8 @@ int swarm_machine_hold(struct swarm *s, struct err *e)
 	world_timer_start(&s->world, &s->hold, HOLD_CHECK_MS);
 	return err_set(
 		e, -ESTALE,
-		"this manager's directory was copied or moved, so its state may be an old "
-		"copy. This manager does not take part, so that nothing is lost. Once most of "
-		"the other managers are running, it gets the state from them by itself. If "
-		"they are lost for good, use `shoal swarm recover` on the manager with the "
-		"latest state");
+		"this manager's directory was copied or moved, so its state may be outdated. This "
+		"manager stays out of the quorum to prevent data loss, and resynchronises "
+		"automatically once a majority of the other managers is running. If they are "
+		"permanently lost, run `shoal swarm recover` on the manager with the latest state");
 }

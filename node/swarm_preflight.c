@@ -115,19 +115,19 @@ void swarm_preflight_run(struct swarm_preflight *p, void (*done)(struct swarm_pr
 int swarm_preflight_check(const struct swarm_preflight *p, struct err *e)
 {
 	static const char *const advice =
-		"Remove lost managers with `node rm --force`. To take the swarm over anyway, run "
-		"`shoal swarm recover --force`; with --dry-run it lists what would be lost";
+		"Remove lost managers with `node rm --force`. To take over the swarm anyway, run "
+		"`shoal swarm recover --force`; add --dry-run to list what would be lost";
 
 	if (p->leader)
 		return err_set(e, -EBUSY,
-			       "this swarm works, and %.64s leads it: recovering it here would "
-			       "split it. %s",
+			       "this swarm has a quorum and %.64s is its leader: recovering it "
+			       "here would split it. %s",
 			       p->leader, advice);
 	/* An open session implies a leader, even though older releases do not report its name. */
 	if (p->quorum || (p->swarm->connected && (p->legacy || !p->swarm->manager)))
 		return err_set(e, -EBUSY,
-			       "most managers of this swarm are running and can elect a leader: "
-			       "recovering it here would split it. %s",
+			       "a majority of this swarm's managers is running and can elect a "
+			       "leader: recovering it here would split it. %s",
 			       advice);
 	return 0;
 }

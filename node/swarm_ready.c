@@ -37,8 +37,8 @@ static void ready_look(struct world_timer *t)
 	}
 	if (!is_ready(s))
 		rc = err_set(&e, -EAGAIN,
-			     "this node has joined the swarm, but its managers have not answered "
-			     "for %d s: it keeps trying; see `info` and the daemon's log",
+			     "this node has joined the swarm, but its managers have not responded "
+			     "for %d s; it keeps trying. See `info` and the daemon's log",
 			     READY_WAIT_MS / 1000);
 	ready_end(s, rc, &e);
 }
@@ -56,8 +56,8 @@ void swarm_ready_cancel(struct swarm *s)
 
 	if (!s->ready_by_ms)
 		return;
-	(void)err_set(&e, -ECANCELED,
-		      "this node had joined the swarm, and was asked for something else before it "
-		      "was ready");
+	(void)err_set(
+		&e, -ECANCELED,
+		"this node joined the swarm, but another operation started before it was ready");
 	ready_end(s, e.code, &e);
 }

@@ -144,12 +144,12 @@ static void recover_founded(void *arg, const struct err *e)
 		return;
 	}
 	if (r->err.code == 0)
-		log_warn("this node is the only manager of its swarm now, which was recovered from "
-			 "it (generation %llu)",
+		log_warn("the swarm was recovered with this node as its only manager (generation "
+			 "%llu)",
 			 (unsigned long long)s->state.generation.number);
 	if (r->err.code == 0 && r->report.copy)
-		log_warn("the state was a copy, so the nodes of the original swarm are not called; "
-			 "`shoal swarm recover --force` takes them over");
+		log_warn("the state was a copy, so the nodes of the original swarm are not "
+			 "contacted; run `shoal swarm recover --force` to take them over");
 	recovering_end(r);
 }
 
@@ -167,7 +167,8 @@ static void recover_final_read(struct world_work *work)
 				   .preflight = &r->preflight};
 
 	if (r->swarm->closed && !r->err.code)
-		(void)err_set(&r->err, -ECANCELED, "the daemon stops: nothing was changed");
+		(void)err_set(&r->err, -ECANCELED,
+			      "the daemon is shutting down; nothing was changed");
 	if (r->err.code) {
 		recover_undone(r);
 		return;
@@ -203,12 +204,12 @@ static int may_recover(struct recovering *r, struct err *e)
 
 	if (r->force && r->preflight.original)
 		rc = err_set(e, -EBUSY,
-			     "this node is a copy of a manager that is still running, and cannot "
-			     "take the swarm over from it: stop the original first");
+			     "this node is a copy of a manager that is still running; stop the "
+			     "original before taking over the swarm");
 	if (r->preflight.removed)
 		rc = err_set(e, -EACCES,
-			     "this node was removed from the swarm, which is still running: use "
-			     "`swarm leave --force` here, and join again");
+			     "this node was removed from the swarm, which is still running; run "
+			     "`swarm leave --force` here and join again");
 	/*
 	 * Docker users test a backup this way. A new cluster ID keeps it from disturbing the
 	 * original.
@@ -291,8 +292,8 @@ static int advertise_set(struct swarm_state *state, const char *wanted, struct e
 		if (swarm_address_is_here(old_ip))
 			return 0;
 		return err_set(e, -EADDRNOTAVAIL,
-			       "the address %s, by which others knew this manager, no longer "
-			       "belongs to this host: give the new one with --advertise-addr",
+			       "this manager's advertise address %s is no longer on this host; "
+			       "give the new one with --advertise-addr",
 			       state->advertise_addr);
 	}
 	rc = swarm_address(wanted, "--advertise-addr", state->advertise_addr, &address, e);
@@ -338,8 +339,8 @@ static int recover_check(const struct swarm *s, struct err *e)
 {
 	if (s->phase == SWARM_INACTIVE)
 		return err_set(e, -EAGAIN,
-			       "this node is not part of a swarm: there is nothing to recover. To "
-			       "make one from a backup use `shoal swarm restore`");
+			       "this node is not part of a swarm, so there is nothing to recover. "
+			       "To create one from a backup, run `shoal swarm restore`");
 	if (!swarm_is_steady(s) && !swarm_is_stuck(s))
 		return err_set(e, -EAGAIN, "this node is joining or leaving a swarm: try again");
 	if (s->state.role != ROLE_MANAGER)

@@ -27,15 +27,15 @@ void swarm_removed(struct swarm *s)
 
 	if (s->state.removed)
 		return;
-	log_warn("this node was removed from its swarm and stops its tasks%s: use `swarm leave` on "
-		 "it%s",
+	log_warn("this node was removed from its swarm and is stopping its tasks%s: run `swarm "
+		 "leave` on it%s",
 		 was_manager ? "; it is no longer a manager" : "",
 		 was_manager ? "; until then it keeps the swarm's last state" : "");
 	s->state.removed = true;
 	s->state.role = ROLE_WORKER;
 	s->state.raft_id = 0;
 	if (swarm_state_update(s->dir, &s->state, &e) < 0)
-		log_error("cannot save that this node was removed: %s", e.msg);
+		log_error("cannot record that this node was removed: %s", e.msg);
 	worker_drop_tasks(s->worker);
 	if (was_manager)
 		swarm_role_change(s);
@@ -67,8 +67,8 @@ int swarm_founder_check(struct swarm *s, const struct generation *theirs, struct
 	if (!founder_is_gone(s, theirs))
 		return 0;
 	(void)err_set(e, -ESTALE,
-		      "a second swarm was recovered on node %.32s, which is no longer a manager of "
-		      "this one, and is ignored. Run `swarm leave --force` on that node",
+		      "ignoring a second swarm that was recovered on node %.32s, which is no "
+		      "longer a manager of this one. Run `swarm leave --force` on that node",
 		      str_or_empty(theirs->node));
 	return swarm_rival_met(s, theirs, e);
 }

@@ -39,7 +39,7 @@ static void restore_undone(struct swarm *s)
 	struct err e = ERR_INIT;
 
 	if (swarm_state_remove(s->dir, &e) < 0)
-		log_error("what a failed restore left cannot be removed: %s", e.msg);
+		log_error("cannot clean up after a failed restore: %s", e.msg);
 	swarm_state_done(&s->state);
 	s->error = ERR_INIT;
 	s->phase = SWARM_INACTIVE;
@@ -55,7 +55,7 @@ static void restore_founded(void *arg, const struct err *e)
 
 	r->err = *e;
 	if (r->err.code == 0)
-		log_warn("this node is the only manager of a swarm that was restored from a backup "
+		log_warn("restored a swarm from a backup with this node as its only manager "
 			 "(generation %llu)",
 			 (unsigned long long)s->state.generation.number);
 	restoring_end(r);
@@ -68,9 +68,10 @@ static int restore_check(const struct restoring *r, struct err *e)
 	const struct swarm *s = r->swarm;
 
 	if (!store_cluster(r->what.store))
-		return err_set(e, -ENODATA, "the backup does not hold the state of a swarm");
+		return err_set(e, -ENODATA, "the backup does not contain a swarm's state");
 	if (!r->dry_run && (s->phase != SWARM_INACTIVE || s->changing || s->closed))
-		return err_set(e, -EAGAIN, "this node is part of a swarm, or about to be");
+		return err_set(e, -EAGAIN,
+			       "this node is already part of a swarm or is joining one");
 	return 0;
 }
 

@@ -42,7 +42,7 @@ static void raft_id_check(struct swarm *s, enum node_role role, uint64_t raft_id
 static void raft_id_mismatch_fire(struct world_timer *t)
 {
 	swarm_role_suspected(container_of(t, struct swarm, raft_id_mismatch),
-			     "the managers know it as another member of their group");
+			     "the other managers have a different Raft ID for it");
 }
 
 void swarm_role_wanted(struct swarm *s, enum node_role role, uint64_t raft_id)
@@ -60,9 +60,8 @@ void swarm_role_suspected(struct swarm *s, const char *why)
 		return;
 	if (!s->role_suspect.code) {
 		(void)err_set(&s->role_suspect, -EAGAIN,
-			      "this node may no longer be a manager of its swarm: %s. It keeps the "
-			      "swarm's state, and asks the other managers until one has the "
-			      "swarm's answer",
+			      "this node may no longer be a manager of its swarm: %s. It keeps its "
+			      "copy of the swarm's state until the leader confirms its role",
 			      why);
 		log_warn("%s", s->role_suspect.msg);
 	}
@@ -85,7 +84,7 @@ static void copy_forget(struct swarm *s)
 	if (!s->copy)
 		return;
 	if (swarm_state_log_forget(s->dir, &e) < 0) {
-		log_error("the state that this node had as a manager cannot be removed: %s", e.msg);
+		log_error("cannot remove the Raft log that this node had as a manager: %s", e.msg);
 		return; /* retried with the next session */
 	}
 	s->copy = false;
@@ -98,7 +97,7 @@ bool swarm_role_answered(struct swarm *s, enum node_role role, uint64_t raft_id)
 
 	copy_forget(s); /* it was set aside before this request */
 	if (s->role_suspect.code && !another)
-		log_info("this node is still a manager of its swarm, as the swarm says");
+		log_info("the leader confirmed that this node is still a manager");
 	s->role_suspect = ERR_INIT;
 	return another;
 }
@@ -119,7 +118,7 @@ int swarm_role_settle(struct swarm *s, struct err *e)
 		return rc;
 	state->log_id = member;
 	if (swarm_state_update(s->dir, state, &why) < 0) /* saved with the next update */
-		log_error("cannot save whose log this node has: %s", why.msg);
+		log_error("cannot save the Raft ID of this node's log: %s", why.msg);
 	return 0;
 }
 
@@ -129,7 +128,7 @@ void swarm_role_leave_log(struct swarm *s)
 
 	/* Save the role first, or the next start could vote as a manager with an empty log. */
 	if (swarm_cert_keep(s, &e) < 0 || swarm_role_settle(s, &e) < 0)
-		log_error("the state that this node had as a manager stays in its place: %s",
+		log_error("cannot set aside the Raft log that this node had as a manager: %s",
 			  e.msg);
 }
 
@@ -152,7 +151,7 @@ void swarm_role_start(struct swarm *s)
 	if (s->damage.code || swarm_start(s, &e) == 0)
 		return;
 	if (e.code != before) /* log each error once */
-		log_error("this node cannot be a %s of its swarm yet: %s", role_name(s), e.msg);
+		log_error("cannot start this node as a swarm %s yet: %s", role_name(s), e.msg);
 	s->error = e;
 	s->changing = true;
 	swarm_stop(s, change_failed);
@@ -162,7 +161,7 @@ static void change_start(struct swarm *s)
 {
 	swarm_role_start(s);
 	if (s->phase == SWARM_ACTIVE && !s->error.code)
-		log_info("this node is a %s of its swarm now", role_name(s));
+		log_info("this node is now a %s of its swarm", role_name(s));
 }
 
 static void change_stopped(struct swarm *s)

@@ -121,7 +121,8 @@ static int identity_load(int dirfd, const char *dir, struct swarm_state *ret, st
 		return rc;
 	key = text ? strstr(text, KEY_BEGIN) : NULL;
 	if (!key || key == text)
-		return err_set(e, -EINVAL, "%s/identity.pem has no certificate and key", dir);
+		return err_set(e, -EINVAL, "%s/identity.pem does not contain a certificate and key",
+			       dir);
 	ret->key = xstrdup(key);
 	explicit_bzero(key, strlen(key));
 	*key = 0;
@@ -279,7 +280,7 @@ static int aside_move(int dirfd, const char *dir, const char *name, struct err *
 	int rc;
 
 	if (faccessat(dirfd, name, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
-		return errno == ENOENT ? 0 : err_sys(e, "cannot look at %s/%s", dir, name);
+		return errno == ENOENT ? 0 : err_sys(e, "cannot access %s/%s", dir, name);
 	rc = dir_remove(dirfd, to, e);
 	if (rc < 0)
 		return rc;
@@ -298,7 +299,7 @@ int swarm_state_log_aside(const char *dir, struct err *e)
 	if (faccessat(fd, "raft", F_OK, 0) < 0 && faccessat(fd, "raft.key", F_OK, 0) < 0)
 		return 0;
 	if (mkdirat(fd, LOG_ASIDE, 0700) < 0 && errno != EEXIST)
-		return err_sys(e, "cannot make %s/%s", dir, LOG_ASIDE);
+		return err_sys(e, "cannot create %s/%s", dir, LOG_ASIDE);
 	rc = aside_move(fd, dir, "raft", e);
 	if (rc >= 0)
 		rc = aside_move(fd, dir, "raft.key", e);

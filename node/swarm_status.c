@@ -21,9 +21,9 @@ static const char *manager_trouble(const struct swarm *s)
 	if (manager_duplicate_trouble(s->manager))
 		return manager_duplicate_trouble(s->manager);
 	if (s->copied && swarm_is_sole_manager(s) && store_count(swarm_store(s), KIND_NODE) > 1)
-		return "this manager runs from a copy of its directory, so it does not call the "
-		       "other nodes. If the original is gone for good and they do not connect by "
-		       "themselves, run `shoal swarm recover --force`";
+		return "this manager runs from a copy of its directory, so it does not contact the "
+		       "other nodes. If the original is permanently gone and they do not reconnect "
+		       "on their own, run `shoal swarm recover --force`";
 	return manager_clock_trouble(s->manager);
 }
 

@@ -30,7 +30,7 @@ static int refuse(struct swarm *s, const struct generation *theirs, const char *
 {
 	(void)err_set(e, -ESTALE,
 		      "two swarms are running: node %.32s recovered one, and manager %s does not "
-		      "give way because %s. To keep this swarm, run `swarm leave --force` on the "
+		      "step down because %s. To keep this swarm, run `swarm leave --force` on the "
 		      "recovered manager; to replace it, run `shoal swarm recover --force` there",
 		      str_or_empty(theirs->node), s->hostname, why);
 	return swarm_rival_met(s, theirs, e);
@@ -155,12 +155,13 @@ int swarm_yield(struct swarm *s, const struct call_card *card, struct err *e)
 	if (!generation_ancestor(theirs, swarm_generation(s)))
 		return refuse(s, theirs,
 			      "it cannot compare their states; upgrade the recovered manager if it "
-			      "has an earlier release",
+			      "runs an older release",
 			      e);
 	if (s->rival.newer[0] && strcmp(s->rival.newer, str_or_empty(theirs->id)) == 0)
 		return refuse_newer(s, theirs, e);
 	if (is_from_copy(s, theirs))
-		return refuse(s, theirs, "that one was recovered from a copy of a manager", e);
+		return refuse(s, theirs, "the other swarm was recovered from a copy of a manager",
+			      e);
 	if (!s->yielding && yielding_start(s, card, e) < 0)
 		return e->code;
 	return err_set(e, -ESTALE, "this manager is comparing its log with the recovered swarm's");
