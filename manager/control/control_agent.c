@@ -109,8 +109,8 @@ static void tunnel_family_tell(struct node *n, const struct node *leader)
 		return;
 	free(n->status.message);
 	n->status.message =
-		xasprintf("no tunnel leads from its data path address %s to the leader's, %s: "
-			  "give all nodes a --data-path-addr of the same family",
+		xasprintf("cannot create a tunnel from the node's data path address %s to the "
+			  "leader's, %s: give all nodes a --data-path-addr of the same IP family",
 			  n->data_addr, leader->data_addr);
 }
 
@@ -178,7 +178,8 @@ int control_nodes_suspected(struct control *c, const struct control_request *r, 
 
 		if (n && n->status.state == NODE_READY)
 			node_state_set(c, n, NODE_UNKNOWN,
-				       "it led the swarm, and has not been heard of since");
+				       "the node was the leader and has not been heard from since "
+				       "the election");
 	}
 	return 0;
 }

@@ -104,10 +104,11 @@ int alloc_addresses(struct controller_allocator *c, struct alloc_network *n, con
 		if (!has[v6] || addresses_have(addresses, family))
 			continue;
 		if (!alloc_address(c, n, family, text))
-			return err_set(e, -ENOSPC,
-				       "no free address is left in network %s%s: remove what is in "
-				       "it, or use one with a larger subnet",
-				       name, has[!v6] ? which : "");
+			return err_set(
+				e, -ENOSPC,
+				"no free address is left in network %s%s: detach some services or "
+				"containers, or use a network with a larger subnet",
+				name, has[!v6] ? which : "");
 		strs_add(addresses, text);
 	}
 	return 0;

@@ -213,8 +213,8 @@ static int alloc_network_subnet_choose(const struct controller_allocator *c, con
 	if (subnet_next(pools.v, pools.n, pools.len, taken.v, taken.n, after, ret))
 		return 0;
 	return err_set(e, -ENOSPC,
-		       "no free subnet of %u bits is left in the swarm's address pools: "
-		       "remove networks that are not needed, or give this one a subnet",
+		       "no free /%u subnet is left in the swarm's address pools: remove unused "
+		       "networks, or specify a subnet for this one",
 		       pools.len);
 }
 
@@ -279,7 +279,7 @@ static int vni_next(struct controller_allocator *c, uint32_t *ret, struct err *e
 		*ret = vni;
 		return 0;
 	}
-	return err_set(e, -ENOSPC, "no VXLAN id is left");
+	return err_set(e, -ENOSPC, "no free VXLAN ID is left");
 }
 
 /*

@@ -160,14 +160,15 @@ static char *reason_text(const struct scaler *s, const struct autoscale *a, uint
 	char window[DURATION_TEXT_MAX];
 
 	if (from < a->min || from > a->max)
-		return xasprintf("it is to have %" PRIu64 " to %" PRIu64 " replicas", a->min,
-				 a->max);
+		return xasprintf("the service must have between %" PRIu64 " and %" PRIu64
+				 " replicas",
+				 a->min, a->max);
 	average_text(s, by, &value);
 	autoscale_value_text(by, a->target[by], &target);
 	duration_format(to > from ? a->up_window_ns : a->window_ns, window);
-	return xasprintf("%s is %s a task, the target %s%s%s", autoscale_target_name(a, by),
+	return xasprintf("%s is %s per task (target %s)%s%s", autoscale_target_name(a, by),
 			 buf_text(&value), buf_text(&target),
-			 (to > from ? a->up_window_ns : a->window_ns) ? ": so or further for " : "",
+			 (to > from ? a->up_window_ns : a->window_ns) ? ", sustained for " : "",
 			 (to > from ? a->up_window_ns : a->window_ns) ? window : "");
 }
 

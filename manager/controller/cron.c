@@ -77,14 +77,15 @@ static void cron_decide(struct controller_step *step, const struct service *svc,
 	state->since = now;
 	if (!in_time && !(s->run_missed && cron_is_meant(s, oldest, now))) {
 		str_set(&state->decision,
-			"skipped: its time had passed while no manager was there");
+			"skipped: no manager was available at the scheduled time");
 	} else if (s->overlap == OVERLAP_FORBID && is_busy(step->store, svc)) {
 		free(state->decision);
 		state->decision = xasprintf("skipped: iteration %" PRIu64 " is not complete",
 					    edit->job->iteration.index);
 	} else {
 		iteration_start(edit->job, now,
-				in_time ? "" : ": its time had passed while no manager was there");
+				in_time ? ""
+					: " late: no manager was available at the scheduled time");
 	}
 	changes_update(step->out, &svc->o, &edit->o, now);
 }

@@ -106,19 +106,19 @@ static void rebalance_failure_count(struct balance_step *s, const struct task *t
 	struct rebalance_status *r = status_edit(s);
 	const char *why = str_is_set(t->status.err) ? t->status.err
 			  : task_state_final(t->status.state)
-				  ? "it has ended"
-				  : "it did not run within the time that it has for that";
+				  ? "it exited"
+				  : "it did not start running before the deadline";
 
 	free(r->message);
-	r->message = xasprintf("rebalance in progress; task %s could not take the place of %s: %s",
-			       t->o.id, t->move->of, why);
+	r->message = xasprintf("rebalance in progress; task %s could not replace %s: %s", t->o.id,
+			       t->move->of, why);
 	if (++r->failed < LIMIT_MOVE_FAILURES)
 		return;
 	r->state = REBALANCE_PAUSED;
 	r->completed = s->step->now_ns;
 	free(r->message);
 	r->message = xasprintf("rebalance paused after %" PRIu64
-			       " failed moves: task %s could not take the place of %s: %s",
+			       " failed moves: task %s could not replace %s: %s",
 			       r->failed, t->o.id, t->move->of, why);
 }
 
@@ -308,7 +308,8 @@ static void move_next(struct balance_step *s)
 	if (s->began)
 		move_begin(s->step, s->svc, s->leaves, s->svc->rebalance->number, move.to);
 	else if (s->stale)
-		rebalance_explain(s, "rebalance in progress; waiting: an update is to come first");
+		rebalance_explain(
+			s, "rebalance in progress; waiting: a pending update must run first");
 	else if (!idset_count(&s->b->moves))
 		rebalance_complete(s);
 }

@@ -116,7 +116,7 @@ static void obstacle(const struct service *svc, const struct places *p, enum dep
 
 	restart_rules_of(&svc->spec.task, &rules);
 	if (p->lost)
-		(void)buf_addf(why, " (its task %s failed and is not started again: %.200s)",
+		(void)buf_addf(why, " (its task %s failed and will not be restarted: %.200s)",
 			       p->lost->o.id,
 			       p->lost->status.err ? p->lost->status.err
 						   : task_state_name(p->lost->status.state));
@@ -124,8 +124,8 @@ static void obstacle(const struct service *svc, const struct places *p, enum dep
 		(void)buf_adds(why, " (its update is paused)");
 	else if (c == DEPEND_COMPLETED && !service_is_job(&svc->spec) &&
 		 rules.condition == RESTART_ANY)
-		(void)buf_adds(why, " (it is started again whenever it ends: make it a job, or "
-				    "give it the restart condition none or on-failure)");
+		(void)buf_adds(why, " (it is restarted whenever it exits: make it a job, or set "
+				    "its restart condition to none or on-failure)");
 	else if (c == DEPEND_HEALTHY && service_is_job(&svc->spec))
 		(void)buf_adds(why, " (it is a job: wait for it to complete)");
 }
@@ -147,7 +147,7 @@ static void depend_look(const struct store *s, const struct depend *d, struct bu
 		return;
 	(void)buf_addf(why, "%sfor %s", why->len ? ", " : "", d->service);
 	if (!svc) {
-		(void)buf_adds(why, ", which is not there");
+		(void)buf_adds(why, ", which does not exist");
 		return;
 	}
 	(void)buf_addf(why, " %s", goals[d->condition]);
@@ -252,7 +252,8 @@ void service_depends_evaluate(const struct store *s, const struct service *svc, 
 	struct err e = ERR_INIT;
 
 	if (depends_read(&svc->spec, &d, &e) < 0) { /* a newer manager accepted this label */
-		(void)buf_addf(why, "for what this manager cannot read: %s", err_text(&e));
+		(void)buf_addf(why, "for dependencies that this manager cannot parse: %s",
+			       err_text(&e));
 		return;
 	}
 	for (size_t i = 0; i < d.n; i++)
