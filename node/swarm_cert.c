@@ -17,9 +17,7 @@
 #include "manager/ca/certify.h"
 
 #define LOOK_MS timer_ms(TIMER_CERT_CHECK, 10000) /* in case the clock is changed */
-#define SELF_AGAIN_MS                                                              \
-	500 /* how often a manager without a valid certificate tries to self-issue \
-	     */
+#define SELF_AGAIN_MS 500     /* retry interval for self-issuing a certificate */
 #define REQUEST_AGAIN_MS 5000 /* retry interval for an unanswered request */
 #define PACE_MS 60000         /* minimum time between renewals, in case of clock skew */
 #define SAY_MS 60000          /* minimum time between warnings */

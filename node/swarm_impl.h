@@ -70,7 +70,7 @@ struct swarm {
 	uint64_t no_session_warn_ms; /* when to warn about that next; 0: there is a session */
 	/* why this manager may have been demoted, until the leader confirms */
 	struct err role_suspect;
-	bool copy; /* the Raft log from an earlier term as manager has been set aside */
+	bool copy; /* a Raft log from a previous Raft ID has been set aside */
 	struct stream_hub *hub;
 	struct stream_listener *listener;
 	struct world_timer listening;    /* next attempt to listen */
