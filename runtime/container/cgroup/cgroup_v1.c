@@ -121,7 +121,7 @@ static int v1_set_cpu(const struct cgroup *c, const struct spec_cpu *p, struct e
 	if (rc == 0)
 		rc = set_realtime(c, p, e);
 	if (rc == 0 && (cgroup_is_set(p->cpus) || cgroup_is_set(p->mems)))
-		rc = cgroup_need(c, CGROUP_CPUSET, "processors", e);
+		rc = cgroup_need(c, CGROUP_CPUSET, "cpuset", e);
 	if (rc < 0)
 		return rc;
 	rc = cgroup_set_cpuset(c, CGROUP_CPUSET, "cpuset.cpus", p->cpus, e);
