@@ -16,8 +16,8 @@
 #include "node/swarm_impl.h"
 
 #define CHANGE_AGAIN_MS 5000
-#define RAFT_ID_MISMATCH_MS \
-	3000 /* how long our Raft ID may differ from a manager's view before we ask the leader */
+/* How long our Raft ID may differ from the one a manager reports before we ask the leader. */
+#define RAFT_ID_MISMATCH_MS 3000
 
 static const char *role_name(const struct swarm *s)
 {
