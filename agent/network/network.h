@@ -1,7 +1,9 @@
 /*
- * What agent/container asks of the networks: checking what a user asked for, connecting a container
- * that its shim has made, disconnecting it, and serving its names. The public functions on networks
- * are in engine.h.
+ * The public interface of agent/network.
+ *
+ * The engine opens and closes the host's networks here. The calls for individual containers come
+ * from endpoint/container.h. Functions that create, list and remove networks are declared in
+ * agent/engine/engine.h.
  */
 #pragma once
 
@@ -9,11 +11,18 @@
 #include "agent/network/endpoint/container.h"
 
 /*
- * Opens database and predefined networks, and removes what a crash has left. Blocks. Comes before
- * any container.
+ * Opens the database, creates the predefined networks and starts removing leftovers of a crash.
+ * Blocks. Call it before any container is started or reconnected.
  */
 int networks_open(struct engine *e, struct err *err);
+/*
+ * Waits for running operations, frees everything and calls `done`. Devices and firewall rules stay
+ * in place, so containers keep their connectivity.
+ */
 void networks_close(struct engine *e, void (*done)(void *arg), void *arg);
 
-/* Adds the warnings of `info`: what the kernel lacks, and whose rules block containers' traffic. */
+/*
+ * Appends the network warnings of `info`, such as missing kernel features and firewall rules that
+ * block container traffic.
+ */
 void network_warnings(struct engine *e, struct strs *ret);

@@ -1,5 +1,5 @@
 /*
- * See network_config.h.
+ * Validates the daemon's network settings. See network_config.h.
  */
 #include "agent/network/network_config.h"
 

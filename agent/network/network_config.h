@@ -1,10 +1,12 @@
 /*
- * The daemon's settings for networks, by dockerd's names: the network "bridge", the pools that
- * subnets come from, and default options. Pure. main reads and checks them; the networks use them.
+ * Validation of the daemon's network settings.
+ *
+ * The daemon fills in a struct network_config (see local/network_defaults.h) and validates it here
+ * before it opens the engine.
  */
 #pragma once
 
 #include "agent/network/local/network_defaults.h"
 
-/* -EINVAL with a sentence that names the setting. The calls below are for checked settings. */
+/* Returns 0, or a negative errno with a message that names the invalid setting. */
 int network_config_check(const struct network_config *c, struct err *e);

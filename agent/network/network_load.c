@@ -1,5 +1,8 @@
 /*
- * Loads the stored networks and endpoints.
+ * Loads the stored networks and endpoints at startup.
+ *
+ * A row that cannot be read is logged and skipped, so that one damaged row does not make the others
+ * unusable.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -16,7 +19,7 @@
 
 #define SETTING_BOOT "boot_id"
 
-/* Loading. A row that cannot be read must not keep the others from being used. */
+/* Logs a skipped row and clears the error. */
 
 static void left_out(const char *what, const char *id, struct err *e)
 {
@@ -40,7 +43,7 @@ static int network_load(void *arg, const char *id, const char *doc, size_t n, st
 	}
 	net = hostnet_new(nets, pub.id, pub.name, pub.driver, pub.scope);
 	pub.live = net;
-	HASH_DEL(nets->nets, net); /* its key moves */
+	HASH_DEL(nets->nets, net); /* the hash key is about to be freed */
 	table_done(&engine_network_table, &net->pub);
 	net->pub = pub;
 	HASH_ADD_KEYPTR(hh, nets->nets, net->pub.id, strlen(net->pub.id), net);
@@ -82,10 +85,7 @@ static int endpoint_load(void *arg, const char *id, const char *doc, size_t n, s
 		return 0;
 	}
 	net = hostnet_find(nets, row.network);
-	/*
-	 * An endpoint of a network that was removed is not known to the sweep, which removes its
-	 * device.
-	 */
+	/* Skip an endpoint whose network is gone. The sweep then removes its device. */
 	if (net && strlen(row.container) == ID_HOST_LEN && strlen(id) == ID_HOST_LEN) {
 		ep = sandbox_add(sandbox_get(nets, row.container), net, id);
 		ep->index = row.index;
@@ -109,8 +109,8 @@ static int index_order(const void *a, const void *b)
 }
 
 /*
- * Endpoints end with the host. After a reboot, those that were stored no longer exist, and their
- * addresses are free.
+ * Deletes the stored endpoints if the host has rebooted, because their devices are gone and their
+ * addresses are free again.
  */
 static int endpoints_of_this_boot(struct networks *nets, struct err *e)
 {

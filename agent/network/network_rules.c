@@ -1,7 +1,8 @@
 /*
- * Puts back firewall rules that Shoal's networks need when another program removes them. The kernel
- * tells of each change. After each look there is a pause, so that many changes at once cost little.
- * See networks.h; net/firewall/watch.h tells our own changes from others'.
+ * Restores Shoal's firewall rules when another program removes them.
+ *
+ * The kernel reports each ruleset change, and net/firewall/watch.h filters out our own. Each check
+ * is followed by a pause, so that a burst of changes is handled once.
  */
 #include "agent/network/endpoint/network_members.h"
 #include "agent/network/endpoint/network_ports.h"
@@ -19,7 +20,7 @@ struct restore {
 	struct net_rules rules;
 	struct net_bridge *bridges;
 	struct net_port *ports;
-	struct strs texts; /* that `bridges` point to */
+	struct strs texts; /* owns the strings of `bridges` */
 	bool if_broken, quiet;
 };
 
@@ -36,7 +37,9 @@ static void rules_again(struct networks *nets, const struct err *e)
 		(void)uv_timer_start(&k->pause, on_pause, LIMIT_RULES_AGAIN_MS, 0);
 }
 
-/* Another program may do it again and again. */
+/*
+ * Logs that the rules were restored. Rate-limited, because another program may keep removing them.
+ */
 static void rules_tell(struct networks *nets)
 {
 	struct rules_keep *k = &nets->rules;
@@ -97,7 +100,9 @@ struct net_port *network_ports_copy(const struct networks *nets, size_t *ret_n)
 	return all;
 }
 
-/* Runs while nothing else changes networks, so what is known is what the rules have to say. */
+/*
+ * No other operation is running now, so the state in memory is exactly what the rules must reflect.
+ */
 static void restore_fill(struct net_op *op)
 {
 	struct restore *r = container_of(op, struct restore, op);
@@ -125,7 +130,7 @@ static void rules_restore_start(struct networks *nets)
 	mesh_rules_lost(nets, !r->if_broken);
 }
 
-/* Other firewalls' lists of what may pass. */
+/* An operation that adds Shoal's accept rules to iptables and firewalld again. */
 struct pass {
 	struct net_op op;
 	bool iptables, firewalld;
@@ -171,7 +176,7 @@ static void foreign_rules_start(struct networks *nets)
 	net_op_start(nets, NULL, &p->op);
 }
 
-/* What cannot begin yet is tried again after the next pause. */
+/* Starts the work that is due. Work that cannot start yet is retried after the next pause. */
 static void act(struct networks *nets)
 {
 	struct rules_keep *k = &nets->rules;
@@ -179,15 +184,13 @@ static void act(struct networks *nets)
 	if (k->due.lost)
 		k->due.forward = k->due.firewalld = k->due.others = k->check = true;
 	k->due.lost = false;
-	/* It comes before everything else: until it is done, connections break. */
+	/* Restore our own table first, because connections fail until it is back. */
 	if ((k->due.own || k->check) && !nets->first_op)
 		rules_restore_start(nets);
-	/* A host without bridges has no rules of ours in iptables: see hostnet.c. */
+	/* We add nothing to iptables until there is a bridge; see state/hostnet.c. */
 	if ((k->due.forward || k->due.firewalld) && !k->passing && atomic_load(&nets->passes))
 		foreign_rules_start(nets);
-	/*
-	 * Only after the rules that let it pass, or it would be reported as blocked for a moment.
-	 */
+	/* Wait for the accept rules, or traffic would briefly be reported as blocked. */
 	if (k->due.others && !k->passing && network_look(nets))
 		k->due.others = false;
 }
@@ -197,7 +200,7 @@ static void rules_on_change(uv_poll_t *poll, int status, int events)
 	struct networks *nets = poll->data;
 	struct rules_keep *k = &nets->rules;
 
-	(void)status; /* an overrun is an error here, and net_watch_read() tells of it */
+	(void)status; /* an error here is an overrun, which net_watch_read() reports */
 	(void)events;
 	(void)uv_poll_stop(poll);
 	if (nets->closing)

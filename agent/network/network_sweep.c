@@ -1,6 +1,8 @@
 /*
- * Removes what a crashed daemon has left of networks, at the start. It waits for the kernel, so it
- * runs on the pool, with copies of what is known. See networks.h.
+ * Removes the network devices and rules that a crashed daemon left behind.
+ *
+ * The sweep runs once at startup. It blocks, so it runs on the thread pool with a copy of
+ * everything that must be kept.
  */
 #include "agent/network/endpoint/network_members.h"
 #include "agent/network/networks.h"
@@ -16,7 +18,7 @@ struct sweep {
 	struct net_bridge *bridges;
 	struct net_port *ports;
 	const char **overlays, **endpoints;
-	struct strs texts; /* that `known` points to */
+	struct strs texts; /* owns the strings of `known` */
 	struct strs parents;
 	struct net_swept swept;
 };
@@ -78,7 +80,7 @@ static void network_sweep_run(struct net_op *op)
 	op->job.status = net_sweep(&op->host, &s->known, &s->swept, &op->job.err);
 }
 
-/* Leftovers that cannot be removed are no reason not to start. */
+/* A failed sweep does not prevent the daemon from starting. */
 static void sweep_end(struct net_op *op)
 {
 	struct sweep *s = container_of(op, struct sweep, op);

@@ -1,7 +1,9 @@
 /*
- * The warnings of `info`: features for networks that the kernel lacks, and other programs' rules
- * that drop containers' traffic. They are looked for on the pool, when our own bridges exist and
- * after others have changed rules. See networks.h.
+ * The network warnings of `info`.
+ *
+ * They cover missing kernel features and other programs' firewall rules that drop container
+ * traffic. The checks run on the thread pool after our bridges are created and after another
+ * program changes the ruleset.
  */
 #include "agent/network/networks.h"
 #include "agent/network/overlay/balancer.h"
@@ -20,9 +22,9 @@ struct look {
 	struct net_op op;
 	struct net_bridge *bridges;
 	size_t n;
-	struct strs texts; /* that `bridges` point to */
+	struct strs texts; /* owns the strings of `bridges` */
 	struct net_tunnels tunnels;
-	bool probe; /* the features are not known yet */
+	bool probe; /* kernel features have not been probed yet */
 	struct net_features features;
 	struct strs found;
 	struct net_prefix *routes;

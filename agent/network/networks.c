@@ -1,6 +1,8 @@
 /*
- * Opening and closing the networks of a host: what is stored, and the predefined ones. See
- * agent/network/network.h.
+ * Opens and closes the networks of a host.
+ *
+ * Opening restores the stored state, creates the predefined networks and brings up their devices.
+ * See network.h.
  */
 #include "agent/network/networks.h"
 
@@ -49,7 +51,7 @@ static void networks_free(struct networks *nets)
 	free(nets);
 }
 
-/* The predefined networks */
+/* Predefined networks */
 
 static struct engine_network_live *predefine(struct networks *nets, const char *name,
 					     const char *driver)
@@ -117,9 +119,9 @@ static void subnet_move(struct engine_network_live *net, const struct net_prefix
 }
 
 /*
- * Another device of the host may have taken a network's subnet while this daemon was off, such as
- * docker0 after a boot in which it was first. The default network moves to another subnet if nobody
- * is in it. The others stay as their users want them.
+ * Checks for subnets that another interface took while the daemon was down, for example docker0
+ * when it started first after a reboot. The default bridge moves to another subnet if it is empty
+ * and its subnet was not configured. For other networks this only logs a warning.
  */
 static int subnets_look(struct networks *nets, struct err *e)
 {
@@ -196,7 +198,7 @@ static int predefine_all(struct networks *nets, struct err *e)
 	return 0;
 }
 
-/* The sweep would not find what was added to it. Blocks. */
+/* Removes what Shoal added to a borrowed bridge, which the sweep would not find. Blocks. */
 static void borrowed_return(const struct engine_network_live *net)
 {
 	struct network_devices devices;
@@ -208,8 +210,8 @@ static void borrowed_return(const struct engine_network_live *net)
 }
 
 /*
- * Overlays without a task on this node are removed: this needs no manager. For the others, their
- * last table is read.
+ * Removes the swarm networks that have no endpoint on this node, which needs no manager, and loads
+ * the stored tables of the remaining overlays.
  */
 static void overlays_settle(struct networks *nets)
 {
@@ -229,8 +231,8 @@ static void overlays_settle(struct networks *nets)
 }
 
 /*
- * By the loop's first turn the engine has found its containers. Endpoints of containers that it
- * does not have are removed.
+ * Removes the endpoints of containers that no longer exist. Runs in the first event loop iteration,
+ * when the engine has restored its containers.
  */
 static void on_settle(uv_timer_t *timer)
 {
@@ -282,7 +284,7 @@ static int state_open(struct networks *nets, struct err *e)
 	return db_sync(nets->db_path, e);
 }
 
-/* None of these timers keeps a loop from ending. */
+/* Initializes a timer that does not keep the event loop alive. */
 static void timer_open(struct networks *nets, uv_timer_t *timer)
 {
 	(void)uv_timer_init(nets->loop, timer);
@@ -292,9 +294,10 @@ static void timer_open(struct networks *nets, uv_timer_t *timer)
 }
 
 /*
- * Restores the ports and names of containers that ran when the last daemon exited. Most likely they
- * still do, so their ports are in the first rules, and their names resolve for whichever container
- * is served first. If one does not run, both are released with its endpoints.
+ * Restores the ports and names of containers that were running when the previous daemon exited.
+ * They most likely still are, so their ports must be in the first ruleset and their names must
+ * resolve for the first container that is served. If one has exited, both are released with its
+ * endpoints.
  */
 static void running_restore(struct networks *nets)
 {
@@ -348,7 +351,7 @@ int networks_open(struct engine *e, struct err *err)
 	nets->tables_dir = xasprintf("%s/overlays", config->data_root);
 	nets->netns_dir = xasprintf("%s/netns", config->exec_root);
 	net_tag_from(config->exec_root, nets->tag);
-	/* This thread's namespace by its name, since threads of the pool may be in another. */
+	/* Keep a descriptor of this namespace, because pool threads may be in another one. */
 	nets->host = (struct net_host){
 		.netns_fd = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC),
 		.tag = nets->tag,
@@ -384,7 +387,7 @@ int networks_open(struct engine *e, struct err *err)
 	return 0;
 }
 
-/* Closing: devices stay, containers live on. */
+/* Closing. Devices stay in place and containers keep running. */
 
 static void on_dns_closed(void *arg)
 {
@@ -404,7 +407,7 @@ static void networks_on_handle_closed(uv_handle_t *handle)
 	if (--nets->handles)
 		return;
 	for (sandbox = nets->sandboxes; sandbox; sandbox = sandbox->hh.next)
-		sandbox->dns = NULL; /* ended with the server */
+		sandbox->dns = NULL; /* freed with the server */
 	dns_server_close(TAKE_PTR(nets->dns), on_dns_closed, nets);
 }
 
