@@ -19,15 +19,15 @@ static int config_bridge_check(const struct network_config *c, struct err *e)
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
 		if (str_is_set(given[i]) && (net_prefix_parse(given[i], &p) < 0 ||
 					     p.ip.family != (i % 2 ? AF_INET6 : AF_INET)))
-			return err_set(e, -EINVAL,
-				       "--%s takes an IPv%d address with the length of its prefix, "
-				       "not \"%.60s\"",
-				       names[i], i % 2 ? 6 : 4, given[i]);
+			return err_set(
+				e, -EINVAL,
+				"--%s takes an IPv%d address in CIDR notation, not \"%.60s\"",
+				names[i], i % 2 ? 6 : 4, given[i]);
 	spec.name = xstrdup("settings");
 	network_config_bridge(c, &spec);
 	rc = engine_network_check(&spec, e);
 	table_done(&network_spec_table, &spec);
-	return rc < 0 ? err_wrap(e, "the settings of the network \"bridge\"") : 0;
+	return rc < 0 ? err_wrap(e, "invalid settings for the network \"bridge\"") : 0;
 }
 
 static int config_option_check(const struct network_config *c, const char *text, struct err *e)

@@ -23,7 +23,7 @@
 
 static void left_out(const char *what, const char *id, struct err *e)
 {
-	log_error("the stored %s %s is left out: %s", what, id, err_text(e));
+	log_error("ignoring stored %s %s: %s", what, id, err_text(e));
 	*e = ERR_INIT;
 }
 
@@ -35,7 +35,8 @@ static int network_load(void *arg, const char *id, const char *doc, size_t n, st
 	int rc = json_read(&engine_network_table, doc, n, &pub, e);
 
 	if (rc == 0 && (strcmp(pub.id, id) != 0 || hostnet_by_name(nets, pub.name)))
-		rc = err_set(e, -EBADMSG, "another one has its id or name");
+		rc = err_set(e, -EBADMSG,
+			     "its ID does not match its row, or its name is already in use");
 	if (rc < 0) {
 		table_done(&engine_network_table, &pub);
 		left_out("network", id, e);
@@ -121,7 +122,7 @@ static int endpoints_of_this_boot(struct networks *nets, struct err *e)
 		return rc;
 	rc = file_read_at(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &now);
 	if (rc < 0)
-		return err_code(e, rc, "cannot read this host's boot id");
+		return err_code(e, rc, "cannot read the host's boot ID");
 	if (strcmp(buf_text(&stored), buf_text(&now)) == 0)
 		return 0;
 	rc = db_exec(nets->db, "DELETE FROM endpoints", e);

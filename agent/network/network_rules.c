@@ -31,7 +31,7 @@ static void rules_again(struct networks *nets, const struct err *e)
 	struct rules_keep *k = &nets->rules;
 
 	if (!k->failing)
-		log_error("networks: %s; trying again", err_text(e));
+		log_error("networks: %s; retrying", err_text(e));
 	k->failing = true;
 	if (!nets->closing)
 		(void)uv_timer_start(&k->pause, on_pause, LIMIT_RULES_AGAIN_MS, 0);
@@ -48,8 +48,8 @@ static void rules_tell(struct networks *nets)
 	if (k->told_ms && now - k->told_ms < LIMIT_RULES_WARN_MS)
 		return;
 	k->told_ms = now;
-	log_warn("networks: another program has removed the nftables rules of Shoal's networks "
-		 "(`nft flush ruleset`?); they are back");
+	log_warn("networks: another program removed Shoal's nftables rules (`nft flush ruleset`?); "
+		 "restored them");
 }
 
 static void rules_restore_run(struct net_op *op)
@@ -246,7 +246,7 @@ void network_rules_open(struct networks *nets)
 
 	network_rules_look(nets);
 	if (net_watch_open(&nets->host, &k->watch, &e) < 0) {
-		log_warn("networks: %s: after a flush of its rules, start shoald again",
+		log_warn("networks: %s; restart shoald if its firewall rules are flushed",
 			 err_text(&e));
 		return;
 	}

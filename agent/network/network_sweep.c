@@ -86,7 +86,7 @@ static void sweep_end(struct net_op *op)
 	struct sweep *s = container_of(op, struct sweep, op);
 
 	if (op->job.status < 0)
-		log_warn("networks: what an earlier daemon left cannot all be removed: %s",
+		log_warn("networks: cannot remove all leftovers of the previous daemon: %s",
 			 err_text(&op->job.err));
 	else if (s->swept.links || s->swept.namespaces)
 		log_info("networks: removed %u interfaces and %u namespaces that an earlier "

@@ -152,8 +152,8 @@ void network_warnings(struct engine *e, struct strs *ret)
 	STRS_EACH (block, &w->blocks)
 		strs_add(ret, block);
 	if (net_is_crowded())
-		strs_add(ret, "WARNING: the kernel's table of connections is nearly full, and new "
-			      "ones may be dropped: raise net.netfilter.nf_conntrack_max");
+		strs_add(ret, "WARNING: the conntrack table is nearly full and new connections may "
+			      "be dropped: raise net.netfilter.nf_conntrack_max");
 	balancers_warn(engine_networks_of(e), ret);
 	encryption_warnings(engine_networks_of(e), ret);
 	overlay_mtu_warnings(engine_networks_of(e), ret);

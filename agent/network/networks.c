@@ -104,12 +104,12 @@ static void subnet_move(struct engine_network_live *net, const struct net_prefix
 	if (rc == 0)
 		rc = network_store_put(net, &e);
 	if (rc == 0) {
-		log_warn("this host has the subnet %s of network %s elsewhere by now: it takes %s",
+		log_warn("subnet %s of network %s now overlaps a host route; using %s",
 			 before->config.v[0].subnet, net->pub.name,
 			 net->pub.ipam.config.v[0].subnet);
 	} else {
-		log_warn("this host has the subnet %s of network %s elsewhere by now, and there is "
-			 "no other: %s",
+		log_warn("subnet %s of network %s now overlaps a host route, and cannot be "
+			 "replaced: %s",
 			 before->config.v[0].subnet, net->pub.name, err_text(&e));
 		table_done(&ipam_table, &net->pub.ipam);
 		table_copy(&ipam_table, &net->pub.ipam, before);
@@ -137,8 +137,8 @@ static int subnets_look(struct networks *nets, struct err *e)
 		    !net->pub.spec.ipam.config.n)
 			subnet_move(net, host, n);
 		else
-			log_warn("this host has the subnet %s of network %s elsewhere, too: one of "
-				 "them may not be reached",
+			log_warn("subnet %s of network %s overlaps a host route; one of the two "
+				 "may be unreachable",
 				 net->pub.ipam.config.v[0].subnet, net->pub.name);
 	}
 	free(host);
@@ -157,9 +157,8 @@ static int predefine_bridge(struct networks *nets, const char *device, struct er
 	moves = !net->pub.ipam.config.n || wanted.enable_ipv6 != spec->enable_ipv6 ||
 		!table_equal(&ipam_table, &wanted.ipam, &spec->ipam);
 	if (moves && net->endpoints) {
-		log_warn(
-			"the network \"bridge\" keeps its subnets while containers run in it: stop "
-			"them and start shoald again for the new settings");
+		log_warn("the network \"bridge\" keeps its subnets while containers run in it; "
+			 "stop them and restart shoald to apply the new settings");
 		moves = false;
 	}
 	if (moves) {
@@ -174,7 +173,7 @@ static int predefine_bridge(struct networks *nets, const char *device, struct er
 		   : network_settings_read(spec, net->pub.id, &net->settings, e);
 	if (rc == 0)
 		rc = network_store_put(net, e);
-	return rc < 0 ? err_wrap(e, "the network \"bridge\"") : 0;
+	return rc < 0 ? err_wrap(e, "cannot set up the network \"bridge\"") : 0;
 }
 
 static int predefine_all(struct networks *nets, struct err *e)
