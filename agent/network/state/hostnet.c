@@ -1,6 +1,5 @@
 /*
- * One network of this host in memory: its addresses, what its options mean, finding it, and making
- * its devices. See networks.h.
+ * One network of this host: lookup, address pools and devices. See hostnet.h.
  */
 #include "agent/network/state/hostnet.h"
 
@@ -110,8 +109,7 @@ int hostnet_pool_add(struct engine_network_live *net, struct ipam_pool *config, 
 		return rc;
 	at = FAMILY_AT(gateway.ip.family);
 	if (!network_spec_has_family(&net->pub.spec, gateway.ip.family)) {
-		addr_pool_free(
-			pool); /* as with docker, it is stored, and has no effect before --ipv6 */
+		addr_pool_free(pool); /* as in Docker, unused until its family is enabled */
 		return 0;
 	}
 	*LIST_ADD(&net->subnets) = (struct hostnet_subnet){pool, gateway};
@@ -298,7 +296,8 @@ static void raise_bridge_run(struct net_op *op)
 	if (!atomic_exchange(&op->nets->passes, true) && net_foreign_iptables(&op->host, &e) < 0)
 		log_warn("networks: %s", err_text(&e));
 	op->job.status = net_bridge_create(&op->host, &r->devices.bridge, &op->job.err);
-	if (op->job.status < 0 || r->devices.bridge.borrowed) /* not ours to put into a zone */
+	/* we do not own it, so leave its zone alone */
+	if (op->job.status < 0 || r->devices.bridge.borrowed)
 		return;
 	if (net_foreign_firewalld(&op->host, &r->devices.bridge.name, 1, &e) < 0)
 		log_warn("networks: %s", err_text(&e));
@@ -334,7 +333,10 @@ void hostnet_raise(struct engine_network_live *net)
 	bool local = hostnet_has_pools(net);
 	struct net_op *op;
 
-	/* The operator may have made a borrowed bridge anew, or cleared its addresses. */
+	/*
+	 * Always raise a borrowed bridge: the operator may have recreated it or flushed its
+	 * addresses.
+	 */
 	if ((net->up && !net->pub.borrowed) || net->raising || (!local && !net->table))
 		return;
 	op = local ? raise_local_op(net) : net->ops->raise_op(net);

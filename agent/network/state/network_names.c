@@ -1,7 +1,8 @@
 /*
- * Names in a network and who has them, and the answers of the embedded DNS server. Every change
- * goes into the index at once, so a question costs one look-up for each network, however many tasks
- * there are. Addresses are in the same index, after a character that no name has.
+ * The name index of a network, and DNS lookups in it.
+ *
+ * Every change is indexed immediately, so the cost of a lookup does not depend on the size of the
+ * network. Addresses are in the same index, behind a prefix that no name may have.
  */
 #include "agent/network/state/network_names.h"
 
@@ -115,7 +116,7 @@ static void names_entry_remove(struct names *n, const char *name, const struct n
 	}
 }
 
-/* The key of an address. */
+/* Builds the index key for an address. */
 static void address_key(const struct net_ip *ip, char ret[NET_IP_TEXT + 1])
 {
 	ret[0] = ADDRESS_SIGN;
@@ -165,7 +166,7 @@ struct dns_config names_settings(const struct networks *nets, const struct conta
 				   .options = h->dns_options.n ? h->dns_options : all->options};
 }
 
-/* Questions */
+/* Queries */
 
 static enum dns_outcome names_answer(const struct name_entry *e, struct dns_records *ret)
 {
@@ -186,7 +187,7 @@ static enum dns_outcome names_answer(const struct name_entry *e, struct dns_reco
 	return outcome;
 }
 
-/* The name as it is; else "NAME.NETWORK" is NAME in that network alone. */
+/* Looks up `name` as it is, and failing that, as "NAME.NETWORK" for this network. */
 static const struct name_entry *names_entry_in(const struct engine_network_live *net,
 					       const char *name)
 {
@@ -202,7 +203,7 @@ static const struct name_entry *names_entry_in(const struct engine_network_live 
 	return names_entry_find(&net->names, bare);
 }
 
-/* The tasks that "_PORT._PROTOCOL.SERVICE" asks about; NULL: it is no such name. */
+/* Returns the tasks that the SRV name "_PORT._PROTOCOL.SERVICE" refers to, or NULL. */
 static const struct name_entry *names_tasks_of(const struct engine_network_live *net,
 					       const char *name)
 {
@@ -216,7 +217,10 @@ static const struct name_entry *names_tasks_of(const struct engine_network_live 
 	return names_entry_in(net, tasks);
 }
 
-/* A port that no task has is not ours: a domain outside may be named like a service. */
+/*
+ * Answers an SRV query. If no task has the port, the name is reported as unknown, because an
+ * external domain may have the same name as a service.
+ */
 static enum dns_outcome names_services(const struct engine_network_live *net, const char *name,
 				       struct dns_records *ret)
 {
@@ -263,7 +267,10 @@ static enum dns_outcome pointer(const struct engine_network_live *net, const str
 	return e ? DNS_NO_NAME : DNS_UNKNOWN;
 }
 
-/* The better of two outcomes: an answer, then a name that is known but leads nowhere. */
+/*
+ * Returns the better outcome: an answer beats a name without addresses, which beats an unknown
+ * name.
+ */
 static enum dns_outcome names_better(enum dns_outcome a, enum dns_outcome b)
 {
 	if (a == DNS_FOUND || b == DNS_FOUND)
@@ -295,8 +302,7 @@ enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const 
 				here = names_services(net, name, ret);
 		}
 		outcome = names_better(outcome, here);
-		if (outcome ==
-		    DNS_FOUND) /* the same name in another network belongs to somebody else */
+		if (outcome == DNS_FOUND) /* the first network with an answer wins */
 			break;
 	}
 	return outcome;

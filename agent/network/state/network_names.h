@@ -1,5 +1,8 @@
 /*
  * The DNS names of a network.
+ *
+ * Each network has an index from names to their holders, from which the embedded DNS server answers
+ * the queries of containers.
  */
 #pragma once
 
@@ -8,21 +11,24 @@
 
 struct networks;
 
-/* A port with a name, for SRV. */
+/* A named port, for SRV records. */
 struct name_port {
 	char *labels; /* "_http._tcp." */
 	uint16_t port;
 };
 
-/* Somebody who has names in a network: an endpoint of this host, or a task anywhere. */
+/* Something that has names in a network: a local endpoint, a service, or a task on any node. */
 struct name_holder {
 	LIST_OF(struct net_ip) ips;
-	struct strs names; /* in lower case; they lead to `ips` */
+	struct strs names; /* lowercase; they resolve to `ips` */
 	LIST_OF(struct name_port) ports;
-	char *ptr;  /* the name to which `ips` lead */
-	bool live;  /* its names are answered; otherwise they are known, but lead nowhere */
-	bool early; /* the kernel has yet to hear of it, so its names lead nowhere for a moment */
-	/* Answers in its place for the names that it has; or NULL. */
+	char *ptr;  /* the name for reverse lookups of `ips` */
+	bool live;  /* if false, its names are known but do not resolve */
+	bool early; /* not programmed into the kernel yet, so its names do not resolve */
+	/*
+	 * The service's virtual IP, which takes precedence for the names that both have. May be
+	 * NULL.
+	 */
 	const struct name_holder *frontend;
 };
 struct name_entry;
@@ -30,16 +36,19 @@ struct names {
 	struct name_entry *entries;
 };
 
-/* Adds a name in lower case. network_name_add() drops duplicates. */
+/* Adds a name in lowercase. network_name_add() drops duplicates. */
 void name_holder_name(struct name_holder *h, const char *name);
 void name_holder_port(struct name_holder *h, const struct port_config *p);
 void name_holder_done(struct name_holder *h);
-/* The holder stays the caller's and must not change while it is in. */
+/* Indexes the holder. The caller still owns it and must not change it until names_remove(). */
 void network_name_add(struct names *n, struct name_holder *h);
 void names_remove(struct names *n, struct name_holder *h);
 void names_done(struct names *n);
-/* Servers, search domains and options: of each the container's, else the daemon's. Borrowed. */
+/*
+ * Returns the DNS servers, search domains and options for a container. Each list is the container's
+ * if it has one, and otherwise the daemon's. The lists are borrowed.
+ */
 struct dns_config names_settings(const struct networks *nets, const struct container *c);
-/* dns_lookup_fn; `arg` is the struct net_sandbox that asks. */
+/* Answers a query, as a dns_lookup_fn. `arg` is the client's struct net_sandbox. */
 enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const struct net_ip *ip,
 			      struct dns_records *ret);

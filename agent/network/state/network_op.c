@@ -1,5 +1,5 @@
 /*
- * Operations that block: the queue of each network. See networks.h.
+ * Per-network queues for blocking work. See network_op.h.
  */
 #include "agent/network/state/network_op.h"
 
@@ -75,7 +75,7 @@ static void net_op_done(struct job *j)
 		op_launch(nets->first_op);
 	}
 	if (net) {
-		/* Not before, because `end` may free the network. */
+		/* Decrement only now, so that the network survives if `end` drops it. */
 		--*(aside ? &net->aside : &net->running);
 		net_op_pump(net);
 		if (net->dropped && !net->running && !net->aside && !net->first)

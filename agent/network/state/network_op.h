@@ -1,5 +1,8 @@
 /*
- * The queue of blocking operations of a network.
+ * Per-network queues for blocking work.
+ *
+ * A net_op is a job (agent/engine/job.h) with an ordering. This file only decides when each job
+ * starts; it has no threads of its own.
  */
 #pragma once
 
@@ -7,28 +10,29 @@
 #include "agent/network/state/state.h"
 
 /*
- * Something that blocks, on one network. Operations of a network begin in the order of the
- * requests. One that is `alone` has the network for itself. Without `net` it waits for nothing.
+ * A blocking operation. The operations of one network start in the order in which they were queued
+ * and may run concurrently, except that one marked `alone` runs exclusively.
  */
 struct net_op {
 	struct job job;
 	struct networks *nets;
 	struct engine_network_live *net;
-	struct net_host host; /* as it was when the operation was started */
+	struct net_host host; /* a copy of nets->host, taken when the job starts */
 	bool alone;
-	bool aside; /* it keeps its network from being freed, and has no place in its queue */
-	void (*fill)(struct net_op *op); /* on the loop, right before; may be NULL */
-	void (*run)(struct net_op *op);  /* on the pool; sets job.status and job.err */
-	void (*end)(struct net_op *op);  /* on the loop; it owns the operation again */
+	bool aside;                      /* bypasses the queue, but keeps `net` from being freed */
+	void (*fill)(struct net_op *op); /* on the event loop, just before `run`; optional */
+	void (*run)(struct net_op *op);  /* on the thread pool; sets job.status and job.err */
+	void (*end)(struct net_op *op);  /* on the event loop; may free or reuse `op` */
 	struct net_op *next;
 };
+/* Queues `op` on `net`. If `net` is NULL, it waits only for net_op_start_first() operations. */
 void net_op_start(struct networks *nets, struct engine_network_live *net, struct net_op *op);
 /*
- * The same for one that has all networks for itself. It begins when those under way have ended, and
- * whatever comes meanwhile waits for its end. Not while there is another (nets->first_op).
+ * Starts an operation that excludes all others, on any network. It waits for running operations,
+ * and new ones wait for it. nets->first_op must be NULL.
  */
 void net_op_start_first(struct networks *nets, struct net_op *op);
 
-/* Answers from the loop, not from within the call. `e` is copied. */
+/* Calls `done` later from the event loop, never from within this call. Copies `e`. */
 void network_reply(struct networks *nets, engine_done done, void *arg, int status,
 		   const struct err *e);

@@ -1,6 +1,7 @@
 /*
- * What the options of bridge, macvlan and ipvlan networks mean; their names are docker's. One that
- * is not supported is refused by its name. Pure.
+ * Parses the driver options of local networks.
+ *
+ * An unsupported option is rejected with an error that names it. This file does no I/O.
  */
 #include "agent/network/state/network_options.h"
 
@@ -13,12 +14,12 @@
 #define MTU_MIN 68    /* RFC 791 */
 #define MTU_MIN6 1280 /* RFC 8200 */
 #define MTU_MAX 65535
-#define IFACE_PREFIX_MAX (NET_IFNAME_MAX - 5) /* characters; four digits may follow */
+#define IFACE_PREFIX_MAX (NET_IFNAME_MAX - 5) /* leaves room for four digits */
 
 #define DOCKER "com.docker.network."
 #define OPTION_MODE DOCKER "bridge.gateway_mode_ipv"
 
-/* Takes the same words as Go's ParseBool. */
+/* Accepts the same words as Go's ParseBool. */
 int network_option_bool(const char *key, const char *text, bool *ret, struct err *e)
 {
 	static const char *const yes[] = {"1", "t", "T", "true", "TRUE", "True"};
@@ -64,7 +65,7 @@ static int device_read(const char *text, char ret[NET_IFNAME_MAX], struct err *e
 	return 0;
 }
 
-/* The place of `text` in `words`, which has ", " between them; "" is the first. */
+/* Finds the index of `text` in the comma-separated list `words`. Empty text selects the first. */
 static int word_read(const char *key, const char *text, const char *words, unsigned *ret,
 		     struct err *e)
 {
@@ -83,7 +84,10 @@ static int word_read(const char *key, const char *text, const char *words, unsig
 		       text);
 }
 
-/* `family` 0: either. 0.0.0.0 is read as none. */
+/*
+ * Parses an address of `family`, or of either if that is 0. The unspecified address means "not
+ * set".
+ */
 static int option_address_read(const char *key, const char *text, uint8_t family,
 			       struct net_ip *ret, struct err *e)
 {
@@ -98,7 +102,7 @@ static int option_address_read(const char *key, const char *text, uint8_t family
 	return 0;
 }
 
-/* "eth1:wg0" */
+/* Parses a list of interfaces such as "eth1:wg0". */
 static int trusted_read(const char *text, struct net_bridge_access *ret, struct err *e)
 {
 	auto_free char *copy = xstrdup(text);
@@ -180,8 +184,9 @@ static int option_read(const char *key, const char *value, struct network_settin
 
 	if (strcmp(key, OPTION_MTU) == 0)
 		return mtu_read(value, &ret->mtu, e);
+	/* applied by network_spec_complete() */
 	if (strcmp(key, OPTION_IPV4) == 0 || strcmp(key, OPTION_IPV6) == 0)
-		return network_option_bool(key, value, &on, e); /* see network_spec_complete() */
+		return network_option_bool(key, value, &on, e);
 	if (strcmp(key, DOCKER "container_iface_prefix") == 0)
 		return strlen(value) > IFACE_PREFIX_MAX
 			       ? err_set(e, -EINVAL, "the option %s takes at most %d characters",

@@ -1,5 +1,7 @@
 /*
- * The driver options of a network.
+ * The driver options of bridge, macvlan and ipvlan networks.
+ *
+ * The options have Docker's names and are parsed into a struct network_settings.
  */
 #pragma once
 
@@ -16,19 +18,23 @@
 #define OPTION_IPV4 "com.docker.network.enable_ipv4"
 #define OPTION_IPV6 "com.docker.network.enable_ipv6"
 
-/* What a network's options say. */
+/* The parsed options of a network. */
 struct network_settings {
 	char device[NET_IFNAME_MAX];
 	bool icc;
 	bool masquerade;
-	unsigned mtu;                      /* bytes; 0: not given */
-	struct net_lan lan;                /* of macvlan and ipvlan; `device` is the parent then */
-	char iface_prefix[NET_IFNAME_MAX]; /* of interfaces in containers; "": eth */
+	unsigned mtu;       /* bytes; 0 if not set */
+	struct net_lan lan; /* for macvlan and ipvlan, where `device` is the parent */
+	char iface_prefix[NET_IFNAME_MAX]; /* for container interfaces; "" means eth */
 	struct net_bridge_access access;
-	struct net_ip
-		binding; /* where ports are published that name no address; family 0: everywhere */
+	struct net_ip binding; /* default host address of ports; family 0: all */
 };
 
+/*
+ * Parses spec->options. Default device names derive from the network's `id`. Returns -EINVAL for an
+ * invalid value and -ENOSYS for an unsupported option.
+ */
 int network_settings_read(const struct network_spec *spec, const char *id,
 			  struct network_settings *ret, struct err *e);
+/* Parses the value of the boolean option `key`. */
 int network_option_bool(const char *key, const char *text, bool *ret, struct err *e);

@@ -1,6 +1,8 @@
 /*
- * Networks and endpoints on disk, one row each, in JSON. A daemon that starts again knows them
- * before anybody tells it, so its sweep does not touch what running containers use.
+ * Stores networks and endpoints as one JSON row each.
+ *
+ * A restarted daemon therefore knows them without asking a manager, and its sweep spares the
+ * devices that running containers use. See network_store.h.
  */
 #include "agent/network/state/network_store.h"
 
@@ -10,7 +12,7 @@
 #include "agent/network/state/network_op.h"
 #include "base/log.h"
 
-#define DOC_MAX (256u << 10) /* bytes of a row */
+#define DOC_MAX (256u << 10) /* maximum size of a row, in bytes */
 #define SETTING_NODE "node"
 #define SETTING_DATA_ADDR "data_addr"
 #define SETTING_DATA_PORT "data_port"
@@ -68,7 +70,7 @@ int network_store_open(struct networks *nets, struct err *e)
 	return db_open(nets->db_path, &options, &nets->db, e);
 }
 
-/* Checkpoints wait for the disk, so they run on the pool. */
+/* Checkpoints wait for the disk, so they run on the thread pool. */
 
 struct checkpoint {
 	struct net_op op;

@@ -1,5 +1,8 @@
 /*
- * The database of networks and endpoints.
+ * The database of networks and endpoints (networks.db).
+ *
+ * Writes happen on the event loop and are not synced; callers that need durability call db_sync().
+ * Failed deletions are logged.
  */
 #pragma once
 
@@ -24,11 +27,11 @@ int network_store_put(struct engine_network_live *net, struct err *e);
 void network_store_delete(struct engine_network_live *net);
 int network_store_put_endpoint(const struct net_ep *ep, struct err *e);
 void network_store_delete_endpoint(struct networks *nets, const char *id);
-/* A setting by its key. `ret` gets "" if there is none. */
+/* These write and read a setting. Reading appends nothing to `ret` if the key does not exist. */
 int network_store_set(struct networks *nets, const char *key, const char *value, struct err *e);
 int network_store_get(struct networks *nets, const char *key, struct buf *ret, struct err *e);
 
-/* Stores this node's end of the tunnels for the next start. */
+/* Stores this node's ID and its data path address and port for the next start. */
 int networks_data_keep(struct networks *nets, struct err *e);
 /* Restores what networks_data_keep() stored. */
 int networks_data_read(struct networks *nets, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See sandbox.h.
+ * Sandboxes and their endpoints in memory. See sandbox.h.
  */
 #include "agent/network/state/sandbox.h"
 

@@ -1,29 +1,36 @@
 /*
- * Sandboxes and their endpoints.
+ * Sandboxes and their endpoints in memory.
+ *
+ * A sandbox is the network state of one container. These are the lookups and basic changes that
+ * every module needs; the endpoint module manages the life cycle.
  */
 #pragma once
 
 #include "agent/network/state/state.h"
 
+/* Returns the sandbox of the container with this ID, or NULL. */
 struct net_sandbox *sandbox_find(const struct networks *nets, const char *container);
+/* Like sandbox_find(), but creates the sandbox if there is none. */
 struct net_sandbox *sandbox_get(struct networks *nets, const char *container);
-/* The new endpoint has no names, addresses or row: the caller adds them. */
+/*
+ * Adds an endpoint, which the sandbox owns. The caller adds its names, addresses and database row.
+ */
 struct net_ep *sandbox_add(struct net_sandbox *sandbox, struct engine_network_live *net,
 			   const char *id);
-/* "ethN" unless `chosen` is set. */
+/* Sets the interface name to `chosen`, or to "ethN" by the endpoint's index if that is not set. */
 void ep_ifname_set(struct net_ep *ep, const char *chosen);
-/* The key of c->networks that leads to this network, NULL: none. */
+/* Returns the entry of c->networks for the network with this ID, or NULL. */
 struct endpoint_settings *settings_of(const struct container *c, const char *network);
 
-/* The endpoint that has the default route, and the one that is to have it; NULL: none. */
+/* Returns the endpoint that has the default route, or NULL. */
 struct net_ep *sandbox_gateway_now(const struct net_sandbox *sandbox);
 /*
- * network_follow.c: gives a task's container that has no default route an endpoint on the gateway
- * bridge, soon and until its end. May be called at any time, and again.
+ * Requests an endpoint on the gateway bridge for a task that has no default route. It is added
+ * asynchronously and stays until the container exits. Idempotent.
  */
 void sandbox_gateway_want(struct net_sandbox *sandbox);
 
-/* Whether the two cannot both be held. */
+/* Whether the two ports conflict on the host. */
 bool ports_collide(const struct net_port *a, const struct net_port *b);
-/* The container that holds a port which is in the way of this one, or NULL. */
+/* Returns the container that holds a port conflicting with `p`, or NULL. */
 const struct container *network_port_holder(const struct networks *nets, const struct net_port *p);

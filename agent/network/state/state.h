@@ -1,5 +1,8 @@
 /*
- * The data that the modules of agent/network share.
+ * The data structures that the modules of agent/network share.
+ *
+ * All of them belong to the event loop. Blocking work runs as a net_op (network_op.h) on the thread
+ * pool, with its own copy of its inputs. Members that are private to one file say so.
  */
 #pragma once
 
@@ -25,12 +28,11 @@
 #include "net/overlay/endpoint.h"
 #include "net/overlay/overlay.h"
 
-#define NETWORK_GATEWAY \
-	"shoal_gwbridge" /* connects containers that are in overlays with the outside */
+#define NETWORK_GATEWAY "shoal_gwbridge" /* external access for overlay containers */
 
 struct networks;
 struct net_sandbox;
-struct prepare; /* network_container.c's own */
+struct prepare; /* private to endpoint/network_container.c */
 
 enum network_state { NETWORK_MAKING, NETWORK_READY, NETWORK_REMOVING };
 
@@ -54,35 +56,36 @@ struct overlay_updates {
 	size_t n;
 };
 
+/* A network on this host. */
 struct engine_network_live {
 	struct engine_network pub;
 	struct networks *nets;
 	enum network_state state;
 	struct network_settings settings;
-	bool predefined; /* users can neither make nor remove it */
-	bool dns;        /* names are served in it */
-	bool up;         /* its devices have been made */
-	bool raising;    /* an operation that makes them is under way */
-	bool dropped;    /* out of the table, and freed after its last operation */
+	bool predefined; /* users can neither create nor remove it */
+	bool dns;        /* the embedded DNS server serves names in it */
+	bool up;         /* its devices exist */
+	bool raising;    /* an operation is creating its devices */
+	bool dropped;    /* no longer listed; freed after its last operation */
 	struct err up_err;
-	unsigned mtu_max; /* bytes that the uplink left an overlay when it was made; 0: not known */
-	LIST_OF(struct hostnet_subnet) subnets; /* none where the managers choose addresses */
-	struct net_prefix gateway[2]; /* of the first of these with IPv4, IPv6; family 0: none */
+	unsigned mtu_max; /* largest overlay MTU that the uplink allowed; 0 if unknown */
+	LIST_OF(struct hostnet_subnet) subnets; /* empty if the managers allocate addresses */
+	struct net_prefix gateway[2]; /* of the first IPv4 and IPv6 subnets; family 0 if none */
 	size_t endpoints;
-	size_t leaving;          /* those of them that are being removed */
-	struct removal *removal; /* waits until those that containers have left are among them */
+	size_t leaving;          /* endpoints that are being removed */
+	struct removal *removal; /* a removal waiting for disconnects to take effect */
 	struct names names;
-	const struct overlay_ops *ops; /* set together with `table` */
-	struct overlay_table *table;   /* of an overlay */
-	struct balancer *balancer;     /* its table's */
-	struct overlay_tell *telling;  /* waits for its turn, and takes further changes */
-	bool behind, keeping;          /* the stored table is not the latest; it is being written */
-	size_t journal_len;            /* bytes; see overlay_keep.c */
-	struct overlay_updates deferred; /* see overlay_receive.c */
+	const struct overlay_ops *ops;   /* set together with `table` */
+	struct overlay_table *table;     /* NULL unless this is an overlay */
+	struct balancer *balancer;       /* owned by `table` */
+	struct overlay_tell *telling;    /* the queued sync, which further changes join */
+	bool behind, keeping;            /* the stored table is out of date; it is being written */
+	size_t journal_len;              /* bytes; see overlay/overlay_keep.c */
+	struct overlay_updates deferred; /* see overlay/overlay_receive.c */
 	uint64_t deferred_until_ms;
-	bool changed;           /* its table has changed since it was written to disk */
-	bool told;              /* the managers have named this overlay since the start */
-	uint64_t heard_version; /* of the managers' table, for a network that needs none */
+	bool changed;           /* the table has changed since the last write began */
+	bool told;              /* the managers have assigned it since startup */
+	uint64_t heard_version; /* last table version received for a non-overlay network */
 	struct net_op *first, *last;
 	unsigned running, aside;
 	bool running_alone;
@@ -94,75 +97,74 @@ struct net_ep {
 	char id[ID_HOST_LEN + 1];
 	struct net_sandbox *sandbox;
 	struct engine_network_live *net;
-	int64_t index;               /* its place among those of the container */
+	int64_t index;               /* position among the container's endpoints */
 	char ifname[NET_IFNAME_MAX]; /* in the container: ethN, unless the user chose one */
-	bool made;      /* this daemon has brought its devices and routes to what is said here */
-	bool announced; /* the event of its connection was sent */
-	bool hidden;    /* on the gateway bridge: inspect does not show it */
-	bool gateway;   /* the default route goes here */
-	struct net_prefix ip[2]; /* IPv4, IPv6; family 0: none */
-	struct net_mac mac;      /* zero: derived from its address */
-	bool named;              /* `holder` is in the network's names */
+	bool made;                   /* this daemon has set up its devices and routes */
+	bool announced;              /* its connect event was emitted */
+	bool hidden;                 /* it is on the gateway bridge, and inspect omits it */
+	bool gateway;                /* it has the default route */
+	struct net_prefix ip[2];     /* IPv4 and IPv6; family 0 if none */
+	struct net_mac mac;          /* if zero, it is derived from the IP address */
+	bool named;                  /* `holder` is in the network's name index */
 	struct name_holder holder;
 };
 
-/* A port of the host that leads to a container. */
+/* A host port that is forwarded to a container. */
 struct net_published {
 	struct net_port port;
 	int fd;                          /* the socket that reserves it, or -1 */
-	struct net_relay6to4 *relay6to4; /* NULL: the kernel passes its packets on */
+	struct net_relay6to4 *relay6to4; /* NULL if the kernel forwards the port */
 };
 
-/* A container that has endpoints or waits for them. */
+/* The network state of a container that has endpoints or is waiting for them. */
 struct net_sandbox {
 	char id[ID_HOST_LEN + 1];
 	struct networks *nets;
-	LIST_OF(struct net_ep *) eps; /* by their index */
-	int netns; /* the container's namespace, from its connection to its end; else -1 */
-	bool gateway_wanted; /* see sandbox_gateway_want() */
-	uint64_t awaited_ms,
-		look_ms;      /* loop times of mesh_await.c: its begin, its next look or 0 */
-	struct strmap links;  /* by alias, in lower case: the name that DNS looks up instead */
-	struct strs linked;   /* names of the containers that its hosts file leads to */
-	struct strs unlinked; /* aliases of removed links that its hosts file still has */
+	LIST_OF(struct net_ep *) eps; /* sorted by index */
+	int netns;                    /* the container's network namespace while connected, or -1 */
+	bool gateway_wanted;          /* see sandbox_gateway_want() */
+	uint64_t awaited_ms, look_ms; /* wait start and next poll (mesh_await.c) */
+	struct strmap links;  /* maps a lowercase alias to the name that DNS looks up instead */
+	struct strs linked;   /* names of the linked containers in its hosts file */
+	struct strs unlinked; /* aliases of removed links that are still in its hosts file */
 	struct dns_sandbox *dns;
 	LIST_OF(struct net_published) ports;
-	struct net_port refused; /* the port that was in use at the last try; host_port 0: none */
-	bool ports_held;         /* `ports` are complete */
-	bool leaving;            /* its devices are being taken away: see sandbox_abandon() */
+	struct net_port refused; /* the port in use at the last attempt; host_port 0 if none */
+	bool ports_held;         /* all of `ports` are reserved */
+	bool leaving;            /* its devices are being removed; see sandbox_abandon() */
 	UT_hash_handle hh;
 };
 
 struct network_waiter;
 
-/* network_rules.c's own */
+/* Private to network_rules.c. */
 struct rules_keep {
 	struct net_watch watch;
 	uv_poll_t poll;
-	uv_timer_t pause;          /* the pause between two looks */
-	struct net_rules_seen due; /* what is to be put back */
-	bool check;                /* the table is to be looked at */
-	bool outdated;             /* it is to be made again, though nobody has touched it */
-	bool passing;              /* iptables' rules are being put back */
-	bool failing;              /* that fails, and the log says so */
-	uint64_t told_ms;          /* loop time of the last line about it; 0: none */
+	uv_timer_t pause;          /* runs between two checks */
+	struct net_rules_seen due; /* what must be restored */
+	bool check;                /* our nftables table must be verified */
+	bool outdated;             /* it must be rewritten because our settings changed */
+	bool passing;              /* our iptables and firewalld rules are being restored */
+	bool failing;              /* restoring fails, and this has been logged */
+	uint64_t told_ms;          /* loop time of the last warning; 0 if none */
 };
 
-/* network_warnings.c's own */
+/* The results of the checks in network_warnings.c. */
 struct network_warnings {
 	struct net_features features;
-	bool probed; /* `features` are known */
+	bool probed; /* `features` is valid */
 	struct strs blocks;
-	struct net_prefix *routes; /* the host's, at the last look */
+	struct net_prefix *routes; /* the host's routes at the last check */
 	size_t n_routes;
 	bool looking;
-	uint64_t looked_ms; /* loop time; 0: never */
+	uint64_t looked_ms; /* loop time of the last check; 0 if none */
 };
 
-/* trace*.c's own */
+/* Private to the trace module. */
 struct tracing {
-	unsigned own, sides;  /* under way: for this node, and for others */
-	struct trace *asking; /* those that wait for other nodes */
+	unsigned own, sides;  /* running traces, for this node and for other nodes */
+	struct trace *asking; /* traces that are waiting for other nodes */
 	uint64_t last_question;
 	engine_trace_send send;
 	void *arg;
@@ -178,6 +180,7 @@ struct networks_hooks {
 	void (*rules_renew)(struct networks *nets);
 };
 
+/* All networks and sandboxes of one engine. */
 struct networks {
 	struct engine *engine;
 	const struct networks_hooks *hooks;
@@ -188,41 +191,42 @@ struct networks {
 	char tag[NET_TAG_MAX + 1];
 	char *netns_dir;
 	struct net_host host;
-	struct net_ip data_ip; /* this node's address for overlays; family 0: not known yet */
-	char node[ID_CLUSTER_LEN + 1]; /* this node's id in its swarm */
+	struct net_ip data_ip; /* this node's data path address; family 0 if not known yet */
+	char node[ID_CLUSTER_LEN + 1]; /* this node's swarm ID */
 	struct mesh *mesh;
-	uv_timer_t tick; /* balancer_tick.c's */
+	uv_timer_t tick; /* private to overlay/balancer_tick.c */
 	struct dns_server *dns;
 	struct net_relay6to4_set *relay6to4_set;
-	uv_poll_t relay6to4; /* of these */
+	uv_poll_t relay6to4; /* polls relay6to4_set */
 	struct engine_network_live *nets;
 	struct net_sandbox *sandboxes;
-	atomic_bool passes; /* the host's iptables were told of Shoal's bridges */
-	size_t leaving;     /* those of them that are being removed */
-	struct prepare *
-		waiters; /* containers that wait until one of these is gone, or for its addresses */
+	atomic_bool passes;      /* Shoal's accept rules have been added to iptables */
+	size_t leaving;          /* pending removals of endpoints or ports */
+	struct prepare *waiters; /* containers waiting for one of those */
 	struct network_waiter *gateway_waiters;
-	struct leases *leases; /* network_leases.c's own, as is the timer */
+	struct leases *leases; /* with its timer, private to endpoint/network_leases.c */
 	uv_timer_t lease_timer;
 	struct encryption *encryption;
 	struct tracing tracing;
-	bool had_members; /* network_members.c: the rules have named a container since the start */
+	bool had_members; /* per-container rules have been written since startup */
 	struct rules_keep rules;
 	struct network_warnings warnings;
-	struct net_op *first_op; /* runs alone or waits to do so, or NULL */
-	unsigned flying;         /* operations on the pool */
+	/* the running or waiting net_op_start_first() operation, or NULL */
+	struct net_op *first_op;
+	unsigned flying; /* operations on the thread pool */
 	struct net_op *held, **held_end;
-	char *tables_dir; /* the folder of overlays' tables */
+	char *tables_dir; /* the directory of stored overlay tables */
 	uv_timer_t keep, defer;
 	bool kept_last;
 	void (*applied)(void *arg, const char *id); /* see engine_overlay_watch() */
 	void *applied_arg;
-	unsigned handles;  /* timers and polls that are not closed */
-	uv_timer_t settle; /* fires in the loop's first turn */
-	unsigned busy;     /* operations under way */
+	unsigned handles;  /* open timers and polls */
+	uv_timer_t settle; /* fires in the first event loop iteration */
+	unsigned busy;     /* unfinished operations and traces, which delay shutdown */
 	bool closing;
 	void (*closed)(void *arg);
 	void *closed_arg;
 };
 
+/* The index of an address family in per-family arrays: 0 for IPv4 and 1 for IPv6. */
 #define FAMILY_AT(family) ((family) == AF_INET6 ? 1 : 0)
