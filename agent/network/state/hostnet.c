@@ -173,8 +173,10 @@ int hostnet_resolve(const struct networks *nets, const char *ref, struct engine_
 		if (n == 0 || !hostnet_is_shown(net) || strncmp(net->pub.id, ref, n) != 0)
 			continue;
 		if (found)
-			return err_set(e, -EINVAL,
-				       "network %s is ambiguous: several ids begin with it", ref);
+			return err_set(
+				e, -EINVAL,
+				"network %s is ambiguous: it is a prefix of several network IDs",
+				ref);
 		found = net;
 	}
 	if (!found)

@@ -42,7 +42,7 @@ static int mtu_read(const char *text, unsigned *ret, struct err *e)
 	if (!isdigit((unsigned char)*text) || *end || (v && v < MTU_MIN) || v > MTU_MAX)
 		return err_set(e, -EINVAL,
 			       "the option " OPTION_MTU
-			       " takes bytes from 68 to 65535, not \"%.40s\"",
+			       " takes a number of bytes from 68 to 65535, not \"%.40s\"",
 			       text);
 	*ret = (unsigned)v;
 	return 0;
@@ -54,13 +54,12 @@ static int device_read(const char *text, char ret[NET_IFNAME_MAX], struct err *e
 
 	if (n == 0 || n >= NET_IFNAME_MAX || text[0] == '.' || text[0] == '-')
 		return err_set(e, -EINVAL,
-			       "\"%.40s\" is no name for a network interface: 1 to 15 letters, "
-			       "digits, \"_\", \"-\" or \".\" are needed",
+			       "invalid interface name \"%.40s\": use 1 to 15 letters, digits, "
+			       "\"_\", \"-\" or \".\"",
 			       text);
 	for (size_t i = 0; i < n; i++)
 		if (!isalnum((unsigned char)text[i]) && !strchr("_-.", text[i]))
-			return err_set(e, -EINVAL, "\"%.40s\" is no name for a network interface",
-				       text);
+			return err_set(e, -EINVAL, "invalid interface name \"%.40s\"", text);
 	memcpy(ret, text, n + 1);
 	return 0;
 }
@@ -114,10 +113,10 @@ static int trusted_read(const char *text, struct net_bridge_access *ret, struct 
 		for (unsigned i = 0; i < ret->trusted_count; i++)
 			if (strcmp(ret->trusted[i], name) == 0)
 				return err_set(e, -EINVAL,
-					       "the trusted interface %s is named twice", name);
+					       "the trusted interface %s is listed twice", name);
 		if (ret->trusted_count == LIMIT_BRIDGE_TRUSTED)
 			return err_set(e, -EINVAL,
-				       "a network trusts at most %d interfaces of the host",
+				       "a network can have at most %d trusted host interfaces",
 				       LIMIT_BRIDGE_TRUSTED);
 		rc = device_read(name, ret->trusted[ret->trusted_count++], e);
 	}
@@ -200,10 +199,10 @@ static int options_agree(const struct network_spec *spec, const struct network_s
 			 struct err *e)
 {
 	if (spec->enable_ipv6 && s->mtu && s->mtu < MTU_MIN6)
-		return err_set(e, -EINVAL,
-			       "an MTU of %u cannot work with IPv6, which needs %d: raise it, or "
-			       "leave IPv6 off",
-			       s->mtu, MTU_MIN6);
+		return err_set(
+			e, -EINVAL,
+			"MTU %u is too small for IPv6, which needs %d: raise it or disable IPv6",
+			s->mtu, MTU_MIN6);
 	for (size_t at = 0; at < ARRAY_LEN(s->access.mode); at++)
 		if (s->access.mode[at] == NET_GATEWAY_ISOLATED && !spec->internal)
 			return err_set(e, -EINVAL,

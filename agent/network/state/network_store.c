@@ -55,10 +55,9 @@ static const char *const migrations[] = {
 };
 
 static const char damage_advice[] =
-	"then restore a backup, or start without one. Local networks that the database lacks must "
-	"be "
-	"created again, and their containers disconnected and connected again. Running containers "
-	"that it lacks have no network until they are restarted";
+	"then restore a backup, or start without one. Local networks missing from the database "
+	"must be recreated, and their containers disconnected and reconnected. Running containers "
+	"missing from it have no network until they are restarted";
 
 int network_store_open(struct networks *nets, struct err *e)
 {
@@ -90,7 +89,7 @@ static void checkpoint_end(struct net_op *op)
 
 	op->nets->checkpointing = false;
 	if (op->job.status < 0)
-		log_warn("the networks' database: %s", err_text(&op->job.err));
+		log_warn("network database: %s", err_text(&op->job.err));
 	free(c->path);
 	free(c);
 }
@@ -116,7 +115,7 @@ static int doc_put(struct networks *nets, const char *table, const char *id, con
 	int rc;
 
 	if (json_write(t, obj, &doc) < 0)
-		return err_set(e, -EMSGSIZE, "the network's description is too large");
+		return err_set(e, -EMSGSIZE, "the network's configuration is too large to store");
 	rc = db_doc_put(nets->db, table, id, buf_text(&doc), e);
 	checkpoint_maybe(nets);
 	return rc;
@@ -128,7 +127,7 @@ static void doc_delete(struct networks *nets, const char *table, const char *id)
 	int rc = db_doc_delete(nets->db, table, id, &e);
 
 	if (rc < 0 && rc != -ENOENT)
-		log_error("the networks' database: %s", err_text(&e));
+		log_error("network database: %s", err_text(&e));
 	checkpoint_maybe(nets);
 }
 
