@@ -1,58 +1,64 @@
 /*
- * Networks whose addresses this host gives out: bridge, macvlan and ipvlan. What the files that
- * judge, make and remove them share; see networks.h for the rest.
+ * Local networks: bridge, macvlan and ipvlan.
+ *
+ * This host allocates their addresses itself. A local network can also have swarm scope; the
+ * managers then distribute only its specification. A "borrowed" bridge is one that existed before
+ * its network was created and that Shoal does not own.
  */
 #pragma once
 
 #include "agent/network/state/state.h"
 
 /* network_create.c */
-/* Asks again for the removal that waits, if one does. */
+/* Retries the network's pending removal, if there is one. */
 void network_removal_resume(struct engine_network_live *net);
 /*
- * Calls `cb` once the gateway bridge exists, or with the reason why it cannot be made. If it exists
- * already, true is returned and `cb` is not called.
+ * network_gateway_want() returns true if the gateway bridge exists. Otherwise it creates the
+ * bridge, returns false and calls `cb` with the result.
  */
 typedef void network_gateway_cb(void *arg, int status, const struct err *e);
 bool network_gateway_want(struct networks *nets, network_gateway_cb *cb, void *arg);
 /*
- * Gives the gateway bridge its IPv6 subnet; true if that is new. It is not stored: the bridge has
- * it, and the host forwards IPv6, only once a container needs it.
+ * Adds an IPv6 subnet to the gateway bridge, and returns true if it had none. The subnet is not
+ * stored, so that the host forwards IPv6 only once a container needs it.
  */
 bool network_gateway_add_ip6(struct engine_network_live *net);
-/* Whether this endpoint on the gateway bridge is to have IPv6. If so, the bridge gets it. */
+/* Whether this endpoint on the gateway bridge needs IPv6. If so, enables IPv6 on the bridge. */
 bool network_gateway_offer_ip6(const struct net_ep *ep);
 
 /* network_spec.c */
 /*
- * Fills in a specification that was checked: what the configuration network that it names
- * says and the daemon's default options. Then it is judged again, and beside the other networks.
+ * Completes a validated specification from its configuration network and the daemon's default
+ * options. Then validates it again, and checks it for conflicts with other networks.
  */
 int network_spec_complete(const struct networks *nets, const char *id, struct network_spec *spec,
 			  struct err *e);
 
 /* network_subnets.c */
 /*
- * Makes pub.ipam and the pools anew from pub.spec. What it chooses is apart from `host`. It borrows
- * its bridge if that is one of `foreign`, which may be NULL for a predefined network.
+ * Rebuilds pub.ipam and the address pools from pub.spec. Subnets that it chooses avoid the routes
+ * in `host`. Borrows the bridge if it is among `foreign`, which may be NULL for a predefined
+ * network.
  */
 int network_choose(struct engine_network_live *net, const struct net_prefix *host, size_t n_host,
 		   const struct net_foreigns *foreign, struct err *e);
-/* One of `host` that a bridge's subnet overlaps (with `same`: equals), or NULL. */
+/* Returns a route in `host` that overlaps the bridge's subnet (equals it, if `same`), or NULL. */
 const struct net_prefix *network_route_met(const struct engine_network_live *net,
 					   const struct net_prefix *host, size_t n_host, bool same);
 
-/* network_swarm.c: such networks with the scope of the swarm */
+/* Registers a swarm-scoped local network that the managers assigned to this node. */
 void network_swarm_set(struct networks *nets, const struct network *n);
-/* Such a network by its id (may be NULL), or NULL. */
+/* Returns the swarm-scoped local network with this ID, or NULL. `id` may be NULL. */
 struct engine_network_live *network_swarm_find(const struct networks *nets, const char *id);
-/* If the table is of such a network, which has no use for it, it is confirmed at once. */
+/*
+ * Returns true if `p` is a table for such a network. It is not needed, so it is confirmed at once.
+ */
 bool network_swarm_confirm(struct networks *nets, const struct session_peers *p);
-/* Removes it if it has no endpoint and the managers do not name it. */
+/* Removes the network if it has no endpoints and is no longer assigned to this node. */
 void network_swarm_settle(struct engine_network_live *net);
 /*
- * True if all such networks of the container have their subnets. Otherwise one gets them, and `cb`
- * is called later: ask again then, unless it gives the reason why that failed.
+ * Returns true if all of the container's swarm-scoped local networks have subnets. Otherwise starts
+ * allocating them for one network and calls `cb` later; if that reports success, call this again.
  */
 bool network_swarm_want(struct networks *nets, const struct container *c, network_gateway_cb *cb,
 			void *arg);

@@ -1,7 +1,8 @@
 /*
- * Making and removing the networks of one host.
- * The row in the database is written before the device is made, and removed after it. Also the
- * gateway bridge, which is made when the first container needs it.
+ * Creates and removes local networks.
+ *
+ * A network's database row is written before its device is created, and deleted after the device is
+ * removed. This file also creates the gateway bridge when the first container needs it.
  */
 #include <stdio.h>
 #include <string.h>
@@ -21,7 +22,7 @@ struct network_waiter {
 	struct network_waiter *next;
 };
 
-/* Making and removing */
+/* Creating and removing */
 
 struct make {
 	struct net_op op;
@@ -30,8 +31,8 @@ struct make {
 	struct net_prefix *subnets; /* the subnets of the host's routes */
 	size_t n_subnets;
 	struct net_foreigns foreign;
-	struct network_devices devices; /* to be removed */
-	int status;                     /* why it could not be made */
+	struct network_devices devices; /* the devices to remove */
+	int status;                     /* the result to report */
 	struct err err;
 };
 
@@ -72,7 +73,7 @@ static void take_away_start(struct make *m, struct engine_network_live *net,
 	make_start(m, net, take_away_run, end);
 }
 
-/* A network that could not be made completely is removed again. */
+/* Finishes the rollback of a network that could not be created. */
 static void unmake_end(struct net_op *op)
 {
 	struct make *m = container_of(op, struct make, op);
@@ -159,7 +160,7 @@ static void make_probe_end(struct net_op *op)
 	make_start(m, net, store_sync_run, make_raised);
 }
 
-/* `spec` was checked. */
+/* `spec` must have been validated. */
 static struct engine_network_live *make_begin(struct networks *nets,
 					      const struct network_spec *spec,
 					      engine_network_done done, void *arg)
@@ -273,7 +274,10 @@ static void remove_end(struct net_op *op)
 	net_op_start(nets, NULL, &m->op);
 }
 
-/* One of the swarm that could not be made here does not count: its configuration needs mending. */
+/*
+ * Fails if a network uses this configuration network. A swarm network that is not up on this node
+ * does not count, because its configuration may have to be replaced.
+ */
 static int config_unused_check(const struct engine_network_live *config, struct err *e)
 {
 	for (const struct engine_network_live *o = config->nets->nets; o; o = o->hh.next)
@@ -286,7 +290,10 @@ static int config_unused_check(const struct engine_network_live *config, struct 
 	return 0;
 }
 
-/* An endpoint outlives its container's disconnection for a moment, also across a restart. */
+/*
+ * Whether a container is still connected. An endpoint does not count if its container has been
+ * disconnected; it remains briefly, even across a daemon restart.
+ */
 static bool has_containers(const struct engine_network_live *net)
 {
 	struct container *c;
@@ -341,7 +348,7 @@ void engine_network_remove(struct engine *e, const char *ref, engine_done done, 
 	r = xcalloc(1, sizeof *r);
 	r->done = done;
 	r->arg = arg;
-	/* Endpoints that are being removed come before us in the network's queue. */
+	/* Wait until the removals of all remaining endpoints are ahead of us in the queue. */
 	if (net->endpoints > net->leaving) {
 		net->removal = r;
 		return;
@@ -380,7 +387,10 @@ static void gateway_made(void *arg, int status, const struct engine_network *n, 
 	network_waiters_end(arg, status, e);
 }
 
-/* Each daemon of a host has a device of its own. Other bridges' devices differ by name. */
+/*
+ * Names the gateway bridge's device, which must be unique to each daemon on a host. A daemon whose
+ * default bridge has a custom name uses its tag.
+ */
 static void gateway_device(const struct networks *nets, char ret[NET_IFNAME_MAX])
 {
 	const char *bridge = engine_config_of(nets->engine)->bridge;
@@ -435,7 +445,7 @@ bool network_gateway_add_ip6(struct engine_network_live *net)
 
 	if (hostnet_has_family(net, 1) || strlen(id) != ID_HOST_LEN)
 		return false;
-	/* The id is random, as RFC 4193 wants these 40 bits, and the same after a restart. */
+	/* RFC 4193 asks for 40 random bits. Those of the ID are stable across restarts. */
 	config = LIST_ADD(&net->pub.ipam.config);
 	config->subnet = xasprintf("fd%.2s:%.4s:%.4s::/64", id, id + 2, id + 6);
 	net->pub.spec.enable_ipv6 = true;

@@ -1,5 +1,5 @@
 /*
- * See network_defaults.h.
+ * Applies the daemon's settings to local networks. See network_defaults.h.
  */
 #include "agent/network/local/network_defaults.h"
 

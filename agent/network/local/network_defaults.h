@@ -1,5 +1,9 @@
 /*
- * The defaults for local networks.
+ * The daemon's settings for local networks.
+ *
+ * They cover the network "bridge", the pools that subnets are allocated from, and default driver
+ * options, under dockerd's names. The functions here do no I/O and expect settings that have passed
+ * network_config_check().
  */
 #pragma once
 
@@ -8,25 +12,24 @@
 
 struct engine;
 
-/* What is NULL, "" or 0 was not given. */
+/* A member that is NULL, "" or 0 is not set. */
 struct network_config {
-	char *bip[2];        /* IPv4, IPv6: the address of the bridge, with its prefix's length */
-	char *fixed_cidr[2]; /* the part of that subnet which containers get; or the subnet itself
-			      */
+	char *bip[2];        /* the bridge's IPv4 and IPv6 addresses, in CIDR notation */
+	char *fixed_cidr[2]; /* the range for containers, or the subnet if `bip` is not set */
 	bool ipv6;
 	bool *icc, *masquerade;
-	char *ip; /* where ports are published */
+	char *ip; /* the default host address for published ports */
 	int64_t mtu;
 	struct strs pools;   /* "base=10.10.0.0/16,size=24" */
 	struct strs options; /* "DRIVER=KEY=VALUE" */
 };
 
-/* Never NULL. */
+/* Returns the engine's settings, never NULL. */
 const struct network_config *network_config_of(struct engine *e);
-/* Reads one of `pools`. */
+/* Parses one entry of `pools` into its base and the prefix length of its subnets. */
 int network_config_pool(const char *text, struct net_prefix *ret, uint8_t *ret_size, struct err *e);
-/* Adds the default options of that driver which `options` lacks. */
+/* Adds the driver's default options to `options`, without replacing existing ones. */
 void network_config_options(const struct network_config *c, const char *driver,
 			    struct strmap *options);
-/* Puts the subnets and options of the network "bridge" into an empty specification. */
+/* Fills an empty specification with the subnets and options of the network "bridge". */
 void network_config_bridge(const struct network_config *c, struct network_spec *ret);

@@ -1,6 +1,7 @@
 /*
- * What a user may ask of a bridge, macvlan or ipvlan network, and where the rest of its settings
- * come from. What is not supported is refused by its name.
+ * Validates and completes the specification of a local network.
+ *
+ * An unsupported setting is rejected with an error that names it.
  */
 #include <ctype.h>
 #include <string.h>
@@ -106,7 +107,7 @@ static int addresses_check(const struct network_spec *spec, struct err *e)
 	return pools_check(spec, e);
 }
 
-/* A configuration has addresses and options, and the network that uses it has all the rest. */
+/* A configuration network holds only addresses and options. The network using it holds the rest. */
 static int config_check(const struct network_spec *spec, struct err *e)
 {
 	bool from = str_is_set(spec->config_from.network);
@@ -141,12 +142,12 @@ int engine_network_check(const struct network_spec *spec, struct err *e)
 		rc = err_set(e, -EINVAL, "only an overlay can be the ingress network");
 	if (rc == 0)
 		rc = config_check(spec, e);
-	if (rc == 0 && !spec->config_only) /* its options are for a driver that is not known yet */
+	if (rc == 0 && !spec->config_only) /* its driver is not known yet */
 		rc = network_settings_read(spec, "000000000000", &settings, e);
 	return rc < 0 ? rc : addresses_check(spec, e);
 }
 
-/* Completing */
+/* Completing a specification */
 
 static void ipv4_set(struct network_spec *spec, bool on)
 {
@@ -182,7 +183,7 @@ static int config_take(const struct networks *nets, struct network_spec *spec, s
 	return 0;
 }
 
-/* The kernel has one driver, and one mode of ipvlan, for all devices on a parent. */
+/* The kernel allows only one driver, and one ipvlan mode, for all devices on a parent interface. */
 static bool may_share_parent(const struct net_lan *a, const struct net_lan *b)
 {
 	if (a->kind != b->kind || a->mode == NET_MACVLAN_PASSTHRU ||

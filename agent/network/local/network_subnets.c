@@ -1,6 +1,8 @@
 /*
- * The subnets of a bridge, macvlan or ipvlan network: those that were asked for must be apart from
- * other networks', and those that are chosen also from the host's routes. See network_local.h.
+ * Chooses the subnets of a local network.
+ *
+ * A subnet that the user specifies must not overlap another network. One that is chosen
+ * automatically must also avoid the host's routes. See local.h.
  */
 #include <string.h>
 
@@ -8,7 +10,7 @@
 #include "agent/network/local/network_defaults.h"
 #include "agent/network/state/hostnet.h"
 
-/* `host` and the subnets of all other networks here; free the array. */
+/* Returns `host` plus the subnets of all other networks. The caller frees the array. */
 static struct net_prefix *network_subnets_taken(const struct engine_network_live *net,
 						const struct net_prefix *host, size_t n_host,
 						size_t *ret_n)
@@ -28,7 +30,7 @@ static struct net_prefix *network_subnets_taken(const struct engine_network_live
 	return list.v;
 }
 
-/* From docker's own local pools. */
+/* Chooses an IPv4 subnet from Docker's default local pools. */
 static bool network_subnet_choose(struct net_prefix *taken, size_t n, struct net_prefix *ret)
 {
 	struct net_prefix wide[15], narrow = {.ip = {AF_INET, {192, 168}}, .len = 16};
@@ -39,7 +41,7 @@ static bool network_subnet_choose(struct net_prefix *taken, size_t n, struct net
 	       subnet_next(&narrow, 1, 20, taken, n, NULL, ret);
 }
 
-/* A unique local /64 (RFC 4193) with 40 random bits. */
+/* Returns a unique local /64 (RFC 4193) with 40 random bits. */
 static struct net_prefix subnet6_choose(void)
 {
 	struct net_prefix p = {.ip = {AF_INET6, {0xfd}}, .len = 64};
@@ -48,7 +50,10 @@ static struct net_prefix subnet6_choose(void)
 	return p;
 }
 
-/* From the daemon's pools of that family; if it was given none, from the built-in ones. */
+/*
+ * Finds a free subnet in the configured pools of this family, or else in the built-in pools if none
+ * are configured.
+ */
 static bool subnet_free_find(struct engine *engine, uint8_t family, struct net_prefix *taken,
 			     size_t n, struct net_prefix *ret)
 {
@@ -121,11 +126,11 @@ const struct net_prefix *network_route_met(const struct engine_network_live *net
 	for (size_t i = 0; hostnet_is(net, "bridge") && i < n_host; i++) {
 		int at = FAMILY_AT(host[i].ip.family);
 
-		/* Without an address on the bridge the host has no route into it. */
+		/* If the bridge has no address, the host has no route to it that could conflict. */
 		if (a->mode[at] == NET_GATEWAY_ISOLATED || (at == 0 && a->inhibit_ip4))
 			continue;
 		if (net->pub.borrowed && net->gateway[at].len == host[i].len)
-			continue; /* that of its own bridge */
+			continue; /* the borrowed bridge's own route */
 		if (net_prefix_overlap(&net->gateway[at], &host[i]) &&
 		    (!same || net->gateway[at].len == host[i].len))
 			return &host[i];
@@ -141,7 +146,10 @@ static bool text_is_address(const char *text, const struct net_ip *ip)
 	return net_ip_parse(bare, &read) == 0 && net_ip_equal(&read, ip);
 }
 
-/* The host's address on a borrowed bridge goes to no container. False: of another subnet. */
+/*
+ * Reserves the host's address on a borrowed bridge, so that no container gets it. Returns false if
+ * the address is outside this subnet.
+ */
 static bool host_address_keep(struct ipam_pool *config, const struct net_ip *ip, bool may_route)
 {
 	char text[NET_IP_TEXT];
@@ -216,8 +224,10 @@ int network_choose(struct engine_network_live *net, const struct net_prefix *hos
 	if (rc < 0)
 		return rc;
 	if (!net->predefined && strcmp(net->pub.scope, "local") == 0)
-		return 0; /* whoever creates it gets a warning */
-	/* Of two routes of different lengths the longer counts. Of two equal ones, one is dead. */
+		return 0; /* an overlap only causes a warning for the user */
+	/*
+	 * Reject only an identical route. Otherwise the longer prefix wins, and both remain usable.
+	 */
 	met = network_route_met(net, host, n_host, true);
 	if (met && !net->pub.spec.internal)
 		return err_set(e, -EINVAL,

@@ -1,8 +1,10 @@
 /*
- * Bridge, macvlan and ipvlan networks with the scope of the swarm. The managers know only their
- * specification; each node makes one of its own from it, or from its own configuration network.
- * That happens when a container needs it, so that what is wrong here reaches the task's status, and
- * is tried again for the next task. Until then it has no pools and no row. See network_local.h.
+ * Bridge, macvlan and ipvlan networks with swarm scope.
+ *
+ * The managers know only the specification. Each node creates its own network from it, or from a
+ * configuration network on that node. It does so when a container needs the network, so that an
+ * error appears in the task's status and the next task retries. Until then the network has no
+ * address pools and no database row. See local.h.
  */
 #include <string.h>
 
@@ -74,7 +76,7 @@ static void swarm_lower_end(struct net_op *op)
 		net->up = false;
 		subnets_give_back(net);
 		network_store_delete(net);
-		if (net->state == NETWORK_REMOVING) /* unless the managers have named it again */
+		if (net->state == NETWORK_REMOVING) /* not reassigned in the meantime */
 			hostnet_drop(net);
 	}
 	free(container_of(op, struct swarm_lower, op));
@@ -87,8 +89,7 @@ void network_swarm_settle(struct engine_network_live *net)
 	if (network_swarm_find(net->nets, net->pub.id) != net || net->endpoints ||
 	    net->state == NETWORK_REMOVING || net->nets->closing)
 		return;
-	/* One whose devices could not be made begins anew: its configuration may be mended by then.
-	 */
+	/* Reset an assigned network only if it failed: its configuration may be fixed later. */
 	if (net->told && !net->up_err.code)
 		return;
 	if (!net->told)
@@ -103,7 +104,7 @@ void network_swarm_settle(struct engine_network_live *net)
 	net_op_start(net->nets, net, &l->op);
 }
 
-/* Giving it its subnets */
+/* Allocating subnets */
 
 struct swarm_fill {
 	struct net_op op;
