@@ -117,8 +117,8 @@ static void make_raised(struct net_op *op)
 	net->state = NETWORK_READY;
 	network_tell(net, "create", NULL);
 	if (met)
-		warning = xasprintf("the subnet overlaps this host's route to %s: an address in "
-				    "both is reached in only one of them",
+		warning = xasprintf("the subnet overlaps this host's route to %s: an address that "
+				    "is in both is reachable in only one of them",
 				    net_prefix_format(met, text));
 	net->pub.warning = warning;
 	make_answer(m, net);
@@ -207,7 +207,7 @@ static int may_be_made(const struct networks *nets, const struct network_spec *s
 	if (HASH_COUNT(nets->nets) >= LIMIT_NETWORKS)
 		return err_set(
 			e, -ENOSPC,
-			"this host has %d networks, which is the most: remove one that is not used",
+			"this host has reached the limit of %d networks: remove an unused one",
 			LIMIT_NETWORKS);
 	return 0;
 }
@@ -320,10 +320,10 @@ static int may_be_removed(const struct networks *nets, const char *ref,
 		return err_set(e, -EPERM, "%s is a pre-defined network and cannot be removed",
 			       net->pub.name);
 	if (strcmp(net->pub.scope, "local") != 0)
-		return err_set(e, -EPERM, "network %s belongs to the swarm: remove it at a manager",
+		return err_set(e, -EPERM, "network %s belongs to the swarm: remove it on a manager",
 			       net->pub.name);
 	if (net->state == NETWORK_REMOVING || net->removal)
-		return err_set(e, -EBUSY, "network %s is being removed already", net->pub.name);
+		return err_set(e, -EBUSY, "network %s is already being removed", net->pub.name);
 	if (net->endpoints > net->leaving && (nets->closing || has_containers(net)))
 		return err_set(e, -EBUSY,
 			       "error while removing network: network %s has active endpoints",

@@ -33,11 +33,11 @@ int network_config_pool(const char *text, struct net_prefix *ret, uint8_t *ret_s
 		}
 	}
 	if (!sound || !base.len || size < base.len || size > net_ip_size(base.ip.family) * 8 - 2)
-		return err_set(
-			e, -EINVAL,
-			"--default-address-pool \"%.100s\": a subnet and the size of its parts are "
-			"needed, as in base=10.10.0.0/16,size=24, with room for containers in each",
-			text);
+		return err_set(e, -EINVAL,
+			       "invalid --default-address-pool \"%.100s\": expected a base subnet "
+			       "and a prefix length that leaves room for containers, such as "
+			       "base=10.10.0.0/16,size=24",
+			       text);
 	*ret = base;
 	*ret_size = (uint8_t)size;
 	return 0;

@@ -22,13 +22,14 @@ static int spec_name_check(const char *name, struct err *e)
 			return err_set(e, -EPERM,
 				       "operation is not permitted on predefined %s network", name);
 	if (strlen(name) > LIMIT_NETWORK_NAME)
-		return err_set(e, -EINVAL, "a network's name has at most %d characters",
+		return err_set(e, -EINVAL, "a network name can have at most %d characters",
 			       LIMIT_NETWORK_NAME);
 	for (const char *p = name; *p; p++)
 		if (iscntrl((unsigned char)*p))
-			return err_set(e, -EINVAL,
-				       "invalid network name \"%.60s\": it has a control character",
-				       name);
+			return err_set(
+				e, -EINVAL,
+				"invalid network name \"%.60s\": it contains a control character",
+				name);
 	if (!name[strspn(name, " ")])
 		return err_set(e, -EINVAL, "invalid network name: it is empty");
 	return 0;
@@ -49,7 +50,8 @@ static int driver_check(const struct network_spec *spec, struct err *e)
 			       driver);
 	if (str_is_set(spec->scope) && strcmp(spec->scope, "local") != 0 &&
 	    strcmp(spec->scope, "swarm") != 0)
-		return err_set(e, -EINVAL, "a network has the scope local or swarm, not \"%.40s\"",
+		return err_set(e, -EINVAL,
+			       "the network scope must be local or swarm, not \"%.40s\"",
 			       spec->scope);
 	return 0;
 }
@@ -63,7 +65,8 @@ static int pools_check(const struct network_spec *spec, struct err *e)
 	struct net_prefix subnet, other;
 
 	if (spec->ipam.config.n > LIMIT_LAN_SUBNETS)
-		return err_set(e, -EINVAL, "a network has at most %d subnets", LIMIT_LAN_SUBNETS);
+		return err_set(e, -EINVAL, "a network can have at most %d subnets",
+			       LIMIT_LAN_SUBNETS);
 	LIST_EACH (p, &spec->ipam.config) {
 		int rc = str_is_set(p->subnet) ? ipam_pool_room_check(p, e) : 0;
 
@@ -80,15 +83,14 @@ static int pools_check(const struct network_spec *spec, struct err *e)
 			return err_set(e, -EINVAL, "invalid subnet \"%.60s\"", p->subnet);
 		if (++counts[FAMILY_AT(subnet.ip.family)] > 1 && !several)
 			return err_set(e, -EPERM,
-				       "bridge driver doesn't support multiple subnets: name one "
-				       "of each family, or use macvlan or ipvlan");
+				       "bridge driver doesn't support multiple subnets: specify at "
+				       "most one per address family, or use macvlan or ipvlan");
 		for (const struct ipam_pool *q = spec->ipam.config.v; q < p; q++)
 			if (net_prefix_parse(str_or_empty(q->subnet), &other) == 0 &&
 			    net_prefix_overlap(&subnet, &other))
-				return err_set(
-					e, -EINVAL,
-					"the subnets %s and %s overlap: leave one of them out",
-					q->subnet, p->subnet);
+				return err_set(e, -EINVAL,
+					       "the subnets %s and %s overlap: remove one of them",
+					       q->subnet, p->subnet);
 	}
 	return 0;
 }
@@ -118,16 +120,15 @@ static int config_check(const struct network_spec *spec, struct err *e)
 			"a configuration network cannot depend on another configuration network");
 	if (spec->config_only && (spec->internal || spec->attachable ||
 				  (str_is_set(spec->scope) && strcmp(spec->scope, "local") != 0)))
+		return err_set(e, -EPERM,
+			       "a configuration network holds only addresses and options: set "
+			       "--internal, --attachable and --scope on the network that uses it");
+	if (from && (spec->enable_ipv6 || spec->ipam.config.n || spec->options.n))
 		return err_set(
 			e, -EPERM,
-			"a configuration network has only addresses and options: give --internal, "
-			"--attachable and --scope to the network that uses it");
-	if (from && (spec->enable_ipv6 || spec->ipam.config.n || spec->options.n))
-		return err_set(e, -EPERM,
-			       "user specified configurations are not supported if the network "
-			       "depends on a "
-			       "configuration network: give addresses and options to %.128s",
-			       spec->config_from.network);
+			"user specified configurations are not supported if the network depends on "
+			"a configuration network: set addresses and options on %.128s",
+			spec->config_from.network);
 	return 0;
 }
 
@@ -169,9 +170,8 @@ static int config_take(const struct networks *nets, struct network_spec *spec, s
 
 	if (!config || !config->pub.spec.config_only || config->state != NETWORK_READY)
 		return err_set(e, -ENOENT,
-			       "configuration network \"%.128s\" does not exist on this host: make "
-			       "it here with "
-			       "`network create --config-only`",
+			       "configuration network \"%.128s\" does not exist on this host: "
+			       "create it here with `network create --config-only`",
 			       name);
 	ipv4_set(spec, network_spec_has_family(&config->pub.spec, AF_INET));
 	spec->enable_ipv6 = config->pub.spec.enable_ipv6;
@@ -200,15 +200,15 @@ static int beside_check(const struct networks *nets, const char *id, const char 
 			continue;
 		if (strcmp(o->pub.name, name) == 0)
 			return err_set(e, -EEXIST,
-				       "this host has another network named %s: remove that one",
+				       "this host already has a network named %s: remove it first",
 				       name);
 		if (lan->kind && hostnet_has_pools(o) &&
 		    strcmp(o->settings.lan.parent, lan->parent) == 0 &&
 		    !may_share_parent(lan, &o->settings.lan))
 			return err_set(e, -EINVAL,
-				       "network %s is already using parent interface %s, in a way "
-				       "that this "
-				       "one cannot share: name another parent, or a VLAN of it",
+				       "network %s is already using parent interface %s with an "
+				       "incompatible driver or mode: choose another parent, or a "
+				       "VLAN of it",
 				       o->pub.name, lan->parent);
 	}
 	return 0;

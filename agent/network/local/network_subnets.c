@@ -94,7 +94,7 @@ static int family_fill(struct engine_network_live *net, uint8_t family,
 	if (!subnet_free_find(net->nets->engine, family, taken, n, &p))
 		return err_set(e, -ENOSPC,
 			       "all predefined address pools have been fully subnetted; remove "
-			       "networks that are not used, or name a subnet (--subnet)");
+			       "unused networks, or choose a subnet with --subnet");
 	str_set(&LIST_ADD(&net->pub.ipam.config)->subnet, net_prefix_format(&p, text));
 	return 0;
 }
@@ -180,8 +180,8 @@ static int bridge_choose(struct engine_network_live *net, const struct net_forei
 		if (o != net && hostnet_is(o, "bridge") && o->pub.ipam.config.n &&
 		    strcmp(o->settings.device, s.device) == 0)
 			return err_set(e, -EEXIST,
-				       "the bridge %s exists already for network %s: remove that "
-				       "or choose another name",
+				       "the bridge %s is already used by network %s: remove that "
+				       "network or choose another name",
 				       s.device, o->pub.name);
 	net->pub.borrowed = net->pub.addressed4 = net->pub.addressed6 = false;
 	LIST_EACH (f, foreign) {
@@ -231,8 +231,8 @@ int network_choose(struct engine_network_live *net, const struct net_prefix *hos
 	met = network_route_met(net, host, n_host, true);
 	if (met && !net->pub.spec.internal)
 		return err_set(e, -EINVAL,
-			       "this host has a route to %s already: choose another subnet, or put "
-			       "containers into that one with the driver macvlan",
+			       "this host already has a route to %s: choose another subnet, or "
+			       "attach containers to that one with the macvlan driver",
 			       net_prefix_format(met, text));
 	return 0;
 }
