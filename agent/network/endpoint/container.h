@@ -1,69 +1,74 @@
 /*
- * The functions that agent/container calls.
+ * The network side of a container's life cycle.
+ *
+ * agent/container calls these functions, through agent/network/network.h, to validate a container's
+ * network settings, connect it, and release its resources. Every `done` callback runs later on the
+ * event loop.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
 
 /*
- * When a container is made: turns its network mode and the networks that the user named in
- * c->networks into ids, static addresses and aliases; and for a task, its endpoints. Networks that
- * do not exist yet get their ids at the start.
+ * Validates a new container's network settings. Resolves its network mode and c->networks to
+ * network IDs, and adds a task's `endpoints` with their addresses and aliases. Networks that do not
+ * exist yet are resolved when the container starts.
  */
 int network_container_check(struct engine *e, struct container *c,
 			    const struct engine_endpoint *endpoints, size_t n, struct err *err);
 
-/* After that: warns of ports that its networks cannot publish. */
+/* Appends warnings about ports that the networks of a validated container cannot publish. */
 void network_ports_warn(struct engine *e, const struct container *c, struct strs *ret);
 
 /*
- * Before a start: reserves addresses, and writes c->hosts_path, c->resolv_path and
- * c->hostname_path, so that the shim can mount these files. What blocks runs on the pool; `done`
- * comes from the loop.
+ * Prepares a start: reserves addresses and ports, and writes c->hosts_path, c->resolv_path and
+ * c->hostname_path for the shim to mount.
  */
 void network_container_prepare(struct engine *e, struct container *c, engine_done done, void *arg);
 
-/* Whether the shim has to make DNS sockets for it. Not with host, none and the default bridge. */
+/* Whether the shim must open DNS sockets. False for host, none and the default bridge. */
 bool network_container_has_dns(struct engine *e, const struct container *c);
 
 /*
- * The shim has made the network namespace: makes the endpoints in it and serves its DNS. From now
- * on the networks own the descriptors (those for DNS may be -1). Also called after a restart of the
- * daemon, when it finds what exists already. Fills c->networks with addresses as inspect shows
- * them.
+ * Creates the endpoints in the container's network namespace, starts serving its DNS, and records
+ * its addresses in c->networks. Takes ownership of the descriptors; the DNS ones may be -1. After a
+ * daemon restart, this adopts the endpoints that already exist.
  */
 void network_container_connect(struct engine *e, struct container *c, int netns_fd, int dns_udp_fd,
 			       int dns_tcp_fd, engine_done done, void *arg);
 
 /*
- * Adds a network to c->networks, or removes one; nothing else changes. `ref` is as the user named
- * it. Removing is -ENOENT for a network that is not known, and -EPERM if it is not connected.
+ * These add a network to c->networks or remove one, and change nothing else. `ref` is the user's
+ * name or ID for it. Removal returns -ENOENT for an unknown network, and -EPERM if the container is
+ * not connected to it.
  */
 int network_container_add(struct engine *e, struct container *c, const char *ref,
 			  const struct endpoint_settings *asked, struct err *err);
 int network_container_drop(struct engine *e, struct container *c, const char *ref, struct err *err);
-/* c->networks of a running container has changed: endpoints, routes, ports and names follow. */
+/* Reconciles a running container's endpoints, routes, ports and names with c->networks. */
 void network_container_follow(struct engine *e, struct container *c, engine_done done, void *arg);
 
-/* The id of the container whose network it shares (the mode "container:ID"), or NULL. */
+/* Returns the ID in the network mode "container:ID", or NULL for any other mode. */
 const char *network_container_owner(const struct container *c);
-/* A new descriptor of a running container's namespace, or -errno. */
+/* Returns a new descriptor of a running container's network namespace, or -errno. */
 int network_container_namespace(struct engine *e, const struct container *c, struct err *err);
-/* Adds the names of the containers that it has links to in the network "bridge". */
+/* Appends the names of the containers that `c` links to in the network "bridge". */
 void network_links_names(const struct container *c, struct strs *ret);
-/* Adds the variables that tell of these, unless `env` has them. */
+/* Appends the environment variables for those links, without overriding any in `env`. */
 void network_links_env(struct engine *e, const struct container *c, struct strs *env);
-/* Fills the empty `ret` with its links but for the one with this alias. -ENOENT: it has none such.
+/*
+ * Copies the links of `c`, except `alias`, into the empty `ret`. Returns -ENOENT if it has none by
+ * that alias.
  */
 int network_links_without(const struct container *c, const char *alias, struct strs *ret,
 			  struct err *err);
-/* The next network_container_follow() takes that alias out of its hosts file. */
+/* Marks the alias for removal from the hosts file by the next network_container_follow(). */
 void network_link_removed(struct engine *e, const struct container *c, const char *alias);
 
-/* The container has ended or could not be started: gives back endpoints, addresses and DNS. */
+/* Releases the endpoints, addresses and DNS of a container that exited or failed to start. */
 void network_container_release(struct engine *e, struct container *c, engine_done done, void *arg);
 
-/* The container does not run, whatever was stored of its addresses and ports. */
+/* Like network_container_release(), for a container found not to be running. Does not wait. */
 void network_container_idle(struct engine *e, struct container *c);
-/* The container was renamed: the names that lead to it follow. */
+/* Updates the DNS names and leases of a renamed container. */
 void network_container_renamed(struct engine *e, struct container *c);

@@ -1,6 +1,7 @@
 /*
- * The steps by which a container's endpoints are brought to what c->networks says, for
- * network_follow.c. A container has one such change at a time.
+ * The internal steps of reconciling a container's endpoints with c->networks.
+ *
+ * network_follow.c runs them in order. A container has at most one such change in progress.
  */
 #pragma once
 
@@ -14,49 +15,59 @@ struct net_eps {
 /* network_check.c */
 
 /*
- * Networks that did not exist when the container was made get their ids now. -ENOENT: one still
- * does not exist.
+ * Resolves the networks that did not exist when the container was created. Returns -ENOENT if one
+ * is still missing.
  */
 int network_container_find(struct networks *nets, struct container *c, struct err *e);
 
 /* network_sandbox.c */
 
-/* Gives back names, addresses and row. Its devices are gone or were never made. */
+/* Frees an endpoint with its names, addresses and database row. It must have no devices left. */
 void ep_release(struct net_ep *ep);
-/* Frees memory alone: rows and devices stay. */
+/* Frees the sandbox and its endpoints in memory. Database rows and devices stay. */
 void sandbox_free(struct net_sandbox *sandbox);
-/* Reserves the endpoints and addresses that the container lacks: all of them, or none. */
+/*
+ * Reserves the missing endpoints and their addresses, either all or none, and then the published
+ * ports. The new endpoints stay reserved if only the ports fail.
+ */
 int sandbox_reserve(struct networks *nets, const struct container *c, struct net_sandbox **ret,
 		    struct err *e);
+/* Whether the container needs an endpoint on the gateway bridge for its default route. */
 bool container_needs_gateway(const struct networks *nets, const struct container *c);
-/* Writes into the container's settings what it has, or (NULL) that it has nothing any more. */
+/* Records the addresses and ports in `c` for inspect, or clears them if `sandbox` is NULL. */
 void sandbox_show(const struct net_sandbox *sandbox, struct container *c);
+/* These register and unregister the container's DNS names in its local networks. */
 void sandbox_names_add(struct net_sandbox *sandbox, const struct container *c);
 void sandbox_names_remove(struct net_sandbox *sandbox);
 
-/* The endpoint that is to have the default route. */
+/* Returns the endpoint that should have the default route, or NULL. */
 struct net_ep *sandbox_gateway_next(const struct net_sandbox *sandbox, const struct container *c);
-/* The endpoint with the default route of a family: that one, unless only another has the family. */
+/*
+ * Returns the endpoint with the default route for a family, or NULL. This is the gateway endpoint,
+ * unless that has no address of the family.
+ */
 struct net_ep *sandbox_way_out(const struct net_sandbox *sandbox, int at);
-/* Where its default route of a family would lead; family 0: nowhere. */
+/* Returns the endpoint's router for a family. The result has family 0 if there is none. */
 struct net_ip ep_router(const struct net_ep *ep, int at);
-/* Moves the default route in memory, and the endpoints that are not wanted any more to `gone`. */
+/*
+ * Reassigns the default route in memory, and moves endpoints that are no longer wanted to `gone`.
+ */
 void sandbox_settle(struct net_sandbox *sandbox, const struct container *c, struct net_eps *gone);
 
-/* network_container.c. `done` never comes from within the call. */
-/* sandbox_reserve(), after whatever it has to wait for. */
+/* network_container.c. `done` is never called from within these functions. */
+/* Waits for leases, subnets and the gateway bridge, and then calls sandbox_reserve(). */
 void sandbox_prepare(struct networks *nets, struct container *c, engine_done done, void *arg);
 /*
- * Makes the endpoints that are not made, leads ports to them and serves DNS. Takes the sockets;
- * without them (-1) it opens its own when it needs some.
+ * Creates the missing devices, forwards the published ports and serves DNS. Takes ownership of the
+ * DNS sockets. If they are -1, it opens its own when needed.
  */
 void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, int tcp,
 		     engine_done done, void *arg);
-/* Ends the forwarding of its ports as it is now. They stay reserved. */
+/* Stops forwarding the published ports, which stay reserved. */
 void sandbox_unpublish(struct net_sandbox *sandbox, engine_done done, void *arg);
-/* Removes and frees endpoints that sandbox_settle() gave, at least one. */
+/* Removes and frees the endpoints that sandbox_settle() returned. `gone` must not be empty. */
 void sandbox_remove(struct net_sandbox *sandbox, const struct net_eps *gone, engine_done done,
 		    void *arg);
 
-/* network_container.c: removes the devices of a container that has ended. Nobody waits for it. */
+/* Removes the devices of an exited container in the background, and then frees the sandbox. */
 void sandbox_abandon(struct net_sandbox *sandbox);

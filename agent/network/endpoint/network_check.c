@@ -1,6 +1,8 @@
 /*
- * Judges what a new container asks of networks. Its mode and the networks that it names are turned
- * into ids, and what is not supported is refused by its name. See agent/network/network.h.
+ * Validates the network settings of a container.
+ *
+ * Its network mode and network names are resolved to IDs. An unsupported setting is rejected with
+ * an error that names it. See container.h.
  */
 #include <string.h>
 
@@ -37,8 +39,8 @@ static void network_take_out(struct container *c, size_t at)
 }
 
 /*
- * The endpoints of a task, whose addresses come from the managers. Their options stay. Its first
- * network is the first by name, as in Swarm: docker's command sends them in the order of their ids.
+ * Adds a task's endpoints with the addresses that the managers allocated, keeping existing options.
+ * As in Swarm, the primary network is the first by name; the Docker CLI sends them sorted by ID.
  */
 static int task_networks(struct networks *nets, struct container *c,
 			 const struct engine_endpoint *endpoints, size_t n, struct err *e)
@@ -111,7 +113,7 @@ static int link_local_check(const struct strs *addresses, struct err *e)
 	return 0;
 }
 
-/* What can be judged without the network. */
+/* Checks the settings that do not depend on the network. */
 static int settings_form_check(const struct endpoint_settings *s, struct err *e)
 {
 	struct net_mac mac;
@@ -153,8 +155,8 @@ static int settings_check(const struct engine_network_live *net, const struct en
 }
 
 /*
- * The networks that a user named, each under its own name. One that does not exist yet keeps the
- * user's name, and is looked for at the start.
+ * Re-keys c->networks by network name. Unless the container is starting, a network that does not
+ * exist yet keeps the user's reference and is resolved at the start.
  */
 static int names_resolve(struct networks *nets, struct container *c, bool starts, struct err *e)
 {
@@ -216,14 +218,14 @@ static int mode_resolve(struct networks *nets, struct container *c, bool starts,
 
 	if (!*mode || strcmp(mode, "default") == 0) {
 		mode = starts ? "bridge" : default_mode(c);
-		if (strcmp(mode, "bridge") != 0) { /* it is among the endpoints already */
+		if (strcmp(mode, "bridge") != 0) { /* already among the endpoints */
 			str_set(&c->host.network_mode, mode);
 			return 0;
 		}
 	}
 	rc = hostnet_resolve(nets, mode, &net, e);
 	if (rc == -ENOENT) {
-		if (!starts) /* by then it may have been disconnected */
+		if (!starts) /* on a start, it may have been disconnected since */
 			(void)MAP_PUT(&c->networks.endpoints, mode);
 		return 0;
 	}
@@ -248,7 +250,7 @@ static int networks_check(struct networks *nets, struct container *c, struct err
 		if (net && strcmp(net->pub.scope, "swarm") == 0 && !c->task &&
 		    !net->pub.spec.attachable)
 			return lease_not_attachable(net->pub.name, e);
-		if (!net || hostnet_is(net, "overlay")) /* the managers judge the rest */
+		if (!net || hostnet_is(net, "overlay")) /* the managers check the rest */
 			continue;
 		if (w->endpoints.n > 1 && (hostnet_is(net, "host") || hostnet_is(net, "null")))
 			return err_set(e, -EINVAL,
@@ -262,7 +264,7 @@ static int networks_check(struct networks *nets, struct container *c, struct err
 	return 0;
 }
 
-/* The settings in HostConfig. */
+/* Checks the settings that do not depend on any network, mostly those in HostConfig. */
 static int host_check(const struct container *c, struct err *e)
 {
 	struct net_ip ip;
@@ -289,7 +291,7 @@ static int host_check(const struct container *c, struct err *e)
 	return network_files_check(c, e);
 }
 
-/* The older field for a MAC address is about the mode's network. */
+/* Applies the legacy Config.MacAddress to the endpoint in the primary network. */
 static void mac_move(struct container *c)
 {
 	struct endpoint_settings *s = MAP_GET(&c->networks.endpoints, c->host.network_mode);
@@ -327,7 +329,7 @@ int network_container_find(struct networks *nets, struct container *c, struct er
 		return 0;
 	table_copy(&networking_config_table, &asked, &c->networks);
 	rc = user_networks(nets, c, true, e);
-	if (rc < 0) { /* it may exist at the next start */
+	if (rc < 0) { /* keep the references for the next start */
 		table_done(&networking_config_table, &c->networks);
 		c->networks = asked;
 		return rc;
@@ -356,7 +358,10 @@ int network_container_check(struct engine *e, struct container *c,
 
 /* Connecting and disconnecting */
 
-/* Its place in c->networks, or their number. `net` is what `ref` means now, or NULL. */
+/*
+ * Returns the network's index in c->networks, or the number of entries if it is absent. `net` is
+ * the network that `ref` resolves to, or NULL.
+ */
 static size_t network_place(const struct container *c, const char *ref,
 			    const struct engine_network_live *net)
 {
@@ -373,7 +378,10 @@ static size_t network_place(const struct container *c, const char *ref,
 	return at;
 }
 
-/* Whether the container may enter or leave the network; *ret is NULL for one that is not here. */
+/*
+ * Checks that the container may join or leave the network. Sets *ret to NULL if the network does
+ * not exist on this host.
+ */
 static int change_check(struct networks *nets, const struct container *c, const char *ref,
 			struct engine_network_live **ret, struct err *e)
 {
@@ -404,7 +412,7 @@ int network_container_add(struct engine *e, struct container *c, const char *ref
 {
 	struct networks *nets = engine_networks_of(e);
 	struct engine_network_live *net = NULL;
-	struct endpoint_settings s = {.ipam = asked->ipam, /* lent */
+	struct endpoint_settings s = {.ipam = asked->ipam, /* shallow copy */
 				      .links = asked->links,
 				      .aliases = asked->aliases,
 				      .mac_address = asked->mac_address,

@@ -1,7 +1,9 @@
 /*
- * What happens to a container in its networks: files and addresses before its start, devices and
- * DNS once its namespace exists, and all of it given back at its end. A container has one operation
- * at a time, which handles its endpoints one after the other. See agent/network/network.h.
+ * Sets up and tears down a container's networking.
+ *
+ * Addresses and files are prepared before the container starts, devices and DNS are set up once its
+ * namespace exists, and everything is released when it exits. A container has one such step in
+ * progress at a time. See container.h and endpoint.h.
  */
 #include <stdio.h>
 #include <string.h>
@@ -22,16 +24,16 @@
 #include "net/firewall/proxy.h"
 #include "net/kernel/sysctls.h"
 
-/* Before the start */
+/* Preparing a start */
 
 struct prepare {
 	struct net_op op;
 	struct container *c;
-	bool writes; /* its files, too */
+	bool writes; /* also write the container's files */
 	struct network_files *files;
 	engine_done done;
 	void *arg;
-	struct prepare *next; /* of containers that wait until endpoints are gone */
+	struct prepare *next; /* in nets->waiters */
 };
 
 static void prepare_run(struct net_op *op)
@@ -70,7 +72,7 @@ static void prepare_go(struct prepare *p)
 	if (rc == 0)
 		rc = sandbox_reserve(nets, p->c, &sandbox, &e);
 	if ((rc == -ENOSPC || rc == -EADDRINUSE) && nets->leaving) {
-		/* What is missing may be given back soon. */
+		/* A pending removal may free the address or port. */
 		log_debug("container %.12s waits for endpoints that are being removed: %s",
 			  p->c->id, err_text(&e));
 		container_prepare_wait(p);
@@ -145,20 +147,20 @@ void sandbox_prepare(struct networks *nets, struct container *c, engine_done don
 	prepare_start(nets, c, false, done, arg);
 }
 
-/* The devices: all endpoints and the DNS at once, since none of them needs another. */
+/* Connecting. The endpoints and DNS are independent, so they are set up concurrently. */
 
 struct release;
 struct connect {
-	struct net_op op; /* DNS */
+	struct net_op op; /* sets up DNS */
 	struct networks *nets;
 	struct net_sandbox *sandbox;
 	struct container *c;
 	engine_done done;
 	void *arg;
-	int netns; /* the box's */
+	int netns; /* borrowed from the sandbox */
 	int udp, tcp;
-	bool served;      /* its DNS has sockets already */
-	unsigned pending; /* parts that are not done */
+	bool served;      /* DNS is already served */
+	unsigned pending; /* unfinished parts */
 	int status;       /* the first failure */
 	struct err err;
 	bool dns;
@@ -166,7 +168,7 @@ struct connect {
 	struct network_dns answers;
 };
 
-/* An endpoint that is being made. The pool works on copies. */
+/* The creation of one endpoint, with copies of its inputs for the thread pool. */
 struct connect_part {
 	struct net_op op;
 	struct connect *connect;
@@ -218,7 +220,7 @@ static int dns_serve(struct connect *n, struct err *e)
 			       e);
 }
 
-/* All parts have ended. Frees `n`. */
+/* Completes the connection once all parts have finished. Frees `n`. */
 static int connect_finish(struct connect *n, struct err *e)
 {
 	int rc = n->status;
@@ -244,7 +246,7 @@ static void container_connected(struct connect *n)
 	engine_done done = n->done;
 	struct err err;
 	void *arg = n->arg;
-	int rc = connect_finish(n, &err); /* first, because the answer may end the namespace */
+	int rc = connect_finish(n, &err); /* first, as `done` may close the namespace */
 
 	done(arg, rc, rc < 0 ? &err : NULL);
 }
@@ -267,7 +269,7 @@ static void dns_run(struct net_op *op)
 	op->job.status = network_dns_read(&n->servers, &n->options, &n->answers, e);
 	if (op->job.status < 0 || n->served)
 		return;
-	if (n->udp < 0) /* it began in a network without names, so its shim has none */
+	if (n->udp < 0) /* it started without embedded DNS, so the shim opened no sockets */
 		op->job.status = dns_sockets_open(n->netns, &n->udp, &n->tcp, e);
 	if (op->job.status == 0)
 		op->job.status = dns_redirect(n->netns, n->udp, n->tcp, e);
@@ -296,7 +298,7 @@ static void part_run(struct net_op *op)
 static void container_part_end(struct net_op *op)
 {
 	struct connect_part *p = container_of(op, struct connect_part, op);
-	/* The reason why the network itself cannot be made says more. */
+	/* If the network itself could not be created, that error is more useful. */
 	const struct err *e = op->net->up_err.code < 0 ? &op->net->up_err : &op->job.err;
 	int status = op->job.status;
 
@@ -350,11 +352,11 @@ static void part_start(struct connect *n, struct net_ep *ep)
 	net_op_start(n->nets, net, &p->op);
 }
 
-/* Forwarding published ports. It leads to an address, so it waits for no endpoint. */
+/* Adds or removes port forwarding. The rules refer to an address, so they need no endpoint. */
 struct ports_part {
 	struct net_op op;
-	struct connect *connect; /* when the container begins */
-	struct release *release; /* when it ends */
+	struct connect *connect; /* set when adding */
+	struct release *release; /* set when removing */
 	struct net_port *v;
 	size_t n;
 	char device[NET_IFNAME_MAX];
@@ -392,7 +394,9 @@ static struct ports_part *ports_part_new(const struct net_sandbox *sandbox)
 	return p;
 }
 
-/* On the network through which the container is reached, so after its bridge was made. */
+/*
+ * Queues the operation on the gateway endpoint's network, so that it runs after the bridge exists.
+ */
 static void ports_start(struct connect *n, struct ports_part *p)
 {
 	struct engine_network_live *net = NULL;
@@ -406,7 +410,7 @@ static void ports_start(struct connect *n, struct ports_part *p)
 	net_op_start(n->nets, net, &p->op);
 }
 
-/* The loopback device is up by now, through the container's init. */
+/* The container's init has already brought up the loopback device. */
 static void connect_go(struct connect *n)
 {
 	struct networks *nets = n->nets;
@@ -469,19 +473,19 @@ void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, 
 }
 
 /*
- * The end. Removing a device is slow, because the kernel waits until no processor can be using it.
- * So nobody waits for it except the container itself, if it starts again, and its networks, if they
- * are removed. Until then its addresses are not given to others.
+ * Releasing. Removing a device is slow, because the kernel waits until no CPU can be using it. So
+ * the exit of a container does not wait for it; only a restart of that container and the removal of
+ * its networks do. The addresses stay reserved until the devices are gone.
  */
 
 struct release {
 	struct net_sandbox *sandbox;
-	engine_done done; /* NULL: the container has ended, and its box is freed */
+	engine_done done; /* NULL if the container has exited; the sandbox is then freed */
 	void *arg;
-	unsigned pending; /* parts that are not done */
+	unsigned pending; /* unfinished parts */
 };
 
-/* An endpoint that is being removed. The pool works on copies. */
+/* The removal of one endpoint, with copies of its inputs for the thread pool. */
 struct release_part {
 	struct net_op op;
 	struct release *release;
@@ -579,7 +583,7 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 	network_removal_resume(ep->net);
 }
 
-/* `ports` may be NULL, or `eps` empty. */
+/* Either `ports` may be NULL or `eps` may be empty, but not both. */
 static void release_start(struct net_sandbox *sandbox, struct ports_part *ports,
 			  const struct net_eps *eps, engine_done done, void *arg)
 {
@@ -626,7 +630,7 @@ void sandbox_abandon(struct net_sandbox *sandbox)
 	sandbox->leaving = true;
 	release_start(sandbox, ports_part_new(sandbox),
 		      &(struct net_eps){sandbox->eps.v, sandbox->eps.n}, NULL, NULL);
-	sandbox->eps.n = 0; /* each belongs to its part now, and is freed with it */
+	sandbox->eps.n = 0; /* each is now owned by its release_part */
 }
 
 void network_container_release(struct engine *e, struct container *c, engine_done done, void *arg)
@@ -635,7 +639,7 @@ void network_container_release(struct engine *e, struct container *c, engine_don
 	bool leased = leases_return(nets, c, true);
 
 	network_container_idle(e, c);
-	if (leased) /* its network may be removed next, or its address asked for */
+	if (leased) /* the user may remove the network or reuse the address next */
 		leases_await(nets, done, arg);
 	else
 		network_reply(nets, done, arg, 0, NULL);
@@ -656,7 +660,7 @@ void network_container_renamed(struct engine *e, struct container *c)
 	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
 
 	leases_renamed(engine_networks_of(e), c);
-	if (sandbox && sandbox_is_member(sandbox)) /* links go by name */
+	if (sandbox && sandbox_is_member(sandbox)) /* links refer to names */
 		network_members_sync(sandbox->nets, NULL, NULL);
 	for (size_t i = 0; sandbox && i < sandbox->eps.n; i++) {
 		if (!sandbox->eps.v[i]->named)

@@ -1,6 +1,5 @@
 /*
- * The three files that a container sees of its networks: hosts, resolv.conf and hostname. Their
- * contents are copied on the loop. The pool reads the host's files and writes these.
+ * Generates a container's hosts, resolv.conf and hostname files. See network_files.h.
  */
 #include "agent/network/endpoint/network_files.h"
 
@@ -21,16 +20,16 @@ struct network_files {
 	char *resolv_path;
 	char *hostname_path;
 	char *hostname;
-	bool of_host;  /* the host's own files */
-	bool embedded; /* 127.0.0.11 answers */
+	bool of_host;  /* host networking: start from the host's files */
+	bool embedded; /* use the embedded DNS server, 127.0.0.11 */
 	bool ipv6;
-	bool loopback6; /* the container has IPv6: its loopback device has ::1 */
+	bool loopback6; /* the container's loopback device has ::1 */
 	struct strs dns, search, options;
 	LIST_OF(struct hosts_entry) entries;
-	struct strs names; /* the strings that `entries` point to */
+	struct strs names; /* owns the strings of `entries` */
 	struct strs extra;
-	struct strs unlinked;  /* aliases whose lines are to go */
-	struct net_ip gateway; /* "host-gateway" */
+	struct strs unlinked;  /* aliases whose lines must be removed */
+	struct net_ip gateway; /* the address for "host-gateway" */
 };
 
 int extra_host_parse(const char *text, struct net_ip *ret_ip, bool *ret_gateway,
@@ -67,7 +66,7 @@ static void strs_copy(struct strs *to, const struct strs *from)
 		strs_add(to, s);
 }
 
-/* The container's own name leads to its addresses in the networks that inspect shows. */
+/* Maps the container's host name to its addresses, except those on the gateway bridge. */
 static void own_entries(struct network_files *f, const struct container *c,
 			const struct net_sandbox *sandbox)
 {
@@ -76,7 +75,7 @@ static void own_entries(struct network_files *f, const struct container *c,
 	auto_free char *full = str_is_set(domain)
 				       ? xasprintf("%s.%s %s", f->hostname, domain, f->hostname)
 				       : xstrdup(f->hostname);
-	/* "a.b.c" is found as "a" as well. */
+	/* Make "a.b.c" resolvable as "a" too. */
 	auto_free char *names = short_name && f->hostname[short_name]
 					? xasprintf("%s %.*s", full, short_name, f->hostname)
 					: xstrdup(full);
@@ -110,7 +109,8 @@ static void link_entry(void *arg, const char *alias, const struct container *to,
 }
 
 /*
- * "host-gateway" is the address at which containers reach the host: that of the network "bridge".
+ * Returns the address for "host-gateway": the gateway of the network "bridge", or of the
+ * container's default route if that network is disabled.
  */
 static struct net_ip host_gateway(const struct networks *nets, const struct net_sandbox *sandbox)
 {
@@ -208,8 +208,7 @@ int network_files_check(const struct container *c, struct err *e)
 		rc = files_dns_check("options", &options, e);
 	STRS_EACH (line, &c->host.extra_hosts)
 		extra += strlen(line) + NET_IP_TEXT;
-	if (rc == 0 &&
-	    extra > LIMIT_RESOLV_CONF / 2) /* the rest is for the container's own names */
+	if (rc == 0 && extra > LIMIT_RESOLV_CONF / 2) /* leave room for its own names */
 		rc = err_set(e, -EINVAL, "the extra hosts are longer than %u KiB together",
 			     LIMIT_RESOLV_CONF >> 11);
 	return rc;
@@ -232,8 +231,8 @@ void network_files_free(struct network_files *f)
 }
 
 /*
- * Written in place, since the file may be mounted. It is written again at each start, so it need
- * not survive a power cut.
+ * Writes in place, because the file may be bind-mounted. It is rewritten at every start, so it is
+ * not synced.
  */
 static int files_text_write(const char *path, const struct buf *text, struct err *e)
 {
@@ -246,7 +245,7 @@ static int files_text_write(const char *path, const struct buf *text, struct err
 	if (fd < 0)
 		return err_sys(e, "cannot write %s", path);
 	rc = file_write_fd(fd, buf_text(text), text->len);
-	if (rc == 0 && ftruncate(fd, (off_t)text->len) < 0) /* last: no reader finds it empty */
+	if (rc == 0 && ftruncate(fd, (off_t)text->len) < 0) /* last, so that it is never empty */
 		rc = -errno;
 	return rc < 0 ? err_code(e, rc, "cannot write %s", path) : 0;
 }
@@ -357,7 +356,7 @@ int network_files_write(const struct network_files *f, struct err *e)
 			   &text, e);
 }
 
-/* Whether a line of the hosts file is one that `entries` replace. Those of --add-host are not. */
+/* Whether this hosts line is a generated one that `entries` replaces. --add-host lines are not. */
 static bool hosts_line_is_ours(const struct network_files *f, const char *line, const char *extra)
 {
 	const char *tab = strchr(line, '\t');
@@ -367,7 +366,7 @@ static bool hosts_line_is_ours(const struct network_files *f, const char *line, 
 	       !strstr(extra, line) && strncmp(line, "127.", 4) != 0;
 }
 
-/* What the container has written there itself stays. */
+/* Replaces the generated lines, and keeps those that the container added itself. */
 static int hosts_update(const struct network_files *f, struct err *e)
 {
 	auto_buf old = BUF_INIT(LIMIT_RESOLV_CONF);

@@ -1,8 +1,11 @@
 /*
- * Brings the endpoints of a running container to what c->networks says: at its start, after a
- * connect or disconnect, and when a new daemon finds it. So a change that a crash has interrupted
- * is finished or undone, as the container was stored. What is new is made before what is old goes.
- * A step that fails does not stop the later ones, so the container keeps all that it can have.
+ * Reconciles the endpoints of a running container with c->networks.
+ *
+ * This runs when the container starts, after a connect or disconnect, and when a restarted daemon
+ * adopts the container. A change that a crash interrupted is therefore completed or undone
+ * according to the stored container. New endpoints are created before old ones are removed. A
+ * failed step does not stop the later ones, so the container keeps as much connectivity as
+ * possible.
  */
 #include "agent/network/endpoint/container.h"
 #include "agent/network/endpoint/endpoint.h"
@@ -17,16 +20,16 @@
 #include "base/log.h"
 
 struct follow {
-	struct net_op op; /* the files */
+	struct net_op op; /* updates the files */
 	struct networks *nets;
 	struct container *c;
 	struct net_sandbox *sandbox;
 	int udp, tcp;
 	bool had_dns;
 	bool changed; /* its files may be out of date */
-	bool resolv;  /* resolv.conf is */
-	bool moved;   /* another endpoint has the default route */
-	bool rebinds; /* and its network publishes ports in another way */
+	bool resolv;  /* resolv.conf must be rewritten */
+	bool moved;   /* the default route moves to another endpoint */
+	bool rebinds; /* the new gateway network publishes ports differently */
 	struct net_eps gone;
 	struct network_files *files;
 	struct err err; /* the first failure */
@@ -75,7 +78,7 @@ static void follow_files_end(struct net_op *op)
 {
 	struct follow *f = container_of(op, struct follow, op);
 
-	if (op->job.status < 0) /* it can write to them, and must not prevent a change that way */
+	if (op->job.status < 0) /* only warn: the container can tamper with these files */
 		log_warn("container %.12s: %s", f->c->id, err_text(&op->job.err));
 	network_files_free(f->files);
 	if (f->gone.n)
@@ -104,7 +107,7 @@ static void follow_connected(void *arg, int status, const struct err *e)
 	net_op_start(f->nets, NULL, &f->op);
 }
 
-/* Without an endpoint, ports are held as for a bridge without options. */
+/* Whether both endpoints publish ports the same way. NULL counts as a bridge without options. */
 static bool eps_publish_alike(const struct net_ep *a, const struct net_ep *b)
 {
 	static const struct network_settings plain;
@@ -189,7 +192,7 @@ void network_container_connect(struct engine *e, struct container *c, int netns_
 	f->udp = dns_udp_fd;
 	f->tcp = dns_tcp_fd;
 	f->changed = rc < 0 || f->sandbox->eps.n != had;
-	if (rc < 0) /* the last daemon did not get as far as a lease, or the gateway bridge */
+	if (rc < 0) /* the previous daemon had not yet obtained a lease or the gateway bridge */
 		sandbox_prepare(f->nets, c, follow_reserved, f);
 	else
 		follow_reserved(f, rc, &err);

@@ -1,5 +1,5 @@
 /*
- * See network_leases.h and agent/engine/engine_lease.h.
+ * Overlay leases for standalone containers. See network_leases.h and agent/engine/engine_lease.h.
  */
 #include "agent/network/endpoint/network_leases.h"
 
@@ -16,9 +16,9 @@
 
 #define REQUEST_AGAIN_MS 500
 
-/* Somebody who waits for the managers. */
+/* A caller that is waiting for the managers. */
 struct lease_wait {
-	struct container *c; /* for its leases; NULL: until `sequence` is answered */
+	struct container *c; /* wait for its leases; if NULL, for a response to `sequence` */
 	uint64_t sequence;
 	uint64_t until_ms;
 	struct err err;
@@ -27,13 +27,16 @@ struct lease_wait {
 	struct lease_wait *next;
 };
 
-/* Once it is granted, the wish names the network's id and the addresses, should they be lost. */
+/*
+ * A requested or granted lease. Once granted, the request holds the network ID and the addresses,
+ * so that managers who have lost the lease can grant the same one again.
+ */
 struct lease_claim {
 	struct lease_request request;
 	char container[ID_HOST_LEN + 1];
-	struct lease_wait *wait; /* NULL: it is granted */
-	bool disowned;           /* the managers refuse it by now, and the log says so */
-	UT_hash_handle hh;       /* by endpoint */
+	struct lease_wait *wait; /* NULL once granted */
+	bool disowned;           /* the managers now reject it, and this has been logged */
+	UT_hash_handle hh;       /* keyed by endpoint ID */
 };
 
 struct leases {
@@ -43,14 +46,14 @@ struct leases {
 	enum lease_session session;
 	struct lease_claim *claims;
 	struct lease_wait *waits;
-	uint64_t sequence; /* of the claims as they are */
+	uint64_t sequence; /* incremented whenever the claims change */
 	uint64_t answered;
-	bool differs; /* the managers may have something else */
+	bool differs; /* the managers' list may differ from ours */
 };
 
 static void leases_fire(uv_timer_t *timer);
 
-/* What changes within one turn of the loop is sent together. */
+/* Makes the timer fire within `ms`. Changes in one event loop iteration are sent together. */
 static void leases_within(struct leases *all, uint64_t ms)
 {
 	uv_timer_t *timer = &all->nets->lease_timer;
@@ -149,7 +152,9 @@ static struct lease_wait *lease_wait_new(struct leases *all, uint64_t ms, engine
 	return w;
 }
 
-/* It has all its leases. In encrypted networks it waits for the keys as well. */
+/*
+ * Finishes a wait whose leases are all granted, unless an encrypted network still lacks its keys.
+ */
 static bool lease_wait_keys(const struct leases *all, struct lease_wait *w, bool late)
 {
 	LIST_EACH (s, &w->c->networks.endpoints) {
@@ -167,7 +172,7 @@ static bool lease_wait_keys(const struct leases *all, struct lease_wait *w, bool
 	return true;
 }
 
-/* Whether it is over; w->err says how. */
+/* Returns true if the wait is over. The result is in w->err. */
 static bool lease_wait_judge(const struct leases *all, struct lease_wait *w, bool too_early)
 {
 	bool late = uv_now(all->nets->loop) >= w->until_ms;
@@ -235,7 +240,7 @@ static void leases_fire(uv_timer_t *timer)
 
 	if (all->differs && all->session == LEASE_SESSION_OPEN) {
 		for (const struct lease_claim *claim = all->claims; claim; claim = claim->hh.next)
-			*LIST_ADD(&requests.all) = claim->request; /* lent */
+			*LIST_ADD(&requests.all) = claim->request; /* shallow copy */
 		all->ask(all->arg, &requests);
 		free(requests.all.v);
 	}
@@ -248,7 +253,7 @@ void leases_await(struct networks *nets, engine_done done, void *arg)
 	lease_waits_look(nets->leases, false);
 }
 
-/* Taking */
+/* Requesting */
 
 bool leases_possible(const struct networks *nets)
 {
@@ -269,7 +274,10 @@ static bool lease_is_lacking(const struct networks *nets, const struct container
 							    : leases_possible(nets);
 }
 
-/* By name, so that it finds a network that was made anew since its last run. */
+/*
+ * Requests the lease by network name, because the network may have been recreated since the last
+ * run.
+ */
 static int lease_request(struct leases *all, struct lease_wait *w, const char *name,
 			 const struct endpoint_settings *s)
 {
@@ -314,7 +322,7 @@ bool leases_take(struct networks *nets, struct container *c, engine_done done, v
 	return false;
 }
 
-/* What the managers say */
+/* Responses from the managers */
 
 static void lease_claim_grant(struct lease_claim *claim, const struct lease *l)
 {
@@ -362,14 +370,13 @@ void engine_leases_update(struct engine *e, const struct lease_list *list)
 		same += lease_names_equal(&claim->request, &l->request);
 	}
 	all->differs = behind || same != list->all.n || same != HASH_COUNT(all->claims);
-	if (behind &&
-	    list->sequence > all->answered) /* the manager has passed over the later ones */
+	if (behind && list->sequence > all->answered) /* the manager skipped our later requests */
 		leases_within(all, 0);
 	all->answered = list->sequence;
 	lease_waits_look(all, list->too_early && !behind);
 }
 
-/* A manager says nothing by itself where it has no lease of this node. */
+/* A manager sends nothing unprompted if this node has no leases, so ask when a session opens. */
 void engine_leases_session(struct engine *e, enum lease_session state)
 {
 	struct leases *all = engine_networks_of(e)->leases;

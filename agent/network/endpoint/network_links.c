@@ -1,5 +1,5 @@
 /*
- * See network_links.h.
+ * Container links (--link). See network_links.h.
  */
 #include "agent/network/endpoint/network_links.h"
 
@@ -28,7 +28,7 @@ static bool link_word(const char *p, size_t n, char ret[DNS_NAME_TEXT])
 	return true;
 }
 
-/* "db", "db:alias", or as inspect shows it: "/db:/web/alias". */
+/* Parses "db", "db:alias", or the form that inspect shows, "/db:/web/alias". */
 static bool link_parse(const char *text, struct container_link *ret)
 {
 	const char *name = text + (*text == '/');
@@ -144,7 +144,7 @@ void links_each(struct networks *nets, const struct container *c, links_fn *fn, 
 
 		if (!link_parse(text, &link) ||
 		    engine_container_find(nets->engine, link.name, &to, NULL) < 0 ||
-		    strcmp(to->name, link.name) != 0) /* "db" may begin another's id */
+		    strcmp(to->name, link.name) != 0) /* "db" may match an ID prefix */
 			continue;
 		sandbox = sandbox_find(nets, to->id);
 		for (size_t i = 0; sandbox && i < sandbox->eps.n; i++)
@@ -185,15 +185,15 @@ void links_tell(struct networks *nets, const struct container *c)
 			engine_container_follow(nets->engine, from);
 }
 
-/* The environment */
+/* Environment variables */
 
 struct link_env {
 	const struct container *c;
 	struct strs *env;
-	struct strset names; /* of the variables in `env` */
+	struct strset names; /* the names of the variables in `env` */
 };
 
-/* PREFIX is in capitals, and the rest of the name as it is. */
+/* Adds a variable unless it exists. Only `prefix` is converted to uppercase. */
 static void link_env_add(struct link_env *x, const char *prefix, const char *rest,
 			 const char *value)
 {
@@ -205,7 +205,7 @@ static void link_env_add(struct link_env *x, const char *prefix, const char *res
 		*LIST_ADD(x->env) = TAKE_PTR(line);
 }
 
-/* `port` is "80/tcp". */
+/* `port` has the form "80/tcp". */
 static void link_env_port(struct link_env *x, const char *alias, const char *address,
 			  const char *port, bool lowest)
 {

@@ -1,22 +1,31 @@
 /*
- * Links (--link): other names by which one container finds others. In the network "bridge" they
- * are lines of its hosts file and variables of its environment; elsewhere its DNS knows them.
+ * Container links (--link).
+ *
+ * A link is an alias by which one container finds another. In the network "bridge", links become
+ * lines in the hosts file and environment variables. In other networks the embedded DNS server
+ * resolves them.
  */
 #pragma once
 
 #include "agent/network/state/state.h"
 
-/* The form of each: "NAME" or "NAME:ALIAS". -EINVAL. */
+/* Checks that each link has the form "NAME" or "NAME:ALIAS". Returns 0 or -EINVAL. */
 int links_check(const struct strs *links, struct err *e);
-/* Judges HostConfig.Links of a new container whose mode is resolved, and puts them in place. */
+/*
+ * Validates HostConfig.Links of a new container whose network mode is resolved. Normalizes the
+ * links for the network "bridge", and otherwise moves them to the endpoint's settings.
+ */
 int links_resolve(struct networks *nets, struct container *c, struct err *e);
 
-/* Calls `fn` for each link in the network "bridge" whose container is there now, at `ep`. */
+/*
+ * links_each() calls `fn` for each link whose target has an endpoint, `ep`, in the network
+ * "bridge".
+ */
 typedef void links_fn(void *arg, const char *alias, const struct container *to,
 		      const struct net_ep *ep);
 void links_each(struct networks *nets, const struct container *c, links_fn *fn, void *arg);
 
-/* Fills box->links and box->linked. */
+/* Fills in sandbox->links and sandbox->linked. */
 void sandbox_links_set(struct net_sandbox *sandbox, const struct container *c);
-/* The container may have another address: hosts files that lead to it follow. */
+/* Updates the hosts files of the containers that link to `c`, whose address may have changed. */
 void links_tell(struct networks *nets, const struct container *c);

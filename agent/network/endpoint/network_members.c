@@ -1,5 +1,5 @@
 /*
- * See network_members.h.
+ * Firewall rules that refer to individual containers. See network_members.h.
  */
 #include "agent/network/endpoint/network_members.h"
 
@@ -13,7 +13,7 @@
 #include "base/limits/network.h"
 #include "base/log.h"
 
-/* As with docker, links open ports in the network "bridge" alone. */
+/* As in Docker, links open ports only in the network "bridge". */
 static bool opens_by_links(const struct engine_network_live *net)
 {
 	return !net->settings.icc && strcmp(net->pub.name, "bridge") == 0;
@@ -78,7 +78,10 @@ static bool has_ports(const struct engine_network_live *net)
 	return false;
 }
 
-/* A container holds its ports before its own copy is taken, and publishes them after that. */
+/*
+ * Adds the borrowed bridges without published ports. This is safe against concurrent starts,
+ * because a container reserves its ports before its own sync and publishes them after it.
+ */
 static void portless_add(const struct networks *nets, struct net_members *ret)
 {
 	for (const struct engine_network_live *net = nets->nets; net; net = net->hh.next)
@@ -154,7 +157,10 @@ void network_members_sync(struct networks *nets, engine_done done, void *arg)
 	s->op.fill = members_fill;
 	s->op.run = members_run;
 	s->op.end = members_end;
-	/* An older copy must not overtake a newer: they take turns in the host network's queue. */
+	/*
+	 * Serialize all syncs in the queue of the network "host", so that an old set never
+	 * overwrites a newer one.
+	 */
 	s->op.alone = true;
 	net_op_start(nets, hostnet_by_name(nets, "host"), &s->op);
 }

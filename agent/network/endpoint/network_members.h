@@ -1,16 +1,19 @@
 /*
- * What the host's rules say about single containers (struct net_members). It follows from the
- * endpoints in memory, and is written as a whole whenever one that has a part in it comes or goes.
+ * Firewall rules that refer to individual containers (struct net_members).
+ *
+ * They exist for endpoints on borrowed bridges, and for links on a default bridge without
+ * inter-container communication. The whole set is derived from the endpoints in memory and
+ * rewritten whenever such an endpoint is added or removed.
  */
 #pragma once
 
 #include "agent/network/state/state.h"
 #include "net/bridge/rules.h"
 
-/* Whether endpoints in this network have a part in it; whether one of the container's has. */
+/* Whether this network's endpoints, or any of this sandbox's, need such rules. */
 bool hostnet_has_members(const struct engine_network_live *net);
 bool sandbox_is_member(const struct net_sandbox *sandbox);
-/* A copy for the pool, for net_members_done(). */
+/* Builds the set for use on the thread pool. Free it with net_members_done(). */
 void network_members_copy(struct networks *nets, struct net_members *ret);
-/* Tells the kernel. Without `done` a failure is logged. */
+/* Writes the set to the kernel. If `done` is NULL, a failure is logged. */
 void network_members_sync(struct networks *nets, engine_done done, void *arg);

@@ -1,6 +1,5 @@
 /*
- * Ports of the host that lead to a container: what was asked for, reserving them, and what is
- * shown. net/bridge/publish.h does the forwarding, for network_container.c. See networks.h.
+ * The published ports of containers. See network_ports.h.
  */
 #include "agent/network/endpoint/network_ports.h"
 
@@ -47,7 +46,7 @@ static int ports_number_read(const char *text, char **ret_end, unsigned long *re
 	return strchr("0123456789", *text) && *text && *ret <= UINT16_MAX ? 0 : -EINVAL;
 }
 
-/* "": any free port; "8080"; "8000-8010": the first free one of these. */
+/* Parses "" (any free port), "8080", or "8000-8010" (the first free port in the range). */
 static int ports_range_read(const char *text, uint16_t *ret_first, uint16_t *ret_last,
 			    struct err *e)
 {
@@ -70,11 +69,11 @@ static int ports_range_read(const char *text, uint16_t *ret_first, uint16_t *ret
 	return 0;
 }
 
-/* One binding as it was asked for. */
+/* One requested port binding. */
 struct port_request {
 	struct net_port port;
-	uint16_t last;   /* of the range that begins with port.host_port */
-	bool no_address; /* it names none, so the network says where */
+	uint16_t last;   /* the end of the range that starts at port.host_port */
+	bool no_address; /* no host address was given, so the network's default applies */
 };
 
 static int request_read(const char *key, const struct port_binding *b, struct port_request *ret,
@@ -145,7 +144,10 @@ int network_ports_check(const struct container *c, struct err *e)
 	return each_port(c, count, n, e);
 }
 
-/* For a container without IPv6. One line for all relayed ports, as they may be a range. */
+/*
+ * Warns about IPv6 ports of a container without IPv6. Each text is added once, even for a port
+ * range.
+ */
 static int warn_of_ipv6(void *arg, struct port_request *w, struct err *e)
 {
 	static const char *const texts[] = {
@@ -180,9 +182,9 @@ void network_ports_warn(struct engine *e, const struct container *c, struct strs
 		(void)each_port(c, warn_of_ipv6, ret, NULL);
 }
 
-/* Taking */
+/* Reserving */
 
-/* The endpoint that published ports lead to, or NULL. */
+/* Returns the endpoint that published ports are forwarded to, or NULL. */
 static const struct net_ep *ports_endpoint(const struct net_sandbox *sandbox)
 {
 	LIST_EACH (ep, &sandbox->eps)
@@ -191,7 +193,7 @@ static const struct net_ep *ports_endpoint(const struct net_sandbox *sandbox)
 	return NULL;
 }
 
-/* Whether the port is one over IPv6 that the daemon has to relay to the container's IPv4. */
+/* Whether this is an IPv6 port that the daemon must relay to the container's IPv4 address. */
 static bool port_needs_relay6to4(const struct net_ep *ep, const struct net_port *p)
 {
 	return p->host_ip.family == AF_INET6 && p->protocol != NET_PORT_SCTP && ep &&
@@ -215,7 +217,7 @@ static void port_release(struct net_published *p)
 	fd_close_at(&p->fd);
 }
 
-/* As in `-p 80:80 -p [::]:80:80`. */
+/* Whether the container already holds this same binding, as with `-p 80:80 -p [::]:80:80`. */
 static bool is_held_already(const struct net_sandbox *sandbox, const struct net_port *p)
 {
 	LIST_EACH (held, &sandbox->ports)
@@ -225,7 +227,7 @@ static bool is_held_already(const struct net_sandbox *sandbox, const struct net_
 	return false;
 }
 
-/* Fills in p->host_port where it is 0. A routed network takes no port of the host. */
+/* Reserves one port, and fills in p->host_port if it is 0. A routed network uses no host port. */
 static int hold_at(struct net_sandbox *sandbox, struct net_port *p, bool may_relay, struct err *e)
 {
 	const struct net_ep *ep = ports_endpoint(sandbox);
@@ -252,7 +254,7 @@ static int hold_at(struct net_sandbox *sandbox, struct net_port *p, bool may_rel
 	return 0;
 }
 
-/* With `both` the same number over IPv4 and IPv6, or neither. */
+/* If `both` is set, reserves the same port number on IPv4 and IPv6, or on neither. */
 static int hold_number(struct net_sandbox *sandbox, struct net_port p, bool both, struct err *e)
 {
 	int rc = hold_at(sandbox, &p, true, e);
@@ -284,7 +286,7 @@ static int hold_request(void *arg, struct port_request *w, struct err *e)
 	both = w->no_address && !p->host_ip.family && has[1];
 	at = FAMILY_AT(p->host_ip.family);
 	reached = has[at] || (port_needs_relay6to4(ep, p) && net_has_ipv6());
-	/* Files that are meant for any host name "0.0.0.0" and "::" side by side. */
+	/* Not an error: portable configurations list both "0.0.0.0" and "::". */
 	if (!reached && net_port_is_everywhere(p))
 		return 0;
 	if (!reached)
@@ -312,7 +314,10 @@ struct held_before {
 	const struct container *c;
 };
 
-/* A port may be on "::" only because an earlier network had IPv6. Nobody wants that relayed. */
+/*
+ * Reserves a port from c->ports again. It may be bound to "::" only because an earlier network had
+ * IPv6, so it is relayed only if the user asked for IPv6.
+ */
 static int hold_again(void *arg, struct port_request *w, struct err *e)
 {
 	const struct held_before *h = arg;
@@ -357,7 +362,7 @@ void sandbox_ports_drop(struct net_sandbox *sandbox)
 	sandbox->ports_held = false;
 }
 
-/* Saying who has a port */
+/* Reporting who holds a port */
 
 struct port_refusal {
 	struct net_op op;
@@ -411,7 +416,7 @@ void network_ports_refuse(struct networks *nets, const char *container, engine_d
 	net_op_start(nets, NULL, &r->op);
 }
 
-/* Showing */
+/* Listing */
 
 static void ports_forget(struct container *c)
 {

@@ -1,35 +1,39 @@
 /*
- * Published ports of containers.
+ * The published ports of containers.
+ *
+ * These functions parse, reserve and report host ports. Each port is reserved with a bound socket.
+ * network_container.c sets up the forwarding through net/bridge/publish.h.
  */
 #pragma once
 
 #include "agent/network/state/state.h"
 
-/* Reads "80/tcp" or "80" into to_port and protocol. */
+/* Parses "80/tcp" or "80" into ret->to_port and ret->protocol. */
 int ports_key_read(const char *key, struct net_port *ret, struct err *e);
-/*
- * Judges the ports that were asked for, as far as that is possible before a start. -EINVAL,
- * -ENOSYS.
- */
+/* Validates the requested ports as far as possible before a start. Returns 0 or -EINVAL. */
 int network_ports_check(const struct container *c, struct err *e);
 /*
- * Reserves the ports. If it runs already or has run (c->ports), they are the same as before.
- * -EADDRINUSE.
+ * Reserves the container's ports, reusing those in c->ports if it has any. Returns -EADDRINUSE if
+ * one is taken.
  */
 int sandbox_ports_hold(struct net_sandbox *sandbox, const struct container *c, struct err *e);
-/* As network_reply() after sandbox_reserve() has failed. Of a port in use it says who has it. */
+/*
+ * Reports a failure of sandbox_reserve() like network_reply(). If a port was in use, adds who holds
+ * it to the message.
+ */
 void network_ports_refuse(struct networks *nets, const char *container, engine_done done, void *arg,
 			  const struct err *e);
-/* Gives the ports back. No rule leads to them any more. */
+/* Releases the ports. Their forwarding rules must already be gone. */
 void sandbox_ports_drop(struct net_sandbox *sandbox);
-/* Writes them into c->ports, or (NULL) that there are none. */
+/* Records the ports in c->ports, or clears that if `sandbox` is NULL. */
 void sandbox_ports_show(const struct net_sandbox *sandbox, struct container *c);
 /*
- * A copy for the pool, with the container's address filled in; free it. `ret_device` gets the
- * device by which the container is reached, NET_IFNAME_MAX bytes. NULL: there are none.
+ * Returns the ports that the kernel forwards, with the container's address filled in, or NULL if
+ * there are none. The caller frees the array. `ret_device` (NET_IFNAME_MAX bytes) receives the name
+ * of the container's bridge.
  */
 struct net_port *sandbox_ports_copy(const struct net_sandbox *sandbox, size_t *ret_n,
 				    char *ret_device);
-/* With those that are relayed, which lead to an address of the other family. */
+/* Like sandbox_ports_copy(), but includes the ports that the daemon relays from IPv6 to IPv4. */
 struct net_port *sandbox_ports_all(const struct net_sandbox *sandbox, size_t *ret_n,
 				   char *ret_device);

@@ -1,6 +1,8 @@
 /*
- * Containers and their endpoints in memory: which addresses they have, and under which names they
- * are found. Nothing here blocks. See networks.h.
+ * Reserves a container's endpoints in memory and in the database.
+ *
+ * This file chooses their addresses, interface names, DNS names and the default route. It creates
+ * no devices. The "hidden" endpoint is the one on the gateway bridge. See endpoint.h.
  */
 #include <stdio.h>
 #include <string.h>
@@ -80,7 +82,7 @@ static const char *static_address(const struct endpoint_settings *s, int at)
 	return at == 0 ? s->ipam->ip4 : s->ipam->ip6;
 }
 
-/* The address that the host has stored for it, or that it had in its last run (IPv4), or NULL. */
+/* Returns the container's recorded address, or for IPv4 the one from its previous run, or NULL. */
 static const char *address_before(const struct container *c, const struct endpoint_settings *s,
 				  int at)
 {
@@ -90,7 +92,7 @@ static const char *address_before(const struct container *c, const struct endpoi
 							 : strmap_get(&c->addresses, s->network);
 }
 
-/* The address that was asked for, else the one of the last run, else the next free one. */
+/* Allocates the requested address. Without a request, prefers the previous run's to a new one. */
 static int pool_take(struct net_ep *ep, int at, const struct container *c,
 		     const struct endpoint_settings *s, struct err *e)
 {
@@ -114,7 +116,7 @@ static int pool_take(struct net_ep *ep, int at, const struct container *c,
 	return 0;
 }
 
-/* The managers have chosen the addresses. */
+/* Assigns the address that the managers allocated for a task. */
 static int overlay_take(struct net_ep *ep, int at, const struct endpoint_settings *s, struct err *e)
 {
 	const char *fixed = static_address(s, at);
@@ -128,7 +130,7 @@ static int overlay_take(struct net_ep *ep, int at, const struct endpoint_setting
 	return 0;
 }
 
-/* The same for a single container, whose lease names the endpoint as well. */
+/* Assigns a standalone container's addresses and endpoint ID from its lease. */
 static int ep_lease_take(struct net_ep *ep, const struct container *c, struct err *e)
 {
 	const struct lease_request *granted =
@@ -146,8 +148,9 @@ static int ep_lease_take(struct net_ep *ep, const struct container *c, struct er
 }
 
 /*
- * Without IPv4 a MAC is derived from the last four bytes of the address. Those are not unique in a
- * LAN with several subnets, nor where the bytes before them are used too.
+ * Gives an IPv6-only endpoint a random MAC address where the derived one could collide. It is
+ * derived from the last four bytes of the IP address, which are not unique on a LAN with several
+ * subnets, or when the preceding bytes are used too.
  */
 static void ep_mac_make_unique(struct net_ep *ep)
 {
@@ -185,7 +188,7 @@ struct request {
 	struct engine_network_live *net;
 	const struct endpoint_settings *settings;
 	const char *name;
-	bool first; /* the network of the container's mode comes first */
+	bool first; /* the network of the container's network mode */
 };
 
 static int request_order(const void *pa, const void *pb)
@@ -202,7 +205,7 @@ static bool has_endpoints(const struct engine_network_live *net)
 	return hostnet_is_local(net) || hostnet_is(net, "overlay");
 }
 
-/* The endpoints that the container is to have, in the order of their ethN; free the array. */
+/* Lists the endpoints that the container should have, in ethN order. The caller frees the array. */
 static int requests_of(const struct networks *nets, const struct container *c, struct request **ret,
 		       size_t *ret_n, struct err *e)
 {
@@ -236,7 +239,10 @@ static bool leads_out(const struct engine_network_live *net)
 	return hostnet_is_local(net) && !net->pub.spec.internal;
 }
 
-/* A task keeps its endpoint on the gateway bridge: that is how a new daemon knows of the wish. */
+/*
+ * A task keeps its endpoint on the gateway bridge, which is how the request survives a daemon
+ * restart.
+ */
 static bool gateway_is_wanted(const struct net_sandbox *sandbox, const struct container *c)
 {
 	LIST_EACH (ep, &sandbox->eps)
@@ -261,7 +267,7 @@ bool container_needs_gateway(const struct networks *nets, const struct container
 	return needs;
 }
 
-/* The one on the gateway bridge stays until another endpoint leads out, or none needs it. */
+/* The hidden endpoint stays until another one provides a default route, or nothing needs it. */
 static bool ep_is_wanted(const struct net_ep *ep, const struct container *c)
 {
 	bool needed = gateway_is_wanted(ep->sandbox, c);
@@ -290,8 +296,7 @@ struct net_ep *sandbox_way_out(const struct net_sandbox *sandbox, int at)
 	return found;
 }
 
-/* On a bridge, docker's names for two auxiliary addresses stand for another router than the host.
- */
+/* As in Docker, two special auxiliary addresses of a bridge name a router other than the host. */
 struct net_ip ep_router(const struct net_ep *ep, int at)
 {
 	const struct hostnet_subnet *subnet = hostnet_subnet_of(ep->net, &ep->ip[at].ip);
@@ -307,8 +312,8 @@ struct net_ip ep_router(const struct net_ep *ep, int at)
 }
 
 /*
- * The default route goes through the endpoint with the highest priority. Among equals it stays
- * where it is, so that connections live on; else the first that leads out gets it.
+ * The endpoint with the highest gateway priority wins. On a tie the route stays where it is, so
+ * that connections survive; otherwise the first endpoint with external access gets it.
  */
 struct net_ep *sandbox_gateway_next(const struct net_sandbox *sandbox, const struct container *c)
 {
@@ -338,7 +343,7 @@ static void ep_gateway_set(struct net_ep *ep, bool gateway)
 		return;
 	ep->gateway = gateway;
 	ep->made = ep->made && !gateway;
-	if (network_store_put_endpoint(ep, &e) < 0) /* the next daemon chooses again */
+	if (network_store_put_endpoint(ep, &e) < 0) /* a restarted daemon chooses again */
 		log_error("the networks' database: %s", err_text(&e));
 }
 
@@ -364,7 +369,7 @@ void sandbox_settle(struct net_sandbox *sandbox, const struct container *c, stru
 	for (int at = 0; at < 2; at++) {
 		struct net_ep *out = sandbox_way_out(sandbox, at);
 
-		if (out && !out->gateway) /* the route may be new to it */
+		if (out && !out->gateway) /* it may need a new default route */
 			out->made = false;
 	}
 }
@@ -386,7 +391,7 @@ static bool ifname_is_chosen(const char *ifname, const struct container *c)
 	return false;
 }
 
-/* The name that the user chose, else the first ethN that is free. */
+/* Uses the name that the user chose, or else the first free ethN. */
 static int ep_ifname_choose(struct net_ep *ep, const struct container *c, const char *chosen,
 			    struct err *e)
 {
@@ -409,7 +414,7 @@ static int ep_ifname_choose(struct net_ep *ep, const struct container *c, const 
 	return 0;
 }
 
-/* The container may have been connected to its first overlay with IPv6. */
+/* Adds IPv6 to the hidden endpoint once the container has joined an overlay with IPv6. */
 static int hidden_follow(struct net_ep *ep, const struct container *c,
 			 const struct endpoint_settings *none, struct err *e)
 {
@@ -422,7 +427,7 @@ static int hidden_follow(struct net_ep *ep, const struct container *c,
 	return rc < 0 ? rc : network_store_put_endpoint(ep, e);
 }
 
-/* Unless it has one there. Without settings it is the hidden one. */
+/* Reserves an endpoint in `net` unless there is one. If `s` is NULL, it is the hidden endpoint. */
 static int ep_reserve(struct net_sandbox *sandbox, const struct container *c,
 		      struct engine_network_live *net, const struct endpoint_settings *s,
 		      struct err *e)
@@ -487,7 +492,7 @@ int sandbox_reserve(struct networks *nets, const struct container *c, struct net
 	return rc;
 }
 
-/* What inspect shows */
+/* Settings shown by inspect */
 
 static struct net_mac sandbox_mac_of(const struct net_ep *ep)
 {
@@ -515,8 +520,8 @@ static void sandbox_show_endpoint(const struct net_ep *ep, struct endpoint_setti
 }
 
 /*
- * A MAC address that was derived goes with its address. One that the user chose stays for the next
- * start.
+ * Clears the endpoint's runtime settings. A derived MAC address is cleared with its IP address, but
+ * one that the user chose is kept for the next start.
  */
 static void hide(struct container *c, struct endpoint_settings *s)
 {
@@ -584,8 +589,7 @@ static void ep_name(struct net_ep *ep, const struct container *c)
 void sandbox_names_add(struct net_sandbox *sandbox, const struct container *c)
 {
 	LIST_EACH (ep, &sandbox->eps)
-		if (hostnet_is_local(
-			    (*ep)->net)) /* names in overlays come with the managers' tables */
+		if (hostnet_is_local((*ep)->net)) /* overlay names come from the managers */
 			ep_name(*ep, c);
 }
 

@@ -1,5 +1,5 @@
 /*
- * See network_shared.h.
+ * The network mode "container:NAME". See network_shared.h.
  */
 #include "agent/network/endpoint/network_shared.h"
 
@@ -53,7 +53,10 @@ int shared_resolve(struct networks *nets, struct container *c, struct err *e)
 	struct container *owner = c;
 	int rc, steps = 0;
 
-	/* The one that is named may be a guest, but not its owner. -ENOENT makes clients pull. */
+	/*
+	 * The named container may itself share a network, but its owner cannot. Do not return
+	 * -ENOENT, which makes clients pull the image.
+	 */
 	for (const char *ref; (ref = network_container_owner(owner));)
 		if (++steps > 2 || !*ref ||
 		    engine_container_find(nets->engine, ref, &owner, NULL) < 0)

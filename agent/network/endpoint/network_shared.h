@@ -1,10 +1,12 @@
 /*
- * The mode "container:NAME": a container that lives in the network namespace of another, its
- * owner, and has that one's host name and files. It has no endpoints of its own.
+ * The network mode "container:NAME".
+ *
+ * Such a container runs in the network namespace of another container, its owner, and shares the
+ * owner's host name and network files. It has no endpoints of its own.
  */
 #pragma once
 
 #include "agent/network/state/state.h"
 
-/* Judges a new container of this mode, and ties it to its owner's id. -EINVAL. */
+/* Validates a new container in this mode and binds it to its owner's ID. Returns 0 or -EINVAL. */
 int shared_resolve(struct networks *nets, struct container *c, struct err *e);
