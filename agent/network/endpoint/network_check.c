@@ -102,7 +102,7 @@ static int link_local_check(const struct strs *addresses, struct err *e)
 
 	if (addresses->n > LIMIT_LINK_LOCAL)
 		return err_set(e, -EINVAL,
-			       "a container has at most %d link-local addresses in one network",
+			       "a container can have at most %d link-local addresses per network",
 			       LIMIT_LINK_LOCAL);
 	STRS_EACH (text, addresses)
 		if (net_ip_parse(text, &ip) < 0 || !net_ip_is_link_local(&ip))
@@ -135,13 +135,13 @@ static int settings_check(const struct engine_network_live *net, const struct en
 
 	if (net->pub.spec.config_only)
 		return err_set(e, -EPERM,
-			       "network %s is only a configuration: make a network from it with "
+			       "network %s is configuration-only: create a network from it with "
 			       "--config-from",
 			       net->pub.name);
 	if (str_is_set(s->mac_address) && net_lan_shares_mac(&net->settings.lan))
 		return err_set(e, -EINVAL,
-			       "containers in network %s have the MAC address of its parent: leave "
-			       "--mac-address out",
+			       "containers in network %s share the MAC address of its parent "
+			       "interface: omit --mac-address",
 			       net->pub.name);
 	if (s->aliases.n && !net->dns)
 		return err_set(e, -EINVAL,
@@ -183,7 +183,7 @@ static int names_resolve(struct networks *nets, struct container *c, bool starts
 		if (rc < 0)
 			break;
 		if (MAP_GET(&c->networks.endpoints, net->pub.name)) {
-			rc = err_set(e, -EINVAL, "network %s is named twice", net->pub.name);
+			rc = err_set(e, -EINVAL, "network %s is specified twice", net->pub.name);
 			break;
 		}
 		to = network_put(c, net);
@@ -253,10 +253,10 @@ static int networks_check(struct networks *nets, struct container *c, struct err
 		if (!net || hostnet_is(net, "overlay")) /* the managers check the rest */
 			continue;
 		if (w->endpoints.n > 1 && (hostnet_is(net, "host") || hostnet_is(net, "null")))
-			return err_set(e, -EINVAL,
-				       "container cannot be connected to other networks beside "
-				       "\"%s\"",
-				       net->pub.name);
+			return err_set(
+				e, -EINVAL,
+				"container cannot be connected to other networks besides \"%s\"",
+				net->pub.name);
 		rc = settings_check(net, s, e);
 		if (rc < 0)
 			return rc;
@@ -400,8 +400,8 @@ static int change_check(struct networks *nets, const struct container *c, const 
 			       "host network");
 	if (net && c->task && hostnet_is(net, "overlay"))
 		return err_set(e, -EPERM,
-			       "container %s is a task, whose overlay networks are its "
-			       "service's: use `service update` with --network-add or --network-rm",
+			       "container %s is a task, so its service determines its overlay "
+			       "networks: use `service update` with --network-add or --network-rm",
 			       c->name);
 	*ret = net;
 	return 0;
@@ -450,8 +450,8 @@ int network_container_drop(struct engine *e, struct container *c, const char *re
 		return net ? err_set(err, -EPERM, "container %s is not connected to network %s",
 				     c->id, net->pub.name)
 			   : err_set(err, -ENOENT,
-				     "network %.128s not found among those of container %s", ref,
-				     c->name);
+				     "network %.128s not found among the networks of container %s",
+				     ref, c->name);
 	strmap_remove(&c->addresses, str_or_empty(c->networks.endpoints.v[at].value.network));
 	network_take_out(c, at);
 	return 0;

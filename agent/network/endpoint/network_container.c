@@ -112,8 +112,9 @@ static void prepare_begin(struct prepare *p)
 	const struct net_sandbox *sandbox = sandbox_find(nets, p->c->id);
 
 	if (sandbox && sandbox->leaving) {
-		log_debug("container %.12s waits until the endpoints of its last run are removed",
-			  p->c->id);
+		log_debug(
+			"container %.12s waits for the endpoints of its previous run to be removed",
+			p->c->id);
 		container_prepare_wait(p);
 		return;
 	}

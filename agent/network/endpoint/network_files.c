@@ -172,7 +172,8 @@ static int files_name_check(const char *what, const char *name, struct err *e)
 		return err_set(e, -EINVAL, "the %s %.20s… is longer than %d characters", what, name,
 			       HOST_NAME_MAX);
 	if (hostname_build(name, &text) < 0)
-		return err_set(e, -EINVAL, "the %s \"%s\" has a blank or a control character", what,
+		return err_set(e, -EINVAL,
+			       "the %s \"%s\" contains whitespace or a control character", what,
 			       name);
 	return 0;
 }
@@ -184,10 +185,10 @@ static int files_dns_check(const char *what, const struct resolv_user *user, str
 	int rc = resolv_build_plain(&host, user, true, &text);
 
 	if (rc == -EMSGSIZE)
-		return err_set(e, -EINVAL, "the DNS %s are longer than %u KiB together", what,
+		return err_set(e, -EINVAL, "the DNS %s exceed %u KiB in total", what,
 			       LIMIT_RESOLV_CONF >> 10);
-	return rc < 0 ? err_set(e, -EINVAL, "one of the DNS %s is empty or has a control character",
-				what)
+	return rc < 0 ? err_set(e, -EINVAL,
+				"one of the DNS %s is empty or contains a control character", what)
 		      : 0;
 }
 
@@ -209,7 +210,7 @@ int network_files_check(const struct container *c, struct err *e)
 	STRS_EACH (line, &c->host.extra_hosts)
 		extra += strlen(line) + NET_IP_TEXT;
 	if (rc == 0 && extra > LIMIT_RESOLV_CONF / 2) /* leave room for its own names */
-		rc = err_set(e, -EINVAL, "the extra hosts are longer than %u KiB together",
+		rc = err_set(e, -EINVAL, "the extra hosts exceed %u KiB in total",
 			     LIMIT_RESOLV_CONF >> 11);
 	return rc;
 }
@@ -254,7 +255,7 @@ static int files_built(const char *path, const char *name, int rc, const struct 
 		       struct err *e)
 {
 	if (rc < 0)
-		return err_code(e, rc, "cannot make the container's file %s", name);
+		return err_code(e, rc, "cannot generate the container's %s", name);
 	return files_text_write(path, text, e);
 }
 
@@ -377,7 +378,7 @@ static int hosts_update(const struct network_files *f, struct err *e)
 	int rc = file_read_at(AT_FDCWD, f->hosts_path, &old);
 
 	if (rc < 0)
-		return err_code(e, rc, "cannot read the container's file /etc/hosts");
+		return err_code(e, rc, "cannot read the container's /etc/hosts");
 	(void)extra_entries(f, &extra, NULL);
 	lines = xstrdup(buf_text(&old));
 	for (char *rest = lines; str_is_set(rest);) {

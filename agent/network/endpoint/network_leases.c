@@ -188,19 +188,19 @@ static bool lease_wait_judge(const struct leases *all, struct lease_wait *w, boo
 		return lease_wait_keys(all, w, late);
 	if (too_early || all->session == LEASE_SESSION_TOO_OLD)
 		(void)err_set(&w->err, -ENOENT,
-			      "network %s not found on this host: single containers "
-			      "can attach to the swarm's networks once all managers are upgraded",
+			      "network %s not found on this host: standalone containers can attach "
+			      "to swarm networks once all managers are upgraded",
 			      open->request.network);
 	else if (!all->ask)
 		(void)err_set(&w->err, -EAGAIN,
-			      "Could not attach to network %s: it is a swarm's, and "
-			      "this node is in none now. Join it, or disconnect the container",
+			      "Could not attach to network %s: it belongs to a swarm, and this "
+			      "node is not in one. Join the swarm, or disconnect the container",
 			      open->request.network);
 	else if (late)
 		(void)err_set(&w->err, -EAGAIN,
-			      "Could not attach to network %s: it is not this host's "
-			      "own, and the swarm's managers did not answer within %d seconds. Try "
-			      "again when they do",
+			      "Could not attach to network %s: it is not a local network, and the "
+			      "swarm managers did not respond within %d seconds. Try again when "
+			      "they are reachable",
 			      open->request.network, LIMIT_LEASE_TAKE_MS / 1000);
 	return w->err.code < 0;
 }
@@ -285,12 +285,11 @@ static int lease_request(struct leases *all, struct lease_wait *w, const char *n
 	struct lease_claim *claim;
 
 	if (HASH_COUNT(all->claims) >= LIMIT_NODE_LEASES)
-		return err_set(
-			&w->err, -ENOSPC,
-			"Could not attach to network %s: single containers "
-			"have %d endpoints in overlays on this node, which is the limit. Use "
-			"another node, or a service",
-			name, LIMIT_NODE_LEASES);
+		return err_set(&w->err, -ENOSPC,
+			       "Could not attach to network %s: this node has reached the limit of "
+			       "%d overlay endpoints for standalone containers. Use another node, "
+			       "or a service",
+			       name, LIMIT_NODE_LEASES);
 	id_host(endpoint);
 	claim = lease_claim_add(all, w->c, s, endpoint, name);
 	claim->wait = w;
@@ -347,9 +346,8 @@ static void lease_claim_answer(struct lease_claim *claim, const struct lease *l)
 		lease_claim_grant(claim, l);
 	} else if (l->status < 0 && !claim->disowned) {
 		claim->disowned = true;
-		log_error("the managers have forgotten container %s, and cannot give it its place "
-			  "in an overlay again: %s. Other nodes do not reach it until it is "
-			  "restarted",
+		log_error("the managers lost the overlay lease of container %s and cannot restore "
+			  "it: %s. Other nodes cannot reach the container until it is restarted",
 			  claim->request.name, str_or_empty(l->message));
 	}
 }

@@ -46,8 +46,8 @@ int links_check(const struct strs *links, struct err *e)
 
 	if (links->n > LIMIT_CONTAINER_LINKS)
 		return err_set(e, -EINVAL,
-			       "more than %d links: containers of a network that you "
-			       "create find each other without any",
+			       "more than %d links: use a user-defined network, where containers "
+			       "find each other without links",
 			       LIMIT_CONTAINER_LINKS);
 	STRS_EACH (text, links)
 		if (!link_parse(text, &link))
@@ -123,7 +123,7 @@ int network_links_without(const struct container *c, const char *alias, struct s
 	strs_done(ret);
 	return err_set(err, -ENOENT,
 		       "container %s has no link %.255s in the network \"bridge\": `inspect` lists "
-		       "them under HostConfig.Links",
+		       "its links under HostConfig.Links",
 		       c->name, alias);
 }
 

@@ -56,9 +56,9 @@ static void link_open(void *arg, const char *alias, const struct container *to,
 
 	STRS_EACH (key, &to->config.exposed_ports) {
 		if (w->ret->openings.n == LIMIT_LINK_OPENINGS) {
-			log_warn("container %.12s does not reach all ports of %s: the links of a "
-				 "host open at most %d; expose fewer, or create a network for the "
-				 "two",
+			log_warn("container %.12s cannot reach all ports of %s: links open at most "
+				 "%d ports per host; expose fewer, or create a network for the two "
+				 "containers",
 				 w->from->sandbox->id, alias, LIMIT_LINK_OPENINGS);
 			return;
 		}

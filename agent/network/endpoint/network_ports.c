@@ -22,7 +22,7 @@ static const char *ports_protocol_name(const struct net_port *p)
 {
 	static_assert((int)NET_PORT_TCP == PORT_TCP && (int)NET_PORT_UDP == PORT_UDP &&
 			      (int)NET_PORT_SCTP == PORT_SCTP,
-		      "the two say the same");
+		      "the two protocol enums must match");
 	return port_protocol_name((enum port_protocol)p->protocol);
 }
 
@@ -151,11 +151,11 @@ int network_ports_check(const struct container *c, struct err *e)
 static int warn_of_ipv6(void *arg, struct port_request *w, struct err *e)
 {
 	static const char *const texts[] = {
-		"Ports over IPv6 are relayed by the daemon, as none of the container's networks "
-		"has IPv6: it sees the host's address instead of the client's. A network made with "
-		"--ipv6 needs no relay",
-		"Ports of SCTP are not published over IPv6, which none of the container's networks "
-		"has",
+		"IPv6 ports are relayed by the daemon because none of the container's networks has "
+		"IPv6, so the container sees the host's address instead of the client's. A network "
+		"created with --ipv6 needs no relay",
+		"SCTP ports are not published over IPv6 because none of the container's networks "
+		"has IPv6",
 	};
 	const char *text = texts[w->port.protocol == NET_PORT_SCTP];
 
@@ -176,8 +176,8 @@ void network_ports_warn(struct engine *e, const struct container *c, struct strs
 		lan &= net && net->settings.lan.kind;
 	}
 	if (lan && c->host.port_bindings.n)
-		strs_add(ret, "Ports are not published in macvlan and ipvlan networks: all are "
-			      "open at the container's own address");
+		strs_add(ret, "Ports are not published in macvlan and ipvlan networks: all ports "
+			      "are open on the container's own address");
 	if (!ipv6 && !lan)
 		(void)each_port(c, warn_of_ipv6, ret, NULL);
 }
@@ -290,11 +290,11 @@ static int hold_request(void *arg, struct port_request *w, struct err *e)
 	if (!reached && net_port_is_everywhere(p))
 		return 0;
 	if (!reached)
-		return err_set(
-			e, -EINVAL,
-			"cannot publish port %u on %s: the container has no IPv%d address to lead "
-			"it to; run it in a network that has (network create --ipv%d)",
-			p->to_port, net_ip_format(&p->host_ip, text), at ? 6 : 4, at ? 6 : 4);
+		return err_set(e, -EINVAL,
+			       "cannot publish port %u on %s: the container has no IPv%d address "
+			       "to forward it to; use a network created with --ipv%d",
+			       p->to_port, net_ip_format(&p->host_ip, text), at ? 6 : 4,
+			       at ? 6 : 4);
 	while ((rc = hold_number(sandbox, *p, both, e)) == -EADDRINUSE && --tries)
 		if (p->host_port)
 			p->host_port++;

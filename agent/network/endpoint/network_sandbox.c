@@ -344,7 +344,7 @@ static void ep_gateway_set(struct net_ep *ep, bool gateway)
 	ep->gateway = gateway;
 	ep->made = ep->made && !gateway;
 	if (network_store_put_endpoint(ep, &e) < 0) /* a restarted daemon chooses again */
-		log_error("the networks' database: %s", err_text(&e));
+		log_error("network database: %s", err_text(&e));
 }
 
 void sandbox_settle(struct net_sandbox *sandbox, const struct container *c, struct net_eps *gone)
@@ -402,8 +402,8 @@ static int ep_ifname_choose(struct net_ep *ep, const struct container *c, const 
 		ep_ifname_set(ep, chosen);
 		if (ifname_is_taken(ep))
 			return err_set(e, -EEXIST,
-				       "container %s has an interface %s already: choose "
-				       "another name for that in network %s",
+				       "container %s already has an interface %s: choose another "
+				       "name for its interface in network %s",
 				       c->name, chosen, ep->net->pub.name);
 		return 0;
 	}
@@ -462,7 +462,7 @@ static int sandbox_fill(struct net_sandbox *sandbox, const struct container *c, 
 		return rc;
 	out = hostnet_by_name(sandbox->nets, NETWORK_GATEWAY);
 	if (!out || out->state != NETWORK_READY)
-		return err_set(e, -EAGAIN, "the network " NETWORK_GATEWAY " is not there");
+		return err_set(e, -EAGAIN, "the network " NETWORK_GATEWAY " does not exist yet");
 	return ep_reserve(sandbox, c, out, NULL, e);
 }
 
