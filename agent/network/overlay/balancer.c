@@ -1,5 +1,5 @@
 /*
- * See balancer.h.
+ * Load balancing for the services in one overlay table. See balancer.h.
  */
 #include "agent/network/overlay/balancer.h"
 
@@ -41,7 +41,7 @@ void balancer_free(struct balancer *b)
 	free(b);
 }
 
-/* ---- What the table says ---- */
+/* ---- Table changes ---- */
 
 struct balanced *balancer_find(const struct balancer *b, const char *service)
 {
@@ -52,7 +52,7 @@ struct balanced *balancer_find(const struct balancer *b, const char *service)
 	return s;
 }
 
-/* Where the kernel cannot balance, a service's names lead to its tasks. */
+/* If the kernel cannot balance, a service's names resolve directly to its tasks. */
 static void liveness_set(const struct balancer *b, struct balanced *s)
 {
 	s->holder.live = s->running && !b->failure.code;
@@ -145,7 +145,7 @@ void balancer_remove(struct balancer *b, const struct session_peer *p)
 	balancer_touch(b, s);
 }
 
-/* ---- A service as the kernel is to have it ---- */
+/* ---- The desired state of a service ---- */
 
 bool balanced_uses(const struct balanced *s, const struct session_peer *task)
 {
@@ -187,8 +187,8 @@ static void ends_keep_local(struct net_backends *ends)
 }
 
 /*
- * Each end weighs more by the connections that it lacks to be as busy as the busiest. Those to this
- * node's own tasks (`inner`) count for the node.
+ * Weights each backend by the number of connections it needs to catch up with the busiest one.
+ * Connections to this node's own tasks (`inner`) count toward this node.
  */
 static void ends_level(struct net_backends *ends, const struct net_backends *inner,
 		       const struct net_loads *loads)
@@ -241,7 +241,7 @@ struct net_service *balancer_describe(struct balancer *b, const struct balanced 
 	return ret;
 }
 
-/* The lowest that is free, since those take their tasks in turn. */
+/* Assigns the lowest free number, because services with low numbers get round-robin balancing. */
 static void number_take(struct balancer *b, struct balanced *s)
 {
 	bool *at = b->numbers.n ? memchr(b->numbers.v, false, b->numbers.n) : NULL;
@@ -275,7 +275,10 @@ static bool service_ports_changed(const struct net_service *was, const struct ne
 	return false;
 }
 
-/* Whether flows may lead nowhere now: to an end that has left, or past a port that is new. */
+/*
+ * Whether existing flows may now be misrouted: to a removed backend, or past a newly published
+ * port.
+ */
 static bool flows_may_misroute(const struct net_service *was, const struct net_service *is)
 {
 	return !was || ends_lost(&was->tasks, &is->tasks) || ends_lost(&was->nodes, &is->nodes) ||
@@ -306,7 +309,7 @@ static void service_renew(struct balancer *b, struct balanced *s, struct net_cha
 		balancer_later(b, &s->survey_ms, LIMIT_BALANCE_COUNT_MS);
 }
 
-/* After all are described, so that no number has two meanings in one change. */
+/* Call after all services are described, so that no number is reused within one change. */
 static void service_settle(struct balancer *b, struct balanced *s)
 {
 	s->dirty = false;
@@ -318,7 +321,7 @@ static void service_settle(struct balancer *b, struct balanced *s)
 		balanced_free(b, s);
 }
 
-/* ---- Telling it ---- */
+/* ---- Applying changes ---- */
 
 static void change_done(struct net_change *c)
 {

@@ -1,6 +1,7 @@
 /*
- * What balancers do some time after a change: going through their connections, and trying again
- * what has failed. One timer serves all, and runs only while something is due. See balancer.h.
+ * The delayed work of balancers: connection surveys and retries.
+ *
+ * One timer serves all balancers and runs only while work is scheduled. See balancer.h.
  */
 #include <stdio.h>
 #include <string.h>
@@ -30,7 +31,7 @@ void balancer_later(struct balancer *b, uint64_t *at, unsigned ms)
 	tick_at(b->net->nets, *at);
 }
 
-/* If it is not due yet, the timer is set for it. */
+/* Whether `at_ms` has passed. If it is in the future, schedules the timer for it. */
 static bool is_due(struct networks *nets, uint64_t at_ms)
 {
 	if (at_ms > uv_now(nets->loop))
@@ -38,10 +39,10 @@ static bool is_due(struct networks *nets, uint64_t at_ms)
 	return at_ms && at_ms <= uv_now(nets->loop);
 }
 
-/* No change runs beside it, so the services stay as they are. */
+/* A survey never runs concurrently with a change, so the services stay valid while it runs. */
 struct survey_op {
 	struct net_op op;
-	char overlay[ID_HOST_LEN + 1]; /* empty: in the host's namespace */
+	char overlay[ID_HOST_LEN + 1]; /* empty for the host's namespace */
 	LIST_OF(struct balanced *) of;
 	struct net_services services;
 	struct net_loads loads; /* in the order of `of` */

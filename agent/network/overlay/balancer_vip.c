@@ -1,6 +1,8 @@
 /*
- * An overlay as a balancer's site: a service is its virtual address, and the addresses that its
- * running tasks have in this network. See balancer.h.
+ * The balancer site for virtual IPs in an overlay.
+ *
+ * A service's frontend is its virtual IP, and its backends are the addresses of its running tasks
+ * in this network. See balancer.h.
  */
 #include <stdio.h>
 
@@ -47,7 +49,7 @@ static int vip_run(struct balancer_work *w, const struct net_host *h, struct err
 	return net_vips_change(h, &container_of(w, struct vip_work, work)->vips, &w->change, e);
 }
 
-/* A network gets its router with its first virtual address. */
+/* A network's router is created only with its first virtual IP. */
 static struct balancer_work *vip_begin(struct engine_network_live *net, const struct net_change *c)
 {
 	struct net_prefix gateway;

@@ -1,7 +1,9 @@
 /*
- * See encryption.h. One operation at a time brings the kernel to what is known now. It is repeated
- * every few seconds, which mends what failed or what another program has removed. Without keys
- * from a manager it leaves those of the kernel alone.
+ * Reconciles the kernel's encrypted tunnels with the keyring.
+ *
+ * One operation runs at a time. It repeats every few seconds, which retries failures and restores
+ * whatever another program has removed. Until a manager has sent keys, those in the kernel are left
+ * alone. See encryption.h.
  */
 #include "agent/network/overlay/encryption.h"
 
@@ -13,7 +15,7 @@
 #include "base/limits/encryption.h"
 #include "base/log.h"
 
-#define BUSY_AGAIN_MS 50 /* while another operation has all networks for itself */
+#define BUSY_AGAIN_MS 50 /* retry delay while another exclusive operation is pending */
 
 struct encryption {
 	struct networks *nets;
@@ -22,21 +24,21 @@ struct encryption {
 	void *changed_arg;
 	struct keyring ring;
 	bool running, again;
-	bool present;           /* the kernel may have something of it */
-	struct tunnel_end *end; /* NULL: not known yet */
-	unsigned mtu_max;       /* bytes, of an encrypted overlay */
+	bool present;           /* the kernel may have tunnel state */
+	struct tunnel_end *end; /* NULL if not known yet */
+	unsigned mtu_max;       /* largest MTU of an encrypted overlay */
 	struct net_ip stranger; /* see struct keyring_plan */
-	unsigned ciphers;       /* likewise */
-	struct err failure;     /* of the last operation */
+	unsigned ciphers;       /* see struct keyring_plan */
+	struct err failure;     /* the error of the last operation */
 };
 
 struct encryption_op {
 	struct net_op op;
 	struct net_ip addr;
 	bool probe;
-	bool fresh; /* something has changed: it is no repetition */
+	bool fresh; /* triggered by a change, not by the periodic timer */
 	struct keyring_plan plan;
-	struct net_transit transit; /* without a life: there is none, or it was not found out */
+	struct net_transit transit; /* `life` is 0 if it is absent or unknown */
 	unsigned mtu_max;
 };
 
@@ -67,7 +69,7 @@ static void encryption_remove_run(struct net_op *op)
 	op->job.status = net_transit_remove(&op->host, &op->job.err);
 }
 
-/* True: it is another than before. */
+/* Records this node's tunnel endpoint. Returns true if it changed. */
 static bool encryption_end_set(struct encryption *c, struct net_transit *t)
 {
 	char addr[NET_IP_TEXT];
@@ -91,7 +93,7 @@ static void encryption_op_end(struct net_op *op)
 	struct encryption *c = op->nets->encryption;
 	bool removal = op->run == encryption_remove_run;
 	int status = op->job.status;
-	/* That makes a manager which was behind send its keys again. */
+	/* Reporting the endpoint again makes a lagging manager resend its keys. */
 	bool tell = status == -ESTALE && !o->fresh;
 
 	if (status < 0 && status != c->failure.code)
@@ -145,7 +147,7 @@ static void encryption_fire(uv_timer_t *timer)
 	c->running = true;
 	c->again = false;
 	if (!wanted) {
-		if (c->end) /* a task that comes now waits for the next end */
+		if (c->end) /* a task that arrives now must wait for a new endpoint */
 			c->end->epoch = 0;
 		o->op.run = encryption_remove_run;
 		net_op_start_first(nets, &o->op);

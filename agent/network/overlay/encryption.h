@@ -1,7 +1,8 @@
 /*
- * This node's end of the encrypted tunnels (net/overlay/transit.h), which is there while the node
- * has an encrypted overlay. For the other files of this room; agent/engine/engine_encryption.h is
- * its face.
+ * This node's endpoint of the encrypted tunnels.
+ *
+ * The endpoint (see net/overlay/transit.h) exists while the node has an encrypted overlay. This
+ * header is internal to agent/network; agent/engine/engine_encryption.h is the public one.
  */
 #pragma once
 
@@ -13,11 +14,13 @@ void encryption_open(struct networks *nets);
 void encryption_close(struct networks *nets, uv_close_cb closed);
 void encryption_free(struct encryption *c);
 
-/* An overlay has come or is going, or the node's address has changed. */
+/*
+ * Schedules a reconciliation after an overlay was added or removed, or the node's address changed.
+ */
 void encryption_look(struct networks *nets);
-/* Whether this node speaks it with any other. */
+/* Whether this node uses the cipher with any other node. */
 bool encryption_uses(const struct networks *nets, enum net_cipher cipher);
-/* As keyring_cipher(), or why the kernel has not taken the keys. */
+/* Like keyring_cipher(), but returns -EIO if the keys could not be installed in the kernel. */
 int encryption_with(const struct networks *nets, const char *node, struct err *e);
-/* Adds the lines for `info`. */
+/* Appends the warnings for `info`. */
 void encryption_warnings(const struct networks *nets, struct strs *ret);

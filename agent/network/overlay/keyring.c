@@ -1,5 +1,5 @@
 /*
- * See keyring.h.
+ * The keys of the nodes that have encrypted overlays. See keyring.h.
  */
 #include "agent/network/overlay/keyring.h"
 
@@ -72,7 +72,10 @@ void keyring_lay(struct keyring *r, const struct session_keys *m)
 	r->whole = !m->more;
 }
 
-/* A host that has joined again is there twice: the node that lives comes first, else the newer. */
+/*
+ * Sorts by address. A host that has rejoined appears twice, so prefer the live node, then the
+ * newer.
+ */
 static int keyring_order(const void *pa, const void *pb)
 {
 	const struct keyring_entry *a = *(const struct keyring_entry *const *)pa;
@@ -86,7 +89,7 @@ static int keyring_order(const void *pa, const void *pb)
 	return order ? order : strcmp(a->peer.node, b->peer.node);
 }
 
-/* Both nodes decide by what the store has of them, and so decide alike. */
+/* Both nodes choose the cipher and key from the same replicated data, so they agree. */
 static void keyring_plan_add(struct keyring_plan *plan, const struct tunnel_end *own,
 			     const struct keyring_entry *x)
 {

@@ -1,6 +1,8 @@
 /*
- * What the managers have said of the nodes with encrypted overlays, and what the kernel is to make
- * of it: which cipher and key each pair uses. In memory alone. Pure; called by encryption.c.
+ * The keys of the nodes that have encrypted overlays.
+ *
+ * The keyring holds what the managers sent, in memory only. A plan derived from it lists the cipher
+ * and keys to use with each peer. This file does no I/O; encryption.c applies the plan.
  */
 #pragma once
 
@@ -8,24 +10,31 @@
 #include "net/overlay/transit.h"
 
 struct keyring {
-	struct keyring_entry *entries; /* by node */
+	struct keyring_entry *entries; /* keyed by node ID */
 	uint64_t history, version, epoch;
 	bool whole;
 };
 
 struct keyring_plan {
-	uint64_t life;                /* this node's, as the others know it; 0: there is no plan */
+	uint64_t life; /* of this node's endpoint, as the others know it; 0 if there is no plan */
 	struct net_transit_keys keys; /* the peers are in locked memory */
-	size_t room;                  /* bytes of them */
-	unsigned ciphers;             /* a bit for each that a peer has */
-	struct net_ip stranger;       /* a node with which this one has no cipher in common */
+	size_t room;                  /* the size of keys.peers, in bytes */
+	unsigned ciphers;             /* one bit for each cipher in use */
+	struct net_ip stranger;       /* a node that has no cipher in common with this one */
 };
 
+/* Applies a message from the managers. Invalid peers are dropped. */
 void keyring_lay(struct keyring *r, const struct session_keys *m);
 void keyring_clear(struct keyring *r);
 
+/*
+ * Builds the plan for `node`, which is empty until the keyring is complete and includes that node.
+ */
 void keyring_plan_make(const struct keyring *r, const char *node, struct keyring_plan *ret);
 void keyring_plan_done(struct keyring_plan *p);
 
-/* The enum net_cipher that `node` speaks with `other`, or why none. -EAGAIN: it is not known. */
+/*
+ * Returns the enum net_cipher that `node` uses with `other`, or a negative errno. -EAGAIN means
+ * that the keys have not arrived yet.
+ */
 int keyring_cipher(const struct keyring *r, const char *node, const char *other, struct err *e);

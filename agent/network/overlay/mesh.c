@@ -1,5 +1,8 @@
 /*
- * See mesh.h.
+ * The balancer site for the routing mesh.
+ *
+ * A client connects to an entry node, which picks an exit node, which in turn picks one of its own
+ * tasks. Each service therefore has two lists of backends: nodes and local tasks. See mesh.h.
  */
 #include "agent/network/overlay/mesh.h"
 
@@ -21,11 +24,11 @@ struct mesh {
 	struct engine_network_live *net;
 	struct engine_watch watch;
 	struct net_mesh self;
-	bool made;                     /* something of it may be in the kernel */
-	bool nodes_changed, check;     /* for the next change */
-	struct mesh_port *ports;       /* the pool's */
-	struct mesh_refusals refusals; /* of the last change */
-	struct strs refused, warnings; /* services with a closed port, and what is said of each */
+	bool made;                     /* it may have devices or rules in the kernel */
+	bool nodes_changed, check;     /* flags for the next change */
+	struct mesh_port *ports;       /* used only on the thread pool */
+	struct mesh_refusals refusals; /* from the last change */
+	struct strs refused, warnings; /* IDs of services with a closed port, and their warnings */
 };
 
 struct engine_network_live *mesh_network(const struct networks *nets)
@@ -38,14 +41,14 @@ static bool is_node(const struct session_peer *p)
 	return !p->node && p->node_number && p->node_number <= LIMIT_MESH_NODES;
 }
 
-/* ---- A service as the mesh has it ---- */
+/* ---- The desired state of a service ---- */
 
 bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, struct net_ip *ret)
 {
 	const struct container *c = engine_container_of_task(nets->engine, task);
 	struct net_sandbox *sandbox = c ? sandbox_find(nets, c->id) : NULL;
 
-	if (sandbox) /* in internal networks alone it has no way to answer a client */
+	if (sandbox) /* a task with only internal networks has no route back to clients */
 		sandbox_gateway_want(sandbox);
 	if (!sandbox || c->status != CONTAINER_RUNNING || c->awaits_listener ||
 	    (c->health &&
@@ -61,8 +64,9 @@ bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, 
 }
 
 /*
- * An exit takes the first of these of which it has a task. Other nodes may hear a little sooner of
- * a task that begins, or later of the last ones to leave; those that left earlier may end any time.
+ * An exit node uses the best rank for which it has a task. The fallbacks exist because other nodes
+ * may learn of a starting task slightly before this one, or of the last tasks leaving slightly
+ * after. Tasks that left earlier may exit at any time and are never used.
  */
 enum task_rank { RANK_RUNNING, RANK_BEGINNING, RANK_LEFT_LAST, RANK_NONE };
 
@@ -99,7 +103,7 @@ static void tasks_add(struct networks *nets, const struct balanced *s, enum task
 			mesh_task_add(*task, &ip, ret);
 }
 
-/* One whose entry has not come yet is given the benefit of the doubt. */
+/* A node whose entry has not arrived yet is assumed to be reachable. */
 static bool node_is_in_reach(const struct engine_network_live *net, const char *id)
 {
 	const struct session_peer *node = overlay_table_find(net->table, str_or_empty(id));
@@ -107,7 +111,7 @@ static bool node_is_in_reach(const struct engine_network_live *net, const char *
 	return !node || overlay_is_in_reach(net->nets, node);
 }
 
-/* A node weighs as much as its tasks together. */
+/* A node's weight is the sum of its tasks' weights. */
 static void node_add(const struct mesh *m, uint32_t node, uint32_t weight, struct net_service *ret)
 {
 	LIST_EACH (end, &ret->nodes) {
@@ -121,7 +125,7 @@ static void node_add(const struct mesh *m, uint32_t node, uint32_t weight, struc
 				     node == m->self.number};
 }
 
-/* Of those that overlap, the widest. */
+/* Adds a prefix to ret->on. Of overlapping prefixes, only the widest is kept. */
 static void on_add(const struct net_prefix *p, struct net_service *ret)
 {
 	size_t n = 0;
@@ -183,13 +187,13 @@ static bool mesh_describe(struct engine_network_live *net, const struct balanced
 	return true;
 }
 
-/* ---- A change ---- */
+/* ---- Applying changes ---- */
 
 struct mesh_work {
 	struct balancer_work work;
 	struct net_mesh self;
 	bool check;
-	LIST_OF(uint32_t) nodes; /* none: they are as they were */
+	LIST_OF(uint32_t) nodes; /* empty if the nodes have not changed */
 	atomic_bool *passes;
 	struct mesh_port **ports;
 	struct mesh_refusals refusals;
@@ -239,7 +243,7 @@ static struct balancer_work *mesh_begin(struct engine_network_live *net, const s
 	return &w->work;
 }
 
-/* To the kernel, a container's port is this daemon's. */
+/* Names the container that holds the port. The kernel attributes its socket to this daemon. */
 static void refusal_name_container(const struct networks *nets, struct mesh_refusal *r)
 {
 	const struct container *c = network_port_holder(nets, &r->port);
@@ -252,7 +256,7 @@ static void refusal_name_container(const struct networks *nets, struct mesh_refu
 	r->why = mesh_refusal_text(&r->port, reason);
 }
 
-/* A service is named once, with its first port. */
+/* Adds one warning per service, for its first closed port, and logs it if it is new. */
 static void refusal_tell(struct mesh *m, const struct mesh_refusal *r, const struct strs *told)
 {
 	for (const struct balanced *s = m->net->balancer->services; s; s = s->hh.next) {
@@ -293,7 +297,7 @@ static void mesh_end(struct engine_network_live *net, struct balancer_work *work
 static const struct balancer_site mesh_site = {
 	.in_host = true, .describe = mesh_describe, .begin = mesh_begin, .end = mesh_end};
 
-/* ---- Its devices ---- */
+/* ---- Devices ---- */
 
 static bool mesh_is_wanted(const struct mesh *m)
 {
@@ -356,12 +360,12 @@ void mesh_again(struct networks *nets)
 	STRS_EACH (id, &nets->mesh->refused)
 		if (balancer_find(b, id))
 			balancer_touch(b, balancer_find(b, id));
-	if (b->failure.code) /* perhaps for want of its devices */
+	if (b->failure.code) /* its devices may be missing */
 		b->net->up = false;
 	mesh_settle(nets);
 }
 
-/* ---- What happens ---- */
+/* ---- Events ---- */
 
 void mesh_entry_changed(struct networks *nets, const struct session_peer *p, bool comes)
 {

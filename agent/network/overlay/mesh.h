@@ -1,39 +1,43 @@
 /*
- * This node's part of the routing mesh (net/balance/mesh.h). The mesh is an overlay that no list
- * shows and no container is in. It has its table from the managers like any other, and devices only
- * while a service publishes a port. Called by the rest of agent/network.
+ * This node's part of the routing mesh (see net/balance/mesh.h).
+ *
+ * The mesh is an internal overlay that is never listed and has no containers. It receives its table
+ * from the managers like any other overlay, and has devices only while a service publishes a port.
  */
 #pragma once
 
 #include "agent/network/state/state.h"
 #include "net/balance/balance.h"
 
-/* Before the stored tables are read. */
+/* Call before the stored tables are loaded. */
 void mesh_open(struct networks *nets);
 void mesh_free(struct networks *nets);
 struct engine_network_live *mesh_network(const struct networks *nets);
 
-/* At the start: whether what an earlier daemon has made of it is to stay. */
+/* Called at startup. Returns whether the previous daemon's mesh devices must be kept. */
 bool mesh_inherit(struct networks *nets);
-/* An entry has come into its table, or leaves it. */
+/* Reports that an entry was added to the mesh's table (`comes`) or is being removed. */
 void mesh_entry_changed(struct networks *nets, const struct session_peer *p, bool comes);
-/* Makes or removes its devices, as its table says by now. */
+/* Creates or removes the mesh's devices as its table requires. */
 void mesh_settle(struct networks *nets);
-/* Tries again what has failed, ports that other programs had among it. */
+/* Retries failed changes, including ports that other programs were holding. */
 void mesh_again(struct networks *nets);
 
-/* A running container's default route leads elsewhere now, or it has begun to listen. */
+/* Reports that a running container's default route has moved, or that it has started listening. */
 void mesh_sandbox_changed(struct net_sandbox *sandbox);
-/* Another program has removed rules of ours, or (!surely) may have. */
+/* Reports that another program has removed our rules, or may have if `surely` is false. */
 void mesh_rules_lost(struct networks *nets, bool surely);
 
-/* Where a task of this node takes connections now. The engine knows that before the managers. */
+/*
+ * Finds the address at which a local task accepts connections, or returns false if it is not ready.
+ * This asks the engine, which knows before the managers do.
+ */
 bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, struct net_ip *ret);
 struct net_service_port mesh_port_of(const struct port_config *p);
-/* The sentence that says who else has the port on this node, or NULL. */
+/* Returns a message that says who else holds the port on this node, or NULL. It is borrowed. */
 const char *mesh_port_refusal(const struct networks *nets, const struct net_service_port *p);
-/* The name of the service that holds a port which is in the way of this one, or NULL. */
+/* Returns the name of the service that holds a port conflicting with `p`, or NULL. */
 const char *mesh_port_holder(const struct networks *nets, const struct net_port *p);
 
-/* Adds what `info` says of ports that do not answer on this node. */
+/* Appends the `info` warnings about published ports that are unavailable on this node. */
 void mesh_warnings(const struct networks *nets, struct strs *ret);

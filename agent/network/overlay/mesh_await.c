@@ -1,5 +1,5 @@
 /*
- * See mesh_await.h.
+ * Delays mesh traffic to a new task until it is listening. See mesh_await.h.
  */
 #include "agent/network/overlay/mesh_await.h"
 
@@ -15,7 +15,7 @@
 #include "net/bridge/sockets.h"
 
 #define PAUSE_MIN_MS 2
-#define PAUSE_SHARE 8 /* a pause is this much shorter than the wait so far */
+#define PAUSE_SHARE 8 /* the poll interval grows by the elapsed time divided by this */
 
 struct look {
 	struct net_op op;
@@ -31,7 +31,7 @@ static const struct balanced *service_of(const struct networks *nets, const stru
 	return c->task && id ? balancer_find(mesh_network(nets)->balancer, id) : NULL;
 }
 
-/* Whether the service has TCP targets, and none of them is among `found`. */
+/* Whether the service has TCP target ports and none of them is among `found`. */
 static bool lacks_listener(const struct balanced *s, const struct net_listeners *found)
 {
 	bool lacks = false;

@@ -1,14 +1,16 @@
 /*
- * A task without a health check would get connections a few milliseconds after its start, before
- * most programs listen. So while other tasks serve its published ports, it counts as starting until
- * it listens on one of them (container.awaits_listener). The kernel has no event for that, hence
- * looks that get rarer. Called by mesh.c and balancer_tick.c.
+ * Delays mesh traffic to a new task until it is listening.
+ *
+ * A task without a health check would receive connections milliseconds after it starts, before most
+ * applications listen. So while other tasks serve its published ports, it counts as starting until
+ * it listens on one of them (container.awaits_listener). The kernel has no event for this, so the
+ * sockets are polled with backoff.
  */
 #pragma once
 
 #include "agent/network/state/state.h"
 
-/* The container has started or ended, or its health has changed. */
+/* Starts waiting if necessary. Call when the container starts or exits, or its health changes. */
 void mesh_await_begin(struct networks *nets, struct container *c);
-/* box->look_ms has come. */
+/* Polls the container's sockets. Call when sandbox->look_ms is due. */
 void mesh_await_look(struct net_sandbox *sandbox);

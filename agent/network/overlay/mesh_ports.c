@@ -1,5 +1,5 @@
 /*
- * See mesh_ports.h.
+ * Reserves the host ports of the routing mesh. See mesh_ports.h.
  */
 #include "agent/network/overlay/mesh_ports.h"
 
@@ -10,7 +10,7 @@
 #include "base/limits/balancer.h"
 #include "net/kernel/probe.h"
 
-/* No padding. */
+/* A hash key, so it must not contain padding. */
 struct mesh_port_key {
 	struct net_ip ip;
 	uint8_t protocol;
@@ -20,10 +20,10 @@ struct mesh_port_key {
 struct mesh_port {
 	struct mesh_port_key key;
 	uint32_t service;
-	struct net_service_port *wanted; /* during a change that has it */
+	struct net_service_port *wanted; /* set during a change that includes it */
 	bool taken;
-	int fd;    /* -1 also beyond LIMIT_MESH_SOCKETS, where it is only known that it was free */
-	char *why; /* another program has it */
+	int fd;    /* -1 beyond the socket limit, where the port is only checked to be free */
+	char *why; /* set if another program holds the port */
 	UT_hash_handle hh;
 };
 
@@ -96,7 +96,7 @@ static bool is_changed(const struct net_change *c, uint32_t service)
 	return c->whole;
 }
 
-/* Containers and clients need descriptors too. */
+/* Limits the number of sockets, to leave descriptors for containers and clients. */
 static size_t sockets_most(void)
 {
 	return MIN_OF((size_t)LIMIT_MESH_SOCKETS, (size_t)sysconf(_SC_OPEN_MAX) / 4);
@@ -112,7 +112,7 @@ static struct net_port port_of_key(const struct mesh_port_key *key)
 	return port;
 }
 
-/* Any other failure says nothing against the port. */
+/* Only EADDRINUSE closes the port. Other errors do not show that anyone else holds it. */
 static void mesh_port_take(struct mesh_port *p, const struct net_host *h, size_t *sockets)
 {
 	struct net_port port = port_of_key(&p->key);
@@ -145,7 +145,7 @@ int mesh_ports_change(struct mesh_port **ports, const struct net_host *h,
 	LIST_EACH (s, &c->is)
 		want_all(ports, *s, &own);
 	free(own.v);
-	/* First, since a port on all addresses is in the way of the same port on one. */
+	/* Release first, because a wildcard binding conflicts with the same port on one address. */
 	HASH_ITER (hh, *ports, p, next) {
 		if (!p->wanted && is_changed(c, p->service))
 			mesh_port_free(ports, p);

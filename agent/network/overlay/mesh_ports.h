@@ -1,7 +1,9 @@
 /*
- * The host's ports that the routing mesh has. Each is held by a socket, so that no other program
- * takes it in vain, and one that another program has is left to it. Used on the pool alone, by one
- * operation of the mesh at a time.
+ * Reserves the host ports of the routing mesh.
+ *
+ * Each port is held with a bound socket, so that no other program binds a port whose traffic it
+ * would never receive. A port that another program already holds is left to it. The list of ports
+ * is used only on the thread pool, by one mesh operation at a time.
  */
 #pragma once
 
@@ -9,8 +11,9 @@
 
 struct mesh_port;
 
+/* A port that the mesh could not reserve. */
 struct mesh_refusal {
-	uint32_t service; /* its number */
+	uint32_t service; /* the service's number */
 	char *why;
 	struct net_port port;
 };
@@ -20,12 +23,12 @@ struct mesh_refusals {
 	size_t n;
 };
 void mesh_refusals_done(struct mesh_refusals *r);
-/* A refusal's `why`. */
+/* Formats the `why` of a refusal. The caller frees it. */
 char *mesh_refusal_text(const struct net_port *port, const char *reason);
 
 /*
- * Takes the ports of c->is, sets `closed` in those that others have, and gives back the rest of
- * c->was. `ret` gets all that are closed, of whichever service.
+ * Reserves the ports of c->is, marks those that others hold as `closed`, and releases the ports
+ * that only c->was has. `ret` receives the closed ports of all services, changed or not.
  */
 int mesh_ports_change(struct mesh_port **ports, const struct net_host *h,
 		      const struct net_change *c, struct mesh_refusals *ret, struct err *e);

@@ -1,6 +1,8 @@
 /*
- * Overlays, as the managers tell of them. They are made on this host when the first container needs
- * one, told where the others are, and removed when the managers remove them. See
+ * The life cycle of an overlay on this host.
+ *
+ * The managers assign an overlay to the node. Its devices are created when the first container
+ * needs them, and removed once it is unassigned and has no endpoints. See overlay.h and
  * agent/engine/engine.h.
  */
 #include "agent/network/overlay/overlay.h"
@@ -50,7 +52,7 @@ bool overlay_is_in_reach(const struct networks *nets, const struct session_peer 
 	return net_ip_parse(str_or_empty(p->tunnel), &ip) == 0 && ip.family == nets->data_ip.family;
 }
 
-/* Making it: its devices, and its table as far as that is known. */
+/* An operation that creates the overlay's devices and applies its table, if there is one yet. */
 
 struct raise_overlay {
 	struct net_op op;
@@ -129,14 +131,14 @@ struct net_op *overlay_raise_op(struct engine_network_live *net)
 	r->overlay.encrypted = network_is_encrypted(&net->pub.spec);
 	r->known = overlay_table_peers(net->table, &r->peers);
 	r->version = overlay_table_version(net->table);
-	net->telling = NULL; /* what comes from now on belongs behind this */
+	net->telling = NULL; /* later changes must be queued after this operation */
 	r->op.fill = raise_fill;
 	r->op.run = raise_run;
 	r->op.end = raise_end;
 	return &r->op;
 }
 
-/* Taking it down */
+/* Removing */
 
 struct lower {
 	struct net_op op;
@@ -159,8 +161,7 @@ static void lower_end(struct net_op *op)
 	net->up_err = (struct err){0};
 	if (op->job.status < 0)
 		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));
-	if (net->state == NETWORK_REMOVING &&
-	    !net->dropped) { /* unless the managers have named it again */
+	if (net->state == NETWORK_REMOVING && !net->dropped) { /* not reassigned in the meantime */
 		overlay_keep_drop(net);
 		network_store_delete(net);
 		hostnet_drop(net);
@@ -181,7 +182,7 @@ void overlay_settle(struct engine_network_live *net)
 		  "name it",
 		  net->pub.name);
 	net->state = NETWORK_REMOVING;
-	net->up = false; /* whoever needs it from now on makes it again, after this */
+	net->up = false; /* any later use queues its creation after this removal */
 	l = xcalloc(1, sizeof *l);
 	(void)snprintf(l->id, sizeof l->id, "%s", net->pub.id);
 	l->op.alone = true;
@@ -190,7 +191,7 @@ void overlay_settle(struct engine_network_live *net)
 	net_op_start(net->nets, net, &l->op);
 }
 
-/* What the managers say */
+/* Assignments from the managers */
 
 void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_port)
 {
@@ -213,7 +214,7 @@ void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_
 	if (networks_data_keep(nets, &err) < 0)
 		log_error("the networks' database: %s", err_text(&err));
 	for (net = NULL; (net = overlay_next(nets, net));) {
-		net->up = false; /* this node's end of the tunnels has moved */
+		net->up = false; /* the tunnel endpoint has changed */
 		if (net->endpoints)
 			hostnet_raise(net);
 	}
@@ -233,7 +234,7 @@ void engine_overlay_self(struct engine *e, const char *node)
 		log_error("the networks' database: %s", err_text(&err));
 }
 
-/* The id becomes the name of files. */
+/* Validates an ID, which is used in file names. */
 static bool overlay_is_id(const char *id)
 {
 	size_t n = strlen(id);
@@ -281,7 +282,7 @@ void engine_overlay_gone(struct engine *e, const char *id)
 {
 	struct engine_network_live *net = hostnet_find(engine_networks_of(e), id);
 
-	/* As an empty table of no version. */
+	/* Remove the mesh by applying an empty table with version 0. */
 	if (strcmp(id, SESSION_MESH) == 0)
 		(void)engine_overlay_peers(
 			e,
@@ -313,8 +314,7 @@ uint64_t engine_overlay_version(struct engine *e, const char *id)
 	if (!net)
 		return local ? local->heard_version : 0;
 	/*
-	 * Without a device the table is all that is needed: the kernel is told when the device is
-	 * made.
+	 * Without devices, having the table is enough, because it is applied when they are created.
 	 */
 	return net->up || net->raising ? overlay_table_done_version(net->table)
 				       : overlay_table_version(net->table);

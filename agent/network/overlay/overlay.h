@@ -1,40 +1,46 @@
 /*
  * Overlay networks on this host.
+ *
+ * The managers assign overlays to the node and send a table for each. This header covers finding
+ * overlays, receiving and storing their tables, and applying them to the kernel.
  */
 #pragma once
 
 #include "agent/network/overlay/overlay_table.h"
 
 /* overlay.c */
-/* Overlays, the routing mesh's among them: by id, and one after the other from NULL on. */
+/* Returns the overlay with this ID, which may be that of the routing mesh, or NULL. */
 struct engine_network_live *overlay_find(const struct networks *nets, const char *id);
+/* Iterates over all overlays, the routing mesh first. Start with NULL; returns NULL at the end. */
 struct engine_network_live *overlay_next(const struct networks *nets,
 					 struct engine_network_live *net);
+/* Whether the task is on this node. */
 bool overlay_is_here(const struct networks *nets, const struct session_peer *task);
-/* Whether a tunnel can lead from here to that entry's node. */
+/* Whether the entry's node has a tunnel address of the same family as this node's. */
 bool overlay_is_in_reach(const struct networks *nets, const struct session_peer *p);
-/*
- * An endpoint was removed. After the last one, a network that the managers no longer name is
- * removed.
- */
+/* Removes a swarm network if it has no endpoints and is no longer assigned to this node. */
 void overlay_settle(struct engine_network_live *net);
+/* Implements overlay_ops.raise_op. */
 struct net_op *overlay_raise_op(struct engine_network_live *net);
 
 /* overlay_receive.c */
 /* Applies or defers an update. Returns -ESTALE as engine_overlay_peers() does. */
 int overlay_receive(struct engine_network_live *net, const struct session_peers *m);
+/* Discards the deferred updates. */
 void overlay_deferred_drop(struct engine_network_live *net);
 
 /* overlay_keep.c */
 /* Journals an update that was just applied, and schedules a write of the table. */
 void overlay_keep_update(struct engine_network_live *net, const struct session_peers *m);
+/* Starts writing every table that has changed. */
 void overlay_keep_all(struct networks *nets);
+/* Deletes the stored table and its journal. */
 void overlay_keep_drop(struct engine_network_live *net);
-/* Blocks, so only at the start. */
+/* Loads the stored table and replays its journal. Blocks, so call it only at startup. */
 void overlay_keep_load(struct engine_network_live *net);
 
 /* overlay_sync.c */
-/* Tells the kernel of a change of the table, whose lists it takes. */
+/* Queues a table change for the kernel. Takes over the contents of `d`. */
 void overlay_tell(struct engine_network_live *net, struct overlay_delta *d);
-/* The same for what has changed in its balancer alone. */
+/* Queues the balancer's pending changes for the kernel, if the overlay has devices. */
 void overlay_sync(struct engine_network_live *net);

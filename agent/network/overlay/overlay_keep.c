@@ -1,10 +1,13 @@
 /*
- * Tables of overlays on disk, so that a daemon that starts while no manager is in reach still knows
- * names and places. Each network has a file, which the pool writes some moments after a change.
- * Until then the updates are appended to a journal among the runtime files, without syncing: it
- * only has to survive a crash of the daemon. Each record is a 32-bit length and a session_peers.
- * The next daemon replays the journal to resolve names. Its existence also marks the table as
- * unconfirmed, so that daemon leaves the kernel as it is until the managers have sent the table.
+ * Stores overlay tables on disk.
+ *
+ * A daemon that starts while no manager is reachable then still knows names and peer locations.
+ * Each network has one file, which is written on the thread pool shortly after a change.
+ *
+ * Until then, updates are appended to a journal in the runtime directory. It only has to survive a
+ * daemon crash, so it is not synced. Each record is a 32-bit length and a session_peers. The next
+ * daemon replays the journal to resolve names. The journal's existence also marks the table as
+ * unconfirmed, so that daemon leaves the kernel alone until the managers have sent the table.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -19,7 +22,7 @@
 #include "base/limits/network.h"
 #include "base/log.h"
 
-#define KEEP_MS 2000 /* milliseconds from a change until it is written */
+#define KEEP_MS 2000 /* delay between a change and the write */
 
 static char *keep_path(const struct networks *nets, const char *id)
 {
@@ -45,7 +48,7 @@ static void mark_set(struct engine_network_live *net, bool behind)
 		net->journal_len = 0;
 }
 
-/* Errors are ignored: a record that is missing only makes the replay stop earlier. */
+/* Errors are ignored, because a missing record only makes the replay stop earlier. */
 static void journal_append(struct engine_network_live *net, const struct session_peers *m)
 {
 	auto_free char *path = mark_path(net);
@@ -106,7 +109,7 @@ struct keep {
 	struct net_op op;
 	char *path;
 	struct buf bytes;
-	size_t journaled; /* bytes of the journal that `bytes` cover */
+	size_t journaled; /* how much of the journal `bytes` covers */
 };
 
 static void keep_run(struct net_op *op)
@@ -152,10 +155,10 @@ static void overlay_keep(struct engine_network_live *net)
 		return;
 	}
 	k->path = keep_path(net->nets, net->pub.id);
-	/* The parts of a whole table can only be replayed together. */
+	/* The parts of a whole table can only be replayed together, so keep them all. */
 	k->journaled = overlay_table_is_sure(net->table) ? net->journal_len : 0;
 	net->keeping = true;
-	k->op.aside = true; /* no change of the kernel waits for the disk */
+	k->op.aside = true; /* kernel changes must not wait for the disk */
 	k->op.run = keep_run;
 	k->op.end = keep_end;
 	net_op_start(net->nets, net, &k->op);

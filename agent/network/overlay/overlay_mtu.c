@@ -1,5 +1,5 @@
 /*
- * See overlay_mtu.h.
+ * Checks an overlay's configured MTU against this node's uplink. See overlay_mtu.h.
  */
 #include "agent/network/overlay/overlay_mtu.h"
 

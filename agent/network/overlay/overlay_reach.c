@@ -1,5 +1,8 @@
 /*
- * See overlay_reach.h. Each kind of trouble is one warning, however many networks have it.
+ * Warnings about address conflicts that affect overlays.
+ *
+ * There is one warning for each kind of problem, however many networks have it. See
+ * overlay_reach.h.
  */
 #include "agent/network/overlay/overlay_reach.h"
 
@@ -10,7 +13,7 @@
 #include "agent/network/state/hostnet.h"
 #include "net/balance/mesh.h"
 
-#define ROUTE_BITS_MIN 8 /* wider routes stand for the default one, as those of VPNs do */
+#define ROUTE_BITS_MIN 8 /* wider routes, such as those of VPNs, act as default routes */
 
 static bool reach_overlaps(const struct engine_network_live *net, const struct net_prefix *with)
 {
@@ -22,7 +25,7 @@ static bool reach_overlaps(const struct engine_network_live *net, const struct n
 	return false;
 }
 
-/* The route or gateway bridge of this host that the overlay hides; NULL: none. */
+/* Returns a host route or gateway bridge subnet that the overlay shadows, or NULL. */
 static const struct net_prefix *reach_hidden(const struct engine_network_live *net,
 					     const struct engine_network_live *out)
 {
@@ -57,7 +60,7 @@ static void reach_overlap_warn(const struct networks *nets, struct strs *ret)
 	}
 }
 
-/* A route or network of this host among the mesh's own addresses; NULL: none. */
+/* Returns a host route or local subnet inside the routing mesh's address range, or NULL. */
 static const struct net_prefix *reach_in_mesh(const struct networks *nets)
 {
 	const struct network_warnings *w = &nets->warnings;
@@ -89,7 +92,7 @@ static void reach_mesh_warn(const struct networks *nets, struct strs *ret)
 
 struct other_family {
 	bool own_is_ip6;
-	const char *tunnel; /* of any such node */
+	const char *tunnel; /* the address of any node with the other family */
 };
 
 static void other_family_note(void *arg, const struct session_peer *p)

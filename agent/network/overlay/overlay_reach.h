@@ -1,6 +1,8 @@
 /*
- * What the containers of this host's overlays cannot reach because of how addresses were chosen.
- * The rest of such a network works, so it is told in `info` and not refused.
+ * Warnings about address conflicts that affect overlays.
+ *
+ * Such a conflict makes some destinations unreachable while the rest of the network works, so it is
+ * reported in `info` instead of being rejected.
  */
 #pragma once
 

@@ -15,7 +15,7 @@
 
 static void tell_if_changed(struct engine_network_live *net, struct overlay_delta *d)
 {
-	if (!net->up && !net->raising) /* the kernel is told when the network is created */
+	if (!net->up && !net->raising) /* the table is applied when the devices are created */
 		overlay_table_applied(net->table, d->version, true);
 	else if (d->whole || d->add.n || d->del.n || d->gone.n ||
 		 d->version != overlay_table_done_version(net->table))
@@ -97,7 +97,7 @@ int overlay_receive(struct engine_network_live *net, const struct session_peers 
 	bool older = m->version < overlay_table_last_version(net->table);
 
 	if (deferred->n && !update_follows(&deferred->v[deferred->n - 1], m))
-		overlay_deferred_drop(net); /* they came in an earlier session */
+		overlay_deferred_drop(net); /* they are from an earlier session */
 	if (!deferred->n) {
 		/* Version 0 empties the table when the node leaves its swarm. */
 		if (!older || !m->complete || !m->version || nets->closing)

@@ -1,7 +1,9 @@
 /*
- * Tells the kernel of an overlay's table: first where its peers are, then which of them take a
- * service's connections. What comes while an operation waits for its turn joins that one, so a
- * slow kernel gets fewer and larger changes. See networks.h.
+ * Applies an overlay's table to the kernel.
+ *
+ * Peers are programmed first, and then the backends of services. Changes that arrive while an
+ * operation is queued are merged into it, so a slow kernel gets fewer and larger updates. See
+ * overlay.h.
  */
 #include <fcntl.h>
 #include <inttypes.h>
@@ -18,10 +20,10 @@ struct overlay_tell {
 	LIST_OF(struct overlay_delta) deltas;
 	uint64_t version;
 	struct balancer_work *balance;
-	LIST_OF(int64_t) containers; /* as the process ids of their inits */
+	LIST_OF(int64_t) containers; /* the PIDs of their init processes */
 };
 
-/* Containers in this network, which may still know the addresses that are gone. */
+/* Lists the containers in this network, whose neighbour caches may hold removed addresses. */
 static void containers_note(struct engine_network_live *net, struct overlay_tell *t)
 {
 	struct container *c;
@@ -59,8 +61,8 @@ static void tell_fill(struct net_op *op)
 }
 
 /*
- * A container that has ended knows nothing. If another process has its id by now, that one only has
- * to ask again where these addresses are.
+ * Flushes the removed addresses from the containers' neighbour caches. If a container has exited
+ * and its PID was reused, the other process only has to resolve those addresses again.
  */
 static void containers_forget(struct overlay_tell *t)
 {
@@ -103,7 +105,7 @@ static void overlay_tell_end(struct net_op *op)
 	struct overlay_tell *t = container_of(op, struct overlay_tell, op);
 	struct engine_network_live *net = op->net;
 	bool settled = balancer_work_end(net->balancer, t->balance);
-	bool failed = op->job.status < 0 && net->up; /* otherwise all is told when it is made */
+	bool failed = op->job.status < 0 && net->up; /* if down, raising it applies everything */
 
 	if (failed)
 		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));

@@ -1,7 +1,8 @@
 /*
- * The managers' table of one overlay: where each task is, and under which names. Whole tables and
- * differences are added here first, on the loop. Then an operation of the network tells the kernel
- * what it must know, in the same order. See agent/engine/engine.h.
+ * The managers' table of one overlay.
+ *
+ * Updates are applied here first, on the event loop. A network operation then applies them to the
+ * kernel in the same order. See overlay_table.h.
  */
 #include "agent/network/overlay/overlay_table.h"
 
@@ -22,19 +23,19 @@
 struct peer {
 	struct session_peer s;
 	struct name_holder holder;
-	uint64_t whole; /* the whole table that it came in, as `wholes` counts */
+	uint64_t whole; /* the value of `wholes` when it arrived in a whole table */
 	UT_hash_handle hh;
 };
 
 struct overlay_table {
 	struct engine_network_live *net;
-	struct peer *peers; /* by task */
-	uint64_t version;   /* of what is here; 0: nothing is known yet */
-	uint64_t last;      /* the same, but not reset when the table becomes stale */
-	uint64_t applied;   /* of what the kernel knows */
+	struct peer *peers; /* keyed by task ID */
+	uint64_t version;   /* 0 if the table is stale or none has arrived */
+	uint64_t last;      /* like `version`, but not reset when the table becomes stale */
+	uint64_t applied;   /* the version that the kernel has */
 	bool sure;          /* see overlay_table_is_sure() */
-	uint64_t wholes;    /* whole tables that have begun to come */
-	uint64_t coming;    /* the version of one whose last part is missing; 0: none */
+	uint64_t wholes;    /* counts the whole tables that have started to arrive */
+	uint64_t coming;    /* the version of a partly received whole table; 0 if none */
 };
 
 static void overlay_table_free(struct overlay_table *t);
@@ -99,7 +100,10 @@ void overlay_table_each(const struct overlay_table *t,
 		fn(arg, &p->s);
 }
 
-/* Its names: the service, tasks.SERVICE, the task with and without its id, and aliases. */
+/*
+ * Indexes the peer under its service name, tasks.SERVICE, its task name with and without the ID,
+ * and its aliases.
+ */
 static void peer_name(struct overlay_table *t, struct peer *p)
 {
 	struct name_holder *h = &p->holder;
@@ -151,8 +155,8 @@ void overlay_table_places(const struct overlay_table *t, const struct session_pe
 		*LIST_ADD(ret) =
 			(struct net_peer){.mac = net_mesh_mac(s->node_number), .vtep = p.vtep};
 	/*
-	 * Both sides derive it from the first IPv4 address, or from the first address if there is
-	 * no IPv4.
+	 * Derive the MAC address as the task's own node does: from the first IPv4 address, or else
+	 * from the first address.
 	 */
 	for (int only4 = 1; !has_mac && only4 >= 0; only4--)
 		STRS_EACH (text, &s->addresses) {
@@ -225,7 +229,10 @@ static void table_peer_drop(struct overlay_table *t, const char *task, struct ov
 	table_peer_free(t, p);
 }
 
-/* An address that has moved from one task to another must not be removed after it was added. */
+/*
+ * Drops deletions of peers that are also added, so that an address that moved between tasks
+ * survives.
+ */
 static void delta_settle(struct overlay_delta *d)
 {
 	size_t n = 0;
@@ -301,15 +308,15 @@ int overlay_table_write(const struct overlay_table *t, struct buf *ret)
 	int rc;
 
 	for (const struct peer *p = t->peers; p; p = p->hh.next)
-		*LIST_ADD(&m.peers) = p->s; /* lent for the encoding */
+		*LIST_ADD(&m.peers) = p->s; /* shallow copy */
 	rc = tlv_write(&session_peers_table, &m, ret);
 	free(m.peers.v);
 	return rc;
 }
 
-/* What comes */
+/* Incoming updates */
 
-/* After this, only a whole table helps. */
+/* Marks the table as stale, so that a whole table is requested. Returns -ESTALE. */
 static int stale(struct overlay_table *t, const char *why)
 {
 	log_debug("overlay network %s: the whole table is asked for, since %s", t->net->pub.name,
@@ -318,13 +325,13 @@ static int stale(struct overlay_table *t, const char *why)
 	return -ESTALE;
 }
 
-/* One part of a whole table. With the last part, peers that were in none of them are removed. */
+/* Applies one part of a whole table. The last part removes the peers that were in none of them. */
 static int whole_lay(struct overlay_table *t, const struct session_peers *m,
 		     struct overlay_delta *d)
 {
 	struct peer *p, *next;
 
-	/* Until the last part has come, the old peers stay as well. */
+	/* The old peers are kept until the last part arrives, hence twice the limit. */
 	if (HASH_COUNT(t->peers) + m->peers.n > 2 * LIMIT_NET_PEERS)
 		return stale(t, "it has too many tasks");
 	t->wholes += !t->coming || t->coming != m->version;
@@ -353,7 +360,7 @@ static int change_lay(struct overlay_table *t, const struct session_peers *m,
 		return stale(t, "a difference is missing before the one that came");
 	if (HASH_COUNT(t->peers) + m->peers.n > LIMIT_NET_PEERS)
 		return stale(t, "it has too many tasks");
-	if (m->version < t->version) /* an old difference, of which all is known already */
+	if (m->version < t->version) /* an old update that is already included */
 		return 0;
 	STRS_EACH (task, &m->gone)
 		table_peer_drop(t, task, d);

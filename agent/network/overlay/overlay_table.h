@@ -1,5 +1,9 @@
 /*
- * The table of an overlay.
+ * The managers' table of one overlay.
+ *
+ * The table lists the network's tasks and services with their addresses, names and nodes. The
+ * managers send a whole table, possibly in parts, and then incremental updates. A stale table has
+ * version 0 and needs a whole table again.
  */
 #pragma once
 
@@ -9,37 +13,50 @@ struct net_peers {
 	struct net_peer *v;
 	size_t n;
 };
-/* What the kernel must be told of a change. */
+/* A table change, as it must be applied to the kernel. */
 struct overlay_delta {
-	bool whole; /* the whole table, whatever is in `add` and `del` */
+	bool whole; /* replace all peers, ignoring the accumulated `add` and `del` */
 	struct net_peers add, del;
-	LIST_OF(struct net_ip) gone; /* addresses that nobody has any more, on any node */
-	uint64_t version;            /* the table's version after it */
+	LIST_OF(struct net_ip) gone; /* addresses that are no longer in use on any node */
+	uint64_t version;            /* the table's version after the change */
 };
 void overlay_delta_done(struct overlay_delta *d);
+/* Creates the table and net->balancer. Store the result in net->table; hostnet_free() frees it. */
 struct overlay_table *overlay_table_new(struct engine_network_live *net);
-/* Adds what the managers sent. -ESTALE as engine_overlay_peers(). */
+/*
+ * Applies a message from the managers and adds the kernel changes to `ret`. Returns -ESTALE as
+ * engine_overlay_peers() does.
+ */
 int overlay_table_lay(struct overlay_table *t, const struct session_peers *m,
 		      struct overlay_delta *ret);
-/* Adds where an entry is, for the kernel. Nothing for one on this node or without a tunnel. */
+/* Appends the kernel peers for one entry. Tasks on this node or without a tunnel have none. */
 void overlay_table_places(const struct overlay_table *t, const struct session_peer *s,
 			  struct net_peers *ret);
-/* All except this node's own; free ret->v. False: nothing is known. */
+/*
+ * Lists the kernel peers of all entries. The caller frees ret->v. Returns false if the table has no
+ * version.
+ */
 bool overlay_table_peers(const struct overlay_table *t, struct net_peers *ret);
-/* The kernel has taken it, or (!ok) could not: then it is not known what the kernel has. */
+/*
+ * Records that the kernel has `version`. If `ok` is false, its state is unknown and the table
+ * becomes stale.
+ */
 void overlay_table_applied(struct overlay_table *t, uint64_t version, bool ok);
+/* Returns the table's version, or 0 if it is stale or none has arrived. */
 uint64_t overlay_table_version(const struct overlay_table *t);
+/* Returns the version that has been applied to the kernel. */
 uint64_t overlay_table_done_version(const struct overlay_table *t);
 
-/* Whether it is complete, and no older than what the kernel has; and saying that it may be. */
+/* Whether the table is complete and at least as recent as the kernel's state. */
 bool overlay_table_is_sure(const struct overlay_table *t);
+/* Records that the table may be older than the kernel's state. */
 void overlay_table_mark_stale(struct overlay_table *t);
-/* The entry of a task, service or node, or NULL; and all of them. */
+/* Returns the entry of a task, service or node, or NULL. It is valid until the table changes. */
 const struct session_peer *overlay_table_find(const struct overlay_table *t, const char *id);
 void overlay_table_each(const struct overlay_table *t,
 			void (*fn)(void *arg, const struct session_peer *p), void *arg);
 
-/* Appends the whole table (session_peers) in binary form. 0 or -EMSGSIZE. */
+/* Appends the whole table as a binary session_peers. Returns 0 or -EMSGSIZE. */
 int overlay_table_write(const struct overlay_table *t, struct buf *ret);
-/* Returns the version of the table's contents. It stays when the table becomes stale. */
+/* Like overlay_table_version(), but keeps its value when the table becomes stale. */
 uint64_t overlay_table_last_version(const struct overlay_table *t);
