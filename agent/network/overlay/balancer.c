@@ -365,7 +365,7 @@ void balancer_work_run(struct balancer_work *w, const struct net_host *h)
 static void whole_ended(struct balancer *b, const struct balancer_work *w)
 {
 	if (w->status < 0 && !b->failure.code)
-		log_error("network %s: %s; trying again", b->net->pub.name, err_text(&w->err));
+		log_error("network %s: %s; retrying", b->net->pub.name, err_text(&w->err));
 	if (w->status < 0)
 		balancer_later(b, &b->again_ms, LIMIT_BALANCE_AGAIN_MS);
 	b->failure = w->status < 0 ? w->err : (struct err){0};
@@ -380,7 +380,7 @@ bool balancer_work_end(struct balancer *b, struct balancer_work *w)
 	if (!w)
 		return true;
 	if (!settled)
-		log_info("network %s: %s; all its rules are written again", b->net->pub.name,
+		log_info("network %s: %s; rewriting all its rules", b->net->pub.name,
 			 err_text(&w->err));
 	b->whole |= w->status < 0;
 	for (size_t i = 0; w->status == 0 && i < b->opening.n; i++)

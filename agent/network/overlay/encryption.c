@@ -218,11 +218,10 @@ void encryption_warnings(const struct networks *nets, struct strs *ret)
 	if (c->failure.code)
 		text = xasprintf("WARNING: encrypted overlay networks: %s", err_text(&c->failure));
 	else if (c->stranger.family)
-		text = xasprintf(
-			"WARNING: encrypted overlay networks do not reach the node at %s: "
-			"one kernel has only WireGuard and the other only ESP; install the "
-			"module wireguard where it is missing",
-			net_ip_format(&c->stranger, addr));
+		text = xasprintf("WARNING: encrypted overlay networks cannot reach the node at %s: "
+				 "one kernel has only WireGuard and the other only ESP; install "
+				 "the wireguard module where it is missing",
+				 net_ip_format(&c->stranger, addr));
 	if (text)
 		strs_add(ret, text);
 }
@@ -269,9 +268,8 @@ int engine_encryption_ready(struct engine *e, const char *network, struct err *e
 		return err_set(err, -EAGAIN, "network %s is encrypted, but %s", net->pub.name,
 			       err_text(&c->failure));
 	if (!c->end || !c->end->epoch)
-		return err_set(
-			err, -EINPROGRESS,
-			"network %s is encrypted, and its keys have not come from a manager yet",
-			net->pub.name);
+		return err_set(err, -EINPROGRESS,
+			       "network %s is encrypted, and no manager has sent its keys yet",
+			       net->pub.name);
 	return overlay_mtu_check(net, c->mtu_max, err);
 }

@@ -157,15 +157,16 @@ int keyring_cipher(const struct keyring *r, const char *node, const char *other,
 
 	if (!own)
 		return err_set(e, -EAGAIN,
-			       "no manager has sent keys yet; the kernel keeps those that it has");
+			       "no manager has sent keys yet; the kernel keeps its current keys");
 	if (!x)
-		return err_set(e, -ENOKEY,
-			       "the managers have sent no key for it; see `shoal info` there");
+		return err_set(
+			e, -ENOKEY,
+			"the managers have sent no key for that node; run `shoal info` on it");
 	if (own->peer.end.wireguard.n && x->peer.end.wireguard.n)
 		return NET_WIREGUARD;
 	if (own->peer.end.esp && x->peer.end.esp)
 		return NET_ESP;
 	return err_set(e, -EOPNOTSUPP,
-		       "one kernel has only WireGuard and the other only ESP; "
-		       "install the module wireguard where it is missing");
+		       "one kernel has only WireGuard and the other only ESP; install the "
+		       "wireguard module where it is missing");
 }

@@ -207,7 +207,7 @@ static int mesh_run(struct balancer_work *work, const struct net_host *h, struct
 	if (rc < 0)
 		return rc;
 	if (w->check && !net_mesh_stands(h))
-		return err_set(e, -ENOENT, "another program has removed its rules");
+		return err_set(e, -ENOENT, "another program removed its rules");
 	if (!atomic_exchange(w->passes, true) && net_foreign_iptables(h, e) < 0)
 		log_warn("networks: %s", err_text(e));
 	if (w->nodes.n)
@@ -251,7 +251,9 @@ static void refusal_name_container(const struct networks *nets, struct mesh_refu
 
 	if (!c)
 		return;
-	reason = xasprintf("container %s has it: stop that, or publish another port", c->name);
+	reason = xasprintf(
+		"it is in use by container %s: stop the container, or publish another port",
+		c->name);
 	free(r->why);
 	r->why = mesh_refusal_text(&r->port, reason);
 }

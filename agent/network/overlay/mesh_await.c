@@ -59,14 +59,15 @@ static void look_judge(const struct look *l, struct net_sandbox *sandbox, struct
 	uint64_t waited_ms = uv_now(sandbox->nets->loop) - sandbox->awaited_ms;
 
 	if (l->op.job.status < 0) {
-		log_debug("task %s is not waited for: %s", c->task, err_text(&l->op.job.err));
+		log_debug("not waiting for task %s to listen: %s", c->task,
+			  err_text(&l->op.job.err));
 	} else if (lacks_listener(service_of(sandbox->nets, c), &l->found)) {
 		if (waited_ms < LIMIT_MESH_LISTEN_MS) {
 			look_later(sandbox, waited_ms);
 			return;
 		}
-		log_warn("task %s listens on none of its target ports after %d s, and gets "
-			 "connections all the same: correct the ports, or add a health check",
+		log_warn("task %s is not listening on any target port after %d s; sending it "
+			 "connections anyway: correct the ports, or add a health check",
 			 c->task, LIMIT_MESH_LISTEN_MS / 1000);
 	}
 	c->awaits_listener = false;
@@ -79,8 +80,9 @@ static void look_run(struct net_op *op)
 	struct look *l = container_of(op, struct look, op);
 	auto_close int netns = l->netns;
 
-	op->job.status = netns < 0 ? err_set(&op->job.err, -EBADF, "its network cannot be opened")
-				   : net_listeners(netns, &l->found, &op->job.err);
+	op->job.status =
+		netns < 0 ? err_set(&op->job.err, -EBADF, "cannot open its network namespace")
+			  : net_listeners(netns, &l->found, &op->job.err);
 }
 
 static void look_end(struct net_op *op)

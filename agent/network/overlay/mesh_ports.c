@@ -37,7 +37,7 @@ void mesh_refusals_done(struct mesh_refusals *r)
 
 char *mesh_refusal_text(const struct net_port *port, const char *reason)
 {
-	return xasprintf("port %u/%s does not answer on this node: %s", port->host_port,
+	return xasprintf("port %u/%s is unavailable on this node: %s", port->host_port,
 			 net_port_protocol_name(port->protocol), reason);
 }
 

@@ -178,8 +178,8 @@ void overlay_settle(struct engine_network_live *net)
 	if (!hostnet_is(net, "overlay") || net->endpoints || net->told || net->dropped ||
 	    net->state == NETWORK_REMOVING || net->nets->closing)
 		return;
-	log_debug("overlay network %s is removed: no endpoint is left, and the managers do not "
-		  "name it",
+	log_debug("removing overlay network %s: it has no endpoints and is no longer assigned to "
+		  "this node",
 		  net->pub.name);
 	net->state = NETWORK_REMOVING;
 	net->up = false; /* any later use queues its creation after this removal */
@@ -204,7 +204,7 @@ void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_
 		(void)net_ip_parse(data_addr, &ip);
 	if (!ip.family || (net_ip_equal(&ip, &nets->data_ip) && data_port == nets->host.vxlan_port))
 		return;
-	log_debug("overlay networks: this node's end of the tunnels is now %s, port %u", data_addr,
+	log_debug("overlay networks: this node's tunnel endpoint is now %s, port %u", data_addr,
 		  data_port);
 	nets->data_ip = ip;
 	encryption_look(nets);
@@ -212,7 +212,7 @@ void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_
 	nets->host.tunnels = true;
 	nets->hooks->rules_renew(nets);
 	if (networks_data_keep(nets, &err) < 0)
-		log_error("the networks' database: %s", err_text(&err));
+		log_error("network database: %s", err_text(&err));
 	for (net = NULL; (net = overlay_next(nets, net));) {
 		net->up = false; /* the tunnel endpoint has changed */
 		if (net->endpoints)
@@ -231,7 +231,7 @@ void engine_overlay_self(struct engine *e, const char *node)
 		return;
 	(void)snprintf(nets->node, sizeof nets->node, "%s", node);
 	if (networks_data_keep(nets, &err) < 0)
-		log_error("the networks' database: %s", err_text(&err));
+		log_error("network database: %s", err_text(&err));
 }
 
 /* Validates an ID, which is used in file names. */
@@ -249,7 +249,8 @@ void engine_overlay_set(struct engine *e, const struct network *n)
 	struct err err = ERR_INIT;
 
 	if (!net && !overlay_is_id(n->o.id)) {
-		log_error("a network of the managers has no id: \"%.64s\"", n->o.id);
+		log_error("ignoring a network from the managers with the invalid ID \"%.64s\"",
+			  n->o.id);
 		return;
 	}
 	if (network_driver_is_local(n->spec.driver)) {
@@ -259,7 +260,7 @@ void engine_overlay_set(struct engine *e, const struct network *n)
 	if (!net)
 		net = hostnet_new(nets, n->o.id, n->spec.name, "overlay", "swarm");
 	if (!net->told)
-		log_debug("overlay network %s (%s): the managers have named it, with VXLAN id %u",
+		log_debug("overlay network %s (%s): assigned to this node with VXLAN ID %u",
 			  n->spec.name, n->o.id, n->vni);
 	if (!net->table)
 		net->table = overlay_table_new(net);
@@ -289,7 +290,7 @@ void engine_overlay_gone(struct engine *e, const char *id)
 			&(struct session_peers){.network = (char *)SESSION_MESH, .complete = true});
 	if (!net || strcmp(net->pub.scope, "swarm") != 0)
 		return;
-	log_debug("overlay network %s: no task of this node needs it any more", net->pub.name);
+	log_debug("overlay network %s: no longer needed by any task on this node", net->pub.name);
 	net->told = false;
 	overlay_settle(net);
 }

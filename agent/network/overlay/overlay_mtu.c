@@ -16,7 +16,7 @@ int overlay_mtu_check(const struct engine_network_live *net, unsigned max, struc
 	if (overlay_mtu_asked(net) <= max)
 		return 0;
 	return err_set(e, -EAGAIN,
-		       "network %s has an MTU of %u, but this node's uplink leaves room for %u: "
+		       "network %s has an MTU of %u, but this node's uplink allows at most %u: "
 		       "create it without the option " OPTION_MTU ", or raise the uplink's MTU",
 		       net->pub.name, overlay_mtu_asked(net), max);
 }

@@ -52,8 +52,8 @@ static void reach_overlap_warn(const struct networks *nets, struct strs *ret)
 		if (!hidden)
 			continue;
 		text = xasprintf(
-			"WARNING: overlay network %s overlaps %s of this host, so its containers "
-			"do not reach what has such an address outside: give it another subnet",
+			"WARNING: overlay network %s overlaps %s on this host, so its containers "
+			"cannot reach external addresses in that range: give it another subnet",
 			net->pub.name, net_prefix_format(hidden, route));
 		strs_add(ret, text);
 		return;
@@ -83,10 +83,9 @@ static void reach_mesh_warn(const struct networks *nets, struct strs *ret)
 
 	if (!met)
 		return;
-	text = xasprintf(
-		"WARNING: %s of this host lies among the addresses of the routing mesh, so "
-		"published ports may not answer: give it another subnet",
-		net_prefix_format(met, subnet));
+	text = xasprintf("WARNING: %s on this host is inside the address range of the routing "
+			 "mesh, so published ports may not work: use another subnet",
+			 net_prefix_format(met, subnet));
 	strs_add(ret, text);
 }
 
@@ -113,9 +112,10 @@ static void reach_family_warn(const struct networks *nets, struct strs *ret)
 		overlay_table_each(net->table, other_family_note, &f);
 	if (!f.tunnel || !nets->data_ip.family)
 		return;
-	text = xasprintf("WARNING: no tunnel leads from this node's data path address %s to the "
-			 "node at %s: give all nodes a --data-path-addr of the same family",
-			 net_ip_format(&nets->data_ip, own), f.tunnel);
+	text = xasprintf(
+		"WARNING: cannot create a tunnel from this node's data path address %s to the node "
+		"at %s: give all nodes a --data-path-addr of the same address family",
+		net_ip_format(&nets->data_ip, own), f.tunnel);
 	strs_add(ret, text);
 }
 

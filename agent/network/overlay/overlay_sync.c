@@ -55,8 +55,8 @@ static void tell_fill(struct net_op *op)
 	if (net->up && overlay_table_is_sure(net->table))
 		t->balance = balancer_work_begin(net->balancer);
 	if (t->deltas.n)
-		log_debug("overlay network %s: the kernel is told of version %" PRIu64
-			  " (%zu places added, %zu removed); %zu containers forget %zu addresses",
+		log_debug("overlay network %s: applying version %" PRIu64
+			  " (%zu peers added, %zu removed); %zu containers flush %zu addresses",
 			  net->pub.name, t->version, added, removed, t->containers.n, gone);
 }
 
@@ -75,7 +75,7 @@ static void containers_forget(struct overlay_tell *t)
 		LIST_EACH (d, &t->deltas)
 			if (fd >= 0 && d->gone.n &&
 			    net_neighbours_flush(fd, d->gone.v, d->gone.n, &e) < 0)
-				log_debug("a container still has neighbours that are gone: %s",
+				log_debug("cannot flush stale neighbours of a container: %s",
 					  err_text(&e));
 	}
 }

@@ -319,7 +319,7 @@ int overlay_table_write(const struct overlay_table *t, struct buf *ret)
 /* Marks the table as stale, so that a whole table is requested. Returns -ESTALE. */
 static int stale(struct overlay_table *t, const char *why)
 {
-	log_debug("overlay network %s: the whole table is asked for, since %s", t->net->pub.name,
+	log_debug("overlay network %s: requesting the whole table because %s", t->net->pub.name,
 		  why);
 	t->version = t->applied = 0;
 	return -ESTALE;
@@ -357,7 +357,7 @@ static int change_lay(struct overlay_table *t, const struct session_peers *m,
 		      struct overlay_delta *d)
 {
 	if (m->from > t->version || t->version == 0)
-		return stale(t, "a difference is missing before the one that came");
+		return stale(t, "an earlier update is missing");
 	if (HASH_COUNT(t->peers) + m->peers.n > LIMIT_NET_PEERS)
 		return stale(t, "it has too many tasks");
 	if (m->version < t->version) /* an old update that is already included */
@@ -386,7 +386,7 @@ int overlay_table_lay(struct overlay_table *t, const struct session_peers *m,
 void overlay_table_applied(struct overlay_table *t, uint64_t version, bool ok)
 {
 	if (!ok)
-		(void)stale(t, "the kernel did not take a change");
+		(void)stale(t, "the kernel rejected a change");
 	else if (t->version)
 		t->applied = version;
 	if (t->net->nets->applied)
@@ -400,7 +400,7 @@ bool overlay_table_is_sure(const struct overlay_table *t)
 
 void overlay_table_mark_stale(struct overlay_table *t)
 {
-	(void)stale(t, "the last daemon did not store its last changes");
+	(void)stale(t, "the previous daemon did not store its last changes");
 	t->sure = false;
 	t->net->balancer->inherited = true;
 }
