@@ -1,5 +1,5 @@
 /*
- * The life of a trace and of its paths. See trace.h.
+ * The life cycle of a trace and its paths. See trace.h.
  */
 #include "agent/network/trace/trace.h"
 
@@ -29,7 +29,7 @@ struct path *path_new(struct trace *t, enum path_kind kind)
 	return p;
 }
 
-/* All but its way and sides, which are the report's by now. */
+/* Frees everything except the findings, which the report now owns. */
 static void path_free(struct path *p)
 {
 	LIST_EACH (end, &p->ends) {

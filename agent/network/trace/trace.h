@@ -1,7 +1,10 @@
 /*
- * A trace (agent/engine/engine_trace.h), inside. Each way to the target is a *path*: on the loop it
- * gets a copy of what the tables say, and then a thread of its own looks at the kernel and probes.
- * Meanwhile the nodes of its ends are asked for their *sides*, which they look at in the same way.
+ * The internals of `shoal network trace` (see agent/engine/engine_trace.h).
+ *
+ * Each route to the target is a "path", and the tasks or containers behind it are its "ends". A
+ * path copies what it needs from the tables on the event loop. It then inspects the kernel and
+ * sends probes on a thread of its own. Meanwhile the nodes that host its ends are asked to inspect
+ * their "side" of the path in the same way.
  */
 #pragma once
 
@@ -14,55 +17,58 @@
 #define TRACE_MORE_FLOWS "raise the sysctl net.netfilter.nf_conntrack_max"
 
 enum path_kind {
-	PATH_OVERLAY, /* from a container, to a virtual address or straight to tasks */
+	PATH_OVERLAY, /* from a container to a virtual IP, or directly to tasks */
 	PATH_MESH,    /* to a port of the routing mesh on this node */
 	PATH_PORT,    /* to a port that one container of this node publishes */
 	PATH_DIRECT,  /* to a container on a bridge, or to the mesh's port on another node */
 };
 
-/* A task or container. In the mesh, one stands for all tasks of another node. */
+/*
+ * A task or container at the end of a path. In the mesh, one end represents all tasks of a remote
+ * node.
+ */
 struct path_end {
 	char *name;
-	char *node;           /* what that is called; NULL: it is this one */
-	struct net_ip tunnel; /* of another node */
-	bool leads;           /* it is the first of another node, so the tunnel is tried with it */
+	char *node;           /* the remote node's display name; NULL for this node */
+	struct net_ip tunnel; /* the remote node's tunnel address */
+	bool leads;           /* the first end on its remote node, used to test the tunnel */
 	struct net_ip ip;
 	uint16_t port;
-	int netns;     /* of one on this node; else -1 */
-	bool answered; /* its program has answered the probe */
-	/* Of one on another node. These are the loop's. */
+	int netns;     /* the namespace of a local end, or -1 */
+	bool answered; /* its application answered the probe */
+	/* The rest is for remote ends, and is used only on the event loop. */
 	char *task, *node_id;
-	uint64_t question;     /* whose answer has not come; 0: none */
-	struct trace_way side; /* of one that leads */
+	uint64_t question;     /* the number of the pending request; 0 if none */
+	struct trace_way side; /* the remote node's findings, if `leads` */
 };
 
 struct path {
 	struct thread_job job;
-	struct trace *trace; /* the loop's */
+	struct trace *trace; /* used only on the event loop */
 	struct trace_way way;
 	enum path_kind kind;
 	struct net_host host;
 	struct net_ip data_ip;
-	char overlay[ID_HOST_LEN + 1]; /* "": it leads through none */
-	char device[NET_IFNAME_MAX];   /* to which the host forwards clients from outside */
-	uint64_t version;              /* of the overlay's table, as the kernel had it */
+	char overlay[ID_HOST_LEN + 1]; /* "" if the path uses no overlay */
+	char device[NET_IFNAME_MAX];   /* the interface that external clients are forwarded to */
+	uint64_t version;              /* the table version that the kernel had at the start */
 	bool encrypted;
 	unsigned mtu;
-	int from; /* the namespace that probes are sent from; -1: there is none */
+	int from; /* the namespace that probes are sent from, or -1 */
 	uint8_t family;
-	struct net_ip frontend;       /* what clients dial; family 0: the ends themselves */
-	struct net_service_port port; /* `published` is the front's; 0: none is known */
-	char *refusal;                /* another program has that port */
-	bool shut;                    /* the front does not lead to the ends, and is not probed */
-	bool relayed;                /* by the daemon, which takes any client; the end is of IPv4 */
-	struct net_service *service; /* as the kernel is to have it; NULL: nothing is balanced */
-	bool levelled;               /* its shares follow the load, so they cannot be compared */
-	struct net_peers peers;      /* that the tunnel has to know */
+	struct net_ip frontend; /* what clients connect to; family 0 for the ends themselves */
+	struct net_service_port port; /* `published` is the frontend's port, or 0 if unknown */
+	char *refusal;                /* set if another program holds that port */
+	bool shut;    /* the frontend does not forward to the ends, and is not probed */
+	bool relayed; /* the daemon relays it to IPv4, and accepts any connection */
+	struct net_service *service; /* the desired kernel state; NULL without load balancing */
+	bool levelled;               /* weights follow the load, so they cannot be compared */
+	struct net_peers peers;      /* the peers that the kernel must have */
 	LIST_OF(struct path_end) ends;
-	char *client;       /* the table's entry to which answers go; NULL: there is none */
-	bool asked;         /* it is this node's side of another's path, */
-	bool discreet;      /* and that is a worker */
-	struct net_ip pair; /* of such a side in the mesh */
+	char *client;       /* the table entry that replies go to, or NULL */
+	bool asked;         /* this is our side of another node's path */
+	bool discreet;      /* that node is a worker, so details are withheld */
+	struct net_ip pair; /* the mesh address for that node and this one */
 };
 
 struct trace {
@@ -72,47 +78,54 @@ struct trace {
 	LIST_OF(struct path *) paths;
 	size_t left_out; /* paths beyond LIMIT_TRACE_WAYS */
 	size_t running;
-	struct trace_note *question; /* that it answers; NULL: it is this node's own */
-	size_t awaited;              /* answers of other nodes */
+	struct trace_note *question; /* the request being answered; NULL for our own trace */
+	size_t awaited;              /* pending responses from other nodes */
 	uv_timer_t patience;
-	struct trace *next; /* among those that wait for such */
+	struct trace *next; /* in tracing.asking */
 };
 
-/* trace.c: a path that begins in the host's namespace. NULL: there are enough of them. */
+/* Adds a path that starts in the host's namespace. Returns NULL at LIMIT_TRACE_WAYS paths. */
 struct path *path_new(struct trace *t, enum path_kind kind);
-/* Runs its paths. It is reported and freed once they have ended and nothing else holds it. */
+/* Runs the paths. The trace is reported and freed once they finish and all holds are released. */
 void trace_start(struct trace *t);
 void trace_hold(struct trace *t);
 void trace_release(struct trace *t);
 
-/* trace_remote.c: asks other nodes, and adds what they have said to the report */
+/* Asks the remote nodes for their sides of the paths. */
 void trace_request(struct trace *t);
+/* Moves the remote nodes' findings for this path into the report. */
 void path_sides_report(struct path *p);
+/* Sends a note through the node's manager. Returns -ENOTCONN if there is no session. */
 int trace_note_send(struct networks *nets, const struct trace_note *n);
 
-/* trace_side.c: answers another node, and takes out what a worker is not to know */
+/* Inspects this node's side of another node's path and sends the response. */
 void trace_side_answer(struct networks *nets, const struct trace_note *q);
+/* Removes the details that a worker must not learn from the path's findings. */
 void path_withhold(struct path *p);
 
-/* trace_find.c: adds the paths that lead to the target */
+/* Adds the paths that lead to the target. */
 void trace_find(struct trace *t);
+/* Records that the path uses this overlay, and reports the overlay's error if it has one. */
 void path_through(struct path *p, const struct engine_network_live *net);
 
-/* trace_ends.c: adds a path's ends, and says which tasks take no traffic */
+/* These add ends to a path, and report the tasks that receive no traffic. */
 void path_add_service(struct path *p, struct engine_network_live *net, const struct balanced *s);
 void path_add_task(struct path *p, struct engine_network_live *net,
 		   const struct session_peer *task);
 void path_add_sandbox(struct path *p, const struct net_sandbox *sandbox, const struct net_ip *ip);
-/* In an encrypted overlay: whether there are a cipher and keys for that node. */
+/* In an encrypted overlay, reports whether there are a cipher and keys for that node. */
 void path_cipher_say(struct path *p, const char *node, const char *name);
-/* NULL: the container does not run. */
+/* Returns the sandbox's container, or NULL if it is not running. */
 const struct container *trace_container(const struct net_sandbox *sandbox);
 
-/* On the path's thread: trace_look.c, trace_probe.c and trace_program.c */
+/*
+ * The remaining functions run on the path's thread. The first two inspect this node, for its own
+ * path and for another node's. The third sends the probes.
+ */
 void path_look(struct path *p);
 void path_look_asked(struct path *p);
 void path_probe(struct path *p);
-/* Says what a probe's result means for the end's program. True: it is taken to be served. */
+/* Reports a probe's result for the end's application. Returns true if the end counts as serving. */
 bool path_program(struct path *p, const struct path_end *end, int result);
-/* Says what its sockets alone tell. */
+/* Reports whether the end is listening, judging only by its sockets. */
 void path_listener(struct path *p, const struct path_end *end);

@@ -1,5 +1,7 @@
 /*
- * The ends of a path: which tasks are probed, and what the kernel has to know for them. See
+ * Chooses the ends of a path.
+ *
+ * This file selects the tasks to probe and lists the peers that the kernel needs for them. See
  * trace.h.
  */
 #include <fcntl.h>
@@ -44,7 +46,7 @@ void path_add_sandbox(struct path *p, const struct net_sandbox *sandbox, const s
 						.netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0)};
 }
 
-/* What a manager calls it, else what the table does, else its id. Free it. */
+/* Returns a display name: the manager's, else the table's, else the ID. The caller frees it. */
 static char *called(const struct path *p, const char *id, const char *in_table)
 {
 	const struct engine_trace *request = &p->trace->request;
@@ -53,7 +55,7 @@ static char *called(const struct path *p, const char *id, const char *in_table)
 	return name ? name : xstrdup(str_is_set(in_table) ? in_table : str_or_empty(id));
 }
 
-/* The entry that says where the task is behind the tunnel; NULL: there is none. */
+/* Returns the table entry that has the task's tunnel address, or NULL. */
 static const struct session_peer *place_of(const struct path *p,
 					   const struct engine_network_live *net,
 					   const struct session_peer *task)
@@ -62,7 +64,7 @@ static const struct session_peer *place_of(const struct path *p,
 				    : task;
 }
 
-/* Where this node sends the task's connections. */
+/* Finds the address to which this node sends the task's connections. */
 static bool end_address(const struct path *p, const struct engine_network_live *net,
 			const struct session_peer *task, struct net_ip *ret)
 {
@@ -140,7 +142,7 @@ void path_add_task(struct path *p, struct engine_network_live *net, const struct
 
 	if (sandbox) {
 		path_add_sandbox(p, sandbox, &ip);
-		if (p->asked && p->kind == PATH_MESH) /* for its bridge's name */
+		if (p->asked && p->kind == PATH_MESH) /* only for the bridge name */
 			free(sandbox_ports_copy(sandbox, &(size_t){0}, p->device));
 	} else if (placed && !here) {
 		remote_add(p, task, place, &ip);
@@ -154,7 +156,7 @@ void path_add_task(struct path *p, struct engine_network_live *net, const struct
 	}
 }
 
-/* One of each node first, so that as many tunnels as possible are tried. */
+/* Adds running tasks, one per node first, so that as many tunnels as possible are tested. */
 static void running_add(struct path *p, struct engine_network_live *net, const struct balanced *s)
 {
 	const struct session_peer *chosen[LIMIT_TRACE_TASKS];
@@ -179,7 +181,7 @@ static void running_add(struct path *p, struct engine_network_live *net, const s
 		path_add_task(p, net, chosen[i]);
 }
 
-/* Only of its own tasks does a node know the reason. */
+/* Reports why a task receives no traffic. A node knows the exact reason only for its own tasks. */
 static void idle_say(struct path *p, const struct networks *nets, const struct session_peer *task)
 {
 	const struct container *c = engine_container_of_task(nets->engine, task->task);

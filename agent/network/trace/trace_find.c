@@ -1,5 +1,5 @@
 /*
- * Which paths lead to a trace's target, by this node's tables. See trace.h.
+ * Finds the paths to a trace's target in this node's tables. See trace.h.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -31,7 +31,10 @@ static struct net_service_port port_asked(const struct trace *t)
 		&(struct port_config){.protocol = target->protocol, .published = target->port});
 }
 
-/* After a service's name, the port may be the tasks' own as well. */
+/*
+ * Whether the target includes this port. With a service name, the target port matches as well as
+ * the published one.
+ */
 static bool port_is_meant(const struct trace *t, const struct net_service_port *p)
 {
 	const struct net_service_port asked = port_asked(t);
@@ -45,7 +48,7 @@ static bool port_is_meant(const struct trace *t, const struct net_service_port *
 
 /* ---- Services and addresses in the tables ---- */
 
-/* NULL: the table does not tell. */
+/* Returns the service's name, or NULL if the table does not have it. */
 static const char *balanced_name(const struct balanced *s)
 {
 	if (s->frontend && s->frontend->names.n)
@@ -53,7 +56,7 @@ static const char *balanced_name(const struct balanced *s)
 	return s->tasks.n ? s->tasks.v[0]->service : NULL;
 }
 
-/* Its id, or NULL. */
+/* Returns the ID of the service with this ID, name or alias, or NULL. */
 static const char *service_called(const struct networks *nets, const char *name)
 {
 	const char *by_alias = NULL;
@@ -105,7 +108,7 @@ static void owner_note(void *arg, const struct session_peer *p)
 			o->found = p;
 }
 
-/* The service, task or node that has the target's address, or NULL. */
+/* Returns the service, task or node that has the target's address, or NULL. */
 static const struct session_peer *owner_in(const struct trace *t,
 					   const struct engine_network_live *net)
 {
@@ -128,7 +131,7 @@ void path_through(struct path *p, const struct engine_network_live *net)
 
 /* ---- Overlays ---- */
 
-/* A container in the network, if possible of another service; NULL: there is none. */
+/* Returns a local endpoint in the network to probe from, preferably of another service, or NULL. */
 static struct net_ep *client_in(const struct trace *t, const struct engine_network_live *net)
 {
 	struct net_ep *own = NULL;
@@ -145,7 +148,10 @@ static struct net_ep *client_in(const struct trace *t, const struct engine_netwo
 	return own;
 }
 
-/* The tasks' port: the one that was asked for, else the one behind a published port. */
+/*
+ * Returns the port on the tasks: the target of a matching published port, or else the requested
+ * port.
+ */
 static struct net_service_port port_inside(const struct trace *t)
 {
 	const struct balanced *s =
@@ -162,7 +168,7 @@ static struct net_service_port port_inside(const struct trace *t)
 	return ret;
 }
 
-/* What the client's DNS server answers, which is also whoever else has that name. */
+/* Reports what the service's name resolves to for the client, and whether others share the name. */
 static void name_check(struct path *p, const struct net_ep *client, const struct balanced *s)
 {
 	auto_free char *name =
@@ -194,7 +200,7 @@ static void name_check(struct path *p, const struct net_ep *client, const struct
 	}
 }
 
-/* The key of its entry in the table (free it), or NULL. */
+/* Returns the key of the client's table entry, or NULL. The caller frees it. */
 static char *client_key(const struct net_ep *client)
 {
 	char text[NET_IP_TEXT];
@@ -204,7 +210,7 @@ static char *client_key(const struct net_ep *client)
 	return o.found ? xstrdup(o.found->task) : NULL;
 }
 
-/* To a service, or else to one task. */
+/* Adds a path to the service `s`, or to `task` if `s` is NULL. */
 static void overlay_path_add(struct trace *t, struct engine_network_live *net,
 			     const struct balanced *s, const struct session_peer *task)
 {
@@ -372,7 +378,7 @@ void trace_find(struct trace *t)
 	else if (!t->report.service)
 		service_note(t, service_called(t->nets, target->name));
 	overlays_find(t);
-	if (target->ip.family && (t->paths.n || t->report.service)) /* it is no host's */
+	if (target->ip.family && (t->paths.n || t->report.service)) /* not a host address */
 		return;
 	mesh_find(t);
 	for (const struct net_sandbox *sandbox = t->nets->sandboxes; sandbox;

@@ -1,6 +1,8 @@
 /*
- * What can be seen of a path on this node without sending anything: its port, the kernel's tables,
- * and what the host lets pass. See trace.h.
+ * The passive checks of a path on this node.
+ *
+ * They cover the published port, the kernel's tables, forwarding and firewall rules, and send no
+ * packets. See trace.h.
  */
 #include <string.h>
 
@@ -9,7 +11,7 @@
 #include "net/firewall_diagnose.h"
 #include "net/inspect.h"
 
-#define FULL_PERCENT 98 /* a full table of connections is always making a little room */
+#define FULL_PERCENT 98 /* a full conntrack table keeps evicting, so it stays just under 100% */
 
 /* ---- A published port ---- */
 
@@ -23,8 +25,10 @@ static bool is_published_on(const struct path *p, const struct net_ip *ip)
 	return !p->service;
 }
 
-/* Chooses the host's address if none was named, ::1 last. Returns false for one that is not the
- * host's. */
+/*
+ * Chooses a host address if the target has none, with ::1 as the last resort. Returns false if the
+ * target's address does not belong to this host.
+ */
 static bool frontend_choose(struct path *p)
 {
 	bool named = p->frontend.family, own = !named || net_ip_is_loopback(&p->frontend);
@@ -111,7 +115,7 @@ static void tables_say(struct path *p, int rc, const struct err *e)
 	}
 }
 
-/* ---- What passes ---- */
+/* ---- Forwarding and firewalls ---- */
 
 static void router_look(struct path *p, int netns, bool forwards)
 {
@@ -142,7 +146,10 @@ static void router_look(struct path *p, int netns, bool forwards)
 	}
 }
 
-/* Probes from the host are not forwarded, so for clients outside only the rules can tell. */
+/*
+ * Probes from the host bypass the forward chain, so only the rules show whether external clients
+ * pass.
+ */
 static void firewall_look(struct path *p, bool outside)
 {
 	struct err e = ERR_INIT;

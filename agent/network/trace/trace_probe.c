@@ -1,5 +1,5 @@
 /*
- * A path's probes, all sent at once, and what follows from those that come back. See trace.h.
+ * Sends all probes of a path concurrently and interprets the replies. See trace.h.
  */
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "net/overlay/transit.h"
 #include "net/reach.h"
 
-/* An end's probes. All but the first are sent once for each other node. */
+/* The probes for one end. All but the first are sent only once per remote node. */
 enum { TO_PROGRAM, SMALL_PING, FULL_PING, HOST_PING, PROBES };
 
 static struct net_reach probe_of(const struct path *p, const struct net_ip *to, uint16_t port)
@@ -33,7 +33,7 @@ static void probes_of(const struct path *p, const struct path_end *end, struct n
 	ret[HOST_PING].netns_fd = p->host.netns_fd;
 }
 
-/* Whether anything came back through the tunnel to the end's node. A refusal did, too. */
+/* Whether any reply, even a refusal, came back through the tunnel to the end's node. */
 static bool tunnel_carries(const struct path *p, const struct path_end *end,
 			   const struct net_reach *all)
 {
@@ -66,7 +66,10 @@ static void tunnel_blame(struct path *p, const struct path_end *end, const struc
 		     net_ip_format(&end->tunnel, there));
 }
 
-/* The search takes its time, so there is one for each path. */
+/*
+ * Reports the MTU check. Searching for the largest working size is slow, so it is done once per
+ * path.
+ */
 static void mtu_say(struct path *p, const struct path_end *end, const struct net_reach *r,
 		    bool *searched)
 {
@@ -133,8 +136,9 @@ static void frontend_say(struct path *p, const struct net_reach *r)
 }
 
 /*
- * The front draws one end, so where some ends fail its own failure says nothing of the others. UDP
- * owes no answer: there it counts that an end is within reach, and does not refuse.
+ * Whether the target counts as reachable. The frontend picks one backend, so if some ends fail, a
+ * failed frontend probe says nothing about the others. UDP need not reply, so it is enough that an
+ * end is reachable and does not refuse.
  */
 static bool is_answered(const struct path *p, const struct net_reach *frontend, size_t good)
 {

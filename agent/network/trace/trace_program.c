@@ -1,6 +1,7 @@
 /*
- * The last hop of a path: the program in a task. Where the task is on this node, its sockets say
- * why it does not answer. See trace.h.
+ * Checks the last hop of a path, the application in a task.
+ *
+ * If the task is on this node, its sockets show why it does not answer. See trace.h.
  */
 #include <string.h>
 
@@ -9,19 +10,22 @@
 #include "model/host/proxy.h"
 #include "net/bridge/sockets.h"
 
-#define LISTED_MAX 200 /* bytes of a list of ports */
+#define LISTED_MAX 200 /* maximum length of the list of ports, in bytes */
 
 struct listeners {
 	const struct path *path;
 	const struct path_end *end;
 	bool tcp;
 	unsigned steps;
-	bool serves;        /* one has the end's port and address */
-	struct net_ip only; /* of one that has its port on another address */
-	struct buf others;  /* further ports */
+	bool serves;        /* a socket listens on the end's port and address */
+	struct net_ip only; /* the address of a socket that has the port on another address */
+	struct buf others;  /* other listening ports */
 };
 
-/* A worker hears only of those further ports that it could connect to. */
+/*
+ * Whether to list another listening port. A worker is told only about ports that it could connect
+ * to.
+ */
 static bool listener_is_told(const struct listeners *l, const struct net_socket *s, bool in_reach)
 {
 	if (net_ip_is_loopback(&s->ip) || (l->tcp && s->port == PROXY_RELAY_PORT))
@@ -49,7 +53,10 @@ static bool listener_note(void *arg, const struct net_socket *s)
 	return true;
 }
 
-/* 1: its sockets are the reason, which is said. 0: it listens. -EIO: they cannot be read. */
+/*
+ * Returns 1 if the sockets explain the failure, which is then reported; 0 if the end is listening;
+ * and -EIO if they cannot be read.
+ */
 static int sockets_blame(struct path *p, const struct path_end *end)
 {
 	struct listeners l = {.path = p,

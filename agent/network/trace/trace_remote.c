@@ -1,6 +1,8 @@
 /*
- * Asks the nodes of a trace's ends for their sides, while the probes are under way. What they
- * answer is not trusted: it stands apart in the report, under their names. See trace.h.
+ * Asks remote nodes for their sides of a trace while the probes run.
+ *
+ * Their responses are not trusted, so they are sanitized and reported separately under each node's
+ * name. See trace.h.
  */
 #include <string.h>
 #include <utlist.h>
@@ -8,7 +10,7 @@
 #include "agent/network/trace/trace.h"
 #include "base/limits/balancer.h"
 
-#define HOPS_MAX (2 * LIMIT_TRACE_TASKS) /* of one answer */
+#define HOPS_MAX (2 * LIMIT_TRACE_TASKS) /* per response */
 
 void engine_trace_attach(struct engine *e, engine_trace_send send, void *arg)
 {
@@ -147,8 +149,9 @@ void engine_trace_noted(struct engine *e, const struct trace_note *n)
 }
 
 /*
- * Probes that came back count for more than what rules and sockets suggest: a task may redirect its
- * port. But where another task listens, that one may have taken the mesh's probe.
+ * Downgrades the remote node's failures to notes if all its ends answered. Replies outweigh what
+ * rules and sockets suggest, because a task may redirect its port. But if another task there is
+ * listening, that one may have answered the mesh probe, so an application failure stands.
  */
 static void side_weigh(const struct path *p, struct path_end *end)
 {

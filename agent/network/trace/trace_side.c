@@ -1,6 +1,8 @@
 /*
- * This node's side of another node's trace: a trace of one path, which sends no probe. A question
- * only chooses among the entries of this node's own table. See trace.h.
+ * Inspects this node's side of another node's trace.
+ *
+ * This is a trace of one path that sends no probes. A request can only select entries of this
+ * node's own table. See trace.h.
  */
 #include <string.h>
 
@@ -16,7 +18,7 @@ static bool is_own_task(const struct networks *nets, const struct session_peer *
 	return task && task->node && overlay_is_here(nets, task);
 }
 
-/* It is called as in the table, which the asker has too. */
+/* Adds a local task. A worker is given only the name in the table, which it already has. */
 static void side_task_add(struct path *p, struct engine_network_live *net,
 			  const struct session_peer *task)
 {
@@ -31,7 +33,7 @@ static void side_task_add(struct path *p, struct engine_network_live *net,
 	p->ends.v[n].name = task->name ? xstrdup(task->name) : xasprintf("task %s", task->task);
 }
 
-/* False: the task's service does not publish that port. */
+/* Returns false if the task's service does not publish that port. */
 static bool side_exit_find(struct path *p, struct engine_network_live *mesh,
 			   const struct session_peer *task)
 {
@@ -53,7 +55,7 @@ static bool side_exit_find(struct path *p, struct engine_network_live *mesh,
 	return false;
 }
 
-/* False: the table does not bear the question out. */
+/* Returns false if the request does not match this node's table. */
 static bool side_find(struct path *p, struct engine_network_live *net, const struct trace_note *q)
 {
 	const struct session_peer *client = overlay_table_find(net->table, str_or_empty(q->client));
@@ -80,7 +82,7 @@ static bool side_find(struct path *p, struct engine_network_live *net, const str
 	return true;
 }
 
-/* A worker learns which check has failed, and nothing of the host's rules, numbers or addresses. */
+/* A worker learns which check failed, but nothing about the host's rules, counters or addresses. */
 void path_withhold(struct path *p)
 {
 	static const struct {
