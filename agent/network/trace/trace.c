@@ -64,7 +64,7 @@ static void trace_step(void *arg, int status, const struct err *e)
 
 		rest->title = xstrdup("Other ports and networks");
 		trace_finding_add(rest, "port", TRACE_NOTE, "%zu more were not tried", t->left_out);
-		trace_advise(rest, "name the port or the address");
+		trace_advise(rest, "specify the port or the address");
 	}
 	t->request.done(t->request.arg, &t->report);
 	if (t->question)
@@ -117,8 +117,8 @@ static void path_ended(struct thread_job *job)
 		trace_finding_add(&p->way, "probe", TRACE_NOTE, "%s", err_text(&job->err));
 	if (net && net->up && overlay_table_version(net->table) != p->version) {
 		trace_finding_add(&p->way, "tables", TRACE_NOTE,
-				  "the managers' table changed meanwhile");
-		trace_advise(&p->way, "if something has failed, trace again");
+				  "the managers' table changed during the trace");
+		trace_advise(&p->way, "if a check failed, trace again");
 	}
 	trace_release(p->trace);
 }
@@ -140,9 +140,10 @@ int engine_network_trace(struct engine *e, const struct engine_trace *request, s
 	struct trace *t;
 
 	if (nets->tracing.own == LIMIT_TRACES)
-		return err_set(err, -EAGAIN,
-			       "%d traces are under way on this node: try again in a few seconds",
-			       LIMIT_TRACES);
+		return err_set(
+			err, -EAGAIN,
+			"%d traces are already running on this node: try again in a few seconds",
+			LIMIT_TRACES);
 	nets->tracing.own++;
 	t = xcalloc(1, sizeof *t);
 	*t = (struct trace){

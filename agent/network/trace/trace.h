@@ -13,7 +13,8 @@
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay_table.h"
 
-#define TRACE_REWRITE "restart shoald on this node, which writes all of it again; containers run on"
+#define TRACE_REWRITE \
+	"restart shoald on this node to rewrite the kernel state; containers keep running"
 #define TRACE_MORE_FLOWS "raise the sysctl net.netfilter.nf_conntrack_max"
 
 enum path_kind {

@@ -105,7 +105,7 @@ void path_cipher_say(struct path *p, const char *node, const char *name)
 				  cipher == -EAGAIN ? TRACE_NOTE : TRACE_FAILED, "with %s: %s",
 				  name, err_text(&e));
 	else
-		trace_finding_add(&p->way, "encryption", TRACE_OK, "there are %s keys for %s",
+		trace_finding_add(&p->way, "encryption", TRACE_OK, "%s keys are present for %s",
 				  cipher == NET_WIREGUARD ? "WireGuard" : "ESP", name);
 }
 
@@ -150,9 +150,9 @@ void path_add_task(struct path *p, struct engine_network_live *net, const struct
 	} else {
 		auto_free char *name = called(p, task->task, task->name);
 
-		trace_finding_add(&p->way, "tasks", TRACE_NOTE, "%s is out of reach: %s", name,
-				  here ? "it is not ready, or has no address for this"
-				       : "its node takes no part in this");
+		trace_finding_add(&p->way, "tasks", TRACE_NOTE, "%s is unreachable: %s", name,
+				  here ? "it is not ready, or has no address on this path"
+				       : "its node has no address on this path");
 	}
 }
 
@@ -176,7 +176,7 @@ static void running_add(struct path *p, struct engine_network_live *net, const s
 				chosen[n++] = task;
 		}
 	if (n == LIMIT_TRACE_TASKS && s->running > n)
-		trace_finding_add(&p->way, "tasks", TRACE_NOTE, "only %zu of them are tried", n);
+		trace_finding_add(&p->way, "tasks", TRACE_NOTE, "only %zu of them are probed", n);
 	for (size_t i = 0; i < n; i++)
 		path_add_task(p, net, chosen[i]);
 }
@@ -186,17 +186,17 @@ static void idle_say(struct path *p, const struct networks *nets, const struct s
 {
 	const struct container *c = engine_container_of_task(nets->engine, task->task);
 	auto_free char *name = called(p, task->task, c ? c->name : task->name);
-	const char *why = "it starts, stops or is unhealthy, or its node is down";
+	const char *why = "it is starting, stopping or unhealthy, or its node is down";
 
 	if (task->paused)
 		why = "it is paused";
 	else if (c && c->status != CONTAINER_RUNNING)
-		why = "its container does not run";
+		why = "its container is not running";
 	else if (c && c->health && c->health->status != HEALTH_HEALTHY)
 		why = "it has not passed its health check";
 	else if (c)
-		why = "it is about to stop, or the managers have not heard that it runs";
-	trace_finding_add(&p->way, "tasks", TRACE_NOTE, "%s takes no traffic: %s", name, why);
+		why = "it is about to stop, or the managers do not know yet that it is running";
+	trace_finding_add(&p->way, "tasks", TRACE_NOTE, "%s receives no traffic: %s", name, why);
 }
 
 void path_add_service(struct path *p, struct engine_network_live *net, const struct balanced *s)
@@ -204,9 +204,10 @@ void path_add_service(struct path *p, struct engine_network_live *net, const str
 	size_t idle = 0, good = s->running - s->paused;
 
 	trace_finding_add(&p->way, "tasks", good ? TRACE_OK : TRACE_FAILED,
-			  "%zu of %zu in the managers' table take traffic", good, s->tasks.n);
+			  "%zu of %zu in the managers' table receive traffic", good, s->tasks.n);
 	if (!good)
-		trace_advise(&p->way, "`shoal service ps` on a manager says why none runs");
+		trace_advise(&p->way,
+			     "run `shoal service ps` on a manager to see why none is running");
 	LIST_EACH (task, &s->tasks)
 		if ((!(*task)->running || (*task)->paused) && idle++ < LIMIT_TRACE_TASKS)
 			idle_say(p, net->nets, *task);

@@ -185,18 +185,19 @@ static void name_check(struct path *p, const struct net_ep *client, const struct
 	name_holder_done(&lower);
 	if (!found.count) {
 		trace_finding_add(&p->way, "name", TRACE_FAILED,
-				  "%s has no address while no task takes traffic", name);
+				  "%s has no address while no task receives traffic", name);
 	} else if (found.count > (s->holder.live && s->frontend ? 1 : s->running)) {
-		trace_finding_add(&p->way, "name", TRACE_NOTE,
-				  "%s also leads to others, which have it as a name or an alias",
-				  name);
-		trace_advise(&p->way, "if that is not meant, give them another");
+		trace_finding_add(
+			&p->way, "name", TRACE_NOTE,
+			"%s also resolves to other services or containers with that name or alias",
+			name);
+		trace_advise(&p->way, "if that is not intended, rename them");
 	} else if (found.count == 1) {
-		trace_finding_add(&p->way, "name", TRACE_OK, "%s is %s", name,
+		trace_finding_add(&p->way, "name", TRACE_OK, "%s resolves to %s", name,
 				  net_ip_format(ips, text));
 	} else {
-		trace_finding_add(&p->way, "name", TRACE_OK, "%s is the addresses of %zu tasks",
-				  name, found.count);
+		trace_finding_add(&p->way, "name", TRACE_OK,
+				  "%s resolves to the addresses of %zu tasks", name, found.count);
 	}
 }
 
@@ -227,7 +228,7 @@ static void overlay_path_add(struct trace *t, struct engine_network_live *net,
 		if (engine_encryption_ready(t->nets->engine, net->pub.id, &e) < 0)
 			trace_finding_add(&p->way, "encryption", TRACE_FAILED, "%s", err_text(&e));
 		trace_finding_add(&p->way, "probe", TRACE_NOTE,
-				  "no container of this node runs in it");
+				  "no container on this node is running in it");
 		trace_advise(&p->way, "trace on the client's node");
 		return;
 	}

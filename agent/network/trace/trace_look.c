@@ -56,22 +56,24 @@ static void port_look(struct path *p)
 	p->shut = true;
 	if (!own) {
 		trace_finding_add(&p->way, "port", TRACE_NOTE,
-				  "%s is no address of this node, so nothing is sent to it", at);
+				  "%s is not an address of this node, so no probe is sent to it",
+				  at);
 		trace_advise(&p->way, "trace on the node that has it");
 	} else if (p->kind == PATH_MESH && !p->service) {
 		trace_finding_add(&p->way, "port", TRACE_FAILED, "it is not published over IPv6");
-		trace_advise(&p->way, "put the service into a network that has IPv6");
+		trace_advise(&p->way, "attach the service to a network that has IPv6");
 	} else if (!is_published_on(p, &p->frontend)) {
 		trace_finding_add(&p->way, "port", TRACE_FAILED, "it is not published on %s",
 				  *at ? at : "any address of this node");
-		trace_advise(&p->way, "use an address that the service's label " PUBLISH_ON_LABEL
-				      " names, or change the label");
+		trace_advise(&p->way, "use an address listed in the service label " PUBLISH_ON_LABEL
+				      ", or change the label");
 	} else if (p->refusal) {
 		trace_finding_add(&p->way, "port", TRACE_FAILED, "%s", p->refusal);
 	} else {
-		trace_finding_add(
-			&p->way, "port", TRACE_OK, "port %u of %s %s port %u", p->port.published,
-			at, p->relayed ? "is relayed over IPv4 to" : "leads to", p->port.target);
+		trace_finding_add(&p->way, "port", TRACE_OK, "port %u of %s %s port %u",
+				  p->port.published, at,
+				  p->relayed ? "is relayed over IPv4 to" : "is forwarded to",
+				  p->port.target);
 		p->shut = false;
 	}
 }
@@ -88,7 +90,7 @@ static int kernel_compare(struct path *p, int overlay, struct err *e)
 		return rc;
 	p->mtu = seen.mtu;
 	if (!seen.mtu)
-		return err_set(e, -ESTALE, "the tunnel's device is down or gone");
+		return err_set(e, -ESTALE, "the tunnel device is down or missing");
 	rc = net_overlay_peers_check(&p->host, p->overlay, p->peers.v, p->peers.n, e);
 	if (rc == 0 && p->pair.family)
 		rc = net_inspect_pair(&p->host, overlay, &p->pair, e);
@@ -104,11 +106,10 @@ static void tables_say(struct path *p, int rc, const struct err *e)
 {
 	if (rc == 0) {
 		trace_finding_add(&p->way, "tables", TRACE_OK,
-				  "the kernel has what the managers said");
+				  "the kernel matches the managers' table");
 	} else if (rc == -ESTALE || rc == -ENOENT) {
 		trace_finding_add(&p->way, "tables", TRACE_FAILED,
-				  "the kernel differs from what the managers said: %s",
-				  err_text(e));
+				  "the kernel differs from the managers' table: %s", err_text(e));
 		trace_advise(&p->way, TRACE_REWRITE);
 	} else {
 		trace_finding_add(&p->way, "tables", TRACE_NOTE, "%s", err_text(e));
@@ -126,12 +127,12 @@ static void router_look(struct path *p, int netns, bool forwards)
 	if (net_inspect(netns, p->family, &seen, NULL) < 0)
 		return;
 	if (forwards && !seen.forwards) {
-		trace_finding_add(&p->way, "forwarding", TRACE_FAILED, "%s forwards no packets",
-				  who);
+		trace_finding_add(&p->way, "forwarding", TRACE_FAILED,
+				  "%s has IP forwarding disabled", who);
 		if (host)
 			trace_advise(&p->way,
-				     "run `sysctl net.%s=1`, and look in /etc/sysctl.d for what "
-				     "has switched it off",
+				     "run `sysctl net.%s=1`, and check /etc/sysctl.d for a setting "
+				     "that disables it",
 				     p->family == AF_INET ? "ipv4.ip_forward"
 							  : "ipv6.conf.all.forwarding");
 		else
@@ -166,7 +167,7 @@ static void firewall_look(struct path *p, bool outside)
 		trace_finding_add(&p->way, "firewall", TRACE_NOTE, "%s", err_text(&e));
 	else if (!found.n)
 		trace_finding_add(&p->way, "firewall", TRACE_OK,
-				  "no nftables rule of this host was found to drop it");
+				  "found no nftables rule on this host that drops it");
 	STRS_EACH (text, &found)
 		trace_finding_add(&p->way, "firewall", TRACE_FAILED, "%s",
 				  text + strlen("WARNING: "));

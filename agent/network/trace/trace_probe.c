@@ -58,12 +58,12 @@ static void tunnel_blame(struct path *p, const struct path_end *end, const struc
 	bool lives = r[HOST_PING].result == 0;
 
 	trace_finding_add(&p->way, "tunnel", TRACE_FAILED,
-			  "nothing comes back from %s through the tunnel, %s", end->node,
-			  lives ? "though its host answers a ping"
-				: "and its host answers no ping");
-	trace_advise(&p->way, "%sopen %s between %s and %s, both ways",
-		     lives ? "" : "see that it runs, and ", port, net_ip_format(&p->data_ip, here),
-		     net_ip_format(&end->tunnel, there));
+			  "no reply from %s through the tunnel, %s", end->node,
+			  lives ? "although its host answers a ping"
+				: "and its host does not answer a ping");
+	trace_advise(&p->way, "%sopen %s between %s and %s in both directions",
+		     lives ? "" : "check that it is running, and ", port,
+		     net_ip_format(&p->data_ip, here), net_ip_format(&end->tunnel, there));
 }
 
 /*
@@ -82,7 +82,7 @@ static void mtu_say(struct path *p, const struct path_end *end, const struct net
 	}
 	if (r[SMALL_PING].result < 0) {
 		trace_finding_add(&p->way, "mtu", TRACE_NOTE,
-				  "it is not known for %s, where pings get no answer", end->node);
+				  "unknown for %s, which does not answer pings", end->node);
 		return;
 	}
 	trace_finding_add(&p->way, "mtu", TRACE_FAILED,
@@ -94,12 +94,12 @@ static void mtu_say(struct path *p, const struct path_end *end, const struct net
 	fits = net_reach_largest(&r[FULL_PING], LIMIT_TRACE_WAIT_MS);
 	if (p->kind == PATH_MESH)
 		trace_advise(&p->way,
-			     "%u bytes pass: raise the MTU between the hosts by %u, or lower that "
-			     "of their interfaces as much and restart shoald",
+			     "only %u bytes get through: raise the MTU between the hosts by %u, or "
+			     "lower the MTU of their interfaces by that much and restart shoald",
 			     fits, p->mtu - fits);
 	else
 		trace_advise(&p->way,
-			     "raise the MTU between the hosts by %u, or make the network anew with "
+			     "raise the MTU between the hosts by %u, or recreate the network with "
 			     "`--opt " OPTION_MTU "=%u`",
 			     p->mtu - fits, fits);
 }
@@ -128,11 +128,10 @@ static void frontend_say(struct path *p, const struct net_reach *r)
 	trace_finding_add(&p->way, kind, TRACE_FAILED, "%s: %s", what, strerror(-r->result));
 	if (p->kind == PATH_DIRECT)
 		trace_advise(&p->way, "trace on that node; if it answers there, open the port in "
-				      "the firewalls between");
+				      "the firewalls in between");
 	else if (!explained)
-		trace_advise(
-			&p->way,
-			"look for firewall rules that name this port, also on the tasks' nodes");
+		trace_advise(&p->way, "look for firewall rules that match this port, here and on "
+				      "the tasks' nodes");
 }
 
 /*
@@ -181,7 +180,7 @@ void path_probe(struct path *p)
 	if (!p->port.published && p->ends.n) {
 		trace_finding_add(&p->way, "program", TRACE_NOTE,
 				  "no port is known, so only pings were sent");
-		trace_advise(&p->way, "add :PORT to try the program");
+		trace_advise(&p->way, "add :PORT to probe the application");
 	}
 	p->way.answered = is_answered(p, &all[n], good);
 }

@@ -79,7 +79,7 @@ static int sockets_blame(struct path *p, const struct path_end *end)
 		trace_finding_add(&p->way, "program", TRACE_FAILED,
 				  "%s listens on port %u of %s only", end->name, end->port,
 				  told ? net_ip_format(&l.only, text) : "another address");
-		trace_advise(&p->way, "have it listen on %s",
+		trace_advise(&p->way, "make it listen on %s",
 			     p->family == AF_INET ? "0.0.0.0" : "[::]");
 	} else if (*others) {
 		trace_finding_add(&p->way, "program", TRACE_FAILED,
@@ -89,8 +89,8 @@ static int sockets_blame(struct path *p, const struct path_end *end)
 	} else {
 		trace_finding_add(&p->way, "program", TRACE_FAILED,
 				  "nothing listens on port %u in %s", end->port, end->name);
-		trace_advise(&p->way, "its logs may say why; a health check keeps traffic away "
-				      "until it is ready");
+		trace_advise(&p->way,
+			     "check its logs; a health check keeps traffic away until it is ready");
 	}
 	return 1;
 }
@@ -106,8 +106,8 @@ void path_listener(struct path *p, const struct path_end *end)
 		trace_finding_add(&p->way, "program", TRACE_OK, "%s listens on port %u", end->name,
 				  end->port);
 	else if (rc < 0)
-		trace_finding_add(&p->way, "program", TRACE_NOTE,
-				  "the sockets of %s cannot be read", end->name);
+		trace_finding_add(&p->way, "program", TRACE_NOTE, "cannot read the sockets of %s",
+				  end->name);
 }
 
 bool path_program(struct path *p, const struct path_end *end, int result)
@@ -121,7 +121,7 @@ bool path_program(struct path *p, const struct path_end *end, int result)
 		return true;
 	}
 	if (result == -ENOSYS) {
-		trace_finding_add(&p->way, "program", TRACE_NOTE, "%s is not tried over SCTP",
+		trace_finding_add(&p->way, "program", TRACE_NOTE, "%s is not probed over SCTP",
 				  end->name);
 		return false;
 	}
@@ -137,13 +137,14 @@ bool path_program(struct path *p, const struct path_end *end, int result)
 			  what, strerror(-result));
 	if (!end->node)
 		trace_advise(&p->way,
-			     "see whether it is overloaded, or has firewall rules of its own");
+			     "check whether it is overloaded or has its own firewall rules");
 	else if (result == -ECONNREFUSED || result == -ECONNRESET)
 		trace_advise(&p->way,
 			     "it listens on another port, on 127.0.0.1 only, or not at all: see "
-			     "what %s says below",
+			     "the findings of %s below",
 			     end->node);
 	else
-		trace_advise(&p->way, "the tunnel works, so see what %s says below", end->node);
+		trace_advise(&p->way, "the tunnel works, so see the findings of %s below",
+			     end->node);
 	return false;
 }

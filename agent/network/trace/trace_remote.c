@@ -27,8 +27,8 @@ int trace_note_send(struct networks *nets, const struct trace_note *n)
 
 static void side_missed(struct path_end *end, const char *why)
 {
-	trace_finding_add(&end->side, "node", TRACE_NOTE, "its side is not known: %s", why);
-	trace_advise(&end->side, "if something has failed, trace on %s", end->node);
+	trace_finding_add(&end->side, "node", TRACE_NOTE, "its side is unknown: %s", why);
+	trace_advise(&end->side, "if a check failed, trace on %s", end->node);
 }
 
 static void side_request(struct path *p, struct path_end *end)
@@ -51,9 +51,10 @@ static void side_request(struct path *p, struct path_end *end)
 	rc = p->client ? trace_note_send(nets, &n) : -ENOENT;
 	strs_done(&n.tasks);
 	if (rc < 0) {
-		side_missed(end, rc == -ENOENT    ? "the client is not in the managers' table"
-				 : rc == -ENOTSUP ? "this node's manager is too old to ask it"
-						  : "this node has no session with a manager");
+		side_missed(end, rc == -ENOENT ? "the client is not in the managers' table"
+				 : rc == -ENOTSUP
+					 ? "this node's manager is too old to forward the request"
+					 : "this node has no session with a manager");
 		return;
 	}
 	end->question = n.number;
@@ -174,10 +175,10 @@ void path_sides_report(struct path *p)
 		if (!end->leads)
 			continue;
 		if (end->question)
-			side_missed(end, "no answer came in time; it is down, busy or cut off from "
+			side_missed(end, "no response in time; it is down, busy or cut off from "
 					 "the managers, or it or a manager is too old");
 		side_weigh(p, end);
-		end->side.title = xasprintf("The same, as %s sees it", end->node);
+		end->side.title = xasprintf("The same path, as seen from %s", end->node);
 		end->side.node = xstrdup(end->node_id);
 		*LIST_ADD(&p->trace->report.ways) = end->side;
 	}

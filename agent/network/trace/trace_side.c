@@ -88,10 +88,10 @@ void path_withhold(struct path *p)
 	static const struct {
 		const char *kind, *failure, *advice;
 	} plain[] = {
-		{"tables", "the kernel differs from what the managers said", TRACE_REWRITE},
+		{"tables", "the kernel differs from the managers' table", TRACE_REWRITE},
 		{"firewall", "another program's nftables rule drops it",
 		 "`shoal info` on this node names the rule"},
-		{"conntrack", "the table of connections is full, so new ones may be dropped",
+		{"conntrack", "the conntrack table is full, so new connections may be dropped",
 		 TRACE_MORE_FLOWS},
 		{"encryption", "it cannot encrypt for the tracing node",
 		 "see `shoal info` on this node"},
@@ -161,7 +161,7 @@ void trace_side_answer(struct networks *nets, const struct trace_note *q)
 		trace_finding_add(
 			&p->way, "node", TRACE_NOTE,
 			"its copy of the managers' table lacks the client, the task or the port");
-		trace_advise(&p->way, "trace again; if it stays so, " TRACE_REWRITE);
+		trace_advise(&p->way, "trace again; if this persists, " TRACE_REWRITE);
 	}
 	trace_start(t);
 }
