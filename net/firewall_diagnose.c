@@ -1,5 +1,7 @@
 /*
- * See blocks.h. Each base chain of others is asked what it would do with a packet of each kind.
+ * Diagnosis of other firewalls.
+ *
+ * Evaluates each foreign base chain against one sample packet for each kind of traffic.
  */
 #include "net/firewall_diagnose.h"
 
@@ -15,17 +17,17 @@
 #include "net/overlay/transit.h"
 #include "net/firewall/verdict.h"
 
-#define BRIDGES_MAX 64          /* that are asked for: all are alike to most rules */
-#define FAR "203.0.113.1"       /* stands for any address outside (RFC 5737) */
+#define BRIDGES_MAX 64          /* checked at most; most rules treat all bridges alike */
+#define FAR "203.0.113.1"       /* stands for any external address (RFC 5737) */
 #define FAR6 "2001:db8:ffff::1" /* the same for IPv6 (RFC 3849) */
 
 struct finding {
 	const json_t *rules;
 	const struct net_bridge *bridges;
 	size_t count;
-	const char *inbound; /* a device to which clients from outside are forwarded, or NULL */
+	const char *inbound; /* device to which external clients are forwarded, or NULL */
 	bool inbound_ipv6;
-	char uplink[NET_IFNAME_MAX]; /* "": not known */
+	char uplink[NET_IFNAME_MAX]; /* "": unknown */
 	const struct net_host *h;
 	struct net_tunnels tunnels;
 	struct strs *ret;
@@ -38,7 +40,10 @@ static const char *text_at(const json_t *o, const char *key)
 	return str_or_empty(text);
 }
 
-/* Whether the chain drops what leaves the bridge, or what comes to a published port in it. */
+/*
+ * Returns whether the chain drops outgoing traffic from the bridge, or incoming traffic to a
+ * published port on it.
+ */
 static bool drops_family(const struct finding *f, const json_t *chain, const struct net_bridge *b,
 			 bool ipv6)
 {
@@ -76,8 +81,10 @@ static void say(struct finding *f, const json_t *chain, const char *what, const 
 	strs_add(f->ret, text);
 }
 
-/* By the group of the devices: two rules for all bridges, and those to come. A borrowed one goes by
- * its name. */
+/*
+ * The suggested rules match the device group, so two rules cover all present and future bridges. A
+ * borrowed bridge is not in the group and is matched by name.
+ */
 static void say_forward(struct finding *f, const json_t *chain, const struct net_bridge *b)
 {
 	const char *family = text_at(chain, "family"), *table = text_at(chain, "table"),
@@ -98,7 +105,7 @@ static void say_forward(struct finding *f, const json_t *chain, const struct net
 	say(f, chain, what, help);
 }
 
-/* A port of UDP, or 0 for ESP. */
+/* Checks incoming tunnel traffic on a UDP port, or ESP if `port` is 0. */
 static void request_tunnel(struct finding *f, const json_t *chain, unsigned port)
 {
 	struct verdict_packet p = {.in = f->uplink,
@@ -160,7 +167,7 @@ static void request_input(struct finding *f, const json_t *chain)
 		request_tunnel(f, chain, 0);
 }
 
-/* Shoal's own, and what firewalld drops by for the moment of a reload. */
+/* Skips Shoal's own tables, and the temporary one that drops traffic while firewalld reloads. */
 static bool is_left_out(const char *table)
 {
 	return strncmp(table, "shoal_", 6) == 0 || strncmp(table, "firewalld_", 10) == 0;
@@ -196,7 +203,7 @@ static int firewall_diagnose(struct finding *f, struct err *e)
 
 	if (rc == 0)
 		rc = netns_enter(&visit, h->netns_fd, e);
-	/* Without the elements of sets: there may be very many. */
+	/* Terse output omits set elements, of which there may be very many. */
 	if (rc == 0)
 		rc = nft_request("list ruleset\n", NFT_CTX_OUTPUT_JSON | NFT_CTX_OUTPUT_TERSE,
 				 &text, e);

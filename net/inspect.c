@@ -1,6 +1,8 @@
 /*
- * See inspect.h, and balance_script.h for the maps. They are read by netlink: libnftables would
- * load every element first, and keep all changes waiting meanwhile.
+ * Reads back the load balancer's maps, which balance_script.h describes.
+ *
+ * The maps are read through netlink, because libnftables would first load every element and block
+ * all other transactions meanwhile.
  */
 #include "net/inspect.h"
 
@@ -39,10 +41,10 @@ int net_inspect(int netns_fd, uint8_t family, struct net_inspection *ret, struct
 struct maps {
 	int nl;
 	const char *table;
-	uint8_t family; /* the table's, NFPROTO_… */
+	uint8_t family; /* NFPROTO_* of the table */
 	const struct net_service *service;
-	uint32_t mark;                 /* of the pool whose shares are read */
-	LIST_OF(struct net_ip) shares; /* by their numbers; family 0: there is none */
+	uint32_t mark;                 /* of the pool whose shares are being read */
+	LIST_OF(struct net_ip) shares; /* indexed by share number; family 0: missing */
 };
 
 static void maps_begin(const struct maps *m, struct nl_batch *b, uint16_t message)
@@ -103,7 +105,7 @@ static int key_check(const struct maps *m, const char *map, const void *key, siz
 	return rc == -ENOENT ? err_set(e, -ESTALE, "the map %s lacks the service", map) : rc;
 }
 
-/* The key or the data of an element; NULL: it has none. */
+/* Returns the value of an element's key or data, or NULL if it has none. */
 static const struct nlattr *element_part(const struct nlattr *element, unsigned type)
 {
 	const struct nlattr *parts[NFTA_SET_ELEM_MAX + 1], *data[NFTA_DATA_MAX + 1];
@@ -118,7 +120,7 @@ static const struct nlattr *element_part(const struct nlattr *element, unsigned 
 static void share_note(struct maps *m, const struct nlattr *element)
 {
 	const struct nlattr *key = element_part(element, NFTA_SET_ELEM_KEY);
-	uint32_t words[2]; /* the mark and the share's number */
+	uint32_t words[2]; /* the mark and the share number */
 
 	if (!key || nl_len(key) != sizeof words)
 		return;
@@ -171,7 +173,7 @@ static int pool_check(struct maps *m, uint32_t kind, const struct net_backends *
 	return rc < 0 ? rc : key_check(m, "ways", &m->mark, sizeof m->mark, e);
 }
 
-/* Each part of a key is padded to four bytes. */
+/* Each field of a concatenated key is padded to four bytes. */
 static int mesh_port_check(struct maps *m, const struct net_service_port *p,
 			   const struct net_ip *at, struct err *e)
 {

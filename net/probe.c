@@ -1,7 +1,9 @@
 /*
- * Which network features this kernel has; see probe.h. Each is tried for real in a namespace of
- * its own that ends with the probe: a list of modules would tell neither what is built in nor what
- * a container host forbids.
+ * Detects the kernel's network features, as declared in net/kernel/probe.h.
+ *
+ * Each feature is tried in a temporary namespace. The module list would show neither what is built
+ * in nor what an enclosing container forbids. This file is above the kernel module because it runs
+ * nftables transactions.
  */
 #include "net/kernel/probe.h"
 
@@ -15,7 +17,7 @@
 #include "net/kernel/netns.h"
 #include "net/firewall/nft.h"
 
-/* Those that need parameters of their own get them from `fill`. */
+/* `fill` adds the attributes that this kind of device requires, and may be NULL. */
 static bool try_link(int nl, const char *kind, void (*fill)(struct nl_batch *))
 {
 	auto_batch b;
@@ -53,7 +55,7 @@ static bool probe_link(int nl, const char *kind, void (*fill)(struct nl_batch *)
 static void fill_vxlan(struct nl_batch *b)
 {
 	nl_attr_u32(b, IFLA_VXLAN_ID, 1);
-	nl_attr_u16(b, IFLA_VXLAN_PORT, 0xb512); /* 4789 in network order */
+	nl_attr_u16(b, IFLA_VXLAN_PORT, 0xb512); /* 4789 in network byte order */
 }
 
 static void fill_veth(struct nl_batch *b)

@@ -1,5 +1,5 @@
 /*
- * See reach.h.
+ * Reachability probes over ICMP, TCP and UDP.
  */
 #include "net/reach.h"
 
@@ -13,14 +13,14 @@
 #include "net/kernel/netns.h"
 
 #define RESEND_MS 300u
-#define RESET_MS 250u  /* for which connections are watched */
-#define ECHO_SMALL 68u /* bytes that every link carries */
+#define RESET_MS 250u  /* how long a new connection is watched for a reset */
+#define ECHO_SMALL 68u /* bytes; the minimum IPv4 MTU */
 #define IP4_HEADER 20u
 #define IP6_HEADER 40u
 #define SEARCH_ROUNDS 3
-#define SEARCH_SIZES 16 /* tried at once in each round */
+#define SEARCH_SIZES 16 /* sizes tried in parallel in each round */
 
-/* The head of a ping of either family. `token` stands for its id and its sequence number. */
+/* An ICMP or ICMPv6 echo header. `token` covers the identifier and the sequence number. */
 struct echo_head {
 	uint8_t type, code;
 	uint16_t sum;
@@ -51,7 +51,7 @@ static int reach_open(const struct net_reach *r)
 	return TAKE_FD(fd);
 }
 
-/* Only zeros follow the head, so they add nothing to the sum. That of IPv6 is the kernel's work. */
+/* The payload is all zeros and adds nothing to the checksum. The kernel computes it for ICMPv6. */
 static int echo_send(const struct net_reach *r, int fd, uint32_t token)
 {
 	bool v6 = r->to.family == AF_INET6;
@@ -66,7 +66,7 @@ static int echo_send(const struct net_reach *r, int fd, uint32_t token)
 	return send(fd, head, size, 0) < 0 ? -errno : -EAGAIN;
 }
 
-/* This and the next give the result, or -EAGAIN while there is none. */
+/* Returns the probe's result, or -EAGAIN while it is pending. So does reach_read(). */
 static int reach_send(const struct net_reach *r, int fd, uint32_t token)
 {
 	if (r->kind == NET_REACH_ECHO)
@@ -94,7 +94,10 @@ static int reach_read(const struct net_reach *r, int fd, uint32_t token)
 	return ntohl(head.token) == token ? 0 : -EAGAIN;
 }
 
-/* A relay accepts first, and resets the connection when it finds no program behind it. */
+/*
+ * Closes the connection and returns -ECONNRESET if it was reset by `until_ms`. A relay accepts
+ * first, and resets the connection if nothing listens behind it.
+ */
 static int connection_end(int fd, uint64_t until_ms)
 {
 	struct pollfd watched = {.fd = fd, .events = POLLIN};
@@ -113,7 +116,7 @@ static bool reach_is_connected(const struct net_reach *r)
 	return r->kind == NET_REACH_TCP && r->result == 0;
 }
 
-/* Returns whether any is still without a result. Connections move from `fds` to `held`. */
+/* Returns whether any probe is still pending. Established connections move from `fds` to `held`. */
 static bool reach_step(struct net_reach *v, struct pollfd *fds, int *held, size_t n, uint32_t token,
 		       bool sends)
 {

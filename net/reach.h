@@ -1,6 +1,8 @@
 /*
- * Whether an address answers, found out with real packets, many at once. It waits for the answers,
- * so it belongs on a thread of its own. Called by the agent for `network trace`.
+ * Reachability probes for `shoal network trace`.
+ *
+ * The probes send real packets, many in parallel. The calls block while they wait for replies, so
+ * run them on a dedicated thread.
  */
 #pragma once
 
@@ -8,23 +10,30 @@
 
 #include "base/addr.h"
 
-/* A ping, a connection that is closed unused, or an empty datagram. */
+/* An ICMP echo, a TCP connection that is closed unused, or an empty UDP datagram. */
 enum net_reach_kind { NET_REACH_NONE, NET_REACH_ECHO, NET_REACH_TCP, NET_REACH_UDP };
 
 struct net_reach {
 	enum net_reach_kind kind;
-	int netns_fd; /* from where it is sent */
+	int netns_fd; /* the namespace to send from */
 	struct net_ip to;
 	uint16_t port;
-	unsigned size; /* bytes of a ping with its IP header, never fragmented; 0: a small one */
-	/* 0: answered. -ETIMEDOUT: silence. -ENOSYS: its kind is none. Else what the kernel said.
+	unsigned size; /* echo size in bytes with the IP header, never fragmented; 0: minimal */
+	/*
+	 * 0 if there was a reply, -ETIMEDOUT if not, -ENOSYS for NET_REACH_NONE, or the kernel's
+	 * error.
 	 */
 	int result;
 };
 
-/* Returns when each has its result, after `wait_ms` at the latest. Connections are then watched for
- * a moment: one that is reset before it says anything has -ECONNRESET. */
+/*
+ * Runs the probes and sets their results, waiting at most `wait_ms`. TCP connections are then
+ * watched briefly: one that is reset before it sends any data gets -ECONNRESET.
+ */
 void net_reach_all(struct net_reach *v, size_t n, unsigned wait_ms);
 
-/* Of a ping that was too large: the largest that is answered, looked for within `wait_ms`. */
+/*
+ * Returns the largest echo size that gets a reply, given a probe that was too large. The search
+ * takes at most `wait_ms`.
+ */
 unsigned net_reach_largest(const struct net_reach *lost, unsigned wait_ms);

@@ -1,6 +1,8 @@
 /*
- * The sweep at a daemon's start; see sweep.h. Finds its own by the tag in links' aliases and by the
- * folder of namespaces; touches nothing else.
+ * Startup cleanup.
+ *
+ * Our objects are identified by the tag in a link's alias and by the files in the namespace
+ * directory. Nothing else is touched.
  */
 #include "net/sweep.h"
 
@@ -18,7 +20,7 @@
 struct sweeper {
 	const struct net_host *h;
 	const struct net_known *known;
-	int *stale; /* indexes of links */
+	int *stale; /* link indexes */
 	unsigned count, cap;
 };
 
@@ -66,7 +68,7 @@ static int take_stale(void *arg, const struct link *l)
 	return 0;
 }
 
-/* Of one namespace: the host's or an overlay's that stays. */
+/* Removes the stale links in the host's namespace, or in that of an overlay that is kept. */
 static int sweep_links(struct sweeper *s, int netns_fd, struct net_swept *swept, struct err *e)
 {
 	auto_close int nl = -1;
@@ -94,7 +96,7 @@ static int sweep_overlay(struct sweeper *s, const char *id, struct net_swept *sw
 		return rc;
 	}
 	fd = net_overlay_open(s->h, id, e);
-	if (fd == -ENOENT) /* a plain file: making the overlay makes it whole */
+	if (fd == -ENOENT) /* only the mount point exists; creating the overlay repairs it */
 		return 0;
 	rc = fd < 0 ? fd : sweep_links(s, fd, swept, e);
 	return rc < 0 ? rc : chain_upgrade_overlay(s->h, fd, e);
@@ -127,7 +129,7 @@ static void sweep_overlays(struct sweeper *s, struct net_swept *swept, struct er
 
 		if (sweep_lan_device(s, d->d_name, &e) < 0)
 			keep_first(first, &e);
-		/* What is named like no network is not ours. */
+		/* A file whose name is not a valid network ID is not an overlay of ours. */
 		if (overlay_path(s->h, d->d_name, path, NULL) < 0)
 			continue;
 		if (sweep_overlay(s, d->d_name, swept, &e) < 0)
@@ -160,7 +162,7 @@ int net_sweep(const struct net_host *h, const struct net_known *known, struct ne
 
 	if (rc < 0)
 		return rc;
-	/* Rules first: what they still let through has lost its network. */
+	/* Rules first, so that they stop accepting traffic for networks that no longer exist. */
 	if (reset_rules(h, known, &step) < 0)
 		keep_first(&first, &step);
 	if (chain_upgrade_host(h, &step) < 0)

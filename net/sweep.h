@@ -1,7 +1,9 @@
 /*
- * The sweep at a daemon's start: whatever carries this daemon's tag and belongs to nothing known
- * is removed, and the nft table is rewritten whole from what is known. Called by the agent, once,
- * before anything else of net; also with nothing known, to leave no trace.
+ * Startup cleanup of the kernel's network state.
+ *
+ * The sweep removes every object that has this daemon's tag but belongs to no known network or
+ * endpoint, rebuilds the `inet` nftables table, and renames the chains that release 0.1.0 left. The
+ * agent runs it once, before it changes any network. With nothing known, it removes everything.
  */
 #pragma once
 
@@ -12,18 +14,19 @@
 #include "net/bridge/publish.h"
 #include "net/bridge/rules.h"
 
+/* The objects that the sweep must keep. */
 struct net_known {
-	const struct net_bridge *bridges; /* with all fields: the table is made from them */
+	const struct net_bridge *bridges; /* fully filled in: the ruleset is built from them */
 	size_t bridge_count;
-	const struct net_port *ports; /* that stay published */
+	const struct net_port *ports; /* ports that stay published */
 	size_t port_count;
 	struct net_members members;
-	const char *const *overlays; /* network ids */
+	const char *const *overlays; /* network IDs */
 	size_t overlay_count;
-	const char *const *endpoints; /* endpoint ids */
+	const char *const *endpoints; /* endpoint IDs */
 	size_t endpoint_count;
 	const char *const
-		*parents; /* names of the devices that macvlan and ipvlan networks are on */
+		*parents; /* Names of the parent devices of macvlan and ipvlan networks. */
 	size_t parent_count;
 };
 
@@ -32,6 +35,6 @@ struct net_swept {
 	unsigned namespaces; /* overlay namespaces removed */
 };
 
-/* Goes on past single failures and returns the first of them. `ret` may be NULL. */
+/* Runs the sweep. Continues after a failure and returns the first error. `ret` may be NULL. */
 int net_sweep(const struct net_host *h, const struct net_known *known, struct net_swept *ret,
 	      struct err *e);

@@ -1,18 +1,20 @@
 /*
- * Spreading connections over a service's tasks, by nftables: what virtual addresses (vip.h) and the
- * routing mesh (mesh.h) have in common. Services are elements of maps, so a new connection costs
- * three lookups whatever their number, and later packets none. The kernel's connection tracking
- * keeps a connection with its task. Called by the agent, which remembers what the kernel was told.
+ * Load balancing with nftables, shared by virtual IPs (vip.h) and the routing mesh (mesh.h).
+ *
+ * Services are map elements, so a new connection costs three lookups however many services there
+ * are. Connection tracking then keeps the connection on its task, at no further cost. A service's
+ * traffic is divided into equal "shares", each of which is assigned to one backend. The agent
+ * remembers what it has programmed and passes in the changes.
  */
 #pragma once
 
 #include "base/table/table.h"
 #include "net/bridge/publish.h"
 
-/* Where a connection can be sent: a task, or a node that has some. */
+/* A destination for connections: a task, or a node that runs tasks. */
 struct net_backend {
 	struct net_ip ip;
-	uint64_t key;    /* the same on every node, so that all send one source to the same end */
+	uint64_t key;    /* the same on every node, so that all hash a client to the same backend */
 	uint32_t weight; /* at least 1 */
 	bool here;       /* on this node */
 };
@@ -25,10 +27,10 @@ struct net_backends {
 struct net_service_port {
 	enum net_port_protocol protocol;
 	uint16_t published, target;
-	bool closed; /* another program has it here; other nodes still reach this node's tasks */
+	bool closed; /* another process uses the port here; other nodes still reach our tasks */
 };
 
-/* A task that has a target of its own for one of its service's ports. */
+/* A task whose target port differs from the service's, as during an update. */
 struct net_kept_target {
 	struct net_ip task;
 	struct net_service_port port;
@@ -37,15 +39,18 @@ struct net_kept_target {
 /* A service in one address family. */
 struct net_service {
 	uint8_t family;
-	/* Unique in its table. Below LIMIT_BALANCE_TURNS it takes ends in turn, else by chance. */
+	/*
+	 * Unique within its table. Services below LIMIT_BALANCE_TURNS are balanced round-robin, and
+	 * the others randomly, unless `by_source` is set.
+	 */
 	uint32_t number;
 	bool by_source;
 	struct net_backends tasks;
-	struct net_ip vip; /* family 0: it is the mesh's, and has the rest */
+	struct net_ip vip; /* family 0 in the routing mesh, which uses the members below */
 	struct net_backends nodes;
 	LIST_OF(struct net_service_port) ports;
 	LIST_OF(struct net_kept_target) kept;
-	LIST_OF(struct net_prefix) on; /* the host's addresses that answer, none overlapping */
+	LIST_OF(struct net_prefix) on; /* host addresses to publish on; must not overlap */
 	bool translate;
 };
 void net_service_free(struct net_service *s);
@@ -55,21 +60,22 @@ struct net_services {
 	size_t n;
 };
 
-/* The services that have changed, as the kernel has them and as it is to have them. */
+/* The old (`was`) and new (`is`) state of the services that changed. */
 struct net_change {
-	bool whole; /* `is` are all, and nothing is known of what the kernel has */
+	bool whole; /* full rewrite: `is` lists all services, and `was` is not used */
 	struct net_services was, is;
 };
 
 /*
- * The end of each share of the connections, as indexes into `ends`; free it. By source, a change of
- * the ends moves only the shares that have to move. Pure.
+ * Returns the backend of each share, as *ret_n indexes into `ends`. The caller frees the array.
+ * With `by_source`, the assignment is a consistent hash: when backends change, as few shares as
+ * possible move.
  */
 uint32_t *net_shares(const struct net_backends *ends, bool by_source, size_t *ret_n);
 
-/* How many connections an end has. */
+/* The number of connections to one backend. */
 struct net_load {
-	uint32_t service; /* its number */
+	uint32_t service; /* the service's number */
 	struct net_ip ip;
 	uint32_t connections;
 };
@@ -80,9 +86,9 @@ struct net_loads {
 };
 
 /*
- * Goes through the connections of these services in a namespace, and counts those of each end. UDP
- * flows and unanswered attempts that lead to no end are forgotten, so that their next packet finds
- * a task.
+ * Counts the connections to each backend of these services in a namespace. The caller frees ret->v.
+ * Also deletes UDP flows and unanswered connection attempts whose backend is gone, so that their
+ * next packet is balanced again.
  */
 int net_balance_survey(int netns_fd, const struct net_services *services, struct net_loads *ret,
 		       struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See balance_script.h.
+ * Generates the load balancer's nftables scripts.
  */
 #include "net/balance/balance_script.h"
 
@@ -12,9 +12,9 @@
 #include "base/mem.h"
 #include "net/firewall/nft.h"
 
-#define CHAINS "" /* in place of a set's name, and sorted first: "CHAIN : RULE" */
+#define CHAINS "" /* pseudo set for "CHAIN : RULE" items; sorts first */
 #define BETWEEN " : "
-#define ITEM_MAX 512 /* bytes of an item's text */
+#define ITEM_MAX 512 /* maximum bytes in an item's text */
 #define ITEMS_A_LINE                                                                 \
 	500 /* libnftables sends a line's elements in one message, of 64 KiB at most \
 	     */
@@ -56,7 +56,7 @@ void balance_text(struct buf *ret, uint8_t family, const char *text)
 	buf_adds(ret, text);
 }
 
-/* ---- Describing ---- */
+/* ---- Describing services ---- */
 
 void balance_item(struct balance_items *items, const char *set, const char *fmt, ...)
 {
@@ -70,8 +70,8 @@ void balance_item(struct balance_items *items, const char *set, const char *fmt,
 }
 
 /*
- * A counter belongs to a rule, so taking turns needs a chain for each service. Their number is
- * bounded, since every transaction takes longer with each. The others are shared.
+ * A numgen counter belongs to one rule, so round-robin needs a chain per service. Each chain slows
+ * down every transaction, so their number is limited. Hash and random chains are shared.
  */
 static void way_add(struct balance_items *items, const struct net_service *s,
 		    const struct balance_pool *pool, size_t shares)
@@ -139,12 +139,12 @@ static void items_done(struct balance_items *items)
 	free(items->v);
 }
 
-/* ---- Writing ---- */
+/* ---- Writing the script ---- */
 
 struct writer {
 	struct buf *script;
-	const char *table; /* with its family */
-	const char *set;   /* of the line that is open; NULL: none is */
+	const char *table; /* family and name */
+	const char *set;   /* of the unfinished line; NULL: none */
 	unsigned count;    /* elements in that line */
 };
 
@@ -156,7 +156,7 @@ static void line_end(struct writer *w)
 	w->count = 0;
 }
 
-/* Chains are never removed: others may share them, and their number is bounded. */
+/* Chains are never deleted here: other services may share them, and their number is limited. */
 static void item_write(struct writer *w, const struct balance_item *item, bool add)
 {
 	const char *text = item->text, *value = strstr(text, BETWEEN);
@@ -179,7 +179,7 @@ static void item_write(struct writer *w, const struct balance_item *item, bool a
 	w->set = item->set;
 }
 
-/* Those of `items` that are not among `but`, each once. */
+/* Writes each item that is not in `but`, skipping duplicates. */
 static void items_write(struct writer *w, const struct balance_items *items,
 			const struct balance_items *but, bool add)
 {
@@ -215,7 +215,9 @@ void balance_script(const char *tag, const struct balance_site *site, const stru
 		struct writer w = {.script = ret, .table = table};
 		struct balance_items was = {0}, is = {0};
 
-		/* Added first, because deleting what is not there would fail the whole. */
+		/*
+		 * Add before deleting, because deleting a missing table would fail the transaction.
+		 */
 		if (c->whole)
 			buf_addf(ret, "add table %s\ndelete table %s\n", table, table);
 		if (!site->has[v6])

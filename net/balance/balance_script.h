@@ -1,16 +1,21 @@
 /*
- * A change of a balancer as one nftables transaction. Each service is described as a list of map
- * elements; what differs between two such lists is what the kernel is told. Internal to net.
+ * Turns a load balancer change into one nftables transaction.
  *
- * A connection's way through a table: a map of the site gives the packet the mark of a *pool*;
- * `ways` leads from that mark to a chain that draws a share; `shares` gives that share's address.
+ * Each service is described as a list of set and map elements, and the script is the difference
+ * between the old and the new list. Internal to net.
+ *
+ * A "site" is a user of the balancer: an overlay's virtual IPs or the routing mesh. A "pool" is a
+ * group of backends. A new connection passes three maps:
+ * - a map of the site marks the packet with its pool;
+ * - `ways` maps the mark to a chain that picks a share;
+ * - `shares` maps the mark and the share to a backend's address.
  */
 #pragma once
 
 #include "base/buf.h"
 #include "net/balance/balance.h"
 
-/* A pool's mark is one of these and the service's number. Only first packets carry it. */
+/* A pool's mark is one of these plus the service's number. Only a flow's first packet is marked. */
 #define MARK_TASKS 0x73900000u
 #define MARK_NODES 0x73a00000u
 
@@ -20,34 +25,34 @@ struct balance_items {
 	size_t n;
 };
 
-/* Adds an element of a set ("KEY") or of a map ("KEY : VALUE"). `set` is a constant. */
+/* Adds an element of a set ("KEY") or of a map ("KEY : VALUE"). `set` must be a static string. */
 __attribute__((format(printf, 3, 4))) void balance_item(struct balance_items *items,
 							const char *set, const char *fmt, ...);
 
 struct balance_pool {
-	const char *name; /* of its kind, with which its chains' names begin */
+	const char *name; /* the kind of pool; prefix of its chains' names */
 	uint32_t mark;
 	const struct net_backends *ends;
-	const char *before, *after; /* its rule around the address drawn; NULL: "dnat to", "" */
-	bool skip_here;             /* shares of ends on this node return to the calling chain */
+	const char *before, *after; /* rule text around the chosen address; NULL: "dnat to", "" */
+	bool skip_here; /* omit local backends, so that their shares return to the calling chain */
 };
-/* Adds the pool's shares and way. Without ends its connections are refused. */
+/* Adds the pool's chain and its `ways` and `shares` elements. An empty pool rejects connections. */
 void balance_pool(struct balance_items *items, const struct net_service *s,
 		  const struct balance_pool *pool);
 
-/* What is a site's own. */
+/* The parts of the ruleset that are specific to a site. */
 struct balance_site {
 	const void *arg;
-	/* Appends its sets and chains in a table's block. $ip and $addr stand for the family's. */
+	/* Appends the site's sets and chains inside a table block. May use $ip and $addr. */
 	void (*base)(const void *arg, uint8_t family, struct buf *ret);
 	void (*items)(const struct net_service *s, struct balance_items *ret);
-	bool has[2]; /* a table for IPv4, for IPv6; this changes only with a whole change */
+	bool has[2]; /* has an IPv4, an IPv6 table; may change only in a full rewrite */
 };
 
 /* Appends the commands for the tables `ip shoal_TAG` and `ip6 shoal_TAG`. */
 void balance_script(const char *tag, const struct balance_site *site, const struct net_change *c,
 		    struct buf *ret);
-/* Appends the text with the family's words for $ip and $addr. */
+/* Appends `text`, replacing $ip with "ip" or "ip6" and $addr with the family's address type. */
 void balance_text(struct buf *ret, uint8_t family, const char *text);
-/* Runs it in the thread's namespace, unless it is empty. */
+/* Runs the script in the calling thread's namespace, unless it is empty. */
 int balance_run(struct buf *script, struct err *e);

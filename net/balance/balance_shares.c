@@ -1,12 +1,12 @@
 /*
- * Which end gets which share of a service's connections. See balance.h.
+ * Assigns the shares of a service's connections to its backends.
  */
 #include "base/limits/balancer.h"
 #include "base/mem.h"
 #include "net/balance/balance.h"
 
-#define SOURCE_SHARES 1024u /* at least; all sources move when their number changes */
-#define SOURCE_EACH 8u      /* shares of an end, at least, on average */
+#define SOURCE_SHARES 1024u /* minimum; changing the number remaps all clients */
+#define SOURCE_EACH 8u      /* minimum average number of shares per backend */
 
 static uint32_t common_divisor(uint32_t a, uint32_t b)
 {
@@ -19,7 +19,10 @@ static uint32_t common_divisor(uint32_t a, uint32_t b)
 	return a;
 }
 
-/* The weights in the smallest numbers that keep their proportions, or nearly; free it. */
+/*
+ * Returns the weights scaled down as far as their proportions allow, or approximately if their sum
+ * is too large. The caller frees the array.
+ */
 static uint32_t *weights_reduce(const struct net_backends *ends, size_t *ret_sum)
 {
 	uint32_t *weights = xcalloc(ends->n, sizeof *weights), unit = 0;
@@ -39,8 +42,8 @@ static uint32_t *weights_reduce(const struct net_backends *ends, size_t *ret_sum
 }
 
 /*
- * In rounds, of which the first have only the heaviest ends. A node begins with an end of its own,
- * so that after a change not all go to the same one.
+ * Interleaved weighted round-robin: the first rounds contain only the heaviest backends. Each node
+ * starts with a local backend, so that not all nodes pick the same one after a change.
  */
 static uint32_t *shares_in_turn(const struct net_backends *ends, size_t *ret_n)
 {
@@ -59,7 +62,7 @@ static uint32_t *shares_in_turn(const struct net_backends *ends, size_t *ret_n)
 	return shares;
 }
 
-/* The finaliser of SplitMix64. Nodes of all versions must agree on it. */
+/* The SplitMix64 finaliser. It must not change, because nodes of all versions must agree on it. */
 static uint64_t scramble(uint64_t x)
 {
 	x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9u;
@@ -67,7 +70,7 @@ static uint64_t scramble(uint64_t x)
 	return x ^ x >> 31;
 }
 
-/* Rendezvous hashing: an end draws as many lots as it weighs, and the highest wins the share. */
+/* Weighted rendezvous hashing: a backend gets one hash per unit of weight, and the highest wins. */
 static uint32_t share_draw(const struct net_backends *ends, uint64_t share, uint32_t unit)
 {
 	uint64_t highest = 0;

@@ -1,6 +1,5 @@
 /*
- * The connections of a balancer's services: counting them, and forgetting those that lead nowhere.
- * See balance.h.
+ * Counts the connections to each backend, and deletes flows whose backend is gone.
  */
 #include <string.h>
 
@@ -11,7 +10,10 @@
 #include "net/kernel/netns.h"
 #include "net/kernel/probe.h"
 
-/* What clients ask for: a virtual address, or a port on any address of a family. No padding. */
+/*
+ * What a client connects to: a virtual IP, or a port on any address of a family. As a hash key, it
+ * must have no padding.
+ */
 struct service_port_key {
 	struct net_ip ip;
 	uint8_t protocol;
@@ -20,8 +22,8 @@ struct service_port_key {
 
 struct service_port {
 	struct service_port_key key;
-	const struct net_service *open; /* NULL: another program has the port */
-	size_t first, n;                /* its service's ends among the loads, sorted by address */
+	const struct net_service *open; /* NULL: another process uses the port */
+	size_t first, n;                /* the service's range in `loads`, sorted by address */
 	UT_hash_handle hh;
 };
 
@@ -46,7 +48,7 @@ static struct service_port *service_port_find(const struct survey *y,
 	return d;
 }
 
-/* Of two services with one door the first counts. */
+/* If two services have the same key, the first one wins. */
 static void service_port_add(struct survey *y, const struct service_port_key *key, size_t first,
 			     const struct net_service *open)
 {
@@ -81,7 +83,7 @@ static void service_add(struct survey *y, const struct net_service *s)
 				 first, p->closed ? NULL : s);
 }
 
-/* The same port of another host or program is none of ours. */
+/* Returns whether the port is ours at `ip`, as opposed to another host's or another process's. */
 static bool service_port_is_at(const struct survey *y, const struct service_port *d,
 			       const struct net_ip *ip)
 {

@@ -1,6 +1,8 @@
 /*
- * The routing mesh's rules, in the host's namespace and on its overlay's bridge. See mesh.h. Marks
- * of connections are left to the host's own firewall: the pair address tells which are the mesh's.
+ * The routing mesh's nftables rules, in the host's namespace and on the mesh overlay's bridge.
+ *
+ * Connection marks are left free for the host's own firewall. The mesh's connections are recognised
+ * by their pair address instead.
  */
 #include "net/balance/mesh.h"
 
@@ -33,9 +35,10 @@ static char *pair_text(uint8_t family, uint32_t entry, uint32_t exit, char ret[N
 }
 
 /*
- * Clients whose addresses mean nothing to a task, or are not to be kept, appear as this node. They
- * go through the mesh even to a task here, which a bridge with isolated ports would not let them
- * reach directly.
+ * Applies `statement` to clients that must appear as this node: those of services that ask for it,
+ * local containers and the host itself, whose addresses mean nothing to a remote task. They go
+ * through the mesh even to a local task, which isolated bridge ports would keep them from reaching
+ * directly.
  */
 static void translated_rules(const char *statement, struct buf *ret)
 {
@@ -44,8 +47,11 @@ static void translated_rules(const char *statement, struct buf *ret)
 }
 
 /*
- * An exit without a task drops the packet: its entry will hear of that, and draw again. In a key
- * with intervals nftables 1.0.6 gets `meta l4proto` wrong, hence `ct protocol`.
+ * An exit node without a task drops the packet. The entry node picks another once its table is
+ * updated.
+ *
+ * The lookup in ports_on uses `ct protocol`, because nftables 1.0.6 mishandles `meta l4proto` in a
+ * key with intervals.
  */
 static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf *ret)
 {
@@ -83,7 +89,7 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 	buf_adds(ret, "}\n");
 }
 
-/* Nothing but the mesh's own connections passes its interface. */
+/* Marks the mesh's packets for policy routing, and drops all other traffic on its interface. */
 static void filter_chains(const struct mesh_site *site, uint8_t family, struct buf *ret)
 {
 	const struct net_ip entries = net_mesh_pair(family, MESH_NODE_MASK, 0);
@@ -126,7 +132,10 @@ static void loopback6_chains(const struct mesh_site *site, struct buf *ret)
 		 site->device);
 }
 
-/* The exit itself answers a ping to a pair address: so `network trace` tries the tunnel alone. */
+/*
+ * The exit node itself answers pings to a pair address, so `network trace` can test only the
+ * tunnel.
+ */
 static void ping_rules(const struct mesh_site *site, uint8_t family, struct buf *ret)
 {
 	const char *icmp = family == AF_INET ? "icmp" : "icmpv6";
@@ -137,8 +146,8 @@ static void ping_rules(const struct mesh_site *site, uint8_t family, struct buf 
 }
 
 /*
- * Where tasks differ in their targets, the one that was drawn is needed twice. It is noted as the
- * packet's destination, which the translation sets to the same.
+ * If tasks have different target ports, the chosen task is needed twice: as the DNAT address and to
+ * look up the port. So it is first stored as the packet's destination, which DNAT would set anyway.
  */
 static void kept_rules(struct buf *ret)
 {
@@ -230,7 +239,10 @@ static bool has_udp_port(const struct net_services *services, const struct net_s
 	return false;
 }
 
-/* Flows through a port that is no longer published would go on for as long as they are busy. */
+/*
+ * Deletes the UDP flows of ports that are no longer published, which would otherwise stay alive
+ * while they carry traffic.
+ */
 static int ports_forget(const struct net_change *c, struct err *e)
 {
 	LIST_OF(struct net_port) gone = {0};
@@ -287,8 +299,8 @@ static void nodes_map(const struct net_mesh *m, uint8_t family, const uint32_t *
 }
 
 /*
- * Only packets with a pair address pass, and none of the loopback's: this holds even when the
- * host's own rules are flushed.
+ * The bridge accepts only packets with a pair address and no IPv4 loopback address. This holds even
+ * if the host's own rules are flushed.
  */
 int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m, const uint32_t *nodes,
 		   size_t n, struct err *e)
@@ -333,7 +345,7 @@ bool net_mesh_stands(const struct net_host *h)
 	       strstr(buf_text(&says), "goto published_ports");
 }
 
-/* The overlay goes last: by it the next daemon knows that something is left. */
+/* The overlay is removed last, because after a crash it tells the next daemon to clean up. */
 int net_mesh_remove(const struct net_host *h, struct err *e)
 {
 	auto_buf script = BUF_INIT(LIMIT_NFT_SCRIPT);

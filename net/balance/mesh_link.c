@@ -1,6 +1,8 @@
 /*
- * See mesh_link.h. The interface asks for no neighbours: the overlay's bridge puts in the MAC of
- * the node that a packet's pair address names.
+ * The host's mesh interface and its routing.
+ *
+ * The interface does not resolve neighbours. Instead, the overlay's bridge sets each packet's
+ * destination MAC to that of the node in its pair address.
  */
 #include "net/balance/mesh_link.h"
 
@@ -16,8 +18,8 @@
 #include "net/overlay/segment.h"
 
 #define NODE_BITS 14
-#define ROUTES 29544u        /* the routing table that leads into the mesh; also in deploy/ */
-#define PRIORITY_LAST 32768u /* of a rule after the kernel's own */
+#define ROUTES 29544u        /* the mesh's routing table; scripts in deploy/ also use it */
+#define PRIORITY_LAST 32768u /* after the kernel's default rules */
 
 struct net_ip net_mesh_pair(uint8_t family, uint32_t entry, uint32_t exit)
 {
@@ -61,7 +63,7 @@ void net_mesh_device(const struct net_host *h, char ret[NET_IFNAME_MAX])
 
 /* ---- The interface ---- */
 
-/* In hairpin mode, since a node is also the exit of its own clients. */
+/* The port is in hairpin mode, because a node can be its own exit node. */
 static int port_make(const struct segment *seg, const char *device, const struct net_mac *mac,
 		     const struct link *bridge, struct err *e)
 {
@@ -79,7 +81,7 @@ static int port_make(const struct segment *seg, const char *device, const struct
 	nl_nest(&b, VETH_INFO_PEER);
 	nl_raw(&b, &ifi, sizeof ifi);
 	nl_attr_str(&b, IFLA_IFNAME, device);
-	nl_attr(&b, IFLA_ADDRESS, mac, sizeof *mac); /* at once, or udev gives it another */
+	nl_attr(&b, IFLA_ADDRESS, mac, sizeof *mac); /* set at creation, or udev assigns another */
 	nl_attr_u32(&b, IFLA_NET_NS_FD, (uint32_t)host);
 	nl_unnest(&b);
 	nl_unnest(&b);
@@ -100,7 +102,10 @@ static int port_make(const struct segment *seg, const char *device, const struct
 	return nl_send(seg->nl, &b, e);
 }
 
-/* Any client may come through it: one to which the host has no route, or the host itself. */
+/*
+ * Relaxes source checks, because a client may be one that the host has no route to, or the host
+ * itself.
+ */
 static int device_tune(const char *device, bool ipv6, struct err *e)
 {
 	static const char *const settings[][2] = {{"rp_filter", "2"},
@@ -155,7 +160,7 @@ static int device_make(const struct net_host *h, const struct net_mesh *m, int n
 
 /* ---- Routes ---- */
 
-/* By a gateway, so that one neighbour entry serves all nodes and clients. */
+/* Routes through a gateway, so that one neighbour entry serves all nodes and clients. */
 static void route_add(struct nl_batch *b, int index, const struct net_prefix *to,
 		      const struct net_ip *gateway, uint32_t table)
 {
@@ -175,7 +180,7 @@ static void route_add(struct nl_batch *b, int index, const struct net_prefix *to
 	nl_end(b);
 }
 
-/* As the kernel's own, which systemd-networkd leaves alone when it removes rules of others. */
+/* The rules claim to be the kernel's, so that systemd-networkd does not remove them as foreign. */
 static void policy_rule(struct nl_batch *b, bool add, uint8_t family, uint32_t priority,
 			uint32_t mark)
 {
@@ -193,17 +198,18 @@ static void policy_rule(struct nl_batch *b, bool add, uint8_t family, uint32_t p
 }
 
 /*
- * An answer to a client that is this host itself must go back to the entry too, so its rule has to
- * come before that of the local addresses. Rules of one priority count in the order of their
- * making, and the first of two equal ones is removed: so that rule moves behind ours and is never
- * missing. Where another program has moved it elsewhere, the copy is what is removed.
+ * A reply must go back to the entry node even if the client is this host, so our rule has to
+ * precede the rule for the local table. Rules of equal priority apply in creation order, and
+ * deletion removes the first match. Adding a copy of the local rule and then deleting one therefore
+ * moves it behind ours without a gap. If another program has moved that rule elsewhere, only our
+ * copy is deleted.
  */
 static void policy_add(struct nl_batch *b, uint8_t family)
 {
 	policy_rule(b, true, family, 0, MARK_ANSWER);
 	policy_rule(b, true, family, 0, 0);
 	policy_rule(b, false, family, 0, 0);
-	if (family == AF_INET) /* for the reverse path filter alone */
+	if (family == AF_INET) /* needed only by the reverse path filter */
 		policy_rule(b, true, family, PRIORITY_LAST, MARK_ASKED);
 }
 

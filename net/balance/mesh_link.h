@@ -1,16 +1,18 @@
 /*
- * The host's interface in the routing mesh, and the routes through it. Internal to net; see mesh.h.
+ * The host's interface in the routing mesh (mesh.h), and the routes through it.
+ *
+ * Call these functions in the host's namespace. Internal to net.
  */
 #pragma once
 
 #include "net/balance/mesh.h"
 
-#define MESH_PORT "host0"       /* the other end of the interface, on the overlay's bridge */
-#define MESH_NODE_MASK 0x3fffu  /* the bits of a node's number; as one, it is the gateway */
-#define MARK_ANSWER 0x73680002u /* of a packet on its way back to the entry */
-#define MARK_ASKED 0x73680003u  /* of one that has come from an entry */
+#define MESH_PORT "host0"       /* the interface's peer, on the overlay's bridge */
+#define MESH_NODE_MASK 0x3fffu  /* the bits of a node number; all ones is the gateway */
+#define MARK_ANSWER 0x73680002u /* marks a reply on its way back to the entry node */
+#define MARK_ASKED 0x73680003u  /* marks a packet that came from an entry node */
 
-/* In the host's namespace. */
+/* Creates or updates the interface, its routes and the policy routing rules. */
 int mesh_link_make(const struct net_host *h, const struct net_mesh *m, struct err *e);
-/* The same; the interface and its routes go with the overlay. */
+/* Removes the policy routing rules. The interface and its routes disappear with the overlay. */
 int mesh_policy_remove(struct err *e);

@@ -1,8 +1,10 @@
 /*
- * See vip.h. A task answers its client directly, across the bridge, where connection tracking would
- * not see it. So a table of the bridge hands the packets of clients to the router. Containers that
- * never use a virtual address stay bridged, and br_netfilter, which changes every bridge of the
- * host, is not needed.
+ * The nftables rules for virtual IPs.
+ *
+ * A task replies to its client directly across the bridge, where connection tracking would not see
+ * the reply and could not undo the DNAT. So a bridge table diverts the traffic of known clients
+ * through the router. Containers that never use a virtual IP stay bridged, and br_netfilter, which
+ * affects every bridge on the host, is not needed.
  */
 #include "net/balance/vip.h"
 
@@ -14,11 +16,12 @@
 #include "net/kernel/netns.h"
 #include "net/overlay/segment.h"
 
-#define CLIENT_KEPT "6d" /* longer than the kernel keeps an idle connection */
+#define CLIENT_KEPT "6d" /* longer than conntrack keeps an idle connection */
 
 /*
- * A packet that meets a change half made finds no share, and draws again. A task that reaches
- * itself would drop a packet from its own address.
+ * select_backend looks up twice, because a packet that races with a commit may find no share. A
+ * task that is balanced to itself is masqueraded, since it would drop a packet from its own
+ * address.
  */
 static void vip_base(const void *arg, uint8_t family, struct buf *ret)
 {
@@ -62,7 +65,7 @@ static void divert_subnet(const struct net_prefix *gateway, const char *mac, str
 	balance_text(ret, gateway->ip.family, buf_text(&rules));
 }
 
-/* The sets keep their elements, since connections depend on them. */
+/* Flushes the table instead of deleting it, because open connections depend on the client sets. */
 static void divert_script(const char *tag, const struct net_vips *v, struct buf *ret)
 {
 	char mac[NET_MAC_TEXT];
@@ -89,7 +92,10 @@ static void divert_script(const char *tag, const struct net_vips *v, struct buf 
 
 static int router_address(const struct net_vips *v, bool v6, struct err *e)
 {
-	/* Without one the kernel does not ask for the neighbours of packets that it forwards. */
+	/*
+	 * Without a link-local address, the kernel does not solicit neighbours for forwarded
+	 * packets.
+	 */
 	static const struct net_prefix link_local = {{AF_INET6, {0xfe, 0x80, [15] = 1}}, 64};
 	auto_close int nl = -1;
 	auto_batch b = {0};
@@ -121,7 +127,7 @@ static int router_make(const struct net_vips *v, bool v6, struct err *e)
 		{"ipv4/conf/all/send_redirects", "0"},
 		{"ipv4/conf/" OVERLAY_BRIDGE "/send_redirects", "0"},
 		{"ipv6/conf/all/forwarding", "1"},
-		/* A packet outside the window would pass untranslated, and earn a reset. */
+		/* Otherwise an out-of-window segment passes untranslated and provokes a reset. */
 		{"netfilter/nf_conntrack_tcp_be_liberal", "1"},
 	};
 	int rc = v6 ? link_ip6_set(OVERLAY_BRIDGE, true, e) : 0;

@@ -1,5 +1,5 @@
 /*
- * See borrow.h.
+ * Sets up and releases bridges that the operator created.
  */
 #include "net/bridge/borrow.h"
 

@@ -1,6 +1,8 @@
 /*
- * Bridge networks in the host's namespace; see bridge.h. Order matters: the rules stand before the
- * device may forward anything, and they go only after it is gone.
+ * Creates and removes bridge networks.
+ *
+ * Order matters: the rules are added before the device can forward anything, and removed only after
+ * the device is gone.
  */
 #include "net/bridge/bridge.h"
 
@@ -40,7 +42,7 @@ static int check(const struct net_host *h, const struct net_bridge *b, struct er
 	return 0;
 }
 
-/* 0 and the link (index 0: there is none yet), -EEXIST: it is another's. */
+/* Looks up our bridge; ret->index is 0 if there is none. Returns -EEXIST if the name is taken. */
 static int find_own(const struct net_host *h, const struct net_bridge *b, int nl, struct link *ret,
 		    struct err *e)
 {
@@ -67,7 +69,10 @@ static void add_device(struct nl_batch *batch, const struct net_bridge *b)
 	struct net_mac mac = net_mac_from_ip(b->ip4.ip.family != 0 ? &b->ip4.ip : &b->ip6.ip);
 
 	link_add_begin(batch, "create a bridge", 0, b->name);
-	/* A fixed one: otherwise it changes with the ports, and neighbours lose their entry. */
+	/*
+	 * Without a fixed MAC address it changes with the ports, which invalidates neighbour
+	 * caches.
+	 */
 	if (b->ip4.ip.family != 0 || b->ip6.ip.family != 0)
 		nl_attr(batch, IFLA_ADDRESS, &mac, sizeof(mac));
 	nl_nest(batch, IFLA_LINKINFO);
@@ -126,8 +131,8 @@ static int set_addresses(const struct net_bridge *b, int nl, int index, struct e
 }
 
 /*
- * With forwarding on, the kernel ignores router advertisements unless accept_ra is 2: the host
- * would lose the IPv6 default route it has by them.
+ * With forwarding on, the kernel ignores router advertisements unless accept_ra is 2. The host
+ * would then lose the IPv6 default route that it learned from them.
  */
 static int keep_host_routes(struct err *e)
 {
@@ -140,12 +145,12 @@ static int keep_host_routes(struct err *e)
 		if (d->d_name[0] == '.' || strcmp(d->d_name, "all") == 0)
 			continue;
 		snprintf(path, sizeof(path), "ipv6/conf/%s/forwarding", d->d_name);
-		if (sysctl_read(path) != 0) /* it ignores them already */
+		if (sysctl_read(path) != 0) /* the interface already ignores them */
 			continue;
 		snprintf(path, sizeof(path), "ipv6/conf/%s/accept_ra", d->d_name);
 		if (sysctl_read(path) == 1)
 			rc = sysctl_write(path, "2", e);
-		if (rc == -ENOENT) /* the interface went away meanwhile */
+		if (rc == -ENOENT) /* the interface has just been removed */
 			rc = 0;
 	}
 	if (dir != NULL)

@@ -1,7 +1,9 @@
 /*
- * Bridge networks: one bridge device each in the host's namespace, a gateway address, NAT to the
- * outside and isolation from the other bridges (nftables). Also the gateway bridge that gives
- * containers of overlays their way out: a bridge with `icc` off. Called by the agent.
+ * Bridge networks.
+ *
+ * Each network is a bridge device in the host's namespace, with a gateway address and nftables
+ * rules for outbound NAT and for isolation from other bridges. The gateway bridge, which connects
+ * overlay containers to external networks, is such a bridge with `icc` off.
  */
 #pragma once
 
@@ -9,55 +11,57 @@
 #include "base/addr.h"
 #include "net/kernel/host.h"
 
-/* How one address family of a bridge is connected with the world outside the host. */
+/* How one address family of a bridge is connected to external networks (Docker's gateway modes). */
 enum net_gateway_mode {
-	NET_GATEWAY_NAT,         /* by the host's address; only published ports are open */
-	NET_GATEWAY_UNPROTECTED, /* the same, and all ports are open to who has a route */
-	NET_GATEWAY_ROUTED,      /* nothing is translated; published ports are open, and ICMP */
-	NET_GATEWAY_ISOLATED,    /* of an internal network: the host has no address in it */
+	NET_GATEWAY_NAT,         /* NAT; only published ports are reachable */
+	NET_GATEWAY_UNPROTECTED, /* NAT, but all ports are reachable by direct routing */
+	NET_GATEWAY_ROUTED,      /* no NAT; published ports and ICMP are reachable */
+	NET_GATEWAY_ISOLATED,    /* internal network in which the host has no address */
 };
 
 struct net_bridge_access {
 	enum net_gateway_mode mode[2]; /* IPv4, IPv6 */
-	struct net_ip source[2]; /* what leaves gets this address; family 0: its interface's */
-	bool inhibit_ip4;        /* another machine has the IPv4 gateway's address */
-	/* From these interfaces published ports are open at the containers' own addresses. */
+	struct net_ip source[2];       /* SNAT address; family 0: masquerade */
+	bool inhibit_ip4;              /* another host has the IPv4 gateway address */
+	/* Interfaces from which published ports are reachable at the containers' own addresses. */
 	char trusted[LIMIT_BRIDGE_TRUSTED][NET_IFNAME_MAX];
 	unsigned trusted_count;
 };
 
 struct net_bridge {
-	const char *id;        /* the network's id */
-	const char *name;      /* the device: "shoal0", "br-<12 of id>", "shoal_gwbridge" */
-	struct net_prefix ip4; /* the gateway's address in the subnet; family 0: no IPv4 */
-	struct net_prefix ip6; /* the same for IPv6; family 0: IPv6 is off on the device */
+	const char *id;        /* the network's ID */
+	const char *name;      /* device name: "shoal0", "br-<ID prefix>", "shoal_gwbridge" */
+	struct net_prefix ip4; /* gateway address and prefix length; family 0: no IPv4 */
+	struct net_prefix ip6; /* the same for IPv6; family 0 disables IPv6 on the device */
 	unsigned mtu;          /* bytes; 0 means 1500 */
-	bool internal;         /* nothing is forwarded in or out, no NAT */
-	bool icc;              /* containers of this network may talk to each other over it */
-	bool masquerade;       /* NAT what leaves the subnet (Docker's default is on) */
-	bool borrowed;         /* the device is the operator's: see borrow.h */
-	bool addressed[2];     /* so are its addresses of IPv4, IPv6, even while it has none */
+	bool internal;         /* no forwarding in or out, and no NAT */
+	bool icc;              /* containers on this bridge may reach each other */
+	bool masquerade;       /* NAT outgoing traffic (Docker's default) */
+	bool borrowed;         /* the operator created the device; see borrow.h */
+	/* the operator manages its IPv4, IPv6 addresses, even if none is set now */
+	bool addressed[2];
 	struct net_bridge_access access;
 };
 
-/* "br-" and the first 12 characters of a network's id. */
+/* Formats the default device name: "br-" and the first 12 characters of the network's ID. */
 void net_bridge_name(const char *id, char ret[NET_IFNAME_MAX]);
 
 /*
- * Makes the bridge or brings an existing one of ours to this state: device, addresses, MTU, IPv6
- * off or with router advertisements ignored, forwarding on, nft rules.
- * -EEXIST: a device of that name is not this network's. -EOPNOTSUPP: the kernel lacks bridges.
+ * Creates the bridge, or updates an existing one of ours: its addresses, MTU, IPv6 settings and
+ * nftables rules. Enables IP forwarding unless the network is internal. Returns -EEXIST if the name
+ * belongs to another device, and -EOPNOTSUPP if the kernel does not support bridges.
  */
 int net_bridge_create(const struct net_host *h, const struct net_bridge *b, struct err *e);
 
 /*
- * Removes device and rules (id, name, ip4 and ip6 count). Missing ones are no error; a device that
- * is not this network's is left alone, and a borrowed one is given back.
+ * Removes the device and its rules; missing ones are not an error. A device that does not belong to
+ * this network is left alone, and a borrowed one is only released.
  */
 int net_bridge_remove(const struct net_host *h, const struct net_bridge *b, struct err *e);
 
 /*
- * Switches forwarding of one family on in the thread's namespace, behind net_host.forward_guard.
- * The host goes on taking the router advertisements that it took before.
+ * Enables forwarding for one family in the calling thread's namespace, after adding the forward
+ * guard if net_host.forward_guard is set. Interfaces that accepted router advertisements continue
+ * to do so.
  */
 int net_forward_on(const struct net_host *h, uint8_t family, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * Reading and forgetting connections. See conntrack.h.
+ * Lists and deletes connection tracking entries through ctnetlink.
  */
 #include "net/bridge/conntrack.h"
 
@@ -14,16 +14,16 @@
 #include "net/kernel/probe.h"
 
 #define MESSAGE(type) (uint16_t)(NFNL_SUBSYS_CTNETLINK << 8 | (type))
-#define INNER_MAX 4 /* the highest type of a nested attribute that is looked at */
+#define INNER_MAX 4 /* the highest nested attribute type that is used */
 
 struct walk {
 	bool (*fn)(void *arg, const struct flow *f);
 	void *arg;
-	int fd; /* the list comes by another */
+	int fd; /* socket for the deletions; the dump uses another */
 	struct nl_batch gone;
 };
 
-/* NULL where either is absent. */
+/* Returns a nested attribute, or NULL if it or `outer` is absent. */
 static const struct nlattr *inner(const struct nlattr *outer, unsigned type)
 {
 	const struct nlattr *a[INNER_MAX + 1];
@@ -57,7 +57,7 @@ static bool flow_read(const struct nlattr *const *a, bool v6, struct flow *ret)
 
 static int flow_seen(void *arg, const struct nlmsghdr *m)
 {
-	/* With its id, a later connection between the same ports is not taken for it. */
+	/* The ID keeps us from deleting a newer connection with the same tuple. */
 	static const int naming[] = {CTA_TUPLE_ORIG, CTA_ZONE, CTA_ID};
 	const size_t head = NLMSG_SPACE(sizeof(struct nfgenmsg));
 	const struct nlattr *a[CTA_MAX + 1];
@@ -65,7 +65,7 @@ static int flow_seen(void *arg, const struct nlmsghdr *m)
 	struct walk *w = arg;
 	struct flow f;
 
-	/* It all comes again: one that is gone by now is no failure. */
+	/* A restarted dump is harmless, because deleting an entry twice is tolerated. */
 	if (!m || m->nlmsg_len < head)
 		return 0;
 	g = NLMSG_DATA(m);
@@ -105,7 +105,7 @@ int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struc
 	if (rc == 0)
 		rc = nl_send(gone_fd, &w.gone, e);
 	nl_batch_done(&w.gone);
-	/* A kernel without this interface cannot be told to forget. */
+	/* Ignore a kernel without ctnetlink, where nothing can be done. */
 	return rc == -EINVAL || rc == -EOPNOTSUPP || rc == -EPROTONOSUPPORT ? 0 : rc;
 }
 
@@ -126,7 +126,7 @@ static bool is_to_port(void *arg, const struct flow *f)
 		if (p->protocol == NET_PORT_UDP && p->host_port == f->port &&
 		    (!p->host_ip.family || net_ip_equal(&p->host_ip, &any) ||
 		     net_ip_equal(&p->host_ip, &f->asked)))
-			/* Not what goes to that port of another host. */
+			/* Skip flows to the same port on another host. */
 			return !net_ip_equal(&f->asked, &f->end) || net_ip_is_loopback(&f->asked) ||
 			       net_ips_have(&ports->own, &f->asked);
 	}

@@ -1,7 +1,9 @@
 /*
- * What the kernel remembers of connections: a client's packets keep going where the first one went,
- * also when the rules have changed since. UDP has no end that would tell, so whoever changes where
- * a port leads makes the kernel forget. Internal to net; all of it in the thread's namespace.
+ * Lists and deletes connection tracking entries.
+ *
+ * All packets of a flow go where its first packet went, even after the rules change. A UDP flow
+ * never closes, so code that redirects a port must delete the port's entries. These functions act
+ * on the calling thread's namespace. Internal to net.
  */
 #pragma once
 
@@ -9,15 +11,15 @@
 
 struct flow {
 	enum net_port_protocol protocol;
-	struct net_ip asked; /* where the client sends it */
+	struct net_ip asked; /* the original destination */
 	uint16_t port;
-	struct net_ip end; /* where it arrives */
+	struct net_ip end; /* the destination after NAT */
 	bool answered;
-	bool ended; /* a TCP connection that is closing */
+	bool ended; /* a TCP connection that is closing or closed */
 };
 
-/* Calls `fn` with each flow of TCP, UDP and SCTP, and forgets those for which it says true. */
+/* Calls `fn` for each TCP, UDP and SCTP flow, and deletes those for which it returns true. */
 int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struct err *e);
 
-/* Forgets what goes to the UDP ports among these. */
+/* Deletes the flows to the UDP ports in `v`. */
 int conntrack_forget(const struct net_port *v, size_t n, struct err *e);

@@ -1,6 +1,8 @@
 /*
- * Which program has a port; see publish.h. /proc/net gives the socket's inode, and the descriptors
- * of the processes tell whose it is.
+ * Finds the process that uses a port, for net_port_name_user().
+ *
+ * /proc/net gives the socket's inode, which is then looked for among the descriptors of all
+ * processes.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -15,7 +17,7 @@
 
 struct search {
 	const struct net_port *port;
-	char socket[32]; /* what a descriptor of it links to */
+	char socket[32]; /* the link target of a descriptor for the socket */
 	unsigned steps;
 };
 
@@ -24,7 +26,7 @@ static bool may_go_on(struct search *s)
 	return s->steps++ < LIMIT_PORT_USER_STEPS;
 }
 
-/* A socket on all addresses of IPv6 may have those of IPv4 as well. */
+/* A socket that is bound to the IPv6 wildcard address may also cover IPv4. */
 static bool is_in_the_way(const struct net_port *p, const struct net_socket *other)
 {
 	if (other->port != p->host_port)
@@ -69,7 +71,7 @@ static bool process_has(struct search *s, long pid)
 	return found;
 }
 
-/* Its id, or 0. */
+/* Returns the PID of a process that has the socket open, or 0. */
 static long process_find(struct search *s)
 {
 	DIR *dir = opendir("/proc");
@@ -106,7 +108,7 @@ void net_port_name_user(const struct net_host *h, const struct net_port *p, stru
 	path = xasprintf("/proc/%ld/comm", pid);
 	if (!pid || file_read_at(AT_FDCWD, path, &name) < 0 || !name.len)
 		return;
-	/* A process chooses its own name, and this goes to terminals. */
+	/* A process chooses its own name, so sanitise it before it reaches a terminal. */
 	for (size_t i = 0; i < name.len; i++)
 		if (name.p[i] < ' ' || name.p[i] > '~')
 			name.p[i] = '?';

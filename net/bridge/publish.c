@@ -1,6 +1,8 @@
 /*
- * See publish.h. A transaction that only adds elements is much cheaper than one that makes chains
- * again, so that is what is tried first.
+ * Reserves published ports and maintains their nftables rules.
+ *
+ * A transaction that only adds elements is much cheaper than one that recreates chains, so that is
+ * tried first.
  */
 #include "net/bridge/publish.h"
 
@@ -43,8 +45,8 @@ static int bind_failed(const struct net_ip *ip, const struct net_port *p, int co
 }
 
 /*
- * Connections of the port's last server stay for a minute after their end. They are passed, as a
- * server would do; afterwards the socket shares its port with nobody.
+ * Connections of the port's previous server stay in TIME_WAIT for a minute. SO_REUSEADDR gets past
+ * them, and is then cleared so that no other socket can share the port.
  */
 static int port_bind(int fd, const struct net_port *p, const struct sockaddr_storage *at,
 		     socklen_t n)
@@ -81,7 +83,7 @@ int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, str
 		       setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on) < 0))
 		return err_sys(e, "cannot make a socket for a published %s port",
 			       protocols[p->protocol]);
-	/* Bound without listening: enough that nobody else can bind it. */
+	/* Binding is enough to reserve the port; the socket does not listen. */
 	rc = port_bind(fd, p, &at, n);
 	if (rc < 0)
 		return bind_failed(&ip, p, rc, e);
@@ -100,9 +102,9 @@ int ports_loopback_close(const char *device, struct err *e)
 }
 
 /*
- * `localnet`: the bridges let 127.0.0.1 pass so that the host reaches its published ports there;
- * nothing that comes from elsewhere may use that way (CVE-2020-8558), nor reach a port that is
- * published on that address alone.
+ * The bridges have route_localnet set, so that the host reaches published ports on 127.0.0.1. The
+ * `localnet` chain stops anyone else from using that to reach the host's loopback (CVE-2020-8558),
+ * and `dnat_in` keeps them from ports that are published only there.
  */
 static void add_base(struct buf *s, const char *tag)
 {
@@ -179,7 +181,7 @@ static int run_elements(const char *verb, const char *tag, bool base, const stru
 {
 	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
 
-	/* Another may have removed the table just now: the agent puts the rest of it back. */
+	/* Another program may have just deleted the table. The agent restores the rest of it. */
 	if (base)
 		nft_base(&s, tag);
 	if (base)
@@ -191,7 +193,7 @@ static int run_elements(const char *verb, const char *tag, bool base, const stru
 	return nft_run(buf_text(&s), e);
 }
 
-/* Clients of before would be sent where the port led then. */
+/* Deletes the ports' UDP flows, which would otherwise keep their old destination. */
 static int forget(int rc, const struct net_port *v, size_t n, struct err *e)
 {
 	return rc < 0 ? rc : conntrack_forget(v, n, e);
@@ -218,7 +220,8 @@ int net_ports_add(const struct net_host *h, const char *bridge, const struct net
 	rc = run_elements("add", h->tag, false, v, n, e);
 	if (rc == -ENOENT)
 		rc = run_elements("add", h->tag, true, v, n, e);
-	if (rc == -EEXIST) /* another made the base meanwhile, or a crash left an element */
+	/* another thread has just created the chains, or a crash left an element */
+	if (rc == -EEXIST)
 		rc = net_ports_remove(h, v, n, e) < 0 ? e->code
 						      : run_elements("add", h->tag, false, v, n, e);
 	if (rc == 0 && translates(v, n, AF_INET))
@@ -241,7 +244,7 @@ int net_ports_remove(const struct net_host *h, const struct net_port *v, size_t 
 	rc = run_elements("delete", h->tag, false, v, n, e);
 	if (rc != -ENOENT)
 		return forget(rc, v, n, e);
-	/* One of them was not there: the others are to go all the same. */
+	/* One element was missing, which failed the transaction. Delete them one at a time. */
 	rc = 0;
 	for (size_t i = 0; i < n && (rc == 0 || rc == -ENOENT); i++)
 		rc = run_elements("delete", h->tag, false, &v[i], 1, e);

@@ -1,8 +1,10 @@
 /*
- * Published ports: what comes to a port of the host goes on to a container, by the nftables table
- * of this daemon (maps in the host's namespace, so their number costs nothing a packet). IPv4 and
- * IPv6; also from the host itself and by its loopback address. Who publishes holds the port with a
- * socket of its own, so that nobody else on the host takes it. Called by the agent.
+ * Published ports of containers.
+ *
+ * DNAT rules in the daemon's nftables table forward a host port to a container. Ports are map
+ * elements, so the cost per packet does not depend on their number. They work over IPv4 and IPv6,
+ * also from the host itself and on its loopback addresses. The caller also reserves each port with
+ * a socket, so that no other process can bind it.
  */
 #pragma once
 
@@ -10,45 +12,46 @@
 #include "net/kernel/host.h"
 
 enum net_port_protocol { NET_PORT_TCP, NET_PORT_UDP, NET_PORT_SCTP };
-/* "tcp", "udp" or "sctp". */
+/* Returns "tcp", "udp" or "sctp". */
 const char *net_port_protocol_name(enum net_port_protocol protocol);
 
-/* Of one family: a port that answers over both is two of these. */
+/* A published port in one address family. A dual-stack port needs two of these. */
 struct net_port {
 	enum net_port_protocol protocol;
-	struct net_ip
-		host_ip; /* family 0: all IPv4 addresses of the host; NET_PORT_ANY6: all of IPv6 */
-	/* 0 in rules: nothing is translated, and the container's port is open to whoever may route
-	 * to it */
+	/*
+	 * Family 0 means all IPv4 addresses of the host, and NET_PORT_ANY6 all its IPv6 addresses.
+	 */
+	struct net_ip host_ip;
+	/* In a rule, 0 means no NAT: the container's port is opened for direct routing. */
 	uint16_t host_port;
-	struct net_ip to; /* of the container */
+	struct net_ip to; /* the container's address */
 	uint16_t to_port;
 };
 
 #define NET_PORT_ANY6 ((struct net_ip){.family = AF_INET6})
 
-/* Whether it is on all of the host's addresses of its family. */
+/* Returns whether the port is published on all host addresses of its family. */
 static inline bool net_port_is_everywhere(const struct net_port *p)
 {
 	return !p->host_ip.family || net_ip_equal(&p->host_ip, &NET_PORT_ANY6);
 }
 
 /*
- * Takes the port for as long as the descriptor lives: *ret_fd is to be closed, -1 where the kernel
- * has no such sockets (SCTP). host_port 0: a free one is chosen and filled in. -EADDRINUSE with
- * docker's sentence. -EAFNOSUPPORT: the kernel has no IPv6. Does not block.
+ * Reserves the port until the caller closes *ret_fd, which is -1 if the kernel has no SCTP sockets.
+ * If host_port is 0, picks a free port and stores it there. Returns -EADDRINUSE with Docker's
+ * message, or -EAFNOSUPPORT if the kernel has no IPv6. Does not block.
  */
 int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, struct err *e);
 
 /*
- * After -EADDRINUSE: adds to the sentence in `e` which program has the port, if that is found
- * within LIMIT_PORT_USER_STEPS. It reads /proc, so it belongs on the pool.
+ * After -EADDRINUSE, appends the process that uses the port to the message in `e`, if it is found
+ * within LIMIT_PORT_USER_STEPS. Scans /proc, so call it on the thread pool.
  */
 void net_port_name_user(const struct net_host *h, const struct net_port *p, struct err *e);
 
 /*
- * Makes and ends the forwarding of these. `bridge` is the device by which they are reached, of a
- * network that stands. Done already, or gone already, is 0.
+ * Add and remove the forwarding rules for the ports. `bridge` is the existing device through which
+ * the containers are reached. Both are idempotent.
  */
 int net_ports_add(const struct net_host *h, const char *bridge, const struct net_port *v, size_t n,
 		  struct err *e);

@@ -1,6 +1,8 @@
 /*
- * See cross.h. A client of UDP is a flow with a socket of its own, by which its answers are known.
- * Events are taken one at a time, so that each may free what later ones would have named.
+ * The IPv6-to-IPv4 port relay.
+ *
+ * Each UDP client gets a flow with its own socket, which identifies the replies to it. Events are
+ * fetched one at a time, so a handler may free objects that later events would have referred to.
  */
 #include "net/bridge/relay6to4.h"
 
@@ -18,25 +20,26 @@
 #include "base/mem.h"
 #include "base/pump.h"
 
-#define RELAY6TO4_TURN_NS NS_PER_MS /* after it, a turn begins nothing more */
+#define RELAY6TO4_TURN_NS NS_PER_MS /* time budget of net_relay6to4_set_turn() */
 #define RELAY6TO4_DATAGRAM 65535
-#define RELAY6TO4_FILES_SHARE 4 /* descriptors for each client at the bound: TCP takes 2, UDP 1 */
+/* Descriptors budgeted per unit of the client limit: a TCP client uses 2 and a UDP client 1. */
+#define RELAY6TO4_FILES_SHARE 4
 
-/* What an event names. */
+/* The handler that an epoll event points to. */
 struct relay6to4_source {
 	void (*ready)(struct relay6to4_source *s);
 };
 
 struct relay6to4_ends {
 	struct sockaddr_in6 client;
-	struct in6_addr asked; /* of the host: answers come from there */
+	struct in6_addr asked; /* the host address that the client used; replies come from it */
 };
 
 struct relay6to4_flow {
 	struct relay6to4_source source;
 	struct relay6to4_ends ends;
 	struct net_relay6to4 *relay6to4;
-	struct net_ip to; /* that its socket leads to */
+	struct net_ip to; /* the address that `fd` is connected to */
 	int fd;
 	uint64_t used_ms;
 	struct relay6to4_flow *prev, *next;
@@ -50,18 +53,18 @@ struct net_relay6to4 {
 	uint16_t to_port;
 	net_relay6to4_find *find;
 	void *arg;
-	struct pump *pump;            /* of TCP */
-	size_t counted;               /* of its connections, in all->connections */
-	uint64_t moved_ms;            /* when its pump last had work */
-	struct relay6to4_flow *flows; /* of UDP, by their ends */
+	struct pump *pump;            /* TCP only */
+	size_t counted;               /* this relay's part of all->connections */
+	uint64_t moved_ms;            /* when the pump last made progress */
+	struct relay6to4_flow *flows; /* UDP only; hashed by `ends` */
 	struct net_relay6to4 *prev, *next;
 };
 
 struct net_relay6to4_set {
 	struct relay6to4_source tick;
 	int poll, timer;
-	size_t connections, flow_count, most; /* `most` of each */
-	struct relay6to4_flow *flows;         /* the longest unused first */
+	size_t connections, flow_count, most; /* `most` limits each of the two counts */
+	struct relay6to4_flow *flows;         /* least recently used first */
 	struct net_relay6to4 *ending;
 	bool ticking;
 	uint8_t datagram[RELAY6TO4_DATAGRAM];
@@ -73,7 +76,7 @@ static int relay6to4_watch(const struct net_relay6to4_set *all, int op, int fd,
 	return epoll_ctl(all->poll, op, fd, &(struct epoll_event){EPOLLIN, {.ptr = s}});
 }
 
-/* While there is something that may have to be given up. */
+/* Arms the timer if there are flows or draining relays that may expire. */
 static void relay6to4_tick_soon(struct net_relay6to4_set *all)
 {
 	const struct itimerspec once = {
@@ -83,7 +86,7 @@ static void relay6to4_tick_soon(struct net_relay6to4_set *all)
 		all->ticking = timerfd_settime(all->timer, 0, &once, NULL) == 0;
 }
 
-/* A socket that leads to the container, or -1. */
+/* Returns a non-blocking socket that is connecting to the container, or -1. */
 static int relay6to4_dial(const struct net_relay6to4_target *to, uint16_t port, int type)
 {
 	struct sockaddr_storage at;
@@ -128,7 +131,7 @@ static void relay6to4_stream_ready(struct relay6to4_source *s)
 
 static int relay6to4_stream_begin(struct net_relay6to4 *x)
 {
-	/* With room for one more, so that it is refused instead of waiting. */
+	/* Allow one extra, so that a client over the limit is refused instead of left waiting. */
 	const struct pump_config config = {.listener = x->fd,
 					   .end = -1,
 					   .most = x->all->most + 1,
@@ -137,7 +140,7 @@ static int relay6to4_stream_begin(struct net_relay6to4 *x)
 					   .arg = x};
 	int rc;
 
-	/* Closed connections inherit it, and then do not keep the port from its next holder. */
+	/* Connections inherit SO_REUSEADDR, so their TIME_WAIT does not block the next bind. */
 	if (setsockopt(x->fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) < 0 ||
 	    listen(x->fd, SOMAXCONN) < 0)
 		return -errno;
@@ -208,7 +211,7 @@ static void relay6to4_flow_answers(struct relay6to4_source *s)
 	struct cmsghdr *control = (struct cmsghdr *)m.control;
 
 	if (n < 0) {
-		if (errno != EAGAIN) /* nobody listens */
+		if (errno != EAGAIN) /* nothing listens in the container */
 			relay6to4_flow_free(f);
 		return;
 	}
@@ -221,7 +224,7 @@ static void relay6to4_flow_answers(struct relay6to4_source *s)
 	relay6to4_flow_used(f);
 }
 
-/* NULL: the container cannot be dialled. At the bound, the longest unused flow makes room. */
+/* Returns NULL if it cannot connect. At the limit, evicts the least recently used flow. */
 static struct relay6to4_flow *relay6to4_flow_new(struct net_relay6to4 *x,
 						 const struct relay6to4_ends *ends,
 						 const struct net_relay6to4_target *to)
@@ -268,7 +271,7 @@ static void relay6to4_datagram_ready(struct relay6to4_source *s)
 		return;
 	ends.asked = to.ipi6_addr;
 	HASH_FIND(hh, x->flows, &ends, sizeof ends, f);
-	if (f && !net_ip_equal(&f->to, &target.ip)) /* the container has moved */
+	if (f && !net_ip_equal(&f->to, &target.ip)) /* the container's address has changed */
 		relay6to4_flow_free(TAKE_PTR(f));
 	if (!f)
 		f = relay6to4_flow_new(x, &ends, &target);
@@ -289,7 +292,7 @@ static int relay6to4_datagram_begin(struct net_relay6to4 *x)
 	return 0;
 }
 
-/* ---- A port ---- */
+/* ---- One relay ---- */
 
 int net_relay6to4_begin(struct net_relay6to4_set *all, int fd, const struct net_port *port,
 			net_relay6to4_find *find, void *arg, struct net_relay6to4 **ret,
@@ -333,7 +336,7 @@ void net_relay6to4_end(struct net_relay6to4 *x)
 	free(x);
 }
 
-/* ---- All ---- */
+/* ---- The set of relays ---- */
 
 static void relay6to4_tick(struct relay6to4_source *s)
 {

@@ -1,5 +1,5 @@
 /*
- * See rules.h.
+ * Checks and restores the daemon's `inet` table.
  */
 #include "net/bridge/rules.h"
 
@@ -20,8 +20,8 @@ void net_members_done(struct net_members *m)
 }
 
 /*
- * The ports of the bridge stay isolated. The host answers ARP for the neighbours (RFC 3069) and
- * routes between them, so its rules see those packets without br_netfilter.
+ * The bridge ports stay isolated. Instead the host answers ARP for the other containers (RFC 3069)
+ * and routes between them, so that our rules see those packets without br_netfilter.
  */
 static int openings_route(const struct net_members *m, struct err *e)
 {
@@ -33,7 +33,10 @@ static int openings_route(const struct net_members *m, struct err *e)
 	return link_ip4_switch(m->bridge, "proxy_arp_pvlan", m->openings.n > 0, e);
 }
 
-/* Other machines are on such a bridge, and only our rules keep them from the host's loopback. */
+/*
+ * Turns loopback routing off where it is not needed: other hosts are on a borrowed bridge, and only
+ * our rules would keep them from this host's loopback addresses.
+ */
 static int portless_close(const struct net_members *m, struct err *e)
 {
 	LIST_EACH (device, &m->portless) {
@@ -65,7 +68,9 @@ static bool has_rules(const struct net_host *h, const char *chain, const char *o
 	return nft_request(buf_text(&ask), 0, &says, NULL) == 0 && strstr(buf_text(&says), of_them);
 }
 
-/* A change of our own that follows a flush makes the chains again, but leaves the sets empty. */
+/*
+ * After a flush, our next change recreates the chains but not the set elements, so check those too.
+ */
 static bool has_bridges(const struct net_host *h, const struct net_rules *r)
 {
 	auto_free char *ask = xasprintf("list set inet shoal_%s bridges\n", h->tag);

@@ -1,6 +1,8 @@
 /*
- * This daemon's nftables table as a whole: putting it back after another has taken it, or a part of
- * it, away. What is known stays with the caller. Called by the agent; see watch.h.
+ * Restores the daemon's `inet` nftables table and sets its per-container entries.
+ *
+ * The agent holds the desired state and passes it in whenever net/firewall/watch.h reports that
+ * another program has damaged the table.
  */
 #pragma once
 
@@ -10,13 +12,13 @@
 #include "net/bridge/bridge.h"
 #include "net/bridge/publish.h"
 
-/* A container on a borrowed bridge. Rules there are about these alone, not about other machines. */
+/* A container on a borrowed bridge. Our rules apply only to these, not to other hosts on it. */
 struct net_borrower {
 	char bridge[NET_IFNAME_MAX];
 	struct net_ip ip;
 };
 
-/* A port of one container that another may reach although `icc` is off. IPv4. */
+/* A container port that another container may reach although `icc` is off (--link). IPv4 only. */
 struct net_opening {
 	struct net_ip from, to;
 	enum net_port_protocol protocol;
@@ -27,31 +29,32 @@ struct net_device {
 	char name[NET_IFNAME_MAX];
 };
 
-/* What the rules say about single containers, beside their published ports. */
+/* The per-container entries of the ruleset, other than published ports. */
 struct net_members {
 	LIST_OF(struct net_borrower) borrowers;
 	LIST_OF(struct net_opening) openings;
-	char bridge[NET_IFNAME_MAX];         /* on which the openings are, or were; "": none */
-	LIST_OF(struct net_device) portless; /* borrowed bridges to which no published port leads */
+	char bridge[NET_IFNAME_MAX];         /* the bridge that has or had the openings; "": none */
+	LIST_OF(struct net_device) portless; /* borrowed bridges without published ports */
 };
 void net_members_done(struct net_members *m);
-/* Makes them exactly these, in one transaction. */
+/* Replaces all per-container entries in one transaction, and updates the related sysctls. */
 int net_members_set(const struct net_host *h, const struct net_members *m, struct err *e);
 
+/* The desired state of the whole table. */
 struct net_rules {
-	const struct net_bridge *bridges; /* with all fields */
+	const struct net_bridge *bridges; /* fully filled in */
 	size_t bridge_count;
 	const struct net_port *ports;
 	size_t port_count;
 	struct net_members members;
-	bool mesh;  /* it is in use, so the host forwards even without a bridge */
-	bool guard; /* net_host.forward_guard's; one that is there stays in any case */
+	bool mesh;  /* the routing mesh is in use, so the host forwards even without a bridge */
+	bool guard; /* add the forward guard; an existing one is kept either way */
 };
 
 /*
- * Makes the table anew from exactly these, in one transaction. With `if_broken` only where it, what
- * its chains hold, or one of the bridges is not there. Returns 1 when it was made, 0 when there was
- * no need.
+ * Rebuilds the table from `r` in one transaction. With `if_broken`, does so only if the table, its
+ * rules or one of the bridges' entries is missing. Returns 1 if it was rebuilt, 0 if not, or
+ * -errno.
  */
 int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool if_broken,
 		      struct err *e);

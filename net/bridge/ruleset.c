@@ -1,5 +1,5 @@
 /*
- * Generates the ruleset for bridge networks.
+ * Generates the nftables scripts for bridge networks.
  */
 #include "net/bridge/ruleset.h"
 
@@ -12,8 +12,12 @@
 #include "net/kernel/netns.h"
 
 /*
- * `v` is 4 or 6. `routed` and `open` are bridges by their mode; `direct` is filled by publish.c.
- * `shared` stands for `subnets` on borrowed bridges, where only the `guests` are containers.
+ * Adds the sets for IP version `v`, which is 4 or 6:
+ * - `routed`, `open`: bridges in routed and in nat-unprotected mode.
+ * - `subnets`, `shared`: the subnets of our own and of borrowed bridges.
+ * - `guests`: our containers on borrowed bridges.
+ * - `masq`, `source`: the subnets that get NAT, and fixed source addresses for it.
+ * - `direct`: ports that are open for direct routing, added by publish.c.
  */
 static void add_family_sets(struct buf *s, const char *tag, int v)
 {
@@ -36,11 +40,14 @@ static void add_family_sets(struct buf *s, const char *tag, int v)
 #define DIRECT4 " ip daddr . meta l4proto . th dport @direct4 accept"
 #define DIRECT6 " ip6 daddr . meta l4proto . th dport @direct6 accept"
 
-/* A container's packets leave under its node's address, so tunnels would take them for ours. */
+/*
+ * Stops containers from forging VXLAN packets. Their traffic is masqueraded to the node's address,
+ * so other nodes would accept it as tunnel traffic from this one.
+ */
 static void add_forgery(struct buf *s, const struct net_host *h)
 {
 	static const char *const hooks[] = {"input", "forward"};
-	/* A borrowed bridge may be the way to the other nodes. */
+	/* A borrowed bridge may also carry the real tunnel traffic between nodes. */
 	static const char *const rules[] = {
 		"oifname @bridges oifname != @borrowed accept",
 		"iifname != @borrowed drop",
@@ -105,7 +112,7 @@ static const char *const base_rules[] = {
 	NULL,
 };
 
-/* Chains with their rules, and sets without elements. Over an older one with `flush`. */
+/* Adds the base chains with their rules, and the sets. `flush` first removes existing rules. */
 static void add_base(struct buf *s, const char *tag, bool flush)
 {
 	static const char *const sets[] = {
@@ -144,7 +151,7 @@ void nft_base(struct buf *s, const char *tag)
 	add_base(s, tag, true);
 }
 
-/* `at` is 0 for IPv4 and 1 for IPv6; `head` begins a line, up to the set's name. */
+/* `at` is 0 for IPv4 and 1 for IPv6. `head` is the start of the command, up to the set name. */
 static void add_family(struct buf *s, const char *head, const struct net_bridge *b, int at,
 		       bool all)
 {
@@ -168,7 +175,7 @@ static void add_family(struct buf *s, const char *head, const struct net_bridge 
 			 net_ip_format(&b->access.source[at], text));
 }
 
-/* With `all` also the sets that this bridge would not be in: to remove what may be there. */
+/* With `all`, includes the sets that the bridge's options exclude, to remove stale elements. */
 static void add_elements(struct buf *s, const char *verb, const char *tag,
 			 const struct net_bridge *b, bool all)
 {
@@ -219,7 +226,7 @@ int nft_bridge_add(const struct net_host *h, const struct net_bridge *b, bool fr
 		return add_fresh(h, b, e);
 	add_base(&s, h->tag, true);
 	add_forgery(&s, h);
-	/* What it was in before under other options goes in the same step. */
+	/* Remove elements left from earlier options in the same transaction. */
 	add_elements(&s, "add", h->tag, b, true);
 	add_elements(&s, "delete", h->tag, b, true);
 	add_elements(&s, "add", h->tag, b, false);
@@ -230,7 +237,7 @@ int nft_bridge_remove(const struct net_host *h, const struct net_bridge *b, stru
 {
 	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
 
-	/* Added first, because deleting what is not there would fail the whole. */
+	/* Add before deleting, because deleting a missing element would fail the transaction. */
 	add_base(&s, h->tag, true);
 	add_elements(&s, "add", h->tag, b, true);
 	add_elements(&s, "delete", h->tag, b, true);
@@ -238,9 +245,9 @@ int nft_bridge_remove(const struct net_host *h, const struct net_bridge *b, stru
 }
 
 /*
- * Established and published connections of others (dockerd's, say) pass; so does what comes from
- * another bridge, where br_netfilter shows frames that are not routed at all. A family whose
- * forwarding was not switched on here is the host's own matter.
+ * The guard accepts established and DNAT connections of other software, such as dockerd. It also
+ * accepts traffic from other bridges, because br_netfilter passes bridged frames through this hook.
+ * It ignores a family whose forwarding we did not enable.
  */
 static void add_guard(struct buf *s, const struct net_host *h)
 {
@@ -267,7 +274,7 @@ static void add_guard(struct buf *s, const struct net_host *h)
 
 int nft_guard_add(const struct net_host *h, uint8_t family, struct err *e)
 {
-	/* Two bridges may be made at once: the chain that is written last must know of both. */
+	/* Two bridges may be created concurrently, and the last writer must see both families. */
 	static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
 	int rc;
@@ -319,7 +326,9 @@ int nft_members_set(const struct net_host *h, const struct net_members *m, struc
 	return run(&s, e);
 }
 
-/* That outlasts the ports which needed it, and so must the rule that guards 127.0.0.1. */
+/*
+ * route_localnet stays set after the ports are gone, so the rule that protects 127.0.0.1 must too.
+ */
 static bool routes_localnet(const struct net_rules *r)
 {
 	for (size_t i = 0; i < r->bridge_count; i++) {

@@ -1,7 +1,10 @@
 /*
- * The nftables table of one daemon, in the host's namespace: NAT to the outside, isolation between
- * bridges. Every change is one transaction. Whatever the number of networks there is one lookup a
- * packet: bridges and subnets are elements of sets, not rules. Internal to net.
+ * The nftables ruleset for bridge networks.
+ *
+ * The table `inet shoal_<tag>` in the host's namespace does outbound NAT and isolates the bridges
+ * from each other. Bridges and subnets are set elements, not rules, so the cost per packet does not
+ * depend on the number of networks. Each change is one transaction in the calling thread's
+ * namespace. Internal to net.
  */
 #pragma once
 
@@ -11,17 +14,20 @@
 #include "net/kernel/host.h"
 
 /*
- * Adds the bridge to the table, which is made if it is missing. In the thread's namespace. `fresh`
- * says that it is in no set yet: a transaction that also removes takes ten times as long.
+ * Adds or updates a bridge, creating the table if necessary. Set `fresh` if the bridge is not in
+ * the table yet. That avoids deletions, which make a transaction ten times slower.
  */
 int nft_bridge_add(const struct net_host *h, const struct net_bridge *b, bool fresh, struct err *e);
 int nft_bridge_remove(const struct net_host *h, const struct net_bridge *b, struct err *e);
 int nft_members_set(const struct net_host *h, const struct net_members *m, struct err *e);
-/* Drops what would be forwarded between foreign interfaces: see net_host.forward_guard. */
+/* Adds the forward guard for one family; see net_host.forward_guard. */
 int nft_guard_add(const struct net_host *h, uint8_t family, struct err *e);
-/* Rewrites the table from exactly these (no bridges: removes it), keeping a guard. */
+/*
+ * Replaces the table with `r`, keeping an existing forward guard. Removes the table if there is no
+ * bridge, port or routing mesh.
+ */
 int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e);
-/* Appends what makes the table with its rules, whatever is there of it; its sets keep theirs. */
+/* Appends commands that create the table or rewrite its base rules. Set elements are kept. */
 void nft_base(struct buf *s, const char *tag);
-/* publish.c: appends what makes the table's part for published ports, with these. */
+/* Appends commands that create the chains and maps for the published ports `v`. In publish.c. */
 void nft_ports(struct buf *s, const char *tag, const struct net_port *v, size_t n);

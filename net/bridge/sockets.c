@@ -1,5 +1,5 @@
 /*
- * See sockets.h.
+ * Reads sockets from /proc/net and through sock_diag.
  */
 #include "net/bridge/sockets.h"
 
@@ -12,10 +12,10 @@
 #include "net/kernel/netlink.h"
 #include "net/kernel/netns.h"
 
-#define COLUMN_LOCAL 1 /* in a line of /proc/net/tcp and its like */
+#define COLUMN_LOCAL 1 /* columns of /proc/net/tcp and similar files */
 #define COLUMN_PEER 2
 #define COLUMN_INODE 9
-#define WORD_DIGITS 8 /* addresses stand there as 32-bit words, in the host's byte order */
+#define WORD_DIGITS 8 /* addresses are printed as 32-bit words in host byte order */
 
 static const char *column(const char *line, int n)
 {
@@ -26,7 +26,7 @@ static const char *column(const char *line, int n)
 	return line;
 }
 
-/* An address with its port is "0100007F:1F90". */
+/* Parses one line. An address and port look like "0100007F:1F90". */
 static bool socket_read(const char *line, uint8_t family, struct net_socket *ret)
 {
 	const char *local = column(line, COLUMN_LOCAL), *peer = column(line, COLUMN_PEER);
@@ -83,7 +83,7 @@ static int listener_take(void *arg, const struct nlmsghdr *m)
 	return 0;
 }
 
-/* The older form of the request, which alone gives both families at once. */
+/* Uses the legacy request, because only that returns both families at once. */
 int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e)
 {
 	const struct inet_diag_req request = {.idiag_states = 1u << TCP_LISTEN};

@@ -1,21 +1,23 @@
 /*
- * The sockets of a network namespace. For saying which program has a port, whether a task
- * listens yet, and for `network trace`.
+ * Lists the sockets in a network namespace.
+ *
+ * Used to name the process that has a port, to see whether a task is listening yet, and by `shoal
+ * network trace`.
  */
 #pragma once
 
 #include "net/bridge/publish.h"
 
 struct net_socket {
-	struct net_ip ip; /* all zeros: every address */
+	struct net_ip ip; /* all zeros: the wildcard address */
 	uint16_t port;
-	bool listens; /* it has no peer */
+	bool listens; /* not connected to a peer */
 	unsigned long inode;
 };
 
 /*
- * Calls `fn` with each socket of TCP or UDP in a namespace (-1: the thread's) for as long as it
- * says true. Of TCP, those that listen come first.
+ * Calls `fn` for each TCP or UDP socket in a namespace (-1: the thread's) until it returns false.
+ * Listening TCP sockets come first.
  */
 int net_sockets_each(int netns_fd, enum net_port_protocol protocol, uint8_t family,
 		     bool (*fn)(void *arg, const struct net_socket *s), void *arg);
@@ -25,14 +27,14 @@ static inline bool net_socket_is_everywhere(const struct net_socket *s)
 	return net_ip_equal(&s->ip, &(struct net_ip){.family = s->ip.family});
 }
 
-/* A bit for each port. */
+/* A bitmap of ports. */
 struct net_listeners {
 	uint8_t bits[(UINT16_MAX + 1) / 8];
 };
 
 /*
- * Adds the TCP ports on which a namespace listens. Unlike /proc/net, it does not go through all
- * connections of the host, but it fails on kernels without tcp_diag.
+ * Adds the namespace's listening TCP ports to `ret`. Unlike /proc/net, this does not scan all of
+ * the host's connections, but it fails on kernels without tcp_diag.
  */
 int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e);
 

@@ -1,7 +1,8 @@
 /*
- * TCP connections of containers to their name server: one question at a time, each with its length
- * before it (RFC 1035 §4.2.2). While a question is open nothing more is read, so a client can make
- * us hold one message and one answer. See dns_private.h.
+ * TCP connections from containers to the embedded DNS server.
+ *
+ * Each message is preceded by its length (RFC 1035, section 4.2.2). Reading stops while a query is
+ * outstanding, which limits what a client can make us buffer.
  */
 #include <string.h>
 
@@ -13,8 +14,8 @@ struct dns_client {
 	struct dns_sandbox *sandbox;
 	uv_tcp_t tcp;
 	uv_timer_t idle;
-	unsigned handles; /* not closed yet */
-	bool waiting;     /* for an answer, or for it to be taken */
+	unsigned handles; /* libuv handles that are still open */
+	bool waiting;     /* a query is being resolved or its response written */
 	bool closing;
 	struct buf in;
 	uint8_t *out;
@@ -102,12 +103,12 @@ void dns_client_send(struct dns_client *c, const uint8_t *p, size_t n)
 	memcpy(c->out + 2, p, n);
 	buf = uv_buf_init((char *)c->out, (unsigned)(2 + n));
 	c->write.data = c;
-	be_idle(c); /* a client that does not take its answer is dropped as well */
+	be_idle(c); /* also disconnects a client that does not read its response */
 	if (uv_write(&c->write, (uv_stream_t *)&c->tcp, &buf, 1, on_written) < 0)
 		dns_client_close(c);
 }
 
-/* Takes the next whole question, or reads on. */
+/* Handles the next complete query, or resumes reading. */
 static void step(struct dns_client *c)
 {
 	const uint8_t *p = (const uint8_t *)c->in.p;
@@ -126,7 +127,7 @@ static void step(struct dns_client *c)
 	message = xmemdup(p + 2, n);
 	buf_shift(&c->in, 2 + n);
 	c->waiting = true;
-	/* Its end is dns_client_send(), and that one's on_written(), or the client is closed. */
+	/* This ends in dns_client_send() and on_written(), or in the client being closed. */
 	dns_handle(c->sandbox, &r, message, n);
 }
 
@@ -139,7 +140,7 @@ void dns_client_accept(uv_stream_t *listener, int status)
 		return;
 	c = xcalloc(1, sizeof(*c));
 	c->sandbox = d;
-	/* One question, and what came along in the same read. */
+	/* Room for one query plus whatever arrived in the same read. */
 	buf_init(&c->in, 2 * (2 + DNS_MESSAGE_MAX));
 	(void)uv_tcp_init(d->server->loop, &c->tcp);
 	(void)uv_timer_init(d->server->loop, &c->idle);

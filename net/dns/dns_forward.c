@@ -1,7 +1,9 @@
 /*
- * Questions on their way to upstream servers. Each try has a socket of its own, connected to the
- * server, with a port of the kernel's choice and a random id: an answer counts only from that
- * server, to that port, with that id and the question repeated. See dns_private.h.
+ * Forwards DNS queries to upstream servers.
+ *
+ * To resist spoofing, each attempt uses a random ID and its own connected socket with an ephemeral
+ * port. A response is accepted only from that server, on that port, with that ID and the same
+ * question.
  */
 #include <linux/sockios.h>
 #include <string.h>
@@ -20,17 +22,17 @@ struct dns_forward {
 	LIST_ENTRY(dns_forward) link;
 	struct dns_sandbox *sandbox;
 	struct dns_reply reply;
-	uint16_t client_id; /* the question's own id */
-	size_t next;        /* which upstream is asked next */
+	uint16_t client_id; /* the ID in the client's query */
+	size_t next;        /* index of the next upstream to try */
 	struct try *try;
 	size_t n;
 	uint8_t query[];
 };
 
-/* Outlives its forward until libuv has closed its handles. */
+/* One attempt with one upstream. It outlives its forward until libuv has closed its handles. */
 struct
 try {
-	struct dns_forward *forward; /* NULL: given up */
+	struct dns_forward *forward; /* NULL: abandoned */
 	struct dns_server *server;
 	union {
 		uv_handle_t handle;
@@ -42,8 +44,8 @@ try {
 	bool tcp;
 	uv_connect_t connect;
 	uv_write_t write;
-	struct buf in; /* of TCP */
-	uint8_t *out;  /* of TCP: length and query */
+	struct buf in; /* TCP only */
+	uint8_t *out;  /* TCP only: length prefix and query */
 };
 
 static void request_next(struct dns_forward *f);
@@ -88,7 +90,7 @@ static void put_id(uint8_t *p, uint16_t id)
 	p[1] = (uint8_t)id;
 }
 
-/* All have failed. */
+/* Replies SERVFAIL after all upstreams have failed. */
 static void give_up(struct dns_forward *f)
 {
 	put_id(f->query, f->client_id);
@@ -107,14 +109,14 @@ void dns_forward_cancel(struct dns_sandbox *d, const struct dns_client *client)
 	}
 }
 
-/* An answer came: it is passed on, unless this server cannot help and another may. */
+/* Relays a response to the client, or tries the next upstream after SERVFAIL or REFUSED. */
 static void take_answer(struct try *t, uint8_t *p, size_t n)
 {
 	struct dns_forward *f = t->forward;
 	unsigned rcode;
 
 	if (!dns_answers(f->query, f->n, p, n))
-		return; /* not ours: go on waiting for the right one */
+		return; /* not a response to our query; keep waiting */
 	rcode = p[3] & 0x0f;
 	if (rcode == DNS_SERVFAIL || rcode == DNS_REFUSED) {
 		request_next(f);
@@ -139,7 +141,7 @@ static void on_datagram(uv_udp_t *udp, ssize_t n, const uv_buf_t *buf, const str
 
 	if (t->forward == NULL || n == 0)
 		return;
-	if (n < 0) /* nothing listens there (ICMP), say */
+	if (n < 0) /* for example, ICMP port unreachable */
 		request_next(t->forward);
 	else if (!(flags & UV_UDP_PARTIAL))
 		take_answer(t, (uint8_t *)buf->base, (size_t)n);
@@ -202,7 +204,10 @@ static void on_timeout(uv_timer_t *timer)
 		request_next(t->forward);
 }
 
-/* Gives the try a socket of the namespace that the container's own is in. Nothing here blocks. */
+/*
+ * Opens the attempt's socket in the container's namespace, which it finds through the sandbox's own
+ * socket. Does not block.
+ */
 static int try_open_inside(struct try *t, int family)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
@@ -221,7 +226,7 @@ static int try_open_inside(struct try *t, int family)
 	rc = t->tcp ? uv_tcp_open(&t->u.tcp, fd) : uv_udp_open(&t->u.udp, fd);
 	if (rc < 0)
 		return rc;
-	/* libuv has set it, and two tries could then be given the same port. */
+	/* libuv sets SO_REUSEADDR, with which two attempts could get the same port. */
 	(void)setsockopt(TAKE_FD(fd), SOL_SOCKET, SO_REUSEADDR, &(int){0}, sizeof(int));
 	return 0;
 }

@@ -1,6 +1,7 @@
 /*
- * DNS messages; see dns_msg.h. Every byte read here comes from an outsider: each step checks what
- * is left before it looks. No allocation, no state.
+ * The DNS message codec.
+ *
+ * All input is untrusted, so every read is preceded by a bounds check.
  */
 #include "net/dns/dns_msg.h"
 
@@ -10,13 +11,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DNS_NAME_MAX 255 /* bytes of a name in a message */
+#define DNS_NAME_MAX 255 /* bytes in a name in wire format */
 #define DNS_LABEL_MAX 63
 #define DNS_CLASS_IN 1
-#define DNS_OPT_LEN 11         /* bytes of our EDNS record */
-#define DNS_RR_HEAD 10         /* bytes of a record after its name */
-#define DNS_SRV_HEAD 6         /* bytes of priority, weight and port */
-#define DNS_POINTER_MAX 0x3fff /* the last offset that a name can point to */
+#define DNS_OPT_LEN 11         /* bytes in our EDNS record */
+#define DNS_RR_HEAD 10         /* bytes in a record's header after its name */
+#define DNS_SRV_HEAD 6         /* bytes for priority, weight and port */
+#define DNS_POINTER_MAX 0x3fff /* the highest offset that a compression pointer can hold */
 
 #define FLAG_QR 0x8000
 #define FLAG_OPCODE 0x7800
@@ -46,7 +47,7 @@ static bool has(const struct reader *r, size_t n)
 	return r->n - r->at >= n;
 }
 
-/* One byte of a label as text: lower case, dots and what is not printable as \DDD. */
+/* Writes one label byte as lower-case text, escaping dots and unprintable bytes as \DDD. */
 static size_t put_char(char *to, uint8_t c)
 {
 	if (c >= 'A' && c <= 'Z')
@@ -63,8 +64,8 @@ static size_t put_char(char *to, uint8_t c)
 }
 
 /*
- * The name of a question. A compression pointer has nothing to point to there and is refused, so
- * that no message can make us loop.
+ * Reads the name in a question. A compression pointer has nothing to refer to there and is
+ * rejected, which also rules out pointer loops.
  */
 static int read_name(struct reader *r, char ret[DNS_NAME_TEXT])
 {
@@ -91,7 +92,7 @@ static int read_name(struct reader *r, char ret[DNS_NAME_TEXT])
 	return 0;
 }
 
-/* Passes over a name of a record, where a pointer ends it. `ret_root`: it was the root. */
+/* Skips a record's name, which may end in a pointer. Sets *ret_root if it is the root. */
 static int skip_name(struct reader *r, bool *ret_root)
 {
 	*ret_root = has(r, 1) && r->p[r->at] == 0;
@@ -115,7 +116,7 @@ static int skip_name(struct reader *r, bool *ret_root)
 	}
 }
 
-/* The records after the question, of which only EDNS matters. */
+/* Reads the records after the question. Only the EDNS record is used. */
 static int read_records(struct reader *r, unsigned count, struct dns_query *q)
 {
 	for (unsigned i = 0; i < count; i++) {
@@ -163,12 +164,12 @@ int dns_query_parse(const uint8_t *p, size_t n, struct dns_query *ret)
 	records = (unsigned)get16(p + 6) + get16(p + 8) + get16(p + 10);
 	if (read_records(&r, records, ret) < 0)
 		return DNS_FORMERR;
-	/* Last, so that a malformed message has none to repeat. */
+	/* Set this last, so that the response to a malformed query does not echo its question. */
 	ret->question_len = (uint16_t)question_len;
 	return 0;
 }
 
-/* The question's length by its labels, 0 when it is not whole. */
+/* Returns the length of the question section, or 0 if it is malformed. */
 static size_t question_length(const uint8_t *p, size_t n)
 {
 	struct reader r = {p, n, DNS_HEADER};
@@ -261,7 +262,7 @@ void dns_answer_init(struct dns_answer *a, uint8_t *p, size_t max, const struct 
 {
 	assert(max >= (size_t)DNS_HEADER + q->question_len + DNS_OPT_LEN);
 	*a = (struct dns_answer){.p = p, .max = max, .edns = q->edns};
-	/* Room for the EDNS record is kept from the start: it must not be what is cut off. */
+	/* Reserve space for the EDNS record, which must survive truncation. */
 	if (q->edns)
 		a->max -= DNS_OPT_LEN;
 	memset(p, 0, DNS_HEADER);
@@ -272,7 +273,7 @@ void dns_answer_init(struct dns_answer *a, uint8_t *p, size_t max, const struct 
 	a->len = (size_t)DNS_HEADER + q->question_len;
 }
 
-/* For the name at the offset `owner`. False: there is no room. */
+/* Appends a record for the name at offset `owner`. Returns false if it does not fit. */
 static bool put_record(struct dns_answer *a, size_t owner, enum dns_type type, uint32_t ttl_s,
 		       const uint8_t *data, size_t n)
 {
@@ -291,7 +292,7 @@ static bool put_record(struct dns_answer *a, size_t owner, enum dns_type type, u
 	return true;
 }
 
-/* For the name that was asked for. */
+/* Adds an answer record for the queried name. */
 static void add_record(struct dns_answer *a, enum dns_type type, uint32_t ttl_s,
 		       const uint8_t *data, size_t n)
 {
@@ -309,7 +310,7 @@ void dns_answer_add_ip(struct dns_answer *a, const struct net_ip *ip, uint32_t t
 		add_record(a, DNS_AAAA, ttl_s, ip->b, 16);
 }
 
-/* Its length in a message; 0: it is no valid name. */
+/* Encodes a name in wire format. Returns its length, or 0 if it is invalid. */
 static size_t write_name(const char *name, uint8_t ret[DNS_NAME_MAX])
 {
 	size_t n = 0;
@@ -339,7 +340,7 @@ int dns_answer_add_ptr(struct dns_answer *a, const char *name, uint32_t ttl_s)
 	return 0;
 }
 
-/* Returns the offset of the target's name; 0 if no record can point to it. */
+/* Returns the offset of the target's name, or 0 if no compression pointer can refer to it. */
 static size_t add_service(struct dns_answer *a, const struct dns_service *s, uint32_t ttl_s)
 {
 	uint8_t data[DNS_SRV_HEAD + DNS_NAME_MAX];
@@ -348,7 +349,7 @@ static size_t add_service(struct dns_answer *a, const struct dns_service *s, uin
 	if (n == 0)
 		return 0;
 	put16(data, 0);
-	put16(data + 2, 1); /* some balancers send nothing to a weight of 0 */
+	put16(data + 2, 1); /* some load balancers send nothing to a target of weight 0 */
 	put16(data + 4, s->port);
 	add_record(a, DNS_SRV, ttl_s, data, DNS_SRV_HEAD + n);
 	return !a->truncated && a->len - n <= DNS_POINTER_MAX ? a->len - n : 0;

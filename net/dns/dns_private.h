@@ -1,7 +1,8 @@
 /*
- * What the three files of the DNS server share: dns_server.c (sandboxes and policy), dns_client.c
- * (TCP connections of containers), dns_forward.c (questions on their way to upstream servers). All
- * of it lives on the loop thread. Internal to net.
+ * Internals of the embedded DNS server.
+ *
+ * They are shared by dns_server.c (sandboxes and policy), dns_client.c (TCP connections from
+ * containers) and dns_forward.c (queries to upstream servers). Everything runs on the event loop.
  */
 #pragma once
 
@@ -20,15 +21,16 @@ LIST_HEAD(dns_sandboxes, dns_sandbox);
 struct dns_server {
 	uv_loop_t *loop;
 	struct dns_sandboxes sandboxes;
-	unsigned handles;  /* libuv's that are not closed yet, of everything below */
-	unsigned inflight; /* forwarded questions */
+	/* open libuv handles, including those of sandboxes, clients and forwards */
+	unsigned handles;
+	unsigned inflight; /* forwarded queries */
 	bool closing;
 	dns_close_fn closed;
 	void *closed_arg;
 	struct net_ip ips[LIMIT_DNS_RECORDS];
 	struct dns_service services[LIMIT_DNS_RECORDS];
-	uint8_t in[DNS_MESSAGE_MAX + 1];      /* what is being received */
-	uint8_t out[2 + DNS_MESSAGE_MAX + 1]; /* the answer being made; the length before it */
+	uint8_t in[DNS_MESSAGE_MAX + 1];      /* shared receive buffer */
+	uint8_t out[2 + DNS_MESSAGE_MAX + 1]; /* the response being built, at offset 2 */
 };
 
 struct dns_sandbox {
@@ -36,7 +38,7 @@ struct dns_sandbox {
 	struct dns_server *server;
 	uv_udp_t udp;
 	uv_tcp_t tcp;
-	unsigned handles; /* of these and of its clients, not closed yet */
+	unsigned handles; /* open handles: these two and its clients' */
 	bool closing;
 	struct dns_clients clients;
 	unsigned client_count;
@@ -50,32 +52,38 @@ struct dns_sandbox {
 	unsigned timeout_ms, idle_ms;
 };
 
-/* Where an answer goes: to a TCP client, or else back to an address by UDP. */
+/* Where to send a response: to the TCP client if that is set, otherwise by UDP to `to`. */
 struct dns_reply {
 	struct dns_client *client;
 	struct sockaddr_storage to;
 };
 
-/* Answers the question or sends it on; ends in dns_reply_send() now or later, or never. */
+/* Answers or forwards a query. Calls dns_reply_send() now or later, unless the query is dropped. */
 void dns_handle(struct dns_sandbox *d, const struct dns_reply *r, const uint8_t *p, size_t n);
-/* The message lies at server->out + 2 or elsewhere; it is copied or sent at once. */
+/* Sends or copies the response before returning, so `p` may point into server->out. */
 void dns_reply_send(struct dns_sandbox *d, const struct dns_reply *r, const uint8_t *p, size_t n);
-/* Answers with a bare error. */
+/* Replies with an error code and no records. */
 void dns_reply_error(struct dns_sandbox *d, const struct dns_reply *r, const uint8_t *query,
 		     size_t n, enum dns_rcode rcode);
-/* A handle of the server is closed; frees the server when it was the last. */
+/* Counts one handle as closed. Frees a closing server after the last one. */
 void dns_handle_closed(struct dns_server *s);
-/* The same of a sandbox. */
+/* Like dns_handle_closed(), for a handle of a sandbox. Frees the sandbox after its last one. */
 void dns_sandbox_unref(struct dns_sandbox *d);
 
-/* Sends it to the first upstream. Answers SERVFAIL at the bounds and when all have failed. */
+/*
+ * Forwards a query to each upstream in turn. Replies SERVFAIL if too many queries are in flight or
+ * all upstreams fail.
+ */
 void dns_forward_start(struct dns_sandbox *d, const struct dns_reply *r, const uint8_t *p,
 		       size_t n);
-/* Gives up all of a sandbox, or those for `client`, without an answer. */
+/*
+ * Abandons the forwarded queries of `client`, or all of the sandbox's if it is NULL, without
+ * replying.
+ */
 void dns_forward_cancel(struct dns_sandbox *d, const struct dns_client *client);
 
-/* uv_connection_cb of a sandbox's TCP socket. */
+/* The uv_connection_cb of a sandbox's TCP socket. */
 void dns_client_accept(uv_stream_t *listener, int status);
-/* Sends the answer that this client waits for. */
+/* Sends the response to the client's outstanding query. */
 void dns_client_send(struct dns_client *c, const uint8_t *p, size_t n);
 void dns_client_close(struct dns_client *c);

@@ -1,7 +1,8 @@
 /*
- * The embedded DNS server: sandboxes and what is answered, forwarded or kept; see dns_server.h.
- * The rules are Docker's, with two made stricter: a name that is ours is never asked for outside,
- * whatever the type, and what cannot be forwarded is answered, not dropped.
+ * The embedded DNS server's sandboxes, and its policy for answering or forwarding a query.
+ *
+ * The policy is Docker's, with two differences. A query for one of our names is never forwarded,
+ * whatever its type. A query that cannot be forwarded gets an error instead of being dropped.
  */
 #include <assert.h>
 #include <string.h>
@@ -10,7 +11,7 @@
 #include "base/limits/network.h"
 #include "net/dns/dns_private.h"
 
-#define TIMEOUT_MS 4000 /* as Docker waits for an upstream's answer */
+#define TIMEOUT_MS 4000 /* per upstream, as in Docker */
 #define CLASS_IN 1
 
 void dns_records_add(struct dns_records *r, const struct net_ip *ip)
@@ -96,7 +97,7 @@ void dns_reply_send(struct dns_sandbox *d, const struct dns_reply *r, const uint
 
 	if (r->client != NULL)
 		dns_client_send(r->client, p, n);
-	else /* a full socket drops it, as a network would: the client asks again */
+	else /* if the socket buffer is full, the response is dropped and the client retries */
 		(void)uv_udp_try_send(&d->udp, &buf, 1, (const struct sockaddr *)&r->to);
 }
 
@@ -151,8 +152,8 @@ static void answer(struct dns_sandbox *d, const struct dns_reply *r, const struc
 }
 
 /*
- * Other types than the callback's are asked for as if for an address: a name that is ours has an
- * empty answer then (for MX that means: deliver to the address itself, RFC 5321 §5.1).
+ * Types that the callback does not handle are looked up as A, so that our own names get an empty
+ * answer. For MX, that means delivery to the address itself (RFC 5321, section 5.1).
  */
 static enum dns_outcome look_up(struct dns_sandbox *d, const struct dns_query *q,
 				struct dns_records *ret)
@@ -248,7 +249,7 @@ int dns_sandbox_update(struct dns_sandbox *d, const struct dns_sandbox_options *
 	return set_options(d, o, e);
 }
 
-/* Takes the descriptors over as it goes: what it took is -1 afterwards. */
+/* Sets each descriptor to -1 once libuv owns it. */
 static int start(struct dns_sandbox *d, int *udp_fd, int *tcp_fd)
 {
 	int rc = uv_udp_open(&d->udp, *udp_fd);
@@ -282,7 +283,7 @@ int dns_sandbox_new(struct dns_server *s, int udp_fd, int tcp_fd,
 	LIST_INIT(&d->clients);
 	LIST_INIT(&d->forwards);
 	LIST_INSERT_HEAD(&s->sandboxes, d, link);
-	(void)uv_udp_init(s->loop, &d->udp); /* neither opens a socket, so neither fails */
+	(void)uv_udp_init(s->loop, &d->udp); /* these two open no socket and cannot fail */
 	(void)uv_tcp_init(s->loop, &d->tcp);
 	d->udp.data = d->tcp.data = d;
 	d->handles = 2;

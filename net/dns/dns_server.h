@@ -1,8 +1,9 @@
 /*
- * The embedded DNS server: serves the sockets of 127.0.0.11 of every container on the loop. Names
- * come from a callback that answers out of memory; what it does not know goes to the container's
- * upstream servers. Lives on the loop thread alone. Called by the agent; knows nothing of services
- * or containers but the opaque pointer it was given.
+ * The embedded DNS server, which every container reaches at 127.0.0.11.
+ *
+ * A sandbox is the server's state for one container. Names are resolved by a callback that answers
+ * from memory, and unknown names are forwarded to the container's upstream servers. The server runs
+ * on the event loop and knows nothing about services or containers.
  */
 #pragma once
 
@@ -15,36 +16,35 @@
 #include "net/dns/dns_msg.h"
 
 /*
- * Docker answers with 600 s. Here addresses move with their tasks, and a client that caches for
- * minutes would keep on talking to a dead one; the question costs a loopback round trip, so a few
- * seconds lose nothing.
+ * Docker uses 600 s. But addresses change with their tasks, and a client that cached for minutes
+ * would keep using a dead one. A query costs only a loopback round trip, so a short TTL is cheap.
  */
 #define DNS_TTL_S 5
 
 struct dns_records {
-	uint8_t family;     /* of the addresses that were asked for; 0: none were */
-	struct net_ip *ips; /* room for LIMIT_DNS_RECORDS, the server's memory */
+	uint8_t family;     /* of the requested addresses; 0: not an address query */
+	struct net_ip *ips; /* owned by the server; holds LIMIT_DNS_RECORDS */
 	size_t count;
-	struct dns_service *services; /* for SRV, with as much room */
+	struct dns_service *services; /* for SRV; holds as many */
 	size_t service_count;
-	char ptr[DNS_NAME_TEXT]; /* for PTR: the name, "" for none */
+	char ptr[DNS_NAME_TEXT]; /* for PTR: the name, or "" */
 };
 
-/* Adds an address; one of another family, or past the bound, is left out. */
+/* Adds an address, unless it is of another family or the list is full. */
 void dns_records_add(struct dns_records *r, const struct net_ip *ip);
-/* What `s` points to has to last until the question is answered, within this turn. */
+/* Adds an SRV record. What `s` points to must stay valid for this event-loop iteration. */
 void dns_records_add_service(struct dns_records *r, const struct dns_service *s);
 
 enum dns_outcome {
-	DNS_UNKNOWN, /* not ours: forward it where forwarding is allowed */
-	DNS_FOUND,   /* what is in the records; none of this type is an empty answer */
-	DNS_NO_NAME, /* ours, and there is no such name: NXDOMAIN without forwarding */
+	DNS_UNKNOWN, /* not our name: forward the query if that is allowed */
+	DNS_FOUND,   /* reply with the records, even if there are none */
+	DNS_NO_NAME, /* our domain, but no such name: reply NXDOMAIN */
 };
 
 /*
- * Called on the loop for A, AAAA, PTR and SRV; must not block. `name` is lower case without the
- * last dot; for PTR `ip` is the address asked for, else NULL. For A and AAAA the callback may add
- * addresses of both families: the server picks those asked for and shuffles them.
+ * Resolves an A, AAAA, PTR or SRV query. Runs on the event loop and must not block. `name` is in
+ * lower case without a trailing dot. `ip` is the queried address for PTR, and otherwise NULL. The
+ * callback may add addresses of both families; the server filters and shuffles them.
  */
 typedef enum dns_outcome (*dns_lookup_fn)(void *arg, const char *name, uint16_t type,
 					  const struct net_ip *ip, struct dns_records *ret);
@@ -52,50 +52,52 @@ typedef enum dns_outcome (*dns_lookup_fn)(void *arg, const char *name, uint16_t 
 struct dns_upstream {
 	struct net_ip ip;
 	uint16_t port; /* 0 means 53 */
-	bool inside;   /* asked from the container's namespace, not from the host's */
+	bool inside;   /* query it from the container's namespace, not the host's */
 };
 
 struct dns_sandbox_options {
 	dns_lookup_fn lookup;
 	void *arg;
 	const struct dns_upstream
-		*upstreams; /* copied; asked in order; at most LIMIT_DNS_UPSTREAMS */
+		*upstreams; /* Copied, and tried in order. At most LIMIT_DNS_UPSTREAMS. */
 	size_t upstream_count;
-	bool internal;       /* only internal networks: the host asks nobody for it */
-	bool keep_single;    /* the user set ndots: single-label A/AAAA questions stay here */
-	unsigned timeout_ms; /* for one upstream's answer; 0 means 4000 */
-	unsigned idle_ms;    /* a silent TCP connection is kept so long; 0: LIMIT_DNS_IDLE_MS */
+	bool internal;    /* only on internal networks: use only `inside` upstreams */
+	bool keep_single; /* the user set ndots: do not forward single-label A and AAAA queries */
+	unsigned timeout_ms; /* per upstream; 0 means 4000 */
+	unsigned idle_ms;    /* idle timeout of TCP connections; 0 means LIMIT_DNS_IDLE_MS */
 };
 
 struct dns_server;
 struct dns_sandbox;
 typedef void (*dns_close_fn)(void *arg);
 
-/* One per daemon: bounds what is in flight over all containers. */
+/* Creates the daemon's only server, which limits the queries in flight across all containers. */
 int dns_server_new(uv_loop_t *loop, struct dns_server **ret, struct err *e);
-/* Closes all sandboxes as well, then calls `cb` (may be NULL) and frees the server. */
+/* Closes all sandboxes, then calls `cb` (which may be NULL) and frees the server. */
 void dns_server_close(struct dns_server *s, dns_close_fn cb, void *arg);
 
 /*
- * Begins to serve one container. `udp_fd` and `tcp_fd` are bound in its namespace (dns_sockets_open
- * or the shim) and are taken over in any case; tcp_fd may be -1.
+ * Starts serving one container. `udp_fd` and `tcp_fd` are bound in its namespace, by
+ * dns_sockets_open() or by the shim. Takes ownership of both, even on failure. `tcp_fd` may be -1.
  */
 int dns_sandbox_new(struct dns_server *s, int udp_fd, int tcp_fd,
 		    const struct dns_sandbox_options *o, struct dns_sandbox **ret, struct err *e);
-/* Changes upstreams and flags (a network was connected or left); questions in flight go on. */
+/* Replaces the options, for example after a network was connected. Queries in flight continue. */
 int dns_sandbox_update(struct dns_sandbox *d, const struct dns_sandbox_options *o, struct err *e);
-/* No callback is called after this returns; the memory follows from the loop. */
+/*
+ * Closes the sandbox. No callback runs after this returns; the event loop frees the memory later.
+ */
 void dns_sandbox_close(struct dns_sandbox *d);
 
 /*
- * Blocking, on the pool. Opens UDP and TCP sockets at 127.0.0.11 on ports of the kernel's choice in
- * the container's namespace; the TCP one listens. Not port 53, so that a container may run its own
- * name server on 0.0.0.0:53.
+ * Opens a UDP and a listening TCP socket on 127.0.0.11 in the container's namespace. They use
+ * ephemeral ports, so that the container can run its own name server on 0.0.0.0:53. The caller
+ * closes them. Blocks, so call it on the thread pool.
  */
 int dns_sockets_open(int netns_fd, int *ret_udp_fd, int *ret_tcp_fd, struct err *e);
 /*
- * Blocking, on the pool. Makes 127.0.0.11:53 in the container's namespace lead to the ports that
- * these sockets are bound to. By rewriting ports without state, so that the container's traffic is
- * not tracked. May be called again with other sockets.
+ * Redirects 127.0.0.11:53 in the container's namespace to the ports of these sockets. The rewrite
+ * is stateless, so it does not enable connection tracking in the container. May be called again
+ * with other sockets. Blocks, so call it on the thread pool.
  */
 int dns_redirect(int netns_fd, int udp_fd, int tcp_fd, struct err *e);

@@ -1,6 +1,7 @@
 /*
- * The sockets of a container's name server and the way to them; see dns_server.h. Blocking calls
- * for the pool.
+ * Opens a container's DNS sockets and redirects port 53 to them.
+ *
+ * These calls block, so they run on the thread pool.
  */
 #include <netinet/in.h>
 #include <stdio.h>
@@ -11,7 +12,7 @@
 #include "net/firewall/nft.h"
 
 #define DNS_ADDRESS 0x7f00000b /* 127.0.0.11 */
-#define DNS_BACKLOG 16         /* connections that wait to be accepted */
+#define DNS_BACKLOG 16         /* listen backlog */
 
 static int open_one(int type, int *ret_fd, struct err *e)
 {
@@ -88,8 +89,10 @@ int dns_redirect(int netns_fd, int udp_fd, int tcp_fd, struct err *e)
 		rc = port_of(tcp_fd, &tcp, e);
 	if (rc == 0)
 		rc = netns_enter(&visit, netns_fd, e);
-	/* Nearly always the first time: a transaction that removes nothing is quick (0.5 ms, not
-	 * 10). */
+	/*
+	 * The table rarely exists, and a transaction without deletions takes 0.5 ms instead of 10
+	 * ms.
+	 */
 	if (rc == 0)
 		rc = redirect(udp, tcp, "create table ip shoal_dns\n", e);
 	if (rc == -EEXIST)

@@ -1,6 +1,7 @@
 /*
- * resolv.conf, hosts and hostname as text; see resolvconf.h. Pure but for reading the host's file.
- * What a user gives goes into a file line by line, so blanks and control characters are refused.
+ * Parses and generates resolv.conf, hosts and hostname.
+ *
+ * User input goes into line-based files, so control characters are rejected.
  */
 #include "net/dns/resolvconf.h"
 
@@ -15,7 +16,7 @@
 #define HOST_FILE "/etc/resolv.conf"
 #define RESOLVED_FILE "/run/systemd/resolve/resolv.conf"
 
-/* The next word of a line, or NULL. Moves `at` behind it. */
+/* Returns the next word in the line, or NULL, and advances `at` past it. */
 static const char *word(const char **at, const char *end, size_t *ret_len)
 {
 	const char *p = *at;
@@ -54,7 +55,7 @@ static void take_server(struct resolv_conf *r, const char *at, const char *end)
 		return;
 	memcpy(text, w, n);
 	text[n] = '\0';
-	/* A zone (fe80::1%eth0) means something on this host alone. */
+	/* This skips addresses with a zone (fe80::1%eth0), which are valid only on the host. */
 	if (net_ip_parse(text, &r->servers[r->server_count]) == 0)
 		r->server_count++;
 }
@@ -70,7 +71,7 @@ static void take_line(struct resolv_conf *r, const char *at, const char *end)
 		take_server(r, at, end);
 	} else if ((n == 6 && memcmp(key, "search", n) == 0) ||
 		   (n == 6 && memcmp(key, "domain", n) == 0)) {
-		list_clear(r->search, &r->search_count); /* the last one counts */
+		list_clear(r->search, &r->search_count); /* the last such line wins */
 		list_words(r->search, &r->search_count, RESOLV_SEARCH, at, end);
 	} else if (n == 7 && memcmp(key, "options", n) == 0) {
 		list_words(r->options, &r->option_count, RESOLV_OPTIONS, at, end);
@@ -133,7 +134,7 @@ int resolv_read_host(struct resolv_conf *ret, struct err *e)
 	return 0;
 }
 
-/* A word that may stand in a line of its own file. */
+/* Returns whether `s` is one word, without blanks or control characters. */
 static bool is_word(const char *s)
 {
 	if (*s == '\0')
@@ -144,7 +145,7 @@ static bool is_word(const char *s)
 	return true;
 }
 
-/* Some of them, as a user may give several at once: nothing that could begin another line. */
+/* Returns whether `s` is one or more words, with nothing that could start a new line. */
 static bool are_words(const char *s)
 {
 	if (s[strspn(s, " \t")] == '\0')
@@ -239,7 +240,7 @@ int resolv_build_plain(const struct resolv_conf *host, const struct resolv_user 
 	size_t added;
 	int rc;
 
-	if (user->server_count > 0) /* as the user said, whatever it is */
+	if (user->server_count > 0) /* the user's servers are not filtered */
 		added = add_servers(ret, user->servers, user->server_count, true, true);
 	else
 		added = add_servers(ret, host->servers, host->server_count, false, ipv6);
@@ -266,7 +267,7 @@ size_t resolv_upstreams(const struct resolv_conf *host, const struct resolv_user
 	size_t n = 0;
 
 	for (size_t i = 0; i < user->server_count && n < max; i++)
-		if (!is_embedded(&user->servers[i])) /* it would ask itself */
+		if (!is_embedded(&user->servers[i])) /* the server would query itself */
 			ret[n++] = user->servers[i];
 	if (n > 0)
 		return n;
@@ -292,7 +293,7 @@ bool resolv_user_sets_ndots(const struct resolv_user *user)
 	return false;
 }
 
-/* Names separated by single blanks or tabs, nothing else that could begin another line. */
+/* Returns whether `s` is a list of names, with nothing that could start a new line or a comment. */
 static bool are_names(const char *s)
 {
 	if (*s == '\0' || *s == ' ')

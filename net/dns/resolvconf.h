@@ -1,7 +1,7 @@
 /*
- * The contents of a container's resolv.conf, hosts and hostname, and reading the host's
- * resolv.conf. Pure functions over text; the agent writes the files. Source: resolv.conf(5) and
- * Docker's resolvconf behaviour.
+ * Generates a container's resolv.conf, hosts and hostname, and reads the host's resolv.conf.
+ *
+ * The agent writes the files. The behaviour follows resolv.conf(5) and Docker.
  */
 #pragma once
 
@@ -11,9 +11,9 @@
 #include "base/buf.h"
 #include "base/addr.h"
 
-#define RESOLV_SERVERS 8  /* nameserver lines that are kept (libc uses three) */
-#define RESOLV_SEARCH 32  /* search domains that are kept */
-#define RESOLV_OPTIONS 32 /* options that are kept */
+#define RESOLV_SERVERS 8  /* most name servers kept (libc uses three) */
+#define RESOLV_SEARCH 32  /* most search domains kept */
+#define RESOLV_OPTIONS 32 /* most options kept */
 
 struct resolv_conf {
 	struct net_ip servers[RESOLV_SERVERS];
@@ -27,48 +27,52 @@ struct resolv_conf {
 #define auto_resolv CLEANUP(resolv_done) struct resolv_conf
 #define RESOLV_INIT ((struct resolv_conf){0})
 
-/* Reads the file's text; what is not understood is passed over. Free with resolv_done(). */
+/* Parses resolv.conf text, skipping what it does not understand. Free with resolv_done(). */
 void resolv_parse(const char *text, struct resolv_conf *ret);
 void resolv_done(struct resolv_conf *r);
 
 /*
- * The host's file: /run/systemd/resolve/resolv.conf in the place of /etc/resolv.conf when that
- * names only systemd-resolved's stub (127.0.0.53). A missing file is an empty one.
+ * Reads /etc/resolv.conf. If that lists only systemd-resolved's stub (127.0.0.53), reads
+ * /run/systemd/resolve/resolv.conf instead. A missing file counts as empty.
  */
 int resolv_read_host(struct resolv_conf *ret, struct err *e);
 
-/* What a user gave with --dns, --dns-search, --dns-option; counts of 0 take the host's. */
+/* The values of --dns, --dns-search and --dns-option. An empty list means the host's values. */
 struct resolv_user {
 	const struct net_ip *servers;
 	size_t server_count;
-	const char *const *search; /* a single "." means none at all */
+	const char *const *search; /* a single "." means no search domains */
 	size_t search_count;
 	const char *const *options;
 	size_t option_count;
 };
 
 /*
- * For a container with the embedded server: nameserver 127.0.0.11, search, options with ndots:0
- * unless the user or host sets ndots. 0, -EMSGSIZE past `ret`'s bound, -EINVAL for a domain or
- * option that is empty or has a control character; blanks separate several.
+ * Appends the resolv.conf of a container that uses the embedded server: nameserver 127.0.0.11, the
+ * search domains, and the options, with ndots:0 unless they set ndots. One string may hold several
+ * blank-separated words. Returns -EMSGSIZE if `ret` is full, and -EINVAL for a domain or option
+ * that is empty or contains a control character.
  */
 int resolv_build_embedded(const struct resolv_conf *host, const struct resolv_user *user,
 			  struct buf *ret);
 /*
- * For a container without it (the default bridge): the upstreams themselves. Those of loopback mean
- * nothing inside a container and are left out; without any left, Google's public ones, as Docker.
+ * Appends the resolv.conf of a container on the default bridge, which lists the upstream servers
+ * directly. The host's loopback servers are unreachable from there and are omitted. If none remain,
+ * falls back to Google's public servers, as Docker does.
  */
 int resolv_build_plain(const struct resolv_conf *host, const struct resolv_user *user, bool ipv6,
 		       struct buf *ret);
 /*
- * The upstreams of the embedded server: the user's, else the host's (loopback ones too: they are
- * asked from the host's namespace). Returns how many were put in `ret`.
+ * Stores the embedded server's upstreams in `ret` and returns their number. They are the user's, or
+ * else the host's, including loopback ones, since those are queried from the host's namespace.
  */
 size_t resolv_upstreams(const struct resolv_conf *host, const struct resolv_user *user,
 			struct net_ip *ret, size_t max);
-/* Whether such an upstream is the user's, which is asked from the container's namespace. */
+/*
+ * Returns whether the user specified this upstream. If so, it is queried from inside the container.
+ */
 bool resolv_user_names(const struct resolv_user *user, const struct net_ip *upstream);
-/* Whether the user's options set ndots above 0. */
+/* Returns whether the user's options set ndots above 0. */
 bool resolv_user_sets_ndots(const struct resolv_user *user);
 
 struct hosts_entry {
@@ -76,7 +80,10 @@ struct hosts_entry {
 	const char *names; /* one or more, separated by blanks */
 };
 
-/* /etc/hosts: loopback, IPv6's well-known names where `ipv6`, then the entries. 0 or as above. */
+/*
+ * Appends /etc/hosts: localhost, the well-known IPv6 names if `ipv6` is set, then the entries.
+ * Returns -EINVAL for an invalid entry, or -EMSGSIZE.
+ */
 int hosts_build(const struct hosts_entry *entries, size_t count, bool ipv6, struct buf *ret);
-/* /etc/hostname: the name and a newline. */
+/* Appends /etc/hostname: the name and a newline. */
 int hostname_build(const char *hostname, struct buf *ret);

@@ -1,7 +1,8 @@
 /*
- * See pass.h. The bridges are known by the group of their devices: two rules, whatever their number
- * and whichever daemon's they are. What a network forbids is dropped by Shoal's own table all the
- * same.
+ * Integration with iptables and firewalld.
+ *
+ * The iptables rules match the bridges' device group, so two rules cover all bridges of all
+ * daemons. Shoal's own table still drops whatever a network forbids.
  */
 #include "net/firewall/foreign_firewall.h"
 
@@ -25,10 +26,10 @@
 #include "net/firewall/nft.h"
 
 #define FIREWALL_CMD "/usr/bin/firewall-cmd"
-#define FIREWALLD_TIMEOUT_S "20" /* seconds that it may take */
-#define ZONE_CONFLICT 18         /* its exit status: the device is in another zone meanwhile */
+#define FIREWALLD_TIMEOUT_S "20" /* timeout of firewall-cmd, in seconds */
+#define ZONE_CONFLICT 18 /* firewall-cmd's exit status if the device is already in another zone */
 
-/* Its exit status, or -errno: -ENOENT when the host has no such program. */
+/* Runs a program and returns its exit status, or -errno (-ENOENT if it is not installed). */
 static int run(char *const *argv)
 {
 	char *envp[] = {(char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
@@ -59,8 +60,8 @@ static int run(char *const *argv)
 }
 
 /*
- * Also where the host's rules were written down as nft shows them and loaded again: iptables does
- * not know its own any more then, and each -I would add one.
+ * Looks for the rule through nftables. After a ruleset is saved and reloaded with nft, iptables no
+ * longer recognises its own rules, and each -I would add a duplicate.
  */
 static bool is_accepted(const char *family, const char *match)
 {
@@ -78,7 +79,7 @@ static bool is_accepted(const char *family, const char *match)
 static int accept_in(const char *program, const char *side, struct err *e)
 {
 	char group[16];
-	/* -w: another may be changing its rules just now. */
+	/* -w waits for the lock, which another process may hold. */
 	char *argv[] = {(char *)program,    (char *)"-w",      (char *)"5",
 			(char *)"-C",       (char *)"FORWARD", (char *)"-m",
 			(char *)"devgroup", (char *)side,      group,
@@ -136,7 +137,7 @@ static bool has_firewalld(void)
 	return nl_get(fd, &b, take_any, &found, NULL) == 0 && found;
 }
 
-/* Its rules lead from each device that was put into a zone to that zone's chains. */
+/* firewalld has a rule for each device in a zone, which jumps to that zone's chains. */
 static bool is_in_zone(const char *rules, const char *device)
 {
 	auto_free char *text = xasprintf("iifname \"%s\" goto ", device);

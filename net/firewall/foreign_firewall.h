@@ -1,7 +1,9 @@
 /*
- * Other firewalls of the host: an accept in Shoal's own table lets nothing through that a chain of
- * another one drops, so what Shoal's bridges forward is accepted where those look for it.
- * Called by the agent before it makes its first bridge.
+ * Allows container traffic through the host's other firewalls.
+ *
+ * An accept in Shoal's table cannot override a drop in another table, so iptables and firewalld
+ * must be told to accept what Shoal's bridges forward. The agent does this before it creates its
+ * first bridge, and again if the rules are lost.
  */
 #pragma once
 
@@ -10,18 +12,18 @@
 #include "net/kernel/host.h"
 
 /*
- * Puts an accept for all of Shoal's bridges before the rules of iptables' FORWARD chains, where
- * Docker and ufw drop, unless it is there. By the host's own
- * iptables, which knows in which of its two tables the host keeps its rules. 0 also where there is
- * none.
+ * Inserts rules that accept traffic of all Shoal bridges at the top of the iptables and ip6tables
+ * FORWARD chains, where Docker and ufw drop, unless they exist. Runs the host's iptables binary,
+ * which knows whether the host uses the legacy or the nftables backend. Returns 0 if it is not
+ * installed.
  */
 int net_foreign_iptables(const struct net_host *h, struct err *e);
 
 /*
- * The same for firewalld, where its nftables table is in this host's namespace: puts these devices
- * into its zone `trusted` (as docker does with one of its own that accepts as well) unless they are
- * in any. Until firewalld ends: see net_rules_seen.firewalld. By its own program, up to
- * FIREWALLD_TIMEOUT_S seconds.
+ * Adds the devices that are in no zone yet to firewalld's `trusted` zone, if firewalld has an
+ * nftables table in the host's namespace. Docker does the same with a zone of its own. The setting
+ * lasts only until firewalld restarts; see net_rules_seen.firewalld. Runs firewall-cmd, for up to
+ * FIREWALLD_TIMEOUT_S seconds per device.
  */
 int net_foreign_firewalld(const struct net_host *h, const char *const *devices, size_t n,
 			  struct err *e);

@@ -1,5 +1,8 @@
 /*
- * See guard.h. The file says in which namespace of which boot: elsewhere it means nothing.
+ * The record that IP forwarding was enabled by this daemon.
+ *
+ * The file contains the namespace's inode number and the boot ID, and is valid only while both
+ * match.
  */
 #include "net/firewall/guard.h"
 
@@ -15,7 +18,10 @@
 
 #define GUARD_TEXT_MAX 256
 
-/* No overlay has such an id. AF_UNSPEC: the file of version 0.1, which stands for both families. */
+/*
+ * The name cannot clash with an overlay's ID. AF_UNSPEC gives the file name that older daemons
+ * wrote, which covers both families.
+ */
 static char *path_of(const struct net_host *h, uint8_t family)
 {
 	const char *end = family == AF_INET ? "4" : family == AF_INET6 ? "6" : "";
@@ -41,7 +47,7 @@ void guard_keep(const struct net_host *h, uint8_t family)
 
 	if (!path || !text || dir_make(h->netns_dir, 0700, NULL) < 0)
 		return;
-	/* In place: half of it means nothing, and a crash leaves no other file. */
+	/* Write in place: a partial file does not match, and a crash leaves no temporary file. */
 	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd >= 0)
 		(void)file_write_fd(fd, text, strlen(text));

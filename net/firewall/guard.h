@@ -1,13 +1,15 @@
 /*
- * Remembers for the life of a network namespace that IP forwarding is on there because of this
- * daemon, beside the overlays' namespaces: somebody may remove the guard with all other rules
- * (net_host.forward_guard) while no daemon runs. Internal to net.
+ * Records that this daemon enabled IP forwarding in a network namespace.
+ *
+ * The forward guard (net_host.forward_guard) must then be kept, but someone may flush all rules
+ * while no daemon is running. So the fact is stored in a file in net_host.netns_dir. Internal to
+ * net.
  */
 #pragma once
 
 #include "net/kernel/host.h"
 
-/* All in the thread's namespace. What cannot be written is not remembered. */
+/* Set, clear and test the record for the calling thread's namespace. Write errors are ignored. */
 void guard_keep(const struct net_host *h, uint8_t family);
 void guard_forget(const struct net_host *h);
 bool guard_is_kept(const struct net_host *h, uint8_t family);

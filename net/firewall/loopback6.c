@@ -1,5 +1,5 @@
 /*
- * See loopback6.h.
+ * Manages the route for the stand-in address of ::1.
  */
 #include "net/firewall/loopback6.h"
 

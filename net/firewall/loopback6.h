@@ -1,7 +1,9 @@
 /*
- * Published ports at ::1. IPv6 has no route_localnet: an answer that was translated back to ::1
- * would be dropped. So rules give it a stand-in before it is routed, and ::1 again on its way in.
- * They drop whatever arrives with the stand-in. Internal to net.
+ * Support for published ports on ::1.
+ *
+ * IPv6 has no route_localnet, so the kernel would drop a reply that NAT has translated back to ::1.
+ * Our rules replace ::1 with a stand-in address before routing and restore it on input. They drop
+ * any packet that arrives with the stand-in. Internal to net.
  */
 #pragma once
 
@@ -9,7 +11,10 @@
 
 #include "base/err.h"
 
-#define LOOPBACK6_STAND_IN "100::1" /* no network uses it (RFC 6666) */
+#define LOOPBACK6_STAND_IN "100::1" /* in the discard-only prefix (RFC 6666) */
 
-/* Adds or removes the stand-in's route, which goes with the device. In the caller's namespace. */
+/*
+ * Adds or removes the local route for the stand-in, in the calling thread's namespace. The route
+ * disappears with the device.
+ */
 int loopback6_allow(const char *device, bool on, struct err *e);

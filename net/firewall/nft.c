@@ -12,10 +12,10 @@
 
 #include "base/mem.h"
 
-/* libnftables' parser keeps state of its own between contexts: one transaction at a time. */
+/* libnftables' parser has global state, so only one transaction may run at a time. */
 static pthread_mutex_t nft_lock = PTHREAD_MUTEX_INITIALIZER;
 
-/* The first line of what libnftables says, which names the cause; the rest repeats the script. */
+/* Converts libnftables' error text. Its first line gives the cause; the rest quotes the script. */
 static int nft_failed(const char *text, struct err *e)
 {
 	size_t n = text != NULL ? strcspn(text, "\n") : 0;
@@ -56,9 +56,11 @@ static int context_request(struct nft_ctx *ctx, const struct question *q)
 }
 
 /*
- * libnftables waits with select(), which ends the process at a descriptor of 1024 or above. So it
- * runs on a thread that has descriptors of its own. Closing its socket takes the kernel some 10 ms
- * after a removal; a copy puts that off to the thread's end, for which nobody waits.
+ * libnftables uses select(), which aborts the process on a descriptor of 1024 or above. So it runs
+ * on a thread with its own, empty descriptor table.
+ *
+ * After a deletion, closing its socket blocks for about 10 ms. Duplicating the socket defers that
+ * to the thread's exit in the kernel, which pthread_join() does not wait for.
  */
 static void *question_run(void *arg)
 {

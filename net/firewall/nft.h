@@ -1,19 +1,22 @@
 /*
- * Runs nftables transactions. Internal to net.
+ * Runs nftables scripts.
+ *
+ * Each script is one atomic transaction. Scripts must be built only from validated names and
+ * formatted addresses. Internal to net.
  */
 #pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
 
-/* What a thread is called while it changes rules: by this watch.c knows our own changes. */
+/* The name of the thread that runs our transactions, by which watch.c recognises them. */
 #define NFT_THREAD "shoal-nft"
-#define NFT_GUARD "guard" /* the chain of nft_guard_add() */
+#define NFT_GUARD "guard" /* the chain that implements net_host.forward_guard */
 
 /*
- * Runs a script as one transaction in the calling thread's namespace. -EEXIST, -ENOENT, -EPERM and
- * -EOPNOTSUPP are told apart, anything else is -EIO.
+ * Runs a script in the calling thread's namespace. Returns 0, -EEXIST, -ENOENT, -EPERM or
+ * -EOPNOTSUPP, and -EIO for any other error.
  */
 int nft_run(const char *script, struct err *e);
-/* The same for a question; what it answers is appended to `ret`. `flags` are NFT_CTX_OUTPUT_*. */
+/* Like nft_run(), but appends the output to `ret`. `flags` is a mask of NFT_CTX_OUTPUT_*. */
 int nft_request(const char *script, unsigned flags, struct buf *ret, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See proxy.h.
+ * The redirect rule for the PROXY protocol relay.
  */
 #include "net/firewall/proxy.h"
 
@@ -30,7 +30,10 @@ int net_proxy_redirect(int netns_fd, const char *ifname, const struct proxy_port
 		buf_addf(&s, "%s %u", i == 0 ? " tcp dport {" : ",", ports->v[i]);
 	buf_addf(&s, "%s redirect to :%d\n", ports->n > 0 ? " }" : "", PROXY_RELAY_PORT);
 	rc = netns_enter(&visit, netns_fd, e);
-	/* Else TIME_WAIT uses up the relay's ports at 470 connections a second. */
+	/*
+	 * Otherwise TIME_WAIT sockets exhaust the relay's source ports at 470 connections per
+	 * second.
+	 */
 	if (rc == 0 && sysctl_read(REUSE_KEY) == REUSE_ON_LOOPBACK)
 		rc = sysctl_write(REUSE_KEY, "1", e);
 	if (rc == 0)

@@ -1,5 +1,5 @@
 /*
- * See verdict.h. libnftables-json(5) describes the text.
+ * Evaluates nftables rules in the format of libnftables-json(5), with three-valued logic.
  */
 #include "net/firewall/verdict.h"
 
@@ -9,7 +9,7 @@
 #include "base/limits/network.h"
 #include "base/mem.h"
 
-#define DEPTH_MAX 16 /* jumps within jumps: what the kernel takes */
+#define DEPTH_MAX 16 /* the kernel's limit for nested jumps */
 
 enum truth { NO, YES, MAYBE };
 enum outcome { GOES_ON, RETURNS, PASSES, DROPS };
@@ -28,7 +28,7 @@ static const char *text_at(const json_t *o, const char *key)
 	return str_or_empty(text);
 }
 
-/* ---- One match ---- */
+/* ---- Matches ---- */
 
 static enum truth text_is(const char *have, const json_t *want)
 {
@@ -40,7 +40,7 @@ static enum truth text_is(const char *have, const json_t *want)
 		(void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(want));
 		text = number;
 	}
-	if (text && !*have) /* nothing that comes from elsewhere comes by the loopback */
+	if (text && !*have) /* unknown interface, but external traffic never uses the loopback */
 		return strcmp(text, "lo") == 0 ? NO : MAYBE;
 	if (!text || *text == '@')
 		return MAYBE;
@@ -64,7 +64,7 @@ static enum truth ip_is(const struct net_ip *have, const json_t *want)
 	return p.len <= bits && net_prefix_contains(&p, have) ? YES : NO;
 }
 
-/* `text` NULL: `ip` counts. Of a list, one is enough. */
+/* Compares `text`, or `ip` if `text` is NULL. A set or list matches if any element does. */
 static enum truth value_is(const char *text, const struct net_ip *ip, const json_t *want)
 {
 	const json_t *set = json_object_get(want, "set"), *elem = json_object_get(want, "elem");
@@ -159,7 +159,7 @@ static enum truth match_is(const struct verdict_packet *p, const json_t *match)
 
 static enum outcome chain_judge(struct judge *j, const char *chain);
 
-/* What may drop does not, and what may accept does. */
+/* Applies a verdict statement. If the match `t` is uncertain, assumes that the packet passes. */
 static enum outcome verdict_take(struct judge *j, const json_t *statement, enum truth t)
 {
 	const json_t *jump = json_object_get(statement, "jump"),
@@ -185,7 +185,7 @@ static enum outcome map_take(struct judge *j, const json_t *map, enum truth t)
 	size_t i;
 
 	if (!pairs)
-		return PASSES; /* a named one, whose content is not in the text */
+		return PASSES; /* a named map, whose elements are not in the listing */
 	json_array_foreach (pairs, i, pair) {
 		enum truth hit =
 			left_is(j->p, json_object_get(map, "key"), json_array_get(pair, 0));
@@ -210,7 +210,7 @@ static bool is_verdict(const json_t *statement)
 	return false;
 }
 
-/* Statements that leave the packet and the verdict alone. */
+/* Returns whether the statement has no effect on the match or the verdict. */
 static bool is_harmless(const json_t *statement)
 {
 	return json_object_get(statement, "counter") || json_object_get(statement, "log") ||

@@ -1,7 +1,8 @@
 /*
- * What nftables rules of others would do with a packet, as far as their text tells: a reader of
- * libnftables' JSON. What it cannot judge (sets, limits, ports) counts for the rules: nobody is to
- * be accused who may let it pass. Pure. Internal to net.
+ * Predicts whether another firewall's nftables rules would drop a packet.
+ *
+ * This is a pure evaluator for libnftables' JSON output. Some expressions cannot be evaluated, such
+ * as named sets and rate limits, so it reports a drop only if the drop is certain. Internal to net.
  */
 #pragma once
 
@@ -10,16 +11,16 @@
 
 #include "base/addr.h"
 
-/* The first packet of a connection; what is not known is NULL, "" or 0. */
+/* The first packet of a connection. Unknown fields are NULL, "" or 0. */
 struct verdict_packet {
-	const char *in, *out;         /* interfaces; out NULL: it is for the host itself */
-	unsigned in_group, out_group; /* of these */
+	const char *in, *out;         /* interface names; `out` is NULL for local delivery */
+	unsigned in_group, out_group; /* their device groups */
 	bool ipv6;
 	struct net_ip from, to;
 	const char *protocol;
-	unsigned port; /* that it goes to */
-	bool dnat;     /* another address was put in for the one it was sent to */
+	unsigned port; /* destination port */
+	bool dnat;     /* the destination address was translated */
 };
 
-/* Whether a base chain drops the packet. `rules` is the list that "nftables" holds. */
+/* Returns whether the base chain drops the packet. `rules` is the JSON array under "nftables". */
 bool verdict_drops(const json_t *rules, const json_t *chain, const struct verdict_packet *p);

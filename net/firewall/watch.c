@@ -1,6 +1,8 @@
 /*
- * See watch.h. The messages of one transaction end with one that says whose it was: our own carry
- * the name that nft_run() gives its thread, and count for nothing here.
+ * Reads nftables change notifications.
+ *
+ * Each transaction ends with an NFT_MSG_NEWGEN message that names the thread that ran it. Our own
+ * transactions have the name NFT_THREAD and are not reported.
  */
 #include "net/firewall/watch.h"
 
@@ -15,7 +17,7 @@
 #include "net/kernel/netlink.h"
 #include "net/firewall/nft.h"
 
-#define WATCH_ATTRS 3 /* the highest that is looked at */
+#define WATCH_ATTRS 3 /* the highest attribute type that is used */
 
 int net_watch_open(const struct net_host *h, struct net_watch *ret, struct err *e)
 {
@@ -27,7 +29,7 @@ int net_watch_open(const struct net_host *h, struct net_watch *ret, struct err *
 		rc = nl_open(h->netns_fd, NETLINK_NETFILTER, &ret->fd, e);
 	if (rc < 0)
 		return rc;
-	/* Who has no address of its own is told nothing. */
+	/* An unbound socket receives no multicast messages. */
 	if (bind(ret->fd, (struct sockaddr *)&any, sizeof any) < 0 ||
 	    setsockopt(ret->fd, SOL_NETLINK, NETLINK_ADD_MEMBERSHIP, &group, sizeof group) < 0) {
 		rc = err_sys(e, "cannot watch the host's nftables rules");
@@ -72,7 +74,8 @@ static void take(struct net_watch *w, const struct nlmsghdr *m, struct net_rules
 	if (m->nlmsg_len < head || NFNL_SUBSYS_ID(m->nlmsg_type) != NFNL_SUBSYS_NFTABLES)
 		return;
 	nl_parse((const char *)m + head, m->nlmsg_len - head, a, WATCH_ATTRS);
-	ours = is_text(a[NFTA_TABLE_NAME], w->table); /* the first attribute of all of them */
+	/* the table name is attribute 1 in all object messages */
+	ours = is_text(a[NFTA_TABLE_NAME], w->table);
 	switch (NFNL_MSG_TYPE(m->nlmsg_type)) {
 	case NFT_MSG_NEWGEN:
 		transaction_end(w, a[NFTA_GEN_PROC_NAME], seen);
@@ -102,7 +105,7 @@ static void take(struct net_watch *w, const struct nlmsghdr *m, struct net_rules
 	}
 }
 
-/* False: there is no more. */
+/* Reads one datagram. Returns false if there are no more. */
 static bool read_some(struct net_watch *w, char *p, struct net_rules_seen *seen)
 {
 	struct sockaddr_nl from = {0};

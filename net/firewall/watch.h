@@ -1,33 +1,35 @@
 /*
- * Notices what others take away of the host's nftables rules: `nft flush ruleset`, which Debian's
- * `nftables` service begins with, or `iptables -F`. By the kernel's own messages of each change, on
- * a descriptor for the agent's loop; net_rules_restore() and net_foreign_iptables() bring it back.
+ * Detects when other programs remove nftables rules that Shoal needs.
+ *
+ * Typical causes are `nft flush ruleset`, with which Debian's nftables service starts, and
+ * `iptables -F`. The kernel reports each change on a netlink socket that the agent's event loop
+ * polls. net_rules_restore() and net_foreign_iptables() then restore the rules.
  */
 #pragma once
 
 #include "net/kernel/host.h"
 
-/* What has happened since it was last asked. */
+/* Changes that other programs have made. */
 struct net_rules_seen {
-	bool own;       /* something of this daemon's table was taken away by another */
-	bool forward;   /* rules of iptables' FORWARD chains were */
-	bool firewalld; /* its table was made, or made anew */
-	bool others;    /* another has changed any rules */
-	bool lost;      /* there was more than the kernel keeps for us: any of these may be true */
+	bool own;       /* something was deleted from one of this daemon's tables */
+	bool forward;   /* rules were deleted from an iptables FORWARD chain */
+	bool firewalld; /* firewalld's table was created or recreated */
+	bool others;    /* any rule was changed */
+	bool lost;      /* notifications were lost, so any of the above may be true */
 };
 
 struct net_watch {
-	int fd; /* readable when there is something; -1: not open */
+	int fd; /* readable when there are notifications; -1: not open */
 	char table[NET_TAG_MAX + sizeof "shoal_"];
-	struct net_rules_seen open; /* of a transaction whose end has not been read */
+	struct net_rules_seen open; /* changes in the transaction being read */
 	bool open_guard;
-	bool guard; /* the table has its guard (net_host.forward_guard), or had it when it went */
+	bool guard; /* the table had the forward guard after our last transaction */
 };
 
 #define NET_WATCH_INIT ((struct net_watch){.fd = -1})
 
-/* Close it with net_watch_close(). -errno: the kernel has no nftables, or tells nothing. */
+/* Subscribes to notifications. Fails if the kernel has no nftables. Undo with net_watch_close(). */
 int net_watch_open(const struct net_host *h, struct net_watch *ret, struct err *e);
 void net_watch_close(struct net_watch *w);
-/* Adds to `seen` what there is to read, up to a bound. Does not block. */
+/* Reads a limited number of notifications without blocking, and adds them to `seen`. */
 void net_watch_read(struct net_watch *w, struct net_rules_seen *seen);

@@ -1,12 +1,13 @@
 /*
- * Addresses and routes of links; see link.h. Internal to net.
+ * Addresses and routes of links, as declared in link.h.
  */
 #include <linux/rtnetlink.h>
 #include <string.h>
 
 #include "net/kernel/link.h"
 
-#define ADDR_LENT 0x73 /* IFA_PROTO of an address of ours on another's link; from Linux 5.18 on */
+/* IFA_PROTO of an address that we added to a foreign link (Linux 5.18 and later) */
+#define ADDR_LENT 0x73
 
 static void addr_begin(struct nl_batch *b, const char *what, int tolerate, uint16_t type,
 		       uint16_t flags, int index, const struct net_prefix *p)
@@ -16,7 +17,9 @@ static void addr_begin(struct nl_batch *b, const char *what, int tolerate, uint1
 		.ifa_prefixlen = p->len,
 		.ifa_scope = RT_SCOPE_UNIVERSE,
 		.ifa_index = (unsigned)index,
-		/* The managers hand addresses out once: waiting for a duplicate only delays. */
+		/*
+		 * Allocated addresses are unique, so duplicate address detection only adds delay.
+		 */
 		.ifa_flags = p->ip.family == AF_INET6 ? IFA_F_NODAD : 0,
 	};
 
@@ -50,7 +53,7 @@ static void addr_delete(struct nl_batch *b, int index, const struct net_prefix *
 	nl_end(b);
 }
 
-/* Over a link's addresses of one family, but for those with the scope of the link. */
+/* Iterates over a link's addresses of one family, except those with link scope. */
 struct addr_walk {
 	int index;
 	uint8_t family;
@@ -90,7 +93,7 @@ static int addr_each(int nl, struct addr_walk *w, struct err *e)
 }
 
 struct others {
-	struct nl_batch *b; /* the removals */
+	struct nl_batch *b; /* collects the delete requests */
 	int index;
 	const struct net_prefix *keep;
 	size_t n;
@@ -126,7 +129,7 @@ int link_addrs_only(int nl, int index, uint8_t family, const struct net_prefix *
 
 struct loan {
 	const struct net_prefix *address;
-	bool lent, others; /* the link has it from us; has others in its subnet */
+	bool lent, others; /* we added the address; the link has others in its subnet */
 };
 
 static void loan_note(void *arg, const struct net_prefix *p, bool lent)
@@ -149,7 +152,10 @@ int link_addr_lend(int nl, int index, const struct net_prefix *p, bool on, struc
 	if (p->ip.family == 0)
 		return 0;
 	rc = addr_each(nl, &(struct addr_walk){index, p->ip.family, loan_note, &has}, e);
-	/* With the first address of a subnet the kernel would remove those that came later. */
+	/*
+	 * If the link has other addresses in the subnet, ours is not needed, and removing it as the
+	 * primary address would make the kernel remove the secondary ones too.
+	 */
 	if (rc < 0 || has.others || has.lent == on)
 		return rc;
 	if (on) {

@@ -1,5 +1,5 @@
 /*
- * See dial.h.
+ * Opens sockets in other processes' network namespaces.
  */
 #include "net/kernel/dial.h"
 

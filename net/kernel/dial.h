@@ -1,6 +1,8 @@
 /*
- * A socket in the network of a container, for a client on the host: whoever has it speaks from
- * inside. Called by agent/scrape, on the pool.
+ * Opens a socket inside a container's network namespace.
+ *
+ * This lets the daemon connect as if it were in the container, for example to scrape metrics. Call
+ * it on the thread pool.
  */
 #pragma once
 
@@ -10,7 +12,8 @@
 #include "base/err.h"
 
 /*
- * A TCP socket over IPv4 (nonblocking) in the network namespace of a process. The host's own only
- * with `host`: a pid that was used again is no container's. -ESRCH: it is gone.
+ * Creates a non-blocking IPv4 TCP socket in the network namespace of process `pid`. The caller
+ * closes *ret_fd. `host` says whether the process is expected in the host's namespace; a mismatch
+ * means that the PID was reused. Returns -ESRCH then, or if the process has exited.
  */
 int net_dial_socket(pid_t pid, bool host, int *ret_fd, struct err *e);

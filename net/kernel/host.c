@@ -1,6 +1,5 @@
 /*
- * Checks of what a caller says about its host, and the tag that tells daemons of one namespace
- * apart; see host.h. Pure.
+ * Validates and derives the tag that distinguishes daemons in one namespace.
  */
 #include "net/kernel/host.h"
 
@@ -20,7 +19,7 @@ int net_host_check(const struct net_host *h, struct err *e)
 void net_tag_from(const char *text, char ret[NET_TAG_MAX + 1])
 {
 	static const char digits[] = "abcdefghijklmnopqrstuvwxyz0123456789";
-	uint64_t hash = 0xcbf29ce484222325u; /* FNV-1a: no secret is involved */
+	uint64_t hash = 0xcbf29ce484222325u; /* FNV-1a; it need not be cryptographic */
 
 	for (const char *c = text; *c != '\0'; c++)
 		hash = (hash ^ (uint8_t)*c) * 0x100000001b3u;

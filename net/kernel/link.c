@@ -1,5 +1,5 @@
 /*
- * Reading links and the messages all devices have in common; see link.h. Internal to net.
+ * Reads links and builds the netlink requests that all device types share.
  */
 #include "net/kernel/link.h"
 
@@ -15,8 +15,8 @@
 
 #include "net/kernel/netns.h"
 
-#define OPER_UP 6      /* IF_OPER_UP: linux/if.h cannot stand beside net/if.h */
-#define LINK_UP_MS 200 /* how long a link's other end is waited for */
+#define OPER_UP 6      /* IF_OPER_UP; linux/if.h conflicts with net/if.h */
+#define LINK_UP_MS 200 /* timeout of link_await_up() */
 
 static void parse_vxlan(const struct nlattr *data, struct link *l)
 {
@@ -184,8 +184,8 @@ void link_del(struct nl_batch *b, int index)
 }
 
 /*
- * The kernel waits for all its processors at each removal, some ten milliseconds; of a group of
- * devices it removes all with one wait. The group is a random one, for this call alone.
+ * Each deletion waits about 10 ms for an RCU grace period, but deleting a device group waits only
+ * once. So the links are first moved into a random group.
  */
 int link_delete(int nl, const int *indexes, unsigned count, struct err *e)
 {
@@ -217,7 +217,7 @@ static bool is_up(int nl, int index)
 {
 	struct link l;
 
-	/* A kernel from 6.8 on catches up by being asked. */
+	/* Since Linux 6.8, the query itself makes the kernel process pending link state changes. */
 	return link_get_index(nl, index, &l, NULL) < 0 || l.operstate == OPER_UP;
 }
 
@@ -247,7 +247,7 @@ void link_carrier_set(struct nl_batch *b, const char *name, unsigned mtu)
 	link_set_begin(b, "set a link's MTU", 0, name, 0);
 	nl_attr_u32(b, IFLA_MTU, mtu);
 	nl_end(b);
-	/* Below NET_MTU_MIN_IP6 a link has no IPv6 at all. */
+	/* A link whose MTU is below NET_MTU_MIN_IP6 has no IPv6, hence EAFNOSUPPORT. */
 	nl_begin(b, "keep IPv6 addresses off a link", EAFNOSUPPORT, RTM_SETLINK, 0, &ifi,
 		 sizeof(ifi));
 	nl_attr_str(b, IFLA_IFNAME, name);
@@ -266,7 +266,7 @@ static int set_one(const char *name, const char *key, const char *value, struct 
 
 	snprintf(path, sizeof(path), "ipv6/conf/%s/%s", name, key);
 	rc = sysctl_write(path, value, e);
-	return rc == -ENOENT ? 0 : rc; /* a kernel without IPv6 has nothing to switch off */
+	return rc == -ENOENT ? 0 : rc; /* the kernel has no IPv6 */
 }
 
 int link_ip6_set(const char *name, bool on, struct err *e)
@@ -276,13 +276,16 @@ int link_ip6_set(const char *name, bool on, struct err *e)
 	if (!on)
 		return set_one(name, "disable_ipv6", "1", e);
 	rc = set_one(name, "accept_ra", "0", e);
-	/* MACs, and so link-local addresses, are unique: no second of silence to find that out. */
+	/*
+	 * MAC addresses, and so link-local addresses, are unique: skip the one-second duplicate
+	 * check.
+	 */
 	if (rc == 0)
 		rc = set_one(name, "accept_dad", "0", e);
 	return rc < 0 ? rc : set_one(name, "disable_ipv6", "0", e);
 }
 
-/* The kernel takes every number but 0 for "on". Others write 1, so 2 says whose it is. */
+/* The kernel treats any non-zero value as on. Other programs write 1, so 2 marks our setting. */
 int link_ip4_switch(const char *name, const char *key, bool on, struct err *e)
 {
 	auto_free char *path = xasprintf("ipv4/conf/%s/%s", name, key);

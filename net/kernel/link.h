@@ -1,6 +1,8 @@
 /*
- * Links: reading them, the tag in their alias by which we know our own, and the messages that
- * bridge.c, endpoint.c and overlay.c have in common. Internal to net.
+ * Network interfaces (links).
+ *
+ * This header reads links, tags them as ours through their alias, and builds the netlink requests
+ * that bridges, endpoints and overlays share. Internal to net.
  */
 #pragma once
 
@@ -10,14 +12,14 @@
 #include "net/kernel/host.h"
 #include "net/kernel/netlink.h"
 
-#define LINK_ALIAS_MAX 256 /* bytes of an alias, NUL included */
-/* The device group of every bridge of ours, whatever the daemon: "sh" and a version. */
+#define LINK_ALIAS_MAX 256 /* bytes in an alias, including the NUL */
+/* The device group of all bridges of all Shoal daemons: "sh" followed by a version. */
 #define LINK_GROUP 0x73680001u
 
 struct link {
 	int index;
-	int master;        /* index of the bridge it is a port of, 0: none */
-	int peer;          /* index of a veth's other end, in its namespace */
+	int master;        /* index of the bridge that it is attached to; 0: none */
+	int peer;          /* index of a veth's peer, in the peer's namespace */
 	unsigned flags;    /* IFF_* */
 	uint8_t operstate; /* RFC 2863 */
 	unsigned mtu;
@@ -25,76 +27,78 @@ struct link {
 	char kind[16]; /* "bridge", "veth", "vxlan", ... */
 	char alias[LINK_ALIAS_MAX];
 	struct net_mac mac;
-	uint32_t vni; /* of a vxlan */
+	uint32_t vni; /* this and the next two: VXLAN devices only */
 	uint16_t vxlan_port;
 	struct net_ip vxlan_local;
 };
 
-/* -ENODEV (without a sentence) when there is none of that name. */
+/* Looks up a link by name or index. Returns -ENODEV, without setting `e`, if there is none. */
 int link_get(int nl, const char *name, struct link *ret, struct err *e);
 int link_get_index(int nl, int index, struct link *ret, struct err *e);
 
-/* Called with NULL: begin again. As nl_message_fn. */
+/* A NULL link means that the dump restarts, as for nl_message_fn. */
 typedef int (*link_fn)(void *arg, const struct link *l);
 int link_each(int nl, link_fn fn, void *arg, struct err *e);
 
-/* 0, or -EINVAL for what is no interface's name (also kept out: what means something to nft). */
+/* Returns -EINVAL unless `name` is a valid interface name that is safe in an nftables script. */
 int link_name_check(const char *name, struct err *e);
 
-/* "shoal:<tag>:<kind>:<id>"; kind is bridge, endpoint, parent or overlay. */
+/* Formats the alias "shoal:<tag>:<kind>:<id>". `kind` is bridge, endpoint, parent or overlay. */
 void link_alias(const struct net_host *h, const char *kind, const char *id,
 		char ret[LINK_ALIAS_MAX]);
-/* The id in an alias of this daemon and kind, else NULL. */
+/* Returns a pointer to the ID within `alias` if it has this daemon's tag and `kind`, or NULL. */
 const char *link_alias_id(const struct net_host *h, const char *kind, const char *alias);
-/* Whether it is a bridge that no daemon of Shoal has made. */
+/* Returns whether the link is a bridge that no Shoal daemon created. */
 bool link_is_foreign_bridge(const struct link *l);
 
 /*
- * Messages for a batch; the caller adds attributes and ends them. A new link is down: what must be
- * set before it may speak goes into a second message of the same batch.
+ * Begin a request to create or modify a link. The caller adds attributes and calls nl_end(). A new
+ * link is down, so settings that must precede any traffic go into a second request in the same
+ * batch.
  */
 void link_add_begin(struct nl_batch *b, const char *what, int tolerate, const char *name);
 void link_set_begin(struct nl_batch *b, const char *what, int index, const char *name,
 		    unsigned flags);
 void link_del(struct nl_batch *b, int index);
 /*
- * For a link that only carries frames, before it is up: sets its MTU, and the kernel makes no IPv6
- * address on it by itself.
+ * Configures a link that only carries frames: sets its MTU and disables automatic IPv6 addresses.
+ * Call it before the link is up.
  */
 void link_carrier_set(struct nl_batch *b, const char *name, unsigned mtu);
 
 /*
- * Waits until the kernel has noticed that a link's other end is up: before that it drops what is
- * sent through it, and a first packet that is lost costs its sender a second. Gives up quietly
- * after a while: the link may have no other end yet.
+ * Waits until the link is operationally up. Until then the kernel drops what is sent through it,
+ * and a lost first packet costs its sender a second. Times out silently, because the peer may not
+ * be up yet.
  */
 void link_await_up(int netns_fd, int nl, int index);
 
-/* Removes links by index, all at once. One that is gone is no error. */
+/* Deletes the links in one operation. A missing link is not an error. */
 int link_delete(int nl, const int *indexes, unsigned count, struct err *e);
 
-/* Addresses of a link. */
+/* Appends a request that adds an address to a link. */
 void link_addr_add(struct nl_batch *b, int index, const struct net_prefix *p);
-/* Removes every address of the family but `keep` (family 0 in it: all) and the link-local ones. */
+/* Removes all addresses of `family` except link-local ones and `keep`, whose family may be 0. */
 int link_addr_only(int nl, int index, uint8_t family, const struct net_prefix *keep, struct err *e);
-/* The same with several to keep. */
+/* Like link_addr_only(), but keeps `n` addresses. */
 int link_addrs_only(int nl, int index, uint8_t family, const struct net_prefix *keep, size_t n,
 		    struct err *e);
 /*
- * For a link that is not ours. Adds the address with a mark, unless the link has one in its subnet;
- * or (!on) removes it if it has that mark. Family 0: nothing is done.
+ * Adds (`on`) or removes an address on a link that is not ours. The address is marked, and only a
+ * marked one is removed. Does nothing if the link has another address in that subnet, or if the
+ * family is 0.
  */
 int link_addr_lend(int nl, int index, const struct net_prefix *p, bool on, struct err *e);
-/* A gateway of zeros: everything is sent straight out of the link. */
+/* Appends a request that sets the default route. An all-zero gateway gives a device route. */
 void link_default_route(struct nl_batch *b, int index, const struct net_ip *gateway);
 
 /*
- * IPv6 of an interface in the calling thread's namespace: off, or on without router
- * advertisements (a neighbour must not be able to become the default router).
+ * Enables or disables IPv6 on an interface in the calling thread's namespace. Router advertisements
+ * are ignored, so that a neighbour cannot become the default router.
  */
 int link_ip6_set(const char *name, bool on, struct err *e);
 /*
- * Switches one of its IPv4 settings on, or off if it was switched on here. A missing interface is
- * no error.
+ * Turns a boolean IPv4 sysctl of an interface on, or turns it off if we turned it on. A missing
+ * interface is not an error.
  */
 int link_ip4_switch(const char *name, const char *key, bool on, struct err *e);

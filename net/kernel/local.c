@@ -1,6 +1,7 @@
 /*
- * The host's own addresses and routes; see probe.h. Read-only. Used for choosing pools, MTUs and
- * the address to advertise.
+ * Reads the host's addresses and routes, as declared in probe.h.
+ *
+ * The results are used to choose address pools, MTUs and the address to advertise.
  */
 #include <linux/rtnetlink.h>
 #include <stdio.h>
@@ -21,14 +22,14 @@ struct local_addr {
 };
 
 struct local_route {
-	int index; /* 0: several ways out */
+	int index; /* outgoing link; 0: multipath or none */
 	struct net_prefix to;
 	uint32_t priority;
 };
 
 struct local {
 	struct local_addr *addrs;
-	struct link *links; /* by index */
+	struct link *links; /* sorted by index */
 	size_t addr_count, link_count;
 	size_t addr_cap, link_cap;
 };
@@ -97,14 +98,16 @@ static int take_addr(void *arg, const struct nlmsghdr *m)
 	return rc;
 }
 
-/* Also what an administrator routes to nowhere is not free for a pool. */
+/* A blackhole, unreachable or prohibit route also makes its subnet unavailable for a pool. */
 static bool is_taken(const struct rtmsg *rt)
 {
 	return rt->rtm_type == RTN_UNICAST || rt->rtm_type == RTN_BLACKHOLE ||
 	       rt->rtm_type == RTN_UNREACHABLE || rt->rtm_type == RTN_PROHIBIT;
 }
 
-/* Routes are not kept, as a router has a million. `take` gets NULL when the list begins anew. */
+/*
+ * Routes are streamed, because a router may have a million. `take` gets NULL if the dump restarts.
+ */
 struct route_reader {
 	void (*take)(void *arg, const struct local_route *r);
 	void *arg;
@@ -231,7 +234,7 @@ static const struct link *link_of(const struct local *l, int index)
 			     : NULL;
 }
 
-/* Where subnets are usually taken from. */
+/* The private address ranges, from which pools are usually allocated. */
 static const struct net_prefix private_ranges[] = {
 	{{AF_INET, {10}}, 8},
 	{{AF_INET, {172, 16}}, 12},
@@ -243,7 +246,8 @@ struct subnets {
 	const struct net_host *host;
 	const struct local *local;
 	LIST_OF(struct net_prefix) list;
-	size_t routes[ARRAY_LEN(private_ranges) + 1]; /* into each of these, and to elsewhere */
+	/* count per private range; the last: all others */
+	size_t routes[ARRAY_LEN(private_ranges) + 1];
 };
 
 static bool subnet_counts(const struct subnets *s, const struct net_prefix *p, int index)
@@ -286,7 +290,7 @@ static int subnet_order(const void *pa, const void *pb)
 	return order ? order : a->len - b->len;
 }
 
-/* Returns how many are left. */
+/* Sorts the subnets, removes duplicates and returns the new count. */
 static size_t subnets_unique(struct net_prefix *v, size_t n)
 {
 	size_t left = 0;
@@ -357,7 +361,10 @@ static void default_take_route(void *arg, const struct local_route *r)
 		*best = *r;
 }
 
-/* The link of the default route of the lowest metric, IPv4 before IPv6; 0 for none, or -errno. */
+/*
+ * Returns the link index of the default route with the lowest metric, preferring IPv4. Returns 0 if
+ * there is none, or -errno.
+ */
 static int default_index(const struct net_host *h, struct err *e)
 {
 	struct local_route best = {0};
@@ -413,7 +420,7 @@ static bool usable(const struct local_addr *a)
 	       !(a->flags & (IFA_F_TENTATIVE | IFA_F_DEPRECATED | IFA_F_DADFAILED));
 }
 
-/* Whether containers hang on it: then it is no way to other hosts. */
+/* Returns whether the link serves containers, and so does not lead to other hosts. */
 static bool is_for_containers(const struct link *link)
 {
 	return strncmp(link->alias, "shoal:", 6) == 0 || strcmp(link->name, "docker0") == 0 ||
@@ -422,8 +429,8 @@ static bool is_for_containers(const struct link *link)
 }
 
 /*
- * The only usable address of `link` (NULL: of the whole host), IPv4 before IPv6. Of several, the
- * sentence lists all.
+ * Picks the only usable address of `only`, or of the whole host if that is NULL, preferring IPv4.
+ * If there are several, the error message lists them.
  */
 static int choose(const struct local *l, const struct link *only, const char *flag,
 		  struct net_ip *ret, struct err *e)

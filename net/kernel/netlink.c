@@ -1,6 +1,7 @@
 /*
- * The netlink core; see netlink.h. Requests are bounded by 16-bit attribute lengths and by the
- * batch, and both are checked while building. Internal to net.
+ * The netlink client.
+ *
+ * Both the 16-bit attribute length and the batch size are checked while a request is built.
  */
 #include "net/kernel/netlink.h"
 
@@ -11,7 +12,7 @@
 #include "base/limits/network.h"
 #include "net/kernel/netns.h"
 
-#define NL_RECEIVE (256u << 10) /* bytes taken from the kernel at once */
+#define NL_RECEIVE (256u << 10) /* receive buffer size in bytes */
 
 struct nl_step {
 	const char *what;
@@ -54,10 +55,10 @@ int nl_open(int netns_fd, int protocol, int *ret_fd, struct err *e)
 	fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, protocol);
 	if (fd < 0)
 		return err_sys(e, "cannot open a netlink socket");
-	/* Without these only the errors' texts and long rows of errors suffer. */
+	/* These are optional: they add error texts and keep long series of errors small. */
 	(void)setsockopt(fd, SOL_NETLINK, NETLINK_EXT_ACK, &on, sizeof(on));
 	(void)setsockopt(fd, SOL_NETLINK, NETLINK_CAP_ACK, &on, sizeof(on));
-	/* The kernel then honours the filters in dump requests. */
+	/* Makes the kernel apply the filters in dump requests. */
 	(void)setsockopt(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, &on, sizeof(on));
 	(void)setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof(size));
 	*ret_fd = TAKE_FD(fd);
@@ -195,7 +196,7 @@ static ssize_t receive(int fd, char *p, struct err *e)
 	}
 }
 
-/* The sentence that the kernel adds to an error, or NULL. */
+/* Returns the error text of an extended acknowledgement, or NULL. */
 static const char *kernel_says(const struct nlmsghdr *m)
 {
 	const struct nlattr *attrs[NLMSGERR_ATTR_MSG + 1];
@@ -212,7 +213,7 @@ static const char *kernel_says(const struct nlmsghdr *m)
 		       : NULL;
 }
 
-/* The error of an NLMSG_ERROR message, put into words unless tolerated. */
+/* Returns the error in an NLMSG_ERROR message and sets `e`, unless the error is tolerated. */
 static int judge(const struct nl_batch *b, const struct nlmsghdr *m, struct err *e)
 {
 	const struct nlmsgerr *ne = NLMSG_DATA(m);
@@ -249,7 +250,7 @@ int nl_send(int fd, struct nl_batch *b, struct err *e)
 
 	if (rc < 0 || b->count == 0)
 		return rc;
-	/* Errors are answered anyway; the last message's answer ends the batch. */
+	/* The kernel always reports errors. The last message's acknowledgement ends the batch. */
 	((struct nlmsghdr *)(b->buf.p + b->message))->nlmsg_flags |= NLM_F_ACK;
 	rc = send_all(fd, b, e);
 	p = xmalloc(NL_RECEIVE);
@@ -281,11 +282,11 @@ struct reader {
 	const struct nl_batch *b;
 	nl_message_fn fn;
 	void *arg;
-	int failed;       /* the callback's */
-	bool interrupted; /* the tables changed meanwhile: what was read may be torn */
+	int failed;       /* the callback's error */
+	bool interrupted; /* the tables changed during the dump, which may be inconsistent */
 };
 
-/* The error that ends a dump, 0 for none. */
+/* Returns the error in an NLMSG_DONE message, or 0. */
 static int done_error(const struct nlmsghdr *m)
 {
 	int error = 0;
@@ -295,7 +296,10 @@ static int done_error(const struct nlmsghdr *m)
 	return error;
 }
 
-/* Hands the messages of one datagram on. 1: that was the end; negative: failed. */
+/*
+ * Passes one datagram's messages to the callback. Returns 1 at the end, 0 if more follows, or
+ * -errno.
+ */
 static int take(struct reader *r, char *p, ssize_t n, struct err *e)
 {
 	for (struct nlmsghdr *m = (struct nlmsghdr *)p; NLMSG_OK(m, n); m = NLMSG_NEXT(m, n)) {

@@ -1,7 +1,9 @@
 /*
- * A small netlink core: requests are built into one bounded batch, sent in one call and answered
- * by one acknowledgement, so that a batch is one step for the kernel: a process killed at any
- * moment has sent all of it or nothing. Internal to net; knows nothing of links or tables.
+ * A minimal netlink client.
+ *
+ * Requests are collected in a batch of limited size, which is sent with one system call and
+ * acknowledged once. A process that is killed has therefore sent all of the batch or none of it.
+ * This file knows nothing about links or tables. Internal to net.
  */
 #pragma once
 
@@ -13,30 +15,31 @@
 #include "base/err.h"
 #include "base/addr.h"
 
-#define NL_NEST_MAX 4 /* attributes within attributes */
+#define NL_NEST_MAX 4 /* maximum nesting depth of attributes */
 
 struct nl_batch {
 	struct buf buf;
-	size_t message;           /* where the open message starts */
-	size_t nest[NL_NEST_MAX]; /* where the open attributes start */
+	size_t message;           /* offset of the open message */
+	size_t nest[NL_NEST_MAX]; /* offsets of the open nested attributes */
 	unsigned depth;
-	struct nl_step *steps; /* one a message */
+	struct nl_step *steps; /* one per message */
 	unsigned count, cap;
 };
 
 #define auto_batch CLEANUP(nl_batch_done) struct nl_batch
 
 void nl_batch_init(struct nl_batch *b);
-/* For keys: what is sent and what is answered is overwritten afterwards. */
+/* For requests that carry keys: both the request and the response are wiped after use. */
 void nl_batch_init_secret(struct nl_batch *b);
 void nl_batch_done(struct nl_batch *b);
 
-/* A NETLINK_ROUTE (or other) socket in that namespace (-1: the thread's); close it. */
+/* Opens a netlink socket in the namespace (-1: the thread's). The caller closes *ret_fd. */
 int nl_open(int netns_fd, int protocol, int *ret_fd, struct err *e);
 
 /*
- * Begins a message: `what` (static) is how its failure is told ("create a bridge"), `tolerate` is
- * an errno that is no failure here (EEXIST, ENODEV), or 0. `head` follows the netlink header.
+ * Begins a message with the family header `head`. `what` is a static string that completes the
+ * error message "cannot ...", such as "create a bridge". `tolerate` is an errno to treat as
+ * success, such as EEXIST, or 0.
  */
 void nl_begin(struct nl_batch *b, const char *what, int tolerate, uint16_t type, uint16_t flags,
 	      const void *head, size_t head_len);
@@ -48,30 +51,34 @@ void nl_attr_u16(struct nl_batch *b, uint16_t type, uint16_t v);
 void nl_attr_u32(struct nl_batch *b, uint16_t type, uint32_t v);
 void nl_attr_str(struct nl_batch *b, uint16_t type, const char *s);
 void nl_attr_ip(struct nl_batch *b, uint16_t type, const struct net_ip *ip);
-/* Bytes without a header of their own, as a struct at the start of a nested attribute. */
+/* Appends bytes without an attribute header, such as a struct that starts a nested attribute. */
 void nl_raw(struct nl_batch *b, const void *p, size_t n);
 void nl_nest(struct nl_batch *b, uint16_t type);
 void nl_unnest(struct nl_batch *b);
 
 /*
- * Sends the batch and empties it. 0 when every message succeeded or failed as tolerated; else the
- * first failure, with what the kernel said about it. The messages after a failed one were tried.
+ * Sends the batch and empties it. Returns the first error that is not tolerated, with the kernel's
+ * explanation. The kernel still processes the messages after a failed one.
  */
 int nl_send(int fd, struct nl_batch *b, struct err *e);
-/* Sends if the batch is more than half full: for long rows of messages. */
+/* Sends the batch if it is more than half full. Use it when adding many messages. */
 int nl_send_if_full(int fd, struct nl_batch *b, struct err *e);
 
 /*
- * A negative result ends the dump with it (the rest is drained). A NULL message means: forget what
- * you were given, the tables changed meanwhile and it all comes again.
+ * Receives one message. A negative result fails the dump, whose remainder is discarded. `m` is NULL
+ * if the kernel's tables changed and the dump restarts: discard what was collected so far.
  */
 typedef int (*nl_message_fn)(void *arg, const struct nlmsghdr *m);
-/* Sends the one message of the batch as a dump (NLM_F_DUMP is added) and empties it. */
+/*
+ * Sends the batch's only message with NLM_F_DUMP, calls `fn` for each result and empties the batch.
+ */
 int nl_dump(int fd, struct nl_batch *b, nl_message_fn fn, void *arg, struct err *e);
-/* Sends the one message of the batch; `fn` gets the one answer. Errors as the kernel gave them. */
+/* Like nl_dump(), but for a request with a single response. Returns the kernel's error code. */
 int nl_get(int fd, struct nl_batch *b, nl_message_fn fn, void *arg, struct err *e);
 
-/* Attributes of a received message: index by type, NULL where absent or above `max`. */
+/*
+ * Indexes attributes by type into ret[0..max]. Absent ones are NULL; types above `max` are ignored.
+ */
 void nl_parse(const void *p, size_t n, const struct nlattr **ret, unsigned max);
 static inline const void *nl_data(const struct nlattr *a)
 {
@@ -81,13 +88,16 @@ static inline size_t nl_len(const struct nlattr *a)
 {
 	return a->nla_len - NLA_HDRLEN;
 }
-/* In a nested list, which may be NULL: the item behind `after`, or the first. NULL: no more. */
+/*
+ * Returns the item after `after` in a nested list, the first one if `after` is NULL, or NULL at the
+ * end. `list` may be NULL.
+ */
 const struct nlattr *nl_item(const struct nlattr *list, const struct nlattr *after);
-/* 0 where absent or too short. */
+/* These return 0 if the attribute is NULL or too short. */
 uint32_t nl_u32(const struct nlattr *a);
 uint16_t nl_u16(const struct nlattr *a);
 uint8_t nl_u8(const struct nlattr *a);
-/* Copies text, cut to the room; "" where absent. */
+/* Copies a string attribute, truncated to `room` bytes. A NULL attribute gives "". */
 void nl_str(const struct nlattr *a, char *ret, size_t room);
-/* Family by length; 0 where absent or of another length. */
+/* Returns an address whose family follows from the length, or family 0 if it is NULL or invalid. */
 struct net_ip nl_ip(const struct nlattr *a);

@@ -1,5 +1,5 @@
 /*
- * Visits to network namespaces, and sysctls in them; see netns.h. Internal to net.
+ * Enters, creates and keeps network namespaces, and accesses their sysctls.
  */
 #include "net/kernel/netns.h"
 
@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
-/* /proc/self would name the main thread, which may be elsewhere than this one. */
+/* /proc/self refers to the main thread, which may be in a different namespace. */
 #define THREAD_NETNS "/proc/thread-self/ns/net"
 
 int netns_self(struct err *e)
@@ -117,7 +117,7 @@ int netns_keep(const char *path, int *ret_fd, bool *ret_made, struct err *e)
 
 int netns_drop(const char *path, struct err *e)
 {
-	/* Several mounts may lie on each other when two daemons were started on one folder. */
+	/* Mounts may be stacked if two daemons were started with the same directory. */
 	while (umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0)
 		;
 	if (errno != EINVAL && errno != ENOENT)

@@ -1,6 +1,8 @@
 /*
- * Visits to network namespaces: a pool thread steps into one for as long as it opens a socket or
- * writes a sysctl, and back. Namespaces kept by a bind mount. Internal to net.
+ * Network namespaces and their sysctls.
+ *
+ * A thread "visits" a namespace: it enters, opens a socket or writes a sysctl, and returns. A
+ * namespace without processes is kept alive by a bind mount. Internal to net.
  */
 #pragma once
 
@@ -10,39 +12,43 @@
 #include "base/mem.h"
 
 struct netns_visit {
-	int home; /* where to go back to; -1: not away */
+	int home; /* the namespace to return to; -1: no visit in progress */
 };
 
 #define NETNS_VISIT_INIT ((struct netns_visit){-1})
 #define auto_visit CLEANUP(netns_leave) struct netns_visit
 
-/* Steps into the namespace (-1: stays). The calling thread alone is moved. */
+/* Moves only the calling thread into the namespace. Does nothing if `netns_fd` is -1. */
 int netns_enter(struct netns_visit *v, int netns_fd, struct err *e);
-/* Back home. Ends the process if that fails: the thread would serve in a foreign namespace. */
+/*
+ * Returns to the original namespace. Aborts on failure, since the thread must not work elsewhere.
+ */
 void netns_leave(struct netns_visit *v);
 
-/* The calling thread's own namespace; close it. */
+/* Returns a descriptor for the calling thread's namespace, which the caller closes, or -errno. */
 int netns_self(struct err *e);
 
-/* Makes a namespace and steps into it; netns_leave() goes back and, unless kept, ends it. */
+/*
+ * Creates a namespace and enters it. netns_leave() destroys it unless something holds a reference.
+ */
 int netns_enter_new(struct netns_visit *v, struct err *e);
 
 /*
- * A namespace kept at `path` by a bind mount: opens it, or makes it first. `ret_made` says which.
- * A plain file at the path (what a crash leaves) is used as the mount point.
+ * Opens the namespace that is bind-mounted at `path`, creating it if necessary, which sets
+ * *ret_made. A plain file that a crash left at `path` is reused as the mount point.
  */
 int netns_keep(const char *path, int *ret_fd, bool *ret_made, struct err *e);
-/* Keeps the calling thread's namespace there. */
+/* Bind-mounts the calling thread's namespace at `path`. */
 int netns_keep_own(const char *path, struct err *e);
-/* Opens it. -ENOENT: there is none, or only the plain file. */
+/* Opens the namespace at `path`. Returns -ENOENT if the path is missing or is only a plain file. */
 int netns_open(const char *path, int *ret_fd, struct err *e);
-/* Unmounts and removes it. 0 when there is none. */
+/* Unmounts the namespace and removes `path`. A missing one is not an error. */
 int netns_drop(const char *path, struct err *e);
 
 /*
- * Writes a sysctl of the calling thread's namespace. `path` stands below /proc/sys/net. A missing
- * one is -ENOENT (no IPv6 in the kernel, say) and tells nothing in `e`.
+ * Writes a sysctl in the calling thread's namespace. `path` is relative to /proc/sys/net. Returns
+ * -ENOENT without setting `e` if it does not exist, for example on a kernel without IPv6.
  */
 int sysctl_write(const char *path, const char *value, struct err *e);
-/* The number in it, or -errno. */
+/* Returns the sysctl's numeric value, or -errno. */
 int sysctl_read(const char *path);

@@ -1,5 +1,5 @@
 /*
- * See sysctls.h.
+ * Applies a container's network sysctls.
  */
 #include "net/kernel/sysctls.h"
 

@@ -1,6 +1,8 @@
 /*
- * Endpoints; see endpoint.h. The pair is made in one netlink batch, its inner end at once in the
- * container's namespace under its last name: there is no moment at which half of it exists.
+ * Creates and removes endpoints.
+ *
+ * One netlink batch creates the veth pair with its inner end already in the container's namespace
+ * and under its final name, so a crash cannot leave half an endpoint.
  */
 #include "net/overlay/endpoint.h"
 
@@ -17,10 +19,10 @@
 #include "net/kernel/netns.h"
 #include "net/overlay/segment.h"
 
-#define ENDPOINT_PREFIX 7 /* characters of the id in the host end's name */
+#define ENDPOINT_PREFIX 7 /* characters of the ID in the host-side name */
 
 struct pair {
-	struct link outer, inner; /* index 0: not there */
+	struct link outer, inner; /* index 0: does not exist */
 };
 
 void net_endpoint_name(const char *id, char ret[NET_IFNAME_MAX])
@@ -52,7 +54,7 @@ static struct net_mac mac_of(const struct net_endpoint *ep)
 	return net_mac_from_ip(ep->ip4.ip.family != 0 ? &ep->ip4.ip : &ep->ip6.ip);
 }
 
-/* The host end if it is ours; index 0: none. */
+/* Looks up the host side; ret->index is 0 if there is none. Returns -EEXIST if it is not ours. */
 static int find_outer(const struct net_host *h, int nl, const char *id, struct link *ret,
 		      struct err *e)
 {
@@ -94,7 +96,7 @@ static bool is_whole(const struct pair *p, const struct net_mac *mac)
 static void add_pair(struct nl_batch *b, const struct net_endpoint *ep, const char *name,
 		     unsigned mtu)
 {
-	/* A bridge that was given no MAC takes the lowest of its ports. */
+	/* A bridge without a fixed MAC address takes the lowest one among its ports. */
 	static const struct net_mac highest = {{0xfe, 0xff, 0xff, 0xff, 0xff, 0xff}};
 	struct net_mac mac = mac_of(ep);
 	struct ifinfomsg ifi = {0};
@@ -118,7 +120,7 @@ static void add_pair(struct nl_batch *b, const struct net_endpoint *ep, const ch
 	nl_end(b);
 }
 
-/* The second message may set what needs the port to be one, so there are two after the pair. */
+/* Bridge port options can be set only once the link is attached, so they need a second message. */
 static void set_outer(struct nl_batch *b, const struct net_host *h, const struct net_endpoint *ep,
 		      const char *name, const struct link *bridge, unsigned mtu)
 {
@@ -142,8 +144,8 @@ static void set_outer(struct nl_batch *b, const struct net_host *h, const struct
 }
 
 /*
- * Who has an address is answered by this host, for containers of others too: where no answer comes
- * in three such spans there is none.
+ * Neighbour solicitation interval in milliseconds. This host answers for remote containers too, so
+ * if three attempts get no reply, the address does not exist.
  */
 #define ARP_MS "300"
 
@@ -157,7 +159,10 @@ static int set_patience(const char *family, const char *ifname, struct err *e)
 
 #define INNER_ADDRESSES (2 + LIMIT_LINK_LOCAL)
 
-/* Those of the network come first, and so are the ones that it sends from. True: one is of IPv6. */
+/*
+ * Lists the container's addresses and returns whether any is IPv6. The network's come first, so
+ * that they are preferred as source addresses.
+ */
 static bool inner_addresses(const struct net_endpoint *ep, struct net_prefix ret[INNER_ADDRESSES])
 {
 	bool six = ep->ip6.ip.family != 0;
@@ -186,7 +191,7 @@ static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, bool b
 	nl_batch_init(&b);
 	if (rc < 0)
 		return rc;
-	/* Before it is up: no address by itself, no router that a neighbour names. */
+	/* Do this before the link is up, so that it never acts on a router advertisement. */
 	rc = link_ip6_set(ep->ifname, six, e);
 	if (rc < 0)
 		return rc;
@@ -198,7 +203,9 @@ static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, bool b
 	rc = link_get(nl, ep->ifname, &inner, e);
 	if (rc < 0)
 		return rc;
-	/* First: with an old address the kernel drops those of its subnet, and the routes. */
+	/*
+	 * Remove old addresses first: the kernel also drops their secondary addresses and routes.
+	 */
 	rc = link_addrs_only(nl, inner.index, AF_INET, all, ARRAY_LEN(all), e);
 	if (rc < 0)
 		return rc;
@@ -221,7 +228,7 @@ static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, bool b
 	return nl_send(nl, &b, e);
 }
 
-/* Finds the pair; what is only half of one, or another's, is out of the way after this. */
+/* Looks up the veth pair. Deletes our host side if it does not match the container's interface. */
 static int find_pair(const struct net_host *h, const struct net_endpoint *ep, int nl, int nl_inner,
 		     struct pair *ret, struct err *e)
 {
@@ -308,7 +315,8 @@ static int connect_lan(const struct net_host *h, const struct net_lan *l,
 	auto_close int nl = -1;
 	int rc = nl_open(ep->netns_fd, NETLINK_ROUTE, &nl, e);
 
-	if (l->layer != NET_IPVLAN_L2) { /* the host routes for it, and has no address there */
+	/* in L3 modes the host routes, but has no gateway address */
+	if (l->layer != NET_IPVLAN_L2) {
 		inner.gateway4 = (struct net_ip){.family = ep->gateway4.family};
 		inner.gateway6 = (struct net_ip){.family = ep->gateway6.family};
 	}

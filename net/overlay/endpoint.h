@@ -1,7 +1,10 @@
 /*
- * Endpoints: the veth pair between a container's namespace and a bridge, be it a bridge network's
- * (host's namespace) or an overlay's (the overlay's own). Called by the agent once the container's
- * network namespace exists and before its process starts.
+ * Endpoints, which connect a container to a network.
+ *
+ * An endpoint is a veth pair between the container's namespace and a bridge, or a macvlan or ipvlan
+ * device. The bridge is in the host's namespace for a bridge network, and in the overlay's own
+ * namespace for an overlay. The agent can create endpoints as soon as the container's network
+ * namespace exists.
  */
 #pragma once
 
@@ -10,48 +13,48 @@
 #include "net/kernel/host.h"
 #include "net/overlay/lan.h"
 
-/* Which bridge an endpoint hangs on: one of the two is set. */
+/* What an endpoint is attached to. Set exactly one member. */
 struct net_segment {
-	const char *bridge;  /* the bridge's device in the host's namespace */
-	const char *overlay; /* the id of an overlay that net_overlay_create() made */
-	struct net_lan lan;  /* if it has a kind, there is no bridge and no pair: see lan.h */
+	const char *bridge;  /* a bridge device in the host's namespace */
+	const char *overlay; /* the ID of an overlay from net_overlay_create() */
+	struct net_lan lan;  /* if `kind` is set, there is no bridge or veth pair; see lan.h */
 };
 
 struct net_endpoint {
-	const char *id;         /* hex; the host end is "veth" and its first seven characters */
+	const char *id;         /* hexadecimal; see net_endpoint_name() */
 	int netns_fd;           /* the container's network namespace */
-	const char *ifname;     /* its name in there: eth0, eth1, ... */
-	struct net_mac mac;     /* zero: derived from ip4, else from ip6 */
+	const char *ifname;     /* interface name in the container: eth0, eth1, ... */
+	struct net_mac mac;     /* all zeros: derived from ip4, or else from ip6 */
 	struct net_prefix ip4;  /* family 0: none */
-	struct net_prefix ip6;  /* family 0: none, and IPv6 is then off on the interface */
-	struct net_ip gateway4; /* default route; family 0: none by this interface */
+	struct net_prefix ip6;  /* family 0: none, and IPv6 is disabled on the interface */
+	struct net_ip gateway4; /* default route; family 0: none on this interface */
 	struct net_ip gateway6;
-	/* Further addresses; family 0: none. One of IPv6 switches that on. */
+	/* Additional link-local addresses; family 0: unused. An IPv6 one enables IPv6. */
 	struct net_ip link_local[LIMIT_LINK_LOCAL];
-	unsigned mtu;  /* bytes; 0 takes the bridge's */
-	bool isolated; /* may not talk to other isolated ports of the bridge (icc off) */
-	bool borrower; /* the bridge is borrowed, and is to keep its own MAC and MTU */
-	bool hairpin;  /* what it sends may come back to it, as by its own published port */
+	unsigned mtu;  /* bytes; 0: the bridge's MTU */
+	bool isolated; /* cannot reach the bridge's other isolated ports (icc off) */
+	bool borrower; /* the bridge is borrowed and must keep its own MAC and MTU */
+	bool hairpin;  /* frames may return to the sender, as through its own published port */
 };
 
-/* "veth" and the first seven characters of the endpoint's id. */
+/* Formats the host-side name: "veth" and the first seven characters of the endpoint's ID. */
 void net_endpoint_name(const char *id, char ret[NET_IFNAME_MAX]);
 
 /*
- * Connects the container. A pair that is already whole is kept and brought to this state (running
- * connections live on); half of one is replaced. `ret_mac` (may be NULL) is the MAC in use.
- * -ENODEV: the segment is not there. -EEXIST: the container has another interface of that name.
+ * Creates or updates the endpoint. An intact veth pair is kept, so connections survive; a
+ * mismatched one is replaced. Stores the MAC address in `ret_mac` unless that is NULL. Returns
+ * -ENODEV if the bridge is missing, and -EEXIST if another interface has the name.
  */
 int net_endpoint_create(const struct net_host *h, const struct net_segment *s,
 			const struct net_endpoint *ep, struct net_mac *ret_mac, struct err *e);
 
-/* Removes the pair; 0 when it (or the whole segment) is gone already. */
+/* Removes the endpoint. Returns 0 if it, or the whole segment, is already gone. */
 int net_endpoint_remove(const struct net_host *h, const struct net_segment *s, const char *id,
 			struct err *e);
 
 /*
- * Lets the namespace forget where these addresses were, so that whoever connects to one is told
- * soon that there is nobody (EHOSTUNREACH). What it does not know is no error.
+ * Deletes the namespace's neighbour cache entries for these addresses, so that connecting to one
+ * fails quickly with EHOSTUNREACH. Addresses without an entry are ignored.
  */
 int net_neighbours_flush(int netns_fd, const struct net_ip *ips, size_t count, struct err *e);
 
@@ -60,5 +63,7 @@ struct net_counters {
 	uint64_t tx_bytes, tx_packets, tx_errors, tx_dropped;
 };
 
-/* What `ifname` in that namespace has carried, as the container sees it. -ENODEV: no such one. */
+/*
+ * Reads the traffic counters of `ifname` in that namespace. Returns -ENODEV if it does not exist.
+ */
 int net_counters_read(int netns_fd, const char *ifname, struct net_counters *ret, struct err *e);

@@ -1,12 +1,15 @@
 /*
- * ESP for the transit namespace; see transit_private.h. States and policies are in the host's
- * namespace and carry the id of our XFRM interface, so they apply to nothing else. A peer has a
- * state for each epoch and direction; its outgoing policy chooses the one to send with.
+ * IPsec ESP for encrypted overlays.
  *
- * AES-GCM must never count from 0 twice under one key. So a state is never replaced, and its key is
- * derived from the lives of both hosts. One more state, which carries nothing, stands for this
- * host's life: when it is gone (a reboot, a flush) or has another address, a new life begins.
- * So it does when a state is wanted that this life has had and lost (esp_ledger.h).
+ * States (security associations) and policies are in the host's namespace. They carry the ID of our
+ * XFRM interface, so they apply to no other traffic. Each peer has one state per key epoch and
+ * direction, and its outgoing policy selects the one to send with.
+ *
+ * AES-GCM must never reuse a sequence number with the same key. So a state is never replaced, and
+ * its key is derived from the "life" of both hosts: a random value that changes whenever a host's
+ * counters may have been lost. A marker state that carries no traffic represents this host's life.
+ * A new life begins when the marker is missing (after a reboot or flush) or has another address, or
+ * when a state that this life already created is needed again but is gone (esp_ledger.h).
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -26,12 +29,15 @@
 #include "net/overlay/transit_private.h"
 
 #define ESP_ALGORITHM "rfc4106(gcm(aes))"
-#define ESP_KEY_BYTES 36 /* AES-256, and the salt */
+#define ESP_KEY_BYTES 36 /* AES-256 key and salt */
 #define ESP_TAG_BITS 128
-#define ESP_WINDOW 4096 /* packets by which one may be late: processors send side by side */
+#define ESP_WINDOW 4096 /* replay window in packets; large because CPUs send in parallel */
 #define ESP_SCRATCH (sizeof(struct xfrm_algo_aead) + 2 * (size_t)SHA256_LEN)
 
-/* An SPI is this bit, the sender's number and the end of the epoch: unique at each receiver. */
+/*
+ * An SPI is this bit, the sender's number and the epoch's low 16 bits, so it is unique per
+ * receiver.
+ */
 #define SPI_PAIR 0x80000000u
 #define SPI_LIFE 0x40000000u
 static_assert(LIMIT_MESH_NODES < 1 << 15, "a node's number is part of an SPI");
@@ -41,9 +47,9 @@ enum esp_kind { ESP_STATE, ESP_POLICY_IN, ESP_POLICY_OUT };
 struct esp_item {
 	enum esp_kind kind;
 	struct net_ip from, to;
-	uint32_t spi;   /* of a state, or of the one that an outgoing policy chooses */
-	uint32_t lives; /* a digest of both, which the kernel keeps as the reqid */
-	/* Of a state that is wanted; without a secret its key is random. */
+	uint32_t spi;   /* of a state, or of the state that an outgoing policy selects */
+	uint32_t lives; /* a digest of both hosts' lives, stored as the reqid */
+	/* Key material for a desired state. Without a secret, the key is random. */
 	const uint8_t *secret;
 	uint64_t epoch, from_life, to_life;
 };
@@ -101,7 +107,7 @@ static struct net_ip esp_ip(uint16_t family, const xfrm_address_t *a)
 	return ip;
 }
 
-/* States come before the policies that need them. A policy stays itself whatever it chooses. */
+/* Sorts states before the policies that use them. A policy's identity does not include its SPI. */
 static int esp_order(const void *pa, const void *pb)
 {
 	const struct esp_item *a = pa, *b = pb;
@@ -129,9 +135,9 @@ static const struct esp_item *esp_find(const struct esp_items *s, const struct e
 	return s->n ? bsearch(x, s->v, s->n, sizeof *s->v, esp_order) : NULL;
 }
 
-/* What the kernel has */
+/* ---- Reading the kernel's state ---- */
 
-/* Copies the head, which is not aligned in the message. False: it is somebody else's. */
+/* Copies the header, which is unaligned in the message. Returns false if the object is not ours. */
 static bool esp_parse(const struct esp *w, const struct nlmsghdr *m, void *head, size_t size,
 		      const struct nlattr *a[XFRMA_MAX + 1])
 {
@@ -151,7 +157,9 @@ static int esp_state_take(void *arg, const struct nlmsghdr *m)
 
 	if (!esp_parse(w, m, &sa, sizeof sa, a))
 		return 0;
-	/* One without a key is the kernel's request for a state, and equals none that is wanted. */
+	/*
+	 * A state without a key is a placeholder from the kernel, and must match no desired state.
+	 */
 	*LIST_ADD(&w->have) = (struct esp_item){.from = esp_ip(sa.family, &sa.saddr),
 						.to = esp_ip(sa.family, &sa.id.daddr),
 						.spi = ntohl(sa.id.spi),
@@ -199,7 +207,7 @@ static int esp_open(struct esp *w, const struct net_host *h, struct err *e)
 	return rc;
 }
 
-/* Changing it */
+/* ---- Changing the kernel's state ---- */
 
 static void esp_key_add(struct nl_batch *b, const struct esp_item *x)
 {
@@ -292,7 +300,7 @@ static int esp_write(struct esp *w, const struct esp_item *x, bool add, struct e
 	return nl_send_if_full(w->nl, &w->b, e);
 }
 
-/* Removals come first: a peer's next life has the same SPIs. */
+/* Removes before it adds, because a peer's next life uses the same SPIs. */
 static int esp_reconcile(struct esp *w, struct err *e)
 {
 	int rc = 0;
@@ -310,7 +318,7 @@ static int esp_reconcile(struct esp *w, struct err *e)
 	return rc < 0 ? rc : nl_send(w->nl, &w->b, e);
 }
 
-/* What is wanted */
+/* ---- The desired state ---- */
 
 static struct esp_item esp_life(const struct net_ip *addr, uint64_t life)
 {
@@ -320,7 +328,7 @@ static struct esp_item esp_life(const struct net_ip *addr, uint64_t life)
 				 .lives = (uint32_t)life};
 }
 
-/* One direction: `x` is its policy, as far as addresses and lives go. */
+/* Adds the states and the policy for one direction. `x` has the policy's addresses and lives. */
 static void esp_way_want(struct esp *w, struct esp_item x, uint32_t sender,
 			 const struct net_transit_peer *p)
 {
@@ -338,7 +346,7 @@ static void esp_way_want(struct esp *w, struct esp_item x, uint32_t sender,
 	*LIST_ADD(&w->want) = x;
 }
 
-/* Removes all that the present one has. */
+/* Begins a new life, and removes all states and policies of the current one. */
 static int esp_life_begin(struct esp *w, const struct net_host *h, struct net_transit *t,
 			  struct err *e)
 {
@@ -389,7 +397,10 @@ int esp_apply(const struct net_host *h, struct net_transit *t, const struct net_
 			continue;
 		out.from_life = in.to_life = t->life;
 		out.to_life = in.from_life = p->life;
-		/* A recovered swarm has other keys for the same epochs. */
+		/*
+		 * Include the history, because a recovered swarm has different keys for the same
+		 * epochs.
+		 */
 		out.lives = in.lives = (uint32_t)(t->life ^ p->life ^ keys->history) | 1;
 		esp_way_want(&w, out, keys->number, p);
 		esp_way_want(&w, in, p->number, p);
@@ -403,7 +414,7 @@ int esp_apply(const struct net_host *h, struct net_transit *t, const struct net_
 			      : err_set(e, -EAGAIN,
 					"a key of ESP was lost, so this node changes all of them");
 	}
-	/* In this order, a daemon that is killed in between interrupts nothing. */
+	/* Kernel first, then the ledger: a crash in between does not force a new life. */
 	rc = esp_reconcile(&w, e);
 	return rc < 0 ? rc : esp_ledger_write(h, &w.ledger, e);
 }
@@ -416,7 +427,7 @@ int esp_prepare(const struct net_host *h, struct net_transit *t, struct err *e)
 
 	if (rc == 0 && !esp_find(&w.have, &present))
 		rc = esp_life_begin(&w, h, t, e);
-	/* No XFRM or ESP; no AES-GCM. */
+	/* These errors mean that the kernel lacks XFRM, ESP or AES-GCM. */
 	return rc == -EPROTONOSUPPORT || rc == -ENOSYS || rc == -ENOENT ? -EOPNOTSUPP : rc;
 }
 

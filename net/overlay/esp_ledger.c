@@ -1,5 +1,5 @@
 /*
- * See esp_ledger.h.
+ * Reads and writes the ledger of ESP states.
  */
 #include "net/overlay/esp_ledger.h"
 
@@ -24,7 +24,7 @@ static int made_order(const void *a, const void *b)
 	return memcmp(a, b, sizeof(struct esp_made));
 }
 
-/* All peers have the same epochs. Without a peer they are not known. */
+/* All peers have the same epochs, so check the first. Without peers, keep everything. */
 static bool epoch_is_dropped(const struct net_transit_keys *keys, uint64_t epoch)
 {
 	if (!keys->count)

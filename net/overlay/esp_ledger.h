@@ -1,6 +1,8 @@
 /*
- * The states of ESP that this host has made in its present life, so that it makes none twice. They
- * are named, without their keys, in a file beside the transit namespace. Internal to net.
+ * Records the ESP states that this host has created in its current life (see esp.c).
+ *
+ * Creating a state twice would reuse AES-GCM nonces. The ledger is a file next to the transit
+ * namespace and contains no keys. Internal to net.
  */
 #pragma once
 
@@ -13,16 +15,16 @@ struct esp_made {
 };
 
 struct esp_ledger {
-	struct buf made; /* of struct esp_made */
-	size_t known;    /* how many were read: these come first, in order */
+	struct buf made; /* array of struct esp_made */
+	size_t known;    /* entries read from the file, which come first and are sorted */
 };
 
-/* Leaves out epochs that the swarm has dropped, as they never come back. */
+/* Reads the ledger, omitting epochs that the swarm has dropped, since those never return. */
 int esp_ledger_read(const struct net_host *h, const struct net_transit_keys *keys,
 		    struct esp_ledger *ret, struct err *e);
 /*
- * Notes a state that is wanted. False: this life has to end, because the state was made before and
- * is not in the kernel, or because there are LIMIT_ESP_LEDGER already.
+ * Records a desired state. Returns false if a new life must begin: either the state was created
+ * before and is no longer in the kernel, or the ledger already has LIMIT_ESP_LEDGER entries.
  */
 bool esp_ledger_admit(struct esp_ledger *l, struct esp_made state, bool in_kernel);
 int esp_ledger_write(const struct net_host *h, struct esp_ledger *l, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See lan.h and lan_device.h.
+ * macvlan and ipvlan parents and devices, as declared in lan.h and lan_device.h.
  */
 #include "net/overlay/lan.h"
 
@@ -13,9 +13,9 @@
 
 #define VLAN_ID_MAX 4094
 
-/* The parent */
+/* ---- The parent interface ---- */
 
-/* Of "eth0.10": the interface eth0 and the id 10. */
+/* Resolves a name such as "eth0.10" into the interface eth0 and the VLAN ID 10. */
 static int vlan_read(int nl, const char *name, struct link *ret, uint16_t *ret_id, struct err *e)
 {
 	const char *dot = strrchr(name, '.');
@@ -38,7 +38,7 @@ static int vlan_read(int nl, const char *name, struct link *ret, uint16_t *ret_i
 	return 0;
 }
 
-/* One that leads nowhere is a bridge without ports: not every kernel has dummy devices. */
+/* An unconnected parent is a bridge without ports, because not every kernel has dummy devices. */
 static int parent_make(const struct net_host *h, const struct net_lan *l, int nl, struct err *e)
 {
 	char alias[LINK_ALIAS_MAX];
@@ -75,7 +75,7 @@ static int parent_make(const struct net_host *h, const struct net_lan *l, int nl
 	return rc;
 }
 
-/* The host is no member of that LAN: it takes neither an address nor a router from it. */
+/* Disables IPv6 first, so that the host takes no address or default router from that LAN. */
 static int parent_raise(const struct net_host *h, int nl, const struct link *parent, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
@@ -132,7 +132,7 @@ int net_lan_remove(const struct net_host *h, const struct net_lan *l, struct err
 	return link_alias_id(h, "parent", parent.alias) ? link_delete(nl, &parent.index, 1, e) : 0;
 }
 
-/* Devices */
+/* ---- Containers' devices ---- */
 
 static const char *kind_name(const struct net_lan *l)
 {
@@ -179,7 +179,7 @@ static int device_refused(const struct net_lan *l, int code, struct err *e)
 	return code;
 }
 
-/* `nl` is the host's. `mac` may be NULL. */
+/* `nl` is a socket in the host's namespace. `mac` may be NULL. */
 static int device_add(const struct net_lan *l, int nl, int parent, int netns_fd, const char *name,
 		      const struct net_mac *mac, struct err *e)
 {
@@ -197,13 +197,13 @@ static int device_add(const struct net_lan *l, int nl, int parent, int netns_fd,
 }
 
 /*
- * A device is made under a name of its own, as some kernels look for "eth0" in the host's
- * namespace. It gets its last name and its alias in one step.
+ * A device is created under a temporary name, because some kernels check a name like "eth0" against
+ * the host's namespace. It then gets its final name and its alias in one request.
  */
 struct device {
 	char first_name[NET_IFNAME_MAX];
 	char alias[LINK_ALIAS_MAX];
-	int index; /* 0: there is none */
+	int index; /* 0: does not exist */
 	bool named;
 };
 

@@ -1,7 +1,8 @@
 /*
- * macvlan and ipvlan: containers stand in the LAN of one of the host's interfaces, their parent,
- * with no bridge and no rules in between. Called by the agent; endpoints are made through
- * endpoint.h.
+ * macvlan and ipvlan networks.
+ *
+ * Their containers are attached directly to the LAN of a host interface, the parent, with no bridge
+ * or firewall rules in between. Endpoints are created through endpoint.h.
  */
 #pragma once
 
@@ -18,23 +19,24 @@ enum net_ipvlan_mode { NET_IPVLAN_L2, NET_IPVLAN_L3, NET_IPVLAN_L3S };
 
 struct net_lan {
 	enum net_lan_kind kind;
-	char parent[NET_IFNAME_MAX]; /* "eth0.10" is made, as VLAN 10 of eth0, if it is missing */
-	bool closed;                 /* the parent is a device of ours that leads nowhere */
-	enum net_macvlan_mode mode;  /* ipvlan has the first three as its flag */
+	char parent[NET_IFNAME_MAX]; /* a missing "eth0.10" is created as VLAN 10 on eth0 */
+	bool closed;                 /* the parent is an unconnected device that we create */
+	enum net_macvlan_mode mode;  /* for ipvlan, one of the first three gives the flag */
 	enum net_ipvlan_mode layer;
 	unsigned mtu; /* bytes; 0: the parent's */
 };
 
-/* Whether containers have the parent's MAC, and none of their own. */
+/* Returns whether containers use the parent's MAC address instead of their own. */
 static inline bool net_lan_shares_mac(const struct net_lan *l)
 {
 	return l->kind == NET_LAN_IPVLAN || l->mode == NET_MACVLAN_PASSTHRU;
 }
 
 /*
- * Finds or makes the parent. With `try_it` a device is made on it and removed again, so that what
- * cannot work is known before the first container. -EINVAL and -EOPNOTSUPP say what to do.
+ * Finds or creates the parent. With `try_it`, also creates and removes a test device on it, to
+ * detect problems before the first container starts. For -EINVAL and -EOPNOTSUPP, the message
+ * suggests a remedy.
  */
 int net_lan_create(const struct net_host *h, const struct net_lan *l, bool try_it, struct err *e);
-/* Removes the parent if this daemon has made it. */
+/* Removes the parent if this daemon created it. */
 int net_lan_remove(const struct net_host *h, const struct net_lan *l, struct err *e);

@@ -1,6 +1,8 @@
 /*
- * What containers have learned of others: see endpoint.h. An address whose container is gone stays
- * known for minutes, and whoever asks for it waits for an answer that cannot come.
+ * Flushes neighbour cache entries, for net_neighbours_flush().
+ *
+ * The entry of a removed container would otherwise stay cached for minutes, and connections to its
+ * address would hang instead of failing.
  */
 #include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
@@ -17,7 +19,7 @@ struct known {
 struct forgetting {
 	const struct net_ip *ips;
 	size_t count;
-	struct known *v; /* of these, what the namespace knows */
+	struct known *v; /* the cache entries found for `ips` */
 	size_t n;
 };
 

@@ -1,7 +1,9 @@
 /*
- * Overlay networks on one host; see overlay.h. The tunnel device is made by a socket of the host's
- * namespace right inside the overlay's: its UDP socket stays with the host, and there is never a
- * half-made device of a passing name in the host's namespace that a crash could leave.
+ * Creates and removes overlay networks.
+ *
+ * The VXLAN device is requested from the host's namespace but created directly in the overlay's.
+ * Its UDP socket thus stays in the host's namespace, and a crash cannot leave a temporary device
+ * there.
  */
 #include "net/overlay/overlay.h"
 
@@ -26,9 +28,9 @@ struct works {
 	const struct net_overlay *o;
 	uint16_t port;
 	unsigned mtu;
-	int netns;   /* the overlay's */
+	int netns;   /* the overlay's namespace */
 	int nl;      /* in the overlay's namespace */
-	int nl_host; /* where the tunnel's socket is to be */
+	int nl_host; /* in the namespace of the tunnel's UDP socket */
 };
 
 static void works_close(struct works *w)
@@ -79,7 +81,9 @@ static int find_mtu(struct works *w, struct err *e)
 	return 0;
 }
 
-/* In the calling thread's namespace: the overlay's. Frames that are only bridged skip iptables. */
+/*
+ * Makes bridged frames bypass iptables in the calling thread's namespace, which is the overlay's.
+ */
 static int plain_bridging(struct err *e)
 {
 	static const char *const keys[] = {"bridge/bridge-nf-call-iptables",
@@ -139,7 +143,7 @@ static void add_tunnel(struct nl_batch *b, const struct works *w)
 	nl_attr_u16(b, IFLA_VXLAN_PORT, (uint16_t)(w->port >> 8 | w->port << 8));
 	nl_attr_ip(b, ip6 ? IFLA_VXLAN_LOCAL6 : IFLA_VXLAN_LOCAL, &w->o->data_ip);
 	nl_attr_u8(b, IFLA_VXLAN_LEARNING, 0);
-	/* Answers neighbour questions from the table, so that none has to be broadcast. */
+	/* Answer ARP and neighbour solicitations from the table, so that they need no broadcast. */
 	nl_attr_u8(b, IFLA_VXLAN_PROXY, 1);
 	nl_unnest(b);
 	nl_unnest(b);
@@ -187,7 +191,7 @@ static int join_tunnel(struct works *w, const struct link *bridge, struct err *e
 	link_set_begin(&b, "set up a VXLAN device", 0, OVERLAY_TUNNEL, IFF_UP);
 	nl_attr_u32(&b, IFLA_MASTER, (uint32_t)bridge->index);
 	nl_end(&b);
-	/* Who is behind the tunnel is said by the managers, never by a frame. */
+	/* Disable learning: only the managers' tables say which addresses are behind the tunnel. */
 	link_set_begin(&b, "set up a VXLAN bridge port", 0, OVERLAY_TUNNEL, 0);
 	nl_nest(&b, IFLA_LINKINFO);
 	nl_attr_str(&b, IFLA_INFO_SLAVE_KIND, "bridge");
@@ -285,8 +289,8 @@ static int take_index(void *arg, const struct link *l)
 }
 
 /*
- * Empties the namespace by hand: someone else's mount or a process may keep it alive, and with it
- * the tunnel's UDP port and VXLAN id.
+ * Deletes the links explicitly. Another mount or a process may keep the namespace alive, and with
+ * it the tunnel's UDP port and VNI.
  */
 static int empty_namespace(int netns_fd, struct err *e)
 {

@@ -1,8 +1,10 @@
 /*
- * Overlay networks on this host: one network namespace each, kept by a bind mount, with a bridge
- * br0 and a vxlan0 whose UDP socket lives in the host's namespace. Nothing is learned and nothing
- * is broadcast: who is where comes from the managers' tables through net_overlay_peers_*().
- * Called by the agent; knows nothing of where the tables come from.
+ * Overlay networks on this host.
+ *
+ * Each overlay is a bind-mounted network namespace with a bridge, br0, and a VXLAN device, vxlan0,
+ * whose UDP socket is in the host's namespace. There is no learning and no broadcast: the agent
+ * programs the location of every peer through net_overlay_peers_*(), from tables that the managers
+ * send.
  */
 #pragma once
 
@@ -12,64 +14,70 @@
 #include "net/kernel/host.h"
 
 struct net_overlay {
-	const char *id;        /* the network's id: [a-z0-9], names the namespace's file */
+	const char *id;        /* the network's ID, in [a-z0-9]; names the namespace's file */
 	uint32_t vni;          /* 1 to 2^24 - 1 */
-	struct net_ip data_ip; /* this node's data-path address: the tunnels' source */
-	unsigned mtu;          /* bytes inside; 0: the uplink's less the encapsulation */
-	bool encrypted;        /* its socket is in the transit namespace (transit.h) */
-};
-
-/* Of every node's router (vip.h). A virtual address is a peer with this MAC and no host. */
-#define NET_VIP_MAC ((struct net_mac){{0x02, 0x73, 0x68, 0xff, 0xff, 0xff}})
-
-/* An address of a container on another host. A dual-stack endpoint is two peers of one MAC. */
-struct net_peer {
-	struct net_ip ip;   /* inside the overlay */
-	struct net_mac mac; /* of the endpoint */
-	struct net_ip
-		vtep; /* data-path address of its host; family 0: it is answered here (vip.h) */
+	struct net_ip data_ip; /* this node's data path address, the tunnel's source */
+	unsigned mtu;          /* inner MTU in bytes; 0: the uplink's minus the overhead */
+	bool encrypted;        /* the UDP socket is in the transit namespace (transit.h) */
 };
 
 /*
- * Makes the namespace, bridge and tunnel device, or brings existing ones to this state (a changed
- * data address or port makes a new vxlan0: apply the peers again, in full, after that: `ret_fresh`
- * says so and may be NULL; after a daemon's start apply them in full whatever it says: a crash may
- * have come between). `ret_mtu` (may be NULL) is the MTU in use.
- * -EEXIST: another device of this host has the VNI on that port. -EOPNOTSUPP: no VXLAN here.
- * -EADDRNOTAVAIL: data_ip is no address of this host.
+ * The MAC address of the virtual IP router on every node (net/balance/vip.h). A virtual IP is a
+ * peer with this address and no VTEP.
+ */
+#define NET_VIP_MAC ((struct net_mac){{0x02, 0x73, 0x68, 0xff, 0xff, 0xff}})
+
+/* One address of a container on another host. A dual-stack endpoint is two peers with one MAC. */
+struct net_peer {
+	struct net_ip ip;   /* inside the overlay */
+	struct net_mac mac; /* of the endpoint */
+	struct net_ip vtep; /* The data path address of its host, or family 0 for a virtual IP. */
+};
+
+/*
+ * Creates or updates the namespace, the bridge and the VXLAN device. Sets *ret_mtu to the MTU in
+ * use, and *ret_fresh if the device is new, as after a change of the address or port. Both may be
+ * NULL. Apply all peers again if the device is new, and always after the daemon starts, since it
+ * may have crashed before it did so.
+ *
+ * Returns -EEXIST if another device uses the VNI on that port, -EOPNOTSUPP if the kernel has no
+ * VXLAN, and -EADDRNOTAVAIL if data_ip is not an address of this host.
  */
 int net_overlay_create(const struct net_host *h, const struct net_overlay *o, unsigned *ret_mtu,
 		       bool *ret_fresh, struct err *e);
 
-/* The largest MTU that the uplink has room for. -EADDRNOTAVAIL as above. */
+/* Gets the largest inner MTU that the uplink allows. May return -EADDRNOTAVAIL, as above. */
 int net_overlay_mtu_max(const struct net_host *h, const struct net_overlay *o, unsigned *ret,
 			struct err *e);
 
-/* Takes down all of it, endpoints included. 0 when it is gone already. */
+/* Removes the overlay and its endpoints. Returns 0 if it is already gone. */
 int net_overlay_remove(const struct net_host *h, const char *id, struct err *e);
 
-/* An open descriptor of the overlay's namespace (close it), -ENOENT: none. */
+/* Returns a descriptor for the overlay's namespace, which the caller closes, or -ENOENT. */
 int net_overlay_open(const struct net_host *h, const char *id, struct err *e);
 
 /*
- * Adds or moves `add`, then forgets `del` (its `ip` and `mac` count; a MAC still used by a peer
- * of `add` stays). Whatever is named twice is no error. In one netlink batch.
+ * Adds or moves the peers in `add`, then removes those in `del`. An address or MAC that also
+ * appears in `add` is kept. Duplicates are allowed.
  */
 int net_overlay_peers_update(const struct net_host *h, const char *id, const struct net_peer *add,
 			     size_t add_count, const struct net_peer *del, size_t del_count,
 			     struct err *e);
 
 struct net_peers_result {
-	size_t added, removed, kept; /* entries of the kernel's tables, not peers */
+	size_t added, removed, kept; /* kernel table entries, not peers */
 };
 
 /*
- * Makes the tables exactly `peers`: adds what is missing, moves what moved, removes what is
- * stale, touches nothing else. `ret` may be NULL.
+ * Reconciles the kernel's tables with `peers`, leaving correct entries untouched. `ret` may be
+ * NULL.
  */
 int net_overlay_peers_apply(const struct net_host *h, const char *id, const struct net_peer *peers,
 			    size_t count, struct net_peers_result *ret, struct err *e);
 
-/* Whether the kernel has these peers, among others. -ESTALE with the first difference. */
+/*
+ * Checks that the kernel has at least these peers. Returns -ESTALE and describes the first
+ * mismatch.
+ */
 int net_overlay_peers_check(const struct net_host *h, const char *id, const struct net_peer *peers,
 			    size_t count, struct err *e);

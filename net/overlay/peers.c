@@ -1,7 +1,9 @@
 /*
- * The tables of an overlay's tunnel; see overlay.h. A peer is three entries: a neighbour (address
- * to MAC), the tunnel's forwarding entry (MAC to host) and the bridge's (MAC is behind the tunnel),
- * so that not even a first frame is flooded. All static: nothing a container sends moves them.
+ * The neighbour and forwarding tables of an overlay.
+ *
+ * Each peer has three entries: a neighbour entry (IP to MAC), a VXLAN forwarding entry (MAC to
+ * host) and a bridge forwarding entry (MAC to the VXLAN port), so not even the first frame is
+ * flooded. All are static, so a container's traffic cannot change them.
  */
 #include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
@@ -16,9 +18,9 @@ enum entry_kind { ENTRY_NEIGHBOUR, ENTRY_TUNNEL, ENTRY_BRIDGE };
 
 struct entry {
 	enum entry_kind kind;
-	struct net_ip ip;   /* of a neighbour; else family 0 */
-	struct net_mac mac; /* key, or a neighbour's value */
-	struct net_ip vtep; /* a tunnel entry's value */
+	struct net_ip ip;   /* the key of a neighbour entry; otherwise family 0 */
+	struct net_mac mac; /* the key of a forwarding entry, or a neighbour's value */
+	struct net_ip vtep; /* the value of a VXLAN forwarding entry */
 };
 
 struct entries {
@@ -91,14 +93,14 @@ static void entries_sort(struct entries *s)
 	if (s->count == 0)
 		return;
 	qsort(s->v, s->count, sizeof(*s->v), compare_keys);
-	/* Two addresses of one endpoint share its MAC's entries. */
+	/* Remove duplicates: the two addresses of an endpoint share the entries for its MAC. */
 	for (size_t i = 1; i < s->count; i++)
 		if (compare_keys(&s->v[n], &s->v[i]) != 0)
 			s->v[++n] = s->v[i];
 	s->count = n + 1;
 }
 
-/* The entries of peers, sorted. Peers on this very host are not behind the tunnel. */
+/* Builds the sorted entries for `peers`, skipping those on this host. */
 static void entries_from(struct entries *s, const struct table *t, const struct net_peer *peers,
 			 size_t count)
 {
@@ -108,7 +110,7 @@ static void entries_from(struct entries *s, const struct table *t, const struct 
 		if (net_ip_equal(&p->vtep, &t->tunnel.vxlan_local))
 			continue;
 		if (p->vtep.family && p->vtep.family != t->tunnel.vxlan_local.family)
-			continue; /* out of reach, and the kernel would refuse the whole batch */
+			continue; /* unreachable, and the kernel would reject the entry */
 		if (p->ip.family == AF_INET || (p->ip.family && t->tunnel.mtu >= NET_MTU_MIN_IP6))
 			entries_add(s, &(struct entry){ENTRY_NEIGHBOUR, p->ip, p->mac, {0}});
 		if (!p->vtep.family)
@@ -144,7 +146,7 @@ static void write_entry(struct nl_batch *b, const struct table *t, const struct 
 		nd.ndm_state = NUD_PERMANENT;
 		nd.ndm_flags = NTF_SELF;
 	} else {
-		/* Sticky: a container that sends under this MAC does not draw it to its port. */
+		/* Sticky, so that a container cannot take over the entry by spoofing the MAC. */
 		nd.ndm_state = NUD_NOARP;
 		nd.ndm_flags = NTF_MASTER | (add ? NTF_STICKY : 0);
 	}
@@ -204,7 +206,7 @@ static int read_entry(void *arg, const struct nlmsghdr *m)
 	struct entry x = {0};
 	size_t head = NLMSG_SPACE(sizeof(*nd));
 
-	if (m == NULL) /* entries seen twice are one after sorting */
+	if (m == NULL) /* after a restart of the dump, sorting removes the duplicates */
 		return 0;
 	if (m->nlmsg_type != RTM_NEWNEIGH || m->nlmsg_len < head)
 		return 0;
@@ -247,7 +249,7 @@ static int read_table(const struct table *t, uint8_t family, struct entries *ret
 	return nl_dump(t->seg.nl, &b, read_entry, &r, e);
 }
 
-/* All that the kernel has, sorted. */
+/* Reads all of the kernel's entries and sorts them. */
 static int read_tables(const struct table *t, struct entries *ret, struct err *e)
 {
 	int rc = read_table(t, AF_INET, ret, e);
@@ -260,7 +262,7 @@ static int read_tables(const struct table *t, struct entries *ret, struct err *e
 	return rc;
 }
 
-/* Both sorted: one pass finds what is missing, changed and stale. */
+/* Both lists are sorted, so one pass finds the missing, changed and stale entries. */
 static int reconcile(const struct table *t, const struct entries *want, const struct entries *have,
 		     struct net_peers_result *result, struct err *e)
 {

@@ -1,5 +1,5 @@
 /*
- * Opening what an endpoint hangs on; see segment.h. Internal to net.
+ * Locates and opens the namespaces of segments and overlays.
  */
 #include "net/overlay/segment.h"
 
@@ -9,14 +9,14 @@
 #include "net/kernel/netns.h"
 #include "net/overlay/overlay.h"
 
-#define OVERLAY_ID_MAX 64 /* characters of a network's id */
+#define OVERLAY_ID_MAX 64 /* characters in a network ID */
 
 int overlay_path(const struct net_host *h, const char *id, char ret[OVERLAY_PATH_MAX],
 		 struct err *e)
 {
 	size_t n = id != NULL ? strlen(id) : 0;
 
-	/* It becomes a file's name: nothing but an id may pass. */
+	/* The ID becomes a file name, so validate it strictly. */
 	if (n == 0 || n > OVERLAY_ID_MAX || strspn(id, "abcdefghijklmnopqrstuvwxyz0123456789") != n)
 		return err_set(e, -EINVAL, "\"%.80s\" is no network id", id != NULL ? id : "");
 	if (h->netns_dir == NULL ||

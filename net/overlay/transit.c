@@ -1,6 +1,8 @@
 /*
- * The transit namespace, its devices and routes; see transit.h. What has to last exactly as long as
- * the keys in the kernel is noted in the alias of its loopback device.
+ * The transit namespace, its devices and its routes.
+ *
+ * State that must live exactly as long as the keys in the kernel is stored in the alias of the
+ * namespace's loopback device.
  */
 #include <fcntl.h>
 #include <inttypes.h>
@@ -17,8 +19,8 @@
 #include "net/kernel/probe.h"
 #include "net/overlay/transit_private.h"
 
-#define LOOPBACK 1           /* its index in every namespace */
-#define TRANSIT_MTU_MIN 1280 /* bytes: below it a device loses IPv6 */
+#define LOOPBACK 1           /* its interface index in every namespace */
+#define TRANSIT_MTU_MIN 1280 /* bytes; IPv6 is disabled below this */
 
 static const struct {
 	const char *name, *kind;
@@ -30,7 +32,7 @@ static const struct {
 struct transit {
 	const struct net_host *h;
 	int netns, nl;
-	int index[ARRAY_LEN(devices)]; /* 0: there is none */
+	int index[ARRAY_LEN(devices)]; /* link indexes; 0: does not exist */
 };
 
 #define auto_transit CLEANUP(transit_close) struct transit
@@ -42,7 +44,7 @@ static void transit_close(struct transit *w)
 	fd_close_at(&w->nl);
 }
 
-/* No overlay has such an id. */
+/* The name cannot clash with an overlay's ID. */
 static char *transit_path(const struct net_host *h)
 {
 	return xasprintf("%s/encrypted-transit", h->netns_dir);
@@ -127,8 +129,9 @@ static int note_write(const struct transit *w, const struct net_transit *t, stru
 }
 
 /*
- * Its encrypted side stays in the namespace in which it was made. Making and moving it are one
- * batch, so no crash leaves it with the host. A kernel without its kind is no error.
+ * The device is created in the host's namespace, where its encrypted side stays, and is moved in
+ * the same batch, so a crash cannot leave it on the host. It is not an error if the kernel lacks
+ * this device type.
  */
 static int device_add(struct transit *w, enum net_cipher cipher, struct err *e)
 {
@@ -252,7 +255,7 @@ int net_transit_create(const struct net_host *h, const struct net_ip *addr, bool
 	return 0;
 }
 
-/* Routes: one to each peer, through the device of its cipher */
+/* ---- Routes: one per peer, through its cipher's device ---- */
 
 static int peer_has_addr(const void *addr, const void *peer)
 {
@@ -267,7 +270,7 @@ const struct net_transit_peer *transit_peer_at(const struct net_transit_keys *ke
 		       : NULL;
 }
 
-/* Without a device it is removed. */
+/* Adds the route, or removes it if `index` is 0. */
 static void route_write(struct nl_batch *b, const struct net_ip *to, int index)
 {
 	struct rtmsg rt = {.rtm_family = to->family,
@@ -289,7 +292,7 @@ static void route_write(struct nl_batch *b, const struct net_ip *to, int index)
 
 struct routes {
 	const struct net_transit_keys *keys;
-	int *index; /* of the device by which each peer is reached now */
+	int *index; /* per peer: the device that its route uses now */
 	LIST_OF(struct net_ip) stale;
 };
 
@@ -357,7 +360,7 @@ int net_transit_apply(const struct net_host *h, struct net_transit *t,
 		rc = wireguard_apply(w.netns, net_transit_port(h), keys, e);
 	if (rc == 0 && t->esp)
 		rc = esp_apply(h, t, keys, e);
-	if (rc == -EAGAIN) /* a life that is not noted is replaced the next time */
+	if (rc == -EAGAIN) /* record the new life, or it would be replaced again next time */
 		(void)note_write(&w, t, NULL);
 	if (rc == 0)
 		rc = routes_apply(&w, keys, e);
@@ -369,7 +372,7 @@ int net_transit_apply(const struct net_host *h, struct net_transit *t,
 	return note_write(&w, t, e);
 }
 
-/* The devices go by hand: somebody's mount may keep the namespace alive, and with it the port. */
+/* Deletes the devices explicitly: another mount may keep the namespace, and so the port, alive. */
 int net_transit_remove(const struct net_host *h, struct err *e)
 {
 	auto_free char *path = transit_path(h);

@@ -1,9 +1,11 @@
 /*
- * The way of encrypted overlays between hosts. Their VXLAN sockets are not in the host's namespace
- * but in the transit namespace, whose only devices are wg0 (WireGuard) and esp0 (an XFRM
- * interface). Both drop what they have no key for, so no rule of a firewall is needed to keep clear
- * packets from leaving or from being accepted. Hosts have the same addresses inside as outside:
- * overlays' tables are those of plain ones. Called by the agent, one call at a time.
+ * The transport for encrypted overlays.
+ *
+ * Their VXLAN sockets are not in the host's namespace but in the transit namespace, whose only
+ * routes lead to wg0 (WireGuard) and esp0 (an XFRM interface). Both devices drop packets for which
+ * they have no key, so cleartext can neither leave nor enter, even without firewall rules. Hosts
+ * have the same addresses inside the namespace as outside, so encrypted and plain overlays use the
+ * same peer tables. The agent must not call these functions concurrently.
  */
 #pragma once
 
@@ -15,14 +17,16 @@
 
 #define NET_KEY_LEN 32 /* bytes */
 
-/* This host's end. The kernel keeps all of it, so a daemon that starts finds it there. */
+/*
+ * This host's side of the transport. It is stored in the kernel, so it survives a daemon restart.
+ */
 struct net_transit {
 	struct net_ip addr;
-	uint64_t life; /* part of all keys of ESP; drawn anew when their counters were lost */
+	uint64_t life; /* random input to all ESP keys; changes when their counters are lost */
 	bool wireguard, esp;
-	uint8_t public_key[NET_KEY_LEN];  /* of WireGuard; the private one is the kernel's alone */
-	uint64_t history, version, epoch; /* of the keys that it was given last */
-	uint64_t oldest;                  /* epoch that it sent with when it got `epoch` */
+	uint8_t public_key[NET_KEY_LEN];  /* WireGuard's; only the kernel keeps the private key */
+	uint64_t history, version, epoch; /* of the keys that were last applied */
+	uint64_t oldest;                  /* the epoch used for sending when `epoch` arrived */
 };
 
 enum net_cipher { NET_WIREGUARD, NET_ESP };
@@ -33,40 +37,40 @@ struct net_transit_peer {
 	uint32_t number; /* 1 to LIMIT_MESH_NODES, unique */
 	uint64_t life;
 	uint8_t public_key[NET_KEY_LEN];
-	bool down; /* it would not hear of a change of keys */
+	bool down; /* the node is down and would miss a key rotation */
 	struct net_pair_key {
 		uint64_t epoch;
 		uint8_t secret[NET_KEY_LEN];
 	} keys[LIMIT_OVERLAY_KEYS];
 	size_t key_count;
-	size_t sending; /* an index of `keys` */
+	size_t sending; /* index in `keys` of the key to send with */
 };
 
 struct net_transit_keys {
 	uint64_t history, version, epoch;
-	uint32_t number; /* this host's */
-	struct net_transit_peer
-		*peers; /* ordered by their addresses, each of which is there once */
+	uint32_t number;                /* this host's node number */
+	struct net_transit_peer *peers; /* Sorted by address, without duplicates. */
 	size_t count;
 };
 
 /*
- * Makes this host's end, or finds it. Ciphers that it has not are tried if `probe` says so, which
- * loads modules. -EOPNOTSUPP: the kernel has neither. -EADDRINUSE: WireGuard's port is taken.
+ * Creates or finds this host's side. With `probe`, also tries to set up missing ciphers, which
+ * loads kernel modules. Returns -EOPNOTSUPP if the kernel supports neither cipher, and -EADDRINUSE
+ * if WireGuard's port is taken.
  */
 int net_transit_create(const struct net_host *h, const struct net_ip *addr, bool probe,
 		       struct net_transit *ret, struct err *e);
 /*
- * Makes its peers exactly these; those that stay lose no packet. -ESTALE: it had a later version,
- * and going back would use keys again whose counters are gone. -EAGAIN: keys of ESP were lost, and
- * `t` may have a new life, of which the peers have to hear.
+ * Replaces the peers; unchanged peers lose no packets. Returns -ESTALE if a later version was
+ * already applied, because going back would reuse keys whose counters are gone. Returns -EAGAIN if
+ * ESP keys were lost; `t` may then have a new life, which must be announced to the peers.
  */
 int net_transit_apply(const struct net_host *h, struct net_transit *t,
 		      const struct net_transit_keys *keys, struct err *e);
-/* With all keys. No encrypted overlay may be left, or be made meanwhile. */
+/* Removes the transport and all keys. No encrypted overlay may exist or be created meanwhile. */
 int net_transit_remove(const struct net_host *h, struct err *e);
-/* Whether there is something to remove. Does not block. */
+/* Returns whether the transit namespace exists. Does not block. */
 bool net_transit_exists(const struct net_host *h);
 
-/* The UDP port of WireGuard: the one beside VXLAN's. */
+/* Returns WireGuard's UDP port, which is next to the VXLAN port. */
 uint16_t net_transit_port(const struct net_host *h);

@@ -1,5 +1,7 @@
 /*
- * What the files of the transit namespace (transit.h) share. Internal to net.
+ * Internals of the transit namespace (transit.h).
+ *
+ * They are shared by transit.c, wireguard.c and esp.c.
  */
 #pragma once
 
@@ -9,25 +11,37 @@
 #define TRANSIT_WIREGUARD "wg0"
 #define TRANSIT_ESP "esp0"
 
-/* Bytes that WireGuard adds to a packet. ESP adds at most three less. */
+/* WireGuard's overhead per packet, in bytes. ESP's maximum is three bytes less. */
 #define TRANSIT_OVERHEAD(family) ((family) == AF_INET ? 60u : 80u)
 
-/* Opens the namespace, which is made, empty, if there is none. At any time, from any thread. */
+/*
+ * Opens the namespace, creating an empty one if necessary. Thread-safe. The caller closes *ret_fd.
+ */
 int transit_netns(const struct net_host *h, int *ret_fd, struct err *e);
-/* NULL: there is none of this address. */
+/* Returns the peer with this address, or NULL. */
 const struct net_transit_peer *transit_peer_at(const struct net_transit_keys *keys,
 					       const struct net_ip *addr);
 
-/* wireguard.c. Gives the device its port, and a private key unless it has one. */
+/*
+ * Sets the WireGuard device's port, generates a private key if it has none, and gets the public
+ * key.
+ */
 int wireguard_prepare(int netns_fd, uint16_t port, uint8_t ret_public[NET_KEY_LEN], struct err *e);
+/* Reconciles the device's peers with the WireGuard peers in `keys`. */
 int wireguard_apply(int netns_fd, uint16_t port, const struct net_transit_keys *keys,
 		    struct err *e);
 
-/* esp.c. What binds this daemon's states and policies to its device. */
+/* Returns the XFRM interface ID that ties this daemon's states and policies to its device. */
 uint32_t esp_interface_id(const struct net_host *h);
-/* Begins a new life unless the kernel still has the present one. -EOPNOTSUPP: no ESP. */
+/*
+ * Begins a new life unless the kernel still has the current one. Returns -EOPNOTSUPP without ESP.
+ */
 int esp_prepare(const struct net_host *h, struct net_transit *t, struct err *e);
-/* -EAGAIN: keys were lost, and `t` may have a new life. */
+/*
+ * Reconciles the states and policies. Returns -EAGAIN if keys were lost; `t` may then have a new
+ * life.
+ */
 int esp_apply(const struct net_host *h, struct net_transit *t, const struct net_transit_keys *keys,
 	      struct err *e);
+/* Removes all of this daemon's states and policies, and the ledger. */
 int esp_clear(const struct net_host *h, struct err *e);

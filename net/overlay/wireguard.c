@@ -1,7 +1,9 @@
 /*
- * The WireGuard device of the transit namespace; see transit_private.h. The managers' key of a pair
- * is its preshared key. That counts only in handshakes, which WireGuard repeats every two minutes
- * and has one more minute for: the two sides need not change it at the same moment.
+ * The WireGuard device in the transit namespace.
+ *
+ * The preshared key of two nodes is derived from the key that the managers issue for the pair. It
+ * is used only in handshakes, which WireGuard repeats every two minutes and may retry for another
+ * minute, so the two sides need not rotate it at the same moment.
  */
 #include <linux/genetlink.h>
 #include <linux/wireguard.h>
@@ -15,7 +17,7 @@
 
 #define GENERIC_HEAD NLMSG_SPACE(sizeof(struct genlmsghdr))
 
-/* A peer that the kernel has. */
+/* A peer as read from the kernel. */
 struct wg_peer {
 	uint8_t public_key[NET_KEY_LEN];
 	struct net_ip addr;
@@ -26,11 +28,11 @@ struct wg {
 	int nl;
 	uint16_t family;
 	struct nl_batch b;
-	uint8_t *scratch; /* for one key, locked */
+	uint8_t *scratch; /* locked memory for one key */
 	bool has_key;
 	uint8_t public_key[NET_KEY_LEN];
 	uint16_t port;
-	LIST_OF(struct wg_peer) peers; /* ordered by their keys */
+	LIST_OF(struct wg_peer) peers; /* sorted by public key */
 };
 
 static void wg_close(struct wg *w)
@@ -57,7 +59,7 @@ static bool wg_key_take(const struct nlattr *a, uint8_t ret[NET_KEY_LEN])
 	return true;
 }
 
-/* One that does not fit into a message goes on in the next. */
+/* A peer that does not fit into one message is continued in the next. */
 static void wg_peer_take(struct wg *w, const struct nlattr *item)
 {
 	const struct nlattr *a[WGPEER_A_MAX + 1], *ip[WGALLOWEDIP_A_MAX + 1], *first;
@@ -202,7 +204,7 @@ static int wg_peer_put(struct wg *w, const struct net_transit_peer *p, uint16_t 
 
 	if (had)
 		had->wanted = true;
-	if (placed && p->down) /* it keeps the key that it has, and there is room for only one */
+	if (placed && p->down) /* it will not rotate its key, and WireGuard holds only one */
 		return 0;
 	wg_peer_begin(w, p->public_key, placed ? 0 : WGPEER_F_REPLACE_ALLOWEDIPS);
 	crypto_derive(p->keys[p->sending].secret, NET_KEY_LEN, "wireguard", w->scratch);
