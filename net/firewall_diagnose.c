@@ -75,7 +75,7 @@ static bool is_firewalld(const json_t *chain)
 static void say(struct finding *f, const json_t *chain, const char *what, const char *help)
 {
 	auto_free char *text = xasprintf(
-		"WARNING: %s dropped by the chain %s of the host's nftables table %s %s: %s", what,
+		"WARNING: %s dropped by chain %s in the host's nftables table %s %s: %s", what,
 		text_at(chain, "name"), text_at(chain, "family"), text_at(chain, "table"), help);
 
 	strs_add(f->ret, text);
@@ -89,17 +89,17 @@ static void say_forward(struct finding *f, const json_t *chain, const struct net
 {
 	const char *family = text_at(chain, "family"), *table = text_at(chain, "table"),
 		   *name = text_at(chain, "name");
-	auto_free char *what = xasprintf("what containers on %s send or are sent is", b->name);
+	auto_free char *what = xasprintf("traffic to or from containers on %s is", b->name);
 	auto_free char *match =
 		b->borrowed ? xasprintf("name %s", b->name) : xasprintf("group %u", LINK_GROUP);
 	auto_free char *help =
 		is_firewalld(chain)
-			? xasprintf("`firewall-cmd --permanent --zone=trusted --add-interface=%s` "
-				    "and `firewall-cmd --reload` let it pass",
+			? xasprintf("to allow it, run `firewall-cmd --permanent --zone=trusted "
+				    "--add-interface=%s` and `firewall-cmd --reload`",
 				    b->name)
-			: xasprintf("`nft insert rule %s %s %s iif%s accept` and `nft insert "
-				    "rule %s %s %s oif%s accept` let it pass; keep them with "
-				    "the host's own rules",
+			: xasprintf("to allow it, run `nft insert rule %s %s %s iif%s accept` and "
+				    "`nft insert rule %s %s %s oif%s accept`, and add them to the "
+				    "host's saved ruleset",
 				    family, table, name, match, family, table, name, match);
 
 	say(f, chain, what, help);
@@ -116,16 +116,15 @@ static void request_tunnel(struct finding *f, const json_t *chain, unsigned port
 	auto_free char *flag = port ? xasprintf("port=%u/udp", port) : xstrdup("protocol=esp");
 	auto_free char *match =
 		port ? xasprintf("udp dport %u", port) : xstrdup("meta l4proto esp");
-	auto_free char *what = xasprintf("what other nodes send to overlay networks (%s) is", name);
+	auto_free char *what = xasprintf("overlay network traffic from other nodes (%s) is", name);
 	auto_free char *help =
-		is_firewalld(chain)
-			? xasprintf("`firewall-cmd --permanent --add-%s` and "
-				    "`firewall-cmd --reload` let it pass",
-				    flag)
-			: xasprintf("`nft insert rule %s %s %s %s accept` lets it pass; "
-				    "keep it with the host's own rules",
-				    text_at(chain, "family"), text_at(chain, "table"),
-				    text_at(chain, "name"), match);
+		is_firewalld(chain) ? xasprintf("to allow it, run `firewall-cmd --permanent "
+						"--add-%s` and `firewall-cmd --reload`",
+						flag)
+				    : xasprintf("to allow it, run `nft insert rule %s %s %s %s "
+						"accept`, and add it to the host's saved ruleset",
+						text_at(chain, "family"), text_at(chain, "table"),
+						text_at(chain, "name"), match);
 
 	if (verdict_drops(f->rules, chain, &p))
 		say(f, chain, what, help);
@@ -213,7 +212,9 @@ static int firewall_diagnose(struct finding *f, struct err *e)
 	if (rc == 0)
 		request_all(f);
 	json_decref(all);
-	return rc < 0 ? err_wrap(e, "cannot look for what drops containers' traffic") : 0;
+	return rc < 0 ? err_wrap(e, "cannot check the host's firewall for rules that drop "
+				    "container traffic")
+		      : 0;
 }
 
 int net_firewall_diagnose(const struct net_host *h, const struct net_bridge *bridges, size_t count,

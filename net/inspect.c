@@ -52,8 +52,8 @@ static void maps_begin(const struct maps *m, struct nl_batch *b, uint16_t messag
 	const struct nfgenmsg head = {.nfgen_family = m->family};
 
 	nl_batch_init(b);
-	nl_begin(b, "read the balancer's rules", 0, NFNL_SUBSYS_NFTABLES << 8 | message, 0, &head,
-		 sizeof head);
+	nl_begin(b, "read the load balancer's rules", 0, NFNL_SUBSYS_NFTABLES << 8 | message, 0,
+		 &head, sizeof head);
 }
 
 static void elements_begin(const struct maps *m, struct nl_batch *b, const char *map)
@@ -82,7 +82,7 @@ static int chain_check(const struct maps *m, const char *chain, struct err *e)
 	rc = nl_dump(m->nl, &b, answer_note, &found, e);
 	if (rc < 0 || found)
 		return rc;
-	return err_set(e, -ESTALE, "the nftables table %s has lost its rules", m->table);
+	return err_set(e, -ESTALE, "the rules of nftables table %s are missing", m->table);
 }
 
 static int key_check(const struct maps *m, const char *map, const void *key, size_t size,
@@ -102,7 +102,9 @@ static int key_check(const struct maps *m, const char *map, const void *key, siz
 	nl_unnest(&b);
 	nl_end(&b);
 	rc = nl_get(m->nl, &b, answer_note, &found, e);
-	return rc == -ENOENT ? err_set(e, -ESTALE, "the map %s lacks the service", map) : rc;
+	return rc == -ENOENT
+		       ? err_set(e, -ESTALE, "nftables map %s has no entry for the service", map)
+		       : rc;
 }
 
 /* Returns the value of an element's key or data, or NULL if it has none. */
@@ -166,7 +168,7 @@ static int pool_check(struct maps *m, uint32_t kind, const struct net_backends *
 		const struct net_backend *end = &ends->v[wanted[i]];
 
 		if (!(kind == MARK_NODES && end->here) && !net_ip_equal(&end->ip, &m->shares.v[i]))
-			rc = err_set(e, -ESTALE, "the map shares does not lead to %s",
+			rc = err_set(e, -ESTALE, "nftables map shares has no entry for %s",
 				     net_ip_format(&end->ip, text));
 	}
 	free(TAKE_PTR(m->shares.v));
@@ -226,5 +228,7 @@ int net_inspect_pair(const struct net_host *h, int netns_fd, const struct net_ip
 
 	if (rc == 0)
 		rc = key_check(&m, map, pair->b, net_ip_size(pair->family), e);
-	return rc == -ESTALE ? err_set(e, rc, "the map %s lacks the way back", map) : rc;
+	return rc == -ESTALE
+		       ? err_set(e, rc, "nftables map %s has no entry for the return path", map)
+		       : rc;
 }

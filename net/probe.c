@@ -23,7 +23,7 @@ static bool try_link(int nl, const char *kind, void (*fill)(struct nl_batch *))
 	auto_batch b;
 
 	nl_batch_init(&b);
-	link_add_begin(&b, "try a device", 0, "probe0");
+	link_add_begin(&b, "create a test device", 0, "probe0");
 	nl_nest(&b, IFLA_LINKINFO);
 	nl_attr_str(&b, IFLA_INFO_KIND, kind);
 	if (fill != NULL) {
@@ -118,7 +118,7 @@ int net_features_probe(const struct net_host *h, struct net_features *ret, struc
 	if (rc == 0)
 		rc = netns_enter(&visit, h->netns_fd, e);
 	if (rc < 0)
-		return err_wrap(e, "cannot find out what the kernel's network can");
+		return err_wrap(e, "cannot detect the kernel's network features");
 	f.ip_forward = net_forwards();
 	*ret = f;
 	return 0;
@@ -140,15 +140,15 @@ const char *net_features_warning(const struct net_features *f, unsigned i)
 		bool ok;
 		const char *text;
 	} all[] = {
-		{f->bridge && f->veth,
-		 "WARNING: the kernel has no bridge or veth devices: only host and "
-		 "none networks work"},
-		{f->nftables,
-		 "WARNING: the kernel has no nftables with NAT: containers cannot reach "
-		 "the outside"},
-		{f->conntrack, "WARNING: the kernel has no connection tracking in nftables"},
-		{f->vxlan, "WARNING: the kernel has no VXLAN: overlay networks do not work"},
-		{f->ipv6, "WARNING: the kernel has no IPv6"},
+		{f->bridge && f->veth, "WARNING: the kernel does not support bridge or veth "
+				       "devices: only the host and none networks work"},
+		{f->nftables, "WARNING: the kernel does not support nftables with NAT: containers "
+			      "cannot reach external networks"},
+		{f->conntrack,
+		 "WARNING: the kernel does not support connection tracking in nftables"},
+		{f->vxlan,
+		 "WARNING: the kernel does not support VXLAN: overlay networks do not work"},
+		{f->ipv6, "WARNING: the kernel does not support IPv6"},
 		{f->ip_forward, "WARNING: IPv4 forwarding is disabled"},
 	};
 

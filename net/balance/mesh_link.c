@@ -243,7 +243,7 @@ int mesh_link_make(const struct net_host *h, const struct net_mesh *m, struct er
 	if (rc == 0)
 		rc = device_make(h, m, nl, &device, e);
 	if (rc == -ENODEV)
-		return err_set(e, rc, "one of its interfaces was removed");
+		return err_set(e, rc, "one of the mesh's interfaces was removed");
 	if (rc == 0)
 		rc = routes_make(nl, device.index, AF_INET, m->number, e);
 	if (rc < 0 || !m->ipv6 || device.mtu < NET_MTU_MIN_IP6)

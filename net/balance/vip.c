@@ -108,7 +108,7 @@ static int router_address(const struct net_vips *v, bool v6, struct err *e)
 	if (rc < 0)
 		return rc == -ENODEV ? err_set(e, rc, "the network has no bridge") : rc;
 	nl_batch_init(&b);
-	link_set_begin(&b, "give a bridge its MAC", bridge.index, OVERLAY_BRIDGE, 0);
+	link_set_begin(&b, "set a bridge's MAC address", bridge.index, OVERLAY_BRIDGE, 0);
 	nl_attr(&b, IFLA_ADDRESS, &NET_VIP_MAC, sizeof(struct net_mac));
 	nl_end(&b);
 	LIST_EACH (gateway, &v->gateways)
@@ -155,5 +155,5 @@ int net_vips_change(const struct net_host *h, const struct net_vips *v, const st
 		rc = router_make(v, site.has[1], e);
 	if (rc == 0)
 		rc = balance_run(&script, e);
-	return rc < 0 ? err_wrap(e, "cannot set the services' virtual addresses") : 0;
+	return rc < 0 ? err_wrap(e, "cannot set up the services' virtual IPs") : 0;
 }

@@ -14,20 +14,19 @@ int borrow_find(const struct net_bridge *b, int nl, int *ret_index, struct err *
 
 	if (rc == -ENODEV || (rc == 0 && !link_is_foreign_bridge(&l)))
 		return err_set(e, -ENODEV,
-			       "the network was created on a bridge of the host that is gone: make "
-			       "that again, or remove the network");
+			       "the host bridge on which the network was created no longer exists; "
+			       "recreate the bridge or remove the network");
 	if (rc < 0)
 		return rc;
 	if (b->mtu > l.mtu)
 		return err_set(e, -EINVAL,
-			       "an MTU of %u cannot work on %s, which has %u: lower the one or "
-			       "raise the other",
+			       "MTU %u is too large for %s, whose MTU is %u; lower the network's "
+			       "MTU or raise the bridge's",
 			       b->mtu, b->name, l.mtu);
 	if (bridge_address(b, 1).ip.family && sysctl_read(ip6_off) != 0)
-		return err_set(
-			e, -EINVAL,
-			"IPv6 is off on %s: switch it on (disable_ipv6=0), or leave --ipv6 out",
-			b->name);
+		return err_set(e, -EINVAL,
+			       "IPv6 is disabled on %s; enable it (disable_ipv6=0) or omit --ipv6",
+			       b->name);
 	*ret_index = l.index;
 	return 0;
 }

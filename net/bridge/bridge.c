@@ -36,9 +36,9 @@ static int check(const struct net_host *h, const struct net_bridge *b, struct er
 	if (rc < 0)
 		return rc;
 	if (b->ip4.ip.family != 0 && (b->ip4.ip.family != AF_INET || b->ip4.len > 32))
-		return err_set(e, -EINVAL, "bridge %s: the IPv4 gateway is none", b->name);
+		return err_set(e, -EINVAL, "bridge %s: invalid IPv4 gateway", b->name);
 	if (b->ip6.ip.family != 0 && (b->ip6.ip.family != AF_INET6 || b->ip6.len > 128))
-		return err_set(e, -EINVAL, "bridge %s: the IPv6 gateway is none", b->name);
+		return err_set(e, -EINVAL, "bridge %s: invalid IPv6 gateway", b->name);
 	return 0;
 }
 
@@ -58,8 +58,8 @@ static int find_own(const struct net_host *h, const struct net_bridge *b, int nl
 	id = link_alias_id(h, "bridge", ret->alias);
 	if (strcmp(ret->kind, "bridge") != 0 || id == NULL || strcmp(id, b->id) != 0)
 		return err_set(e, -EEXIST,
-			       "a network interface %s exists already and is not this network's; "
-			       "remove it or choose another name",
+			       "network interface %s already exists and does not belong to this "
+			       "network; remove it or choose another name",
 			       b->name);
 	return 0;
 }
@@ -171,7 +171,7 @@ int net_forward_on(const struct net_host *h, uint8_t family, struct err *e)
 		rc = keep_host_routes(e);
 	if (rc == 0)
 		rc = sysctl_write(key, "1", e);
-	return rc == -ENOENT ? err_set(e, rc, "this kernel cannot forward between networks") : rc;
+	return rc == -ENOENT ? err_set(e, rc, "this kernel does not support IP forwarding") : rc;
 }
 
 static int raise_own(const struct net_host *h, const struct net_bridge *b, int nl, struct err *e)
@@ -212,7 +212,7 @@ int net_bridge_create(const struct net_host *h, const struct net_bridge *b, stru
 		rc = net_forward_on(h, AF_INET, e);
 	if (rc == 0 && !b->internal && b->ip6.ip.family != 0)
 		rc = net_forward_on(h, AF_INET6, e);
-	return rc < 0 ? err_wrap(e, "cannot make the network's bridge %s", b->name) : 0;
+	return rc < 0 ? err_wrap(e, "cannot create bridge %s", b->name) : 0;
 }
 
 int net_bridge_remove(const struct net_host *h, const struct net_bridge *b, struct err *e)
@@ -234,5 +234,5 @@ int net_bridge_remove(const struct net_host *h, const struct net_bridge *b, stru
 		rc = link_delete(nl, &l.index, 1, e);
 	if (rc == 0)
 		rc = nft_bridge_remove(h, b, e);
-	return rc < 0 ? err_wrap(e, "cannot remove the network's bridge %s", b->name) : 0;
+	return rc < 0 ? err_wrap(e, "cannot remove bridge %s", b->name) : 0;
 }

@@ -72,8 +72,8 @@ static int flow_seen(void *arg, const struct nlmsghdr *m)
 	nl_parse((const char *)m + head, m->nlmsg_len - head, a, CTA_MAX);
 	if (!flow_read(a, g->nfgen_family == AF_INET6, &f) || !w->fn(w->arg, &f))
 		return 0;
-	nl_begin(&w->gone, "forget a connection", ENOENT, MESSAGE(IPCTNL_MSG_CT_DELETE), 0, g,
-		 sizeof *g);
+	nl_begin(&w->gone, "delete a connection tracking entry", ENOENT,
+		 MESSAGE(IPCTNL_MSG_CT_DELETE), 0, g, sizeof *g);
 	for (size_t i = 0; i < ARRAY_LEN(naming); i++) {
 		const struct nlattr *x = a[naming[i]];
 
@@ -99,7 +99,8 @@ int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struc
 	nl_batch_init(&ask);
 	nl_batch_init(&w.gone);
 	w.fd = gone_fd;
-	nl_begin(&ask, "list connections", 0, MESSAGE(IPCTNL_MSG_CT_GET), 0, &all, sizeof all);
+	nl_begin(&ask, "list connection tracking entries", 0, MESSAGE(IPCTNL_MSG_CT_GET), 0, &all,
+		 sizeof all);
 	nl_end(&ask);
 	rc = nl_dump(fd, &ask, flow_seen, &w, e);
 	if (rc == 0)

@@ -39,7 +39,8 @@ static int bind_failed(const struct net_ip *ip, const struct net_port *p, int co
 		return err_set(e, code, "Bind for %s%s%s:%u failed: port is already allocated",
 			       six ? "[" : "", text, six ? "]" : "", p->host_port);
 	if (code == -EADDRNOTAVAIL)
-		return err_set(e, code, "cannot publish port %u/%s: %s is no address of this host",
+		return err_set(e, code,
+			       "cannot publish port %u/%s: %s is not an address of this host",
 			       p->host_port, protocols[p->protocol], text);
 	return err_code(e, code, "cannot publish port %u/%s", p->host_port, protocols[p->protocol]);
 }
@@ -81,7 +82,7 @@ int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, str
 	}
 	if (fd < 0 || (ip.family == AF_INET6 &&
 		       setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on) < 0))
-		return err_sys(e, "cannot make a socket for a published %s port",
+		return err_sys(e, "cannot create a socket for a published %s port",
 			       protocols[p->protocol]);
 	/* Binding is enough to reserve the port; the socket does not listen. */
 	rc = port_bind(fd, p, &at, n);

@@ -371,7 +371,7 @@ int net_relay6to4_set_new(struct net_relay6to4_set **ret, struct err *e)
 	all->timer = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
 	if (all->poll < 0 || all->timer < 0 ||
 	    relay6to4_watch(all, EPOLL_CTL_ADD, all->timer, &all->tick) < 0) {
-		int rc = err_sys(e, "cannot prepare to relay ports");
+		int rc = err_sys(e, "cannot set up the IPv6 port relay");
 
 		net_relay6to4_set_free(all);
 		return rc;

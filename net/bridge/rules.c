@@ -109,5 +109,5 @@ int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool 
 		rc = nft_reset(h, r, e);
 	if (rc == 0)
 		rc = openings_route(&r->members, e);
-	return rc < 0 ? err_wrap(e, "cannot put the rules of Shoal's networks back") : 1;
+	return rc < 0 ? err_wrap(e, "cannot restore the nftables rules of Shoal's networks") : 1;
 }

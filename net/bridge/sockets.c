@@ -94,8 +94,7 @@ int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e)
 	if (rc < 0)
 		return rc;
 	nl_batch_init(&b);
-	nl_begin(&b, "list the sockets that listen", 0, TCPDIAG_GETSOCK, 0, &request,
-		 sizeof request);
+	nl_begin(&b, "list the listening sockets", 0, TCPDIAG_GETSOCK, 0, &request, sizeof request);
 	nl_end(&b);
 	return nl_dump(nl, &b, listener_take, ret, e);
 }

@@ -228,7 +228,7 @@ static void on_datagram(uv_udp_t *udp, ssize_t n, const uv_buf_t *buf, const str
 static int set_options(struct dns_sandbox *d, const struct dns_sandbox_options *o, struct err *e)
 {
 	if (o->upstream_count > LIMIT_DNS_UPSTREAMS)
-		return err_set(e, -E2BIG, "more than %d DNS servers", LIMIT_DNS_UPSTREAMS);
+		return err_set(e, -E2BIG, "too many DNS servers (limit %d)", LIMIT_DNS_UPSTREAMS);
 	for (size_t i = 0; i < o->upstream_count; i++)
 		if (net_ip_size(o->upstreams[i].ip.family) == 0)
 			return err_set(e, -EINVAL, "a DNS server has no address");
@@ -291,7 +291,7 @@ int dns_sandbox_new(struct dns_server *s, int udp_fd, int tcp_fd,
 	rc = start(d, &udp, &tcp);
 	if (rc < 0) {
 		dns_sandbox_close(d);
-		return err_set(e, rc, "cannot serve a container's name server: %s",
+		return err_set(e, rc, "cannot start the container's DNS server: %s",
 			       uv_strerror(rc));
 	}
 	*ret = d;

@@ -49,9 +49,9 @@ static int port_of(int fd, uint16_t *ret, struct err *e)
 	socklen_t len = sizeof(sin);
 
 	if (getsockname(fd, (struct sockaddr *)&sin, &len) < 0)
-		return err_sys(e, "cannot tell the port of a name server's socket");
+		return err_sys(e, "cannot get the port of the DNS server's socket");
 	if (sin.sin_family != AF_INET || ntohl(sin.sin_addr.s_addr) != DNS_ADDRESS)
-		return err_set(e, -EINVAL, "a name server's socket is not at 127.0.0.11");
+		return err_set(e, -EINVAL, "the DNS server's socket is not bound to 127.0.0.11");
 	*ret = ntohs(sin.sin_port);
 	return 0;
 }

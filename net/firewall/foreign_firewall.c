@@ -95,7 +95,8 @@ static int accept_in(const char *program, const char *side, struct err *e)
 	if (rc == 0)
 		return 0;
 	return err_set(e, rc < 0 ? rc : -EIO,
-		       "cannot let containers pass the host's firewall: %s -I FORWARD failed (%d)",
+		       "cannot allow container traffic through the host's firewall: %s -I FORWARD "
+		       "failed (%d)",
 		       program, rc);
 }
 
@@ -130,8 +131,8 @@ static bool has_firewalld(void)
 	nl_batch_init(&b);
 	if (nl_open(-1, NETLINK_NETFILTER, &fd, NULL) < 0)
 		return false;
-	nl_begin(&b, "find firewalld's rules", ENOENT, NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETTABLE,
-		 0, &g, sizeof g);
+	nl_begin(&b, "look up firewalld's nftables table", ENOENT,
+		 NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETTABLE, 0, &g, sizeof g);
 	nl_attr_str(&b, NFTA_TABLE_NAME, "firewalld");
 	nl_end(&b);
 	return nl_get(fd, &b, take_any, &found, NULL) == 0 && found;
@@ -159,8 +160,8 @@ static int trust(const char *device, struct err *e)
 	if (rc == 0 || rc == ZONE_CONFLICT)
 		return 0;
 	return err_set(e, rc < 0 ? rc : -EIO,
-		       "cannot let containers pass firewalld: firewall-cmd --zone=trusted %s "
-		       "failed (%d)",
+		       "cannot allow container traffic through firewalld: firewall-cmd "
+		       "--zone=trusted %s failed (%d)",
 		       option, rc);
 }
 

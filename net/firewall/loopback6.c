@@ -25,12 +25,12 @@ int loopback6_allow(const char *device, bool on, struct err *e)
 		return rc;
 	rc = link_get(nl, device, &l, e);
 	if (rc < 0)
-		return err_code(e, rc, "cannot find the device %s", device);
+		return err_code(e, rc, "cannot find network interface %s", device);
 	if (on)
-		nl_begin(&b, "add a route for answers to ::1", EEXIST, RTM_NEWROUTE, NLM_F_CREATE,
+		nl_begin(&b, "add the route for replies to ::1", EEXIST, RTM_NEWROUTE, NLM_F_CREATE,
 			 &rt, sizeof rt);
 	else
-		nl_begin(&b, "remove the route for answers to ::1", ESRCH, RTM_DELROUTE, 0, &rt,
+		nl_begin(&b, "remove the route for replies to ::1", ESRCH, RTM_DELROUTE, 0, &rt,
 			 sizeof rt);
 	(void)net_ip_parse(LOOPBACK6_STAND_IN, &stand_in);
 	nl_attr_ip(&b, RTA_DST, &stand_in);

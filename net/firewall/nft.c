@@ -50,8 +50,7 @@ static int context_request(struct nft_ctx *ctx, const struct question *q)
 	if (nft_run_cmd_from_buffer(ctx, q->script) != 0)
 		return nft_failed(nft_ctx_get_error_buffer(ctx), q->e);
 	if (q->answer != NULL && buf_adds(q->answer, nft_ctx_get_output_buffer(ctx)) < 0)
-		return err_set(q->e, -EMSGSIZE,
-			       "the host's nftables rules are too long to be read");
+		return err_set(q->e, -EMSGSIZE, "the host's nftables ruleset is too large to read");
 	return 0;
 }
 
@@ -70,7 +69,8 @@ static void *question_run(void *arg)
 	struct question *q = arg;
 
 	if (ctx == NULL) {
-		q->rc = err_set(q->e, -EOPNOTSUPP, "cannot reach nftables: is it in the kernel?");
+		q->rc = err_set(q->e, -EOPNOTSUPP,
+				"cannot initialise nftables; check that the kernel supports it");
 		return NULL;
 	}
 	(void)prctl(PR_SET_NAME, NFT_THREAD);

@@ -38,5 +38,6 @@ int net_proxy_redirect(int netns_fd, const char *ifname, const struct proxy_port
 		rc = sysctl_write(REUSE_KEY, "1", e);
 	if (rc == 0)
 		rc = nft_run(buf_text(&s), e);
-	return rc < 0 ? err_wrap(e, "cannot lead connections to the relay of " PROXY_LABEL) : 0;
+	return rc < 0 ? err_wrap(e, "cannot redirect connections to the relay for " PROXY_LABEL)
+		      : 0;
 }

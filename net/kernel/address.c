@@ -32,8 +32,8 @@ static void addr_add_begin(struct nl_batch *b, int index, const struct net_prefi
 {
 	struct net_prefix broadcast = *p;
 
-	addr_begin(b, "give an address to a link", 0, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE,
-		   index, p);
+	addr_begin(b, "add an address to an interface", 0, RTM_NEWADDR,
+		   NLM_F_CREATE | NLM_F_REPLACE, index, p);
 	if (p->ip.family == AF_INET && p->len < 31) {
 		for (unsigned bit = p->len; bit < 32; bit++)
 			broadcast.ip.b[bit / 8] |= (uint8_t)(0x80 >> (bit % 8));
@@ -49,7 +49,8 @@ void link_addr_add(struct nl_batch *b, int index, const struct net_prefix *p)
 
 static void addr_delete(struct nl_batch *b, int index, const struct net_prefix *p)
 {
-	addr_begin(b, "take an address from a link", EADDRNOTAVAIL, RTM_DELADDR, 0, index, p);
+	addr_begin(b, "remove an address from an interface", EADDRNOTAVAIL, RTM_DELADDR, 0, index,
+		   p);
 	nl_end(b);
 }
 
@@ -87,7 +88,8 @@ static int addr_each(int nl, struct addr_walk *w, struct err *e)
 	auto_batch b;
 
 	nl_batch_init(&b);
-	nl_begin(&b, "list a link's addresses", EAFNOSUPPORT, RTM_GETADDR, 0, &ifa, sizeof(ifa));
+	nl_begin(&b, "list an interface's addresses", EAFNOSUPPORT, RTM_GETADDR, 0, &ifa,
+		 sizeof(ifa));
 	nl_end(&b);
 	return nl_dump(nl, &b, addr_take, w, e);
 }

@@ -27,14 +27,14 @@ int net_dial_socket(pid_t pid, bool host, int *ret_fd, struct err *e)
 	int rc;
 
 	if (netns < 0 && (errno == ENOENT || errno == ESRCH))
-		return err_set(e, -ESRCH, "the container has ended");
+		return err_set(e, -ESRCH, "the container has exited");
 	if (netns < 0)
 		return err_sys(e, "cannot open the network namespace of process %d", (int)pid);
 	own = netns_self(e);
 	if (own < 0)
 		return own;
 	if (is_same_file(netns, own) != host)
-		return err_set(e, -ESRCH, "the container has ended");
+		return err_set(e, -ESRCH, "the container has exited");
 	rc = netns_enter(&visit, netns, e);
 	if (rc < 0)
 		return rc;

@@ -11,8 +11,10 @@ int net_host_check(const struct net_host *h, struct err *e)
 
 	if (n == 0 || n > NET_TAG_MAX ||
 	    strspn(h->tag, "abcdefghijklmnopqrstuvwxyz0123456789") != n)
-		return err_set(e, -EINVAL, "network tag \"%s\" is not 1 to %d of a-z and 0-9",
-			       h->tag != NULL ? h->tag : "", NET_TAG_MAX);
+		return err_set(
+			e, -EINVAL,
+			"invalid network tag \"%s\": must be 1 to %d characters from a-z and 0-9",
+			h->tag != NULL ? h->tag : "", NET_TAG_MAX);
 	return 0;
 }
 

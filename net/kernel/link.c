@@ -71,7 +71,7 @@ static int get(int nl, int index, const char *name, struct link *ret, struct err
 	int rc;
 
 	nl_batch_init(&b);
-	nl_begin(&b, "read a link", ENODEV, RTM_GETLINK, 0, &ifi, sizeof(ifi));
+	nl_begin(&b, "look up a network interface", ENODEV, RTM_GETLINK, 0, &ifi, sizeof(ifi));
 	if (name != NULL)
 		nl_attr_str(&b, IFLA_IFNAME, name);
 	nl_attr_u32(&b, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
@@ -117,7 +117,7 @@ int link_each(int nl, link_fn fn, void *arg, struct err *e)
 	auto_batch b;
 
 	nl_batch_init(&b);
-	nl_begin(&b, "list the links", 0, RTM_GETLINK, 0, &ifi, sizeof(ifi));
+	nl_begin(&b, "list the network interfaces", 0, RTM_GETLINK, 0, &ifi, sizeof(ifi));
 	nl_attr_u32(&b, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
 	nl_end(&b);
 	return nl_dump(nl, &b, each_message, &each, e);
@@ -135,8 +135,8 @@ int link_name_check(const char *name, struct err *e)
 	if (n == 0 || n >= IF_NAMESIZE || name[0] == '.' || name[0] == '-' ||
 	    strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-") != n)
 		return err_set(e, -EINVAL,
-			       "\"%s\" is no name of a network interface: 1 to %d letters, digits, "
-			       "'_', '.' or '-'",
+			       "invalid network interface name \"%s\": must be 1 to %d letters, "
+			       "digits, '_', '.' or '-'",
 			       name != NULL ? name : "", IF_NAMESIZE - 1);
 	return 0;
 }
@@ -179,7 +179,7 @@ void link_del(struct nl_batch *b, int index)
 {
 	struct ifinfomsg ifi = {.ifi_index = index};
 
-	nl_begin(b, "remove a link", ENODEV, RTM_DELLINK, 0, &ifi, sizeof(ifi));
+	nl_begin(b, "remove a network interface", ENODEV, RTM_DELLINK, 0, &ifi, sizeof(ifi));
 	nl_end(b);
 }
 
@@ -199,14 +199,16 @@ int link_delete(int nl, const int *indexes, unsigned count, struct err *e)
 		link_del(&b, indexes[0]);
 	for (unsigned i = 0; count > 1 && i < count && rc == 0; i++) {
 		ifi.ifi_index = indexes[i];
-		nl_begin(&b, "group links for removal", ENODEV, RTM_NEWLINK, 0, &ifi, sizeof(ifi));
+		nl_begin(&b, "group network interfaces for removal", ENODEV, RTM_NEWLINK, 0, &ifi,
+			 sizeof(ifi));
 		nl_attr_u32(&b, IFLA_GROUP, group);
 		nl_end(&b);
 		rc = nl_send_if_full(nl, &b, e);
 	}
 	if (rc == 0 && count > 1) {
 		ifi.ifi_index = 0;
-		nl_begin(&b, "remove links", ENODEV, RTM_DELLINK, 0, &ifi, sizeof(ifi));
+		nl_begin(&b, "remove network interfaces", ENODEV, RTM_DELLINK, 0, &ifi,
+			 sizeof(ifi));
 		nl_attr_u32(&b, IFLA_GROUP, group);
 		nl_end(&b);
 	}
@@ -244,12 +246,12 @@ void link_carrier_set(struct nl_batch *b, const char *name, unsigned mtu)
 {
 	struct ifinfomsg ifi = {0};
 
-	link_set_begin(b, "set a link's MTU", 0, name, 0);
+	link_set_begin(b, "set an interface's MTU", 0, name, 0);
 	nl_attr_u32(b, IFLA_MTU, mtu);
 	nl_end(b);
 	/* A link whose MTU is below NET_MTU_MIN_IP6 has no IPv6, hence EAFNOSUPPORT. */
-	nl_begin(b, "keep IPv6 addresses off a link", EAFNOSUPPORT, RTM_SETLINK, 0, &ifi,
-		 sizeof(ifi));
+	nl_begin(b, "disable automatic IPv6 addresses on an interface", EAFNOSUPPORT, RTM_SETLINK,
+		 0, &ifi, sizeof(ifi));
 	nl_attr_str(b, IFLA_IFNAME, name);
 	nl_nest(b, IFLA_AF_SPEC);
 	nl_nest(b, AF_INET6);

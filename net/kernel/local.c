@@ -393,7 +393,7 @@ int net_uplink_mtu(const struct net_host *h, const struct net_ip *ip, unsigned *
 		return index;
 	link = link_of(&l, index);
 	if (link == NULL && ip->family != 0)
-		return err_set(e, -EADDRNOTAVAIL, "%s is no address of this host",
+		return err_set(e, -EADDRNOTAVAIL, "%s is not an address of this host",
 			       net_ip_format(ip, text));
 	if (link == NULL)
 		return err_set(e, -EADDRNOTAVAIL, "this host has no default route");

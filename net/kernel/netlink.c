@@ -167,7 +167,7 @@ static int send_all(int fd, const struct nl_batch *b, struct err *e)
 		n = sendto(fd, b->buf.p, b->buf.len, 0, (struct sockaddr *)&kernel, sizeof(kernel));
 	while (n < 0 && errno == EINTR);
 	if (n < 0)
-		return err_sys(e, "cannot send to the kernel's network tables");
+		return err_sys(e, "cannot send a netlink request");
 	return 0;
 }
 
@@ -188,9 +188,9 @@ static ssize_t receive(int fd, char *p, struct err *e)
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n < 0)
-			return err_sys(e, "cannot read the kernel's network tables");
+			return err_sys(e, "cannot read a netlink response");
 		if (mh.msg_flags & MSG_TRUNC)
-			return err_set(e, -EMSGSIZE, "a netlink answer is too long");
+			return err_set(e, -EMSGSIZE, "netlink response is too long");
 		if (from.nl_pid == 0)
 			return n;
 	}
@@ -221,7 +221,7 @@ static int judge(const struct nl_batch *b, const struct nlmsghdr *m, struct err 
 	const char *more;
 
 	if (m->nlmsg_len < NLMSG_LENGTH(sizeof(*ne)))
-		return err_set(e, -EBADMSG, "a netlink answer is too short");
+		return err_set(e, -EBADMSG, "netlink response is too short");
 	if (ne->error == 0 || m->nlmsg_seq >= b->count)
 		return 0;
 	step = &b->steps[m->nlmsg_seq];
@@ -237,7 +237,7 @@ static int built(struct nl_batch *b, struct err *e)
 	if (buf_status(&b->buf) == 0)
 		return 0;
 	batch_reset(b);
-	return err_set(e, -EMSGSIZE, "a netlink request is too long");
+	return err_set(e, -EMSGSIZE, "netlink request is too long");
 }
 
 int nl_send(int fd, struct nl_batch *b, struct err *e)

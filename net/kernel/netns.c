@@ -47,7 +47,7 @@ int netns_enter_new(struct netns_visit *v, struct err *e)
 	if (home < 0)
 		return home;
 	if (unshare(CLONE_NEWNET) < 0)
-		return err_sys(e, "cannot make a network namespace");
+		return err_sys(e, "cannot create a network namespace");
 	v->home = TAKE_FD(home);
 	return 0;
 }
@@ -89,10 +89,10 @@ int netns_keep_own(const char *path, struct err *e)
 	int fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0444);
 
 	if (fd < 0)
-		return err_sys(e, "cannot make %s", path);
+		return err_sys(e, "cannot create %s", path);
 	close(fd);
 	if (mount(THREAD_NETNS, path, NULL, MS_BIND, NULL) < 0)
-		return err_sys(e, "cannot keep a network namespace at %s", path);
+		return err_sys(e, "cannot mount a network namespace at %s", path);
 	return 0;
 }
 

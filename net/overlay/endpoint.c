@@ -38,7 +38,7 @@ static int check(const struct net_host *h, const struct net_endpoint *ep, struct
 		return rc;
 	if (ep->id == NULL || strlen(ep->id) < ENDPOINT_PREFIX || strlen(ep->id) > 64 ||
 	    strspn(ep->id, "0123456789abcdefghijklmnopqrstuvwxyz") != strlen(ep->id))
-		return err_set(e, -EINVAL, "\"%.80s\" is no endpoint id",
+		return err_set(e, -EINVAL, "invalid endpoint ID \"%.80s\"",
 			       ep->id != NULL ? ep->id : "");
 	if ((ep->ip4.ip.family != 0 && ep->ip4.ip.family != AF_INET) ||
 	    (ep->ip6.ip.family != 0 && ep->ip6.ip.family != AF_INET6))
@@ -72,8 +72,10 @@ static int find_outer(const struct net_host *h, int nl, const char *id, struct l
 		return rc;
 	owner = link_alias_id(h, "endpoint", ret->alias);
 	if (owner == NULL || strcmp(owner, id) != 0)
-		return err_set(e, -EEXIST, "the network interface %s belongs to something else",
-			       name);
+		return err_set(
+			e, -EEXIST,
+			"network interface %s already exists and does not belong to this endpoint",
+			name);
 	return 0;
 }
 
@@ -128,7 +130,7 @@ static void set_outer(struct nl_batch *b, const struct net_host *h, const struct
 
 	link_alias(h, "endpoint", ep->id, alias);
 	link_carrier_set(b, name, mtu);
-	link_set_begin(b, "set up an endpoint's host end", 0, name, IFF_UP);
+	link_set_begin(b, "set up an endpoint's host interface", 0, name, IFF_UP);
 	nl_attr(b, IFLA_IFALIAS, alias, strlen(alias));
 	nl_attr_u32(b, IFLA_MASTER, (uint32_t)bridge->index);
 	nl_end(b);
@@ -212,7 +214,7 @@ static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, bool b
 	rc = link_addr_only(nl, inner.index, AF_INET6, &ep->ip6, e);
 	if (rc < 0)
 		return rc;
-	link_set_begin(&b, "bring up the loopback", 0, "lo", IFF_UP);
+	link_set_begin(&b, "bring up the loopback interface", 0, "lo", IFF_UP);
 	nl_end(&b);
 	link_set_begin(&b, "bring up an endpoint", inner.index, ep->ifname, IFF_UP);
 	if (mtu != 0)
@@ -246,7 +248,7 @@ static int find_pair(const struct net_host *h, const struct net_endpoint *ep, in
 			rc = find_inner(nl_inner, ep->ifname, &ret->inner, e);
 	}
 	if (rc == 0 && ret->inner.index != 0)
-		return err_set(e, -EEXIST, "the container has another interface named %s",
+		return err_set(e, -EEXIST, "the container already has an interface named %s",
 			       ep->ifname);
 	return rc;
 }
@@ -257,7 +259,7 @@ static int find_bridge(const struct net_segment *s, int nl, struct link *ret, st
 	int rc = link_get(nl, name, ret, e);
 
 	if (rc == -ENODEV || (rc == 0 && strcmp(ret->kind, "bridge") != 0))
-		return err_set(e, -ENODEV, "the bridge %s is not there", name);
+		return err_set(e, -ENODEV, "bridge %s does not exist", name);
 	return rc;
 }
 
@@ -288,8 +290,8 @@ static int connect_pair(const struct net_host *h, const struct net_segment *s,
 	mtu = ep->mtu != 0 ? ep->mtu : bridge.mtu;
 	if (ep->ip6.ip.family != 0 && mtu < NET_MTU_MIN_IP6)
 		return err_set(e, -EINVAL,
-			       "IPv6 needs an MTU of %d, and this host leaves the network %u: "
-			       "raise that of the host's interface, or do without IPv6",
+			       "IPv6 needs an MTU of at least %d, but the network's MTU on this "
+			       "host is %u; raise the MTU of the host's interface or disable IPv6",
 			       NET_MTU_MIN_IP6, mtu);
 	net_endpoint_name(ep->id, name);
 	if (pair.outer.index == 0)
@@ -403,7 +405,7 @@ int net_counters_read(int netns_fd, const char *ifname, struct net_counters *ret
 		rc = nl_open(netns_fd, NETLINK_ROUTE, &nl, e);
 	if (rc < 0)
 		return rc;
-	nl_begin(&b, "read a link's counters", 0, RTM_GETLINK, 0, &ifi, sizeof(ifi));
+	nl_begin(&b, "read an interface's counters", 0, RTM_GETLINK, 0, &ifi, sizeof(ifi));
 	nl_attr_str(&b, IFLA_IFNAME, ifname);
 	nl_end(&b);
 	rc = nl_get(nl, &b, take_counters, &c, e);

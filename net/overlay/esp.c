@@ -195,12 +195,12 @@ static int esp_open(struct esp *w, const struct net_host *h, struct err *e)
 		return rc;
 	w->id = esp_interface_id(h);
 	nl_batch_init_secret(&w->b);
-	nl_begin(&w->b, "list the states of ESP", 0, XFRM_MSG_GETSA, 0, NULL, 0);
+	nl_begin(&w->b, "list the ESP states", 0, XFRM_MSG_GETSA, 0, NULL, 0);
 	nl_end(&w->b);
 	rc = nl_dump(w->nl, &w->b, esp_state_take, w, e);
 	if (rc < 0)
 		return rc;
-	nl_begin(&w->b, "list the policies of ESP", 0, XFRM_MSG_GETPOLICY, 0, NULL, 0);
+	nl_begin(&w->b, "list the ESP policies", 0, XFRM_MSG_GETPOLICY, 0, NULL, 0);
 	nl_end(&w->b);
 	rc = nl_dump(w->nl, &w->b, esp_policy_take, w, e);
 	esp_sort(&w->have);
@@ -250,10 +250,10 @@ static void esp_state_write(struct esp *w, const struct esp_item *x, bool add)
 		.daddr = sa.id.daddr, .spi = sa.id.spi, .family = sa.family, .proto = sa.id.proto};
 
 	if (!add) {
-		nl_begin(&w->b, "remove a key of ESP", ESRCH, XFRM_MSG_DELSA, 0, &id, sizeof id);
+		nl_begin(&w->b, "remove an ESP key", ESRCH, XFRM_MSG_DELSA, 0, &id, sizeof id);
 		return;
 	}
-	nl_begin(&w->b, "add a key of ESP", 0, XFRM_MSG_NEWSA, 0, &sa, sizeof sa);
+	nl_begin(&w->b, "add an ESP key", 0, XFRM_MSG_NEWSA, 0, &sa, sizeof sa);
 	esp_key_add(&w->b, x);
 	nl_attr(&w->b, XFRMA_REPLAY_ESN_VAL, &replay, sizeof replay);
 	nl_attr_u32(&w->b, XFRMA_IF_ID, w->id);
@@ -281,10 +281,10 @@ static void esp_policy_write(struct esp *w, const struct esp_item *x, bool add)
 					.calgos = ~0u};
 
 	if (add) {
-		nl_begin(&w->b, "set a policy of ESP", 0, XFRM_MSG_UPDPOLICY, 0, &p, sizeof p);
+		nl_begin(&w->b, "set an ESP policy", 0, XFRM_MSG_UPDPOLICY, 0, &p, sizeof p);
 		nl_attr(&w->b, XFRMA_TMPL, &chosen, sizeof chosen);
 	} else {
-		nl_begin(&w->b, "remove a policy of ESP", ENOENT, XFRM_MSG_DELPOLICY, 0, &id,
+		nl_begin(&w->b, "remove an ESP policy", ENOENT, XFRM_MSG_DELPOLICY, 0, &id,
 			 sizeof id);
 	}
 	nl_attr_u32(&w->b, XFRMA_IF_ID, w->id);
@@ -386,7 +386,7 @@ int esp_apply(const struct net_host *h, struct net_transit *t, const struct net_
 	if (rc < 0)
 		return rc;
 	if (!esp_find(&w.have, &life))
-		return err_set(e, -EAGAIN, "another program has removed the keys of ESP");
+		return err_set(e, -EAGAIN, "another program has removed the ESP keys");
 	*LIST_ADD(&w.want) = life;
 	for (size_t i = 0; i < keys->count; i++) {
 		const struct net_transit_peer *p = &keys->peers[i];
@@ -412,7 +412,8 @@ int esp_apply(const struct net_host *h, struct net_transit *t, const struct net_
 		rc = esp_life_begin(&w, h, t, e);
 		return rc < 0 ? rc
 			      : err_set(e, -EAGAIN,
-					"a key of ESP was lost, so this node changes all of them");
+					"an ESP key was lost, so this node is replacing all of its "
+					"ESP keys");
 	}
 	/* Kernel first, then the ledger: a crash in between does not force a new life. */
 	rc = esp_reconcile(&w, e);

@@ -25,15 +25,16 @@ static int vlan_read(int nl, const char *name, struct link *ret, uint16_t *ret_i
 	int rc = link_get(nl, below, ret, e);
 
 	if (rc == -ENODEV || !dot)
-		return err_set(e, -EINVAL,
-			       "this host has no interface %s: name another parent (-o parent=)",
-			       below);
+		return err_set(
+			e, -EINVAL,
+			"this host has no interface %s; choose another parent with -o parent=",
+			below);
 	if (rc < 0)
 		return rc;
 	id = strtoul(dot + 1, &end, 10);
 	if (*end || id < 1 || id > VLAN_ID_MAX)
-		return err_set(e, -EINVAL, "the parent %s does not end in a VLAN id from 1 to %d",
-			       name, VLAN_ID_MAX);
+		return err_set(e, -EINVAL, "parent %s does not end in a VLAN ID from 1 to %d", name,
+			       VLAN_ID_MAX);
 	*ret_id = (uint16_t)id;
 	return 0;
 }
@@ -65,13 +66,15 @@ static int parent_make(const struct net_host *h, const struct net_lan *l, int nl
 	nl_unnest(&b);
 	nl_end(&b);
 	link_alias(h, "parent", l->parent, alias);
-	link_set_begin(&b, "mark a parent interface", 0, l->parent, 0);
+	link_set_begin(&b, "set a parent interface's alias", 0, l->parent, 0);
 	nl_attr(&b, IFLA_IFALIAS, alias, strlen(alias));
 	nl_end(&b);
 	rc = nl_send(nl, &b, e);
 	if (rc == -EOPNOTSUPP && id)
-		return err_set(e, rc, "cannot make %s: this kernel has no VLANs (module 8021q)",
-			       l->parent);
+		return err_set(
+			e, rc,
+			"cannot create %s: this kernel does not support VLANs (module 8021q)",
+			l->parent);
 	return rc;
 }
 
@@ -107,11 +110,11 @@ static int parent_get(const struct net_host *h, const struct net_lan *l, int nl,
 		rc = link_get(nl, l->parent, ret, e);
 	}
 	if (rc < 0)
-		return err_code(e, rc, "cannot read the parent interface %s", l->parent);
+		return err_code(e, rc, "cannot look up parent interface %s", l->parent);
 	if (l->mtu > ret->mtu)
 		return err_set(e, -EINVAL,
-			       "an MTU of %u cannot work on %s, which has %u: lower the one or "
-			       "raise the other",
+			       "MTU %u is too large for %s, whose MTU is %u; lower the network's "
+			       "MTU or raise the parent's",
 			       l->mtu, l->parent, ret->mtu);
 	if (!(ret->flags & IFF_UP) && link_alias_id(h, "parent", ret->alias))
 		return parent_raise(h, nl, ret, e);
@@ -162,20 +165,20 @@ static void add_kind(struct nl_batch *b, const struct net_lan *l)
 static int device_refused(const struct net_lan *l, int code, struct err *e)
 {
 	if (code == -EOPNOTSUPP)
-		return err_set(e, code, "this kernel has no %s devices: use another driver",
+		return err_set(e, code,
+			       "this kernel does not support %s devices; use another driver",
 			       kind_name(l));
 	if (code == -EBUSY)
-		return err_set(e, -EINVAL,
-			       "%s is a port of a bridge or bond, or has devices of another driver "
-			       "than %s: "
-			       "name that bridge or bond, or another parent",
-			       l->parent, kind_name(l));
-	if (code == -EINVAL)
 		return err_set(
-			e, code,
-			"%s takes no %s device: it must be an Ethernet interface, and in passthru "
-			"mode it serves one container alone",
+			e, -EINVAL,
+			"%s belongs to a bridge or bond, or is already used by a driver other than "
+			"%s; use the bridge or bond as the parent, or choose another interface",
 			l->parent, kind_name(l));
+	if (code == -EINVAL)
+		return err_set(e, code,
+			       "%s does not accept a %s device: the parent must be an Ethernet "
+			       "interface, and passthru mode allows only one container",
+			       l->parent, kind_name(l));
 	return code;
 }
 
@@ -311,7 +314,7 @@ int lan_device_create(const struct net_host *h, const struct net_lan *l,
 		rc = device_find(h, nl_inner, ep->id, &d, e);
 	if (rc < 0)
 		return rc;
-	link_set_begin(&b, "name a container's interface", d.index, d.first_name, 0);
+	link_set_begin(&b, "rename a container's interface", d.index, d.first_name, 0);
 	nl_attr_str(&b, IFLA_IFNAME, ep->ifname);
 	nl_attr(&b, IFLA_IFALIAS, d.alias, strlen(d.alias));
 	nl_end(&b);

@@ -68,12 +68,12 @@ int net_neighbours_flush(int netns_fd, const struct net_ip *ips, size_t count, s
 	nl_batch_init(&b);
 	if (rc < 0)
 		return rc;
-	nl_begin(&b, "list what a container knows of others", 0, RTM_GETNEIGH, 0, &nd, sizeof nd);
+	nl_begin(&b, "list a container's neighbour entries", 0, RTM_GETNEIGH, 0, &nd, sizeof nd);
 	nl_end(&b);
 	rc = nl_dump(nl, &b, note, &f, e);
 	for (size_t i = 0; rc == 0 && i < f.n; i++) {
 		nd = (struct ndmsg){.ndm_family = f.v[i].ip.family, .ndm_ifindex = f.v[i].device};
-		nl_begin(&b, "forget a container that is gone", ENOENT, RTM_DELNEIGH, 0, &nd,
+		nl_begin(&b, "delete a container's neighbour entry", ENOENT, RTM_DELNEIGH, 0, &nd,
 			 sizeof nd);
 		nl_attr_ip(&b, NDA_DST, &f.v[i].ip);
 		nl_end(&b);

@@ -47,7 +47,8 @@ static int check(const struct net_host *h, const struct net_overlay *o, struct e
 	if (rc < 0)
 		return rc;
 	if (o->vni == 0 || o->vni >= 1u << 24)
-		return err_set(e, -EINVAL, "VXLAN id %u is not within 1 and 16777215", o->vni);
+		return err_set(e, -EINVAL, "invalid VXLAN ID %u: must be from 1 to 16777215",
+			       o->vni);
 	if (net_ip_size(o->data_ip.family) == 0)
 		return err_set(e, -EINVAL, "the node has no data path address");
 	return 0;
@@ -123,7 +124,7 @@ static int make_bridge(struct works *w, struct link *bridge, struct err *e)
 	link_carrier_set(&b, OVERLAY_BRIDGE, w->mtu);
 	link_set_begin(&b, "set up a bridge", 0, OVERLAY_BRIDGE, IFF_UP);
 	nl_end(&b);
-	link_set_begin(&b, "bring up the loopback", 0, "lo", IFF_UP);
+	link_set_begin(&b, "bring up the loopback interface", 0, "lo", IFF_UP);
 	nl_end(&b);
 	rc = nl_send(w->nl, &b, e);
 	return rc < 0 ? rc : link_get(w->nl, OVERLAY_BRIDGE, bridge, e);
@@ -176,8 +177,8 @@ static int make_tunnel(struct works *w, bool *ret_fresh, struct err *e)
 	}
 	if (rc == -EEXIST)
 		return err_set(e, rc,
-			       "VXLAN id %u on UDP port %u is in use by another device of this "
-			       "host; give this daemon another data path port or remove it",
+			       "VXLAN ID %u on UDP port %u is in use by another device on this "
+			       "host; remove that device or use another data path port",
 			       w->o->vni, w->port);
 	return rc;
 }
@@ -258,7 +259,7 @@ int net_overlay_create(const struct net_host *h, const struct net_overlay *o, un
 	if (rc == 0)
 		rc = make_all(&w, &fresh, e);
 	if (rc < 0)
-		return err_wrap(e, "cannot make the overlay network %.25s",
+		return err_wrap(e, "cannot create overlay network %.25s",
 				o->id != NULL ? o->id : "");
 	if (ret_mtu != NULL)
 		*ret_mtu = w.mtu;
@@ -321,5 +322,5 @@ int net_overlay_remove(const struct net_host *h, const char *id, struct err *e)
 		rc = empty_namespace(fd, e);
 	if (rc == 0 || rc == -ENOENT)
 		rc = netns_drop(path, e);
-	return rc < 0 ? err_wrap(e, "cannot remove the overlay network %.25s", id) : 0;
+	return rc < 0 ? err_wrap(e, "cannot remove overlay network %.25s", id) : 0;
 }

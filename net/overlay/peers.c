@@ -55,7 +55,7 @@ static int table_open(const struct net_host *h, const char *id, struct table *t,
 	if (rc == 0)
 		rc = link_get(t->seg.nl, OVERLAY_TUNNEL, &t->tunnel, e);
 	if (rc == -ENODEV)
-		return err_set(e, rc, "the overlay network %.25s has no tunnel device", id);
+		return err_set(e, rc, "overlay network %.25s has no VXLAN device", id);
 	return rc;
 }
 
@@ -124,13 +124,14 @@ static void entries_from(struct entries *s, const struct table *t, const struct 
 static int check_peers(const struct net_peer *peers, size_t count, struct err *e)
 {
 	if (count > LIMIT_NET_PEERS)
-		return err_set(e, -E2BIG, "an overlay network with %zu peers is too large", count);
+		return err_set(e, -E2BIG, "too many peers in an overlay network: %zu", count);
 	for (size_t i = 0; i < count; i++)
 		if ((net_ip_size(peers[i].vtep.family) == 0 &&
 		     memcmp(&peers[i].mac, &NET_VIP_MAC, sizeof peers[i].mac) != 0) ||
 		    net_mac_is_zero(&peers[i].mac) || (peers[i].mac.b[0] & 1) != 0)
-			return err_set(e, -EINVAL,
-				       "a peer of an overlay network has no host or no MAC");
+			return err_set(
+				e, -EINVAL,
+				"an overlay network peer lacks a host or a valid MAC address");
 	return 0;
 }
 

@@ -18,10 +18,11 @@ int overlay_path(const struct net_host *h, const char *id, char ret[OVERLAY_PATH
 
 	/* The ID becomes a file name, so validate it strictly. */
 	if (n == 0 || n > OVERLAY_ID_MAX || strspn(id, "abcdefghijklmnopqrstuvwxyz0123456789") != n)
-		return err_set(e, -EINVAL, "\"%.80s\" is no network id", id != NULL ? id : "");
+		return err_set(e, -EINVAL, "invalid network ID \"%.80s\"", id != NULL ? id : "");
 	if (h->netns_dir == NULL ||
 	    snprintf(ret, OVERLAY_PATH_MAX, "%s/%s", h->netns_dir, id) >= OVERLAY_PATH_MAX)
-		return err_set(e, -ENAMETOOLONG, "the folder for network namespaces is too long");
+		return err_set(e, -ENAMETOOLONG,
+			       "the path of the network namespace directory is too long");
 	return 0;
 }
 

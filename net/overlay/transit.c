@@ -122,7 +122,7 @@ static int note_write(const struct transit *w, const struct net_transit *t, stru
 	auto_batch b;
 
 	nl_batch_init(&b);
-	link_set_begin(&b, "note the keys' version", LOOPBACK, NULL, IFF_UP);
+	link_set_begin(&b, "record the version of the encryption keys", LOOPBACK, NULL, IFF_UP);
 	nl_attr_str(&b, IFLA_IFALIAS, note);
 	nl_end(&b);
 	return nl_send(w->nl, &b, e);
@@ -146,7 +146,7 @@ static int device_add(struct transit *w, enum net_cipher cipher, struct err *e)
 	if (rc < 0)
 		return rc;
 	if (link_get(w->nl, passing, &l, NULL) < 0) {
-		link_add_begin(&b, "create an encrypting device", EOPNOTSUPP, passing);
+		link_add_begin(&b, "create an encryption device", EOPNOTSUPP, passing);
 		nl_nest(&b, IFLA_LINKINFO);
 		nl_attr_str(&b, IFLA_INFO_KIND, devices[cipher].kind);
 		if (cipher == NET_ESP) {
@@ -156,7 +156,7 @@ static int device_add(struct transit *w, enum net_cipher cipher, struct err *e)
 		}
 		nl_unnest(&b);
 		nl_end(&b);
-		nl_begin(&b, "move an encrypting device", ENODEV, RTM_SETLINK, 0, &ifi, sizeof ifi);
+		nl_begin(&b, "move an encryption device", ENODEV, RTM_SETLINK, 0, &ifi, sizeof ifi);
 		nl_attr_str(&b, IFLA_IFNAME, passing);
 		nl_attr_u32(&b, IFLA_NET_NS_FD, (uint32_t)w->netns);
 		nl_end(&b);
@@ -168,7 +168,7 @@ static int device_add(struct transit *w, enum net_cipher cipher, struct err *e)
 	if (rc < 0)
 		return rc == -ENODEV ? 0 : rc;
 	w->index[cipher] = l.index;
-	link_set_begin(&b, "name an encrypting device", l.index, NULL, 0);
+	link_set_begin(&b, "rename an encryption device", l.index, NULL, 0);
 	nl_attr_str(&b, IFLA_IFNAME, devices[cipher].name);
 	nl_end(&b);
 	return nl_send(w->nl, &b, e);
@@ -196,11 +196,10 @@ static int ciphers_prepare(struct transit *w, struct net_transit *t, bool probe,
 	t->wireguard = w->index[NET_WIREGUARD] != 0;
 	t->esp = w->index[NET_ESP] != 0;
 	if (rc == 0 && !t->wireguard && !t->esp)
-		return err_set(
-			e, -EOPNOTSUPP,
-			"this node's kernel has neither WireGuard nor ESP: install the module "
-			"wireguard, or esp%d and xfrm_interface",
-			t->addr.family == AF_INET ? 4 : 6);
+		return err_set(e, -EOPNOTSUPP,
+			       "this node's kernel supports neither WireGuard nor ESP; install the "
+			       "wireguard module, or esp%d and xfrm_interface",
+			       t->addr.family == AF_INET ? 4 : 6);
 	return rc;
 }
 
@@ -217,7 +216,7 @@ static int devices_raise(const struct transit *w, const struct net_ip *addr, uns
 	for (size_t i = 0; i < ARRAY_LEN(devices); i++) {
 		if (!w->index[i])
 			continue;
-		link_set_begin(&b, "set up an encrypting device", w->index[i], NULL, IFF_UP);
+		link_set_begin(&b, "set up an encryption device", w->index[i], NULL, IFF_UP);
 		nl_attr_u32(&b, IFLA_MTU, MAX_OF(uplink, TRANSIT_MTU_MIN + overhead) - overhead);
 		nl_end(&b);
 	}
@@ -244,11 +243,10 @@ int net_transit_create(const struct net_host *h, const struct net_ip *addr, bool
 	if (rc == 0)
 		rc = devices_raise(&w, addr, uplink, e);
 	if (rc == -EADDRINUSE)
-		return err_set(
-			e, rc,
-			"UDP port %u, which WireGuard needs, is in use on this node: stop the "
-			"program that has it",
-			net_transit_port(h));
+		return err_set(e, rc,
+			       "UDP port %u, which WireGuard needs, is in use on this node; stop "
+			       "the process that uses it",
+			       net_transit_port(h));
 	if (rc < 0)
 		return rc;
 	*ret = t;
@@ -350,7 +348,7 @@ int net_transit_apply(const struct net_host *h, struct net_transit *t,
 
 	if (keys->history == t->history && keys->version < t->version)
 		return err_set(e, -ESTALE,
-			       "its manager is behind the one that this node had before");
+			       "this node's manager sent older keys than the ones already in use");
 	t->history = keys->history;
 	t->version = keys->version;
 	rc = transit_open(&w, e);

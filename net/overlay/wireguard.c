@@ -134,7 +134,7 @@ static int wg_open(struct wg *w, int netns_fd, struct err *e)
 		return rc;
 	w->scratch = secret_new(NET_KEY_LEN);
 	nl_batch_init_secret(&w->b);
-	nl_begin(&w->b, "find WireGuard in the kernel", 0, GENL_ID_CTRL, 0, &g, sizeof g);
+	nl_begin(&w->b, "look up WireGuard's netlink family", 0, GENL_ID_CTRL, 0, &g, sizeof g);
 	nl_attr_str(&w->b, CTRL_ATTR_FAMILY_NAME, WG_GENL_NAME);
 	nl_end(&w->b);
 	rc = nl_get(w->nl, &w->b, wg_family_take, w, e);
@@ -165,7 +165,7 @@ int wireguard_prepare(int netns_fd, uint16_t port, uint8_t ret_public[NET_KEY_LE
 
 static void wg_peer_begin(struct wg *w, const uint8_t public_key[NET_KEY_LEN], uint32_t flags)
 {
-	wg_begin(w, "change a peer of WireGuard", WG_CMD_SET_DEVICE);
+	wg_begin(w, "update a WireGuard peer", WG_CMD_SET_DEVICE);
 	nl_nest(&w->b, WGDEVICE_A_PEERS);
 	nl_nest(&w->b, 0);
 	nl_attr(&w->b, WGPEER_A_PUBLIC_KEY, public_key, NET_KEY_LEN);
