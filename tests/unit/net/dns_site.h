@@ -1,6 +1,8 @@
 /*
- * What the tests of net/dns/dns_server.h stand on: a server on a loop of its own with one sandbox on
- * loopback, a fake upstream, and clients by UDP and TCP. For test_dns_server.c alone.
+ * The fixture for test_dns_server.c.
+ *
+ * It runs a DNS server on its own event loop with one sandbox on the loopback, and provides a fake
+ * upstream and UDP and TCP clients.
  */
 #pragma once
 
@@ -10,7 +12,7 @@
 #include "base/limits/network.h"
 #include "net/dns/dns_server.h"
 
-#define MANY 300 /* addresses of the service "many" */
+#define MANY 300 /* number of addresses of the name "many" */
 
 struct site {
 	uv_loop_t loop;
@@ -18,8 +20,8 @@ struct site {
 	struct dns_sandbox *sandbox;
 	struct dns_sandbox_options o;
 	struct dns_upstream upstreams[2];
-	struct sockaddr_in udp_at, tcp_at; /* of the sandbox */
-	int upstream;                      /* UDP socket of the fake one */
+	struct sockaddr_in udp_at, tcp_at; /* the sandbox's addresses */
+	int upstream;                      /* the fake upstream's UDP socket */
 	int upstream_tcp;
 	bool closed;
 	unsigned lookups;
@@ -87,7 +89,7 @@ static void serve(struct site *s, int udp, int tcp)
 	assert_ok(dns_sandbox_new(s->server, udp, tcp, &s->o, &s->sandbox, &e), &e);
 }
 
-/* The fake upstream: UDP and TCP at one port of the kernel's choice; TCP does not listen yet. */
+/* Opens the fake upstream's UDP and TCP sockets on one ephemeral port. TCP does not listen yet. */
 static void upstream_open(struct site *s)
 {
 	for (;;) {
@@ -149,7 +151,7 @@ static void site_free(struct site *s)
 	free(s);
 }
 
-/* Runs the loop until `fd` can be read. False after `wait_ms`. */
+/* Runs the event loop until `fd` is readable. Returns false after `wait_ms`. */
 static bool wait_for(struct site *s, int fd, int wait_ms)
 {
 	uint64_t end = clock_mono_ms() + (unsigned)wait_ms;
@@ -238,7 +240,7 @@ static int answers_of(const struct reply *r)
 	return r->p[6] << 8 | r->p[7];
 }
 
-/* Asks by UDP and waits for the answer. */
+/* Sends a query over UDP and waits for the response. */
 static void ask(struct site *s, const char *name, uint16_t type, uint16_t edns, struct reply *r)
 {
 	static uint16_t id = 100;

@@ -1,6 +1,7 @@
 /*
- * A host with two bridges to be made and somebody outside, for the tests of what Shoal's bridges
- * carry. See world.h.
+ * The fixture for the bridge tests.
+ *
+ * It has a host, an external peer and the definitions of two bridges, built on world.h.
  */
 #pragma once
 
@@ -59,7 +60,9 @@ __attribute__((unused)) static void bridge_make(struct place *p, const struct ne
 	assert_ok(net_bridge_create(&p->h, b, &e), &e);
 }
 
-/* A container on a bridge: its namespace. The id is a letter over and over. */
+/*
+ * Creates a container on a bridge and returns its namespace. Its endpoint ID is `letter` repeated.
+ */
 __attribute__((unused)) static int container(struct place *p, const struct net_bridge *b,
 					     char letter, const char *ip)
 {

@@ -1,5 +1,6 @@
 /*
- * base/addr.h and net/kernel/host.h: addresses, prefixes, MACs and tags as text and back.
+ * Tests parsing and formatting of addresses, prefixes and MACs (base/addr.h), and daemon tags
+ * (net/kernel/host.h).
  */
 #include "unit/test.h"
 
@@ -10,7 +11,7 @@
 static void prefixes(void **state)
 {
 	static const struct {
-		const char *text, *subnet; /* subnet NULL: not a prefix */
+		const char *text, *subnet; /* subnet is NULL if the text is invalid */
 	} cases[] = {
 		{"10.1.2.3/24", "10.1.2.0/24"},
 		{"10.1.2.3/0", "0.0.0.0/0"},

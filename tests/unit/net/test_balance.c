@@ -1,6 +1,8 @@
 /*
- * net/balance/balance.h and net/balance/vip.h: shares by weight and by source, and a table that is
- * changed at random against one that is written whole. Traffic is tested with real daemons, in
+ * Tests the load balancer (net/balance/balance.h, net/balance/vip.h).
+ *
+ * They cover the assignment of shares by weight and by source, and check that random incremental
+ * changes give the same table as a full rewrite. Traffic is tested with real daemons in
  * tests/cluster.
  */
 #include "unit/net/world.h"

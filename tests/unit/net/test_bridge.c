@@ -1,6 +1,7 @@
 /*
- * net/bridge/bridge.h and net/overlay/endpoint.h in namespaces: NAT to the outside, isolation,
- * internal networks, IPv6 off where there is none, each call run twice.
+ * Tests bridge networks and endpoints (net/bridge/bridge.h, net/overlay/endpoint.h).
+ *
+ * They cover outbound NAT, isolation, internal networks, IPv6 and idempotence, in real namespaces.
  */
 #include "unit/net/place.h"
 
@@ -23,10 +24,10 @@ static void a_container_reaches_the_outside_by_nat(void **state)
 	assert_true(world_udp(c, p.outside, "192.0.2.2", 100));
 	assert_true(world_ping(c, "192.0.2.2"));
 	assert_true(world_ping(c, "172.30.0.1"));
-	/* The host reaches the container with its own address. */
+	/* The host reaches the container, from the bridge's address. */
 	assert_true(world_tcp(p.host, c, "172.30.0.2", peer));
 	assert_string_equal(peer, "172.30.0.1");
-	/* The outside does not, even when it knows the way. */
+	/* An external host does not, even with a route. */
 	world_run(p.outside, "ip route add 172.30.0.0/16 via 192.0.2.1");
 	assert_blocked(world_tcp(p.outside, c, "172.30.0.2", NULL));
 	close(c);
@@ -34,8 +35,8 @@ static void a_container_reaches_the_outside_by_nat(void **state)
 }
 
 /*
- * A firewall of the host that drops what is forwarded, before Shoal starts or after: its own policy
- * and rules do not reach what Shoal's bridges carry, and Shoal's own still do.
+ * An iptables firewall that drops forwarded traffic, set up before or after Shoal starts, must not
+ * block containers. Shoal's own isolation must still apply.
  */
 static void a_firewall_of_iptables_lets_containers_pass(void **state)
 {
@@ -127,7 +128,7 @@ static void without_icc_the_containers_of_a_network_are_apart(void **state)
 	a1 = container(&p, &gw, '1', "172.30.0.2/16");
 	a2 = container(&p, &gw, '2', "172.30.0.3/16");
 	assert_blocked(world_tcp(a1, a2, "172.30.0.3", NULL));
-	/* Nor by way of the host, with a route that leads there. */
+	/* They cannot reach each other through the host either. */
 	world_run(a1, "ip route add 172.30.0.3/32 via 172.30.0.1");
 	assert_blocked(world_tcp(a1, a2, "172.30.0.3", NULL));
 	assert_true(world_tcp(a1, p.outside, "192.0.2.2", NULL));
@@ -145,7 +146,7 @@ static void an_internal_network_has_no_way_out(void **state)
 
 	a.internal = true;
 	bridge_make(&p, &a);
-	bridge_make(&p, &b); /* switches forwarding on */
+	bridge_make(&p, &b); /* enables forwarding */
 	a1 = container(&p, &a, '1', "172.30.0.2/16");
 	a2 = container(&p, &a, '2', "172.30.0.3/16");
 	assert_true(world_tcp(a1, a2, "172.30.0.3", NULL));
@@ -191,7 +192,9 @@ static void ipv6_works_where_a_network_has_it(void **state)
 
 static char *state_of(int netns)
 {
-	/* Without counters, ages, the random MACs of the host ends and what comes late. */
+	/*
+	 * Leave out what varies: counters, timers, random host-side MACs and late carrier changes.
+	 */
 	return world_out(netns, "ip -d -o addr; ip route | sed 's/ linkdown//'; ip -6 route; "
 				"nft list ruleset; bridge link");
 }
@@ -268,10 +271,10 @@ static void a_running_connection_survives_a_second_create(void **state)
 		assert_ok(net_endpoint_create(&p.h, &s, &ep, NULL, &e), &e);
 		after = world_out(p.host, "ip -o link show veth1111111 | cut -d: -f1");
 		assert_string_equal(before, after);
-		/* A changed address takes the place of the old one. */
+		/* A changed address replaces the old one. */
 		world_shows(c, "172.30.0.9/16", "ip addr show eth0");
 		world_hides(c, "172.30.0.2/16", "ip addr show eth0");
-		/* Another MAC needs another pair. */
+		/* A different MAC address needs a new veth pair. */
 		ep.mac = mac_of_text("172.30.0.77");
 		assert_ok(net_endpoint_create(&p.h, &s, &ep, NULL, &e), &e);
 		world_shows(c, "02:42:ac:1e:00:4d", "ip link show eth0");
@@ -298,13 +301,13 @@ static void what_is_not_ours_is_left_alone(void **state)
 	assert_non_null(strstr(e.msg, "shoal0"));
 	assert_ok(net_bridge_remove(&p.h, &a, &e), &e);
 	world_run(p.host, "ip link show shoal0 >/dev/null && ip link del shoal0");
-	/* Nor may a second daemon take the first one's. */
+	/* A second daemon must not take over the first one's bridge. */
 	bridge_make(&p, &a);
 	other.tag = "test2";
 	assert_int_equal(net_bridge_create(&other, &a, &e), -EEXIST);
 	assert_ok(net_bridge_remove(&other, &a, &e), &e);
 	world_run(p.host, "ip link show shoal0 >/dev/null");
-	/* An eth0 that someone else put into the container. */
+	/* The container already has an eth0 that is not ours. */
 	world_run(ep.netns_fd, "ip link add eth0 type bridge");
 	assert_int_equal(net_endpoint_create(&p.h, &s, &ep, NULL, &e), -EEXIST);
 	world_shows(ep.netns_fd, "bridge", "ip -d link show eth0");
@@ -381,12 +384,12 @@ static void two_daemons_share_a_host(void **state)
 	bridge_make(&q, &b);
 	a1 = container(&p, &a, '1', "172.30.0.2/16");
 	b1 = container(&q, &b, '2', "172.31.0.2/16");
-	/* The guard of the one does not stop the other, and they do not reach each other. */
+	/* One daemon's forward guard does not block the other, and their networks are isolated. */
 	assert_true(world_tcp(a1, p.outside, "192.0.2.2", NULL));
 	assert_true(world_tcp(b1, p.outside, "192.0.2.2", NULL));
 	assert_blocked(world_tcp(a1, b1, "172.31.0.2", NULL));
 	assert_blocked(world_tcp(b1, a1, "172.30.0.2", NULL));
-	/* One leaves without a trace; the other goes on. */
+	/* Sweeping one daemon removes its objects and leaves the other working. */
 	assert_ok(net_sweep(&p.h, &none, NULL, &e), &e);
 	world_hides(p.host, "shoal_test1", "nft list ruleset");
 	world_hides(p.host, "shoal0", "ip link");
@@ -408,7 +411,7 @@ static void the_first_packet_is_not_lost(void **state)
 
 		snprintf(ip, sizeof(ip), "172.30.0.%d/16", 2 + i);
 		c = container(&p, &a, (char)('0' + i), ip);
-		/* One datagram each way, sent once: no second try hides a loss. */
+		/* Send a datagram each way right after the endpoint is created. */
 		assert_true(world_udp(c, p.outside, "192.0.2.2", 100));
 		close(c);
 	}

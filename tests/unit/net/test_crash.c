@@ -1,7 +1,9 @@
 /*
- * A daemon killed at any step: a child does the work under ptrace and is killed right before each
- * system call that changes something. What is left is swept and the work done again, and then the
- * kernel's state must be the same as if nothing had happened; nothing doubled, nothing left.
+ * Tests crash recovery at every step.
+ *
+ * A child does the work under ptrace and is killed just before one of the system calls that change
+ * state, for each such call in turn. After a sweep and a retry, the kernel's state must be the same
+ * as without the crash, with no duplicates and no leftovers.
  */
 #include "unit/net/world.h"
 
@@ -39,7 +41,7 @@ static struct net_known all_known(void)
 				  .endpoint_count = 2};
 }
 
-/* The operations: in a child they return before their end only by being killed. */
+/* The operations that the child is killed in. */
 static int make_all(struct err *e)
 {
 	struct net_segment on_bridge = {.bridge = bridge.name}, on_overlay = {.overlay = NET};
@@ -99,10 +101,10 @@ static int sweep_none(struct err *e)
 }
 
 /*
- * Links, addresses, routes, rules and tables as sorted lines, without indexes, random MACs and
- * ports. Of the forwarding entries only those with the peer's address: the device's own is random,
- * and one such in some thousand begins with 02:42 as well. Few processes: this runs after each of
- * some hundred crashes.
+ * Prints links, addresses, routes, neighbours and rules as sorted lines, without indexes, random
+ * MACs or ports. Forwarding entries are matched by the peer's full MAC prefix, because the device's
+ * own random MAC occasionally starts with 02:42 too. Uses few processes, since it runs after each
+ * of hundreds of crashes.
  */
 #define SHOW                                                                                   \
 	"{ printf 'link\naddr\nroute show table all\nneigh show nud permanent\n' | ip -o -d "  \
@@ -157,8 +159,10 @@ static void new_container(void)
 	assert_ok(dns_sockets_open(container, &udp, &tcp, &e), &e);
 }
 
-/* Opening for reading, or stepping into a namespace, leaves nothing behind. A new thread is a
- * transaction of nftables. */
+/*
+ * Opening a file for reading or entering a namespace changes nothing. Creating a thread counts,
+ * because that starts an nftables transaction.
+ */
 static bool changes_something(uint64_t nr, uint64_t flags)
 {
 	static const long calls[] = {SYS_sendto, SYS_sendmsg, SYS_mount,    SYS_umount2,
@@ -173,7 +177,10 @@ static bool changes_something(uint64_t nr, uint64_t flags)
 	return false;
 }
 
-/* Lets the child run to the `kill_at`th call that changes something, and kills it right before. */
+/*
+ * Kills the child just before its `kill_at`th state-changing call. Returns false if it exited
+ * first.
+ */
 static bool run_child(pid_t pid, unsigned kill_at)
 {
 	unsigned seen = 0;
@@ -266,15 +273,17 @@ static char *state_made(void)
 	return state();
 }
 
-static char *empty, *made; /* the states to compare with */
+static char *empty, *made; /* the expected states */
 
-/* Each of these kills at one step and is false when the work ended before it. */
+/* Each of these kills the child at `step`, and returns false if the work finished before that. */
 static bool kill_making(unsigned step)
 {
 	struct err e = ERR_INIT;
 	bool killed = crash_at(make_all, step);
 
-	/* As a daemon does that knows all of it; every third time, as one that knows nothing. */
+	/*
+	 * Recover as a daemon that knows all objects, or every third time as one that knows none.
+	 */
 	if (step % 3 != 0) {
 		assert_ok(sweep_none(&e), &e);
 		assert_ok(make_all(&e), &e);
@@ -282,7 +291,7 @@ static bool kill_making(unsigned step)
 	}
 	assert_ok(sweep_all(&e), &e);
 	forward_off();
-	new_container(); /* the old one ends as well */
+	new_container(); /* also destroys the old one */
 	if (step % 3 == 0)
 		same(empty, "making and sweeping", step);
 	return killed;
@@ -314,8 +323,8 @@ static bool kill_sweeping(unsigned step)
 }
 
 /*
- * The kernel's removals wait more than they work, so several hosts are crashed at once: each worker
- * takes every so-manieth step. Returns how many steps there were.
+ * Deleting kernel objects is mostly waiting, so several workers run in parallel, each on its own
+ * host and taking every WORKERS-th step.
  */
 #define WORKERS 6
 static bool in_worker;
@@ -347,7 +356,7 @@ static unsigned each_step(bool (*kill_at)(unsigned))
 	pid_t pids[WORKERS];
 	int status, failed = 0;
 
-	if (in_worker) /* an assertion has failed in there: it does not go on with other tests */
+	if (in_worker) /* an assertion failed in a worker, which must not run further tests */
 		_exit(1);
 	assert_true(steps != MAP_FAILED);
 	round_number++;
@@ -413,7 +422,7 @@ static void a_sweep_takes_only_what_is_unknown(void **unused)
 	assert_int_equal(swept.namespaces, 1);
 	world_shows(host.netns_fd, "172.30.0.0/16", "nft list ruleset");
 	known.bridge_count = 0;
-	/* What others have in the same place stays. */
+	/* Objects that belong to others must stay. */
 	world_run(host.netns_fd,
 		  "nft add table inet shoal_other && ip link add other type bridge && "
 		  "ip link set other alias shoal:crashx:bridge:aaaaaaaaaaaa");

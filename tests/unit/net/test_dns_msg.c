@@ -1,5 +1,5 @@
 /*
- * net/dns/dns_msg.h: queries as clients send them, answers byte by byte, and a great deal of garbage.
+ * Tests the DNS codec (net/dns/dns_msg.h) with real queries, exact responses and random garbage.
  */
 #include "unit/test.h"
 
@@ -10,10 +10,10 @@
 
 #include "fuzz/fuzz_dns.c" /* NOLINT(bugprone-suspicious-include): the fuzzer's own program */
 
-/* Header, question "wEb.a" A IN. */
+/* A header and the question "wEb.a" A IN. */
 static const uint8_t plain[] = {0x12, 0x34, 0x01, 0x00, 0, 1,   0, 0, 0, 0, 0, 0,
 				3,    'w',  'E',  'b',  1, 'a', 0, 0, 1, 0, 1};
-/* The same with an EDNS record that takes 1232 bytes. */
+/* The same with an EDNS record that allows 1232 bytes. */
 static const uint8_t edns[] = {0x12, 0x34, 0x01, 0x00, 0, 1,   0, 0, 0, 0, 0, 1,
 			       3,    'w',  'E',  'b',  1, 'a', 0, 0, 1, 0, 1, 0,
 			       0,    41,   0x04, 0xd0, 0, 0,   0, 0, 0, 0};
@@ -58,7 +58,7 @@ static void odd_queries(void **state)
 	struct dns_query q;
 
 	memcpy(m, plain, sizeof(plain));
-	m[2] |= 0x80; /* an answer */
+	m[2] |= 0x80; /* a response */
 	assert_int_equal(dns_query_parse(m, sizeof(plain), &q), -EBADMSG);
 	m[2] = 0x28; /* UPDATE */
 	assert_int_equal(dns_query_parse(m, sizeof(plain), &q), DNS_NOTIMP);
@@ -72,7 +72,7 @@ static void odd_queries(void **state)
 	m[13] = 12;
 	assert_int_equal(dns_query_parse(m, sizeof(plain), &q), DNS_FORMERR);
 	memcpy(m, plain, sizeof(plain));
-	m[13] = '.'; /* a dot within a label is no border */
+	m[13] = '.'; /* a dot within a label is not a separator */
 	m[14] = '\\';
 	m[15] = 7;
 	assert_int_equal(dns_query_parse(m, sizeof(plain), &q), 0);
@@ -126,13 +126,13 @@ static void an_answer_byte_by_byte(void **state)
 	assert_int_equal(dns_answer_finish(&a), sizeof(want));
 	assert_memory_equal(out, want, sizeof(want));
 	assert_true(dns_answers(edns, sizeof(edns), out, sizeof(want)));
-	/* Another id, another question, or no answer at all. */
+	/* A different ID, a different question, a query or a truncated message does not match. */
 	out[1] ^= 1;
 	assert_false(dns_answers(edns, sizeof(edns), out, sizeof(want)));
 	out[1] ^= 1;
 	out[13] = 'v';
 	assert_false(dns_answers(edns, sizeof(edns), out, sizeof(want)));
-	out[13] = 'W'; /* the same name */
+	out[13] = 'W'; /* case is ignored */
 	assert_true(dns_answers(edns, sizeof(edns), out, sizeof(want)));
 	assert_false(dns_answers(edns, sizeof(edns), edns, sizeof(edns)));
 	assert_false(dns_answers(edns, sizeof(edns), out, 20));
@@ -158,7 +158,7 @@ static void an_answer_that_does_not_fit_says_so(void **state)
 		n = dns_answer_finish(&a);
 		assert_true(n <= q.udp_size && n > q.udp_size - 16u);
 		assert_int_equal(out[2] & 2, 2);
-		assert_int_equal(out[11], e); /* the EDNS record is not what was cut */
+		assert_int_equal(out[11], e); /* the EDNS record survives truncation */
 		assert_int_equal(out[6] << 8 | out[7], (q.udp_size - 23 - (e ? 11 : 0)) / 16);
 	}
 }
@@ -230,7 +230,7 @@ static void service_answers(void **state)
 	uint8_t out[512];
 
 	assert_int_equal(dns_query_parse(plain, sizeof(plain), &q), 0);
-	/* Addresses that do not fit are no reason to ask again by TCP. */
+	/* Additional addresses that do not fit must not set the TC flag. */
 	for (size_t room = srv_end - 1; room <= whole; room++) {
 		dns_answer_init(&a, out, room, &q, plain, DNS_NOERROR);
 		dns_answer_add_services(&a, v, ARRAY_LEN(v), 5);

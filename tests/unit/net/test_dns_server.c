@@ -1,7 +1,8 @@
 /*
- * net/dns/dns_server.h over real sockets on loopback: own names, forwarding to a fake upstream and to
- * dead ones, spoofed answers, TCP, truncation, and every bound. The part in a container's
- * namespace needs root.
+ * Tests the embedded DNS server (net/dns/dns_server.h) over loopback sockets.
+ *
+ * They cover local names, forwarding to fake and dead upstreams, spoofed responses, TCP, truncation
+ * and the limits. The test in a container's namespace needs root.
  */
 #include "unit/net/dns_site.h"
 #include "base/limits/network.h"
@@ -31,7 +32,7 @@ static void own_names_are_answered(void **state)
 			    "\3web\1"
 			    "1\3abc\3net",
 			    15);
-	/* Other types of a name of ours: nothing, and nobody outside is asked. */
+	/* Other record types for our names get an empty answer and are not forwarded. */
 	ask(s, "web", DNS_MX, 0, &r);
 	assert_int_equal(rcode_of(&r), DNS_NOERROR);
 	assert_int_equal(answers_of(&r), 0);
@@ -55,7 +56,7 @@ static void addresses_are_shuffled(void **state)
 	site_free(s);
 }
 
-/* Takes what the upstream was asked; its length, and where to answer. */
+/* Receives a query at the fake upstream. Returns its length and stores its sender. */
 static size_t upstream_take(struct site *s, uint8_t *p, size_t max, struct sockaddr_in *from)
 {
 	socklen_t len = sizeof(*from);
@@ -88,7 +89,7 @@ static void unknown_names_are_forwarded(void **state)
 	m = upstream_take(s, at, sizeof(at), &from);
 	assert_int_equal(m, n);
 	assert_memory_equal(at + 2, q + 2, n - 2);
-	/* Forged ones: a wrong id, another question, a query. */
+	/* Forged responses: a wrong ID, a different question, and a query. */
 	memcpy(bad, at, m);
 	bad[1] ^= 0x55;
 	upstream_answer(s, bad, m, DNS_NOERROR, &from);
@@ -97,7 +98,7 @@ static void unknown_names_are_forwarded(void **state)
 	upstream_answer(s, bad, m, DNS_NOERROR, &from);
 	assert_int_equal(sendto(s->upstream, at, m, 0, (struct sockaddr *)&from, sizeof(from)),
 			 (ssize_t)m);
-	/* From another port. */
+	/* A response from a different port. */
 	{
 		struct sockaddr_in other;
 		auto_close int forger = bound_socket(SOCK_DGRAM, &other);
@@ -193,7 +194,10 @@ static void the_next_upstream_is_asked(void **state)
 	uint8_t q[512], at[512], got[512];
 	size_t n = make_query(q, 9, "www.example.org", DNS_A, 0), m;
 
-	/* The first one's port is closed: that is found out at once, not after the timeout. */
+	/*
+	 * The first upstream's port is closed, which must be noticed without waiting for the
+	 * timeout.
+	 */
 	close(bound_socket(SOCK_DGRAM, &nobody));
 	s->upstreams[1] = s->upstreams[0];
 	s->upstreams[0].port = ntohs(nobody.sin_port);
@@ -205,7 +209,7 @@ static void the_next_upstream_is_asked(void **state)
 	upstream_answer(s, at, m, DNS_NOERROR, &from);
 	assert_true(wait_for(s, fd, WAIT_MS));
 	assert_int_equal(recv(fd, got, sizeof(got), 0), (ssize_t)n);
-	/* Both places are the same server now; it fails once, then it answers. */
+	/* Both entries now name the same server, which fails once and then answers. */
 	s->upstreams[0] = s->upstreams[1];
 	update(s);
 	assert_int_equal(send(fd, q, n, 0), (ssize_t)n);
@@ -263,12 +267,12 @@ static void what_does_not_fit_comes_by_tcp(void **state)
 	tcp_receive(s, fd, r);
 	assert_false(r->p[2] & 2);
 	assert_int_equal(answers_of(r), MANY);
-	/* Of more than an answer may have it is the first. */
+	/* An answer is capped at LIMIT_DNS_RECORDS. */
 	tcp_send(fd, more, make_query(more, 6, "more", DNS_A, 0));
 	tcp_receive(s, fd, r);
 	assert_false(r->p[2] & 2);
 	assert_int_equal(answers_of(r), LIMIT_DNS_RECORDS);
-	/* Two questions at once and byte by byte. */
+	/* Two queries at once, then one sent byte by byte. */
 	tcp_send(fd, q, n);
 	tcp_send(fd, q, n);
 	tcp_receive(s, fd, r);
@@ -308,7 +312,7 @@ static void tcp_is_forwarded_by_tcp(void **state)
 	tcp_receive(s, fd, r);
 	assert_int_equal(r->n, n);
 	assert_int_equal(r->p[0] << 8 | r->p[1], 0x0506);
-	/* The upstream hangs up in the middle: SERVFAIL. */
+	/* An upstream that closes the connection results in SERVFAIL. */
 	tcp_send(fd, q, n);
 	assert_true(wait_for(s, s->upstream_tcp, WAIT_MS));
 	close(up);
@@ -336,7 +340,7 @@ static void connections_are_bounded(void **state)
 	fds[LIMIT_DNS_CLIENTS] = tcp_client(s);
 	assert_true(wait_for(s, fds[LIMIT_DNS_CLIENTS], WAIT_MS));
 	assert_int_equal(recv(fds[LIMIT_DNS_CLIENTS], &c, 1, 0), 0);
-	/* One goes, and there is room again. */
+	/* Closing one connection makes room for another. */
 	close(fds[0]);
 	for (int tries = 0; tries < 100; tries++)
 		(void)wait_for(s, fds[1], 1);
@@ -388,14 +392,14 @@ static void questions_in_flight_are_bounded(void **state)
 		assert_int_equal(got[0], 0x77);
 		assert_int_equal(got[3] & 15, DNS_SERVFAIL);
 	}
-	/* Names of ours are still answered. */
+	/* Our own names are still answered. */
 	{
 		struct reply r;
 
 		ask(s, "web", DNS_A, 0, &r);
 		assert_int_equal(answers_of(&r), 2);
 	}
-	site_free(s); /* with all of them in flight */
+	site_free(s); /* with all queries still in flight */
 }
 
 static void a_client_that_leaves_takes_its_question_along(void **state)
@@ -462,7 +466,7 @@ static void too_many_upstreams_are_refused(void **state)
 	site_free(s);
 }
 
-/* In a container's namespace: at port 53, next to a name server of the container's own. */
+/* The server answers on port 53 in a container that also runs its own name server. */
 static void a_container_asks_at_port_53(void **state)
 {
 	struct site *s;
@@ -483,7 +487,7 @@ static void a_container_asks_at_port_53(void **state)
 	assert_ok(dns_redirect(netns, udp, tcp, &e), &e);
 	t1 = clock_mono_ns();
 	printf("dns_redirect %.2f ms\n", (double)(t1 - t0) / 1e6);
-	assert_ok(dns_redirect(netns, udp, tcp, &e), &e); /* twice is as once */
+	assert_ok(dns_redirect(netns, udp, tcp, &e), &e); /* idempotent */
 	dns_sandbox_close(s->sandbox);
 	serve(s, udp, tcp);
 	world_visit(netns);
@@ -493,7 +497,7 @@ static void a_container_asks_at_port_53(void **state)
 	s->udp_at.sin_addr.s_addr = s->tcp_at.sin_addr.s_addr = htonl(0x7f00000b);
 	ask(s, "web", DNS_A, 0, r);
 	assert_int_equal(answers_of(r), 2);
-	ask(s, "many", DNS_A, 1400, r); /* long enough to show a wrong checksum */
+	ask(s, "many", DNS_A, 1400, r); /* long enough to expose a wrong checksum */
 	assert_true(answers_of(r) > 80);
 	{
 		auto_close int fd = tcp_client(s);
@@ -505,7 +509,7 @@ static void a_container_asks_at_port_53(void **state)
 		}
 	}
 	world_visit(home);
-	/* No connection is tracked for it. */
+	/* The redirect uses no connection tracking. */
 	world_hides(netns, "dport=53", "cat /proc/net/nf_conntrack 2>/dev/null");
 	close(own);
 	close(netns);

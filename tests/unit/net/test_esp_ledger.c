@@ -1,5 +1,5 @@
 /*
- * Which states of ESP a host may make without beginning a new life.
+ * Tests which ESP states a host may create without beginning a new life (net/overlay/esp_ledger.h).
  */
 #include "unit/test.h"
 
@@ -11,7 +11,7 @@
 static char folder[] = "/tmp/shoal-ledger-XXXXXX";
 static const struct net_host host = {.netns_dir = folder};
 
-/* One pass, which wants `n` states of the swarm's only epoch. */
+/* Runs one reconciliation that wants `n` states of the swarm's only epoch. */
 static bool admits(uint64_t epoch, uint32_t lives, uint32_t n, bool in_kernel)
 {
 	struct net_transit_peer peer = {.keys = {{.epoch = epoch}}, .key_count = 1};
@@ -34,8 +34,8 @@ static void no_state_is_made_twice(void **state)
 	assert_true(admits(1, 9, 2, false));
 	assert_true(admits(1, 9, 2, true));
 	assert_false(admits(1, 9, 2, false));
-	assert_true(admits(1, 0, 0, false)); /* the peer is dropped */
-	assert_true(admits(1, 7, 2, false)); /* another takes its place */
+	assert_true(admits(1, 0, 0, false)); /* the peer is removed */
+	assert_true(admits(1, 7, 2, false)); /* another peer replaces it */
 	assert_false(admits(1, 9, 2, false));
 	esp_ledger_remove(&host);
 	assert_true(admits(1, 9, 2, false));

@@ -1,5 +1,5 @@
 /*
- * net/overlay/lan.h: what a crash leaves of macvlan devices is finished or swept.
+ * Tests that macvlan devices left by a crash are completed or swept (net/overlay/lan.h).
  */
 #include "unit/net/place.h"
 

@@ -1,6 +1,8 @@
 /*
- * net/overlay/overlay.h: two hosts with an overlay between them, tables and their reconciling, MTU, many
- * peers, daemons side by side.
+ * Tests overlay networks (net/overlay/overlay.h) between two hosts.
+ *
+ * They cover peer tables and their reconciliation, the MTU, large tables, and two daemons on one
+ * host.
  */
 #include "unit/net/world.h"
 
@@ -65,7 +67,7 @@ static void pair_up(struct pair *p)
 	}
 }
 
-/* A container of an overlay on that host. Its address is 10.9.0.N and fd09::N. */
+/* Creates a container in the overlay on that host, with the addresses 10.9.0.N and fd09::N. */
 static int container(const struct net_host *h, unsigned n)
 {
 	struct net_segment s = {.overlay = NET};
@@ -82,7 +84,7 @@ static int container(const struct net_host *h, unsigned n)
 	return ep.netns_fd;
 }
 
-/* The two peers of container N on a host. */
+/* Fills in the two peers, IPv4 and IPv6, of container N on the host `vtep`. */
 static void peers_of(struct net_peer ret[2], unsigned n, struct net_ip vtep)
 {
 	char text[32];
@@ -114,7 +116,7 @@ static void containers_on_two_hosts_talk(void **state)
 	a = container(&p.h[0], 2);
 	a2 = container(&p.h[0], 4);
 	b = container(&p.h[1], 3);
-	/* Nobody is known yet, and nothing is flooded. */
+	/* No peers are known yet, and nothing is flooded. */
 	assert_blocked(world_tcp(a, b, "10.9.0.3", NULL));
 	assert_true(world_tcp(a, a2, "10.9.0.4", NULL));
 	add_peer(&p.h[0], 3, p.ip[1]);
@@ -128,7 +130,7 @@ static void containers_on_two_hosts_talk(void **state)
 	assert_true(world_tcp(a, b, "fd09::3", peer));
 	assert_string_equal(peer, "fd09::2");
 	assert_true(world_udp(b, a, "fd09::2", 1300));
-	/* The tunnel's socket is the host's, its devices are not. */
+	/* The tunnel's socket is in the host's namespace, but its device is not. */
 	world_shows(p.h[0].netns_fd, ":4789", "ss -uan");
 	world_hides(p.h[0].netns_fd, "vxlan", "ip link");
 	fd = net_overlay_open(&p.h[0], NET, &e);
@@ -159,7 +161,7 @@ static void a_second_create_keeps_what_runs(void **state)
 		assert_false(fresh);
 		assert_true(world_tcp(a, b, "10.9.0.3", NULL));
 	}
-	/* Another data address is another tunnel. */
+	/* A new data path address needs a new VXLAN device. */
 	world_run(p.h[0].netns_fd, "ip addr add 192.0.2.9/24 dev "
 				   "$(ip -o -4 addr show | grep 192.0.2.1/ | cut -d' ' -f2)");
 	p.o[0].data_ip = ip_of("192.0.2.9");
@@ -201,7 +203,7 @@ static void the_mtu_follows_the_uplink(void **state)
 		world_shows(a, want, "ip link show eth0");
 		add_peer(&p.h[0], 3, p.ip[1]);
 		add_peer(&p.h[1], 2, p.ip[0]);
-		/* A datagram that fills it is not split on the way: 28 bytes of headers. */
+		/* A datagram that fills the MTU gets through. Its headers take 28 bytes. */
 		assert_true(world_udp(a, b, "10.9.0.3", mtu - 28));
 		close(a);
 		close(b);
@@ -221,7 +223,7 @@ static void peers_move_and_go(void **state)
 	a = container(&p.h[0], 2);
 	b = container(&p.h[1], 3);
 	add_peer(&p.h[1], 2, p.ip[0]);
-	/* A table that sends to the wrong host, then is put right. */
+	/* An entry that points to the wrong host is corrected. */
 	add_peer(&p.h[0], 3, ip_of("192.0.2.77"));
 	assert_blocked(world_tcp(a, b, "10.9.0.3", NULL));
 	peers_of(right, 3, p.ip[1]);
@@ -229,14 +231,14 @@ static void peers_move_and_go(void **state)
 	assert_int_equal(r.added, 1);
 	assert_int_equal(r.kept, 3);
 	assert_true(world_tcp(a, b, "10.9.0.3", NULL));
-	/* What the full table does not name goes. */
+	/* Entries that are not in the full table are removed. */
 	add_peer(&p.h[0], 55, p.ip[1]);
 	assert_ok(net_overlay_peers_apply(&p.h[0], NET, right, 2, &r, &e), &e);
 	assert_int_equal(r.removed, 4);
 	assert_int_equal(r.added, 0);
 	assert_ok(net_overlay_peers_apply(&p.h[0], NET, right, 2, &r, &e), &e);
 	assert_int_equal(r.removed + r.added, 0);
-	/* A move in one delta: the old place is forgotten, the new one stays. */
+	/* A peer moves within one update: removing the old location must keep the new one. */
 	peers_of(stale, 3, ip_of("192.0.2.77"));
 	assert_ok(net_overlay_peers_update(&p.h[0], NET, right, 2, stale, 2, &e), &e);
 	assert_true(world_tcp(a, b, "10.9.0.3", NULL));
@@ -261,7 +263,7 @@ static void a_container_that_comes_here_is_found_here(void **state)
 	a = container(&p.h[0], 2);
 	add_peer(&p.h[0], 3, p.ip[1]);
 	moved = container(&p.h[0], 3);
-	/* A table that still lists this host's own endpoints does no harm. */
+	/* A table that lists this host's own endpoints is harmless. */
 	peers_of(peers, 2, p.ip[0]);
 	peers_of(peers + 2, 3, p.ip[0]);
 	assert_ok(net_overlay_peers_apply(&p.h[0], NET, peers, 4, NULL, &e), &e);
@@ -343,7 +345,7 @@ static void two_daemons_share_a_host(void **state)
 	second.netns_dir = dir;
 	pair_up(&p);
 	a = container(&p.h[0], 2);
-	/* The same VXLAN id on the same port of one host cannot be; on another port it can. */
+	/* One host cannot use the same VNI twice on one port, but can on different ports. */
 	assert_int_equal(net_overlay_create(&second, &o, NULL, NULL, &e), -EEXIST);
 	assert_non_null(strstr(e.msg, "4097"));
 	assert_non_null(strstr(e.msg, "4789"));

@@ -1,5 +1,5 @@
 /*
- * net_port_name_user(): it finds who has a port, and gives up at its bound.
+ * Tests that net_port_name_user() finds a port's process, and gives up at its limit.
  */
 #include "unit/net/place.h"
 
@@ -8,9 +8,9 @@
 #include "base/limits/network.h"
 #include "net/bridge/publish.h"
 
-#define FILES 900 /* of each process in the crowd */
+#define FILES 900 /* open descriptors in each bystander */
 
-/* Has this process's descriptors until the pipe is closed. */
+/* Forks a process that holds copies of our descriptors until the pipe is closed. */
 static pid_t bystander(const int until[2])
 {
 	pid_t pid = fork();
@@ -52,7 +52,7 @@ static void the_search_ends(void **state)
 	for (int i = 0; i < LIMIT_PORT_USER_STEPS / FILES; i++)
 		(void)bystander(until);
 	assert_ok(net_port_hold(&p.h, &port, &held, &e), &e);
-	last = bystander(until) > first; /* unless process ids have begun anew */
+	last = bystander(until) > first; /* false if PIDs have wrapped around */
 	close(held);
 	named = is_named(&p, &port);
 	for (int i = 0; i < FILES; i++)

@@ -1,5 +1,5 @@
 /*
- * net/kernel/probe.h: what a host has and can, in namespaces with known links and routes.
+ * Tests the host queries (net/kernel/probe.h) in namespaces with known links and routes.
  */
 #include "unit/net/world.h"
 
@@ -21,7 +21,7 @@ static void the_features_are_found(void **state)
 	unsigned warnings = 0;
 
 	assert_ok(net_features_probe(&h, &f, &e), &e);
-	/* The other tests of net need these, and the world itself was made of them. */
+	/* The other net tests and their fixtures need these features anyway. */
 	assert_true(f.bridge && f.veth && f.vxlan && f.nftables && f.conntrack);
 	assert_false(f.ip_forward);
 	while (net_features_warning(&f, warnings) != NULL)
@@ -76,7 +76,7 @@ static void the_subnets_in_use_are_listed(void **state)
 	close(h.netns_fd);
 }
 
-/* `n` routes to single addresses from `first`.0.0 on. */
+/* Adds `n` host routes, starting at `first`.0.0. */
 static void routes_add(const struct net_host *h, const char *first, unsigned n)
 {
 	world_run(h->netns_fd,
@@ -149,7 +149,7 @@ static void the_address_to_advertise(void **state)
 
 	assert_int_equal(net_local_address(&h, NULL, "--advertise-addr", &ip, &e), -EADDRNOTAVAIL);
 	world_wire(h.netns_fd, far, "192.0.2", 1500);
-	/* Bridges for containers are no way to other hosts: ours, and dockerd's. */
+	/* Container bridges, ours and dockerd's, are not candidates. */
 	assert_ok(net_bridge_create(&h, &b, &e), &e);
 	world_run(h.netns_fd, "ip link add docker0 type bridge && ip link set docker0 up && "
 			      "ip addr add 172.17.0.1/16 dev docker0");
@@ -167,7 +167,7 @@ static void the_address_to_advertise(void **state)
 	assert_ok(net_local_address(&h, "203.0.113.7", "--advertise-addr", &ip, &e), &e);
 	assert_int_equal(net_local_address(&h, "eth99", "--advertise-addr", &ip, &e), -EINVAL);
 	assert_non_null(strstr(e.msg, "eth99"));
-	/* Two on one interface: its name is not enough. */
+	/* An interface name is ambiguous if the interface has two addresses. */
 	world_run(h.netns_fd, "ip addr add 198.51.100.9/24 dev %s", name);
 	assert_int_equal(net_local_address(&h, name, "--advertise-addr", &ip, &e), -ENOTUNIQ);
 	assert_non_null(strstr(e.msg, "198.51.100.9"));

@@ -1,5 +1,5 @@
 /*
- * net/dns/resolvconf.h: the files of a container, word by word.
+ * Tests the exact contents of a container's resolv.conf, hosts and hostname (net/dns/resolvconf.h).
  */
 #include "unit/test.h"
 

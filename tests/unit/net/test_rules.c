@@ -1,7 +1,9 @@
 /*
- * net/firewall/watch.h, net/bridge/rules.h and net/firewall_diagnose.h: what others do to the
- * host's nftables rules is noticed, our table comes back, and who drops containers' traffic is
- * named, as the traffic itself shows.
+ * Tests coexistence with other firewalls.
+ *
+ * Foreign changes to the ruleset must be detected (net/firewall/watch.h), our table must be
+ * restored (net/bridge/rules.h), and the diagnosis of dropped traffic (net/firewall_diagnose.h)
+ * must agree with real traffic.
  */
 #include "unit/net/place.h"
 
@@ -13,7 +15,7 @@
 #include "net/firewall/verdict.h"
 #include "net/firewall/watch.h"
 
-#define OURS "1936195585" /* the group of our bridges, as the warnings say it */
+#define OURS "1936195585" /* LINK_GROUP in decimal, as the warnings print it */
 
 static struct net_rules_seen seen_after(struct net_watch *w)
 {
@@ -63,7 +65,7 @@ static void others_are_told_from_ourselves(void **state)
 		if (seen.own != cases[i].own || seen.forward != cases[i].forward || !seen.others)
 			fail_msg("%s: own %d, forward %d, others %d", cases[i].command, seen.own,
 				 seen.forward, seen.others);
-		assert_true(w.guard); /* the host did not forward before */
+		assert_true(w.guard); /* forwarding was off before */
 	}
 	net_watch_close(&w);
 	place_done(&p);
@@ -87,7 +89,7 @@ static void the_table_comes_back_whole(void **state)
 	assert_int_equal(net_rules_restore(&p.h, &all, true, &e), 1);
 	after = world_out(p.host, "nft list ruleset | sort");
 	assert_string_equal(before, after);
-	/* What the daemon does next finds it as it was. */
+	/* Later operations work on the restored table. */
 	assert_ok(net_ports_remove(&p.h, &port, 1, &e), &e);
 	assert_ok(net_bridge_remove(&p.h, &a, &e), &e);
 	place_done(&p);
@@ -109,7 +111,7 @@ static void a_change_after_a_flush_does_not_hide_it(void **state)
 	place_done(&p);
 }
 
-/* Somebody flushes the rules while no daemon runs; the next one finds forwarding on. */
+/* The rules are flushed while no daemon runs, so the next one finds forwarding already on. */
 static void the_guard_comes_back_with_the_next_daemon(void **state)
 {
 	struct place p = place_new(), router = place_new();
@@ -121,12 +123,14 @@ static void the_guard_comes_back_with_the_next_daemon(void **state)
 	world_run(p.host, "nft flush ruleset");
 	assert_ok(net_sweep(&p.h, &known, NULL, &e), &e);
 	world_shows(p.host, "chain guard", "nft list ruleset");
-	/* What is remembered of one host is nothing to another, which forwarded before. */
+	/*
+	 * The record for one namespace does not apply to another, where forwarding was already on.
+	 */
 	world_run(router.host, "echo 1 >/proc/sys/net/ipv4/ip_forward");
 	bridge_make(&router, &a);
 	assert_ok(net_sweep(&router.h, &known, NULL, &e), &e);
 	world_hides(router.host, "chain guard", "nft list ruleset");
-	/* With the last bridge it is over. */
+	/* The record is cleared with the last bridge. */
 	assert_ok(net_sweep(&p.h, &none, NULL, &e), &e);
 	assert_ok(net_sweep(&p.h, &known, NULL, &e), &e);
 	world_hides(p.host, "chain guard", "nft list ruleset");
@@ -227,7 +231,7 @@ static void iptables_blocks_only_until_it_is_passed(void **state)
 	strs_done(&says);
 	assert_ok(net_foreign_iptables(&p.h, &e), &e);
 	assert_int_equal(found(&p, &a, false, &says), 0);
-	/* Written down by nft and loaded again: iptables does not know its rules any more. */
+	/* After nft saves and reloads the ruleset, iptables no longer recognises its own rules. */
 	world_run(p.host, "(echo flush ruleset; nft list ruleset) >%s/rules && nft -f %s/rules",
 		  world_dir, world_dir);
 	assert_ok(net_foreign_iptables(&p.h, &e), &e);
@@ -235,7 +239,7 @@ static void iptables_blocks_only_until_it_is_passed(void **state)
 	place_done(&p);
 }
 
-/* firewalld's rules as it writes them, and of its program what adds a device to a zone. */
+/* Sets up firewalld's ruleset, and a fake firewall-cmd that adds a device to a zone. */
 static void firewalld_begin(struct place *p)
 {
 	world_run(p->host,
@@ -278,7 +282,7 @@ static void firewalld_lets_containers_pass(void **state)
 	assert_non_null(strstr(says.v[0], "--zone=trusted --add-interface=shoal0"));
 	strs_done(&says);
 	assert_blocked(world_tcp(c, p.outside, "192.0.2.2", NULL));
-	/* Somebody has put the other into a zone of his choice. */
+	/* The operator has put the second bridge into another zone. */
 	world_run(p.host,
 		  "nft insert rule inet firewalld filter_FORWARD_ZONES iifname %s goto "
 		  "filter_FWD_public",
@@ -322,7 +326,7 @@ static void a_firewall_before_the_tunnels_is_named(void **state)
 	place_done(&p);
 }
 
-/* The kernel lets no rules go round; a text might. */
+/* The kernel rejects jump loops, but the evaluator must terminate on any input. */
 static void judging_ends(void **state)
 {
 	static const char text[] =

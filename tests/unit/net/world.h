@@ -1,7 +1,9 @@
 /*
- * A world of network namespaces for the tests of net: made by the test process itself in network
- * and mount namespaces of its own, so that nothing of the machine is touched and all of it ends
- * with the process. Sockets of several "hosts" live side by side in this one process.
+ * Network namespaces for the tests of net.
+ *
+ * The test process moves into its own network and mount namespaces, so it never touches the host,
+ * and everything disappears when it exits. The sockets of several simulated hosts coexist in this
+ * one process.
  */
 #pragma once
 
@@ -30,13 +32,13 @@
 #include "net/kernel/host.h"
 #include "unit/timing.h"
 
-/* What must come may take long on a busy machine; what must not come is waited for shortly. */
+/* Wait long for expected traffic, since the host may be busy, and briefly for blocked traffic. */
 #define WORLD_WAIT_MS TEST_DEADLINE_MS
 #define WORLD_BLOCKED_MS 400
 #define WORLD_AGAIN_MS 500
 __attribute__((unused)) static int world_wait_ms = WORLD_WAIT_MS;
 
-/* Asserts that world_tcp() and the like do not get through. */
+/* Asserts that a call such as world_tcp() does not get through. */
 #define assert_blocked(call)                      \
 	do {                                      \
 		world_wait_ms = WORLD_BLOCKED_MS; \
@@ -46,7 +48,7 @@ __attribute__((unused)) static int world_wait_ms = WORLD_WAIT_MS;
 
 static char world_dir[64];
 
-/* Returns false without the privileges to create namespaces; any other failure ends the program. */
+/* Returns false without the privileges to create namespaces. Exits on any other failure. */
 __attribute__((unused)) static bool world_begin(void)
 {
 	if (!is_privileged())
@@ -80,7 +82,7 @@ __attribute__((unused)) static void world_visit(int netns)
 	assert_int_equal(setns(netns, CLONE_NEWNET), 0);
 }
 
-/* A new namespace with its loopback up. */
+/* Returns a new namespace whose loopback is up. */
 __attribute__((unused)) static int world_netns(void)
 {
 	struct ifreq lo = {.ifr_name = "lo", .ifr_flags = IFF_UP};
@@ -91,7 +93,7 @@ __attribute__((unused)) static int world_netns(void)
 	s = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	assert_int_equal(ioctl(s, SIOCSIFFLAGS, &lo), 0);
 	close(s);
-	/* A new namespace takes over from the machine's whether it forwards; here it never does. */
+	/* A new namespace inherits the host's ip_forward setting, so turn it off. */
 	s = open("/proc/sys/net/ipv4/ip_forward", O_WRONLY | O_CLOEXEC);
 	assert_int_equal(write(s, "0", 1), 1);
 	close(s);
@@ -100,7 +102,7 @@ __attribute__((unused)) static int world_netns(void)
 	return fd;
 }
 
-/* Runs a shell command in the namespace; its exit status. */
+/* Runs a shell command in the namespace and returns its exit status. */
 __attribute__((unused, format(printf, 2, 3))) static int world_try(int netns, const char *fmt, ...)
 {
 	int home = world_self(), rc;
@@ -119,7 +121,7 @@ __attribute__((unused, format(printf, 2, 3))) static int world_try(int netns, co
 
 #define world_run(netns, ...) assert_int_equal(world_try(netns, __VA_ARGS__), 0)
 
-/* What a command prints in the namespace; free it. */
+/* Returns the output of a command in the namespace. The caller frees it. */
 __attribute__((unused, format(printf, 2, 3))) static char *world_out(int netns, const char *fmt,
 								     ...)
 {
@@ -142,7 +144,7 @@ __attribute__((unused, format(printf, 2, 3))) static char *world_out(int netns, 
 	return buf_take(&out);
 }
 
-/* Asserts that the output of a command holds (or not) the text. */
+/* Assert that a command's output does or does not contain the text. */
 #define world_shows(netns, text, ...)                                                          \
 	do {                                                                                   \
 		auto_free char *out_ = world_out(netns, __VA_ARGS__);                          \
@@ -199,7 +201,7 @@ __attribute__((unused)) static bool world_poll(int fd, short events)
 	return poll(&p, 1, world_wait_ms) == 1 && (p.revents & events) != 0;
 }
 
-/* A server of this type at any address of the namespace. */
+/* Returns a server socket that is bound to the wildcard address in the namespace. */
 __attribute__((unused)) static int world_server(int netns, const struct net_ip *ip, int type,
 						uint16_t port)
 {
@@ -216,8 +218,9 @@ __attribute__((unused)) static int world_server(int netns, const struct net_ip *
 }
 
 /*
- * Connects by TCP from one namespace to an address in another and sends a few bytes both ways.
- * True when they came over; `ret_peer` (may be NULL) is whom the server saw.
+ * Connects over TCP from one namespace to an address in another, and returns whether a few bytes
+ * got through both ways. Stores the client address that the server saw in `ret_peer` unless it is
+ * NULL.
  */
 __attribute__((unused)) static bool world_tcp(int from, int to, const char *text,
 					      char ret_peer[NET_IP_TEXT])
@@ -249,7 +252,7 @@ __attribute__((unused)) static bool world_tcp(int from, int to, const char *text
 	       memcmp(got, "ahoi", 4) == 0;
 }
 
-/* The same by one UDP datagram of `size` bytes there and back. */
+/* Like world_tcp(), with a UDP datagram of `size` bytes in each direction. */
 __attribute__((unused)) static bool world_udp(int from, int to, const char *text, size_t size)
 {
 	static uint16_t port = 30000;
@@ -263,7 +266,7 @@ __attribute__((unused)) static bool world_udp(int from, int to, const char *text
 
 	if (connect(client, (struct sockaddr *)&ss, len) < 0)
 		return false;
-	/* A datagram may be lost while the links come up, and nobody would send it again. */
+	/* Resend, because a datagram may be lost while the links come up. */
 	for (int waited = 0; poll(&arrives, 1, 0) == 0; waited += WORLD_AGAIN_MS) {
 		if (waited > world_wait_ms || send(client, data, size, 0) != (ssize_t)size)
 			return false;
@@ -287,7 +290,7 @@ __attribute__((unused)) static uint16_t world_checksum(const void *p, size_t n)
 	return (uint16_t) ~(sum + (sum >> 16));
 }
 
-/* One ICMP echo (IPv4). */
+/* Returns whether an IPv4 ping is answered. */
 __attribute__((unused)) static bool world_ping(int from, const char *text)
 {
 	struct net_ip ip = ip_of(text);
@@ -310,7 +313,7 @@ __attribute__((unused)) static bool world_ping(int from, const char *text)
 	return false;
 }
 
-/* The kernel gives a link that comes up its IPv6 address when it gets round to it. */
+/* Waits for the link-local address, which the kernel assigns asynchronously once a link is up. */
 __attribute__((unused)) static void world_wait_link(int netns, const char *name)
 {
 	uint64_t end = clock_mono_ms() + TEST_DEADLINE_MS;
@@ -326,7 +329,9 @@ __attribute__((unused)) static void world_wait_link(int netns, const char *name)
 	}
 }
 
-/* Two namespaces joined by a wire: `a` gets "net".1, `b` "net".2, both /24, and an MTU. */
+/*
+ * Joins two namespaces with a veth pair. `a` gets the address `net`.1/24 and `b` gets `net`.2/24.
+ */
 __attribute__((unused)) static void world_wire(int a, int b, const char *net, unsigned mtu)
 {
 	static unsigned wires;
