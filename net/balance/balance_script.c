@@ -15,9 +15,8 @@
 #define CHAINS "" /* pseudo set for "CHAIN : RULE" items; sorts first */
 #define BETWEEN " : "
 #define ITEM_MAX 512 /* maximum bytes in an item's text */
-#define ITEMS_A_LINE                                                                 \
-	500 /* libnftables sends a line's elements in one message, of 64 KiB at most \
-	     */
+/* libnftables sends all elements of a line in one message, which holds at most 64 KiB. */
+#define ITEMS_A_LINE 500
 
 struct balance_item {
 	const char *set;
