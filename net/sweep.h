@@ -25,8 +25,7 @@ struct net_known {
 	size_t overlay_count;
 	const char *const *endpoints; /* endpoint IDs */
 	size_t endpoint_count;
-	const char *const
-		*parents; /* Names of the parent devices of macvlan and ipvlan networks. */
+	const char *const *parents; /* parent devices of macvlan and ipvlan networks */
 	size_t parent_count;
 };
 

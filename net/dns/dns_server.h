@@ -58,8 +58,8 @@ struct dns_upstream {
 struct dns_sandbox_options {
 	dns_lookup_fn lookup;
 	void *arg;
-	const struct dns_upstream
-		*upstreams; /* Copied, and tried in order. At most LIMIT_DNS_UPSTREAMS. */
+	/* Copied, and tried in order. At most LIMIT_DNS_UPSTREAMS. */
+	const struct dns_upstream *upstreams;
 	size_t upstream_count;
 	bool internal;    /* only on internal networks: use only `inside` upstreams */
 	bool keep_single; /* the user set ndots: do not forward single-label A and AAAA queries */

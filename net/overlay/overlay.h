@@ -31,7 +31,7 @@ struct net_overlay {
 struct net_peer {
 	struct net_ip ip;   /* inside the overlay */
 	struct net_mac mac; /* of the endpoint */
-	struct net_ip vtep; /* The data path address of its host, or family 0 for a virtual IP. */
+	struct net_ip vtep; /* its host's data path address; family 0: a virtual IP */
 };
 
 /*

@@ -49,7 +49,7 @@ struct net_transit_peer {
 struct net_transit_keys {
 	uint64_t history, version, epoch;
 	uint32_t number;                /* this host's node number */
-	struct net_transit_peer *peers; /* Sorted by address, without duplicates. */
+	struct net_transit_peer *peers; /* sorted by address, without duplicates */
 	size_t count;
 };
 
