@@ -1,5 +1,5 @@
 /*
- * The simulation's floor: a heap of events, a seeded generator and the nodes' worlds. See sim.h.
+ * The simulation's event heap, seeded PRNG and node environments.
  */
 #include "sim/sim.h"
 
@@ -12,7 +12,7 @@
 
 struct sim_event {
 	uint64_t at, sequence;
-	size_t place; /* in the heap */
+	size_t place; /* index in the heap */
 	struct sim_node *node;
 	unsigned life;
 	void (*fire)(void *arg);
@@ -58,7 +58,7 @@ static bool earlier(const struct sim_event *a, const struct sim_event *b)
 	return a->at != b->at ? a->at < b->at : a->sequence < b->sequence;
 }
 
-/* The analyser cannot see that an event is in the heap no more once heap_remove() gave it out. */
+/* The analyser cannot tell that an event returned by heap_remove() is no longer in the heap. */
 /* NOLINTBEGIN(clang-analyzer-unix.Malloc) */
 
 static void heap_set(struct sim *s, size_t i, struct sim_event *e)
@@ -206,9 +206,9 @@ void sim_trace(struct sim *s, const char *fmt, ...)
 		(void)fprintf(stderr, "%s\n", line);
 }
 
-/* Worlds */
+/* ---- Node environments ---- */
 
-/* Its clock may be wrong by years, and jump: nothing may depend on it. */
+/* The wall clock may jump or be wrong by years, so correctness must not depend on it. */
 static int64_t node_wall_ns(void *arg)
 {
 	struct sim_world *w = arg;
@@ -295,7 +295,7 @@ static void node_work(void *arg, struct world_work *work)
 	(void)sim_after(w->sim, sim_random(w->sim, 30 * SIM_MS), w->node, on_work, NULL, job);
 }
 
-/* By chance, since nothing takes time here. */
+/* Returns a random answer, because computation takes no virtual time. */
 static bool node_busy(void *arg)
 {
 	struct sim_world *w = arg;
@@ -320,7 +320,7 @@ void sim_world_init(struct sim_world *w, struct sim *s, struct sim_node *node)
 	};
 }
 
-/* The life is over: its events are stale, so that they do not run a second time. */
+/* The life has ended, so the jobs' events are stale and will not run them a second time. */
 void sim_world_end(struct sim_world *w)
 {
 	while (w->works)

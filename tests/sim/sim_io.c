@@ -1,6 +1,8 @@
 /*
- * The simulated disk, see sim_io.h. An entry is durable or not; a torn one is found by its
- * checksum and so as good as lost. Metadata is written synchronously, as raft_uv does.
+ * The simulated disk.
+ *
+ * An entry is either durable or lost, because a real log discards a torn entry by its checksum.
+ * Metadata is written synchronously, as in raft_uv.
  */
 #include "sim/sim_io.h"
 
@@ -33,7 +35,7 @@ enum op_kind { OP_APPEND, OP_TRUNCATE, OP_SNAPSHOT };
 struct disk_op {
 	enum op_kind kind;
 	struct disk_op *next;
-	/* append: copies; the first is at `index` */
+	/* For an append: copies of the entries, starting at `index`. */
 	struct disk_entry *entries;
 	unsigned count;
 	raft_index index;
@@ -50,24 +52,23 @@ struct sim_disk {
 	struct raft_io io;
 	struct sim *sim;
 	struct sim_node *node;
-	/* Durable */
+	/* Durable state */
 	raft_term term;
 	raft_id vote;
 	raft_index start; /* index of the first entry */
 	struct disk_entry *log;
 	size_t count, cap;
 	struct disk_snapshot snapshot;
-	/* This life's */
+	/* State of the current life */
 	bool open;
 	bool full;
-	raft_index next; /* where the next append goes */
-	/* Where the log has changes of the group, as it was asked to keep it; a snapshot's first.
-	 */
+	raft_index next; /* index of the next entry to append */
+	/* Indexes of configuration changes, including unsynced ones. The snapshot's comes first. */
 	raft_index *changes;
 	size_t change_count, change_cap;
 	struct disk_op *ops, **last_op;
-	bool busy;                               /* an operation is under way */
-	struct sim_event *op_event, *tick_event; /* of this life */
+	bool busy; /* an operation is in progress */
+	struct sim_event *op_event, *tick_event;
 	struct disk_read *reads;
 	unsigned tick_ms;
 	raft_io_tick_cb tick;
@@ -103,7 +104,7 @@ static void op_free(struct disk_op *op)
 	free(op);
 }
 
-/* What is durable */
+/* ---- Durable state ---- */
 
 static void log_push(struct sim_disk *d, struct disk_entry *e)
 {
@@ -160,7 +161,7 @@ static void keep_snapshot(struct sim_disk *d, struct disk_op *op, bool cut)
 	}
 }
 
-/* Changes of the group */
+/* ---- Configuration changes ---- */
 
 static void change_push(struct sim_disk *d, raft_index index)
 {
@@ -183,7 +184,7 @@ static void changes_load(struct sim_disk *d)
 	}
 }
 
-/* The last one up to `index`. */
+/* Returns the index of the last change at or before `index`, or 0. */
 static raft_index change_before(const struct sim_disk *d, raft_index index)
 {
 	for (size_t i = d->change_count; i > 0; i--) {
@@ -198,7 +199,7 @@ raft_index sim_disk_group(const struct sim_disk *d)
 	return change_before(d, d->next);
 }
 
-/* Operations, one after the other */
+/* ---- The operation queue ---- */
 
 static void start_op(struct sim_disk *d);
 
@@ -220,7 +221,7 @@ static void on_op(void *arg)
 
 	d->op_event = NULL;
 	if (d->full) {
-		/* Waits for room, as raft_uv does. */
+		/* Wait for free space, as raft_uv does. */
 		d->op_event = sim_after(d->sim, 200 * SIM_MS, d->node, on_op, NULL, d);
 		return;
 	}
@@ -247,7 +248,7 @@ static void start_op(struct sim_disk *d)
 	if (d->busy || !d->ops)
 		return;
 	d->busy = true;
-	/* A disk that hangs for a while, now and then. */
+	/* Occasionally the disk hangs for a while. */
 	if (sim_once_in(d->sim, 200))
 		delay += sim_random(d->sim, 400 * SIM_MS);
 	if (d->ops->kind == OP_SNAPSHOT)
@@ -255,7 +256,7 @@ static void start_op(struct sim_disk *d)
 	d->op_event = sim_after(d->sim, delay, d->node, on_op, NULL, d);
 }
 
-/* The fault: says that entries are durable while they are on their way. */
+/* The ack-before-durable bug: acknowledges an append before it is durable. */
 static void on_early(void *arg)
 {
 	struct sim_disk *d = arg;
@@ -277,7 +278,7 @@ static void push_op(struct sim_disk *d, struct disk_op *op)
 		(void)sim_after(d->sim, 1, d->node, on_early, NULL, d);
 }
 
-/* The raft_io */
+/* ---- The raft_io interface ---- */
 
 static int disk_init(struct raft_io *io, raft_id id, const char *address)
 {
@@ -305,8 +306,8 @@ static void event_end(struct sim_disk *d, struct sim_event **e)
 }
 
 /*
- * What is under way is over by now: the power was lost before. Or the node lives on without its
- * raft, of which nothing may come back.
+ * Cancels pending operations and timers. Either the power was cut before this call, or the node
+ * keeps running without Raft and must get no further callbacks.
  */
 static void disk_close(struct raft_io *io, raft_io_close_cb cb)
 {
@@ -324,7 +325,7 @@ static void disk_close(struct raft_io *io, raft_io_close_cb cb)
 	d->last_op = &d->ops;
 	d->busy = false;
 	d->open = false;
-	/* libraft waits for what it reads, and frees what it would leak. */
+	/* libraft waits for pending reads, and would leak their requests otherwise. */
 	while (d->reads) {
 		sim_cancel(d->sim, d->reads->event);
 		finish_read(d->reads);
@@ -374,7 +375,7 @@ static int disk_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 {
 	struct sim_disk *d = disk_of(io);
 
-	/* A crash between storing a snapshot and cutting the log leaves old entries. */
+	/* A crash between storing a snapshot and truncating the log leaves stale entries. */
 	if (d->snapshot.valid && d->start + d->count - 1 < d->snapshot.index) {
 		log_cut_end(d, 0);
 		d->start = d->snapshot.index + 1;
@@ -658,7 +659,7 @@ void sim_disk_crash(struct sim_disk *d)
 {
 	bool whole = true;
 
-	/* The operations under way in their order: any number was finished, one is torn. */
+	/* Some of the pending operations complete, in order, and the next one is torn. */
 	for (struct disk_op *op = d->ops; op && whole; op = op->next) {
 		whole = sim_once_in(d->sim, 3);
 		if (op->kind == OP_APPEND)
@@ -681,7 +682,7 @@ void sim_disk_leave(struct sim_disk *d)
 		op_free(op);
 	}
 	d->last_op = &d->ops;
-	d->reads = NULL; /* their events go with the node's life */
+	d->reads = NULL; /* their events are dropped when the life ends */
 	d->op_event = d->tick_event = NULL;
 	d->busy = false;
 	d->open = false;

@@ -1,7 +1,8 @@
 /*
- * A simulated disk under raft: a `struct raft_io` whose content is what was synced, which a crash
- * leaves, and what was not, of which a crash keeps any beginning. Operations take their time and
- * keep their order, as raft_uv's do. Callers: sim_node.c, and tests of what stands on raft.
+ * A simulated disk for Raft, implementing `struct raft_io`.
+ *
+ * Synced data survives a crash. Of the unsynced data, a random prefix survives. Operations take
+ * time and complete in order, as in raft_uv.
  */
 #pragma once
 
@@ -11,28 +12,27 @@
 
 struct sim_disk;
 
-/* What survives: made once for a node, outlives its lives. */
+/* Creates an empty disk. It persists across the node's lives. */
 struct sim_disk *sim_disk_new(struct sim *s, struct sim_node *node);
 /* Returns a disk with what is durable on `d` now, for `node`. */
 struct sim_disk *sim_disk_copy(const struct sim_disk *d, struct sim_node *node);
 void sim_disk_free(struct sim_disk *d);
-/* The storage for one life. */
+/* Opens the disk for one life. The result belongs to the disk. */
 struct raft_io *sim_disk_open(struct sim_disk *d);
-/* Power is lost: what was not synced is gone but for a torn beginning. Before the node is closed.
- */
+/* Simulates a power cut: only a prefix of the unsynced data is kept. Call before closing Raft. */
 void sim_disk_crash(struct sim_disk *d);
 /*
- * After a crash of a node whose code is not to run again, not even to close: what it waited for is
- * forgotten.
+ * Discards pending operations without calling their callbacks. Use after a crash if none of the
+ * node's code may run again, not even to close Raft.
  */
 void sim_disk_leave(struct sim_disk *d);
-/* A damaged disk: the last `n` entries that it had stored are gone. */
+/* Simulates corruption by dropping the last `n` durable entries. */
 void sim_disk_shorten(struct sim_disk *d, unsigned n);
-/* While full, no new log is accepted: as raft_uv with its prepared segments used up. */
+/* While the disk is full, writes stall, as in raft_uv when it has no prepared segments left. */
 void sim_disk_set_full(struct sim_disk *d, bool full);
 /*
- * What is on it, in order: the snapshot, if there is one, then each entry behind it. Until one of
- * the two returns anything but 0, which is returned.
+ * Callbacks for sim_disk_read(), which visits the snapshot, if any, and then each later entry. It
+ * stops at the first nonzero result and returns it.
  */
 struct sim_disk_reader {
 	void *arg;
@@ -41,5 +41,5 @@ struct sim_disk_reader {
 };
 int sim_disk_read(const struct sim_disk *d, const struct sim_disk_reader *r);
 bool sim_disk_is_empty(const struct sim_disk *d);
-/* Where the last change of the group stands that the log has; 0 for none. */
+/* Returns the index of the last configuration change in the log, or 0. */
 raft_index sim_disk_group(const struct sim_disk *d);

@@ -1,7 +1,8 @@
 /*
- * The list program's state machine, see sim_lists_impl.h. A batch whose expectations do not hold is
- * rejected whole, as the store does; the builders look at the applied state only, so that two
- * appends to one list in one batch are such a conflict.
+ * The state machine of the lists workload.
+ *
+ * Like the store, it rejects a whole batch if any precondition fails. Builders see only the applied
+ * state, so two appends to the same list in one batch conflict.
  */
 #include "sim/sim_lists_impl.h"
 
@@ -159,7 +160,7 @@ static void lists_restore(void *arg, void *prepared, uint64_t index)
 	free(fresh);
 }
 
-/* The step function: one entry in its own list for each few of the users'. */
+/* The step function: appends to its own list once per STEP_EVERY appends by clients. */
 static uint64_t lists_step(void *arg, struct proposal *p, uint64_t term)
 {
 	struct lists *s = arg;

@@ -1,10 +1,11 @@
 /*
- * The list program's clients and their judge, see sim_lists_impl.h. Each client does one thing at a
- * time and notes when it asked, when it heard and what. Values are never used twice, so that the
- * lists in the end say which write came when:
- *   - what was acknowledged is there, once; what was refused is not;
- *   - what returned before another was asked stands before it (linearizable), reads included;
- *   - what one manager shows without asking the others never goes back (monotonic).
+ * The clients of the lists workload, and the checker for their history.
+ *
+ * Each client runs one operation at a time and records its start time, end time and result. Values
+ * are unique, so the final lists reveal the order of the writes. The checker verifies that:
+ * - an acknowledged append appears exactly once, and a rejected one does not appear;
+ * - appends and reads are linearizable;
+ * - local reads from one manager are monotonic.
  */
 #include "sim/sim_lists_impl.h"
 
@@ -21,17 +22,17 @@ struct op {
 	unsigned list;
 	uint32_t value;
 	uint64_t asked, heard;
-	size_t count;    /* reads: what was there */
-	uint64_t digest; /* of it */
+	size_t count;    /* for a read: the list's length */
+	uint64_t digest; /* for a read: the list's digest */
 };
 
 struct client;
 
-/* A request at a node: outlives the client's patience. */
+/* A request at a node. It may outlive the client's timeout. */
 struct call {
 	struct proposer_write write;
 	struct proposer_read read;
-	struct client *client; /* NULL once it has given up */
+	struct client *client; /* NULL after the client has timed out */
 	struct lists *lists;
 	struct op op;
 };
@@ -58,7 +59,7 @@ struct lists_history {
 	uint32_t next_value;
 	unsigned acknowledged;
 	struct local_read last[SIM_NODES];
-	struct local_read *locals; /* to be checked against the end */
+	struct local_read *locals; /* local reads, to check against the final state */
 	size_t local_count, local_cap;
 };
 
@@ -136,7 +137,7 @@ static void on_read(struct proposer_read *r, int status, const struct err *e)
 	free(call);
 }
 
-/* The client hangs up: a write that still waits is dropped, else it may come yet. */
+/* The client times out. A write that is still queued is cancelled; any other may yet commit. */
 static void on_patience(void *arg)
 {
 	struct client *c = arg;
@@ -275,7 +276,7 @@ static bool lists_idle(const struct lists_history *h)
 	return true;
 }
 
-/* Whether all members hold the same. */
+/* Returns true if all managers have the same lists. */
 static bool lists_agree(struct sim *s)
 {
 	struct lists *first = NULL;
@@ -309,12 +310,12 @@ static const char *lists_why(void *self)
 	return lists_idle(self) ? "the managers do not agree" : "a client waits for an answer";
 }
 
-/* Judging */
+/* ---- Checking the history ---- */
 
 struct judge {
 	struct lists_history *h;
 	struct lists *end;
-	size_t *place; /* by value: its place in its list + 1, 0 when it is nowhere */
+	size_t *place; /* by value: its 1-based position in its list, or 0 if absent */
 };
 
 static void find_places(struct judge *j)
@@ -354,7 +355,7 @@ static void judge_prefix(struct judge *j, unsigned list, size_t count, uint64_t 
 			 count, list);
 }
 
-/* How far the list must have been when `op` had happened, and was known to be before it. */
+/* Returns the length of the list at the point where `op` took effect. */
 static size_t reach(const struct judge *j, const struct op *op)
 {
 	return op->kind == OP_READ ? op->count : j->place[op->value];
@@ -381,7 +382,7 @@ static int by_heard(const void *a, const void *b)
 	return x->heard < y->heard ? -1 : x->heard > y->heard;
 }
 
-/* Sweeps over time: whatever is asked must reach past all that was heard before. */
+/* Checks that each operation took effect after all those that returned before it started. */
 static void judge_order(struct judge *j, unsigned list)
 {
 	struct op **asked = xcalloc(j->h->count + 1, sizeof(*asked));

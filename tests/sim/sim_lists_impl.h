@@ -1,7 +1,9 @@
 /*
- * The list program: lists to which clients append, replicated by raft; small enough that every
- * history can be judged completely, as a list is its own order of writes. This is what its state
- * machine (sim_lists.c) and its clients and judge (sim_lists_clients.c) share.
+ * The lists workload: clients append to lists that Raft replicates.
+ *
+ * A list records the order of its own writes, so every history can be checked completely. This
+ * header is shared by the state machine (sim_lists.c) and the clients and checker
+ * (sim_lists_clients.c).
  */
 #pragma once
 
@@ -9,7 +11,7 @@
 #include "sim/sim_workload.h"
 
 #define LISTS 6
-#define LIST_STEPS (LISTS - 1) /* written by the step function alone */
+#define LIST_STEPS (LISTS - 1) /* the list that only the step function writes */
 #define CLIENTS 6
 
 extern const struct sim_program lists_program;
@@ -22,11 +24,11 @@ struct list {
 struct lists {
 	struct sim_node *node;
 	struct list list[LISTS];
-	uint64_t version; /* changes applied */
+	uint64_t version; /* number of changes applied */
 	unsigned pins;
 };
 
-/* One append in a batch: u8 list, 3 zero, u32 value, u32 length that the list must have. */
+/* An encoded append: u8 list, 3 zero bytes, u32 value, u32 expected length of the list. */
 #define CHANGE_LEN 12
 
 void lists_change(struct proposal *p, unsigned list, uint32_t value, size_t expect);

@@ -1,6 +1,8 @@
 /*
- * shoal-sim: runs seeds of the simulation, each in a process of its own, and prints those that
- * fail; a seed replays exactly.
+ * shoal-sim: the command line of the manager simulation.
+ *
+ * It runs each seed in a separate process and prints the seeds that fail. A seed always replays
+ * exactly.
  *
  *   shoal-sim --seeds A..B [--workload lists|services|schedules] [--nodes 3|5]
  *             [--fault NAME [--expect]] [--trace] [--twice] [--inside]
@@ -24,10 +26,10 @@ struct args {
 	const struct sim_workload *workload;
 	unsigned nodes; /* 0: 3 for odd seeds, 5 for even ones */
 	enum sim_fault fault;
-	bool expect; /* the fault must be found: the first seed that fails ends it well */
+	bool expect; /* the injected bug must be detected: exit 0 at the first failing seed */
 	bool trace;
-	bool twice;  /* each seed runs again and must go the same way */
-	bool inside; /* no process of its own, for a debugger */
+	bool twice;  /* run each seed twice and compare the digests */
+	bool inside; /* do not fork, for debugging */
 };
 
 static const char usage[] =
@@ -47,7 +49,7 @@ static int parse_seeds(const char *text, struct args *a)
 	return end == text || *end || errno || a->last < a->first ? -EINVAL : 0;
 }
 
-/* Those after the second are the services workloads'. */
+/* All but the first two apply only to the services and schedules workloads. */
 static const char *const faults[] = {
 	[SIM_FAULT_ACK_BEFORE_DURABLE] = "ack-before-durable",
 	[SIM_FAULT_OLD_TERM_COMMIT] = "old-term-commit",
@@ -131,7 +133,7 @@ static void run_one(const struct args *a, uint64_t seed, struct sim_result *ret)
 	sim_run_seed(&options, ret);
 }
 
-/* In a child, as libraft's own assertions end the process. */
+/* Runs the seed in a child process, because libraft's assertions abort. */
 static void run_apart(const struct args *a, uint64_t seed, struct sim_result *shared)
 {
 	int status;

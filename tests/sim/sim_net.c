@@ -1,5 +1,5 @@
 /*
- * The simulated network, see sim_net.h.
+ * The simulated network between managers.
  */
 #include "sim/sim_net.h"
 
@@ -10,7 +10,7 @@
 #include "manager/raft/raft_msg.h"
 #include "sim/sim_node.h"
 
-#define STREAM_IDLE_MS 20 /* so often an idle connection is looked at */
+#define STREAM_IDLE_MS 20 /* polling interval of an idle snapshot stream */
 
 struct packet {
 	struct sim_node *from, *to;
@@ -80,7 +80,7 @@ static void send_one(struct sim_node *from, struct sim_node *to, const void *p, 
 	(void)sim_after(net->sim, delay(net), to, on_packet, free, packet);
 }
 
-/* The same AppendEntries as several, as a sender with smaller frames would make them. */
+/* Splits an AppendEntries into one message per entry, as a sender with small frames would. */
 static bool send_chopped(struct sim_node *from, struct sim_node *to, const void *p, size_t len)
 {
 	struct raft_msg msg;
@@ -117,7 +117,7 @@ static void net_send(void *arg, const char *peer, const void *p, size_t len)
 		send_one(from, to, p, len);
 }
 
-/* A snapshot's own connection: in order, or broken as a whole; open until it is not wanted. */
+/* A snapshot stream. It delivers in order or breaks entirely, and stays open until cancelled. */
 struct stream {
 	struct sim_node *from, *to;
 	unsigned from_life;

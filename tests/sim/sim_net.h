@@ -1,6 +1,8 @@
 /*
- * The simulated network between managers: delay, loss, duplication, reordering, partitions, and
- * messages cut in two. It carries bytes; what was sent to a life that has ended is lost.
+ * The simulated network between managers.
+ *
+ * It delays, drops, duplicates, reorders and splits messages, and can be partitioned. A message in
+ * flight is lost if its recipient crashes.
  */
 #pragma once
 
@@ -9,16 +11,16 @@
 
 struct sim_net {
 	struct sim *sim;
-	unsigned delay_us;  /* a message takes up to so long; one in 50 up to 20 times as long */
+	unsigned delay_us;  /* maximum latency; 20 times as much for one message in 50 */
 	unsigned loss;      /* percent */
 	unsigned duplicate; /* percent */
-	unsigned chop;      /* percent of AppendEntries that travel entry by entry */
-	bool cut[SIM_NODES][SIM_NODES]; /* from, to */
+	unsigned chop;      /* percentage of AppendEntries that are split into single entries */
+	bool cut[SIM_NODES][SIM_NODES]; /* indexed by sender, then recipient */
 };
 
 struct sim_net *sim_net_new(struct sim *s);
 void sim_net_free(struct sim_net *net);
-/* No loss, no cuts, short delays. */
+/* Ends loss, duplication and partitions, and restores low latency. */
 void sim_net_heal(struct sim_net *net);
-/* Makes the transport of one node. */
+/* Returns the Raft transport for a node. */
 struct raft_transport sim_net_transport(struct sim_node *from);

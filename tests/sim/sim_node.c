@@ -1,6 +1,8 @@
 /*
- * A simulated manager, see sim_node.h. The record of who led and what was applied is kept outside
- * of all nodes: it is what they are judged by.
+ * A simulated manager, and the checks of Raft's safety properties.
+ *
+ * The record of leaders and applied entries is kept outside the nodes, which are checked against
+ * it.
  */
 #include "sim/sim_node.h"
 
@@ -11,11 +13,11 @@
 #include "manager/raft/raft_impl.h"
 
 struct record {
-	unsigned *leaders; /* by term: which life of which node, + 1 */
+	unsigned *leaders; /* by term: identifies the node and its life; 0 if none */
 	size_t terms;
 	struct {
-		uint64_t hash; /* of what was applied */
-		uint64_t term; /* in which what was committed was made */
+		uint64_t hash; /* of the applied entry */
+		uint64_t term; /* of the committed entry */
 	} * entries;           /* by index */
 	size_t indexes;
 };
@@ -109,7 +111,7 @@ static void record_commits(struct sim_node *n)
 	}
 }
 
-/* The last change in its log says with whom a member works, whatever was rolled back before. */
+/* Checks that a node uses the last configuration in its log, even after a truncation. */
 static void check_group(struct sim_node *n)
 {
 	const struct raft *r = &n->raft->raft;
@@ -211,8 +213,8 @@ static void on_leadership(void *arg, bool leader, uint64_t term)
 }
 
 /*
- * The fault: entries of older terms count as committed once a majority has them (Raft §5.4.2,
- * figure 8), as libraft 0.15 had it.
+ * The old-term-commit bug of libraft 0.15: commits entries of earlier terms as soon as a majority
+ * has them (Raft paper §5.4.2, figure 8).
  */
 static void commit_by_counting(struct sim_node *n)
 {

@@ -1,6 +1,8 @@
 /*
- * One run: a group is formed, lives through what the seed has in store, is healed, and must then
- * agree with its history. See sim_run.h.
+ * One run of the manager simulation.
+ *
+ * It forms a Raft group, injects the faults that the seed selects, repairs everything, waits for
+ * convergence and then checks the history.
  */
 #include "sim/sim_run.h"
 
@@ -11,9 +13,9 @@
 #include "sim/sim_node.h"
 #include "sim/sim_workload.h"
 
-#define FORM_MS 20000 /* to form a group without any trouble */
+#define FORM_MS 20000 /* timeout for forming the group, without faults */
 
-/* What a seed is about. */
+/* The kind of faults that a seed concentrates on. */
 enum mood {
 	MOOD_MIXED,
 	MOOD_CRASHES,
@@ -29,14 +31,14 @@ struct run {
 	struct sim sim;
 	enum mood mood;
 	const struct sim_workload *workload;
-	void *history; /* the workload's own */
+	void *history; /* the workload's state */
 	uint64_t chaos_end;
-	uint64_t term; /* the last one whose fate was decided */
+	uint64_t term; /* the last term that decide_term() handled */
 	bool member[SIM_NODES];
 	struct sim_event *driver;
 };
 
-/* Forming the group: one after the other, as operators do. */
+/* ---- Forming the group, one member at a time ---- */
 
 static void form_step(struct run *r)
 {
@@ -97,7 +99,7 @@ static void form(struct run *r)
 	}
 }
 
-/* Trouble */
+/* ---- Faults ---- */
 
 static struct sim_node *any_node(struct run *r)
 {
@@ -216,7 +218,7 @@ static void crashes(struct run *r)
 	}
 }
 
-/* Leaders die soon after they were elected, their messages half delivered. */
+/* Kills leaders soon after their election, with only some of their messages delivered. */
 static void leaders(struct run *r)
 {
 	struct sim_node *leader = sim_leader(&r->sim);
@@ -241,9 +243,9 @@ static void leaders(struct run *r)
 }
 
 /*
- * Many short terms in which little is replicated: a leader is heard by nobody, or half of what it
- * says is, and soon dies; others hold on to what nobody else has. This is where figure 8 of the
- * Raft paper lives.
+ * MOOD_TERMS produces many short terms with little replication. Each leader loses all or half of
+ * its messages and soon crashes, so nodes are left with entries that no other node has. This
+ * provokes figure 8 of the Raft paper.
  */
 static void on_end_of_term(void *arg)
 {
@@ -292,7 +294,7 @@ static void terms(struct run *r)
 
 static void change_member(struct run *r);
 
-/* As the managers do it: the next change begins with the word that the last one is committed. */
+/* Starts the next change as soon as the last one is committed, as real managers do. */
 static void on_changed(void *arg, int status, const struct err *e)
 {
 	struct run *r = arg;
@@ -310,7 +312,7 @@ static void change_member(struct run *r)
 		(void)raft_node_demote(leader->raft, n->raft_id, on_changed, r, NULL);
 }
 
-/* Voters become spares and come back, while things go wrong. */
+/* Demotes and promotes voters during other faults. */
 static void members(struct run *r)
 {
 	if (sim_once_in(&r->sim, 2))
@@ -373,7 +375,7 @@ static void chaos(struct run *r)
 	sim_run(s, r->chaos_end);
 }
 
-/* After it: everything is well again, and stays so. */
+/* ---- Recovery after the faults ---- */
 
 static void describe_members(struct run *r, struct sim_node *of)
 {
@@ -422,7 +424,7 @@ static void heal(struct run *r)
 		else
 			sim_node_start(s->nodes[i], false);
 	}
-	/* Clients go on for a while: writes must be taken again. */
+	/* Keep the clients running for a while: the group must accept writes again. */
 	sim_run(s, s->now + w->calm_ms * SIM_MS);
 	w->stop(r->history);
 	while (!s->failure[0] && !formed(r)) {
@@ -459,7 +461,7 @@ void sim_run_seed(const struct sim_options *options, struct sim_result *ret)
 	sim_record_start(s);
 	r.history = r.workload->prepare(s);
 	r.mood = (enum mood)sim_random(s, MOODS);
-	/* Found in other moods too, but once in thousands. */
+	/* Other moods find this bug only once in thousands of seeds. */
 	if (options->fault == SIM_FAULT_OLD_TERM_COMMIT)
 		r.mood = MOOD_TERMS;
 	form(&r);

@@ -1,12 +1,12 @@
 /*
- * Runs one seed from the forming of a group to its judgement. Callers: sim_main.c.
+ * Running one seed of the manager simulation.
  */
 #pragma once
 
 #include "sim/sim.h"
 
 struct sim_result {
-	char failure[512]; /* empty when all was well */
+	char failure[512]; /* empty on success */
 	uint64_t digest;
 	unsigned acknowledged;
 };

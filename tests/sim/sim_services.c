@@ -1,5 +1,5 @@
 /*
- * The services workload's managers and its course, see sim_services_impl.h.
+ * The managers of the services workload, and the phases of its run.
  */
 #include "sim/sim_services_impl.h"
 
@@ -13,7 +13,7 @@
 #define QUIET_US (5000 * SIM_MS)
 #define JUDGE_MS 10000
 
-/* The run that is going on: a program is told of no arguments. */
+/* The current run. It is global because a program's callbacks take no user argument. */
 static struct services *current;
 
 struct manager_life *svc_life(const struct sim_node *n)
@@ -44,7 +44,7 @@ struct manager_life *svc_reader(struct services *v, struct sim_node *n)
 	return m;
 }
 
-/* Liveness of agents, as the leader sees it */
+/* ---- Agent liveness, as the leader sees it ---- */
 
 static bool node_is_lost(const struct manager_life *m, const struct node *n)
 {
@@ -81,7 +81,7 @@ static void on_liveness(void *arg)
 		call_send(call, m->node, 0);
 }
 
-/* The program */
+/* ---- The manager program ---- */
 
 static void on_changed(void *arg, const struct object *old, const struct object *new)
 {
@@ -162,7 +162,7 @@ static void program_close(struct sim_node *n)
 
 static const struct sim_program services_program = {.open = program_open, .close = program_close};
 
-/* The course */
+/* ---- Phases of the run ---- */
 
 static void *services_prepare(struct sim *s)
 {
@@ -219,7 +219,7 @@ static void services_stop(void *self)
 	v->stopped = true;
 }
 
-/* The leader, when all managers are where it is and its store is as the users asked for. */
+/* Returns the leader if all managers have caught up and its store has converged, or NULL. */
 static struct manager_life *settled(struct services *v, const char **ret_why)
 {
 	struct manager_life *leader = svc_leader(v);
@@ -273,7 +273,7 @@ static const char *services_why(void *self)
 	return why ? why : "the cores always find something to do";
 }
 
-/* Another leader finds nothing to do either. */
+/* Checks that a new leader also finds nothing to reconcile. */
 static void judge_new_leader(struct services *v)
 {
 	struct sim *s = v->sim;
@@ -355,8 +355,10 @@ const struct sim_workload services_workload = {
 	.free = services_free,
 };
 
-/* Scheduled jobs alone, for as long as some of their times come, with clocks that are off by a
- * minute. */
+/*
+ * Runs only scheduled jobs, long enough for several scheduled times to pass, with clocks that are
+ * off by about a minute.
+ */
 const struct sim_workload schedules_workload = {
 	.name = "schedules",
 	.program = &services_program,

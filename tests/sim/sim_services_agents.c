@@ -1,7 +1,8 @@
 /*
- * Agents of the services workload: each runs the tasks that a manager's store gives it, reports
- * through that manager to the leader, and may crash, lose contact and have a wrong clock. See
- * sim_services_impl.h.
+ * The simulated agents of the services workload.
+ *
+ * Each runs the tasks that one manager's store assigns to it, and reports to the leader through
+ * that manager. It may crash, lose its connection or have a wrong clock.
  */
 #include "sim/sim_services_impl.h"
 
@@ -13,20 +14,20 @@
 struct container {
 	char task[ID_CLUSTER_LEN + 1];
 	enum task_state state, reported;
-	int64_t since_ns; /* by the agent's clock */
-	bool here;        /* among what the manager gives it */
+	int64_t since_ns; /* on the agent's clock */
+	bool here;        /* the task is still assigned to this agent */
 };
 
 struct agent {
 	struct services *services;
 	unsigned place;
 	char id[ID_CLUSTER_LEN + 1];
-	int64_t clock_ns; /* how far its clock is off */
+	int64_t clock_ns; /* offset of its clock */
 	struct sim_node *manager;
 	unsigned manager_life;
-	bool greeted; /* the leader knows this session */
+	bool greeted; /* the leader has registered this session */
 	bool down, cut[SIM_NODES];
-	struct call *call; /* its report or greeting on its way */
+	struct call *call; /* the report or registration in flight */
 	struct sim_event *patience;
 	struct container *containers;
 	size_t n, cap;
@@ -44,7 +45,7 @@ static int64_t wall_ns(const struct agent *a)
 	return (int64_t)(a->services->sim->now * 1000) + a->clock_ns;
 }
 
-/* Containers */
+/* ---- Containers ---- */
 
 static struct container *container_of_task(struct agent *a, const char *task)
 {
@@ -66,7 +67,7 @@ static struct container *container_add(struct agent *a, const struct task *t)
 	*c = (struct container){.since_ns = wall_ns(a)};
 	(void)snprintf(c->task, sizeof c->task, "%s", t->o.id);
 	c->state = c->reported = TASK_ASSIGNED;
-	/* It has run here before, and nothing is left of it. */
+	/* The task was started here earlier, but its container is gone. */
 	if (t->status.state > TASK_ASSIGNED)
 		c->state = TASK_FAILED;
 	return c;
@@ -120,7 +121,7 @@ static void container_step(struct agent *a, struct container *c, const struct st
 	container_set(a, c, next);
 }
 
-/* A scheduled job takes long enough for its next time to come. */
+/* During faults, a scheduled job runs long enough to overlap its next scheduled time. */
 static bool job_ends(const struct agent *a)
 {
 	struct services *v = a->services;
@@ -128,7 +129,7 @@ static bool job_ends(const struct agent *a)
 	return sim_once_in(v->sim, v->schedules && v->trouble ? 700 : 3);
 }
 
-/* One turn of a container as the manager wants it. */
+/* Moves a container one step towards the task's desired state. */
 static void container_turn(struct agent *a, struct container *c, const struct store *view,
 			   const struct task *t)
 {
@@ -176,7 +177,7 @@ static void assignments_take(struct agent *a, const struct store *view)
 	a->n = kept;
 }
 
-/* Asking the leader through the manager of the session */
+/* ---- Requests to the leader, through the session's manager ---- */
 
 static bool connected(const struct agent *a)
 {
@@ -327,7 +328,7 @@ static void report(struct agent *a, struct sim_node *leader)
 		news |= a->containers[i].state > a->containers[i].reported;
 	if (!news)
 		return;
-	/* The same by another way: late, and nobody waits for it. */
+	/* Also send a delayed duplicate, whose response is ignored. */
 	if (a->services->trouble && sim_once_in(s, 10))
 		call_send(report_make(a), leader, 1 + sim_random(s, 800 * SIM_MS));
 	ask(a, report_make(a), leader, on_reported);
@@ -385,7 +386,7 @@ static void on_turn(void *arg)
 		report(a, leader);
 }
 
-/* Trouble */
+/* ---- Faults ---- */
 
 static void crash(struct agent *a)
 {
@@ -393,7 +394,7 @@ static void crash(struct agent *a)
 	a->down = true;
 	a->manager = NULL;
 	secrets_forget(&a->secrets);
-	/* Its tasks end with it; or it even forgets that it had them. */
+	/* Its tasks fail, and sometimes it also loses its records of them. */
 	if (sim_once_in(a->services->sim, 4))
 		a->n = 0;
 	for (size_t i = 0; i < a->n; i++)

@@ -1,6 +1,7 @@
 /*
- * Requests of users and agents to a manager, see sim_services_impl.h. A request outlives its
- * asker's patience: what was sent may still come to be.
+ * Requests from the simulated users and agents to a manager.
+ *
+ * A request outlives its sender's timeout, so it may still be applied afterwards.
  */
 #include "sim/sim_services_impl.h"
 
@@ -29,11 +30,11 @@ static int on_build(struct replica_op *op, struct control *c, struct err *e)
 	return control_build(c, &container_of(op, struct call, op)->request, e);
 }
 
-/* What others may have done meanwhile. */
+/* Returns true if a concurrent request can explain this -EINVAL. */
 static bool may_be_refused(const struct call *call, const char *why)
 {
 	switch (call->request.op) {
-	case CONTROL_NETWORK_CREATE: /* a subnet may be that of a network which is not gone yet */
+	case CONTROL_NETWORK_CREATE: /* the subnet's old network may not be deleted yet */
 		return true;
 	case CONTROL_SERVICE_CREATE:
 	case CONTROL_SERVICE_UPDATE:
@@ -87,7 +88,7 @@ static void on_unvoted(void *arg, int status, const struct err *e)
 		call_end(call, status, 0);
 }
 
-/* What a manager does that is asked to demote another: see membership_unvote(). */
+/* Removes a manager's vote before demoting it, as the product does (membership_unvote()). */
 static bool role_unvote(struct manager_life *m, struct call *call)
 {
 	const struct control_request *r = &call->request;

@@ -1,6 +1,8 @@
 /*
- * What must hold of the cluster at every version on every manager, and in the end; see
- * sim_services_impl.h. The record of versions is kept outside of all managers.
+ * The invariants of the services workload.
+ *
+ * Some must hold at every store version on every manager, and others at the end of the run. The
+ * record of versions is kept outside the managers.
  */
 #include "sim/sim_services_impl.h"
 
@@ -21,7 +23,7 @@ static uint64_t hash_bytes(uint64_t h, const void *p, size_t n)
 	return h;
 }
 
-/* Changes */
+/* ---- Changes ---- */
 
 static void check_task(struct manager_life *m, const struct task *old, const struct task *new)
 {
@@ -84,7 +86,7 @@ static bool is_removal(const struct write *w)
 	       w->op == CONTROL_SECRET_REMOVE;
 }
 
-/* Marked for removal, or gone: all open removals of it may have been this one. */
+/* Credits the removal of an object to all pending requests to remove it; any may have done it. */
 static void note_removal(struct manager_life *m, const char *id, uint64_t version)
 {
 	struct services *v = m->services;
@@ -106,7 +108,7 @@ static void note_node(struct manager_life *m, const struct node *old, const stru
 		slots_node_changed(v, replica_store(m->replica), old, new);
 }
 
-/* The version in which something went is told once the batch is over. */
+/* Defers the removal until the end of the batch, when its version is known. */
 static void note_gone(struct manager_life *m, const char *id)
 {
 	m->gone = true;
@@ -149,7 +151,7 @@ void check_change(struct manager_life *m, const struct object *old, const struct
 	}
 }
 
-/* Nothing twice */
+/* ---- Uniqueness ---- */
 
 static void add_text(struct strs *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 static void add_text(struct strs *s, const char *fmt, ...)
@@ -189,7 +191,7 @@ static void check_networks(struct sim *sim, const struct store *s, struct strs *
 			continue;
 		add_text(&vnis, "%u", n->vni);
 		LIST_EACH (p, &n->ipam.config) {
-			if (!n->pending_delete) /* what was removed is free */
+			if (!n->pending_delete) /* a removed network's subnet is free */
 				add_text(&subnets, "%s", p->subnet);
 			add_text(addresses, "%s %s", n->o.id, p->gateway);
 		}
@@ -198,7 +200,9 @@ static void check_networks(struct sim *sim, const struct store *s, struct strs *
 	check_unique(sim, &subnets, "subnet");
 }
 
-/* Until the update has ended; a node on which the service may run only since then is updated alone.
+/*
+ * Returns true if the task may run beside an older one. That holds until the update ends, and for a
+ * task that is updated later because its node was ineligible until then.
  */
 static bool starts_first(const struct store *s, const struct task *t)
 {
@@ -212,7 +216,7 @@ static bool starts_first(const struct store *s, const struct task *t)
 		(u->state != UPDATE_COMPLETED && u->state != UPDATE_ROLLBACK_COMPLETED));
 }
 
-/* What is under way of a job is never more than may run at a time. */
+/* Checks that a job does not exceed its maximum concurrency. */
 static void check_concurrency(struct sim *sim, const struct store *s, const struct service *svc)
 {
 	const struct task *t;
@@ -245,7 +249,7 @@ static void check_nothing_twice(struct sim *sim, const struct store *s)
 				 (int)strcspn(vip->address, "/"), vip->address);
 	}
 	for (store_walk_kind(&w, s, KIND_TASK); (t = store_walk_next(&w));) {
-		/* Beside an older task a newer one may start where that is the order. */
+		/* With start-first, tasks of different templates may share a slot. */
 		if (task_is_wanted(t))
 			add_text(&slots, "%s.%" PRIu64 ".%s.%" PRIu64 " %" PRIu64 "%s", t->service,
 				 t->slot, t->global ? t->node : "", task_iteration(t),
@@ -262,9 +266,9 @@ static void check_nothing_twice(struct sim *sim, const struct store *s)
 	check_unique(sim, &addresses, "address");
 }
 
-/* Updates */
+/* ---- Updates ---- */
 
-/* So many tasks at a time, and an end only when every task is of the specification. */
+/* Checks that an update respects its parallelism, and ends only when all tasks are current. */
 static void check_update(struct sim *sim, const struct store *s, const struct service *svc)
 {
 	const struct update_status *u = svc->update_status;
@@ -278,8 +282,8 @@ static void check_update(struct sim *sim, const struct store *s, const struct se
 	__real_update_rules_of(back ? svc->spec.rollback : svc->spec.update, &rules);
 	restart_rules_of(&svc->spec.task, &restart);
 	/*
-	 * Only with this policy is a task tried again until it runs. On a node that could not have
-	 * the service an older task may stand until that node is back.
+	 * Only this restart policy retries a task until it runs. A global service may keep an old
+	 * task on an ineligible node until that node is eligible again.
 	 */
 	over = u && !svc->spec.mode.global && restart.condition == RESTART_ANY &&
 	       (u->state == UPDATE_COMPLETED || u->state == UPDATE_ROLLBACK_COMPLETED);
@@ -307,7 +311,7 @@ static void check_updates(struct sim *sim, const struct store *s)
 			check_update(sim, s, svc);
 }
 
-/* Versions */
+/* ---- Versions ---- */
 
 static int hash_sink(void *arg, const void *p, size_t n)
 {
@@ -352,7 +356,7 @@ void check_version(struct manager_life *m, uint64_t version)
 			 m->node->name, version);
 	if (record->batch == 0)
 		record->batch = m->batch;
-	/* After a swap there is no batch: then the whole is all there is to see. */
+	/* After loading a snapshot there is no batch, so only the whole store can be compared. */
 	if (m->batch == 0 || version % SVC_COMPARE == 0) {
 		whole = check_whole(m);
 		if (record->whole != 0 && record->whole != whole)
@@ -376,7 +380,7 @@ void check_version(struct manager_life *m, uint64_t version)
 	check_moves(v->sim, replica_store(m->replica));
 }
 
-/* Writes */
+/* ---- Writes ---- */
 
 static enum object_kind kind_of(const struct control_request *r)
 {
@@ -422,7 +426,7 @@ void write_answer(struct services *v, size_t number, int status, uint64_t versio
 	w->version = version;
 	if (a && a->id)
 		(void)snprintf(w->id, sizeof w->id, "%s", a->id);
-	/* One that finds what it asks for as it is has changed nothing. */
+	/* A rebalance request may be a no-op, which creates no new version. */
 	if (version <= w->after && w->op != CONTROL_SERVICE_REBALANCE)
 		sim_fail(v->sim,
 			 "write %zu is acknowledged with version %" PRIu64 ", asked when %" PRIu64
@@ -436,7 +440,7 @@ void write_answer(struct services *v, size_t number, int status, uint64_t versio
 	v->acknowledged_version = MAX_OF(v->acknowledged_version, version);
 }
 
-/* The end */
+/* ---- The final state ---- */
 
 static char why[256];
 
@@ -451,7 +455,7 @@ static const char *because(const char *fmt, ...)
 	return why;
 }
 
-/* Its place in `filled`: a slot, or a node's number. SIZE_MAX: neither. */
+/* Returns the task's index in `filled`: its slot or its agent's number, or SIZE_MAX. */
 static size_t place_of(const struct task *t)
 {
 	int agent = t->global ? agent_place(t->node) : 0;
@@ -459,7 +463,7 @@ static size_t place_of(const struct task *t)
 	return agent < 0 ? SIZE_MAX : t->global ? (size_t)agent : (size_t)t->slot;
 }
 
-/* How many places the service has to fill. */
+/* Returns the number of tasks that the service should have. */
 static uint64_t places_wanted(const struct service *svc)
 {
 	if (service_is_global(&svc->spec))
@@ -468,7 +472,7 @@ static uint64_t places_wanted(const struct service *svc)
 					     : service_replicas(&svc->spec);
 }
 
-/* A job's task of its iteration must have completed, or its slot was given up by its policy. */
+/* Returns true if the task has reached its goal: COMPLETE for a job, otherwise RUNNING. */
 static bool task_has_arrived(const struct service *svc, const struct task *t)
 {
 	if (service_is_job(&svc->spec))
@@ -476,7 +480,7 @@ static bool task_has_arrived(const struct service *svc, const struct task *t)
 	return t->status.state == TASK_RUNNING;
 }
 
-/* A slot that ended by its own policy counts as filled. */
+/* Returns NULL, or why the service has not converged. A completed task fills its slot. */
 static const char *service_converged(const struct store *s, const struct service *svc)
 {
 	uint64_t filled[SVC_REPLICAS * 4 + 1] = {0}, n = 0;
@@ -489,7 +493,7 @@ static const char *service_converged(const struct store *s, const struct service
 		size_t place = place_of(t);
 
 		if (task_iteration(t) != service_iteration(svc) && !wanted && task_is_over(t))
-			continue; /* a job's history */
+			continue; /* from an earlier iteration of a job */
 		if (place >= ARRAY_LEN(filled) || (svc->spec.mode.replicated && place == 0))
 			return because("service %s has a slot %" PRIu64, svc->spec.name, t->slot);
 		if (!task_is_over(t) && !wanted)

@@ -1,6 +1,8 @@
 /*
- * Scheduled jobs of the services workload: what users ask of them, and that each time which is
- * meant starts a job once at most, and as its policies say. See sim_services_impl.h.
+ * Scheduled jobs in the services workload.
+ *
+ * This file chooses their schedules, and checks that each scheduled time starts a job at most once
+ * and according to its policies.
  */
 #include "sim/sim_services_impl.h"
 
@@ -10,14 +12,14 @@
 #include "base/mem.h"
 #include "model/swarm/schedule.h"
 
-/* How long a due time may wait for its decision while all is well. */
+/* Maximum delay between a scheduled time and its decision, in the absence of faults. */
 #define DECIDED_NS (5 * NS_PER_SEC)
 
-/* The faults change what the cores are told, not what is checked. */
+/* The checks call the real functions, so injected bugs affect only the controllers. */
 int64_t __real_cron_next(const struct cron *c, const struct zone *z, int64_t after);
 int __real_schedule_read(const struct service_spec *spec, struct schedule *ret, struct err *e);
 
-/* A service as it was at the last version. */
+/* A job's state at the previous store version. */
 struct cron_record {
 	char id[ID_CLUSTER_LEN + 1];
 	uint64_t spec_version, iteration;
@@ -73,7 +75,7 @@ static const struct task *unfinished(const struct store *store, const struct ser
 	return NULL;
 }
 
-/* An iteration began that no change of the specification has begun. */
+/* Checks an iteration that was started by the schedule rather than by a spec change. */
 static void check_start(struct services *v, const struct store *store, const struct service *svc,
 			const struct schedule *s, const struct cron_record *was)
 {
@@ -130,7 +132,7 @@ void check_crons(struct services *v, const struct store *s)
 			check_one(v, s, svc);
 }
 
-/* The administrator */
+/* ---- Support for the administrator ---- */
 
 const struct service *schedule_left(const struct store *view)
 {

@@ -1,7 +1,9 @@
 /*
- * The fault of an allocator that forgets: the simulation's build has controller_allocator_new() led
- * through here (the linker's --wrap), so that nothing of it is in the product. It tells the real
- * allocator after each reset that the tasks which hold addresses are gone.
+ * The allocator-forgets bug.
+ *
+ * The linker's --wrap redirects controller_allocator_new() here, so the product contains none of
+ * this. Whenever the real allocator has rebuilt its state from the store, it is told that all tasks
+ * with addresses were deleted.
  */
 #include "manager/controller/controller.h"
 #include "sim/sim_services_impl.h"
@@ -11,7 +13,7 @@
 struct controller *__real_controller_allocator_new(void);
 struct controller *__wrap_controller_allocator_new(void);
 
-/* The real one's class, but for what follows a reset. */
+/* A copy of the real allocator's class, with `derived` replaced. */
 static struct controller_class forgetful_class;
 static void (*real_derived)(struct controller *c, const struct store *s);
 

@@ -1,7 +1,8 @@
 /*
- * Small flaws that can be put into the managers, each of which one of the checks must see. The
- * simulation's build has calls between the product's files led through here (the linker's --wrap),
- * so that nothing of them is in the product. The checks themselves call the real functions.
+ * Bugs that can be injected into the managers, each of which a check must detect.
+ *
+ * The linker's --wrap redirects calls between the product's files here, so the product contains
+ * none of this. The checks call the real functions.
  */
 #include "sim/sim_services_impl.h"
 
@@ -85,7 +86,7 @@ int64_t __real_cron_next(const struct cron *c, const struct zone *z, int64_t aft
 int64_t __wrap_cron_next(const struct cron *c, const struct zone *z, int64_t after);
 int64_t __wrap_cron_next(const struct cron *c, const struct zone *z, int64_t after)
 {
-	/* In the minute of a time that is meant, it is meant again and again. */
+	/* For a minute after a scheduled time, report that it is due again. */
 	if (flaw == SIM_FAULT_CRON_TWICE && __real_cron_next(c, z, after - 60) <= after)
 		return after;
 	return __real_cron_next(c, z, after);

@@ -1,7 +1,8 @@
 /*
- * What must hold of rebalancing at every version: so many moves at a time, no worse spread for any,
- * and no task stops for a move before the one that takes its place runs, or on a drained node has
- * found no other for long. See sim_services_impl.h.
+ * The invariants of rebalancing, checked at every store version.
+ *
+ * Moves respect the parallelism and never worsen the spread. A moved task stops only once its
+ * replacement is running, or once a drain has timed out waiting for a node.
  */
 #include "sim/sim_services_impl.h"
 
@@ -21,7 +22,7 @@ bool drain_is_over(const struct task *t)
 	       t->move->up - t->o.created >= LIMIT_DRAIN_WAIT_MS * NS_PER_MS;
 }
 
-/* Whether a move is under way that will take the task's place. */
+/* Returns true if a move in progress will replace the task. */
 static bool is_leaving(const struct store *s, const struct task *t)
 {
 	const struct task *other;
@@ -35,9 +36,8 @@ static bool is_leaving(const struct store *s, const struct task *t)
 }
 
 /*
- * A move was begun: where it goes has no more tasks with it than there were where it comes from.
- * What has changed in the same version counts in the move's favour, as it may have been otherwise
- * when it was begun.
+ * Checks that a new move leaves its destination with no more tasks than its source had. Changes in
+ * the same version count in the move's favour, because it may have been decided before them.
  */
 void check_move(struct manager_life *m, const struct task *new)
 {

@@ -1,8 +1,9 @@
 /*
- * Managers of the services workload that are promoted and demoted: nodes of the store with a role,
- * whose membership of the raft group the product's own code keeps (manager/replica/membership.h). A
- * node that is demoted throws its log away, and asks for a new certificate once it is promoted, as
- * node/swarm.c does. See sim_services_impl.h.
+ * Promotion and demotion of managers in the services workload.
+ *
+ * Each manager has a node object with a role, and the product's own code reconciles Raft membership
+ * with it (manager/replica/membership.h). As in a real daemon, a demoted node discards its log and
+ * requests a new certificate once it is promoted.
  */
 #include "sim/sim_services_impl.h"
 
@@ -12,7 +13,7 @@
 #include "base/mem.h"
 
 #define TURN_US (100 * SIM_MS)
-/* A node's own log does not tell it that it is out: the others do, once they do not count on it. */
+/* Delay before a node learns from the others that it was removed. Its own log never tells it. */
 #define TOLD_US (1500 * SIM_MS)
 
 static struct sim_node *manager_of(struct services *v, const char *id)
@@ -33,9 +34,9 @@ void roles_wake(struct manager_life *m)
 		membership_wake(m->membership);
 }
 
-/* Becoming known */
+/* ---- Creating the managers' node objects ---- */
 
-/* control_node_join() would want an id of full length: these keep their short names. */
+/* Bypasses control_node_join(), which would reject the managers' short names as node IDs. */
 static int build_known(struct replica_op *op, struct control *c, struct err *e)
 {
 	struct call *call = container_of(op, struct call, op);
@@ -66,7 +67,7 @@ static void make_known(struct services *v, struct manager_life *leader, struct s
 	struct node *node = object_new(KIND_NODE, n->name, 0);
 
 	node->spec.role = ROLE_MANAGER;
-	node->spec.availability = AVAILABILITY_DRAIN; /* nothing runs there: it has no agent */
+	node->spec.availability = AVAILABILITY_DRAIN; /* it has no agent to run tasks */
 	node->manager = xcalloc(1, sizeof *node->manager);
 	node->manager->raft_id = n->raft_id;
 	node->manager->addr = xasprintf("192.0.2.%u:2377", 101 + n->place);
@@ -78,7 +79,7 @@ static void make_known(struct services *v, struct manager_life *leader, struct s
 	call_send(call, leader->node, 0);
 }
 
-/* Leaving and coming back */
+/* ---- Demotion and promotion ---- */
 
 static void retire(struct services *v, struct sim_node *n)
 {
@@ -106,7 +107,7 @@ static void on_certified(void *arg, struct call *call, int status, uint64_t vers
 	known = status == 0 && m ? node_of(v, m, n->place) : NULL;
 	if (!known || !known->manager || !n->retired)
 		return;
-	n->raft_id = known->manager->raft_id; /* as the store has it, whichever request it was */
+	n->raft_id = known->manager->raft_id; /* an earlier request may have set it */
 	n->retired = false;
 	sim_trace(v->sim, "%s is a manager again, as member %llu", n->name,
 		  (unsigned long long)n->raft_id);
@@ -138,7 +139,7 @@ static bool is_itself(const struct node *node, const struct sim_node *n)
 	       node->manager->raft_id == n->raft_id;
 }
 
-/* A member of the group is not told that it is to be another. */
+/* Returns true if the node is still a Raft member. Only non-members learn of a new identity. */
 static bool is_counted(const struct sim_node *leader, const struct sim_node *n)
 {
 	const struct raft_member *v;
@@ -150,7 +151,7 @@ static bool is_counted(const struct sim_node *leader, const struct sim_node *n)
 	return false;
 }
 
-/* What the leader's store says of one manager, and what follows. */
+/* Reconciles one manager with its node object in the leader's store. */
 static void role_turn(struct services *v, struct manager_life *leader, struct sim_node *n)
 {
 	const struct node *node = node_of(v, leader, n->place);
@@ -199,7 +200,7 @@ void roles_start(struct services *v)
 	(void)sim_after(v->sim, 1, NULL, on_turn, NULL, v);
 }
 
-/* Users */
+/* ---- Users' requests ---- */
 
 static struct call *role_set(struct services *v, const struct node *old, enum node_role role)
 {
@@ -222,7 +223,7 @@ struct call *role_call(struct services *v, const struct store *view)
 		return NULL;
 	for (store_walk_kind(&w, view, KIND_NODE); (other = store_walk_next(&w));)
 		managers += other->spec.role == ROLE_MANAGER;
-	/* Mostly up again, so that the group seldom consists of one alone. */
+	/* Prefer promotions, so that the group rarely shrinks to one member. */
 	if (n->spec.role == ROLE_MANAGER)
 		return managers > 2 || sim_once_in(v->sim, 4) ? role_set(v, n, ROLE_WORKER) : NULL;
 	return role_set(v, n, ROLE_MANAGER);

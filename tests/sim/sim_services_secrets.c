@@ -1,7 +1,8 @@
 /*
- * Secrets and configs of the services workload: users that make and remove them, agents that wait
- * for those of their tasks, and that none reaches a node which has no task for it or is left once
- * it was removed. See sim_services_impl.h.
+ * Secrets and configs in the services workload.
+ *
+ * Users create and remove them, and agents wait for those that their tasks use. The checks verify
+ * that none reaches a node that has no task for it, and that no service refers to a deleted one.
  */
 #include "sim/sim_services_impl.h"
 
@@ -24,7 +25,7 @@ static const struct object *any_secret(struct services *v, const struct store *v
 	return store_named(view, kind_of(*ret_place), ret_name);
 }
 
-/* Users */
+/* ---- Users ---- */
 
 struct call *secret_call(struct services *v, const struct store *view)
 {
@@ -55,7 +56,7 @@ struct call *secret_call(struct services *v, const struct store *view)
 	return call;
 }
 
-/* Adds a file of one that is there, or takes all away. */
+/* Removes all secrets and configs from the spec, or adds an existing one if it has none. */
 void secrets_choose(struct services *v, const struct store *view, struct container_spec *c)
 {
 	char name[8];
@@ -84,7 +85,7 @@ void secrets_choose(struct services *v, const struct store *view, struct contain
 	}
 }
 
-/* Agents */
+/* ---- Agents ---- */
 
 static void add_once(struct strs *list, const char *id)
 {
@@ -125,7 +126,7 @@ bool secrets_are_held(const struct agent_secrets *a, const struct store *view, c
 	return n.all_held;
 }
 
-/* What the dispatcher ought to have found out, in other words: from the services' side. */
+/* Returns true if the node may have the secret. This reimplements secret_is_for(), to check it. */
 static bool may_have(const struct store *view, const char *node, const char *id)
 {
 	const struct template *tpl;
@@ -146,7 +147,7 @@ static bool may_have(const struct store *view, const char *node, const char *id)
 	return uses;
 }
 
-/* One of what is on its way arrives: decided when it leaves, as streams are slow. */
+/* Delivers one requested secret. Access is checked when it is sent, because streams are slow. */
 static void deliver(struct services *v, struct agent_secrets *a, const char *node,
 		    const struct store *view)
 {
@@ -182,7 +183,7 @@ void secrets_forget(struct agent_secrets *a)
 	strs_done(&a->held);
 }
 
-/* Checks */
+/* ---- Checks ---- */
 
 void check_secrets(struct sim *sim, const struct store *s)
 {

@@ -1,7 +1,8 @@
 /*
- * What really runs, whatever the managers believe: at most one task of a slot on nodes that were
- * not given up, and beside an older one where the order is to start first. And what an update may
- * do to tasks that run, and where a rollback leads. See sim_services_impl.h.
+ * Checks of the containers that really run, and of job completions and rollbacks.
+ *
+ * Whatever the managers believe, at most one task per slot may run on nodes that were not declared
+ * down. With start-first or during a move, one more is allowed.
  */
 #include "sim/sim_services_impl.h"
 
@@ -10,7 +11,7 @@
 
 #include "base/mem.h"
 
-/* Given up: the node was declared down while the task was there. Sorted out when it is back. */
+/* Returns true if the task's node was declared down. Such a task may run until the node returns. */
 
 static bool is_abandoned(const struct services *v, const char *task)
 {
@@ -47,13 +48,13 @@ static bool starts_first(const struct service *svc)
 	       strcmp(svc->spec.update->order, "start-first") == 0;
 }
 
-/* A task waits a minute at most for the one before it, by a clock that may have jumped. */
+/* A task waits at most a minute for its predecessor, on a clock that may have jumped. */
 static bool has_waited(const struct task *t)
 {
 	return t->o.updated - t->o.created >= 60 * NS_PER_SEC;
 }
 
-/* A container is about to run on a node, by the store that its agent goes by. */
+/* Checks a container that is about to start, against the store that its agent sees. */
 void check_runs(struct services *v, const struct store *view, const struct task *t)
 {
 	bool beside = starts_first(store_service(view, t->service)) || t->move;
@@ -65,7 +66,7 @@ void check_runs(struct services *v, const struct store *view, const struct task 
 		if (other == t || has_waited(t) || !same_slot(t, other) ||
 		    is_abandoned(v, other->o.id) || !agent_runs(v, other))
 			continue;
-		/* What is being stopped does not count beside one that may start first. */
+		/* With start-first, tasks that are being stopped do not count. */
 		if (!beside || (task_is_wanted(other) && ++others > 1)) {
 			sim_fail(v->sim,
 				 "task %s of slot %" PRIu64 " on %s starts while %s on %s runs, "
@@ -79,7 +80,7 @@ void check_runs(struct services *v, const struct store *view, const struct task 
 	}
 }
 
-/* Completions */
+/* ---- Job completions ---- */
 
 void check_completed(struct services *v, const struct store *s, const struct task *t)
 {
@@ -96,7 +97,7 @@ void check_completed(struct services *v, const struct store *s, const struct tas
 				 t->slot, svc->spec.name, other->o.id, t->o.id);
 }
 
-/* Rollbacks */
+/* ---- Rollbacks ---- */
 
 static bool is_back(const struct service *svc)
 {
@@ -105,7 +106,7 @@ static bool is_back(const struct service *svc)
 
 struct spec_record {
 	char id[ID_CLUSTER_LEN + 1];
-	struct service_spec *before; /* the last change by a user */
+	struct service_spec *before; /* the spec before the user's last change */
 	struct spec_record *next;
 };
 
@@ -122,20 +123,20 @@ static struct spec_record *record_of(struct services *v, const char *id)
 	return v->specs = r;
 }
 
-/* What replaces no task while an update is open is part of it, and goes back with it. */
+/* A change that replaces no task joins an open update, and is rolled back with it. */
 static bool is_aside(const struct service *old, const struct service *new)
 {
 	return update_is_open(old->update_status) && old->previous_spec &&
 	       old->template_version == new->template_version;
 }
 
-/* Whether this change is what begins one. */
+/* Returns true if this change starts a rollback. */
 static bool is_rollback(const struct service *new)
 {
 	return is_back(new) && new->update_status->started == new->o.updated;
 }
 
-/* A rollback leads to what the service was before the user's last change, byte by byte. */
+/* Checks that a rollback restores exactly the spec from before the user's last change. */
 void slots_service_changed(struct services *v, const struct service *old, const struct service *new)
 {
 	struct spec_record *r;

@@ -1,7 +1,8 @@
 /*
- * Users of the services workload: each does one thing at a time on objects that all share, reads
- * what it changes from whichever manager it asks, and may lose its patience. See
- * sim_services_impl.h.
+ * The simulated users of the services workload.
+ *
+ * Each sends one request at a time, on objects that all users share. It reads the object from the
+ * manager that it then writes to, and may time out.
  */
 #include "sim/sim_services_impl.h"
 
@@ -14,7 +15,7 @@ struct user {
 	struct services *services;
 	unsigned id;
 	struct call *call;
-	size_t number; /* of its write */
+	size_t number; /* of its current write */
 	struct sim_event *patience;
 	struct sim_node *guess;
 };
@@ -54,7 +55,7 @@ static void on_patience(void *arg)
 	next_turn(u);
 }
 
-/* What to write */
+/* ---- Generating requests ---- */
 
 static void label(struct strmap *labels, size_t number)
 {
@@ -91,7 +92,7 @@ static void service_reserve(struct sim *s, struct task_spec *t)
 	t->resources->reservations->nano_cpus = (int64_t)sim_random(s, 3) * NS_PER_SEC / 4;
 }
 
-/* The order belongs to the name, so that a slot with two tasks can be judged. */
+/* The order depends only on the name, so the checks know whether a slot may have two tasks. */
 static struct update_config *update_make(struct sim *s, const char *name, const char *action)
 {
 	struct update_config *u = xcalloc(1, sizeof *u);
@@ -105,7 +106,7 @@ static struct update_config *update_make(struct sim *s, const char *name, const 
 	return u;
 }
 
-/* What runs on each node reserves nothing: there might be no room on one of them. */
+/* Global services reserve no resources, because a node might not have enough left. */
 static void mode_make(struct sim *s, struct service_spec *spec, bool scheduled)
 {
 	uint64_t n = sim_random(s, SVC_REPLICAS + 1), few = 1 + sim_random(s, 3);
@@ -213,7 +214,7 @@ static struct call *service_call(struct user *u, const struct store *view)
 	return call;
 }
 
-/* The first is so small that its addresses are used again and again. */
+/* The first network is so small that its addresses are reused often. */
 static struct call *network_call(struct user *u, const struct store *view)
 {
 	const struct network *old;
@@ -281,7 +282,7 @@ static struct call *choose_call(struct user *u, const struct store *view)
 	return dice <= 4 ? network_call(u, view) : service_call(u, view);
 }
 
-/* Asking */
+/* ---- Sending requests ---- */
 
 static struct sim_node *choose_node(struct user *u)
 {
@@ -341,7 +342,7 @@ static void on_turn(void *arg)
 		next_turn(u);
 }
 
-/* The administrator makes every node take tasks again, and lets updates go on that have paused. */
+/* Resumes a paused update. The administrator does this so that the store can converge. */
 
 static struct call *resume_call(struct services *v, const struct store *view)
 {
@@ -363,7 +364,7 @@ static struct call *resume_call(struct services *v, const struct store *view)
 	return NULL;
 }
 
-/* What runs again and again never rests: it goes, once nothing of it is late. */
+/* Removes a scheduled job once no decision is overdue. It would prevent convergence. */
 static struct call *schedule_end_call(struct services *v, struct manager_life *leader)
 {
 	const struct store *view = replica_store(leader->replica);

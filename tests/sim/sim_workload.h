@@ -1,7 +1,7 @@
 /*
- * What a run has its managers do: which program they are, who uses it, and how it is judged.
- * Callers: sim_run.c; the workloads are the list program (sim_lists_impl.h) and the services of the
- * real manager (sim_services_impl.h).
+ * The interface of a workload: the managers' program, its users and the checks of its history.
+ *
+ * sim_run.c drives it. The implementations are in sim_lists_impl.h and sim_services_impl.h.
  */
 #pragma once
 
@@ -11,24 +11,24 @@ struct sim_workload {
 	const char *name;
 	const struct sim_program *program;
 	struct raft_node_options options;
-	uint64_t wall_spread_ns; /* how far the managers' clocks are set wrong */
-	unsigned chaos_ms;       /* of trouble */
-	unsigned calm_ms;        /* its users go on for so long after all is well again */
-	unsigned heal_ms;        /* in which all must come to rest after that */
-	/* Before there is any manager. */
+	uint64_t wall_spread_ns; /* maximum offset of a manager's clock */
+	unsigned chaos_ms;       /* duration of the faults */
+	unsigned calm_ms;        /* how long users keep running after the faults are repaired */
+	unsigned heal_ms;        /* timeout for convergence, from the repair */
+	/* Creates the workload's state, `self`, before any manager exists. */
 	void *(*prepare)(struct sim *s);
-	/* Its users and whatever else surrounds the managers, in a group that is formed. */
+	/* Starts the users and other actors, once the group has formed. */
 	void (*start)(void *self);
-	void (*trouble)(void *self); /* one of its own; may be NULL */
-	void (*heal)(void *self);    /* what it has broken itself is well again; may be NULL */
-	/* Brings a member back that is none; NULL: raft's members are the driver's. */
+	void (*trouble)(void *self); /* injects a fault of its own; may be NULL */
+	void (*heal)(void *self);    /* repairs its own faults; may be NULL */
+	/* Takes one step towards restoring all voters. If NULL, sim_run.c does so through Raft. */
 	void (*form_step)(void *self);
-	/* Nobody asks for anything new. */
+	/* Stops sending new requests. */
 	void (*stop)(void *self);
-	/* All has come to rest, and the managers agree. */
+	/* Returns true once the state has converged and all managers agree. */
 	bool (*at_rest)(void *self);
-	const char *(*why)(void *self); /* what it waits for */
-	/* Judges all that happened against where it ended. */
+	const char *(*why)(void *self); /* says why it has not converged */
+	/* Checks the history against the final state. */
 	void (*judge)(void *self);
 	unsigned (*acknowledged)(const void *self);
 	void (*free)(void *self);

@@ -1,6 +1,8 @@
 /*
- * Clients: they write something new every now and then, through whichever manager they find, and
- * read what was acknowledged. See story.h.
+ * The simulated clients.
+ *
+ * They periodically create a config through a random manager, and check that reads return all
+ * acknowledged writes.
  */
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +12,7 @@
 #include "sim/daemon/story.h"
 
 #define WRITE_MS 400
-#define WRITE_SLOW_MS 2500 /* in long histories, where some recoveries should miss no write */
+#define WRITE_SLOW_MS 2500 /* in long histories, so that some recoveries miss no write */
 
 static void written(struct ask *a)
 {

@@ -1,6 +1,8 @@
 /*
- * Simulated containers behind the worker's `struct runner`. They belong to the host and outlive its
- * daemon. Each operation takes a moment, and those of one task run in order, as in the real engine.
+ * Simulated containers, behind the worker's `struct runner`.
+ *
+ * They belong to the host and outlive its daemon. Operations take time, and those of one task run
+ * in order, as in the real engine.
  */
 #include <stdio.h>
 #include <string.h>
@@ -11,8 +13,8 @@
 #include "base/mem.h"
 #include "sim/daemon/host.h"
 
-#define OP_MS 40          /* at most */
-#define PIN_AGAIN_MS 250  /* between two requests for a task's image */
+#define OP_MS 40          /* maximum duration of an operation */
+#define PIN_AGAIN_MS 250  /* interval between requests for a task's image pin */
 #define UNSYNCED_MS 30000 /* The kernel writes dirty pages back after this time. */
 
 enum op_kind { OP_PREPARE, OP_START, OP_STOP, OP_REMOVE };
@@ -22,9 +24,9 @@ struct op {
 	struct host *host;
 	enum op_kind kind;
 	char task[ID_CLUSTER_LEN + 1];
-	char image[80]; /* "": the leader has to be asked */
+	char image[80]; /* empty until the leader supplies the pin */
 	bool given_up;
-	uint64_t deadline; /* of its wait for the leader */
+	uint64_t deadline; /* of the wait for the pin */
 	runner_done done;
 	void *done_arg;
 };
@@ -63,7 +65,7 @@ static void container_remove(struct host *h, struct sim_container *c)
 	free(c);
 }
 
-/* Operations */
+/* ---- Operations ---- */
 
 static int op_apply(const struct op *op, struct err *e)
 {
@@ -226,7 +228,7 @@ static void run_list(void *arg, struct strs *ret)
 		strs_add(ret, c->task);
 }
 
-/* It lives as long as the daemon, so that operations that are under way can finish. */
+/* The runner lives as long as the daemon, so that operations in progress can finish. */
 struct runner_engine *runner_engine_new(struct engine *e, const struct task_node *node)
 {
 	struct host *h = (struct host *)e;
@@ -257,7 +259,7 @@ struct runner runner_engine_runner(struct runner_engine *r)
 	return (struct runner){.ops = &ops, .arg = r};
 }
 
-/* Faults */
+/* ---- Faults ---- */
 
 static void exit_fire(void *arg)
 {

@@ -1,6 +1,7 @@
 /*
- * Copies of a host's swarm directory, as backup tools and snapshots of virtual machines make them.
- * A Raft log is a file with the number of a simulated disk (disk.c), which is copied along.
+ * Copies of a host's swarm directory, like those of backup tools and VM snapshots.
+ *
+ * A Raft log is a file that holds the number of a simulated disk (disk.c). That disk is copied too.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -21,7 +22,7 @@ struct copied_file {
 };
 
 struct host_copy {
-	LIST_OF(struct copied_file) files; /* each directory before what it holds */
+	LIST_OF(struct copied_file) files; /* directories precede their contents */
 };
 
 static int is_entry(const struct dirent *entry)

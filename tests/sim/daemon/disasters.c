@@ -1,7 +1,8 @@
 /*
- * Histories in which operators recover, restore, revert and clone nodes at any time, whether or not
- * that is wise. Several swarms may run at once; lineage.c judges them. In the end an operator
- * destroys the clones and, if more than one swarm is left, lets one take over.
+ * Histories in which operators recover, restore, revert and clone nodes at random.
+ *
+ * Several swarms may run at once; lineage.c checks them. At the end an operator destroys the clones
+ * and, if more than one swarm is left, has one take over.
  */
 #include <string.h>
 
@@ -13,9 +14,9 @@
 #define REST_MS 90000
 
 static struct {
-	struct host_copy *copies[SIM_NODES]; /* the one that is kept of each host */
+	struct host_copy *copies[SIM_NODES]; /* the latest copy of each host */
 	struct buf backup;
-	unsigned removed; /* hosts whose node was removed */
+	unsigned removed; /* bitmask of hosts whose node was removed */
 } kept;
 
 static bool is_manager(const struct host *h)
@@ -95,7 +96,7 @@ static void destroy(struct host *h)
 	host_lose(h);
 }
 
-/* Copies and backups */
+/* ---- Copies and backups ---- */
 
 static void copy_take(struct story *s, const struct host *h)
 {
@@ -119,11 +120,11 @@ static void backup_take(struct story *s, const struct host *h)
 	store_unpin(store, pin);
 }
 
-/* What operators do */
+/* ---- Operators' actions ---- */
 
 /*
- * A manager cannot notice that its virtual machine was reverted. Only the other managers can, so
- * that is safe only while they work.
+ * A manager cannot detect that its VM was reverted. Only the other managers can, so a snapshot is
+ * restored only while they are healthy.
  */
 static void revert(struct story *s, struct host *h)
 {
@@ -143,7 +144,7 @@ static void revert(struct story *s, struct host *h)
 	pass(s, snapshot ? 3000 : 0, 3000);
 }
 
-/* With `drill` it is Docker's procedure for trying a backup. */
+/* With `drill`, follows Docker's procedure for testing a backup. */
 static void clone_start(struct story *s, const struct host *original, bool drill)
 {
 	struct host *h = spare(s);
@@ -179,7 +180,7 @@ static bool restore(struct story *s, struct host *h, bool take_over)
 	return perform(s, h, REQUEST_RESTORE, take_over);
 }
 
-/* The other managers lose power, and may return after the recovery. */
+/* Cuts the power of the other managers. They may return after the recovery. */
 static void others_off(struct story *s, const struct host *left)
 {
 	for (unsigned i = 0; i < s->rig->n_hosts; i++)
@@ -193,7 +194,7 @@ static void all_start(struct story *s)
 		start(s->rig->hosts[i]);
 }
 
-/* A dead manager is removed. Later somebody recovers it, and the swarm is without a quorum. */
+/* Removes a dead manager, then runs a recovery on it while the real swarm has no quorum. */
 static void removed_returns(struct story *s, struct host *h)
 {
 	auto_free char *node = xstrdup(host_node(h));
@@ -206,7 +207,7 @@ static void removed_returns(struct story *s, struct host *h)
 		pass(s, 1000, 2000);
 		lineage_node_removed(h, node);
 	}
-	kept.removed |= 1u << h->node.place; /* It may have happened without an answer. */
+	kept.removed |= 1u << h->node.place; /* even a failed request may have been applied */
 	isolate(s, h, true);
 	start(h);
 	(void)recover_somehow(s, h);
@@ -270,7 +271,7 @@ void disasters_run(struct story *s, int steps)
 	}
 }
 
-/* The end */
+/* ---- The end of the history ---- */
 
 static const struct host *winner;
 
@@ -331,7 +332,7 @@ static void rest_await(struct story *s, const char *(*unrest)(void))
 	}
 }
 
-/* A clone that had the node's identity last has left its own address in the winner's state. */
+/* Returns true if the winner's state has the address of this node's clone instead of its own. */
 static bool was_displaced(const struct host *h, const struct node *n)
 {
 	auto_free char *addr = n && n->status.addr ? xasprintf("%s:2377", n->status.addr) : NULL;
@@ -341,7 +342,7 @@ static bool was_displaced(const struct host *h, const struct node *n)
 		       GENERATION_SAME;
 }
 
-/* A node that the winner does not know, or knows at another address, is never called. */
+/* Destroys the nodes that the winner will never contact: it lacks them or has another address. */
 static void strangers_destroy(struct story *s)
 {
 	for (unsigned i = 0; i < s->members; i++) {
@@ -356,7 +357,7 @@ static void strangers_destroy(struct story *s)
 	}
 }
 
-/* One command has to be enough, whatever was recovered before. */
+/* A single takeover must reunite the swarm, whatever recoveries came before. */
 static void take_over(struct story *s)
 {
 	struct host *h = sim_once_in(&s->rig->sim, 2) ? host_any(s, may_win) : NULL;
@@ -381,7 +382,7 @@ static void take_over(struct story *s)
 void disasters_end(struct story *s)
 {
 	faults_end(s);
-	pass(s, 12000, 20000); /* for the swarms to meet */
+	pass(s, 12000, 20000); /* let the swarms find each other */
 	rest_await(s, lineages_unrest);
 	for (unsigned i = s->members; i < s->rig->n_hosts; i++) {
 		destroy(s->rig->hosts[i]);

@@ -1,7 +1,8 @@
 /*
- * The managers' raft logs, in place of manager/raft/raft_disk.c: simulated disks (sim_io.h), each
- * tied to the folder that it would lie in by a file there, so that whoever removes, keeps or moves
- * the folder does so with the log.
+ * The managers' Raft logs, replacing manager/raft/raft_disk.c.
+ *
+ * Each log is a simulated disk (tests/sim/sim_io.h). A marker file in the log's directory
+ * identifies it, so removing, keeping or moving the directory does the same to the log.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -20,7 +21,7 @@
 #include "sim/daemon/flaws.h"
 #include "sim/daemon/host.h"
 
-#define MARK "log" /* holds the log's number */
+#define MARK "log" /* contains the log's number */
 
 struct raft_disk {
 	struct host *host;
@@ -68,7 +69,7 @@ static int log_find(struct host *h, const char *dir, struct host_log **ret, stru
 	return 0;
 }
 
-/* Raft's term and vote are written at once: two moments more for a kill. */
+/* The term and vote are written synchronously, so these are two more crash points. */
 static int (*real_set_term)(struct raft_io *io, raft_term term);
 static int (*real_set_vote)(struct raft_io *io, raft_id id);
 
@@ -118,7 +119,7 @@ int raft_disk_new(struct raft_disk **ret, uv_loop_t *loop, const char *dir, stru
 	return 0;
 }
 
-/* What a swarm is recovered from, in place of manager/raft/raft_disk_read.c */
+/* ---- Reading a log for recovery, replacing manager/raft/raft_disk_read.c ---- */
 
 struct reading {
 	const struct raft_disk_reader *reader;

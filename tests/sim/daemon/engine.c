@@ -1,5 +1,6 @@
 /*
- * The parts of the engine that the simulation does not need, as functions that do nothing.
+ * Stubs for the parts of the engine that the simulation does not need.
+ *
  * containers.c and images.c simulate the rest.
  */
 #include "agent/engine/engine_lease.h"
@@ -11,7 +12,7 @@
 #include "base/mem.h"
 #include "sim/daemon/host.h"
 
-/* Overlays: nothing is kept of them. */
+/* ---- Overlay networks ---- */
 
 const struct engine_network **engine_networks(struct engine *e, size_t *ret_n)
 {
@@ -90,7 +91,7 @@ void engine_trace_noted(struct engine *e, const struct trace_note *n)
 {
 }
 
-/* What needs containers to be of use */
+/* ---- Measurements, logs and exec, which need real containers ---- */
 
 struct measurer *measurer_new(struct engine *e, measured_fn report, void *arg)
 {

@@ -1,16 +1,16 @@
 /*
- * What happens to hosts, links and clocks. See story.h.
+ * Faults of hosts, network links and clocks.
  */
 #include "base/clock.h"
 #include "manager/store/store.h"
 #include "sim/daemon/story.h"
 
-#define NIGHT_S 1200 /* at most: certificates live for an hour */
+#define NIGHT_S 1200 /* longest total outage; certificates are valid for an hour */
 #define STALL_MS 60000
-#define CLOCK_S 3000 /* wrong by so much at most: clocks are to agree within an hour */
+#define CLOCK_S 3000 /* largest clock offset; clocks must agree within an hour */
 
-/* Some links stay slow: a swarm works over them, too. */
-#define SLOW_RATE 500000ull /* bytes a second */
+/* In MOOD_LINKS the links stay this slow after the repair, and the swarm must still converge. */
+#define SLOW_RATE 500000ull /* bytes per second */
 
 #define SLOW_DELAY_US (5 * SIM_MS)
 
@@ -27,7 +27,7 @@ static void start_fire(void *arg)
 		host_start(h);
 }
 
-/* Off for a moment, for some seconds, or until all is well again. */
+/* Restarts the host after a moment, after some seconds, or only when all faults are repaired. */
 static void start_later(struct story *s, struct host *h)
 {
 	struct sim *sim = &s->rig->sim;
@@ -88,7 +88,7 @@ static void fault_clock(struct story *s, struct host *h)
 		  (long long)(h->node.wall_offset_ns / NS_PER_SEC));
 }
 
-/* All is off for a while, in which certificates grow older. */
+/* Powers off all hosts and skips ahead in time, so that certificates age. */
 static void fault_night(struct story *s)
 {
 	struct sim *sim = &s->rig->sim;
@@ -123,7 +123,7 @@ static void restart_fire(void *arg)
 		host_restart(h);
 }
 
-/* All daemons are upgraded, one after the other; nobody waits until the one before is well. */
+/* Restarts all daemons in sequence, without waiting for each to become healthy. */
 static void fault_upgrade(struct story *s)
 {
 	struct sim *sim = &s->rig->sim;
@@ -133,7 +133,7 @@ static void fault_upgrade(struct story *s)
 		(void)sim_after(sim, i * gap, NULL, restart_fire, NULL, s->rig->hosts[i]);
 }
 
-/* Somebody else has the swarm's state, and could write it down. */
+/* Returns true if another manager has the swarm's state and disk space to write it. */
 static bool may_be_lost(const struct story *s, const struct host *h)
 {
 	for (unsigned i = 0; i < s->rig->n_hosts; i++) {

@@ -1,5 +1,5 @@
 /*
- * See flaws.h.
+ * The wrappers that inject the bugs listed in flaws.h.
  */
 #include "sim/daemon/flaws.h"
 
@@ -40,7 +40,7 @@ enum flaw flaw_named(const char *name)
 	return FLAW_NONE;
 }
 
-/* As libraft does it when it hears of a committed change only with the next one. */
+/* Imitates libraft when it learns that a change is committed only together with the next one. */
 static void group_forget(struct raft_node *n, const void *p, size_t len)
 {
 	const struct raft_append_entries *ae;

@@ -1,6 +1,7 @@
 /*
- * See history.h: a swarm forms, is used, changed and troubled for a while, gets well, and is
- * judged.
+ * The phases of a history.
+ *
+ * A swarm forms, is used and reconfigured during faults, is repaired, converges and is checked.
  */
 #include "sim/daemon/history.h"
 
@@ -12,10 +13,10 @@
 #include "sim/daemon/story.h"
 
 #define FORM_MS 10000
-#define REST_MS 60000 /* within which all comes to rest once all faults are gone */
+#define REST_MS 60000 /* timeout for convergence after all faults are repaired */
 #define SPARES 2
 #define CALM_MS 1000
-#define SILENT_MS 10000 /* without a leader, until an operator recovers the swarm */
+#define SILENT_MS 10000 /* time without a leader before an operator recovers the swarm */
 
 static const char *const moods[MOODS] = {
 	[MOOD_ROLES] = "roles",        [MOOD_MEMBERS] = "members", [MOOD_CRASHES] = "crashes",
@@ -79,7 +80,7 @@ static struct story *story_new(struct rig *r)
 	unsigned n = 3 + (unsigned)sim_random(&r->sim, 3);
 
 	s->rig = r;
-	s->mood = (enum mood)sim_random(&r->sim, MOODS + 2); /* Disasters have the most variety. */
+	s->mood = (enum mood)sim_random(&r->sim, MOODS + 2); /* favour disasters, which vary most */
 	s->mood = MIN_OF(s->mood, MOOD_DISASTERS);
 	s->members = n;
 	if (s->mood == MOOD_DISASTERS)
@@ -106,7 +107,7 @@ static void must(struct story *s, struct ask *a, const char *what)
 		sim_fail(sim, "%s failed: %s", what, a->why);
 }
 
-/* One host after the other, most as managers. */
+/* Joins the hosts one at a time, most of them as managers. */
 static void form(struct story *s)
 {
 	struct ask *init = request_new(s, s->rig->hosts[0], REQUEST_INIT);
@@ -125,7 +126,7 @@ static void form(struct story *s)
 				   s->mood >= MOOD_STALLS ? i < managers : !sim_once_in(sim, 4)),
 		     "join");
 	must(s, services_start(s, s->rig->hosts[0]), "the first service");
-	if (s->mood >= MOOD_STALLS) /* until all managers vote and all tasks run */
+	if (s->mood >= MOOD_STALLS) /* wait until all managers vote and all tasks run */
 		rig_run(s->rig, sim->now + 3000 * SIM_MS);
 }
 
@@ -155,7 +156,7 @@ static void trouble(struct story *s, int steps)
 	}
 }
 
-/* A stalled manager must not cost a worker any of its tasks. */
+/* Checks that a stalled manager does not cause any worker's task to be replaced. */
 static void stalls(struct story *s, int steps)
 {
 	struct sim *sim = &s->rig->sim;
@@ -171,7 +172,7 @@ static void stalls(struct story *s, int steps)
 				 s->rig->hosts[i]->node.name);
 }
 
-/* A manager that has just come may send a client away for a moment. */
+/* Checks that the swarm accepts writes. Retries, since a new manager may briefly reject them. */
 static void write_last(struct story *s)
 {
 	uint64_t until = s->rig->sim.now + FORM_MS * SIM_MS;
@@ -239,7 +240,7 @@ void history_run(const struct history_options *options, struct history_result *r
 	struct story *s = story_new(rig_new(options));
 	struct sim *sim = &s->rig->sim;
 
-	ret->about = moods[s->mood]; /* also for one that ends by a signal */
+	ret->about = moods[s->mood]; /* set early, in case a signal ends the run */
 	ret->left_out = options->without && strcmp(options->without, ret->about) == 0;
 	if (ret->left_out)
 		return;

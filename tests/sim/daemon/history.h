@@ -1,6 +1,8 @@
 /*
- * One history of a swarm of whole daemons: operators, clients and faults, all decided by a seed,
- * and the judgement over it. Callers: daemon_main.c.
+ * Running one history of the daemon simulation.
+ *
+ * A history is the sequence of operator actions, client requests and faults that one seed
+ * determines.
  */
 #pragma once
 
@@ -8,17 +10,17 @@
 
 struct history_options {
 	uint64_t seed;
-	int steps; /* how much is done to the swarm; below 0: the seed says */
+	int steps; /* number of actions and faults; if negative, the seed decides */
 	bool trace;
-	const char *without; /* a history that is mostly about this is none; NULL: each is */
-	const char *folder;  /* for the hosts' disks; empty */
+	const char *without; /* skip histories of this kind; may be NULL */
+	const char *folder;  /* an empty directory for the hosts' disks */
 };
 
 struct history_result {
-	char failure[512]; /* empty when all was well */
-	const char *about; /* what happened most */
+	char failure[512]; /* empty on success */
+	const char *about; /* the kind of history */
 	uint64_t digest;
-	unsigned acknowledged; /* writes */
+	unsigned acknowledged; /* number of writes */
 	bool left_out;
 };
 

@@ -1,6 +1,8 @@
 /*
- * See host.h. A daemon that is killed just stops: its memory is left lying, nothing of its code
- * runs any more, and its process's end is told to the network. That is why each seed has a process.
+ * Starting, stopping and killing simulated daemons.
+ *
+ * When a daemon is killed, none of its code runs again, its connections close and its memory is
+ * leaked. That is why each seed runs in its own process.
  */
 #include "sim/daemon/host.h"
 
@@ -19,7 +21,7 @@
 
 struct rig *rig;
 
-/* The daemons make their raft nodes themselves: sim_node.c only looks on. */
+/* The daemons create their own Raft nodes; sim_node.c only observes them. */
 static void never_opened(struct sim_node *n, bool bootstrap)
 {
 	(void)bootstrap;
@@ -49,7 +51,7 @@ void host_clock_drift(struct host *h, double drift)
 	h->drift = drift;
 }
 
-/* The daemon's world */
+/* ---- The daemon's environment ---- */
 
 static int64_t world_wall(void *arg)
 {
@@ -75,7 +77,7 @@ static void timer_stop(void *arg, struct world_timer *t)
 	t->impl = NULL;
 }
 
-/* Time passes also for what begins anew each turn. */
+/* A zero delay still takes time, so that a timer that keeps rearming cannot stop the clock. */
 static void timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
 {
 	const struct sim_world *w = arg;
@@ -165,7 +167,7 @@ void host_start(struct host *h)
 	host_call(h, 0, start_fire, h);
 }
 
-/* The process has ended, in whatever way. */
+/* Cleans up after the daemon has exited or been killed. */
 static void host_ended(struct host *h, bool silent)
 {
 	wire_host_gone(&h->rig->wire, h, silent);
@@ -220,7 +222,7 @@ static void stopped_fire(void *arg)
 	host_start(h);
 }
 
-/* Outside of the swarm's own call. */
+/* Defers the restart until the swarm's callback has returned. */
 static void on_closed(void *arg)
 {
 	struct host *h = arg;

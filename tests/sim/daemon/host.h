@@ -1,10 +1,12 @@
 /*
- * Whole daemons in the simulation: each host has a clock of its own, a disk, a place in the network
- * and, while it is on, the product's own swarm code (node, the manager, the agent's
- * session, streams), which runs unchanged. Only leaves are replaced when it is linked: libuv's
- * handles (loop.c, socket.c), cryptography (tls.c, x509.c), the kernel (kernel.c), the engine
- * (engine.c, containers.c, images.c) and the worker's database (worker_db.c). Callers: history.c
- * and its parts; sim.h is the floor below.
+ * Simulated hosts that run whole daemons.
+ *
+ * Each host has its own clock, disk and network address. While it is up, it runs the product's
+ * swarm code unchanged: the node layer, the manager, the agent's session and streams. Only the
+ * lowest-level dependencies are replaced at link time: libuv's handles (loop.c, socket.c),
+ * cryptography (tls.c, x509.c), the kernel (kernel.c), the engine (engine.c, containers.c,
+ * images.c) and the worker's database (worker_db.c). The "rig" is the set of all hosts and their
+ * network. It builds on tests/sim/sim.h.
  */
 #pragma once
 
@@ -19,48 +21,46 @@
 #define HOST_PORT "2377"
 #define HOST_DISKS 64
 #define SIM_FILE_MAX (64u << 20) /* bytes */
-#define HOST_TURN_US 10          /* of a daemon's loop */
+#define HOST_TURN_US 10          /* duration of one event-loop iteration */
 
-/* A raft log: it belongs to a folder, and is gone with it. */
+/* A Raft log. It belongs to a directory and is deleted with it. */
 struct host_log {
 	struct sim_disk *disk;
-	uint8_t key[32]; /* digest of what it was sealed with first */
+	uint8_t key[32]; /* digest of the key that first encrypted it */
 };
 
 struct sim_container {
 	struct sim_container *next;
 	char task[ID_CLUSTER_LEN + 1];
-	char image[80]; /* its ID */
+	char image[80]; /* the image ID */
 	bool started, running;
 	int exit_code;
-	uint64_t changed; /* when; a power cut may lose recent changes */
+	uint64_t changed; /* time of the last change, which a power cut may lose if recent */
 };
 
 struct host {
-	struct sim_node
-		node; /* the floor's view: name, life, clock, and its raft node while it has one
-		       */
+	struct sim_node node; /* name, life, clock and Raft node */
 	struct rig *rig;
 	struct wire_place place;
 	uv_loop_t loop;
 	char root[64]; /* DATA_ROOT */
 	struct swarm *swarm;
-	struct manager *manager; /* of this moment */
-	uint64_t member;         /* of the raft group, by the log that it had last */
-	bool full;               /* its disk: nothing new can be written */
-	bool power;              /* the machine is on, whether or not its daemon runs */
-	bool restarts;           /* its daemon stops, and then starts again */
-	bool recovers;           /* its swarm, and then founds a new raft group */
-	double drift;            /* seconds that its clock wins in a second */
+	struct manager *manager; /* NULL unless it is running as a manager */
+	uint64_t member;         /* the Raft ID of its most recent log */
+	bool full;               /* its disk is full */
+	bool power;              /* the host is on, even if its daemon is not running */
+	bool restarts;           /* its daemon is stopping, and will start again */
+	bool recovers;           /* it is recovering the swarm, and will found a new Raft group */
+	double drift;            /* seconds that its clock gains per second */
 	uint64_t drift_from;
-	unsigned kill_at; /* the daemon is killed before it changes so many files more; 0: not */
+	unsigned kill_at; /* if nonzero, kill the daemon just before its Nth next file change */
 	struct host_log logs[HOST_DISKS];
 	unsigned n_logs;
 	struct raft_disk *open; /* the log in use */
 	struct sim_container *containers;
-	struct runner_engine *runner;   /* of the running daemon, once it has one */
-	unsigned stops;                 /* how many running containers its daemon has stopped */
-	unsigned image;                 /* the build that the services' tag names here */
+	struct runner_engine *runner; /* the running daemon's, or NULL */
+	unsigned stops;               /* number of running containers that its daemon has stopped */
+	unsigned image;               /* the build that the services' tag refers to on this host */
 	struct engine_share_link share; /* `report` is NULL while it is detached */
 	size_t db_synced;               /* bytes of worker.db that survive a power cut */
 };
@@ -71,63 +71,63 @@ struct rig {
 	struct host *hosts[SIM_NODES];
 	unsigned n_hosts;
 	char folder[40];
-	int64_t passed_ns; /* time that went by at once, while all was off */
-	jmp_buf killed;    /* where a daemon that is killed within its own code goes */
+	int64_t passed_ns; /* time skipped while all hosts were off */
+	jmp_buf killed;    /* longjmp() target for killing a daemon in the middle of its code */
 	struct host *victim;
-	void (*gone)(struct host *h); /* a daemon has ended; what was asked of it has no answer */
+	void (*gone)(struct host *h); /* a daemon has exited, so its requests are lost */
 	void (*founded)(struct host *h);
 	void (*removes)(struct host *h,
-			const char *path); /* a daemon removes a folder of its own */
+			const char *path); /* called before a daemon removes or renames a path */
 };
 
-/* The one rig of this process: libuv's and the kernel's stand-ins are found by it. */
+/* The process's only rig. The libuv and kernel replacements use it to find their state. */
 extern struct rig *rig;
 
 struct host *host_new(struct rig *r, unsigned place);
-/* The daemon starts from what is on its disk. */
+/* Starts the daemon from the host's disk. */
 void host_start(struct host *h);
-/* kill -9; with `power` the machine goes as well, and its connections end without a word. */
+/* Kills the daemon. With `power`, also cuts the host's power, so its peers get no FIN or RST. */
 void host_kill(struct host *h, bool power);
-/* As the service manager does it, for an upgrade. */
+/* Restarts the daemon gracefully, as a service manager does for an upgrade. */
 void host_restart(struct host *h);
-/* The machine is lost with its disk; the next start is that of a new one in its place. */
+/* Destroys the host and its disk. The next start is that of a new host at the same address. */
 void host_lose(struct host *h);
 bool host_is_up(const struct host *h);
-/* Whose code runs now; NULL outside of all. */
+/* Returns the host whose code is running, or NULL. */
 struct host *host_running(void);
-/* The host's own idea of the time. */
+/* Returns the time on the host's wall clock. */
 int64_t host_wall_ns(const struct host *h);
-/* Its disk is full, or has room again. */
+/* Sets whether the host's disk is full. */
 void host_fill(struct host *h, bool full);
 void host_clock_jump(struct host *h, int64_t by_ns);
 void host_clock_drift(struct host *h, double drift);
-/* Something that changes files is about to happen: the moment for a kill. */
+/* Marks a crash point before a file change. Does not return if the daemon is killed here. */
 void host_writes(void);
 
-/* The log that the daemon had open is as its disk has it (disk.c). */
+/* Reduces the daemon's open Raft log to what survives a crash (disk.c). */
 void host_disk_lost(struct host *h);
 
-/* The daemon does nothing for so long, while its kernel keeps answering. */
+/* Freezes the daemon for `ms` milliseconds, while its kernel keeps responding. */
 void host_stall(struct host *h, uint64_t ms);
 
-/* Containers (containers.c) */
+/* ---- Containers (containers.c) ---- */
 
 struct sim_container *container_find(const struct host *h, const char *task);
-/* A running container exits. The daemon is told only if `noticed`. */
+/* Makes a running container exit. The daemon is notified only if `noticed` is set. */
 void container_exits(struct host *h, struct sim_container *c, bool noticed);
-/* All containers die, and the latest changes to their records may be lost. */
+/* Kills all containers, and may lose recent changes to their records. */
 void containers_power_off(struct host *h);
 /* Drops some of what was appended to worker.db since it was opened (worker_db.c). */
 void worker_db_power_off(struct host *h);
 
-/* Images (images.c) */
+/* ---- Images (images.c) ---- */
 
 #define SIM_IMAGE "app:latest"
 void image_id_format(unsigned build, char ret[80]);
-/* Takes the leader's answer to the question which image a task is to run. `pin` may be NULL. */
+/* Delivers the leader's choice of image for a task. `pin` may be NULL. */
 void container_pinned(struct host *h, const char *task, const struct image_pin *pin);
 
-/* Copies of DATA_ROOT/swarm (copy.c) */
+/* ---- Copies of DATA_ROOT/swarm (copy.c) ---- */
 
 struct host_copy;
 /* Copies what a power cut would leave. Returns NULL if the host is in no swarm. */
@@ -138,7 +138,7 @@ struct host_copy *host_copy_take(const struct host *h);
  */
 void host_copy_put(struct host *h, const struct host_copy *copy, bool snapshot);
 
-/* Runs until then, kills included. */
+/* Like sim_run(), but also handles daemons that are killed at a crash point. */
 void rig_run(struct rig *r, uint64_t until);
-/* Calls `fire` as part of what the host's daemon does. */
+/* Schedules `fire` to run as part of the host's daemon. */
 void host_call(struct host *h, uint64_t delay, void (*fire)(void *arg), void *arg);

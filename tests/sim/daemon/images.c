@@ -1,6 +1,8 @@
 /*
- * Simulated images. Each host has one build under the services' tag, and there is no registry. The
- * hosts answer the leader's surveys, so the managers' own code decides which image a task runs.
+ * Simulated images.
+ *
+ * Each host has one build under the services' tag, and there is no registry. The hosts respond to
+ * the leader's surveys, so the managers' own code decides which image a task runs.
  */
 #include <stdio.h>
 

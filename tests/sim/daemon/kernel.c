@@ -1,8 +1,9 @@
 /*
- * What the daemons ask of their machine: time, randomness, names, addresses. Calls from the
- * product's files are led here by the linker's --wrap; whose code runs is known from the rig. What
- * changes files goes on to the kernel (the hosts' folders are real and small), but is the moment at
- * which a daemon may be killed.
+ * The daemons' system calls: time, randomness, host information, addresses and files.
+ *
+ * The linker's --wrap redirects the product's calls here, and the rig knows which host is calling.
+ * File changes are passed on to the kernel, as the hosts' directories are real, but each is a crash
+ * point.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -79,7 +80,7 @@ int __wrap_uname(struct utsname *ret)
 	return 0;
 }
 
-/* The daemons' logs are part of what is traced, and so of the digest. */
+/* The daemons' logs go into the trace, and therefore into the digest. */
 void __wrap_log_line(enum log_level level, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
 void __wrap_log_line(enum log_level level, const char *fmt, ...)
@@ -96,7 +97,7 @@ void __wrap_log_line(enum log_level level, const char *fmt, ...)
 	sim_trace(&rig->sim, "%s: %s", h ? h->node.name : "-", text);
 }
 
-/* Addresses */
+/* ---- Addresses ---- */
 
 int net_local_address(const struct net_host *unused, const char *text, const char *flag,
 		      struct net_ip *ret, struct err *e)
@@ -134,7 +135,7 @@ bool __wrap_swarm_address_is_here(const char *ip)
 	return ip && inet_pton(AF_INET, ip, &a) == 1 && ntohl(a.s_addr) == h->place.ip;
 }
 
-/* Files */
+/* ---- Files ---- */
 
 int __real_renameat(int from, const char *old, int to, const char *new);
 int __wrap_renameat(int from, const char *old, int to, const char *new);
@@ -142,9 +143,9 @@ int __wrap_renameat(int from, const char *old, int to, const char *new)
 {
 	host_writes();
 	if (host_running())
-		rig->removes(host_running(), old); /* or lays it aside */
+		rig->removes(host_running(), old); /* renaming counts as removing */
 	if (host_running() && host_running()->full && strstr(old, ".tmp")) {
-		errno = ENOSPC; /* its bytes would not have fitted */
+		errno = ENOSPC; /* writing the temporary file would have failed */
 		return -1;
 	}
 	return __real_renameat(from, old, to, new);
@@ -175,7 +176,7 @@ int __wrap_dir_remove(int dirfd, const char *path, struct err *e)
 	return __real_dir_remove(dirfd, path, e);
 }
 
-/* The folders lie in memory: what is written is there. */
+/* Simulated crashes do not lose data in the real directories, so syncing is unnecessary. */
 int __wrap_fsync(int fd);
 int __wrap_fsync(int fd)
 {
@@ -183,7 +184,7 @@ int __wrap_fsync(int fd)
 	return 0;
 }
 
-/* There is one thread, and a daemon that is killed would keep its locks for the next one. */
+/* Never blocks. There is only one thread, and a killed daemon may have left a mutex locked. */
 int __wrap_pthread_mutex_lock(pthread_mutex_t *mutex);
 int __wrap_pthread_mutex_lock(pthread_mutex_t *mutex)
 {

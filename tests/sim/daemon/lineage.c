@@ -1,11 +1,11 @@
 /*
- * What must hold in histories with several swarms at once.
+ * The invariants of histories in which several swarms run at once.
  *
  * A lineage is one generation of one swarm. It keeps its quorum unless operators have destroyed,
- * reverted, cloned or recovered half of its managers. Such a lineage loses no acknowledged write:
- * either it is still running, or its managers have given way to a take-over, or to a recovery that
- * started with all those writes. No node of it follows a copy or a manager that it knows was
- * removed.
+ * reverted, cloned or recovered at least half of its managers. A lineage with a quorum loses no
+ * acknowledged write: either it is still running, or its managers have yielded to a takeover, or to
+ * a recovery that started with all those writes. None of its nodes follows a copy, or a manager
+ * that it knows was removed.
  */
 #include <stdio.h>
 #include <string.h>
@@ -19,23 +19,23 @@
 struct lineage {
 	char key[2 * (ID_CLUSTER_LEN + 1)];
 	uint64_t takeover;
-	bool copy; /* it was founded on a clone, without a take-over */
+	bool copy; /* it was founded on a clone, without a takeover */
 	char founder[ID_CLUSTER_LEN + 1];
-	unsigned voters, taken; /* sets of hosts */
-	unsigned removed_known; /* the hosts that know of the removal of `removed` */
+	unsigned voters, taken; /* bitmasks of hosts */
+	unsigned removed_known; /* hosts that know that `removed` was removed */
 	char removed[ID_CLUSTER_LEN + 1];
 	bool base[STORY_WRITES];   /* the writes that it started with */
 	bool own[STORY_WRITES];    /* the writes that it has acknowledged */
-	struct lineage *successor; /* to which a manager gave way without a take-over */
+	struct lineage *successor; /* the lineage that a manager yielded to without a takeover */
 	bool taken_over;
 };
 
 static struct lineage lineages[LINEAGES];
 static unsigned n_lineages;
-static struct lineage *followed[SIM_NODES]; /* by each host, when it was last seen */
-static unsigned forked;                     /* hosts that run from a copy of their lineage's */
-static unsigned original_of[SIM_NODES];     /* of each clone */
-static unsigned cloned;                     /* those of them whose copy is another host's */
+static struct lineage *followed[SIM_NODES]; /* by host: its last known lineage */
+static unsigned forked;                 /* hosts that run from a copy of their lineage's state */
+static unsigned original_of[SIM_NODES]; /* by clone: the host that it copies */
+static unsigned cloned;                 /* the forked hosts whose copy came from another host */
 
 static unsigned bit(const struct host *h)
 {
@@ -153,7 +153,7 @@ void lineage_host_copied(const struct host *h, const struct host *original)
 		return;
 	cloned |= bit(h);
 	original_of[h->node.place] = original->node.place;
-	/* A clone takes a manager's seat while that is down. An only manager has none to lose. */
+	/* A clone can stand in for its original while that is down, unless it is the only voter. */
 	for (unsigned i = 0; i < n_lineages; i++)
 		if (lineages[i].voters != bit(original))
 			lineages[i].taken |= bit(original);

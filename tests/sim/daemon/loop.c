@@ -1,6 +1,8 @@
 /*
- * libuv's timers, idle handles and pool for the daemons' own code: what the simulation's program
- * defines itself is not taken from the library. A loop belongs to a host, and its turns are events.
+ * Replacements for libuv's timers, idle handles and thread pool.
+ *
+ * The linker prefers these definitions to the library's. Each loop belongs to a host, and its
+ * callbacks run as simulation events.
  */
 #include <assert.h>
 
@@ -8,7 +10,7 @@
 #include "sim/daemon/host.h"
 #include "sim/daemon/socket.h"
 
-/* Places in what libuv reserves for itself. */
+/* Indexes into a handle's reserved fields. */
 enum { SLOT_EVENT, SLOT_SOCKET, SLOT_CLOSING };
 
 static struct host *host_of(const uv_loop_t *loop)
@@ -16,7 +18,7 @@ static struct host *host_of(const uv_loop_t *loop)
 	return container_of(loop, struct host, loop);
 }
 
-/* Within the host's present life. */
+/* Schedules an event in the host's current life. */
 static struct sim_event *loop_after(uv_loop_t *loop, uint64_t delay_us, void (*fire)(void *arg),
 				    void *arg)
 {
@@ -50,7 +52,7 @@ static void closed_fire(void *arg)
 
 void uv_close(uv_handle_t *h, uv_close_cb cb)
 {
-	assert(!uv_is_closing(h)); /* as libuv does */
+	assert(!uv_is_closing(h)); /* libuv asserts this too */
 	h->close_cb = cb;
 	h->u.reserved[SLOT_CLOSING] = h;
 	if (h->type == UV_TCP)
@@ -89,7 +91,7 @@ void uv_update_time(uv_loop_t *loop)
 	(void)loop;
 }
 
-/* Timers */
+/* ---- Timers ---- */
 
 int uv_timer_init(uv_loop_t *loop, uv_timer_t *t)
 {
@@ -133,7 +135,7 @@ uint64_t uv_timer_get_due_in(const uv_timer_t *t)
 	return t->timeout > now ? t->timeout - now : 0;
 }
 
-/* Idle handles: once a turn, which takes a moment. */
+/* ---- Idle handles, which fire once per event-loop iteration ---- */
 
 int uv_idle_init(uv_loop_t *loop, uv_idle_t *i)
 {
@@ -164,7 +166,7 @@ int uv_idle_stop(uv_idle_t *i)
 	return 0;
 }
 
-/* The pool */
+/* ---- The thread pool ---- */
 
 struct job {
 	uv_work_t *work;
@@ -194,7 +196,7 @@ int uv_queue_work(uv_loop_t *loop, uv_work_t *w, uv_work_cb run, uv_after_work_c
 	return 0;
 }
 
-/* Of work alone, and of that which is still queued. */
+/* Supports only work requests that are still queued. */
 int uv_cancel(uv_req_t *r)
 {
 	struct job *job = r->reserved[0];

@@ -1,9 +1,11 @@
 /*
- * shoal-sim-daemon: runs seeds of the simulation of whole daemons, each in a process of its own,
- * and prints those that fail; a seed replays exactly.
+ * shoal-sim-daemon: the command line of the daemon simulation.
+ *
+ * It runs each seed in a separate process and prints the seeds that fail. A seed always replays
+ * exactly.
  *
  *   shoal-sim-daemon --seeds A..B [--steps N] [--fault NAME [--expect]]
- *                    [--without ABOUT] [--trace] [--twice] [--inside]
+ *                    [--without KIND] [--trace] [--twice] [--inside]
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -26,8 +28,8 @@
 
 struct args {
 	uint64_t first, last;
-	int steps;   /* of what is done to the swarm; below 0: as many as the seed says */
-	bool expect; /* the fault must be found: the first seed that fails by it ends it well */
+	int steps;   /* number of actions and faults; if negative, the seed decides */
+	bool expect; /* the injected bug must be detected: exit 0 at the first seed that it fails */
 	bool trace, twice, inside;
 	const char *without;
 	char folder[40];
@@ -101,7 +103,7 @@ static void run_one(const struct args *a, uint64_t seed, struct history_result *
 	history_run(&options, ret);
 }
 
-/* In a child: assertions end the process, and daemons that are killed leave their memory. */
+/* Runs the seed in a child process, because assertions abort and killed daemons leak memory. */
 static void run_apart(const struct args *a, uint64_t seed, struct history_result *shared)
 {
 	int status;
@@ -111,7 +113,7 @@ static void run_apart(const struct args *a, uint64_t seed, struct history_result
 	(void)fflush(NULL);
 	pid = fork();
 	if (pid == 0) {
-		(void)alarm(PATIENCE_S); /* code that spins, in no time of its own */
+		(void)alarm(PATIENCE_S); /* catches loops in which no virtual time passes */
 		run_one(a, seed, shared);
 		_exit(0);
 	}
@@ -146,7 +148,7 @@ static void run_seed(const struct args *a, uint64_t seed, struct history_result 
 			       "the second run went another way");
 }
 
-/* A seed that fails without the fault as well says nothing of it. */
+/* Returns true if the seed passes without the injected bug, which therefore caused the failure. */
 static bool is_by_flaw(const struct args *a, uint64_t seed, struct history_result *shared)
 {
 	struct history_result with = *shared;
@@ -185,7 +187,7 @@ static int run_all(const struct args *a, struct history_result *shared)
 	return failed > 0 || a->expect;
 }
 
-/* What OpenSSL reads at its first use takes longer than many a history: the children inherit it. */
+/* Initialises OpenSSL once before forking, because that takes longer than many histories. */
 static void crypto_warm(void)
 {
 	uint8_t digest[SHA256_LEN];
@@ -206,7 +208,7 @@ int main(int argc, char **argv)
 		      0);
 	if (shared == MAP_FAILED)
 		return 1;
-	/* In memory, where there is such a place: the disks are small, and many. */
+	/* Prefer a tmpfs: the run creates many small files. */
 	(void)snprintf(a.folder, sizeof a.folder, "%s/shoal-sim-%d",
 		       access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp", (int)getpid());
 	crypto_warm();

@@ -1,6 +1,7 @@
 /*
- * Operators: what can be asked of a swarm and its nodes. They know what they do: none takes away
- * managers that the others need to agree. See story.h.
+ * The simulated operators, who administer the swarm and its nodes.
+ *
+ * They are careful: none removes a manager that the others need for a quorum.
  */
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +11,7 @@
 #include "manager/store/store.h"
 #include "sim/daemon/story.h"
 
-#define SUSPECT_MS 5000 /* in which a change that was not answered may still come */
+#define SUSPECT_MS 5000 /* how long a failed request may still take effect */
 
 struct ask *request_new(struct story *s, struct host *h, enum request_kind kind)
 {
@@ -45,7 +46,7 @@ struct ask *operator_join(struct story *s, struct host *h, struct host *to, bool
 	return a;
 }
 
-/* As a client does it: reads the node, changes its role, writes it back. */
+/* Reads the node, changes its role and writes it back, as a client does. */
 struct ask *operator_role(struct story *s, const char *node, bool manager)
 {
 	struct host *h = host_any(s, host_manages);
@@ -66,13 +67,13 @@ struct ask *operator_role(struct story *s, const char *node, bool manager)
 	return a;
 }
 
-/* What has failed may have been done, or be done in a while: who asked looks again later. */
+/* Returns true if the request may still take effect. Even a failed one may, for a while. */
 static bool may_come(const struct story *s, const struct ask *a)
 {
 	return !a->done || (a->status < 0 && s->rig->sim.now < a->ended + SUSPECT_MS * SIM_MS);
 }
 
-/* Of managers that go or change their role; some of them may be the same. */
+/* Counts pending leaves and, unless `leaving`, role changes. A node may be counted twice. */
 static unsigned changes(const struct story *s, bool leaving)
 {
 	unsigned n = 0;
@@ -83,7 +84,7 @@ static unsigned changes(const struct story *s, bool leaving)
 	return n;
 }
 
-/* Who leaves by force does so also as the last one, which others must not make of it meanwhile. */
+/* Even the last manager leaves if forced, so do not demote all others while a leave is pending. */
 static bool may_demote(const struct story *s)
 {
 	return !changes(s, true) ||
@@ -110,8 +111,8 @@ bool member_is_up(const struct rig *r, uint64_t id)
 }
 
 /*
- * Whether the others can go on without this manager: most of them even if its vote should stay, as
- * it may in times of trouble. What else is about to change counts as trouble that is to be avoided.
+ * Returns true if the others keep a quorum without this host. During faults its vote may not be
+ * removed, so they must be a majority including it. No other change may be pending.
  */
 static bool may_leave(struct story *s, const struct host *h)
 {
@@ -132,7 +133,7 @@ static bool may_leave(struct story *s, const struct host *h)
 	return s->troubled ? rest > all / 2 : rest > 0 && rest + 1 >= all;
 }
 
-/* By force a manager also leaves when the others do not take its vote in time. */
+/* A forced leave succeeds even if the manager's vote is not removed in time. */
 static void manager_left(struct ask *a)
 {
 	story->lost |= story->troubled || a->begun < story->well_since;
@@ -165,7 +166,7 @@ struct ask *operator_remove(struct story *s, const char *node, bool force)
 	return a;
 }
 
-/* Of workers alone. */
+/* Removes only workers. */
 static struct ask *node_remove(struct story *s)
 {
 	const struct truth *t = &s->truth;
@@ -175,7 +176,7 @@ static struct ask *node_remove(struct story *s)
 	return n && !n->manager ? operator_remove(s, n->id, sim_once_in(&s->rig->sim, 2)) : NULL;
 }
 
-/* New tokens, or another life for the certificates to come. */
+/* Rotates one of the join tokens. */
 static struct ask *settings(struct story *s)
 {
 	struct host *h = host_any(s, host_manages);

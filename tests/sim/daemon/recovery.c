@@ -1,12 +1,14 @@
 /*
- * Swarms whose managers are lost for good, and are recovered from one that is left. What that one
- * had applied must be there afterwards; what only the others had is gone. See story.h.
+ * Recovering a swarm from a surviving manager after the quorum is permanently lost.
+ *
+ * Writes that the survivor had applied must still exist afterwards. Those that only the other
+ * managers had are lost.
  */
 #include "manager/raft/raft_impl.h"
 #include "manager/store/store.h"
 #include "sim/daemon/story.h"
 
-/* By its log: a manager that has heard of no leader since its start has applied nothing yet. */
+/* Uses the log, because a manager applies nothing after a restart until it hears from a leader. */
 static raft_index log_length(const struct host *h)
 {
 	return raft_last_index(&h->node.raft->raft);
@@ -50,8 +52,7 @@ bool recovery_begin(struct story *s)
 	a = request_new(s, h, REQUEST_RECOVER);
 	if (!a)
 		return false;
-	a->force =
-		true; /* Managers with later writes may be left, though not enough for a quorum. */
+	a->force = true; /* a minority with newer writes may have survived */
 	h->recovers = true;
 	request_begin(a);
 	return a;

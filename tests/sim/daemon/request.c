@@ -1,5 +1,5 @@
 /*
- * See ask.h.
+ * Sending requests to simulated daemons and recording their results.
  */
 #include "sim/daemon/request.h"
 
@@ -11,7 +11,7 @@
 
 static struct ask *asks;
 
-/* What clients do all the time would hide the rest. */
+/* Clients' reads and writes are not traced, because they would drown out everything else. */
 static bool is_told(const struct ask *a)
 {
 	return a->kind != REQUEST_READ && (a->kind != REQUEST_CONTROL || a->told[0]);
@@ -102,7 +102,7 @@ static void recovered(void *arg, int status, const struct recovery_report *repor
 	request_endpoint(arg, status, status < 0 ? err_text(e) : "");
 }
 
-/* The address is named, as the kernel would be asked whether the old one is still there. */
+/* Passes the address explicitly; otherwise the daemon would ask the real kernel for its old one. */
 static void recover_begin(struct ask *a, struct api_swarm *api)
 {
 	struct in_addr in = {htonl(a->host->place.ip)};
@@ -141,7 +141,7 @@ static void begin_fire(void *arg)
 
 	if (a->done)
 		return;
-	/* Who stops hears nobody any more. */
+	/* A daemon that is shutting down accepts no requests. */
 	if (!api || a->host->restarts || (a->kind >= REQUEST_CONTROL && !m))
 		request_endpoint(a, REQUEST_NONE, "there is no manager");
 	else if (a->kind == REQUEST_INIT)

@@ -1,6 +1,7 @@
 /*
- * What operators and clients ask of a daemon, as its API's routes do it, and what came of it. An
- * ask may be under way beside others; one whose daemon ends has no answer. Called by the histories.
+ * Requests from operators and clients to a daemon, made as the API's handlers make them.
+ *
+ * Requests may run concurrently. If the daemon exits, its pending requests fail with REQUEST_LOST.
  */
 #pragma once
 
@@ -8,17 +9,17 @@
 
 enum request_kind {
 	REQUEST_INIT,
-	REQUEST_JOIN,  /* `to` is the host through which it joins */
-	REQUEST_LEAVE, /* with force */
+	REQUEST_JOIN,  /* `to` is the host that it joins through */
+	REQUEST_LEAVE, /* `force` is --force */
 	REQUEST_RECOVER,
 	REQUEST_NEW_CLUSTER, /* init --force-new-cluster */
 	REQUEST_RESTORE,     /* `force` is --take-over */
 	REQUEST_CONTROL,
-	REQUEST_READ, /* until all that was acknowledged before can be read there */
+	REQUEST_READ, /* a read barrier: waits until all acknowledged writes are visible */
 };
 
-#define REQUEST_LOST (-ECONNRESET) /* the daemon ended before it answered: nobody knows */
-#define REQUEST_NONE (-ENOTCONN)   /* it is off, or is no manager */
+#define REQUEST_LOST (-ECONNRESET) /* the daemon exited; the outcome is unknown */
+#define REQUEST_NONE (-ENOTCONN)   /* the daemon is down, or is not a manager */
 
 struct ask {
 	struct ask *next;
@@ -28,9 +29,9 @@ struct ask {
 	char *token;
 	bool force;
 	const struct buf *backup;
-	bool changes_role;               /* of a manager, or to one */
-	struct cluster_spec spec;        /* of a new swarm */
-	struct control_request *request; /* taken */
+	bool changes_role;               /* a promotion or demotion */
+	struct cluster_spec spec;        /* for REQUEST_INIT */
+	struct control_request *request; /* freed when the request ends */
 	struct manager_call *call;
 	void (*answered)(struct ask *a); /* may be NULL */
 	void *arg;
@@ -38,13 +39,13 @@ struct ask {
 	bool done;
 	int status;
 	char why[160];
-	char told[64];    /* what the trace calls it; a control request without it is not told */
-	uint64_t version; /* of the answer */
+	char told[64];    /* its name in the trace; unnamed control requests are not traced */
+	uint64_t version; /* from the response */
 };
 
-/* Begins with it; `a` is the asker's, and lives until it is done. */
+/* Starts the request. The caller owns `a`, and must keep it valid until it is done. */
 void request_begin(struct ask *a);
-/* What this host was asked has no answer. */
+/* Fails all of the host's pending requests with REQUEST_LOST. */
 void requests_lost(struct host *h);
-/* Runs the simulation until it is done, or for so long; then false. */
+/* Runs the simulation until the request is done. Returns false after `ms` milliseconds. */
 bool request_wait(struct rig *r, const struct ask *a, unsigned ms);

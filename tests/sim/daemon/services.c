@@ -1,7 +1,8 @@
 /*
- * The services that run during a history, and what must hold of their tasks once faults have
- * stopped: a task that is shown as running has exactly one running container, a running container
- * belongs to such a task, and the tasks of one template run one image.
+ * The services that run during a history, and the invariants of their tasks.
+ *
+ * After convergence, a task that is shown as running has exactly one running container, every
+ * running container belongs to such a task, and all tasks of one template run the same image.
  */
 #include <stdio.h>
 #include <string.h>
@@ -79,7 +80,7 @@ struct ask *services_act(struct story *s)
 	return a;
 }
 
-/* At rest */
+/* ---- Convergence ---- */
 
 static bool is_shown_running(const struct task *t)
 {

@@ -1,6 +1,8 @@
 /*
- * See socket.h. A listener finds its host's place by the loop; who dials finds the listener by its
- * address. A machine that is off or cut off does not answer, one without the listener refuses.
+ * Replacements for libuv's TCP handles, on the simulated network.
+ *
+ * A socket's loop identifies its host. A host that is off or partitioned does not respond to a
+ * connection attempt, and one without a listener refuses it.
  */
 #include "sim/daemon/socket.h"
 
@@ -12,7 +14,7 @@
 #include "sim/daemon/host.h"
 
 #define DIAL_AGAIN_US (1000 * SIM_MS)
-#define FD_BASE (1 << 24) /* numbers for setsockopt() that the kernel does not use */
+#define FD_BASE (1 << 24) /* fake descriptors start here, above any real ones */
 
 struct waiting {
 	struct waiting *next;
@@ -26,7 +28,7 @@ struct piece {
 	size_t left;
 };
 
-/* What stands behind a uv_tcp_t. */
+/* The state behind a uv_tcp_t. */
 struct socket {
 	uv_tcp_t *tcp; /* NULL once closed */
 	struct host *host;
@@ -37,11 +39,11 @@ struct socket {
 	struct wire_end *end;
 	uv_alloc_cb alloc;
 	uv_read_cb read;
-	bool reading; /* an event for what can be read */
+	bool reading; /* a read event is scheduled */
 	struct piece *writes;
 	struct socket *next;
 	int fd;
-	uint64_t answered; /* when the peer's machine was last found there */
+	uint64_t answered; /* when the peer's host was last reachable */
 };
 
 static struct socket *sockets;
@@ -75,7 +77,7 @@ int uv_tcp_init(uv_loop_t *loop, uv_tcp_t *t)
 	return 0;
 }
 
-/* Options: only how long silence may last is of interest. */
+/* ---- Socket options: only those that detect a dead peer are simulated ---- */
 
 int uv_fileno(const uv_handle_t *h, uv_os_fd_t *ret)
 {
@@ -99,7 +101,7 @@ int __wrap_setsockopt(int fd, int level, int name, const void *value, socklen_t 
 	return 0;
 }
 
-/* TCP_INFO says since when the peer's machine has answered nothing; a session looks each second. */
+/* TCP_INFO reports how long the peer's host has been unreachable. Sessions poll it each second. */
 int __wrap_getsockopt(int fd, int level, int name, void *value, socklen_t *n);
 int __wrap_getsockopt(int fd, int level, int name, void *value, socklen_t *n)
 {
@@ -135,7 +137,7 @@ int uv_tcp_keepalive(uv_tcp_t *t, int on, unsigned delay_s)
 	return 0;
 }
 
-/* Reading */
+/* ---- Reading ---- */
 
 static bool read_one(struct socket *s)
 {
@@ -196,7 +198,7 @@ int uv_read_stop(uv_stream_t *t)
 	return 0;
 }
 
-/* Writing */
+/* ---- Writing ---- */
 
 int uv_try_write(uv_stream_t *t, const uv_buf_t *b, unsigned n)
 {
@@ -262,7 +264,7 @@ int uv_shutdown(uv_shutdown_t *req, uv_stream_t *t, uv_shutdown_cb cb)
 	struct socket *s = socket_of((uv_tcp_t *)t);
 
 	(void)req;
-	(void)cb; /* of no interest to whoever calls it here */
+	(void)cb; /* no caller depends on it */
 	if (!s->end)
 		return UV_ENOTCONN;
 	wire_end_send(s->end, UV_EOF);
@@ -278,7 +280,7 @@ static void end_own(struct socket *s, struct wire_end *e)
 	e->writable = end_writable;
 }
 
-/* Closing: what waits to be written is told first. */
+/* Cancels pending writes. This runs before the handle's close callback. */
 
 static void cancel_fire(void *arg)
 {
@@ -308,7 +310,7 @@ void socket_close(uv_tcp_t *t, bool reset)
 	wire_close(s->end, reset);
 }
 
-/* Listening */
+/* ---- Listening ---- */
 
 int uv_tcp_bind(uv_tcp_t *t, const struct sockaddr *a, unsigned flags)
 {
@@ -389,7 +391,7 @@ int uv_tcp_getpeername(const uv_tcp_t *t, struct sockaddr *ret, int *n)
 	return 0;
 }
 
-/* Dialling */
+/* ---- Connecting ---- */
 
 struct dial {
 	uv_connect_t *req;

@@ -1,6 +1,7 @@
 /*
- * libuv's TCP handles over the simulated network. Called by loop.c, which closes handles of every
- * kind; the rest is what uv.h declares.
+ * Replacements for libuv's TCP handles, on the simulated network.
+ *
+ * uv.h declares most of the interface. loop.c calls this function from uv_close().
  */
 #pragma once
 

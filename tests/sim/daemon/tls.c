@@ -1,7 +1,9 @@
 /*
- * TLS without ciphers, in place of base/crypt/tls.c: the same order of messages (a client is done
- * before the server has judged its certificate), the same judgements, alerts and goodbyes. Records
- * are a type, a length and plain bytes.
+ * TLS without encryption, replacing base/crypt/tls.c.
+ *
+ * It has the same certificate checks, alerts and close notification, and the same message order:
+ * the client finishes before the server has verified its certificate. A record is a type, a length
+ * and plaintext.
  */
 #include "base/crypt/tls_session.h"
 
@@ -22,10 +24,10 @@ struct tls_identity {
 	struct certs chain, roots;
 };
 
-/* The `ssl` of a session. */
+/* A session's `ssl` member. */
 struct ssl_st {
 	bool greeted;
-	uint8_t head[HEAD]; /* of a record whose rest has not come */
+	uint8_t head[HEAD]; /* a partly received record header */
 	size_t head_n, left;
 	uint8_t type;
 };
@@ -111,7 +113,7 @@ static int record_add(struct tls *t, enum record type, const void *p, size_t n)
 	return 0;
 }
 
-/* Fails here, and tells the peer. */
+/* Fails the handshake and sends an alert to the peer. */
 static int refuse(struct tls *t)
 {
 	uint8_t code = t->untimely.code != 0;
@@ -120,7 +122,7 @@ static int refuse(struct tls *t)
 	return t->why.code;
 }
 
-/* What a peer's refusal means for this node: as base/crypt/tls.c says it. */
+/* Turns the peer's alert into the error code that base/crypt/tls.c returns. */
 static int refused(struct tls *t, bool ended)
 {
 	if (ended)
@@ -130,7 +132,7 @@ static int refused(struct tls *t, bool ended)
 	return err_set(&t->why, -EKEYREJECTED, "the peer does not accept this node's certificate");
 }
 
-/* Certificates and roots as one text: a server shows its roots as well. */
+/* Sends the certificate chain. A server also sends its roots. */
 static int certs_show(struct tls *t)
 {
 	auto_buf text = BUF_INIT(RECORD_MAX);
@@ -198,7 +200,7 @@ static int names_check(struct tls *t)
 	return 0;
 }
 
-/* The peer's certificates; a client may have none. */
+/* Verifies the peer's certificates. A client may have none. */
 static int peer_judge(struct tls *t, const void *p, size_t n)
 {
 	auto_certs given = {0};

@@ -1,6 +1,5 @@
 /*
- * The committed state, as the manager that is furthest has it, and the judgements that need it. See
- * story.h.
+ * The latest committed state on any manager, and the checks against it.
  */
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -68,7 +67,7 @@ const struct truth_node *truth_node(const struct truth *t, const char *id)
 	return NULL;
 }
 
-/* One that is gone may be called a manager, and never becomes a member. */
+/* An absent node can be promoted, but then never becomes a Raft member. */
 static bool is_member(const struct truth_node *n)
 {
 	return n->manager && n->raft_id;
@@ -83,7 +82,7 @@ unsigned truth_managers(const struct truth *t)
 	return n;
 }
 
-/* Nobody but an operator who has the node leave may take the log of a member away. */
+/* A member's log may be deleted only when an operator makes the node leave. */
 void truth_removal(struct host *h, const char *path)
 {
 	const char *name = strrchr(path, '/');
@@ -100,7 +99,7 @@ void truth_removal(struct host *h, const char *path)
 				 h->node.name);
 }
 
-/* At rest */
+/* ---- Convergence ---- */
 
 bool truth_manages(const struct host *h)
 {
@@ -109,7 +108,7 @@ bool truth_manages(const struct host *h)
 	return host_manages(h) && n && n->manager;
 }
 
-/* All who vote are managers by the state; whether those that are here vote, they are asked. */
+/* Checks that all Raft members are managers in the state. host_unrest() checks the converse. */
 static const char *group_unrest(const struct truth *t, struct raft_node *leader)
 {
 	static char why[128];
@@ -139,7 +138,7 @@ static bool votes(struct raft_node *leader, uint64_t id)
 	return false;
 }
 
-/* One that was promoted while it was off has no place in the group before it asks for one. */
+/* A node that was promoted while it was down has no Raft ID until it requests one. */
 static bool truth_votes(const struct host *h)
 {
 	const struct truth_node *n = truth_node(&story->truth, host_node(h));
@@ -169,8 +168,8 @@ static bool knows(const struct host *h, const struct host *other)
 }
 
 /*
- * Off while all managers that it knew became workers: it has nobody to ask, and nobody calls a
- * node that has no place in the group. An operator has it leave and join again.
+ * Returns true if none of the managers that the host knows is still a voter. It cannot reach the
+ * swarm, and no manager contacts a non-member, so an operator must make it leave and rejoin.
  */
 static bool is_lost(const struct host *h)
 {
@@ -180,7 +179,7 @@ static bool is_lost(const struct host *h)
 	return true;
 }
 
-/* One that was removed keeps its last state until an operator has it leave. */
+/* A removed node is exempt: it keeps its last state until an operator makes it leave. */
 static bool keeps_secrets(const struct host *h)
 {
 	static const char *const names[] = {"raft", "raft.key", "left/raft", "left/raft.key"};
@@ -253,7 +252,7 @@ const char *truth_unrest(struct story *s)
 			    is_reached);
 }
 
-/* Who has applied most. */
+/* Returns the manager that has applied the most. */
 static const struct host *furthest(const struct rig *r)
 {
 	const struct host *best = NULL;

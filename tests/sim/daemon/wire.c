@@ -1,6 +1,8 @@
 /*
- * See wire.h. Of each direction of a connection one event is under way, for the first part; so a
- * part that is sent again holds back those behind it, as in TCP.
+ * The simulated network between hosts.
+ *
+ * Each direction of a connection has one pending event, for its first segment. So a retransmitted
+ * segment blocks those behind it, as in TCP.
  */
 #include "sim/daemon/wire.h"
 
@@ -10,12 +12,12 @@
 #include "base/mem.h"
 #include "sim/daemon/host.h"
 
-#define WINDOW (512u << 10) /* bytes of a connection that nobody has read yet */
+#define WINDOW (512u << 10) /* maximum unread bytes per direction */
 #define WINDOW_MIN (16u << 10)
 #define PART (64u << 10)
-#define WINDOW_MS 100 /* a slow link holds so much of one connection */
+#define WINDOW_MS 100 /* on a slow link, the window holds this much transmission time */
 #define RESEND_US (200 * SIM_MS)
-#define DEAD_MS 20000 /* where the owner has said nothing */
+#define DEAD_MS 20000 /* default for dead_ms */
 
 static void queue_init(struct wire_queue *q)
 {
@@ -65,7 +67,7 @@ uint64_t wire_delay(const struct wire *w, const struct host *from, const struct 
 	       sim_random(w->sim, 100 + from->place.delay_us / 4);
 }
 
-/* When so many bytes are through a host's own link, one after the other. */
+/* Queues `n` bytes on a host's link and returns when they will have passed. */
 static uint64_t link_pass(uint64_t *free_at, uint64_t rate, uint64_t from, size_t n)
 {
 	if (rate == 0)
@@ -206,7 +208,7 @@ struct wire_end *wire_connect(struct wire *w, struct host *from, struct host *to
 	return e;
 }
 
-/* The kernel gives up: what was not read is read before the error is. */
+/* Breaks the connection. The owner reads any unread data before it gets the error. */
 static void end_break(struct wire_end *e, int why)
 {
 	struct wire_part *part = xcalloc(1, sizeof *part);
@@ -245,7 +247,7 @@ void wire_close(struct wire_end *e, bool reset)
 	queue_drop(&e->unread);
 }
 
-/* Silence for so long. */
+/* Times the connection out if the peer has been unreachable for dead_ms. */
 static void dead_fire(void *arg)
 {
 	struct wire_end *e = arg;

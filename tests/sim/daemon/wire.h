@@ -1,7 +1,9 @@
 /*
- * The network between the hosts: connections of bytes in order, with delay and bandwidth by host
- * and direction, partitions that may be of one direction alone, and TCP's ways of finding out that
- * the other end is gone. Knows nothing of libuv (socket.c) nor of what the bytes say.
+ * The simulated network between hosts.
+ *
+ * It provides ordered byte streams, latency and bandwidth per host and direction, one-way and
+ * two-way partitions, and TCP's detection of dead peers. It knows nothing about libuv (socket.c) or
+ * the payload.
  */
 #pragma once
 
@@ -15,26 +17,26 @@
 struct host;
 struct wire_end;
 
-/* A host's place in the network. */
+/* A host's network interface. */
 struct wire_place {
-	uint32_t ip;                 /* in the host's order of bytes */
-	uint64_t delay_us;           /* of each packet that leaves or comes */
-	uint64_t up_rate, down_rate; /* bytes a second; 0: no bound */
-	uint64_t up_free, down_free; /* when what was sent before is through */
+	uint32_t ip;                 /* in host byte order */
+	uint64_t delay_us;           /* latency of each packet sent or received */
+	uint64_t up_rate, down_rate; /* bytes per second; 0 means unlimited */
+	uint64_t up_free, down_free; /* when the data queued so far will have passed */
 };
 
 struct wire {
 	struct sim *sim;
-	struct wire_end *ends; /* all that ever were */
+	struct wire_end *ends; /* all ends ever created */
 	uint64_t cut_at[SIM_NODES]
-		       [SIM_NODES]; /* nothing goes from here to there since; 0: all does */
+		       [SIM_NODES]; /* by sender and recipient: when the link was cut, or 0 */
 };
 
-/* A piece on its way, or not yet read. */
+/* A segment that is in flight or unread. */
 struct wire_part {
 	struct wire_part *next;
 	uint64_t at;
-	int end; /* 0: bytes; else what the reader finds there: UV_EOF, UV_ECONNRESET */
+	int end; /* 0 for data, otherwise UV_EOF or UV_ECONNRESET */
 	size_t len, read;
 	uint8_t bytes[];
 };
@@ -46,38 +48,38 @@ struct wire_queue {
 
 /* One end of a connection. */
 struct wire_end {
-	struct wire_end *next; /* of all */
+	struct wire_end *next; /* in wire.ends */
 	struct wire_end *peer;
 	struct host *host;
 	unsigned life;
-	struct sockaddr_in address; /* its own */
-	struct wire_queue coming;   /* on its way to this end */
+	struct sockaddr_in address; /* the local address */
+	struct wire_queue coming;   /* in flight to this end */
 	struct wire_queue unread;
-	bool moving;      /* an event for the first that comes */
-	unsigned resends; /* of the first, in vain */
-	unsigned dead_ms; /* silence after which the peer is gone */
+	bool moving;      /* delivery of the first segment is scheduled */
+	unsigned resends; /* failed attempts to deliver the first segment */
+	unsigned dead_ms; /* timeout after which a silent peer is considered dead */
 	bool closed;      /* by its owner */
-	bool broken;      /* nothing comes or goes any more */
-	void *owner;      /* socket.c's */
+	bool broken;      /* reset or timed out */
+	void *owner;      /* the socket in socket.c */
 	void (*readable)(struct wire_end *e);
-	void (*writable)(struct wire_end *e); /* there is room again */
-	bool waits;                           /* for room */
+	void (*writable)(struct wire_end *e); /* the send window has opened */
+	bool waits;                           /* the owner is waiting for `writable` */
 };
 
-/* Two ends that are connected. The second has no owner yet. */
+/* Creates a connection and returns the end on `from`. Its peer has no owner yet. */
 struct wire_end *wire_connect(struct wire *w, struct host *from, struct host *to);
-/* How many of the bytes are taken: as many as there is room for. */
+/* Sends as many bytes as the window allows, and returns their number. */
 size_t wire_send(struct wire_end *e, const void *p, size_t n);
-/* The peer reads this after all bytes; a reset overtakes them. */
+/* Sends UV_EOF, which follows the data in flight, or a reset, which discards it. */
 void wire_end_send(struct wire_end *e, int end);
-/* Takes a read part; the sender has room for as much again. */
+/* Frees the first unread segment, which opens the sender's window. */
 void wire_part_done(struct wire_end *e);
 void wire_close(struct wire_end *e, bool reset);
-/* Whether packets go from one host to the other now, and how long one takes. */
+/* Return whether packets currently pass from one host to the other, and their latency. */
 bool wire_passes(const struct wire *w, const struct host *from, const struct host *to);
 uint64_t wire_delay(const struct wire *w, const struct host *from, const struct host *to);
 void wire_cut(struct wire *w, struct host *from, struct host *to, bool cut);
-/* The daemon of a host has ended, or its power has gone: its connections do. */
+/* Closes the host's connections. With `silent`, as after a power cut, peers must time out. */
 void wire_host_gone(struct wire *w, struct host *h, bool silent);
-/* The host is on again, and knows nothing of what was connected to it. */
+/* Resets the connections that peers still have to a host that has been powered on again. */
 void wire_host_back(struct wire *w, struct host *h);

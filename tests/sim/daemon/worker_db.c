@@ -1,8 +1,9 @@
 /*
- * The worker's database, in place of agent/worker/worker_store.c: a journal in the same file. Like
- * the real one it is never synced while the daemon runs, so a power cut keeps only a prefix.
+ * The worker's database, replacing agent/worker/worker_store.c with a journal in the same file.
  *
- * An entry is a length of 4 bytes, a task's ID, and its record, which is empty for a deletion.
+ * Like the real database, it is never synced while the daemon runs, so a power cut keeps only a
+ * prefix. An entry is a 4-byte length, a task ID and the task's record, which is empty for a
+ * deletion.
  */
 #include <fcntl.h>
 #include <string.h>

@@ -1,7 +1,9 @@
 /*
- * Keys and certificates without arithmetic, in place of base/crypt/x509.c: texts that say who made
- * them and for which key. What the product judges is judged as there: names, roles, both ends of
- * validity, who signed. Nobody in the simulation forges one.
+ * Keys and certificates without cryptography, replacing base/crypt/x509.c.
+ *
+ * A certificate is plain text that names its key and its issuer's key. Names, roles, validity
+ * periods and issuers are verified as in the product. Nothing in the simulation forges
+ * certificates.
  */
 #include "base/crypt/x509.h"
 
@@ -29,7 +31,7 @@ struct csr {
 struct cert {
 	int refs;
 	struct cert_info info;
-	char key[KEY_LEN + 1];    /* whose it is */
+	char key[KEY_LEN + 1];    /* the subject's key */
 	char issuer[KEY_LEN + 1]; /* the key that signed it */
 };
 
@@ -40,7 +42,7 @@ const char *cert_role_text(enum cert_role role)
 	return texts[role];
 }
 
-/* Keys */
+/* ---- Keys ---- */
 
 static struct pkey *key_wrap(const char *id)
 {
@@ -62,7 +64,7 @@ int pkey_new(struct pkey **ret, struct err *e)
 	return 0;
 }
 
-/* What stands behind the line that begins such a text; NULL when there is none. */
+/* Returns the text after the `begin` line, or NULL if there is none. */
 static const char *body_find(const char *text, size_t n, const char *begin)
 {
 	const char *at = memmem(text, n, begin, strlen(begin));
@@ -104,7 +106,7 @@ void buf_burn(struct buf *b)
 	buf_done(b);
 }
 
-/* Requests */
+/* ---- Certificate requests ---- */
 
 int csr_new(const struct pkey *k, struct buf *ret, struct err *e)
 {
@@ -142,7 +144,7 @@ void csr_free_at(struct csr **r)
 	csr_free(*r);
 }
 
-/* Certificates */
+/* ---- Certificates ---- */
 
 static void cert_text(const struct cert *c, char *ret, size_t size)
 {
@@ -154,7 +156,7 @@ static void cert_text(const struct cert *c, char *ret, size_t size)
 		       i->not_after_ns);
 }
 
-/* Times have whole seconds, as in the real ones. */
+/* Times are rounded down to whole seconds, as in real certificates. */
 static struct cert *cert_make(const char *key, const char *issuer, const char *name,
 			      enum cert_role role, const char *cluster, int64_t from, int64_t to)
 {
@@ -203,7 +205,7 @@ int cert_issue(const struct pkey *issuer_key, const struct cert *issuer, const s
 	return 0;
 }
 
-/* Reads the one at `*at` and goes behind it. NULL: there is none. */
+/* Parses the next certificate after `*at` and advances `*at`. Returns NULL if there is none. */
 static struct cert *cert_next(const char **at, const char *end)
 {
 	const char *body = body_find(*at, (size_t)(end - *at), BEGIN("CERTIFICATE"));
