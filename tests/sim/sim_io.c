@@ -535,7 +535,9 @@ static int disk_snapshot_put(struct raft_io *io, unsigned trailing,
 		d->change_count = 0;
 		change_push(d, snapshot->configuration_index);
 	} else if (snapshot->configuration_index != change_before(d, snapshot->index)) {
-		sim_fail(d->sim, "%s stores a snapshot at %llu with the group of %llu, not of %llu",
+		sim_fail(d->sim,
+			 "%s stores a snapshot at %llu with the configuration from entry %llu "
+			 "instead of %llu",
 			 d->node->name, snapshot->index, snapshot->configuration_index,
 			 change_before(d, snapshot->index));
 	}
@@ -567,7 +569,7 @@ static int disk_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *re
 	struct disk_read *r = xcalloc(1, sizeof(*r));
 
 	if (!d->snapshot.valid)
-		sim_fail(d->sim, "%s reads a snapshot that is not there", d->node->name);
+		sim_fail(d->sim, "%s reads a snapshot that does not exist", d->node->name);
 	r->disk = d;
 	r->req = req;
 	r->cb = cb;

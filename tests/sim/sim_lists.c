@@ -140,7 +140,7 @@ static int lists_prepare(void *arg, const void *p, size_t n, void **ret, struct 
 		at += 4;
 		if (count > (size_t)(end - at) / 4) {
 			lists_drop(NULL, s);
-			return err_set(e, -EBADMSG, "a list of %u is cut short", count);
+			return err_set(e, -EBADMSG, "a list of %u values is truncated", count);
 		}
 		for (; count > 0; count--, at += 4)
 			list_push(&s->list[i], le32_get(at));

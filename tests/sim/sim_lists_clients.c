@@ -184,7 +184,8 @@ static void look_locally(struct client *c, struct sim_node *n)
 		now.count[i] = lists->list[i].count;
 		now.digest[i] = list_digest(&lists->list[i], now.count[i]);
 		if (now.count[i] < last->count[i])
-			sim_fail(h->sim, "%s has shown %zu entries of list %u, and now shows %zu",
+			sim_fail(h->sim,
+				 "%s returned %zu entries of list %u earlier, but returns %zu now",
 				 n->name, last->count[i], i, now.count[i]);
 	}
 	*last = now;
@@ -307,7 +308,8 @@ static bool lists_at_rest(void *self)
 
 static const char *lists_why(void *self)
 {
-	return lists_idle(self) ? "the managers do not agree" : "a client waits for an answer";
+	return lists_idle(self) ? "the managers do not agree"
+				: "a client is waiting for a response";
 }
 
 /* ---- Checking the history ---- */
@@ -327,8 +329,10 @@ static void find_places(struct judge *j)
 			uint32_t value = l->values[k];
 
 			if (value == 0 || value > j->h->next_value || j->place[value] != 0) {
-				sim_fail(j->h->sim, "list %u holds %u twice, or nobody wrote it", i,
-					 value);
+				sim_fail(j->h->sim,
+					 "list %u contains %u, which is a duplicate or was never "
+					 "written",
+					 i, value);
 				return;
 			}
 			j->place[value] = k + 1;
@@ -342,7 +346,7 @@ static void judge_append(struct judge *j, const struct op *op)
 		sim_fail(j->h->sim, "the acknowledged append of %u to list %u is lost", op->value,
 			 op->list);
 	if (op->status == OP_REFUSED && j->place[op->value] != 0)
-		sim_fail(j->h->sim, "the refused append of %u to list %u was made", op->value,
+		sim_fail(j->h->sim, "the rejected append of %u to list %u was applied", op->value,
 			 op->list);
 }
 
@@ -351,7 +355,8 @@ static void judge_prefix(struct judge *j, unsigned list, size_t count, uint64_t 
 	const struct list *l = &j->end->list[list];
 
 	if (count > l->count || list_digest(l, count) != digest)
-		sim_fail(j->h->sim, "a read saw %zu entries of list %u that are not its beginning",
+		sim_fail(j->h->sim,
+			 "a read returned %zu entries of list %u that are not a prefix of it",
 			 count, list);
 }
 
@@ -404,11 +409,11 @@ static void judge_order(struct judge *j, unsigned list)
 		for (; at < hears && heard[at]->heard < asked[i]->asked; at++)
 			far = MAX_OF(far, reach(j, heard[at]));
 		if (reach(j, asked[i]) < far + (asked[i]->kind == OP_APPEND))
-			sim_fail(
-				j->h->sim,
-				"list %u: %s asked at %.3f ms reaches %zu, but %zu was seen before",
-				list, asked[i]->kind == OP_READ ? "a read" : "an append",
-				(double)asked[i]->asked / 1000, reach(j, asked[i]), far);
+			sim_fail(j->h->sim,
+				 "list %u: %s started at %.3f ms took effect at length %zu, but "
+				 "length %zu was seen earlier",
+				 list, asked[i]->kind == OP_READ ? "a read" : "an append",
+				 (double)asked[i]->asked / 1000, reach(j, asked[i]), far);
 	}
 	free(asked);
 	free(heard);

@@ -174,7 +174,7 @@ static void run_seed(const struct args *a, uint64_t seed, struct sim_result *sha
 	run_apart(a, seed, shared);
 	if (!shared->failure[0] && shared->digest != digest)
 		(void)snprintf(shared->failure, sizeof(shared->failure),
-			       "the second run went another way");
+			       "the second run differs from the first");
 }
 
 static int run_all(const struct args *a, struct sim_result *shared)

@@ -54,7 +54,8 @@ static void deliver(struct sim_node *from, struct sim_node *to, const void *p, s
 	if (!to->raft || net->cut[from->place][to->place])
 		return;
 	if (raft_node_receive(to->raft, from->name, p, len, &e) < 0)
-		sim_fail(from->sim, "%s refuses what %s sent: %s", to->name, from->name, e.msg);
+		sim_fail(from->sim, "%s rejects a message from %s: %s", to->name, from->name,
+			 e.msg);
 }
 
 static void on_packet(void *arg)

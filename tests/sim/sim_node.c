@@ -53,7 +53,7 @@ static void record_leader(struct sim_node *n, uint64_t term)
 		record.terms = size;
 	}
 	if (record.leaders[term] != 0 && record.leaders[term] != who)
-		sim_fail(n->sim, "%s leads in term %llu, in which node %u has led", n->name,
+		sim_fail(n->sim, "%s is the leader of term %llu, but so was node %u", n->name,
 			 (unsigned long long)term, (record.leaders[term] - 1) % SIM_NODES);
 	record.leaders[term] = who;
 }
@@ -86,8 +86,9 @@ static void record_entry(struct sim_node *n, uint64_t index, const void *p, size
 
 	record_room(index);
 	if (record.entries[index].hash != 0 && record.entries[index].hash != h)
-		sim_fail(n->sim, "%s applies another entry %llu than was applied before", n->name,
-			 (unsigned long long)index);
+		sim_fail(n->sim,
+			 "%s applies an entry %llu that differs from the one applied earlier",
+			 n->name, (unsigned long long)index);
 	record.entries[index].hash = h;
 }
 
@@ -121,7 +122,9 @@ static void check_group(struct sim_node *n)
 		group = r->configuration_committed_index;
 	if (r->snapshot.installing || group == sim_disk_group(n->disk))
 		return;
-	sim_fail(n->sim, "%s works with the group of entry %llu, its log's last is that of %llu",
+	sim_fail(n->sim,
+		 "%s uses the configuration from entry %llu, but the last one in its log is entry "
+		 "%llu",
 		 n->name, group, sim_disk_group(n->disk));
 }
 
@@ -236,8 +239,8 @@ static void commit_by_counting(struct sim_node *n)
 				votes += match >= index;
 		}
 		if (votes > voters / 2) {
-			sim_trace(n->sim, "%s counts to %llu of term %llu", n->name,
-				  (unsigned long long)index,
+			sim_trace(n->sim, "%s commits entry %llu of term %llu by counting replicas",
+				  n->name, (unsigned long long)index,
 				  (unsigned long long)node_log_term(r, index));
 			r->commit_index = index;
 			return;

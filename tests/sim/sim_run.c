@@ -413,7 +413,7 @@ static void heal(struct run *r)
 	const struct sim_workload *w = r->workload;
 	uint64_t until = s->now + w->heal_ms * SIM_MS;
 
-	sim_trace(s, "all is well again");
+	sim_trace(s, "all faults are repaired");
 	if (w->heal)
 		w->heal(r->history);
 	sim_net_heal(s->net);
@@ -430,7 +430,9 @@ static void heal(struct run *r)
 	while (!s->failure[0] && !formed(r)) {
 		if (s->now > until) {
 			describe(r);
-			sim_fail(s, "the group has not all its voters %u ms after all was well",
+			sim_fail(s,
+				 "the group is still missing voters %u ms after the faults were "
+				 "repaired",
 				 w->heal_ms);
 		}
 		if (w->form_step)
@@ -442,8 +444,8 @@ static void heal(struct run *r)
 	while (!s->failure[0] && !w->at_rest(r->history)) {
 		if (s->now > until) {
 			describe(r);
-			sim_fail(s, "not all is at rest %u ms after all was well: %s", w->heal_ms,
-				 w->why(r->history));
+			sim_fail(s, "no convergence %u ms after the faults were repaired: %s",
+				 w->heal_ms, w->why(r->history));
 			break;
 		}
 		sim_run(s, s->now + 100 * SIM_MS);

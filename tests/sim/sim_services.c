@@ -102,7 +102,7 @@ static void on_leading(void *arg, bool leading)
 	struct manager_life *m = arg;
 
 	sim_trace(m->services->sim, "%s %s", m->node->name,
-		  leading ? "is ready to lead" : "leads no more");
+		  leading ? "is ready to lead" : "is no longer the leader");
 	m->leading_us = leading ? m->services->sim->now : 0;
 	roles_wake(m);
 }
@@ -268,9 +268,9 @@ static const char *services_why(void *self)
 	const char *why = NULL;
 
 	if (!users_idle(v))
-		return "a user waits for an answer";
+		return "a user is waiting for a response";
 	(void)settled(v, &why);
-	return why ? why : "the cores always find something to do";
+	return why ? why : "the controllers keep making changes";
 }
 
 /* Checks that a new leader also finds nothing to reconcile. */
@@ -292,7 +292,7 @@ static void judge_new_leader(struct services *v)
 	leader = svc_leader(v);
 	if (!s->failure[0] && leader &&
 	    store_version(replica_store(leader->replica)) != v->quiet_version)
-		sim_fail(s, "a new leader finds something to do where all was at rest");
+		sim_fail(s, "a new leader changes a store that had converged");
 }
 
 static void services_judge(void *self)
@@ -305,7 +305,7 @@ static void services_judge(void *self)
 
 		first = i == 0 ? whole : first;
 		if (whole != first)
-			sim_fail(v->sim, "%s ends with another store", v->sim->nodes[i]->name);
+			sim_fail(v->sim, "%s ends with a different store", v->sim->nodes[i]->name);
 	}
 	check_writes(v, replica_store(((struct manager_life *)v->sim->nodes[0]->self)->replica));
 	judge_new_leader(v);

@@ -425,7 +425,7 @@ void agents_trouble(struct services *v)
 		a->manager = NULL;
 		break;
 	default:
-		sim_trace(s, "agent %u is well", a->place);
+		sim_trace(s, "agent %u recovers", a->place);
 		a->down = false;
 		memset(a->cut, false, sizeof a->cut);
 	}

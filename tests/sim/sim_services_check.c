@@ -41,13 +41,13 @@ static void check_task(struct manager_life *m, const struct task *old, const str
 		if (new->move &&new->o.version.index > m->services->highest)
 			check_move(m, new);
 		if (new->status.state != TASK_NEW)
-			sim_fail(s, "task %s is made in state %s", new->o.id,
+			sim_fail(s, "task %s is created in state %s", new->o.id,
 				 task_state_name(new->status.state));
 		return;
 	}
 	if (new->move &&new->move->up && !(old->move && old->move->up) &&
 	    new->status.state < TASK_RUNNING && !drain_is_over(new))
-		sim_fail(s, "task %s has taken another's place and is %s", new->o.id,
+		sim_fail(s, "task %s has replaced another task but is in state %s", new->o.id,
 			 task_state_name(new->status.state));
 	if (new->status.state < old->status.state || new->desired < old->desired)
 		sim_fail(s, "task %s goes back from %s (%s) to %s (%s)", new->o.id,
@@ -176,7 +176,7 @@ static void check_unique(struct sim *sim, struct strs *s, const char *what)
 		qsort(s->v, s->n, sizeof *s->v, text_compare);
 	for (size_t i = 1; i < s->n; i++)
 		if (strcmp(s->v[i - 1], s->v[i]) == 0)
-			sim_fail(sim, "%s given out twice: %s", what, s->v[i]);
+			sim_fail(sim, "%s allocated twice: %s", what, s->v[i]);
 	strs_done(s);
 }
 
@@ -293,11 +293,12 @@ static void check_update(struct sim *sim, const struct store *s, const struct se
 		if (over && task_is_wanted(t) &&
 		    service_template_fit(svc, store_template(s, t->service, t->template_version)) ==
 			    TEMPLATE_DIFFERS)
-			sim_fail(sim, "the update of %s has ended, but task %s is an older one",
+			sim_fail(sim, "the update of %s has ended, but task %s is outdated",
 				 svc->o.id, t->o.id);
 	}
 	if (n > rules.parallelism)
-		sim_fail(sim, "%" PRIu64 " tasks of %s are updated at once, %" PRIu64 " may be", n,
+		sim_fail(sim,
+			 "%" PRIu64 " tasks of %s are updated at once, %" PRIu64 " are allowed", n,
 			 svc->o.id, rules.parallelism);
 }
 
@@ -352,7 +353,9 @@ void check_version(struct manager_life *m, uint64_t version)
 	uint64_t whole;
 
 	if (record->batch != 0 && m->batch != 0 && record->batch != m->batch)
-		sim_fail(v->sim, "%s applies another version %" PRIu64 " than was applied before",
+		sim_fail(v->sim,
+			 "%s applies a version %" PRIu64
+			 " that differs from the one applied earlier",
 			 m->node->name, version);
 	if (record->batch == 0)
 		record->batch = m->batch;
@@ -360,8 +363,8 @@ void check_version(struct manager_life *m, uint64_t version)
 	if (m->batch == 0 || version % SVC_COMPARE == 0) {
 		whole = check_whole(m);
 		if (record->whole != 0 && record->whole != whole)
-			sim_fail(v->sim, "%s has another store at version %" PRIu64, m->node->name,
-				 version);
+			sim_fail(v->sim, "%s has a different store at version %" PRIu64,
+				 m->node->name, version);
 		record->whole = whole;
 	}
 	m->batch = 0;
@@ -429,8 +432,8 @@ void write_answer(struct services *v, size_t number, int status, uint64_t versio
 	/* A rebalance request may be a no-op, which creates no new version. */
 	if (version <= w->after && w->op != CONTROL_SERVICE_REBALANCE)
 		sim_fail(v->sim,
-			 "write %zu is acknowledged with version %" PRIu64 ", asked when %" PRIu64
-			 " had been acknowledged",
+			 "write %zu is acknowledged with version %" PRIu64
+			 ", but was sent after version %" PRIu64 " had been acknowledged",
 			 number, version, w->after);
 	if (!w->unmarked && w->applied != version)
 		sim_fail(v->sim,
@@ -501,10 +504,11 @@ static const char *service_converged(const struct store *s, const struct service
 				       svc->spec.name, t->slot, task_state_name(t->status.state));
 		if (wanted && (!task_has_arrived(svc, t) || (!service_is_job(&svc->spec) &&
 							     !service_task_is_current(s, svc, t))))
-			return because("task %s (%s.%" PRIu64 ") is wanted %s and %s: %s", t->o.id,
-				       svc->spec.name, t->slot, task_state_name(t->desired),
-				       task_state_name(t->status.state),
-				       t->status.err ? t->status.err : "");
+			return because(
+				"task %s (%s.%" PRIu64 ") has desired state %s and state %s: %s",
+				t->o.id, svc->spec.name, t->slot, task_state_name(t->desired),
+				task_state_name(t->status.state),
+				t->status.err ? t->status.err : "");
 		if (wanted || t->status.state == TASK_COMPLETE)
 			filled[place] = 1;
 	}
@@ -532,7 +536,8 @@ static const char *removal_waits(const struct store *s, const struct service *sv
 	t = store_walk_next(&w);
 	if (!t)
 		return because("service %s is being removed though it has no task", svc->o.id);
-	return because("service %s is being removed: task %s on node %s is wanted %s and %s%s",
+	return because("service %s is being removed: task %s on node %s has desired state %s and "
+		       "state %s%s",
 		       svc->o.id, t->o.id, t->node ? t->node : "", task_state_name(t->desired),
 		       task_state_name(t->status.state), t->evicted ? ", evicted" : "");
 }
@@ -546,7 +551,7 @@ static const char *leftovers(const struct store *s)
 
 	for (store_walk_kind(&w, s, KIND_TASK); (t = store_walk_next(&w));)
 		if (!store_service(s, t->service))
-			return because("task %s of no service is left", t->o.id);
+			return because("task %s is left without a service", t->o.id);
 	for (store_walk_kind(&w, s, KIND_TEMPLATE); (template = store_walk_next(&w));) {
 		const struct service *svc = store_service(s, template->service);
 
@@ -609,12 +614,14 @@ void check_writes(struct services *v, const struct store *s)
 		bool removal = is_removal(w);
 
 		if (w->status == WRITE_REFUSED && w->applied != 0 && !removal)
-			sim_fail(v->sim, "write %zu was refused, and made", i);
+			sim_fail(v->sim, "write %zu was rejected but applied", i);
 		if (w->status != WRITE_OK || w->op == CONTROL_NODE_UPDATE)
 			continue;
 		if (removal && store_get(s, w->kind, w->id))
-			sim_fail(v->sim, "what write %zu removed is there: %s", i, w->id);
+			sim_fail(v->sim, "the object that write %zu removed still exists: %s", i,
+				 w->id);
 		if (!removal && !removal_was_asked(v, w->id) && !store_get(s, w->kind, w->id))
-			sim_fail(v->sim, "what write %zu made is gone: %s", i, w->id);
+			sim_fail(v->sim, "the object that write %zu created is missing: %s", i,
+				 w->id);
 	}
 }

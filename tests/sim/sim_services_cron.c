@@ -86,17 +86,19 @@ static void check_start(struct services *v, const struct store *store, const str
 	v->started++;
 	if (!is_meant(s, since, now))
 		sim_fail(v->sim,
-			 "job %s was started, though its schedule means no time between "
-			 "%" PRId64 " and %" PRId64,
+			 "job %s was started, but has no scheduled time between %" PRId64
+			 " and %" PRId64,
 			 svc->spec.name, since, now);
 	else if (service_iteration(svc) != next)
 		sim_fail(v->sim, "job %s goes from iteration %" PRIu64 " to %" PRIu64,
 			 svc->spec.name, was->iteration, service_iteration(svc));
 	else if (s->overlap == OVERLAP_FORBID && t)
-		sim_fail(v->sim, "job %s was started, while task %s of its last iteration runs",
+		sim_fail(v->sim,
+			 "job %s was started while task %s of its previous iteration is running",
 			 svc->spec.name, t->o.id);
 	else if (!s->run_missed && !is_meant(s, MAX_OF(since, now - SCHEDULE_LATE_NS), now))
-		sim_fail(v->sim, "job %s makes up for a time that was missed", svc->spec.name);
+		sim_fail(v->sim, "job %s runs for a missed time, against its policy",
+			 svc->spec.name);
 }
 
 static void check_one(struct services *v, const struct store *store, const struct service *svc)
@@ -113,7 +115,7 @@ static void check_one(struct services *v, const struct store *store, const struc
 	    __real_schedule_read(&svc->spec, &s, NULL) == 0)
 		check_start(v, store, svc, &s, r);
 	else if (same && job->iteration.index != r->iteration)
-		sim_fail(v->sim, "job %s is in another iteration, and was not started",
+		sim_fail(v->sim, "job %s changed its iteration without being started",
 			 svc->spec.name);
 	r->spec_version = svc->spec_version;
 	r->iteration = job->iteration.index;

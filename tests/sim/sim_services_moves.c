@@ -91,7 +91,7 @@ static void check_service(struct sim *sim, const struct store *s, const struct s
 		old = store_task(s, t->move->of);
 		if (old && old->desired == TASK_SHUTDOWN && old->status.state == TASK_RUNNING &&
 		    t->status.state != TASK_RUNNING && !must_leave(s, old) && !has_open_update(svc))
-			sim_fail(sim, "task %s was stopped before %s, which takes its place, runs",
+			sim_fail(sim, "task %s was stopped before its replacement %s was running",
 				 old->o.id, t->o.id);
 	}
 	if (n > (rules.parallelism == UINT64_MAX ? 1 : rules.parallelism))

@@ -43,7 +43,7 @@ static int build_known(struct replica_op *op, struct control *c, struct err *e)
 	struct node *n;
 
 	if (store_node(c->view, call->request.new_node->o.id))
-		return err_set(e, -EEXIST, "it is known already");
+		return err_set(e, -EEXIST, "the node already exists");
 	n = table_dup(&node_table, call->request.new_node);
 	n->o.kind = KIND_NODE;
 	n->o.refs = 1;
@@ -85,7 +85,7 @@ static void retire(struct services *v, struct sim_node *n)
 {
 	if (n->retired)
 		return;
-	sim_trace(v->sim, "%s is no manager any more, and throws its log away", n->name);
+	sim_trace(v->sim, "%s is no longer a manager, and discards its log", n->name);
 	if (n->raft)
 		sim_node_crash(n);
 	sim_disk_free(n->disk);

@@ -69,8 +69,9 @@ void check_runs(struct services *v, const struct store *view, const struct task 
 		/* With start-first, tasks that are being stopped do not count. */
 		if (!beside || (task_is_wanted(other) && ++others > 1)) {
 			sim_fail(v->sim,
-				 "task %s of slot %" PRIu64 " on %s starts while %s on %s runs, "
-				 "which is %s and wanted %s%s",
+				 "task %s of slot %" PRIu64
+				 " on %s starts while %s is running on %s, with state %s and "
+				 "desired state %s%s",
 				 t->o.id, t->slot, t->node, other->o.id, other->node,
 				 task_state_name(other->status.state),
 				 task_state_name(other->desired),
@@ -147,9 +148,7 @@ void slots_service_changed(struct services *v, const struct service *old, const 
 	r = record_of(v, new->o.id);
 	if (is_rollback(new) &&
 	    (!r->before || !table_equal(&service_spec_table, r->before, &new->spec)))
-		sim_fail(v->sim,
-			 "the rollback of service %s leads to another specification than "
-			 "it had",
+		sim_fail(v->sim, "the rollback of service %s does not restore its previous spec",
 			 new->spec.name);
 	if (is_back(new))
 		v->rollbacks++;

@@ -73,7 +73,7 @@ static int op_apply(const struct op *op, struct err *e)
 	struct sim_container *c = container_find(h, op->task);
 
 	if (!c && op->kind == OP_PREPARE && op->given_up)
-		return err_set(e, -ECANCELED, "it is not wanted any more");
+		return err_set(e, -ECANCELED, "the task is no longer wanted");
 	if (!c && op->kind == OP_PREPARE && !op->image[0])
 		return err_set(e, -EAGAIN, "no manager has resolved the image");
 	if (!c && op->kind == OP_PREPARE) {

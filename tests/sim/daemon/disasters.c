@@ -136,7 +136,7 @@ static void revert(struct story *s, struct host *h)
 		faults_end(s);
 		pass(s, 10000, 10000);
 	}
-	sim_trace(&s->rig->sim, "an old %s is put back on %s", snapshot ? "snapshot" : "copy",
+	sim_trace(&s->rig->sim, "an old %s is restored on %s", snapshot ? "snapshot" : "copy",
 		  h->node.name);
 	lineage_host_copied(h, h);
 	host_copy_put(h, kept.copies[h->node.place], snapshot);
@@ -300,9 +300,9 @@ static const char *member_unrest(const struct host *h)
 		return "";
 	if (generation_compare(swarm_generation(winner->swarm), swarm_generation(h->swarm)) !=
 	    GENERATION_SAME)
-		return "a node is in another generation";
+		return "a node is in a different generation";
 	if (leads(h) && h != winner)
-		return "two managers lead";
+		return "there are two leaders";
 	return store_node(store, host_node(h))->status.state == NODE_READY ? "" : "a node is down";
 }
 
@@ -311,7 +311,7 @@ static const char *swarm_unrest(void)
 	if (!winner || !leads(winner))
 		winner = host_any(story, leads);
 	if (!winner)
-		return "nobody leads";
+		return "there is no leader";
 	for (unsigned i = 0; i < rig->n_hosts; i++)
 		if (*member_unrest(rig->hosts[i]))
 			return member_unrest(rig->hosts[i]);
@@ -328,7 +328,7 @@ static void rest_await(struct story *s, const char *(*unrest)(void))
 	while (*unrest() && sim->now < until && !sim->failure[0]);
 	if (*unrest()) {
 		truth_describe(s);
-		sim_fail(sim, "not at rest after %u ms: %s", REST_MS, unrest());
+		sim_fail(sim, "no convergence after %u ms: %s", REST_MS, unrest());
 	}
 }
 

@@ -108,7 +108,7 @@ int raft_disk_new(struct raft_disk **ret, uv_loop_t *loop, const char *dir, stru
 	if (memcmp(log->key, none, sizeof none) == 0)
 		memcpy(log->key, digest, sizeof digest);
 	else if (memcmp(log->key, digest, sizeof digest) != 0)
-		return err_set(e, -EBADMSG, "the raft log was sealed with another key");
+		return err_set(e, -EBADMSG, "the Raft log was encrypted with a different key");
 	*ret = xcalloc(1, sizeof **ret);
 	**ret = (struct raft_disk){.host = h, .log = log, .io = sim_disk_open(log->disk)};
 	writes_watch((*ret)->io);
@@ -163,7 +163,7 @@ int raft_disk_read(const char *dir, struct seal_key *key, const struct raft_disk
 	if (rc == 0)
 		rc = sim_disk_read(log->disk, &disk);
 	if (rc == 0 && ret->last == 0)
-		rc = err_set(e, -EBADMSG, "nothing of the raft log can be read: it is empty");
+		rc = err_set(e, -EBADMSG, "cannot read the Raft log: it is empty");
 	return rc;
 }
 

@@ -64,14 +64,14 @@ static void fault_link(struct story *s, struct host *h)
 	if (sim_once_in(sim, 3)) {
 		h->place.up_rate = 20000ull << sim_random(sim, 8);
 		h->place.delay_us = sim_random(sim, 30 * SIM_MS);
-		sim_trace(sim, "%s sends %llu bytes a second, after %llu us", h->node.name,
-			  (unsigned long long)h->place.up_rate,
+		sim_trace(sim, "%s sends %llu bytes per second, with a latency of %llu us",
+			  h->node.name, (unsigned long long)h->place.up_rate,
 			  (unsigned long long)h->place.delay_us);
 		return;
 	}
 	if (other == h)
 		return;
-	sim_trace(sim, "the link of %s and %s changes", h->node.name, other->node.name);
+	sim_trace(sim, "the link between %s and %s changes", h->node.name, other->node.name);
 	wire_cut(&s->rig->wire, h, other, !sim_once_in(sim, 4));
 	if (sim_once_in(sim, 2))
 		wire_cut(&s->rig->wire, other, h, true);

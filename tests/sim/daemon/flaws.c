@@ -154,7 +154,7 @@ int __wrap_swarm_yield(struct swarm *s, const struct call_card *card, struct err
 		return __real_swarm_yield(s, card, e);
 	swarm_generation_follow(s, card);
 	swarm_role_change(s);
-	return err_set(e, -ESTALE, "this manager gives way");
+	return err_set(e, -ESTALE, "this manager yields");
 }
 
 int __real_revive_renew(struct store *s, const struct revive_self *self, struct err *e);

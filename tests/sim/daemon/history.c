@@ -102,7 +102,7 @@ static void must(struct story *s, struct ask *a, const char *what)
 	if (sim->failure[0])
 		return;
 	if (!a || !request_wait(s->rig, a, FORM_MS))
-		sim_fail(sim, "%s has no answer", what);
+		sim_fail(sim, "%s got no response", what);
 	else if (a->status < 0)
 		sim_fail(sim, "%s failed: %s", what, a->why);
 }
@@ -185,7 +185,8 @@ static void write_last(struct story *s)
 		rig_run(s->rig, s->rig->sim.now + 300 * SIM_MS);
 	}
 	if (!a || a->status < 0 || !a->done)
-		sim_fail(&s->rig->sim, "the swarm takes no writes: %s", a ? a->why : "no manager");
+		sim_fail(&s->rig->sim, "the swarm accepts no writes: %s",
+			 a ? a->why : "no manager");
 }
 
 static void heal(struct story *s)
@@ -195,7 +196,7 @@ static void heal(struct story *s)
 	uint64_t until;
 
 	faults_end(s);
-	sim_trace(sim, "all is well from here on");
+	sim_trace(sim, "all faults are repaired");
 	until = sim->now + REST_MS * SIM_MS;
 	do {
 		rig_run(s->rig, sim->now + 200 * SIM_MS);
@@ -208,7 +209,8 @@ static void heal(struct story *s)
 	if (*why)
 		truth_describe(s);
 	if (*why)
-		sim_fail(sim, "not at rest %u ms after all was well: %s", REST_MS, why);
+		sim_fail(sim, "no convergence %u ms after the faults were repaired: %s", REST_MS,
+			 why);
 	else
 		write_last(s);
 	rig_run(s->rig, sim->now + CALM_MS * SIM_MS);

@@ -25,7 +25,7 @@ struct rig *rig;
 static void never_opened(struct sim_node *n, bool bootstrap)
 {
 	(void)bootstrap;
-	sim_fail(n->sim, "%s is no node of this kind", n->name);
+	sim_fail(n->sim, "%s must be started with host_start()", n->name);
 }
 
 static const struct sim_program daemon_program = {.open = never_opened};

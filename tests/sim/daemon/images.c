@@ -55,5 +55,5 @@ void engine_share_order(struct engine *e, const struct share_order *o)
 
 int engine_share_accept(struct engine *e, struct stream *stream, struct err *err)
 {
-	return err_set(err, -EACCES, "nobody takes an image here");
+	return err_set(err, -EACCES, "image transfers are not simulated");
 }

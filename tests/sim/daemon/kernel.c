@@ -109,7 +109,8 @@ int net_local_address(const struct net_host *unused, const char *text, const cha
 	(void)unused;
 	(void)inet_ntop(AF_INET, &own, mine, sizeof mine);
 	if (text && *text && strcmp(text, mine) != 0)
-		return err_set(e, -EADDRNOTAVAIL, "%s: %s is no address of this host", flag, text);
+		return err_set(e, -EADDRNOTAVAIL, "%s: %s is not an address of this host", flag,
+			       text);
 	return net_ip_parse(mine, ret);
 }
 

@@ -96,7 +96,7 @@ static void run_one(const struct args *a, uint64_t seed, struct history_result *
 
 	memset(ret, 0, sizeof *ret);
 	if (mkdir(a->folder, 0700) < 0) {
-		(void)snprintf(ret->failure, sizeof ret->failure, "cannot make %s: %s", a->folder,
+		(void)snprintf(ret->failure, sizeof ret->failure, "cannot create %s: %s", a->folder,
 			       strerror(errno));
 		return;
 	}
@@ -145,7 +145,7 @@ static void run_seed(const struct args *a, uint64_t seed, struct history_result 
 	run_apart(a, seed, shared);
 	if (!shared->failure[0] && shared->digest != digest)
 		(void)snprintf(shared->failure, sizeof shared->failure,
-			       "the second run went another way");
+			       "the second run differs from the first");
 }
 
 /* Returns true if the seed passes without the injected bug, which therefore caused the failure. */

@@ -59,7 +59,7 @@ void requests_lost(struct host *h)
 	for (a = asks; a; a = next) {
 		next = a->next;
 		if (a->host == h)
-			request_endpoint(a, REQUEST_LOST, "the daemon has ended");
+			request_endpoint(a, REQUEST_LOST, "the daemon has exited");
 	}
 }
 
@@ -116,7 +116,7 @@ static void recover_begin(struct ask *a, struct api_swarm *api)
 	else if (api->active(api->arg))
 		api->init(api->arg, &init, swarm_answered, a);
 	else
-		request_endpoint(a, REQUEST_NONE, "it is in no swarm");
+		request_endpoint(a, REQUEST_NONE, "the node is not in a swarm");
 }
 
 static void restore_begin(struct ask *a, struct api_swarm *api)

@@ -118,7 +118,7 @@ static const char *task_unrest(const struct store *store, const struct task *t, 
 		other = is_shown_running(peer) ? running_find(peer, counts, &n) : NULL;
 		if (other && peer->template_version == t->template_version &&
 		    strcmp(other->image, c->image) != 0)
-			return "runs another image than a task of the same version";
+			return "runs a different image from another task of the same version";
 	}
 	return NULL;
 }

@@ -127,8 +127,8 @@ static int refused(struct tls *t, bool ended)
 {
 	if (ended)
 		return err_set(&t->why, -EKEYEXPIRED,
-			       "the peer says that this node's certificate is not valid now: it "
-			       "has ended, or a clock is wrong");
+			       "the peer reports that this node's certificate is not currently "
+			       "valid: it has expired, or a clock is wrong");
 	return err_set(&t->why, -EKEYREJECTED, "the peer does not accept this node's certificate");
 }
 

@@ -94,8 +94,7 @@ void truth_removal(struct host *h, const char *path)
 	for (unsigned i = 0; i < t->n_nodes; i++)
 		if (t->nodes[i].manager && t->nodes[i].raft_id == h->member)
 			sim_fail(&h->rig->sim,
-				 "%s deletes its raft log, though by the committed state it is a "
-				 "manager",
+				 "%s deletes its Raft log, but is a manager in the committed state",
 				 h->node.name);
 }
 
@@ -120,8 +119,8 @@ static const char *group_unrest(const struct truth *t, struct raft_node *leader)
 
 		if (node && node->manager && node->raft_id == v[i].id)
 			continue;
-		(void)snprintf(why, sizeof why, "the raft group has %s, which is no manager",
-			       v[i].node);
+		(void)snprintf(why, sizeof why,
+			       "the Raft group includes %s, which is not a manager", v[i].node);
 		return why;
 	}
 	return "";
@@ -207,12 +206,12 @@ static const char *host_unrest(const struct truth *t, const struct host *h,
 	if (n && (!n->manager || !n->raft_id || !host_manages(h)) && is_lost(h))
 		return "";
 	if (keeps_secrets(h))
-		return "is no manager and has the swarm's state on its disk";
+		return "is not a manager but has the swarm's state on its disk";
 	if (!n)
 		return "";
 	if (n->manager != host_manages(h))
-		return n->manager ? "is no manager, though the state says so"
-				  : "is a manager, though the state says worker";
+		return n->manager ? "is not a manager, but the state says that it is"
+				  : "is a manager, but the state says that it is a worker";
 	if (n->manager && !votes(leader, n->raft_id))
 		return "is a manager and has no vote";
 	if (!n->ready)
@@ -235,7 +234,7 @@ const char *truth_unrest(struct story *s)
 	const char *text;
 
 	if (!leader)
-		return "nobody leads";
+		return "there is no leader";
 	if (voters_lost(container_of(leader, struct host, node)))
 		return "the leader has not noticed yet that most managers are lost";
 	text = group_unrest(&s->truth, leader->raft);
@@ -285,7 +284,7 @@ void truth_describe(struct story *s)
 		const struct raft *r = h->node.raft ? &h->node.raft->raft : NULL;
 		const struct truth_node *n = truth_node(&s->truth, host_node(h));
 
-		sim_trace(&s->rig->sim, "%s is %s, node %s, by the state %s", h->node.name,
+		sim_trace(&s->rig->sim, "%s is %s, node %s, role in the state: %s", h->node.name,
 			  host_phase(h), host_node(h),
 			  !n           ? "unknown"
 			  : n->manager ? "a manager"

@@ -86,7 +86,7 @@ int pkey_read(const char *pem, size_t n, struct pkey **ret, struct err *e)
 int pkey_write(const struct pkey *k, struct buf *ret, struct err *e)
 {
 	if (buf_addf(ret, BEGIN("PRIVATE KEY") "%s" END("PRIVATE KEY"), k->id) < 0)
-		return err_set(e, -EMSGSIZE, "the private key does not fit where it is written");
+		return err_set(e, -EMSGSIZE, "the private key does not fit in the buffer");
 	return 0;
 }
 
@@ -192,10 +192,11 @@ int cert_issue(const struct pkey *issuer_key, const struct cert *issuer, const s
 	int64_t life = what->life_ns ? what->life_ns : CERT_NODE_NS;
 
 	if (life < CERT_NODE_MIN_NS || life > CERT_ROOT_NS)
-		return err_set(e, -EINVAL, "a node certificate cannot hold for so long");
+		return err_set(e, -EINVAL,
+			       "the node certificate's validity period is out of range");
 	if (what->now_ns >= issuer->info.not_after_ns)
 		return err_set(e, -EKEYEXPIRED,
-			       "the cluster's root certificate has ended: it must be rotated");
+			       "the cluster's root certificate has expired: it must be rotated");
 	*ret = cert_make(
 		csr->key, issuer_key->id, what->node_id, what->role, what->cluster_id,
 		issuer->info.not_before_ns <= what->now_ns
@@ -243,7 +244,7 @@ int cert_write(const struct cert *c, struct buf *ret, struct err *e)
 
 	cert_text(c, text, sizeof text);
 	if (buf_addf(ret, BEGIN("CERTIFICATE") "%s" END("CERTIFICATE"), text) < 0)
-		return err_set(e, -EMSGSIZE, "the certificate does not fit where it is written");
+		return err_set(e, -EMSGSIZE, "the certificate does not fit in the buffer");
 	return 0;
 }
 
@@ -291,7 +292,7 @@ int cert_match(const struct cert *c, const struct pkey *k, struct err *e)
 {
 	if (strcmp(c->key, k->id) == 0)
 		return 0;
-	return err_set(e, -EKEYREJECTED, "the certificate of %s was not made for this key",
+	return err_set(e, -EKEYREJECTED, "the certificate of %s does not match this key",
 		       c->info.common_name);
 }
 
@@ -332,19 +333,19 @@ static const struct cert *issuer_of(const struct cert *c, const struct certs *ro
 int cert_timely(const struct cert_info *info, int64_t at_ns, struct err *e)
 {
 	if (at_ns >= info->not_after_ns)
-		return err_set(e, -EKEYEXPIRED, "the certificate of %s has ended",
+		return err_set(e, -EKEYEXPIRED, "the certificate of %s has expired",
 			       info->common_name);
 	if (at_ns < info->not_before_ns)
-		return err_set(e, -EKEYREJECTED,
-			       "the certificate of %s begins only later: look at the clocks of "
-			       "both machines",
-			       info->common_name);
+		return err_set(
+			e, -EKEYREJECTED,
+			"the certificate of %s is not valid yet: check the clocks of both hosts",
+			info->common_name);
 	return 0;
 }
 
 int certs_verify(const struct certs *chain, const struct certs *roots, int64_t at_ns, struct err *e)
 {
 	if (!chain->n || !issuer_of(chain->v[0], roots))
-		return err_set(e, -EKEYREJECTED, "the certificate is not of this cluster");
+		return err_set(e, -EKEYREJECTED, "the certificate does not belong to this cluster");
 	return cert_timely(&chain->v[0]->info, at_ns, e);
 }
