@@ -37,7 +37,7 @@ struct args {
 
 static const char usage[] =
 	"usage: shoal-sim-daemon --seeds A..B [--steps N] [--fault NAME [--expect]]\n"
-	"                        [--without ABOUT] [--trace] [--twice] [--inside]\n";
+	"                        [--without KIND] [--trace] [--twice] [--inside]\n";
 
 static int parse_seeds(const char *text, struct args *a)
 {
