@@ -1,4 +1,4 @@
-# Compiler flags and the two helpers with which every folder says what it is.
+# Compiler flags, and the functions that define a layer's library and its unit tests.
 
 add_compile_definitions(_GNU_SOURCE SHOAL_VERSION="${PROJECT_VERSION}")
 add_compile_options(-Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla
@@ -27,7 +27,7 @@ elseif(SHOAL_RACES)
 else()
 	add_compile_definitions($<$<CONFIG:Release>:_FORTIFY_SOURCE=2>)
 endif()
-# Everything is instrumented but the mains; the fuzzers' own link adds libFuzzer's.
+# All code is instrumented, but only the fuzzers link libFuzzer's main().
 if(SHOAL_FUZZ)
 	if(NOT CMAKE_C_COMPILER_ID MATCHES Clang)
 		message(FATAL_ERROR "SHOAL_FUZZ needs clang: -DCMAKE_C_COMPILER=clang")
@@ -38,9 +38,8 @@ endif()
 add_compile_options(-ffunction-sections -fdata-sections)
 add_link_options(-Wl,--as-needed -Wl,--gc-sections -Wl,-z,relro -Wl,-z,now)
 
-# shoal_library(NAME DEPS lib...): the static library of this folder, from the .c files in it and in
-# its rooms.
-# A folder may depend only on what stands below it; tests/tidy checks the includes.
+# shoal_library(NAME DEPS lib...) builds a static library from all .c files below this directory.
+# tests/tidy/floors.py defines which layers it may depend on.
 function(shoal_library name)
 	cmake_parse_arguments(ARG "" "" "DEPS" ${ARGN})
 	file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
@@ -81,10 +80,10 @@ function(shoal_tests folder)
 			"$<$<C_COMPILER_ID:GNU>:-Wno-format-truncation;-Wno-restrict>")
 		target_link_libraries(${target} PRIVATE ${ARG_LIBS} PkgConfig::CMOCKA)
 		add_dependencies(unit-tests ${target})
-		# So that a test can put its own function before one of libc.
+		# This lets a test override a function of libc.
 		set_target_properties(${target} PROPERTIES ENABLE_EXPORTS ON)
 		add_test(NAME unit/${folder}/${name} COMMAND ${target})
-		# No test asks a registry outside of this machine: port 9 answers nobody.
+		# Tests must not contact outside registries. Nothing listens on port 9.
 		set_tests_properties(unit/${folder}/${name} PROPERTIES TIMEOUT 600
 			SKIP_RETURN_CODE 77
 			ENVIRONMENT "HTTP_PROXY=http://127.0.0.1:9;HTTPS_PROXY=http://127.0.0.1:9")

@@ -366,7 +366,8 @@ static void recover_start(struct swarm *s, const struct swarm_recover *request, 
 	r->done = done;
 	r->done_arg = done_arg;
 	if (rc == 0) {
-		swarm_ready_cancel(s);
+		if (!r->dry_run)
+			swarm_ready_cancel(s);
 		swarm_state_copy(&r->state, &s->state);
 		r->log = xasprintf("%s/raft", s->dir);
 		rc = swarm_seal_key(s, &r->key, &r->err);

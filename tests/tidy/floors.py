@@ -8,7 +8,7 @@ import re
 from source import FLOORS, c_files, includes
 
 # base files that need libc alone: what the shim and the OCI command may use.
-BASE_LIBC = {"err", "mem", "buf", "log", "clock", "id", "file", "signal", "addr", "pump"}
+BASE_LIBC = {"err", "mem", "buf", "log", "clock", "id", "file", "signal", "addr", "pump", "parse"}
 FREESTANDING = ("runtime/container", "runtime/oci", "main/shoal-shim", "main/shoal-oci")
 
 # What stands below each folder, nearest last. The folder itself is always allowed.
@@ -40,6 +40,31 @@ ROOMS = {
         "http": ["."],
         "table": [".", "crypt", "text"],
         "stream": [".", "crypt"],
+        "template": [".", "text", "table"],
+    },
+    "model": {
+        "value": [],
+        "swarm": ["value"],
+        "host": ["value", "swarm"],
+        "wire": ["value", "swarm", "host"],
+    },
+    "net": {
+        "kernel": [],
+        "firewall": ["kernel"],
+        "dns": ["kernel", "firewall"],
+        "bridge": ["kernel", "firewall"],
+        "overlay": ["kernel"],
+        "balance": ["kernel", "firewall", "bridge", "overlay"],
+        ".": ["kernel", "firewall", "bridge", "overlay", "balance"],
+    },
+    "runtime/image": {
+        "format": [],
+        "dockerfile": ["format"],
+        "layer": ["format"],
+        "archive": ["format", "layer"],
+        "store": ["format", "layer", "archive"],
+        "snapshot": ["format", "layer", "store"],
+        "export": ["format", "layer", "store"],
     },
     "manager": {
         "store": [],
@@ -47,12 +72,14 @@ ROOMS = {
         "raft": ["store", "world"],
         "rules": ["store"],
         "control": ["store", "rules"],
-        "core": ["store", "rules"],
-        "plan": ["store", "world", "rules", "control", "core"],
-        "replica": ["store", "world", "raft", "control", "core"],
+        "controller": ["store", "rules"],
+        "plan": ["store", "world", "rules", "control", "controller"],
+        "replica": ["store", "world", "raft", "control", "controller"],
         "member": ["store", "world", "raft", "rules", "control", "replica"],
         "share": ["store"],
-        "session": ["store", "world", "raft", "rules", "control", "member", "share"],
+        "netmap": ["store", "world"],
+        "ca": ["store", "member"],
+        "session": ["store", "world", "raft", "rules", "control", "member", "share", "netmap", "ca"],
         ".": ["store", "raft", "rules", "plan", "replica", "member", "session"],
     },
     "runtime/container": {
@@ -71,8 +98,15 @@ ROOMS = {
         "share": ["engine"],
         "image": ["engine", "share"],
         "volume": ["engine"],
-        "network": ["engine"],
-        "container": ["engine", "volume", "network"],
+        "network/state": ["engine"],
+        "network/local": ["engine", "network/state"],
+        "network/overlay": ["engine", "network/state", "network/local"],
+        "network/endpoint": ["engine", "network/state", "network/local", "network/overlay"],
+        "network/trace": ["engine", "network/state", "network/local", "network/overlay", "network/endpoint"],
+        "network": ["engine", "network/state", "network/local", "network/overlay", "network/endpoint"],
+        "container/spec": ["engine", "volume"],
+        "container": ["engine", "volume", "network", "network/endpoint", "container/spec"],
+        "container/files": ["engine", "volume", "container/spec", "container"],
         "worker": ["engine"],
         "session": ["engine"],
         ".": ["engine", "image", "volume", "network", "container"],
@@ -96,7 +130,8 @@ ROOMS = {
         "swarm": [".", "format", "spec"],
         "service": [".", "format", "spec", "image", "container"],
         "stack": [".", "format", "image", "compose", "service"],
-        "program": ["."],
+        "program": [".", "compose", "format", "spec", "inspect", "image", "container", "host", "swarm", "service",
+                    "stack"],
     },
 }
 # Single files of a higher floor: the API stands on the faces of the engine and the manager.
@@ -143,7 +178,7 @@ def room_arrow(name, target):
     rooms, here, there = ROOMS.get(folder_of(name)), room_of(name), room_of(target)
     if rooms is None or here == there or there in rooms.get(here, []):
         return None
-    return f"runs from the room {here} to {there}, which it does not stand on"
+    return f"runs from the module {here} to {there}, which it may not depend on"
 
 
 def is_under(name, places):

@@ -43,10 +43,10 @@ def test_rooms_of_a_floor(tmp_path):
     for name in ("buf.h", "text/utf8.h", "crypt/tls.h", "attic/x.h"):
         write(tmp_path, f"base/{name}", "")
     write(tmp_path, "base/crypt/tls.c", '#include "base/buf.h"\n#include "base/text/utf8.h"\n')
-    one(floors.upward(tmp_path), "base/crypt/tls.c:2", "from the room crypt to text")
+    one(floors.upward(tmp_path), "base/crypt/tls.c:2", "from the module crypt to text")
     write(tmp_path, "base/crypt/tls.c", "")
     write(tmp_path, "base/attic/x.c", '#include "base/buf.h"\n')
-    one(floors.upward(tmp_path), "from the room attic")
+    one(floors.upward(tmp_path), "from the module attic")
 
 
 def test_rooms_stand_on_one_another():

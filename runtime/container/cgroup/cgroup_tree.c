@@ -200,9 +200,10 @@ int cgroup_wait_empty(const struct cgroup *c, int timeout_ms)
 	int dir = main_dir(c);
 
 	while (dir >= 0 && cgroup_populated(c)) {
-		auto_close int fd = tree_run(dir, TREE_FIND, 0, 0);
+		int found = tree_run(dir, TREE_FIND, 0, 0); /* a pidfd, or 0 for none */
+		auto_close int fd = found > 0 ? found : -1;
 		uint64_t now = clock_mono_ms();
-		struct pollfd pf = {.fd = fd > 0 ? fd : -1, .events = POLLIN};
+		struct pollfd pf = {.fd = fd, .events = POLLIN};
 
 		if (now >= end)
 			return -ETIMEDOUT;

@@ -1,0 +1,65 @@
+"""
+Applies the layering rules of floors.py to linked symbols. Includes alone miss a call to a function that a lower
+module declares and a higher one defines.
+"""
+
+import functools
+import json
+import re
+import shlex
+import subprocess
+from pathlib import Path
+
+import floors
+from source import FLOORS, includes
+
+# These headers are the interfaces of the engine and the manager. Several modules implement each of them.
+INTERFACES = ("agent/engine/engine*.h", "manager/manager*.h")
+
+
+def objects(root, build):
+    """Returns {object file: source path relative to the root} for the product's sources that have been compiled."""
+    found = {}
+    for entry in json.loads((build / "compile_commands.json").read_text()):
+        words = shlex.split(entry["command"])
+        path, source = Path(entry["directory"], words[words.index("-o") + 1]), Path(entry["file"]).relative_to(root)
+        if source.parts[0] in FLOORS and path.exists() and not path.is_relative_to(build / "tests"):
+            found[str(path)] = str(source)
+    return found
+
+
+def symbols(sources):
+    """Returns {symbol: sources that define it} and the pairs (source, symbol that it uses)."""
+    listing = subprocess.run(["nm", "-g", "-A", *sources], capture_output=True, text=True, check=True).stdout
+    defined, used = {}, []
+    for line in listing.splitlines():
+        path, _, rest = line.partition(":")
+        kind, name = rest.split()[-2:]
+        if kind == "U":
+            used.append((sources[path], name))
+        else:
+            defined.setdefault(name, []).append(sources[path])  # shoal and shoald may each have their own
+    return defined, used
+
+
+@functools.cache
+def declared(root, header):
+    """Returns the functions and variables that a header declares, with those of the headers that it includes."""
+    names = set(re.findall(r"^[a-z].*?\b(\w+)[(;[]", (root / header).read_text(), re.M))
+    for _, kind, target in includes(root / header):
+        if kind == '"':
+            names = names | declared(root, target)
+    return names
+
+
+def upward(root, defined, used):
+    interfaces = {header: declared(root, header) for pattern in INTERFACES
+                  for header in (str(path.relative_to(root)) for path in root.glob(pattern))}
+    findings = []
+    for source, name in used:
+        headers = [path.removesuffix(".c") + ".h" for path in defined.get(name, [])]
+        whys = [floors.arrow(source, header) for header in headers]
+        through = (header for header, names in interfaces.items() if name in names)
+        if whys and all(whys) and all(floors.arrow(source, header) for header in through):
+            findings.append(f"{source}: the use of {name} from {defined[name][0]} {whys[0]}")
+    return findings
