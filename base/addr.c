@@ -1,5 +1,5 @@
 /*
- * Addresses as plain values; see addr.h. Pure: no sockets, no state.
+ * Parsing, formatting and comparison of addresses. See addr.h.
  */
 #include "base/addr.h"
 

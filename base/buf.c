@@ -1,5 +1,5 @@
 /*
- * See buf.h.
+ * A growable byte buffer with a size limit. See buf.h.
  */
 #include "base/buf.h"
 
@@ -16,7 +16,7 @@ void buf_init(struct buf *b, size_t max_bytes)
 	*b = BUF_INIT(max_bytes);
 }
 
-/* Of a secret one nothing is behind its end, which may be pages that were never touched. */
+/* Wipes only `len` bytes: the rest holds no secret and may be pages that were never touched. */
 static void buf_wipe(struct buf *b)
 {
 	if (b->secret && b->len)
@@ -30,7 +30,7 @@ void buf_done(struct buf *b)
 	*b = (struct buf){.max = b->max, .secret = b->secret};
 }
 
-/* Makes it shorter; of a secret one nothing stays behind its end. */
+/* Truncates the buffer, and wipes the removed bytes if it is secret. */
 static void buf_end_at(struct buf *b, size_t len)
 {
 	if (b->secret && b->len > len)

@@ -1,7 +1,8 @@
 /*
- * A growing byte buffer with a bound that is fixed at its start: what an outsider sizes lives
- * here. Overrunning the bound is remembered (`failed`), so that a chain of adds needs one check
- * at its end. Used everywhere; knows only mem.h.
+ * A growable byte buffer with a size limit.
+ *
+ * Use it for any data whose size comes from outside. An overflow is remembered in `failed`, so a
+ * series of appends needs only one check at the end.
  */
 #pragma once
 
@@ -13,12 +14,14 @@
 #include "base/mem.h"
 
 struct buf {
-	char *p; /* always followed by a NUL once anything was added; NULL while empty */
+	char *p; /* NUL-terminated; NULL until something is added */
 	size_t len;
 	size_t cap;
-	size_t max; /* bytes; an add that would pass it sets `failed` and adds nothing */
+	/* limit in bytes; an append that would exceed it sets `failed` and adds nothing */
+	size_t max;
 	bool failed;
-	bool secret; /* what it lets go of is overwritten; set by tlv_write() for secret fields */
+	/* memory is wiped before it is released; tlv_write() sets this for secret fields */
+	bool secret;
 };
 
 #define BUF_INIT(max_bytes) ((struct buf){.max = (max_bytes)})
@@ -27,30 +30,30 @@ struct buf {
 
 void buf_init(struct buf *b, size_t max_bytes);
 void buf_done(struct buf *b);
-/* Empties the buffer and keeps its memory. */
+/* Empties the buffer and clears `failed`, but keeps the memory. */
 void buf_reset(struct buf *b);
 
-/* 0, or -EMSGSIZE when the bound is passed (now or by an earlier add). */
+/* Appends bytes. Returns 0, or -EMSGSIZE if this or an earlier append exceeded the limit. */
 int buf_add(struct buf *b, const void *p, size_t n);
-/* Adds what is in `from`, and is secret if that is. */
+/* Appends the contents of `from`. If `from` is secret, `b` becomes secret too. */
 int buf_join(struct buf *b, const struct buf *from);
 int buf_adds(struct buf *b, const char *s);
 int buf_addc(struct buf *b, char c);
 int buf_addf(struct buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 int buf_vaddf(struct buf *b, const char *fmt, va_list args) __attribute__((format(printf, 2, 0)));
 
-/* Room for `n` more bytes at b->p + b->len; the caller raises `len` by what it used. */
+/* Reserves `n` bytes at b->p + b->len. The caller then adds the number that it used to `len`. */
 int buf_reserve(struct buf *b, size_t n);
 /* Drops the first `n` bytes. */
 void buf_shift(struct buf *b, size_t n);
-/* Keeps the first `n` bytes (all, if there are fewer). */
+/* Truncates the buffer to at most `n` bytes. */
 void buf_cut(struct buf *b, size_t n);
-/* 0, or -EMSGSIZE when any add has failed since the start. */
+/* Returns 0, or -EMSGSIZE if an append has failed. */
 int buf_status(const struct buf *b);
-/* The text, "" when nothing was added. Valid until the next change. */
+/* Returns the contents, or "" if there are none. The pointer is valid until the next change. */
 const char *buf_text(const struct buf *b);
 /*
- * Gives the text away (never NULL); the buffer is empty after it. Free with free(); of a secret one
- * overwrite it first.
+ * Returns the contents (never NULL) and leaves the buffer empty. The caller frees the result, and
+ * must wipe it first if it is secret.
  */
 char *buf_take(struct buf *b);

@@ -1,5 +1,5 @@
 /*
- * See clock.h.
+ * Clocks, and the text forms of times and durations. See clock.h.
  */
 #include "base/clock.h"
 
@@ -46,17 +46,17 @@ static char *digits_write(char *at, uint64_t value, int n)
 }
 
 /*
- * The Gregorian day that is `days` after 1970-01-01. Counted in years that begin with March, so
- * that the leap day is a year's last, and in eras of 400 years, which all have 146,097 days.
+ * Writes the Gregorian date `days` after 1970-01-01. The calculation uses years that begin in
+ * March, so that the leap day comes last, and 400-year eras, which all have 146,097 days.
  */
 static char *date_write(char *at, int64_t days)
 {
-	int64_t from_era = days + 719468; /* 0000-03-01 */
+	int64_t from_era = days + 719468; /* days since 0000-03-01 */
 	int64_t era = (from_era >= 0 ? from_era : from_era - 146096) / 146097;
 	uint64_t day = (uint64_t)(from_era - era * 146097);
 	uint64_t year = (day - day / 1460 + day / 36524 - day / 146096) / 365;
 	uint64_t of_year = day - (365 * year + year / 4 - year / 100);
-	uint64_t month = (5 * of_year + 2) / 153; /* from March: five months have 153 days */
+	uint64_t month = (5 * of_year + 2) / 153; /* 0 is March; every five months have 153 days */
 
 	at = digits_write(at, (uint64_t)(era * 400) + year + (month >= 10), 4);
 	*at++ = '-';
@@ -65,8 +65,7 @@ static char *date_write(char *at, int64_t days)
 	return digits_write(at, of_year - (153 * month + 2) / 5 + 1, 2);
 }
 
-/* By itself: libc reads the time zone's file first, though UTC needs none, and listings have many.
- */
+/* Avoids libc, which reads the time zone file even for UTC. Listings format many times. */
 static void time_write(int64_t wall_ns, bool fixed, char *ret)
 {
 	int64_t sec = wall_ns / NS_PER_SEC, frac = wall_ns % NS_PER_SEC, days;
@@ -109,7 +108,7 @@ void time_format_fixed(int64_t wall_ns, char ret[TIME_TEXT_MAX])
 	time_write(wall_ns, true, ret);
 }
 
-/* Reads ".digits" after a whole number as nanoseconds; no fraction is 0. */
+/* Parses an optional ".digits" as nanoseconds and advances `*s` past it. */
 static int fraction_parse(const char **s, int64_t *ret_ns)
 {
 	int64_t ns = 0, unit = NS_PER_SEC / 10;
@@ -126,7 +125,7 @@ static int fraction_parse(const char **s, int64_t *ret_ns)
 	return 0;
 }
 
-/* Reads "Z" or "+hh:mm" into seconds east; an empty rest is UTC when `optional`. */
+/* Parses "Z" or "+hh:mm" into seconds east of UTC. If `optional` is set, "" means UTC. */
 static int zone_parse(const char *s, bool optional, int64_t *ret_sec)
 {
 	int h, m, n = 0;
@@ -163,7 +162,7 @@ static int time_read(const char *text, bool zone_optional, int64_t *ret_wall_ns)
 		return 0;
 	}
 	if (tm.tm_year + 1900 < 1700 || tm.tm_year + 1900 > 2261)
-		return -EINVAL; /* does not fit 64-bit nanoseconds */
+		return -EINVAL; /* out of range for 64-bit nanoseconds */
 	t = timegm(&tm);
 	*ret_wall_ns = ((int64_t)t - zone) * NS_PER_SEC + frac;
 	return 0;
@@ -254,7 +253,7 @@ int duration_parse(const char *text, int64_t *ret_ns)
 	return 0;
 }
 
-/* `ns` in a unit, with the digits after the point that it needs. */
+/* Formats `ns` in the given unit, without trailing zeros in the fraction. */
 static void in_unit(int64_t ns, int64_t unit, const char *name, char *ret, size_t n)
 {
 	char digits[16];

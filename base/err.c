@@ -1,12 +1,12 @@
 /*
- * See err.h.
+ * Error values. See err.h.
  */
 #include "base/err.h"
 
 #include <stdio.h>
 #include <string.h>
 
-/* Adds ": text" after the first `n` bytes, as much as has room; `n` as vsnprintf() gave it. */
+/* Appends as much of ": text" as fits after the first `n` bytes. `n` is vsnprintf()'s result. */
 static void err_append(struct err *e, int n, const char *text)
 {
 	size_t at = n < 0 ? 0 : (size_t)n, len;

@@ -1,5 +1,5 @@
 /*
- * See file.h.
+ * File and directory helpers. See file.h.
  */
 #include "base/file.h"
 
@@ -19,7 +19,7 @@
 #include "base/limits/daemon.h"
 
 #define FILE_READ_STEP (64u << 10)
-#define DIR_REMOVE_DEPTH 64 /* folders open at once while removing */
+#define DIR_REMOVE_DEPTH 64 /* directories open at once during a removal */
 
 int file_read_fd(int fd, struct buf *ret)
 {
@@ -28,7 +28,7 @@ int file_read_fd(int fd, struct buf *ret)
 		ssize_t n;
 		char probe;
 
-		if (room == 0) { /* at the bound: only the end of the file may follow */
+		if (room == 0) { /* the buffer is full, so only EOF may follow */
 			n = read(fd, &probe, 1);
 			if (n == 0)
 				return 0;
@@ -99,7 +99,7 @@ int file_write_bulk(int fd, const void *p, size_t n)
 	return rc < 0 ? rc : file_write_fd(fd, p, n);
 }
 
-/* How many bytes from `p` on are in blocks that are all zeros, or in blocks that are not. */
+/* Returns the length of the leading run of all-zero blocks, or of other blocks if !zeros. */
 static size_t run_of(const char *p, size_t n, bool zeros)
 {
 	static const char empty[4096];
@@ -205,7 +205,10 @@ int dir_make(const char *path, mode_t mode, struct err *e)
 	return 0;
 }
 
-/* One removal. What lies too deep is moved up into the folder that is being removed. */
+/*
+ * The state of a recursive removal. Subtrees that are too deep are renamed into `top` and removed
+ * in a later pass.
+ */
 struct removal {
 	int top;
 	dev_t dev;
@@ -253,7 +256,7 @@ static int dir_remove_one(struct removal *r, int dirfd, const char *name, int de
 	return rc == -ENOENT ? 0 : rc;
 }
 
-/* Takes the descriptor over. */
+/* Takes ownership of `fd`. */
 static int dir_empty(struct removal *r, int fd, int depth)
 {
 	DIR *dir = fdopendir(fd);

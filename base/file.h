@@ -1,6 +1,8 @@
 /*
- * Whole-file reads and writes of the daemon's own files. Not for anything inside a container's
- * root: there every path goes through openat2 (runtime/container/root/path.h).
+ * File and directory helpers for the daemon's own files.
+ *
+ * Never use these inside a container's root. There, every path must be resolved with openat2(); see
+ * runtime/container/root/path.h.
  */
 #pragma once
 
@@ -11,38 +13,43 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-/* Adds all that `fd` still has to `ret`. 0, -EMSGSIZE past its bound, or another -errno. */
+/* Appends the rest of `fd` to `ret`. Returns 0, -EMSGSIZE if `ret` is full, or another -errno. */
 int file_read_fd(int fd, struct buf *ret);
-/* Reads a file, relative to `dirfd`, into `ret` (its bound is the file's). 0 or -errno. */
+/* Like file_read_fd(), for a path relative to `dirfd`. */
 int file_read_at(int dirfd, const char *path, struct buf *ret);
-/* Writes all of it, however the kernel splits it. 0 or -errno. */
+/* Writes all `n` bytes, retrying after short writes. Returns 0 or -errno. */
 int file_write_fd(int fd, const void *p, size_t n);
 /*
- * The same for what is as large as somebody else likes: -ENOSPC while the disk still has room for
- * others (LIMIT_BULK_SPARES).
+ * Like file_write_fd(), for data whose size a client controls. Fails with -ENOSPC before the disk
+ * is full, to leave free space for other writers (LIMIT_BULK_SPARES).
  */
 int file_write_bulk(int fd, const void *p, size_t n);
-/* Its check alone, for who writes `n` bytes in another way. */
+/*
+ * Performs only the free-space check of file_write_bulk(), for callers that write by other means.
+ */
 int file_room(int fd, uint64_t n);
-/* As file_write_bulk(), at the end of a file: blocks of zeros become holes. */
+/*
+ * Like file_write_bulk(), but writes blocks of zeros as holes. `fd` must be at the end of the file.
+ */
 int file_write_sparse(int fd, const void *p, size_t n);
 /*
- * Replaces a file whole: a temporary neighbour, fsync, rename, fsync of the folder. Whoever reads
- * sees the old content or the new, also after a power cut. 0 or -errno; nothing is left behind.
+ * Replaces a file atomically: writes a temporary file beside it, syncs and renames that, and syncs
+ * the directory. Readers see the old or the new contents, even after a power failure. Returns 0 or
+ * -errno, and removes the temporary file on failure.
  */
 int file_write_atomic(int dirfd, const char *path, const void *p, size_t n, mode_t mode);
-/* The same without waiting for the disk: for what means nothing after a power cut. */
+/* Like file_write_atomic() without syncing, for files that need not survive a power failure. */
 int file_write_passing(int dirfd, const char *path, const void *p, size_t n, mode_t mode);
-/* Makes a folder and its parents. Existing ones keep their mode. 0 or -errno with the reason. */
+/* Creates a directory and its parents. Existing directories keep their mode. */
 int dir_make(const char *path, mode_t mode, struct err *e);
 /*
- * Removes what `path` names and all below it, however deep, never following a link and never
- * crossing into another file system. A missing path is 0.
+ * Removes `path` recursively, at any depth. It never follows symlinks or enters another file
+ * system. A missing path is not an error.
  */
 int dir_remove(int dirfd, const char *path, struct err *e);
 /*
- * Locks the file for its holder alone, in at most `ms` milliseconds: 0, -EWOULDBLOCK when another
- * has it still, or -errno. A daemon that was killed may be outlived for a moment by a process that
- * it was just starting, which has its locks until it executes its program.
+ * Takes an exclusive flock() within `ms` milliseconds. Returns 0, -EWOULDBLOCK if the lock is still
+ * held, or another -errno. Waiting is needed because a child of a killed daemon holds the daemon's
+ * locks until it calls execve().
  */
 int file_wait_lock(int fd, unsigned ms);

@@ -1,5 +1,5 @@
 /*
- * See frame.h.
+ * Building and parsing of frames. See frame.h.
  */
 #include "base/frame.h"
 
@@ -9,8 +9,8 @@
 #include "base/limits/stream.h"
 #include "base/mem.h"
 
-#define READER_SLACK (1u << 20)  /* bytes kept beyond one frame while a receiver pauses */
-#define READER_SMALL (64u << 10) /* a kept buffer above it is given back between frames */
+#define READER_SLACK (1u << 20)  /* bytes buffered beyond one frame while reading is paused */
+#define READER_SMALL (64u << 10) /* a larger buffer is freed between frames */
 
 static void frame_head(struct frame *f, uint16_t type, uint32_t len)
 {
@@ -65,7 +65,7 @@ void frame_unref(struct frame *f)
 {
 	if (!f || __atomic_sub_fetch(&f->refs, 1, __ATOMIC_ACQ_REL) > 0)
 		return;
-	/* Whatever it was: who makes and who takes a frame need not know where secrets are. */
+	/* Wipe every payload, so that senders and receivers need not know which hold secrets. */
 	explicit_bzero(f->payload, f->len);
 	if (f->payload != (uint8_t *)(f + 1))
 		free(f->payload);
@@ -90,15 +90,15 @@ void frame_reader_done(struct frame_reader *r)
 
 void frame_reader_give(struct frame_reader *r, const void *p, size_t n)
 {
-	if (r->left) /* the giver broke its promise to read all: keep what it would lose */
+	if (r->left) /* the caller did not consume its previous input; do not lose it */
 		(void)frame_reader_keep(r);
 	r->at = p;
 	r->left = n;
 }
 
 /*
- * Appends `n` of `want` bytes to the incomplete frame; what was shown of it goes only now, so that
- * going is cheap. There is room for all of them at once, as to grow means to copy.
+ * Appends `n` input bytes to the partial frame. Bytes that were already returned are discarded only
+ * now, which keeps that cheap. Reserves all `want` missing bytes at once, because growing copies.
  */
 static int part_add(struct frame_reader *r, size_t n, size_t want)
 {
@@ -118,7 +118,7 @@ int frame_reader_keep(struct frame_reader *r)
 	return r->left ? part_add(r, r->left, r->left) : 0;
 }
 
-/* 0 and the header's content, or -errno. */
+/* Parses and validates a header. Returns 0 or -errno. */
 static int header_read(const struct frame_reader *r, const uint8_t *p, struct frame_view *ret)
 {
 	ret->len = le32_get(p);
@@ -129,7 +129,7 @@ static int header_read(const struct frame_reader *r, const uint8_t *p, struct fr
 	return le16_get(p + 6) == 0 ? 0 : -EPROTO;
 }
 
-/* Moves up to `want` - part.len bytes from what was given to the incomplete frame. */
+/* Moves input to the partial frame until it has `want` bytes or the input is exhausted. */
 static int part_fill(struct frame_reader *r, size_t want)
 {
 	size_t have = r->part.len - r->part_used;
@@ -138,7 +138,7 @@ static int part_fill(struct frame_reader *r, size_t want)
 	return n ? part_add(r, n, want - have) : 0;
 }
 
-/* Once all of it was shown, gives back the memory of a large frame. */
+/* Resets the buffer once all of it has been returned, and frees it if it is large. */
 static void part_drop(struct frame_reader *r)
 {
 	if (r->part_used < r->part.len)

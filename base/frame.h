@@ -1,8 +1,9 @@
 /*
- * Frames: what travels on a cluster stream. A header of 8 bytes (u32 length of the payload, u16
- * type, u16 flags, little-endian; flags are 0), then the payload. Knows no socket and no TLS, so
- * that the simulation's transport carries the same frames. Callers: stream.c and everyone who
- * sends or reads frames.
+ * Frames: the messages on a stream between nodes.
+ *
+ * A frame is an 8-byte little-endian header (u32 payload length, u16 type, u16 flags, which must be
+ * 0) followed by the payload. This module is independent of sockets and TLS, so the simulation's
+ * transport carries the same frames.
  */
 #pragma once
 
@@ -15,18 +16,18 @@
 #define FRAME_HEADER 8
 
 /*
- * Types below FRAME_TYPE_STREAM are free for each purpose's own messages; those from it on belong
- * to the stream itself and never reach a receiver.
+ * Each stream purpose defines its own types below FRAME_TYPE_STREAM. Higher types are reserved for
+ * the stream layer and are never delivered to a receiver.
  */
 #define FRAME_TYPE_STREAM 0xff00
 
 /*
- * A frame to be sent: built once, sent to as many streams as wanted. The payload must not change
- * after the first send. References are counted atomically, so that the pool may build frames.
+ * An outgoing frame, which may be sent on any number of streams. The payload must not change after
+ * the first send. The reference count is atomic, so pool threads may build frames.
  */
 struct frame {
 	int refs;
-	uint32_t len; /* bytes of the payload */
+	uint32_t len; /* payload bytes */
 	uint16_t type;
 	uint8_t *payload;
 	uint8_t header[FRAME_HEADER];
@@ -34,18 +35,20 @@ struct frame {
 
 #define auto_frame CLEANUP(frame_unref_at) struct frame
 
-/* A frame of `len` payload bytes for the caller to fill; NULL when `len` passes LIMIT_FRAME. */
+/* Returns a frame with `len` payload bytes to fill in, or NULL if `len` exceeds LIMIT_FRAME. */
 struct frame *frame_new(uint16_t type, size_t len);
-/* A frame with a copy of `p`; NULL as above. */
+/* Like frame_new(), with a copy of `p` as the payload. */
 struct frame *frame_copy(uint16_t type, const void *p, size_t len);
-/* A frame around what the buffer holds, without a copy; the buffer is empty after it. NULL (and
- * the buffer untouched) when it failed or holds more than LIMIT_FRAME. */
+/*
+ * Moves the buffer's contents into a new frame without copying. Returns NULL and leaves the buffer
+ * unchanged if it has overflowed or holds more than LIMIT_FRAME bytes.
+ */
 struct frame *frame_take(uint16_t type, struct buf *b);
 struct frame *frame_ref(struct frame *f);
 void frame_unref(struct frame *f);
 void frame_unref_at(struct frame **f);
 
-/* A frame that was read. `payload` has no alignment and is valid until the reader is next used. */
+/* A received frame. `payload` is unaligned and valid until the next call on the reader. */
 struct frame_view {
 	uint16_t type;
 	uint32_t len;
@@ -53,31 +56,34 @@ struct frame_view {
 };
 
 /*
- * Cuts bytes into frames. Bytes given in whole frames are not copied; the beginning of a frame is
- * kept until its rest comes. Memory grows with what came, never with what a header promises, and
- * is given back between frames.
+ * Splits a byte stream into frames. Complete frames are not copied, and a partial frame is buffered
+ * until the rest arrives. The buffer never exceeds the maximum frame size by more than a fixed
+ * margin, and a large one is released between frames.
  */
 struct frame_reader {
-	const uint8_t *at; /* what was given and not yet read */
+	const uint8_t *at; /* unread input */
 	size_t left;
 	struct buf part;  /* an incomplete frame */
-	size_t part_used; /* bytes of `part` that the last view showed */
-	uint32_t max;     /* largest payload */
+	size_t part_used; /* bytes of `part` that were already returned */
+	uint32_t max;     /* maximum payload size */
 };
 
 void frame_reader_init(struct frame_reader *r, uint32_t max_payload);
 void frame_reader_done(struct frame_reader *r);
-/* Gives bytes; they must stay valid until frame_reader_next() has said 0 or frame_reader_keep(). */
+/*
+ * Supplies input. It must stay valid until frame_reader_next() returns 0 or frame_reader_keep() is
+ * called.
+ */
 void frame_reader_give(struct frame_reader *r, const void *p, size_t n);
 /*
- * 1 and the next frame; 0 when more bytes are needed; -EMSGSIZE for a length above the bound,
- * -EPROTO for flags that are not 0. After an error the reader is of no more use.
+ * Returns 1 and the next frame, 0 if more input is needed, -EMSGSIZE if the frame is too large, or
+ * -EPROTO if its flags are not 0. The reader is unusable after an error.
  */
 int frame_reader_next(struct frame_reader *r, struct frame_view *ret);
-/* Copies what was given and not read, so that the giver may reuse its memory: for a pause. */
+/* Copies the unread input, so that the caller can reuse its memory while reading is paused. */
 int frame_reader_keep(struct frame_reader *r);
 
-/* Little-endian numbers at any address. */
+/* Little-endian loads and stores without alignment requirements. */
 static inline uint16_t le16_get(const uint8_t *p)
 {
 	return (uint16_t)(p[0] | p[1] << 8);

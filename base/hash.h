@@ -1,6 +1,8 @@
 /*
- * Hash tables: uthash under our memory rule (small allocations abort). Iteration is in the order
- * of insertion, so that what walks a table does the same for the same history. Knows only mem.h.
+ * Hash tables.
+ *
+ * This header configures uthash to abort when memory runs out. Tables iterate in insertion order,
+ * so code that walks one is deterministic.
  */
 #pragma once
 

@@ -1,5 +1,5 @@
 /*
- * See id.h.
+ * Random bytes and IDs, and their text encodings. See id.h.
  */
 #include "base/id.h"
 
@@ -51,7 +51,7 @@ void id_base36(const uint8_t *bytes, size_t n, char *ret, size_t len)
 		}
 		ret[at] = digits[rest];
 	}
-	explicit_bzero(work, n); /* tokens pass through here as well */
+	explicit_bzero(work, n); /* the input may be a join token's secret */
 }
 
 void id_cluster(char ret[ID_CLUSTER_LEN + 1])

@@ -1,6 +1,8 @@
 /*
- * Random identities, from the kernel's generator. The manager's cores never call these: whoever
- * proposes a change brings its ids.
+ * Random bytes and IDs, and their text encodings.
+ *
+ * Randomness comes from the kernel. The manager's controllers never call these functions; whoever
+ * proposes a change supplies its IDs.
  */
 #pragma once
 
@@ -9,18 +11,18 @@
 
 #include "base/limits/ids.h"
 
-/* Fills `p` with random bytes; aborts when the kernel has none to give. */
+/* Fills `p` with random bytes. Aborts if getrandom() fails. */
 void random_bytes(void *p, size_t n);
 uint64_t random_u64(void);
 
-/* An object's id: 25 characters of base36 (Swarm's form), NUL-terminated. */
+/* Generates a swarm object ID: 25 base36 characters, as in Docker Swarm. */
 void id_cluster(char ret[ID_CLUSTER_LEN + 1]);
-/* A container's, image's or network's id: 64 hex characters, NUL-terminated. */
+/* Generates a container, image or network ID: 64 hex characters. */
 void id_host(char ret[ID_HOST_LEN + 1]);
-/* Encodes big-endian bytes as exactly `len` base36 characters, padded with 0 on the left. */
+/* Encodes big-endian bytes as exactly `len` zero-padded base36 characters and a NUL. */
 void id_base36(const uint8_t *bytes, size_t n, char *ret, size_t len);
 
-/* Lower-case hex; `ret` holds 2 * n + 1. */
+/* Encodes bytes as lower-case hex. `ret` must hold 2 * n + 1 bytes. */
 void hex_encode(const uint8_t *bytes, size_t n, char *ret);
-/* 0, or -EINVAL when `text` is not exactly 2 * n hex digits. */
+/* Decodes hex. Returns 0, or -EINVAL unless `text` is exactly 2 * n hex digits. */
 int hex_decode(const char *text, uint8_t *ret, size_t n);

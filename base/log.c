@@ -1,6 +1,8 @@
 /*
- * See log.h. A line is built on the stack and leaves by one write(), so that lines of several
- * threads and processes never mix.
+ * The daemon's log. See log.h.
+ *
+ * Each line is built on the stack and written with a single write(), so lines from different
+ * threads and processes never interleave.
  */
 #include "base/log.h"
 
@@ -18,8 +20,8 @@
 #include "base/mem.h"
 
 static _Atomic int log_threshold = LOG_LEVEL_INFO;
-static _Atomic unsigned long log_lost; /* lines that could not be written, and nobody was told */
-static _Atomic bool log_torn;          /* the last line has no end */
+static _Atomic unsigned long log_lost; /* dropped lines that have not been reported yet */
+static _Atomic bool log_torn;          /* the last line was written only in part */
 static const char *const log_names[] = {"debug", "info", "warn", "error"};
 
 void log_set_level(enum log_level level)
@@ -49,7 +51,7 @@ int log_level_parse(const char *name, enum log_level *ret)
 	return 0;
 }
 
-/* Appends `text` quoted; returns the new length. `size` leaves room for the closing quote. */
+/* Appends `text` with escapes and returns the new length. `size` excludes the closing quote. */
 static size_t log_quote(char *line, size_t len, size_t size, const char *text)
 {
 	for (const char *s = text; *s && len + 4 < size; s++) {
@@ -68,7 +70,7 @@ static size_t log_quote(char *line, size_t len, size_t size, const char *text)
 	return len;
 }
 
-/* False when not all of the line is there. */
+/* Returns false if the line was not written completely. */
 static bool log_write(enum log_level level, const char *text)
 {
 	char line[LIMIT_LOG_LINE + 128], when[TIME_TEXT_MAX];
@@ -87,13 +89,13 @@ static bool log_write(enum log_level level, const char *text)
 	while (n < 0 && errno == EINTR);
 	if (n == (ssize_t)len)
 		return true;
-	/* The next line begins one of its own. */
+	/* Make the next line start with a newline. */
 	if (n > 0 || torn)
 		log_torn = true;
 	return false;
 }
 
-/* Says how many lines are missing, once one can be written again. */
+/* Reports how many lines were dropped. Returns false if the log is still not writable. */
 static bool log_say_lost(void)
 {
 	unsigned long lost = atomic_exchange(&log_lost, 0);

@@ -1,24 +1,27 @@
 /*
- * The daemon's own log: one line an event, to standard error, in logfmt, as journald and people
- * read it. Only edges log (main, api, manager, agent); library code returns errors instead.
+ * The daemon's log.
+ *
+ * Each event is one logfmt line on standard error. Only the code that finally handles an error logs
+ * it; library code returns errors instead.
  */
 #pragma once
 
 enum log_level { LOG_LEVEL_DEBUG, LOG_LEVEL_INFO, LOG_LEVEL_WARN, LOG_LEVEL_ERROR };
 
-/* Lines below `level` are dropped. The start value is LOG_LEVEL_INFO. */
+/* Drops lines below `level`. The default is LOG_LEVEL_INFO. */
 void log_set_level(enum log_level level);
 enum log_level log_get_level(void);
-/* 0, or -EINVAL for a name other than debug, info, warn, warning, error, fatal. */
+/* Parses debug, info, warn, warning, error or fatal. Returns 0 or -EINVAL. */
 int log_level_parse(const char *name, enum log_level *ret);
 
 /*
- * Writes one line; newlines and control characters of the text are escaped. Thread-safe. Lines that
- * cannot be written (the disk is full) are counted, and the next one that can says how many.
+ * Writes one line, with newlines escaped and other control characters replaced. Thread-safe. Lines
+ * that cannot be written, for example on a full disk, are counted and reported once writing
+ * succeeds.
  */
 void log_line(enum log_level level, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
-/* Its arguments are not even looked at while such lines are dropped. */
+/* Does not evaluate its arguments unless debug logging is on. */
 #define log_debug(...)                                          \
 	do {                                                    \
 		if (log_get_level() == LOG_LEVEL_DEBUG)         \

@@ -1,5 +1,5 @@
 /*
- * See mem.h.
+ * Memory allocation and scope-based cleanup. See mem.h.
  */
 #include "base/mem.h"
 
@@ -86,7 +86,7 @@ void mem_free_at(void *pp)
 	errno = saved;
 }
 
-/* Leaves -1: a number that is closed a second time may be another thread's by then. */
+/* Sets the variable to -1, because a second close() could hit another thread's descriptor. */
 void fd_close_at(int *fd)
 {
 	int saved = errno;

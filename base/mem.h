@@ -1,7 +1,9 @@
 /*
- * Memory and cleanup. Small allocations abort when memory is gone (nothing sensible can follow);
- * whatever an outsider sizes goes through struct buf or struct strs, which have a bound and fail
- * cleanly. Everything includes this; it knows nothing.
+ * Memory allocation and scope-based cleanup.
+ *
+ * Small allocations abort when memory runs out, since no useful recovery is possible. Data whose
+ * size comes from outside belongs in a struct buf or another container with a limit, so that it
+ * fails cleanly.
  */
 #pragma once
 
@@ -16,7 +18,7 @@
 
 #define container_of(ptr, type, member) ((type *)((char *)(ptr)-offsetof(type, member)))
 
-/* Gives the pointer (or descriptor) away and leaves the variable empty, against double frees. */
+/* Returns the pointer or descriptor and clears the variable, to transfer ownership. */
 #define TAKE_PTR(p)                         \
 	({                                  \
 		__typeof__(p) taken_ = (p); \
@@ -34,7 +36,7 @@
 #define auto_free CLEANUP(mem_free_at)
 #define auto_close CLEANUP(fd_close_at)
 
-/* None of these returns NULL: they abort. Free with free(). xstrdup(NULL) is NULL. */
+/* These abort on failure and never return NULL, except for xstrdup(NULL). Release with free(). */
 void *xmalloc(size_t size);
 void *xcalloc(size_t count, size_t size);
 void *xrealloc(void *p, size_t size);
@@ -44,10 +46,10 @@ char *xstrdup(const char *s);
 char *xstrndup(const char *s, size_t n);
 char *xasprintf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
-/* Frees *dst and makes it a copy of `s` (NULL empties it). */
+/* Frees `*dst` and replaces it with a copy of `s`, which may be NULL. */
 void str_set(char **dst, const char *s);
 
-/* Texts that may be missing: to users, NULL and "" both say that nothing was given. */
+/* Helpers for optional strings, where NULL and "" both mean "not set". */
 static inline const char *str_or_empty(const char *s)
 {
 	return s ? s : "";
@@ -58,9 +60,9 @@ static inline bool str_is_set(const char *s)
 	return s && s[0];
 }
 
-/* Handlers for CLEANUP(): their argument is the address of the variable. */
+/* CLEANUP() handlers. They take the address of the variable and preserve errno. */
 void mem_free_at(void *pp);
 void fd_close_at(int *fd);
 
-/* Overwrites a secret in a way that the compiler cannot drop, then frees it. NULL is allowed. */
+/* Wipes a secret in a way that the compiler cannot optimize away, then frees it. Accepts NULL. */
 void mem_burn(void *p, size_t size);

@@ -1,6 +1,8 @@
 /*
- * See pump.h. Sockets are watched by edges, and any event of a connection moves both of its
- * directions as far as they go.
+ * A TCP relay. See pump.h.
+ *
+ * Sockets are edge-triggered, so every event on a connection forwards as much as possible in both
+ * directions.
  */
 #include "base/pump.h"
 
@@ -12,9 +14,9 @@
 
 #include "base/mem.h"
 
-#define PUMP_EVENTS 16 /* of one turn, and as many new connections */
+#define PUMP_EVENTS 16 /* events, and new connections, per iteration */
 #define PUMP_PIECE (64u << 10)
-#define PUMP_IDLE_S 60 /* until a silent peer is asked whether it is there */
+#define PUMP_IDLE_S 60 /* idle time before TCP keepalive probes start */
 
 enum pump_side { PUMP_CLIENT, PUMP_PROGRAM };
 
@@ -23,9 +25,9 @@ enum pump_side { PUMP_CLIENT, PUMP_PROGRAM };
 #define PUMP_KEY_END (UINT32_MAX - 1)
 
 struct pumped {
-	int fd[2];     /* by side; the client's is -1 in a free one */
-	bool ended[2]; /* nothing more is taken from that side */
-	bool greeted;  /* the program has the greeting */
+	int fd[2];     /* indexed by side; the client's is -1 in a free slot */
+	bool ended[2]; /* nothing more is read from this side */
+	bool greeted;  /* the greeting has been sent upstream */
 	struct pump_greeting greeting;
 	struct pumped *next_free;
 };
@@ -33,13 +35,13 @@ struct pumped {
 struct pump {
 	struct pump_config config;
 	int poll;
-	bool knocked; /* the backlog may not be empty */
+	bool knocked; /* the listener's backlog may hold connections */
 	bool ending;
 	struct pumped *v, *free;
-	size_t touched, open; /* of `v` */
+	size_t touched, open; /* slots of `v` ever used, and in use now */
 };
 
-/* With EPOLL_CTL_MOD, a socket that is ready still is told of again. */
+/* EPOLL_CTL_MOD re-arms the edge, so a socket that is still ready is reported again. */
 static int pumped_watch(const struct pump *p, const struct pumped *c, int side, int op)
 {
 	struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET,
@@ -48,7 +50,7 @@ static int pumped_watch(const struct pump *p, const struct pumped *c, int side, 
 	return epoll_ctl(p->poll, op, c->fd[side], &event);
 }
 
-/* Only a good end takes back the reset that pump_socket_tune() has asked for. */
+/* pump_socket_tune() makes close() send a reset. Only a clean close undoes that. */
 static void pumped_close(struct pump *p, struct pumped *c, bool failed)
 {
 	const struct linger orderly = {0};
@@ -65,8 +67,8 @@ static void pumped_close(struct pump *p, struct pumped *c, bool failed)
 }
 
 /*
- * False if that side's error ends the connection. EPIPE comes from a side that has closed in good
- * order: it takes nothing more, but all that it sent is still owed to the other.
+ * Returns false if an error on `side` is fatal for the connection. EPIPE is not: that side has
+ * closed cleanly and accepts no more data, but what it sent must still be delivered.
  */
 static bool pumped_bears(struct pumped *c, int side, int error)
 {
@@ -75,7 +77,7 @@ static bool pumped_bears(struct pumped *c, int side, int error)
 	return error == EPIPE || error == EAGAIN || error == 0;
 }
 
-/* One direction. Bytes stay in the kernel until the other side has taken them. False: it failed. */
+/* Forwards one direction. Data stays in the kernel until it is sent. Returns false on failure. */
 static bool pumped_pass(const struct pump *p, struct pumped *c, int from)
 {
 	static uint8_t piece[PUMP_PIECE];
@@ -101,16 +103,19 @@ static bool pumped_pass(const struct pump *p, struct pumped *c, int from)
 	return pumped_watch(p, c, from, EPOLL_CTL_MOD) == 0;
 }
 
-/* False: it failed. */
+/* Sends the greeting and forwards both directions. Returns false on failure. */
 static bool pumped_move(const struct pump *p, struct pumped *c)
 {
 	if (!c->greeted) {
-		/* Also one of no bytes, for shutdown() would give up connecting. */
+		/*
+		 * Send even an empty greeting, to wait for the connection: shutdown() would abort
+		 * the connect.
+		 */
 		ssize_t sent =
 			send(c->fd[PUMP_PROGRAM], c->greeting.bytes, c->greeting.n, MSG_NOSIGNAL);
 
 		if (sent != c->greeting.n)
-			return sent < 0 && errno == EAGAIN; /* it is not connected yet */
+			return sent < 0 && errno == EAGAIN; /* not connected yet */
 		c->greeted = true;
 	}
 	return pumped_pass(p, c, PUMP_PROGRAM) && pumped_pass(p, c, PUMP_CLIENT);
@@ -121,7 +126,7 @@ static void pumped_event(struct pump *p, struct pumped *c, int side, uint32_t ev
 	int error = 0;
 	bool well;
 
-	if (c->fd[PUMP_CLIENT] < 0) /* closed earlier in this turn */
+	if (c->fd[PUMP_CLIENT] < 0) /* closed earlier in this iteration */
 		return;
 	well = pumped_move(p, c);
 	if (events & EPOLLERR)
@@ -134,8 +139,9 @@ static void pumped_event(struct pump *p, struct pumped *c, int side, uint32_t ev
 }
 
 /*
- * Probes find a client that has vanished, and a program that has closed both directions. A close is
- * a reset, also when the process is killed, so that nobody takes what was cut off for whole.
+ * Keepalive detects a vanished client, and an upstream that has closed both directions. Closing
+ * sends a reset, even if this process is killed, so that no peer mistakes truncated data for a
+ * complete stream.
  */
 static void pump_socket_tune(int fd)
 {
@@ -214,7 +220,7 @@ bool pump_turn(struct pump *p, int wait_ms)
 		else
 			pumped_event(p, &p->v[key / 2], (int)(key % 2), events[i].events);
 	}
-	/* Last, so that no event above meets another connection in the place of its own. */
+	/* Accept last, so that none of the events above applies to a reused slot. */
 	for (int i = 0; i < PUMP_EVENTS && pump_may_accept(p); i++)
 		pump_accept(p);
 	if (pump_may_accept(p))
@@ -231,7 +237,7 @@ int pump_new(const struct pump_config *config, struct pump **ret)
 	if (poll < 0 || pump_listener_watch(&made, EPOLL_CTL_ADD) < 0 ||
 	    (config->end >= 0 && epoll_ctl(poll, EPOLL_CTL_ADD, config->end, &end) < 0))
 		return -errno;
-	pump_socket_tune(config->listener); /* clients' sockets inherit it */
+	pump_socket_tune(config->listener); /* accepted sockets inherit these options */
 	made.poll = TAKE_FD(poll);
 	made.v = xcalloc(config->most, sizeof *made.v);
 	*ret = xmemdup(&made, sizeof made);

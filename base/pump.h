@@ -1,8 +1,10 @@
 /*
- * Joins each TCP connection that a listener accepts to one that its caller dials, and passes the
- * bytes on. It never interprets them and keeps none: it peeks at one socket, sends to the other,
- * and drops as much as was taken. For one thread of a process; it has no loop of its own. Called by
- * the relays of the PROXY protocol and of ports over IPv6.
+ * A TCP relay.
+ *
+ * The pump pairs each accepted connection with an upstream connection that its caller opens, and
+ * forwards bytes both ways. It buffers nothing: it peeks at one socket, sends to the other, and
+ * then discards as much as was sent. It is single-threaded and driven by the caller's event loop.
+ * The PROXY protocol relay and the IPv6-to-IPv4 port relay use it.
  */
 #pragma once
 
@@ -11,38 +13,42 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-#define PUMP_LINGER_MS 1000 /* without progress after its end, until what is left is cut off */
+#define PUMP_LINGER_MS 1000 /* idle time after pump_end() before the rest is reset */
 
 struct pump;
 
-/* What the program is sent before the client's first byte. */
+/* Bytes that are sent upstream before the client's first byte. */
 struct pump_greeting {
 	uint8_t bytes[52];
 	uint8_t n;
 };
 
 struct pump_config {
-	int listener;    /* does not block; lent until the end */
-	int end;         /* once it is readable, the pump ends as by pump_end(); -1: none */
-	size_t most;     /* connections at a time; more wait in the backlog */
-	unsigned pieces; /* of 64 KiB in one direction, before other connections have their turn */
-	/* A socket that does not block and is connecting, or -1: the client is reset. */
+	int listener; /* non-blocking; borrowed until pump_free() */
+	int end;      /* pump_end() is called when this descriptor is readable; -1 for none */
+	size_t most;  /* maximum concurrent connections; others wait in the backlog */
+	/* 64 KiB chunks forwarded in one direction before yielding to other connections */
+	unsigned pieces;
+	/* Returns a non-blocking socket that is connecting upstream, or -1 to reset the client. */
 	int (*dial)(void *arg, int client, const struct sockaddr_storage *from,
 		    struct pump_greeting *ret);
 	void *arg;
 };
 
-/* 0 or -errno. */
+/* Returns 0 or -errno. */
 int pump_new(const struct pump_config *config, struct pump **ret);
-/* Resets the connections that are left. */
+/* Resets the remaining connections and frees the pump. */
 void pump_free(struct pump *p);
 
-/* Readable when a turn has something to do. */
+/* Returns a descriptor that is readable when pump_turn() has work to do. */
 int pump_fd(const struct pump *p);
-/* Does a bounded amount of work, after waiting as poll() does. False: there was none. */
+/* Waits like poll(), then does a bounded amount of work. Returns false if there was none. */
 bool pump_turn(struct pump *p, int wait_ms);
 size_t pump_connections(const struct pump *p);
 
-/* The program has ended: nothing more is accepted, and connections end with its last bytes. */
+/*
+ * Call this when the upstream process has exited. The pump stops accepting, and closes each
+ * connection once its last upstream bytes are forwarded.
+ */
 void pump_end(struct pump *p);
 bool pump_is_ending(const struct pump *p);

@@ -1,5 +1,5 @@
 /*
- * See signal.h.
+ * Signal names. See signal.h.
  */
 #include "base/signal.h"
 
@@ -30,7 +30,7 @@ static const struct {
 	{"PWR", SIGPWR},   {"SYS", SIGSYS},
 };
 
-/* Digits, and nothing after them; -1 for anything else. */
+/* Returns the value of a string of digits, or -1 for anything else. */
 static long number_read(const char *text)
 {
 	char *end;
@@ -39,7 +39,7 @@ static long number_read(const char *text)
 	return n >= 0 && !*end ? n : -1;
 }
 
-/* "MIN", "MIN+3", "MAX", "MAX-1": what follows "RT". -1 when it is none. */
+/* Parses what follows "RT": "MIN", "MIN+3", "MAX" or "MAX-1". Returns the signal or -1. */
 static long real_time(const char *text)
 {
 	bool from_first = strncasecmp(text, "MIN", 3) == 0;

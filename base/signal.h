@@ -1,9 +1,13 @@
 /*
- * Signals as users name them. Pure, by the kernel's numbers (libc hides two of the real-time ones).
- * Used by the engine and the API, by the managers, who check what is asked for, and by the OCI
- * command: libc is all that it needs.
+ * Signal names.
+ *
+ * The numbers are the kernel's, including the two real-time signals that libc reserves. The module
+ * needs only libc, so shoal-oci can use it.
  */
 #pragma once
 
-/* "SIGTERM", "term", "15", "RTMIN+3" or "RTMAX-1" as 1 to 64; 0 for NULL and "". -EINVAL. */
+/*
+ * Parses "SIGTERM", "term", "15", "RTMIN+3" or "RTMAX-1" into a number from 1 to 64. NULL and ""
+ * yield 0. Returns 0 or -EINVAL.
+ */
 int signal_parse(const char *text, int *ret);

@@ -1,5 +1,5 @@
 /*
- * See strset.h.
+ * A temporary set of strings. See strset.h.
  */
 #include "base/strset.h"
 

@@ -1,6 +1,8 @@
 /*
- * A temporary set of strings, for finding duplicates in linear time in lists whose length a client
- * chooses. The set does not copy its keys: they must outlive it.
+ * A temporary set of strings.
+ *
+ * It finds duplicates in linear time in lists whose length a client chooses. Keys are not copied
+ * and must outlive the set.
  */
 #pragma once
 

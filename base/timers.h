@@ -1,8 +1,9 @@
 /*
- * Long timers that tests can shorten, so that a test of real daemons does not wait for them.
+ * Long timers that tests can shorten.
  *
- * shoald reads the settings once at its start from SHOAL_TEST_TIMERS, a list such as
- * "autoscale=1s,cert-check=500ms". The variable is not meant for production use.
+ * This keeps tests of real daemons from waiting for them. shoald reads the settings once at startup
+ * from SHOAL_TEST_TIMERS, a list such as "autoscale=1s,cert-check=500ms". The variable is not meant
+ * for production use.
  */
 #pragma once
 
@@ -13,14 +14,15 @@
 #define TIMERS_VARIABLE "SHOAL_TEST_TIMERS"
 
 enum timer_id {
-	TIMER_AUTOSCALE,      /* between two measurements and decisions of the autoscaler */
-	TIMER_BOOT_WAIT,      /* after a start, until tasks are restarted without a manager */
-	TIMER_CERT_CHECK,     /* between two checks whether the node's certificate is due */
-	TIMER_CLOCK_CONFIRM,  /* until cluster time follows a system clock that was set back */
-	TIMER_MANAGER_CALL,   /* between two attempts of a manager to reach lost nodes */
-	TIMER_NO_SESSION_LOG, /* without a session, until the node logs why */
-	TIMER_RECONCILE,      /* between two comparisons of a task with its container */
-	TIMER_WORKER_LISTEN,  /* without a manager, until a worker accepts calls from one */
+	TIMER_AUTOSCALE,  /* interval of the autoscaler's measurements and decisions */
+	TIMER_BOOT_WAIT,  /* wait for a manager at startup before tasks restart without one */
+	TIMER_CERT_CHECK, /* interval of the check for certificate renewal */
+	/* delay before cluster time follows a system clock that was set back */
+	TIMER_CLOCK_CONFIRM,
+	TIMER_MANAGER_CALL,   /* interval of a manager's attempts to reach lost nodes */
+	TIMER_NO_SESSION_LOG, /* time without a session before the node logs why */
+	TIMER_RECONCILE,      /* interval at which tasks are reconciled with their containers */
+	TIMER_WORKER_LISTEN,  /* time without a manager before a worker accepts calls from one */
 	TIMER_COUNT,
 };
 
