@@ -193,15 +193,15 @@ int dir_make(const char *path, mode_t mode, struct err *e)
 			continue;
 		*s = '\0';
 		if (*copy && mkdir(copy, mode) < 0 && errno != EEXIST)
-			return err_sys(e, "cannot make the folder %s", copy);
+			return err_sys(e, "cannot create directory %s", copy);
 		*s = c;
 		if (c == '\0')
 			break;
 	}
 	if (stat(path, &st) < 0)
-		return err_sys(e, "cannot look at the folder %s", path);
+		return err_sys(e, "cannot stat directory %s", path);
 	if (!S_ISDIR(st.st_mode))
-		return err_set(e, -ENOTDIR, "%s is not a folder", path);
+		return err_set(e, -ENOTDIR, "%s is not a directory", path);
 	return 0;
 }
 
