@@ -4,8 +4,8 @@
 #pragma once
 
 /*
- * Bytes of locked memory for OpenSSL's keys, a power of two; resident only as far as it is used. It
- * keeps the key of a stream's handshake, up to 64 bytes, as long as the stream.
+ * Bytes of locked memory for OpenSSL's keys. It must be a power of two, and only the used part is
+ * resident. Each stream keeps its handshake key, up to 64 bytes, there for its lifetime.
  */
 #define LIMIT_KEY_MEMORY (2u << 20)
 #define LIMIT_SECRET_MEMORY (1u << 30) /* bytes of locked memory for secrets */
