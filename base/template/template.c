@@ -1,5 +1,5 @@
 /*
- * Filling templates in. See template.h.
+ * The template interpreter. See template.h.
  */
 #include "base/template/template.h"
 
@@ -19,12 +19,12 @@ struct run {
 	struct template_options options;
 	const struct template_scope *scope; /* set only by template_expand() */
 	size_t steps, max_steps;
-	LIST_OF(struct variable) variables; /* the innermost last */
+	LIST_OF(struct variable) variables; /* a stack; the innermost is last */
 	struct buf *ret;
 	struct err *e;
 };
 
-/* How a list of nodes ended. */
+/* How the execution of a list of nodes ended. */
 enum flow { FLOW_ON = 0, FLOW_BREAK, FLOW_CONTINUE };
 
 static void value_done(struct tpl_value *v)
@@ -66,13 +66,13 @@ static char *lack_text(const json_t *at, const char *name)
 	return xasprintf("there is no field %s; there are: %s", name, buf_text(&names));
 }
 
-/* A row of a listing has what it has, and nothing that was left out. */
+/* A row of a listing has all of its fields, so none counts as omitted. */
 static bool is_row(const json_t *v)
 {
 	return json_object_get(v, TEMPLATE_ROW) != NULL;
 }
 
-/* By the API's name, or by that of docker's own structs, which differs in letters' case (ID). */
+/* Falls back to ignoring case, because Docker's Go structs and its JSON differ (ID and Id). */
 static const json_t *tpl_member(const json_t *at, const char *name)
 {
 	const json_t *found = json_object_get(at, name);
@@ -164,7 +164,7 @@ static int variable_set(struct run *r, const struct tpl_pipe *p, const struct tp
 static int pipe_run(struct run *r, const struct tpl_pipe *p, const json_t *dot,
 		    struct tpl_value *ret);
 
-/* What the term stands for, without its fields. */
+/* Evaluates a term without the fields that follow it. */
 static int term_begin(struct run *r, const struct tpl_term *t, const json_t *dot,
 		      struct tpl_value *ret)
 {
@@ -205,7 +205,7 @@ static int term_run(struct run *r, const struct tpl_term *t, const json_t *dot,
 	return rc < 0 ? rc : fields_follow(r, ret, &t->fields, t->fields.n);
 }
 
-/* The title of a label's column: the last part of its name. */
+/* Returns the column title for a label: the last component of its name. */
 static json_t *label_title(const char *name)
 {
 	const char *dot = strrchr(name, '.');
@@ -216,7 +216,7 @@ static json_t *label_title(const char *name)
 	return json_string(title);
 }
 
-/* {{.Label "name"}}: the one thing of a row that takes an argument. */
+/* Evaluates {{.Label "name"}}, the only field of a row that takes an argument. */
 static int label_run(struct run *r, const struct tpl_command *c, const json_t *dot,
 		     struct tpl_value *ret)
 {
@@ -254,7 +254,7 @@ static bool is_label(const struct tpl_command *c)
 	       strcmp(t->fields.v[t->fields.n - 1], "Label") == 0;
 }
 
-/* `and` and `or` give the argument that decides, and look no further. */
+/* `and` and `or` short-circuit and yield the deciding argument. */
 static int tpl_choose(struct run *r, const struct tpl_command *c, const json_t *dot,
 		      struct tpl_value *last, struct tpl_value *ret)
 {
@@ -297,7 +297,7 @@ static int function_call(struct run *r, const struct tpl_function *f, struct tpl
 	return rc;
 }
 
-/* A function with its arguments; what came through the pipe is the last one. */
+/* Evaluates the arguments and calls a function. A piped value is the last argument. */
 static int function_run(struct run *r, const struct tpl_command *c, const json_t *dot,
 			struct tpl_value *last, struct tpl_value *ret)
 {
@@ -316,7 +316,7 @@ static int function_run(struct run *r, const struct tpl_command *c, const json_t
 		args[n - 1] = *last;
 		*last = (struct tpl_value){0};
 	}
-	/* `not` asks whether there is something; the others need it. */
+	/* Only `not` accepts a missing value. */
 	for (size_t i = 0; rc == 0 && i < n; i++)
 		if (!args[i].v && strcmp(f->name, "not") == 0)
 			value_set(&args[i], json_null());
@@ -362,7 +362,7 @@ static int pipe_run(struct run *r, const struct tpl_pipe *p, const json_t *dot,
 	return rc;
 }
 
-/* Nodes. They return how they ended, or an error. */
+/* Nodes. These functions return an enum flow or a negative errno. */
 
 static int nodes_run(struct run *r, const struct tpl_nodes *nodes, const json_t *dot);
 
@@ -377,7 +377,7 @@ static int steps_take(struct run *r, size_t n)
 	return 0;
 }
 
-/* One turn of {{range}}: its variables are the item, or the key and the item. */
+/* Runs one iteration of {{range}} and binds the item, or key and item. Takes over `key`. */
 static int range_turn(struct run *r, const struct tpl_node *n, json_t *key, json_t *item)
 {
 	size_t before = r->variables.n;

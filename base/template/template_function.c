@@ -1,5 +1,5 @@
 /*
- * The functions of templates: Go's and docker's. See template_tree.h.
+ * The built-in template functions of Go and Docker.
  */
 #include <ctype.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 #include "base/template/template_tree.h"
 #include "base/text/utf8.h"
 
-#define PRINTF_WIDTH 1000 /* letters that a value is padded to at most */
+#define PRINTF_WIDTH 1000 /* maximum width and precision in printf */
 
 static int fn_wants(struct err *e, const char *what)
 {
@@ -23,9 +23,9 @@ static int text_make(struct buf *b, json_t **ret, struct err *e)
 	return *ret ? 0 : fn_wants(e, "the text is not UTF-8, or too large");
 }
 
-/* Docker's */
+/* Docker's functions */
 
-/* What begins with a dot is of a row alone, and for its commands. */
+/* Returns a copy of a row without its hidden members, whose names begin with a dot. */
 static json_t *fn_shown(const json_t *row)
 {
 	json_t *ret = json_object();
@@ -148,7 +148,7 @@ static int call_pad(json_t **args, size_t n, json_t **ret, struct err *e)
 	return text_make(&b, ret, e);
 }
 
-/* Go's */
+/* Go's functions */
 
 static int call_not(json_t **args, size_t n, json_t **ret, struct err *e)
 {
@@ -168,7 +168,7 @@ static int call_len(json_t **args, size_t n, json_t **ret, struct err *e)
 	return 0;
 }
 
-/* A map of texts gives an empty one for what it lacks, as Go's do. */
+/* As in Go, a map of strings yields "" for a missing key. */
 static json_t *map_get(json_t *map, const char *key)
 {
 	json_t *found = json_object_get(map, key);
@@ -220,7 +220,7 @@ static int call_slice(json_t **args, size_t n, json_t **ret, struct err *e)
 	return 0;
 }
 
-/* Go puts a blank between two values of which neither is a text; println between all. */
+/* As in Go, print puts a space between two operands only if neither is a string. */
 static int call_print(json_t **args, size_t n, json_t **ret, struct err *e)
 {
 	auto_buf b = BUF_INIT(LIMIT_TEMPLATE_VALUE);
@@ -246,14 +246,14 @@ static int call_println(json_t **args, size_t n, json_t **ret, struct err *e)
 	return text_make(&b, ret, e);
 }
 
-/* "%-10.2f": what stands between the sign and the verb. */
+/* A format specification such as "%-10.2f". */
 struct form {
 	bool left, zeros, plus;
-	int width, digits; /* -1: none were given */
+	int width, digits; /* `digits` is -1 if no precision was given */
 	char verb;
 };
 
-/* Advances `at` past the verb. */
+/* Parses what follows a '%' and advances `*at` past the verb. */
 static bool form_read(const char **at, struct form *ret)
 {
 	const char *p = *at;
@@ -344,7 +344,7 @@ static int call_printf(json_t **args, size_t n, json_t **ret, struct err *e)
 			 : fn_wants(e, "printf: the format does not fit its values");
 }
 
-/* Comparing */
+/* Comparisons */
 
 static int fn_compare(const json_t *a, const json_t *b, int *ret, struct err *e)
 {
@@ -376,7 +376,7 @@ static int is_equal(const json_t *a, const json_t *b, bool *ret, struct err *e)
 	return rc;
 }
 
-/* Whether the first is one of the others. */
+/* Tests whether the first argument equals any of the others. */
 static int call_eq(json_t **args, size_t n, json_t **ret, struct err *e)
 {
 	bool same = false;
@@ -412,7 +412,7 @@ ORDER(gt, >)
 ORDER(ge, >=)
 
 static const struct tpl_function functions[] = {
-	{"and", 1, -1, NULL, false}, /* these two look no further than they must */
+	{"and", 1, -1, NULL, false}, /* `and` and `or` short-circuit in template.c */
 	{"or", 1, -1, NULL, false},
 	{"eq", 2, -1, call_eq, false},
 	{"ge", 2, 2, call_ge, false},

@@ -1,5 +1,5 @@
 /*
- * Reading templates. See template_tree.h.
+ * The parser for Go templates. See template_tree.h.
  */
 #include <ctype.h>
 #include <stdlib.h>
@@ -11,8 +11,8 @@
 
 struct reader {
 	const char *at;
-	unsigned depth; /* blocks and parentheses within one another */
-	bool trim;      /* the action before ended in "-}}" */
+	unsigned depth; /* nesting depth of blocks and parentheses */
+	bool trim;      /* the previous action ended in "-}}" */
 	struct err *e;
 };
 
@@ -94,13 +94,13 @@ static bool takes_word(struct reader *r, const char *word)
 	return true;
 }
 
-/* "-}}" or "}}" */
+/* Returns true at "}}" or "-}}". */
 static bool at_end(const struct reader *r)
 {
 	return parse_begins(r, "}}") || parse_begins(r, "-}}");
 }
 
-/* Texts and numbers */
+/* Strings and numbers */
 
 static bool escape_read(struct reader *r, struct buf *ret)
 {
@@ -114,7 +114,7 @@ static bool escape_read(struct reader *r, struct buf *ret)
 	return true;
 }
 
-/* "text", `text` and 'c' */
+/* Parses a literal in double quotes, backquotes or single quotes as a string. */
 static int parse_text_read(struct reader *r, json_t **ret)
 {
 	auto_buf b = BUF_INIT(LIMIT_TEMPLATE_VALUE);
@@ -160,7 +160,7 @@ static int parse_number_read(struct reader *r, json_t **ret)
 
 static int pipe_read(struct reader *r, struct tpl_pipe *ret);
 
-/* Keys of maps may be named as they are: ".Networks.my-net", ".Ports.80/tcp". */
+/* Unlike in Go, a field name may contain '-' and '/': ".Networks.my-net", ".Ports.80/tcp". */
 static size_t field_length(const char *at)
 {
 	size_t n = parse_name_length(at);
@@ -170,7 +170,7 @@ static size_t field_length(const char *at)
 	return n;
 }
 
-/* ".A.B", as far as no blank is between */
+/* Parses a chain of fields such as ".A.B". */
 static int parse_fields_read(struct reader *r, struct strs *ret)
 {
 	while (*r->at == '.') {
@@ -257,7 +257,7 @@ static int command_read(struct reader *r, struct tpl_command *ret)
 	return ret->terms.n ? 0 : parse_wrong(r, "a command is missing");
 }
 
-/* "$x :=", "$x =" or "$i, $x :=", when the pipe begins so. */
+/* Parses an optional "$x :=", "$x =" or "$i, $x :=" at the start of a pipeline. */
 static void names_read(struct reader *r, struct tpl_pipe *ret)
 {
 	const char *start = r->at;
@@ -301,7 +301,7 @@ static int pipe_read(struct reader *r, struct tpl_pipe *ret)
 
 /* Actions */
 
-/* "}}", which may cut the blanks that follow. */
+/* Parses "}}", or "-}}", which trims the whitespace that follows. */
 static int end_read(struct reader *r)
 {
 	skip_blanks(r);
@@ -317,7 +317,7 @@ enum stop { STOP_END, STOP_ELSE, STOP_TEXT_END };
 
 static int nodes_read(struct reader *r, struct tpl_nodes *ret, enum stop *ret_stop);
 
-/* "{{if ...}} ... {{else}} ... {{end}}", behind its first word */
+/* Parses a block such as "{{if ...}} ... {{else}} ... {{end}}" after its keyword. */
 static int parse_block_read(struct reader *r, struct tpl_node *n)
 {
 	enum stop stop = STOP_END;
@@ -327,7 +327,7 @@ static int parse_block_read(struct reader *r, struct tpl_node *n)
 		return r->e->code;
 	if (stop == STOP_ELSE) {
 		skip_blanks(r);
-		/* "{{else if ...}}" is a block of its own that shares the end. */
+		/* "{{else if ...}}" is a nested block that shares the {{end}}. */
 		if (takes_word(r, "if") || takes_word(r, "with")) {
 			struct tpl_node *inner = LIST_ADD(&n->otherwise.list);
 
@@ -376,7 +376,9 @@ static int comment_skip(struct reader *r)
 	return end_read(r);
 }
 
-/* The text up to the next action, if there is one, with \t and \n as what they stand for. */
+/*
+ * Adds the text up to the next action and unescapes \t and \n. Returns true if an action follows.
+ */
 static bool text_take(struct reader *r, struct tpl_nodes *ret)
 {
 	const char *open = strstr(r->at, "{{");

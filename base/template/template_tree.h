@@ -1,6 +1,8 @@
 /*
- * A template of --format as a tree: what template_parse.c makes and template.c walks. Included by
- * the template files alone. Source: Go's text/template, without define, template and block.
+ * The syntax tree and run-time values of templates.
+ *
+ * The parsers build the tree and template.c interprets it. The language is Go's text/template
+ * without define, template and block. This header is private to base/template.
  */
 #pragma once
 
@@ -14,13 +16,13 @@ struct tpl_pipe;
 
 enum tpl_term_kind {
 	TERM_DOT,
-	TERM_VARIABLE, /* "$x"; "$" alone is the whole value */
+	TERM_VARIABLE, /* "$x", or "$" for the root value */
 	TERM_FUNCTION,
-	TERM_VALUE, /* written in the template */
-	TERM_PIPE,  /* in parentheses */
+	TERM_VALUE, /* a literal */
+	TERM_PIPE,  /* a pipeline in parentheses */
 };
 
-/* One word of a command, with the fields that follow it: ".A.B", "$x.A", "(index .A 0).B". */
+/* One operand of a command and the fields that follow it: ".A.B", "$x.A", "(index .A 0).B". */
 struct tpl_term {
 	enum tpl_term_kind kind;
 	char *name;
@@ -34,8 +36,8 @@ struct tpl_command {
 };
 
 struct tpl_pipe {
-	char *names[2]; /* "$i, $x :="; the first alone when there is one */
-	bool changes;   /* "=": the variable is there already */
+	char *names[2]; /* the variables of "$i, $x :="; a single one is in names[0] */
+	bool changes;   /* "=" instead of ":=": assigns to an existing variable */
 	LIST_OF(struct tpl_command) commands;
 };
 
@@ -64,10 +66,10 @@ struct tpl_node {
 	const struct template_function *function;
 	struct tpl_pipe pipe;
 	struct tpl_nodes body;
-	struct tpl_nodes otherwise; /* behind {{else}} */
+	struct tpl_nodes otherwise; /* the {{else}} branch */
 };
 
-/* Reads the text into the zeroed `ret`; -EINVAL with what is wrong where. Free in any case. */
+/* Parses `text` into the zeroed `ret`. Returns 0 or -EINVAL. Call tpl_done() in either case. */
 int tpl_parse(const char *text, struct tpl_nodes *ret, struct err *e);
 /*
  * Like tpl_parse(), for template_expand(). Parses the text up to and including the next placeholder
@@ -79,25 +81,27 @@ int tpl_parse_placeholder(const char **at, const char *end, const struct templat
 int tpl_unknown(const struct template_scope *scope, const char *action, struct err *e);
 void tpl_done(struct tpl_nodes *nodes);
 
-/* A value while a template is filled in. */
+/* A run-time value, which may be missing. */
 struct tpl_value {
-	json_t *v;           /* owned; NULL: there is none */
-	char *lack;          /* why there is none, to be told when it is needed */
-	const char *nothing; /* how a null of its type is printed; NULL: "<no value>" */
+	json_t *v;           /* owned; NULL if the value is missing */
+	char *lack;          /* why it is missing; reported only if the value is required */
+	const char *nothing; /* the text printed for a null of its type; NULL means "<no value>" */
 };
-/* As Go prints it. */
+/* Appends the value as Go prints it. */
 void tpl_value_print(const json_t *v, struct buf *ret);
-/* Neither empty, zero nor missing. */
+/* Returns false if the value is missing, null, false, zero or empty. */
 bool tpl_value_true(const json_t *v);
-/* The object's keys in order, NULL behind the last; free with free(). */
+/* Returns the object's sorted keys in a NULL-terminated array. The caller frees only the array. */
 const char **tpl_keys(const json_t *object);
 
-/* A function by its name, or NULL. */
+/* A built-in function. */
 struct tpl_function {
 	const char *name;
-	int min, max; /* arguments; -1: any number */
-	/* A new value from those of the arguments, none of which is NULL. */
+	int min, max; /* number of arguments; `max` is -1 if unlimited */
+	/* Computes a new value. No argument is NULL. */
 	int (*call)(json_t **args, size_t n, json_t **ret, struct err *e);
-	bool plain_in_header; /* there it gives its first argument, the column's name, as it is */
+	/* in a table header, it returns its first argument (the title) unchanged */
+	bool plain_in_header;
 };
+/* Returns the function with this name, or NULL. */
 const struct tpl_function *tpl_function_find(const char *name);

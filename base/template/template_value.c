@@ -1,6 +1,5 @@
 /*
- * Values of templates as Go has them: how they are printed, what is empty.
- * See template_tree.h.
+ * Printing and truth of template values, following Go's rules.
  */
 #include <math.h>
 #include <stdlib.h>
@@ -9,7 +8,7 @@
 #include "base/mem.h"
 #include "base/template/template_tree.h"
 
-#define DOUBLE_DIGITS 17 /* that tell any two apart */
+#define DOUBLE_DIGITS 17 /* significant digits that identify any double */
 
 static int key_order(const void *a, const void *b)
 {
@@ -29,7 +28,7 @@ const char **tpl_keys(const json_t *object)
 	return keys;
 }
 
-/* Go prints maps by their sorted keys. */
+/* Go prints maps in key order. */
 static void map_print(const json_t *v, struct buf *ret)
 {
 	auto_free const char **keys = tpl_keys(v);
@@ -38,7 +37,7 @@ static void map_print(const json_t *v, struct buf *ret)
 	buf_adds(ret, "map[");
 	for (size_t i = 0; keys[i]; i++) {
 		if (*keys[i] == '.' && json_object_get(v, "."))
-			continue; /* of a row, and not shown */
+			continue; /* a hidden member of a row */
 		buf_addf(ret, "%s%s:", blank, keys[i]);
 		tpl_value_print(json_object_get(v, keys[i]), ret);
 		blank = " ";
@@ -60,12 +59,12 @@ static void list_print(const json_t *v, struct buf *ret)
 	buf_addc(ret, ']');
 }
 
-/* The shortest text that reads back as the same number. */
+/* Prints the shortest text that parses back to the same number. */
 static void real_print(double v, struct buf *ret)
 {
 	char text[64];
 
-	/* A whole one has all its digits. */
+	/* Print an integral value below 1e21 without an exponent. */
 	(void)snprintf(text, sizeof text, "%.0f", fabs(v) < 1e21 ? v : 0.5);
 	for (int digits = 1; strtod(text, NULL) != v && digits <= DOUBLE_DIGITS; digits++)
 		(void)snprintf(text, sizeof text, "%.*g", digits, v);

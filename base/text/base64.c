@@ -1,5 +1,5 @@
 /*
- * See base64.h.
+ * Base64 on top of OpenSSL. See base64.h.
  */
 #include "base/text/base64.h"
 
@@ -34,7 +34,7 @@ char *base64_decode(const char *text, size_t *ret_n)
 
 	for (size_t i = 0; i < padded; i++)
 		ret[i] = i >= n ? '=' : text[i] == '-' ? '+' : text[i] == '_' ? '/' : text[i];
-	/* OpenSSL skips white space around it, which would move what is decoded. */
+	/* Reject whitespace: OpenSSL skips it at either end, which would shift the output. */
 	len = n % 4 == 1 || strpbrk(ret, " \t\r\n")
 		      ? -1
 		      : EVP_DecodeBlock((unsigned char *)ret, (unsigned char *)ret, (int)padded);

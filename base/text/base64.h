@@ -1,16 +1,18 @@
 /*
- * Base64 (RFC 4648), for what travels as text: logins, most of all. Pure.
+ * Base64 (RFC 4648).
+ *
+ * It is used mainly for registry credentials.
  */
 #pragma once
 
 #include <stddef.h>
 
-/* With padding. Free with free(), or mem_burn() for a secret. */
+/* Encodes with padding. Release the result with free(), or with mem_burn() if it is secret. */
 char *base64_encode(const void *p, size_t n);
-/* The same with '-' and '_', as it stands in headers and addresses. */
+/* Like base64_encode(), with the URL-safe alphabet ('-' and '_'). */
 char *base64_url_encode(const void *p, size_t n);
 /*
- * Reads either alphabet, with padding or without. The bytes with a zero behind them; NULL for what
- * is no base64. Free as above.
+ * Decodes either alphabet, with or without padding. Returns the NUL-terminated bytes, or NULL if
+ * `text` is invalid. Release the result as above.
  */
 char *base64_decode(const char *text, size_t *ret_n);

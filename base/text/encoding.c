@@ -1,5 +1,5 @@
 /*
- * See encoding.h.
+ * Normalization of text files to UTF-8. See encoding.h.
  */
 #include "base/text/encoding.h"
 
@@ -24,7 +24,7 @@ static void utf8_add(struct buf *ret, uint32_t c)
 	(void)buf_addc(ret, (char)(0x80 | (c & 0x3f)));
 }
 
-/* As some shells and editors of Windows save it. Half a pair stays wrong, and is found below. */
+/* Some Windows shells and editors save UTF-16. An unpaired surrogate fails validation later. */
 static void from_utf16(struct buf *text)
 {
 	const unsigned char *p = (const unsigned char *)text->p;
@@ -62,7 +62,7 @@ int encoding_settle(const char *name, struct buf *text, struct err *e)
 		from_utf16(text);
 	if (begins(text, MARK, 3)) {
 		text->len -= 3;
-		memmove(text->p, text->p + 3, text->len + 1); /* with the zero behind it */
+		memmove(text->p, text->p + 3, text->len + 1); /* including the NUL */
 	}
 	for (size_t i = 0; i < text->len; i += n) {
 		n = utf8_length((const unsigned char *)text->p + i, text->len - i);

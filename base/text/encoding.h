@@ -1,7 +1,8 @@
 /*
- * Texts as people's editors save them: a byte-order mark is no part of the text, and says whether
- * it is UTF-16. What else is not UTF-8 is said with its line and the way out, instead of being read
- * as something else. Pure.
+ * Normalization of text files that users edit.
+ *
+ * Editors may add a byte-order mark or save UTF-16. Both are handled. Any other text that is not
+ * UTF-8 is rejected with its line number, so that it is not silently misread.
  */
 #pragma once
 
@@ -9,7 +10,7 @@
 #include "base/err.h"
 
 /*
- * Leaves `text` as UTF-8 without a byte-order mark. -EINVAL when `text`, the content of the file
- * `name`, is not UTF-8 or has a byte of zero in it.
+ * Converts `text`, the contents of the file `name`, in place to UTF-8 without a byte-order mark.
+ * Returns -EINVAL if it is not valid or contains a NUL byte.
  */
 int encoding_settle(const char *name, struct buf *text, struct err *e);

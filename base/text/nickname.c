@@ -1,5 +1,5 @@
 /*
- * Names of two words. See nickname.h.
+ * Random two-word names. See nickname.h.
  */
 #include "base/text/nickname.h"
 
@@ -8,7 +8,7 @@
 #include "base/id.h"
 #include "base/mem.h"
 
-#define NAME_TRIES 16 /* without a number */
+#define NAME_TRIES 16 /* attempts before a number is appended */
 
 static const char *const adjectives[] = {
 	"amber",  "ample",  "bold",   "brave",  "bright", "brisk",  "calm",    "candid",  "clear",

@@ -1,12 +1,12 @@
 /*
- * Names for what its maker did not name: "daring_kepler". Knows nothing of what is named.
+ * Random names such as "daring_kepler", for objects that the user did not name.
  */
 #pragma once
 
 #include <stdbool.h>
 
 /*
- * A random name that `taken` does not know; after some tries with a number behind it, so that one
- * is found in any case. Free with free().
+ * Returns a random name for which `taken` is false. After several attempts it appends a number, so
+ * that a free name is always found. The caller frees the result.
  */
 char *nickname_choose(bool (*taken)(const char *name, void *arg), void *arg);

@@ -1,6 +1,8 @@
 /*
- * See pattern.h. PCRE2 does the work: libc's regcomp() takes exponential time and memory for some
- * expressions, and offers no bound.
+ * Regular expressions from users. See pattern.h.
+ *
+ * This uses PCRE2 because libc's regcomp() needs exponential time and memory for some patterns and
+ * cannot be limited.
  */
 #include "base/text/pattern.h"
 
@@ -11,20 +13,22 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-#define NEST_MAX 32      /* groups within groups */
-#define STEPS_MAX 100000 /* of one match: some milliseconds */
+#define NEST_MAX 32      /* nesting depth of groups */
+#define STEPS_MAX 100000 /* steps of one match, which take a few milliseconds */
 #define HEAP_MAX_KIB 1024
 
-/* The last one, of the loop's thread. */
+/* The most recently used pattern. Only the event loop's thread accesses it. */
 static struct {
 	char text[LIMIT_FILTER_PATTERN + 1];
-	pcre2_code *code; /* NULL: it is no expression */
+	pcre2_code *code; /* NULL if the pattern is invalid */
 	pcre2_match_data *data;
 	pcre2_match_context *context;
 } last;
 
-/* Go's engine runs in linear time, and so knows no back-references, look-arounds or possessive
- * counts. */
+/*
+ * Detects syntax that Go's linear-time engine lacks, such as backreferences, lookarounds and
+ * possessive quantifiers.
+ */
 static bool is_foreign(const char *p)
 {
 	for (; *p; p++) {

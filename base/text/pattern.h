@@ -1,14 +1,16 @@
 /*
- * Regular expressions that users give, with bounds on their size, time and memory: whatever is
- * asked, the loop does not wait for it. The syntax is that of docker's daemon (Go's), so what only
- * other engines know is no expression. Callers: filters of lists.
+ * Regular expressions from users.
+ *
+ * Size, time and memory are limited, so no pattern can stall the event loop. The syntax is Go's, as
+ * in Docker's daemon, and features that only other engines have are rejected.
  */
 #pragma once
 
 #include <stdbool.h>
 
 /*
- * Whether `pattern` is found anywhere in `text`. False for what is no expression, is longer than
- * LIMIT_FILTER_PATTERN, or would take too long. The last expression is kept for the next text.
+ * Returns true if `pattern` matches anywhere in `text`. Returns false if the pattern is invalid, is
+ * longer than LIMIT_FILTER_PATTERN or takes too long. The last pattern is cached, so call this only
+ * on the event loop.
  */
 bool pattern_fits(const char *pattern, const char *text);

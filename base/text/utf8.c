@@ -1,5 +1,5 @@
 /*
- * See utf8.h.
+ * UTF-8 validation and character counting. See utf8.h.
  */
 #include "base/text/utf8.h"
 

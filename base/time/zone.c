@@ -1,5 +1,5 @@
 /*
- * See zone.h: reading TZif, and the zones that were read.
+ * The TZif parser and the cache of loaded zones. See zone.h.
  */
 #include "base/time/zone.h"
 
@@ -24,18 +24,18 @@ struct change {
 
 struct zone {
 	char *name;
-	struct change *v; /* in the order of time */
+	struct change *v; /* transitions in chronological order */
 	size_t n;
-	int32_t first; /* the offset before all of them */
+	int32_t first; /* the offset before the first transition */
 	bool has_rule;
-	struct zone_rule rule; /* what comes after the last */
+	struct zone_rule rule; /* applies after the last transition */
 	UT_hash_handle hh;
 };
 
 static struct zone utc;
 static struct zone *known;
 
-/* Numbers of a TZif block: how many of each there are. */
+/* The counts in a TZif header. */
 struct counts {
 	size_t is_utc, is_standard, leaps, times, types, chars;
 };
@@ -49,7 +49,7 @@ static uint64_t big_endian(const uint8_t *p, size_t n)
 	return ret;
 }
 
-/* The length of the block behind the header, or 0 when there is no such header. */
+/* Returns the length of the header and its data block, or 0 if the header is invalid. */
 static size_t header_read(const uint8_t *p, size_t n, size_t time_size, struct counts *ret)
 {
 	if (n < HEADER || memcmp(p, "TZif", 4) != 0)
@@ -70,7 +70,7 @@ static size_t header_read(const uint8_t *p, size_t n, size_t time_size, struct c
 	       ret->leaps * (time_size + 4) + ret->is_standard + ret->is_utc;
 }
 
-/* The changes of a version 2 block, whose length was checked. */
+/* Reads the transitions of a version 2 block whose length has been checked. */
 static int block_read(const uint8_t *p, const struct counts *c, struct zone *z)
 {
 	const uint8_t *times = p + HEADER, *indexes = times + c->times * 8,
@@ -90,7 +90,7 @@ static int block_read(const uint8_t *p, const struct counts *c, struct zone *z)
 	return 0;
 }
 
-/* The line behind the second block; an empty one says that nothing changes any more. */
+/* Reads the footer after the second block. If it is empty, the last offset applies forever. */
 static int rule_read(const uint8_t *p, size_t n, struct zone *z)
 {
 	const uint8_t *end = n && p[0] == '\n' ? memchr(p + 1, '\n', n - 1) : NULL;
@@ -110,7 +110,7 @@ int zone_parse(const void *bytes, size_t n, struct zone **ret)
 	size_t old = header_read(p, n, 4, &c), size;
 	int rc;
 
-	if (old == 0 || old > n || p[4] < '2') /* version 1 has no times after 2037 */
+	if (old == 0 || old > n || p[4] < '2') /* version 1 cannot express times after 2037 */
 		return -EBADMSG;
 	size = header_read(p + old, n - old, 8, &c);
 	if (size == 0 || size > n - old)
@@ -136,7 +136,7 @@ void zone_free(struct zone *z)
 	free(z);
 }
 
-/* "Area/Place": nothing that leads out of the database. */
+/* Accepts names like "Area/Location" that cannot escape the database directory. */
 static bool name_is_sound(const char *name)
 {
 	size_t n = strlen(name);
@@ -188,7 +188,7 @@ int zone_find(const char *name, const struct zone **ret, struct err *e)
 	return 0;
 }
 
-/* How many changes were at or before `at`. */
+/* Returns the number of transitions at or before `at`. */
 static size_t changes_by(const struct zone *z, int64_t at)
 {
 	size_t low = 0, high = z->n;
@@ -218,8 +218,7 @@ void zone_lookup(const struct zone *z, int64_t at, struct zone_span *ret)
 	if (i < z->n || !z->has_rule)
 		return;
 	zone_rule_look(&z->rule, at, ret);
-	if (z->n &&
-	    ret->since <= span.since) { /* the file's last change is later than the rule's */
+	if (z->n && ret->since <= span.since) { /* the last transition is later than the rule's */
 		ret->since = span.since;
 		ret->before = span.before;
 	}

@@ -1,5 +1,5 @@
 /*
- * See zone_rule.h.
+ * Parsing and evaluation of POSIX TZ rules. See zone_rule.h.
  */
 #include "base/time/zone_rule.h"
 
@@ -10,7 +10,7 @@
 
 #define DAY 86400
 
-/* What is left of the text. */
+/* The unread part of the text. */
 struct reader {
 	const char *p, *end;
 };
@@ -36,7 +36,7 @@ static bool number(struct reader *r, int min, int max, int *ret)
 	return true;
 }
 
-/* Three letters or more, or anything in angle brackets. */
+/* Skips a zone abbreviation: three or more letters, or anything in angle brackets. */
 static bool name(struct reader *r)
 {
 	const char *start = r->p;
@@ -51,7 +51,7 @@ static bool name(struct reader *r)
 	return r->p - start >= 3;
 }
 
-/* [+-]h[h[h]][:mm[:ss]] */
+/* Parses [+-]h[h[h]][:mm[:ss]] into seconds. */
 static bool span(struct reader *r, int32_t *ret)
 {
 	int h, m = 0, s = 0, sign = 1;
@@ -92,7 +92,7 @@ int zone_rule_parse(const char *text, size_t n, struct zone_rule *ret)
 	struct reader r = {text, text + n};
 	struct zone_rule rule = {0};
 
-	/* POSIX counts westwards. */
+	/* POSIX offsets are positive west of UTC, so they are negated. */
 	if (!name(&r) || !span(&r, &rule.standard))
 		return -EBADMSG;
 	rule.standard = -rule.standard;
@@ -143,7 +143,7 @@ static int64_t change_day(const struct zone_change *c, int year)
 	return first + (int64_t)day * DAY;
 }
 
-/* Takes the change at `when` into the span around `at`. */
+/* Narrows the span around `at` by the transition at `when`. */
 static void span_narrow(struct zone_span *s, int64_t at, int64_t when, int32_t from, int32_t to)
 {
 	if (when <= at && when > s->since) {
