@@ -59,11 +59,11 @@ static char *lack_text(const json_t *at, const char *name)
 	json_t *item;
 
 	if (!json_is_object(at))
-		return xasprintf("there is no field %s: the value is not an object", name);
+		return xasprintf("cannot evaluate field %s: the value is not an object", name);
 	json_object_foreach ((json_t *)(uintptr_t)at, key, item)
 		if (*key != '.')
 			buf_addf(&names, "%s%s", names.len ? ", " : "", key);
-	return xasprintf("there is no field %s; there are: %s", name, buf_text(&names));
+	return xasprintf("unknown field %s; available fields: %s", name, buf_text(&names));
 }
 
 /* A row of a listing has all of its fields, so none counts as omitted. */
@@ -148,7 +148,7 @@ static int variable_set(struct run *r, const struct tpl_pipe *p, const struct tp
 	struct variable *v = p->changes ? variable_find(r, p->names[0]) : NULL;
 
 	if (p->changes && !v)
-		return err_set(r->e, -EINVAL, "template: there is no variable %s", p->names[0]);
+		return err_set(r->e, -EINVAL, "template: undefined variable %s", p->names[0]);
 	if (!v) {
 		v = LIST_ADD(&r->variables);
 		v->name = xstrdup(p->names[0]);
@@ -186,14 +186,14 @@ static int term_begin(struct run *r, const struct tpl_term *t, const json_t *dot
 		}
 		v = variable_find(r, t->name);
 		if (!v)
-			return err_set(r->e, -EINVAL, "template: there is no variable %s", t->name);
+			return err_set(r->e, -EINVAL, "template: undefined variable %s", t->name);
 		value_set(ret, json_incref(v->value.v));
 		ret->lack = v->value.lack ? xstrdup(v->value.lack) : NULL;
 		return 0;
 	case TERM_FUNCTION:
 		break;
 	}
-	return err_set(r->e, -EINVAL, "template: %s is a function: put it into parentheses",
+	return err_set(r->e, -EINVAL, "template: %s is a function: put the call in parentheses",
 		       t->name);
 }
 

@@ -20,7 +20,7 @@ static int fn_wants(struct err *e, const char *what)
 static int text_make(struct buf *b, json_t **ret, struct err *e)
 {
 	*ret = buf_status(b) < 0 ? NULL : json_stringn(buf_text(b), b->len);
-	return *ret ? 0 : fn_wants(e, "the text is not UTF-8, or too large");
+	return *ret ? 0 : fn_wants(e, "the result is too large or is not valid UTF-8");
 }
 
 /* Docker's functions */
@@ -123,7 +123,7 @@ static int call_truncate(json_t **args, size_t n, json_t **ret, struct err *e)
 	const char *end = text;
 
 	if (!text || !json_is_integer(args[1]) || width < 0)
-		return fn_wants(e, "truncate takes a string and a number of letters");
+		return fn_wants(e, "truncate takes a string and a number of characters");
 	for (; *end && width > 0; width--)
 		for (end++; ((unsigned char)*end & 0xc0) == 0x80;)
 			end++;
@@ -192,9 +192,8 @@ static int call_index(json_t **args, size_t n, json_t **ret, struct err *e)
 			next = NULL;
 		json_decref(at);
 		if (!next)
-			return fn_wants(e,
-					"index finds nothing there: it takes a list and a number "
-					"within it, or a map and a string");
+			return fn_wants(e, "index out of range or of the wrong type: use a list "
+					   "and a valid position, or a map and a string");
 		at = next;
 	}
 	*ret = at;
@@ -209,10 +208,11 @@ static int call_slice(json_t **args, size_t n, json_t **ret, struct err *e)
 	size_t to = n > 2 ? (size_t)json_integer_value(args[2]) : len;
 
 	if ((!json_is_array(args[0]) && !json_is_string(args[0])) || to > len || from > to)
-		return fn_wants(e, "slice takes a string or a list, and numbers within it");
+		return fn_wants(e,
+				"slice takes a string or a list, and positions within its length");
 	if (json_is_string(args[0])) {
 		*ret = json_stringn(json_string_value(args[0]) + from, to - from);
-		return *ret ? 0 : fn_wants(e, "slice cuts a letter in two");
+		return *ret ? 0 : fn_wants(e, "slice splits a UTF-8 character");
 	}
 	*ret = json_array();
 	for (; from < to; from++)
@@ -294,7 +294,7 @@ static int number_format(struct buf *b, const struct form *f, const json_t *v, s
 		return buf_addf(b, "%.*f", digits, real);
 	if (f->verb == 'e' && json_is_real(v))
 		return buf_addf(b, "%.*e", digits, real);
-	return fn_wants(e, "printf: the value is not of the verb's kind");
+	return fn_wants(e, "printf: the verb does not match the type of its argument");
 }
 
 static int verb_print(struct buf *b, const struct form *f, const json_t *v, struct err *e)
@@ -327,7 +327,7 @@ static int call_printf(json_t **args, size_t n, json_t **ret, struct err *e)
 	struct form f;
 
 	if (!p)
-		return fn_wants(e, "printf takes a format first");
+		return fn_wants(e, "printf takes a format string as its first argument");
 	while (*p) {
 		if (*p != '%' || p[1] == '%') {
 			(void)buf_addc(&b, *p);
@@ -336,12 +336,15 @@ static int call_printf(json_t **args, size_t n, json_t **ret, struct err *e)
 		}
 		p++;
 		if (!form_read(&p, &f) || used >= n)
-			return fn_wants(e, "printf: the format does not fit its values");
+			return fn_wants(
+				e, "printf: the format is invalid or does not match its arguments");
 		if (verb_print(&b, &f, args[used++], e) < 0)
 			return -EINVAL;
 	}
-	return used == n ? text_make(&b, ret, e)
-			 : fn_wants(e, "printf: the format does not fit its values");
+	return used == n
+		       ? text_make(&b, ret, e)
+		       : fn_wants(e,
+				  "printf: the format is invalid or does not match its arguments");
 }
 
 /* Comparisons */
@@ -355,7 +358,7 @@ static int fn_compare(const json_t *a, const json_t *b, int *ret, struct err *e)
 	} else if (json_is_string(a) && json_is_string(b)) {
 		*ret = strcmp(json_string_value(a), json_string_value(b));
 	} else {
-		return fn_wants(e, "values of different kinds cannot be compared");
+		return fn_wants(e, "cannot compare values of different types");
 	}
 	return 0;
 }

@@ -62,7 +62,7 @@ static int parse_wrong(const struct reader *r, const char *why)
 
 static int parse_deeper(struct reader *r)
 {
-	return ++r->depth > LIMIT_TEMPLATE_DEPTH ? parse_wrong(r, "it is nested too deeply") : 0;
+	return ++r->depth > LIMIT_TEMPLATE_DEPTH ? parse_wrong(r, "nesting is too deep") : 0;
 }
 
 static void skip_blanks(struct reader *r)
@@ -133,11 +133,11 @@ static int parse_text_read(struct reader *r, json_t **ret)
 	}
 	if (!*r->at) {
 		r->at = start;
-		return parse_wrong(r, "the end of a string is missing");
+		return parse_wrong(r, "unterminated string");
 	}
 	r->at++;
 	*ret = json_stringn(buf_text(&b), b.len);
-	return *ret ? 0 : parse_wrong(r, "a string is not UTF-8");
+	return *ret ? 0 : parse_wrong(r, "string is not valid UTF-8");
 }
 
 static int parse_number_read(struct reader *r, json_t **ret)
@@ -153,7 +153,7 @@ static int parse_number_read(struct reader *r, json_t **ret)
 	else
 		*ret = errno ? NULL : json_integer(whole);
 	r->at = real_end > end ? real_end : end;
-	return *ret && !parse_name_length(r->at) ? 0 : parse_wrong(r, "a number is malformed");
+	return *ret && !parse_name_length(r->at) ? 0 : parse_wrong(r, "malformed number");
 }
 
 /* Commands */
@@ -178,7 +178,7 @@ static int parse_fields_read(struct reader *r, struct strs *ret)
 		auto_free char *name = xstrndup(r->at + 1, n);
 
 		if (!n)
-			return parse_wrong(r, "a field has no name");
+			return parse_wrong(r, "missing field name");
 		strs_add(ret, name);
 		r->at += n + 1;
 	}
@@ -194,7 +194,7 @@ static int parenthesis_read(struct reader *r, struct tpl_term *t)
 		return r->e->code;
 	r->depth--;
 	if (*r->at != ')')
-		return parse_wrong(r, "a ) is missing");
+		return parse_wrong(r, "missing )");
 	r->at++;
 	return 0;
 }
@@ -215,7 +215,7 @@ static int parse_word_read(struct reader *r, struct tpl_term *t)
 	t->kind = TERM_FUNCTION;
 	t->name = xstrndup(r->at, parse_name_length(r->at));
 	if (!tpl_function_find(t->name))
-		return parse_wrong(r, "there is no such function");
+		return parse_wrong(r, "unknown function");
 	r->at += strlen(t->name);
 	return 0;
 }
@@ -244,7 +244,7 @@ static int term_read(struct reader *r, struct tpl_term *t)
 	} else if (parse_name_length(r->at)) {
 		return parse_word_read(r, t);
 	} else if (c != '.') {
-		return parse_wrong(r, "this is not an expression");
+		return parse_wrong(r, "expected an expression");
 	}
 	return rc < 0 ? rc : parse_fields_read(r, &t->fields);
 }
@@ -254,7 +254,7 @@ static int command_read(struct reader *r, struct tpl_command *ret)
 	for (skip_blanks(r); *r->at && *r->at != '|' && *r->at != ')' && !at_end(r); skip_blanks(r))
 		if (term_read(r, LIST_ADD(&ret->terms)) < 0)
 			return r->e->code;
-	return ret->terms.n ? 0 : parse_wrong(r, "a command is missing");
+	return ret->terms.n ? 0 : parse_wrong(r, "missing command");
 }
 
 /* Parses an optional "$x :=", "$x =" or "$i, $x :=" at the start of a pipeline. */
@@ -371,7 +371,7 @@ static int comment_skip(struct reader *r)
 	const char *end = strstr(r->at, "*/");
 
 	if (!end)
-		return parse_wrong(r, "a comment does not end");
+		return parse_wrong(r, "unclosed comment");
 	r->at = end + 2;
 	return end_read(r);
 }

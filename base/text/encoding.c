@@ -72,8 +72,8 @@ int encoding_settle(const char *name, struct buf *text, struct err *e)
 				       "convert it (from Latin-1 with `iconv -f latin1 -t utf-8`)",
 				       name, line);
 		if (!text->p[i])
-			return err_set(e, -EINVAL, "%s:%zu: this line has a byte of zero in it",
-				       name, line);
+			return err_set(e, -EINVAL, "%s:%zu: this line contains a NUL byte", name,
+				       line);
 		line += text->p[i] == '\n';
 	}
 	return 0;
