@@ -1,5 +1,5 @@
 /*
- * See crypto.h.
+ * Cryptographic primitives on top of OpenSSL. See crypto.h.
  */
 #include "base/crypt/crypto.h"
 
@@ -16,11 +16,11 @@
 #include "base/mem.h"
 #include "base/crypt/secret_memory.h"
 
-#define KEY_MIN 32 /* smallest piece of the locked memory: a P-256 scalar */
+#define KEY_MIN 32 /* smallest allocation from the locked heap: a P-256 scalar */
 
 static pthread_once_t crypto_once = PTHREAD_ONCE_INIT;
 
-/* Plaintext lies in what it frees: it decrypts each record where it has read it. */
+/* OpenSSL decrypts records in place, so the buffers that it frees contain plaintext. */
 static void wiping_free(void *p, const char *file, int line)
 {
 	if (p)
@@ -46,9 +46,11 @@ static void *wiping_realloc(void *p, size_t n, const char *file, int line)
 
 static void crypto_lay_out(void)
 {
-	/* SSL_OP_CLEANSE_PLAINTEXT does it twice, slowly: a quarter of a stream's rate. */
+	/*
+	 * SSL_OP_CLEANSE_PLAINTEXT would wipe twice, slowly, and cost a quarter of the throughput.
+	 */
 	(void)CRYPTO_set_mem_functions(plain_malloc, wiping_realloc, wiping_free);
-	/* Where mlock() is denied OpenSSL still gives guarded memory that no core dump holds. */
+	/* If mlock() is denied, OpenSSL still has guard pages and stays out of core dumps. */
 	if (CRYPTO_secure_malloc_init(LIMIT_KEY_MEMORY, KEY_MIN) != 1)
 		secret_loose_found(-ENOMEM);
 }

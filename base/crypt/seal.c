@@ -1,5 +1,5 @@
 /*
- * See seal.h: boxes. The key's file is in seal_key.c.
+ * Encryption and decryption of records. See seal.h; the key file is handled in seal_key.c.
  */
 #include "base/crypt/seal.h"
 
@@ -24,8 +24,8 @@
 struct sealer {
 	struct seal_key *key;
 	EVP_CIPHER *cipher;
-	EVP_CIPHER_CTX *seal; /* under this sealer's own derived key */
-	EVP_CIPHER_CTX *open; /* under the key of the box that was opened last */
+	EVP_CIPHER_CTX *seal; /* keyed with this sealer's derived key */
+	EVP_CIPHER_CTX *open; /* keyed for the most recently decrypted record */
 	uint8_t salt[SEAL_SALT], open_salt[SEAL_SALT];
 	bool open_ready;
 	uint64_t counter;
@@ -72,7 +72,7 @@ void seal_key_unref(struct seal_key *k)
 	free(k);
 }
 
-/* HKDF-SHA-256 of the data key and a salt. */
+/* Derives a record key from the data key and a salt with HKDF-SHA-256. */
 static int key_derive(const struct seal_key *k, const uint8_t *salt, uint8_t *ret)
 {
 	static const char label[] = "shoal seal 1";
@@ -94,7 +94,7 @@ static int key_derive(const struct seal_key *k, const uint8_t *salt, uint8_t *re
 	return ok ? 0 : -EIO;
 }
 
-/* Makes `ctx` ready for boxes with this salt. */
+/* Keys `ctx` for records with this salt. */
 static int key_schedule(struct sealer *s, EVP_CIPHER_CTX *ctx, const uint8_t *salt, int seal)
 {
 	uint8_t *key = secret_new(SEAL_KEY_LEN);
@@ -135,7 +135,7 @@ void sealer_free(struct sealer *s)
 	free(s);
 }
 
-/* The nonce is the header's counter: unique under the key that its salt gives. */
+/* The nonce is the header's counter, which is unique under the key derived from its salt. */
 static void nonce_of(const uint8_t *header, uint8_t ret[SEAL_NONCE])
 {
 	memcpy(ret, header + 4 + SEAL_SALT, 8);
@@ -174,7 +174,7 @@ int seal_record(struct sealer *s, const void *ad, size_t ad_len, const void *pla
 	return 0;
 }
 
-/* Logs are read in the order in which they were written, so the last salt is nearly always it. */
+/* Logs are read in the order they were written, so the salt rarely changes between records. */
 static int open_prepare(struct sealer *s, const uint8_t *salt)
 {
 	if (s->open_ready && memcmp(s->open_salt, salt, SEAL_SALT) == 0)

@@ -1,17 +1,20 @@
 /*
- * Sealing of byte ranges at rest: raft entries and snapshots, under a data key that each manager
- * makes for itself. AES-256-GCM. Knows nothing of raft or the store. Callers: the raft wrapper.
+ * Encryption at rest with AES-256-GCM.
  *
- * A sealed box is a header of 24 bytes (u8 version, u8 key number, u16 zero, 12 bytes of salt, u64
- * counter), the ciphertext (as long as the plaintext) and a tag of 16 bytes: SEAL_OVERHEAD = 40, a
- * multiple of 8, so that a plaintext padded to 8 gives a box of a multiple of 8. The key of a box
- * is derived (HKDF-SHA-256) from the data key and the salt; each sealer draws a random salt when
- * it is made, and its nonce is a counter under the derived key. So nonces never repeat however many
- * entries are sealed and however often a manager restarts or two threads seal at once. Header and
- * the caller's associated data are authenticated with the text.
+ * Raft entries and snapshots are encrypted ("sealed") under a data key that each manager generates
+ * for itself.
  *
- * The data key lives in a file of mode 0600 in the manager's folder, in the clear, or sealed under
- * the unlock key (autolock): turning autolock on or off rewrites that file alone.
+ * An encrypted record consists of a 24-byte header (u8 version, u8 key number, u16 zero, 12-byte
+ * salt, u64 counter), the ciphertext, which is as long as the plaintext, and a 16-byte tag. The
+ * overhead of 40 bytes preserves padding to a multiple of 8. The header and the caller's associated
+ * data are authenticated.
+ *
+ * A record's key is derived from the data key and the salt with HKDF-SHA-256. Each sealer picks a
+ * random salt and uses a counter as the nonce. Nonces therefore never repeat under one key, even
+ * across restarts and threads.
+ *
+ * The data key is stored in a file of mode 0600 in the manager's directory, either in the clear or
+ * encrypted under an unlock key. Adding or removing an unlock key rewrites only that file.
  */
 #pragma once
 
@@ -23,42 +26,42 @@
 #define SEAL_KEY_LEN 32
 #define SEAL_OVERHEAD 40
 
-struct seal_key; /* a data key in locked memory; reference-counted atomically, immutable */
-struct sealer;   /* a data key ready for use, by one thread at a time */
+struct seal_key; /* an immutable data key in locked memory, with an atomic reference count */
+struct sealer;   /* cipher state for a data key, for one thread at a time */
 
-/* Makes a random key. Never fails. */
+/* Generates a random key. Never fails. */
 struct seal_key *seal_key_new(void);
-/* The key that these SEAL_KEY_LEN bytes are. */
+/* Creates a key from a copy of SEAL_KEY_LEN bytes. */
 struct seal_key *seal_key_from(const uint8_t *bytes);
 struct seal_key *seal_key_ref(struct seal_key *k);
 void seal_key_unref(struct seal_key *k);
 
 /*
- * Reads the data key from the file `name` of `dirfd`. `unlock` (SEAL_KEY_LEN bytes) may be NULL.
- * 0, -ENOENT, -ENOKEY when the file is sealed and `unlock` is missing or wrong, -EBADMSG when the
- * file is damaged, -EPERM when others than its owner may read it.
+ * Reads the data key from the file `name` in `dirfd`. `unlock` is SEAL_KEY_LEN bytes or NULL.
+ * Returns 0, -ENOENT, -ENOKEY if the file is encrypted and `unlock` is missing or wrong, -EBADMSG
+ * if it is corrupt, or -EPERM if other users can access it.
  */
 int seal_key_load(int dirfd, const char *name, const uint8_t *unlock, struct seal_key **ret,
 		  struct err *e);
-/* Writes it, whole or not at all; sealed under `unlock` unless that is NULL. 0 or -errno. */
+/* Writes the key atomically, encrypted under `unlock` unless that is NULL. Returns 0 or -errno. */
 int seal_key_store(const struct seal_key *k, int dirfd, const char *name, const uint8_t *unlock,
 		   struct err *e);
 
-/* Make one for each thread. 0 or -EIO. */
+/* Creates a sealer. Each thread needs its own. Returns 0 or -EIO. */
 int sealer_new(struct seal_key *k, struct sealer **ret, struct err *e);
 void sealer_free(struct sealer *s);
 
 /*
- * Seals `n` bytes into `ret`, which holds n + SEAL_OVERHEAD bytes and does not overlap. `ad` is
- * what the box must be opened with again (an entry's term and index, say); it is not stored.
- * 0, or -EMSGSIZE above 1 GiB.
+ * Encrypts `n` bytes into `ret`, which must hold n + SEAL_OVERHEAD bytes and not overlap the input.
+ * The associated data `ad`, such as an entry's term and index, is not stored and must be supplied
+ * again to decrypt. Returns 0, -EMSGSIZE above 1 GiB, or -EIO.
  */
 int seal_record(struct sealer *s, const void *ad, size_t ad_len, const void *plain, size_t n,
 		uint8_t *ret);
 /*
- * Opens a box of `n` bytes into `ret`, which holds n - SEAL_OVERHEAD bytes and may be the place
- * of the box's own text (box + SEAL_HEADER) but not overlap it otherwise. -EBADMSG when the box,
- * the key or `ad` is not the right one; `ret` is zeroed then.
+ * Decrypts a record of `n` bytes into `ret`, which must hold n - SEAL_OVERHEAD bytes. `ret` may be
+ * `encrypted` + SEAL_HEADER but must not overlap the input otherwise. Returns -EBADMSG and leaves
+ * no plaintext in `ret` if the record, the key or `ad` is wrong.
  */
 int seal_open(struct sealer *s, const void *ad, size_t ad_len, const void *encrypted, size_t n,
 	      uint8_t *ret);

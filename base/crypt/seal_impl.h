@@ -1,5 +1,5 @@
 /*
- * What seal.c and seal_key.c share.
+ * Internals shared by seal.c and seal_key.c.
  */
 #pragma once
 
@@ -9,7 +9,7 @@
 
 struct seal_key {
 	int refs;
-	uint8_t *bytes; /* SEAL_KEY_LEN, in locked memory */
+	uint8_t *bytes; /* SEAL_KEY_LEN bytes of locked memory */
 };
 
 struct seal_key *seal_key_wrap(const uint8_t *bytes);

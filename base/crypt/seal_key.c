@@ -1,6 +1,8 @@
 /*
- * See seal.h: the data key's file. One line: "shoal-data-key 1 plain <hex>" or
- * "shoal-data-key 1 sealed <hex of a box>"; the box is made with the unlock key as its data key.
+ * The data key file. See seal.h.
+ *
+ * The file is one line: "shoal-data-key 1 plain <hex>" or "shoal-data-key 1 sealed <hex>". In the
+ * second form, the hex is a record encrypted with the unlock key as its data key.
  */
 #include "base/crypt/seal_impl.h"
 

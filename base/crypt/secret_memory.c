@@ -1,8 +1,9 @@
 /*
- * See secret_memory.h. The range is cut into cells, and a piece takes so many in a row, the first
- * fit, so that what is used stays at its beginning. Only that beginning is accessible and locked:
- * it grows by steps and is given back when much of it has become free, so that the kernel has few
- * mappings to keep, however many secrets there are.
+ * The allocator for locked memory. See secret_memory.h.
+ *
+ * The range is divided into cells, and each allocation takes the first run of cells that fits, so
+ * the used part stays at the start. Only that part is accessible and locked. It grows in steps and
+ * shrinks when much of it is free, so the kernel needs few mappings however many secrets there are.
  */
 #include "base/crypt/secret_memory.h"
 
@@ -19,16 +20,17 @@
 #define CELL 128u
 #define CELLS (LIMIT_SECRET_MEMORY / CELL)
 #define STEP (64u << 10)
-#define SPARE (1u << 20) /* free bytes at the end from which on they are given back */
+#define SPARE (1u << 20) /* free bytes at the end that trigger shrinking */
 
 static struct {
 	pthread_mutex_t lock;
 	uint8_t *range;
-	uint32_t *runs; /* of the first and the last cell of a piece: how many it has; else 0 */
-	size_t low;     /* all cells below it are taken */
-	size_t top;     /* all cells from it on are free */
-	size_t open;    /* bytes that can be accessed */
-	size_t locked;  /* bytes that are locked */
+	/* an allocation's length in cells, at its first and last cell; otherwise 0 */
+	uint32_t *runs;
+	size_t low;    /* all cells below this are in use */
+	size_t top;    /* all cells from here on are free */
+	size_t open;   /* bytes that can be accessed */
+	size_t locked; /* bytes that are locked */
 	size_t ordinary;
 	void (*tell)(int why);
 } m = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -40,7 +42,7 @@ static void *reserve(size_t n, int protection)
 	return p == MAP_FAILED ? NULL : p;
 }
 
-/* Addresses alone, which cost nothing until they are used. */
+/* Reserves address space, which costs nothing until it is used. */
 static bool lay_out(void)
 {
 	uint8_t *range;
@@ -54,11 +56,11 @@ static bool lay_out(void)
 		return false;
 	(void)madvise(range, LIMIT_SECRET_MEMORY, MADV_DONTDUMP);
 	__atomic_store_n(&m.range, range,
-			 __ATOMIC_RELEASE); /* secret_owns() asks without the lock */
+			 __ATOMIC_RELEASE); /* secret_owns() reads it without the lock */
 	return true;
 }
 
-/* The first of `n` free cells in a row, or what is free at the end, where they may not fit. */
+/* Returns the start of the first `n` free cells, or of the free tail, which may be too short. */
 static size_t room_find(size_t n)
 {
 	size_t from = m.low;
@@ -77,7 +79,9 @@ static size_t steps_up(size_t bytes)
 	return (bytes + STEP - 1) / STEP * STEP;
 }
 
-/* Each time anew, as the limit may have been raised; a step at a time, to come close to it. */
+/*
+ * Retries each time, since RLIMIT_MEMLOCK may have been raised, and in steps, to get close to it.
+ */
 static int lock_more(void)
 {
 	while (m.locked < m.open) {
@@ -128,7 +132,7 @@ static void *piece_make(size_t n, int *ret_why)
 	return m.range + at * CELL;
 }
 
-/* `tell` is taken away so that it is said once. */
+/* Clears `tell`, so that the failure is reported only once. */
 void secret_loose_found(int why)
 {
 	void (*tell)(int) = __atomic_exchange_n(&m.tell, NULL, __ATOMIC_ACQ_REL);
@@ -192,7 +196,7 @@ static void piece_free(void *p)
 {
 	size_t at = cell_of(p), n = m.runs[at];
 
-	explicit_bzero(p, n * CELL); /* the next piece there is zeroed by this */
+	explicit_bzero(p, n * CELL); /* this also zeroes the next allocation here */
 	m.runs[at] = m.runs[at + n - 1] = 0;
 	m.low = MIN_OF(m.low, at);
 	while (m.top > 0 && !m.runs[m.top - 1])

@@ -1,9 +1,12 @@
 /*
- * Memory for secrets: pages that are locked, so that they never reach a swap device, and that no
- * core dump holds. It is one range of addresses, so that a pointer alone tells whether it lies
- * there, and one free() serves lists of which some pieces are secret. What cannot be locked is
- * given all the same, counted and told of. Thread-safe. The tables keep their secret bytes in it,
- * the agent its vault, and the raft wrapper the entries that hold secrets.
+ * Locked memory for secrets.
+ *
+ * The pages are never swapped and are excluded from core dumps. They form one address range, so a
+ * pointer alone shows whether it belongs here, and one free function can release both secret and
+ * ordinary allocations. If memory cannot be locked, allocation still succeeds, and the shortfall is
+ * counted and reported. All functions are thread-safe.
+ *
+ * The users are secret table fields, the agent's vault, and Raft entries that contain secrets.
  */
 #pragma once
 
@@ -11,24 +14,28 @@
 #include <stddef.h>
 
 /*
- * `n` zeroed bytes; never NULL. Once LIMIT_SECRET_MEMORY is used up it is ordinary memory. Free
- * with secret_free() and the same `n`; NULL is allowed there. All of it is overwritten then.
+ * Allocates `n` zeroed bytes and never returns NULL. Falls back to ordinary memory once
+ * LIMIT_SECRET_MEMORY is exhausted. Release with secret_free() and the same `n`; that wipes the
+ * memory and accepts NULL.
  */
 void *secret_new(size_t n);
 void *secret_copy(const void *from, size_t n);
 void secret_free(void *p, size_t n);
 
-/* Whether `p` lies in the range, wherever else it may come from. */
+/* Returns true if `p` points into the secret range. Any pointer may be passed. */
 bool secret_owns(const void *p);
-/* The bytes from `p` on, of which it is known that they are owned. At least what was asked for. */
+/* Returns the usable size of an allocation for which secret_owns() is true. */
 size_t secret_size(const void *p);
 
 /*
- * Bytes of secrets that lie in memory that could not be locked, and of those that ordinary memory
- * had to be taken for since the process began. 0 is as it should be.
+ * Returns the bytes of secrets in pages that could not be locked, plus all bytes that ever fell
+ * back to ordinary memory. This should be 0.
  */
 size_t secret_loose(void);
-/* `tell` is called once, by whichever thread finds that memory cannot be locked. `why`: -errno. */
+/*
+ * Registers a callback that runs once, on the first thread that fails to lock memory. `why` is a
+ * negative errno.
+ */
 void secret_unlocked_report(void (*tell)(int why));
-/* Another's memory for keys could not be locked. */
+/* Reports a failure to lock memory, including OpenSSL's, to that callback. */
 void secret_loose_found(int why);

@@ -1,5 +1,7 @@
 /*
- * See tls.h and tls_session.h. Sessions are never resumed: each connection proves its certificate.
+ * TLS identities and sessions. See tls.h and tls_session.h.
+ *
+ * Session resumption is disabled, so every connection verifies a certificate.
  */
 #include "base/crypt/tls_session.h"
 
@@ -22,12 +24,11 @@
 struct tls_identity {
 	int refs;
 	SSL_CTX *ctx;
-	struct cert *cert; /* NULL for one that only joins */
+	struct cert *cert; /* NULL for a node that is joining */
 	struct certs roots;
 };
 
-/* A BIO that reads from t->in and writes to t->out, so that no byte waits in a buffer of its own.
- */
+/* A BIO that reads from t->in and writes to t->out directly, without buffering. */
 static BIO_METHOD *tls_bio;
 static pthread_once_t tls_once = PTHREAD_ONCE_INIT;
 
@@ -78,7 +79,7 @@ static void tls_prepare(void)
 	(void)BIO_meth_set_create(tls_bio, bio_create);
 }
 
-/* Finds the certificate with the token's digest in what the server presented. */
+/* Finds the certificate in the server's chain whose digest is in the join token. */
 static X509 *pinned_root(const struct tls *t, X509_STORE_CTX *ctx)
 {
 	STACK_OF(X509) *given = X509_STORE_CTX_get0_untrusted(ctx);
@@ -112,7 +113,7 @@ static int verify_chain(struct tls *t, X509_STORE_CTX *ctx)
 		(void)sk_X509_push(trusted, root);
 		X509_STORE_CTX_set0_trusted_stack(ctx, trusted);
 	}
-	if (t->any_role) /* a worker's certificate is a client's alone */
+	if (t->any_role) /* a worker's certificate allows only client authentication */
 		(void)X509_VERIFY_PARAM_set_purpose(param, X509_PURPOSE_SSL_CLIENT);
 	(void)X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_NO_CHECK_TIME);
 	X509_VERIFY_PARAM_set_depth(param, TLS_DEPTH);
@@ -123,7 +124,7 @@ static int verify_chain(struct tls *t, X509_STORE_CTX *ctx)
 	return 0;
 }
 
-/* A peer hears by the alert that its certificate's time is what is wrong. */
+/* Sets the verification error, so that the alert tells the peer that validity is the problem. */
 static int verify_time(struct tls *t, X509_STORE_CTX *ctx)
 {
 	int rc = cert_timely(&t->peer->info, t->now_ns, &t->untimely);
@@ -135,7 +136,7 @@ static int verify_time(struct tls *t, X509_STORE_CTX *ctx)
 	return rc;
 }
 
-/* Is it someone with whom this side speaks at all? Who may do what is the store's business. */
+/* Checks the peer's cluster, role and ID. Authorization is done later, against the store. */
 static int verify_names(struct tls *t)
 {
 	const struct cert_info *peer = &t->peer->info;
@@ -189,8 +190,7 @@ static bool ctx_prepare(SSL_CTX *ctx)
 	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
 	SSL_CTX_set_cert_verify_callback(ctx, tls_verify, NULL);
 	(void)SSL_CTX_set_max_cert_list(ctx, LIMIT_HANDSHAKE_BYTES);
-	/* Both ends are Shoal: nothing older is ever needed, so nothing older is there to attack.
-	 */
+	/* Both ends are Shoal, so older protocol versions would only add attack surface. */
 	return SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) == 1 &&
 	       SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:"
 					     "TLS_CHACHA20_POLY1305_SHA256") == 1 &&
@@ -274,7 +274,7 @@ const struct cert *tls_identity_cert(const struct tls_identity *id)
 	return id->cert;
 }
 
-/* A server shows its roots as well: a node that joins compares them with its token. */
+/* A server also presents its roots, so that a joining node can check them against its token. */
 static bool show_roots(struct tls *t)
 {
 	for (size_t i = 0; i < t->id->roots.n; i++)
@@ -330,7 +330,7 @@ void tls_give(struct tls *t, const void *p, size_t n)
 	t->in_left = n;
 }
 
-/* What the peer's alert means for this node (RFC 8446 section 6.2). */
+/* Translates the peer's alert into an error (RFC 8446, section 6.2). */
 static int alert_error(struct tls *t, int alert)
 {
 	const char *text = SSL_alert_desc_string_long(alert);
@@ -359,7 +359,7 @@ static int tls_error(struct tls *t)
 	unsigned long error = ERR_peek_error();
 	int reason = ERR_GET_REASON(error);
 
-	if (t->why.code < 0) { /* said by tls_verify() */
+	if (t->why.code < 0) { /* set by tls_verify() */
 		ERR_clear_error();
 		return t->why.code;
 	}

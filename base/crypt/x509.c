@@ -1,5 +1,5 @@
 /*
- * See x509.h: keys, and certificates read and verified. Issuing is in x509_issue.c.
+ * Keys, and parsing and verification of certificates. See x509.h; issuing is in x509_issue.c.
  */
 #include "base/crypt/x509_impl.h"
 
@@ -42,7 +42,7 @@ int err_openssl(struct err *e, int code, const char *fmt, ...)
 	return err_set(e, code, "%.300s: %.100s", text, reason);
 }
 
-/* Nothing may ever ask for a passphrase on a terminal. */
+/* Keeps OpenSSL from prompting for a passphrase on the terminal. */
 static int no_passphrase(char *p, int size, int writing, void *data)
 {
 	return -1;
@@ -165,7 +165,7 @@ static int name_text(const X509_NAME *name, int nid, char ret[CERT_NAME_MAX + 1]
 		ret[n] = '\0';
 	}
 	OPENSSL_free(utf8);
-	/* Two names of one kind would leave open which one counts. */
+	/* Reject a repeated attribute, because it would be ambiguous. */
 	if (!ret[0] || X509_NAME_get_index_by_NID(name, nid, at) >= 0)
 		return -EINVAL;
 	return 0;
@@ -177,7 +177,7 @@ static int time_of(const ASN1_TIME *t, int64_t *ret_ns)
 
 	if (ASN1_TIME_to_tm(t, &tm) != 1)
 		return -EINVAL;
-	if (tm.tm_year + 1900 > 2261) /* does not fit 64-bit nanoseconds: as good as never */
+	if (tm.tm_year + 1900 > 2261) /* out of range for 64-bit nanoseconds, so saturate */
 		*ret_ns = INT64_MAX;
 	else if (tm.tm_year + 1900 < 1700)
 		*ret_ns = INT64_MIN;

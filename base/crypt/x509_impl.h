@@ -1,6 +1,8 @@
 /*
- * What x509.c, x509_issue.c and tls.c share: our types as OpenSSL's. Included by them alone, so
- * that no other file of Shoal depends on OpenSSL's types.
+ * The OpenSSL objects behind the types of x509.h.
+ *
+ * Only x509.c, x509_issue.c and tls.c include this header, so that no other file depends on these
+ * OpenSSL types.
  */
 #pragma once
 
@@ -26,12 +28,11 @@ struct cert {
 	size_t spki_len;
 };
 
-/* Fills `e` with the sentence and OpenSSL's own reason, and empties its queue. Returns `code`. */
+/* Like err_set(), but appends OpenSSL's reason and clears its error queue. */
 int err_openssl(struct err *e, int code, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
-/* Wraps `x`, whose reference it takes in every case. 0 or -EINVAL. */
+/* Wraps `x` and takes over its reference, even on failure. Returns 0 or -EINVAL. */
 int cert_wrap(X509 *x, struct cert **ret, struct err *e);
-/* The sentence for a verification result but for that of time. Returns -EKEYREJECTED. */
+/* Reports a verification failure other than the validity period. Returns -EKEYREJECTED. */
 int cert_verify_error(int reason, const struct cert_info *info, struct err *e);
-/* Is it a P-256 key? */
 bool evp_is_p256(const EVP_PKEY *k);

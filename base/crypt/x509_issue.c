@@ -1,5 +1,5 @@
 /*
- * See x509.h: requests, roots and issued certificates.
+ * Signing requests, and issuing of root and node certificates. See x509.h.
  */
 #include "base/crypt/x509_impl.h"
 
@@ -81,7 +81,7 @@ void csr_free_at(struct csr **r)
 	csr_free(*r);
 }
 
-/* A serial number of 127 random bits, never 0. */
+/* Sets a random, positive, nonzero serial number of 127 bits. */
 static int serial_set(X509 *x)
 {
 	uint8_t bytes[SERIAL_LEN];
@@ -148,7 +148,7 @@ int cert_new_root(const struct pkey *k, int64_t now_ns, struct cert **ret, struc
 	return cert_wrap(x, ret, e);
 }
 
-/* Identities go into names and, as text, into an extension: letters and digits only. */
+/* IDs are pasted into the SAN extension's text syntax, so allow only letters and digits. */
 static bool identity_fits(const char *id)
 {
 	size_t n = id ? strspn(id, "abcdefghijklmnopqrstuvwxyz0123456789") : 0;
@@ -167,7 +167,7 @@ static bool node_names(X509 *x, const struct cert_request *what)
 	return name_add(name, "O", what->cluster_id) && name_add(name, "OU", role) &&
 	       name_add(name, "CN", what->node_id) &&
 	       extension_add(x, NULL, NID_subject_alt_name, alt) &&
-	       /* Only managers are ever dialled. */
+	       /* Only a manager's certificate allows server authentication. */
 	       extension_add(x, NULL, NID_ext_key_usage,
 			     manager ? "serverAuth,clientAuth" : "clientAuth");
 }
@@ -179,7 +179,7 @@ static bool node_fill(X509 *x, const struct pkey *key, const struct cert *issuer
 	int64_t from = what->now_ns - CERT_BACKDATE_NS;
 	int64_t to = MIN_OF(what->now_ns + life, issuer->info.not_after_ns);
 
-	/* A root that begins later was made by a clock that was ahead. */
+	/* Ignore the start of a root that is not valid yet: its creator's clock was ahead. */
 	if (issuer->info.not_before_ns <= what->now_ns)
 		from = MAX_OF(from, issuer->info.not_before_ns);
 	return X509_set_version(x, X509_VERSION_3) == 1 && serial_set(x) == 0 &&
