@@ -117,8 +117,7 @@ int sealer_new(struct seal_key *k, struct sealer **ret, struct err *e)
 	random_bytes(s->salt, SEAL_SALT);
 	if (!s->cipher || !s->seal || !s->open || key_schedule(s, s->seal, s->salt, 1) < 0) {
 		sealer_free(s);
-		return err_set(e, -EIO,
-			       "the cryptographic library has no AES-256-GCM to seal with");
+		return err_set(e, -EIO, "cannot initialize AES-256-GCM in OpenSSL");
 	}
 	*ret = s;
 	return 0;

@@ -44,7 +44,7 @@ static int key_unbox(const uint8_t *unlock, const uint8_t encrypted[KEY_RECORD_L
 	int rc = sealer_new(outer, &s, e);
 
 	if (rc == 0 && seal_open(s, key_ad, sizeof key_ad, encrypted, KEY_RECORD_LEN, ret) < 0)
-		rc = err_set(e, -ENOKEY, "the unlock key is not the right one");
+		rc = err_set(e, -ENOKEY, "incorrect unlock key");
 	sealer_free(s);
 	seal_key_unref(outer);
 	return rc;
@@ -85,7 +85,7 @@ static int key_file_read(int dirfd, const char *name, char *text, struct err *e)
 	if (fd < 0)
 		return err_sys(e, "cannot open the data key %s", name);
 	if (fstat(fd, &st) < 0)
-		return err_sys(e, "cannot look at the data key %s", name);
+		return err_sys(e, "cannot stat the data key %s", name);
 	if (!S_ISREG(st.st_mode) || (st.st_mode & 077) || st.st_uid != geteuid())
 		return err_set(e, -EPERM,
 			       "the data key %s can be read by others: its mode must be 0600 and "

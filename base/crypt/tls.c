@@ -107,8 +107,8 @@ static int verify_chain(struct tls *t, X509_STORE_CTX *ctx)
 		root = pinned_root(t, ctx);
 		if (!root)
 			return err_set(&t->why, -EKEYREJECTED,
-				       "the remote manager's root certificate is not the one that "
-				       "the join token names: wrong address or wrong token");
+				       "the remote manager's root certificate does not match the "
+				       "join token: check the address and the token");
 		trusted = sk_X509_new_null();
 		(void)sk_X509_push(trusted, root);
 		X509_STORE_CTX_set0_trusted_stack(ctx, trusted);
@@ -145,17 +145,18 @@ static int verify_names(struct tls *t)
 		return err_set(&t->why, -EKEYREJECTED,
 			       "the certificate of %s is for another cluster", peer->common_name);
 	if (strlen(peer->common_name) > ID_CLUSTER_LEN)
-		return err_set(&t->why, -EKEYREJECTED, "the certificate of %s names no node",
+		return err_set(&t->why, -EKEYREJECTED, "the certificate of %s has no valid node ID",
 			       peer->common_name);
 	if (peer->role == CERT_ROLE_NONE)
-		return err_set(&t->why, -EKEYREJECTED, "the certificate of %s names no role",
+		return err_set(&t->why, -EKEYREJECTED, "the certificate of %s has no role",
 			       peer->common_name);
 	if (!t->server && !t->any_role && peer->role != CERT_ROLE_MANAGER)
 		return err_set(&t->why, -EKEYREJECTED, "node %s is not a manager",
 			       peer->common_name);
 	if (t->expect_node[0] && strcmp(peer->common_name, t->expect_node) != 0)
-		return err_set(&t->why, -EKEYREJECTED, "expected node %s there but found node %s",
-			       t->expect_node, peer->common_name);
+		return err_set(&t->why, -EKEYREJECTED,
+			       "expected node %s at this address but found node %s", t->expect_node,
+			       peer->common_name);
 	return 0;
 }
 
@@ -236,7 +237,8 @@ int tls_identity_new(struct pkey *key, const struct certs *chain, const struct c
 	int rc;
 
 	if (chain->n == 0 || roots->n == 0)
-		return err_set(e, -EINVAL, "an identity needs a certificate and a root");
+		return err_set(e, -EINVAL,
+			       "a TLS identity needs a certificate and a root certificate");
 	rc = cert_match(chain->v[0], key, e);
 	if (rc < 0)
 		return rc;
@@ -339,7 +341,7 @@ static int alert_error(struct tls *t, int alert)
 	case SSL_AD_CERTIFICATE_EXPIRED:
 		return err_set(&t->why, -EKEYEXPIRED,
 			       "the peer says that this node's certificate is not valid now: it "
-			       "has ended, or a clock is wrong");
+			       "has expired, or a clock is wrong");
 	case SSL_AD_BAD_CERTIFICATE:
 	case SSL_AD_UNSUPPORTED_CERTIFICATE:
 	case SSL_AD_CERTIFICATE_REVOKED:
@@ -350,7 +352,7 @@ static int alert_error(struct tls *t, int alert)
 		return err_set(&t->why, -EKEYREJECTED,
 			       "the peer does not accept this node's certificate (%s)", text);
 	default:
-		return err_set(&t->why, -EPROTO, "the peer ended TLS: %s", text);
+		return err_set(&t->why, -EPROTO, "the peer aborted the TLS connection: %s", text);
 	}
 }
 

@@ -94,7 +94,7 @@ int pkey_new(struct pkey **ret, struct err *e)
 	crypto_init();
 	evp = EVP_EC_gen("P-256");
 	if (!evp)
-		return err_openssl(e, -EIO, "cannot make a key");
+		return err_openssl(e, -EIO, "cannot generate a key");
 	*ret = pkey_wrap(evp);
 	return 0;
 }
@@ -105,7 +105,7 @@ int pkey_read(const char *pem, size_t n, struct pkey **ret, struct err *e)
 	EVP_PKEY *evp = bio ? PEM_read_bio_PrivateKey(bio, NULL, no_passphrase, NULL) : NULL;
 
 	if (!evp)
-		return err_openssl(e, -EINVAL, "this is not a private key in PEM");
+		return err_openssl(e, -EINVAL, "invalid PEM private key");
 	if (!evp_is_p256(evp)) {
 		EVP_PKEY_free(evp);
 		return err_set(e, -EINVAL, "the private key is not an ECDSA P-256 key");
@@ -124,7 +124,7 @@ int pkey_write(const struct pkey *k, struct buf *ret, struct err *e)
 		return err_openssl(e, -EIO, "cannot write the private key as PEM");
 	n = BIO_get_mem_data(bio, &p);
 	if (buf_add(ret, p, (size_t)n) < 0)
-		return err_set(e, -EMSGSIZE, "the private key does not fit where it is written");
+		return err_set(e, -EMSGSIZE, "the private key is too large for the output buffer");
 	return 0;
 }
 
@@ -225,7 +225,8 @@ int cert_wrap(X509 *x, struct cert **ret, struct err *e)
 	c->x = x;
 	if (cert_fill(c) < 0) {
 		cert_unref(c);
-		return err_openssl(e, -EINVAL, "the certificate's names or times cannot be read");
+		return err_openssl(e, -EINVAL,
+				   "cannot parse the certificate's subject or validity period");
 	}
 	*ret = c;
 	return 0;
@@ -237,7 +238,7 @@ int cert_read(const char *pem, size_t n, struct cert **ret, struct err *e)
 	X509 *x = bio ? PEM_read_bio_X509(bio, NULL, no_passphrase, NULL) : NULL;
 
 	if (!x)
-		return err_openssl(e, -EINVAL, "this is not a certificate in PEM");
+		return err_openssl(e, -EINVAL, "invalid PEM certificate");
 	return cert_wrap(x, ret, e);
 }
 
@@ -248,7 +249,7 @@ int cert_write(const struct cert *c, struct buf *ret, struct err *e)
 	if (!bio || PEM_write_bio_X509(bio, c->x) != 1)
 		return err_openssl(e, -EIO, "cannot write the certificate as PEM");
 	if (bio_take(bio, ret) < 0)
-		return err_set(e, -EMSGSIZE, "the certificate does not fit where it is written");
+		return err_set(e, -EMSGSIZE, "the certificate is too large for the output buffer");
 	return 0;
 }
 
@@ -304,7 +305,7 @@ int cert_match(const struct cert *c, const struct pkey *k, struct err *e)
 	if (X509_check_private_key(c->x, k->evp) == 1)
 		return 0;
 	ERR_clear_error();
-	return err_set(e, -EKEYREJECTED, "the certificate of %s was not made for this key",
+	return err_set(e, -EKEYREJECTED, "the certificate of %s does not match the private key",
 		       c->info.common_name);
 }
 
@@ -328,7 +329,7 @@ int certs_read(const char *pem, size_t n, struct certs *ret, struct err *e)
 	if (rc < 0)
 		return rc;
 	if (all.n == 0 || ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
-		return err_openssl(e, -EINVAL, "these are not certificates in PEM");
+		return err_openssl(e, -EINVAL, "invalid PEM certificate bundle");
 	ERR_clear_error();
 	*ret = all;
 	all = (struct certs){0};
@@ -355,14 +356,14 @@ int cert_timely(const struct cert_info *info, int64_t at_ns, struct err *e)
 
 	if (at_ns >= info->not_after_ns) {
 		time_format(info->not_after_ns, when);
-		return err_set(e, -EKEYEXPIRED, "the certificate of %s ended at %s",
+		return err_set(e, -EKEYEXPIRED, "the certificate of %s expired at %s",
 			       info->common_name, when);
 	}
 	if (at_ns < info->not_before_ns) {
 		time_format(info->not_before_ns, when);
 		return err_set(e, -EKEYREJECTED,
-			       "the certificate of %s begins only at %s: look at the clocks of "
-			       "both machines",
+			       "the certificate of %s is not valid until %s: check the clocks of "
+			       "both hosts",
 			       info->common_name, when);
 	}
 	return 0;
@@ -370,7 +371,7 @@ int cert_timely(const struct cert_info *info, int64_t at_ns, struct err *e)
 
 int cert_verify_error(int reason, const struct cert_info *info, struct err *e)
 {
-	return err_set(e, -EKEYREJECTED, "the certificate of %s is not of this cluster: %s",
+	return err_set(e, -EKEYREJECTED, "the certificate of %s was not issued by this cluster: %s",
 		       info->common_name, X509_verify_cert_error_string(reason));
 }
 
@@ -405,5 +406,5 @@ int certs_verify(const struct certs *chain, const struct certs *roots, int64_t a
 	if (reason == X509_V_OK)
 		return cert_timely(&chain->v[0]->info, at_ns, e);
 	return chain->n ? cert_verify_error(reason, &chain->v[0]->info, e)
-			: err_set(e, -EKEYREJECTED, "there is no certificate");
+			: err_set(e, -EKEYREJECTED, "no certificate was presented");
 }

@@ -33,7 +33,7 @@ int csr_new(const struct pkey *k, struct buf *ret, struct err *e)
 	}
 	X509_REQ_free(req);
 	BIO_free(bio);
-	return rc < 0 ? err_openssl(e, rc, "cannot write a certificate request") : 0;
+	return rc < 0 ? err_openssl(e, rc, "cannot create a certificate request") : 0;
 }
 
 int csr_read(const char *pem, size_t n, struct csr **ret, struct err *e)
@@ -46,7 +46,7 @@ int csr_read(const char *pem, size_t n, struct csr **ret, struct err *e)
 	csr->x = bio ? PEM_read_bio_X509_REQ(bio, NULL, NULL, NULL) : NULL;
 	BIO_free(bio);
 	if (!csr->x)
-		return err_openssl(e, -EINVAL, "this is not a certificate request in PEM");
+		return err_openssl(e, -EINVAL, "invalid PEM certificate request");
 	csr->evp = X509_REQ_get0_pubkey(csr->x);
 	if (!csr->evp || !evp_is_p256(csr->evp))
 		return err_openssl(e, -EINVAL,
@@ -143,7 +143,7 @@ int cert_new_root(const struct pkey *k, int64_t now_ns, struct cert **ret, struc
 	ERR_clear_error();
 	if (!x || !root_fill(x, k, now_ns)) {
 		X509_free(x);
-		return err_openssl(e, -EIO, "cannot make a root certificate");
+		return err_openssl(e, -EIO, "cannot create a root certificate");
 	}
 	return cert_wrap(x, ret, e);
 }
@@ -196,17 +196,20 @@ static int request_check(const struct cert *issuer, const struct cert_request *w
 {
 	if (!identity_fits(what->node_id) || !identity_fits(what->cluster_id))
 		return err_set(e, -EINVAL,
-			       "a certificate names a node and a cluster by their ids "
-			       "(lower-case letters and digits)");
+			       "the node ID and cluster ID in a certificate must consist of "
+			       "lower-case letters and digits");
 	if (what->role != CERT_ROLE_MANAGER && what->role != CERT_ROLE_WORKER)
-		return err_set(e, -EINVAL, "a node certificate is for a manager or a worker");
+		return err_set(e, -EINVAL,
+			       "the role in a node certificate must be manager or worker");
 	if (what->life_ns && what->life_ns < CERT_NODE_MIN_NS)
-		return err_set(e, -EINVAL, "a node certificate must hold for at least one hour");
+		return err_set(e, -EINVAL,
+			       "a node certificate must be valid for at least one hour");
 	if (what->life_ns > CERT_ROOT_NS)
-		return err_set(e, -EINVAL, "a node certificate cannot hold for over 20 years");
+		return err_set(e, -EINVAL,
+			       "a node certificate cannot be valid for more than 20 years");
 	if (what->now_ns >= issuer->info.not_after_ns)
 		return err_set(e, -EKEYEXPIRED,
-			       "the cluster's root certificate has ended: it must be rotated");
+			       "the cluster's root certificate has expired and must be rotated");
 	return 0;
 }
 
