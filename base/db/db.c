@@ -1,5 +1,5 @@
 /*
- * Opening, migrating and committing; see db.h. Statements are in db_stmt.c, documents in db_doc.c.
+ * Opening, migration, checkpoints and transactions of databases. See db.h.
  */
 #include "base/db/db.h"
 
@@ -14,11 +14,11 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-#define DB_APPLICATION_ID 0x53686f61   /* "Shoa": in the file's header, for file(1) and for us */
-#define DB_BUSY_MS 2000                /* how long a lock of another process is waited for */
-#define DB_CHECK_MAX_BYTES (8LL << 20) /* larger files are not read through when opened */
+#define DB_APPLICATION_ID 0x53686f61   /* "Shoa": identifies our files, also to file(1) */
+#define DB_BUSY_MS 2000                /* wait for another process's lock */
+#define DB_CHECK_MAX_BYTES (8LL << 20) /* larger files skip the integrity check */
 
-/* One connection's settings; each is explained in db.h or by sqlite's documentation. */
+/* Settings for each connection. See db.h and SQLite's documentation. */
 static const char db_settings[] = "PRAGMA journal_mode = WAL;"
 				  "PRAGMA synchronous = NORMAL;"
 				  "PRAGMA foreign_keys = ON;"
@@ -91,7 +91,7 @@ int db_fail(struct db *db, int rc, struct err *e, const char *what)
 	}
 }
 
-/* After each commit: the WAL's length, and the checkpoint where it is ours to make. */
+/* The WAL hook. Records the WAL's length, renews the reserve and checkpoints if that is due. */
 static int db_committed(void *arg, sqlite3 *sq, const char *name, int pages)
 {
 	struct db *db = arg;
@@ -117,8 +117,7 @@ static int db_pragma_int(struct db *db, const char *sql, int64_t *ret, struct er
 	return 0;
 }
 
-/* Small databases are read through once: damage shows now and by name, not in the middle of work.
- */
+/* Checks a small database when it is opened, so that damage is reported early and clearly. */
 static int db_check(struct db *db, struct err *e)
 {
 	auto_stmt *st = NULL;
@@ -179,7 +178,7 @@ static int db_connect(struct db *db, struct err *e)
 	int fd = open(db->path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
 	int rc;
 
-	/* sqlite gives the -wal and -shm files the mode of this one. */
+	/* SQLite creates the -wal and -shm files with the mode of this one. */
 	if (fd >= 0)
 		close(fd);
 	else if (errno != EEXIST)
@@ -198,7 +197,7 @@ static int db_connect(struct db *db, struct err *e)
 	return 0;
 }
 
-/* Opening takes a little room itself, which is the reserve's when there is no other. */
+/* Opening needs some disk space, so release the reserve and retry if the disk is full. */
 static int db_connect_somehow(struct db *db, struct err *e)
 {
 	int rc = db_connect(db, e);
@@ -239,7 +238,9 @@ void db_close(struct db *db)
 	if (!db)
 		return;
 	db_cache_drop(db);
-	/* With a limit sqlite empties the log now, and who has filled the disk takes its blocks. */
+	/*
+	 * With a size limit, SQLite would truncate the WAL now and lose its blocks on a full disk.
+	 */
 	if (db->wal_fd >= 0 && file_room(db->wal_fd, LIMIT_DB_RESERVE) == -ENOSPC)
 		(void)sqlite3_exec(db->sq, "PRAGMA journal_size_limit = -1", NULL, NULL, NULL);
 	(void)sqlite3_close_v2(db->sq);
@@ -264,7 +265,7 @@ int db_checkpoint(const char *path, struct err *e)
 	}
 	if (rc == SQLITE_OK)
 		rc = sqlite3_wal_checkpoint_v2(db.sq, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
-	/* Someone else's checkpoint is as good as ours. */
+	/* SQLITE_BUSY means that another connection is already checkpointing. */
 	rc = rc == SQLITE_OK || rc == SQLITE_BUSY ? 0 : db_fail(&db, rc, e, "write back the log");
 	(void)sqlite3_close_v2(db.sq);
 	return rc;
@@ -305,7 +306,7 @@ int db_begin(struct db *db, struct db_tx *ret, struct err *e)
 	return 0;
 }
 
-/* In WAL mode FULL means: fsync the WAL at the end of each transaction. */
+/* In WAL mode, synchronous=FULL syncs the WAL at the end of each transaction. */
 int db_begin_durable(struct db *db, struct db_tx *ret, struct err *e)
 {
 	int rc = db_exec(db, "PRAGMA synchronous = FULL; BEGIN IMMEDIATE", e);
@@ -342,7 +343,7 @@ void db_rollback(struct db_tx *tx)
 {
 	if (!tx->db)
 		return;
-	/* Some failures (a full disk) have rolled back already. */
+	/* Some failures, such as a full disk, have already rolled the transaction back. */
 	if (!sqlite3_get_autocommit(tx->db->sq))
 		(void)sqlite3_exec(tx->db->sq, "ROLLBACK", NULL, NULL, NULL);
 	db_end(tx);

@@ -1,5 +1,5 @@
 /*
- * Objects kept as JSON documents in tables of (id, doc); see db.h.
+ * Tables of JSON documents. See db.h.
  */
 #include <stdio.h>
 
@@ -8,7 +8,7 @@
 
 #define DOC_SQL_MAX 256
 
-/* Prepares `format` with the table's and perhaps a column's name, which are constants of ours. */
+/* Formats and prepares a statement. The arguments must be trusted constants. */
 __attribute__((format(printf, 4, 5))) static int doc_prepare(struct db *db, struct db_stmt **ret,
 							     struct err *e, const char *format, ...)
 {

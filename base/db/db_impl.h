@@ -1,5 +1,5 @@
 /*
- * What the files of the database wrapper share. Included by db*.c only.
+ * Internals of the database wrapper, private to base/db.
  */
 #pragma once
 
@@ -13,8 +13,8 @@ struct db_stmt {
 	struct db *db;
 	sqlite3_stmt *st;
 	char *sql;
-	uint64_t used; /* the db's clock when it was last taken */
-	int bind_rc;   /* the first failure of a bind */
+	uint64_t used; /* db->clock at its last use, for LRU eviction */
+	int bind_rc;   /* the first bind error */
 	bool busy;
 	bool cached;
 };
@@ -27,12 +27,12 @@ struct db {
 	size_t n_cached;
 	uint64_t clock;
 	int wal_pages;
-	int wal_fd; /* the log's, for the blocks behind its end; -1 where none can be set aside */
+	int wal_fd; /* the WAL, for preallocation; -1 if that is not possible */
 	bool short_of_room;
 	bool manual_checkpoint;
 };
 
-/* Turns a result of sqlite3 into -errno and a sentence about `what`. */
+/* Converts an SQLite result to -errno and the message "cannot WHAT in PATH: ...". */
 int db_fail(struct db *db, int rc, struct err *e, const char *what);
 void db_cache_drop(struct db *db);
 
@@ -40,7 +40,7 @@ void db_cache_drop(struct db *db);
 void db_reserve_settings(sqlite3 *sq);
 void db_reserve_open(struct db *db);
 void db_reserve_keep(struct db *db);
-/* After sqlite has closed the database. */
+/* Call this after SQLite has closed the database. */
 void db_reserve_close(struct db *db);
-/* Gives the reserve of a database that is not open back to the disk. False if there was none. */
+/* Releases the reserve of a database that is not open. Returns false if there was none. */
 bool db_reserve_give(const char *path);

@@ -1,7 +1,9 @@
 /*
- * Room on the disk that a database keeps for itself, so that what frees space works when there is
- * none: blocks behind the end of its write-ahead log, which each commit needs first, and whole
- * chunks of the database file, which a checkpoint needs. See db.h.
+ * Disk space that a database reserves for itself.
+ *
+ * Operations that free space must work on a full disk. The reserve consists of preallocated blocks
+ * past the end of the write-ahead log (WAL), which commits need, and spare chunks of the database
+ * file, which checkpoints need.
  */
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -13,20 +15,20 @@
 
 #define WAL_HEADER 32
 #define WAL_FRAME (4096 + 24)   /* a page with its header */
-#define WAL_STEP (256u << 10)   /* bytes set aside beyond the reserve, so that it is done rarely */
-#define WAL_SHORT_PAGES 32      /* from which a checkpoint is worth its while on a full disk */
-#define WAL_LEAST (32u << 10)   /* bytes that are worth a call */
+#define WAL_STEP (256u << 10)   /* extra bytes allocated, so that allocation is rare */
+#define WAL_SHORT_PAGES 32      /* WAL pages that trigger a checkpoint on a full disk */
+#define WAL_LEAST (32u << 10)   /* smallest allocation worth attempting */
 #define FILE_CHUNK (256 << 10)  /* bytes by which the database file grows */
-#define FILE_SPARE (16 * 4096u) /* bytes in it for changes of what is there */
+#define FILE_SPARE (16 * 4096u) /* spare bytes in it for updates of existing records */
 
-/* Allocates without changing the file's size: sqlite goes by that. Blocks that are there stay. */
+/* Preallocates blocks without changing the file size, which SQLite relies on. */
 static int wal_allocate(struct db *db, int64_t bytes)
 {
 	if (db->wal_fd < 0 || fallocate(db->wal_fd, FALLOC_FL_KEEP_SIZE, 0, bytes) == 0)
 		return 0;
 	if (errno == ENOSPC || errno == EDQUOT)
 		return -ENOSPC;
-	/* This file system cannot promise anything. */
+	/* This file system does not support preallocation. */
 	fd_close_at(&db->wal_fd);
 	return 0;
 }
@@ -38,7 +40,7 @@ static int64_t wal_allocated(const struct db *db)
 	return db->wal_fd >= 0 && fstat(db->wal_fd, &st) == 0 ? (int64_t)st.st_blocks * 512 : 0;
 }
 
-/* Sees to it that `bytes` and the reserve fit behind `end`. */
+/* Ensures that `bytes` and the reserve are allocated past `end`. */
 static int wal_extend(struct db *db, int64_t end, int64_t bytes)
 {
 	int64_t want = end + bytes + LIMIT_DB_RESERVE;
@@ -53,7 +55,7 @@ static int wal_extend(struct db *db, int64_t end, int64_t bytes)
 	return rc;
 }
 
-/* As much of the reserve as there is room for. */
+/* Allocates as much of the reserve as fits. */
 static void wal_extend_partly(struct db *db, int64_t end)
 {
 	int64_t have = MAX_OF(wal_allocated(db), end);
@@ -73,7 +75,7 @@ void db_reserve_settings(sqlite3 *sq)
 	int chunk = FILE_CHUNK, persist = 1;
 
 	(void)sqlite3_file_control(sq, "main", SQLITE_FCNTL_CHUNK_SIZE, &chunk);
-	/* The log stays when the database is closed, and with it its blocks. */
+	/* Keep the WAL, and with it the reserved blocks, when the database is closed. */
 	(void)sqlite3_file_control(sq, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);
 }
 
@@ -82,12 +84,14 @@ void db_reserve_open(struct db *db)
 	auto_free char *path = xasprintf("%s-wal", db->path);
 	struct stat st;
 
-	/* sqlite makes the log when something is read for the first time. */
+	/* SQLite creates the WAL on the first read. */
 	(void)sqlite3_exec(db->sq, "PRAGMA user_version", NULL, NULL, NULL);
 	db->wal_fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
 	if (db->wal_fd < 0 || fstat(db->wal_fd, &st) < 0 || wal_extend(db, st.st_size, 0) == 0)
 		return;
-	/* Once the log is written back, its next commit begins at the front, where blocks are. */
+	/*
+	 * After a checkpoint, commits restart at the front of the WAL, which is already allocated.
+	 */
 	(void)sqlite3_wal_checkpoint_v2(db->sq, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
 	wal_extend_partly(db, WAL_HEADER);
 }
@@ -102,7 +106,7 @@ bool db_reserve_give(const char *path)
 	       ftruncate(fd, st.st_size) == 0;
 }
 
-/* Sees to it that a checkpoint finds room for all pages, and for `bytes` more. */
+/* Ensures that the database file has space to checkpoint all pages and `bytes` more. */
 static int file_extend(struct db *db, int64_t bytes)
 {
 	auto_stmt *st = NULL;
@@ -122,7 +126,7 @@ void db_reserve_keep(struct db *db)
 	(void)wal_extend(db, wal_end(db), 0);
 }
 
-/* Where sqlite has emptied the log and given its blocks back, they are taken again at once. */
+/* If SQLite has truncated the WAL, reallocates the released blocks immediately. */
 void db_reserve_close(struct db *db)
 {
 	struct stat st;

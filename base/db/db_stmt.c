@@ -1,5 +1,5 @@
 /*
- * Prepared statements and their cache; see db.h.
+ * Prepared statements and their cache. See db.h.
  */
 #include <string.h>
 
@@ -28,7 +28,7 @@ static struct db_stmt *cache_find(struct db *db, const char *sql)
 	return NULL;
 }
 
-/* Puts a new statement into a free place or that of the one unused for longest. */
+/* Caches a statement. If the cache is full, it evicts the least recently used idle one. */
 static void cache_add(struct db *db, struct db_stmt *st)
 {
 	size_t oldest = DB_CACHED_STATEMENTS;
@@ -43,7 +43,7 @@ static void cache_add(struct db *db, struct db_stmt *st)
 					    db->cache[i]->used < db->cache[oldest]->used))
 			oldest = i;
 	if (oldest == DB_CACHED_STATEMENTS)
-		return; /* all in use: this one is freed when it ends */
+		return; /* all are in use, so this one is freed when it is released */
 	stmt_free(db->cache[oldest]);
 	db->cache[oldest] = st;
 	st->cached = true;
