@@ -81,8 +81,9 @@ int db_fail(struct db *db, int rc, struct err *e, const char *what)
 	case -EUCLEAN:
 		return db_damaged(db, detail, e);
 	case -ENOSPC:
-		return err_set(e, code, "cannot %s in %s: no space left on the disk: free some",
-			       what, db->path);
+		return err_set(e, code,
+			       "cannot %s in %s: no space left on the disk: free some space", what,
+			       db->path);
 	case -EBUSY:
 		return err_set(e, code, "cannot %s in %s: another process holds it", what,
 			       db->path);
@@ -125,7 +126,7 @@ static int db_check(struct db *db, struct err *e)
 	int rc;
 
 	if (stat(db->path, &file) < 0)
-		return err_sys(e, "cannot look at the database %s", db->path);
+		return err_sys(e, "cannot stat the database %s", db->path);
 	if (file.st_size > DB_CHECK_MAX_BYTES)
 		return 0;
 	rc = db_prepare(db, "PRAGMA quick_check(1)", &st, e);
@@ -154,9 +155,9 @@ static int db_migrate(struct db *db, const struct db_options *options, struct er
 		return db_damaged(db, "it belongs to another program", e);
 	if (version > (int64_t)options->n_migrations)
 		return err_set(e, -EPROTONOSUPPORT,
-			       "the database %s has schema version %lld and this version knows "
-			       "%zu: a newer version has used it; start that one again, or put "
-			       "back a copy made before the upgrade",
+			       "the database %s has schema version %lld, but this version supports "
+			       "only %zu: a newer version has used it; run that version again, or "
+			       "restore a copy from before the upgrade",
 			       db->path, (long long)version, options->n_migrations);
 	if (version == (int64_t)options->n_migrations)
 		return 0;
@@ -182,7 +183,7 @@ static int db_connect(struct db *db, struct err *e)
 	if (fd >= 0)
 		close(fd);
 	else if (errno != EEXIST)
-		return err_sys(e, "cannot make the database %s", db->path);
+		return err_sys(e, "cannot create the database %s", db->path);
 	rc = sqlite3_open_v2(db->path, &db->sq, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
 	if (rc != SQLITE_OK)
 		return db_fail(db, rc, e, "open the tables");
@@ -266,7 +267,7 @@ int db_checkpoint(const char *path, struct err *e)
 	if (rc == SQLITE_OK)
 		rc = sqlite3_wal_checkpoint_v2(db.sq, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
 	/* SQLITE_BUSY means that another connection is already checkpointing. */
-	rc = rc == SQLITE_OK || rc == SQLITE_BUSY ? 0 : db_fail(&db, rc, e, "write back the log");
+	rc = rc == SQLITE_OK || rc == SQLITE_BUSY ? 0 : db_fail(&db, rc, e, "checkpoint the WAL");
 	(void)sqlite3_close_v2(db.sq);
 	return rc;
 }

@@ -119,7 +119,7 @@ int db_step(struct db_stmt *st, struct err *e)
 	int rc = st->bind_rc;
 
 	if (rc != SQLITE_OK)
-		return db_fail(st->db, rc, e, "fill in a statement");
+		return db_fail(st->db, rc, e, "bind a parameter");
 	rc = sqlite3_step(st->st);
 	if (rc == SQLITE_ROW)
 		return DB_ROW;
