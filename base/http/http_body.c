@@ -1,6 +1,8 @@
 /*
- * Bodies of requests on their way from the library to the handler: collected or streamed, refused
- * in the middle, or never sent to their end. See http_server.h.
+ * Request bodies.
+ *
+ * This file passes a body from libmicrohttpd to the handler, buffered or streamed, and handles
+ * bodies that are rejected midway or never completed. See http_server.h.
  */
 #include <string.h>
 #include <sys/epoll.h>
@@ -113,7 +115,7 @@ static struct http_req *largest_incomplete(const struct http_server *s, size_t s
 }
 
 /*
- * Makes `len` more bytes of `req` fit into the server's budget by refusing larger uploads, so that
+ * Makes `len` more bytes of `req` fit into the server's budget by rejecting larger uploads, so that
  * clients that stall in large bodies cannot lock out ordinary requests. Returns false if it cannot.
  */
 static bool budget_make_room(struct http_req *req, size_t len)
@@ -148,12 +150,12 @@ static void rest_keep(struct http_req *req, const char *p, size_t len)
 	if (!req->rest.max)
 		req->rest = BUF_SECRET(LIMIT_HTTP_HEADERS * 8);
 	if (buf_add(&req->rest, p, len) < 0)
-		abort(); /* the library has no more at a time, and is stopped before its next */
+		abort(); /* the library delivers less at once and is suspended before more */
 }
 
 /*
- * What the handler does not take waits here, and with it the connection from the library's next
- * turn on. Left in the library, it would be lost when the client says that it sends no more.
+ * Passes a chunk to the handler and buffers what it does not consume. The connection is suspended
+ * before the library's next run. Data left in the library would be lost if the client half-closed.
  */
 static void stream_piece(struct http_req *req, const char *p, size_t len)
 {
@@ -176,7 +178,7 @@ static void stream_piece(struct http_req *req, const char *p, size_t len)
 	}
 }
 
-/* Gives the handler more of what waits; once it has all, the library reads on. */
+/* Passes buffered data to the handler, and resumes reading once all of it is consumed. */
 static void rest_feed(struct http_req *req)
 {
 	size_t left = req->rest.len - req->rest_off;
@@ -198,7 +200,7 @@ static void rest_feed(struct http_req *req)
 		http_conn_resume(req->conn);
 }
 
-/* The rest of the body will not come: the handler hears of it, and its answer still goes out. */
+/* Tells the handler that the rest of the body will not arrive. Its response is still sent. */
 static void upload_cut_short(struct http_req *req, const char *why)
 {
 	struct err e = ERR_INIT;
@@ -224,7 +226,7 @@ static void upload_look(struct http_conn *c, uint64_t now_ms)
 	char byte;
 
 	if (req->cut) {
-		shutdown(c->fd, SHUT_RDWR); /* the library may have nothing to ask about */
+		shutdown(c->fd, SHUT_RDWR); /* the library may have no reason to call back */
 		return;
 	}
 	if (req->rest.len && req->body_go)
@@ -256,7 +258,7 @@ enum MHD_Result http_req_body(struct http_req *req, const char *p, size_t *len)
 		return MHD_NO;
 	if (req->mode == HTTP_BODY_DROP && req->kind == HTTP_ANSWER_NONE &&
 	    req->dropped > LIMIT_HTTP_SWALLOW) {
-		/* Nobody wants it and there is no answer yet: the client waits. */
+		/* The body is unwanted and there is no response yet, so stop reading. */
 		http_conn_suspend(req->conn, 0);
 		return MHD_YES;
 	}
@@ -272,7 +274,7 @@ enum MHD_Result http_req_body(struct http_req *req, const char *p, size_t *len)
 	return http_body_refused(req) ? MHD_NO : MHD_YES;
 }
 
-/* Goes on with a body that was asked for late, or tells at once that it will never come. */
+/* Resumes the connection to read the body, or reports at once that the client is gone. */
 static void asked_body(struct http_req *req)
 {
 	if (req->conn)

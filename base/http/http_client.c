@@ -1,9 +1,8 @@
 /*
- * The blocking HTTP client of the CLI: its calls, and what is said when they fail. It knows nothing
- * of the Engine API; errors name the daemon and what to try next.
+ * Calls of the CLI's HTTP client, and their error messages.
  *
- * These are our own lines since the libraries that libcurl brings take longer to load than most
- * commands take to run.
+ * The CLI does not use libcurl because loading its dependencies takes longer than most commands
+ * take to run.
  */
 #include "base/http/http_client_impl.h"
 
@@ -126,7 +125,7 @@ int http_client_call(struct http_client *c, const struct http_call *call, struct
 {
 	auto_buf head = BUF_INIT(LIMIT_HTTP_HEADERS + LIMIT_JSON_BODY);
 	int64_t deadline = call->timeout_ms ? clock_mono_ns() + call->timeout_ms * NS_PER_MS : 0;
-	/* What is read from a source cannot be sent again: it gets a connection that is new. */
+	/* A streamed body cannot be resent, so it always gets a new connection. */
 	bool used = c->idle >= 0 && !call->source;
 	struct http_wire w = {.fd = used ? TAKE_FD(c->idle) : http_client_connect(c),
 			      .call = call,
@@ -145,7 +144,7 @@ int http_client_call(struct http_client *c, const struct http_call *call, struct
 	if (rc == 0)
 		return 0;
 	http_answer_done(ret);
-	/* The daemon closes what was idle for long, perhaps just now. */
+	/* The daemon may just have closed the idle connection, so retry on a new one. */
 	if (used && !w.heard && (rc == -EPIPE || rc == -ECONNRESET))
 		return http_client_call(c, call, ret, e);
 	return call_failed(c, &w, rc, e);

@@ -1,5 +1,5 @@
 /*
- * The HTTP client's connections, and its calls that end as a raw one: attach and exec.
+ * Connection setup of the HTTP client, and hijacked connections for attach and exec.
  */
 #include "base/http/http_client_impl.h"
 
@@ -13,7 +13,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-#define ERROR_WAIT_S 10 /* for the text of a refusal */
+#define ERROR_WAIT_S 10 /* wait for the body of an error response */
 
 static int connect_unix(const char *path)
 {
@@ -87,7 +87,7 @@ static int send_request(int fd, struct http_client *c, const struct http_call *c
 	return buf_status(&b) < 0 ? -EMSGSIZE : file_write_fd(fd, b.p, b.len);
 }
 
-/* Reads up to the empty line; what came after it is the beginning of the body. */
+/* Reads the headers. Anything after the empty line is the start of the body. */
 static int read_head(int fd, struct http_answer *a)
 {
 	char room[4096];
@@ -110,7 +110,7 @@ static int read_head(int fd, struct http_answer *a)
 	return http_answer_status(a);
 }
 
-/* A refusal's text is small and has its length; without one it ends with the connection. */
+/* Reads an error response's body up to its Content-Length, or to EOF if it has none. */
 static void read_refusal(int fd, struct http_answer *a)
 {
 	auto_free char *length = http_answer_header(a, "Content-Length");
@@ -132,7 +132,9 @@ static int hijack(int fd, struct http_client *c, const struct http_call *call,
 {
 	int rc = send_request(fd, c, call);
 
-	/* A daemon that refuses may close before it has read all: its answer counts. */
+	/*
+	 * The daemon may reject the request and close before reading all of it. Read its response.
+	 */
 	if (rc == 0 || rc == -EPIPE || rc == -ECONNRESET)
 		rc = read_head(fd, ret);
 	if (rc < 0)

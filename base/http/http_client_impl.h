@@ -1,5 +1,5 @@
 /*
- * What the files of the HTTP client share. Nobody else includes this.
+ * Internals shared by the files of the HTTP client.
  */
 #pragma once
 
@@ -9,28 +9,28 @@
 
 struct http_client {
 	char *url;
-	char *socket_path; /* of a unix socket, else NULL */
-	char *host;        /* "host:port", else NULL */
-	int idle;          /* a connection whose last answer was read to its end; -1: none */
+	char *socket_path; /* path of a Unix socket, or NULL */
+	char *host;        /* "host:port", or NULL */
+	int idle;          /* a reusable idle connection, or -1 */
 };
 
-/* A new connection, or -errno. */
+/* Returns a new connected socket, or -errno. */
 int http_client_connect(const struct http_client *c);
 
-/* "cannot connect to shoald at ...", with what to try next. */
+/* Reports a failure to connect, with advice, and returns `code`. */
 int http_client_fail(struct http_client *c, int code, struct err *e);
 void http_answer_init(struct http_answer *a, const struct http_call *call);
-/* Reads the status from the head's first line. 0 or -EBADMSG. */
+/* Parses the status line and Content-Type. Returns 0 or -EBADMSG. */
 int http_answer_status(struct http_answer *a);
 
-/* One exchange on a connection, as http_client_wire.c has it. */
+/* The state of one request and response on a connection. */
 struct http_wire {
 	int fd;
 	const struct http_call *call;
 	int64_t deadline_ns; /* 0: none */
-	int failed;          /* what the caller's source or sink gave up with */
-	bool heard;          /* something of the answer came */
+	int failed;          /* the error returned by the caller's source or sink */
+	bool heard;          /* part of the response has arrived */
 	bool keep;           /* the connection can be used again */
 };
-/* Sends `head` and the call's body, and reads the answer. 0 or -errno. */
+/* Sends `head` and the call's body, and reads the response. Returns 0 or -errno. */
 int http_wire_run(struct http_wire *w, const struct buf *head, struct http_answer *ret);

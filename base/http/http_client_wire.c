@@ -1,6 +1,7 @@
 /*
- * One exchange of the HTTP client: the request's bytes out, the answer's bytes in, with a deadline
- * and a way to give up. Source: RFC 9112, as far as a daemon of ours answers.
+ * One request and response of the HTTP client, with a deadline and cancellation.
+ *
+ * This implements as much of RFC 9112 as shoald's responses need.
  */
 #include "base/http/http_client_impl.h"
 
@@ -13,20 +14,20 @@
 #include "base/clock.h"
 #include "base/mem.h"
 
-#define LOOK_MS 1000        /* how often `cancel` is looked at */
+#define LOOK_MS 1000        /* interval at which `cancel` is checked */
 #define PIECE (256u << 10)  /* bytes of a source in one chunk */
-#define CHUNK_HEAD 16       /* bytes that its length may take */
-#define LINE_MAX_BYTES 4096 /* of a chunk's length, with its extensions */
-#define ANSWERED 1          /* sending was ended by a refusal */
+#define CHUNK_HEAD 16       /* bytes reserved for a chunk's size line */
+#define LINE_MAX_BYTES 4096 /* limit of a received chunk size line, with extensions */
+#define ANSWERED 1          /* an error response interrupted sending */
 
-/* What was received and not yet looked at. */
+/* Buffered input. */
 struct reader {
 	struct http_wire *w;
 	char room[64u << 10];
 	size_t at, len;
 };
 
-/* Waits for one of the events. Those that came, or -errno. */
+/* Waits for one of `events`. Returns the events that occurred, or -errno. */
 static int wait_for(const struct http_wire *w, short events)
 {
 	struct pollfd p = {.fd = w->fd, .events = events};
@@ -51,7 +52,7 @@ static int wait_for(const struct http_wire *w, short events)
 
 /* Sending */
 
-/* Whether the daemon has refused already, and reads no further. */
+/* Returns true if the daemon has already sent an error status and stopped reading. */
 static bool is_refused(int fd)
 {
 	char line[sizeof "HTTP/1.1 4"];
@@ -60,7 +61,7 @@ static bool is_refused(int fd)
 	return n == (ssize_t)sizeof line - 1 && line[n - 1] >= '4';
 }
 
-/* 0, ANSWERED or -errno. */
+/* Returns 0, ANSWERED or -errno. */
 static int send_all(struct http_wire *w, const char *p, size_t n)
 {
 	short events = POLLOUT | (w->call->source ? POLLIN : 0);
@@ -73,8 +74,9 @@ static int send_all(struct http_wire *w, const char *p, size_t n)
 			return ready;
 		if (ready & POLLIN && is_refused(w->fd))
 			return ANSWERED;
+		/* the daemon responds while it reads; handle that later */
 		if (ready & POLLIN)
-			events = POLLOUT; /* it answers as it reads: that is for later */
+			events = POLLOUT;
 		sent = send(w->fd, p, n, MSG_NOSIGNAL | MSG_DONTWAIT);
 		if (sent < 0 && errno != EAGAIN && errno != EINTR)
 			return -errno;
@@ -86,7 +88,7 @@ static int send_all(struct http_wire *w, const char *p, size_t n)
 	return 0;
 }
 
-/* The source's bytes in chunks, the last of them empty. */
+/* Sends the source with chunked encoding, including the final empty chunk. */
 static int send_source(struct http_wire *w)
 {
 	auto_free char *room = xmalloc(CHUNK_HEAD + PIECE + 2);
@@ -121,7 +123,7 @@ static int request_send(struct http_wire *w, const struct buf *head)
 
 /* Receiving */
 
-/* Makes some bytes ready; 0 at the connection's end. */
+/* Refills the buffer if it is empty. Returns the bytes available, 0 at EOF, or -errno. */
 static ssize_t fill(struct reader *r)
 {
 	while (r->at == r->len) {
@@ -142,7 +144,7 @@ static ssize_t fill(struct reader *r)
 	return (ssize_t)(r->len - r->at);
 }
 
-/* Appends a line with its end. */
+/* Appends one line, including its terminator. */
 static int line_read(struct reader *r, struct buf *ret)
 {
 	for (;;) {
@@ -173,7 +175,7 @@ static int head_read(struct reader *r, struct http_answer *ret)
 	size_t from;
 	int rc;
 
-	do { /* "100 Continue" has a head of its own, which is nobody's */
+	do { /* skip interim responses such as "100 Continue" */
 		buf_reset(&ret->headers);
 		do {
 			from = ret->headers.len;
@@ -199,7 +201,7 @@ static int give(struct http_wire *w, struct http_answer *ret, const char *p, siz
 	return w->failed;
 }
 
-/* So many bytes of the body; UINT64_MAX: all until the connection ends. */
+/* Reads `left` bytes of the body, or up to EOF if `left` is UINT64_MAX. */
 static int body_part(struct reader *r, struct http_answer *ret, uint64_t left)
 {
 	bool open_ended = left == UINT64_MAX;
@@ -238,7 +240,7 @@ static int body_chunks(struct reader *r, struct http_answer *ret)
 		if (rc == 0)
 			rc = body_part(r, ret, size);
 		if (rc == 0)
-			rc = line_read(r, &end); /* no daemon of ours sends trailers */
+			rc = line_read(r, &end); /* shoald sends no trailers */
 	}
 	return rc;
 }
@@ -271,7 +273,7 @@ int http_wire_run(struct http_wire *w, const struct buf *head, struct http_answe
 	int sent = request_send(w, head), rc = sent;
 
 	r->w = w;
-	/* A daemon that refuses what is sent answers, and closes while we still send. */
+	/* A daemon that rejects the request responds and closes while we are still sending. */
 	if (rc == ANSWERED || rc == -EPIPE || rc == -ECONNRESET)
 		rc = 0;
 	if (rc == 0)

@@ -1,6 +1,7 @@
 /*
- * Connections of the HTTP server and the library's callbacks. What is on a connection is
- * http_req.c's matter.
+ * The HTTP server's connections, and the callbacks from libmicrohttpd.
+ *
+ * The requests on a connection are handled in http_req.c.
  */
 #include "base/http/http_impl.h"
 
@@ -12,7 +13,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* Memory of a connection in the library: headers of the bound, and room to read and write. */
+/* The library's memory per connection: the largest headers, plus space to read and write. */
 #define CONN_MEMORY (LIMIT_HTTP_HEADERS * 2)
 
 static struct http_conn *conn_of(struct MHD_Connection *mhd)
@@ -142,7 +143,7 @@ static void on_request_completed(void *cls, struct MHD_Connection *mhd, void **c
 
 int http_conn_daemon(struct http_server *s, struct err *e)
 {
-	/* Our own sweep comes first: it can still answer. */
+	/* Let our own sweep time out first, because it can still send a response. */
 	unsigned idle_s = (s->opts.idle_ms + 999) / 1000 + 2;
 
 	s->mhd = MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE |

@@ -1,10 +1,13 @@
 /*
- * Connections that leave HTTP: after "101 UPGRADED", or after a "200 OK" without a length for
- * clients that did not ask for an upgrade. The raw bytes then run through a libuv stream.
+ * Hijacked connections.
  *
- * The library hands a connection over only after a 101 that it has written itself. For the 200
- * form its descriptor is therefore pointed at a sink meanwhile: the connection is suspended, so
- * that the library's epoll set does not hold it, and the numbers stay the same.
+ * A connection leaves HTTP after "101 UPGRADED", or after a "200 OK" without a length if the client
+ * did not request an upgrade. The raw bytes then flow through a libuv stream.
+ *
+ * libmicrohttpd hands a connection over only after it has written a 101 itself. For the 200 form,
+ * its descriptor is therefore temporarily replaced by a sink that swallows the 101. The connection
+ * is suspended during the swap, so the descriptor is not in the library's epoll set, and its number
+ * does not change.
  */
 #include "base/http/http_impl.h"
 
@@ -17,7 +20,7 @@
 #include "base/mem.h"
 
 #define READ_BLOCK (32u << 10)
-#define CUT_MS 1000 /* milliseconds for a slow client to hear that it was cut off */
+#define CUT_MS 1000 /* time for a slow client to receive the cut-off notice */
 
 enum hijack_end { HIJACK_OPEN, HIJACK_END_ASKED, HIJACK_ENDED };
 
@@ -29,15 +32,15 @@ struct http_hijack {
 		uv_pipe_t pipe;
 		uv_tcp_t tcp;
 	} u;
-	uv_timer_t timer; /* gives early bytes; later: the end of patience after close */
+	uv_timer_t timer; /* delivers early bytes; after close, the linger timeout */
 	uv_shutdown_t shutdown;
-	struct http_watch watch; /* after the client's end of file: has it gone altogether? */
+	struct http_watch watch; /* after the client's EOF, detects a full disconnect */
 	struct http_hijack_cb cb;
 	struct buf early;
-	struct buf cut; /* what the client hears of a server that stops too early for it */
-	struct hijack_write *first, **last; /* not written: the first one is under way */
-	size_t queued;                      /* bytes of these */
-	int fd;                             /* until the stream has it */
+	struct buf cut; /* the notice for the client if the server stops early */
+	struct hijack_write *first, **last; /* pending writes; the first is in progress */
+	size_t queued;                      /* bytes in pending writes */
+	int fd;                             /* owned until the stream takes it over */
 	enum hijack_end end;
 	bool open, paused, eof, lost, told, refused, closing, listed;
 	int handles;
@@ -51,7 +54,7 @@ struct hijack_write {
 	char bytes[];
 };
 
-/* Drops what stands at `*at` and behind it. */
+/* Drops the write at `*at` and all later ones. */
 static void writes_drop(struct http_hijack *h, struct hijack_write **at)
 {
 	struct hijack_write *w;
@@ -83,7 +86,7 @@ static void list_add(struct http_server *s, struct http_hijack *h)
 	h->listed = true;
 }
 
-/* The server no longer waits for it. */
+/* Removes the connection from the server, which then no longer waits for it. */
 static void list_remove(struct http_hijack *h)
 {
 	struct http_server *s = h->server;
@@ -104,7 +107,7 @@ static void list_remove(struct http_hijack *h)
 	http_server_kick(s);
 }
 
-/* Ends */
+/* Closing */
 
 static void on_handle_closed(uv_handle_t *handle)
 {
@@ -149,7 +152,7 @@ static void on_client_gone(struct http_watch *w)
 	struct http_hijack *h = container_of(w, struct http_hijack, watch);
 
 	http_watch_stop(h->server, w);
-	/* With both halves ended properly there is nothing to lose. */
+	/* If our side has ended too, nothing is lost. */
 	if (h->end == HIJACK_OPEN)
 		tell_lost(h);
 }
@@ -158,7 +161,7 @@ static void on_client_gone(struct http_watch *w)
 
 static void on_alloc(uv_handle_t *handle, size_t hint, uv_buf_t *ret)
 {
-	/* One loop thread: the bytes are the callback's before the next read. */
+	/* A static buffer suffices: the single loop thread consumes it before the next read. */
 	static char block[READ_BLOCK];
 
 	*ret = uv_buf_init(block, sizeof(block));
@@ -173,7 +176,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 	} else if (n == UV_EOF) {
 		uv_read_stop(stream);
 		h->eof = true;
-		/* A unix socket tells when its peer closes the other half as well. */
+		/* A Unix socket also reports when its peer closes the other direction. */
 		http_watch_start(h->server, &h->watch, 0);
 		if (h->cb.eof)
 			h->cb.eof(h, h->cb.data);
@@ -182,7 +185,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 	}
 }
 
-/* What comes after the end is of no use to anybody, but has to be read: see closed_properly(). */
+/* Discards input after close. It must still be read; see closed_properly(). */
 static void on_read_late(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 {
 	struct http_hijack *h = stream->data;
@@ -196,7 +199,7 @@ static void on_read_late(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 		close_now(h);
 }
 
-/* A client that has not got everything is not to take this for a proper end. */
+/* The linger timeout. Resets TCP if data is unsent, so that the client sees the truncation. */
 static void on_close_patience(uv_timer_t *timer)
 {
 	struct http_hijack *h = timer->data;
@@ -208,7 +211,7 @@ static void on_close_patience(uv_timer_t *timer)
 		close_now(h);
 }
 
-/* First the bytes that came with the request, in a turn of their own. */
+/* Starts reading. Bytes that arrived with the request are delivered first. */
 static void on_start(uv_timer_t *timer)
 {
 	struct http_hijack *h = timer->data;
@@ -242,9 +245,9 @@ void http_hijack_pause(struct http_hijack *h, bool paused)
 /* Writing */
 
 /*
- * All is said. A socket that is closed with unread input resets its connection, and the client
- * takes that for a failure of what it has read to the end: so the client closes first, within
- * patience. A server that stops has none.
+ * Called when everything has been sent. Closing a socket with unread input resets the connection,
+ * which the client would treat as a failure. So wait up to the linger timeout for the client to
+ * close first, unless the server is stopping.
  */
 static void closed_properly(struct http_hijack *h)
 {
@@ -313,7 +316,7 @@ static int write_first(struct http_hijack *h)
 	return -EPIPE;
 }
 
-/* What the socket takes at once needs no copy. */
+/* Writes what the socket accepts immediately, and copies and queues only the rest. */
 static int write_queue(struct http_hijack *h, const char *p, size_t len)
 {
 	uv_buf_t b = uv_buf_init((char *)p, (unsigned)len);
@@ -357,9 +360,9 @@ void http_hijack_on_cut(struct http_hijack *h, const void *p, size_t len)
 }
 
 /*
- * The write that is under way, and the word behind it, go to a client that reads nothing as well:
- * they wait in the kernel for it, however long the server is gone. (A unix socket wakes its writer
- * when a quarter of the room is taken.)
+ * Enlarges the send buffer to hold the write in progress and the notice, so that they wait in the
+ * kernel even if the client reads only after the server has exited. The factor is 4 because a Unix
+ * socket is writable only while at most a quarter of its buffer is used.
  */
 static void make_room(struct http_hijack *h)
 {
@@ -375,8 +378,8 @@ static void make_room(struct http_hijack *h)
 }
 
 /*
- * In the place of all writes that have not begun: who is slow would not get to it after them. True
- * when it is on its way.
+ * Queues the cut-off notice in place of all writes that have not started, since a slow client would
+ * not get past them. Returns true if the notice was queued.
  */
 static bool say_cut(struct http_hijack *h)
 {
@@ -416,10 +419,10 @@ void http_hijack_close(struct http_hijack *h)
 		closed_properly(h);
 	else if (h->server && h->server->closing)
 		uv_timer_start(&h->timer, on_close_patience, LIMIT_HTTP_LINGER_MS, 0);
-	/* Else a client that is still there may take its time. */
+	/* Otherwise a connected client may take as long as it needs. */
 }
 
-/* Beginnings */
+/* Opening */
 
 static bool is_tcp(int fd)
 {
@@ -451,7 +454,7 @@ static int stream_open(struct http_hijack *h)
 	return rc;
 }
 
-/* The 200 form's headers, which the library has not written. */
+/* Writes the headers of the 200 form, which the library has not sent. */
 static void write_head(struct http_hijack *h, struct http_req *req)
 {
 	struct http_server *s = h->server;
@@ -466,7 +469,7 @@ static void write_head(struct http_hijack *h, struct http_req *req)
 	write_queue(h, b.p, b.len);
 }
 
-/* The connection is ours: out of the library's books at once, its request done. */
+/* Takes the connection over from the library and passes it to the handler. */
 static void hijack_start(struct http_req *req, int fd, const char *extra, size_t extra_len,
 			 bool headless)
 {
@@ -507,7 +510,7 @@ void http_hijack_unswap(struct http_conn *c)
 	fd_close_at(&c->sink_fd);
 }
 
-/* Called while the library has the connection suspended, so out of its epoll set. */
+/* The connection must be suspended, so that it is not in the library's epoll set. */
 static int swap(struct http_conn *c)
 {
 	int sink[2];
@@ -540,7 +543,7 @@ static void on_upgrade(void *cls, struct MHD_Connection *mhd, void *context, con
 		req->hijack.opened(NULL, req->hijack.data);
 	else
 		hijack_start(req, fd, extra, extra_len, headless);
-	req->hijack.opened = NULL; /* it was told */
+	req->hijack.opened = NULL; /* it must not be called again */
 	c->handed_over = true;
 	http_conn_drop_req(c);
 	MHD_upgrade_action(urh, MHD_UPGRADE_ACTION_CLOSE);
@@ -555,7 +558,7 @@ enum MHD_Result http_hijack_queue(struct http_req *req)
 
 	if (!req->upgrade && c->saved_fd < 0) {
 		http_conn_suspend(c, 0);
-		http_watch_stop(c->server, &c->watch); /* it goes by the number as well */
+		http_watch_stop(c->server, &c->watch); /* the watch also uses the descriptor */
 		if (swap(c) < 0)
 			req->cut = true;
 		http_conn_resume(c);
@@ -581,7 +584,7 @@ void http_reply_hijack(struct http_req *req, const char *type, const struct http
 	http_req_release(req);
 }
 
-/* The server stops: handlers close theirs; by force, without waiting for them to. */
+/* Tells handlers that the server is stopping. With `force`, it no longer waits for them. */
 void http_hijack_stop_all(struct http_server *s, bool force)
 {
 	struct http_hijack *next;

@@ -1,6 +1,7 @@
 /*
- * What the files of the HTTP server share: its connections, requests and answers, and the one
- * place where libmicrohttpd is included. Nobody else includes this.
+ * Internals shared by the files of the HTTP server.
+ *
+ * This is the only header that includes libmicrohttpd, which the comments call "the library".
  */
 #pragma once
 
@@ -11,7 +12,7 @@
 #include "base/http/http_server.h"
 #include "base/limits/daemon.h"
 
-/* A descriptor in the server's own epoll set, watched for its peer's going away. */
+/* A descriptor in the server's own epoll set, watched for a disconnect. */
 struct http_watch {
 	void (*fire)(struct http_watch *w);
 	int fd;
@@ -22,12 +23,14 @@ struct http_listener {
 	uv_poll_t poll;
 	int fd;
 	bool polling;
-	char *unlink_path; /* of a socket file that is ours */
+	char *unlink_path; /* the socket file to remove on close, or NULL */
 	ino_t inode;       /* of that file */
 	struct http_server *server;
 };
 
-/* A closed connection whose last answer is still on its way to a client that is sending. */
+/*
+ * A closed connection kept open briefly, so that a client that is still sending gets its response.
+ */
 struct http_linger {
 	int fd;
 	uint64_t until_ms;
@@ -46,8 +49,8 @@ struct http_server {
 	struct MHD_Daemon *mhd;
 	uv_poll_t mhd_poll;   /* the library's epoll descriptor */
 	uv_timer_t mhd_timer; /* the library's next deadline */
-	uv_idle_t mhd_soon;   /* it wants the next turn of the loop */
-	uv_poll_t gone_poll;  /* gone_fd */
+	uv_idle_t mhd_soon;   /* runs it in the next loop iteration */
+	uv_poll_t gone_poll;  /* polls gone_fd */
 	uv_timer_t sweep;
 	uv_timer_t grace;
 	int gone_fd; /* our epoll set of suspended connections */
@@ -60,31 +63,31 @@ struct http_server {
 	struct http_conn *conns;     /* doubly linked */
 	struct http_hijack *hijacks; /* doubly linked */
 	unsigned conns_count, hijacks_count;
-	unsigned queued;  /* given to a library (1.0) that takes them up in its next turn */
-	size_t collected; /* bytes of bodies being collected by all requests */
+	unsigned queued;  /* connections that the library (1.0) will adopt in its next run */
+	size_t collected; /* bytes of all buffered request bodies */
 	unsigned uploads; /* requests whose bodies are being read */
 	struct http_linger lingers[HTTP_LINGERS];
 	size_t lingers_count;
 	bool closing, stopped;
 	bool running;     /* inside the library */
-	bool again;       /* it is to run once more at once */
+	bool again;       /* run the library again immediately */
 	unsigned handles; /* still to be closed before the server is freed */
 	void (*closed)(void *data);
 	void *closed_data;
 };
 
-/* One connection in the library's hands. */
+/* A connection that the library manages. */
 struct http_conn {
 	struct http_server *server;
 	struct MHD_Connection *mhd;
 	struct http_conn *prev, *next;
-	struct http_req *req; /* the one being served */
+	struct http_req *req; /* the current request */
 	struct http_watch watch;
 	int fd;
 	int saved_fd, sink_fd; /* while the descriptor is swapped for a hijack without upgrade */
-	uint64_t since_ms;     /* begin of the present idle or header time */
+	uint64_t since_ms;     /* start of the current idle or header period */
 	bool suspended;
-	bool handed_over; /* to a hijack; the descriptor's file is no longer ours alone */
+	bool handed_over; /* hijacked; the socket is now shared with the hijack */
 };
 
 enum http_body_mode { HTTP_BODY_UNDECIDED, HTTP_BODY_COLLECT, HTTP_BODY_STREAM, HTTP_BODY_DROP };
@@ -96,7 +99,7 @@ enum http_answer_kind {
 	HTTP_ANSWER_HIJACK,
 };
 
-/* A request has two holders: its connection, and the handler until it has answered. */
+/* A request is referenced by its connection, and by the handler until it has responded. */
 struct http_req {
 	struct http_server *server; /* NULL once the connection has gone */
 	struct http_conn *conn;     /* NULL once the connection has gone */
@@ -112,36 +115,36 @@ struct http_req {
 	void (*done)(void *state);
 
 	unsigned refs;
-	bool expects; /* sends its body only after "100 Continue" */
-	bool broken;  /* nobody can tell where it ends: the connection is closed after the answer */
-	bool uploading; /* the library reads its body */
-	bool cut_short; /* the rest of its body will not come */
-	bool all_here;  /* the library has read its body to the end */
+	bool expects;   /* the client waits for "100 Continue" */
+	bool broken;    /* the framing is ambiguous, so close the connection after the response */
+	bool uploading; /* the library is reading the body */
+	bool cut_short; /* the rest of the body will not arrive */
+	bool all_here;  /* the library has read the whole body */
 	bool begun;     /* the request callback was called */
 	bool started;   /* the library is past the headers */
-	bool body_done; /* all of the body is here */
-	bool delivered; /* its end was told to the handler */
-	bool held;      /* the handler has not answered (or ended its stream) */
+	bool body_done; /* the whole body has been read and consumed */
+	bool delivered; /* the handler was told that the body ended */
+	bool held;      /* the handler has not yet responded or ended its stream */
 	bool gone_told;
-	bool cut; /* close the connection at the next call */
+	bool cut; /* close the connection at the library's next callback */
 
 	enum http_body_mode mode;
 	http_body_fn ready;
 	http_piece_fn piece;
 	void *body_data;
 	struct buf body;
-	size_t counted;  /* bytes of it in server->collected */
-	bool body_go;    /* resumed before it was suspended */
-	struct buf rest; /* what the handler has not taken yet of the last piece */
+	size_t counted;  /* bytes of `body` included in server->collected */
+	bool body_go;    /* the handler has called http_req_resume_body() */
+	struct buf rest; /* body data that the handler has not consumed yet */
 	size_t rest_off;
-	uint64_t heard_ms; /* when the last of it came */
+	uint64_t heard_ms; /* when body data last arrived */
 	int64_t received;
 	size_t dropped;
 
 	enum http_answer_kind kind;
 	int status;
 	char *type;
-	struct http_header headers[HTTP_HEADERS_MAX]; /* of this answer */
+	struct http_header headers[HTTP_HEADERS_MAX]; /* of the response */
 	size_t headers_count;
 	struct buf answer;
 	struct http_pull pull;
@@ -151,11 +154,11 @@ struct http_req {
 
 /* http_server.c */
 uint64_t http_now_ms(void);
-/* The library looks at its connections in the next turn of the loop. */
+/* Schedules a run of the library for the next loop iteration. */
 void http_server_kick(struct http_server *s);
 void http_server_linger(struct http_server *s, int fd);
 void http_server_settle(struct http_server *s);
-/* Starts the sweep of deadlines, which ends by itself when there is nothing to sweep. */
+/* Starts the periodic timeout sweep, which stops by itself when the server is idle. */
 void http_server_sweep(struct http_server *s);
 bool http_server_full(const struct http_server *s);
 bool http_server_has_room(struct http_server *s);
@@ -171,39 +174,39 @@ void http_listen_close(struct http_server *s);
 int http_conn_daemon(struct http_server *s, struct err *e);
 void http_conn_suspend(struct http_conn *c, uint32_t events);
 void http_conn_resume(struct http_conn *c);
-/* Closes it as soon as may be; a request in progress is cut. */
+/* Closes the connection as soon as possible and aborts its request. */
 void http_conn_cut(struct http_conn *c);
 
 /* http_req.c */
 void http_req_new(struct http_conn *c, const char *target);
 void http_conn_drop_req(struct http_conn *c);
-/* The library's calls: the headers are there, a piece of the body, all of it. */
+/* Callbacks from the library: headers received, a body chunk, and request complete. */
 enum MHD_Result http_req_headers(struct http_req *req, const char *method, const char *version);
 enum MHD_Result http_req_body(struct http_req *req, const char *p, size_t *len);
 enum MHD_Result http_req_complete(struct http_req *req);
-/* Lets the connection go on after the handler did something. */
+/* Resumes the connection after the handler has acted. */
 void http_req_wake(struct http_req *req);
 void http_req_release(struct http_req *req);
 void http_req_tell_gone(struct http_req *req);
 
 /* http_body.c */
-void http_body_begin(struct http_req *req); /* the library reads it from now on */
-void http_body_end(struct http_req *req);   /* and now no more */
-/* What it had collected counts no more. */
+void http_body_begin(struct http_req *req); /* the library starts reading the body */
+void http_body_end(struct http_req *req);   /* the library has finished reading it */
+/* Removes the request's body from the server's budget and upload count. */
 void http_body_forget(struct http_req *req);
-/* The handler hears of an upload that will not be finished. */
+/* Tells the handler that the upload will not complete. */
 void http_body_abort(struct http_req *req);
-/* Tells the handler that all of its body is here, or why not. */
+/* Tells the handler that the body is complete, or that it failed with `code`. */
 void http_body_deliver(struct http_req *req, int code);
-/* Answers before the end of a body: at once and closing, where the rest is not worth reading. */
+/* Sends an early response and returns true if the rest of the body is not worth reading. */
 bool http_body_refused(struct http_req *req);
 /*
- * Looks at the bodies that are being read, before the library does: it closes a connection without
- * a word when its client has sent only half of one.
+ * Checks uploads for EOF and timeouts. It must run before the library, which would close such a
+ * connection without a response.
  */
 void http_uploads_look(struct http_server *s);
 
-/* http_strict.c: why the request must be refused, with the status for it, or NULL. */
+/* http_strict.c: returns the reason to reject the request and sets the status, or returns NULL. */
 const char *http_head_check(struct MHD_Connection *mhd, const char *version, int *ret_status);
 
 /* http_reply.c */

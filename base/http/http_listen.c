@@ -1,6 +1,8 @@
 /*
- * The listening sockets of the HTTP server: unix, TCP, and those given by systemd. It accepts and
- * hands over to the library; it knows nothing of requests.
+ * The HTTP server's listening sockets.
+ *
+ * These are Unix sockets, TCP sockets and sockets passed by systemd. Accepted connections are
+ * handed to libmicrohttpd.
  */
 #include "base/http/http_impl.h"
 
@@ -39,7 +41,7 @@ static int find_group(const char *name, gid_t *ret, struct err *e)
 	return 0;
 }
 
-/* True when somebody listens there; a dead socket file is removed. */
+/* Returns true if a process is listening on the socket. Removes a stale socket file. */
 static bool unix_look(const struct sockaddr_un *addr)
 {
 	auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -53,7 +55,7 @@ static bool unix_look(const struct sockaddr_un *addr)
 	return true;
 }
 
-/* The same; a daemon that was just killed is given the time that file_wait_lock() speaks of. */
+/* Like unix_look(), but waits for a killed daemon's children to let go; see file_wait_lock(). */
 static bool wait_unix_is_live(const struct sockaddr_un *addr)
 {
 	uint64_t end = clock_mono_ms() + LIMIT_TAKEOVER_MS;
@@ -64,7 +66,7 @@ static bool wait_unix_is_live(const struct sockaddr_un *addr)
 	return live;
 }
 
-/* Mode and group are set before anyone can connect: the file refuses until listen(). */
+/* Sets mode and group before listen(), so that nobody can connect too early. */
 static int unix_bind(int fd, const struct sockaddr_un *addr, const char *group, struct err *e)
 {
 	gid_t gid = (gid_t)-1;
@@ -113,7 +115,7 @@ static int listen_unix(const char *path, const char *group, char **ret_path, int
 	return 0;
 }
 
-/* "host:port" or "[v6]:port" into its two parts, in place. */
+/* Splits "host:port" or "[v6]:port" in place. */
 static int split_host(char *text, char **ret_host, char **ret_port)
 {
 	char *colon = strrchr(text, ':');
@@ -172,7 +174,7 @@ static void note_port(struct http_server *s, int fd)
 		s->port = ntohs(((struct sockaddr_in6 *)&addr)->sin6_port);
 }
 
-/* A peer that vanished without a word is found by the kernel's probes after about two minutes. */
+/* Enables keepalive, which detects a vanished peer after about two minutes. */
 static void tune_tcp(int fd)
 {
 	int one = 1, idle_s = 60, interval_s = 15, count = 4;
@@ -183,7 +185,7 @@ static void tune_tcp(int fd)
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof(count));
 }
 
-/* 1 when there may be more to accept, 0 when not now. */
+/* Accepts one connection. Returns 1 if there may be more, or 0 to stop for now. */
 static int accept_one(struct http_listener *l)
 {
 	struct http_server *s = l->server;
@@ -198,7 +200,7 @@ static int accept_one(struct http_listener *l)
 	}
 	fd = accept4(l->fd, (struct sockaddr *)&addr, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
 	if (fd < 0) {
-		/* Out of descriptors: the backlog waits until the next sweep. */
+		/* Out of descriptors or memory: leave the backlog until the next sweep. */
 		if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS)
 			http_server_accepting(s, false);
 		return errno == EINTR || errno == ECONNABORTED;
@@ -217,7 +219,10 @@ static void on_acceptable(uv_poll_t *poll, int status, int events)
 {
 	struct http_listener *l = container_of(poll, struct http_listener, poll);
 
-	/* One a turn when it is tight: only then it is known that somebody waits. */
+	/*
+	 * Stop once the server is full, so that idle connections are evicted only when another
+	 * event shows that a client is waiting.
+	 */
 	for (int i = 0; i < ACCEPTS_PER_TURN && l->polling; i++)
 		if (!accept_one(l) || http_server_full(l->server))
 			break;
@@ -288,7 +293,7 @@ int http_server_listen_fd(struct http_server *s, int fd, struct err *e)
 	return add_listener(s, fd, NULL, e);
 }
 
-/* The descriptors that systemd passes: 3, 4, ... as LISTEN_FDS says, if LISTEN_PID is us. */
+/* Adopts the sockets passed by systemd: LISTEN_FDS descriptors from 3 on, if LISTEN_PID matches. */
 static int listen_given(struct http_server *s, struct err *e)
 {
 	const char *pid = getenv("LISTEN_PID"), *count = getenv("LISTEN_FDS");
@@ -349,7 +354,7 @@ void http_listen_close(struct http_server *s)
 	for (size_t i = 0; i < s->listeners_count; i++) {
 		struct http_listener *l = s->listeners[i];
 
-		/* Not when a successor has put its own socket there meanwhile. */
+		/* Keep the file if a new daemon has already replaced it with its own socket. */
 		if (l->unlink_path && stat(l->unlink_path, &st) == 0 && st.st_ino == l->inode)
 			unlink(l->unlink_path);
 		uv_close((uv_handle_t *)&l->poll, listener_closed);

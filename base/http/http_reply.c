@@ -1,6 +1,8 @@
 /*
- * How requests are answered: whole, pulled piece by piece, or pushed as things happen. It knows
- * nothing of how the request came in (http_conn.c).
+ * HTTP responses.
+ *
+ * A response is sent whole, pulled from the handler chunk by chunk, or pushed by the handler as
+ * events occur.
  */
 #include "base/http/http_impl.h"
 
@@ -14,7 +16,7 @@
 
 #define READER_BLOCK (32u << 10)
 
-/* An answer that is rendered as its client takes it; the library's response owns it. */
+/* A response that is rendered as the client reads it. The library's response object owns it. */
 struct puller {
 	struct http_conn *conn;
 	struct http_pull pull;
@@ -24,7 +26,7 @@ struct puller {
 };
 
 struct http_stream {
-	struct http_conn *conn; /* NULL until the headers are on their way, and when it is lost */
+	struct http_conn *conn; /* NULL before the headers are queued and after a disconnect */
 	struct http_req *req;   /* held by the handler until end or abort */
 	struct buf queue;
 	size_t off;
@@ -48,7 +50,7 @@ void http_reply_header(struct http_req *req, const char *name, const char *value
 {
 	if (req->headers_count == HTTP_HEADERS_MAX)
 		abort();
-	/* A value that an outsider shaped must not become a header of its own. */
+	/* Drop a value with control characters, to prevent header injection. */
 	if (!header_is_clean(value))
 		return;
 	req->headers[req->headers_count++] =
@@ -69,12 +71,12 @@ void http_answer_headers(struct http_req *req, struct MHD_Response *response)
 		MHD_add_response_header(response, "Connection", "close");
 }
 
-/* The handler's word: from here on the rest of a body is nobody's. */
+/* Records the response and discards the rest of the body. Returns false if the client is gone. */
 bool http_answer_begin(struct http_req *req, enum http_answer_kind kind, int status,
 		       const char *type)
 {
 	if (req->kind != HTTP_ANSWER_NONE)
-		abort(); /* answered twice: the handler's fault, never the client's */
+		abort(); /* responding twice is a bug in the handler */
 	req->kind = kind;
 	req->status = status;
 	req->type = xstrdup(type);
@@ -82,7 +84,7 @@ bool http_answer_begin(struct http_req *req, enum http_answer_kind kind, int sta
 	return req->conn != NULL;
 }
 
-/* Whole */
+/* Whole responses */
 
 void http_reply(struct http_req *req, int status, const char *type, struct buf *body)
 {
@@ -92,7 +94,7 @@ void http_reply(struct http_req *req, int status, const char *type, struct buf *
 		req->answer = *body;
 		*body = (struct buf){.max = body->max};
 	}
-	/* The library takes no answer any more for a client that sends nothing any more. */
+	/* The library accepts no response once the client has stopped sending mid-body. */
 	if (alive && req->cut_short) {
 		http_answer_raw(req);
 		shutdown(req->conn->fd, SHUT_RD);
@@ -129,9 +131,9 @@ static void raw_head(struct http_req *req, struct buf *b)
 }
 
 /*
- * The library cannot answer in the middle of a body. This does: the client that is still sending
- * gets the answer and the end of the stream, and a moment to read them before the connection is
- * reset. Nothing was sent before, so what the socket takes at once is all that matters.
+ * Writes the response directly to the socket, because the library cannot respond in the middle of a
+ * body. The socket then lingers, so that a client that is still sending can read the response
+ * before the connection is reset. One non-blocking send() suffices, since nothing was sent before.
  */
 void http_answer_raw(struct http_req *req)
 {
@@ -150,7 +152,7 @@ void http_answer_raw(struct http_req *req)
 	http_server_linger(req->server, fd);
 }
 
-/* Pulled */
+/* Pulled responses */
 
 void http_reply_pull(struct http_req *req, int status, const char *type,
 		     const struct http_pull *pull)
@@ -163,7 +165,7 @@ void http_reply_pull(struct http_req *req, int status, const char *type,
 	http_req_release(req);
 }
 
-/* The library comes back at its next turn, after others had theirs. */
+/* Yields to other connections. The library calls again in its next run. */
 static ssize_t later(struct http_conn *c)
 {
 	http_conn_suspend(c, 0);
@@ -219,7 +221,7 @@ static struct MHD_Response *pull_response(struct http_req *req)
 						 pull_free);
 }
 
-/* Pushed */
+/* Pushed responses */
 
 static void stream_unref(struct http_stream *st)
 {
@@ -313,7 +315,7 @@ void http_stream_lost(struct http_stream *st)
 	st->off = 0;
 }
 
-/* Takes what is queued; tells the handler when half of a queue that was full has left. */
+/* Dequeues bytes, and calls `drain` once a queue that rejected a write is half empty. */
 static size_t stream_take(struct http_stream *st, char *to, size_t max)
 {
 	size_t n = MIN_OF(max, st->queue.len - st->off);
@@ -366,7 +368,7 @@ static struct MHD_Response *stream_response(struct http_req *req)
 						 stream_free);
 }
 
-/* To the library */
+/* Handing responses to the library */
 
 enum MHD_Result http_answer_queue(struct http_req *req)
 {
@@ -377,7 +379,7 @@ enum MHD_Result http_answer_queue(struct http_req *req)
 	if (req->kind == HTTP_ANSWER_WHOLE) {
 		response = whole_response(req);
 	} else {
-		/* A client may look at what it follows for as long as it likes. */
+		/* A streamed response has no timeout. */
 		MHD_set_connection_option(mhd, MHD_CONNECTION_OPTION_TIMEOUT, 0u);
 		response =
 			req->kind == HTTP_ANSWER_PULL ? pull_response(req) : stream_response(req);
@@ -390,7 +392,7 @@ enum MHD_Result http_answer_queue(struct http_req *req)
 	return rc;
 }
 
-/* What was answered but never taken up. */
+/* Frees the response, and completes the callbacks of one that was never sent. */
 void http_answer_drop(struct http_req *req)
 {
 	if (req->stream)

@@ -1,6 +1,8 @@
 /*
- * The life of a request between the library's calls and the handler's: its head, its end, the
- * client that goes away. Bodies are http_body.c's, answers http_reply.c's and http_hijack.c's.
+ * The lifecycle of an HTTP request.
+ *
+ * This file handles the headers, completion and disconnects. Bodies are in http_body.c, and
+ * responses in http_reply.c and http_hijack.c.
  */
 #include "base/http/http_impl.h"
 
@@ -12,7 +14,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* The request line is here, with the target as it was sent. */
+/* Called when the request line has arrived. `target` is not yet decoded. */
 void http_req_new(struct http_conn *c, const char *target)
 {
 	struct http_req *req = xcalloc(1, sizeof(*req));
@@ -42,7 +44,7 @@ static void req_unref(struct http_req *req)
 void http_req_release(struct http_req *req)
 {
 	if (!req->held)
-		abort(); /* answered twice: the handler's fault, never the client's */
+		abort(); /* responding twice is a bug in the handler */
 	req->held = false;
 	req_unref(req);
 }
@@ -56,7 +58,7 @@ void http_req_tell_gone(struct http_req *req)
 		req->gone(req, req->state);
 }
 
-/* The connection lets go of the request: it was answered, or the client has gone. */
+/* Detaches the request from its connection, after the response or a disconnect. */
 void http_conn_drop_req(struct http_conn *c)
 {
 	struct http_req *req = c->req;
@@ -77,7 +79,7 @@ void http_conn_drop_req(struct http_conn *c)
 	req_unref(req);
 }
 
-/* The library's calls: the headers first, then pieces of the body, then once it is complete */
+/* Callbacks from the library: headers, then body chunks, then completion */
 
 static int64_t content_length(struct http_req *req)
 {
@@ -148,7 +150,7 @@ enum MHD_Result http_req_headers(struct http_req *req, const char *method, const
 		req_begin(req, method, version);
 	if (req->cut)
 		return MHD_NO;
-	/* One that is announced as too large is neither asked for nor waited for. */
+	/* Reject a body whose declared length is too large without reading it. */
 	if (req->mode == HTTP_BODY_COLLECT && !req->delivered &&
 	    req->content_length > (int64_t)req->body.max)
 		http_body_deliver(req, -EMSGSIZE);
@@ -189,7 +191,7 @@ enum MHD_Result http_req_complete(struct http_req *req)
 	}
 }
 
-/* What the handler sees and asks */
+/* The handler's interface */
 
 void http_req_wake(struct http_req *req)
 {

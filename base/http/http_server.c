@@ -1,6 +1,5 @@
 /*
- * The HTTP server on its loop: when the library runs, which deadlines there are, how the server
- * ends. Requests are http_conn.c's, answers http_reply.c's, sockets http_listen.c's.
+ * The HTTP server's event loop integration, timeouts and shutdown. See http_server.h.
  */
 #include "base/http/http_impl.h"
 
@@ -15,7 +14,7 @@
 
 #define SWEEP_MS 1000
 #define EVICT_AGE_MS 100
-#define RST_AVOID_MS 1000 /* what a client that still sends has to read its answer */
+#define RST_AVOID_MS 1000 /* time for a client that is still sending to read its response */
 
 uint64_t http_now_ms(void)
 {
@@ -25,14 +24,13 @@ uint64_t http_now_ms(void)
 static void on_mhd_timer(uv_timer_t *timer);
 static void on_mhd_soon(uv_idle_t *idle);
 
-/* Not by a timer: libuv (before 1.45) fires those of no delay until none is left, sockets or not.
- */
+/* Uses an idle handle, because libuv before 1.45 lets zero-delay timers starve I/O. */
 static void next_turn(struct http_server *s)
 {
 	(void)uv_idle_start(&s->mhd_soon, on_mhd_soon);
 }
 
-/* Runs the library once, then asks it when it wants to run again. */
+/* Runs the library once and schedules its next run. */
 static void turn(struct http_server *s)
 {
 	MHD_UNSIGNED_LONG_LONG ms = 0;
@@ -97,7 +95,7 @@ void http_watch_stop(struct http_server *s, struct http_watch *w)
 	w->active = false;
 }
 
-/* One at a time: what fires may stop or free any other watch. */
+/* Fetches one event at a time, because a callback may stop or free any other watch. */
 static void on_gone(uv_poll_t *poll, int status, int events)
 {
 	struct http_server *s = container_of(poll, struct http_server, gone_poll);
@@ -110,7 +108,7 @@ static void on_gone(uv_poll_t *poll, int status, int events)
 	}
 }
 
-/* Time */
+/* Timeouts */
 
 void http_server_linger(struct http_server *s, int fd)
 {
@@ -134,8 +132,8 @@ static void sweep_lingers(struct http_server *s, uint64_t now_ms)
 }
 
 /*
- * The library's own timeout starts again with each byte. Here is the end of those who send a
- * request a byte at a time.
+ * Enforces the header and idle timeouts. The library's own timeout restarts with each byte, so it
+ * does not stop clients that trickle a request.
  */
 static void on_sweep(uv_timer_t *timer)
 {
@@ -157,7 +155,7 @@ static void on_sweep(uv_timer_t *timer)
 		http_server_kick(s);
 	if (!s->accepting && !s->closing)
 		http_server_accepting(s, true);
-	/* An idle daemon is not woken each second for nothing. */
+	/* Do not wake an idle daemon every second. */
 	if (!s->conns && s->lingers_count == 0 && s->accepting)
 		uv_timer_stop(timer);
 }
@@ -174,8 +172,8 @@ bool http_server_full(const struct http_server *s)
 }
 
 /*
- * True when one more may be accepted. Else the connection idle for longest makes room for the one
- * that waits, unless it is so young that its request may be on the way.
+ * Returns true if another connection may be accepted. Otherwise it evicts the longest-idle
+ * connection, unless that is so new that its request may still be in transit.
  */
 bool http_server_has_room(struct http_server *s)
 {
@@ -193,7 +191,7 @@ bool http_server_has_room(struct http_server *s)
 	return false;
 }
 
-/* Beginning and end */
+/* Startup and shutdown */
 
 static int start_watches(struct http_server *s, struct err *e)
 {
@@ -301,7 +299,7 @@ static void close_handle(struct http_server *s, uv_handle_t *handle)
 	uv_close(handle, handle_closed);
 }
 
-/* Called after each turn: a server that is closing ends once it has no connection any more. */
+/* Called after each run. Stops a closing server once it has no connections left. */
 void http_server_settle(struct http_server *s)
 {
 	if (!s->closing || s->stopped || s->running || http_server_clients(s) > 0)

@@ -1,6 +1,8 @@
 /*
- * What RFC 9112 wants refused of a request's head, and the library lets pass: where two readers
- * could take its end for different places, or nobody can tell whom it is meant for.
+ * Header checks that RFC 9112 requires and libmicrohttpd omits.
+ *
+ * They reject requests with ambiguous framing, which enables request smuggling, or an ambiguous
+ * host.
  */
 #include <string.h>
 #include <strings.h>
@@ -14,7 +16,7 @@ struct head {
 	bool bad_name;
 };
 
-/* RFC 9110, 5.6.2. */
+/* See RFC 9110, section 5.6.2. */
 static bool is_token(const char *name)
 {
 	static const char marks[] = "!#$%&'*+-.^_`|~";
@@ -26,7 +28,7 @@ static bool is_token(const char *name)
 	return s > name && !*s;
 }
 
-/* Of what a host and a port may have (RFC 3986, 3.2.2); an empty one is allowed. */
+/* Checks for characters valid in a host and port (RFC 3986, section 3.2.2). Empty is allowed. */
 static bool is_host(const char *value)
 {
 	return value[strspn(value, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"

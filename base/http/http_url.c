@@ -1,6 +1,7 @@
 /*
- * The target of a request taken apart. Pure text; all of it is hostile, so every escape is checked
- * and a NUL byte, raw or escaped, is refused: what is looked at is what is used.
+ * Parsing and percent-encoding of request targets. See http_url.h.
+ *
+ * Every escape is validated, and an escaped NUL is rejected because it would truncate the string.
  */
 #include "base/http/http_url.h"
 
