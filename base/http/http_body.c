@@ -62,7 +62,7 @@ void http_body_abort(struct http_req *req)
 
 	if (req->delivered || !req->held || req->mode == HTTP_BODY_UNDECIDED)
 		return;
-	err_set(&e, -ECONNRESET, "the client went away in the middle of its request");
+	err_set(&e, -ECONNRESET, "the client disconnected in the middle of its request");
 	body_fail(req, &e);
 }
 
@@ -238,7 +238,7 @@ static void upload_look(struct http_conn *c, uint64_t now_ms)
 	if (recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0)
 		upload_cut_short(req, "ended too early,");
 	else if (now_ms - req->heard_ms >= c->server->opts.idle_ms)
-		upload_cut_short(req, "did not go on");
+		upload_cut_short(req, "stalled");
 }
 
 void http_uploads_look(struct http_server *s)

@@ -58,7 +58,7 @@ int http_client_fail(struct http_client *c, int code, struct err *e)
 	const char *next = "";
 
 	if (code == -ENOENT || code == -ECONNREFUSED)
-		next = "; is it running? Start it, or name another one with --host";
+		next = "; is it running? Start it, or select another daemon with --host";
 	else if (code == -EACCES || code == -EPERM)
 		next = "; run this as root or as a member of the socket's group";
 	return err_set(e, code, "cannot connect to shoald at %s: %s%s", c->url, strerror(-code),
@@ -108,16 +108,15 @@ static int call_failed(const struct http_client *c, const struct http_wire *w, i
 	if (rc == -ECANCELED || w->failed == -ECANCELED)
 		return err_set(e, -ECANCELED, "cancelled");
 	if (w->failed)
-		return err_code(e, w->failed, "the call to shoald at %s was given up", c->url);
+		return err_code(e, w->failed, "the request to shoald at %s was aborted", c->url);
 	if (rc == -EMSGSIZE)
-		return err_set(e, rc, "the answer of shoald at %s is too large", c->url);
+		return err_set(e, rc, "the response from shoald at %s is too large", c->url);
 	if (rc == -ETIMEDOUT)
-		return err_set(e, rc, "shoald at %s has not answered in time", c->url);
+		return err_set(e, rc, "shoald at %s did not respond in time", c->url);
 	if (rc == -EBADMSG)
-		return err_set(e, -EIO, "what answers at %s does not speak HTTP", c->url);
+		return err_set(e, -EIO, "the server at %s does not speak HTTP", c->url);
 	return err_set(e, -ECONNRESET,
-		       "the connection to shoald at %s broke off; look at the daemon's log",
-		       c->url);
+		       "the connection to shoald at %s was lost; check the daemon's log", c->url);
 }
 
 int http_client_call(struct http_client *c, const struct http_call *call, struct http_answer *ret,

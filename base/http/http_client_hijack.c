@@ -138,7 +138,7 @@ static int hijack(int fd, struct http_client *c, const struct http_call *call,
 	if (rc == 0 || rc == -EPIPE || rc == -ECONNRESET)
 		rc = read_head(fd, ret);
 	if (rc < 0)
-		return err_code(e, rc, "the connection to shoald at %s broke off", c->url);
+		return err_code(e, rc, "the connection to shoald at %s was lost", c->url);
 	if (ret->status != 101 && ret->status != 200)
 		read_refusal(fd, ret);
 	return 0;

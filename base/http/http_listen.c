@@ -36,7 +36,7 @@ static int find_group(const char *name, gid_t *ret, struct err *e)
 		return 0;
 	}
 	if (getgrnam_r(name, &room, text, sizeof(text), &found) != 0 || !found)
-		return err_set(e, -ENOENT, "there is no group %s on this machine", name);
+		return err_set(e, -ENOENT, "there is no group %s on this host", name);
 	*ret = found->gr_gid;
 	return 0;
 }
@@ -75,11 +75,10 @@ static int unix_bind(int fd, const struct sockaddr_un *addr, const char *group, 
 	if (rc < 0)
 		return err_wrap(e, "cannot listen at unix://%s", addr->sun_path);
 	if (wait_unix_is_live(addr))
-		return err_set(
-			e, -EADDRINUSE,
-			"cannot listen at unix://%s: another daemon serves it; stop that one "
-			"or choose another socket with --host",
-			addr->sun_path);
+		return err_set(e, -EADDRINUSE,
+			       "cannot listen at unix://%s: another daemon is using it; stop that "
+			       "one or choose another socket with --host",
+			       addr->sun_path);
 	if (bind(fd, (const struct sockaddr *)addr, sizeof(*addr)) < 0)
 		return err_sys(e, "cannot listen at unix://%s", addr->sun_path);
 	if (chmod(addr->sun_path, 0660) < 0 ||
@@ -301,8 +300,8 @@ static int listen_given(struct http_server *s, struct err *e)
 
 	if (!pid || strtol(pid, NULL, 10) != (long)getpid() || n < 1 || n > LIMIT_HTTP_SOCKETS)
 		return err_set(e, -ENOENT,
-			       "cannot listen at fd://: systemd has passed no socket; start the "
-			       "daemon by its socket unit or give --host unix://...");
+			       "cannot listen at fd://: systemd passed no sockets; start the "
+			       "daemon through its socket unit or use --host unix://...");
 	unsetenv("LISTEN_PID");
 	unsetenv("LISTEN_FDS");
 	for (int fd = 3; fd < 3 + (int)n; fd++) {

@@ -68,15 +68,15 @@ static const char *coding_check(const struct head *h, bool is_1_0, int *ret_stat
 {
 	*ret_status = 400;
 	if (is_1_0)
-		return "HTTP/1.0 has no Transfer-Encoding";
+		return "Transfer-Encoding is not allowed in HTTP/1.0";
 	if (h->lengths)
-		return "a request has a Content-Length or a Transfer-Encoding, not both";
+		return "a request must not have both Content-Length and Transfer-Encoding";
 	if (!ends_chunked(h->coding))
 		return "the last Transfer-Encoding of a request must be chunked";
 	if (h->codings == 1 && strcasecmp(h->coding, "chunked") == 0)
 		return NULL;
 	*ret_status = 501;
-	return "unsupported Transfer-Encoding: only chunked is known";
+	return "unsupported Transfer-Encoding: only chunked is supported";
 }
 
 const char *http_head_check(struct MHD_Connection *mhd, const char *version, int *ret_status)
@@ -87,7 +87,7 @@ const char *http_head_check(struct MHD_Connection *mhd, const char *version, int
 	MHD_get_connection_values(mhd, MHD_HEADER_KIND, head_line, &h);
 	*ret_status = 400;
 	if (h.bad_name)
-		return "malformed header: its name has characters that none may have";
+		return "malformed header: invalid character in its name";
 	if (h.hosts == 0 && !is_1_0)
 		return "missing required Host header";
 	if (h.hosts > 1)

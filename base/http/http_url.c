@@ -76,7 +76,7 @@ static int query_parse(char *text, struct http_query *q, struct err *e)
 			return err_set(e, -EINVAL, "the query has more than %d values",
 				       LIMIT_HTTP_ARGS);
 		if (rc < 0)
-			return err_set(e, rc, "the query has a broken %%-escape");
+			return err_set(e, rc, "the query has an invalid %%-escape");
 	}
 	return 0;
 }
@@ -107,7 +107,7 @@ int http_target_parse(char *target, char **ret_path, struct http_query *ret, str
 	if (*path != '/')
 		return err_set(e, -EINVAL, "the request's path does not begin with a slash");
 	if (http_url_decode(path, false) < 0)
-		return err_set(e, -EINVAL, "the request's path has a broken %%-escape");
+		return err_set(e, -EINVAL, "the request's path has an invalid %%-escape");
 	rc = query_parse(query, &q, e);
 	if (rc < 0) {
 		http_query_done(&q);
