@@ -1,9 +1,9 @@
 /*
- * See backoff.h.
+ * Exponential backoff with jitter. See backoff.h.
  */
 #include "base/stream/backoff.h"
 
-#define BACKOFF_TRIES_MAX 31 /* beyond it doubling changes nothing */
+#define BACKOFF_TRIES_MAX 31 /* further doubling has no effect */
 
 uint32_t backoff_next_ms(struct backoff *b, uint64_t random)
 {

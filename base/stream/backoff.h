@@ -1,7 +1,8 @@
 /*
- * How long to wait before the next try: doubling between two bounds, with jitter so that many
- * that lost one peer do not come back in step. Pure: the random number is given. Used by the
- * dialer of stream.h and by whatever retries on its own timers, the simulation too.
+ * Exponential backoff with jitter.
+ *
+ * The jitter keeps nodes that lost the same peer from reconnecting in lockstep. The caller supplies
+ * the random number, so the simulation can use this too.
  */
 #pragma once
 
@@ -12,9 +13,9 @@ struct backoff {
 	uint32_t tries; /* since the last success */
 };
 
-/* What reconnecting nodes use (Swarm's bounds). */
+/* The range for reconnecting nodes, as in Docker Swarm. */
 #define BACKOFF_INIT ((struct backoff){.min_ms = 100, .max_ms = 8000})
 
-/* Milliseconds to wait: between half and the whole of min * 2^tries, at most max. Counts a try. */
+/* Counts an attempt and returns a delay between 50% and 100% of MIN(min_ms * 2^tries, max_ms). */
 uint32_t backoff_next_ms(struct backoff *b, uint64_t random);
 void backoff_reset(struct backoff *b);

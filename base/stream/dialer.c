@@ -1,5 +1,5 @@
 /*
- * See dialer.h.
+ * A self-reconnecting stream. See dialer.h.
  */
 #include "base/stream/dialer.h"
 
@@ -7,7 +7,7 @@
 
 #include "base/id.h"
 
-#define STEADY_MS 8000 /* a stream that lasted so long wipes out earlier failures */
+#define STEADY_MS 8000 /* a stream that lasts this long resets the backoff */
 
 static void dialer_dial(struct dialer *d);
 
@@ -118,7 +118,7 @@ void dialer_kick(struct dialer *d)
 		return;
 	backoff_reset(&d->backoff);
 	d->kicked = d->stream != NULL;
-	if (d->stream) /* to an address that may be out of date */
+	if (d->stream) /* still connecting, perhaps to a stale address */
 		stream_abort(d->stream);
 	else
 		(void)uv_timer_start(&d->timer, on_timer, 0, 0);

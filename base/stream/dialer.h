@@ -1,6 +1,8 @@
 /*
- * Keeps one stream to a peer: dials, and dials again with jittered backoff (100 ms to 8 s) when the
- * dial fails or the stream ends. Callers: raft's connections between managers, an agent's session.
+ * A self-reconnecting stream.
+ *
+ * A dialer keeps one stream to a peer open. When connecting fails or the stream closes, it retries
+ * with jittered backoff, by default from 100 ms to 8 s. Raft connections and agent sessions use it.
  */
 #pragma once
 
@@ -13,24 +15,25 @@
 
 struct dialer_ops {
 	/*
-	 * Where to dial now; the strings must stay valid until it returns to the loop. -errno (with
-	 * the reason) when there is nowhere yet: tried again after the backoff.
+	 * Supplies the next target. Its strings must stay valid until control returns to the loop.
+	 * Returns -errno if there is no target yet; the dialer then retries after the backoff.
 	 */
 	int (*target)(struct stream_target *ret, void *data, struct err *e);
 	void (*open)(struct stream *s, void *data);
 	void (*recv)(struct stream *s, const struct frame_view *f, void *data);
 	void (*drain)(struct stream *s, void *data); /* may be NULL */
-	/* The stream ended or could not be had (`was_open` says which). Dialled again in `wait_ms`.
+	/*
+	 * The stream closed (`was_open`) or could not be opened. The next attempt is in `wait_ms`.
 	 */
 	void (*lost)(const struct err *why, bool was_open, uint32_t wait_ms, void *data);
 };
 
-/* In place; the fields are the dialer's own. */
+/* The owner embeds this struct. Its members are private. */
 struct dialer {
 	struct stream_hub *hub;
 	const struct dialer_ops *ops;
 	void *data;
-	struct stream *stream; /* being dialled or open */
+	struct stream *stream; /* connecting or open */
 	uv_timer_t timer;
 	struct backoff backoff;
 	uint64_t opened_ms; /* loop time */
@@ -38,22 +41,19 @@ struct dialer {
 	void (*closed)(struct dialer *d, void *data);
 };
 
-/*
- * Starts; close it before the hub closes. The first dial leaves in the next turn of the loop.
- */
+/* Starts dialling in the next loop iteration. Close the dialer before its hub. */
 void dialer_start(struct dialer *d, struct stream_hub *h, const struct dialer_ops *ops, void *data);
 /*
- * Other bounds than 100 ms to 8 s: managers come back to each other within a second, since a healed
- * partition waits for it.
+ * Changes the backoff range. Managers use short delays, because recovery from a partition waits for
+ * them to reconnect.
  */
 void dialer_set_backoff(struct dialer *d, uint32_t min_ms, uint32_t max_ms);
-/* The open stream, or NULL. */
+/* Returns the open stream, or NULL. */
 struct stream *dialer_stream(const struct dialer *d);
 /*
- * Forgets the backoff and dials at once unless a stream is open: the peer has a new address, or has
- * just dialled us, so that it is there.
+ * Resets the backoff and dials immediately, unless a stream is open. Call it when the peer has a
+ * new address or has just connected to us.
  */
 void dialer_kick(struct dialer *d);
-/* `cb` (may be NULL) comes once nothing uses `d` any more. No other callback comes after the call.
- */
+/* Closes the dialer. `cb` (may be NULL) runs when `d` may be freed; no other callback follows. */
 void dialer_close(struct dialer *d, void (*cb)(struct dialer *d, void *data));

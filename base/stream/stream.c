@@ -1,5 +1,5 @@
 /*
- * See stream.h: the queue of a stream, and its end.
+ * A stream's send queue, pausing and closing. See stream.h.
  */
 #include "base/limits/stream.h"
 #include "base/stream/stream_impl.h"
@@ -108,7 +108,7 @@ void stream_resume(struct stream *s)
 	if (!s->paused || s->state >= STREAM_CLOSING)
 		return;
 	s->paused = false;
-	s->resume = true; /* kept frames come from the loop, not from inside this call */
+	s->resume = true; /* deliver buffered frames from the loop, not from within this call */
 	stream_mark_dirty(s);
 }
 
@@ -120,7 +120,7 @@ static void on_handle_closed(uv_handle_t *handle)
 	stream_settle(s);
 }
 
-/* The last state: nothing is read, written or waited for any more. */
+/* Enters the final state, in which all I/O and timers stop. Returns false if already there. */
 static bool stream_begin_closed(struct stream *s)
 {
 	if (s->state == STREAM_CLOSED)
@@ -149,7 +149,7 @@ void stream_abort(struct stream *s)
 		uv_close((uv_handle_t *)&s->tcp, on_handle_closed);
 }
 
-/* Sends the reason (if any) and goodbye, and waits for the peer to go. */
+/* Queues the reason, if any, and the TLS close, then waits for the peer to disconnect. */
 static void stream_begin_closing(struct stream *s, const char *reason)
 {
 	if (s->state < STREAM_HELLO || s->broken) {
@@ -210,7 +210,7 @@ void stream_leave(struct stream *s, int code, const char *reason)
 	static const struct stream_ops ops = {.recv = left_recv, .closed = left_closed};
 
 	stream_start(s, &ops, NULL);
-	stream_resume(s); /* its end is read as well */
+	stream_resume(s); /* so that the peer's close is noticed */
 	stream_close(s, code, reason);
 }
 

@@ -1,18 +1,19 @@
 /*
- * Cluster streams: frames over mutual TLS 1.3 over TCP, the only way in which nodes speak. The
- * first frame in each direction (hello) says protocol versions, purpose and features. The
- * certificate proves who the peer is; the listener's owner decides, from the store, whether it may
- * come in. Knows nothing of the store, of raft or of agents. Callers: manager, agent, main.
+ * Streams between nodes.
  *
- * All of it belongs to the loop's thread. Handshakes do their arithmetic on the pool. Frames sent
- * within one turn of the loop leave together, in as few TLS records as they fit, unless they are
- * pushed.
+ * All communication between nodes consists of frames over mutual TLS 1.3 over TCP. The first frame
+ * in each direction, the hello, carries the protocol versions, the purpose and the feature bits.
+ * The certificate authenticates the peer, and the listener's owner authorizes it.
  *
- * Life of a stream: stream_connect() or a listener's accept callback gives it; its owner's
- * callbacks are `open` (connecting side, at most once), `recv` and `drain` (any number) and
- * `closed` (exactly once, last, always from the loop and never from inside a call of the owner's).
- * After stream_close() nothing but `closed` comes. The stream is gone when `closed` returns.
- * Everything may be called from inside any callback.
+ * Call everything on the event loop's thread. Handshake cryptography runs on the thread pool.
+ * Frames sent in one loop iteration are batched into as few TLS records as possible, unless they
+ * are pushed.
+ *
+ * A stream comes from stream_connect() or a listener's accept callback. Its callbacks are `open`
+ * (connecting side only, at most once), `recv` and `drain` (any number of times) and `closed`
+ * (exactly once, last, and never from within a call by the owner). After stream_close(), only
+ * `closed` is called. The stream is freed when `closed` returns. Every function may be called from
+ * any callback.
  */
 #pragma once
 
@@ -30,235 +31,238 @@ struct stream;
 struct stream_hub;
 struct stream_listener;
 
-/* What a stream is for. On the wire: never renumber. */
+/* What a stream is used for. These numbers are part of the wire format; never change them. */
 enum stream_purpose {
 	STREAM_RAFT = 1,    /* manager to manager */
 	STREAM_SESSION = 2, /* an agent's session with a manager */
 	STREAM_CONTROL = 3, /* a follower forwards to the leader */
-	STREAM_DATA = 4,    /* logs and exec, dialled out by an agent with a ticket */
-	STREAM_JOIN = 5,    /* no client certificate yet (or one that is to be renewed) */
+	STREAM_DATA = 4,    /* logs and exec, opened by an agent with a ticket */
+	STREAM_JOIN = 5,    /* joining without a certificate, or renewing one */
 	STREAM_SNAPSHOT =
-		6, /* raft's InstallSnapshot, apart so that heartbeats never queue behind it */
+		6,        /* Raft's InstallSnapshot, separate so that it never delays heartbeats */
 	STREAM_CALL = 7,  /* between generations of a swarm (model/wire/call.h) */
-	STREAM_IMAGE = 8, /* any node to another that has an image for it */
+	STREAM_IMAGE = 8, /* image download from another node */
 };
 
-/* Feature bits: what a peer without it must not be sent. Never used twice. */
-#define STREAM_FEATURE_ROLLBACK_MARKS \
-	1u /* managers say how far they have come (manager/raft/rollback_detect.h) */
-#define STREAM_FEATURE_SHARING 2u  /* reports and orders about images (model/wire/share.h) */
-#define STREAM_FEATURE_DRAINING 4u /* managers' notes about tables (model/wire/draining.h) */
-#define STREAM_FEATURE_TRACING 8u  /* questions and answers of traces (model/wire/trace.h) */
+/* Feature bits. A peer that lacks one must not be sent its messages. Never reuse a bit. */
+#define STREAM_FEATURE_ROLLBACK_MARKS 1u /* see manager/raft/rollback_detect.h */
+#define STREAM_FEATURE_SHARING 2u        /* image sharing (model/wire/share.h) */
+#define STREAM_FEATURE_DRAINING 4u       /* connection draining (model/wire/draining.h) */
+#define STREAM_FEATURE_TRACING 8u        /* network traces (model/wire/trace.h) */
 
-/* Protocol versions that this build speaks; the highest that both sides speak is used. */
+/* The protocol versions that this build supports. Peers use the highest one they share. */
 #define STREAM_VERSION_MIN 1
 #define STREAM_VERSION_MAX 1
 
 #define STREAM_ADDRESS_MAX 64 /* bytes of "ip:port" or "[ip6]:port" with NUL */
 
-/* Tells two machines apart that have the same certificate. 0 means unknown. */
+/* Distinguishes two hosts that present the same certificate. 0 means unknown. */
 struct stream_machine {
-	uint64_t host; /* stays the same across reboots, and differs on a copy */
+	uint64_t host; /* stable across reboots, but different on a clone */
 	uint64_t boot; /* changes with each boot */
 };
 
 struct stream_peer {
 	char node_id[ID_CLUSTER_LEN + 1];   /* "" for a joining node without a certificate */
-	char cluster_id[CERT_NAME_MAX + 1]; /* as its certificate says; "" without */
+	char cluster_id[CERT_NAME_MAX + 1]; /* from the certificate; "" without one */
 	enum cert_role role;                /* CERT_ROLE_NONE without a certificate */
-	int64_t not_after_ns;               /* end of its certificate; INT64_MAX without */
-	int untimely; /* its certificate has ended (-EKEYEXPIRED) or is not valid yet
-			 (-EKEYREJECTED); 0: it is valid */
-	uint8_t cert_sha256[SHA256_LEN]; /* zero without */
-	uint8_t key_sha256[SHA256_LEN];  /* of its public key; zero without */
+	int64_t not_after_ns;               /* certificate expiry; INT64_MAX without one */
+	/*
+	 * -EKEYEXPIRED if the certificate has expired, -EKEYREJECTED if it is not yet valid,
+	 * otherwise 0
+	 */
+	int untimely;
+	uint8_t cert_sha256[SHA256_LEN]; /* zero without a certificate */
+	uint8_t key_sha256[SHA256_LEN];  /* of the public key; zero without a certificate */
 	enum stream_purpose purpose;
 	uint16_t version;                 /* agreed protocol version */
-	uint64_t features;                /* what both sides have */
+	uint64_t features;                /* the features that both sides have */
 	char address[STREAM_ADDRESS_MAX]; /* the remote end of the TCP connection */
-	struct stream_machine machine;    /* of a peer that has dialled; else unknown */
+	struct stream_machine machine;    /* known only for accepted streams */
 };
 
 struct stream_ops {
-	/* Connecting side: the peer has let us in. May be NULL. Frames may be sent before it. */
+	/* The peer has accepted our connection. May be NULL. Frames may be sent before this. */
 	void (*open)(struct stream *s, void *data);
-	/* One frame; `f` and its payload are valid only during the call. */
+	/* Delivers one frame. `f` and its payload are valid only during the call. */
 	void (*recv)(struct stream *s, const struct frame_view *f, void *data);
 	/*
-	 * The queue had passed LIMIT_STREAM_HIGH (or a send was refused with -ENOBUFS) and has
-	 * fallen below a quarter of it. May be NULL.
+	 * The queue has fallen below a quarter of LIMIT_STREAM_HIGH after it reached that limit or
+	 * a send failed with -ENOBUFS. May be NULL.
 	 */
 	void (*drain)(struct stream *s, void *data);
 	/*
-	 * The end. `why`: code 0 when this side closed it without a reason; else a negative errno
-	 * and a sentence: the peer's reason when it gave one, -ECONNRESET when it vanished,
-	 * -EPIPE when it closed, -EKEYEXPIRED when a certificate ended, -EACCES or what the
-	 * authoriser said when it did not let us in.
+	 * The stream has closed. why->code is 0 if this side closed it without a reason. Otherwise
+	 * `why` is the peer's reason if it sent one, -ECONNRESET if it vanished, -EPIPE if it
+	 * closed, -EKEYEXPIRED if a certificate expired, or -EACCES or the accept callback's error
+	 * if it rejected us.
 	 */
 	void (*closed)(struct stream *s, const struct err *why, void *data);
 };
 
-/* One per daemon (a test has several on one loop). All of it may be zero. */
+/* Configuration of a hub, which owns all streams of a daemon. Every member may be zero. */
 struct stream_hub_conf {
 	uint64_t features; /* feature bits of this node */
 	struct stream_machine machine;
-	int64_t (*wall_ns)(
-		void);         /* the time that certificates are judged by; NULL: clock_wall_ns() */
-	uint32_t handshake_ms; /* 0: LIMIT_HANDSHAKE_MS */
+	int64_t (*wall_ns)(void); /* time for certificate checks; NULL means clock_wall_ns() */
+	uint32_t handshake_ms;    /* 0: LIMIT_HANDSHAKE_MS */
 	/*
-	 * Someone who dialled was not let in: for the daemon's log. The address and the reason are
-	 * an outsider's doing, so log at a bounded rate.
+	 * Reports a rejected incoming connection. Outsiders can trigger this, so rate-limit any
+	 * logging.
 	 */
 	void (*refused)(const char *address, const struct err *why, void *data);
 	/*
-	 * Whoever dialled, or was dialled with `lenient`, shows a certificate that is not valid
-	 * now, though issued by this cluster: 0 lets it go on all the same, for LIMIT_UNTIMELY_MS,
-	 * so that it can get a new one. `e` comes with the reason, and may be given another. NULL:
-	 * nobody is.
+	 * Called when a client, or a server dialled with `lenient`, presents a certificate of this
+	 * cluster that has expired or is not yet valid. Returning 0 admits the peer for
+	 * LIMIT_UNTIMELY_MS, so that it can renew the certificate. `e` holds the reason and may be
+	 * replaced. If this is NULL, all such peers are rejected.
 	 */
 	int (*excuse)(const struct stream_peer *peer, void *data, struct err *e);
 	void *data;
 };
 
-/* Also ignores SIGPIPE for the whole process; whoever spawns a program sets it back there. */
+/* Creates a hub. It also ignores SIGPIPE process-wide, so restore that in spawned processes. */
 struct stream_hub *stream_hub_new(uv_loop_t *loop, const struct stream_hub_conf *conf);
 /*
- * The identity for all handshakes from now on (a reference is taken); open streams go on with
- * theirs. NULL: nothing is served, and only joining streams can be dialled.
+ * Sets the identity for future handshakes and takes a reference. Open streams keep theirs. With
+ * NULL, no connection is accepted and only join streams can be opened.
  */
 void stream_hub_set_identity(struct stream_hub *h, struct tls_identity *id);
-/* Closes every listener and stream; `cb` (may be NULL) comes once all are gone and `h` is freed. */
+/* Closes all listeners and streams, frees the hub, and then calls `cb`, which may be NULL. */
 void stream_hub_close(struct stream_hub *h, void (*cb)(void *data), void *data);
 uv_loop_t *stream_hub_loop(const struct stream_hub *h);
-/* Open streams (those let in), and those still shaking hands, of both directions. */
+/* Return the numbers of open streams and of handshakes in progress, in both directions. */
 size_t stream_hub_count(const struct stream_hub *h);
 size_t stream_hub_handshakes(const struct stream_hub *h);
 /*
- * Calls `fn` for each open stream whose peer is `node_id` (NULL: every one). `fn` may close any
- * stream. Stops early when `fn` returns false.
+ * Calls `fn` for each open stream to `node_id`, or for all if that is NULL, until `fn` returns
+ * false. `fn` may close any stream.
  */
 void stream_hub_each(struct stream_hub *h, const char *node_id,
 		     bool (*fn)(struct stream *s, void *data), void *data);
 /*
- * Closes all streams of a node at once, in whatever state: for a removed node or a changed role.
- * What they had queued is dropped; the peer is told the reason. Returns how many.
+ * Closes all streams to a node in any state, after its removal or a role change. Queued frames are
+ * dropped and the peer is sent the reason. Returns the number of streams closed.
  */
 size_t stream_hub_close_node(struct stream_hub *h, const char *node_id, int code,
 			     const char *reason);
 
 /*
- * A peer has proved who it is and said what it wants. 0 lets it in: the callback must have called
- * stream_start() by then. A negative errno refuses it: the sentence in `e` is sent to the peer,
- * so it must not hold secrets; nothing more is heard of the stream. A worker's certificate is
- * refused for STREAM_RAFT, STREAM_SNAPSHOT and STREAM_CONTROL, and a missing one for all but
- * STREAM_JOIN, before this is asked.
+ * Authorizes an authenticated peer after its hello. To accept it, call stream_start() and return 0.
+ * To reject it, return a negative errno. The message in `e` is then sent to the peer, so it must
+ * not contain secrets, and no further callback occurs. Before this is called, workers are rejected
+ * for STREAM_RAFT, STREAM_SNAPSHOT and STREAM_CONTROL, and peers without a certificate for
+ * everything but STREAM_JOIN.
  */
 typedef int (*stream_accept_cb)(struct stream *s, const struct stream_peer *peer, void *data,
 				struct err *e);
 
 /*
- * Listens on `address` ("ip:port", "[ip6]:port"; port 0 picks one). 0, or -errno with the reason
- * (-EINVAL: not an address). Close before the hub or leave it to stream_hub_close().
+ * Listens on "ip:port" or "[ip6]:port"; port 0 picks one. Returns 0, -EINVAL for a malformed
+ * address, or another -errno. Close the listener before the hub, or let stream_hub_close() do it.
  */
 int stream_listen(struct stream_hub *h, const char *address, stream_accept_cb accept, void *data,
 		  struct stream_listener **ret, struct err *e);
-/* The address it listens on, with the real port. */
+/* Returns the listening address with the actual port. */
 const char *stream_listener_address(const struct stream_listener *l);
-/* No accept callback comes after it; accepted streams stay. */
+/* Stops accepting. Streams that were already accepted stay open. */
 void stream_listener_close(struct stream_listener *l);
 
 struct stream_target {
 	const char *address; /* as for stream_listen(); names are not resolved here */
 	enum stream_purpose purpose;
 	/*
-	 * The server must be a manager of the hub's cluster (for STREAM_CALL and STREAM_IMAGE any
-	 * node of it), and this node unless NULL.
+	 * The server's expected node ID, or NULL for any. The server must be a manager of the hub's
+	 * cluster, or any of its nodes for STREAM_CALL and STREAM_IMAGE.
 	 */
 	const char *node_id;
 	/*
-	 * For STREAM_JOIN without an identity: the root's SHA-256 from the token. It is compared
-	 * in constant time, and the server's chain verified under that root, before anything is
-	 * sent.
+	 * For STREAM_JOIN without an identity: the root's SHA-256 from the join token. It is
+	 * compared in constant time, and the server's chain is verified under that root before any
+	 * frame is sent.
 	 */
 	const uint8_t *root_sha256;
 	/*
-	 * The server's certificate need not be valid now, but must be this node's, whom the caller
-	 * knows: managers find each other again that have all been off for too long.
+	 * Accept a server certificate outside its validity period if it belongs to `node_id`. This
+	 * lets managers reconnect after all of them were down until their certificates expired.
 	 */
 	bool lenient;
-	uint32_t timeout_ms; /* TCP, handshake and hello together; 0: LIMIT_HANDSHAKE_MS */
+	uint32_t timeout_ms; /* for TCP, TLS and hello together; 0 means LIMIT_HANDSHAKE_MS */
 };
 
 /*
- * Dials. `t` is only read during the call. 0 and the stream (its `open` or `closed` follows), or
- * -EINVAL (address), -ENOKEY (no identity and no digest), -EMFILE and the like.
+ * Starts connecting; `open` or `closed` follows. `t` is read only during the call. Returns 0,
+ * -EINVAL for a malformed address, -ENOKEY without an identity or root digest, or another -errno.
  */
 int stream_connect(struct stream_hub *h, const struct stream_target *t,
 		   const struct stream_ops *ops, void *data, struct stream **ret, struct err *e);
-/* An accepted stream gets its owner; also allowed later, to hand a stream on. */
+/* Sets the callbacks of an accepted stream. Call it again to pass the stream to a new owner. */
 void stream_start(struct stream *s, const struct stream_ops *ops, void *data);
 
 /*
- * Queues a frame (a reference is taken). 0; -ENOBUFS when the queue would pass LIMIT_STREAM_QUEUE
- * (nothing is queued; `drain` follows); -EPIPE when the stream is closing.
+ * Queues a frame and takes a reference. Returns 0, -ENOBUFS if the queue would exceed
+ * LIMIT_STREAM_QUEUE (nothing is queued, and `drain` follows), or -EPIPE if the stream is closing.
  */
 int stream_send(struct stream *s, struct frame *f);
-/* The same with a copy of `p`; also -EMSGSIZE above LIMIT_FRAME. */
+/* Like stream_send(), with a copy of `p`. Returns -EMSGSIZE above LIMIT_FRAME. */
 int stream_send_copy(struct stream *s, uint16_t type, const void *p, size_t n);
 /*
- * What is queued leaves now, as far as the kernel takes it, and not after this turn of the loop:
- * for frames that others wait for. `drain` may come from it.
+ * Flushes the queue now instead of at the end of the loop iteration, as far as the kernel accepts
+ * it. Use it for latency-critical frames. It may call `drain`.
  */
 void stream_push(struct stream *s);
-/* Less than LIMIT_STREAM_HIGH is queued: a good moment to send more. */
+/* Returns true if the stream is usable and less than LIMIT_STREAM_HIGH is queued. */
 bool stream_writable(const struct stream *s);
-/* Bytes that wait (with a small allowance a frame). */
+/* Returns the queued bytes, including a small overhead per frame. */
 size_t stream_queued(const struct stream *s);
 /*
- * Stops and resumes `recv`, so that the peer is slowed down by TCP. But for STREAM_DATA the peer
- * takes a pause of LIMIT_STREAM_DEAD_MS (LIMIT_RAFT_DEAD_MS) for death once it has much to send.
- * While paused, the end of the peer is not noticed either.
+ * Pause and resume `recv`, which applies TCP backpressure. Except on STREAM_DATA, a peer with much
+ * to send treats a pause of LIMIT_STREAM_DEAD_MS (LIMIT_RAFT_DEAD_MS for Raft) as a dead
+ * connection. A paused stream does not notice that its peer has closed.
  */
 void stream_pause(struct stream *s);
 void stream_resume(struct stream *s);
 /*
- * Closes: what is queued is still sent (at most LIMIT_LINGER_MS), then close_notify. `reason`
- * (NULL: none) goes to the peer, with `code` (negative errno). A second call changes nothing.
+ * Closes gracefully: sends the queue for at most LIMIT_LINGER_MS, then close_notify. Unless
+ * `reason` is NULL, it is sent to the peer with `code`, a negative errno. Idempotent.
  */
 void stream_close(struct stream *s, int code, const char *reason);
-/* The same of a stream, paused or not, whose owner goes: not even `closed` comes any more. */
+/* Like stream_close(), for an owner that is being destroyed: not even `closed` is called. */
 void stream_leave(struct stream *s, int code, const char *reason);
-/* Closes without sending what is queued: a reset. `closed` still comes later. */
+/* Resets the connection without sending the queue. `closed` is still called later. */
 void stream_abort(struct stream *s);
 
 /*
- * Milliseconds since the peer's host has last answered anything; 0: not known. Its kernel does so,
- * each second even when nothing is said (sessions, raft), whatever its program does meanwhile: only
- * a host that is gone or cut off stays silent.
+ * Returns the milliseconds since the peer's host last sent any packet, or 0 if unknown. On session
+ * and Raft streams, its kernel answers a keepalive probe every second whatever the daemon is doing,
+ * so only a host that is down or partitioned stays silent.
  */
 uint32_t stream_silence_ms(const struct stream *s);
 
-/* Whether a host is there: a connection that is refused tells it as well as one that is taken. */
+/*
+ * The result of probing a host. A refused connection proves its presence just as an accepted one.
+ */
 enum stream_presence {
 	STREAM_PRESENT,
-	STREAM_ABSENT,  /* no answer */
-	STREAM_UNASKED, /* this host could not ask: it has no route, say */
+	STREAM_ABSENT,  /* no response */
+	STREAM_UNASKED, /* the probe could not be sent, for example for lack of a route */
 };
 typedef void (*stream_probe_cb)(enum stream_presence found, void *data);
 struct stream_probe;
 /*
- * Asks the host of `address` (as for stream_listen()); `done` comes once, from the loop. NULL, and
- * no `done`, when this host cannot ask.
+ * Probes the host at `address` (as for stream_listen()) and calls `done` once, from the loop.
+ * Returns NULL, and never calls `done`, if the probe cannot be started.
  */
 struct stream_probe *stream_probe(struct stream_hub *h, const char *address, uint32_t timeout_ms,
 				  stream_probe_cb done, void *data);
-/* Before `done` has come: it does not any more. NULL is allowed. */
+/* Cancels a probe whose `done` has not been called yet. Accepts NULL. */
 void stream_probe_cancel(struct stream_probe *p);
 
 /* Copies the "IP" of "IP:PORT" or "[IP6]:PORT". */
 void stream_address_ip(const char *address, char ret[STREAM_ADDRESS_MAX]);
 
 const struct stream_peer *stream_peer(const struct stream *s);
-/* Has the stream been let in and not begun to close? */
+/* Returns true if the stream has been accepted and has not started closing. */
 bool stream_is_open(const struct stream *s);
-/* The root under which the peer was verified, for a joining node to keep; NULL before. */
+/* Returns the root that verified the peer, or NULL before the handshake has completed. */
 const struct cert *stream_peer_root(const struct stream *s);

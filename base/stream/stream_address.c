@@ -1,5 +1,5 @@
 /*
- * Addresses of streams as text; see stream_impl.h. Names are never resolved here.
+ * Parsing and formatting of stream addresses. Host names are never resolved here.
  */
 #include "base/stream/stream_impl.h"
 

@@ -1,5 +1,5 @@
 /*
- * See stream.h: dialling.
+ * Outgoing connections. See stream.h.
  */
 #include "base/stream/stream_impl.h"
 
@@ -20,7 +20,7 @@ static void on_connected(uv_connect_t *req, int status)
 	stream_shake_start(s);
 }
 
-/* The hello is the first frame of the queue; it leaves once the server has proved itself. */
+/* Queues the hello as the first frame. It is sent once the server has been verified. */
 static void hello_request(struct stream *s)
 {
 	const struct stream_hub_conf *conf = &s->hub->conf;
@@ -65,7 +65,8 @@ int stream_connect(struct stream_hub *h, const struct stream_target *t,
 	s->peer.purpose = t->purpose;
 	stream_address_format(&a, s->peer.address);
 	s->connect.data = s;
-	/* With a token's digest the node has no part in this cluster yet: it shows no certificate.
+	/*
+	 * A node that joins with a token's digest is not a member yet and presents no certificate.
 	 */
 	rc = tls_init(&s->tls, t->root_sha256 ? NULL : h->identity, false, t->node_id,
 		      t->root_sha256, hub_wall_ns(h));

@@ -1,5 +1,5 @@
 /*
- * See stream_hello.h.
+ * Encoding of hello and bye frames. See stream_hello.h.
  */
 #include "base/limits/stream.h"
 #include "base/stream/stream_hello.h"
@@ -12,7 +12,7 @@
 #define HELLO_MAGIC 0x4c414f53u /* "SOAL" */
 #define HELLO_LEN_MIN 20
 #define HELLO_LEN 36
-#define BYE_CODE_MAX 4095 /* the largest errno of any system */
+#define BYE_CODE_MAX 4095 /* the largest possible errno */
 
 struct frame *hello_write(const struct stream_hello *h)
 {

@@ -1,6 +1,8 @@
 /*
- * The stream's own frames: hello, the first in each direction, and bye, which says why a stream
- * ends or why a peer is not let in. Pure encoding; only the files of stream.h use it.
+ * Encoding of the stream layer's own frames.
+ *
+ * A hello is the first frame in each direction. A bye says why a stream is closed or a peer is
+ * rejected. This header is private to base/stream.
  */
 #pragma once
 
@@ -13,12 +15,12 @@
 #define FRAME_HELLO (FRAME_TYPE_STREAM + 0)
 #define FRAME_BYE (FRAME_TYPE_STREAM + 1)
 
-#define HELLO_MAX 1024 /* bytes of a hello or bye: all that is read of a peer not yet let in */
+#define HELLO_MAX 1024 /* maximum frame size until the peer is accepted */
 
 /*
- * On the wire: u32 magic, u16 lowest and u16 highest protocol version, u16 purpose, u16 zero, u64
- * features, u64 host, u64 boot. Older versions end after the features; what a later version adds
- * is skipped.
+ * Wire format: u32 magic, u16 lowest and u16 highest protocol version, u16 purpose, u16 zero, u64
+ * features, u64 host, u64 boot. Older versions stop after the features. Trailing bytes from newer
+ * versions are ignored.
  */
 struct stream_hello {
 	uint16_t version_min, version_max;
@@ -28,13 +30,15 @@ struct stream_hello {
 };
 
 struct frame *hello_write(const struct stream_hello *h);
-/* 0, or -EPROTO when it is none. */
+/* Returns 0, or -EPROTO if the frame is not a hello. */
 int hello_read(const struct frame_view *f, struct stream_hello *ret, struct err *e);
-/* The highest version of both; -EPROTO with a sentence for the peer when there is none. */
+/*
+ * Picks the highest common version. Returns -EPROTO, with a message for the peer, if there is none.
+ */
 int hello_agree(const struct stream_hello *ours, const struct stream_hello *theirs,
 		uint16_t *ret_version, struct err *e);
 
-/* On the wire: u32 errno (positive), then the sentence in UTF-8, at most LIMIT_STREAM_REASON. */
+/* Wire format: u32 positive errno, then a UTF-8 message of at most LIMIT_STREAM_REASON bytes. */
 struct frame *bye_write(int code, const char *reason);
-/* Fills `ret` with the peer's code and its sentence, control characters replaced. */
+/* Fills `ret` with the peer's code and message, with control characters replaced. */
 void bye_read(const struct frame_view *f, struct err *ret);

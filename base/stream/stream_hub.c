@@ -1,7 +1,9 @@
 /*
- * See stream.h: what all streams of a daemon share. Streams with something to send are flushed once
- * a turn of the loop; those that may not last (dialling, shaking hands, joining, closing) have a
- * deadline that one timer looks at; one more timer waits for the next certificate to end.
+ * The hub: state that all streams of a daemon share.
+ *
+ * Streams with queued frames are flushed once per event-loop iteration. One timer checks the
+ * deadlines of streams that are connecting, handshaking, joining or closing. Another fires when the
+ * next certificate expires.
  */
 #include "base/limits/stream.h"
 #include "base/stream/stream_impl.h"
@@ -13,10 +15,10 @@
 #include "base/mem.h"
 
 #define TICK_MS 50
-#define TURN_MS 5            /* of the loop; who comes later is heard in the next one */
-#define EXPIRY_LOOK_MS 60000 /* looks at least so often, since clocks may be set */
+#define TURN_MS 5            /* after this much of an iteration, frames wait for the next one */
+#define EXPIRY_LOOK_MS 60000 /* longest interval between checks, as the clock may be set */
 
-/* Room for a batch, one record more, and what TLS adds. */
+/* Space for a batch, extra records and TLS overhead. */
 #define OUT_MAX (STREAM_OUT_BATCH + 4 * TLS_RECORD)
 
 int64_t hub_wall_ns(const struct stream_hub *h)
@@ -30,8 +32,8 @@ bool hub_turn_is_long(const struct stream_hub *h)
 }
 
 /*
- * Streams that become dirty from here on have their turn in the next round. All stay in the one
- * list meanwhile: what a frame leads to may end any other stream.
+ * Flushes the streams that are dirty now; later ones wait for the next iteration. They stay on one
+ * list throughout, because handling a frame may close any other stream.
  */
 static void hub_flush(uv_idle_t *idle)
 {
@@ -63,7 +65,7 @@ void stream_mark_dirty(struct stream *s)
 	DL_APPEND2(h->dirty, s, dirty_prev, dirty_next);
 }
 
-/* The deadline has come, or others wait and this one has said nothing for a while. */
+/* Closes a stream that missed its deadline or, if `slow`, stalled while others were waiting. */
 static void stream_overdue(struct stream *s, bool slow)
 {
 	if (s->state >= STREAM_CLOSING || s->broken)
@@ -90,7 +92,7 @@ static void hub_tick(uv_timer_t *timer)
 	uint64_t now = uv_now(h->loop);
 	struct stream *s, *next;
 
-	/* What is called here closes streams but takes at most this one off the list. */
+	/* stream_overdue() removes at most the current stream from the list. */
 	DL_FOREACH_SAFE2 (h->timed, s, next, timed_next) {
 		if (now >= s->deadline_ms)
 			stream_overdue(s, false);
@@ -192,7 +194,7 @@ void stream_release_slot(struct stream *s)
 		return;
 	s->slot = false;
 	s->hub->slots--;
-	listeners_accept(s->hub); /* the next one in the backlog */
+	listeners_accept(s->hub); /* admit the next connection from the backlog */
 }
 
 static void hub_settle(struct stream_hub *h)
@@ -219,7 +221,7 @@ static void on_hub_handle_closed(uv_handle_t *handle)
 	hub_settle(h);
 }
 
-/* Once streams and listeners are gone, the hub's own timers go. */
+/* Closes the hub's own handles once all streams and listeners are gone. */
 void hub_check_closed(struct stream_hub *h)
 {
 	if (!h->closing || h->streams || h->listeners || uv_is_closing((uv_handle_t *)&h->idle))
@@ -250,7 +252,7 @@ static void stream_forget(struct stream *s)
 	buf_done(&s->shake_in);
 	buf_done(&s->shake_out);
 	free(s);
-	listeners_accept(h); /* there may be room again below LIMIT_STREAMS */
+	listeners_accept(h); /* the count may be below LIMIT_STREAMS again */
 }
 
 void stream_settle(struct stream *s)
@@ -340,7 +342,7 @@ void stream_hub_each(struct stream_hub *h, const char *node_id,
 {
 	struct stream *s;
 
-	/* A stream leaves the list only from the loop, so `fn` may close whichever it likes. */
+	/* Streams are unlinked only later, from the loop, so `fn` may close any of them. */
 	DL_FOREACH (h->streams, s) {
 		if (s->state == STREAM_OPEN &&
 		    (!node_id || strcmp(s->peer.node_id, node_id) == 0) && !fn(s, data))

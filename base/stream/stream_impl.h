@@ -1,7 +1,8 @@
 /*
- * What the files of stream.h share: stream.c (the queue and the end), stream_io.c (bytes to frames
- * and back), stream_shake.c (handshake and hello), stream_hub.c (lists and timers),
- * stream_listen.c, stream_connect.c. Nobody else includes it.
+ * Internals shared by the files of base/stream.
+ *
+ * stream.c has the send queue and closing, stream_io.c the conversion between frames and bytes,
+ * stream_shake.c the handshake and hello, and stream_hub.c the lists and timers.
  */
 #pragma once
 
@@ -11,18 +12,17 @@
 #include "base/stream/stream_hello.h"
 #include "base/crypt/tls_session.h"
 
-/* Only forward, one or more steps at a time. */
+/* States only advance, possibly by several steps. */
 enum stream_state {
 	STREAM_DIAL,    /* TCP is connecting */
-	STREAM_SHAKE,   /* TLS handshake; a job on the pool may own `tls` and the two buffers */
+	STREAM_SHAKE,   /* TLS handshake; a pool job may own `tls` and the two buffers */
 	STREAM_HELLO,   /* TLS is up; waiting for the peer's hello */
-	STREAM_OPEN,    /* let in */
-	STREAM_CLOSING, /* sends what is left, says goodbye, waits for the peer to go */
-	STREAM_CLOSED, /* the socket is being closed; `closed` comes when that and the pool are done
-			*/
+	STREAM_OPEN,    /* accepted */
+	STREAM_CLOSING, /* sending the rest and close_notify, then waiting for the peer to close */
+	STREAM_CLOSED,  /* closing the socket; `closed` follows that and any pool job */
 };
 
-/* Frames that wait: a ring that doubles. */
+/* The send queue: a ring buffer that doubles when it is full. */
 struct frame_queue {
 	struct frame **v;
 	size_t cap, head, n;
@@ -33,7 +33,7 @@ struct stream {
 	struct stream *dirty_prev, *dirty_next; /* of hub->dirty */
 	struct stream *timed_prev, *timed_next; /* of hub->timed */
 	struct stream_hub *hub;
-	struct stream_listener *listener; /* until the stream is let in */
+	struct stream_listener *listener; /* set until the stream is accepted */
 	const struct stream_ops *ops;
 	void *data;
 	enum stream_state state;
@@ -46,26 +46,26 @@ struct stream {
 	uv_shutdown_t shutdown;
 	uv_work_t work;
 	int work_rc;
-	int ended; /* how the peer's side did, while frames from before that wait; 0: it has not */
+	int ended; /* the peer's closing error, held until buffered frames are delivered; or 0 */
 	struct buf shake_in, shake_out; /* ciphertext of the handshake */
 
 	struct frame_queue queue;
 	size_t head_done; /* bytes of the first frame, header included, that have been encrypted */
 	size_t queued;
-	unsigned writes; /* in flight: the kernel has no room at the moment */
+	unsigned writes; /* writes in flight because the socket buffer is full */
 	struct frame_reader reader;
 
-	uint64_t deadline_ms; /* loop time; while in hub->timed */
-	int64_t until_ns;     /* wall time: once open it lasts no longer */
-	uint64_t heard_ms;    /* loop time of the last byte during the handshake */
-	bool accepted;        /* dialled by the peer */
+	uint64_t deadline_ms; /* loop time; valid while in hub->timed */
+	int64_t until_ns;     /* wall time at which an open stream expires */
+	uint64_t heard_ms;    /* loop time of the last input, to detect stalled handshakes */
+	bool accepted;        /* an incoming connection */
 	bool was_open;
 	bool slot;    /* counts against LIMIT_HANDSHAKES */
 	bool joining; /* counts against LIMIT_JOINS */
 	bool in_pool; /* a handshake job is queued or running */
 	bool tls_up;
-	bool broken; /* writing has failed: only what the peer still said is of interest */
-	bool shut;   /* goodbye and FIN are on their way */
+	bool broken; /* a write failed; only the remaining input matters */
+	bool shut;   /* close_notify and FIN have been queued */
 	bool paused, reading, resume;
 	bool want_drain;
 	bool dirty, timed, handle_closed;
@@ -80,10 +80,10 @@ struct stream_hub {
 	size_t count, accepted, open, handshakes, slots, joins;
 	uv_idle_t idle;    /* runs while `dirty` holds streams */
 	uv_timer_t tick;   /* runs while `timed` holds streams */
-	uv_timer_t expiry; /* the next end of a certificate */
-	int64_t expiry_ns; /* wall time it is set for; INT64_MAX unset */
-	struct buf out;    /* ciphertext on its way to the kernel, within one call */
-	uint8_t *in;       /* what was read, within one call */
+	uv_timer_t expiry; /* fires at the next certificate expiry */
+	int64_t expiry_ns; /* wall time of that expiry, or INT64_MAX */
+	struct buf out;    /* scratch buffer for outgoing ciphertext */
+	uint8_t *in;       /* scratch buffer for incoming ciphertext */
 	uint8_t *plain;
 	bool closing;
 	int handles; /* open handles of the hub itself */
@@ -103,32 +103,32 @@ struct stream_listener {
 };
 
 #define STREAM_IN_SIZE (256u << 10)    /* bytes read from a socket at once */
-#define STREAM_PLAIN_SIZE (256u << 10) /* bytes decrypted before frames are cut */
+#define STREAM_PLAIN_SIZE (256u << 10) /* bytes decrypted before frames are parsed */
 #define STREAM_OUT_BATCH (256u << 10)  /* bytes encrypted before they are written */
-#define STREAM_OUT_TURN (1u << 20)     /* bytes one stream may send in one turn of the loop */
+#define STREAM_OUT_TURN (1u << 20)     /* bytes that one stream may send per loop iteration */
 #define TLS_RECORD (16u << 10)
-#define FRAME_COST 64 /* what a waiting frame counts beyond its bytes */
+#define FRAME_COST 64 /* overhead counted for each queued frame */
 
 /* stream_hub.c */
 struct stream *stream_new(struct stream_hub *h, bool accepted);
-/* The socket is gone: tells the owner, then frees, unless the pool still has the stream. */
+/* Calls `closed` and frees the stream once its socket is closed and no pool job is using it. */
 void stream_settle(struct stream *s);
 void stream_mark_dirty(struct stream *s);
-/* Whether this turn of the loop has been busy for so long that others should be looked at first. */
+/* Returns true if this loop iteration has run long enough that other work should go first. */
 bool hub_turn_is_long(const struct stream_hub *h);
 void stream_set_deadline(struct stream *s, uint32_t after_ms);
 void stream_clear_deadline(struct stream *s);
 void stream_watch_expiry(struct stream *s);
 void stream_release_slot(struct stream *s);
-/* Ends the hub once it closes and nothing is left of it. */
+/* Finishes closing the hub if no streams or listeners remain. */
 void hub_check_closed(struct stream_hub *h);
 int64_t hub_wall_ns(const struct stream_hub *h);
 
 /* stream.c */
 void stream_queue_push(struct stream *s, struct frame *f, bool front);
-/* Forgets the queue but for a frame that has been sent in part. */
+/* Drops the queued frames, except one that is partly sent. */
 void stream_queue_drop(struct stream *s);
-/* The stream ends for this reason (which is also sent when `tell`). */
+/* Closes the stream with this error, and sends it to the peer if `tell` is set. */
 void stream_fail(struct stream *s, bool tell, int code, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
 /* Closes the socket now. */
@@ -136,20 +136,20 @@ void stream_finish(struct stream *s);
 
 /* stream_io.c */
 void stream_flush(struct stream *s);
-/* Writes ciphertext that no record of the queue follows yet (handshake, goodbye). */
+/* Writes ciphertext to the socket, and buffers what the kernel does not accept. */
 void stream_write_raw(struct stream *s, const uint8_t *p, size_t n);
 int stream_read_on(struct stream *s);
 void stream_read_off(struct stream *s);
-/* Ciphertext of an established session. */
+/* Decrypts input of an established session and delivers its frames. */
 void stream_take(struct stream *s, const uint8_t *p, size_t n);
-/* Frames that were kept while the stream was paused. */
+/* Delivers frames that were buffered while the stream was paused or deferred. */
 void stream_dispatch_kept(struct stream *s);
 
 /* stream_shake.c */
 void stream_shake_start(struct stream *s);
 void stream_shake_more(struct stream *s, const uint8_t *p, size_t n);
 void stream_hello_frame(struct stream *s, const struct frame_view *f);
-/* TCP options by what the stream is for; 0: not known yet. */
+/* Sets TCP options for the stream's purpose, which is 0 if it is not known yet. */
 void stream_tune(struct stream *s, int purpose);
 
 /* stream_listen.c */

@@ -1,7 +1,8 @@
 /*
- * See stream.h: from queued frames to TLS records to the socket, and back. Small frames are packed
- * into whole records, large ones are encrypted from where they lie; what is read is decrypted into
- * one buffer that all streams share and cut into frames there.
+ * Conversion between frames, TLS records and socket I/O.
+ *
+ * Small frames are packed into full records, and large ones are encrypted without copying. Input is
+ * decrypted into one buffer that all streams share and is split into frames there.
  */
 #include "base/limits/stream.h"
 #include "base/stream/stream_impl.h"
@@ -10,7 +11,7 @@
 
 #include "base/mem.h"
 
-/* Whole records that can be encrypted from the first frame without copying; 0: pack it. */
+/* Returns how many bytes of the first frame fill whole records without copying. 0 means pack it. */
 static size_t head_direct(const struct stream *s, const struct frame *f, const uint8_t **ret)
 {
 	size_t left, room;
@@ -23,7 +24,7 @@ static size_t head_direct(const struct stream *s, const struct frame *f, const u
 	return MIN_OF(left, room) & ~(size_t)(TLS_RECORD - 1);
 }
 
-/* Copies bytes of the first frame, from where it stands, to `p`. Returns how many. */
+/* Copies the next unsent bytes of the first frame to `p` and returns their number. */
 static size_t head_copy(struct stream *s, const struct frame *f, uint8_t *p, size_t room)
 {
 	size_t total = 0;
@@ -88,7 +89,7 @@ static int encrypt_batch(struct stream *s)
 	}
 	if (rc == 0 && fill)
 		rc = tls_write(&s->tls, record, fill);
-	explicit_bzero(record, most); /* a secret may have been among it */
+	explicit_bzero(record, most); /* it may contain secrets */
 	return rc;
 }
 
@@ -102,8 +103,8 @@ static void stream_drain(struct stream *s)
 }
 
 /*
- * Writing has failed. The peer may have said why before it went, so reading decides how this ends;
- * without a word from it the deadline does.
+ * Handles a write error. The peer may have sent a reason before it closed, so keep reading until
+ * that arrives or the deadline passes.
  */
 static void write_failed(struct stream *s, int code)
 {
@@ -114,11 +115,12 @@ static void write_failed(struct stream *s, int code)
 			      "the connection to %s was lost: %s", s->peer.address,
 			      uv_strerror(code));
 	stream_set_deadline(s, LIMIT_LINGER_MS);
-	if (!s->paused && !s->resume) /* else once what was kept has been handed out */
+	/* otherwise reading resumes after buffered frames are delivered */
+	if (!s->paused && !s->resume)
 		(void)stream_read_on(s);
 }
 
-/* Ciphertext that the kernel had no room for. */
+/* Ciphertext that did not fit into the socket buffer. */
 struct stream_write {
 	uv_write_t req;
 	struct stream *s;
@@ -166,7 +168,7 @@ void stream_write_raw(struct stream *s, const uint8_t *p, size_t n)
 
 static void on_shutdown(uv_shutdown_t *req, int status)
 {
-	/* The peer's end of file, or the deadline, is what finishes the stream. */
+	/* The stream finishes on the peer's EOF or at the deadline. */
 }
 
 static void stream_say_goodbye(struct stream *s)
@@ -197,7 +199,7 @@ void stream_flush(struct stream *s)
 		stream_write_raw(s, (uint8_t *)s->hub->out.p, s->hub->out.len);
 	}
 	if (s->queue.n && !s->writes && !s->broken)
-		stream_mark_dirty(s); /* the others' turn first */
+		stream_mark_dirty(s); /* yield to other streams */
 	if (s->state == STREAM_CLOSING && !s->queue.n && !s->writes && !s->broken && !s->shut)
 		stream_say_goodbye(s);
 	stream_drain(s);
@@ -216,7 +218,7 @@ static void on_alloc(uv_handle_t *handle, size_t size, uv_buf_t *ret)
 	*ret = uv_buf_init((char *)s->hub->in, STREAM_IN_SIZE);
 }
 
-/* The peer is gone without close_notify. */
+/* The peer disconnected without close_notify. */
 static void stream_lost(struct stream *s, int code)
 {
 	if (s->state < STREAM_CLOSING && !s->broken)
@@ -247,7 +249,7 @@ int stream_read_on(struct stream *s)
 {
 	int rc;
 
-	/* While the pool has the stream it owns the buffer that would be read into. */
+	/* A handshake job on the pool owns the input buffer. */
 	if (s->reading || s->in_pool)
 		return 0;
 	rc = uv_read_start((uv_stream_t *)&s->tcp, on_alloc, on_read);
@@ -262,7 +264,7 @@ void stream_read_off(struct stream *s)
 	s->reading = false;
 }
 
-/* One frame of an open stream. */
+/* Handles one frame of an open stream. */
 static void stream_frame(struct stream *s, const struct frame_view *f)
 {
 	if (f->type < FRAME_TYPE_STREAM) {
@@ -277,7 +279,7 @@ static void stream_frame(struct stream *s, const struct frame_view *f)
 	}
 }
 
-/* Others wait: what is left of this stream comes with the next turn of the loop. */
+/* Defers the stream's remaining frames to the next iteration if this one has run long. */
 static bool dispatch_put_off(struct stream *s)
 {
 	if (s->state != STREAM_OPEN || s->paused || !hub_turn_is_long(s->hub))
@@ -288,7 +290,7 @@ static bool dispatch_put_off(struct stream *s)
 	return true;
 }
 
-/* Hands out all whole frames; keeps the rest when the owner pauses, or when the turn grows long. */
+/* Delivers complete frames. Buffers the rest if the owner pauses or the iteration runs long. */
 static void stream_dispatch(struct stream *s)
 {
 	struct frame_view f;
@@ -314,7 +316,7 @@ static void stream_dispatch(struct stream *s)
 		stream_fail(s, true, rc, "the bytes of a frame make no sense");
 }
 
-/* The peer says nothing more. What it said before comes first, for however long that waits. */
+/* The peer has closed. Frames that it sent earlier are delivered first, however long that takes. */
 static void stream_ended(struct stream *s, int code)
 {
 	s->ended = code;
@@ -327,7 +329,8 @@ void stream_dispatch_kept(struct stream *s)
 	s->resume = false;
 	if (s->state == STREAM_OPEN && !s->paused)
 		stream_dispatch(s);
-	if (s->state != STREAM_OPEN || s->paused || s->resume) /* else its end might come first */
+	/* reading now could report EOF before buffered frames */
+	if (s->state != STREAM_OPEN || s->paused || s->resume)
 		return;
 	if (s->ended)
 		stream_ended(s, s->ended);
@@ -353,7 +356,7 @@ void stream_take(struct stream *s, const uint8_t *p, size_t n)
 		if ((got <= 0 && fill) || fill > STREAM_PLAIN_SIZE - TLS_RECORD) {
 			frame_reader_give(&s->reader, plain, fill);
 			stream_dispatch(s);
-			explicit_bzero(plain, fill); /* as above */
+			explicit_bzero(plain, fill); /* it may contain secrets */
 			fill = 0;
 		}
 	} while (got > 0 && s->state < STREAM_CLOSING);

@@ -1,6 +1,8 @@
 /*
- * See stream.h: listeners. While LIMIT_HANDSHAKES are in flight (or LIMIT_STREAMS are there),
- * whoever comes waits in the kernel's backlog.
+ * Listeners for incoming streams.
+ *
+ * While LIMIT_HANDSHAKES handshakes are in progress or LIMIT_STREAMS streams exist, new connections
+ * wait in the kernel's backlog.
  */
 #include "base/limits/stream.h"
 #include "base/stream/stream_impl.h"
@@ -12,7 +14,7 @@
 
 #include "base/mem.h"
 
-#define DEFER_S 1 /* a connection without a first byte stays in the kernel about so long */
+#define DEFER_S 1 /* TCP_DEFER_ACCEPT: the kernel's wait for the first byte */
 
 static bool hub_has_room(const struct stream_hub *h)
 {
@@ -31,7 +33,9 @@ static void stream_accept(struct stream_listener *l)
 		rc = uv_tcp_getpeername(&s->tcp, (struct sockaddr *)&a, &n);
 	if (rc == 0)
 		stream_address_format(&a, s->peer.address);
-	/* Without an identity nothing is served; a peer that has gone again is no news. */
+	/*
+	 * Drop the connection silently if it is already gone or there is no identity to serve with.
+	 */
 	if (rc < 0 || !l->hub->identity ||
 	    tls_init(&s->tls, l->hub->identity, true, NULL, NULL, hub_wall_ns(l->hub)) < 0) {
 		stream_finish(s);
@@ -49,7 +53,7 @@ void listeners_accept(struct stream_hub *h)
 	DL_FOREACH (h->listeners, l) {
 		if (!l->waiting || l->closing || !hub_has_room(h))
 			continue;
-		l->waiting = false; /* libuv tells of the next one */
+		l->waiting = false; /* libuv will report the next connection */
 		stream_accept(l);
 	}
 }

@@ -1,6 +1,8 @@
 /*
- * See stream.h: the handshake, whose arithmetic runs on the pool, and the hello in each direction,
- * after which a stream is open.
+ * The TLS handshake and the exchange of hellos.
+ *
+ * The handshake's cryptography runs on the thread pool. A stream is open once both hellos are
+ * exchanged.
  */
 #include "base/limits/stream.h"
 #include "base/stream/stream_impl.h"
@@ -18,7 +20,7 @@ void stream_tune(struct stream *s, int purpose)
 {
 	bool fast = purpose == STREAM_RAFT || purpose == STREAM_CONTROL;
 	int dead_ms = fast ? LIMIT_RAFT_DEAD_MS : LIMIT_STREAM_DEAD_MS;
-	/* A session's host is asked each second, as its silence tells (stream_silence_ms()). */
+	/* Probe a session's host every second, so that stream_silence_ms() is meaningful. */
 	int probe_s = purpose == STREAM_SESSION ? 1 : MAX_OF(dead_ms / 3000, 1);
 	int probes = dead_ms / 1000 / probe_s, fd;
 	int unsent = 128 << 10;
@@ -29,16 +31,20 @@ void stream_tune(struct stream *s, int purpose)
 	(void)uv_tcp_keepalive(&s->tcp, 1, (unsigned)probe_s);
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &probe_s, sizeof probe_s);
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
-	/* It ends a peer that does not read for so long, too, which a data stream's may. */
+	/*
+	 * TCP_USER_TIMEOUT also drops a peer that stops reading, which is normal on a data stream.
+	 */
 	if (purpose == STREAM_DATA)
 		dead_ms = 0;
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &dead_ms, sizeof dead_ms);
-	/* What the kernel holds back is not seen to wait, and on a slow connection that is much. */
+	/*
+	 * Keep the kernel's unsent backlog small: we cannot see it, and on a slow link it is large.
+	 */
 	if (purpose == STREAM_RAFT || purpose == STREAM_SNAPSHOT)
 		(void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
 }
 
-/* On the pool. Touches only `tls` and the two buffers, which the loop leaves alone meanwhile. */
+/* Runs on the pool. It uses only `tls` and the two buffers, which the loop leaves alone. */
 static void shake_work(uv_work_t *work)
 {
 	struct stream *s = work->data;
@@ -68,7 +74,7 @@ static void peer_fill(struct stream *s)
 			      : info->not_after_ns;
 }
 
-/* TLS is up; what came behind the handshake is the beginning of the frames. */
+/* Completes the handshake. Any input that followed it is the start of the frames. */
 static void shake_done(struct stream *s)
 {
 	struct buf rest = s->shake_in;
@@ -87,7 +93,7 @@ static void shake_done(struct stream *s)
 	buf_done(&rest);
 }
 
-/* Handshake messages and alerts leave as they come. */
+/* Sends pending handshake messages and alerts. */
 static void shake_send(struct stream *s)
 {
 	if (s->shake_out.len)
@@ -95,8 +101,7 @@ static void shake_send(struct stream *s)
 	buf_reset(&s->shake_out);
 }
 
-/* The alert is on its way: ends as a closing stream does, so that it is not overtaken by a reset.
- */
+/* Closes gracefully after a failed handshake, so that a reset does not overtake the alert. */
 static void shake_failed(struct stream *s)
 {
 	s->why = s->tls.why;
@@ -178,7 +183,7 @@ static void stream_opened(struct stream *s)
 		stream_read_off(s);
 }
 
-/* One that is not valid now: whoever knows the cluster's state may let it in to be renewed. */
+/* Asks the hub's owner whether to accept a certificate outside its validity period, for renewal. */
 static int time_check(struct stream *s, struct err *e)
 {
 	const struct stream_hub_conf *conf = &s->hub->conf;
@@ -190,7 +195,7 @@ static int time_check(struct stream *s, struct err *e)
 	return conf->excuse ? conf->excuse(&s->peer, conf->data, e) : rc;
 }
 
-/* What needs no store to be refused. */
+/* Applies the checks that do not need the store. */
 static int purpose_check(struct stream *s, uint16_t purpose, struct err *e)
 {
 	bool managers =
@@ -241,7 +246,7 @@ static int hello_accept(struct stream *s, const struct frame_view *f, struct err
 	return l->accept(s, &s->peer, l->data, e);
 }
 
-/* Accepting side: the dialler's hello. */
+/* Handles the client's hello on the accepting side. */
 static void hello_asked(struct stream *s, const struct frame_view *f)
 {
 	struct err e = ERR_INIT;
@@ -249,7 +254,7 @@ static void hello_asked(struct stream *s, const struct frame_view *f)
 	auto_frame *answer = NULL;
 
 	s->listener = NULL;
-	if (rc < 0) { /* the owner, if it took it, has said no: it hears nothing more */
+	if (rc < 0) { /* a rejected stream gets no callbacks, even after stream_start() */
 		s->ops = NULL;
 		stream_fail(s, true, rc, "%s", err_text(&e));
 		return;
@@ -261,14 +266,14 @@ static void hello_asked(struct stream *s, const struct frame_view *f)
 						    .version_max = s->peer.version,
 						    .purpose = s->peer.purpose,
 						    .features = s->hub->conf.features});
-	stream_queue_push(s, answer, true); /* before what the owner may have sent already */
-	if (s->state != STREAM_HELLO)       /* let in and closed in one breath */
+	stream_queue_push(s, answer, true); /* ahead of any frames that the owner has queued */
+	if (s->state != STREAM_HELLO)       /* the accept callback has already closed it */
 		return;
 	stream_tune(s, s->peer.purpose);
 	stream_opened(s);
 }
 
-/* Dialling side: the answer, a hello or a bye with the reason. */
+/* Handles the server's response on the connecting side: a hello, or a bye with the reason. */
 static void hello_answered(struct stream *s, const struct frame_view *f)
 {
 	struct stream_hello theirs;
@@ -286,7 +291,8 @@ static void hello_answered(struct stream *s, const struct frame_view *f)
 	}
 	s->peer.version = theirs.version_max;
 	s->peer.features = s->hub->conf.features & theirs.features;
-	if (time_check(s, &e) < 0) { /* about the other side: none of its own refusals */
+	/* report the certificate's own error code, not the callback's */
+	if (time_check(s, &e) < 0) {
 		stream_fail(s, true, s->peer.untimely, "%s", e.msg);
 		return;
 	}

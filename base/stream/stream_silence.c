@@ -1,6 +1,7 @@
 /*
- * See stream.h: whether hosts are there at all, as their kernels tell, which answer while their
- * programs are busy, stopped or being replaced.
+ * Host liveness, as reported by the remote kernel.
+ *
+ * A kernel responds even while its daemon is busy, stopped or being upgraded. See stream.h.
  */
 #include "base/stream/stream_impl.h"
 
@@ -26,7 +27,7 @@ struct stream_probe {
 	uv_timer_t timer;
 	uv_connect_t connect;
 	unsigned handles;
-	stream_probe_cb done; /* NULL once it was called or nobody waits */
+	stream_probe_cb done; /* NULL once it has been called or cancelled */
 	void *data;
 };
 
@@ -45,7 +46,7 @@ static void probe_end(struct stream_probe *p, enum stream_presence found)
 	if (uv_is_closing((uv_handle_t *)&p->timer))
 		return;
 	uv_close((uv_handle_t *)&p->timer, on_handle_closed);
-	/* With a reset, so that the other side keeps nothing of it. */
+	/* Close with a reset, so that the other side keeps no state. */
 	if (uv_tcp_close_reset(&p->tcp, on_handle_closed) < 0)
 		uv_close((uv_handle_t *)&p->tcp, on_handle_closed);
 	if (done)

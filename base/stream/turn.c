@@ -1,5 +1,5 @@
 /*
- * See turn.h.
+ * The duration of the current event-loop iteration. See turn.h.
  */
 #include "base/stream/turn.h"
 
@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 
-static _Thread_local uint64_t began_ns; /* of the thread's own time; 0: never */
+static _Thread_local uint64_t began_ns; /* thread CPU time, or 0 before turn_begin() */
 
 static uint64_t thread_ns(void)
 {
