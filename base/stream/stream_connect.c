@@ -40,14 +40,17 @@ static int target_check(const struct stream_hub *h, const struct stream_target *
 	if (h->closing)
 		return err_set(e, -ESHUTDOWN, "the node is stopping");
 	if (stream_address_parse(t->address, ret) < 0)
-		return err_set(e, -EINVAL, "%s is not an address to dial (IP:PORT)",
+		return err_set(e, -EINVAL, "cannot connect to %s: the address must be IP:PORT",
 			       t->address ? t->address : "nothing");
 	if (t->lenient && !t->node_id)
-		return err_set(e, -EINVAL, "only a node that is known may be late");
+		return err_set(
+			e, -EINVAL,
+			"accepting a certificate outside its validity period requires a node ID");
 	if (t->root_sha256 && t->purpose != STREAM_JOIN)
-		return err_set(e, -EINVAL, "only joining relies on a token's digest");
+		return err_set(e, -EINVAL,
+			       "a join token's root digest can be used only for joining");
 	if (!h->identity && !t->root_sha256)
-		return err_set(e, -ENOKEY, "this node has no certificate to dial %s with",
+		return err_set(e, -ENOKEY, "cannot connect to %s: this node has no certificate",
 			       t->address);
 	return 0;
 }
@@ -77,7 +80,7 @@ int stream_connect(struct stream_hub *h, const struct stream_target *t,
 				    on_connected);
 	if (rc < 0) {
 		stream_finish(s);
-		return err_code(e, rc, "cannot dial %s", t->address);
+		return err_code(e, rc, "cannot connect to %s", t->address);
 	}
 	hello_request(s);
 	stream_set_deadline(s, t->timeout_ms ? t->timeout_ms : h->conf.handshake_ms);

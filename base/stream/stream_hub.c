@@ -71,12 +71,13 @@ static void stream_overdue(struct stream *s, bool slow)
 	if (s->state >= STREAM_CLOSING || s->broken)
 		stream_finish(s);
 	else if (s->state == STREAM_OPEN)
-		stream_close(s, -ETIMEDOUT, "this stream may not last so long");
+		stream_close(s, -ETIMEDOUT, "this stream has reached its time limit");
 	else
-		stream_fail(s, s->state == STREAM_HELLO, -ETIMEDOUT,
-			    slow ? "%s was silent during the handshake while others waited"
-				 : "no answer from %s in time",
-			    s->peer.address);
+		stream_fail(
+			s, s->state == STREAM_HELLO, -ETIMEDOUT,
+			slow ? "%s stalled in the handshake while other connections were waiting"
+			     : "timed out waiting for a response from %s",
+			s->peer.address);
 }
 
 static bool stream_slow(const struct stream *s, uint64_t now)
@@ -149,7 +150,7 @@ static void hub_expire(uv_timer_t *timer)
 		if (s->state != STREAM_OPEN)
 			continue;
 		if (s->until_ns <= now)
-			stream_close(s, -EKEYEXPIRED, "the certificate of this node has ended");
+			stream_close(s, -EKEYEXPIRED, "the certificate of this node has expired");
 		else
 			h->expiry_ns = MIN_OF(h->expiry_ns, s->until_ns);
 	}

@@ -313,7 +313,7 @@ static void stream_dispatch(struct stream *s)
 	if (rc == -EMSGSIZE)
 		stream_fail(s, true, rc, "a frame is larger than %u bytes", s->reader.max);
 	else if (rc < 0)
-		stream_fail(s, true, rc, "the bytes of a frame make no sense");
+		stream_fail(s, true, rc, "received a malformed frame");
 }
 
 /* The peer has closed. Frames that it sent earlier are delivered first, however long that takes. */

@@ -135,7 +135,7 @@ int stream_listen(struct stream_hub *h, const char *address, stream_accept_cb ac
 	int rc;
 
 	if (stream_address_parse(address, &a) < 0)
-		return err_set(e, -EINVAL, "%s is not an address to listen on (IP:PORT)",
+		return err_set(e, -EINVAL, "cannot listen on %s: the address must be IP:PORT",
 			       address ? address : "nothing");
 	l = xcalloc(1, sizeof *l);
 	l->hub = h;

@@ -202,14 +202,16 @@ static int purpose_check(struct stream *s, uint16_t purpose, struct err *e)
 		purpose == STREAM_RAFT || purpose == STREAM_SNAPSHOT || purpose == STREAM_CONTROL;
 
 	if (purpose < STREAM_RAFT || purpose > STREAM_IMAGE)
-		return err_set(e, -EPROTO, "unknown purpose %u of a stream: is one node older?",
-			       purpose);
+		return err_set(
+			e, -EPROTO,
+			"unknown stream purpose %u: the nodes may be running different versions",
+			purpose);
 	if (s->tls.peer ? managers && s->peer.role != CERT_ROLE_MANAGER : purpose != STREAM_JOIN)
 		return err_set(e, -EACCES, "%s",
-			       s->tls.peer ? "only a manager may do this: the node's certificate "
-					     "says worker"
-					   : "this needs a node certificate: the node must join "
-					     "first");
+			       s->tls.peer ? "only a manager may open this stream, but the node "
+					     "has a worker certificate"
+					   : "this stream requires a node certificate: the node "
+					     "must join first");
 	if (!s->tls.peer && s->hub->joins >= LIMIT_JOINS)
 		return err_set(e, -EAGAIN, "too many nodes are joining at once: try again");
 	return 0;
