@@ -1,5 +1,5 @@
 /*
- * The memory side of tables: free, copy, equal, check. See table.h.
+ * Freeing, copying and comparing of structs, and validation of tables. See table.h.
  */
 #include "base/table/table.h"
 
@@ -36,7 +36,7 @@ static size_t list_item_size(const struct field *f)
 	return f->type == FIELD_TYPE_MAP ? map_entry_size(f->sub) : f->sub->size;
 }
 
-/* Where the struct lies in an item of a LIST or MAP. */
+/* Returns the struct in item `i` of a LIST or MAP. */
 static void *list_item(const struct field *f, const struct table_list *list, size_t i)
 {
 	return list->v + i * list_item_size(f) + (f->type == FIELD_TYPE_MAP ? sizeof(char *) : 0);

@@ -1,12 +1,13 @@
 /*
- * Tables describe structs: one static table a type, from which come its JSON (read and write), its
- * binary form, free, copy and equal. Nothing in Shoal handles such a struct field by field. The
- * FIELD_* macros check at compile time that the member has the type that the row says.
+ * Table-driven serialization of structs.
  *
- * A row has a number for the binary form (explicit, never used again once released; 0: the field
- * is not stored) and a name for JSON (NULL: the field is not shown). All structs start zeroed;
- * zero is "absent" for strings, pointers, lists and maps. Used by every floor above; knows nothing
- * of what it describes.
+ * Each struct type has one static table, from which its JSON and binary encodings and its free,
+ * copy and equality functions are derived. No code handles such a struct field by field. The
+ * FIELD_* macros check each member's type at compile time.
+ *
+ * A row has a field number for the binary encoding and a name for JSON. Number 0 means that the
+ * field is not stored, and a NULL name that it is not in JSON. A released number is never reused.
+ * All structs start zeroed, and zero means "absent" for strings, pointers, lists and maps.
  */
 #pragma once
 
@@ -19,13 +20,13 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-/* A list of strings; also the set form {"a":{},"b":{}} of the Engine API. */
+/* A list of strings. It also holds the Engine API's sets, such as {"a":{},"b":{}}. */
 struct strs {
 	char **v;
 	size_t n;
 };
 
-/* A map of strings, kept sorted by key without doubles. */
+/* A string map, sorted by key and without duplicates. */
 struct strmap_entry {
 	char *key;
 	char *value;
@@ -40,7 +41,7 @@ struct bytes {
 	size_t n;
 };
 
-/* What a newer version stored and this one does not know, as it stood in the binary form. */
+/* Encoded fields from a newer version that this one does not know. */
 struct table_rest {
 	size_t n;
 	uint8_t p[];
@@ -52,7 +53,7 @@ struct table_rest {
 		size_t n; \
 	}
 
-/* A map from strings to structs, kept sorted by key without doubles. */
+/* A map from strings to structs, sorted by key and without duplicates. */
 #define MAP_OF(type)                \
 	struct {                    \
 		struct {            \
@@ -73,7 +74,7 @@ enum field_type {
 	FIELD_TYPE_ENUM, /* an enum counted from 0; its name in JSON */
 	FIELD_TYPE_STR,
 	FIELD_TYPE_BYTES, /* base64 in JSON */
-	FIELD_TYPE_RAW,   /* char * with JSON text, kept as it came */
+	FIELD_TYPE_RAW,   /* a char * that holds uninterpreted JSON */
 	FIELD_TYPE_OPT_BOOL,
 	FIELD_TYPE_OPT_I64,
 	FIELD_TYPE_OPT_U64,
@@ -87,12 +88,12 @@ enum field_type {
 };
 
 enum field_flag {
-	FIELD_OMIT = 1 << 0, /* left out of JSON while empty (Go's omitempty) */
+	FIELD_OMIT = 1 << 0, /* omitted from JSON when empty (Go's omitempty) */
 	FIELD_NULL = 1 << 1, /* an empty list or map is written as null instead of [] or {} */
 	FIELD_ONE = 1 << 2,  /* STRS: a bare string is read as a list of one (Cmd, Entrypoint) */
 	FIELD_REQUIRED = 1 << 3, /* reading JSON fails when the member is missing or null */
-	FIELD_GIVEN = 1 << 5,    /* STRS: [] is not null: `v` is set, with no strings; JSON alone */
-	FIELD_SECRET = 1 << 4, /* never in JSON; overwritten when freed; BYTES: in locked memory */
+	FIELD_GIVEN = 1 << 5,    /* STRS, in JSON only: [] differs from null and sets `v` */
+	FIELD_SECRET = 1 << 4,   /* never in JSON; wiped when freed; BYTES use locked memory */
 };
 
 struct table;
@@ -109,15 +110,15 @@ struct field {
 };
 
 struct table {
-	const char *name; /* the struct's, for messages and the checked-in list of numbers */
+	const char *name; /* the struct's name, for messages and the list of field numbers */
 	const struct field *fields;
 	size_t n_fields;
 	size_t size;
-	size_t rest_end;  /* just past `struct table_rest *rest`; 0: unknown fields are dropped */
-	bool transparent; /* its JSON is that of its only field (PortMap's lists) */
+	size_t rest_end;  /* end offset of the `rest` member; 0 drops unknown fields */
+	bool transparent; /* its JSON is that of its only field, as in PortMap's lists */
 };
 
-/* A length of -1 is a compile error that means: the member has not the type that the row says. */
+/* A compile error about a negative array size here means that a member has the wrong type. */
 #define FIELD_CHECK(ok) (0 * sizeof(char[(ok) ? 1 : -1]))
 #define FIELD_IS(T, member, type) \
 	FIELD_CHECK(__builtin_types_compatible_p(__typeof__(((T *)0)->member), type))
@@ -175,71 +176,71 @@ struct table {
 					  .n_fields = sizeof(rows) / sizeof((rows)[0]), \
 					  .size = sizeof(struct tag),                   \
 					  ##__VA_ARGS__}
-/* For TABLE_DEFINE: `struct tag` has a member `struct table_rest *rest`. */
+/* A TABLE_DEFINE option: unknown fields are kept in the member `struct table_rest *rest`. */
 #define TABLE_REST(tag)                                                        \
 	.rest_end = offsetof(struct tag, rest) + sizeof(struct table_rest *) + \
 		    FIELD_IS(struct tag, rest, struct table_rest *)
 
 /* Memory. An object is any struct that a table describes. */
 
-/* Frees what the object holds and leaves it zeroed; the struct itself is the caller's. */
+/* Frees the object's contents and zeroes its fields, but does not free the struct itself. */
 void table_done(const struct table *t, void *obj);
-/* table_done() and free(); NULL is allowed. */
+/* Calls table_done() and free(). Accepts NULL. */
 void table_free(const struct table *t, void *obj);
 /* Makes `dst` (uninitialised or zeroed) a deep copy of `src`. */
 void table_copy(const struct table *t, void *dst, const void *src);
 /*
- * What `dst` leaves empty becomes as it is in `src`, also within embedded structs. A bool is never
- * empty: false is what it says.
+ * Copies each field that is empty in `dst` from `src`, also within embedded structs. Booleans are
+ * never copied, because false is a value.
  */
 void table_fill(const struct table *t, void *dst, const void *src);
-/* As table_copy() into new memory; NULL gives NULL. Free with table_free(). */
+/* Returns a deep copy, or NULL for NULL. Free it with table_free(). */
 void *table_dup(const struct table *t, const void *src);
-/* Deep equality of all fields, stored or not, and of what is kept unknown. */
+/* Compares all fields deeply, including unstored and unknown ones. */
 bool table_equal(const struct table *t, const void *a, const void *b);
 
-/* The latest moment (field of type TIME) in it, however deep; 0: there is none. */
+/* Returns the latest TIME field at any depth, or 0 if there is none. */
 int64_t table_last_time(const struct table *t, const void *obj);
-/* Each moment later than `after_ns` becomes earlier by `by_ns`. Returns the latest as it was. */
+/* Moves each TIME field after `after_ns` back by `by_ns`. Returns the latest original value. */
 int64_t table_times_back(const struct table *t, void *obj, int64_t after_ns, int64_t by_ns);
 
 /* JSON */
 
 /*
- * Reads one JSON text (nothing but white space may follow it) into the zeroed `ret`. Names match
- * without regard to case, unknown members are ignored and null is absent, as Go's decoder does.
- * -EINVAL with the member's path in the sentence; `ret` is left zeroed then. The caller bounds `n`.
+ * Parses one JSON text into the zeroed `ret`. As in Go, names are case-insensitive, unknown members
+ * are ignored and null means absent. On failure, it returns -EINVAL with the member's path in the
+ * message and leaves `ret` zeroed. The caller must limit `n`.
  */
 int json_read(const struct table *t, const char *text, size_t n, void *ret, struct err *e);
-/* The same from a value that is parsed already. */
+/* Like json_read(), for a value that is already parsed. */
 int json_read_value(const struct table *t, const json_t *value, void *ret, struct err *e);
-/* Appends the object's compact JSON. 0, or -EMSGSIZE past the buffer's bound. */
+/* Appends the object as compact JSON. Returns 0, or -EMSGSIZE if `ret` is full. */
 int json_write(const struct table *t, const void *obj, struct buf *ret);
-/* Appends `n` bytes as a JSON string; bytes that are not UTF-8 become U+FFFD. 0 or -EMSGSIZE. */
+/* Appends `n` bytes as a JSON string, with U+FFFD for invalid UTF-8. Returns 0 or -EMSGSIZE. */
 int json_quote(struct buf *ret, const char *s, size_t n);
 
 /* Binary (the Protocol Buffers wire format: varint, fixed 64, length-delimited) */
 
-/* Appends the stored fields. 0, or -EMSGSIZE past the buffer's bound. */
+/* Appends the stored fields. Returns 0, or -EMSGSIZE if `ret` is full. */
 int tlv_write(const struct table *t, const void *obj, struct buf *ret);
 /*
- * Reads what tlv_write() wrote, by this or another version, into the zeroed `ret`. -EBADMSG when
- * it is damaged; `ret` is left zeroed then.
+ * Decodes the output of any version's tlv_write() into the zeroed `ret`. If the data is corrupt, it
+ * returns -EBADMSG and leaves `ret` zeroed.
  */
 int tlv_read(const struct table *t, const void *p, size_t n, void *ret, struct err *e);
 
-/* Base-128 numbers, for those who frame objects. */
+/* Appends a base-128 varint, for callers that frame objects themselves. */
 void tlv_varint_write(struct buf *ret, uint64_t v);
-/* Advances *p up to `end`. 0 or -EBADMSG. */
+/* Reads a varint and advances `*p`, never past `end`. Returns 0 or -EBADMSG. */
 int tlv_varint_read(const uint8_t **p, const uint8_t *end, uint64_t *ret);
 
 /*
- * 0 when the table and those below it are sound: numbers and names unique, sizes matching, what is
- * stored keeping its unknown fields. Otherwise -EINVAL with the row. For tests.
+ * Validates a table and its nested tables for tests: numbers and names are unique, fields lie
+ * within the struct, and stored structs keep unknown fields. Returns 0 or -EINVAL.
  */
 int table_check(const struct table *t, struct err *e);
 
-/* Lists and maps of strings. Strings given are copied. */
+/* Lists and maps of strings. They copy the strings that are passed in. */
 void strs_add(struct strs *s, const char *value);
 void strs_done(struct strs *s);
 bool strs_has(const struct strs *s, const char *value);
@@ -251,18 +252,18 @@ bool strs_has(const struct strs *s, const char *value);
 	for (__typeof__((list)->v + 0) item = (list)->v; (size_t)(item - (list)->v) < (list)->n; \
 	     item++)
 
-/* NULL when the key is missing. Valid until the map changes. */
+/* Returns the value, or NULL if the key is absent. It is valid until the map changes. */
 const char *strmap_get(const struct strmap *m, const char *key);
 void strmap_set(struct strmap *m, const char *key, const char *value);
 void strmap_remove(struct strmap *m, const char *key);
 void strmap_done(struct strmap *m);
 
-/* Grows a LIST_OF by one zeroed item and returns it; valid until the next change. */
+/* Appends a zeroed item to a LIST_OF and returns it. The pointer is valid until the next change. */
 #define LIST_ADD(list) \
 	((__typeof__((list)->v))list_add_((void **)&(list)->v, &(list)->n, sizeof *(list)->v))
 void *list_add_(void **v, size_t *n, size_t size);
 
-/* A MAP_OF's value for `key`, NULL when missing; MAP_PUT adds a zeroed one when missing. */
+/* MAP_GET returns a MAP_OF's value for `key`, or NULL. MAP_PUT adds a zeroed one if needed. */
 #define MAP_GET(map, key_) \
 	((__typeof__(&(map)->v->value))map_find_((map)->v, (map)->n, sizeof *(map)->v, key_))
 #define MAP_PUT(map, key_)                                                                       \

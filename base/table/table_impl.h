@@ -1,6 +1,5 @@
 /*
- * What the files of the tables share: generic views of lists and maps, and where a field lies.
- * Included by base/table/table*.c alone.
+ * Internals shared by the files of base/table: generic views of lists, maps and fields.
  */
 #pragma once
 
@@ -20,7 +19,7 @@ static inline void *field_at(const struct field *f, const void *obj)
 	return (char *)(uintptr_t)obj + f->offset;
 }
 
-/* Bytes of one entry of a MAP_OF: the key and the value, padded to the pointer's alignment. */
+/* Returns the size of a MAP_OF entry: the key and the value, padded to pointer alignment. */
 static inline size_t map_entry_size(const struct table *sub)
 {
 	size_t align = sizeof(char *);
@@ -35,7 +34,7 @@ static inline struct table_rest **table_rest_at(const struct table *t, const voi
 	return t->rest_end ? (struct table_rest **)((char *)(uintptr_t)obj + offset) : NULL;
 }
 
-/* A copy in the memory that the row wants; secret_free() frees either kind. */
+/* Copies bytes, into locked memory for a secret field. secret_free() frees either kind. */
 static inline void *bytes_copy(const struct field *f, const void *p, size_t n)
 {
 	return f->flags & FIELD_SECRET ? secret_copy(p, n) : xmemdup(p, n);
@@ -43,8 +42,8 @@ static inline void *bytes_copy(const struct field *f, const void *p, size_t n)
 
 /* Frees one field's value and zeroes it. */
 void field_done(const struct field *f, void *obj);
-/* Whether the field has its zero value. */
+/* Returns true if the field has its zero value. */
 bool field_is_empty(const struct field *f, const void *obj);
-/* Orders a map's entries by key (a later double wins, as in Go) after they were appended. */
+/* Sorts appended entries by key. Of duplicate keys, the last one wins, as in Go. */
 void map_sort(const struct table *sub, struct table_list *map);
 void strmap_sort(struct strmap *m);

@@ -1,5 +1,7 @@
 /*
- * Reading JSON into structs by their tables. See table.h. Every error names the member's path.
+ * Decoding of JSON into structs. See table.h.
+ *
+ * Every error message names the path of the offending member.
  */
 #include <errno.h>
 #include <malloc.h>
@@ -10,10 +12,10 @@
 #include "base/mem.h"
 #include "base/table/table_impl.h"
 
-/* The way from the root to the value in hand, for messages; lives on the stack. */
+/* The path from the root to the current value, as a list on the stack. */
 struct json_path {
 	const struct json_path *up;
-	const char *name; /* NULL: an index */
+	const char *name; /* NULL for an array index */
 	size_t index;
 };
 
@@ -92,7 +94,7 @@ static int enum_read(const struct field *f, const json_t *v, int *ret, const str
 
 	if (!json_is_string(v))
 		return json_bad(path, "a string", v, e);
-	*ret = 0; /* clients that know no word for "not set" send an empty one */
+	*ret = 0; /* clients send "" for "not set" */
 	if (!*json_string_value(v) && !(f->flags & FIELD_REQUIRED))
 		return 0;
 	for (uint32_t i = 0; i < f->n_names; i++) {
@@ -120,7 +122,7 @@ static int base64_value(char c)
 	return c == '/' || c == '_' ? 63 : -1;
 }
 
-/* What was given is not quoted: it may be a secret, and the sentence goes to clients and logs. */
+/* Does not quote the value: it may be a secret, and the message goes to clients and logs. */
 static int base64_bad(const struct json_path *path, size_t at, struct err *e)
 {
 	auto_buf where = BUF_INIT(200);
@@ -140,7 +142,7 @@ static int bytes_read(const json_t *v, struct bytes *ret, const struct json_path
 	if (!s)
 		return json_bad(path, "a string", v, e);
 	len = strlen(s);
-	ret->p = secret_new(len / 4 * 3 + 3); /* most bytes in JSON are a secret's */
+	ret->p = secret_new(len / 4 * 3 + 3); /* most base64 values in JSON are secrets */
 	while (len && s[len - 1] == '=')
 		len--;
 	for (size_t i = 0; i < len; i++) {
@@ -214,7 +216,7 @@ static int strmap_read(bool set, const json_t *v, void *ret, const struct json_p
 	return rc;
 }
 
-/* What stands in a list or a map: null is an empty object there, as Go has it. */
+/* Reads an item of a list or map. As in Go, null stands for an empty object there. */
 static int item_read(const struct table *t, const json_t *v, void *ret,
 		     const struct json_path *path, struct err *e)
 {
@@ -321,7 +323,7 @@ static int field_read(const struct field *f, const json_t *v, void *obj,
 {
 	void *at = field_at(f, obj);
 
-	field_done(f, obj); /* a hostile text may name a member twice */
+	field_done(f, obj); /* the input may name a member twice */
 	switch (f->type) {
 	case FIELD_TYPE_BOOL:
 	case FIELD_TYPE_OPT_BOOL:
@@ -421,7 +423,7 @@ int json_read_value(const struct table *t, const json_t *value, void *ret, struc
 	return rc;
 }
 
-/* A text of JSON may hold secrets, and jansson keeps pieces of it in memory of its own. */
+/* Wipes what jansson frees, because it copies parts of JSON texts that may contain secrets. */
 static void json_free(void *p)
 {
 	if (p)

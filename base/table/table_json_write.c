@@ -1,5 +1,5 @@
 /*
- * Writing structs as JSON by their tables, straight into a buffer. See table.h.
+ * Encoding of structs as JSON, directly into a buffer. See table.h.
  */
 #include <math.h>
 #include <stdio.h>
@@ -149,7 +149,7 @@ static void double_write(struct buf *ret, double v)
 	(void)buf_adds(ret, text);
 }
 
-/* Not by printf(), which takes longer than all else that is done for a number. */
+/* Avoids printf(), which would dominate the cost of writing a number. */
 static void u64_write(struct buf *ret, uint64_t v)
 {
 	char text[20], *p = text + sizeof text;
@@ -256,7 +256,7 @@ static void field_write(const struct field *f, const void *obj, struct buf *ret)
 	}
 }
 
-/* A member's name and what stands around it. */
+/* Writes a member's quoted name with its comma and colon. */
 static void name_write(struct buf *ret, const char *name, bool first)
 {
 	size_t n = strlen(name);

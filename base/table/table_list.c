@@ -1,5 +1,5 @@
 /*
- * Lists and maps that tables describe: growing, finding, sorting. See table.h.
+ * Lists and sorted maps. See table.h.
  */
 #include <stdlib.h>
 
@@ -28,7 +28,10 @@ bool strs_has(const struct strs *s, const char *value)
 	return false;
 }
 
-/* The place of `key` in entries of `size` bytes that start with their key: found or to insert. */
+/*
+ * Returns the index of `key`, or where to insert it. Each entry of `size` bytes starts with its
+ * key.
+ */
 static size_t map_place(const char *v, size_t n, size_t size, const char *key, bool *ret_found)
 {
 	size_t lo = 0, hi = n;
@@ -129,8 +132,8 @@ static int key_compare(const void *a, const void *b)
 }
 
 /*
- * glibc's qsort() sorts by merging, so equal keys keep their order; where memory for that is
- * missing it does not, which only changes which of two doubles of a hostile text wins.
+ * glibc's qsort() is normally a stable merge sort. When it is not, the only effect is on which of
+ * two duplicate keys in malformed input wins.
  */
 void map_sort(const struct table *sub, struct table_list *map)
 {
@@ -164,7 +167,7 @@ void strmap_sort(struct strmap *m)
 	qsort(m->v, m->n, sizeof *m->v, key_compare);
 	for (size_t i = 1; i < m->n; i++) {
 		if (strcmp(m->v[kept].key, m->v[i].key) == 0) {
-			/* The kept place always gets another entry. */
+			/* The freed slot is always overwritten below. */
 			free(m->v[kept].key);   /* NOLINT(clang-analyzer-unix.Malloc) */
 			free(m->v[kept].value); /* NOLINT(clang-analyzer-unix.Malloc) */
 		} else {

@@ -1,5 +1,5 @@
 /*
- * The moments in an object: all fields of the type TIME, however deep. See table.h.
+ * Finding and shifting the TIME fields of an object, at any depth. See table.h.
  */
 #include "base/mem.h"
 #include "base/table/table_impl.h"
@@ -27,7 +27,7 @@ int64_t table_times_back(const struct table *t, void *obj, int64_t after_ns, int
 
 		found = 0;
 		if (f->type == FIELD_TYPE_TIME) {
-			found = *at == INT64_MAX ? 0 : *at; /* never */
+			found = *at == INT64_MAX ? 0 : *at; /* INT64_MAX means "never" */
 			if (found > after_ns)
 				*at -= by_ns;
 		} else if (f->type == FIELD_TYPE_OBJ) {
@@ -44,6 +44,6 @@ int64_t table_times_back(const struct table *t, void *obj, int64_t after_ns, int
 
 int64_t table_last_time(const struct table *t, const void *obj)
 {
-	/* Nothing is later than the end of time, so nothing is changed. */
+	/* No time is later than INT64_MAX, so the object is not modified. */
 	return table_times_back(t, (void *)(uintptr_t)obj, INT64_MAX, 0);
 }

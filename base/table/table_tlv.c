@@ -1,17 +1,17 @@
 /*
- * The binary form of structs: what the raft log, snapshots and cluster streams carry. See table.h.
+ * The binary encoding of structs, used in the Raft log, snapshots and streams. See table.h.
  *
- * Wire types as in Protocol Buffers: 0 varint, 1 fixed 64, 2 length-delimited; signed numbers are
- * zig-zag. A list repeats its field; a map's entry is {1: key, 2: value}. Absent values take no
- * bytes. Optional numbers are always written when present, also when 0. What this version does
- * not know is kept as it came, and written after the known fields.
+ * The wire types are those of Protocol Buffers: 0 varint, 1 fixed 64-bit, 2 length-delimited.
+ * Signed numbers use zigzag encoding. A list repeats its field, and a map entry is {1: key, 2:
+ * value}. Absent values take no bytes, but an optional number that is present is written even if it
+ * is 0. Unknown fields are preserved and written after the known ones.
  */
 #include <errno.h>
 
 #include "base/mem.h"
 #include "base/table/table_impl.h"
 
-#define TLV_DEPTH 24         /* nested structs */
+#define TLV_DEPTH 24         /* nesting depth of structs */
 #define TLV_REST (64u << 10) /* bytes of unknown fields kept in one struct */
 
 enum tlv_wire { TLV_VARINT = 0, TLV_FIXED64 = 1, TLV_BYTES = 2 };
@@ -109,7 +109,7 @@ static void nested_write(struct buf *ret, unsigned number, const struct table *s
 	length_end(ret, start);
 }
 
-/* An embedded struct that holds nothing takes no bytes; one behind a pointer takes its presence. */
+/* Omits an empty embedded struct. An empty struct behind a pointer is written, to show presence. */
 static void embedded_write(struct buf *ret, const struct field *f, const void *obj)
 {
 	size_t before = ret->len, start = length_begin(ret, f->number);
@@ -266,7 +266,7 @@ int tlv_write(const struct table *t, const void *obj, struct buf *ret)
 	return buf_status(ret);
 }
 
-/* One field as it stands in the bytes. */
+/* One encoded field. */
 struct tlv_item {
 	unsigned number;
 	enum tlv_wire wire;
@@ -312,7 +312,7 @@ static int text_read(const struct tlv_item *item, char **ret)
 	return 0;
 }
 
-/* Reads a map's entry into `key` and, for a struct (sub) or a string, the value. */
+/* Reads a map entry. The value is a struct if `sub` is set, and otherwise a string. */
 static int entry_read(const struct tlv_item *entry, char **key, const struct table *sub,
 		      void *value, int depth)
 {
@@ -462,7 +462,7 @@ static int rest_keep(const struct table *t, void *obj, const uint8_t *p, size_t 
 	return 0;
 }
 
-/* The row with this number; `hint` is where the search starts, since rows come in order. */
+/* Finds the row with this number. The search starts at `*hint`, since fields come in order. */
 static const struct field *field_numbered(const struct table *t, unsigned number, size_t *hint)
 {
 	for (size_t i = 0; i < t->n_fields; i++) {
@@ -476,7 +476,7 @@ static const struct field *field_numbered(const struct table *t, unsigned number
 	return NULL;
 }
 
-/* Maps are written sorted; one that is not came from elsewhere and is put in order. */
+/* Maps are written sorted, but the input may come from another writer. */
 static void maps_sort(const struct table *t, void *obj)
 {
 	for (size_t i = 0; i < t->n_fields; i++) {
