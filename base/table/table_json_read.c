@@ -33,7 +33,7 @@ static void path_write(const struct json_path *path, struct buf *ret)
 static const char *json_kind(const json_t *v)
 {
 	static const char *const names[] = {
-		"an object", "a list", "a string", "a number", "a number with a point",
+		"an object", "a list", "a string", "a number", "a floating-point number",
 		"true",      "false",  "null"};
 
 	return names[json_typeof(v)];
@@ -68,12 +68,11 @@ static int integer_read(const json_t *v, int64_t min, int64_t max, int64_t *ret,
 			const struct json_path *path, struct err *e)
 {
 	if (!json_is_integer(v))
-		return json_bad(path, "a whole number", v, e);
+		return json_bad(path, "an integer", v, e);
 	if (json_integer_value(v) < min || json_integer_value(v) > max)
 		return json_bad(path,
-				max == UINT32_MAX || min == 0
-					? "a number that is not negative and in range"
-					: "a number in range",
+				max == UINT32_MAX || min == 0 ? "a non-negative integer in range"
+							      : "an integer in range",
 				v, e);
 	*ret = json_integer_value(v);
 	return 0;
@@ -103,7 +102,7 @@ static int enum_read(const struct field *f, const json_t *v, int *ret, const str
 			return 0;
 		}
 		if (f->names[i] && *f->names[i])
-			(void)buf_addf(&allowed, "%s%s", allowed.len ? ", " : "is none of ",
+			(void)buf_addf(&allowed, "%s%s", allowed.len ? ", " : "is not one of ",
 				       f->names[i]);
 	}
 	return json_bad_value(path, json_string_value(v), buf_text(&allowed), e);
@@ -332,7 +331,8 @@ static int field_read(const struct field *f, const json_t *v, void *obj,
 		if (!json_is_string(v))
 			return json_bad(path, "a time", v, e);
 		if (time_parse(json_string_value(v), at) < 0)
-			return json_bad_value(path, json_string_value(v), "is no RFC 3339 time", e);
+			return json_bad_value(path, json_string_value(v), "is not an RFC 3339 time",
+					      e);
 		return 0;
 	case FIELD_TYPE_ENUM:
 		return enum_read(f, v, at, path, e);
