@@ -154,8 +154,7 @@ void http_stream_abort(struct http_stream *st);
 struct http_hijack_cb {
 	void (*opened)(struct http_hijack *h, void *data);
 	void (*read)(struct http_hijack *h, const void *p, size_t len, void *data);
-	void (*eof)(struct http_hijack *h,
-		    void *data); /* the client has half-closed but still reads */
+	void (*eof)(struct http_hijack *h, void *data);   /* the client has half-closed */
 	void (*drain)(struct http_hijack *h, void *data); /* half empty after -ENOBUFS */
 	/* Called at most once, on disconnect or shutdown. It must call http_hijack_close(). */
 	void (*lost)(struct http_hijack *h, void *data);

@@ -3,11 +3,10 @@
  */
 #pragma once
 
-#define LIMIT_SPEC_JSON (4u << 20) /* bytes of a config.json or shim.json */
-#define LIMIT_SPEC_LIST 65536      /* entries of a list in those files */
-#define LIMIT_SECCOMP_SECONDS 2    /* CPU time for compiling a policy, which may never finish */
-#define LIMIT_EXEC_STRING 131071   /* bytes of an argument or environment variable (Linux's limit) \
-				    */
+#define LIMIT_SPEC_JSON (4u << 20)   /* bytes of a config.json or shim.json */
+#define LIMIT_SPEC_LIST 65536        /* entries of a list in those files */
+#define LIMIT_SECCOMP_SECONDS 2      /* CPU time for compiling a policy, which may never finish */
+#define LIMIT_EXEC_STRING 131071     /* bytes of an argument or variable, as in Linux */
 #define LIMIT_SHIM_FRAME (64u << 10) /* bytes of a frame's body on shim.sock */
 #define LIMIT_SHIM_READ (32u << 10)  /* bytes read from a shim's connection or stdio at once */
 #define LIMIT_SHIM_CLIENTS 64        /* connections to one shim */

@@ -3,22 +3,21 @@
  */
 #pragma once
 
-#define LIMIT_JSON_BODY (4u << 20)     /* bytes of a JSON request */
-#define LIMIT_JSON_VALUES (1u << 18)   /* values in a JSON request; fits 65,535 ports per protocol \
-					*/
-#define LIMIT_HTTP_HEADERS (32u << 10) /* bytes of a request's line and headers */
-#define LIMIT_HTTP_CLIENTS 1024        /* concurrent API connections */
-#define LIMIT_HTTP_ANSWER (64u << 20)  /* bytes of a response that is rendered at once */
-#define LIMIT_HTTP_PIECE (256u << 10)  /* bytes of one chunk of a response */
-#define LIMIT_HTTP_STREAM (1u << 20)   /* bytes queued for the client of a streaming response */
-#define LIMIT_LIST_SPECS 1024          /* task specs cached as JSON while tasks are listed */
-#define LIMIT_FILTER_VALUES 1024       /* values in the filters of one request */
-#define LIMIT_FILTER_PATTERN 128       /* characters of a regular expression in a filter */
-#define LIMIT_HTTP_ARGS 256            /* parameters in a query string */
-#define LIMIT_HTTP_IDLE_MS 300000      /* idle timeout of a connection */
-#define LIMIT_HTTP_HEADER_MS 15000     /* time from the request line to the last header */
-#define LIMIT_HTTP_LINGER_MS 5000      /* how long a closing connection may keep sending */
-#define LIMIT_HTTP_BODIES (64u << 20)  /* bytes of all request bodies that a server buffers */
+#define LIMIT_JSON_BODY (4u << 20)      /* bytes of a JSON request */
+#define LIMIT_JSON_VALUES (1u << 18)    /* values in it; fits 65,535 ports per protocol */
+#define LIMIT_HTTP_HEADERS (32u << 10)  /* bytes of a request's line and headers */
+#define LIMIT_HTTP_CLIENTS 1024         /* concurrent API connections */
+#define LIMIT_HTTP_ANSWER (64u << 20)   /* bytes of a response that is rendered at once */
+#define LIMIT_HTTP_PIECE (256u << 10)   /* bytes of one chunk of a response */
+#define LIMIT_HTTP_STREAM (1u << 20)    /* bytes queued for the client of a streaming response */
+#define LIMIT_LIST_SPECS 1024           /* task specs cached as JSON while tasks are listed */
+#define LIMIT_FILTER_VALUES 1024        /* values in the filters of one request */
+#define LIMIT_FILTER_PATTERN 128        /* characters of a regular expression in a filter */
+#define LIMIT_HTTP_ARGS 256             /* parameters in a query string */
+#define LIMIT_HTTP_IDLE_MS 300000       /* idle timeout of a connection */
+#define LIMIT_HTTP_HEADER_MS 15000      /* time from the request line to the last header */
+#define LIMIT_HTTP_LINGER_MS 5000       /* how long a closing connection may keep sending */
+#define LIMIT_HTTP_BODIES (64u << 20)   /* bytes of all request bodies that a server buffers */
 #define LIMIT_HTTP_SWALLOW (256u << 10) /* bytes of an unwanted body discarded before closing */
 #define LIMIT_HTTP_SOCKETS 32           /* sockets that one server listens on */
 #define LIMIT_LOG_LINE 4096             /* bytes of a line of the daemon's own log */

@@ -33,15 +33,14 @@ struct stream_listener;
 
 /* What a stream is used for. These numbers are part of the wire format; never change them. */
 enum stream_purpose {
-	STREAM_RAFT = 1,    /* manager to manager */
-	STREAM_SESSION = 2, /* an agent's session with a manager */
-	STREAM_CONTROL = 3, /* a follower forwards to the leader */
-	STREAM_DATA = 4,    /* logs and exec, opened by an agent with a ticket */
-	STREAM_JOIN = 5,    /* joining without a certificate, or renewing one */
-	STREAM_SNAPSHOT =
-		6,        /* Raft's InstallSnapshot, separate so that it never delays heartbeats */
-	STREAM_CALL = 7,  /* between generations of a swarm (model/wire/call.h) */
-	STREAM_IMAGE = 8, /* image download from another node */
+	STREAM_RAFT = 1,     /* manager to manager */
+	STREAM_SESSION = 2,  /* an agent's session with a manager */
+	STREAM_CONTROL = 3,  /* a follower forwards to the leader */
+	STREAM_DATA = 4,     /* logs and exec, opened by an agent with a ticket */
+	STREAM_JOIN = 5,     /* joining without a certificate, or renewing one */
+	STREAM_SNAPSHOT = 6, /* Raft snapshots, separate so they never delay heartbeats */
+	STREAM_CALL = 7,     /* between generations of a swarm (model/wire/call.h) */
+	STREAM_IMAGE = 8,    /* image download from another node */
 };
 
 /* Feature bits. A peer that lacks one must not be sent its messages. Never reuse a bit. */
