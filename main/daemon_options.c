@@ -18,147 +18,11 @@
 #include "base/mem.h"
 #include "base/text/encoding.h"
 #include "main/daemon_docker.h"
+#include "main/daemon_flags.h"
 #include "model/wire/share.h"
 #include "model/host/task_rights.h"
 #include "net/dns/resolvconf.h"
 #include "runtime/container/cgroup/cgroup.h"
-
-#define T struct daemon_options
-static const struct field daemon_options_fields[] = {
-	FIELD_STR(T, 0, data_root, "data-root", 0),
-	FIELD_STR(T, 0, exec_root, "exec-root", 0),
-	FIELD_STR(T, 0, pidfile, "pidfile", 0),
-	FIELD_STRS(T, 0, hosts, "hosts", 0),
-	FIELD_STR(T, 0, group, "group", 0),
-	FIELD_STR(T, 0, log_level, "log-level", 0),
-	FIELD_BOOL(T, 0, debug, "debug", 0),
-	FIELD_STRS(T, 0, labels, "labels", 0),
-	FIELD_STRS(T, 0, generic, "node-generic-resources", 0),
-	FIELD_BOOL(T, 0, privileged_tasks, "allow-privileged-tasks", 0),
-	FIELD_STRS(T, 0, task_devices, "allow-task-devices", 0),
-	FIELD_STR(T, 0, image_sharing, "image-sharing", 0),
-	FIELD_BOOL(T, 0, init, "init", 0),
-	FIELD_STR(T, 0, init_path, "init-path", 0),
-	FIELD_STR(T, 0, bridge, "bridge", 0),
-	FIELD_STR(T, 0, network.bip[0], "bip", 0),
-	FIELD_STR(T, 0, network.bip[1], "bip6", 0),
-	FIELD_STR(T, 0, network.fixed_cidr[0], "fixed-cidr", 0),
-	FIELD_STR(T, 0, network.fixed_cidr[1], "fixed-cidr-v6", 0),
-	FIELD_BOOL(T, 0, network.ipv6, "ipv6", 0),
-	FIELD_OPT_BOOL(T, 0, network.icc, "icc", 0),
-	FIELD_OPT_BOOL(T, 0, network.masquerade, "ip-masq", 0),
-	FIELD_STR(T, 0, network.ip, "ip", 0),
-	FIELD_I64(T, 0, network.mtu, "mtu", 0),
-	FIELD_STRS(T, 0, network.pools, "default-address-pools", 0),
-	FIELD_STRS(T, 0, network.options, "default-network-opts", 0),
-	FIELD_STR(T, 0, cgroup_parent, "cgroup-parent", 0),
-	FIELD_STR(T, 0, shim, "shim", 0),
-	FIELD_I64(T, 0, shutdown_timeout, "shutdown-timeout", 0),
-	FIELD_I64(T, 0, election_ms, "election-ms", 0),
-	FIELD_I64(T, 0, heartbeat_ms, "heartbeat-ms", 0),
-	FIELD_I64(T, 0, data_path_port, "data-path-port", 0),
-	FIELD_STRS(T, 0, dns.nameservers, "dns", 0),
-	FIELD_STRS(T, 0, dns.search, "dns-search", 0),
-	FIELD_STRS(T, 0, dns.options, "dns-opts", 0),
-	FIELD_STRS(T, 0, registry.mirrors, "registry-mirrors", 0),
-	FIELD_STRS(T, 0, registry.insecure, "insecure-registries", 0),
-	FIELD_STR(T, 0, registry.certs, "registry-certs", 0),
-	FIELD_I64(T, 0, registry.downloads, "max-concurrent-downloads", 0),
-	FIELD_I64(T, 0, registry.uploads, "max-concurrent-uploads", 0),
-	FIELD_I64(T, 0, registry.attempts, "max-download-attempts", 0),
-	/* In the file these stand in "proxies", as dockerd has it. */
-	FIELD_STR(T, 0, registry.proxies.http, "http-proxy", 0),
-	FIELD_STR(T, 0, registry.proxies.https, "https-proxy", 0),
-	FIELD_STR(T, 0, registry.proxies.none, "no-proxy", 0),
-};
-#undef T
-TABLE_DEFINE(daemon_options, daemon_options_fields);
-
-#define SHUTDOWN_TIMEOUT_S 15
-
-static const struct flag {
-	const char *name; /* after "--" */
-	char letter;      /* 0: none */
-	const char *key;  /* of daemon.json; NULL: of no field */
-	const char *arg;  /* what it takes; NULL: nothing */
-	const char *help;
-} flags[] = {
-	{"data-root", 0, "data-root", "DIR", "folder for persistent data (/var/lib/shoal)"},
-	{"exec-root", 0, "exec-root", "DIR", "folder for runtime state (/run/shoal)"},
-	{"pidfile", 'p', "pidfile", "FILE",
-	 "file for the daemon's process id (EXEC-ROOT/shoald.pid)"},
-	{"host", 'H', "hosts", "URL",
-	 "socket of the API; may be repeated (" DAEMON_SOCKET "): unix://PATH, "
-	 "tcp://ADDRESS:PORT, fd://"},
-	{"group", 'G', "group", "GROUP", "group that may use the unix socket, besides root"},
-	{"config-file", 0, NULL, "FILE",
-	 "file with settings, named like these flags (" DAEMON_CONFIG_FILE ")"},
-	{"log-level", 'l', "log-level", "LEVEL", "debug, info, warn, error or fatal (info)"},
-	{"debug", 'D', "debug", NULL, "the same as --log-level=debug"},
-	{"label", 0, "labels", "KEY=VALUE", "label of this host; may be repeated"},
-	{"node-generic-resource", 0, "node-generic-resources", "KIND=VALUE",
-	 "resource that tasks can reserve here: \"SSD=3\" or \"GPU=UUID1\"; may be repeated"},
-	{"allow-privileged-tasks", 0, "allow-privileged-tasks", NULL,
-	 "allow privileged tasks of the swarm on this node"},
-	{"allow-task-device", 0, "allow-task-devices", "PATH",
-	 "allow tasks of the swarm to use this device of the host; may be repeated"},
-	{"image-sharing", 0, "image-sharing", "on|off",
-	 "take images from other nodes of the swarm, and send them there (on)"},
-	{"init", 0, "init", NULL, "run an init in each container, unless it says otherwise"},
-	{"init-path", 0, "init-path", "PROGRAM", "shoal-init (beside this program)"},
-	{"bridge", 'b', "bridge", "DEVICE",
-	 "device of the network \"bridge\"; \"none\" leaves that network out"},
-	{"bip", 0, "bip", "CIDR", "the host's address in the network \"bridge\""},
-	{"bip6", 0, "bip6", "CIDR", "the same for IPv6"},
-	{"fixed-cidr", 0, "fixed-cidr", "CIDR",
-	 "addresses for containers in the network \"bridge\""},
-	{"fixed-cidr-v6", 0, "fixed-cidr-v6", "CIDR", "the same for IPv6"},
-	{"ipv6", 0, "ipv6", NULL, "give the network \"bridge\" IPv6"},
-	{"icc", 0, "icc", "true|false",
-	 "containers in the network \"bridge\" reach each other (true)"},
-	{"ip-masq", 0, "ip-masq", "true|false",
-	 "what leaves the network \"bridge\" gets the host's address (true)"},
-	{"ip", 0, "ip", "ADDRESS",
-	 "where ports of the network \"bridge\" are published (everywhere)"},
-	{"mtu", 0, "mtu", "BYTES", "MTU of the network \"bridge\" (1500)"},
-	{"default-address-pool", 0, "default-address-pools", "POOL",
-	 "where this host's networks get subnets: base=10.10.0.0/16,size=24; may be repeated"},
-	{"default-network-opt", 0, "default-network-opts", "OPTION",
-	 "option of new networks of this host: DRIVER=KEY=VALUE; may be repeated"},
-	{"cgroup-parent", 0, "cgroup-parent", "PATH",
-	 "parent cgroup of the containers (/shoal, or in shoal.slice)"},
-	{"shim", 0, "shim", "PROGRAM", "shoal-shim (beside this program)"},
-	{"shutdown-timeout", 0, "shutdown-timeout", "SECONDS",
-	 "seconds that stopping may take (15); containers keep running"},
-	{"election-ms", 0, "election-ms", "MS",
-	 "election timeout of managers, in milliseconds (300)"},
-	{"heartbeat-ms", 0, "heartbeat-ms", "MS", "a leader's heartbeat (50)"},
-	{"data-path-port", 0, "data-path-port", "PORT", "UDP port of overlays (4789)"},
-	{"dns", 0, "dns", "ADDRESS", "name server of containers; may be repeated (the host's)"},
-	{"dns-search", 0, "dns-search", "DOMAIN",
-	 "search domain of containers; may be repeated (the host's)"},
-	{"dns-opt", 0, "dns-opts", "OPTION",
-	 "resolver option of containers; may be repeated (the host's)"},
-	{"registry-mirror", 0, "registry-mirrors", "URL",
-	 "asked for images of Docker Hub first, may be repeated"},
-	{"insecure-registry", 0, "insecure-registries", "HOST",
-	 "a registry, or a subnet of them, whose certificate is not checked and which may speak "
-	 "plain HTTP, may be repeated"},
-	{"registry-certs", 0, "registry-certs", "DIR",
-	 "certificates that are trusted for one registry: HOST:PORT/ca.crt "
-	 "(/etc/docker/certs.d)"},
-	{"max-concurrent-downloads", 0, "max-concurrent-downloads", "N",
-	 "layers pulled at once (3)"},
-	{"max-concurrent-uploads", 0, "max-concurrent-uploads", "N", "layers pushed at once (5)"},
-	{"max-download-attempts", 0, "max-download-attempts", "N",
-	 "how often a request that fails is made (5)"},
-	{"http-proxy", 0, "http-proxy", "URL", "reaches registries over HTTP (HTTP_PROXY)"},
-	{"https-proxy", 0, "https-proxy", "URL", "reaches registries over HTTPS (HTTPS_PROXY)"},
-	{"no-proxy", 0, "no-proxy", "HOSTS", "registries that are reached without (NO_PROXY)"},
-	{"validate", 0, NULL, NULL, "check the flags and the settings file, then exit"},
-	{"version", 'v', NULL, NULL, "print the version"},
-	{"help", 'h', NULL, NULL, "print this help"},
-};
 
 static const struct field *field_of(const char *key)
 {
@@ -168,7 +32,7 @@ static const struct field *field_of(const char *key)
 	return NULL;
 }
 
-static int set_field(struct daemon_options *o, const struct flag *flag, const char *value,
+static int set_field(struct daemon_options *o, const struct daemon_flag *flag, const char *value,
 		     struct err *e)
 {
 	const struct field *f = field_of(flag->key);
@@ -225,39 +89,41 @@ static bool options_is_given(const struct daemon_options *o, const struct field 
 static void long_options(struct option *ret, char *ret_short)
 {
 	*ret_short++ = ':'; /* errors are ours to tell */
-	for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
-		ret[i] = (struct option){.name = flags[i].name,
-					 .has_arg = flags[i].arg ? required_argument : no_argument,
+	for (size_t i = 0; i < daemon_flag_count; i++) {
+		ret[i] = (struct option){.name = daemon_flags[i].name,
+					 .has_arg = daemon_flags[i].arg ? required_argument
+									: no_argument,
 					 .val = 256 + (int)i};
-		if (!flags[i].letter)
+		if (!daemon_flags[i].letter)
 			continue;
-		*ret_short++ = flags[i].letter;
-		if (flags[i].arg)
+		*ret_short++ = daemon_flags[i].letter;
+		if (daemon_flags[i].arg)
 			*ret_short++ = ':';
 	}
-	ret[ARRAY_LEN(flags)] = (struct option){0};
+	ret[daemon_flag_count] = (struct option){0};
 	*ret_short = '\0';
 }
 
-static const struct flag *flag_of(int value)
+static const struct daemon_flag *flag_of(int value)
 {
-	for (size_t i = 0; i < ARRAY_LEN(flags); i++)
-		if (value == 256 + (int)i || (flags[i].letter && value == flags[i].letter))
-			return &flags[i];
+	for (size_t i = 0; i < daemon_flag_count; i++)
+		if (value == 256 + (int)i ||
+		    (daemon_flags[i].letter && value == daemon_flags[i].letter))
+			return &daemon_flags[i];
 	return NULL;
 }
 
 static int read_flags(int argc, char *const *argv, struct daemon_options *o, char **ret_file,
 		      enum daemon_request *ret_request, struct err *e)
 {
-	struct option options[ARRAY_LEN(flags) + 1];
-	char letters[2 * ARRAY_LEN(flags) + 2];
+	auto_free struct option *options = xcalloc(daemon_flag_count + 1, sizeof *options);
+	auto_free char *letters = xmalloc(2 * daemon_flag_count + 2);
 	int value, rc;
 
 	long_options(options, letters);
 	optind = 1;
 	while ((value = getopt_long(argc, argv, letters, options, NULL)) >= 0) {
-		const struct flag *flag = flag_of(value);
+		const struct daemon_flag *flag = flag_of(value);
 
 		if (!flag)
 			return err_set(e, -EINVAL, "%s: %.128s; see shoald --help",
@@ -267,10 +133,8 @@ static int read_flags(int argc, char *const *argv, struct daemon_options *o, cha
 			rc = set_field(o, flag, optarg, e);
 			if (rc < 0)
 				return rc;
-		} else if (flag->letter) {
-			*ret_request = flag->letter == 'v' ? DAEMON_VERSION : DAEMON_HELP;
-		} else if (!flag->arg) {
-			*ret_request = DAEMON_VALIDATE;
+		} else if (flag->request != DAEMON_RUN) {
+			*ret_request = flag->request;
 		} else {
 			str_set(ret_file, optarg);
 		}
@@ -473,8 +337,8 @@ int daemon_options_read(int argc, char *const *argv, struct daemon_options *ret,
 		table_done(&daemon_options_table, &file);
 	}
 	if (rc == 0) {
-		set_default(&ret->data_root, "/var/lib/shoal");
-		set_default(&ret->exec_root, "/run/shoal");
+		set_default(&ret->data_root, DAEMON_DATA_ROOT);
+		set_default(&ret->exec_root, DAEMON_EXEC_ROOT);
 		set_default(&ret->cgroup_parent, cgroup_home(CGROUP_ROOT));
 		set_default(&ret->log_level, ret->debug ? "debug" : "info");
 		if (!ret->pidfile)
@@ -482,24 +346,10 @@ int daemon_options_read(int argc, char *const *argv, struct daemon_options *ret,
 		if (ret->hosts.n == 0)
 			strs_add(&ret->hosts, has_socket() ? "fd://" : DAEMON_SOCKET);
 		if (ret->shutdown_timeout == 0)
-			ret->shutdown_timeout = SHUTDOWN_TIMEOUT_S;
+			ret->shutdown_timeout = DAEMON_SHUTDOWN_TIMEOUT_S;
 		rc = options_check(ret, e);
 	}
 	if (rc < 0)
 		table_done(&daemon_options_table, ret);
 	return rc;
-}
-
-void daemon_options_help(struct buf *ret)
-{
-	buf_adds(ret, "Usage: shoald [OPTIONS]\n\nThe daemon of one Shoal node.\n\nOptions:\n");
-	for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
-		auto_free char *name = xasprintf("--%s%s%s", flags[i].name, flags[i].arg ? " " : "",
-						 str_or_empty(flags[i].arg));
-
-		if (flags[i].letter)
-			buf_addf(ret, "  -%c, %-28s %s\n", flags[i].letter, name, flags[i].help);
-		else
-			buf_addf(ret, "      %-28s %s\n", name, flags[i].help);
-	}
 }

@@ -48,5 +48,3 @@ enum daemon_request { DAEMON_RUN, DAEMON_HELP, DAEMON_VERSION, DAEMON_VALIDATE }
  */
 int daemon_options_read(int argc, char *const *argv, struct daemon_options *ret,
 			enum daemon_request *ret_request, struct err *e);
-/* The text of --help. */
-void daemon_options_help(struct buf *ret);

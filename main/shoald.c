@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/timers.h"
 #include "main/daemon.h"
+#include "main/daemon_flags.h"
 #include "main/daemon_turns.h"
 #include "runtime/container/launch/self.h"
 
@@ -124,7 +125,7 @@ int main(int argc, char **argv)
 	} else if (ask == DAEMON_VALIDATE) {
 		puts("configuration OK");
 	} else {
-		daemon_options_help(&help);
+		daemon_flags_help(&help);
 		fputs(buf_text(&help), stdout);
 	}
 	table_done(&daemon_options_table, &d.options);

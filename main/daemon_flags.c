@@ -1,0 +1,187 @@
+/*
+ * The table of shoald's flags, and the help text that is built from it.
+ *
+ * To add a setting, add a member to struct daemon_options and a row to SETTINGS, then regenerate
+ * the reference pages. Use dockerd's flag and key if it has the same setting.
+ */
+#include "main/daemon_flags.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+
+#define QUOTE(text) #text
+#define NUMBER_TEXT(number) QUOTE(number)
+
+/* X(type, member, key in daemon.json, flag, further members of struct daemon_flag...) */
+/* clang-format off */
+#define SETTINGS(X) \
+	X(STR, data_root, "data-root", "data-root", .arg = "DIR", .by_default = DAEMON_DATA_ROOT, \
+	  .help = "Directory for persistent state") \
+	X(STR, exec_root, "exec-root", "exec-root", .arg = "DIR", .by_default = DAEMON_EXEC_ROOT, \
+	  .help = "Directory for runtime state") \
+	X(STR, pidfile, "pidfile", "pidfile", .letter = 'p', .arg = "FILE", \
+	  .by_default = "shoald.pid in --exec-root", .help = "Path of the daemon's PID file") \
+	X(STRS, hosts, "hosts", "host", .letter = 'H', .arg = "URL", \
+	  .by_default = DAEMON_SOCKET ", or fd:// with socket activation", \
+	  .help = "Socket on which to serve the API: unix://PATH, fd:// or tcp://ADDRESS:PORT. " \
+		  "TCP has no TLS or authentication") \
+	X(STR, group, "group", "group", .letter = 'G', .arg = "GROUP", \
+	  .help = "Group that may use the Unix socket, in addition to root") \
+	X(STR, log_level, "log-level", "log-level", .letter = 'l', .arg = "LEVEL", \
+	  .by_default = "info", .reloads = true, \
+	  .help = "Logging level: debug, info, warn, error or fatal") \
+	X(BOOL, debug, "debug", "debug", .letter = 'D', .reloads = true, \
+	  .help = "Enable debug logging, like --log-level=debug") \
+	X(STRS, labels, "labels", "label", .arg = "KEY=VALUE", \
+	  .help = "Engine label of this host") \
+	X(STRS, generic, "node-generic-resources", "node-generic-resource", .arg = "KIND=VALUE", \
+	  .help = "Resource that tasks can reserve on this node, such as SSD=3 or GPU=UUID1") \
+	X(BOOL, privileged_tasks, "allow-privileged-tasks", "allow-privileged-tasks", \
+	  .help = "Allow privileged swarm tasks on this node") \
+	X(STRS, task_devices, "allow-task-devices", "allow-task-device", .arg = "PATH", \
+	  .help = "Allow swarm tasks to use this host device") \
+	X(STR, image_sharing, "image-sharing", "image-sharing", .arg = "on|off", \
+	  .by_default = "on", .help = "Download images from other nodes and serve them in turn") \
+	X(BOOL, init, "init", "init", \
+	  .help = "Run an init process in containers that do not specify otherwise") \
+	X(STR, init_path, "init-path", "init-path", .arg = "PROGRAM", \
+	  .by_default = "shoal-init in shoald's directory", \
+	  .help = "Path of the init binary for containers") \
+	X(STR, bridge, "bridge", "bridge", .letter = 'b', .arg = "DEVICE", .by_default = "shoal0", \
+	  .help = "Device of the default bridge network; \"none\" disables that network") \
+	X(STR, network.bip[0], "bip", "bip", .arg = "CIDR", .by_default = "from an address pool", \
+	  .help = "IPv4 address and prefix length of the default bridge") \
+	X(STR, network.bip[1], "bip6", "bip6", .arg = "CIDR", \
+	  .by_default = "from an address pool", \
+	  .help = "IPv6 address and prefix length of the default bridge") \
+	X(STR, network.fixed_cidr[0], "fixed-cidr", "fixed-cidr", .arg = "CIDR", \
+	  .by_default = "the whole subnet", \
+	  .help = "IPv4 range for containers on the default bridge") \
+	X(STR, network.fixed_cidr[1], "fixed-cidr-v6", "fixed-cidr-v6", .arg = "CIDR", \
+	  .by_default = "the whole subnet", \
+	  .help = "IPv6 range for containers on the default bridge") \
+	X(BOOL, network.ipv6, "ipv6", "ipv6", .help = "Enable IPv6 on the default bridge") \
+	X(OPT_BOOL, network.icc, "icc", "icc", .arg = "true|false", .by_default = "true", \
+	  .help = "Allow traffic between containers on the default bridge") \
+	X(OPT_BOOL, network.masquerade, "ip-masq", "ip-masq", .arg = "true|false", \
+	  .by_default = "true", .help = "Masquerade traffic that leaves the default bridge") \
+	X(STR, network.ip, "ip", "ip", .arg = "ADDRESS", .by_default = "all addresses", \
+	  .help = "Host address on which containers on the default bridge publish ports") \
+	X(I64, network.mtu, "mtu", "mtu", .arg = "BYTES", .by_default = "1500", \
+	  .help = "MTU of the default bridge") \
+	X(STRS, network.pools, "default-address-pools", "default-address-pool", .arg = "POOL", \
+	  .by_default = "172.17.0.0/16 to 172.31.0.0/16, then 192.168.0.0/16", \
+	  .help = "Address pool for local networks, such as base=10.10.0.0/16,size=24") \
+	X(STRS, network.options, "default-network-opts", "default-network-opt", .arg = "OPTION", \
+	  .help = "Default option for new local networks, as DRIVER=KEY=VALUE") \
+	X(STR, cgroup_parent, "cgroup-parent", "cgroup-parent", .arg = "PATH", \
+	  .by_default = "/shoal.slice/containers if that slice exists on cgroup v2, else /shoal", \
+	  .help = "Parent cgroup of all containers") \
+	X(STR, shim, "shim", "shim", .arg = "PROGRAM", \
+	  .by_default = "shoal-shim in shoald's directory", .help = "Path of the container shim") \
+	X(I64, shutdown_timeout, "shutdown-timeout", "shutdown-timeout", .arg = "SECONDS", \
+	  .by_default = NUMBER_TEXT(DAEMON_SHUTDOWN_TIMEOUT_S), \
+	  .help = "Time limit for the daemon's shutdown; containers keep running") \
+	X(I64, election_ms, "election-ms", "election-ms", .arg = "MS", .by_default = "300", \
+	  .help = "Raft election timeout in milliseconds") \
+	X(I64, heartbeat_ms, "heartbeat-ms", "heartbeat-ms", .arg = "MS", .by_default = "50", \
+	  .help = "Raft heartbeat interval in milliseconds") \
+	X(I64, data_path_port, "data-path-port", "data-path-port", .arg = "PORT", \
+	  .by_default = "4789", \
+	  .help = "UDP port for overlay traffic; in a swarm, the swarm's port replaces it") \
+	X(STRS, dns.nameservers, "dns", "dns", .arg = "ADDRESS", .by_default = "the host's", \
+	  .help = "DNS server for containers") \
+	X(STRS, dns.search, "dns-search", "dns-search", .arg = "DOMAIN", \
+	  .by_default = "the host's", .help = "DNS search domain for containers") \
+	X(STRS, dns.options, "dns-opts", "dns-opt", .arg = "OPTION", .by_default = "the host's", \
+	  .help = "DNS resolver option for containers") \
+	X(STRS, registry.mirrors, "registry-mirrors", "registry-mirror", .arg = "URL", \
+	  .reloads = true, .help = "Mirror to try before Docker Hub") \
+	X(STRS, registry.insecure, "insecure-registries", "insecure-registry", .arg = "HOST", \
+	  .by_default = "loopback addresses", .reloads = true, \
+	  .help = "Registry or subnet that may use plain HTTP or an unverified certificate") \
+	X(STR, registry.certs, "registry-certs", "registry-certs", .arg = "DIR", \
+	  .by_default = "/etc/docker/certs.d", .reloads = true, \
+	  .help = "Directory with the CA certificates of registries, as HOST[:PORT]/ca.crt") \
+	X(I64, registry.downloads, "max-concurrent-downloads", "max-concurrent-downloads", \
+	  .arg = "N", .by_default = "3", .reloads = true, \
+	  .help = "Maximum number of layers to download at once") \
+	X(I64, registry.uploads, "max-concurrent-uploads", "max-concurrent-uploads", .arg = "N", \
+	  .by_default = "5", .reloads = true, \
+	  .help = "Maximum number of layers to upload at once") \
+	X(I64, registry.attempts, "max-download-attempts", "max-download-attempts", .arg = "N", \
+	  .by_default = "5", .reloads = true, \
+	  .help = "Maximum number of attempts for each registry request") \
+	X(STR, registry.proxies.http, "http-proxy", "http-proxy", .arg = "URL", \
+	  .by_default = "$HTTP_PROXY", .reloads = true, \
+	  .help = "Proxy for HTTP requests to registries") \
+	X(STR, registry.proxies.https, "https-proxy", "https-proxy", .arg = "URL", \
+	  .by_default = "$HTTPS_PROXY", .reloads = true, \
+	  .help = "Proxy for HTTPS requests to registries") \
+	X(STR, registry.proxies.none, "no-proxy", "no-proxy", .arg = "HOSTS", \
+	  .by_default = "$NO_PROXY", .reloads = true, .help = "Hosts that bypass the proxy")
+
+#define AS_FIELD(type, member, json, ...) FIELD_##type(struct daemon_options, 0, member, json, 0),
+#define AS_FLAG(type, member, json, flag, ...) \
+	{.name = (flag), .key = (json), .repeats = FIELD_TYPE_##type == FIELD_TYPE_STRS, \
+	 __VA_ARGS__},
+
+static const struct field daemon_options_fields[] = {SETTINGS(AS_FIELD)};
+TABLE_DEFINE(daemon_options, daemon_options_fields);
+
+const struct daemon_flag daemon_flags[] = {
+	SETTINGS(AS_FLAG)
+	{"config-file", .arg = "FILE", .by_default = DAEMON_CONFIG_FILE,
+	 .help = "Path of the configuration file"},
+	{"validate", .request = DAEMON_VALIDATE,
+	 .help = "Validate the flags and the configuration file, then exit"},
+	{"version", .letter = 'v', .request = DAEMON_VERSION, .help = "Print the version and exit"},
+	{"help", .letter = 'h', .request = DAEMON_HELP, .help = "Print this help and exit"},
+};
+/* clang-format on */
+const size_t daemon_flag_count = ARRAY_LEN(daemon_flags);
+
+#define HELP_INDENT 42
+#define HELP_WIDTH 100
+
+/* Appends `text` to a line that has HELP_INDENT characters, wrapping it between words. */
+static void help_wrap(const char *text, struct buf *ret)
+{
+	size_t column = HELP_INDENT;
+
+	while (*text) {
+		size_t n = strcspn(text, " ");
+
+		if (column > HELP_INDENT && column + 1 + n > HELP_WIDTH) {
+			buf_addf(ret, "\n%*s", HELP_INDENT, "");
+			column = HELP_INDENT;
+		}
+		buf_addf(ret, " %.*s", (int)n, text);
+		column += 1 + n;
+		text += n + strspn(text + n, " ");
+	}
+	buf_addc(ret, '\n');
+}
+
+void daemon_flags_help(struct buf *ret)
+{
+	buf_adds(ret,
+		 "Usage: shoald [OPTIONS]\n\nRun the Shoal daemon on this host.\n\nOptions:\n");
+	for (const struct daemon_flag *f = daemon_flags; f < daemon_flags + daemon_flag_count;
+	     f++) {
+		auto_free char *name = xasprintf("--%s %s", f->name, str_or_empty(f->arg));
+		auto_free char *by_default =
+			f->by_default ? xasprintf(" (default: %s)", f->by_default) : NULL;
+		auto_free char *text =
+			xasprintf("%s%s%s", f->help, f->repeats ? "; repeatable" : "",
+				  str_or_empty(by_default));
+
+		if (f->letter)
+			buf_addf(ret, "  -%c, %-*s", f->letter, HELP_INDENT - 6, name);
+		else
+			buf_addf(ret, "      %-*s", HELP_INDENT - 6, name);
+		help_wrap(text, ret);
+	}
+	buf_adds(ret, "\nSee shoald(8) for the keys of the configuration file.\n");
+}
