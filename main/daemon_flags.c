@@ -53,7 +53,7 @@
 	X(STR, network.bip[0], "bip", "bip", .arg = "CIDR", .by_default = "from an address pool", \
 	  .help = "IPv4 address and prefix length of the default bridge") \
 	X(STR, network.bip[1], "bip6", "bip6", .arg = "CIDR", \
-	  .by_default = "from an address pool", \
+	  .by_default = "from an address pool, else a unique local /64", \
 	  .help = "IPv6 address and prefix length of the default bridge") \
 	X(STR, network.fixed_cidr[0], "fixed-cidr", "fixed-cidr", .arg = "CIDR", \
 	  .by_default = "the whole subnet", \

@@ -6,44 +6,47 @@
 
 #include "model/swarm/service_settings.h"
 
-#define DETACH                                                                            \
-	{                                                                                 \
-		"detach", 'd', FLAG_BOOL,                                                 \
-			"Exit immediately instead of waiting for the service to converge" \
-	}
+/* clang-format off */
+#define DETACH \
+	{"detach", 'd', FLAG_BOOL, \
+	 "Exit immediately instead of waiting for the service to converge"}
 /* What is waited for is a service. */
-#define CONVERGE                                                                                \
-	DETACH,                                                                                 \
-	{                                                                                       \
-		"converge-deadline", 0, FLAG_DURATION,                                          \
-			"Stop waiting when nothing has changed for this long (default 10m, 0: " \
-			"never)"                                                                \
-	}
+#define CONVERGE \
+	DETACH, \
+	{"converge-deadline", 0, FLAG_DURATION, \
+	 "Stop waiting after this long without progress (default 10m, 0 = never)"}
+/* clang-format on */
+
 static const struct flag pretty_flags[] = {
 	FORMAT_F, {"pretty", 0, FLAG_BOOL, "Print the information in a human friendly format"}};
 static const struct flag list_flags[] = {FILTER, FORMAT, QUIET};
-static const struct flag force_flags[] = {FORCE};
+static const struct flag node_rm_flags[] = {FORCE("Force remove a node from the swarm")};
+static const struct flag leave_flags[] = {
+	FORCE("Force this node to leave the swarm, ignoring warnings")};
 static const struct flag scale_flags[] = {CONVERGE,
 					  {"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
 static const struct flag rollback_flags[] = {CONVERGE,
 					     {"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
-static const struct flag exec_flags[] = {EXEC_FLAGS};
+static const struct flag exec_flags[] = {
+	EXEC_FLAGS,
+	{"privileged", 0, FLAG_BOOL,
+	 REFUSED("run 'shoal exec --privileged' on the task's node instead")}};
 static const struct flag task_flags[] = {
 	FILTER, FORMAT, QUIET, NO_TRUNC, {"no-resolve", 0, FLAG_BOOL, "Do not map IDs to names"}};
+
+/* clang-format off */
 /* What `swarm init` and `swarm update` both take. */
-#define SWARM_FLAGS                                                                               \
-	{"external-ca", 0, FLAG_ABSENT,                                                           \
-	 "the swarm issues its own certificates; see docs/security.md"},                          \
-		{"autolock", 0, FLAG_BOOL, "Enable manager autolocking"},                         \
-		{"cert-expiry", 0, FLAG_DURATION, "Validity period for node certificates"},       \
-		{"dispatcher-heartbeat", 0, FLAG_DURATION,                                        \
-		 "Dispatcher heartbeat period (default 5s)"},                                     \
-		{"max-snapshots", 0, FLAG_UINT, "Number of additional Raft snapshots to retain"}, \
-		{"snapshot-interval", 0, FLAG_UINT,                                               \
-		 "Number of log entries between Raft snapshots (default 10000)"},                 \
-	{                                                                                         \
-		"task-history-limit", 0, FLAG_INT, "Task history retention limit (default 5)"     \
-	}
+#define SWARM_FLAGS \
+	{"external-ca", 0, FLAG_ABSENT, "the swarm always issues its own certificates"}, \
+	{"autolock", 0, FLAG_BOOL, REFUSED("managers cannot be locked")}, \
+	{"cert-expiry", 0, FLAG_DURATION, "Validity period for node certificates"}, \
+	{"dispatcher-heartbeat", 0, FLAG_DURATION, "Dispatcher heartbeat period (default 5s)"}, \
+	{"max-snapshots", 0, FLAG_UINT, "Stored for compatibility with Docker; has no effect"}, \
+	{"snapshot-interval", 0, FLAG_UINT, \
+	 "Number of log entries between Raft snapshots (default 10000)"}, \
+	{"task-history-limit", 0, FLAG_INT, "Task history retention limit (default 5)"}
+/* clang-format on */
+
 static const struct flag init_flags[] = {
 	SWARM_FLAGS,
 	{"advertise-addr", 0, FLAG_STRING, "Advertised address (<ip|interface>[:port])"},
@@ -63,28 +66,32 @@ static const struct flag join_flags[] = {
 	{"listen-addr", 0, FLAG_STRING, "Listen address (default 0.0.0.0:2377)"},
 	{"token", 0, FLAG_STRING, "Token for entry into the swarm"},
 };
+
+/* clang-format off */
 /* Addresses, when they change. */
-#define SWARM_ADDRESS_FLAGS                                                                       \
-	{"advertise-addr", 0, FLAG_STRING, "Advertised address (<ip|interface>[:port])"},         \
-		{"data-path-addr", 0, FLAG_STRING, "Address or interface for data path traffic"}, \
-	{                                                                                         \
-		"listen-addr", 0, FLAG_STRING, "Listen address"                                   \
-	}
+#define SWARM_ADDRESS_FLAGS \
+	{"advertise-addr", 0, FLAG_STRING, "Advertised address (<ip|interface>[:port])"}, \
+	{"data-path-addr", 0, FLAG_STRING, "Address or interface for data path traffic"}, \
+	{"listen-addr", 0, FLAG_STRING, "Listen address (<ip|interface>[:port])"}
+/* clang-format on */
+
 static const struct flag backup_flags[] = {
-	{"key-file", 0, FLAG_STRING, "File with the key of the backup; created if it is missing"},
+	{"key-file", 0, FLAG_STRING,
+	 "File with the backup's encryption key; created if it does not exist"},
 };
 static const struct flag recover_flags[] = {
 	SWARM_ADDRESS_FLAGS,
-	{"dry-run", 0, FLAG_BOOL, "Only show what would be kept and what would be lost"},
+	{"dry-run", 0, FLAG_BOOL, "Show what would be kept and lost, without recovering"},
 	{"force", 'f', FLAG_BOOL,
 	 "Take over all nodes, even if they have a leader or newer changes"},
 };
 static const struct flag restore_flags[] = {
 	SWARM_ADDRESS_FLAGS,
 	{"availability", 0, FLAG_STRING,
-	 "Availability of this node (\"active\", \"pause\", \"drain\"); \"drain\" starts no task"},
-	{"dry-run", 0, FLAG_BOOL, "Only check the backup and show what it contains"},
-	{"key-file", 0, FLAG_STRING, "File with the backup's key (default: standard input)"},
+	 "Availability of this node (active, pause, drain); use drain to start no tasks"},
+	{"dry-run", 0, FLAG_BOOL, "Verify the backup and show its contents, without restoring"},
+	{"key-file", 0, FLAG_STRING,
+	 "File with the backup's encryption key (default: read from STDIN)"},
 	{"take-over", 0, FLAG_BOOL,
 	 "Take over the nodes of the old swarm, even if they have newer changes"},
 };
@@ -92,11 +99,11 @@ static const struct flag join_token_flags[] = {
 	{"quiet", 'q', FLAG_BOOL, "Only display token"},
 	{"rotate", 0, FLAG_BOOL, "Rotate join token"},
 };
-#define WITH_LOGIN                                                          \
-	{                                                                   \
-		"with-registry-auth", 0, FLAG_BOOL,                         \
-			"Send registry authentication details to the nodes" \
-	}
+
+/* clang-format off */
+#define WITH_LOGIN \
+	{"with-registry-auth", 0, FLAG_BOOL, \
+	 "Send registry authentication details to swarm agents"}
 /* What `service create` and `service update` both take; the plain values are rows of the model. */
 #define SETTING_FLAG_TEXT FLAG_STRING
 #define SETTING_FLAG_BOOL FLAG_BOOL
@@ -105,68 +112,63 @@ static const struct flag join_token_flags[] = {
 #define SETTING_FLAG_OPT_DURATION FLAG_DURATION
 #define SETTING_FLAG(member, kind, name, letter, key, help, ...) \
 	{(name), (letter), SETTING_FLAG_##kind, (help)},
-#define SERVICE_FLAGS                                                                              \
-	SERVICE_SETTINGS(SETTING_FLAG)                                                             \
-	WITH_LOGIN,                                                                                \
-		{"entrypoint", 0, FLAG_STRING, "Overwrite the default ENTRYPOINT of the image"},   \
-		{"cap-add", 0, FLAG_LIST, "Add Linux capabilities"},                               \
-		{"cap-drop", 0, FLAG_LIST, "Drop Linux capabilities"},                             \
-		{"credential-spec", 0, FLAG_STRING, "Credential spec (Windows only: refused)"},    \
-		{"endpoint-mode", 0, FLAG_STRING, "Endpoint mode (vip or dnsrr)"},                 \
-		{"log-driver", 0, FLAG_STRING, "Logging driver for the service"},                  \
-		{"log-opt", 0, FLAG_LIST, "Logging driver options"},                               \
-		{"autoscale", 0, FLAG_STRING,                                                      \
-		 "Scale replicas by load (min=1,max=5,cpu=70,memory=,metric=..., or off)"},        \
-		HEALTH_FLAGS,                                                                      \
-		{"privileged", 0, FLAG_BOOL,                                                       \
-		 "Give extended privileges to its containers, on nodes that permit it"},           \
-		{"image-sharing", 0, FLAG_STRING,                                                  \
-		 "Whether nodes may take its image from each other (\"on\", \"off\")"},            \
-		{"limit-cpu", 0, FLAG_CPUS, "Limit CPUs"},                                         \
-		{"limit-memory", 0, FLAG_BYTES, "Limit memory"},                                   \
-		{"limit-pids", 0, FLAG_INT, "Limit the number of processes (0 = unlimited)"},      \
-		{"no-resolve-image", 0, FLAG_BOOL,                                                 \
-		 "Do not query the registry for the image's digest"},                              \
-		{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},                             \
-		{"replicas", 0, FLAG_UINT, "Number of tasks"},                                     \
-		{"max-concurrent", 0, FLAG_UINT,                                                   \
-		 "Number of job tasks to run concurrently (default equal to --replicas)"},         \
-		{"replicas-max-per-node", 0, FLAG_UINT,                                            \
-		 "Maximum number of tasks per node (0 = unlimited)"},                              \
-		{"reserve-cpu", 0, FLAG_CPUS, "Reserve CPUs"},                                     \
-		{"reserve-memory", 0, FLAG_BYTES, "Reserve memory"},                               \
-		{"restart-condition", 0, FLAG_STRING, "When to restart (none, on-failure, any)"},  \
-		{"restart-delay", 0, FLAG_DURATION,                                                \
-		 "Delay between restart attempts (default 5s)"},                                   \
-		{"restart-max-attempts", 0, FLAG_UINT,                                             \
-		 "Maximum number of restarts before giving up"},                                   \
-		{"restart-window", 0, FLAG_DURATION,                                               \
-		 "Window used to evaluate the restart policy"},                                    \
-		{"rollback-delay", 0, FLAG_DURATION, "Delay between task rollbacks"},              \
-		{"rollback-failure-action", 0, FLAG_STRING,                                        \
-		 "On rollback failure (pause, continue)"},                                         \
-		{"rollback-max-failure-ratio", 0, FLAG_FLOAT,                                      \
-		 "Failure rate to tolerate during a rollback"},                                    \
-		{"rollback-monitor", 0, FLAG_DURATION,                                             \
-		 "Duration after each task rollback to monitor for failure"},                      \
-		{"rollback-order", 0, FLAG_STRING, "Rollback order (start-first, stop-first)"},    \
-		{"rollback-parallelism", 0, FLAG_UINT,                                             \
-		 "Maximum number of tasks rolled back simultaneously (0 to roll back all at "      \
-		 "once)"},                                                                         \
-		{"update-deadline", 0, FLAG_DURATION,                                              \
-		 "Time in which a new task must be running (default 5m, 0: no limit)"},            \
-		{"update-delay", 0, FLAG_DURATION, "Delay between updates"},                       \
-		{"update-failure-action", 0, FLAG_STRING,                                          \
-		 "On update failure (pause, continue, rollback)"},                                 \
-		{"update-max-failure-ratio", 0, FLAG_FLOAT,                                        \
-		 "Failure rate to tolerate during an update"},                                     \
-		{"update-monitor", 0, FLAG_DURATION,                                               \
-		 "Duration after each task update to monitor for failure"},                        \
-		{"update-order", 0, FLAG_STRING, "Update order (start-first, stop-first)"},        \
-	{                                                                                          \
-		"update-parallelism", 0, FLAG_UINT,                                                \
-			"Maximum number of tasks updated simultaneously (0 to update all at once)" \
-	}
+#define SERVICE_FLAGS \
+	SERVICE_SETTINGS(SETTING_FLAG) \
+	WITH_LOGIN, \
+	{"entrypoint", 0, FLAG_STRING, "Overwrite the default ENTRYPOINT of the image"}, \
+	{"cap-add", 0, FLAG_LIST, "Add Linux capabilities"}, \
+	{"cap-drop", 0, FLAG_LIST, "Drop Linux capabilities"}, \
+	{"credential-spec", 0, FLAG_STRING, REFUSED("credential specs are for Windows only")}, \
+	{"endpoint-mode", 0, FLAG_STRING, "Endpoint mode (vip or dnsrr)"}, \
+	{"log-driver", 0, FLAG_STRING, "Logging driver for the service"}, \
+	{"log-opt", 0, FLAG_LIST, "Logging driver options"}, \
+	{"autoscale", 0, FLAG_STRING, \
+	 "Scale by load (e.g. min=1,max=5,cpu=70), or \"off\"; see the shoal.autoscale labels"}, \
+	HEALTH_FLAGS, \
+	{"privileged", 0, FLAG_BOOL, \
+	 "Give extended privileges to the containers, on nodes that allow it"}, \
+	{"image-sharing", 0, FLAG_STRING, \
+	 "Let nodes download the image from each other (on, off; default on)"}, \
+	{"limit-cpu", 0, FLAG_CPUS, "Limit CPUs"}, \
+	{"limit-memory", 0, FLAG_BYTES, "Limit memory"}, \
+	{"limit-pids", 0, FLAG_INT, "Limit the number of processes (0 = unlimited)"}, \
+	{"no-resolve-image", 0, FLAG_BOOL, "Do not query the registry for the image's digest"}, \
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"}, \
+	{"replicas", 0, FLAG_UINT, "Number of tasks"}, \
+	{"max-concurrent", 0, FLAG_UINT, \
+	 "Number of job tasks to run concurrently (default equal to --replicas)"}, \
+	{"replicas-max-per-node", 0, FLAG_UINT, \
+	 "Maximum number of tasks per node (0 = unlimited)"}, \
+	{"reserve-cpu", 0, FLAG_CPUS, "Reserve CPUs"}, \
+	{"reserve-memory", 0, FLAG_BYTES, "Reserve memory"}, \
+	{"restart-condition", 0, FLAG_STRING, \
+	 "Restart when condition is met (none, on-failure, any)"}, \
+	{"restart-delay", 0, FLAG_DURATION, "Delay between restart attempts (default 5s)"}, \
+	{"restart-max-attempts", 0, FLAG_UINT, "Maximum number of restarts before giving up"}, \
+	{"restart-window", 0, FLAG_DURATION, "Window used to evaluate the restart policy"}, \
+	{"rollback-delay", 0, FLAG_DURATION, "Delay between task rollbacks"}, \
+	{"rollback-failure-action", 0, FLAG_STRING, \
+	 "Action on rollback failure (pause, continue)"}, \
+	{"rollback-max-failure-ratio", 0, FLAG_FLOAT, \
+	 "Failure rate to tolerate during a rollback"}, \
+	{"rollback-monitor", 0, FLAG_DURATION, \
+	 "Duration after each task rollback to monitor for failure"}, \
+	{"rollback-order", 0, FLAG_STRING, "Rollback order (start-first, stop-first)"}, \
+	{"rollback-parallelism", 0, FLAG_UINT, \
+	 "Maximum number of tasks rolled back simultaneously (0 to roll back all at once)"}, \
+	{"update-deadline", 0, FLAG_DURATION, \
+	 "Time limit for a new task to start running (default 5m, 0 = unlimited)"}, \
+	{"update-delay", 0, FLAG_DURATION, "Delay between updates"}, \
+	{"update-failure-action", 0, FLAG_STRING, \
+	 "Action on update failure (pause, continue, rollback)"}, \
+	{"update-max-failure-ratio", 0, FLAG_FLOAT, "Failure rate to tolerate during an update"}, \
+	{"update-monitor", 0, FLAG_DURATION, \
+	 "Duration after each task update to monitor for failure"}, \
+	{"update-order", 0, FLAG_STRING, "Update order (start-first, stop-first)"}, \
+	{"update-parallelism", 0, FLAG_UINT, \
+	 "Maximum number of tasks updated simultaneously (0 to update all at once)"}
+/* clang-format on */
+
 static const struct flag create_flags[] = {
 	SERVICE_FLAGS,
 	{"config", 0, FLAG_LIST, "Specify configurations to expose to the service"},
@@ -174,8 +176,7 @@ static const struct flag create_flags[] = {
 	{"placement-pref", 0, FLAG_LIST, "Add a placement preference (spread=node.labels.NAME)"},
 	{"container-label", 0, FLAG_LIST, "Container labels"},
 	CONVERGE,
-	{"device", 0, FLAG_LIST,
-	 "Add devices of the host to its containers, on nodes that permit it"},
+	{"device", 0, FLAG_LIST, "Add a host device to the containers, on nodes that allow it"},
 	{"dns", 0, FLAG_LIST, "Set custom DNS servers"},
 	{"dns-option", 0, FLAG_LIST, "Set DNS options"},
 	{"dns-search", 0, FLAG_LIST, "Set custom DNS search domains"},
@@ -206,80 +207,78 @@ static const struct flag service_logs_flags[] = {
 	{"no-resolve", 0, FLAG_BOOL, "Do not map IDs to names"},
 	{"no-task-ids", 0, FLAG_BOOL, "Do not include task IDs in output"},
 	{"no-trunc", 0, FLAG_BOOL, "Do not truncate output"},
-	{"raw", 0, FLAG_BOOL, "Do not format logs neatly"},
-	{"since", 0, FLAG_STRING, "Show logs since a time or a duration ago (42m)"},
-	{"tail", 'n', FLAG_STRING, "Number of lines to show from the end of the logs (all)"},
+	{"raw", 0, FLAG_BOOL, "Do not neatly format logs"},
+	{"since", 0, FLAG_STRING, "Show logs since a timestamp or relative time (e.g. 42m)"},
+	{"tail", 'n', FLAG_STRING,
+	 "Number of lines to show from the end of the logs (default all)"},
 	{"timestamps", 't', FLAG_BOOL, "Show timestamps"},
-	{"until", 0, FLAG_STRING, "Show logs before a time or a duration ago (42m)"},
+	{"until", 0, FLAG_STRING, "Show logs before a timestamp or relative time (e.g. 42m)"},
 };
 static const struct flag watch_flags[] = {
 	FILTER,
 	{"from", 0, FLAG_STRING,
-	 "Begin with what changed after this version (default: from now on)"},
+	 "Start with the changes after this state version (default: the current one)"},
 };
-#define UPDATE_FLAGS                                                                            \
-	SERVICE_FLAGS,                                                                          \
-		{"check-index", 0, FLAG_UINT,                                                   \
-		 "Do nothing unless the plan with this index still holds"},                     \
-		{"args", 0, FLAG_STRING, "Service command args"},                               \
-		{"config-add", 0, FLAG_LIST, "Add or update a config file on a service"},       \
-		{"config-rm", 0, FLAG_LIST, "Remove a configuration file"},                     \
-		{"constraint-add", 0, FLAG_LIST, "Add or update a placement constraint"},       \
-		{"constraint-rm", 0, FLAG_LIST, "Remove a constraint"},                         \
-		{"placement-pref-add", 0, FLAG_LIST, "Add a placement preference"},             \
-		{"placement-pref-rm", 0, FLAG_LIST, "Remove a placement preference"},           \
-		{"container-label-add", 0, FLAG_LIST, "Add or update a container label"},       \
-		{"container-label-rm", 0, FLAG_LIST, "Remove a container label by its key"},    \
-		CONVERGE, {"device-add", 0, FLAG_LIST, "Add a device of the host"},             \
-		{"device-rm", 0, FLAG_LIST, "Remove a device by its path on the host"},         \
-		{"generic-resource-add", 0, FLAG_LIST,                                          \
-		 "Add a user defined resource (KIND=NUMBER)"},                                  \
-		{"generic-resource-rm", 0, FLAG_LIST,                                           \
-		 "Remove a user defined resource by its kind"},                                 \
-		{"dns-add", 0, FLAG_LIST, "Add or update a custom DNS server"},                 \
-		{"dns-rm", 0, FLAG_LIST, "Remove a custom DNS server"},                         \
-		{"dns-option-add", 0, FLAG_LIST, "Add or update a DNS option"},                 \
-		{"dns-option-rm", 0, FLAG_LIST, "Remove a DNS option"},                         \
-		{"dns-search-add", 0, FLAG_LIST, "Add or update a custom DNS search domain"},   \
-		{"dns-search-rm", 0, FLAG_LIST, "Remove a DNS search domain"},                  \
-		{"group-add", 0, FLAG_LIST, "Add a supplementary user group to the container"}, \
-		{"group-rm", 0, FLAG_LIST, "Remove a supplementary user group"},                \
-		{"host-add", 0, FLAG_LIST, "Add a custom host-to-IP mapping (host:ip)"},        \
-		{"host-rm", 0, FLAG_LIST, "Remove a custom host-to-IP mapping (host[:ip])"},    \
-		{"ulimit-add", 0, FLAG_LIST, "Add or update a ulimit option"},                  \
-		{"ulimit-rm", 0, FLAG_LIST, "Remove a ulimit option"},                          \
-		{"env-add", 0, FLAG_LIST, "Add or update an environment variable"},             \
-		{"env-rm", 0, FLAG_LIST, "Remove an environment variable"},                     \
-		{"force", 0, FLAG_BOOL, "Force update even if no changes require it"},          \
-		{"image", 0, FLAG_STRING, "Service image tag"},                                 \
-		{"label-add", 0, FLAG_LIST, "Add or update a service label"},                   \
-		{"label-rm", 0, FLAG_LIST, "Remove a label by its key"},                        \
-		{"mount-add", 0, FLAG_LIST, "Add or update a mount on a service"},              \
-		{"mount-rm", 0, FLAG_LIST, "Remove a mount by its target path"},                \
-		{"network-add", 0, FLAG_LIST, "Add a network"},                                 \
-		{"network-rm", 0, FLAG_LIST, "Remove a network"},                               \
-		{"publish-add", 0, FLAG_LIST, "Add or update a published port"},                \
-		{"publish-rm", 0, FLAG_LIST, "Remove a published port by its target port"},     \
-		{"rollback", 0, FLAG_BOOL, "Rollback to previous specification"},               \
-		{"secret-add", 0, FLAG_LIST, "Add or update a secret on a service"},            \
-		{"secret-rm", 0, FLAG_LIST, "Remove a secret"},                                 \
-		{"sysctl-add", 0, FLAG_LIST, "Add or update a sysctl option"},                  \
-	{                                                                                       \
-		"sysctl-rm", 0, FLAG_LIST, "Remove a sysctl option"                             \
-	}
+
+/* clang-format off */
+#define UPDATE_FLAGS \
+	SERVICE_FLAGS, \
+	{"check-index", 0, FLAG_UINT, \
+	 "Fail if the swarm has changed since the plan with this check index"}, \
+	{"args", 0, FLAG_STRING, "Service command args"}, \
+	{"config-add", 0, FLAG_LIST, "Add or update a config file on a service"}, \
+	{"config-rm", 0, FLAG_LIST, "Remove a configuration file"}, \
+	{"constraint-add", 0, FLAG_LIST, "Add or update a placement constraint"}, \
+	{"constraint-rm", 0, FLAG_LIST, "Remove a constraint"}, \
+	{"placement-pref-add", 0, FLAG_LIST, "Add a placement preference"}, \
+	{"placement-pref-rm", 0, FLAG_LIST, "Remove a placement preference"}, \
+	{"container-label-add", 0, FLAG_LIST, "Add or update a container label"}, \
+	{"container-label-rm", 0, FLAG_LIST, "Remove a container label by its key"}, \
+	CONVERGE, \
+	{"device-add", 0, FLAG_LIST, "Add a host device"}, \
+	{"device-rm", 0, FLAG_LIST, "Remove a device by its path on the host"}, \
+	{"generic-resource-add", 0, FLAG_LIST, "Add a user defined resource (KIND=NUMBER)"}, \
+	{"generic-resource-rm", 0, FLAG_LIST, "Remove a user defined resource by its kind"}, \
+	{"dns-add", 0, FLAG_LIST, "Add or update a custom DNS server"}, \
+	{"dns-rm", 0, FLAG_LIST, "Remove a custom DNS server"}, \
+	{"dns-option-add", 0, FLAG_LIST, "Add or update a DNS option"}, \
+	{"dns-option-rm", 0, FLAG_LIST, "Remove a DNS option"}, \
+	{"dns-search-add", 0, FLAG_LIST, "Add or update a custom DNS search domain"}, \
+	{"dns-search-rm", 0, FLAG_LIST, "Remove a DNS search domain"}, \
+	{"group-add", 0, FLAG_LIST, "Add a supplementary user group to the container"}, \
+	{"group-rm", 0, FLAG_LIST, "Remove a supplementary user group"}, \
+	{"host-add", 0, FLAG_LIST, "Add a custom host-to-IP mapping (host:ip)"}, \
+	{"host-rm", 0, FLAG_LIST, "Remove a custom host-to-IP mapping (host[:ip])"}, \
+	{"ulimit-add", 0, FLAG_LIST, "Add or update a ulimit option"}, \
+	{"ulimit-rm", 0, FLAG_LIST, "Remove a ulimit option"}, \
+	{"env-add", 0, FLAG_LIST, "Add or update an environment variable"}, \
+	{"env-rm", 0, FLAG_LIST, "Remove an environment variable"}, \
+	{"force", 0, FLAG_BOOL, "Force update even if no changes require it"}, \
+	{"image", 0, FLAG_STRING, "Service image tag"}, \
+	{"label-add", 0, FLAG_LIST, "Add or update a service label"}, \
+	{"label-rm", 0, FLAG_LIST, "Remove a label by its key"}, \
+	{"mount-add", 0, FLAG_LIST, "Add or update a mount on a service"}, \
+	{"mount-rm", 0, FLAG_LIST, "Remove a mount by its target path"}, \
+	{"network-add", 0, FLAG_LIST, "Add a network"}, \
+	{"network-rm", 0, FLAG_LIST, "Remove a network"}, \
+	{"publish-add", 0, FLAG_LIST, "Add or update a published port"}, \
+	{"publish-rm", 0, FLAG_LIST, "Remove a published port by its target port"}, \
+	{"rollback", 0, FLAG_BOOL, "Rollback to previous specification"}, \
+	{"secret-add", 0, FLAG_LIST, "Add or update a secret on a service"}, \
+	{"secret-rm", 0, FLAG_LIST, "Remove a secret"}, \
+	{"sysctl-add", 0, FLAG_LIST, "Add or update a sysctl option"}, \
+	{"sysctl-rm", 0, FLAG_LIST, "Remove a sysctl option"}
+/* clang-format on */
+
 static const struct flag update_flags[] = {UPDATE_FLAGS};
-#define PLAN_FORMAT                                                   \
-	{                                                             \
-		"format", 0, FLAG_STRING, "Print as a table, or json" \
-	}
-static const struct flag service_plan_flags[] = {UPDATE_FLAGS, PLAN_FORMAT};
+static const struct flag service_plan_flags[] = {UPDATE_FLAGS, TABLE_OR_JSON};
 static const struct flag rebalance_flags[] = {
 	CONVERGE,
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
-	{"stop", 0, FLAG_BOOL, "Stop the rebalance that is under way"},
+	{"stop", 0, FLAG_BOOL, "Stop the rebalance in progress"},
 };
 static const struct flag secret_create_flags[] = {
-	{"driver", 'd', FLAG_STRING, "Secret driver"},
+	{"driver", 'd', FLAG_STRING, REFUSED("secrets are always stored in the swarm")},
 	{"label", 'l', FLAG_LIST, "Secret labels"},
 	{"template-driver", 0, FLAG_STRING, "Template driver (golang)"},
 };
@@ -287,23 +286,20 @@ static const struct flag config_create_flags[] = {
 	{"label", 'l', FLAG_LIST, "Config labels"},
 	{"template-driver", 0, FLAG_STRING, "Template driver (golang)"},
 };
-#define COMPOSE_FILE                                                               \
-	{                                                                          \
-		"compose-file", 'c', FLAG_LIST, "Path to a Compose file, or \"-\"" \
-	}
-#define PROFILE                                                                     \
-	{                                                                           \
-		"profile", 0, FLAG_LIST, "Also deploy the services of this profile" \
-	}
-#define RESOLVE_IMAGE                                                                              \
-	{                                                                                          \
-		"resolve-image", 0, FLAG_STRING,                                                   \
-			"Ask registries for the images' digests: always (default), changed, never" \
-	}
+
+/* clang-format off */
+#define COMPOSE_FILE \
+	{"compose-file", 'c', FLAG_LIST, "Path to a Compose file, or \"-\" to read from stdin"}
+#define PROFILE {"profile", 0, FLAG_LIST, "Also deploy the services of this profile"}
+#define RESOLVE_IMAGE \
+	{"resolve-image", 0, FLAG_STRING, \
+	 "Query the registry for image digests (always, changed, never; default always)"}
+/* clang-format on */
+
 static const struct flag stack_config_flags[] = {
 	COMPOSE_FILE,
 	PROFILE,
-	{"skip-interpolation", 0, FLAG_BOOL, "Leave variables as they are written"},
+	{"skip-interpolation", 0, FLAG_BOOL, "Skip interpolation and output only merged config"},
 };
 static const struct flag stack_deploy_flags[] = {
 	RESOLVE_IMAGE,
@@ -311,20 +307,22 @@ static const struct flag stack_deploy_flags[] = {
 	COMPOSE_FILE,
 	PROFILE,
 	{"converge-deadline", 0, FLAG_DURATION,
-	 "Stop waiting when nothing has changed for this long (default 10m, 0: never)"},
-	{"detach", 'd', FLAG_BOOL, "Exit immediately (the default); false waits for the services"},
-	{"prune", 0, FLAG_BOOL, "Remove services that the files no longer have"},
+	 "Stop waiting after this long without progress (default 10m, 0 = never)"},
+	{"detach", 'd', FLAG_BOOL,
+	 "Exit immediately instead of waiting for the services to converge (default true)"},
+	{"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
-	{"check-index", 0, FLAG_UINT, "Do nothing unless the plan with this index still holds"},
+	{"check-index", 0, FLAG_UINT,
+	 "Fail if the swarm has changed since the plan with this check index"},
 };
 static const struct flag stack_plan_flags[] = {
 	RESOLVE_IMAGE, COMPOSE_FILE,
-	PROFILE,       {"prune", 0, FLAG_BOOL, "Remove services that the files no longer have"},
-	PLAN_FORMAT,
+	PROFILE,       {"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
+	TABLE_OR_JSON,
 };
 static const struct flag stack_ls_flags[] = {FORMAT, QUIET};
 static const struct flag stack_rm_flags[] = {
-	{"detach", 'd', FLAG_BOOL, "Do not wait for the tasks to end"}};
+	{"detach", 'd', FLAG_BOOL, "Do not wait for stack removal"}};
 
 /* clang-format off */
 static const struct command commands[] = {
@@ -353,7 +351,7 @@ static const struct command commands[] = {
 	 "List tasks running on one or more nodes, defaults to current node",
 	 cli_node_ps, F(task_flags), 0, -1, false},
 	{"node rm", "node remove", "[OPTIONS] NODE [NODE...]",
-	 "Remove one or more nodes from the swarm", cli_node_rm, F(force_flags), 1, -1, false},
+	 "Remove one or more nodes from the swarm", cli_node_rm, F(node_rm_flags), 1, -1, false},
 	{"node update", NULL, "[OPTIONS] NODE", "Update a node",
 	 cli_node_update, F(node_update_flags), 1, 1, false},
 
@@ -366,7 +364,7 @@ static const struct command commands[] = {
 	 cli_secret_ls, F(list_flags), 0, 0, false},
 	{"secret rm", "secret remove", "SECRET [SECRET...]", "Remove one or more secrets",
 	 cli_secret_rm, NO_FLAGS, 1, -1, false},
-	{"service autoscale", NULL, "SERVICE", "Show how a service is scaled by its load",
+	{"service autoscale", NULL, "SERVICE", "Show a service's autoscaling status",
 	 cli_service_autoscale, NO_FLAGS, 1, 1, false},
 	{"service create", NULL, "[OPTIONS] IMAGE [COMMAND] [ARG...]", "Create a new service",
 	 cli_service_create, F(create_flags), 1, -1, true},
@@ -382,20 +380,20 @@ static const struct command commands[] = {
 	{"service ps", NULL, "[OPTIONS] SERVICE [SERVICE...]",
 	 "List the tasks of one or more services", cli_service_ps, F(task_flags), 1, -1, false},
 	{"service rebalance", NULL, "[OPTIONS] SERVICE",
-	 "Move tasks to nodes that have fewer, one at a time",
+	 "Spread a service's tasks evenly over the nodes, using its update parallelism",
 	 cli_service_rebalance, F(rebalance_flags), 1, 1, false},
 	{"service rm", "service remove", "SERVICE [SERVICE...]", "Remove one or more services",
 	 cli_service_rm, NO_FLAGS, 1, -1, false},
 	{"service rollback", NULL, "[OPTIONS] SERVICE", "Revert changes to a service's configuration",
 	 cli_service_rollback, F(rollback_flags), 1, 1, false},
-	{"service scale", NULL, "SERVICE=REPLICAS [SERVICE=REPLICAS...]",
+	{"service scale", NULL, "[OPTIONS] SERVICE=REPLICAS [SERVICE=REPLICAS...]",
 	 "Scale one or multiple replicated services", cli_service_scale, F(scale_flags), 1, -1, false},
 	{"service update", NULL, "[OPTIONS] SERVICE", "Update a service",
 	 cli_service_update, F(update_flags), 1, 1, false},
 
 	{"stack config", NULL, "[OPTIONS]", "Print the merged Compose files",
 	 cli_stack_config, F(stack_config_flags), 0, 0, false},
-	{"stack deploy", "stack up", "[OPTIONS] [STACK]", "Deploy a new stack or update one",
+	{"stack deploy", "stack up", "[OPTIONS] [STACK]", "Deploy a new stack or update an existing stack",
 	 cli_stack_deploy, F(stack_deploy_flags), 0, 1, false},
 	{"stack ls", "stack list", "[OPTIONS]", "List stacks",
 	 cli_stack_ls, F(stack_ls_flags), 0, 0, false},
@@ -417,9 +415,9 @@ static const struct command commands[] = {
 	{"swarm join-token", NULL, "[OPTIONS] (worker|manager)", "Manage join tokens",
 	 cli_swarm_join_token, F(join_token_flags), 1, 1, false},
 	{"swarm leave", NULL, "[OPTIONS]", "Leave the swarm",
-	 cli_swarm_leave, F(force_flags), 0, 0, false},
+	 cli_swarm_leave, F(leave_flags), 0, 0, false},
 	{"swarm recover", NULL, "[OPTIONS]",
-	 "Recover the swarm with this manager alone when the others are lost", cli_swarm_recover,
+	 "Recover a swarm that has lost quorum, with this node as its only manager", cli_swarm_recover,
 	 F(recover_flags), 0, 0, false},
 	{"swarm restore", NULL, "[OPTIONS] FILE", "Restore a swarm from a backup on this node",
 	 cli_swarm_restore, F(restore_flags), 1, 1, false},
@@ -431,7 +429,7 @@ static const struct command commands[] = {
 	{"task logs", NULL, "[OPTIONS] TASK", "Fetch the logs of a task",
 	 cli_task_logs, F(service_logs_flags), 1, 1, false},
 
-	{"watch", NULL, "[OPTIONS]", "Stream the changes of the swarm's state as lines of JSON",
+	{"watch", NULL, "[OPTIONS]", "Stream changes to the swarm's state as JSON lines",
 	 cli_watch, F(watch_flags), 0, 0, false},
 };
 /* clang-format on */

@@ -7,32 +7,34 @@
 static const struct flag format_flags[] = {FORMAT_F};
 static const struct flag size_flags[] = {FORMAT_F, SIZE};
 static const struct flag list_long_flags[] = {FILTER, FORMAT, QUIET, NO_TRUNC};
-static const struct flag force_flags[] = {FORCE};
+static const struct flag network_rm_flags[] = {FORCE("Do not error if the network does not exist")};
+static const struct flag volume_rm_flags[] = {FORCE("Do not error if the volume does not exist")};
 static const struct flag image_inspect_flags[] = {
-	FORMAT_F, {"platform", 0, FLAG_ABSENT, "images have only one platform here"}};
+	FORMAT_F, {"platform", 0, FLAG_ABSENT, "Shoal stores one platform per image"}};
 static const struct flag rmi_flags[] = {
-	FORCE,
-	{"no-prune", 0, FLAG_ABSENT, "images have no untagged parents here"},
-	{"platform", 0, FLAG_ABSENT, "images have only one platform here"},
+	FORCE("Force removal of the image"),
+	{"no-prune", 0, FLAG_ABSENT, "Shoal keeps no untagged parent images"},
+	{"platform", 0, FLAG_ABSENT, "Shoal stores one platform per image"},
 };
 static const struct flag network_connect_flags[] = {
 	{"alias", 0, FLAG_LIST, "Add network-scoped alias for the container"},
 	{"driver-opt", 0, FLAG_LIST, "Driver options for the endpoint"},
-	{"gw-priority", 0, FLAG_INT, "The highest priority provides the default gateway"},
+	{"gw-priority", 0, FLAG_INT,
+	 "The network with the highest priority provides the default gateway"},
 	{"ip", 0, FLAG_STRING, "IPv4 address"},
 	{"ip6", 0, FLAG_STRING, "IPv6 address"},
 	{"link", 0, FLAG_LIST, "Add link to another container (NAME or NAME:ALIAS)"},
 	{"link-local-ip", 0, FLAG_LIST, "Add a link-local address (IPv4 or IPv6)"},
 };
 static const struct flag network_trace_flags[] = {
-	{"format", 0, FLAG_STRING, "table or json"},
+	TABLE_OR_JSON,
 };
 static const struct flag network_disconnect_flags[] = {
 	{"force", 'f', FLAG_BOOL, "Force the container to disconnect from a network"},
 };
 static const struct flag network_inspect_flags[] = {
 	FORMAT_F,
-	{"verbose", 'v', FLAG_BOOL, "Show the services and tasks of an overlay as well"},
+	{"verbose", 'v', FLAG_BOOL, "Also show the services and tasks of an overlay network"},
 };
 static const struct flag inspect_flags[] = {
 	FORMAT_F, SIZE, {"type", 0, FLAG_STRING, "Only inspect objects of the given type"}};
@@ -54,7 +56,7 @@ static const struct flag stats_flags[] = {
 	QUIET,
 };
 static const struct flag images_flags[] = {
-	{"tree", 0, FLAG_ABSENT, "images have only one platform here, and no tree"},
+	{"tree", 0, FLAG_ABSENT, "Shoal stores one platform per image, so there is no tree"},
 	{"all", 'a', FLAG_BOOL, "Show all images (default hides intermediate images)"},
 	{"digests", 0, FLAG_BOOL, "Show digests"},
 	FILTER,
@@ -90,16 +92,16 @@ static const struct flag history_flags[] = {
 	FORMAT,
 	{"human", 'H', FLAG_BOOL, "Print sizes and dates in human readable format (default true)"},
 	NO_TRUNC,
-	{"platform", 0, FLAG_STRING, "Show the given platform's (os/architecture)"},
+	{"platform", 0, FLAG_STRING, "Show history for the given platform (os/architecture)"},
 	QUIET,
 };
 static const struct flag image_prune_flags[] = {
 	{"all", 'a', FLAG_BOOL, "Remove all unused images, not just dangling ones"},
-	{"filter", 0, FLAG_FILTER, "Only what matches NAME=VALUE (until=10m, label=a)"},
+	{"filter", 0, FLAG_FILTER, "Provide filter values (e.g. until=10m, label=KEY)"},
 	{"force", 'f', FLAG_BOOL, "Do not prompt for confirmation"},
 };
 static const struct flag plain_prune_flags[] = {
-	{"filter", 0, FLAG_FILTER, "Only what matches NAME=VALUE (until=10m, label=a)"},
+	{"filter", 0, FLAG_FILTER, "Provide filter values (e.g. until=10m, label=KEY)"},
 	{"force", 'f', FLAG_BOOL, "Do not prompt for confirmation"},
 };
 static const struct flag df_flags[] = {
@@ -113,10 +115,13 @@ static const struct flag stop_flags[] = {
 static const struct flag kill_flags[] = {
 	{"signal", 's', FLAG_STRING, "Signal to send to the container"},
 };
-static const struct flag exec_flags[] = {EXEC_FLAGS};
+static const struct flag exec_flags[] = {
+	EXEC_FLAGS,
+	{"privileged", 0, FLAG_BOOL,
+	 "Give extended privileges to the command (local containers only)"}};
 static const struct flag start_flags[] = {
-	{"checkpoint", 0, FLAG_ABSENT, "containers cannot be frozen to disk"},
-	{"checkpoint-dir", 0, FLAG_ABSENT, "containers cannot be frozen to disk"},
+	{"checkpoint", 0, FLAG_ABSENT, "containers cannot be checkpointed"},
+	{"checkpoint-dir", 0, FLAG_ABSENT, "containers cannot be checkpointed"},
 	{"attach", 'a', FLAG_BOOL, "Attach STDOUT/STDERR and forward signals"},
 	DETACH_KEYS,
 	{"interactive", 'i', FLAG_BOOL, "Attach container's STDIN"},
@@ -128,16 +133,18 @@ static const struct flag attach_flags[] = {
 };
 static const struct flag prune_flags[] = {
 	{"all", 'a', FLAG_BOOL, "Remove all unused volumes, not just anonymous ones"},
-	{"filter", 0, FLAG_FILTER, "Only show what matches NAME=VALUE (label=KEY)"},
+	{"filter", 0, FLAG_FILTER, "Provide filter values (e.g. label=KEY)"},
 	{"force", 'f', FLAG_BOOL, "Do not prompt for confirmation"},
 };
 static const struct flag rm_flags[] = {
-	{"link", 'l', FLAG_BOOL, "Remove the link /CONTAINER/ALIAS, and no container"},
+	{"link", 'l', FLAG_BOOL,
+	 "Remove the specified link (/CONTAINER/ALIAS) instead of a container"},
 	{"force", 'f', FLAG_BOOL, "Force the removal of a running container (uses SIGKILL)"},
-	{"volumes", 'v', FLAG_BOOL, "Remove anonymous volumes of the container"},
+	{"volumes", 'v', FLAG_BOOL, "Remove anonymous volumes associated with the container"},
 };
 static const struct flag network_create_flags[] = {
-	{"aux-address", 0, FLAG_LIST, "Address that no container gets (NAME=ADDRESS)"},
+	{"aux-address", 0, FLAG_LIST,
+	 "Reserve an address so that no container gets it (NAME=ADDRESS)"},
 	{"config-from", 0, FLAG_STRING, "The network from which to copy the configuration"},
 	{"config-only", 0, FLAG_BOOL, "Create a configuration only network"},
 	{"ipam-driver", 0, FLAG_ABSENT, "the daemon assigns addresses itself"},
@@ -146,7 +153,7 @@ static const struct flag network_create_flags[] = {
 	{"attachable", 0, FLAG_BOOL, "Enable manual container attachment"},
 	{"driver", 'd', FLAG_STRING, "Driver to manage the network (default bridge)"},
 	{"gateway", 0, FLAG_LIST, "Gateway of the subnet"},
-	{"ingress", 0, FLAG_BOOL, "Create swarm routing-mesh network"},
+	{"ingress", 0, FLAG_BOOL, REFUSED("the routing mesh needs no ingress network")},
 	{"internal", 0, FLAG_BOOL, "Restrict external access to the network"},
 	{"ip-range", 0, FLAG_LIST, "Allocate addresses from a sub-range"},
 	{"ipv6", 0, FLAG_BOOL, "Enable IPv6 address assignment"},
@@ -169,7 +176,7 @@ static const struct flag volume_create_flags[] = {
 	{"topology-preferred", 0, FLAG_ABSENT, NO_CLUSTER_VOLUMES},
 	{"topology-required", 0, FLAG_ABSENT, NO_CLUSTER_VOLUMES},
 	{"type", 0, FLAG_ABSENT, NO_CLUSTER_VOLUMES},
-	{"driver", 'd', FLAG_STRING, "Driver of the volume (default local)"},
+	{"driver", 'd', FLAG_STRING, "Volume driver (only local is supported)"},
 	{"label", 0, FLAG_LIST, "Set metadata for a volume"},
 	{"opt", 'o', FLAG_LIST, "Set driver specific options"},
 };
@@ -181,28 +188,29 @@ static const struct flag login_flags[] = {
 static const struct flag push_flags[] = {
 	{"all-tags", 'a', FLAG_BOOL, "Push all tags of an image to the repository"},
 	{"disable-content-trust", 0, FLAG_BOOL, NULL},
-	{"platform", 0, FLAG_ABSENT, "an image here is of one platform"},
+	{"platform", 0, FLAG_ABSENT, "Shoal stores one platform per image"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress verbose output"},
 };
 static const struct flag pull_flags[] = {
 	{"all-tags", 'a', FLAG_BOOL, "Download all tagged images in the repository"},
 	{"disable-content-trust", 0, FLAG_BOOL, NULL},
-	{"platform", 0, FLAG_STRING, "Platform of the image, where it has several"},
+	{"platform", 0, FLAG_STRING, "Platform to use if the image has several (os/architecture)"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress verbose output"},
 };
 static const struct flag logs_flags[] = {
 	{"details", 0, FLAG_BOOL, "Show extra details provided to logs"},
 	{"follow", 'f', FLAG_BOOL, "Follow log output"},
-	{"since", 0, FLAG_STRING, "Show logs since a time or a duration ago (42m)"},
-	{"tail", 'n', FLAG_STRING, "Number of lines to show from the end of the logs (all)"},
+	{"since", 0, FLAG_STRING, "Show logs since a timestamp or relative time (e.g. 42m)"},
+	{"tail", 'n', FLAG_STRING,
+	 "Number of lines to show from the end of the logs (default all)"},
 	{"timestamps", 't', FLAG_BOOL, "Show timestamps"},
-	{"until", 0, FLAG_STRING, "Show logs before a time or a duration ago (42m)"},
+	{"until", 0, FLAG_STRING, "Show logs before a timestamp or relative time (e.g. 42m)"},
 };
 static const struct flag events_flags[] = {
 	FILTER,
 	FORMAT,
-	{"since", 0, FLAG_STRING, "Show all events created since a time"},
-	{"until", 0, FLAG_STRING, "Stream events until this time"},
+	{"since", 0, FLAG_STRING, "Show all events created since timestamp"},
+	{"until", 0, FLAG_STRING, "Stream events until this timestamp"},
 };
 /* `create` has them all but for the first RUN_ONLY. */
 #define RUN_ONLY 3
@@ -214,8 +222,8 @@ static const struct flag run_flags[] = {
 	{"add-host", 0, FLAG_LIST, "Add a custom host-to-IP mapping (host:ip)"},
 	{"annotation", 0, FLAG_LIST, "Add an annotation to the container (key=value)"},
 	{"attach", 'a', FLAG_LIST, "Attach to STDIN, STDOUT or STDERR"},
-	{"blkio-weight", 0, FLAG_ABSENT, "disk weights cannot be set yet"},
-	{"blkio-weight-device", 0, FLAG_ABSENT, "disk weights cannot be set yet"},
+	{"blkio-weight", 0, FLAG_ABSENT, "block I/O weights are not implemented"},
+	{"blkio-weight-device", 0, FLAG_ABSENT, "block I/O weights are not implemented"},
 	{"cap-add", 0, FLAG_LIST, "Add Linux capabilities"},
 	{"cap-drop", 0, FLAG_LIST, "Drop Linux capabilities"},
 	{"cgroup-parent", 0, FLAG_STRING, "Optional parent cgroup for the container"},
@@ -234,11 +242,11 @@ static const struct flag run_flags[] = {
 	{"cpuset-cpus", 0, FLAG_STRING, "CPUs in which to allow execution (0-3, 0,1)"},
 	{"cpuset-mems", 0, FLAG_STRING, "MEMs in which to allow execution (0-3, 0,1)"},
 	{"device", 0, FLAG_LIST, "Add a host device to the container"},
-	{"device-cgroup-rule", 0, FLAG_LIST, "Add a rule to the allowed devices"},
-	{"device-read-bps", 0, FLAG_ABSENT, "disk rates cannot be limited yet"},
-	{"device-read-iops", 0, FLAG_ABSENT, "disk rates cannot be limited yet"},
-	{"device-write-bps", 0, FLAG_ABSENT, "disk rates cannot be limited yet"},
-	{"device-write-iops", 0, FLAG_ABSENT, "disk rates cannot be limited yet"},
+	{"device-cgroup-rule", 0, FLAG_LIST, "Add a rule to the cgroup allowed devices list"},
+	{"device-read-bps", 0, FLAG_ABSENT, "block I/O limits are not implemented"},
+	{"device-read-iops", 0, FLAG_ABSENT, "block I/O limits are not implemented"},
+	{"device-write-bps", 0, FLAG_ABSENT, "block I/O limits are not implemented"},
+	{"device-write-iops", 0, FLAG_ABSENT, "block I/O limits are not implemented"},
 	{"disable-content-trust", 0, FLAG_BOOL, NULL},
 	{"dns", 0, FLAG_LIST, "Set custom DNS servers"},
 	{"dns-option", 0, FLAG_LIST, "Set DNS options"},
@@ -248,7 +256,7 @@ static const struct flag run_flags[] = {
 	{"env", 'e', FLAG_LIST, "Set environment variables"},
 	{"env-file", 0, FLAG_LIST, "Read in a file of environment variables"},
 	{"expose", 0, FLAG_LIST, "Expose a port or a range of ports"},
-	{"gpus", 0, FLAG_ABSENT, "name the devices by their paths: --device /dev/..."},
+	{"gpus", 0, FLAG_ABSENT, "pass the devices by path with --device /dev/..."},
 	{"group-add", 0, FLAG_LIST, "Add additional groups to join"},
 	HEALTH_FLAGS,
 	{"hostname", 'h', FLAG_STRING, "Container host name"},
@@ -258,7 +266,7 @@ static const struct flag run_flags[] = {
 	{"io-maxiops", 0, FLAG_ABSENT, "it is for Windows only"},
 	{"ip", 0, FLAG_STRING, "IPv4 address in the first network"},
 	{"ip6", 0, FLAG_STRING, "IPv6 address in the first network"},
-	{"ipc", 0, FLAG_STRING, "IPC mode to use"},
+	{"ipc", 0, FLAG_STRING, "IPC mode to use (only private and shareable are supported)"},
 	{"isolation", 0, FLAG_ABSENT, "it is for Windows only"},
 	{"kernel-memory", 0, FLAG_ABSENT, "current kernels no longer support it; see --memory"},
 	{"label", 'l', FLAG_LIST, "Set meta data on a container"},
@@ -271,16 +279,17 @@ static const struct flag run_flags[] = {
 	{"memory", 'm', FLAG_BYTES, "Memory limit"},
 	{"memory-reservation", 0, FLAG_BYTES, "Memory soft limit"},
 	{"memory-swap", 0, FLAG_STRING, "Swap limit equal to memory plus swap (-1: unlimited)"},
-	{"memory-swappiness", 0, FLAG_INT, "Tune container memory swappiness (0 to 100)"},
+	{"memory-swappiness", 0, FLAG_INT,
+	 "Tune container memory swappiness (0 to 100; cgroup v1 only)"},
 	{"mount", 0, FLAG_LIST, "Attach a filesystem mount to the container"},
 	{"name", 0, FLAG_STRING, "Assign a name to the container"},
 	{"network", 0, FLAG_LIST, "Connect the container to a network"},
 	{"network-alias", 0, FLAG_LIST, "Add network-scoped alias for the container"},
-	{"oom-kill-disable", 0, FLAG_BOOL, "Disable OOM Killer"},
+	{"oom-kill-disable", 0, FLAG_BOOL, "Disable OOM Killer (cgroup v1 only)"},
 	{"oom-score-adj", 0, FLAG_INT, "Tune host's OOM preferences (-1000 to 1000)"},
-	{"pid", 0, FLAG_STRING, "PID namespace to use"},
+	{"pid", 0, FLAG_STRING, REFUSED("each container has its own PID namespace")},
 	{"pids-limit", 0, FLAG_INT, "Tune container pids limit (-1: unlimited)"},
-	{"platform", 0, FLAG_STRING, "Platform of the image, where it has several"},
+	{"platform", 0, FLAG_STRING, "Platform to use if the image has several (os/architecture)"},
 	{"privileged", 0, FLAG_BOOL, "Give extended privileges to this container"},
 	{"publish", 'p', FLAG_LIST, "Publish a container's port to the host"},
 	{"publish-all", 'P', FLAG_BOOL, "Publish all exposed ports to random ports"},
@@ -289,12 +298,13 @@ static const struct flag run_flags[] = {
 	{"read-only", 0, FLAG_BOOL, "Mount the container's root filesystem as read only"},
 	{"restart", 0, FLAG_STRING, "Restart policy to apply when a container exits"},
 	{"rm", 0, FLAG_BOOL, "Remove the container when it exits"},
-	{"runtime", 0, FLAG_STRING, "Runtime to use for this container"},
+	{"runtime", 0, FLAG_STRING,
+	 "Runtime to use (only shoal is supported; runc is an alias for it)"},
 	{"security-opt", 0, FLAG_LIST, "Security options"},
 	{"shm-size", 0, FLAG_BYTES, "Size of /dev/shm"},
 	{"stop-signal", 0, FLAG_STRING, "Signal to stop the container"},
 	{"stop-timeout", 0, FLAG_INT, "Timeout (in seconds) to stop a container"},
-	{"storage-opt", 0, FLAG_ABSENT, "the size of a container's files cannot be limited yet"},
+	{"storage-opt", 0, FLAG_ABSENT, "storage quotas are not implemented"},
 	{"sysctl", 0, FLAG_LIST, "Sysctl options"},
 	{"tmpfs", 0, FLAG_LIST, "Mount a tmpfs directory"},
 	{"tty", 't', FLAG_BOOL, "Allocate a pseudo-TTY"},
@@ -302,17 +312,17 @@ static const struct flag run_flags[] = {
 	{"use-api-socket", 0, FLAG_ABSENT,
 	 "mount the socket: -v /run/shoal/shoal.sock:/var/run/docker.sock"},
 	{"user", 'u', FLAG_STRING, "Username or UID"},
-	{"userns", 0, FLAG_STRING, "User namespace to use"},
-	{"uts", 0, FLAG_STRING, "UTS namespace to use"},
+	{"userns", 0, FLAG_STRING, "User namespace to use (only host is supported)"},
+	{"uts", 0, FLAG_STRING, REFUSED("each container has its own UTS namespace")},
 	{"volume", 'v', FLAG_LIST, "Bind mount a volume"},
 	{"volume-driver", 0, FLAG_ABSENT, "volumes are local; there are no other drivers"},
-	{"volumes-from", 0, FLAG_ABSENT, "name the same volumes again with --volume"},
+	{"volumes-from", 0, FLAG_ABSENT, "mount the same volumes with --volume"},
 	{"workdir", 'w', FLAG_STRING, "Working directory inside the container"},
 };
 
 /* Of these, what can be changed later. */
 static const struct flag limits_flags[] = {
-	{"blkio-weight", 0, FLAG_ABSENT, "disk weights cannot be set yet"},
+	{"blkio-weight", 0, FLAG_ABSENT, "block I/O weights are not implemented"},
 	{"cpu-period", 0, FLAG_INT, "Limit CPU CFS period, in microseconds"},
 	{"cpu-quota", 0, FLAG_INT, "Limit CPU CFS quota, in microseconds"},
 	{"cpu-rt-period", 0, FLAG_ABSENT, "real-time scheduling is not supported; see --cpus"},
@@ -441,9 +451,9 @@ static const struct command commands[] = {
 	{"network prune", NULL, "[OPTIONS]", "Remove all unused networks",
 	 cli_network_prune, F(plain_prune_flags), 0, 0, false},
 	{"network rm", "network remove", "[OPTIONS] NETWORK [NETWORK...]",
-	 "Remove one or more networks", cli_network_rm, F(force_flags), 1, -1, false},
+	 "Remove one or more networks", cli_network_rm, F(network_rm_flags), 1, -1, false},
 	{"network trace", NULL, "[OPTIONS] SERVICE|ADDRESS[:PORT[/PROTOCOL]]",
-	 "Show hop by hop whether and why this node reaches something",
+	 "Check each hop from this node to a service or address",
 	 cli_network_trace, F(network_trace_flags), 1, 1, false},
 
 	{"volume create", NULL, "[OPTIONS] [VOLUME]", "Create a volume",
@@ -456,7 +466,7 @@ static const struct command commands[] = {
 	{"volume prune", NULL, "[OPTIONS]", "Remove unused local volumes",
 	 cli_volume_prune, F(prune_flags), 0, 0, false},
 	{"volume rm", "volume remove", "[OPTIONS] VOLUME [VOLUME...]", "Remove one or more volumes",
-	 cli_volume_rm, F(force_flags), 1, -1, false},
+	 cli_volume_rm, F(volume_rm_flags), 1, -1, false},
 };
 /* clang-format on */
 const struct command_set cli_engine_commands = {F(commands)};

@@ -4,6 +4,7 @@
 #include "cli/program/find.h"
 
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -12,6 +13,22 @@
 #define PATH_WORDS 2 /* of a command: "service create" */
 
 static const struct command_set *const sets[] = {&cli_engine_commands, &cli_swarm_commands};
+
+const struct command_group cli_groups[] = {
+	{"container", "Manage containers", false},
+	{"image", "Manage images", false},
+	{"network", "Manage networks", false},
+	{"system", "Show information about the daemon", false},
+	{"volume", "Manage volumes", false},
+	{"config", "Manage Swarm configs", true},
+	{"node", "Manage Swarm nodes", true},
+	{"secret", "Manage Swarm secrets", true},
+	{"service", "Manage Swarm services", true},
+	{"stack", "Manage Swarm stacks", true},
+	{"swarm", "Manage Swarm", true},
+	{"task", "Manage Swarm tasks on any node", true},
+	{NULL, NULL, false},
+};
 
 const struct command *command_next(const struct command *at)
 {
@@ -82,38 +99,55 @@ bool command_is_group(const char *word)
 	return false;
 }
 
-/* What docker has and Shoal does not serve yet, or has no use for. */
-static const struct {
-	const char *paths;
-	const char *instead;
-} unserved[] = {
+static int member_order(const void *a, const void *b)
+{
+	return strcmp(((const struct command_member *)a)->name,
+		      ((const struct command_member *)b)->name);
+}
+
+struct command_members command_members(const char *group)
+{
+	struct command_members members = {0};
+
+	for (const struct command *c = command_next(NULL); c; c = command_next(c)) {
+		const char *name = command_in_group(c, group);
+
+		if (name)
+			*LIST_ADD(&members) = (struct command_member){name, c};
+	}
+	if (members.n)
+		qsort(members.v, members.n, sizeof *members.v, member_order);
+	return members;
+}
+
+const struct unsupported_command cli_unsupported_commands[] = {
 	{"build, image build, builder build, builder prune, buildx",
 	 "Shoal cannot build images yet: build the image elsewhere, save it to an archive, and "
 	 "load that with 'shoal load -i FILE'"},
-	{"search", "no registry is searched from here: use its own page, as https://hub.docker.com "
-		   "for Docker Hub, or 'podman search TERM'"},
-	{"manifest, trust",
-	 "what registries keep beside images is made by other programs, such as skopeo and cosign"},
-	{"cp, container cp", "into a container: 'tar c FILE | shoal exec -i CONTAINER tar x -C "
-			     "FOLDER'; out of it: 'shoal "
-			     "exec CONTAINER tar c FILE | tar x'"},
-	{"system prune", "see 'shoal system df'; 'shoal container prune', 'shoal network prune', "
-			 "'shoal image prune' and 'shoal volume prune' remove what nobody uses"},
-	{"context", "name the daemon with 'shoal -H ADDRESS', or in SHOAL_HOST or DOCKER_HOST"},
-	{"swarm ca", "the root certificate cannot be rotated yet; see docs/security.md"},
-	{"swarm unlock, swarm unlock-key", "managers cannot be locked yet: what they store is "
-					   "encrypted with a key that is kept beside it"},
-	{"volume update", "there are no cluster volumes, and it would change nothing else"},
+	{"search",
+	 "use the registry's website, such as https://hub.docker.com, or 'podman search TERM'"},
+	{"manifest, trust", "use a tool such as skopeo or cosign"},
+	{"cp, container cp",
+	 "copy into a container with 'tar c FILE | shoal exec -i CONTAINER tar x -C DIR', and out "
+	 "of it with 'shoal exec CONTAINER tar c FILE | tar x'"},
+	{"system prune", "use 'shoal container prune', 'shoal network prune', 'shoal image prune' "
+			 "and 'shoal volume prune'; 'shoal system df' shows the disk usage"},
+	{"context", "select the daemon with 'shoal -H ADDRESS', SHOAL_HOST or DOCKER_HOST"},
+	{"swarm ca", "the root certificate cannot be rotated yet"},
+	{"swarm unlock, swarm unlock-key", "managers cannot be locked yet; their data is encrypted "
+					   "with a key that is stored on the same disk"},
+	{"volume update", "it applies only to cluster volumes, which Shoal does not have"},
 	{"plugin", "there are no plugins"},
-	{"checkpoint", "containers cannot be frozen to disk; 'shoal pause' holds them in memory"},
+	{"checkpoint", "containers cannot be checkpointed; 'shoal pause' suspends them in memory"},
 	{"compose", "deploy the files as a stack: 'shoal stack deploy -c FILE NAME'"},
+	{NULL, NULL},
 };
 
 const char *command_instead(const char *path)
 {
-	for (size_t i = 0; i < ARRAY_LEN(unserved); i++)
-		if (is_listed(unserved[i].paths, path))
-			return unserved[i].instead;
+	for (const struct unsupported_command *u = cli_unsupported_commands; u->paths; u++)
+		if (is_listed(u->paths, path))
+			return u->instead;
 	return NULL;
 }
 

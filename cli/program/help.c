@@ -9,54 +9,66 @@
 #include "base/mem.h"
 #include "cli/program/find.h"
 
+#define HELP_WIDTH 80
+
 /* Those that are typed most stand first. */
 static const char *const common[] = {"run", "exec", "ps", "images", "logs", "version", "info"};
-
-static const struct group {
-	const char *name;
-	const char *help;
-	bool swarm;
-} groups[] = {
-	{"container", "Manage containers", false},
-	{"image", "Manage images", false},
-	{"network", "Manage networks", false},
-	{"system", "Show what the daemon is and does", false},
-	{"volume", "Manage volumes", false},
-	{"config", "Manage Swarm configs", true},
-	{"node", "Manage Swarm nodes", true},
-	{"secret", "Manage Swarm secrets", true},
-	{"service", "Manage Swarm services", true},
-	{"stack", "Manage Swarm stacks", true},
-	{"swarm", "Manage Swarm", true},
-	{"task", "Manage tasks of services, on any node", true},
-};
 
 static int flag_order(const void *a, const void *b)
 {
 	return strcmp(((const struct flag *)a)->name, ((const struct flag *)b)->name);
 }
 
-static bool help_is_shown(const struct flag *f)
+struct flag *help_flags_sorted(const struct flag *table, size_t n)
+{
+	struct flag *flags = xmemdup(table, n * sizeof *table);
+
+	qsort(flags, n, sizeof *flags, flag_order);
+	return flags;
+}
+
+bool help_is_shown(const struct flag *f)
 {
 	return f->help && f->type != FLAG_ABSENT;
 }
 
-/* "--name string" */
-static char *help_flag_title(const struct flag *f)
+char *help_flag_title(const struct flag *f)
 {
-	static const char *const types[] = {"",     "string", "list",     "filter", "int",
-					    "uint", "float",  "duration", "bytes",  "decimal"};
+	static const char *const types[FLAG_ABSENT + 1] = {
+		[FLAG_STRING] = "string",     [FLAG_LIST] = "list",   [FLAG_FILTER] = "filter",
+		[FLAG_INT] = "int",           [FLAG_UINT] = "uint",   [FLAG_FLOAT] = "float",
+		[FLAG_DURATION] = "duration", [FLAG_BYTES] = "bytes", [FLAG_CPUS] = "decimal"};
 
-	return xasprintf("--%s%s%s", f->name, *types[f->type] ? " " : "", types[f->type]);
+	return xasprintf("--%s%s%s", f->name, types[f->type] ? " " : "",
+			 str_or_empty(types[f->type]));
 }
 
-/* By name: tables that share flags have them in another order. */
+/* Lists only the names. Using one of these flags prints the reason and the alternative. */
+static void print_unsupported(FILE *out, const struct flag *flags, size_t n)
+{
+	size_t column = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		size_t width = strlen("  --") + strlen(flags[i].name);
+
+		if (flags[i].type != FLAG_ABSENT)
+			continue;
+		if (column == 0 || column + width > HELP_WIDTH) {
+			(void)fputs(column ? "\n" : "\nUnsupported Docker Flags:\n", out);
+			column = 0;
+		}
+		(void)fprintf(out, "  --%s", flags[i].name);
+		column += width;
+	}
+	if (column)
+		(void)fputc('\n', out);
+}
+
 static void print_flags(FILE *out, const char *title, const struct flag *table, size_t n)
 {
-	auto_free struct flag *flags = xmemdup(table, n * sizeof *table);
+	auto_free struct flag *flags = help_flags_sorted(table, n);
 	size_t width = 0;
 
-	qsort(flags, n, sizeof *flags, flag_order);
 	for (size_t i = 0; i < n; i++) {
 		auto_free char *name = help_is_shown(&flags[i]) ? help_flag_title(&flags[i]) : NULL;
 
@@ -73,6 +85,7 @@ static void print_flags(FILE *out, const char *title, const struct flag *table, 
 			(void)fprintf(out, "  %s%-*s   %s\n", letter, (int)width, name,
 				      flags[i].help);
 	}
+	print_unsupported(out, flags, n);
 }
 
 static void print_line(FILE *out, const char *name, const char *help)
@@ -83,9 +96,9 @@ static void print_line(FILE *out, const char *name, const char *help)
 static void print_groups(FILE *out, const char *title, bool swarm)
 {
 	(void)fprintf(out, "\n%s:\n", title);
-	for (size_t i = 0; i < ARRAY_LEN(groups); i++)
-		if (groups[i].swarm == swarm)
-			print_line(out, groups[i].name, groups[i].help);
+	for (const struct command_group *g = cli_groups; g->name; g++)
+		if (g->swarm == swarm)
+			print_line(out, g->name, g->help);
 }
 
 static bool is_common(const char *name)
@@ -96,11 +109,11 @@ static bool is_common(const char *name)
 	return false;
 }
 
-void help_program(FILE *out, const struct flag *global, size_t n)
+void help_program(FILE *out)
 {
 	(void)fprintf(out,
 		      "Usage:  shoal [OPTIONS] COMMAND\n\n"
-		      "Containers of this host, and services of its swarm\n\nCommon Commands:\n");
+		      "Manage containers on a host and services in a swarm\n\nCommon Commands:\n");
 	for (size_t i = 0; i < ARRAY_LEN(common); i++)
 		print_line(out, common[i], command_find(common[i])->help);
 	print_groups(out, "Management Commands", false);
@@ -109,33 +122,14 @@ void help_program(FILE *out, const struct flag *global, size_t n)
 	for (const struct command *c = command_next(NULL); c; c = command_next(c))
 		if (command_in_group(c, "") && !is_common(c->path))
 			print_line(out, c->path, c->help);
-	print_flags(out, "Global Options", global, n);
+	print_flags(out, "Global Options", cli_global_flags, cli_global_flag_count);
 	(void)fprintf(out, "\nRun 'shoal COMMAND --help' for more information on a command.\n");
 }
 
-struct member {
-	const char *name;
-	const struct command *command;
-};
-
-static int help_member_order(const void *a, const void *b)
-{
-	return strcmp(((const struct member *)a)->name, ((const struct member *)b)->name);
-}
-
-/* By name: in a group they have other names than in the table. */
 static void print_members(FILE *out, const char *group)
 {
-	LIST_OF(struct member) members = {0};
+	struct command_members members = command_members(group);
 
-	for (const struct command *c = command_next(NULL); c; c = command_next(c)) {
-		const char *name = command_in_group(c, group);
-
-		if (name)
-			*LIST_ADD(&members) = (struct member){name, c};
-	}
-	if (members.n)
-		qsort(members.v, members.n, sizeof *members.v, help_member_order);
 	(void)fprintf(out, "\nCommands:\n");
 	LIST_EACH (m, &members)
 		print_line(out, m->name, m->command->help);
@@ -145,9 +139,9 @@ static void print_members(FILE *out, const char *group)
 void help_group(FILE *out, const char *group)
 {
 	(void)fprintf(out, "Usage:  shoal %s COMMAND\n", group);
-	for (size_t i = 0; i < ARRAY_LEN(groups); i++)
-		if (strcmp(groups[i].name, group) == 0)
-			(void)fprintf(out, "\n%s\n", groups[i].help);
+	for (const struct command_group *g = cli_groups; g->name; g++)
+		if (strcmp(g->name, group) == 0)
+			(void)fprintf(out, "\n%s\n", g->help);
 	print_members(out, group);
 	(void)fprintf(out, "\nRun 'shoal %s COMMAND --help' for more information on a command.\n",
 		      group);

@@ -12,13 +12,12 @@
 #include "cli/program/help.h"
 #include "cli/text.h"
 
-#define HOST_DEFAULT "unix:///run/shoal/shoal.sock"
-
 /* Docker's. Those without a help say how much docker's command tells of itself. */
-#define NO_TLS "connect to the socket, over ssh's -L where the daemon is far"
-static const struct flag global_flags[] = {
-	{"config", 0, FLAG_STRING, "Folder of docker's config.json, for logins (~/.docker)"},
-	{"context", 'c', FLAG_ABSENT, "name the daemon with --host, or in SHOAL_HOST"},
+#define NO_TLS "to reach a remote daemon, forward its socket with 'ssh -L'"
+const struct flag cli_global_flags[] = {
+	{"config", 0, FLAG_STRING,
+	 "Directory of config.json, which holds registry credentials (default ~/.docker)"},
+	{"context", 'c', FLAG_ABSENT, "select the daemon with --host or SHOAL_HOST"},
 	{"debug", 'D', FLAG_BOOL, NULL},
 	{"log-level", 'l', FLAG_STRING, NULL},
 	{"tls", 0, FLAG_ABSENT, NO_TLS},
@@ -29,6 +28,7 @@ static const struct flag global_flags[] = {
 	{"host", 'H', FLAG_STRING, "Daemon socket to connect to (unix:///path or tcp://host:port)"},
 	{"version", 'v', FLAG_BOOL, "Print version information and quit"},
 };
+const size_t cli_global_flag_count = ARRAY_LEN(cli_global_flags);
 
 static int usage_error(struct cli *c, const struct command *cmd, const char *why, int status)
 {
@@ -119,7 +119,7 @@ static const char *program_host_of(const struct flags *f)
 		host = getenv("SHOAL_HOST");
 	if (!host || !*host)
 		host = getenv("DOCKER_HOST");
-	return host && *host ? host : HOST_DEFAULT;
+	return host && *host ? host : CLI_HOST_DEFAULT;
 }
 
 /* "shoal help run" is "shoal run --help". */
@@ -129,7 +129,7 @@ static int help_of_words(struct cli *c, size_t n, char **words)
 	size_t used;
 
 	if (n == 0) {
-		help_program(c->out, global_flags, ARRAY_LEN(global_flags));
+		help_program(c->out);
 		return 0;
 	}
 	cmd = command_of_words(n, words, &used);
@@ -149,7 +149,7 @@ static int run_words(struct cli *c, const struct flags *global)
 		return 0;
 	}
 	if (global->help || global->n_args == 0) {
-		help_program(c->out, global_flags, ARRAY_LEN(global_flags));
+		help_program(c->out);
 		return 0;
 	}
 	if (strcmp(global->args[0], "help") == 0)
@@ -167,7 +167,7 @@ int cli_run(int argc, char **argv, FILE *out, FILE *err)
 	struct flags global;
 	int status;
 
-	if (flags_parse(global_flags, ARRAY_LEN(global_flags), true, argc - 1, argv + 1, &global,
+	if (flags_parse(cli_global_flags, cli_global_flag_count, true, argc - 1, argv + 1, &global,
 			&e) < 0) {
 		(void)fprintf(err,
 			      "%s\n\nUsage:  shoal [OPTIONS] COMMAND [ARG...]\n\n"

@@ -8,6 +8,8 @@
 
 #include "cli/cli.h"
 
+#define CLI_HOST_DEFAULT "unix:///run/shoal/shoal.sock"
+
 struct command {
 	const char *path;    /* "service create" */
 	const char *aliases; /* other paths, separated by commas; NULL: none */
@@ -27,6 +29,9 @@ struct command_set {
 };
 /* The tables, in the order in which the help shows them; commands_engine.c and commands.c. */
 extern const struct command_set cli_engine_commands, cli_swarm_commands;
+/* The flags that come before the command. */
+extern const struct flag cli_global_flags[];
+extern const size_t cli_global_flag_count;
 
 /* Reads the command line and runs the command. Returns the exit status. */
 int cli_main(int argc, char **argv);

@@ -82,7 +82,8 @@ def test_each_of_dockers_other_names_is_known():
 def test_help_offers_what_is_served():
     text = output(SHOAL, "--help")
     titles = re.findall(r"^(\S.*):$", text, re.M)
-    assert titles == ["Common Commands", "Management Commands", "Swarm Commands", "Commands", "Global Options"]
+    assert titles == ["Common Commands", "Management Commands", "Swarm Commands", "Commands", "Global Options",
+                      "Unsupported Docker Flags"]
     offered = COMMAND.findall(section(text, "Commands"))
     assert len(offered) == len(set(offered))
     for name in offered:
@@ -92,7 +93,14 @@ def test_help_offers_what_is_served():
             assert output(SHOAL, name, inner, "--help").startswith("Usage:  shoal "), (name, inner)
     assert output(SHOAL, "help") == text
     assert output(SHOAL, "help", "container", "ls") == output(SHOAL, "ps", "--help")
-    assert "not supported" not in text and "gpus" not in output(SHOAL, "run", "--help")
+    assert "not supported" not in text
+
+
+def test_help_marks_unsupported_flags():
+    text = output(SHOAL, "run", "--help")
+    assert "gpus" not in flags(text) and "--gpus" in section(text, "Unsupported Docker Flags").split()
+    assert re.search(r"--autolock +Not supported: ", output(SHOAL, "swarm", "init", "--help"))
+    assert re.search(r"--ingress +Not supported: ", output(SHOAL, "network", "create", "--help"))
 
 
 @pytest.mark.parametrize("args", [["ps", "--bogus"], ["network", "create", "--bogus"], ["run", "-Z"], ["--bogus"],
