@@ -4,6 +4,8 @@
  */
 #include "cli/program/commands.h"
 
+#include "cli/program/completion.h"
+
 static const struct flag format_flags[] = {FORMAT_F};
 static const struct flag size_flags[] = {FORMAT_F, SIZE};
 static const struct flag list_long_flags[] = {FILTER, FORMAT, QUIET, NO_TRUNC};
@@ -421,6 +423,13 @@ static const struct command commands[] = {
 	{"wait", "container wait", "CONTAINER [CONTAINER...]",
 	 "Block until one or more containers stop, then print their exit codes",
 	 cli_wait, NO_FLAGS, 1, -1, false},
+
+	{"completion bash", NULL, "", "Generate the autocompletion script for bash",
+	 cli_completion_bash, NO_FLAGS, 0, 0, false},
+	{"completion fish", NULL, "", "Generate the autocompletion script for fish",
+	 cli_completion_fish, NO_FLAGS, 0, 0, false},
+	{"completion zsh", NULL, "", "Generate the autocompletion script for zsh",
+	 cli_completion_zsh, NO_FLAGS, 0, 0, false},
 
 	{"container inspect", NULL, "[OPTIONS] CONTAINER [CONTAINER...]",
 	 "Display detailed information on one or more containers",

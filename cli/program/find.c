@@ -15,6 +15,7 @@
 static const struct command_set *const sets[] = {&cli_engine_commands, &cli_swarm_commands};
 
 const struct command_group cli_groups[] = {
+	{"completion", "Generate shell completion scripts", false},
 	{"container", "Manage containers", false},
 	{"image", "Manage images", false},
 	{"network", "Manage networks", false},

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "cli/program/completion.h"
 #include "cli/program/find.h"
 #include "cli/program/help.h"
 #include "cli/text.h"
@@ -154,6 +155,8 @@ static int run_words(struct cli *c, const struct flags *global)
 	}
 	if (strcmp(global->args[0], "help") == 0)
 		return help_of_words(c, global->n_args - 1, global->args + 1);
+	if (strcmp(global->args[0], COMPLETION_COMMAND) == 0)
+		return completion_print(c->out, global->n_args - 1, global->args + 1);
 	cmd = command_of_words(global->n_args, global->args, &used);
 	if (!cmd)
 		return no_command(c, global->n_args, global->args);

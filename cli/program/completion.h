@@ -1,0 +1,25 @@
+/*
+ * Shell completion.
+ *
+ * As in Docker's CLI, the scripts contain no list of commands. They pass the words of the command
+ * line to the hidden command `shoal __complete`, which answers from the command tables, so an
+ * installed script does not become stale. Completion never contacts a daemon.
+ */
+#pragma once
+
+#include "cli/program/program.h"
+
+#define COMPLETION_COMMAND "__complete"
+
+extern const char completion_bash[], completion_fish[], completion_zsh[];
+
+/*
+ * Prints a line "candidate<TAB>description" for each completion of the last of the `n` words that
+ * follow the program's name. Returns 1 if there are none, so that the shell offers file names
+ * instead, and 0 otherwise.
+ */
+int completion_print(FILE *out, size_t n, char **words);
+
+CLI_HANDLER(cli_completion_bash);
+CLI_HANDLER(cli_completion_fish);
+CLI_HANDLER(cli_completion_zsh);
