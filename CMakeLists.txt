@@ -11,7 +11,7 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 
 option(SHOAL_SANITIZE "Build with AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
-option(SHOAL_RACES "Build shoald alone, with ThreadSanitizer" OFF)
+option(SHOAL_RACES "Build only shoald, with ThreadSanitizer" OFF)
 option(SHOAL_WERROR "Treat warnings as errors" ON)
 option(SHOAL_TESTS "Build the unit and simulation tests" ON)
 option(SHOAL_FUZZ "Build the fuzzers with libFuzzer (clang only)" OFF)
@@ -22,7 +22,7 @@ find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 include(cmake/dependencies.cmake)
 
-# The floors, from the ground up: a folder may use only what stands above its line here.
+# The layers, lowest first. Each may use only the layers that are listed before it.
 add_subdirectory(base)
 add_subdirectory(model)
 add_subdirectory(scheduler)

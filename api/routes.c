@@ -1,8 +1,12 @@
 /*
- * Every route of Engine API 1.51, so that one without a handler is told from one that does not
- * exist. {id:.*} takes slashes as well: image references have them, old container names begin
- * with one. Read by router.c; a test compares it with the list of tests/unit/api/routes.txt.
+ * The list of all routes: those of Engine API 1.51, and Shoal's extensions.
+ *
+ * The router uses it to answer 501 for a known route without a handler and 404 for an unknown one.
+ * A variable written as {id:.*} also matches slashes, which occur in image references and at the
+ * start of legacy container names. A test compares the list with tests/unit/api/routes.txt.
  */
+#include "api/routes.h"
+
 #include "api/router.h"
 
 const struct api_route_name api_all_routes[] = {
@@ -70,7 +74,7 @@ const struct api_route_name api_all_routes[] = {
 	{"POST", "/networks/{id:.*}/connect", "NetworkConnect"},
 	{"POST", "/networks/{id:.*}/disconnect", "NetworkDisconnect"},
 	{"POST", "/networks/prune", "NetworkPrune"},
-	{"POST", "/networks/trace", "NetworkTrace"}, /* not docker's: docs/api.md */
+	{"POST", "/networks/trace", "NetworkTrace"},
 	{"GET", "/plugins", "PluginList"},
 	{"GET", "/plugins/privileges", "GetPluginPrivileges"},
 	{"POST", "/plugins/pull", "PluginPull"},
@@ -93,7 +97,6 @@ const struct api_route_name api_all_routes[] = {
 	{"POST", "/swarm/update", "SwarmUpdate"},
 	{"GET", "/swarm/unlockkey", "SwarmUnlockkey"},
 	{"POST", "/swarm/unlock", "SwarmUnlock"},
-	/* These are not docker's: docs/recovery.md. */
 	{"POST", "/swarm/recover", "SwarmRecover"},
 	{"POST", "/swarm/backup", "SwarmBackup"},
 	{"POST", "/swarm/restore", "SwarmRestore"},
@@ -103,7 +106,6 @@ const struct api_route_name api_all_routes[] = {
 	{"DELETE", "/services/{id}", "ServiceDelete"},
 	{"POST", "/services/{id}/update", "ServiceUpdate"},
 	{"GET", "/services/{id}/logs", "ServiceLogs"},
-	/* These are not docker's: docs/plan.md, docs/rebalance.md, docs/autoscale.md. */
 	{"POST", "/services/{id}/rebalance", "ServiceRebalance"},
 	{"POST", "/services/{id}/plan", "ServiceUpdatePlan"},
 	{"POST", "/services/plan", "ServiceCreatePlan"},
@@ -113,7 +115,7 @@ const struct api_route_name api_all_routes[] = {
 	{"GET", "/tasks", "TaskList"},
 	{"GET", "/tasks/{id}", "TaskInspect"},
 	{"GET", "/tasks/{id}/logs", "TaskLogs"},
-	{"POST", "/tasks/{id}/exec", "TaskExec"}, /* not docker's: docs/exec.md */
+	{"POST", "/tasks/{id}/exec", "TaskExec"},
 	{"GET", "/secrets", "SecretList"},
 	{"POST", "/secrets/create", "SecretCreate"},
 	{"GET", "/secrets/{id}", "SecretInspect"},
@@ -125,7 +127,43 @@ const struct api_route_name api_all_routes[] = {
 	{"DELETE", "/configs/{id}", "ConfigDelete"},
 	{"POST", "/configs/{id}/update", "ConfigUpdate"},
 	{"GET", "/distribution/{name:.*}/json", "DistributionInspect"},
-	{"GET", "/watch", "Watch"}, /* not docker's: docs/watch.md */
+	{"GET", "/watch", "Watch"},
 	{"POST", "/session", "Session"},
 	{NULL, NULL, NULL},
+};
+
+const struct api_route_note api_route_notes[] = {
+	{"NetworkTrace", API_ROUTE_EXTENSION,
+	 "Checks each hop from this node to a service or address"},
+	{"SwarmRecover", API_ROUTE_EXTENSION, "Recovers a swarm that has lost quorum"},
+	{"SwarmBackup", API_ROUTE_EXTENSION, "Downloads an encrypted backup of the swarm's state"},
+	{"SwarmRestore", API_ROUTE_EXTENSION, "Restores a swarm from a backup"},
+	{"ServiceRebalance", API_ROUTE_EXTENSION, "Starts or stops rebalancing a service"},
+	{"ServiceUpdatePlan", API_ROUTE_EXTENSION, "Shows what updating a service would do"},
+	{"ServiceCreatePlan", API_ROUTE_EXTENSION, "Shows what creating a service would do"},
+	{"Plan", API_ROUTE_EXTENSION, "Shows what deploying a stack would do"},
+	{"PlanCheck", API_ROUTE_EXTENSION, "Checks that a plan is still current"},
+	{"ServiceAutoscale", API_ROUTE_EXTENSION, "Shows a service's autoscaling status"},
+	{"TaskExec", API_ROUTE_EXTENSION, "Creates an exec instance in a task on any node"},
+	{"Watch", API_ROUTE_EXTENSION, "Streams changes to the swarm's state"},
+
+	{"ContainerCreate", API_ROUTE_PARTIAL,
+	 "No shared PID, IPC or UTS namespaces, user namespaces, device requests, `VolumesFrom`, "
+	 "block I/O limits, real-time CPU limits or storage options"},
+	{"NetworkCreate", API_ROUTE_PARTIAL,
+	 "No ingress networks or third-party network and IPAM drivers"},
+	{"VolumeCreate", API_ROUTE_PARTIAL, "Only the `local` driver, without quotas"},
+	{"ImageCreate", API_ROUTE_PARTIAL, "No import from a URL"},
+	{"ServiceCreate", API_ROUTE_PARTIAL,
+	 "No plugin services, credential specs or SELinux contexts"},
+	{"SwarmInit", API_ROUTE_PARTIAL, "No autolock or external CAs"},
+	{"SwarmUpdate", API_ROUTE_PARTIAL, "No autolock, external CAs or root CA rotation"},
+	{"SecretCreate", API_ROUTE_PARTIAL, "No secret drivers"},
+
+	{"BuildPrune", API_ROUTE_STUB, "Reports that nothing was deleted"},
+	{"PluginList", API_ROUTE_STUB, "Returns an empty list"},
+	{"PluginInspect", API_ROUTE_STUB, "Returns 404"},
+
+	{"ImageSearch", API_ROUTE_REFUSED, ""},
+	{NULL, API_ROUTE_REFUSED, NULL},
 };

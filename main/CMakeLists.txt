@@ -53,3 +53,8 @@ if(NOT SHOAL_RACES) # static programs cannot have ThreadSanitizer
 endif()
 
 shoal_program(shoal shoal.c shoal_cli shoal_model shoal_base)
+
+# The build runs the generator, and an instrumented program does not start on every kernel.
+if(NOT SHOAL_SANITIZE AND NOT SHOAL_RACES AND NOT SHOAL_FUZZ)
+	add_subdirectory(reference)
+endif()

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "agent/engine/engine_pull.h"
-#include "api/engine_api.h"
 #include "api/events/swarm_events.h"
 #include "base/clock.h"
 #include "base/file.h"
@@ -124,30 +123,6 @@ static void open_swarm(struct daemon *d)
 	d->swarm = swarm_open(&config);
 }
 
-static void add_routes(struct daemon *d)
-{
-	struct api_swarm *swarm = swarm_api(d->swarm);
-
-	d->ping = (struct api_ping){.info = ping_info, .data = d};
-	api_ping_add(d->router, &d->ping);
-	api_containers_add(d->router, d->engine);
-	api_exec_add(d->router, d->engine, swarm);
-	api_images_add(d->router, d->engine);
-	api_networks_add(d->router, d->engine, swarm);
-	api_trace_add(d->router, swarm);
-	api_volumes_add(d->router, d->engine);
-	api_system_add(d->router, d->engine, swarm);
-	api_events_add(d->router, d->engine);
-	api_swarm_add(d->router, swarm);
-	api_recovery_add(d->router, swarm);
-	api_services_add(d->router, swarm);
-	api_plans_add(d->router, swarm);
-	api_secrets_add(d->router, swarm);
-	api_tasks_add(d->router, swarm);
-	api_nodes_add(d->router, swarm);
-	api_watch_add(d->router, swarm);
-}
-
 static void daemon_withdrawn(void *arg)
 {
 	struct daemon *d = arg;
@@ -247,7 +222,8 @@ int daemon_start(struct daemon *d, struct err *e)
 		open_swarm(d);
 	if (rc < 0)
 		return rc;
-	add_routes(d);
+	d->ping = (struct api_ping){.info = ping_info, .data = d};
+	daemon_routes_add(d, swarm_api(d->swarm));
 	daemon_notify("READY=1");
 	STRS_EACH (host, &d->options.hosts)
 		log_info("shoald %s serves the API on %s", SHOAL_VERSION, host);

@@ -42,6 +42,9 @@ int daemon_start(struct daemon *d, struct err *e);
 /* Closes all parts, each after what stands on it; the loop ends after the last. */
 void daemon_stop(struct daemon *d);
 
+/* Adds the handlers of all API routes to the daemon's router. */
+void daemon_routes_add(struct daemon *d, struct api_swarm *swarm);
+
 /* daemon_notify.c: tells systemd, or whoever set NOTIFY_SOCKET ("READY=1"). */
 void daemon_notify(const char *state);
 /* Writes the pid file. -EBUSY when it names another daemon that lives. */

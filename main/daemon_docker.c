@@ -10,24 +10,17 @@
 #include "base/mem.h"
 #include "model/value/log_driver.h"
 
-/* What dockerd has and Shoal has not; `same` are the values that ask for what is so here. */
-static const struct setting {
-	const char *key;
-	const char *same[4]; /* as JSON; "" stands for each value */
-	const char *instead; /* NULL: there is nothing like it yet */
-} settings[] = {
-	{"storage-driver",
-	 {"\"overlay2\"", "\"overlayfs\""},
-	 "images are always kept with overlay"},
-	{"storage-opts", {"[]"}, "images are always kept with overlay"},
+const struct docker_setting daemon_docker_settings[] = {
+	{"storage-driver", {"\"overlay2\"", "\"overlayfs\""}, "Shoal always uses overlayfs"},
+	{"storage-opts", {"[]"}, "Shoal always uses overlayfs"},
 	{"log-driver", {"\"" LOG_DRIVER_DEFAULT "\""}, "set the driver for each container"},
 	{"log-opts", {"{}"}, "set them for each container"},
 	{"live-restore", {"true", "false"}, NULL}, /* containers outlive the daemon in any case */
 	{"exec-opts",
 	 {"[]", "[\"native.cgroupdriver=systemd\"]", "[\"native.cgroupdriver=cgroupfs\"]"},
 	 "see --cgroup-parent"},
-	{"default-runtime", {"\"runc\"", "\"shoal\""}, "Shoal has a runtime of its own"},
-	{"runtimes", {"{}"}, "Shoal has a runtime of its own"},
+	{"default-runtime", {"\"runc\"", "\"shoal\""}, "Shoal always uses its own runtime"},
+	{"runtimes", {"{}"}, "Shoal always uses its own runtime"},
 	{"default-cgroupns-mode", {"\"private\""}, "set it for each container"},
 	{"default-ipc-mode", {"\"private\""}, "set it for each container"},
 	{"default-shm-size", {"\"64M\"", "\"64m\""}, "set it for each container"},
@@ -42,24 +35,27 @@ static const struct setting {
 	{"features", {""}, NULL},
 	{"builder", {""}, NULL},
 	{"containerd", {""}, NULL},
-	{"tls", {"false"}, "reach the daemon by ssh"},
-	{"tlsverify", {"false"}, "reach the daemon by ssh"},
+	{"tls", {"false"}, "forward the daemon's socket with ssh instead"},
+	{"tlsverify", {"false"}, "forward the daemon's socket with ssh instead"},
 	{"default-ulimits", {"{}"}, "set it for each container"},
 	{"metrics-addr", {"\"\""}, NULL},
 	{"authorization-plugins", {"[]"}, NULL},
 	{"raw-logs", {""}, NULL},
 	{"log-format", {"\"text\""}, NULL},
-	{"swarm-default-advertise-addr", {"\"\""}, "set it with `swarm init` and `swarm join`"},
+	{"swarm-default-advertise-addr",
+	 {"\"\""},
+	 "pass --advertise-addr to swarm init or swarm join"},
+	{NULL, {NULL}, NULL},
 };
 
 int daemon_docker_setting(const char *key, const json_t *value, struct err *e)
 {
-	const struct setting *s = settings;
+	const struct docker_setting *s = daemon_docker_settings;
 	auto_free char *text = NULL;
 
-	while (s < settings + ARRAY_LEN(settings) && strcasecmp(s->key, key) != 0)
+	while (s->key && strcasecmp(s->key, key) != 0)
 		s++;
-	if (s == settings + ARRAY_LEN(settings))
+	if (!s->key)
 		return -ENOENT;
 	text = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
 	for (size_t i = 0; i < ARRAY_LEN(s->same) && s->same[i]; i++)

@@ -1,0 +1,580 @@
+openapi: 3.0.3
+info:
+  title: Shoal extensions to the Docker Engine API
+  version: "1.51"
+  description: |
+    The routes that Shoal adds to the Docker Engine API. They are served on the same socket as Docker's routes:
+
+        curl --unix-socket /run/shoal/shoal.sock http://shoal/v1.51/services/web/autoscale
+
+    The API has no authentication: access to the socket grants everything. Unless an operation says otherwise, it
+    must be sent to a manager. A worker, or a manager that cannot reach a leader, answers 503.
+
+    ServiceSpec and NetworkSpec are Docker's objects and are not repeated here.
+servers:
+  - url: http://shoal/v1.51
+security: []
+
+paths:
+  /services/{id}/plan:
+    post:
+      operationId: ServiceUpdatePlan
+      summary: Show what updating a service would do
+      description: Takes the same request as `POST /services/{id}/update`, and changes nothing.
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - name: version
+          in: query
+          required: true
+          description: The service's current `Version.Index`.
+          schema: {type: integer, format: int64}
+        - name: rollback
+          in: query
+          description: With `previous`, plans a rollback and ignores the body.
+          schema: {type: string, enum: [previous, none]}
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ServiceSpec"}
+      responses:
+        "200": {$ref: "#/components/responses/Plan"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/plan:
+    post:
+      operationId: ServiceCreatePlan
+      summary: Show what creating a service would do
+      description: Takes the same request as `POST /services/create`, and changes nothing.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ServiceSpec"}
+      responses:
+        "200": {$ref: "#/components/responses/Plan"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /plan:
+    post:
+      operationId: Plan
+      summary: Show what deploying a stack would do
+      description: Plans changes to several services together, and changes nothing.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PlanRequest"}
+      responses:
+        "200": {$ref: "#/components/responses/Plan"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /plan/check:
+    post:
+      operationId: PlanCheck
+      summary: Check that a plan is still current
+      description: |
+        To check a plan and apply it in one step, pass its index as the query parameter `check` of
+        `POST /services/create` or `POST /services/{id}/update`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PlanCheckRequest"}
+      responses:
+        "200":
+          description: Nothing that the plan depends on has changed.
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/{id}/rebalance:
+    post:
+      operationId: ServiceRebalance
+      summary: Start or stop rebalancing a service
+      description: |
+        Moves tasks to nodes that have fewer of them. The response does not wait for that; follow the progress in the
+        member `RebalanceStatus` of `GET /services/{id}`.
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - name: stop
+          in: query
+          description: Stop the rebalance in progress.
+          schema: {type: boolean, default: false}
+      responses:
+        "200":
+          description: The request was accepted.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  Warnings: {type: array, nullable: true, items: {type: string}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/{id}/autoscale:
+    get:
+      operationId: ServiceAutoscale
+      summary: Show a service's autoscaling status
+      parameters:
+        - $ref: "#/components/parameters/Service"
+      responses:
+        "200":
+          description: The leader's current view.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AutoscaleStatus"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /tasks/{id}/exec:
+    post:
+      operationId: TaskExec
+      summary: Create an exec instance in a task on any node
+      description: |
+        Works like `POST /containers/{id}/exec`. Use the ID with `POST /exec/{id}/start`, `POST /exec/{id}/resize` and
+        `GET /exec/{id}/json` on the same manager, which remembers it until five minutes after the process has exited.
+      parameters:
+        - name: id
+          in: path
+          required: true
+          description: A task ID or a unique prefix of one, `SERVICE.SLOT`, or `SERVICE.NODE` for a global service.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ExecConfig"}
+      responses:
+        "201":
+          description: The exec instance was created.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  Id: {type: string}
+        "403":
+          description: "`Privileged` was set."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Error"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /networks/trace:
+    post:
+      operationId: NetworkTrace
+      summary: Check each hop from this node to a service or address
+      description: Any node accepts this request. It waits up to four seconds for probes and for other nodes.
+      parameters:
+        - name: target
+          in: query
+          required: true
+          description: "`SERVICE` or `ADDRESS`, optionally followed by `:PORT` or `:PORT/PROTOCOL`."
+          schema: {type: string}
+          example: "web:80"
+      responses:
+        "200":
+          description: The findings, whether or not the target is reachable.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TraceReport"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /watch:
+    get:
+      operationId: Watch
+      summary: Stream changes to the swarm's state
+      description: |
+        To miss nothing, first list the objects, then watch from the lowest `X-Shoal-Version` header of those lists.
+        After a disconnect, resume on any manager from the version of the last `progress` event or of the last event
+        with `"last": true`.
+      parameters:
+        - name: from
+          in: query
+          description: Send the changes after this version. The default is the current version.
+          schema: {type: integer, format: int64}
+        - name: filters
+          in: query
+          description: |
+            A JSON object of filters, as for Docker's list routes. The keys are `kind`, `action`, `id` (a prefix),
+            `service` and `node` (full IDs).
+          schema: {type: string}
+          example: '{"kind": ["service", "task"]}'
+      responses:
+        "200":
+          description: An endless stream with one JSON object per line.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/WatchEvent"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "410":
+          description: The manager no longer has all changes after `from`. List again and watch from there.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Error"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /swarm/recover:
+    post:
+      operationId: SwarmRecover
+      summary: Recover a swarm that has lost quorum
+      description: |
+        Makes this node the only manager, with the state in its own Raft log. Changes that it has not received are
+        lost. The node must be a manager, but needs no leader.
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RecoverRequest"}
+      responses:
+        "200": {$ref: "#/components/responses/Recovery"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /swarm/backup:
+    post:
+      operationId: SwarmBackup
+      summary: Download an encrypted backup of the swarm's state
+      description: The backup includes every write that was acknowledged before the request. The key is not stored.
+      parameters:
+        - $ref: "#/components/parameters/BackupKey"
+      responses:
+        "200":
+          description: The backup.
+          content:
+            application/octet-stream:
+              schema: {type: string, format: binary}
+        "400": {$ref: "#/components/responses/Invalid"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /swarm/restore:
+    post:
+      operationId: SwarmRestore
+      summary: Restore a swarm from a backup
+      description: Makes this node the only manager. Except for a dry run, the node must not be part of a swarm.
+      parameters:
+        - $ref: "#/components/parameters/BackupKey"
+        - {name: listenAddr, in: query, schema: {type: string}, description: As `ListenAddr` of `POST /swarm/init`.}
+        - name: advertiseAddr
+          in: query
+          description: As `AdvertiseAddr` of `POST /swarm/init`.
+          schema: {type: string}
+        - name: dataPathAddr
+          in: query
+          description: As `DataPathAddr` of `POST /swarm/init`.
+          schema: {type: string}
+        - name: availability
+          in: query
+          description: The availability of this node.
+          schema: {type: string, enum: [active, pause, drain]}
+        - name: takeOver
+          in: query
+          description: Take over the nodes of the old swarm, even if they have newer changes.
+          schema: {type: boolean, default: false}
+        - name: dryRun
+          in: query
+          description: Verify the backup and report its contents, without restoring it.
+          schema: {type: boolean, default: false}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+      responses:
+        "200": {$ref: "#/components/responses/Recovery"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        default: {$ref: "#/components/responses/Error"}
+
+components:
+  parameters:
+    Service:
+      name: id
+      in: path
+      required: true
+      description: The ID or name of the service.
+      schema: {type: string}
+    BackupKey:
+      name: X-Shoal-Backup-Key
+      in: header
+      required: true
+      description: "`SWMKEY-1-` followed by a 256-bit key in base64 without padding."
+      schema: {type: string, pattern: "^SWMKEY-1-[A-Za-z0-9+/]{43}$"}
+
+  responses:
+    Plan:
+      description: The plan. A manager computes at most four at once and answers 503 to further requests.
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/PlanReport"}
+    Recovery:
+      description: What was kept and lost, or would be in a dry run.
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/RecoveryReport"}
+    Invalid:
+      description: A parameter or the body is invalid.
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/Error"}
+    NotFound:
+      description: An object that the request names does not exist.
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/Error"}
+    Conflict:
+      description: The request conflicts with the current state.
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/Error"}
+    Error:
+      description: Another error. A request that failed with 503 may succeed later or on another node.
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/Error"}
+
+  schemas:
+    Error:
+      type: object
+      properties:
+        message: {type: string}
+
+    ServiceSpec:
+      type: object
+      description: Docker's ServiceSpec.
+    NetworkSpec:
+      type: object
+      description: A network, with the members of Docker's `POST /networks/create`.
+
+    PlanRequest:
+      type: object
+      properties:
+        Services:
+          type: array
+          description: Each service is updated if one with its name exists, and created otherwise.
+          items: {$ref: "#/components/schemas/ServiceSpec"}
+        Networks:
+          type: array
+          description: Networks to treat as existing. The services may refer to them by name.
+          items: {$ref: "#/components/schemas/NetworkSpec"}
+        Secrets: {type: array, items: {type: string}, description: Names of secrets to treat as existing.}
+        Configs: {type: array, items: {type: string}, description: Names of configs to treat as existing.}
+        Remove: {type: array, items: {type: string}, description: Services to remove.}
+
+    PlanCheckRequest:
+      type: object
+      properties:
+        Services: {type: array, items: {type: string}, description: The IDs or names of the plan's services.}
+        Index: {type: integer, format: int64, description: The plan's `Index`.}
+
+    PlanReport:
+      type: object
+      properties:
+        Index:
+          type: integer
+          format: int64
+          description: The check index, which is the latest version of everything that the plan depends on.
+        Complete: {type: boolean, description: False if the simulation was stopped after too many steps.}
+        Duration:
+          type: integer
+          format: int64
+          description: Nanoseconds of update delays and monitoring, assuming that tasks start at once.
+        Truncated: {type: boolean, description: True if not all tasks are listed. The counts still cover all.}
+        Services: {type: array, items: {$ref: "#/components/schemas/PlanService"}}
+
+    PlanService:
+      type: object
+      properties:
+        ID: {type: string, description: Absent if the service would be created.}
+        Name: {type: string}
+        Action: {type: string, enum: [create, update, remove, none]}
+        Create: {type: integer, description: Tasks that would be added.}
+        Replace: {type: integer, description: Tasks that would be replaced.}
+        Stay: {type: integer, description: Tasks that would keep running.}
+        Remove: {type: integer, description: Tasks that would be removed.}
+        Waiting: {type: integer, description: New tasks for which no node would be found.}
+        UpdateState: {type: string, description: The state in which the update would end. Absent without an update.}
+        Message: {type: string, description: The update's final message.}
+        Tasks: {type: array, items: {$ref: "#/components/schemas/PlanTask"}}
+
+    PlanTask:
+      type: object
+      properties:
+        Action: {type: string, enum: [stay, create, replace, remove]}
+        Slot: {type: integer, description: Absent for a global service.}
+        TaskID: {type: string, description: "The current task, if there is one."}
+        FromNodeID: {type: string, description: The node of the current task.}
+        FromHostname: {type: string}
+        ToNodeID: {type: string, description: The node on which the task would run.}
+        ToHostname: {type: string}
+        Err: {type: string, description: Why the new task would not run.}
+
+    AutoscaleStatus:
+      type: object
+      properties:
+        Min: {type: integer}
+        Max: {type: integer}
+        Replicas: {type: integer, description: The current number of replicas.}
+        Wanted: {type: integer, description: The number of replicas that the load alone calls for.}
+        Coming: {type: integer, description: Tasks that are starting and do not count yet.}
+        Missing: {type: integer, description: Running tasks without a measurement.}
+        Gauges:
+          type: array
+          description: One entry for each target.
+          items:
+            type: object
+            properties:
+              Name: {type: string}
+              Value: {type: string, description: "The average per task with its unit, or `unknown`."}
+              Target: {type: string}
+              Tasks: {type: integer, description: The number of tasks that were measured.}
+        State: {type: string, description: "What the autoscaler is waiting for or will do next, for display."}
+        Next: {type: string, format: date-time, description: The earliest time of a pending scale-down.}
+        Last:
+          type: object
+          description: The last scaling decision.
+          properties:
+            Asked: {type: integer, description: The number of replicas that a user last requested.}
+            DecidedAt: {type: string, format: date-time}
+            From: {type: integer}
+            To: {type: integer}
+            Reason: {type: string}
+
+    ExecConfig:
+      type: object
+      properties:
+        Cmd: {type: array, items: {type: string}}
+        Env: {type: array, items: {type: string}}
+        User: {type: string}
+        WorkingDir: {type: string}
+        Privileged: {type: boolean, description: Must be false.}
+        Tty: {type: boolean}
+        ConsoleSize: {type: array, items: {type: integer}, description: Rows and columns.}
+        AttachStdin: {type: boolean}
+        AttachStdout: {type: boolean}
+        AttachStderr: {type: boolean}
+        DetachKeys: {type: string}
+
+    TraceReport:
+      type: object
+      description: "`Title`, `Text` and `Advice` are meant for people and may change between releases."
+      properties:
+        ServiceID: {type: string, description: "The target's service, if it has one."}
+        Verdict:
+          type: string
+          enum: [unknown, reachable, partly, unreachable]
+          description: |
+            `reachable` if the target answered on a path and no hop failed, `partly` if it answered and a hop failed,
+            `unreachable` if a hop failed and it never answered, and `unknown` otherwise.
+        Ways:
+          type: array
+          description: The paths to the target that were checked.
+          items:
+            type: object
+            properties:
+              Title: {type: string}
+              NodeID:
+                type: string
+                description: If set, the entry is that node's view of the nearest preceding entry without a `NodeID`.
+              Answered: {type: boolean, description: Whether the target answered on this path.}
+              Hops: {type: array, items: {$ref: "#/components/schemas/TraceHop"}}
+
+    TraceHop:
+      type: object
+      properties:
+        Kind: {type: string, description: "What was checked, such as `name`, `tunnel`, `mtu` or `program`."}
+        State: {type: string, enum: [ok, note, failed]}
+        Text: {type: string}
+        Advice: {type: string, description: What to do about the finding.}
+
+    WatchEvent:
+      type: object
+      properties:
+        version: {type: integer, format: int64, description: The version of the state after the change.}
+        action:
+          type: string
+          enum: [create, update, remove, progress, error]
+          description: "`progress` means that all changes up to `version` were sent. `error` ends the stream."
+        kind: {type: string, enum: [node, service, task, network, secret, config]}
+        id: {type: string}
+        last: {type: boolean, description: Whether this is the last event of its version.}
+        object: {type: object, description: "The object after the change, or before its removal."}
+        error: {type: string, description: Why the stream ends.}
+
+    RecoverRequest:
+      type: object
+      properties:
+        ListenAddr: {type: string, description: Replaces the node's listen address.}
+        AdvertiseAddr: {type: string, description: Replaces the node's advertised address.}
+        DataPathAddr: {type: string, description: Replaces the node's data path address.}
+        DryRun: {type: boolean, description: "Report what would be kept and lost, without recovering."}
+        Force: {type: boolean, description: "Take over all nodes, even if they have a leader or newer changes."}
+
+    RecoveryReport:
+      type: object
+      properties:
+        NodeID: {type: string, description: This node.}
+        Generation:
+          type: object
+          description: Each recovery or restore starts a new generation of the swarm.
+          properties:
+            Number: {type: integer}
+            ID: {type: string}
+            NodeID: {type: string, description: The node on which the swarm was recovered.}
+            RecoveredAt: {type: string, format: date-time}
+            TakeOver: {type: integer, format: int64, description: "The rank of the latest take-over, if any."}
+        Kept:
+          type: object
+          description: The number of objects in the recovered state.
+          properties:
+            Services: {type: integer}
+            Tasks: {type: integer}
+            Nodes: {type: integer}
+            Networks: {type: integer}
+            Secrets: {type: integer}
+            Configs: {type: integer}
+        LastIndex: {type: integer, format: int64, description: The index of the last entry in the Raft log.}
+        LastChange: {type: string, format: date-time, description: The time of the last change in the state.}
+        ManagerRuns:
+          type: boolean
+          description: Whether this node's manager was running. The next four members are known only if it was.
+        Led: {type: boolean, description: "Whether this node is the leader, or was when quorum was lost."}
+        Leader: {type: string, description: "The hostname of the current leader, if there is one."}
+        SilentMs: {type: integer, format: int64, description: Milliseconds since this node last heard from a leader.}
+        NotKnownCommitted: {type: integer, description: Log entries that may not have been committed. They are kept.}
+        Damage: {type: string, description: Which part of the log cannot be read.}
+        LogKeptAt: {type: string, description: The directory to which the old log was moved.}
+        GivenUp:
+          type: array
+          description: The other managers, which become workers.
+          items:
+            type: object
+            properties:
+              ID: {type: string}
+              Hostname: {type: string}
+              Addr: {type: string}
+              Reachable: {type: boolean, description: "Whether it responds now, and so may have newer changes."}
+        Copy: {type: boolean, description: "The state is a copy, so the original swarm's nodes are not contacted."}
+        ComparedWith: {type: string, description: The leader of the running swarm that `Lost` refers to.}
+        Lost:
+          type: array
+          description: Changes that the running swarm has and the recovered state lacks.
+          items:
+            type: object
+            properties:
+              Kind: {type: string, enum: [service, network, secret, config, node, swarm]}
+              ID: {type: string}
+              Name: {type: string}
+              Change: {type: string, enum: [created, changed, removed]}

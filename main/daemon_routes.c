@@ -1,0 +1,30 @@
+/*
+ * Registration of all API handlers.
+ *
+ * This is a file of its own so that the reference generator can link it and list the routes that
+ * the daemon really serves.
+ */
+#include "api/cluster/swarm.h"
+#include "api/engine_api.h"
+#include "main/daemon.h"
+
+void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
+{
+	api_ping_add(d->router, &d->ping);
+	api_containers_add(d->router, d->engine);
+	api_exec_add(d->router, d->engine, swarm);
+	api_images_add(d->router, d->engine);
+	api_networks_add(d->router, d->engine, swarm);
+	api_trace_add(d->router, swarm);
+	api_volumes_add(d->router, d->engine);
+	api_system_add(d->router, d->engine, swarm);
+	api_events_add(d->router, d->engine);
+	api_swarm_add(d->router, swarm);
+	api_recovery_add(d->router, swarm);
+	api_services_add(d->router, swarm);
+	api_plans_add(d->router, swarm);
+	api_secrets_add(d->router, swarm);
+	api_tasks_add(d->router, swarm);
+	api_nodes_add(d->router, swarm);
+	api_watch_add(d->router, swarm);
+}

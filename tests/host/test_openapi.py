@@ -1,0 +1,98 @@
+"""A real daemon's responses agree with the OpenAPI file and the page of API coverage."""
+
+import contextlib
+import json
+import re
+
+import needs
+from enginelib import IMAGE
+from referencelib import DOCS, needs_yaml, operations, resolved, routes
+from shoaldlib import Connection
+from waiting import wait_for
+
+pytestmark = [*needs.ENGINE, needs_yaml]
+TYPES = {"object": dict, "array": list, "string": str, "integer": int, "boolean": bool}
+KEY = {"X-Shoal-Backup-Key": "SWMKEY-1-" + "A" * 43}
+SPEC = {"Name": "web", "Labels": {"shoal.autoscale.max": "1", "shoal.autoscale.cpu": "70"},
+        "TaskTemplate": {"ContainerSpec": {"Image": IMAGE, "Command": ["sleep", "1000"], "StopGracePeriod": 0}}}
+
+
+@contextlib.contextmanager
+def response_to(daemon, method, path, body=None, headers=None):
+    with contextlib.closing(Connection(daemon.sock)) as connection:
+        connection.request(method, path, json.dumps(body) if isinstance(body, dict) else body,
+                           {"Content-Type": "application/json", **(headers or {})})
+        yield connection.getresponse()
+
+
+def assert_conforms(value, schema, where):
+    """Stricter than JSON Schema: a member that the schema does not describe is an error."""
+    schema = resolved(schema)
+    if value is None and schema.get("nullable"):
+        return
+    assert type(value) is TYPES[schema["type"]] and value in schema.get("enum", [value]), (where, value)
+    if "properties" in schema:
+        assert set(value) <= set(schema["properties"]), where
+        for name, member in value.items():
+            assert_conforms(member, schema["properties"][name], f"{where}.{name}")
+    for item in value if "items" in schema else []:
+        assert_conforms(item, schema["items"], f"{where}[]")
+
+
+def test_every_extension_responds_as_described(swarm):
+    succeeded = set()
+
+    def call(name, status, target="web", query="", body=None, headers=None, lines=1):
+        method, path, operation = operations()[name]
+        parameters = {resolved(parameter)["name"] for parameter in operation.get("parameters", [])}
+        assert {*re.findall(r"(\w+)=", query), *(headers or {})} <= parameters
+        content = resolved(operation["responses"][str(status)]).get("content", {})
+        with response_to(swarm, method, f"{path.format(id=target)}?{query}", body, headers) as response:
+            assert response.status == status, (name, response.read())
+            if status < 300:
+                succeeded.add(name)
+            if "application/json" not in content:
+                return response.read()
+            for _ in range(lines):
+                value = json.loads(response.readline())
+                assert_conforms(value, content["application/json"]["schema"], name)
+            return value
+
+    call("ServiceCreatePlan", 200, body=SPEC)
+    call("ServiceCreatePlan", 400, body={"Name": "web"})
+    with response_to(swarm, "POST", "/services/create", SPEC) as response:
+        assert response.status == 201, response.read()
+    wait_for("the task runs", lambda: swarm.docker("service", "ls", "--format", "{{.Replicas}}") == "1/1")
+
+    version = swarm.docker("service", "inspect", "-f", "{{.Version.Index}}", "web")
+    call("ServiceUpdatePlan", 200, query=f"version={version}", body={**SPEC, "Labels": {}})
+    call("ServiceUpdatePlan", 409, query="version=1", body=SPEC)
+
+    def plan_is_current():
+        index = call("Plan", 200, body={"Services": [SPEC]})["Index"]
+        with contextlib.suppress(AssertionError):  # The state may change between the two requests.
+            return call("PlanCheck", 200, body={"Services": ["web"], "Index": index}) is not None
+
+    wait_for("a plan is current", plan_is_current)
+    call("PlanCheck", 409, body={"Services": ["web"], "Index": 1})
+    call("ServiceRebalance", 200, query="stop=false")
+    call("ServiceRebalance", 404, target="missing")
+    assert call("ServiceAutoscale", 200)["Max"] == 1
+    call("TaskExec", 201, target="web.1", body={"Cmd": ["true"]})
+    call("TaskExec", 403, target="web.1", body={"Cmd": ["true"], "Privileged": True})
+    assert call("NetworkTrace", 200, query="target=web")["Ways"]
+    call("NetworkTrace", 404, query="target=missing")
+    call("Watch", 200, query=f"from={int(version) - 1}", lines=2)
+    call("SwarmRecover", 200, body={"DryRun": True})
+    call("SwarmBackup", 400)
+    backup = call("SwarmBackup", 200, headers=KEY)
+    assert call("SwarmRestore", 200, query="dryRun=true", body=backup, headers=KEY)["Kept"]["Services"] == 1
+    assert succeeded == set(operations())
+
+
+def test_routes_listed_as_not_implemented_answer_501(daemon):
+    missing = [row for row in routes(DOCS / "api-coverage.md", "Docker's routes") if "501" in row[3]]
+    assert missing
+    for method, path, name, _ in missing:
+        with response_to(daemon, method, path.format(id="x", name="x")) as response:
+            assert response.status == 501, name
