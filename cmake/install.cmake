@@ -1,5 +1,5 @@
-# `cmake --install BUILD --prefix PREFIX`: the programs, which find each other in one folder, and the
-# units of systemd with the path that the daemon has there.
+# `cmake --install BUILD --prefix PREFIX` installs the programs, which must share one directory, the
+# systemd units with the daemon's path filled in, and the documentation.
 include(GNUInstallDirs)
 install(TARGETS shoald shoal shoal-shim shoal-init shoal-oci RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES deploy/shoal.slice deploy/shoald.socket DESTINATION lib/systemd/system)
@@ -7,3 +7,15 @@ install(CODE "
 	file(READ \"${PROJECT_SOURCE_DIR}/deploy/shoald.service\" unit)
 	string(REPLACE /usr/local/bin \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}\" unit \"\${unit}\")
 	file(WRITE \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/systemd/system/shoald.service\" \"\${unit}\")")
+
+install(FILES docs/reference/labels.md docs/reference/licences.md docs/reference/openapi.yaml
+	DESTINATION ${CMAKE_INSTALL_DOCDIR})
+if(TARGET reference-files)
+	set(generated ${PROJECT_BINARY_DIR}/reference)
+	install(FILES ${generated}/shoal.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
+	install(FILES ${generated}/shoald.8 ${generated}/shoal-oci.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
+	install(FILES ${generated}/shoal.bash RENAME shoal
+		DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
+	install(FILES ${generated}/shoal.zsh RENAME _shoal DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
+	install(FILES ${generated}/shoal.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d)
+endif()

@@ -52,6 +52,26 @@ def test_the_units_name_the_installed_daemon(package):
     assert "\nExecStart=/usr/bin/shoald\n" in (units / "shoald.service").read_text()
 
 
+def test_documentation_and_completion_are_where_debian_looks(package):
+    file, root, _ = package
+    for name in ("man/man1/shoal.1.gz", "man/man8/shoald.8.gz", "man/man8/shoal-oci.8.gz", "doc/shoal/licences.md",
+                 "doc/shoal/openapi.yaml", "doc/shoal/third-party/libseccomp.copyright"):
+        assert (root / "usr/share" / name).stat().st_mode & 0o777 == 0o644, name
+    for shell, name in {"bash": "bash-completion/completions/shoal", "zsh": "zsh/vendor-completions/_shoal",
+                        "fish": "fish/vendor_completions.d/shoal.fish"}.items():
+        assert (root / "usr/share" / name).read_text() == run(root / "usr/bin/shoal", "completion", shell)
+    assert "libseccomp (= " in run("dpkg-deb", "-f", file, "Built-Using")
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("lexgrog"), reason="needs man-db")
+@pytest.mark.parametrize("name", ["shoal", "shoald", "shoal-oci"])
+def test_man_finds_and_indexes_the_page(package, name):
+    man = ["man", "--manpath", package[1] / "usr/share/man"]
+    assert "SEE ALSO" in run(*man, name)
+    assert f'"{name} - ' in run("lexgrog", run(*man, "--where", name).strip())
+
+
 def test_dpkg_is_told_of_libraries_and_settings(package):
     file, root, control = package
     needs = run("dpkg-deb", "-f", file, "Depends")
