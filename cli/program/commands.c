@@ -1,6 +1,8 @@
 /*
- * The commands of the swarm, with their flags; those of one host are in commands_engine.c. The
- * names and the letters are docker's.
+ * The swarm commands and their flags.
+ *
+ * Names and short options are Docker's. The commands for a single host are in commands_engine.c.
+ * Regenerate the reference pages after changing a table.
  */
 #include "cli/program/commands.h"
 
@@ -10,7 +12,7 @@
 #define DETACH \
 	{"detach", 'd', FLAG_BOOL, \
 	 "Exit immediately instead of waiting for the service to converge"}
-/* What is waited for is a service. */
+/* For commands that wait until a service has converged. */
 #define CONVERGE \
 	DETACH, \
 	{"converge-deadline", 0, FLAG_DURATION, \
@@ -35,7 +37,7 @@ static const struct flag task_flags[] = {
 	FILTER, FORMAT, QUIET, NO_TRUNC, {"no-resolve", 0, FLAG_BOOL, "Do not map IDs to names"}};
 
 /* clang-format off */
-/* What `swarm init` and `swarm update` both take. */
+/* The flags that `swarm init` and `swarm update` share. */
 #define SWARM_FLAGS \
 	{"external-ca", 0, FLAG_ABSENT, "the swarm always issues its own certificates"}, \
 	{"autolock", 0, FLAG_BOOL, REFUSED("managers cannot be locked")}, \
@@ -68,7 +70,7 @@ static const struct flag join_flags[] = {
 };
 
 /* clang-format off */
-/* Addresses, when they change. */
+/* New addresses for a node that recovers or restores a swarm. */
 #define SWARM_ADDRESS_FLAGS \
 	{"advertise-addr", 0, FLAG_STRING, "Advertised address (<ip|interface>[:port])"}, \
 	{"data-path-addr", 0, FLAG_STRING, "Address or interface for data path traffic"}, \
@@ -104,7 +106,7 @@ static const struct flag join_token_flags[] = {
 #define WITH_LOGIN \
 	{"with-registry-auth", 0, FLAG_BOOL, \
 	 "Send registry authentication details to swarm agents"}
-/* What `service create` and `service update` both take; the plain values are rows of the model. */
+/* The flags of both `service create` and `service update`; SERVICE_SETTINGS adds scalar ones. */
 #define SETTING_FLAG_TEXT FLAG_STRING
 #define SETTING_FLAG_BOOL FLAG_BOOL
 #define SETTING_FLAG_OPT_BOOL FLAG_BOOL

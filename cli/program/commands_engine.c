@@ -1,6 +1,8 @@
 /*
- * The commands of one host, with their flags: containers, images, networks, volumes, the daemon
- * itself. The names and the letters are docker's.
+ * The commands for a single host and their flags.
+ *
+ * They cover containers, images, networks, volumes and the daemon itself. Names and short options
+ * are Docker's. Regenerate the reference pages after changing a table.
  */
 #include "cli/program/commands.h"
 
@@ -214,7 +216,7 @@ static const struct flag events_flags[] = {
 	{"since", 0, FLAG_STRING, "Show all events created since timestamp"},
 	{"until", 0, FLAG_STRING, "Stream events until this timestamp"},
 };
-/* `create` has them all but for the first RUN_ONLY. */
+/* `create` shares this table, without its first RUN_ONLY rows. */
 #define RUN_ONLY 3
 static const struct flag run_flags[] = {
 	{"detach", 'd', FLAG_BOOL, "Run container in background and print container ID"},
@@ -322,7 +324,7 @@ static const struct flag run_flags[] = {
 	{"workdir", 'w', FLAG_STRING, "Working directory inside the container"},
 };
 
-/* Of these, what can be changed later. */
+/* The flags of `update`: the settings of `run` that can be changed later. */
 static const struct flag limits_flags[] = {
 	{"blkio-weight", 0, FLAG_ABSENT, "block I/O weights are not implemented"},
 	{"cpu-period", 0, FLAG_INT, "Limit CPU CFS period, in microseconds"},

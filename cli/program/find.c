@@ -1,5 +1,5 @@
 /*
- * Finding commands. See find.h.
+ * Command lookup, and the tables of groups and of unsupported Docker commands.
  */
 #include "cli/program/find.h"
 
@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "cli/text.h"
 
-#define PATH_WORDS 2 /* of a command: "service create" */
+#define PATH_WORDS 2 /* most words in a command's path, as in "service create" */
 
 static const struct command_set *const sets[] = {&cli_engine_commands, &cli_swarm_commands};
 
@@ -43,7 +43,7 @@ const struct command *command_next(const struct command *at)
 	return NULL;
 }
 
-/* The next name of a list like "container ls, container list"; NULL at its end. */
+/* Iterates over a list like "container ls, container list". Returns NULL after the last name. */
 static const char *name_next(const char *list, const char *at)
 {
 	if (at)
@@ -152,7 +152,7 @@ const char *command_instead(const char *path)
 	return NULL;
 }
 
-/* Compares with one name, and with its group when the text has one word. */
+/* Updates the best match with `name`, or with only its first word if `text` is a single word. */
 static void near_one(const char *text, const char *name, size_t *best, char **ret)
 {
 	auto_free char *whole = xstrndup(name, strcspn(name, ","));

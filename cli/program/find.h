@@ -1,5 +1,8 @@
 /*
- * The tables of commands as one: finding by name, and what to say when nothing is found. Pure.
+ * Command lookup.
+ *
+ * These functions present the command tables as one list, find commands by name or alias, and
+ * suggest an alternative for an unknown command. They do no I/O.
  */
 #pragma once
 
@@ -31,23 +34,27 @@ struct command_members {
 	size_t n;
 };
 
-/* The command after `at`, in the help's order; the first for NULL, NULL after the last. */
+/* Iterates over all commands: returns the first for NULL, and NULL after the last. */
 const struct command *command_next(const struct command *at);
-/* By its path ("service create") or another of its names. */
+/* Returns the command with this path or alias, such as "service create", or NULL. */
 const struct command *command_find(const char *path);
-/* The command that the first words name, and how many of them do. */
+/*
+ * Returns the command that the first one or two of the `n` words name, or NULL. Sets *ret_used to
+ * the number of words in its name. `n` must not be 0.
+ */
 const struct command *command_of_words(size_t n, char **words, size_t *ret_used);
 
 /*
- * What the command is called in the group: "ls" for `ps` in "container"; its path for "". NULL when
- * it is not of the group. Lent, up to the next comma.
+ * Returns the command's name within a group, such as "ls" for `ps` in "container", or NULL if it is
+ * not in the group. The group "" has the top-level commands. The result points into the table and
+ * ends at a comma or at the end of the string.
  */
 const char *command_in_group(const struct command *cmd, const char *group);
 bool command_is_group(const char *word);
 /* Returns the commands of a group, sorted by their names in it. The caller frees `v`. */
 struct command_members command_members(const char *group);
 
-/* What serves instead of a command of docker's that no daemon of ours does; NULL for others. */
+/* Returns what to do instead of a Docker command that Shoal lacks, or NULL for any other path. */
 const char *command_instead(const char *path);
-/* The path that was meant by one that nothing has, as far as can be guessed. Free with free(). */
+/* Returns the most similar command or group, or NULL if none is close. The caller frees it. */
 char *command_near(const char *path);

@@ -1,5 +1,5 @@
 /*
- * Help texts, laid out as docker's. See help.h.
+ * Help output, in the layout of Docker's CLI.
  */
 #include "cli/program/help.h"
 
@@ -11,7 +11,7 @@
 
 #define HELP_WIDTH 80
 
-/* Those that are typed most stand first. */
+/* The most frequently used commands, which are listed first. */
 static const char *const common[] = {"run", "exec", "ps", "images", "logs", "version", "info"};
 
 static int flag_order(const void *a, const void *b)

@@ -1,5 +1,7 @@
 /*
- * What --help prints, of the program, a group or a command.
+ * The output of --help for the program, a group of commands or one command.
+ *
+ * The reference generator and shell completion share the functions that describe flags.
  */
 #pragma once
 
@@ -7,6 +9,7 @@
 
 void help_program(FILE *out);
 void help_group(FILE *out, const char *group);
+/* Prints only the usage line. */
 void help_usage(FILE *out, const struct command *cmd);
 void help_command(FILE *out, const struct command *cmd);
 

@@ -1,6 +1,8 @@
 /*
- * The program around the commands: global flags, finding the command, what is said when it is
- * misused. See program.h.
+ * Command dispatch.
+ *
+ * This file parses the global flags, finds the command, checks its arguments and reports usage
+ * errors.
  */
 #include "cli/program/program.h"
 
@@ -13,7 +15,7 @@
 #include "cli/program/help.h"
 #include "cli/text.h"
 
-/* Docker's. Those without a help say how much docker's command tells of itself. */
+/* These are Docker's global flags. --debug and --log-level are accepted and ignored. */
 #define NO_TLS "to reach a remote daemon, forward its socket with 'ssh -L'"
 const struct flag cli_global_flags[] = {
 	{"config", 0, FLAG_STRING,
@@ -39,7 +41,7 @@ static int usage_error(struct cli *c, const struct command *cmd, const char *why
 	return status;
 }
 
-/* Why there is no such command, and what else there is. */
+/* Reports an unknown or unsupported command, with an alternative if there is one. */
 static int unknown_command(struct cli *c, const char *path, const char *group)
 {
 	const char *instead = command_instead(path);
@@ -123,7 +125,7 @@ static const char *program_host_of(const struct flags *f)
 	return host && *host ? host : CLI_HOST_DEFAULT;
 }
 
-/* "shoal help run" is "shoal run --help". */
+/* Treats "shoal help run" like "shoal run --help". */
 static int help_of_words(struct cli *c, size_t n, char **words)
 {
 	const struct command *cmd;
