@@ -1,6 +1,8 @@
 /*
- * Putting the node's parts together, and taking them apart again in the right order: nothing is
- * closed before what stands on it.
+ * Daemon startup, signal handling and shutdown.
+ *
+ * Components close in this order: HTTP server, swarm node, engine. Each uses the later ones, so
+ * none is closed while it still has a user.
  */
 #include "main/daemon.h"
 
@@ -12,7 +14,7 @@
 #include "base/file.h"
 #include "base/log.h"
 
-#define SERVER_GRACE_MS 1000 /* milliseconds for requests under way when the daemon stops */
+#define SERVER_GRACE_MS 1000 /* time for requests in progress to finish at shutdown */
 
 /* ---- Starting ---- */
 
@@ -24,7 +26,7 @@ static void ping_info(struct api_ping_info *ret, void *data)
 				      .builder_version = "1"};
 }
 
-/* Events of the cluster's objects come from the manager's store, while there is one. */
+/* Publishes the store's changes as events for as long as this node is a manager. */
 static void on_manager(void *arg, struct manager *m)
 {
 	struct daemon *d = arg;
@@ -58,7 +60,7 @@ static int listen_all(struct daemon *d, struct err *e)
 	return 0;
 }
 
-/* The program of that name beside this one, unless another is given. */
+/* Returns a copy of `given`, or else the path of `name` in the directory of this executable. */
 static char *program_path(const char *given, const char *name)
 {
 	char exe[4096];
@@ -127,7 +129,7 @@ static void daemon_withdrawn(void *arg)
 {
 	struct daemon *d = arg;
 
-	if (!d->stopping) /* a second signal does not wait */
+	if (!d->stopping) /* a second signal may have started the shutdown already */
 		daemon_stop(d);
 }
 
@@ -159,7 +161,10 @@ static void daemon_tell_reload(struct daemon *d)
 	engine_event(d->engine, &ev);
 }
 
-/* What can change while it runs: how registries are reached, and how much is logged. */
+/*
+ * Reloads the registry settings and the log level. The rows of main/daemon_flags.c that have
+ * `reloads` set must match what is applied here.
+ */
 static void daemon_on_hangup(uv_signal_t *s, int number)
 {
 	struct daemon *d = s->data;
@@ -274,7 +279,10 @@ static void server_closed(void *arg)
 		swarm_closed(d);
 }
 
-/* Something hangs in the kernel, or a peer does. Everything is written; containers do not care. */
+/*
+ * Exits when shutdown is stuck on the kernel or on a peer. That is safe because all state is
+ * already on disk and containers do not depend on the daemon.
+ */
 static void on_deadline(uv_timer_t *t)
 {
 	struct daemon *d = t->data;

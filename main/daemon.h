@@ -1,6 +1,8 @@
 /*
- * The daemon of one node, put together: loop, engine, swarm, router and server. Included by main's
- * own files alone.
+ * The daemon's top-level state.
+ *
+ * struct daemon owns the event loop, the container engine, the swarm node, the API router and the
+ * HTTP server. Only files in main include this header.
  */
 #pragma once
 
@@ -16,18 +18,19 @@ struct swarm_events;
 
 struct daemon {
 	uv_loop_t loop;
-	int argc; /* read again on SIGHUP */
+	int argc; /* the command line is parsed again on SIGHUP */
 	char **argv;
 	struct daemon_options options;
 	char *shim, *init;
-	struct generics generic;   /* what tasks can reserve here */
-	struct task_permit permit; /* what they may have; its list is the options' */
+	struct generics generic; /* generic resources that tasks can reserve */
+	/* privileges allowed to tasks; borrows the device list from `options` */
+	struct task_permit permit;
 	struct api_router *router;
 	struct http_server *server;
 	struct api_ping ping;
 	struct engine *engine;
 	struct swarm *swarm;
-	struct swarm_events *swarm_events; /* while this node is a manager */
+	struct swarm_events *swarm_events; /* NULL unless this node is a manager */
 	uv_signal_t term, interrupt, hangup, power;
 	uv_timer_t deadline;
 	bool has_pidfile, stopping;
@@ -35,17 +38,17 @@ struct daemon {
 };
 
 /*
- * Listens, opens all parts, and says that it is ready. Blocks; who connects meanwhile waits in the
- * kernel. What was opened is closed by daemon_stop() also after a failure.
+ * Opens the API sockets, starts all components and notifies systemd. It blocks meanwhile, so early
+ * clients wait in the listen backlog. The caller must call daemon_stop() even if this fails.
  */
 int daemon_start(struct daemon *d, struct err *e);
-/* Closes all parts, each after what stands on it; the loop ends after the last. */
+/* Starts an asynchronous shutdown. The event loop exits once the last component has closed. */
 void daemon_stop(struct daemon *d);
 
 /* Adds the handlers of all API routes to the daemon's router. */
 void daemon_routes_add(struct daemon *d, struct api_swarm *swarm);
 
-/* daemon_notify.c: tells systemd, or whoever set NOTIFY_SOCKET ("READY=1"). */
+/* Sends a state such as "READY=1" to NOTIFY_SOCKET, if that is set. Errors are ignored. */
 void daemon_notify(const char *state);
-/* Writes the pid file. -EBUSY when it names another daemon that lives. */
+/* Writes the PID file. Returns -EBUSY if the file names another running shoald. */
 int daemon_pidfile_write(const char *path, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See daemon_docker.h.
+ * The table of dockerd's settings that Shoal lacks, and the conversion of structured settings.
  */
 #include "main/daemon_docker.h"
 
@@ -15,7 +15,7 @@ const struct docker_setting daemon_docker_settings[] = {
 	{"storage-opts", {"[]"}, "Shoal always uses overlayfs"},
 	{"log-driver", {"\"" LOG_DRIVER_DEFAULT "\""}, "set the driver for each container"},
 	{"log-opts", {"{}"}, "set them for each container"},
-	{"live-restore", {"true", "false"}, NULL}, /* containers outlive the daemon in any case */
+	{"live-restore", {"true", "false"}, NULL}, /* containers always outlive the daemon */
 	{"exec-opts",
 	 {"[]", "[\"native.cgroupdriver=systemd\"]", "[\"native.cgroupdriver=cgroupfs\"]"},
 	 "see --cgroup-parent"},
@@ -28,9 +28,9 @@ const struct docker_setting daemon_docker_settings[] = {
 	{"userns-remap", {"\"\""}, NULL},
 	{"no-new-privileges", {"false"}, "set it for each container"},
 	{"iptables", {"true"}, NULL},
-	{"ip6tables", {""}, NULL}, /* only networks with IPv6 have rules for it */
+	{"ip6tables", {""}, NULL}, /* only IPv6 networks get IPv6 rules */
 	{"ip-forward", {"true"}, NULL},
-	{"userland-proxy", {""}, NULL}, /* only ports that ask for it are relayed */
+	{"userland-proxy", {""}, NULL}, /* only ports that need it use a relay */
 	{"experimental", {""}, NULL},
 	{"features", {""}, NULL},
 	{"builder", {""}, NULL},
@@ -66,7 +66,10 @@ int daemon_docker_setting(const char *key, const json_t *value, struct err *e)
 		       s->key, s->instead ? "; " : "", str_or_empty(s->instead));
 }
 
-/* {"bridge": {"KEY": "VALUE"}}. What has another shape stays as it is, and is refused later. */
+/*
+ * Converts {"bridge": {"KEY": "VALUE"}} to ["bridge=KEY=VALUE"]. Values of any other shape are
+ * copied unchanged, so that validation rejects them later.
+ */
 static json_t *options_as_flags(json_t *drivers)
 {
 	json_t *list = json_array(), *options, *value;

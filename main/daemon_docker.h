@@ -1,7 +1,8 @@
 /*
- * What people bring along in dockerd's daemon.json: a setting that asks for what Shoal does anyway
- * is taken, any other is refused with what to do instead. Called by daemon_options.c for keys that
- * are not Shoal's own.
+ * Compatibility with dockerd's daemon.json.
+ *
+ * Users bring files with keys that Shoal does not have. Such a key is accepted if its value matches
+ * what Shoal does anyway. Any other value is refused, with advice where there is an alternative.
  */
 #pragma once
 
@@ -17,7 +18,13 @@ struct docker_setting {
 /* Ends with a row whose key is NULL. */
 extern const struct docker_setting daemon_docker_settings[];
 
-/* 0: nothing is to be done for it. -EINVAL: it asks for more. -ENOENT: dockerd has no such key. */
+/*
+ * Validates a key that is not one of Shoal's settings. Returns 0 if it can be ignored, -EINVAL if
+ * Shoal does not support the value, or -ENOENT, without setting `e`, if the key is unknown.
+ */
 int daemon_docker_setting(const char *key, const json_t *value, struct err *e);
-/* Rewrites "default-address-pools" and "default-network-opts" as lists of what their flags take. */
+/*
+ * Converts "default-address-pools" and "default-network-opts" in place from dockerd's objects to
+ * lists of strings in the syntax of their flags.
+ */
 void daemon_docker_as_flags(json_t *root);

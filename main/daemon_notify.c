@@ -1,6 +1,5 @@
 /*
- * What the daemon tells those who started it: its state to systemd (sd_notify(3)) and its process
- * id in a file.
+ * Status reporting to the service manager: sd_notify(3) messages and the PID file.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -33,7 +32,7 @@ void daemon_notify(const char *state)
 			     (socklen_t)(offsetof(struct sockaddr_un, sun_path) + n));
 }
 
-/* A number may have been given to another program since, or be a dead one's, not yet reaped. */
+/* Returns whether `pid` is another live shoald. The PID may have been reused or be a zombie. */
 static bool is_daemon(long pid)
 {
 	auto_free char *path = xasprintf("/proc/%ld/stat", pid);

@@ -1,6 +1,7 @@
 /*
- * See daemon_options.h. One table of flags, whose names are the keys of daemon.json as well; a
- * value may stand in one place only, as dockerd has it.
+ * Parsing and validation of the daemon's flags and configuration file.
+ *
+ * As in dockerd, it is an error to give the same setting in both places.
  */
 #include "main/daemon_options.h"
 
@@ -88,7 +89,7 @@ static bool options_is_given(const struct daemon_options *o, const struct field 
 
 static void long_options(struct option *ret, char *ret_short)
 {
-	*ret_short++ = ':'; /* errors are ours to tell */
+	*ret_short++ = ':'; /* suppresses getopt's own error messages */
 	for (size_t i = 0; i < daemon_flag_count; i++) {
 		ret[i] = (struct option){.name = daemon_flags[i].name,
 					 .has_arg = daemon_flags[i].arg ? required_argument
@@ -145,7 +146,7 @@ static int read_flags(int argc, char *const *argv, struct daemon_options *o, cha
 	return 0;
 }
 
-/* ---- The file ---- */
+/* ---- Configuration file ---- */
 
 static int check_foreign(const char *path, const char *key, const json_t *value, struct err *e)
 {
@@ -157,7 +158,7 @@ static int check_foreign(const char *path, const char *key, const json_t *value,
 	return rc < 0 ? err_wrap(e, "%s", path) : 0;
 }
 
-/* dockerd has its proxies in an object of their own. */
+/* Moves the members of dockerd's "proxies" object to the top level, where the table has them. */
 static int proxies_lift(const char *path, json_t *root, json_t *proxies, struct err *e)
 {
 	const char *key;
@@ -217,7 +218,7 @@ static int options_read_file(const char *path, bool asked, struct daemon_options
 	return rc;
 }
 
-/* Moves what the file says to where nothing stands. */
+/* Moves the file's settings into `o`. Fails if a flag has already set one of them. */
 static int options_merge(struct daemon_options *o, struct daemon_options *file, struct err *e)
 {
 	for (size_t i = 0; i < daemon_options_table.n_fields; i++) {
@@ -312,7 +313,7 @@ static int options_check(const struct daemon_options *o, struct err *e)
 	return registry_settings_check(&o->registry, e);
 }
 
-/* Whether systemd has passed one to this process, and not to another that has started it. */
+/* Returns whether systemd passed a socket to this process rather than to one of its ancestors. */
 static bool has_socket(void)
 {
 	const char *pid = getenv("LISTEN_PID");

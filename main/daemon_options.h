@@ -1,6 +1,8 @@
 /*
- * What shoald is told: its flags, which are dockerd's where both have them, and daemon.json with
- * the same keys. Pure but for reading that file. Called by shoald.c.
+ * The daemon's settings, read from its flags and from daemon.json.
+ *
+ * Flags and keys have dockerd's names wherever both daemons have the setting. They are defined in
+ * main/daemon_flags.c.
  */
 #pragma once
 
@@ -15,25 +17,25 @@
 struct daemon_options {
 	char *data_root;
 	char *exec_root;
-	char *pidfile; /* "": EXEC_ROOT/shoald.pid */
+	char *pidfile; /* defaults to shoald.pid in exec_root */
 	struct strs hosts;
-	char *group; /* NULL: only the daemon's own user */
+	char *group; /* NULL: only the daemon's user may use the socket */
 	char *log_level;
 	bool debug;
 	struct strs labels;
-	struct strs generic;      /* node-generic-resources: "KIND=VALUE" */
+	struct strs generic;      /* generic resources, as "KIND=VALUE" */
 	char *image_sharing;      /* "on", "off" or NULL */
-	bool privileged_tasks;    /* tasks of the swarm may be privileged here */
-	struct strs task_devices; /* paths of devices that tasks may have */
-	bool init;                /* containers that say nothing of it have an init */
-	char *init_path;          /* NULL: shoal-init beside the executable */
+	bool privileged_tasks;    /* allow privileged swarm tasks */
+	struct strs task_devices; /* paths of the devices that swarm tasks may use */
+	bool init;                /* default for containers that do not specify Init */
+	char *init_path;          /* NULL: shoal-init in the executable's directory */
 	char *bridge;             /* NULL: the default name */
 	char *cgroup_parent;
-	char *shim;               /* NULL: shoal-shim beside the executable */
+	char *shim;               /* NULL: shoal-shim in the executable's directory */
 	int64_t shutdown_timeout; /* seconds */
-	int64_t election_ms;      /* of raft; 0: the defaults */
+	int64_t election_ms;      /* Raft timing; 0 selects the default */
 	int64_t heartbeat_ms;
-	int64_t data_path_port; /* UDP port of overlays; 0: the default */
+	int64_t data_path_port; /* UDP port for overlay traffic; 0 selects the default */
 	struct dns_config dns;
 	struct network_config network;
 	struct registry_settings registry;
@@ -43,8 +45,9 @@ extern const struct table daemon_options_table;
 enum daemon_request { DAEMON_RUN, DAEMON_HELP, DAEMON_VERSION, DAEMON_VALIDATE };
 
 /*
- * Reads flags and file and fills in what neither says. -EINVAL with a sentence that names the flag
- * or key; `ret` is empty then. Free with table_done(&daemon_options_table, ...).
+ * Parses the flags and the configuration file, applies defaults and validates the result. The
+ * caller frees `ret` with table_done(&daemon_options_table, ...). On failure `ret` is left empty
+ * and the message names the flag, key or file.
  */
 int daemon_options_read(int argc, char *const *argv, struct daemon_options *ret,
 			enum daemon_request *ret_request, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See daemon_turns.h.
+ * Logging of long event-loop iterations.
  */
 #include "main/daemon_turns.h"
 
@@ -9,7 +9,7 @@
 
 #define MINUTE_MS 60000
 #define LONG_NS (20 * NS_PER_MS)
-#define MUCH_TOO_LONG_NS (500 * NS_PER_MS) /* half of an election timeout */
+#define MUCH_TOO_LONG_NS (500 * NS_PER_MS) /* longer than the default election timeout */
 
 static void minute_end(struct turns *t, uint64_t now_ms)
 {

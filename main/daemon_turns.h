@@ -1,5 +1,8 @@
 /*
- * Watches how long the daemon's loop is busy at a stretch, see base/stream/turn.h.
+ * Event-loop latency monitoring.
+ *
+ * A turn is one iteration of the event loop. Heartbeats and clients wait while it runs, so turns
+ * that use much CPU time are logged.
  */
 #pragma once
 
@@ -7,12 +10,14 @@
 #include <uv.h>
 
 struct turns {
-	uv_prepare_t prepare; /* right before the loop looks at its sockets */
-	uint64_t since_ms;    /* when this minute began */
-	uint64_t longest_ns;  /* of this minute */
+	uv_prepare_t prepare; /* runs just before the loop polls for I/O */
+	uint64_t since_ms;    /* start of the current minute */
+	uint64_t longest_ns;  /* longest turn in the current minute */
 };
 
-/* Says each minute how long the longest turn took, when that was long; at level debug each at once.
+/*
+ * Starts monitoring. Once a minute it logs the longest turn, if that took 20 ms or more. At debug
+ * level it also logs each such turn at once.
  */
 void turns_watch(struct turns *t, uv_loop_t *loop);
 void turns_stop(struct turns *t);

@@ -1,12 +1,13 @@
 /*
- * The first instructions of shoal-oci, before libc's. A command that makes processes in a container
- * has to be executed a second time, from a read-only mount (runtime/container/launch/self.h). Done
- * from here, the first of the two executions costs neither the relocation of the program nor libc's
- * start, which asks the processor dozens of times what it is: dear in a virtual machine. Whatever
- * does not work here is left to self_protect(), which says why.
+ * The entry point of shoal-oci, which runs before libc's.
  *
- * Nothing of libc may be used, and nothing that needs a relocation: no tables of strings, no
- * thread-local variables. Built for x86-64 alone; elsewhere self_protect() does all of it.
+ * A command that starts processes in a container must first re-execute itself from a read-only
+ * mount (see runtime/container/launch/self.h). Doing that here spares the first execution its
+ * relocations and libc's startup, whose dozens of CPUID instructions are slow in a virtual machine.
+ * If anything fails here, self_protect() tries again later and reports the error.
+ *
+ * This code must not use libc or anything that needs a relocation, such as tables of strings or
+ * thread-local variables. It is built only for x86-64; elsewhere self_protect() does all the work.
  */
 #include <fcntl.h>
 #include <linux/mount.h>
@@ -21,7 +22,7 @@ __asm__(".text\n"
 	".type shoal_oci_entry, @function\n"
 	"shoal_oci_entry:\n"
 	"	xor %ebp, %ebp\n"
-	"	mov %rsp, %r12\n" /* argc; then argv and the environment, as _start wants them */
+	"	mov %rsp, %r12\n" /* argc, argv and the environment, for _start */
 	"	mov %rdx, %r13\n"
 	"	mov %rsp, %rdi\n"
 	"	and $-16, %rsp\n"
@@ -50,7 +51,7 @@ static bool is_word(const char *text, const char *word)
 	return *text == *word;
 }
 
-/* An option's value may be one of these words too: executed once more, nothing else is changed. */
+/* An option's value may match too. That only costs an unnecessary re-execution. */
 static bool makes_processes(long argc, char **argv)
 {
 	for (long i = 1; i < argc; i++)
@@ -60,7 +61,7 @@ static bool makes_processes(long argc, char **argv)
 	return false;
 }
 
-/* Executed once more it finds itself on a read-only mount, and so does a copy in memory. */
+/* Returns whether the executable is already on a read-only mount or is a sealed memory copy. */
 static bool is_protected(void)
 {
 	long exe = call5(SYS_open, (long)"/proc/self/exe", O_RDONLY | O_CLOEXEC, 0, 0, 0);
@@ -69,14 +70,16 @@ static bool is_protected(void)
 
 	if (exe < 0)
 		return true;
-	st.f_flags = 0; /* analysers do not see that the call fills it */
+	st.f_flags = 0; /* analysers cannot see that the system call fills it */
 	if (call5(SYS_fstatfs, exe, (long)&st, 0, 0, 0) == 0)
 		ret = (st.f_flags & ST_RDONLY) || call5(SYS_fcntl, exe, F_GET_SEALS, 0, 0, 0) > 0;
 	(void)call5(SYS_close, exe, 0, 0, 0, 0);
 	return ret;
 }
 
-/* `stack` is as the kernel made it: argc, argv, NULL, the environment. Called from above alone. */
+/*
+ * Called only by the assembly above. `stack` is the initial stack: argc, argv, NULL, environment.
+ */
 __attribute__((used, visibility("hidden"))) void shoal_oci_protect(long *stack);
 void shoal_oci_protect(long *stack)
 {

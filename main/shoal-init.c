@@ -1,8 +1,10 @@
 /*
- * The first process of a container that asked for an init (HostConfig.Init, ContainerSpec.Init): it
- * runs the container's program, hands signals on to it, reaps what is left to process 1, and ends
- * as the program does. Mounted into the container as /sbin/docker-init; libc alone, as it is all
- * that the container sees of us.
+ * shoal-init: a minimal init process for containers.
+ *
+ * It is PID 1 in containers that set HostConfig.Init or ContainerSpec.Init, where it is mounted as
+ * /sbin/docker-init. It starts the container's command, forwards signals to it, reaps orphans, and
+ * exits with the command's status. It must run in any image, so it uses only libc and is linked
+ * statically.
  */
 #include <errno.h>
 #include <signal.h>
@@ -12,23 +14,22 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define CODE_SIGNAL 128 /* and the signal's number, as a shell has it */
+#define CODE_SIGNAL 128 /* plus the signal number, as in a shell */
 #define CODE_NOT_FOUND 127
 #define CODE_NOT_EXECUTABLE 126
 
-/* What tells of a fault of this process itself is not handed on. */
+/* These signals report a fault in this process, so they are not forwarded. */
 static const int own[] = {SIGFPE, SIGILL, SIGSEGV, SIGBUS, SIGABRT, SIGTRAP, SIGSYS};
-/* A process of the background that touches the terminal is stopped by these. */
+/* These signals would stop a background process that uses the terminal. */
 static const int terminal[] = {SIGTTIN, SIGTTOU};
 
 #define EACH(i, list) for (size_t i = 0; i < sizeof(list) / sizeof *(list); i++)
 
-/* A session's group of its own in the foreground, so that the terminal's signals reach all of it.
- */
+/* Creates a foreground process group, so that terminal signals reach the command's children too. */
 static void become_foreground(void)
 {
 	if (setpgid(0, 0) == 0)
-		(void)tcsetpgrp(STDIN_FILENO, getpgrp()); /* without a terminal there is none */
+		(void)tcsetpgrp(STDIN_FILENO, getpgrp()); /* fails harmlessly without a terminal */
 }
 
 _Noreturn static void program(char **argv, const sigset_t *before)
@@ -45,7 +46,7 @@ _Noreturn static void program(char **argv, const sigset_t *before)
 	_exit(failed == ENOENT ? CODE_NOT_FOUND : CODE_NOT_EXECUTABLE);
 }
 
-/* Takes all that have ended. The program's exit code once it is among them, else -1. */
+/* Reaps all exited children. Returns the exit code of `child` if it was one of them, or else -1. */
 static int init_reap(pid_t child)
 {
 	int status, code = -1;

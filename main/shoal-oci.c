@@ -1,5 +1,5 @@
 /*
- * shoal-oci: the OCI runtime command. All of it is in runtime/oci/.
+ * shoal-oci: the OCI runtime command, which is implemented in runtime/oci.
  */
 #include "runtime/oci/oci.h"
 

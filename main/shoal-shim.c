@@ -1,5 +1,5 @@
 /*
- * shoal-shim: the parent of one container. All of it is in runtime/container/shim/shim.c.
+ * shoal-shim: the parent process of one container, implemented in runtime/container/shim/shim.c.
  */
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,7 @@
 /*
- * The command line of Shoal: everything is in cli/. Speaks only HTTP with a daemon and needs no
- * right but that of its socket.
+ * shoal: the command-line client, which is implemented in cli.
+ *
+ * It talks to the daemon only over HTTP and needs no privilege other than access to the socket.
  */
 #include "cli/program/program.h"
 

@@ -1,6 +1,8 @@
 /*
- * shoald: the daemon of one node. Flags, the process's own settings, and the loop; what it is made
- * of is in main/daemon.c.
+ * shoald: the daemon that runs on each node.
+ *
+ * This file sets up the process and runs the event loop. main/daemon.c starts and stops the
+ * components.
  */
 #include <fcntl.h>
 #include <malloc.h>
@@ -19,7 +21,7 @@
 #include "main/daemon_turns.h"
 #include "runtime/container/launch/self.h"
 
-#define POOL_THREADS "32" /* blocking work: untar, mounts, shims being made */
+#define POOL_THREADS "32" /* for blocking work such as unpacking, mounting and spawning shims */
 #define HELP_MAX 16384
 
 static void on_loose(int why)
@@ -33,7 +35,7 @@ static void on_loose(int why)
 static void settle_process(const struct daemon_options *o)
 {
 	struct sigaction ignore = {.sa_handler = SIG_IGN};
-	static const int ignored[] = {SIGPIPE, SIGHUP}; /* until there is a loop */
+	static const int ignored[] = {SIGPIPE, SIGHUP}; /* SIGHUP gets its handler later */
 	enum log_level level;
 
 	if (log_level_parse(o->debug ? "debug" : o->log_level, &level) == 0)
@@ -44,11 +46,11 @@ static void settle_process(const struct daemon_options *o)
 	self_files_raise();
 	secret_unlocked_report(on_loose);
 	crypto_init();
-	/* Before the first job: the pool is made then. */
+	/* libuv reads this when the first job creates the thread pool. */
 	(void)setenv("UV_THREADPOOL_SIZE", POOL_THREADS, 0);
 }
 
-/* No descriptor of ours may be taken for a standard stream. */
+/* Ensures that descriptors 0 to 2 are open, so that no file is mistaken for a standard stream. */
 static void open_standard_streams(void)
 {
 	int fd;
@@ -61,8 +63,9 @@ static void open_standard_streams(void)
 }
 
 /*
- * Small pieces that are freed join their neighbours at once. By default malloc puts that off until
- * a large one is freed, and a manager of 100,000 tasks then stands still for up to 10 ms.
+ * Disables malloc's fastbins, so that small chunks are coalesced as they are freed. Otherwise that
+ * work is deferred until a large chunk is freed, which stalls a manager with 100,000 tasks for up
+ * to 10 ms.
  */
 static void malloc_steadily(void)
 {
@@ -81,7 +84,7 @@ static int shoald_run(struct daemon *d)
 		d->exit_code = 1;
 		daemon_stop(d);
 	}
-	turns_watch(&turns, &d->loop); /* what a start takes keeps nobody waiting */
+	turns_watch(&turns, &d->loop); /* after startup, which may take long */
 	while (uv_run(&d->loop, UV_RUN_DEFAULT))
 		;
 	turns_stop(&turns);
