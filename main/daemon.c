@@ -53,8 +53,8 @@ static int listen_all(struct daemon *d, struct err *e)
 		if (rc < 0)
 			return err_wrap(e, "--host %s", host);
 		if (strncmp(host, "tcp://", 6) == 0)
-			log_warn("the API is served on %s without any protection: whoever reaches "
-				 "it is root on this host",
+			log_warn("the API on %s has no TLS or authentication: anyone who can reach "
+				 "it has root access to this host",
 				 host);
 	}
 	return 0;
@@ -141,12 +141,13 @@ static void daemon_on_signal(uv_signal_t *s, int number)
 		return;
 	daemon_notify("STOPPING=1");
 	if (number == SIGPWR && d->swarm) {
-		log_info("stopping, as the host goes down; its tasks leave the balancers first");
+		log_info("stopping as the host goes down; withdrawing its tasks from the load "
+			 "balancers first");
 		engine_overlay_keep_last(d->engine);
 		swarm_withdraw(d->swarm, daemon_withdrawn, d);
 		return;
 	}
-	log_info("stopping, on %s; containers run on", strsignal(number));
+	log_info("stopping on signal: %s; containers keep running", strsignal(number));
 	daemon_stop(d);
 }
 
@@ -177,14 +178,15 @@ static void daemon_on_hangup(uv_signal_t *s, int number)
 	if (d->stopping || !d->engine)
 		return;
 	if (daemon_options_read(d->argc, d->argv, &o, &ask, &e) < 0) {
-		log_error("the settings stay as they were: %s", err_text(&e));
+		log_error("cannot reload the configuration, keeping the current settings: %s",
+			  err_text(&e));
 		return;
 	}
 	engine_registry_set(d->engine, &o.registry);
 	if (log_level_parse(o.debug ? "debug" : o.log_level, &level) == 0)
 		log_set_level(level);
 	table_done(&daemon_options_table, &o);
-	log_info("read the settings of registries and of the log again");
+	log_info("reloaded the registry settings and the log level");
 	daemon_tell_reload(d);
 }
 
@@ -212,7 +214,7 @@ int daemon_start(struct daemon *d, struct err *e)
 
 	if (geteuid() != 0)
 		return err_set(e, -EPERM,
-			       "only root can make containers: run shoald as root (sudo)");
+			       "creating containers requires root: run shoald as root (sudo)");
 	watch_signals(d);
 	rc = dir_make(d->options.exec_root, 0711, e);
 	if (rc == 0)
@@ -287,7 +289,7 @@ static void on_deadline(uv_timer_t *t)
 {
 	struct daemon *d = t->data;
 
-	log_warn("not everything ended within %lld s; exiting anyway",
+	log_warn("shutdown did not finish within %lld s; exiting anyway",
 		 (long long)d->options.shutdown_timeout);
 	if (d->has_pidfile)
 		(void)unlink(d->options.pidfile);

@@ -55,11 +55,10 @@ int daemon_pidfile_write(const char *path, struct err *e)
 	int rc = file_read_at(AT_FDCWD, path, &text);
 
 	if (rc == 0 && is_daemon(strtol(buf_text(&text), NULL, 10)))
-		return err_set(
-			e, -EBUSY,
-			"%s names process %ld, which is a shoald that runs: stop it first, or "
-			"give this one another --pidfile",
-			path, strtol(buf_text(&text), NULL, 10));
+		return err_set(e, -EBUSY,
+			       "%s names process %ld, a running shoald: stop it first, or use "
+			       "another --pidfile",
+			       path, strtol(buf_text(&text), NULL, 10));
 	if (slash && slash != dir) {
 		*slash = '\0';
 		rc = dir_make(dir, 0711, e);

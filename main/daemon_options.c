@@ -153,8 +153,8 @@ static int check_foreign(const char *path, const char *key, const json_t *value,
 	int rc = daemon_docker_setting(key, value, e);
 
 	if (rc == -ENOENT)
-		return err_set(e, -EINVAL, "%s: there is no setting \"%.64s\"; see shoald --help",
-			       path, key);
+		return err_set(e, -EINVAL, "%s: unknown setting \"%.64s\"; see shoald --help", path,
+			       key);
 	return rc < 0 ? err_wrap(e, "%s", path) : 0;
 }
 
@@ -167,8 +167,8 @@ static int proxies_lift(const char *path, json_t *root, json_t *proxies, struct 
 	json_object_foreach (proxies, key, value) {
 		if (strcmp(key, "http-proxy") != 0 && strcmp(key, "https-proxy") != 0 &&
 		    strcmp(key, "no-proxy") != 0)
-			return err_set(e, -EINVAL, "%s: proxies: there is no setting \"%.64s\"",
-				       path, key);
+			return err_set(e, -EINVAL, "%s: proxies: unknown setting \"%.64s\"", path,
+				       key);
 		(void)json_object_set(root, key, value);
 	}
 	return 0;
@@ -263,8 +263,8 @@ static int options_dns_check(const struct dns_config *dns, struct err *e)
 				       server);
 	if (resolv_build_embedded(&RESOLV_INIT, &user, &text) < 0)
 		return err_set(e, -EINVAL,
-			       "a value of --dns-search or --dns-opt is empty, too long, or has a "
-			       "control character");
+			       "a value of --dns-search or --dns-opt is empty, too long, or "
+			       "contains a control character");
 	return 0;
 }
 
@@ -280,7 +280,9 @@ static int options_check(const struct daemon_options *o, struct err *e)
 			return err_set(e, -EINVAL, "%s must be an absolute path, not \"%.255s\"",
 				       paths[i].name, paths[i].path);
 	if (log_level_parse(o->log_level, &level) < 0)
-		return err_set(e, -EINVAL, "--log-level: there is no level \"%.64s\"",
+		return err_set(e, -EINVAL,
+			       "--log-level: unknown level \"%.64s\"; use debug, info, warn, error "
+			       "or fatal",
 			       o->log_level);
 	STRS_EACH (label, &o->labels)
 		if (!strchr(label, '=') || label[0] == '=')
@@ -301,7 +303,10 @@ static int options_check(const struct daemon_options *o, struct err *e)
 	}
 	if (o->data_path_port < 0 || o->data_path_port > UINT16_MAX || o->shutdown_timeout < 0 ||
 	    o->election_ms < 0 || o->heartbeat_ms < 0)
-		return err_set(e, -EINVAL, "a port, time or timeout is out of range");
+		return err_set(
+			e, -EINVAL,
+			"--data-path-port must be at most 65535, and it, --shutdown-timeout, "
+			"--election-ms and --heartbeat-ms must not be negative");
 	if (o->cgroup_parent[0] != '/')
 		return err_set(e, -EINVAL,
 			       "--cgroup-parent must begin with a slash, not \"%.128s\"",

@@ -26,8 +26,8 @@
 
 static void on_loose(int why)
 {
-	log_warn("memory for secrets and keys cannot be locked (%s) and may be written to swap: "
-		 "raise RLIMIT_MEMLOCK (LimitMEMLOCK=infinity in a systemd unit) or permit "
+	log_warn("cannot lock the memory for secrets and keys (%s), so it may be written to swap: "
+		 "raise RLIMIT_MEMLOCK (LimitMEMLOCK=infinity in a systemd unit) or grant "
 		 "CAP_IPC_LOCK",
 		 strerror(-why));
 }
