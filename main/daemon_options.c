@@ -303,10 +303,9 @@ static int options_check(const struct daemon_options *o, struct err *e)
 	}
 	if (o->data_path_port < 0 || o->data_path_port > UINT16_MAX || o->shutdown_timeout < 0 ||
 	    o->election_ms < 0 || o->heartbeat_ms < 0)
-		return err_set(
-			e, -EINVAL,
-			"--data-path-port must be at most 65535, and it, --shutdown-timeout, "
-			"--election-ms and --heartbeat-ms must not be negative");
+		return err_set(e, -EINVAL,
+			       "--data-path-port must be from 0 to 65535, and --shutdown-timeout, "
+			       "--election-ms and --heartbeat-ms must not be negative");
 	if (o->cgroup_parent[0] != '/')
 		return err_set(e, -EINVAL,
 			       "--cgroup-parent must begin with a slash, not \"%.128s\"",
