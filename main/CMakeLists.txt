@@ -1,4 +1,4 @@
-# One file per program; each links only the floors it needs.
+# Each program links only the layers that it needs.
 function(shoal_program name source)
 	if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${source})
 		add_executable(${name} ${source})
@@ -7,9 +7,9 @@ function(shoal_program name source)
 	endif()
 endfunction()
 
-# The shim is linked statically: there is one for each container, and a page that the dynamic
-# linker writes to is a page that each of them has for itself. So is the OCI command, which is
-# started many times for a container. Only libc, jansson and libseccomp.
+# The shim is linked statically because every container has one, and each page that the dynamic
+# linker writes to would be private to each shim. The OCI command is static because it starts
+# several times per container. Both use only libc, jansson and libseccomp.
 function(shoal_static_program name)
 	add_executable(${name} ${name}.c)
 	target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
@@ -28,7 +28,7 @@ endfunction()
 shoal_static_program(shoal-shim shoal_container)
 shoal_static_program(shoal-oci shoal_oci shoal_container)
 
-# What containers see as /sbin/docker-init: libc alone, and static, as it runs in any image.
+# Containers see this as /sbin/docker-init. It is static because it must run in any image.
 add_executable(shoal-init shoal-init.c)
 set_target_properties(shoal-init PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 if(NOT SHOAL_SANITIZE)
@@ -41,14 +41,13 @@ if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND NOT SHOAL_SANITIZE)
 	target_link_options(shoal-oci PRIVATE -Wl,-e,shoal_oci_entry)
 endif()
 
-# The daemon: everything.
 file(GLOB shoald_sources CONFIGURE_DEPENDS shoald.c daemon*.c)
 add_executable(shoald ${shoald_sources})
 target_include_directories(shoald PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(shoald PRIVATE shoal_node shoal_api shoal_manager shoal_agent shoal_scheduler shoal_net
 	shoal_image shoal_container shoal_model shoal_base)
 set_target_properties(shoald PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
-if(NOT SHOAL_RACES) # static programs cannot have ThreadSanitizer
+if(NOT SHOAL_RACES) # ThreadSanitizer does not support static programs
 	add_dependencies(shoald shoal-shim shoal-init)
 endif()
 
