@@ -1,6 +1,7 @@
 /*
- * A store with one manager, and requests made of it: for the tests of manager/control/control.h.
- * Pure: ids count up, the time is given.
+ * A fixture for the tests of manager/control/control.h: a store with one manager.
+ *
+ * It is deterministic: IDs come from a counter, and the time is fixed.
  */
 #pragma once
 
@@ -23,7 +24,10 @@ static inline void next_id(void *arg, char ret[ID_CLUSTER_LEN + 1])
 static struct err last;
 static char last_warning[256];
 
-/* Builds and applies a request; returns its status, the error in `last`, the id in `ret_id`. */
+/*
+ * Builds and applies a request, and returns its status. The error is left in `last`. If `ret_id` is
+ * not NULL, it receives the object's ID, which the caller frees.
+ */
 static inline int ask(struct store *s, const struct control_request *r, char **ret_id)
 {
 	struct control_answer answer = {0};

@@ -1,7 +1,9 @@
 /*
- * A cluster in memory for tests of the cores: the real store, all cores, a clock that only moves
- * when told, and nodes whose agents are a few lines here. After every batch the rules must hold
- * (controllers_rules.h). Nothing here knows how a core works.
+ * An in-memory cluster for the tests of the controllers.
+ *
+ * It has the real store, all controllers, a manual clock and minimal fake agents. The invariants in
+ * controllers_rules.h are checked after every batch. Nothing here depends on a controller's
+ * internals.
  */
 #pragma once
 
@@ -31,7 +33,7 @@ enum which_controller {
 	ENFORCER,
 	REAPER,
 	AUTOSCALE,
-	SERVICE_CONTROLLERS, /* those before it deal with services */
+	SERVICE_CONTROLLERS, /* the number of controllers that deal with services */
 	REMOVED = SERVICE_CONTROLLERS,
 	KEYS,
 	CONTROLLERS
@@ -43,18 +45,20 @@ enum which_controller {
 struct controllers {
 	struct store *store;
 	struct controller *controller[CONTROLLERS];
-	struct measures measures; /* the leader's */
+	struct measures measures; /* the leader's load measurements */
 	struct store_watch watch;
 	int64_t now;
 	uint64_t ids;
-	uint64_t versions; /* of specs and templates */
+	uint64_t versions; /* the last spec and template version */
 	uint64_t random;
-	size_t batches, changes; /* made by cores */
-	const char *speaker;     /* whose batch is applied; NULL: not a core's */
-	struct strs addresses;   /* scratch of the checks */
-	bool ticks;              /* each batch comes a moment after the one before */
-	bool many_leaders;       /* each batch of a core is followed by a new leader */
-	/* What the agents do next: a state, by default RUNNING, and a job's then COMPLETE. */
+	size_t batches, changes; /* produced by controllers */
+	const char *speaker;     /* the controller whose batch is being applied, or NULL */
+	struct strs addresses;   /* scratch space for the checks */
+	bool ticks;              /* advance the clock by 1 ns after each batch */
+	bool many_leaders;       /* simulate a leader change after each controller's batch */
+	/*
+	 * Returns the state that a task's agent reports next. If NULL, tasks run and jobs complete.
+	 */
 	enum task_state (*fate)(struct controllers *c, const struct task *t);
 };
 
@@ -70,13 +74,13 @@ static inline void controllers_new_id(void *arg, char ret[ID_CLUSTER_LEN + 1])
 {
 	struct controllers *c = arg;
 
-	/* The order of ids says nothing about the order of creation. */
+	/* Scramble the IDs, so that nothing can rely on their being in creation order. */
 	(void)snprintf(ret, ID_CLUSTER_LEN + 1, "%05" PRIx64 "%020" PRIu64,
 		       (c->ids + 1) * 0x9e3779b97f4a7c15u >> 44, c->ids + 1);
 	c->ids++;
 }
 
-/* The cluster */
+/* ---- The cluster ---- */
 
 static inline void controllers_changed(void *arg, const struct object *old,
 				       const struct object *new)
@@ -146,7 +150,7 @@ static inline void controllers_apply(struct controllers *c, struct changes *batc
 		;
 }
 
-/* One step of one core; true when it changed something. */
+/* Runs one step of one controller. Returns true if it changed the store. */
 static inline bool controllers_step(struct controllers *c, enum which_controller which,
 				    int64_t *ret_wish)
 {
@@ -179,7 +183,7 @@ static inline bool controllers_step(struct controllers *c, enum which_controller
 	return true;
 }
 
-/* Steps all cores until none has anything to say; returns when one wants to be asked again. */
+/* Steps all controllers until none makes a change. Returns the earliest requested wake-up time. */
 static inline int64_t controllers_settle(struct controllers *c)
 {
 	int64_t next, request;
@@ -199,7 +203,7 @@ static inline int64_t controllers_settle(struct controllers *c)
 	return 0;
 }
 
-/* Writes as the control API makes them */
+/* ---- Writes that imitate the control API ---- */
 
 static inline void node_add(struct controllers *c, const char *id, int64_t cpus, int64_t memory)
 {
@@ -215,7 +219,7 @@ static inline void node_add(struct controllers *c, const char *id, int64_t cpus,
 	controllers_apply(c, &batch);
 }
 
-/* A copy to change; give it to controllers_update(). */
+/* Returns a copy of an object to modify and pass to controllers_update(). */
 static inline void *controllers_edit(struct controllers *c, enum object_kind kind, const char *id)
 {
 	const struct object *o = store_get(c->store, kind, id);
@@ -260,7 +264,7 @@ static inline void node_availability(struct controllers *c, const char *id,
 	controllers_update(c, n);
 }
 
-/* A service to be filled in further and given to service_add(). */
+/* Returns a new service to fill in and pass to service_add(). */
 static inline struct service *service_make(struct controllers *c, const char *name,
 					   uint64_t replicas)
 {
@@ -281,7 +285,7 @@ static inline struct service *service_global_make(struct controllers *c, const c
 	return s;
 }
 
-/* A global job when it has nothing to complete. */
+/* Returns a replicated job, or a global job if `total` is 0. */
 static inline struct service *service_job_make(struct controllers *c, const char *name,
 					       uint64_t concurrent, uint64_t total)
 {
@@ -368,7 +372,7 @@ static inline void service_add(struct controllers *c, struct service *s)
 	struct changes batch;
 
 	changes_init(&batch);
-	do /* one that was removed may have left some */
+	do /* a removed service of this name may have left templates */
 		c->versions++;
 	while (store_template(c->store, s->o.id, c->versions));
 	s->spec_version = s->template_version = c->versions;
@@ -377,7 +381,7 @@ static inline void service_add(struct controllers *c, struct service *s)
 	controllers_apply(c, &batch);
 }
 
-/* A changed copy of a service: its specification becomes the service's. */
+/* Updates the stored service to the spec of the modified copy `s`, and frees `s`. */
 static inline void service_change(struct controllers *c, struct service *s)
 {
 	const struct service *old = store_service(c->store, s->o.id);
@@ -391,7 +395,7 @@ static inline void service_change(struct controllers *c, struct service *s)
 	controllers_apply(c, &batch);
 }
 
-/* As `rollback=previous` does. */
+/* Imitates an update with `rollback=previous`. */
 static inline void service_roll_back(struct controllers *c, const char *id)
 {
 	struct service *s = controllers_edit(c, KIND_SERVICE, id);
@@ -408,7 +412,7 @@ static inline void service_roll_back(struct controllers *c, const char *id)
 	controllers_apply(c, &batch);
 }
 
-/* As POST /services/{id}/rebalance does. */
+/* Imitates POST /services/{id}/rebalance. */
 static inline void service_rebalance(struct controllers *c, const char *id)
 {
 	struct service *s = controllers_edit(c, KIND_SERVICE, id);
@@ -434,7 +438,7 @@ static inline void service_scale(struct controllers *c, const char *id, uint64_t
 	service_change(c, s);
 }
 
-/* Any change of the task spec. */
+/* Forces an update, as any change of the task spec does. */
 static inline void service_force(struct controllers *c, const char *id)
 {
 	struct service *s = controllers_edit(c, KIND_SERVICE, id);
@@ -475,7 +479,7 @@ static inline void network_add(struct controllers *c, const char *id, const char
 	controllers_apply(c, &batch);
 }
 
-/* Agents */
+/* ---- Agents ---- */
 
 static inline void task_report(struct controllers *c, const struct task *t, enum task_state state)
 {
@@ -490,7 +494,7 @@ static inline void task_report(struct controllers *c, const struct task *t, enum
 	controllers_update(c, new);
 }
 
-/* What the agent of its node makes of the task next; false when nothing. */
+/* Reports the task's next state, as its agent would. Returns false if there is none. */
 static inline bool agent_task(struct controllers *c, const struct task *t)
 {
 	enum task_state state = t->status.state;
@@ -521,7 +525,7 @@ static inline bool agent_task(struct controllers *c, const struct task *t)
 	return true;
 }
 
-/* Every agent reports once; how many tasks moved. */
+/* Lets every agent report once. Returns the number of tasks that changed. */
 static inline size_t agents_run(struct controllers *c)
 {
 	struct strs ids = {0};
@@ -540,7 +544,7 @@ static inline size_t agents_run(struct controllers *c)
 	return n;
 }
 
-/* Lets cores and agents work until nothing moves but by time. Returns the next wish. */
+/* Runs controllers and agents until they wait only for time. Returns the next wake-up time. */
 static inline int64_t controllers_quiet(struct controllers *c)
 {
 	int64_t next;
@@ -552,7 +556,7 @@ static inline int64_t controllers_quiet(struct controllers *c)
 	return next;
 }
 
-/* Lets `span_ns` pass, with everything that happens in it. */
+/* Advances the clock by `span_ns`, running everything that becomes due. */
 static inline void controllers_pass(struct controllers *c, int64_t span_ns)
 {
 	int64_t end = c->now + span_ns, next;
@@ -563,7 +567,7 @@ static inline void controllers_pass(struct controllers *c, int64_t span_ns)
 	(void)controllers_quiet(c);
 }
 
-/* Looking */
+/* ---- Queries ---- */
 
 static inline size_t tasks_count(const struct controllers *c, const char *service,
 				 bool (*is)(const struct task *t))
@@ -588,7 +592,7 @@ static inline bool is_running(const struct task *t)
 	return task_is_wanted(t) && t->status.state == TASK_RUNNING;
 }
 
-/* The wanted task of a slot, or NULL. */
+/* Returns the slot's task that should be running, or NULL. */
 static inline const struct task *task_in(const struct controllers *c, const char *service,
 					 uint64_t slot)
 {

@@ -1,6 +1,8 @@
 /*
- * What must hold in the store after every batch of any core: states go one way, nothing is there
- * twice, and updates and rebalances take no more at a time than they may. See cores.h.
+ * Invariants of the store that must hold after every batch of any controller.
+ *
+ * Task states only advance, nothing is allocated twice, and updates and rebalances respect their
+ * parallelism. controllers.h calls these checks.
  */
 #pragma once
 
@@ -33,8 +35,7 @@ static inline void check_task(const struct store *s, const struct task *old, con
 		assert_int_equal(old->networks.n, new->networks.n);
 }
 
-/* An update that has ended never goes on, whatever becomes of nodes and tasks: only users begin
- * one. */
+/* A finished update never resumes, whatever happens to nodes and tasks. Only users start one. */
 static inline void check_service(const struct service *old, const struct service *new)
 {
 	if (old && new && old->update.number == new->update.number && service_update_is_over(old) &&
@@ -47,7 +48,7 @@ static inline int text_compare(const void *a, const void *b)
 	return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* Sorts, and fails on a double. */
+/* Fails if the list contains a duplicate. Frees the list. */
 static inline void check_unique(struct strs *s, const char *what)
 {
 	if (s->n)
@@ -79,7 +80,7 @@ static inline bool starts_first(const struct store *s, const char *id)
 	return update && update->order && strcmp(update->order, "start-first") == 0;
 }
 
-/* A task that is to take another's place stands beside it until it runs. */
+/* Returns true for a replacement that shares its slot with the old task until it is running. */
 static inline bool move_is_open(const struct task *t)
 {
 	return t->move && t->move->of && !t->move->up && !t->move->failed;
@@ -107,7 +108,7 @@ static inline void check_unique_all(const struct store *s)
 	store_walk_kind(&w, s, KIND_SERVICE);
 	while ((svc = store_walk_next(&w))) {
 		if (svc->pending_delete)
-			continue; /* what it had is free */
+			continue; /* its addresses and ports are free */
 		LIST_EACH (vip, &svc->endpoint.vips)
 			add_text(&addresses, "%s %.*s", vip->network,
 				 (int)strcspn(vip->address, "/"), vip->address);
@@ -117,7 +118,7 @@ static inline void check_unique_all(const struct store *s)
 	}
 	store_walk_kind(&w, s, KIND_TASK);
 	while ((t = store_walk_next(&w))) {
-		/* With start-first the old task stands until the new one runs. */
+		/* With start-first, the old task stays until the new one is running. */
 		if (task_is_wanted(t))
 			add_text(&slots, "%s.%" PRIu64 ".%s.%" PRIu64 " %" PRIu64 "%s", t->service,
 				 t->slot, t->global ? t->node : "", task_iteration(t),
@@ -137,7 +138,7 @@ static inline void check_unique_all(const struct store *s)
 	check_unique(&subnets, "subnet");
 }
 
-/* Tasks of the service's present update that have neither come up nor failed. */
+/* Counts the tasks of the service's current update that have neither come up nor failed. */
 static inline size_t tasks_in_flight(const struct store *s, const struct service *svc)
 {
 	const struct task *t;
@@ -169,7 +170,7 @@ static inline void check_updates(const struct store *s)
 	}
 }
 
-/* Replacements of the service's present rebalance that are on their way. */
+/* Counts the moves in progress of the service's current rebalance. */
 static inline size_t moves_in_flight(const struct store *s, const struct service *svc)
 {
 	const struct task *t;

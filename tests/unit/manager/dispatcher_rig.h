@@ -1,7 +1,9 @@
 /*
- * A swarm of three real dispatchers and as many agents as a test wants. The test is the leader's
- * cores: it makes and edits objects, and commits them to all stores at once. Agents confirm each
- * table at once, and ask again when one does not fit.
+ * A swarm of three real dispatchers and any number of fake agents.
+ *
+ * The test plays the leader's controllers: it creates and edits objects, and commits them to all
+ * stores at once. Agents confirm each peer table immediately, and request a full table if a delta
+ * does not match their version.
  */
 #pragma once
 
@@ -23,23 +25,23 @@ enum { OVERLAY, MESH, TABLES };
 
 struct agent_table {
 	uint64_t version;
-	bool taking; /* a whole one in several frames */
+	bool taking; /* receiving a full table that spans several frames */
 	unsigned wholes, digests;
-	MAP_OF(struct session_peer) entries; /* of the first agent alone */
+	MAP_OF(struct session_peer) entries; /* kept only for the first agent */
 };
 
 static struct agent {
 	struct stream stream;
 	struct agent_table tables[TABLES];
-	bool slow;      /* it confirms nothing */
-	bool deaf;      /* differences are lost */
+	bool slow;      /* it never confirms a table */
+	bool deaf;      /* it drops all peer table frames */
 	bool stop;      /* it was told to stop a task */
-	double stop_ms; /* when, the last time */
+	double stop_ms; /* when it was last told so */
 	double table_ms;
 	size_t table_bytes;
 	unsigned key_frames;
-	struct frame *trace_note;           /* the test takes it before the next one comes */
-	struct session_withdrawn withdrawn; /* as it was told */
+	struct frame *trace_note;           /* the test must take it before the next arrives */
+	struct session_withdrawn withdrawn; /* as last received */
 } * agents;
 static unsigned n_agents;
 static uint64_t beat_ms;
@@ -51,7 +53,7 @@ static inline char *id_of(unsigned i, char *ret)
 	return ret;
 }
 
-/* The store */
+/* ---- The store ---- */
 
 static inline void commit(void)
 {
@@ -67,7 +69,7 @@ static inline void commit(void)
 	changes_init(&staged);
 }
 
-/* These return an object that may be filled in until commit(). */
+/* These return an object that may be modified until commit(). */
 static inline void *make(enum object_kind kind, const char *id)
 {
 	struct object *o = object_new(kind, id, 1);
@@ -135,7 +137,7 @@ static inline struct task *task_make(unsigned i, unsigned service, unsigned node
 	return t;
 }
 
-/* Agents */
+/* ---- Agents ---- */
 
 static inline void agent_say(struct agent *a, uint16_t type, const struct table *t, const void *m)
 {
@@ -197,7 +199,7 @@ static inline void agent_open(unsigned i, unsigned manager)
 	agent_describe(&agents[i], SESSION_OPEN);
 }
 
-/* What the first agent has under this key; NULL: nothing. */
+/* Returns the first agent's table entry for this key, or NULL. */
 static inline const struct session_peer *entry(int table, const char *key)
 {
 	const struct session_peer *p = MAP_GET(&agents[0].tables[table].entries, key);
@@ -205,7 +207,7 @@ static inline const struct session_peer *entry(int table, const char *key)
 	return p && p->task ? p : NULL;
 }
 
-/* An entry that is gone stays as an empty one, which adds nothing to a digest. */
+/* Applies a frame to a table. Removed entries stay as empty ones, which leave the digest alone. */
 static inline void entries_lay(struct agent_table *t, const struct session_peers *m)
 {
 	auto_buf bytes = BUF_INIT(LIMIT_PEERS_TABLE);
@@ -253,7 +255,7 @@ static inline void agent_peers(struct agent *a, const struct session_peers *m)
 		agent_confirm(a, table);
 }
 
-/* Most frames are shared by many agents, and are read once. */
+/* A cache of decoded frames, since most frames go to many agents. */
 static struct parsed {
 	struct frame *frame;
 	struct session_peers message;
@@ -309,7 +311,7 @@ static inline void agent_hear(struct agent *a, struct frame *f)
 	table_done(&session_assign_table, &m);
 }
 
-/* Time */
+/* ---- Time ---- */
 
 static inline void mail_deliver(void)
 {
@@ -330,7 +332,7 @@ static inline void mail_deliver(void)
 	rig.mail.n = 0;
 }
 
-/* They beat, or their sessions would end. */
+/* Sends heartbeats, to keep the sessions open. */
 static inline void agents_beat(void)
 {
 	if (mono_ms(NULL) < beat_ms)
@@ -341,7 +343,7 @@ static inline void agents_beat(void)
 			agent_say(&agents[i], SESSION_BEAT, NULL, NULL);
 }
 
-/* Whatever is due within that time, each in a turn of its own. */
+/* Runs everything that is due within `ms`, each in its own event-loop iteration. */
 static inline void turns(uint64_t ms)
 {
 	uint64_t end = mono_ms(NULL) + ms;
@@ -354,7 +356,7 @@ static inline void turns(uint64_t ms)
 	rig.now_ms = MAX_OF(rig.now_ms, (double)end);
 }
 
-/* The network and the nodes are there; no agent has a session yet. */
+/* Creates the network and the nodes. No agent has a session yet. */
 static inline void rig_start(unsigned nodes)
 {
 	memset(&rig, 0, sizeof rig);
@@ -410,8 +412,8 @@ static inline void rig_stop(void)
 }
 
 /*
- * A fixture: service 0 has a virtual address, and task i runs on node i, whose session is with
- * manager i; the last of them leads. Node 3 has no task.
+ * A fixture in which service 0 has a virtual IP, and task i runs on node i, which has a session
+ * with manager i. The last manager is the leader. Node 3 has no task.
  */
 static inline int small_swarm(void **state)
 {

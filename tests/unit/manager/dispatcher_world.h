@@ -1,6 +1,7 @@
 /*
- * What real dispatchers need around them: managers with a store each, streams that take whatever is
- * sent, and a clock that moves when the test says so. See dispatcher_rig.h, which includes this.
+ * Fakes of everything that a real dispatcher depends on, for dispatcher_rig.h.
+ *
+ * Each manager has its own store, streams accept whatever is sent, and the test advances the clock.
  */
 #pragma once
 
@@ -28,7 +29,7 @@ struct stream {
 };
 
 struct forward {
-	bool cut; /* notes from and to this manager are lost */
+	bool cut; /* drop notes to and from this manager */
 };
 
 struct manager {
@@ -37,7 +38,7 @@ struct manager {
 	struct forward forward;
 };
 
-/* A frame on its way to an agent, or else to a manager. */
+/* A frame in flight to an agent's stream or to a manager. */
 struct letter {
 	struct frame *frame;
 	struct stream *stream;
@@ -48,8 +49,8 @@ static struct {
 	struct world world;
 	struct manager managers[RIG_MANAGERS], *leader;
 	double now_ms;
-	bool timed;     /* the processor's time in turns passes on the clock too */
-	double turn_ms; /* the processor's time when this turn began; 0: between turns */
+	bool timed;     /* CPU time also advances the clock */
+	double turn_ms; /* CPU time at the start of this loop iteration; 0 between iterations */
 	double longest_ms;
 	struct timer {
 		struct world_timer *t;
@@ -60,7 +61,7 @@ static struct {
 	size_t note_bytes;
 } rig;
 
-/* The manager around the dispatcher */
+/* ---- The manager ---- */
 
 struct store *manager_store(struct manager *m)
 {
@@ -147,7 +148,7 @@ void data_session_open(struct data_broker *b, const char *node)
 
 int sharing_reported(struct sharing *h, const struct stream_peer *peer, const struct frame_view *f)
 {
-	return -EPROTO; /* no agent here wants an image */
+	return -EPROTO; /* no fake agent requests an image */
 }
 
 void managers_list(const struct store *s, struct session_manager **ret_v, size_t *ret_n)
@@ -208,7 +209,7 @@ void forward_note_followers(struct forward *f, enum forward_note kind, const voi
 			note_post(f, &rig.managers[i], kind, p, n);
 }
 
-/* Streams */
+/* ---- Streams ---- */
 
 const struct stream_peer *stream_peer(const struct stream *s)
 {
@@ -287,7 +288,7 @@ void stream_hub_each(struct stream_hub *h, const char *node_id,
 	(void)data;
 }
 
-/* The world */
+/* ---- Clock, timers and thread pool ---- */
 
 static inline double cpu_ms(void)
 {
@@ -299,7 +300,9 @@ static inline double cpu_ms(void)
 
 static inline uint64_t mono_ms(void *arg)
 {
-	/* Also within a turn: it ends when it has been long. */
+	/*
+	 * Time also advances within an iteration, because the dispatcher yields after a time slice.
+	 */
 	return (uint64_t)(rig.now_ms + (rig.timed && rig.turn_ms > 0 ? cpu_ms() - rig.turn_ms : 0));
 }
 
@@ -339,7 +342,7 @@ static inline void turn_end(void)
 	rig.now_ms += rig.timed ? took : 0;
 }
 
-/* What runs on the pool takes its time, but is no turn. */
+/* Runs the thread pool's jobs. They take time, but do not count as event-loop iterations. */
 static inline void pool_run(void)
 {
 	while (rig.work.n) {
@@ -354,7 +357,7 @@ static inline void pool_run(void)
 	}
 }
 
-/* Fires the next timer; false when none is due by then. */
+/* Fires the next timer. Returns false if none is due by `end_ms`. */
 static inline bool timer_next(uint64_t end_ms)
 {
 	struct timer *next = NULL;

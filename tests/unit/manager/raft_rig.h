@@ -1,6 +1,8 @@
 /*
- * Real raft nodes on real disks, in one process on one loop, linked by memory: for unit tests and
- * the bench. What is replicated is a growing run of bytes. Included once by each program.
+ * Real Raft nodes with real disks, for unit tests and benchmarks.
+ *
+ * The nodes share one process and event loop, and are connected in memory. The replicated state is
+ * an append-only byte string. Include this file only once per program.
  */
 #pragma once
 
@@ -34,14 +36,14 @@ struct rig_node {
 	struct raft_disk *disk;
 	struct raft_node *raft;
 	struct proposer *proposer;
-	struct buf state; /* all batches, one after the other */
+	struct buf state; /* all applied batches, concatenated */
 	uint64_t changes;
-	unsigned restored;                         /* snapshots taken over */
-	bool too_large;                            /* its state is, for a snapshot */
-	unsigned tried;                            /* snapshots, on the pool */
-	bool cut;                                  /* hears and says nothing */
-	struct raft_snapshot_out *outs[RIG_NODES]; /* connections to the others for snapshots */
-	unsigned sent;                             /* snapshots to others */
+	unsigned restored; /* number of snapshots restored */
+	bool too_large;    /* makes encoding a snapshot fail with -EMSGSIZE */
+	unsigned tried;    /* number of attempts to encode a snapshot */
+	bool cut;          /* partitioned from all others */
+	struct raft_snapshot_out *outs[RIG_NODES]; /* snapshot transfers, by recipient */
+	unsigned sent;                             /* number of snapshots sent */
 	bool closed;
 };
 
@@ -61,15 +63,15 @@ struct rig {
 	struct raft_node_options options;
 	bool (*prepare)(void *arg);
 	uint64_t (*step)(void *arg, struct proposal *p, uint64_t term);
-	void (*send)(void *arg, const char *peer, const void *p, size_t len); /* NULL: by memory */
+	void (*send)(void *arg, const char *peer, const void *p, size_t len); /* NULL: in memory */
 	bool (*is_busy)(void *arg, const char *peer);
 	struct rig_node nodes[RIG_NODES];
 	struct rig_packet *first, **last;
-	unsigned slow_ms; /* for each piece of a snapshot; 0: all at once */
+	unsigned slow_ms; /* delay per snapshot chunk; 0 sends all at once */
 	uv_timer_t pump;
 };
 
-/* The links */
+/* ---- The transport ---- */
 
 static void rig_deliver(uv_idle_t *idle)
 {
@@ -129,7 +131,7 @@ static void rig_send_snapshot(void *arg, const char *peer, struct raft_snapshot_
 		rig_send(arg, peer, frame.p, frame.len);
 }
 
-/* One piece of each snapshot that is on its way. */
+/* Sends one chunk of each snapshot in transit. */
 static void rig_pump(uv_timer_t *timer)
 {
 	struct rig *r = timer->data;
@@ -160,7 +162,7 @@ static void rig_end_snapshot(void *arg, const char *peer)
 	}
 }
 
-/* All connections of a node that ends. */
+/* Ends all snapshot transfers to and from a node. */
 static void rig_hang_up(struct rig *r, unsigned place)
 {
 	for (unsigned i = 0; i < RIG_NODES; i++) {
@@ -169,7 +171,7 @@ static void rig_hang_up(struct rig *r, unsigned place)
 	}
 }
 
-/* The state */
+/* ---- The state machine ---- */
 
 static int rig_apply(void *arg, uint64_t index, const void *p, size_t len, bool own,
 		     uint64_t *ret_version)
@@ -241,7 +243,7 @@ static void rig_commit(void *arg, void *prepared, uint64_t index)
 	rig_unpin(NULL, copy);
 }
 
-/* Life */
+/* ---- Lifecycle ---- */
 
 static void rig_leadership(void *arg, bool leader, uint64_t term)
 {
@@ -353,7 +355,7 @@ static void rig_done(struct rig *r)
 	seal_key_unref(r->key);
 }
 
-/* Waiting: runs the loop until `done` says so; false after `ms`. */
+/* Does nothing. Its timer only wakes the loop, so that rig_until() checks its condition. */
 static void rig_wake(uv_timer_t *t)
 {
 	(void)t;
@@ -390,7 +392,7 @@ static inline bool rig_has_leader(struct rig *r)
 	return rig_leader(r) != NULL;
 }
 
-/* One write, waited for. */
+/* A write that the test waits for. */
 struct rig_write {
 	struct proposer_write write;
 	const void *p;
@@ -428,7 +430,7 @@ static bool rig_is_written(struct rig *r)
 	return rig_waits_for->done;
 }
 
-/* The write's status; -ETIMEDOUT when nothing was heard for `ms`. */
+/* Writes and waits for the result. Returns its status, or -ETIMEDOUT after `ms`. */
 static inline int rig_put(struct rig *r, struct rig_node *n, const void *p, size_t len, unsigned ms)
 {
 	struct rig_write *w = xcalloc(1, sizeof(*w));
@@ -441,13 +443,13 @@ static inline int rig_put(struct rig *r, struct rig_node *n, const void *p, size
 	rc = proposer_write(n->proposer, &w->write, NULL);
 	rig_waits_for = w;
 	if (rc == 0 && !rig_until(r, rig_is_written, ms))
-		return -ETIMEDOUT; /* still in use: left behind */
+		return -ETIMEDOUT; /* leak `w`: the proposer still uses it */
 	rc = rc < 0 ? rc : w->status;
 	free(w);
 	return rc;
 }
 
-/* A group of all nodes, with node 0 as its first. */
+/* Takes the next step in adding all nodes to node 0's group. Returns true once all are voters. */
 static inline bool rig_is_formed(struct rig *r)
 {
 	struct rig_node *leader = rig_leader(r);

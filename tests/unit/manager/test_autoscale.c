@@ -1,5 +1,5 @@
 /*
- * How many replicas a load asks for: a table of cases, and the windows.
+ * Tests of the autoscaler's replica recommendations and stabilisation windows.
  */
 #include "manager/rules/autoscale.h"
 
@@ -50,7 +50,7 @@ static const struct judge_case cases[] = {
 	 LIMIT_METRIC_VALUE,
 	 10,
 	 {INT64_MAX, LIMIT_REPLICAS, 0, 0},
-	 9224, /* the sum is at its end */
+	 9224, /* the sum has saturated */
 	 false},
 	{"the smallest target",
 	 LIMIT_REPLICAS,
@@ -88,12 +88,12 @@ static void several_targets(void **state)
 	struct autoscale_evaluate l = {.replicas = 3, .tally = {{30, 3, 0, 0}, {600, 3, 0, 0}}};
 	struct autoscale_verdict v;
 
-	autoscale_assess(&a, &l, &v); /* the most that any asks for */
+	autoscale_assess(&a, &l, &v); /* the highest recommendation wins */
 	assert_true(v.wanted == 6 && v.by == AUTOSCALE_MEMORY && !v.blind);
 	l.tally[AUTOSCALE_MEMORY] = (struct autoscale_tally){150, 3, 0, 0};
 	autoscale_assess(&a, &l, &v);
 	assert_true(v.wanted == 2 && v.by == AUTOSCALE_MEMORY && !v.blind);
-	/* One of them is not known: the other may raise the number, and not lower it. */
+	/* If one metric is missing, the other may scale up but not down. */
 	l.tally[AUTOSCALE_MEMORY] = (struct autoscale_tally){0, 0, 0, 3};
 	autoscale_assess(&a, &l, &v);
 	assert_true(v.wanted == 3 && v.blind);
@@ -121,7 +121,7 @@ static void windows(void **state)
 	autoscale_window_add(&w, 60 * S, 10 * S, 3);
 	autoscale_window_add(&w, 60 * S, 20 * S, 4);
 	assert_int_equal(autoscale_window_bound(&w), 5);
-	assert_int_equal(w.requests.n, 2); /* 3 was outdone */
+	assert_int_equal(w.requests.n, 2); /* 4 has superseded 3 */
 	assert_int_equal(autoscale_window_until(&w, 60 * S, 5), 60 * S);
 	assert_int_equal(autoscale_window_until(&w, 60 * S, 4), 80 * S);
 	assert_int_equal(autoscale_window_until(&w, 60 * S, 6), 0);
@@ -129,7 +129,7 @@ static void windows(void **state)
 	assert_int_equal(autoscale_window_bound(&w), 5);
 	autoscale_window_add(&w, 60 * S, 61 * S, 1);
 	assert_int_equal(autoscale_window_bound(&w), 4);
-	autoscale_window_add(&w, 0, 62 * S, 1); /* no window any more */
+	autoscale_window_add(&w, 0, 62 * S, 1); /* the window is now disabled */
 	assert_int_equal(autoscale_window_bound(&w), 1);
 	autoscale_window_clear(&w);
 
@@ -142,7 +142,7 @@ static void windows(void **state)
 	autoscale_window_clear(&least);
 }
 
-/* However long, and however the load goes, what is kept is bounded by the span. */
+/* The window's span limits the number of entries kept, whatever the load does. */
 static void windows_are_bounded(void **state)
 {
 	struct autoscale_window w = {0};

@@ -1,5 +1,5 @@
 /*
- * manager/ca/ca.h: tokens give roles, requests become certificates.
+ * Tests of the certificate authority: join tokens, issuing and renewal times.
  */
 #include "unit/test.h"
 

@@ -1,6 +1,5 @@
 /*
- * manager/control/control.h: requests against a store, with their refusals. Pure: ids count up, the
- * time is given.
+ * Tests of the control requests for services, networks, tasks, nodes and swarm settings.
  */
 #include "unit/manager/control_rig.h"
 
@@ -60,7 +59,7 @@ static int roll_back(struct store *s, const char *id)
 	"{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"" image "\"}}," more \
 	"\"Mode\":{\"Replicated\":{\"Replicas\":" replicas "}}}"
 
-/* Swapped both ways, and with the very template that the tasks still run. */
+/* A rollback swaps the current and previous specs, and reuses the old template. */
 static void a_rollback_swaps_the_specifications(void **state)
 {
 	struct store *s = with_cluster();
@@ -92,7 +91,7 @@ static void a_rollback_swaps_the_specifications(void **state)
 	store_free(s);
 }
 
-/* An update that says nothing new resumes one that has paused, and changes nothing else. */
+/* An update with an unchanged spec resumes a paused update and changes nothing else. */
 static void an_update_resumes_what_has_paused(void **state)
 {
 	struct store *s = with_cluster();
@@ -224,7 +223,7 @@ static void a_scheduled_job_waits_for_its_time(void **state)
 	store_free(s);
 }
 
-/* How an update stands is written into the service: who has read it before may change it still. */
+/* Writing an update's progress to the service does not make a client's version stale. */
 static void only_another_specification_is_out_of_sequence(void **state)
 {
 	struct store *s = with_cluster();
@@ -256,7 +255,7 @@ static void only_another_specification_is_out_of_sequence(void **state)
 	"\"Placement\":{},\"Resources\":{}},\"EndpointSpec\":{\"Mode\":\"vip\"},"     \
 	"\"Mode\":{\"Replicated\":{\"Replicas\":3}}}"
 
-/* As docker's client sends it, where others leave it out. */
+/* Docker's CLI sends empty objects that other clients omit. They must not replace any task. */
 static void what_says_nothing_replaces_no_task(void **state)
 {
 	struct store *s = with_cluster();
@@ -484,12 +483,12 @@ static void agents_speak_for_their_own_tasks_and_only_upwards(void **state)
 	assert_ok(report(s, "self", "mine", TASK_FAILED, 10), &last);
 	assert_ok(report(s, "self", "mine", TASK_REJECTED, 11), &last);
 	assert_int_equal(store_task(s, "mine")->status.state, TASK_FAILED);
-	assert_int_equal(store_task(s, "mine")->status.timestamp, 10); /* by the agent's clock */
-	assert_int_equal(task_ended_ns(store_task(s, "mine")), 1000);  /* and by the leader's */
+	assert_int_equal(store_task(s, "mine")->status.timestamp, 10); /* the agent's clock */
+	assert_int_equal(task_ended_ns(store_task(s, "mine")), 1000);  /* the leader's clock */
 	store_free(s);
 }
 
-/* The enforcer's verdict stays; only that its container has ended is learned from the agent. */
+/* The enforcer's REJECTED status stays. The agent's report only shows that the container exited. */
 static void an_evicted_task_is_over_when_its_agent_says_so(void **state)
 {
 	struct store *s = with_cluster();
@@ -589,7 +588,7 @@ static void offer(struct node_description *d, const char *kind, int64_t number)
 	LIST_ADD(&d->resources.generic)->discrete = g;
 }
 
-/* A node is believed within the bounds that its daemon has: everybody walks what it says. */
+/* The manager enforces the limits on a node's description, because many parts iterate over it. */
 static void what_a_node_offers(void **state)
 {
 	struct store *s = with_cluster();
@@ -637,7 +636,7 @@ static void cert_expiry_set(struct store *s, int64_t expiry)
 	assert_ok(ask(s, &r, NULL), &last);
 }
 
-/* For how long the id of a node that is removed now is kept, in ns. */
+/* Removes a node and returns how long its ID stays blocked, in ns. */
 static int64_t blocked_for(struct store *s)
 {
 	struct node *n = object_new(KIND_NODE, "2222222222222222222222222", 1);
@@ -652,7 +651,7 @@ static int64_t blocked_for(struct store *s)
 	return ret;
 }
 
-/* As long as the longest life that its certificate can have, which may be one of before. */
+/* An ID is blocked for the longest certificate lifetime so far, even if it was shortened since. */
 static void removed_nodes_are_kept_out(void **state)
 {
 	struct store *s = with_cluster();

@@ -1,5 +1,5 @@
 /*
- * manager/control/control.h: users' numbers of replicas where a service is scaled by its load.
+ * Tests of how control requests treat the replica count of an autoscaled service.
  */
 #include "unit/manager/control_rig.h"
 
@@ -24,7 +24,7 @@ static int web_update(struct store *s, const char *json)
 	return update(s, "web", web(s)->o.version.index, json);
 }
 
-/* As the core writes what it decides. */
+/* Stores a scaling decision as the autoscaler does. */
 static void decided(struct store *s, uint64_t n)
 {
 	const struct service *old = web(s);
@@ -56,15 +56,15 @@ static void numbers_are_brought_between_the_bounds(void **state)
 	assert_ok(web_update(s, SCALED("5", "2")), &last);
 	assert_int_equal(replicas(s), 5);
 	assert_string_equal(last_warning, "");
-	assert_ok(web_update(s, SCALED("0", "2")), &last); /* it rests */
+	assert_ok(web_update(s, SCALED("0", "2")), &last); /* 0 disables autoscaling */
 	assert_int_equal(replicas(s), 0);
 	assert_string_equal(last_warning, "");
-	assert_ok(web_update(s, SCALED("5", "6")), &last); /* the bound is new */
+	assert_ok(web_update(s, SCALED("5", "6")), &last); /* the minimum was raised */
 	assert_int_equal(replicas(s), 6);
 	store_free(s);
 }
 
-/* A stack that is deployed again repeats the number that it began with. */
+/* Redeploying a stack repeats the original replica count, which must not reset the scaled one. */
 static void what_was_decided_is_not_undone_by_repetition(void **state)
 {
 	struct store *s = with_cluster();
@@ -76,7 +76,7 @@ static void what_was_decided_is_not_undone_by_repetition(void **state)
 	assert_string_equal(last_warning,
 			    "service web keeps its 5 replicas, to which it was scaled "
 			    "by its load since 3 were asked for");
-	/* Another number is one that is meant; so is the present one. */
+	/* Sending the current count changes nothing. Any other count is a deliberate change. */
 	assert_ok(web_update(s, SCALED("5", "2")), &last);
 	assert_int_equal(web(s)->autoscale->asked, 3);
 	assert_ok(web_update(s, SCALED("4", "2")), &last);
@@ -88,7 +88,7 @@ static void what_was_decided_is_not_undone_by_repetition(void **state)
 	store_free(s);
 }
 
-/* Whoever read the service before a decision has not seen it. */
+/* A client that read the service before a scaling decision has a stale version. */
 static void a_decision_makes_older_reads_stale(void **state)
 {
 	struct store *s = with_cluster();
@@ -121,7 +121,7 @@ static void a_rollback_keeps_the_number(void **state)
 	assert_ok(roll_back(s), &last);
 	assert_int_equal(replicas(s), 6);
 	assert_string_equal(strmap_get(&web(s)->spec.labels, "shoal.autoscale.min"), "2");
-	/* Without the labels it is what it was; with them again it is scaled again. */
+	/* Without the labels, the spec's count applies. Restoring them resumes autoscaling. */
 	assert_ok(web_update(s, WEB), &last);
 	assert_int_equal(replicas(s), 3);
 	assert_null(web(s)->autoscale);

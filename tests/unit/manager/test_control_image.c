@@ -1,5 +1,5 @@
 /*
- * How image pins are recorded, and what becomes of them when a service changes.
+ * Tests of recording image pins, and of how service changes affect them.
  */
 #include "unit/manager/control_rig.h"
 
@@ -35,7 +35,7 @@ static const char *pinned(struct store *s, const char *platform)
 	return pin ? pin->id : "";
 }
 
-/* `id` NULL: a check has found that the tag has not moved. */
+/* Records a pin. A NULL `id` records that a check found the tag unchanged. */
 static int record(struct store *s, const struct template *t, char *platform, char *id,
 		  uint64_t check)
 {
@@ -120,7 +120,7 @@ static void a_rollback_restores_the_pins_of_a_deleted_template(void **state)
 
 	roll_back(s);
 	assert_string_equal(pinned(s, AMD64), A);
-	change(s, SPEC(FORCED, 1)); /* equal to the specification that was rolled back */
+	change(s, SPEC(FORCED, 1)); /* the same spec that was rolled back */
 	assert_string_equal(pinned(s, AMD64), "");
 	store_free(s);
 }
@@ -135,7 +135,7 @@ static void a_redeployment_checks_the_tag_and_scaling_does_not(void **state)
 	change(s, SPEC("", 2));
 	check = current(s)->image_check;
 	assert_int_not_equal(check, 0);
-	change(s, SPEC("", 2)); /* while the first check is under way */
+	change(s, SPEC("", 2)); /* while the first check is in progress */
 	assert_int_equal(record(s, current(s), NULL, NULL, check), 0);
 	assert_true(current(s)->image_check > check);
 	assert_int_equal(web(s)->template_version, first);

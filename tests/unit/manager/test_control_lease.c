@@ -1,5 +1,5 @@
 /*
- * CONTROL_NODE_LEASES: whose leases a node changes, how many, and from which feature level on.
+ * Tests of CONTROL_NODE_LEASES: ownership, limits and the required feature level.
  */
 #include "unit/manager/control_rig.h"
 #include "base/limits/network.h"
@@ -19,7 +19,7 @@ static int request(struct store *s, const char *node, const char *network, unsig
 	return rc;
 }
 
-/* With the worker "other", the attachable network "over", and a manager of this level. */
+/* Returns a store with a worker "other", an attachable network "over" and a manager at `level`. */
 static struct store *with_overlay(uint32_t level)
 {
 	struct store *s = with_cluster();

@@ -1,6 +1,8 @@
 /*
- * manager/control/control.h: roles of nodes and their certificates; secrets and configs, and who
- * uses them; what is free once it was removed; what an update that is under way takes no notice of.
+ * More tests of the control requests.
+ *
+ * They cover node roles and certificates, secrets and configs, limits, reuse of a removed network's
+ * subnet, label changes during an update, and registry credentials.
  */
 #include "unit/manager/control_rig.h"
 
@@ -56,12 +58,12 @@ static void a_promoted_node_gets_its_vote_with_its_certificate(void **state)
 	assert_null(store_node(s, OTHER)->manager);
 	assert_int_equal(node_ask(s, OTHER, ROLE_MANAGER), 0);
 	assert_null(store_node(s, OTHER)->manager);
-	assert_int_equal(certify(s, OTHER, 0, 0), -EAGAIN); /* by who took it for a worker */
+	assert_int_equal(certify(s, OTHER, 0, 0), -EAGAIN); /* the sender assumed a worker */
 	assert_int_equal(certify(s, OTHER, 71, 0), 0);
 	assert_int_equal(store_node(s, OTHER)->manager->raft_id, 71);
 	assert_string_equal(store_node(s, OTHER)->manager->addr, "10.0.0.2:2377");
 	assert_int_equal(store_node(s, OTHER)->csr.n, strlen("request"));
-	/* A renewal of one that has its log changes nothing of that, one that lost it does. */
+	/* Renewal keeps the Raft ID, unless the node has lost its log. */
 	assert_int_equal(certify(s, OTHER, 72, 71), 0);
 	assert_int_equal(store_node(s, OTHER)->manager->raft_id, 71);
 	assert_int_equal(certify(s, OTHER, 73, 0), 0);
@@ -135,7 +137,7 @@ static void secrets_have_bounds_and_names(void **state)
 	assert_ok(secret(s, CONTROL_SECRET_CREATE, KIND_SECRET, NULL, 0, &spec, NULL), &last);
 	assert_int_equal(secret(s, CONTROL_SECRET_CREATE, KIND_SECRET, NULL, 0, &spec, NULL),
 			 -EEXIST);
-	spec = secret_spec("a", big, LIMIT_CONFIG_DATA + 1); /* a config may have a secret's name */
+	spec = secret_spec("a", big, LIMIT_CONFIG_DATA + 1); /* may share a secret's name */
 	assert_int_equal(secret(s, CONTROL_SECRET_CREATE, KIND_CONFIG, NULL, 0, &spec, NULL),
 			 -EINVAL);
 	spec.data.n = LIMIT_CONFIG_DATA;
@@ -189,7 +191,7 @@ static void only_labels_of_a_secret_change(void **state)
 	"{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"nginx\"," files \
 	"}},\"Mode\":{\"Replicated\":{\"Replicas\":3}}}"
 
-/* A service with one secret "pw" of the id, at each target. */
+/* Creates a service that mounts the secret "pw" with this ID at two targets. */
 static int create_with(struct store *s, const char *id, const char *one, const char *two)
 {
 	auto_free char *json = xasprintf(
@@ -202,7 +204,7 @@ static int create_with(struct store *s, const char *id, const char *one, const c
 	return create(s, json, NULL);
 }
 
-/* Each bound of what a service may have of them, and the step past it. */
+/* Tests each limit on a service's secrets and configs, at the limit and just past it. */
 static void files_of_a_service_are_bounded(void **state)
 {
 	static char names[LIMIT_TASK_FILES + 1][LIMIT_FILE_TARGET + 2];
@@ -291,7 +293,7 @@ static int change_role(struct store *s, const char *id, enum node_role role)
 
 static void so_many_managers_and_no_more(void **state)
 {
-	struct store *s = with_cluster(); /* with one of them */
+	struct store *s = with_cluster(); /* it has one manager */
 	char id[ID_CLUSTER_LEN + 1];
 
 	for (int i = 1; i < LIMIT_MANAGERS; i++) {
@@ -303,7 +305,7 @@ static void so_many_managers_and_no_more(void **state)
 	assert_ok(join_as(s, "n000000000000000000000001", ROLE_WORKER), &last);
 	assert_int_equal(change_role(s, "n000000000000000000000001", ROLE_MANAGER), -EINVAL);
 	assert_non_null(strstr(last.msg, "at most 32 managers"));
-	assert_ok(change_role(s, id, ROLE_MANAGER), &last); /* it is one already */
+	assert_ok(change_role(s, id, ROLE_MANAGER), &last); /* already a manager */
 	assert_ok(change_role(s, id, ROLE_WORKER), &last);
 	assert_ok(change_role(s, "n000000000000000000000001", ROLE_MANAGER), &last);
 	assert_int_equal(join_as(s, "n000000000000000000000002", ROLE_MANAGER), -EINVAL);
@@ -334,7 +336,7 @@ static void so_many_ports_and_no_more(void **state)
 	store_free(s);
 }
 
-/* Its tasks may still run on nodes that cannot be reached: it stays for their sake alone. */
+/* A removed network stays in the store only because unreachable nodes may still run its tasks. */
 static void the_subnet_of_a_removed_network_is_free(void **state)
 {
 	struct network_spec net = {.name = (char *)"back"};
@@ -376,7 +378,7 @@ static void ipv6_waits_until_all_managers_know_it(void **state)
 		.op = CONTROL_NODE_SEEN, .id = (char *)"self", .description = &upgraded};
 	struct store *s = with_cluster();
 
-	node_add(s, OTHER); /* an old worker is no obstacle */
+	node_add(s, OTHER); /* an old worker does not block it */
 	assert_int_equal(ask(s, &create, NULL), -EINVAL);
 	assert_non_null(strstr(last.msg, "upgrade all managers"));
 	assert_int_equal(ask(s, &seen, NULL), 0);
@@ -390,7 +392,7 @@ static void ipv6_waits_until_all_managers_know_it(void **state)
 	"\"},\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"" image "\"}}," \
 	"\"Mode\":{\"Replicated\":{}}}"
 
-/* The template stays, so that no task is replaced; new ones are told of the labels all the same. */
+/* A label change keeps the template and replaces no task, but new tasks get the new labels. */
 static void agents_get_the_labels_that_a_service_has_now(void **state)
 {
 	struct store *s = with_cluster();
@@ -429,7 +431,7 @@ static void update_state_set(struct store *s, const char *id, enum update_state 
 	changes_done(&changes);
 }
 
-/* It goes on as it was, back to what there was before it, until it has ended. */
+/* A label change during an update keeps its progress and its rollback target. */
 static void labels_leave_an_update_as_it_is(void **state)
 {
 	struct store *s = with_cluster();
@@ -460,7 +462,7 @@ static void labels_leave_an_update_as_it_is(void **state)
 	store_free(s);
 }
 
-/* The text of a service's credentials, "" for none. */
+/* Copies a service's registry credentials to `ret`, or "" if it has none. */
 static void auth_of(const struct store *s, const char *id, char ret[16])
 {
 	const struct service *service = (const struct service *)store_get(s, KIND_SERVICE, id);
@@ -490,8 +492,8 @@ static int update_auth(struct store *s, const char *id, const char *auth, bool b
 }
 
 /*
- * Credentials for a registry stay until others come; the previous ones can be asked for. Tasks that
- * run have their image: none is replaced for them.
+ * Registry credentials stay until they are replaced, and a request can restore the previous ones.
+ * Changing them replaces no task, because running tasks already have their image.
  */
 static void credentials_stay_with_a_service(void **state)
 {
@@ -511,7 +513,7 @@ static void credentials_stay_with_a_service(void **state)
 	service = (const struct service *)store_get(s, KIND_SERVICE, id);
 	assert_int_equal(service_template_fit(service, store_template(s, id, first)),
 			 TEMPLATE_SAME);
-	assert_int_not_equal(service->template_version, first); /* new tasks have them */
+	assert_int_not_equal(service->template_version, first); /* new tasks get them */
 	assert_int_equal(update_auth(s, id, "two", false), 0);
 	assert_int_equal(update_auth(s, id, NULL, true), 0);
 	auth_of(s, id, auth);

@@ -1,5 +1,5 @@
 /*
- * The numbers by which the routing mesh knows nodes.
+ * Tests of the node numbers that the routing mesh uses.
  */
 #include "unit/test.h"
 

@@ -1,5 +1,5 @@
 /*
- * The allocator: networks, virtual addresses, ports, task addresses, refusals and what frees them.
+ * Tests of the allocator: subnets, virtual IPs, ports, task addresses, exhaustion and reuse.
  */
 #include "unit/manager/controllers.h"
 
@@ -25,7 +25,7 @@ static void networks_get_ids_and_subnets(void **state)
 	network_add(c, "c", NULL);
 	(void)controllers_quiet(c);
 	assert_int_equal(net(c, "a")->vni, 4096);
-	/* 10.0.0.0/24 is the ingress network's. */
+	/* 10.0.0.0/24 is reserved for the ingress network. */
 	assert_string_equal(net(c, "a")->ipam.config.v[0].subnet, "10.0.1.0/24");
 	assert_string_equal(net(c, "a")->ipam.config.v[0].gateway, "10.0.1.1");
 	assert_string_equal(net(c, "b")->ipam.config.v[0].subnet, "192.168.5.0/24");
@@ -35,7 +35,7 @@ static void networks_get_ids_and_subnets(void **state)
 	controllers_reset(c);
 	network_add(c, "d", NULL);
 	(void)controllers_quiet(c);
-	/* What was freed is used last. */
+	/* Freed IDs and subnets are reused last. */
 	assert_int_equal(net(c, "d")->vni, 4099);
 	assert_string_equal(net(c, "d")->ipam.config.v[0].subnet, "10.0.3.0/24");
 	controllers_free(c);
@@ -132,7 +132,7 @@ static void names_alone_need_no_virtual_address(void **state)
 	service_add(c, s);
 	(void)controllers_quiet(c);
 	assert_int_equal(store_service(c->store, "web")->endpoint.vips.n, 0);
-	/* And back: the mode is no part of the template. */
+	/* Switch to VIP mode, which is not part of the template. */
 	s = controllers_edit(c, KIND_SERVICE, "web");
 	s->spec.endpoint->mode = ENDPOINT_VIP;
 	service_change(c, s);
@@ -141,7 +141,7 @@ static void names_alone_need_no_virtual_address(void **state)
 	controllers_free(c);
 }
 
-/* 10.9.0.0/29: the gateway, a virtual address and four tasks. */
+/* 10.9.0.0/29 has space for the gateway, a virtual IP and four tasks. */
 static void a_full_network_says_so_and_goes_on(void **state)
 {
 	struct controllers *c = one_node();
@@ -224,9 +224,9 @@ static void ports_are_chosen_and_kept(void **state)
 	service_add(c, s);
 	(void)controllers_quiet(c);
 	assert_int_equal(port_of(c, "a", 0), 30001);
-	assert_int_equal(port_of(c, "a", 1), 30000); /* protocols are apart */
+	assert_int_equal(port_of(c, "a", 1), 30000); /* each protocol has its own ports */
 	assert_int_equal(port_of(c, "a", 2), 30000);
-	assert_int_equal(port_of(c, "a", 3), 0); /* the node's to choose */
+	assert_int_equal(port_of(c, "a", 3), 0); /* the node chooses host ports */
 	s = controllers_edit(c, KIND_SERVICE, "a");
 	service_publish(s, 81, 0);
 	service_change(c, s);
@@ -270,7 +270,7 @@ static void ports_run_out(void **state)
 	assert_string_equal(task_in(c, "a", 1)->status.err,
 			    "no free tcp port is left between 30000 and 32767");
 	s = controllers_edit(c, KIND_SERVICE, "a");
-	s->spec.endpoint->ports.n--; /* nothing in it to free */
+	s->spec.endpoint->ports.n--; /* the dropped element owns no memory */
 	service_change(c, s);
 	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "a", 1);
@@ -300,8 +300,8 @@ static void a_marked_network_goes_when_unused(void **state)
 }
 
 /*
- * A node that cannot be reached runs on what was removed: its port, its name and its subnet are
- * free at once all the same, and its VXLAN id is not, so that the two networks never meet.
+ * An unreachable node may still run a removed service. Its port, name and subnet can be reused
+ * immediately, but its VXLAN ID cannot, so that the old and new networks stay isolated.
  */
 static void what_is_removed_is_free_while_its_node_is_down(void **state)
 {
@@ -322,7 +322,7 @@ static void what_is_removed_is_free_while_its_node_is_down(void **state)
 	n->pending_delete = true;
 	controllers_update(c, n);
 	controllers_pass(c, 60 * NS_PER_SEC);
-	assert_non_null(net(c, "a")); /* for its id's sake */
+	assert_non_null(net(c, "a")); /* it still holds its VXLAN ID */
 	for (int i = 0; i < 2; i++) {
 		const char *id = i ? "again" : "new";
 

@@ -1,6 +1,8 @@
 /*
- * The core that scales services: up at once, down after the window, nothing on missing data, held
- * by updates, conservative after a change of leaders; and what it writes and shows.
+ * Tests of the autoscaler.
+ *
+ * It scales up immediately and down after the stabilisation window. It never scales down on missing
+ * data, is suspended during updates, and restarts its windows after a leader change.
  */
 #include "manager/controller/autoscale.h"
 
@@ -11,7 +13,7 @@
 
 #define PERIOD (LIMIT_AUTOSCALE_MS * NS_PER_MS)
 
-/* A service of `n` running tasks, 1 to 6 of them, to use half a processor each. */
+/* Creates a service with `n` running tasks, 1 to 6 replicas and a target of 50% CPU. */
 static struct controllers *scaled(uint64_t n, const char *window)
 {
 	struct controllers *c = controllers_new(1);
@@ -32,8 +34,10 @@ static uint64_t replicas(const struct controllers *c)
 	return service_replicas(&store_service(c->store, "web")->spec);
 }
 
-/* The load, in percent of a processor, is shared by the tasks; those of slots from `unknown` on are
- * not heard of. */
+/*
+ * Reports a total load of `percent` of one CPU, split evenly among the tasks. Tasks in slot
+ * `unknown` and higher report nothing.
+ */
 static void report(struct controllers *c, int64_t percent, uint64_t unknown)
 {
 	int64_t running = (int64_t)tasks_count(c, "web", is_running);
@@ -51,7 +55,7 @@ static void report(struct controllers *c, int64_t percent, uint64_t unknown)
 	}
 }
 
-/* Time passes, with reports in it. */
+/* Advances the clock by `span`, reporting the load in every period. */
 static void pass(struct controllers *c, int64_t span, int64_t percent, uint64_t unknown)
 {
 	for (int64_t end = c->now + span; c->now < end;) {
@@ -86,7 +90,7 @@ static void up_at_once_and_down_after_the_window(void **state)
 	a = store_service(c->store, "web")->autoscale;
 	assert_true(a->decided - at >= 60 * NS_PER_SEC);
 	assert_string_equal(a->reason, "cpu is 25% a task, the target 50%: so or further for 1m0s");
-	/* A change of replicas alone is no update. */
+	/* Changing only the replica count does not start an update. */
 	assert_null(store_service(c->store, "web")->update_status);
 	controllers_free(c);
 }
@@ -102,7 +106,7 @@ static void bounds_hold(void **state)
 	controllers_free(c);
 }
 
-/* What comes and goes within the window makes it no smaller: it does not flap. */
+/* Dips in load that are shorter than the window do not scale the service down. */
 static void it_does_not_flap(void **state)
 {
 	struct controllers *c = scaled(2, "30s");
@@ -144,18 +148,18 @@ static void nothing_is_made_smaller_on_missing_data(void **state)
 {
 	struct controllers *c = scaled(4, "10s");
 
-	controllers_pass(c, 60 * NS_PER_SEC); /* nobody reports */
+	controllers_pass(c, 60 * NS_PER_SEC); /* no task reports */
 	assert_int_equal(replicas(c), 4);
-	pass(c, 60 * NS_PER_SEC, 4, 4); /* the fourth is not known of */
+	pass(c, 60 * NS_PER_SEC, 4, 4); /* the fourth task does not report */
 	assert_int_equal(replicas(c), 4);
-	controllers_pass(c, 60 * NS_PER_SEC); /* what was known is old */
+	controllers_pass(c, 60 * NS_PER_SEC); /* the measurements are stale */
 	assert_int_equal(replicas(c), 4);
 	pass(c, 60 * NS_PER_SEC, 4, ALL);
 	assert_int_equal(replicas(c), 1);
 	controllers_free(c);
 }
 
-/* Though one is not known of; it counts as idle. */
+/* A task without measurements counts as idle, but does not prevent scaling up. */
 static void it_grows_on_missing_data(void **state)
 {
 	struct controllers *c = scaled(4, "10s");
@@ -171,7 +175,7 @@ static enum task_state never_up(struct controllers *c, const struct task *t)
 	return MIN_OF(MAX_OF(t->status.state, TASK_STARTING), TASK_STARTING);
 }
 
-/* Tasks that do not come up yet are no reason to make more. */
+/* Tasks that are still starting count as idle, so they do not cause further scaling up. */
 static void what_is_coming_counts_as_idle(void **state)
 {
 	struct controllers *c = scaled(2, "10s");
@@ -204,12 +208,12 @@ static void an_update_holds_it(void **state)
 	assert_int_equal(store_service(c->store, "web")->update_status->state, UPDATE_COMPLETED);
 	pass(c, 2 * PERIOD, 200, ALL);
 	assert_int_equal(replicas(c), 4);
-	/* The end of an update is not begun anew by it. */
+	/* Scaling does not reopen a completed update. */
 	assert_int_equal(store_service(c->store, "web")->update_status->state, UPDATE_COMPLETED);
 	controllers_free(c);
 }
 
-/* A new leader knows nothing, and lets a whole window pass. */
+/* A new leader has no history, so it waits a full window before scaling down. */
 static void a_new_leader_is_careful(void **state)
 {
 	struct controllers *c = scaled(4, "60s");
@@ -222,12 +226,12 @@ static void a_new_leader_is_careful(void **state)
 	assert_int_equal(replicas(c), 4);
 	pass(c, 20 * NS_PER_SEC, 40, ALL);
 	assert_int_equal(replicas(c), 1);
-	pass(c, 3 * PERIOD, 200, ALL); /* and upwards at once */
+	pass(c, 3 * PERIOD, 200, ALL); /* scaling up is still immediate */
 	assert_int_equal(replicas(c), 4);
 	controllers_free(c);
 }
 
-/* A clock that jumps makes no window pass. */
+/* A clock jump does not count as an elapsed window. */
 static void a_gap_begins_the_window_anew(void **state)
 {
 	struct controllers *c = scaled(4, "60s");
@@ -239,7 +243,7 @@ static void a_gap_begins_the_window_anew(void **state)
 	controllers_free(c);
 }
 
-/* A number that a user sets stays for a window as well; none is where it rests. */
+/* A count that a user sets also holds for a window. A count of 0 suspends autoscaling. */
 static void users_may_scale(void **state)
 {
 	struct controllers *c = scaled(2, "30s");
@@ -317,7 +321,7 @@ static void what_is_shown(void **state)
 	controllers_free(c);
 }
 
-/* Without the label it is left alone, and the core has nothing to wait for. */
+/* Without the labels, the service is not scaled and the controller schedules no wake-up. */
 static void switched_off(void **state)
 {
 	struct controllers *c = scaled(2, "10s");

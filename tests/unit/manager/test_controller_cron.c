@@ -1,6 +1,8 @@
 /*
- * Scheduled jobs with all cores around them: each time that is meant starts one iteration, whoever
- * leads; what was missed or would overlap is decided by the labels and said.
+ * Tests of scheduled jobs, with all controllers running.
+ *
+ * Each scheduled time starts one iteration, even across leader changes. Labels control missed and
+ * overlapping runs, and the service records each decision.
  */
 #include "unit/manager/controllers.h"
 
@@ -14,11 +16,11 @@ static struct controllers *two_nodes(void)
 
 	node_add(c, "n1", 4 * CPU, 8 * GIB);
 	node_add(c, "n2", 4 * CPU, 8 * GIB);
-	c->now = 1700006400 * NS_PER_SEC; /* a full hour */
+	c->now = 1700006400 * NS_PER_SEC; /* on the hour */
 	return c;
 }
 
-/* Not started yet; "k=v" labels up to NULL. */
+/* Returns a job that has never run. `labels` alternates keys and values, and ends with NULL. */
 static struct service *job(struct controllers *c, const char *cron, const char *const *labels)
 {
 	struct service *s = service_job_make(c, "job", 1, 2);
@@ -64,7 +66,7 @@ static void each_time_starts_one_iteration(void **state)
 	assert_int_equal(tasks_count(c, "job", is_any), 0);
 	assert_int_equal(controllers_settle(c), (1700006400 + 600) * NS_PER_SEC);
 	for (uint64_t i = 0; i < 5; i++) {
-		controllers_reset(c); /* any leader does alike */
+		controllers_reset(c); /* a leader change makes no difference */
 		controllers_pass(c, i == 0 ? MINUTE : 10 * MINUTE);
 		looked_at = i;
 		assert_int_equal(service_iteration(store_service(c->store, "job")), i);
@@ -95,7 +97,7 @@ static void a_global_job_waits_too(void **state)
 	controllers_free(c);
 }
 
-/* Nobody leads for three hours. */
+/* Simulates three hours without a leader. */
 static void missed(const char *policy, uint64_t iterations, const char *decision)
 {
 	struct controllers *c = two_nodes();
@@ -122,7 +124,7 @@ static void missed_runs_follow_the_policy(void **state)
 	       "iteration 1 was started: its time had passed while no manager was there");
 }
 
-/* Too long ago even for run-once. */
+/* Even run-once skips a time that is older than its limit. */
 static void missed_for_too_long(void **state)
 {
 	struct controllers *c = two_nodes();
@@ -135,7 +137,7 @@ static void missed_for_too_long(void **state)
 	controllers_free(c);
 }
 
-/* A new leader within a minute is in time. */
+/* A new leader that takes over within a minute has not missed the time. */
 static void a_change_of_leaders_is_no_miss(void **state)
 {
 	struct controllers *c = two_nodes();
@@ -158,7 +160,7 @@ static void overlap_is_forbidden_by_default(void **state)
 	service_add(c, job(c, "*/10 * * * *", NULL));
 	controllers_pass(c, 25 * MINUTE);
 	assert_string_equal(status(c)->schedule->decision, "skipped: iteration 0 is not complete");
-	/* The first of two is complete: the job is not. */
+	/* One of two completions does not complete the job. */
 	task_report(c, task_in(c, "job", 0), TASK_COMPLETE);
 	controllers_pass(c, 10 * MINUTE);
 	assert_int_equal(service_iteration(store_service(c->store, "job")), 0);
@@ -213,7 +215,7 @@ static void history_by_label(void **state)
 	controllers_free(c);
 }
 
-/* A full hour that is not there in that zone: the clocks go forward. */
+/* The scheduled hour does not exist in this zone, because daylight saving time begins. */
 static void zones_count(void **state)
 {
 	struct controllers *c = two_nodes();

@@ -1,6 +1,8 @@
 /*
- * Services that wait for others, with all cores around them: what is held and for how long, what
- * its tasks say meanwhile, and that any leader does alike.
+ * Tests of service dependencies, with all controllers running.
+ *
+ * They check which tasks wait, for how long and with what status. The leader changes after every
+ * batch.
  */
 #include "unit/manager/controllers.h"
 
@@ -27,7 +29,7 @@ static struct service *waits_for(struct service *s, const char *label)
 	return s;
 }
 
-/* db is slow, migrate fails while told to; everything else comes up. */
+/* The states that the tasks of db and migrate reach. All other tasks run. */
 static enum task_state db_goal, migrate_goal;
 
 static enum task_state fate(struct controllers *c, const struct task *t)
@@ -61,7 +63,7 @@ static bool is_complete(const struct task *t)
 	return t->status.state == TASK_COMPLETE;
 }
 
-/* No task of it is placed, and all say why. */
+/* Asserts that the service has `n` wanted tasks, all pending with the error `why`. */
 static void assert_held(struct controllers *c, const char *service, size_t n, const char *why)
 {
 	const struct task *t;
@@ -104,7 +106,7 @@ static void healthy_then_completed_then_started(void **state)
 	controllers_free(c);
 }
 
-/* The gate was open once: what fails is replaced and scaled though db is away. */
+/* Once the gate has opened, tasks are replaced and added even though db is gone. */
 static void an_open_gate_stays_open(void **state)
 {
 	struct controllers *c = cluster();
@@ -125,7 +127,7 @@ static void an_open_gate_stays_open(void **state)
 	controllers_free(c);
 }
 
-/* Old tasks run on while what the new ones wait for is on its way. */
+/* Old tasks keep running while the new template waits for its dependencies. */
 static void an_update_waits_anew(void **state)
 {
 	struct controllers *c = cluster();
@@ -137,7 +139,7 @@ static void an_update_waits_anew(void **state)
 	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "web", 2);
 
-	migrate_goal = TASK_RUNNING; /* its next iteration takes its time */
+	migrate_goal = TASK_RUNNING; /* its next iteration does not complete yet */
 	service_force(c, "migrate");
 	service_force(c, "web");
 	controllers_pass(c, 10 * NS_PER_SEC);
@@ -154,7 +156,7 @@ static void an_update_waits_anew(void **state)
 	controllers_free(c);
 }
 
-/* It waits for tasks as its update wants them, not for those that are replaced. */
+/* A dependency that is being updated counts only its new tasks. */
 static void what_is_updated_has_to_come_anew(void **state)
 {
 	struct controllers *c = cluster();
@@ -225,7 +227,7 @@ static void a_job_that_failed_for_good_is_named(void **state)
 	}
 	assert_held(c, "web", 1, why);
 	migrate_goal = TASK_COMPLETE;
-	service_force(c, "migrate"); /* its next iteration does better */
+	service_force(c, "migrate"); /* its next iteration succeeds */
 	controllers_pass(c, 10 * NS_PER_SEC);
 	assert_running(c, "web", 1);
 	controllers_free(c);
@@ -245,7 +247,7 @@ static void what_never_ends_is_told(void **state)
 	controllers_free(c);
 }
 
-/* A service that is not there, and whether that counts. */
+/* An optional dependency is ignored if it does not exist, and awaited if it does. */
 static void what_is_optional_need_not_be_there(void **state)
 {
 	struct controllers *c = cluster();
@@ -263,7 +265,7 @@ static void what_is_optional_need_not_be_there(void **state)
 	controllers_free(c);
 }
 
-/* Tasks whose node is given are held as well; a global service is waited for on each node. */
+/* A global service's tasks wait too. As a dependency, it must be ready on every live node. */
 static void global_services(void **state)
 {
 	struct controllers *c = cluster();
@@ -298,7 +300,7 @@ static void a_service_that_waits_no_more(void **state)
 	controllers_free(c);
 }
 
-/* Started is earlier than healthy: the container is there. */
+/* service_started needs only a started container, not a healthy one. */
 static void started_is_enough(void **state)
 {
 	struct controllers *c = cluster();
@@ -322,14 +324,14 @@ static size_t bytes_in_use(void)
 	return mallinfo2().uordblks;
 }
 
-/* Services that wait for what never comes, come and go: nothing of them is remembered. */
+/* Creating and removing services whose dependencies never appear does not leak memory. */
 static void who_waited_and_is_gone(void **state)
 {
 	enum { ROUNDS = 200 };
 	struct controllers *c = cluster();
 	size_t before = 0;
 
-	c->many_leaders = false; /* a new one begins with nothing */
+	c->many_leaders = false; /* a leader change would hide the leak */
 	for (int i = 0; i < 2 * ROUNDS; i++) {
 		auto_free char *label = xasprintf("ghost%d:service_started", i);
 

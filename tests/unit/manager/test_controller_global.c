@@ -1,6 +1,7 @@
 /*
- * Global services with all cores around them: a task on each node that fits, through all that can
- * become of nodes.
+ * Tests of global services, with all controllers running.
+ *
+ * Each eligible node must have one task, whatever happens to the nodes.
  */
 #include "unit/manager/controllers.h"
 
@@ -14,7 +15,7 @@ static struct controllers *three_nodes(void)
 	return c;
 }
 
-/* The wanted task of the node, or NULL. */
+/* Returns the service's wanted task on the node, or NULL. */
 static const struct task *task_on(const struct controllers *c, const char *service,
 				  const char *node)
 {
@@ -196,7 +197,7 @@ static void restarts_follow_the_policy(void **state)
 	controllers_reset(c);
 	controllers_pass(c, 3600 * NS_PER_SEC);
 	assert_running(c, "agent", 1);
-	service_force(c, "agent"); /* another template: all run again */
+	service_force(c, "agent"); /* a new template restarts all of them */
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_running(c, "agent", 3);
 	controllers_free(c);
@@ -286,7 +287,7 @@ static void history_is_kept_by_node(void **state)
 	controllers_free(c);
 }
 
-/* What ended by its policy is a place of the update as any other: one at a time. */
+/* Tasks that exhausted their restart attempts are updated like any others, one at a time. */
 static void an_update_takes_what_had_given_up_in_turn(void **state)
 {
 	for (int good = 0; good < 2; good++) {
@@ -306,14 +307,14 @@ static void an_update_takes_what_had_given_up_in_turn(void **state)
 		c->fate = good ? NULL : always_fails;
 		controllers_pass(c, 60 * NS_PER_SEC);
 		assert_running(c, "agent", good ? 3 : 0);
-		assert_int_equal(c->ids, good ? 9 : 8); /* paused: one, and its second attempt */
+		assert_int_equal(c->ids, good ? 9 : 8); /* paused after one task and its retry */
 		assert_int_equal(store_service(c->store, "agent")->update_status->state,
 				 good ? UPDATE_COMPLETED : UPDATE_PAUSED);
 		controllers_free(c);
 	}
 }
 
-/* The window ends where the task has failed, not where somebody looks at it. */
+/* The restart window is measured from the task's failure, not from the time of the check. */
 static void what_has_given_up_stays_so(void **state)
 {
 	struct controllers *c = three_nodes();
@@ -338,7 +339,7 @@ static void what_has_given_up_stays_so(void **state)
 	controllers_free(c);
 }
 
-/* No task is kept beyond the limit, also where the one after it came long after its end. */
+/* The history limit also applies when a task's successor is created long after it exited. */
 static void history_goes_when_a_node_is_back(void **state)
 {
 	for (int64_t limit = 0; limit < 3; limit++) {
@@ -365,7 +366,7 @@ static void history_goes_when_a_node_is_back(void **state)
 	}
 }
 
-/* More nodes than one step takes. */
+/* There are more nodes than one step can handle. */
 static void many_nodes(void **state)
 {
 	struct controllers *c = controllers_new(1);

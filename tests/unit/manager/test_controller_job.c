@@ -1,6 +1,7 @@
 /*
- * Jobs with all cores around them: every slot is completed once an iteration, and not more at a
- * time than may run.
+ * Tests of jobs, with all controllers running.
+ *
+ * Each slot completes once per iteration, within the job's maximum concurrency.
  */
 #include "unit/manager/controllers.h"
 
@@ -66,14 +67,14 @@ static void failures_are_tried_again(void **state)
 	task_report(c, task_in(c, "job", 0), TASK_FAILED);
 	(void)controllers_quiet(c);
 	assert_int_equal(task_in(c, "job", 0)->desired, TASK_READY);
-	assert_null(task_in(c, "job", 1)); /* the slot counts while it waits */
+	assert_null(task_in(c, "job", 1)); /* a slot awaiting a restart counts as busy */
 	controllers_pass(c, 2 * NS_PER_SEC);
 	assert_int_equal(task_in(c, "job", 0)->desired, TASK_COMPLETE);
 	task_report(c, task_in(c, "job", 0), TASK_FAILED);
 	controllers_pass(c, 2 * NS_PER_SEC);
 	task_report(c, task_in(c, "job", 0), TASK_FAILED);
 	controllers_pass(c, 2 * NS_PER_SEC);
-	assert_null(task_in(c, "job", 0)); /* given up after two more attempts; others go on */
+	assert_null(task_in(c, "job", 0)); /* abandoned after two retries; others go on */
 	assert_non_null(task_in(c, "job", 1));
 	task_report(c, task_in(c, "job", 1), TASK_COMPLETE);
 	controllers_pass(c, 3600 * NS_PER_SEC);
@@ -111,7 +112,7 @@ static void another_template_is_another_iteration(void **state)
 	controllers_pass(c, NS_PER_SEC);
 	looked_at = 0;
 	assert_int_equal(tasks_count(c, "job", is_busy), 0);
-	assert_int_equal(tasks_count(c, "job", is_complete), 1); /* as history */
+	assert_int_equal(tasks_count(c, "job", is_complete), 1); /* kept as history */
 	looked_at = 1;
 	assert_int_equal(tasks_count(c, "job", is_busy), 2);
 	assert_int_equal(tasks_count(c, "job", is_complete), 0);
@@ -141,7 +142,7 @@ static void old_iterations_are_trimmed(void **state)
 	controllers_free(c);
 }
 
-/* A change that does not start it anew: of one with a schedule, whose next time is far. */
+/* Shrinks a job without starting a new iteration, by giving it a schedule far in the future. */
 static void a_smaller_job_lets_go(void **state)
 {
 	struct controllers *c = three_nodes();
@@ -163,7 +164,7 @@ static void a_smaller_job_lets_go(void **state)
 	c->fate = NULL;
 	controllers_pass(c, NS_PER_SEC);
 	assert_int_equal(tasks_count(c, "job", is_complete), 3);
-	/* Of what has completed as well: nobody waits until 3 of 1 have. */
+	/* Surplus completed tasks are dropped too, so that clients never see 3 of 1 completed. */
 	s = controllers_edit(c, KIND_SERVICE, "job");
 	*s->spec.mode.replicated_job->total_completions = 1;
 	service_change(c, s);
@@ -200,8 +201,10 @@ static enum task_state always_fails(struct controllers *c, const struct task *t)
 	return t->desired == TASK_READY ? TASK_READY : TASK_FAILED;
 }
 
-/* Also when its window has passed, when another leads, and when its next template waits for its
- * time. */
+/*
+ * It stays abandoned after the restart window, after a leader change, and while a new template
+ * waits for its scheduled time.
+ */
 static void a_slot_that_was_given_up_stays_so(void **state)
 {
 	for (int all = 0; all < 2; all++) {
@@ -230,7 +233,7 @@ static void a_slot_that_was_given_up_stays_so(void **state)
 	}
 }
 
-/* The task of an iteration of a job of one. */
+/* Returns the task of an iteration, for a job with one completion. */
 static const struct task *task_at(const struct controllers *c, uint64_t iteration)
 {
 	const struct task *t;
@@ -254,7 +257,7 @@ static enum task_state never_ends(struct controllers *c, const struct task *t)
 	return t->desired == TASK_READY ? TASK_READY : TASK_RUNNING;
 }
 
-/* The old one is still stopping: the next begins after it, unless both may run. */
+/* An iteration starts only after the previous one has stopped, unless overlap is allowed. */
 static void an_iteration_begins_after_the_one_before(void **state)
 {
 	for (int i = 0; i < 4; i++) {
@@ -294,7 +297,7 @@ static void an_iteration_begins_after_the_one_before(void **state)
 	}
 }
 
-/* What does not stop, or is on a node that was lost, does not hold it for good. */
+/* A task that never stops, or is on a lost node, does not block the next iteration forever. */
 static void an_iteration_does_not_wait_for_ever(void **state)
 {
 	for (int lost = 0; lost < 2; lost++) {

@@ -1,6 +1,5 @@
 /*
- * When the swarm gets new keys for encrypted overlays, which old ones stay, and what pairs of nodes
- * get of them.
+ * Tests of the keys for encrypted overlays: rotation, retention and derivation per node pair.
  */
 #include "unit/manager/controllers.h"
 #include "base/limits/encryption.h"
@@ -53,7 +52,7 @@ static void keys_change_with_time_and_with_removals(void **state)
 				OVERLAY_KEY_LEN);
 	node_add(c, "second", 1, GIB);
 	controllers_delete(c, KIND_NODE, "first");
-	controllers_reset(c); /* the next leader knows of it too */
+	controllers_reset(c); /* the pending rotation survives a leader change */
 	controllers_settle(c);
 	assert_int_equal(newest(c), 2);
 	controllers_pass(c, LIMIT_KEY_PERIOD_S * NS_PER_SEC);

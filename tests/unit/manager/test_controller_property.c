@@ -1,10 +1,13 @@
 /*
- * Random lives of a cluster: services come, change and go, nodes go down, drain, leave and return,
- * tasks fail, batches are lost, leadership changes, in any order and with steps of the cores in
- * between. After each batch the rules of cores.h hold; at the end, with all nodes back and time to
- * heal, everything that was asked for runs, and then nothing says anything any more.
+ * A property test of all controllers, with random histories.
  *
- * usage: test_core_property [SEED]: runs this seed alone, longer. The seed of a failure is printed.
+ * Services are created, changed and removed; nodes fail, drain, leave and return; tasks fail;
+ * batches are lost; and leaders change. Controller steps are interleaved at random. The invariants
+ * in controllers_rules.h must hold after each batch. Once all nodes are back, every service must
+ * converge, after which the controllers must make no further changes.
+ *
+ * Pass a seed as the only argument to run a longer history with just that seed. Each seed is
+ * printed.
  */
 #include "unit/manager/controllers.h"
 
@@ -28,7 +31,7 @@ static const char *pick(struct controllers *c, const char *letter, uint64_t n)
 	return text[turn];
 }
 
-/* The order belongs to the name, so that a slot with two wanted tasks can be judged. */
+/* The order depends only on the name, so the checks know whether a slot may have two tasks. */
 static struct update_config *random_update(struct controllers *c, const char *id)
 {
 	static const char *const actions[] = {"pause", "continue", "rollback"};
@@ -43,7 +46,7 @@ static struct update_config *random_update(struct controllers *c, const char *id
 	return u;
 }
 
-/* Half of them replicated; a small network is for these alone, as the others cannot be scaled. */
+/* Half are replicated. Only those use the small network, because the others cannot scale down. */
 static struct service *random_mode(struct controllers *c, const char *id)
 {
 	switch (controllers_random(c, 6)) {
@@ -59,7 +62,7 @@ static struct service *random_mode(struct controllers *c, const char *id)
 	}
 }
 
-/* For a service of a lower number, which need not be there: they never wait for one another. */
+/* May add a dependency on a lower-numbered service, which need not exist. This avoids cycles. */
 static void random_wait(struct controllers *c, struct service *s)
 {
 	static const char *const conditions[] = {"service_started", "service_healthy:optional"};
@@ -213,7 +216,7 @@ static void node_op(struct controllers *c)
 	}
 }
 
-/* Anything but what a healthy agent does at once. */
+/* Makes tasks fail, exit, hang or start slowly at random. */
 static enum task_state random_fate(struct controllers *c, const struct task *t)
 {
 	static const enum task_state ends[] = {TASK_FAILED, TASK_REJECTED, TASK_COMPLETE};
@@ -232,7 +235,7 @@ static enum task_state random_fate(struct controllers *c, const struct task *t)
 	}
 }
 
-/* New tasks stay as they are prepared, those that run go on. */
+/* Keeps new tasks in PREPARING, while running tasks continue. */
 static enum task_state hardly_starts(struct controllers *c, const struct task *t)
 {
 	return t->status.state == TASK_RUNNING ? TASK_RUNNING : TASK_PREPARING;
@@ -272,7 +275,7 @@ static void some_loads(struct controllers *c)
 	}
 }
 
-/* A step whose batch never arrives. */
+/* Runs a step and discards its batch. */
 static void lost_step(struct controllers *c)
 {
 	struct changes batch;
@@ -289,7 +292,7 @@ static void lost_step(struct controllers *c)
 	changes_done(&batch);
 }
 
-/* All cores over one fork, each seeing what the others changed, and no events in between. */
+/* Steps all controllers on one fork. Each sees the others' changes, but receives no events. */
 static void forked_step(struct controllers *c)
 {
 	struct store *fork = store_fork(c->store);
@@ -366,7 +369,7 @@ static void one_op(struct controllers *c)
 	check_unique_all(c->store);
 }
 
-/* All nodes are back, strong enough, and of the zone that every constraint allows. */
+/* Brings all nodes back, with ample resources and in the zone that every constraint allows. */
 static void heal(struct controllers *c)
 {
 	for (int i = 0; i < NODES; i++) {
@@ -387,7 +390,7 @@ static void heal(struct controllers *c)
 	c->fate = NULL;
 }
 
-/* Whether a place has come to its end by its restart policy: nothing is wanted after its newest. */
+/* Returns true if the task is the last of its slot or node, and its policy allows no restart. */
 static bool has_ended(struct controllers *c, const struct task *t)
 {
 	const struct service *s = store_service(c->store, t->service);
@@ -426,7 +429,7 @@ static size_t slots_filled(struct controllers *c, const char *id)
 	return n;
 }
 
-/* Each node has its task, or that has ended by its policy and is not wanted again. */
+/* Checks that each node runs a current task, unless the restart policy has ended it. */
 static void check_global(struct controllers *c, const struct service *s)
 {
 	const struct task *t;
@@ -464,8 +467,8 @@ static bool is_completed(struct controllers *c, const struct task *t)
 }
 
 /*
- * Of its iteration every slot, or node, has been completed once, or was given up, and nothing is
- * under way.
+ * Checks that each slot or node has completed once in this iteration or was abandoned, and that no
+ * task is still live.
  */
 static void check_job(struct controllers *c, const struct service *s)
 {
@@ -493,7 +496,7 @@ static void check_replicated(struct controllers *c, const struct service *s)
 				service_task_is_current(c->store, s, task_in(c, s->o.id, slot)));
 }
 
-/* No more ended tasks of a place are left than are kept, but for those that a window counts. */
+/* Checks the task history limit, allowing for the extra tasks that a restart window needs. */
 static void check_history(struct controllers *c, const struct service *s)
 {
 	size_t limit = MAX_OF(cluster_history_kept(store_cluster(c->store)), (size_t)1);
@@ -547,7 +550,7 @@ static void check_converged(struct controllers *c)
 						  template->template_version)));
 }
 
-/* What a service waits for may never come, as it was removed or has ended: then no longer. */
+/* Removes unmet dependencies, since the awaited service may have been removed or have exited. */
 static void wait_no_more(struct controllers *c)
 {
 	for (int i = 0; i < SERVICES; i++) {
@@ -563,7 +566,7 @@ static void wait_no_more(struct controllers *c)
 	}
 }
 
-/* What has failed before all was well may have paused an update since. */
+/* Resumes updates that earlier failures have paused. */
 static void resume(struct controllers *c)
 {
 	for (int i = 0; i < SERVICES; i++) {
@@ -577,7 +580,7 @@ static void resume(struct controllers *c)
 	}
 }
 
-/* To one replica, whatever its load. */
+/* Scales the service to one replica, and removes its labels to disable autoscaling. */
 static void scale_back(struct controllers *c, const char *id)
 {
 	struct service *s = controllers_edit(c, KIND_SERVICE, id);
@@ -588,8 +591,8 @@ static void scale_back(struct controllers *c, const char *id)
 }
 
 /*
- * Whatever is under way, and however little of it comes up: a drained node is left. What no agent
- * has been given, and is not wanted, holds nothing there.
+ * Checks that a drained node empties, even during updates whose new tasks never start. Unwanted
+ * tasks that were never assigned do not count.
  */
 static void check_drain(struct controllers *c)
 {
@@ -637,7 +640,7 @@ static void one_life(uint64_t seed, size_t steps)
 		char id[16];
 
 		snprintf(id, sizeof id, "net%d", i);
-		/* The last is so small that it runs out. */
+		/* The last network is small enough to run out of addresses. */
 		network_add(c, id, i == NETWORKS - 1 ? "10.9.0.0/28" : NULL);
 	}
 	for (int i = 0; i < NODES / 2; i++)
@@ -645,7 +648,7 @@ static void one_life(uint64_t seed, size_t steps)
 	for (size_t i = 0; i < steps; i++)
 		one_op(c);
 	heal(c);
-	/* The small network may be too small for all: fewer replicas then. */
+	/* Scale down, because the small network may not have addresses for all replicas. */
 	for (int i = 0; i < SERVICES; i++) {
 		char id[16];
 

@@ -1,7 +1,9 @@
 /*
- * The rebalance with all cores around it: one at a time, the new task first, until the spread is
- * level; what cannot be moved, failures, updates in between, the automatic policy; and the same
- * with a new leader after every batch.
+ * Tests of rebalancing and draining, with all controllers running.
+ *
+ * Tasks move start-first, a limited number at a time, until the spread is even. The tests cover
+ * immovable tasks, failures, concurrent updates and the automatic policy, most of them also with a
+ * leader change after every batch.
  */
 #include "unit/manager/controllers.h"
 
@@ -41,7 +43,7 @@ static void assert_state(const struct controllers *c, enum rebalance_state state
 	assert_int_equal(web(c)->rebalance->state, state);
 }
 
-/* Six tasks on the first node, the other two come later. */
+/* Returns a cluster with six tasks on one node. join() adds two more nodes. */
 static struct controllers *crowded(const char *policy, uint64_t parallelism, bool many_leaders)
 {
 	struct controllers *c = controllers_new(1);
@@ -71,7 +73,7 @@ static void ask_run(bool many_leaders)
 
 	join(c);
 	controllers_pass(c, 60 * NS_PER_SEC);
-	assert_spread(c, 6, 0, 0); /* nobody asked */
+	assert_spread(c, 6, 0, 0); /* no rebalance was requested */
 	service_rebalance(c, "web");
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_spread(c, 2, 2, 2);
@@ -95,14 +97,14 @@ static bool is_move(const struct task *t)
 	return t->move && t->move->of;
 }
 
-/* New tasks come up only when the test says so. */
+/* While set, new tasks do not start. */
 static bool held;
 static enum task_state hold_new(struct controllers *c, const struct task *t)
 {
 	return (is_move(t) || t->update) && held ? TASK_PREPARING : TASK_RUNNING;
 }
 
-/* The older task runs until the new one does, and the next waits for both. */
+/* The old task runs until its replacement does, and only then does the next move start. */
 static void one_at_a_time_run(bool many_leaders)
 {
 	struct controllers *c = crowded(NULL, 1, many_leaders);
@@ -141,14 +143,14 @@ static void automatic_run(bool many_leaders)
 	node_add(c, "n3", 8 * CPU, 8 * GIB);
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(on_node(c, "web", "n3"), 3);
-	/* Lost and back: its tasks went elsewhere, and three of the six come again. */
+	/* n3 goes down and returns. Its tasks are rescheduled, and then three move back. */
 	node_state(c, "n3", NODE_DOWN);
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(on_node(c, "web", "n1"), 6);
 	node_state(c, "n3", NODE_READY);
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(on_node(c, "web", "n3"), 3);
-	/* The same for a node that is drained and made active again. */
+	/* The same happens when it is drained and reactivated. */
 	node_availability(c, "n3", AVAILABILITY_DRAIN);
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(on_node(c, "web", "n1"), 6);
@@ -182,7 +184,7 @@ static enum task_state moved_hang(struct controllers *c, const struct task *t)
 	return is_move(t) ? TASK_PREPARING : TASK_RUNNING;
 }
 
-/* Replacements that fail, or never run: so many, then it stops, and all that ran still runs. */
+/* After too many replacements fail or hang, the rebalance pauses. The old tasks keep running. */
 static void stuck_run(enum task_state (*fate)(struct controllers *c, const struct task *t),
 		      const char *why, bool many_leaders)
 {
@@ -198,7 +200,7 @@ static void stuck_run(enum task_state (*fate)(struct controllers *c, const struc
 	c->fate = NULL;
 	controllers_reset(c);
 	controllers_pass(c, 3600 * NS_PER_SEC);
-	assert_spread(c, 6, 0, 0); /* a new leader is no reason to try again */
+	assert_spread(c, 6, 0, 0); /* a new leader does not retry */
 	service_rebalance(c, "web");
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_spread(c, 2, 2, 2);
@@ -213,7 +215,7 @@ static void stuck(void **state)
 	stuck_run(moved_hang, "it did not run within the time", true);
 }
 
-/* The task that is to go ends while its replacement is on its way, which then fails. */
+/* The old task fails while its replacement is starting, and then the replacement fails too. */
 static void both_fail(void **state)
 {
 	struct controllers *c = crowded(NULL, 1, false);
@@ -238,7 +240,7 @@ static void both_fail(void **state)
 	controllers_free(c);
 }
 
-/* An update comes in the middle: it has precedence, and the rebalance goes on after it. */
+/* An update takes precedence over a running rebalance, which continues afterwards. */
 static void update_between_run(bool many_leaders)
 {
 	struct controllers *c = crowded(NULL, 1, many_leaders);
@@ -268,7 +270,7 @@ static void update_between(void **state)
 	update_between_run(true);
 }
 
-/* Where there is room for some alone, only these go. */
+/* Only as many tasks move as the other nodes have resources for. */
 static void no_room(void **state)
 {
 	struct controllers *c = controllers_new(1);
@@ -288,7 +290,7 @@ static void no_room(void **state)
 	controllers_free(c);
 }
 
-/* Two services at a time, each with one task a node or less: their totals are levelled. */
+/* Services with one replica each are rebalanced too, to even out the nodes' total task counts. */
 static void many_services(void **state)
 {
 	struct controllers *c = controllers_new(1);
@@ -321,7 +323,7 @@ static void many_services(void **state)
 	controllers_free(c);
 }
 
-/* Scaled away, or removed, in the middle. */
+/* The service is scaled to zero, or removed, during a rebalance. */
 static void shrunk(void **state)
 {
 	struct controllers *c = crowded(NULL, 1, false);
@@ -345,11 +347,11 @@ static void shrunk(void **state)
 	controllers_free(c);
 }
 
-/* Draining */
+/* ---- Draining ---- */
 
 #define NOWHERE_NS (LIMIT_DRAIN_WAIT_MS * NS_PER_MS)
 
-/* Three tasks on each of two nodes, updated in this order. */
+/* Returns a cluster with three tasks on each of two nodes, and this update order. */
 static struct controllers *two_nodes(const char *order, bool many_leaders)
 {
 	struct controllers *c = controllers_new(1);
@@ -381,7 +383,7 @@ static void drain_run(bool many_leaders)
 	assert_null(web(c)->update_status);
 	assert_null(web(c)->rebalance);
 	controllers_free(c);
-	/* Its own order is what counts. */
+	/* A drain follows the service's update order. */
 	c = two_nodes("stop-first", many_leaders);
 	node_availability(c, "n1", AVAILABILITY_DRAIN);
 	(void)controllers_settle(c);
@@ -397,8 +399,7 @@ static void drain(void **state)
 	drain_run(true);
 }
 
-/* Replacements that fail, hang or find no room: tried so often, then the node is left all the same.
- */
+/* If replacements keep failing or hanging, the node is emptied anyway after a few attempts. */
 static void drain_stuck_run(enum task_state (*fate)(struct controllers *c, const struct task *t),
 			    int64_t still_ns, bool many_leaders)
 {
@@ -429,8 +430,8 @@ static void drain_stuck(void **state)
 }
 
 /*
- * Where the rebalance moved a task to is drained before that is settled: one of the two is at it,
- * and the slot has never more than the old task and one that takes its place.
+ * A move's destination is drained before the move settles. Only one of the rebalance and the drain
+ * acts, so the slot never has more than the old task and one replacement.
  */
 static void drain_moved(void **state)
 {
@@ -457,7 +458,7 @@ static void drain_moved(void **state)
 	controllers_free(c);
 }
 
-/* The node dies, an update comes, the last node is drained: in the middle of it. */
+/* During a drain, the node dies, an update starts, or the last node is drained as well. */
 static void drain_between(void **state)
 {
 	struct controllers *c = two_nodes("start-first", false);
@@ -481,7 +482,9 @@ static void drain_between(void **state)
 	controllers_pass(c, 120 * NS_PER_SEC);
 	assert_spread(c, 0, 0, 6);
 	assert_int_equal(web(c)->update_status->state, UPDATE_COMPLETED);
-	/* Nowhere to go for a while: it runs on, and goes when there is a place. */
+	/*
+	 * With no other node available, the tasks keep running for a while, and move once one is.
+	 */
 	node_availability(c, "n3", AVAILABILITY_DRAIN);
 	controllers_pass(c, NOWHERE_NS - 2 * NS_PER_SEC);
 	assert_spread(c, 0, 0, 6);
@@ -497,7 +500,9 @@ static bool waits_for_a_node(const struct task *t)
 	       strstr(t->status.err, "no suitable node");
 }
 
-/* Nowhere to go for long: the node is left, and what replaces its tasks waits and says for what. */
+/*
+ * If no node becomes available in time, the tasks stop and their replacements report why they wait.
+ */
 static void drain_nowhere_run(bool update, bool many_leaders)
 {
 	struct controllers *c = two_nodes("start-first", many_leaders);
@@ -510,7 +515,7 @@ static void drain_nowhere_run(bool update, bool many_leaders)
 		service_force(c, "web");
 	controllers_pass(c, NOWHERE_NS - 2 * NS_PER_SEC);
 	assert_spread(c, 6, 0, 0);
-	/* An update takes them one at a time, and waits with the first. */
+	/* With an update, which takes one task at a time, only the first has been waiting. */
 	controllers_pass(c, 10 * NS_PER_SEC);
 	assert_spread(c, 0, 0, 0);
 	assert_int_equal(tasks_count(c, "web", waits_for_a_node), 6);

@@ -1,6 +1,7 @@
 /*
- * How long removed nodes are remembered, and that none is forgotten while the long list of a swarm
- * of the first version becomes objects.
+ * Tests of how long removed nodes are remembered.
+ *
+ * They also check that none is forgotten while an old swarm's list of them is migrated to objects.
  */
 #include "unit/manager/controllers.h"
 
@@ -8,7 +9,7 @@
 #include "manager/controller/controller_impl.h"
 
 #define DAY_NS (24 * 3600 * NS_PER_SEC)
-#define SURE_NS (4 * 3600 * NS_PER_SEC) /* until it is sure that their time has come */
+#define SURE_NS (4 * 3600 * NS_PER_SEC) /* margin for the leader to trust its clock */
 
 static const struct cluster *cluster_of(const struct controllers *c)
 {
@@ -25,8 +26,7 @@ static bool is_object(const struct controllers *c, const char *node)
 	return store_get(c->store, KIND_REMOVED_NODE, node) != NULL;
 }
 
-/* They go a day and some hours after the last certificate of theirs has ended, whoever leads then.
- */
+/* An ID is forgotten a day and a few hours after its last certificate expires, under any leader. */
 static void ids_of_removed_nodes(void **state)
 {
 	struct controllers *c = controllers_new(1);
@@ -57,7 +57,7 @@ static void ids_of_removed_nodes(void **state)
 	controllers_free(c);
 }
 
-/* The time of a sole manager's clock, until somebody has set it. */
+/* A single manager's clock is far ahead for two hours, until someone corrects it. */
 static void a_wrong_clock_forgets_nobody(void **state)
 {
 	struct controllers *c = controllers_new(1);
@@ -77,7 +77,7 @@ static void a_wrong_clock_forgets_nobody(void **state)
 	controllers_pass(c, 2 * 3600 * NS_PER_SEC);
 	assert_true(is_blocked(c, "listed") && is_object(c, "object"));
 	c->now = right + 2 * 3600 * NS_PER_SEC;
-	controllers_reset(c); /* as the keeper of the time has it */
+	controllers_reset(c); /* as the timekeeper does when it moves the time back */
 	controllers_pass(c, 80 * DAY_NS);
 	assert_true(is_blocked(c, "listed") && is_object(c, "object"));
 	controllers_pass(c, DAY_NS + SURE_NS);
@@ -85,7 +85,7 @@ static void a_wrong_clock_forgets_nobody(void **state)
 	controllers_free(c);
 }
 
-/* A list so long that no entry of the log can hold it any more, as it came to be. */
+/* The length of a list that has grown too large for one log entry. */
 #define MANY 40000
 
 static void name(char ret[ID_CLUSTER_LEN + 1], int i)
@@ -137,7 +137,7 @@ static void all_are_known(const struct controllers *c, int step, int every)
 	}
 }
 
-/* Each second batch is lost, and now and then its leader with it. */
+/* Steps the controller, dropping every second batch and occasionally changing the leader. */
 static void steps_with_losses(struct controllers *c)
 {
 	struct controller *controller = c->controller[REMOVED];
@@ -168,7 +168,7 @@ static void a_long_list_becomes_objects(void **state)
 	char id[ID_CLUSTER_LEN + 1];
 	struct changes batch;
 
-	/* As a snapshot brings it: no entry of the log could. */
+	/* Such a list can only come from a snapshot; no log entry could hold it. */
 	changes_init(&batch);
 	changes_create(&batch, &cluster_with(c, MANY)->o);
 	controllers_apply(c, &batch);
@@ -193,7 +193,7 @@ static void a_long_list_becomes_objects(void **state)
 	controllers_free(c);
 }
 
-/* Without an end of their life the ids would have to be kept, in whichever form. */
+/* While an old manager prevents the migration, a list that is too large to write is left alone. */
 static void a_list_that_cannot_be_written_stops_nobody(void **state)
 {
 	struct controllers *c = controllers_new(1);
@@ -203,7 +203,7 @@ static void a_list_that_cannot_be_written_stops_nobody(void **state)
 	changes_create(&batch, &cluster_with(c, 2 * MANY)->o);
 	controllers_apply(c, &batch);
 	manager_set(c, "old", 0);
-	controllers_pass(c, 12 * DAY_NS); /* half of them could go, which leaves too many */
+	controllers_pass(c, 12 * DAY_NS); /* half have expired, but the rest is still too large */
 	assert_int_equal(cluster_of(c)->blocked.n, 2 * MANY);
 	controllers_free(c);
 }

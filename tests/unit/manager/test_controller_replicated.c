@@ -1,5 +1,5 @@
 /*
- * The replicated orchestrator with all cores around it: slots, scaling, replacement, healing.
+ * Tests of replicated services, with all controllers running: slots, scaling and self-healing.
  */
 #include "unit/manager/controllers.h"
 
@@ -101,7 +101,7 @@ static void scaling_down_prefers_what_does_not_run(void **state)
 	service_reserve(s, CPU, 0);
 	service_add(c, s);
 	(void)controllers_quiet(c);
-	assert_running(c, "web", 12); /* two wait for room */
+	assert_running(c, "web", 12); /* two lack resources */
 	service_scale(c, "web", 12);
 	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "web", 12);

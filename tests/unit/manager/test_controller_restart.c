@@ -1,6 +1,7 @@
 /*
- * The restart supervisor, with the reaper and the enforcer: policy, delay, attempts, window, nodes
- * that go, history.
+ * Tests of the restart supervisor, the reaper and the constraint enforcer.
+ *
+ * They cover restart conditions, delays, attempts and windows, lost nodes and task history.
  */
 #include "unit/manager/controllers.h"
 #include "base/limits/service.h"
@@ -37,10 +38,11 @@ static void the_delay_is_kept(void **state)
 	(void)controllers_quiet(c);
 	assert_int_equal(store_task(c->store, old)->desired, TASK_SHUTDOWN);
 	assert_int_equal(task_in(c, "web", 1)->desired, TASK_READY);
-	assert_int_equal(task_in(c, "web", 1)->status.state, TASK_READY); /* prepared meanwhile */
+	/* prepared during the delay */
+	assert_int_equal(task_in(c, "web", 1)->status.state, TASK_READY);
 	controllers_pass(c, 5 * NS_PER_SEC - 1);
 	assert_int_equal(task_in(c, "web", 1)->desired, TASK_READY);
-	controllers_reset(c); /* a new leader goes on where the old one was */
+	controllers_reset(c); /* a new leader continues the same delay */
 	c->now = start + 5 * NS_PER_SEC;
 	(void)controllers_quiet(c);
 	assert_running(c, "web", 1);
@@ -54,7 +56,7 @@ static enum task_state cannot_be_prepared(struct controllers *c, const struct ta
 	return TASK_REJECTED;
 }
 
-/* What is refused before it runs, as an image that is not there, is not tried faster than that. */
+/* The delay also applies to tasks that are rejected before they run, as for a missing image. */
 static void the_delay_is_kept_by_what_cannot_be_prepared(void **state)
 {
 	struct controllers *c = with_service(1, RESTART_ANY, 5 * NS_PER_SEC, 0, 0);
@@ -62,7 +64,7 @@ static void the_delay_is_kept_by_what_cannot_be_prepared(void **state)
 	c->fate = cannot_be_prepared;
 	service_force(c, "web");
 	(void)controllers_quiet(c);
-	/* The first, the task of the update, and the one that waits after it. */
+	/* There are three tasks: the original, the update's, and its waiting replacement. */
 	assert_int_equal(c->ids, 3);
 	assert_int_equal(task_in(c, "web", 1)->desired, TASK_READY);
 	for (size_t i = 1; i <= 10; i++) {
@@ -113,7 +115,7 @@ static void expect_end(enum restart_condition on, enum task_state end, size_t ru
 	task_report(c, task_in(c, "web", 1), end);
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_running(c, "web", running);
-	/* What ended by its policy stays ended, for a new leader too. */
+	/* A task that its policy does not restart stays stopped, also after a leader change. */
 	controllers_reset(c);
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_running(c, "web", running);
@@ -140,7 +142,7 @@ static void attempts_run_out(void **state)
 {
 	struct controllers *c = with_service(1, RESTART_ANY, NS_PER_SEC, 8, 0);
 
-	/* More attempts than history is kept. */
+	/* The attempts outnumber the tasks that the history keeps. */
 	c->fate = fails;
 	for (int i = 0; i < 30; i++) {
 		controllers_pass(c, NS_PER_SEC);
@@ -149,7 +151,7 @@ static void attempts_run_out(void **state)
 	}
 	assert_int_equal(tasks_made(c), 9);
 	assert_running(c, "web", 0);
-	/* A new template starts to count afresh. */
+	/* A new template resets the count. */
 	service_force(c, "web");
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(tasks_made(c), 18);
@@ -160,7 +162,7 @@ static void attempts_within_a_window(void **state)
 {
 	struct controllers *c = with_service(1, RESTART_ANY, 2 * NS_PER_SEC, 7, 60 * NS_PER_SEC);
 
-	/* One failure in ten seconds: never seven in a minute. */
+	/* One failure every ten seconds never adds up to seven in a minute. */
 	for (int i = 0; i < 30; i++) {
 		task_report(c, task_in(c, "web", 1), TASK_FAILED);
 		controllers_pass(c, 10 * NS_PER_SEC);
@@ -176,7 +178,7 @@ static void attempts_within_a_window(void **state)
 	controllers_free(c);
 }
 
-/* Drained, lost, or not allowed there any more: none of it is a failure. */
+/* Replacing a task because its node is drained or down does not count as a restart attempt. */
 static void moves_are_no_attempts(void **state)
 {
 	for (int window = 0; window < 2; window++) {
@@ -195,7 +197,7 @@ static void moves_are_no_attempts(void **state)
 			node_availability(c, node, AVAILABILITY_ACTIVE);
 			controllers_pass(c, 600 * NS_PER_SEC);
 			assert_running(c, "web", 1);
-			if (i == 4) /* failures before and after them are */
+			if (i == 4) /* a real failure in between still counts */
 				task_report(c, task_in(c, "web", 1), TASK_FAILED);
 			controllers_pass(c, 60 * NS_PER_SEC);
 			assert_running(c, "web", 1);
@@ -222,7 +224,7 @@ static void a_down_node_loses_its_tasks_at_once(void **state)
 	store_walk_node_tasks(&w, c->store, "n1");
 	while ((t = store_walk_next(&w)))
 		assert_int_equal(t->desired, TASK_SHUTDOWN);
-	/* It comes back: what it must not run any more is stopped. */
+	/* When the node returns, its replaced tasks are stopped. */
 	node_state(c, "n1", NODE_READY);
 	(void)controllers_quiet(c);
 	store_walk_node_tasks(&w, c->store, "n1");
@@ -238,7 +240,7 @@ static void a_drained_node_is_left_without_delay(void **state)
 	int64_t start = c->now;
 
 	node_availability(c, "n1", AVAILABILITY_DRAIN);
-	/* The old ones still run: the new ones are made ready and wait for them. */
+	/* While the old tasks are still running, their replacements are prepared and wait. */
 	(void)controllers_settle(c);
 	assert_int_equal(tasks_count(c, "web", is_running), 2);
 	(void)controllers_quiet(c);
@@ -272,7 +274,7 @@ static void an_old_task_is_waited_for_a_minute(void **state)
 	controllers_free(c);
 }
 
-/* What may take five minutes to stop has them before another starts. */
+/* Checks that a task that may take five minutes to stop gets them before its replacement starts. */
 static void five_minutes_are_waited_for(struct controllers *c, struct service *s)
 {
 	node_add(c, "n1", CPU, GIB);
@@ -320,7 +322,7 @@ static void a_removed_node_leaves_nothing_behind(void **state)
 	(void)controllers_quiet(c);
 	service_remove(c, "web");
 	controllers_pass(c, 3600 * NS_PER_SEC);
-	/* Nobody knows whether the containers there still run. */
+	/* The tasks stay, because their containers may still be running on the lost node. */
 	assert_int_equal(store_count(c->store, KIND_TASK), 2);
 	assert_int_equal(store_count(c->store, KIND_SERVICE), 1);
 	controllers_delete(c, KIND_NODE, "n1");
@@ -419,7 +421,7 @@ static void constraints_are_enforced(void **state)
 	assert_string_equal(t->status.message, "task rejected by constraint enforcer");
 	assert_true(t->evicted);
 	assert_false(task_is_over(t));
-	assert_running(c, "web", 2); /* the others wait until the agent has stopped these */
+	assert_running(c, "web", 2); /* replacements wait until the evicted tasks stop */
 	(void)controllers_quiet(c);
 	assert_running(c, "web", 4);
 	controllers_free(c);

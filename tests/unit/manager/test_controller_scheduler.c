@@ -1,6 +1,8 @@
 /*
- * The scheduler's core, and what the cores are made of: explanations, given nodes, failing nodes,
- * resources that come back; sets of ids and wake-ups.
+ * Tests of the scheduler controller, and of the controllers' ID sets and wake-up queue.
+ *
+ * They cover the reasons given for pending tasks, preassigned nodes, nodes on which tasks keep
+ * failing, and the release of resources.
  */
 #include "unit/manager/controllers.h"
 
@@ -66,7 +68,7 @@ static void a_thousand_waiting_tasks_all_say_why(void **state)
 	controllers_free(c);
 }
 
-/* As the orchestrator of global services will make them. */
+/* Creates a task with a preassigned node, as the controller of global services does. */
 static void task_given(struct controllers *c, const char *id, uint64_t slot, const char *node)
 {
 	struct task *t = object_new(KIND_TASK, id, c->now);
@@ -118,7 +120,7 @@ static void a_node_where_it_fails_is_left(void **state)
 	service_add(c, s);
 	c->fate = fails_on_n1;
 	controllers_pass(c, NS_PER_SEC);
-	/* n1 always has fewer tasks, yet after five failures it is the last choice. */
+	/* n1 always has fewer tasks, but after five failures it becomes the last choice. */
 	assert_running(c, "web", 3);
 	assert_int_equal(c->ids, 3 + SCHED_FAILURES);
 	controllers_reset(c);
@@ -126,7 +128,7 @@ static void a_node_where_it_fails_is_left(void **state)
 	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "web", 6);
 	assert_int_equal(c->ids, 6 + SCHED_FAILURES);
-	/* Only for this service. */
+	/* The penalty applies only to this service. */
 	c->fate = NULL;
 	other = service_make(c, "other", 1);
 	service_add(c, other);
@@ -135,7 +137,7 @@ static void a_node_where_it_fails_is_left(void **state)
 	controllers_free(c);
 }
 
-/* Resources are free again when the task has ended, not when that is merely wished. */
+/* Resources are released when the task has exited, not when it is told to stop. */
 static void resources_are_held_to_the_end(void **state)
 {
 	struct controllers *c = controllers_new(7);

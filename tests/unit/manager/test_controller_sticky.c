@@ -1,6 +1,7 @@
 /*
- * Tasks with local volumes, with all controllers running and a new leader after every batch: the
- * wait on a node that is down, and sticky placement.
+ * Tests of tasks with local volumes: the grace period on a down node, and sticky placement.
+ *
+ * All controllers run, and the leader changes after every batch.
  */
 #include "unit/manager/controllers.h"
 
@@ -23,7 +24,7 @@ static struct service *database(struct controllers *c, uint64_t replicas, const 
 	return s;
 }
 
-/* The one task runs on n1, and n2 is free. */
+/* Returns a cluster whose only task runs on n1, while n2 is empty. */
 static struct controllers *cluster(const char *sticky)
 {
 	struct controllers *c = controllers_new(1);

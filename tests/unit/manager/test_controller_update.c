@@ -1,6 +1,8 @@
 /*
- * The updater with all cores around it: parallelism, delay, monitor, order, failures and what they
- * lead to, rollbacks, deadlines; and the same with a new leader after every batch.
+ * Tests of rolling updates, with all controllers running.
+ *
+ * They cover parallelism, delay, monitoring, order, failure actions, rollbacks and deadlines, some
+ * also with a leader change after every batch.
  */
 #include "unit/manager/controllers.h"
 
@@ -27,7 +29,7 @@ static void assert_state(const struct controllers *c, enum update_state state, c
 		fail_msg("\"%s\" is not in \"%s\"", message, web(c)->update_status->message);
 }
 
-/* By the template: an odd number of forced updates is a bad one. */
+/* Returns true if the task's template is a "bad" one: its ForceUpdate is odd. */
 static bool is_bad(const struct controllers *c, const struct task *t)
 {
 	return store_template(c->store, t->service, t->template_version)->spec.force_update % 2;
@@ -55,7 +57,7 @@ static enum task_state bad_fail(struct controllers *c, const struct task *t)
 	return obey(t) == TASK_RUNNING && is_bad(c, t) ? TASK_FAILED : obey(t);
 }
 
-/* Tasks that come up and fail half a second later, when `c->now` says so. */
+/* The time at which bad_fail_late() makes running bad tasks fail. */
 static int64_t fail_at;
 static enum task_state bad_fail_late(struct controllers *c, const struct task *t)
 {
@@ -64,7 +66,7 @@ static enum task_state bad_fail_late(struct controllers *c, const struct task *t
 	return obey(t);
 }
 
-/* One task of the update comes up and fails; all that is rolled back fails at once. */
+/* One task of the update fails after starting, and all tasks of the rollback fail immediately. */
 static enum task_state both_fail(struct controllers *c, const struct task *t)
 {
 	if (!t->update || obey(t) != TASK_RUNNING)
@@ -87,14 +89,14 @@ static void web_add(struct controllers *c, uint64_t replicas, struct update_conf
 	assert_running(c, "web", (int)replicas);
 }
 
-/* Rows of what a failing update leads to. */
+/* A failing update and its expected outcome. */
 
 struct row {
 	const char *action, *order;
 	enum task_state (*fate)(struct controllers *c, const struct task *t);
-	const char *rollback; /* its failure action */
+	const char *rollback; /* the rollback's failure action */
 	enum update_state end;
-	int good; /* tasks of the old kind that run in the end; -1: not all of them */
+	int good; /* good tasks running at the end; -1: fewer than all */
 	uint64_t failed;
 };
 static const struct row rows[] = {
@@ -104,7 +106,7 @@ static const struct row rows[] = {
 	{"continue", "start-first", bad_fail, "pause", UPDATE_UPDATING, 4, 4},
 	{"rollback", "stop-first", bad_fail, "pause", UPDATE_ROLLBACK_COMPLETED, 4, 0},
 	{"rollback", "start-first", bad_fail, "pause", UPDATE_ROLLBACK_COMPLETED, 4, 0},
-	/* What is rolled back fails as well: never rolled back again. */
+	/* The rollback fails too. It is never rolled back itself. */
 	{"rollback", "stop-first", both_fail, "pause", UPDATE_ROLLBACK_PAUSED, -1, 1},
 	{"rollback", "start-first", both_fail, "pause", UPDATE_ROLLBACK_PAUSED, -1, 1},
 	{"rollback", "stop-first", both_fail, "rollback", UPDATE_ROLLBACK_PAUSED, -1, 1},
@@ -159,7 +161,7 @@ static void a_good_update_completes(void **state)
 		assert_running(c, "web", i & 2 ? 5 : 3);
 		(void)controllers_quiet(c);
 		assert_int_equal(count_bad(c, true), 5);
-		assert_state(c, UPDATE_UPDATING, "update in progress"); /* the monitor */
+		assert_state(c, UPDATE_UPDATING, "update in progress"); /* still monitoring */
 		assert_int_equal(web(c)->update_status->completed, 0);
 		controllers_pass(c, NS_PER_SEC);
 		assert_state(c, UPDATE_COMPLETED, "update completed");
@@ -210,7 +212,7 @@ static void the_delay_is_kept_by_a_new_leader(void **state)
 		assert_int_equal(count_bad(c, true), n);
 		c->now++;
 	}
-	/* The monitor is longer than the delay, else it would be over before the next task. */
+	/* The monitor period is extended beyond the delay, or it would end before the next task. */
 	assert_state(c, UPDATE_UPDATING, "");
 	controllers_pass(c, NS_PER_SEC);
 	assert_state(c, UPDATE_COMPLETED, "");
@@ -261,7 +263,7 @@ static void the_ratio_decides(void **state)
 		c->fate = first_fail;
 		fail_n = n;
 		service_force(c, "web");
-		for (int i = 0; i < 60; i++) { /* what was counted stays so */
+		for (int i = 0; i < 60; i++) { /* the failure count survives leader changes */
 			controllers_reset(c);
 			controllers_pass(c, NS_PER_SEC);
 		}
@@ -299,7 +301,7 @@ static void a_newer_spec_replaces_the_update(void **state)
 
 		web_add(c, 6, update_make(2, "pause", order ? "start-first" : "stop-first"), NULL);
 		service_force(c, "web");
-		(void)controllers_settle(c); /* two are on their way */
+		(void)controllers_settle(c); /* two replacements are in progress */
 		service_force(c, "web");
 		controllers_pass(c, 70 * NS_PER_SEC);
 		assert_state(c, UPDATE_COMPLETED, "");
@@ -456,7 +458,7 @@ static void a_lost_node_is_no_failure(void **state)
 	controllers_free(c);
 }
 
-/* Both tasks of a place are lost at once: the slot must not stay empty. */
+/* The old and the new task of a slot fail together. The slot must not stay empty. */
 static void old_and_new_may_fail_together(void **state)
 {
 	struct controllers *c = three_nodes();
@@ -489,7 +491,7 @@ static void task_runs(struct controllers *c, const char *id)
 	controllers_update(c, t);
 }
 
-/* Places of a global service are its nodes. */
+/* A global service's update positions are its nodes. */
 static void global_services_are_updated_by_node(void **state)
 {
 	static const char *const nodes[] = {"n1", "n2", "n3"};
@@ -544,7 +546,7 @@ static void global_services_are_updated_by_node(void **state)
 	controllers_free(c);
 }
 
-/* Steps of the updater alone that look and say nothing, until it speaks or is done. */
+/* Counts the steps that the updater takes before it makes a change or goes idle. */
 static unsigned silent_steps(struct controllers *c)
 {
 	unsigned n = 0;
@@ -555,7 +557,7 @@ static unsigned silent_steps(struct controllers *c)
 	return n;
 }
 
-/* A look at all slots of a big service for a changed template is taken in slices. */
+/* Scanning a large service's slots for outdated tasks is spread over several steps. */
 static void many_places_are_looked_for_in_slices(void **state)
 {
 	struct controllers *c = three_nodes();
@@ -567,7 +569,7 @@ static void many_places_are_looked_for_in_slices(void **state)
 	service_force(c, "web");
 	assert_in_range(silent_steps(c), 2, 6);
 	assert_int_equal(web(c)->update.total, 12000);
-	/* Changed again while it looks: from the beginning. */
+	/* Another change during the scan restarts it. */
 	service_force(c, "web");
 	assert_false(controllers_step(c, UPDATE, NULL));
 	service_force(c, "web");

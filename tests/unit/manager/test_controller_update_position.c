@@ -1,6 +1,8 @@
 /*
- * Which places an update counts as done, whose turn is next, and what is no update at all: with all
- * cores around the updater, and with a new leader in the middle.
+ * Tests of an update's positions (slots or nodes), with all controllers running.
+ *
+ * They check which positions count as done, which is next, and which replacements are not part of
+ * any update, also across leader changes.
  */
 #include "unit/manager/controllers.h"
 
@@ -47,7 +49,7 @@ static void label_set(struct controllers *c, const char *key, const char *value)
 	service_change(c, s);
 }
 
-/* Tasks of an odd number of forced updates fail, everywhere or on one node alone. */
+/* Tasks with an odd ForceUpdate fail on this node, or on all nodes if it is NULL. */
 static const char *bad_node;
 
 static bool is_bad(const struct controllers *c, const struct task *t)
@@ -78,7 +80,7 @@ static size_t running_with(const struct controllers *c, uint64_t forced)
 	return n;
 }
 
-/* Nothing of them has come up when the labels change, again and again. */
+/* Repeated label changes start no further replacements while the first has not come up. */
 static void labels_do_not_hurry_it(void **state)
 {
 	for (int order = 0; order < 2; order++) {
@@ -105,7 +107,7 @@ static void labels_do_not_hurry_it(void **state)
 	}
 }
 
-/* As a leader of the release before writes it: each change of the specification is a run. */
+/* Imitates a leader of the previous release, for which every spec change starts a new run. */
 static void a_run_waits_for_what_another_began(void **state)
 {
 	struct controllers *c = nodes(1);
@@ -129,7 +131,7 @@ static void a_run_waits_for_what_another_began(void **state)
 	controllers_free(c);
 }
 
-/* What it goes back to is what there was before the update, not before the label. */
+/* A rollback restores the spec from before the update, not from before the label change. */
 static void labels_do_not_spoil_the_way_back(void **state)
 {
 	struct controllers *c = nodes(1);
@@ -146,8 +148,7 @@ static void labels_do_not_spoil_the_way_back(void **state)
 	controllers_free(c);
 }
 
-/* What failed is brought back by the restart supervisor, after its delay: it counts until it runs.
- */
+/* A failed task counts against the parallelism until its delayed replacement is running. */
 static void the_way_back_takes_one_at_a_time_too(void **state)
 {
 	struct controllers *c = nodes(1);
@@ -157,7 +158,7 @@ static void the_way_back_takes_one_at_a_time_too(void **state)
 	web_add(c, 3, "rollback", "stop-first");
 	controllers_pass(c, NS_PER_SEC);
 	service_force(c, "web");
-	(void)controllers_quiet(c); /* all three have come up, and are watched */
+	(void)controllers_quiet(c); /* all three are up and being monitored */
 	assert_int_equal(running_with(c, 1), 3);
 	task_report(c, task_in(c, "web", 2), TASK_FAILED);
 	for (int i = 0; i < 100; i++) {
@@ -189,13 +190,13 @@ static struct controllers *with_a_paused_node(void)
 	return c;
 }
 
-/* Weeks after the update its one old task is replaced, and fails: that concerns no other. */
+/* Long after an update, its last old task is replaced and fails. That triggers no rollback. */
 static void a_node_that_comes_back_is_no_update(void **state)
 {
 	for (int label = 0; label < 2; label++) {
 		struct controllers *c = with_a_paused_node();
 
-		if (label) /* it takes away what is said of the update */
+		if (label) /* this clears the update status */
 			label_set(c, "x", "1");
 		controllers_pass(c, 24 * 3600 * NS_PER_SEC);
 		bad_node = "n3";
@@ -217,7 +218,7 @@ static void a_node_that_comes_back_is_no_update(void **state)
 	}
 }
 
-/* The only node was paused, so that there was nothing to update. */
+/* The only node was paused, so the update had nothing to replace. */
 static void nor_is_it_where_nothing_was_updated(void **state)
 {
 	struct controllers *c = nodes(1);
@@ -239,7 +240,7 @@ static void nor_is_it_where_nothing_was_updated(void **state)
 	controllers_free(c);
 }
 
-/* Its agent's clock is an hour behind, or ahead: what counts is when the leader heard of it. */
+/* The agent's clock is an hour off. The monitor uses the time when the leader got the report. */
 static void clocks_of_agents_are_not_compared(void **state)
 {
 	for (int late = 0; late < 2; late++) {
@@ -273,7 +274,7 @@ static void clocks_of_agents_are_not_compared(void **state)
 	}
 }
 
-/* A rollback that would take a port from another service is none. */
+/* If another service has taken the old port, the update pauses instead of rolling back. */
 static void a_port_taken_meanwhile_pauses_it(void **state)
 {
 	struct controllers *c = nodes(1);
@@ -302,7 +303,7 @@ static void a_port_taken_meanwhile_pauses_it(void **state)
 	controllers_free(c);
 }
 
-/* More attempts than tasks are kept: they are counted all the same. */
+/* Attempts are counted correctly even if they outnumber the tasks that the history keeps. */
 static void attempts_beside_the_old_task_run_out(void **state)
 {
 	for (int window = 0; window < 2; window++) {
@@ -342,7 +343,7 @@ static size_t running_on(const struct controllers *c, const char *node)
 	return n;
 }
 
-/* The delay of ten minutes is for those that may stay. */
+/* The update delay of ten minutes does not apply to tasks on a drained node. */
 static void what_is_on_a_drained_node_comes_first(void **state)
 {
 	struct controllers *c = nodes(2);
@@ -368,7 +369,7 @@ static enum task_state bad_hang(struct controllers *c, const struct task *t)
 	return is_bad(c, t) ? TASK_PREPARING : TASK_RUNNING;
 }
 
-/* Its new tasks fail and are tried again for ever, or never come up: it is left all the same. */
+/* A drained node is emptied even if the new tasks keep failing or never start. */
 static void nothing_keeps_a_drained_node(void **state)
 {
 	for (int hang = 0; hang < 2; hang++) {
@@ -387,7 +388,7 @@ static void nothing_keeps_a_drained_node(void **state)
 	}
 }
 
-/* The update waits for a service that never comes. */
+/* The update waits for a dependency that never appears. */
 static void a_held_update_keeps_no_drained_node(void **state)
 {
 	struct controllers *c = nodes(2);
@@ -402,14 +403,14 @@ static void a_held_update_keeps_no_drained_node(void **state)
 	assert_running(c, "web", 4);
 	node_availability(c, "n1", AVAILABILITY_DRAIN);
 	controllers_pass(c, 10 * NS_PER_SEC);
-	assert_running(c, "web", 4); /* it may still come */
+	assert_running(c, "web", 4); /* the dependency may yet appear */
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(running_on(c, "n1"), 0);
 	assert_running(c, "web", 2);
 	controllers_free(c);
 }
 
-/* A label of a node that changes while a task comes up is no failure of that task. */
+/* A task that is evicted by a node label change while it starts does not count as failed. */
 static void what_the_enforcer_moves_is_no_failure(void **state)
 {
 	struct controllers *c = nodes(2);

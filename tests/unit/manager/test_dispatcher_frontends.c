@@ -1,11 +1,11 @@
 /*
- * What agents are told of services' fronts, of the mesh, and of tasks that take no traffic.
+ * Tests of what agents are told about frontends, the routing mesh and tasks that get no traffic.
  */
 #include "unit/manager/dispatcher_rig.h"
 #include "base/limits/balancer.h"
 #include "base/limits/stream.h"
 
-/* In a small swarm every change is everywhere by then, also right after another one. */
+/* Commits, and waits long enough for the change to reach all agents of a small swarm. */
 static void spread(void)
 {
 	commit();
@@ -75,7 +75,7 @@ static void a_restarted_manager_derives_the_same(void **state)
 	turns(100);
 	for (int i = 0; i < TABLES; i++) {
 		assert_int_equal(agents[0].tables[i].wholes, 1);
-		assert_int_equal(agents[0].tables[i].digests, 1); /* which the agent compares */
+		assert_int_equal(agents[0].tables[i].digests, 1); /* the agent verifies it */
 	}
 }
 

@@ -1,5 +1,5 @@
 /*
- * When agents get the keys of encrypted overlays.
+ * Tests of when agents receive the keys of encrypted overlays.
  */
 #include "unit/manager/dispatcher_rig.h"
 
@@ -24,7 +24,7 @@ static void a_confirmation_is_not_answered_with_all_keys(void **state)
 	agent_describe(&agents[0], SESSION_DESCRIBE);
 	turns(1000);
 	assert_int_equal(agents[0].key_frames, 0);
-	agent_describe(&agents[0], SESSION_DESCRIBE); /* as one does whose keys are stale */
+	agent_describe(&agents[0], SESSION_DESCRIBE); /* as an agent with stale keys does */
 	turns(1000);
 	assert_int_equal(agents[0].key_frames, 1);
 	agent_open(0, 1);

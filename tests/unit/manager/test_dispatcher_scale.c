@@ -1,18 +1,20 @@
 /*
- * 10,000 published services in one network on 1,000 nodes: what a change costs, and how long it
- * takes to be everywhere. Prints the figures of docs/figures.md. Times are those of the managers'
- * timers and of one processor for all three; Raft, TLS, the wire and the agents take none.
+ * A scale test of the dispatcher: 10,000 published services in one network, on 1,000 nodes.
+ *
+ * It prints the bytes that a change costs and its propagation latency. The latency includes the
+ * managers' timers and the CPU time of all three on one CPU, but not Raft, TLS, the network or the
+ * agents.
  */
 #include "unit/manager/dispatcher_rig.h"
 
 #define NODES (SANITIZED ? 50 : 1000)
 #define SERVICES (SANITIZED ? 500 : 10000)
-#define CHANGE_BYTES 600 /* for a task in both tables */
-#define BURST 1000       /* changes, one a millisecond */
+#define CHANGE_BYTES 600 /* limit for one task's entries in both tables */
+#define BURST 1000       /* changes, one per millisecond */
 
 static double since_ms;
 
-/* Until all agents have both tables as of now. Returns the most bytes that one was sent. */
+/* Waits until all agents have both current tables. Returns the most bytes sent to any one. */
 static size_t everywhere(const char *what)
 {
 	uint64_t version = store_version(rig.managers[0].store);

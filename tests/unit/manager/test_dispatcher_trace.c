@@ -1,5 +1,5 @@
 /*
- * Which questions and answers of traces the managers pass on, and to whom.
+ * Tests of which network trace queries and responses the managers relay, and to whom.
  */
 #include "unit/manager/dispatcher_rig.h"
 #include "base/limits/balancer.h"
@@ -11,7 +11,7 @@
 			      .tasks = {.v = (char *[]){TASK(task)}, .n = 1}, \
 			      __VA_ARGS__})
 
-/* Whether it comes to its node. No other may get it. */
+/* Sends a note and returns true if it reaches its addressee. Fails if another node gets it. */
 static bool passes(unsigned from, const struct trace_note *n)
 {
 	bool came = false;

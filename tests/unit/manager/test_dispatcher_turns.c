@@ -1,15 +1,15 @@
 /*
- * No turn of the loop is long, however many agents have to hear of however many tasks: raft's
- * heartbeats wait for it. The dispatcher is real, and so is its store; streams take whatever is
- * sent, and time passes when the test says so. A turn is what one timer does, by the processor's
- * time.
+ * Tests that the dispatcher never blocks the event loop for long, which would delay Raft.
+ *
+ * Many agents receive tables with many tasks. The dispatcher and its store are real; streams and
+ * the clock are fakes. An iteration is measured as the CPU time of one callback.
  */
 #include "unit/manager/dispatcher_rig.h"
 
 #define NODES (SANITIZED ? 20 : 200)
 #define TASKS 5000
 #define MINUTE_MS 61000
-/* The house's rule is 5 ms; a processor that others use has a cold cache at each turn. */
+/* The project's limit is 5 ms. This allows for cold caches on a shared CPU. */
 #define TURN_MS 15
 
 static void longest_check(const char *what)

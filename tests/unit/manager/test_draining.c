@@ -1,11 +1,11 @@
 /*
- * manager/session/draining.h: when an agent hears that its task is to stop, among three managers.
+ * Tests of connection draining: when an agent is told to stop a task, with three managers.
  */
 #include "unit/manager/dispatcher_rig.h"
 #include "base/limits/balancer.h"
 
-#define STEPS_MS 20  /* for a few notes between managers */
-#define AGAIN_MS 600 /* for a question to be repeated, and answered */
+#define STEPS_MS 20  /* time for a few notes between managers */
+#define AGAIN_MS 600 /* time for a query to be retried and answered */
 
 static void stop(unsigned task)
 {
@@ -90,9 +90,9 @@ static void a_silent_node_is_waited_for_once(void **state)
 	stop(0);
 	held_for(0, LIMIT_CONFIRM_NODE_MS);
 	told_within(0, FRONTEND_SETTLE_MS + AGAIN_MS);
-	stop(2); /* by another manager */
+	stop(2); /* on another manager */
 	settles(2);
-	agent_confirm(&agents[1], OVERLAY); /* it is back, and counts again */
+	agent_confirm(&agents[1], OVERLAY); /* it responds, so it is awaited again */
 	stop(1);
 	held_for(1, 1000);
 }
@@ -121,7 +121,7 @@ static void down_and_old_nodes_are_not_waited_for(void **state)
 	NODE_EDIT(2)->description.feature_level = FEATURE_REMOVED_NODES;
 	stop(0);
 	settles(0);
-	stop(2); /* others lead to the task of an old node */
+	stop(2); /* other nodes still route to an old node's task */
 	settles(2);
 	stop(1);
 	told_within(1, 0);

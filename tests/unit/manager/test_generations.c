@@ -1,6 +1,5 @@
 /*
- * The rules by which nodes compare generations of their swarm, and by which a manager finds out
- * whether it has client writes that a recovery lacks.
+ * Tests of comparing a swarm's generations, and of detecting client writes that a recovery lacks.
  */
 #include "unit/manager/controllers.h"
 

@@ -1,6 +1,8 @@
 /*
- * manager/session/hosts.h: who is asked, how often, and when silence is told of. The test answers,
- * and moves the clock.
+ * Tests of host probing (manager/session/hosts.h).
+ *
+ * They check which hosts are probed, how often, and when silence is reported. The test answers the
+ * probes and advances the clock.
  */
 #include "unit/test.h"
 
@@ -21,7 +23,7 @@ struct rig {
 	uint64_t now_ms;
 	unsigned asked, canceled, told;
 	uint64_t silent_ms;
-	bool waits; /* a question, for `answer` */
+	bool waits; /* a probe is pending */
 	char last[ID_CLUSTER_LEN + 1];
 };
 
@@ -76,7 +78,7 @@ static void rig_done(struct rig *r)
 	free(r);
 }
 
-/* Time passes; every question is answered at the next look. */
+/* Advances the clock, completing each probe by the next poll with the given result. */
 static void pass(struct rig *r, uint64_t ms, bool asked, bool answered)
 {
 	for (uint64_t i = 0; i < ms; i += LOOK_MS) {
@@ -88,7 +90,7 @@ static void pass(struct rig *r, uint64_t ms, bool asked, bool answered)
 	}
 }
 
-/* It refused connections while its daemon was away, then nothing more came: it is gone. */
+/* A host that refused connections while its daemon was down, and then falls silent, is reported. */
 static void test_who_answered_and_falls_silent_is_told_of(void **state)
 {
 	struct rig *r = rig_new();
@@ -98,7 +100,7 @@ static void test_who_answered_and_falls_silent_is_told_of(void **state)
 	pass(r, 5000, true, true);
 	assert_in_range(r->asked, 3, 6);
 	assert_int_equal(r->told, 0);
-	pass(r, 1500, true, false); /* one question may be lost */
+	pass(r, 1500, true, false); /* one lost probe is tolerated */
 	assert_true(r->silent_ms <= LIVENESS_SUSPECT_MS);
 	pass(r, 3000, true, false);
 	assert_true(r->told > 0);
@@ -112,7 +114,7 @@ static void test_who_answered_and_falls_silent_is_told_of(void **state)
 	rig_done(r);
 }
 
-/* A firewall drops all questions: that says nothing, and it is not asked again. */
+/* A host that never responded may be behind a firewall, so it is neither reported nor retried. */
 static void test_who_never_answered_is_left_alone(void **state)
 {
 	struct rig *r = rig_new();
@@ -122,7 +124,7 @@ static void test_who_never_answered_is_left_alone(void **state)
 	pass(r, 10000, true, false);
 	assert_int_equal(r->asked, 1);
 	assert_int_equal(r->told, 0);
-	/* Until something else has been heard of it. */
+	/* Probing resumes once the host has been heard from in another way. */
 	hosts_heard(r->hosts, A, 0);
 	pass(r, 5000, true, false);
 	assert_true(r->asked > 1);
@@ -130,7 +132,7 @@ static void test_who_never_answered_is_left_alone(void **state)
 	rig_done(r);
 }
 
-/* What this host cannot ask is not the other's silence. */
+/* A local failure to send a probe does not count as the other host's silence. */
 static void test_who_cannot_ask_accuses_nobody(void **state)
 {
 	struct rig *r = rig_new();
@@ -158,7 +160,7 @@ static void test_nobody_is_asked_who_is_heard_or_forgotten(void **state)
 	pass(r, 1000, true, true);
 	assert_int_equal(r->asked, 1);
 	hosts_look(r->hosts);
-	pass(r, 10000, true, true); /* beyond its time */
+	pass(r, 10000, true, true); /* the watch expires */
 	r->asked = 0;
 	pass(r, 3000, true, true);
 	assert_int_equal(r->asked, 0);
@@ -167,11 +169,11 @@ static void test_nobody_is_asked_who_is_heard_or_forgotten(void **state)
 	assert_int_equal(r->asked, 1);
 	hosts_forget(r->hosts, A);
 	assert_int_equal(r->canceled, 1);
-	hosts_answered(r->hosts, A, true, false); /* nobody minds */
+	hosts_answered(r->hosts, A, true, false); /* a late result is ignored */
 	rig_done(r);
 }
 
-/* Thousands of sessions end at once: some hosts are asked, the others have their heartbeats. */
+/* When many sessions end at once, only some hosts are probed. The rest rely on heartbeats. */
 static void test_bound(void **state)
 {
 	struct rig *r = rig_new();

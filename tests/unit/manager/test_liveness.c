@@ -1,6 +1,8 @@
 /*
- * Who is alive, by clocks that the test moves. The manager around it is faked: its store is real,
- * requests are built against it and applied at once, or fail as the test wants it.
+ * Tests of node liveness, with clocks that the test advances.
+ *
+ * The manager is a fake with a real store. Requests are built and applied immediately, unless the
+ * test holds them back.
  */
 #include "unit/test.h"
 
@@ -16,20 +18,20 @@
 #define HOUR_MS (3600ull * 1000)
 #define DAY_MS (24 * HOUR_MS)
 
-/* The manager, as far as liveness sees it. */
+/* The parts of a manager that the liveness module uses. */
 
 struct manager {
 	struct world world;
 	struct store *store;
 	uint64_t mono_ms;
 	int64_t wall_ns;
-	int64_t leader_ns; /* the leader's time */
+	int64_t leader_ns; /* the swarm's time */
 	struct world_timer *timer;
 	uint64_t due_ms;
 	unsigned asked[CONTROL_OP_MAX];
 	struct strs last;                /* `ids` of the last request */
-	char silent[ID_CLUSTER_LEN + 1]; /* the first of its `silent` */
-	bool hold;                       /* requests stay on their way */
+	char silent[ID_CLUSTER_LEN + 1]; /* the first of the last request's `silent` */
+	bool hold;                       /* leave requests pending */
 	control_done held;
 	void *held_arg;
 	unsigned canceled;
@@ -133,7 +135,7 @@ static void timer_stop(void *arg, struct world_timer *t)
 	((struct manager *)arg)->timer = NULL;
 }
 
-/* What the tests do */
+/* ---- The fixture and helpers ---- */
 
 struct fixture {
 	struct manager m;
@@ -163,7 +165,7 @@ static void add_node(struct manager *m, const char *id)
 {
 	struct node *n = object_new(KIND_NODE, id, m->leader_ns);
 
-	n->description.hostname = xstrdup("host"); /* its first session has described it */
+	n->description.hostname = xstrdup("host"); /* as set by its first session */
 	n->status.state = NODE_READY;
 	change(m, NULL, &n->o);
 }
@@ -215,7 +217,7 @@ static int teardown(void **state)
 	return 0;
 }
 
-/* Time passes, on all clocks alike; whoever beats does so at each step. */
+/* Advances all clocks equally. The node `beats`, if not NULL, sends a heartbeat at each step. */
 static void pass(struct fixture *f, uint64_t ms, const char *beats)
 {
 	uint64_t end = f->m.mono_ms + ms, step = BEAT_MS / 4;
@@ -233,7 +235,7 @@ static void pass(struct fixture *f, uint64_t ms, const char *beats)
 	}
 }
 
-/* The same for long times, with few looks. */
+/* Like pass(), but skips most of the time without firing timers. */
 static void pass_long(struct fixture *f, uint64_t ms)
 {
 	uint64_t look = 2 * BEAT_MS;
@@ -249,7 +251,7 @@ static enum node_state state_of(struct fixture *f, const char *id)
 	return store_node(f->m.store, id)->status.state;
 }
 
-/* That it was heard of just before it left makes nobody believe that it is there. */
+/* A heartbeat from just before a node left is not reported as a sign of life. */
 static void test_what_has_left_is_no_news(void **state)
 {
 	struct fixture *f = *state;
@@ -276,13 +278,13 @@ static void test_three_beats(void **state)
 	pass(f, BEAT_MS, NULL);
 	assert_int_equal(state_of(f, NODE), NODE_DOWN);
 	assert_int_equal(f->m.asked[CONTROL_NODES_LOST], 1);
-	/* It was only slow. */
+	/* The node was only slow, and recovers. */
 	liveness_beat(f->l, NODE);
 	assert_int_equal(state_of(f, NODE), NODE_READY);
 	assert_int_equal(f->m.asked[CONTROL_NODE_SEEN], 1);
 }
 
-/* A new leader has heard nobody yet: six beats; what it heard as a follower is too old to count. */
+/* A new leader waits six heartbeat periods, and ignores what it heard as a follower. */
 static void test_new_leader_is_patient(void **state)
 {
 	struct fixture *f = *state;
@@ -299,7 +301,7 @@ static void test_new_leader_is_patient(void **state)
 	assert_int_equal(state_of(f, OTHER), NODE_DOWN);
 }
 
-/* The timer fires before the heartbeats that have arrived meanwhile are read. */
+/* Stalls the manager. Its timer fires before it reads the heartbeats that arrived meanwhile. */
 static void stall(struct fixture *f, uint64_t ms)
 {
 	f->m.mono_ms += ms;
@@ -343,14 +345,14 @@ static void test_the_nodes_of_a_stalled_follower_get_time_to_move(void **state)
 	liveness_report(f->l, &r);
 	strs_done(&r.ids);
 	pass(f, 5 * BEAT_MS, NULL);
-	liveness_report(f->l, &r); /* The follower wakes, and has not read its sockets yet. */
+	liveness_report(f->l, &r); /* the follower resumes, but has not read its sockets yet */
 	pass(f, BEAT_MS, NULL);
 	assert_int_equal(state_of(f, NODE), NODE_READY);
 	pass(f, BEAT_MS, NULL);
 	assert_int_equal(state_of(f, NODE), NODE_DOWN);
 }
 
-/* Other managers' reports count as beats, and bring a node back; what is no id is no node. */
+/* Other managers' reports count as heartbeats and revive a node. Malformed IDs are ignored. */
 static void test_reports(void **state)
 {
 	struct fixture *f = *state;
@@ -371,7 +373,7 @@ static void test_reports(void **state)
 	strs_done(&r.ids);
 }
 
-/* A follower tells once for each beat, and judges nobody. */
+/* A follower reports each heartbeat once, and never marks a node down. */
 static void test_follower_reports(void **state)
 {
 	struct fixture *f = *state;
@@ -391,7 +393,7 @@ static void test_follower_reports(void **state)
 	assert_int_equal(state_of(f, NODE), NODE_READY);
 }
 
-/* Who leads no more has nothing to tell of those that it has seen die, or heard of from others. */
+/* A former leader does not report nodes that it marked down or heard of only from others. */
 static void test_dead_stay_dead(void **state)
 {
 	struct fixture *f = *state;
@@ -411,7 +413,7 @@ static void test_dead_stay_dead(void **state)
 	strs_done(&r.ids);
 }
 
-/* The host's clock is set: nobody dies of it, and no day passes. */
+/* A wall clock jump neither marks nodes down nor counts towards the day before orphaning. */
 static void test_clock_jumps(void **state)
 {
 	struct fixture *f = *state;
@@ -425,7 +427,7 @@ static void test_clock_jumps(void **state)
 	f->m.wall_ns -= 80LL * (int64_t)DAY_MS * 1000000;
 	pass(f, 10 * BEAT_MS, NODE);
 	assert_int_equal(f->m.asked[CONTROL_NODES_LOST], 0);
-	/* Down, with a clock that is far ahead and then far behind. */
+	/* The node goes down, and the clock jumps far ahead and then far back. */
 	pass(f, 4 * BEAT_MS, NULL);
 	assert_int_equal(state_of(f, NODE), NODE_DOWN);
 	f->m.wall_ns += 120LL * (int64_t)DAY_MS * 1000000;
@@ -456,7 +458,7 @@ static void test_orphans_after_a_day(void **state)
 	pass(f, 7 * BEAT_MS, NULL);
 	assert_int_equal(state_of(f, NODE), NODE_DOWN);
 	pass_long(f, DAY_MS / 2);
-	relabel(f); /* begins no new day */
+	relabel(f); /* does not restart the day */
 	pass_long(f, DAY_MS / 2 - 10 * BEAT_MS);
 	assert_int_equal(f->m.asked[CONTROL_TASKS_ORPHANED], 0);
 	assert_int_equal(store_task(f->m.store, "a")->status.state, TASK_RUNNING);
@@ -464,13 +466,13 @@ static void test_orphans_after_a_day(void **state)
 	assert_int_equal(store_task(f->m.store, "a")->status.state, TASK_ORPHANED);
 	assert_int_equal(store_task(f->m.store, "b")->status.state, TASK_COMPLETE);
 	assert_int_equal(store_task(f->m.store, "c")->status.state, TASK_ORPHANED);
-	/* Nothing is left to give up, so nobody is asked again. */
+	/* Nothing is left to orphan, so the request is not repeated. */
 	assert_int_equal(f->m.asked[CONTROL_TASKS_ORPHANED], 1);
 	pass_long(f, DAY_MS);
 	assert_int_equal(f->m.asked[CONTROL_TASKS_ORPHANED], 1);
 }
 
-/* The day goes on under another leader, and ends with the node's return. */
+/* The day before orphaning continues across leader changes, and resets when the node returns. */
 static void test_day_across_leaders(void **state)
 {
 	struct fixture *f = *state;
@@ -482,7 +484,7 @@ static void test_day_across_leaders(void **state)
 	liveness_leading(f->l, false);
 	pass(f, BEAT_MS, NULL);
 	liveness_leading(f->l, true);
-	liveness_beat(f->l, NODE); /* back, and down again: a new day */
+	liveness_beat(f->l, NODE); /* it returns and goes down again: a new day starts */
 	assert_int_equal(state_of(f, NODE), NODE_READY);
 	pass(f, 7 * BEAT_MS, NULL);
 	assert_int_equal(state_of(f, NODE), NODE_DOWN);
@@ -496,7 +498,7 @@ static void test_day_across_leaders(void **state)
 	assert_int_equal(store_task(f->m.store, "a")->status.state, TASK_ORPHANED);
 }
 
-/* One request at a time; what is on its way is dropped with the manager. */
+/* Only one request is in flight at a time, and it is cancelled when the module is freed. */
 static void test_one_at_a_time(void **state)
 {
 	struct fixture *f = *state;
@@ -513,13 +515,12 @@ static void test_one_at_a_time(void **state)
 	f->l = liveness_new(&f->m);
 }
 
-/* Silence of whole hosts */
+/* ---- Silent hosts ---- */
 
 #define THIRD "3333333333333333333333333"
 #define SILENT_MS 3600
 
-/* Long beats, so that nobody is missed for their absence; a swarm of this manager and three more.
- */
+/* Creates a swarm of four nodes, with a heartbeat period too long to mark any of them down. */
 static void hosts_setup(struct fixture *f, uint64_t beat_ms)
 {
 	const struct cluster *old = store_cluster(f->m.store);
@@ -549,7 +550,7 @@ static void test_a_silent_host_is_lost_at_once(void **state)
 	liveness_leading(f->l, true);
 	all_beat(f);
 	pass(f, 250, NULL);
-	liveness_silent(f->l, NODE, SILENT_MS - 200); /* a short one is none */
+	liveness_silent(f->l, NODE, SILENT_MS - 200); /* too short to count */
 	pass(f, 250, NULL);
 	assert_int_equal(state_of(f, NODE), NODE_READY);
 	liveness_silent(f->l, NODE, SILENT_MS);
@@ -562,7 +563,7 @@ static void test_a_silent_host_is_lost_at_once(void **state)
 	assert_int_equal(state_of(f, NODE), NODE_READY);
 }
 
-/* Most of them at once: it is this manager that is cut off. They have their beats, as ever. */
+/* If most hosts are silent, this manager may be the one cut off, so only heartbeats count. */
 static void test_a_manager_that_hears_nobody_accuses_nobody(void **state)
 {
 	struct fixture *f = *state;
@@ -583,7 +584,7 @@ static void test_a_manager_that_hears_nobody_accuses_nobody(void **state)
 	assert_int_equal(state_of(f, NODE), NODE_DOWN);
 }
 
-/* Hosts that fall silent together are not found so at the same moment: those in doubt count. */
+/* Hosts that fall silent together are detected at different times, so suspected ones count too. */
 static void test_the_first_of_many_waits_for_the_others(void **state)
 {
 	struct fixture *f = *state;
@@ -595,7 +596,7 @@ static void test_the_first_of_many_waits_for_the_others(void **state)
 	liveness_silent(f->l, NODE, SILENT_MS);
 	pass(f, 250, SELF);
 	assert_int_equal(state_of(f, NODE), NODE_READY);
-	/* Once it was so, it stays so until nobody is in doubt. */
+	/* Once the manager suspects a partition, it keeps doing so until no host is suspected. */
 	liveness_beat(f->l, OTHER);
 	liveness_silent(f->l, NODE, SILENT_MS);
 	pass(f, 250, SELF);
@@ -624,7 +625,7 @@ static void report(struct fixture *f, const char *by, const char *alive, const c
 	strs_done(&r.present);
 }
 
-/* A manager that is silent may be cut off with those that it has heard: together they are most. */
+/* A silent manager may be partitioned together with its nodes, so they count as silent too. */
 static void test_the_nodes_of_a_silent_manager_may_be_with_it(void **state)
 {
 	struct fixture *f = *state;
@@ -639,7 +640,7 @@ static void test_the_nodes_of_a_silent_manager_may_be_with_it(void **state)
 		pass(f, 250, SELF);
 	}
 	assert_int_equal(f->m.asked[CONTROL_NODES_LOST], 0);
-	/* They have come to this one: it was the manager alone. */
+	/* Its node has reconnected here, so only the manager is lost. */
 	liveness_beat(f->l, NODE);
 	liveness_silent(f->l, OTHER, SILENT_MS);
 	pass(f, 250, SELF);
@@ -647,7 +648,7 @@ static void test_the_nodes_of_a_silent_manager_may_be_with_it(void **state)
 	assert_int_equal(state_of(f, NODE), NODE_READY);
 }
 
-/* They are looked at in pieces, each in a turn of the loop, and judged once, at the end. */
+/* Many nodes are scanned over several event-loop iterations, with one decision at the end. */
 static void test_many_nodes_take_some_turns(void **state)
 {
 	static const char last[] = "zzzzzzzzzzzzzzzzzzzzzzzzz";
@@ -674,7 +675,7 @@ static void test_many_nodes_take_some_turns(void **state)
 	assert_int_equal(state_of(f, id), NODE_READY);
 }
 
-/* An operator who wants more patience has it. */
+/* A longer heartbeat period also lengthens the silence that is tolerated. */
 static void test_a_longer_heartbeat_is_more_patience(void **state)
 {
 	struct fixture *f = *state;
@@ -690,7 +691,7 @@ static void test_a_longer_heartbeat_is_more_patience(void **state)
 	assert_int_equal(state_of(f, NODE), NODE_DOWN);
 }
 
-/* Only the manager that heard of a node last can miss its host. */
+/* Only the manager that last heard from a node can report its host as silent. */
 static void test_whose_word_counts(void **state)
 {
 	struct fixture *f = *state;
@@ -705,7 +706,7 @@ static void test_whose_word_counts(void **state)
 	pass(f, 500, NULL);
 	assert_int_equal(state_of(f, NODE), NODE_READY);
 	report(f, OTHER, NULL, NODE, NULL);
-	report(f, THIRD, NODE, NULL, NULL); /* it has found another manager meanwhile */
+	report(f, THIRD, NODE, NULL, NULL); /* it has moved to another manager */
 	pass(f, 500, NULL);
 	assert_int_equal(state_of(f, NODE), NODE_READY);
 	report(f, THIRD, NULL, NODE, NULL);
@@ -713,7 +714,7 @@ static void test_whose_word_counts(void **state)
 	assert_int_equal(state_of(f, NODE), NODE_DOWN);
 }
 
-/* A manager speaks for its own node; when its host is silent here, the others are heard first. */
+/* A manager that is silent here is not marked down while another manager can still reach it. */
 static void test_managers_hosts(void **state)
 {
 	struct fixture *f = *state;
@@ -732,7 +733,7 @@ static void test_managers_hosts(void **state)
 	assert_int_equal(state_of(f, OTHER), NODE_DOWN);
 }
 
-/* A follower tells the leader at once, of those that it has heard itself. */
+/* A follower reports silence to the leader immediately, but only for its own agents. */
 static void test_follower_tells_of_silence(void **state)
 {
 	struct fixture *f = *state;

@@ -1,5 +1,5 @@
 /*
- * What the leader keeps of what agents measure: how long it counts, and its bounds.
+ * Tests of the leader's table of load measurements: expiry and limits.
  */
 #include "manager/controller/measures.h"
 
@@ -30,7 +30,7 @@ static void what_is_old_says_nothing(void **state)
 	assert_false(measures_get(&m, "a", 1000)->has[AUTOSCALE_MEMORY]);
 	assert_null(measures_get(&m, "a", 1001 + STALE));
 	assert_null(measures_get(&m, "b", 1000));
-	/* It is forgotten, when others come. */
+	/* Adding a measurement prunes the stale ones. */
 	put(&m, "b", 5, NULL, 2000 + 2 * STALE);
 	assert_int_equal(HASH_COUNT(m.by_task), 1);
 	measures_clear(&m);

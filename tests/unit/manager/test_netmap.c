@@ -1,6 +1,8 @@
 /*
- * manager/netmap/netmap.h: an agent that is sent differences has what the store has, whatever it
- * has missed. The agent here holds its table as a set of encoded entries.
+ * Tests of the peer tables (manager/netmap/netmap.h).
+ *
+ * An agent that applies the deltas must end up with the store's table, however many versions it has
+ * missed.
  */
 #include "unit/test.h"
 
@@ -119,14 +121,14 @@ static void task_state(struct rig *r, struct changes *c, unsigned i, enum task_s
 	changes_update(c, &old->o, &t->o, 2);
 }
 
-/* The agent */
+/* ---- The fake agent ---- */
 
 struct agent {
 	uint64_t version;
 	struct session_peer *peers[AGENT_MAX]; /* sorted by task */
 	size_t n;
 	unsigned frames, complete;
-	bool taking; /* a complete table in several frames */
+	bool taking; /* receiving a full table that spans several frames */
 };
 
 static size_t agent_place(const struct agent *a, const char *task)
@@ -193,7 +195,7 @@ static void agent_recv(void *arg, struct frame *f)
 
 static void agent_update(struct rig *r, struct agent *a)
 {
-	/* A table that was made for another agent first, then what has changed since. */
+	/* Two rounds may be needed: a cached full table, and then the delta since. */
 	for (unsigned i = 0; i < 2 && a->version != netmap_version(r->map, NET); i++) {
 		uint64_t reached = netmap_frames(r->map, NET, a->version, agent_recv, a);
 
@@ -202,7 +204,7 @@ static void agent_update(struct rig *r, struct agent *a)
 	assert_int_equal(a->version, netmap_version(r->map, NET));
 }
 
-/* The digest that the managers say is that of what the agent has. */
+/* Checks that the manager's digest matches the agent's table. */
 static void agent_check(struct rig *r, struct agent *a)
 {
 	auto_buf bytes = BUF_INIT(64u << 20);
@@ -258,10 +260,10 @@ static void test_deltas(void **state)
 	assert_int_equal(a.n, 3);
 	assert_true(a.peers[0]->running);
 	agent_check(&r, &a);
-	agent_update(&r, &a); /* nothing new: nothing sent */
+	agent_update(&r, &a); /* nothing changed, so nothing is sent */
 	assert_int_equal(a.frames, 2);
 
-	/* What changes nothing of the table sends nothing. */
+	/* A change that does not affect the table sends nothing. */
 	task_state(&r, &c, 3, TASK_STARTING);
 	apply(&r, &c);
 	agent_update(&r, &a);
@@ -280,7 +282,7 @@ static void test_deltas(void **state)
 	rig_done(&r);
 }
 
-/* Agents at different versions, one far behind the ring, one from another manager's future. */
+/* Tests an agent within the ring of deltas, one behind it, and one ahead of this manager. */
 static void test_ring(void **state)
 {
 	struct agent near = {0}, far = {0}, future = {0};
@@ -317,7 +319,7 @@ static void test_ring(void **state)
 	rig_done(&r);
 }
 
-/* A table too large for a frame goes in several; one that has become empty is told as such. */
+/* A table that exceeds a frame is split, and a table that becomes empty is sent as empty. */
 static void test_large(void **state)
 {
 	struct agent a = {0};
@@ -342,7 +344,7 @@ static void test_large(void **state)
 	assert_int_equal(a.n, 0);
 	assert_int_equal(a.complete, 2);
 	agent_check(&r, &a);
-	/* The network goes: nothing is said of it any more. */
+	/* Deleting the network drops its table. */
 	changes_delete(&c, &store_network(r.store, NET)->o);
 	apply(&r, &c);
 	assert_int_equal(netmap_version(r.map, NET), 0);
@@ -351,7 +353,7 @@ static void test_large(void **state)
 	rig_done(&r);
 }
 
-/* What another manager derives from the same store after a restart serves the same agents. */
+/* A map that is rebuilt from the store, as after a restart, can still update existing agents. */
 static void test_reset(void **state)
 {
 	struct agent a = {0};

@@ -1,6 +1,8 @@
 /*
- * A certificate that is not valid any more says who a node is only while it is its last one, or
- * while nobody knows that the last one has arrived.
+ * Tests of which expired certificates still identify a node.
+ *
+ * Its latest certificate always does. The previous one does until the node is known to have
+ * received the latest.
  */
 #include "unit/test.h"
 
@@ -9,7 +11,7 @@
 #include "manager/rules/node_cert.h"
 #include "manager/ca/ca.h"
 
-/* A key of a node, as it asks for a certificate and as it shows it. */
+/* A node's key, as a certificate request and as the digest that the node presents. */
 struct key {
 	struct buf csr;
 	struct bytes shown;
@@ -19,7 +21,7 @@ static struct key key_make(void)
 {
 	struct key k = {.csr = BUF_INIT(LIMIT_PEM)};
 	struct err e = ERR_INIT;
-	auto_ca ca = {0}; /* for a key with a certificate */
+	auto_ca ca = {0}; /* a simple way to get a key with a certificate */
 
 	assert_ok(ca_new(1, &ca, &e), &e);
 	assert_ok(csr_new(ca.key, &k.csr, &e), &e);
@@ -44,7 +46,7 @@ static void the_one_before_counts_until_the_last_was_seen(void **state)
 
 	node_cert_next(&n, buf_text(&lost.csr), &first.shown);
 	assert_true(node_cert_counts(&n, first.shown.p));
-	node_cert_shown(&n, &first.shown); /* it still has no other */
+	node_cert_shown(&n, &first.shown); /* it has not received the new one */
 	assert_true(node_cert_counts(&n, first.shown.p));
 
 	node_cert_next(&n, buf_text(&next.csr), &first.shown);

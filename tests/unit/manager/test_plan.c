@@ -1,6 +1,8 @@
 /*
- * Plans over a cluster in memory: what they say comes true when it is done, nothing of it is done
- * before, and their index tells whether what they depend on has moved.
+ * Tests of plans (dry runs), on an in-memory cluster.
+ *
+ * A plan changes nothing, predicts what the real update does, and has an index that changes
+ * whenever its inputs do.
  */
 #include "unit/manager/controllers.h"
 
@@ -44,7 +46,7 @@ static const struct service *web(const struct controllers *c)
 	return store_service(c->store, "web");
 }
 
-/* An update of "web" to its specification as `change` makes it. */
+/* Modifies the spec of "web" for an update. */
 typedef void (*changer)(struct service *s);
 
 static void other_image(struct service *s)
@@ -82,7 +84,7 @@ static void only_n2(struct service *s)
 	service_constrain(s, "node.hostname == n2");
 }
 
-/* To be freed by the caller. */
+/* Returns a modified copy of "web". The caller frees it. */
 static struct service *request(struct controllers *c, changer change)
 {
 	struct service *s = object_clone(&web(c)->o);
@@ -122,7 +124,7 @@ static int plan_update(struct controllers *c, changer change, struct plan_report
 	return rc;
 }
 
-/* The same in earnest; the status of the request. */
+/* Really performs the update, and returns the request's status. */
 static int do_update(struct controllers *c, changer change, uint64_t check)
 {
 	struct service *s = request(c, change);
@@ -156,7 +158,7 @@ static int do_update(struct controllers *c, changer change, uint64_t check)
 	return rc;
 }
 
-/* Each row of the plan against what is so now. */
+/* Checks each row of the plan against the store. */
 static void assert_came_true(struct controllers *c, const struct plan_report *r)
 {
 	assert_int_equal(r->services.n, 1);
@@ -223,7 +225,7 @@ static void comes_true(void **state)
 	}
 }
 
-/* Delays are in the plan's time, and in nobody else's. */
+/* Update delays pass in the plan's simulated time only. */
 static void takes_its_time(void **state)
 {
 	struct controllers *c = three_nodes();
@@ -239,7 +241,7 @@ static void takes_its_time(void **state)
 	controllers_free(c);
 }
 
-/* An update that would stand still says so, and why. */
+/* A plan reports that an update would be blocked, and why. */
 static void waits(void **state)
 {
 	struct controllers *c = three_nodes();
@@ -257,14 +259,15 @@ static void waits(void **state)
 	controllers_free(c);
 }
 
-/* Up to its bound: rows are left out, not counts. */
+/* Beyond the limit, rows are omitted, but the counts stay complete. */
 static void bounds(void **state)
 {
 	struct controllers *c;
 	struct plan_report r;
 
+	/* a sanitizer copies the list for each of 20,000 rows, which takes minutes */
 	if (SANITIZED)
-		return; /* a list moves there for each of 20,000 rows: minutes */
+		return;
 	c = three_nodes();
 	service_add(c, with_image(service_make(c, "web", LIMIT_PLAN_TASKS / 10), "one"));
 	(void)controllers_settle(c);
@@ -282,7 +285,7 @@ static void bounds(void **state)
 	controllers_free(c);
 }
 
-/* Runs the plan of a new image with that many rounds used up already; returns how many it took. */
+/* Plans an image change with `rounds` already used up. Returns the number of rounds it took. */
 static size_t run_from(struct controllers *c, size_t rounds, struct plan_report *ret)
 {
 	struct service *s = request(c, other_image);
@@ -306,7 +309,7 @@ static size_t run_from(struct controllers *c, size_t rounds, struct plan_report 
 	return took;
 }
 
-/* One that does not come to rest is given up, and says that it is not all. */
+/* A plan that does not converge in time is abandoned and marked incomplete. */
 static void rounds_are_bounded(void **state)
 {
 	struct controllers *c = three_nodes();
@@ -348,7 +351,7 @@ static uint64_t index_of_web(struct controllers *c)
 	return plan_index(c->store, &(struct strs){(char *[]){(char *)(uintptr_t) "web"}, 1});
 }
 
-/* What it depends on refuses; what it does not leaves it as it is. */
+/* Changes that the plan depends on make its index stale. Others leave the index unchanged. */
 static void index_moves(void **state)
 {
 	struct controllers *c = three_nodes();
@@ -379,7 +382,7 @@ static void index_moves(void **state)
 	controllers_free(c);
 }
 
-/* A stack: its network and secret are not there yet, one service is, one is to go. */
+/* Plans a stack with a new network and secret, and a new, an updated and a removed service. */
 static void a_stack(void **state)
 {
 	static const char json[] =
@@ -423,7 +426,7 @@ static void a_stack(void **state)
 	controllers_free(c);
 }
 
-/* A piece at a time, as the loop has others to serve: none looks at more than so many tasks. */
+/* A plan loads its state in steps of limited size, so that it does not block the event loop. */
 static void begins_in_pieces(void **state)
 {
 	struct controllers *c = three_nodes();

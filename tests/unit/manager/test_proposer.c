@@ -1,6 +1,8 @@
 /*
- * manager/replica/proposer.h over one real node: batching, bounds, rejection, cancelling, steps,
- * reads.
+ * Tests of the proposer on one real Raft node.
+ *
+ * They cover batching, limits, rejection, cancellation, a new leader's preparation and read
+ * barriers.
  */
 #include "unit/test.h"
 
@@ -37,11 +39,11 @@ static struct proposer *proposer(void)
 	return rig.nodes[0].proposer;
 }
 
-/* A write that notes what it was told. */
+/* A write that records its result. */
 struct note {
 	struct proposer_write write;
-	size_t len;       /* bytes it appends in one change */
-	int build_status; /* what its builder says */
+	size_t len;       /* bytes that it appends, in one change */
+	int build_status; /* what its builder returns */
 	unsigned builds;
 	bool done;
 	int status;
@@ -101,7 +103,7 @@ static void wait_for(unsigned n)
 	assert_true(rig_until(&rig, all_answered, TEST_DEADLINE_MS));
 }
 
-/* One leaves at once; those that come meanwhile leave together. */
+/* The first write is proposed immediately. Those that arrive meanwhile share the next entry. */
 static void writes_that_wait_leave_together(void **state)
 {
 	struct note notes[10];
@@ -113,7 +115,7 @@ static void writes_that_wait_leave_together(void **state)
 	wait_for(10);
 	for (unsigned i = 0; i < ARRAY_LEN(notes); i++)
 		assert_int_equal(notes[i].status, 0);
-	/* The rig counts entries: two. */
+	/* The rig's versions count entries, of which there are two. */
 	assert_int_equal(notes[0].version, 1);
 	assert_int_equal(notes[1].version, 2);
 	assert_int_equal(notes[9].version, 2);
@@ -126,7 +128,7 @@ static bool always(void *arg)
 	return true;
 }
 
-/* Nothing is built in a turn that was long already; the next one is for it, however long. */
+/* Building is deferred if the loop iteration is already long, but only to the next iteration. */
 static void a_long_turn_builds_nothing_more(void **state)
 {
 	struct note notes[3];
@@ -192,7 +194,7 @@ static void a_write_of_nothing_is_answered_at_once(void **state)
 	assert_int_equal(nothing.version, first.version);
 }
 
-/* What it found done already may be in an entry that is lost: it is answered with that. */
+/* A no-op may depend on an uncommitted write, so it completes only when that entry commits. */
 static void a_write_of_nothing_waits_for_what_it_has_seen(void **state)
 {
 	struct note notes[3];
@@ -254,7 +256,7 @@ static void on_seen(struct proposer_read *r, int status, const struct err *e)
 	answered++;
 }
 
-/* All that wait share one entry, and see what was written before them. */
+/* All waiting readers share one entry, and see the writes that preceded them. */
 static void readers_share_a_barrier(void **state)
 {
 	struct reader readers[50] = {0};
@@ -286,7 +288,7 @@ static void what_waits_is_answered_when_the_manager_stops(void **state)
 		note_write(&notes[i], 8);
 	rig_stop(&rig, 0);
 	assert_int_equal(answered, 3);
-	/* The first was on its way: nobody knows. The others never left. */
+	/* The first was in flight, so its outcome is unknown. The others were never proposed. */
 	assert_int_equal(notes[0].status, -EINPROGRESS);
 	assert_int_equal(notes[1].status, -EHOSTUNREACH);
 	assert_int_equal(notes[2].status, -EHOSTUNREACH);
@@ -348,8 +350,10 @@ static bool all_prepared(struct rig *r)
 	return pieces == 0;
 }
 
-/* A piece a turn of the loop, whatever comes meanwhile; nobody writes before the last, all may
- * read. */
+/*
+ * A new leader prepares in one step per loop iteration. Writes wait for the last step, while reads
+ * need not.
+ */
 static void a_new_leader_gets_ready_in_pieces(void **state)
 {
 	struct note notes[20];

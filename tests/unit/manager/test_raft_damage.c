@@ -1,7 +1,8 @@
 /*
- * What a manager finds of its log after a crash on a disk that has lost something: one wrong bit at
- * each place in turn keeps it off or costs nothing, whatever was acknowledged; and a last write
- * that was torn costs that write alone.
+ * Tests of loading a Raft log that was damaged in a crash.
+ *
+ * A single flipped bit anywhere must either be harmless or make the manager refuse to start; it
+ * must never silently lose an acknowledged entry. A torn last write loses only itself.
  */
 #include "unit/test.h"
 
@@ -17,9 +18,9 @@
 #include "unit/timing.h"
 
 #define FILES_MAX 16
-#define KEPT (48u << 10) /* of each file: behind it is nothing but zeros */
+#define KEPT (48u << 10) /* bytes kept of each file; the rest is zeros */
 
-/* The folder of a manager as a crash leaves it. */
+/* A manager's Raft directory, as a crash leaves it. */
 struct image {
 	struct file {
 		char name[NAME_MAX + 1];
@@ -40,7 +41,7 @@ static int setup(void **state)
 {
 	(void)snprintf(dir, sizeof(dir), "/tmp/shoal-damage-XXXXXX");
 	assert_non_null(mkdtemp(dir));
-	/* In memory where that is possible: hundreds of folders are written. */
+	/* Prefer a tmpfs, because hundreds of directories are written. */
 	(void)snprintf(place, sizeof(place), "/dev/shm%s", dir + strlen("/tmp"));
 	if (access("/dev/shm", W_OK) < 0)
 		(void)snprintf(place, sizeof(place), "%s/place", dir);
@@ -87,7 +88,7 @@ static void file_take(int dirfd, const char *name)
 		f->used--;
 }
 
-/* All is acknowledged, and the manager still runs. */
+/* Copies the directory while the manager is running and all writes are acknowledged. */
 static void image_take(void)
 {
 	DIR *d = opendir(rig.nodes[0].dir);
@@ -122,7 +123,7 @@ static void on_closed(struct raft_io *io)
 	*(bool *)io->data = true;
 }
 
-/* The last entry that is loaded; 0 when the log is refused. */
+/* Loads the image. Returns its last index, or 0 if the log is rejected. */
 static raft_index load(void)
 {
 	struct raft_snapshot *snapshot = NULL;
@@ -157,7 +158,7 @@ static raft_index load(void)
 	return last;
 }
 
-/* Each bit of what was ever written to the file; with a step, some of them. */
+/* Flips every `step`-th bit of the file's used part, and loads the log each time. */
 static void flip_each(struct file *f, size_t step)
 {
 	unsigned refused = 0, bits = 0;
@@ -177,7 +178,9 @@ static void flip_each(struct file *f, size_t step)
 	print_message("%s: %u of %u wrong bits keep the manager off\n", f->name, refused, bits);
 }
 
-/* The check alone, which is quick: each bit behind the first number, without which nothing loads.
+/*
+ * Flips every bit and runs only the quick integrity check. The first word is skipped, because
+ * nothing loads if it is wrong.
  */
 static void see_each(struct file *f)
 {
@@ -237,7 +240,7 @@ static bool has_snapshots(struct rig *r)
 	return r->nodes[0].tried >= 2 && !r->nodes[0].raft->take.busy;
 }
 
-/* With closed segments and two snapshots. */
+/* The log has closed segments and two snapshots. */
 static void nor_does_one_in_a_log_that_was_cut(void **state)
 {
 	start();
@@ -251,7 +254,7 @@ static void nor_does_one_in_a_log_that_was_cut(void **state)
 		flip_each(&image.files[i], step_of(97));
 }
 
-/* The last write has ten sectors: some of them, whichever, never came to the disk. */
+/* The last write spans ten sectors, of which any subset may not have reached the disk. */
 static void a_torn_write_costs_itself_alone(void **state)
 {
 	struct file *f;

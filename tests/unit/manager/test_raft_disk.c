@@ -1,6 +1,5 @@
 /*
- * manager/raft/raft_node.h over manager/raft/raft_disk.h: real files, restarts, snapshots,
- * failover, damage.
+ * Tests of Raft nodes on real files: restarts, snapshots, failover, membership and corruption.
  */
 #include "unit/test.h"
 
@@ -56,7 +55,7 @@ static void one_node_keeps_what_was_written(void **state)
 	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	check_latency("raft_single_node_election", clock_mono_ms() - begin, 100);
 	put_many(&r, 20, 100);
-	/* The bound of an entry, and past it. */
+	/* An entry at the size limit, and one over it. */
 	put_many(&r, 1, LIMIT_ENTRY);
 	char *big = xcalloc(1, LIMIT_ENTRY + 1);
 	assert_int_equal(rig_put(&r, &r.nodes[0], big, LIMIT_ENTRY + 1, TEST_DEADLINE_MS),
@@ -70,7 +69,7 @@ static void one_node_keeps_what_was_written(void **state)
 	assert_int_equal(r.nodes[0].changes, 21);
 	assert_int_equal(r.nodes[0].state.len, 2000 + LIMIT_ENTRY);
 	assert_memory_equal(r.nodes[0].state.p + 100, "bbbb", 4);
-	/* A second group in the same place is refused. */
+	/* Bootstrapping over an existing log is rejected. */
 	rig_stop(&r, 0);
 	assert_int_equal(rig_start(&r, 0, true, &e), -EEXIST);
 	rig_done(&r);
@@ -106,7 +105,7 @@ static void three_nodes_replace_a_leader(void **state)
 	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	check_latency("raft_election", clock_mono_ms() - begin, 2000);
 	put_many(&r, 10, 100);
-	/* The old one has noticed that nobody follows it. */
+	/* The old leader has noticed that it lost its quorum. */
 	assert_false(raft_node_is_leader(old->raft));
 	assert_int_equal(raft_node_available(old->raft, NULL), -EHOSTUNREACH);
 	old->cut = false;
@@ -140,7 +139,7 @@ static bool has_snapshot(struct rig *r)
 	return stats_of(&r->nodes[0]).snapshot_index > 100;
 }
 
-/* Three MiB of log with a bound of 256 KiB: it is cut, and a newcomer starts from a snapshot. */
+/* 3 MB of log with a limit of 256 KiB: it is compacted, and new members start from a snapshot. */
 static void snapshots_shorten_the_log_and_start_newcomers(void **state)
 {
 	struct rig r;
@@ -153,7 +152,7 @@ static void snapshots_shorten_the_log_and_start_newcomers(void **state)
 	put_many(&r, 300, 10000);
 	assert_true(rig_until(&r, has_snapshot, TEST_DEADLINE_MS));
 	assert_in_range(files_in(r.nodes[0].dir, "snapshot-"), 2, 4);
-	/* The snapshot holds 3 MB, so that the next is due after 3 MB more. */
+	/* The snapshot holds 3 MB, so the next is due after 3 MB more. */
 	assert_in_range(stats_of(&r.nodes[0]).log_bytes, 1, 4u << 20);
 	start(&r, 1, false);
 	start(&r, 2, false);
@@ -182,8 +181,8 @@ static bool interval_passed(struct rig *r)
 }
 
 /*
- * Bounds in entries, set while it runs: a snapshot after so many, and what stays of the log. None
- * of it comes near the bounds in bytes.
+ * Limits in entries, set at run time, control the snapshot interval and the trailing log. The
+ * limits in bytes are never reached.
  */
 static void entries_bound_the_log_too(void **state)
 {
@@ -218,7 +217,7 @@ static bool third_try(struct rig *r)
 	return r->nodes[0].tried >= 3 && !r->nodes[0].raft->take.busy;
 }
 
-/* Its log is kept whole; others get it, and once the state is smaller it is cut again. */
+/* The whole log is kept and replicated instead. Compaction resumes once the state fits again. */
 static void a_state_too_large_for_a_snapshot_blocks_nothing(void **state)
 {
 	struct rig r;
@@ -249,7 +248,7 @@ static void a_state_too_large_for_a_snapshot_blocks_nothing(void **state)
 	rig_done(&r);
 }
 
-/* An entry, a snapshot, again and again, with followers that fall behind and come back. */
+/* Takes a snapshot after every entry, while followers fall behind and catch up. */
 static void a_snapshot_after_each_entry(void **state)
 {
 	struct rig r;
@@ -292,7 +291,7 @@ static bool is_changed(struct rig *r)
 	return change_done;
 }
 
-/* Up to the bound: spares that nobody has heard of do not count for anything. */
+/* Fills the group to its limit with unreachable spares, which do not affect the quorum. */
 static void so_many_members_and_no_more(void **state)
 {
 	const struct raft_member *members;
@@ -314,7 +313,7 @@ static void so_many_members_and_no_more(void **state)
 	assert_int_equal(raft_node_members(r.nodes[0].raft, &members), LIMIT_MANAGERS);
 	assert_int_equal(raft_node_add(r.nodes[0].raft, 2000, "more", on_change, NULL, &e), -E2BIG);
 	assert_non_null(strstr(e.msg, "at most 32 managers"));
-	/* All of it is written, read again, and gone on with. */
+	/* The full configuration survives a restart. */
 	rig_stop(&r, 0);
 	start(&r, 0, false);
 	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
@@ -355,13 +354,12 @@ static void a_leader_hands_over_before_it_goes(void **state)
 	assert_true(rig_until(&r, is_changed, TEST_DEADLINE_MS));
 	assert_int_equal(change_status, 0);
 	assert_int_equal(raft_node_members(rig_leader(&r)->raft, &m), 2);
-	/* What it says now is of no weight: the two go on, with the term they have. */
+	/* The removed member cannot disrupt the other two, whose term stays the same. */
 	uint64_t term = raft_node_term(rig_leader(&r)->raft);
 	put_many(&r, 5, 100);
 	(void)rig_until(&r, all_have, 1500);
 	assert_int_equal(raft_node_term(rig_leader(&r)->raft), term);
 	assert_int_equal(raft_node_available(r.nodes[0].raft, NULL), -EHOSTUNREACH);
-	/* The last voter cannot go. */
 	rig_done(&r);
 }
 
@@ -412,14 +410,14 @@ static void a_damaged_log_is_refused(void **state)
 	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(&r, 20, 1000);
 	rig_stop(&r, 0);
-	/* The file of entries 2 and on; the first one holds the bootstrapped group. */
+	/* This segment starts at entry 2. The first one holds the bootstrap configuration. */
 	flip_a_byte(r.nodes[0].dir, "0000000000000002", 3000);
 	refuses(&r, "checksum");
 	flip_a_byte(r.nodes[0].dir, "0000000000000002", 3000);
 	start(&r, 0, false);
 	assert_int_equal(r.nodes[0].raft != NULL, 1);
 	rig_stop(&r, 0);
-	/* Another manager's log. */
+	/* A different key makes it look like another manager's log. */
 	seal_key_unref(r.key);
 	r.key = seal_key_new();
 	refuses(&r, "another key");
@@ -443,7 +441,7 @@ static bool tells_holes(const char *name)
 	return lseek(fd, 0, SEEK_DATA) < 0 && errno == ENXIO;
 }
 
-/* One that was never written to is not even read: raft_uv would refuse it, being so short. */
+/* A preallocated segment that was never written is not read; raft_uv would reject a short one. */
 static void segments_set_aside_are_dropped_and_no_others(void **state)
 {
 	auto_free char *probe = xasprintf("%s/probe", dir);

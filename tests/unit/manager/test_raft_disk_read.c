@@ -1,6 +1,8 @@
 /*
- * A raft log is read without libraft, whole and damaged, and one is made that begins with a state:
- * what recovering a swarm stands on. The logs are real ones.
+ * Tests of the Raft log operations that swarm recovery needs.
+ *
+ * They read real logs without libraft, both intact and damaged, and create a log that starts from a
+ * given state.
  */
 #include "unit/test.h"
 
@@ -73,7 +75,7 @@ static void put_many(struct rig *r, unsigned n, size_t len)
 	free(bytes);
 }
 
-/* A log of `n` writes of `len` bytes, and what its state was. */
+/* Creates a log with `n` writes of `len` bytes, and copies its state to `ret`. */
 static void log_make(struct rig *r, unsigned n, size_t len, struct buf *ret)
 {
 	struct err e = ERR_INIT;
@@ -105,7 +107,7 @@ static void what_is_there_is_read_while_it_runs_and_after(void **state)
 		buf_done(&f.state);
 		if (round == 0)
 			rig_stop(&r, 0);
-		if (round == 1) { /* nothing was changed: the node starts from it as ever */
+		if (round == 1) { /* reading changed nothing, so the node still starts */
 			struct err e = ERR_INIT;
 
 			assert_ok(rig_start(&r, 0, false, &e), &e);
@@ -125,7 +127,7 @@ static bool has_two_snapshots(struct rig *r)
 	return st.snapshot_index > 250;
 }
 
-/* The name of the last file, in the order of names, that begins so. */
+/* Finds the path of the last file, in version order, whose name has this prefix. */
 static void last_file(const char *path, const char *prefix, char ret[512])
 {
 	struct dirent **v;
@@ -172,7 +174,7 @@ static void snapshots_count_and_a_damaged_one_is_said(void **state)
 	assert_memory_equal(f.state.p, want.p, want.len);
 	buf_done(&f.state);
 
-	/* Without the newest an older one serves; what the log no longer has is named. */
+	/* If the newest snapshot is damaged, an older one is used and the gap is reported. */
 	last_file(r.nodes[0].dir, "snapshot-", path);
 	byte_flip(path, 100);
 	f = read_log(r.nodes[0].dir, r.key);
@@ -204,7 +206,7 @@ static void behind_damage_nothing_is_read(void **state)
 	assert_non_null(strstr(f.log.damage.msg, "cannot be read"));
 	buf_done(&f.state);
 
-	/* Cut anywhere it is read up to there. */
+	/* A log that is truncated anywhere is read up to that point. */
 	for (off_t len = 30000; len > 0; len -= 1777) {
 		assert_int_equal(truncate(path, len), 0);
 		f = read_log(r.nodes[0].dir, r.key);
@@ -227,7 +229,7 @@ static void another_key_and_an_empty_folder_are_errors(void **state)
 	log_make(&r, 3, 100, &want);
 	rig_stop(&r, 0);
 	f = read_log(r.nodes[0].dir, other);
-	assert_int_equal(f.changes, 0); /* the group's first entry alone is not sealed */
+	assert_int_equal(f.changes, 0); /* only the bootstrap entry is unencrypted */
 	assert_non_null(strstr(f.log.damage.msg, "another key"));
 	f = read_log(dir, r.key);
 	assert_int_equal(f.rc, -ENOENT);
@@ -249,7 +251,7 @@ static bool is_written(struct rig *r)
 	return written;
 }
 
-/* The form of the rig's snapshots: a length, the number of changes, their bytes. */
+/* Encodes a state like the rig's snapshots: a length, the number of changes and their bytes. */
 static void state_make(struct buf *ret, const char *text, uint64_t changes)
 {
 	uint64_t len = strlen(text) + 8;

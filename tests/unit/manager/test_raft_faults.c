@@ -1,8 +1,10 @@
 /*
- * The raft log on a disk that fails: an error is injected at each call in turn. The process must
- * then go on, or refuse to start, or end with a line that names the disk; it must never die
- * otherwise, and whatever was acknowledged must be there when it is started on a disk that works.
- * A full disk (a small tmpfs) only refuses writes while it is full.
+ * Tests of the Raft log on a failing disk.
+ *
+ * An error is injected at each system call in turn. The process must then continue, refuse to
+ * start, or exit with a message that names the directory; it must never crash. All acknowledged
+ * writes must be there once the disk works again. A full disk (a small tmpfs) only rejects writes
+ * until there is space.
  */
 #include "unit/test.h"
 
@@ -22,7 +24,9 @@
 #include "unit/manager/raft_rig.h"
 #include "unit/timing.h"
 
-/* Injection: the call number `at` of kind `kind` fails with EIO, and all after it when `on`. */
+/*
+ * The kinds of calls that can be made to fail with EIO. `inject_left` counts down to the failure.
+ */
 
 enum kind {
 	NONE,
@@ -44,7 +48,7 @@ static const char *const kind_names[] = {"none",      "fsync",      "ftruncate",
 
 static enum kind inject_kind;
 static _Atomic int inject_left;
-static bool inject_on; /* and go on failing */
+static bool inject_on; /* all later calls fail too */
 
 static bool injected(enum kind kind)
 {
@@ -129,7 +133,7 @@ int open64(const char *path, int flags, ...)
 	return (int)syscall(SYS_openat, AT_FDCWD, path, flags, mode);
 }
 
-/* libraft's asynchronous writes come by here. */
+/* Intercepts libraft's asynchronous writes. */
 long syscall(long number, ...)
 {
 	long a[6], rc;
@@ -147,7 +151,7 @@ long syscall(long number, ...)
 	return rc;
 }
 
-/* What the child has got done, as its parent sees it. */
+/* The child's progress, in memory shared with the parent. */
 struct outcome {
 	unsigned acknowledged;
 	unsigned refused;
@@ -160,7 +164,7 @@ static struct seal_key *key;
 #define WRITES 120
 #define WRITE_LEN 20000
 
-/* A life with everything in it: a new log, terms and votes, segments, snapshots, a restart. */
+/* Exercises every disk operation: a new log, terms and votes, segments, snapshots and a restart. */
 static void live(void)
 {
 	char *bytes = xcalloc(1, WRITE_LEN);
@@ -212,7 +216,7 @@ static int run_child(void (*fn)(void), char *log, size_t log_size)
 	return status;
 }
 
-/* All that was acknowledged is there, in its order; one more may have come through. */
+/* Checks that all acknowledged writes are there, in order. One more may have been written. */
 static void check_log(void)
 {
 	struct err e = ERR_INIT;
@@ -255,8 +259,8 @@ static bool inject_one(enum kind kind, int at, bool on)
 }
 
 /*
- * Until a number of calls is reached that the life does not make: each call with SHOAL_TEST_ALL in
- * the environment (minutes), else the first ones and ever fewer.
+ * Injects at ever later calls, until the child no longer reaches them. With SHOAL_TEST_ALL set,
+ * tries every call, which takes minutes; otherwise the gaps grow.
  */
 static void errors_at_each_call(void **state)
 {
@@ -276,7 +280,7 @@ static void errors_at_each_call(void **state)
 	}
 }
 
-/* A full disk */
+/* ---- A full disk ---- */
 
 static bool has_room(struct rig *r)
 {
@@ -319,11 +323,11 @@ static void live_on_a_small_disk(void)
 		rc = rig_put(&r, &r.nodes[0], bytes, sizeof(bytes), TEST_DEADLINE_MS);
 	if (rc != -ENOSPC)
 		_exit(3);
-	/* Still refused, still alive, still readable. */
+	/* Writes are still rejected, but the node is alive and its state is readable. */
 	if (rig_put(&r, &r.nodes[0], bytes, sizeof(bytes), TEST_DEADLINE_MS) != -ENOSPC ||
 	    r.nodes[0].changes != written)
 		_exit(4);
-	/* Long enough for raft_uv to try again, in vain. */
+	/* Wait long enough for raft_uv to retry and fail again. */
 	if (rig_until(&r, has_room, 1500))
 		_exit(8);
 	if (unlink(junk) < 0 || !rig_until(&r, has_room, TEST_DEADLINE_MS))

@@ -1,7 +1,8 @@
 /*
- * Which group a follower works with, and which its snapshots hold: a real raft node on a real disk
- * is told of changes of the group as leaders tell them, frame by frame, in orders that a slow
- * connection brings about. Whatever is rolled back, the last change that is left in the log counts.
+ * Tests of which Raft configuration a follower uses, and which its snapshots contain.
+ *
+ * A real node on a real disk is sent configuration changes frame by frame, in the orders that a
+ * slow connection can produce. After any truncation, the last change left in the log must apply.
  */
 #include "unit/test.h"
 
@@ -12,14 +13,14 @@
 #include "unit/manager/raft_rig.h"
 #include "unit/timing.h"
 
-#define SELF 101 /* as the rig numbers its second node */
+#define SELF 101 /* the Raft ID of the rig's second node */
 #define LEADER 100
 
 static char dir[64];
 static struct rig rig;
 static struct raft_node *node;
 
-/* What it says is not heard. */
+/* Drops the node's outgoing messages. */
 static void swallow(void *arg, const char *peer, const void *p, size_t len)
 {
 }
@@ -48,7 +49,7 @@ static int teardown(void **state)
 	return dir_remove(AT_FDCWD, dir, NULL);
 }
 
-/* An entry of the leader's log: a change to a group of `members`, or a barrier for 0. */
+/* Returns a configuration entry with `members` voters, or a barrier if `members` is 0. */
 static struct raft_entry entry_make(raft_term term, unsigned members)
 {
 	struct raft_entry entry = {.term = term, .type = members ? RAFT_CHANGE : RAFT_BARRIER};
@@ -69,7 +70,7 @@ static struct raft_entry entry_make(raft_term term, unsigned members)
 	return entry;
 }
 
-/* AppendEntries with one entry behind `prev`, as the leader of `term` sends it. */
+/* Delivers an AppendEntries from the leader of `term`, with one entry after `prev`. */
 static void tell(raft_term term, raft_index prev, raft_term prev_term, unsigned members,
 		 raft_index commit)
 {
@@ -107,7 +108,7 @@ static void works_with(unsigned members)
 	assert_int_equal(node->raft.configuration.n, members);
 }
 
-/* Entry 1 makes a group of one; 2 is a barrier. */
+/* Entry 1 configures a group of one, and entry 2 is a barrier. */
 static void begin(void)
 {
 	tell(1, 0, 0, 1, 1);
@@ -116,7 +117,7 @@ static void begin(void)
 	works_with(1);
 }
 
-/* Word that change 3 is committed comes with change 4, which another leader replaces. */
+/* The commit of change 3 arrives together with change 4, which another leader then overwrites. */
 static void a_change_committed_with_the_next_one_stays(void **state)
 {
 	begin();
@@ -129,7 +130,7 @@ static void a_change_committed_with_the_next_one_stays(void **state)
 	wait_stored(4);
 }
 
-/* A leader that was just elected does not know yet how far all is committed. */
+/* A newly elected leader does not know the commit index yet. */
 static void a_change_counts_as_committed_once_another_follows(void **state)
 {
 	begin();
@@ -142,7 +143,7 @@ static void a_change_counts_as_committed_once_another_follows(void **state)
 	wait_stored(4);
 }
 
-/* It is started anew between the two. */
+/* The follower restarts between the two changes. */
 static void a_restart_between_two_changes_forgets_none(void **state)
 {
 	begin();
@@ -161,7 +162,7 @@ static void a_restart_between_two_changes_forgets_none(void **state)
 	works_with(2);
 }
 
-/* A message that does not fit the log proves nothing. */
+/* A message that fails the log consistency check must not commit anything. */
 static void a_change_that_is_refused_changes_nothing(void **state)
 {
 	begin();
@@ -182,7 +183,7 @@ static bool has_snapshot(struct rig *r)
 	return node->raft.trail.snapshot.index >= 3 && !node->take.busy;
 }
 
-/* A snapshot between the two changes, of which the log keeps only the last entry. */
+/* A snapshot is taken between the two changes, with only one trailing entry. */
 static void a_snapshot_holds_the_group_of_its_place(void **state)
 {
 	struct raft_node_stats st;
@@ -206,8 +207,10 @@ static void a_snapshot_holds_the_group_of_its_place(void **state)
 	assert_int_equal(node->raft.configuration_uncommitted_index, 0);
 }
 
-/* As releases up to 0.1 left it: a snapshot of before change 3 by its group, of behind it by its
- * index. */
+/*
+ * Releases up to 0.1 could write a snapshot whose index follows change 3 but whose configuration
+ * precedes it.
+ */
 static void an_old_group_in_a_snapshot_is_mended(void **state)
 {
 	struct raft_configuration *c = &node->raft.configuration_committed;
@@ -232,7 +235,7 @@ static void an_old_group_in_a_snapshot_is_mended(void **state)
 	assert_int_equal(node->raft.configuration_uncommitted_index, 0);
 }
 
-/* Sent again, and overtaken: what it ends with is not all that is committed. */
+/* A delayed retransmission ends before the commit index, which must not move back. */
 static void an_old_message_takes_no_commit_back(void **state)
 {
 	begin();
@@ -244,7 +247,7 @@ static void an_old_message_takes_no_commit_back(void **state)
 	wait_stored(4);
 }
 
-/* What it has answered last: up to where its log is the leader's. */
+/* The last index that the follower reported as matching the leader's log. */
 static raft_index agreed;
 
 static void overhear(void *arg, const char *peer, const void *p, size_t len)
@@ -259,7 +262,7 @@ static void overhear(void *arg, const char *peer, const void *p, size_t len)
 	raft_msg_done(&msg);
 }
 
-/* Sent again, and overtaken by a snapshot that holds its entry. */
+/* A delayed retransmission carries an entry that a snapshot already covers. */
 static void a_message_from_before_the_snapshot_adds_nothing(void **state)
 {
 	rig_stop(&rig, 1);

@@ -1,6 +1,8 @@
 /*
- * manager/raft/raft_heap.h: entries that hold secrets are known, and lie in locked memory however
- * they came: proposed, received, or read from the disk.
+ * Tests of manager/raft/raft_heap.h.
+ *
+ * Entries that contain secrets must be recognised and kept in locked memory, whether they are
+ * proposed, received or loaded from disk.
  */
 #include "unit/test.h"
 
@@ -20,7 +22,7 @@
 
 static const char id[] = "aaaaaaaaaaaaaaaaaaaaaaaaa";
 
-/* A batch that creates an object of each of these kinds, as it lies in the log. */
+/* Returns a log entry whose batch creates one object of each of these kinds. */
 static struct buf entry_of(const enum object_kind *kinds, size_t n)
 {
 	struct buf batch = BUF_INIT(LIMIT_ENTRY), ret = BUF_INIT(LIMIT_ENTRY);
@@ -58,7 +60,7 @@ static void entries_with_secrets_are_known(void **state)
 	assert_false(is_secret(plain, ARRAY_LEN(plain)));
 	assert_true(is_secret(secret, ARRAY_LEN(secret)));
 	assert_true(is_secret(swarm, ARRAY_LEN(swarm)));
-	/* What is cut anywhere is looked at no further than it goes. */
+	/* A truncated entry must not cause a read past its end. */
 	for (size_t n = 0; n < b.len; n++) {
 		char *part = xmemdup(b.p, MAX_OF(n, (size_t)1));
 
@@ -89,7 +91,7 @@ static void what_libraft_takes_for_a_copy_is_locked(void **state)
 	raft_free(NULL);
 }
 
-/* Entries in one piece of memory, as raft_uv gives a segment. */
+/* Lays out entries in one allocation, as raft_uv does when it loads a segment. */
 static void segment_make(struct raft_entry *ret, const struct buf *const *what, size_t n)
 {
 	size_t size = 0;

@@ -1,6 +1,7 @@
 /*
- * manager/raft/raft_msg.h: what is written is read back, and nothing that libraft would assert
- * about gets through.
+ * Tests of the Raft message codec.
+ *
+ * Messages must round-trip, and anything that would fail an assertion in libraft must be rejected.
  */
 #include "unit/test.h"
 
@@ -210,7 +211,7 @@ static void snapshots_come_back(void **state)
 	assert_memory_equal(got.chunk, "hello", 5);
 }
 
-/* Every truncation and every single changed byte is either read or refused, never more. */
+/* Every truncation is rejected, and no flipped bit crashes the decoder. */
 static void broken_frames_are_refused_or_read(void **state)
 {
 	auto_buf b = BUF_INIT(LIMIT_FRAME);
@@ -256,7 +257,7 @@ static void what_libraft_asserts_is_refused(void **state)
 	m.append_entries.prev_log_index = 10;
 	assert_int_equal(raft_msg_encode(&b, 3, &m, 0, 0), 0);
 	assert_int_equal(raft_msg_decode(b.p, b.len, &got, NULL), -EBADMSG);
-	/* A hint at or past what was rejected. */
+	/* A hint at or beyond the rejected index. */
 	buf_reset(&b);
 	m.type = RAFT_APPEND_ENTRIES_RESULT;
 	m.append_entries_result =
@@ -286,7 +287,7 @@ static void configurations_are_bounded(void **state)
 
 	assert_int_equal(raft_msg_check_configuration(p, e.buf.len), 0);
 	assert_int_equal(raft_msg_check_configuration(p, e.buf.len - 8), -EBADMSG);
-	p[1] = 200; /* servers that are not there */
+	p[1] = 200; /* more servers than the entry holds */
 	assert_int_equal(raft_msg_check_configuration(p, e.buf.len), -EBADMSG);
 	p[1] = 0;
 	assert_int_equal(raft_msg_check_configuration(p, e.buf.len), -EBADMSG);

@@ -1,8 +1,9 @@
 /*
- * A quiet raft group by a clock that the test moves: however long nothing was said, a write is
- * agreed upon and known everywhere without waiting for a heartbeat, and a leader whom nobody
- * answers steps down in time. Disk and network take no time here, so that each millisecond that
- * passes is raft's own.
+ * Tests of an idle Raft group, with a clock that the test advances.
+ *
+ * After any idle period, a write must be committed and applied everywhere without waiting for a
+ * heartbeat. A leader that gets no responses must step down in time. The disk and the network take
+ * no time, so every delay is Raft's own.
  */
 #include "unit/test.h"
 
@@ -32,7 +33,7 @@ struct member {
 	struct append *first, **last;
 	unsigned applied;
 	bool cut, closed;
-	bool starved; /* its process does not run: what is sent to it waits */
+	bool starved; /* its process is paused, so messages to it queue up */
 };
 
 struct packet {
@@ -44,10 +45,10 @@ struct packet {
 
 static struct member members[NODES];
 static struct packet *packets, **last_packet;
-static struct packet *waiting, **last_waiting = &waiting; /* in the sockets of the starved one */
+static struct packet *waiting, **last_waiting = &waiting; /* queued for the paused member */
 static uint64_t now_ms, randomness;
 
-/* The world */
+/* ---- Clock and randomness ---- */
 
 static uint64_t mono_ms(void *arg)
 {
@@ -69,7 +70,7 @@ static void numbers(void *arg, void *p, size_t n)
 
 static const struct world world = {.wall_ns = wall_ns, .mono_ms = mono_ms, .random = numbers};
 
-/* A disk that is done as soon as it is looked at, and forgets everything. */
+/* ---- A disk that completes writes at once and stores nothing ---- */
 
 static struct member *member_of(struct raft_io *io)
 {
@@ -112,7 +113,7 @@ static int disk_load(struct raft_io *io, raft_term *term, raft_id *vote,
 	*entries = NULL;
 	if (member_of(io) != &members[0])
 		return 0;
-	/* The first one's log: the group that it is alone in. */
+	/* The first member's log has a configuration with only itself. */
 	*term = *n = 1;
 	*entries = first_entry();
 	return 0;
@@ -171,7 +172,7 @@ static bool disk_work(struct member *m)
 	return true;
 }
 
-/* The network */
+/* ---- The network ---- */
 
 static void net_send(void *arg, const char *peer, const void *p, size_t n)
 {
@@ -214,7 +215,7 @@ static bool net_work(void)
 	return true;
 }
 
-/* Until nothing moves any more; no time passes. */
+/* Runs the network and the disks until they are idle, without advancing the clock. */
 static void settle(void)
 {
 	bool moved = true;
@@ -242,7 +243,7 @@ static void pass(unsigned ms)
 	}
 }
 
-/* The group */
+/* ---- The group ---- */
 
 static int state_apply(void *arg, uint64_t index, const void *p, size_t n, bool own,
 		       uint64_t *ret_version)
@@ -306,7 +307,7 @@ static void on_written(void *arg, int status, uint64_t version, const struct err
 	written++;
 }
 
-/* No time passes between a write and its answer, nor until all that hear of it have applied it. */
+/* Checks that a write is acknowledged and applied on all connected members in zero time. */
 static void put(void)
 {
 	struct err e = ERR_INIT;
@@ -321,7 +322,7 @@ static void put(void)
 	}
 }
 
-/* After a long silence of anybody's the first write goes with the next heartbeats. */
+/* After a member was paused for long, the first write may wait for the next heartbeats. */
 static void put_soon(void)
 {
 	struct err e = ERR_INIT;
@@ -343,7 +344,7 @@ static int setup(void **state)
 	randomness = 7;
 	start(0);
 	assert_true(raft_node_is_leader(members[0].raft));
-	put(); /* before a leader has committed something it takes nobody in */
+	put(); /* a leader adds no member until it has committed an entry */
 	join(1);
 	join(2);
 	return 0;
@@ -373,7 +374,7 @@ static void test_write_after_silence(void **state)
 	assert_true(raft_node_is_leader(members[0].raft));
 }
 
-/* One follower that is away must not slow the others down. */
+/* One unreachable follower must not slow down the others. */
 static void test_write_while_one_is_away(void **state)
 {
 	members[2].cut = true;
@@ -398,7 +399,7 @@ static void test_leader_alone_steps_down(void **state)
 	assert_true(raft_node_is_leader(members[0].raft));
 	pass(3 * HEARTBEAT_MS);
 	assert_false(raft_node_is_leader(members[0].raft));
-	/* It led a moment ago: that is when it last knew of a leader. */
+	/* The time without a leader counts from when it stepped down itself. */
 	assert_int_equal(raft_node_available(members[0].raft, &e), -EHOSTUNREACH);
 	assert_int_equal(sscanf(e.msg, "this manager has not heard of a leader for %u ms", &ms), 1);
 	assert_in_range(ms, 0, 3 * HEARTBEAT_MS);
@@ -406,7 +407,7 @@ static void test_leader_alone_steps_down(void **state)
 	assert_true(raft_node_is_leader(members[1].raft) || raft_node_is_leader(members[2].raft));
 }
 
-/* It runs again: as in libuv's loop its timers come before its sockets. */
+/* Resumes a paused member. As in libuv's loop, its timers run before it reads its sockets. */
 static void wake(struct member *m)
 {
 	m->starved = false;
@@ -442,7 +443,7 @@ static void test_a_starved_follower_hears_first(void **state)
 		members[1].starved = true;
 		pass(ms);
 		wake(&members[1]);
-		/* It has not given its leader up, whom it only did not hear. */
+		/* It keeps its leader, since the silence was caused by its own pause. */
 		assert_non_null(raft_node_leader(members[1].raft));
 		hear();
 		assert_ok(raft_node_available(members[1].raft, &e), &e);
@@ -452,7 +453,7 @@ static void test_a_starved_follower_hears_first(void **state)
 	put_soon();
 }
 
-/* As long as the others have not lost patience it leads on. */
+/* A paused leader stays the leader as long as the followers have not timed out. */
 static void test_a_starved_leader_leads_on(void **state)
 {
 	uint64_t term = term_of(&members[0]);

@@ -1,7 +1,8 @@
 /*
- * Snapshots on their way to other members, over connections that are slow, break and come back,
- * while the group takes writes: each arrives once, and one that is lost is sent again at once.
- * Entries over a slow connection: they do not pile up before it.
+ * Tests of sending snapshots and entries over slow or breaking connections.
+ *
+ * A snapshot arrives once while the group keeps accepting writes, and a lost one is resent
+ * immediately. Entries are subject to backpressure.
  */
 #include "unit/test.h"
 
@@ -13,7 +14,7 @@
 #include "unit/manager/raft_rig.h"
 #include "unit/timing.h"
 
-#define SLOW_MS 40 /* for each of about 24 pieces */
+#define SLOW_MS 40 /* per chunk, of about 24 */
 #define TURN_MS 5
 
 static char dir[64];
@@ -42,7 +43,7 @@ static bool log_is_cut(struct rig *rig)
 	return rig->nodes[0].raft->raft.trail.offset > 1;
 }
 
-/* A leader with 3 MB of state, of whose log only the end is left. */
+/* Starts a leader with 3 MB of state and a compacted log. */
 static int setup(void **state)
 {
 	(void)snprintf(dir, sizeof(dir), "/tmp/shoal-send-XXXXXX");
@@ -72,7 +73,7 @@ static void add(unsigned place)
 		  &e);
 }
 
-/* Asks for what is missing, as the managers do until it is so. */
+/* Promotes spares, as the managers' reconciliation does. Returns true once all are voters. */
 static bool all_vote(struct rig *rig)
 {
 	struct rig_node *leader = rig_leader(rig);
@@ -88,8 +89,8 @@ static bool all_vote(struct rig *rig)
 }
 
 /*
- * Writes go on, each a snapshot's worth of entries behind the last. None is taken meanwhile, which
- * would be held in memory beside the one that is sent.
+ * Like all_vote(), but keeps writing. No snapshot may be taken during a transfer, because both
+ * would be held in memory.
  */
 static bool all_vote_and_write(struct rig *rig)
 {
@@ -153,7 +154,7 @@ static bool is_preparing(struct rig *rig)
 	return rig->nodes[1].raft->install.stage > INSTALL_RECEIVING;
 }
 
-/* It had all of it, and had stored nothing. */
+/* The member restarts after receiving the whole snapshot, but before storing it. */
 static void a_member_that_is_started_anew_gets_another(void **state)
 {
 	add(1);
@@ -165,7 +166,7 @@ static void a_member_that_is_started_anew_gets_another(void **state)
 	assert_in_range(group.nodes[0].sent, 1, 2);
 }
 
-/* 50 MB of state. */
+/* Starts a leader with 50 MB of state. */
 static int setup_large(void **state)
 {
 	(void)snprintf(dir, sizeof(dir), "/tmp/shoal-send-XXXXXX");
@@ -175,7 +176,7 @@ static int setup_large(void **state)
 	raft_node_set_snapshots(group.nodes[0].raft, 60, 5);
 	assert_true(rig_until(&group, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(50, 1000000);
-	put_many(15, 100); /* what is left of the log is small */
+	put_many(15, 100); /* keeps the trailing log small */
 	assert_true(rig_until(&group, log_is_cut, TEST_DEADLINE_MS));
 	return 0;
 }
@@ -186,7 +187,7 @@ static bool one_is_restored(struct rig *rig)
 	return rig->nodes[1].restored == 1;
 }
 
-/* Milliseconds of the processor in one turn of the loop. */
+/* Runs one event-loop iteration and returns its CPU time in milliseconds. */
 static double turn_ms(struct rig *rig)
 {
 	struct timespec from, to;
@@ -197,7 +198,7 @@ static double turn_ms(struct rig *rig)
 	return (double)(to.tv_sec - from.tv_sec) * 1e3 + (double)(to.tv_nsec - from.tv_nsec) / 1e6;
 }
 
-/* 50 MB are overwritten and given back, which takes longer than a turn of the loop may. */
+/* Wiping and freeing 50 MB takes too long for the event loop, so it must happen elsewhere. */
 static void what_was_sent_is_let_go_beside_the_loop(void **state)
 {
 	double longest = 0;
@@ -214,10 +215,10 @@ static void what_was_sent_is_let_go_beside_the_loop(void **state)
 	assert_true(SANITIZED || longest < TURN_MS);
 }
 
-/* From node 0 to node 1, as a stream queues frames before a connection of 20 MB/s. */
+/* A 20 MB/s link from node 0 to node 1, with a send queue like a stream's. */
 
 #define LINK_MS 10
-#define LINK_BYTES 200000 /* in that time */
+#define LINK_BYTES 200000 /* per LINK_MS */
 
 static struct {
 	struct rig_packet *first, **last;
@@ -294,7 +295,7 @@ static int teardown_link(void **state)
 	return teardown(state);
 }
 
-/* 30 MB, of which a go has LIMIT_RAFT_SEND; libraft sends anew until it hears of the first. */
+/* 30 MB are sent, LIMIT_RAFT_SEND at a time. libraft resends until it gets the first response. */
 static void entries_do_not_pile_up_before_a_slow_connection(void **state)
 {
 	struct err e = ERR_INIT;

@@ -1,6 +1,7 @@
 /*
- * manager/raft/raft_size.h: sizes by index are right to a mark, and what was cut off no longer
- * counts.
+ * Tests of the log size accounting (manager/raft/raft_size.h).
+ *
+ * Sizes by index are accurate to the nearest mark, and removed entries no longer count.
  */
 #include "unit/test.h"
 
@@ -68,7 +69,7 @@ static void what_is_forgotten_does_not_count(void **state)
 	raft_size_done(&s);
 }
 
-/* Against a plain list of sizes, with random cuts. */
+/* Compares with a plain list of sizes, under random truncations. */
 static void agrees_with_a_list(void **state)
 {
 	struct raft_size s = {0};

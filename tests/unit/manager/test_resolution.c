@@ -1,5 +1,5 @@
 /*
- * manager/share/resolution.h: which image a tag is resolved to, and how long that may take.
+ * Tests of tag resolution: which image a tag resolves to, and the timeouts.
  */
 #include "unit/test.h"
 
@@ -110,7 +110,7 @@ static void the_registry_outranks_a_pulled_image_until_it_times_out(void **state
 	auto_resolution r = fresh(), silent = fresh();
 
 	assert_false(has(&r, "m1", A, B, 1) || lacks(&r, "m2"));
-	assert_false(registry_has(&r, "w1")); /* it was not asked */
+	assert_false(registry_has(&r, "w1")); /* this node was not queried */
 	assert_true(registry_has(&r, "m1"));
 	assert_string_equal(r.result->digest, DIGEST);
 	assert_null(r.result->platform);

@@ -1,6 +1,5 @@
 /*
- * manager/raft/rollback_detect.h: an old copy that was put back is told from a manager that was
- * merely away.
+ * Tests of telling a manager that was restored from an old copy from one that was only offline.
  */
 #include "unit/test.h"
 
@@ -65,7 +64,7 @@ static struct rollback_marks *start(void)
 	return s;
 }
 
-/* What this manager says of itself, to one that listens. */
+/* Has `by` check the mark that `s` currently sends, and returns the result. */
 static int judged(struct rollback_marks *by, struct rollback_marks *s)
 {
 	struct rollback_mark own;
@@ -107,23 +106,23 @@ static void old_copies_are_noticed(void **state)
 	struct err e = ERR_INIT;
 
 	assert_int_equal(judged(by, s), 0);
-	assert_int_equal(judged(by, s), 0); /* the same again, on another stream */
+	assert_int_equal(judged(by, s), 0); /* the same mark again, on another stream */
 	file_copy(FILE_NAME, "copy");
 	rollback_marks_free(s);
-	s = start(); /* was merely away */
+	s = start(); /* a normal restart */
 	assert_int_equal(judged(by, s), 0);
 	rollback_marks_free(s);
 	file_copy("copy", FILE_NAME);
-	s = start(); /* as many starts as before */
+	s = start(); /* the copy reaches the same count as the original */
 	assert_int_equal(judged(by, s), -ESTALE);
 	rollback_marks_free(s);
 	file_copy("copy", FILE_NAME);
 	s = start();
 	rollback_marks_count(s);
-	rollback_marks_count(s); /* alone it has counted further than it ever was */
+	rollback_marks_count(s); /* the copy has counted beyond the original */
 	assert_int_equal(judged(by, s), -ESTALE);
 	rollback_marks_free(s);
-	/* Remembered across a restart of the one who judges. */
+	/* The checking manager remembers this across its own restart. */
 	rollback_marks_free(by);
 	assert_ok(rollback_marks_open(&by, folder, &world, 9, &e), &e);
 	file_copy("copy", FILE_NAME);
@@ -134,7 +133,7 @@ static void old_copies_are_noticed(void **state)
 	assert_ok(dir_remove(AT_FDCWD, folder, &e), &e);
 }
 
-/* Nobody hears of a count that is not on the disk, and one that comes too late is not written. */
+/* A count is sent only once it is on disk, and a write that is overtaken is dropped. */
 static void counts_on_a_slow_disk(void **state)
 {
 	static const struct world slow = {.random = get_random, .work = work_later};
@@ -149,7 +148,7 @@ static void counts_on_a_slow_disk(void **state)
 	assert_ok(rollback_marks_check(s, "m2", &now, &e), &e);
 	assert_true(rollback_marks_send(s, "m2", &before));
 	rollback_marks_count(s);
-	rollback_marks_count(s); /* one at a time */
+	rollback_marks_count(s); /* ignored while a write is pending */
 	assert_true(rollback_marks_send(s, "m2", &now));
 	assert_int_equal(now.count, before.count);
 	assert_false(rollback_marks_send(s, "m5", &now));
@@ -175,7 +174,7 @@ static void counts_on_a_slow_disk(void **state)
 	assert_int_equal(mkdir(dir, 0700), 0);
 }
 
-/* On two streams the last word may be there before the one before it. */
+/* With two streams, the latest mark may arrive before the previous one. */
 static void a_late_word_is_no_copy(void **state)
 {
 	char folder[] = "/tmp/shoal-standing-XXXXXX";
@@ -206,7 +205,7 @@ static void file_remove(void)
 	(void)unlink(path);
 }
 
-/* Whoever has told before and has no memory at all was put back from before there was any. */
+/* A known manager without a marks file was restored from before the file existed. */
 static void a_first_start(void **state)
 {
 	char folder[] = "/tmp/shoal-standing-XXXXXX";
@@ -242,7 +241,7 @@ static void it_is_known_until_it_is_another_member(void **state)
 	rollback_marks_free(s);
 }
 
-/* Members come and go; the last ones count. */
+/* Only the most recent members are remembered. */
 static void many_members(void **state)
 {
 	struct rollback_mark other = {.raft_id = 5, .count = 10, .chance = 5};

@@ -1,6 +1,5 @@
 /*
- * What services are let say about whom they wait for: the label's text, and that none waits for
- * itself, however long the way round.
+ * Tests of validating service dependencies: the label's syntax, its limits and cycles.
  */
 #include "unit/manager/control_rig.h"
 
@@ -77,7 +76,7 @@ static void none_waits_for_itself(void **state)
 	store_free(s);
 }
 
-/* A chain as long as what is looked at, and one longer. */
+/* Tests a dependency chain at the search limit, and one beyond it. */
 static void a_chain_at_the_bound(void **state)
 {
 	struct store *s = with_cluster();

@@ -1,6 +1,7 @@
 /*
- * manager/rules/service_targets.h: the target port of each template, as specifications change. No
- * core runs after the first one, so no template is removed.
+ * Tests of which target port each template keeps as the spec changes.
+ *
+ * The controllers run only after the service is created, so no template is ever deleted.
  */
 #include "unit/manager/controllers.h"
 
@@ -25,7 +26,7 @@ static struct controllers *publishing(unsigned ports)
 	return c;
 }
 
-/* Returns the template. */
+/* Updates the service and returns its template version. */
 static uint64_t update(struct controllers *c, unsigned program, uint32_t target)
 {
 	struct service *s = controllers_edit(c, KIND_SERVICE, "web");

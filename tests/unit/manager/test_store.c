@@ -1,6 +1,8 @@
 /*
- * manager/store/store.h: batches apply whole or not at all, indexes follow, forks and snapshots are
- * apart from the store, and what a snapshot brings back is the same.
+ * Tests of the store.
+ *
+ * Batches are atomic, indexes stay consistent, forks and snapshots are isolated from later changes,
+ * and snapshots round-trip.
  */
 #include "unit/test.h"
 
@@ -122,11 +124,11 @@ static void a_refused_batch_changes_nothing(void **state)
 	assert_null(store_named(s, KIND_SERVICE, "new"));
 	assert_int_equal(store_version(s), 1);
 
-	changes_create(&c, &service_make(1, "other")->o); /* the id is taken */
+	changes_create(&c, &service_make(1, "other")->o); /* the ID is taken */
 	assert_int_equal(apply(s, &c), STORE_EXISTS);
 
 	new = object_clone(old);
-	str_set(&new->spec.name, "db"); /* a rename onto another */
+	str_set(&new->spec.name, "db"); /* renaming to a name that is taken */
 	changes_update(&c, old, &new->o, 2);
 	assert_int_equal(apply(s, &c), STORE_EXISTS);
 
@@ -227,14 +229,14 @@ static void a_fork_is_apart_and_goes_back(void **state)
 	assert_int_equal(r.version, 2);
 	assert_non_null(store_service(fork, three));
 	assert_null(store_service(s, three));
-	/* a later builder of the same entry changes what an earlier one made */
+	/* A later builder in the same entry modifies what an earlier one created. */
 	store_mark(fork);
 	again = object_clone(store_get(fork, KIND_SERVICE, three));
 	again->spec_version = 8;
 	changes_update(&c, store_get(fork, KIND_SERVICE, three), &again->o, 4);
 	store_stage(fork, &c, 1, &r);
 	assert_int_equal(r.verdict, STORE_APPLIED);
-	/* the next fails and is taken back alone */
+	/* The next builder fails, and only its change is undone. */
 	store_mark(fork);
 	changes_create(&c, &service_make(7, "web")->o);
 	store_stage(fork, &c, 2, &r);
@@ -243,8 +245,7 @@ static void a_fork_is_apart_and_goes_back(void **state)
 	changes_truncate(&c, 2);
 	store_rewind(fork);
 	assert_int_equal(store_service(fork, three)->spec_version, 8);
-	assert_int_equal(apply(s, &c),
-			 STORE_APPLIED); /* both changes, with the versions foreseen */
+	assert_int_equal(apply(s, &c), STORE_APPLIED); /* both, with the predicted versions */
 	assert_int_equal(store_service(s, three)->spec_version, 8);
 	assert_non_null(store_service(s, web));
 	store_free(fork);
@@ -264,7 +265,7 @@ static void snapshot(struct store *s, struct buf *ret)
 	store_unpin(s, pin);
 }
 
-/* However long somebody takes the pieces, and though the store goes on. */
+/* An incremental snapshot shows the store as of its start, even if the store changes meanwhile. */
 static void pieces_are_the_snapshot_of_the_moment_they_began(void **state)
 {
 	struct store *s = store_new();
@@ -294,7 +295,7 @@ static void pieces_are_the_snapshot_of_the_moment_they_began(void **state)
 		assert_int_equal(apply(s, &c), STORE_APPLIED);
 	}
 	store_save_free(save);
-	assert_true(i < 1999); /* there were several */
+	assert_true(i < 1999); /* it took several chunks */
 	assert_int_equal(pieces.len, bytes.len);
 	assert_memory_equal(pieces.p, bytes.p, bytes.len);
 	store_free(s);
@@ -341,7 +342,7 @@ static void a_snapshot_is_of_its_moment_and_comes_back(void **state)
 	store_free(other);
 }
 
-/* Larger than what a load may hold back, and fed in one piece, as raft does. */
+/* The snapshot exceeds a loader's buffer limit, and is fed in one call, as Raft does. */
 static void a_large_snapshot_comes_back_in_one_piece(void **state)
 {
 	struct store *s = store_new(), *other = store_new();

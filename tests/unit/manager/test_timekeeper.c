@@ -1,6 +1,8 @@
 /*
- * The swarm's time among clocks that are wrong: it stays near the others', and comes back with all
- * that was written for later.
+ * Tests of the swarm's time when clocks are wrong.
+ *
+ * It stays near the other managers' clocks. If it was ahead, it is moved back together with all
+ * stored timestamps.
  */
 #include "unit/manager/controllers.h"
 
@@ -56,7 +58,7 @@ static void one_clock_of_three_that_jumps_moves_little(void **state)
 	assert_true(off(&t, s, START_NS) <= CLOCKS_NEAR_NS + NS_PER_SEC);
 	pass(HOUR_NS / 10);
 	assert_true(off(&t, s, START_NS + HOUR_NS / 10) <= CLOCKS_NEAR_NS + NS_PER_SEC);
-	wall_ns -= 10 * HOUR_NS; /* behind it goes on */
+	wall_ns -= 10 * HOUR_NS; /* time does not follow a clock backwards */
 	assert_true(off(&t, s, START_NS + HOUR_NS / 10) >= 0);
 	store_free(s);
 }
@@ -82,12 +84,12 @@ static void alone_it_follows_its_clock(void **state)
 	struct store *s = store_new();
 
 	assert_true(off(&t, s, START_NS) == 0);
-	wall_ns += 5 * HOUR_NS; /* the host was asleep, say */
+	wall_ns += 5 * HOUR_NS; /* as after a suspend */
 	assert_true(off(&t, s, START_NS) == 5 * HOUR_NS);
 	store_free(s);
 }
 
-/* One step as the replica makes it; its changes are applied. */
+/* Runs one step as the replica does, and applies its changes. */
 static enum timekeeper_verdict look(struct timekeeper *t, struct controllers *c)
 {
 	enum timekeeper_verdict verdict;
@@ -114,7 +116,7 @@ static void assert_nothing_later(const struct store *s, int64_t ns)
 			assert_true(table_last_time(object_table(kind), o) <= ns);
 }
 
-#define NODES 5000 /* more than one step looks at */
+#define NODES 5000 /* more than one step can process */
 
 static void what_was_written_for_later_comes_back(void **state)
 {
@@ -137,7 +139,7 @@ static void what_was_written_for_later_comes_back(void **state)
 	job->job->last_execution = c->now - HOUR_NS;
 	service_add(c, job);
 	assert_true(off(&t, c->store, START_NS) == 5 * HOUR_NS);
-	assert_int_equal(look(&t, c), TIMEKEEPER_RIGHT); /* it is not sure yet */
+	assert_int_equal(look(&t, c), TIMEKEEPER_RIGHT); /* not certain yet */
 	pass(TIMEKEEPER_SURE_MS * NS_PER_MS);
 	while ((verdict = look(&t, c)) == TIMEKEEPER_WRONG)
 		assert_true(++steps < NODES);

@@ -1,6 +1,7 @@
 /*
- * manager/share/tracker.h: who is sent where. The test plays the nodes, and moves the clock. Node 0
- * is the manager.
+ * Tests of the image tracker: which source each node is told to download from.
+ *
+ * The test plays the nodes and advances the clock. Node 0 is the manager.
  */
 #include "unit/test.h"
 
@@ -15,7 +16,7 @@
 
 struct player {
 	char name[12];
-	struct share_report says; /* its strings are lent */
+	struct share_report says; /* its strings are borrowed */
 	struct share_order order;
 	bool mute, down;
 };
@@ -101,7 +102,7 @@ static void say(unsigned i, enum share_state state, const char *id)
 	report(i);
 }
 
-/* All answer a LOOK, those who want it say so again, and the tracker decides. */
+/* Advances the clock. Nodes answer lookups and repeat pending pulls, and the tracker runs. */
 static void pass(uint64_t ms)
 {
 	rig.now_ms += ms;
@@ -122,7 +123,7 @@ static unsigned told(enum share_kind kind)
 	return ret;
 }
 
-/* Whoever has been sent somewhere begins to pass it on, until none waits: in how many rounds. */
+/* Lets every node that has a source start seeding, until none waits. Returns the rounds needed. */
 static unsigned spread(void)
 {
 	unsigned rounds = 0;
@@ -145,7 +146,7 @@ static void all_want(void)
 		say(i, SHARE_PENDING, NULL);
 }
 
-/* Nobody waits for one who came later, and nobody sends more than its share. */
+/* Checks that no node downloads from a later one, and that none sends more than `copies` copies. */
 static void assert_flows(double copies)
 {
 	static double sends[NODES_MAX];

@@ -1,6 +1,7 @@
 /*
- * manager/store/tree.h against a plain sorted array: thousands of random changes with versions
- * kept, each of which must stay as it was.
+ * Tests of the store's persistent tree against a plain array.
+ *
+ * It makes thousands of random changes while keeping old versions, which must stay unchanged.
  */
 #include "unit/test.h"
 
@@ -117,7 +118,7 @@ static void versions_stay_as_they_were(void **state)
 	while (tree_collect(&garbage, 3))
 		;
 	for (size_t i = 0; i < KEYS; i++) {
-		assert_int_equal(pool[i]->refs, 1); /* nothing holds it any more */
+		assert_int_equal(pool[i]->refs, 1); /* no tree refers to it any more */
 		object_unref(pool[i]);
 	}
 }

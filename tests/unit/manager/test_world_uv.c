@@ -1,5 +1,5 @@
 /*
- * manager/world/world_uv.h: timers that start one another leave the loop its sockets.
+ * Tests that timers which keep rearming themselves do not starve the event loop's I/O.
  */
 #include "unit/test.h"
 
@@ -60,7 +60,7 @@ static void a_chain_without_delay_fires_once_a_turn(void **state)
 	chains(2, 0);
 }
 
-/* One is due again when the other has done its work. */
+/* Each timer is due again by the time the other has finished its work. */
 static void nor_do_short_delays_fire_twice_a_turn(void **state)
 {
 	chains(1, 1);
