@@ -1,6 +1,8 @@
 /*
- * The engine of one host as a whole: opening its parts in order, removing what a crash has left,
- * and closing. It stands above all rooms of the agent. See agent/engine/engine.h.
+ * Opens and closes the engine.
+ *
+ * This file initializes the agent's modules in order, removes what a crash left behind, and shuts
+ * them down again. It sits above all of them. The interface is agent/engine/engine.h.
  */
 #include <ctype.h>
 #include <errno.h>
@@ -62,8 +64,8 @@ static void on_networks_closed(void *arg)
 }
 
 /*
- * Nothing holds the engine any more. The first time all operations have ended, so the containers
- * are let go. The second time that has ended too.
+ * Called twice during shutdown, when the last hold is released. The first time, all operations have
+ * finished, so it releases the containers and networks. The second time, it frees the engine.
  */
 static void engine_on_idle(struct engine *e)
 {
@@ -91,13 +93,13 @@ void engine_close(struct engine *e, void (*done)(void *arg), void *arg)
 	engine_release(e);
 }
 
-/* ---- What a crash has left, removed on the pool after the start ---- */
+/* ---- Crash cleanup, on the thread pool after startup ---- */
 
 struct sweep {
 	struct job job;
 	struct engine *engine;
 	struct containers_left containers;
-	struct strs volumes; /* folders of volumes that were being made or removed */
+	struct strs volumes; /* directories of volumes that were being created or removed */
 };
 
 static void engine_sweep_run(struct job *j)
@@ -167,7 +169,7 @@ static bool id_is_printable(const char *text)
 	return at > text && (*at == '\0' || *at == '\n' || *at == '\r');
 }
 
-/* The engine's id, made at the first start. `docker info` shows it. */
+/* Reads the engine ID that `docker info` shows, or generates it on the first start. */
 static int read_id(struct engine *e, struct err *err)
 {
 	auto_free char *path = xasprintf("%s/engine-id", e->config.data_root);

@@ -1,6 +1,8 @@
 /*
- * Archives that are given out piece by piece; see struct engine_archive. A source works only while
- * one of its pieces was asked for, so slow readers hold no thread of the pool.
+ * Streams archives in chunks.
+ *
+ * A source runs only when its reader requests a chunk, so a slow reader does not occupy a pool
+ * thread. See struct engine_archive in engine.h.
  */
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/archive_out.h"
@@ -51,7 +53,7 @@ void engine_archive_close(struct engine_archive *a)
 		archive_job(a, close_run, close_done);
 }
 
-/* Whether it was closed meanwhile; then it goes. */
+/* Ends the current job. Returns true, and starts the cleanup, if the reader has closed it. */
 static bool archive_is_over(struct engine_archive *a)
 {
 	a->busy = false;
@@ -105,7 +107,7 @@ static void open_done(struct job *j)
 		engine_archive_close(a);
 }
 
-/* Refused on the way back from the pool as well: `done` never comes from within. */
+/* The rejection also goes through the thread pool, so that `done` is never called synchronously. */
 static void refuse_run(struct job *j)
 {
 	j->status = err_set(&j->err, -EAGAIN,
@@ -125,7 +127,7 @@ void archive_out_open(struct engine *e, struct archive_source *s, engine_archive
 	a->arg = arg;
 	e->n_archives++;
 	engine_hold(e);
-	/* What is in it may have to be measured first. */
+	/* Opening is a long job, because the source may have to measure its contents first. */
 	a->busy = true;
 	a->job.run = full ? refuse_run : open_run;
 	a->job.done = open_done;

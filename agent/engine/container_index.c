@@ -1,6 +1,7 @@
 /*
- * Which containers this host has, found by name or id. agent/container fills it; networks, volumes
- * and images ask it.
+ * The index of this host's containers, by name and by ID.
+ *
+ * agent/container maintains it. The network, volume and image modules query it.
  */
 #include <string.h>
 
@@ -47,7 +48,7 @@ struct container *container_by_name(const struct engine *e, const char *name)
 	return entry ? entry->c : NULL;
 }
 
-/* Finds it by the beginning of its id, or NULL. */
+/* Finds a container by ID prefix. Sets *ret to NULL if there is none; -EINVAL if ambiguous. */
 static int find_by_prefix(struct engine *e, const char *ref, struct container **ret,
 			  struct err *err)
 {

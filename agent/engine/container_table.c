@@ -1,5 +1,5 @@
 /*
- * A container as plain data: its table, and what follows from its status and settings. Pure.
+ * The field table of struct container, and pure accessors for its status and settings.
  */
 #include <signal.h>
 #include <string.h>

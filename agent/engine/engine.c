@@ -1,11 +1,13 @@
 /*
- * What every part of the engine stands on: coming back to the loop, and holding the engine open
- * until everything has ended. agent/host.c opens and closes the whole.
+ * Deferred calls and the engine's reference count.
+ *
+ * Every module uses these to call back from the event loop and to delay shutdown until its work has
+ * finished. agent/host.c opens and closes the engine.
  */
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_parts.h"
 
-/* What is deferred from here on waits for the next turn. */
+/* Runs the deferred calls. Those that they defer in turn wait for the next loop iteration. */
 static void on_wake(uv_async_t *wake)
 {
 	struct engine *e = wake->data;

@@ -1,9 +1,14 @@
 /*
- * The engine of one host: its containers, images, volumes, networks and events. Everything here
- * belongs to the loop thread. What takes time is answered later by a callback, never from within
- * the call. Containers live in their shims, so this daemon may stop, die or be replaced at any
- * moment. Called by the API's handlers and, through agent/worker/runner.h, by the worker. Of
- * clusters it knows only the overlays that it is told of.
+ * The engine's public interface.
+ *
+ * The engine manages one host's containers, images, volumes, networks and events. Its callers are
+ * the API handlers and, through agent/worker/runner.h, the worker. All it knows about the swarm is
+ * the overlays that it is told about.
+ *
+ * Call everything on the event loop. Slow operations complete through a callback, which is never
+ * called synchronously unless stated otherwise. Callback arguments are valid only during the
+ * callback. Containers are children of their shims, so the daemon may stop, crash or be upgraded at
+ * any time.
  */
 #pragma once
 
@@ -25,27 +30,27 @@ struct engine_config {
 	uv_loop_t *loop;
 	const char *data_root;
 	const char *exec_root;
-	const char *shim_path; /* of shoal-shim */
-	const char *init_path; /* of shoal-init, which is mounted into containers */
-	bool init;             /* containers that do not say whether they want an init have one */
-	const struct generics *generic; /* for info; may be NULL */
-	const char *cgroup_parent;      /* "/shoal" */
-	const char *bridge; /* device of the network "bridge"; "none": there is no such network */
+	const char *shim_path; /* path of shoal-shim */
+	const char *init_path; /* path of shoal-init, which is mounted into containers */
+	bool init;             /* the default for containers that do not set HostConfig.Init */
+	const struct generics *generic; /* reported by engine_info(); may be NULL */
+	const char *cgroup_parent;      /* e.g. "/shoal" */
+	const char *bridge; /* device of the "bridge" network; "none" disables the network */
 	const struct network_config *network; /* may be NULL */
-	uint16_t data_port;                   /* UDP port of overlays; 0: 4789 */
+	uint16_t data_port;                   /* UDP port for overlay traffic; 0 means 4789 */
 	const struct strs *labels;
-	struct dns_config dns; /* of containers that have none of their own; borrowed */
+	struct dns_config dns; /* defaults for containers without DNS settings; borrowed */
 };
 
-/* 0 or a negative errno with the reason. `e` is NULL on success. */
+/* `status` is 0 or -errno. `e` holds the reason, and is NULL on success. */
 typedef void (*engine_done)(void *arg, int status, const struct err *e);
 
 /*
- * Opens the databases, removes what a crash has left, and finds its containers again. It blocks, so
- * only at the start of the daemon. -EBUSY: another daemon uses this data root.
+ * Opens the databases, cleans up after a crash and restores the containers. It blocks, so call it
+ * only at startup. Returns -EBUSY if another daemon is using the data root.
  */
 int engine_open(struct engine **ret, const struct engine_config *config, struct err *e);
-/* Ends streams, waits for what is under way, then calls `done`. Containers run on. */
+/* Ends all streams, waits for pending operations, then calls `done`. Containers keep running. */
 void engine_close(struct engine *e, void (*done)(void *arg), void *arg);
 
 uv_loop_t *engine_loop(struct engine *e);
@@ -55,17 +60,17 @@ uv_loop_t *engine_loop(struct engine *e);
 enum container_status_kind {
 	CONTAINER_CREATED,
 	CONTAINER_RUNNING,
-	CONTAINER_RESTARTING, /* waits for the delay of its restart policy */
+	CONTAINER_RESTARTING, /* waiting out the delay of its restart policy */
 	CONTAINER_REMOVING,
 	CONTAINER_EXITED,
-	CONTAINER_DEAD, /* its removal failed half-way */
+	CONTAINER_DEAD, /* removal failed partway */
 };
-/* "created", "running", … as they are stored. Users see container_state_name(). */
+/* The stored names of the statuses. Show users container_state_name() instead. */
 extern const char *const container_status_names[CONTAINER_DEAD + 1];
 
 struct container_mount {
 	char *type; /* bind, volume, tmpfs */
-	char *name; /* of a volume */
+	char *name; /* volume name */
 	char *source;
 	char *destination;
 	char *driver;
@@ -75,28 +80,28 @@ struct container_mount {
 };
 extern const struct table container_mount_table;
 
-/* A container as it is stored and shown. It is the engine's; others only read it. */
+/* A container as it is stored and inspected. The engine owns it; other code only reads it. */
 struct container {
-	char *id;   /* 64 hex */
+	char *id;   /* 64 hex digits */
 	char *name; /* without the leading slash */
 	int64_t created_ns;
-	char *path; /* the program, and its arguments */
+	char *path; /* the executable */
 	struct strs args;
 	char *image_id;                 /* "sha256:…" */
-	struct container_config config; /* the user's settings laid over the image's */
+	struct container_config config; /* the user's settings merged over the image's */
 	struct host_config host;
-	struct networking_config networks;  /* by name: what was asked for, and what it has */
-	MAP_OF(struct port_bindings) ports; /* "80/tcp" and where it is published, while it runs */
-	struct strmap
-		addresses; /* by the network's id: its next run gets them again if they are free */
+	struct networking_config networks;  /* by name: requested and assigned settings */
+	MAP_OF(struct port_bindings) ports; /* published ports by "80/tcp", while it runs */
+	/* Its last addresses, by network ID. The next run reuses them if they are free. */
+	struct strmap addresses;
 	LIST_OF(struct container_mount) mounts;
 	char *log_path;
 	char *hostname_path;
 	char *hosts_path;
 	char *resolv_path;
 	char *platform;
-	char *task; /* the cluster's task that it belongs to; NULL: a user's own */
-	bool files; /* it has secrets or configs of the swarm, so only the swarm starts it */
+	char *task; /* ID of its swarm task; NULL for a standalone container */
+	bool files; /* it has secrets or configs, so only the swarm can start it */
 
 	enum container_status_kind status;
 	bool oom_killed;
@@ -106,117 +111,117 @@ struct container {
 	int64_t started_ns;
 	int64_t finished_ns;
 	int64_t restart_count;
-	struct health *health; /* NULL: it has no health check, or was never started */
-	bool stopped_by_user;  /* its restart policy does not start it again */
-	bool starts_again;     /* it is being restarted, so its end is not final */
-	bool volumes_go;       /* it is removed together with the volumes that were made for it */
-	bool tmpfs_as_image;  /* false in containers of releases whose tmpfs mounts were open to all
-			       */
-	bool paused;          /* it runs, but is frozen; not stored, since the freezer knows */
-	bool awaits_listener; /* see agent/network/overlay/mesh_await.h; not stored */
+	struct health *health; /* NULL if it has no health check or was never started */
+	bool stopped_by_user;  /* suppresses the restart policy */
+	bool starts_again;     /* a restart is in progress, so its exit is not final */
+	bool volumes_go;       /* remove its anonymous volumes with it */
+	/* False for containers from releases whose tmpfs mounts defaulted to mode 1777. */
+	bool tmpfs_as_image;
+	bool paused;          /* not stored; the cgroup freezer is the source of truth */
+	bool awaits_listener; /* not stored; see agent/network/overlay/mesh_await.h */
 
-	struct container_live *live; /* what is not stored; agent/container's own */
+	struct container_live *live; /* runtime state, private to agent/container */
 };
 extern const struct table container_table;
-/* "paused", or the name of its status. */
+/* Returns "paused" or the name of the container's status. */
 const char *container_state_name(const struct container *c);
-/* "healthy", "unhealthy", "starting", or "none". */
+/* Returns "healthy", "unhealthy", "starting" or "none". */
 const char *container_health_name(const struct container *c);
 
-/* A secret or config of a task as a file in its container. */
+/* A secret or config to mount as a file in a task's container. */
 struct engine_file {
 	char *target; /* absolute path */
 	uint32_t uid, gid, mode;
-	void *data; /* secret_new() */
+	void *data; /* allocated with secret_new() */
 	size_t n;
 };
 struct engine_files {
 	LIST_OF(struct engine_file) list;
 };
-/* NULL is allowed. */
+/* Wipes and frees the files. Accepts NULL. */
 void engine_files_free(struct engine_files *f);
 
-/* An overlay endpoint that the managers have given a task. */
+/* An overlay endpoint that the managers allocated to a task. */
 struct engine_endpoint {
-	char *network;         /* id of an overlay that engine_overlay_set() brought */
+	char *network;         /* ID of an overlay that was passed to engine_overlay_set() */
 	struct strs addresses; /* CIDR */
 	struct strs aliases;
 };
 
 struct engine_create {
-	struct container_create *spec; /* taken */
-	const char *name;              /* NULL or "": chosen */
-	const char *platform;          /* NULL: any */
-	const char *task;              /* NULL: a user's own */
-	const char *image_id; /* used in place of the image that `spec` names; may be NULL */
-	bool files;           /* it is only ever started with files of the swarm */
-	const struct engine_endpoint *endpoints; /* a task's; copied */
+	struct container_create *spec; /* its members are moved */
+	const char *name;              /* NULL or "" generates a name */
+	const char *platform;          /* NULL accepts any */
+	const char *task;              /* NULL for a standalone container */
+	const char *image_id;          /* overrides the image named in `spec`; may be NULL */
+	bool files;                    /* it can be started only with its secrets and configs */
+	const struct engine_endpoint *endpoints; /* tasks only; copied */
 	size_t n_endpoints;
 };
 
-/* On success `c` is the container; `warnings` live during the call. */
+/* On success, `c` is the new container. */
 typedef void (*engine_created)(void *arg, int status, const struct container *c,
 			       const struct strs *warnings, const struct err *e);
 
 /*
- * Makes a container: checks, image, writable layer, files. Nothing runs. -ENOENT "No such image",
- * -EEXIST for a name that is taken, -EINVAL, or -ENOSYS for a setting that is not supported, by its
- * name.
+ * Validates the request and creates the container with its writable layer and files, without
+ * starting it. Fails with -ENOENT ("No such image"), -EEXIST if the name is taken, -EINVAL, or
+ * -ENOSYS for an unsupported setting, which the message names.
  */
 void engine_container_create(struct engine *e, const struct engine_create *create,
 			     engine_created done, void *arg);
 /*
- * -EALREADY in `done` when it runs already. If the program cannot be executed (-ENOEXEC), the
- * container's exit code is set.
+ * Starts the container. Fails with -EALREADY if it is running, or with -ENOEXEC if its command
+ * cannot be executed, in which case its exit code is set.
  */
 void engine_container_start(struct engine *e, struct container *c, engine_done done, void *arg);
 /*
- * The same for a task's container. `files` (NULL: none) are taken, and wiped once the container has
- * them.
+ * Starts a task's container. Takes ownership of `files`, which may be NULL, and wipes them once the
+ * container has its copies.
  */
 void engine_container_start_files(struct engine *e, struct container *c, struct engine_files *files,
 				  engine_done done, void *arg);
 #define ENGINE_GRACE_OWN INT64_MIN
 /*
- * Signal 0 is its own stop signal. The grace period is in seconds; negative: for ever;
- * ENGINE_GRACE_OWN: its own (10). `done` comes when it has ended. If it is being stopped already,
- * the shorter grace period counts.
+ * Stops the container and calls `done` when it has exited. Signal 0 means its configured stop
+ * signal. `grace_s` is in seconds: negative waits forever, and ENGINE_GRACE_OWN uses its configured
+ * timeout (default 10). If a stop is already in progress, the shorter grace period applies.
  */
 void engine_container_stop(struct engine *e, struct container *c, int signal, int64_t grace_s,
 			   engine_done done, void *arg);
-/*
- * Stops and starts it as one operation: nothing else happens to it in between, and --rm is ignored.
- */
+/* Stops and starts the container with no other operation in between. --rm does not apply. */
 void engine_container_restart(struct engine *e, struct container *c, int signal, int64_t grace_s,
 			      engine_done done, void *arg);
-/* -ESRCH (409) when it does not run. */
+/* Sends a signal; 0 means SIGKILL. Fails with -ESRCH (409) if the container is not running. */
 void engine_container_kill(struct engine *e, struct container *c, int signal, engine_done done,
 			   void *arg);
-/* -EBUSY while it runs, unless `force`. */
+/*
+ * Removes the container, and its anonymous volumes if `volumes` is set. Fails with -EBUSY if it is
+ * running and `force` is not set.
+ */
 void engine_container_remove(struct engine *e, struct container *c, bool force, bool volumes,
 			     engine_done done, void *arg);
+/* Resizes the container's terminal. Fails with -ESRCH if it is not running. */
 void engine_container_resize(struct engine *e, struct container *c, int rows, int cols,
 			     engine_done done, void *arg);
 /*
- * Freezes all its processes, or lets them go on. -ESRCH if it does not run, -EBUSY if it is
- * restarting or is in that state already. A signal that ends a container also thaws it.
+ * Pauses or unpauses the container. Fails with -ESRCH if it is not running, or with -EBUSY if it is
+ * restarting or already in that state. Stopping or killing a container also unpauses it.
  */
 void engine_container_pause(struct engine *e, struct container *c, bool frozen, engine_done done,
 			    void *arg);
 /*
- * Changes limits and restart policy, at once and for later starts; either all of it or nothing.
- * `changes` is copied; what is 0 or empty stays as it is. -EBUSY (409) for what does not go with
- * the present settings, -EINVAL, or the kernel's error for a running container.
+ * Atomically changes resource limits and restart policy, now and for later starts. `changes` is
+ * copied, and its zero or empty fields are ignored. Fails with -EBUSY (409) on a conflict with the
+ * current settings, with -EINVAL, or with the kernel's error if the container is running.
  */
 void engine_container_update(struct engine *e, struct container *c,
 			     const struct host_config *changes, engine_done done, void *arg);
+/* Renames the container. Call engine_container_sync() to make the change durable. */
 int engine_container_rename(struct engine *e, struct container *c, const char *name,
 			    struct err *err);
 
-/*
- * What the host's ps prints about a container's processes. Each row has at most as many cells as
- * there are titles.
- */
+/* One row of the host's ps output. It has at most as many cells as there are titles. */
 struct top_row {
 	struct strs cells;
 };
@@ -227,167 +232,179 @@ struct container_top {
 typedef void (*engine_topped)(void *arg, int status, const struct container_top *top,
 			      const struct err *e);
 /*
- * `args` (copied; NULL or "": "-ef") are for ps. -ESRCH if it does not run, -EBUSY if it is
- * restarting, -EINVAL for arguments that ps refuses, or that hide the processes' ids.
+ * Runs ps with `args` (copied; NULL or "" means "-ef") for the container's processes. Fails with
+ * -ESRCH if it is not running, -EBUSY if it is restarting, or -EINVAL if ps rejects the arguments
+ * or they omit the PID column.
  */
 void engine_container_top(struct engine *e, struct container *c, const char *args,
 			  engine_topped done, void *arg);
-/* By id, name (with or without "/"), or a prefix of the id. -ENOENT, -EINVAL: ambiguous. */
+/*
+ * Finds a container by ID, name (with or without "/") or ID prefix. Returns -ENOENT, or -EINVAL if
+ * the prefix is ambiguous.
+ */
 int engine_container_find(struct engine *e, const char *ref, struct container **ret,
 			  struct err *err);
+/* Returns the task's container, or NULL. */
 struct container *engine_container_of_task(struct engine *e, const char *task);
-/* All, newest first, in one array (free it); the containers are the engine's. */
+/* Returns all containers, newest first. The caller frees only the array. */
 struct container **engine_containers(struct engine *e, size_t *ret_n);
 
 enum engine_wait_for { WAIT_NOT_RUNNING, WAIT_NEXT_EXIT, WAIT_REMOVED };
-/* Waits like POST /containers/{id}/wait. `done` comes once, with the exit code and the error. */
+/* Implements POST /containers/{id}/wait. `done` is called once, with the exit code and error. */
 struct engine_wait;
 typedef void (*engine_waited)(void *arg, int exit_code, const char *error);
 struct engine_wait *engine_wait(struct engine *e, struct container *c, enum engine_wait_for what,
 				engine_waited done, void *arg);
-/* Only before `done`, which does not come any more. */
+/* Cancels a wait whose `done` has not been called yet. It will not be called. */
 void engine_wait_cancel(struct engine_wait *w);
 
-/* ---- Streams of a container ---- */
+/* ---- Attaching ---- */
 
 /*
- * Attaching: output is given as it comes (framing is the API's part), input is passed on. The
- * callbacks come from the loop. `end` is the last one: the container has ended and all of its
- * output was given, or, with `cut`, some of it was lost.
+ * A client attached to a container's standard streams. Output is delivered unframed, as it arrives.
+ * `end` is the last callback: the container has exited and all output was delivered or, if `cut` is
+ * set, some of it was lost.
  */
 struct engine_attach;
 struct engine_attach_ops {
-	/* false: no more for now, until engine_attach_resume(). */
+	/* Return false to reject the data. It is redelivered after engine_attach_resume(). */
 	bool (*output)(void *arg, int stream, const void *p, size_t n);
 	void (*end)(void *arg, bool cut);
-	/* There is room for input again. */
+	/* Input can be written again. */
 	void (*drain)(void *arg);
 };
 #define ENGINE_STDIN 1
 #define ENGINE_STDOUT 2
 #define ENGINE_STDERR 4
-/* For a container that is created or runs. The streams begin when the program starts. */
+/*
+ * Attaches to a container. If it is not running yet, the streams begin when it starts. Returns NULL
+ * and sets `err` on failure.
+ */
 struct engine_attach *engine_attach(struct engine *e, struct container *c, unsigned streams,
 				    const struct engine_attach_ops *ops, void *arg,
 				    struct err *err);
-/* 0; 1: it was taken, but wait for `drain` before writing more; -EPIPE. */
+/*
+ * Writes to stdin. Returns 0, -EPIPE, or 1 if the data was queued but the caller must wait for
+ * `drain` before it writes more.
+ */
 int engine_attach_write(struct engine_attach *a, const void *p, size_t n);
 void engine_attach_close_stdin(struct engine_attach *a);
 void engine_attach_resume(struct engine_attach *a);
-/* No callback follows. */
+/* Closes and frees the attachment. No more callbacks are made. */
 void engine_attach_close(struct engine_attach *a);
-/* The same for a client that typed its detach keys, which is an event. */
+/* Like engine_attach_close(), but also emits the event for a client that typed its detach keys. */
 void engine_attach_detach(struct engine_attach *a);
 
-/* ---- Processes executed in a container ---- */
+/* ---- Exec ---- */
 
 enum exec_status { EXEC_CREATED, EXEC_RUNNING, EXEC_ENDED };
 
 /*
- * A process that was executed in a container, or will be. It is the engine's; others only read it.
- * It is forgotten with its container, or some time after its end (LIMIT_EXECS, LIMIT_EXEC_KEPT_MS).
+ * An exec instance. The engine owns it; other code only reads it. It is discarded with its
+ * container, or some time after it exits (LIMIT_EXECS, LIMIT_EXEC_KEPT_MS).
  */
 struct engine_exec {
-	char *id;        /* 64 hex */
-	char *container; /* its id */
+	char *id;        /* 64 hex digits */
+	char *container; /* container ID */
 	struct exec_config config;
 	enum exec_status status;
-	int64_t pid; /* as the host counts; 0 before the start; it stays after the end */
+	int64_t pid; /* host PID; 0 before the start, and kept after the exit */
 	int32_t exit_code;
 	int64_t finished_ns;
-	bool probe; /* of a health check: not listed, and forgotten at its end */
+	bool probe; /* a health probe: not listed, and discarded when it exits */
 };
 extern const struct table engine_exec_table;
 
 /*
- * `config` is moved. -EINVAL: there is nothing to execute; -ESRCH (409): the container does not
- * run; -EBUSY: LIMIT_EXECS of its processes run already.
+ * Creates an exec instance, moving `config`. Returns -EINVAL for an invalid config, -ESRCH (409) if
+ * the container is not running, or -EBUSY if it is paused, restarting or at LIMIT_EXECS.
  */
 int engine_exec_create(struct engine *e, struct container *c, struct exec_config *config,
 		       struct engine_exec **ret, struct err *err);
 int engine_exec_find(struct engine *e, const char *id, struct engine_exec **ret, struct err *err);
 /*
- * Whether it can be started: 0, -EALREADY if it was started before, -ESRCH if its container has
- * stopped.
+ * Checks whether the exec can be started. Returns -EBUSY if it was started before, or as
+ * engine_exec_create() if its container is not running.
  */
 int engine_exec_check(struct engine *e, const struct engine_exec *x, struct err *err);
-/* Only before its start. `end` comes when it has ended and all of its output was given. */
+/* Attaches to an exec that has not been started. `end` is called after its exit and all output. */
 struct engine_attach *engine_exec_attach(struct engine *e, struct engine_exec *x, unsigned streams,
 					 const struct engine_attach_ops *ops, void *arg,
 					 struct err *err);
 /*
- * Executes it. `done` comes when it runs. -ENOEXEC: it cannot be executed (exit_code is 126 or 127
- * then). After a failure, `done` comes before the clients' `end`.
+ * Starts the exec and calls `done` once it is running. Fails with -ENOEXEC, and exit_code 126 or
+ * 127, if the command cannot be executed. On failure, `done` precedes the clients' `end`.
  */
 void engine_exec_start(struct engine *e, struct engine_exec *x, engine_done done, void *arg);
-/* Sets the size of its terminal, also before the start. -ESRCH if it has ended. */
+/* Resizes its terminal, even before the start. Fails with -ESRCH if it has exited. */
 void engine_exec_resize(struct engine *e, struct engine_exec *x, int rows, int cols,
 			engine_done done, void *arg);
-/* Adds to `ret` the ids of the processes executed in a container, oldest first. */
+/* Appends the IDs of the container's execs to `ret`, oldest first. */
 void engine_exec_ids(const struct container *c, struct strs *ret);
 
 struct engine_logs_options {
 	bool follow, out, err;
-	int64_t tail;     /* lines; negative: all */
-	int64_t since_ns; /* 0: from the start */
-	int64_t until_ns; /* 0: no end */
+	int64_t tail;     /* number of lines; negative means all */
+	int64_t since_ns; /* 0 means from the start */
+	int64_t until_ns; /* 0 means no limit */
 };
 struct engine_logs;
 struct engine_logs_ops {
-	/* What the log options have added to the next entry: "a=1,b=2". May be NULL. */
+	/* Delivers the next entry's log attributes as "a=1,b=2". May be NULL. */
 	void (*details)(void *arg, const char *text);
-	/* One entry. false: it was taken, but no more for now, until engine_logs_resume(). */
+	/* Delivers one entry. Return false to accept it but pause until engine_logs_resume(). */
 	bool (*entry)(void *arg, int stream, int64_t time_ns, const char *p, size_t n);
-	/* `e` is NULL unless something failed. The owner closes it, now or later. */
+	/* `e` is NULL on success. The owner must still call engine_logs_close(). */
 	void (*end)(void *arg, const struct err *e);
-	/* For followers, once: all that was there at first has been given. May be NULL. */
+	/* Called once when following, after all existing entries were delivered. May be NULL. */
 	void (*caught_up)(void *arg);
 };
+/* Starts reading a container's log. Returns NULL and sets `err` on failure. */
 struct engine_logs *engine_logs(struct engine *e, struct container *c,
 				const struct engine_logs_options *options,
 				const struct engine_logs_ops *ops, void *arg, struct err *err);
 void engine_logs_resume(struct engine_logs *l);
 void engine_logs_close(struct engine_logs *l);
 
-/* ---- What a container uses ---- */
+/* ---- Resource usage ---- */
 
 struct container_size {
 	char *id;
-	int64_t rw;   /* bytes of the files in its writable layer */
-	int64_t root; /* the same, and those of its image */
+	int64_t rw;   /* bytes in its writable layer */
+	int64_t root; /* `rw` plus the size of its image */
 };
 struct container_sizes {
 	LIST_OF(struct container_size)
-	list; /* in the order of the request, without those that are gone */
+	list; /* In request order. Containers that no longer exist are omitted. */
 };
 extern const struct table container_sizes_table;
 typedef void (*engine_sized)(void *arg, int status, const struct container_sizes *sizes,
 			     const struct err *e);
 /*
- * Measures containers (full ids, copied). One request runs at a time, one container after the
- * other, since a walk takes as long as there are files. -EAGAIN beyond LIMIT_WALKS requests.
+ * Measures the disk usage of containers (full IDs, copied). Requests run one at a time, because
+ * each walks all of their files. Fails with -EAGAIN beyond LIMIT_WALKS requests.
  */
 void engine_container_sizes(struct engine *e, const struct strs *ids, engine_sized done, void *arg);
 
-/* file_changes_next() reads the records. `done` may take the buffer. */
+/* Read the records with file_changes_next(). The callback may take over the buffer. */
 typedef void (*engine_compared)(void *arg, int status, struct buf *changes, const struct err *e);
 /*
- * What it has changed of its image's files, also while it runs. It takes turns with
- * engine_container_sizes(), and fails like that or like snapshot_changes().
+ * Lists the files that differ from the container's image, even while it runs. It shares a queue
+ * with engine_container_sizes(), and fails like that function or like snapshot_changes().
  */
 void engine_container_changes(struct engine *e, const struct container *c, engine_compared done,
 			      void *arg);
 
 struct engine_net_use {
-	char name[16]; /* of the interface in the container */
+	char name[16]; /* interface name in the container */
 	uint64_t rx_bytes, rx_packets, rx_errors, rx_dropped;
 	uint64_t tx_bytes, tx_packets, tx_errors, tx_dropped;
 };
 struct engine_sample {
-	bool running; /* false: nothing else is set */
+	bool running; /* if false, no other field is set */
 	bool v2;
 	int64_t read_ns;
-	uint64_t system_ns; /* what all processors of the host have done since it was started */
+	uint64_t system_ns; /* total CPU time of the host since boot */
 	uint32_t cpus;
 	uint64_t host_memory; /* bytes */
 	struct cgroup_stats use;
@@ -396,9 +413,9 @@ struct engine_sample {
 	size_t n_nets;
 };
 /*
- * Gives a sample soon, then one a second, the same to all clients of a container. `end` comes when
- * the container is removed or the daemon stops; close it then or before. -EAGAIN beyond
- * LIMIT_STATS_CLIENTS.
+ * A subscription to a container's statistics. Its subscribers share one sample per second. `end` is
+ * called when the container is removed or the daemon shuts down; close the subscription then at the
+ * latest. engine_stats() fails with -EAGAIN beyond LIMIT_STATS_CLIENTS.
  */
 struct engine_stats;
 struct engine_stats_ops {
@@ -407,47 +424,41 @@ struct engine_stats_ops {
 };
 struct engine_stats *engine_stats(struct engine *e, struct container *c,
 				  const struct engine_stats_ops *ops, void *arg, struct err *err);
-/* No callback follows. May be called from within one. */
+/* Ends the subscription. No more callbacks are made. May be called from a callback. */
 void engine_stats_close(struct engine_stats *s);
 
-/*
- * What a task's container has used since it was made. `known` is false if it ended before it was
- * read.
- */
+/* The resource usage of a task's container. `known` is false if it exited before the reading. */
 struct container_use {
 	char *task, *container;
 	bool known;
-	int64_t mono_ns; /* when it was read, by the monotonic clock */
+	int64_t mono_ns; /* time of the reading, on the monotonic clock */
 	uint64_t cpu_ns;
-	uint64_t memory; /* bytes, without page cache that could be dropped */
+	uint64_t memory; /* bytes, excluding reclaimable page cache */
 };
 struct container_uses {
 	struct container_use *v;
 	size_t n;
 };
 typedef void (*engine_used)(void *arg, const struct container_uses *uses);
-/*
- * Reads this for those of the tasks (ids, copied) that run, in one job. The answer lives during
- * `done`.
- */
+/* Reads the usage of the running tasks among `tasks` (IDs, copied), in one job. */
 void engine_container_uses(struct engine *e, const struct strs *tasks, engine_used done, void *arg);
 
-/* ---- Images: see runtime/image/store/store.h, here on the pool ---- */
+/* ---- Images: runtime/image/store/store.h, run on the thread pool ---- */
 
-/* `loaded` lives during the call. `fd` is read and closed; a file without a name is emptied. */
 typedef void (*engine_loaded)(void *arg, int status, const struct image_loaded *loaded,
 			      const struct err *e);
+/* Loads an image archive from `fd` and closes it. An unlinked file is emptied as it is read. */
 void engine_image_load(struct engine *e, int fd, const char *platform, engine_loaded done,
 		       void *arg);
 typedef void (*engine_images_listed)(void *arg, int status, const struct image_list *list,
 				     const struct err *e);
-/* The members of `filters` are moved. */
+/* Lists images. The members of `filters` are moved. */
 void engine_image_list(struct engine *e, struct image_filters *filters, engine_images_listed done,
 		       void *arg);
 typedef void (*engine_image_got)(void *arg, int status, const struct image *image,
 				 const struct err *e);
 void engine_image_get(struct engine *e, const char *ref, engine_image_got done, void *arg);
-/* Answers with the keys of `names` and the id of the image that each stands for; "" for none. */
+/* `ids` maps each key of `names` to its image ID, or to "" if there is no such image. */
 typedef void (*engine_images_named)(void *arg, int status, const struct strmap *ids,
 				    const struct err *e);
 void engine_image_ids(struct engine *e, const struct strmap *names, engine_images_named done,
@@ -461,59 +472,58 @@ void engine_image_remove(struct engine *e, const char *ref, bool force, engine_i
 
 typedef void (*engine_image_stepped)(void *arg, int status, const struct image_steps *steps,
 				     const struct err *e);
-/* How an image came about; `platform` may be NULL. */
+/* Gets an image's history. `platform` may be NULL. */
 void engine_image_steps(struct engine *e, const char *ref, const char *platform,
 			engine_image_stepped done, void *arg);
 typedef void (*engine_images_used)(void *arg, int status, const struct image_usage *usage,
 				   const struct err *e);
 void engine_image_usage(struct engine *e, engine_images_used done, void *arg);
-/* Lives during the call. */
 typedef void (*engine_images_pruned)(void *arg, int status, const struct image_pruned *pruned,
 				     const struct err *e);
-/* `options` is taken: its members are moved. */
+/* Removes unused images. The members of `options` are moved. */
 void engine_image_prune(struct engine *e, struct image_prune_options *options,
 			engine_images_pruned done, void *arg);
 
-/* What import and commit say of the image that they make. */
+/* The properties of an image that import or commit creates. */
 struct engine_making {
-	char *name;          /* NULL: none */
+	char *name;          /* NULL leaves it untagged */
 	struct strs changes; /* see runtime/image/dockerfile/dockerfile_config.h */
 	char *comment, *author;
-	char *platform; /* import: "os/arch[/variant]", NULL: this machine's */
+	char *platform; /* import only: "os/arch[/variant]"; NULL means the host's */
 };
 extern const struct table engine_making_table;
-/* Whether all that can be judged before the image is made. 0 or -EINVAL. */
+/* Validates what can be checked before the image is created. Returns 0 or -EINVAL. */
 int engine_making_check(const struct engine_making *m, struct err *err);
 typedef void (*engine_image_made)(void *arg, int status, const char *id, const struct err *e);
-/* An image of one layer, the tar in `fd`, which is closed; `m` is moved. */
+/* Creates a single-layer image from the tar file in `fd`. Closes `fd` and moves `m`. */
 void engine_image_import(struct engine *e, int fd, struct engine_making *m, engine_image_made done,
 			 void *arg);
 
 /*
- * An archive that the engine gives out piece by piece, each made on the pool when it is asked for:
- * however slow its reader is, nothing waits for it. No more than LIMIT_ARCHIVES at once: -EAGAIN.
+ * An archive that is streamed in chunks. Each chunk is produced on the thread pool on request, so a
+ * slow reader blocks nothing. Opening one fails with -EAGAIN beyond LIMIT_ARCHIVES.
  */
 struct engine_archive;
 typedef void (*engine_archive_opened)(void *arg, int status, struct engine_archive *a,
 				      const struct err *e);
-/* Status 1 and a piece, which lives during the call; 0 at the end; or -errno. */
+/* `status` is 1 with a chunk, 0 at the end, or -errno. */
 typedef void (*engine_archive_piece)(void *arg, int status, const struct buf *piece,
 				     const struct err *e);
-/* One piece at a time. */
+/* Requests the next chunk. Only one request may be outstanding. */
 void engine_archive_next(struct engine_archive *a, engine_archive_piece done, void *arg);
-/* At any time; no callback follows. */
+/* Closes the archive, at any time. No more callbacks are made. */
 void engine_archive_close(struct engine_archive *a);
-/* `names` (copied) and `platform` as image_saving_open(). */
+/* Opens an archive of images. `names` (copied) and `platform` are as for image_saving_open(). */
 void engine_image_save(struct engine *e, const struct strs *names, const char *platform,
 		       engine_archive_opened done, void *arg);
 
-/* All files of a container, also while it runs. */
+/* Opens an archive of all of a container's files, even while it runs. */
 void engine_container_export(struct engine *e, const struct container *c,
 			     engine_archive_opened done, void *arg);
 /*
- * An image of what a container has written and how it is run; `m` is moved, its platform does not
- * count. `config` (or NULL) goes before the container's own settings. `pause`: frozen while its
- * files are read. `done` may come at once.
+ * Creates an image from a container's changes and settings. `m` is moved, and its platform is
+ * ignored. `config`, which may be NULL, overrides the container's settings. If `pause` is set, the
+ * container is paused while its files are read. `done` may be called synchronously.
  */
 void engine_container_commit(struct engine *e, const struct container *c, struct engine_making *m,
 			     const struct container_config *config, bool pause,
@@ -521,59 +531,63 @@ void engine_container_commit(struct engine *e, const struct container *c, struct
 
 /* ---- Networks ---- */
 
-/* A network of this host, or one that the managers have told of. */
+/* A local network, or an overlay that the managers have announced. */
 struct engine_network {
 	char *id;
 	char *name;
 	char *driver;  /* bridge, macvlan, ipvlan, host, null, overlay */
-	char *warning; /* only in the answer to its creation; NULL: none */
+	char *warning; /* set only in the response to its creation; may be NULL */
 	char *scope;   /* local, swarm */
 	int64_t created_ns;
 	struct network_spec spec;
-	struct ipam ipam;            /* as it is in use */
-	bool borrowed;               /* its bridge was there before it, and is the operator's */
-	bool addressed4, addressed6; /* that had an address in the subnet then */
+	struct ipam ipam;            /* the effective configuration */
+	bool borrowed;               /* its bridge already existed and belongs to the operator */
+	bool addressed4, addressed6; /* the borrowed bridge already had an address in the subnet */
 	uint32_t vni;
-	struct engine_network_live *live; /* agent/network/network*.c's own */
+	struct engine_network_live *live; /* runtime state, private to agent/network */
 };
 extern const struct table engine_network_table;
 
 typedef void (*engine_network_done)(void *arg, int status, const struct engine_network *n,
 				    const struct err *e);
-/* Judges a bridge, macvlan, ipvlan or configuration network, as far as no host is needed for that.
- */
+/* Validates a bridge, macvlan, ipvlan or config-only network without consulting the host. */
 int engine_network_check(const struct network_spec *spec, struct err *e);
-/* Makes such a one; `spec` is read during the call. */
+/* Creates a network of one of those kinds. `spec` is needed only during the call. */
 void engine_network_create(struct engine *e, const struct network_spec *spec,
 			   engine_network_done done, void *arg);
-/* -EBUSY while containers are in it, -EPERM for the predefined ones. */
+/* Fails with -EBUSY while containers are connected, or -EPERM for a predefined network. */
 void engine_network_remove(struct engine *e, const char *ref, engine_done done, void *arg);
 int engine_network_find(struct engine *e, const char *ref, const struct engine_network **ret,
 			struct err *err);
-const struct engine_network **engine_networks(struct engine *e, size_t *ret_n); /* free the array */
+/* Returns all networks. The caller frees only the array. */
+const struct engine_network **engine_networks(struct engine *e, size_t *ret_n);
 
 /*
- * What the managers tell of overlays: this node's end of the tunnels (`data_addr`); a network that
- * tasks of this node are in; that it was removed; and its table, as a whole or as a difference.
+ * Overlay state from the managers. These set this node's tunnel endpoint and ID, add or update a
+ * network that its tasks use, and remove one.
  */
 void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_port);
-void engine_overlay_self(struct engine *e, const char *node); /* this node's id */
+void engine_overlay_self(struct engine *e, const char *node);
 void engine_overlay_set(struct engine *e, const struct network *n);
 void engine_overlay_gone(struct engine *e, const char *id);
-/* Stores the tables for the last time: the next boot is to find this node's tasks in them. */
+/*
+ * Stores the peer tables one last time, so that they still list this node's tasks after a reboot.
+ */
 void engine_overlay_keep_last(struct engine *e);
-/* 0, or -ESTALE: the difference or the digest does not fit, so ask for the whole table. */
+/*
+ * Applies a full or incremental peer table. Returns -ESTALE if the increment or digest does not
+ * match, in which case the caller must request the full table.
+ */
 int engine_overlay_peers(struct engine *e, const struct session_peers *p);
-/* The version of this node's table of a network; 0: it has none. */
+/* Returns the version of this node's peer table for a network, or 0 if it has none. */
 uint64_t engine_overlay_version(struct engine *e, const char *id);
-/* Sets who is told when that version may have risen, because the kernel has taken a change. */
+/* Sets the callback for when the kernel has applied a change, which may raise that version. */
 void engine_overlay_watch(struct engine *e, void (*applied)(void *arg, const char *id), void *arg);
 
 /* ---- Volumes ---- */
 
-#define VOLUME_ANONYMOUS                                                         \
-	"com.docker.volume.anonymous" /* the label of a volume that nobody named \
-				       */
+/* The label of a volume that was created without a name. */
+#define VOLUME_ANONYMOUS "com.docker.volume.anonymous"
 
 struct volume {
 	char *name;
@@ -582,13 +596,13 @@ struct volume {
 	char *scope;
 	char *mountpoint;
 	struct strmap labels, options;
-	bool named;                 /* its maker gave it a name; stored, but not shown */
-	bool anonymous;             /* it was made without a name */
-	struct volume_usage *usage; /* NULL: not measured */
+	bool named;                 /* it was created with a name; stored, but not shown */
+	bool anonymous;             /* it was created without a name */
+	struct volume_usage *usage; /* NULL if not measured */
 };
 struct volume_usage {
-	int64_t size;  /* bytes of the disk */
-	int64_t users; /* containers that have it */
+	int64_t size;  /* bytes on disk */
+	int64_t users; /* number of containers that use it */
 };
 extern const struct table volume_table;
 struct volumes {
@@ -600,26 +614,25 @@ struct volumes_removed {
 	int64_t bytes;
 };
 
-/* The list lives during the call. */
 typedef void (*engine_volumes_got)(void *arg, int status, const struct volumes *found,
 				   const struct err *e);
 typedef void (*engine_volumes_gone)(void *arg, int status, const struct volumes_removed *removed,
 				    const struct err *e);
-/* All, by name. */
+/* Lists all volumes, sorted by name. */
 void engine_volumes(struct engine *e, engine_volumes_got done, void *arg);
-/* The same with what each takes: as long as there are files, and in turn with container sizes. */
+/* Lists all volumes with their usage. Shares a queue with engine_container_sizes(). */
 void engine_volumes_measure(struct engine *e, engine_volumes_got done, void *arg);
-/* One, or -ENOENT. */
+/* Gets one volume, or fails with -ENOENT. */
 void engine_volume_get(struct engine *e, const char *name, engine_volumes_got done, void *arg);
 /*
- * Makes a volume with the name, labels and options of `spec` (copied); without a name it gets one.
- * A volume that exists already is the answer.
+ * Creates a volume with the name, labels and options of `spec` (copied). A missing name is
+ * generated. If the volume exists, it is returned unchanged.
  */
 void engine_volume_create(struct engine *e, const struct volume *spec, engine_volumes_got done,
 			  void *arg);
-/* Whether containers use it. Their ids are added to `ret` (NULL: not wanted). */
+/* Returns whether containers use the volume. Appends their IDs to `ret` unless it is NULL. */
 bool engine_volume_users(struct engine *e, const char *name, struct strs *ret);
-/* Removes those of `names` that no container uses. */
+/* Removes the volumes in `names` that no container uses. */
 void engine_volumes_remove(struct engine *e, const struct strs *names, engine_volumes_gone done,
 			   void *arg);
 
@@ -633,7 +646,7 @@ struct engine_event {
 	int64_t time_ns;
 	const struct strmap *attributes;
 };
-/* Whether a container has started or ended, or its health has changed. */
+/* Returns whether the event reports a container's start, exit or change of health. */
 static inline bool engine_event_is_state(const struct engine_event *ev)
 {
 	static const char health[] = "health_status";
@@ -644,30 +657,33 @@ static inline bool engine_event_is_state(const struct engine_event *ev)
 }
 struct engine_watch {
 	void (*event)(void *arg, const struct engine_event *ev);
-	/* May be NULL. c->awaits_listener has ended, which is no event for clients. */
+	/*
+	 * Called when c->awaits_listener is cleared, which clients see no event for. May be NULL.
+	 */
 	void (*ready)(void *arg, const struct container *c);
 	void *arg;
-	struct engine_watch *prev, *next; /* the engine's */
+	struct engine_watch *prev, *next; /* private to the engine */
 };
 void engine_watch_add(struct engine *e, struct engine_watch *w);
 void engine_watch_remove(struct engine *e, struct engine_watch *w);
-/* Tells those who watch events, and keeps it among the last LIMIT_EVENTS. `ev` is copied. */
+/* Delivers an event to all watchers and keeps a copy among the last LIMIT_EVENTS. */
 void engine_event(struct engine *e, const struct engine_event *ev);
-/* Calls their `ready`. */
+/* Calls the `ready` callback of every watcher. */
 void engine_notify_ready(struct engine *e, const struct container *c);
-/* The events that are kept, oldest first. */
+/* Calls `cb` for each retained event, oldest first. */
 void engine_events_each(struct engine *e, void (*cb)(void *arg, const struct engine_event *ev),
 			void *arg);
 
 /* ---- The host ---- */
 
+/* Fills `ret` with borrowed data, which is valid until the next call. */
 struct engine_info {
 	const char *data_root;
-	const char *id; /* of this engine, made at its first start */
+	const char *id; /* engine ID, generated on the first start */
 	size_t running, paused, stopped, total;
 	int cgroup_version; /* 1 or 2 */
 	const struct strs *labels;
 	const struct strs *warnings;
-	const struct generics *generic; /* generic resources that tasks can reserve; NULL: none */
+	const struct generics *generic; /* resources that tasks can reserve; may be NULL */
 };
 void engine_info(struct engine *e, struct engine_info *ret);

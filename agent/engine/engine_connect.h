@@ -1,22 +1,27 @@
 /*
- * Connecting containers to networks and disconnecting them, whether they run or not, and who else
- * is there. A part of the engine's face (engine.h), for the API.
+ * Connecting containers to networks.
+ *
+ * This part of the engine's public interface (engine.h) connects and disconnects running or stopped
+ * containers, and lets the API inspect overlay peers.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
 
-/* `network` is a name, an id or its beginning. It and `asked` are read during the call. */
+/* `network` is a name, ID or ID prefix. It and `asked` are needed only during the call. */
 void engine_network_connect(struct engine *e, struct container *c, const char *network,
 			    const struct endpoint_settings *asked, engine_done done, void *arg);
-/* Also from a network that does not exist any more. */
+/* Disconnects the container, even from a network that no longer exists. */
 void engine_network_disconnect(struct engine *e, struct container *c, const char *network,
 			       engine_done done, void *arg);
-/* Removes one of its links in the network "bridge". -ENOENT: none has this alias. */
+/* Removes a legacy link on the "bridge" network. Fails with -ENOENT if none has this alias. */
 void engine_container_unlink(struct engine *e, struct container *c, const char *alias,
 			     engine_done done, void *arg);
 
-/* The entries of this node's table of an overlay, lent until the next turn. Free the array. */
+/*
+ * Returns this node's peer table for an overlay. The caller frees the array. The entries are valid
+ * during this loop iteration.
+ */
 const struct session_peer **engine_overlay_entries(struct engine *e, const char *id, size_t *ret_n);
-/* The ports that a service publishes through the mesh, lent as well; NULL: none. */
+/* Returns the ports that a service publishes through the mesh, or NULL. Borrowed likewise. */
 const struct session_frontend *engine_mesh_frontend(struct engine *e, const char *service);

@@ -1,6 +1,7 @@
 /*
- * The engine's side of encrypted overlays (model/swarm/encryption.h). Called by node and by the
- * worker's runner, on the loop.
+ * The engine's side of encrypted overlays.
+ *
+ * The node layer and the worker's runner call this on the event loop. See model/swarm/encryption.h.
  */
 #pragma once
 
@@ -8,13 +9,19 @@
 
 struct engine;
 
-/* `changed` is called when the managers should hear of this node's end again. */
+/* `changed` is called when this node's tunnel endpoint must be reported to the managers again. */
 void engine_encryption_attach(struct engine *e, void (*changed)(void *arg), void *arg);
-/* The daemon forgets the keys. The kernel keeps them while there is an encrypted overlay. */
+/* Drops the daemon's copy of the keys. The kernel keeps them while an encrypted overlay exists. */
 void engine_encryption_detach(struct engine *e);
 
-/* This node's end, which may be empty; NULL while it is not known. Valid during this turn. */
+/*
+ * Returns this node's tunnel endpoint, which may be empty, or NULL while it is unknown. It is valid
+ * during this loop iteration.
+ */
 const struct tunnel_end *engine_encryption_end(struct engine *e);
 void engine_encryption_keys(struct engine *e, const struct session_keys *keys);
-/* Whether containers can start in it. -EINPROGRESS: keys are to come. -EAGAIN: a fault is told. */
+/*
+ * Checks whether containers can start on the network. Returns -EINPROGRESS while the keys have not
+ * arrived, or -EAGAIN if encryption has failed.
+ */
 int engine_encryption_ready(struct engine *e, const char *network, struct err *err);

@@ -1,7 +1,9 @@
 /*
- * What the rooms of the agent share of the engine: its settings, the loop's queue, what has to end
- * before it can close, and which containers there are. Each room keeps the rest in a part of its
- * own, to which this only points. The loop thread's alone.
+ * Engine internals shared by the agent's modules.
+ *
+ * They are the settings, the deferred-call queue, the reference count that delays shutdown, and the
+ * container index. Each module keeps its own state behind an opaque pointer. Use all of it only on
+ * the event loop.
  */
 #pragma once
 
@@ -13,39 +15,39 @@
 #include "base/hash.h"
 #include "base/limits/engine.h"
 
-struct containers;    /* agent/container's own */
-struct networks;      /* agent/network's own */
-struct pulls;         /* agent/image's own */
-struct share;         /* agent/share's own */
-struct volume_claims; /* agent/volume's own */
+struct containers;    /* private to agent/container */
+struct networks;      /* private to agent/network */
+struct pulls;         /* private to agent/image */
+struct share;         /* private to agent/share */
+struct volume_claims; /* private to agent/volume */
 
-/* Called once, on the loop, never from within engine_defer(). */
+/* A call that the event loop makes once, after engine_defer() has returned. */
 struct deferred {
 	void (*run)(struct deferred *d);
 	struct deferred *next;
 };
 
-/* An event that is kept, and its copies of the strings. */
+/* A retained event. It owns its strings. */
 struct kept_event {
 	struct engine_event event;
 	struct strmap attributes;
 };
 
-/* One container among those of the host: see container_index.c. */
+/* A container's entry in the index (container_index.c). */
 struct container_entry {
 	struct container *c;
-	bool created; /* it is found by its id and listed; before that, only its name is taken */
+	bool created; /* it is visible; until then only its name is reserved */
 	UT_hash_handle hh_id, hh_name;
 };
 
 struct engine {
-	struct engine_config config; /* its strings are the engine's own copies */
+	struct engine_config config; /* owns copies of its strings */
 	struct strs labels;
 	struct strs warnings;
 	char *id;
 	int cgroup_version;
 
-	int lock;        /* on the data root */
+	int lock;        /* descriptor that locks the data root */
 	int shim_binary; /* see shim_binary_open() */
 	struct image_store *images;
 	struct volume_claims *volumes;
@@ -54,63 +56,63 @@ struct engine {
 	struct pulls *pulls;
 	struct share *share;
 
-	struct container_entry *by_id;   /* those that are created */
-	struct container_entry *by_name; /* also those that are being created */
+	struct container_entry *by_id;   /* created containers */
+	struct container_entry *by_name; /* also includes those being created */
 
 	uv_async_t wake;
 	struct deferred *deferred, **deferred_end;
 
 	struct kept_event events[LIMIT_EVENTS];
-	size_t events_at, n_events; /* oldest, number */
-	unsigned n_archives;        /* that are being given out */
+	size_t events_at, n_events; /* index of the oldest, and count */
+	unsigned n_archives;        /* open archives */
 	struct job_queue long_jobs;
-	struct engine_watch *watches, *watch_next; /* the next one of a walk under way */
+	struct engine_watch *watches, *watch_next; /* watch_next is the cursor during delivery */
 
 	unsigned holds; /* jobs, handles and operations that engine_close() waits for */
 	bool closing, let_go;
-	void (*idle)(struct engine *e); /* called while it closes, when nothing holds it any more */
+	void (*idle)(struct engine *e); /* called during shutdown when `holds` reaches 0 */
 	void (*closed)(void *arg);
 	void *closed_arg;
 };
 
 /* ---- engine.c ---- */
 
-/* Whoever will come back to the engine later holds it. It closes once the last has released it. */
+/* Take a hold for any work that uses the engine later. Shutdown waits for the last release. */
 void engine_hold(struct engine *e);
 void engine_release(struct engine *e);
-/* Runs `d` soon, from the loop. */
+/* Schedules `d` to run from the event loop. */
 void engine_defer(struct engine *e, struct deferred *d);
 /* Starts `j` in the given mode on the engine's loop, with the engine's queue for long jobs. */
 void engine_job_start(struct engine *e, struct job *j, enum job_run_mode mode);
-/* Before the first engine_defer(). */
+/* Call this before the first engine_defer(). */
 int engine_defer_open(struct engine *e, struct err *err);
 
-void events_done(struct engine *e); /* events.c */
+void events_done(struct engine *e); /* frees the retained events */
 
 /* ---- container_index.c ---- */
 
-/* All containers that are created. The body may remove the present one. */
+/* Iterates over all created containers. The body may remove the current one. */
 #define CONTAINERS_EACH(entry, e)                                                     \
 	for (struct container_entry *entry = (e)->by_id,                              \
 				    *entry##_next = entry ? entry->hh_id.next : NULL; \
 	     entry; entry = entry##_next, entry##_next = entry ? entry->hh_id.next : NULL)
 
-/* Takes the container's name: nobody else can have it from now on. */
+/* Reserves the container's name. */
 void container_index_add(struct engine *e, struct container_entry *entry);
-/* It is created: from now on it is found and listed. */
+/* Marks the container as created, so that lookups and listings include it. */
 void container_index_show(struct engine *e, struct container_entry *entry);
 void container_index_rename(struct engine *e, struct container_entry *entry, const char *name);
 void container_index_remove(struct engine *e, struct container_entry *entry);
-/* By the full id, or NULL. */
+/* Returns the container with this full ID, or NULL. */
 struct container *container_by_id(const struct engine *e, const char *id);
-/* Also a container that is being created. */
+/* Returns the container with this name, even while it is being created, or NULL. */
 struct container *container_by_name(const struct engine *e, const char *name);
 
 /* ---- container_table.c ---- */
 
-bool container_is_running(const struct container *c); /* running, or waits for its restart */
-/* 0, -ESRCH when it does not run, -EBUSY when it waits for its restart. */
+bool container_is_running(const struct container *c); /* true if running or restarting */
+/* Returns 0, -ESRCH if the container is not running, or -EBUSY if it is restarting. */
 int container_check_runs(const struct container *c, struct err *e);
 int container_stop_signal(const struct container *c);
-/* Seconds from that signal to SIGKILL; negative: it is never sent. */
+/* Returns the seconds between the stop signal and SIGKILL. Negative means never. */
 int64_t container_grace_s(const struct container *c);

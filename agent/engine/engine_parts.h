@@ -1,6 +1,7 @@
 /*
- * All that the networks know of the engine besides engine.h: its settings, and where it keeps their
- * part. So tests can give them an engine that has networks and nothing else.
+ * What agent/network needs from the engine beyond engine.h.
+ *
+ * Keeping this small lets tests supply an engine that has networks and nothing else.
  */
 #pragma once
 
@@ -10,5 +11,5 @@ struct networks;
 struct networks *engine_networks_of(struct engine *e);
 void engine_networks_set(struct engine *e, struct networks *nets);
 const struct engine_config *engine_config_of(struct engine *e);
-/* Has network_container_follow() called after the container's other operations, if it runs then. */
+/* Queues an operation that calls network_container_follow() if the container is running then. */
 void engine_container_follow(struct engine *e, struct container *c);

@@ -1,5 +1,5 @@
 /*
- * Pushing images to registries. Called by api, on the loop.
+ * Pushing images to registries. The API calls this on the event loop.
  */
 #pragma once
 
@@ -9,17 +9,19 @@
 struct engine_push;
 
 struct engine_push_ops {
-	/* How far it is, ten times a second and once before the end. */
+	/* Reports progress ten times a second, and once before `done`. */
 	void (*look)(void *arg, const struct push_view *view);
-	/* Comes once, never from within the call that asks. */
+	/* Called once, never synchronously. */
 	void (*done)(void *arg, int status, const struct push_result *results, size_t n,
 		     const struct err *e);
 };
 
-/* `ref`: one tag, or all of a repository. -EINVAL for what is none, -EAGAIN for too many at once.
+/*
+ * Pushes one tag, or all tags of a repository. Returns -EINVAL for an invalid reference, or -EAGAIN
+ * if too many pushes are in progress.
  */
 int engine_image_push(struct engine *e, const char *ref, const struct registry_login *login,
 		      const struct engine_push_ops *ops, void *arg, struct engine_push **ret,
 		      struct err *err);
-/* Nobody is told any more, and it ends. */
+/* Cancels the push. No more callbacks are made. */
 void engine_image_push_leave(struct engine_push *p);

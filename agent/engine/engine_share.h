@@ -1,6 +1,7 @@
 /*
- * The engine's part in a swarm whose nodes send each other images (model/wire/share.h). Called by
- * main and the worker, on the loop thread.
+ * The engine's side of image sharing between nodes.
+ *
+ * The node layer and the worker call this on the event loop. The protocol is in model/wire/share.h.
  */
 #pragma once
 
@@ -10,22 +11,25 @@
 
 struct engine_share_link {
 	struct stream_hub *hub;
-	const char *node; /* this one's id */
-	bool off;         /* it neither takes nor sends images */
+	const char *node; /* this node's ID */
+	bool off;         /* neither download nor seed images */
 	void *arg;
-	/* Adds this node's address and sends it. -ENOTSUP: the managers are too old for it. */
+	/*
+	 * Adds this node's address to `r` and sends it. Returns -ENOTSUP if the manager is too old.
+	 */
 	int (*report)(void *arg, const struct share_report *r);
-	/* Whether other nodes are expected to dial. True is repeated as long as they are. */
+	/* Reports whether other nodes are expected to connect. True is repeated while they are. */
 	void (*expected)(void *arg, bool expected);
 };
 
-/* All of `link` has to live until engine_share_detach(). */
+/* Everything that `link` points to must stay valid until engine_share_detach(). */
 void engine_share_attach(struct engine *e, const struct engine_share_link *link);
-/* Before the hub closes. Pulls wait for the next link for a while. Allowed without one. */
+/* Call this before closing the hub. Pulls wait a while for the next link. It is idempotent. */
 void engine_share_detach(struct engine *e);
 
+/* Handles an order from the leader. */
 void engine_share_order(struct engine *e, const struct share_order *o);
-/* A STREAM_IMAGE: takes it, or says why not. */
+/* Accepts an incoming STREAM_IMAGE, or returns -errno with the reason for rejecting it. */
 int engine_share_accept(struct engine *e, struct stream *stream, struct err *err);
 
 struct share_query;
@@ -34,4 +38,5 @@ typedef void (*share_answered)(void *arg, const struct share_order *response);
 /* Asks the managers which image the task is to run. The handle is valid until `done`. */
 struct share_query *engine_share_request_pin(struct engine *e, const char *task,
 					     share_answered done, void *arg);
+/* Ends the query early. Its `done` is still called. */
 void engine_share_cancel(struct share_query *q);

@@ -1,7 +1,8 @@
 /*
- * Whether and why this node reaches a service or an address. It changes nothing, and sends packets
- * only to what the node's own tables name. A part of the engine's face (engine.h), for the API and
- * node.
+ * Network tracing: whether this node can reach a service or address, and if not, why.
+ *
+ * A trace changes nothing, and sends packets only to destinations in the node's own tables. The API
+ * and the node layer use this part of the engine's public interface (engine.h).
  */
 #pragma once
 
@@ -10,19 +11,19 @@
 
 struct engine_trace {
 	struct trace_target target;
-	const char *service; /* the id of the service that it names; NULL: the tables are to tell */
-	/* What a node or task is called (free it), or NULL. Only asked during the call. */
+	const char *service; /* ID of the target service; NULL looks it up in the tables */
+	/* Returns the allocated name of a node or task, or NULL. Only called synchronously. */
 	char *(*name_of)(void *arg, const char *id);
-	/* The report is lent and may be added to. Without ways, the target is not known here. */
+	/* The report is borrowed and may be extended. It has no paths if the target is unknown. */
 	void (*done)(void *arg, struct trace_report *report);
 	void *arg;
 };
 
-/* -EAGAIN: LIMIT_TRACES are under way, and `done` is not called. */
+/* Starts a trace. Returns -EAGAIN, without calling `done`, if LIMIT_TRACES are in progress. */
 int engine_network_trace(struct engine *e, const struct engine_trace *request, struct err *err);
 
-/* How notes reach other nodes; NULL: not at all. Fails as session_client_trace() does. */
+/* Sends a note to another node, and fails like session_client_trace(). NULL disables sending. */
 typedef int (*engine_trace_send)(void *arg, const struct trace_note *n);
 void engine_trace_attach(struct engine *e, engine_trace_send send, void *arg);
-/* Another node asks for this one's side, or tells its own. */
+/* Handles another node's trace request or response. */
 void engine_trace_noted(struct engine *e, const struct trace_note *n);

@@ -1,6 +1,7 @@
 /*
- * The host's events. They are told to the watchers as they happen, and the last LIMIT_EVENTS are
- * kept for those who come later.
+ * The host's events.
+ *
+ * Watchers receive them as they happen. The last LIMIT_EVENTS are retained for later clients.
  */
 #include "agent/engine/engine_impl.h"
 #include "base/clock.h"
@@ -31,7 +32,7 @@ void engine_watch_add(struct engine *e, struct engine_watch *w)
 	e->watches = w;
 }
 
-/* May be called from within a callback: the walk has the next one already. */
+/* Safe to call from a callback, because it advances the delivery cursor. */
 void engine_watch_remove(struct engine *e, struct engine_watch *w)
 {
 	if (e->watch_next == w)

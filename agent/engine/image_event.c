@@ -1,5 +1,5 @@
 /*
- * What the engine's watchers hear of images, in docker's words.
+ * Emits image events in Docker's format. See image_event.h.
  */
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/image_event.h"

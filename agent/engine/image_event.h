@@ -1,15 +1,18 @@
 /*
- * Events of images, as docker has them. Included by who makes and removes images.
+ * Docker-compatible image events, for code that creates or removes images.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
 
-/* `name` may be NULL. */
+/* Emits one event. `name` may be NULL. */
 void image_event(struct engine *e, const char *action, const char *id, const char *name);
-/* What a removal did. */
+/* Emits the "untag" and "delete" events for a removal. */
 void image_event_removed(struct engine *e, const struct image_removed *r);
-/* That the new image `id` was given `name`, which may be NULL. */
+/* Emits a "tag" event for the image, unless `name` is NULL. */
 void image_event_named(struct engine *e, const char *id, const char *name);
-/* "docker.io/library/busybox" as "busybox:latest", in new memory; NULL for none. */
+/*
+ * Shortens "docker.io/library/busybox" to "busybox:latest". The caller frees the result. Returns
+ * NULL if `name` is NULL or invalid.
+ */
 char *image_name_shown(const char *name);

@@ -1,6 +1,7 @@
 /*
- * The documents of a runtime directory: what the engine tells a shim, and reads again when it
- * executes something in the container that the shim made.
+ * Writes and reads runtime directories.
+ *
+ * The shim's configuration is read back as the basis for each exec. See run_dir.h.
  */
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -64,7 +65,7 @@ int run_dir_read(const char *dir, struct spec *spec, struct shim_config *shim, s
 	return rc;
 }
 
-/* Files of the swarm */
+/* ---- Secrets and configs ---- */
 
 #define FILES_DIR "files"
 

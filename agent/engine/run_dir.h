@@ -1,6 +1,8 @@
 /*
- * The documents of a runtime directory: what the engine tells a shim (config.json, shim.json), and
- * the files of the swarm in memory that is mounted there. All of it blocks: on the pool.
+ * A container's runtime directory.
+ *
+ * It holds the shim's input (config.json and shim.json) and a tmpfs with the task's secrets and
+ * configs. These functions block, so call them on the thread pool.
  */
 #pragma once
 
@@ -10,16 +12,16 @@
 
 #define RUN_DIR_VOLUMES "volumes" /* the subdirectory in which volume subpaths are mounted */
 
-/* Writes both documents; the directory is made. */
+/* Creates the directory and writes both files. */
 int run_dir_write(const char *dir, const struct spec *spec, const struct shim_config *shim,
 		  struct err *e);
-/* Both are to be freed after 0 alone. */
+/* Reads both files. The caller frees `spec` and `shim` only on success. */
 int run_dir_read(const char *dir, struct spec *spec, struct shim_config *shim, struct err *e);
-/* Puts the files into memory mounted below the directory. */
+/* Mounts a tmpfs below `dir` and writes the files to it. */
 int run_dir_files(const char *dir, const struct engine_files *files, struct err *e);
-/* Where the one of this index is; free() it. */
+/* Returns the path of file number `index`. The caller frees it. */
 char *run_dir_file(const char *dir, size_t index);
 /* Returns the mount point for the volume subpath of mount `index`. The caller frees it. */
 char *run_dir_volume(const char *dir, size_t index);
-/* Unmounts that memory and removes the directory. */
+/* Unmounts the tmpfs and removes the directory. */
 int run_dir_remove(const char *dir, struct err *e);

@@ -1,12 +1,12 @@
 /*
- * See shim_link.h.
+ * A non-blocking connection to a shim. See shim_link.h.
  */
 #include "agent/engine/shim_link.h"
 
 #include "base/mem.h"
 
-#define SEND_HIGH (256u << 10) /* bytes that may wait to be sent before the caller is to pause */
-#define TURN_READS 16          /* reads before the loop has a turn */
+#define SEND_HIGH (256u << 10) /* queued bytes at which backpressure starts */
+#define TURN_READS 16          /* reads before yielding to the event loop */
 
 struct request {
 	uint32_t id;
@@ -18,12 +18,12 @@ struct request {
 struct link {
 	struct shim_client client;
 	uv_poll_t poll;
-	uv_idle_t resume; /* delivers frames that were read already, whatever the socket's state */
-	unsigned handles; /* not closed yet */
+	uv_idle_t resume; /* delivers buffered frames, whatever the socket's state */
+	unsigned handles; /* handles that are still open */
 	const struct link_ops *ops;
 	void *arg;
 	struct request *requests;
-	struct shim_frame held; /* a frame that was not taken yet; it lies in the parser */
+	struct shim_frame held; /* a rejected frame; it points into the parser's buffer */
 	bool has_held, closed, wants_drain;
 	void (*on_closed)(void *arg);
 	void *on_closed_arg;
@@ -31,7 +31,7 @@ struct link {
 
 static void on_poll(uv_poll_t *poll, int status, int events);
 
-/* Watches for reading while no frame is held, and for writing while something waits to be sent. */
+/* Polls for reading unless a frame is held, and for writing while data is queued. */
 static void link_watch(struct link *l)
 {
 	int events = l->has_held ? 0 : UV_READABLE;
@@ -117,7 +117,7 @@ static void on_answer(struct link *l, const struct shim_frame *f)
 	free(r);
 }
 
-/* Gives all frames that are there. False if the link was closed or a frame was not taken. */
+/* Delivers all buffered frames. Returns false if the link ended or a frame was rejected. */
 static bool link_deliver(struct link *l)
 {
 	for (;;) {
@@ -149,7 +149,7 @@ static void link_flush(struct link *l)
 {
 	int rc = shim_client_flush(&l->client);
 
-	/* A broken connection shows at the next read, after the last frames of the shim. */
+	/* The next read detects a broken connection, after the shim's last frames. */
 	if (rc < 0)
 		buf_reset(&l->client.out);
 	if (rc <= 0 && l->wants_drain) {
@@ -224,12 +224,10 @@ void link_request(struct link *l, uint16_t type, const uint32_t *v, size_t n, li
 	r->arg = arg;
 	r->next = l->requests;
 	l->requests = r;
-	/*
-	 * This does not fail: the queue is far larger than the requests that a living shim can
-	 * leave.
-	 */
+	/* This cannot fail: the queue holds far more requests than a live shim leaves unread. */
 	(void)shim_put_u32s(&l->client.out, type, r->id, v, n);
-	if (type == SHIM_KILL) /* a thaw may follow on the pool, and must not come without it */
+	/* Send the signal now, so that it precedes any thaw on the thread pool. */
+	if (type == SHIM_KILL)
 		(void)shim_client_flush(&l->client);
 	link_watch(l);
 }

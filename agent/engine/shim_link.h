@@ -1,6 +1,8 @@
 /*
- * The loop's side of one connection to a shim: requests with answers, events and stream frames as
- * they come. Nothing blocks. Called by agent/container; knows nothing of containers.
+ * A non-blocking connection to a shim.
+ *
+ * It carries requests with their responses, events and stream data. agent/container uses it; it
+ * knows nothing about containers.
  */
 #pragma once
 
@@ -11,40 +13,36 @@
 struct link;
 
 struct link_ops {
-	/*
-	 * An event or stream frame. False: it was not taken, and comes again after link_resume().
-	 */
+	/* Delivers an event or stream frame. Return false to get it again after link_resume(). */
 	bool (*frame)(void *arg, const struct shim_frame *f);
-	/* The connection has ended: close the link. Its requests were answered with -ECONNRESET. */
+	/* The connection was lost, and its requests failed with -ECONNRESET. Close the link. */
 	void (*lost)(void *arg);
-	/* Everything was sent. May be NULL. */
+	/* The send queue is empty. May be NULL. */
 	void (*drain)(void *arg);
 };
 
 /*
- * Takes the client over (`c` is empty after it). Frames that it holds already come from the loop,
- * not from within. -errno only if the descriptor cannot be watched; `c` is unchanged then.
+ * Takes over the client and leaves `c` empty. Frames that it has buffered are delivered later, from
+ * the event loop. Fails only if the descriptor cannot be polled, leaving `c` unchanged.
  */
 int link_new(struct link **ret, uv_loop_t *loop, struct shim_client *c, const struct link_ops *ops,
 	     void *arg);
 /*
- * Answers open requests with -ECONNRESET, from within. After that no callback comes but `closed`
- * (may be NULL), once the handle is gone.
+ * Fails pending requests synchronously with -ECONNRESET. The only later callback is `closed`, which
+ * may be NULL, once the link has been freed.
  */
 void link_close(struct link *l, void (*closed)(void *arg), void *arg);
 
-/*
- * 0, or the shim's errno and message. `exit_code` is 126 or 127 if a program could not be executed.
- */
+/* `status` is 0 or the shim's error. `exit_code` is 126 or 127 if execution failed. */
 typedef void (*link_answer)(void *arg, int status, int exit_code, const struct err *e);
-/* The answer comes once, from the loop or from within link_close(). */
+/* Sends a request. `answer` is called once, from the event loop or from link_close(). */
 void link_request(struct link *l, uint16_t type, const uint32_t *v, size_t n, link_answer answer,
 		  void *arg);
 /*
- * Sends a frame that has no answer (SHIM_STDIN, SHIM_EOF). 0; 1: wait for `drain`; -EPIPE;
- * -EMSGSIZE.
+ * Sends a frame that has no response (SHIM_STDIN, SHIM_EOF). Returns 0, -EPIPE, -EMSGSIZE, or 1 if
+ * the caller must wait for `drain`.
  */
 int link_send(struct link *l, uint16_t type, const void *p, size_t n);
-/* Whether something waits to be sent. Then `drain` comes when it has gone. */
+/* Returns whether data is queued. If so, `drain` is called once it has been sent. */
 bool link_sends(struct link *l);
 void link_resume(struct link *l);
