@@ -112,7 +112,7 @@ static void engine_sweep_run(struct job *j)
 		struct err err = ERR_INIT;
 
 		if (dir_remove(AT_FDCWD, part, &err) < 0)
-			log_warn("cannot remove what is left of a volume in %s: %s", part,
+			log_warn("cannot remove leftover volume directory %s: %s", part,
 				 err_text(&err));
 	}
 }
@@ -122,7 +122,7 @@ static void sweep_done(struct job *j)
 	struct sweep *s = container_of(j, struct sweep, job);
 
 	if (j->status < 0)
-		log_warn("cannot remove layers that are no longer used: %s", err_text(&j->err));
+		log_warn("cannot remove unused layers: %s", err_text(&j->err));
 	engine_release(s->engine);
 	containers_left_done(&s->containers);
 	strs_done(&s->volumes);
@@ -153,10 +153,10 @@ static int lock_data_root(struct engine *e, struct err *err)
 	if (e->lock < 0)
 		return err_sys(err, "cannot open %s", path);
 	if (file_wait_lock(e->lock, LIMIT_TAKEOVER_MS) < 0)
-		return err_set(err, -EBUSY,
-			       "another daemon uses %s: give this one another --data-root, or stop "
-			       "the other",
-			       e->config.data_root);
+		return err_set(
+			err, -EBUSY,
+			"another daemon is using %s: stop it, or choose a different --data-root",
+			e->config.data_root);
 	return 0;
 }
 

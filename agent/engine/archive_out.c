@@ -111,7 +111,8 @@ static void open_done(struct job *j)
 static void refuse_run(struct job *j)
 {
 	j->status = err_set(&j->err, -EAGAIN,
-			    "%d archives are being given out: try again when one has ended",
+			    "too many saves and exports in progress (limit %d): try again when one "
+			    "has finished",
 			    LIMIT_ARCHIVES);
 }
 

@@ -28,7 +28,7 @@ int engine_defer_open(struct engine *e, struct err *err)
 	int rc = uv_async_init(e->config.loop, &e->wake, on_wake);
 
 	e->wake.data = e;
-	return rc < 0 ? err_code(err, rc, "cannot wake the loop") : 0;
+	return rc < 0 ? err_code(err, rc, "cannot create the event loop's wakeup handle") : 0;
 }
 
 void engine_defer(struct engine *e, struct deferred *d)

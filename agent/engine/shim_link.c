@@ -64,7 +64,7 @@ static void requests_fail(struct link *l)
 {
 	struct err e;
 
-	(void)err_set(&e, -ECONNRESET, "the shim is gone");
+	(void)err_set(&e, -ECONNRESET, "lost the connection to the shim");
 	while (l->requests) {
 		struct request *r = l->requests;
 
@@ -109,7 +109,7 @@ static void on_answer(struct link *l, const struct shim_frame *f)
 	*at = r->next;
 	if (f->type == SHIM_ERROR) {
 		if (shim_get_error(f, &se) < 0 || se.code == 0 || se.code > 4095)
-			(void)err_set(&e, -EPROTO, "the shim sent something that is no frame");
+			(void)err_set(&e, -EPROTO, "malformed message from the shim");
 		else
 			(void)err_set(&e, -(int)se.code, "%s", se.text);
 	}
