@@ -1,6 +1,8 @@
 /*
- * Attaching to a container, or to a process executed in one. Each client has a connection of its
- * own to the shim, so a slow one holds up nobody else. See engine.h.
+ * Attaching to a container or an exec.
+ *
+ * Each client has its own connection to the shim, so a slow one does not delay the others. See
+ * struct engine_attach in agent/engine/engine.h.
  */
 #include <errno.h>
 #include <string.h>
@@ -11,36 +13,36 @@
 
 #define CONNECT_MS 10000
 #define INPUT_PIECE (LIMIT_SHIM_FRAME / 2)
-/* bytes that are kept before the start; the client is to pause beyond them */
+/* Bytes of input buffered before the start at which backpressure starts. */
 #define INPUT_HIGH (256u << 10)
 
 struct engine_attach {
 	struct engine *engine;
-	struct attaches *list; /* NULL once it is out of the list */
+	struct attaches *list; /* NULL once unlinked */
 	unsigned streams;
-	const struct engine_attach_ops *ops; /* NULL: closed */
+	const struct engine_attach_ops *ops; /* the client's callbacks */
 	void *arg;
 	struct link *link;
 	struct connect *connecting;
-	struct buf early; /* input from before there was a connection */
+	struct buf early; /* input received before the connection exists */
 	bool early_eof, early_full;
-	bool output_over; /* all output was given; it waits for the process's end */
-	bool leaving;     /* the client has gone: what it typed is still given */
+	bool output_over; /* all output was delivered; waiting for the process to exit */
+	bool leaving;     /* the client has gone, but its input is still being forwarded */
 	struct engine_attach *prev, *next;
 };
 
-/* The way to the shim. On the pool. */
+/* A job that connects to the shim. */
 struct connect {
 	struct job job;
 	struct engine *engine;
-	struct engine_attach *attach; /* NULL: closed meanwhile */
+	struct engine_attach *attach; /* NULL if it was closed in the meantime */
 	struct round *round;
 	char *dir;
 	unsigned streams;
 	struct shim_client client;
 };
 
-/* All clients that connect before a start. */
+/* Counts the connections that a start is waiting for. */
 struct round {
 	struct deferred deferred;
 	struct engine *engine;
@@ -247,7 +249,7 @@ void attaches_end(struct attaches *l)
 {
 	struct engine_attach *a = l->first;
 
-	/* A callback may close others: begin again after each. */
+	/* A callback may close other clients, so restart from the head each time. */
 	while (a) {
 		attach_ended(a);
 		a = l->first;
@@ -287,7 +289,7 @@ void attaches_exited(struct attaches *l)
 		attach_ended(a);
 }
 
-/* ---- The calls ---- */
+/* ---- Public functions ---- */
 
 static bool leaving_output(void *arg, int stream, const void *p, size_t n)
 {
@@ -309,10 +311,7 @@ static void leaving_drain(void *arg)
 	attach_free(arg);
 }
 
-/*
- * A client that has gone stays until the program has read what it typed, or until its place is
- * needed.
- */
+/* Keeps a closed client until the process has read its input, or until its slot is needed. */
 static void attach_leave(struct engine_attach *a)
 {
 	static const struct engine_attach_ops ops = {
@@ -356,8 +355,8 @@ struct engine_attach *attaches_add(struct attaches *l, unsigned streams,
 	}
 	if (attach_connected(l) >= LIMIT_ATTACHED)
 		make_place(l);
-	if (attach_connected(l) >= LIMIT_ATTACHED) { /* the shim would let one more wait, and a
-							thread of the pool with it */
+	/* The shim would make another client wait, which would block a pool thread. */
+	if (attach_connected(l) >= LIMIT_ATTACHED) {
 		(void)err_set(err, -EBUSY,
 			      "%d clients are attached to %.12s already, which is the most: detach "
 			      "one, or read its logs",
@@ -440,7 +439,7 @@ void engine_attach_detach(struct engine_attach *a)
 	const struct container *c = NULL;
 	struct exec_live *x = NULL;
 
-	if (a->list && a->list->id) { /* a removed container has none */
+	if (a->list && a->list->id) { /* a removed container's list has no ID */
 		c = container_by_id(e, a->list->id);
 		HASH_FIND(hh, e->containers->execs, a->list->id, strlen(a->list->id), x);
 	}

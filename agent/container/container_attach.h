@@ -1,29 +1,30 @@
 /*
- * The clients that are attached to one shim: a container's, or that of a process executed in it.
+ * The clients attached to one shim, which belongs to a container or an exec.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
 
-/* Clients that are attached, or will be once there is a shim. */
+/* Clients that are attached, or will be once the shim exists. */
 struct attaches {
 	struct engine *engine;
 	struct engine_attach *first;
-	char *(*dir)(const struct engine *e, const char *id); /* the shim's */
+	char *(*dir)(const struct engine *e, const char *id); /* returns the shim's directory */
 	const char *id;
-	bool until_exit; /* each client's stream ends at attaches_exited(), not at the end of the
-			    output */
+	bool until_exit; /* end the streams at attaches_exited() rather than at EOF */
 };
 
+/* Adds a client without connecting it. Returns NULL and sets `err` on failure. */
 struct engine_attach *attaches_add(struct attaches *l, unsigned streams,
 				   const struct engine_attach_ops *ops, void *arg, struct err *err);
 /*
- * Connects the clients that attached before the start. `done` comes when each is connected or has
+ * Connects the clients that attached before the start. Calls `done` once each has connected or
  * failed.
  */
 void attaches_connect(struct attaches *l, void (*done)(void *arg), void *arg);
-/* The process has ended: with until_exit the streams end now, after the rest of the output. */
+/* Reports that the process has exited. Each stream ends after its remaining output. */
 void attaches_exited(struct attaches *l);
-/* The container is removed. Clients that still take its last output go on until they have it. */
+/* Empties the list on removal. Clients that are still reading output may finish. */
 void attaches_leave(struct attaches *l);
+/* Ends all streams immediately. */
 void attaches_end(struct attaches *l);

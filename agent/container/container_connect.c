@@ -1,7 +1,8 @@
 /*
- * Operations that change a container's networks. A connection is stored once it has been made, a
- * disconnection before it begins: so a daemon that dies in between leaves an endpoint too many,
- * which the next one removes.
+ * Operations that change a container's networks.
+ *
+ * A connection is stored after it is made, and a disconnection before it begins. A crash in between
+ * therefore leaves a surplus endpoint, which the next daemon removes.
  */
 #include <string.h>
 
@@ -15,7 +16,7 @@
 struct rewire {
 	struct op op;
 	char *network;
-	char *alias; /* of a link */
+	char *alias; /* alias of the link to remove */
 	struct endpoint_settings asked;
 	struct networking_config before;
 	struct err err;

@@ -1,6 +1,8 @@
 /*
- * Making a container: checks, image, writable layer, files. Nothing runs. Its name is taken at
- * once; the rest of the work is one job.
+ * Creating a container.
+ *
+ * The request is validated and the name is reserved immediately. One job then resolves the image
+ * and creates the writable layer, volumes and files.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -28,13 +30,13 @@ struct create {
 	struct job job;
 	struct deferred deferred;
 	struct engine *engine;
-	struct container *c; /* the job's own while it runs, except for the name */
+	struct container *c; /* owned by the job while it runs, except for the name */
 	struct container_live *live;
 	char *platform, *image_id;
 	struct engine_endpoint *endpoints;
 	size_t n_endpoints;
 	struct strs warnings;
-	struct strs made; /* the volumes that it made */
+	struct strs made; /* names of the volumes that it created */
 	char *dir, *volumes;
 	engine_created done;
 	void *arg;
@@ -61,7 +63,7 @@ static void create_free(struct create *cr)
 	engine_release(e);
 }
 
-/* If the container could not be made, the volumes with a name stay. */
+/* Emits "create" events for the new volumes. After a failure only the named ones remain. */
 static void tell_volumes(const struct create *cr, bool failed)
 {
 	LIST_EACH (m, &cr->c->mounts)
@@ -199,8 +201,8 @@ static void undo_done(struct job *j)
 }
 
 /*
- * The directory keeps its mark until the record is durable. If power loss discards the record, the
- * next daemon therefore removes the directory.
+ * The directory keeps its marker until the record is durable. If power loss discards the record,
+ * the next daemon therefore removes the directory.
  */
 static void record_synced(void *arg, int status, const struct err *err)
 {
@@ -261,7 +263,9 @@ static void create_done(struct job *j)
 	tell_volumes(cr, false);
 	container_event(cr->live, "create", NULL, NULL);
 	if (container_is_durable(cr->c)) {
-		/* An empty operation syncs when it ends, and keeps the container until then. */
+		/*
+		 * An empty operation syncs when it ends, and keeps the container alive until then.
+		 */
 		container_restored(cr->live, create_synced, cr);
 		return;
 	}
@@ -269,7 +273,7 @@ static void create_done(struct job *j)
 	create_answer(cr, 0, NULL);
 }
 
-/* ---- The call ---- */
+/* ---- The request ---- */
 
 static void set_paths(struct create *cr)
 {
@@ -288,7 +292,7 @@ static void set_paths(struct create *cr)
 	c->log_path = xasprintf("%s/%s-json.log", cr->dir, c->id);
 }
 
-/* Whatever is given replaces the defaults, even an empty list. */
+/* Sets the default masked and read-only paths. Any list in the request, even an empty one, wins. */
 static void set_paths_in_proc(struct host_config *h)
 {
 	const struct {
@@ -338,7 +342,7 @@ static void set_defaults(const struct engine *e, struct container *c)
 	set_paths_in_proc(h);
 }
 
-/* Warns of settings that are taken but have no effect. */
+/* Warns about settings that are accepted but have no effect. */
 static void create_warn(const struct host_config *h, struct strs *warnings)
 {
 	struct log_options log;

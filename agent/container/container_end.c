@@ -1,6 +1,8 @@
 /*
- * The end of a container, for whatever reason: its new state, the answers to those who waited for
- * it, its restart policy, and giving back what it had.
+ * Handling a container's exit.
+ *
+ * Whatever the cause, this records the new state, wakes the waiters, applies the restart policy and
+ * releases the container's resources.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -19,7 +21,7 @@ struct cleanup {
 	struct deferred deferred;
 	struct container_live *live;
 	char *dir;
-	size_t mounts; /* number of its mounts */
+	size_t mounts; /* number of mounts */
 	void (*done)(void *arg);
 	void *arg;
 };
@@ -100,7 +102,7 @@ static void op_cleaned(void *arg)
 
 static void op_cleanup(struct op *op)
 {
-	/* It was started again, or has not ended yet: its next end cleans up. */
+	/* It was restarted or has not exited yet, so its next exit cleans up. */
 	if (op->live->link || op->live->lost || op->live->c->status == CONTAINER_RUNNING)
 		op_end(op, 0, NULL);
 	else
@@ -138,7 +140,7 @@ static void tell_die(struct container_live *l, int64_t ran_ns)
 	strmap_done(&extra);
 }
 
-/* `goes_on`: the restart that ended it also starts it again. */
+/* `goes_on` means that an operation is waiting; if that is a restart, it starts the container. */
 static void ended_running(struct container_live *l, const struct container_end *end, bool goes_on)
 {
 	struct container *c = l->c;
@@ -168,7 +170,7 @@ void container_ended(struct container_live *l, const struct container_end *end)
 {
 	struct op *op = TAKE_PTR(l->exit_op);
 
-	live_timer_stop(l); /* of the grace period */
+	live_timer_stop(l); /* cancels the grace period */
 	health_stop(l);
 	container_oom_end(l);
 	if (l->pidfd >= 0)

@@ -1,7 +1,8 @@
 /*
- * Probing a container's health. After each interval its check is executed in it like any other
- * process, but it is neither listed nor kept. There is one probe at a time, and one that takes too
- * long is killed with all that it started. What results mean is up to model/host/health.c.
+ * Container health checks.
+ *
+ * A probe is an exec that is neither listed nor retained. One runs at a time, and one that times
+ * out is killed with its descendants. model/host/health.c interprets the results.
  */
 #include <signal.h>
 #include <stdio.h>
@@ -18,18 +19,18 @@
 #define CODE_NOT_STARTED 126
 
 struct monitor {
-	struct container_live *live; /* NULL: it is stopped, and its timer is closing */
+	struct container_live *live; /* NULL once stopped, while the timer closes */
 	struct engine *engine;
 	uv_timer_t
-		timer; /* the interval before the next probe, or the timeout of the present one */
+		timer; /* The interval until the next probe, or the timeout of the current one. */
 	struct exec_live *probe;
-	struct engine_attach *attach; /* to the probe's output, until that has ended */
+	struct engine_attach *attach; /* reads the probe's output, until EOF */
 	struct deferred settle;
 	bool settling, closed, exited, timed_out;
 	int64_t start_ns;
-	struct err failed; /* why it could not be executed */
+	struct err failed; /* why the probe could not be executed */
 	struct buf output;
-	bool cut; /* its output was longer than what is kept */
+	bool cut; /* the output was truncated */
 };
 
 static const struct healthcheck *check_of(const struct monitor *m)
@@ -54,7 +55,7 @@ static void wait_next(struct monitor *m)
 		healthcheck_wait(check_of(m), c->health->status, clock_wall_ns() - c->started_ns));
 }
 
-/* ---- A result ---- */
+/* ---- Results ---- */
 
 static char *result_text(struct monitor *m)
 {
@@ -83,7 +84,7 @@ static void result_take(struct monitor *m, int exit_code)
 	bool changed = health_add(h, check_of(m), l->c->started_ns, &result);
 	auto_free char *action = NULL;
 
-	/* A new entry in the log alone is not worth a write. */
+	/* A new log entry alone is not worth a database write. */
 	if (changed || h->streak != streak)
 		container_save(l);
 	if (!changed)
@@ -98,7 +99,7 @@ static void monitor_free(struct monitor *m)
 	free(m);
 }
 
-/* Not in the callbacks that tell of its end, since the probe is freed here. */
+/* Records the result. This is deferred out of the probe's callbacks, because it frees the probe. */
 static void health_settle(struct deferred *d)
 {
 	struct monitor *m = container_of(d, struct monitor, settle);
@@ -112,7 +113,7 @@ static void health_settle(struct deferred *d)
 		x->monitor = NULL;
 		exec_forget(x);
 		result_take(m, exit_code);
-		/* A watcher may have ended the container when it heard of it. */
+		/* An event watcher may have stopped the container. */
 		if (m->live)
 			wait_next(m);
 	}
@@ -143,7 +144,7 @@ void health_probe_ended(struct exec_live *x)
 	settle_soon(x->monitor);
 }
 
-/* ---- A probe ---- */
+/* ---- Probes ---- */
 
 static bool health_on_output(void *arg, int stream, const void *p, size_t n)
 {
@@ -186,7 +187,7 @@ static void probe_kill(struct exec_live *x)
 		link_request(x->link, SHIM_KILL, v, ARRAY_LEN(v), killed, NULL);
 }
 
-/* It is found by its id, since it may be gone when the answer comes. */
+/* Refers to a probe by ID, because it may be freed before its start completes. */
 struct starting {
 	struct engine *engine;
 	char id[ID_HOST_LEN + 1];
@@ -205,7 +206,7 @@ static void health_on_started(void *arg, int status, const struct err *err)
 		if (status < 0)
 			exec_ended(x, CODE_NOT_STARTED, 0);
 		else if (!x->monitor || x->monitor->timed_out)
-			probe_kill(x); /* nobody waits for it any more */
+			probe_kill(x); /* its result is no longer needed */
 	}
 	free(s);
 }

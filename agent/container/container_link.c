@@ -1,5 +1,5 @@
 /*
- * The connection to a running container's shim: it tells of the container's end, or is lost.
+ * The connection to a running container's shim, which reports the container's exit.
  */
 #include <signal.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 
-#define LOST_CLEANUP_MS 10000 /* milliseconds for the processes of a lost shim to end */
+#define LOST_CLEANUP_MS 10000 /* how long to wait for a lost shim's processes to exit */
 
 struct lost {
 	struct job job;
@@ -41,10 +41,10 @@ static bool container_on_frame(void *arg, const struct shim_frame *f)
 	if ((f->type != SHIM_EXITED && f->type != SHIM_STARTED) ||
 	    shim_get_state(f, &state, &mask) < 0)
 		return true;
-	/* The shim's own time: ours may be later than the end of a short-lived container. */
+	/* Use the shim's timestamp. Ours could be later than a short-lived container's exit. */
 	if (state.started_ns)
 		l->c->started_ns = state.started_ns;
-	if (f->type == SHIM_STARTED) /* the answer to its start follows, and saves it */
+	if (f->type == SHIM_STARTED) /* the response to the start follows and saves the state */
 		return true;
 	end = (struct container_end){.exit_code = (int)state.exit_code,
 				     .oom_killed = state.oom,
@@ -55,7 +55,7 @@ static bool container_on_frame(void *arg, const struct shim_frame *f)
 	return true;
 }
 
-/* The shim may have written exit.json before it went. Otherwise the container is killed. */
+/* Reads exit.json if the shim wrote it before it died. Otherwise kills the container. */
 static void container_lost_run(struct job *j)
 {
 	struct lost *lost = container_of(j, struct lost, job);

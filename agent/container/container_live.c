@@ -1,5 +1,5 @@
 /*
- * A container in the daemon's memory: making and freeing it, its one timer, its events.
+ * Allocates and frees a container's runtime state, and provides its timer and events.
  */
 #include "agent/container/container_live.h"
 #include "agent/container/spec/container_spec.h"

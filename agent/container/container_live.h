@@ -1,6 +1,7 @@
 /*
- * What the daemon knows of a container beyond what is stored. Every file of this room stands on it.
- * The loop thread's alone.
+ * A container's runtime state, which is not stored.
+ *
+ * Every file in this module builds on it. Use it only on the event loop.
  */
 #pragma once
 
@@ -18,17 +19,16 @@ struct op;
 struct sync_waiter;
 struct walk;
 
-/* This room's part of the engine. */
+/* This module's part of the engine. */
 struct containers {
 	struct db *db;
 	bool checkpointing;
 	bool syncing;                     /* an fsync of the database is in progress */
-	struct sync_waiter *sync_waiters; /* for the next one */
-	struct attaches
-		leaving; /* clients of removed containers, until they have all of the output */
-	struct exec_live *execs; /* by id */
-	struct walk *walks;      /* the first one runs */
-	_Atomic uint64_t starts; /* how many containers have been started */
+	struct sync_waiter *sync_waiters; /* waiting for the next fsync */
+	struct attaches leaving; /* Clients of removed containers that are still reading output. */
+	struct exec_live *execs; /* by ID */
+	struct walk *walks;      /* a queue; the first is running */
+	_Atomic uint64_t starts; /* counts container starts */
 };
 
 struct container_live {
@@ -37,71 +37,73 @@ struct container_live {
 	struct container_entry entry;
 	bool unsynced; /* it is durable, and its record has changed since a sync was requested */
 	bool removed;
-	bool removing;    /* it is being removed by force, and still runs */
-	bool removal_due; /* the caller has given up; it is removed when it ends */
+	bool removing;    /* a forced removal is waiting for it to exit */
+	bool removal_due; /* that removal gave up; remove it when it exits */
 
-	struct op *ops, **ops_end; /* the first one runs */
-	struct link *link;         /* to its shim, while there is one */
-	char *group;               /* its control group; NULL before its first start */
-	bool dirty; /* it has a runtime directory or endpoints, which are to be given back */
-	struct op *exit_op; /* the operation that waits for its end */
+	struct op *ops, **ops_end; /* a queue; the first is running */
+	struct link *link;         /* connection to its shim, or NULL */
+	char *group;               /* cgroup path; NULL before the first start */
+	bool dirty;                /* it has a runtime directory or endpoints to release */
+	struct op *exit_op;        /* the operation that waits for its exit */
 	void (*exit_then)(struct op *op);
 	bool killing;           /* SIGKILL was sent */
-	bool freezing, thawing; /* a job of container_pause.c is under way */
-	bool thaw_after;        /* a signal that ends it came while it was being frozen */
-	bool restoring;         /* its shim is being looked for, after a start of the daemon */
-	bool lost;              /* its shim is gone, and its end is being looked into */
+	bool freezing, thawing; /* a job of container_pause.c is in progress */
+	bool thaw_after;        /* a terminating signal arrived during the freeze */
+	bool restoring;         /* reconnecting to its shim after a daemon restart */
+	bool lost;              /* its shim is gone, and its exit status is being determined */
 
-	uv_timer_t timer; /* the grace period of a stop, or the delay of a restart */
+	uv_timer_t timer; /* the grace period of a stop, or the restart delay */
 	bool timer_open;
-	bool restarting; /* the timer is that delay */
+	bool restarting; /* the timer is the restart delay */
 	int64_t restart_delay_ms;
 
 	struct engine_wait *waits;
 	struct attaches attaches;
 	struct engine_logs *logs;
 
-	int pidfd;               /* of its init while it runs, else -1 */
-	struct exec_live *execs; /* processes executed in it, oldest first */
+	int pidfd;               /* pidfd of its init process while it runs, otherwise -1 */
+	struct exec_live *execs; /* oldest first */
 	size_t n_execs;
-	struct monitor *monitor; /* checks its health while it runs; container_health.c's own */
-	struct sampler *sampler; /* while somebody follows its statistics */
-	struct oom_watch *oom;   /* while it runs, if its memory is limited */
-	bool mounted;            /* the event that its volumes are in use was sent */
+	struct monitor *monitor; /* health check state while it runs */
+	struct sampler *sampler; /* set while a client follows its statistics */
+	struct oom_watch *oom;   /* watches for OOM kills while it runs */
+	bool mounted;            /* the "mount" events of its volumes were emitted */
 };
 
 /* ---- container_live.c ---- */
 
+/* Takes ownership of `c` and reserves its name. */
 struct container_live *live_new(struct engine *e, struct container *c);
-/* Memory and handles go when nothing refers to it any more. */
+/* Frees the container, after closing its timer if it has one. */
 void live_free(struct container_live *l);
-/* From now on nobody finds it. */
+/* Removes the container from the index. */
 void live_hide(struct container_live *l);
-/* The control group that it runs in, or would run in; free() it. */
+/* Returns the cgroup that the container runs in, or would run in. The caller frees it. */
 char *container_group(const struct container_live *l);
-/* One timer for each container. */
+/* Starts the container's single timer, replacing any earlier timeout. */
 void live_timer_start(struct container_live *l, uv_timer_cb cb, uint64_t ms);
 void live_timer_stop(struct container_live *l);
 void live_timer_close(struct container_live *l);
 
-/* "DIR/containers/ID"; free() them. */
+/* These return "ROOT/containers/ID". The caller frees the result. */
 char *container_data_dir(const struct engine *e, const char *id);
 char *container_run_dir(const struct engine *e, const char *id);
 
-/* Tells those who watch events. `extra` (may be NULL) is one more attribute. */
+/* Emits a container event. `extra` and `value` are an additional attribute, or NULL. */
 void container_event(struct container_live *l, const char *action, const char *extra,
 		     const char *value);
-/* The same with any number of attributes, or NULL for none. */
+/* Emits a container event with any number of additional attributes. `extra` may be NULL. */
 void container_event_with(struct container_live *l, const char *action, const struct strmap *extra);
 
 /* ---- container_store.c ---- */
 
 int containers_load(struct engine *e, struct err *err);
 int container_store(struct container_live *l, struct err *err);
-/* The same, but a failure is only logged. */
+/* Like container_store(), but only logs a failure. */
 void container_save(struct container_live *l);
+/* Deletes the container's record, and logs a failure. */
 void container_forget(struct container_live *l);
-/* Whether the database has it, even if it cannot be read. */
+/* Returns whether the database has a record for the ID, even an unreadable one. */
 bool container_is_stored(const struct engine *e, const char *id);
 
 /* ---- container_sync.c ---- */
@@ -116,6 +118,7 @@ void containers_sync(struct engine *e, engine_done done, void *arg);
 
 /* ---- container_names.c ---- */
 
-/* A random name that is free. */
+/* Returns an unused random name. The caller frees it. */
 char *container_name_choose(struct engine *e);
+/* Returns -EINVAL if the name is invalid, or -EEXIST if it is in use. */
 int container_name_check(struct engine *e, const char *name, struct err *err);

@@ -1,7 +1,9 @@
 /*
- * Reading a container's json-file log: the rotated files and the current one, from the start or
- * from the last lines on, and then new lines as they come. Files are read on the pool in pieces of
- * a fixed size. The loop splits them into entries as fast as the reader takes those.
+ * Reading a container's json-file log.
+ *
+ * A reader goes through the rotated files and then the current one, from the start or from the last
+ * N lines, and can follow new lines. The thread pool reads fixed-size chunks. The event loop splits
+ * them into entries as fast as the client accepts them.
  */
 #include <ctype.h>
 #include <errno.h>
@@ -17,24 +19,24 @@
 
 #define PIECE (64u << 10) /* bytes read at once */
 #define LINE_MAX_LEN (LIMIT_LOG_PIECE * 6 + LIMIT_LOG_ATTRIBUTES + 1024)
-#define ROTATED_TRIES 8  /* tries to open a file while logs are being rotated */
-#define TURN_ENTRIES 256 /* entries before the loop has a turn */
+#define ROTATED_TRIES 8  /* attempts to open a file during rotation */
+#define TURN_ENTRIES 256 /* entries before yielding to the event loop */
 
 struct engine_logs {
 	struct job job;
 	struct deferred deferred;
 	struct engine *engine;
-	struct container_live *live; /* NULL once the container is removed, or the daemon stops */
+	struct container_live *live; /* NULL after removal or at shutdown */
 	struct engine_logs_options options;
-	const struct engine_logs_ops *ops; /* NULL: closed */
+	const struct engine_logs_ops *ops; /* NULL once closed */
 	void *arg;
 	char *path, *dir;
 
-	/* These belong to the job while it runs, otherwise to the loop. */
-	int fd;     /* the file that is read, -1: none yet */
-	int64_t at; /* offset in it */
+	/* The job owns these while it runs. */
+	int fd;     /* the current file, or -1 */
+	int64_t at; /* read offset */
 	bool opened, all_read, drained;
-	struct buf text; /* what was read; `used` bytes of it were given */
+	struct buf text; /* data read; the first `used` bytes were delivered */
 	size_t used;
 
 	uv_fs_event_t watch;
@@ -42,7 +44,7 @@ struct engine_logs {
 	struct engine_logs *prev, *next;
 };
 
-/* ---- On the pool ---- */
+/* ---- On the thread pool ---- */
 
 static char *logs_path_of(const struct engine_logs *l, int number)
 {
@@ -57,7 +59,7 @@ static int open_number(const struct engine_logs *l, int number)
 	return fd < 0 ? -errno : fd;
 }
 
-/* The offset at which the last `lines` lines begin. If there are fewer: 0, and *ret_n of them. */
+/* Returns the offset of the last `lines` lines, or 0 if there are fewer. *ret_n is their count. */
 static int64_t tail_offset(int fd, int64_t lines, int64_t *ret_n)
 {
 	auto_free char *piece = xmalloc(PIECE);
@@ -85,7 +87,7 @@ static int64_t tail_offset(int fd, int64_t lines, int64_t *ret_n)
 	return 0;
 }
 
-/* The present number of a file, which grows by rotation. -ENOENT when it is no longer there. */
+/* Returns a file's current rotation number, or -ENOENT if it has been deleted. */
 static int number_of(const struct engine_logs *l, const struct stat *file)
 {
 	for (int number = 0; number < LIMIT_LOG_FILES; number++) {
@@ -96,7 +98,7 @@ static int number_of(const struct engine_logs *l, const struct stat *file)
 			if (st.st_ino == file->st_ino && st.st_dev == file->st_dev)
 				return number;
 		} else if (number > 0) {
-			break; /* the current one may be missing for a moment, during a rotation */
+			break; /* only the current file can be missing during a rotation */
 		}
 	}
 	return -ENOENT;
@@ -125,7 +127,7 @@ static void go_to(struct engine_logs *l, int fd)
 	l->drained = false;
 }
 
-/* Finds where reading begins: back from the newest file, for as many lines as are wanted. */
+/* Finds the start position by counting lines backwards from the newest file. */
 static void find_start(struct engine_logs *l)
 {
 	int64_t wanted = l->options.tail;
@@ -143,7 +145,7 @@ static void find_start(struct engine_logs *l)
 		if (fd < 0 || fstat(fd, &st) < 0) /* no more files: begin with the oldest */
 			return;
 		if (st.st_ino == last.st_ino && st.st_dev == last.st_dev) {
-			close(fd); /* it was rotated meanwhile, and is counted already */
+			close(fd); /* rotated in the meantime, and already counted */
 			continue;
 		}
 		last = st;
@@ -159,7 +161,7 @@ static void find_start(struct engine_logs *l)
 	}
 }
 
-/* At the end of a file: whether there is more, in it or in the next one. */
+/* Handles the end of a file. Returns whether there is more to read, in it or in the next one. */
 static bool next_file(struct engine_logs *l)
 {
 	struct stat ours, other;
@@ -177,10 +179,10 @@ static bool next_file(struct engine_logs *l)
 		if (number == 0) {
 			if (ours.st_size >= l->at)
 				return false;
-			l->at = 0; /* it was emptied */
+			l->at = 0; /* the file was truncated */
 			return true;
 		}
-		/* Lines that came between the last read and the rotation. */
+		/* First read any lines written between our last read and the rotation. */
 		if (!l->drained) {
 			l->drained = true;
 			return true;
@@ -191,7 +193,7 @@ static bool next_file(struct engine_logs *l)
 			go_to(l, fd);
 			return true;
 		}
-		fd_close_at(&fd); /* it was rotated while we looked */
+		fd_close_at(&fd); /* rotated again in the meantime */
 	}
 	return false;
 }
@@ -223,7 +225,7 @@ static void logs_read_run(struct job *j)
 	l->text.len += (size_t)n;
 }
 
-/* ---- On the loop ---- */
+/* ---- On the event loop ---- */
 
 static void logs_free(struct engine_logs *l)
 {
@@ -242,7 +244,7 @@ static void on_watch_closed(uv_handle_t *h)
 	logs_free(h->data);
 }
 
-/* Frees it once its owner has closed it and nothing is under way. */
+/* Frees the reader once its owner has closed it and no work is pending. */
 static void free_when_idle(struct engine_logs *l)
 {
 	if (l->ops || l->working || l->deferring)
@@ -286,7 +288,7 @@ static void details_add(struct buf *ret, const char *text)
 	}
 }
 
-/* "a=1,b=2", with characters encoded as in a URL where names cannot have them. */
+/* Delivers the attributes as "a=1,b=2", with names and values URL-encoded. */
 static void tell_details(struct engine_logs *l, const json_t *attrs)
 {
 	auto_buf text = BUF_INIT(LIMIT_LOG_ATTRIBUTES * 3);
@@ -305,7 +307,7 @@ static void tell_details(struct engine_logs *l, const json_t *attrs)
 	l->ops->details(l->arg, buf_text(&text));
 }
 
-/* 0: it was given or is not wanted; 1: given, but no more for now; 2: it is past the end. */
+/* Returns 0 if the line was delivered or filtered out, 1 to pause, or 2 if it is past `until`. */
 static int give_line(struct engine_logs *l, const char *line, size_t n)
 {
 	json_t *root = json_loadb(line, n, JSON_ALLOW_NUL, NULL);
@@ -349,7 +351,7 @@ static void defer(struct engine_logs *l)
 	engine_defer(l->engine, &l->deferred);
 }
 
-/* Gives the entries that were read. True if more must be read. */
+/* Delivers the buffered entries. Returns true if more must be read. */
 static bool logs_give(struct engine_logs *l)
 {
 	for (int i = 0; i < TURN_ENTRIES; i++) {
@@ -361,7 +363,7 @@ static bool logs_give(struct engine_logs *l)
 		if (!end) {
 			buf_shift(&l->text, l->used);
 			l->used = 0;
-			/* The shim writes no line of this length, so this is not a log: skip it. */
+			/* The shim never writes a line this long, so skip it as garbage. */
 			if (l->text.len > LINE_MAX_LEN)
 				l->text.len = 0;
 			return true;
@@ -404,7 +406,7 @@ static void logs_read_more(struct engine_logs *l)
 	job_start(loop, &l->job);
 }
 
-/* The first time that nothing is left to give, the reader is told. */
+/* Notifies a follower the first time that it reaches the end of the log. */
 static void tell_caught_up(struct engine_logs *l)
 {
 	if (!l->all_read || l->caught_up)
@@ -427,7 +429,7 @@ static void work(struct engine_logs *l)
 	tell_caught_up(l);
 	if (!l->ops)
 		return;
-	/* Reads on, if the file has changed since the last reading began. */
+	/* Keep reading, also if the file has changed since the last read began. */
 	if (!l->all_read || l->changed) {
 		logs_read_more(l);
 		return;
@@ -451,14 +453,14 @@ void logs_ended(struct container_live *c)
 {
 	for (struct engine_logs *l = c->logs; l; l = l->next) {
 		if (container_is_running(c->c))
-			continue; /* it will be started again, so the log goes on */
+			continue; /* it will be restarted, so the log continues */
 		l->ended = true;
 		l->changed = true;
 		defer(l);
 	}
 }
 
-/* The rest of the log is still given: its files stay as long as they are open. */
+/* Readers can still finish, because an open file outlives its removal. */
 void logs_detach_all(struct container_live *c)
 {
 	while (c->logs) {
@@ -540,6 +542,6 @@ void engine_logs_close(struct engine_logs *l)
 {
 	unlink_logs(l);
 	l->ops = NULL;
-	/* Not now: this may be called from within one of its callbacks. */
+	/* Defer freeing it, because the caller may be one of its callbacks. */
 	defer(l);
 }

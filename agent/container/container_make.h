@@ -1,6 +1,5 @@
 /*
- * Two parts of making a container: trying whether it could be started, and marking what is not
- * complete yet. On the pool.
+ * Helpers for creating a container: a dry run of its start, and the incomplete-container marker.
  */
 #pragma once
 
@@ -8,19 +7,19 @@
 #include "runtime/image/snapshot/snapshot.h"
 
 /*
- * Whether a container with its files in `dir` could be started. Its specification is made, and
- * judged by all that will read it at the start. See container_trial.c.
+ * Checks that a container with its files in `dir` could start, by building its spec and running the
+ * validation that a start would. It blocks.
  */
 int container_try(const struct engine *e, const struct container *c,
 		  const struct snapshot *snapshot, const char *dir, struct err *err);
 
-/* ---- container_unmade.c: containers that are not in the database yet ---- */
+/* ---- container_unmade.c: containers that have no durable record yet ---- */
 
-/* Before anything is made. */
+/* Creates the container's directory with the marker. Call this before creating anything else. */
 int unmade_begin(const struct container *c, const char *dir, struct err *e);
-/* Afterwards: the database has it. */
+/* Removes the marker, once the record is stored. */
 void unmade_end(const char *dir);
-/* Removes everything that was made for it, also after a crash of the daemon. */
+/* Removes everything that was created for the container, also after a daemon crash. It blocks. */
 int unmade_undo(const struct engine *e, const char *id, struct err *err);
-/* The ids of containers that a crash left incomplete. */
+/* Appends the IDs of the containers that a crash left incomplete. */
 void unmade_find(struct engine *e, struct strs *ret);

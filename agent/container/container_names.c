@@ -1,5 +1,5 @@
 /*
- * Names of containers: choosing, checking and changing them.
+ * Generates, validates and changes container names.
  */
 #include <ctype.h>
 #include <string.h>

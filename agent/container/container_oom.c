@@ -1,17 +1,19 @@
 /*
- * Watches for processes of a running container that are killed for lack of memory, and tells of
- * each. What the loop misses is in the shim's last message.
+ * Reports OOM kills in a running container.
+ *
+ * Each kill becomes an "oom" event. If one is missed here, the shim's exit message reports it.
  */
 #include "agent/container/container_watch.h"
 
-#define LOOK_MS 5 /* milliseconds until it looks again, doubled each time: v1 counts late */
+/* Delay before the counter is read again, doubled each time. cgroup v1 updates it late. */
+#define LOOK_MS 5
 #define LOOKS 9
 
 struct oom_watch {
 	uv_poll_t poll;
 	uv_timer_t timer;
 	struct engine *engine;
-	struct container_live *live; /* NULL: it has ended */
+	struct container_live *live; /* NULL once the container has exited */
 	struct cgroup_oom group;
 	uint64_t seen;
 	int looks, handles;
@@ -92,7 +94,7 @@ void container_oom_begin(struct container_live *l, struct cgroup_oom *group)
 	l->oom = w;
 	engine_hold(w->engine);
 	(void)uv_poll_start(&w->poll, w->group.urgent ? UV_PRIORITIZED : UV_READABLE, oom_on_event);
-	/* Kills that happened while no daemon ran. */
+	/* Report kills that happened while the daemon was down. */
 	w->looks = LOOKS;
 	w->seen = l->c->oom_killed ? cgroup_oom_count(&w->group) : 0;
 	oom_look(w);

@@ -1,6 +1,7 @@
 /*
- * Operations on a container, one after the other in the order of the requests. Nobody is called
- * back from within the call that asks.
+ * The per-container operation queue.
+ *
+ * Operations always start from the event loop, so no callback is synchronous. See container_op.h.
  */
 #include "agent/container/container_op.h"
 

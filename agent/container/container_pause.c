@@ -1,8 +1,9 @@
 /*
- * Pausing: the container's control group is frozen, on the pool. Only the freezer knows whether a
- * container is paused, so a daemon that starts again asks it. A signal that ends the container is
- * followed by a thaw, also while it is being frozen, because v1's frozen processes take no signal,
- * not even SIGKILL.
+ * Pausing and unpausing, through the cgroup freezer.
+ *
+ * The freezer is the only record of whether a container is paused, so a restarted daemon reads it.
+ * A terminating signal is followed by a thaw, even during a freeze, because with cgroup v1 frozen
+ * processes receive no signals, not even SIGKILL.
  */
 #include <dirent.h>
 #include <string.h>
@@ -14,7 +15,7 @@
 #include "base/log.h"
 #include "runtime/container/cgroup/cgroup.h"
 
-#define SETTLE_MS 5000 /* milliseconds for a container's processes to freeze or thaw */
+#define SETTLE_MS 5000 /* how long a container's processes may take to freeze or thaw */
 
 struct freeze {
 	struct op op;
@@ -23,13 +24,13 @@ struct freeze {
 	char *group;
 };
 
-/* A thaw without a turn. The container may be gone when it ends. */
+/* A thaw that bypasses the operation queue. The container may be gone when it completes. */
 struct thaw {
 	struct job job;
 	struct engine *engine;
 	char *id, *group;
-	char *mark;       /* of the commit that it was frozen for, or NULL */
-	engine_done done; /* or NULL */
+	char *mark;       /* marker file of the commit that froze it, or NULL */
+	engine_done done; /* may be NULL */
 	void *arg;
 };
 
@@ -59,9 +60,9 @@ static void settled(struct container_live *l, bool frozen)
 	container_event(l, frozen ? "pause" : "unpause", NULL, NULL);
 }
 
-/* ---- Without a turn ---- */
+/* ---- Thawing outside the operation queue ---- */
 
-/* A container that has ended has no group. */
+/* A container that has exited has no cgroup. */
 static bool is_gone(int status)
 {
 	return status == -ENOENT || status == -ESRCH;
@@ -131,7 +132,7 @@ void container_thaw_committed(struct container_live *l, const char *mark, engine
 	thaw_start(l, mark, done, arg);
 }
 
-/* Removes the marks of commits, or only says whether there are any. */
+/* Returns whether `dir` holds commit markers, and deletes them if `remove` is set. */
 static bool marks_find(const char *dir, bool remove)
 {
 	DIR *d = opendir(dir);

@@ -1,5 +1,5 @@
 /*
- * Removing a container and all that belongs to it alone.
+ * Removes a container and the resources that only it uses.
  */
 #include <fcntl.h>
 #include <signal.h>
@@ -21,14 +21,14 @@ struct removal {
 	bool force, volumes;
 	char *id, *dir;
 	const char *db_path;              /* to be synced first, or NULL; borrowed */
-	struct strs volume_dirs, claimed; /* those of the volumes that are claimed, by name */
+	struct strs volume_dirs, claimed; /* paths and names of the volumes claimed for removal */
 };
 
 static void removal_free(struct op *op)
 {
 	struct removal *r = container_of(op, struct removal, op);
 
-	/* The caller gave up while the container did not end. */
+	/* If the operation gave up waiting for the exit, the exit triggers the removal. */
 	op->live->removal_due = op->live->removing && !op->live->removed;
 	free(r->id);
 	free(r->dir);

@@ -1,7 +1,8 @@
 /*
- * Restart policies: when a container is started again, and after what delay. As with docker, the
- * delay is 100 ms, is doubled up to a minute, and begins again once the container has run for ten
- * seconds.
+ * Restart policies.
+ *
+ * As in Docker, the delay starts at 100 ms, doubles up to one minute, and is reset once the
+ * container has run for ten seconds.
  */
 #include <string.h>
 
@@ -66,7 +67,7 @@ void restart_at_boot(struct container_live *l)
 		container_queue_start(l);
 		return;
 	}
-	/* Adds to the number of restarts. */
+	/* Go through the timer, so that this counts as a restart. */
 	l->c->status = CONTAINER_RESTARTING;
 	container_save(l);
 	restart_schedule(l, 0);
@@ -79,5 +80,5 @@ bool restart_cancel(struct container_live *l)
 	l->restarting = false;
 	if (waits)
 		live_timer_stop(l);
-	return waits || l->c->status == CONTAINER_RESTARTING; /* its start may be queued already */
+	return waits || l->c->status == CONTAINER_RESTARTING; /* a start may be queued */
 }

@@ -1,6 +1,8 @@
 /*
- * Finds out what became of containers while no daemon ran. One whose shim lives is taken over as it
- * is, one that has ended gets its end, and one whose shim was lost is killed.
+ * Restores containers after a daemon restart.
+ *
+ * A container with a live shim is adopted as it is. One that has exited gets its exit status. One
+ * whose shim was lost is killed.
  */
 #include <errno.h>
 #include <poll.h>
@@ -24,7 +26,7 @@ struct restore {
 	struct op op;
 	struct job job;
 	char *dir, *group;
-	bool looked; /* known at once, without the pool */
+	bool looked; /* already examined synchronously */
 	enum found found;
 	bool frozen;
 	struct shim_client client;
@@ -55,13 +57,13 @@ static int restore_look(struct restore *r, struct err *e)
 	if (r->state.phase == SHIM_CREATED) {
 		rc = shim_abort(&r->client, CONNECT_MS, e);
 		r->found = FOUND_CREATED;
-		if (rc == -ENOSYS) /* the shim is of an older version */
+		if (rc == -ENOSYS) /* an older shim cannot abort */
 			rc = shim_kill(&r->client, SIGKILL, true, CONNECT_MS, e);
 		if (rc != -EALREADY) {
 			(void)shim_await_gone(r->dir, CONNECT_MS);
 			return rc;
 		}
-		/* Its start had been asked for. */
+		/* Its start had already been requested. */
 		r->found = FOUND_NOTHING;
 		*e = ERR_INIT;
 	}
@@ -130,7 +132,7 @@ static void take_over(struct restore *r)
 	network_container_connect(l->engine, c, netns, udp, tcp, restore_connected, r);
 }
 
-/* It does not run. If it was running it has ended; others may have to be started. */
+/* Handles a container that is not running: records its exit, or resumes its removal or restart. */
 static void restore_settle(struct container_live *l, const struct container_end *end)
 {
 	struct container *c = l->c;
@@ -151,8 +153,8 @@ static void restore_settle(struct container_live *l, const struct container_end 
 }
 
 /*
- * It was started, but the daemon died before it had written that down, nor that this was a restart,
- * nor that a user's start resets the count.
+ * Records a start that the previous daemon died before storing. A restart increments the restart
+ * count, and a user's start resets it.
  */
 static void note_start(struct container *c, int64_t started_ns)
 {
@@ -182,8 +184,8 @@ static bool process_is_gone(const struct container *c)
 }
 
 /*
- * A container that was being started when the daemon died, or has died since. This comes before
- * anybody can ask, since what the database says of it is no longer true.
+ * Examines a container that was starting when the daemon died, or has exited since. This blocks,
+ * because the stored state is wrong and must be corrected before any request is served.
  */
 static void look_now(struct container_live *l, struct restore *r)
 {
@@ -202,7 +204,7 @@ static struct container_end end_lost(void)
 		.exit_code = 255, .finished_ns = clock_wall_ns(), .error = "shim lost"};
 }
 
-/* Valid as long as `exit`. */
+/* The result borrows from `exit`. */
 static struct container_end end_of(const struct shim_exit *exit)
 {
 	return (struct container_end){.exit_code = exit->exit_code,
@@ -239,9 +241,8 @@ static void restore_op(struct op *op)
 }
 
 /*
- * The host was rebooted. If the container ran, it ended with the last boot: its shim has kept the
- * status, unless the host went down without warning. A status of an earlier run may have come back
- * then.
+ * Handles a container without a runtime directory, as after a reboot. If it was running, its shim
+ * saved the exit status, unless the host lost power. The file may then be from an earlier run.
  */
 static void settle_after_boot(struct container_live *l)
 {
@@ -282,7 +283,7 @@ void container_restore(struct container_live *l)
 	died = l->c->status == CONTAINER_RUNNING && process_is_gone(l->c);
 	if (died || l->c->status != CONTAINER_RUNNING)
 		look_now(l, r);
-	if (died && r->found != FOUND_RUNNING) { /* The swarm's worker must not see it running. */
+	if (died && r->found != FOUND_RUNNING) { /* the worker must not see it as running */
 		struct container_end end = r->found == FOUND_ENDED ? end_of(&r->exit) : end_lost();
 
 		container_ended(l, &end);
@@ -291,7 +292,9 @@ void container_restore(struct container_live *l)
 		free(r);
 		return;
 	}
-	/* Requests that come before the shim has answered are told the state as it is stored. */
+	/*
+	 * Until the shim responds, requests see the stored state, which does not include `paused`.
+	 */
 	l->c->paused = l->c->status == CONTAINER_RUNNING && cgroup_frozen_at(CGROUP_ROOT, r->group);
 	op_queue(l, &r->op, NULL, NULL);
 }

@@ -1,6 +1,8 @@
 /*
- * Starting a container: its files and addresses, its shim, its endpoints, the clients that are
- * attached already, and then its program.
+ * Starting a container.
+ *
+ * The steps are: prepare its addresses and files, spawn its shim, connect its endpoints, connect
+ * the clients that are already attached, and execute its command.
  */
 #include <fcntl.h>
 #include <signal.h>
@@ -20,21 +22,21 @@
 #include "runtime/container/process/caps.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
 
-#define SPAWN_MS 60000 /* milliseconds for a shim to make a container */
+#define SPAWN_MS 60000 /* how long a shim may take to create the container */
 #define CODE_NOT_STARTED 128
 
 struct start {
 	struct op op;
-	bool again;     /* by the restart policy; given up if somebody has stopped it meanwhile */
-	bool restart;   /* the second half of a restart that somebody asked for */
-	bool by_policy; /* nobody has asked for it */
+	bool again;     /* a policy restart; skipped if the container was stopped since */
+	bool restart;   /* the second half of a requested restart */
+	bool by_policy; /* no client requested this start */
 	struct job job;
-	struct container *copy; /* the job's own */
+	struct container *copy; /* the job's private copy */
 	char *dir, *filters;
 	char *log_attributes;
-	struct engine_files *files; /* NULL: none */
+	struct engine_files *files; /* may be NULL */
 	bool dns;
-	int netns; /* of the container whose network it shares, or -1 */
+	int netns; /* network namespace of the container that it joins, or -1 */
 	struct shim_client client;
 	struct shim_fds fds;
 	struct cgroup_oom oom;
@@ -62,11 +64,11 @@ static void container_start_free(struct op *op)
 	cgroup_oom_close(&s->oom);
 }
 
-/* ---- Failing ---- */
+/* ---- Failure ---- */
 
 /*
- * Everything was given back, so now the failure is told. A restart that fails is not tried again,
- * unless what it needs is yet to come, as after a boot: another container, or the managers.
+ * Reports the failure after the cleanup. A failed restart is retried only if it is waiting for
+ * another container or for the managers, as after a reboot.
  */
 static void failed_end(void *arg)
 {
@@ -108,8 +110,7 @@ static void start_failed(struct start *s, int code, const struct err *err, int e
 		return;
 	}
 	/*
-	 * The shim lives, or is being looked after: the failure is told when the container has
-	 * ended.
+	 * A shim exists or is being cleaned up, so report the failure after the container's exit.
 	 */
 	l->exit_op = &s->op;
 	l->exit_then = failed_stopped;
@@ -118,7 +119,7 @@ static void start_failed(struct start *s, int code, const struct err *err, int e
 		container_signal(l, SIGKILL, true);
 }
 
-/* ---- The last step: the program ---- */
+/* ---- The last step: executing the command ---- */
 
 static void start_started(void *arg, int status, int exit_code, const struct err *err)
 {
@@ -132,10 +133,7 @@ static void start_started(void *arg, int status, int exit_code, const struct err
 	}
 	c->status = CONTAINER_RUNNING;
 	c->pid = s->state.pid;
-	/*
-	 * The shim may have told of the start already. In any case it comes after the end of the
-	 * run before.
-	 */
+	/* Keep the start time that the shim reported, unless it is not after the previous exit. */
 	if (c->started_ns <= c->finished_ns)
 		c->started_ns = clock_wall_ns();
 	c->finished_ns = 0;
@@ -149,7 +147,7 @@ static void start_started(void *arg, int status, int exit_code, const struct err
 	container_event(l, "start", NULL, NULL);
 	if (s->restart)
 		container_event(l, "restart", NULL, NULL);
-	if (c->stopped_by_user) /* it was killed while it was being started */
+	if (c->stopped_by_user) /* it was killed during the start */
 		container_signal(l, SIGKILL, true);
 	op_end(&s->op, 0, NULL);
 }
@@ -206,7 +204,7 @@ static void start_spawned(struct job *j)
 	network_container_connect(l->engine, l->c, netns, udp, tcp, start_connected, s);
 }
 
-/* ---- The job: files, filter, shim ---- */
+/* ---- The job: files, seccomp filter and shim ---- */
 
 static int set_filter(struct start *s, const struct spec *spec, struct shim_config *shim,
 		      struct err *e)
@@ -214,7 +212,7 @@ static int set_filter(struct start *s, const struct spec *spec, struct shim_conf
 	uint64_t caps = 0;
 	int rc = 0;
 
-	if (spec->linux_.seccomp.default_action) /* the shim compiles a user's own profile */
+	if (spec->linux_.seccomp.default_action) /* the shim compiles custom profiles */
 		return 0;
 	if (s->copy->host.privileged)
 		return 0;
@@ -311,7 +309,7 @@ static void start_prepared(void *arg, int status, const struct err *err)
 	job_start(e->config.loop, &s->job);
 }
 
-/* ---- Other containers that have to run first ---- */
+/* ---- Containers that must be running first ---- */
 
 static int other_find(struct engine *e, const char *ref, const char *deed, struct container **ret,
 		      struct err *err)
@@ -404,7 +402,7 @@ static void start_run(struct op *op)
 		return;
 	}
 	if (c->files && !start_of(op)->files) {
-		/* A restart that somebody asked for has ended it, and goes no further. */
+		/* If a requested restart has stopped it, the restart ends here. */
 		if (c->status == CONTAINER_RESTARTING) {
 			c->status = CONTAINER_EXITED;
 			c->starts_again = false;
@@ -427,7 +425,7 @@ static void start_run(struct op *op)
 		return;
 	}
 	(void)restart_cancel(l);
-	if (start_of(op)->restart) { /* also after a user's start: see engine_container_start() */
+	if (start_of(op)->restart) { /* as in engine_container_start() */
 		l->restart_delay_ms = 0;
 		c->restart_count = 0;
 	}
@@ -461,7 +459,7 @@ void engine_container_start_files(struct engine *e, struct container *c, struct 
 void engine_container_start(struct engine *e, struct container *c, engine_done done, void *arg)
 {
 	(void)e;
-	/* A user's start resets the count of restarts. */
+	/* A user's start resets the restart count. */
 	c->live->restart_delay_ms = 0;
 	if (c->status != CONTAINER_RUNNING)
 		c->restart_count = 0;
@@ -476,7 +474,7 @@ struct op *container_start_again(void)
 	return &s->op;
 }
 
-/* The reason is in the container's error. */
+/* There is no callback, so a failure shows only in the container's error field. */
 void container_queue_start(struct container_live *l)
 {
 	struct start *s = start_new();

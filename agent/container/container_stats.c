@@ -1,6 +1,8 @@
 /*
- * What a container uses, measured once a second on the pool for all clients that follow it. The
- * sampler lives as long as there are clients, and may outlive its container by one measurement.
+ * Container statistics.
+ *
+ * One sampler per container reads its usage once a second on the thread pool, for all subscribers.
+ * It exists while there are subscribers, and may outlive the container by one sample.
  */
 #include <fcntl.h>
 #include <inttypes.h>
@@ -15,7 +17,7 @@
 #include "runtime/container/cgroup/cgroup.h"
 
 #define INTERVAL_MS 1000
-#define PROC_MAX (1u << 20) /* bytes of a file of /proc */
+#define PROC_MAX (1u << 20) /* largest /proc file that is read, in bytes */
 
 struct engine_stats {
 	struct sampler *sampler;
@@ -27,23 +29,20 @@ struct engine_stats {
 struct sampler {
 	struct job job;
 	struct engine *engine;
-	struct container_live *live; /* NULL: no client follows any more */
+	struct container_live *live; /* NULL once the sampler has stopped */
 	struct engine_stats *clients, *walk_next;
 	size_t n_clients;
 	uv_timer_t timer;
 	bool busy, closed;
-	/* These belong to the job while it is busy. */
+	/* The job owns these while `busy` is set. */
 	char *group;
-	int64_t pid; /* 0: it is in the host's network */
+	int64_t pid; /* 0 if it uses the host network */
 	struct engine_sample sample;
 };
 
 /* ---- The job ---- */
 
-/*
- * The first line of /proc/stat: what the processors did. Guests are part of the user's time, and
- * not counted twice.
- */
+/* Reads the host's CPUs, memory and CPU time. Guest time is skipped, as user time includes it. */
 static void read_host(struct engine_sample *s)
 {
 	auto_buf text = BUF_INIT(PROC_MAX);
@@ -94,7 +93,7 @@ static void sample_run(struct job *j)
 
 	*to = (struct engine_sample){0};
 	if (cgroup_open(CGROUP_ROOT, s->group, &g, NULL) < 0)
-		return; /* it has ended meanwhile */
+		return; /* the container has exited */
 	cgroup_stats_read(&g, &to->use);
 	cgroup_io_read(&g, &to->io);
 	to->v2 = g.v2;
@@ -106,7 +105,7 @@ static void sample_run(struct job *j)
 	to->running = true;
 }
 
-/* ---- On the loop ---- */
+/* ---- On the event loop ---- */
 
 static void sampler_free(struct sampler *s)
 {
@@ -159,7 +158,7 @@ static void stats_on_tick(uv_timer_t *t)
 	const struct container *c = s->live->c;
 
 	if (s->busy)
-		return; /* the pool is late: this second is skipped */
+		return; /* the last sample is still pending, so skip this one */
 	if (c->status != CONTAINER_RUNNING) {
 		s->sample = (struct engine_sample){0};
 		stats_deliver(s);
@@ -239,7 +238,7 @@ void stats_end(struct container_live *l)
 	if (!s)
 		return;
 	sampler_stop(s);
-	engine_hold(s->engine); /* `s` stays until its timer is closed */
+	engine_hold(s->engine); /* `s` stays valid until its timer is closed */
 	for (struct engine_stats *c = s->clients; c; c = s->walk_next) {
 		s->walk_next = c->next;
 		c->ops->end(c->arg);

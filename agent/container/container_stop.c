@@ -1,5 +1,5 @@
 /*
- * Ending a container, signals, and the size of its terminal.
+ * Stopping, restarting and signalling a container, and resizing its terminal.
  */
 #include <errno.h>
 #include <signal.h>
@@ -9,7 +9,7 @@
 #include "agent/engine/shim_link.h"
 #include "runtime/container/shim/shim_config.h"
 
-#define DEATH_MS 30000 /* milliseconds from SIGKILL to the end */
+#define DEATH_MS 30000 /* how long to wait for the exit after SIGKILL */
 
 static void on_no_death(uv_timer_t *t)
 {
@@ -119,7 +119,7 @@ static void stop_run(struct op *op)
 			op_end(op, -EALREADY, NULL);
 		return;
 	}
-	/* Written down, so that it starts again even if this daemon dies before. */
+	/* Store the intent, so that a restart completes even if the daemon crashes. */
 	c->starts_again = s->again;
 	c->stopped_by_user = !s->again;
 	container_save(op->live);
@@ -155,7 +155,7 @@ void engine_container_restart(struct engine *e, struct container *c, int signal,
 	stop_queue(c, signal, grace_s, true, done, arg);
 }
 
-/* ---- Kill and resize: at once, whatever is queued ---- */
+/* ---- Kill and resize, which bypass the operation queue ---- */
 
 struct request {
 	struct deferred deferred;
@@ -217,7 +217,7 @@ static struct request *request_new(struct container *c, int signal, engine_done 
 	return r;
 }
 
-/* As with docker, a request for SIGKILL is answered when the container has ended. */
+/* As in Docker, a SIGKILL request completes when the container has exited. */
 static void killed_ended(void *arg, int exit_code, const char *error)
 {
 	struct request *r = arg;
@@ -234,13 +234,16 @@ static void request_answered(void *arg, int status, int exit_code, const struct 
 	struct container *c;
 
 	(void)exit_code;
-	/* The shim ended with its container before it answered, which is what was asked for. */
+	/*
+	 * For a signal, losing the shim is no error: it exited with its container before
+	 * responding.
+	 */
 	if (status < 0 && (status != -ECONNRESET || !r->signal)) {
 		r->err = *err;
 		r->err.code = status;
 	} else if (r->signal == SIGKILL && engine_container_find(r->engine, r->id, &c, NULL) == 0) {
 		(void)engine_wait(r->engine, c, WAIT_NOT_RUNNING, killed_ended, r);
-		engine_release(r->engine); /* a daemon that stops does not wait for that */
+		engine_release(r->engine); /* shutdown does not wait for the exit */
 		return;
 	}
 	request_end(r);

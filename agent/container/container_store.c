@@ -1,5 +1,5 @@
 /*
- * Containers as they are kept: one JSON document each in containers.db.
+ * Stores each container as one JSON document in containers.db.
  */
 #include <string.h>
 
@@ -97,7 +97,7 @@ static int load_one(void *arg, const char *id, const char *doc, size_t n, struct
 	struct engine *e = arg;
 	struct container *c = xcalloc(1, sizeof *c);
 
-	/* A container that cannot be read must not keep the others from running. */
+	/* An unreadable record must not keep the other containers from running. */
 	if (json_read(&container_table, doc, n, c, err) < 0 || strcmp(c->id, id) != 0) {
 		log_error("the stored container %s is left out, since it cannot be read: %s", id,
 			  err_text(err));

@@ -1,6 +1,8 @@
 /*
- * The host's ps for a container: it runs on the pool, and only the lines about the container's
- * processes are shown. Their ids come from its control group.
+ * Lists a container's processes.
+ *
+ * The host's ps runs on the thread pool, and its output is filtered by the PIDs in the container's
+ * cgroup.
  */
 #include <string.h>
 
@@ -10,8 +12,8 @@
 #include "runtime/container/cgroup/cgroup.h"
 #include "runtime/container/process/ps.h"
 
-#define PIDS_MAX (1u << 20)   /* bytes of process ids */
-#define PIDS_TEXT (64u << 10) /* characters of them in one argument; ps is not told of more */
+#define PIDS_MAX (1u << 20)   /* bytes of PIDs */
+#define PIDS_TEXT (64u << 10) /* longest -q argument; beyond it, -q is omitted */
 
 struct top {
 	struct job job;
@@ -35,7 +37,7 @@ static void top_add_row(void *arg, const struct ps_row *r)
 	}
 }
 
-/* "-q1,2,3" makes ps show these processes, whatever else is asked. */
+/* Builds "-q1,2,3", which restricts ps to these processes whatever else is requested. */
 static int pids_text(const struct buf *pids, struct buf *ret)
 {
 	const pid_t *v = (const pid_t *)pids->p;
@@ -60,7 +62,7 @@ static int run_ps(struct top *t, const struct buf *pids, struct buf *table, stru
 	memcpy(all, argv.v, argv.n * sizeof *all);
 	if (buf_status(&only) == 0)
 		rc = ps_run(all, LIMIT_PS_MS, table, e);
-	/* Some options exclude -q. Then ps chooses the processes, and its lines are filtered. */
+	/* Some options conflict with -q. Then run ps without it, and rely on the filter. */
 	if (rc == -EINVAL || buf_status(&only) < 0) {
 		all[1] = all[0];
 		buf_reset(table);
@@ -126,7 +128,7 @@ void engine_container_top(struct engine *e, struct container *c, const char *arg
 	t->group = container_group(c->live);
 	t->job.run = top_run;
 	t->job.done = top_done;
-	/* A refusal is answered later as well, never from within the call. */
+	/* Errors also go through the job, so that `done` is never called synchronously. */
 	t->job.status = container_check_runs(c, &t->job.err);
 	if (t->job.status == 0)
 		t->job.status = ps_args_check(t->args, &t->job.err);

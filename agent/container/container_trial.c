@@ -1,6 +1,8 @@
 /*
- * Tries what a new container is to be started with, by the rules of the shim, the kernel and the
- * seccomp library. So what cannot work is refused now, and not at each start.
+ * A dry run of a new container's start.
+ *
+ * It checks the spec against the rules of the shim, the kernel and libseccomp, so that an unusable
+ * container is rejected at creation rather than at every start.
  */
 #include <string.h>
 #include <sys/resource.h>
@@ -11,16 +13,13 @@
 #include "base/limits/container.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
 
-/*
- * Bytes of arguments and environment: what Linux always takes, what it never takes, and what it
- * adds.
- */
+/* Bytes of arguments and environment: what Linux always accepts, its maximum, and its overhead. */
 #define EXEC_LEAST (128u << 10)
 #define EXEC_MOST (6u << 20)
 #define EXEC_OWN 256
 
 /*
- * The size of arguments and environment that the kernel takes, by the limit of the stack:
+ * Returns the kernel's limit on arguments and environment, which depends on the stack limit. See
  * execve(2).
  */
 static size_t exec_max(const struct spec_process *p)
@@ -65,7 +64,7 @@ static int program_check(const struct spec_process *p, struct err *err)
 				      total >> 10, max >> 10);
 }
 
-/* The shim reads the specification from a file, within its own bounds. */
+/* Checks that the spec is within the limits that the shim applies when it parses the file. */
 static int file_check(const struct spec *spec, struct err *err)
 {
 	auto_buf text = BUF_INIT(LIMIT_SPEC_JSON);
@@ -76,7 +75,7 @@ static int file_check(const struct spec *spec, struct err *err)
 		return err_set(err, -EMSGSIZE,
 			       "the container's configuration is larger than %u KiB",
 			       LIMIT_SPEC_JSON >> 10);
-	if (text.len <= LIMIT_SPEC_LIST) /* no list in it can be too long */
+	if (text.len <= LIMIT_SPEC_LIST) /* too short for any list to exceed the limit */
 		return spec_validate(spec, err);
 	rc = spec_parse(text.p, text.len, SPEC_STRICT, &again, err);
 	if (rc == 0)

@@ -1,8 +1,9 @@
 /*
- * Containers that are being made, or whose making was cut short. A file in the container's folder
- * marks them, from before anything is made until the container's record is durable. It names the
- * volumes that are made for this container alone. Without that file nothing is ever removed as a
- * leftover, since a lost database must not cost the containers' files.
+ * Crash safety for container creation.
+ *
+ * A marker file exists in the container's directory from before anything else is created until its
+ * record is durable. The file lists the container's anonymous volumes. Only marked directories are
+ * ever removed as leftovers, so that losing the database does not lose the containers' files.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -20,7 +21,9 @@
 #define UNMADE "being-made"
 #define NAMES_MAX (1u << 20)
 
-/* CONTAINERS/.ID: the folder's name before it has the mark, and again once it has lost it. */
+/*
+ * Returns CONTAINERS/.ID, the directory's name before it is marked and while it is being deleted.
+ */
 static char *hidden_dir(const char *dir)
 {
 	const char *id = strrchr(dir, '/') + 1;
@@ -85,8 +88,8 @@ int unmade_undo(const struct engine *e, const char *id, struct err *err)
 			return rc;
 	}
 	/*
-	 * The mark goes last, together with its folder and in one step. Whatever interrupts this,
-	 * it is tried again.
+	 * The marker goes last, atomically with its directory, so an interrupted cleanup is
+	 * retried.
 	 */
 	rc = snapshot_remove(e->images, id, err);
 	if (rc == 0 && rename(dir, hidden) < 0 && errno != ENOENT)

@@ -1,7 +1,8 @@
 /*
- * Changes limits and restart policy of a container. A running container's control group is changed
- * first, on the pool. If the kernel refuses any of it, or it cannot be stored, the old limits are
- * written again. So it is all or nothing.
+ * Updates a container's resource limits and restart policy.
+ *
+ * A running container's cgroup is changed first, on the thread pool. If the kernel rejects any
+ * value or the record cannot be stored, the old limits are restored, so the update is atomic.
  */
 #include <errno.h>
 #include <string.h>
@@ -46,7 +47,7 @@ static void end(struct update *u, int status, struct err *e)
 	op_end(&u->op, status, e);
 }
 
-/* ---- What is to be written: only what changes ---- */
+/* ---- Computing the changed values ---- */
 
 static bool update_same(const char *a, const char *b)
 {
@@ -66,7 +67,7 @@ static void drop_same(struct spec_resources *a, struct spec_resources *b)
 		drop_memory(&a->memory);
 		drop_memory(&b->memory);
 	}
-	/* It does not change, and v2 refuses this value. */
+	/* Swappiness cannot be updated, and cgroup v2 rejects it. */
 	a->memory.swappiness = b->memory.swappiness = SPEC_UNSET;
 	if (a->cpu.shares == b->cpu.shares)
 		a->cpu.shares = b->cpu.shares = SPEC_UNSET;
@@ -78,7 +79,7 @@ static void drop_same(struct spec_resources *a, struct spec_resources *b)
 		a->pids.limit = b->pids.limit = SPEC_UNSET;
 }
 
-/* An empty line removes a set; NULL is not written. */
+/* Drops an unchanged cpuset. NULL is not written, and an empty line clears the set. */
 static void drop_same_set(char **a, char **b)
 {
 	bool equal = update_same(*a, *b);
@@ -103,7 +104,7 @@ static void resources_make(struct update *u)
 	drop_same_set(&u->now.cpu.mems, &u->before.cpu.mems);
 }
 
-/* ---- On the pool ---- */
+/* ---- On the thread pool ---- */
 
 static int update_apply(struct update *u, struct err *e)
 {
@@ -136,7 +137,7 @@ static void back_run(struct job *j)
 	cgroup_done(&g);
 }
 
-/* ---- On the loop ---- */
+/* ---- On the event loop ---- */
 
 static void back_done(struct job *j)
 {
@@ -178,7 +179,9 @@ static void apply_done(struct job *j)
 {
 	struct update *u = update_of(j);
 
-	/* Without a group it has ended meanwhile. Its next start uses the new limits. */
+	/*
+	 * A missing cgroup means that the container has exited. Its next start uses the new limits.
+	 */
 	if (j->status < 0 && j->status != -ENOENT)
 		end(u, j->status, &j->err);
 	else

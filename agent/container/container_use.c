@@ -1,5 +1,5 @@
 /*
- * What the containers of tasks have used so far: one job for all of them.
+ * Reads the CPU and memory usage of task containers, all in one job.
  */
 #include <string.h>
 
@@ -13,12 +13,12 @@ struct using
 	struct job job;
 	struct engine *engine;
 	struct container_uses uses;
-	struct strs groups; /* one each */
+	struct strs groups; /* the cgroup of each entry in `uses` */
 	engine_used done;
 	void *arg;
 };
 
-/* As in docker stats, page cache that could be dropped at once is not counted. */
+/* As in `docker stats`, inactive page cache is not counted. */
 static uint64_t memory_of(const struct cgroup_stats *s)
 {
 	uint64_t idle = 0;
@@ -44,7 +44,7 @@ static void using_run(struct job *j)
 		struct container_use *use = &u->uses.v[i];
 
 		if (cgroup_open(CGROUP_ROOT, u->groups.v[i], &g, NULL) < 0)
-			continue; /* it has ended meanwhile */
+			continue; /* the container has exited */
 		*stats = (struct cgroup_stats){0};
 		cgroup_stats_read(&g, stats);
 		cgroup_done(&g);

@@ -1,7 +1,8 @@
 /*
- * The volumes and bound folders of a container. They are made with it, mounted when it starts, and
- * unmounted when no container uses them any more. A container uses its volumes while it has a
- * runtime directory (live->dirty).
+ * A container's volumes and bind mounts.
+ *
+ * Volumes are created with the container, mounted when it starts, and unmounted when no container
+ * uses them. A container uses its volumes while it has a runtime directory (live->dirty).
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -23,7 +24,7 @@
 #include "runtime/container/root/path.h"
 #include "runtime/container/root/rootfs.h"
 
-/* The folder of "ROOT/NAME/_data"; free() it. */
+/* Returns "ROOT/NAME" for the source "ROOT/NAME/_data". The caller frees it. */
 static char *volume_dir(const struct container_mount *m)
 {
 	const char *slash = strrchr(m->source, '/');
@@ -31,7 +32,7 @@ static char *volume_dir(const struct container_mount *m)
 	return xstrndup(m->source, (size_t)(slash - m->source));
 }
 
-/* Making */
+/* ---- Creating ---- */
 
 static int make_volume(const struct container *c, const struct container_mount *m, const char *root,
 		       struct strs *ret_made, struct err *e)
@@ -47,7 +48,7 @@ static int make_volume(const struct container *c, const struct container_mount *
 			strmap_set(&v.labels, asked->volume->labels.v[i].key,
 				   asked->volume->labels.v[i].value);
 		if (asked->volume->driver)
-			v.options = asked->volume->driver->options; /* lent */
+			v.options = asked->volume->driver->options; /* borrowed */
 	}
 	if (!v.named)
 		strmap_set(&v.labels, VOLUME_ANONYMOUS, "");
@@ -59,8 +60,7 @@ static int make_volume(const struct container *c, const struct container_mount *
 }
 
 /*
- * -v makes a missing folder; --mount (HostConfig.Mounts) wants it to be there, unless it says
- * otherwise.
+ * -v (`older`) creates a missing directory. --mount requires it to exist unless told to create it.
  */
 static int make_folder(const struct container *c, const struct container_mount *m, bool older,
 		       struct err *e)
@@ -94,9 +94,9 @@ int container_volumes_make(const struct container *c, const char *root, struct s
 	return rc;
 }
 
-/* Filling */
+/* ---- Populating ---- */
 
-/* Two containers may be made with one new volume. */
+/* Two containers may be created concurrently with the same new volume. */
 static pthread_mutex_t fill_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static bool volumes_is_empty(const char *path)
@@ -133,7 +133,7 @@ static int fill_one(int root, const struct container *c, const struct container_
 	int rc;
 
 	if (from < 0)
-		return 0; /* the image has no such folder */
+		return 0; /* the image has no such directory */
 	to = open(m->source, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	rc = to < 0 ? err_sys(e, "cannot open %s", m->source) : rootfs_copy_up(from, to, true, e);
 	/* Only empty volumes are filled, so files that power loss truncates would stay that way. */
@@ -180,9 +180,9 @@ int container_volumes_fill(const struct container *c, const struct snapshot *s, 
 	return rc;
 }
 
-/* Starting */
+/* ---- Mounting ---- */
 
-/* Makes a file or a folder, like the one that will be mounted on it. */
+/* Creates a file or directory as a mount point. Returns an O_PATH descriptor or -errno. */
 static int make_target(const char *path, bool folder, struct err *e)
 {
 	int fd;
@@ -200,8 +200,8 @@ static int make_target(const char *path, bool folder, struct err *e)
 }
 
 /*
- * A part of a volume is opened within the volume, and mounted in the runtime directory from that
- * descriptor. So no link that another container writes can lead the mount out of the volume.
+ * Resolves the subpath within the volume and mounts it by descriptor, so that a symlink written by
+ * another container cannot redirect the mount out of the volume.
  */
 static int mount_subpath(const char *data, const char *subpath, const char *path, struct err *e)
 {
@@ -283,7 +283,7 @@ void container_volumes_tell(struct container_live *l, bool mounted)
 	}
 }
 
-/* Taking away */
+/* ---- Unmounting ---- */
 
 struct release {
 	struct job job;
@@ -307,7 +307,7 @@ static bool is_used(struct engine *e, const char *name)
 	return false;
 }
 
-/* A start that began meanwhile may need the mount. One that begins later mounts it again. */
+/* A start that began since may need the mount. One that begins later mounts it again. */
 static bool volumes_is_overtaken(void *arg)
 {
 	const struct release *r = arg;

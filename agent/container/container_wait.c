@@ -1,14 +1,14 @@
 /*
- * Waiting for a container: see engine_wait() in engine.h.
+ * Waiting for a container's exit or removal. See engine_wait() in agent/engine/engine.h.
  */
 #include "agent/container/container_watch.h"
 
 struct engine_wait {
 	struct deferred deferred;
 	struct engine *engine;
-	struct container_live *live; /* NULL once its answer is on its way */
+	struct container_live *live; /* NULL once the callback is scheduled */
 	enum engine_wait_for what;
-	engine_waited done; /* NULL: the caller has given up */
+	engine_waited done; /* NULL if cancelled */
 	void *arg;
 	int exit_code;
 	char *error;
@@ -38,14 +38,11 @@ static void unlink_wait(struct engine_wait *w)
 	w->prev = w->next = NULL;
 }
 
-/* The answer comes from the loop, even if there was nothing to wait for. */
+/* Schedules the callback, which is never synchronous, even if there was nothing to wait for. */
 static void wait_answer_later(struct engine_wait *w, const struct container *c)
 {
 	w->exit_code = c->exit_code;
-	/*
-	 * Exit code and error, unless it was the removal that was waited for: whoever tried to
-	 * start it hears why that failed.
-	 */
+	/* A wait for removal gets no error, because the start request already reports a failure. */
 	w->error = w->what == WAIT_REMOVED ? NULL : xstrdup(c->error);
 	w->live = NULL;
 	w->deferred.run = wait_answer;
@@ -84,7 +81,7 @@ void engine_wait_cancel(struct engine_wait *w)
 	w->done = NULL;
 }
 
-/* An exit answers everybody except those who wait for the removal. The removal answers all. */
+/* An exit wakes all waiters except those waiting for removal. A removal wakes all. */
 void waits_wake(struct container_live *l, enum engine_wait_for what)
 {
 	struct engine_wait *w = l->waits;
@@ -100,7 +97,7 @@ void waits_wake(struct container_live *l, enum engine_wait_for what)
 	}
 }
 
-/* The daemon stops: nobody is answered any more. */
+/* Frees the remaining waiters without calling them. */
 void waits_drop(struct container_live *l)
 {
 	for (struct engine_wait *next, *w = l->waits; w; w = next) {

@@ -1,6 +1,8 @@
 /*
- * Those who watch a container while it lives: clients that wait for it, read its log or follow its
- * statistics, and the daemon itself, for its health and memory.
+ * Observers of a container.
+ *
+ * Clients wait for it, read its log or follow its statistics. The daemon watches its health and OOM
+ * kills. The lifecycle code notifies all of them through these functions.
  */
 #pragma once
 
@@ -15,28 +17,23 @@ void waits_drop(struct container_live *l);
 /* ---- container_logs.c ---- */
 
 void logs_ended(struct container_live *l);
-void logs_detach_all(struct container_live *l); /* it is removed */
-void logs_close_all(struct container_live *l);  /* the daemon stops */
+void logs_detach_all(struct container_live *l); /* on removal */
+void logs_close_all(struct container_live *l);  /* at shutdown */
 
 /* ---- container_stats.c ---- */
 
-void stats_end(struct container_live *l); /* it is removed, or the daemon stops */
+void stats_end(struct container_live *l); /* on removal or at shutdown */
 
-/*
- * ---- container_health.c ---- A new run begins as "starting". After a restart of the daemon the
- * status stays. Nothing happens for a container without a health check.
- */
+/* ---- container_health.c ---- */
+/* Starts the health check, if there is one. `new_run` resets the status to "starting". */
 void health_start(struct container_live *l, bool new_run);
-/*
- * The container has ended or is paused, or the daemon stops. A probe that is under way does not
- * count.
- */
+/* Stops checking after an exit, on pause or at shutdown. A probe in progress is discarded. */
 void health_stop(struct container_live *l);
 void health_probe_ended(struct exec_live *x);
 
 /* ---- container_oom.c ---- */
 
-/* It runs from now on. `group` is taken; nothing happens if it is not open. */
+/* Starts watching for OOM kills and takes ownership of `group`. Does nothing if it is not open. */
 void container_oom_begin(struct container_live *l, struct cgroup_oom *group);
 void container_oom_tell(struct container_live *l);
 void container_oom_end(struct container_live *l);

@@ -1,5 +1,5 @@
 /*
- * See containers.h.
+ * Startup and shutdown of the container module. See containers.h.
  */
 #include "agent/container/containers.h"
 
@@ -18,7 +18,7 @@
 #include "base/log.h"
 #include "runtime/image/snapshot/snapshot.h"
 
-#define END_MS 5000 /* for processes of unknown containers to end */
+#define END_MS 5000 /* how long to wait for the processes of unknown containers to exit */
 
 static const char *const migrations[] = {
 	DB_DOCS("containers"),
@@ -115,7 +115,7 @@ void containers_count(const struct engine *e, struct engine_info *ret)
 	}
 }
 
-/* ---- What a daemon that died has left ---- */
+/* ---- Leftovers from a crash ---- */
 
 static void run_dirs_of_nobody(const struct engine *e, struct strs *ret)
 {
@@ -167,7 +167,7 @@ void containers_left_done(struct containers_left *left)
 	strs_done(&left->unmade);
 }
 
-/* ---- The daemon stops ---- */
+/* ---- Shutdown ---- */
 
 static void container_close(struct container_live *l)
 {

@@ -1,37 +1,31 @@
 /*
- * All containers of a host: opening them with the daemon, finding them again, letting them go.
- * Called by agent/host.c.
+ * Startup and shutdown of the container module, called by agent/host.c.
  */
 #pragma once
 
 #include "agent/engine/engine_impl.h"
 
-/* What a crash has left of containers. */
+/* Leftovers from a crash. */
 struct containers_left {
-	struct strs strangers; /* runtime directories of containers that are not known */
-	struct strs unmade;    /* containers whose making was cut short */
+	struct strs strangers; /* runtime directories of unknown containers */
+	struct strs unmade;    /* IDs of containers whose creation was interrupted */
 };
 
-/* Opens their database and reads it. Blocks. containers_free() also after a failure. */
+/* Opens and loads containers.db. It blocks. Call containers_free() even after a failure. */
 int containers_open(struct engine *e, struct err *err);
-/*
- * Finds out what became of the containers, and of processes executed in them, while no daemon ran.
- */
+/* Finds out what happened to the containers and their execs while the daemon was down. */
 void containers_restore(struct engine *e);
 void containers_left_find(struct engine *e, struct containers_left *ret);
-/* On the pool. What cannot be removed is logged and stays. */
+/* Removes the leftovers, on the thread pool. Failures are logged. */
 void containers_left_remove(struct engine *e, const struct containers_left *left);
 void containers_left_done(struct containers_left *left);
 
-/* Adds their numbers. */
+/* Adds the container counts to `ret`. */
 void containers_count(const struct engine *e, struct engine_info *ret);
 
-/*
- * The daemon stops, in three steps. First, streams end, and nobody waits for a container's end any
- * more.
- */
+/* Shutdown, step 1: ends log and statistics streams, and operations that wait for an exit. */
 void containers_close(struct engine *e);
-/* Second, once no operation runs: all that watch containers end, and the links to their shims. */
+/* Step 2, once no operation is running: stops all observers and closes the shim connections. */
 void containers_let_go(struct engine *e);
-/* Last, memory is freed. The containers run on. */
+/* Step 3: frees the memory. The containers keep running. */
 void containers_free(struct engine *e);

@@ -1,7 +1,8 @@
 /*
- * Processes executed in containers, as they are remembered: making, finding, ending and forgetting
- * them. Each has a shim and a runtime directory of its own, so it depends neither on the daemon nor
- * on the container's shim. exec_start.c starts them.
+ * Exec instances: creating, finding, ending and discarding them.
+ *
+ * Each exec has its own shim and runtime directory, so it depends on neither the daemon nor the
+ * container's shim. exec_start.c starts them.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -59,7 +60,7 @@ struct exec_live *exec_new(struct container_live *l, struct engine_exec *config)
 	return x;
 }
 
-/* ---- Forgetting ---- */
+/* ---- Discarding ---- */
 
 struct dir_removal {
 	struct job job;
@@ -104,7 +105,7 @@ static void exec_free(struct exec_live *x)
 	free(x);
 }
 
-/* `at` is its place in the container's list. */
+/* `at` is the link to the exec in the container's list. */
 static void exec_take_out(struct container_live *l, struct exec_live **at)
 {
 	struct exec_live *x = *at;
@@ -152,7 +153,7 @@ void execs_drop(struct container_live *l)
 		exec_take_out(l, &l->execs);
 }
 
-/* The oldest one that does not run; with `ended_before_ns`, only one that ended before that. */
+/* Finds the oldest idle exec. If `ended_before_ns` is set, it must have exited before then. */
 static struct exec_live **oldest(struct container_live *l, int64_t ended_before_ns)
 {
 	struct exec_live **at = &l->execs;
@@ -169,7 +170,7 @@ static struct exec_live **oldest(struct container_live *l, int64_t ended_before_
 	return at;
 }
 
-/* Forgets those that ended long ago and, at the bound, the oldest that does not run. */
+/* Discards expired execs and, at the limit, the oldest ones that are not running. */
 static void exec_forget_old(struct container_live *l)
 {
 	int64_t kept_since = clock_wall_ns() - (int64_t)LIMIT_EXEC_KEPT_MS * NS_PER_MS;
@@ -181,7 +182,7 @@ static void exec_forget_old(struct container_live *l)
 		exec_take_out(l, at);
 }
 
-/* ---- Its end ---- */
+/* ---- Events and exit ---- */
 
 void exec_event(struct exec_live *x, const char *action)
 {
@@ -222,7 +223,7 @@ void exec_ended(struct exec_live *x, int exit_code, int64_t finished_ns)
 		exec_event(x, "exec_die");
 	attaches_exited(&x->attaches);
 	if (x->x.probe)
-		health_probe_ended(x); /* may free it */
+		health_probe_ended(x); /* may free `x` */
 }
 
 static void exec_held_closed(void *arg)
@@ -246,7 +247,7 @@ void execs_let_go(struct container_live *l)
 	}
 }
 
-/* ---- The calls ---- */
+/* ---- Public functions ---- */
 
 static int check_runs(const struct container *c, struct err *err)
 {

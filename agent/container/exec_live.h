@@ -1,5 +1,5 @@
 /*
- * Processes executed in a container, as exec*.c and the health check use them.
+ * The runtime state of an exec, shared by the exec files and the health check.
  */
 #pragma once
 
@@ -9,36 +9,37 @@
 struct exec_live {
 	struct engine_exec x;
 	struct engine *engine;
-	struct container_live *live; /* NULL once it is gone */
+	struct container_live *live; /* NULL once it is discarded */
 	UT_hash_handle hh;
-	struct exec_live *next; /* of the same container */
-	struct link *link;      /* to its shim, while there is one */
+	struct exec_live *next; /* next exec of the same container */
+	struct link *link;      /* connection to its shim, or NULL */
 	struct attaches attaches;
-	uint32_t rows, cols;     /* of its terminal */
-	unsigned busy;           /* number of jobs and requests that will come back to it */
-	struct monitor *monitor; /* the health check that waits for it, if it is a probe */
+	uint32_t rows, cols;     /* terminal size */
+	unsigned busy;           /* pending jobs and requests that refer to it */
+	struct monitor *monitor; /* for a probe, the health check that waits for it */
 };
 
-char *exec_run_dir(const struct engine *e, const char *id); /* "DIR/execs/ID"; free() it */
-/* Both move their argument. The first also tells that it was made. */
+/* Returns "EXEC-ROOT/execs/ID". The caller frees it. */
+char *exec_run_dir(const struct engine *e, const char *id);
+/* Both move their struct argument. exec_make() also assigns an ID and emits "exec_create". */
 struct exec_live *exec_make(struct container_live *l, struct exec_config *config, bool probe);
 struct exec_live *exec_new(struct container_live *l, struct engine_exec *x);
-/* Forgets it now, or as soon as it is no longer busy. */
+/* Discards the exec. It is freed as soon as it is no longer busy. */
 void exec_forget(struct exec_live *x);
-/* It is no longer busy: frees it if it was to be forgotten. */
+/* Decrements `busy`, and frees a discarded exec when that reaches 0. */
 void exec_unbusy(struct exec_live *x);
 void exec_ended(struct exec_live *x, int exit_code, int64_t finished_ns);
 void exec_event(struct exec_live *x, const char *action);
-/* In docker's form, with the command: "exec_start: sh -c ls". */
+/* Emits an event that includes the command, in Docker's format: "exec_start: sh -c ls". */
 void exec_command_event(struct exec_live *x, const char *action);
-/* Takes over the connection to its shim. -errno leaves `client` as it is. */
+/* Takes over the connection to its shim. On failure, `client` is unchanged. */
 int exec_adopt(struct exec_live *x, struct shim_client *client);
 void exec_drop_link(struct exec_live *x);
 
-/* ---- All of a container ---- */
+/* ---- All execs of a container ---- */
 
-void execs_drop(struct container_live *l);   /* the container is removed */
-void execs_let_go(struct container_live *l); /* the daemon stops */
-void execs_free(struct container_live *l);   /* memory alone: the processes run on */
-/* Finds all of the host again after a start of the daemon. */
+void execs_drop(struct container_live *l);   /* on removal */
+void execs_let_go(struct container_live *l); /* at shutdown */
+void execs_free(struct container_live *l);   /* frees memory; the processes keep running */
+/* Restores all execs on the host after a daemon restart. */
 void execs_restore(struct engine *e);

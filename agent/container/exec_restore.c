@@ -1,6 +1,5 @@
 /*
- * Finds the processes executed in containers again after a start of the daemon. Those that ended
- * meanwhile still have their exit status.
+ * Restores execs after a daemon restart, including the exit status of those that have exited.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -32,12 +31,12 @@ static void exec_restore_run(struct job *j)
 	struct restore *r = container_of(j, struct restore, job);
 
 	j->status = shim_find(r->dir, CONNECT_MS, &r->client, &r->state, &j->err);
-	/* Nobody waits any more for a process that had not begun. */
+	/* Abort a process that had not started, because its client is gone. */
 	if (j->status == 0 && r->state.phase == SHIM_CREATED)
 		(void)shim_abort(&r->client, CONNECT_MS, &j->err);
 	if (j->status == 0)
 		j->status = shim_subscribe(&r->client, CONNECT_MS, &j->err);
-	/* Nobody waits any more for a probe. The container's health is checked again. */
+	/* Kill a leftover probe. The health check runs a new one. */
 	if (j->status == 0 && r->probe) {
 		(void)shim_kill(&r->client, SIGKILL, true, CONNECT_MS, &j->err);
 		(void)shim_await_gone(r->dir, CONNECT_MS);
@@ -86,7 +85,7 @@ static void exec_restore_start(struct exec_live *x)
 	job_start(x->engine->config.loop, &r->job);
 }
 
-/* Reads its record, if its container still exists. */
+/* Reads the exec's record. Returns false if it is unusable or its container is gone. */
 static bool exec_read_record(const struct engine *e, const char *id, struct engine_exec *ret)
 {
 	auto_free char *dir = exec_run_dir(e, id);

@@ -1,6 +1,8 @@
 /*
- * Executing a process in a container: its documents, its shim, its clients, and then its program;
- * and what its shim says later.
+ * Starting an exec.
+ *
+ * The steps are: write its runtime directory, spawn its shim, connect its clients, and execute its
+ * command. This file also handles the shim's later messages.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -16,8 +18,8 @@
 #include "base/file.h"
 #include "base/id.h"
 
-#define SPAWN_MS 60000       /* milliseconds for a shim to make the process */
-#define CODE_NOT_STARTED 126 /* as with docker */
+#define SPAWN_MS 60000       /* how long a shim may take to create the process */
+#define CODE_NOT_STARTED 126 /* as in Docker */
 #define CODE_LOST 255
 #define RECORD_MAX (1u << 20)
 
@@ -27,7 +29,7 @@ struct exec_start {
 	engine_done done;
 	void *arg;
 	char *container_dir, *dir;
-	struct container_config *container; /* the job's own, as is `record` */
+	struct container_config *container; /* this and `record` are the job's private copies */
 	struct engine_exec *record;
 	int target;
 	uint32_t rows, cols;
@@ -52,7 +54,7 @@ static void exec_start_free(struct exec_start *s)
 	engine_release(e);
 }
 
-/* Its clients hear the reason before their streams end. */
+/* Calls `done` first, so that clients learn the reason before their streams end. */
 static void start_end(struct exec_start *s, int status, const struct err *err)
 {
 	struct err own = status < 0 ? *err : ERR_INIT;
@@ -65,7 +67,7 @@ static void start_end(struct exec_start *s, int status, const struct err *err)
 	exec_start_free(s);
 }
 
-/* ---- What its shim says ---- */
+/* ---- Messages from the shim ---- */
 
 static bool exec_on_frame(void *arg, const struct shim_frame *f)
 {
@@ -76,7 +78,7 @@ static bool exec_on_frame(void *arg, const struct shim_frame *f)
 	if (f->type != SHIM_EXITED || shim_get_state(f, &state, &mask) < 0)
 		return true;
 	exec_drop_link(x);
-	/* Its end is part of the answer to its start. */
+	/* An exit before the start is reported as a failure of the start. */
 	if (x->x.status == EXEC_RUNNING)
 		exec_ended(x, (int)state.exit_code, state.finished_ns);
 	return true;
@@ -112,7 +114,7 @@ static void exec_lost_done(struct job *j)
 	engine_release(e);
 }
 
-/* The process has died with its shim, unless it had ended before. */
+/* The process died with its shim, unless it had already exited. */
 static void exec_on_lost(void *arg)
 {
 	struct exec_live *x = arg;
@@ -135,7 +137,7 @@ int exec_adopt(struct exec_live *x, struct shim_client *client)
 	return link_new(&x->link, x->engine->config.loop, client, &ops, x);
 }
 
-/* ---- The start ---- */
+/* ---- Starting ---- */
 
 static void exec_has_started(void *arg, int status, int exit_code, const struct err *err)
 {
@@ -158,14 +160,14 @@ static void exec_attached(void *arg)
 		start_end(s, err.code, &err);
 		return;
 	}
-	/* Told before it runs, so that its end cannot be told first. */
+	/* Emit the event before it runs, so that "exec_die" cannot come first. */
 	x->x.status = EXEC_RUNNING;
 	x->x.pid = s->state.pid;
 	link_request(x->link, SHIM_START, NULL, 0, exec_has_started, s);
 	exec_command_event(x, "exec_start");
 }
 
-/* Its client has been answered already, and a process that has exited needs no size. */
+/* Errors are ignored: the client has its response, and an exited process needs no size. */
 static void late_resize_done(void *arg, int status, int exit_code, const struct err *err)
 {
 }
@@ -255,7 +257,7 @@ static void refusal_run(struct deferred *d)
 	free(r);
 }
 
-/* Even an answer that is known at once comes from the loop. */
+/* Defers a result that is already known, so that `done` is never called synchronously. */
 static void exec_answer_later(struct engine *e, const struct err *err, engine_done done, void *arg)
 {
 	struct refusal *r = xcalloc(1, sizeof *r);
@@ -292,7 +294,7 @@ static void start_restored(void *arg, int status, const struct err *err)
 	free(l);
 }
 
-/* The container's shim is still being looked for. */
+/* Retries the start once the container has been restored. */
 static void start_later(struct exec_live *x, engine_done done, void *arg)
 {
 	struct later *l = xcalloc(1, sizeof *l);
@@ -344,7 +346,7 @@ void engine_exec_start(struct engine *e, struct engine_exec *exec, engine_done d
 	job_start(e->config.loop, &s->job);
 }
 
-/* ---- Its terminal ---- */
+/* ---- Resizing ---- */
 
 struct resize {
 	struct engine *engine;

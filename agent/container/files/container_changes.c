@@ -1,12 +1,12 @@
 /*
- * What a container has changed of its image's files, found in one walk through its writable layer.
+ * Lists a container's filesystem changes, in one walk of its writable layer.
  */
 #include "agent/container/files/container_walk.h"
 #include "base/limits/engine.h"
 
 /*
- * Docker keeps these in a layer between the image's and the container's own. Here the runtime makes
- * those that the image lacks in the container's layer, to mount something on them.
+ * Docker keeps these mount points in a separate init layer. Shoal's runtime creates the missing
+ * ones in the writable layer, so they must not count as changes.
  */
 const char *const container_made[] = {
 	"dev",          "dev/console",     "dev/pts", "dev/shm", "etc", "etc/hosts",

@@ -1,7 +1,8 @@
 /*
- * What a container has written becomes a layer, and with its settings an image. It is frozen only
- * while its files are read; a mark beside them tells the next daemon to thaw it, should this one
- * die meanwhile.
+ * Commits a container: its changes become a layer and, with its settings, an image.
+ *
+ * The container is paused only while its files are read. A marker in its runtime directory tells
+ * the next daemon to unpause it if this one crashes.
  */
 #include <fcntl.h>
 #include <unistd.h>
@@ -22,9 +23,9 @@
 struct commit {
 	struct job job;
 	struct engine *engine;
-	char *id, *base; /* the container's, and its image's */
+	char *id, *base; /* container ID and image ID */
 	char *mark;
-	char *command; /* of the container */
+	char *command; /* the container's command line */
 	struct engine_making m;
 	struct image_run run;
 	bool frozen;
@@ -54,7 +55,7 @@ static void commit_end(struct commit *c)
 	engine_release(e);
 }
 
-/* `wait`: its turn among what takes long, which a frozen container is not to be kept for. */
+/* If `wait` is set, queues behind other long jobs. Pass false while the container is paused. */
 static void commit_job(struct commit *c, bool wait, void (*run)(struct job *j),
 		       void (*done)(struct job *j))
 {
@@ -71,7 +72,7 @@ static int config_fill(struct commit *c, struct image_config *config, struct err
 	struct image below;
 	int rc;
 
-	/* Removed by force, it has left its layers, but not its history. */
+	/* A force-removed base image leaves its layers, but not its history. */
 	if (image_get(c->engine->images, c->base, &below, NULL) == 0) {
 		table_copy(&image_config_table, config, &below.config);
 		table_done(&image_table, &below);
@@ -135,7 +136,7 @@ static void make_done(struct job *j)
 	commit_end(c);
 }
 
-/* Or it has ended, or stays frozen: the log says so, and the image has what it is to have. */
+/* Ignore a failed thaw: it is logged, and the layer is already complete. */
 static void thawed(void *arg, int status, const struct err *e)
 {
 	commit_job(arg, true, make_run, make_done);
@@ -184,7 +185,7 @@ static void layer_run(struct job *j)
 			      e->config.data_root);
 		return;
 	}
-	/* The container may be removed before the image is made. */
+	/* Pin the layers, because the container may be removed before the image is created. */
 	if (snapshot_layers_keep(e->images, c->id, &c->below, &c->err) < 0 ||
 	    snapshot_tar_open(e->images, c->id, container_made, &tar, &c->err) < 0)
 		return;
@@ -203,7 +204,7 @@ static void layer_done(struct job *j)
 		commit_job(c, true, make_run, make_done);
 }
 
-/* One that has just ended is not frozen, and need not be. */
+/* Continue if pausing failed: a container that has just exited does not need it. */
 static void frozen(void *arg, int status, const struct err *e)
 {
 	struct commit *c = arg;
@@ -217,7 +218,7 @@ static void mark_run(struct job *j)
 	struct commit *c = container_of(j, struct commit, job);
 	auto_close int fd = open(c->mark, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
 
-	/* Without its folder it has ended, and will not be frozen. */
+	/* Without a runtime directory, the container has exited and will not be paused. */
 	if (fd < 0 && errno != ENOENT)
 		(void)err_sys(&c->err, "cannot make %s", c->mark);
 }
@@ -235,9 +236,9 @@ static void mark_done(struct job *j)
 		commit_job(c, !c->frozen, layer_run, layer_done);
 }
 
-/* ---- What the client says ---- */
+/* ---- The request ---- */
 
-/* The settings have the same names in both. */
+/* Converts through JSON, because both structs use the same field names. */
 static int run_of(const struct container_config *config, struct image_run *ret, struct err *e)
 {
 	auto_buf json = BUF_INIT(LIMIT_IMAGE_CONFIG);
@@ -248,7 +249,7 @@ static int run_of(const struct container_config *config, struct image_run *ret, 
 	return json_read(&image_run_table, json.p, json.len, ret, e);
 }
 
-/* What the client leaves out is the container's. */
+/* Settings that the client omits come from the container. */
 static int run_merge(const struct container *c, const struct container_config *given,
 		     struct image_run *ret, struct err *e)
 {

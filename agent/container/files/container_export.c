@@ -1,6 +1,5 @@
 /*
- * A container's files as an archive: see engine_container_export() and
- * runtime/image/snapshot/snapshot_tar.h.
+ * Exports a container's files as an archive, using runtime/image/snapshot/snapshot_tar.h.
  */
 #include "agent/container/container_live.h"
 #include "agent/engine/archive_out.h"

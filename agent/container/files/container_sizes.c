@@ -1,5 +1,5 @@
 /*
- * The sizes of containers on disk: one walk, with a job for each container.
+ * Measures the disk usage of containers, as one walk with a job per container.
  */
 #include "agent/container/files/container_walk.h"
 #include "runtime/image/snapshot/snapshot.h"
@@ -24,7 +24,7 @@ struct sizing {
 	struct walk walk;
 	struct strs ids;
 	size_t at;
-	char *image; /* of the container that is being measured */
+	char *image; /* image ID of the current container */
 	int64_t rw, root;
 	struct container_sizes sizes;
 	engine_sized done;
@@ -61,7 +61,7 @@ static void measure_done(struct job *j)
 {
 	struct sizing *s = container_of(j, struct sizing, walk.job);
 
-	/* It was removed meanwhile if it could not be measured. */
+	/* Skip a container that cannot be measured; it was removed in the meantime. */
 	if (j->status == 0) {
 		struct container_size *size = LIST_ADD(&s->sizes.list);
 

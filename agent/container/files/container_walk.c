@@ -1,5 +1,5 @@
 /*
- * The queue of walks through containers' files: see struct walk.
+ * The queue of filesystem walks. See container_walk.h.
  */
 #include "agent/container/files/container_walk.h"
 

@@ -1,6 +1,8 @@
 /*
- * Walks through containers' files take as long as there are files. One runs at a time, so that the
- * pool has room for others.
+ * The queue of filesystem walks.
+ *
+ * A walk takes time in proportion to the number of files. Only one runs at a time, to leave pool
+ * threads for other work.
  */
 #pragma once
 
@@ -12,13 +14,16 @@ struct walk {
 	struct engine *engine;
 	struct walk *next;
 	void (*turn)(struct walk *w);
-	void (*refused)(struct walk *w); /* instead of its turn, with job.err: too many wait */
+	/* called instead of turn() if the queue is full; see job.err */
+	void (*refused)(struct walk *w);
 };
 
-/* What the runtime makes in a container's files to mount something on it; NULL-ended. */
+/* The mount points that the runtime creates in a container's files. NULL-terminated. */
 extern const char *const container_made[];
 
-/* Holds the engine. turn() or refused() comes later; both end in walk_end(). */
+/*
+ * Queues `w` and holds the engine. turn() or refused() is called later, and must call walk_end().
+ */
 void walk_queue(struct engine *e, struct walk *w);
-/* Begins the next one. The memory is the caller's again. */
+/* Starts the next walk. The caller may then free `w`. */
 void walk_end(struct walk *w);

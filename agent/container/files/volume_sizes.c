@@ -1,5 +1,5 @@
 /*
- * How much volumes take of the disk: one walk, with a job for each of them.
+ * Measures the disk usage of volumes, as one walk with a job per volume.
  */
 #include "agent/container/files/container_walk.h"
 #include "agent/volume/volume_local.h"
@@ -8,7 +8,7 @@ struct measuring {
 	struct walk walk;
 	struct volumes all;
 	size_t at;
-	char *dir; /* of the one that is being measured */
+	char *dir; /* directory of the current volume */
 	int64_t bytes;
 	engine_volumes_got done;
 	void *arg;

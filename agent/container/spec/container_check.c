@@ -1,6 +1,5 @@
 /*
- * Judges what is asked of a new container. What does not exist here is refused by its name, what
- * makes no sense with the reason. Pure.
+ * Validates container requests. See container_check.h.
  */
 #include "agent/container/spec/container_check.h"
 
@@ -16,17 +15,17 @@
 #include "model/value/seccomp_profile.h"
 #include "model/host/task_rights.h"
 
-#define MEMORY_MIN (6LL << 20) /* bytes; the lowest limit that docker takes */
-#define MEMORY_MAX (1LL << 60) /* bytes; twice as much must still be a number */
+#define MEMORY_MIN (6LL << 20) /* bytes; the lowest limit that Docker accepts */
+#define MEMORY_MAX (1LL << 60) /* bytes; doubling it must not overflow */
 #define NANO_PER_CPU 1000000000LL
-#define NANO_CPUS_MIN 1000000 /* a millisecond of each second */
+#define NANO_CPUS_MIN 1000000 /* one millisecond per second */
 
 static int not_there(struct err *e, const char *what)
 {
 	return err_set(e, -ENOSYS, "%s is not supported by this version", what);
 }
 
-/* A mode other than the container's own namespace. */
+/* Returns whether the mode asks for anything other than a private namespace. */
 static bool check_is_other(const char *mode)
 {
 	return str_is_set(mode) && strcmp(mode, "private") != 0 && strcmp(mode, "shareable") != 0;
@@ -54,7 +53,7 @@ static int check_absent(const struct host_config *h, struct err *e)
 		{check_is_other(h->pid_mode), "HostConfig.PidMode"},
 		{check_is_other(h->ipc_mode), "HostConfig.IpcMode"},
 		{check_is_other(h->uts_mode), "HostConfig.UTSMode"},
-		/* "host" is what every container has. */
+		/* Every container uses the host's user namespace. */
 		{str_is_set(h->userns_mode) && strcmp(h->userns_mode, "host") != 0,
 		 "HostConfig.UsernsMode other than host"},
 		{str_is_set(h->cgroup), "HostConfig.Cgroup"},
@@ -112,7 +111,7 @@ int security_read(const struct host_config *h, struct security *ret, struct err 
 			continue;
 		else if (strncmp(opt, "apparmor", key) == 0 &&
 			 (strcmp(value, "unconfined") == 0 || strcmp(value, "docker-default") == 0))
-			continue; /* the default is none here */
+			continue; /* no AppArmor profile is applied anyway */
 		else if (strncmp(opt, "apparmor", key) == 0 || strncmp(opt, "label", key) == 0)
 			return not_there(e, "HostConfig.SecurityOpt apparmor and label");
 		else
@@ -145,10 +144,7 @@ static int check_restart(const struct host_config *h, struct err *e)
 	return 0;
 }
 
-/*
- * "0-3,7", all below `n`: 0, -EINVAL for what is no such list, -ERANGE for numbers that are too
- * high.
- */
+/* Validates a list such as "0-3,7". Returns -EINVAL, or -ERANGE unless all are below `n`. */
 static int list_check(const char *list, long n)
 {
 	const char *p = list;
@@ -266,7 +262,7 @@ static int check_all_devices(const struct host_config *h, struct err *e)
 	return 0;
 }
 
-/* The same for HostConfig alone: limits and restart policy, each and together. */
+/* Validates the limits, devices and restart policy, for both create and update. */
 static int host_config_check(const struct host_config *h, struct err *e)
 {
 	int rc = check_absent(h, e);
@@ -282,7 +278,7 @@ static int host_config_check(const struct host_config *h, struct err *e)
 	return check_limits(h, e);
 }
 
-/* Docker's rule: a number of processors and a quota exclude each other. */
+/* As in Docker, NanoCPUs and a CFS period or quota are mutually exclusive. */
 static int check_mixed(const struct host_config *h, const struct host_config *changes,
 		       struct err *e)
 {
@@ -303,7 +299,7 @@ static int check_mixed(const struct host_config *h, const struct host_config *ch
 
 static int update_memory(struct host_config *h, const struct host_config *changes, struct err *e)
 {
-	/* The default for swap: as much again as memory. */
+	/* The default is as much swap as memory. */
 	if (!h->memory_swap && h->memory)
 		h->memory_swap = h->memory * 2;
 	if (changes->memory && !changes->memory_swap && h->memory_swap > 0 &&
@@ -379,7 +375,7 @@ static int check_profile(const char *text, struct err *e)
 	return rc;
 }
 
-/* Labels and environment of the image are not known yet; they are judged at the start. */
+/* The image's labels and environment are not known yet, so they are checked at the start. */
 static int check_log_options(const struct container_create *c, struct err *e)
 {
 	const struct container made = {.config = c->config, .host = c->host};

@@ -1,5 +1,5 @@
 /*
- * See container_devices.h. Facts from moby's oci package: what a privileged container sees of /dev.
+ * Host devices and privileged mode. What a privileged container sees follows moby's oci package.
  */
 #include "agent/container/spec/container_devices.h"
 
@@ -28,7 +28,7 @@ static void devices_add(struct spec *s, const char *path, const struct stat *st,
 	d->gid = st->st_gid;
 }
 
-/* The container has its own of these devices. */
+/* These entries of /dev are not passed through, because the container has its own. */
 static bool device_is_left_out(const char *name)
 {
 	static const char *const names[] = {"pts",  "shm",    "fd",          "mqueue",  "console",
@@ -41,7 +41,7 @@ static bool device_is_left_out(const char *name)
 	return false;
 }
 
-/* All devices below `host`, at the same places below `container`. Links are not followed. */
+/* Adds each device below `host` at the same path below `container`. Symlinks are not followed. */
 static int folder_add(struct spec *s, const char *host, const char *container, const char *access,
 		      struct err *e)
 {

@@ -1,6 +1,7 @@
 /*
- * Puts devices of the host into a container's configuration, and what makes a container privileged.
- * It looks at the host's /dev, so it runs on the pool. Called by container_spec.c.
+ * Host devices and privileged mode in a container's spec.
+ *
+ * These functions read the host's /dev, so call them on the thread pool.
  */
 #pragma once
 
@@ -8,14 +9,14 @@
 #include "runtime/container/spec/spec.h"
 
 /*
- * Adds HostConfig.Devices (a folder stands for all devices below it) and .DeviceCgroupRules.
- * -EINVAL if one does not exist or is no device.
+ * Adds HostConfig.Devices and DeviceCgroupRules. A directory stands for all devices below it.
+ * Returns -EINVAL if a path does not exist or is not a device.
  */
 int container_devices(const struct host_config *h, struct spec *s, struct err *e);
 /*
- * Gives it all devices of the host with any access, masks nothing, and lets it write to /sys and
- * control groups. Capabilities and seccomp are the caller's part.
+ * Grants full access to all host devices, unmasks all paths, and makes /sys and the cgroups
+ * writable. The caller handles capabilities and seccomp.
  */
 int container_privileged(struct spec *s, struct err *e);
-/* Adds the rule "c 1:3 rwm". Without `s` it is only checked. */
+/* Adds a rule such as "c 1:3 rwm". If `s` is NULL, only validates it. */
 int container_device_rule(const char *text, struct spec *s, struct err *e);

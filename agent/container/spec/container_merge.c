@@ -1,5 +1,5 @@
 /*
- * See container_merge.h.
+ * Merges a user's container settings with the image's. See container_merge.h.
  */
 #include "agent/container/spec/container_merge.h"
 
@@ -53,7 +53,7 @@ static void take_number(int64_t *user, int64_t image)
 		*user = image;
 }
 
-/* The user's health check takes what it leaves out from the image's. */
+/* Fills the unset fields of the user's health check from the image's. */
 static void merge_health(struct healthcheck **user, const struct image_health *image)
 {
 	if (!image)
@@ -70,7 +70,7 @@ static void merge_health(struct healthcheck **user, const struct image_health *i
 	take_number(&(*user)->retries, image->retries);
 }
 
-/* The image's command counts only with the image's own entrypoint, or without any. */
+/* The image's command applies only if the user sets no entrypoint. */
 static void merge_command(struct container_config *c, const struct image_run *image)
 {
 	if (c->entrypoint.n == 0) {
@@ -81,7 +81,7 @@ static void merge_command(struct container_config *c, const struct image_run *im
 			STRS_EACH (arg, &image->entrypoint)
 				strs_add(&c->entrypoint, arg);
 	}
-	/* --entrypoint "" removes the image's. */
+	/* --entrypoint "" clears the image's entrypoint. */
 	if (c->entrypoint.n == 1 && strs_has(&c->entrypoint, ""))
 		strs_done(&c->entrypoint);
 }

@@ -1,6 +1,7 @@
 /*
- * Reads the mounts of a container as a user writes them: see container_spec.h. Pure, except that it
- * names volumes that have no name.
+ * Parses the mounts in a container request.
+ *
+ * The functions are pure, except that anonymous volumes get random names. See container_spec.h.
  */
 #include <assert.h>
 #include <ctype.h>
@@ -14,7 +15,7 @@
 #include "base/strset.h"
 #include "model/swarm/mount.h"
 
-/* What the user asked for decides, since a user may choose a name of 64 digits too. */
+/* Decides by the request, because a user may also choose a name of 64 hex digits. */
 bool container_mount_is_anonymous(const struct container *c, const struct container_mount *m)
 {
 	size_t n = m->name ? strlen(m->name) : 0;
@@ -30,7 +31,7 @@ bool container_mount_is_anonymous(const struct container *c, const struct contai
 	return true;
 }
 
-/* Absolute, without "..", never the root. */
+/* A target must be absolute, must not contain "..", and must not be the root. */
 static int check_target(const char *target, struct err *e)
 {
 	const char *p = target;
@@ -51,7 +52,7 @@ static int check_target(const char *target, struct err *e)
 	return 0;
 }
 
-/* "//a//b/" is "/a/b". */
+/* Normalizes "//a//b/" to "/a/b". The caller frees the result. */
 static char *clean(const char *path)
 {
 	char *ret = xmalloc(strlen(path) + 2);
@@ -117,8 +118,8 @@ static int set_source(struct container_mount *m, const char *source, const char 
 }
 
 /*
- * The options of a bind by their subject. Labels are SELinux's, consistency is Docker Desktop's,
- * and nothing is copied up, so these three have no effect here.
+ * The kinds of bind option. LABEL (SELinux) and CONSISTENCY (Docker Desktop) have no effect.
+ * container_volumes.c reads COPY from the stored mode.
  */
 enum option_kind { ACCESS, LABEL, CONSISTENCY, COPY, PROPAGATION, OPTION_KINDS };
 static const struct {
@@ -150,7 +151,7 @@ static int option_kind(const char *name)
 	return -EINVAL;
 }
 
-/* Each kind may come once, as with docker: "ro,rw" is a mistake. */
+/* As in Docker, each kind may appear only once, so "ro,rw" is an error. */
 static int mounts_set_options(struct container_mount *m, const char *options, struct err *e)
 {
 	auto_free char *text = xstrdup(options);
@@ -172,7 +173,7 @@ static int mounts_set_options(struct container_mount *m, const char *options, st
 	return 0;
 }
 
-/* "SOURCE:TARGET[:OPTIONS]" or "TARGET". */
+/* Parses "SOURCE:TARGET[:OPTIONS]" or "TARGET". */
 static int add_bind(struct container *c, struct strset *taken, const char *bind, const char *root,
 		    struct err *e)
 {
@@ -245,7 +246,7 @@ int container_mounts_make(struct container *c, const char *volumes_root, struct 
 	return rc;
 }
 
-/* c->mounts has HostConfig.Binds first and HostConfig.Mounts next, each in its order. */
+/* c->mounts lists HostConfig.Binds first and then HostConfig.Mounts, each in request order. */
 const struct mount *container_mount_asked(const struct container *c,
 					  const struct container_mount *m)
 {

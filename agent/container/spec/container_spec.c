@@ -1,6 +1,7 @@
 /*
- * See container_spec.h. Facts from moby's oci package and runc's defaults, through
- * runtime/container/spec/defaults.h.
+ * Builds the OCI spec and shim.json.
+ *
+ * The defaults follow moby's oci package and runc, through runtime/container/spec/defaults.h.
  */
 #include "agent/container/spec/container_spec.h"
 
@@ -18,11 +19,11 @@
 #include "runtime/container/process/caps.h"
 #include "runtime/container/spec/defaults.h"
 
-#define CPU_PERIOD_US 100000 /* the kernel's defaults */
+#define CPU_PERIOD_US 100000 /* the kernel's default */
 #define CPU_PERIOD_MAX_US 1000000
-#define NANO_CPUS_SHORT 10000000 /* a millisecond of the usual period */
+#define NANO_CPUS_SHORT 10000000 /* a quota of one millisecond at the default period */
 #define CPU_SHARES 1024
-#define INIT_PATH "/sbin/docker-init" /* as dockerd sets it: some images look for it */
+#define INIT_PATH "/sbin/docker-init" /* dockerd's path, which some images look for */
 
 /* ---- The process ---- */
 
@@ -80,7 +81,7 @@ static bool spec_is_all(const char *name)
 	return strcasecmp(name, "ALL") == 0 || strcasecmp(name, "CAP_ALL") == 0;
 }
 
-/* Docker's rule: ALL first on both sides, then what is dropped, then what is added. */
+/* Applies an added ALL first, then the dropped capabilities, then the added ones. */
 static int set_caps(const struct host_config *h, struct spec *s, struct err *e)
 {
 	const char *names[65];
@@ -147,8 +148,7 @@ static bool has_init(const struct container *c)
 }
 
 /*
- * The size of the client's terminal. The client's own request comes after the start, and may be too
- * late.
+ * Sets the terminal size up front. The client's resize request follows the start, and may be late.
  */
 static void set_console_size(const struct container *c, struct spec_process *p)
 {
@@ -200,7 +200,7 @@ static void spec_set_memory(const struct host_config *h, struct spec_memory *m)
 	if (h->memory_swap)
 		m->swap = h->memory_swap;
 	else if (h->memory)
-		m->swap = h->memory * 2; /* docker's default: as much swap as memory */
+		m->swap = h->memory * 2; /* Docker's default: as much swap as memory */
 	if (h->memory_swappiness && *h->memory_swappiness >= 0)
 		m->swappiness = *h->memory_swappiness;
 	m->disable_oom_killer = h->oom_kill_disable && *h->oom_kill_disable;
@@ -212,8 +212,8 @@ static void spec_set_cpu(const struct host_config *h, struct spec_cpu *cpu)
 		cpu->shares = h->cpu_shares;
 	if (h->nano_cpus) {
 		/*
-		 * The kernel takes no quota below a millisecond. The smallest ones get a
-		 * millisecond of each second.
+		 * The kernel's minimum quota is one millisecond, so tiny limits use a one-second
+		 * period.
 		 */
 		cpu->period = h->nano_cpus < NANO_CPUS_SHORT ? CPU_PERIOD_MAX_US : CPU_PERIOD_US;
 		cpu->quota = h->nano_cpus / 1000 * cpu->period / 1000000;
@@ -233,7 +233,7 @@ static void set_unlimited(bool v2, struct spec_resources *r)
 	r->memory.limit = -1;
 	r->memory.swap = -1;
 	r->memory.reservation =
-		v2 ? 0 : -1; /* memory that is protected, or the aim of reclaiming */
+		v2 ? 0 : -1; /* In v2 this is protected memory. In v1 it is a soft limit. */
 	r->cpu.shares = CPU_SHARES;
 	r->cpu.period = CPU_PERIOD_US;
 	r->cpu.quota = -1;
@@ -299,7 +299,7 @@ static void drop_replaced_mounts(struct spec *s)
 	memmove(s->mounts.v, s->mounts.v + first, s->mounts.n * sizeof *s->mounts.v);
 }
 
-/* As with docker, read-only holds for what is mounted below as well. */
+/* As in Docker, read-only also applies to submounts. */
 static void bind_options(const struct container_mount *m, const struct mount_bind *asked,
 			 struct buf *ret)
 {
@@ -313,8 +313,8 @@ static void bind_options(const struct container_mount *m, const struct mount_bin
 }
 
 /*
- * The runtime gives a tmpfs the mode of the image's folder that it covers. Containers of older
- * releases may rely on what it was then: open to all.
+ * The runtime gives a tmpfs the mode of the image directory that it covers. Containers from older
+ * releases keep the mode 1777 that they may rely on.
  */
 static const char *tmpfs_mode(const struct container *c, const char *options)
 {
@@ -391,7 +391,7 @@ static int mount_order(const void *pa, const void *pb)
 	return a->index < b->index ? -1 : a->index > b->index;
 }
 
-/* Parents first, so that no mount hides another. Equal ones keep their order. */
+/* Sorts parents first, so that no mount hides another. The sort is stable. */
 static void sort_mounts(struct spec *s)
 {
 	auto_free struct ranked_mount *v = xcalloc(s->mounts.n + 1, sizeof *v);
@@ -403,7 +403,7 @@ static void sort_mounts(struct spec *s)
 		s->mounts.v[i] = v[i].mount;
 }
 
-/* One bind for each file, so that it may be anywhere. The container cannot write to any of them. */
+/* Binds each secret and config separately and read-only, so that its target can be anywhere. */
 static void add_files(const struct container_spec_input *in, struct spec *s)
 {
 	for (size_t i = 0; in->files && i < in->files->list.n; i++) {
@@ -458,10 +458,7 @@ char *container_cgroup_path(const struct container *c, const char *parent)
 	return xasprintf("%s%s/%s", parent[0] == '/' ? "" : "/", parent, c->id);
 }
 
-/*
- * These settings are the container's own: ports below 1024 and ping are open to all of its users,
- * as with docker.
- */
+/* As in Docker, any user in a private network namespace may ping and bind ports below 1024. */
 static void set_net_sysctls(const struct host_config *h, struct spec *s)
 {
 	static const struct {
@@ -539,7 +536,7 @@ static int set_shim(const struct container_spec_input *in, struct shim_config *s
 		spec_strs_add(&s->overlay.lower, lower);
 	s->overlay.upper = xstrdup(in->snapshot->upper);
 	s->overlay.work = xstrdup(in->snapshot->work);
-	/* Set whatever the kernel's default is: a folder never has another place in the layers. */
+	/* Override the kernel's default, so that a directory has the same path in every layer. */
 	s->overlay.options = xstrdup("redirect_dir=off");
 	if (str_is_set(c->config.user))
 		s->user = xstrdup(c->config.user);

@@ -1,7 +1,8 @@
 /*
- * Turns a container into the two documents that its shim reads: the OCI configuration and
- * shim.json. Pure, except that it looks at devices. It also turns the mounts that a user asked for
- * into those that the container keeps. Called by container_create.c and container_start.c.
+ * Builds the shim's input from a container: the OCI spec and shim.json.
+ *
+ * It also resolves the requested mounts into those stored with the container. Nothing here changes
+ * the host.
  */
 #pragma once
 
@@ -13,52 +14,49 @@
 struct container_spec_input {
 	const struct container *c;
 	const struct snapshot *snapshot;
-	const char *cgroup_parent; /* for containers that name none */
-	const char *init;          /* where the host has the init, for containers that want one */
-	const char *netns;         /* path of the network namespace that it shares, or NULL */
-	bool dns;                  /* the shim makes DNS sockets */
-	const struct engine_files *files; /* files of the swarm, in files_dir as run_dir_files()
-					     writes them; NULL: none */
+	const char *cgroup_parent; /* the default, for containers that set none */
+	const char *init;          /* host path of the init binary */
+	const char *netns;         /* path of a network namespace to join, or NULL */
+	bool dns;                  /* have the shim create DNS sockets */
+	/* Secrets and configs that run_dir_files() writes to `files_dir`, or NULL. */
+	const struct engine_files *files;
 	const char *files_dir;
-	const char *log_attributes; /* of log_attributes_make(), or NULL */
+	const char *log_attributes; /* from log_attributes_make(), or NULL */
 };
 
 /*
- * The limits of a container for its control group. With `all`, what has no limit is set to its
- * value without one (`v2`: in the units of that version), so that it can be written over older
- * limits.
+ * Fills in the container's cgroup limits. If `all` is set, unset limits get their "unlimited" value
+ * for the cgroup version given by `v2`, so that the result can overwrite older limits.
  */
 void container_resources(const struct host_config *h, bool all, bool v2,
 			 struct spec_resources *ret);
 /*
- * The path of its control group: below the parent that it names, otherwise below `parent`. free()
- * it.
+ * Returns the container's cgroup path, below its own cgroup parent or else below `parent`. The
+ * caller frees it.
  */
 char *container_cgroup_path(const struct container *c, const char *parent);
-/* Both outputs are initialised here, and are to be freed only after 0. -EINVAL, -ENOSYS. */
+/* Initializes both outputs, which the caller frees only on success. Returns -EINVAL or -ENOSYS. */
 int container_spec_make(const struct container_spec_input *in, struct spec *ret,
 			struct shim_config *ret_shim, struct err *e);
 
 /*
- * Adds the environment of a process in the container: Docker's own variables, the container's, and
- * `over` (NULL: none), each laid over what came before.
+ * Appends a process's environment: Docker's default variables, the container's, and `over`, which
+ * may be NULL. Later sources override earlier ones.
  */
 void container_env(const struct container_config *c, bool tty, const struct strs *over,
 		   struct spec_strs *ret);
 
 /*
- * Fills c->mounts from HostConfig.Binds and .Mounts and Config.Volumes. Volumes without a name get
- * one (64 hex); the source of a volume is volumes_root/NAME/_data. -EINVAL, -ENOSYS.
+ * Fills c->mounts from HostConfig.Binds, HostConfig.Mounts and Config.Volumes. Anonymous volumes
+ * get 64 hex digits as a name. A volume's source is volumes_root/NAME/_data. Returns -EINVAL or
+ * -ENOSYS.
  */
 int container_mounts_make(struct container *c, const char *volumes_root, struct err *e);
-/*
- * Whether it is a volume that was made because the user named none: it is removed with its
- * container.
- */
+/* Returns whether the mount is an anonymous volume, which can be removed with its container. */
 bool container_mount_is_anonymous(const struct container *c, const struct container_mount *m);
 /*
- * Its entry in HostConfig.Mounts, or NULL; and the part of the volume that it asks for, NULL: all.
- * `m` must be an element of c->mounts.
+ * These return the mount's entry in HostConfig.Mounts and its volume subpath, or NULL if it has
+ * none. `m` must be an element of c->mounts.
  */
 const struct mount *container_mount_asked(const struct container *c,
 					  const struct container_mount *m);

@@ -1,6 +1,8 @@
 /*
- * See exec_spec.h. As with docker, an executed process has the container's environment with its own
- * laid over it, the container's user unless it names one, and TERM with a terminal.
+ * Builds the spec of an exec.
+ *
+ * As in Docker, an exec inherits the container's environment and user unless it overrides them, and
+ * gets TERM if it has a terminal.
  */
 #include "agent/container/spec/exec_spec.h"
 
@@ -24,7 +26,7 @@ static void set_all_capabilities(struct spec *s)
 	spec_set_capabilities(s, names);
 }
 
-/* Mounts, hooks and the like belong to the container's own start. */
+/* Moves only the parts that an exec needs. Mounts and hooks apply to the container's start. */
 static void take_parts(struct spec *from, struct spec *to)
 {
 	struct spec empty;

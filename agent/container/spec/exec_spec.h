@@ -1,6 +1,5 @@
 /*
- * Turns a container's documents and a process that a user wants to execute in it into the documents
- * of that process's own shim. Pure. Called by exec_start.c.
+ * Builds the input of an exec's shim from that of its container. It is pure.
  */
 #pragma once
 
@@ -12,13 +11,13 @@
 struct exec_spec_input {
 	const struct exec_config *exec;
 	const struct container_config *container;
-	uint32_t rows, cols; /* of the terminal; 0: not known */
+	uint32_t rows, cols; /* terminal size; 0 if unknown */
 };
 
 /*
- * `container` and `shim` are the container's, as its shim has read them. Process, filter and
- * control group are moved from `container` to `ret` (spec_done() for both), and `shim` becomes the
- * process's. Limits, capabilities and whatever else is not asked for stay the container's.
+ * `container` and `shim` are the container's, as its shim read them. The process, seccomp filter,
+ * namespaces and cgroup move from `container` to `ret`; call spec_done() on both. `shim` is
+ * modified in place. Whatever the exec does not set, such as limits and capabilities, is inherited.
  */
 void exec_spec_make(const struct exec_spec_input *in, struct spec *container, struct spec *ret,
 		    struct shim_config *shim);

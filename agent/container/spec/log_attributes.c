@@ -1,5 +1,5 @@
 /*
- * See log_attributes.h. The names in a tag are those of moby's log drivers.
+ * Log attributes. The placeholders in a tag are those of moby's log drivers.
  */
 #include "agent/container/spec/log_attributes.h"
 
@@ -12,10 +12,10 @@
 #include "base/text/pattern.h"
 #include "model/value/placeholder.h"
 
-#define SHORT_ID 12 /* digits of an id that users see */
+#define SHORT_ID 12 /* digits of an abbreviated ID */
 #define DIGEST "sha256:"
 
-/* Whether `names` (with commas) or the expression `regex` asks for it. */
+/* Returns whether `key` matches the comma-separated option `names` or the option `regex`. */
 static bool is_asked(const struct strmap *options, const char *names, const char *regex,
 		     const char *key)
 {

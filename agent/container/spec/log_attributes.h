@@ -1,14 +1,14 @@
 /*
- * What the log options tag, labels and env add to each line of a container's log: those of its
- * labels and variables that the options name. Pure, but on the loop alone, because of
- * base/text/pattern.h. Called when a container is checked and when it is started.
+ * The attributes that the tag, labels and env log options add to each log line.
+ *
+ * Call this only on the event loop, because it uses base/text/pattern.h.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
 
 /*
- * A JSON object for free(), or NULL if there is nothing to add. -EINVAL, also if it is longer than
- * a line may be.
+ * Sets *ret to a JSON object, which the caller frees, or to NULL if there are no attributes.
+ * Returns -EINVAL for an invalid tag, or beyond LIMIT_LOG_ATTRIBUTES.
  */
 int log_attributes_make(const struct container *c, char **ret, struct err *e);

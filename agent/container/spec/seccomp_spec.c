@@ -1,5 +1,5 @@
 /*
- * See seccomp_spec.h.
+ * Converts a custom seccomp profile. See seccomp_spec.h.
  */
 #include "agent/container/spec/seccomp_spec.h"
 
@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "model/value/seccomp_profile.h"
 
-/* This machine's name in images and profiles, and in the runtime specification. */
+/* Architecture names as uname(2), Docker's profiles and the OCI runtime spec spell them. */
 static const struct {
 	const char *machine, *arch, *scmp;
 } machines[] = {
