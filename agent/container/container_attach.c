@@ -350,7 +350,7 @@ struct engine_attach *attaches_add(struct attaches *l, unsigned streams,
 
 	if (!streams || (streams & ~(unsigned)(ENGINE_STDIN | ENGINE_STDOUT | ENGINE_STDERR))) {
 		(void)err_set(err, -EINVAL,
-			      "name at least one stream to attach to: stdin, stdout or stderr");
+			      "specify at least one stream to attach to: stdin, stdout or stderr");
 		return NULL;
 	}
 	if (attach_connected(l) >= LIMIT_ATTACHED)
@@ -358,8 +358,8 @@ struct engine_attach *attaches_add(struct attaches *l, unsigned streams,
 	/* The shim would make another client wait, which would block a pool thread. */
 	if (attach_connected(l) >= LIMIT_ATTACHED) {
 		(void)err_set(err, -EBUSY,
-			      "%d clients are attached to %.12s already, which is the most: detach "
-			      "one, or read its logs",
+			      "too many clients (limit %d) are attached to %.12s: detach one, or "
+			      "read the logs instead",
 			      LIMIT_ATTACHED, l->id);
 		return NULL;
 	}

@@ -65,8 +65,8 @@ static void rewire_end(void *arg, int status, const struct err *err)
 	struct rewire *r = arg;
 
 	if (status < 0)
-		log_error("container %s is not in all of its networks: %s", r->op.live->c->id,
-			  err_text(err));
+		log_error("cannot connect container %s to all of its networks: %s",
+			  r->op.live->c->id, err_text(err));
 	container_save(r->op.live);
 	op_end(&r->op, r->err.code, &r->err);
 }

@@ -139,8 +139,8 @@ static void create_undo(struct create *cr)
 	struct err err = ERR_INIT;
 
 	if (unmade_undo(cr->engine, cr->c->id, &err) < 0)
-		log_warn("container %s was made in part, and what there is of it stays until the "
-			 "next start of the daemon: %s",
+		log_warn("cannot clean up partly created container %s; the next daemon start will "
+			 "retry: %s",
 			 cr->c->id, err_text(&err));
 }
 
@@ -245,7 +245,7 @@ static void create_done(struct job *j)
 		return;
 	}
 	if (e->closing)
-		rc = err_set(&cr->err, -ESHUTDOWN, "the daemon stops");
+		rc = err_set(&cr->err, -ESHUTDOWN, "the daemon is shutting down");
 	if (rc == 0)
 		rc = network_container_check(e, cr->c, cr->endpoints, cr->n_endpoints, &cr->err);
 	if (rc == 0)
@@ -350,8 +350,8 @@ static void create_warn(const struct host_config *h, struct strs *warnings)
 	if (strcmp(h->network_mode, "host") == 0 && h->port_bindings.n)
 		strs_add(warnings, "Published ports are discarded when using host network mode");
 	if (log_options_read(&h->log.config, &log, NULL) == 0 && log.compress)
-		strs_add(warnings, "The log option compress has no effect: rotated files stay as "
-				   "they are written");
+		strs_add(warnings,
+			 "The log option compress has no effect: rotated files are not compressed");
 }
 
 static void copy_endpoints(struct create *cr, const struct engine_create *in)
@@ -395,7 +395,7 @@ void engine_container_create(struct engine *e, const struct engine_create *in, e
 	cr->c = take_spec(in->spec);
 	engine_hold(e);
 	if (rc == 0 && e->closing)
-		rc = err_set(&cr->err, -ESHUTDOWN, "the daemon stops");
+		rc = err_set(&cr->err, -ESHUTDOWN, "the daemon is shutting down");
 	if (rc == 0 && str_is_set(name))
 		rc = container_name_check(e, name, &cr->err);
 	if (rc < 0) {

@@ -70,7 +70,7 @@ static void released(void *arg, int status, const struct err *err)
 	struct cleanup *c = arg;
 
 	if (status < 0)
-		log_warn("cannot take container %s out of its networks: %s", c->live->c->id,
+		log_warn("cannot disconnect container %s from its networks: %s", c->live->c->id,
 			 err_text(err));
 	job_start(c->live->engine->config.loop, &c->job);
 }

@@ -506,7 +506,7 @@ struct engine_logs *engine_logs(struct engine *e, struct container *c,
 		return NULL;
 	}
 	if (e->closing) {
-		(void)err_set(err, -ESHUTDOWN, "the daemon stops");
+		(void)err_set(err, -ESHUTDOWN, "the daemon is shutting down");
 		return NULL;
 	}
 	l = xcalloc(1, sizeof *l);

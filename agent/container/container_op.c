@@ -19,7 +19,7 @@ static void op_run_first(struct deferred *d)
 	if (l->removed)
 		(void)err_set(&err, -ENOENT, "No such container: %s", l->c->id);
 	else if (l->engine->closing)
-		(void)err_set(&err, -ESHUTDOWN, "the daemon stops");
+		(void)err_set(&err, -ESHUTDOWN, "the daemon is shutting down");
 	if (err.code)
 		op_end(op, err.code, &err);
 	else

@@ -88,8 +88,8 @@ static void thaw_done(struct job *j)
 		if (j->status == 0)
 			settled(c->live, false);
 		else if (!is_gone(j->status) && c->paused)
-			log_error("container %s stays frozen, though it was %s: %s", t->id,
-				  t->mark ? "only to be committed" : "told to end",
+			log_error("cannot unpause container %s %s: %s", t->id,
+				  t->mark ? "after its commit" : "in order to stop it",
 				  err_text(&j->err));
 	}
 	if (t->done)
@@ -162,8 +162,8 @@ void container_thaw_left(const char *dir, const char *group)
 	if (rc == 0 || is_gone(rc))
 		(void)marks_find(dir, true);
 	else
-		log_error("the container of %s stays frozen, though it was only to be committed: "
-			  "%s; unpause it",
+		log_error("the container in %s is still paused after an interrupted commit: %s; "
+			  "unpause it manually",
 			  dir, err_text(&err));
 }
 

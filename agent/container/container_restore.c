@@ -93,7 +93,7 @@ static void container_restore_run(struct job *j)
 		return;
 	}
 	if (shim_lost_cleanup(r->dir, CLEANUP_MS, &err) < 0)
-		log_error("cannot kill what is left of the container of %s: %s", r->dir,
+		log_error("cannot kill the remaining processes of the container in %s: %s", r->dir,
 			  err_text(&err));
 }
 
@@ -102,8 +102,8 @@ static void restore_connected(void *arg, int status, const struct err *err)
 	struct restore *r = arg;
 
 	if (status < 0)
-		log_error("container %s is not in all of its networks: %s", r->op.live->c->id,
-			  err_text(err));
+		log_error("cannot connect container %s to all of its networks: %s",
+			  r->op.live->c->id, err_text(err));
 	health_start(r->op.live, false);
 	op_end(&r->op, 0, NULL);
 }

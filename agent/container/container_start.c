@@ -159,7 +159,7 @@ static void start_all_attached(void *arg)
 	struct err err;
 
 	if (!l->link) {
-		(void)err_set(&err, -ECONNRESET, "the container ended while it was being created");
+		(void)err_set(&err, -ECONNRESET, "the container exited while it was being created");
 		start_failed(s, err.code, &err, 0);
 		return;
 	}
@@ -409,8 +409,8 @@ static void start_run(struct op *op)
 			container_save(l);
 		}
 		(void)err_set(&err, -EPERM,
-			      "container %s has secrets or configs of the swarm, so only the swarm "
-			      "can start it",
+			      "container %s uses swarm secrets or configs, so only the swarm can "
+			      "start it",
 			      c->id);
 		op_end(op, err.code, &err);
 		return;
@@ -419,7 +419,7 @@ static void start_run(struct op *op)
 		(void)err_set(&err, -EBUSY,
 			      c->status == CONTAINER_DEAD
 				      ? "container %s is dead and cannot be started: remove it"
-				      : "container %s is being removed, or has not ended yet",
+				      : "container %s is being removed or has not exited yet",
 			      c->id);
 		op_end(op, err.code, &err);
 		return;

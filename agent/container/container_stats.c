@@ -192,15 +192,15 @@ struct engine_stats *engine_stats(struct engine *e, struct container *c,
 	struct engine_stats *n;
 
 	if (e->closing) {
-		(void)err_set(err, -ESHUTDOWN, "the daemon stops");
+		(void)err_set(err, -ESHUTDOWN, "the daemon is shutting down");
 		return NULL;
 	}
 	if (!l->sampler)
 		l->sampler = sampler_new(l);
 	if (l->sampler->n_clients == LIMIT_STATS_CLIENTS) {
 		(void)err_set(err, -EAGAIN,
-			      "%d clients follow the statistics of container %s, which is the "
-			      "most: end one of them",
+			      "too many clients (limit %d) are streaming the statistics of "
+			      "container %s: close one of them",
 			      LIMIT_STATS_CLIENTS, c->id);
 		return NULL;
 	}

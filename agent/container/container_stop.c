@@ -19,10 +19,10 @@ static void on_no_death(uv_timer_t *t)
 
 	if (!op)
 		return;
-	(void)err_set(
-		&err, -ETIMEDOUT,
-		"container %s does not end after SIGKILL: one of its processes hangs in the kernel",
-		l->c->id);
+	(void)err_set(&err, -ETIMEDOUT,
+		      "container %s did not exit after SIGKILL: one of its processes is stuck in "
+		      "the kernel",
+		      l->c->id);
 	op_end(op, err.code, &err);
 }
 

@@ -26,7 +26,7 @@ static void checkpoint_done(struct job *j)
 	struct checkpoint *c = container_of(j, struct checkpoint, job);
 
 	if (j->status < 0)
-		log_warn("cannot tidy the containers' database: %s", err_text(&j->err));
+		log_warn("cannot checkpoint containers.db: %s", err_text(&j->err));
 	c->engine->containers->checkpointing = false;
 	engine_release(c->engine);
 	free(c->path);
@@ -55,7 +55,7 @@ int container_store(struct container_live *l, struct err *err)
 	int rc = json_write(&container_table, l->c, &doc);
 
 	if (rc < 0)
-		return err_set(err, rc, "the container's configuration is too large to be kept");
+		return err_set(err, rc, "the container's configuration is too large to store");
 	rc = !l->entry.created ? db_room(l->engine->containers->db, doc.len, err) : 0;
 	if (rc < 0)
 		return rc;
@@ -99,8 +99,7 @@ static int load_one(void *arg, const char *id, const char *doc, size_t n, struct
 
 	/* An unreadable record must not keep the other containers from running. */
 	if (json_read(&container_table, doc, n, c, err) < 0 || strcmp(c->id, id) != 0) {
-		log_error("the stored container %s is left out, since it cannot be read: %s", id,
-			  err_text(err));
+		log_error("skipping container %s: cannot read its record: %s", id, err_text(err));
 		table_free(&container_table, c);
 		*err = ERR_INIT;
 		return 0;

@@ -86,7 +86,7 @@ static void top_run(struct job *j)
 	j->status = cgroup_pids(&g, &pids);
 	cgroup_done(&g);
 	if (j->status < 0)
-		(void)err_code(&j->err, j->status, "cannot read which processes the container has");
+		(void)err_code(&j->err, j->status, "cannot list the container's processes");
 	if (j->status == 0)
 		j->status = run_ps(t, &pids, &table, &j->err);
 	if (j->status == 0)

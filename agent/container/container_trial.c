@@ -50,8 +50,7 @@ static int program_check(const struct spec_process *p, struct err *err)
 
 			if (n > LIMIT_EXEC_STRING)
 				return err_set(err, -EINVAL,
-					       "%s %.40s… has %zu bytes: a program can be given at "
-					       "most %d in one",
+					       "%s %.40s… is too long: %zu bytes (limit %d)",
 					       i ? "the environment variable" : "the argument",
 					       lists[i]->v[k], n, LIMIT_EXEC_STRING);
 			total += n + 1 + sizeof(char *);
@@ -59,8 +58,8 @@ static int program_check(const struct spec_process *p, struct err *err)
 	}
 	return total <= max ? 0
 			    : err_set(err, -EINVAL,
-				      "arguments and environment have %zu KiB: a program can be "
-				      "given at most %zu, a quarter of its stack (--ulimit stack)",
+				      "the arguments and environment are too large: %zu KiB (limit "
+				      "%zu KiB, a quarter of --ulimit stack)",
 				      total >> 10, max >> 10);
 }
 

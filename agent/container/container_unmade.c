@@ -46,7 +46,7 @@ int unmade_begin(const struct container *c, const char *dir, struct err *e)
 	rc = file_write_passing(AT_FDCWD, path, names.p, names.len, 0600);
 	if (rc < 0)
 		return err_code(e, rc, "cannot write %s", path);
-	return rename(hidden, dir) < 0 ? err_sys(e, "cannot make %s", dir) : 0;
+	return rename(hidden, dir) < 0 ? err_sys(e, "cannot create %s", dir) : 0;
 }
 
 void unmade_end(const char *dir)
@@ -54,7 +54,7 @@ void unmade_end(const char *dir)
 	auto_free char *path = xasprintf("%s/" UNMADE, dir);
 
 	if (unlink(path) < 0 && errno != ENOENT)
-		log_warn("%s stays: %s", path, strerror(errno));
+		log_warn("cannot remove %s: %s", path, strerror(errno));
 }
 
 static int remove_volume(const struct engine *e, const char *name, struct err *err)

@@ -133,7 +133,7 @@ static void back_run(struct job *j)
 	if (cgroup_open(CGROUP_ROOT, u->group, &g, NULL) < 0)
 		return;
 	if (cgroup_update(&g, &u->before, NULL) < 0)
-		log_error("cannot set the old limits of the control group %s again", u->group);
+		log_error("cannot restore the previous limits of cgroup %s", u->group);
 	cgroup_done(&g);
 }
 

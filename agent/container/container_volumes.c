@@ -140,7 +140,7 @@ static int fill_one(int root, const struct container *c, const struct container_
 	if (rc == 0 && (container_is_durable(c) || !container_mount_is_anonymous(c, m)) &&
 	    !volumes_is_empty(m->source) && syncfs(to) < 0)
 		rc = err_sys(e, "cannot sync %s", m->source);
-	return rc < 0 ? err_wrap(e, "cannot fill volume %s with the image's %s", m->name,
+	return rc < 0 ? err_wrap(e, "cannot populate volume %s from %s in the image", m->name,
 				 m->destination)
 		      : 0;
 }
@@ -188,11 +188,11 @@ static int make_target(const char *path, bool folder, struct err *e)
 	int fd;
 
 	if (folder ? mkdir(path, 0700) < 0 && errno != EEXIST : false)
-		return err_sys(e, "cannot make %s", path);
+		return err_sys(e, "cannot create %s", path);
 	if (!folder) {
 		fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 		if (fd < 0)
-			return err_sys(e, "cannot make %s", path);
+			return err_sys(e, "cannot create %s", path);
 		close(fd);
 	}
 	fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);

@@ -147,7 +147,7 @@ void containers_left_remove(struct engine *e, const struct containers_left *left
 		log_warn("container %s has no record in containers.db: killing its processes",
 			 strrchr(dir, '/') + 1);
 		if (shim_lost_cleanup(dir, END_MS, &err) < 0 || run_dir_remove(dir, &err) < 0)
-			log_warn("cannot remove what is left of a container in %s: %s", dir,
+			log_warn("cannot remove the leftover container in %s: %s", dir,
 				 err_text(&err));
 	}
 	STRS_EACH (id, &left->unmade) {
@@ -155,9 +155,8 @@ void containers_left_remove(struct engine *e, const struct containers_left *left
 
 		log_info("removing container %s, whose creation was interrupted", id);
 		if (unmade_undo(e, id, &err) < 0)
-			log_warn("container %s was made in part when the daemon died, and cannot "
-				 "be removed: %s",
-				 id, err_text(&err));
+			log_warn("cannot remove partly created container %s: %s", id,
+				 err_text(&err));
 	}
 }
 
@@ -178,7 +177,7 @@ static void container_close(struct container_live *l)
 	container_oom_end(l);
 	if (!l->exit_op || l->exit_op->stays)
 		return;
-	(void)err_set(&err, -ECANCELED, "the daemon stops");
+	(void)err_set(&err, -ECANCELED, "the daemon is shutting down");
 	op_end(TAKE_PTR(l->exit_op), err.code, &err);
 }
 

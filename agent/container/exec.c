@@ -80,9 +80,7 @@ static void dir_removal_done(struct job *j)
 	struct dir_removal *r = container_of(j, struct dir_removal, job);
 
 	if (j->status < 0 && j->status != -ENOENT)
-		log_warn("cannot remove the runtime directory of a process executed in a "
-			 "container: %s",
-			 err_text(&j->err));
+		log_warn("cannot remove the runtime directory of an exec: %s", err_text(&j->err));
 	engine_release(r->engine);
 	free(r->dir);
 	free(r);
@@ -301,7 +299,7 @@ int engine_exec_create(struct engine *e, struct container *c, struct exec_config
 	int rc = check_runs(c, err);
 
 	if (rc == 0 && e->closing)
-		rc = err_set(err, -ESHUTDOWN, "the daemon stops");
+		rc = err_set(err, -ESHUTDOWN, "the daemon is shutting down");
 	if (rc < 0)
 		return rc;
 	rc = check_config(config, err);
@@ -310,8 +308,8 @@ int engine_exec_create(struct engine *e, struct container *c, struct exec_config
 	exec_forget_old(l);
 	if (l->n_execs >= LIMIT_EXECS)
 		return err_set(err, -EBUSY,
-			       "%d processes executed in container %s are still running, which is "
-			       "the most: end some of them first",
+			       "too many execs (limit %d) are running in container %s: stop some "
+			       "of them first",
 			       LIMIT_EXECS, c->id);
 	*ret = &exec_make(l, config, false)->x;
 	return 0;
@@ -337,7 +335,7 @@ int engine_exec_check(struct engine *e, const struct engine_exec *x, struct err 
 	if (x->status == EXEC_RUNNING || live->busy)
 		return err_set(err, -EBUSY, "Error: Exec command %s is already running", x->id);
 	if (e->closing)
-		return err_set(err, -ESHUTDOWN, "the daemon stops");
+		return err_set(err, -ESHUTDOWN, "the daemon is shutting down");
 	return check_runs(live->live->c, err);
 }
 

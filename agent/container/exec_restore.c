@@ -97,7 +97,7 @@ static bool exec_read_record(const struct engine *e, const char *id, struct engi
 	if (file_read_at(AT_FDCWD, path, &text) < 0)
 		return false;
 	if (json_read(&engine_exec_table, buf_text(&text), text.len, ret, &err) < 0) {
-		log_warn("%s is damaged and is removed: %s", path, err_text(&err));
+		log_warn("removing %s, which is damaged: %s", path, err_text(&err));
 		return false;
 	}
 	c = ret->container ? container_by_id(e, ret->container) : NULL;

@@ -319,7 +319,8 @@ void engine_exec_start(struct engine *e, struct engine_exec *exec, engine_done d
 	if (engine_exec_check(e, exec, &err) == 0) {
 		target = fcntl(x->live->pidfd, F_DUPFD_CLOEXEC, 3);
 		if (target < 0)
-			(void)err_sys(&err, "cannot hold on to container %s", exec->container);
+			(void)err_sys(&err, "cannot duplicate the pidfd of container %s",
+				      exec->container);
 	}
 	if (err.code) {
 		exec_answer_later(e, &err, done, arg);

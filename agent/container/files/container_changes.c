@@ -49,7 +49,7 @@ static void compare_done(struct job *j)
 static void comparison_turn(struct walk *w)
 {
 	if (w->engine->closing) {
-		w->job.status = err_set(&w->job.err, -ESHUTDOWN, "the daemon stops");
+		w->job.status = err_set(&w->job.err, -ESHUTDOWN, "the daemon is shutting down");
 		comparison_end(container_of(w, struct comparison, walk));
 		return;
 	}

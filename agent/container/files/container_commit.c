@@ -160,11 +160,11 @@ static int layer_write_down(struct commit *c, struct snapshot_tar *tar, struct e
 		rc = file_write_sparse(c->tar, piece->p, piece->len);
 		if (rc == -ENOSPC)
 			return err_set(e, rc,
-				       "no space left below %s for the container's files: "
-				       "make room, or remove some",
+				       "no space left in %s for the container's files: free some "
+				       "disk space, or delete files in the container",
 				       c->engine->config.data_root);
 		if (rc < 0)
-			return err_code(e, rc, "cannot write the new layer down below %s",
+			return err_code(e, rc, "cannot write the new layer in %s",
 					c->engine->config.data_root);
 	}
 	c->n_members = snapshot_tar_members(tar);
@@ -181,7 +181,7 @@ static void layer_run(struct job *j)
 		(void)unlink(c->mark);
 	c->tar = open(e->config.data_root, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
 	if (c->tar < 0) {
-		(void)err_sys(&c->err, "cannot make a file for the new layer below %s",
+		(void)err_sys(&c->err, "cannot create a file for the new layer in %s",
 			      e->config.data_root);
 		return;
 	}
@@ -220,7 +220,7 @@ static void mark_run(struct job *j)
 
 	/* Without a runtime directory, the container has exited and will not be paused. */
 	if (fd < 0 && errno != ENOENT)
-		(void)err_sys(&c->err, "cannot make %s", c->mark);
+		(void)err_sys(&c->err, "cannot create %s", c->mark);
 }
 
 static void mark_done(struct job *j)
@@ -244,7 +244,8 @@ static int run_of(const struct container_config *config, struct image_run *ret, 
 	auto_buf json = BUF_INIT(LIMIT_IMAGE_CONFIG);
 
 	if (json_write(&container_config_table, config, &json) < 0)
-		return err_set(e, -EMSGSIZE, "the container's settings have more than %u bytes",
+		return err_set(e, -EMSGSIZE,
+			       "the container's configuration is larger than %u bytes",
 			       LIMIT_IMAGE_CONFIG);
 	return json_read(&image_run_table, json.p, json.len, ret, e);
 }

@@ -82,7 +82,7 @@ static void sizing_step(struct sizing *s)
 	while (s->at < s->ids.n && engine_container_find(e, s->ids.v[s->at], &c, NULL) < 0)
 		s->at++;
 	if (e->closing) {
-		(void)err_set(&err, -ESHUTDOWN, "the daemon stops");
+		(void)err_set(&err, -ESHUTDOWN, "the daemon is shutting down");
 		sizing_end(s, -ESHUTDOWN, &err);
 	} else if (s->at == s->ids.n || !c) {
 		sizing_end(s, 0, NULL);

@@ -36,10 +36,10 @@ void walk_queue(struct engine *e, struct walk *w)
 	for (; *at; at = &(*at)->next)
 		n++;
 	if (n == LIMIT_WALKS) {
-		w->job.status = err_set(&w->job.err, -EAGAIN,
-					"%d requests that look through containers' files wait"
-					" already: ask again later",
-					LIMIT_WALKS);
+		w->job.status = err_set(
+			&w->job.err, -EAGAIN,
+			"too many size and diff requests are queued (limit %d): try again later",
+			LIMIT_WALKS);
 		w->deferred.run = walk_refused;
 		engine_defer(e, &w->deferred);
 		return;

@@ -54,7 +54,7 @@ static void measuring_step(struct measuring *m)
 	struct err err = ERR_INIT;
 
 	if (e->closing) {
-		measuring_end(m, err_set(&err, -ESHUTDOWN, "the daemon stops"), &err);
+		measuring_end(m, err_set(&err, -ESHUTDOWN, "the daemon is shutting down"), &err);
 		return;
 	}
 	if (m->at == m->all.n) {

@@ -219,8 +219,8 @@ static int check_limits(const struct host_config *h, struct err *e)
 	for (size_t i = 0; i < ARRAY_LEN(sizes); i++)
 		if (sizes[i] < 0 || sizes[i] > MEMORY_MAX)
 			return err_set(e, -EINVAL,
-				       "a memory limit, reservation or size of /dev/shm is out of "
-				       "range: %lld",
+				       "the memory limit, memory reservation or /dev/shm size is "
+				       "out of range: %lld",
 				       (long long)sizes[i]);
 	if (h->memory && h->memory < MEMORY_MIN)
 		return err_set(e, -EINVAL, "Minimum memory limit allowed is 6MB");
@@ -396,7 +396,7 @@ int container_check(const struct container_create *c, struct err *e)
 	if (rc == 0 && str_is_set(c->config.mac_address))
 		rc = not_there(e, "Config.MacAddress");
 	if (rc == 0 && !str_is_set(c->config.image))
-		rc = err_set(e, -EINVAL, "Config.Image is empty: name an image");
+		rc = err_set(e, -EINVAL, "Config.Image is empty: specify an image");
 	if (rc == 0 && signal_parse(c->config.stop_signal, &signal) < 0)
 		rc = err_set(e, -EINVAL, "invalid signal: %.64s", c->config.stop_signal);
 	if (rc == 0 && str_is_set(c->config.working_dir) && c->config.working_dir[0] != '/')

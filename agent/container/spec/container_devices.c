@@ -51,7 +51,7 @@ static int folder_add(struct spec *s, const char *host, const char *container, c
 	FTSENT *f;
 
 	if (!walk)
-		return err_sys(e, "reading %.255s", host);
+		return err_sys(e, "cannot read %.255s", host);
 	while (count < LIMIT_PRIVILEGED_DEVICES && (f = fts_read(walk))) {
 		auto_free char *path = xasprintf("%s%s", container, f->fts_path + n);
 

@@ -92,8 +92,8 @@ static int add_tag(const struct container *c, struct strmap *ret, struct err *e)
 		return 0;
 	if (placeholders_expand(text, tag_value, c, &tag, NULL) < 0)
 		return err_set(e, -EINVAL,
-			       "cannot read the log option tag \"%.80s\": it can have {{.Name}}, "
-			       "{{.ID}}, {{.FullID}}, {{.ImageName}}, {{.ImageID}}, "
+			       "invalid log option tag \"%.80s\": the supported placeholders are "
+			       "{{.Name}}, {{.ID}}, {{.FullID}}, {{.ImageName}}, {{.ImageID}}, "
 			       "{{.ImageFullID}}, {{.Command}}, {{.Hostname}} and {{.DaemonName}}",
 			       text);
 	strmap_set(ret, "tag", tag);
@@ -119,11 +119,10 @@ int log_attributes_make(const struct container *c, char **ret, struct err *e)
 	if (all.n)
 		(void)buf_addc(&text, '}');
 	if (rc == 0 && buf_status(&text) < 0)
-		rc = err_set(
-			e, -EINVAL,
-			"the log options tag, labels and env add more than %u KiB to each line: "
-			"name fewer labels and variables",
-			LIMIT_LOG_ATTRIBUTES >> 10);
+		rc = err_set(e, -EINVAL,
+			     "the log options tag, labels and env add more than %u KiB to each "
+			     "line: select fewer labels and variables",
+			     LIMIT_LOG_ATTRIBUTES >> 10);
 	if (rc == 0 && all.n)
 		*ret = buf_take(&text);
 	strmap_done(&all);
