@@ -1,5 +1,7 @@
 /*
- * The image store for the loop: each call is a job. See engine.h and runtime/image/store/store.h.
+ * Asynchronous access to the image store.
+ *
+ * Each call of agent/engine/engine.h runs a function of runtime/image/store/store.h as a job.
  */
 #include <sys/stat.h>
 #include <unistd.h>
@@ -14,7 +16,7 @@ struct image_job {
 	int fd;
 	struct image_filters filters;
 	struct image_remove_options remove;
-	struct strmap names; /* and what they mean */
+	struct strmap names; /* image IDs by name; for a load, the IDs are the keys */
 	union {
 		struct image_loaded loaded;
 		struct image_list list;

@@ -1,5 +1,5 @@
 /*
- * Images that are made here: see engine_image_import() and runtime/image/store/make.h.
+ * Imports a tar file as an image, using runtime/image/store/make.h.
  */
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/image_event.h"

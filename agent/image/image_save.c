@@ -1,5 +1,5 @@
 /*
- * Images as an archive: see engine_image_save() and runtime/image/export/save.h.
+ * Saves images as an archive, using runtime/image/export/save.h.
  */
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/archive_out.h"

@@ -1,6 +1,5 @@
 /*
- * What images take of the disk, and removing those that nobody needs: the loop's side of
- * runtime/image/store/store.h.
+ * Image history, disk usage and pruning, as jobs over runtime/image/store/store.h.
  */
 #include <inttypes.h>
 

@@ -1,5 +1,7 @@
 /*
- * Pulls, each on a thread of its own, and those who look on: see agent/engine/engine_pull.h.
+ * Image pulls.
+ *
+ * Each pull has its own thread and any number of subscribers. See agent/engine/engine_pull.h.
  */
 #include "agent/image/pulls.h"
 
@@ -18,12 +20,12 @@ struct engine_pull {
 	void *arg;
 };
 
-/* One pull, for all who want the same. */
+/* One pull, shared by all identical requests. */
 struct pull_work {
 	struct transfer transfer;
 	char key[DIGEST_TEXT_LEN + 1];
 	struct pull *pull;
-	struct supply *supply; /* other nodes, or NULL */
+	struct supply *supply; /* other nodes as a source, or NULL */
 	struct engine_pull *lookers;
 };
 
@@ -96,7 +98,7 @@ static void work_cancel(struct transfer *t)
 {
 	struct pull_work *w = work_of(t);
 
-	w->key[0] = '\0'; /* who asks from now on has a new one */
+	w->key[0] = '\0'; /* later requests start a new pull */
 	pull_cancel(w->pull);
 }
 
@@ -135,7 +137,7 @@ static const struct transfer_class pulling = {
 	.destroy = work_destroy,
 };
 
-/* What makes two pulls the same; who is logged in otherwise has a pull of his own. */
+/* Computes the key that identifies identical pulls. Different credentials never share a pull. */
 static void key_of(const char *ref, const struct pull_options *o, char ret[DIGEST_TEXT_LEN + 1])
 {
 	const struct registry_login *l = o->login;
@@ -200,7 +202,7 @@ int engine_image_pull(struct engine *e, const char *ref, const struct pull_optio
 	return 0;
 }
 
-/* One that is told of something just now may leave: it goes with the others. */
+/* This may be called from a callback, so the subscriber is freed only when the pull ends. */
 void engine_image_pull_leave(struct engine_pull *p)
 {
 	struct pull_work *w = p->work;

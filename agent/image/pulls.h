@@ -1,5 +1,7 @@
 /*
- * The pulls of one host, for the engine as a whole. What they do is in agent/engine/engine_pull.h.
+ * Startup and shutdown of the image module's registry state.
+ *
+ * The operations themselves are declared in agent/engine/engine_pull.h.
  */
 #pragma once
 
@@ -7,7 +9,7 @@ struct engine;
 struct pulls;
 
 struct pulls *pulls_new(struct engine *e);
-/* Ends what is under way; each holds the engine until it has. */
+/* Cancels all transfers and queries. Each holds the engine until it has finished. */
 void pulls_close(struct pulls *p);
-/* Once the engine is held by none. NULL is allowed. */
+/* Call this once nothing holds the engine. Accepts NULL. */
 void pulls_free(struct pulls *p);

@@ -1,5 +1,5 @@
 /*
- * What those files of agent/image share that speak with registries.
+ * State shared by the files of agent/image that talk to registries.
  */
 #pragma once
 
@@ -16,5 +16,5 @@ struct pulls {
 	struct question *questions;
 };
 
-/* What runs is told to end. */
+/* Cancels all registry queries in progress. */
 void questions_cancel(struct pulls *p);

@@ -1,5 +1,5 @@
 /*
- * Pushes, each on a thread of its own: see agent/engine/engine_push.h.
+ * Image pushes, each on its own thread. See agent/engine/engine_push.h.
  */
 #include "agent/engine/engine_push.h"
 
@@ -9,7 +9,7 @@
 struct engine_push {
 	struct transfer transfer;
 	struct push *push;
-	const struct engine_push_ops *ops; /* NULL: nobody asks any more */
+	const struct engine_push_ops *ops; /* NULL once the caller has left */
 	void *arg;
 };
 

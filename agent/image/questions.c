@@ -1,6 +1,7 @@
 /*
- * Questions to registries that are answered in a moment, each on a thread of its own: whether a
- * login is right, and what a name stands for. See agent/engine/engine_pull.h.
+ * Short registry queries: checking credentials and inspecting a remote image.
+ *
+ * Each runs on its own thread. See agent/engine/engine_pull.h.
  */
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_pull.h"
@@ -14,10 +15,10 @@ struct question {
 	struct registry_login login;
 	struct cancel cancel;
 	void *arg;
-	/* Of a login. */
+	/* For a login. */
 	engine_logged_in logged_in;
 	char *identity;
-	/* Of an image. */
+	/* For an inspection. */
 	engine_registry_cb told;
 	char *ref;
 	bool with_id;

@@ -1,5 +1,5 @@
 /*
- * See transfer.h.
+ * The common part of pulls and pushes. See transfer.h.
  */
 #include "agent/image/transfer.h"
 

@@ -1,6 +1,8 @@
 /*
- * What pulls and pushes have in common: a thread of their own, a look at them ten times a second,
- * and an event for each image. Used inside agent/image, on the loop thread.
+ * The common part of pulls and pushes.
+ *
+ * A transfer runs on its own thread, is polled for progress ten times a second, and emits an event
+ * per image. Call these functions on the event loop.
  */
 #pragma once
 
@@ -10,16 +12,16 @@ struct engine;
 struct transfer;
 
 struct transfer_class {
-	const char *action;                            /* of its events */
-	int (*run)(struct transfer *t, struct err *e); /* on the thread */
+	const char *action;                            /* the action of its events */
+	int (*run)(struct transfer *t, struct err *e); /* called on the transfer's thread */
 	void (*cancel)(struct transfer *t);
 	void (*look)(struct transfer *t);
-	/* After a last look. It is in no list any more. */
+	/* Called after the final look(), when the transfer has left its list. */
 	void (*ended)(struct transfer *t, int status, struct err *e);
 	void (*destroy)(struct transfer *t);
 };
 
-/* Those of one kind that are under way. */
+/* The transfers of one kind that are in progress. */
 struct transfers {
 	struct engine *engine;
 	struct transfer *first;
@@ -34,10 +36,10 @@ struct transfer {
 	uv_timer_t timer;
 };
 
-/* Whether another may start: 0, -EAGAIN or -ESHUTDOWN. */
+/* Checks whether another transfer may start. Returns 0, -EAGAIN or -ESHUTDOWN. */
 int transfers_admit(const struct transfers *all, const struct transfer_class *kind, struct err *e);
-/* It holds the engine until it is destroyed. */
+/* Starts the transfer, which holds the engine until it is destroyed. */
 void transfer_start(struct transfers *all, const struct transfer_class *kind, struct transfer *t);
 void transfers_cancel(struct transfers *all);
-/* `name` ends with `tag`, which may be a digest. */
+/* Emits the event for one image. `name` must end with `tag`, which may be a digest. */
 void transfer_event(const struct transfer *t, const char *name, const char *tag);
