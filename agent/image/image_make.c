@@ -28,8 +28,8 @@ int engine_making_check(const struct engine_making *m, struct err *err)
 	if (rc == 0 && m->name)
 		rc = image_ref_parse(m->name, &ref, err);
 	if (rc == 0 && ref.digest)
-		rc = err_set(err, -EINVAL, "an image cannot be given a digest: \"%.200s\"",
-			     m->name);
+		rc = err_set(err, -EINVAL,
+			     "cannot use a digest as the name of a new image: \"%.200s\"", m->name);
 	return rc;
 }
 

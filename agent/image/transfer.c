@@ -49,9 +49,9 @@ static void transfer_ended(struct job *j)
 int transfers_admit(const struct transfers *all, const struct transfer_class *kind, struct err *e)
 {
 	if (all->engine->closing)
-		return err_set(e, -ESHUTDOWN, "the daemon stops");
+		return err_set(e, -ESHUTDOWN, "the daemon is shutting down");
 	if (all->n >= LIMIT_PULLS)
-		return err_set(e, -EAGAIN, "%d images are being %sed already: try again later",
+		return err_set(e, -EAGAIN, "%d images are already being %sed: try again later",
 			       LIMIT_PULLS, kind->action);
 	return 0;
 }
