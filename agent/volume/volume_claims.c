@@ -1,5 +1,5 @@
 /*
- * Who is using or removing a volume just now. See volume_claims.h.
+ * Claims on volumes. See volume_claims.h.
  */
 #include <pthread.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 struct volume_claim {
 	struct volume_claim *next;
 	char *volume;
-	char *user; /* a container's id; NULL: the volume is being removed */
+	char *user; /* a container ID, or NULL for a removal */
 };
 
 struct volume_claims {
@@ -27,7 +27,7 @@ struct volume_claims *volume_claims_new(void)
 	return c;
 }
 
-/* With the lock held. */
+/* The caller holds the lock. */
 static void claim_add(struct volume_claims *c, const char *volume, const char *user)
 {
 	struct volume_claim *claim = xcalloc(1, sizeof *claim);

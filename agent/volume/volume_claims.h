@@ -1,7 +1,8 @@
 /*
- * Who is using or removing a volume just now. The pool makes volumes for new containers while
- * others are being removed, and neither may take a volume from the other. For containers that
- * exist, engine_volume_users() tells the rest. Any thread.
+ * Claims that keep volume removal from racing with container creation.
+ *
+ * Both happen on the thread pool, so each claims the volume first. engine_volume_users() covers the
+ * containers that already exist. All functions are thread-safe.
  */
 #pragma once
 
@@ -12,16 +13,13 @@ struct volume_claims;
 struct volume_claims *volume_claims_new(void);
 void volume_claims_free(struct volume_claims *c);
 
-/* The container `id` is being made with the volume. 0, or -EBUSY if the volume is being removed. */
+/* Claims the volume for the new container `id`. Returns -EBUSY if it is being removed. */
 int volume_claims_use(struct volume_claims *c, const char *volume, const char *id, struct err *e);
-/* The container was made, or will not be. */
+/* Releases the container's claims, once its creation has succeeded or failed. */
 void volume_claims_left(struct volume_claims *c, const char *id);
-/* Whether containers are being made with it; their ids are added to `ret` (NULL: not wanted). */
+/* Returns whether new containers claim the volume. Appends their IDs to `ret` unless it is NULL. */
 bool volume_claims_users(struct volume_claims *c, const char *volume, struct strs *ret);
-/*
- * Claims the volume for its removal. False if a container is being made with it, or if it is being
- * removed already.
- */
+/* Claims the volume for removal. Returns false if it is already claimed for any purpose. */
 bool volume_claims_remove(struct volume_claims *c, const char *volume);
-/* The removal has ended, whether the volume is gone or not. */
+/* Releases the removal claim, whether or not the removal succeeded. */
 void volume_claims_removed(struct volume_claims *c, const char *volume);

@@ -1,5 +1,5 @@
 /*
- * See volume_local.h.
+ * The "local" volume driver. See volume_local.h.
  */
 #include "agent/volume/volume_local.h"
 
@@ -24,7 +24,7 @@
 #define PART ".part-"
 #define VOLUME_NAME_MAX 255
 
-/* Looking and mounting must be one step: two containers may start with a volume at once. */
+/* Checking and mounting must be atomic, because two containers may start with a volume at once. */
 static pthread_mutex_t mount_lock = PTHREAD_MUTEX_INITIALIZER;
 
 int volume_name_check(const char *name, struct err *e)
@@ -59,7 +59,7 @@ int volume_read(const char *dir, struct volume *ret)
 	return rc;
 }
 
-/* A volume that is being made or removed has a name that no other can have. */
+/* Returns a temporary path for creating or removing a volume. It is not a valid volume name. */
 static char *part_path(const char *root)
 {
 	char id[ID_HOST_LEN + 1];
@@ -124,7 +124,7 @@ int volume_make(const char *root, const struct volume *v, struct err *e)
 		return rc < 0 ? rc : 1;
 	}
 	(void)dir_remove(AT_FDCWD, part, NULL);
-	/* Somebody else has just made it, or there is a folder without content. */
+	/* Another thread has just created the volume, or its directory exists without _data. */
 	if (rc < 0 || access(data, F_OK) == 0)
 		return rc;
 	rc = folder_fill(dir, v, e);
@@ -144,7 +144,7 @@ int volume_remove(const char *root, const char *name, struct err *e)
 	if (rc == 0)
 		rc = dir_remove(AT_FDCWD, part, e);
 	if (rc < 0)
-		(void)rename(part, dir); /* what cannot be removed stays visible */
+		(void)rename(part, dir); /* keep what is left visible */
 	return rc;
 }
 
@@ -165,7 +165,7 @@ static bool is_mounted(const char *path)
 	       (st.stx_attributes & STATX_ATTR_MOUNT_ROOT);
 }
 
-/* People write "none" for binds, as for mount(8). */
+/* Returns a detached mount or -errno. As with mount(8), the type "none" is used for binds. */
 static int mount_make(const struct strmap *options, struct err *e)
 {
 	const char *device = strmap_get(options, "device"), *type = strmap_get(options, "type");

@@ -1,7 +1,9 @@
 /*
- * A volume of the driver local: a folder, with what its maker asked for in volume.json. If it has
- * options, they are mounted over its content while a container uses it. All of it blocks: on the
- * pool. Called by volumes.c and agent/container.
+ * The "local" volume driver.
+ *
+ * A volume is a directory, with its metadata in volume.json. If it has options, they describe a
+ * filesystem that is mounted over its data while a container uses it. These functions block, so
+ * call them on the thread pool.
  */
 #pragma once
 
@@ -9,27 +11,29 @@
 
 #define VOLUME_ABOUT "volume.json"
 
-/* Whether it can be a volume's: 0 or -EINVAL. No name with a slash, or that begins with a dot. */
+/* Returns 0 or -EINVAL. A valid name has no slash and does not begin with a dot. */
 int volume_name_check(const char *name, struct err *e);
 
-/* Reads what the volume's maker asked for; all zero if there is nothing. -errno. */
+/* Reads volume.json. On failure, including -ENOENT, `ret` is zeroed. */
 int volume_read(const char *dir, struct volume *ret);
-/* Makes it below `root` with its name, labels, options and time: 1, or 0 if it exists already. */
+/* Creates the volume below `root`. Returns 1 if it was created, 0 if it existed, or -errno. */
 int volume_make(const char *root, const struct volume *v, struct err *e);
-/* Removes it and its content. Until that is certain to succeed it stays whole. */
+/* Removes the volume and its data. It disappears atomically, and reappears if deletion fails. */
 int volume_remove(const char *root, const char *name, struct err *e);
-/* Bytes of the disk that it takes; what is mounted in it is not counted. */
+/* Returns the volume's disk usage in bytes, excluding anything mounted in it. */
 int64_t volume_bytes(const char *dir);
-/* The folders of volumes that were being made or removed when a daemon died. */
+/* Appends the directories of volumes whose creation or removal a crash interrupted. */
 void volume_parts(const char *root, struct strs *ret);
-/* Mounts what its options ask for over its content. 0 too if it has none, or if that is mounted. */
+/*
+ * Mounts the filesystem that the options describe. Does nothing if there is none or it is mounted.
+ */
 int volume_mount(const char *dir, struct err *e);
-/* Whether it has options, so that volume_mount() would mount something. */
+/* Returns whether the volume has options, so that volume_mount() would mount something. */
 bool volume_has_options(const char *dir);
-/* Unmounts it, however often it was mounted. */
+/* Unmounts everything that is mounted on the volume's data directory. */
 int volume_unmount(const char *dir, struct err *e);
 /*
- * The same, unless `needed` is true. It is asked while nobody can mount the volume, so whoever
- * needs it later mounts it again. 1: it was needed.
+ * Like volume_unmount(), but returns 1 instead if `needed` returns true. `needed` runs under the
+ * mount lock, so anyone who needs the volume later mounts it again.
  */
 int volume_unmount_unless(const char *dir, bool (*needed)(void *arg), void *arg, struct err *e);

@@ -1,7 +1,8 @@
 /*
- * The host's volumes: folders DATA-ROOT/volumes/NAME with the content in _data. A volume that was
- * made by itself has its maker's wishes in volume.json; one that was made for a container may have
- * no such file. The folder is the truth. Reading and removing happen on the pool.
+ * Listing, inspecting, creating and removing volumes.
+ *
+ * A volume is the directory DATA-ROOT/volumes/NAME, with its data in _data and its metadata in
+ * volume.json, which may be missing. There is no database. All I/O runs on the thread pool.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -48,8 +49,8 @@ struct volume_job {
 	struct engine *engine;
 	char *root;
 	struct strs names;
-	struct volume made; /* to be made */
-	bool is_new;        /* it was not there */
+	struct volume made; /* the volume to create */
+	bool is_new;        /* it did not exist before */
 	struct volumes found;
 	struct volumes_removed removed;
 	engine_volumes_got got;
@@ -125,11 +126,11 @@ static void got_done(struct job *j)
 	volume_job_free(v);
 }
 
-/* Reading. On the pool. */
+/* ---- Reading ---- */
 
 /*
- * Such a volume has the label. Older releases did not give it to volumes that were made for a
- * container, and did not mark the others as named. For those, the name decides.
+ * Anonymous volumes have the label. Older releases omitted it for volumes created with a container,
+ * and did not mark the others as named. For those, the form of the name decides.
  */
 static bool is_anonymous(const struct volume *v)
 {
@@ -138,7 +139,7 @@ static bool is_anonymous(const struct volume *v)
 		strspn(v->name, "0123456789abcdef") == ID_HOST_LEN);
 }
 
-/* Adds the volume `name`, or -ENOENT. volume.json may be missing. */
+/* Adds the volume to the results, or returns -ENOENT. volume.json may be missing. */
 static int volume_add(struct volume_job *v, const char *name)
 {
 	auto_free char *dir = xasprintf("%s/%s", v->root, name);
@@ -216,9 +217,9 @@ void engine_volumes(struct engine *e, engine_volumes_got done, void *arg)
 	volume_job_start(v, volume_list_run, got_done);
 }
 
-/* Making */
+/* ---- Creating ---- */
 
-/* If it exists already, it is the answer as it is. */
+/* An existing volume is returned unchanged. */
 static void volume_create_run(struct job *j)
 {
 	struct volume_job *v = job_of(j);
@@ -253,7 +254,7 @@ void engine_volume_create(struct engine *e, const struct volume *spec, engine_vo
 	volume_job_start(v, volume_create_run, got_done);
 }
 
-/* Removing */
+/* ---- Removing ---- */
 
 bool engine_volume_users(struct engine *e, const char *name, struct strs *ret)
 {
@@ -296,7 +297,7 @@ static void volume_remove_run(struct job *j)
 		auto_free char *dir = xasprintf("%s/%s", v->root, name);
 		int64_t bytes;
 
-		/* What is mounted there does not belong to the volume, and must not be removed. */
+		/* Unmount first, because the mounted files do not belong to the volume. */
 		j->status = volume_unmount(dir, &j->err);
 		if (j->status < 0)
 			return;
