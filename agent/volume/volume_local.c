@@ -38,8 +38,8 @@ int volume_name_check(const char *name, struct err *e)
 		return 0;
 	return err_set(e, -EINVAL,
 		       "\"%.255s\" includes invalid characters for a local volume name, only "
-		       "[a-zA-Z0-9][a-zA-Z0-9_.-] are allowed; to mount a folder of the host, use "
-		       "an absolute path",
+		       "[a-zA-Z0-9][a-zA-Z0-9_.-] are allowed; to mount a host directory, use an "
+		       "absolute path",
 		       name);
 }
 
@@ -180,7 +180,7 @@ static int mount_make(const struct strmap *options, struct err *e)
 		str_set(&m->type, NULL);
 	rc = mount_options_parse(m, &o, e);
 	if (rc == 0 && !m->type && !o.bind)
-		rc = err_set(e, -EINVAL, "the type none needs the option bind or rbind");
+		rc = err_set(e, -EINVAL, "type \"none\" requires the bind or rbind option");
 	if (rc == 0)
 		rc = fd = o.bind ? mount_clone_path(device, o.recursive, e)
 				 : mount_new(type, device, &o.params, 0, e);

@@ -198,7 +198,7 @@ static void volume_list_run(struct job *j)
 	const struct dirent *d;
 
 	if (!dir) {
-		j->status = err_sys(&j->err, "reading %s", v->root);
+		j->status = err_sys(&j->err, "cannot read %s", v->root);
 		return;
 	}
 	while ((d = readdir(dir)))
