@@ -1,6 +1,8 @@
 /*
- * Takes an image's offer and layers from the nodes that the leader names, and goes on with another
- * where one fails. Blocks: on the threads of a pull. See share_impl.h.
+ * Downloads an image's offer and layers from other nodes.
+ *
+ * The leader assigns the seeders. If one fails, the download continues from the next. These
+ * functions block, and run on the threads of a pull. See share_impl.h.
  */
 #include <string.h>
 
@@ -11,21 +13,23 @@
 #include "base/limits/stream.h"
 #include "base/stream/backoff.h"
 
-/* A source hears of the order about when the taker does, and may only then begin to listen. */
+/*
+ * A seeder gets the order at about the same time as the downloader, and may not be listening yet.
+ */
 #define PATIENCE_MS (2 * SHARE_REPEAT_MS)
 
-/* One part of an image, from however many nodes it takes. */
+/* The download of an offer or of one layer, which may span several seeders. */
 struct taking {
 	struct pending *pending;
 	const struct supply_part *part;
 	struct cancel *cancel;
 	struct share_request request;
-	struct share_source source; /* that is asked now */
-	char *id;                   /* of the image that the leader has chosen, or NULL */
-	struct strs unlike;         /* nodes that keep the layer in another form */
-	bool replaced;              /* the leader does not name the source any more */
-	int refused;                /* by who takes the bytes */
-	struct err why;             /* of the source */
+	struct share_source source; /* the current seeder */
+	char *id;                   /* the image ID that the leader chose, or NULL */
+	struct strs unlike;         /* nodes that have the layer in a different format */
+	bool replaced;              /* the leader no longer lists the current seeder */
+	int refused;                /* the error from part->take() */
+	struct err why;             /* why the seeder failed */
 };
 
 static void taking_done(struct taking *t)
@@ -38,7 +42,7 @@ static void taking_done(struct taking *t)
 
 #define auto_taking CLEANUP(taking_done) struct taking
 
-/* ---- From whom ---- */
+/* ---- Choosing a seeder ---- */
 
 static bool source_choose(struct taking *t)
 {
@@ -69,7 +73,7 @@ static bool sources_are_unlike(const struct taking *t)
 	return t->pending->order.sources.n > 0;
 }
 
-/* Only a node that the leader still names is waited for: another may be waiting for this one. */
+/* Wait only for a seeder that the leader still lists. Any other may be waiting for this node. */
 static bool source_is_named(const struct taking *t)
 {
 	auto_share_lock *held = share_lock(t->pending->share);
@@ -80,7 +84,9 @@ static bool source_is_named(const struct taking *t)
 	return false;
 }
 
-/* SUPPLY_GIVEN: there is a source. Without a word of the leader the registry is all that is left.
+/*
+ * Waits for a seeder, and returns SUPPLY_GIVEN once there is one. Falls back to the registry if the
+ * leader stays silent.
  */
 static int source_await(struct taking *t, struct err *e)
 {
@@ -111,7 +117,7 @@ static void source_avoid(struct taking *t)
 		pending_pull_avoid(t->pending, t->source.node, &t->why);
 }
 
-/* Before its bytes are handed on: whoever unpacks them may find them damaged at once. */
+/* Records the blob's seeder before passing data on, because unpacking may fail immediately. */
 static void source_note(struct taking *t)
 {
 	auto_share_lock *held = share_lock(t->pending->share);
@@ -120,7 +126,7 @@ static void source_note(struct taking *t)
 		strmap_set(&t->pending->senders, t->request.blob, t->source.node);
 }
 
-/* ---- From one node ---- */
+/* ---- Downloading from one seeder ---- */
 
 static int answer_data(struct taking *t, const struct frame *f, bool first)
 {
@@ -179,7 +185,7 @@ static int source_request_once(struct taking *t)
 	return rc;
 }
 
-/* Again and again, while there is hope. */
+/* Retries with backoff until the seeder is replaced or stalls. */
 static int source_request(struct taking *t)
 {
 	struct backoff backoff = {.min_ms = 10, .max_ms = 500};

@@ -1,6 +1,7 @@
 /*
- * The images that this node wants: what the leader is told of them, and what it has ordered. See
- * share_impl.h; take.c fetches.
+ * Pending pulls: the images that this node is waiting for.
+ *
+ * This file reports them to the leader and records its orders. download.c fetches the data.
  */
 #include <string.h>
 #include <utlist.h>
@@ -36,7 +37,7 @@ const struct image_offer *pending_pulls_offer(struct share *h, const struct shar
 	return NULL;
 }
 
-/* ---- What the pull says, on its threads ---- */
+/* ---- Callbacks from the pull's threads ---- */
 
 static void pending_pull_resolved(struct supply *s, const char *digest)
 {
@@ -98,7 +99,7 @@ static void pending_pull_release(struct supply *s)
 	free(w);
 }
 
-/* ---- On the loop ---- */
+/* ---- On the event loop ---- */
 
 static void pending_pull_report(struct pending *w)
 {
@@ -193,11 +194,11 @@ void pending_pull_end(struct supply *s, int status, struct err *e)
 	if (status < 0 && status != -ECANCELED)
 		w->report.state = SHARE_FAILED;
 	pending_pull_report(w);
-	w->report.at_registry = true; /* for blobs that others have joined */
+	w->report.at_registry = true; /* for downloads that other pulls have joined */
 	if (w->why.code)
 		log_warn("image %s: %s", w->report.name.ref, w->why.msg);
 	if (status == -ENOENT &&
-	    digest_valid(w->report.name.ref)) /* an ID: no registry was asked */
+	    digest_valid(w->report.name.ref)) /* for an image ID, no registry was tried */
 		(void)err_set(e, status, "No such image: %.19s: %.400s", w->report.name.ref,
 			      w->why.code ? w->why.msg
 					  : "no node offers the image; load it on a node");

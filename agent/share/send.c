@@ -1,6 +1,8 @@
 /*
- * Sends images to the nodes that the leader has named: from the store, or while they still arrive
- * here. Each request has a thread. See share_impl.h and agent/engine/engine_share.h.
+ * Seeds images to the nodes that the leader has authorized.
+ *
+ * A layer is sent from the store, or while it is still being downloaded. Each request has its own
+ * thread. See share_impl.h and agent/engine/engine_share.h.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -11,12 +13,12 @@
 #include "base/clock.h"
 #include "base/limits/share.h"
 
-/* Bytes of a frame: less than malloc() would map and unmap each time. */
+/* Bytes per frame. It is below malloc()'s mmap threshold. */
 #define PIECE (120u << 10)
-/* After the last order: longer than an election takes. */
+/* How long a grant lasts after the last order. It outlasts a leader election. */
 #define GRANT_MS LIMIT_SHARE_SILENCE_MS
 
-/* ---- Who may have what ---- */
+/* ---- Grants: which node may download which image ---- */
 
 struct grant {
 	struct grant *next;
@@ -25,7 +27,7 @@ struct grant {
 	uint64_t until_ms;
 };
 
-/* `name` NULL: for any image. */
+/* A NULL `name` matches any image. */
 static struct grant *grant_find(struct share *h, const char *node, const struct share_name *name)
 {
 	for (struct grant *g = h->grants; g; g = g->next)
@@ -68,7 +70,7 @@ static int grant_missing(const char *node, struct err *e)
 		       node);
 }
 
-/* ---- One request, on its thread ---- */
+/* ---- Serving one request, on its thread ---- */
 
 struct send {
 	struct job job;
@@ -127,7 +129,7 @@ static ssize_t arriving_read(void *arg, void *p, size_t max, struct err *e)
 {
 	struct arriving *a = arg;
 	struct blob_arrival arrival = fetch_arrival(a->fetch);
-	int64_t there = arrival.wait(arrival.arg, a->at, e); /* from now on there is a file */
+	int64_t there = arrival.wait(arrival.arg, a->at, e); /* the file exists once this returns */
 	ssize_t n;
 
 	if (there < 0 || (uint64_t)there <= a->at)
@@ -146,7 +148,7 @@ static ssize_t stored_read(void *arg, void *p, size_t max, struct err *e)
 	return offer_layer_read(arg, p, max, e);
 }
 
-/* A blob is in the store before its fetch ends, so that one of the two finds it. */
+/* A blob enters the store before its fetch ends, so checking the fetch first cannot miss it. */
 static int send_layer(struct send *s, struct err *e)
 {
 	const struct share_request *r = &s->request;
@@ -175,7 +177,7 @@ static int send_layer(struct send *s, struct err *e)
 	return rc;
 }
 
-/* Copies the offer of an image that is on its way here. */
+/* Checks the grant, and copies the offer if this node is still downloading the image. */
 static int send_admit(struct send *s, struct err *e)
 {
 	auto_share_lock *h = share_lock(s->share);
@@ -219,7 +221,7 @@ static int send_answer(struct send *s, struct err *e)
 	rc = wire_send(s->wire, frame_new(SHARE_END, 0), e);
 	if (rc < 0)
 		return rc;
-	(void)wire_receive(s->wire, &last, NULL); /* the taker closes, once it has all */
+	(void)wire_receive(s->wire, &last, NULL); /* the downloader closes when it is done */
 	return 0;
 }
 
@@ -228,7 +230,7 @@ static void send_run(struct job *j)
 	j->status = send_answer(container_of(j, struct send, job), &j->err);
 }
 
-/* ---- On the loop ---- */
+/* ---- On the event loop ---- */
 
 static void send_done(struct job *j)
 {

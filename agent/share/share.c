@@ -1,6 +1,7 @@
 /*
- * The link to the swarm: what the leader orders, and what wakes the loop. See share.h and
- * agent/engine/engine_share.h.
+ * The connection to the swarm: dispatches the leader's orders, and wakes the event loop.
+ *
+ * See share.h and agent/engine/engine_share.h.
  */
 #include <string.h>
 #include <time.h>
@@ -10,7 +11,7 @@
 #include "base/clock.h"
 #include "runtime/image/format/digest.h"
 
-#define NAP_NS 100000000L /* after which who waits looks whether it is cancelled */
+#define NAP_NS 100000000L /* how often a waiting thread checks for cancellation */
 
 struct share *share_lock(struct share *h)
 {
@@ -48,7 +49,7 @@ int share_report(struct share *h, const struct share_report *r)
 	return h->link.hub ? h->link.report(h->link.arg, r) : 0;
 }
 
-/* ---- On the loop ---- */
+/* ---- On the event loop ---- */
 
 static void share_expect(struct share *h)
 {
@@ -79,7 +80,7 @@ static void share_woken(uv_async_t *wake)
 		(void)uv_timer_start(&h->tick, share_tick, SHARE_REPEAT_MS, SHARE_REPEAT_MS);
 }
 
-/* ---- Whether this node has an image ---- */
+/* ---- Looking up a local image ---- */
 
 struct look {
 	struct job job;
@@ -103,7 +104,7 @@ static void look_run(struct job *j)
 	table_done(&image_offer_table, &offer);
 }
 
-/* A want that has come meanwhile is the answer. */
+/* If a pull of the image has begun in the meantime, report that instead. */
 static void look_answer(struct look *l)
 {
 	const struct share_order again = {.name = l->report.name, .kind = SHARE_LOOKUP};
@@ -137,7 +138,7 @@ static void share_look(struct share *h, const struct share_name *name)
 	job_start(h->engine->config.loop, &l->job);
 }
 
-/* ---- The swarm's side ---- */
+/* ---- Calls from the swarm ---- */
 
 static bool order_is_whole(const struct share_order *o)
 {
@@ -187,7 +188,7 @@ void engine_share_attach(struct engine *e, const struct engine_share_link *link)
 	if (h->open || link->off)
 		return;
 	if (uv_async_init(e->config.loop, &h->wake, share_woken) < 0)
-		abort(); /* as job_start(): the loop is closed */
+		abort(); /* the loop is closed, as in job_start() */
 	(void)uv_timer_init(e->config.loop, &h->tick);
 	h->wake.data = h->tick.data = h;
 	h->open = true;
@@ -203,7 +204,7 @@ void engine_share_detach(struct engine *e)
 	wires_serve(h);
 }
 
-/* ---- The engine's side ---- */
+/* ---- Calls from the engine ---- */
 
 struct share *share_new(struct engine *e, struct fetcher *fetcher)
 {

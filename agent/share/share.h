@@ -1,6 +1,7 @@
 /*
- * Images from and for other nodes, as the engine's pulls see it. The swarm's side is
- * agent/engine/engine_share.h. Called by agent/image, on the loop thread.
+ * Image sharing between nodes, as agent/image uses it.
+ *
+ * The interface to the swarm is agent/engine/engine_share.h. Call both on the event loop.
  */
 #pragma once
 
@@ -11,14 +12,14 @@ struct engine;
 struct share;
 
 struct share *share_new(struct engine *e, struct fetcher *fetcher);
-/* Ends what is sent; that holds the engine until it has. */
+/* Ends all uploads and queries. Each holds the engine until it has finished. */
 void share_close(struct share *h);
-/* After the fetcher. NULL is allowed. */
+/* Call this after freeing the fetcher. Accepts NULL. */
 void share_free(struct share *h);
 
-/* The swarm as the supply of one pull. NULL when this node shares no images. */
+/* Registers a pending pull and returns its supply, or NULL if this node does not share images. */
 struct supply *pending_pull(struct share *h, const char *ref);
-/* That pull has ended. To the error of one that failed is added why other nodes did not help. */
+/* Ends and releases a pending pull. On failure, adds to `e` why other nodes did not deliver. */
 void pending_pull_end(struct supply *s, int status, struct err *e);
 
 /* Asks which images a prune must keep. Outside a swarm it returns false and never calls `done`. */

@@ -1,5 +1,8 @@
 /*
- * What the files of agent/share know of each other.
+ * Internals of agent/share.
+ *
+ * A seeder sends an image to a downloader. A pending pull is an image that this node is waiting
+ * for. A grant is the leader's permission for one node to download one image from this node.
  */
 #pragma once
 
@@ -9,38 +12,37 @@
 #include "agent/engine/engine_share.h"
 #include "agent/share/share.h"
 
-/* An image that a pull of this node waits for. All but the first three are under the share's lock.
- */
+/* A pending pull. The share's lock protects all members but the first three. */
 struct pending {
 	struct supply supply;
 	struct share *share;
 	atomic_uint holds;
 	struct pending *next;
-	struct share_report report; /* how it stands */
+	struct share_report report; /* its current state */
 	bool report_due;
-	struct share_name told;   /* the name under which the leader knows it */
-	struct share_order order; /* the last one */
+	struct share_name told;   /* the name last reported to the leader */
+	struct share_order order; /* the latest order */
 	uint64_t heard_ms;
-	struct image_offer offer; /* once its layers are on their way */
-	struct strmap senders;    /* blob's digest: the node that sent the last of it */
-	struct err why;           /* of the last node that did not deliver */
-	unsigned spread;          /* so that takers ask different sources for the same layer */
+	struct image_offer offer; /* set once its layers are being downloaded */
+	struct strmap senders;    /* by blob digest, the last node that sent part of it */
+	struct err why;           /* the last seeder failure */
+	unsigned spread; /* random, so that downloaders choose different seeders for a layer */
 };
 
 struct share {
 	struct engine *engine;
 	struct fetcher *fetcher;
-	/* The loop's own. */
-	struct engine_share_link link; /* without a hub: detached */
+	/* Used only on the event loop. */
+	struct engine_share_link link; /* `hub` is NULL while detached */
 	uv_timer_t tick;
 	bool expected;
 	unsigned sends;
 	struct share_query *queries;
 	struct survey_reply *replies;
-	/* Under the lock, which is held for moments only. */
+	/* Protected by the lock, which is held only briefly. */
 	pthread_mutex_t lock;
-	pthread_cond_t ordered; /* a want has an order, or has ended */
-	bool open;              /* there is a loop to be woken */
+	pthread_cond_t ordered; /* signalled when a pending pull receives an order */
+	bool open;              /* `wake` and `tick` are initialized */
 	uv_async_t wake;
 	struct pending *pendings;
 	struct grant *grants;
@@ -54,11 +56,11 @@ void share_unlock_at(struct share **h);
 /* Holds the lock to the end of the scope. */
 #define auto_share_lock CLEANUP(share_unlock_at) __attribute__((unused)) struct share
 
-/* With the lock held: the loop looks at wants and wires. */
+/* Has the event loop service the pending pulls and wires. The caller holds the lock. */
 void share_wake(struct share *h);
-/* With the lock held: waits for `cond`, but not for long. 0, or -ECANCELED. */
+/* Waits briefly for `cond`. The caller holds the lock. Returns 0 or -ECANCELED. */
 int share_wait(struct share *h, pthread_cond_t *cond, struct cancel *cancel, struct err *e);
-/* On the loop. Without a link it is lost. */
+/* Sends a report to the leader, or drops it while detached. Call it on the event loop. */
 int share_report(struct share *h, const struct share_report *r);
 
 static inline struct offer_request share_download_request(const struct share_name *name)
@@ -66,33 +68,33 @@ static inline struct offer_request share_download_request(const struct share_nam
 	return (struct offer_request){name->ref, name->digest, name->platform};
 }
 
-/* ---- want.c; all with the lock held ---- */
+/* ---- pending_pull.c; the caller holds the lock ---- */
 
-/* On the loop: reports those that have changed, or all. */
+/* Reports the pending pulls that have changed, or all of them. Call it on the event loop. */
 void pending_pulls_report(struct share *h, bool all);
-/* On the loop: whether there is a want of that name. */
+/* Passes an order to the matching pending pulls, on the event loop. Returns whether any match. */
 bool pending_pulls_ordered(struct share *h, const struct share_order *o);
-/* The offer of an image that is on its way here, or NULL. */
+/* Returns the borrowed offer of an image that is being downloaded, or NULL. */
 const struct image_offer *pending_pulls_offer(struct share *h, const struct share_name *name);
 void pending_pull_changed(struct pending *w);
-/* That node is not asked again. */
+/* Excludes the node as a seeder for this pull. */
 void pending_pull_avoid(struct pending *w, const char *node, const struct err *why);
 
-/* ---- take.c: offer() and blob() of a want's supply ---- */
+/* ---- download.c: the offer() and blob() of a pending pull's supply ---- */
 
 int take_offer(struct supply *s, struct cancel *cancel, struct image_offer *ret, struct err *e);
 int take_blob(struct supply *s, const struct supply_part *part, struct cancel *cancel,
 	      struct err *e);
 
-/* ---- send.c; with the lock held ---- */
+/* ---- send.c; the caller holds the lock ---- */
 
-/* The order's node may have its image from here, for a while. */
+/* Allows the order's node to download the image from this node, for a limited time. */
 void grant_give(struct share *h, const struct share_order *o);
 void grants_expire(struct share *h, uint64_t now_ms);
 
-/* ---- query.c and survey.c; on the loop, without the lock ---- */
+/* ---- query.c and survey.c; on the event loop, without the lock ---- */
 
-/* Takes a SHARE_PINNED or SHARE_KEEP. */
+/* Handles SHARE_PINNED and SHARE_KEEP. */
 void queries_answer(struct share *h, const struct share_order *o);
-/* Takes a SHARE_SURVEY or SHARE_INSPECT. */
+/* Handles SHARE_SURVEY and SHARE_INSPECT. */
 void survey_answer(struct share *h, const struct share_order *o);

@@ -1,6 +1,7 @@
 /*
- * Tells the leader what a tag names on this node or in its registry, so that the leader can pin it
- * (model/value/image_pin.h). See share_impl.h.
+ * Resolves a tag for the leader, on this node or at its registry.
+ *
+ * The leader uses the result to pin the tag (model/value/image_pin.h).
  */
 #include <string.h>
 #include <utlist.h>
@@ -43,7 +44,7 @@ static void reply_image_got(void *arg, int status, const struct image *image, co
 	auto_free char *tag = image_ref_familiar(&s->ref);
 
 	(void)e;
-	/* A name such as "db" also finds an image whose ID begins like that. */
+	/* Check the tag, because a name such as "db" also matches an image ID prefix. */
 	if (status == 0 && (s->report.task || strs_has(&image->repo_tags, tag))) {
 		s->report.created_ns = image->created_ns;
 		s->report.image = xcalloc(1, sizeof *s->report.image);

@@ -1,6 +1,8 @@
 /*
- * See wire.h. All of a wire is under the share's lock. It is freed by whoever lets go of it last:
- * its thread, or the loop.
+ * A blocking interface to a STREAM_IMAGE.
+ *
+ * The share's lock protects all of a wire. Its thread or the event loop frees it, whichever
+ * finishes last. See wire.h.
  */
 #include "agent/share/wire.h"
 
@@ -21,12 +23,12 @@ struct wire {
 	struct wire *next;
 	pthread_cond_t changed;
 	struct cancel *cancel;
-	struct share_source to; /* empty: it was accepted */
-	struct stream *stream;  /* NULL before it is dialled, and after its end */
+	struct share_source to; /* empty for an accepted wire */
+	struct stream *stream;  /* NULL before it connects and after it ends */
 	struct queue in, out;
 	bool paused;
-	bool closed;    /* by its thread */
-	struct err why; /* it has ended; once closed: what the peer is told */
+	bool closed;    /* its thread has closed it */
+	struct err why; /* why the stream ended or, once closed, the reason for the peer */
 };
 
 static void queue_push(struct queue *q, struct frame *f)
@@ -63,7 +65,7 @@ static void wire_free(struct wire *w)
 	free(w);
 }
 
-/* ---- On the loop ---- */
+/* ---- On the event loop ---- */
 
 static void wire_end(struct wire *w, int code, const char *text)
 {
@@ -131,7 +133,7 @@ static void wire_pump(struct wire *w)
 	while (w->out.n && stream_writable(w->stream)) {
 		auto_frame *f = queue_shift(&w->out);
 
-		(void)stream_send(w->stream, f); /* one that closes says so itself */
+		(void)stream_send(w->stream, f); /* a failure arrives through the closed callback */
 		(void)pthread_cond_signal(&w->changed);
 	}
 	if (w->paused && w->in.n < QUEUE_MAX) {
@@ -182,7 +184,7 @@ struct wire *wire_accept(struct share *h, struct stream *s, struct cancel *cance
 	return w;
 }
 
-/* ---- On its thread ---- */
+/* ---- On the wire's thread ---- */
 
 struct wire *wire_dial(struct share *h, const struct share_source *to, struct cancel *cancel)
 {
@@ -194,7 +196,7 @@ struct wire *wire_dial(struct share *h, const struct share_source *to, struct ca
 	return w;
 }
 
-/* As long as the queue has `n` frames. */
+/* Waits while the queue holds exactly `n` frames. */
 static int wire_wait(struct wire *w, const struct queue *q, unsigned n, struct err *e)
 {
 	uint64_t until_ms = clock_mono_ms() + LIMIT_SHARE_STALL_MS;
