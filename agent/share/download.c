@@ -99,7 +99,8 @@ static int source_await(struct taking *t, struct err *e)
 		if (source_choose(t))
 			return SUPPLY_GIVEN;
 		if (sources_are_unlike(t))
-			return err_set(e, -ENODATA, "other nodes keep a layer in another form");
+			return err_set(e, -ENODATA,
+				       "other nodes have a layer only in a different format");
 		if (clock_mono_ms() >= w->heard_ms + LIMIT_SHARE_SILENCE_MS)
 			break;
 		if (share_wait(h, &h->ordered, t->cancel, e) < 0)
@@ -131,7 +132,7 @@ static void source_note(struct taking *t)
 static int answer_data(struct taking *t, const struct frame *f, bool first)
 {
 	if (f->type != SHARE_DATA || f->len == 0)
-		return err_set(&t->why, -EPROTO, "it sends what was not asked for");
+		return err_set(&t->why, -EPROTO, "it sent an unexpected message");
 	if (first)
 		source_note(t);
 	t->refused = t->part->take(t->part->arg, f->payload, f->len);
@@ -144,7 +145,7 @@ static int answer_alive(struct taking *t, uint64_t idle_ms)
 {
 	t->replaced = idle_ms >= SHARE_REPEAT_MS && !source_is_named(t);
 	if (t->replaced || idle_ms >= LIMIT_SHARE_WAIT_MS)
-		return err_set(&t->why, -ETIMEDOUT, "it still waits for the layer itself");
+		return err_set(&t->why, -ETIMEDOUT, "it is still waiting for the layer itself");
 	return 0;
 }
 
@@ -176,7 +177,7 @@ static int source_request_once(struct taking *t)
 	int rc = tlv_write(&share_request_table, &t->request, &bytes);
 
 	if (rc < 0)
-		return err_code(&t->why, rc, "cannot ask for it");
+		return err_code(&t->why, rc, "cannot encode the request");
 	wire = wire_dial(t->pending->share, &t->source, t->cancel);
 	rc = wire_send(wire, frame_take(SHARE_REQUEST, &bytes), &t->why);
 	if (rc == 0)
@@ -225,7 +226,7 @@ int take_blob(struct supply *s, const struct supply_part *part, struct cancel *c
 		if (rc == 0 || t.refused)
 			return rc;
 		if (cancel_is_signaled(cancel))
-			return err_set(e, -ECANCELED, "it was cancelled");
+			return err_set(e, -ECANCELED, "the operation was cancelled");
 		if (rc == -ENODATA)
 			strs_add(&t.unlike, t.source.node);
 		else
@@ -269,7 +270,7 @@ static int offer_request(struct taking *t, struct image_offer *ret)
 	rc = source_request(t);
 	t->part = NULL;
 	if (rc < 0)
-		return t->refused ? err_code(&t->why, rc, "cannot take its offer") : rc;
+		return t->refused ? err_code(&t->why, rc, "cannot receive its offer") : rc;
 	rc = tlv_read(&image_offer_table, bytes.p, bytes.len, ret, &t->why);
 	if (rc < 0)
 		return rc;
@@ -286,7 +287,7 @@ int take_offer(struct supply *s, struct cancel *cancel, struct image_offer *ret,
 
 	while ((rc = source_await(&t, e)) == SUPPLY_GIVEN && offer_request(&t, ret) < 0) {
 		if (cancel_is_signaled(cancel))
-			return err_set(e, -ECANCELED, "it was cancelled");
+			return err_set(e, -ECANCELED, "the operation was cancelled");
 		source_avoid(&t);
 	}
 	return rc;

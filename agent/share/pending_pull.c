@@ -24,8 +24,8 @@ void pending_pull_avoid(struct pending *w, const char *node, const struct err *w
 	if (strs_has(&w->report.avoid, node))
 		return;
 	strs_add(&w->report.avoid, node);
-	(void)err_set(&w->why, why->code, "node %s has it, but did not deliver: %.200s", node,
-		      err_text(why));
+	(void)err_set(&w->why, why->code, "node %s has the image but did not deliver it: %.200s",
+		      node, err_text(why));
 	pending_pull_changed(w);
 }
 
@@ -203,7 +203,7 @@ void pending_pull_end(struct supply *s, int status, struct err *e)
 			      w->why.code ? w->why.msg
 					  : "no node offers the image; load it on a node");
 	else if (w->why.code && w->report.state == SHARE_FAILED && status != -ENOSPC)
-		(void)err_wrap(e, "%s. And from the registry", w->why.msg);
+		(void)err_wrap(e, "%s. The registry failed too", w->why.msg);
 	else if (w->report.state == SHARE_FAILED && w->report.unlisted && !w->report.id)
 		(void)err_wrap(e, "no node offers the image, and it cannot be pulled");
 	pending_pull_release(s);

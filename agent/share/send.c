@@ -66,8 +66,8 @@ void grants_expire(struct share *h, uint64_t now_ms)
 
 static int grant_missing(const char *node, struct err *e)
 {
-	return err_set(e, -EACCES, "the managers have not said that node %s may have this image",
-		       node);
+	return err_set(e, -EACCES,
+		       "the managers have not authorized node %s to download this image", node);
 }
 
 /* ---- Serving one request, on its thread ---- */
@@ -169,7 +169,9 @@ static int send_layer(struct send *s, struct err *e)
 	}
 	rc = offer_layer_open(s->store, &s->offer, r->layer, r->blob, r->from, &stored, e);
 	if (rc == -ENOENT && blob && !alike)
-		return err_set(e, -ENODATA, "it gets the layer %.80s in another form", r->blob);
+		return err_set(e, -ENODATA,
+			       "the node is downloading layer %.80s in a different format",
+			       r->blob);
 	if (rc < 0)
 		return rc;
 	rc = send_all(s, stored_read, stored, e);
@@ -200,7 +202,7 @@ static int send_prepare(struct send *s, struct err *e)
 		return rc;
 	if (f->type != SHARE_REQUEST ||
 	    tlv_read(&share_request_table, f->payload, f->len, &s->request, NULL) < 0)
-		return err_set(e, -EPROTO, "a damaged request");
+		return err_set(e, -EPROTO, "malformed message");
 	rc = send_admit(s, e);
 	if (rc < 0 || s->offer.config)
 		return rc;
@@ -255,7 +257,8 @@ int engine_share_accept(struct engine *e, struct stream *stream, struct err *err
 	if (!grant_find(h, node, NULL))
 		return grant_missing(node, err);
 	if (h->sends >= LIMIT_SHARE_SENDS)
-		return err_set(err, -EBUSY, "it sends %d layers already", LIMIT_SHARE_SENDS);
+		return err_set(err, -EBUSY, "the node is already sending %d layers",
+			       LIMIT_SHARE_SENDS);
 	s = xcalloc(1, sizeof *s);
 	s->share = h;
 	s->store = e->images;

@@ -35,7 +35,7 @@ int share_wait(struct share *h, pthread_cond_t *cond, struct cancel *cancel, str
 	struct timespec until;
 
 	if (cancel_is_signaled(cancel))
-		return err_set(e, -ECANCELED, "it was cancelled");
+		return err_set(e, -ECANCELED, "the operation was cancelled");
 	(void)clock_gettime(CLOCK_MONOTONIC, &until);
 	until.tv_nsec += NAP_NS;
 	until.tv_sec += until.tv_nsec / 1000000000;

@@ -144,7 +144,7 @@ static void wire_pump(struct wire *w)
 
 static void wire_serve(struct wire *w)
 {
-	static const char stops[] = "the node stops, or changes its role";
+	static const char stops[] = "the node is shutting down or changing its role";
 
 	if (w->closed) {
 		stream_leave(w->stream, w->why.code, w->why.code ? w->why.msg : NULL);
@@ -206,7 +206,7 @@ static int wire_wait(struct wire *w, const struct queue *q, unsigned n, struct e
 		if (w->why.code)
 			return err_set(e, w->why.code, "%s", w->why.msg);
 		if (clock_mono_ms() >= until_ms)
-			return err_set(e, -ETIMEDOUT, "nothing has moved for %d s",
+			return err_set(e, -ETIMEDOUT, "the transfer stalled for %d s",
 				       LIMIT_SHARE_STALL_MS / 1000);
 		rc = share_wait(w->share, &w->changed, w->cancel, e);
 	}
