@@ -14,8 +14,8 @@
 #include "base/mem.h"
 #include "base/timers.h"
 
-#define RECONCILE_MS ((uint64_t)timer_ms(TIMER_RECONCILE, 10000)) /* for each task */
-#define RECONCILE_SHARES 10 /* The tasks are compared in shares, to keep each step short. */
+#define RECONCILE_MS ((uint64_t)timer_ms(TIMER_RECONCILE, 10000)) /* interval for each task */
+#define RECONCILE_SHARES 10 /* tasks are compared in batches, to keep each step short */
 #define BOOT_WAIT_MS ((uint64_t)timer_ms(TIMER_BOOT_WAIT, LIMIT_BOOT_WAIT_MS))
 
 static struct runner_state container_inspect(const struct work *work)
@@ -34,8 +34,7 @@ void work_reconcile(struct work *work)
 
 	work->stale = false;
 	work->prepared = state.exists;
-	if (state.started &&
-	    status->state < TASK_STARTING) /* The record lost its latest changes. */
+	if (state.started && status->state < TASK_STARTING) /* the record lost its latest changes */
 		work_status(work, TASK_STARTING, "starting", NULL);
 	if (state.running) {
 		work->awaits_health = status->state == TASK_STARTING;
@@ -127,7 +126,9 @@ void worker_reconcile_some(struct worker *w)
 		work->stale = true;
 		work_step(work);
 	}
-	/* Until a manager has answered, a container without a record may be a wanted task's. */
+	/*
+	 * Until a manager has responded, a container without a record may belong to a wanted task.
+	 */
 	if (share == 0 && w->assigned)
 		worker_orphans_add(w);
 }

@@ -1,7 +1,9 @@
 /*
- * See runner_engine.h. Containers carry the id of their task and are found by it. A node that
- * changes its role gets a new worker while the old one's operations are still under way. What the
- * new one asks of the same task waits for them, and finds what they have made.
+ * The runner that is backed by this host's engine.
+ *
+ * Containers are found by their task ID. When a node changes its role, a new worker starts while
+ * the old one's operations are still in progress. Operations are therefore queued per task, and the
+ * new worker's find whatever the old one's created.
  */
 #include "agent/worker/runner_engine.h"
 
@@ -16,20 +18,20 @@
 
 struct runner_engine {
 	struct engine *engine;
-	struct task_node node; /* its strings are this struct's */
+	struct task_node node; /* owns its strings */
 	struct engine_watch watch;
-	struct port_status ports; /* of the state that was reported last */
-	struct run_op *ops,
-		**ops_end; /* in the order of the requests; the first one of each task runs */
+	struct port_status ports; /* storage for the most recently reported state */
+	/* A queue in request order. The first operation of each task is running. */
+	struct run_op *ops, **ops_end;
 	runner_changed changed;
 	void *changed_arg;
 };
 
-/* An operation of the worker that the engine carries out. What is lent lives until `done`. */
+/* A queued operation. Its borrowed pointers are valid until `done`. */
 struct run_op {
 	struct runner_engine *runner;
 	struct run_op *next;
-	char id[ID_CLUSTER_LEN + 1]; /* the task's */
+	char id[ID_CLUSTER_LEN + 1]; /* task ID */
 	void (*run)(struct run_op *op);
 	runner_done done;
 	void *done_arg;
@@ -37,10 +39,9 @@ struct run_op {
 	const struct template *tpl;
 	const struct vault *vault;
 	int64_t grace_ns;
-	struct task_image *image; /* while it is looked for or pulled */
+	struct task_image *image; /* set while the image is being found or pulled */
 	bool given_up;
-	struct deferred later; /* for answers that are known at once but must not come from within
-				  the call */
+	struct deferred later; /* defers a result that is already known */
 	int status;
 	struct err err;
 };
@@ -55,7 +56,7 @@ static void port_put(struct port_status *s, const char *key, const struct port_b
 	p->published = (uint32_t)strtoul(str_or_empty(b->host_port), NULL, 10);
 	if (protocol)
 		(void)port_protocol_parse(protocol + 1, &p->protocol);
-	/* A status has no addresses, so the same port over IPv6 is nothing new. */
+	/* A task status has no addresses, so the IPv6 binding of the same port is a duplicate. */
 	if (s->ports.n > 1 && p[-1].published == p->published && p[-1].protocol == p->protocol &&
 	    p[-1].target == p->target)
 		s->ports.n--;
@@ -107,7 +108,7 @@ static struct container *runner_container_of_task(const struct run_op *op)
 	return engine_container_of_task(op->runner->engine, op->id);
 }
 
-/* The first operation of that task. */
+/* Returns the task's first operation, or NULL. */
 static struct run_op *op_of_task(const struct runner_engine *r, const char *id)
 {
 	struct run_op *op = r->ops;
@@ -129,7 +130,7 @@ static void run_op_unlink(struct run_op *op)
 		r->ops_end = at;
 }
 
-/* `done` may free the runner if nothing else waits, so the next operation is begun before. */
+/* Starts the next operation first, because `done` may free an idle runner. */
 static void run_op_end(struct run_op *op, int status, const struct err *e)
 {
 	struct runner_state state = state_of(op->runner, runner_container_of_task(op));
@@ -165,7 +166,7 @@ static void runner_op_done(void *arg, int status, const struct err *e)
 	run_op_end(arg, status, e);
 }
 
-/* Runs a copy of `what`, now or after the operations of the same task that came before. */
+/* Runs a copy of `what` once the task's earlier operations have completed. */
 static void run_op_queue(struct runner_engine *r, const char *task, const struct run_op *what)
 {
 	struct run_op *op = xmemdup(what, sizeof *what);
@@ -179,7 +180,7 @@ static void run_op_queue(struct runner_engine *r, const char *task, const struct
 		op->run(op);
 }
 
-/* Prepare */
+/* ---- Preparing ---- */
 
 static void op_created(void *arg, int status, const struct container *c,
 		       const struct strs *warnings, const struct err *e)
@@ -255,13 +256,13 @@ static void runner_prepare(struct run_op *op)
 	else if (runner_lacks_encryption(op))
 		op_later(op, -EAGAIN);
 	else if (!spec || !str_is_set(spec->image))
-		runner_create(op, NULL); /* which says what is missing */
+		runner_create(op, NULL); /* reports what is missing */
 	else
 		op->image = task_image_need(op->runner->engine, op->task, op->tpl,
 					    &op->runner->node, &ops, op);
 }
 
-/* Also what waits for an earlier one, of the worker that this node had before. */
+/* This also cancels preparations that are queued behind one of the previous worker. */
 static void run_give_up(void *arg, const char *task)
 {
 	const struct runner_engine *r = arg;
@@ -284,9 +285,9 @@ static void run_prepare(void *arg, const struct task *t, const struct template *
 	run_op_queue(arg, t->o.id, &op);
 }
 
-/* The others */
+/* ---- Other operations ---- */
 
-/* If somebody else has started it, that is as good. */
+/* A container that is already running counts as started. */
 static void op_started(void *arg, int status, const struct err *e)
 {
 	run_op_end(arg, status == -EALREADY ? 0 : status, status == -EALREADY ? NULL : e);

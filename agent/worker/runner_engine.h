@@ -1,5 +1,5 @@
 /*
- * The worker's runner over this host's engine. Made by main.
+ * The runner that is backed by this host's engine. The node layer creates it.
  */
 #pragma once
 
@@ -9,8 +9,8 @@
 
 struct runner_engine;
 
-/* Strings of `node` are copied; its permit is lent. */
+/* Copies the strings of `node`, and borrows its permit. */
 struct runner_engine *runner_engine_new(struct engine *e, const struct task_node *node);
-/* After worker_close(), once its operations have come back. */
+/* Call this after worker_close(), once all operations have completed. */
 void runner_engine_free(struct runner_engine *r);
 struct runner runner_engine_runner(struct runner_engine *r);

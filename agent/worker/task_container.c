@@ -1,5 +1,5 @@
 /*
- * See task_container.h.
+ * Translates a task into a container create request. See task_container.h.
  */
 #include "agent/worker/task_container.h"
 
@@ -20,7 +20,7 @@ struct expansion {
 	const struct task_node *node;
 };
 
-/* As Go prints a map. */
+/* Formats the labels as Go prints a map. */
 static int labels_text(const struct strmap *labels, struct buf *ret)
 {
 	buf_adds(ret, "map[");
@@ -190,7 +190,7 @@ static int mounts_fill(const struct expansion *x, struct host_config *h, struct 
 	return rc;
 }
 
-/* The swarm writes "IP HOST [ALIAS…]", the engine reads "HOST:IP". */
+/* Converts Swarm's "IP HOST [ALIAS...]" to the engine's "HOST:IP". */
 static void hosts_fill(const struct strs *hosts, struct strs *extra)
 {
 	STRS_EACH (line, hosts) {
@@ -207,8 +207,8 @@ static void hosts_fill(const struct strs *hosts, struct strs *extra)
 }
 
 /*
- * The managers' allocator has put the overlays into the task. Without any, the task is in the
- * network "bridge".
+ * Overlays are not set here, because the allocator has put them in the task. A task without any
+ * network joins "bridge".
  */
 static void task_network_fill(const struct task_spec *spec, struct container_create *ret)
 {
@@ -222,8 +222,8 @@ static void task_network_fill(const struct task_spec *spec, struct container_cre
 }
 
 /*
- * The container publishes ports of mode "host"; the others are the routing mesh's. A task in the
- * node's own network publishes nothing: the scheduler has kept the port free for it.
+ * The container publishes host-mode ports, and the routing mesh handles the rest. A task on the
+ * host network publishes nothing, because the scheduler has reserved its ports.
  */
 static void task_ports_fill(const struct endpoint_spec *endpoint, struct container_create *ret)
 {

@@ -1,7 +1,8 @@
 /*
- * See task_files.h. It knows the part of Go's templates that Swarm's users write: the values that
- * may stand in names and environments too, and env, secret and config with one argument in double
- * quotes.
+ * Builds the files for a task's secrets and configs.
+ *
+ * Templates support the subset of Go's syntax that Swarm users write: the service placeholders, and
+ * the functions env, secret and config with one double-quoted argument.
  */
 #include "agent/worker/task_files.h"
 
@@ -37,7 +38,7 @@ static bool names_file(const struct file_target *f, const char *name, const char
 	return (f && f->name && strcmp(f->name, asked) == 0) || strcmp(name, asked) == 0;
 }
 
-/* A secret or config of this service by its target or name, or NULL. */
+/* Returns the ID of the service's secret or config with this target or name, or NULL. */
 static const char *file_id(const struct making *m, bool secret, const char *asked)
 {
 	const struct container_spec *c = m->tpl->spec.container;
@@ -110,7 +111,7 @@ static int files_field(const void *arg, const char *name, size_t n, struct buf *
 	return task_template_value(name, n, m->task, m->tpl, m->node, out);
 }
 
-/* Expands the whole text into `out`, whose memory does not move. */
+/* Expands the item into `out`, which is preallocated so that it never moves. */
 static int files_text_expand(const struct making *m, const struct vault_item *item, struct buf *out,
 			     struct err *e)
 {
@@ -136,8 +137,8 @@ static int content_expand(const struct making *m, const struct vault_item *item,
 	struct buf out = BUF_INIT(LIMIT_FILE_EXPANDED);
 	int rc;
 
-	(void)buf_reserve(&out,
-			  LIMIT_FILE_EXPANDED); /* growing would leave copies of secrets behind */
+	/* Preallocate, because growing the buffer would leave copies of secrets in freed memory. */
+	(void)buf_reserve(&out, LIMIT_FILE_EXPANDED);
 	rc = files_text_expand(m, item, &out, e);
 	if (rc == 0) {
 		f->data = secret_copy(out.p, out.len);

@@ -1,6 +1,5 @@
 /*
- * Turns a task's secrets and configs into the files of its container, and expands their templates.
- * Called by agent/worker/runner_engine.c.
+ * Builds the files for a task's secrets and configs, and expands their templates.
  */
 #pragma once
 
@@ -9,12 +8,12 @@
 #include "agent/worker/vault.h"
 #include "model/swarm/secret.h"
 
-/* Whether the task has secrets or configs at all. */
+/* Returns whether the task has any secrets or configs. */
 bool task_has_files(const struct template *tpl);
 /*
- * The files, or NULL if there are none; free them with engine_files_free(). -ENOKEY: one has not
- * come from a manager yet. -EINVAL: a template cannot be expanded. Messages quote nothing of the
- * contents but the name that a template asks for.
+ * Sets *ret to the files, or to NULL if there are none. Free them with engine_files_free(). Returns
+ * -ENOKEY if one has not arrived from a manager yet, or -EINVAL if a template cannot be expanded.
+ * Messages never quote the contents, except for a name that a template refers to.
  */
 int task_files_make(const struct task *t, const struct template *tpl, const struct task_node *node,
 		    const struct vault *vault, struct engine_files **ret, struct err *e);

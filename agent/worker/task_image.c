@@ -1,5 +1,5 @@
 /*
- * See task_image.h.
+ * Makes a task's image available on this host. See task_image.h.
  */
 #include "agent/worker/task_image.h"
 
@@ -13,11 +13,11 @@
 #include "base/mem.h"
 #include "model/wire/share.h"
 
-#define SAY_MS 10000 /* between two reports: each is a write of the managers */
+#define SAY_MS 10000 /* between progress reports, each of which costs a Raft write */
 
 /* The ways to get a missing image, in the order in which they are tried. */
 enum image_source {
-	SOURCE_UNPINNED, /* by the name in the specification */
+	SOURCE_UNPINNED, /* by the name in the spec */
 	SOURCE_ID,       /* from other nodes */
 	SOURCE_DIGEST,   /* from other nodes or the registry */
 	SOURCE_TAG,      /* from the registry, to which a loaded image may have been pushed since */
@@ -29,10 +29,10 @@ struct task_image {
 	const struct task_image_ops *ops;
 	void *arg;
 	char *ref, *service;
-	char *unpinned_task;   /* its ID, to ask for a pin again after a pull without one */
-	struct image_pin *pin; /* or NULL */
+	char *unpinned_task;   /* the task ID, to request a pin again after an unpinned pull */
+	struct image_pin *pin; /* may be NULL */
 	char *by_digest;       /* the pin as a reference, or NULL */
-	char *id;              /* once the image is here */
+	char *id;              /* set once the image is available */
 	struct registry_login login;
 	struct share_query *query;
 	struct engine_pull *pull;
@@ -80,7 +80,7 @@ static int image_unwanted(struct task_image *i)
 	return err_set(&i->err, -ECANCELED, "it is not wanted any more");
 }
 
-/* Pulling */
+/* ---- Pulling ---- */
 
 static void image_say(struct task_image *i, unsigned percent)
 {
@@ -165,7 +165,7 @@ static void image_pulled(void *arg, int status, const struct pull_result *result
 	}
 	i->status = 0;
 	if (!i->pin &&
-	    i->unpinned_task) { /* the registry has recovered: the tag can be pinned now */
+	    i->unpinned_task) { /* The registry has recovered, so the tag can be pinned now. */
 		auto_free char *task = TAKE_PTR(i->unpinned_task);
 
 		i->query = engine_share_request_pin(i->engine, task, image_pinned, i);
@@ -190,7 +190,7 @@ static const char *image_source_ref(const struct task_image *i)
 		return i->shared ? i->pin->id : NULL;
 	if (i->source == SOURCE_DIGEST)
 		return i->by_digest;
-	/* The pull would take the tag away from an image that may be a user's next version. */
+	/* Never pull a tag that exists here: it may name the next version that a user loaded. */
 	return i->source == SOURCE_TAG && !i->by_digest && !i->has_tag ? i->ref : NULL;
 }
 
@@ -229,7 +229,7 @@ static void image_pull_next(struct task_image *i)
 		image_say(i, 0);
 }
 
-/* Looking on this host */
+/* ---- Looking on this host ---- */
 
 static const char *image_local_ref(const struct task_image *i)
 {
@@ -254,7 +254,7 @@ static void newer_tag_got(void *arg, int status, const struct image *image, cons
 	free(n);
 }
 
-/* Tells a user why the image that they have loaded here is not used. The task does not wait. */
+/* Logs why a newer image that was loaded here is not used. The task does not wait for this. */
 static void newer_tag_warn(const struct task_image *i)
 {
 	struct newer_tag *n = xcalloc(1, sizeof *n);
@@ -282,7 +282,7 @@ static void image_looked_for(void *arg, int status, const struct strmap *ids, co
 	id = strmap_get(ids, image_local_ref(i));
 	tagged = strmap_get(ids, i->ref);
 	i->has_tag = str_is_set(tagged);
-	/* A loaded image has no digest, but it may be the very image that the registry has. */
+	/* A loaded image has no digest, but it may be identical to the registry's. */
 	if (!str_is_set(id) && i->pin && i->has_tag &&
 	    strcmp(tagged, str_or_empty(i->pin->loaded_id)) == 0)
 		id = tagged;
@@ -346,7 +346,10 @@ struct task_image *task_image_need(struct engine *e, const struct task *t,
 	i->shared = share_is_allowed(&spec->labels);
 	engine_login_read(&spec->registry_auth, &i->login);
 	engine_hold(e);
-	/* A task that has started before is restarted because no manager is reachable. */
+	/*
+	 * Do not request a pin for a local restart, which happens only when no manager is
+	 * reachable.
+	 */
 	if (!pin && tpl->pins_on_request && image_is_tag(i->ref) &&
 	    t->status.state < TASK_STARTING) {
 		i->unpinned_task = xstrdup(t->o.id);

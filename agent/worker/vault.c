@@ -1,5 +1,5 @@
 /*
- * See vault.h.
+ * The in-memory store of secrets and configs. See vault.h.
  */
 #include "agent/worker/vault.h"
 

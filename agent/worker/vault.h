@@ -1,7 +1,8 @@
 /*
- * The secrets and configs that this node's tasks use. They are in locked memory, never on disk, and
- * are wiped with the last task that uses them. The worker fills the vault, and a task's files are
- * made from it. On the loop thread alone.
+ * The vault: the secrets and configs that this node's tasks use.
+ *
+ * They are kept in locked memory, never on disk, and are wiped when their last task ends. The
+ * worker fills the vault, and task files are built from it. Use it only on the event loop.
  */
 #pragma once
 
@@ -11,16 +12,16 @@ struct vault;
 
 struct vault_item {
 	bool templated;
-	const void *data; /* secret_new(); the vault's */
+	const void *data; /* owned by the vault; allocated with secret_new() */
 	size_t n;
 };
 
 struct vault *vault_new(void);
-/* NULL is allowed. */
+/* Wipes and frees the vault. Accepts NULL. */
 void vault_free(struct vault *v);
-/* Copies it. A secret that is there already stays as it is, since its bytes never change. */
+/* Stores a copy. An existing entry is kept, because a secret's data is immutable. */
 void vault_put(struct vault *v, const struct session_secret *s);
-/* NULL if it has not come yet. Valid until the vault changes. */
+/* Returns the item, or NULL if it has not arrived. It is valid until the vault changes. */
 const struct vault_item *vault_get(const struct vault *v, const char *id);
-/* Wipes those for which `used` is false. */
+/* Wipes the items for which `used` returns false. */
 void vault_retain(struct vault *v, bool (*used)(void *arg, const char *id), void *arg);

@@ -1,6 +1,8 @@
 /*
- * One task's way from its assignment to its end: which operation comes next, and what its outcome
- * means. Every change of a task ends in work_step().
+ * The state machine of one task.
+ *
+ * It chooses the next operation and interprets its result. Every change to a task ends in
+ * work_step().
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,7 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-#define RETRY_MS 1000 /* until a failure that may pass is tried again */
+#define RETRY_MS 1000 /* delay before a transient failure is retried */
 
 static struct task_status *status_of(struct work *work)
 {
@@ -77,7 +79,7 @@ static bool work_is_wanted(const struct work *work)
 
 static void op_stop(struct work *work);
 
-/* An end */
+/* ---- Exits ---- */
 
 static void exit_report(struct work *work, const struct runner_state *state)
 {
@@ -100,10 +102,7 @@ static void exit_report(struct work *work, const struct runner_state *state)
 	}
 }
 
-/*
- * Whether the container is started again by this node, which carries out the restart policy while
- * no manager is in reach.
- */
+/* Returns whether this node restarts the container, as it does while no manager is reachable. */
 static bool restarts_here(struct work *work, int exit_code, int64_t *ret_delay_ns)
 {
 	struct restart_rules rules;
@@ -127,7 +126,7 @@ static bool restarts_here(struct work *work, int exit_code, int64_t *ret_delay_n
 	return false;
 }
 
-/* After the delay the container is made again, for the same task. Managers are not told. */
+/* Schedules the container to be recreated for the same task. The exit is not reported. */
 static void restart_begin(struct work *work, const struct runner_state *state, int64_t delay_ns)
 {
 	work->restart = RESTART_REMOVE;
@@ -143,7 +142,7 @@ static void restart_begin(struct work *work, const struct runner_state *state, i
 	work_later(work, (uint64_t)(delay_ns / NS_PER_MS));
 }
 
-/* A manager is reachable again, so it gets the exit that this node was about to handle. */
+/* Reports the exit that this node was about to handle, now that a manager is reachable. */
 static void restart_hand_over(struct work *work)
 {
 	struct runner_state state = {.exit_code = work->exit_code, .error = work->exit_error};
@@ -178,19 +177,16 @@ void work_exited(struct work *work, const struct runner_state *state)
 
 void work_health(struct work *work, const struct runner_state *state)
 {
-	/*
-	 * Somebody has started the container of a task that has ended: another task has its place
-	 * by now, so it is stopped.
-	 */
+	/* Someone started the container of a finished task. Stop it: the task has been replaced. */
 	if (task_state_final(status_of(work)->state) && work->op == OP_NONE)
 		op_stop(work);
-	/* While it is being started, the answer to that start tells its health. */
+	/* During a start, the start's result reports the health. */
 	if (task_state_final(status_of(work)->state) || status_of(work)->state < TASK_STARTING ||
 	    work->restart != RESTART_NO || work->op == OP_START)
 		return;
 	work->unhealthy = work->unhealthy || state->unhealthy;
 	work->paused = state->paused;
-	/* Stopping may take its whole grace period; the balancers must not wait for that. */
+	/* Report this now: the load balancers must not wait out the stop's grace period. */
 	if (work->unhealthy && status_of(work)->state == TASK_RUNNING &&
 	    !status_of(work)->unhealthy)
 		work_status(work, TASK_RUNNING, "unhealthy", NULL);
@@ -210,7 +206,7 @@ void work_doing(struct work *work, const char *text)
 		work_status(work, status_of(work)->state, text, NULL);
 }
 
-/* Outcomes */
+/* ---- Results of operations ---- */
 
 static void work_prepared(struct work *work, int status, const struct runner_state *state,
 			  const struct err *e)
@@ -218,7 +214,7 @@ static void work_prepared(struct work *work, int status, const struct runner_sta
 	bool again = work->restart != RESTART_NO;
 
 	if (status == -ECANCELED && !work_is_wanted(work))
-		return; /* it was given up: work_step() takes it down now */
+		return; /* cancelled; work_step() shuts the task down */
 	if (status < 0 && !again && status != -EAGAIN) {
 		work_status(work, TASK_REJECTED, "preparing", err_text(e));
 		return;
@@ -246,7 +242,7 @@ static void work_started(struct work *work, int status, const struct runner_stat
 {
 	bool again = work->restart != RESTART_NO;
 
-	if (status == -ENOKEY) { /* worker_secret() goes on as soon as a manager has sent it */
+	if (status == -ENOKEY) { /* worker_secret() retries when the secret arrives */
 		if (strcmp(str_or_empty(status_of(work)->err), err_text(e)) != 0)
 			work_status(work, status_of(work)->state, "waiting for its secrets",
 				    err_text(e));
@@ -258,7 +254,7 @@ static void work_started(struct work *work, int status, const struct runner_stat
 	container_note(work, state);
 	work->unhealthy = status == 0 && state->unhealthy;
 	work->paused = status == 0 && state->paused;
-	/* A container that is started again was healthy before, so its task stays RUNNING. */
+	/* A locally restarted container was healthy before, so its task stays RUNNING. */
 	work->awaits_health = status == 0 && !again && (state->starting || state->unhealthy);
 	if (status < 0)
 		work_status(work, TASK_FAILED, "starting", err_text(e));
@@ -332,7 +328,7 @@ static void work_op_done(void *arg, int status, const struct runner_state *state
 	work_step(work);
 }
 
-/* What comes next */
+/* ---- Choosing the next operation ---- */
 
 static void op_prepare(struct work *work)
 {
@@ -364,7 +360,7 @@ static void op_remove(struct work *work)
 	runner_of(work)->ops->remove(runner_of(work)->arg, work->id, work_op_done, work);
 }
 
-/* The task is to end: its container is stopped, and removed if the managers forget the task. */
+/* Shuts the task down: stops its container, and removes it once the managers remove the task. */
 static void step_down(struct work *work)
 {
 	enum task_state state = status_of(work)->state;
@@ -383,7 +379,7 @@ static void step_down(struct work *work)
 		work_free(work);
 }
 
-/* A container that ended while no manager was in reach is removed, made again and started. */
+/* Restarts the task locally: removes its container, recreates it and starts it. */
 static void step_restart(struct work *work)
 {
 	if (work->restart == RESTART_REMOVE)
@@ -409,15 +405,15 @@ static void step_up(struct work *work)
 		op_prepare(work);
 		break;
 	case TASK_READY:
-		if (!work->prepared) { /* its container is gone since the daemon was restarted */
+		if (!work->prepared) { /* its container was lost across a daemon restart */
 			op_prepare(work);
-		} else if (t->desired >=
-			   TASK_RUNNING) { /* the managers raise it when its turn has come */
+			/* The managers raise the desired state when the task may start. */
+		} else if (t->desired >= TASK_RUNNING) {
 			work_status(work, TASK_STARTING, "starting", NULL);
 			op_start(work);
 		}
 		break;
-	case TASK_STARTING: /* the daemon was restarted before the start was answered */
+	case TASK_STARTING: /* the daemon restarted before the start completed */
 		if (!work->awaits_health)
 			op_start(work);
 		break;

@@ -1,5 +1,5 @@
 /*
- * The worker as a whole: its start, the managers' assignments, its timer. See worker.h.
+ * The worker's startup and shutdown, assignment handling and timer. See worker.h.
  */
 #include "agent/worker/worker.h"
 
@@ -43,7 +43,7 @@ struct work *work_add(struct worker *w, const char *id)
 
 static void work_drop(struct worker *w, struct work *work)
 {
-	HASH_DEL(w->works, work); /* NOLINT(clang-analyzer-unix.Malloc): it is in the table still */
+	HASH_DEL(w->works, work); /* NOLINT(clang-analyzer-unix.Malloc): still in the table */
 	table_done(&work_record_table, &work->record);
 	free(work->exit_error);
 	free(work);
@@ -99,7 +99,7 @@ static void worker_fire(uv_timer_t *t)
 	worker_timer_arm(w);
 }
 
-/* Networks */
+/* ---- Networks ---- */
 
 static bool worker_network_used(const struct worker *w, const char *id)
 {
@@ -132,7 +132,7 @@ static void network_drop(struct worker *w, const char *id)
 	}
 }
 
-/* Secrets and configs */
+/* ---- Secrets and configs ---- */
 
 static bool secret_used(void *arg, const char *id)
 {
@@ -174,7 +174,7 @@ void worker_secret(struct worker *w, const struct session_secret *s)
 	}
 }
 
-/* Assignments */
+/* ---- Assignments ---- */
 
 static const struct template *template_in(const struct session_assign *a, const struct task *t)
 {
@@ -185,7 +185,7 @@ static const struct template *template_in(const struct session_assign *a, const 
 	return NULL;
 }
 
-/* The managers send a template once. Later tasks of it find it in an earlier task's record. */
+/* The managers send a template only once, so later tasks find it in an earlier task's record. */
 static const struct template *template_known(const struct worker *w, const struct task *t)
 {
 	struct work *work, *next;
@@ -209,12 +209,14 @@ static void worker_task_add(struct worker *w, const struct session_assign *a, co
 
 	if (!tpl)
 		tpl = template_known(w, t);
-	/* The managers wait to hear that nothing of an evicted task is left here. */
+	/* The managers wait for confirmation that an evicted task is gone from this node. */
 	if (t->evicted && task_state_final(t->status.state))
 		w->config.report(w->config.arg, t->o.id, &t->status);
 	if (task_state_final(t->status.state))
 		return;
-	/* Managers omit the template of a task that this node has reported on, but it is gone. */
+	/*
+	 * Managers omit the template of a task that this node has reported on, so we have lost it.
+	 */
 	if (!tpl) {
 		const struct task_status failed = {.state = TASK_FAILED,
 						   .timestamp = clock_wall_ns(),
@@ -225,7 +227,7 @@ static void worker_task_add(struct worker *w, const struct session_assign *a, co
 		return;
 	}
 	work = work_add(w, t->o.id);
-	work->stale = t->status.state > TASK_ASSIGNED; /* This node had it, and lost the record. */
+	work->stale = t->status.state > TASK_ASSIGNED; /* this node lost its record */
 	table_copy(&task_table, &work->record.task, t);
 	table_copy(&template_table, &work->record.template, tpl);
 	LIST_EACH (at, &t->networks)
@@ -236,8 +238,8 @@ static void worker_task_add(struct worker *w, const struct session_assign *a, co
 }
 
 /*
- * The managers' decisions replace what was known. The status stays this node's own, unless the
- * managers have a later one that this node reported and then lost.
+ * Replaces the task with the managers' version. The local status is kept, unless the managers have
+ * a later one that this node reported and then lost.
  */
 static void task_update(struct work *work, const struct session_assign *a, const struct task *t)
 {
@@ -256,16 +258,16 @@ static void task_update(struct work *work, const struct session_assign *a, const
 		work->record.task.status = own;
 	}
 	work->record.gone = false;
-	if (tpl) { /* with what is not kept on the disk */
+	if (tpl) { /* restores the credentials, which are not stored */
 		table_done(&template_table, &work->record.template);
 		table_copy(&template_table, &work->record.template, tpl);
 	}
 	log_debug("task %s: the managers want it to be %s", work->id, task_state_names[t->desired]);
-	/* Rejected by the enforcer, or given up: it must not run on. */
+	/* The managers have rejected or orphaned the task, so it must not keep running. */
 	if (ahead && t->status.state >= TASK_REJECTED)
 		work->record.task.desired = MAX_OF(t->desired, TASK_SHUTDOWN);
 	work_save(work);
-	if (was_gone) /* The managers' state went back, and nothing was reported meanwhile. */
+	if (was_gone) /* the managers' state was rolled back, and reports were suppressed */
 		work->worker->config.report(work->worker->config.arg, work->id,
 					    &work->record.task.status);
 }
@@ -285,7 +287,7 @@ static void work_gone(struct work *work)
 	work_save(work);
 }
 
-/* A complete set tells which tasks are not this node's, and ends the wait for a manager. */
+/* Removes the tasks that a complete set of assignments omits, and ends the wait for a manager. */
 static void assign_complete(struct worker *w, const struct session_assign *a)
 {
 	struct work *work, *next;
@@ -324,7 +326,7 @@ static void assign_apply(struct worker *w, const struct session_assign *a)
 	}
 	if (a->complete)
 		assign_complete(w, a);
-	/* Tasks that are to end come first, to make room for those that begin. */
+	/* Stop tasks first, to free resources for those that start. */
 	HASH_ITER (hh, w->works, work, next)
 		if (work->record.gone || !task_is_wanted(&work->record.task))
 			work_step(work);
@@ -336,7 +338,7 @@ static void assign_apply(struct worker *w, const struct session_assign *a)
 	worker_vault_prune(w);
 }
 
-/* Appends copies of what `from` has to `to`. */
+/* Appends copies of the contents of `from` to `to`. */
 static void assign_merge(struct session_assign *to, const struct session_assign *from)
 {
 	LIST_EACH (t, &from->tasks)
@@ -367,7 +369,7 @@ void worker_assign(struct worker *w, const struct session_assign *a)
 	table_done(&session_assign_table, &w->pending);
 }
 
-/* Sessions */
+/* ---- Sessions ---- */
 
 void worker_connected(struct worker *w, bool connected)
 {
@@ -426,7 +428,7 @@ const struct task_status *worker_status(const struct worker *w, const char *task
 	return work ? &work->record.task.status : NULL;
 }
 
-/* The start */
+/* ---- Opening and closing ---- */
 
 static void runner_says_changed(void *arg, const char *task, const struct runner_state *state)
 {
@@ -483,13 +485,13 @@ static void worker_timer_closed(uv_handle_t *h)
 	free(w);
 }
 
-/* Frees it once its timer is closed. */
+/* Frees the worker once its timer is closed. */
 static void worker_free(struct worker *w)
 {
 	uv_close((uv_handle_t *)&w->timer, worker_timer_closed);
 }
 
-/* Operations that are under way come back later, and the last of them frees the worker. */
+/* If operations are in progress, the last one to complete frees the worker. */
 void worker_close(struct worker *w)
 {
 	struct work *work, *next;

@@ -1,5 +1,5 @@
 /*
- * What the files of the worker share. Included by agent/worker/worker*.c alone.
+ * Internals of agent/worker. A struct work is the worker's state for one task.
  */
 #pragma once
 
@@ -11,19 +11,16 @@
 
 enum work_op { OP_NONE, OP_PREPARE, OP_START, OP_STOP, OP_REMOVE };
 
-/*
- * How far a task has come that is started again without a manager: its container is removed, made
- * and started.
- */
+/* The next step of a local restart, which happens while no manager is reachable. */
 enum work_restart { RESTART_NO, RESTART_REMOVE, RESTART_PREPARE, RESTART_START };
 
-/* A task as it is kept on disk. */
+/* A task as it is stored on disk. */
 struct work_record {
 	struct task task;
 	struct template template;
 	LIST_OF(struct network) networks;
-	bool gone;               /* the managers have deleted it: to be stopped and removed */
-	uint64_t local_restarts; /* starts without a manager, since one was last in reach */
+	bool gone;               /* the managers have deleted it, so stop and remove it */
+	uint64_t local_restarts; /* local restarts since a manager was last reachable */
 	struct table_rest *rest;
 };
 extern const struct table work_record_table;
@@ -31,21 +28,21 @@ extern const struct table work_record_table;
 struct work {
 	struct worker *worker;
 	char id[ID_CLUSTER_LEN + 1];
-	struct work_record record; /* record.task.status is this node's own */
-	enum work_op op;           /* the operation under way */
-	bool stopping;             /* it was told to stop: its exit is a shutdown */
-	bool awaits_health;        /* it runs, and is not ready yet */
-	bool unhealthy;        /* found unhealthy, and stopped for that: its exit is a failure */
-	bool paused;           /* its container is frozen */
-	bool prepared;         /* its container exists */
-	bool removed;          /* its container was removed */
-	bool waits_for_secret; /* its start waits for a secret or config alone */
-	bool stale;            /* it must be compared with its container before the next step */
-	bool survived;         /* its container was running when the daemon started */
+	struct work_record record; /* record.task.status is the local status */
+	enum work_op op;           /* the operation in progress */
+	bool stopping;             /* it was asked to stop, so its exit is a shutdown */
+	bool awaits_health;        /* it is running but not ready */
+	bool unhealthy;            /* it is stopped for being unhealthy, so its exit is a failure */
+	bool paused;               /* its container is paused */
+	bool prepared;             /* its container exists */
+	bool removed;              /* its container was removed */
+	bool waits_for_secret;     /* its start is waiting only for a secret or config */
+	bool stale;                /* it must be compared with its container before the next step */
+	bool survived;             /* its container was running when the daemon started */
 	enum work_restart restart;
-	int exit_code; /* of the container that the restart replaces */
+	int exit_code; /* exit code of the container that the restart replaces */
 	char *exit_error;
-	uint64_t due_ms; /* loop time of the next try; 0: none */
+	uint64_t due_ms; /* loop time of the next attempt, or 0 */
 	UT_hash_handle hh;
 };
 
@@ -54,12 +51,12 @@ struct worker {
 	struct db *db;
 	uv_timer_t timer;
 	struct work *works;
-	struct session_assign pending; /* frames with `more` */
-	struct strs networks;          /* that the engine was told of */
-	struct vault *vault;           /* secrets and configs of its tasks, in memory alone */
+	struct session_assign pending; /* buffered messages with `more` set */
+	struct strs networks;          /* IDs of the networks passed to network_set() */
+	struct vault *vault;           /* the tasks' secrets and configs */
 	bool connected, closing, leaving;
 	bool assigned;    /* a manager has sent a complete set of assignments */
-	uint64_t hold_ms; /* until then no task is started, unless a manager answers first */
+	uint64_t hold_ms; /* no task starts until then, unless a manager responds first */
 	bool hold_logged;
 	uint64_t reconcile_ms; /* loop time of the next periodic comparison */
 	unsigned reconciles;
@@ -67,40 +64,42 @@ struct worker {
 	void *left_arg;
 };
 
-/* Disk (worker_store.c) */
+/* ---- worker_store.c ---- */
 int worker_store_open(struct worker *w, struct err *e);
-/* A failure is logged. The task goes on, and after a restart the managers send it again. */
+/* A failure is only logged. The task continues, and the managers resend it after a restart. */
 void work_save(struct work *work);
 void work_forget(struct work *work);
 
-/* Reconciliation (reconcile.c) */
+/* ---- reconcile.c ---- */
 
 /* Compares a stale task with its container, corrects its status, and calls work_step(). */
 void work_reconcile(struct work *work);
 /* Compares all tasks after the daemon's start. */
 void worker_resume(struct worker *w);
-/* Returns whether the task has to wait for a manager before it starts, and schedules it then. */
+/* Returns whether the task must wait for a manager before it starts, and if so sets its timer. */
 bool work_is_held(struct work *work);
-/* Adds a task that is to be removed for each task container without a record. */
+/* Adds a task marked for removal for each task container that has no record. */
 void worker_orphans_add(struct worker *w);
-/* Compares the next share of the tasks if it is due. */
+/* Compares the next batch of tasks, if it is due. */
 void worker_reconcile_some(struct worker *w);
+
+/* ---- worker.c and work.c ---- */
 
 struct work *work_find(const struct worker *w, const char *task);
 /* Adds a task with an empty record. `id` has ID_CLUSTER_LEN characters. */
 struct work *work_add(struct worker *w, const char *id);
 /* Stores and reports a new status, unless the task is already past that state. */
 void work_status(struct work *work, enum task_state state, const char *message, const char *err);
-/* Starts the next operation of the task, unless one is under way. */
+/* Starts the task's next operation, unless one is in progress. It may free `work`. */
 void work_step(struct work *work);
 void work_free(struct work *work);
-/* Forgets the secrets that no living task uses. */
+/* Wipes the secrets that no active task uses. */
 void worker_vault_prune(struct worker *w);
 void worker_timer_arm(struct worker *w);
 void work_exited(struct work *work, const struct runner_state *state);
-/* The container runs, and `state` tells its health. */
+/* Handles the health and pause state of a running container. */
 void work_health(struct work *work, const struct runner_state *state);
-/* Preparing it takes long; `text` says why. */
+/* Reports `text` as the progress of a slow preparation. */
 void work_doing(struct work *work, const char *text);
 
 /* The state of a task whose container does not exist, or never ran. */

@@ -1,6 +1,8 @@
 /*
- * The worker's assignments on disk: one row a task, in the binary form of its table. The database
- * is a cache of the managers' state and is not synced; reconcile.c repairs what a power cut loses.
+ * The worker's database, with one binary-encoded row per task.
+ *
+ * It is a cache of the managers' state and is not synced. reconcile.c repairs what power loss
+ * discards.
  */
 #include <errno.h>
 #include <string.h>
@@ -16,7 +18,7 @@ static const char *const migrations[] = {
 	"CREATE TABLE work (id TEXT NOT NULL PRIMARY KEY, record BLOB NOT NULL) STRICT;",
 };
 
-/* A task that cannot be read must not keep the others from running. The managers send it again. */
+/* An unreadable task must not keep the others from running. The managers resend it. */
 static void row_load(struct worker *w, struct db_stmt *st)
 {
 	size_t n;
@@ -75,7 +77,7 @@ int worker_store_open(struct worker *w, struct err *e)
 	return store_load(w, e);
 }
 
-/* Without what is secret in it: the managers bring that again with the next session. */
+/* Encodes the record without its registry credentials, which the next session resends. */
 static int record_write(struct work *work, struct buf *ret)
 {
 	struct container_spec *c = work->record.template.spec.container;
