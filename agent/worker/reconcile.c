@@ -77,10 +77,9 @@ bool work_is_held(struct work *work)
 	if (!starts || work->survived || w->assigned || uv_now(w->config.loop) >= w->hold_ms)
 		return false;
 	if (!w->hold_logged)
-		log_info(
-			"tasks that are not running wait up to %u s for a manager before this node "
-			"starts them by itself",
-			(unsigned)(BOOT_WAIT_MS / 1000));
+		log_info("waiting up to %u s for a manager before starting tasks that are not "
+			 "running",
+			 (unsigned)(BOOT_WAIT_MS / 1000));
 	w->hold_logged = true;
 	work->due_ms = w->hold_ms;
 	worker_timer_arm(w);

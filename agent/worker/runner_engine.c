@@ -252,7 +252,7 @@ static void runner_prepare(struct run_op *op)
 	if (runner_container_of_task(op))
 		op_later(op, 0);
 	else if (op->given_up)
-		op_later(op, err_set(&op->err, -ECANCELED, "it is not wanted any more"));
+		op_later(op, err_set(&op->err, -ECANCELED, "the operation was cancelled"));
 	else if (runner_lacks_encryption(op))
 		op_later(op, -EAGAIN);
 	else if (!spec || !str_is_set(spec->image))

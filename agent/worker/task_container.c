@@ -262,8 +262,8 @@ int task_permit_check(const struct template *tpl, const struct task_permit *perm
 			     "allow-privileged-tasks in its configuration to permit them");
 	else if (device)
 		rc = err_set(e, -EPERM,
-			     "this node does not give its device %.255s to tasks: add it to "
-			     "allow-task-devices in its configuration to permit that",
+			     "this node does not permit tasks to use device %.255s: add it to "
+			     "allow-task-devices in the node's configuration",
 			     device);
 	task_rights_done(&rights);
 	return rc;

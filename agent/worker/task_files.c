@@ -30,7 +30,7 @@ bool task_has_files(const struct template *tpl)
 
 static int files_absent(struct err *e, const char *kind, const char *name)
 {
-	return err_set(e, -ENOKEY, "%s %s has not come from a manager yet", kind, name);
+	return err_set(e, -ENOKEY, "%s %s has not arrived from a manager yet", kind, name);
 }
 
 static bool names_file(const struct file_target *f, const char *name, const char *asked)
@@ -86,10 +86,10 @@ static int call_file(const struct making *m, bool secret, const char *asked, str
 	const struct vault_item *item;
 
 	if (!id)
-		return err_set(e, -EINVAL,
-			       "its template asks for %s \"%.64s\", which the service "
-			       "does not have",
-			       kind, asked);
+		return err_set(
+			e, -EINVAL,
+			"its template refers to %s \"%.64s\", which the service does not have",
+			kind, asked);
 	item = vault_get(m->vault, id);
 	return item ? buf_add(out, item->data, item->n) : files_absent(e, kind, asked);
 }

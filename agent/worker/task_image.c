@@ -77,7 +77,7 @@ static void image_end_later(struct task_image *i, int status)
 
 static int image_unwanted(struct task_image *i)
 {
-	return err_set(&i->err, -ECANCELED, "it is not wanted any more");
+	return err_set(&i->err, -ECANCELED, "the operation was cancelled");
 }
 
 /* ---- Pulling ---- */
@@ -160,7 +160,7 @@ static void image_pulled(void *arg, int status, const struct pull_result *result
 		return;
 	}
 	if (i->pin && i->pin->id && n && strcmp(results[0].id, i->pin->id) != 0) {
-		image_pull_failed(i, -ENOENT, "the registry has another image under that name");
+		image_pull_failed(i, -ENOENT, "the registry has a different image under that name");
 		return;
 	}
 	i->status = 0;

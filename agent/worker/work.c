@@ -115,14 +115,14 @@ static bool restarts_here(struct work *work, int exit_code, int64_t *ret_delay_n
 		rules.condition = RESTART_ON_FAILURE;
 	if (rules.condition == RESTART_NONE ||
 	    (rules.condition == RESTART_ON_FAILURE && exit_code == 0)) {
-		log_debug("task %s ended with %d: its restart policy lets it rest", work->id,
-			  exit_code);
+		log_debug("task %s exited with code %d: its restart policy does not restart it",
+			  work->id, exit_code);
 		return false;
 	}
 	if (rules.max_attempts == 0 || work->record.local_restarts < rules.max_attempts)
 		return true;
-	log_debug("task %s ended with %d and is not restarted: it was %" PRIu64 " times", work->id,
-		  exit_code, work->record.local_restarts);
+	log_debug("task %s exited with code %d and is not restarted after %" PRIu64 " times",
+		  work->id, exit_code, work->record.local_restarts);
 	return false;
 }
 
@@ -134,9 +134,9 @@ static void restart_begin(struct work *work, const struct runner_state *state, i
 	str_set(&work->exit_error, state->error);
 	work->unhealthy = false;
 	work->record.local_restarts++;
-	log_debug(
-		"task %s ended with %d: no manager is in reach, so this node restarts it in %d ms",
-		work->id, state->exit_code, (int)(delay_ns / NS_PER_MS));
+	log_debug("task %s exited with code %d: no manager is reachable, so this node restarts it "
+		  "in %d ms",
+		  work->id, state->exit_code, (int)(delay_ns / NS_PER_MS));
 	container_note(work, state);
 	work_save(work);
 	work_later(work, (uint64_t)(delay_ns / NS_PER_MS));
@@ -148,7 +148,7 @@ static void restart_hand_over(struct work *work)
 	struct runner_state state = {.exit_code = work->exit_code, .error = work->exit_error};
 
 	if (state.exit_code != 0 && !state.error)
-		state.error = "it ended while no manager was in reach";
+		state.error = "exited while no manager was reachable";
 	work->restart = RESTART_NO;
 	work->due_ms = 0;
 	if (!task_state_final(status_of(work)->state))
@@ -221,7 +221,7 @@ static void work_prepared(struct work *work, int status, const struct runner_sta
 	}
 	if (status < 0) {
 		if (again)
-			log_debug("task %s cannot be prepared again yet: %s", work->id,
+			log_debug("cannot prepare task %s for its restart yet: %s", work->id,
 				  err_text(e));
 		else if (strcmp(str_or_empty(status_of(work)->err), err_text(e)) != 0)
 			work_status(work, status_of(work)->state, "preparing", err_text(e));
@@ -263,8 +263,7 @@ static void work_started(struct work *work, int status, const struct runner_stat
 			    state->starting ? state->starting : TASK_AWAITS_HEALTH, NULL);
 	else
 		work_status(work, TASK_RUNNING,
-			    again ? "started again while no manager was in reach" : "started",
-			    NULL);
+			    again ? "restarted while no manager was reachable" : "started", NULL);
 }
 
 static void work_stopped(struct work *work, int status, const struct runner_state *state,
@@ -284,7 +283,7 @@ static void work_stopped(struct work *work, int status, const struct runner_stat
 static void work_removed(struct work *work, int status, const struct err *e)
 {
 	if (status < 0) {
-		log_debug("task %s cannot be removed yet: %s", work->id, err_text(e));
+		log_debug("cannot remove task %s yet: %s", work->id, err_text(e));
 		work_later(work, RETRY_MS);
 		return;
 	}

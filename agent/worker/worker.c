@@ -262,7 +262,7 @@ static void task_update(struct work *work, const struct session_assign *a, const
 		table_done(&template_table, &work->record.template);
 		table_copy(&template_table, &work->record.template, tpl);
 	}
-	log_debug("task %s: the managers want it to be %s", work->id, task_state_names[t->desired]);
+	log_debug("task %s: desired state is %s", work->id, task_state_names[t->desired]);
 	/* The managers have rejected or orphaned the task, so it must not keep running. */
 	if (ahead && t->status.state >= TASK_REJECTED)
 		work->record.task.desired = MAX_OF(t->desired, TASK_SHUTDOWN);
@@ -282,7 +282,7 @@ static bool assigned(const struct session_assign *a, const char *id)
 
 static void work_gone(struct work *work)
 {
-	log_debug("task %s is to be removed", work->id);
+	log_debug("task %s is marked for removal", work->id);
 	work->record.gone = true;
 	work_save(work);
 }

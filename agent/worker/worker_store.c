@@ -29,9 +29,9 @@ static void row_load(struct worker *w, struct db_stmt *st)
 	const char *id = db_text(st, 0);
 
 	if (rc == 0 && (!id || strlen(id) > ID_CLUSTER_LEN))
-		rc = err_set(&e, -EBADMSG, "it has no id");
+		rc = err_set(&e, -EBADMSG, "its ID is invalid");
 	if (rc < 0 || !id) {
-		log_error("the stored task %s cannot be read and is left out: %s", str_or_empty(id),
+		log_error("skipping task %s: cannot read its record: %s", str_or_empty(id),
 			  err_text(&e));
 		table_done(&work_record_table, &work->record);
 		free(work);
