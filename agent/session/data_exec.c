@@ -1,8 +1,9 @@
 /*
- * See data_exec.h. A caller has shown twice that it is a manager: the request came in this node's
- * session, and the stream is dialled to a manager's certificate. It may reach the containers of
- * this node's tasks as they are: no container without a task, and no privileges that the service
- * does not have. A process runs on when its caller is gone, as it does for a local client.
+ * The agent's end of remote exec streams.
+ *
+ * The caller is authenticated as a manager twice: the request arrives in this node's session, and
+ * the stream's peer has a manager's certificate. It can reach only task containers, and gets no
+ * privileges beyond the service's. As with a local client, the process outlives its caller.
  */
 #include "agent/session/data_exec.h"
 
@@ -22,16 +23,16 @@ struct call {
 	struct data_line line;
 	struct engine *engine;
 	struct engine_attach *attach;
-	struct starting *starting; /* NULL: it was started, or never will be */
-	char id[ID_HOST_LEN + 1];  /* of the process; "": not known yet */
+	struct starting *starting; /* set while the start is in progress */
+	char id[ID_HOST_LEN + 1];  /* exec ID, or "" until it is created */
 	bool tty, input, detach;
 	bool opened, over;
-	size_t untaken; /* bytes of input that the engine has to pass on first */
+	size_t untaken; /* bytes of input that are not acknowledged yet */
 };
 
-/* A start cannot be called off. The call may be gone when its answer comes. */
+/* A start cannot be cancelled, so it may outlive the call. */
 struct starting {
-	struct call *call; /* NULL: gone */
+	struct call *call; /* NULL once the call is gone */
 };
 
 struct data_execs {
@@ -62,7 +63,7 @@ static void send_message(struct call *c, enum data_frame type, const struct tabl
 	send_bytes(c, type, bytes.p, bytes.len);
 }
 
-/* The last frame. The manager closes the stream once it has read everything. */
+/* Sends the last frame. The manager closes the stream once it has read everything. */
 static void exec_finish(struct call *c, const struct data_exit *end)
 {
 	if (c->over)
@@ -98,7 +99,7 @@ static bool exec_on_output(void *arg, int stream, const void *p, size_t n)
 	if (c->detach || c->over)
 		return true;
 	if (!stream_writable(c->line.stream))
-		return false; /* it goes on when the stream has room again */
+		return false; /* resumed when the stream drains */
 	send_bytes(c, stream == ENGINE_STDERR ? DATA_STDERR : DATA_STDOUT, p, n);
 	return true;
 }
@@ -146,8 +147,8 @@ static void exec_on_started(void *arg, int status, const struct err *e)
 		send_bytes(c, DATA_OPEN, NULL, 0);
 	} else if (status < 0 && !c->over) {
 		/*
-		 * The message is what a local client gets. The exit code comes at the end of the
-		 * attachment.
+		 * Send the message that a local client would get. exec_on_end() sends the exit
+		 * code.
 		 */
 		auto_free char *text = xasprintf("%s\n", err_text(e));
 
@@ -167,7 +168,7 @@ static int exec_container_of_task(const struct call *c, struct container **ret, 
 	return 0;
 }
 
-/* NULL with the reason. */
+/* Creates the exec instance. Returns NULL and sets `e` on failure. */
 static struct engine_exec *exec_make(struct call *c, const struct data_exec *asked, struct err *e)
 {
 	struct exec_config config = {0};
@@ -192,8 +193,8 @@ static int exec_dial(struct call *c, const struct data_exec *asked, struct err *
 	static const struct engine_attach_ops ops = {
 		.output = exec_on_output, .end = exec_on_end, .drain = exec_on_input_drained};
 	struct engine *engine = c->engine;
-	unsigned streams =
-		ENGINE_STDOUT | ENGINE_STDERR; /* the end of the streams is always wanted */
+	/* Always attach to the output, in order to see it end. */
+	unsigned streams = ENGINE_STDOUT | ENGINE_STDERR;
 	struct engine_exec *x = exec_make(c, asked, e);
 
 	if (!x)
@@ -251,12 +252,12 @@ static void exec_read(struct call *c, const struct frame_view *f)
 	table_done(&data_exec_table, &asked);
 }
 
-/* ---- What the manager says ---- */
+/* ---- Messages from the manager ---- */
 
 static void input_read(struct call *c, const struct frame_view *f)
 {
 	if (!c->input || !c->attach) {
-		taken(c, f->len); /* no process is there to read it, or no longer */
+		taken(c, f->len); /* no process reads it, so discard it */
 		return;
 	}
 	c->untaken += f->len;
@@ -280,7 +281,7 @@ static void exec_on_recv(struct stream *s, const struct frame_view *f, void *dat
 	case DATA_INPUT:
 		input_read(c, f);
 		break;
-	case DATA_INPUT_END: /* a terminal has a key for the end of its input */
+	case DATA_INPUT_END: /* a terminal signals EOF with a key instead */
 		if (c->attach && c->input && !c->tty)
 			engine_attach_close_stdin(c->attach);
 		break;
@@ -288,7 +289,7 @@ static void exec_on_recv(struct stream *s, const struct frame_view *f, void *dat
 		if (f->len == 2 * sizeof(uint32_t))
 			exec_resize(c, le32_get(f->payload), le32_get(f->payload + 4));
 		break;
-	default: /* a frame of a later version */
+	default: /* a frame from a newer version */
 		(void)s;
 		break;
 	}

@@ -1,7 +1,8 @@
 /*
- * The agent's end of data streams that execute something (model/wire/data.h). It dials the manager
- * that asked, shows its ticket, and joins the stream to a process in a container of one of this
- * node's tasks. Called by main with what the session passes on; knows nothing of services.
+ * The agent's end of remote exec streams (model/wire/data.h).
+ *
+ * It connects to the requesting manager, presents its ticket, and attaches the stream to a process
+ * in the container of one of this node's tasks. The node layer passes it the session's requests.
  */
 #pragma once
 
@@ -12,7 +13,7 @@
 struct data_execs;
 
 struct data_execs *data_execs_new(struct engine *e, struct stream_hub *hub);
-/* Begins a request. One that was begun already is ignored. */
+/* Starts a request. A duplicate is ignored. */
 void data_execs_request(struct data_execs *d, const struct data_request *r);
-/* Lets go of all requests; the processes run on. No callback comes after it. */
+/* Abandons all requests. The processes keep running, and no more callbacks are made. */
 void data_execs_free(struct data_execs *d);

@@ -1,5 +1,5 @@
 /*
- * See data_line.h.
+ * The common part of the agent's data streams. See data_line.h.
  */
 #include "agent/session/data_line.h"
 

@@ -1,6 +1,8 @@
 /*
- * The agent's end of a data stream, whatever it is for (model/wire/data.h): it dials the manager that
- * asked and shows its ticket. Shared by data_logs.c and data_exec.c, whose calls begin with it.
+ * The common part of the agent's data streams (model/wire/data.h).
+ *
+ * It connects to the requesting manager and presents the ticket. data_logs.c and data_exec.c embed
+ * it in their per-stream state.
  */
 #pragma once
 
@@ -13,23 +15,23 @@ struct data_lines {
 };
 
 struct data_line {
-	struct data_lines *all; /* NULL: its owner has let go of it */
+	struct data_lines *all; /* NULL once its owner has abandoned it */
 	struct data_request request;
 	struct stream *stream;
 	struct data_line *prev, *next;
 };
 
-/* Whether a request can be begun: it says whom to dial, and its ticket was not used before. */
+/* Returns whether the request names a manager and has a ticket that is not in use. */
 bool data_line_is_new(const struct data_lines *all, const struct data_request *r);
 /*
- * Dials. Callbacks get `l`, which must be zeroed. -errno: it cannot be dialled, no callback comes,
- * and the manager gives up after a while.
+ * Connects. `l` must be zeroed, and is the callbacks' argument. On failure no callback is made, and
+ * the manager eventually times out.
  */
 int data_line_dial(struct data_lines *all, struct data_line *l, const struct data_request *r,
 		   const struct stream_ops *ops);
-/* For `open` to call: shows the ticket. False: the stream is closed. */
+/* Sends the ticket. Call it from `open`. Returns false if it had to close the stream. */
 bool data_line_open(struct data_line *l);
-/* Lets go of it: it closes with the reason, and `closed` still comes. */
+/* Abandons the stream and closes it with the reason. `closed` is still called. */
 void data_line_leave(struct data_line *l, const char *reason);
-/* Frees its contents, once its stream has closed or if it never had one. */
+/* Frees the contents, once the stream has closed or if it was never created. */
 void data_line_done(struct data_line *l);

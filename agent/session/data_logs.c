@@ -1,8 +1,10 @@
 /*
- * See data_logs.h. First the lines that each task has are sent, merged by time, as fast as the
- * stream takes them. Then, if that is wanted, new ones follow. Both are one reading of the log from
- * its position on, since times do not order the entries of two streams: all pieces of a long line
- * have the time of the first. A task whose container does not exist yet is waited for.
+ * The agent's end of log streams.
+ *
+ * Each task has a feed. Existing lines are sent first, merged by time, and new ones follow if
+ * requested. A feed reads its log in a single pass for both, because it could not resume by
+ * timestamp: all parts of a long line have the time of the first, so stdout and stderr entries are
+ * not ordered by time. A feed waits for a container that does not exist yet.
  */
 #include "agent/session/data_logs.h"
 
@@ -14,7 +16,7 @@
 #include "base/mem.h"
 
 enum feed_state {
-	FEED_WAITING, /* the task waits for its container */
+	FEED_WAITING, /* waiting for the task's container */
 	FEED_HISTORY,
 	FEED_LIVE,
 	FEED_ENDED,
@@ -25,12 +27,12 @@ struct feed {
 	char *task;
 	int64_t since; /* as in struct data_task */
 	uint64_t skip; /* entries that are still to be skipped */
-	bool tail;     /* only the last lines of what is there */
-	bool final;    /* the task has ended: no container will come */
+	bool tail;     /* send only the last lines */
+	bool final;    /* the task has ended, so no container will appear */
 	enum feed_state state;
 	struct engine_logs *logs;
-	struct data_entry head; /* the next entry to be sent, if there is one */
-	bool stopped;           /* reading waits until the head is sent */
+	struct data_entry head; /* the next entry to send, if any */
+	bool stopped;           /* reading is paused until `head` is sent */
 };
 
 /* One stream. */
@@ -72,9 +74,7 @@ static void head_send(struct feed *f)
 	}
 }
 
-/*
- * The oldest entry, if it may be sent now. NULL: there is none, or an older one may still be read.
- */
+/* Returns the feed with the oldest entry. NULL if there is none, or an older one may still come. */
 static struct feed *feed_next(struct data_call *c)
 {
 	struct feed *found = NULL;
@@ -117,12 +117,12 @@ static void call_pump(struct data_call *c)
 
 /* ---- Reading ---- */
 
-/* Skips what the manager has already: all entries up to the last one that it got. */
+/* Returns whether the manager already has the entry, as it does up to the last one it received. */
 static bool is_known(struct feed *f, int64_t time_ns)
 {
 	if (!f->skip)
 		return false;
-	if (time_ns > f->since) { /* that entry is no longer in any file */
+	if (time_ns > f->since) { /* that entry has been rotated away */
 		f->skip = 0;
 		return false;
 	}
@@ -226,7 +226,7 @@ static void logs_on_open(struct stream *s, void *data)
 	call_pump(c);
 }
 
-/* Requests that still wait for that task's container wait in vain. */
+/* Handles the end of a task, so that feeds stop waiting for its container. */
 static void logs_final_read(struct data_call *c, const struct frame_view *frame)
 {
 	struct data_task t = {0};
@@ -291,13 +291,13 @@ void data_logs_request(struct data_logs *d, const struct data_request *r)
 						 .skip = t->skip,
 						 .final = t->final,
 						 .tail = !r->all && t->skip == 0};
-	if (data_line_dial(&d->lines, &c->line, r, &ops) < 0) { /* the manager asks again */
+	if (data_line_dial(&d->lines, &c->line, r, &ops) < 0) { /* the manager retries */
 		feeds_stop(c);
 		logs_call_free(c);
 	}
 }
 
-/* A container that a request waits for has started. */
+/* Starts the feeds that were waiting for this container to start. */
 static void logs_on_event(void *arg, const struct engine_event *ev)
 {
 	struct data_logs *d = arg;

@@ -1,7 +1,8 @@
 /*
- * The agent's end of data streams for logs (model/wire/data.h). It dials the manager that asked,
- * shows its ticket, and reads the logs of this node's tasks for it. Called by main with what the
- * session passes on; knows nothing of services.
+ * The agent's end of log streams (model/wire/data.h).
+ *
+ * It connects to the requesting manager, presents its ticket, and sends the logs of this node's
+ * tasks. The node layer passes it the session's requests.
  */
 #pragma once
 
@@ -12,7 +13,7 @@
 struct data_logs;
 
 struct data_logs *data_logs_new(struct engine *e, struct stream_hub *hub);
-/* Begins a request. One that was begun already is ignored. */
+/* Starts a request. A duplicate is ignored. */
 void data_logs_request(struct data_logs *d, const struct data_request *r);
-/* Ends all requests. No callback comes after it. */
+/* Ends all requests. No more callbacks are made. */
 void data_logs_free(struct data_logs *d);

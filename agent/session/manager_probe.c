@@ -1,6 +1,7 @@
 /*
- * See knock.h. A knock is a session with one heartbeat and nothing else: every manager understands
- * that.
+ * Probes a manager.
+ *
+ * A probe is a session stream that carries a single heartbeat, which every version understands.
  */
 #include "agent/session/manager_probe.h"
 
@@ -8,7 +9,7 @@
 
 #include "model/wire/session.h"
 
-#define MANAGER_PROBE_MS 1500 /* for one manager to answer, before the next one is asked */
+#define MANAGER_PROBE_MS 1500 /* timeout before the next manager is tried */
 
 static void manager_probe_open(struct stream *s, void *data)
 {

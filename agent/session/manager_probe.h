@@ -1,24 +1,24 @@
 /*
- * While the host of this node's manager does not answer, the other managers are asked whether they
- * hear this node. So they know that it lives, and the session can move to one of them. Knows
- * neither what a session says nor which manager is next. Called by agent/session/session.c, on the
- * loop thread.
+ * Probes other managers while the session's manager is not responding.
+ *
+ * A probe tells them that this node is alive, and finds one that the session can move to. session.c
+ * chooses which manager to probe. Use it on the event loop.
  */
 #pragma once
 
 #include "base/stream/stream.h"
 
-/* Used in place; zeroed before the first use. */
+/* Embed it, and zero it before the first use. */
 struct manager_probe {
-	struct stream *stream; /* NULL: no manager is being asked */
+	struct stream *stream; /* NULL unless a probe is in progress */
 	char address[STREAM_ADDRESS_MAX];
 	char manager[ID_CLUSTER_LEN + 1];
-	/* The manager hears this node. Does not come after manager_probe_stop(). */
+	/* The manager has responded. Never called after manager_probe_stop(). */
 	void (*heard)(void *arg);
 	void *arg;
 };
 
-/* Asks the manager at "IP:PORT". Does nothing while another one is being asked. */
+/* Probes the manager at "IP:PORT". Does nothing while another probe is in progress. */
 void manager_probe_start(struct manager_probe *k, struct stream_hub *hub, const char *manager,
 			 const char *address);
 void manager_probe_stop(struct manager_probe *k);

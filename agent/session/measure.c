@@ -1,7 +1,8 @@
 /*
- * See measure.h. A round has one job that reads what control groups have used, and reads metrics
- * side by side, LIMIT_SCRAPES at a time. A round that is not over when the next one is due ends
- * then, and reports what it could not read.
+ * Measures task load for autoscaling.
+ *
+ * A round reads all cgroups in one job, and scrapes up to LIMIT_SCRAPES metrics concurrently. If it
+ * is unfinished when the next round is due, it ends and reports what it could not read.
  */
 #include "agent/session/measure.h"
 
@@ -16,16 +17,16 @@
 
 #define PERIOD_MIN_MS 500
 #define PERIOD_MAX_MS 60000
-#define INTERVAL_MIN_NS (NS_PER_SEC / 4) /* an average over less says little */
+#define INTERVAL_MIN_NS (NS_PER_SEC / 4) /* shorter averages are too noisy */
 
-/* What is kept of a task from one round to the next, for values that only rise. */
+/* A task's counters from the previous round. */
 struct known {
 	char task[ID_CLUSTER_LEN + 1];
 	char container[ID_HOST_LEN + 1];
 	uint64_t cpu_ns;
-	int64_t cpu_at_ns; /* monotonic; 0: not known */
+	int64_t cpu_at_ns; /* monotonic; 0 if unknown */
 	int64_t count, count_at_ns;
-	uint64_t round; /* the round in which it was last asked for */
+	uint64_t round; /* the last round that included the task */
 	UT_hash_handle hh;
 };
 
@@ -33,7 +34,7 @@ struct known {
 struct item {
 	struct measurer *measurer;
 	const struct session_measure_group *group;
-	const struct metric_selector *selector; /* NULL: no metric is asked for */
+	const struct metric_selector *selector; /* NULL if no metric is requested */
 	struct scrape *scrape;
 	struct task_load load;
 	struct known *known;
@@ -44,18 +45,18 @@ struct measurer {
 	measured_fn report;
 	void *arg;
 	uv_timer_t timer;
-	struct session_measure wanted, current; /* `current` is that of the round under way */
+	struct session_measure wanted, current; /* `current` is the running round's request */
 	bool changed; /* `wanted` replaces `current` before the next round */
 	struct known *known;
-	/* The round */
+	/* The current round. */
 	uint64_t round;
 	bool running;
-	struct metric_selector *selectors; /* one a group */
+	struct metric_selector *selectors; /* one per group */
 	struct item *items;
-	size_t n, next; /* `next`: the item whose metric is read next */
+	size_t n, next; /* `next` is the item to scrape next */
 	unsigned scrapes;
-	bool using;         /* the job has not come back, */
-	uint64_t using_for; /* and this round has begun it */
+	bool using;         /* the cgroup job is in progress */
+	uint64_t using_for; /* the round that started that job */
 	bool closing, closed;
 };
 
@@ -77,7 +78,7 @@ static struct known *known_get(struct measurer *m, const char *task, const char 
 		(void)snprintf(k->task, sizeof k->task, "%s", task);
 		HASH_ADD_STR(m->known, task, k);
 	}
-	if (strcmp(k->container, container) != 0) { /* its container was made again */
+	if (strcmp(k->container, container) != 0) { /* its container was recreated */
 		(void)snprintf(k->container, sizeof k->container, "%s", container);
 		k->cpu_at_ns = k->count_at_ns = 0;
 	}
@@ -97,7 +98,7 @@ static void known_prune(struct measurer *m, bool all)
 	}
 }
 
-/* The end of a round */
+/* ---- Ending a round ---- */
 
 static void round_clear(struct measurer *m)
 {
@@ -124,7 +125,7 @@ static void round_report(struct measurer *m)
 		if (m->items[i].selector && !l->value[AUTOSCALE_METRIC] && !l->error &&
 		    (m->items[i].scrape || i >= m->next))
 			l->error = xstrdup("its metric was not read in time");
-		*LIST_ADD(&all.loads) = *l; /* lent */
+		*LIST_ADD(&all.loads) = *l; /* borrowed */
 	}
 	known_prune(m, false);
 	if (all.loads.n)
@@ -139,11 +140,11 @@ static void round_check(struct measurer *m)
 		round_report(m);
 }
 
-/* Metrics */
+/* ---- Metrics ---- */
 
 static void scrapes_start(struct measurer *m);
 
-/* For a counter: by how much it rises a second. */
+/* Records a scraped value. A counter is converted to a rate per second. */
 static void metric_take(struct item *item, int64_t sum, bool counter)
 {
 	struct known *k = item->known;
@@ -200,7 +201,7 @@ static void scrapes_start(struct measurer *m)
 	}
 }
 
-/* Processors and memory */
+/* ---- CPU and memory ---- */
 
 static void use_take(struct item *item, const struct container_use *u)
 {
@@ -231,16 +232,14 @@ static void on_used(void *arg, const struct container_uses *uses)
 		measurer_gone(m);
 		return;
 	}
-	/*
-	 * In the order of the requests. A round that has ended meanwhile does not use the answer.
-	 */
+	/* Results are in request order. Ignore them if their round has already ended. */
 	for (size_t i = 0; m->using_for == m->round && i < m->n && at < uses->n; i++)
 		if (strcmp(m->items[i].load.task, uses->v[at].task) == 0)
 			use_take(&m->items[i], &uses->v[at++]);
 	round_check(m);
 }
 
-/* The beginning of one */
+/* ---- Starting a round ---- */
 
 static void item_add(struct measurer *m, size_t group, const char *task, struct strs *used)
 {
@@ -333,7 +332,7 @@ struct measurer *measurer_new(struct engine *e, measured_fn report, void *arg)
 	return m;
 }
 
-/* Frees it once its timer is closed and its job has come back. */
+/* Frees the measurer once its timer is closed and its job has finished. */
 static void measurer_gone(struct measurer *m)
 {
 	struct engine *e = m->engine;

@@ -1,7 +1,8 @@
 /*
- * Measures tasks of this node as the managers ask (model/wire/session.h, SESSION_MEASURE): one round
- * each period, with one report. The use of processors and the rise of a counter are averages since
- * the round before. Called by main; knows nothing of services.
+ * Measures task load for autoscaling.
+ *
+ * The managers say what to measure (SESSION_MEASURE in model/wire/session.h). Each period has one
+ * round and one report. CPU usage and counter rates are averages since the previous round.
  */
 #pragma once
 
@@ -12,7 +13,7 @@ struct measurer;
 typedef void (*measured_fn)(void *arg, const struct session_measured *m);
 
 struct measurer *measurer_new(struct engine *e, measured_fn report, void *arg);
-/* Replaces the present request, from the next round on. */
+/* Replaces the current request, starting with the next round. */
 void measurer_set(struct measurer *m, const struct session_measure *what);
-/* No callback comes after it. */
+/* Frees the measurer. No more callbacks are made. */
 void measurer_free(struct measurer *m);

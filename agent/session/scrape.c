@@ -1,7 +1,8 @@
 /*
- * See scrape.h. The socket is made on the pool, inside the container's network namespace; the rest
- * happens on the loop. The request is HTTP/1.0, so that the answer is neither chunked nor kept
- * open.
+ * Scrapes one metric over HTTP.
+ *
+ * The socket is created on the thread pool, inside the container's network namespace, and used on
+ * the event loop. The request is HTTP/1.0, which rules out chunking and keep-alive.
  */
 #include "agent/session/scrape.h"
 
@@ -22,18 +23,18 @@ struct scrape {
 	struct engine *engine;
 	struct scrape_target target;
 	char *path;
-	scrape_done done; /* NULL: it was called, or must not be */
+	scrape_done done; /* NULL once called or cancelled */
 	void *arg;
 	int fd;
-	bool busy;        /* the job has not come back */
-	unsigned handles; /* that are open */
+	bool busy;        /* the job is in progress */
+	unsigned handles; /* open handles */
 	uv_tcp_t tcp;
 	uv_timer_t timer;
 	uv_connect_t connect;
 	uv_write_t write;
 	struct buf request, head;
 	bool in_body, sized;
-	uint64_t left; /* of the body, if it has a length */
+	uint64_t left; /* remaining body bytes, if `sized` */
 	struct exposition body;
 	char piece[PIECE];
 };
@@ -111,7 +112,7 @@ static void scrape_body_read(struct scrape *s, const char *p, size_t n)
 		body_end(s);
 }
 
-/* The value of the header `name`, if the line has it. */
+/* Returns the value if the line is the header `name`, otherwise NULL. */
 static const char *header_value(const char *line, const char *name)
 {
 	size_t n = strlen(name);
@@ -121,7 +122,7 @@ static const char *header_value(const char *line, const char *name)
 	return line + n + 1 + strspn(line + n + 1, " \t");
 }
 
-/* False if the scrape has ended. */
+/* Parses the status line and headers. Returns false if the scrape has failed. */
 static bool head_lines_read(struct scrape *s, char *text)
 {
 	char *rest = text, *line = strsep(&rest, "\n");
@@ -210,7 +211,7 @@ static void scrape_on_alloc(uv_handle_t *h, size_t request, uv_buf_t *ret)
 static void scrape_on_written(uv_write_t *w, int status)
 {
 	(void)w;
-	(void)status; /* the reading side tells of errors */
+	(void)status; /* the read callback reports errors */
 }
 
 static void scrape_on_connected(uv_connect_t *c, int status)

@@ -1,7 +1,8 @@
 /*
- * Reads one metric of a program in a container, by HTTP GET on 127.0.0.1 in the container's
- * network, with bounds on time, bytes and lines. The program is not trusted. Called by
- * agent/session/measure.c, on the loop thread.
+ * Scrapes one metric from an application in a container.
+ *
+ * It sends an HTTP GET to 127.0.0.1 in the container's network namespace. The application is
+ * untrusted, so time, bytes and lines are limited. Call this on the event loop.
  */
 #pragma once
 
@@ -9,18 +10,18 @@
 #include "model/value/exposition.h"
 
 struct scrape_target {
-	int64_t pid;       /* of the container */
-	bool host_network; /* it shares the host's network */
+	int64_t pid;       /* the container's PID */
+	bool host_network; /* the container uses the host network */
 	uint32_t port;
 	const char *path;
-	const struct metric_selector *selector; /* lent until the end */
+	const struct metric_selector *selector; /* borrowed until the scrape ends */
 };
 
-/* The sum in thousandths and whether it is a counter, or the reason. Never from within the call. */
+/* `sum` is in thousandths, and `counter` tells whether it is a counter. Never synchronous. */
 typedef void (*scrape_done)(void *arg, int status, int64_t sum, bool counter, const struct err *e);
 
 struct scrape;
 struct scrape *scrape_start(struct engine *e, const struct scrape_target *t, scrape_done done,
 			    void *arg);
-/* `done` does not come, and the target's selector is no longer used. */
+/* Cancels the scrape. `done` is not called, and the selector is no longer used. */
 void scrape_cancel(struct scrape *s);

@@ -1,5 +1,5 @@
 /*
- * See session.h.
+ * The agent's session with a manager. See session.h.
  */
 #include "agent/session/session.h"
 
@@ -17,28 +17,26 @@
 #define REDIAL_MIN_MS 100
 #define REDIAL_MAX_MS 8000
 #define BEATS_LOST 3
-#define RETRY_MIN_MS 500  /* a batch that no manager took by then is sent again, */
-#define RETRY_MAX_MS 8000 /* each time after twice the time */
-#define PASSING_MS                                                                    \
-	100 /* for which a state waits for the next one, if the task may pass it soon \
-	     */
-#define REPORTS_BATCH 2000 /* statuses in one frame */
-#define HEARTBEAT_MS 5000  /* until a manager says otherwise */
-#define LISTEN_MS 1000     /* between two checks whether the manager's host answers */
-#define QUIET_MS 1800      /* of silence; a living host answers each second */
-#define STALLED_MS 2500    /* without a response to a heartbeat, until other managers are tried */
-#define LEAVE_MS 2000      /* for a manager to take the message that this node leaves */
-/* Between two requests for whole tables: twice as long each time, while they do not help. */
+#define RETRY_MIN_MS 500   /* initial delay before an unacknowledged batch is resent */
+#define RETRY_MAX_MS 8000  /* the delay doubles up to this */
+#define PASSING_MS 100     /* see is_passing() */
+#define REPORTS_BATCH 2000 /* statuses per frame */
+#define HEARTBEAT_MS 5000  /* the default until a manager sets it */
+#define LISTEN_MS 1000     /* interval between checks that the manager is responding */
+#define QUIET_MS 1800      /* silence until others are probed; a live host responds every second */
+#define STALLED_MS 2500    /* wait for a heartbeat response until others are probed */
+#define LEAVE_MS 2000      /* wait for a manager to acknowledge that this node leaves */
+/* The delay between requests for full peer tables. It doubles while they keep being needed. */
 #define RESYNC_MIN_MS 100
 #define RESYNC_MAX_MS 5000
 
-/* The last status of a task, if no manager has taken it yet. */
+/* A task's latest status, until a manager acknowledges it. */
 struct pending {
 	char task[ID_CLUSTER_LEN + 1];
 	struct task_status status;
-	uint64_t sequence; /* the batch that carries it; 0: not sent */
+	uint64_t sequence; /* the batch that carries it, or 0 if unsent */
 	uint64_t sent_ms;
-	uint64_t since_ms; /* since when a status of the task waits to be sent */
+	uint64_t since_ms; /* when the task first had an unsent status */
 	UT_hash_handle hh;
 };
 
@@ -47,13 +45,13 @@ struct session_client {
 	char node[ID_CLUSTER_LEN + 1];
 	struct dialer dialer;
 	uv_timer_t beat, flush, leave, listen, resync;
-	uint64_t resync_ms, resync_pause_ms; /* the last request for whole tables, and its pause */
+	uint64_t resync_ms, resync_pause_ms; /* time and backoff of the last resync request */
 	struct manager_probe manager_probe;
-	size_t probed; /* the number of the manager that was asked last */
+	size_t probed; /* index of the next manager to probe */
 	char better[ID_CLUSTER_LEN +
-		    1]; /* a manager that hears this node, to be tried next; "": none */
+		    1]; /* The manager that responded to a probe and is tried next, or "". */
 	LIST_OF(struct session_manager) managers;
-	size_t next; /* of the managers, to be tried */
+	size_t next; /* index of the next manager to try */
 	char address[STREAM_ADDRESS_MAX];
 	bool open; /* the manager has sent its welcome, and this node has accepted it */
 	bool closing;
@@ -64,9 +62,9 @@ struct session_client {
 	uint64_t assigned_version; /* the store version of the latest assignments */
 	struct pending *pending;
 	unsigned handles;
-	bool may_withdraw; /* its manager knows of that */
+	bool may_withdraw; /* the manager supports withdrawal */
 	enum { GOING_NOT, GOING_WITHDRAWS, GOING_SETTLES, GOING_LEAVES } going;
-	void (*left)(void *arg); /* while one of these steps is waited for */
+	void (*left)(void *arg); /* set while waiting for one of these steps */
 	void *left_arg;
 	void (*done)(void *arg);
 	void *done_arg;
@@ -90,7 +88,7 @@ static void session_message_send(struct session_client *c, enum session_frame ty
 		stream_close(s, -ENOBUFS, "the manager is too slow to take what is sent");
 }
 
-/* Statuses */
+/* ---- Task statuses ---- */
 
 static void session_unsend(struct session_client *c)
 {
@@ -101,15 +99,15 @@ static void session_unsend(struct session_client *c)
 }
 
 /*
- * A state that the task passes within milliseconds, on its way to another. It is reported together
- * with the next one, or when the task stays in it, since each report costs the managers a write.
+ * Returns whether a task usually leaves this state within milliseconds. Such a status is delayed by
+ * PASSING_MS so that the next can replace it, because each report costs a Raft write.
  */
 static bool is_passing(enum task_state state)
 {
 	return state < TASK_RUNNING && state != TASK_READY;
 }
 
-/* When it is to be sent: now, unless it waits for the task's next state or for an answer. */
+/* Returns when the status is due to be sent or resent. */
 static uint64_t pending_due_ms(const struct session_client *c, const struct pending *p)
 {
 	if (p->sequence)
@@ -136,7 +134,7 @@ static void session_flush_fire(uv_timer_t *t)
 		}
 		if (pending_due_ms(c, p) <= now) {
 			again = again || p->sequence;
-			r = LIST_ADD(&message.reports); /* lent */
+			r = LIST_ADD(&message.reports); /* borrowed */
 			r->task = p->task;
 			r->status = p->status;
 			p->sequence = message.sequence;
@@ -150,13 +148,12 @@ static void session_flush_fire(uv_timer_t *t)
 		c->sequence++;
 		session_message_send(c, SESSION_STATUS, &session_status_table, &message);
 	}
-	if (c->pending) /* there may be more than one batch takes, statuses that wait, or some that
-			   were not taken */
+	if (c->pending) /* some statuses are delayed, unacknowledged or did not fit */
 		(void)uv_timer_start(t, session_flush_fire, next_ms - now, 0);
 	free(message.reports.v);
 }
 
-/* 0: at the end of this turn of the loop, so that changes that come together are sent together. */
+/* Schedules a flush. Even 0 goes through the timer, so that simultaneous changes share a batch. */
 static void flush_within(struct session_client *c, uint64_t ms)
 {
 	if (!uv_is_active((uv_handle_t *)&c->flush) || uv_timer_get_due_in(&c->flush) > ms)
@@ -192,7 +189,7 @@ void session_client_report(struct session_client *c, const char *task,
 		flush_within(c, is_passing(status->state) ? PASSING_MS : 0);
 }
 
-/* What managers say */
+/* ---- Messages from the manager ---- */
 
 static bool frame_read(struct session_client *c, const struct frame_view *f, const struct table *t,
 		       void *ret)
@@ -291,7 +288,7 @@ static void resync_fire(uv_timer_t *t)
 	session_client_describe(c);
 }
 
-/* The description names the tables that are known; the others come whole. */
+/* Schedules a new description. It lists the tables that we have, and the rest are sent in full. */
 static void resync_soon(struct session_client *c)
 {
 	if (c->closing || uv_is_active((uv_handle_t *)&c->resync))
@@ -383,7 +380,7 @@ static void order_read(struct session_client *c, const struct frame_view *f)
 	table_done(&share_order_table, &o);
 }
 
-/* Another node has written it, so one that cannot be read does not end the session. */
+/* The note comes from another node, so a malformed one does not end the session. */
 static void trace_note_read(struct session_client *c, const struct frame_view *f)
 {
 	struct trace_note n = {0};
@@ -393,18 +390,18 @@ static void trace_note_read(struct session_client *c, const struct frame_view *f
 	table_done(&trace_note_table, &n);
 }
 
-/* Leaving */
+/* ---- Leaving ---- */
 
 static void left_fire(uv_timer_t *t)
 {
 	struct session_client *c = t->data;
 	void (*left)(void *arg) = c->left;
 
-	c->left = NULL; /* only once: the session may be lost on the way */
+	c->left = NULL; /* call it only once, even if the session is lost afterwards */
 	left(c->left_arg);
 }
 
-/* Not from within the stream's own callback, since the session is closed then. */
+/* Defers `left` out of the stream's callback, because it closes the session. */
 static void left_soon(struct session_client *c)
 {
 	if (c->left && c->going == GOING_LEAVES && !c->closing)
@@ -502,12 +499,12 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 	case SESSION_SHARE:
 		order_read(c, f);
 		break;
-	default: /* a heartbeat, or a frame of a later version */
+	default: /* a heartbeat, or a frame from a newer version */
 		break;
 	}
 }
 
-/* The connection */
+/* ---- The connection ---- */
 
 static const struct session_manager *manager_find(const struct session_client *c, const char *node)
 {
@@ -517,7 +514,7 @@ static const struct session_manager *manager_find(const struct session_client *c
 	return NULL;
 }
 
-/* This node's own manager comes first, then the others in turn, from a random one on. */
+/* Prefers a manager that answered a probe, then our own, then round-robin from a random one. */
 static const struct session_manager *manager_next(struct session_client *c)
 {
 	if (c->managers.n == 0)
@@ -550,8 +547,8 @@ static int session_target(struct stream_target *ret, void *data, struct err *e)
 	if (strcmp(m->node, c->node) == 0 && c->config.ops->own_manager)
 		(void)c->config.ops->own_manager(c->config.arg, c->address);
 	/*
-	 * Any manager of the swarm that listens there now: while this node was off, the managers
-	 * that it knows may have left and joined again as other nodes.
+	 * Accept any manager of the swarm at that address. While this node was down, the managers
+	 * that it knows may have rejoined with new IDs.
 	 */
 	*ret = (struct stream_target){.address = c->address, .purpose = STREAM_SESSION};
 	return 0;
@@ -616,7 +613,7 @@ static void beat_fire(uv_timer_t *t)
 	(void)stream_send_copy(s, SESSION_BEAT, NULL, 0);
 }
 
-/* A manager whose host is silent, or whose daemon is stalled */
+/* ---- Failing over from a silent host or a stalled daemon ---- */
 
 static bool manager_is_silent(struct session_client *c)
 {
@@ -626,7 +623,7 @@ static bool manager_is_silent(struct session_client *c)
 		     (c->beat_ms && uv_now(c->config.loop) - c->beat_ms >= STALLED_MS));
 }
 
-/* Another manager hears this node: the session moves there, unless its own is back. */
+/* Another manager responded, so move the session there unless the current one has recovered. */
 static void manager_probe_heard(void *arg)
 {
 	struct session_client *c = arg;
@@ -638,8 +635,8 @@ static void manager_probe_heard(void *arg)
 }
 
 /*
- * If nobody can be reached, it is this host that is cut off. The session stays as it is: the
- * managers wait, and everything goes on with it once the network is back.
+ * Probes other managers while ours is silent. If none responds, this host is the one that is cut
+ * off, so keep the session: it resumes once the network is back.
  */
 static void session_listen_fire(uv_timer_t *t)
 {
@@ -701,7 +698,7 @@ int session_client_trace(struct session_client *c, const struct trace_note *n)
 		return -ENOTCONN;
 	if (!(stream_peer(s)->features & STREAM_FEATURE_TRACING))
 		return -ENOTSUP;
-	if (stream_writable(s)) /* others' questions must not fill the queue */
+	if (stream_writable(s)) /* other nodes' traces must not fill the queue */
 		session_message_send(c, SESSION_TRACE, &trace_note_table, n);
 	return 0;
 }
@@ -724,8 +721,8 @@ struct session_client *session_client_new(const struct session_client_config *co
 	(void)uv_timer_init(config->loop, &c->resync);
 	c->resync.data = c->beat.data = c->flush.data = c->leave.data = c->listen.data = c;
 	c->manager_probe = (struct manager_probe){.heard = manager_probe_heard, .arg = c};
-	c->probed =
-		(size_t)(random_u64() % (n + 1)); /* so that not all nodes go to the same manager */
+	/* Start at random, so that nodes fail over to different managers. */
+	c->probed = (size_t)(random_u64() % (n + 1));
 	(void)uv_timer_start(&c->listen, session_listen_fire, LISTEN_MS, LISTEN_MS);
 	(void)uv_timer_start(&c->beat, beat_fire, c->heartbeat_ms, c->heartbeat_ms);
 	dialer_start(&c->dialer, config->hub, &dialer_ops_of_session, c);
