@@ -51,7 +51,7 @@ static void send_bytes(struct call *c, enum data_frame type, const void *p, size
 {
 	if (stream_send_copy(c->line.stream, (uint16_t)type, p, n) == -ENOBUFS)
 		stream_close(c->line.stream, -ENOBUFS,
-			     "the manager is too slow to take the output");
+			     "the manager is not reading the output fast enough");
 }
 
 static void send_message(struct call *c, enum data_frame type, const struct table *t,
@@ -115,9 +115,10 @@ static void exec_on_end(void *arg, bool cut)
 		end.exit_code = x->exit_code;
 	} else {
 		end.code = ECONNABORTED;
-		end.error = (char *)(uintptr_t) "the node is no longer connected to the process, "
-						"which may run on: its output was not taken for "
-						"too long, or the node's daemon is stopping";
+		end.error =
+			(char *)(uintptr_t) "the node is no longer attached to the process, which "
+					    "may still be running: its output was not read for too "
+					    "long, or the node's daemon is shutting down";
 	}
 	exec_finish(c, &end);
 }
@@ -234,7 +235,7 @@ static void exec_read(struct call *c, const struct frame_view *f)
 	struct err e = ERR_INIT;
 
 	if (*c->id || c->over || tlv_read(&data_exec_table, f->payload, f->len, &asked, NULL) < 0) {
-		stream_close(c->line.stream, -EPROTO, "a damaged message");
+		stream_close(c->line.stream, -EPROTO, "malformed message");
 		return;
 	}
 	if (exec_dial(c, &asked, &e) < 0 || engine_exec_find(c->engine, c->id, &x, &e) < 0) {
@@ -263,7 +264,7 @@ static void input_read(struct call *c, const struct frame_view *f)
 	c->untaken += f->len;
 	if (c->untaken > LIMIT_EXEC_INPUT)
 		stream_close(c->line.stream, -EPROTO,
-			     "the manager sent more input than it was asked for");
+			     "the manager sent more input than flow control allows");
 	else if (engine_attach_write(c->attach, f->payload, f->len) != 1)
 		exec_on_input_drained(c);
 }
@@ -367,7 +368,9 @@ void data_execs_free(struct data_execs *d)
 		struct call *c = exec_call_of(d->lines.first);
 
 		exec_call_stop(c);
-		data_line_leave(&c->line, "the node's daemon is stopping; the process may run on");
+		data_line_leave(
+			&c->line,
+			"the node's daemon is shutting down; the process may still be running");
 	}
 	free(d);
 }

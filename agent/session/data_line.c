@@ -42,7 +42,7 @@ bool data_line_open(struct data_line *l)
 	if (tlv_write(&data_ticket_table, &ticket, &bytes) == 0 &&
 	    stream_send_copy(l->stream, DATA_TICKET, bytes.p, bytes.len) == 0)
 		return true;
-	stream_close(l->stream, -EMSGSIZE, "the ticket cannot be sent");
+	stream_close(l->stream, -EMSGSIZE, "cannot send the ticket");
 	return false;
 }
 

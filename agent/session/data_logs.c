@@ -66,7 +66,7 @@ static void head_send(struct feed *f)
 
 	if (tlv_write(&data_entry_table, &f->head, &bytes) < 0 ||
 	    stream_send_copy(s, DATA_ENTRY, bytes.p, bytes.len) < 0)
-		stream_close(s, -ENOBUFS, "the manager is too slow to take the logs");
+		stream_close(s, -ENOBUFS, "the manager is not reading the logs fast enough");
 	table_done(&data_entry_table, &f->head);
 	if (f->stopped && f->logs) {
 		f->stopped = false;
@@ -232,7 +232,7 @@ static void logs_final_read(struct data_call *c, const struct frame_view *frame)
 	struct data_task t = {0};
 
 	if (tlv_read(&data_task_table, frame->payload, frame->len, &t, NULL) < 0) {
-		stream_close(c->line.stream, -EPROTO, "a damaged message");
+		stream_close(c->line.stream, -EPROTO, "malformed message");
 		return;
 	}
 	for (struct feed *f = c->feeds; f < c->feeds + c->n; f++) {

@@ -124,7 +124,7 @@ static void round_report(struct measurer *m)
 
 		if (m->items[i].selector && !l->value[AUTOSCALE_METRIC] && !l->error &&
 		    (m->items[i].scrape || i >= m->next))
-			l->error = xstrdup("its metric was not read in time");
+			l->error = xstrdup("timed out reading its metric");
 		*LIST_ADD(&all.loads) = *l; /* borrowed */
 	}
 	known_prune(m, false);

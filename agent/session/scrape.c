@@ -129,11 +129,11 @@ static bool head_lines_read(struct scrape *s, char *text)
 	int code = 0;
 
 	if (sscanf(line, "HTTP/1.%*1d %3d", &code) != 1) {
-		scrape_fail(s, -EPROTO, "it does not speak HTTP");
+		scrape_fail(s, -EPROTO, "the response is not HTTP");
 		return false;
 	}
 	if (code != 200) {
-		auto_free char *why = xasprintf("it answers with status %d", code);
+		auto_free char *why = xasprintf("the response has HTTP status %d", code);
 
 		scrape_fail(s, -EPROTO, why);
 		return false;
@@ -143,7 +143,8 @@ static bool head_lines_read(struct scrape *s, char *text)
 		char *end;
 
 		if (header_value(line, "Transfer-Encoding")) {
-			scrape_fail(s, -EPROTO, "it answers in chunks, though asked by HTTP/1.0");
+			scrape_fail(s, -EPROTO,
+				    "the response is chunked, which HTTP/1.0 does not allow");
 			return false;
 		}
 		if (!value || value[0] < '0' || value[0] > '9')
@@ -164,12 +165,12 @@ static void scrape_head_read(struct scrape *s, const char *p, size_t n)
 	end = strstr(text, "\r\n\r\n");
 	used = end ? (size_t)(end - text) + 4 : 0;
 	if (!end && strlen(text) < s->head.len) {
-		scrape_fail(s, -EPROTO, "it does not speak HTTP");
+		scrape_fail(s, -EPROTO, "the response is not HTTP");
 		return;
 	}
 	if (!end) {
 		if (n >= room)
-			scrape_fail(s, -EMSGSIZE, "its headers have no end");
+			scrape_fail(s, -EMSGSIZE, "the response headers are too long");
 		return;
 	}
 	s->in_body = true;
@@ -193,9 +194,9 @@ static void scrape_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 	else if (n > 0)
 		scrape_head_read(s, b->base, (size_t)n);
 	else if (n != UV_EOF)
-		scrape_fail(s, (int)n, "the connection broke");
+		scrape_fail(s, (int)n, "the connection was lost");
 	else if (!s->in_body || s->sized)
-		scrape_fail(s, -EPROTO, "the answer ended early");
+		scrape_fail(s, -EPROTO, "the response is truncated");
 	else
 		body_end(s);
 }
@@ -223,14 +224,14 @@ static void scrape_on_connected(uv_connect_t *c, int status)
 		return;
 	if (status < 0) {
 		scrape_fail(s, status,
-			    status == UV_ECONNREFUSED ? "nothing listens there"
+			    status == UV_ECONNREFUSED ? "nothing is listening"
 						      : uv_strerror(status));
 		return;
 	}
 	request = uv_buf_init((char *)s->request.p, (unsigned)s->request.len);
 	if (uv_write(&s->write, (uv_stream_t *)&s->tcp, &request, 1, scrape_on_written) < 0 ||
 	    uv_read_start((uv_stream_t *)&s->tcp, scrape_on_alloc, scrape_on_read) < 0)
-		scrape_fail(s, -EIO, "the connection broke");
+		scrape_fail(s, -EIO, "the connection was lost");
 }
 
 static void scrape_on_late(uv_timer_t *t)
@@ -238,7 +239,7 @@ static void scrape_on_late(uv_timer_t *t)
 	struct scrape *s = t->data;
 
 	if (s->done)
-		scrape_fail(s, -ETIMEDOUT, "no answer in time");
+		scrape_fail(s, -ETIMEDOUT, "the request timed out");
 }
 
 static void socket_run(struct job *j)
@@ -269,12 +270,12 @@ static void socket_done(struct job *j)
 	s->handles++;
 	s->connect.data = s;
 	if (uv_tcp_open(&s->tcp, s->fd) < 0) {
-		scrape_fail(s, -EIO, "the socket cannot be used");
+		scrape_fail(s, -EIO, "cannot use the socket");
 		return;
 	}
 	s->fd = -1; /* the handle owns it now */
 	if (uv_tcp_connect(&s->connect, &s->tcp, (struct sockaddr *)&to, scrape_on_connected) < 0)
-		scrape_fail(s, -EIO, "no connection can be made");
+		scrape_fail(s, -EIO, "cannot connect");
 }
 
 struct scrape *scrape_start(struct engine *e, const struct scrape_target *t, scrape_done done,

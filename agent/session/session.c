@@ -85,7 +85,7 @@ static void session_message_send(struct session_client *c, enum session_frame ty
 		return;
 	if (tlv_write(t, message, &bytes) < 0 ||
 	    stream_send_copy(s, (uint16_t)type, bytes.p, bytes.len) < 0)
-		stream_close(s, -ENOBUFS, "the manager is too slow to take what is sent");
+		stream_close(s, -ENOBUFS, "the manager is not reading messages fast enough");
 }
 
 /* ---- Task statuses ---- */
@@ -196,7 +196,7 @@ static bool frame_read(struct session_client *c, const struct frame_view *f, con
 {
 	if (tlv_read(t, f->payload, f->len, ret, NULL) == 0)
 		return true;
-	stream_close(stream_of(c), -EPROTO, "a damaged message");
+	stream_close(stream_of(c), -EPROTO, "malformed message");
 	return false;
 }
 
@@ -542,7 +542,7 @@ static int session_target(struct stream_target *ret, void *data, struct err *e)
 	const struct session_manager *m = manager_next(c);
 
 	if (!m)
-		return err_set(e, -EHOSTUNREACH, "no manager of the swarm is known to this node");
+		return err_set(e, -EHOSTUNREACH, "this node knows no manager of the swarm");
 	(void)snprintf(c->address, sizeof c->address, "%s", m->addr);
 	if (strcmp(m->node, c->node) == 0 && c->config.ops->own_manager)
 		(void)c->config.ops->own_manager(c->config.arg, c->address);
@@ -605,7 +605,7 @@ static void beat_fire(uv_timer_t *t)
 	if (!s)
 		return;
 	if (now - c->heard_ms > (uint64_t)BEATS_LOST * c->heartbeat_ms) {
-		stream_close(s, -ETIMEDOUT, "the manager sent nothing for too long");
+		stream_close(s, -ETIMEDOUT, "the manager stopped responding");
 		return;
 	}
 	if (!c->beat_ms)
