@@ -1,5 +1,5 @@
 /*
- * Calls to the daemon. See call.h.
+ * Requests to the daemon. See call.h.
  */
 #include "cli/call.h"
 
@@ -214,7 +214,7 @@ int call_stream(struct cli *c, const char *path, int (*sink)(const void *, size_
 	return rc;
 }
 
-/* The id of the node that the daemon is, in its swarm; -EAGAIN outside of one. Free with free(). */
+/* Gets the daemon's node ID, which the caller frees. Returns -EAGAIN outside a swarm. */
 static int node_self(struct cli *c, char **ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;

@@ -1,6 +1,9 @@
 /*
- * Calls to the daemon: paths, bodies from tables, answers into structs, refusals as errors. The
- * only file of the CLI that knows of the API's version and its error form.
+ * Requests to the daemon.
+ *
+ * These helpers build request paths and bodies, decode responses into structs, and turn error
+ * responses into `struct err`. They add the API version prefix and parse the Engine API's error
+ * format, so that the commands need not.
  */
 #pragma once
 
@@ -13,41 +16,43 @@
 #define CALL_PATH_MAX (64u << 10)
 #define CALL_PATH BUF_INIT(CALL_PATH_MAX)
 
-/* Appends "/v1.51" and the pattern, whose '%' stand for the texts that follow, encoded. */
+/* Appends "/v1.51" and `pattern`. Each '%' is replaced by the next argument, URL-encoded. */
 void path_add(struct buf *b, const char *pattern, ...);
-/* Appends "?name=value" or "&name=value", encoded. */
+/* Appends "?name=value" or "&name=value", with the value URL-encoded. */
 void path_query(struct buf *b, const char *name, const char *value);
 /*
- * Appends filters={...} from "key=value" texts, and from one more key and value (NULL: none).
- * -EINVAL for a text without '='.
+ * Appends the query parameter filters={...}, built from the "key=value" strings in `filters` and,
+ * unless `key` is NULL, one extra pair. Returns -EINVAL if a string has no '='.
  */
 int path_filters(struct buf *b, const struct strs *filters, const char *key, const char *value,
 		 struct err *e);
 
 /*
- * Calls and collects. An answer of 400 and above is an error: "Error response from daemon: ...",
- * with -ENOENT for 404, -EEXIST for 409, -ENOSYS for 501, -EAGAIN for 503, else -EREMOTEIO.
+ * Sends a request and buffers the response. On success, free `ret` with http_answer_done().
+ *
+ * A status of 400 or above becomes the error "Error response from daemon: ...", with -ENOENT for
+ * 404, -EEXIST for 409, -ENOSYS for 501, -EAGAIN for 503 and -EREMOTEIO otherwise.
  */
 int call_send(struct cli *c, const char *method, const char *path, const struct buf *body,
 	      struct http_answer *ret, struct err *e);
-/* The same without an answer that matters. */
+/* Like call_send(), but discards the response. */
 int call_do(struct cli *c, const char *method, const char *path, const struct buf *body,
 	    struct err *e);
-/* As call_send(), and reads the answer into the zeroed `ret`. */
+/* Like call_send(), but decodes the response into `ret`, which must be zeroed. */
 int call_read(struct cli *c, const char *method, const char *path, const struct buf *body,
 	      const struct table *t, void *ret, struct err *e);
-/* GET into the zeroed `ret`. */
+/* Like call_read(), for a GET request. */
 int call_get(struct cli *c, const char *path, const struct table *t, void *ret, struct err *e);
-/* GET as JSON (jansson's flags for reading), to be released with json_decref(). */
+/* GETs `path` and parses it with the given jansson flags. Release `*ret` with json_decref(). */
 int call_json(struct cli *c, const char *path, size_t flags, json_t **ret, struct err *e);
-/* GET, giving each piece of the answer's body to `sink` as it comes; a refusal is an error. */
+/* GETs `path` and passes the body to `sink` as it arrives. Fails like call_send(). */
 int call_stream(struct cli *c, const char *path, int (*sink)(const void *, size_t, void *),
 		void *data, struct err *e);
-/* A body of the object's JSON; -EMSGSIZE when it is too large. */
+/* Initialises `ret` and writes `obj` to it as JSON. Returns -EMSGSIZE if it is too large. */
 int call_body(const struct table *t, const void *obj, struct buf *ret, struct err *e);
-/* The connection, made at the first call. */
+/* Returns the HTTP client, creating it on first use. `c` owns it. */
 int call_client(struct cli *c, struct http_client **ret, struct err *e);
-/* What a refusal says; 0 for an answer below 400. */
+/* Converts an error response as call_send() does. Returns 0 for a status below 400. */
 int call_refusal(const struct http_answer *a, struct err *e);
-/* Adds the path of a node by name, id or "self". */
+/* Appends the API path of a node, given its name, its ID or "self". */
 int node_path(struct cli *c, const char *name, struct buf *ret, struct err *e);

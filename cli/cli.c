@@ -1,5 +1,5 @@
 /*
- * How commands fail. See cli.h.
+ * Error reporting for commands. See cli.h.
  */
 #include "cli/cli.h"
 

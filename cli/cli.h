@@ -1,6 +1,8 @@
 /*
- * What every command is given: where the daemon is and where to print; and the commands' handlers,
- * which return the process's exit status. The tables that name them are in cli/program/.
+ * The context and the handlers of the commands.
+ *
+ * `struct cli` tells a command where the daemon is and where to print. Each handler returns the
+ * exit status of the process. The tables that map command names to handlers are in cli/program/.
  */
 #pragma once
 
@@ -10,21 +12,21 @@
 #include "base/http/http_client.h"
 #include "cli/flags.h"
 
-#define CLI_DAEMON_FAILED 125 /* docker's status for its own and the daemon's failures */
+#define CLI_DAEMON_FAILED 125 /* docker's exit status for CLI and daemon errors */
 
 struct cli {
 	const char *host;   /* unix:///path or tcp://host:port */
-	const char *config; /* folder of docker's config.json; NULL: the usual one */
+	const char *config; /* directory of docker's config.json; NULL for the default */
 	struct http_client *http;
-	char *login; /* a header for the next call alone: see credentials_bring() */
+	char *login; /* auth header for the next request only; see credentials_bring() */
 	FILE *out;
 	FILE *err;
 };
 
-/* Prints the error in one line; returns 1. */
+/* Prints the error with control characters escaped. Returns the exit status 1. */
 int cli_fail(struct cli *c, const struct err *e);
 
-/* The handlers, by family. */
+/* Command handlers. */
 #define CLI_HANDLER(name) int name(struct cli *c, const struct flags *f)
 CLI_HANDLER(cli_version);
 CLI_HANDLER(cli_container_create);

@@ -1,5 +1,5 @@
 /*
- * One call for each argument. See each.h.
+ * Commands that send one request per argument. See each.h.
  */
 #include "cli/each.h"
 

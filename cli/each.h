@@ -1,6 +1,7 @@
 /*
- * Commands that do one call for each of their arguments and go on after a failure, as docker's do:
- * rm, stop, start, kill.
+ * Commands that send one request per argument.
+ *
+ * Like docker's rm, stop, start and kill, they continue with the next argument after a failure.
  */
 #pragma once
 
@@ -8,13 +9,13 @@
 #include "cli/cli.h"
 
 /*
- * Sends "METHOD pattern" for each argument in the pattern's '%', with `query` (NULL: none)
- * appended. Prints the argument after each success and the error after each failure. Returns the
- * exit status: 1 when any failed.
+ * Sends one request per argument, substituting the argument for the '%' in `pattern` and appending
+ * `query` (may be NULL). Prints the argument after a success and the error after a failure. Returns
+ * the exit status: 1 if any request failed.
  */
 int each_argument(struct cli *c, const struct flags *f, const char *method, const char *pattern,
 		  const char *query);
-/* Adds "name=value" to the query, when the flag was given. */
+/* Adds the flag's value to `query` as the parameter `name`, if the flag was given. */
 void each_flag(struct buf *query, const struct flags *f, const char *flag, const char *name);
-/* The query as each_argument() takes it. */
+/* Returns `query` in the form that each_argument() takes, or NULL if it is empty. */
 const char *each_query(const struct buf *query);

@@ -1,5 +1,5 @@
 /*
- * Reading command lines. See flags.h.
+ * Command-line parsing. See flags.h.
  */
 #include "cli/flags.h"
 
@@ -13,7 +13,7 @@
 #include "base/parse.h"
 #include "cli/text.h"
 
-/* "-n, --last" or "--replicas", as messages call a flag. */
+/* Formats a flag's name for messages: "-n, --last" or "--replicas". */
 static void flag_title(const struct flag *d, char *ret, size_t n)
 {
 	if (d->letter)
@@ -129,7 +129,7 @@ struct reader {
 	struct flags *f;
 	char **argv;
 	int argc;
-	int at; /* the next word */
+	int at; /* index of the next argument */
 };
 
 static int find_exactly(const struct flags *f, const char *name, size_t len)
@@ -140,7 +140,7 @@ static int find_exactly(const struct flags *f, const char *name, size_t len)
 	return -1;
 }
 
-/* Docker's older names of flags are still typed, though no help shows them. */
+/* Finds a flag by name. Also accepts docker's old flag names, which the help does not list. */
 static int flags_find_name(const struct flags *f, const char *name, size_t len)
 {
 	static const struct {
@@ -165,7 +165,7 @@ static int find_letter(const struct flags *f, char letter)
 	return -1;
 }
 
-/* The known flag that was probably meant by this name; NULL when none is similar. */
+/* Returns the flag name closest to the mistyped `name`, or NULL if none is similar. */
 static const char *flag_near(const struct flag *defs, size_t n, const char *name)
 {
 	const char *found = NULL;

@@ -1,7 +1,9 @@
 /*
- * Command lines in docker's style: long flags with '=' or a blank, short ones combined, lists by
- * repetition, "--" as the end. One table of flags a command; values are read and checked here.
- * Knows no command.
+ * Command-line parsing with docker's syntax.
+ *
+ * A long flag takes its value after '=' or as the next argument, short flags can be combined, a
+ * list is built by repeating a flag, and "--" ends the flags. Each command supplies a table of its
+ * flags; this file parses their values and checks them against their types.
  */
 #pragma once
 
@@ -20,49 +22,49 @@ enum flag_type {
 	FLAG_INT,
 	FLAG_UINT,
 	FLAG_FLOAT,
-	FLAG_DURATION, /* ns */
+	FLAG_DURATION, /* stored in nanoseconds */
 	FLAG_BYTES,    /* "512m" */
-	FLAG_CPUS,     /* "0.5", in billionths */
-	FLAG_ABSENT,   /* docker has it; `help` says what to do instead */
+	FLAG_CPUS,     /* "0.5", stored in billionths of a CPU */
+	FLAG_ABSENT,   /* a docker flag that is not supported; `help` names the alternative */
 };
 
 struct flag {
 	const char *name;
-	char letter; /* 0: none */
+	char letter; /* short form; 0 if there is none */
 	enum flag_type type;
-	const char *help; /* NULL: taken, but not shown */
+	const char *help; /* NULL for a hidden flag */
 };
 
 struct flag_value {
 	bool set;
-	const char *text; /* as given (the last one); lent from argv */
+	const char *text; /* the last value given; borrowed from argv */
 	int64_t number;   /* BOOL, INT, UINT, DURATION, BYTES, CPUS */
 	double real;      /* FLOAT */
-	struct strs list; /* LIST */
+	struct strs list; /* LIST, FILTER */
 };
 
 struct flags {
 	const struct flag *defs;
 	size_t n;
 	struct flag_value *values;
-	char **args; /* what is no flag; lent from argv */
+	char **args; /* positional arguments; the strings are borrowed from argv */
 	size_t n_args;
-	bool help; /* --help was given; nothing after it was read */
+	bool help; /* --help was given; later flags were not parsed */
 };
 
 /*
- * Reads argv (without the program's or command's name). With `stop` flags end at the first
- * argument. 0, or -EINVAL with docker's sentence; free `ret` with flags_done() only on
- * success.
+ * Parses `argv`, which excludes the program and command names. If `stop` is set, the first
+ * positional argument ends the flags. Returns 0, or -EINVAL with a message in docker's format. Call
+ * flags_done() only after success.
  */
 int flags_parse(const struct flag *defs, size_t n, bool stop, int argc, char **argv,
 		struct flags *ret, struct err *e);
 void flags_done(struct flags *f);
 
-/* Values by name; a name that the command does not have is a programming error. */
+/* These look up a flag by name. Asserts that the command has such a flag. */
 const struct flag_value *flag_get(const struct flags *f, const char *name);
 bool flag_is_set(const struct flags *f, const char *name);
 bool flag_true(const struct flags *f, const char *name);
-/* NULL when it was not given. */
+/* Returns the flag's value, or NULL if it was not given. */
 const char *flag_text(const struct flags *f, const char *name);
 const struct strs *flag_list(const struct flags *f, const char *name);

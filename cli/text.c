@@ -1,5 +1,5 @@
 /*
- * Times, sizes and names as docker prints them. See text.h.
+ * Text formatting for the CLI. See text.h.
  */
 #include "cli/text.h"
 
@@ -122,7 +122,7 @@ int text_order(const void *a, const void *b)
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* The first digit that counts of the number at `*at`, which is moved past it; its length to `n`. */
+/* Advances `*at` past a number. Returns its significant digits and stores their count in `n`. */
 static const char *number_cut(const char **at, size_t *n)
 {
 	const char *start = *at + strspn(*at, "0");
@@ -162,11 +162,12 @@ static size_t text_least(size_t a, size_t b, size_t c)
 
 size_t text_distance(const char *a, const char *b)
 {
-	size_t rows[3][TEXT_SHORT]; /* the last two and the new one, by letters of `b` */
+	/* the last three rows of the matrix, indexed by position in `b` */
+	size_t rows[3][TEXT_SHORT];
 	size_t n = strlen(a), m = strlen(b);
 
 	if (n >= TEXT_SHORT || m >= TEXT_SHORT)
-		return MAX_OF(n, m); /* no words */
+		return MAX_OF(n, m); /* too long to be a name */
 	for (size_t k = 0; k <= m; k++)
 		rows[0][k] = k;
 	for (size_t i = 1; i <= n; i++) {
@@ -188,14 +189,14 @@ bool text_nearer(const char *text, const char *name, size_t *best)
 	size_t n = strlen(text);
 	size_t distance = n > 1 && strncmp(name, text, n) == 0 ? 1 : text_distance(text, name);
 
-	/* A word that is wrong in half of its letters was another word. */
+	/* If more than half of the letters differ, it is a different word, not a typo. */
 	if (distance >= *best || distance * 2 > n)
 		return false;
 	*best = distance;
 	return true;
 }
 
-/* The bytes of the character at `p`; 0 when it is no UTF-8, or a control character beyond ASCII. */
+/* Returns the byte length of the character at `p`, or 0 for invalid UTF-8 or a C1 control. */
 static size_t character_length(const unsigned char *p)
 {
 	size_t n = *p < 0x80 ? 1 : *p >= 0xf0 ? 4 : *p >= 0xe0 ? 3 : *p >= 0xc2 ? 2 : 0;

@@ -1,5 +1,8 @@
 /*
- * Times, sizes and names as docker prints and reads them. Pure text.
+ * Text formatting for the CLI.
+ *
+ * These helpers format times, sizes and IDs as docker does, escape text for terminals, and find the
+ * name that a typo is closest to. They do no I/O.
  */
 #pragma once
 
@@ -12,38 +15,44 @@
 
 #define TEXT_SHORT 64
 
-/* "1.23MB" in powers of 1000 with that many significant digits. */
+/* Formats a size in powers of 1000 with `digits` significant digits: "1.23MB". */
 void size_human(double bytes, int digits, char ret[TEXT_SHORT]);
-/* "1.5GiB" in powers of 1024 with four significant digits. */
+/* Formats a size in powers of 1024 with four significant digits: "1.5GiB". */
 void size_binary(double bytes, char ret[TEXT_SHORT]);
-/* Reads "0.5" as billionths. 0 or -EINVAL. */
+/* Parses a CPU count such as "0.5" into billionths of a CPU. Returns 0 or -EINVAL. */
 int cpus_parse(const char *text, int64_t *ret);
 
-/* Wall time in the local zone: "2006-01-02 15:04:05 -0700 MST", and RFC 3339 with nine digits. */
+/*
+ * These format a wall-clock time in the local time zone: the first as "2006-01-02 15:04:05 -0700
+ * MST", the second as RFC 3339 with nanoseconds.
+ */
 void time_local(int64_t wall_ns, char ret[TEXT_SHORT]);
 void time_local_rfc(int64_t wall_ns, char ret[TEXT_SHORT]);
 
-/* The text cut to `width` characters, the last of them an ellipsis. Free with free(). */
+/* Truncates `text` to `width` characters, ending in an ellipsis if cut. The caller frees it. */
 char *text_cut(const char *text, size_t width);
-/* Of two `const char *` in an array, for qsort(). */
+/* Compares two elements of a `const char *` array, for qsort(). */
 int text_order(const void *a, const void *b);
-/* As strcmp(), but runs of digits are compared as numbers, zeros before them included. */
+/* Like strcmp(), but compares runs of digits as numbers. Leading zeros only break ties. */
 int text_natural(const char *a, const char *b);
 /*
- * The text as one that a terminal only shows: control characters, and bytes that are no UTF-8, as
- * Go writes them in quotes ("\n", "\x1b"); the characters of `also` with a '\\' in front. What
- * others have named may hold them. Free with free().
+ * Makes untrusted text safe to print on a terminal. Control characters and invalid UTF-8 are
+ * escaped as in a quoted Go string ("\n", "\x1b"), and the characters in `also` get a backslash.
+ * The caller frees the result.
  */
 char *text_plain(const char *text, const char *also);
-/* The same of a text of several lines: their ends and tabs stay. */
+/* Like text_plain(), but keeps newlines and tabs. */
 char *text_plain_lines(const char *text);
-/* Letters to change, add, leave out or exchange with the next to make one text the other. */
+/* Returns the edit distance, counting substitutions, insertions, deletions and adjacent swaps. */
 size_t text_distance(const char *a, const char *b);
 /*
- * Whether `name` may have been meant by the text and comes nearer than `*best` letters, which is
- * then set; it begins as TEXT_FAR. A beginning is near as well.
+ * Returns true, and updates `*best`, if `text` is a plausible typo for `name` with an edit distance
+ * below `*best`. Initialise `*best` to TEXT_FAR. A prefix of two or more characters has distance 1.
  */
 bool text_nearer(const char *text, const char *name, size_t *best);
 #define TEXT_FAR 3
-/* An id without its "sha256:", cut to 12 characters unless `whole`. Free with free(). */
+/*
+ * Returns the ID without "sha256:" and cut to 12 characters, or unchanged if `whole` is set. The
+ * caller frees the result.
+ */
 char *id_short(const char *id, bool whole);

@@ -1,5 +1,5 @@
 /*
- * The tables of cli/views.h. Nothing of them is stored: the rows have no numbers.
+ * Tables for views.h. Views are never stored, so their fields have no numbers.
  */
 #include "cli/views.h"
 

@@ -1,6 +1,8 @@
 /*
- * What the daemon's answers hold of interest to the commands, as structs with tables. Where the
- * model has the struct already, it is used.
+ * Views of the daemon's responses.
+ *
+ * A view is a struct, with its table, that holds only the response fields that the commands use.
+ * Views reuse the model's structs where those fit.
  */
 #pragma once
 
@@ -10,7 +12,7 @@
 #include "model/swarm/service.h"
 #include "model/swarm/task.h"
 
-/* Declares `struct list_tag { LIST_OF(struct tag) list; }`, whose JSON is that of the list. */
+/* Declares `struct list_tag { LIST_OF(struct tag) list; }`, which is decoded from a JSON array. */
 #define VIEW_LIST(tag)                    \
 	struct list_##tag {               \
 		LIST_OF(struct tag) list; \
@@ -37,7 +39,7 @@ struct network_set_view {
 };
 extern const struct table network_set_view_table;
 
-/* A row of GET /containers/json. */
+/* An element of the response to GET /containers/json. */
 struct container_view {
 	char *id;
 	struct strs names;
@@ -82,7 +84,7 @@ struct network_view {
 extern const struct table network_view_table;
 VIEW_LIST(network_view);
 VIEW_LIST(node);
-VIEW_LIST(secret); /* also of configs */
+VIEW_LIST(secret); /* also used for configs */
 
 struct service_count {
 	uint64_t running;
@@ -109,19 +111,19 @@ struct task_view {
 	struct task_status status;
 	enum task_state desired;
 	struct job_iteration *iteration;
-	char *no_traffic; /* why no balancer leads to it */
+	char *no_traffic; /* why load balancers send the task no traffic */
 };
 extern const struct table task_view_table;
 VIEW_LIST(task_view);
 
 struct id_view {
 	char *id;
-	char *warning; /* of a network */
+	char *warning; /* set by network create */
 	struct strs warnings;
 };
 extern const struct table id_view_table;
 
-/* Of GET /info: the node that the daemon is in its swarm. */
+/* The daemon's node ID, from GET /info. */
 struct info_swarm {
 	char *node;
 };

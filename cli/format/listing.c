@@ -1,5 +1,5 @@
 /*
- * Tables, JSON lines and templates of lists. See listing.h.
+ * Output of the `ls` commands. See listing.h.
  */
 #include "cli/format/listing.h"
 
@@ -40,7 +40,7 @@ void cell_text(json_t *row, const char *name, const char *text)
 {
 	json_t *v = json_string(str_or_empty(text));
 
-	/* What is not UTF-8 cannot be shown as JSON. */
+	/* jansson rejects invalid UTF-8. */
 	json_object_set_new(row, name, v ? v : json_string("?"));
 }
 
@@ -74,7 +74,7 @@ void cell_labels(json_t *row, const struct strmap *labels)
 	json_object_set_new(row, TEMPLATE_LABELS, each);
 }
 
-/* Columns */
+/* Column alignment */
 
 static size_t cell_end(const char *line)
 {
@@ -141,7 +141,7 @@ void columns_print_wide(FILE *out, const char *text, size_t width)
 	}
 }
 
-/* The forms */
+/* Output formats */
 
 void columns_add(struct buf *ret, const char *text)
 {
@@ -213,7 +213,7 @@ static void print_json(struct cli *c, const struct listing *l)
 	}
 }
 
-/* The first line: each column's title where its cells will stand. */
+/* Appends the header line by running the template on the column titles. */
 static int print_titles(const struct listing *l, const char *format, struct buf *ret, struct err *e)
 {
 	json_t *titles = json_object();
@@ -227,7 +227,7 @@ static int print_titles(const struct listing *l, const char *format, struct buf 
 	return rc < 0 ? rc : buf_addc(ret, '\n');
 }
 
-/* In a table a cell must not begin another one, or a line. */
+/* Escapes a row's cells, so that a tab or newline in one cannot break the table. */
 static void cells_plain(json_t *row)
 {
 	const char *key;

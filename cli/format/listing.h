@@ -1,6 +1,8 @@
 /*
- * What `ls` commands print: rows of named cells as a table, as JSON lines, through a template, or
- * the ids alone. Knows no command and no API object.
+ * Output of the `ls` commands.
+ *
+ * A listing holds rows of named cells. It is printed as a table, as JSON lines, through a template,
+ * or as IDs only. It knows nothing about commands or API objects.
  */
 #pragma once
 
@@ -11,11 +13,11 @@
 
 #include "cli/cli.h"
 
-/* `name` is docker's field; one that begins with a dot is of the table alone. */
+/* `name` is docker's field name. A name that starts with a dot appears only in the table. */
 struct column {
 	const char *name;
 	const char *header;
-	bool shown; /* in the table that is printed without --format */
+	bool shown; /* part of the default table */
 };
 
 struct listing {
@@ -27,25 +29,25 @@ struct listing {
 
 void listing_init(struct listing *l, const struct column *columns, size_t n, const char *id);
 void listing_done(struct listing *l);
-/* Begins a row; cells are then set by name. The row is the listing's. */
+/* Appends a row of empty cells and returns it. The listing owns the row. */
 json_t *listing_row(struct listing *l);
-/* Sets a cell of the row; NULL is the empty text. */
+/* Sets a cell. NULL means the empty string. */
 void cell_text(json_t *row, const char *name, const char *text);
 void cell_format(json_t *row, const char *name, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
-/* The cell "Labels", and what {{.Label "name"}} finds. */
+/* Sets the "Labels" cell and the map behind {{.Label "name"}}. */
 void cell_labels(json_t *row, const struct strmap *labels);
-/* As cell_text(), and frees the text. */
+/* Like cell_text(), but frees `text`. */
 void cell_take(json_t *row, const char *name, char *text);
 
-/* The flags --format and --quiet decide. Returns the exit status. */
+/* Prints the listing according to --format and --quiet. Returns the exit status. */
 int listing_print(struct cli *c, const struct listing *l, const struct flags *f);
-/* The same by the value of --format; NULL: as a table. */
+/* Like listing_print(), given the value of --format. NULL selects the default table. */
 int listing_format(struct cli *c, const struct listing *l, const char *format);
 
-/* Appends a cell's text to what columns_print() is given, so that it stays in its place. */
+/* Appends a cell to the input of columns_print(), escaped so that it cannot break the layout. */
 void columns_add(struct buf *ret, const char *text);
-/* Prints lines of tab-separated cells in columns, as Go's tabwriter(10, 1, 3) does. */
+/* Prints lines of tab-separated cells in aligned columns, like Go's tabwriter(10, 1, 3). */
 void columns_print(FILE *out, const char *text);
-/* The same with columns of at least so many letters. */
+/* Like columns_print(), with a minimum column width of `width` characters. */
 void columns_print_wide(FILE *out, const char *text, size_t width);

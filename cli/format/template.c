@@ -70,7 +70,7 @@ static bool field_omitted(const char *name, json_t **ret, const char **ret_nothi
 		&service_view_table,     &task_view_table,   &node_table,
 		&network_table,          &secret_table,
 	};
-	/* Of containers and images; no struct of the model has them. */
+	/* Fields of containers and images that no struct in the model has. */
 	static const char *const others[] = {"Health", "SizeRw", "SizeRootFs", "GraphDriver",
 					     "ImageManifestDescriptor"};
 	const struct field *found = NULL;

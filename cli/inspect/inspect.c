@@ -1,5 +1,8 @@
 /*
- * The inspect commands: what the daemon says of an object, whole.
+ * The `inspect` commands.
+ *
+ * They look up an object by name or ID and print its JSON, a template's output or, with --pretty, a
+ * summary.
  */
 #include <string.h>
 
@@ -12,7 +15,7 @@
 #include "cli/text.h"
 
 struct kind {
-	const char *name; /* as --type says it, and in "no such ..." */
+	const char *name; /* the value of --type */
 	const char *pattern;
 };
 
@@ -28,7 +31,7 @@ static const struct kind kinds[] = {
 	{"config", "/configs/%"},
 };
 
-/* `more`: a container's sizes, a network's services. */
+/* Fetches an object. `more` adds a container's sizes or a network's services. */
 static int inspect_get(struct cli *c, const struct kind *k, const char *name, bool more,
 		       json_t **ret, struct err *e)
 {
@@ -47,7 +50,10 @@ static int inspect_get(struct cli *c, const struct kind *k, const char *name, bo
 	return call_json(c, buf_text(&path), 0, ret, e);
 }
 
-/* The first kind that knows the name; a node outside a swarm refuses, which says nothing. */
+/*
+ * Tries each kind until one has an object of that name. Without --type, 503 and 501 count as "not
+ * found", because a node outside a swarm refuses requests for swarm objects.
+ */
 static int inspect_find(struct cli *c, const char *type, const char *name, bool more, json_t **ret,
 			struct err *e)
 {
@@ -116,7 +122,7 @@ static int inspect(struct cli *c, const struct flags *f, const char *type)
 
 /* --pretty */
 
-/* Into one struct of its kind, with its names looked up, as text. */
+/* Fetches a service, resolves the names of its networks and formats it. */
 static int service_show(struct cli *c, const char *name, struct buf *ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;
@@ -135,7 +141,7 @@ static int service_show(struct cli *c, const char *name, struct buf *ret, struct
 		if (rc == 0 && call_get(c, buf_text(&at), &network_view_table, &n, NULL) == 0)
 			strs_add(&networks, n.name);
 		else
-			strs_add(&networks, a->target); /* it was removed meanwhile */
+			strs_add(&networks, a->target); /* removed since; show the ID */
 		table_done(&network_view_table, &n);
 	}
 	if (rc == 0)
@@ -173,7 +179,7 @@ static int secret_show(struct cli *c, const char *name, struct buf *ret, struct 
 	return rc;
 }
 
-/* The content, beside what secrets have as well. */
+/* A config's data. Its other fields are the same as a secret's. */
 struct config_data {
 	struct bytes data;
 };

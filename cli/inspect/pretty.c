@@ -1,5 +1,5 @@
 /*
- * Nodes, secrets and configs for people. See pretty.h.
+ * `inspect --pretty` for nodes, secrets and configs. See pretty.h.
  */
 #include "cli/inspect/pretty.h"
 
@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "cli/text.h"
 
-/* "2006-01-02 15:04:05.999 +0000 utc": as Go prints a time, in docker's small letters. */
+/* Appends a time in Go's format, lowercased as docker does: "2006-01-02 15:04:05.999 +0000 utc". */
 static void time_add(struct buf *b, int64_t ns)
 {
 	time_t s = (time_t)(ns / NS_PER_SEC);
@@ -63,7 +63,7 @@ void pretty_secret(const struct secret *s, const struct bytes *data, struct buf 
 	buf_addc(ret, '\n');
 }
 
-/* Plugins by their kind: "Network:\t\tbridge, overlay". */
+/* Appends the plugins, grouped by type: "Network:\t\tbridge, overlay". */
 static void pretty_plugins(struct buf *b, const struct engine_description *e)
 {
 	struct strs kinds = {0};

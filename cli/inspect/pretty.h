@@ -1,6 +1,7 @@
 /*
- * `inspect --pretty`: objects of the swarm for people to read, letter by letter as docker's command
- * line prints them. Each appends the text of one object.
+ * Output of `inspect --pretty`.
+ *
+ * Each function appends the summary of one swarm object, exactly as the docker CLI prints it.
  */
 #pragma once
 
@@ -8,8 +9,8 @@
 #include "cli/views.h"
 
 void pretty_node(const struct node *n, struct buf *ret);
-/* A secret; or a config with its `data`, which no table of the model reads. */
+/* Formats a secret, or a config if `data` is set. The model's tables do not decode that data. */
 void pretty_secret(const struct secret *s, const struct bytes *data, struct buf *ret);
-/* `networks` are the names of those that the service is on. */
+/* Formats a service. `networks` holds the names of its networks. */
 void pretty_service(const struct service *s, const struct strs *networks, int64_t now_ns,
 		    struct buf *ret);

@@ -1,5 +1,5 @@
 /*
- * A service for people. See pretty.h.
+ * `inspect --pretty` for services. See pretty.h.
  */
 #include "cli/inspect/pretty.h"
 
@@ -23,7 +23,7 @@ static void pretty_words(struct buf *b, const char *title, const struct strs *li
 		buf_addf(b, "%s ", word);
 }
 
-/* As Go prints a list of texts. */
+/* Appends `title` and the items joined by `sep`, unless the list is empty. */
 static void pretty_bracketed(struct buf *b, const char *title, const struct strs *list,
 			     const char *sep)
 {
@@ -232,7 +232,7 @@ static void pretty_endpoint(const struct service *s, struct buf *b)
 	const struct endpoint *e = &s->endpoint;
 
 	buf_addf(b, "\nEndpoint Mode:\t%s",
-		 !s->spec.endpoint                          ? "" /* as docker has it */
+		 !s->spec.endpoint                          ? "" /* as in docker */
 		 : s->spec.endpoint->mode == ENDPOINT_DNSRR ? "dnsrr"
 							    : "vip");
 	if (e->ports.n)

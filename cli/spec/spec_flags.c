@@ -1,5 +1,5 @@
 /*
- * Values of flags copied into specifications. See spec_flags.h.
+ * Copying flag values into specs. See spec_flags.h.
  */
 #include "cli/spec/spec_flags.h"
 
@@ -89,7 +89,7 @@ static void spec_env_put(struct strs *env, const char *text)
 	env_add(env, text);
 }
 
-/* What shells read ("export KEY=value") would become a variable that no program finds. */
+/* Rejects bad names. Shell syntax ("export KEY=value") would otherwise define "export KEY". */
 static int env_line_check(const char *path, const char *line, struct err *e)
 {
 	int n = (int)strcspn(line, "=");
@@ -105,8 +105,9 @@ static int env_line_check(const char *path, const char *line, struct err *e)
 	return 0;
 }
 
-/* Lines "KEY=value", or "KEY" for one that this process has; empty ones and those with # are left
- * out.
+/*
+ * Reads an env file. A line is "KEY=value", or "KEY" to copy the variable from this process if it
+ * is set. Blank lines and lines that start with '#' are skipped.
  */
 static int spec_env_file(struct strs *env, const char *path, struct err *e)
 {
@@ -190,7 +191,7 @@ int spec_health(struct healthcheck **h, const struct flags *f, struct err *e)
 		return 0;
 	if (!*h)
 		*h = xcalloc(1, sizeof **h);
-	if (none) /* nothing else may stand beside it */
+	if (none) /* "NONE" cannot be combined with other settings */
 		table_done(&healthcheck_table, *h);
 	else if (flag_is_set(f, "health-cmd"))
 		strs_done(&(*h)->test);

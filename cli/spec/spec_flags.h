@@ -1,31 +1,36 @@
 /*
- * Values of flags copied into specifications: what services and containers have in common. Knows no
- * command; a flag that was not given changes nothing.
+ * Copying flag values into specs.
+ *
+ * Services and containers share these helpers. A flag that was not given leaves its destination
+ * unchanged.
  */
 #pragma once
 
 #include "cli/flags.h"
 #include "model/swarm/service.h"
 
-/* Replaces `*dst`, when the flag was given; what was there is freed. */
+/* These set `*dst` if the flag was given, freeing any previous allocation. */
 void spec_opt_i64(int64_t **dst, const struct flags *f, const char *name);
 void spec_opt_u64(uint64_t **dst, const struct flags *f, const char *name);
 void spec_opt_bool(bool **dst, const struct flags *f, const char *name);
 void spec_bool(bool *dst, const struct flags *f, const char *name);
 void spec_text(char **dst, const struct flags *f, const char *name);
 void spec_number(int64_t *dst, const struct flags *f, const char *name);
-/* Adds the flag's values to the list; those of "key=value" to the map. */
+/* These add the flag's values to a list or, as "key=value" pairs, to a map. */
 void spec_list(struct strs *dst, const struct flags *f, const char *name);
 void spec_labels(struct strmap *dst, const struct flags *f, const char *name);
-/* Adds what the flags `file` (paths) and `name` say of the environment; a later one replaces. */
+/*
+ * Adds variables to `env`: first from the files listed by the flag `file` (may be NULL), then from
+ * the flag `name`. A later definition replaces an earlier one.
+ */
 int spec_env(struct strs *env, const struct flags *f, const char *file, const char *name,
 	     struct err *e);
-/* Replaces the list by the flag's command line in words; quotes keep blanks together. */
+/* Replaces `dst` with the flag's value split into words. Quotes protect spaces. */
 void spec_words(struct strs *dst, const struct flags *f, const char *name);
 /*
- * What --health-… and --no-healthcheck say, laid over `*h`, which is made when one is given.
- * -EINVAL when both are.
+ * Applies --health-* and --no-healthcheck to `*h`, allocating it if needed. Returns -EINVAL if the
+ * two are combined.
  */
 int spec_health(struct healthcheck **h, const struct flags *f, struct err *e);
-/* Removes the texts that are `key` or begin with "key" and the sign. */
+/* Removes the items that equal `key`, or that start with `key` followed by `sign`. */
 void spec_remove(struct strs *list, const char *key, char sign);

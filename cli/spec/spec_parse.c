@@ -1,5 +1,5 @@
 /*
- * Values of flags that have a form of their own. See spec_parse.h.
+ * Parsers for structured flag values. See spec_parse.h.
  */
 #include "cli/spec/spec_parse.h"
 
@@ -13,8 +13,8 @@
 #include "cli/text.h"
 
 /*
- * The next field of a list with commas, cut out of `*at`; NULL at the end. In quotes it may have
- * commas itself, as in volume-opt's: "volume-opt=o=ro,soft".
+ * Splits the next comma-separated field off `*at`, in place. Returns NULL at the end. A quoted
+ * field may contain commas, as in "volume-opt=o=ro,soft".
  */
 static char *field_next(char **at)
 {
@@ -26,7 +26,7 @@ static char *field_next(char **at)
 	for (; *from && (quoted || *from != ','); from++) {
 		if (*from != '"')
 			*to++ = *from;
-		else if (quoted && from[1] == '"') /* doubled, it stands for itself */
+		else if (quoted && from[1] == '"') /* a doubled quote is a literal quote */
 			*to++ = *from++;
 		else
 			quoted = !quoted;
@@ -154,7 +154,7 @@ static int spec_tmpfs_option(const char *key, const char *value, struct mount *m
 	return 0;
 }
 
-/* Drops the last folder of a path that begins with '/'. */
+/* Removes the last component of an absolute path. */
 static void spec_path_up(struct buf *path)
 {
 	const char *text = buf_text(path);
@@ -282,7 +282,8 @@ static int file_option(const char *key, const char *value, void *data, struct er
 	} else if (strcmp(key, "gid") == 0) {
 		str_set(&w->file->gid, value);
 	} else if (strcmp(key, "mode") == 0) {
-		w->file->mode = (uint32_t)strtoul(value, &end, 0); /* "0400", as docker reads it */
+		/* base 0 as in docker: "0400" is octal */
+		w->file->mode = (uint32_t)strtoul(value, &end, 0);
 		if (end == value || *end || w->file->mode > 07777)
 			return err_set(e, -EINVAL, "invalid mode specified: %s", value);
 	} else {
@@ -344,7 +345,7 @@ static int port_option(const char *key, const char *value, void *data, struct er
 	return rc < 0 ? err_set(e, rc, "invalid field %s=%s", key, str_or_empty(value)) : 0;
 }
 
-/* "8080:80/udp", "80", "8080-8082:80-82", or "8080-8082:80" for three that lead to one. */
+/* Parses "8080:80/udp", "80", "8080-8082:80-82" or "8080-8082:80" (three ports, one target). */
 static int spec_port_short(const char *text, struct endpoint_spec *ret)
 {
 	auto_free char *copy = xstrdup(text);

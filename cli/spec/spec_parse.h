@@ -1,33 +1,37 @@
 /*
- * Values of flags that have a form of their own (mounts, networks, ports, limits, labels) as the
- * structs of the API. Pure, but for this process's environment and working directory.
+ * Parsers for structured flag values.
+ *
+ * They turn mounts, networks, ports, ulimits and labels into the API's structs. Their only other
+ * inputs are the process's environment and working directory.
  */
 #pragma once
 
 #include "model/swarm/service.h"
 
-/* Calls `take` for each "key=value" or "key" (value NULL) of a list with commas; keys in any case.
+/*
+ * Calls `take` for each "key=value" or "key" in a comma-separated list, until it fails. Keys are
+ * lowercased, and the value of a bare key is NULL.
  */
 int each_option(const char *text,
 		int (*take)(const char *key, const char *value, void *data, struct err *e),
 		void *data, struct err *e);
 /*
- * A folder named from here on ("./data", "..") as a whole path, since the daemon stands elsewhere;
- * another text as it is. Free with free().
+ * Makes a path that starts with '.' ("./data", "..") absolute, because the daemon has a different
+ * working directory. Other text is copied unchanged. The caller frees the result.
  */
 char *path_from_here(const char *text);
 
-/* One value of a flag, added to its list. -EINVAL with a sentence. */
+/* These parse one flag value into `ret`. They return 0, or -EINVAL with a message. */
 int mount_parse(const char *text, struct mount *ret, struct err *e);
 int network_parse(const char *text, struct network_attachment *ret, struct err *e);
 int port_parse(const char *text, struct endpoint_spec *ret, struct err *e);
-/* "NAME" or "source=NAME,target=PATH,uid=N,gid=N,mode=OCTAL". */
+/* Parses "NAME" or "source=NAME,target=PATH,uid=N,gid=N,mode=OCTAL". The caller frees the name. */
 int file_parse(const char *text, char **ret_name, struct file_target *ret, struct err *e);
 int ulimit_parse(const char *text, struct ulimit *ret, struct err *e);
 /*
- * "KEY=value" and "KEY": then with the value of this process's own environment, and as it is where
- * there is none, which takes the image's away.
+ * Adds "KEY=value" or "KEY". A bare key gets its value from this process's environment. If it is
+ * not set there, it is added bare, which unsets the image's variable.
  */
 void env_add(struct strs *env, const char *text);
-/* "key=value" or "key" into the map. */
+/* Adds "key=value" to the map. A bare "key" gets an empty value. */
 void label_put(struct strmap *m, const char *text);
