@@ -164,7 +164,7 @@ int call_read(struct cli *c, const char *method, const char *path, const struct 
 		return rc;
 	rc = json_read(t, buf_text(&answer.body), answer.body.len, ret, e);
 	if (rc < 0)
-		rc = err_wrap(e, "cannot read the daemon's answer to %s %s", method, path);
+		rc = err_wrap(e, "cannot parse the daemon's response to %s %s", method, path);
 	http_answer_done(&answer);
 	return rc;
 }
@@ -193,7 +193,7 @@ int call_json(struct cli *c, const char *path, size_t flags, json_t **ret, struc
 		return rc;
 	*ret = json_loadb(buf_text(&answer.body), answer.body.len, flags, &why);
 	http_answer_done(&answer);
-	return *ret ? 0 : err_set(e, -EBADMSG, "cannot read the daemon's answer: %s", why.text);
+	return *ret ? 0 : err_set(e, -EBADMSG, "cannot parse the daemon's response: %s", why.text);
 }
 
 int call_stream(struct cli *c, const char *path, int (*sink)(const void *, size_t, void *),

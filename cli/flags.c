@@ -59,7 +59,7 @@ static const char *type_hint(enum flag_type type)
 	case FLAG_BOOL:
 		return "it must be true or false";
 	case FLAG_UINT:
-		return "it must be a whole number from 0 on";
+		return "it must be a non-negative integer";
 	case FLAG_DURATION:
 		return "it must be a duration like 10s, 500ms or 1m30s";
 	case FLAG_FILTER:

@@ -98,10 +98,10 @@ static int env_line_check(const char *path, const char *line, struct err *e)
 		return err_set(e, -EINVAL, "%s: no variable name in the line \"%.64s\"", path,
 			       line);
 	if (strcspn(line, " \t") < (size_t)n)
-		return err_set(e, -EINVAL,
-			       "%s: the variable \"%.*s\" has a blank in its name: write KEY=value "
-			       "alone",
-			       path, MIN_OF(n, 64), line);
+		return err_set(
+			e, -EINVAL,
+			"%s: variable name \"%.*s\" contains whitespace; use the form KEY=value",
+			path, MIN_OF(n, 64), line);
 	return 0;
 }
 

@@ -242,7 +242,8 @@ static int network_option(const char *key, const char *value, void *data, struct
 	} else if (value && strcmp(key, "driver-opt") == 0) {
 		label_put(&n->driver_opts, value);
 	} else {
-		return err_set(e, -EINVAL, "invalid field %s: there are name, alias and driver-opt",
+		return err_set(e, -EINVAL,
+			       "invalid field %s: valid fields are name, alias and driver-opt",
 			       key);
 	}
 	return 0;
