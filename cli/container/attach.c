@@ -1,5 +1,7 @@
 /*
- * attach and start: joining the streams of a container that is there already; both end as it does.
+ * `attach` and `start`.
+ *
+ * When attached to a container, both commands exit with its exit status.
  */
 #include <string.h>
 
@@ -8,7 +10,7 @@
 #include "cli/container/attached.h"
 #include "cli/each.h"
 
-/* What decides how a container is attached to. */
+/* The container's settings and state that affect attaching. */
 struct manner {
 	bool tty, open_stdin, auto_remove;
 	bool running, paused, restarting;

@@ -1,5 +1,5 @@
 /*
- * Streams of a container, passed on. See attached.h.
+ * Attaching to a container or an exec process. See attached.h.
  */
 #include "cli/container/attached.h"
 
@@ -53,7 +53,7 @@ static int attached_prepare(struct attached *a, struct err *e)
 	return keys_parse(a->detach, &a->keys, e);
 }
 
-/* What came with the answer is output already. */
+/* Prints the output that arrived with the response headers and makes the socket non-blocking. */
 static int streams_begin(struct attached *a, const struct buf *early, struct err *e)
 {
 	int rc = demux_take(&a->demux, buf_text(early), early->len, e);
@@ -122,11 +122,11 @@ static int output_take(struct attached *a, struct err *e)
 		return demux_take(&a->demux, bytes, (size_t)n, e);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return 0;
-	close(TAKE_FD(a->fd)); /* the end, or a daemon that is gone: `wait` tells which */
+	close(TAKE_FD(a->fd)); /* EOF or a lost daemon; the wait request tells which */
 	return 0;
 }
 
-/* {"StatusCode":N,"Error":{"Message":...}}, in a body of chunks whose borders do not matter. */
+/* Parses {"StatusCode":N,"Error":{"Message":...}}, skipping the chunk framing around it. */
 static int attached_answer_read(struct attached *a, bool *ret_whole, struct err *e)
 {
 	const char *text = buf_text(&a->answer);
@@ -177,7 +177,7 @@ static void input_end(struct attached *a)
 
 static void input_flush(struct attached *a)
 {
-	/* Who reads no input any more has ended, or will: the status says how. */
+	/* A failed send is not an error: the process is exiting, and its status will say why. */
 	ssize_t n = a->fd < 0 ? -1 : send(a->fd, a->input_left.p, a->input_left.len, MSG_NOSIGNAL);
 
 	if (n > 0)
@@ -207,7 +207,7 @@ static bool input_take(struct attached *a)
 
 /* Signals and the terminal */
 
-/* A daemon that cannot resize yet is no reason to end. */
+/* Sends the terminal size. A failure is ignored, since the daemon may not be ready for it yet. */
 static void attached_resize(struct attached *a)
 {
 	auto_buf path = CALL_PATH;

@@ -1,7 +1,8 @@
 /*
- * A terminal or pipes joined to the streams of a container or of a process executed in one: stdin
- * goes there, output comes back, signals are passed on, until the container has ended. Owns its
- * descriptors; knows no flags.
+ * Attaching to a container or an exec process.
+ *
+ * An attachment forwards stdin and signals to the process and copies its output back until it
+ * exits. It owns its descriptors and does not read flags.
  */
 #pragma once
 
@@ -13,33 +14,36 @@ enum attached_end { ATTACHED_ENDED, ATTACHED_DETACHED };
 
 struct attached {
 	struct cli *c;
-	const char *id;      /* of a container, or of what is executed in one */
-	bool exec;           /* it is the latter */
-	bool input;          /* stdin is passed on */
+	const char *id;      /* container ID or exec ID */
+	bool exec;           /* `id` is an exec ID */
+	bool input;          /* forward stdin */
 	bool tty;            /* the container has a terminal */
-	bool proxy;          /* signals are passed on (of a terminal its size alone otherwise) */
-	bool mute, mute_err; /* its output, its errors are not shown */
-	const char *detach;  /* the keys that leave it running; NULL: docker's */
-	int fd;              /* the streams; -1 once they ended */
-	int wait_fd;         /* the answer of `wait`; -1 once it came */
+	bool proxy;          /* forward signals; terminal resizes are forwarded regardless */
+	bool mute, mute_err; /* do not show stdout, stderr */
+	const char *detach;  /* detach keys; NULL for docker's default */
+	int fd;              /* the hijacked connection; -1 after EOF */
+	int wait_fd;         /* connection of the wait request; -1 once it has been answered */
 	int64_t code;        /* the container's exit status */
-	struct buf answer;   /* what of `wait` came so far */
+	struct buf answer;   /* the wait response received so far */
 	struct buf input_left;
 	struct demux demux;
 	struct keys keys;
 };
 
 /*
- * Asks for the streams and, with `condition` ("next-exit", "removed"), to be told of the end; both
- * before the container is started, so that nothing is missed. Close with attached_close().
+ * Attaches to the streams and sends a wait request with `condition` (such as "next-exit" or
+ * "removed"). Call it before starting the container, so that neither output nor the exit is missed.
+ * Call attached_close() even after a failure.
  */
 int attached_open(struct attached *a, const char *condition, struct err *e);
-/* The same for a process that is executed in a container: starts it; `body` is sent with that. */
+/* Like attached_open(), for an exec process. Starts it, with `body` as the request body. */
 int attached_open_exec(struct attached *a, const struct buf *body, struct err *e);
 /*
- * Passes on until the container has ended and its output has come, or the keys that detach were
- * typed. 0 and how it ended, with `code` set (a container's alone); or an error. The third SIGINT
- * or SIGTERM ends this process, whatever the daemon does; without `proxy` the first does.
+ * Forwards data until the process has exited and its output is drained, or until the user types the
+ * detach keys; `*ret` says which. Sets `code` for a container, but not for an exec.
+ *
+ * The third SIGINT or SIGTERM terminates this process even if the daemon hangs. Without `proxy`,
+ * the first one does.
  */
 int attached_run(struct attached *a, enum attached_end *ret, struct err *e);
 void attached_close(struct attached *a);

@@ -1,5 +1,5 @@
 /*
- * commit: an image of what a container has written.
+ * `commit`: creating an image from a container's changes.
  */
 #include "base/mem.h"
 #include "cli/call.h"

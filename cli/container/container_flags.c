@@ -1,5 +1,5 @@
 /*
- * A container's specification from flags. See container_flags.h.
+ * Building a container's spec from flags. See container_flags.h.
  */
 #include "cli/container/container_flags.h"
 
@@ -16,7 +16,7 @@
 #include "cli/text.h"
 #include "model/host/task_rights.h"
 
-/* Lines "key=value" of --label-file, and --label over them. */
+/* Reads labels from --label-file, then from --label, which takes precedence. */
 static int container_labels_fill(const struct flags *f, struct strmap *ret, struct err *e)
 {
 	struct strs lines = {0};
@@ -28,7 +28,7 @@ static int container_labels_fill(const struct flags *f, struct strmap *ret, stru
 	return rc;
 }
 
-/* All of them, unless --attach names some. */
+/* Selects the streams to attach: those in --attach, or else stdout and stderr. -i adds stdin. */
 static int streams_fill(const struct flags *f, struct container_config *c, struct err *e)
 {
 	const struct strs *named = flag_list(f, "attach");
@@ -78,7 +78,7 @@ static int container_config_fill(const struct flags *f, bool attached, struct co
 	return spec_env(&c->env, f, "env-file", "env", e);
 }
 
-/* "HOST:CONTAINER[:OPTIONS]" is a bind or a named volume; "/PATH" alone is an anonymous one. */
+/* "HOST:CONTAINER[:OPTIONS]" is a bind mount or named volume; "/PATH" is an anonymous volume. */
 static void volumes_fill(const struct flags *f, struct container_create *ret)
 {
 	STRS_EACH (item, flag_list(f, "volume")) {
@@ -101,7 +101,7 @@ static void tmpfs_fill(const struct flags *f, struct host_config *h)
 	}
 }
 
-/* "on-failure:3" */
+/* Parses --restart, such as "on-failure:3". */
 static int policy_fill(const struct flags *f, struct container_restart *r, struct err *e)
 {
 	const char *text = flag_text(f, "restart");
@@ -161,7 +161,7 @@ int container_limits_fill(const struct flags *f, struct host_config *h, struct e
 	return swap_fill(f, h, e) < 0 ? e->code : policy_fill(f, &h->restart, e);
 }
 
-/* "seccomp=FILE": the engine gets the file's text, as it may be on another machine. */
+/* Handles "seccomp=FILE". The file's contents are sent, because the daemon may be remote. */
 static int seccomp_file(const char *path, struct strs *ret, struct err *e)
 {
 	auto_buf text = BUF_INIT(LIMIT_JSON_BODY);

@@ -1,5 +1,7 @@
 /*
- * A container's specification from the flags of `run` and `create`. Pure; the API validates.
+ * Building a container's spec from the flags of `run` and `create`.
+ *
+ * Only syntax is checked here. The daemon validates the result.
  */
 #pragma once
 
@@ -7,14 +9,14 @@
 #include "model/host/container.h"
 
 /*
- * Fills the zeroed `ret` from flags and "IMAGE [COMMAND] [ARG...]"; `attached`: somebody will be
- * joined to its streams. -EINVAL with a sentence.
+ * Fills the zeroed `ret` from the flags and "IMAGE [COMMAND] [ARG...]". Set `attached` if a client
+ * will attach to the container. Returns 0, or -errno with a message.
  */
 int container_spec_fill(const struct flags *f, bool attached, struct container_create *ret,
 			struct err *e);
-/* What `update` can change as well: limits and the restart policy. -EINVAL with a sentence. */
+/* Fills in the resource limits and the restart policy, which `update` can change too. */
 int container_limits_fill(const struct flags *f, struct host_config *h, struct err *e);
 
-/* The parts that stand in files of their own; container_spec_fill() calls them. */
+/* Parts of container_spec_fill() that have their own source files. */
 int container_ports_fill(const struct flags *f, struct container_create *ret, struct err *e);
 int container_networks_fill(const struct flags *f, struct container_create *ret, struct err *e);

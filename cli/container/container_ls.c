@@ -1,5 +1,5 @@
 /*
- * ps: the containers of this host.
+ * `ps`: the list of containers on this host.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -24,7 +24,7 @@ static const struct column columns[] = {
 	{"Networks", "NETWORKS", false}, {"Size", "SIZE", false},
 };
 
-/* The container's own names, and with `whole` those that links of others gave it. */
+/* Joins the container's names. `whole` includes the aliases that other containers' links add. */
 static char *names_text(const struct container_view *v, bool whole)
 {
 	struct buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
@@ -111,7 +111,7 @@ static int path_make(struct buf *path, const struct flags *f, struct err *e)
 
 		path_query(path, "limit", text);
 	}
-	/* Sizes take the daemon long: they are asked for where they are shown. */
+	/* Sizes are slow to compute, so request them only if they are printed. */
 	if (flag_true(f, "size") || (format && strstr(format, ".Size")))
 		path_query(path, "size", "1");
 	return path_filters(path, flag_list(f, "filter"), NULL, NULL, e);

@@ -1,6 +1,7 @@
 /*
- * The networks of a container: --network, as often as there are, and what belongs to the first. See
- * container_flags.h.
+ * A container's network flags. See container_flags.h.
+ *
+ * --network may be repeated. Flags such as --ip and --network-alias apply to the first network.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -16,7 +17,7 @@ static struct endpoint_ipam *ipam_of(struct endpoint_settings *s)
 	return s->ipam;
 }
 
-/* What "name=NET,ip=..." says beside the name. */
+/* Applies one field of the long syntax, "name=NET,ip=...". */
 static int option_take(const char *key, const char *value, void *data, struct err *e)
 {
 	struct endpoint_settings *s = data;
@@ -62,7 +63,7 @@ static int network_read(const char *text, struct endpoint_settings *ret, struct 
 			    : err_set(e, -EINVAL, "invalid network \"%s\": name is required", text);
 }
 
-/* Flags that name no network are about the first. */
+/* Applies the flags that name no network to the first one. */
 static void first_fill(const struct flags *f, struct endpoint_settings *s)
 {
 	STRS_EACH (alias, flag_list(f, "network-alias"))
@@ -77,7 +78,7 @@ static void first_fill(const struct flags *f, struct endpoint_settings *s)
 		str_set(&s->mac_address, flag_text(f, "mac-address"));
 }
 
-/* Whether anything but the name was said; the daemon takes a bare mode as it is ("host"). */
+/* Returns true if more than a name was given. A bare name ("host") only sets the network mode. */
 static bool has_settings(const struct endpoint_settings *s)
 {
 	static const struct endpoint_settings none;
@@ -94,7 +95,7 @@ static int network_add(const struct flags *f, const char *text, bool first,
 
 	if (rc == 0 && first)
 		first_fill(f, &s);
-	name = TAKE_PTR(s.network); /* there the member is an id */
+	name = TAKE_PTR(s.network); /* in the request, this field would be a network ID */
 	if (rc == 0 && first)
 		ret->host.network_mode = xstrdup(name);
 	else if (rc == 0 && (strcmp(name, ret->host.network_mode) == 0 ||

@@ -1,5 +1,5 @@
 /*
- * wait, rename and port: what is asked of containers in one call and answered in a line or a few.
+ * `wait`, `rename` and `port`.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -28,7 +28,7 @@ static int wait_one(struct cli *c, const char *name, struct err *e)
 	else
 		(void)fprintf(c->out, "%" JSON_INTEGER_FORMAT "\n",
 			      json_integer_value(json_object_get(v, "StatusCode")));
-	(void)fflush(c->out); /* the next may take long */
+	(void)fflush(c->out); /* the next wait may block for a long time */
 	json_decref(v);
 	http_answer_done(&answer);
 	return rc;

@@ -1,6 +1,7 @@
 /*
- * --publish and --expose of containers: "[IP:][HOST[-HOST]:]PORT[-PORT][/PROTOCOL]". See
- * container_flags.h.
+ * A container's --publish and --expose flags. See container_flags.h.
+ *
+ * The short syntax is "[IP:][HOST[-HOST]:]PORT[-PORT][/PROTOCOL]".
  */
 #include <stdlib.h>
 #include <string.h>
@@ -11,23 +12,23 @@
 #include "cli/spec/spec_parse.h"
 
 struct range {
-	uint16_t first, last; /* 0: none was given */
+	uint16_t first, last; /* 0 if not given */
 };
 
-/* What one -p says, cut out of a copy of it. */
+/* A parsed -p value. The strings point into a copy of the argument. */
 struct publish {
 	char *ip;
 	struct range host, port;
 	const char *protocol;
 };
 
-/* "80" or "80-82" */
+/* Parses "80" or "80-82". */
 static int publish_range_read(const char *text, struct range *ret)
 {
 	return port_range_parse(text, NULL, &ret->first, &ret->last);
 }
 
-/* What stands before the port: "8080", "127.0.0.1:8080", "[::1]:8080", "127.0.0.1:". */
+/* Parses the host part: "8080", "127.0.0.1:8080", "[::1]:8080" or "127.0.0.1:". */
 static int host_read(char *text, struct publish *ret)
 {
 	char *colon = strrchr(text, ':');
@@ -60,7 +61,10 @@ static int publish_read(char *text, struct publish *ret)
 	if (publish_range_read(port ? port : text, &ret->port) < 0 || !ret->port.first ||
 	    !*ret->protocol || (port && host_read(text, ret) < 0))
 		return -EINVAL;
-	/* Several ports of the host lead to one: the first that is free is taken. */
+	/*
+	 * The ranges must have equal lengths, except that a single container port may have a host
+	 * range, from which the daemon picks a free port.
+	 */
 	return ret->host.first && ret->port.first != ret->port.last &&
 			       ret->host.last - ret->host.first != ret->port.last - ret->port.first
 		       ? -EINVAL
@@ -88,7 +92,7 @@ static void publish_add(const struct publish *p, struct container_create *ret)
 	}
 }
 
-/* "published=8080,target=80,protocol=udp" */
+/* Parses the long syntax: "published=8080,target=80,protocol=udp". */
 static int publish_long(const char *text, struct container_create *ret, struct err *e)
 {
 	struct endpoint_spec asked = {0};

@@ -1,5 +1,5 @@
 /*
- * A row of `ps`, which `system df` prints as well.
+ * A row of `ps`, which `system df` also prints.
  */
 #pragma once
 
@@ -7,5 +7,5 @@
 
 #include "cli/views.h"
 
-/* `whole`: nothing is cut. */
+/* Fills `row` from a container. `whole` disables truncation. */
 void container_row(json_t *row, const struct container_view *v, bool whole, int64_t now_ns);

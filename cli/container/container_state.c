@@ -1,5 +1,5 @@
 /*
- * stop, restart, pause, unpause, kill and rm: one call for each container.
+ * `stop`, `restart`, `pause`, `unpause`, `kill` and `rm`: one request per container.
  */
 #include "cli/call.h"
 #include "cli/each.h"

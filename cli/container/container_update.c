@@ -1,5 +1,5 @@
 /*
- * shoal update: other limits and another restart policy for containers that are there.
+ * `update`: changing the resource limits and restart policy of existing containers.
  */
 #include "base/mem.h"
 #include "cli/call.h"

@@ -1,5 +1,5 @@
 /*
- * Frames of a container's output. See demux.h.
+ * Demultiplexing container output. See demux.h.
  */
 #include "cli/container/demux.h"
 
@@ -24,7 +24,7 @@ static int demux_head_check(const struct demux *d, struct err *e)
 	return 0;
 }
 
-/* The daemon's own word: why the output ends before its time. */
+/* Collects the daemon's reason for aborting the stream, and fails once it is complete. */
 static int system_take(struct demux *d, const uint8_t *p, size_t n, struct err *e)
 {
 	size_t room = sizeof d->system - 1 - d->system_len;

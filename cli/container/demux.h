@@ -1,6 +1,8 @@
 /*
- * A container's output as the Engine API streams it: frames of stdout and stderr, or one raw stream
- * of a terminal, written where they belong as they come. Knows no command.
+ * Demultiplexing container output.
+ *
+ * The Engine API sends output either as frames tagged stdout or stderr or, for a terminal, as one
+ * raw stream. See "Stream format" under ContainerAttach in the API reference.
  */
 #pragma once
 
@@ -11,22 +13,22 @@
 
 #include "base/err.h"
 
-#define DEMUX_HEAD 8 /* bytes before each frame */
+#define DEMUX_HEAD 8 /* size of a frame header in bytes */
 
 struct demux {
 	FILE *out;
 	FILE *err;
-	bool raw; /* a terminal's: no frames */
+	bool raw; /* terminal output, which has no frames */
 	uint8_t head[DEMUX_HEAD];
 	size_t head_len;
-	uint32_t left;            /* bytes of the frame that are still to come */
-	char system[ERR_MSG_MAX]; /* what the daemon itself says */
+	uint32_t left;            /* bytes remaining in the current frame */
+	char system[ERR_MSG_MAX]; /* error message from the daemon itself */
 	size_t system_len;
 };
 
 /*
- * Writes what is complete of the bytes. 0; -EPROTO for what is no frame, -EPIPE when the streams
- * take nothing any more, -ECONNABORTED with the daemon's reason when it had to cut the output off.
- * Source: Engine API, "Stream format" of ContainerAttach.
+ * Writes the payload of the next `n` bytes to `out` or `err`. Returns 0, -EPROTO for an invalid
+ * frame, -EPIPE if writing fails, or -ECONNABORTED with the daemon's message if it aborted the
+ * stream.
  */
 int demux_take(struct demux *d, const void *p, size_t n, struct err *e);

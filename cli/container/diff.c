@@ -1,5 +1,5 @@
 /*
- * shoal diff: what a container changed of its image's files.
+ * `diff`: the files that a container has changed relative to its image.
  */
 #include "base/mem.h"
 #include "cli/call.h"

@@ -1,6 +1,7 @@
 /*
- * exec: a further process in a running container, or in a task wherever it runs; stays with it
- * until it ends, and ends as it did.
+ * `exec` and `task exec`.
+ *
+ * They run a process in a local container or in a task on any node, and exit with its exit status.
  */
 #include <stdio.h>
 #include <string.h>
@@ -17,7 +18,7 @@
 
 struct ended_view {
 	int64_t *exit_code;
-	char *error; /* of one in a task: it was lost, and its streams said so */
+	char *error; /* set if an exec in a task was lost; the stream has already reported it */
 };
 #define T struct ended_view
 static const struct field ended_view_fields[] = {
@@ -27,7 +28,7 @@ static const struct field ended_view_fields[] = {
 #undef T
 static TABLE_DEFINE(ended_view, ended_view_fields);
 
-/* [rows, columns], so that the program finds its terminal as it is. */
+/* Returns "[rows,columns]" or NULL, so that the process starts with the right terminal size. */
 static char *console_size(void)
 {
 	struct winsize w;
@@ -55,7 +56,7 @@ static int exec_config_fill(const struct flags *f, struct exec_config *x, struct
 	return spec_env(&x->env, f, "env-file", "env", e);
 }
 
-#define CODE_LOST 255 /* what is not known to have ended otherwise */
+#define CODE_LOST 255 /* exit status when the real one is unknown */
 
 enum place { IN_CONTAINER, IN_TASK };
 
@@ -74,7 +75,7 @@ static int exec_create_in(struct cli *c, enum place place, const char *name,
 		       : rc;
 }
 
-/* A container of this host comes first; what looks like SERVICE.SLOT may be a task elsewhere. */
+/* Creates the exec. Tries a local container first, then a task if `name` could be SERVICE.SLOT. */
 static int exec_create(struct cli *c, enum place place, const char *name,
 		       const struct exec_config *config, struct id_view *ret, struct err *e)
 {

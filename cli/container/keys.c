@@ -1,5 +1,5 @@
 /*
- * Keys that detach. See keys.h.
+ * Detach keys. See keys.h.
  */
 #include "cli/container/keys.h"
 
@@ -13,7 +13,7 @@
 #define KEYS_DEFAULT "ctrl-p,ctrl-q"
 #define CTRL(key) ((uint8_t)((key)&0x1f))
 
-/* "a", "DEL", "ctrl-a", "ctrl-[" */
+/* Parses one key: "a", "DEL", "ctrl-a" or "ctrl-[". */
 static int key_parse(const char *text, uint8_t *ret)
 {
 	if (text[0] && !text[1]) {
@@ -57,7 +57,7 @@ void keys_done(struct keys *k)
 bool keys_take(struct keys *k, const char *typed, size_t n, struct buf *ret)
 {
 	for (size_t i = 0; i < n; i++) {
-		/* What began like the keys and goes on otherwise was meant for the container. */
+		/* On a mismatch, the keys held back so far were ordinary input. */
 		if ((uint8_t)typed[i] != k->v[k->typed]) {
 			(void)buf_add(ret, k->v, k->typed);
 			k->typed = 0;

@@ -1,6 +1,7 @@
 /*
- * The keys that leave a container running: read from "ctrl-p,ctrl-q", and looked for in what is
- * typed. Pure.
+ * Detach keys.
+ *
+ * This file parses a key sequence such as "ctrl-p,ctrl-q" and detects it in terminal input.
  */
 #pragma once
 
@@ -14,11 +15,11 @@
 struct keys {
 	uint8_t *v;
 	size_t n;
-	size_t typed; /* how many of them came already */
+	size_t typed; /* number of keys matched so far */
 };
 
-/* NULL or "": ctrl-p,ctrl-q. 0, or -EINVAL with a sentence. Free with keys_done(). */
+/* Parses a key sequence. NULL or "" means ctrl-p,ctrl-q. Returns 0, or -EINVAL with a message. */
 int keys_parse(const char *text, struct keys *ret, struct err *e);
 void keys_done(struct keys *k);
-/* Appends what is typed but for the keys; true once all of them came, one after the other. */
+/* Appends the input to `ret`, holding back a partial match. Returns true on a full match. */
 bool keys_take(struct keys *k, const char *typed, size_t n, struct buf *ret);

@@ -1,5 +1,5 @@
 /*
- * logs and events: what the daemon streams, until it ends or the user has enough.
+ * `logs` and `events`: both print a stream until it ends or the user interrupts it.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -28,7 +28,7 @@ static const struct field shown_fields[] = {
 	FIELD_OBJ(struct shown_view, 0, config, "Config", 0, tty_view)};
 static TABLE_DEFINE(shown_view, shown_fields);
 
-/* A point in time as the API wants it: durations count back from here. */
+/* Appends a time flag as a Unix timestamp. A duration means that long ago on this host's clock. */
 static int query_time(struct buf *path, const struct flags *f, const char *name, struct err *e)
 {
 	const char *text = flag_text(f, name);
@@ -109,11 +109,11 @@ int cli_logs(struct cli *c, const struct flags *f)
 struct event_sink {
 	struct cli *c;
 	const char *format;
-	struct buf text; /* what is no whole event yet */
+	struct buf text; /* incomplete input line */
 	struct err e;
 };
 
-/* "2026-01-02T15:04:05.000000000+01:00 container start ID (image=web:1, name=web)" */
+/* Prints "2026-01-02T15:04:05.000000000+01:00 container start ID (image=web:1, name=web)". */
 static void event_line(struct cli *c, const json_t *event)
 {
 	json_t *actor = json_object_get(event, "Actor");
@@ -129,7 +129,7 @@ static void event_line(struct cli *c, const json_t *event)
 	size_t n = 0;
 
 	time_local_rfc(json_integer_value(json_object_get(event, "timeNano")), when);
-	plain = text_plain(str_or_empty(action), ""); /* it holds the command of an exec */
+	plain = text_plain(str_or_empty(action), ""); /* may contain an exec's command line */
 	(void)fprintf(c->out, "%s %s %s %s", when, str_or_empty(type), plain, str_or_empty(id));
 	json_object_foreach (attributes, key, value)
 		keys[n++] = key;
@@ -159,7 +159,7 @@ static int event_print(struct event_sink *s, const json_t *event)
 	return fflush(s->c->out) ? err_set(&s->e, -EPIPE, "cannot write events: %m") : 0;
 }
 
-/* Events come as JSON texts, one a line. */
+/* Consumes the stream, which has one JSON event per line. */
 static int event_take(const void *p, size_t n, void *data)
 {
 	struct event_sink *s = data;

@@ -1,10 +1,10 @@
 /*
- * What the commands that show logs have in common: their query and the answer as a stream.
+ * Query parameters shared by the `logs` commands of containers, services and tasks.
  */
 #pragma once
 
 #include "base/buf.h"
 #include "cli/cli.h"
 
-/* Appends what the flags ask for but for details. -EINVAL with the reason. */
+/* Appends --follow, --timestamps, --tail, --since and --until. Returns -EINVAL for a bad time. */
 int logs_query(struct buf *path, const struct flags *f, struct err *e);

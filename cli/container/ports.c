@@ -1,6 +1,8 @@
 /*
- * A container's ports as one text, in docker's order: runs of ports of one kind first, then those
- * that are published under another number.
+ * The PORTS column of `ps`.
+ *
+ * The order is docker's: first runs of consecutive ports with the same address and protocol, then
+ * ports that are published under a different number.
  */
 #include "cli/container/ports.h"
 
@@ -34,13 +36,13 @@ static bool ports_same(const char *a, const char *b)
 	return strcmp(str_or_empty(a), str_or_empty(b)) == 0;
 }
 
-/* Published under another number. */
+/* Returns true if the port is published under a different number. */
 static bool is_mapped(const struct port_view *p)
 {
 	return p->ip && *p->ip && p->public_port != p->private_port;
 }
 
-/* The port that follows on `p` in its run; NULL at the run's end. */
+/* Returns the port after `p` in its run, or NULL if `p` is the last. */
 static const struct port_view *next_of(const struct port_view *p, const struct port_view *v,
 				       size_t n)
 {
@@ -81,7 +83,7 @@ static void run_add(struct buf *b, const struct port_view *first, const struct p
 char *ports_text(const struct port_view *ports, size_t n)
 {
 	struct buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
-	auto_free struct port_view *v = n ? xmemdup(ports, n * sizeof *v) : NULL; /* lent texts */
+	auto_free struct port_view *v = n ? xmemdup(ports, n * sizeof *v) : NULL; /* shallow copy */
 
 	if (n)
 		qsort(v, n, sizeof *v, ports_compare);

@@ -1,9 +1,9 @@
 /*
- * A container's ports as one text: "9000/udp, 0.0.0.0:8080->80/tcp". Pure.
+ * The PORTS column of `ps`.
  */
 #pragma once
 
 #include "cli/views.h"
 
-/* Free with free(). */
+/* Returns text such as "9000/udp, 0.0.0.0:8080->80/tcp". The caller frees it. */
 char *ports_text(const struct port_view *ports, size_t n);

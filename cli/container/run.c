@@ -1,5 +1,8 @@
 /*
- * run and create: a container from flags; run stays with it until it ends, and ends as it did.
+ * `run` and `create`.
+ *
+ * Both create a container from flags. `run` also starts it and, unless detached, exits with its
+ * exit status.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -30,7 +33,7 @@ static int body_make(const struct flags *f, bool attached, struct buf *ret, stru
 	return rc;
 }
 
-/* Asks the daemon to fetch an image that it does not have; what it says goes beside the output. */
+/* Pulls the image. Progress goes to stderr, to keep it out of the container's output. */
 static int run_pull(struct cli *c, const struct flags *f, struct err *e)
 {
 	return image_pull(c, f->args[0], flag_text(f, "platform"),
@@ -70,7 +73,7 @@ static int run_pull_read(const struct flags *f, enum pull_when *ret, struct err 
 			     : 0;
 }
 
-/* The container, its image fetched first where it must be. */
+/* Creates the container, pulling its image as --pull requires. */
 static int create_pulled(struct cli *c, const struct flags *f, const struct buf *body,
 			 struct id_view *ret, struct err *e)
 {
@@ -81,7 +84,7 @@ static int create_pulled(struct cli *c, const struct flags *f, const struct buf 
 		rc = run_pull(c, f, e);
 	if (rc == 0)
 		rc = call_create(c, f, body, ret, e);
-	/* 404 is also said of networks. */
+	/* A 404 can also mean a missing network. */
 	if (rc != -ENOENT || when != PULL_MISSING || !strstr(err_text(e), "image"))
 		return rc;
 	if (!flag_true(f, "quiet"))
@@ -90,7 +93,7 @@ static int create_pulled(struct cli *c, const struct flags *f, const struct buf 
 	return rc < 0 ? rc : call_create(c, f, body, ret, e);
 }
 
-/* --cidfile: made first, so that no container is without it. */
+/* Creates the --cidfile before the container, so that a failure leaves no container behind. */
 static int id_file_open(const char *path, int *ret_fd, struct err *e)
 {
 	if (!path)
@@ -139,7 +142,7 @@ static int run_create(struct cli *c, const struct flags *f, bool attached, struc
 	return id_file_write(id_path, fd, ret->id, e);
 }
 
-/* docker's statuses: 127 when the program is not there, 126 when it cannot be executed. */
+/* Maps a start error to docker's exit status: 127 for a missing command, 126 if not executable. */
 static int start_status(const struct err *e)
 {
 	if (strstr(e->msg, "not found") || strstr(e->msg, "no such file or directory"))
@@ -165,7 +168,7 @@ static int run_failed(struct cli *c, const struct err *e, int status)
 	return status;
 }
 
-/* Whether the stream is attached to: --attach names some, or all outputs are. */
+/* Returns true if --attach selects `stream`. The default is stdout and stderr. */
 static bool run_wants(const struct flags *f, const char *stream)
 {
 	const struct strs *named = flag_list(f, "attach");

@@ -1,5 +1,5 @@
 /*
- * Signals, written to a pipe by their handler. See signals.h.
+ * Signal handling with a self-pipe. See signals.h.
  */
 #include "cli/container/signals.h"
 
@@ -12,18 +12,18 @@
 
 #include "base/mem.h"
 
-#define PATIENCE 3 /* requests to end, until this process does so without the container */
+#define PATIENCE 3 /* exit after this many SIGINTs or SIGTERMs */
 
-/* What docker passes on, but for those that stop a job in the background. */
+/* The signals that docker forwards, except those that stop a background job. */
 static const int passed[] = {SIGHUP,  SIGINT,  SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,  SIGCONT,
 			     SIGALRM, SIGPROF, SIGIO,   SIGPWR,  SIGTSTP, SIGVTALRM};
 static const int ending[] = {SIGHUP, SIGINT, SIGTERM};
 
-/* All that a handler can reach. */
+/* State shared with the signal handler. */
 static struct {
 	int pipe[2];
 	bool pass;
-	volatile sig_atomic_t asked; /* to end, so often */
+	volatile sig_atomic_t asked; /* number of SIGINTs and SIGTERMs received */
 	bool raw;
 	struct termios terminal;
 	sigset_t taken;
@@ -58,7 +58,7 @@ static void signals_on_signal(int number)
 		signals_leave(number);
 	if ((number == SIGINT || number == SIGTERM) && ++now.asked >= PATIENCE)
 		signals_leave(number);
-	(void)!write(now.pipe[1], &byte, 1); /* when it is full there are enough of them */
+	(void)!write(now.pipe[1], &byte, 1); /* if the pipe is full, drop the signal */
 	errno = kept;
 }
 

@@ -1,6 +1,7 @@
 /*
- * Signals, and the terminal, while this process stays with a container. There is one such stay at a
- * time. Knows neither daemon nor container.
+ * Signal handling and raw terminal mode while attached to a container.
+ *
+ * The state is global, so only one attachment can be active at a time.
  */
 #pragma once
 
@@ -9,16 +10,19 @@
 #include "base/err.h"
 
 struct signals_request {
-	bool pass;     /* all of them are given out, for the container; else SIGWINCH alone */
-	bool terminal; /* stdin is a terminal whose keys go to the container, as they are */
+	bool pass;     /* report all forwardable signals, not only SIGWINCH */
+	bool terminal; /* put the terminal on stdin into raw mode */
 };
 
 /*
- * Begins. The descriptor is readable when there is a signal; until signals_close() the third SIGINT
- * or SIGTERM ends this process with status 1, whatever else it is doing: the daemon may not answer.
- * Without `pass` the first does, with docker's status (130, 143).
+ * Installs the handlers. `*ret_fd` becomes readable when a signal is pending; signals_close()
+ * closes it.
+ *
+ * The third SIGINT or SIGTERM terminates this process with status 1, because the daemon may be
+ * hanging. Without `pass`, the first one does, with docker's status (130 or 143).
  */
 int signals_open(const struct signals_request *w, int *ret_fd, struct err *e);
-/* The next one's number; 0 when there is none. */
+/* Returns the number of the next pending signal, or 0 if there is none. */
 int signals_next(void);
+/* Restores the previous handlers and the terminal. */
 void signals_close(void);

@@ -1,6 +1,8 @@
 /*
- * shoal stats: what containers use, as a table that is made anew each second. Each reading is asked
- * for alone; shares of the processors are the difference from the one before.
+ * `stats`: resource usage of containers, refreshed every second.
+ *
+ * Each sample is a separate one-shot request. CPU usage is computed from the difference to the
+ * previous sample.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +14,7 @@
 #include "cli/format/listing.h"
 #include "cli/text.h"
 
-#define CLEAR "\033[H\033[2J" /* the cursor home, the screen empty */
+#define CLEAR "\033[H\033[2J" /* move the cursor home and clear the screen */
 
 static const struct column columns[] = {
 	{"ID", "CONTAINER ID", true},      {"Name", "NAME", true},
@@ -22,7 +24,7 @@ static const struct column columns[] = {
 	{"Container", "CONTAINER", false},
 };
 
-/* The processors' times of the reading before, by container. */
+/* A container's CPU times in the previous sample. */
 struct before {
 	char *id;
 	double used, system;
@@ -53,7 +55,7 @@ static struct before *before_of(struct stats *s, const char *id)
 	return b;
 }
 
-/* Docker's: the container's part of what all processors did meanwhile, 100 for each of them. */
+/* Docker's formula: the container's share of the host's CPU time, where one CPU is 100%. */
 static double cpu_percent(struct stats *s, const char *id, const json_t *v)
 {
 	const json_t *cpu = json_object_get(v, "cpu_stats");
@@ -70,7 +72,7 @@ static double cpu_percent(struct stats *s, const char *id, const json_t *v)
 	return ret;
 }
 
-/* Without the pages of files that nothing has used of late, as docker has it. */
+/* Returns memory usage without inactive file pages, as docker does. */
 static double memory_used(const json_t *memory)
 {
 	const json_t *raw = json_object_get(memory, "stats");
@@ -145,7 +147,7 @@ static void stats_row_fill(struct stats *s, json_t *row, const char *asked, cons
 		    stats_number(json_object_get(v, "pids_stats"), "current", NULL));
 }
 
-/* Who is asked about: the arguments, or all that run (or exist). */
+/* Gets the containers to show: the arguments, or else the running ones (all with --all). */
 static int names_get(const struct stats *s, struct strs *ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;
@@ -180,16 +182,16 @@ static int one_get(struct stats *s, struct listing *l, const char *name, struct 
 	path_add(&path, "/containers/%/stats", name);
 	path_query(&path, "stream", "0");
 	path_query(&path, "one-shot", "1");
-	/* "No limit" is more than jansson's integers hold. */
+	/* The value for "no limit" overflows jansson's integers. */
 	rc = call_json(s->c, buf_text(&path), JSON_DECODE_INT_AS_REAL, &v, e);
 	if (rc == 0)
 		stats_row_fill(s, listing_row(l), name, v);
 	json_decref(v);
-	/* One that was removed since it was listed is left out; one that was named is missed. */
+	/* Skip a container that was removed after the listing, but fail for a named one. */
 	return rc == -ENOENT && !s->f->n_args ? 0 : rc;
 }
 
-/* One reading of all; printed, unless it is the one that the first is compared with. */
+/* Samples all containers. The first round is only a baseline and is not printed. */
 static int round_run(struct stats *s, bool print)
 {
 	struct strs names = {0};
@@ -221,7 +223,7 @@ int cli_stats(struct cli *c, const struct flags *f)
 	int status = round_run(&s, false);
 
 	while (status == 0) {
-		(void)nanosleep(&second, NULL); /* what is shown is the use of one second */
+		(void)nanosleep(&second, NULL); /* the sampling interval */
 		status = round_run(&s, true);
 		if (flag_true(f, "no-stream"))
 			break;

@@ -1,5 +1,5 @@
 /*
- * shoal top: a container's processes as the host's ps has them.
+ * `top`: a container's processes, as reported by the host's ps.
  */
 #include <string.h>
 
@@ -7,8 +7,8 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 
-#define TEXT_MAX (64u << 20) /* bytes of the table */
-#define COLUMN_WIDTH 20      /* letters at least, as docker's */
+#define TEXT_MAX (64u << 20) /* maximum size of the table in bytes */
+#define COLUMN_WIDTH 20      /* minimum column width, as in docker */
 
 static void add_line(struct buf *b, json_t *cells)
 {

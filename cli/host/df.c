@@ -1,5 +1,5 @@
 /*
- * system df: what images, containers and volumes take of the daemon's disk.
+ * `system df`: disk usage of images, containers and volumes.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -83,7 +83,7 @@ static void sum_row(struct listing *l, const struct df_sum *s)
 		cell_text(row, "Reclaimable", text);
 }
 
-/* What images in use do not share counts as used. */
+/* Everything is reclaimable except the unshared layers of images that containers use. */
 static struct df_sum images_sum(const struct df_view *v)
 {
 	struct df_sum s = {.type = "Images",
@@ -150,7 +150,7 @@ static int print_sums(struct cli *c, const struct df_view *v, const char *format
 	return status;
 }
 
-/* --verbose: each by itself, as tables, or all as one object of lists */
+/* --verbose lists every object: in one table per kind or, with --format, in one object of lists. */
 
 static void images_fill(struct listing *l, const struct df_view *v, bool whole)
 {
@@ -164,7 +164,7 @@ static void containers_fill(struct listing *l, const struct df_view *v, bool who
 	LIST_EACH (container, &v->containers) {
 		struct container_view own = *container;
 
-		own.size_root = 0; /* its image has a line of its own */
+		own.size_root = 0; /* the image's size is listed separately */
 		container_row(listing_row(l), &own, whole, clock_wall_ns());
 	}
 }
@@ -191,7 +191,7 @@ static void volumes_fill(struct listing *l, const struct df_view *v, bool whole)
 	}
 }
 
-/* Nothing is built here, so there is nothing to be kept of it. */
+/* Shoal has no builder, so the build cache is always empty. */
 static void cache_fill(struct listing *l, const struct df_view *v, bool whole)
 {
 	(void)l;
@@ -254,7 +254,7 @@ static void print_parts(struct cli *c, const struct df_view *v)
 	}
 }
 
-/* What the rows have for templates of their own is not to be shown. */
+/* Removes the rows' internal template keys, which must not be printed. */
 static void rows_plain(const json_t *rows)
 {
 	json_t *row;

@@ -1,5 +1,5 @@
 /*
- * network ls, create and rm.
+ * `network ls`, `network create` and `network rm`.
  */
 #include <string.h>
 
@@ -71,7 +71,10 @@ int cli_network_ls(struct cli *c, const struct flags *f)
 	return status;
 }
 
-/* The subnet that holds an address or range; else the one at `place`, for the daemon to refuse. */
+/*
+ * Returns the pool whose subnet contains the address or range `text`. If there is none, falls back
+ * to the pool at index `place` (or a new one), so that the daemon reports the mismatch.
+ */
 static struct ipam_pool *pool_holding(struct ipam *ipam, const char *text, size_t place)
 {
 	auto_free char *address = xstrndup(text, strcspn(text, "/"));
@@ -155,7 +158,7 @@ int cli_network_create(struct cli *c, const struct flags *f)
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }
 
-/* With --force one that is not there is none too many. */
+/* With --force, a missing network is not an error. */
 int cli_network_rm(struct cli *c, const struct flags *f)
 {
 	int status = 0;

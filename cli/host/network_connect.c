@@ -1,12 +1,12 @@
 /*
- * network connect and disconnect.
+ * `network connect` and `network disconnect`.
  */
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/spec/spec_parse.h"
 #include "model/host/container.h"
 
-/* Takes `request`. */
+/* Sends `request` and frees its contents. Returns the exit status. */
 static int connect_post(struct cli *c, const struct flags *f, const char *pattern,
 			struct network_connect *request)
 {

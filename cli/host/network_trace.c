@@ -1,5 +1,5 @@
 /*
- * network trace.
+ * `network trace`: prints the daemon's report and exits with a status that reflects its verdict.
  */
 #include <string.h>
 

@@ -1,6 +1,8 @@
 /*
- * container, volume, image and network prune: ask, have the daemon remove what nothing uses, and
- * say what went.
+ * `prune` for containers, volumes, images and networks.
+ *
+ * Each command asks for confirmation, has the daemon remove unused objects, and lists what was
+ * removed.
  */
 #include <string.h>
 
@@ -8,7 +10,7 @@
 #include "cli/call.h"
 #include "cli/text.h"
 
-/* Whether the next line of stdin begins with a yes; its end is none. */
+/* Prompts, and returns true if the reply is "y" or "Y". End of input means no. */
 static bool prune_confirmed(struct cli *c, const char *question)
 {
 	char answer[16] = "";
@@ -76,7 +78,7 @@ static void report_images(struct cli *c, const json_t *v)
 	report_space(c, v);
 }
 
-/* What is pruned, and how that is asked and told. */
+/* The object type, confirmation prompt and report function of a prune command. */
 struct prune {
 	const char *what, *question;
 	void (*report)(struct cli *c, const json_t *v);

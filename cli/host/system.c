@@ -1,5 +1,5 @@
 /*
- * version and info: what the client and the daemon are.
+ * `version` and `info`.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "cli/format/template.h"
 #include "cli/text.h"
 
-/* The JSON of GET `path`, to be released with json_decref(). */
+/* GETs the API path `name`. Release `*ret` with json_decref(). */
 static int get_json(struct cli *c, const char *name, json_t **ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;
@@ -19,7 +19,7 @@ static int get_json(struct cli *c, const char *name, json_t **ret, struct err *e
 	return call_json(c, buf_text(&path), 0, ret, e);
 }
 
-/* --format of a single object: "json" or a template. Returns the exit status. */
+/* Prints one object according to --format ("json" or a template). Returns the exit status. */
 static int print_formatted(struct cli *c, const json_t *v, const char *format)
 {
 	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);

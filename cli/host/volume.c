@@ -1,5 +1,5 @@
 /*
- * volume ls and create.
+ * `volume ls`, `volume create` and `volume rm`.
  */
 #include <string.h>
 
@@ -30,7 +30,7 @@ static const char *volume_text_of(const json_t *v, const char *name)
 
 static void volume_row_fill(json_t *row, const json_t *v)
 {
-	/* What docker knows of cluster volumes, and of sizes in `system df` alone. */
+	/* docker fills these only for cluster volumes or in `system df`. */
 	static const char *const unknown[] = {"Availability", "Group", "Links", "Size", "Status"};
 	static const char *const same[] = {"Driver", "Name", "Mountpoint", "Scope"};
 	struct strmap labels = {0};

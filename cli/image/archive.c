@@ -1,6 +1,8 @@
 /*
- * save and export: archives from the daemon, into a file that is there whole or not at all, or to
- * standard output.
+ * `save` and `export`.
+ *
+ * Both download an archive from the daemon to standard output or to a file. The file is renamed
+ * into place only when it is complete.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -13,8 +15,8 @@
 #include "cli/image/image.h"
 
 struct output {
-	const char *path; /* NULL: standard output */
-	char *part;       /* the file while it is not whole */
+	const char *path; /* NULL for standard output */
+	char *part;       /* temporary file, renamed to `path` on success */
 	int fd;
 };
 
@@ -23,7 +25,7 @@ static int output_take(const void *p, size_t len, void *data)
 	return file_write_fd(((struct output *)data)->fd, p, len);
 }
 
-/* What is no plain file is written to as it is: /dev/null, a pipe. */
+/* Opens the output. A special file, such as /dev/null or a pipe, is written directly. */
 static int output_open(struct output *o, struct err *e)
 {
 	struct stat st;

@@ -1,5 +1,5 @@
 /*
- * See credentials.h.
+ * Registry credentials. See credentials.h.
  */
 #include "cli/image/credentials.h"
 
@@ -15,7 +15,7 @@
 #include "cli/image/helper.h"
 #include "cli/image/image_name.h"
 
-#define TOKEN_USER "<token>" /* what helpers keep an identity token under */
+#define TOKEN_USER "<token>" /* the user name under which helpers store an identity token */
 
 static void burn(char **text)
 {
@@ -32,7 +32,7 @@ void credentials_done(struct credentials *c)
 	burn(&c->registry_token);
 }
 
-/* ---- The file ---- */
+/* ---- config.json ---- */
 
 struct config {
 	char *path;
@@ -55,7 +55,7 @@ static char *config_path(const struct cli *c)
 			   : xasprintf("%s/.docker/config.json", home && *home ? home : "/root");
 }
 
-/* An empty object where there is no file. */
+/* Reads config.json. A missing or empty file counts as an empty object. */
 static int config_read(const struct cli *c, struct config *ret, struct err *e)
 {
 	auto_buf text = BUF_SECRET(LIMIT_FILE_SMALL);
@@ -79,7 +79,7 @@ static int config_read(const struct cli *c, struct config *ret, struct err *e)
 
 static int config_write(const struct config *f, struct err *e)
 {
-	/* A link leads to where the file is kept. */
+	/* If the file is a symlink, replace its target, not the link. */
 	char *real = realpath(f->path, NULL);
 	auto_free char *path = real ? real : xstrdup(f->path);
 	auto_free char *folder = xstrndup(path, (size_t)(strrchr(path, '/') - path));
@@ -95,7 +95,7 @@ static int config_write(const struct config *f, struct err *e)
 	return rc;
 }
 
-/* Which helper keeps the logins of a server; NULL: the file does. */
+/* Returns the credential helper for `server`, or NULL if config.json holds the credentials. */
 static const char *helper_of(const struct config *f, const char *server)
 {
 	const char *own =
@@ -105,7 +105,7 @@ static const char *helper_of(const struct config *f, const char *server)
 	return own && *own ? own : all && *all ? all : NULL;
 }
 
-/* "https://host:5000/v1/" is how older clients wrote "host:5000". */
+/* Matches an "auths" key to a server. Old clients wrote "host:5000" as "https://host:5000/v1/". */
 static bool is_of_server(const char *key, const char *server)
 {
 	const char *host = strstr(key, "://");
@@ -121,7 +121,7 @@ static json_t *entry_of(const struct config *f, const char *server, const char *
 	json_t *auths = json_object_get(f->root, "auths"), *entry;
 	const char *key;
 
-	/* The key that a login writes wins over other spellings of it. */
+	/* Prefer the exact key, which is the one that `login` writes. */
 	entry = json_object_get(auths, server);
 	if (entry) {
 		*ret_key = server;
@@ -143,7 +143,7 @@ static char *member(const json_t *o, const char *name)
 	return text && *text ? xstrdup(text) : NULL;
 }
 
-/* ---- Getting ---- */
+/* ---- Lookup ---- */
 
 static void entry_read(const json_t *entry, struct credentials *ret)
 {
@@ -200,7 +200,7 @@ int credentials_get(const struct cli *c, const char *server, struct credentials 
 	return rc;
 }
 
-/* ---- Keeping ---- */
+/* ---- Storing and removing ---- */
 
 static int helper_put(const char *helper, const char *server, const struct credentials *what,
 		      struct err *e)
@@ -250,7 +250,7 @@ int credentials_put(const struct cli *c, const char *server, const struct creden
 		rc = helper_put(helper, server, what, e);
 	if (!json_is_object(json_object_get(f.root, "auths")))
 		(void)json_object_set_new(f.root, "auths", json_object());
-	/* That there is a login is noted in the file in any case, as docker has it. */
+	/* Like docker, add an entry even if a helper holds the credentials. */
 	(void)json_object_set_new(json_object_get(f.root, "auths"), server,
 				  helper ? json_object() : entry_make(what));
 	if (rc == 0)
@@ -287,7 +287,7 @@ int credentials_remove(const struct cli *c, const char *server, struct err *e)
 	return rc < 0 ? rc : found;
 }
 
-/* ---- For the daemon ---- */
+/* ---- The X-Registry-Auth header ---- */
 
 char *credentials_header(const struct cli *c, const char *server)
 {
@@ -308,7 +308,7 @@ char *credentials_header(const struct cli *c, const char *server)
 	text = json_dumps(root, JSON_COMPACT);
 	json_decref(root);
 	credentials_done(&known);
-	if (!text) /* it is no UTF-8 */
+	if (!text) /* invalid UTF-8 */
 		return NULL;
 	coded = base64_url_encode(text, strlen(text));
 	ret = xasprintf("X-Registry-Auth: %s", coded);

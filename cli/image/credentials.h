@@ -1,6 +1,9 @@
 /*
- * Logins to registries, where docker's own clients keep them: config.json in ~/.docker or in
- * $DOCKER_CONFIG, or the credential helper that it names. What else stands in that file stays.
+ * Registry credentials.
+ *
+ * They are stored where the docker CLI stores them: in config.json under ~/.docker or
+ * $DOCKER_CONFIG, or in the credential helper that this file names. The rest of the file is
+ * preserved.
  */
 #pragma once
 
@@ -10,27 +13,29 @@
 struct credentials {
 	char *username;
 	char *password;
-	char *identity_token; /* in place of the password */
+	char *identity_token; /* used instead of the password */
 	char *registry_token;
 };
+/* Wipes and frees the strings. */
 void credentials_done(struct credentials *c);
 
-/* What is kept for a server ("host:port", or HUB_SERVER); all NULL when there is nothing. */
+/* Gets the credentials for `server` ("host:port" or HUB_SERVER). Missing fields are NULL. */
 int credentials_get(const struct cli *c, const char *server, struct credentials *ret,
 		    struct err *e);
 /*
- * Keeps them. `ret_file` gets the path of the file when it holds them itself, readable for whoever
- * reads it; else NULL.
+ * Stores credentials. If they went unencrypted into config.json, `*ret_file` is its path, which the
+ * caller frees. If a helper took them, it is NULL.
  */
 int credentials_put(const struct cli *c, const char *server, const struct credentials *what,
 		    char **ret_file, struct err *e);
-/* 1 when something was there, else 0. */
+/* Removes credentials. Returns 1 if there were any, 0 if not, or -errno. */
 int credentials_remove(const struct cli *c, const char *server, struct err *e);
 
 /*
- * The line "X-Registry-Auth: ..." for a server; NULL when nothing is kept, or, with a warning, when
- * it cannot be read: much needs no login. Free with mem_burn().
+ * Returns the "X-Registry-Auth: ..." header for `server`, or NULL if there are no credentials.
+ * Unreadable credentials only cause a warning, because many images are public. Free the result with
+ * mem_burn().
  */
 char *credentials_header(const struct cli *c, const char *server);
-/* Sends the login for an image's registry along with the next call. */
+/* Attaches the credentials for the image's registry to the next call_send(). */
 void credentials_bring(struct cli *c, const char *image);

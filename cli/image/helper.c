@@ -1,5 +1,5 @@
 /*
- * See helper.h.
+ * Docker credential helpers. See helper.h.
  */
 #include "cli/image/helper.h"
 
@@ -13,11 +13,11 @@
 #include "base/file.h"
 #include "base/mem.h"
 
-#define NOT_FOUND "credentials not found" /* in the words that all helpers have for it */
+#define NOT_FOUND "credentials not found" /* all helpers use this wording */
 
 extern char **environ;
 
-/* A file in memory with the text, to be read from its start. */
+/* Returns a memfd that contains `text`, positioned at its start. */
 static int input_make(const char *text, struct err *e)
 {
 	int fd = memfd_create("credentials", MFD_CLOEXEC);
@@ -29,7 +29,7 @@ static int input_make(const char *text, struct err *e)
 	return fd;
 }
 
-/* Secrets do not stay in memory that others get. */
+/* Wipes the memfd, so that no secret remains in freed pages. */
 static void input_burn(int fd, size_t n)
 {
 	void *p = n ? mmap(NULL, n, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0) : MAP_FAILED;
@@ -54,12 +54,12 @@ static int helper_spawn(const char *program, const char *what, int in, int out, 
 	return -rc;
 }
 
-/* Its whole answer, and how it ended. */
+/* Reads the helper's output, reaps it and maps its exit status to an errno. */
 static int helper_hear(pid_t pid, int *out, struct buf *ret)
 {
 	int rc = file_read_fd(*out, ret), status = 0;
 
-	fd_close_at(out); /* who has more to say than that is not waited for */
+	fd_close_at(out); /* close first, or a helper with too much output would block forever */
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
 	if (rc < 0)

@@ -1,12 +1,17 @@
 /*
- * Docker's credential helpers: programs docker-credential-NAME that keep logins in a safer place
- * than a file. They are asked by "get", "store" or "erase" and one text.
+ * Docker credential helpers.
+ *
+ * A helper is an executable named docker-credential-NAME that stores credentials more safely than a
+ * plain file. It takes "get", "store" or "erase" as its argument and reads its input from stdin.
  */
 #pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
 
-/* -ENOENT when it has no such login; what it answers is added to `ret`. */
+/*
+ * Runs the helper `name` with the action `what` and appends its output to `ret`. Returns -ENOENT if
+ * it has no such credentials.
+ */
 int helper_request(const char *name, const char *what, const char *input, struct buf *ret,
 		   struct err *e);

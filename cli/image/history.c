@@ -1,5 +1,5 @@
 /*
- * history: the steps in which an image came about.
+ * `history`: the build steps of an image.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -46,7 +46,7 @@ static const struct field steps_view_fields[] = {
 #undef T
 static TABLE_DEFINE(steps_view, steps_view_fields, .transparent = true);
 
-/* RFC 3339 without a fraction. */
+/* Formats a time as RFC 3339 without fractional seconds. */
 static void created_at(int64_t seconds, char ret[TEXT_SHORT])
 {
 	char *dot;

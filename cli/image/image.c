@@ -1,5 +1,5 @@
 /*
- * images: the list of them.
+ * `images`: the list of local images.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -21,7 +21,7 @@ static const struct column columns[] = {
 	{"VirtualSize", "SIZE", false},
 };
 
-/* "name:tag" in two; the name's registry may have a port. */
+/* Splits "name:tag". A colon before a slash belongs to the registry's port. */
 static void reference_split(const char *ref, char **ret_name, char **ret_tag)
 {
 	const char *colon = strrchr(ref, ':');
@@ -93,7 +93,7 @@ static int images_get(struct cli *c, const struct flags *f, struct list_image_vi
 	path_add(&path, "/images/json");
 	if (flag_true(f, "all"))
 		path_query(&path, "all", "1");
-	/* It takes the daemon longer. */
+	/* Shared sizes are slow to compute, so request them only if they are printed. */
 	if (format && (strstr(format, ".SharedSize") || strstr(format, ".UniqueSize")))
 		path_query(&path, "shared-size", "1");
 	rc = path_filters(&path, flag_list(f, "filter"), ref ? "reference" : NULL, ref, e);

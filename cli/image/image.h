@@ -1,5 +1,5 @@
 /*
- * What the images' commands share, and a row of `images`, which `system df` prints as well.
+ * Helpers shared by the image commands and `system df`.
  */
 #pragma once
 
@@ -9,9 +9,9 @@
 #include "cli/views.h"
 
 /*
- * Adds the query value "platform" for "linux/arm64/v8", which the API takes as an object; NULL:
- * none.
+ * Converts a platform such as "linux/arm64/v8" to the JSON object that the API expects and appends
+ * it as the query parameter "platform". Does nothing if `text` is NULL or empty.
  */
 void platform_add(struct buf *path, const char *text);
-/* `ref` is the name that is shown, or "<none>"; `whole`: nothing is cut. */
+/* Fills a row of `images`. `ref` is the name to show, or "<none>". `whole` disables truncation. */
 void image_row(json_t *row, const struct image_view *v, const char *ref, bool whole);

@@ -1,5 +1,5 @@
 /*
- * See image_name.h.
+ * Splitting image references. See image_name.h.
  */
 #include "cli/image/image_name.h"
 
@@ -9,7 +9,7 @@
 
 #define HUB "docker.io"
 
-/* Whether the first part of a name is a registry, and no folder of Docker Hub. */
+/* Returns true if the first `n` bytes are a registry host rather than a Docker Hub namespace. */
 static bool is_registry(const char *name, size_t n)
 {
 	return name[n] == '/' && (memchr(name, '.', n) || memchr(name, ':', n) ||

@@ -1,12 +1,12 @@
 /*
- * tag and rmi: the names of images.
+ * `tag` and `rmi`.
  */
 #include <string.h>
 
 #include "base/mem.h"
 #include "cli/call.h"
 
-/* "host:5000/name:tag": the colon behind the last slash begins the tag. */
+/* In "host:5000/name:tag", the tag starts at the colon after the last slash. */
 int cli_tag(struct cli *c, const struct flags *f)
 {
 	auto_free char *repo = xstrdup(f->args[1]);

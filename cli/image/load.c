@@ -1,5 +1,5 @@
 /*
- * load and import: archives for the daemon.
+ * `load` and `import`: streaming archives to the daemon.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -16,12 +16,12 @@
 #define CLEAR_LINE "\033[K"
 #define SHOW_EACH_MS 200
 
-/* An archive on its way, and what a terminal shows of it meanwhile. */
+/* An upload and its progress display. */
 struct sending {
 	int fd;
-	FILE *terminal; /* NULL: there is none */
+	FILE *terminal; /* NULL if progress is not shown */
 	uint64_t sent;
-	int64_t total; /* 0: unknown */
+	int64_t total; /* 0 if unknown */
 	int64_t shown_ns;
 };
 
@@ -83,7 +83,7 @@ static const struct field load_line_fields[] = {
 #undef T
 static TABLE_DEFINE(load_line, load_line_fields);
 
-/* The answer is a JSON object a line; after the first byte errors are in it. */
+/* Prints a response of JSON lines. Once the body has begun, errors arrive in it too. */
 static int load_lines(struct cli *c, struct buf *body, struct err *e)
 {
 	char *save = NULL;
@@ -129,7 +129,7 @@ void platform_add(struct buf *path, const char *text)
 	json_decref(v);
 }
 
-/* Sends the archive `input` (NULL: standard input) and prints what the daemon says. */
+/* Uploads the archive `input` (NULL for standard input) and prints the daemon's messages. */
 static int archive_send(struct cli *c, const char *path, const char *input, bool quiet,
 			struct err *e)
 {
@@ -173,7 +173,7 @@ int cli_load(struct cli *c, const struct flags *f)
 	return 0;
 }
 
-/* What begins so the daemon would have to fetch; it says what to do instead. */
+/* URLs are passed on to the daemon, which rejects them and suggests an alternative. */
 static bool is_url(const char *source)
 {
 	return strncmp(source, "http://", 7) == 0 || strncmp(source, "https://", 8) == 0 ||

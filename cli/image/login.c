@@ -1,5 +1,5 @@
 /*
- * login and logout.
+ * `login` and `logout`.
  */
 #include <signal.h>
 #include <string.h>
@@ -40,7 +40,7 @@ static const struct field login_answer_fields[] = {
 #undef T
 static TABLE_DEFINE(login_answer, login_answer_fields);
 
-/* "https://host:5000/v1/" and "host:5000" are one registry. */
+/* Returns the registry's credentials key: "https://host:5000/v1/" becomes "host:5000". */
 static char *server_of(const struct flags *f)
 {
 	const char *text = f->n_args ? f->args[0] : "", *host = strstr(text, "://");
@@ -53,7 +53,7 @@ static char *server_of(const struct flags *f)
 	return TAKE_PTR(name);
 }
 
-/* ---- Asking ---- */
+/* ---- Prompting ---- */
 
 static struct termios before_prompt;
 
@@ -63,7 +63,7 @@ static void on_interrupt(int number)
 	_exit(128 + number);
 }
 
-/* A line of the standard input, without its end. */
+/* Reads a line from standard input, without its line ending. */
 static char *line_read(void)
 {
 	struct buf line = BUF_SECRET(LIMIT_FILE_SMALL);
@@ -76,7 +76,7 @@ static char *line_read(void)
 	return buf_take(&line);
 }
 
-/* What is typed is not shown. */
+/* Prompts for a password with echo turned off. */
 static char *password_prompt(struct cli *c)
 {
 	struct sigaction action = {.sa_handler = on_interrupt}, before;
@@ -114,7 +114,7 @@ static int prompt(struct cli *c, struct credentials *ret, struct err *e)
 	return *ret->password ? 0 : err_set(e, -EINVAL, "Error: Password Required");
 }
 
-/* All of the standard input but for the end of its line. */
+/* Reads the password from the first line of standard input. */
 static int password_from_input(struct credentials *ret, struct err *e)
 {
 	if (!ret->username)
@@ -163,7 +163,7 @@ static int login_try(struct cli *c, const char *server, struct credentials *who,
 	buf_done(&json);
 	if (rc < 0)
 		return rc;
-	if (answer.identity_token && *answer.identity_token) { /* in place of the password */
+	if (answer.identity_token && *answer.identity_token) { /* replaces the password */
 		who->identity_token = TAKE_PTR(answer.identity_token);
 		if (who->password)
 			mem_burn(who->password, strlen(who->password));
@@ -174,7 +174,7 @@ static int login_try(struct cli *c, const char *server, struct credentials *who,
 	return 0;
 }
 
-/* Whoever names nobody may be known already. */
+/* Tries the stored credentials. Used when neither a user name nor a password was given. */
 static bool login_known(struct cli *c, const char *server)
 {
 	struct credentials known = {0};

@@ -1,5 +1,5 @@
 /*
- * pull.
+ * `pull`. See pull.h.
  */
 #include "cli/image/pull.h"
 
@@ -10,7 +10,7 @@
 
 #define TAG_DEFAULT "latest"
 
-/* `tag` NULL: all of them. */
+/* Pulls `tag`, or all tags if it is NULL. */
 static int pull(struct cli *c, const struct image_name *name, const char *tag, const char *platform,
 		FILE *out, struct err *e)
 {

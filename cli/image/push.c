@@ -1,5 +1,5 @@
 /*
- * push.
+ * `push`: uploading an image to its registry.
  */
 #include "base/mem.h"
 #include "cli/call.h"

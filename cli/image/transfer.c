@@ -1,5 +1,5 @@
 /*
- * See transfer.h.
+ * Progress display for pulls and pushes. See transfer.h.
  */
 #include "cli/image/transfer.h"
 
@@ -14,7 +14,7 @@
 #include "cli/text.h"
 
 #define COLUMNS 80
-#define BAR_FROM 110 /* columns from which on there is room for a bar */
+#define BAR_FROM 110 /* the progress bar needs a terminal wider than this */
 
 struct transfer_count {
 	int64_t current;
@@ -32,7 +32,7 @@ struct transfer_line {
 	char *status;
 	char *id;
 	char *progress;
-	struct transfer_count *count; /* there, be it empty, for what belongs to a layer */
+	struct transfer_count *count; /* set, possibly empty, on lines about a layer */
 	char *error;
 };
 #define T struct transfer_line
@@ -62,7 +62,7 @@ void transfer_done(struct transfer *t)
 	buf_done(&t->line);
 }
 
-/* The line of that id, from the first; a new one at the end if there is none yet. */
+/* Returns the index of the line for `id`, adding a line at the bottom if there is none. */
 static size_t place_of(struct transfer *t, const char *id)
 {
 	for (size_t i = 0; i < t->ids.n; i++)
@@ -88,7 +88,7 @@ static void paint(struct transfer *t, const struct transfer_line *l, const char 
 		text = xasprintf("%s: %s %s", id, status, l->progress);
 	else
 		text = xasprintf("%s: %s %8s/%s", id, status, done, total);
-	cut = text_cut(text, t->columns - 1); /* a line that wraps would move the others */
+	cut = text_cut(text, t->columns - 1); /* a wrapped line would shift the others */
 	(void)fprintf(t->out, "\033[%zuA\r\033[K%s\033[%zuB\r", up, cut, up);
 	(void)fflush(t->out);
 }
@@ -103,7 +103,7 @@ static void show(struct transfer *t, const struct transfer_line *l)
 		paint(t, l, status, id);
 		return;
 	}
-	strs_done(&t->ids); /* what comes now belongs to others */
+	strs_done(&t->ids); /* the lines above can no longer be redrawn */
 	if (!counts && l->status)
 		(void)fprintf(t->out, "%s%s%s\n", id, *id ? ": " : "", status);
 }
@@ -138,7 +138,7 @@ int transfer_take(const void *p, size_t n, void *transfer)
 		line_take(t, t->line.p, length);
 		buf_shift(&t->line, length + 1);
 	}
-	return 0; /* to its end, so that the connection can be used again */
+	return 0; /* drain the response, so that the connection can be reused */
 }
 
 int transfer_call(struct cli *c, const char *path, const char *server, FILE *out, struct err *e)

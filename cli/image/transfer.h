@@ -1,7 +1,9 @@
 /*
- * Images on their way to or from a registry: what the daemon tells of it, a JSON object a line, and
- * how docker's client shows that. On a terminal each layer has a line, which is painted over as it
- * goes on; elsewhere only what is final is printed.
+ * Progress display for pulls and pushes.
+ *
+ * The daemon reports progress as JSON lines, which are shown as the docker CLI shows them. On a
+ * terminal, each layer has a line that is redrawn in place. Otherwise, status lines are printed and
+ * byte counts are skipped.
  */
 #pragma once
 
@@ -10,22 +12,22 @@
 #include "cli/cli.h"
 
 struct transfer {
-	FILE *out;        /* NULL: nothing is shown */
-	unsigned columns; /* of the terminal; 0: there is none */
-	struct strs ids;  /* of the lines that can be painted over, from the first */
-	struct buf line;  /* the beginning of the next one */
-	struct err *e;    /* gets the failure that is told */
+	FILE *out;        /* NULL to print nothing */
+	unsigned columns; /* terminal width; 0 if `out` is not a terminal */
+	struct strs ids;  /* IDs of the lines that can be redrawn, top first */
+	struct buf line;  /* incomplete input line */
+	struct err *e;    /* receives an error that is reported in the stream */
 	int rc;
 };
 
-/* `out` NULL: quiet. */
+/* Initialises `t`. Pass NULL as `out` to print nothing. */
 void transfer_init(struct transfer *t, FILE *out, struct err *e);
 void transfer_done(struct transfer *t);
-/* The next bytes of the answer; an http_call's sink. */
+/* Consumes the next bytes of the response. This is a sink for `struct http_call`. */
 int transfer_take(const void *p, size_t n, void *transfer);
 
 /*
- * POSTs to a path that answers so, with the login that is kept for `server`. A failure within the
- * answer is one of the call.
+ * POSTs to `path` with the credentials for `server` and displays the progress. An error in the
+ * stream fails the call.
  */
 int transfer_call(struct cli *c, const char *path, const char *server, FILE *out, struct err *e);
