@@ -36,8 +36,8 @@ static int attached_hijack(struct attached *a, const char *path, const struct bu
 		return rc;
 	rc = call_refusal(&answer, e);
 	if (rc == 0 && *ret_fd < 0)
-		rc = err_set(e, -EPROTO, "the daemon answered %s with status %d", path,
-			     answer.status);
+		rc = err_set(e, -EPROTO, "the daemon responded to %s with unexpected status %d",
+			     path, answer.status);
 	if (rc == 0)
 		buf_add(early, buf_text(&answer.body), answer.body.len);
 	http_answer_done(&answer);
@@ -59,7 +59,7 @@ static int streams_begin(struct attached *a, const struct buf *early, struct err
 	int rc = demux_take(&a->demux, buf_text(early), early->len, e);
 
 	if (rc == 0 && fcntl(a->fd, F_SETFL, O_NONBLOCK) < 0)
-		rc = err_sys(e, "cannot prepare the connection");
+		rc = err_sys(e, "cannot make the connection non-blocking");
 	return rc;
 }
 
@@ -154,11 +154,12 @@ static int wait_take(struct attached *a, struct err *e)
 		return 0;
 	if (n <= 0)
 		return err_set(e, -ECONNRESET,
-			       "the connection to the daemon is lost; the container %.12s may run "
-			       "on: see \"shoal ps -a\"",
+			       "lost the connection to the daemon; container %.12s may still be "
+			       "running: see \"shoal ps -a\"",
 			       a->id);
 	if (buf_add(&a->answer, bytes, (size_t)n) < 0)
-		return err_set(e, -EMSGSIZE, "the daemon's answer to wait is too large");
+		return err_set(e, -EMSGSIZE,
+			       "the daemon's response to the wait request is too large");
 	if (attached_answer_read(a, &whole, e) < 0)
 		return e->code;
 	if (whole)

@@ -41,8 +41,8 @@ static int option_take(const char *key, const char *value, void *data, struct er
 		label_put(&s->driver_opts, value);
 	else if (strcmp(key, "gw-priority") != 0)
 		return err_set(e, -EINVAL,
-			       "invalid field %s: there are name, alias, ip, ip6, mac-address, "
-			       "link-local-ip, driver-opt and gw-priority",
+			       "invalid field %s: valid fields are name, alias, ip, ip6, "
+			       "mac-address, link-local-ip, driver-opt and gw-priority",
 			       key);
 	else
 		s->gw_priority = strtol(value, &end, 10);
@@ -100,7 +100,7 @@ static int network_add(const struct flags *f, const char *text, bool first,
 		ret->host.network_mode = xstrdup(name);
 	else if (rc == 0 && (strcmp(name, ret->host.network_mode) == 0 ||
 			     MAP_GET(&ret->networking.endpoints, name)))
-		rc = err_set(e, -EINVAL, "network %s is named twice", name);
+		rc = err_set(e, -EINVAL, "network %s is specified more than once", name);
 	if (rc == 0 && (!first || has_settings(&s))) {
 		*MAP_PUT(&ret->networking.endpoints, name) = s;
 		return 0;

@@ -22,7 +22,8 @@ static int wait_one(struct cli *c, const char *name, struct err *e)
 	v = json_loadb(buf_text(&answer.body), answer.body.len, 0, NULL);
 	why = json_object_get(json_object_get(v, "Error"), "Message");
 	if (!v)
-		rc = err_set(e, -EPROTO, "cannot read the daemon's answer to wait for %s", name);
+		rc = err_set(e, -EPROTO,
+			     "cannot parse the daemon's response to the wait request for %s", name);
 	else if (json_string_length(why))
 		rc = err_set(e, -EREMOTEIO, "%s", json_string_value(why));
 	else

@@ -20,7 +20,7 @@ static int demux_head_check(const struct demux *d, struct err *e)
 {
 	if (d->head[0] > STREAM_SYSTEM || d->head[1] || d->head[2] || d->head[3])
 		return err_set(e, -EPROTO,
-			       "the daemon sent something else than a container's output");
+			       "the daemon sent an invalid frame in the container's output");
 	return 0;
 }
 

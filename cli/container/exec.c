@@ -70,9 +70,8 @@ static int exec_create_in(struct cli *c, enum place place, const char *name,
 	path_add(&path, place == IN_TASK ? "/tasks/%/exec" : "/containers/%/exec", name);
 	if (rc == 0)
 		rc = call_read(c, "POST", buf_text(&path), &body, &id_view_table, ret, e);
-	return rc == 0 && !ret->id
-		       ? err_set(e, -EPROTO, "the daemon's answer has no id of the process")
-		       : rc;
+	return rc == 0 && !ret->id ? err_set(e, -EPROTO, "the daemon's response has no exec ID")
+				   : rc;
 }
 
 /* Creates the exec. Tries a local container first, then a task if `name` could be SERVICE.SLOT. */
@@ -86,8 +85,10 @@ static int exec_create(struct cli *c, enum place place, const char *name,
 		return rc;
 	rc = exec_create_in(c, IN_TASK, name, config, ret, &other);
 	if (rc < 0)
-		(void)err_set(e, rc, "no container %.100s on this host, and as a task: %.350s",
-			      name, err_text(&other));
+		(void)err_set(
+			e, rc,
+			"no container %.100s on this host; trying it as a task failed: %.350s",
+			name, err_text(&other));
 	return rc;
 }
 
@@ -119,8 +120,8 @@ static int exit_status(struct cli *c, const char *id, int *ret, struct err *e)
 		*ret = CODE_LOST;
 	else if (rc == 0 && !ended.exit_code)
 		rc = err_set(e, -ECONNRESET,
-			     "the connection to the process is lost; it may run on: see \"shoal "
-			     "top\"");
+			     "lost the connection to the process; it may still be running: see "
+			     "\"shoal top\"");
 	else if (rc == 0)
 		*ret = (int)*ended.exit_code;
 	table_done(&ended_view_table, &ended);

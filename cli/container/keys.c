@@ -42,7 +42,8 @@ int keys_parse(const char *text, struct keys *ret, struct err *e)
 			continue;
 		keys_done(ret);
 		return err_set(e, -EINVAL,
-			       "invalid detach keys (%s): they must be like ctrl-p,ctrl-q or a",
+			       "invalid detach keys (%s): expected a single key or a sequence such "
+			       "as ctrl-p,ctrl-q",
 			       text);
 	}
 	return 0;

@@ -173,7 +173,7 @@ static int event_take(const void *p, size_t n, void *data)
 		int rc = event ? event_print(s, event) : 0;
 
 		if (!event && len > 0)
-			rc = err_set(&s->e, -EPROTO, "cannot read an event that the daemon sent");
+			rc = err_set(&s->e, -EPROTO, "cannot parse an event from the daemon");
 		json_decref(event);
 		if (rc < 0)
 			return rc;

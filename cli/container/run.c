@@ -132,7 +132,7 @@ static int run_create(struct cli *c, const struct flags *f, bool attached, struc
 		return rc;
 	rc = create_pulled(c, f, &body, ret, e);
 	if (rc == 0 && !ret->id)
-		rc = err_set(e, -EPROTO, "the daemon's answer has no id of the container");
+		rc = err_set(e, -EPROTO, "the daemon's response has no container ID");
 	if (rc < 0) {
 		(void)id_file_write(id_path, fd, NULL, NULL);
 		return rc;

@@ -39,8 +39,9 @@ static void terminal_restore(void)
 
 static void signals_leave(int number)
 {
-	static const char text[] = "\ngot 3 SIGTERM/SIGINTs, forcefully exiting; the container "
-				   "may run on\n";
+	static const char text[] =
+		"\n"
+		"got 3 SIGTERM/SIGINTs, forcefully exiting; the container may still be running\n";
 
 	terminal_restore();
 	if (!now.pass)
@@ -87,7 +88,7 @@ int signals_open(const struct signals_request *w, int *ret_fd, struct err *e)
 	size_t n = w->pass ? ARRAY_LEN(passed) : ARRAY_LEN(ending);
 
 	if (pipe2(now.pipe, O_CLOEXEC | O_NONBLOCK) < 0)
-		return err_sys(e, "cannot prepare for signals");
+		return err_sys(e, "cannot create the signal pipe");
 	now.pass = w->pass;
 	now.asked = 0;
 	sigemptyset(&now.taken);

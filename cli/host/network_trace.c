@@ -12,7 +12,7 @@ static const struct {
 	const char *words;
 	int status;
 } verdicts[] = {
-	[TRACE_UNKNOWN] = {"cannot be tried", 2},
+	[TRACE_UNKNOWN] = {"cannot be tested", 2},
 	[TRACE_REACHABLE] = {"is reachable", 0},
 	[TRACE_PARTLY] = {"is only partly reachable", 1},
 	[TRACE_UNREACHABLE] = {"is not reachable", 1},
@@ -46,7 +46,7 @@ int cli_network_trace(struct cli *c, const struct flags *f)
 	int status;
 
 	if (format && !json && strcmp(format, "table") != 0) {
-		(void)err_set(&e, -EINVAL, "--format is table or json, not \"%s\"", format);
+		(void)err_set(&e, -EINVAL, "--format must be table or json, not \"%s\"", format);
 		return cli_fail(c, &e);
 	}
 	path_add(&path, "/networks/trace");

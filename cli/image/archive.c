@@ -50,7 +50,7 @@ static int output_close(struct output *o, int rc, struct err *e)
 	if (o->fd >= 0 && close(o->fd) < 0 && rc == 0)
 		rc = err_sys(e, "cannot write %s", o->path ? o->path : "standard output");
 	if (o->part && rc == 0 && rename(o->part, o->path) < 0)
-		rc = err_sys(e, "cannot make the file %s", o->path);
+		rc = err_sys(e, "cannot create %s", o->path);
 	if (o->part && o->fd >= 0 && rc < 0)
 		(void)unlink(o->part);
 	free(o->part);

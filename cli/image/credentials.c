@@ -71,7 +71,7 @@ static int config_read(const struct cli *c, struct config *ret, struct err *e)
 	if (json_is_object(ret->root))
 		return 0;
 	rc = rc < 0 ? err_code(e, rc, "cannot read %s", ret->path)
-		    : err_set(e, -EINVAL, "%s is no JSON object: mend it, or move it away",
+		    : err_set(e, -EINVAL, "%s is not a JSON object; fix the file or move it aside",
 			      ret->path);
 	config_done(ret);
 	return rc;
@@ -212,7 +212,7 @@ static int helper_put(const char *helper, const char *server, const struct crede
 				 token ? what->identity_token : str_or_empty(what->password));
 	char *text = json_dumps(root, JSON_COMPACT);
 	int rc = text ? helper_request(helper, "store", text, &answer, e)
-		      : err_set(e, -EINVAL, "a login must be UTF-8");
+		      : err_set(e, -EINVAL, "credentials must be valid UTF-8");
 
 	burn(&text);
 	json_decref(root);
@@ -297,7 +297,8 @@ char *credentials_header(const struct cli *c, const char *server)
 	char *text, *coded, *ret;
 
 	if (credentials_get(c, server, &known, &e) < 0) {
-		(void)fprintf(c->err, "WARNING: going on without a login: %s\n", err_text(&e));
+		(void)fprintf(c->err, "WARNING: continuing without registry credentials: %s\n",
+			      err_text(&e));
 		return NULL;
 	}
 	if (!known.username && !known.identity_token && !known.registry_token)

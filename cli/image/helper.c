@@ -24,7 +24,7 @@ static int input_make(const char *text, struct err *e)
 
 	if (fd < 0 || file_write_fd(fd, text, strlen(text)) < 0 || lseek(fd, 0, SEEK_SET) < 0) {
 		fd_close_at(&fd);
-		return err_sys(e, "cannot hand over a login");
+		return err_sys(e, "cannot pass input to the credential helper");
 	}
 	return fd;
 }
@@ -78,12 +78,13 @@ int helper_request(const char *name, const char *what, const char *input, struct
 	if (in < 0)
 		return in;
 	if (pipe2(out, O_CLOEXEC) < 0)
-		return err_sys(e, "cannot ask %s", program);
+		return err_sys(e, "cannot create a pipe for %s", program);
 	rc = helper_spawn(program, what, in, out[1], &pid);
 	fd_close_at(&out[1]);
 	if (rc < 0) {
 		fd_close_at(&out[0]);
-		rc = err_set(e, -ENOEXEC, "cannot run %s, which docker's config.json names: %s",
+		rc = err_set(e, -ENOEXEC,
+			     "cannot run %s, the credential helper set in docker's config.json: %s",
 			     program, strerror(-rc));
 	} else {
 		rc = helper_hear(pid, &out[0], ret);

@@ -48,7 +48,8 @@ static ssize_t load_source(void *p, size_t len, void *data)
 	s->sent += n > 0 ? (size_t)n : 0;
 	sending_show(s);
 	if (n == 0 && s->terminal)
-		(void)fprintf(s->terminal, "\r" CLEAR_LINE "Sent; the daemon unpacks it");
+		(void)fprintf(s->terminal,
+			      "\r" CLEAR_LINE "Sent; waiting for the daemon to unpack it");
 	return n < 0 ? -errno : n;
 }
 

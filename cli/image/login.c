@@ -120,7 +120,7 @@ static int password_from_input(struct credentials *ret, struct err *e)
 	if (!ret->username)
 		return err_set(e, -EINVAL, "Must provide --username with --password-stdin");
 	ret->password = line_read();
-	return *ret->password ? 0 : err_set(e, -EINVAL, "the standard input has no password");
+	return *ret->password ? 0 : err_set(e, -EINVAL, "the password on standard input is empty");
 }
 
 static int credentials_of_flags(struct cli *c, const struct flags *f, struct credentials *ret,
@@ -204,7 +204,7 @@ static int login_new(struct cli *c, const char *server, struct credentials *who,
 	if (file)
 		(void)fprintf(c->err,
 			      "WARNING! Your credentials are stored unencrypted in '%s'.\n"
-			      "Name a credential helper there to keep them elsewhere: "
+			      "Configure a credential helper in that file to store them securely: "
 			      "{\"credsStore\": \"pass\"}\n",
 			      file);
 	return rc;

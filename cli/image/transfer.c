@@ -115,8 +115,7 @@ static void line_take(struct transfer *t, const char *text, size_t n)
 	if (strspn(text, " \r\t") >= n)
 		return;
 	if (json_read(&transfer_line_table, text, n, &l, NULL) < 0)
-		t->rc = err_set(t->e, -EBADMSG,
-				"the daemon tells of it in no words that are known");
+		t->rc = err_set(t->e, -EBADMSG, "cannot parse a progress message from the daemon");
 	else if (l.error)
 		t->rc = err_set(t->e, -EREMOTEIO, "%s", l.error);
 	else if (t->out)
@@ -130,7 +129,7 @@ int transfer_take(const void *p, size_t n, void *transfer)
 	char *end;
 
 	if (buf_add(&t->line, p, n) < 0)
-		return err_set(t->e, -EMSGSIZE, "the daemon sends a line without an end");
+		return err_set(t->e, -EMSGSIZE, "a progress message from the daemon is too long");
 	while (t->rc == 0 && t->line.len && (end = memchr(t->line.p, '\n', t->line.len))) {
 		size_t length = (size_t)(end - t->line.p);
 
