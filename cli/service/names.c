@@ -1,5 +1,5 @@
 /*
- * See names.h.
+ * A cache of service and node names. See names.h.
  */
 #include "cli/service/names.h"
 

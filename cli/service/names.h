@@ -1,6 +1,5 @@
 /*
- * What ids of services and nodes are shown as, asked for once each. Used by the commands that show
- * tasks.
+ * A cache that resolves service and node IDs to names, for the commands that show tasks.
  */
 #pragma once
 
@@ -13,7 +12,7 @@ struct names {
 	bool off; /* --no-resolve */
 };
 
-/* The name, or the id where there is none. Lives as long as `n`. */
+/* These return the name, or the ID if it cannot be resolved. `n` owns the name. */
 const char *names_service(struct names *n, const char *id);
 const char *names_node(struct names *n, const char *id);
 void names_done(struct names *n);

@@ -1,5 +1,5 @@
 /*
- * service plan, and how every plan is shown. See plan.h.
+ * `service plan`, and the output of all plans. See plan.h.
  */
 #include "cli/service/plan.h"
 

@@ -1,12 +1,14 @@
 /*
- * Plans: what an update or a deploy would do, as the daemon has worked it out, and the index by
- * which it is done only if that still holds. Used by `service plan` and `stack plan`.
+ * Output of `service plan` and `stack plan`.
+ *
+ * A plan is the daemon's prediction of what an update or deploy would do. It includes an index,
+ * which --check-index takes to apply the change only if the plan is still valid.
  */
 #pragma once
 
 #include "base/buf.h"
 #include "cli/cli.h"
 
-/* Asks for the plan and prints it; `apply` is the command that would carry it out. */
+/* POSTs `body` to `path` and prints the plan. `apply` is the command to suggest for applying it. */
 int plan_show(struct cli *c, const struct flags *f, const char *path, const struct buf *body,
 	      const char *apply, struct err *e);

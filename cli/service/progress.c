@@ -1,5 +1,5 @@
 /*
- * The pure half of convergence. See progress.h; the loop is in progress_watch.c.
+ * Evaluating a service's convergence. See progress.h; the polling loop is in progress_watch.c.
  */
 #include "cli/service/progress.h"
 
@@ -23,18 +23,18 @@ static void progress_line_add(struct progress *p, const char *fmt, ...)
 	va_start(args, fmt);
 	(void)buf_vaddf(&b, fmt, args);
 	va_end(args);
-	plain = text_plain(buf_text(&b), ""); /* a task's error is others' text */
+	plain = text_plain(buf_text(&b), ""); /* task errors are untrusted text */
 	strs_add(&p->lines, plain);
 }
 
-/* Whether the task is one that should run: of a job, in the iteration that runs now. */
+/* Returns true if the task should run. For a job, it must belong to the current iteration. */
 static bool progress_is_wanted(const struct progress *p, const struct task_view *t)
 {
 	return t->desired <= TASK_COMPLETE &&
 	       (t->iteration ? t->iteration->index : 0) == p->iteration;
 }
 
-/* By slot; among those without one by node. */
+/* Orders tasks by slot, then by node. */
 static int by_place(const void *pa, const void *pb)
 {
 	const struct task_view *a = *(const struct task_view *const *)pa,
@@ -51,7 +51,7 @@ static bool same_place(const struct progress *p, const struct task_view *a,
 	return p->global ? by_place(&a, &b) == 0 : a->slot == b->slot;
 }
 
-/* The task that stands for its place: the newest. */
+/* Stores the newest wanted task of each slot (each node, if global) in `ret`. Returns the count. */
 static size_t progress_places_of(const struct progress *p, const struct list_task_view *tasks,
 				 const struct task_view **ret)
 {
@@ -81,7 +81,7 @@ static void slot_line(struct progress *p, size_t i, const struct task_view *t)
 				  task_state_name(t->status.state));
 }
 
-/* What an update says of itself: whether it has ended otherwise than was asked for. */
+/* Returns true and sets `failure` if the update was paused or rolled back unrequested. */
 static bool update_failed(struct progress *p, const struct update_status *u)
 {
 	static const char *const ends[] = {[UPDATE_PAUSED] = "update paused",
@@ -102,14 +102,14 @@ static bool update_has_ended(const struct update_status *u)
 	return u && (u->state == UPDATE_COMPLETED || u->state == UPDATE_ROLLBACK_COMPLETED);
 }
 
-/* What it says while it goes on, which is gone once it has ended. */
+/* Adds the status line of an update or rollback that is in progress. */
 static void update_line(struct progress *p, const struct update_status *u)
 {
 	progress_line_add(p, "%s: %s", u->state == UPDATE_UPDATING ? "update" : "rollback",
 			  str_or_empty(u->message));
 }
 
-/* What counts for the task to be where it should: running on a node that is there, or completed. */
+/* Returns true if the task is running on a live node or, for a job, has completed. */
 static bool is_done(const struct progress *p, const struct task_view *t, progress_node_fn active,
 		    void *data)
 {
@@ -139,7 +139,7 @@ static bool tasks_take(struct progress *p, const struct list_task_view *tasks,
 	for (size_t i = 0; p->wanted <= PROGRESS_BARS && i < MIN_OF(n, p->wanted); i++)
 		slot_line(p, i, places[i]);
 	if (p->global && n == 0)
-		return false; /* the managers have not got to it yet, or no node fits */
+		return false; /* no tasks have been created yet, or no node is eligible */
 	return p->running == p->wanted && n == p->wanted;
 }
 
@@ -166,7 +166,7 @@ static enum progress_step step_take(struct progress *p, const struct service_vie
 			progress_line_add(p, "verify: Detected task failure");
 		return PROGRESS_WAIT;
 	}
-	if (update_is_under_way(u)) /* the updater watches the tasks itself */
+	if (update_is_under_way(u)) /* the updater monitors the tasks itself */
 		return PROGRESS_WAIT;
 	if (p->job) {
 		progress_line_add(p, "job complete");
@@ -185,7 +185,7 @@ static enum progress_step step_take(struct progress *p, const struct service_vie
 	return PROGRESS_WAIT;
 }
 
-/* A job that runs moves, though it shows nothing of it; so does a service that is verified. */
+/* A running job and a service being verified make progress even if their lines do not change. */
 static bool moves_by_itself(const struct progress *p, const struct list_task_view *tasks)
 {
 	if (p->converged_at)
@@ -196,7 +196,7 @@ static bool moves_by_itself(const struct progress *p, const struct list_task_vie
 	return false;
 }
 
-/* The first line that says of a task, or of the update, why it cannot go on. */
+/* Returns the first update or task line, as the likely reason why the service is stuck. */
 static const char *progress_reason(const struct progress *p)
 {
 	for (size_t i = 1; i < p->lines.n; i++)
@@ -215,7 +215,7 @@ bool patience_is_over(struct patience *p, const char *state, bool moves, int64_t
 	return p->ns && now_ns - p->moved_at >= p->ns + more_ns;
 }
 
-/* Nothing has moved for so long: it is not waited for any longer, though it goes on. */
+/* Returns true and sets `failure` if nothing has changed for too long. The update continues. */
 static bool patience_ends(struct progress *p, const struct service_view *service,
 			  const struct list_task_view *tasks, int64_t now_ns)
 {

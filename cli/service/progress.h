@@ -1,6 +1,8 @@
 /*
- * Whether a service has come to what is wanted of it, and saying so while it comes: docker's lines
- * of `service create`, `scale` and `update`. The steps are pure; the loop around them polls.
+ * Waiting for a service to converge.
+ *
+ * This produces docker's progress lines for `service create`, `scale` and `update`. progress_take()
+ * evaluates one poll and does no I/O; progress_watch() is the polling loop around it.
  */
 #pragma once
 
@@ -9,45 +11,45 @@
 #include "cli/views.h"
 
 #define PROGRESS_POLL_MS 200
-#define PROGRESS_MONITOR_NS (5 * 1000000000LL) /* how long it must stay so, by default */
-#define PROGRESS_BARS 20                       /* services of more tasks show only the sum */
+#define PROGRESS_MONITOR_NS (5 * 1000000000LL) /* default time that tasks must stay up */
+#define PROGRESS_BARS 20 /* with more tasks than this, only the total is shown */
 
 enum progress_step { PROGRESS_WAIT, PROGRESS_CONVERGED, PROGRESS_FAILED };
 
-/* Whoever waits for something that may never come; zeroed but for `ns`. */
+/* A timeout that restarts whenever the observed state changes. Zero it, then set `ns`. */
 struct patience {
-	int64_t ns;       /* how long nothing may move; 0: for ever */
-	int64_t moved_at; /* mono ns: when something moved last */
-	char *state;      /* what was there then */
+	int64_t ns;       /* how long the state may stay unchanged; 0 for no limit */
+	int64_t moved_at; /* monotonic time of the last change, in ns */
+	char *state;      /* the last state observed; the caller frees it */
 };
 /*
- * Notes that `state` is there at `now_ns` (`moves`: that counts as another one). Whether it has
- * been so for longer than it may, and for `more` beyond that.
+ * Records `state` at `now_ns`; `moves` counts as a change even if the state is the same. Returns
+ * true if nothing has changed for the timeout plus `more_ns`.
  */
 bool patience_is_over(struct patience *p, const char *state, bool moves, int64_t more_ns,
 		      int64_t now_ns);
 
 struct progress {
-	bool rollback;      /* set by the caller: a rollback is what was asked for */
-	bool job, global;   /* what the service is */
-	uint64_t iteration; /* of a job */
+	bool rollback;      /* set by the caller if a rollback was requested */
+	bool job, global;   /* the service's mode */
+	uint64_t iteration; /* the job's current iteration */
 	uint64_t wanted;
 	uint64_t running;
-	int64_t converged_at;     /* mono ns; 0: not now */
-	struct strs lines;        /* what to show now: "overall progress: ...", "1/3: ...", ... */
-	char *failure;            /* for PROGRESS_FAILED */
-	struct patience patience; /* set by the caller: it has failed when that ends */
+	int64_t converged_at;     /* monotonic ns; 0 while not converged */
+	struct strs lines;        /* the lines to show: "overall progress: ...", "1/3: ...", ... */
+	char *failure;            /* error message for PROGRESS_FAILED */
+	struct patience patience; /* set by the caller; the wait fails when it expires */
 };
 
-/* By default, in ns: longer than an update lets one task take (5m). 0: for ever. */
+/* Default for --converge-deadline. It exceeds the default update deadline of one task (5m). */
 #define PROGRESS_PATIENCE_NS (10 * 60 * 1000000000LL)
 
-/* Whether the task's node can be counted on; `data` is the caller's. */
+/* Returns true if the node is not down. */
 typedef bool (*progress_node_fn)(const char *node, void *data);
 
 /*
- * Takes what was polled at `now_ns` (monotonic, above 0) and fills `lines`. `tasks` are those of
- * the service's current template.
+ * Evaluates the state polled at `now_ns` (monotonic, above 0) and fills `lines`. `tasks` are the
+ * tasks of the service's current template. `data` is passed to `active`.
  */
 enum progress_step progress_take(struct progress *p, const struct service_view *service,
 				 const struct list_task_view *tasks, progress_node_fn active,
@@ -55,22 +57,24 @@ enum progress_step progress_take(struct progress *p, const struct service_view *
 void progress_done(struct progress *p);
 
 /*
- * Whether to print the line where lines cannot be painted over: each once, of those that
- * count seconds the first alone. Notes it in `printed`, which holds LIMIT_PROGRESS_LINES at most.
+ * Decides whether to print a line when the output is not a terminal. Each line is printed once, and
+ * only the first line of the countdown. `printed` remembers up to LIMIT_PROGRESS_LINES lines; later
+ * ones are dropped.
  */
 bool progress_line_new(struct strs *printed, const char *line);
 
-/* What a command says of its waiting. */
+/* Options of progress_watch(). */
 struct progress_options {
 	bool rollback;
 	bool quiet;       /* print nothing but errors */
-	int64_t patience; /* ns */
+	int64_t patience; /* --converge-deadline in ns; 0 for no limit */
 };
 
 /*
- * Polls and prints until the service has converged (0), SIGINT came (0, the work goes on), or
- * it cannot or does not (1).
+ * Polls the service and prints its progress. Returns the exit status: 0 once it has converged, 1 if
+ * it fails or times out. SIGINT ends the wait with 0, and the operation continues in the
+ * background.
  */
 int progress_watch(struct cli *c, const char *service, const struct progress_options *o);
-/* As the flags --quiet and --converge-deadline say. */
+/* Returns the options set by --quiet and --converge-deadline. */
 struct progress_options progress_options_of(const struct flags *f, bool rollback);

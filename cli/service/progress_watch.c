@@ -1,6 +1,7 @@
 /*
- * Polling a service until it has converged, and painting the lines: in place on a terminal, as
- * plain lines when they change elsewhere. See progress.h.
+ * Polling a service until it converges. See progress.h.
+ *
+ * On a terminal, the progress lines are redrawn in place. Otherwise, each new line is printed once.
  */
 #include <poll.h>
 #include <signal.h>
@@ -26,8 +27,8 @@ struct screen {
 	FILE *out;
 	bool tty;
 	bool quiet;
-	size_t painted;      /* lines that are there now, on a terminal */
-	struct strs printed; /* elsewhere: lines that were printed */
+	size_t painted;      /* on a terminal: number of lines currently shown */
+	struct strs printed; /* otherwise: the lines already printed */
 };
 
 static void progress_print(struct screen *s, const struct strs *lines)

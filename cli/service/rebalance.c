@@ -1,5 +1,5 @@
 /*
- * service rebalance: asks for it, and says how it goes on until it has ended.
+ * `service rebalance`: starts or stops a rebalance and reports its progress.
  */
 #include <inttypes.h>
 #include <poll.h>
@@ -19,16 +19,16 @@ static void rebalance_on_interrupt(int number)
 	interrupted = 1;
 }
 
-/* Someone who waits. */
+/* State of the wait for a rebalance. */
 struct watcher {
 	struct cli *c;
 	const char *id;
 	bool quiet;
-	struct patience patience; /* its state is the line that was said last */
-	int status;               /* -1 while it goes on */
+	struct patience patience; /* its `state` is the last status line */
+	int status;               /* exit status; -1 while waiting */
 };
 
-/* How it has ended, or that it is not waited for any longer. */
+/* Sets the exit status if the rebalance has finished or the wait has timed out. */
 static void rebalance_judge(struct watcher *w, const struct service *s, const char *line)
 {
 	const struct rebalance_status *r = s->rebalance;
@@ -51,7 +51,7 @@ static void rebalance_judge(struct watcher *w, const struct service *s, const ch
 	}
 }
 
-/* Prints what is new. */
+/* Polls the service and prints the status if it has changed. */
 static int rebalance_poll_once(struct watcher *w, struct err *e)
 {
 	auto_buf path = CALL_PATH;

@@ -1,5 +1,5 @@
 /*
- * service create and scale, and how a changed specification is sent.
+ * `service create`, `service scale` and `service rm`, and sending an updated spec.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -84,7 +84,7 @@ int service_put(struct cli *c, const struct service_view *s, const struct buf *b
 struct goal {
 	char *name;
 	uint64_t replicas;
-	char *id; /* once it was updated */
+	char *id; /* set once the service has been updated */
 };
 
 static int goal_parse(const char *text, struct goal *ret, struct err *e)
@@ -105,7 +105,7 @@ static int goal_parse(const char *text, struct goal *ret, struct err *e)
 	return 0;
 }
 
-/* What scaling sets, or NULL where there is nothing to scale. */
+/* Returns the field that scaling sets, or NULL if the mode cannot be scaled. */
 static uint64_t **scaled_number(struct service_mode *m)
 {
 	if (m->replicated)

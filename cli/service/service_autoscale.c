@@ -1,6 +1,8 @@
 /*
- * Services scaled by their load: the flag --autoscale, which writes the labels, and the command
- * that shows how it stands.
+ * Autoscaling in the CLI.
+ *
+ * The --autoscale flag writes the service's autoscaling labels, and `service autoscale` shows the
+ * autoscaler's state.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -12,7 +14,7 @@
 #include "cli/text.h"
 #include "model/value/autoscale.h"
 
-/* Up to the next comma that is neither in braces nor in quotes. */
+/* Returns the length up to the next comma outside braces and quotes. */
 static size_t setting_length(const char *text)
 {
 	bool braces = false, quotes = false;

@@ -1,6 +1,8 @@
 /*
- * The secrets and configs of a service from flags: --secret and --config of create, and those with
- * -add and -rm of update. Names are looked up, as the daemon takes ids. See service_flags.h.
+ * A service's secrets and configs. See service_flags.h.
+ *
+ * This handles --secret and --config, and their -add and -rm forms for `update`. Names are resolved
+ * here, because the daemon expects IDs.
  */
 #include <string.h>
 
@@ -10,7 +12,7 @@
 #include "cli/spec/spec_parse.h"
 #include "cli/views.h"
 
-/* The id of the secret or config of this name; free() it. */
+/* Gets the ID of the secret or config with exactly this name. The caller frees it. */
 static int id_find(struct cli *c, const char *kind, const char *name, char **ret, struct err *e)
 {
 	auto_free char *route = xasprintf("/%ss/%%", kind);

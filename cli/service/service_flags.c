@@ -1,5 +1,5 @@
 /*
- * A service's specification from flags. See service_flags.h.
+ * Building a service's spec from flags. See service_flags.h.
  */
 #include "cli/service/service_flags.h"
 
@@ -81,7 +81,7 @@ static int service_container_fill(const struct flags *f, struct container_spec *
 	return service_lists_fill(f, c, t, e);
 }
 
-/* Makes *r only for what is given: an update that says nothing of resources changes no task. */
+/* Allocates `*r` only if a flag was given, so that an unrelated update replaces no tasks. */
 static void resources_apply(struct resources **r, const struct flags *f, const char *cpu,
 			    const char *memory, const char *pids)
 {
@@ -131,7 +131,7 @@ int service_restart(struct task_spec *t, const struct flags *f, struct err *e)
 	return 0;
 }
 
-/* "spread=KEY"; NULL when it is something else. */
+/* Returns the KEY of "spread=KEY", or NULL with an error in `e`. */
 static const char *pref_key(const char *text, struct err *e)
 {
 	const char *value = strchr(text, '=');
@@ -199,7 +199,7 @@ static int service_task_fill(const struct flags *f, struct task_spec *t, struct 
 	return service_prefs_add(t->placement, f, "placement-pref", e);
 }
 
-/* All at once, unless it is said how many. */
+/* Builds a job's mode. Without --max-concurrent, all replicas run at once. */
 static struct job_mode *service_job_fill(const struct flags *f)
 {
 	struct job_mode *m = xcalloc(1, sizeof *m);
@@ -241,7 +241,7 @@ static int mode_fill(const struct flags *f, struct service_mode *m, struct err *
 	return concurrent_check(f, m, e);
 }
 
-/* `names` in the order below, all beginning with "update-" or all with "rollback-". */
+/* Applies the six --update-* or --rollback-* flags, which `names` lists in the order used below. */
 static void update_config_apply(struct update_config **config, const struct flags *f,
 				const char *const names[6])
 {
@@ -252,7 +252,7 @@ static void update_config_apply(struct update_config **config, const struct flag
 		any |= flag_is_set(f, names[i]);
 	if (!any)
 		return;
-	if (!*config) { /* one that is given fixes the others at docker's defaults */
+	if (!*config) { /* the other fields get docker's defaults */
 		*config = xcalloc(1, sizeof **config);
 		(*config)->parallelism = 1;
 		(*config)->monitor = UPDATE_MONITOR_DEFAULT;

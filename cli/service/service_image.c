@@ -1,5 +1,5 @@
 /*
- * See service_image.h.
+ * Pinning a service's image to a digest. See service_image.h.
  */
 #include "cli/service/service_image.h"
 
@@ -42,7 +42,7 @@ static const char *text_of(const json_t *object, const char *key)
 	return str_or_empty(json_string_value(json_object_get(object, key)));
 }
 
-/* Whether a name, as the daemon lists it, is of that repository. */
+/* Returns true if the reference `listed` belongs to the repository of `name`. */
 static bool is_of(const char *listed, const struct image_name *name)
 {
 	struct image_name other;
@@ -55,8 +55,9 @@ static bool is_of(const char *listed, const struct image_name *name)
 }
 
 /*
- * Not when the host has it from elsewhere: what a registry has under that name is somebody else's.
- * Nor when the daemon fails, which the request that follows will say.
+ * Returns true if the registry should be queried. A local image that was not pulled from that
+ * repository is unrelated to whatever the registry has under the same name. A daemon error also
+ * returns false; the next request will report it.
  */
 static bool is_for_registry(struct cli *c, const char *image, const struct image_name *name)
 {
@@ -89,8 +90,7 @@ static void pin_take(struct task_spec *task, const struct image_name *name, cons
 		const json_t *p = json_array_get(platforms, i);
 		const char *architecture = text_of(p, "architecture");
 
-		/* Nodes call themselves "armv7l" and the like; docker's client leaves it open too.
-		 */
+		/* Like docker, omit "arm": nodes report variants such as "armv7l". */
 		platforms_add(task, text_of(p, "os"),
 			      strcmp(architecture, "arm") == 0 ? NULL : architecture);
 	}

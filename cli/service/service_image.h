@@ -1,6 +1,8 @@
 /*
- * A service's tag becomes the digest that the registry has for it now, so that all of its tasks run
- * the same image, whenever and wherever they start.
+ * Pinning a service's image to a digest.
+ *
+ * The tag is resolved in the registry when the spec is sent, so that all tasks run the same image,
+ * whenever and wherever they start.
  */
 #pragma once
 
@@ -8,10 +10,10 @@
 #include "model/swarm/service.h"
 
 /*
- * Adds the digest to the task's image, and the image's platforms to its placement. No registry is
- * asked about an image that was loaded or made on the daemon's host. One that does not answer is a
- * warning, and the tag stays.
+ * Adds the digest to the task's image and the image's platforms to its placement. Skips an image
+ * that was loaded or created on the daemon's host. If the registry lookup fails, prints a warning
+ * and keeps the tag.
  */
 void service_image_pin(struct cli *c, struct task_spec *task);
-/* Gives the task the image of another, with its platforms. */
+/* Copies the image and its platforms from another task spec. */
 void service_image_copy(struct task_spec *task, const struct task_spec *from);

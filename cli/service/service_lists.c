@@ -1,6 +1,8 @@
 /*
- * Lists of a container's specification that flags add to and take from: capabilities, resolver and
- * hosts, groups, ulimits. `service create` fills them from nothing. See service_flags.h.
+ * List flags of a service. See service_flags.h.
+ *
+ * This covers capabilities, DNS settings, hosts, groups and ulimits, and also the log driver and
+ * credential spec. `service create` applies the same code to an empty spec.
  */
 #include <ctype.h>
 #include <string.h>
@@ -21,10 +23,10 @@ void service_texts(struct strs *list, const struct flags *f, const char *add, co
 			strs_add(list, item);
 }
 
-/* Capabilities. Their names come with or without CAP_, in any case of letters. */
+/* Capabilities. Names are case-insensitive, and the CAP_ prefix is optional. */
 
 #define CAPS_ALL "ALL"
-#define CAPS_RESET "RESET" /* of an update: forget what the list had before */
+#define CAPS_RESET "RESET" /* in an update: clear the existing list */
 
 static char *cap_name(const char *text)
 {
@@ -52,7 +54,7 @@ static int text_order(const void *a, const void *b)
 	return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* In order, so that the same set is the same specification; "ALL" has all others in it. */
+/* Sorts the set, so that equal sets give equal specs. "ALL" replaces all other names. */
 static void caps_tidy(struct strs *set)
 {
 	if (strs_has(set, CAPS_ALL)) {
@@ -63,7 +65,7 @@ static void caps_tidy(struct strs *set)
 		qsort(set->v, set->n, sizeof *set->v, text_order);
 }
 
-/* Moves `wish` towards `to`: what is in `from` is only removed there. */
+/* Adds each requested name to `to` or, if it is in `from`, only removes it from there. */
 static void caps_move(struct strs *to, struct strs *from, const struct strs *request,
 		      const struct strs *except)
 {
@@ -77,7 +79,7 @@ static void caps_move(struct strs *to, struct strs *from, const struct strs *req
 	}
 }
 
-/* The wish of one flag; `had` is what the specification has already. */
+/* Normalises one flag's names into `request` and the spec's list `had`, and applies RESET. */
 static void caps_request(struct strs *request, struct strs *had, const struct strs *given)
 {
 	struct strs before = *had;
@@ -93,8 +95,8 @@ static void caps_request(struct strs *request, struct strs *had, const struct st
 }
 
 /*
- * Adding goes before dropping. Adding what was dropped puts it back to the default, and so does
- * dropping what was added; a second time it is added, or dropped.
+ * Adding takes precedence over dropping. Adding a dropped capability, or dropping an added one,
+ * only restores the default; it takes a second update to add or drop it.
  */
 void service_caps(struct container_spec *c, const struct flags *f, bool create)
 {
@@ -114,7 +116,7 @@ void service_caps(struct container_spec *c, const struct flags *f, bool create)
 	strs_done(&drop);
 }
 
-/* The resolver */
+/* DNS */
 
 void service_dns(struct container_spec *c, const struct flags *f, const char *const names[6])
 {
@@ -131,9 +133,9 @@ void service_dns(struct container_spec *c, const struct flags *f, const char *co
 	service_texts(&c->dns->options, f, names[4], names[5]);
 }
 
-/* Hosts. A flag says "name:address", a specification the line "address name [name…]". */
+/* Hosts. The flag's syntax is "name:address"; the spec holds lines "address name [name…]". */
 
-/* The line without the name; NULL where no name is left. */
+/* Returns the line without `name`, or NULL if no name is left. `address`, if set, must match. */
 static char *host_without(const char *line, const char *name, const char *address)
 {
 	auto_free char *copy = xstrdup(line);
@@ -186,7 +188,7 @@ void service_hosts(struct container_spec *c, const struct flags *f, const char *
 	}
 }
 
-/* Limits, known by their names; one that is added replaces the one before. */
+/* Ulimits are keyed by name, so adding one replaces an existing one. */
 
 static void ulimit_remove(struct container_spec *c, const char *name)
 {
@@ -219,8 +221,8 @@ int service_ulimits(struct container_spec *c, const struct flags *f, const char 
 }
 
 /*
- * A driver comes with all its options: those of the one before would make no sense. Options alone
- * are laid over what there is.
+ * --log-driver discards the previous driver's options, which would not apply to the new one.
+ * --log-opt alone is merged into the existing options.
  */
 void service_log_driver(struct task_spec *t, const struct flags *f)
 {
@@ -237,7 +239,7 @@ void service_log_driver(struct task_spec *t, const struct flags *f)
 		spec_labels(&t->log_driver->options, f, "log-opt");
 }
 
-/* Where Windows' account comes from. Nothing here has one: the daemon refuses it by its name. */
+/* Parses --credential-spec. It is Windows-only, and is sent so that the daemon can reject it. */
 int service_credentials(struct container_spec *c, const struct flags *f, struct err *e)
 {
 	static const char *const kinds[] = {"config://", "file://", "registry://"};

@@ -1,5 +1,5 @@
 /*
- * service logs and task logs: the entries of all tasks, each with the name of its task and node.
+ * `service logs` and `task logs`: log entries prefixed with their task and node.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -14,24 +14,24 @@
 #include "cli/text.h"
 #include "cli/views.h"
 
-/* A line in pieces of LIMIT_LOG_PIECE, its details and time. */
+/* Maximum size of an entry: a piece of a line, plus its timestamp and details. */
 #define ENTRY_MAX (LIMIT_LOG_PIECE + (8u << 10))
 #define SYSTEM_FRAME 3
 
 struct task_sink {
 	struct cli *c;
 	const struct flags *f;
-	struct cli
-		side; /* a connection of its own for names: the other one is busy with the logs */
+	/* A second connection for name lookups, because the first is busy streaming the logs. */
+	struct cli side;
 	struct names names;
-	struct strmap tasks; /* id to what is shown of it */
-	struct demux demux;  /* with --raw, and of terminals */
+	struct strmap tasks; /* cache: task ID to prefix */
+	struct demux demux;  /* used for --raw */
 	struct buf frame;
 	bool raw, times;
 	struct err e;
 };
 
-/* "web.1.ID@host", or with ids in place of names: asked for once a task. */
+/* Returns a task's prefix, such as "web.1.ID@host". Each task is looked up only once. */
 static const char *task_label(struct task_sink *s, const char *id, const char *node)
 {
 	auto_buf path = CALL_PATH;
@@ -55,7 +55,7 @@ static const char *task_label(struct task_sink *s, const char *id, const char *n
 	return strmap_get(&s->tasks, id);
 }
 
-/* The value of a detail, "key=value,key=value", in place. */
+/* Returns a copy of the value of `key` in "key=value,key=value", or of "" if it is missing. */
 static char *logs_detail(char *details, const char *key)
 {
 	char *at = strstr(details, key);
@@ -65,7 +65,7 @@ static char *logs_detail(char *details, const char *key)
 		       : xstrdup("");
 }
 
-/* The details without those that say which task it is: its name says so already. */
+/* Returns the details without the com.docker.swarm.* keys, which the prefix already shows. */
 static char *details_of_program(const char *details)
 {
 	static const char known[] = "com.docker.swarm.";
@@ -181,7 +181,7 @@ static bool has_tty(const struct task_spec *t)
 	return t->container && t->container->tty;
 }
 
-/* -ENOENT when there is no such task. */
+/* Prints a task's logs. Returns -ENOENT if there is no such task. */
 static int task_run(struct cli *c, const struct flags *f, struct err *e)
 {
 	auto_buf path = CALL_PATH;
@@ -203,7 +203,7 @@ int cli_task_logs(struct cli *c, const struct flags *f)
 	return task_run(c, f, &e) < 0 ? cli_fail(c, &e) : 0;
 }
 
-/* Of a service, or of a task, as docker has it. */
+/* As in docker, the argument may be a service or a task. */
 int cli_service_logs(struct cli *c, const struct flags *f)
 {
 	auto_buf path = CALL_PATH;

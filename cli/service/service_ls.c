@@ -1,5 +1,5 @@
 /*
- * service ls.
+ * `service ls`. See service_ls.h.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -37,7 +37,7 @@ static char *services_ports_text(const struct endpoint *e)
 	return buf_take(&b);
 }
 
-/* "running/desired", and how much of a job is done. */
+/* Appends "running/desired" and, for a job, the number of completed tasks. */
 static void services_count_add(const struct service_spec *s, const struct service_count *n,
 			       struct buf *b)
 {

@@ -1,6 +1,5 @@
 /*
- * What services ask of nodes by kinds and names: generic resources, devices, privileges. See
- * service_flags.h.
+ * Flags for generic resources, devices, privileges and image sharing. See service_flags.h.
  */
 #include <string.h>
 
@@ -79,7 +78,7 @@ static bool is_same_device(const char *one, const char *host)
 	return strncmp(one, host, n) == 0 && (!one[n] || one[n] == ':');
 }
 
-/* The label's list without `host`. */
+/* Removes the mappings of the host device `host` from the list. */
 static void device_remove(struct strs *list, const char *host)
 {
 	size_t kept = 0;

@@ -1,5 +1,7 @@
 /*
- * service update: the service's own specification, changed by what flags say.
+ * `service update` and `service rollback`.
+ *
+ * An update fetches the current spec, applies the flags to it and sends it back.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -22,7 +24,7 @@ static void labels_change(struct strmap *m, const struct flags *f, const char *a
 	spec_labels(m, f, add);
 }
 
-/* Mounts are known by their targets; one that is added replaces the one before. */
+/* Mounts are keyed by target, so adding one replaces an existing one. */
 static void mount_remove(struct container_spec *c, const char *target)
 {
 	size_t kept = 0;
@@ -69,7 +71,7 @@ static void port_remove(struct endpoint_spec *s, const struct port_config *named
 	s->ports.n = kept;
 }
 
-/* "53/udp" names a target port whatever its mode, "mode=host,target=53" those of that mode. */
+/* "53/udp" removes that target port in any mode; "mode=host,target=53" only in that mode. */
 static int ports_remove(struct endpoint_spec *s, const char *text, struct err *e)
 {
 	struct endpoint_spec named = {0};
@@ -98,7 +100,7 @@ static int ports_change(struct service_spec *s, const struct flags *f, struct er
 	return 0;
 }
 
-/* A specification has networks by their ids, or as they were named. */
+/* Gets the index of the network's attachment, or the count if none. Specs hold IDs or names. */
 static int network_find(struct cli *c, const struct task_spec *t, const char *name, size_t *ret,
 			struct err *e)
 {
@@ -222,7 +224,7 @@ static int update_spec_change(struct cli *c, struct service_spec *s, const struc
 
 	if (!t->container)
 		return err_set(e, -EINVAL, "the service has no containers to update");
-	if (!t->networks.n) { /* the old place: what is changed goes to the new one */
+	if (!t->networks.n) { /* move networks from the deprecated Spec.Networks field */
 		t->networks.v = TAKE_PTR(s->networks.v);
 		t->networks.n = s->networks.n;
 		s->networks.n = 0;
@@ -247,7 +249,7 @@ static int update_spec_change(struct cli *c, struct service_spec *s, const struc
 	return ports_change(s, f, e);
 }
 
-/* --rollback stands alone, but for how the command waits and what it prints. */
+/* Returns true, with an error, if --rollback is combined with a flag that changes the spec. */
 static bool others_set(const struct flags *f, struct err *e)
 {
 	static const char *const alone[] = {"rollback",    "detach", "quiet",

@@ -1,5 +1,5 @@
 /*
- * service ps and node ps: tasks, the newest attempt of each slot first.
+ * `service ps` and `node ps`: tasks, with the newest of each slot first.
  */
 #include <ctype.h>
 #include <inttypes.h>
@@ -30,7 +30,7 @@ static const struct column columns[] = {
 	{"NoTraffic", "NO TRAFFIC", true},
 };
 
-/* Those that are published on the task's node. */
+/* Formats the ports that are published on the task's own node. */
 static char *tasks_ports_text(const struct port_status *s)
 {
 	struct buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
@@ -97,7 +97,7 @@ struct titled {
 	const struct task_view *task;
 };
 
-/* By what is shown as the name, with its numbers as numbers; the newest of a name first. */
+/* Orders tasks by name in natural order, then newest first. */
 static int by_title(const void *a, const void *b)
 {
 	const struct titled *x = a;
@@ -108,7 +108,7 @@ static int by_title(const void *a, const void *b)
 		  : (x->task->created < y->task->created) - (x->task->created > y->task->created);
 }
 
-/* The last column is not docker's: it is there when it has something to say, or is asked for. */
+/* Returns the column count. docker has no NO TRAFFIC, so it appears only if needed or requested. */
 static size_t tasks_columns(const struct flags *f, const struct list_task_view *all)
 {
 	bool last = strstr(str_or_empty(flag_text(f, "format")), ".NoTraffic");
@@ -143,7 +143,7 @@ static int tasks_print(struct cli *c, const struct flags *f, const struct list_t
 	return status;
 }
 
-/* The tasks that the filters and the ids in `key` (service or node) choose. */
+/* Fetches the tasks that match --filter and the filter `key` with the values `ids`. */
 static int tasks_get(struct cli *c, const struct flags *f, const char *key, const struct strs *ids,
 		     struct list_task_view *ret, struct err *e)
 {
@@ -166,8 +166,7 @@ static int tasks_get(struct cli *c, const struct flags *f, const char *key, cons
 	return rc;
 }
 
-/* Of services -q shows ids whole, as docker's command does; of nodes and stacks as far as lists do.
- */
+/* As in docker, -q prints full IDs for `service ps`, but short IDs for nodes and stacks. */
 static int tasks_show(struct cli *c, const struct flags *f, const char *key, const struct strs *ids)
 {
 	bool whole =
@@ -221,7 +220,7 @@ int cli_service_ps(struct cli *c, const struct flags *f)
 	return status;
 }
 
-/* The id of a node by name, id or "self". 0 or an error. Free with free(). */
+/* Gets the ID of a node, given its name, its ID or "self". The caller frees it. */
 static int node_id(struct cli *c, const char *name, char **ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;

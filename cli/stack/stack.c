@@ -1,5 +1,7 @@
 /*
- * stack deploy and config: files and environment into a stack, and what is wrong with them.
+ * `stack deploy`, `stack plan` and `stack config`.
+ *
+ * Each loads the Compose files and the environment into a stack and reports all problems first.
  */
 #include "cli/stack/stack.h"
 
@@ -37,7 +39,7 @@ static void stack_environment(struct strmap *ret)
 	}
 }
 
-/* Prints the warnings, and the problems in place of an answer. */
+/* Prints the warnings and problems. Returns the exit status: 1 if there are problems. */
 static int say_all(struct cli *c, const struct compose_project *p)
 {
 	STRS_EACH (text, &p->warnings)
@@ -56,8 +58,9 @@ struct session {
 };
 
 /*
- * Reads everything; 0, or the exit status with all said. To be closed in any case. `raw`: variables
- * stay as they are, so that no stack can be made.
+ * Loads the files and builds the stack. Prints any errors and returns the exit status. Call
+ * session_close() even after a failure. With `raw`, variables are not interpolated and no stack is
+ * built.
  */
 static int stack_session_open(struct cli *c, const struct flags *f, const char *name, bool raw,
 			      struct session *s)

@@ -1,5 +1,5 @@
 /*
- * What the stack commands share.
+ * Helpers shared by the stack commands.
  */
 #pragma once
 
@@ -7,40 +7,45 @@
 #include "cli/compose/stack.h"
 #include "cli/views.h"
 
-/* "com.docker.stack.namespace=NAME". Free with free(). */
+/* Returns "com.docker.stack.namespace=NAME", or the bare key for NULL. The caller frees it. */
 char *stack_label(const char *name);
-/* GET of the family's objects ("services") of the stack; NULL: of all stacks. */
+/*
+ * Lists the objects of one `family` (such as "services") in a stack, or in all if `name` is NULL.
+ */
 int stack_get(struct cli *c, const char *family, const char *name, const struct table *t, void *ret,
 	      struct err *e);
 
-/* What secrets, configs and networks have in common. */
+/* A view of the fields that identify a secret, config or network. */
 struct stack_item_spec {
 	char *name;
 };
 struct stack_item {
 	char *id;
-	char *name; /* of a network */
+	char *name; /* set for a network */
 	char *scope;
 	struct version version;
-	struct stack_item_spec spec; /* of the others */
+	struct stack_item_spec spec; /* set for a secret or config */
 };
 extern const struct table stack_item_table;
 VIEW_LIST(stack_item);
 
-/* The stack's service of that name, or NULL. */
+/* Returns the service with that name, or NULL. */
 const struct service_view *stack_service_find(const struct list_service_view *all,
 					      const char *name);
-/* What a service that is there keeps, though the files say nothing of it. */
+/* Copies into `spec` the state that a redeploy must preserve from the existing service. */
 void stack_service_keep(struct service_spec *spec, const struct service_view *was);
-/* Tags become digests; `when` is the value of --resolve-image, or NULL. */
+/* Pins the services' images to digests. `when` is the value of --resolve-image, or NULL. */
 int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct err *e);
-/* Whether an external network is there. */
+/* Checks that an external network exists and has swarm scope, unless it is a built-in one. */
 int stack_external_check(struct cli *c, const char *name, struct err *e);
-/* What deploying it would do, printed. */
+/* Prints what deploying the stack would do. */
 int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err *e);
-/* 0, or -EEXIST when the state is not that of the plan with this index. */
+/* Checks --check-index. Returns -EEXIST if the state has changed since that plan. */
 int stack_plan_check(struct cli *c, const struct flags *f, const struct stack *s, struct err *e);
 
-/* Deploys the stack: creates what is missing and updates the rest. */
+/*
+ * Deploys the stack: creates what is missing and updates the rest. `logins` sends registry
+ * credentials. The services' IDs are added to `ret_services`.
+ */
 int stack_apply(struct cli *c, struct stack *s, bool prune, bool logins, struct strs *ret_services,
 		struct err *e);

@@ -1,7 +1,8 @@
 /*
- * Making the cluster have a stack: networks first, then secrets and configs, then services. What is
- * there already is updated under its version; a service whose tasks would be the same keeps them,
- * which the daemon decides.
+ * Deploying a stack: networks first, then secrets and configs, then services.
+ *
+ * Existing services, secrets and configs are updated, conditional on their version. The daemon
+ * decides whether an update needs to replace a service's tasks.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -48,7 +49,7 @@ int stack_get(struct cli *c, const char *family, const char *name, const struct 
 	return rc < 0 ? rc : call_get(c, buf_text(&path), t, ret, e);
 }
 
-/* The object by its name; 1 when there is none. */
+/* Looks up an object by name. Returns 1 if it does not exist. */
 static int item_find(struct cli *c, const char *family, const char *name, struct stack_item *ret,
 		     struct err *e)
 {
@@ -130,7 +131,7 @@ static int networks_ensure(struct cli *c, const struct stack *s, struct err *e)
 	return rc;
 }
 
-/* Secrets and configs: the API takes other labels for what is there, but no other content. */
+/* Secrets and configs. The API can update their labels, but not their data. */
 
 static int blob_update(struct cli *c, const char *family, const struct stack_item *item,
 		       const struct stack_blob *b, struct err *e)
@@ -150,7 +151,7 @@ static int blob_ensure(struct cli *c, const char *family, const struct stack_blo
 {
 	auto_free char *pattern = xasprintf("/%s/create", family);
 	struct stack_item item = {0};
-	int kind = (int)strlen(family) - 1; /* "secrets" without its s */
+	int kind = (int)strlen(family) - 1; /* length of the singular, "secret" or "config" */
 	int rc = item_find(c, family, b->name, &item, e);
 
 	if (rc == 1) {
@@ -204,8 +205,8 @@ const struct service_view *stack_service_find(const struct list_service_view *al
 }
 
 /*
- * The image as it was resolved when the same text was deployed before, and the count of forced
- * updates: neither is the file's to change.
+ * Keeps the pinned image if the file's image reference has not changed, and the ForceUpdate
+ * counter. Losing either would replace the tasks.
  */
 void stack_service_keep(struct service_spec *spec, const struct service_view *was)
 {
@@ -241,7 +242,7 @@ int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct er
 	return 0;
 }
 
-/* Who deploys a stack again means what has changed: a job that is as it was rests. */
+/* Updates a service with rerun=false, so that a redeploy does not run an unchanged job again. */
 static int apply_service_update(struct cli *c, const struct service_view *was,
 				const struct buf *body, struct err *e)
 {
@@ -260,7 +261,7 @@ static int apply_service_update(struct cli *c, const struct service_view *was,
 	return rc;
 }
 
-/* 1 when the update has given the service another template of its tasks. */
+/* Returns 1 if the update changed the service's task template, 0 if not, or -errno. */
 static int tasks_differ(struct cli *c, const struct service_view *was, struct err *e)
 {
 	auto_buf path = CALL_PATH;
@@ -276,8 +277,8 @@ static int tasks_differ(struct cli *c, const struct service_view *was, struct er
 }
 
 /*
- * A service that follows another ("restart: true") gets new tasks when that one did. `changed` has
- * the names of those that did; it is behind them in the stack's order.
+ * Returns true if the service depends with "restart: true" on one in `changed`, so that its tasks
+ * must be replaced too. Dependencies are deployed first, so `changed` already lists them.
  */
 static bool apply_follows(const struct stack *s, const char *service, const struct strs *changed)
 {
@@ -296,9 +297,9 @@ static bool is_followed(const struct stack *s, const char *service)
 }
 
 struct apply_services {
-	const struct list_service_view *all; /* as they were */
-	struct strs *changed;                /* those whose tasks are replaced */
-	bool logins;                         /* for their images' registries go along */
+	const struct list_service_view *all; /* the services before the deploy */
+	struct strs *changed;                /* dependencies whose tasks are being replaced */
+	bool logins;                         /* send registry credentials */
 };
 
 static int service_ensure(struct cli *c, const struct stack *s, struct service_spec *spec,
@@ -335,7 +336,7 @@ static int service_ensure(struct cli *c, const struct stack *s, struct service_s
 	return 0;
 }
 
-/* Removes the stack's services that its files no longer have. */
+/* Removes the stack's services that are no longer in its files. */
 static int services_prune(struct cli *c, const struct stack *s, const struct list_service_view *all,
 			  struct err *e)
 {

@@ -1,5 +1,5 @@
 /*
- * stack ls, services, ps and rm: what goes by the label of a stack.
+ * `stack ls`, `stack services`, `stack ps` and `stack rm`, which select objects by label.
  */
 #include <inttypes.h>
 #include <poll.h>
@@ -51,7 +51,7 @@ int cli_stack_ls(struct cli *c, const struct flags *f)
 	return status;
 }
 
-/* 1 when the stack has services; else 0, or an error. */
+/* Returns 1 if the stack has services, 0 if not, or -errno. */
 static int stack_known(struct cli *c, const char *name, struct err *e)
 {
 	struct list_service_view all = {0};
@@ -62,7 +62,7 @@ static int stack_known(struct cli *c, const char *name, struct err *e)
 	return rc < 0 ? rc : any;
 }
 
-/* As docker does it: a stack without services is a failure for `ps` alone. */
+/* Runs `list`, or returns `status` for an empty stack. As in docker, only `ps` fails then. */
 static int stacks_listed(struct cli *c, const struct flags *f,
 			 int (*list)(struct cli *c, const struct flags *f, const char *label),
 			 const char *nothing, int status)
@@ -101,10 +101,10 @@ static int item_remove(struct cli *c, const char *family, const char *id, const 
 	(void)fprintf(c->out, "Removing %.*s %s\n", (int)strlen(family) - 1, family, name);
 	path_add(&path, pattern, id);
 	rc = call_do(c, "DELETE", buf_text(&path), NULL, e);
-	return rc == -ENOENT ? 0 : rc; /* another was faster */
+	return rc == -ENOENT ? 0 : rc; /* already removed by someone else */
 }
 
-/* A daemon without the family has none of the stack's. */
+/* Removes the stack's objects of one family. A family that is not implemented counts as empty. */
 static int items_remove(struct cli *c, const char *family, const char *stack, size_t *count,
 			struct err *e)
 {
@@ -124,7 +124,7 @@ static int items_remove(struct cli *c, const char *family, const char *stack, si
 	return rc;
 }
 
-/* Whether tasks of the stack are still to end: networks are in use until then. */
+/* Checks whether any task of the stack has yet to stop. Its networks are in use until then. */
 static int tasks_left(struct cli *c, const char *stack, bool *ret, struct err *e)
 {
 	struct list_task_view tasks = {0};

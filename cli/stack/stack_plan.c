@@ -1,5 +1,5 @@
 /*
- * stack plan, and the check before a deploy that the plan still holds.
+ * `stack plan`, and the check of --check-index before a deploy.
  */
 #include <string.h>
 
@@ -9,7 +9,7 @@
 #include "cli/stack/stack.h"
 #include "model/wire/plan.h"
 
-/* The stack's services that its files no longer have. */
+/* Collects the IDs of the stack's services that are no longer in its files. */
 static void removed_fill(const struct stack *s, const struct list_service_view *all,
 			 struct strs *ret)
 {
@@ -26,7 +26,7 @@ static void removed_fill(const struct stack *s, const struct list_service_view *
 int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err *e)
 {
 	struct list_service_view all = {0};
-	struct plan_request request = {0}; /* services and networks are lent */
+	struct plan_request request = {0}; /* borrows the stack's services and networks */
 	auto_buf path = CALL_PATH;
 	auto_buf body = BUF_INIT(0);
 	int rc = stack_get(c, "services", s->name, &list_service_view_table, &all, e);

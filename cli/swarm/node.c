@@ -1,5 +1,5 @@
 /*
- * node ls, update, promote, demote and rm.
+ * `node ls`, `node update`, `node promote`, `node demote` and `node rm`.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -11,7 +11,7 @@
 #include "cli/spec/spec_flags.h"
 #include "cli/views.h"
 
-#define TRIES 5 /* of a change to a node that changes by itself as well */
+#define TRIES 5 /* attempts at an update that hits a version conflict */
 
 static const struct column columns[] = {
 	{".ID", "ID", true},
@@ -157,8 +157,8 @@ static int update_once(struct cli *c, const struct flags *f, struct err *e)
 }
 
 /*
- * A node's version moves with its status as well, so what was read may be old by now; the change is
- * made to what is there then. Whether it is worth it: forgets the error.
+ * Returns true, and clears the error, if the update hit a version conflict and should be retried.
+ * Conflicts are common, because status changes also advance a node's version.
  */
 static bool is_worth_again(int rc, unsigned *tries, struct err *e)
 {
@@ -179,7 +179,7 @@ static int node_update(struct cli *c, const struct flags *f, struct err *e)
 	return rc;
 }
 
-/* 0 with *ret_had: it has that role already. */
+/* Sets the node's role. `*ret_had` reports that it already had that role. */
 static int role_set_once(struct cli *c, const char *node, enum node_role role, bool *ret_had,
 			 struct err *e)
 {

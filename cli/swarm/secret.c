@@ -1,5 +1,7 @@
 /*
- * secret and config: ls and create. The two differ by their names and by what ls shows.
+ * `ls`, `create` and `rm` for secrets and configs.
+ *
+ * The two share their code. They differ only in their routes, their columns and the --driver flag.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -93,7 +95,7 @@ int cli_config_ls(struct cli *c, const struct flags *f)
 	return secret_ls(c, f, "/configs", config_columns, ARRAY_LEN(config_columns));
 }
 
-/* The stored table has no JSON for the bytes: this one is for the way to the daemon alone. */
+/* The model's table leaves the data out of JSON, so uploads use this one. */
 #define T struct secret_spec
 static const struct field upload_fields[] = {
 	FIELD_STR(T, 0, name, "Name", 0),
@@ -108,7 +110,7 @@ static const struct table upload_table = {.name = "upload",
 					  .n_fields = ARRAY_LEN(upload_fields),
 					  .size = sizeof(struct secret_spec)};
 
-/* From a file, or from the standard input for "-". One byte too many is the daemon's to refuse. */
+/* Reads the data from a file, or from standard input for "-". The daemon enforces the limit. */
 static int secret_data_read(const char *path, struct bytes *ret, struct err *e)
 {
 	struct buf b = BUF_INIT(LIMIT_CONFIG_DATA + 1);

@@ -1,5 +1,5 @@
 /*
- * swarm init, join, join-token, update, leave.
+ * `swarm init`, `join`, `join-token`, `update` and `leave`.
  */
 #include <string.h>
 
@@ -59,7 +59,7 @@ static const struct field join_body_fields[] = {
 #undef T
 static TABLE_DEFINE(join_body, join_body_fields);
 
-/* GET /swarm: the tokens; version and spec for an update. */
+/* From GET /swarm: the join tokens, and the version and spec that an update needs. */
 struct swarm_view {
 	struct version version;
 	struct cluster_spec spec;
@@ -74,7 +74,7 @@ static const struct field swarm_view_fields[] = {
 #undef T
 static TABLE_DEFINE(swarm_view, swarm_view_fields);
 
-/* Of GET /info: which node this is. */
+/* The daemon's node ID, from GET /info. */
 struct self_view {
 	struct self_swarm {
 		char *node;
@@ -107,7 +107,7 @@ static int swarm_post(struct cli *c, const char *name, const struct table *t, co
 	return rc < 0 ? rc : call_send(c, "POST", buf_text(&path), &body, ret, e);
 }
 
-/* "To add a worker to this swarm, ..." with the address of this manager. */
+/* Prints "To add a worker to this swarm, ..." with this manager's address. */
 static int print_how_to_join(struct cli *c, const char *role, const char *token, struct err *e)
 {
 	struct self_view self = {0};
@@ -127,7 +127,7 @@ static int print_how_to_join(struct cli *c, const char *role, const char *token,
 	return rc;
 }
 
-/* For one role; `quiet`: the token alone. */
+/* Prints the join command for `role`, or only the token if `quiet` is set. */
 static int print_join(struct cli *c, const char *role, bool quiet, struct err *e)
 {
 	bool manager = strcmp(role, "manager") == 0;
@@ -146,7 +146,7 @@ static int print_join(struct cli *c, const char *role, bool quiet, struct err *e
 	return rc;
 }
 
-/* What init and update both set; a flag that was not given changes nothing. */
+/* Applies the flags that `init` and `update` share. Flags that were not given change nothing. */
 static void swarm_settings_fill(const struct flags *f, struct cluster_spec *s)
 {
 	spec_opt_i64(&s->orchestration.task_history, f, "task-history-limit");
@@ -224,7 +224,7 @@ int cli_swarm_join(struct cli *c, const struct flags *f)
 	if (rc < 0)
 		return cli_fail(c, &e);
 	http_answer_done(&answer);
-	/* Only a manager can say what it is: a worker's daemon refuses to list nodes. */
+	/* Only a manager can inspect nodes, so a failure means that this node is a worker. */
 	rc = swarm_get(c, "/info", NULL, &self_view_table, &self, &e);
 	if (rc == 0 && self.swarm.node)
 		rc = swarm_get(c, "/nodes/%", self.swarm.node, &node_table, &node, NULL);
@@ -235,7 +235,7 @@ int cli_swarm_join(struct cli *c, const struct flags *f)
 	return 0;
 }
 
-/* Sends the settings back as they are now, or as they were changed, for `version`. */
+/* Sends the swarm's spec, conditional on its version, optionally rotating the join tokens. */
 static int swarm_put(struct cli *c, const struct swarm_view *swarm, bool worker_token,
 		     bool manager_token, struct err *e)
 {

@@ -1,6 +1,7 @@
 /*
- * swarm recover: a swarm that lost its managers goes on with the one that is asked. With --dry-run
- * it only says what is kept and what may be missing.
+ * `swarm recover`: restarts a swarm that has lost its quorum, with this node as the only manager.
+ *
+ * With --dry-run, it only reports what would be kept and what may be lost.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -66,7 +67,7 @@ void report_lost(struct cli *c, const struct recovery_report *r, bool done)
 									      : "");
 }
 
-/* How far behind this manager may be. */
+/* Prints how far behind this manager's log may be. */
 static void print_standing(struct cli *c, const struct recovery_report *r)
 {
 	char ago[TEXT_SHORT];

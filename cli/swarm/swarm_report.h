@@ -1,11 +1,12 @@
 /*
- * What `swarm recover` and `swarm restore` print alike.
+ * Report sections shared by `swarm recover` and `swarm restore`.
  */
 #pragma once
 
 #include "cli/cli.h"
 #include "model/wire/recovery.h"
 
+/* Prints the object counts of the recovered state and the time of its last change. */
 void report_kept(struct cli *c, const struct recovery_report *r);
-/* Prints what a running swarm loses, or has lost (`done`), by a take-over. */
+/* Prints the changes that a take-over would lose or, if `done` is set, has lost. */
 void report_lost(struct cli *c, const struct recovery_report *r, bool done);

@@ -1,5 +1,5 @@
 /*
- * watch: what changes in the swarm, from a version on, as the daemon's lines of JSON.
+ * `watch`: streams changes to the swarm as JSON lines, optionally starting from a version.
  */
 #include <stdio.h>
 
