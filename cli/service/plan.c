@@ -39,11 +39,12 @@ static void service_print(struct cli *c, const struct plan_service *s)
 
 	(void)fprintf(c->out,
 		      "Service %s: %s (%" PRIu64 " created, %" PRIu64 " replaced, %" PRIu64
-		      " stay, %" PRIu64 " removed)\n",
-		      s->name, strcmp(s->action, "none") == 0 ? "nothing changes" : s->action,
-		      s->create, s->replace, s->stay, s->remove);
+		      " unchanged, %" PRIu64 " removed)\n",
+		      s->name, strcmp(s->action, "none") == 0 ? "no changes" : s->action, s->create,
+		      s->replace, s->stay, s->remove);
 	if (s->waiting)
-		(void)fprintf(c->out, "%" PRIu64 " of them would fit on no node\n", s->waiting);
+		(void)fprintf(c->out, "%" PRIu64 " of the new tasks would not fit on any node\n",
+			      s->waiting);
 	(void)buf_adds(&rows, "SLOT\tACTION\tTASK\tFROM\tTO\tERROR\n");
 	LIST_EACH (t, &s->tasks)
 		task_row(&rows, t);
@@ -60,9 +61,10 @@ static void report_print(struct cli *c, const struct plan_report *r, const char 
 	LIST_EACH (s, &r->services)
 		service_print(c, s);
 	if (r->truncated)
-		(void)fprintf(c->out, "There are more tasks than are listed.\n");
+		(void)fprintf(c->out, "The task list is truncated.\n");
 	if (!r->complete)
-		(void)fprintf(c->out, "The plan is incomplete: it would take too many steps.\n");
+		(void)fprintf(c->out,
+			      "The plan is incomplete: the simulation reached its step limit.\n");
 	if (r->duration >= NS_PER_SEC)
 		(void)fprintf(c->out,
 			      "Delays and monitoring take %" PRId64
@@ -80,7 +82,7 @@ int plan_show(struct cli *c, const struct flags *f, const char *path, const stru
 	int rc;
 
 	if (format && strcmp(format, "json") != 0 && strcmp(format, "table") != 0)
-		return err_set(e, -EINVAL, "--format is table or json, not \"%s\"", format);
+		return err_set(e, -EINVAL, "--format must be table or json, not \"%s\"", format);
 	rc = call_read(c, "POST", path, body, &plan_report_table, &report, e);
 	if (rc == 0 && format && strcmp(format, "json") == 0) {
 		auto_buf json = BUF_INIT(LIMIT_HTTP_ANSWER);

@@ -39,7 +39,7 @@ static void progress_print(struct screen *s, const struct strs *lines)
 		if (progress_line_new(&s->printed, line))
 			(void)fprintf(s->out, "%s\n", line);
 	if (!full && s->printed.n >= LIMIT_PROGRESS_LINES)
-		(void)fprintf(s->out, "... further lines are left out\n");
+		(void)fprintf(s->out, "... further lines omitted\n");
 	(void)fflush(s->out);
 }
 

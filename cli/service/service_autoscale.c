@@ -57,8 +57,8 @@ int service_autoscale(struct strmap *labels, const struct flags *f, struct err *
 
 		if (!value || value == setting)
 			return err_set(e, -EINVAL,
-				       "invalid autoscale setting \"%s\": it must be of the form "
-				       "NAME=VALUE, as in max=5,cpu=70; or off",
+				       "invalid autoscale setting \"%s\": expected NAME=VALUE (as "
+				       "in max=5,cpu=70) or off",
 				       setting);
 		*value++ = '\0';
 		name = xasprintf(AUTOSCALE_LABEL ".%s", setting);
@@ -88,7 +88,7 @@ static void view_show(struct cli *c, const struct autoscale_view *v)
 		(void)fprintf(c->out, "Target:    %s: %s of %s, %" PRIu64 " task%s\n", g->name,
 			      g->value, g->target, g->tasks, g->tasks == 1 ? "" : "s");
 	if (v->coming || v->missing)
-		(void)fprintf(c->out, "Tasks:     %" PRIu64 " coming, %" PRIu64 " unknown\n",
+		(void)fprintf(c->out, "Tasks:     %" PRIu64 " starting, %" PRIu64 " unknown\n",
 			      v->coming, v->missing);
 	(void)fprintf(c->out, "State:     %s\n", str_or_empty(v->state));
 	if (v->next) {

@@ -109,7 +109,7 @@ static void pin_request(struct cli *c, struct task_spec *task, const struct imag
 		pin_take(task, name, found);
 	else if (!name->digest)
 		(void)fprintf(c->err,
-			      "warning: no digest is recorded for %s, so the swarm resolves the "
+			      "warning: cannot pin %s to a digest, so the swarm will resolve the "
 			      "tag itself: %s\n",
 			      image, err_text(&e));
 	json_decref(found);

@@ -115,7 +115,7 @@ static int logs_take(const void *p, size_t n, void *data)
 	if (s->raw)
 		return demux_take(&s->demux, p, n, &s->e);
 	if (buf_add(&s->frame, p, n) < 0)
-		return err_set(&s->e, -EPROTO, "the daemon sent something else than log entries");
+		return err_set(&s->e, -EPROTO, "the daemon sent an invalid log stream");
 	while (used < s->frame.len) {
 		const uint8_t *head = (const uint8_t *)s->frame.p + used;
 		size_t left = s->frame.len - used, len;
@@ -126,8 +126,7 @@ static int logs_take(const void *p, size_t n, void *data)
 		len = (size_t)head[4] << 24 | (size_t)head[5] << 16 | (size_t)head[6] << 8 |
 		      head[7];
 		if (len > ENTRY_MAX)
-			return err_set(&s->e, -EPROTO,
-				       "the daemon sent something else than log entries");
+			return err_set(&s->e, -EPROTO, "the daemon sent an invalid log stream");
 		if (left < DEMUX_HEAD + len)
 			break;
 		text = xstrndup((const char *)head + DEMUX_HEAD, len);
@@ -155,7 +154,9 @@ static int logs_run(struct cli *c, const struct flags *f, const char *kind, cons
 	int rc;
 
 	if (tty && !flag_true(f, "raw"))
-		return err_set(e, -EINVAL, "the tasks have a terminal: their logs need --raw");
+		return err_set(
+			e, -EINVAL,
+			"the tasks use a terminal, so their logs can only be shown with --raw");
 	s.names.c = &s.side;
 	s.frame = BUF_INIT(4u << 20);
 	path_add(&path, "/%/%/logs?stdout=1&stderr=1", kind, id);

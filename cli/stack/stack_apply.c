@@ -94,7 +94,7 @@ int stack_external_check(struct cli *c, const char *name, struct err *e)
 	if (rc == 1)
 		rc = err_set(e, -ENOENT,
 			     "network \"%s\" is declared as external, but could not be found: "
-			     "create it as a network of the swarm first",
+			     "create it as a swarm-scoped network first",
 			     name);
 	else if (rc == 0 && (!item.scope || strcmp(item.scope, "swarm") != 0))
 		rc = err_set(
@@ -172,7 +172,7 @@ static int ref_find(struct cli *c, const char *family, const char *name, char **
 	if (rc == 0)
 		*id = TAKE_PTR(item.id);
 	table_done(&stack_item_table, &item);
-	return rc == 1 ? err_set(e, -ENOENT, "there is no %.*s %s", (int)strlen(family) - 1, family,
+	return rc == 1 ? err_set(e, -ENOENT, "%.*s not found: %s", (int)strlen(family) - 1, family,
 				 name)
 		       : rc;
 }
@@ -228,7 +228,8 @@ int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct er
 		return 0;
 	if (!always && strcmp(when, "changed") != 0)
 		return err_set(e, -EINVAL,
-			       "--resolve-image is always, changed or never, not \"%s\"", when);
+			       "--resolve-image must be always, changed or never, not \"%s\"",
+			       when);
 	if (!always && stack_get(c, "services", s->name, &list_service_view_table, &all, e) < 0)
 		return e->code;
 	LIST_EACH (spec, &s->services) {

@@ -152,7 +152,8 @@ static int secret_create(struct cli *c, const struct flags *f, const char *route
 	if (f->n_args > 1)
 		rc = secret_data_read(f->args[1], &spec.data, &e);
 	else if (!spec.driver)
-		rc = err_set(&e, -EINVAL, "a file to read from is missing (\"-\": standard input)");
+		rc = err_set(&e, -EINVAL,
+			     "no input file given; name a file, or use \"-\" for standard input");
 	path_add(&path, route);
 	if (rc == 0)
 		rc = call_body(&upload_table, &spec, &body, &e);

@@ -105,14 +105,14 @@ static int key_for_restore(struct cli *c, struct key *k, const char *path, struc
 
 	if (path) {
 		rc = key_load(k, path, e);
-		return rc == -ENOENT ? err_set(e, rc, "there is no key in %s", path) : rc;
+		return rc == -ENOENT ? err_set(e, rc, "key file %s does not exist", path) : rc;
 	}
 	if (isatty(STDIN_FILENO))
-		(void)fprintf(c->err, "Key of the backup (SWMKEY-1-...): ");
+		(void)fprintf(c->err, "Backup key (SWMKEY-1-...): ");
 	if (!fgets(line, sizeof line, stdin))
-		return err_set(e, -EINVAL,
-			       "the backup's key is missing: name its file with "
-			       "--key-file, or give it on the standard input");
+		return err_set(
+			e, -EINVAL,
+			"no backup key given; use --key-file or pass the key on standard input");
 	rc = backup_key_parse(k, line, e);
 	explicit_bzero(line, sizeof line);
 	return rc;
@@ -146,12 +146,12 @@ static int backup_check(int fd, struct seal_key *key, struct check *ret, struct 
 	struct backup_reader *r = backup_reader_new(key, &ops);
 	auto_free char *piece = xmalloc(LIMIT_BACKUP_PIECE);
 	ssize_t n = 1;
-	int rc = lseek(fd, 0, SEEK_SET) < 0 ? err_sys(e, "cannot read it again") : 0;
+	int rc = lseek(fd, 0, SEEK_SET) < 0 ? err_sys(e, "cannot rewind the backup") : 0;
 
 	while (rc == 0 && n > 0) {
 		n = read(fd, piece, LIMIT_BACKUP_PIECE);
 		if (n < 0)
-			rc = err_sys(e, "cannot read it again");
+			rc = err_sys(e, "cannot read the backup");
 		else if (n > 0)
 			rc = backup_reader_feed(r, piece, (size_t)n, e);
 	}
@@ -222,7 +222,7 @@ static int backup_target_name(struct target *t, struct err *e)
 		return err_sys(e, "cannot rename the backup to %s", t->path);
 	free(TAKE_PTR(t->temporary));
 	dir = open(t->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	return dir < 0 || fsync(dir) < 0 ? err_sys(e, "cannot write %s to the disk", t->dir) : 0;
+	return dir < 0 || fsync(dir) < 0 ? err_sys(e, "cannot sync %s to disk", t->dir) : 0;
 }
 
 /*
@@ -240,8 +240,8 @@ static int target_check(const struct target *t, struct err *e)
 	if (!is_key)
 		return 0;
 	return err_set(e, -EINVAL,
-		       "cannot write the backup to %s: that file holds the key of backups, which "
-		       "could not be read without it; choose another name",
+		       "cannot write the backup to %s: that file contains a backup key, and "
+		       "overwriting it would make its backups unreadable; choose another name",
 		       t->path);
 }
 
@@ -271,7 +271,7 @@ static int backup_fetch(struct cli *c, struct target *t, const struct key *key, 
 	rc = call_refusal(&answer, e);
 	http_answer_done(&answer);
 	if (rc == 0 && fsync(t->fd) < 0)
-		rc = err_sys(e, "cannot write %s to the disk", t->path);
+		rc = err_sys(e, "cannot sync %s to disk", t->path);
 	return rc;
 }
 
@@ -280,8 +280,7 @@ static int backup_verify(struct target *t, const struct key *key, struct check *
 {
 	(void)posix_fadvise(t->fd, 0, 0, POSIX_FADV_DONTNEED);
 	if (backup_check(t->fd, key->seal, ret, e) < 0)
-		return err_wrap(e,
-				"the backup was discarded: what was written cannot be read back");
+		return err_wrap(e, "the backup was discarded because it failed verification");
 	return 0;
 }
 
@@ -293,18 +292,23 @@ static void backup_print(struct cli *c, const struct flags *f, const struct key 
 
 	size_human((double)check->bytes, 3, size);
 	(void)fprintf(c->out,
-		      "%s: %s of state, read back and checked: %" PRIu64 " services, %" PRIu64
+		      "%s: %s of state written and verified: %" PRIu64 " services, %" PRIu64
 		      " networks, %" PRIu64 " secrets, %" PRIu64 " configs, %" PRIu64 " nodes\n",
 		      f->args[0], size, n->services, n->networks, n->secrets, n->configs, n->nodes);
 	if (!key->made)
 		return;
 	if (flag_text(f, "key-file"))
-		(void)fprintf(c->out, "Its new key is in %s: keep a copy of that file elsewhere.\n",
-			      flag_text(f, "key-file"));
+		(void)fprintf(
+			c->out,
+			"A new backup key was written to %s. Keep a copy of that file elsewhere.\n",
+			flag_text(f, "key-file"));
 	else
 		(void)fprintf(c->out,
-			      "\nThis is its key. It is shown only now, and without it nobody can "
-			      "read the backup:\n\n    %s\n",
+			      "\n"
+			      "This is the backup key. It will not be shown again, and the backup "
+			      "cannot be read without it:\n"
+			      "\n"
+			      "    %s\n",
 			      key->text);
 }
 
@@ -396,22 +400,26 @@ static void restore_print(struct cli *c, const struct flags *f, const struct rec
 	if (flag_true(f, "take-over"))
 		(void)fprintf(
 			c->out,
-			"\nA take-over undoes all changes since the backup, also those to "
-			"nodes and tokens:\n"
-			"  * Nodes that joined since are not called and keep running their "
-			"tasks, so a replica can run\n    twice. Run `swarm leave --force` on "
-			"them, and join them again.\n"
+			"\n"
+			"A take-over undoes all changes since the backup, including those to nodes "
+			"and tokens:\n"
+			"  * Nodes that joined since are not contacted and keep running their "
+			"tasks, so a replica can\n"
+			"    run twice. Run `swarm leave --force` on them, and join them again.\n"
 			"  * Nodes that were removed since are listed again. Remove them with "
 			"`node rm --force`.\n"
-			"  * Join tokens that were rotated since are valid again. Rotate them "
-			"with `swarm join-token --rotate`.\n");
+			"  * Join tokens that were rotated since are valid again. Rotate them with "
+			"`swarm join-token --rotate`.\n");
 	if (flag_true(f, "dry-run")) {
-		(void)fprintf(c->out, "\nThe backup is whole. Nothing was changed.\n");
+		(void)fprintf(c->out, "\n"
+				      "The backup is intact. Nothing was changed.\n");
 		return;
 	}
 	(void)fprintf(c->out,
-		      "\nThis node (%s) is the only manager of the restored swarm. Its join "
-		      "tokens are those of\nthe old one: shoal swarm join-token worker\n",
+		      "\n"
+		      "This node (%s) is the only manager of the restored swarm. The join tokens "
+		      "are unchanged.\n"
+		      "To show one, run: shoal swarm join-token worker\n",
 		      r->node);
 }
 
@@ -429,7 +437,7 @@ int cli_swarm_restore(struct cli *c, const struct flags *f)
 	if (rc == 0) /* verify it before contacting the daemon */
 		rc = backup_check(fd, key.seal, &check, &e);
 	if (rc == 0 && lseek(fd, 0, SEEK_SET) < 0)
-		rc = err_sys(&e, "cannot read %s again", f->args[0]);
+		rc = err_sys(&e, "cannot rewind %s", f->args[0]);
 	if (rc == 0)
 		rc = restore_send(c, f, fd, &key, &report, &e);
 	if (rc == 0)

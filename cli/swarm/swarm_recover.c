@@ -52,18 +52,18 @@ void report_lost(struct cli *c, const struct recovery_report *r, bool done)
 		if (r->leader && r->given_up.n)
 			(void)fprintf(
 				c->out,
-				"%s  unknown: the running managers did not list their state\n",
+				"%s  unknown: the running managers did not report their state\n",
 				label);
 		return;
 	}
 	if (r->lost.n == 0)
-		(void)fprintf(c->out, "%s  nothing, compared with the swarm that %s leads\n", label,
+		(void)fprintf(c->out, "%s  nothing, compared with the swarm led by %s\n", label,
 			      r->compared);
 	LIST_EACH (l, &r->lost)
 		(void)fprintf(c->out, "%s  %s %s, %s since%s\n", label, str_or_empty(l->kind),
 			      str_is_set(l->name) ? l->name : str_or_empty(l->id),
 			      str_or_empty(l->change),
-			      strcmp(str_or_empty(l->change), "removed") == 0 ? ": it comes back"
+			      strcmp(str_or_empty(l->change), "removed") == 0 ? ": it is restored"
 									      : "");
 }
 
@@ -74,40 +74,40 @@ static void print_standing(struct cli *c, const struct recovery_report *r)
 
 	(void)fprintf(c->out, "Last entry:   %" PRIu64 "\n", r->last_index);
 	if (r->leader) {
-		(void)fprintf(c->out, "Leader:       %s: the swarm works\n", r->leader);
+		(void)fprintf(c->out, "Leader:       %s (the swarm has a quorum)\n", r->leader);
 		return;
 	}
 	if (!r->running)
 		(void)fprintf(c->out,
-			      "Leader:       not known: this node's manager does not run\n");
+			      "Leader:       unknown: the manager on this node is not running\n");
 	else if (r->led)
-		(void)fprintf(c->out, "Leader:       this manager led last: it has all that was "
-				      "acknowledged\n");
+		(void)fprintf(c->out, "Leader:       this manager was the last leader, so it has "
+				      "every acknowledged write\n");
 	else if (!r->silent_ms)
-		(void)fprintf(c->out,
-			      "Leader:       none since this manager was started: what others "
-			      "acknowledged meanwhile is missing\n");
+		(void)fprintf(c->out, "Leader:       none since this manager started; writes that "
+				      "others acknowledged since then are missing\n");
 	if (r->running && !r->led && r->silent_ms) {
 		duration_human(*r->silent_ms * 1000000, ago);
-		(void)fprintf(
-			c->out,
-			"Leader:       none, heard last %s ago: what others acknowledged since "
-			"is missing\n",
-			ago);
+		(void)fprintf(c->out,
+			      "Leader:       none, last contact %s ago; writes that others "
+			      "acknowledged since then are missing\n",
+			      ago);
 	}
 	if (r->open)
 		(void)fprintf(c->out,
-			      "Uncertain:    %" PRIu64 " entries that were not known to be "
-			      "committed: they are kept\n",
+			      "Uncertain:    %" PRIu64
+			      " entries were not known to be committed; they are kept\n",
 			      *r->open);
 }
 
 static void print_managers(struct cli *c, const struct recovery_report *r, bool done)
 {
 	LIST_EACH (m, &r->given_up)
-		(void)fprintf(c->out, "%s  %s (%s)%s\n", done ? "Worker now: " : "Given up:   ",
+		(void)fprintf(c->out, "%s  %s (%s)%s\n", done ? "Demoted:    " : "To demote:  ",
 			      m->hostname ? m->hostname : m->id, m->addr ? m->addr : "?",
-			      m->reachable ? ": answers now, and may know more than this one" : "");
+			      m->reachable
+				      ? ": reachable, and may have newer state than this manager"
+				      : "");
 	if (r->damage)
 		(void)fprintf(c->out, "Damage:       %s\n", r->damage);
 }
@@ -115,25 +115,27 @@ static void print_managers(struct cli *c, const struct recovery_report *r, bool 
 static void print_next(struct cli *c, const struct recovery_report *r, bool dry_run)
 {
 	if (r->copy)
-		(void)fprintf(c->out, "Copy:         this state was copied, so the other nodes are "
-				      "not called without --force\n");
+		(void)fprintf(c->out, "Copy:         this state is a copy, so the other nodes are "
+				      "not contacted without --force\n");
 	if (dry_run && r->leader && r->given_up.n) {
-		(void)fprintf(
-			c->out,
-			"\nNothing was changed. The swarm needs no recovery. To repair this "
-			"manager, let it leave and\njoin again. `shoal swarm recover --force` "
-			"would take the swarm over and lose what is listed.\n");
+		(void)fprintf(c->out, "\n"
+				      "Nothing was changed. The swarm does not need recovery. To "
+				      "repair this manager, have it leave\n"
+				      "and join again. `shoal swarm recover --force` would take "
+				      "over the swarm and lose what is listed.\n");
 		return;
 	}
 	if (dry_run) {
-		(void)fprintf(c->out, "\nNothing was changed. To go on with this manager alone: "
-				      "shoal swarm recover\n");
+		(void)fprintf(c->out, "\n"
+				      "Nothing was changed. To continue with only this manager, "
+				      "run: shoal swarm recover\n");
 		return;
 	}
 	(void)fprintf(c->out, "Old log:      %s\n\n", str_or_empty(r->log_kept));
 	(void)fprintf(c->out,
-		      "This node is the only manager of the swarm now (generation %" PRIu64
-		      "). Its tasks run on.\nMake others managers: shoal node promote NODE\n",
+		      "This node is now the only manager of the swarm (generation %" PRIu64
+		      "). Tasks keep running.\n"
+		      "To add managers, run: shoal node promote NODE\n",
 		      r->generation.number);
 }
 
