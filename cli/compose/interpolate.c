@@ -1,5 +1,5 @@
 /*
- * Variables in texts. See interpolate.h.
+ * Compose variable interpolation and env files. See interpolate.h.
  */
 #include "cli/compose/interpolate.h"
 
@@ -28,7 +28,7 @@ static size_t vars_name_length(const char *p, const char *end)
 	return n;
 }
 
-/* The brace that closes the one around `p`; NULL when there is none. */
+/* Returns the brace that closes the expression containing `p`, or NULL. */
 static const char *brace_end(const char *p, const char *end)
 {
 	size_t open = 1;
@@ -50,7 +50,7 @@ static void vars_put(struct expansion *x, const char *name, const char *value)
 		strs_add(x->unset, name);
 }
 
-/* What stands after ${NAME: an operator and its word, up to `end`. */
+/* Evaluates the operator and word that follow "${NAME", from `p` to `end`. */
 static int vars_operate(struct expansion *x, const char *name, const char *p, const char *end,
 			size_t depth)
 {
@@ -90,7 +90,7 @@ static int vars_operate(struct expansion *x, const char *name, const char *p, co
 	}
 }
 
-/* "${...}" from behind its brace; advances *p behind the closing one. */
+/* Expands "${...}". `*p` starts after the opening brace and ends after the closing one. */
 static int vars_braced(struct expansion *x, const char **p, const char *end, size_t depth)
 {
 	const char *close = brace_end(*p, end);
@@ -162,12 +162,12 @@ int compose_expand(const char *text, const struct strmap *vars, struct strs *uns
 struct env_reader {
 	const char *name;
 	size_t line;
-	struct strmap known; /* what variables are looked up in */
+	struct strmap known; /* variables available for interpolation */
 	struct strmap *ret;
 	struct err *e;
 };
 
-/* The end of a quoted text whose quote stands before `p`; NULL when it is not closed. */
+/* Returns the closing quote of the string that starts at `p`, or NULL. */
 static char *quote_end(char *p, char quote)
 {
 	for (; *p && *p != quote; p++)
@@ -201,12 +201,12 @@ static int vars_env_put(struct env_reader *r, const char *key, const char *value
 	if (!literal && compose_expand(value, &r->known, NULL, &b, r->e) < 0)
 		return err_wrap(r->e, "%s:%zu", r->name, r->line);
 	strmap_set(r->ret, key, literal ? value : buf_text(&b));
-	if (!strmap_get(&r->known, key)) /* the environment's own value stays before the file's */
+	if (!strmap_get(&r->known, key)) /* the environment takes precedence over the file */
 		strmap_set(&r->known, key, literal ? value : buf_text(&b));
 	return 0;
 }
 
-/* The value at `p`; *p goes to the line's end. */
+/* Parses the value at `*p` and advances to the end of the line. */
 static int vars_env_value(struct env_reader *r, const char *key, char **p)
 {
 	char quote = **p;
@@ -238,7 +238,7 @@ static int vars_env_value(struct env_reader *r, const char *key, char **p)
 	return vars_env_put(r, key, start, false);
 }
 
-/* One line from its first letter on. */
+/* Parses one line. `*p` is its first non-blank character. */
 static int env_line(struct env_reader *r, char **p)
 {
 	auto_free char *key = NULL;

@@ -1,6 +1,8 @@
 /*
- * Variables in texts: $NAME, ${NAME}, ${NAME:-default} and its kin, $$ for a dollar; and the files
- * of "NAME=value" lines that give them. Knows nothing of documents.
+ * Compose variable interpolation and env files.
+ *
+ * The syntax is $NAME, ${NAME}, ${NAME:-default} and the related operators, with $$ for a literal
+ * dollar sign. This file works on strings, not on documents.
  */
 #pragma once
 
@@ -9,17 +11,17 @@
 #include "base/table/table.h"
 
 /*
- * Appends the text with its variables put in. A variable that is not set and has no default is
- * empty; its name goes to `unset` (NULL: nowhere). -EINVAL with a sentence, -EMSGSIZE past the
- * buffer's bound.
+ * Appends `text` with its variables expanded. An unset variable without a default expands to
+ * nothing, and its name is added to `unset` (may be NULL). Returns -EINVAL for bad syntax or a
+ * missing required variable, or -EMSGSIZE if the result exceeds the buffer's limit.
  */
 int compose_expand(const char *text, const struct strmap *vars, struct strs *unset, struct buf *ret,
 		   struct err *e);
 
 /*
- * Adds the lines "NAME=value" of an environment file to `ret`, a later one in place of an earlier:
- * quotes, comments, "export", variables (from `vars` first, then from lines above). "NAME" alone
- * takes the value that `vars` has. `name` is for messages; the text is changed.
+ * Parses an env file into `ret`; a later line overrides an earlier one. Supports quotes, comments,
+ * "export" and variables, which are looked up first in `vars`, then in earlier lines. A bare "NAME"
+ * is looked up the same way. `name` is the file name for messages. Modifies `text`.
  */
 int compose_env_read(const char *name, char *text, const struct strmap *vars, struct strmap *ret,
 		     struct err *e);

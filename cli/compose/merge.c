@@ -1,5 +1,5 @@
 /*
- * Merging. See merge.h.
+ * The merge rules of the Compose Specification. See merge.h.
  */
 #include "cli/compose/merge.h"
 
@@ -8,7 +8,7 @@
 #include "base/limits/cli.h"
 #include "base/mem.h"
 
-/* Appends a copy of "key<sign>value" entries as pairs; without the sign the value is null. */
+/* Replaces a list of "key<sign>value" by a map. A bare key gets `otherwise`, or else null. */
 static int pairs_of(struct compose_node **at, const char *signs, const char *otherwise,
 		    struct err *e)
 {
@@ -71,7 +71,7 @@ static void list_of(struct compose_node *map, const char *key)
 	*at = list;
 }
 
-/* depends_on: [a] is depends_on: {a: {condition: service_started}}. */
+/* Expands `depends_on: [a]` to `depends_on: {a: {condition: service_started}}`. */
 static int depends_shape(struct compose_node *service, struct err *e)
 {
 	struct compose_node *map;
@@ -109,7 +109,7 @@ int compose_shape(struct compose_node *service, struct err *e)
 	return 0;
 }
 
-/* The path in the container of an entry of `volumes`; NULL when it names none. Free with free(). */
+/* Returns the container path of a `volumes` entry, or NULL. The caller frees it. */
 static char *compose_volume_target(const struct compose_node *n)
 {
 	const struct compose_node *target = compose_get(n, "target");
@@ -130,7 +130,7 @@ static const char *merge_member(const struct compose_node *map, const char *key,
 	return n && n->type == COMPOSE_TEXT ? n->text : otherwise;
 }
 
-/* {address, published, target, protocol} of either form: what else it says may differ. */
+/* Returns a port's merge key, "address:published:target/protocol", for either syntax. */
 static char *port_identity(const struct compose_node *n)
 {
 	const char *slash, *target, *published;
@@ -151,7 +151,7 @@ static char *port_identity(const struct compose_node *n)
 			 (int)whole, n->text, slash ? slash + 1 : "tcp");
 }
 
-/* By what an entry of a list is another version of an entry below it; NULL: by being equal. */
+/* Returns the merge key of an entry of `list`, or NULL if entries are compared by value. */
 static char *merge_identity(const char *list, const struct compose_node *n)
 {
 	const struct compose_node *at;

@@ -1,20 +1,21 @@
 /*
- * The specification's rules by which one file's values go over another's, and an extending
- * service's over those it extends. Pure.
+ * The merge rules of the Compose Specification.
+ *
+ * They apply both between files and between a service and the service that it extends.
  */
 #pragma once
 
 #include "cli/compose/node.h"
 
 /*
- * Gives a service's values the shape in which they merge: lists of "key=value" as maps, lone
- * texts as lists. 0, or -EINVAL with the place.
+ * Normalises a service for merging: lists of "key=value" become maps, and single values become
+ * lists. Returns 0, or -EINVAL with the source position.
  */
 int compose_shape(struct compose_node *service, struct err *e);
 /*
- * Puts `over` over `base`, both maps: maps merge, lists grow (each volume, secret and config by its
- * target, each port by what it joins), anything else is replaced. 0, -EINVAL, or -E2BIG when
- * *budget is used up.
+ * Merges the map `over` into the map `base`. Maps are merged, lists are appended, and other values
+ * are replaced. Volumes, secrets and configs replace an entry with the same target, and ports one
+ * with the same mapping. Returns 0, -EINVAL, or -E2BIG if `*budget` is exhausted.
  */
 int compose_merge(struct compose_node *base, const struct compose_node *over, size_t *budget,
 		  struct err *e);

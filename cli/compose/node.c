@@ -1,5 +1,5 @@
 /*
- * The tree of a Compose document. See node.h.
+ * The syntax tree of a Compose document. See node.h.
  */
 #include "cli/compose/node.h"
 
@@ -96,7 +96,7 @@ struct compose_node *compose_get(const struct compose_node *map, const char *key
 void compose_put(struct compose_node *map, const char *key, struct compose_node *child)
 {
 	size_t i = node_index(map, key);
-	char *name = xstrdup(key); /* `key` may be the old child's */
+	char *name = xstrdup(key); /* `key` may belong to the child being replaced */
 
 	free(child->key);
 	child->key = name;

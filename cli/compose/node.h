@@ -1,7 +1,8 @@
 /*
- * A Compose document as a tree that remembers where each value stood. Aliases are copies, so that a
- * tree can be merged and cut freely; how many nodes there may be is the reader's budget. Knows no
- * key of the specification.
+ * The syntax tree of a Compose document.
+ *
+ * Each node records its source position. YAML aliases are expanded to copies, so a tree can be
+ * merged and pruned freely; a node budget limits the expansion. This file knows no Compose keys.
  */
 #pragma once
 
@@ -16,35 +17,35 @@ enum compose_tag { COMPOSE_MERGE, COMPOSE_RESET, COMPOSE_OVERRIDE }; /* !reset, 
 struct compose_node {
 	enum compose_type type;
 	enum compose_tag tag;
-	bool quoted;      /* the text stood in quotes or as a block: it is no number or boolean */
-	const char *file; /* lent from the project */
-	size_t line;      /* from 1 */
+	bool quoted;      /* quoted or block scalar: never a number or boolean */
+	const char *file; /* borrowed from the project */
+	size_t line;      /* starts at 1 */
 	size_t column;
-	char *key;  /* of a map's child */
+	char *key;  /* set on the children of a map */
 	char *text; /* COMPOSE_TEXT */
 	struct compose_node **v;
 	size_t n;
 };
 
-/* A node at the place of `at` (NULL: nowhere). */
+/* These create a node with the source position of `at`, which may be NULL. */
 struct compose_node *compose_new(enum compose_type type, const struct compose_node *at);
 struct compose_node *compose_new_text(const char *text, const struct compose_node *at);
 void compose_free(struct compose_node *n);
 void compose_free_at(struct compose_node **n);
 #define auto_node CLEANUP(compose_free_at) struct compose_node
-/* A copy, or NULL when more than *budget nodes would be made; *budget sinks. */
+/* Returns a deep copy, deducting its nodes from `*budget`, or NULL if the budget runs out. */
 struct compose_node *compose_copy(const struct compose_node *n, size_t *budget);
 
-/* A map's child; NULL when there is none (or `map` is NULL or no map). */
+/* Returns the child with that key, or NULL if there is none or `map` is NULL or not a map. */
 struct compose_node *compose_get(const struct compose_node *map, const char *key);
-/* Adds the child at the end, or in place of the one with that key; takes it. */
+/* Appends `child` to the map, or replaces the child with that key. Takes ownership of it. */
 void compose_put(struct compose_node *map, const char *key, struct compose_node *child);
-/* Adds to a list; takes it. */
+/* Appends `child` to the list. Takes ownership of it. */
 void compose_add(struct compose_node *list, struct compose_node *child);
 void compose_remove(struct compose_node *map, const char *key);
-/* Same shape and texts, wherever they stood. */
+/* Compares two trees by structure and text, ignoring source positions. */
 bool compose_equal(const struct compose_node *a, const struct compose_node *b);
 
-/* err_set() with "file:line:column: " before the sentence; -EINVAL. */
+/* Like err_set(), but prefixes the message with "file:line:column: ". Returns -EINVAL. */
 int compose_err(struct err *e, const struct compose_node *at, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));

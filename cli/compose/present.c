@@ -1,5 +1,5 @@
 /*
- * See present.h.
+ * Preparing a project for `stack config`. See present.h.
  */
 #include "cli/compose/present.h"
 
@@ -29,7 +29,7 @@ static void dollars_double(struct compose_node *n)
 		dollars_double(n->v[i]);
 }
 
-/* Whether it says no more than the name in a list would. */
+/* Returns true if a depends_on entry is equivalent to the short form. */
 static bool is_plain_request(const struct compose_node *n)
 {
 	const struct compose_node *condition = compose_get(n, "condition");
@@ -54,7 +54,7 @@ static void depends_shorten(struct compose_node *service)
 	compose_put(service, "depends_on", list);
 }
 
-/* What begins with a variable is left alone: it may be a whole path. */
+/* Makes a path absolute, unless it starts with a variable, which may itself be absolute. */
 static void path_whole(const struct compose_project *p, struct compose_node *n)
 {
 	char *path;
@@ -66,7 +66,7 @@ static void path_whole(const struct compose_project *p, struct compose_node *n)
 	n->text = path;
 }
 
-/* "./data:/data:ro" or a map with a source; volumes have names, which are no paths. */
+/* Makes the source of a bind mount absolute, in either syntax. Volume names are left alone. */
 static void volume_whole(const struct compose_project *p, struct compose_node *n)
 {
 	const struct compose_node *type = compose_get(n, "type");

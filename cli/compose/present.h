@@ -1,14 +1,15 @@
 /*
- * A project as it is shown to be read again: by shoal, and where it can be by docker.
+ * Preparing a project for `stack config`.
+ *
+ * The output must be valid input for shoal and, where possible, for docker.
  */
 #pragma once
 
 #include "cli/compose/project.h"
 
 /*
- * Writes dollars out as "$$", since variables have been put in already, and what was brought into
- * its long form for merging in its short one where that says the same. `raw`: variables have not
- * been put in, and dollars stay as they are. Paths become absolute, so that they lead to the same
- * files wherever it is read.
+ * Rewrites the project's tree for printing. Dollar signs are escaped as "$$", unless `raw` says
+ * that variables were not interpolated. depends_on returns to its short form where that is
+ * equivalent. Paths become absolute, so that the output can be used from any directory.
  */
 void compose_present(struct compose_project *p, bool raw);

@@ -1,5 +1,5 @@
 /*
- * Loading a project. See project.h.
+ * Loading a Compose project. See project.h.
  */
 #include "cli/compose/project.h"
 
@@ -48,7 +48,7 @@ void compose_warn(struct compose_project *p, const struct compose_node *at, cons
 
 /* Paths */
 
-/* dir and text as one absolute path without "." and "..". */
+/* Joins `dir` and `text` into an absolute path without "." or ".." components. */
 static char *path_join(const char *dir, const char *text)
 {
 	auto_free char *whole = *text == '/' ? xstrdup(text) : xasprintf("%s/%s", dir, text);
@@ -127,7 +127,7 @@ static int texts_expand(struct compose_project *p, struct compose_node *n, struc
 	return rc;
 }
 
-/* .env of the project's folder: the environment's own variables stay before it. */
+/* Fills `vars` from the environment and the project's .env file. The environment wins. */
 static int dot_env(struct compose_project *p, struct err *e)
 {
 	auto_free char *path = path_join(p->dir, ".env");
@@ -153,7 +153,7 @@ static int dot_env(struct compose_project *p, struct err *e)
 	return rc;
 }
 
-/* Files and what they extend */
+/* Files and `extends` */
 
 static int services_shape(struct compose_node *root, struct err *e)
 {
@@ -206,7 +206,7 @@ static int file_open(struct compose_project *p, const char *path, const char *di
 static int service_extend(struct compose_project *p, struct compose_file *f,
 			  struct compose_node *service, size_t depth, struct err *e);
 
-/* The service that `ext` names, in its file. */
+/* Finds the service that `ext` names, loading its file if necessary. */
 static int extended_find(struct compose_project *p, struct compose_file *f,
 			 const struct compose_node *ext, struct compose_file **ret_file,
 			 struct compose_node **ret, struct err *e)
@@ -239,7 +239,7 @@ static int extended_find(struct compose_project *p, struct compose_file *f,
 	return 0;
 }
 
-/* What a service says goes over what the extended one says. */
+/* Resolves a service's `extends`. Its own values override those of the base service. */
 static int service_extend(struct compose_project *p, struct compose_file *f,
 			  struct compose_node *service, size_t depth, struct err *e)
 {
@@ -257,7 +257,7 @@ static int service_extend(struct compose_project *p, struct compose_file *f,
 	rc = extended_find(p, f, ext, &file, &found, e);
 	if (rc < 0)
 		return rc;
-	/* NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): compose_err() is below 0 */
+	/* NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): compose_err() is negative */
 	rc = service_extend(p, file, found, depth + 1, e);
 	if (rc < 0)
 		return rc;
@@ -267,7 +267,7 @@ static int service_extend(struct compose_project *p, struct compose_file *f,
 				   LIMIT_COMPOSE_NODES);
 	compose_remove(service, "extends");
 	rc = compose_merge(base, service, &p->budget, e);
-	if (rc == 0) { /* the children change places; the service stays where it stood */
+	if (rc == 0) { /* swap the children, so that the service node stays in the tree */
 		struct compose_node mine = *service;
 
 		service->v = base->v;

@@ -1,7 +1,9 @@
 /*
- * A project: Compose files read, with variables put in, services extended, files merged and those
- * of other profiles left out. What is not understood is collected, so that one run tells all of
- * it. Files come through a function of the caller's: no I/O of its own.
+ * Loading a Compose project.
+ *
+ * Loading reads the files, interpolates variables, resolves `extends`, merges the files and drops
+ * the services of inactive profiles. Problems are collected, so that one run reports all of them.
+ * Files are read through the caller's callback.
  */
 #pragma once
 
@@ -10,19 +12,19 @@
 #include "cli/compose/node.h"
 
 struct compose_input {
-	const struct strs *files;    /* paths, "-" for the standard input */
-	const struct strs *profiles; /* names, "*" for all; besides COMPOSE_PROFILES */
+	const struct strs *files;    /* paths; "-" for standard input */
+	const struct strs *profiles; /* added to COMPOSE_PROFILES; "*" enables all */
 	const struct strmap *env;
 	const char *cwd; /* absolute */
-	bool raw;        /* variables stay as they are written */
-	/* Adds the file to `ret`. 0, -ENOENT, or another -errno with a sentence. */
+	bool raw;        /* do not interpolate variables */
+	/* Appends a file's contents to `ret`. Returns 0, -ENOENT or another -errno. */
 	int (*read)(const char *path, struct buf *ret, void *data, struct err *e);
 	void *data;
 };
 
 struct compose_file {
-	char *name; /* as messages have it */
-	char *dir;  /* what its paths are relative to */
+	char *name; /* the name used in messages */
+	char *dir;  /* base directory for its relative paths */
 	struct compose_node *root;
 };
 
@@ -31,24 +33,27 @@ struct compose_project {
 	struct compose_node *root;
 	char *dir;
 	struct strmap vars;   /* the environment and .env */
-	struct strs warnings; /* what is ignored, by name and place */
-	struct strs problems; /* what forbids to go on */
+	struct strs warnings; /* messages about things that are ignored */
+	struct strs problems; /* messages about errors that prevent a deploy */
 	struct compose_file **files;
 	size_t n_files;
-	size_t n_read; /* of LIMIT_COMPOSE_FILES */
+	size_t n_read; /* files read so far, up to LIMIT_COMPOSE_FILES */
 	size_t budget;
 };
 
-/* Reads and merges. `in` is lent. To be freed with compose_project_done(), also on failure. */
+/* Loads a project. `in` must outlive it. Call compose_project_done() even after a failure. */
 int compose_load(const struct compose_input *in, struct compose_project *p, struct err *e);
 void compose_project_done(struct compose_project *p);
 
-/* Reads a file besides the Compose files into `ret`, within their number and size. */
+/* Reads a file that the project refers to into `ret`, counting it towards LIMIT_COMPOSE_FILES. */
 int compose_file_read(struct compose_project *p, const char *path, struct buf *ret, struct err *e);
-/* The absolute path that `text`, standing at `at`, means. Free with free(). */
+/* Resolves `text` to an absolute path, relative to the file of `at`. The caller frees it. */
 char *compose_path(const struct compose_project *p, const struct compose_node *at,
 		   const char *text);
-/* Collects one complaint with its place; those past LIMIT_COMPOSE_PROBLEMS are counted. */
+/*
+ * These record a problem or a warning at the position of `at`. After LIMIT_COMPOSE_PROBLEMS
+ * messages, the rest are summarised as "... and more".
+ */
 void compose_problem(struct compose_project *p, const struct compose_node *at, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 void compose_warn(struct compose_project *p, const struct compose_node *at, const char *fmt, ...)

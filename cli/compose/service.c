@@ -1,6 +1,8 @@
 /*
- * Services of a stack: names, labels, environment, the keys that are refused, and the container's
- * plain values. Ports, mounts and networks are in service_mounts.c, `deploy` in service_deploy.c.
+ * Translating Compose services into service specs.
+ *
+ * This file handles names, labels, the environment, simple container settings and unsupported keys.
+ * Ports, mounts and networks are in service_mounts.c, and `deploy` is in service_deploy.c.
  */
 #include <string.h>
 
@@ -51,7 +53,7 @@ WORDS_KEY(key_command, args)
 MAP_KEY(key_labels, labels)
 MAP_KEY(key_sysctls, sysctls)
 
-/* The plain values that flags of `service create` have as well. */
+/* Reads a scalar setting from the table that is shared with the flags of `service create`. */
 static STACK_KEY(key_setting)
 {
 	const struct service_setting *s = service_setting_of_key(n->key);
@@ -92,7 +94,7 @@ static STACK_KEY(key_dns)
 							 : &c->dns->options);
 }
 
-/* "address name", as lines of a hosts file; a list was made a map. */
+/* Adds "address name" lines. compose_shape() has already turned the list form into a map. */
 static STACK_KEY(key_hosts)
 {
 	for (size_t i = 0; i < n->n; i++) {
@@ -152,7 +154,7 @@ static STACK_KEY(key_restart)
 	MAKER(data)->restart_at = n;
 }
 
-/* Environment files stand below `environment`, whatever their order in the file. */
+/* Reads one env_file entry. `environment` overrides it, whichever key comes first in the file. */
 static void service_env_file(struct compose_project *p, const struct compose_node *n,
 			     struct strmap *ret)
 {
@@ -193,8 +195,8 @@ static STACK_KEY(key_env_file)
 }
 
 /*
- * A name without a value takes that of the environment here; where there is none the container has
- * no such variable, also if its image has.
+ * A name without a value is copied from the project's variables. If it is not set there, it is
+ * unset in the container, even if the image defines it.
  */
 static STACK_KEY(key_environment)
 {
@@ -247,10 +249,10 @@ static const struct compose_key service_keys[] = {
 	{.name = "ports", .fn = stack_ports},
 	{.name = "volumes", .fn = stack_volumes},
 	{.name = "tmpfs", .fn = stack_tmpfs},
-	{.name = "networks", .fn = key_known}, /* stack_service_networks(), called in any case */
+	{.name = "networks", .fn = key_known}, /* read by stack_service_networks() */
 	{.name = "secrets", .fn = stack_service_secrets},
 	{.name = "configs", .fn = stack_service_configs},
-	{.name = "cap_add", .fn = key_known}, /* stack_service_caps() */
+	{.name = "cap_add", .fn = key_known}, /* read by stack_service_caps() */
 	{.name = "cap_drop", .fn = key_known},
 	{.name = "dns", .fn = key_dns},
 	{.name = "dns_search", .fn = key_dns},
@@ -318,7 +320,7 @@ static const struct compose_key service_keys[] = {
 	NO("volumes_from", "name the volumes under volumes"),
 };
 
-/* deploy.restart_policy is before `restart`, as docker has it. */
+/* Applies `restart`. As in docker, deploy.restart_policy takes precedence. */
 static void restart_fill(struct compose_project *p, struct service_maker *m)
 {
 	struct restart_policy **r = &m->spec->task.restart;

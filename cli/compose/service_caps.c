@@ -1,6 +1,8 @@
 /*
- * `cap_add` and `cap_drop` of a service, written as docker writes them: what is equal must not
- * replace the tasks of a stack that docker has deployed.
+ * A service's `cap_add` and `cap_drop`.
+ *
+ * They are normalised as docker does it, so that redeploying a stack that docker deployed replaces
+ * no tasks.
  */
 #include <ctype.h>
 #include <string.h>
@@ -15,7 +17,7 @@ static int caps_by_text(const void *a, const void *b)
 	return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* "net_admin" is CAP_NET_ADMIN; each once, in order; ALL stands for all others. */
+/* Reads a sorted set of names: "net_admin" becomes CAP_NET_ADMIN, and ALL replaces all others. */
 static void caps_read(struct compose_project *p, const struct compose_node *n, struct strs *ret)
 {
 	struct strs texts = {0};
@@ -49,7 +51,7 @@ void stack_service_caps(struct compose_project *p, struct service_maker *m)
 	caps_read(p, compose_get(m->node, "cap_add"), &c->cap_add);
 	caps_read(p, compose_get(m->node, "cap_drop"), &dropped);
 	STRS_EACH (name, &dropped)
-		if (!strs_has(&c->cap_add, name)) /* adding is before dropping */
+		if (!strs_has(&c->cap_add, name)) /* cap_add takes precedence */
 			strs_add(&c->cap_drop, name);
 	strs_done(&dropped);
 }

@@ -1,7 +1,9 @@
 /*
- * `depends_on` of a service: the label by which the managers hold its tasks back
- * (model/swarm/depends.h), whether what it waits for can ever come, and the order in which a
- * stack's services are made.
+ * A service's `depends_on`.
+ *
+ * It becomes the label that makes the managers delay the service's tasks (model/swarm/depends.h).
+ * This file also rejects cycles and conditions that can never be met, and sorts the stack's
+ * services so that dependencies are created first.
  */
 #include <string.h>
 
@@ -52,7 +54,7 @@ static void depends_request_read(struct compose_project *p, const struct compose
 	compose_keys(p, n, keys, ARRAY_LEN(keys), w);
 }
 
-/* One that need not be there and is not in the files is not waited for. */
+/* Adds one dependency. An optional dependency that is not in the project is skipped. */
 static void request_add(struct compose_project *p, const struct compose_node *n,
 			struct service_maker *m)
 {
@@ -93,7 +95,7 @@ STACK_KEY(stack_depends)
 		request_add(p, n->v[i], MAKER(data));
 }
 
-/* The whole stack */
+/* The stack's dependency graph */
 
 enum mark { UNSEEN, OPEN, DONE };
 
@@ -102,13 +104,13 @@ struct vertex {
 	struct depends depends;
 	const struct compose_node *at;
 	enum mark mark;
-	struct vertex *from; /* who led here */
+	struct vertex *from; /* parent in the depth-first search */
 	UT_hash_handle hh;
 };
 
 struct graph {
 	struct compose_project *p;
-	struct vertex *v; /* in the files' order */
+	struct vertex *v; /* in file order */
 	size_t n;
 	struct vertex *by_name;
 	struct service_spec *sorted;
@@ -123,7 +125,7 @@ static struct vertex *vertex_find(const struct graph *g, const char *name)
 	return v;
 }
 
-/* Conditions that a service can never come to. */
+/* Reports conditions that the dependency `other` can never meet. */
 static void goal_check(struct graph *g, const struct vertex *v, const struct depend *d,
 		       const struct service_spec *other)
 {
@@ -164,7 +166,7 @@ static void cycle_tell(struct graph *g, const struct vertex *v, const struct ver
 	compose_problem(g->p, end->at, "depends_on: services wait for one another: %.400s", text);
 }
 
-/* As deep as the stack has services (LIMIT_COMPOSE_SERVICES). */
+/* Topological sort by depth-first search. LIMIT_COMPOSE_SERVICES bounds the recursion. */
 static void depends_visit(struct graph *g, struct vertex *v)
 {
 	v->mark = OPEN;

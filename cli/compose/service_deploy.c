@@ -1,5 +1,5 @@
 /*
- * `deploy` and `healthcheck` of a service.
+ * A service's `deploy` and `healthcheck` sections.
  */
 #include <string.h>
 
@@ -27,7 +27,7 @@ static STACK_KEY(deploy_mode)
 		m->global_job = xcalloc(1, sizeof *m->global_job);
 }
 
-/* Read by stack_deploy() once the mode is known. */
+/* `replicas` is read by stack_deploy(), once the mode is known. */
 static STACK_KEY(deploy_known)
 {
 }

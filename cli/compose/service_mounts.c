@@ -1,5 +1,5 @@
 /*
- * A service's ports, mounts, networks, secrets and configs, in their short and long forms.
+ * A service's ports, mounts, networks, secrets and configs, in their short and long syntax.
  */
 #include <string.h>
 
@@ -19,7 +19,7 @@ static bool mounts_range_read(const char *text, uint16_t *first, uint16_t *last)
 	       (unsigned)(*last - *first) < LIMIT_COMPOSE_PORTS;
 }
 
-/* "[PUBLISHED:]TARGET[/PROTOCOL]", each a port or a range. */
+/* Parses "[PUBLISHED:]TARGET[/PROTOCOL]", where each port may be a range. */
 static void mounts_port_short(struct compose_project *p, const struct compose_node *n,
 			      struct endpoint_spec *ep)
 {
@@ -34,7 +34,7 @@ static void mounts_port_short(struct compose_project *p, const struct compose_no
 	colon = strrchr(text, ':');
 	if (colon) {
 		*colon++ = 0;
-		if (strncmp(text, "0.0.0.0:", 8) == 0) /* all, as it is anyway */
+		if (strncmp(text, "0.0.0.0:", 8) == 0) /* the wildcard address is the default */
 			memmove(text, text + 8, strlen(text + 8) + 1);
 		else if (strncmp(text, "[::]:", 5) == 0)
 			memmove(text, text + 5, strlen(text + 5) + 1);
@@ -132,7 +132,7 @@ STACK_KEY(stack_ports)
 
 /* Mounts */
 
-/* The declared volume's name, labels and driver. */
+/* Fills in the name, labels and driver from the volume's top-level declaration. */
 static void volume_fill(struct compose_project *p, struct service_maker *m,
 			const struct compose_node *at, struct mount *mount)
 {
@@ -165,7 +165,7 @@ static void mount_option(struct compose_project *p, const struct compose_node *n
 {
 	static const char *const propagations[] = {"rprivate", "private", "rshared",
 						   "shared",   "rslave",  "slave"};
-	/* Of Docker Desktop's mounts, and of labels that no node sets: without effect here. */
+	/* Ignored: the default, Docker Desktop's consistency modes and SELinux relabelling. */
 	static const char *const nothing[] = {"rw", "cached", "delegated", "consistent", "z", "Z"};
 
 	if (strcmp(option, "ro") == 0) {
@@ -191,7 +191,7 @@ static void mount_option(struct compose_project *p, const struct compose_node *n
 	compose_problem(p, n, "the volume %.60s: unknown option %.20s", n->text, option);
 }
 
-/* "[SOURCE:]TARGET[:OPTIONS]"; a source with a slash or a dot in front is a path. */
+/* Parses "[SOURCE:]TARGET[:OPTIONS]". A source that starts with '/', '.' or '~' is a host path. */
 static void mount_short(struct compose_project *p, const struct compose_node *n, struct mount *m)
 {
 	auto_free char *text = xstrdup(n->text);
@@ -243,7 +243,7 @@ static STACK_KEY(bind_create)
 	compose_bool(p, n, &MOUNT(data)->bind->create_mountpoint);
 }
 
-/* Whether mounts below the source come along, and whether they are read-only with it. */
+/* Sets whether submounts are included, and whether read-only applies to them too. */
 static STACK_KEY(bind_recursive)
 {
 	static const char *const names[] = {"enabled", "disabled", "writable", "readonly"};
@@ -371,10 +371,10 @@ STACK_KEY(stack_volumes)
 	}
 }
 
-/* Of "PATH:size=64m,mode=1777": false for what a service's tmpfs cannot have. */
+/* Applies one option of "PATH:size=64m,mode=1777". Returns false if it is not supported. */
 static bool mounts_tmpfs_option(const char *option, struct mount_tmpfs *t)
 {
-	/* So they are mounted in any case. */
+	/* These are the defaults. */
 	static const char *const usual[] = {"rw", "nosuid", "nodev", "noexec"};
 	char *end;
 
@@ -458,7 +458,7 @@ static void mounts_network_add(struct compose_project *p, struct service_maker *
 	at = LIST_ADD(&m->spec->task.networks);
 	at->target = name;
 	compose_keys(p, n, network_keys, ARRAY_LEN(network_keys), at);
-	/* The node's own networks know no names. */
+	/* The node's built-in networks do not support aliases. */
 	if (!network_is_nodes_own(name) && !strs_has(&at->aliases, m->node->key))
 		strs_add(&at->aliases, m->node->key);
 }
@@ -475,7 +475,7 @@ STACK_KEY(stack_service_networks)
 		mounts_network_add(p, m, "default", NULL);
 }
 
-/* Secrets and configs: their ids are found out when they exist. */
+/* Secrets and configs. Their IDs are resolved at deploy time, once they exist. */
 
 struct grant {
 	char *source;
@@ -501,7 +501,7 @@ static STACK_KEY(grant_mode)
 	((struct grant *)data)->file.mode = (uint32_t)mode;
 }
 
-/* What an entry says; false (and a problem) when it says nothing usable. */
+/* Parses one entry. Returns false and records a problem if it has no source. */
 static bool grant_read(struct compose_project *p, const struct compose_node *n, struct grant *g)
 {
 	static const struct compose_key keys[] = {

@@ -1,6 +1,8 @@
 /*
- * The order in which a service's lists are sent, where it means nothing: docker's, so that
- * deploying a stack by either command replaces no task of the other's.
+ * Sorting a service's unordered lists.
+ *
+ * The order is docker's, so that a stack can be redeployed with either CLI without replacing its
+ * tasks.
  */
 #include <string.h>
 

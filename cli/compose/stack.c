@@ -1,5 +1,5 @@
 /*
- * A stack's sections but its services: networks, volumes, secrets, configs; and names. See stack.h.
+ * A stack's name and its top-level networks, volumes, secrets and configs. See stack.h.
  */
 #include "cli/compose/stack.h"
 
@@ -19,7 +19,7 @@ static const struct field stack_blob_fields[] = {
 };
 TABLE_DEFINE(stack_blob, stack_blob_fields);
 
-/* Whether docker would take it as a stack's name. */
+/* Returns true if docker would accept the stack name. */
 static bool stack_name_valid(const char *name)
 {
 	if (!isalnum((unsigned char)*name))
@@ -30,7 +30,7 @@ static bool stack_name_valid(const char *name)
 	return strlen(name) <= NAME_MAX_LEN;
 }
 
-/* The name that the files give; NULL when they give none. Lent. */
+/* Returns the project's top-level `name`, or NULL. The project owns the string. */
 static const char *stack_own_name(const struct compose_project *p)
 {
 	const struct compose_node *n = compose_get(p->root, "name");
@@ -71,7 +71,7 @@ char *stack_name_of(struct compose_project *p, const struct stack *s, const char
 	return name;
 }
 
-/* Keys that stack_name_of() and stack_is_external() have read. */
+/* Accepts a key that is read elsewhere. */
 static STACK_KEY(key_known)
 {
 }
@@ -187,7 +187,7 @@ static const struct compose_key network_keys[] = {
 	{.name = "ipam", .fn = network_ipam},
 };
 
-/* Whether any service is on the network; one that names none is on "default". */
+/* Returns true if a service uses the network. A service that lists none uses "default". */
 static bool stack_network_used(const struct compose_project *p, const char *key)
 {
 	const struct compose_node *services = compose_get(p->root, "services");
@@ -238,7 +238,7 @@ static void stack_networks(struct compose_project *p, struct stack *s)
 				     all->v[i]->key);
 }
 
-/* Volumes: what the services' mounts do not read is checked here. */
+/* Volumes. The services' mounts read the values, so only the keys are checked here. */
 
 static const struct compose_key volume_keys[] = {
 	{.name = "name", .fn = key_known},        {.name = "external", .fn = key_known},

@@ -1,6 +1,8 @@
 /*
- * A stack in the API's form, made from a project: services, networks, secrets and configs
- * under their names in the cluster, with the labels by which docker's stack commands know them.
+ * Translating a Compose project into a stack.
+ *
+ * A stack holds the API specs of the project's services, networks, secrets and configs. They have
+ * their swarm-wide names and the labels that docker's stack commands look for.
  */
 #pragma once
 
@@ -20,7 +22,7 @@ struct stack_blob {
 };
 extern const struct table stack_blob_table;
 
-/* One that is to get new tasks when the other got some. */
+/* `service` is restarted when the tasks of `dependency` are replaced ("restart: true"). */
 struct stack_follower {
 	char *service;
 	char *dependency;
@@ -29,16 +31,16 @@ struct stack_follower {
 struct stack {
 	char *name;
 	LIST_OF(struct network_spec) networks;
-	struct strs external_networks; /* that must be there */
+	struct strs external_networks; /* must already exist */
 	LIST_OF(struct stack_blob) secrets;
 	LIST_OF(struct stack_blob) configs;
-	LIST_OF(struct service_spec) services; /* each behind those that it waits for */
+	LIST_OF(struct service_spec) services; /* sorted with dependencies first */
 	LIST_OF(struct stack_follower) followers;
 };
 
 /*
- * Makes the stack of that name (NULL: the project's own). What is wrong is added to the project's
- * problems; with none, the stack is whole. To be freed with stack_done() in any case.
+ * Builds the stack `name`, or the one that the project names if it is NULL. Errors are added to the
+ * project's problems; the stack is valid only if there are none. Always call stack_done().
  */
 void stack_make(struct compose_project *p, const char *name, struct stack *ret);
 void stack_done(struct stack *s);

@@ -1,5 +1,5 @@
 /*
- * Typed readings of nodes. See values.h.
+ * Reading typed values from Compose nodes. See values.h.
  */
 #include "cli/compose/values.h"
 
@@ -17,7 +17,7 @@ static bool values_is_absent(const struct compose_node *n)
 	return !n || n->type == COMPOSE_NULL;
 }
 
-/* The text of a scalar; NULL when there is none (a problem unless absent). */
+/* Returns a scalar's text, or NULL. A list or map is recorded as a problem. */
 static const char *values_text_of(struct compose_project *p, const struct compose_node *n)
 {
 	if (values_is_absent(n))
@@ -224,10 +224,10 @@ void compose_strmap(struct compose_project *p, const struct compose_node *n, str
 	}
 }
 
-/* What isspace() has: where a word ends the next one is looked for. */
+/* Must match isspace(), which values_word_read() uses to find the end of a word. */
 #define BLANKS " \t\n\v\f\r"
 
-/* One word from `p` on, as POSIX shells quote; NULL when a quote is not closed. */
+/* Copies one word with POSIX shell quoting to `out`. Returns its end, or NULL for an open quote. */
 static const char *values_word_read(const char *p, char *out)
 {
 	char quote = 0;

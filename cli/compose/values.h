@@ -1,6 +1,8 @@
 /*
- * Typed readings of nodes. A value of another type is a problem of the project, with its place, and
- * leaves the output as it was; a missing or null one leaves it so silently.
+ * Reading typed values from Compose nodes.
+ *
+ * A value of the wrong type is recorded as a problem of the project and leaves the output
+ * unchanged. A missing or null value leaves it unchanged silently.
  */
 #pragma once
 
@@ -8,20 +10,20 @@
 
 #include "cli/compose/project.h"
 
-/*
- * One key of a map: read by `fn`, or refused (or, when harmless, left out with a warning), unless
- * it asks for nothing: it is null, false, empty, or one of the words in `plain`, which is so
- * anyway.
- */
 typedef void (*compose_key_fn)(struct compose_project *p, const struct compose_node *n, void *data);
+/*
+ * One known key of a map. It is read by `fn`. Without `fn`, the key is unsupported, which is a
+ * problem, or a warning if it is `harmless`. An unsupported key is still accepted if its value
+ * changes nothing: null, false, empty or one of the words in `plain`.
+ */
 struct compose_key {
 	const char *name;
 	compose_key_fn fn;
-	const char *why;   /* of a key without `fn` */
-	const char *plain; /* with a blank between two; NULL: none */
+	const char *why;   /* why the key is unsupported */
+	const char *plain; /* space-separated values that match the default; may be NULL */
 	bool harmless;
 };
-/* Every key of the map by the table; x-* is skipped, others are problems. */
+/* Dispatches each key of `map` through `keys`. Skips x-* keys; unknown keys are problems. */
 void compose_keys(struct compose_project *p, const struct compose_node *map,
 		  const struct compose_key *keys, size_t n, void *data);
 
@@ -32,12 +34,12 @@ void compose_number(struct compose_project *p, const struct compose_node *n, int
 void compose_real(struct compose_project *p, const struct compose_node *n, double *ret);
 void compose_duration(struct compose_project *p, const struct compose_node *n, int64_t *ret);
 void compose_bytes(struct compose_project *p, const struct compose_node *n, int64_t *ret);
-/* The index of the text among `names`. */
+/* Reads a string that must be one of `names`, and stores its index. */
 void compose_choice(struct compose_project *p, const struct compose_node *n,
 		    const char *const *names, size_t n_names, size_t *ret);
-/* A list of texts, or one text. */
+/* Reads a list of strings, or a single string. */
 void compose_strs(struct compose_project *p, const struct compose_node *n, struct strs *ret);
-/* A map of texts, or a list of "key=value". */
+/* Reads a map of strings, or a list of "key=value". */
 void compose_strmap(struct compose_project *p, const struct compose_node *n, struct strmap *ret);
-/* A list of words, or one text that is split as a shell would. */
+/* Reads a list of words, or one string that is split as a shell would split it. */
 void compose_words(struct compose_project *p, const struct compose_node *n, struct strs *ret);

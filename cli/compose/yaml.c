@@ -1,5 +1,5 @@
 /*
- * YAML into nodes. See yaml.h.
+ * Reading and writing YAML. See yaml.h.
  */
 #include "cli/compose/yaml.h"
 
@@ -12,7 +12,7 @@
 
 struct anchor {
 	char *name;
-	struct compose_node *node; /* a copy: what carries the anchor may be merged away */
+	struct compose_node *node; /* a copy, because merging may free the original */
 };
 
 struct reader {
@@ -39,7 +39,7 @@ static int too_many(struct reader *r, const struct compose_node *at)
 			   LIMIT_COMPOSE_NODES);
 }
 
-/* Whether there is a tab where that line is indented: libyaml speaks of a character alone. */
+/* Returns true if the line is indented with a tab. libyaml's own message does not mention tabs. */
 static bool has_tab(const struct reader *r, const yaml_mark_t *mark)
 {
 	const char *line = r->text;
@@ -141,7 +141,7 @@ static int yaml_list_read(struct reader *r, struct compose_node *n, size_t depth
 	}
 }
 
-/* The keys of `from` that the map does not have yet. */
+/* Copies the keys of `from` that `map` does not have yet. */
 static int merge_one(struct reader *r, struct compose_node *map, const struct compose_node *from)
 {
 	if (from->type != COMPOSE_MAP)
@@ -172,7 +172,7 @@ static int merge_keys(struct reader *r, struct compose_node *map, const struct c
 	return rc;
 }
 
-/* The pair that begins with the event of its key; "<<" goes to *merged. */
+/* Reads the pair whose key is the event `ev`. The value of "<<" is stored in `*merged`. */
 static int pair_read(struct reader *r, struct compose_node *map, const yaml_event_t *ev,
 		     size_t depth, struct compose_node **merged)
 {
@@ -203,7 +203,7 @@ static int pair_read(struct reader *r, struct compose_node *map, const yaml_even
 		*merged = child;
 		return 0;
 	}
-	if (child && child->type != COMPOSE_TEXT) { /* a map is best pointed at by its key */
+	if (child && child->type != COMPOSE_TEXT) { /* messages should point at the key */
 		child->line = at.line;
 		child->column = at.column;
 	}
@@ -290,7 +290,7 @@ static int node_read(struct reader *r, const yaml_event_t *ev, size_t depth,
 	return rc;
 }
 
-/* The document's only value; the events before and after it are of the stream. */
+/* Reads the root value of the stream's only document. */
 static int document_read(struct reader *r, struct compose_node **ret)
 {
 	struct compose_node top = {.file = r->file, .line = 1, .column = 1};
@@ -322,7 +322,7 @@ int compose_yaml_read(const char *file, const char *text, size_t n, size_t *budg
 	int rc;
 
 	if (!yaml_parser_initialize(&r.parser))
-		abort(); /* memory is gone */
+		abort(); /* out of memory */
 	yaml_parser_set_input_string(&r.parser, (const unsigned char *)text, n);
 	rc = document_read(&r, &root);
 	yaml_parser_delete(&r.parser);
@@ -388,7 +388,7 @@ int compose_yaml_write(const struct compose_node *n, struct buf *ret)
 	int ok;
 
 	if (!yaml_emitter_initialize(&out))
-		abort(); /* memory is gone */
+		abort(); /* out of memory */
 	yaml_emitter_set_output(&out, yaml_sink, ret);
 	yaml_emitter_set_unicode(&out, 1);
 	yaml_emitter_set_width(&out, -1);

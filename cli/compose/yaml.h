@@ -1,6 +1,8 @@
 /*
- * YAML into nodes and back, by libyaml: anchors, aliases, merge keys (<<), the tags !reset and
- * !override. The only file that knows libyaml.
+ * Reading and writing YAML with libyaml.
+ *
+ * The reader handles anchors, aliases, merge keys (<<) and the tags !reset and !override. No other
+ * file uses libyaml.
  */
 #pragma once
 
@@ -8,10 +10,10 @@
 #include "cli/compose/node.h"
 
 /*
- * Reads one document. `file` is lent: it must live as long as the nodes. *budget is how many nodes
- * may still be made. 0, or -EINVAL with the place.
+ * Parses one document. `file` is the name for messages and must outlive the nodes. Each node is
+ * deducted from `*budget`. Returns 0, or -EINVAL with the source position.
  */
 int compose_yaml_read(const char *file, const char *text, size_t n, size_t *budget,
 		      struct compose_node **ret, struct err *e);
-/* Appends the tree as a document. 0, or -EMSGSIZE past the buffer's bound. */
+/* Appends the tree as a YAML document. Returns -EMSGSIZE if it exceeds the buffer's limit. */
 int compose_yaml_write(const struct compose_node *n, struct buf *ret);
