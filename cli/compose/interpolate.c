@@ -84,8 +84,8 @@ static int vars_operate(struct expansion *x, const char *name, const char *p, co
 		return rc;
 	default:
 		return err_set(x->e, -EINVAL,
-			       "invalid interpolation at ${%s: after the name there must be }, or "
-			       "one of - ? + (which : may precede)",
+			       "invalid interpolation at ${%s: expected } or one of the operators "
+			       "- ? + :- :? :+ after the name",
 			       name);
 	}
 }
@@ -100,8 +100,8 @@ static int vars_braced(struct expansion *x, const char **p, const char *end, siz
 
 	if (!close || !n)
 		return err_set(x->e, -EINVAL,
-			       "invalid interpolation at ${%.40s: %s; write $$ for a dollar", *p,
-			       n ? "the brace is not closed" : "a name must follow");
+			       "invalid interpolation at ${%.40s: %s; use $$ for a literal $", *p,
+			       n ? "missing closing brace" : "missing variable name");
 	*p = close + 1;
 	if (rest < close)
 		return vars_operate(x, name, rest, close, depth);
@@ -112,7 +112,7 @@ static int vars_braced(struct expansion *x, const char **p, const char *end, siz
 static int vars_expand(struct expansion *x, const char *p, const char *end, size_t depth)
 {
 	if (depth > LIMIT_COMPOSE_NESTED)
-		return err_set(x->e, -EINVAL, "variables are nested deeper than %u",
+		return err_set(x->e, -EINVAL, "variables are nested more than %u levels deep",
 			       LIMIT_COMPOSE_NESTED);
 	while (p < end) {
 		const char *dollar = memchr(p, '$', (size_t)(end - p));
@@ -137,8 +137,8 @@ static int vars_expand(struct expansion *x, const char *p, const char *end, size
 				return -EINVAL;
 		} else {
 			return err_set(x->e, -EINVAL,
-				       "invalid interpolation: a $ with neither a name nor a brace "
-				       "after it; write $$ for a dollar");
+				       "invalid interpolation: $ must be followed by a name or a "
+				       "brace; use $$ for a literal $");
 		}
 	}
 	return 0;
@@ -151,10 +151,10 @@ int compose_expand(const char *text, const struct strmap *vars, struct strs *uns
 
 	if (vars_expand(&x, text, text + strlen(text), 0) < 0)
 		return -EINVAL;
-	return buf_status(ret) < 0
-		       ? err_set(e, -EMSGSIZE, "a text with its variables is longer than %u bytes",
-				 LIMIT_COMPOSE_FILE)
-		       : 0;
+	return buf_status(ret) < 0 ? err_set(e, -EMSGSIZE,
+					     "a value is longer than %u bytes after interpolation",
+					     LIMIT_COMPOSE_FILE)
+				   : 0;
 }
 
 /* Environment files */
@@ -215,8 +215,9 @@ static int vars_env_value(struct env_reader *r, const char *key, char **p)
 	if (quote == '"' || quote == '\'') {
 		end = quote_end(++start, quote);
 		if (!end)
-			return err_set(r->e, -EINVAL, "%s:%zu: the quote of %s is not closed",
-				       r->name, r->line, key);
+			return err_set(r->e, -EINVAL,
+				       "%s:%zu: unterminated quote in the value of %s", r->name,
+				       r->line, key);
 		*end++ = 0;
 		for (const char *q = start; *q; q++)
 			r->line += *q == '\n';
@@ -253,8 +254,7 @@ static int env_line(struct env_reader *r, char **p)
 	q += n;
 	q += strspn(q, " \t\r");
 	if (!n || (*q && *q != '=' && *q != '\n' && *q != '#'))
-		return err_set(r->e, -EINVAL, "%s:%zu: a line must be NAME=value", r->name,
-			       r->line);
+		return err_set(r->e, -EINVAL, "%s:%zu: expected NAME=value", r->name, r->line);
 	if (*q == '=') {
 		*p = q + 1 + strspn(q + 1, " \t");
 		return vars_env_value(r, key, p);

@@ -177,7 +177,7 @@ static bool same_entry(const char *list, const struct compose_node *a, const str
 
 static int merge_full(struct err *e, const struct compose_node *at)
 {
-	compose_err(e, at, "the files have more than %u values, or a list more than %u",
+	compose_err(e, at, "the files have more than %u values, or a list has more than %u entries",
 		    LIMIT_COMPOSE_NODES, LIMIT_COMPOSE_LIST);
 	return -E2BIG;
 }

@@ -97,7 +97,7 @@ char *compose_path(const struct compose_project *p, const struct compose_node *a
 int compose_file_read(struct compose_project *p, const char *path, struct buf *ret, struct err *e)
 {
 	if (p->n_read++ >= LIMIT_COMPOSE_FILES)
-		return err_set(e, -E2BIG, "%s: more than %u files are read for one stack", path,
+		return err_set(e, -E2BIG, "%s: the stack refers to more than %u files", path,
 			       LIMIT_COMPOSE_FILES);
 	return p->in->read(path, ret, p->in->data, e);
 }
@@ -118,7 +118,7 @@ static int texts_expand(struct compose_project *p, struct compose_node *n, struc
 		else
 			str_set(&n->text, buf_text(&b));
 		STRS_EACH (name, &unset)
-			compose_warn(p, n, "the variable %s is not set: an empty string is used",
+			compose_warn(p, n, "the variable %s is not set; using an empty string",
 				     name);
 		strs_done(&unset);
 	}
@@ -217,7 +217,8 @@ static int extended_find(struct compose_project *p, struct compose_file *f,
 	int rc = 0;
 
 	if (!name || name->type != COMPOSE_TEXT || (file && file->type != COMPOSE_TEXT))
-		return compose_err(e, ext, "extends takes a service, or a map of service and file");
+		return compose_err(
+			e, ext, "extends must be a service name, or a map with service and file");
 	*ret_file = f;
 	if (file) {
 		auto_free char *path = compose_path(p, file, file->text);
@@ -252,7 +253,7 @@ static int service_extend(struct compose_project *p, struct compose_file *f,
 		return 0;
 	if (depth >= LIMIT_COMPOSE_EXTENDS)
 		return compose_err(e, ext,
-				   "services extend one another in a circle, or more than %u deep",
+				   "extends forms a cycle, or is nested more than %u levels deep",
 				   LIMIT_COMPOSE_EXTENDS);
 	rc = extended_find(p, f, ext, &file, &found, e);
 	if (rc < 0)

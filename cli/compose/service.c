@@ -232,7 +232,7 @@ static STACK_KEY(key_environment)
 	{                                                        \
 		.name = (key), .why = (reason), .harmless = true \
 	}
-#define HOST_OWN "a service's tasks run on any node, apart from one another"
+#define HOST_OWN "tasks are isolated from each other and can run on any node"
 
 #define SETTING_KEY(member, kind, flag, letter, key, help, ...) {.name = (key), .fn = key_setting},
 
@@ -265,59 +265,59 @@ static const struct compose_key service_keys[] = {
 	{.name = "stdin_open", .fn = key_stdin},
 	{.name = "ulimits", .fn = key_ulimits},
 	{.name = "profiles", .fn = key_known},
-	SKIP("build", "images are built beforehand; image names the one to run"),
+	SKIP("build", "build the image beforehand and name it in the image key"),
 	SKIP("container_name", "tasks are named after their service"),
-	SKIP("expose", "the ports of services of one network are open to each other"),
-	SKIP("pull_policy", "nodes pull the images they lack"),
-	SKIP("pull_refresh_after", "nodes pull the images they lack"),
-	SKIP("develop", "it is only for building images"),
-	SKIP("attach", "it is only for output in a terminal"),
-	NO("annotations", "services have none"),
-	NO("blkio_config", "services have no such limits"),
+	SKIP("expose", "services on the same network can already reach all of each other's ports"),
+	SKIP("pull_policy", "nodes pull images that they do not have"),
+	SKIP("pull_refresh_after", "nodes pull images that they do not have"),
+	SKIP("develop", "it only applies to local development"),
+	SKIP("attach", "it only applies to terminal output"),
+	NO("annotations", "services have no annotations"),
+	NO("blkio_config", "services do not have this limit"),
 	NO_BUT("cgroup", "private", HOST_OWN),
 	NO("cgroup_parent", HOST_OWN),
 	NO_BUT("cpu_count", "0", "use deploy.resources.limits.cpus"),
 	NO_BUT("cpu_percent", "0", "use deploy.resources.limits.cpus"),
 	NO_BUT("cpu_period", "0", "use deploy.resources.limits.cpus"),
 	NO_BUT("cpu_quota", "0 -1", "use deploy.resources.limits.cpus"),
-	NO_BUT("cpu_rt_period", "0", "services have no such limits"),
-	NO_BUT("cpu_rt_runtime", "0", "services have no such limits"),
+	NO_BUT("cpu_rt_period", "0", "services do not have this limit"),
+	NO_BUT("cpu_rt_runtime", "0", "services do not have this limit"),
 	NO_BUT("cpu_shares", "0", "use deploy.resources.reservations.cpus"),
 	NO_BUT("cpus", "0", "use deploy.resources.limits.cpus"),
-	NO("cpuset", "services have no such limits"),
+	NO("cpuset", "services do not have this limit"),
 	NO("credential_spec", "it is for Windows only"),
-	NO("device_cgroup_rules", "tasks cannot use such devices of their node"),
+	NO("device_cgroup_rules", "tasks cannot be given devices this way"),
 	NO("devices", "use the label shoal.devices"),
-	NO("domainname", "services have none: put it into hostname"),
+	NO("domainname", "include the domain in hostname instead"),
 	NO("external_links", HOST_OWN),
-	NO("gpus", "tasks cannot use such devices of their node"),
+	NO("gpus", "tasks cannot be given devices this way"),
 	NO_BUT("ipc", "private shareable", HOST_OWN),
-	NO("label_file", "write the labels under labels"),
+	NO("label_file", "list the labels under the labels key"),
 	NO("links", "services find each other by name on their networks"),
 	NO("mac_address", HOST_OWN),
 	NO_BUT("mem_limit", "0", "use deploy.resources.limits.memory"),
 	NO_BUT("mem_reservation", "0", "use deploy.resources.reservations.memory"),
-	NO_BUT("mem_swappiness", "-1", "services have no such limits"),
-	NO_BUT("memswap_limit", "0", "services have no such limits"),
-	NO("models", "a cluster has no models"),
-	NO("network_mode", "use networks: the node's own network is the external network host"),
-	NO("oom_kill_disable", "services have no such limits"),
+	NO_BUT("mem_swappiness", "-1", "services do not have this limit"),
+	NO_BUT("memswap_limit", "0", "services do not have this limit"),
+	NO("models", "a swarm cannot run AI models"),
+	NO("network_mode", "use networks; for host networking, declare the external network host"),
+	NO("oom_kill_disable", "services do not have this limit"),
 	NO("pid", HOST_OWN),
 	NO_BUT("pids_limit", "0 -1", "use deploy.resources.limits.pids"),
 	NO("platform", "use deploy.placement.constraints with node.platform.arch"),
 	NO("post_start", "services have no hooks"),
 	NO("pre_stop", "services have no hooks"),
 	NO("privileged", "use the label shoal.privileged"),
-	NO("provider", "services are containers"),
-	NO_BUT("runtime", "runc", "nodes have one runtime"),
+	NO("provider", "a service must be a container"),
+	NO_BUT("runtime", "runc", "nodes have only one runtime"),
 	NO_BUT("scale", "1", "use deploy.replicas"),
-	NO("security_opt", "a service's privileges cannot be given in a stack"),
-	NO_BUT("shm_size", "64m 64mb 67108864", "mount a tmpfs of the size wanted at /dev/shm"),
-	NO("storage_opt", "services have no such limits"),
+	NO("security_opt", "security options cannot be set in a stack"),
+	NO_BUT("shm_size", "64m 64mb 67108864", "mount a tmpfs of the required size at /dev/shm"),
+	NO("storage_opt", "services do not have this limit"),
 	NO("use_api_socket", "tasks have no access to the API"),
 	NO_BUT("userns_mode", "host", HOST_OWN),
 	NO("uts", HOST_OWN),
-	NO("volumes_from", "name the volumes under volumes"),
+	NO("volumes_from", "list the volumes under the volumes key"),
 };
 
 /* Applies `restart`. As in docker, deploy.restart_policy takes precedence. */
@@ -356,7 +356,8 @@ static void service_labels_fill(struct compose_project *p, struct service_maker 
 	strmap_set(&m->spec->labels, STACK_IMAGE_LABEL, str_or_empty(m->c->image));
 	if (m->depends && depends_is_set(m->spec))
 		compose_problem(p, compose_get(m->node, "depends_on"),
-				"the label " DEPENDS_LABEL " is set as well: use only one of them");
+				"the label " DEPENDS_LABEL
+				" is also set; use either the label or depends_on");
 	else if (m->depends)
 		strmap_set(&m->spec->labels, DEPENDS_LABEL, m->depends);
 	LIST_EACH (v, &m->environment) {
@@ -379,8 +380,11 @@ static void service_make(struct compose_project *p, struct stack *s, const struc
 	stack_service_networks(p, compose_get(n, "networks"), &m);
 	stack_service_caps(p, &m);
 	if (!m.c->image || !*m.c->image)
-		compose_problem(p, n, "the service %s has no image%s", n->key,
-				compose_get(n, "build") ? ": images are built beforehand" : "");
+		compose_problem(
+			p, n, "the service %s has no image%s", n->key,
+			compose_get(n, "build")
+				? "; build the image beforehand and name it in the image key"
+				: "");
 	if (!spec->mode.global && !spec->mode.replicated && !spec->mode.replicated_job &&
 	    !spec->mode.global_job)
 		spec->mode.replicated = xcalloc(1, sizeof *spec->mode.replicated);
@@ -398,11 +402,12 @@ void stack_services(struct compose_project *p, struct stack *s)
 
 	if (!all || all->type != COMPOSE_MAP || !all->n) {
 		compose_problem(p, all, "there are no services%s",
-				all && all->n == 0 ? " (or all belong to other profiles)" : "");
+				all && all->n == 0 ? " (or all belong to inactive profiles)" : "");
 		return;
 	}
 	if (all->n > LIMIT_COMPOSE_SERVICES) {
-		compose_problem(p, all, "a stack has at most %u services", LIMIT_COMPOSE_SERVICES);
+		compose_problem(p, all, "a stack can have at most %u services",
+				LIMIT_COMPOSE_SERVICES);
 		return;
 	}
 	for (size_t i = 0; i < all->n; i++)

@@ -66,8 +66,8 @@ static void request_add(struct compose_project *p, const struct compose_node *n,
 	if (!compose_get(services, n->key)) {
 		if (w.required)
 			compose_problem(p, n,
-					"depends_on: there is no service %s (or it belongs to "
-					"another profile)",
+					"depends_on: there is no service %s (or it belongs to an "
+					"inactive profile)",
 					n->key);
 		return;
 	}
@@ -88,7 +88,7 @@ STACK_KEY(stack_depends)
 		return;
 	}
 	if (n->n > LIMIT_DEPENDS) {
-		compose_problem(p, n, "a service can wait for at most %u others", LIMIT_DEPENDS);
+		compose_problem(p, n, "a service can depend on at most %u others", LIMIT_DEPENDS);
 		return;
 	}
 	for (size_t i = 0; i < n->n; i++)
@@ -135,20 +135,19 @@ static void goal_check(struct graph *g, const struct vertex *v, const struct dep
 	restart_rules_of(&other->task, &rules);
 	if (d->condition == DEPEND_COMPLETED && !service_is_job(other) &&
 	    rules.condition == RESTART_ANY)
+		compose_problem(g->p, v->at,
+				"depends_on: %s never completes, because it is restarted whenever "
+				"it exits; set its deploy.mode to replicated-job, or its "
+				"restart_policy condition to none or on-failure",
+				other->name);
+	if (d->condition == DEPEND_HEALTHY && service_is_job(other))
 		compose_problem(
 			g->p, v->at,
-			"depends_on: %s never completes, as it is started again whenever it "
-			"ends: give it deploy.mode replicated-job, or the restart_policy "
-			"condition none or on-failure",
+			"depends_on: %s is a job; use the condition service_completed_successfully",
 			other->name);
-	if (d->condition == DEPEND_HEALTHY && service_is_job(other))
-		compose_problem(g->p, v->at,
-				"depends_on: %s is a job: wait for "
-				"service_completed_successfully",
-				other->name);
 	if (d->condition == DEPEND_HEALTHY && h && h->test.n && strcmp(h->test.v[0], "NONE") == 0)
 		compose_problem(g->p, v->at,
-				"depends_on: the health check of %s is disabled: wait for "
+				"depends_on: the health check of %s is disabled; use the condition "
 				"service_started",
 				other->name);
 }
@@ -163,7 +162,7 @@ static void cycle_tell(struct graph *g, const struct vertex *v, const struct ver
 		free(text);
 		text = longer;
 	}
-	compose_problem(g->p, end->at, "depends_on: services wait for one another: %.400s", text);
+	compose_problem(g->p, end->at, "depends_on: dependency cycle: %.400s", text);
 }
 
 /* Topological sort by depth-first search. LIMIT_COMPOSE_SERVICES bounds the recursion. */

@@ -160,7 +160,7 @@ static STACK_KEY(resource_reservations)
 		{.name = "cpus", .fn = resource_cpus},
 		{.name = "memory", .fn = resource_memory},
 		{.name = "generic_resources", .fn = resource_generic},
-		{.name = "devices", .why = "tasks cannot use such devices of their node"},
+		{.name = "devices", .why = "tasks cannot be given devices this way"},
 	};
 	struct resource_needs *needs = data;
 

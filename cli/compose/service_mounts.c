@@ -40,8 +40,8 @@ static void mounts_port_short(struct compose_project *p, const struct compose_no
 			memmove(text, text + 5, strlen(text + 5) + 1);
 		if (strchr(text, ':') || strchr(text, '.')) {
 			compose_problem(p, n,
-					"the port %s: services are published on all addresses of "
-					"the nodes: remove the address",
+					"port %s: services are published on all of a node's "
+					"addresses; remove the address",
 					n->text);
 			return;
 		}
@@ -51,7 +51,7 @@ static void mounts_port_short(struct compose_project *p, const struct compose_no
 	    (p1 && t1 != t2 && p2 - p1 != t2 - t1) || (p1 != p2 && t1 == t2) ||
 	    (slash && port_protocol_parse(slash, &protocol) < 0)) {
 		compose_problem(p, n,
-				"%.60s is not a port: it must be [PUBLISHED:]TARGET[/PROTOCOL]",
+				"invalid port %.60s: it must be [PUBLISHED:]TARGET[/PROTOCOL]",
 				n->text);
 		return;
 	}
@@ -103,7 +103,7 @@ static const struct compose_key port_keys[] = {
 	{.name = "app_protocol", .why = "it has no effect", .harmless = true},
 	{.name = "host_ip",
 	 .plain = "0.0.0.0 ::",
-	 .why = "services are published on all addresses of the nodes"},
+	 .why = "services are published on all of a node's addresses"},
 };
 
 STACK_KEY(stack_ports)
@@ -188,7 +188,7 @@ static void mount_option(struct compose_project *p, const struct compose_node *n
 	for (size_t i = 0; i < ARRAY_LEN(nothing); i++)
 		if (strcmp(option, nothing[i]) == 0)
 			return;
-	compose_problem(p, n, "the volume %.60s: unknown option %.20s", n->text, option);
+	compose_problem(p, n, "volume %.60s: unknown option %.20s", n->text, option);
 }
 
 /* Parses "[SOURCE:]TARGET[:OPTIONS]". A source that starts with '/', '.' or '~' is a host path. */
@@ -262,7 +262,7 @@ static STACK_KEY(mount_bind)
 		{.name = "propagation", .fn = bind_propagation},
 		{.name = "create_host_path", .fn = bind_create},
 		{.name = "recursive", .fn = bind_recursive},
-		{.name = "selinux", .plain = "z", .why = "mounts cannot be labelled"},
+		{.name = "selinux", .plain = "z", .why = "mounts cannot be relabelled"},
 	};
 
 	MOUNT(data)->bind = xcalloc(1, sizeof *MOUNT(data)->bind);
@@ -345,7 +345,7 @@ static void mount_long(struct compose_project *p, const struct compose_node *n, 
 	if (type != 1)
 		return;
 	if (!m->source) {
-		compose_problem(p, n, "a bind must have a source");
+		compose_problem(p, n, "a bind mount must have a source");
 		return;
 	}
 	path = compose_path(p, n, m->source);
@@ -414,7 +414,7 @@ STACK_KEY(stack_tmpfs)
 		for (char *o = strtok_r(options, ",", &save); o; o = strtok_r(NULL, ",", &save))
 			if (!mounts_tmpfs_option(o, mount->tmpfs))
 				compose_problem(p, n,
-						"tmpfs: unknown option %.60s of %.60s: use size, "
+						"tmpfs: unknown option %.60s for %.60s; use size, "
 						"mode or exec",
 						o, path);
 	}
@@ -433,7 +433,7 @@ static STACK_KEY(network_options)
 	compose_strmap(p, n, &((struct network_attachment *)data)->driver_opts);
 }
 
-#define ADDRESS "each task has an address of its own"
+#define ADDRESS "addresses are assigned to each task automatically"
 
 static const struct compose_key network_keys[] = {
 	{.name = "aliases", .fn = network_aliases},
@@ -442,9 +442,9 @@ static const struct compose_key network_keys[] = {
 	{.name = "ipv6_address", .why = ADDRESS},
 	{.name = "link_local_ips", .why = ADDRESS},
 	{.name = "mac_address", .why = ADDRESS},
-	{.name = "priority", .plain = "0", .why = "networks of tasks have no order"},
-	{.name = "gw_priority", .plain = "0", .why = "networks of tasks have no order"},
-	{.name = "interface_name", .why = "interfaces of tasks are named by the node"},
+	{.name = "priority", .plain = "0", .why = "a task's networks have no priorities"},
+	{.name = "gw_priority", .plain = "0", .why = "a task's networks have no priorities"},
+	{.name = "interface_name", .why = "the node names a task's interfaces"},
 };
 
 static void mounts_network_add(struct compose_project *p, struct service_maker *m, const char *key,

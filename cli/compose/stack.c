@@ -59,7 +59,8 @@ char *stack_name_of(struct compose_project *p, const struct stack *s, const char
 	if (!declared && strcmp(key, "default") == 0 && strcmp(section, "networks") == 0)
 		return xasprintf("%s_default", s->name);
 	if (!declared) {
-		compose_problem(p, at, "%s is not declared under the top level's %s", key, section);
+		compose_problem(p, at, "%s is not declared in the top-level %s section", key,
+				section);
 		return NULL;
 	}
 	compose_text(p, compose_get(declared, "name"), &name);
@@ -148,7 +149,7 @@ static STACK_KEY(ipam_config)
 	struct ipam *ipam = data;
 
 	if (n->type != COMPOSE_LIST)
-		compose_problem(p, n, "ipam's config must be a list");
+		compose_problem(p, n, "ipam.config must be a list");
 	for (size_t i = 0; n->type == COMPOSE_LIST && i < n->n; i++)
 		compose_keys(p, n->v[i], pool_keys, ARRAY_LEN(pool_keys), LIST_ADD(&ipam->config));
 }
@@ -325,8 +326,8 @@ static const struct compose_key blob_keys[] = {
 	{.name = "content", .fn = blob_content},
 	{.name = "labels", .fn = blob_labels},
 	{.name = "template_driver", .fn = blob_template},
-	{.name = "driver", .why = "drivers of secrets are not supported"},
-	{.name = "driver_opts", .why = "drivers of secrets are not supported"},
+	{.name = "driver", .why = "secret drivers are not supported"},
+	{.name = "driver_opts", .why = "secret drivers are not supported"},
 };
 
 static bool blob_make(struct compose_project *p, struct stack *s, const char *section,
@@ -339,7 +340,8 @@ static bool blob_make(struct compose_project *p, struct stack *s, const char *se
 	compose_keys(p, n, blob_keys, ARRAY_LEN(blob_keys), b);
 	if (sources != !external)
 		compose_problem(
-			p, n, "%s.%s takes exactly one of file, environment, content and external",
+			p, n,
+			"%s.%s must have exactly one of file, environment, content and external",
 			section, n->key);
 	b->name = stack_name_of(p, s, section, n->key, n);
 	strmap_set(&b->labels, STACK_LABEL, s->name);
@@ -376,8 +378,8 @@ static const struct compose_key top_keys[] = {
 	{.name = "volumes", .fn = key_known},
 	{.name = "secrets", .fn = key_known},
 	{.name = "configs", .fn = key_known},
-	{.name = "include", .why = "give several files with -c"},
-	{.name = "models", .why = "a cluster has no models"},
+	{.name = "include", .why = "pass several files with -c instead"},
+	{.name = "models", .why = "a swarm cannot run AI models"},
 };
 
 void stack_make(struct compose_project *p, const char *name, struct stack *ret)
@@ -387,8 +389,9 @@ void stack_make(struct compose_project *p, const char *name, struct stack *ret)
 	*ret = (struct stack){.name = xstrdup(own)};
 	if (!own || !stack_name_valid(own)) {
 		compose_problem(p, compose_get(p->root, "name"),
-				"\"%s\" is not a valid stack name: use letters, digits, _, - and "
-				"., with a letter or digit first, at most %u characters",
+				"\"%s\" is not a valid stack name: it must start with a letter or "
+				"digit, contain only letters, digits, '_', '-' and '.', and have "
+				"at most %u characters",
 				str_or_empty(own), NAME_MAX_LEN);
 		return;
 	}

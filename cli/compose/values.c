@@ -264,6 +264,6 @@ void compose_words(struct compose_project *p, const struct compose_node *n, stru
 		if (text)
 			strs_add(ret, word);
 		else
-			compose_problem(p, n, "%s: a quote is not closed", str_or_empty(n->key));
+			compose_problem(p, n, "%s: unterminated quote", str_or_empty(n->key));
 	}
 }

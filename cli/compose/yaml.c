@@ -35,7 +35,7 @@ static struct compose_node yaml_place(const struct reader *r, const yaml_mark_t 
 
 static int too_many(struct reader *r, const struct compose_node *at)
 {
-	return compose_err(r->e, at, "the files have more than %u values, aliases counted in full",
+	return compose_err(r->e, at, "the files have more than %u values after expanding aliases",
 			   LIMIT_COMPOSE_NODES);
 }
 
@@ -87,7 +87,7 @@ static int alias_read(struct reader *r, const char *name, const struct compose_n
 		*ret = compose_copy(r->anchors[i - 1].node, r->budget);
 		return *ret ? 0 : too_many(r, at);
 	}
-	return compose_err(r->e, at, "the alias *%s has no anchor before it", name);
+	return compose_err(r->e, at, "the alias *%s refers to an undefined anchor", name);
 }
 
 static bool is_null(const char *text)
@@ -102,7 +102,7 @@ static int scalar_read(struct reader *r, const yaml_event_t *ev, struct compose_
 	const char *tag = (const char *)ev->data.scalar.tag;
 
 	if (strlen(text) != ev->data.scalar.length)
-		return compose_err(r->e, n, "a string contains a zero byte");
+		return compose_err(r->e, n, "a string contains a NUL byte");
 	n->quoted = ev->data.scalar.style != YAML_PLAIN_SCALAR_STYLE ||
 		    (tag && strcmp(tag, YAML_STR_TAG) == 0);
 	n->type = !n->quoted && is_null(text) ? COMPOSE_NULL : COMPOSE_TEXT;
@@ -145,7 +145,7 @@ static int yaml_list_read(struct reader *r, struct compose_node *n, size_t depth
 static int merge_one(struct reader *r, struct compose_node *map, const struct compose_node *from)
 {
 	if (from->type != COMPOSE_MAP)
-		return compose_err(r->e, from, "<< takes a map or a list of maps");
+		return compose_err(r->e, from, "the value of << must be a map or a list of maps");
 	for (size_t i = 0; i < from->n; i++) {
 		struct compose_node *copy;
 
@@ -186,9 +186,9 @@ static int pair_read(struct reader *r, struct compose_node *map, const yaml_even
 		return compose_err(r->e, &at, "a key must be a string");
 	key = xstrdup((const char *)ev->data.scalar.value);
 	if (strlen(key) != ev->data.scalar.length)
-		return compose_err(r->e, &at, "a key contains a zero byte");
+		return compose_err(r->e, &at, "a key contains a NUL byte");
 	if (compose_get(map, key) || (*merged && strcmp(key, "<<") == 0))
-		return compose_err(r->e, &at, "the key %s is given twice", key);
+		return compose_err(r->e, &at, "duplicate key %s", key);
 	rc = child_check(r, map);
 	if (rc < 0)
 		return rc;
@@ -274,7 +274,7 @@ static int node_read(struct reader *r, const yaml_event_t *ev, size_t depth,
 	int rc;
 
 	if (depth > LIMIT_COMPOSE_DEPTH)
-		return compose_err(r->e, &at, "values are nested deeper than %u",
+		return compose_err(r->e, &at, "values are nested more than %u levels deep",
 				   LIMIT_COMPOSE_DEPTH);
 	if (ev->type == YAML_ALIAS_EVENT)
 		return alias_read(r, (const char *)ev->data.alias.anchor, &at, ret);
