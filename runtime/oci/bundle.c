@@ -1,5 +1,5 @@
 /*
- * Reading bundles: see bundle.h.
+ * Loading OCI bundles. See bundle.h.
  */
 #include "runtime/oci/bundle.h"
 
@@ -31,7 +31,7 @@ static bool is_number(int64_t have, int64_t want)
 	return want < 0 ? have < 0 : have == want;
 }
 
-/* Whether the last word on a device has been said already, by the same rule. */
+/* Returns true if the same allow rule is already present, with no deny rule after it. */
 static bool is_allowed(const struct spec_resources *r, const struct default_device_rule *want)
 {
 	for (size_t i = r->devices.n; i-- > 0;) {
@@ -103,7 +103,8 @@ int bundle_load(const char *path, char **ret_path, struct spec *ret, struct err 
 		spec_done(ret);
 		return rc;
 	}
-	/* A user who is not root may set none, and can use no device that the host keeps from them.
+	/*
+	 * An unprivileged user cannot set device rules, and the host restricts its devices anyway.
 	 */
 	if (!ret->linux_.resources.devices.n && !userns_is_ordinary())
 		spec_add_device_rule(ret, false, 'a', SPEC_UNSET, SPEC_UNSET, "rwm");

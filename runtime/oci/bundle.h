@@ -1,6 +1,8 @@
 /*
- * A bundle: its config.json, with the paths that are relative to the bundle made absolute. Called
- * by create.c and update.c.
+ * Loading OCI bundles.
+ *
+ * A bundle is a directory with a config.json. Paths in it that are relative to the bundle are made
+ * absolute.
  */
 #pragma once
 
@@ -8,13 +10,14 @@
 #include "runtime/oci/oci.h"
 
 /*
- * Whatever the rules say, the devices that every container has may be used (runtime-spec, "Default
- * Devices"); as runc adds them, at the end. Where there are no rules it adds none.
+ * Appends rules that allow the default devices (runtime-spec, "Default Devices"), as runc does, so
+ * that no other rule can deny them. Does nothing if the spec has no device rules.
  */
 void bundle_add_device_rules(struct spec *s);
 
 /*
- * Reads the bundle `path` (NULL: the working directory). *ret_path is its absolute path (free()),
- * `ret` its configuration. Where that has no rules for devices, only the default ones may be used.
+ * Loads the bundle at `path`, or in the working directory if it is NULL. `*ret_path` is its
+ * absolute path, which the caller frees. If the config has no device rules, only the default
+ * devices are allowed.
  */
 int bundle_load(const char *path, char **ret_path, struct spec *ret, struct err *e);

@@ -1,6 +1,7 @@
 /*
- * D-Bus messages over a socket: see bus.h, and the D-Bus specification, "Message Protocol". Numbers
- * are in this machine's order, both ways: the other side is on the same machine.
+ * A minimal D-Bus client. See bus.h and the D-Bus specification, "Message Protocol".
+ *
+ * Only native byte order is supported, because the peer is on the same host.
  */
 #include "runtime/oci/bus.h"
 
@@ -17,9 +18,9 @@
 #include "base/clock.h"
 #include "base/limits/container.h"
 
-#define PIECE 4096 /* bytes read at once */
+#define PIECE 4096 /* bytes per read */
 #define SYSTEM_BUS "/run/dbus/system_bus_socket"
-#define HEADER_MIN 16 /* bytes up to the fields, their length among them */
+#define HEADER_MIN 16 /* size of the fixed header, including the length of the field array */
 #define ENDIAN (__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ ? 'l' : 'B')
 #define DBUS "org.freedesktop.DBus"
 
@@ -35,13 +36,13 @@ enum {
 	FIELD_TYPES
 };
 
-/* A message as it lies in the buffer of what was read. */
+/* A parsed message. Its pointers refer to the input buffer. */
 struct message {
 	uint8_t type;
 	uint32_t reply_to;
-	const char *member, *error, *types; /* NULL: not there */
-	struct buf body;                    /* a view */
-	size_t len;                         /* of the whole */
+	const char *member, *error, *types; /* NULL if absent */
+	struct buf body;                    /* not owned */
+	size_t len;                         /* size of the whole message */
 };
 
 void bus_done(struct bus *b)
@@ -74,7 +75,7 @@ static void put_call(struct buf *b, const struct bus_method *m, uint32_t serial,
 	buf_addc(b, ENDIAN);
 	buf_addc(b, CALL);
 	buf_addc(b, 0); /* flags */
-	buf_addc(b, 1); /* of the protocol */
+	buf_addc(b, 1); /* protocol version */
 	bus_put_u32(b, args ? (uint32_t)args->len : 0);
 	bus_put_u32(b, serial);
 	fields = bus_array_begin(b, 8);
@@ -97,7 +98,7 @@ static int late(struct err *e)
 	return err_set(e, -ETIMEDOUT, "systemd has not answered in %d ms", LIMIT_BUS_MS);
 }
 
-/* Until the socket can be read or written: 0 or -ETIMEDOUT. */
+/* Waits for `events` on the socket. Returns 0 or -ETIMEDOUT. */
 static int await(const struct bus *b, short events, struct err *e)
 {
 	struct pollfd pf = {.fd = b->fd, .events = events};
@@ -132,7 +133,7 @@ static int send_all(const struct bus *b, const char *p, size_t n, struct err *e)
 	return 0;
 }
 
-/* Some more bytes. The buffer's bound is that of a message. */
+/* Reads more input. The buffer's limit allows for one message of the maximum size. */
 static int read_more(struct bus *b, struct err *e)
 {
 	char piece[PIECE];
@@ -161,7 +162,7 @@ static int bad_message(struct err *e)
 	return err_set(e, -EPROTO, "the bus has sent what is no message of D-Bus");
 }
 
-/* One field of the header; all have types of one letter. */
+/* Parses one header field. All fields have single-letter types. */
 static bool get_field(const struct buf *b, size_t *at, struct message *m)
 {
 	const char *type, *text = NULL;
@@ -194,7 +195,7 @@ static bool get_field(const struct buf *b, size_t *at, struct message *m)
 	return true;
 }
 
-/* 1: a message is there; 0: more bytes are needed. */
+/* Returns 1 if a complete message was parsed, 0 if more input is needed, or -EPROTO. */
 static int parse(const struct bus *b, struct message *ret, struct err *e)
 {
 	const char *p = b->in.p;
@@ -223,7 +224,7 @@ static int parse(const struct bus *b, struct message *ret, struct err *e)
 	return 1;
 }
 
-/* JobRemoved(u id, o job, s unit, s result): only that of our unit is of interest. */
+/* Records JobRemoved(u id, o job, s unit, s result) if it is for our unit. */
 static void keep_job(struct bus *b, const struct message *m)
 {
 	size_t at = sizeof(uint32_t);
@@ -241,7 +242,7 @@ static void keep_job(struct bus *b, const struct message *m)
 	str_set(&b->job_result, result);
 }
 
-/* The next message; it is valid until drop(). */
+/* Reads the next message, which is valid until drop(). */
 static int next(struct bus *b, struct message *ret, struct err *e)
 {
 	for (;;) {
@@ -338,7 +339,7 @@ int bus_await_job(struct bus *b, const char *job, struct err *e)
 
 /* The connection */
 
-/* The first address of the form unix:path=... or unix:abstract=... of a list of them. */
+/* Parses the first address in the list, which must be unix:path=... or unix:abstract=.... */
 static bool find_address(const char *list, struct sockaddr_un *ret, socklen_t *ret_len)
 {
 	static const char *const forms[] = {"unix:path=", "unix:abstract="};
@@ -396,14 +397,14 @@ static int connect_bus(struct bus *b, bool user, struct err *e)
 	return 0;
 }
 
-/* Who we are the kernel tells: also in a user namespace, where our own number means nothing. */
+/* Sends no UID, so the bus uses the socket's credentials. That also works in a user namespace. */
 static int authenticate(struct bus *b, struct err *e)
 {
 	static const char hello[] = "\0AUTH EXTERNAL\r\nDATA\r\n", begin[] = "BEGIN\r\n";
 	const char *end = NULL, *line;
 	int rc = send_all(b, hello, sizeof(hello) - 1, e);
 
-	/* "DATA", then "OK" and the server's id. */
+	/* Expect two lines: "DATA", then "OK" with the server's ID. */
 	while (rc == 0 && !end) {
 		line = b->in.len ? strstr(b->in.p, "\r\n") : NULL;
 		end = line ? strstr(line + 2, "\r\n") : NULL;

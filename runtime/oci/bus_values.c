@@ -1,5 +1,5 @@
 /*
- * The values in messages of D-Bus: see bus.h. Every read is bounded by the text it is in.
+ * Marshalling of D-Bus values. See bus.h. Every read is checked against the buffer's length.
  */
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /*
- * create, run and start: from a bundle to a running container.
+ * `create`, `run` and `start`: from a bundle to a running container.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -36,10 +36,10 @@ struct creation {
 	struct notify notify;
 	struct systemd_scope scope;
 	char *bundle;
-	char *paths[3]; /* of the flags, absolute */
+	char *paths[3]; /* absolute copies of the path flags */
 	bool run;
-	bool has_process; /* without one it can be created, and not started */
-	int exit_code;    /* of a program that could not be executed */
+	bool has_process; /* a container without a process can be created but not started */
+	int exit_code;    /* exit status if the process could not be executed */
 };
 
 static void creation_done(struct creation *k)
@@ -56,7 +56,7 @@ static void creation_done(struct creation *k)
 		free(k->paths[i]);
 }
 
-/* The working directory will be another. */
+/* Makes the path flags absolute, because the working directory will change. */
 static void keep_paths(struct creation *k)
 {
 	char **flags[] = {&k->f->pid_file, &k->f->console_socket, &k->f->pidfd_socket};
@@ -73,8 +73,8 @@ static int place(void *arg, pid_t pid, struct err *e)
 }
 
 /*
- * Time for real-time processes is handed down from group to group (v1), and only the root has some
- * without being told: there a container that asks for it stands.
+ * Returns the default cgroup path. On v1, real-time runtime is inherited from the parent, and only
+ * the root has any by default, so a container that needs it goes directly below the root.
  */
 static char *default_group(const struct creation *k)
 {
@@ -86,14 +86,14 @@ static char *default_group(const struct creation *k)
 			 k->state.id);
 }
 
-/* Without a cgroupsPath a group is made all the same: by it `kill --all`, ps and pause work. */
+/* Chooses the cgroup. `kill --all`, `ps` and `pause` need one even without a cgroupsPath. */
 static int set_cgroup(struct creation *k, struct err *e)
 {
 	char **path = &k->spec.linux_.cgroups_path;
 	int rc = 0;
 
 	if (!*path || !**path) {
-		/* Nobody has asked for it: who may not make groups runs without. */
+		/* No cgroup was requested, so an unprivileged user may run without one. */
 		k->l.cgroup_optional = userns_is_ordinary();
 		free(*path);
 		*path = default_group(k);
@@ -131,7 +131,7 @@ static int fill_record(struct creation *k, struct err *e)
 	return set_cgroup(k, e);
 }
 
-/* The working directory is the container's state directory: the socket's address is short. */
+/* Creates the start socket. Its path is relative to the state directory, so it fits sun_path. */
 static int make_socket(struct creation *k, struct err *e)
 {
 	struct sockaddr_un a = {.sun_family = AF_UNIX, .sun_path = OCI_SOCKET_EARLY};
@@ -181,7 +181,7 @@ static int prepare(struct creation *k, const char *id, struct err *e)
 	return oci_state_make(k->o, id, &k->state, e);
 }
 
-/* The folder is ours from here on; the configuration tells of a group that may be left. */
+/* Sets up the new state directory. The saved config lets `delete` find a leftover cgroup. */
 static int write_first(struct creation *k, struct err *e)
 {
 	int rc = fill_record(k, e);
@@ -190,7 +190,7 @@ static int write_first(struct creation *k, struct err *e)
 		rc = err_sys(e, "cannot enter the state directory of %s", k->state.id);
 	if (rc == 0)
 		rc = write_config(k, e);
-	/* After: what is kept is what was asked for, and no process of `exec` speaks for it. */
+	/* Change the spec only after saving it, so that `exec` does not inherit NOTIFY_SOCKET. */
 	if (rc == 0 && !spec_has_namespace(&k->spec, "mount"))
 		rc = root_remember(&k->state, k->spec.root.path, e);
 	if (!k->has_process)
@@ -210,7 +210,7 @@ static int write_first(struct creation *k, struct err *e)
 	return rc;
 }
 
-/* The pid is written down before hooks run: they may ask for the state. */
+/* Saves the PID before the hooks run, because they may query the state. */
 static int write_pid(struct creation *k, struct err *e)
 {
 	if (!k->c.has_cgroup)
@@ -220,7 +220,7 @@ static int write_pid(struct creation *k, struct err *e)
 	return oci_state_write(&k->state, e);
 }
 
-/* With systemd the group is there before, held by a process of ours until the init is in it. */
+/* Clones the init. With systemd, a holder process keeps the scope alive until the init joins it. */
 static int begin(struct creation *k, struct err *e)
 {
 	const struct oci_record *r = &k->state.record;
@@ -256,7 +256,7 @@ static int make(struct creation *k, struct err *e)
 	if (rc == 0 && !k->run &&
 	    renameat(k->state.dir, OCI_SOCKET_EARLY, k->state.dir, OCI_SOCKET) < 0)
 		rc = err_sys(e, "cannot write the state of container %s", k->state.id);
-	/* Before: the init has the same open folder, and would hold the lock after our death. */
+	/* Unlock first: the init shares the open directory and would keep the lock if we died. */
 	if (rc == 0 && !k->run)
 		oci_state_unlock(&k->state);
 	if (rc == 0 && !k->run)
@@ -275,7 +275,7 @@ static struct hook_state hook_state(const struct creation *k, const char *status
 				   .spec = &k->spec};
 }
 
-/* Executes the program; a failure takes the container along. */
+/* Executes the container's process and runs the poststart hooks. A failure kills the container. */
 static int execute(struct creation *k, struct err *e)
 {
 	struct hook_state s = hook_state(k, "created");
@@ -291,7 +291,7 @@ static int execute(struct creation *k, struct err *e)
 	return rc;
 }
 
-/* The container has ended, and it is we who clean up. */
+/* Deletes the container after it has exited, unless --keep was given. */
 static int clean_up(struct creation *k, struct err *e)
 {
 	const struct cgroup *group = k->c.has_cgroup ? &k->c.cgroup : NULL;
@@ -299,7 +299,7 @@ static int clean_up(struct creation *k, struct err *e)
 	return k->f->keep ? 0 : oci_delete_container(k->o, &k->state, &k->spec, group, e);
 }
 
-/* The program runs, and whoever has asked for that may have to wait until it is of use. */
+/* Waits for the container's READY=1 if the caller has a NOTIFY_SOCKET. A failure only warns. */
 static void await_notice(const struct oci *o, struct notify *n, int pidfd)
 {
 	struct err why = ERR_INIT;
@@ -319,7 +319,7 @@ static int run(struct creation *k, struct err *e)
 		rc = execute(k, e);
 	if (rc < 0)
 		return rc;
-	/* Others may look at the container and change it while it runs. */
+	/* Let other commands inspect and change the container while it runs. */
 	oci_state_unlock(&k->state);
 	if (k->f->detach) {
 		await_notice(k->o, &k->notify, k->c.pidfd);
@@ -330,7 +330,7 @@ static int run(struct creation *k, struct err *e)
 	return rc < 0 ? rc : code;
 }
 
-/* Who waits in the foreground passes signals on, and reaps what the container leaves to it. */
+/* Prepares a foreground run to forward signals and reap the container's orphans. */
 static int prepare_wait(const struct creation *k, struct err *e)
 {
 	if (!k->run || k->f->detach)
@@ -341,7 +341,7 @@ static int prepare_wait(const struct creation *k, struct err *e)
 	return 0;
 }
 
-/* What a creation that failed has left: its processes are gone. Hooks undo what hooks have done. */
+/* Cleans up after a failed creation. The poststop hooks run to undo the work of earlier hooks. */
 static void undo(struct creation *k)
 {
 	auto_free char *text = oci_state_description(k->o, k->state.id);
@@ -396,7 +396,7 @@ int oci_run(struct oci *o, struct oci_flags *f, char **argv, struct err *e)
 	return create(o, f, argv[0], true, e);
 }
 
-/* The init's own end of the socket is gone once it runs; so is the name, after it. */
+/* Connects to the init's start socket, which stays open until the init executes the process. */
 static int connect_init(const struct oci_container *s, struct err *e)
 {
 	struct sockaddr_un a = {.sun_family = AF_UNIX, .sun_path = OCI_SOCKET};
@@ -407,7 +407,7 @@ static int connect_init(const struct oci_container *s, struct err *e)
 	return TAKE_FD(fd);
 }
 
-/* With a poststart hook that fails the container's life is over: nobody has to delete it. */
+/* Runs the poststart hooks. If one fails, the container is deleted. */
 static int run_poststart(const struct oci *o, struct oci_container *s, const struct hook_state *h,
 			 struct err *e)
 {

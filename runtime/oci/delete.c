@@ -1,5 +1,5 @@
 /*
- * delete and kill.
+ * `delete` and `kill`.
  */
 #include "runtime/oci/delete.h"
 
@@ -19,9 +19,9 @@
 #include "runtime/oci/root.h"
 #include "runtime/oci/systemd.h"
 
-#define END_MS 10000 /* for a killed container to be gone */
+#define END_MS 10000 /* how long to wait for killed processes to exit */
 
-/* An end that nobody has to help with: the init is gone, and its group is empty. */
+/* Fast path: if the init has exited and the cgroup is empty, removes it and returns true. */
 static bool is_over(const struct oci_container *c, const struct cgroup *g)
 {
 	struct pollfd pf = {.fd = c->pidfd, .events = POLLIN};
@@ -30,8 +30,8 @@ static bool is_over(const struct oci_container *c, const struct cgroup *g)
 }
 
 /*
- * On v1 the init of a killed creator may be on its way through the hierarchies: in some it is seen,
- * in others not yet. It dies of its parent's death.
+ * Removes the cgroup, retrying while it is busy. On v1, the init of a killed `create` may still be
+ * joining the hierarchies one by one until its parent-death signal arrives.
  */
 static int remove_group(const struct cgroup *g, struct err *e)
 {
@@ -45,7 +45,7 @@ static int remove_group(const struct cgroup *g, struct err *e)
 	return rc < 0 ? cgroup_remove(g, e) : 0;
 }
 
-/* SIGKILL to all of it, and the group's end. */
+/* Kills all of the container's processes and removes its cgroup. */
 static int kill_group_of(const struct oci_container *c, const struct cgroup *g, struct err *e)
 {
 	int rc;
@@ -56,7 +56,7 @@ static int kill_group_of(const struct oci_container *c, const struct cgroup *g, 
 	(void)cgroup_kill(g, SIGKILL, NULL);
 	rc = cgroup_wait_empty(g, END_MS);
 	if (rc < 0) {
-		/* Something forked away from the first blow. */
+		/* A process forked while the first kill was being delivered. */
 		(void)cgroup_kill(g, SIGKILL, NULL);
 		rc = cgroup_wait_empty(g, END_MS);
 	}
@@ -65,7 +65,7 @@ static int kill_group_of(const struct oci_container *c, const struct cgroup *g, 
 	return remove_group(g, e);
 }
 
-/* By the group, and by the pid where there is none. */
+/* Kills the container through its cgroup, or through the init's PID if it has none. */
 static int kill_all(const struct oci_container *c, const struct cgroup *open, struct err *e)
 {
 	struct cgroup g;
@@ -103,7 +103,7 @@ int oci_delete_container(const struct oci *o, struct oci_container *c, const str
 		rc = wait_gone(c, e);
 	if (rc == 0)
 		rc = root_release(c, e);
-	/* Also one that systemd has taken away itself: its name is free once that is done. */
+	/* Do this even if systemd is already removing the unit, to wait until its name is free. */
 	if (rc == 0 && c->record.unit && systemd_runs())
 		rc = systemd_stop(c->record.unit, text, e);
 	if (rc == 0)
@@ -114,8 +114,8 @@ int oci_delete_container(const struct oci *o, struct oci_container *c, const str
 }
 
 /*
- * A creator that is at work holds the lock, and so does the init of one that was killed before it
- * had unlocked. Both end with the init, whose pid is written early.
+ * Kills the init to release the lock. The lock may be held by a running `create`, or by the init of
+ * one that was killed before unlocking. Both exit with the init, whose PID is saved early.
  */
 static void kill_holder(const struct oci *o, const char *id)
 {
@@ -142,7 +142,7 @@ int oci_delete(struct oci *o, struct oci_flags *f, char **argv, struct err *e)
 	}
 	if (rc < 0)
 		return rc;
-	/* Half-made, and we have the lock: its creator is dead. */
+	/* Without a PID, creation never finished. We hold the lock, so its creator is dead. */
 	status = c.record.pid == SPEC_UNSET ? OCI_STOPPED : oci_status(&c);
 	if (!f->force && (status == OCI_RUNNING || status == OCI_PAUSED))
 		return err_set(e, -EBUSY,
@@ -156,7 +156,7 @@ int oci_delete(struct oci *o, struct oci_flags *f, char **argv, struct err *e)
 	return rc;
 }
 
-/* Signal 0 asks whether there is anybody. */
+/* Parses a signal. Signal 0, which only tests for existence, is allowed. */
 static int signal_read(const char *text, int *ret, struct err *e)
 {
 	*ret = 0;
@@ -165,7 +165,7 @@ static int signal_read(const char *text, int *ret, struct err *e)
 	return err_set(e, -EINVAL, "unknown signal %.32s", text);
 }
 
-/* Without a pid namespace the init's death ends nothing but itself. */
+/* Returns true without a PID namespace, where killing the init does not kill the others. */
 static bool shares_pids(const struct oci_container *c)
 {
 	struct spec spec;
@@ -202,7 +202,7 @@ int oci_kill(struct oci *o, struct oci_flags *f, char **argv, struct err *e)
 	if (rc < 0)
 		return rc;
 	status = oci_status(&c);
-	/* Without a pid namespace others may live on after the init. */
+	/* Without a PID namespace, other processes can outlive the init. */
 	if (f->all && c.record.pid != SPEC_UNSET &&
 	    (status != OCI_STOPPED || kill_group(&c, 0, NULL) == 0))
 		return kill_group(&c, number, e);

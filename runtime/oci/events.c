@@ -1,5 +1,5 @@
 /*
- * events: a container's use of the host, once or again and again, as runc writes it.
+ * `events`: a container's resource usage and OOM kills, in runc's format.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -73,7 +73,7 @@ static int print_oom(const struct oci_container *c, struct err *e)
 	return oci_print(&b, e);
 }
 
-/* Until the container's end. What the kernel has killed for memory is looked up in between. */
+/* Prints statistics until the container exits. OOM kills are polled at the same interval. */
 static int follow(const struct oci_container *c, const struct cgroup *g, int interval_ms,
 		  struct err *e)
 {

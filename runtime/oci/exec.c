@@ -1,6 +1,8 @@
 /*
- * exec: a further process in a container, from its configuration and what the flags change of it,
- * or from a process.json.
+ * `exec`: running another process in a container.
+ *
+ * The process is described by a process.json, or by the container's own process with the flags
+ * applied.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -38,7 +40,7 @@ static void execution_done(struct execution *x)
 	oci_container_done(&x->state);
 }
 
-/* "1000", "1000:50": numbers to the last character (CVE-2026-30892). */
+/* Parses "1000" or "1000:50". Trailing characters are rejected (CVE-2026-30892). */
 static int set_user(struct spec_user *u, const char *text, struct err *e)
 {
 	size_t n = strspn(text, "0123456789");
@@ -70,7 +72,7 @@ static int add_gids(struct spec_user *u, const struct spec_strs *l, struct err *
 	return 0;
 }
 
-/* As runc: into all sets but the inheritable one (CVE-2022-29162) and the ambient one. */
+/* Like runc, adds to all sets except the inheritable (CVE-2022-29162) and ambient ones. */
 static void add_caps(struct spec_process *p, const struct spec_strs *l)
 {
 	struct spec_strs *sets[] = {&p->capabilities.bounding, &p->capabilities.effective,
@@ -83,7 +85,7 @@ static void add_caps(struct spec_process *p, const struct spec_strs *l)
 	}
 }
 
-/* The flags over the container's own process. */
+/* Applies the command and the flags to the container's own process spec. */
 static int set_process(struct execution *x, char **words, struct err *e)
 {
 	const struct oci_flags *f = x->f;
@@ -131,7 +133,7 @@ static int read_process(struct execution *x, struct err *e)
 	return 0;
 }
 
-/* One --cgroup: "name" below the container's own group in all hierarchies, or in those named. */
+/* Applies one --cgroup: a path below the container's cgroup, for all or the named controllers. */
 static int open_below(struct execution *x, const char *text, struct err *e)
 {
 	const char *colon = strchr(text, ':');
@@ -257,6 +259,6 @@ int oci_exec(struct oci *o, struct oci_flags *f, char **argv, struct err *e)
 		rc = start(&x, e);
 	if (rc == 0 && !f->detach)
 		rc = process_wait(o, &x.c, &none, e);
-	/* runc's own status for an exec that could not begin. */
+	/* Like runc, exit with 255 if the process could not be started. */
 	return rc < 0 ? (x.exit_code ? x.exit_code : 255) : rc;
 }

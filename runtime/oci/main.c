@@ -1,6 +1,8 @@
 /*
- * The command line of shoal-oci: global flags, the table of commands, and what becomes of an
- * error: a line on standard error, and in the log that --log names.
+ * The command line of shoal-oci.
+ *
+ * This file has the global flags, the command table and error reporting. Errors go to standard
+ * error and to the file named by --log.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -72,7 +74,7 @@ static const struct option_row global_options[] = {
 static const struct command {
 	const char *name;
 	int (*run)(struct oci *o, struct oci_flags *f, char **argv, struct err *e);
-	int min, max; /* words after the flags; -1: any number */
+	int min, max; /* number of positional arguments; -1 for no limit */
 	const char *words, *help;
 	const struct option_row *options;
 } commands[] = {
@@ -140,7 +142,7 @@ static const struct command {
 		 F(NUM, pids_limit, "pids-limit", 0, "maximum number of pids"))},
 };
 
-/* In the log as logrus writes it, since that is what conmon and containerd read. */
+/* Logs a message in logrus's format, which conmon and containerd parse. */
 static void log_line(const struct oci *o, const char *level, const char *text)
 {
 	char when[TIME_TEXT_MAX];
@@ -257,8 +259,9 @@ static int find_root(struct oci *o, struct err *e)
 }
 
 /*
- * Nothing that was left open for us reaches a container (CVE-2024-21626), but what is said to be
- * passed on. What is missing of 0, 1 and 2 is opened, so that no other file gets their numbers.
+ * Reads LISTEN_FDS, and opens /dev/null on any of descriptors 0 to 2 that is closed, so that no
+ * other file gets those numbers. process_take_fds() later closes the descriptors that must not
+ * reach the container (CVE-2024-21626).
  */
 static int close_inherited(struct oci *o, struct err *e)
 {
@@ -284,8 +287,8 @@ char *oci_absolute(const char *path)
 }
 
 /*
- * Who reads the log would wait for our words in vain. To open a pipe would wait for its reader, and
- * to close it would be the end for him.
+ * Fails early if the log cannot be written, since its reader would miss our errors. A FIFO is not
+ * tested: opening it would block until it has a reader, and closing it would send that reader EOF.
  */
 static int check_log(struct oci *o, struct err *e)
 {
@@ -334,7 +337,7 @@ int oci_main(int argc, char **argv)
 	char **rest;
 	int rc = argc > 0 ? prepare(&o, argv + 1, &rest, &e) : -EINVAL;
 
-	/* Children of a caller that ignores their end would leave no status, and no word of it. */
+	/* If the caller ignores SIGCHLD, we would inherit that and lose our children's statuses. */
 	(void)sigaction(SIGCHLD, &dfl, NULL);
 	if (argc > 0)
 		self_words(argv);

@@ -1,5 +1,5 @@
 /*
- * The proxy for sd_notify(3): see notify.h.
+ * A proxy for sd_notify(3). See notify.h.
  */
 #include "runtime/oci/notify.h"
 
@@ -33,7 +33,7 @@ void notify_done(struct notify *n)
 	*n = NOTIFY_INIT;
 }
 
-/* NULL: nobody wants to be told. */
+/* Returns the caller's NOTIFY_SOCKET, or NULL. */
 static const char *host_socket(void)
 {
 	const char *path = getenv(VARIABLE);
@@ -72,7 +72,7 @@ int notify_prepare(const struct oci_container *c, const char *root, struct spec 
 	rc = host_address(path, &a, &n, e);
 	if (rc < 0)
 		return rc;
-	/* The container's user passes through, whatever the umask is. */
+	/* The container's user must be able to traverse it, regardless of the umask. */
 	if (mkdirat(c->dir, FOLDER, 0755) < 0 || fchmodat(c->dir, FOLDER, 0755, 0) < 0)
 		return err_sys(e, "cannot make the folder for " VARIABLE " of container %s", c->id);
 	folder = xasprintf("%s/%s/" FOLDER, root, c->id);
@@ -86,7 +86,7 @@ static int open_container(const struct oci_container *c, struct err *e)
 	struct sockaddr_un a = {.sun_family = AF_UNIX, .sun_path = FOLDER "/" NAME};
 	auto_close int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
-	/* By the working directory: the whole path may be longer than an address. */
+	/* Use a relative path, because the absolute one may not fit in sun_path. */
 	if (fd >= 0 && fchdir(c->dir) == 0)
 		(void)unlink(a.sun_path);
 	if (fd < 0 || bind(fd, (struct sockaddr *)&a, sizeof(a)) < 0 || chmod(a.sun_path, 0777) < 0)
@@ -141,7 +141,7 @@ static bool has_line(const char *text, size_t n, const char *line)
 	return false;
 }
 
-/* In one message, so that no manager sees the one without the other. */
+/* Sends READY=1 and MAINPID in one message, so that the service manager sees both at once. */
 static int tell_host(const struct notify *n, struct err *e)
 {
 	char text[64];
@@ -152,14 +152,14 @@ static int tell_host(const struct notify *n, struct err *e)
 	return 0;
 }
 
-/* Takes one message: 1 when it was READY=1, and has been passed on. */
+/* Receives one message. Returns 1 if it was READY=1 and has been forwarded. */
 static int take(struct notify *n, struct err *e)
 {
 	char text[LIMIT_NOTIFY];
 	ssize_t len = recv(n->container, text, sizeof(text), MSG_DONTWAIT | MSG_TRUNC);
 	int rc;
 
-	/* What is cut off may not say what it seems to: it is no message. */
+	/* Ignore a truncated message, because its last line could be misread. */
 	if (len < 0 || (size_t)len > sizeof(text) || !has_line(text, (size_t)len, "READY=1"))
 		return 0;
 	rc = tell_host(n, e);
@@ -176,8 +176,8 @@ int notify_take(struct notify *n, struct err *e)
 }
 
 /*
- * The host finds out who speaks by the sender's pid, so that must not end before its message is
- * read: sd_notify_barrier(3). A host that does not take it in time is not worth an error.
+ * Waits until the host has read our message; see sd_notify_barrier(3). The host identifies the
+ * sender by its PID, so we must not exit earlier. A timeout is not an error.
  */
 static void await_host(const struct notify *n)
 {
@@ -207,7 +207,7 @@ static void await_host(const struct notify *n)
 	fd_close_at(&pair[1]);
 }
 
-/* 1: the message has come; 0: the process has ended; -ETIMEDOUT. */
+/* Returns 1 once READY=1 has been forwarded, 0 if the process exited, or -ETIMEDOUT. */
 static int await_ready(struct notify *n, int pidfd, int timeout_ms, struct err *e)
 {
 	uint64_t end = clock_mono_ms() + (uint64_t)timeout_ms;
@@ -221,7 +221,7 @@ static int await_ready(struct notify *n, int pidfd, int timeout_ms, struct err *
 		rc = pf[0].revents & POLLIN ? take(n, e) : 0;
 		if (rc != 0)
 			return rc;
-		/* What it has said before its end has been read first. */
+		/* Drain pending messages before reporting the exit. */
 		if (!(pf[0].revents & POLLIN) && (pf[1].revents & POLLIN))
 			return 0;
 	}

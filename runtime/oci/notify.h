@@ -1,8 +1,9 @@
 /*
- * NOTIFY_SOCKET as runc has it: where the caller has one (sd_notify(3)), the container gets a
- * socket of its own at /run/notify/notify.sock, and its READY=1 is passed on to the caller's with
- * the pid that counts on the host. Nothing else is passed on. A configuration that sets
- * NOTIFY_SOCKET itself is left as it is. Called by create.c and process.c.
+ * A proxy for sd_notify(3), as in runc.
+ *
+ * If the caller has a NOTIFY_SOCKET, the container gets its own socket at /run/notify/notify.sock.
+ * Its READY=1 is forwarded to the caller, together with the host PID to supervise; all other
+ * messages are dropped. A config that sets NOTIFY_SOCKET itself is left alone.
  */
 #pragma once
 
@@ -10,7 +11,7 @@
 #include "runtime/oci/state.h"
 
 struct notify {
-	int host;      /* connected to the caller's socket; -1: nothing is passed on (any more) */
+	int host;      /* connected to the caller's socket; -1 if nothing is left to forward */
 	int container; /* the socket that the container writes to */
 	pid_t main_pid;
 };
@@ -19,20 +20,20 @@ struct notify {
 void notify_done(struct notify *n);
 
 /*
- * Makes the folder of the socket in the state directory, and adds mount and variable to the
- * configuration. Nothing without NOTIFY_SOCKET. `root` is the folder of all states.
+ * Creates the socket's directory in the state directory, and adds the mount and the variable to
+ * `s`. Does nothing without NOTIFY_SOCKET. `root` is the --root directory.
  */
 int notify_prepare(const struct oci_container *c, const char *root, struct spec *s, struct err *e);
 /*
- * Opens both ends, before the program runs. Nothing without NOTIFY_SOCKET, or for a container that
- * was created without. The working directory becomes the state directory. `main_pid` is whom the
- * host is to watch.
+ * Opens both sockets; call it before the process starts. Does nothing unless NOTIFY_SOCKET is set
+ * now and was set at creation. Changes the working directory to the state directory. `main_pid` is
+ * the PID to report as MAINPID.
  */
 int notify_open(const struct oci_container *c, pid_t main_pid, struct notify *ret, struct err *e);
-/* When `container` is readable: takes one message. 0 or -errno; READY=1 closes both ends. */
+/* Handles one message when `container` is readable. READY=1 or an error closes both sockets. */
 int notify_take(struct notify *n, struct err *e);
 /*
- * Until READY=1 is passed on, and the host has taken it, or the process `pidfd` has ended: 0.
- * -ETIMEDOUT after `timeout_ms`.
+ * Waits until READY=1 has been forwarded and read by the host, or until the process `pidfd` exits.
+ * Returns 0 in both cases, or -ETIMEDOUT after `timeout_ms`.
  */
 int notify_await(struct notify *n, int pidfd, int timeout_ms, struct err *e);

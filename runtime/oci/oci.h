@@ -1,7 +1,9 @@
 /*
- * The OCI runtime command, `shoal-oci`: runc's commands, flags and outputs over
- * runtime/container/. This is its face towards main/, and what its commands share. It knows no
- * loop: each call is one process that does one thing and ends. Called by main/shoal-oci.c alone.
+ * shoal-oci, the OCI runtime command.
+ *
+ * It implements runc's commands, flags and output on top of runtime/container/. There is no event
+ * loop: each invocation is a process that runs one command and exits. This header declares the
+ * entry point for main/shoal-oci.c and the helpers that the commands share.
  */
 #pragma once
 
@@ -12,23 +14,23 @@
 #include "base/err.h"
 #include "runtime/container/spec/spec.h"
 
-/* What every command knows. */
+/* Global options and state. */
 struct oci {
 	char **main_argv; /* for self_protect() */
-	char *root;       /* the folder of all containers' states */
-	char *log;        /* NULL: errors go to stderr alone */
-	char *log_path;   /* the same, absolute */
+	char *root;       /* --root: contains one state directory per container */
+	char *log;        /* --log; if NULL, errors go only to stderr */
+	char *log_path;   /* `log` as an absolute path */
 	char *log_format_text;
 	bool log_json;
 	bool debug;
 	bool systemd_cgroup;
-	char *rootless; /* runc's, accepted */
-	char *criu;     /* runc's, accepted */
+	char *rootless; /* ignored; accepted for compatibility with runc */
+	char *criu;     /* likewise */
 	bool help, version;
-	unsigned int listen_fds; /* descriptors from 3 on that were passed by LISTEN_FDS */
+	unsigned int listen_fds; /* LISTEN_FDS: number of descriptors passed, starting at 3 */
 };
 
-/* The flags of all commands; each command's table names its own. */
+/* The flags of all commands. Each command's option table selects the ones that it accepts. */
 struct oci_flags {
 	char *bundle;
 	char *console_socket;
@@ -68,12 +70,12 @@ struct oci_flags {
 	int64_t pids_limit, blkio_weight;
 };
 
-/* The whole program: its exit status. */
+/* Runs shoal-oci and returns its exit status. */
 int oci_main(int argc, char **argv);
 
 /*
- * The commands: `argv` are the words after the flags, NULL-terminated. The exit status, or a
- * negative errno with the reason in `e`, which is reported and becomes 1.
+ * The commands. `argv` holds the positional arguments and is NULL-terminated. Each returns the exit
+ * status, or -errno with a message in `e`, which becomes exit status 1.
  */
 int oci_create(struct oci *o, struct oci_flags *f, char **argv, struct err *e);
 int oci_run(struct oci *o, struct oci_flags *f, char **argv, struct err *e);
@@ -91,11 +93,11 @@ int oci_resume(struct oci *o, struct oci_flags *f, char **argv, struct err *e);
 int oci_update(struct oci *o, struct oci_flags *f, char **argv, struct err *e);
 int oci_events(struct oci *o, struct oci_flags *f, char **argv, struct err *e);
 
-/* What an operator should know though the command succeeds: where errors are said. */
+/* Logs a warning to the same destinations as errors. */
 void oci_warn(const struct oci *o, const char *text);
-/* The same for hooks_run_all(), which gets `o` as its argument. */
+/* oci_warn() as a callback for hooks_run_all(). */
 void oci_warn_of_hook(const void *o, const char *text);
-/* A path that is relative to where we were called; NULL for NULL. free() it. */
+/* Makes a path absolute, using the working directory. NULL gives NULL. The caller frees it. */
 char *oci_absolute(const char *path);
-/* Writes to standard output, all of it. 0 or -errno. */
+/* Writes all of `text` to standard output. */
 int oci_print(const struct buf *text, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * Command lines by table: see options.h.
+ * Table-driven option parsing. See options.h.
  */
 #include "runtime/oci/options.h"
 

@@ -1,6 +1,8 @@
 /*
- * Reading a command line by table, as Go's flag package does it: "-name", "--name", "--name=value",
- * "--name value"; flags end at the first word that is none, or at "--".
+ * Table-driven option parsing with the syntax of Go's flag package.
+ *
+ * The forms are "-name", "--name", "--name=value" and "--name value". Options end at the first
+ * positional argument or at "--".
  */
 #pragma once
 
@@ -13,22 +15,22 @@ enum option_kind {
 	OPTION_FLAG, /* bool */
 	OPTION_STR,  /* char *, a pointer into argv */
 	OPTION_NUM,  /* int64_t */
-	OPTION_LIST, /* struct spec_strs; may be given many times */
+	OPTION_LIST, /* struct spec_strs; may be repeated */
 };
 
 struct option_row {
 	const char *name; /* NULL ends a table */
-	char letter;      /* 0: none */
+	char letter;      /* short form; 0 if there is none */
 	enum option_kind kind;
 	size_t off;
-	const char *help; /* NULL: accepted and not shown */
+	const char *help; /* NULL for a hidden option */
 };
 
 /*
- * Fills `into` from `argv`, NULL-terminated; *ret_rest is the first word that is no flag. 0 or
- * -EINVAL, naming the flag.
+ * Parses the NULL-terminated `argv` into the struct `into`. `*ret_rest` points to the first
+ * positional argument. Returns 0 or -EINVAL.
  */
 int options_parse(const struct option_row *rows, char **argv, void *into, char ***ret_rest,
 		  struct err *e);
-/* Prints the table, a row a line. */
+/* Prints the help for the options, one per line. */
 void options_help(const struct option_row *rows);

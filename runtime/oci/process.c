@@ -1,5 +1,5 @@
 /*
- * Processes in the foreground and their descriptors: see process.h.
+ * Process handling shared by `create`, `run` and `exec`. See process.h.
  */
 #include "runtime/oci/process.h"
 
@@ -22,7 +22,7 @@
 #include "runtime/container/process/caps.h"
 #include "runtime/oci/tty.h"
 
-#define NOTICES_MAX 1000 /* more than the kernel keeps for one socket */
+#define NOTICES_MAX 1000 /* more than the kernel queues on one socket */
 
 void process_add_listen_env(const struct oci *o, struct spec_process *p)
 {
@@ -86,7 +86,7 @@ int process_take_fds(const struct oci *o, const struct oci_flags *f, struct laun
 				       "LISTEN_FDS %u), but it is not open",
 				       3 + i, (long long)f->preserve_fds, o->listen_fds);
 	l->preserve_fds = n;
-	/* What else was open when we were called ends here (CVE-2024-21626). */
+	/* Close all other inherited descriptors (CVE-2024-21626). */
 	if (syscall(SYS_close_range, 3 + n, ~0U, 0) < 0)
 		return err_sys(e, "cannot close what was left open");
 	return 0;
@@ -106,7 +106,7 @@ int process_check_terminal(const struct oci_flags *f, const struct spec_process 
 	return 0;
 }
 
-/* To whoever listens at `path`, which `option` has named. */
+/* Sends the descriptor `passed` to the socket at `path`. `option` names the flag in messages. */
 static int send_fd(const char *path, const char *option, const char *name, int passed,
 		   struct err *e)
 {
@@ -175,7 +175,7 @@ int process_write_pid(const struct oci_flags *f, pid_t pid, struct err *e)
 	return 0;
 }
 
-/* All but those by which the kernel tells of faults of our own. */
+/* Gets the signals to handle: all except those that report our own faults. */
 static void signals_taken(sigset_t *ret)
 {
 	static const int left[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS};
@@ -193,7 +193,7 @@ void process_block_signals(void)
 	(void)sigprocmask(SIG_BLOCK, &set, NULL);
 }
 
-/* Reaps everything; true once the process itself is among it. */
+/* Reaps all exited children. Returns true if `pid` was among them. */
 static bool reap(pid_t pid, int *ret_code)
 {
 	bool ended = false;
@@ -226,7 +226,7 @@ static void take_signals(struct launched_container *c, struct tty *t, int signal
 	}
 }
 
-/* A host that is not reached is no reason to end a program that runs. */
+/* Handles a notify message. A forwarding failure only warns, so that the process keeps running. */
 static void take_notice(const struct oci *o, struct notify *n, const struct pollfd *pf)
 {
 	struct err why = ERR_INIT;
@@ -235,7 +235,7 @@ static void take_notice(const struct oci *o, struct notify *n, const struct poll
 		oci_warn(o, err_text(&why));
 }
 
-/* What the program has said before its end, which may have come before we first looked. */
+/* Drains the messages that the process sent before exiting, possibly before our first poll. */
 static void take_last_notices(const struct oci *o, struct notify *n)
 {
 	struct pollfd pf = {.fd = n->container, .events = POLLIN};

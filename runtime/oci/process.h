@@ -1,6 +1,7 @@
 /*
- * What `run` and `exec` share: a process that was made is started, and its terminal, descriptors,
- * pid file and end are taken care of.
+ * Process handling shared by `create`, `run` and `exec`.
+ *
+ * This covers inherited descriptors, the terminal, the PID file and waiting in the foreground.
  */
 #pragma once
 
@@ -9,30 +10,30 @@
 #include "runtime/oci/oci.h"
 
 /*
- * Which descriptors are passed on, by the flags and LISTEN_FDS; checks that they are there, and
- * closes everything else that was left open. Before anything is opened.
+ * Checks that the descriptors requested by --preserve-fds and LISTEN_FDS are open, and closes all
+ * other inherited ones above 2. Call it before opening any file.
  */
 int process_take_fds(const struct oci *o, const struct oci_flags *f, struct launch *l,
 		     struct err *e);
-/* The environment grows by LISTEN_FDS and LISTEN_PID, if some are passed. */
+/* Adds LISTEN_FDS and LISTEN_PID to the environment if any descriptors are passed that way. */
 void process_add_listen_env(const struct oci *o, struct spec_process *p);
-/* Capabilities that are not known here are left out, and a warning names them. */
+/* Removes unknown capabilities, with a warning for each. */
 void process_drop_unknown_caps(const struct oci *o, struct spec_process *p);
-/* What must hold for a terminal before anything is made. */
+/* Checks that --console-socket is given exactly if the process has a terminal and is detached. */
 int process_check_terminal(const struct oci_flags *f, const struct spec_process *p, bool detached,
 			   struct err *e);
-/* Sends the terminal's master to --console-socket, if there is one. */
+/* Sends the terminal's master to --console-socket, if that was given. */
 int process_send_console(const struct oci_flags *f, struct launched_container *c, struct err *e);
-/* Sends a descriptor of the process to --pidfd-socket, with `what` as runc calls it. */
+/* Sends the pidfd to --pidfd-socket, if that was given. `what` is runc's name for its type. */
 int process_send_pidfd(const struct oci_flags *f, const struct launched_container *c,
 		       const char *what, struct err *e);
-/* Writes the pid file, if one is wanted. */
+/* Writes the --pid-file atomically, if that was given. */
 int process_write_pid(const struct oci_flags *f, pid_t pid, struct err *e);
 /*
- * Waits for the end of the process in the foreground: passes signals on, and the terminal's bytes
- * where it has one here, and its READY=1. The exit status (128 + signal) or -errno.
+ * Waits in the foreground for the process to exit, forwarding signals, terminal I/O and READY=1.
+ * Returns its exit status (128 + the signal if it was killed) or -errno.
  */
 int process_wait(const struct oci *o, struct launched_container *c, struct notify *n,
 		 struct err *e);
-/* Blocks the signals that process_wait() takes; before the process is made. */
+/* Blocks the signals that process_wait() handles. Call it before creating the process. */
 void process_block_signals(void);

@@ -1,5 +1,5 @@
 /*
- * ps, pause and resume: a container's processes as one.
+ * `ps`, `pause` and `resume`, which act on all processes in a container's cgroup.
  */
 #include <errno.h>
 #include <string.h>
@@ -8,8 +8,8 @@
 #include "runtime/container/process/ps.h"
 #include "runtime/oci/state.h"
 
-#define PIDS_MAX (4u << 20)       /* bytes of pids */
-#define PS_OUTPUT_MAX (64u << 20) /* bytes that the host's ps may write */
+#define PIDS_MAX (4u << 20)       /* maximum size of the PID list in bytes */
+#define PS_OUTPUT_MAX (64u << 20) /* maximum output of the host's ps in bytes */
 #define FREEZE_MS 10000
 #define PS_MS 60000
 

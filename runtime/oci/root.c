@@ -1,5 +1,5 @@
 /*
- * Roots that are mounted on the host: see root.h.
+ * The root mount of a container without its own mount namespace. See root.h.
  */
 #include "runtime/oci/root.h"
 
@@ -15,7 +15,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 
-/* The id of the uppermost mount at the path; 0: it cannot be known. */
+/* Returns the ID of the topmost mount at `path`, or 0 if it is unknown. */
 static uint64_t mount_at(const char *path)
 {
 	struct statx st;
@@ -25,7 +25,7 @@ static uint64_t mount_at(const char *path)
 	return st.stx_mnt_id;
 }
 
-/* The mount that another one stands on; 0 where there is no such mount. */
+/* Returns the ID of the parent of mount `id`, or 0 if there is no such mount. */
 static uint64_t mount_below(uint64_t id)
 {
 	FILE *f = fopen("/proc/self/mountinfo", "re");
@@ -68,7 +68,7 @@ int root_release(const struct oci_container *c, struct err *e)
 				c->id);
 	before = strtoull(buf_text(&text), &path, 10);
 	path += *path == ' ';
-	/* Ours stands on what was there; anything else is somebody else's. */
+	/* Our mount is a direct child of the recorded one. Leave any other mount alone. */
 	if (!before || mount_below(mount_at(path)) != before)
 		return 0;
 	return umount2(path, MNT_DETACH) < 0

@@ -1,12 +1,14 @@
 /*
- * The root of a container without a mount namespace of its own: it is mounted where everybody sees
- * it, and nobody but us would take it away.
+ * The root mount of a container without its own mount namespace.
+ *
+ * Such a root is mounted in the host's namespace, so it outlives the container and must be
+ * unmounted explicitly.
  */
 #pragma once
 
 #include "runtime/oci/state.h"
 
-/* Before the container is made: writes down what is mounted at the root's folder without us. */
+/* Records the mount that `path` is currently on. Call it before creating the container. */
 int root_remember(const struct oci_container *c, const char *path, struct err *e);
-/* Takes the container's root away again, when its processes are gone; 0 where there is none. */
+/* Unmounts the container's root once its processes are gone. Returns 0 if there is none. */
 int root_release(const struct oci_container *c, struct err *e);

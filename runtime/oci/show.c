@@ -1,5 +1,5 @@
 /*
- * state and list: what is known of containers, in runc's words.
+ * `state` and `list`, with runc's output formats.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -14,7 +14,7 @@
 #include "runtime/container/process/user.h"
 #include "runtime/oci/state.h"
 
-#define LIST_MAX (64u << 20) /* bytes of the whole list as JSON */
+#define LIST_MAX (64u << 20) /* maximum size of the output in bytes */
 #define COLUMNS 6
 
 static void put_member(struct buf *b, const char *name, const char *value, bool pretty)
@@ -38,13 +38,13 @@ static void put_annotations(struct buf *b, const struct spec_pairs *l, bool pret
 	buf_adds(b, pretty ? "\n  }" : "}");
 }
 
-/* The pid of a container that has stopped is 0, as runc shows it. */
+/* Like runc, report PID 0 for a stopped container. */
 static int shown_pid(const struct oci_container *c, enum oci_status s)
 {
 	return s == OCI_STOPPED || c->record.pid == SPEC_UNSET ? 0 : (int)c->record.pid;
 }
 
-/* A user who is in no passwd file is shown as "#1000". */
+/* Returns the owner's name, or "#1000" for a UID without a passwd entry. */
 static char *owner_of(const struct oci_container *c)
 {
 	auto_close int root = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -116,7 +116,7 @@ static void add_row(struct listing *l, const struct oci_container *c, const char
 	r->cell[5] = xstrdup(owner);
 }
 
-/* As Go's tabwriter does it for runc: columns of at least 12, three blanks between them. */
+/* Matches runc's tabwriter settings: a minimum column width of 12 and a padding of 3. */
 static void print_table(const struct listing *l, struct buf *b)
 {
 	static const char *const titles[COLUMNS] = {"ID",     "PID",     "STATUS",
@@ -143,7 +143,7 @@ static void list_one(struct oci *o, const char *id, struct listing *l)
 	auto_container c = OCI_CONTAINER_INIT;
 	auto_free char *owner = NULL;
 
-	/* One that is deleted meanwhile, or whose state cannot be read, is none. */
+	/* Skip a container that has just been deleted or whose state is unreadable. */
 	if (oci_state_open(o, id, OCI_UNLOCKED, &c, NULL) < 0)
 		return;
 	owner = owner_of(&c);

@@ -1,5 +1,5 @@
 /*
- * spec and features: what a configuration may look like, and an example of one.
+ * `spec`, which writes an example config.json, and `features`, which lists what is supported.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,7 +17,7 @@
 #include "runtime/container/seccomp/seccomp_filter.h"
 #include "runtime/oci/oci.h"
 
-/* What runc's example gives: less than Docker's default. */
+/* The capabilities in runc's example, which are fewer than Docker's default. */
 static const char *const example_caps[] = {"CAP_AUDIT_WRITE", "CAP_KILL", "CAP_NET_BIND_SERVICE",
 					   NULL};
 
@@ -28,7 +28,7 @@ static void add_map(struct spec_id_maps *l, int64_t host)
 	l->v[0] = (struct spec_id_map){.container_id = 0, .host_id = host, .size = 1};
 }
 
-/* The user's own id alone is mapped, the network and limits stay the host's. */
+/* Maps only the caller's own IDs, shares the host's network and drops the resource limits. */
 static void make_rootless(struct spec *s)
 {
 	spec_resources_done(&s->linux_.resources);
@@ -69,7 +69,7 @@ static void make_example(struct spec *s, bool rootless)
 		make_rootless(s);
 }
 
-/* Two blanks a level, so that people can edit it. Strings are passed over whole. */
+/* Pretty-prints compact JSON with two spaces per level, so that it is easy to edit. */
 static void indent(const char *json, struct buf *ret)
 {
 	int depth = 0;

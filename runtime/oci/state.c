@@ -1,5 +1,5 @@
 /*
- * The states of containers on disk: see state.h.
+ * Container state on disk. See state.h.
  */
 #include "runtime/oci/state.h"
 
@@ -34,7 +34,7 @@ static const struct jt_type record_type = {
 		JT_END,
 	}};
 
-/* What a damaged file could otherwise lead to: somebody else's group, or pid 1 for 2^32 + 1. */
+/* Rejects corrupt values that could select another cgroup, or truncate PID 2^32 + 1 to PID 1. */
 static int record_check(const struct oci_record *r, struct err *e)
 {
 	auto_free char *clean = NULL;
@@ -76,7 +76,7 @@ void oci_container_done(struct oci_container *c)
 {
 	oci_record_done(&c->record);
 	free(c->id);
-	/* By hand: a container's init that was cloned meanwhile has the same open folder. */
+	/* Closing is not enough to unlock: a cloned init may share the open directory. */
 	if (c->dir >= 0)
 		oci_state_unlock(c);
 	fd_close_at(&c->pidfd);
@@ -113,7 +113,7 @@ int64_t oci_start_time(pid_t pid)
 	if (n <= 0)
 		return 0;
 	text[n] = 0;
-	/* The name may have blanks and parentheses; the last one ends it. Then state is field 3. */
+	/* The command name may contain spaces and ')', so find the last ')'. Field 3 follows it. */
 	p = strrchr(text, ')');
 	if (!p || p[1] != ' ' || p[2] == 'Z' || p[2] == 'X')
 		return 0;
@@ -142,7 +142,7 @@ int oci_state_make(const struct oci *o, const char *id, struct oci_container *re
 			       ? err_set(e, -EEXIST, "container with id exists: %s", id)
 			       : err_sys(e, "cannot make the state directory %s/%s", o->root, id);
 	c.dir = openat(c.parent, id, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
-	/* Root of a user namespace must be able to pass through, whatever the umask is. */
+	/* A user namespace's root must be able to traverse it, regardless of the umask. */
 	if (c.dir < 0 || fchmod(c.dir, 0711) < 0 || flock(c.dir, LOCK_EX) < 0) {
 		rc = err_sys(e, "cannot lock the state directory %s/%s", o->root, id);
 		(void)unlinkat(c.parent, id, AT_REMOVEDIR);
@@ -161,7 +161,7 @@ static bool has_end(const char *s, const char *end)
 	return n >= m && strcmp(s + n - m, end) == 0;
 }
 
-/* What can be known without state.json: the group, from the configuration that was kept. */
+/* Recovers the cgroup from the saved config.json when state.json is missing or corrupt. */
 static int salvage_record(struct oci_container *c, struct err *e)
 {
 	struct spec spec;
@@ -173,7 +173,7 @@ static int salvage_record(struct oci_container *c, struct err *e)
 		return rc;
 	if (spec.linux_.cgroups_path)
 		rc = cgroup_path_clean(spec.linux_.cgroups_path, &c->record.cgroup, e);
-	/* systemd says whose it is, before anything is done to it. */
+	/* This is a guess, but systemd_stop() verifies the unit's owner before stopping it. */
 	if (rc == 0 && c->record.cgroup && has_end(c->record.cgroup, ".scope"))
 		c->record.unit = xstrdup(strrchr(c->record.cgroup, '/') + 1);
 	spec_done(&spec);
@@ -186,7 +186,7 @@ static int read_record(struct oci_container *c, struct err *e)
 	int rc = file_read_at(c->dir, "state.json", &text);
 
 	jt_init(&record_type, &c->record);
-	if (rc == -ENOENT) { /* half-made; its group is made after the configuration is kept */
+	if (rc == -ENOENT) { /* partly created; config.json is saved before any cgroup exists */
 		(void)salvage_record(c, NULL);
 		return 0;
 	}
@@ -195,7 +195,7 @@ static int read_record(struct oci_container *c, struct err *e)
 	return oci_record_parse(buf_text(&text), text.len, &c->record, e);
 }
 
-/* The descriptor first, then the start time: so that it is this process and no later one. */
+/* Opens the pidfd before comparing the start time, so that it cannot refer to a reused PID. */
 static void find_process(struct oci_container *c)
 {
 	pid_t pid = (pid_t)c->record.pid;
@@ -226,7 +226,7 @@ int oci_state_open(const struct oci *o, const char *id, enum oci_lock lock,
 			       : err_sys(e, "cannot open the state directory %s/%s", o->root, id);
 	if (lock != OCI_UNLOCKED && flock(c.dir, LOCK_EX) < 0)
 		return err_sys(e, "cannot lock the state of container %s", id);
-	/* Whoever had the lock may have deleted it meanwhile. */
+	/* The previous lock holder may have deleted the container. */
 	if (fstat(c.dir, &st) < 0 || st.st_nlink == 0)
 		return err_set(e, -ENOENT, "container does not exist: %s", id);
 	c.owner = st.st_uid;
@@ -251,8 +251,8 @@ int oci_state_open(const struct oci *o, const char *id, enum oci_lock lock,
 }
 
 /*
- * Without fsync: after a power cut there is no container that the file could tell of, and who
- * reads sees the old text or the new.
+ * No fsync is needed, because no container survives a power failure. The rename ensures that
+ * readers see either the old or the new contents.
  */
 int oci_state_put(const struct oci_container *c, const char *name, const struct buf *text,
 		  struct err *e)
@@ -285,7 +285,7 @@ void oci_state_unlock(const struct oci_container *c)
 	(void)flock(c->dir, LOCK_UN);
 }
 
-/* Without a new descriptor: what is there has few names. */
+/* Removes the directory by its known file names, which works when no descriptor is available. */
 static int remove_by_name(const struct oci_container *c)
 {
 	static const char *const names[] = {"state.json",         "config.json",  OCI_SOCKET,
@@ -317,7 +317,7 @@ static bool is_there(const struct oci_container *c, const char *name)
 	return fstatat(c->dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-/* Whether somebody else holds the lock: its creator, as long as there is no pid. */
+/* Returns true if the directory is locked. Until there is a PID, the holder is its creator. */
 static bool is_locked(const struct oci_container *c)
 {
 	auto_close int again = openat(c->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);

@@ -1,6 +1,8 @@
 /*
- * systemd's manager over D-Bus: see systemd.h, org.freedesktop.systemd1(5) for the methods, and
- * systemd.resource-control(5) for the properties.
+ * The systemd cgroup driver. See systemd.h.
+ *
+ * The methods are documented in org.freedesktop.systemd1(5), and the properties in
+ * systemd.resource-control(5).
  */
 #include "runtime/oci/systemd.h"
 
@@ -33,7 +35,7 @@ bool systemd_runs(void)
 	return access("/run/systemd/system/", F_OK) == 0;
 }
 
-/* Root of a user namespace is an ordinary user to the host's systemd. */
+/* Returns true unless we are the host's root. To systemd, root in a user namespace is a user. */
 static bool is_user(void)
 {
 	auto_buf text = BUF_INIT(UID_MAP_MAX);
@@ -46,13 +48,13 @@ static bool is_user(void)
 	       n != UINT32_MAX;
 }
 
-/* A property that is a string, of the object `path`. */
+/* Gets a string property of the object `path`. The caller frees it. */
 static int get_property(struct bus *b, const char *path, const char *interface, const char *name,
 			char **ret, struct err *e)
 {
 	const struct bus_method get = {NAME, path, "org.freedesktop.DBus.Properties", "Get", "ss"};
 	auto_buf args = BUF_INIT(LIMIT_BUS_MESSAGE), answer = BUF_INIT(LIMIT_BUS_MESSAGE);
-	/* A variant: the length of "s", "s", its end. */
+	/* Skip the variant's signature: its length, "s" and a NUL. */
 	size_t at = 3;
 	const char *text;
 	int rc;
@@ -70,7 +72,7 @@ static int get_property(struct bus *b, const char *path, const char *interface, 
 	return 0;
 }
 
-/* The group that the manager itself is the root of: "" for the system's on the host. */
+/* Gets the manager's own root cgroup, which is "" for the host's system manager. */
 static int manager_group(char **ret, struct err *e)
 {
 	auto_bus b = BUS_INIT;
@@ -85,7 +87,7 @@ static int manager_group(char **ret, struct err *e)
 
 int systemd_find(const char *cgroups_path, char **ret_unit, char **ret_path, struct err *e)
 {
-	/* The slice of users' programs, as for runc, where none is named. */
+	/* Like runc, default to user.slice for an unprivileged user. */
 	auto_free char *text = xasprintf(
 		"%s%s", is_user() && cgroups_path[0] == ':' ? "user.slice" : "", cgroups_path);
 	auto_free char *below = NULL, *above = NULL;
@@ -107,7 +109,7 @@ int systemd_find(const char *cgroups_path, char **ret_unit, char **ret_path, str
 	return 0;
 }
 
-/* The slice that a scope lies in: the last but one name of its path. */
+/* Returns a scope's slice, which is the second-to-last component of its path. */
 static char *slice_of(const char *path)
 {
 	const char *end = strrchr(path, '/'), *begin = end;
@@ -119,7 +121,9 @@ static char *slice_of(const char *path)
 		       : xstrdup("-.slice");
 }
 
-/* It ends with its parent, and has nothing of it but the group that it is moved to. */
+/*
+ * The holder process. It closes all descriptors and sleeps until it is killed or its parent dies.
+ */
 _Noreturn static void hold(pid_t parent)
 {
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
@@ -153,7 +157,7 @@ void systemd_scope_done(struct systemd_scope *s)
 	*s = SYSTEMD_SCOPE_INIT;
 }
 
-/* A call that ends with a job on `unit`: waits for the job's end as well. */
+/* Calls a method that starts a job on `unit`, and waits for the job to finish. */
 static int call_job(struct bus *b, const char *unit, const struct bus_method *m,
 		    const struct buf *args, struct err *e)
 {
@@ -259,7 +263,7 @@ int systemd_update(const char *unit, const struct spec_resources *r, struct err 
 	int rc;
 
 	bus_put_str(&args, unit);
-	bus_put_u32(&args, true); /* for this boot alone */
+	bus_put_u32(&args, true); /* runtime: do not persist across reboots */
 	props = bus_array_begin(&args, 8);
 	before = args.len;
 	systemd_put_resources(&args, r);
@@ -270,7 +274,7 @@ int systemd_update(const char *unit, const struct spec_resources *r, struct err 
 	return rc < 0 ? rc : bus_call(&b, &set, &args, NULL, e);
 }
 
-/* 1: it is there, and ours; 0: it is not. */
+/* Returns 1 if the unit exists and has our description, 0 if not, or -errno. */
 static int is_ours(struct bus *b, const char *unit, const char *description, struct err *e)
 {
 	const struct bus_method find = METHOD("GetUnit", "s");
@@ -311,7 +315,7 @@ int systemd_stop(const char *unit, const char *description, struct err *e)
 	rc = call_job(&b, unit, &stop, &args, &why);
 	if (rc < 0 && rc != -ENOENT)
 		return err_set(e, rc, "%s", err_text(&why));
-	/* One that has failed would stay, and its name with it; most have not. */
+	/* A failed unit would keep its name in use. This call is harmless for other units. */
 	bus_put_str(&name, unit);
 	(void)bus_call(&b, &reset, &name, NULL, NULL);
 	return 0;

@@ -1,8 +1,9 @@
 /*
- * --systemd-cgroup where systemd runs: a container's group is a transient scope that systemd makes
- * and delegates, so that it leaves the group and its limits alone. Where systemd does not run there
- * is nothing to ask, and the groups are made as it would make them. Called by create.c, delete.c
- * and update.c.
+ * The systemd cgroup driver (--systemd-cgroup).
+ *
+ * A container's cgroup is a transient scope that systemd creates and delegates, so that systemd
+ * leaves the cgroup and its limits alone. If systemd is not running, callers create the cgroups
+ * directly, at the paths that systemd would use.
  */
 #pragma once
 
@@ -12,42 +13,42 @@
 #include "base/err.h"
 #include "runtime/container/spec/spec.h"
 
-/* As sd_booted(3). */
+/* Returns true if systemd is running, like sd_booted(3). */
 bool systemd_runs(void);
 
 /*
- * Where the unit of a cgroupsPath "slice:prefix:name" lies: *ret_unit its name, *ret_path its
- * group, below that of the systemd that is asked (the user's own for who is not root of the host).
- * Free both with free().
+ * Resolves a cgroupsPath "slice:prefix:name" to a unit name and a cgroup path; the caller frees
+ * both. The path is below the cgroup of the system manager or, unless we are the host's root, of
+ * the user's manager.
  */
 int systemd_find(const char *cgroups_path, char **ret_unit, char **ret_path, struct err *e);
 
-/* A scope lives as long as a process is in it: until the container's is there, one of ours. */
+/* A scope exists only while it has a process, so a holder keeps it alive until the init joins. */
 struct systemd_scope {
-	pid_t holder; /* 0: none */
+	pid_t holder; /* 0 if there is none */
 };
 #define SYSTEMD_SCOPE_INIT ((struct systemd_scope){0})
 /*
- * Makes the scope, with a process in it that does nothing, and waits until it is there. -EEXIST
- * when there is a unit of the name.
+ * Starts a holder, creates the scope around it and waits until it is active. Returns -EEXIST if the
+ * unit already exists.
  */
 int systemd_scope_begin(const char *unit, const char *path, const char *description,
 			const struct spec_resources *r, struct systemd_scope *ret, struct err *e);
 /*
- * Whether a container's process has to be moved by systemd: where it has a tree of its own besides
- * those of the controllers (v1), and where it alone has the right to (an ordinary user's program
- * may lie outside of what its systemd has been given).
+ * Returns true if systemd must move the init into the scope. That is so on v1, where systemd has a
+ * hierarchy of its own, and for an unprivileged user, whose process may be outside the delegated
+ * subtree.
  */
 bool systemd_places(void);
-/* Moves a process into the scope. On v1 this is to be before it joins any group itself. */
+/* Moves a process into the scope. On v1, call it before the process joins any cgroup itself. */
 int systemd_scope_attach(const char *unit, pid_t pid, struct err *e);
-/* Ends the holder. With no other process in the scope that is its end too. */
+/* Kills the holder. If the scope has no other process, systemd removes it. */
 void systemd_scope_done(struct systemd_scope *s);
 
-/* Tells systemd of other limits, so that it does not put back its own on the next occasion. */
+/* Updates the unit's limits, so that systemd does not restore the old ones on its next reload. */
 int systemd_update(const char *unit, const struct spec_resources *r, struct err *e);
 /*
- * Stops the unit and forgets it. One that is gone is no error; one of another description is
- * somebody else's by now, and left alone.
+ * Stops the unit and clears its failed state. A missing unit is not an error. A unit with a
+ * different description belongs to someone else and is left alone.
  */
 int systemd_stop(const char *unit, const char *description, struct err *e);

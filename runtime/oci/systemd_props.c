@@ -1,5 +1,5 @@
 /*
- * Limits as systemd's properties: see systemd_props.h.
+ * Encoding systemd unit properties. See systemd_props.h.
  */
 #include "runtime/oci/systemd_props.h"
 
@@ -9,9 +9,9 @@
 #include "runtime/container/cgroup/cgroup.h"
 #include "runtime/oci/bus.h"
 
-#define SETS_MAX 1024 /* bytes of a set of processors or nodes: 8192 of them */
+#define SETS_MAX 1024 /* bytes in a CPU or memory node mask: 8192 bits */
 #define PERIOD_US 100000
-#define PERCENT_US 10000 /* of a second */
+#define PERCENT_US 10000 /* one percent of a second */
 
 static void begin(struct buf *b, const char *name, const char *type)
 {
@@ -48,14 +48,14 @@ void systemd_put_u32s(struct buf *b, const char *name, uint32_t value)
 	bus_array_end(b, a);
 }
 
-/* -1 is "no limit" in config.json, and the greatest number with systemd. */
+/* "No limit" is -1 in config.json and UINT64_MAX in systemd. */
 static void put_limit(struct buf *b, const char *name, int64_t value)
 {
 	if (value != SPEC_UNSET)
 		systemd_put_u64(b, name, value < 0 ? UINT64_MAX : (uint64_t)value);
 }
 
-/* "0-2,7" as a bit for each. Text that is none is refused where it is set. */
+/* Appends "0-2,7" as a bit mask. Invalid text is skipped; writing it to the cgroup will fail. */
 static void put_set(struct buf *b, const char *name, const char *text)
 {
 	uint8_t bits[SETS_MAX] = {0};
@@ -89,7 +89,7 @@ static void put_memory(struct buf *b, const struct spec_memory *m)
 {
 	put_limit(b, "MemoryMax", m->limit);
 	put_limit(b, "MemoryLow", m->reservation);
-	/* v1 counts memory and swap together. */
+	/* config.json limits memory plus swap, as v1 does; systemd limits swap alone. */
 	if (m->swap == SPEC_UNSET || m->swap < 0)
 		put_limit(b, "MemorySwapMax", m->swap);
 	else if (m->limit != SPEC_UNSET && m->limit >= 0 && m->swap >= m->limit)
@@ -97,8 +97,8 @@ static void put_memory(struct buf *b, const struct spec_memory *m)
 }
 
 /*
- * Microseconds in a second. systemd keeps whole percents, and writes them at its next reload:
- * rounded up, as runc does, so that the container never gets less than it asked for.
+ * Converts a quota to microseconds per second. systemd stores whole percents and writes them back
+ * on reload, so round up, as runc does, to never give the container less than it requested.
  */
 static uint64_t quota_per_second(uint64_t quota, uint64_t period)
 {
@@ -118,7 +118,7 @@ static void put_quota(struct buf *b, int64_t quota, int64_t period)
 		systemd_put_u64(b, "CPUQuotaPeriodUSec", length);
 }
 
-/* "QUOTA PERIOD", of which either may be missing; the quota may be "max". */
+/* Parses cpu.max, "QUOTA PERIOD". Either may be missing, and the quota may be "max". */
 static void put_cpu_max(struct buf *b, const char *text)
 {
 	bool none = strncmp(text, "max", 3) == 0;
@@ -138,7 +138,7 @@ static void put_cpu(struct buf *b, const struct spec_cpu *c)
 	put_set(b, "AllowedMemoryNodes", c->mems);
 }
 
-/* Files of v2 that are systemd's as well. */
+/* Translates a numeric v2 setting that systemd also manages. */
 static void put_unified(struct buf *b, const struct spec_pair *p)
 {
 	static const struct {

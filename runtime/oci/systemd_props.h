@@ -1,6 +1,7 @@
 /*
- * Properties of a unit, as elements of an a(sv) of D-Bus: single ones, and those that stand for the
- * limits of config.json. Called by systemd.c.
+ * Encoding systemd unit properties.
+ *
+ * Each function appends elements to a D-Bus array of type a(sv).
  */
 #pragma once
 
@@ -13,10 +14,10 @@
 void systemd_put_str(struct buf *b, const char *name, const char *value);
 void systemd_put_bool(struct buf *b, const char *name, bool value);
 void systemd_put_u64(struct buf *b, const char *name, uint64_t value);
-/* An array of one number. */
+/* Appends a property that is an array of one integer. */
 void systemd_put_u32s(struct buf *b, const char *name, uint32_t value);
 /*
- * All limits that systemd knows, in the words of v2, which it understands on v1 too. What it does
- * not know it leaves alone, in a group that it has delegated.
+ * Appends the limits that systemd knows, under their v2 names, which it also accepts on v1. systemd
+ * does not touch other limits in a delegated cgroup.
  */
 void systemd_put_resources(struct buf *b, const struct spec_resources *r);

@@ -1,5 +1,5 @@
 /*
- * Terminals joined: see tty.h.
+ * Connecting the caller's terminal to the container's. See tty.h.
  */
 #include "runtime/oci/tty.h"
 
@@ -31,7 +31,7 @@ int tty_open(struct tty *t, int master, struct err *e)
 		return err_sys(e, "cannot set up the terminal");
 	t->active = true;
 	if (tcgetattr(STDIN_FILENO, &t->before) < 0)
-		return 0; /* a pipe or a file: as it is */
+		return 0; /* stdin is not a terminal */
 	raw = t->before;
 	cfmakeraw(&raw);
 	t->raw = tcsetattr(STDIN_FILENO, TCSANOW, &raw) == 0;
@@ -39,7 +39,7 @@ int tty_open(struct tty *t, int master, struct err *e)
 	return 0;
 }
 
-/* One step of a direction. The terminal's end is EIO; who takes nothing any more ends it too. */
+/* Copies data in one direction. EOF, a read error (EIO on hangup) or a write error ends it. */
 static void step(struct tty_pipe *p, bool readable, bool writable)
 {
 	ssize_t n;
@@ -86,7 +86,7 @@ void tty_close(struct tty *t)
 {
 	if (!t->active)
 		return;
-	/* What the process wrote before its end is still in the terminal. */
+	/* Drain the output that the process wrote before it exited. */
 	while (!t->out.end) {
 		struct pollfd pf = {.fd = t->out.n ? t->out.to : t->out.from,
 				    .events = t->out.n ? POLLOUT : POLLIN};

@@ -1,6 +1,8 @@
 /*
- * The terminal of whoever called `run` or `exec` joined to the container's: bytes both ways, the
- * size, raw mode while it lasts. Called by process.c.
+ * Connecting the caller's terminal to the container's, for a foreground `run` or `exec`.
+ *
+ * Data is copied in both directions, the window size is forwarded, and the caller's terminal is in
+ * raw mode for the duration.
  */
 #pragma once
 
@@ -13,7 +15,7 @@
 
 #define TTY_POLL 3
 
-/* Bytes on the way from one descriptor to another. */
+/* One direction of the copy, with its buffer. */
 struct tty_pipe {
 	int from, to;
 	bool end;
@@ -23,7 +25,7 @@ struct tty_pipe {
 
 struct tty {
 	bool active;
-	bool raw; /* stdin is a terminal, and `before` is how it was */
+	bool raw; /* stdin is in raw mode, and `before` holds its original settings */
 	struct termios before;
 	int master;
 	struct tty_pipe in, out;
@@ -31,12 +33,13 @@ struct tty {
 
 #define TTY_INIT ((struct tty){.master = -1})
 
-/* Takes part in the terminal `master`, which stays the caller's. */
+/* Connects stdin and stdout to `master`. The caller keeps ownership of `master`. */
 int tty_open(struct tty *t, int master, struct err *e);
-/* Carries over what is left and gives the caller's terminal back as it was. */
+/* Flushes the remaining output and restores the caller's terminal. */
 void tty_close(struct tty *t);
-/* The container's terminal gets the size of the caller's. */
+/* Copies the size of the caller's terminal to the container's. */
 void tty_resize(struct tty *t);
-/* Fills TTY_POLL entries, and takes their answers. */
+/* Fills TTY_POLL entries for poll(). */
 void tty_poll(const struct tty *t, struct pollfd *ret);
+/* Copies data according to the results in those entries. */
 void tty_move(struct tty *t, const struct pollfd *pf);
