@@ -65,8 +65,8 @@ static int check_errno(const char *action, int64_t number, const char *name, str
 	    strcmp(action, "SCMP_ACT_TRACE") == 0)
 		return 0;
 	return err_set(e, -EINVAL,
-		       "config.json: linux.seccomp: %s is for SCMP_ACT_ERRNO and SCMP_ACT_TRACE, "
-		       "not for %.64s",
+		       "config.json: linux.seccomp: %s applies only to SCMP_ACT_ERRNO and "
+		       "SCMP_ACT_TRACE, not to %.64s",
 		       name, action);
 }
 

@@ -95,7 +95,7 @@ static void put_call(struct buf *b, const struct bus_method *m, uint32_t serial,
 
 static int late(struct err *e)
 {
-	return err_set(e, -ETIMEDOUT, "systemd has not answered in %d ms", LIMIT_BUS_MS);
+	return err_set(e, -ETIMEDOUT, "systemd did not respond within %d ms", LIMIT_BUS_MS);
 }
 
 /* Waits for `events` on the socket. Returns 0 or -ETIMEDOUT. */
@@ -119,7 +119,7 @@ static int send_all(const struct bus *b, const char *p, size_t n, struct err *e)
 		ssize_t done = send(b->fd, p, n, MSG_NOSIGNAL | MSG_DONTWAIT);
 
 		if (done < 0 && errno != EAGAIN && errno != EINTR)
-			return err_sys(e, "the bus does not take a message");
+			return err_sys(e, "cannot send a D-Bus message");
 		if (done < 0) {
 			int rc = await(b, POLLOUT, e);
 
@@ -146,11 +146,11 @@ static int read_more(struct bus *b, struct err *e)
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return 0;
 	if (n < 0)
-		return err_sys(e, "cannot read from the bus");
+		return err_sys(e, "cannot read from D-Bus");
 	if (n == 0)
-		return err_set(e, -ECONNRESET, "the bus has closed the connection");
+		return err_set(e, -ECONNRESET, "D-Bus closed the connection");
 	if (buf_add(&b->in, piece, (size_t)n) < 0)
-		return err_set(e, -EMSGSIZE, "a message of the bus takes more than %u bytes",
+		return err_set(e, -EMSGSIZE, "received a D-Bus message larger than %u bytes",
 			       LIMIT_BUS_MESSAGE);
 	return 0;
 }
@@ -159,7 +159,7 @@ static int read_more(struct bus *b, struct err *e)
 
 static int bad_message(struct err *e)
 {
-	return err_set(e, -EPROTO, "the bus has sent what is no message of D-Bus");
+	return err_set(e, -EPROTO, "received a malformed D-Bus message");
 }
 
 /* Parses one header field. All fields have single-letter types. */
@@ -283,10 +283,10 @@ static int failure(const struct message *m, const struct bus_method *call, struc
 	for (size_t i = 0; i < ARRAY_LEN(known); i++)
 		if (m->error && strcmp(m->error, known[i].name) == 0)
 			code = known[i].code;
-	return err_set(e, code, "%s of systemd: %.256s", call->member,
+	return err_set(e, code, "systemd call %s failed: %.256s", call->member,
 		       text       ? text
 		       : m->error ? m->error
-				  : "an error without a word");
+				  : "no error message");
 }
 
 int bus_call(struct bus *b, const struct bus_method *m, const struct buf *args, struct buf *ret,
@@ -299,7 +299,7 @@ int bus_call(struct bus *b, const struct bus_method *m, const struct buf *args, 
 
 	put_call(&out, m, serial, args);
 	if (buf_status(&out) < 0 || (args && buf_status(args) < 0))
-		return err_set(e, -EMSGSIZE, "a message to systemd would take more than %u bytes",
+		return err_set(e, -EMSGSIZE, "the message to systemd would exceed %u bytes",
 			       LIMIT_BUS_MESSAGE);
 	rc = send_all(b, out.p, out.len, e);
 	while (rc == 0) {
@@ -310,7 +310,7 @@ int bus_call(struct bus *b, const struct bus_method *m, const struct buf *args, 
 			if (got.type == FAILURE)
 				rc = failure(&got, m, e);
 			else if (ret && buf_add(ret, got.body.p, got.body.len) < 0)
-				rc = err_set(e, -EMSGSIZE, "%s of systemd says too much",
+				rc = err_set(e, -EMSGSIZE, "systemd's reply to %s is too large",
 					     m->member);
 			drop(b, &got);
 			break;
@@ -333,7 +333,7 @@ int bus_await_job(struct bus *b, const char *job, struct err *e)
 	}
 	if (strcmp(b->job_result, "done") == 0)
 		return 0;
-	return err_set(e, -EIO, "systemd could not do its job on %s: %s (journalctl may say why)",
+	return err_set(e, -EIO, "the systemd job for %s did not complete: %s (see journalctl)",
 		       b->unit, b->job_result);
 }
 
@@ -381,18 +381,18 @@ static int connect_bus(struct bus *b, bool user, struct err *e)
 
 	if (!text)
 		return err_set(e, -ENOENT,
-			       "--systemd-cgroup needs the user's systemd: neither "
+			       "--systemd-cgroup cannot find the user's systemd: neither "
 			       "DBUS_SESSION_BUS_ADDRESS nor XDG_RUNTIME_DIR is set");
 	if (!find_address(text, &a, &n))
-		return err_set(e, -EINVAL,
-			       "the bus %.128s is of no kind that is known (unix:path=, "
-			       "unix:abstract=)",
-			       text);
+		return err_set(
+			e, -EINVAL,
+			"unsupported D-Bus address %.128s (expected unix:path= or unix:abstract=)",
+			text);
 	b->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (b->fd < 0 || connect(b->fd, (struct sockaddr *)&a, n) < 0)
 		return err_sys(e,
-			       "--systemd-cgroup: systemd runs here, but its bus %.128s cannot be "
-			       "reached (is dbus installed?)",
+			       "--systemd-cgroup: systemd is running, but cannot connect to its "
+			       "bus at %.128s (is dbus installed?)",
 			       text);
 	return 0;
 }
@@ -414,7 +414,8 @@ static int authenticate(struct bus *b, struct err *e)
 	if (rc < 0)
 		return rc;
 	if (strncmp(strstr(b->in.p, "\r\n") + 2, "OK ", 3) != 0)
-		return err_set(e, -EACCES, "the bus does not let user %u in", geteuid());
+		return err_set(e, -EACCES, "D-Bus rejected the authentication of user %u",
+			       geteuid());
 	buf_shift(&b->in, (size_t)(end + 2 - b->in.p));
 	return send_all(b, begin, sizeof(begin) - 1, e);
 }

@@ -101,7 +101,7 @@ static int set_cgroup(struct creation *k, struct err *e)
 	if (k->o->systemd_cgroup && !strchr(*path, ':'))
 		return err_set(e, -EINVAL,
 			       "config.json: linux.cgroupsPath: with --systemd-cgroup it must be "
-			       "of the form slice:prefix:name, and %.128s is not",
+			       "of the form slice:prefix:name, not %.128s",
 			       *path);
 	if (k->o->systemd_cgroup && systemd_runs()) {
 		auto_free char *text = TAKE_PTR(*path);
@@ -138,7 +138,7 @@ static int make_socket(struct creation *k, struct err *e)
 	int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
 
 	if (fd < 0 || bind(fd, (struct sockaddr *)&a, sizeof(a)) < 0 || listen(fd, 1) < 0) {
-		err_sys(e, "cannot make the socket of container %s", k->state.id);
+		err_sys(e, "cannot create the start socket of container %s", k->state.id);
 		fd_close_at(&fd);
 		return -EIO;
 	}
@@ -151,7 +151,7 @@ static int write_config(struct creation *k, struct err *e)
 	auto_buf text = BUF_INIT(LIMIT_SPEC_JSON);
 
 	if (spec_write(&k->spec, &text) < 0)
-		return err_set(e, -EMSGSIZE, "config.json takes more than %u bytes",
+		return err_set(e, -EMSGSIZE, "config.json is larger than %u bytes",
 			       LIMIT_SPEC_JSON);
 	return oci_state_put(&k->state, "config.json", &text, e);
 }
@@ -173,8 +173,8 @@ static int prepare(struct creation *k, const char *id, struct err *e)
 	k->has_process = spec_has_process(&k->spec);
 	if (!k->has_process && k->run)
 		return err_set(e, -EINVAL,
-			       "config.json: process is missing: the container could be created, "
-			       "and not started");
+			       "config.json: process is missing, so the container can be created "
+			       "but not run");
 	if (k->has_process)
 		process_add_listen_env(k->o, &k->spec.process);
 	process_drop_unknown_caps(k->o, &k->spec.process);
@@ -337,7 +337,7 @@ static int prepare_wait(const struct creation *k, struct err *e)
 		return 0;
 	process_block_signals();
 	if (!k->f->no_subreaper && prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) < 0)
-		return err_sys(e, "cannot become the reaper of the container's orphans");
+		return err_sys(e, "cannot become a child subreaper");
 	return 0;
 }
 

@@ -61,7 +61,8 @@ static int kill_group_of(const struct oci_container *c, const struct cgroup *g, 
 		rc = cgroup_wait_empty(g, END_MS);
 	}
 	if (rc < 0)
-		return err_set(e, -EBUSY, "processes of container %s do not end", c->id);
+		return err_set(e, -EBUSY,
+			       "the processes of container %s did not exit after SIGKILL", c->id);
 	return remove_group(g, e);
 }
 
@@ -87,7 +88,8 @@ static int wait_gone(const struct oci_container *c, struct err *e)
 	struct pollfd pf = {.fd = c->pidfd, .events = POLLIN};
 
 	if (c->pidfd >= 0 && poll(&pf, 1, END_MS) == 0)
-		return err_set(e, -EBUSY, "the init of container %s does not end", c->id);
+		return err_set(e, -EBUSY, "the init of container %s did not exit after SIGKILL",
+			       c->id);
 	return 0;
 }
 

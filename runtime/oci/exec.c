@@ -66,7 +66,8 @@ static int add_gids(struct spec_user *u, const struct spec_strs *l, struct err *
 
 		if (!*s || s[strspn(s, "0123456789")] || strlen(s) > 10 ||
 		    strtoull(s, NULL, 10) >= UINT32_MAX || u->additional_gids.n >= LIMIT_GROUPS)
-			return err_set(e, -EINVAL, "--additional-gids: %.32s is not a group id", s);
+			return err_set(e, -EINVAL,
+				       "--additional-gids: %.32s is not a valid group ID", s);
 		spec_u32s_add(&u->additional_gids, (uint32_t)strtoull(s, NULL, 10));
 	}
 	return 0;
@@ -152,8 +153,8 @@ static int open_below(struct execution *x, const char *text, struct err *e)
 	}
 	if (x->group.v2)
 		rc = err_set(e, -EINVAL,
-			     "--cgroup %.64s: the one hierarchy of v2 has no controllers to be "
-			     "named: give a path alone",
+			     "--cgroup %.64s: controllers cannot be specified with cgroup v2; give "
+			     "only a path",
 			     text);
 	for (char *n = strtok_r(names, ",", &save); rc == 0 && n; n = strtok_r(NULL, ",", &save))
 		rc = cgroup_take(&x->group, &g, n, e);

@@ -38,37 +38,43 @@
 #define OPTIONS_NONE ((const struct option_row[]){F(FLAG, help, "help", 'h', "show help"), {0}})
 
 static const struct option_row global_options[] = {
-	G(FLAG, debug, "debug", 0, "enable debug logging"),
-	G(STR, log, "log", 0, "set the log file (default is '/dev/stderr')"),
-	G(STR, log_format_text, "log-format", 0,
-	  "set the log format ('text' (default), or 'json')"),
-	G(STR, root, "root", 0, "root directory for storage of container state"),
+	G(FLAG, debug, "debug", 0, "ignored; accepted for compatibility with runc"),
+	G(STR, log, "log", 0, "also write errors and warnings to this file"),
+	G(STR, log_format_text, "log-format", 0, "log format: 'text' (default) or 'json'"),
+	G(STR, root, "root", 0,
+	  "directory for container state (default /run/shoal-oci, or $XDG_RUNTIME_DIR/shoal-oci if "
+	  "rootless)"),
 	G(FLAG, systemd_cgroup, "systemd-cgroup", 0,
-	  "cgroupsPath is of the form \"slice:prefix:name\""),
-	G(STR, rootless, "rootless", 0, "accepted for runc's sake: it is found out"),
+	  "manage cgroups through systemd; cgroupsPath must have the form \"slice:prefix:name\""),
+	G(STR, rootless, "rootless", 0,
+	  "ignored; accepted for compatibility with runc (rootless mode is detected "
+	  "automatically)"),
 	G(STR, criu, "criu", 0, NULL),
 	G(FLAG, help, "help", 'h', "show help"),
 	G(FLAG, version, "version", 'v', "print the version"),
 	{0},
 };
 
-#define BUNDLE F(STR, bundle, "bundle", 'b', "path to the root of the bundle directory")
+#define BUNDLE                        \
+	F(STR, bundle, "bundle", 'b', \
+	  "path to the bundle directory (default: the current directory)")
 #define CONSOLE                                     \
 	F(STR, console_socket, "console-socket", 0, \
 	  "path to an AF_UNIX socket which will receive the master end of the console")
 #define PIDFD_SOCKET                            \
 	F(STR, pidfd_socket, "pidfd-socket", 0, \
-	  "path to an AF_UNIX socket which will receive a descriptor of the process")
-#define PID_FILE F(STR, pid_file, "pid-file", 0, "the file to write the process id to")
+	  "path to an AF_UNIX socket which will receive a pidfd of the process")
+#define PID_FILE F(STR, pid_file, "pid-file", 0, "write the process ID to this file")
 #define PRESERVE                                \
 	F(NUM, preserve_fds, "preserve-fds", 0, \
 	  "pass N additional file descriptors to the container")
-#define CREATE                                                             \
-	BUNDLE, CONSOLE, PIDFD_SOCKET, PID_FILE, PRESERVE,                 \
-		F(FLAG, no_pivot, "no-pivot", 0, "do not use pivot root"), \
-		F(FLAG, no_new_keyring, "no-new-keyring", 0,               \
+#define CREATE                                                           \
+	BUNDLE, CONSOLE, PIDFD_SOCKET, PID_FILE, PRESERVE,               \
+		F(FLAG, no_pivot, "no-pivot", 0,                         \
+		  "do not use pivot_root to enter the root filesystem"), \
+		F(FLAG, no_new_keyring, "no-new-keyring", 0,             \
 		  "do not create a new session keyring")
-#define FORMAT F(STR, format, "format", 'f', "select one of: table or json")
+#define FORMAT F(STR, format, "format", 'f', "output format: 'table' (default) or 'json'")
 #define DETACH F(FLAG, detach, "detach", 'd', "detach from the container's process")
 
 static const struct command {
@@ -80,23 +86,25 @@ static const struct command {
 } commands[] = {
 	{"create", oci_create, 1, 1, "<container-id>", "create a container", OPTIONS(CREATE)},
 	{"delete", oci_delete, 1, 1, "<container-id>", "delete any resources held by the container",
-	 OPTIONS(F(FLAG, force, "force", 'f', "kill the container first if it runs"))},
+	 OPTIONS(F(FLAG, force, "force", 'f', "kill the container first if it is running"))},
 	{"events", oci_events, 1, 1, "<container-id>",
-	 "display OOM notifications, cpu, memory, and IO usage statistics",
-	 OPTIONS(F(FLAG, stats, "stats", 0, "display the container's stats then exit"),
-		 F(STR, interval, "interval", 0, "set the stats collection interval (5s)"))},
+	 "display OOM notifications and CPU, memory and process statistics",
+	 OPTIONS(F(FLAG, stats, "stats", 0, "display the container's statistics once and exit"),
+		 F(STR, interval, "interval", 0, "interval between statistics (default 5s)"))},
 	{"exec", oci_exec, 1, -1, "<container-id> <command> [args]",
-	 "execute new process inside the container",
+	 "execute a new process inside the container",
 	 OPTIONS(CONSOLE, PIDFD_SOCKET, PID_FILE, PRESERVE, DETACH,
 		 F(STR, cwd, "cwd", 0, "current working directory in the container"),
 		 F(LIST, env, "env", 'e', "set environment variables"),
 		 F(FLAG, tty, "tty", 't', "allocate a pseudo-TTY"),
-		 F(STR, user, "user", 'u', "UID (format: <uid>[:<gid>])"),
-		 F(LIST, additional_gids, "additional-gids", 'g', "additional gids"),
-		 F(STR, process, "process", 'p', "path to the process.json"),
-		 F(STR, process_label, "process-label", 0, "SELinux label"),
-		 F(STR, apparmor, "apparmor", 0, "AppArmor profile"),
-		 F(FLAG, no_new_privs, "no-new-privs", 0, "set no new privileges"),
+		 F(STR, user, "user", 'u', "user to run as (format: <uid>[:<gid>])"),
+		 F(LIST, additional_gids, "additional-gids", 'g', "add a supplementary group ID"),
+		 F(STR, process, "process", 'p',
+		   "read the process configuration from this process.json file"),
+		 F(STR, process_label, "process-label", 0, "SELinux label for the process"),
+		 F(STR, apparmor, "apparmor", 0, "AppArmor profile for the process"),
+		 F(FLAG, no_new_privs, "no-new-privs", 0,
+		   "prevent the process from gaining new privileges"),
 		 F(LIST, caps, "cap", 'c', "add a capability"),
 		 F(LIST, cgroups, "cgroup", 0,
 		   "run the process in an existing sub-cgroup ([CONTROLLER,...:]PATH)"),
@@ -104,42 +112,49 @@ static const struct command {
 	{"features", oci_features, 0, 0, "", "show the enabled features", OPTIONS_NONE},
 	{"kill", oci_kill, 1, 2, "<container-id> [signal]",
 	 "send a signal (default: SIGTERM) to the container's init process",
-	 OPTIONS(F(FLAG, all, "all", 'a', "to all processes inside the container"))},
-	{"list", oci_list, 0, 0, "", "list containers with the given root",
+	 OPTIONS(F(FLAG, all, "all", 'a', "send the signal to all processes in the container"))},
+	{"list", oci_list, 0, 0, "", "list the containers in the state directory",
 	 OPTIONS(FORMAT, F(FLAG, quiet, "quiet", 'q', "display only container IDs"))},
 	{"pause", oci_pause, 1, 1, "<container-id>", "suspend all processes inside the container",
 	 OPTIONS_NONE},
 	{"ps", oci_ps, 1, -1, "<container-id> [ps options]",
 	 "display the processes inside the container", OPTIONS(FORMAT)},
-	{"resume", oci_resume, 1, 1, "<container-id>", "resume what has been paused", OPTIONS_NONE},
+	{"resume", oci_resume, 1, 1, "<container-id>", "resume all processes of a paused container",
+	 OPTIONS_NONE},
 	{"run", oci_run, 1, 1, "<container-id>", "create and run a container",
 	 OPTIONS(CREATE, DETACH,
 		 F(FLAG, keep, "keep", 0, "do not delete the container after it exits"),
 		 F(FLAG, no_subreaper, "no-subreaper", 0, "do not reap reparented processes"))},
-	{"spec", oci_spec, 0, 0, "", "create a new specification file",
-	 OPTIONS(BUNDLE, F(FLAG, rootless, "rootless", 0, "for a rootless container"))},
-	{"start", oci_start, 1, 1, "<container-id>", "execute the process of a created container",
+	{"spec", oci_spec, 0, 0, "", "create an example config.json",
+	 OPTIONS(BUNDLE, F(FLAG, rootless, "rootless", 0,
+			   "generate a configuration for a rootless container"))},
+	{"start", oci_start, 1, 1, "<container-id>", "start the process of a created container",
 	 OPTIONS_NONE},
 	{"state", oci_state, 1, 1, "<container-id>", "output the state of a container",
 	 OPTIONS_NONE},
 	{"update", oci_update, 1, 1, "<container-id>", "update container resource constraints",
-	 OPTIONS(F(STR, resources, "resources", 'r', "file with the resources, or '-'"),
-		 F(NUM, blkio_weight, "blkio-weight", 0, "weight of block devices, 10 to 1000"),
-		 F(NUM, cpu_period, "cpu-period", 0, "CFS period (in usecs)"),
-		 F(NUM, cpu_quota, "cpu-quota", 0, "CFS limit (in usecs)"),
-		 F(NUM, cpu_burst, "cpu-burst", 0, "CFS burst (in usecs)"),
-		 F(NUM, cpu_share, "cpu-share", 0, "CPU shares"),
-		 F(NUM, cpu_idle, "cpu-idle", 0, "1: only when nothing else runs"),
-		 F(NUM, cpu_rt_period, "cpu-rt-period", 0, "realtime period (in usecs)"),
-		 F(NUM, cpu_rt_runtime, "cpu-rt-runtime", 0, "realtime limit (in usecs)"),
+	 OPTIONS(F(STR, resources, "resources", 'r',
+		   "read the resources from this JSON file ('-' for standard input)"),
+		 F(NUM, blkio_weight, "blkio-weight", 0, "relative block I/O weight (10 to 1000)"),
+		 F(NUM, cpu_period, "cpu-period", 0, "CFS period (in microseconds)"),
+		 F(NUM, cpu_quota, "cpu-quota", 0, "CFS quota per period (in microseconds)"),
+		 F(NUM, cpu_burst, "cpu-burst", 0, "CFS burst (in microseconds)"),
+		 F(NUM, cpu_share, "cpu-share", 0, "CPU shares (relative weight)"),
+		 F(NUM, cpu_idle, "cpu-idle", 0,
+		   "set to 1 to run only when the CPU is otherwise idle (SCHED_IDLE)"),
+		 F(NUM, cpu_rt_period, "cpu-rt-period", 0, "real-time period (in microseconds)"),
+		 F(NUM, cpu_rt_runtime, "cpu-rt-runtime", 0,
+		   "real-time runtime per period (in microseconds)"),
 		 F(STR, cpuset_cpus, "cpuset-cpus", 0, "CPU(s) to use"),
 		 F(STR, cpuset_mems, "cpuset-mems", 0, "memory node(s) to use"),
 		 F(STR, memory, "memory", 0, "memory limit (in bytes)"),
-		 F(STR, memory_reservation, "memory-reservation", 0, "soft limit (in bytes)"),
-		 F(STR, memory_swap, "memory-swap", 0, "memory and swap; '-1': unlimited swap"),
+		 F(STR, memory_reservation, "memory-reservation", 0,
+		   "memory soft limit (in bytes)"),
+		 F(STR, memory_swap, "memory-swap", 0,
+		   "limit for memory plus swap (in bytes); -1 for unlimited swap"),
 		 F(STR, kernel_memory, "kernel-memory", 0, NULL),
 		 F(STR, kernel_memory_tcp, "kernel-memory-tcp", 0, NULL),
-		 F(NUM, pids_limit, "pids-limit", 0, "maximum number of pids"))},
+		 F(NUM, pids_limit, "pids-limit", 0, "maximum number of processes and threads"))},
 };
 
 /* Logs a message in logrus's format, which conmon and containerd parse. */
@@ -254,8 +269,9 @@ static int find_root(struct oci *o, struct err *e)
 	else if (geteuid() == 0)
 		o->root = xstrdup("/run/shoal-oci");
 	else
-		return err_set(e, -EINVAL, "--root is needed: XDG_RUNTIME_DIR is not set");
-	return o->root ? 0 : err_sys(e, "cannot find the state directory of --root");
+		return err_set(e, -EINVAL,
+			       "--root is required, because XDG_RUNTIME_DIR is not set");
+	return o->root ? 0 : err_sys(e, "cannot resolve the path given with --root");
 }
 
 /*
@@ -270,7 +286,8 @@ static int close_inherited(struct oci *o, struct err *e)
 	int fd;
 
 	if (n < 0 || n > LIMIT_PRESERVE_FDS)
-		return err_set(e, -EINVAL, "LISTEN_FDS must be 0 to %d", LIMIT_PRESERVE_FDS);
+		return err_set(e, -EINVAL, "LISTEN_FDS must be between 0 and %d",
+			       LIMIT_PRESERVE_FDS);
 	o->listen_fds = (unsigned int)n;
 	do
 		fd = open("/dev/null", O_RDWR);

@@ -74,7 +74,8 @@ int notify_prepare(const struct oci_container *c, const char *root, struct spec 
 		return rc;
 	/* The container's user must be able to traverse it, regardless of the umask. */
 	if (mkdirat(c->dir, FOLDER, 0755) < 0 || fchmodat(c->dir, FOLDER, 0755, 0) < 0)
-		return err_sys(e, "cannot make the folder for " VARIABLE " of container %s", c->id);
+		return err_sys(e, "cannot create the directory for " VARIABLE " of container %s",
+			       c->id);
 	folder = xasprintf("%s/%s/" FOLDER, root, c->id);
 	spec_add_mount(s, IN_CONTAINER, "bind", folder, "bind,nosuid,noexec,nodev,ro");
 	spec_strs_add(&s->process.env, VARIABLE "=" IN_CONTAINER "/" NAME);
@@ -90,7 +91,7 @@ static int open_container(const struct oci_container *c, struct err *e)
 	if (fd >= 0 && fchdir(c->dir) == 0)
 		(void)unlink(a.sun_path);
 	if (fd < 0 || bind(fd, (struct sockaddr *)&a, sizeof(a)) < 0 || chmod(a.sun_path, 0777) < 0)
-		return err_sys(e, "cannot make the notify socket of container %s", c->id);
+		return err_sys(e, "cannot create the notify socket of container %s", c->id);
 	return TAKE_FD(fd);
 }
 
@@ -106,7 +107,7 @@ static int open_host(struct err *e)
 		return rc;
 	if (fd < 0 || connect(fd, (struct sockaddr *)&a, n) < 0 ||
 	    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) < 0)
-		return err_sys(e, "cannot reach " VARIABLE " %.128s", host_socket());
+		return err_sys(e, "cannot connect to " VARIABLE " %.128s", host_socket());
 	return TAKE_FD(fd);
 }
 
@@ -148,7 +149,7 @@ static int tell_host(const struct notify *n, struct err *e)
 	int len = snprintf(text, sizeof(text), "READY=1\nMAINPID=%d", (int)n->main_pid);
 
 	if (send(n->host, text, (size_t)len, MSG_NOSIGNAL) < 0)
-		return err_sys(e, "cannot pass READY=1 on to " VARIABLE);
+		return err_sys(e, "cannot forward READY=1 to " VARIABLE);
 	return 0;
 }
 
@@ -225,7 +226,8 @@ static int await_ready(struct notify *n, int pidfd, int timeout_ms, struct err *
 		if (!(pf[0].revents & POLLIN) && (pf[1].revents & POLLIN))
 			return 0;
 	}
-	return err_set(e, -ETIMEDOUT, "the container has not said READY=1 in %d ms", timeout_ms);
+	return err_set(e, -ETIMEDOUT, "the container did not send READY=1 within %d ms",
+		       timeout_ms);
 }
 
 int notify_await(struct notify *n, int pidfd, int timeout_ms, struct err *e)

@@ -36,7 +36,7 @@ static int set_number(void *at, const char *name, const char *value, struct err 
 	errno = 0;
 	n = strtoll(value, &end, 10);
 	if (errno || end == value || *end)
-		return err_set(e, -EINVAL, "--%s must be a number, and %.64s is none", name, value);
+		return err_set(e, -EINVAL, "--%s must be a number, not %.64s", name, value);
 	*(int64_t *)at = n;
 	return 0;
 }

@@ -64,8 +64,7 @@ void process_drop_unknown_caps(const struct oci *o, struct spec_process *p)
 	for (size_t i = 0; i < ARRAY_LEN(sets); i++)
 		drop_unknown(sets[i], &dropped);
 	for (size_t i = 0; i < dropped.n; i++) {
-		auto_free char *text = xasprintf(
-			"the container goes without the unknown capability %.64s", dropped.v[i]);
+		auto_free char *text = xasprintf("ignoring unknown capability %.64s", dropped.v[i]);
 
 		oci_warn(o, text);
 	}
@@ -77,18 +76,19 @@ int process_take_fds(const struct oci *o, const struct oci_flags *f, struct laun
 	unsigned int n = o->listen_fds;
 
 	if (f->preserve_fds < 0 || f->preserve_fds + n > LIMIT_PRESERVE_FDS)
-		return err_set(e, -EINVAL, "--preserve-fds must be 0 to %d", LIMIT_PRESERVE_FDS);
+		return err_set(e, -EINVAL, "--preserve-fds must be between 0 and %d",
+			       LIMIT_PRESERVE_FDS);
 	n += (unsigned int)f->preserve_fds;
 	for (unsigned int i = 0; i < n; i++)
 		if (fcntl((int)(3 + i), F_GETFD) < 0)
 			return err_set(e, -EBADF,
-				       "descriptor %u is to be passed on (--preserve-fds %lld, "
-				       "LISTEN_FDS %u), but it is not open",
+				       "cannot pass descriptor %u (--preserve-fds %lld, LISTEN_FDS "
+				       "%u): it is not open",
 				       3 + i, (long long)f->preserve_fds, o->listen_fds);
 	l->preserve_fds = n;
 	/* Close all other inherited descriptors (CVE-2024-21626). */
 	if (syscall(SYS_close_range, 3 + n, ~0U, 0) < 0)
-		return err_sys(e, "cannot close what was left open");
+		return err_sys(e, "cannot close inherited descriptors");
 	return 0;
 }
 
@@ -121,7 +121,8 @@ static int send_fd(const char *path, const char *option, const char *name, int p
 	struct cmsghdr *m = CMSG_FIRSTHDR(&h);
 
 	if (strlen(path) >= sizeof(a.sun_path))
-		return err_set(e, -ENAMETOOLONG, "%s is longer than a socket's address", option);
+		return err_set(e, -ENAMETOOLONG, "the path of %s is too long for a socket address",
+			       option);
 	memcpy(a.sun_path, path, strlen(path) + 1);
 	m->cmsg_level = SOL_SOCKET;
 	m->cmsg_type = SCM_RIGHTS;
@@ -255,7 +256,7 @@ int process_wait(const struct oci *o, struct launched_container *c, struct notif
 	signals_taken(&set);
 	signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 	if (signals < 0)
-		return err_sys(e, "cannot make a signal descriptor");
+		return err_sys(e, "cannot create a signalfd");
 	rc = c->console >= 0 ? tty_open(&t, c->console, e) : 0;
 	if (rc < 0)
 		return rc;

@@ -45,11 +45,12 @@ int root_remember(const struct oci_container *c, const char *path, struct err *e
 	auto_buf text = BUF_INIT(PATH_MAX + 32);
 
 	if (!clean)
-		return err_sys(e, "cannot enter the root %s", path ? path : "(none)");
+		return err_sys(e, "cannot resolve the root path %s", path ? path : "(none)");
 	if (clean[1] == 0)
-		return err_set(e, -EINVAL,
-			       "config.json: root.path cannot be / without a mount namespace in "
-			       "linux.namespaces: the mounts would be the host's own");
+		return err_set(
+			e, -EINVAL,
+			"config.json: root.path cannot be / without a mount namespace in "
+			"linux.namespaces, because the container's mounts would cover the host's");
 	buf_addf(&text, "%" PRIu64 " %s", mount_at(clean), clean);
 	return oci_state_put(c, OCI_ROOT_FILE, &text, e);
 }
@@ -64,7 +65,7 @@ int root_release(const struct oci_container *c, struct err *e)
 	if (rc == -ENOENT)
 		return 0;
 	if (rc < 0)
-		return err_code(e, rc, "cannot read where the root of container %s is mounted",
+		return err_code(e, rc, "cannot read the recorded root mount of container %s",
 				c->id);
 	before = strtoull(buf_text(&text), &path, 10);
 	path += *path == ' ';

@@ -110,7 +110,7 @@ static int write_new(const char *bundle, const struct buf *text, struct err *e)
 	if (fd < 0 && errno == EEXIST)
 		return err_set(e, -EEXIST, "File %s exists. Remove it first", path);
 	if (fd < 0)
-		return err_sys(e, "cannot make %s", path);
+		return err_sys(e, "cannot create %s", path);
 	rc = file_write_fd(fd, text->p, text->len);
 	return rc < 0 ? err_code(e, rc, "cannot write %s", path) : 0;
 }

@@ -46,7 +46,7 @@ static int record_check(const struct oci_record *r, struct err *e)
 	if (r->cgroup &&
 	    (cgroup_path_clean(r->cgroup, &clean, NULL) < 0 || strcmp(clean, r->cgroup) != 0))
 		return err_set(e, -EINVAL,
-			       "state.json: cgroup %.128s is not the clean path of a group",
+			       "state.json: cgroup %.128s is not a valid, normalised cgroup path",
 			       r->cgroup);
 	return 0;
 }
@@ -140,7 +140,7 @@ int oci_state_make(const struct oci *o, const char *id, struct oci_container *re
 	if (mkdirat(c.parent, id, 0711) < 0)
 		return errno == EEXIST
 			       ? err_set(e, -EEXIST, "container with id exists: %s", id)
-			       : err_sys(e, "cannot make the state directory %s/%s", o->root, id);
+			       : err_sys(e, "cannot create the state directory %s/%s", o->root, id);
 	c.dir = openat(c.parent, id, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
 	/* A user namespace's root must be able to traverse it, regardless of the umask. */
 	if (c.dir < 0 || fchmod(c.dir, 0711) < 0 || flock(c.dir, LOCK_EX) < 0) {
@@ -234,12 +234,11 @@ int oci_state_open(const struct oci *o, const char *id, enum oci_lock lock,
 	if (rc == -EINVAL && lock == OCI_SALVAGED) {
 		*e = ERR_INIT;
 		if (salvage_record(&c, NULL) < 0)
-			return err_set(
-				e, -EINVAL,
-				"neither state.json nor config.json of container %s can be "
-				"read, so what belongs to it is not known: see that nothing of "
-				"it runs, then remove %s/%s",
-				id, o->root, id);
+			return err_set(e, -EINVAL,
+				       "cannot read state.json or config.json of container %s, so "
+				       "its processes and cgroup are unknown; make sure that it is "
+				       "not running, then remove %s/%s",
+				       id, o->root, id);
 		rc = 0;
 	}
 	if (rc < 0)
@@ -275,8 +274,8 @@ int oci_state_write(const struct oci_container *c, struct err *e)
 	int rc = oci_record_write(&c->record, &text);
 
 	if (rc < 0)
-		return err_set(e, rc, "the annotations of container %s take more than %u bytes",
-			       c->id, LIMIT_OCI_STATE);
+		return err_set(e, rc, "the annotations of container %s exceed %u bytes", c->id,
+			       LIMIT_OCI_STATE);
 	return oci_state_put(c, "state.json", &text, e);
 }
 
@@ -381,6 +380,6 @@ int oci_state_spec(const struct oci_container *c, struct spec *ret, struct err *
 int oci_state_cgroup(const struct oci_container *c, struct cgroup *ret, struct err *e)
 {
 	if (!c->record.cgroup)
-		return err_set(e, -ENOENT, "container %s has no control group", c->id);
+		return err_set(e, -ENOENT, "container %s has no cgroup", c->id);
 	return cgroup_open(CGROUP_ROOT, c->record.cgroup, ret, e);
 }

@@ -67,7 +67,8 @@ static int get_property(struct bus *b, const char *path, const char *interface, 
 	text = answer.len > at && memcmp(answer.p, "\1s", at) == 0 ? bus_get_str(&answer, &at)
 								   : NULL;
 	if (!text)
-		return err_set(e, -EPROTO, "systemd does not say what %s is", name);
+		return err_set(e, -EPROTO, "systemd did not return a string for the property %s",
+			       name);
 	*ret = xstrdup(text);
 	return 0;
 }
@@ -101,8 +102,8 @@ int systemd_find(const char *cgroups_path, char **ret_unit, char **ret_path, str
 	unit = strrchr(below, '/') + 1;
 	if (strlen(unit) < 7 || strcmp(unit + strlen(unit) - 6, ".scope") != 0)
 		return err_set(e, -ENOSYS,
-			       "config.json: linux.cgroupsPath: %.128s is no scope of systemd, and "
-			       "a container cannot be another unit",
+			       "config.json: linux.cgroupsPath: %.128s is not a systemd scope, and "
+			       "other unit types are not supported",
 			       unit);
 	*ret_unit = xstrdup(unit);
 	*ret_path = xasprintf("%s%s", above, below);
@@ -143,7 +144,7 @@ static int start_holder(struct systemd_scope *s, struct err *e)
 		hold(parent);
 	if (s->holder < 0) {
 		s->holder = 0;
-		return err_sys(e, "cannot make a process for the scope of systemd");
+		return err_sys(e, "cannot fork a holder process for the systemd scope");
 	}
 	return 0;
 }
@@ -181,7 +182,7 @@ static int call_job(struct bus *b, const char *unit, const struct bus_method *m,
 		return rc;
 	job = bus_get_str(&answer, &at);
 	return job ? bus_await_job(b, job, e)
-		   : err_set(e, -EPROTO, "%s of systemd names no job", m->member);
+		   : err_set(e, -EPROTO, "systemd's reply to %s has no job", m->member);
 }
 
 static void put_scope(struct buf *args, const char *unit, const char *path, const char *description,
