@@ -1,7 +1,8 @@
 /*
- * What tests of the engine share: an engine over a new data root with an image of busybox, and
- * calls that run the loop until they are answered. Networks are those of the mode "none", unless
- * the library has the real ones.
+ * Test fixture for the engine.
+ *
+ * It opens an engine on a temporary data root, without a default bridge, and loads a busybox image.
+ * The helpers wrap the engine's asynchronous calls and run the event loop until they complete.
  */
 #pragma once
 
@@ -29,7 +30,7 @@ static struct rig {
 	char data[96], exec[96], parent[64];
 	uv_timer_t timer;
 	bool timed_out;
-	/* The last answer. */
+	/* The result of the last call. */
 	bool answered;
 	int status;
 	struct err err;
@@ -44,7 +45,7 @@ static void rig_on_timeout(uv_timer_t *t)
 	rig.timed_out = true;
 }
 
-/* Runs the loop until *flag. */
+/* Runs the event loop until *flag is set. Fails the test on timeout. */
 static inline void rig_until(const bool *flag)
 {
 	rig.timed_out = false;
@@ -80,7 +81,7 @@ static inline void rig_created(void *arg, int status, const struct container *c,
 	rig_done(arg, status, e);
 }
 
-/* `json` is the body of POST /containers/create. */
+/* Creates a container and stores it in rig.c. `json` is the body of POST /containers/create. */
 static inline int rig_create(const char *json, const char *name)
 {
 	struct container_create spec = {0};

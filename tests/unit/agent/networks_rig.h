@@ -1,6 +1,8 @@
 /*
- * An engine that has networks and nothing else: its containers are namespaces that the test makes.
- * Several engines live in one process, each in a namespace ("host") of its own.
+ * Test fixture: a stub engine with only its network module.
+ *
+ * Its containers are network namespaces that the test creates. Several engines can run in one
+ * process, each in a namespace of its own that acts as its host.
  */
 #pragma once
 
@@ -75,7 +77,7 @@ struct container *engine_container_of_task(struct engine *e, const char *task)
 	return NULL;
 }
 
-/* Its containers neither start nor end. */
+/* The stub's containers never start or exit, so there is nothing to watch. */
 void engine_watch_add(struct engine *e, struct engine_watch *w)
 {
 }
@@ -88,7 +90,7 @@ void engine_watch_remove(struct engine *e, struct engine_watch *w)
 {
 }
 
-/* One answer that is waited for. */
+/* The result of one asynchronous call. */
 struct answer {
 	bool done;
 	int status;
@@ -139,7 +141,7 @@ static void rig_open(struct engine *e)
 	close(home);
 }
 
-/* An engine on a host of its own. */
+/* Creates an engine in a new host namespace. Call rig_open() to start it. */
 __attribute__((unused)) static struct engine *rig_new(const char *name, const char *bridge)
 {
 	struct engine *e = xcalloc(1, sizeof *e);
@@ -167,10 +169,10 @@ __attribute__((unused)) static void rig_close(struct engine *e)
 	assert_null(e->networks);
 }
 
-/* As after SIGKILL: nothing is given back. What runs on the pool ends first. */
+/* Simulates SIGKILL: no resource is released. Jobs on the thread pool finish first. */
 __attribute__((unused)) static void rig_crash(struct engine *e)
 {
-	rig_close(e); /* closing touches neither devices nor rows */
+	rig_close(e); /* closing changes neither devices nor the database */
 }
 
 static void rig_container_free(struct container *c)
@@ -215,7 +217,7 @@ __attribute__((unused)) static int rig_remove(struct engine *e, const char *ref,
 	return a->status;
 }
 
-/* A container as the other half of the engine would have made it. */
+/* Adds a container, filled in as the real engine would. The engine owns it. */
 __attribute__((unused)) static struct container *rig_container(struct engine *e, const char *name,
 							       const char *mode)
 {
@@ -230,7 +232,7 @@ __attribute__((unused)) static struct container *rig_container(struct engine *e,
 	c->hosts_path = xasprintf("%s/%s-hosts", world_dir, name);
 	c->resolv_path = xasprintf("%s/%s-resolv", world_dir, name);
 	c->hostname_path = xasprintf("%s/%s-hostname", world_dir, name);
-	strs_add(&c->host.dns, "127.0.0.1"); /* nobody there: questions that leave fail at once */
+	strs_add(&c->host.dns, "127.0.0.1"); /* nothing listens, so forwarding fails at once */
 	assert_true(e->n_containers < ARRAY_LEN(e->containers));
 	e->containers[e->n_containers++] = c;
 	return c;
@@ -253,7 +255,7 @@ __attribute__((unused)) static int rig_prepare(struct engine *e, struct containe
 	return a->status;
 }
 
-/* Connects with a copy of the descriptor; the test keeps the namespace. */
+/* Connects the container. The descriptors are duplicated, so the caller keeps its own. */
 __attribute__((unused)) static int rig_connect(struct engine *e, struct container *c, int netns,
 					       int udp, int tcp, struct answer *a)
 {
@@ -275,7 +277,7 @@ __attribute__((unused)) static int rig_release(struct engine *e, struct containe
 	return a->status;
 }
 
-/* A container that is up: its namespace and its DNS sockets, as its shim would keep them. */
+/* A running container, with the namespace and DNS sockets that its shim would hold. */
 struct sandbox {
 	struct container *c;
 	int netns, udp, tcp;
@@ -307,8 +309,8 @@ __attribute__((unused)) static void rig_stop(struct engine *e, struct sandbox *b
 }
 
 /*
- * Asks 127.0.0.11:53 within the container. The answer's code, and in `ret` its addresses (or the
- * name of a PTR) separated by blanks.
+ * Queries 127.0.0.11:53 from inside the container and returns the response code. Writes the
+ * addresses to `ret`, separated by spaces, or the name for a PTR query.
  */
 __attribute__((unused)) static int rig_ask(const struct sandbox *b, const char *name, uint16_t type,
 					   char *ret, size_t size)

@@ -1,5 +1,7 @@
 /*
- * agent/container/spec/container_devices.h: devices and folders of devices of the host, rules, bounds.
+ * Tests of agent/container/spec/container_devices.h.
+ *
+ * They cover host devices, directories of devices and their limit, and device cgroup rules.
  */
 #include "unit/test.h"
 

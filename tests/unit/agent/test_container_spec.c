@@ -1,6 +1,8 @@
 /*
- * agent/container/spec/container_spec.h, container_check.h and container_merge.h: what a user asks
- * becomes what the shim reads. Pure.
+ * Tests of the translation from a create request to the shim's configuration.
+ *
+ * They cover container_spec.h, container_check.h and container_merge.h in agent/container/spec. No
+ * container is started.
  */
 #include "unit/test.h"
 
@@ -21,7 +23,7 @@ static struct spec spec;
 static struct shim_config shim;
 static struct err e;
 
-/* A container from the body of a create request. */
+/* Fills the global container from the body of a create request. */
 static void fill(const char *json)
 {
 	struct container_create create = {0};
@@ -145,7 +147,7 @@ static void test_limits(void **state)
 	assert_true(spec.root.readonly);
 	assert_string_equal(spec.process.rlimits.v[0].type, "RLIMIT_NOFILE");
 	assert_int_equal(spec.process.rlimits.v[0].hard, 200);
-	assert_int_equal(spec.linux_.sysctl.n, 3); /* with the two that all have */
+	assert_int_equal(spec.linux_.sysctl.n, 3); /* including the two defaults */
 	assert_string_equal(spec.linux_.sysctl.v[2].key, "net.ipv4.ip_forward");
 	done();
 }
@@ -196,7 +198,7 @@ static void test_mounts(void **state)
 	assert_true(has(&mount_at("/run")->options, "size=1m"));
 	assert_true(has(&mount_at("/t")->options, "mode=700"));
 	assert_true(has(&mount_at("/t")->options, "size=4096"));
-	/* In place of the default one. */
+	/* It replaces the default mount. */
 	assert_string_equal(mount_at("/dev/shm")->source, "/s");
 	assert_non_null(mount_at("/anon"));
 	assert_true(container_mount_is_anonymous(&c, &c.mounts.v[c.mounts.n - 1]));
@@ -205,7 +207,7 @@ static void test_mounts(void **state)
 	done();
 }
 
-/* Since then a tmpfs has the mode of what it covers; what relies on the old one keeps it. */
+/* A tmpfs takes the mode of its mount point. Containers from older releases keep mode 1777. */
 static void test_containers_of_before_keep_open_tmpfs(void **state)
 {
 	(void)state;
@@ -224,7 +226,7 @@ static void test_containers_of_before_keep_open_tmpfs(void **state)
 	}
 }
 
-/* Names that look like those that are chosen here are a user's all the same. */
+/* A volume that the user named is not anonymous, even if its name looks like a generated one. */
 static void test_named_volumes_are_nobodys_to_remove(void **state)
 {
 	static const char id[] = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
@@ -344,7 +346,7 @@ static void test_check(void **state)
 	}
 }
 
-/* What an update makes of a container's settings, as JSON; or its refusal. */
+/* Applies the update `changes` to the settings `old`, both JSON. The result is in `ret`. */
 static int update(const char *old, const char *changes, struct host_config *ret)
 {
 	struct host_config c2 = {0};
@@ -394,8 +396,10 @@ static void test_update(void **state)
 			fail_msg("%s: %d %s", refused[i].changes, rc, e.msg);
 		table_done(&host_config_table, &h);
 	}
-	/* Swap that was left to its default stays what it was; a limit without one gets the
-	 * default. */
+	/*
+	 * A default swap limit keeps its old value when the memory limit changes. A first memory
+	 * limit gets the default.
+	 */
 	assert_ok(update("{\"Memory\":10000000}", "{\"Memory\":20000000}", &h), &e);
 	assert_int_equal(h.memory, 20000000);
 	assert_int_equal(h.memory_swap, 20000000);
@@ -446,7 +450,7 @@ static void test_log_options(void **state)
 	table_done(&container_table, &c);
 }
 
-/* The entrypoint and command rules of docker. */
+/* Docker's rules for merging the image's entrypoint, command and other settings. */
 static void test_merge(void **state)
 {
 	struct image_run image = {0};
@@ -467,7 +471,9 @@ static void test_merge(void **state)
 	assert_string_equal(c.config.user, "www");
 	assert_string_equal(strmap_get(&c.config.labels, "l"), "image");
 	table_done(&container_table, &c);
-	/* A user's command keeps the image's entrypoint; a user's entrypoint drops its command. */
+	/*
+	 * Overriding the command keeps the entrypoint. Overriding the entrypoint drops the command.
+	 */
 	fill("{\"Cmd\":[\"mine\"]}");
 	container_config_merge(&c.config, &image);
 	assert_string_equal(c.config.entrypoint.v[0], "/entry");
@@ -477,7 +483,7 @@ static void test_merge(void **state)
 	container_config_merge(&c.config, &image);
 	assert_int_equal(c.config.cmd.n, 0);
 	table_done(&container_table, &c);
-	/* An empty one is none, and leaves the command; null says nothing. */
+	/* An empty entrypoint clears the image's and keeps its command. Null means unset. */
 	fill("{\"Entrypoint\":[]}");
 	container_config_merge(&c.config, &image);
 	assert_int_equal(c.config.entrypoint.n, 0);
@@ -519,14 +525,14 @@ static void test_discarded_for_v2(void **state)
 	assert_int_equal(create.host.memory, 64000000);
 	container_create_done(&create);
 	strs_done(&warnings);
-	/* What asks for nothing is no matter for a warning. */
+	/* Default values cause no warning. */
 	assert_ok(container_create_read(plain, strlen(plain), &create, &e), &e);
 	container_discard_for_v2(&create.host, &warnings);
 	assert_int_equal(warnings.n, 0);
 	container_create_done(&create);
 }
 
-/* Returns the CPU seconds for a container whose lists, and its image's, have `n` items each. */
+/* Returns the CPU seconds needed when each list of the container and its image has `n` items. */
 static double long_lists_cost(unsigned n)
 {
 	struct image_run image = {0};
@@ -561,12 +567,12 @@ static double long_lists_cost(unsigned n)
 	return (double)begin / CLOCKS_PER_SEC;
 }
 
-/* 16 times the items cost 256 times as much if a step is quadratic. */
+/* 16 times as many items would cost 256 times as much if any step were quadratic. */
 static void long_lists_take_linear_time(void **state)
 {
 	double few = long_lists_cost(1000);
 
-	if (!SANITIZED) /* there, realloc() copies a list for each item that is appended */
+	if (!SANITIZED) /* a sanitizer's realloc() copies the list on every append */
 		assert_true(long_lists_cost(16000) < 80 * few);
 }
 

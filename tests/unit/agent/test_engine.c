@@ -1,6 +1,8 @@
 /*
- * agent/engine/engine.h with real containers: their whole life, what fails, what is streamed, and
- * what a restart of the daemon finds. As root only.
+ * Tests of agent/engine/engine.h with real containers.
+ *
+ * They cover the lifecycle, failures, logs and attach, and recovery after a daemon restart. They
+ * need root.
  */
 #include "unit/agent/engine_rig.h"
 #include "base/limits/engine.h"
@@ -9,7 +11,7 @@
 
 #define NONE "\"HostConfig\":{\"NetworkMode\":\"none\"}"
 
-/* ---- Networks for as long as the library has none ---- */
+/* ---- Weak stubs, used only if the network module is not linked ---- */
 
 __attribute__((weak)) int networks_open(struct engine *e, struct err *err)
 {
@@ -61,7 +63,7 @@ __attribute__((weak)) void network_container_renamed(struct engine *e, struct co
 {
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static void test_life(void **state)
 {
@@ -109,7 +111,7 @@ static void test_refused_by_name(void **state)
 				    "\"none\",\"Binds\":[\"a/b:/x\"]}}",
 				    "bad-bind"),
 			 -EINVAL);
-	/* The name is free again. */
+	/* The failed create has released the name. */
 	assert_ok(rig_create("{\"Image\":\"busybox\"," NONE "}", "bad-bind"), &rig.err);
 	assert_ok(rig_remove(rig.c, false), &rig.err);
 }
@@ -176,7 +178,7 @@ static void read_logs(struct container *c, struct engine_logs_options options, s
 	rig_until(&ret->ended);
 }
 
-/* Until the program has written something: it is as far as the test wants it. */
+/* Waits for the container's first output, which shows that it is ready. */
 static void await_output(struct container *c)
 {
 	static const struct engine_logs_options options = {.out = true, .tail = -1, .follow = true};
@@ -257,8 +259,7 @@ static void test_logs(void **state)
 	assert_ok(rig_remove(c, false), &rig.err);
 }
 
-/* Whoever follows is as late as a whole file that was filled meanwhile, and misses nothing of it.
- */
+/* With a single log file, a follower that lags by a whole rotation still misses nothing. */
 static void test_logs_of_one_file(void **state)
 {
 	static const struct engine_logs_options options = {.out = true, .tail = -1, .follow = true};
@@ -308,7 +309,7 @@ static void test_logs_follow(void **state)
 	assert_ok(rig_start(c), &rig.err);
 	rig_until(&s.ended);
 	assert_int_equal(s.entries, 2000);
-	/* Rotated by now; a later reader has them all, and the tail reaches over files. */
+	/* The log has rotated. A new reader gets every entry, and `tail` spans files. */
 	read_logs(c, (struct engine_logs_options){.out = true, .tail = -1}, &s);
 	assert_int_equal(s.entries, 2000);
 	read_logs(c, (struct engine_logs_options){.out = true, .tail = 1500}, &s);
@@ -377,7 +378,7 @@ static void test_attach(void **state)
 	assert_ok(rig_remove(c, false), &rig.err);
 }
 
-/* ---- Policies ---- */
+/* ---- Restart and auto-remove policies ---- */
 
 static void test_restart(void **state)
 {
@@ -407,7 +408,7 @@ static void test_auto_remove(void **state)
 	assert_int_equal(engine_container_find(rig.engine, id, &c, &rig.err), -ENOENT);
 }
 
-/* ---- The daemon's and the shim's own ends ---- */
+/* ---- Daemon restarts and shim failures ---- */
 
 static struct container *again(const char *id)
 {
@@ -435,7 +436,7 @@ static void test_daemon_restart(void **state)
 	assert_int_equal(c->pid, pid);
 	assert_ok(rig_stop(c, 10), &rig.err);
 	assert_int_equal(c->exit_code, 4);
-	/* One that ends while no daemon runs. */
+	/* The container exits while the daemon is down. */
 	assert_ok(rig_start(c), &rig.err);
 	pid = c->pid;
 	rig_close();
@@ -473,7 +474,6 @@ static void test_shim_lost(void **state)
 	assert_ok(rig_remove(c, true), &rig.err);
 }
 
-/* How long a container's whole life takes; printed, not judged. */
 struct compared {
 	unsigned answers, refusals;
 	char words[ERR_MSG_MAX];
@@ -494,7 +494,7 @@ static void compared(void *arg, int status, struct buf *changes, const struct er
 	c->all = ++c->answers == LIMIT_WALKS + 2;
 }
 
-/* Who asks for more walks than may wait is told so at once; those that wait are answered. */
+/* File system walks beyond the queue's limit are rejected, and the queued ones complete. */
 static void test_walks_are_bounded(void **state)
 {
 	struct container *c = make("{\"Image\":\"busybox\",\"Cmd\":[\"true\"]," NONE "}");
@@ -507,7 +507,7 @@ static void test_walks_are_bounded(void **state)
 	rig_until(&got.all);
 	assert_int_equal(got.refusals, 2);
 	assert_non_null(strstr(got.words, "16 requests"));
-	/* There is room again. */
+	/* The queue accepts requests again. */
 	got = (struct compared){.answers = LIMIT_WALKS + 1};
 	engine_container_changes(rig.engine, c, compared, &got);
 	rig_until(&got.all);
@@ -515,6 +515,7 @@ static void test_walks_are_bounded(void **state)
 	assert_ok(rig_remove(c, false), &rig.err);
 }
 
+/* Prints the average time to create, start, wait for and remove a container. There is no limit. */
 static void test_pace(void **state)
 {
 	int64_t start = clock_mono_ns();

@@ -1,6 +1,5 @@
 /*
- * What an engine keeps for its clients, up to its bounds: events, processes executed in a
- * container, those who follow its figures, what a probe said.
+ * Tests of the engine's limits on events, execs, stats clients, probe output and attached clients.
  */
 #include "unit/agent/engine_rig.h"
 #include "base/limits/container.h"
@@ -36,7 +35,7 @@ static void see(void *arg, const struct engine_event *ev)
 	s->last = number;
 }
 
-/* The newest are kept, in their order. */
+/* The newest events are kept, in order. */
 static void events(void **state)
 {
 	char id[16];
@@ -66,7 +65,7 @@ static int exec_make(struct container *c, struct engine_exec **ret, struct err *
 	return rc;
 }
 
-/* One that has not run gives way, the oldest first; those that run do not. */
+/* At the limit, the oldest exec that has not run is evicted. Running execs never are. */
 static void execs(void **state)
 {
 	struct container *c = running("");
@@ -86,7 +85,7 @@ static void execs(void **state)
 		x->status = EXEC_RUNNING;
 	}
 	strs_done(&ids);
-	assert_ok(exec_make(c, &x, &e), &e); /* in the place of the one that did not */
+	assert_ok(exec_make(c, &x, &e), &e); /* evicts the only one that is not running */
 	x->status = EXEC_RUNNING;
 	assert_int_equal(exec_make(c, &x, &e), -EBUSY);
 	assert_non_null(strstr(e.msg, "1024 processes"));
@@ -147,7 +146,7 @@ static void on_probe(void *arg, const struct engine_event *ev)
 		probed = true;
 }
 
-/* The beginning of what a probe says, as docker keeps it. */
+/* A probe's output is truncated, as in Docker. */
 static void what_a_probe_said(void **state)
 {
 	struct engine_watch watch = {.event = on_probe};
@@ -195,7 +194,7 @@ static void no_drain(void *arg)
 	(void)arg;
 }
 
-/* All of them are served, one more is refused at once, and neither keeps the container. */
+/* Clients up to the limit are served and one more is rejected. None delays the container's stop. */
 static void clients_of_a_container(void **state)
 {
 	static const struct engine_attach_ops ops = {

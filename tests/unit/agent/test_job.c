@@ -1,5 +1,7 @@
 /*
- * agent/engine/job.h: every mode runs off the loop and calls back on it, and long jobs queue.
+ * Tests of agent/engine/job.h.
+ *
+ * In every mode a job runs off the event loop and calls back on it. Long jobs are queued.
  */
 #include "unit/test.h"
 

@@ -1,5 +1,5 @@
 /*
- * Which cipher and key a node chooses for each other one.
+ * Tests of which cipher and key a node chooses for each peer.
  */
 #include "unit/test.h"
 
@@ -10,7 +10,7 @@
 
 enum { WIREGUARD = 1, ESP = 2 };
 
-/* With the keys of epochs 1 to 3, of which it has named the second. */
+/* Adds a peer that has keys for epochs 1 to 3 and has announced epoch 2. */
 static struct tunnel_peer *peer_add(struct session_keys *m, uint32_t number, int host, int ciphers)
 {
 	struct tunnel_peer *p = LIST_ADD(&m->peers);
@@ -78,7 +78,7 @@ static void nodes_come_and_go(void **state)
 	peer_add(&m, 1, 1, ESP);
 	peer_add(&m, 2, 9, ESP)->down = true;
 	lay(&r, &m, "n1", &plan);
-	assert_int_equal(plan.life, 0); /* half a list would take the others' keys away */
+	assert_int_equal(plan.life, 0); /* a partial list would remove other peers' keys */
 	peer_add(&m, LIMIT_MESH_NODES, 9, ESP);
 	peer_add(&m, LIMIT_MESH_NODES + 1, 10, ESP);
 	lay(&r, &m, "n1", &plan);

@@ -1,5 +1,7 @@
 /*
- * Single containers in overlays, with the test as the managers: silent, forgetful, or too old.
+ * Tests of address leases for standalone containers in overlay networks.
+ *
+ * The test plays managers that lose requests, do not respond, or are too old to support leases.
  */
 #include "unit/agent/networks_rig.h"
 
@@ -9,7 +11,7 @@
 #define NET "n1e2t3w4o5r6k7i8d9a0b1c2d"
 
 static struct lease_requests asked;
-static uv_timer_t awake; /* the networks' own timers keep no loop waiting */
+static uv_timer_t awake; /* keeps the loop alive, which the network module's timers do not */
 
 static void on_ask(void *arg, const struct lease_requests *w)
 {
@@ -75,7 +77,7 @@ static void what_the_managers_lose_is_asked_for_again(void **state)
 
 	network_container_prepare(e, e->containers[0], rig_done, &a);
 	request_wait();
-	request_wait(); /* the first was lost */
+	request_wait(); /* ignore the first request and wait for the retry */
 	grant(e);
 	rig_wait(&a);
 	assert_ok(a.status, &a.err);

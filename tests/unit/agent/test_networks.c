@@ -1,6 +1,8 @@
 /*
- * agent/network/network.h with bridge networks: containers connected, found by name, released; what
- * a restart and a crash leave; and what is refused.
+ * Tests of agent/network/network.h with bridge networks.
+ *
+ * They cover connecting and releasing containers, name resolution, recovery after a restart or
+ * crash, and invalid requests.
  */
 #include "unit/agent/networks_rig.h"
 #include "base/limits/network.h"
@@ -94,7 +96,7 @@ static void a_container_on_the_plain_bridge(void **state)
 	rig_stop(e, &b);
 	assert_string_equal(shown(c, "bridge")->ip, "");
 	assert_string_equal(shown(c, "bridge")->mac_address, "");
-	/* The container's end has not waited for its device. */
+	/* The container stops without waiting for its veth device to be deleted. */
 	while (hostnet_by_name(e->networks, "bridge")->endpoints)
 		(void)uv_run(&rig_loop, UV_RUN_ONCE);
 	world_hides(e->host, "veth", "ip link");
@@ -152,7 +154,7 @@ static void containers_find_each_other_by_name(void **state)
 	rig_free(e);
 }
 
-/* Its endpoints go one after the other; what was given back shows that it was. */
+/* Endpoints are freed one at a time. M_PERTURB poisons freed memory to expose a use after free. */
 static void renamed_while_its_endpoints_leave(void **state)
 {
 	static const char *const names[] = {"n0", "n1", "n2", "n3", "n4", "n5"};
@@ -192,7 +194,7 @@ static void addresses_are_fixed_or_refused(void **state)
 	auto_free char *net = NULL;
 
 	rig_open(e);
-	net = make(e, "small", "10.78.0.0/30"); /* one container */
+	net = make(e, "small", "10.78.0.0/30"); /* has room for one container */
 	c = rig_container(e, "fixed", "small");
 	s = MAP_PUT(&c->networks.endpoints, "small");
 	s->ipam = xcalloc(1, sizeof *s->ipam);
@@ -217,7 +219,7 @@ static void addresses_are_fixed_or_refused(void **state)
 	rig_free(e);
 }
 
-/* Bridges are made again beside whatever else begins. */
+/* Waits for `device` to exist. After a restart, bridges are recreated in the background. */
 static void until_raised(struct engine *e, const char *device)
 {
 	for (;;) {
@@ -246,7 +248,7 @@ static void a_restart_finds_everything_again(void **state)
 	lost = rig_start(e, user_container(e, "lost", "mine"));
 	link_before = world_out(a.netns, "ip -o link show eth0");
 	rig_crash(e);
-	/* The third one is not known to the engine that comes back. */
+	/* The restarted engine does not know the third container. */
 	rig_container_free(e->containers[--e->n_containers]);
 	world_run(e->host, "ip link del shoal0");
 	rig_open(e);
@@ -257,7 +259,7 @@ static void a_restart_finds_everything_again(void **state)
 	assert_answer(&a, "db", DNS_A, shown(d, "mine")->ip);
 	assert_true(world_tcp(a.netns, b.netns, shown(d, "mine")->ip, NULL));
 	until_raised(e, "shoal0");
-	/* Its endpoint has gone, its address is free. */
+	/* The unknown container's endpoint is removed, which frees its address. */
 	while (hostnet_by_name(e->networks, "mine")->endpoints > 2)
 		(void)uv_run(&rig_loop, UV_RUN_ONCE);
 	world_hides(lost.netns, "eth0", "ip link");
@@ -271,7 +273,7 @@ static void a_restart_finds_everything_again(void **state)
 	rig_free(e);
 }
 
-/* The daemon died after the container's files had gone, and before its endpoints had. */
+/* The daemon crashed after deleting the container's files but before removing its endpoints. */
 static void endpoints_end_with_their_container(void **state)
 {
 	struct engine *e = rig_new("ended", "shoal0");
@@ -327,7 +329,7 @@ static const char *subnet_of(struct engine *e, const char *name)
 	return hostnet_by_name(e->networks, name)->pub.ipam.config.v[0].subnet;
 }
 
-/* After a start of the machine another's bridge was first. */
+/* After a reboot, another program's bridge has taken the default network's subnet. */
 static void the_default_network_goes_out_of_the_way(void **state)
 {
 	struct engine *e = rig_new("moved", "shoal0");
@@ -390,7 +392,7 @@ static void networks_chosen_do_not_overlap(void **state)
 	assert_int_equal(rig_create(e, &spec, &a), -ENOSYS);
 	assert_non_null(strstr(a.err.msg, "com.example.magic"));
 	strmap_done(&spec.options);
-	strmap_set(&spec.options, OPTION_BRIDGE_NAME, "shoal0"); /* another's */
+	strmap_set(&spec.options, OPTION_BRIDGE_NAME, "shoal0"); /* already in use */
 	assert_int_equal(rig_create(e, &spec, &a), -EEXIST);
 	assert_null(hostnet_by_name(e->networks, "new"));
 	table_done(&network_spec_table, &spec);
@@ -421,7 +423,7 @@ static void host_and_none_have_no_endpoints(void **state)
 	assert_int_equal(network_container_check(e, d, NULL, 0, &err), -EINVAL);
 	d = rig_container(e, "lost", "nowhere");
 	assert_ok(network_container_check(e, d, NULL, 0, &err), &err);
-	for (int again = 0; again < 2; again++) { /* it is looked for each time */
+	for (int again = 0; again < 2; again++) { /* every start looks the network up */
 		assert_int_equal(rig_prepare(e, d, &ans), -ENOENT);
 		assert_non_null(strstr(ans.err.msg, "network nowhere not found"));
 	}
@@ -432,7 +434,7 @@ static void host_and_none_have_no_endpoints(void **state)
 	rig_free(e);
 }
 
-/* As a daemon finds it whose predecessor died after it had stored the disconnection. */
+/* Simulates a daemon that crashed after storing a disconnect but before removing the endpoint. */
 static void a_removal_waits_for_the_endpoint_of_a_disconnected_container(void **state)
 {
 	struct engine *e = rig_new("left", "shoal0");

@@ -1,6 +1,8 @@
 /*
- * The engine's overlays: two engines on two hosts with a wire between them, told by hand what
- * managers would tell. Traffic, names, tables that do not fit, moves, restarts, and the end.
+ * Tests of the engine's overlay networks.
+ *
+ * Two engines run on two connected hosts, and the test sends them what managers would. The tests
+ * cover traffic, name resolution, stale peer tables, moved addresses, restarts, removal and traces.
  */
 #include "unit/agent/networks_rig.h"
 
@@ -16,7 +18,7 @@ struct pair {
 	struct container *c[HOSTS];
 	struct sandbox sandbox[HOSTS];
 	struct network n;
-	struct session_peers table; /* whole */
+	struct session_peers table; /* the complete peer table */
 };
 
 static const char *const tunnels[HOSTS] = {"192.0.2.1", "192.0.2.2"};
@@ -118,7 +120,7 @@ static void pair_stop(struct pair *p)
 		rig_stop(p->e[i], &p->sandbox[i]);
 }
 
-/* The answer has both addresses, in whatever order. */
+/* Checks that `name` resolves to both tasks' addresses, in any order. */
 static void assert_both(const struct sandbox *b, const char *name)
 {
 	char got[256];
@@ -144,7 +146,7 @@ static void tasks_on_two_hosts_talk_by_name(void **state)
 	}
 	assert_true(world_tcp(p.sandbox[0].netns, p.sandbox[1].netns, "10.0.9.3", NULL));
 	assert_true(world_tcp(p.sandbox[1].netns, p.sandbox[0].netns, "10.0.9.2", NULL));
-	/* The way out is the gateway bridge. */
+	/* The default route goes through the gateway bridge. */
 	world_shows(p.sandbox[0].netns, "dev eth1", "ip route show default");
 	world_shows(p.e[0]->host, "shoal_gwbridge", "ip link");
 	assert_true(world_ping(p.sandbox[0].netns, "192.0.2.2"));
@@ -187,11 +189,11 @@ static void what_does_not_fit_is_stale(void **state)
 	struct session_peers m = {.network = xstrdup(NET), .from = 9, .version = 11};
 	struct engine *e = p.e[0];
 
-	/* Nothing is known yet. */
+	/* A delta before any complete table. */
 	assert_int_equal(engine_overlay_peers(e, &m), -ESTALE);
 	assert_int_equal(engine_overlay_peers(e, &p.table), 0);
 	assert_int_equal(engine_overlay_version(e, NET), 10);
-	/* A gap. */
+	/* A gap in the versions. */
 	m.from = 11;
 	m.version = 12;
 	assert_int_equal(engine_overlay_peers(e, &m), -ESTALE);
@@ -238,7 +240,7 @@ static void a_whole_table_comes_in_parts(void **state)
 	pair_free(&p);
 }
 
-/* A difference: the other task stops, its address goes to one on this host, and back. */
+/* Deltas stop the remote task, and then give its address to a task on this host. */
 static void names_and_places_follow_differences(void **state)
 {
 	struct pair p = pair_new("follow", false);
@@ -249,10 +251,10 @@ static void names_and_places_follow_differences(void **state)
 	table_add(&m, "task1", 1, "10.0.9.3/24", false);
 	assert_int_equal(engine_overlay_peers(p.e[0], &m), 0);
 	assert_answer(&p.sandbox[0], "web", DNS_A, "10.0.9.2");
-	assert_no_name(&p.sandbox[0], "web.2"); /* known, and not running: not asked elsewhere */
+	assert_no_name(&p.sandbox[0], "web.2"); /* known but stopped, so not forwarded */
 	applied_wait(p.e[0], 11);
 	assert_true(world_tcp(p.sandbox[0].netns, p.sandbox[1].netns, "10.0.9.3", NULL));
-	/* Gone, and its address another's, here. */
+	/* The task is removed, and a local task takes its address. */
 	rig_stop(p.e[1], &p.sandbox[1]);
 	table_done(&session_peers_table, &m);
 	m = (struct session_peers){.network = xstrdup(NET), .from = 11, .version = 12};
@@ -263,7 +265,7 @@ static void names_and_places_follow_differences(void **state)
 	applied_wait(p.e[0], 12);
 	assert_both(&p.sandbox[0], "web");
 	assert_true(world_tcp(p.sandbox[0].netns, sandbox.netns, "10.0.9.3", NULL));
-	/* What was known before changes nothing. */
+	/* An outdated delta is ignored. */
 	m.from = 9;
 	m.version = 11;
 	assert_int_equal(engine_overlay_peers(p.e[0], &m), 0);
@@ -274,7 +276,7 @@ static void names_and_places_follow_differences(void **state)
 	pair_free(&p);
 }
 
-/* Without a turn of the loop, in which the kernel might be told. */
+/* Resolves "web" without running the event loop, so that the kernel cannot be updated meanwhile. */
 static enum dns_outcome web_now(struct pair *p)
 {
 	struct net_ip ips[LIMIT_DNS_RECORDS];
@@ -302,7 +304,7 @@ static void a_name_leads_to_a_virtual_address_once_the_kernel_has_it(void **stat
 	assert_int_equal(web_now(&p), DNS_NO_NAME);
 	applied_wait(p.e[0], 11);
 	assert_answer(&p.sandbox[0], "web", DNS_A, "10.0.9.100");
-	/* Neither a change nor a new daemon takes it away again. */
+	/* The name keeps resolving after another delta and after a restart. */
 	m.from = m.version++;
 	assert_int_equal(engine_overlay_peers(p.e[0], &m), 0);
 	assert_int_equal(web_now(&p), DNS_FOUND);
@@ -317,7 +319,7 @@ static void a_name_leads_to_a_virtual_address_once_the_kernel_has_it(void **stat
 	pair_free(&p);
 }
 
-/* No manager is in reach when the daemon comes back: what runs goes on. */
+/* Running tasks keep working when the daemon restarts with no manager reachable. */
 static void a_restart_keeps_the_last_known_good(void **state)
 {
 	struct pair p = pair_new("keep", false);
@@ -340,14 +342,13 @@ static void a_restart_keeps_the_last_known_good(void **state)
 	assert_both(&p.sandbox[0], "web");
 	assert_true(world_tcp(p.sandbox[0].netns, p.sandbox[1].netns, "10.0.9.3", NULL));
 	pair_stop(&p);
-	/* With nothing in it any more, and nobody who names it, it goes at the next start. */
+	/* An empty network that no manager has mentioned is removed at the next start. */
 	rig_crash(p.e[0]);
 	rig_open(p.e[0]);
 	assert_null(hostnet_find(p.e[0]->networks, NET));
 	pair_free(&p);
 }
 
-/* Both ends are there, and neither has a key. */
 static void an_older_table_waits_for_the_changes_that_follow(void **state)
 {
 	struct pair p = pair_new("older", false);
@@ -363,7 +364,9 @@ static void an_older_table_waits_for_the_changes_that_follow(void **state)
 	assert_answer(&p.sandbox[0], "web.1.task0", DNS_A, "10.0.9.2");
 	assert_answer(&p.sandbox[0], "web.2.task7", DNS_A, "10.0.9.7");
 	applied_wait(p.e[0], 11);
-	/* Nothing follows after a restore from a backup: the older table is applied in the end. */
+	/*
+	 * After a restore from backup no delta follows, so the older table is eventually applied.
+	 */
 	assert_int_equal(engine_overlay_peers(p.e[0], &old), 0);
 	while (engine_overlay_version(p.e[0], NET) != 5)
 		assert_answer(&p.sandbox[0], "web.1.task0", DNS_A, "10.0.9.2");
@@ -374,7 +377,7 @@ static void an_older_table_waits_for_the_changes_that_follow(void **state)
 	pair_free(&p);
 }
 
-/* The second change arrives while the table is written, so only the journal has it. */
+/* The second change arrives while the table is being written, so only the journal has it. */
 static void a_crash_loses_no_names(void **state)
 {
 	struct pair p = pair_new("journal", false);
@@ -391,7 +394,7 @@ static void a_crash_loses_no_names(void **state)
 	while (net->keeping)
 		(void)uv_run(&rig_loop, UV_RUN_ONCE);
 	assert_true(net->journal_len < before);
-	net->changed = false; /* a daemon that is killed does not store it */
+	net->changed = false; /* a killed daemon would not store the table */
 	rig_crash(p.e[0]);
 	rig_open(p.e[0]);
 	assert_ok(rig_connect(p.e[0], p.c[0], p.sandbox[0].netns, p.sandbox[0].udp,
@@ -404,6 +407,7 @@ static void a_crash_loses_no_names(void **state)
 	pair_free(&p);
 }
 
+/* Both tasks are running, but neither node has a key. */
 static void an_encrypted_overlay_sends_nothing_without_keys(void **state)
 {
 	struct pair p = pair_new("crypt", true);
@@ -439,7 +443,7 @@ static void a_task_in_internal_networks_gets_the_gateway_on_request(void **state
 	pair_free(&p);
 }
 
-/* Traces. The test stands for the managers between the two. */
+/* Traces. The test relays notes between the two nodes in place of the managers. */
 
 static struct tracer {
 	LIST_OF(struct trace_note) notes;
@@ -467,7 +471,7 @@ static void report_keep(void *arg, struct trace_report *report)
 	table_copy(&trace_report_table, &tracer.report, report);
 }
 
-/* The first host traces the task of the second. Its question is note 0. */
+/* Starts a trace from the first host to the second host's task. The request is note 0. */
 static struct pair trace_begin(const char *name, bool encrypted)
 {
 	static char nodes[HOSTS][6] = {"node0", "node1"};
@@ -502,7 +506,7 @@ static void trace_end(struct pair *p, const char *side_says)
 	tracer = (struct tracer){0};
 }
 
-/* It waits for LIMIT_TRACE_REQUEST_MS. */
+/* This test takes LIMIT_TRACE_REQUEST_MS, because the trace must time out. */
 static void a_third_node_neither_asks_nor_answers_in_a_trace(void **state)
 {
 	struct pair p = trace_begin("third", false);

@@ -1,6 +1,8 @@
 /*
- * Reconciliation: the worker's records, the containers and the managers' statuses disagree, as they
- * do after a power cut or a restore, and the worker corrects the host and the status.
+ * Tests of the worker's reconciliation.
+ *
+ * The worker's records, the containers and the managers' statuses disagree, as after a power
+ * failure or a restore. The worker must correct the host and the reported status.
  */
 #include "unit/agent/worker_rig.h"
 
@@ -49,14 +51,14 @@ static void a_container_of_no_task_is_removed_once_a_manager_has_answered(void *
 	worker_assign(worker, &nothing);
 	answer(FAKE_STOP, 0);
 	answer(FAKE_REMOVE, 0);
-	sandbox(ONE)->exists = sandbox(ONE)->running = true; /* later, without any event */
+	sandbox(ONE)->exists = sandbox(ONE)->running = true; /* appears later, without an event */
 	await_op();
 	answer(FAKE_STOP, 0);
 	answer(FAKE_REMOVE, 0);
 	assert_int_equal(worker_task_count(worker), 0);
 }
 
-/* The record says that the task is being prepared, and the managers know that it ran. */
+/* The local record says that the task is being prepared, but the managers know that it ran. */
 static void a_record_that_lost_its_end_does_not_start_the_task_again(void **state)
 {
 	assign(ONE, TASK_RUNNING, true);
@@ -97,7 +99,7 @@ static void after_a_start_a_dead_task_waits_for_a_manager(void **state)
 {
 	uint64_t opened_ms;
 
-	assert_int_equal(LIMIT_BOOT_WAIT_MS, 60000); /* as documented; 200 ms here */
+	assert_int_equal(LIMIT_BOOT_WAIT_MS, 60000); /* the documented value; 200 ms in this test */
 	run_to_running(ONE);
 	close_worker();
 	sandbox(ONE)->running = false;
@@ -123,7 +125,7 @@ static void a_task_that_was_ended_meanwhile_does_not_start_again(void **state)
 	assert_int_equal(fake.starts, 1);
 }
 
-/* The restart could not create its container, and was under way when the session opened. */
+/* A local restart is in progress when the session opens, and then fails to create its container. */
 static void a_local_restart_that_is_stuck_is_reported(void **state)
 {
 	run_to_running(ONE);
@@ -135,7 +137,7 @@ static void a_local_restart_that_is_stuck_is_reported(void **state)
 	assert_int_equal(last()->state, TASK_FAILED);
 }
 
-/* The managers' state went back to a time at which the task was wanted. */
+/* The managers' state is rolled back to a time when the task was still wanted. */
 static void a_task_that_returns_while_it_is_removed_is_reported(void **state)
 {
 	worker_connected(worker, true);

@@ -1,6 +1,8 @@
 /*
- * A node changes its role while its tasks start: the worker is closed and a new one opened over the
- * same engine, with operations of the first under way. With real containers, as root only.
+ * Tests of a role change while a node's tasks are starting.
+ *
+ * The worker is closed with operations in flight, and a new one is opened on the same engine. The
+ * tests use real containers and need root.
  */
 #include "unit/agent/engine_rig.h"
 
@@ -94,17 +96,17 @@ static void change_while(enum task_state during)
 	open_worker();
 	assign("while :; do sleep 1; done");
 	until(during);
-	/* And once more, before the second one has had its turn. */
+	/* Reopen twice, the second time before the event loop has run. */
 	for (int i = 0; i < 2; i++) {
 		worker_close(worker);
 		open_worker();
 	}
-	assign("while :; do sleep 1; done"); /* as the new session does */
+	assign("while :; do sleep 1; done"); /* as the new session would */
 	until(TASK_RUNNING);
 	assert_one_runs();
 	worker_leave(worker, on_left, &left);
 	rig_until(&left);
-	assert_int_equal(state, TASK_RUNNING); /* nobody was told of anything else */
+	assert_int_equal(state, TASK_RUNNING); /* no other state was reported */
 	worker_close(worker);
 	runner_engine_free(runner);
 }

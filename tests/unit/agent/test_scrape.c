@@ -1,7 +1,8 @@
 /*
- * agent/session/scrape.h against a program that answers as it likes: the bounds of its headers, of
- * its body and of its time, and answers that are none; agent/session/measure.h with many such
- * programs.
+ * Tests of agent/session/scrape.h against a misbehaving metrics server.
+ *
+ * They cover the limits on headers, body and time, invalid responses, and the limit on concurrent
+ * scrapes in agent/session/measure.h.
  */
 #include "unit/agent/engine_rig.h"
 
@@ -13,7 +14,7 @@
 #include "base/limits/autoscale.h"
 #include "unit/timing.h"
 
-/* The program: what it answers is sent as a whole when something was asked. */
+/* A connection to the test server, which sends its whole response once any data arrives. */
 struct client {
 	uv_tcp_t tcp;
 	uv_write_t write;
@@ -24,7 +25,7 @@ static struct {
 	uv_tcp_t listener;
 	struct client clients[LIMIT_SCRAPES + 4];
 	struct buf answer;
-	bool hold; /* keeps the connection open after it */
+	bool hold; /* keep the connection open after the response */
 	uint32_t port;
 	char piece[4096];
 	unsigned open, most, called;
@@ -145,7 +146,7 @@ static int ask(void)
 	return got.status;
 }
 
-/* Headers of so many bytes, with the blank line, and one sample. */
+/* Prepares a response with `head` bytes of headers, including the blank line, and one sample. */
 static void answer_make(size_t head)
 {
 	static const char first[] = "HTTP/1.0 200 OK\r\nX-Pad: ", last[] = "\r\n\r\n";
@@ -193,7 +194,7 @@ static void a_body_is_bounded(void **state)
 	}
 }
 
-/* Neither one that says nothing nor one that does not end. */
+/* A silent server times out, and so does one that never finishes its response. */
 static void time_is_bounded(void **state)
 {
 	(void)state;
@@ -247,7 +248,7 @@ static void measured(void *arg, const struct session_measured *m)
 		got_all->errors += l->error != NULL;
 }
 
-/* What would come has come by then: as long as a hundred answers of the loop take. */
+/* Waits for `n` connections, then runs the loop for 100 ms more to let any extra ones arrive. */
 static void wait_calls(unsigned n)
 {
 	uint64_t end = clock_mono_ms() + RIG_TIMEOUT_MS;
@@ -261,7 +262,7 @@ static void wait_calls(unsigned n)
 	}
 }
 
-/* Containers that count as running tasks with the host's network. */
+/* Creates containers and marks them as running tasks on the host network. */
 static void tasks_make(struct container **v, struct session_measure_group *g, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
@@ -277,7 +278,7 @@ static void tasks_make(struct container **v, struct session_measure_group *g, si
 	}
 }
 
-/* No more at the same time; the others have their turn when one has ended. */
+/* At most LIMIT_SCRAPES scrapes run at once. The rest start as those finish. */
 static void so_many_at_the_same_time(void **state)
 {
 	struct container *c[LIMIT_SCRAPES + 2];

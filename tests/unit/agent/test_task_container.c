@@ -1,5 +1,5 @@
 /*
- * agent/worker/task_container.h: from a task to the container that the engine is asked for.
+ * Tests of agent/worker/task_container.h: translating a task into a container create request.
  */
 #include "unit/test.h"
 

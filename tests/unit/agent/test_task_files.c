@@ -1,6 +1,8 @@
 /*
- * agent/worker/task_files.h: the files of a task, their places and owners, templates, and what is
- * said when one cannot be made. No sentence repeats what is secret.
+ * Tests of agent/worker/task_files.h.
+ *
+ * They cover the paths and owners of a task's secrets and configs, templates, and errors. No error
+ * message may reveal a secret.
  */
 #include "unit/test.h"
 
@@ -42,7 +44,7 @@ static void put(struct vault *v, const char *id, const char *text, bool template
 	vault_put(v, &s);
 }
 
-/* Makes the files with `page` as the template of the config. */
+/* Creates the task's files with `page` as the config's template. NULL leaves the config missing. */
 static int make(const char *page, struct engine_files **ret, struct err *e)
 {
 	struct template *tpl = template_read();
@@ -69,7 +71,7 @@ static void files_have_their_places(void **state)
 	assert_int_equal(f->list.v[0].uid, 7);
 	assert_int_equal(f->list.v[0].gid, 8);
 	assert_int_equal(f->list.v[0].mode, 0400);
-	assert_int_equal(f->list.v[0].n, 10); /* not a template: as it is */
+	assert_int_equal(f->list.v[0].n, 10); /* not a template, so not expanded */
 	assert_memory_equal(f->list.v[0].data, "hunter2{{x", 10);
 	assert_string_equal(f->list.v[1].target, "/srv/page");
 	engine_files_free(f);

@@ -1,5 +1,7 @@
 /*
- * agent/volume/volume_local.h: a volume whose last user goes while another one comes.
+ * Tests of agent/volume/volume_local.h.
+ *
+ * They cover an unmount that races with a mount, and directories left by interrupted operations.
  */
 #include "unit/test.h"
 
@@ -36,7 +38,7 @@ static bool is_tmpfs(const char *dir)
 	return statfs(data, &st) == 0 && st.f_type == TMPFS;
 }
 
-/* A container that starts mounts its volumes. */
+/* Mounts the volume, as a starting container does. */
 static void *start(void *arg)
 {
 	struct starting *s = arg;
@@ -50,7 +52,10 @@ static void *start(void *arg)
 	return NULL;
 }
 
-/* Nobody needs it yet; and a container starts now, and gets as far as it can. */
+/*
+ * A `needed` callback that forces the race: it starts a mount on another thread, lets it get as far
+ * as it can, and reports that the volume is not needed.
+ */
 static bool begins(void *arg)
 {
 	struct starting *s = arg;
@@ -92,7 +97,7 @@ static void one_goes_and_one_comes(void **state)
 	strmap_set(&v.options, "type", "tmpfs");
 	strmap_set(&v.options, "device", "tmpfs");
 	assert_int_equal(volume_make(root, &v, &e), 1);
-	assert_ok(volume_make(root, &v, &e), &e); /* it is there */
+	assert_ok(volume_make(root, &v, &e), &e); /* it already exists */
 	assert_ok(volume_mount(s.dir, &e), &e);
 	assert_int_equal(volume_unmount_unless(s.dir, needed, NULL, &e), 1);
 	assert_true(is_tmpfs(s.dir));
@@ -106,7 +111,9 @@ static void one_goes_and_one_comes(void **state)
 	free(s.dir);
 }
 
-/* Folders of a volume that was being made and of one that was being removed. */
+/*
+ * Directories left by an interrupted create or remove are listed as leftovers, not used as volumes.
+ */
 static void what_was_cut_short_is_no_volume(void **state)
 {
 	char root[] = "/tmp/shoal-volumes-XXXXXX";

@@ -1,6 +1,8 @@
 /*
- * agent/worker/worker.h with a runner that does what the test says, on a real loop: a task's whole
- * way, its failures, restarts of the daemon, and restarts of tasks while no manager is in reach.
+ * Tests of agent/worker/worker.h with a fake runner on a real event loop.
+ *
+ * They cover the task lifecycle, failures, health checks, secrets, daemon restarts, and local
+ * restarts of tasks while no manager is reachable.
  */
 #include "unit/test.h"
 
@@ -47,7 +49,9 @@ static void health_changes(const char *task, bool unhealthy)
 	fake.changed(fake.changed_arg, task, &state);
 }
 
-/* Somebody starts its container again, with the daemon or without: its place is another's by then.
+/*
+ * Someone restarts a finished task's container, with the daemon up or down. The worker must stop
+ * it, because another task has its slot by then.
  */
 static void one_that_has_ended_does_not_run_again(void **state)
 {
@@ -87,7 +91,7 @@ static void a_task_runs_once_it_is_healthy(void **state)
 	health_changes(ONE, false);
 	assert_int_equal(last()->state, TASK_RUNNING);
 	assert_false(last()->unhealthy);
-	/* What was healthy may become unhealthy: it is stopped, and has failed. */
+	/* A healthy task that becomes unhealthy is stopped and fails. */
 	health_changes(ONE, true);
 	assert_true(last()->unhealthy);
 	assert_int_equal(last()->state, TASK_RUNNING);
@@ -102,7 +106,7 @@ static void one_that_never_is_healthy_has_failed(void **state)
 	worker_connected(worker, true);
 	begin_with_health();
 	health_changes(ONE, true);
-	/* Its exit is told before the stop is answered; a clean one is no success either. */
+	/* The exit arrives before the stop completes. Even exit code 0 is a failure. */
 	exits(ONE, 0);
 	assert_int_equal(last()->state, TASK_FAILED);
 	assert_string_equal(last()->err, "task: non-zero exit (0): unhealthy container");
@@ -129,7 +133,7 @@ static void health_is_awaited_over_a_restart(void **state)
 	assert_int_equal(last()->state, TASK_STARTING);
 	health_changes(ONE, false);
 	assert_int_equal(last()->state, TASK_RUNNING);
-	/* Found unhealthy while no daemon ran. */
+	/* The container becomes unhealthy while the daemon is down. */
 	sandbox(ONE)->unhealthy = true;
 	close_worker();
 	open_worker();
@@ -235,14 +239,16 @@ static void not_yet_started_is_not_stopped(void **state)
 {
 	worker_connected(worker, true);
 	assign(ONE, TASK_RUNNING, true);
-	assign(ONE, TASK_SHUTDOWN, false); /* while it is prepared */
+	assign(ONE, TASK_SHUTDOWN, false); /* while it is being prepared */
 	answer(FAKE_PREPARE, 0);
 	assert_int_equal(last()->state, TASK_SHUTDOWN);
 	assert_int_equal(fake.starts, 0);
 	assert_int_equal(fake.stops, 0);
 }
 
-/* A pull may take minutes: what it does is said, and nobody waits for one that is not wanted. */
+/*
+ * A pull can take minutes, so its progress is reported and it is cancelled when no longer wanted.
+ */
 static void preparing_says_how_far_it_is_and_ends_when_unwanted(void **state)
 {
 	const struct runner_state doing = {.doing = "pulling img: 40 %"};
@@ -257,7 +263,7 @@ static void preparing_says_how_far_it_is_and_ends_when_unwanted(void **state)
 	assert_true(fake.given_up > 0);
 	answer(FAKE_PREPARE, -ECANCELED);
 	assert_int_equal(last()->state, TASK_SHUTDOWN);
-	fake.changed(fake.changed_arg, ONE, &doing); /* too late to say anything */
+	fake.changed(fake.changed_arg, ONE, &doing); /* late progress is ignored */
 	assert_int_equal(last()->state, TASK_SHUTDOWN);
 }
 
@@ -284,7 +290,7 @@ static void an_end_while_the_daemon_was_away_is_seen(void **state)
 	close_worker();
 	sandbox(ONE)->running = false;
 	sandbox(ONE)->exit_code = 0;
-	open_worker(); /* no manager yet: its policy is `any`, so it is started again here */
+	open_worker(); /* no manager yet, so the restart policy `any` is applied locally */
 	while (fake.n_ops == 0)
 		uv_run(&loop, UV_RUN_ONCE);
 	answer(FAKE_REMOVE, 0);
@@ -307,7 +313,7 @@ static void without_managers_the_policy_lives(void **state)
 	assert_true(sandbox(ONE)->running);
 }
 
-/* The daemon died when the new container was created and not started yet. */
+/* The daemon dies after creating the replacement container and before starting it. */
 static void a_restart_that_was_cut_short_goes_on(void **state)
 {
 	run_to_running(ONE);
@@ -344,7 +350,7 @@ static void parts_of_an_assignment_take_effect_together(void **state)
 	worker_connected(worker, true);
 	run_to_running(ONE);
 	end.more = true;
-	worker_assign(worker, &end); /* names nothing yet: must not stop ONE */
+	worker_assign(worker, &end); /* a partial assignment must not stop ONE */
 	assert_int_equal(fake.n_ops, 0);
 	assert_int_equal(worker_status(worker, ONE)->state, TASK_RUNNING);
 }
@@ -360,7 +366,7 @@ static void secret_comes(const char *id)
 static void a_start_waits_for_its_secret(void **state)
 {
 	worker_connected(worker, true);
-	secret_comes("key"); /* nobody's yet */
+	secret_comes("key"); /* no task uses it yet, so it is dropped */
 	assign(ONE, TASK_RUNNING, true);
 	answer(FAKE_PREPARE, 0);
 	assert_null(vault_get(fake.vault, "key"));
@@ -403,7 +409,7 @@ static void leaving_takes_everything_down(void **state)
 	assert_false(has_left);
 	answer(FAKE_REMOVE, 0);
 	assert_true(has_left);
-	assign(TWO, TASK_RUNNING, false); /* before the managers have heard of it */
+	assign(TWO, TASK_RUNNING, false); /* the managers do not know yet that the node has left */
 	assert_int_equal(worker_task_count(worker), 0);
 }
 

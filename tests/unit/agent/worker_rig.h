@@ -1,6 +1,8 @@
 /*
- * A worker on a real loop, with a runner whose operations the test answers one by one. Its timers
- * for the wait after a start and for reconciliation are short.
+ * Test fixture: a worker with a fake runner on a real event loop.
+ *
+ * The test completes the runner's operations one at a time. The boot wait and the reconciliation
+ * interval are shortened.
  */
 #pragma once
 
@@ -18,14 +20,14 @@
 
 #define SANDBOXES 8
 
-/* A container as the fake has it. */
+/* The state of a fake container. */
 struct fake_box {
 	char task[32];
 	bool exists, running, started, starting, unhealthy;
 	int exit_code;
 };
 
-/* An operation that waits for its answer. */
+/* A pending operation. */
 struct fake_op {
 	enum { FAKE_PREPARE, FAKE_START, FAKE_STOP, FAKE_REMOVE } kind;
 	char task[32];
@@ -149,7 +151,7 @@ static const struct runner_ops fake_ops = {
 	.list = fake_list,
 };
 
-/* Answers the oldest operation. */
+/* Completes the oldest pending operation with `status`. It must be of the given kind. */
 static inline void answer(int kind, int status)
 {
 	struct fake_op op = fake.ops[0];
@@ -267,7 +269,9 @@ static inline int teardown(void **state)
 #define ONE "1000000000000000000000000"
 #define TWO "2000000000000000000000000"
 
-/* Assigns one task that the managers know in the state `known`; the template comes with it. */
+/*
+ * Assigns one task, with its template and network. `known` is its state according to the managers.
+ */
 static inline void assign_known(const char *id, enum task_state known, enum task_state desired,
 				bool complete)
 {

@@ -1,6 +1,7 @@
 /*
- * The handlers of the host's part over a real server and the fake engine: one request at a time,
- * or a connection that a test keeps.
+ * Test fixture: the API's handlers on a real HTTP server, backed by the fake engine.
+ *
+ * A test can send single requests or keep a connection open. The node is not in a swarm.
  */
 #pragma once
 
@@ -35,7 +36,7 @@ static struct api_swarm rig_swarm = {
 
 static inline void rig_start(void)
 {
-	static int engine; /* never looked into */
+	static int engine; /* never dereferenced */
 	struct engine *e = (struct engine *)&engine;
 
 	fake_start();
@@ -67,7 +68,7 @@ static inline int rig_open(const char *line, const char *rest)
 	return fd;
 }
 
-/* One request on a connection of its own: its status is to be `status`, its text to hold `text`. */
+/* Sends one request on a new connection. The response must have `status` and contain `text`. */
 static inline void rig_want_body(const char *line, const char *json, int status, const char *text)
 {
 	auto_buf b = BUF_INIT(4u << 20);
@@ -89,7 +90,7 @@ static inline void rig_want(const char *line, int status, const char *text)
 	rig_want_body(line, "", status, text);
 }
 
-/* The same, and `text` is not to be there. */
+/* Like rig_want(), but the response must not contain `text`. */
 static inline void rig_want_not(const char *line, int status, const char *text)
 {
 	auto_buf b = BUF_INIT(4u << 20);

@@ -1,6 +1,8 @@
 /*
- * An engine that does nothing but remember what it was asked: two containers, a network, events.
- * It stands before agent/engine/engine.c in tests of the API's handlers, which link it instead.
+ * A fake engine for tests of the API's handlers.
+ *
+ * It replaces the functions of agent/engine/engine.h at link time. It has two containers, one
+ * network and events, and only records the calls that it receives.
  */
 #pragma once
 
@@ -41,9 +43,9 @@ TABLE_DEFINE(container_mount, container_mount_fields);
 
 static struct fake {
 	struct container web, old;
-	struct engine_exec exec; /* the last one that was made */
+	struct engine_exec exec; /* the most recently created exec */
 	char asked[256];
-	int status; /* what the next operation ends with */
+	int status; /* result of the next operation */
 	engine_done done;
 	void *done_arg;
 	engine_waited waited;
@@ -494,7 +496,7 @@ void engine_image_get(struct engine *e, const char *ref, engine_image_got done, 
 		done(arg, err_set(&err, -ENOENT, "No such image: %s", ref), NULL, &err);
 }
 
-/* "alpine" means another image by now. */
+/* Resolves every name to one ID, so "alpine" no longer names the image of E.old. */
 void engine_image_ids(struct engine *e, const struct strmap *names, engine_images_named done,
 		      void *arg)
 {
@@ -524,7 +526,7 @@ void engine_image_remove(struct engine *e, const char *ref, bool force, engine_i
 	done(arg, E.status, &removed, fake_failure());
 }
 
-/* A list of two steps, or the failure. */
+/* Reports a history of two steps, or the configured error. */
 void engine_image_steps(struct engine *e, const char *ref, const char *platform,
 			engine_image_stepped done, void *arg)
 {
@@ -597,7 +599,7 @@ void engine_container_commit(struct engine *e, const struct container *c, struct
 	done(arg, E.status, "sha256:dd", fake_failure());
 }
 
-/* Archives have one piece, "archive". */
+/* Every archive consists of one piece, the text "archive". */
 
 static size_t fake_pieces;
 
@@ -632,7 +634,7 @@ void engine_image_save(struct engine *e, const struct strs *names, const char *p
 	done(arg, E.status, (struct engine_archive *)&E, fake_failure());
 }
 
-/* The agent's own has more; linking it would bring the whole engine. */
+/* Reduced volume tables. Linking the agent's own would pull in the whole engine. */
 static const struct field volume_usage_fields[] = {
 	FIELD_I64(struct volume_usage, 0, size, "Size", 0),
 	FIELD_I64(struct volume_usage, 0, users, "RefCount", 0),

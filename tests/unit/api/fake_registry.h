@@ -1,5 +1,5 @@
 /*
- * The engine's half that speaks with registries, as tests want it..
+ * The fake engine's registry operations: pull, push, login and inspect.
  */
 #pragma once
 
@@ -7,7 +7,7 @@
 #include "agent/engine/engine_push.h"
 #include "unit/api/fake_engine.h"
 
-/* One layer comes, another is there; "gone" is no image. */
+/* Reports one existing and one downloaded layer. A reference that contains "gone" fails. */
 int engine_image_pull(struct engine *e, const char *ref, const struct pull_options *options,
 		      const struct engine_pull_ops *ops, void *arg, struct engine_pull **ret,
 		      struct err *err)
@@ -53,7 +53,7 @@ void engine_registry_settings(struct engine *e, struct registry_settings *ret)
 	strs_add(&ret->mirrors, "https://mirror");
 }
 
-/* The password is "right". */
+/* Accepts only the password "right". */
 void engine_registry_login(struct engine *e, const struct registry_login *login,
 			   engine_logged_in done, void *arg)
 {
@@ -85,7 +85,7 @@ void engine_registry_inspect(struct engine *e, const char *ref, const struct reg
 		done(arg, 0, &image, NULL);
 }
 
-/* One layer goes, another is there, a third is taken over; "gone" is no image. */
+/* Reports an existing, a pushed and a mounted layer. A reference that contains "gone" fails. */
 int engine_image_push(struct engine *e, const char *ref, const struct registry_login *login,
 		      const struct engine_push_ops *ops, void *arg, struct engine_push **ret,
 		      struct err *err)

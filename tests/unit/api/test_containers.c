@@ -1,5 +1,5 @@
 /*
- * api/containers*.c over the fake engine: what is asked of it, and what clients get to see.
+ * Tests of the handlers in api/container: their calls to the fake engine, and their responses.
  */
 #include "unit/api/api_rig.h"
 
@@ -157,7 +157,7 @@ static void waits(void **state)
 
 	rig_start();
 	fd = rig_open("POST /v1.51/containers/web/wait?condition=removed", "\r\n");
-	cl_expect(fd, &b, "\r\n\r\n"); /* before anything has ended */
+	cl_expect(fd, &b, "\r\n\r\n"); /* the headers arrive before the container exits */
 	assert_string_equal(E.asked, "wait web 2");
 	E.waited(E.waited_arg, 7, NULL);
 	cl_expect(fd, &b, "{\"StatusCode\":7}\n");
@@ -221,7 +221,7 @@ static void logs_pause_for_a_slow_client(void **state)
 	int fd, taken = 1;
 
 	rig_start();
-	E.web.config.tty = true; /* raw: what comes out is what went in */
+	E.web.config.tty = true; /* with a TTY, the output has no frame headers */
 	memset(piece, 'x', sizeof piece);
 	fd = rig_open("GET /containers/web/logs?stdout=1", "\r\n");
 	cl_expect(fd, &b, "\r\n\r\n");
@@ -229,7 +229,7 @@ static void logs_pause_for_a_slow_client(void **state)
 		taken = E.logs_ops->entry(E.logs_arg, ENGINE_STDOUT, 0, piece, sizeof piece);
 		sent += sizeof piece;
 	}
-	assert_false(taken); /* bounded, whatever the container says */
+	assert_false(taken); /* backpressure limits the buffered output */
 	for (int64_t end = (int64_t)clock_mono_ms() + WAIT_MS; !E.resumed;) {
 		ssize_t n = recv(fd, room, sizeof room, 0);
 
@@ -264,7 +264,7 @@ static void attaches(void **state)
 	fix_wait(E.input.len == 6);
 	shutdown(fd, SHUT_WR);
 	fix_wait(E.input_closed);
-	/* The end of input leaves output alone. */
+	/* Closing the input does not affect the output. */
 	buf_reset(&b);
 	assert_true(E.attach_ops->output(E.attach_arg, ENGINE_STDOUT, "hi", 2));
 	cl_expect(fd, &b, "hi");
@@ -315,14 +315,14 @@ static void attach_holds_both_ways(void **state)
 	fix_wait(E.input.len == 3);
 	cl_send(fd, "two");
 	fix_settle(50);
-	assert_int_equal(E.input.len, 3); /* the container does not read */
+	assert_int_equal(E.input.len, 3); /* the container is not reading */
 	E.attach_write_says = 0;
 	E.attach_ops->drain(E.attach_arg);
 	fix_wait(E.input.len == 6);
 	while (given < (32u << 20) &&
 	       E.attach_ops->output(E.attach_arg, ENGINE_STDOUT, piece, sizeof piece))
 		given += sizeof piece;
-	assert_true(given < (8u << 20)); /* the client does not read */
+	assert_true(given < (8u << 20)); /* the client is not reading */
 	E.resumed = 0;
 	for (int64_t end = (int64_t)clock_mono_ms() + WAIT_MS; !E.resumed;) {
 		char room[65536];

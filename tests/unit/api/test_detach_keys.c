@@ -1,5 +1,5 @@
 /*
- * The keys that leave a terminal: their names, and finding them in what is typed.
+ * Tests of detach keys: parsing their names, and detecting them in terminal input.
  */
 #include "unit/test.h"
 
@@ -42,7 +42,7 @@ static void names(void **state)
 	assert_int_equal(detach_keys_read(many, &k, &e), -EINVAL);
 }
 
-/* What is typed in one piece and byte by byte; what goes on, and whether it leaves. */
+/* Feeds the input byte by byte and in one piece. Checks what passes through and if it detaches. */
 static void typed(void **state)
 {
 	static const struct {

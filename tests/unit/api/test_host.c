@@ -1,5 +1,5 @@
 /*
- * Images, networks, events, info and version over the fake engine.
+ * Tests of the image, network, event, info and version handlers against the fake engine.
  */
 #include "unit/api/api_rig.h"
 
@@ -168,7 +168,7 @@ static void a_broken_upload_loads_nothing(void **state)
 	rig_stop();
 }
 
-/* In the words and order that docker's client draws. */
+/* The progress messages must use the wording that Docker's client expects. */
 static void a_pull_is_told_as_it_goes(void **state)
 {
 	static const char *const lines[] = {
@@ -227,7 +227,7 @@ static void a_push_is_told_as_it_goes(void **state)
 	rig_stop();
 }
 
-/* What clients ask of registries besides images, and what is told of them. */
+/* Login, distribution inspect, and the registry settings in /info. */
 static void registries(void **state)
 {
 	rig_start();
@@ -379,7 +379,7 @@ static void events_until_soon(void **state)
 	rig_stop();
 }
 
-/* The cluster's */
+/* Swarm events */
 
 static struct buf seen;
 static int64_t seen_ns;
@@ -430,7 +430,7 @@ static void updates_are_told(void **state)
 			    "swarm service update s1 name=web updatestate.new=updating\n"
 			    "swarm service update s1 image.new=box:2 image.old= name=web "
 			    "updatestate.new=rollback_started updatestate.old=updating\n");
-	/* An event's time is the change's: the same at every manager. */
+	/* An event has the time of its change, so it is the same on every manager. */
 	assert_int_equal(seen_ns, 71);
 	changes_done(&c);
 	swarm_events_detach(s);
@@ -465,7 +465,7 @@ static void swarm_events(void **state)
 	changes_update(&c, old, &m->o, 1);
 	store_apply_changes(store, &c, &result);
 	assert_int_equal(result.verdict, STORE_APPLIED);
-	/* Removed as users see it once that has begun; its end is no news. */
+	/* A network's remove event is sent when its removal begins, and not again when it ends. */
 	net = object_new(KIND_NETWORK, "o1", 0);
 	net->spec.name = xstrdup("over");
 	changes_truncate(&c, 0);
@@ -494,7 +494,9 @@ static void swarm_events(void **state)
 	buf_done(&seen);
 }
 
-/* Each is answered once, whatever is missing in it: a second answer would end the daemon. */
+/*
+ * Each request gets exactly one response, even if it is invalid. A second would abort the daemon.
+ */
 static void services_outside_of_a_swarm(void **state)
 {
 	rig_start();

@@ -1,5 +1,5 @@
 /*
- * api/query.h: values and filters as docker's clients send them, and what is refused.
+ * Tests of api/query.h: query values and filters as Docker's clients send them, and bad input.
  */
 #include "unit/test.h"
 
@@ -113,7 +113,7 @@ static void bad_filters(void **state)
 	assert_string_equal(e.msg, "invalid filter 'bogus'");
 	assert_int_equal(filters_parse(NULL, keys, &f, &e), 0);
 	assert_int_equal(filters_parse("", keys, &f, &e), 0);
-	/* At the bound, and past it. */
+	/* At the limit, and one over it. */
 	for (int n = LIMIT_FILTER_VALUES; n <= LIMIT_FILTER_VALUES + 1; n++) {
 		buf_reset(&b);
 		buf_adds(&b, "{\"name\":[\"0\"");
@@ -141,7 +141,7 @@ static void names_are_expressions(void **state)
 	assert_true(name_fits("^web-[0-9]+$", "web-12"));
 	assert_false(name_fits("^web$", "web-12"));
 	assert_true(name_fits("b|c", "xc"));
-	/* Broken or untamed ones are plain text. */
+	/* Invalid or unsupported patterns are compared as plain text. */
 	assert_true(name_fits("a(", "a("));
 	assert_false(name_fits("a(", "xa("));
 	assert_true(name_fits("^a{2,3}$", "aaa"));

@@ -1,5 +1,5 @@
 /*
- * api/router.h over a real server: versions, routes, what is not there, bodies.
+ * Tests of api/router.h on a real server: versions, routes, unimplemented routes and bodies.
  */
 #include "unit/base/http_fixture.h"
 
@@ -67,7 +67,7 @@ static void stop(void)
 	api_router_free(router);
 }
 
-/* One request on a connection of its own; all that came is in `b`. */
+/* Sends one request on a new connection. Returns the whole response, which is stored in `b`. */
 static const char *ask(struct buf *b, const char *line, const char *rest)
 {
 	auto_free char *text =
@@ -219,7 +219,7 @@ static void errors(void **state)
 	assert_int_equal(api_error_status(-EINPROGRESS), 503);
 }
 
-/* "{name:.*}" is "{name}" to the API's own description. */
+/* Rewrites "{name:.*}" as "{name}", the form that the API specification uses. */
 static void plain_pattern(const char *pattern, char *ret, size_t room)
 {
 	const char *star = strstr(pattern, ":.*}");

@@ -1,6 +1,7 @@
 /*
- * A server and its clients in one thread: while a client waits for bytes, the loop turns. Handlers
- * are plain functions that a test sets.
+ * Test fixture: an HTTP server and its clients in one thread.
+ *
+ * The event loop runs whenever a client waits for data. Each test supplies its own request handler.
  */
 #pragma once
 
@@ -30,7 +31,7 @@ struct fix {
 	void (*handler)(struct http_req *req);
 	char path[64];
 	bool closed;
-	/* for the handlers of a test */
+	/* State that the test's handlers record. */
 	struct http_req *req;
 	struct http_stream *stream;
 	struct http_hijack *hijack;
@@ -76,7 +77,9 @@ static inline void fix_closed(void *data)
 	F.closed = true;
 }
 
-/* Turns the loop until `fd` is readable (or, -1, until something happened); false at the deadline.
+/*
+ * Runs the event loop, then waits briefly for it or for `events` on `fd` (-1 for none). Returns
+ * false once the deadline has passed.
  */
 static inline bool fix_turn(int fd, short events, int64_t deadline_ms)
 {
@@ -85,10 +88,10 @@ static inline bool fix_turn(int fd, short events, int64_t deadline_ms)
 	int64_t left = deadline_ms - (int64_t)clock_mono_ms();
 	int timeout;
 
-	/* Twice: what a callback has begun to watch is in the loop's epoll set only then. */
+	/* Run twice: a watcher that a callback starts joins the epoll set in the next iteration. */
 	uv_run(&F.loop, UV_RUN_NOWAIT);
 	uv_run(&F.loop, UV_RUN_NOWAIT);
-	/* The caller looks again soon: what it waits for may have come with this very turn. */
+	/* Keep the wait short, since the caller's condition may have just become true. */
 	timeout = uv_backend_timeout(&F.loop);
 	if (left <= 0)
 		return false;
@@ -106,7 +109,7 @@ static inline bool fix_turn(int fd, short events, int64_t deadline_ms)
 				fail_msg("waited too long for " #cond); \
 	} while (0)
 
-/* Lets the loop do what it can do now, for things that must not happen. */
+/* Runs the event loop for `ms`. Use it before checking that something did not happen. */
 static inline void fix_settle(int ms)
 {
 	int64_t end = (int64_t)clock_mono_ms() + ms;
@@ -155,7 +158,7 @@ static inline int cl_open_tcp(void)
 	return fd;
 }
 
-/* Sends what it can until the deadline; the bytes sent. */
+/* Sends as much as possible within `ms`. Returns the number of bytes sent. */
 static inline size_t cl_send_some(int fd, const void *p, size_t len, int ms)
 {
 	int64_t end = (int64_t)clock_mono_ms() + ms;
@@ -179,7 +182,7 @@ static inline void cl_send(int fd, const char *text)
 	assert_int_equal(cl_send_some(fd, text, strlen(text), WAIT_MS), strlen(text));
 }
 
-/* Reads and drops what is there, or lets the loop turn. */
+/* Discards available input, or runs the event loop if there is none. */
 static inline void cl_read_some(int fd)
 {
 	char room[65536];
@@ -188,7 +191,10 @@ static inline void cl_read_some(int fd)
 		assert_true(fix_turn(fd, POLLIN, (int64_t)clock_mono_ms() + WAIT_MS));
 }
 
-/* Reads until `text` has come (NULL: until end of file). False when it never comes. */
+/*
+ * Reads into `b` until it contains `text`, or until EOF if `text` is NULL. Returns false if that
+ * does not happen in time.
+ */
 static inline bool cl_read_until(int fd, struct buf *b, const char *text)
 {
 	int64_t end = (int64_t)clock_mono_ms() + WAIT_MS;

@@ -1,5 +1,8 @@
 /*
- * Nodes on one loop that speak real TLS over 127.0.0.1, and what they saw. For test_stream*.c.
+ * Test fixture for streams.
+ *
+ * Two nodes share one event loop and connect with real TLS over 127.0.0.1. The fixture records
+ * every callback.
  */
 #pragma once
 
@@ -14,7 +17,7 @@
 
 #define RIG_TURN_MS TEST_DEADLINE_MS
 
-/* One end of a stream and all that happened to it. */
+/* One end of a stream, with a record of its callbacks. */
 struct end {
 	struct stream *s;
 	struct rig *rig;
@@ -37,10 +40,10 @@ struct rig {
 	struct stream_listener *listener;
 	struct end at_server[512]; /* accepted streams, in order */
 	size_t accepted;
-	int refuse;                                      /* what the authoriser says */
-	void (*on_accept)(struct rig *r, struct end *e); /* before it lets in */
+	int refuse;                                      /* error that rig_accept() returns, or 0 */
+	void (*on_accept)(struct rig *r, struct end *e); /* called before the stream is accepted */
 	void (*end_recv)(struct end *e, const struct frame_view *f);
-	size_t refused; /* of the hub's callback */
+	size_t refused; /* calls of the hub's `refused` callback */
 	struct err refused_why;
 	bool timed_out;
 	int hubs_closed;
@@ -144,7 +147,7 @@ static inline void rig_guard(uv_timer_t *timer)
 		.refused = rig_refused, .data = (r) \
 	}
 
-/* A manager that listens (`server`) and a second node (`client`) with the role. */
+/* Creates a listening manager (`server`) and a second node (`client`) with the given role. */
 static inline struct rig *rig_make(enum cert_role client_role, const struct stream_hub_conf *conf)
 {
 	struct rig *r = xcalloc(1, sizeof *r);
@@ -175,7 +178,7 @@ static inline void rig_hub_closed(void *data)
 	((struct rig *)data)->hubs_closed++;
 }
 
-/* For main(): the pool's threads leave nothing of OpenSSL's behind. */
+/* Runs the tests, then joins the thread pool so that OpenSSL frees its per-thread state. */
 #define RIG_RUN(tests)                          \
 	({                                      \
 		int failed_ = RUN_TESTS(tests); \
@@ -183,7 +186,7 @@ static inline void rig_hub_closed(void *data)
 		failed_;                        \
 	})
 
-/* Closes all; whatever is left open on the loop then is a leak. */
+/* Closes both hubs and frees the fixture. Fails if a handle is left open on the loop. */
 static inline void rig_done(struct rig *r)
 {
 	stream_hub_close(r->client, rig_hub_closed, r);
@@ -212,7 +215,7 @@ static inline void rig_dial(struct rig *r, struct end *e, const struct stream_ta
 	assert_ok(stream_connect(r->client, t, &end_ops, e, &e->s, &why), &why);
 }
 
-/* Dials and waits until both ends are open. */
+/* Dials and waits until both ends are open. Returns the server's end. */
 static inline struct end *rig_pair(struct rig *r, struct end *e, enum stream_purpose purpose)
 {
 	struct stream_target t = rig_target(r, purpose);

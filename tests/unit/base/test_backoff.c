@@ -1,5 +1,5 @@
 /*
- * base/stream/backoff.h: doubles to its bound, never below half of it, and starts over.
+ * Tests of base/stream/backoff.h: doubling up to the limit, jitter and reset.
  */
 #include "unit/test.h"
 

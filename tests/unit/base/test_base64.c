@@ -1,5 +1,5 @@
 /*
- * Base64: RFC 4648's own examples, both alphabets, and what is none.
+ * Tests of base64: the RFC 4648 test vectors, both alphabets and invalid input.
  */
 #include "base/text/base64.h"
 

@@ -1,5 +1,5 @@
 /*
- * base/buf.h: the bound holds, and one failed add is remembered.
+ * Tests of base/buf.h: the size limit, sticky errors and removing data.
  */
 #include "unit/test.h"
 

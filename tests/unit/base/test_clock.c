@@ -1,5 +1,5 @@
 /*
- * base/clock.h: times as the Engine API reads and writes them.
+ * Tests of base/clock.h: times and durations in the Engine API's formats.
  */
 #include "unit/test.h"
 
@@ -25,7 +25,7 @@ static void formats_as_go_does(void **state)
 	assert_string_equal(text, "1969-12-31T23:59:59.999999999Z");
 }
 
-/* libc counts days too: around each turn of a month, leap years and centuries among them. */
+/* Compares every day from 1700 to 2262 with libc, which covers the leap year rules. */
 static void dates_are_those_of_libc(void **state)
 {
 	char text[TIME_TEXT_MAX], want[64];

@@ -1,5 +1,7 @@
 /*
- * base/db/db.h: migrations, transactions that survive SIGKILL, a full disk, a damaged file, the
+ * Tests of base/db/db.h.
+ *
+ * They cover migrations, transactions under SIGKILL, a full disk, corrupt files and the statement
  * cache.
  */
 #include "unit/test.h"
@@ -84,7 +86,7 @@ static void opens_privately_and_migrates_step_by_step(void **state)
 	assert_int_equal(number(db, "PRAGMA user_version"), 3);
 	assert_int_equal(number(db, "SELECT n FROM sums"), 7);
 	db_close(db);
-	db = open_ok(&p); /* nothing to do any more */
+	db = open_ok(&p); /* no migrations are left */
 	db_close(db);
 }
 
@@ -151,7 +153,10 @@ static void a_transaction_left_is_rolled_back(void **state)
 	db_close(db);
 }
 
-/* Writes rows and their sum in one transaction each, telling the count after each commit. */
+/*
+ * Adds a row and increments the count in one transaction, repeatedly. Writes the count to `tell`
+ * after each commit.
+ */
 static void write_forever(const char *path, int tell)
 {
 	struct err e = ERR_INIT;
@@ -199,7 +204,7 @@ static void survives_kill_in_the_middle_of_transactions(void **state)
 			;
 		close(ends[0]);
 		db = open_ok(&p);
-		/* What was acknowledged is there; at most the one in flight was committed too. */
+		/* All acknowledged commits survive, and possibly the one in flight. */
 		assert_in_range(number(db, "SELECT n FROM sums"), told, told + 1);
 		assert_int_equal(number(db, "SELECT count(*) - (SELECT n FROM sums) FROM pairs"),
 				 0);
@@ -269,13 +274,13 @@ static void a_damaged_file_is_named(void **state)
 	db_close(db);
 	memset(noise, 0xa5, sizeof noise);
 	fd = open(p.path, O_WRONLY | O_CLOEXEC);
-	assert_int_equal(pwrite(fd, noise, sizeof noise, 4096), sizeof noise); /* a page of it */
+	assert_int_equal(pwrite(fd, noise, sizeof noise, 4096), sizeof noise); /* second page */
 	assert_int_equal(ftruncate(fd, 4096 * 40), 0);
 	db = NULL;
 	assert_int_equal(db_open(p.path, &options, &db, &e), -EUCLEAN);
 	assert_non_null(strstr(e.msg, p.path));
 	assert_non_null(strstr(e.msg, "move it"));
-	assert_int_equal(pwrite(fd, noise, sizeof noise, 0), sizeof noise); /* its header */
+	assert_int_equal(pwrite(fd, noise, sizeof noise, 0), sizeof noise); /* header */
 	assert_int_equal(db_open(p.path, &options, &db, &e), -EUCLEAN);
 	assert_null(db);
 	close(fd);
@@ -327,7 +332,7 @@ static void more_statements_than_the_cache_holds(void **state)
 	place_init(&p);
 	db = open_ok(&p);
 	for (int round = 0; round < 3; round++) {
-		for (int i = 0; i < 200; i++) { /* all at once, then one after the other */
+		for (int i = 0; i < 200; i++) { /* round 0 holds all statements at once */
 			snprintf(sql, sizeof sql, "SELECT %d", i);
 			assert_ok(db_prepare(db, sql, &held[i], &e), &e);
 			assert_int_equal(db_step(held[i], &e), DB_ROW);
@@ -391,7 +396,7 @@ static void checkpoints_empty_the_log(void **state)
 	db_close(db);
 }
 
-/* Takes all room that is left, as a container does that writes without end. */
+/* Uses up the remaining disk space, like a container that never stops writing. */
 static void take_the_rest(const struct place *p)
 {
 	static const char zeros[4096];
@@ -404,7 +409,7 @@ static void take_the_rest(const struct place *p)
 	assert_int_equal(errno, ENOSPC);
 }
 
-/* As makers do it. How many there are in the end. */
+/* Adds documents while db_room() allows it, as real callers do. Returns the new total. */
 static int add_while_there_is_room(struct db *db, int from)
 {
 	struct err e = ERR_INIT;
@@ -433,12 +438,12 @@ static void change_and_remove_all(struct db *db, const struct place *p, int firs
 		take_the_rest(p);
 		assert_ok(db_doc_delete(db, "things", id, &e), &e);
 		take_the_rest(p);
-		if (db_checkpoint_due(db)) /* only where checkpoints are the owner's */
+		if (db_checkpoint_due(db)) /* only with manual checkpoints */
 			assert_ok(db_checkpoint(p->path, &e), &e);
 	}
 }
 
-/* On a disk on which somebody else takes each free byte at once, whatever the reserve is for. */
+/* The reserve must suffice even if another process takes every freed byte at once. */
 static void all_can_be_removed_from_a_full_disk(void **state)
 {
 	auto_place p;
@@ -460,7 +465,7 @@ static void all_can_be_removed_from_a_full_disk(void **state)
 	n = add_while_there_is_room(db, 1000);
 	change_and_remove_all(db, &p, 0, n / 2);
 	db_close(db);
-	/* The log was not emptied: its blocks were free at no moment. */
+	/* Closing must not truncate the WAL, or another process could take its blocks. */
 	wal = xasprintf("%s-wal", p.path);
 	assert_int_equal(stat(wal, &st), 0);
 	assert_true(st.st_size > 0);

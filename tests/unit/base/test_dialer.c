@@ -1,5 +1,5 @@
 /*
- * base/stream/dialer.h: one stream is kept, lost and had again, until the dialer is closed.
+ * Tests of base/stream/dialer.h: it reconnects with backoff until it is closed.
  */
 #include "unit/base/stream_rig.h"
 
@@ -75,7 +75,7 @@ static void peer_start(struct rig *r, struct peer *p)
 static void peer_close(struct peer *p)
 {
 	dialer_close(&p->d, peer_done);
-	dialer_close(&p->d, NULL); /* changes nothing */
+	dialer_close(&p->d, NULL); /* closing is idempotent */
 	RIG_UNTIL(p->r, p->done == 1);
 }
 
@@ -111,7 +111,7 @@ static void waits_longer_each_time(void **state)
 	assert_string_equal(p.why.msg, "node node2 has been removed");
 	assert_in_range(p.wait_ms, 400, 800);
 	r->refuse = 0;
-	dialer_kick(&p.d); /* at once, and from the beginning */
+	dialer_kick(&p.d); /* dials at once and resets the backoff */
 	RIG_UNTIL(r, p.opened == 1);
 	dialer_kick(&p.d); /* an open stream is left alone */
 	assert_non_null(dialer_stream(&p.d));
@@ -133,10 +133,10 @@ static void a_kick_leaves_an_old_address(void **state)
 	assert_int_equal(p.why.code, -ENOENT);
 	assert_in_range(p.wait_ms, 10, 20);
 	p.nowhere = 0;
-	p.address = "127.0.0.1:1"; /* nobody there */
+	p.address = "127.0.0.1:1"; /* nothing listens there */
 	RIG_UNTIL(r, p.lost == 7);
 	assert_int_equal(p.why.code, -ECONNREFUSED);
-	RIG_UNTIL(r, p.d.stream); /* being dialled once more */
+	RIG_UNTIL(r, p.d.stream); /* the next attempt has begun */
 	p.address = stream_listener_address(r->listener);
 	dialer_kick(&p.d);
 	RIG_UNTIL(r, p.opened == 1);
@@ -161,7 +161,7 @@ static void closing_from_inside_callbacks(void **state)
 	peer_start(r, &b);
 	RIG_UNTIL(r, b.done == 1);
 	assert_int_equal(b.lost, 1);
-	peer_start(r, &c); /* and before anything has happened */
+	peer_start(r, &c); /* close it before its first attempt */
 	peer_close(&c);
 	assert_int_equal(c.lost + c.opened, 0);
 	rig_done(r);

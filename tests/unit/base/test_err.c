@@ -1,5 +1,5 @@
 /*
- * base/err.h: what the sentences are made of, and that the longest ones are cut, never overrun.
+ * Tests of base/err.h: how messages are composed, and truncation of long ones.
  */
 #include "unit/test.h"
 
@@ -31,7 +31,7 @@ static void without_a_place_the_code_remains(void **state)
 	assert_int_equal(err_wrap(NULL, "x"), -EIO);
 }
 
-/* Every length of prefix and reason up to both being longer than the whole. */
+/* Combines prefix and reason lengths from zero to beyond the buffer's size. */
 static void long_sentences_are_cut(void **state)
 {
 	static const int lens[] = {0, 1, 2, 100, 506, 507, 508, 509, 510, 511, 512, 513, 600};

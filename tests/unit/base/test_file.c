@@ -1,6 +1,8 @@
 /*
- * base/file.h: whole files under their bounds, replaced at once, and folders removed however deep,
- * without following links or crossing into other file systems.
+ * Tests of base/file.h.
+ *
+ * They cover size limits, atomic replacement, locks, and removing directory trees of any depth
+ * without following symlinks or crossing mount points.
  */
 #include "unit/test.h"
 
@@ -63,7 +65,7 @@ static void files_are_replaced_whole_and_read_up_to_a_bound(void **state)
 	assert_int_equal(st.st_nlink, 2);
 }
 
-/* A chain of folders, far longer than a path may be. */
+/* Creates `depth` nested directories. The full path may be far longer than PATH_MAX. */
 static void make_deep(const struct place *p, const char *name, int depth)
 {
 	int at = p->fd;
@@ -95,8 +97,8 @@ static void folders_of_any_depth_go(void **state)
 	make_deep(&p, "a", 3000);
 	assert_ok(dir_remove(p.fd, "a", &e), &e);
 	assert_int_equal(faccessat(p.fd, "a", F_OK, 0), -1);
-	assert_ok(dir_remove(p.fd, "a", &e), &e); /* not there: fine */
-	make_deep(&p, "b", 500);                  /* goes with the place */
+	assert_ok(dir_remove(p.fd, "a", &e), &e); /* a missing directory is not an error */
+	make_deep(&p, "b", 500);                  /* removed by place_done() */
 }
 
 static void links_are_removed_not_followed(void **state)
@@ -144,7 +146,7 @@ static void other_file_systems_are_left_alone(void **state)
 	assert_int_equal(status, 0);
 }
 
-/* As a process does that a killed daemon was just starting: it has the lock until it executes. */
+/* A child of a killed daemon holds the daemon's lock until it calls execve(). */
 static void a_lock_is_waited_for(void **state)
 {
 	struct place p;
@@ -166,7 +168,7 @@ static void a_lock_is_waited_for(void **state)
 		struct pollfd none = {.fd = ends[0]};
 
 		close(ends[1]);
-		/* The parent has let go of it by then. */
+		/* Exit only after the parent has closed its own descriptor of the lock. */
 		_exit(read(ends[0], &c, 1) == 1 && poll(&none, 1, 100) == 1 ? 0 : 1);
 	}
 	close(ends[0]);

@@ -1,5 +1,5 @@
 /*
- * base/frame.h: however the bytes are cut, the frames come out whole, and bounds hold.
+ * Tests of base/frame.h: reassembly of frames from arbitrarily split input, and size limits.
  */
 #include "unit/test.h"
 
@@ -49,7 +49,7 @@ static void any_cut_gives_the_same_frames(void **state)
 		frame_reader_init(&r, LIMIT_FRAME);
 		for (size_t at = 0; at < wire.len; at += step) {
 			size_t n = MIN_OF(step, wire.len - at);
-			/* a copy of its own, so that a sanitizer sees any use after its time */
+			/* Use a fresh copy, so that a sanitizer detects any use after free. */
 			auto_free char *piece = xmemdup(wire.p + at, n);
 
 			frame_reader_give(&r, piece, n);
@@ -133,7 +133,7 @@ static void bounds(void **state)
 	frame_reader_init(&r, 100);
 	frame_reader_give(&r, header, sizeof header);
 	assert_int_equal(frame_reader_next(&r, &v), 0);
-	assert_true(r.part.cap < 200); /* a promise of bytes is not believed */
+	assert_true(r.part.cap < 200); /* the announced length is not preallocated */
 	frame_reader_done(&r);
 	le16_put(header + 6, 1);
 	frame_reader_init(&r, 100);

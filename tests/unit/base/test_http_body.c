@@ -1,11 +1,13 @@
 /*
- * base/http/http_server.h: bodies, collected and streamed, with their bounds; the refusals in
- * between.
+ * Tests of request bodies in base/http/http_server.h.
+ *
+ * They cover buffered and streamed bodies, size limits, and responses that are sent before the body
+ * has been read.
  */
 #include "unit/base/http_fixture.h"
 #include "unit/memory_scan.h"
 
-static const char secret[] = "ydob-a-ni-si-taht-drow-a"; /* backwards, as memory_has() wants it */
+static const char secret[] = "ydob-a-ni-si-taht-drow-a"; /* reversed, for memory_has() */
 
 static void echo_ready(struct http_req *req, struct buf *body, const struct err *e, void *data)
 {
@@ -67,7 +69,7 @@ static void collected_to_its_bound(void **state)
 	cl_expect(fd, &b, "yz");
 	close(fd);
 	buf_reset(&b);
-	/* One more byte: refused, and the connection goes on after the rest was swallowed. */
+	/* One byte too many: the server rejects and drains the body, and keeps the connection. */
 	fd = cl_open();
 	cl_send(fd, "POST /a HTTP/1.1\r\nHost: x\r\nContent-Length: 100001\r\n\r\n");
 	assert_int_equal(cl_send_some(fd, big, 100001, WAIT_MS), 100001);
@@ -78,7 +80,7 @@ static void collected_to_its_bound(void **state)
 	cl_send(fd, "POST /a HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\nok");
 	cl_expect(fd, &b, "\r\n\r\nok");
 	close(fd);
-	/* Far too much: answered in the middle, then closed. */
+	/* Far too large: the server responds mid-body and closes the connection. */
 	buf_reset(&b);
 	fd = cl_open();
 	cl_send(fd, "POST /a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1E8480\r\n");
@@ -115,18 +117,18 @@ static void refused_before_the_body(void **state)
 
 	fix_start(refuse, 0, 0, 0);
 	fd = cl_open();
-	/* A small rest is swallowed, and the connection goes on. */
+	/* A small body is drained, and the connection stays open. */
 	cl_send(fd, "POST /a HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello");
 	cl_expect(fd, &b, "\r\n\r\nno");
 	buf_reset(&b);
-	/* Who waits for "100 Continue" gets the answer instead. */
+	/* A client that expects "100 Continue" gets the final response instead. */
 	cl_send(fd,
 		"POST /a HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n");
 	assert_true(cl_read_until(fd, &b, NULL));
 	assert_non_null(strstr(b.p, "HTTP/1.1 409 "));
 	assert_null(strstr(b.p, "100 Continue"));
 	close(fd);
-	/* A huge one is not read. */
+	/* A huge body is not drained; the connection is closed. */
 	buf_reset(&b);
 	fd = cl_open();
 	cl_send(fd, "POST /a HTTP/1.1\r\nHost: x\r\nContent-Length: 99999999999\r\n\r\nxxxxxxx");
@@ -175,7 +177,7 @@ static void streamed_with_backpressure(void **state)
 	F.take_max = 100000;
 	fd = cl_open();
 	cl_send(fd, "POST /a HTTP/1.1\r\nHost: x\r\nContent-Length: 8388608\r\n\r\n");
-	/* The handler takes no more: the client cannot send all. */
+	/* Once the handler stops reading, backpressure blocks the client. */
 	sent = cl_send_some(fd, big, TOTAL, 100);
 	assert_true(sent < TOTAL / 2);
 	assert_int_equal(received, 100000);
@@ -186,7 +188,7 @@ static void streamed_with_backpressure(void **state)
 	cl_expect(fd, &b, "\r\n\r\nwhole");
 	assert_int_equal(received, TOTAL);
 
-	/* The client leaves while it is held back. */
+	/* The client disconnects while it is blocked. */
 	F.take_max = 10;
 	F.gone = 0;
 	cl_send(fd, "POST /a HTTP/1.1\r\nHost: x\r\nContent-Length: 8388608\r\n\r\n");
@@ -197,7 +199,7 @@ static void streamed_with_backpressure(void **state)
 	assert_int_equal(F.code, -ECONNRESET);
 	assert_int_equal(F.gone, 1);
 
-	/* And in the middle of sending. */
+	/* The client disconnects in the middle of a chunk. */
 	F.take_max = SIZE_MAX;
 	F.code = 0;
 	fd = cl_open();
@@ -258,7 +260,7 @@ static void body_asked_for_later(void **state)
 	fix_wait(F.req);
 	http_req_read_body(F.req, 100, echo_ready, NULL);
 	cl_expect(fd, &b, "\r\n\r\nhello");
-	/* Without a body, and after the client has gone. */
+	/* Read late from a request without a body, then from a client that has disconnected. */
 	F.req = NULL;
 	buf_reset(&b);
 	cl_send(fd, "GET /a HTTP/1.1\r\nHost: x\r\n\r\n");
@@ -288,7 +290,7 @@ static void take_secret(struct http_req *req)
 	http_req_read_body(req, 100000, ok_ready, NULL);
 }
 
-/* Bodies have secrets. On a connection that stays open for more, nothing is kept of one. */
+/* Bodies can contain secrets, so a keep-alive connection must not leave one in memory. */
 static void a_body_leaves_nothing(void **state)
 {
 	auto_buf b = BUF_INIT(1 << 20);

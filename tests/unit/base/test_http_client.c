@@ -1,6 +1,8 @@
 /*
- * base/http/http_client.h against a server in another thread: answers, streams, refusals, hijacks,
- * and what is said when no daemon is there.
+ * Tests of base/http/http_client.h against a server on another thread.
+ *
+ * They cover responses, streaming, rejected uploads, hijacked connections and the errors when no
+ * daemon is running.
  */
 #include "unit/base/http_fixture.h"
 
@@ -142,9 +144,9 @@ static void calls_and_answers(void **state)
 		assert_int_equal(a.status, 201);
 		http_answer_done(&a);
 	}
-	/* All on one connection. */
+	/* All requests reused one connection. */
 	assert_int_equal(http_server_clients(F.server), 1);
-	/* An answer at its bound, and past it. */
+	/* A response exactly at the size limit, then one byte over it. */
 	get.answer_max = 23;
 	assert_ok(http_client_call(c, &get, &a, &e), &e);
 	http_answer_done(&a);
@@ -195,7 +197,7 @@ static void streams_both_ways(void **state)
 	assert_string_equal(buf_text(&got), "20971520");
 	assert_int_equal(a.body.len, 0);
 	http_answer_done(&a);
-	/* Refused in the middle: the daemon's words arrive, not a broken pipe. */
+	/* A rejected upload returns the server's response, not EPIPE. */
 	load.path = "/refuse";
 	left = 50u << 20;
 	assert_ok(http_client_call(c, &load, &a, &e), &e);
@@ -256,7 +258,7 @@ static void hijacks(void **state)
 	stop(c);
 }
 
-/* What another program might answer, sent a byte at a time; then the connection ends. */
+/* Responses of other servers. Each is sent one byte at a time, then the connection is closed. */
 static const struct {
 	const char *answer;
 	int rc;
@@ -310,7 +312,7 @@ static void others_are_understood_or_refused(void **state)
 	pthread_create(&other, NULL, teller, &listener);
 	assert_ok(http_client_new(url, &c, &e), &e);
 	for (size_t i = 0; i < ARRAY_LEN(told); i++) {
-		/* Each connection has ended behind its answer: the next call makes a new one. */
+		/* The server closes after each response, so every call reconnects. */
 		assert_int_equal(http_client_call(c, &get, &a, &e), told[i].rc);
 		if (told[i].rc == 0) {
 			assert_string_equal(buf_text(&a.body), told[i].body);

@@ -1,6 +1,8 @@
 /*
- * base/http/http_server.h: connections that leave HTTP, with and without upgrade; both halves
- * closed one by one, early bytes, bounds.
+ * Tests of hijacked connections in base/http/http_server.h.
+ *
+ * They cover hijacking with and without an Upgrade header, half-close in each direction, data that
+ * arrives with the request, and queue limits.
  */
 #include "unit/base/http_fixture.h"
 
@@ -82,7 +84,7 @@ static void run_half_closes(int fd, const char *request, const char *first_line)
 	assert_string_equal(F.got.p, "early");
 	cl_send(fd, "more");
 	fix_wait(F.got.len == 9);
-	/* The client's half closes, ours goes on. */
+	/* After the client half-closes, the server can still write. */
 	shutdown(fd, SHUT_WR);
 	fix_wait(F.eofs == 1);
 	buf_reset(&b);
@@ -148,7 +150,7 @@ static void after_other_requests_and_a_wait(void **state)
 		assert_memory_equal(b.p + b.len - 10, "\r\n\r\nanswer", 10);
 		close(fd);
 	}
-	/* The client leaves before the handler takes over. */
+	/* The client disconnects before the handler hijacks the connection. */
 	for (size_t i = 0; i < 2; i++) {
 		auto_free char *text = xasprintf("POST /a HTTP/1.1\r\nHost: x\r\n%s\r\n", kinds[i]);
 		int fd = cl_open();
@@ -165,8 +167,7 @@ static void after_other_requests_and_a_wait(void **state)
 		http_reply_hijack(F.req, "text/plain", &cb);
 		if (i == 1) {
 			close(fd);
-			/* Too late to see it before: it is lost after it was opened, or never
-			 * opened. */
+			/* This races with the hijack, which may fail, or open and then end. */
 			fix_wait(F.opened_null == 1 || F.lost == 1 || F.eofs == 1);
 			if (F.hijack)
 				http_hijack_close(F.hijack);
@@ -178,7 +179,7 @@ static void after_other_requests_and_a_wait(void **state)
 	fix_stop();
 }
 
-/* A client that still sends when all is said gets the proper end, and not a reset. */
+/* Closing with unread input must give the client EOF, not a reset. */
 static void input_that_is_left_spoils_no_end(void **state)
 {
 	auto_free char *big = xcalloc(1, 1 << 20);
@@ -238,7 +239,7 @@ static void queue_is_bounded_and_pause_holds(void **state)
 	assert_int_equal(F.got.len, 0);
 	http_hijack_pause(F.hijack, false);
 	fix_wait(F.got.len > 65536);
-	/* The client goes away altogether. */
+	/* The client half-closes, then disconnects. */
 	shutdown(fd, SHUT_WR);
 	fix_wait(F.eofs == 1);
 	close(fd);
@@ -256,7 +257,7 @@ static void gone_after_half_close(void **state)
 	cl_send(fd, POST UPGRADE "\r\nhello");
 	fix_wait(F.hijack);
 	close(fd);
-	/* Nobody writes: the kernel tells all the same. */
+	/* The hangup is detected without any write. */
 	fix_wait(F.lost == 1);
 	fix_stop();
 }
@@ -276,7 +277,7 @@ static void stop_tells_them(void **state)
 	close(fd);
 }
 
-/* Whether its owner was done with it or not: what waits gives way to the word on it. */
+/* On shutdown the notice replaces the queued output, even if the owner has already closed. */
 static void who_is_slow_hears_of_a_stop(void **state)
 {
 	auto_free char *big = xcalloc(1, 65536);

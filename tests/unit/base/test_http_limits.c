@@ -1,5 +1,7 @@
 /*
- * base/http/http_server.h at its bounds: headers, bodies, sockets, connections, time, garbage.
+ * Tests of the limits of base/http/http_server.h.
+ *
+ * They cover headers, query arguments, bodies, sockets, connections, timeouts and garbage input.
  */
 #include "unit/base/http_fixture.h"
 
@@ -84,7 +86,7 @@ static void connections_are_bounded_and_idle_ones_make_room(void **state)
 	buf_reset(&b);
 	cl_expect(fds[8], &b, "ok");
 	assert_int_equal(http_server_clients(F.server), 8);
-	/* The one that was idle for longest has made room. */
+	/* The connection that was idle longest has been evicted. */
 	buf_reset(&b);
 	assert_true(cl_read_until(fds[0], &b, NULL));
 	assert_int_equal(b.len, 0);
@@ -117,7 +119,7 @@ static void busy_connections_are_not_thrown_out(void **state)
 	assert_int_equal(held_count, 4);
 	rep(held[1], 200, "ok");
 	cl_expect(fds[1], &b, "ok");
-	/* Now that one is idle, the fifth comes in. */
+	/* One connection is now idle, so the fifth is accepted. */
 	fix_wait(held_count == 5);
 	for (int i = 0; i < 5; i++)
 		if (i != 1)
@@ -138,7 +140,7 @@ static void slow_requests_are_cut(void **state)
 	idle = cl_open();
 	cl_send(fd, "GET /a HTTP/1.1\r\n");
 	end = (int64_t)clock_mono_ms() + WAIT_MS;
-	/* A byte now and then resets the library's timeout, not ours. */
+	/* Trickling bytes resets libmicrohttpd's timeout, but not the header deadline. */
 	while (send(fd, "X", 1, MSG_NOSIGNAL) == 1) {
 		assert_true((int64_t)clock_mono_ms() < end);
 		fix_settle(50);
@@ -188,7 +190,7 @@ static void read_all(struct http_req *req)
 	http_req_read_body(req, (size_t)LIMIT_HTTP_BODIES, body_read, NULL);
 }
 
-/* A connection whose body of `len` bytes is announced, and sent but for its last `missing`. */
+/* Announces a body of `len` bytes and sends all but the last `missing`. Returns the socket. */
 static int post(size_t len, size_t missing)
 {
 	auto_free char *bytes = xcalloc(1, len), *head = NULL;
@@ -210,7 +212,7 @@ static void assert_answer(int fd, const char *status)
 	close(fd);
 }
 
-/* All bodies together: what one has not given back yet another cannot have. */
+/* All buffered bodies share one memory budget. */
 static void bodies_are_bounded_together(void **state)
 {
 	enum { LEFT = 1000 };
@@ -224,7 +226,7 @@ static void bodies_are_bounded_together(void **state)
 	assert_answer(big, " 200 ");
 	fix_wait(F.server->collected == 0);
 	assert_answer(post(LEFT + 1, 0), " 200 ");
-	/* One that goes away gives its own back. */
+	/* A client that disconnects releases its share. */
 	big = post(LIMIT_HTTP_BODIES, LEFT);
 	fix_wait(F.server->collected == LIMIT_HTTP_BODIES - LEFT);
 	close(big);
@@ -266,8 +268,8 @@ static void sockets_are_bounded(void **state)
 	assert_non_null(strstr(e.msg, "more than 32 sockets"));
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	assert_int_equal(http_server_listen_fd(F.server, fd, &e), -E2BIG);
-	assert_int_equal(fcntl(fd, F_GETFD), -1); /* it was the server's to close */
-	/* The last of them works as the first. */
+	assert_int_equal(fcntl(fd, F_GETFD), -1); /* the server closed it despite the error */
+	/* The last socket within the limit still works. */
 	fd = cl_open_tcp();
 	cl_send(fd, "GET /a HTTP/1.1\r\nHost: x\r\n\r\n");
 	cl_expect(fd, &b, "ok");

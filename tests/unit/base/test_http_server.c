@@ -1,6 +1,8 @@
 /*
- * base/http/http_server.h: answers at once, later, in pieces; clients that go away; many at once;
- * the end.
+ * Tests of base/http/http_server.h.
+ *
+ * They cover immediate, deferred and streamed responses, clients that disconnect, many concurrent
+ * clients, listening sockets and shutdown.
  */
 #include "unit/base/http_fixture.h"
 
@@ -101,7 +103,7 @@ static void later_and_gone(void **state)
 	assert_int_equal(F.done, 1);
 	assert_int_equal(F.gone, 0);
 
-	/* Twice on one connection, then the client leaves while it waits. */
+	/* A second request on the same connection. The client disconnects while it waits. */
 	F.req = NULL;
 	cl_send(fd, "GET /b HTTP/1.1\r\nHost: x\r\n\r\n");
 	fix_wait(F.req);
@@ -122,7 +124,7 @@ static int pull_number(void *data, struct buf *out)
 	int *n = data;
 
 	(*n)++;
-	/* An empty piece is not an end. */
+	/* An empty piece must not end the response. */
 	if (*n % 3 == 0)
 		return 1;
 	buf_addf(out, "piece %d;", *n);
@@ -146,7 +148,7 @@ static void pull(struct http_req *req)
 	http_reply_pull(req, 200, "text/plain", &p);
 }
 
-/* One object that cannot be cut, such as a service with a long environment. */
+/* Renders one object that cannot be split, such as a service with a large environment. */
 static int pull_big(void *data, struct buf *out)
 {
 	for (int i = 0; i < 1000; i++)
@@ -199,7 +201,7 @@ static void pull_in_turns(struct http_req *req)
 	http_reply_pull(req, 200, "text/plain", &p);
 }
 
-/* However fast the client is: raft's heartbeats are on the same loop. */
+/* A fast client must not monopolise the event loop, which also sends Raft heartbeats. */
 static void others_have_their_turn_between_pieces(void **state)
 {
 	auto_buf b = BUF_INIT(4 << 20);
@@ -227,13 +229,13 @@ static void pulled_as_the_client_takes_it(void **state)
 	fd = cl_open();
 	cl_send(fd, "GET /a HTTP/1.1\r\nHost: x\r\n\r\n");
 	fix_settle(50);
-	/* The client takes nothing: only what fits into the socket was rendered. */
+	/* The client has not read yet, so only what fits in the socket buffer was rendered. */
 	assert_true(pieces > 0 && pieces < 90);
 	cl_expect(fd, &b, "\r\n0\r\n\r\n");
 	assert_int_equal(pieces, 100);
 	assert_non_null(memmem(b.p, b.len, "piece 100;", 10));
 	assert_int_equal(F.done, 1);
-	/* HTTP/1.0 has no chunks: the end of the connection is the end. */
+	/* HTTP/1.0 has no chunked encoding, so closing the connection ends the body. */
 	buf_reset(&b);
 	close(fd);
 	fd = cl_open();
@@ -242,7 +244,7 @@ static void pulled_as_the_client_takes_it(void **state)
 	assert_non_null(memmem(b.p, b.len, "piece 100;", 10));
 	assert_null(memmem(b.p, b.len, "chunked", 7));
 	close(fd);
-	/* A client that leaves in the middle. */
+	/* The client disconnects mid-response. */
 	fd = cl_open();
 	cl_send(fd, "GET /a HTTP/1.1\r\nHost: x\r\n\r\n");
 	fix_settle(20);
@@ -276,11 +278,11 @@ static void pushed_with_a_bound(void **state)
 	fix_start(push, 0, 0, 0);
 	fd = cl_open();
 	cl_send(fd, "GET /a HTTP/1.1\r\nHost: x\r\n\r\n");
-	/* Headers at once, before anything was written. */
+	/* The headers are sent before the first write. */
 	cl_expect(fd, &b, "\r\n\r\n");
 	assert_int_equal(http_stream_write(F.stream, "hello", 5), 0);
 	cl_expect(fd, &b, "hello");
-	/* A client that does not read: the queue fills and refuses, nothing grows. */
+	/* If the client does not read, the queue fills up and rejects writes instead of growing. */
 	do {
 		fix_settle(2);
 		rc = http_stream_write(F.stream, block, sizeof(block));
@@ -298,7 +300,7 @@ static void pushed_with_a_bound(void **state)
 	cl_expect(fd, &b, "\r\n0\r\n\r\n");
 	fix_wait(F.done == 1);
 	assert_int_equal(F.gone, 0);
-	/* The connection goes on. */
+	/* The connection can be reused. */
 	buf_reset(&b);
 	F.stream = NULL;
 	cl_send(fd, "GET /b HTTP/1.1\r\nHost: x\r\n\r\n");
@@ -370,7 +372,7 @@ static void a_thousand_at_once(void **state)
 	fix_stop();
 }
 
-/* Returns the server's socket of the TCP connection that `client` belongs to. */
+/* Returns the server's socket for the TCP connection of `client`, or -1. */
 static int server_socket(int client)
 {
 	struct sockaddr_in own = {0};
@@ -388,7 +390,7 @@ static int server_socket(int client)
 	return -1;
 }
 
-/* Lets the server write, then checks that the kernel holds nothing back, as it does when corked. */
+/* Lets the server write, then checks that the kernel has sent it all. A corked socket would not. */
 static void assert_nothing_unsent(int client)
 {
 	int unsent = -1;
@@ -426,7 +428,7 @@ static void tcp_and_headers_at_once(void **state)
 	fix_stop();
 }
 
-/* What a killed daemon was just starting has its socket still, for a moment. */
+/* A child of a killed daemon keeps the listening socket open for a moment. */
 static void a_dead_daemons_socket_is_waited_for(void **state)
 {
 	struct sockaddr_un addr = {.sun_family = AF_UNIX};
@@ -447,7 +449,7 @@ static void a_dead_daemons_socket_is_waited_for(void **state)
 		struct pollfd other = {.fd = ends[0], .events = POLLIN};
 
 		close(ends[1]);
-		_exit(poll(&other, 1, 300)); /* the pipe ends when the parent fails */
+		_exit(poll(&other, 1, 300)); /* returns early if the parent dies */
 	}
 	close(ends[0]);
 	close(fd);
@@ -480,7 +482,7 @@ static void sockets_are_refused_with_reasons(void **state)
 	assert_int_equal(http_server_listen(F.server, "ftp://x", NULL, &e), -EINVAL);
 	assert_int_equal(http_server_listen(F.server, "fd://", NULL, &e), -ENOENT);
 	assert_int_equal(http_server_listen_fd(F.server, dup(0), &e), -EINVAL);
-	/* A socket file that nobody serves any more is replaced. */
+	/* A stale socket file is replaced. */
 	snprintf(url, sizeof(url), "unix://%s.dead", F.path);
 	{
 		struct sockaddr_un a = {.sun_family = AF_UNIX};
@@ -535,7 +537,7 @@ static void stop_does_not_wait_for_ever(void **state)
 	fix_stop_in(20);
 	assert_int_equal(F.gone, 1);
 	assert_true(cl_read_until(fd, &b, NULL));
-	/* The handler answers when it is ready, and nothing is left over. */
+	/* The handler may still reply after the shutdown, which frees the request. */
 	rep(F.req, 200, "too late");
 	assert_int_equal(F.done, 1);
 	close(fd);

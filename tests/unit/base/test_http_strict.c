@@ -1,6 +1,7 @@
 /*
- * base/http/http_server.h and RFC 9112: requests whose end or whose host nobody can tell, and
- * bodies of which only half comes.
+ * Tests of base/http/http_server.h against RFC 9112.
+ *
+ * They cover requests with ambiguous framing or an invalid Host header, and truncated bodies.
  */
 #include "unit/base/http_fixture.h"
 
@@ -17,7 +18,7 @@ static void collect(struct http_req *req)
 	http_req_read_body(req, 1000, ready, NULL);
 }
 
-/* Sends it all, then nothing any more, and reads to the end. */
+/* Sends `text` and reads the response's headers. With `shut`, half-closes and reads to EOF. */
 static void ask(const char *text, bool shut, struct buf *ret)
 {
 	int fd = cl_open();
@@ -72,7 +73,7 @@ static void heads_are_judged(void **state)
 
 		ask(cases[i].head, false, &b);
 		(void)snprintf(want, sizeof want, " %d ", cases[i].status);
-		/* Newer versions of libmicrohttpd refuse these themselves, with another status. */
+		/* Newer versions of libmicrohttpd reject these themselves, with 400. */
 		if (cases[i].status == 501 &&
 		    strstr(buf_text(&b), "<title>Unsupported Transfer-Enc"))
 			(void)snprintf(want, sizeof want, " 400 ");
@@ -85,7 +86,7 @@ static void heads_are_judged(void **state)
 	fix_stop();
 }
 
-/* The end of a request that is refused must not be read as another one. */
+/* Request smuggling: data after a rejected request must not be parsed as a new request. */
 static void what_follows_is_not_a_request(void **state)
 {
 	auto_buf b = BUF_INIT(1 << 20);
@@ -132,7 +133,7 @@ static void half_a_body_is_answered(void **state)
 		assert_non_null(strstr(buf_text(&b), "HTTP/1.1 400 "));
 		assert_non_null(strstr(buf_text(&b), "ended too early"));
 	}
-	/* One whose client stays and says nothing. */
+	/* The client stalls mid-body without disconnecting. */
 	fd = cl_open();
 	cl_send(fd, halves[0]);
 	buf_reset(&b);
@@ -161,7 +162,7 @@ static void stream(struct http_req *req)
 	http_req_stream_body(req, sip, NULL);
 }
 
-/* A body of 3000 letters, in one piece or in chunks, whole or not. */
+/* Builds a request with 3000 letters as its body, which is unfinished unless `whole` is set. */
 static void letters(struct buf *text, bool chunked, bool whole)
 {
 	buf_addf(text, "POST /a HTTP/1.1\r\nHost: x\r\n");
@@ -192,7 +193,7 @@ static void sip_all(void)
 		assert_int_equal(F.got.p[i], 'a' + i % 26);
 }
 
-/* A handler that takes little at a time gets all that a client has sent that sends no more. */
+/* A slow handler still receives everything that the client sent before it half-closed. */
 static void slow_handlers_lose_nothing(void **state)
 {
 	auto_buf b = BUF_INIT(1 << 20), text = BUF_INIT(1 << 20);

@@ -1,5 +1,5 @@
 /*
- * base/log.h: a line is one line, quoted, and no longer than its bound, whatever is put into it.
+ * Tests of base/log.h: each entry is one quoted line of limited length, whatever it contains.
  */
 #include "unit/test.h"
 
@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-/* What one line of that many `c` looks like on standard error. */
+/* Logs `n` copies of `c` and captures standard error in `ret`. Returns the captured length. */
 static size_t logged(char c, size_t n, char *ret, size_t size)
 {
 	auto_free char *text = xmalloc(n + 1);
@@ -49,12 +49,15 @@ static void a_line_is_bounded(void **state)
 		assert_in_range(n, LIMIT_LOG_LINE, LIMIT_LOG_LINE + 128);
 		assert_memory_equal(line + n - 2, "\"\n", 2);
 		assert_ptr_equal(memchr(line, '\n', n), line + n - 1);
-		/* The quote at its end ends it: what is before is whole. */
+		/*
+		 * Truncation must not split an escape sequence, which would escape the closing
+		 * quote.
+		 */
 		for (size_t at = n - 3; line[at] == '\\'; at--)
 			escapes++;
 		assert_int_equal(escapes % 2, 0);
 	}
-	/* As long as fits, nothing is lost. */
+	/* A message that just fits is not truncated. */
 	n = logged('#', LIMIT_LOG_LINE - 1, line, sizeof line);
 	for (size_t i = 0; i < n; i++)
 		kept += line[i] == '#';
@@ -86,7 +89,7 @@ static void lost_lines_are_counted(void **state)
 	n = pread(fd, text, sizeof text - 1, 0);
 	assert_true(n > 8192);
 	text[n] = '\0';
-	/* Three whole ones, the beginning of the fourth, and five that were lost with it. */
+	/* Three lines are complete and the fourth is cut off. Five count as lost, including it. */
 	assert_non_null(strstr(text, "\"003 000"));
 	assert_null(strstr(text, "short"));
 	assert_non_null(strstr(text, "0\ntime="));
@@ -99,7 +102,7 @@ static void lost_lines_are_counted(void **state)
 	assert_int_equal(rmdir(dir), 0);
 }
 
-/* So a decision may be told in detail, at no cost while nobody reads it. */
+/* Arguments of disabled levels are not evaluated, so detailed debug logging is free. */
 static void a_line_that_is_dropped_costs_nothing(void **state)
 {
 	enum log_level before = log_get_level();

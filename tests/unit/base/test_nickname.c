@@ -1,5 +1,5 @@
 /*
- * base/text/nickname.h: two words, never one that is taken, a number when words run out.
+ * Tests of base/text/nickname.h: names are two words, plus a number if the words are taken.
  */
 #include "unit/test.h"
 
@@ -14,7 +14,7 @@ static bool nothing_is(const char *name, void *arg)
 	return false;
 }
 
-/* All without a number are. */
+/* Reports every name without a trailing digit as taken. */
 static bool words_are(const char *name, void *arg)
 {
 	++*(int *)arg;

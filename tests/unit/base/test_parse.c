@@ -1,5 +1,5 @@
 /*
- * base/parse.h: booleans, sizes and port ranges.
+ * Tests of base/parse.h: booleans, sizes and port ranges.
  */
 #include "unit/test.h"
 

@@ -1,6 +1,8 @@
 /*
- * Users' expressions: what docker's daemon knows fits, what it does not know does not, and nothing
- * takes long.
+ * Tests of base/text/pattern.h.
+ *
+ * Go's regular expression syntax is accepted, as in Docker's daemon. Other engines' extensions are
+ * rejected, and no pattern runs for long.
  */
 #include "base/text/pattern.h"
 
@@ -40,7 +42,7 @@ static void test_expressions(void **state)
 			fail_msg("%s in %s", cases[i].pattern, cases[i].text);
 }
 
-/* Each of these takes seconds, or gigabytes, where there is no bound. */
+/* Without limits, each of these patterns takes seconds or gigabytes. */
 static void test_nothing_takes_long(void **state)
 {
 	static const char *const hard[] = {

@@ -1,6 +1,8 @@
 /*
- * base/crypt/seal.h: a box opens only as it was sealed, nonces never repeat, the key's file is
- * guarded.
+ * Tests of base/crypt/seal.h.
+ *
+ * Tampered records fail to decrypt, nonces never repeat, and unsafe or malformed key files are
+ * rejected.
  */
 #include "unit/test.h"
 
@@ -19,7 +21,7 @@
 
 struct pair {
 	struct seal_key *key;
-	struct sealer *a, *b; /* two of one key: before and after a restart */
+	struct sealer *a, *b; /* they share the key, as before and after a restart */
 };
 
 static struct pair pair_make(void)
@@ -49,7 +51,7 @@ static void every_length_opens_again(void **state)
 		assert_int_equal(seal_record(p.a, "ad", 2, plain, n, box), 0);
 		assert_int_equal(seal_open(p.b, "ad", 2, box, n + SEAL_OVERHEAD, back), 0);
 		assert_memory_equal(back, plain, n);
-		/* and in place */
+		/* Decrypt in place too. */
 		assert_int_equal(seal_open(p.b, "ad", 2, box, n + SEAL_OVERHEAD, box + SEAL_HEADER),
 				 0);
 		assert_memory_equal(box + SEAL_HEADER, plain, n);
@@ -88,11 +90,11 @@ static void nonces_never_repeat(void **state)
 
 	assert_int_equal(seal_record(p.a, NULL, 0, NULL, 0, one), 0);
 	assert_int_equal(seal_record(p.a, NULL, 0, NULL, 0, two), 0);
-	assert_memory_equal(one, two, 16);              /* the same salt ... */
-	assert_memory_not_equal(one + 16, two + 16, 8); /* ... another counter */
+	assert_memory_equal(one, two, 16);              /* same salt */
+	assert_memory_not_equal(one + 16, two + 16, 8); /* different counter */
 	assert_int_equal(seal_record(p.b, NULL, 0, NULL, 0, two), 0);
 	assert_memory_equal(one + 16, two + 16, 8);
-	assert_memory_not_equal(one + 4, two + 4, 12); /* another sealer has another salt */
+	assert_memory_not_equal(one + 4, two + 4, 12); /* each sealer has its own salt */
 	assert_memory_not_equal(one + 24, two + 24, 16);
 	assert_int_equal(seal_record(p.a, NULL, 0, NULL, (2u << 30), one), -EMSGSIZE);
 	pair_done(&p);
@@ -119,7 +121,7 @@ static void place_done(struct place *p)
 	assert_int_equal(dir_remove(AT_FDCWD, p->path, NULL), 0);
 }
 
-/* Does what `a` sealed open with `b`? */
+/* Returns true if a record encrypted with `a` decrypts with `b`. */
 static bool same_key(struct seal_key *a, struct seal_key *b)
 {
 	struct sealer *sa, *sb;
@@ -152,7 +154,7 @@ static void the_file_keeps_the_key(void **state)
 	assert_ok(seal_key_load(at.fd, "key", NULL, &back, &e), &e);
 	assert_true(same_key(key, back));
 	seal_key_unref(back);
-	/* autolock on: the same key, wrapped */
+	/* With an unlock key (autolock), the same key is stored encrypted. */
 	assert_ok(seal_key_store(key, at.fd, "key", unlock, &e), &e);
 	assert_int_equal(file_read_at(at.fd, "key", &text), 0);
 	assert_non_null(strstr(buf_text(&text), " sealed "));
@@ -173,7 +175,7 @@ static void a_doubtful_file_is_refused(void **state)
 		/* one digit too many */
 		"shoal-data-key 1 plain "
 		"00000000000000000000000000000000000000000000000000000000000000000\n",
-		/* cut before its newline */
+		/* no final newline */
 		"shoal-data-key 1 plain "
 		"0000000000000000000000000000000000000000000000000000000000000000"};
 	struct place at = place_make();
@@ -201,7 +203,7 @@ static void secrets(void **state)
 	for (int i = 0; i < 40; i++)
 		assert_int_equal(p[i], 0);
 	secret_free(p, 40);
-	large = secret_new(4 << 20); /* more than is locked: ordinary memory */
+	large = secret_new(4 << 20); /* a large allocation works too */
 	large[(4 << 20) - 1] = 1;
 	secret_free(large, 4 << 20);
 	secret_free(NULL, 5);

@@ -1,7 +1,9 @@
 /*
- * base/crypt/secret_memory.h: pieces keep apart, are zeroed, locked and given back; what cannot be
- * locked is given all the same and told of. And what carries secrets leaves nothing behind:
- * buffers, frames, JSON.
+ * Tests of base/crypt/secret_memory.h.
+ *
+ * Allocations do not overlap, and are zeroed, locked and released. If locking fails, the allocation
+ * still succeeds and the failure is reported. Buffers, frames and the JSON parser leave no copy of
+ * a secret in memory.
  */
 #include "unit/test.h"
 
@@ -24,7 +26,7 @@
 #define PIECES 200
 #define ROUNDS 20000
 
-/* Backwards: "what-nobody-may-ever-see", and the same in base64. */
+/* "what-nobody-may-ever-see" and its base64 form, reversed so that memory_has() skips them. */
 static const char text[] = "ees-reve-yam-ydobon-tahw";
 static const char coded[] = "lV2ctIXZ2VWL5FWbtkHZvJ2bu1Cdhh2d";
 
@@ -69,7 +71,10 @@ static void pieces_keep_apart_and_come_zeroed(void **state)
 	secret_free(NULL, 5);
 }
 
-/* A number of kB of the mapping that `p` lies in, or whether one of its flags is set. */
+/*
+ * Returns the field `key` of the mapping that contains `p`, in kB. If `flag` is set, returns
+ * whether that field contains it instead. Returns -1 if the field is missing.
+ */
 static long mapping_says(const void *p, const char *key, const char *flag)
 {
 	FILE *smaps = fopen("/proc/self/smaps", "re");
@@ -94,7 +99,7 @@ static long mapping_says(const void *p, const char *key, const char *flag)
 	return ret;
 }
 
-/* To AddressSanitizer mlock() does nothing and has worked. */
+/* Under AddressSanitizer, mlock() succeeds without locking anything. */
 static bool locking_works(void)
 {
 	void *p = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -153,7 +158,7 @@ static void raise_limit(void)
 	assert_int_equal(setrlimit(RLIMIT_MEMLOCK, &limit), 0);
 }
 
-/* In a process of its own: what it does to itself cannot be undone. */
+/* Runs in a child process, because dropping capabilities cannot be undone. */
 static int with_a_low_limit(void)
 {
 	enum { MUCH = 1 << 20 };
@@ -163,20 +168,20 @@ static int with_a_low_limit(void)
 	secret_unlocked_report(tell);
 	small = secret_new(100);
 	if (told || secret_loose())
-		return 1; /* that much was permitted */
+		return 1; /* this allocation is within the limit */
 	p = secret_new(MUCH);
 	memset(p, 1, MUCH);
 	if (!secret_owns(p) || told != 1 || secret_loose() < MUCH / 2 || secret_loose() > MUCH)
 		return 2;
 	secret_free(secret_new(MUCH), MUCH);
 	if (told != 1)
-		return 3; /* once is enough */
+		return 3; /* the failure is reported only once */
 	raise_limit();
 	secret_free(secret_new(1), 1);
 	if (secret_loose())
-		return 4; /* now all of it is locked */
+		return 4; /* everything must be locked now */
 	lower_limit(256 << 10);
-	/* Addresses alone: as long as they cannot be locked, nothing of them is memory. */
+	/* Exhaust the arena. This costs only address space, since the pages cannot be locked. */
 	(void)secret_new((size_t)LIMIT_SECRET_MEMORY - (2 << 20));
 	beyond = secret_new(MUCH);
 	if (secret_owns(beyond) || secret_loose() < LIMIT_SECRET_MEMORY - (4u << 20))
@@ -209,14 +214,14 @@ static void a_secret_buffer_leaves_nothing(void **state)
 
 	add_backwards(&b, text);
 	assert_int_equal(memory_has(text), 1);
-	assert_int_equal(buf_reserve(&b, 50000), 0); /* it moves */
+	assert_int_equal(buf_reserve(&b, 50000), 0); /* reallocates */
 	assert_int_equal(memory_has(text), 1);
 	buf_cut(&b, 3);
 	assert_int_equal(memory_has(text + 1), 0);
 	add_backwards(&b, text);
 	buf_shift(&b, 10);
 	buf_reset(&b);
-	assert_true(all_are((uint8_t *)b.p, 3 + strlen(text), 0)); /* all that was ever in it */
+	assert_true(all_are((uint8_t *)b.p, 3 + strlen(text), 0)); /* all bytes ever used */
 	add_backwards(&b, text);
 	buf_done(&b);
 	assert_int_equal(memory_has(text), 0);
@@ -307,7 +312,7 @@ static void frames_leave_nothing(void **state)
 		f = frame_take(0x100, &b);
 		frame_reader_give(&r, f->header, FRAME_HEADER);
 		assert_int_equal(frame_reader_next(&r, &view), 0);
-		frame_reader_give(&r, f->payload, f->len); /* in two parts, so it keeps it */
+		frame_reader_give(&r, f->payload, f->len); /* split, so the reader copies it */
 		assert_int_equal(frame_reader_next(&r, &view), 1);
 		assert_int_equal(memory_has(text), 2);
 		assert_int_equal(frame_reader_next(&r, &view), 0);

@@ -1,5 +1,5 @@
 /*
- * base/signal.h: every name that users have for a signal, and what is none.
+ * Tests of base/signal.h: signal names, aliases and numbers, and invalid input.
  */
 #include "unit/test.h"
 
@@ -77,7 +77,7 @@ static void what_is_none(void **state)
 	}
 }
 
-/* Whatever libc has a name for is known by it. */
+/* Every signal name that libc knows must parse. */
 static void as_libc_has_them(void **state)
 {
 	int number;

@@ -1,6 +1,8 @@
 /*
- * base/stream/stream.h between two nodes that get on: frames, bounds, slow readers, all ways to
- * close. Who is refused, and why, is in test_stream_refusal.c.
+ * Tests of base/stream/stream.h between two well-behaved nodes.
+ *
+ * They cover frames, limits, slow readers and every way to close a stream. test_stream_refusal.c
+ * covers rejected peers.
  */
 #include "unit/base/stream_rig.h"
 
@@ -63,7 +65,7 @@ static void every_size_arrives_whole(void **state)
 
 		for (uint32_t i = 0; i < f->len; i++)
 			f->payload[i] = (uint8_t)(i * 7 + f->type);
-		/* one frame, two streams */
+		/* Both streams share one frame. */
 		assert_int_equal(stream_send(a.s, f), 0);
 		assert_int_equal(stream_send(b->s, f), 0);
 	}
@@ -84,7 +86,7 @@ static void the_queue_has_a_bound_and_drains(void **state)
 
 	memset(f->payload, 0, f->len);
 	stream_pause(b->s);
-	/* What the kernel takes for a peer that reads nothing comes before the bound. */
+	/* The peer is paused. Fill the kernel's buffers, and then the queue. */
 	while (still < 50) {
 		size_t before = sent;
 
@@ -104,7 +106,7 @@ static void the_queue_has_a_bound_and_drains(void **state)
 	assert_int_equal(a.drained, 1);
 	assert_true(stream_writable(a.s));
 	assert_int_equal(stream_queued(a.s), 0);
-	/* Tiny frames count too: a queue of nothing but headers has an end. */
+	/* Empty frames count towards the limit too. */
 	stream_pause(b->s);
 	sent = 0;
 	do {
@@ -183,7 +185,7 @@ static void what_is_queued_arrives_before_goodbye(void **state)
 	rig_done(r);
 }
 
-/* Waits until the silence has ended three times. Returns the longest silence that was seen. */
+/* Waits for three keepalive replies. Returns the longest silence seen, in milliseconds. */
 static uint32_t wait_for_keepalives(struct rig *r, const struct stream *s)
 {
 	uint64_t end = clock_mono_ms() + TEST_DEADLINE_MS;
@@ -203,7 +205,7 @@ static uint32_t wait_for_keepalives(struct rig *r, const struct stream *s)
 	return longest;
 }
 
-/* Its kernel answers each second, though neither side says a word. */
+/* The peer's kernel answers a TCP keepalive every second, even if neither side sends data. */
 static void a_host_that_is_there_is_not_silent(void **state)
 {
 	struct rig *r = rig_make(CERT_ROLE_WORKER, NULL);
@@ -245,7 +247,7 @@ static void an_abort_is_a_reset(void **state)
 	struct rig *r = rig_make(CERT_ROLE_MANAGER, NULL);
 	struct end a = {0}, *b = rig_pair(r, &a, STREAM_DATA);
 
-	stream_abort(a.s); /* what the kernel does for a process that was killed */
+	stream_abort(a.s); /* as the kernel does for a killed process */
 	stream_abort(a.s);
 	stream_close(a.s, -EIO, "too late");
 	assert_int_equal(a.closed, 0);
@@ -295,7 +297,7 @@ static void closing_from_inside_callbacks(void **state)
 	for (int i = 0; i < 100; i++)
 		(void)stream_send_copy(b.s, 1, "x", 1);
 	RIG_UNTIL(r, b.closed && other->closed);
-	assert_int_equal(other->frames, 1); /* nothing but `closed` after stream_close() */
+	assert_int_equal(other->frames, 1); /* only `closed` may follow stream_close() */
 
 	other = rig_pair(r, &c, STREAM_DATA);
 	other->on_recv = abort_on_frame;
@@ -339,7 +341,7 @@ static void closing_does_not_wait_for_a_peer_that_reads_nothing(void **state)
 	RIG_UNTIL(r, a.closed);
 	assert_true(uv_now(&r->loop) - began >= LIMIT_LINGER_MS - 100);
 	check_latency("stream_linger", uv_now(&r->loop) - began, LIMIT_LINGER_MS + 2000);
-	assert_int_equal(b->closed, 0); /* it has not looked */
+	assert_int_equal(b->closed, 0); /* it is paused and has not noticed */
 	stream_resume(b->s);
 	RIG_UNTIL(r, b->closed);
 	assert_int_equal(b->why.code, -ECONNRESET);
@@ -369,14 +371,14 @@ static void streams_have_a_bound(void **state)
 	struct stream_target t = rig_target(r, STREAM_DATA);
 	struct end a = {0}, b = {0};
 
-	r->server->accepted += LIMIT_STREAMS - 1; /* as if so many were there */
+	r->server->accepted += LIMIT_STREAMS - 1; /* simulate other open streams */
 	(void)rig_pair(r, &a, STREAM_DATA);
 	rig_dial(r, &b, &t);
 	RIG_UNTIL(r, r->listener->waiting);
 	for (int turn = 0; turn < 20; turn++)
 		(void)uv_run(&r->loop, UV_RUN_NOWAIT);
 	assert_int_equal(r->accepted, 1);
-	stream_close(a.s, 0, NULL); /* one goes, the next comes */
+	stream_close(a.s, 0, NULL); /* frees a slot for the waiting stream */
 	RIG_UNTIL(r, b.opened || b.closed);
 	assert_int_equal(b.opened, 1);
 	r->server->accepted -= LIMIT_STREAMS - 1;
@@ -402,7 +404,7 @@ static void dropped_while_dialling(void **state)
 	struct stream_target t = rig_target(r, STREAM_DATA);
 	struct end all[40] = {0};
 
-	/* at every stage that a dial goes through */
+	/* Close or abort a stream at every stage of dialling. */
 	for (size_t i = 0; i < ARRAY_LEN(all); i++) {
 		rig_dial(r, &all[i], &t);
 		for (size_t turn = 0; turn < i / 2 && !all[i].opened; turn++)
@@ -435,7 +437,7 @@ static void a_removed_nodes_streams_end_at_once(void **state)
 	auto_frame *f = frame_new(1, LIMIT_FRAME);
 	int n = 0;
 
-	/* A new identity is for new streams; the open ones go on. */
+	/* A new identity applies only to new streams. Open ones are unaffected. */
 	stream_hub_set_identity(r->client, id);
 	tls_identity_unref(id);
 	at_c = rig_pair(r, &c, STREAM_SESSION);
@@ -445,11 +447,11 @@ static void a_removed_nodes_streams_end_at_once(void **state)
 	stream_hub_each(r->server, NULL, count_stream, &n);
 	assert_int_equal(n, 5);
 	memset(f->payload, 1, f->len);
-	for (int i = 0; i < 7; i++) /* waits to be sent: dropped */
+	for (int i = 0; i < 7; i++) /* queued frames are dropped */
 		assert_int_equal(stream_send(at_a->s, f), 0);
 	assert_int_equal(stream_hub_close_node(r->server, "node2", -EACCES, "node2 was removed"),
 			 2);
-	assert_int_equal(stream_hub_count(r->server), 3); /* until their sockets are gone */
+	assert_int_equal(stream_hub_count(r->server), 3); /* counted until the sockets close */
 	RIG_UNTIL(r, a.closed && b.closed && at_a->closed && at_b->closed);
 	assert_int_equal(a.frames, 0);
 	assert_int_equal(a.why.code, -EACCES);
@@ -468,7 +470,7 @@ static void a_frame_half_sent_is_finished_before_goodbye(void **state)
 
 	memset(f->payload, 1, f->len);
 	stream_pause(a.s);
-	while (still < 50) { /* until the kernel takes no more and a frame is under way */
+	while (still < 50) { /* fill the kernel's buffers, so that a frame is partly sent */
 		still++;
 		while (stream_send(b->s, f) == 0)
 			still = 0;
@@ -505,14 +507,14 @@ static void one_turn_is_one_record(void **state)
 
 	for (int i = 0; i < 100; i++)
 		assert_int_equal(stream_send_copy(a.s, 1, "12345678", 8), 0);
-	/* Nothing leaves before the turn ends; then all of it goes in one piece. */
+	/* Frames are queued until the loop iteration ends, and then sent as one TLS record. */
 	assert_int_equal(stream_queued(a.s), bytes + 100 * 64);
 	RIG_UNTIL(r, b->frames == 100);
-	assert_in_range(r->client->out.len, bytes, bytes + 50); /* the last that was encrypted */
+	assert_in_range(r->client->out.len, bytes, bytes + 50); /* the last encrypted record */
 	rig_done(r);
 }
 
-/* Sent from inside a callback and pushed there: it is gone before the callback returns. */
+/* Echoes the frame. stream_push() must send it before the callback returns. */
 static void answer_and_push(struct end *e, const struct frame_view *f)
 {
 	assert_int_equal(stream_send_copy(e->s, 1, f->payload, f->len), 0);

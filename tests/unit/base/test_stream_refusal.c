@@ -1,6 +1,8 @@
 /*
- * base/stream/stream.h against those who may not come in: each is refused, told why where it speaks
- * TLS, and costs little.
+ * Tests of how base/stream/stream.h rejects peers.
+ *
+ * Each unauthorised or misbehaving peer is rejected, learns the reason if it speaks TLS, and uses
+ * few resources.
  */
 #include "unit/base/stream_rig.h"
 
@@ -19,7 +21,7 @@ static int64_t clock_moved(void)
 	return clock_wall_ns() + clock_ahead_ns;
 }
 
-/* Dials and expects to be refused; says with which error. */
+/* Dials, checks that the stream is rejected, and returns the error. */
 static struct err refused_dial(struct rig *r, const struct stream_target *t)
 {
 	struct end a = {0};
@@ -93,9 +95,9 @@ static void another_root_is_another_world(void **state)
 
 	pki_init(&other);
 	client_identity(r, &other, &what);
-	why = refused_dial(r, &t); /* the client does not believe the server */
+	why = refused_dial(r, &t); /* the client does not trust the server */
 	assert_int_equal(why.code, -EKEYREJECTED);
-	/* One that believes the server, and is not believed: an identity of the other root. */
+	/* Now the client trusts the server, but its own certificate is from the other root. */
 	assert_int_equal(pkey_new(&key, NULL), 0);
 	assert_int_equal(csr_new(key, &pem, NULL), 0);
 	assert_int_equal(csr_read(pem.p, pem.len, &csr, NULL), 0);
@@ -124,21 +126,21 @@ static void certificates_have_their_time(void **state)
 	clock_ahead_ns = 0;
 	what.life_ns = CERT_NODE_MIN_NS;
 	client_identity(r, &r->pki, &what);
-	/* the client's has ended, not the server's */
+	/* Only the client's certificate has expired. */
 	clock_ahead_ns = CERT_NODE_MIN_NS + NS_PER_SEC;
 	why = refused_dial(r, &t);
 	assert_int_equal(why.code, -EKEYEXPIRED);
 	assert_int_equal(r->refused_why.code, -EKEYEXPIRED);
 	assert_non_null(strstr(r->refused_why.msg, "node2"));
-	clock_ahead_ns = CERT_NODE_NS + NS_PER_SEC; /* the server's has ended as well */
+	clock_ahead_ns = CERT_NODE_NS + NS_PER_SEC; /* now the server's has expired too */
 	why = refused_dial(r, &t);
 	assert_int_equal(why.code, -EKEYEXPIRED);
 	assert_non_null(strstr(why.msg, "manager1"));
 	clock_ahead_ns = 0;
-	what.now_ns = clock_wall_ns() + 2 * CERT_BACKDATE_NS; /* begins in an hour */
+	what.now_ns = clock_wall_ns() + 2 * CERT_BACKDATE_NS; /* valid an hour from now */
 	client_identity(r, &r->pki, &what);
 	why = refused_dial(r, &t);
-	assert_int_equal(why.code, -EKEYREJECTED); /* the alert says no more, the server does */
+	assert_int_equal(why.code, -EKEYREJECTED); /* only the server knows the details */
 	assert_int_equal(r->refused_why.code, -EKEYREJECTED);
 	assert_non_null(strstr(r->refused_why.msg, "clocks"));
 	rig_done(r);
@@ -153,7 +155,7 @@ static void open_streams_end_with_their_certificate(void **state)
 	int64_t end_ns;
 
 	clock_ahead_ns = 0;
-	at_b = rig_pair(r, &b, STREAM_SESSION); /* holds for 90 days */
+	at_b = rig_pair(r, &b, STREAM_SESSION); /* valid for 90 days */
 	what.life_ns = CERT_NODE_MIN_NS;
 	client_identity(r, &r->pki, &what);
 	end_ns = cert_info(tls_identity_cert(r->client->identity))->not_after_ns;
@@ -189,14 +191,16 @@ static void names_must_fit(void **state)
 	what = request("averylongnameofanodethatisnoid", CERT_ROLE_WORKER);
 	client_identity(r, &r->pki, &what);
 	assert_int_equal(refused_dial(r, &t).code, -EKEYREJECTED);
-	/* A worker that listens is believed by nobody: its certificate is not a server's. */
+	/*
+	 * Clients reject a listening worker, because its certificate is not a server certificate.
+	 */
 	worker = pki_node(&r->pki, "worker1", CERT_ROLE_WORKER);
 	stream_hub_set_identity(r->server, worker);
 	tls_identity_unref(worker);
 	what = request("node2", CERT_ROLE_WORKER);
 	client_identity(r, &r->pki, &what);
 	assert_int_equal(refused_dial(r, &t).code, -EKEYREJECTED);
-	/* Without an identity nothing is served, nor dialled. */
+	/* A hub without an identity neither accepts nor dials. */
 	stream_hub_set_identity(r->server, NULL);
 	assert_int_equal(refused_dial(r, &t).code, -ECONNRESET);
 	stream_hub_set_identity(r->client, NULL);
@@ -206,7 +210,7 @@ static void names_must_fit(void **state)
 	rig_done(r);
 }
 
-/* Dials with a hello that is changed before it leaves. */
+/* Dials with `value` patched into the hello at offset `at`. Returns the error. */
 static struct err refused_hello(struct rig *r, const struct stream_target *t, size_t at,
 				uint16_t value)
 {
@@ -226,17 +230,17 @@ static void hellos_are_checked(void **state)
 	struct end a = {0};
 	struct err why;
 
-	why = refused_hello(r, &t, 4, STREAM_VERSION_MAX + 1); /* speaks only newer ones */
+	why = refused_hello(r, &t, 4, STREAM_VERSION_MAX + 1); /* only newer versions */
 	assert_int_equal(why.code, -EPROTO);
 	assert_non_null(strstr(why.msg, "no common protocol version"));
-	assert_int_equal(refused_hello(r, &t, 6, 0).code, -EPROTO); /* only older ones */
+	assert_int_equal(refused_hello(r, &t, 6, 0).code, -EPROTO); /* only older versions */
 	why = refused_hello(r, &t, 8, STREAM_IMAGE + 1);
 	assert_int_equal(why.code, -EPROTO);
 	assert_non_null(strstr(why.msg, "unknown purpose"));
 	assert_int_equal(refused_hello(r, &t, 8, 0).code, -EPROTO);
-	assert_int_equal(refused_hello(r, &t, 0, 0).code, -EPROTO); /* magic */
+	assert_int_equal(refused_hello(r, &t, 0, 0).code, -EPROTO); /* bad magic */
 	assert_int_equal(r->accepted, 0);
-	/* A newer peer that still speaks this version is welcome. */
+	/* A newer peer that still supports this version is accepted. */
 	rig_dial(r, &a, &t);
 	le16_put(a.s->queue.v[a.s->queue.head]->payload + 6, 999);
 	RIG_UNTIL(r, a.opened);
@@ -244,7 +248,7 @@ static void hellos_are_checked(void **state)
 	rig_done(r);
 }
 
-/* Neither said nor believed at more length. */
+/* The reason in a goodbye frame is truncated both when it is written and when it is read. */
 static void reasons_are_bounded(void **state)
 {
 	char text[2 * LIMIT_STREAM_REASON];
@@ -285,7 +289,7 @@ static void tls_12_is_too_old(void **state)
 	rig_done(r);
 }
 
-/* ---- joining ---- */
+/* ---- Joining ---- */
 
 static struct stream_target join_target(struct rig *r)
 {
@@ -326,7 +330,7 @@ static void a_wrong_digest_hears_nothing_of_us(void **state)
 	why = refused_dial(r, &t);
 	assert_int_equal(why.code, -EKEYREJECTED);
 	assert_non_null(strstr(why.msg, "join token"));
-	/* The digest of the server's own certificate is no root's. */
+	/* The digest must be the root's, not that of the server's own certificate. */
 	memcpy(digest, cert_info(tls_identity_cert(r->server->identity))->sha256, sizeof digest);
 	assert_int_equal(refused_dial(r, &t).code, -EKEYREJECTED);
 	rig_done(r);
@@ -368,7 +372,7 @@ static void joining_is_bounded(void **state)
 	rig_dial(r, last, &t);
 	RIG_UNTIL(r, last->closed);
 	assert_int_equal(last->why.code, -EAGAIN);
-	/* its frames are small, */
+	/* A join stream accepts only small frames. */
 	memset(f->payload, 0, f->len);
 	memset(fits->payload, 0, fits->len);
 	assert_int_equal(stream_send(all[0].s, fits), 0);
@@ -378,13 +382,13 @@ static void joining_is_bounded(void **state)
 	for (size_t i = 0; i < r->accepted; i++)
 		frames += r->at_server[i].frames;
 	assert_int_equal(frames, 1);
-	/* its life is short (of any but the one that is being closed), */
+	/* It also has a deadline. Check a stream other than the one that is closing. */
 	other = &r->at_server[r->at_server[0].frames > 0 ? 1 : 0];
 	assert_in_range(other->s->deadline_ms - LIMIT_JOIN_MS, began, uv_now(&r->loop));
 	other->s->deadline_ms = uv_now(&r->loop);
 	RIG_UNTIL(r, other->closed);
 	assert_int_equal(other->why.code, -ETIMEDOUT);
-	/* and whoever has gone makes room. */
+	/* Closed streams free their slots. */
 	*last = (struct end){0};
 	rig_dial(r, last, &t);
 	RIG_UNTIL(r, last->opened || last->closed);
@@ -392,7 +396,7 @@ static void joining_is_bounded(void **state)
 	rig_done(r);
 }
 
-/* ---- those who do not even speak TLS ---- */
+/* ---- Peers that never complete a TLS handshake ---- */
 
 struct raw {
 	uv_tcp_t tcp;
@@ -463,7 +467,7 @@ static void plaintext_and_garbage_are_shown_out(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
 		raw_dial(r, &w, texts[i], strlen(texts[i]));
 		RIG_UNTIL(r, w.closed && r->refused == i + 1);
-		assert_true(w.got < 100); /* an alert at most */
+		assert_true(w.got < 100); /* at most a TLS alert */
 		if (r->refused_why.code != -EPROTO)
 			fail_msg("text %zu: %s", i, r->refused_why.msg);
 	}
@@ -471,7 +475,7 @@ static void plaintext_and_garbage_are_shown_out(void **state)
 	rig_done(r);
 }
 
-/* The beginning of a handshake, never finished. */
+/* The start of a ClientHello that is never completed. */
 static const char half_hello[] = "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
 
 static void half_open_handshakes_end_in_time(void **state)
@@ -536,9 +540,9 @@ static void many_shake_hands_at_once(void **state)
 		}
 	}
 	assert_int_equal(opened, MANY);
-	assert_int_equal(most, LIMIT_HANDSHAKES); /* the bound was reached and held */
+	assert_int_equal(most, LIMIT_HANDSHAKES); /* the limit was reached, never exceeded */
 	assert_int_equal(stream_hub_count(r->server), MANY);
-	/* Each holds a key of its own in locked memory: as many as may be there must find room. */
+	/* Each stream keeps a key in locked memory, which must suffice for LIMIT_STREAMS. */
 	assert_in_range(CRYPTO_secure_used(), 1, 2 * 64 * MANY);
 	assert_in_range(locked, 1, LIMIT_KEY_MEMORY / 8);
 	assert_in_range(64 * LIMIT_STREAMS, 1, LIMIT_KEY_MEMORY / 2);
@@ -547,7 +551,7 @@ static void many_shake_hands_at_once(void **state)
 	free(all);
 }
 
-/* ---- those who are in and misbehave ---- */
+/* ---- Authenticated peers that misbehave ---- */
 
 static struct err misbehave(struct rig *r, struct frame *f)
 {

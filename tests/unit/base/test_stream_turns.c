@@ -1,11 +1,13 @@
 /*
- * base/stream/stream.h when frames wait: for the next turn of a loop that has been busy for long,
- * or for an owner that has paused. None may be lost by that, whatever ends meanwhile.
+ * Tests of deferred frames in base/stream/stream.h.
+ *
+ * A frame is deferred if the event-loop iteration has used up its time, or if the stream's owner
+ * has paused. Deferred frames must not be lost when a stream closes in the meantime.
  */
 #include "unit/base/stream_rig.h"
 
 #define FRAMES 20
-#define BUSY_US 6000 /* longer than a turn may be before the others are looked at */
+#define BUSY_US 6000 /* longer than the time allowed for one event-loop iteration */
 
 static void wait_a_turn(struct end *e, const struct frame_view *f)
 {
@@ -58,7 +60,7 @@ static void what_a_paused_owner_has_not_read_comes_before_the_end(void **state)
 	rig_done(r);
 }
 
-static struct end *victim; /* of the frame that is handed out once it had been put off */
+static struct end *victim; /* aborted from the callback of a deferred frame */
 
 static void end_the_next(struct end *e, const struct frame_view *f)
 {
@@ -67,7 +69,9 @@ static void end_the_next(struct end *e, const struct frame_view *f)
 		stream_abort(victim->s);
 }
 
-/* The first stream's second frame ends the second one, while the frames of all three wait. */
+/*
+ * All three streams have deferred frames. The first stream's second frame aborts the second stream.
+ */
 static void a_frame_that_waited_may_end_another_stream(void **state)
 {
 	struct rig *r = rig_make(CERT_ROLE_MANAGER, NULL);

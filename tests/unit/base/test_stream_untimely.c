@@ -1,6 +1,8 @@
 /*
- * base/stream/stream.h and certificates that are not valid now, but of this cluster: who knows the
- * cluster may let them in for a while, and a caller may take a server that it knows.
+ * Tests of base/stream/stream.h with certificates that are expired or not yet valid.
+ *
+ * If the cluster issued such a certificate, the hub's `excuse` callback may admit the peer for a
+ * limited time. A client may likewise accept a server whose node ID it knows.
  */
 #include "unit/base/stream_rig.h"
 #include "base/limits/stream.h"
@@ -60,7 +62,7 @@ static void a_known_node_comes_in_for_a_while(void **state)
 	at_a = rig_pair(r, &a, STREAM_SESSION);
 	assert_int_equal(asked, 1);
 	assert_int_equal(at_a->peer.untimely, -EKEYEXPIRED);
-	assert_int_equal(a.peer.untimely, 0); /* the server's is valid */
+	assert_int_equal(a.peer.untimely, 0); /* the server's certificate is valid */
 	assert_int_equal(a.closed + at_a->closed, 0);
 	rig_done(r);
 }
@@ -71,10 +73,13 @@ static void it_does_not_last(void **state)
 	struct end a = {0}, b = {0}, *at_a;
 
 	verdict = 0;
-	client_identity(r, clock_wall_ns() + DAY_NS, 0); /* by a clock that was ahead */
+	client_identity(r, clock_wall_ns() + DAY_NS, 0); /* issued by a clock that ran ahead */
 	at_a = rig_pair(r, &a, STREAM_SESSION);
 	assert_int_equal(at_a->peer.untimely, -EKEYREJECTED);
-	/* One that ends a moment before has the clock looked at in time. */
+	/*
+	 * Advance the clock to just before the grace period ends. A second stream, whose
+	 * certificate expires slightly earlier, makes the hub check expiry times promptly.
+	 */
 	clock_ahead_ns = LIMIT_UNTIMELY_MS * NS_PER_MS - 2 * NS_PER_SEC;
 	client_identity(r, clock_moved() + NS_PER_SEC - CERT_NODE_MIN_NS, CERT_NODE_MIN_NS);
 	(void)rig_pair(r, &b, STREAM_SESSION);
@@ -112,7 +117,7 @@ static void a_server_that_is_known_will_do(void **state)
 	client_identity(r, clock_moved(), 0);
 	rig_dial(r, &a, &t);
 	RIG_UNTIL(r, a.closed);
-	assert_int_equal(a.why.code, -EKEYEXPIRED); /* the server's has ended */
+	assert_int_equal(a.why.code, -EKEYEXPIRED); /* the server's certificate has expired */
 	t.lenient = true;
 	assert_int_equal(stream_connect(r->client, &t, &end_ops, &b, &b.s, &e), -EINVAL);
 	t.node_id = "manager9";
@@ -123,12 +128,12 @@ static void a_server_that_is_known_will_do(void **state)
 	rig_dial(r, &c, &t);
 	RIG_UNTIL(r, c.opened);
 	assert_int_equal(c.peer.untimely, -EKEYEXPIRED);
-	assert_int_equal(asked, 1); /* about the server: the client's is valid */
+	assert_int_equal(asked, 1); /* only about the server; the client's certificate is valid */
 	verdict = -EACCES;
 	rig_dial(r, &d, &t);
 	RIG_UNTIL(r, d.closed);
 	assert_int_equal(d.opened, 0);
-	assert_int_equal(d.why.code, -EKEYEXPIRED); /* as nobody has refused this node */
+	assert_int_equal(d.why.code, -EKEYEXPIRED); /* EACCES would mean this node was refused */
 	expected = "node2";
 	rig_done(r);
 }

@@ -1,6 +1,7 @@
 /*
- * base/table/table.h: one struct with every kind of field, through JSON, the binary form, copy and
- * equal.
+ * Tests of base/table/table.h.
+ *
+ * One struct with every field type goes through JSON, the binary encoding, copying and comparison.
  */
 #include "unit/test.h"
 
@@ -237,7 +238,9 @@ static void an_empty_struct_takes_no_bytes(void **state)
 	assert_int_equal(out.len, 0);
 }
 
-/* A struct of a later version: the old one must carry what it does not know. */
+/*
+ * A later version of struct leaf. The older table must preserve the fields that it does not know.
+ */
 struct leaf2 {
 	char *name;
 	int64_t weight;
@@ -265,7 +268,7 @@ static void unknown_fields_are_kept(void **state)
 	assert_ok(tlv_read(&leaf_table, out.p, out.len, &old, &e), &e);
 	assert_int_equal(old.weight, 3);
 	old.weight = 4;
-	/* also through copies, and where the known part of an embedded struct is empty */
+	/* They also survive a copy, and an embedded struct whose known fields are all empty. */
 	old.weight = 0;
 	table_copy(&leaf_table, &holder.inner, &old);
 	assert_int_equal(tlv_write(&tree_table, &holder, &second), 0);
@@ -281,7 +284,7 @@ static void unknown_fields_are_kept(void **state)
 	table_done(&tree_table, &holder2);
 }
 
-/* Cut anywhere and changed anywhere: an error or an object, never a crash, nothing leaked. */
+/* Truncated or corrupted input gives an error or an object, and never a crash or a leak. */
 static void damaged_bytes_do_no_harm(void **state)
 {
 	struct tree t = {0};

@@ -1,5 +1,5 @@
 /*
- * base/template/template.h: the placeholder syntax, and the limits of both entry points.
+ * Tests of base/template/template.h: the placeholder syntax, and the limits of both entry points.
  */
 #include "unit/test.h"
 
@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "base/template/template.h"
 
-/* Knows ".A" and every key of ".M", and prints their names. */
+/* Expands ".A" and every key of ".M" to its own name. */
 static int field(const void *arg, const char *name, size_t n, struct buf *ret)
 {
 	if (strcmp(name, ".A") != 0 && strncmp(name, ".M.", 3) != 0)

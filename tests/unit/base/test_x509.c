@@ -1,5 +1,5 @@
 /*
- * base/crypt/x509.h: what is issued says what was asked for, and nothing else is believed.
+ * Tests of base/crypt/x509.h: issued certificates match their requests, and bad input is rejected.
  */
 #include "unit/test.h"
 
@@ -120,14 +120,14 @@ static void requests_are_checked(void **state)
 	what.role = CERT_ROLE_NONE;
 	assert_int_equal(issue(&r, &what, &c, &e), -EINVAL);
 	what = manager;
-	what.node_id = "abc,DNS:evil"; /* would become a name of its own in the extension */
+	what.node_id = "abc,DNS:evil"; /* would inject a subject alternative name */
 	assert_int_equal(issue(&r, &what, &c, &e), -EINVAL);
 	what.node_id = "";
 	assert_int_equal(issue(&r, &what, &c, &e), -EINVAL);
 	what = manager;
 	what.now_ns = cert_info(r.cert)->not_after_ns;
 	assert_int_equal(issue(&r, &what, &c, &e), -EKEYEXPIRED);
-	what.now_ns -= 24 * HOUR; /* the issuer's end is the node's end */
+	what.now_ns -= 24 * HOUR; /* a certificate cannot outlive its issuer */
 	assert_int_equal(issue(&r, &what, &c, &e), 0);
 	assert_true(cert_info(c)->not_after_ns == cert_info(r.cert)->not_after_ns);
 	cert_unref(c);
@@ -226,7 +226,7 @@ static void garbage_is_refused(void **state)
 	certs_done(&certs);
 	assert_int_equal(cert_write(r.cert, &pem, &e), 0);
 	assert_int_equal(certs_read(pem.p, pem.len, &certs, &e), -EINVAL);
-	pem.p[pem.len - 40] = '!'; /* the last one is damaged */
+	pem.p[pem.len - 40] = '!'; /* corrupt the last certificate */
 	assert_int_equal(certs_read(pem.p, pem.len, &certs, &e), -EINVAL);
 	while (pem.len <= LIMIT_PEM)
 		assert_int_equal(cert_write(r.cert, &pem, &e), 0);
@@ -244,8 +244,7 @@ static void a_request_must_be_signed_by_its_own_key(void **state)
 
 	assert_int_equal(pkey_new(&key, NULL), 0);
 	assert_ok(csr_new(key, &pem, &e), &e);
-	/* Whatever character is changed, in the key or in the signature, the request is worthless.
-	 */
+	/* Changing any character of the key or the signature invalidates the request. */
 	for (size_t i = 60; i + 60 < pem.len; i += 7) {
 		char old = pem.p[i];
 

@@ -1,6 +1,8 @@
 /*
- * Time zones against libc's own reading of the same database, at times over two centuries; bytes
- * that are no zone.
+ * Tests of time zones.
+ *
+ * Offsets over two centuries are compared with what libc reads from the same database. Invalid
+ * names and corrupt files are rejected.
  */
 #include "base/time/zone.h"
 
@@ -80,7 +82,7 @@ static void names_that_are_none(void **state)
 	assert_non_null(strstr(err_text(&e), "unknown time zone Europe/Atlantis"));
 }
 
-/* Each prefix of a file, and each file with one byte changed, is a zone or is refused. */
+/* Every truncated file is rejected. A file with one corrupt byte is rejected or is safe to use. */
 static void damaged_files(void **state)
 {
 	FILE *f = fopen("/usr/share/zoneinfo/Europe/Berlin", "rb");

@@ -1,5 +1,5 @@
 /*
- * Compose files from memory, made a stack "st" of: for the tests of cli/compose.
+ * Test fixture for cli/compose: loads Compose files from memory into a stack named "st".
  */
 #pragma once
 
@@ -91,7 +91,7 @@ static inline const struct service_spec *service(const struct made *m, const cha
 	return NULL;
 }
 
-/* Either the load's error or one of the problems has the part. */
+/* Checks that loading `text` gives an error or a problem that contains `part`. */
 static inline void refuses(const char *text, const char *part)
 {
 	struct made m;

@@ -1,6 +1,8 @@
 /*
- * cli/compose: documents as the services they mean, or the sentence with the place that refuses
- * them. Files come from a table in memory.
+ * Tests of cli/compose.
+ *
+ * Each document must produce the expected services, or an error with its position. The files come
+ * from a table in memory.
  */
 #include "unit/cli/compose_rig.h"
 
@@ -12,7 +14,7 @@
 #include "base/text/encoding.h"
 #include "cli/compose/present.h"
 
-/* A service "st_a" of the image "i" with the lines, and a part of its JSON. */
+/* Adds `lines` to a minimal service and checks that the service's JSON contains `part`. */
 static void means(const char *lines, const char *part)
 {
 	auto_free char *text =
@@ -320,7 +322,7 @@ static void the_nodes_own_network_has_no_aliases(void **state)
 	unmake(&m);
 }
 
-/* Bounds */
+/* Limits */
 
 static void deep(struct buf *b, unsigned n)
 {
@@ -421,7 +423,9 @@ static void what_was_read_is_written_and_read_again(void **state)
 	compose_free(two);
 }
 
-/* Lines of a service that ask for nothing, or for what is so anyway: as many files have them. */
+/*
+ * Many files spell out defaults or settings without effect. These are accepted without a warning.
+ */
 static void what_asks_for_nothing_is_taken(void **state)
 {
 	static const char *const lines[] = {
@@ -472,7 +476,7 @@ static void what_asks_for_nothing_is_taken(void **state)
 	}
 }
 
-/* Ports merge by what they join: the upper file's form and mode hold. */
+/* Ports merge by published port, target and protocol. The later file's entry wins. */
 static void a_port_goes_over_the_same_port(void **state)
 {
 	static const struct {
@@ -506,11 +510,11 @@ static void a_port_goes_over_the_same_port(void **state)
 	}
 }
 
-/* Files as editors of other systems save them. */
+/* Byte order marks, CRLF and UTF-16 are accepted, and invalid UTF-8 is rejected. */
 static void other_encodings(void **state)
 {
 	static const struct {
-		const char *env, *want; /* the variable, or what is said */
+		const char *env, *want; /* the expected variable or error */
 	} rows[] = {
 		{"\xef\xbb\xbf"
 		 "A=1\r\n",
@@ -540,7 +544,7 @@ static void other_encodings(void **state)
 		unmake(&m);
 	}
 	refuses("services:\n  a:\n    image: caf\xe9\n", "c.yml:3: this line is not UTF-8");
-	(void)buf_add(&text, utf16, sizeof utf16); /* with the zero that ends the last letter */
+	(void)buf_add(&text, utf16, sizeof utf16); /* the final NUL completes the last character */
 	assert_ok(encoding_settle("f", &text, &e), &e);
 	assert_string_equal(buf_text(&text), "A=\xc3\xa9\xf0\x9f\x98\x80\n");
 	buf_done(&text);
@@ -551,8 +555,8 @@ static void other_encodings(void **state)
 }
 
 /*
- * compose_keys.txt has a file for each key of the specification's schema. One that is not done is
- * refused or left out by its name, with what to do instead: none is unknown.
+ * compose_keys.txt has one document for each key in the Compose schema. An unsupported key must be
+ * rejected or ignored by name, and never reported as unknown.
  */
 static void each_key_is_known(void **state)
 {
@@ -577,7 +581,7 @@ static void each_key_is_known(void **state)
 	assert_true(rows > 300);
 }
 
-/* What is shown is read in another folder, and means the same files. */
+/* The printed configuration has absolute paths, so that it works from any directory. */
 static void shown_paths_are_whole(void **state)
 {
 	static const struct memory_file files[] = {

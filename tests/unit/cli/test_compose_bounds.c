@@ -1,5 +1,5 @@
 /*
- * The bounds of Compose files, each at its value and one behind it.
+ * Tests of the limits on Compose files, each at the limit and one over it.
  */
 #include "unit/cli/compose_rig.h"
 #include "base/limits/cli.h"
@@ -39,7 +39,7 @@ static void a_file(void **state)
 	}
 }
 
-/* A text may grow by its variables up to the same. */
+/* After variable substitution, a value may be as large as a file. */
 static void a_text(void **state)
 {
 	for (unsigned extra = 0; extra < 2; extra++) {
@@ -56,7 +56,7 @@ static void a_text(void **state)
 	}
 }
 
-/* The Compose file, .env (asked for, though it is not there) and environment files. */
+/* The count includes the Compose file, .env (even though it is missing) and environment files. */
 static void files(void **state)
 {
 	for (unsigned extra = 0; extra < 2; extra++) {
@@ -80,7 +80,7 @@ static void files(void **state)
 	}
 }
 
-/* The root counts too, and each list. */
+/* The root and each list count as values too. */
 static void values(void **state)
 {
 	for (unsigned extra = 0; extra < 2; extra++) {

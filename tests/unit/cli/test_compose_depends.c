@@ -1,6 +1,8 @@
 /*
- * depends_on of Compose files: the labels by which the managers hold tasks back, the order in which
- * services are made, and what can never come.
+ * Tests of depends_on in Compose files.
+ *
+ * They cover the labels that make the managers hold tasks back, the order in which services are
+ * created, and dependencies that can never be met.
  */
 #include "unit/cli/compose_rig.h"
 
@@ -80,7 +82,7 @@ static void restart_policies_that_let_a_service_complete(void **state)
 	unmake(&m);
 }
 
-/* A chain as long as a stack may be; and as many as one may wait for. */
+/* The longest chain that a stack can have, and the limit on one service's dependencies. */
 static void bounds(void **state)
 {
 	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);

@@ -1,6 +1,8 @@
 /*
- * cli/container/container_flags.h and cli/container/demux.h: flags as the API's body, and frames
- * cut anywhere.
+ * Tests of cli/container/container_flags.h and cli/container/demux.h.
+ *
+ * They cover translating flags into a create request, and demultiplexing frames that are split at
+ * any point.
  */
 #include "unit/test.h"
 
@@ -16,7 +18,7 @@
 #include "cli/container/demux.h"
 #include "cli/program/find.h"
 
-/* The body that the words make, read back; or the refusal's sentence in `ret_why`. */
+/* Returns the request body for the arguments of `run`, or NULL with the error in `ret_why`. */
 static json_t *body_of(char **words, int n, struct err *ret_why)
 {
 	const struct command *run = command_find("run");
@@ -133,12 +135,13 @@ static void what_is_no_frame_is_an_error(void **state)
 	assert_int_equal(demux_take(&d, "HTTP/1.1 200 OK", 15, &e), -EPROTO);
 }
 
-/* As editors of other systems save it; what is not UTF-8 would reach the program as something else.
+/*
+ * A byte order mark and CRLF are accepted. Invalid UTF-8 is rejected, as it would arrive altered.
  */
 static void files_of_variables_are_text(void **state)
 {
 	static const struct {
-		const char *content, *want; /* the first variable, or the reason */
+		const char *content, *want; /* the first variable, or the error */
 	} rows[] = {{"\xef\xbb\xbf"
 		     "A=1\r\n",
 		     "A=1"},

@@ -1,5 +1,5 @@
 /*
- * cli/program/find.h: commands by all their names, and what is said when there is none.
+ * Tests of cli/program/find.h: command lookup, aliases and suggestions for typos.
  */
 #include "unit/test.h"
 
@@ -52,7 +52,7 @@ static void what_was_meant_is_guessed(void **state)
 	}
 }
 
-/* Each handler, name and flag stands once, or one would hide the other. */
+/* Command names, flag names and flag letters must be unique, or one would shadow another. */
 static void names_and_letters_are_unique(void **state)
 {
 	(void)state;

@@ -1,5 +1,5 @@
 /*
- * Command lines: the forms of flags, where they end, and what is refused.
+ * Tests of flag parsing: the accepted forms, where flags end, and error messages.
  */
 #include "cli/flags.h"
 

@@ -1,5 +1,5 @@
 /*
- * cli/container/keys.h: the keys that detach, however they are typed and cut.
+ * Tests of cli/container/keys.h: parsing detach keys and detecting them in terminal input.
  */
 #include "unit/test.h"
 
@@ -37,7 +37,7 @@ static void they_are_found_in_what_is_typed(void **state)
 		bool found = false;
 
 		assert_ok(keys_parse(cases[i].keys, &k, &e), &e);
-		for (const char *p = cases[i].typed; *p && !found; p++) /* one at a time */
+		for (const char *p = cases[i].typed; *p && !found; p++) /* byte by byte */
 			found = keys_take(&k, p, 1, &passed);
 		assert_int_equal(found, cases[i].found);
 		assert_string_equal(buf_text(&passed), cases[i].passed);

@@ -1,6 +1,8 @@
 /*
- * When a service counts as converged, and what is shown on the way; the forms of values that go
- * into a service's specification.
+ * Tests of service progress and flag values.
+ *
+ * They cover when a service counts as converged, the progress lines, and parsing of mounts,
+ * networks, ports and ulimits.
  */
 #include "cli/service/progress.h"
 
@@ -73,7 +75,7 @@ static void convergence(void **state)
 	table_done(&service_view_table, &s);
 }
 
-/* Nothing moves: it is given up, with the reason; what moves is not. */
+/* The wait fails with the reason if nothing changes for too long. Any change resets the timeout. */
 static void patience_has_an_end(void **state)
 {
 	struct progress p = {.patience = {.ns = 60 * NS_PER_SEC}};
@@ -103,7 +105,7 @@ static void patience_has_an_end(void **state)
 	table_done(&service_view_table, &s);
 }
 
-/* A job may run for as long as it takes. */
+/* A running job never times out. */
 static void a_running_job_is_waited_for(void **state)
 {
 	struct service_view s = {.s.spec.mode.replicated_job = xcalloc(1, sizeof(struct job_mode))};
@@ -222,7 +224,7 @@ static void failures(void **state)
 	table_done(&service_view_table, &s);
 }
 
-/* Nothing has converged while the updater is at it, whatever the tasks are. */
+/* A service does not converge while an update is in progress, whatever its tasks' states. */
 static void updates(void **state)
 {
 	struct list_task_view tasks = {0};
@@ -248,7 +250,7 @@ static void updates(void **state)
 	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 3602 * NS_PER_SEC),
 			 PROGRESS_FAILED);
 	assert_string_equal(p.failure, "service rolled back: rollback completed: task t failed");
-	/* The updater has watched the tasks already. */
+	/* No verification wait is needed, because the updater has already monitored the tasks. */
 	assert_int_equal(progress_take(&asked, &s, &tasks, active, NULL, 1), PROGRESS_CONVERGED);
 	progress_done(&p);
 	progress_done(&asked);

@@ -1,5 +1,5 @@
 /*
- * cli/service/service_flags.h: the values of --secret and --config.
+ * Tests of cli/service/service_flags.h: the values of --secret, --config and --mount.
  */
 #include "unit/test.h"
 
@@ -38,7 +38,7 @@ static void files_say_all_of_it(void **state)
 	table_done(&file_target_table, &file);
 }
 
-/* Docker's command reads it as Go reads numbers. */
+/* Docker's CLI parses the mode as a Go integer literal. */
 static void a_mode_without_a_zero_is_decimal(void **state)
 {
 	struct file_target file = {0};

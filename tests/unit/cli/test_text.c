@@ -1,5 +1,5 @@
 /*
- * Durations, sizes and cut texts as docker prints them; templates; ports.
+ * Tests of the CLI's formatting: durations, sizes, truncation, escaping, templates and ports.
  */
 #include "cli/container/ports.h"
 #include "cli/format/template.h"
@@ -64,7 +64,7 @@ static void a_terminal_only_shows_it(void **state)
 		{"h\303\251llo \342\200\246", "h\303\251llo \342\200\246"},
 		{"a\nb\tc\r", "a\\nb\\tc\\r"},
 		{"\033[31m\177", "\\x1b[31m\\x7f"},
-		{"\302\233A", "\\xc2\\x9bA"}, /* the same as "\033[" to some */
+		{"\302\233A", "\\xc2\\x9bA"}, /* C1 CSI, which some terminals treat as "\033[" */
 		{"\377\303", "\\xff\\xc3"},
 		{"say \"\\\"", "say \\\"\\\\\\\""},
 	};

@@ -1,5 +1,5 @@
 /*
- * Images' names taken apart, and what is shown while they are on their way.
+ * Tests of image name parsing and of the progress display for pulls and pushes.
  */
 #include "cli/image/transfer.h"
 
@@ -46,7 +46,7 @@ static const char told[] =
 	"{\"status\":\"Pull complete\",\"progressDetail\":{},\"id\":\"bb\"}\r\n"
 	"{\"status\":\"Digest: sha256:\\u001b[2Jdd\"}\r\n";
 
-/* What comes in pieces of `step` bytes is shown so. */
+/* Feeds `text` in pieces of `step` bytes and returns the output. The caller frees it. */
 static char *shown(const char *text, unsigned columns, size_t step, struct err *e)
 {
 	char *ret = NULL;

@@ -1,9 +1,12 @@
 /*
- * What the Engine API (1.51) lets clients say of services, nodes, the swarm, networks, secrets and
- * configs: each member has its row in a table, and so somebody who does it or refuses it. Readers
- * ignore what has none, and its user would never know. api_fields.txt has all but the images of
- * mounts, which are refused by their type, and the key of a root, which only comes with its
- * certificate.
+ * Checks that no Engine API (1.51) request field is silently ignored.
+ *
+ * The JSON reader skips fields that have no row in a table, and the user would never know. So every
+ * field of a service, node, swarm, network, secret or config specification needs a row, and with it
+ * code that implements or rejects the field.
+ *
+ * api_fields.txt lists the fields. It omits the options of image mounts, which are rejected by
+ * type, and the root CA's key, which is only sent together with its certificate.
  */
 #include "unit/test.h"
 
@@ -37,7 +40,10 @@ static const struct field *member(const struct table *t, const char *name)
 	return NULL;
 }
 
-/* What is kept as raw JSON has no table below it. */
+/*
+ * Returns true if the dotted `path` has a row. Raw JSON fields have no table, so the walk stops
+ * there.
+ */
 static bool is_known(const struct table *t, char *path)
 {
 	const struct field *f = NULL;

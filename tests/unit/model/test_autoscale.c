@@ -1,5 +1,5 @@
 /*
- * The labels of autoscaling: what they mean, and by which name they are refused; figures as text.
+ * Tests of the autoscaling labels: parsing, error messages and formatting of values.
  */
 #include "model/value/autoscale.h"
 
@@ -35,7 +35,7 @@ static void refused(bool replicated, const char *const *labels, const char *say)
 	strmap_done(&m);
 }
 
-/* As the only target, beside a bound. */
+/* Checks that one label is rejected when it is added to a valid maximum and memory target. */
 static void refused_with(const char *name, const char *value, const char *say)
 {
 	refused(true, LABELS(A ".max", "5", A ".memory", "64m", name, value), say);
@@ -114,7 +114,7 @@ static void what_it_means(void **state)
 	assert_string_equal(a.path, "/metrics");
 	assert_int_equal(a.port, 9100);
 	assert_true(a.window_ns == 0 && a.up_window_ns == 3600 * NS_PER_SEC);
-	assert_int_equal(autoscale_read(&none, &a, NULL), -EINVAL); /* nobody wants to hear why */
+	assert_int_equal(autoscale_read(&none, &a, NULL), -EINVAL); /* the error may be NULL */
 	assert_ok(autoscale_read(&plain, &a, &e), &e);
 	assert_true(a.min == 1 && a.max == 3 && a.tolerance == 10 && a.up_window_ns == 0);
 	assert_int_equal(a.window_ns, 300 * NS_PER_SEC);

@@ -1,5 +1,5 @@
 /*
- * The file that a backup is: whole, cut anywhere, damaged anywhere, under another key, large.
+ * Tests of the backup file format: round trips, truncation, corruption, wrong keys and large files.
  */
 #include "unit/test.h"
 
@@ -94,7 +94,7 @@ static void what_was_written_is_read(void **state)
 		for (size_t k = 0; k < sizes[i]; k++)
 			text[k] = (char)(k * 7 + k / 251);
 		file_make(key, text, sizes[i], &file);
-		/* Nothing of it is there in the clear. */
+		/* The file must not contain the plaintext. */
 		if (sizes[i] >= 1000)
 			assert_null(memmem(file.p, file.len, text + 500, 16));
 		for (size_t k = 0; k < ARRAY_LEN(steps); k++) {
@@ -140,7 +140,9 @@ static void no_byte_can_be_changed(void **state)
 		struct seen seen = {0};
 		struct err e = ERR_INIT;
 
-		/* Names and numbers in the head are shown before the first piece proves them. */
+		/*
+		 * Skip the header's fields: they are reported before the first piece verifies them.
+		 */
 		if (at >= 16 && at < file.len - 2 * (8 + SEAL_OVERHEAD) - 28)
 			continue;
 		file.p[at] ^= 0x10;
@@ -188,7 +190,7 @@ static void another_key_and_other_files_are_told_apart(void **state)
 	seal_key_unref(other);
 }
 
-/* A quarter of a gigabyte goes through in pieces: neither side holds more than two. */
+/* Streams 256 MiB from the writer to the reader through a 4 MiB buffer. */
 static void a_huge_one_takes_little_memory(void **state)
 {
 	static uint8_t text[1u << 20];

@@ -1,5 +1,5 @@
 /*
- * model/host/container.h: what clients send when they create a container.
+ * Tests of model/host/container.h: parsing the body of a container create request.
  */
 #include "unit/test.h"
 

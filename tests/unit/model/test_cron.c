@@ -1,5 +1,5 @@
 /*
- * Cron expressions: what is one, when they are due, and what becomes of them where clocks change.
+ * Tests of cron expressions: syntax, due times and daylight saving transitions.
  */
 #include "model/value/cron.h"
 
@@ -29,7 +29,7 @@ static const struct zone *zone(const char *name)
 	return z;
 }
 
-/* Each of `times` (UTC) is due after the one before. */
+/* Checks that each of `times` (UTC) is the next due time after the previous one. */
 static void expect(const char *text, const char *zone_name, const char *const *times)
 {
 	const struct zone *z = zone(zone_name);
@@ -69,7 +69,7 @@ static void in_utc(void **state)
 	       "2024-06-05 00:54:00", "2024-06-05 00:58:00", "2024-06-05 01:50:00");
 }
 
-/* 02:00 to 03:00 is not there on March 31st 2024. */
+/* In Berlin, 02:00 to 03:00 does not exist on 31 March 2024. */
 static void in_the_gap(void **state)
 {
 	EXPECT("30 2 * * *", "Europe/Berlin", "2024-03-30 01:00:00", "2024-03-30 01:30:00",
@@ -82,14 +82,14 @@ static void in_the_gap(void **state)
 	       "2024-03-31 01:15:00");
 	EXPECT("0,30 2 * * *", "Europe/Berlin", "2024-03-30 12:00:00", "2024-03-31 01:00:00",
 	       "2024-04-01 00:00:00");
-	/* Half an hour, and one that begins at midnight. */
+	/* A gap of half an hour, and a gap that starts at midnight. */
 	EXPECT("15 2 * * *", "Australia/Lord_Howe", "2024-10-05 12:00:00", "2024-10-05 15:30:00",
 	       "2024-10-06 15:15:00");
 	EXPECT("0 0 * * *", "America/Santiago", "2024-09-07 12:00:00", "2024-09-08 04:00:00",
 	       "2024-09-09 03:00:00");
 }
 
-/* 02:00 to 03:00 comes twice on October 27th 2024. */
+/* In Berlin, 02:00 to 03:00 occurs twice on 27 October 2024. */
 static void in_the_overlap(void **state)
 {
 	EXPECT("30 2 * * *", "Europe/Berlin", "2024-10-26 12:00:00", "2024-10-27 00:30:00",
@@ -100,7 +100,7 @@ static void in_the_overlap(void **state)
 	       "2024-10-27 02:00:00");
 }
 
-/* A day that Samoa has left out. */
+/* Samoa skipped 30 December 2011. */
 static void a_day_that_was_not(void **state)
 {
 	EXPECT("0 9 30 12 *", "Pacific/Apia", "2011-12-01 00:00:00", "2011-12-30 10:00:00",
@@ -145,7 +145,7 @@ static void what_is_none(void **state)
 	assert_ok(cron_parse(text, &c, &e), &e);
 	snprintf(text, sizeof text, "%-*s", LIMIT_CRON_TEXT + 1, "0 0 * * *");
 	assert_int_equal(cron_parse(text, &c, &e), -EINVAL);
-	assert_ok(cron_parse("0 0 31 2 mon", &c, &e), &e); /* or a Monday */
+	assert_ok(cron_parse("0 0 31 2 mon", &c, &e), &e); /* valid: it also matches Mondays */
 }
 
 int main(void)

@@ -1,6 +1,8 @@
 /*
- * Prometheus' text format: what is added up, what is no counter, what is refused, and that the
- * pieces in which it arrives change nothing.
+ * Tests of the parser for the Prometheus text format.
+ *
+ * They cover which samples are summed, counter detection, invalid input and limits. The result must
+ * not depend on how the input is split.
  */
 #include "model/value/exposition.h"
 
@@ -15,7 +17,7 @@
 static struct err last;
 static bool counter;
 
-/* In pieces of `piece` bytes. The sum in thousandths, or the error. */
+/* Feeds `text` in pieces of `piece` bytes. Returns the sum in thousandths, or -errno. */
 static int64_t sum_in(const char *selector, const char *text, size_t piece)
 {
 	struct metric_selector s = {0};
@@ -100,7 +102,7 @@ static void what_is_no_number_to_scale_by(void **state)
 	assert_int_equal(sum("x", ""), -ENOENT);
 }
 
-/* `n` times the same bytes, then an end. */
+/* Returns `n` copies of `part` followed by `end`. The caller frees the result. */
 static char *many(const char *part, size_t n, const char *end)
 {
 	size_t len = strlen(part);

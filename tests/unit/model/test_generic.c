@@ -1,6 +1,8 @@
 /*
- * model/value/generic.h: reading, bounds, choosing and giving back; model/host/task_rights.h:
- * labels.
+ * Tests of generic resources and task privileges.
+ *
+ * They cover parsing, limits, allocation and release in model/value/generic.h, and the labels of
+ * model/host/task_rights.h.
  */
 #include "unit/test.h"
 
@@ -122,13 +124,13 @@ static void wishes_are_numbers_or_names(void **state)
 	generics_done(&g);
 }
 
-/* What is wished by name, beside a number of the same kind, and what is given. */
+/* Requests one GPU by name and `more` by count, and checks which ones are allocated. */
 static void named_wishes(void **state)
 {
 	static const struct {
 		const char *name;
 		unsigned more;
-		const char *given; /* NULL: it is not there */
+		const char *given; /* NULL if the request cannot be met */
 	} rows[] = {{"b", 0, "GPU=b"},
 		    {"b", 1, "GPU=b,a"},
 		    {"b", 2, "GPU=b,a,c"},
@@ -176,7 +178,7 @@ static void taking_and_giving_back(void **state)
 	assert_true(generics_take(&has, &given));
 	expect(&has, "SSD=1");
 	assert_false(generics_enough(&has, &wants));
-	assert_false(generics_take(&has, &given)); /* SSD=2 is more than there is */
+	assert_false(generics_take(&has, &given)); /* only one SSD is left */
 	expect(&has, "");
 	generics_add(&has, &given);
 	expect(&has, "GPU=a,b SSD=2");

@@ -1,5 +1,5 @@
 /*
- * model/host/health.h: what a health check may say, and what its results come to, at the bounds.
+ * Tests of model/host/health.h: validation of health checks, their timing and status changes.
  */
 #include "unit/test.h"
 
@@ -104,7 +104,7 @@ static void test_results(void **state)
 	struct healthcheck check = {.start_period = 100};
 	struct health h = {0};
 
-	/* In the start period failures do not count, a success ends "starting". */
+	/* Failures in the start period do not count. A success ends "starting". */
 	assert_false(add(&h, &check, 99, 1));
 	assert_int_equal(h.streak, 0);
 	assert_false(add(&h, &check, 100, 1));
@@ -112,7 +112,7 @@ static void test_results(void **state)
 	assert_true(add(&h, &check, 50, 0));
 	assert_int_equal(h.status, HEALTH_HEALTHY);
 	assert_int_equal(h.streak, 0);
-	/* Once healthy, they count in it too; three are unhealthy, and each code but 0 is one. */
+	/* After a success they count even then. Three non-zero exit codes mean "unhealthy". */
 	assert_false(add(&h, &check, 60, 1));
 	assert_false(add(&h, &check, 61, -1));
 	assert_true(add(&h, &check, 62, 255));
@@ -120,7 +120,7 @@ static void test_results(void **state)
 	assert_false(add(&h, &check, 63, 1));
 	assert_int_equal(h.streak, 4);
 	assert_true(add(&h, &check, 64, 0));
-	/* The last LIMIT_HEALTH_LOG are kept. */
+	/* The last LIMIT_HEALTH_LOG results are kept. */
 	assert_int_equal(h.log.n, LIMIT_HEALTH_LOG);
 	assert_int_equal(h.log.v[0].start_ns, 60);
 	assert_int_equal(h.log.v[LIMIT_HEALTH_LOG - 1].start_ns, 64);

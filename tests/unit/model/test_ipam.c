@@ -1,5 +1,5 @@
 /*
- * model/swarm/ipam.h: pools of addresses to their bounds, and subnets that never overlap.
+ * Tests of model/swarm/ipam.h: address pools up to exhaustion, and non-overlapping subnets.
  */
 #include "unit/test.h"
 
@@ -115,7 +115,7 @@ static void range_gateway_and_auxiliary(void **state)
 	expect_next(p, "10.1.0.11");
 	assert_false(addr_pool_next(p, &a));
 	a = ip("10.1.0.200");
-	assert_true(addr_pool_take(p, &a)); /* by name, outside of the range */
+	assert_true(addr_pool_take(p, &a)); /* an explicit address may be outside the range */
 	a = ip("10.1.1.1");
 	assert_false(addr_pool_take(p, &a));
 	addr_pool_free(p);
@@ -169,7 +169,7 @@ static void small_and_wide_and_ipv6(void **state)
 	addr_pool_free(p);
 	p = pool_of("fd00::/64", NULL, NULL);
 	expect_next(p, "fd00::2");
-	a = ip("fd00::1:0:0:5"); /* beyond what is counted */
+	a = ip("fd00::1:0:0:5"); /* beyond the range of automatic allocation */
 	assert_true(addr_pool_take(p, &a));
 	assert_false(addr_pool_take(p, &a));
 	assert_true(addr_pool_drop(p, &a));
@@ -217,7 +217,7 @@ static void subnets_do_not_overlap(void **state)
 	expect_subnet(NULL, 0, NULL, 16, NULL); /* larger than any pool */
 }
 
-/* Many subnets of random size: each one is free of all others until the pool is full. */
+/* Allocates subnets of random sizes until the pool is full. None may overlap. */
 static void many_subnets(void **state)
 {
 	struct net_prefix pool = prefix("10.0.0.0/18"), taken[200], last, got;

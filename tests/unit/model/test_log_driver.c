@@ -1,5 +1,5 @@
 /*
- * model/value/log_driver.h: the table of log drivers and the options of those that keep a file.
+ * Tests of model/value/log_driver.h: the driver table and the options of file-based drivers.
  */
 #include "unit/test.h"
 
@@ -20,7 +20,7 @@ static void test_drivers(void **state)
 	assert_string_equal(log_driver_find("")->name, LOG_DRIVER_DEFAULT);
 	assert_true(log_driver_find("json-file")->file);
 	assert_false(log_driver_find("none")->file);
-	assert_false(log_driver_find("none")->plugin); /* every node has it */
+	assert_false(log_driver_find("none")->plugin); /* built in */
 	assert_null(log_driver_find("syslog"));
 	assert_int_equal(log_driver_check("none", &none, &e), 0);
 	assert_int_equal(log_driver_check("json-file", &size, &e), -EINVAL);
@@ -60,9 +60,9 @@ static void test_log_options(void **state)
 	assert_int_equal(log_read("env-regex", "^A"), 0);
 	assert_int_equal(log_read("mode", "non-blocking"), 0);
 	assert_int_equal(log_read("mode", "sometimes"), -EINVAL);
-	assert_int_equal(log_read("max-buffer-size", "4m"), -EINVAL); /* without that mode */
+	assert_int_equal(log_read("max-buffer-size", "4m"), -EINVAL); /* needs mode=non-blocking */
 	assert_int_equal(log_read("compress", "false"), 0);
-	assert_int_equal(log_read("compress", "true"), -EINVAL); /* with a single file */
+	assert_int_equal(log_read("compress", "true"), -EINVAL); /* needs more than one file */
 	assert_int_equal(log_read("compress", "perhaps"), -EINVAL);
 }
 

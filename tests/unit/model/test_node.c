@@ -1,5 +1,5 @@
 /*
- * What users say of nodes.
+ * Tests of parsing a node's availability.
  */
 #include "unit/test.h"
 

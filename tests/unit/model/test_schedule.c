@@ -1,5 +1,5 @@
 /*
- * The labels of a schedule: what they mean, and by which name they are refused.
+ * Tests of the shoal.cron labels: parsing and error messages.
  */
 #include "model/swarm/schedule.h"
 

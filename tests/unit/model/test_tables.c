@@ -1,6 +1,8 @@
 /*
- * Every stored table is sound, and its numbers are those of the checked-in list: a number that was
- * released is never given to another field. A new field adds its line to field_numbers.txt.
+ * Checks the tables of stored objects and messages.
+ *
+ * Every table must be valid, and its field numbers must match field_numbers.txt, so that a released
+ * number is never reused. Add a line to that file for each new field.
  */
 #include "unit/test.h"
 
@@ -16,7 +18,7 @@
 #include "model/wire/session.h"
 #include "model/wire/draining.h"
 
-/* What travels between nodes of different versions, besides the kinds. */
+/* Messages that nodes of different versions exchange, in addition to the object kinds. */
 static const struct table *const messages[] = {
 	&session_open_table,     &session_welcome_table,
 	&session_status_table,   &join_request_table,
@@ -51,7 +53,10 @@ static void tables_are_sound(void **state)
 	}
 }
 
-/* "service_spec 1 Name 8": table, number, name where it has one, type. */
+/*
+ * Adds one line per field, recursively: table, number, JSON name or "-", and type. For example,
+ * "service_spec 1 Name 8".
+ */
 static void numbers_list(const struct table *t, struct strs *ret)
 {
 	for (size_t i = 0; i < t->n_fields; i++) {
@@ -96,7 +101,7 @@ static void numbers_are_never_used_again(void **state)
 	strs_done(&want);
 }
 
-/* An object of a kind that only a later version knows passes through unharmed. */
+/* An object of a kind that only a later version knows is preserved byte for byte. */
 static void unknown_kinds_are_kept(void **state)
 {
 	struct object *o = object_new(KIND_SERVICE, "0123456789abcdefghijklmno", 5), *opaque, *back;

@@ -1,5 +1,5 @@
 /*
- * model/swarm/task.h: the one table of transitions.
+ * Tests of model/swarm/task.h: the allowed state transitions and the names of states.
  */
 #include "unit/test.h"
 

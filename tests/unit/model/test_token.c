@@ -1,5 +1,5 @@
 /*
- * model/value/token.h: Swarm's texts, read strictly.
+ * Tests of model/value/token.h: Swarm's formats of join tokens and unlock keys, parsed strictly.
  */
 #include "unit/test.h"
 
@@ -31,7 +31,7 @@ static void a_token_has_swarms_form(void **state)
 	join_token_new(digest, &t);
 	join_token_new(digest, &back);
 	assert_memory_equal(t.root_sha256, digest, SHA256_LEN);
-	assert_memory_not_equal(t.secret, back.secret, TOKEN_SECRET_LEN); /* two draws */
+	assert_memory_not_equal(t.secret, back.secret, TOKEN_SECRET_LEN); /* secrets are random */
 }
 
 static void other_texts_are_refused(void **state)
@@ -45,7 +45,7 @@ static void other_texts_are_refused(void **state)
 	for (size_t i = 0; i < TOKEN_TEXT_LEN; i++) {
 		char old = text[i];
 
-		text[i] = i == 9 || i == 60 ? 'z' : (char)toupper(old); /* too large, or no digit */
+		text[i] = i == 9 || i == 60 ? 'z' : (char)toupper(old); /* overflow, or bad digit */
 		if (text[i] != old) {
 			assert_int_equal(join_token_parse(text, &back, &e), -EINVAL);
 			assert_null(strstr(e.msg, text + 9));
@@ -75,7 +75,7 @@ static void unlock_keys(void **state)
 	unlock_key_format(key, text);
 	assert_ok(unlock_key_parse(text, back, &e), &e);
 	assert_memory_equal(back, key, sizeof key);
-	text[51] = '9'; /* bits behind the last byte */
+	text[51] = '9'; /* non-zero padding bits */
 	assert_int_equal(unlock_key_parse(text, back, &e), -EINVAL);
 	text[51] = '=';
 	assert_int_equal(unlock_key_parse(text, back, &e), -EINVAL);

@@ -1,5 +1,5 @@
 /*
- * Placeholders that users write in specifications.
+ * Tests of template placeholders in service specifications.
  */
 #include "unit/test.h"
 
@@ -39,7 +39,7 @@ static int too_much(const void *arg, const char *name, size_t n, struct buf *ret
 	return 0;
 }
 
-/* A text may be as long as it likes, but its values may not add more than 64 KiB. */
+/* The text may have any length, but expansion may lengthen it by at most 64 KiB. */
 static void test_long_texts(void **state)
 {
 	auto_free char *text = xcalloc(1, 200001), *out = NULL;
