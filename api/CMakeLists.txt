@@ -1,6 +1,6 @@
 shoal_library(api DEPS agent manager model base)
 
-# GET /version tells the commit and its time; a build from an archive leaves them out.
+# GET /version reports the commit and its date. A build from a source archive omits them.
 find_package(Git QUIET)
 if(GIT_FOUND)
 	execute_process(COMMAND ${GIT_EXECUTABLE} log -1 --format=%h|%cI

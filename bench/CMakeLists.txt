@@ -1,5 +1,5 @@
-# Each bench/bench_NAME.c is one program that prints "name value unit", one figure a line. They are
-# built with the tests and run by hand: build/bench/bench_NAME.
+# Each bench/bench_NAME.c is a program that prints one "name value unit" line per result. They are
+# built with the tests and run manually as build/bench/bench_NAME.
 file(GLOB benches CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/bench_*.c)
 foreach(source ${benches})
 	get_filename_component(target ${source} NAME_WE)
@@ -17,10 +17,10 @@ foreach(target bench_services bench_containers bench_lists)
 	target_sources(${target} PRIVATE engine_socket.c)
 endforeach()
 target_sources(bench_agents PRIVATE sim_agent.c)
-# It uses the rig of tests/unit/whole.
+# bench_control uses the fixture in tests/unit/whole, which needs cmocka.
 target_link_libraries(bench_control PRIVATE PkgConfig::CMOCKA)
 target_link_libraries(bench_pull_limit PRIVATE PkgConfig::CURL PkgConfig::ISAL)
-# They run in any container or machine, so without libraries, and so without sanitizers.
+# These must run in any container or VM, so they are linked statically, which rules out sanitizers.
 foreach(target web_task web_client)
 	add_executable(${target} ${target}.c)
 	add_dependencies(test-programs ${target})

@@ -9,9 +9,9 @@ endif()
 add_subdirectory(unit)
 add_subdirectory(host)
 
-# Each tests/fuzz/fuzz_NAME.c feeds one reader of outside bytes. A normal build runs it over the
-# files of tests/fuzz/corpus/NAME as the test fuzz/NAME; -DSHOAL_FUZZ=ON (clang) makes it a real
-# libFuzzer program, to be run by hand: build-fuzz/bin/fuzz_NAME tests/fuzz/corpus/NAME.
+# Each tests/fuzz/fuzz_NAME.c exercises one parser of untrusted input. A normal build runs it over
+# the files in tests/fuzz/corpus/NAME as the test fuzz/NAME. With clang, -DSHOAL_FUZZ=ON builds a
+# libFuzzer program to run manually: build-fuzz/bin/fuzz_NAME tests/fuzz/corpus/NAME.
 function(shoal_fuzz source)
 	get_filename_component(target ${source} NAME_WE)
 	string(REGEX REPLACE "^fuzz_" "" name ${target})

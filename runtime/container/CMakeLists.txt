@@ -1,3 +1,3 @@
 shoal_library(container DEPS base SECCOMP JANSSON)
-# clang does not make trunc() an instruction of its own, as gcc does.
+# gcc inlines trunc(), but clang calls it in libm.
 target_link_libraries(shoal_container PUBLIC m)

@@ -1,4 +1,4 @@
-# Small programs that the host tests and benches run.
+# Helper programs for the host tests and benchmarks.
 if(TARGET shoal_container)
 	add_executable(shim-tool shim_tool.c)
 	target_include_directories(shim-tool PRIVATE ${PROJECT_SOURCE_DIR})
@@ -15,7 +15,7 @@ if(TARGET shoal_api)
 	set_target_properties(api-tool PROPERTIES
 		RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 endif()
-# Runs in any container, so without libraries, and so without sanitizers.
+# leak-tool must run in any container, so it is linked statically, which rules out sanitizers.
 if(NOT SHOAL_SANITIZE)
 	add_executable(leak-tool leak_tool.c)
 	target_link_options(leak-tool PRIVATE -static)

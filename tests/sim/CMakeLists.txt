@@ -1,4 +1,4 @@
-# The simulation of the managers: one program that runs seeds. See sim.h.
+# The deterministic simulation of the managers. See sim.h.
 if(NOT TARGET shoal_manager)
 	return()
 endif()
@@ -7,17 +7,18 @@ add_executable(shoal-sim ${sources})
 target_include_directories(shoal-sim PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(shoal-sim PRIVATE shoal_manager)
 add_dependencies(unit-tests shoal-sim)
-# sim_services_fault.c and sim_services_flaws.c can put something flawed in the place of these.
+# sim_services_fault.c and sim_services_flaws.c wrap these functions to inject bugs.
 foreach(function controller_allocator_new update_rules_of service_spec_roll_back job_completions
 		secret_is_for secrets_check changes_delete controller_slot_wait cron_next schedule_read)
-	# One that is not there any more would be put in the place of nothing, and nobody would know.
+	# --require-defined fails the link if a function is renamed; --wrap alone would silently do
+	# nothing.
 	target_link_options(shoal-sim PRIVATE
 		-Wl,--wrap=${function} -Wl,--require-defined=${function})
 endforeach()
 
-# shoal_sim_seeds(NAME COUNT SANITIZED_COUNT command...) runs the seeds 1 to COUNT: the first quarter
-# as the test NAME, and the rest as NAME-more, which the quick tier leaves out. Sanitizers slow a
-# run down tenfold, and fewer seeds are enough to find memory errors.
+# shoal_sim_seeds(NAME COUNT SANITIZED_COUNT command...) runs seeds 1 to COUNT. The first quarter is
+# the test NAME, and the rest is NAME-more, which the quick tier skips. Sanitized builds use
+# SANITIZED_COUNT: they run ten times slower, and fewer seeds suffice to find memory errors.
 function(shoal_sim_seeds name count sanitized_count)
 	if(SHOAL_SANITIZE)
 		set(count ${sanitized_count})
@@ -32,21 +33,21 @@ endfunction()
 
 shoal_sim_seeds(sim/seeds 200 40 shoal-sim)
 add_test(NAME sim/replay COMMAND shoal-sim --seeds 1..10 --twice)
-# Faults put back: the simulation must see them.
+# Inject known bugs and check that the simulation detects them.
 add_test(NAME sim/sees-ack-before-durable
 	COMMAND shoal-sim --seeds 1..200 --fault ack-before-durable --expect)
 add_test(NAME sim/sees-old-term-commit
 	COMMAND shoal-sim --seeds 1..100 --nodes 3 --fault old-term-commit --expect)
 set_tests_properties(sim/replay sim/sees-ack-before-durable sim/sees-old-term-commit
 	PROPERTIES TIMEOUT 600)
-# The real manager, its cores, users and agents.
+# Workloads with the real manager and its controllers, and simulated users and agents.
 shoal_sim_seeds(sim/services 200 40 shoal-sim --workload services)
 add_test(NAME sim/services-replay COMMAND shoal-sim --workload services --seeds 1..5 --twice)
 add_test(NAME sim/sees-forgetful-allocator
 	COMMAND shoal-sim --workload services --seeds 1..60 --fault allocator-forgets --expect)
 shoal_sim_seeds(sim/schedules 60 6 shoal-sim --workload schedules)
 add_test(NAME sim/schedules-replay COMMAND shoal-sim --workload schedules --seeds 1..3 --twice)
-# Each of the checks can fail: flaws put into the managers, sim_services_flaws.c.
+# Prove that each check can fail, by injecting the bugs in sim_services_flaws.c.
 foreach(flaw update-too-many update-order rollback-elsewhere job-too-often secret-to-all
 		secret-stays secret-missing slot-not-idle)
 	add_test(NAME sim/sees-${flaw}
@@ -61,5 +62,5 @@ endforeach()
 set_tests_properties(sim/services-replay sim/sees-forgetful-allocator sim/schedules-replay
 	PROPERTIES TIMEOUT 600)
 
-# Whole daemons, in a program of its own.
+# The simulation of whole daemons is a separate program.
 add_subdirectory(daemon)

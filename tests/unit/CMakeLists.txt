@@ -1,4 +1,4 @@
-# tests/unit mirrors src: one folder a library.
+# tests/unit mirrors the source tree, with one directory per library.
 function(shoal_unit folder lib)
 	if(NOT TARGET shoal_${lib})
 		return()
@@ -39,7 +39,7 @@ foreach(program engine engine_bounds runner scrape)
 	endif()
 endforeach()
 
-# Those that take longest, for most of the time as they wait: begun first, others compute meanwhile.
+# Start the slowest tests first. They mostly wait, so other tests can use the CPUs meanwhile.
 foreach(test whole/test_three whole/test_data net/test_crash net/test_bridge net/test_overlay
 		manager/test_raft_faults base/test_http_limits whole/test_measure agent/test_overlays
 		manager/test_raft_disk)

@@ -1,6 +1,6 @@
-# The simulation of whole daemons: the product's own files, of which only the leaves are replaced.
-# What the program defines itself is not taken from the libraries; calls to the kernel are led to
-# kernel.c. See host.h.
+# The simulation of whole daemons. It links the product's libraries and replaces only their lowest
+# level: its own definitions take precedence, and system calls are redirected to kernel.c. See
+# host.h.
 if(NOT TARGET shoal_manager OR NOT TARGET shoal_agent OR NOT TARGET shoal_api)
 	return()
 endif()
@@ -16,7 +16,8 @@ foreach(call clock_gettime getrandom gethostname sysinfo get_nprocs uname setsoc
 		renameat unlinkat mkdir fsync pthread_mutex_lock)
 	target_link_options(shoal-sim-daemon PRIVATE -Wl,--wrap=${call})
 endforeach()
-# The product's own: one that is not there any more would be replaced by nothing, unseen.
+# Wrapped functions of the product. --require-defined fails the link if one is renamed; --wrap alone
+# would silently do nothing.
 foreach(call dir_remove log_line swarm_address_towards swarm_address_is_here raft_node_receive
 		raft_node_is_current swarm_role_suspected manager_leave node_send_wanted
 		swarm_state_log_forget work_reconcile swarm_preflight_check swarm_yield revive_renew
@@ -25,7 +26,7 @@ foreach(call dir_remove log_line swarm_address_towards swarm_address_is_here raf
 		-Wl,--wrap=${call} -Wl,--require-defined=${call})
 endforeach()
 
-# Sanitizers slow a run down tenfold: there the memory counts.
+# Sanitized builds run ten times slower, and a few seeds suffice to find memory errors.
 set(few_seeds 1..20)
 if(SHOAL_SANITIZE)
 	set(few_seeds 1..3)
@@ -34,10 +35,10 @@ shoal_sim_seeds(sim/daemon 250 100 shoal-sim-daemon)
 add_test(NAME sim/daemon-replay COMMAND shoal-sim-daemon --seeds ${few_seeds} --twice)
 set_tests_properties(sim/daemon-replay PROPERTIES TIMEOUT 600)
 
-# Faults put back: each with the seed that found it last. Whatever changes the daemons' steps changes
-# all histories, and then one of the next seeds does.
+# Inject known bugs and check that the simulation detects them. Each is listed with the seed that
+# last found it. A change to the daemon alters every history, so the next 3000 seeds are tried too.
 if(SHOAL_SANITIZE)
-	return() # whether a fault is seen is no matter of memory
+	return() # sanitizers add nothing to these tests
 endif()
 foreach(found group-forgotten:12 log-shorter:2 hearsay:53 leave-unheard:71 snapshot-anew:188
 		secrets-stay:1 phantom-task:18 blind-recovery:33 copy-takes-over:92 removed-leads:213
