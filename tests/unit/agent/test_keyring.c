@@ -10,7 +10,7 @@
 
 enum { WIREGUARD = 1, ESP = 2 };
 
-/* Adds a peer that has keys for epochs 1 to 3 and has announced epoch 2. */
+/* Adds a peer that has keys for epochs 1 to 3 and has installed epoch 2. */
 static struct tunnel_peer *peer_add(struct session_keys *m, uint32_t number, int host, int ciphers)
 {
 	struct tunnel_peer *p = LIST_ADD(&m->peers);

@@ -181,7 +181,7 @@ static int with_a_low_limit(void)
 	if (secret_loose())
 		return 4; /* everything must be locked now */
 	lower_limit(256 << 10);
-	/* Exhaust the arena. This costs only address space, since the pages cannot be locked. */
+	/* Reach the limit. This costs only address space, as the pages cannot be locked. */
 	(void)secret_new((size_t)LIMIT_SECRET_MEMORY - (2 << 20));
 	beyond = secret_new(MUCH);
 	if (secret_owns(beyond) || secret_loose() < LIMIT_SECRET_MEMORY - (4u << 20))

@@ -169,7 +169,7 @@ static void small_and_wide_and_ipv6(void **state)
 	addr_pool_free(p);
 	p = pool_of("fd00::/64", NULL, NULL);
 	expect_next(p, "fd00::2");
-	a = ip("fd00::1:0:0:5"); /* beyond the range of automatic allocation */
+	a = ip("fd00::1:0:0:5"); /* outside the bitmap */
 	assert_true(addr_pool_take(p, &a));
 	assert_false(addr_pool_take(p, &a));
 	assert_true(addr_pool_drop(p, &a));
