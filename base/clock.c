@@ -181,7 +181,8 @@ int time_parse_query(const char *text, int64_t now_ns, int64_t *ret_wall_ns)
 
 	errno = 0;
 	sec = strtoll(text, &end, 10);
-	if (end != text && errno == 0 && (*end == '\0' || *end == '.')) {
+	if (end != text && errno == 0 &&
+	    (*end == '\0' || (*end == '.' && end[1 + strspn(end + 1, "0123456789")] == '\0'))) {
 		s = end;
 		if (fraction_parse(&s, &frac) < 0 || *s || sec > INT64_MAX / NS_PER_SEC - 1 ||
 		    sec < -(INT64_MAX / NS_PER_SEC - 1))

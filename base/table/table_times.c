@@ -11,9 +11,12 @@ static int64_t item_times(const struct field *f, struct table_list *list, int64_
 	size_t skip = f->type == FIELD_TYPE_MAP ? sizeof(char *) : 0;
 	int64_t last = 0;
 
-	for (size_t i = 0; i < list->n; i++)
-		last = MAX_OF(last,
-			      table_times_back(f->sub, list->v + i * size + skip, after_ns, by_ns));
+	for (size_t i = 0; i < list->n; i++) {
+		int64_t found =
+			table_times_back(f->sub, list->v + i * size + skip, after_ns, by_ns);
+
+		last = MAX_OF(last, found);
+	}
 	return last;
 }
 

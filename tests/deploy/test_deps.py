@@ -173,8 +173,8 @@ def test_another_distribution_names_the_missing_libraries(machine):
     (machine.root / "bin/pkg-config").chmod(0o755)
     text = machine.deps(fails=True)
     assert "fedora 40" in text and "only Debian 12 and 13" in text and "  libuv1-dev\n" in text
-    assert "files: libuv raft>=0.22.1\n" in text
-    assert machine.deps("--check", fails=True) == "the build needs libuv raft>=0.22.1 (see deploy/deps)\n"
+    assert "files: libuv raft\n" in text
+    assert machine.deps("--check", fails=True) == "the build needs libuv raft (see deploy/deps)\n"
     assert machine.calls() == ""
 
 

@@ -22,7 +22,7 @@ pytestmark = needs.ENGINE
 
 TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
 PORT, TARGET = 8080, 90
-LIMIT_CROSS_CLIENTS = 4096
+LIMIT_RELAY6TO4_CLIENTS = 4096
 
 
 class Ends:
@@ -76,7 +76,7 @@ def fixture_ends(site):
 @pytest.fixture(name="crowd")
 def fixture_crowd(ends):
     files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if files[1] < 4 * LIMIT_CROSS_CLIENTS:
+    if files[1] < 4 * LIMIT_RELAY6TO4_CLIENTS:
         pytest.skip("needs more open files")
     resource.setrlimit(resource.RLIMIT_NOFILE, (files[1], files[1]))
     yield ends
@@ -181,7 +181,7 @@ def test_nothing_is_left_after_the_container(ends):
 
 @pytest.mark.slow
 def test_connections_beyond_the_bound_are_reset(crowd):
-    pairs = [crowd.pair() for _ in range(LIMIT_CROSS_CLIENTS)]
+    pairs = [crowd.pair() for _ in range(LIMIT_RELAY6TO4_CLIENTS)]
     with pytest.raises(ConnectionResetError):
         crowd.dial().recv(1)
     assert_passes(*pairs[0])
@@ -190,7 +190,7 @@ def test_connections_beyond_the_bound_are_reset(crowd):
 
 
 def test_at_the_bound_the_longest_silent_client_is_forgotten(crowd):
-    clients = [crowd.dial(UDP) for _ in range(LIMIT_CROSS_CLIENTS)]
+    clients = [crowd.dial(UDP) for _ in range(LIMIT_RELAY6TO4_CLIENTS)]
     senders = [crowd.echo(client) for client in clients]
     assert crowd.echo(clients[0]) == senders[0]
     crowd.echo(crowd.dial(UDP))

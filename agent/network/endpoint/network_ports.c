@@ -15,6 +15,7 @@
 #include "agent/network/state/sandbox.h"
 #include "base/limits/network.h"
 #include "base/limits/resources.h"
+#include "base/parse.h"
 #include "model/swarm/service.h"
 #include "net/kernel/probe.h"
 
@@ -40,32 +41,16 @@ int ports_key_read(const char *key, struct net_port *ret, struct err *e)
 	return 0;
 }
 
-static int ports_number_read(const char *text, char **ret_end, unsigned long *ret)
-{
-	*ret = strtoul(text, ret_end, 10);
-	return strchr("0123456789", *text) && *text && *ret <= UINT16_MAX ? 0 : -EINVAL;
-}
-
 /* Parses "" (any free port), "8080", or "8000-8010" (the first free port in the range). */
 static int ports_range_read(const char *text, uint16_t *ret_first, uint16_t *ret_last,
 			    struct err *e)
 {
-	unsigned long first = 0, last;
-	char *end = NULL;
-
 	if (!text || !*text) {
 		*ret_first = *ret_last = 0;
 		return 0;
 	}
-	if (ports_number_read(text, &end, &first) < 0)
+	if (port_range_parse(text, NULL, ret_first, ret_last) < 0)
 		return err_set(e, -EINVAL, "invalid published port: \"%.64s\"", text);
-	last = first;
-	if (*end == '-' && ports_number_read(end + 1, &end, &last) < 0)
-		return err_set(e, -EINVAL, "invalid published port: \"%.64s\"", text);
-	if (*end || last < first)
-		return err_set(e, -EINVAL, "invalid published port: \"%.64s\"", text);
-	*ret_first = (uint16_t)first;
-	*ret_last = (uint16_t)last;
 	return 0;
 }
 

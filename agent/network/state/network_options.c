@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/limits/network.h"
+#include "base/parse.h"
 
 #define MTU_MIN 68    /* RFC 791 */
 #define MTU_MIN6 1280 /* RFC 8200 */
@@ -19,18 +20,10 @@
 #define DOCKER "com.docker.network."
 #define OPTION_MODE DOCKER "bridge.gateway_mode_ipv"
 
-/* Accepts the same words as Go's ParseBool. */
 int network_option_bool(const char *key, const char *text, bool *ret, struct err *e)
 {
-	static const char *const yes[] = {"1", "t", "T", "true", "TRUE", "True"};
-	static const char *const no[] = {"0", "f", "F", "false", "FALSE", "False"};
-
-	for (size_t i = 0; i < ARRAY_LEN(yes); i++) {
-		if (strcmp(text, yes[i]) == 0 || strcmp(text, no[i]) == 0) {
-			*ret = strcmp(text, yes[i]) == 0;
-			return 0;
-		}
-	}
+	if (bool_parse(text, ret) == 0)
+		return 0;
 	return err_set(e, -EINVAL, "the option %s takes true or false, not \"%.40s\"", key, text);
 }
 

@@ -92,7 +92,7 @@ void trace_release(struct trace *t)
 	nets->hooks->idle(nets);
 }
 
-static void path_run(struct thread_job *job)
+static void path_run(struct job *job)
 {
 	struct path *p = container_of(job, struct path, job);
 
@@ -105,7 +105,7 @@ static void path_run(struct thread_job *job)
 		path_probe(p);
 }
 
-static void path_ended(struct thread_job *job)
+static void path_ended(struct job *job)
 {
 	struct path *p = container_of(job, struct path, job);
 	struct networks *nets = p->trace->nets;
@@ -126,9 +126,9 @@ static void path_ended(struct thread_job *job)
 void trace_start(struct trace *t)
 {
 	LIST_EACH (p, &t->paths) {
-		(*p)->job = (struct thread_job){.run = path_run, .done = path_ended};
+		(*p)->job = (struct job){.mode = JOB_THREAD, .run = path_run, .done = path_ended};
 		trace_hold(t);
-		thread_job_start(t->nets->loop, &(*p)->job);
+		job_start(t->nets->loop, &(*p)->job);
 	}
 	t->running++;
 	network_reply(t->nets, trace_step, t, 0, NULL);

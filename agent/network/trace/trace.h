@@ -9,7 +9,7 @@
 #pragma once
 
 #include "agent/engine/engine_trace.h"
-#include "agent/engine/thread_job.h"
+#include "agent/engine/job.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay_table.h"
 
@@ -44,7 +44,7 @@ struct path_end {
 };
 
 struct path {
-	struct thread_job job;
+	struct job job;
 	struct trace *trace; /* used only on the event loop */
 	struct trace_way way;
 	enum path_kind kind;

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/limits/image.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "base/signal.h"
 #include "runtime/image/dockerfile/words.h"
 
@@ -157,17 +158,13 @@ struct ports {
 /* Parses a port or a range, such as "80" or "8000-8010/udp". */
 static bool ports_read(const char *text, struct ports *ret)
 {
-	char *end;
-	long first = strtol(text, &end, 10), last = first;
-	const char *protocol;
+	const char *end, *protocol;
+	uint16_t first, last;
 
-	if (*end == '-' && end != text)
-		last = strtol(end + 1, &end, 10);
-	protocol = *end == '/' ? end + 1 : "tcp";
-	if (!isdigit((unsigned char)*text) || first < 1 || last < first || last >= PORTS ||
-	    (*end && *end != '/'))
+	if (port_range_parse(text, &end, &first, &last) < 0 || first == 0 || (*end && *end != '/'))
 		return false;
-	*ret = (struct ports){.first = (size_t)first, .last = (size_t)last};
+	protocol = *end == '/' ? end + 1 : "tcp";
+	*ret = (struct ports){.first = first, .last = last};
 	while (ret->protocol < ARRAY_LEN(protocols) &&
 	       strcmp(protocol, protocols[ret->protocol]) != 0)
 		ret->protocol++;

@@ -83,6 +83,8 @@ static void query_times(void **state)
 	assert_int_equal(t, 0);
 	assert_int_equal(time_parse_query("1m30s", now, &t), 0);
 	assert_int_equal(t, now - 90 * NS_PER_SEC);
+	assert_int_equal(time_parse_query("1.5m", now, &t), 0);
+	assert_int_equal(t, now - 90 * NS_PER_SEC);
 	assert_int_equal(time_parse_query("2023-11-14T22:13:20", now, &t), 0);
 	assert_int_equal(t, now);
 	assert_int_equal(time_parse_query("2023-11-14", now, &t), 0);
