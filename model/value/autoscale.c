@@ -1,5 +1,5 @@
 /*
- * See autoscale.h.
+ * Parsing, validation and field tables for autoscaling. See autoscale.h.
  */
 #include "model/value/autoscale.h"
 
@@ -29,7 +29,7 @@
 #define WINDOW_DEFAULT (300 * NS_PER_SEC)
 #define TOLERANCE_DEFAULT 10
 #define PATH_DEFAULT "/metrics"
-#define NANO_CPUS_PERCENT 10000 /* of a thousandth of a percent, in billionths of a processor */
+#define NANO_CPUS_PERCENT 10000 /* nano-CPUs in a thousandth of a percent */
 
 static const char *const names[] = {MAX,  MIN,    CPU,    MEMORY,    METRIC,   PORT,
 				    PATH, TARGET, WINDOW, UP_WINDOW, TOLERANCE};
@@ -50,7 +50,7 @@ bool autoscale_differs(const struct strmap *a, const struct strmap *b)
 	return false;
 }
 
-/* A whole number from `least` to `most`; what is not given stays. */
+/* Parses an integer in [least, most]. Leaves `ret` unchanged if the label is absent. */
 static int autoscale_number_read(const struct strmap *labels, const char *name, uint64_t least,
 				 uint64_t most, uint64_t *ret, struct err *e)
 {
@@ -69,7 +69,9 @@ static int autoscale_number_read(const struct strmap *labels, const char *name, 
 	return 0;
 }
 
-/* "12.5" in thousandths; at most three digits after the point, and more than 0. */
+/*
+ * Parses a positive decimal with at most three fractional digits, such as "12.5", as thousandths.
+ */
 static int thousandths_read(const struct strmap *labels, const char *name, int64_t *ret,
 			    struct err *e)
 {
@@ -264,7 +266,7 @@ const char *autoscale_kind_name(enum autoscale_kind kind)
 	return kinds[kind];
 }
 
-/* Thousandths, without zeros at the end. */
+/* Appends thousandths as a decimal without trailing zeros. */
 static void thousandths_text(int64_t n, struct buf *ret)
 {
 	int64_t rest = n % 1000;
@@ -283,7 +285,7 @@ static void thousandths_text(int64_t n, struct buf *ret)
 void autoscale_value_text(enum autoscale_kind kind, int64_t value, struct buf *ret)
 {
 	switch (kind) {
-	case AUTOSCALE_CPU: /* tenths are enough */
+	case AUTOSCALE_CPU: /* round to one decimal place */
 		thousandths_text((value / NANO_CPUS_PERCENT + 50) / 100 * 100, ret);
 		buf_adds(ret, "%");
 		break;

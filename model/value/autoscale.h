@@ -1,18 +1,20 @@
 /*
- * How many replicas a service gets by what its tasks use, as labels of the service say:
- * shoal.autoscale.max and those beside it. What agents report of tasks for it, what was decided,
- * and what the leader shows of it. Knows nothing of how it is decided: manager/rules/autoscale.h.
+ * Autoscaling settings and status.
  *
- *   shoal.autoscale.max          most replicas; without it nothing is scaled
- *   shoal.autoscale.min          fewest; 1
- *   shoal.autoscale.cpu          target: percent of one processor that a task uses, on average
- *   shoal.autoscale.memory       target: what a task uses without the page cache, "256m"
- *   shoal.autoscale.metric       NAME or NAME{label="value",...}: sum of these samples of a task;
- *                                of a counter how much it rises a second
- *   shoal.autoscale.metric.port, .metric.path (/metrics), .metric.target
- *   shoal.autoscale.window       scaling down waits for it; 5m
- *   shoal.autoscale.up-window    scaling up waits for it; 0s
- *   shoal.autoscale.tolerance    percent off the target that change nothing; 10
+ * Labels on a replicated service set its replica count from the load of its tasks. This file
+ * defines those labels, the measurements that agents report, and the status that the leader shows.
+ * The algorithm is in manager/rules/autoscale.h.
+ *
+ *   shoal.autoscale.max         maximum replicas; enables autoscaling
+ *   shoal.autoscale.min         minimum replicas (default 1)
+ *   shoal.autoscale.cpu         target CPU usage per task, in percent of one CPU
+ *   shoal.autoscale.memory      target memory per task without the page cache, such as "256m"
+ *   shoal.autoscale.metric      NAME or NAME{label="value",...}; a task's matching samples are
+ *                               summed, and a counter is converted to a rate per second
+ *   shoal.autoscale.metric.port, .metric.path (default /metrics), .metric.target
+ *   shoal.autoscale.window      stabilization window for scaling down (default 5m)
+ *   shoal.autoscale.up-window   stabilization window for scaling up (default 0s)
+ *   shoal.autoscale.tolerance   deviation from the target that is ignored, in percent (default 10)
  */
 #pragma once
 
@@ -24,67 +26,68 @@ enum autoscale_kind { AUTOSCALE_CPU, AUTOSCALE_MEMORY, AUTOSCALE_METRIC, AUTOSCA
 
 struct autoscale {
 	uint64_t min, max;
-	/* Billionths of a processor, bytes, thousandths of the metric; 0: not a target. */
+	/* In nano-CPUs, bytes and thousandths of the metric. 0 means no target. */
 	int64_t target[AUTOSCALE_KINDS];
-	const char *metric, *path; /* lent from the labels */
+	const char *metric, *path; /* borrowed from the labels */
 	uint32_t port;
 	int64_t window_ns, up_window_ns;
 	uint32_t tolerance; /* percent */
 };
 
 bool autoscale_is_set(const struct strmap *labels);
-/* Whether another thing would be measured, or decided by it. */
+/* Returns whether any autoscaling label differs between `a` and `b`. */
 bool autoscale_differs(const struct strmap *a, const struct strmap *b);
-/* Of labels for which autoscale_is_set(). -EINVAL with the label's name. */
+/* Parses labels for which autoscale_is_set() is true. Returns 0 or -EINVAL. */
 int autoscale_read(const struct strmap *labels, struct autoscale *ret, struct err *e);
-/* Whether the labels make sense, on a service whose tasks are replicas or are not. */
+/* Validates a service's autoscaling labels, if it has any. Returns 0 or -EINVAL. */
 int autoscale_check(const struct strmap *labels, bool replicated, struct err *e);
-/* The number of replicas brought between the bounds; 0 stays 0: the service rests. */
+/* Clamps `replicas` to [min, max]. 0 stays 0, so that a service can still be stopped. */
 uint64_t autoscale_clamp(const struct autoscale *a, uint64_t replicas);
 
-/* What a kind's numbers are called, and one of them as text with its unit: "70%", "25 a task". */
+/* Returns "cpu", "memory" or "metric". */
 const char *autoscale_kind_name(enum autoscale_kind kind);
+/* Appends a value with its unit, such as "70%", "256MiB" or "25". */
 void autoscale_value_text(enum autoscale_kind kind, int64_t value, struct buf *ret);
 
-/* A task as its agent has measured it since the last time; what is absent could not be. */
+/* A task's load since its agent's previous report. A value that could not be measured is NULL. */
 struct task_load {
 	char *task;
 	int64_t *value[AUTOSCALE_KINDS]; /* in the units of struct autoscale */
-	char *error;                     /* why there is no metric */
+	char *error;                     /* why the metric is missing */
 	struct table_rest *rest;
 };
 extern const struct table task_load_table;
 
-/* What the managers have noted in the service; absent while nothing is scaled. */
+/* The autoscaling state that is stored in a service. It is absent if autoscaling is off. */
 struct autoscale_status {
-	uint64_t asked;  /* replicas as a user asked for them last */
-	int64_t decided; /* when the last decision was made; 0: none was */
+	uint64_t asked;  /* the replica count that a user last requested */
+	int64_t decided; /* time of the last decision; 0 if there was none */
 	uint64_t from, to;
 	char *reason;
 	struct table_rest *rest;
 };
 extern const struct table autoscale_status_table;
 
-/* One target as the leader sees it. */
+/* One target and its current value on the leader. */
 struct autoscale_gauge {
 	char *name;
-	char *value; /* the average of a task, or "unknown" */
+	char *value; /* the average per task, or "unknown" */
 	char *target;
-	uint64_t tasks; /* it is known of */
+	uint64_t tasks; /* how many tasks have a measurement */
 	struct table_rest *rest;
 };
 extern const struct table autoscale_gauge_table;
 
-/* How a service's scaling stands; the leader's memory alone has it. */
+/* The live autoscaling status of a service. It exists only in the leader's memory. */
 struct autoscale_view {
 	uint64_t min, max;
 	uint64_t replicas;
-	uint64_t wanted;  /* what the load asks for by itself */
-	uint64_t coming;  /* tasks that do not count yet */
-	uint64_t missing; /* tasks that run and of which nothing is known */
+	uint64_t wanted;  /* the replica count that the load alone calls for */
+	uint64_t coming;  /* tasks that are too new to have a measurement */
+	uint64_t missing; /* running tasks whose measurement is overdue */
 	LIST_OF(struct autoscale_gauge) gauges;
-	char *state;  /* what holds it, or what comes next */
-	int64_t next; /* when a smaller number can be decided at the earliest; 0: nothing waits */
+	char *state;  /* what blocks scaling, or what happens next */
+	int64_t next; /* earliest time of a pending scale-down; 0 if there is none */
 	struct autoscale_status *last;
 	struct table_rest *rest;
 };

@@ -1,5 +1,5 @@
 /*
- * See cron.h.
+ * Parsing and evaluation of cron expressions. See cron.h.
  */
 #include "model/value/cron.h"
 
@@ -15,13 +15,13 @@
 #define MINUTE 60
 #define HOUR 3600
 #define DAY 86400
-/* Each day of the calendar comes again within so many seconds: a leap day after eight years. */
+/* How far to search, in seconds. Every date recurs within this; leap days can be 8 years apart. */
 #define HORIZON (9LL * 366 * DAY)
 
 struct part {
 	const char *what;
 	int min, max;
-	const char *const *names; /* of min and so on; NULL: none */
+	const char *const *names; /* names for the values from `min` on, or NULL */
 };
 
 static const char *const month_names[] = {"jan", "feb", "mar", "apr", "may", "jun", "jul",
@@ -59,7 +59,7 @@ static bool cron_value_read(const struct part *part, const char **p, int *ret)
 	return *p > start;
 }
 
-/* One item of a list: "*", "5", "1-5", each with a step behind it. */
+/* Parses one list item: "*", "5" or "1-5", each with an optional step. */
 static bool cron_item_read(const struct part *part, const char **p, uint64_t *bits)
 {
 	int from = part->min, to = part->max, step = 1;
@@ -108,7 +108,7 @@ static int part_read(const struct part *part, const char *text, uint64_t *ret, s
 		text, part->what, part->min, part->max, part->names ? ", names" : "");
 }
 
-/* A day that no chosen month has, and no weekday to make up for it. */
+/* Returns false if no selected month has a selected day and no weekday is selected either. */
 static bool is_possible(const struct cron *c)
 {
 	static const int days[] = {0, 31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
@@ -138,7 +138,7 @@ static int cron_fields_read(char *text, struct cron *ret, struct err *e)
 	}
 	if (n < ARRAY_LEN(parts))
 		return err_set(e, -EINVAL, "there are %zu fields, not five", n);
-	if (bits[4] & 1u << 7) /* Sunday, too */
+	if (bits[4] & 1u << 7) /* 7 is also Sunday */
 		bits[4] |= 1;
 	*ret = (struct cron){
 		bits[0],           (uint32_t)bits[1], (uint32_t)bits[2], (uint32_t)bits[3],
@@ -168,7 +168,7 @@ int cron_parse(const char *text, struct cron *ret, struct err *e)
 	return rc < 0 ? err_wrap(e, "invalid schedule \"%s\"", text) : 0;
 }
 
-/* Floor division: times before 1970 are local times of the first hours after it. */
+/* Rounds down, also for negative times: local time can be negative just after the epoch. */
 static int64_t floor_to(int64_t t, int64_t unit)
 {
 	return t - ((t % unit) + unit) % unit;
@@ -187,7 +187,7 @@ static bool day_matches(const struct cron *c, int64_t local)
 	return c->any_day || c->any_weekday ? day && weekday : day || weekday;
 }
 
-/* The first local time that matches in [from, to), both whole minutes, or `to`. */
+/* Returns the first matching local time in [from, to), or `to`. `from` is a whole minute. */
 static int64_t local_next(const struct cron *c, int64_t from, int64_t to)
 {
 	int64_t t = from;
@@ -205,12 +205,12 @@ static int64_t local_next(const struct cron *c, int64_t from, int64_t to)
 	return to;
 }
 
-/* The next one within the span from `at` on, or the span's end. */
+/* Returns the first match in [at, end) within one span of constant UTC offset, or `end`. */
 static int64_t span_next(const struct cron *c, const struct zone_span *s, int64_t at, int64_t end)
 {
 	int64_t from = at + s->offset, to = end + s->offset, found;
 
-	/* The clocks were set back: these times were there already. */
+	/* The clocks were set back. Skip the local times that have already occurred. */
 	if (!c->every_hour && s->since != INT64_MIN && s->before > s->offset &&
 	    from < s->since + s->before)
 		from = s->since + s->before;
@@ -219,7 +219,7 @@ static int64_t span_next(const struct cron *c, const struct zone_span *s, int64_
 	return found < to ? found - s->offset : end;
 }
 
-/* Whether the span began with clocks set forward over a time that is meant. */
+/* Returns whether the span began with the clocks jumping forward over a matching time. */
 static bool gap_has(const struct cron *c, const struct zone_span *s)
 {
 	int64_t from, to;

@@ -1,9 +1,13 @@
 /*
- * Cron expressions: "minute hour day month weekday" with lists, ranges, steps and names, or
- * "@daily" and the like. Pure arithmetic; the time zone is given. Who restricts both day and
- * weekday means either, as everywhere. Where clocks change: what is set for an hour of the day runs
- * once that day, at the first instant after the gap when its time is skipped, at the first of two
- * when its time comes twice; what runs in every hour follows the time that passes.
+ * Cron expressions.
+ *
+ * An expression is "minute hour day month weekday" with lists, ranges, steps and names, or a
+ * shorthand such as "@daily". If both day and weekday are restricted, either may match, as in cron.
+ * The caller supplies the time and the time zone.
+ *
+ * When the clocks change, a schedule with fixed hours still runs once that day: right after the gap
+ * if its time is skipped, and at the first occurrence if its time repeats. A schedule whose hour
+ * begins with '*' follows elapsed time.
  */
 #pragma once
 
@@ -17,12 +21,12 @@
 
 struct cron {
 	uint64_t minutes;
-	uint32_t hours, days, months, weekdays; /* bits; days and months from 1 */
-	bool every_hour;                        /* the hour begins with '*' */
-	bool any_day, any_weekday;              /* likewise */
+	uint32_t hours, days, months, weekdays; /* bit sets; days and months start at bit 1 */
+	bool every_hour;                        /* the hour field begins with '*' */
+	bool any_day, any_weekday;              /* that field begins with '*' */
 };
 
-/* -EINVAL with a sentence, also for what can never be ("0 0 31 2 *"). */
+/* Parses an expression. Returns -EINVAL if it is malformed or can never match ("0 0 31 2 *"). */
 int cron_parse(const char *text, struct cron *ret, struct err *e);
-/* The first time after `after` (seconds since 1970) that is meant, or CRON_NEVER. */
+/* Returns the first matching time after `after`, or CRON_NEVER. Times are Unix seconds. */
 int64_t cron_next(const struct cron *c, const struct zone *z, int64_t after);

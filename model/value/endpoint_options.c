@@ -1,5 +1,5 @@
 /*
- * See endpoint_options.h.
+ * Parsing and validation of endpoint driver options. See endpoint_options.h.
  */
 #include "model/value/endpoint_options.h"
 
@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 
-#define IFNAME_LEN 15 /* the kernel's */
+#define IFNAME_LEN 15 /* the kernel's limit */
 #define WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 
 static bool is_made_of(const char *text, const char *characters)
@@ -16,7 +16,7 @@ static bool is_made_of(const char *text, const char *characters)
 	return str_is_set(text) && !text[strspn(text, characters)];
 }
 
-/* "net.ipv4.conf.IFNAME.log_martians=1" */
+/* Parses one sysctl, such as "net.ipv4.conf.IFNAME.log_martians=1". */
 static int endpoint_sysctl_read(const char *text, const char *ifname, struct strmap *ret,
 				struct err *e)
 {

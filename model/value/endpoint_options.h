@@ -1,6 +1,8 @@
 /*
- * The driver options of an endpoint (DriverOpts): the name of its interface, and that interface's
- * sysctls. The managers judge those of services with it, and the engine those of containers.
+ * Driver options of a network endpoint (DriverOpts).
+ *
+ * The options set the name and the sysctls of the endpoint's interface. Managers validate them for
+ * services, and the engine for containers.
  */
 #pragma once
 
@@ -9,11 +11,11 @@
 #define ENDPOINT_IFNAME "com.docker.network.endpoint.ifname"
 #define ENDPOINT_SYSCTLS "com.docker.network.endpoint.sysctls"
 
-/* -EINVAL, or -ENOSYS for an option that is not known. */
+/* Validates the options. Returns 0, -EINVAL, or -ENOSYS for an unknown option. */
 int endpoint_options_check(const struct strmap *options, struct err *e);
 /*
- * Adds the sysctls for the interface `ifname` to `ret`, by their paths below /proc/sys/net. After
- * -EINVAL it has those that came before the bad one.
+ * Adds the sysctls for interface `ifname` to `ret`, keyed by their paths below /proc/sys/net. On
+ * -EINVAL, `ret` keeps the entries that preceded the invalid one.
  */
 int endpoint_sysctls_read(const struct strmap *options, const char *ifname, struct strmap *ret,
 			  struct err *e);

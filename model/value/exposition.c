@@ -1,5 +1,7 @@
 /*
- * See exposition.h. Source: "Exposition formats", prometheus.io/docs/instrumenting.
+ * The Prometheus text parser. See exposition.h.
+ *
+ * It follows "Exposition formats" in the Prometheus documentation.
  */
 #include "model/value/exposition.h"
 
@@ -25,7 +27,7 @@ static size_t exposition_name_length(const char *p)
 	return strspn(p, NAME_START) ? strspn(p, NAME_REST) : 0;
 }
 
-/* `"text"` with \\, \" and \n; what follows it, or NULL. */
+/* Parses a quoted string with the escapes \\, \" and \n. Returns its end, or NULL if malformed. */
 static const char *quoted_read(const char *p, struct buf *ret)
 {
 	if (*p++ != '"')
@@ -48,7 +50,7 @@ static const char *quoted_read(const char *p, struct buf *ret)
 	return p + 1;
 }
 
-/* After a name: `{a="b",...}`, if it is there, into the map. What follows it, or NULL. */
+/* Parses an optional `{a="b",...}` into `ret`. Returns its end, or NULL if malformed. */
 static const char *labels_read(const char *p, struct strmap *ret)
 {
 	if (*p != '{')
@@ -109,7 +111,7 @@ void exposition_done(struct exposition *x)
 	buf_done(&x->line);
 }
 
-/* Whether `name` is the first `n` bytes of `base` and one of the endings, up to a NULL. */
+/* Returns whether `name` is the first `n` bytes of `base` followed by one of `endings`. */
 static bool is_part_of(const char *name, const char *base, size_t n, const char *const *endings)
 {
 	if (strncmp(name, base, n) != 0)
@@ -120,7 +122,7 @@ static bool is_part_of(const char *name, const char *base, size_t n, const char 
 	return false;
 }
 
-/* "# TYPE name counter"; parts of histograms and summaries only rise as well. */
+/* Parses "# TYPE name counter". The parts of histograms and summaries are counters too. */
 static void type_read(struct exposition *x, const char *p)
 {
 	static const char *const counters[] = {"", "_total", NULL};
@@ -145,14 +147,14 @@ static bool exposition_labels_match(const struct strmap *want, const struct strm
 	for (size_t i = 0; i < want->n; i++) {
 		const char *value = strmap_get(have, want->v[i].key);
 
-		/* A label that is not there has the empty value. */
+		/* A missing label matches the empty value. */
 		if (strcmp(str_or_empty(value), want->v[i].value) != 0)
 			return false;
 	}
 	return true;
 }
 
-/* Lines of other metrics are not looked at: nothing depends on them. */
+/* Parses one line. Samples of other metrics are skipped without validation. */
 static int exposition_line_read(struct exposition *x, const char *line, struct err *e)
 {
 	const char *p = blanks_skip(line), *metric = x->selector->name;

@@ -1,6 +1,5 @@
 /*
- * The tables of model/value/generation.h, and the order of two generations. The numbers of the fields are
- * stored; see base/table/table.h.
+ * Field tables and comparison of generations. See generation.h.
  */
 #include "model/value/generation.h"
 
@@ -53,7 +52,7 @@ const struct ancestor *generation_ancestor(const struct generation *g,
 	return a && ids_equal(a->id, ancestor->id) ? a : NULL;
 }
 
-/* Without a record, a lower number is taken for an ancestor. */
+/* If `g` has no record with that number, a lower number is assumed to be an ancestor. */
 static bool is_descendant(const struct generation *g, const struct generation *of)
 {
 	return g->number > of->number &&

@@ -16,8 +16,8 @@ struct ancestor {
 	uint64_t number;
 	char *id;
 	char *node;       /* the manager whose Raft log was used; NULL for a backup */
-	uint64_t version; /* of the store */
-	uint64_t index;   /* of the last entry in that log */
+	uint64_t version; /* the store version */
+	uint64_t index;   /* the index of the last entry in that log */
 	uint64_t term;
 	/*
 	 * Digests of what clients had written (manager/inventory.h), with and without the last
@@ -32,11 +32,11 @@ extern const struct table ancestor_table;
 struct generation {
 	uint64_t number; /* 0: the swarm was never recovered */
 	char *id;        /* random, because two recoveries can get the same number */
-	char *node;      /* on which it was recovered */
+	char *node;      /* the node on which it was recovered */
 	int64_t at;      /* ns since the epoch */
 	/*
-	 * The rank of the latest take-over, which later recoveries inherit; 0: there was none. It
-	 * is the time in milliseconds, or one more than the highest rank that was known.
+	 * The rank of the latest take-over, which later recoveries inherit, or 0 if there was none.
+	 * It is the time in milliseconds, or one more than the highest known rank.
 	 */
 	uint64_t takeover;
 	LIST_OF(struct ancestor) ancestors; /* the oldest first; at most LIMIT_ANCESTORS */

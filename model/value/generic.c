@@ -1,5 +1,5 @@
 /*
- * See generic.h.
+ * Parsing and accounting of generic resources. See generic.h.
  */
 #include "model/value/generic.h"
 
@@ -77,7 +77,7 @@ static void named_add(struct generics *g, const char *kind, const char *value)
 	r->named->value = xstrdup(value);
 }
 
-/* Numbers of a kind are one entry. */
+/* Counts of the same kind are merged into one entry. */
 static void number_add(struct generics *g, const char *kind, int64_t value)
 {
 	struct generic_resource *r;
@@ -120,7 +120,7 @@ static bool has_kind(const struct generics *g, const char *kind, bool named)
 	return false;
 }
 
-/* Names are of letters, digits and these. */
+/* Characters that are allowed in addition to letters and digits. */
 #define KIND_MORE "_-."
 #define VALUE_MORE "_-.:/"
 
@@ -239,7 +239,7 @@ int generics_request_check(const struct generics *wants, struct err *e)
 	return 0;
 }
 
-/* What is asked for by name does not count for those who want any of the kind. */
+/* A resource that is requested by name cannot also satisfy a count of the same kind. */
 bool generics_enough(const struct generics *has, const struct generics *wants)
 {
 	LIST_EACH (w, wants) {

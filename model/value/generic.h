@@ -1,14 +1,17 @@
 /*
- * Generic resources: what a node's operator says it has ("GPU=UUID1" by name, "SSD=3" by number),
- * what tasks reserve of it, and what each was given. Pure; the scheduler, the constraint enforcer,
- * the daemon's options and the agent use it. Kinds are few: lists are walked.
+ * Generic resources.
+ *
+ * An operator declares a node's resources by name ("GPU=UUID1") or by count ("SSD=3"). Tasks
+ * reserve them, and each task records what it was assigned. The scheduler, the constraint enforcer,
+ * the daemon's options and the agent use these functions. The lists are short, so they are searched
+ * linearly.
  */
 #pragma once
 
 #include "base/err.h"
 #include "base/table/table.h"
 
-/* One of a kind that its users tell apart. */
+/* One individually named resource. */
 struct generic_named {
 	char *kind;
 	char *value;
@@ -16,7 +19,7 @@ struct generic_named {
 };
 extern const struct table generic_named_table;
 
-/* So many of a kind. */
+/* A number of interchangeable resources. */
 struct generic_discrete {
 	char *kind;
 	int64_t value;
@@ -24,7 +27,7 @@ struct generic_discrete {
 };
 extern const struct table generic_discrete_table;
 
-/* Exactly one is set. */
+/* Exactly one of `named` and `discrete` is set. */
 struct generic_resource {
 	struct generic_named *named;
 	struct generic_discrete *discrete;
@@ -38,22 +41,26 @@ struct generics {
 };
 
 void generics_done(struct generics *g);
-/* Appends "KIND=VALUE": a number is so many, anything else a name. -EINVAL with the reason. */
+/*
+ * Parses "KIND=VALUE" terms and appends them to `ret`. A numeric value is a count, and any other
+ * value is a name. Returns 0 or -EINVAL.
+ */
 int generics_parse(const struct strs *texts, struct generics *ret, struct err *e);
 /*
- * Appends of what a node says that it offers as much as generics_parse() could have made: the node
- * is a stranger, and its word is walked again and again.
+ * Appends the resources that a node reports, dropping any that generics_parse() would reject. Nodes
+ * are not trusted, and the scheduler iterates over this list often.
  */
 void generics_believe(const struct generics *said, struct generics *ret);
-/* What a service may ask for: numbers of kinds, each kind once. */
+/* Validates a service's reservations, which must not contain duplicates. Returns 0 or -EINVAL. */
 int generics_request_check(const struct generics *wants, struct err *e);
-/* Whether `has` holds that many of each kind. */
+/* Returns whether `has` can satisfy `wants`. */
 bool generics_enough(const struct generics *has, const struct generics *wants);
-/* Appends to `ret` what a task with these wishes is given of `has`, which is enough. */
+/* Appends to `ret` the resources from `has` that satisfy `wants`. `has` must have enough. */
 void generics_choose(const struct generics *has, const struct generics *wants,
 		     struct generics *ret);
+/* Adds copies of `what` to `to`, merging counts of the same kind. */
 void generics_add(struct generics *to, const struct generics *what);
-/* Takes out what is there of `what`; false when something was not. */
+/* Subtracts `what` from `from` as far as possible. Returns false if anything was missing. */
 bool generics_take(struct generics *from, const struct generics *what);
-/* Appends "DOCKER_RESOURCE_KIND=VALUE,VALUE" for each kind, the kind in capitals. */
+/* Appends "DOCKER_RESOURCE_KIND=VALUE,VALUE" for each kind, with the kind in upper case. */
 void generics_env(const struct generics *given, struct strs *env);

@@ -1,5 +1,5 @@
 /*
- * See image_pin.h.
+ * Field tables and helpers for image pins. See image_pin.h.
  */
 #include "model/value/image_pin.h"
 

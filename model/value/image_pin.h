@@ -16,7 +16,7 @@ struct image_pin {
 	char *id;          /* image ID */
 	char *digest;      /* of the index or manifest in the tag's repository */
 	char *loaded_id;   /* without `id`: the ID that `digest` has on one of its platforms */
-	int64_t tagged_ns; /* when the tag came to name it; 0 for a copy that the swarm made */
+	int64_t tagged_ns; /* when the tag was set; 0 for a copy that the swarm distributed */
 	struct table_rest *rest;
 };
 extern const struct table image_pin_table;

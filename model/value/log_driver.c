@@ -1,5 +1,7 @@
 /*
- * See log_driver.h. Facts from moby's loggers.
+ * The table of log drivers and their options. See log_driver.h.
+ *
+ * The options follow moby's loggers.
  */
 #include "model/value/log_driver.h"
 
@@ -39,7 +41,7 @@ static int read_compress(const char *value, struct log_options *ret, struct err 
 		       value);
 }
 
-/* A program never waits for its log here: it is written by another process, and to a file. */
+/* The mode has no effect, because a separate process writes the log to a file. */
 static int read_mode(const char *value, struct log_options *ret, struct err *e)
 {
 	(void)ret;
@@ -110,7 +112,7 @@ int log_options_read(const struct strmap *options, struct log_options *ret, stru
 
 /* ---- The table ---- */
 
-/* Options of a file are taken for `none` as well, as clients send them with either. */
+/* The driver "none" accepts the file options too, because clients send them with either driver. */
 static int log_file_check(const struct strmap *options, struct err *e)
 {
 	struct log_options ret;

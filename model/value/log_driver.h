@@ -1,15 +1,15 @@
 /*
- * The log drivers: where a container's output goes. One table for all who ask: the engine, the
- * managers that check services, the scheduler, and what `info` and nodes say of themselves. Pure.
+ * Log drivers.
+ *
+ * A log driver determines where a container's output goes. The engine, the managers' validation,
+ * the scheduler, `info` and node descriptions all use the one table that is declared here.
  *
  * To add a log driver:
- *
- * 1. Add a row to log_drivers[] in log_driver.c, with a function that checks its options. Requests
- *    for containers and services, the scheduler, `info` and the nodes' descriptions then know it.
- *    Nodes of an older version do not name it, so they get no task that needs it.
- * 2. Say what the shim does with the output: set_shim() in agent/container/spec/container_spec.c writes
- *    it down, runtime/container/shim/ carries it out.
- * 3. If `logs` is to work with it, teach agent/container/container_logs.c to read what it keeps.
+ * 1. Add a row to log_drivers[] in log_driver.c, with a function that validates its options. Older
+ *    nodes do not advertise the driver, so they get no tasks that need it.
+ * 2. Configure the shim for it in set_shim() (agent/container/spec/container_spec.c), and implement
+ *    it in runtime/container/shim/.
+ * 3. If `logs` should work with it, add a reader to agent/container/container_logs.c.
  * 4. Add cases to tests/unit/model/test_log_driver.c and to LogDriver in
  *    tests/host/test_service_fields.py.
  */
@@ -17,31 +17,31 @@
 
 #include "base/table/table.h"
 
-/* What containers have that name none; the first row of the table. */
+/* The driver for containers that specify none. It is the first row of the table. */
 #define LOG_DRIVER_DEFAULT "json-file"
 
 struct log_driver {
 	const char *name;
-	bool file; /* the shim keeps the output in a file of the container's, which `logs` reads */
-	bool plugin; /* nodes name it among their plugins, and only those that do can run it */
-	/* 0, or -EINVAL for what is no option of it or makes no sense. */
+	bool file;   /* the shim writes the output to a file, which `logs` reads */
+	bool plugin; /* nodes advertise it as a plugin, and only those that do can run it */
+	/* Returns 0, or -EINVAL for an unknown option or an invalid value. */
 	int (*check)(const struct strmap *options, struct err *e);
 };
-/* Ends with a row without a name. */
+/* Ends with a row whose name is NULL. */
 extern const struct log_driver log_drivers[];
 
-/* The default's for NULL and ""; NULL for a driver that this version does not have. */
+/* Returns the driver, or NULL if it is unknown. NULL and "" select the default. */
 const struct log_driver *log_driver_find(const char *name);
-/* Whether containers may ask for it with these options: 0, -ENOSYS, or -EINVAL. */
+/* Validates a driver and its options. Returns 0, -ENOSYS for an unknown driver, or -EINVAL. */
 int log_driver_check(const char *name, const struct strmap *options, struct err *e);
 
 struct log_options {
-	int64_t max_size; /* bytes, 0: never rotated */
+	int64_t max_size; /* in bytes; 0 disables rotation */
 	int64_t max_file;
-	bool compress; /* was asked for; files stay as they are */
+	bool compress; /* accepted, but files are not compressed */
 };
 /*
- * The options of drivers that keep a file. -EINVAL for what is no option of them or makes no sense.
- * What tag, labels and env add to lines is the engine's part (agent/container/spec/log_attributes.h).
+ * Parses the options of drivers that write a file. Returns 0 or -EINVAL. The engine handles the
+ * options tag, labels and env (agent/container/spec/log_attributes.h).
  */
 int log_options_read(const struct strmap *options, struct log_options *ret, struct err *e);

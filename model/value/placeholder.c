@@ -1,5 +1,5 @@
 /*
- * See placeholder.h.
+ * Expansion and validation of placeholders. See placeholder.h.
  */
 #include "model/value/placeholder.h"
 

@@ -1,6 +1,7 @@
 /*
- * "{{.Task.Slot}}" and the like in a task's specification. Pure. Used by the agent, which knows the
- * values, and by the managers, who check the names.
+ * Placeholders such as "{{.Task.Slot}}" in a task specification.
+ *
+ * Managers validate the names, and the agent supplies the values.
  */
 #pragma once
 
@@ -9,13 +10,13 @@
 
 #define PLACEHOLDER_LABELS ".Service.Labels"
 
-/* Appends the value of a name like ".Task.Slot". -EINVAL: there is no such name. */
+/* Appends the value of a name such as ".Task.Slot". Returns -EINVAL for an unknown name. */
 typedef int (*placeholder_value)(const void *arg, const char *name, size_t n, struct buf *ret);
 
-/* `text` with its placeholders filled in. -EINVAL with the reason. Free with free(). */
+/* Expands the placeholders in `text`. Returns 0 or -EINVAL. The caller frees `*ret`. */
 int placeholders_expand(const char *text, placeholder_value value, const void *arg, char **ret,
 			struct err *e);
 /* Returns the KEY within ".Service.Labels.KEY", or NULL for any other name. */
 const char *placeholder_label(const char *name);
-/* Whether all of its names are known. 0, or -EINVAL with the reason. */
+/* Checks that `text` is well-formed and uses only known names. Returns 0 or -EINVAL. */
 int placeholders_check(const char *text, struct err *e);

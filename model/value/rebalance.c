@@ -1,5 +1,5 @@
 /*
- * The tables and the label of model/value/rebalance.h. Numbers are stored: see base/table/table.h.
+ * Field tables and the label for rebalancing. See rebalance.h.
  */
 #include "model/value/rebalance.h"
 

@@ -1,7 +1,9 @@
 /*
- * Moving a service's tasks to where there are fewer of them: how far a rebalance has come, the
- * marks on tasks by which a new leader goes on where the old one stood, and the label of the
- * automatic policy. Knows nothing of how tasks are moved.
+ * Rebalancing status and policy.
+ *
+ * A rebalance moves a service's tasks to nodes that have fewer of them. Its progress is stored in
+ * the service and in marks on the tasks, so that a new leader can resume it. This file defines that
+ * state and the label that enables automatic rebalancing.
  */
 #pragma once
 
@@ -10,41 +12,41 @@
 enum rebalance_state {
 	REBALANCE_MOVING,
 	REBALANCE_COMPLETED,
-	REBALANCE_PAUSED, /* too many moves have failed, or a user stopped it */
+	REBALANCE_PAUSED, /* too many moves failed, or a user stopped it */
 };
 
-/* What users see of the last rebalance; absent when there was none. */
+/* The status of the latest rebalance. It is absent if there was none. */
 struct rebalance_status {
-	uint64_t number; /* one more for each run: stands in the tasks that it makes */
+	uint64_t number; /* incremented for each run, and recorded in the tasks that it creates */
 	enum rebalance_state state;
 	int64_t started;
-	int64_t completed; /* 0: not yet */
-	uint64_t moved;    /* tasks whose replacement has come up */
-	uint64_t failed;   /* moves that were given up */
+	int64_t completed; /* 0 until it completes */
+	uint64_t moved;    /* tasks whose replacement is running */
+	uint64_t failed;   /* moves that were abandoned */
 	char *message;
 	struct table_rest *rest;
 };
 extern const struct table rebalance_status_table;
 
 /*
- * On a task that is to take another's place in its slot, on another node. The older one stands
- * until this one runs. Wall ns of the leader.
+ * Marks a task that replaces another in the same slot, on a different node. The old task keeps
+ * running until the new one runs. Times are the leader's wall clock, in ns.
  */
 struct move_mark {
-	uint64_t run;   /* rebalance_status.number; 0: the older one's node is drained */
-	char *of;       /* the task whose place it takes */
-	int64_t up;     /* when the older one was told to stop; 0: not yet */
-	int64_t failed; /* when it was given up; 0: it was not */
-	uint64_t tries; /* of a task that is to leave its node: replacements that failed */
+	uint64_t run;   /* rebalance_status.number, or 0 if the move is for a node drain */
+	char *of;       /* the ID of the task that it replaces */
+	int64_t up;     /* when the old task was told to stop, or 0 */
+	int64_t failed; /* when the move was abandoned, or 0 */
+	uint64_t tries; /* on the old task: how many replacements have failed */
 	struct table_rest *rest;
 };
 extern const struct table move_mark_table;
 
 /*
- * The label by which a service is rebalanced without being asked, when a node has come or come
- * back: "auto"; "off" is as no label.
+ * With the value "auto", the service is rebalanced whenever a node joins or comes back. "off" is
+ * the default.
  */
 #define REBALANCE_LABEL "shoal.rebalance"
 bool rebalance_is_auto(const struct strmap *labels);
-/* 0, or -EINVAL with a sentence. `replicated`: whether the service's mode can be rebalanced. */
+/* Validates the label, which requires a replicated service. Returns 0 or -EINVAL. */
 int rebalance_check(const struct strmap *labels, bool replicated, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * See seccomp_profile.h.
+ * Parsing and validation of seccomp profiles. See seccomp_profile.h.
  */
 #include "model/value/seccomp_profile.h"
 
@@ -102,7 +102,7 @@ int seccomp_profile_read(const char *text, size_t n, struct seccomp_profile *ret
 	return rc;
 }
 
-/* Major and minor alone, as moby compares them. */
+/* Returns whether `kernel` is at least `least`. Like moby, it compares only major and minor. */
 static bool kernel_is(const char *kernel, const char *least)
 {
 	unsigned has[2] = {0}, wants[2] = {0};

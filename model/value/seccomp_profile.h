@@ -1,7 +1,9 @@
 /*
- * A seccomp policy of one's own in Docker's form, as --security-opt seccomp=FILE and a service's
- * Privileges.Seccomp.Profile bring it. Pure. Used by the engine, which makes it the runtime's, and
- * by the managers, who check what is asked for. Source: moby's profiles/seccomp.
+ * Custom seccomp profiles in Docker's format.
+ *
+ * A profile comes from --security-opt seccomp=FILE or from a service's Privileges.Seccomp.Profile.
+ * Managers validate it, and the engine converts it for the runtime. The format follows moby's
+ * profiles/seccomp.
  */
 #pragma once
 
@@ -13,7 +15,7 @@ struct seccomp_arg {
 };
 extern const struct table seccomp_arg_table;
 
-/* When a rule holds, or does not. */
+/* The conditions under which a rule is included or excluded. */
 struct seccomp_when {
 	struct strs caps;
 	struct strs arches; /* "amd64", "arm64", … */
@@ -22,7 +24,7 @@ struct seccomp_when {
 extern const struct table seccomp_when_table;
 
 struct seccomp_rule {
-	char *name; /* the older form of names */
+	char *name; /* the legacy form of `names` */
 	struct strs names;
 	char *action;
 	uint64_t *errno_ret;
@@ -48,8 +50,11 @@ struct seccomp_profile {
 };
 extern const struct table seccomp_profile_table;
 
-/* Into the zeroed `ret`. -EINVAL with the reason, -ENOSYS for what is not there. */
+/*
+ * Parses and validates a profile into the zeroed `ret`, which table_done() frees. Returns 0,
+ * -EINVAL, or -ENOSYS for an unsupported feature.
+ */
 int seccomp_profile_read(const char *text, size_t n, struct seccomp_profile *ret, struct err *e);
-/* Whether the rule is one for this machine. `has_cap` is asked for each capability it names. */
+/* Returns whether the rule applies to this architecture, kernel and set of capabilities. */
 bool seccomp_rule_holds(const struct seccomp_rule *r, const char *arch, const char *kernel,
 			bool (*has_cap)(const void *arg, const char *cap), const void *arg);

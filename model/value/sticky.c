@@ -1,6 +1,5 @@
 /*
- * The tables and the labels of model/value/sticky.h. The numbers of the fields are stored; see
- * base/table/table.h.
+ * Field tables and labels for sticky placement. See sticky.h.
  */
 #include "model/value/sticky.h"
 

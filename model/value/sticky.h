@@ -1,11 +1,13 @@
 /*
- * Sticky placement: each slot of a replicated service stays on the node that has its volumes.
+ * Sticky placement.
  *
- *   shoal.placement.sticky        true: a task waits for its node; prefer: it goes elsewhere if
- *                                 that node cannot take it; false: as without the label
- *   shoal.placement.sticky.reset  a new value releases the slots that have no task on a usable node
+ * Each slot of a replicated service stays on the node that has its volumes. The nodes are stored in
+ * the service, because its task history is pruned.
  *
- * The nodes are stored in the service, because the history of its tasks is pruned.
+ *   shoal.placement.sticky        true: a task waits for its node
+ *                                 prefer: it goes elsewhere if that node cannot take it
+ *                                 false: the default
+ *   shoal.placement.sticky.reset  a new value releases the slots with no task on a usable node
  */
 #pragma once
 
@@ -18,14 +20,14 @@ enum sticky_mode { STICKY_OFF, STICKY_PREFER, STICKY_ALWAYS };
 
 struct sticky_slot {
 	uint64_t slot;
-	char *node; /* NULL: it was released, and takes the node of its next task */
+	char *node; /* NULL if released; the slot then takes the node of its next task */
 	struct table_rest *rest;
 };
 extern const struct table sticky_slot_table;
 
 struct sticky_status {
 	char *reset; /* the latest value of the reset label that was applied */
-	LIST_OF(struct sticky_slot) slots; /* in the order of their numbers */
+	LIST_OF(struct sticky_slot) slots; /* sorted by slot number */
 	struct table_rest *rest;
 };
 extern const struct table sticky_status_table;

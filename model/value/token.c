@@ -1,5 +1,5 @@
 /*
- * See token.h.
+ * Formatting and parsing of join tokens and unlock keys. See token.h.
  */
 #include "model/value/token.h"
 
@@ -27,7 +27,10 @@ void join_token_format(const struct join_token *t, char ret[TOKEN_TEXT_LEN + 1])
 	id_base36(t->secret, TOKEN_SECRET_LEN, ret + PREFIX_LEN + DIGEST_CHARS + 1, SECRET_CHARS);
 }
 
-/* Reads `chars` base36 characters as `n` big-endian bytes. -EINVAL when they do not fit. */
+/*
+ * Decodes `chars` base36 characters into `n` big-endian bytes. Returns -EINVAL if they are invalid
+ * or do not fit.
+ */
 static int base36_decode(const char *text, size_t chars, uint8_t *ret, size_t n)
 {
 	memset(ret, 0, n);

@@ -1,7 +1,9 @@
 /*
- * The secrets that people carry between nodes: join tokens (SWMTKN-1-<sha256 of the root
- * certificate>-<secret>) and unlock keys (SWMKEY-1-<key>), in Swarm's form. Pure. The joining side
- * reads the root's digest from them, the CA (manager/ca/ca.h) compares the secret.
+ * Join tokens and unlock keys.
+ *
+ * Both use Swarm's text format: SWMTKN-1-<SHA-256 of the root certificate>-<secret> and
+ * SWMKEY-1-<key>. A joining node takes the root's digest from the token, and the CA
+ * (manager/ca/ca.h) checks the secret.
  */
 #pragma once
 
@@ -12,7 +14,7 @@
 #include "base/err.h"
 
 #define TOKEN_SECRET_LEN 16
-#define TOKEN_TEXT_LEN 85 /* "SWMTKN-1-", 50 characters of digest, "-", 25 of secret */
+#define TOKEN_TEXT_LEN 85 /* "SWMTKN-1-", 50 digest characters, "-", 25 secret characters */
 #define UNLOCK_KEY_LEN 32
 #define UNLOCK_TEXT_LEN 52 /* "SWMKEY-1-" and 43 characters of base64 */
 
@@ -21,12 +23,12 @@ struct join_token {
 	uint8_t secret[TOKEN_SECRET_LEN];
 };
 
-/* Draws a new secret. */
+/* Creates a token with a new random secret. */
 void join_token_new(const uint8_t root_sha256[SHA256_LEN], struct join_token *ret);
 void join_token_format(const struct join_token *t, char ret[TOKEN_TEXT_LEN + 1]);
-/* 0, or -EINVAL with a sentence that does not repeat the token. */
+/* Returns 0 or -EINVAL. The error message never includes the token. */
 int join_token_parse(const char *text, struct join_token *ret, struct err *e);
 
 void unlock_key_format(const uint8_t key[UNLOCK_KEY_LEN], char ret[UNLOCK_TEXT_LEN + 1]);
-/* 0 or -EINVAL. */
+/* Returns 0 or -EINVAL. */
 int unlock_key_parse(const char *text, uint8_t ret[UNLOCK_KEY_LEN], struct err *e);

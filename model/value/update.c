@@ -1,5 +1,5 @@
 /*
- * The tables and rules of model/value/update.h. Numbers are stored: see base/table/table.h.
+ * Field tables, defaults and validation for rolling updates. See update.h.
  */
 #include "model/value/update.h"
 
@@ -74,7 +74,7 @@ void update_rules_of(const struct update_config *c, struct update_rules *ret)
 	ret->delay = c->delay;
 	if (c->monitor)
 		ret->monitor = c->monitor;
-	if (ret->delay >= ret->monitor) /* else a failure would be seen after the next task */
+	if (ret->delay >= ret->monitor) /* see a failure before the next task is replaced */
 		ret->monitor = ret->delay + NS_PER_SEC;
 	if (update_is(c->failure_action, "continue"))
 		ret->action = UPDATE_CONTINUE;
@@ -88,7 +88,7 @@ void update_config_fill(struct update_config **c)
 {
 	if (!*c) {
 		*c = xcalloc(1, sizeof **c);
-		(*c)->parallelism = 1; /* in one that is there 0 says all at once */
+		(*c)->parallelism = 1; /* the default only if there is no configuration at all */
 	}
 	if (!(*c)->monitor)
 		(*c)->monitor = MONITOR_DEFAULT;
