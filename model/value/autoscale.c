@@ -91,8 +91,8 @@ static int thousandths_read(const struct strmap *labels, const char *name, int64
 	if (p == text || *p || p[-1] == '.' || n == 0 ||
 	    n > LIMIT_METRIC_VALUE / (scale ? scale : 1000))
 		return err_set(e, -EINVAL,
-			       "label %s: \"%.40s\" is not a number above 0, with at most three "
-			       "digits after the point",
+			       "label %s: \"%.40s\" is not a positive number with at most three "
+			       "decimal places",
 			       name, text);
 	*ret = n * (scale ? scale : 1000);
 	return 0;
@@ -178,15 +178,16 @@ static int metric_read(const struct strmap *labels, struct autoscale *a, struct 
 	metric_selector_done(&parsed);
 	if (!path_is_valid(a->path))
 		return err_set(e, -EINVAL,
-			       "label " PATH ": \"%.40s\" is not a path: it begins with '/' and "
-			       "has neither blanks nor more than %d characters",
+			       "label " PATH
+			       ": \"%.40s\" is not a valid path: it must begin with '/', contain "
+			       "no spaces and have at most %d characters",
 			       a->path, LIMIT_METRIC_TEXT);
 	rc = autoscale_number_read(labels, PORT, 1, 65535, &port, e);
 	if (rc == 0)
 		rc = thousandths_read(labels, TARGET, &a->target[AUTOSCALE_METRIC], e);
 	a->port = (uint32_t)port;
 	if (rc == 0 && (!port || !a->target[AUTOSCALE_METRIC]))
-		rc = err_set(e, -EINVAL, "label " METRIC " needs the label %s as well",
+		rc = err_set(e, -EINVAL, "label " METRIC " also requires the label %s",
 			     port ? TARGET : PORT);
 	return rc;
 }
@@ -209,11 +210,11 @@ int autoscale_read(const struct strmap *labels, struct autoscale *ret, struct er
 	a.tolerance = (uint32_t)tolerance;
 	if (a.min > a.max)
 		return err_set(e, -EINVAL,
-			       "label " MIN ": %" PRIu64 " is more than " MAX ", %" PRIu64, a.min,
-			       a.max);
+			       "label " MIN ": %" PRIu64 " is greater than " MAX ", %" PRIu64,
+			       a.min, a.max);
 	if (!a.target[AUTOSCALE_CPU] && !a.target[AUTOSCALE_MEMORY] && !a.target[AUTOSCALE_METRIC])
 		return err_set(e, -EINVAL,
-			       "label " MAX ": there is no target: set " CPU ", " MEMORY
+			       "label " MAX ": no scaling target is set: add " CPU ", " MEMORY
 			       " or " METRIC);
 	*ret = a;
 	return 0;
@@ -239,7 +240,7 @@ int autoscale_check(const struct strmap *labels, bool replicated, struct err *e)
 			continue;
 		if (!name_is_known(name))
 			return err_set(e, -EINVAL,
-				       "unknown label %.60s: there are " AUTOSCALE_LABEL
+				       "unknown label %.60s: use " AUTOSCALE_LABEL
 				       ".min, .max, .cpu, .memory, .metric, .metric.port, "
 				       ".metric.path, .metric.target, .window, .up-window and "
 				       ".tolerance",

@@ -131,19 +131,19 @@ static int cron_fields_read(char *text, struct cron *ret, struct err *e)
 
 	for (; word; word = strtok_r(NULL, " \t", &save), n++) {
 		if (n == ARRAY_LEN(parts))
-			return err_set(e, -EINVAL, "there are more than five fields");
+			return err_set(e, -EINVAL, "expected five fields, but found more");
 		star[n] = word[0] == '*';
 		if (part_read(&parts[n], word, &bits[n], e) < 0)
 			return e ? e->code : -EINVAL;
 	}
 	if (n < ARRAY_LEN(parts))
-		return err_set(e, -EINVAL, "there are %zu fields, not five", n);
+		return err_set(e, -EINVAL, "expected five fields, but found %zu", n);
 	if (bits[4] & 1u << 7) /* 7 is also Sunday */
 		bits[4] |= 1;
 	*ret = (struct cron){
 		bits[0],           (uint32_t)bits[1], (uint32_t)bits[2], (uint32_t)bits[3],
 		(uint32_t)bits[4], star[1],           star[2],           star[4]};
-	return is_possible(ret) ? 0 : err_set(e, -EINVAL, "there is no such day in any year");
+	return is_possible(ret) ? 0 : err_set(e, -EINVAL, "that date never occurs");
 }
 
 int cron_parse(const char *text, struct cron *ret, struct err *e)
@@ -160,8 +160,8 @@ int cron_parse(const char *text, struct cron *ret, struct err *e)
 			meant = shorts[i].text;
 	if (*meant == '@')
 		return err_set(e, -EINVAL,
-			       "invalid schedule \"%s\": it may be @yearly, @monthly, @weekly, "
-			       "@daily or @hourly",
+			       "invalid schedule \"%s\": use @yearly, @monthly, @weekly, @daily or "
+			       "@hourly",
 			       text);
 	copy = xstrdup(meant);
 	rc = cron_fields_read(copy, ret, e);

@@ -61,8 +61,9 @@ int endpoint_options_check(const struct strmap *options, struct err *e)
 	LIST_EACH (o, options)
 		if (strcmp(o->key, ENDPOINT_IFNAME) != 0 && strcmp(o->key, ENDPOINT_SYSCTLS) != 0)
 			return err_set(e, -ENOSYS,
-				       "the endpoint option %.100s is not implemented: there "
-				       "are " ENDPOINT_IFNAME " and " ENDPOINT_SYSCTLS,
+				       "the endpoint option %.100s is not implemented: the "
+				       "supported options are " ENDPOINT_IFNAME
+				       " and " ENDPOINT_SYSCTLS,
 				       o->key);
 	if (ifname && (!is_made_of(ifname, WORD ".-") || *ifname == '.' ||
 		       strlen(ifname) > IFNAME_LEN || strcmp(ifname, "lo") == 0))

@@ -85,8 +85,8 @@ int metric_selector_read(const char *text, struct metric_selector *ret, struct e
 	if (!end || *end) {
 		strmap_done(&s.labels);
 		return err_set(e, -EINVAL,
-			       "\"%.80s\" is neither a metric's name nor NAME{label=\"value\",...} "
-			       "of at most %d characters",
+			       "\"%.80s\" is not a metric name or NAME{label=\"value\",...} of at "
+			       "most %d characters",
 			       text, LIMIT_METRIC_TEXT);
 	}
 	s.name = xstrndup(text, n);
@@ -173,8 +173,7 @@ static int exposition_line_read(struct exposition *x, const char *line, struct e
 	match = value && exposition_labels_match(&x->selector->labels, &labels);
 	strmap_done(&labels);
 	if (!value)
-		return err_set(e, -EINVAL, "the labels of a sample of %.80s cannot be read",
-			       metric);
+		return err_set(e, -EINVAL, "cannot parse the labels of a sample of %.80s", metric);
 	value = blanks_skip(value);
 	v = strtod(value, &end);
 	if (end == value || (*end && !strchr(BLANKS, *end)))
@@ -195,9 +194,10 @@ static int line_end(struct exposition *x, struct err *e)
 	int rc;
 
 	if (++x->lines > LIMIT_METRIC_LINES)
-		return err_set(e, -EMSGSIZE, "there are more than %d lines", LIMIT_METRIC_LINES);
+		return err_set(e, -EMSGSIZE, "the metrics have more than %d lines",
+			       LIMIT_METRIC_LINES);
 	if (memchr(text, '\0', n))
-		return err_set(e, -EINVAL, "a line has a zero byte");
+		return err_set(e, -EINVAL, "a line contains a NUL byte");
 	if (n && text[n - 1] == '\r')
 		text[n - 1] = '\0';
 	rc = exposition_line_read(x, text, e);
@@ -209,14 +209,15 @@ int exposition_feed(struct exposition *x, const char *p, size_t n, struct err *e
 {
 	x->bytes += n;
 	if (x->bytes > LIMIT_METRIC_BYTES)
-		return err_set(e, -EMSGSIZE, "there are more than %d bytes", LIMIT_METRIC_BYTES);
+		return err_set(e, -EMSGSIZE, "the metrics are larger than %d bytes",
+			       LIMIT_METRIC_BYTES);
 	while (n) {
 		const char *newline = memchr(p, '\n', n);
 		size_t part = newline ? (size_t)(newline - p) : n;
 		int rc = 0;
 
 		if (buf_add(&x->line, p, part) < 0)
-			return err_set(e, -EMSGSIZE, "a line has more than %d bytes",
+			return err_set(e, -EMSGSIZE, "a line is longer than %d bytes",
 				       LIMIT_METRIC_LINE);
 		if (newline)
 			rc = line_end(x, e);
@@ -238,7 +239,8 @@ int exposition_end(struct exposition *x, int64_t *ret, struct err *e)
 		return err_set(e, -ENOENT, "there is no sample of %.80s%s", x->selector->name,
 			       x->selector->labels.n ? " with these labels" : "");
 	if (!isfinite(x->sum) || x->sum < 0 || x->sum > (double)LIMIT_METRIC_VALUE / 1000)
-		return err_set(e, -ERANGE, "the value of %.80s, %g, cannot be scaled by",
+		return err_set(e, -ERANGE,
+			       "the value of %.80s, %g, is out of range for autoscaling",
 			       x->selector->name, x->sum);
 	*ret = (int64_t)(x->sum * 1000 + 0.5);
 	return 0;

@@ -134,21 +134,21 @@ static int one_parse(const char *term, struct generics *ret, struct err *e)
 
 	if (!value || !generic_is_word(kind, KIND_MORE) || !generic_is_word(value + 1, VALUE_MORE))
 		return err_set(e, -EINVAL,
-			       "the generic resource \"%.128s\" is not KIND=VALUE in letters, "
-			       "digits and _-.",
+			       "invalid generic resource \"%.128s\": expected KIND=VALUE, using "
+			       "only letters, digits and _-.",
 			       term);
 	value++;
 	errno = 0;
 	n = strtoll(value, &end, 10);
 	number = *end == '\0';
 	if (number && (errno || n < 0 || n > LIMIT_GENERIC_NUMBER))
-		return err_set(e, -EINVAL, "the generic resource %s: %s is not between 0 and %lld",
+		return err_set(e, -EINVAL, "generic resource %s: %s is not between 0 and %lld",
 			       kind, value, (long long)LIMIT_GENERIC_NUMBER);
 	if (has_kind(ret, kind, number))
-		return err_set(e, -EINVAL, "the generic resource %s has names as well as a number",
+		return err_set(e, -EINVAL, "generic resource %s cannot have both names and a count",
 			       kind);
 	if (number ? has_kind(ret, kind, false) : generic_has_name(ret, kind, value))
-		return err_set(e, -EINVAL, "the generic resource %s is given twice", term);
+		return err_set(e, -EINVAL, "generic resource %s is given twice", term);
 	if (number)
 		number_add(ret, kind, n);
 	else
@@ -203,8 +203,8 @@ static int name_request_check(const struct generic_named *n, struct err *e)
 	    generic_is_word(str_or_empty(n->value), VALUE_MORE))
 		return 0;
 	return err_set(e, -EINVAL,
-		       "invalid generic resource \"%.64s\"=\"%.64s\": a kind and the name of one, "
-		       "in letters, digits and _-.",
+		       "invalid generic resource \"%.64s\"=\"%.64s\": the kind and the name may "
+		       "contain only letters, digits and _-.",
 		       str_or_empty(n->kind), str_or_empty(n->value));
 }
 
@@ -233,7 +233,7 @@ int generics_request_check(const struct generics *wants, struct err *e)
 			if (strcmp(generic_kind_of(other), generic_kind_of(r)) == 0 &&
 			    !other->named == !r->named &&
 			    (!r->named || strcmp(other->named->value, r->named->value) == 0))
-				return err_set(e, -EINVAL, "generic resource %s is asked for twice",
+				return err_set(e, -EINVAL, "generic resource %s is requested twice",
 					       generic_kind_of(r));
 	}
 	return 0;

@@ -19,7 +19,7 @@ static int read_max_size(const char *value, struct log_options *ret, struct err 
 		return 0;
 	return size_parse(value, SIZE_INTEGER, &ret->max_size) == 0
 		       ? 0
-		       : err_set(e, -EINVAL, "invalid max-size of the log: %.64s", value);
+		       : err_set(e, -EINVAL, "invalid log option max-size: %.64s", value);
 }
 
 static int read_max_file(const char *value, struct log_options *ret, struct err *e)
@@ -58,7 +58,7 @@ static int read_buffer(const char *value, struct log_options *ret, struct err *e
 	(void)ret;
 	return size_parse(value, SIZE_INTEGER, &bytes) == 0
 		       ? 0
-		       : err_set(e, -EINVAL, "invalid max-buffer-size of the log: %.64s", value);
+		       : err_set(e, -EINVAL, "invalid log option max-buffer-size: %.64s", value);
 }
 
 static int read_text(const char *value, struct log_options *ret, struct err *e)

@@ -22,7 +22,7 @@ int placeholders_expand(const char *text, placeholder_value value, const void *a
 	int rc = template_expand(text, strlen(text), &scope, &out, &why);
 
 	if (rc == -EMSGSIZE)
-		return err_set(e, -EINVAL, "\"%.80s\" becomes too long when it is expanded", text);
+		return err_set(e, -EINVAL, "\"%.80s\" is too long after expansion", text);
 	if (rc < 0)
 		return err_set(e, rc, "cannot expand \"%.80s\": %s", text, why.msg);
 	*ret = buf_take(&out);

@@ -49,7 +49,7 @@ int rebalance_check(const struct strmap *labels, bool replicated, struct err *e)
 			       text);
 	if (!replicated)
 		return err_set(e, -EINVAL,
-			       "the label " REBALANCE_LABEL " only works for replicated services: "
-			       "the tasks of other modes do not move");
+			       "the label " REBALANCE_LABEL " applies only to replicated services: "
+							    "tasks in other modes cannot be moved");
 	return 0;
 }

@@ -67,9 +67,7 @@ static int profile_check(const struct seccomp_profile *p, struct err *e)
 	if (!str_is_set(p->default_action))
 		return err_set(e, -EINVAL, "the seccomp profile has no defaultAction");
 	if (str_is_set(p->listener_path))
-		return err_set(
-			e, -ENOSYS,
-			"listenerPath of a seccomp profile is not supported by this version");
+		return err_set(e, -ENOSYS, "listenerPath in a seccomp profile is not supported");
 	if (p->architectures.n && p->arch_map.n)
 		return err_set(e, -EINVAL,
 			       "both 'architectures' and 'archMap' are specified in the seccomp "
@@ -81,10 +79,10 @@ static int profile_check(const struct seccomp_profile *p, struct err *e)
 				       "profile, use either 'name' or 'names'");
 		if (!str_is_set(r->name) && !r->names.n)
 			return err_set(e, -EINVAL,
-				       "a rule of the seccomp profile names no system call");
+				       "a rule in the seccomp profile names no system call");
 		if (!str_is_set(r->action))
 			return err_set(e, -EINVAL,
-				       "the rule for %.64s of the seccomp profile has no action",
+				       "the rule for %.64s in the seccomp profile has no action",
 				       str_is_set(r->name) ? r->name : r->names.v[0]);
 	}
 	return 0;

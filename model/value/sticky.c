@@ -68,7 +68,7 @@ int sticky_check(const struct strmap *labels, const uint64_t *replicas, struct e
 		return !value || strcmp(value, "false") == 0
 			       ? 0
 			       : err_set(e, -EINVAL,
-					 "invalid value \"%.64s\" of the label " STICKY_LABEL
+					 "invalid value \"%.64s\" for the label " STICKY_LABEL
 					 ": use true, prefer or false",
 					 value);
 	if (!replicas)

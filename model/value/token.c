@@ -66,8 +66,9 @@ int join_token_parse(const char *text, struct join_token *ret, struct err *e)
 	if (strlen(text) != TOKEN_TEXT_LEN || digest[DIGEST_CHARS] != '-' ||
 	    base36_decode(digest, DIGEST_CHARS, t.root_sha256, SHA256_LEN) < 0 ||
 	    base36_decode(secret, SECRET_CHARS, t.secret, TOKEN_SECRET_LEN) < 0)
-		return err_set(e, -EINVAL,
-			       "invalid join token: it is incomplete (see swarm join-token)");
+		return err_set(
+			e, -EINVAL,
+			"invalid join token: it is incomplete or malformed (see swarm join-token)");
 	*ret = t;
 	explicit_bzero(&t, sizeof t);
 	return 0;

@@ -125,8 +125,9 @@ int update_config_check(const struct update_config *c, const char *which, struct
 	if (c->monitor < 0)
 		return err_set(e, -EINVAL, "TaskSpec: %s-monitor cannot be negative", which);
 	if (c->delay > NS_SPAN_MAX || c->monitor > NS_SPAN_MAX)
-		return err_set(e, -EINVAL, "TaskSpec: %s-delay and %s-monitor are at most 73 years",
-			       which, which);
+		return err_set(e, -EINVAL,
+			       "TaskSpec: %s-delay and %s-monitor cannot exceed 73 years", which,
+			       which);
 	if (!(c->max_failure_ratio >= 0 && c->max_failure_ratio <= 1))
 		return err_set(e, -EINVAL,
 			       "TaskSpec: %s-maxfailureratio cannot be less than 0 or bigger "
