@@ -1,5 +1,5 @@
 /*
- * The tables of model/swarm/cluster.h, and its defaults.
+ * Field tables, defaults and validation for the cluster object. See cluster.h.
  */
 #include "model/swarm/cluster.h"
 
@@ -112,8 +112,8 @@ static const struct field cluster_fields[] = {
 TABLE_DEFINE(cluster, cluster_fields, TABLE_REST(cluster));
 
 /*
- * Managers beat by flags of their own, so these are only kept; but what could never work as raft
- * has it is a mistake of the caller's.
+ * The ticks are only stored, because managers take their Raft timing from daemon flags. Values that
+ * could never work in Raft are still rejected.
  */
 static int ticks_check(const struct raft_settings *raft, struct err *e)
 {
@@ -167,7 +167,7 @@ int64_t cluster_cert_life(const struct cluster *c)
 	int64_t now = c->spec.ca.node_cert_expiry;
 
 	now = MAX_OF(now > 0 ? now : CERT_EXPIRY_DEFAULT_NS, c->cert_longest);
-	/* Of clusters from before it was noted the default is a guess. */
+	/* Older clusters did not record the longest lifetime, so assume at least the default. */
 	return MIN_OF(c->cert_longest ? now : MAX_OF(now, CERT_EXPIRY_DEFAULT_NS), NS_SPAN_MAX);
 }
 

@@ -1,5 +1,8 @@
 /*
- * The one object that stands for the cluster as a whole: its settings, its authority, its tokens.
+ * The cluster object.
+ *
+ * A swarm has exactly one. It holds the swarm's settings, its certificate authority and its join
+ * tokens.
  */
 #pragma once
 
@@ -18,8 +21,8 @@ struct raft_settings {
 extern const struct table raft_settings_table;
 
 struct ca_settings {
-	int64_t node_cert_expiry; /* ns; 0: 90 days */
-	char *external;           /* raw JSON: kept only to be refused by name */
+	int64_t node_cert_expiry; /* in ns; 0 means 90 days */
+	char *external;           /* raw JSON, parsed only so that it can be rejected */
 	char *signing_cert;
 	char *signing_key;
 	uint64_t force_rotate;
@@ -28,13 +31,13 @@ struct ca_settings {
 extern const struct table ca_settings_table;
 
 struct orchestration_settings {
-	int64_t *task_history; /* finished tasks kept a slot; absent: 5, negative: all */
+	int64_t *task_history; /* finished tasks kept per slot; default 5, negative for all */
 	struct table_rest *rest;
 };
 extern const struct table orchestration_settings_table;
 
 struct dispatcher_settings {
-	int64_t heartbeat_period; /* ns; 0: 5 s */
+	int64_t heartbeat_period; /* in ns; 0 means 5 s */
 	struct table_rest *rest;
 };
 extern const struct table dispatcher_settings_table;
@@ -65,14 +68,14 @@ struct join_tokens {
 };
 extern const struct table join_tokens_table;
 
-/* A certificate that must never be accepted again: its node was removed. */
+/* A removed node, whose certificate must never be accepted again. */
 struct blocked_node {
-	int64_t expiry; /* of the certificate; a day after it the reaper drops the entry */
+	int64_t expiry; /* of the certificate; the reaper drops the entry a day later */
 	struct table_rest *rest;
 };
 extern const struct table blocked_node_table;
 
-/* The same as an object of its own, whose id is the node's. */
+/* A blocked node as a separate object. Its ID is the node's ID. */
 struct removed_node {
 	struct object o;
 	int64_t expiry;
@@ -81,34 +84,33 @@ struct removed_node {
 extern const struct table removed_node_table;
 
 /*
- * Feature levels: what the managers' state may hold that older managers would not heed. A swarm
- * keeps to the lowest level of its managers until all have been upgraded.
+ * Feature levels gate state that older managers would ignore. A swarm stays at the lowest level
+ * among its managers until all of them are upgraded.
  */
-#define FEATURE_REMOVED_NODES 2u /* objects of KIND_REMOVED_NODE */
-#define FEATURE_NETWORKING 3u    /* virtual addresses, the routing mesh, and what came with them */
-#define FEATURE_RECONCILE 4u     /* sticky placement, and image IDs in templates */
-#define FEATURE_LEVEL FEATURE_RECONCILE /* of this version */
+#define FEATURE_REMOVED_NODES 2u        /* objects of KIND_REMOVED_NODE */
+#define FEATURE_NETWORKING 3u           /* virtual IPs, the routing mesh and related features */
+#define FEATURE_RECONCILE 4u            /* sticky placement, and image IDs in templates */
+#define FEATURE_LEVEL FEATURE_RECONCILE /* the level of this version */
 
 struct cluster {
 	struct object o;
 	struct cluster_spec spec;
 	char *root_cert;       /* PEM */
-	struct bytes root_key; /* PEM; never in an answer */
+	struct bytes root_key; /* PEM; never in an API response */
 	struct join_tokens tokens;
-	MAP_OF(struct blocked_node) blocked; /* by node id; long lists are objects of their own */
-	struct strs default_pools;           /* CIDR; empty: 10.0.0.0/8 */
-	uint32_t subnet_size;                /* bits; 0: 24 */
-	uint32_t data_port;                  /* UDP port of VXLAN; 0: 4789 */
-	uint32_t feature_level;              /* raised when every manager has it */
-	int64_t cert_longest; /* ns: certificates live no longer that were made before; 0: unknown
-			       */
-	struct generation generation;     /* of the swarm: higher each time it is recovered */
-	struct overlay_keys overlay_keys; /* never in an answer */
+	MAP_OF(struct blocked_node) blocked; /* by node ID; see also struct removed_node */
+	struct strs default_pools;           /* CIDR; empty means 10.0.0.0/8 */
+	uint32_t subnet_size;                /* prefix length; 0 means 24 */
+	uint32_t data_port;                  /* VXLAN UDP port; 0 means 4789 */
+	uint32_t feature_level;              /* raised once every manager supports the level */
+	int64_t cert_longest; /* longest lifetime of earlier certificates, in ns; 0 if unknown */
+	struct generation generation;     /* changes each time the swarm is recovered */
+	struct overlay_keys overlay_keys; /* never in an API response */
 	struct table_rest *rest;
 };
 extern const struct table cluster_table;
 
-/* Swarm's defaults where the spec is silent. */
+/* Swarm's defaults for unset fields. */
 #define TASK_HISTORY_DEFAULT 5
 #define HEARTBEAT_DEFAULT_NS (5 * 1000000000LL)
 #define CERT_EXPIRY_DEFAULT_NS (90LL * 24 * 3600 * 1000000000LL)
@@ -116,17 +118,22 @@ extern const struct table cluster_table;
 #define RAFT_TRAILING_DEFAULT 500u
 #define RAFT_ELECTION_DEFAULT 10
 #define RAFT_HEARTBEAT_DEFAULT 1
-/* What holds of every specification, at `swarm init` and later. 0, -EINVAL or -ENOSYS. */
+/* Validates a spec for `swarm init` or `swarm update`. Returns 0, -EINVAL or -ENOSYS. */
 int cluster_spec_check(const struct cluster_spec *s, struct err *e);
+/* Returns TaskHistoryRetentionLimit, or its default. */
 int64_t cluster_task_history(const struct cluster *c);
-/* How many a slot keeps by it; a negative setting keeps all that LIMIT_TASK_HISTORY allows. */
+/* Returns how many finished tasks a slot keeps, at most LIMIT_TASK_HISTORY. `c` may be NULL. */
 uint64_t cluster_history_kept(const struct cluster *c);
-/* The longest that any certificate of a node lives that there is now, in ns; at most 73 years. */
+/*
+ * Returns the longest lifetime that an existing node certificate can have, in ns (at most 73
+ * years).
+ */
 int64_t cluster_cert_life(const struct cluster *c);
 int64_t cluster_heartbeat_ns(const struct cluster *c);
 /*
- * Entries between two snapshots of the raft log, and entries kept behind one; 0 leaves both to
- * their size in bytes. So do Swarm's defaults, which clients send back with every other change.
+ * Return the number of Raft entries between snapshots, and the number kept after a snapshot. 0
+ * means that the log's size in bytes decides. Swarm's defaults also give 0, because clients send
+ * them back with every update.
  */
 uint64_t cluster_snapshot_interval(const struct cluster *c);
 uint64_t cluster_snapshot_trailing(const struct cluster *c);

@@ -1,5 +1,5 @@
 /*
- * See default_pools.h.
+ * Selection and validation of the default address pools. See default_pools.h.
  */
 #include "model/swarm/default_pools.h"
 

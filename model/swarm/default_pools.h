@@ -1,6 +1,8 @@
 /*
- * The pools from which a swarm's networks get the subnets that nobody has named. Pure; `swarm init`
- * checks them, and the allocator chooses from them.
+ * Default address pools.
+ *
+ * Swarm networks that specify no subnet get one from these pools. `swarm init` validates them, and
+ * the allocator chooses from them.
  */
 #pragma once
 
@@ -8,17 +10,20 @@
 #include "base/limits/network.h"
 #include "model/swarm/cluster.h"
 
-/* Those of one family. */
+/* The pools of one address family. */
 struct default_pools {
 	struct net_prefix v[LIMIT_DEFAULT_POOLS];
 	size_t n;    /* never 0 */
-	uint8_t len; /* bits of a subnet's prefix */
+	uint8_t len; /* prefix length of the subnets */
 };
 
 /*
- * Where the swarm (may be NULL) was given none of this family, it has 10.0.0.0/8, and a unique
- * local /48 (RFC 4193) that is derived from its id.
+ * Gets the swarm's pools for `family`. `c` may be NULL. If none are configured, IPv4 uses
+ * 10.0.0.0/8, and IPv6 a unique local /48 (RFC 4193) that is derived from the swarm's ID.
  */
 void default_pools_of(const struct cluster *c, uint8_t family, struct default_pools *ret);
-/* Whether each is a prefix with room for a subnet; `subnet_size` as in struct cluster. -EINVAL. */
+/*
+ * Checks that each pool is a prefix large enough for one subnet. `subnet_size` is as in struct
+ * cluster. Returns 0 or -EINVAL.
+ */
 int default_pools_check(const struct strs *pools, uint32_t subnet_size, struct err *e);

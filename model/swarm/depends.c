@@ -1,5 +1,5 @@
 /*
- * See depends.h.
+ * Parsing of the shoal.depends_on label. See depends.h.
  */
 #include "model/swarm/depends.h"
 

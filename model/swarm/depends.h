@@ -1,12 +1,13 @@
 /*
- * What a service waits for before its tasks start, as a label of it says. Read anew whenever it is
- * asked for; knows nothing of who holds tasks back.
+ * Dependencies between services.
+ *
+ * A label lists the services that must reach a condition before this service's tasks start:
  *
  *   shoal.depends_on=NAME:CONDITION[:optional],...
  *
- * NAME is a service's full name ("web_db"); CONDITION is service_started, service_healthy or
- * service_completed_successfully, as in Compose files; one that is optional counts only while there
- * is such a service.
+ * NAME is a service's full name ("web_db"). CONDITION is service_started, service_healthy or
+ * service_completed_successfully, as in Compose files. An optional dependency applies only while
+ * that service exists. The label is parsed on every use.
  */
 #pragma once
 
@@ -28,10 +29,10 @@ struct depends {
 };
 
 bool depends_is_set(const struct service_spec *spec);
-/* 0 (with none when there is no label), or -EINVAL with the label's name. */
+/* Parses the label; without it, `ret` is empty. Returns 0 or -EINVAL. Free with depends_done(). */
 int depends_read(const struct service_spec *spec, struct depends *ret, struct err *e);
 void depends_done(struct depends *d);
-/* As the label has it: "service_healthy". */
+/* Returns the condition as it is written in the label, such as "service_healthy". */
 const char *depend_condition_name(enum depend_condition c);
-/* 0 or -EINVAL. */
+/* Returns 0 or -EINVAL. */
 int depend_condition_parse(const char *text, enum depend_condition *ret);

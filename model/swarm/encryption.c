@@ -1,5 +1,5 @@
 /*
- * See encryption.h.
+ * Field tables and key derivation for encrypted overlays. See encryption.h.
  */
 #include "model/swarm/encryption.h"
 
@@ -95,7 +95,7 @@ uint64_t overlay_keys_history(const struct cluster *c)
 	return le64_get(digest);
 }
 
-/* With the generation: a backup brings back keys of the swarm that were used and dropped. */
+/* The derivation includes the generation, because a restored backup brings back retired keys. */
 void overlay_keys_of_pair(const struct cluster *c, const char *a, const char *b,
 			  struct overlay_keys *ret)
 {
@@ -112,7 +112,7 @@ void overlay_keys_of_pair(const struct cluster *c, const char *a, const char *b,
 	}
 }
 
-/* A node without an epoch has no traffic yet, and gets the newest with its first keys. */
+/* A node with epoch 0 has no traffic yet. Its first set of keys includes the newest. */
 size_t overlay_keys_agreed(const struct overlay_keys *keys, uint64_t a, uint64_t b)
 {
 	size_t i = keys->n - 1;

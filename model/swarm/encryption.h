@@ -1,30 +1,34 @@
 /*
- * Encrypted overlays: what nodes say of their tunnels, the swarm's keys, and what a node gets of
- * them. The swarm has a few keys, each with a rising epoch, which never leave the managers. A node
- * gets keys that are derived from these for each pair that it is part of. Pure.
+ * Keys and tunnel endpoints for encrypted overlay networks.
  *
- * A rotation loses nothing because a node first takes a new epoch, then says so, and a pair sends
- * with an epoch only when the store has that word of both.
+ * The swarm has a few master keys, numbered by increasing epoch, which never leave the managers.
+ * Each pair of nodes gets its own keys, which are derived from them.
+ *
+ * Key rotation drops no packets. A node first installs a new epoch and then reports it, and a pair
+ * sends with that epoch only after the store has both reports.
  */
 #pragma once
 
 #include "base/crypt/crypto.h"
 #include "base/table/table.h"
 
-#define OPTION_ENCRYPTED "encrypted" /* with any value, as in Docker */
+#define OPTION_ENCRYPTED "encrypted" /* any value enables it, as in Docker */
 #define OPTION_KEY_PERIOD "shoal.key-period"
 
 #define OVERLAY_KEY_LEN SHA256_LEN
 
-/* A node's end of the encrypted tunnels. Nothing in it is secret. */
+/* A node's tunnel endpoint. It contains no secrets. */
 struct tunnel_end {
-	uint64_t
-		life; /* drawn whenever its kernel starts to count packets anew; 0: it has no end */
+	/*
+	 * A random value that changes whenever the kernel's packet counters restart. 0 means that
+	 * the node has no tunnel endpoint.
+	 */
+	uint64_t life;
 	char *addr;
-	struct bytes wireguard; /* its public key; empty: its kernel has no WireGuard */
+	struct bytes wireguard; /* its public key; empty if the kernel lacks WireGuard */
 	bool esp;
-	uint64_t epoch;  /* the newest that its kernel has; 0: none yet */
-	uint64_t oldest; /* the oldest epoch that it sent with when it got that one */
+	uint64_t epoch;  /* the newest epoch installed in its kernel, or 0 */
+	uint64_t oldest; /* the oldest epoch it was sending with when it installed `epoch` */
 	struct table_rest *rest;
 };
 extern const struct table tunnel_end_table;
@@ -32,35 +36,38 @@ extern const struct table tunnel_end_table;
 struct overlay_key {
 	uint64_t epoch;
 	struct bytes secret;
-	int64_t made;   /* ns, of a key of the swarm */
-	uint64_t nodes; /* how many the swarm had then */
+	int64_t made;   /* master keys only: the creation time in ns */
+	uint64_t nodes; /* the number of nodes in the swarm at that time */
 	struct table_rest *rest;
 };
 extern const struct table overlay_key_table;
 
 struct overlay_keys {
-	struct overlay_key *v; /* the oldest first */
+	struct overlay_key *v; /* oldest first */
 	size_t n;
 };
 
 struct tunnel_peer {
 	char *node;
-	uint32_t number; /* the node's */
+	uint32_t number; /* the node's number */
 	bool down;
-	int64_t joined; /* ns */
+	int64_t joined; /* when the node joined the swarm, in ns */
 	struct tunnel_end end;
-	struct overlay_keys keys; /* of this pair alone */
+	struct overlay_keys keys; /* the keys of this pair */
 	struct table_rest *rest;
 };
 extern const struct table tunnel_peer_table;
 
-/* Nodes that have an end, the receiver among them, or that had one until now. */
+/*
+ * The payload of SESSION_KEYS. It lists nodes that have, or have just lost, a tunnel endpoint,
+ * including the receiver.
+ */
 struct session_keys {
-	bool anew;        /* those that came before are to be forgotten */
-	bool more;        /* the rest follows */
-	uint64_t history; /* stands for the swarm and its generation, within which versions rise */
-	uint64_t version; /* of the store */
-	uint64_t epoch;   /* the newest */
+	bool anew;        /* discard the previously received peers */
+	bool more;        /* another frame follows */
+	uint64_t history; /* identifies the swarm and generation, within which versions increase */
+	uint64_t version; /* the store version */
+	uint64_t epoch;   /* the newest epoch */
 	LIST_OF(struct tunnel_peer) peers;
 	struct table_rest *rest;
 };
@@ -70,15 +77,19 @@ struct cluster;
 struct network_spec;
 
 bool network_is_encrypted(const struct network_spec *s);
-/* After how many ns the network wants new keys. 0 or -EINVAL. */
+/* Reads the network's key rotation period, in ns. Returns 0 or -EINVAL. */
 int network_key_period(const struct network_spec *s, int64_t *ret_ns, struct err *e);
 
-/* Whether it is an end, and one that others can use. */
+/* Returns whether the endpoint exists and is well-formed. */
 bool tunnel_end_is_sound(const struct tunnel_end *end);
 
+/* Returns the value for session_keys.history. */
 uint64_t overlay_keys_history(const struct cluster *c);
-/* Adds the keys that the two nodes share. */
+/* Appends the keys that nodes `a` and `b` share, one for each master key. */
 void overlay_keys_of_pair(const struct cluster *c, const char *a, const char *b,
 			  struct overlay_keys *ret);
-/* The index of the key with which two nodes send that have these epochs. There must be a key. */
+/*
+ * Returns the index of the key that two nodes with epochs `a` and `b` send with. `keys` must not be
+ * empty.
+ */
 size_t overlay_keys_agreed(const struct overlay_keys *keys, uint64_t a, uint64_t b);

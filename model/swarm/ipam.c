@@ -1,6 +1,8 @@
 /*
- * See ipam.h. A pool's bits are kept in pages that exist only where an address is taken, so that a
- * /8 costs no more than what is used of it.
+ * Address pools and the search for free subnets. See ipam.h.
+ *
+ * A pool is a bitmap whose pages are allocated on first use, so a /8 costs only as much memory as
+ * is used of it.
  */
 #include "model/swarm/ipam.h"
 
@@ -14,16 +16,16 @@
 
 struct addr_pool {
 	struct net_prefix subnet;
-	struct net_ip base;   /* the first address that is counted */
-	uint32_t size;        /* addresses that are counted */
-	uint32_t first, last; /* of the range, as offsets from `base` */
-	uint32_t next;        /* where the turn is */
+	struct net_ip base;   /* the first address in the bitmap */
+	uint32_t size;        /* the number of addresses in the bitmap */
+	uint32_t first, last; /* the range, as offsets from `base` */
+	uint32_t next;        /* the offset at which the next search starts */
 	size_t used;
 	uint64_t **pages;
-	LIST_OF(struct net_ip) beyond; /* taken addresses that are not counted */
+	LIST_OF(struct net_ip) beyond; /* used addresses outside the bitmap */
 };
 
-/* Offsets: the low 32 bits are enough, as a pool counts no more than 2^24 addresses. */
+/* The low 32 bits are enough for offsets, because a bitmap has at most 2^24 addresses. */
 
 static uint32_t ip_low(const struct net_ip *ip)
 {
@@ -50,7 +52,7 @@ static uint32_t ipam_size_of(const struct net_prefix *p)
 	return host_bits(p) >= 24 ? ADDR_POOL_MAX : (uint32_t)1 << host_bits(p);
 }
 
-/* False when the address is not one of those that are counted. */
+/* Returns false if the address is outside the bitmap. */
 static bool offset_of(const struct addr_pool *p, const struct net_ip *ip, uint32_t *ret)
 {
 	struct net_ip high = *ip;
@@ -89,7 +91,7 @@ static void bit_set(struct addr_pool *p, uint32_t i, bool on)
 		(*page)[i % PAGE_BITS / WORD_BITS] &= ~((uint64_t)1 << i % WORD_BITS);
 }
 
-/* An IPv4 subnet's own address and its broadcast address are nobody's; IPv6 has only the first. */
+/* The network address is reserved, and in IPv4 the broadcast address too. */
 static bool is_reserved(const struct addr_pool *p, uint32_t i)
 {
 	if (host_bits(&p->subnet) < 2)
@@ -99,8 +101,8 @@ static bool is_reserved(const struct addr_pool *p, uint32_t i)
 }
 
 /*
- * `range` (a subnet within `subnet`, or NULL) bounds what addr_pool_next() gives out. An IPv4
- * subnet's own and broadcast addresses are never free. -EINVAL with a sentence.
+ * `range`, which may be NULL, limits what addr_pool_next() allocates. Returns -EINVAL unless it
+ * lies within `subnet`.
  */
 static int addr_pool_new(struct addr_pool **ret, const struct net_prefix *subnet,
 			 const struct net_prefix *range, struct err *e)
@@ -161,7 +163,7 @@ static bool beyond_mark(struct addr_pool *p, const struct net_ip *ip, bool on)
 	return on;
 }
 
-/* False: it is not of this pool, or was so already. */
+/* Returns false if the address is outside the subnet or already in that state. */
 static bool address_mark(struct addr_pool *p, const struct net_ip *ip, bool on)
 {
 	uint32_t i;
@@ -190,7 +192,7 @@ bool addr_pool_drop(struct addr_pool *p, const struct net_ip *ip)
 	return dropped;
 }
 
-/* The first free offset in [from, to]; whole words that are full are passed over. */
+/* Finds the first free offset in [from, to], skipping full words. */
 static bool free_find(const struct addr_pool *p, uint32_t from, uint32_t to, uint32_t *ret)
 {
 	for (uint32_t i = from; i <= to; i++) {
@@ -257,7 +259,7 @@ static int subnet_of(const struct ipam_pool *config, struct net_prefix *ret, str
 	return 0;
 }
 
-/* The address that `text` names, with or without a length. */
+/* Parses an address within `subnet`, with or without a prefix length. */
 static int ipam_host_of(const struct net_prefix *subnet, const char *what, const char *text,
 			struct net_ip *ret, struct err *e)
 {
@@ -391,7 +393,7 @@ static int prefix_compare(const void *pa, const void *pb)
 	return net_ip_compare(&a->ip, &b->ip);
 }
 
-/* The last address of the subnet. */
+/* Returns the last address of the subnet. */
 static struct net_ip prefix_last(const struct net_prefix *p)
 {
 	struct net_ip ip = net_prefix_subnet(p).ip;
@@ -402,7 +404,7 @@ static struct net_ip prefix_last(const struct net_prefix *p)
 	return ip;
 }
 
-/* Adds one; false when there is none after it. */
+/* Returns false on overflow. */
 static bool ip_increment(struct net_ip *ip)
 {
 	for (unsigned i = net_ip_size(ip->family); i > 0; i--)
@@ -411,7 +413,7 @@ static bool ip_increment(struct net_ip *ip)
 	return false;
 }
 
-/* The first subnet of `len` bits that begins at `ip` or after. */
+/* Rounds `ip` up to the start of a subnet of prefix length `len`. Returns false on overflow. */
 static bool align_up(struct net_ip *ip, uint8_t len)
 {
 	struct net_prefix p = {.ip = *ip, .len = len};
@@ -423,7 +425,7 @@ static bool align_up(struct net_ip *ip, uint8_t len)
 	return ip_increment(ip);
 }
 
-/* In one pool, from `from` on; `taken` is sorted and may be nested. */
+/* Searches one pool, starting at `from`. `taken` is sorted, and its prefixes may be nested. */
 static bool subnet_find(const struct net_prefix *pool, uint8_t len, const struct net_prefix *taken,
 			size_t n_taken, const struct net_ip *from, struct net_prefix *ret)
 {

@@ -1,7 +1,9 @@
 /*
- * Counting with addresses: which of a subnet's addresses are taken, and which subnet of a pool is
- * free. Pure; the same calls give the same answers. Used by the manager's allocator for overlays
- * and by the agent for the bridge networks of its host.
+ * IP address management.
+ *
+ * This file tracks which addresses of a subnet are in use, and finds free subnets in a pool. It is
+ * deterministic. The manager's allocator uses it for overlays, and the agent for the host's bridge
+ * networks.
  */
 #pragma once
 
@@ -13,50 +15,52 @@
 #include "base/err.h"
 #include "model/swarm/network.h"
 
-/* Addresses of one subnet that are counted at most: the first of a larger one, or of its
- * range. The others are only given to who names them. */
+/*
+ * The most addresses that a pool allocates from: the first ones of its subnet or range. Addresses
+ * beyond them are only assigned on explicit request.
+ */
 #define ADDR_POOL_MAX (1u << 24)
 
 /*
- * The addresses of one subnet. They are given out in turn, so that one that was given back is used
- * again as late as can be.
+ * The addresses of one subnet. They are allocated round-robin, so that a released address is reused
+ * as late as possible.
  */
 struct addr_pool;
 
 void addr_pool_free(struct addr_pool *p);
 
 const struct net_prefix *addr_pool_subnet(const struct addr_pool *p);
-/* Marks one address; false when it is taken already or not of this pool. */
+/* Marks an address as used. Returns false if it is already in use or outside the subnet. */
 bool addr_pool_take(struct addr_pool *p, const struct net_ip *ip);
-/* False when it was not taken. */
+/* Releases an address. Returns false if it was not in use. */
 bool addr_pool_drop(struct addr_pool *p, const struct net_ip *ip);
-/* Takes the next free address; false when there is none. */
+/* Allocates the next free address. Returns false if the pool is exhausted. */
 bool addr_pool_next(struct addr_pool *p, struct net_ip *ret);
-/* Lets the turn go on after the highest address that is taken, as after a restart. */
+/* Continues allocation after the highest address in use. Call it after rebuilding a pool. */
 void addr_pool_rewind(struct addr_pool *p);
-/* How many addresses are taken, reserved ones not counted. */
+/* Returns the number of addresses in use, without the gateway and auxiliary addresses. */
 size_t addr_pool_used(const struct addr_pool *p);
 
 /*
- * The pool of one configured subnet: range, gateway and auxiliary addresses are taken out. The
- * gateway is the subnet's first address where none is given; `ret_gateway` (may be NULL) gets it
- * with the subnet's length. -EINVAL with a sentence that names what is wrong.
+ * Creates the pool for a configured subnet and range, and reserves its gateway and auxiliary
+ * addresses. The gateway defaults to the first host address. If `ret_gateway` is not NULL, it
+ * receives the gateway with the subnet's prefix length. Returns 0 or -EINVAL.
  */
 int addr_pool_of(struct addr_pool **ret, const struct ipam_pool *config,
 		 struct net_prefix *ret_gateway, struct err *e);
-/* The same checks without a pool. */
+/* Validates `config` as addr_pool_of() does. */
 int ipam_pool_check(const struct ipam_pool *config, struct err *e);
-/* Those, and whether an address is left for a container. */
+/* Validates `config`, and checks that it leaves at least one address for a container. */
 int ipam_pool_room_check(const struct ipam_pool *config, struct err *e);
-/* Whether the network's containers get addresses of this family. */
+/* Returns whether the network's containers get addresses of this family. */
 bool network_spec_has_family(const struct network_spec *s, uint8_t family);
-/* That of its subnet. One that is still to be chosen is of IPv4 if the network has that. */
+/* Returns the family of the subnet. An unspecified subnet is IPv4 if the network has IPv4. */
 uint8_t ipam_pool_family(const struct ipam_pool *config, const struct network_spec *s);
 
 /*
- * The first subnet of `len` bits in one of the pools that overlaps none of `taken`, looked for from
- * the pool's start, or after `after` (may be NULL) and then from the start. False when there is
- * none. `taken` is sorted by this.
+ * Finds a subnet of prefix length `len` in `pools` that overlaps nothing in `taken`. Within a pool,
+ * the search starts after `after`, which may be NULL, and wraps around. Sorts `taken` in place.
+ * Returns false if there is no free subnet.
  */
 bool subnet_next(const struct net_prefix *pools, size_t n_pools, uint8_t len,
 		 struct net_prefix *taken, size_t n_taken, const struct net_prefix *after,

@@ -1,5 +1,5 @@
 /*
- * See lease.h.
+ * Field tables and validation for leases. See lease.h.
  */
 #include "model/swarm/lease.h"
 
@@ -10,7 +10,7 @@
 #include "base/limits/network.h"
 #include "base/mem.h"
 
-#define ALIAS_FRAMING 4 /* bytes beside its text, at most */
+#define ALIAS_FRAMING 4 /* maximum encoding overhead per alias, in bytes */
 
 #define T struct lease_request
 static const struct field lease_request_fields[] = {

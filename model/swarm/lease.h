@@ -1,58 +1,63 @@
 /*
- * A lease: the place of a single container, which is no task, in an attachable overlay. A node
- * tells the managers all of its wishes whenever they differ from its leases, so nothing depends on
- * a single message: what a crash, a lost frame or a restored backup has left is put right.
+ * Leases.
+ *
+ * A lease is the endpoint of a standalone container in an attachable overlay network. A node sends
+ * its complete list of requests whenever that differs from its leases. No single message therefore
+ * matters, and the state is reconciled after a crash, a lost frame or a restored backup.
  */
 #pragma once
 
 #include "model/swarm/object.h"
 
 struct lease_request {
-	char *endpoint;        /* its id, which the node has chosen */
-	char *network;         /* a name, an id or its beginning */
-	struct strs addresses; /* without lengths; of a family that is missing, any is given */
-	char *mac;             /* empty: derived from its address */
-	char *name;            /* the container's. It and the aliases are all that may change. */
+	char *endpoint;        /* the endpoint's ID, chosen by the node */
+	char *network;         /* a name, an ID or an ID prefix */
+	struct strs addresses; /* no prefix lengths; a missing family gets any address */
+	char *mac;             /* if empty, derived from the IP address */
+	char *name;            /* the container's name; only it and the aliases may change */
 	struct strs aliases;
 	struct table_rest *rest;
 };
 extern const struct table lease_request_table;
 
-/* Its id is "NODE.KEY". Without addresses and refusal it waits for the allocator. */
+/*
+ * Its ID is "NODE.KEY". A lease with neither addresses nor an error is waiting for the allocator.
+ */
 struct lease {
 	struct object o;
 	char *node;
 	struct lease_request request;
-	char *network;         /* its id; NULL in one that is refused */
+	char *network;         /* the network's ID; NULL if the request was rejected */
 	struct strs addresses; /* CIDR */
-	int32_t status;        /* 0, or the negative errno of a refusal */
+	int32_t status;        /* 0, or a negative errno if the request was rejected */
 	char *message;
 	struct table_rest *rest;
 };
 extern const struct table lease_table;
 
-/* SESSION_LEASES, from the agent. */
+/* The payload of SESSION_LEASES from the agent. */
 struct lease_requests {
-	uint64_t sequence; /* rises with each change */
+	uint64_t sequence; /* increases with each change */
 	LIST_OF(struct lease_request) all;
 	struct table_rest *rest;
 };
 extern const struct table lease_requests_table;
 
-/* SESSION_LEASES, to the agent: after their networks, and these networks' tables. */
+/* The payload of SESSION_LEASES to the agent. It follows the networks and their peer tables. */
 struct lease_list {
-	uint64_t sequence; /* of the last wishes of this session that were dealt with */
-	bool too_early;    /* they were not stored: the leader's version has no leases */
+	uint64_t sequence; /* of the latest requests that were processed in this session */
+	bool too_early;    /* they were not stored, because the leader does not support leases */
 	LIST_OF(struct lease) all;
 	struct table_rest *rest;
 };
 extern const struct table lease_list_table;
 
-/* Its key in its network's table. */
+/* Returns the lease's key in its network's peer table. It points into the lease's ID. */
 const char *lease_key(const struct lease *l);
+/* Returns whether both requests have the same container name and aliases. */
 bool lease_names_equal(const struct lease_request *a, const struct lease_request *b);
-/* Form and bounds. -EINVAL. */
+/* Validate the required fields and the size limits. They return 0 or -EINVAL. */
 int lease_request_check(const struct lease_request *w, struct err *e);
 int lease_requests_check(const struct lease_requests *w, struct err *e);
-/* -EPERM, in the words that clients know. */
+/* Sets the "not manually attachable" error in Docker's words, and returns -EPERM. */
 int lease_not_attachable(const char *network, struct err *e);

@@ -1,5 +1,7 @@
 /*
- * See mount.h. Facts from moby's volume/mounts and volume/local.
+ * Validation of mounts. See mount.h.
+ *
+ * The rules and most messages follow moby's volume/mounts and volume/local.
  */
 #include "model/swarm/mount.h"
 

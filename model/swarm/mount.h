@@ -1,6 +1,8 @@
 /*
- * What a mount of a container or a service may ask for, as far as that can be said without a host.
- * Pure. The control API and the engine refuse by it, the engine carries it out.
+ * Validation of mounts.
+ *
+ * These checks need no access to a host, so the managers apply them to services and the engine to
+ * containers.
  */
 #pragma once
 
@@ -8,13 +10,13 @@
 #include "model/swarm/service.h"
 
 /*
- * -EINVAL with docker's sentences, -ENOSYS for what is not there (by its name): types other than
- * bind, volume and tmpfs, volume drivers other than local.
+ * Validates a mount. Returns 0, -EINVAL, or -ENOSYS for a type other than bind, volume and tmpfs, a
+ * volume driver other than local, or a quota.
  */
 int mount_check(const struct mount *m, struct err *e);
-/* The options of the volume driver local: type, device and o. -EINVAL, -ENOSYS. */
+/* Validates the local volume driver's options type, device and o. Returns 0, -EINVAL or -ENOSYS. */
 int volume_options_check(const struct strmap *options, struct err *e);
-/* Appends TmpfsOptions.Options, which are exec and noexec alone; -EINVAL for others. */
+/* Appends TmpfsOptions.Options to `ret`. Returns -EINVAL for any but exec and noexec. */
 int mount_tmpfs_options(const struct mount_tmpfs *t, struct strs *ret, struct err *e);
 /*
  * Returns the name of a volume that keeps the tasks' data on their node, or NULL if there is none.

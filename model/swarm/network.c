@@ -1,5 +1,5 @@
 /*
- * The tables of model/swarm/network.h.
+ * Field tables for networks. See network.h.
  */
 #include "model/swarm/network.h"
 

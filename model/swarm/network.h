@@ -1,6 +1,8 @@
 /*
- * A network of the cluster (or, with a local scope, of one host): what users ask for, and what the
- * allocator gave it.
+ * Networks.
+ *
+ * A network consists of the spec that a user gave and the resources that the allocator assigned.
+ * The spec also describes the local networks of a host.
  */
 #pragma once
 
@@ -8,7 +10,7 @@
 #include "model/swarm/service.h"
 
 struct ipam_pool {
-	char *subnet; /* CIDR; empty in a spec: chosen */
+	char *subnet; /* CIDR; if empty in a spec, one is allocated */
 	char *range;
 	char *gateway;
 	struct strmap aux;
@@ -24,9 +26,9 @@ struct ipam {
 };
 extern const struct table ipam_table;
 
-/* Another network whose settings this one takes. */
+/* The config-only network that provides this network's settings. */
 struct config_from {
-	char *network; /* its name, on each node */
+	char *network; /* its name, which each node resolves locally */
 	struct table_rest *rest;
 };
 extern const struct table config_from_table;
@@ -35,7 +37,7 @@ extern const struct table config_from_table;
 struct network_spec {
 	char *name;
 	struct strmap labels;
-	char *driver; /* overlay in the cluster; bridge, host, none on a host */
+	char *driver; /* such as overlay, bridge or host */
 	char *scope;  /* swarm, local */
 	bool internal;
 	bool attachable;
@@ -54,16 +56,16 @@ struct network {
 	struct object o;
 	struct network_spec spec;
 	uint32_t vni;     /* VXLAN network identifier; 0 until allocated */
-	struct ipam ipam; /* as allocated: subnets and gateways filled in */
+	struct ipam ipam; /* as allocated, with subnets and gateways filled in */
 	bool pending_delete;
 	struct table_rest *rest;
 };
 extern const struct table network_table;
 
 /*
- * Whether this is a network that each node has of its own, "host" or "bridge": services name it as
- * it is, since it is no object of the cluster.
+ * Returns whether `name` is "host" or "bridge". Every node has its own, and they are not cluster
+ * objects, so services refer to them by name.
  */
 bool network_is_nodes_own(const char *name);
-/* Whether a network of this driver is made by each node for itself: bridge, macvlan, ipvlan. */
+/* Returns whether each node creates such a network for itself: bridge, macvlan or ipvlan. */
 bool network_driver_is_local(const char *driver);

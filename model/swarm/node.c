@@ -1,5 +1,5 @@
 /*
- * The tables of model/swarm/node.h.
+ * Field tables for nodes. See node.h.
  */
 #include "model/swarm/node.h"
 

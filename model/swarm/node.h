@@ -1,6 +1,8 @@
 /*
- * A node of the cluster: what its operator wants of it, what it says of itself, and what the
- * managers know of it.
+ * Nodes.
+ *
+ * A node has a spec that operators set, a description that its agent reports, and a status that the
+ * managers maintain.
  */
 #pragma once
 
@@ -46,19 +48,20 @@ struct tls_info {
 };
 extern const struct table tls_info_table;
 
-/* What an agent says of its host when its session opens, and again when it changes. */
+/* The agent reports this when its session opens and whenever it changes. */
 struct node_description {
 	char *hostname;
 	struct platform platform;
 	struct resources resources;
 	struct engine_description engine;
 	struct tls_info tls;
-	uint32_t session_version; /* of the agent's side of the protocol */
-	bool privileged_tasks;    /* its operator permits them */
-	struct strs task_devices; /* and these devices, by their paths */
-	uint32_t feature_level;   /* of its version; 0 stands for the first one */
-	bool withdrawn;           /* it is about to leave or go down: no new connections or tasks */
-	struct tunnel_end *tunnel; /* from an agent, NULL means: as before */
+	uint32_t session_version; /* the agent's protocol version */
+	bool privileged_tasks;    /* the operator allows privileged tasks */
+	struct strs task_devices; /* paths of the devices that tasks may use */
+	uint32_t feature_level;   /* what its version supports; 0 means the first level */
+	/* it is about to leave or shut down, and gets no new connections or tasks */
+	bool withdrawn;
+	struct tunnel_end *tunnel; /* in an agent's report, NULL means unchanged */
 	struct table_rest *rest;
 };
 extern const struct table node_description_table;
@@ -66,17 +69,17 @@ extern const struct table node_description_table;
 struct node_status {
 	enum node_state state;
 	char *message;
-	char *addr; /* the address its session comes from */
+	char *addr; /* the source address of its session */
 	struct table_rest *rest;
 };
 extern const struct table node_status_table;
 
-/* Present on managers alone. */
+/* Only managers have this. */
 struct manager_status {
 	uint64_t raft_id;
-	char *addr;                          /* where its cluster port listens: "IP:PORT" */
-	bool leader;                         /* filled in when read */
-	enum node_reachability reachability; /* filled in when read */
+	char *addr;                          /* "IP:PORT" of its cluster port */
+	bool leader;                         /* filled in on read */
+	enum node_reachability reachability; /* filled in on read */
 	struct table_rest *rest;
 };
 extern const struct table manager_status_table;
@@ -87,21 +90,21 @@ struct node {
 	struct node_description description;
 	struct node_status status;
 	struct manager_status *manager;
-	char *data_addr;       /* the address of its tunnels (VXLAN) */
-	struct bytes csr;      /* of its last certificate */
-	struct bytes held_key; /* SHA-256 of the key that it had before, until it has shown that */
-	char *call_addr;       /* where a manager listened that was given up in a recovery */
-	uint32_t number;       /* in the routing mesh: unique, and never changed; 0: none yet */
-	uint64_t host;         /* the machine of its latest session (struct stream_machine) */
+	char *data_addr;       /* the address of its VXLAN tunnels */
+	struct bytes csr;      /* the signing request for its latest certificate */
+	struct bytes held_key; /* SHA-256 of its previous key, valid until it uses the new one */
+	char *call_addr; /* its former manager address, if a recovery removed it as a manager */
+	uint32_t number; /* its unique, permanent number in the routing mesh; 0 until assigned */
+	uint64_t host;   /* identifies the host of its latest session (struct stream_machine) */
 	bool foreign; /* it belongs to the swarm that this one was copied from, and is not called */
 	struct table_rest *rest;
 };
 extern const struct table node_table;
 
-/* Users' word for it, "active" where there is none. -EINVAL with a sentence for another. */
+/* Parses "active", "pause" or "drain". NULL and "" mean active. Returns 0 or -EINVAL. */
 int node_availability_parse(const char *text, enum node_availability *ret, struct err *e);
 
-/* Whether tasks may stay on the node; NULL stands for one that was removed. */
+/* Returns whether tasks may stay on the node. NULL stands for a removed node. */
 static inline bool node_keeps_tasks(const struct node *n)
 {
 	return n && n->status.state != NODE_DOWN && n->spec.availability != AVAILABILITY_DRAIN;

@@ -1,5 +1,5 @@
 /*
- * What the kinds of objects share, and the one list of kinds. See model/swarm/object.h.
+ * The list of object kinds, and the functions common to all of them. See object.h.
  */
 #include "model/swarm/object.h"
 

@@ -1,26 +1,27 @@
 /*
- * What all objects of the cluster's store have in common. An object is immutable once it is in the
- * store: a change makes a new one. Each kind's struct starts with a `struct object`, so that the
- * store can hold them without knowing them. Used by manager, agent, api and scheduler.
+ * The common header of all objects in the swarm's store.
+ *
+ * Each kind's struct begins with a `struct object`, so that the store can hold objects of any kind.
+ * An object in the store is immutable; a change replaces it with a new one.
  */
 #pragma once
 
 #include "base/table/table.h"
 
-/* Numbers are in the raft log and in snapshots: never used again once released. */
+/* These numbers are in the Raft log and in snapshots. Never reuse one that has been released. */
 enum object_kind {
 	KIND_NONE = 0,
 	KIND_CLUSTER = 1,
 	KIND_NODE = 2,
 	KIND_SERVICE = 3,
-	KIND_TEMPLATE = 4, /* one version of a service's task template; see model/swarm/service.h */
+	KIND_TEMPLATE = 4, /* one version of a service's task spec; see service.h */
 	KIND_TASK = 5,
 	KIND_NETWORK = 6,
 	KIND_SECRET = 7,
 	KIND_CONFIG = 8,
-	KIND_REMOVED_NODE = 9, /* only where the cluster's feature level has it */
+	KIND_REMOVED_NODE = 9, /* only from FEATURE_REMOVED_NODES on */
 	KIND_LEASE = 10,
-	KIND_MAX, /* kinds from here to KIND_LIMIT are of later versions, and kept as they came */
+	KIND_MAX, /* kinds from here to KIND_LIMIT belong to later versions and are preserved */
 	KIND_LIMIT = 64
 };
 
@@ -32,36 +33,39 @@ extern const struct table version_table;
 
 struct object {
 	enum object_kind kind;
-	unsigned refs;          /* the store's; touched on the loop thread alone */
-	char *id;               /* 25 characters of base36 (a template: "SERVICE.VERSION") */
-	struct version version; /* the store's counter when it was last changed; set by apply */
-	int64_t created;        /* wall clock of the proposer, ns */
+	unsigned refs;          /* reference count; only the event loop's thread may touch it */
+	char *id;               /* 25 base36 characters, or "SERVICE.VERSION" for a template */
+	struct version version; /* the store version of the last change; set when it is applied */
+	int64_t created;        /* the proposer's wall clock, in ns */
 	int64_t updated;
 };
 
-/* The rows of `struct object`, first in every kind's table; numbers 1 to 9 are kept for them. */
+/* The first rows of every kind's field table. Field numbers 1 to 9 are reserved for them. */
 #define OBJECT_FIELDS(T)                                                                   \
 	FIELD_STR(T, 1, o.id, "ID", 0), FIELD_OBJ(T, 0, o.version, "Version", 0, version), \
 		FIELD_TIME(T, 2, o.created, "CreatedAt", 0),                               \
 		FIELD_TIME(T, 3, o.updated, "UpdatedAt", 0)
 
 /*
- * The table of a kind below KIND_LIMIT. That of a kind of a later version knows only what all have
- * in common and keeps the rest, so that such objects can be stored and passed on.
+ * Returns the field table of a kind below KIND_LIMIT. For a kind from a later version, the table
+ * has only the common fields and preserves the rest, so that the object can be stored and sent on.
  */
 const struct table *object_table(enum object_kind kind);
-/* "service", "node", …: for messages and events. */
+/* Returns "service", "node" and so on, for messages and events. */
 const char *object_kind_name(enum object_kind kind);
-/* The kind's `name` that users give and that is unique among its kind; NULL where it has none. */
+/* Returns the object's name, or NULL for a kind that has no unique names. */
 const char *object_name(const struct object *o);
 
-/* A new zeroed object of the kind with one reference, its id copied. */
+/* Creates a zeroed object with one reference and a copy of `id`. */
 void *object_new(enum object_kind kind, const char *id, int64_t now_ns);
-/* A deep copy with one reference, to be changed and then given to the store. */
+/* Returns a deep copy with one reference, which may be modified before it is stored. */
 void *object_clone(const struct object *o);
-/* Counting references; the loop thread's alone. The last unref frees. NULL is allowed. */
+/*
+ * Take and drop a reference, on the event loop's thread only. Dropping the last one frees the
+ * object. Both accept NULL.
+ */
 const struct object *object_ref(const struct object *o);
 void object_unref(const struct object *o);
 
-/* Frees the object whatever its count says: for those never given to the store. NULL is allowed. */
+/* Frees an object that was never stored, regardless of its reference count. Accepts NULL. */
 void object_free(struct object *o);

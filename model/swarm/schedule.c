@@ -1,5 +1,5 @@
 /*
- * See schedule.h.
+ * Parsing and validation of the shoal.cron labels. See schedule.h.
  */
 #include "model/swarm/schedule.h"
 

@@ -1,14 +1,15 @@
 /*
- * When a job runs, as labels of its service say: shoal.cron and those below it. Read anew whenever
- * it is asked for; knows nothing of who starts jobs.
+ * Cron schedules for jobs.
  *
- *   shoal.cron           five fields, or @hourly and the like; see cron.h
- *   shoal.cron.timezone  IANA name; UTC
- *   shoal.cron.overlap   when the run before is not complete: forbid (this one is skipped), allow
- *                        (both run), replace (the old one is removed); forbid
- *   shoal.cron.missed    when no manager was there: skip, run-once, or run-once=DURATION (not for
- *                        runs that were due longer ago); skip
- *   shoal.cron.history   iterations before the current one that are kept
+ * Labels on a job define when it runs. They are parsed on every use.
+ *
+ *   shoal.cron           five fields, or a shorthand such as @hourly; see model/value/cron.h
+ *   shoal.cron.timezone  an IANA name (default UTC)
+ *   shoal.cron.overlap   if the previous run is incomplete: forbid (skip the new run; the default),
+ *                        allow (run both) or replace (remove the old run)
+ *   shoal.cron.missed    if no leader was available: skip (the default), run-once, or
+ *                        run-once=DURATION (only if the run was due at most that long ago)
+ *   shoal.cron.history   how many earlier iterations are kept
  */
 #pragma once
 
@@ -16,7 +17,7 @@
 #include "model/swarm/service.h"
 
 #define SCHEDULE_LABEL "shoal.cron"
-/* A run that comes later than this is a missed one, in ns: no change of leaders takes as long. */
+/* A run that is later than this counts as missed. No leader election takes this long. */
 #define SCHEDULE_LATE_NS (60 * 1000000000LL)
 
 enum schedule_overlap { OVERLAP_FORBID, OVERLAP_ALLOW, OVERLAP_REPLACE };
@@ -26,18 +27,21 @@ struct schedule {
 	const struct zone *zone;
 	enum schedule_overlap overlap;
 	bool run_missed;
-	int64_t missed_within; /* ns; 0: however long ago */
+	int64_t missed_within; /* in ns; 0 means no limit */
 };
 
 bool schedule_is_set(const struct service_spec *spec);
-/* Whether another time would be meant. */
+/* Returns whether the specs differ in their cron expression or time zone. */
 bool schedule_differs(const struct service_spec *a, const struct service_spec *b);
-/* Of a spec for which schedule_is_set(). -EINVAL or -ENOENT with the label's name. */
+/*
+ * Parses the labels of a spec for which schedule_is_set() is true. Returns 0, -EINVAL, or -ENOENT
+ * for an unknown time zone.
+ */
 int schedule_read(const struct service_spec *spec, struct schedule *ret, struct err *e);
-/* Whether the labels make sense: none of a schedule without one, none on what is no job. */
+/* Validates the labels. They require a job, and the sub-labels require shoal.cron. */
 int schedule_check(const struct service_spec *spec, struct err *e);
 
-/* Whether tasks of earlier iterations run on; false without a schedule. */
+/* Returns whether tasks of earlier iterations keep running. It is false without a schedule. */
 bool schedule_lets_overlap(const struct service_spec *spec);
-/* How many iterations are kept; `other` where the labels do not say it. */
+/* Returns how many iterations to keep, or `other` if the labels do not say. */
 uint64_t schedule_history(const struct service_spec *spec, uint64_t other);

@@ -1,5 +1,5 @@
 /*
- * The tables of model/swarm/secret.h.
+ * Field tables for secrets and configs. See secret.h.
  */
 #include "model/swarm/secret.h"
 
@@ -26,14 +26,14 @@ static const struct field secret_fields[] = {
 #undef T
 TABLE_DEFINE(secret, secret_fields, TABLE_REST(secret));
 
-/* The same rows: a table has one name, by which its numbers are checked. */
+/* The same fields under another table name, because field numbers are checked per name. */
 const struct table config_table = {.name = "config",
 				   .fields = secret_fields,
 				   .n_fields = sizeof secret_fields / sizeof secret_fields[0],
 				   .size = sizeof(struct secret),
 				   TABLE_REST(secret)};
 
-/* Secrets without an absolute path are in /run/secrets, configs in the root. "//a//b" is "/a/b". */
+/* Relative targets are below /run/secrets for secrets, and below / for configs. */
 char *secret_target_path(enum object_kind kind, const char *name)
 {
 	const char *base = name[0] != '/' && kind == KIND_SECRET ? "/run/secrets" : "";

@@ -1,8 +1,9 @@
 /*
- * Secrets and configs: named bytes that services' tasks find as files. One struct serves both
- * kinds; what differs is that a secret's bytes are never shown and that it may be larger or
- * smaller (base/limits/secret.h). Bytes never change once created: a task has what its service
- * named.
+ * Secrets and configs.
+ *
+ * Both are named data that tasks receive as files, and they share one struct. They differ in their
+ * size limits (base/limits/secret.h) and in that the API never returns a secret's data. The data is
+ * immutable, so a task always gets what its service referred to.
  */
 #pragma once
 
@@ -12,9 +13,9 @@
 struct secret_spec {
 	char *name;
 	struct strmap labels;
-	struct bytes data;         /* wiped when freed, and in no JSON that this table writes */
-	struct driver *driver;     /* an external store: refused */
-	struct driver *templating; /* NULL: the bytes are delivered as they are */
+	struct bytes data;         /* wiped when freed; this table never writes it as JSON */
+	struct driver *driver;     /* an external store; not supported */
+	struct driver *templating; /* NULL if the data is delivered unchanged */
 	struct table_rest *rest;
 };
 extern const struct table secret_spec_table;
@@ -28,6 +29,5 @@ struct secret {
 extern const struct table secret_table;
 extern const struct table config_table;
 
-/* Where the file `name` of a service's secret or config stands in the container; freed by free().
- */
+/* Returns the normalized path in the container for the target `name`. The caller frees it. */
 char *secret_target_path(enum object_kind kind, const char *name);

@@ -1,5 +1,5 @@
 /*
- * The tables of model/swarm/service.h. Numbers are stored: see base/table/table.h.
+ * Field tables and accessors for services and templates. See service.h.
  */
 #include "model/swarm/service.h"
 
@@ -317,7 +317,7 @@ int port_protocol_parse(const char *text, enum port_protocol *ret)
 	return -EINVAL;
 }
 
-/* The next of host mode from `*at` on; NULL at the end. */
+/* Returns the next host-mode port from index `*at` on, or NULL at the end. */
 static const struct port_config *host_port_next(const struct endpoint_spec *e, size_t *at)
 {
 	while (e && *at < e->ports.n) {

@@ -1,6 +1,7 @@
 /*
- * A service and the specification that users give it, as the Engine API has it (1.51). Durations
- * are nanoseconds. Knows nothing of how services are run.
+ * Services, their specs and their task templates.
+ *
+ * The structs mirror Engine API 1.51. Durations are in nanoseconds.
  */
 #pragma once
 
@@ -162,7 +163,7 @@ extern const struct table privileges_table;
 struct container_spec {
 	char *image;
 	struct strmap labels;
-	struct strs command; /* the entry point */
+	struct strs command; /* the entrypoint */
 	struct strs args;
 	char *hostname;
 	struct strs env;
@@ -193,7 +194,7 @@ struct container_spec {
 };
 extern const struct table container_spec_table;
 
-/* Both of what a task may use at most and of what it wants kept for it; and of what a node has. */
+/* A task's limits or reservations, or a node's capacity. */
 struct resources {
 	int64_t nano_cpus;
 	int64_t memory;
@@ -214,7 +215,7 @@ enum restart_condition { RESTART_ANY, RESTART_NONE, RESTART_ON_FAILURE };
 
 struct restart_policy {
 	enum restart_condition condition;
-	int64_t *delay; /* ns; absent: 5 s */
+	int64_t *delay; /* NULL means 5 s */
 	uint64_t *max_attempts;
 	int64_t *window;
 	struct table_rest *rest;
@@ -243,14 +244,14 @@ extern const struct table platform_table;
 struct placement {
 	struct strs constraints;
 	LIST_OF(struct placement_preference) preferences;
-	uint64_t max_replicas; /* a node; 0: no bound */
+	uint64_t max_replicas; /* per node; 0 means no limit */
 	LIST_OF(struct platform) platforms;
 	struct table_rest *rest;
 };
 extern const struct table placement_table;
 
 struct network_attachment {
-	char *target; /* a network's id or name; resolved to its id when the service is stored */
+	char *target; /* a network's ID or name; resolved to the ID when the service is stored */
 	struct strs aliases;
 	struct strmap driver_opts;
 	struct table_rest *rest;
@@ -259,7 +260,7 @@ extern const struct table network_attachment_table;
 
 struct task_spec {
 	struct container_spec *container;
-	char *plugin;             /* raw JSON: kept only to be refused by name */
+	char *plugin;             /* raw JSON, parsed only so that it can be rejected */
 	char *network_attachment; /* likewise */
 	struct resource_needs *resources;
 	struct restart_policy *restart;
@@ -268,14 +269,16 @@ struct task_spec {
 	char *runtime;
 	LIST_OF(struct network_attachment) networks;
 	struct driver *log_driver;
-	/* Raised by the managers to replace tasks whose tag names another image now. Not shown. */
+	/*
+	 * Managers increment this to replace tasks whose tag has moved. The API does not show it.
+	 */
 	uint64_t image_revision;
 	struct table_rest *rest;
 };
 extern const struct table task_spec_table;
 
 struct replicated_mode {
-	uint64_t *replicas; /* absent: 1 */
+	uint64_t *replicas; /* NULL means 1 */
 	struct table_rest *rest;
 };
 extern const struct table replicated_mode_table;
@@ -287,38 +290,38 @@ struct job_mode {
 };
 extern const struct table job_mode_table;
 
-/* Which run of a job: they are counted from 0. */
+/* Identifies one run of a job, counting from 0. */
 struct job_iteration {
 	uint64_t index;
 	struct table_rest *rest;
 };
 extern const struct table job_iteration_table;
 
-/* How far a job's schedule was looked at: see schedule.h. */
+/* The progress of a job's cron schedule. See schedule.h. */
 struct job_schedule {
-	int64_t since;  /* what was due up to here has been decided */
-	char *decision; /* the last one, for people */
+	int64_t since;  /* all runs due up to this time have been decided */
+	char *decision; /* the latest decision, as text for users */
 	struct table_rest *rest;
 };
 extern const struct table job_schedule_table;
 
 struct job_status {
 	struct job_iteration iteration;
-	int64_t last_execution; /* when that iteration was started; 0: it never was */
+	int64_t last_execution; /* when that iteration started; 0 if it never did */
 	struct job_schedule *schedule;
 	struct table_rest *rest;
 };
 extern const struct table job_status_table;
 
-/* Of a service that waits for others (depends.h): whether its tasks may be placed. */
+/* Whether the tasks of a service with dependencies (depends.h) may be scheduled. */
 struct service_gate {
-	uint64_t open; /* the template for which what it waits for has come once; 0: none */
-	char *waits;   /* "for db to be healthy"; NULL: nothing, or it was not looked at */
+	uint64_t open; /* the template version for which the dependencies were met, or 0 */
+	char *waits;   /* such as "for db to be healthy"; NULL if not waiting or not yet checked */
 	struct table_rest *rest;
 };
 extern const struct table service_gate_table;
 
-/* Exactly one is set once the service is stored. */
+/* Exactly one member is set once the service is stored. */
 struct service_mode {
 	struct replicated_mode *replicated;
 	struct empty *global;
@@ -329,9 +332,9 @@ struct service_mode {
 extern const struct table service_mode_table;
 
 enum port_protocol { PORT_TCP, PORT_UDP, PORT_SCTP };
-/* "tcp", "udp", "sctp". */
+/* Returns "tcp", "udp" or "sctp". */
 const char *port_protocol_name(enum port_protocol p);
-/* 0 or -EINVAL. */
+/* Returns 0 or -EINVAL. */
 int port_protocol_parse(const char *text, enum port_protocol *ret);
 enum publish_mode { PUBLISH_INGRESS, PUBLISH_HOST };
 
@@ -339,7 +342,7 @@ struct port_config {
 	char *name;
 	enum port_protocol protocol;
 	uint32_t target;
-	uint32_t published; /* 0: chosen by the allocator */
+	uint32_t published; /* 0 lets the allocator choose */
 	enum publish_mode mode;
 	struct table_rest *rest;
 };
@@ -362,8 +365,8 @@ struct service_spec {
 	struct update_config *update;
 	struct update_config *rollback;
 	/*
-	 * The old place of task.networks. Stored in the new one, with the mark by which whoever
-	 * gave them here finds them here.
+	 * The deprecated location of task.networks. Networks given here are stored in
+	 * task.networks, and `networks_old` makes the API return them here.
 	 */
 	LIST_OF(struct network_attachment) networks;
 	bool networks_old;
@@ -387,7 +390,7 @@ struct endpoint {
 };
 extern const struct table endpoint_table;
 
-/* Ports of the routing mesh that had other targets when this template was the service's. */
+/* Routing mesh ports that had a different target port under an earlier template. */
 struct kept_targets {
 	uint64_t template_version;
 	LIST_OF(struct port_config) ports;
@@ -400,35 +403,35 @@ struct service {
 	struct service_spec spec;
 	struct service_spec *previous_spec;
 	struct endpoint endpoint;
-	/* Version of `spec` as a whole: the store's counter when the spec was last changed. */
+	/* The store version at which `spec` last changed. */
 	uint64_t spec_version;
 	/*
-	 * Which KIND_TEMPLATE new tasks use ("SERVICE.VERSION"): it changes only when spec.task
-	 * does, so that scaling replaces no task.
+	 * The version of the template that new tasks use. It changes only when spec.task does, so
+	 * that scaling replaces no tasks.
 	 */
 	uint64_t template_version;
 	bool pending_delete;
 	struct update_status *update_status;
 	struct update_run update;
-	struct job_status *job; /* of jobs alone */
+	struct job_status *job; /* jobs only */
 	struct rebalance_status *rebalance;
 	/*
-	 * Of one that is rebalanced by its policy: a hash of the nodes that took tasks when its
-	 * spread was looked at last. 0: it never was.
+	 * With automatic rebalancing: a hash of the nodes that accepted tasks when the spread was
+	 * last checked, or 0 if it never was.
 	 */
 	uint64_t balanced_nodes;
-	struct service_gate *gate; /* of those that wait for others */
+	struct service_gate *gate; /* only for services with dependencies */
 	struct autoscale_status *autoscale;
 	struct sticky_status *sticky;
-	LIST_OF(struct kept_targets) kept; /* at most LIMIT_KEPT_TARGETS ports in all */
-	struct image_pins previous_images; /* of `previous_spec`, whose template may be deleted */
+	LIST_OF(struct kept_targets) kept; /* at most LIMIT_KEPT_TARGETS ports in total */
+	struct image_pins previous_images; /* for `previous_spec`, whose template may be deleted */
 	struct table_rest *rest;
 };
 extern const struct table service_table;
 
 /*
- * One version of a service's task template. Tasks refer to it instead of copying it; it lives as
- * long as the service uses it or a task refers to it. Its id is "SERVICE.VERSION".
+ * One version of a service's task template. Tasks refer to it instead of copying it, and it exists
+ * as long as the service or a task does so. Its ID is "SERVICE.VERSION".
  */
 struct template
 {
@@ -436,46 +439,47 @@ struct template
 	char *service;
 	uint64_t template_version;
 	char *service_name;           /* tasks are named after it */
-	struct strmap service_labels; /* for templates like {{.Service.Labels.x}} */
+	struct strmap service_labels; /* for placeholders such as {{.Service.Labels.x}} */
 	struct task_spec spec;
 	struct endpoint_spec *endpoint;
 	struct image_pins images;
-	/* Store version at which a redeployment asked whether the tag has moved; 0: none did. */
+	/* The store version at which a redeployment asked whether the tag has moved, or 0. */
 	uint64_t image_check;
 	bool pins_on_request; /* only in assignments: the manager answers SHARE_NEEDS_PIN */
 	struct table_rest *rest;
 };
 extern const struct table template_table;
 
-/* The desired number of tasks of a replicated service; 0 for other modes. */
+/* Returns the desired number of tasks of a replicated service, or 0 for other modes. */
 uint64_t service_replicas(const struct service_spec *spec);
-/* Whether it runs on each node that fits, once: a global service or a global job. */
+/* Returns whether it is a global service or a global job. */
 bool service_is_global(const struct service_spec *spec);
-/* Whether its tasks run to their end, once. */
+/* Returns whether it is a replicated job or a global job. */
 bool service_is_job(const struct service_spec *spec);
-/* What a replicated job has to complete, and how much of it at a time; 0 for other modes. */
+/* Return a replicated job's TotalCompletions and MaxConcurrent, or 0 for other modes. */
 uint64_t job_completions(const struct service_spec *spec);
 uint64_t job_concurrency(const struct service_spec *spec);
-/* The iteration that is due now; 0 for what is no job. */
+/* Returns a job's current iteration, or 0 for other services. */
 uint64_t service_iteration(const struct service *s);
 
-/* Writes Swarm's defaults where the specification is silent; what it says stays. */
+/* Fills unset fields with Swarm's defaults. */
 void service_spec_defaults(struct service_spec *s);
 
-/* Whether two endpoints (NULL: none) publish the same on the nodes of their tasks. */
+/* Returns whether both publish the same host-mode ports. Either may be NULL. */
 bool endpoint_host_ports_equal(const struct endpoint_spec *a, const struct endpoint_spec *b);
-/* "SERVICE.VERSION" into `ret` of TEMPLATE_ID_MAX bytes. */
 #define TEMPLATE_ID_MAX 64
+/* Formats a template's ID, "SERVICE.VERSION". */
 void template_id(const char *service, uint64_t template_version, char ret[TEMPLATE_ID_MAX]);
 
-/* Restart policy with Swarm's defaults filled in: any, 5 s, unlimited, unbounded. */
+/* A restart policy with Swarm's defaults: any, after 5 s, with unlimited attempts and no window. */
 struct restart_rules {
 	enum restart_condition condition;
 	int64_t delay;
-	uint64_t max_attempts; /* 0: unlimited */
-	int64_t window;        /* 0: since ever */
+	uint64_t max_attempts; /* 0 means unlimited */
+	int64_t window;        /* 0 means unlimited */
 };
 void restart_rules_of(const struct task_spec *spec, struct restart_rules *ret);
 #define RESTART_DELAY_DEFAULT (5 * 1000000000LL)
 #define STOP_GRACE_DEFAULT (10 * 1000000000LL)
+/* Returns the stop grace period, or its default. `spec` may be NULL. */
 int64_t stop_grace_of(const struct container_spec *spec);

@@ -1,5 +1,5 @@
 /*
- * The tables of a container's specification (model/swarm/service.h): what a task runs.
+ * Field tables for ContainerSpec and its parts. See service.h.
  */
 #include "model/swarm/service.h"
 

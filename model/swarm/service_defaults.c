@@ -1,6 +1,7 @@
 /*
- * A service's specification with Swarm's defaults written out, for clients that want to see them.
- * What is stored stays as its writer gave it. See service.h.
+ * Swarm's defaults for a service spec.
+ *
+ * They are filled in only for clients that request them. The stored spec stays as it was submitted.
  */
 #include "model/swarm/service.h"
 
@@ -43,7 +44,7 @@ void service_spec_defaults(struct service_spec *s)
 	defaults_task_fill(&s->task);
 	if (!s->endpoint)
 		s->endpoint = xcalloc(1, sizeof *s->endpoint);
-	if (service_is_job(s)) /* which has none, and may be given none */
+	if (service_is_job(s)) /* jobs cannot have an update or rollback configuration */
 		return;
 	update_config_fill(&s->update);
 	update_config_fill(&s->rollback);

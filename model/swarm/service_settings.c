@@ -1,5 +1,5 @@
 /*
- * The settings as a table, and what is allowed of each. See service_settings.h.
+ * The table of scalar service settings, and their validation. See service_settings.h.
  */
 #include "model/swarm/service_settings.h"
 
@@ -59,7 +59,7 @@ static int check_isolation(const struct container_spec *s, struct err *e)
 	return err_set(e, -ENOSYS, "ContainerSpec.Isolation is not implemented");
 }
 
-/* What a member of each type is declared as: a row of the wrong type does not compile. */
+/* The C type of each setting type. A row whose member has another type does not compile. */
 #define SETTING_C_TEXT char *
 #define SETTING_C_BOOL bool
 #define SETTING_C_OPT_BOOL bool *

@@ -1,36 +1,36 @@
 /*
- * Plain values of a service's containers, one row for each: its flag of `shoal service create`,
- * `update` and `plan`, its key in Compose files, and what the managers allow.
+ * The table of scalar container settings of a service.
  *
- * To add a service flag for such a value:
+ * Each row defines a flag of `shoal service create`, `update` and `plan`, a key in Compose files,
+ * and the managers' validation.
  *
- * 1. Add a member to struct container_spec (service.h) and a row to its table
- *    (service_container.c) with the next free number. The tests in tests/unit/model say which lines
- *    field_numbers.txt and api_fields.txt then lack.
- * 2. Add a row here. The command line, Compose files and the managers' check follow from it.
- * 3. Say in agent/worker/task_container.c what it means for a container.
+ * To add a scalar service flag:
+ * 1. Add a member to struct container_spec (service.h), and a row with the next free number to its
+ *    table (service_container.c). The tests in tests/unit/model print the lines that
+ *    field_numbers.txt and api_fields.txt then need.
+ * 2. Add a row here. The CLI, the Compose reader and the managers' validation pick it up.
+ * 3. Apply the value to the container in agent/worker/task_container.c.
  * 4. Add cases to tests/host/test_service_flags.py and tests/host/test_stack_wire.py.
  *
- * A flag whose value is a list or an object of its own has its code in cli/service/service_flags.c
- * (and in service_update.c, when flags add to it and take away), cli/compose/service*.c and
- * manager/rules/.
+ * A flag whose value is a list or an object needs code in cli/service/service_flags.c (and in
+ * service_update.c for its -add and -rm forms), in cli/compose/service*.c and in manager/rules/.
  */
 #pragma once
 
 #include "model/swarm/service.h"
 
-/* How the value is kept in struct container_spec. */
+/* How the value is stored in struct container_spec. */
 enum service_setting_type {
 	SETTING_TEXT,         /* char * */
 	SETTING_BOOL,         /* bool */
-	SETTING_OPT_BOOL,     /* bool *: NULL is the node's own default */
+	SETTING_OPT_BOOL,     /* bool *; NULL means the node's default */
 	SETTING_NUMBER,       /* int64_t */
-	SETTING_OPT_DURATION, /* int64_t *: nanoseconds; NULL is the default */
+	SETTING_OPT_DURATION, /* int64_t *, in ns; NULL means the default */
 };
 
 /*
- * X(member, type, flag, its letter or 0, key in Compose files, help, ...); what follows the help
- * are members of struct service_setting.
+ * X(member, type, flag, short flag or 0, Compose key, help, ...). Any further arguments initialize
+ * members of struct service_setting.
  */
 #define SERVICE_SETTINGS(X)                                                                   \
 	X(hostname, TEXT, "hostname", 0, "hostname", "Container hostname",                    \
@@ -58,15 +58,15 @@ struct service_setting {
 	const char *key;
 	enum service_setting_type type;
 	size_t offset;    /* in struct container_spec */
-	int64_t min, max; /* of a NUMBER, in Compose files */
-	int64_t usual;    /* of an OPT_DURATION: what a key without a value means */
-	/* NULL: every value goes. 0 or an error with a sentence. */
+	int64_t min, max; /* NUMBER: the range allowed in Compose files */
+	int64_t usual;    /* OPT_DURATION: what a Compose key without a value means */
+	/* Validates the value. NULL accepts any value. */
 	int (*check)(const struct container_spec *s, struct err *e);
 };
-/* Ends with a row without a flag. */
+/* Ends with a row whose flag is NULL. */
 extern const struct service_setting service_settings[];
 
-/* By its key in Compose files; NULL for none. */
+/* Returns the setting with this Compose key, or NULL. */
 const struct service_setting *service_setting_of_key(const char *key);
-/* Whether the managers take all of them: 0, -EINVAL or -ENOSYS. */
+/* Validates all settings in the table. Returns 0, -EINVAL or -ENOSYS. */
 int service_settings_check(const struct container_spec *s, struct err *e);

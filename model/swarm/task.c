@@ -1,5 +1,5 @@
 /*
- * The tables of model/swarm/task.h, the states' names and the table of allowed transitions.
+ * Field tables, state names and allowed state transitions for tasks. See task.h.
  */
 #include "model/swarm/task.h"
 
@@ -123,7 +123,7 @@ int task_state_parse(const char *name, enum task_state *ret)
 	return -EINVAL;
 }
 
-/* One row a writer: the states from which, and to which, it may move a task. */
+/* For each writer, the ranges of states from which and to which it may move a task. */
 static const struct transition {
 	enum task_writer writer;
 	enum task_state from_min, from_max, to_min, to_max;
@@ -150,7 +150,7 @@ bool task_transition_allowed(enum task_writer writer, enum task_state from, enum
 	return false;
 }
 
-/* The same without the id: what users see in `service ps`. */
+/* Returns the name that `service ps` shows: the container's name without the task ID. */
 static char *task_name(const char *service_name, const struct task *t)
 {
 	if (t->slot)

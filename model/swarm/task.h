@@ -1,13 +1,15 @@
 /*
- * A task: one slot's attempt to run a container on a node. It refers to its service's template and
- * never copies it, so that 100,000 of them stay small.
+ * Tasks.
+ *
+ * A task is one attempt to run a service's container on a node. It refers to the service's template
+ * instead of copying it, so that 100,000 tasks need little memory.
  */
 #pragma once
 
 #include "model/swarm/object.h"
 #include "model/swarm/service.h"
 
-/* Swarm's own numbers: they only ever rise in a task's life. */
+/* The numbers are Swarm's. A task's state never decreases. */
 enum task_state {
 	TASK_NEW = 0,
 	TASK_PENDING = 64,
@@ -21,11 +23,11 @@ enum task_state {
 	TASK_SHUTDOWN = 640,
 	TASK_FAILED = 704,
 	TASK_REJECTED = 768,
-	TASK_REMOVE = 800, /* a desired state alone */
+	TASK_REMOVE = 800, /* only used as a desired state */
 	TASK_ORPHANED = 832,
 };
 
-/* Who may write a state. */
+/* The components that may change a task's state. */
 enum task_writer {
 	WRITER_ORCHESTRATOR,
 	WRITER_ALLOCATOR,
@@ -56,20 +58,20 @@ struct task_status {
 	char *message;
 	char *err;
 	struct container_status *container;
-	struct port_status *ports; /* NULL: it publishes none on its node */
-	bool unhealthy;            /* it ran, and its node stops it for that */
-	bool paused;               /* it runs, and its container is frozen */
+	struct port_status *ports; /* NULL if it publishes no host-mode ports */
+	bool unhealthy;            /* it was running, and its node is stopping it as unhealthy */
+	bool paused;               /* it is running, but its container is frozen */
 	struct table_rest *rest;
 };
 extern const struct table task_status_table;
 
-/* Its message while the container runs and the task is still STARTING. */
+/* Status messages of a task that is still STARTING although its container runs. */
 #define TASK_AWAITS_HEALTH "waiting for its health check"
 #define TASK_AWAITS_LISTENER "waiting until it listens"
 
-/* A task's place in one network; also a service's and a node's. */
+/* An attachment to one network. */
 struct attachment {
-	char *network;         /* its id */
+	char *network;         /* the network's ID */
 	struct strs addresses; /* CIDR, unique in the cluster */
 	struct strs aliases;
 	struct table_rest *rest;
@@ -79,74 +81,77 @@ extern const struct table attachment_table;
 struct task {
 	struct object o;
 	char *service;
-	uint64_t template_version; /* with `service`: the KIND_TEMPLATE it runs */
-	uint64_t slot;             /* from 1, a job's from 0; 0 for a task of a global service */
+	uint64_t template_version; /* together with `service`, identifies its template */
+	uint64_t slot;             /* from 1, or from 0 in jobs; 0 in global services */
 	char *node;                /* set by the scheduler */
 	struct task_status status;
 	enum task_state desired;
 	/*
-	 * The constraint enforcer rejected it while its container may still run. The dispatcher
-	 * clears this when the agent reports that it has ended; until then the task keeps its
-	 * addresses and its resources.
+	 * The constraint enforcer rejected it, but its container may still be running. The task
+	 * keeps its addresses and resources until the agent reports its exit and the dispatcher
+	 * clears this.
 	 */
 	bool evicted;
-	bool displaced; /* the enforcer ended it, as its node was to do without it: no failure */
-	/* Of a global service or job: it was made for the node that it has, and has no slot. */
+	bool displaced; /* the enforcer removed it from its node, which is not a failure */
+	/* It belongs to a global service or job, so it was created for its node and has no slot. */
 	bool global;
 	LIST_OF(struct attachment) networks;
-	int64_t not_before; /* desired is READY until then (restart delay); wall ns, 0: at once */
-	/* Wall ns of the leader that learnt of its end. 0: it lives, or an older manager did. */
+	int64_t not_before; /* restart delay: `desired` stays READY until this time; 0 for none */
+	/*
+	 * The leader's wall clock when it learned that the task had ended, in ns. 0 if the task is
+	 * alive or an older manager recorded its end.
+	 */
 	int64_t ended;
-	/* How often its template has failed in its slot before it: what max attempts counts. */
+	/* Earlier failures of this template in this slot, which MaxAttempts limits. */
 	uint64_t restarts;
-	struct move_mark *move;          /* NULL: no node is or was to be left by or for it */
-	struct update_mark *update;      /* NULL: it was not made by an update */
-	struct job_iteration *iteration; /* of jobs alone */
-	struct generics generic;         /* what it was given of its node's */
+	struct move_mark *move;          /* NULL unless it is or was part of a move */
+	struct update_mark *update;      /* NULL unless an update created it */
+	struct job_iteration *iteration; /* jobs only */
+	struct generics generic;         /* the generic resources assigned to it */
 	struct table_rest *rest;
 };
 extern const struct table task_table;
 /*
- * A service's places are its slots, or nodes where it is global. Orders tasks (pointers to such, as
- * qsort() has it) by place, in each the oldest first.
+ * A qsort() comparator for task pointers. It orders them by place, and then oldest first. A task's
+ * place is its slot, or its node in a global service.
  */
 int task_by_place(const void *a, const void *b);
 bool task_same_place(const struct task *a, const struct task *b);
 
-/* Indexed by the state, with gaps, for tables. */
+/* Indexed by state, with gaps. Field tables use it. */
 extern const char *const task_state_names[TASK_ORPHANED + 1];
-/* "running", …; "" for what is no state. */
+/* Returns "running" and so on, or "" for an invalid state. */
 const char *task_state_name(enum task_state state);
-/* 0 or -EINVAL. */
+/* Returns 0 or -EINVAL. */
 int task_state_parse(const char *name, enum task_state *ret);
 
-/* After these a task never runs again. */
+/* Returns whether the state is terminal. */
 static inline bool task_state_final(enum task_state state)
 {
 	return state >= TASK_COMPLETE;
 }
 
 /*
- * Whether `writer` may move a task's status from one state to another: the one table of allowed
- * transitions. A state may be written again (with a new message) by whoever may write it.
+ * Returns whether `writer` may change a task's state from `from` to `to`. A writer that may set a
+ * state may also set it again, with a new message.
  */
 bool task_transition_allowed(enum task_writer writer, enum task_state from, enum task_state to);
 
-/* The job's iteration that it belongs to; 0 for what is no job. */
+/* Returns the job iteration that the task belongs to, or 0 if it is not part of a job. */
 static inline uint64_t task_iteration(const struct task *t)
 {
 	return t->iteration ? t->iteration->index : 0;
 }
 
-/* Whether the task is wanted: it should run (a job's: to its end), or be got ready to. */
+/* Returns whether the desired state is to prepare, run or complete the task. */
 static inline bool task_is_wanted(const struct task *t)
 {
 	return t->desired <= TASK_COMPLETE;
 }
 
 /*
- * Whether it ended by itself, well or not: neither because somebody wanted that, nor because its
- * node was lost or was to do without it.
+ * Returns whether the task ended on its own, successfully or not, as opposed to being shut down,
+ * orphaned or displaced.
  */
 static inline bool task_has_finished(const struct task *t)
 {
@@ -156,23 +161,23 @@ static inline bool task_has_finished(const struct task *t)
 }
 
 /*
- * When a task that has ended did so, by the clock of the leader that heard of it: agents have
- * clocks of their own, which nothing is compared with.
+ * Returns when an ended task ended, by the leader's clock. Agents' clocks are never compared with
+ * it.
  */
 static inline int64_t task_ended_ns(const struct task *t)
 {
 	return t->ended ? t->ended : t->o.updated;
 }
 
-/* Whether it is wanted and may still come to run. */
+/* Returns whether the task is wanted and has not ended. */
 static inline bool task_is_live(const struct task *t)
 {
 	return t->desired <= TASK_COMPLETE && t->status.state <= TASK_RUNNING;
 }
 
 /*
- * Whether nothing of the task is left on any node, nor will be: it ended, or it is not wanted and
- * was never assigned. What it held may be given to others.
+ * Returns whether the task's resources can be released: it has ended on its node, or it is no
+ * longer wanted and was never assigned.
  */
 static inline bool task_is_over(const struct task *t)
 {
@@ -181,5 +186,7 @@ static inline bool task_is_over(const struct task *t)
 	return t->status.state < TASK_ASSIGNED && !task_is_wanted(t);
 }
 
-/* "NAME.SLOT.ID" (or "NAME.NODE.ID" without a slot): the container's name. Free with free(). */
+/*
+ * Returns the container's name: "NAME.SLOT.ID", or "NAME.NODE.ID" for slot 0. The caller frees it.
+ */
 char *task_container_name(const char *service_name, const struct task *t);
