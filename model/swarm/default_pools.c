@@ -48,7 +48,8 @@ int default_pools_check(const struct strs *pools, uint32_t subnet_size, struct e
 	struct net_prefix p;
 
 	if (pools->n > LIMIT_DEFAULT_POOLS)
-		return err_set(e, -EINVAL, "more than %d default address pools: give larger ones",
+		return err_set(e, -EINVAL,
+			       "more than %d default address pools: use fewer, larger ones",
 			       LIMIT_DEFAULT_POOLS);
 	STRS_EACH (text, pools) {
 		if (net_prefix_parse(text, &p) < 0)
@@ -58,8 +59,8 @@ int default_pools_check(const struct strs *pools, uint32_t subnet_size, struct e
 				       text);
 		if (p.len > pools_subnet_len(p.ip.family, subnet_size))
 			return err_set(e, -EINVAL,
-				       "the default address pool %s has no room for a /%u subnet: "
-				       "give a larger one",
+				       "the default address pool %s is too small for a /%u subnet: "
+				       "use a larger one",
 				       text, pools_subnet_len(p.ip.family, subnet_size));
 	}
 	return 0;

@@ -70,7 +70,8 @@ static int depend_read(char *text, struct depends *d, struct err *e)
 			return err_set(e, -EINVAL, "label " DEPENDS_LABEL ": %s is listed twice",
 				       text);
 	if (d->n == LIMIT_DEPENDS)
-		return err_set(e, -EINVAL, "label " DEPENDS_LABEL ": at most %u services",
+		return err_set(e, -EINVAL,
+			       "label " DEPENDS_LABEL ": at most %u services are allowed",
 			       LIMIT_DEPENDS);
 	one.service = xstrdup(text);
 	d->v = xreallocarray(d->v, d->n + 1, sizeof *d->v);

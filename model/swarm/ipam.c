@@ -118,8 +118,7 @@ static int addr_pool_new(struct addr_pool **ret, const struct net_prefix *subnet
 		sub = net_prefix_subnet(range);
 		if (range->len < subnet->len || !net_prefix_contains(subnet, &sub.ip)) {
 			free(p);
-			return err_set(e, -EINVAL,
-				       "the range of addresses is not within the subnet");
+			return err_set(e, -EINVAL, "the IP range is not within the subnet");
 		}
 		if (!offset_of(p, &sub.ip, &p->first)) {
 			p->base = sub.ip;
@@ -252,8 +251,7 @@ static int subnet_of(const struct ipam_pool *config, struct net_prefix *ret, str
 {
 	if (!config->subnet || net_prefix_parse(config->subnet, ret) < 0)
 		return err_set(e, -EINVAL,
-			       "invalid subnet \"%.60s\": an address and the length of its prefix "
-			       "are needed, such as 10.1.0.0/24",
+			       "invalid subnet \"%.60s\": use CIDR notation, such as 10.1.0.0/24",
 			       str_or_empty(config->subnet));
 	*ret = net_prefix_subnet(ret);
 	return 0;
@@ -267,7 +265,7 @@ static int ipam_host_of(const struct net_prefix *subnet, const char *what, const
 
 	if (net_ip_parse(text, ret) < 0) {
 		if (net_prefix_parse(text, &p) < 0)
-			return err_set(e, -EINVAL, "invalid %s \"%.60s\": not an address", what,
+			return err_set(e, -EINVAL, "invalid %s \"%.60s\": not an IP address", what,
 				       text);
 		*ret = p.ip;
 	}
@@ -306,10 +304,11 @@ static int aux_take(struct addr_pool *p, const struct ipam_pool *config, struct 
 		if (rc < 0)
 			return rc;
 		if (!addr_pool_take(p, &ip))
-			return err_set(e, -EINVAL,
-				       "auxiliary address %s is taken already, as the gateway or "
-				       "by another name: leave it out, or name another --gateway",
-				       config->aux.v[i].value);
+			return err_set(
+				e, -EINVAL,
+				"auxiliary address %s is already used by the gateway or another "
+				"auxiliary address: remove it, or choose another --gateway",
+				config->aux.v[i].value);
 		p->used--;
 	}
 	return 0;
@@ -326,7 +325,7 @@ int addr_pool_of(struct addr_pool **ret, const struct ipam_pool *config,
 	if (rc < 0)
 		return rc;
 	if (ranged && net_prefix_parse(config->range, &range) < 0)
-		return err_set(e, -EINVAL, "invalid range of addresses \"%.60s\"", config->range);
+		return err_set(e, -EINVAL, "invalid IP range \"%.60s\"", config->range);
 	rc = addr_pool_new(&p, &subnet, ranged ? &range : NULL, e);
 	if (rc < 0)
 		return rc;
@@ -380,8 +379,8 @@ int ipam_pool_room_check(const struct ipam_pool *config, struct err *e)
 	addr_pool_free(pool);
 	if (!room)
 		return err_set(e, -EINVAL,
-			       "subnet %s has no address left for a container: give a larger "
-			       "subnet or range",
+			       "subnet %s has no address left for a container: use a larger subnet "
+			       "or range",
 			       config->subnet);
 	return 0;
 }

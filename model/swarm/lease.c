@@ -71,18 +71,17 @@ int lease_request_check(const struct lease_request *w, struct err *e)
 
 	if (strlen(str_or_empty(w->endpoint)) != ID_HOST_LEN || !str_is_set(w->network) ||
 	    !str_is_set(w->name))
-		return err_set(e, -EINVAL, "an endpoint lacks its id, its network or its name");
+		return err_set(e, -EINVAL, "an endpoint request lacks its ID, network or name");
 	STRS_EACH (alias, &w->aliases)
 		aliases += strlen(alias) + ALIAS_FRAMING;
 	if (aliases > LIMIT_LEASE_ALIASES)
 		return err_set(e, -EINVAL,
-			       "the aliases of container %.100s in network %.100s take "
-			       "more than %d bytes: give it fewer",
+			       "the aliases of container %.100s in network %.100s exceed %d bytes: "
+			       "use fewer aliases",
 			       w->name, w->network, LIMIT_LEASE_ALIASES);
 	if (tlv_write(&lease_request_table, w, &bytes) < 0)
 		return err_set(e, -EINVAL,
-			       "the settings of container %.100s in network %.100s take "
-			       "more than %d bytes",
+			       "the settings of container %.100s in network %.100s exceed %d bytes",
 			       w->name, w->network, LIMIT_LEASE_REQUEST);
 	return 0;
 }
@@ -92,7 +91,7 @@ int lease_requests_check(const struct lease_requests *w, struct err *e)
 	int rc = 0;
 
 	if (w->all.n > LIMIT_NODE_LEASES)
-		return err_set(e, -EINVAL, "a node asks for more than %d endpoints",
+		return err_set(e, -EINVAL, "a node requested more than %d endpoints",
 			       LIMIT_NODE_LEASES);
 	for (size_t i = 0; rc == 0 && i < w->all.n; i++)
 		rc = lease_request_check(&w->all.v[i], e);

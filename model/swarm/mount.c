@@ -31,7 +31,7 @@ int volume_options_check(const struct strmap *options, struct err *e)
 	if (strmap_get(options, "size"))
 		return err_set(
 			e, -ENOSYS,
-			"quotas (the option size of the volume driver local) are not implemented");
+			"quotas (the local volume driver's size option) are not implemented");
 	for (size_t i = 0; i < options->n; i++)
 		if (!mount_is_one_of(options->v[i].key, known))
 			return err_set(e, -EINVAL, "invalid option: \"%.64s\"", options->v[i].key);
@@ -47,7 +47,7 @@ static int volume_check(const struct mount *m, struct err *e)
 	const struct driver *d = v ? v->driver : NULL;
 
 	if (str_is_set(m->source) && m->source[0] == '/')
-		return mount_invalid(m, e, "the source of a volume is its name, not a path");
+		return mount_invalid(m, e, "the source of a volume must be a name, not a path");
 	if (!v)
 		return 0;
 	if (str_is_set(v->subpath) && v->subpath[0] == '/')
@@ -55,8 +55,10 @@ static int volume_check(const struct mount *m, struct err *e)
 	if (str_is_set(v->subpath) && !str_is_set(m->source))
 		return mount_invalid(m, e, "must not set Subpath when using anonymous volumes");
 	if (d && str_is_set(d->name) && strcmp(d->name, "local") != 0)
-		return err_set(e, -ENOSYS, "volume driver \"%.64s\" is not implemented: only local",
-			       d->name);
+		return err_set(
+			e, -ENOSYS,
+			"volume driver \"%.64s\" is not implemented: only local is supported",
+			d->name);
 	return d ? volume_options_check(&d->options, e) : 0;
 }
 
@@ -98,11 +100,10 @@ static int option_add(const json_t *words, struct strs *ret, struct err *e)
 	const char *key = json_string_value(json_array_get(words, 0));
 
 	if (json_array_size(words) != 1 || !key || !mount_is_one_of(key, flags))
-		return err_set(
-			e, -EINVAL,
-			"invalid mount config for type \"tmpfs\": invalid option: \"%.64s\"; "
-			"there are exec and noexec",
-			str_or_empty(key));
+		return err_set(e, -EINVAL,
+			       "invalid mount config for type \"tmpfs\": invalid option: "
+			       "\"%.64s\"; use exec or noexec",
+			       str_or_empty(key));
 	strs_add(ret, key);
 	return 0;
 }

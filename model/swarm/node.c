@@ -114,5 +114,6 @@ int node_availability_parse(const char *text, enum node_availability *ret, struc
 		*ret = (enum node_availability)i;
 		return 0;
 	}
-	return err_set(e, -EINVAL, "invalid availability \"%.20s\": active, pause or drain", text);
+	return err_set(e, -EINVAL, "invalid availability \"%.20s\": use active, pause or drain",
+		       text);
 }

@@ -110,7 +110,7 @@ static int schedule_name_check(const char *name, struct err *e)
 		if (strcmp(name, known[i]) == 0)
 			return 0;
 	return err_set(e, -EINVAL,
-		       "unknown label %.60s: there are " ZONE ", " OVERLAP ", " MISSED
+		       "unknown label %.60s: the valid ones are " ZONE ", " OVERLAP ", " MISSED
 		       " and " HISTORY,
 		       name);
 }
@@ -131,8 +131,8 @@ int schedule_check(const struct service_spec *spec, struct err *e)
 			return e->code;
 		if (!service_is_job(spec))
 			return err_set(e, -EINVAL,
-				       "label %s: only jobs have a schedule (mode replicated-job "
-				       "or global-job)",
+				       "label %s: only jobs can have a schedule (mode "
+				       "replicated-job or global-job)",
 				       name);
 		if (!schedule_is_set(spec))
 			return err_set(
@@ -141,8 +141,9 @@ int schedule_check(const struct service_spec *spec, struct err *e)
 				name);
 	}
 	if (history && !history_read(history, &n))
-		return err_set(e, -EINVAL, "label " HISTORY ": \"%.40s\" is not a number up to %d",
-			       history, LIMIT_CRON_HISTORY);
+		return err_set(e, -EINVAL,
+			       "label " HISTORY ": \"%.40s\" is not a number from 0 to %d", history,
+			       LIMIT_CRON_HISTORY);
 	return schedule_is_set(spec) ? schedule_read(spec, &s, e) : 0;
 }
 
