@@ -1,5 +1,5 @@
 /*
- * The tables of model/host/container.h.
+ * Field tables for containers. See container.h.
  */
 #include "model/host/container.h"
 
@@ -213,7 +213,7 @@ static const struct field networking_config_fields[] = {
 #undef T
 TABLE_DEFINE(networking_config, networking_config_fields);
 
-/* HostConfig and NetworkingConfig stand beside the members of Config in one object. */
+/* HostConfig and NetworkingConfig share one JSON object with the members of Config. */
 struct create_rest {
 	struct host_config host;
 	struct networking_config networking;
@@ -247,7 +247,7 @@ int container_create_write(const struct container_create *c, struct buf *ret)
 	if (rc < 0)
 		return rc;
 	assert(ret->len > 2 && ret->p[ret->len - 1] == '}');
-	ret->len--; /* the two objects are members of the configuration's own */
+	ret->len--; /* reopen the object to add two members */
 	buf_adds(ret, ",\"HostConfig\":");
 	rc = json_write(&host_config_table, &c->host, ret);
 	buf_adds(ret, ",\"NetworkingConfig\":");

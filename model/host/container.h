@@ -1,7 +1,9 @@
 /*
- * A container as the Engine API describes it: what POST /containers/create brings and what inspect
- * shows of it. Names and defaults are the API's (1.51). Nothing of this goes to the managers'
- * store: the rows have no numbers. Used by agent, api and cli.
+ * Containers as the Engine API describes them.
+ *
+ * These structs are the body of POST /containers/create and parts of the inspect response, with the
+ * names and defaults of API 1.51. They never enter the swarm's store, so their fields have no
+ * numbers.
  */
 #pragma once
 
@@ -37,13 +39,13 @@ struct device_mapping {
 };
 extern const struct table device_mapping_table;
 
-#define LABEL_SERVICE_ID "com.docker.swarm.service.id" /* of a task's container */
+#define LABEL_SERVICE_ID "com.docker.swarm.service.id" /* set on the containers of tasks */
 
-/* One probe of a health check. */
+/* The result of one health check probe. */
 struct health_result {
 	int64_t start_ns;
 	int64_t end_ns;
-	int32_t exit_code; /* -1: it did not come to an end of its own */
+	int32_t exit_code; /* -1 if the probe timed out or could not run */
 	char *output;
 };
 extern const struct table health_result_table;
@@ -52,15 +54,15 @@ enum health_status { HEALTH_STARTING, HEALTH_HEALTHY, HEALTH_UNHEALTHY };
 /* "starting", "healthy", "unhealthy" */
 extern const char *const health_status_names[HEALTH_UNHEALTHY + 1];
 
-/* What a container's health check has found so far. */
+/* A container's health status and its latest probes. */
 struct health {
 	enum health_status status;
-	int64_t streak; /* failures one after the other */
+	int64_t streak; /* consecutive failures */
 	LIST_OF(struct health_result) log;
 };
 extern const struct table health_table;
 
-/* What a container is made from, host apart (ContainerConfig). */
+/* The host-independent configuration of a container (ContainerConfig). */
 struct container_config {
 	char *hostname;
 	char *domainname;
@@ -89,7 +91,7 @@ struct container_config {
 };
 extern const struct table container_config_table;
 
-/* How a container runs on its host (HostConfig). */
+/* The host-dependent configuration of a container (HostConfig). */
 struct host_config {
 	int64_t cpu_shares;
 	int64_t memory;
@@ -166,7 +168,7 @@ struct endpoint_ipam {
 };
 extern const struct table endpoint_ipam_table;
 
-/* A container in one network: what was asked for and what it got (EndpointSettings). */
+/* A container's requested and assigned settings in one network (EndpointSettings). */
 struct endpoint_settings {
 	struct endpoint_ipam *ipam;
 	struct strs links;
@@ -174,7 +176,7 @@ struct endpoint_settings {
 	char *mac_address;
 	struct strmap driver_opts;
 	int64_t gw_priority;
-	char *network; /* its id */
+	char *network; /* the network's ID */
 	char *endpoint;
 	char *gateway;
 	char *ip;
@@ -190,7 +192,7 @@ extern const struct table endpoint_settings_table;
 struct network_connect {
 	char *container;
 	struct endpoint_settings endpoint;
-	bool force; /* changes nothing: no endpoint outlives its container, or holds on to it */
+	bool force; /* ignored, because an endpoint never outlives its container */
 };
 extern const struct table network_connect_table;
 
@@ -199,14 +201,14 @@ struct networking_config {
 };
 extern const struct table networking_config_table;
 
-/* The body of POST /containers/create: the configuration's own members and two objects beside. */
+/* The body of POST /containers/create. In JSON, the members of `config` are at the top level. */
 struct container_create {
 	struct container_config config;
 	struct host_config host;
 	struct networking_config networking;
 };
-/* Reads it; the rules of json_read(). Free with container_create_done(). */
+/* Parses the body as json_read() does. Free `ret` with container_create_done(). */
 int container_create_read(const char *text, size_t n, struct container_create *ret, struct err *e);
-/* Writes it as such a body. 0, or -EMSGSIZE when it is larger than the buffer may grow. */
+/* Appends the body as JSON. Returns 0, or -EMSGSIZE if it exceeds the buffer's limit. */
 int container_create_write(const struct container_create *c, struct buf *ret);
 void container_create_done(struct container_create *c);

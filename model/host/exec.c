@@ -1,5 +1,5 @@
 /*
- * See exec.h.
+ * The field table for exec requests, and parsing of ConsoleSize. See exec.h.
  */
 #include "model/host/exec.h"
 

@@ -1,6 +1,7 @@
 /*
- * Health checks as plain values: what one may say, its defaults, and what a result does to what is
- * known. Facts from moby's daemon/health.go. Pure. See health.h.
+ * Validation, defaults and status transitions for health checks. See health.h.
+ *
+ * The rules follow moby's daemon/health.go.
  */
 #include "model/host/health.h"
 

@@ -1,7 +1,8 @@
 /*
- * Health checks as plain values: what one may say, with Docker's defaults, and what a probe's
- * result does to what is known of a container's health. Pure. Used by the engine, which probes, and
- * by the managers, who check what is asked for.
+ * Health check rules.
+ *
+ * This file validates health checks, applies Docker's defaults, and derives a container's health
+ * status from probe results. The engine runs the probes; the managers only validate.
  */
 #pragma once
 
@@ -9,16 +10,16 @@
 
 #include "model/host/container.h"
 
-/* -EINVAL with the reason. */
+/* Validates a health check. Returns 0 or -EINVAL. */
 int healthcheck_check(const struct healthcheck *h, struct err *e);
-/* Whether there is something to probe: neither NULL, nor empty, nor NONE. */
+/* Returns whether there is a command to run. It is false for NULL, an empty test and NONE. */
 bool healthcheck_is_on(const struct healthcheck *h);
-/* What a probe executes, added to `ret`; `shell` is the image's, empty for /bin/sh -c. */
+/* Appends the probe's argv to `ret`. `shell` is the image's shell; if empty, /bin/sh -c is used. */
 void healthcheck_command(const struct healthcheck *h, const struct strs *shell, struct strs *ret);
-/* ns that one probe may take. */
+/* Returns the timeout of one probe, in ns. */
 int64_t healthcheck_timeout(const struct healthcheck *h);
-/* ns until the next probe of a container that has run for `ran_ns`. */
+/* Returns the ns until the next probe of a container that has been running for `ran_ns`. */
 int64_t healthcheck_wait(const struct healthcheck *h, enum health_status status, int64_t ran_ns);
-/* Takes a result in (it is moved). True when the status is another one now. */
+/* Records a probe result and takes ownership of it. Returns true if the status changed. */
 bool health_add(struct health *h, const struct healthcheck *check, int64_t started_ns,
 		struct health_result *result);

@@ -1,5 +1,5 @@
 /*
- * See proxy.h.
+ * Parsing of the shoal.publish.proxy label. See proxy.h.
  */
 #include "model/host/proxy.h"
 

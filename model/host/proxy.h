@@ -1,6 +1,8 @@
 /*
- * The label by which a container asks for the PROXY protocol. It is the container's and not its
- * service's, because the program has to expect the header: a change replaces the tasks. Pure.
+ * The label that enables the PROXY protocol for a container.
+ *
+ * It is a container label, not a service label, because the application must expect the header.
+ * Changing it therefore replaces the tasks.
  */
 #pragma once
 
@@ -8,18 +10,17 @@
 #include "model/host/container.h"
 
 #define PROXY_LABEL "shoal.publish.proxy" /* "true", "false" or "PORT,…" */
-#define PROXY_RELAY_PORT                                                        \
-	64999 /* in the container; above those that the kernel gives to clients \
-	       */
+/* The relay's port in the container. It is above the kernel's ephemeral port range. */
+#define PROXY_RELAY_PORT 64999
 
 struct proxy_ports {
 	bool wanted;
 	uint16_t v[LIMIT_PROXY_PORTS];
-	size_t n; /* 0: all */
+	size_t n; /* 0 means all ports */
 };
 
-/* -EINVAL with a sentence. */
+/* Parses the label. Returns 0 or -EINVAL. */
 int proxy_label_read(const struct strmap *labels, struct proxy_ports *ret, struct err *e);
-/* The same of a container, which needs a network of its own for it. */
+/* Parses a container's label, which also requires the container to have its own network stack. */
 int container_proxy_read(const struct container_config *config, const struct host_config *host,
 			 struct proxy_ports *ret, struct err *e);

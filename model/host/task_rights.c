@@ -1,5 +1,5 @@
 /*
- * See task_rights.h.
+ * Parsing of the shoal.privileged and shoal.devices labels. See task_rights.h.
  */
 #include "model/host/task_rights.h"
 
@@ -14,7 +14,9 @@ static bool is_permission(const char *s)
 	return *s && s[strspn(s, "rwm")] == '\0';
 }
 
-/* Absolute, without "." and ".." and doubled slashes, so that a path has one form alone. */
+/*
+ * Requires an absolute path without ".", ".." or repeated slashes, so that strings can be compared.
+ */
 static bool is_plain_path(const char *p)
 {
 	if (!p || p[0] != '/' || !p[1])

@@ -1,8 +1,10 @@
 /*
- * What a task asks for beyond what the API's specification has fields for: to be privileged, and
- * devices of its host. It says so in labels of its container, which are part of the task's
- * template: an update that changes them replaces the tasks. A node's operator permits it, or not.
- * Pure; the control API validates, the scheduler places, the agent checks again.
+ * Privileged mode and host devices for tasks.
+ *
+ * The service spec has no fields for these, so container labels request them. The labels are part
+ * of the task template, and changing them replaces the tasks. Each node's operator decides what is
+ * allowed there. The managers validate the labels, the scheduler picks a node that allows them, and
+ * the agent checks again.
  */
 #pragma once
 
@@ -17,16 +19,19 @@ struct task_rights {
 	LIST_OF(struct device_mapping) devices;
 };
 
-/* Reads the labels. Free with task_rights_done() after 0; -EINVAL with the reason. */
+/* Parses the labels. Returns 0 or -EINVAL. On success, free `ret` with task_rights_done(). */
 int task_rights_read(const struct strmap *labels, struct task_rights *ret, struct err *e);
 void task_rights_done(struct task_rights *r);
-/* "HOST[:CONTAINER][:rwm]" into the zeroed `ret`; -EINVAL. */
+/*
+ * Parses "HOST[:CONTAINER][:rwm]" into the zeroed `ret`, which the caller frees even on failure.
+ * Returns 0 or -EINVAL.
+ */
 int device_mapping_parse(const char *text, struct device_mapping *ret, struct err *e);
-/* Whether it is of the form that containers can have. */
+/* Validates the paths and permissions. Returns 0 or -EINVAL. */
 int device_mapping_check(const struct device_mapping *d, struct err *e);
 /*
- * The first device that is not among `paths`; NULL when all are. Who may be privileged may have any
- * device.
+ * Returns the first requested device that is not in `paths`, or NULL if there is none. A node that
+ * allows privileged tasks (`privileged`) allows every device.
  */
 const char *task_rights_device_missing(const struct task_rights *r, bool privileged,
 				       const struct strs *paths);
