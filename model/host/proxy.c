@@ -20,19 +20,19 @@ static int proxy_list_read(const char *text, struct proxy_ports *ports, struct e
 		if (port < 1 || port > UINT16_MAX || (*end && *end != ','))
 			return err_set(e, -EINVAL,
 				       "the label " PROXY_LABEL
-				       " must be true, false, or ports of the container like "
+				       " must be true, false, or a list of container ports like "
 				       "80,443: \"%.60s\"",
 				       text);
 		if (port == PROXY_RELAY_PORT)
 			return err_set(e, -EINVAL,
 				       "the label " PROXY_LABEL
-				       " names port %d, which its relay needs: let the program "
-				       "listen on another",
+				       " lists port %d, which is reserved for the relay: make the "
+				       "application listen on another port",
 				       PROXY_RELAY_PORT);
 		if (ports->n == LIMIT_PROXY_PORTS)
 			return err_set(e, -EINVAL,
 				       "the label " PROXY_LABEL
-				       " has more than %d ports: write true for all",
+				       " has more than %d ports: use true to select all",
 				       LIMIT_PROXY_PORTS);
 		ports->v[ports->n++] = (uint16_t)port;
 		if (!*end)
@@ -60,11 +60,11 @@ int container_proxy_read(const struct container_config *config, const struct hos
 	if (proxy_label_read(&config->labels, &ports, e) < 0)
 		return -EINVAL;
 	if (ports.wanted && (strcmp(mode, "host") == 0 || strncmp(mode, "container:", 10) == 0))
-		return err_set(
-			e, -EINVAL,
-			"the label " PROXY_LABEL
-			" needs a network of the container's own, not %.80s: leave one of them out",
-			mode);
+		return err_set(e, -EINVAL,
+			       "the label " PROXY_LABEL
+			       " cannot be used with network mode %.80s: remove the label, or give "
+			       "the container its own network",
+			       mode);
 	*ret = ports;
 	return 0;
 }

@@ -35,11 +35,11 @@ int device_mapping_check(const struct device_mapping *d, struct err *e)
 {
 	if (!is_plain_path(d->host) || !is_plain_path(d->container))
 		return err_set(e, -EINVAL,
-			       "invalid device \"%.128s:%.128s\": both must be absolute paths",
+			       "invalid device \"%.128s:%.128s\": both paths must be absolute",
 			       str_or_empty(d->host), str_or_empty(d->container));
 	if (!d->permissions || !is_permission(d->permissions))
 		return err_set(e, -EINVAL,
-			       "invalid mode of the device %.128s: \"%.16s\" may only have the "
+			       "invalid mode for device %.128s: \"%.16s\" may contain only the "
 			       "letters r, w and m",
 			       d->host, str_or_empty(d->permissions));
 	return 0;
