@@ -1,5 +1,5 @@
 /*
- * See backup.h.
+ * The writer and the reader of backup files. See backup.h.
  */
 #include "model/wire/backup.h"
 
@@ -12,10 +12,10 @@
 
 #define MAGIC "SHOALBAK"
 #define MAGIC_LEN 8
-#define PREFIX_LEN 16 /* magic, format, length of the head */
+#define PREFIX_LEN 16 /* magic, format and header length */
 #define PIECE_HEAD 8  /* kind and length */
 #define AD_LEN (SHA256_LEN + 16)
-#define KEY_AD "shoal backup key" /* of the empty box that says whether a key is the right one */
+#define KEY_AD "shoal backup key" /* associated data of the empty record that verifies the key */
 
 enum piece_kind { PIECE_STATE = 1, PIECE_END = 2 };
 
@@ -32,7 +32,7 @@ static const struct field backup_head_fields[] = {
 #undef T
 TABLE_DEFINE(backup_head, backup_head_fields, TABLE_REST(backup_head));
 
-/* What every piece is bound to: all that stands before the pieces, and its place and kind. */
+/* A chunk's associated data is the header's hash, the chunk's position and its kind. */
 struct binding {
 	uint8_t head[SHA256_LEN];
 	uint64_t place;
@@ -162,7 +162,7 @@ struct backup_reader {
 	struct sealer *sealer;
 	struct backup_reader_ops ops;
 	struct binding binding;
-	struct buf rest; /* of what came, the beginning of what is not whole yet */
+	struct buf rest; /* input that does not yet form a complete header or chunk */
 	uint64_t bytes;
 	bool begun, ended;
 };
@@ -200,7 +200,7 @@ static int backup_head_check(struct backup_reader *r, const struct backup_head *
 	return r->ops.head ? r->ops.head(r->ops.arg, head, e) : 0;
 }
 
-/* How each of these takes its part of [p, p + n): the bytes that it took; 0: more are needed. */
+/* Like piece_take(), returns the bytes consumed, 0 if more input is needed, or a negative errno. */
 
 static ssize_t backup_head_take(struct backup_reader *r, uint8_t *p, size_t n, struct err *e)
 {

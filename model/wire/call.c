@@ -1,5 +1,5 @@
 /*
- * The table of model/wire/call.h.
+ * Field tables for calls. See call.h.
  */
 #include "model/wire/call.h"
 

@@ -1,14 +1,15 @@
 /*
- * The messages of a call (STREAM_CALL): one card in each direction.
+ * The messages of a call (STREAM_CALL).
  *
- * A recovered manager calls the nodes that do not find it, and each side then decides for itself
- * whether to follow the other. A query is a call that only asks a manager about its swarm.
+ * A recovered manager calls the nodes that have not found it. Each side sends one card, and then
+ * decides for itself whether to follow the other. A query is a call that only asks a manager about
+ * its swarm.
  */
 #pragma once
 
 #include "model/wire/session.h"
 
-/* On the wire: never renumber. */
+/* These numbers are on the wire. Never change them. */
 enum call_frame { CALL_CARD = 1 };
 
 /* An object that clients have written. */
@@ -21,7 +22,7 @@ struct inventory_item {
 };
 extern const struct table inventory_item_table;
 
-/* All such objects of a swarm, in the order of kind and ID. */
+/* All such objects of a swarm, sorted by kind and ID. */
 struct inventory {
 	LIST_OF(struct inventory_item) items;
 	struct table_rest *rest;
@@ -30,13 +31,13 @@ extern const struct table inventory_table;
 
 struct call_card {
 	struct generation generation;
-	LIST_OF(struct session_manager) managers; /* of a worker: none */
+	LIST_OF(struct session_manager) managers; /* empty in a worker's card */
 	bool query;                               /* the receiver must not act on this card */
 	bool wants_inventory;
-	/* The rest is set in responses. */
+	/* The remaining members are set in responses. */
 	bool manages;     /* its manager is running; earlier releases do not set this */
 	char *leader;     /* the leader's hostname, if there is a leader */
-	uint64_t version; /* of its store */
+	uint64_t version; /* its store version */
 	bool held;        /* its manager is off because its directory is a copy */
 	bool removed;     /* the caller was removed from this swarm */
 	char *refusal;    /* why it does not follow the caller's generation */

@@ -1,5 +1,5 @@
 /*
- * The tables of model/wire/data.h.
+ * Field tables for data streams. See data.h.
  */
 #include "model/wire/data.h"
 

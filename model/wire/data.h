@@ -1,83 +1,87 @@
 /*
- * Data streams (base/stream/stream.h, STREAM_DATA): what a node gives to the manager that a user
- * has asked, outside of its session. The manager makes a ticket and has the node told of it, by
- * whichever manager the node's agent is in session with (SESSION_DATA); the agent dials back, and
- * the ticket, good for one stream, says what the stream is for. Used by manager/session/data.c,
- * manager/session/service_logs.c, manager/session/task_exec.c, agent/session/data_logs.c and
- * agent/session/data_exec.c.
+ * Data streams: service logs and exec in tasks.
  *
- * Asking manager      Other managers        Agent
- *   ASK (a request) ->
- *                       SESSION_DATA     ->
- *                   <-----------------------   TICKET
- *  logs:            <-----------------------   ENTRY …, CAUGHT_UP, ENTRY …, END
- *       TASK_FINAL  ----------------------->
- *  a process:  EXEC ----------------------->
- *                   <-----------------------   OPEN (or at once EXIT, with why not)
- *  INPUT …, INPUT_END, RESIZE … ----------->
- *                   <-----------------------   TAKEN …, OUTPUT …, EXIT
- *   DROP (its id)   ->
+ * A data stream (STREAM_DATA in base/stream/stream.h) connects an agent directly to the manager
+ * that serves a user's request. That manager creates a single-use ticket, which reaches the agent
+ * through whichever manager holds its session. The agent connects back and presents the ticket,
+ * which identifies the request. The manager's side is manager/session/data.c. The agent's side is
+ * agent/session/data_logs.c and agent/session/data_exec.c.
  *
- * The command to execute goes on the stream itself, not with the request: nobody but the node
- * sees a command and its environment. Of input no more than LIMIT_EXEC_INPUT bytes are under way
- * that are not TAKEN, so that the node reads on: it has to notice at any time that the asker left.
+ * Requesting manager     Session's manager      Agent
+ *   OPEN_REQUEST      ->
+ *                        SESSION_DATA      ->
+ *                     <----------------------   TICKET
+ * Logs:
+ *                     <----------------------   ENTRY ..., CAUGHT_UP, ENTRY ..., END
+ *   TASK_FINAL        ---------------------->
+ * Exec:
+ *   EXEC              ---------------------->
+ *                     <----------------------   OPEN, or EXIT with an error
+ *   INPUT ..., INPUT_END, RESIZE ... ------->
+ *                     <----------------------   TAKEN ..., STDOUT ..., STDERR ..., EXIT
+ * Finally:
+ *   DROP              ->
+ *
+ * The command travels on the stream, not in the request, so that other managers never see it or its
+ * environment. At most LIMIT_EXEC_INPUT bytes of input may be unacknowledged by TAKEN. The agent
+ * can therefore always keep reading, and notices when the manager disconnects.
  */
 #pragma once
 
 #include "base/table/table.h"
 
-/* On the wire: never renumber. */
+/* These numbers are on the wire. Never change them. */
 enum data_frame {
-	DATA_OPEN_REQUEST = 1, /* struct data_request: between managers */
-	DATA_DROP = 2,         /* the same; only its id counts */
-	DATA_TICKET = 3,       /* struct data_ticket: the first word of an agent */
+	DATA_OPEN_REQUEST = 1, /* struct data_request, between managers */
+	DATA_DROP = 2,         /* struct data_request; only its ID is used */
+	DATA_TICKET = 3,       /* struct data_ticket; the agent's first frame */
 	DATA_ENTRY = 4,        /* struct data_entry */
-	DATA_CAUGHT_UP = 5,    /* no payload: what was there has been said, new entries follow */
-	DATA_END = 6,          /* no payload: nothing will follow */
-	DATA_TASK_FINAL = 7,   /* struct data_task: it will have no container if it has none */
-	DATA_EXEC = 8,         /* struct data_exec: the first word of the asker */
-	DATA_OPEN = 9,         /* no payload: it is about to run (detached: it runs) */
-	DATA_INPUT = 10,       /* bytes of stdin */
-	DATA_INPUT_END = 11,   /* no payload */
-	DATA_TAKEN = 12,       /* u64: so many bytes of input have been taken */
-	DATA_STDOUT = 13,      /* bytes; of a terminal as well */
+	DATA_CAUGHT_UP = 5,    /* no payload; existing entries are sent, and new ones follow */
+	DATA_END = 6,          /* no payload; no more entries follow */
+	DATA_TASK_FINAL = 7,   /* struct data_task; stop waiting for this task's container */
+	DATA_EXEC = 8,         /* struct data_exec; the manager's first frame */
+	DATA_OPEN = 9,   /* no payload; the process is about to start (if detached, has started) */
+	DATA_INPUT = 10, /* bytes of stdin */
+	DATA_INPUT_END = 11, /* no payload */
+	DATA_TAKEN = 12,     /* u64: how many bytes of input were consumed */
+	DATA_STDOUT = 13,    /* bytes; also a terminal's output */
 	DATA_STDERR = 14,
 	DATA_RESIZE = 15, /* u32 rows, u32 columns */
-	DATA_EXIT = 16,   /* struct data_exit: the last word */
+	DATA_EXIT = 16,   /* struct data_exit; the last frame */
 };
 
-/* On the wire: what a request is for. A node leaves alone what it does not know. */
+/* The purpose of a request. These numbers are on the wire; a node ignores unknown ones. */
 enum data_kind {
 	DATA_KIND_LOGS = 0,
 	DATA_KIND_EXEC = 1,
 };
 
-/* One task's log, from where on: entries of before `since`, and `skip` ones of then, are known. */
+/* Where to resume a task's log: skip entries before `since`, and the first `skip` at that time. */
 struct data_task {
 	char *task;
 	int64_t since; /* ns */
 	uint64_t skip;
-	bool final; /* it has ended: a container that is not there is not waited for */
+	bool final; /* the task has ended, so do not wait for a missing container */
 	struct table_rest *rest;
 };
 extern const struct table data_task_table;
 
-/* What a node is asked for: logs of its tasks, or to execute something in one of them. */
+/* A request to a node for the logs of its tasks, or to run a process in one of them. */
 struct data_request {
-	uint64_t id; /* the asking manager's own; a later request of the same id replaces it */
+	uint64_t id; /* chosen by the manager; a later request with the same ID replaces this one */
 	char *ticket;
-	char *node;    /* who is asked */
-	char *manager; /* who asks, and where it listens */
+	char *node;    /* the target node */
+	char *manager; /* the requesting manager, which listens at `addr` */
 	char *addr;
 	LIST_OF(struct data_task) tasks;
 	bool follow;
 	bool out;
 	bool err;
-	bool all; /* entries, not the last `tail` of each task */
+	bool all; /* send all entries, not the last `tail` of each task */
 	uint64_t tail;
-	int64_t until; /* ns; 0: no end */
+	int64_t until; /* in ns; 0 means no limit */
 	uint32_t kind; /* enum data_kind */
-	char *task;    /* DATA_KIND_EXEC: in which */
+	char *task;    /* DATA_KIND_EXEC: the target task */
 	struct table_rest *rest;
 };
 extern const struct table data_request_table;
@@ -91,27 +95,27 @@ extern const struct table data_ticket_table;
 /* An entry of a task's log. */
 struct data_entry {
 	char *task;
-	uint32_t stream; /* 1 or 2 */
+	uint32_t stream; /* 1 for stdout, 2 for stderr */
 	int64_t time;    /* ns */
 	struct bytes text;
 	struct table_rest *rest;
 };
 extern const struct table data_entry_table;
 
-/* What to execute: exec_config of model/host/exec.h as JSON. */
+/* The process to run. `config` is a struct exec_config (model/host/exec.h) as JSON. */
 struct data_exec {
 	struct bytes config;
-	uint32_t rows, cols; /* of its terminal; 0: as the config says */
-	bool detach;         /* no input, and nobody reads its output */
+	uint32_t rows, cols; /* the terminal's size; 0 uses the size in `config` */
+	bool detach;         /* it gets no input, and its output is discarded */
 	struct table_rest *rest;
 };
 extern const struct table data_exec_table;
 
-/* How it ended. */
+/* The result of an exec. */
 struct data_exit {
 	int32_t exit_code;
-	int32_t code; /* errno; 0: it ran, or what could not be executed has an exit code */
-	char *error;  /* with `code`: why it did not run */
+	int32_t code; /* an errno, or 0 if `exit_code` describes the result */
+	char *error;  /* if `code` is set, why the process did not run */
 	struct table_rest *rest;
 };
 extern const struct table data_exit_table;

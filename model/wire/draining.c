@@ -1,5 +1,5 @@
 /*
- * The tables of model/wire/draining.h. Numbers are on the wire: see base/table/table.h.
+ * Field tables for connection draining. See draining.h.
  */
 #include "model/wire/draining.h"
 

@@ -1,5 +1,5 @@
 /*
- * See front.h.
+ * Derives frontends from services and their labels. See frontend.h.
  */
 #include "model/wire/frontend.h"
 
@@ -31,7 +31,7 @@ static const struct label_choice local_choice = {
 static const struct label_choice client_choice = {
 	PUBLISH_CLIENT_LABEL, {"keep", "translate"}, "keep or translate"};
 
-/* The word's index, or -EINVAL. */
+/* Returns the index of the label's value in `words`, or -EINVAL. */
 static int choice_read(const struct label_choice *c, const struct strmap *labels, struct err *e)
 {
 	const char *text = strmap_get(labels, c->label);
@@ -44,7 +44,7 @@ static int choice_read(const struct label_choice *c, const struct strmap *labels
 	return err_set(e, -EINVAL, "the label %s must be %s: \"%.60s\"", c->label, c->said, text);
 }
 
-/* An address is a subnet of one; 0.0.0.0 and :: are all of their family, as for a socket. */
+/* Parses a subnet or a single address. As for a socket, 0.0.0.0 and :: match their whole family. */
 static int on_parse(const char *text, struct net_prefix *ret)
 {
 	if (strchr(text, '/'))
@@ -83,7 +83,7 @@ static int on_read(const struct strmap *labels, struct strs *ret, struct err *e)
 	return 0;
 }
 
-/* Nanoseconds, or -EINVAL. */
+/* Returns the drain time in ns, or -EINVAL. */
 static int64_t drain_read(const struct strmap *labels, struct err *e)
 {
 	const char *text = strmap_get(labels, BALANCE_DRAIN_LABEL);
@@ -149,8 +149,8 @@ const struct kept_targets *frontend_kept(const struct service *s, uint64_t templ
 {
 	static const struct kept_targets none;
 
-	if (!s ||
-	    s->template_version == template_version) /* an older leader may have gone back to it */
+	/* an older leader may have rolled back to it */
+	if (!s || s->template_version == template_version)
 		return &none;
 	LIST_EACH (k, &s->kept)
 		if (k->template_version == template_version)
@@ -204,7 +204,7 @@ struct session_frontend *frontend_of(const struct service *s, const char *networ
 	struct session_frontend *f;
 	int method;
 
-	if (!s || s->pending_delete) /* its addresses and ports may be another's already */
+	if (!s || s->pending_delete) /* its addresses and ports may already be reassigned */
 		return NULL;
 	f = xcalloc(1, sizeof *f);
 	strs_add(&f->names, str_or_empty(s->spec.name));

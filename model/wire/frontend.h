@@ -1,7 +1,9 @@
 /*
- * A service's fronts, its virtual addresses and its ports in the routing mesh, and the labels that
- * say how connections are spread behind them. Labels are read from the service as it is now, so
- * changing one restarts no task. Pure.
+ * Service frontends and load-balancing labels.
+ *
+ * A frontend is where a service accepts connections: its virtual IPs in one network, or its ports
+ * in the routing mesh. Labels control how connections are distributed to the tasks. They are read
+ * from the current service, not from its template, so changing them restarts no tasks.
  */
 #pragma once
 
@@ -15,39 +17,52 @@
 #define PUBLISH_ON_LABEL "shoal.publish.on"
 
 /*
- * 0, or -EINVAL with a sentence. Older managers stored labels unchecked: for the functions below, a
- * bad value is the default.
+ * Validates the labels. Returns 0 or -EINVAL. Older managers stored them without validation, so the
+ * functions below treat an invalid value as the default.
  */
 int frontend_labels_check(const struct strmap *labels, struct err *e);
 
-/* Whether the routing mesh serves ports of it. False for NULL. */
+/* Returns whether the service publishes ports in the routing mesh. `s` may be NULL. */
 bool service_in_mesh(const struct service *s);
-/* Its front in a network, or in SESSION_MESH; NULL: it has none there. Free with table_free(). */
+/*
+ * Returns the service's frontend in a network or in SESSION_MESH, or NULL if it has none there.
+ * Free it with table_free().
+ */
 struct session_frontend *frontend_of(const struct service *s, const char *network);
-/* Of its tasks on that node, as struct session_peer has it. Either may be NULL. */
+/* Returns session_peer.weight for the service's tasks on node `n`. Either may be NULL. */
 uint32_t frontend_weight(const struct service *s, const struct node *n);
 
-/* The one among `n` that is published in the mesh as `like` is; NULL: there is none. */
+/* Returns the mesh port in `ports` with the same published port and protocol as `like`, or NULL. */
 const struct port_config *frontend_port_find(const struct port_config *ports, size_t n,
 					     const struct port_config *like);
-/* The targets that tasks of this template have instead of the service's (may be NULL). Never NULL.
+/*
+ * Returns the ports for which tasks of this template have other targets than the service. `s` may
+ * be NULL. Never returns NULL.
  */
 const struct kept_targets *frontend_kept(const struct service *s, uint64_t template_version);
 
-/* What is left for connections that a task accepted just before it left the last balancer. */
+/* The time allowed for connections that a task accepted just before it left the last balancer. */
 #define FRONTEND_SETTLE_MS 200
-/* How long its tasks run on after they have left the balancers: that, or more by its label. */
+/*
+ * Returns how long tasks keep running after leaving the balancers: the drain label's value, but at
+ * least FRONTEND_SETTLE_MS.
+ */
 int64_t frontend_drain_ns(const struct service *s);
-/* Whether a front of its service (may be NULL), or its name in an overlay, leads to the task. */
+/* Returns whether the task is reachable through a frontend or a DNS name. `s` may be NULL. */
 bool task_has_frontend(const struct service *s, const struct task *t);
-/* Whether it still runs, and the managers want it to stop. */
+/* Returns whether the task is still running although the managers want it stopped. */
 bool task_is_leaving(const struct task *t);
-/* Whether it takes new connections; `n` is its node, or NULL for one that was removed. */
+/*
+ * Returns whether the task accepts new connections. `n` is its node, or NULL if that was removed.
+ */
 bool task_takes_traffic(const struct task *t, const struct node *n);
-/* Why a task that was started gets no connections by a front; NULL: it does, or has no front. */
+/*
+ * Returns a static string that says why a started task gets no connections. Returns NULL if it does
+ * get them or has no frontend.
+ */
 const char *task_no_traffic(const struct service *s, const struct task *t, const struct node *n);
 
-/* Whether such tasks are in their node's own network, where the mesh does not lead. */
+/* Returns whether the tasks use the host's network, which the routing mesh does not serve. */
 bool task_spec_on_host(const struct task_spec *spec);
-/* The number by which the mesh knows a node; 0: it is no part of it, or NULL. */
+/* Returns the node's number in the routing mesh, or 0 if it is not in the mesh or `n` is NULL. */
 uint32_t node_mesh_number(const struct node *n);

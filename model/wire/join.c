@@ -1,5 +1,5 @@
 /*
- * The tables of model/wire/join.h. Numbers travel between versions: see base/table/table.h.
+ * Field tables for joining a swarm. See join.h.
  */
 #include "model/wire/join.h"
 

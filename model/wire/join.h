@@ -1,38 +1,42 @@
 /*
- * What a joining node and a manager say on a STREAM_JOIN: one request, one answer. Used by
- * manager/join and by the joining side (main).
+ * The messages of a join (STREAM_JOIN).
+ *
+ * A joining node (node/swarm_join.c) sends one request, and a manager (manager/session/join.c)
+ * sends one response.
  */
 #pragma once
 
 #include "model/wire/session.h"
 
-/* On the wire: never renumber. */
+/* These numbers are on the wire. Never change them. */
 enum join_frame { JOIN_REQUEST = 1, JOIN_ANSWER = 2 };
 
 struct join_request {
 	char *token;
 	char *csr; /* PEM */
 	char *hostname;
-	char *listen_addr;  /* of a manager's cluster port, "IP:PORT"; an empty IP: the one it dials
-			       from */
-	char *availability; /* active, pause, drain; empty: active */
-	uint32_t feature_level; /* as in its description */
+	/*
+	 * "IP:PORT" of a manager's cluster port. An empty IP means the connection's source address.
+	 */
+	char *listen_addr;
+	char *availability;     /* active (the default), pause or drain */
+	uint32_t feature_level; /* as in struct node_description */
 	struct table_rest *rest;
 };
 extern const struct table join_request_table;
 
 struct join_answer {
-	int32_t status; /* 0 or negative errno */
+	int32_t status; /* 0 or a negative errno */
 	char *message;
 	char *node;
 	char *cluster;
 	uint32_t role; /* enum node_role */
 	uint64_t raft_id;
-	char *addr;  /* what the managers took as this manager's own address */
+	char *addr;  /* the address that the swarm recorded for the new manager */
 	char *cert;  /* PEM */
 	char *roots; /* PEM */
 	LIST_OF(struct session_manager) managers;
-	struct generation generation; /* of the swarm */
+	struct generation generation; /* the swarm's generation */
 	struct table_rest *rest;
 };
 extern const struct table join_answer_table;

@@ -1,5 +1,5 @@
 /*
- * The tables of model/wire/plan.h: JSON alone.
+ * Field tables for plans, which exist only as JSON. See plan.h.
  */
 #include "model/wire/plan.h"
 

@@ -1,5 +1,5 @@
 /*
- * The tables of model/wire/recovery.h.
+ * Field tables for recovery reports. See recovery.h.
  */
 #include "model/wire/recovery.h"
 

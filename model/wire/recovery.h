@@ -1,17 +1,19 @@
 /*
- * What a manager finds when its swarm is recovered from it alone: what is kept, from when,
- * and what may be missing. Answered by the API, shown by `shoal swarm recover`.
+ * The report of a swarm recovery.
+ *
+ * When a swarm is recovered from a single manager, the report says what is kept, how recent it is
+ * and what may be lost. The API returns it, and `shoal swarm recover` prints it.
  */
 #pragma once
 
 #include "model/value/generation.h"
 
-/* A manager that does not come along. */
+/* A manager that the recovery removes. */
 struct recovery_manager {
 	char *id;
 	char *hostname;
 	char *addr;
-	bool reachable; /* it answers now: it may know more than this one */
+	bool reachable; /* it is responding, and may have newer state than this one */
 };
 extern const struct table recovery_manager_table;
 
@@ -36,21 +38,22 @@ struct recovery_loss {
 extern const struct table recovery_loss_table;
 
 struct recovery_report {
-	char *node;                   /* this one */
-	struct generation generation; /* that the recovered swarm has */
+	char *node;                   /* this node's ID */
+	struct generation generation; /* the generation of the recovered swarm */
 	struct recovery_count kept;
-	uint64_t last_index; /* of the last entry of the log */
-	int64_t last_change; /* when something was changed last, as far as this manager knows */
-	bool running;        /* it runs; what follows is known only then */
-	bool led;            /* it leads, or led when it lost the others */
-	char *leader;        /* the leader's hostname, while there is one: the swarm works */
-	int64_t *silent_ms;  /* since a leader was heard last; absent: never since its start */
-	uint64_t *open;      /* entries that were not known to be committed: they are kept */
-	char *damage;        /* what of the log cannot be read; absent: nothing */
-	char *log_kept;      /* where the old log was put aside */
+	uint64_t last_index; /* the index of the last log entry */
+	int64_t last_change; /* the time of the latest change that this manager knows of */
+	bool running;        /* the manager is running; `led` to `open` are known only then */
+	bool led;            /* it is the leader, or was when it lost quorum */
+	char *leader;        /* the leader's hostname, if the swarm still has one */
+	/* time since the last contact with a leader; NULL if none since startup */
+	int64_t *silent_ms;
+	uint64_t *open; /* entries not known to be committed, which are kept */
+	char *damage;   /* which part of the log is unreadable, or NULL */
+	char *log_kept; /* where the old log was archived */
 	LIST_OF(struct recovery_manager) given_up;
 	bool copy;      /* the state is a copy, so the nodes of the original swarm are not called */
-	char *compared; /* the leader of the running swarm that `lost` refers to; absent: none */
+	char *compared; /* the leader of the running swarm that `lost` refers to, or NULL */
 	LIST_OF(struct recovery_loss) lost;
 };
 extern const struct table recovery_report_table;

@@ -1,5 +1,5 @@
 /*
- * The tables of model/wire/session.h. Numbers travel between versions: see base/table/table.h.
+ * Field tables for the session protocol. See session.h.
  */
 #include "model/wire/session.h"
 

@@ -1,30 +1,31 @@
 /*
- * What an agent and a manager say to each other on a session (base/stream/stream.h,
- * STREAM_SESSION): frame types and the structs that travel in them in binary form. The agent dials
- * any manager; every manager serves from its own replica. Used by manager/dispatcher and
- * agent/session.
+ * The session protocol between an agent and a manager.
  *
- * Agent                               Manager
- *   OPEN (who I am, what I know)  ->
- *                                 <-    WELCOME (heartbeat, managers)
- *                                 <-    ASSIGN complete, then incremental
- *                                 <-    SECRET, one each, that these tasks use
- *                                 <-    PEERS of each network that its tasks are in
- *   APPLIED                       ->    once its kernel has them
- *                                 <-    KEYS, while it has encrypted networks
- *   BEAT                          ->    (answered by BEAT)
- *   STATUS n                      ->
- *                                 <-    STATUS_TAKEN n, once committed
- *                                 <-    MEASURE, of tasks whose service is scaled by it
- *   MEASURED                      ->    every so often
- *   LEASES                        ->    (what its single containers want in overlays)
- *                                 <-    LEASES, whenever they change
- *   CERT_REQUEST                  ->    (its certificate grows old, or its role is another now)
- *                                 <-    CERT
- *   DESCRIBE, as withdrawn        ->    (it is about to leave the swarm, or its host to go down)
- *                                 <-    WITHDRAWN, once no node leads to its tasks
- *   LEAVE                         ->    (it leaves the swarm; none of its tasks is left)
- *                                 <-    LEAVE, once committed
+ * This file defines the frame types of a STREAM_SESSION (base/stream/stream.h) and their payloads.
+ * The agent (agent/session) connects to any manager (manager/session), which serves it from its own
+ * replica of the store.
+ *
+ * Agent                      Manager
+ *   OPEN                 ->                the node's description and known versions
+ *                        <-  WELCOME       the heartbeat period and the managers
+ *                        <-  ASSIGN        complete at first, then incremental
+ *                        <-  SECRET        one for each secret or config of these tasks
+ *                        <-  PEERS         for each network of these tasks
+ *   APPLIED              ->                once the kernel has the peers
+ *                        <-  KEYS          while the node has encrypted networks
+ *   BEAT                 ->                answered by BEAT
+ *   STATUS n             ->
+ *                        <-  STATUS_TAKEN  once the statuses up to n are committed
+ *                        <-  MEASURE       the tasks of autoscaled services
+ *   MEASURED             ->                periodically
+ *   LEASES               ->                overlay endpoints for standalone containers
+ *                        <-  LEASES        whenever they change
+ *   CERT_REQUEST         ->                for renewal, or after a change of role
+ *                        <-  CERT
+ *   DESCRIBE, withdrawn  ->                before leaving the swarm or shutting down the host
+ *                        <-  WITHDRAWN     once no node sends traffic to its tasks
+ *   LEAVE                ->                once all of its tasks are gone
+ *                        <-  LEAVE         once that is committed
  */
 #pragma once
 
@@ -40,42 +41,42 @@
 #include "model/wire/trace.h"
 
 /*
- * How a manager refuses a node whose id was removed, with -EACCES: a manager that was knows by
- * these words that no other answer will come, so they stay as they are.
+ * The -EACCES message with which a manager rejects a removed node. Do not reword it: a removed
+ * manager matches this text to learn that the rejection is final.
  */
 #define SESSION_REMOVED "node %s was removed from the swarm"
-/* The error code with which a manager refuses the second machine that has a node's identity. */
+/* The error code with which a manager rejects a second host that has the same node identity. */
 #define SESSION_DUPLICATE (-ENOTUNIQ)
 
-/* On the wire: never renumber. */
+/* These numbers are on the wire. Never change them. */
 enum session_frame {
 	SESSION_OPEN = 1,
 	SESSION_WELCOME = 2,
-	SESSION_BEAT = 3, /* no payload; both ways */
+	SESSION_BEAT = 3, /* no payload; both directions */
 	SESSION_STATUS = 4,
 	SESSION_STATUS_TAKEN = 5,
 	SESSION_ASSIGN = 6,
 	SESSION_PEERS = 7,
-	SESSION_MANAGERS = 8, /* a session_welcome again: something in it has changed */
-	SESSION_DESCRIBE = 9, /* a session_open again: the host has changed */
-	SESSION_APPLIED = 13, /* from the agent, a session_known: its kernel has that version */
+	SESSION_MANAGERS = 8, /* an updated session_welcome */
+	SESSION_DESCRIBE = 9, /* an updated session_open */
+	SESSION_APPLIED = 13, /* a session_known that the agent's kernel has applied */
 	SESSION_CERT_REQUEST = 20,
 	SESSION_CERT = 21,
-	SESSION_LEAVE = 26,    /* no payload; both ways */
-	SESSION_DATA = 15,     /* to the agent, a data_request: dial a manager with a ticket */
-	SESSION_SECRET = 10,   /* one secret or config of a task that is assigned */
-	SESSION_MEASURE = 11,  /* a session_measure: what to measure from now on */
-	SESSION_MEASURED = 12, /* from the agent, a session_measured */
-	SESSION_LEASES =
-		35, /* lease_requests of the agent, a lease_list to it (model/swarm/lease.h) */
-	SESSION_KEYS = 16, /* to the agent, a session_keys (model/swarm/encryption.h) */
-	SESSION_SHARE =
-		27, /* a share_report of the agent, a share_order to it (model/wire/share.h) */
-	SESSION_TRACE = 36,     /* a trace_note for or from another node (model/wire/trace.h) */
-	SESSION_WITHDRAWN = 28, /* to the agent, a session_withdrawn */
+	SESSION_LEAVE = 26,    /* no payload; both directions */
+	SESSION_DATA = 15,     /* a data_request, to the agent */
+	SESSION_SECRET = 10,   /* a session_secret */
+	SESSION_MEASURE = 11,  /* a session_measure, to the agent */
+	SESSION_MEASURED = 12, /* a session_measured, from the agent */
+	/* lease_requests from the agent, or a lease_list to it (model/swarm/lease.h). */
+	SESSION_LEASES = 35,
+	SESSION_KEYS = 16, /* a session_keys, to the agent (model/swarm/encryption.h) */
+	/* A share_report from the agent, or a share_order to it (model/wire/share.h). */
+	SESSION_SHARE = 27,
+	SESSION_TRACE = 36,     /* a trace_note to or from another node (model/wire/trace.h) */
+	SESSION_WITHDRAWN = 28, /* a session_withdrawn, to the agent */
 };
 
-/* A version of a network's table that the agent holds. */
+/* The version of a network's peer table that the agent has. */
 struct session_known {
 	char *network;
 	uint64_t version;
@@ -85,12 +86,12 @@ extern const struct table session_known_table;
 
 struct session_open {
 	struct node_description description;
-	char *data_addr; /* address of its tunnels; empty: the one it comes from */
+	char *data_addr; /* the address of its tunnels; if empty, the session's source address */
 	LIST_OF(struct session_known) known;
-	bool seeks;            /* it looks for another manager when the host of its own is silent */
-	char *manager_addr;    /* "IP:PORT" where others reach this node's manager; empty: none */
-	struct bytes held_key; /* SHA-256 of the key whose certificate it has now */
-	struct generation *generation; /* that the node is in; NULL from earlier releases */
+	bool seeks; /* the agent fails over to another manager when this one's host is silent */
+	char *manager_addr;            /* "IP:PORT" of this node's manager; empty if it has none */
+	struct bytes held_key;         /* SHA-256 of the key of its current certificate */
+	struct generation *generation; /* the node's generation; NULL from earlier releases */
 	uint64_t assigned_version;     /* the store version of its latest assignments, or 0 */
 	struct table_rest *rest;
 };
@@ -103,28 +104,28 @@ struct session_manager {
 };
 extern const struct table session_manager_table;
 
-#define SESSION_NO_MEMBER UINT64_MAX /* ids of members have 63 bits */
+#define SESSION_NO_MEMBER UINT64_MAX /* real Raft IDs have 63 bits */
 
 struct session_welcome {
-	uint32_t heartbeat_ms; /* the agent beats this often; silence for three of them is death */
-	uint32_t data_port;    /* UDP port of VXLAN */
+	uint32_t heartbeat_ms; /* the heartbeat period; three missed heartbeats mean failure */
+	uint32_t data_port;    /* VXLAN UDP port */
 	LIST_OF(struct session_manager) managers;
 	/*
-	 * Of a node whose role is that of a manager: its member of the raft group, or
-	 * SESSION_NO_MEMBER while it has none. 0: a manager of before does not say it.
+	 * For a node with the manager role: its Raft ID, or SESSION_NO_MEMBER while it has none.
+	 * Older managers send 0.
 	 */
 	uint64_t raft_id;
-	struct node_spec spec;        /* labels, availability and role as the managers have them */
-	struct generation generation; /* of the swarm; an agent that knows a newer one refuses */
-	bool leases;                  /* this manager knows SESSION_LEASES */
-	bool withdraws;               /* and SESSION_WITHDRAWN */
-	uint64_t version;             /* of the store that `managers` is from */
+	struct node_spec spec;        /* its labels, availability and role in the store */
+	struct generation generation; /* an agent that knows a newer one rejects the session */
+	bool leases;                  /* this manager supports SESSION_LEASES */
+	bool withdraws;               /* this manager supports SESSION_WITHDRAWN */
+	uint64_t version;             /* the store version that `managers` comes from */
 	struct table_rest *rest;
 };
 extern const struct table session_welcome_table;
 
 struct session_withdrawn {
-	uint32_t drain_ms; /* for which its tasks should run on: the most that a service asks */
+	uint32_t drain_ms; /* how long to keep its tasks running: the longest drain time of any */
 	struct table_rest *rest;
 };
 extern const struct table session_withdrawn_table;
@@ -137,7 +138,7 @@ struct session_report {
 extern const struct table session_report_table;
 
 struct session_status {
-	uint64_t sequence; /* counts up within a session */
+	uint64_t sequence; /* increases within a session */
 	LIST_OF(struct session_report) reports;
 	struct table_rest *rest;
 };
@@ -150,10 +151,10 @@ struct session_taken {
 extern const struct table session_taken_table;
 
 /*
- * What the node is to run. A complete set replaces all that the agent has; an incremental one may
- * only be laid over the version that it names. Tasks come whole, with their state as the managers
- * have it; each template comes once, with the first task that needs it. A set too large for one
- * frame is sent in several with `more`, which take effect together.
+ * The tasks that the node should run. A complete set replaces everything that the agent has. An
+ * incremental set applies only to version `applies_to`. Tasks are sent whole, with their state in
+ * the store, and each template is sent once, with the first task that needs it. A large set is
+ * split into frames with `more`, which take effect together.
  */
 struct session_assign {
 	bool complete;
@@ -169,109 +170,111 @@ struct session_assign {
 };
 extern const struct table session_assign_table;
 
-/* A certificate for a new key, with the role that the node has in the store. */
+/* Requests a certificate for a new key, with the role that the node has in the store. */
 struct session_cert_request {
 	char *csr;             /* PEM */
-	char *listen_addr;     /* as in struct join_request: where it would listen as a manager */
-	uint64_t raft_id;      /* of a manager that still has its log; else 0 */
-	struct bytes held_key; /* SHA-256 of the key whose certificate it has now */
+	char *listen_addr;     /* where it would listen as a manager, as in struct join_request */
+	uint64_t raft_id;      /* set by a manager that still has its log; otherwise 0 */
+	struct bytes held_key; /* SHA-256 of the key of its current certificate */
 	struct table_rest *rest;
 };
 extern const struct table session_cert_request_table;
 
 struct session_cert {
-	int32_t status; /* 0 or negative errno */
+	int32_t status; /* 0 or a negative errno */
 	char *message;
 	char *cert;       /* PEM */
-	uint64_t raft_id; /* of a manager */
-	char *addr;       /* what the managers took as this manager's own address */
+	uint64_t raft_id; /* for a manager */
+	char *addr;       /* the address that the swarm recorded for this manager */
 	struct table_rest *rest;
 };
 extern const struct table session_cert_table;
 /*
- * A secret or config that a task of the node uses. It comes after each assignment that may be new
- * to the agent; the agent keeps it in memory alone, as long as one of its tasks uses it.
+ * A secret or config that one of the node's tasks uses. It follows each assignment that may be new
+ * to the agent. The agent keeps it only in memory, and only while a task uses it.
  */
 struct session_secret {
 	char *id;
-	bool templated; /* its text has {{…}} to be expanded for each task */
+	bool templated; /* it contains placeholders to expand for each task */
 	struct bytes data;
 	struct table_rest *rest;
 };
 extern const struct table session_secret_table;
 
-/* In place of a network's id: the table of the routing mesh, which every node gets. */
+/* The pseudo network ID of the routing mesh, whose peer table every node receives. */
 #define SESSION_MESH "mesh"
 
-/* How a task is chosen for a new connection. On the wire: never renumber. */
+/* How a task is chosen for a new connection. These numbers are on the wire. Never change them. */
 enum balance_method { BALANCE_IN_TURN, BALANCE_BY_SOURCE, BALANCE_LEAST_USED };
 
-/* Where a service takes connections, and how they are spread over its tasks. */
+/* Where a service accepts connections, and how they are distributed to its tasks. */
 struct session_frontend {
-	struct strs names;                 /* the service's, then its aliases in this network */
-	struct strs vips;                  /* CIDR; in a network's table */
-	LIST_OF(struct port_config) ports; /* in the mesh's table */
-	struct strs on;  /* CIDR: the addresses of hosts at which `ports` answer; none: all */
-	uint32_t method; /* enum balance_method; an unknown one counts as the first */
+	struct strs names; /* the service's name, then its aliases in this network */
+	struct strs vips;  /* CIDR; only in a network's table */
+	LIST_OF(struct port_config) ports; /* only in the mesh's table */
+	struct strs on;  /* CIDR of the host addresses that serve `ports`; empty means all */
+	uint32_t method; /* enum balance_method; an unknown value means round-robin */
 	bool local_first;
-	bool translate; /* tasks see the node that was asked, not the client */
-	bool ipv6;      /* its tasks have IPv6, so `ports` answer over it too */
+	bool translate; /* tasks see the entry node's address instead of the client's */
+	bool ipv6;      /* the tasks have IPv6, so `ports` are served over IPv6 too */
 	struct table_rest *rest;
 };
 extern const struct table session_frontend_table;
 
 /*
- * An entry of a table. Most are tasks. A service has only `task` and `front`, and a node of the
- * mesh only `task`, `tunnel` and `node_number`, so that older agents make nothing of them.
+ * An entry in a peer table, usually a task. An entry for a service sets only `task` and `frontend`,
+ * and one for a mesh node only `task`, `tunnel` and `node_number`, so older agents ignore them.
  */
 struct session_peer {
-	char *task; /* the key: the id of the task, service or node */
+	char *task; /* the key: the ID of the task, service or node */
 	char *node;
-	char *tunnel; /* address of the node's end of the tunnels */
+	char *tunnel; /* the address of the node's tunnel endpoint */
 	struct strs addresses;
-	char *mac;     /* empty: derived from the first IPv4 address, as Docker does */
-	char *service; /* its service's name */
-	char *name;    /* the task's: "web.1.ID" */
+	char *mac;     /* if empty, derived from the first IPv4 address, as Docker does */
+	char *service; /* the service's name */
+	char *name;    /* the task's name, such as "web.1.ID" */
 	struct strs aliases;
-	bool running; /* names lead to it, and it takes new connections */
-	bool paused;  /* its service's other tasks are to take these */
+	bool running; /* it is in DNS and accepts new connections */
+	bool paused;  /* new connections should go to the service's other tasks */
 	char *service_id;
-	uint32_t weight; /* among its service's tasks, up to LIMIT_BALANCE_WEIGHT; 0 stands for 1 */
+	/* relative to the service's other tasks, up to LIMIT_BALANCE_WEIGHT; 0 means 1 */
+	uint32_t weight;
 	struct session_frontend *frontend;
-	uint32_t node_number; /* 1 to LIMIT_MESH_NODES: unique in the swarm, and never changed */
-	bool leaving;         /* in the mesh's table: the task is to stop */
-	LIST_OF(struct port_config) ports; /* those of a task that have names, for SRV */
-	LIST_OF(struct port_config) kept;  /* in the mesh's table: targets other than its front's */
+	uint32_t node_number; /* 1 to LIMIT_MESH_NODES; unique in the swarm and permanent */
+	bool leaving;         /* in the mesh's table: the task is about to stop */
+	LIST_OF(struct port_config) ports; /* the task's named ports, for SRV records */
+	/* in the mesh's table: targets that differ from the frontend's */
+	LIST_OF(struct port_config) kept;
 	struct table_rest *rest;
 };
 extern const struct table session_peer_table;
 
-/* The table of one network, whole or what has changed since `from`. */
+/* The peer table of one network: either complete, or the changes since version `from`. */
 struct session_peers {
 	char *network;
 	bool complete;
-	bool more; /* of a complete one: the rest follows */
+	bool more; /* another frame of the complete table follows */
 	uint64_t from;
 	uint64_t version;
 	LIST_OF(struct session_peer) peers;
-	struct strs gone;    /* tasks */
-	struct bytes digest; /* of the whole table at `version`; empty but once a minute */
+	struct strs gone;    /* the keys of removed entries */
+	struct bytes digest; /* of the whole table at `version`; sent once a minute */
 	struct table_rest *rest;
 };
 extern const struct table session_peers_table;
 
-/* Tasks of one service of which the same is measured. */
+/* Tasks of one service that are measured in the same way. */
 struct session_measure_group {
 	struct strs tasks;
-	bool use;     /* of processors and memory */
-	char *metric; /* as in the label; empty: none */
+	bool use;     /* measure CPU and memory usage */
+	char *metric; /* as in the autoscaling label; empty for none */
 	uint32_t port;
 	char *path;
 	struct table_rest *rest;
 };
 extern const struct table session_measure_group_table;
 
-/* In place of what was asked for before; an empty one ends it. */
+/* What to measure. It replaces the previous request, and an empty one stops measuring. */
 struct session_measure {
 	uint32_t period_ms;
 	LIST_OF(struct session_measure_group) groups;

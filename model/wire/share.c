@@ -1,5 +1,5 @@
 /*
- * The tables of model/wire/share.h, and its setting.
+ * Field tables and the on/off setting for image sharing. See share.h.
  */
 #include "model/wire/share.h"
 

@@ -1,12 +1,12 @@
 /*
- * See trace.h.
+ * Field tables and helpers for network traces. See trace.h.
  */
 #include "model/wire/trace.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define SENTENCE_MAX 1024 /* bytes; a longer one is cut */
+#define SENTENCE_MAX 1024 /* in bytes; longer text is truncated */
 
 const char *const trace_state_names[TRACE_FAILED + 1] = {"ok", "note", "failed"};
 static const char *const verdict_names[] = {"unknown", "reachable", "partly", "unreachable"};
