@@ -209,7 +209,7 @@ static ssize_t backup_head_take(struct backup_reader *r, uint8_t *p, size_t n, s
 	int rc;
 
 	if (memcmp(p, MAGIC, MIN_OF(n, (size_t)MAGIC_LEN)) != 0)
-		return err_set(e, -EBADMSG, "this is not a backup of a swarm");
+		return err_set(e, -EBADMSG, "this is not a swarm backup");
 	if (n < PREFIX_LEN)
 		return 0;
 	len = le32_get(p + MAGIC_LEN + 4);
@@ -297,7 +297,7 @@ int backup_reader_feed(struct backup_reader *r, const void *p, size_t n, struct 
 		size_t part = MIN_OF(n, (size_t)LIMIT_BACKUP_PIECE);
 
 		if (buf_add(&r->rest, from, part) < 0)
-			return err_set(e, -EBADMSG, "the backup is damaged: a piece is too long");
+			return err_set(e, -EBADMSG, "the backup is damaged: a chunk is too long");
 		from += part;
 		n -= part;
 		rc = rest_take(r, e);
@@ -309,6 +309,6 @@ int backup_reader_finish(struct backup_reader *r, struct err *e)
 {
 	if (r->ended)
 		return 0;
-	return err_set(e, -EBADMSG, "the backup is cut short: %s",
-		       r->begun ? "its end is missing" : "even its header is incomplete");
+	return err_set(e, -EBADMSG, "the backup is truncated: %s",
+		       r->begun ? "its end is missing" : "its header is incomplete");
 }

@@ -69,7 +69,7 @@ static int on_read(const struct strmap *labels, struct strs *ret, struct err *e)
 		if (n == LIMIT_PUBLISH_ON)
 			return err_set(e, -EINVAL,
 				       "the label " PUBLISH_ON_LABEL
-				       " has more than %u entries: name subnets instead",
+				       " has more than %u entries: use subnets instead",
 				       LIMIT_PUBLISH_ON);
 		if (on_parse(item + strspn(item, " "), &p) < 0)
 			return err_set(e, -EINVAL,
@@ -111,8 +111,8 @@ int frontend_labels_check(const struct strmap *labels, struct err *e)
 	if (strmap_get(labels, PROXY_LABEL))
 		return err_set(e, -EINVAL,
 			       PROXY_LABEL
-			       " is a label of the containers, not of the service: give it with "
-			       "--container-label, or in a stack's labels outside deploy");
+			       " is a container label, not a service label: set it with "
+			       "--container-label, or in a stack file under labels outside deploy");
 	if (weight && !weight[strspn(weight, "0123456789")])
 		return err_set(e, -EINVAL,
 			       "the label " BALANCE_WEIGHT_LABEL

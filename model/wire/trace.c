@@ -91,8 +91,8 @@ int trace_target_parse(const char *text, struct trace_target *ret, struct err *e
 
 	if (!target_read(text, &t))
 		return err_set(e, -EINVAL,
-			       "cannot trace \"%.80s\": name a service or an address, as in web, "
-			       "web:80, 10.0.1.2:53/udp or [fd00::2]:80",
+			       "cannot trace \"%.80s\": specify a service or an address, such as "
+			       "web, web:80, 10.0.1.2:53/udp or [fd00::2]:80",
 			       text);
 	if (t.ip.family)
 		net_ip_format(&t.ip, t.name);
