@@ -1,8 +1,10 @@
 /*
- * Backups of the swarm: made of the state as it is when the request comes, sealed piece by piece as
- * the client takes it, so that memory stays at a piece and nothing secret leaves in the clear; and
- * read the same way, to be restored. The key comes from the client each time and is not kept. See
- * model/wire/backup.h.
+ * POST /swarm/backup and POST /swarm/restore.
+ *
+ * A backup is a snapshot of the store at the time of the request. It is encrypted in chunks as the
+ * client reads it, so memory use is constant and no secret leaves in plaintext. A restore is
+ * streamed in the same way. The client sends the key with each request, and it is never stored. The
+ * file format is in model/wire/backup.h.
  */
 #include <string.h>
 
@@ -34,12 +36,12 @@ static int backup_key_read(const char *text, struct seal_key **ret, struct err *
 	return rc < 0 ? err_wrap(e, "the backup's key") : 0;
 }
 
-/* Making one */
+/* Creating a backup */
 
 struct saving {
 	struct store_save *save;
 	struct backup_writer *writer;
-	struct buf begin; /* the head, until it has left */
+	struct buf begin; /* the header, until it is sent */
 	struct buf piece;
 	bool ended;
 };
@@ -55,7 +57,7 @@ static void saving_free(void *data)
 	free(s);
 }
 
-/* More of the state: what does not fill a sealed piece yet adds nothing. */
+/* Encodes more of the state. Appends nothing to `out` until a chunk is full. */
 static int saving_more(struct saving *s, struct buf *out)
 {
 	int more, rc;
@@ -112,7 +114,7 @@ static void backup_ready(struct api_req *r, struct manager *m)
 	swarm->status(swarm->arg, &status);
 	head_fill(manager_store(m), status.node, &head);
 	s->begin = BUF_INIT(2 * LIMIT_BACKUP_HEAD);
-	s->piece = BUF_SECRET(16u << 20); /* an object that cannot be cut may be large */
+	s->piece = BUF_SECRET(16u << 20); /* objects are not split, and may be large */
 	if (rc == 0)
 		rc = backup_writer_new(key, &head, &s->writer, &s->begin, &r->err);
 	seal_key_unref(key);
@@ -129,7 +131,7 @@ void swarm_backup_handler(struct api_req *r)
 {
 	struct seal_key *key = NULL;
 
-	/* A wrong key is told before anybody waits for the others. */
+	/* Reject a malformed key before waiting for the read barrier. */
 	if (backup_key_read(http_req_header(r->http, KEY_HEADER), &key, &r->err) < 0) {
 		api_reply_error(r, &r->err);
 		return;
@@ -138,7 +140,7 @@ void swarm_backup_handler(struct api_req *r)
 	api_manager_barrier(r, backup_ready);
 }
 
-/* Restoring one */
+/* Restoring a backup */
 
 struct restoring {
 	struct api_req *r;

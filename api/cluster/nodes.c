@@ -1,5 +1,5 @@
 /*
- * /nodes: list, inspect, update, remove. See swarm.h.
+ * Handlers for /nodes: list, inspect, update and remove.
  */
 #include <string.h>
 
@@ -10,7 +10,7 @@
 #include "base/limits/raft.h"
 #include "base/mem.h"
 
-/* Leadership and reachability are not stored: they are what this manager sees now. */
+/* Leadership and reachability are not stored. They are this manager's current view. */
 struct managers_seen {
 	size_t n;
 	struct manager_seen {
@@ -35,7 +35,7 @@ static void manager_look(struct manager *m, const struct node *n, struct manager
 
 static void node_write(const struct managers_seen *seen, const struct node *n, struct buf *ret)
 {
-	struct node view = *n; /* lent */
+	struct node view = *n; /* shallow copy */
 	struct manager_status status;
 
 	for (size_t i = 0; n->manager && i < seen->n; i++) {
@@ -103,7 +103,7 @@ static bool nodes_list_write(void *state, const struct store *store, const struc
 	return true;
 }
 
-/* The manager may be gone before the last piece is written: it is asked at once. */
+/* Collects the managers' status up front, because this manager may stop before the list is sent. */
 static void nodes_list_ready(struct api_req *r, struct manager *m)
 {
 	static const char *const keys[] = {"id",         "name",       "label", "role",

@@ -1,6 +1,7 @@
 /*
- * Plans: what requests would do, without doing it. Not docker's; docs/plan.md describes the routes.
- * See swarm.h.
+ * Handlers for plans, which are dry runs of changes to services.
+ *
+ * These routes are Shoal's extension to the Engine API. Their bodies are in model/wire/plan.h.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -11,10 +12,10 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* A plan that is being worked out for a request. */
+/* A plan that is being computed for a request. */
 struct planning {
 	struct api_req *r;
-	struct plan *plan; /* NULL: it has been answered */
+	struct plan *plan; /* NULL once the request is answered */
 };
 
 static void planning_gone(struct api_req *r)
@@ -48,7 +49,7 @@ static void plan_answered(void *arg)
 	api_reply_json(p->r, 200, &json);
 }
 
-/* What is asked of the plan; 0, or the reason in r->err. */
+/* Adds the request's changes to the plan. Returns 0, or a negative errno and sets r->err. */
 typedef int (*plan_requester)(struct api_req *r, struct plan *plan);
 
 static void plan_reply(struct api_req *r, plan_requester ask)
@@ -129,7 +130,7 @@ static void stack_plan(struct api_req *r)
 	plan_reply(r, all_request);
 }
 
-/* Checked by the leader, whose state it is. */
+/* The check runs on the leader, which has the latest state. */
 static void plan_check_handler(struct api_req *r)
 {
 	struct plan_check_request body = {0};
@@ -138,7 +139,7 @@ static void plan_check_handler(struct api_req *r)
 	if (api_req_read(r, &plan_check_request_table, &body, &r->err) < 0) {
 		api_reply_error(r, &r->err);
 	} else {
-		request.ids = body.services; /* lent */
+		request.ids = body.services; /* borrowed */
 		request.check = body.index;
 		api_control(r, &request, 200, NULL);
 	}

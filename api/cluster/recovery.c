@@ -1,6 +1,8 @@
 /*
- * A swarm that is lost and comes back: recovered from this manager alone. What is done for it is
- * main's; see swarm.h and docs/recovery.md. Backups are in backup.c.
+ * POST /swarm/recover, which recovers a swarm from this manager alone.
+ *
+ * The node layer does the work, through struct api_swarm. This file also registers the backup and
+ * restore routes of backup.c.
  */
 #include "api/cluster/swarm.h"
 #include "api/error.h"

@@ -1,6 +1,7 @@
 /*
- * /secrets and /configs: create, list, inspect, update of labels, remove. A secret's bytes come in
- * and never go out; a config's are shown. See swarm.h.
+ * Handlers for /secrets and /configs: create, list, inspect, update and remove.
+ *
+ * Only labels can be updated. Responses include a config's data, but never a secret's.
  */
 #include <string.h>
 
@@ -10,7 +11,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* A specification with its bytes, which the stored one has no JSON for. */
+/* A spec whose JSON includes the data, which secret_spec_table omits. */
 struct secret_body {
 	struct secret_spec spec;
 };
@@ -25,7 +26,7 @@ static const struct field secret_body_fields[] = {
 #undef T
 static TABLE_DEFINE(secret_body, secret_body_fields);
 
-/* As it is shown: lent from the store. */
+/* A secret or config in a response. Its members are borrowed from the store. */
 struct secret_view {
 	struct object o;
 	struct secret_body body;
@@ -60,7 +61,7 @@ static TABLE_DEFINE(created, created_fields);
 
 static void secrets_created_write(const struct control_answer *answer, struct buf *ret)
 {
-	struct created c = {answer->id}; /* lent */
+	struct created c = {answer->id}; /* borrowed */
 
 	(void)json_write(&created_table, &c, ret);
 }
@@ -156,7 +157,7 @@ static void secrets_list_reply(struct api_req *r, struct manager *m, enum object
 	api_list_reply(r, m, &list);
 }
 
-/* The router's handlers know the kind by the route alone. */
+/* Handlers take no kind argument, so each kind needs its own wrappers. */
 
 static void secret_list_ready(struct api_req *r, struct manager *m)
 {

@@ -1,7 +1,9 @@
 /*
- * GET /services/{id}/logs and /tasks/{id}/logs: the entries of all nodes as they come, in the
- * frames that the logs of one container have. Each says by its details which task it is of; what
- * could not be had is said at the end, as an error of the daemon's own.
+ * GET /services/{id}/logs and GET /tasks/{id}/logs.
+ *
+ * Entries from all nodes are streamed as they arrive, framed like a container's logs. With
+ * ?details=1, each entry names its node, service and task. Logs that could not be fetched are
+ * reported in an error frame at the end.
  */
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /*
- * /services: create, list, inspect, update, remove. See swarm.h.
+ * Handlers for /services: create, list, inspect, update, remove, rebalance and autoscaling status.
  */
 #include <string.h>
 
@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "base/text/nickname.h"
 
-#define COUNTED_AT_ONCE 100 /* tasks, before the time is looked at */
+#define COUNTED_AT_ONCE 100 /* tasks counted between checks of the clock */
 
 struct service_status {
 	uint64_t running;
@@ -27,7 +27,7 @@ static const struct field service_status_fields[] = {
 #undef T
 static TABLE_DEFINE(service_status, service_status_fields);
 
-/* A service as it is shown: its members are lent from the store. */
+/* A service in a response. Its members are borrowed from the store. */
 struct service_view {
 	struct service s;
 	struct service_status *status;
@@ -51,7 +51,7 @@ static const struct field service_view_fields[] = {
 #undef T
 static TABLE_DEFINE(service_view, service_view_fields);
 
-/* Of a job only its iteration counts; of a global service what it wants is what it was given. */
+/* Counts only a job's current iteration. A global service's desired count is its wanted tasks. */
 static void services_task_count(const struct store *store, const struct service *s,
 				const struct task *t, struct service_status *ret)
 {
@@ -71,9 +71,9 @@ static void services_task_count(const struct store *store, const struct service 
 		ret->desired += wanted;
 }
 
-/* A service's tasks may be all that there are: they are counted in pieces. */
+/* One service may own every task in the swarm, so its tasks are counted in batches. */
 struct counting {
-	const struct service *service; /* NULL: none yet */
+	const struct service *service; /* NULL before the first service */
 	const struct store *store;
 	struct store_walk tasks;
 	struct service_status found;
@@ -89,7 +89,7 @@ static void counting_start(struct counting *c, const struct store *store, const 
 	store_walk_service_tasks(&c->tasks, store, s->o.id);
 }
 
-/* True once all are counted. */
+/* Counts one batch. Returns true when all tasks are counted. */
 static bool counting_more(struct counting *c)
 {
 	const struct task *t;
@@ -103,7 +103,7 @@ static bool counting_more(struct counting *c)
 	return false;
 }
 
-/* Networks that were given in their old place are shown there. */
+/* Shows networks in the deprecated Networks field if the client set them there. */
 static void networks_place(struct service_spec *spec)
 {
 	if (!spec->networks_old)
@@ -154,14 +154,14 @@ static const struct table updated_table = {
 
 static void services_created_write(const struct control_answer *answer, struct buf *ret)
 {
-	struct created c = {answer->id, answer->warnings}; /* lent */
+	struct created c = {answer->id, answer->warnings}; /* borrowed */
 
 	(void)json_write(&created_table, &c, ret);
 }
 
 static void updated_write(const struct control_answer *answer, struct buf *ret)
 {
-	struct created c = {answer->id, answer->warnings}; /* lent */
+	struct created c = {answer->id, answer->warnings}; /* borrowed */
 
 	(void)json_write(&updated_table, &c, ret);
 }
@@ -172,7 +172,7 @@ static void default_set(uint64_t **number, uint64_t value)
 		*number = xmemdup(&value, sizeof value);
 }
 
-/* Without a mode a service is replicated, once, as docker has it: SDKs leave the mode out. */
+/* SDKs omit the mode. As in Docker, the default is replicated, with one replica. */
 void api_service_defaults(struct service_spec *ret)
 {
 	struct service_mode *m = &ret->mode;
@@ -188,7 +188,7 @@ void api_service_defaults(struct service_spec *ret)
 	}
 }
 
-/* Credentials for the image's registry: no answer shows them again. */
+/* Copies the registry credentials into the spec. No response ever includes them. */
 static void registry_auth_read(struct api_req *r, struct service_spec *ret)
 {
 	const char *auth = http_req_header(r->http, "X-Registry-Auth");
@@ -211,7 +211,7 @@ static int spec_read(struct api_req *r, struct service_spec *ret)
 	return 0;
 }
 
-/* ?check=: the index of a plan, without which nothing is checked. */
+/* Reads ?check=, the index of a plan that must still be current. It is optional. */
 static int check_arg(struct api_req *r, uint64_t *ret)
 {
 	const char *text = http_req_arg(r->http, "check");
@@ -243,7 +243,7 @@ int api_service_create_read(struct api_req *r, struct service_spec *spec,
 		rc = spec_read(r, spec);
 	if (rc == 0 && (!spec->name || !*spec->name)) {
 		free(spec->name);
-		/* Not by api_manager(), which answers where there is none: that is the caller's. */
+		/* Avoid api_manager(), which would send an error response; the caller does that. */
 		spec->name = nickname_choose(services_name_is_taken, swarm->manager(swarm->arg));
 	}
 	return rc;
@@ -261,7 +261,7 @@ static void service_create(struct api_req *r)
 	table_done(&service_spec_table, &spec);
 }
 
-/* With "previous" the body counts for nothing: clients send the specification that they have. */
+/* Reads ?rollback=. With "previous" the body is ignored, because clients send the current spec. */
 static int rollback_arg(struct api_req *r, bool *ret)
 {
 	const char *text = http_req_arg(r->http, "rollback");
@@ -273,7 +273,7 @@ static int rollback_arg(struct api_req *r, bool *ret)
 		       text);
 }
 
-/* Whose credentials stay when the request brings none. */
+/* Reads ?registryAuthFrom=, which selects the credentials to keep if the request has none. */
 static int registry_arg(struct api_req *r, bool *ret_before)
 {
 	const char *text = http_req_arg(r->http, "registryAuthFrom");
@@ -345,7 +345,7 @@ static void services_inspect_ready(struct api_req *r, struct manager *m)
 		api_reply_error(r, &r->err);
 		return;
 	}
-	view = *(const struct service *)o; /* lent, but for the filled specification */
+	view = *(const struct service *)o; /* shallow copy; only the spec with defaults is owned */
 	if (query_bool(r->query, "insertDefaults", false)) {
 		table_copy(&service_spec_table, &view.spec, &((const struct service *)o)->spec);
 		service_spec_defaults(&view.spec);
@@ -367,7 +367,7 @@ static void autoscale_write(const struct control_answer *answer, struct buf *ret
 	(void)json_write(&autoscale_view_table, answer->autoscale, ret);
 }
 
-/* The leader alone knows it. */
+/* Only the leader has the autoscaling status. */
 static void service_autoscale(struct api_req *r)
 {
 	struct control_request request = {.op = CONTROL_TASKS_MEASURED,
@@ -379,7 +379,7 @@ static void service_autoscale(struct api_req *r)
 struct list_state {
 	struct filters filters;
 	bool status;
-	struct counting counting; /* of the service that is to be written next */
+	struct counting counting; /* for the next service to be written */
 };
 
 static void services_list_done(void *state)

@@ -1,5 +1,5 @@
 /*
- * /swarm: the swarm as a whole, and this node's coming to it and going. See swarm.h.
+ * Handlers for /swarm: inspect, update, init, join and leave.
  */
 #include "api/cluster/swarm.h"
 
@@ -40,10 +40,10 @@ static const struct field swarm_join_fields[] = {
 #undef T
 TABLE_DEFINE(swarm_join, swarm_join_fields);
 
-/* GET /swarm. Lent from the store but for the TLS information. */
+/* The response of GET /swarm. All but `spec` and `tls` is borrowed from the store. */
 struct swarm_view {
 	struct cluster c;
-	struct cluster_spec spec; /* with Swarm's defaults where the stored one is silent */
+	struct cluster_spec spec; /* with Swarm's defaults filled in */
 	struct tls_info tls;
 	bool rotation;
 	uint32_t data_port;
@@ -67,8 +67,8 @@ static const struct field swarm_view_fields[] = {
 static TABLE_DEFINE(swarm_view, swarm_view_fields);
 
 /*
- * Swarm's, for clients that show them and send them back: Shoal's raft has times of its own, and
- * measures its log in bytes unless other numbers of entries are asked for.
+ * Swarm's defaults, for clients that show them and send them back. Shoal has its own Raft timing,
+ * and limits the log by bytes unless other entry counts are set.
  */
 static const struct raft_settings raft_defaults = {
 	.snapshot_interval = RAFT_INTERVAL_DEFAULT,
@@ -202,7 +202,7 @@ static void swarm_update(struct api_req *r)
 	api_manager_read(r, update_ready);
 }
 
-/* What main carries out */
+/* Operations that the node layer performs */
 
 static void init_done(void *arg, int status, const char *node, const struct err *e)
 {

@@ -1,14 +1,17 @@
 /*
- * The swarm's part of the Engine API: services, tasks, nodes, the swarm itself. Thin: a handler
- * reads the request, asks the manager, and writes JSON by the tables. What the node as a whole must
- * do (init, join, leave) it asks of main by the callbacks here.
+ * The swarm's part of the Engine API: services, tasks, nodes, secrets, configs and the swarm
+ * itself.
+ *
+ * A handler parses the request, calls the manager and writes JSON. Operations that affect the whole
+ * node, such as init, join and leave, go to the node layer through the callbacks in struct
+ * api_swarm.
  */
 #pragma once
 
 #include "api/router.h"
 #include "manager/manager.h"
 
-/* Bodies of POST /swarm/init, /swarm/join and /swarm/leave. */
+/* The bodies of POST /swarm/init and POST /swarm/join. */
 struct swarm_init {
 	char *listen_addr;
 	char *advertise_addr;
@@ -33,49 +36,55 @@ struct swarm_join {
 };
 extern const struct table swarm_join_table;
 
-/* `node` is this node's id, for init; NULL otherwise. Comes once, later or at once. */
+/*
+ * Called exactly once, possibly before the operation returns. `node` is this node's ID after init,
+ * and otherwise NULL.
+ */
 typedef void (*swarm_done)(void *arg, int status, const char *node, const struct err *e);
 
-/* Body of POST /swarm/recover; addresses that are not given stay as they are. */
+/* The body of POST /swarm/recover. Addresses that are not given stay unchanged. */
 struct swarm_recover {
 	char *listen_addr;
 	char *advertise_addr;
 	char *data_path_addr;
-	bool dry_run; /* only tells */
-	bool force;   /* takes over the running nodes, whatever they lose by it */
+	bool dry_run; /* only report */
+	bool force;   /* take over the running nodes, even if they lose changes */
 };
 extern const struct table swarm_recover_table;
 
 struct recovery_report;
 
-/* `report` is lent; NULL on failure. Comes once, later or at once. */
+/*
+ * Called exactly once, possibly before the operation returns. `report` is borrowed, and NULL on
+ * failure.
+ */
 typedef void (*swarm_recovered)(void *arg, int status, const struct recovery_report *report,
 				const struct err *e);
 
-/* POST /swarm/restore: its query, and what the body held. */
+/* The query parameters of POST /swarm/restore, and the state from its body. */
 struct swarm_restore {
 	char *listen_addr;
 	char *advertise_addr;
 	char *data_path_addr;
-	char *availability;  /* of this node; NULL: active */
-	bool take_over;      /* it is the same swarm, whose other managers are lost */
-	bool dry_run;        /* only tells */
-	struct store *state; /* taken */
+	char *availability;  /* of this node; NULL means active */
+	bool take_over;      /* continue the same swarm, whose other managers are lost */
+	bool dry_run;        /* only report */
+	struct store *state; /* the callee takes ownership */
 };
 
-/* A manager that this node may talk to. */
+/* A manager that this node knows. */
 struct swarm_peer {
 	char *node;
 	char *addr; /* "IP:PORT" */
 };
 extern const struct table swarm_peer_table;
 
-/* How this node stands to its swarm, for GET /info; all of it is lent during the call. */
+/* This node's swarm status, for GET /info. All members are borrowed. */
 struct swarm_status {
-	const char *node;        /* its id; NULL: none */
-	const char *addr;        /* its own address; NULL: none */
+	const char *node;        /* its ID, or NULL */
+	const char *addr;        /* its address, or NULL */
 	const char *local_state; /* inactive, pending, active, error, locked */
-	const char *error;       /* NULL: none */
+	const char *error;       /* NULL if there is none */
 	bool manager;            /* its role, whether or not its manager is running */
 	const struct swarm_peer *managers;
 	size_t n_managers;
@@ -85,14 +94,14 @@ struct engine;
 
 struct api_swarm {
 	void *arg;
-	struct engine *engine; /* of this host; set by api_networks_add(), api_system_add() */
-	/* Fills the zeroed `ret`; what it lends stays until the loop's next turn. */
+	struct engine *engine; /* set by api_exec_add(), api_networks_add() and api_system_add() */
+	/* Fills the zeroed `ret`, whose members stay valid until the next event-loop iteration. */
 	void (*status)(void *arg, struct swarm_status *ret);
-	/* This node's manager; NULL while it is none. */
+	/* Returns this node's manager, or NULL if none is running. */
 	struct manager *(*manager)(void *arg);
-	/* Whether this node is in a swarm at all. */
+	/* Returns whether this node is in a swarm. */
 	bool (*active)(void *arg);
-	/* Each takes what it needs of the request during the call. */
+	/* The request is valid only during the call, so these copy what they need. */
 	void (*init)(void *arg, const struct swarm_init *r, swarm_done done, void *done_arg);
 	void (*join)(void *arg, const struct swarm_join *r, swarm_done done, void *done_arg);
 	void (*leave)(void *arg, bool force, swarm_done done, void *done_arg);
@@ -101,7 +110,7 @@ struct api_swarm {
 	void (*restore)(void *arg, struct swarm_restore *r, swarm_recovered done, void *done_arg);
 };
 
-/* Adds the routes; `swarm` must outlive the router. */
+/* Each of these registers a family of routes. `swarm` must outlive the router. */
 void api_swarm_add(struct api_router *r, struct api_swarm *swarm);
 void api_recovery_add(struct api_router *r, struct api_swarm *swarm);
 void api_services_add(struct api_router *r, struct api_swarm *swarm);
@@ -112,61 +121,64 @@ void api_watch_add(struct api_router *r, struct api_swarm *swarm);
 
 void api_plans_add(struct api_router *r, struct api_swarm *swarm);
 
-/* A request to create or update a service, as it came: 0, or the reason in r->err. */
+/*
+ * Parse a service create or update request into `ret`, which points to `spec`. The caller frees
+ * `spec`. They return 0, or a negative errno and set r->err.
+ */
 int api_service_create_read(struct api_req *r, struct service_spec *spec,
 			    struct control_request *ret);
 int api_service_update_read(struct api_req *r, struct service_spec *spec,
 			    struct control_request *ret);
-/* What docker takes where a specification is silent. */
+/* Fills in Docker's defaults for the mode and its counts. */
 void api_service_defaults(struct service_spec *ret);
 
-/* Answers with a report, or the failure; `arg` is the request: a swarm_recovered. */
+/* A swarm_recovered callback that responds to the request `arg` with the report or the error. */
 void api_recovered(void *arg, int status, const struct recovery_report *report,
 		   const struct err *e);
-/* Backups of the swarm (backup.c). */
+/* The handlers in backup.c. */
 void swarm_backup_handler(struct api_req *r);
 void swarm_restore_handler(struct api_req *r);
 
-/* Their logs (service_logs.c). */
+/* The handlers in service_logs.c. */
 void service_logs_handler(struct api_req *r);
 void task_logs_handler(struct api_req *r);
 
 /*
- * The manager, ready to be read from. NULL when the request has been answered: this node is no
- * manager, or has no contact with a leader (503 with the reason).
+ * Returns the manager if its store is readable. Otherwise responds with 503, because this node is
+ * not a manager or has no contact with a leader, and returns NULL.
  */
 struct manager *api_manager(struct api_req *r);
 /*
- * The same, then `ready` once reads are as fresh as the query asks (?consistent=1 takes a barrier).
- * At once without it, unless a leader is being elected: for that everybody waits a moment.
+ * Calls `ready` once the manager is readable, or responds with an error. The call is immediate,
+ * unless ?consistent=1 requests a read barrier or an election is in progress, which is waited for
+ * briefly.
  */
 void api_manager_read(struct api_req *r, void (*ready)(struct api_req *r, struct manager *m));
-/* The same, always with a barrier. */
+/* Like api_manager_read(), but always with a read barrier. */
 void api_manager_barrier(struct api_req *r, void (*ready)(struct api_req *r, struct manager *m));
-/* Adds the header that says of which version of the store a list is, for GET /watch. */
+/* Adds the header X-Shoal-Version: the store version of a list, for use with GET /watch. */
 void api_version_header(struct api_req *r, struct manager *m);
 /*
- * Carries a request out and answers: with `status` and the JSON that `write` makes (NULL: none), or
- * with the failure. The request is only read during the call.
+ * Executes a control request, then responds with the error, or with `status` and the JSON from
+ * `write` (no body if NULL). `request` only needs to be valid during the call.
  */
 void api_control(struct api_req *r, const struct control_request *request, int status,
 		 void (*write)(const struct control_answer *answer, struct buf *ret));
-/* The spec with Swarm's defaults where the stored one is silent; table_done() frees it. */
+/* Copies the cluster's spec with Swarm's defaults filled in. Free `ret` with table_done(). */
 void api_cluster_spec(const struct cluster *c, struct cluster_spec *ret);
-/* What nodes compare their own certificate's issuer with; `ret` is to be freed, and empty while the
- * swarm has no root. */
+/* Fills the zeroed `ret` from the root certificate, if there is one. Free it with table_done(). */
 void api_tls_info(const struct cluster *c, struct tls_info *ret);
-/* The pools that networks come from: the cluster's own, or Swarm's default; lent. */
+/* Returns the cluster's default address pools, or Swarm's default. The result is borrowed. */
 struct strs api_cluster_pools(const struct cluster *c);
-/* ?version= of updates. 0 or -EINVAL with the reason. */
+/* Parses the ?version= of an update. Returns 0 or -EINVAL. */
 int api_version_arg(struct api_req *r, uint64_t *ret, struct err *e);
 
 /*
- * Answers with a JSON list of a kind's objects, rendered piece by piece from what is pinned:
- * `write` appends one object (without a comma) and returns true, or returns false when it is
- * filtered out. `done` frees `state` at the end. `prepare`, which may be NULL, is called before
- * `write` until it returns true, perhaps over several turns of the loop: a little of what takes
- * long.
+ * Describes a JSON list of all objects of one kind.
+ * - `prepare` is optional, and does slow work in small steps. It is called before `write` until it
+ *   returns true, possibly across event-loop iterations.
+ * - `write` appends one object, without a comma, or returns false to filter it out.
+ * - `done` frees `state` at the end.
  */
 struct api_list {
 	enum object_kind kind;
@@ -175,12 +187,13 @@ struct api_list {
 	void (*done)(void *state);
 	void *state;
 };
+/* Responds with the list, rendered incrementally from a snapshot of the store. */
 void api_list_reply(struct api_req *r, struct manager *m, const struct api_list *list);
 
-/* Appends an object's JSON as inspect and the lists have it, but for what is not stored. */
+/* Appends a service's JSON as inspect shows it, without the computed ServiceStatus. */
 void api_service_write(const struct service *s, struct buf *ret);
-/* `tpl` is its template, NULL when that is gone; its networks are looked up in the store. */
+/* Appends a task's JSON. `tpl` is its template, or NULL if that was deleted. */
 void api_task_write(const struct store *store, const struct task *t, const struct template *tpl,
 		    struct buf *ret);
-/* Of a secret, or of a config, whose bytes are written as far as it has some. */
+/* Appends the JSON of a secret or a config. Only a config includes its data. */
 void api_secret_write(const struct object *o, struct buf *ret);

@@ -1,6 +1,7 @@
 /*
- * What the swarm's handlers share: finding the manager, carrying requests out, listing. See
- * swarm.h.
+ * Helpers for the swarm's handlers. See swarm.h.
+ *
+ * They wait for a readable manager, execute control requests and stream lists.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -13,12 +14,12 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* How much of a listing is rendered before the loop goes on. */
+/* Limits on how much of a list is rendered in one event-loop iteration. */
 #define LIST_PIECE (32u << 10)
-#define LIST_LOOKED 2000 /* objects, filtered out or not */
+#define LIST_LOOKED 2000 /* objects, including those filtered out */
 #define LIST_TURN_MS 3
 
-/* NULL when that has been answered. */
+/* Returns this node's manager. If there is none, responds with an error and returns NULL. */
 static struct manager *own_manager(struct api_req *r)
 {
 	struct api_swarm *swarm = r->ctx;
@@ -61,9 +62,9 @@ struct call_wait {
 	struct manager_call *call;
 	int status;
 	void (*write)(const struct control_answer *answer, struct buf *ret);
-	void (*ready)(struct api_req *r, struct manager *m); /* once there is a leader */
-	void (*then)(struct api_req *r, struct manager *m);  /* once the barrier is passed */
-	struct control_request *request; /* to be carried out once there is a leader */
+	void (*ready)(struct api_req *r, struct manager *m); /* called once there is a leader */
+	void (*then)(struct api_req *r, struct manager *m);  /* called after the read barrier */
+	struct control_request *request;                     /* executed once there is a leader */
 };
 
 static void wait_free(void *state)
@@ -78,7 +79,9 @@ static void common_wait_gone(struct api_req *r)
 {
 	struct call_wait *w = api_req_state(r);
 
-	/* What still waits is dropped; what was sent goes on, and the answer goes nowhere. */
+	/*
+	 * A queued request is dropped. One that was already sent completes, and its result is lost.
+	 */
 	if (w->call) {
 		manager_cancel(TAKE_PTR(w->call));
 		api_reply_fail(r, -ECANCELED, "the client has gone");
@@ -119,10 +122,10 @@ static void control_begin(struct call_wait *w, struct manager *m,
 	struct manager_call *call = manager_control(m, request, control_answered, w);
 
 	if (call)
-		w->call = call; /* else it is answered, and `w` may be gone */
+		w->call = call; /* otherwise it has completed, and `w` may be freed */
 }
 
-/* Somebody leads, or nobody will so soon. */
+/* Called when there is a leader, or when the wait has failed. */
 static void leader_awaited(void *arg, int status, const struct control_answer *answer,
 			   const struct err *e)
 {
@@ -253,10 +256,10 @@ void api_version_header(struct api_req *r, struct manager *m)
 
 struct list_pull {
 	struct api_list list;
-	struct store *view; /* a fork: pinned as it was when the request came */
-	char *last;         /* id of the object that was written last */
-	bool opened;        /* "[" has left */
-	bool any;           /* an object has */
+	struct store *view; /* a snapshot from the time of the request */
+	char *last;         /* the ID of the last object visited */
+	bool opened;        /* "[" has been written */
+	bool any;           /* an object has been written */
 	bool ended;
 };
 
@@ -276,7 +279,7 @@ static bool common_turn_is_over(uint64_t begin_ms)
 	return clock_mono_ms() - begin_ms >= LIST_TURN_MS;
 }
 
-/* False when that goes on in the next turn. */
+/* Returns false if the preparation must continue in the next event-loop iteration. */
 static bool common_list_prepare(struct list_pull *p, const struct object *o, uint64_t begin_ms)
 {
 	while (p->list.prepare && !p->list.prepare(p->list.state, p->view, o))

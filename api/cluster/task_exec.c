@@ -1,8 +1,10 @@
 /*
- * POST /tasks/{id}/exec, and /exec: processes in the tasks of any node, in the Engine API's own
- * shape, so that its clients can use what they have. An id that this manager did not give is the
- * host's engine's. The streams are as for one of this host: whoever is slow stops the other side,
- * and nothing is dropped. See manager/session/task_exec.h.
+ * POST /tasks/{id}/exec and the /exec routes.
+ *
+ * They run a process in a task on any node, with the same requests and responses as a container
+ * exec, so that existing clients work. An exec ID that this manager did not issue is passed to the
+ * host's engine (api/container/exec.c). The streams use backpressure in both directions and drop
+ * nothing. See manager/session/task_exec.h.
  */
 #include <string.h>
 
@@ -16,16 +18,16 @@
 #include "base/limits/stream.h"
 #include "base/mem.h"
 
-/* A client that is attached to one. */
+/* A client that is attached to an exec. */
 struct joined {
 	struct api_req *r;   /* until it is answered */
-	struct task_exec *x; /* NULL once it has ended or was left */
+	struct task_exec *x; /* NULL once it has ended or the client has detached */
 	struct http_hijack *h;
-	bool raw;    /* no frames */
-	bool leaves; /* a terminal: its client can leave by `keys` */
+	bool raw;    /* the output is not framed */
+	bool leaves; /* it has a terminal, so the client can detach with `keys` */
 	struct detach_keys keys;
 	bool output_over;
-	struct buf out; /* what found the queue full */
+	struct buf out; /* output that did not fit into the client's queue */
 };
 
 static void joined_free(struct joined *j)
@@ -50,7 +52,7 @@ static void exec_out_add(struct joined *j, int stream, const void *p, size_t n)
 	(void)buf_add(&j->out, p, n);
 }
 
-/* True when nothing waits for the client any more. */
+/* Returns true if no output is pending any more. */
 static bool exec_out_flush(struct joined *j)
 {
 	if (j->out.len > 0 && http_hijack_write(j->h, j->out.p, j->out.len) == -ENOBUFS)
@@ -63,7 +65,7 @@ static bool exec_on_output(void *arg, int stream, const void *p, size_t n)
 {
 	struct joined *j = arg;
 
-	/* Taken whole or, while the last piece has not left, not at all. */
+	/* Accept the whole chunk, or none of it while the previous one is pending. */
 	if (!j->h || !exec_out_flush(j))
 		return false;
 	exec_out_add(j, stream, p, n);
@@ -165,7 +167,7 @@ static void hijack_lost(struct http_hijack *h, void *data)
 
 /* ---- Starting ---- */
 
-/* The client goes while the node is waited for: `opened` does not come any more. */
+/* The client disconnected while waiting for the node. `opened` will not be called. */
 static void start_gone(struct api_req *r)
 {
 	struct joined **state = api_req_state(r);
@@ -217,7 +219,8 @@ static void exec_attach(struct api_req *r, struct task_exec *x, const struct exe
 	j->x = x;
 	j->raw = x->config.tty && args->tty;
 	j->leaves = x->config.tty;
-	(void)detach_keys_read(x->config.detach_keys, &j->keys, &r->err); /* checked when made */
+	/* validated at creation */
+	(void)detach_keys_read(x->config.detach_keys, &j->keys, &r->err);
 	j->out = BUF_INIT(LIMIT_HTTP_STREAM + LIMIT_FRAME);
 	state = xcalloc(1, sizeof *state);
 	*state = j;
@@ -244,7 +247,10 @@ static void exec_detach(struct api_req *r, struct task_exec *x, const struct exe
 
 /* ---- The routes ---- */
 
-/* NULL: it is the engine's, for which `r` is made ready; or there is none. */
+/*
+ * Returns the task exec with this ID. Otherwise prepares `r` for the engine's handlers and returns
+ * NULL.
+ */
 static struct task_exec *exec_find(struct api_req *r)
 {
 	struct api_swarm *swarm = r->ctx;

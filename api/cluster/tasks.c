@@ -1,6 +1,8 @@
 /*
- * /tasks: list and inspect. A task is shown whole, with its template's spec and its networks,
- * though the store keeps only references to them. See swarm.h.
+ * Handlers for /tasks: list and inspect.
+ *
+ * A task in a response includes its template's spec and its networks, although the store keeps only
+ * references to them.
  */
 #include <assert.h>
 #include <stdio.h>
@@ -14,7 +16,7 @@
 #include "base/mem.h"
 #include "model/wire/frontend.h"
 
-/* A network inside a task: swarm's own form, whose drivers are objects. Lent from the store. */
+/* Networks within a task use swarmkit's format, in which drivers are objects. All is borrowed. */
 struct ipam_view {
 	struct driver driver;
 	LIST_OF(struct ipam_pool) configs;
@@ -57,7 +59,7 @@ static const struct field attachment_view_fields[] = {
 #undef T
 static TABLE_DEFINE(attachment_view, attachment_view_fields);
 
-/* Its members are lent from the store, but for `spec`. */
+/* A task in a response. All members but `spec` are borrowed from the store. */
 struct task_view {
 	struct task t;
 	char *spec; /* JSON */
@@ -87,11 +89,11 @@ static const struct field task_view_fields[] = {
 static TABLE_DEFINE(task_view, task_view_fields);
 
 /*
- * The specifications of a listing's tasks as JSON. Most tasks share theirs with many others, which
- * lie anywhere in the list; a specification is most of what is written of a task.
+ * A cache of task specs as JSON, for one list. The spec is most of a task's JSON, and is shared by
+ * many tasks throughout the list.
  */
 struct spec_key {
-	char service[ID_CLUSTER_LEN + 7]; /* without padding behind it: the bytes are hashed */
+	char service[ID_CLUSTER_LEN + 7]; /* sized to avoid padding, because the bytes are hashed */
 	uint64_t template_version;
 };
 
@@ -123,7 +125,7 @@ static void specs_clear(struct spec_text **specs)
 	}
 }
 
-/* Belongs to `specs`, and may go with the next one. */
+/* Returns the JSON of the task's spec. The cache owns it, and the next call may free it. */
 static char *spec_text_of(struct spec_text **specs, const struct store *store, const struct task *t)
 {
 	struct spec_key key = {.template_version = t->template_version};
@@ -200,7 +202,7 @@ static void task_inspect(struct api_req *r)
 
 struct list_state {
 	struct filters filters;
-	struct strs services; /* the filters' values, as full ids */
+	struct strs services; /* the filter values, resolved to full IDs */
 	struct strs nodes;
 	struct spec_text *specs;
 	bool by_date, up_to_date;
@@ -271,7 +273,10 @@ static bool tasks_list_write(void *state, const struct store *store, const struc
 	return true;
 }
 
-/* A filter's names and prefixes as full ids. An empty list would look as if nothing ran. */
+/*
+ * Resolves a filter's names and ID prefixes to full IDs. An unknown value is an error, because an
+ * empty list would suggest that nothing is running.
+ */
 static int tasks_resolve(const struct filters *f, const char *key, const struct store *store,
 			 enum object_kind kind, struct strs *ret, struct err *e)
 {
