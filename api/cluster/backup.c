@@ -26,14 +26,14 @@ static int backup_key_read(const char *text, struct seal_key **ret, struct err *
 	int rc;
 
 	if (!text || !*text)
-		return err_set(
-			e, -EINVAL,
-			"the backup's key is missing: SWMKEY-1-..., in the header " KEY_HEADER);
+		return err_set(e, -EINVAL,
+			       "the backup key is missing: send it (SWMKEY-1-...) in the "
+			       "header " KEY_HEADER);
 	rc = unlock_key_parse(text, bytes, e);
 	if (rc == 0)
 		*ret = seal_key_from(bytes);
 	explicit_bzero(bytes, sizeof bytes);
-	return rc < 0 ? err_wrap(e, "the backup's key") : 0;
+	return rc < 0 ? err_wrap(e, "backup key") : 0;
 }
 
 /* Creating a backup */
@@ -217,10 +217,9 @@ void swarm_restore_handler(struct api_req *r)
 	int rc = 0;
 
 	if (swarm->active(swarm->arg) && !query_bool(r->query, "dryRun", false))
-		rc = err_set(
-			&r->err, -EAGAIN,
-			"this node is part of a swarm already: restore on one that is in none, "
-			"or use `shoal swarm leave --force` first, which ends its tasks");
+		rc = err_set(&r->err, -EAGAIN,
+			     "this node is already part of a swarm: restore on a node that is not, "
+			     "or run `shoal swarm leave --force` first, which stops its tasks");
 	if (rc == 0)
 		rc = backup_key_read(http_req_header(r->http, KEY_HEADER), &key, &r->err);
 	if (rc < 0) {

@@ -25,7 +25,7 @@ static void planning_gone(struct api_req *r)
 	if (!p->plan)
 		return;
 	plan_free(TAKE_PTR(p->plan));
-	api_reply_fail(r, -ECANCELED, "the client has gone");
+	api_reply_fail(r, -ECANCELED, "the client disconnected");
 }
 
 static void planning_free(void *state)

@@ -84,7 +84,7 @@ static void common_wait_gone(struct api_req *r)
 	 */
 	if (w->call) {
 		manager_cancel(TAKE_PTR(w->call));
-		api_reply_fail(r, -ECANCELED, "the client has gone");
+		api_reply_fail(r, -ECANCELED, "the client disconnected");
 	}
 }
 

@@ -177,7 +177,7 @@ static void start_gone(struct api_req *r)
 		return;
 	*state = NULL;
 	joined_free(j);
-	api_reply_fail(r, -ECANCELED, "the client has gone");
+	api_reply_fail(r, -ECANCELED, "the client disconnected");
 }
 
 static void exec_on_opened(void *arg, int status, const struct err *e)
