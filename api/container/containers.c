@@ -1,6 +1,7 @@
 /*
- * /containers: making one and what is done to it. Lists, inspect, wait, logs and attach have files
- * of their own; all routes stand here. Called by the router; asks the engine.
+ * The routes of /containers, and the handlers that create containers and change their state.
+ *
+ * The other handlers are in the containers_*.c files.
  */
 #include <signal.h>
 #include <string.h>
@@ -77,10 +78,10 @@ static void container_create(struct api_req *r)
 		return;
 	}
 	engine_container_create(r->ctx, &create, containers_created, r);
-	container_create_done(&spec); /* what the engine has not taken */
+	container_create_done(&spec); /* frees whatever the engine did not take */
 }
 
-/* What is done to one */
+/* Operations on a container */
 
 static void done_empty(void *arg, int status, const struct err *e)
 {
@@ -102,7 +103,7 @@ static void container_start(struct api_req *r)
 		engine_container_start(r->ctx, c, done_empty, r);
 }
 
-/* 0 for a missing one. */
+/* Parses ?signal=. The result is 0 if it is missing. */
 static int signal_arg(struct api_req *r, int *ret, struct err *e)
 {
 	const char *text = http_req_arg(r->http, "signal");
@@ -111,7 +112,7 @@ static int signal_arg(struct api_req *r, int *ret, struct err *e)
 					    : err_set(e, -EINVAL, "Invalid signal: %.40s", text);
 }
 
-/* signal and t of stop and restart. */
+/* Parses ?signal= and ?t= for stop and restart. */
 static int stop_args(struct api_req *r, int *ret_signal, int64_t *ret_grace_s)
 {
 	int rc = signal_arg(r, ret_signal, &r->err);
@@ -165,7 +166,7 @@ static void container_kill(struct api_req *r)
 		engine_container_kill(r->ctx, c, signal ? signal : SIGKILL, done_empty, r);
 }
 
-/* The path names "web/db" or "/web/db": the link of the container web with the alias db. */
+/* The path is "web/db" or "/web/db", which names container web's link with the alias db. */
 static void container_unlink(struct api_req *r)
 {
 	const char *path = r->vars[0] + (*r->vars[0] == '/'), *slash = strchr(path, '/');
@@ -243,7 +244,7 @@ static void container_unpause(struct api_req *r)
 		engine_container_pause(r->ctx, c, false, done_empty, r);
 }
 
-/* POST /containers/{id}/update: the limits stand where create has them in HostConfig. */
+/* POST /containers/{id}/update. The body has the same fields as HostConfig. */
 
 struct updated_view {
 	struct strs warnings;

@@ -1,8 +1,9 @@
 /*
- * POST /containers/{id}/attach, and /exec/{id}/start when it is not detached: the connection
- * becomes the streams of the container or of the process. With logs=1 what was said before is
- * replayed first. Each side may close its direction alone; whoever is slow stops the other, and
- * nothing is dropped.
+ * POST /containers/{id}/attach, and POST /exec/{id}/start without Detach.
+ *
+ * The connection is hijacked for the streams of the container or process. With logs=1, earlier
+ * output is replayed first. Each direction can be closed separately. Both use backpressure and drop
+ * nothing.
  */
 #include <string.h>
 
@@ -13,31 +14,31 @@
 #include "base/mem.h"
 
 struct exec_starting {
-	struct attaching *a; /* NULL: the client has gone */
+	struct attaching *a; /* NULL if the client has disconnected */
 };
 
 struct attaching {
 	struct engine *engine;
 	char *id;
-	bool exec; /* `id` is an exec's: it is started once the client has its answer */
+	bool exec; /* `id` is an exec, which starts once the response is sent */
 	struct exec_starting *starting;
 	struct http_hijack *h;
 	struct engine_attach *attach;
 	struct engine_logs *logs;
 	unsigned streams;
-	struct engine_logs_options options; /* of the replay */
+	struct engine_logs_options options; /* for the replay */
 	bool replay, stream;
-	bool raw;    /* no frames */
-	bool leaves; /* a terminal: its client can leave by `keys` */
+	bool raw;    /* the output is not framed */
+	bool leaves; /* it has a terminal, so the client can detach with `keys` */
 	struct detach_keys keys;
-	bool stdin_once;  /* the container's input ends with the client's */
-	bool output_over; /* what is left to send waits in `out` */
+	bool stdin_once;  /* the client's EOF closes the container's stdin */
+	bool output_over; /* all remaining output is in `out` */
 	bool input_over;
-	struct buf out;   /* what found the queue full */
-	struct buf early; /* input that came before there was somebody to take it */
+	struct buf out;   /* output that did not fit into the client's queue */
+	struct buf early; /* input that arrived before the attach */
 };
 
-/* Output that waits for the client; the engine stops giving while there is any. */
+/* The limit for pending output. The engine pauses while any is pending. */
 #define ATTACH_OUT_MAX LIMIT_HTTP_STREAM
 
 static void attach_free(struct attaching *a)
@@ -68,7 +69,7 @@ static void attach_out_add(struct attaching *a, int stream, const void *p, size_
 	(void)buf_add(&a->out, p, n);
 }
 
-/* True when nothing waits for the client any more. */
+/* Returns true if no output is pending any more. */
 static bool attach_out_flush(struct attaching *a)
 {
 	int rc = 0;
@@ -128,7 +129,7 @@ static bool attach_on_output(void *arg, int stream, const void *p, size_t n)
 
 	if (!(a->streams & (unsigned)stream))
 		return true;
-	/* Taken whole or, while the last piece has not left, not at all. */
+	/* Accept the whole chunk, or none of it while the previous one is pending. */
 	if (!a->h || !attach_out_flush(a))
 		return false;
 	attach_out_add(a, stream, p, n);
@@ -146,7 +147,7 @@ static void attach_on_end(void *arg, bool cut)
 	if (a->h)
 		attach_finish(a);
 	else
-		a->output_over = true; /* `opened` finds it so */
+		a->output_over = true; /* attach_on_opened() finishes up */
 }
 
 static void attach_on_input_drained(void *arg)
@@ -160,7 +161,7 @@ static void attach_on_input_drained(void *arg)
 static const struct engine_attach_ops attach_ops = {
 	.output = attach_on_output, .end = attach_on_end, .drain = attach_on_input_drained};
 
-/* Failures come in the stream once the connection has been taken over. */
+/* After the hijack, errors can only be reported in the stream. */
 static void fail_inband(struct attaching *a, const struct err *e)
 {
 	auto_free char *text = xasprintf("%s\n", err_text(e));
@@ -173,7 +174,7 @@ static void input_begin(struct attaching *a)
 {
 	if (a->early.len > 0 && (a->streams & ENGINE_STDIN) &&
 	    engine_attach_write(a->attach, a->early.p, a->early.len) == 1)
-		return; /* `drain` lets the client go on */
+		return; /* the drain callback resumes reading */
 	buf_reset(&a->early);
 	http_hijack_pause(a->h, false);
 }
@@ -202,7 +203,7 @@ static void stream_begin(struct attaching *a)
 		engine_attach_close_stdin(a->attach);
 }
 
-/* Executing */
+/* Exec */
 
 static void exec_started(void *arg, int status, const struct err *e)
 {
@@ -217,7 +218,7 @@ static void exec_started(void *arg, int status, const struct err *e)
 		fail_inband(a, e);
 }
 
-/* False: it has been forgotten meanwhile, and so is `a`. */
+/* Returns false if the exec no longer exists. `a` may then have been freed. */
 static bool exec_begin(struct attaching *a)
 {
 	struct err e = ERR_INIT;
@@ -306,10 +307,10 @@ static void attach_on_drain(struct http_hijack *h, void *data)
 	else if (a->attach)
 		engine_attach_resume(a->attach);
 	else
-		stream_begin(a); /* the replay has ended with its last piece waiting */
+		stream_begin(a); /* the replay ended while its last chunk was pending */
 }
 
-/* The daemon stops, or nobody is there to hear it. */
+/* The daemon is stopping, or the connection was lost. */
 static void attach_on_lost(struct http_hijack *h, void *data)
 {
 	attach_free(data);
@@ -362,12 +363,12 @@ void containers_attach_exec(struct api_req *r, struct engine_exec *x, bool tty)
 	a->exec = a->stream = true;
 	a->raw = config->tty && tty;
 	a->leaves = config->tty;
-	(void)detach_keys_read(config->detach_keys, &a->keys, &r->err); /* checked when made */
+	(void)detach_keys_read(config->detach_keys, &a->keys, &r->err); /* validated at creation */
 	a->stdin_once = !config->tty;
 	a->streams = (config->attach_stdin ? ENGINE_STDIN : 0u) |
 		     (config->attach_stdout ? ENGINE_STDOUT : 0u) |
 		     (config->attach_stderr ? ENGINE_STDERR : 0u);
-	/* The end of the output is wanted by those as well who want none of it. */
+	/* Attach to the output even if the client wants none, in order to see its end. */
 	a->attach = engine_exec_attach(a->engine, x, a->streams | ENGINE_STDOUT | ENGINE_STDERR,
 				       &attach_ops, a, &r->err);
 	if (!a->attach) {
@@ -404,8 +405,8 @@ void container_attach_handler(struct api_req *r)
 		return;
 	}
 	/*
-	 * Without a replay it attaches before it answers: a client starts the container as soon as
-	 * it has the answer, and is to see the first byte of it.
+	 * Without a replay, attach before responding. A client starts the container as soon as it
+	 * has the response, and must not miss the first output.
 	 */
 	if (a->stream && !a->replay) {
 		a->attach = engine_attach(a->engine, c, a->streams, &attach_ops, a, &r->err);

@@ -1,11 +1,13 @@
 /*
- * GET /containers/{id}/changes: what a container changed of its image's files, written piece by
- * piece.
+ * GET /containers/{id}/changes.
+ *
+ * It lists the files that differ from the container's image. The response is rendered
+ * incrementally.
  */
 #include "api/container/containers.h"
 #include "base/mem.h"
 
-#define PIECE (64u << 10) /* bytes after which a piece of the answer is full */
+#define PIECE (64u << 10) /* bytes per chunk of the response */
 
 struct change_view {
 	char *path;

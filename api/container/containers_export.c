@@ -1,5 +1,7 @@
 /*
- * GET /containers/{id}/export, and POST /commit: a container's files as an archive and as an image.
+ * GET /containers/{id}/export and POST /commit.
+ *
+ * They turn a container's file system into a tar archive and into an image.
  */
 #include <string.h>
 
@@ -50,7 +52,7 @@ static void making_read(const struct api_req *r, struct engine_making *ret)
 			strs_add(&ret->changes, r->query->args[i].value);
 }
 
-/* docker sends "null" where it has no settings to send. */
+/* The Docker CLI sends "null" when it has no configuration. */
 static bool has_config(const struct api_req *r)
 {
 	const char *text = buf_text(r->body);

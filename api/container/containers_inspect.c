@@ -1,12 +1,12 @@
 /*
- * GET /containers/{id}/json: all of a container, in the shape that API 1.51 has for it.
+ * GET /containers/{id}/json, in the format of API 1.51.
  */
 #include <string.h>
 
 #include "api/container/containers.h"
 #include "base/mem.h"
 
-#define SHORT_ID 12 /* digits of an id that people see */
+#define SHORT_ID 12 /* digits in a short ID */
 
 struct state_view {
 	char *status;
@@ -48,11 +48,10 @@ static const struct field graph_view_fields[] = {
 #undef T
 static TABLE_DEFINE(graph_view, graph_view_fields);
 
-/* The members beside Networks and Ports are those of the network "bridge", as older clients want.
- */
+/* Members other than Networks and Ports describe the network "bridge", for older clients. */
 struct settings_view {
 	char *none;
-	char *sandbox; /* its network namespace, as a path too */
+	char *sandbox; /* the ID of its network namespace; `sandbox_key` is the path */
 	char *sandbox_key;
 	bool hairpin;
 	int64_t link_local_prefix;
@@ -145,7 +144,7 @@ static void state_fill(const struct container *c, struct state_view *ret)
 	};
 }
 
-/* Exposed ports with where they are published; null says nowhere. What is copied is lent. */
+/* Exposed ports that are not published map to null. The copied members are borrowed. */
 static void inspect_settings_fill(const struct container *c, struct settings_view *ret)
 {
 	const struct endpoint_settings *bridge = MAP_GET(&c->networks.endpoints, "bridge");
@@ -161,7 +160,7 @@ static void inspect_settings_fill(const struct container *c, struct settings_vie
 		*MAP_PUT(&ret->ports, c->ports.v[i].key) = c->ports.v[i].value;
 }
 
-/* Before 1.45 they had the container's own names as well. */
+/* Before API 1.45, the aliases included the container's short ID and hostname. */
 static void aliases_add(const struct container *c, struct endpoint_settings *s)
 {
 	auto_free char *id = xstrndup(c->id, SHORT_ID);
@@ -212,7 +211,7 @@ static void inspect_reply(struct api_req *r, const struct container *c,
 	table_done(&networking_config_table, &older);
 }
 
-/* It may be gone by now. */
+/* The container may have been removed meanwhile, so look it up again. */
 static void inspect_sized(void *arg, int status, const struct container_sizes *sizes,
 			  const struct err *e)
 {

@@ -1,6 +1,8 @@
 /*
- * GET /containers/json: which containers, and how each is shown. Rendered piece by piece: what is
- * gone by the time that its turn comes is left out.
+ * GET /containers/json.
+ *
+ * The handler selects the containers first and then renders them incrementally. A container that is
+ * removed in between is left out.
  */
 #include <string.h>
 
@@ -10,10 +12,10 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* How much of a listing is rendered before the loop goes on. */
+/* How many bytes of the list are rendered in one event-loop iteration. */
 #define LIST_PIECE (32u << 10)
 
-/* Status text, as docker words it */
+/* The status text, in Docker's words */
 
 char *containers_status_text(const struct container *c, int64_t now_ns)
 {
@@ -43,7 +45,7 @@ char *containers_status_text(const struct container *c, int64_t now_ns)
 			      : xstrdup("");
 }
 
-/* One container in the list; its members are lent but for names, command and status. */
+/* One container in the list. All members but the names, command and status are borrowed. */
 
 struct list_view {
 	struct container c;
@@ -112,7 +114,7 @@ void containers_list_item(const struct container *c, const struct strmap *images
 	auto_free char *command = command_text(c);
 	auto_free char *status = containers_status_text(c, clock_wall_ns());
 
-	/* Another image has the name by now, or none. */
+	/* Show the ID if the name now refers to another image or to none. */
 	if (c->image_id && (!image || strcmp(image, c->image_id) != 0))
 		v.c.config.image = c->image_id;
 	v.names = (struct strs){&name, 1};
@@ -131,16 +133,16 @@ void containers_list_item(const struct container *c, const struct strmap *images
 struct list_state {
 	struct api_req *r;
 	struct filters filters;
-	struct strs ancestors; /* image ids that the ancestor filter's values name */
+	struct strs ancestors; /* the ancestor filter's values, resolved to image IDs */
 	size_t ancestor_at;
 	bool all, is_task, by_task;
-	int64_t limit;        /* 0: none */
-	char *before, *since; /* full ids */
+	int64_t limit;        /* 0 means no limit */
+	char *before, *since; /* full IDs */
 
 	bool size;
-	struct strs ids;              /* of what passed, in order */
-	struct strmap images;         /* their names, and which image each is now */
-	struct container_sizes sizes; /* of those of them that were still there */
+	struct strs ids;              /* the selected containers, in order */
+	struct strmap images;         /* maps their image names to the current image IDs */
+	struct container_sizes sizes; /* for those that still existed when measured */
 	size_t at, size_at;
 	bool opened, any;
 };
@@ -260,7 +262,7 @@ static int containers_list_more(void *data, struct buf *out)
 
 static void containers_list_done(void *data)
 {
-	/* The state is the request's. */
+	/* The request owns the state. */
 }
 
 static void containers_list_reply(struct list_state *l)
@@ -336,7 +338,7 @@ static void ancestor_found(void *arg, int status, const struct image *image, con
 	ancestors_resolve(l);
 }
 
-/* Image names become ids one after the other; what names none matches nothing. */
+/* Resolves the image names to IDs, one at a time. An unknown name matches nothing. */
 static void ancestors_resolve(struct list_state *l)
 {
 	const char *name = filters_value(&l->filters, "ancestor", l->ancestor_at++);
@@ -391,7 +393,7 @@ static int neighbour_find(struct api_req *r, const char *ref, char **ret)
 
 static int containers_list_parse(struct api_req *r, struct list_state *l)
 {
-	/* isolation exists for Windows; clients may send it all the same. */
+	/* "isolation" is for Windows, but clients may send it anyway. */
 	static const char *const keys[] = {"ancestor", "before", "exited",    "expose",
 					   "health",   "id",     "isolation", "is-task",
 					   "label",    "name",   "network",   "publish",

@@ -1,6 +1,8 @@
 /*
- * GET /containers/{id}/logs: entries as they are read, in Docker's frames unless the container has
- * a terminal. A slow client stops the reading, nothing is dropped.
+ * GET /containers/{id}/logs, and Docker's stream framing.
+ *
+ * Entries are streamed as they are read, and are framed unless the container has a terminal. A slow
+ * client pauses the reader, so nothing is dropped.
  */
 #include <string.h>
 
@@ -56,7 +58,7 @@ int containers_logs_options(struct api_req *r, struct engine_logs_options *ret, 
 		.err = query_bool(r->query, "stderr", false),
 		.tail = -1,
 	};
-	/* As docker has it, what is no number means all. */
+	/* As in Docker, a value that is not a number means all. */
 	if (tail && *tail) {
 		ret->tail = strtoll(tail, &end, 10);
 		if (*end || ret->tail < 0)
@@ -72,7 +74,7 @@ struct following {
 	struct engine_logs *logs;
 	struct log_out out;
 	bool details;
-	char *text; /* of the next entry */
+	char *text; /* the details of the next entry */
 };
 
 static void follow_free(void *state)

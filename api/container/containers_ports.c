@@ -1,5 +1,7 @@
 /*
- * See containers_ports.h. The filters' rules are moby's.
+ * Port lists and port filters. See containers_ports.h.
+ *
+ * The filters follow moby's rules.
  */
 #include "api/container/containers_ports.h"
 
@@ -18,7 +20,7 @@ static const struct field port_view_fields[] = {
 #undef T
 TABLE_DEFINE(port_view, port_view_fields);
 
-/* "80/tcp" as a port of its own, published where `b` says (NULL: nowhere). */
+/* Adds a port such as "80/tcp" with the binding `b`, which is NULL if it is not published. */
 static void port_add(struct ports_view *v, const char *spec, const struct port_binding *b)
 {
 	char *end;

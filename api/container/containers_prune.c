@@ -1,6 +1,8 @@
 /*
- * POST /containers/prune: measures the stopped containers that the filters let through, and asks
- * for their removal one after the other. The engine refuses one that has been started meanwhile.
+ * POST /containers/prune.
+ *
+ * The handler measures the stopped containers that match the filters, and then removes them one at
+ * a time. The engine refuses to remove one that has been started meanwhile.
  */
 #include <string.h>
 
@@ -11,11 +13,11 @@
 
 struct container_prune {
 	struct api_req *r;
-	struct strs ids; /* of those that are tried */
-	int64_t *bytes;  /* that each has written */
+	struct strs ids; /* the candidates */
+	int64_t *bytes;  /* the size of each one's writable layer */
 	size_t at;
-	bool waits;   /* for the answer about ids[at] */
-	bool in_loop; /* an answer may come from within the call */
+	bool waits;   /* the removal of ids[at] is pending */
+	bool in_loop; /* guards against recursion when a removal completes synchronously */
 	bool abandoned;
 	struct strs deleted;
 	int64_t reclaimed;
@@ -30,7 +32,7 @@ static TABLE_DEFINE(container_prune, container_prune_fields);
 
 static void pruning_go_on(struct container_prune *p);
 
-/* As with docker, one that cannot be removed does not keep the others. */
+/* As in Docker, a failed removal does not stop the prune. */
 static void pruning_answered(void *arg, int status, const struct err *e)
 {
 	struct container_prune *p = arg;
@@ -70,7 +72,7 @@ static void pruning_go_on(struct container_prune *p)
 		pruning_reply(p);
 }
 
-/* The sizes are in the order of the ids, without those that could not be measured. */
+/* The sizes are in the order of `ids`, but omit containers that could not be measured. */
 static void pruning_sized(void *arg, int status, const struct container_sizes *sizes,
 			  const struct err *e)
 {
@@ -95,7 +97,7 @@ static void pruning_choose(struct container_prune *p, const struct filters *f, i
 	for (size_t i = 0; i < n; i++) {
 		const struct container *c = all[i];
 
-		/* A task's container that has not run yet waits for its turn. */
+		/* A task's container that has not run yet is about to be started. */
 		if (containers_is_running(c) || (c->task && c->status == CONTAINER_CREATED))
 			continue;
 		if (c->created_ns <= until_ns && prune_labels_allow(f, &c->config.labels))

@@ -1,6 +1,8 @@
 /*
- * GET /containers/{id}/stats: what a container uses, in docker's shape, once or once a second. A
- * client that does not keep up misses samples.
+ * GET /containers/{id}/stats.
+ *
+ * It returns a container's resource usage in Docker's format, either once or every second. A slow
+ * client misses samples.
  */
 #include <string.h>
 
@@ -124,7 +126,7 @@ struct stats_view {
 	int64_t read_ns, before_ns;
 	struct pids_view pids;
 	struct io_view io;
-	uint32_t n_procs; /* of other systems */
+	uint32_t n_procs; /* Windows only */
 	struct cpu_view cpu, before;
 	struct memory_view memory;
 	MAP_OF(struct engine_net_use) nets;
@@ -147,7 +149,7 @@ static const struct field stats_view_fields[] = {
 #undef T
 static TABLE_DEFINE(stats_view, stats_view_fields);
 
-/* ---- From a sample to the view; strings are lent ---- */
+/* ---- Converting a sample; strings are borrowed ---- */
 
 static void cpu_fill(const struct engine_sample *s, struct cpu_view *ret)
 {
@@ -159,7 +161,7 @@ static void cpu_fill(const struct engine_sample *s, struct cpu_view *ret)
 	};
 }
 
-/* No limit is the host's memory, as docker has it; v2 has no greatest use in docker's form. */
+/* As in Docker, the limit is capped at the host's memory, and cgroup v2 has no max_usage. */
 static void memory_fill(const struct engine_sample *s, struct buf *raw, struct memory_view *ret)
 {
 	(void)buf_addc(raw, '{');
@@ -167,7 +169,7 @@ static void memory_fill(const struct engine_sample *s, struct buf *raw, struct m
 		(void)buf_addf(raw, "%s\"%s\":%llu", i ? "," : "", s->use.raw[i].key,
 			       (unsigned long long)s->use.raw[i].value);
 	(void)buf_addc(raw, '}');
-	(void)buf_text(raw); /* ends it */
+	(void)buf_text(raw); /* NUL-terminates it */
 	*ret = (struct memory_view){
 		.usage = s->use.memory.usage,
 		.max = s->v2 ? 0 : s->use.memory.max,
@@ -219,7 +221,7 @@ static void sample_render(struct watching *w, const struct engine_sample *s, str
 		cpu_fill(s, &v.cpu);
 		memory_fill(s, &raw, &v.memory);
 		io_fill(s, &v.io);
-		/* No limit is left out of v1's form, and docker's greatest number in v2's. */
+		/* As in Docker, no limit is omitted on cgroup v1 and is UINT64_MAX on v2. */
 		v.pids = (struct pids_view){
 			s->use.pids, s->use.pids_limit || !s->v2 ? s->use.pids_limit : UINT64_MAX};
 		for (size_t i = 0; i < s->n_nets; i++)
@@ -269,7 +271,7 @@ static void on_sample(void *arg, const struct engine_sample *s)
 		return;
 	}
 	sample_render(w, s, &json);
-	/* The first one of a single answer is what its second is compared with. */
+	/* For a single response, the first sample only provides precpu_stats. */
 	w->primed = true;
 	if (w->stream)
 		(void)http_stream_write(w->stream, json.p, json.len);

@@ -1,5 +1,5 @@
 /*
- * GET /containers/{id}/top: the host's ps about one container.
+ * GET /containers/{id}/top, which returns the host's ps output for one container.
  */
 #include <string.h>
 
@@ -21,7 +21,7 @@ static void put_row(struct buf *b, const struct strs *cells)
 static void top_answered(void *arg, int status, const struct container_top *top,
 			 const struct err *e)
 {
-	/* A byte of a cell is at most six in JSON. */
+	/* JSON escaping expands a byte to at most six. */
 	struct buf b = BUF_INIT(LIMIT_PS_OUTPUT * 6);
 	struct api_req *r = arg;
 

@@ -1,6 +1,8 @@
 /*
- * POST /containers/{id}/wait: the headers leave at once, the exit code when it is known. Clients
- * ask before they start a container and rely on the headers to know that they are heard.
+ * POST /containers/{id}/wait.
+ *
+ * The headers are sent at once, and the exit code when it is known. Clients send this request
+ * before they start a container, and take the headers as proof that the wait is registered.
  */
 #include <string.h>
 
@@ -55,7 +57,7 @@ static void wait_answered(void *arg, int exit_code, const char *error)
 	w->wait = NULL;
 	(void)json_write(&wait_view_table, &view, &json);
 	(void)buf_addc(&json, '\n');
-	/* The queue is empty: it is refused only when the client has gone. */
+	/* The queue is empty, so the write fails only if the client has disconnected. */
 	(void)http_stream_write(w->stream, json.p, json.len);
 	http_stream_end(TAKE_PTR(w->stream));
 }

@@ -1,5 +1,7 @@
 /*
- * See detach_keys.h. The names are those of moby/term.
+ * Parsing and matching of detach keys. See detach_keys.h.
+ *
+ * The key names follow moby/term.
  */
 #include "api/container/detach_keys.h"
 #include "base/limits/engine.h"
@@ -10,7 +12,7 @@
 #define CONTROL "ctrl-"
 #define DELETE 127
 
-/* One key's name of `n` characters as the byte that a terminal sends, or -1. */
+/* Returns the byte that a terminal sends for the key `name` of length `n`, or -1. */
 static int key_code(const char *name, size_t n)
 {
 	static const char controls[] = "@abcdefghijklmnopqrstuvwxyz[\\]^_";
@@ -57,7 +59,7 @@ bool detach_keys_typed(struct detach_keys *k, const char *p, size_t n, struct bu
 			memmove(k->held, k->held + 1, --k->n_held);
 		}
 		if (k->n_held == k->n) {
-			k->n_held = 0; /* more may come while the client is let go */
+			k->n_held = 0; /* more input may arrive before the connection closes */
 			return true;
 		}
 	}

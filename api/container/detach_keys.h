@@ -1,6 +1,7 @@
 /*
- * The keys by which the client at a terminal leaves a stream without ending what it looks at. Pure.
- * Called by containers_attach.c and exec.c.
+ * Detach keys.
+ *
+ * A client at a terminal types this key sequence to detach without stopping the process.
  */
 #pragma once
 
@@ -13,11 +14,16 @@
 
 struct detach_keys {
 	char keys[LIMIT_DETACH_KEYS];
-	char held[LIMIT_DETACH_KEYS]; /* typed so far; what is no such beginning goes on */
+	char held[LIMIT_DETACH_KEYS]; /* input that matches a prefix of `keys` and is held back */
 	size_t n, n_held;
 };
 
-/* "ctrl-p,ctrl-q" (NULL and "" are these), "ctrl-a,d", "DEL". 0 or -EINVAL with docker's words. */
+/*
+ * Parses keys such as "ctrl-a,d" or "DEL". NULL and "" mean "ctrl-p,ctrl-q". Returns 0 or -EINVAL.
+ */
 int detach_keys_read(const char *text, struct detach_keys *ret, struct err *e);
-/* Adds to `ret` what of the input goes on. True: they were typed, and the rest is dropped. */
+/*
+ * Scans input, and appends the bytes to forward to `ret`. Returns true if the sequence was
+ * completed; any input after it is dropped.
+ */
 bool detach_keys_typed(struct detach_keys *k, const char *p, size_t n, struct buf *ret);

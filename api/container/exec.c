@@ -1,7 +1,8 @@
 /*
- * /containers/{id}/exec and /exec: further processes in a running container. The stream of one
- * that is attached is containers_attach.c's; those in tasks of other nodes are task_exec.c's, which
- * hands on here what is this host's. Called by the router; asks the engine.
+ * Handlers for exec in this host's containers.
+ *
+ * api/cluster/task_exec.c owns the /exec routes, and calls these handlers for IDs that it does not
+ * know. containers_attach.c handles the streams.
  */
 #include "api/container/containers.h"
 #include "api/container/detach_keys.h"

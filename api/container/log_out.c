@@ -1,5 +1,5 @@
 /*
- * See log_out.h.
+ * Framing and buffering of log entries. See log_out.h.
  */
 #include "api/container/log_out.h"
 
@@ -10,9 +10,9 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* What one entry becomes: its text, a time, details and a frame around it. */
+/* The limit for one entry, including its timestamp, details and frame header. */
 #define WAITING_MAX (LIMIT_HTTP_STREAM / 2)
-#define STREAM_SYSTEM 3 /* the frame of the daemon's own errors */
+#define STREAM_SYSTEM 3 /* the stream number for the daemon's errors */
 
 void log_out_init(struct log_out *o, bool raw, bool timestamps)
 {
