@@ -178,7 +178,7 @@ static void container_unlink(struct api_req *r)
 	else if (!slash)
 		api_reply_fail(r, -EINVAL,
 			       "Conflict, cannot remove the default link name of the container: "
-			       "name a link as /%s/ALIAS",
+			       "specify a link as /%s/ALIAS",
 			       c->name);
 	else
 		engine_container_unlink(r->ctx, c, slash + 1, done_empty, r);

@@ -22,9 +22,8 @@ void containers_frame_head(uint8_t ret[FRAME_HEAD], int stream, size_t n)
 
 void containers_frame_cut(struct buf *out, bool raw)
 {
-	static const char text[] =
-		"the output was cut off before its end: the daemon has let go of "
-		"the container, which may run on; see its log";
+	static const char text[] = "the output was cut off: the daemon disconnected from the "
+				   "container, which may still be running; see its logs";
 	uint8_t head[FRAME_HEAD];
 
 	containers_frame_head(head, FRAME_ERROR, sizeof text - 1);

@@ -38,11 +38,11 @@ int detach_keys_read(const char *text, struct detach_keys *ret, struct err *e)
 		int code = key_code(p, n);
 
 		if (code < 0 || ret->n == sizeof ret->keys)
-			return err_set(e, -EINVAL,
-				       "Invalid detach keys (%.64s) provided: up to %d keys with "
-				       "commas between them, each a character, ctrl-CHARACTER or "
-				       "DEL",
-				       text, LIMIT_DETACH_KEYS);
+			return err_set(
+				e, -EINVAL,
+				"Invalid detach keys (%.64s) provided: use up to %d "
+				"comma-separated keys, each a character, ctrl-CHARACTER or DEL",
+				text, LIMIT_DETACH_KEYS);
 		ret->keys[ret->n++] = (char)code;
 		p += n;
 		if (!*p)
