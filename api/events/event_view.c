@@ -1,5 +1,5 @@
 /*
- * Events as the Engine API shows them. See event_view.h.
+ * Events in the format of the Engine API. See event_view.h.
  */
 #include "api/events/event_view.h"
 
@@ -19,7 +19,7 @@ static const char *event_attribute(const struct engine_event *ev, const char *ke
 	return str_or_empty(value);
 }
 
-/* "exec_create: ls" is the event "exec_create". */
+/* The action "exec_create: ls" also matches the filter event=exec_create. */
 static bool action_matches(const struct filters *f, const struct engine_event *ev)
 {
 	const char *colon = strchr(ev->action, ':');
@@ -28,7 +28,7 @@ static bool action_matches(const struct filters *f, const struct engine_event *e
 	return filters_match(f, "event", ev->action) || (head && filters_match(f, "event", head));
 }
 
-/* A filter by kind of object wants events of that kind, by id or by name. */
+/* A filter such as container=X matches events of that type by a prefix of the ID or name. */
 static bool object_matches(const struct filters *f, const struct engine_event *ev, const char *kind)
 {
 	return !filters_has(f, kind) ||
@@ -38,7 +38,7 @@ static bool object_matches(const struct filters *f, const struct engine_event *e
 		  filters_match_prefix(f, kind, event_attribute(ev, "name")))));
 }
 
-/* Container events have their image as an attribute; a filter may leave the tag out. */
+/* Container events have their image as an attribute. The filter may omit the tag. */
 static bool image_matches(const struct filters *f, const struct engine_event *ev)
 {
 	const char *names[] = {ev->id, event_attribute(ev, "name"), event_attribute(ev, "image")};
@@ -74,7 +74,7 @@ bool event_passes(const struct filters *f, const struct engine_event *ev)
 	       filters_match_labels(f, "label", ev->attributes ? ev->attributes : &none);
 }
 
-/* JSON; all of it lent. */
+/* The JSON views. All of their members are borrowed. */
 
 struct actor_view {
 	char *id;
@@ -88,7 +88,7 @@ static const struct field actor_view_fields[] = {
 #undef T
 static TABLE_DEFINE(actor_view, actor_view_fields);
 
-/* The first three are an older form, for containers and images alone. */
+/* The first three members are legacy fields, set only for containers and images. */
 struct event_view {
 	char *status;
 	char *id;

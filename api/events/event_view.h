@@ -1,14 +1,14 @@
 /*
- * One event as the Engine API shows it, and which filters it passes. Included by
- * api/events/events.c and the tests.
+ * Filtering and JSON rendering of events for GET /events.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
 #include "api/query.h"
 
-/* The filters that GET /events takes, NULL-terminated. */
+/* The filter keys that GET /events accepts, NULL-terminated. */
 extern const char *const event_filter_keys[];
+/* Returns whether the event matches the filters. */
 bool event_passes(const struct filters *f, const struct engine_event *ev);
-/* Appends its JSON and a newline. */
+/* Appends the event's JSON and a newline. */
 void event_render(const struct engine_event *ev, struct buf *ret);

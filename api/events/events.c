@@ -1,6 +1,9 @@
 /*
- * GET /events: what is kept since a time, then what happens, until the client leaves or `until`
- * has come. A client that does not keep up is cut off: it shall not believe that it saw all.
+ * GET /events.
+ *
+ * The handler replays buffered events from `since` on, and then streams new ones until the client
+ * disconnects or `until` is reached. A client that falls behind is disconnected, so that it never
+ * misses events silently.
  */
 #include "api/engine_api.h"
 #include "api/error.h"
@@ -14,7 +17,7 @@ struct listening {
 	struct engine_watch watch;
 	struct http_stream *stream;
 	struct filters filters;
-	uv_timer_t *until; /* NULL: no end */
+	uv_timer_t *until; /* NULL if there is no end time */
 	int64_t since_ns, until_ns;
 	bool watching;
 };
@@ -24,7 +27,7 @@ static void events_timer_closed(uv_handle_t *h)
 	free(h);
 }
 
-/* No more events; the stream may still be ended. */
+/* Stops receiving events, but leaves the stream open. */
 static void listen_stop(struct listening *l)
 {
 	if (l->watching)
@@ -120,7 +123,7 @@ static void events_handler(struct api_req *r)
 	if (l->since_ns || l->until_ns)
 		engine_events_each(l->engine, on_kept, l);
 	if (!l->stream)
-		return; /* what is kept was too much already */
+		return; /* the replay overflowed the client's queue */
 	if (l->until_ns && l->until_ns <= now_ns) {
 		listen_end(l);
 		return;

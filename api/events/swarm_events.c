@@ -1,7 +1,7 @@
 /*
- * What changes in the cluster's store, as events of this host's engine: services, nodes,
- * networks, secrets and configs. Each manager tells its own clients what it applies. See
- * swarm_events.h.
+ * Converts store changes to events. See swarm_events.h.
+ *
+ * Each manager reports the changes that it applies to its own clients.
  */
 #include "api/events/swarm_events.h"
 
@@ -18,10 +18,10 @@ struct swarm_events {
 	struct store *store;
 	struct manager *manager;
 	struct store_watch watch;
-	bool current; /* what comes is new, not what the log tells again after a start */
+	bool current; /* changes are new, not replayed from the log after a start */
 };
 
-/* "key.old" and "key.new", when they differ. */
+/* Sets "KEY.old" and "KEY.new" if the values differ. */
 static void pair_set(struct strmap *m, const char *key, const char *before, const char *after)
 {
 	auto_free char *was = NULL, *is = NULL;
@@ -39,7 +39,7 @@ static const char *swarm_event_node_name(const struct node *n)
 	return n->spec.name && *n->spec.name ? n->spec.name : n->description.hostname;
 }
 
-/* Values of these enums as the Engine API writes them. */
+/* The Engine API's names for the values of these enums. */
 static const char *const states[] = {"unknown", "down", "ready", "disconnected"};
 static const char *const availabilities[] = {"active", "pause", "drain"};
 static const char *const roles[] = {"worker", "manager"};
@@ -67,7 +67,7 @@ static const char *image_of(const struct service *s)
 	return s->spec.task.container ? s->spec.task.container->image : NULL;
 }
 
-/* That of the change, the same on every manager; a removal's is nowhere. */
+/* Uses the object's timestamp, which is the same on every manager. A removal has none. */
 static int64_t swarm_event_time_of(const struct object *before, const struct object *after)
 {
 	if (!after)
@@ -89,7 +89,7 @@ static void service_attributes(const struct service *before, const struct servic
 	pair_set(ret, "image", image_of(before), image_of(after));
 	pair_set(ret, "replicas", was, is);
 	pair_set(ret, "updatestate", update_state_of(before), update_state_of(after));
-	if (!update_state_of(before)) /* as docker has it: there was none */
+	if (!update_state_of(before)) /* Docker omits it for the first update */
 		strmap_remove(ret, "updatestate.old");
 	if (after->autoscale && after->autoscale->reason &&
 	    (!before->autoscale || before->autoscale->decided != after->autoscale->decided))
@@ -141,7 +141,7 @@ static void swarm_event_tell(struct swarm_events *s, const struct object *before
 	strmap_done(&attributes);
 }
 
-/* What is about to be removed, its tasks first, is removed as far as users see it. */
+/* Users see an object that is pending deletion as already removed. */
 static bool swarm_event_is_gone(const struct object *o)
 {
 	return !o || object_is_going(o);

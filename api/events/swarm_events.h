@@ -1,7 +1,7 @@
 /*
- * Tells the engine's watchers what changes in the cluster's store: services, nodes, networks,
- * secrets and configs, as events of scope swarm, from when the manager is up to date on (NULL: at
- * once). Attach when a manager's store is there, detach before it goes.
+ * Publishes changes to the swarm's store as engine events.
+ *
+ * Changes to services, nodes, networks, secrets and configs become events with the scope "swarm".
  */
 #pragma once
 
@@ -10,6 +10,8 @@ struct manager;
 struct store;
 
 struct swarm_events;
+/* Starts watching the store. Events begin once `m` is up to date, or at once if it is NULL. */
 struct swarm_events *swarm_events_attach(struct engine *engine, struct store *store,
 					 struct manager *m);
+/* Stops watching and frees `s`, which may be NULL. Call it before the store is freed. */
 void swarm_events_detach(struct swarm_events *s);

@@ -1,8 +1,10 @@
 /*
- * GET /watch: the changes of the swarm's services, tasks, nodes, networks, secrets and configs, as
- * lines of JSON, from a version on, without a gap (docs/watch.md). The history is the queue: what
- * waits here for a client is one piece. A client that falls so far behind that it would miss
- * something is told from where to go on, and cut off.
+ * GET /watch.
+ *
+ * It streams every change to the swarm's services, tasks, nodes, networks, secrets and configs
+ * after a given version, as lines of JSON. The store's history serves as the queue, so only one
+ * chunk is buffered per client. A client that falls so far behind that it would miss a change is
+ * told where to resume, and is disconnected.
  */
 #include "api/events/watch.h"
 
@@ -17,14 +19,14 @@
 #define PIECE (64u << 10)
 
 struct watching {
-	struct manager *manager; /* NULL: nothing follows any more */
+	struct manager *manager; /* NULL once it has stopped following the history */
 	struct watcher watcher;
 	struct history_follower follower;
 	struct world_timer soon;
 	struct http_stream *stream;
-	struct buf out; /* lines that wait */
-	size_t sent;    /* bytes of it that have been taken */
-	bool over;      /* the last line is among them */
+	struct buf out; /* pending lines */
+	size_t sent;    /* bytes of `out` that are already sent */
+	bool over;      /* `out` includes the final line */
 };
 
 static void watching_stop(struct watching *w)
@@ -56,7 +58,7 @@ static void watching_gone(struct api_req *r)
 		http_stream_end(TAKE_PTR(w->stream));
 }
 
-/* False: the client has to take some of it first. */
+/* Returns false if the client's queue is full. */
 static bool watch_flush(struct watching *w)
 {
 	while (w->sent < w->out.len) {
@@ -184,7 +186,7 @@ static void watch_from_manager(struct api_req *r, struct manager *m)
 	watch_pump(w);
 }
 
-/* A version that another manager told may be one that this one is about to reach. */
+/* The version may come from a manager that is ahead of this one, so catch up first. */
 static void watch_ready(struct api_req *r, struct manager *m)
 {
 	const char *text = http_req_arg(r->http, "from");

@@ -1,7 +1,8 @@
 /*
- * One follower's way through the store's history, as lines of JSON: which changes it wants, where
- * it stands, and the lines that are next. Knows no connection. Used by api/events/watch.c and the
- * tests.
+ * A cursor over the store's history, for GET /watch.
+ *
+ * A watcher filters the changes and renders them as lines of JSON. It does no I/O; watch.c connects
+ * it to a client.
  */
 #pragma once
 
@@ -12,29 +13,29 @@ struct watcher {
 	const struct store *store;
 	const struct history *history;
 	struct filters filters;
-	uint64_t place; /* of the next change to be looked at */
-	uint64_t held;  /* the place of one that is wanted and not yet written */
+	uint64_t place; /* the position of the next change to examine */
+	uint64_t held;  /* the position of a matching change that is not yet written */
 	bool has_held;
-	uint64_t done;           /* all that it wants up to this version has been written */
-	uint64_t looked_version; /* of the change that was looked at last */
-	unsigned passed;         /* changes since its last line */
+	uint64_t done;           /* all matching changes up to this version are written */
+	uint64_t looked_version; /* the version of the change that was examined last */
+	unsigned passed;         /* changes examined since the last line */
 };
 
-/* The filters that it takes, NULL-terminated. */
+/* The filter keys that GET /watch accepts, NULL-terminated. */
 extern const char *const watch_filter_keys[];
-/* Those that are no kind or action: -EINVAL with the reason. */
+/* Validates the values of the filters kind and action. Returns 0 or -EINVAL. */
 int watch_filters_check(const struct filters *f, struct err *e);
 /*
- * Begins after version `from`, with a line that says so. `filters` is moved. -EOVERFLOW: changes of
- * after it are forgotten.
+ * Starts after version `from`, and appends a progress line. On success, takes ownership of
+ * `filters`. Returns -EOVERFLOW if the history no longer reaches back that far.
  */
 int watcher_begin(struct watcher *w, const struct store *s, const struct history *h, uint64_t from,
 		  struct filters *filters, struct buf *ret, struct err *e);
 void watcher_done(struct watcher *w);
 /*
- * Appends lines until `ret` holds `enough` bytes or much was looked at; true when there is more to
- * be looked at now.
+ * Appends lines until `ret` has `enough` bytes or a work limit is reached. Returns true if it
+ * should be called again.
  */
 bool watcher_lines(struct watcher *w, size_t enough, struct buf *ret);
-/* The last line: why it ends and from where to go on. */
+/* Appends the final line, with the reason and the version from which to resume. */
 void watcher_end(const struct watcher *w, const char *why, struct buf *ret);

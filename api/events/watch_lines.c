@@ -1,6 +1,8 @@
 /*
- * See watch.h. A version may have several changes: the last line of each says that it is the last,
- * so that whoever stops knows up to where it has everything.
+ * Renders the store's history as lines of JSON. See watch.h.
+ *
+ * One version may have several changes. The last line of each version is marked, so that a client
+ * knows up to which version it has everything.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -10,8 +12,8 @@
 #include "base/limits/raft.h"
 #include "base/mem.h"
 
-#define LOOKED_MAX 4096                          /* changes looked at before the loop goes on */
-#define PROGRESS_AFTER (LIMIT_WATCH_CHANGES / 8) /* changes that are not wanted */
+#define LOOKED_MAX 4096                          /* changes examined in one event-loop iteration */
+#define PROGRESS_AFTER (LIMIT_WATCH_CHANGES / 8) /* filtered changes before a progress line */
 
 const char *const watch_filter_keys[] = {"kind", "id", "action", "service", "node", NULL};
 
@@ -42,7 +44,7 @@ int watch_filters_check(const struct filters *f, struct err *e)
 	return rc == 0 ? line_values_check(f, "action", actions, ARRAY_LEN(actions), e) : rc;
 }
 
-/* Of a task; what is none has neither. */
+/* The filters service and node match that object itself and its tasks. */
 static bool line_is_of(const struct filters *f, const char *key, const struct object *o)
 {
 	const struct task *t = (const struct task *)o;
@@ -112,7 +114,7 @@ static void progress_write(struct watcher *w, struct buf *ret)
 	w->passed = 0;
 }
 
-/* The changes of another version begin, or there are no more: what came before is complete. */
+/* Completes the current version, when another begins or the history ends. */
 static void version_over(struct watcher *w, struct buf *ret)
 {
 	if (w->has_held)
