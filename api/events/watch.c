@@ -138,8 +138,8 @@ static int from_read(struct api_req *r, uint64_t now, uint64_t *ret)
 	*ret = strtoull(text, &end, 10);
 	if (!*text || *end || errno || *text < '0' || *text > '9')
 		return err_set(&r->err, -EINVAL,
-			       "invalid version \"%.40s\" to watch from: use the one in the header "
-			       "X-Shoal-Version of a list",
+			       "invalid version \"%.40s\" to watch from: use the X-Shoal-Version "
+			       "header of a list response",
 			       text);
 	return 0;
 }
@@ -157,7 +157,8 @@ static int watch_begin(struct watching *w, struct api_req *r, struct manager *m)
 		rc = from_read(r, history_version(h), &from);
 	if (rc == 0 && from > history_version(h))
 		rc = err_set(&r->err, -EINVAL,
-			     "version %" PRIu64 " is not reached yet: the swarm is at %" PRIu64,
+			     "version %" PRIu64
+			     " has not been reached yet: the swarm is at %" PRIu64,
 			     from, history_version(h));
 	if (rc == 0)
 		rc = watcher_begin(&w->watcher, manager_store(m), h, from, &filters, &w->out,

@@ -174,8 +174,8 @@ void watcher_done(struct watcher *w)
 void watcher_end(const struct watcher *w, const char *why, struct buf *ret)
 {
 	auto_free char *text =
-		xasprintf("%s: watch from version %" PRIu64
-			  " again, and if that is refused list again and watch from there",
+		xasprintf("%s: resume watching from version %" PRIu64
+			  "; if that is refused, list again and watch from the list's version",
 			  why, w->done);
 
 	(void)buf_addf(ret, "{\"version\":%" PRIu64 ",\"action\":\"error\",\"error\":", w->done);
