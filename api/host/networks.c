@@ -1,6 +1,8 @@
 /*
- * /networks: those of this host and, on a manager, those of the cluster, as one list. What is of
- * the cluster is made and removed by the managers, the rest by the engine. Called by the router.
+ * Handlers for /networks.
+ *
+ * The host's networks and, on a manager, the swarm's networks appear as one list. The managers
+ * create and remove swarm networks, and the engine all others.
  */
 #include <string.h>
 
@@ -12,7 +14,6 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* The manager's store, NULL where this node has none that may be read. */
 const struct store *networks_store(struct api_swarm *swarm)
 {
 	struct manager *m = swarm->manager(swarm->arg);
@@ -20,7 +21,7 @@ const struct store *networks_store(struct api_swarm *swarm)
 	return m && manager_readable(m, NULL) == 0 ? manager_store(m) : NULL;
 }
 
-/* Finding: by full id, by name, by a prefix of the id; those of the host first. */
+/* Lookup: a full ID beats a name, and a name beats an ID prefix. */
 
 enum match { MATCH_NONE, MATCH_PREFIX, MATCH_NAME, MATCH_ID };
 
@@ -44,12 +45,12 @@ static void found_try(struct found *f, const struct network_ref *ref, const char
 		return;
 	f->several = how == f->how && strcmp(f->ref.id, ref->id) != 0;
 	if (how == f->how && !f->several)
-		return; /* the same overlay, known to the engine as well */
+		return; /* the same network again */
 	f->how = how;
 	f->ref = *ref;
 }
 
-/* By full id, name, or prefix of the id, in `scope` (NULL or "": any). 0, -ENOENT, -EINVAL. */
+/* Finds a network in `scope`; NULL and "" mean any. Returns 0, -ENOENT, or -EINVAL if ambiguous. */
 static int networks_find(struct api_swarm *swarm, const char *text, const char *scope,
 			 struct network_ref *ret, struct err *e)
 {
@@ -59,7 +60,7 @@ static int networks_find(struct api_swarm *swarm, const char *text, const char *
 
 	if (scope && strcmp(scope, "swarm") == 0 && network_is_nodes_own(text) &&
 	    networks_store(swarm) && networks_find(swarm, text, "local", ret, e) == 0) {
-		/* Clients ask so what a service may name: it is the same on each node. */
+		/* Clients check a service's networks this way. The name is valid on every node. */
 		ret->id = ret->name;
 		ret->scope = (char *)"swarm";
 		return 0;
@@ -151,7 +152,7 @@ static void networks_list_ready(struct api_req *r, struct manager *m)
 	networks_list_reply(r);
 }
 
-/* A host without a swarm has networks too: only who asks for more waits for the managers. */
+/* A host has networks even without a swarm, so only ?consistent=1 waits for the managers. */
 static void network_list(struct api_req *r)
 {
 	if (query_bool(r->query, "consistent", false))
@@ -204,7 +205,7 @@ static TABLE_DEFINE(network_created, network_created_fields);
 
 static void networks_created_write(const struct control_answer *answer, struct buf *ret)
 {
-	struct network_created view = {.id = answer->id, /* lent */
+	struct network_created view = {.id = answer->id, /* borrowed */
 				       .warning =
 					       answer->warnings.n ? answer->warnings.v[0] : NULL};
 
@@ -245,7 +246,7 @@ static bool is_of_swarm(const struct network_spec *spec)
 	       (spec->scope && strcmp(spec->scope, "swarm") == 0);
 }
 
-/* What every node would refuse is refused before the managers store it. */
+/* Rejects a node-local swarm network that every node would reject, before it is stored. */
 static int nodes_check(const struct network_spec *spec, struct err *e)
 {
 	return is_of_swarm(spec) && network_driver_is_local(spec->driver)
@@ -314,8 +315,8 @@ static void networks_changed(void *arg, int status, const struct err *e)
 }
 
 /*
- * Only a manager knows that a network does not exist. And a container can leave one that was
- * removed. So otherwise the engine gets the user's word.
+ * If the network is not found, its name goes to the engine unresolved: only a manager can know that
+ * a network does not exist, and a container can disconnect from one that was removed.
  */
 static void network_change(struct api_req *r, bool connects)
 {

@@ -1,5 +1,5 @@
 /*
- * See networks_overlay.h.
+ * Builds an overlay's view from its peer table. See networks_overlay.h.
  */
 #include "api/host/networks_overlay.h"
 

@@ -1,6 +1,8 @@
 /*
- * What `network inspect` shows of an overlay beyond this host, from the node's table of it. A node
- * that has nothing in the network has no table, and shows none of this, as with docker.
+ * The peers and services of an overlay network in `network inspect`.
+ *
+ * They come from this node's peer table. A node without endpoints in the network has no table and
+ * shows neither, as in Docker.
  */
 #pragma once
 
@@ -22,14 +24,14 @@ struct overlay_task_view {
 struct overlay_service_view {
 	char *vip;
 	struct strs ports;
-	int64_t balancer; /* docker's firewall mark: there is none here */
+	int64_t balancer; /* Docker's firewall mark; always 0 */
 	LIST_OF(struct overlay_task_view) tasks;
 };
 extern const struct table overlay_service_view_table;
 
 struct overlay_view {
 	LIST_OF(struct overlay_node_view) peers;
-	MAP_OF(struct overlay_service_view) services; /* single containers are under "" */
+	MAP_OF(struct overlay_service_view) services; /* standalone containers are under "" */
 };
 extern const struct table overlay_view_table;
 
@@ -37,6 +39,6 @@ extern const struct table overlay_view_table;
 	FIELD_LIST(T, 0, peers, "Peers", FIELD_OMIT, overlay_node_view), \
 		FIELD_MAP(T, 0, services, "Services", FIELD_OMIT, overlay_service_view)
 
-/* Fills the zeroed `ret`; services only if `verbose`. */
+/* Fills the zeroed `ret`, with services only if `verbose` is set. Free it with table_done(). */
 void overlay_view_fill(struct engine *e, const char *network, bool verbose,
 		       struct overlay_view *ret);

@@ -1,7 +1,9 @@
 /*
- * POST /networks/prune: asks for the removal of each network that the filters let through, one
- * after the other. Engine and managers refuse those that are in use at that moment. Configuration
- * networks stay, as with docker: a network of the swarm may need them here at any time.
+ * POST /networks/prune.
+ *
+ * The handler tries to remove each network that matches the filters, one at a time. The engine and
+ * the managers refuse those that are in use. As in Docker, config-only networks are kept, because a
+ * swarm network may need them at any time.
  */
 #include <string.h>
 
@@ -13,13 +15,13 @@
 
 struct network_prune {
 	struct api_req *r;
-	struct strs ids, names; /* of those that are tried */
-	size_t n_local;         /* the first are the host's own */
+	struct strs ids, names; /* the candidates */
+	size_t n_local;         /* this many at the start are local networks */
 	size_t at;
-	bool waits;   /* for the answer about ids[at] */
-	bool in_loop; /* an answer may come from within the call */
+	bool waits;   /* the removal of ids[at] is pending */
+	bool in_loop; /* guards against recursion when a removal completes synchronously */
 	struct strs deleted;
-	struct err err; /* the failure that ended it */
+	struct err err; /* the error that stopped the prune */
 };
 static const struct field network_prune_fields[] = {
 	FIELD_STRS(struct network_prune, 0, deleted, "NetworksDeleted", FIELD_NULL),

@@ -1,6 +1,8 @@
 /*
- * POST /networks/trace. The engine traces; a manager adds what only the store knows: names, and why
- * tasks take no traffic.
+ * POST /networks/trace.
+ *
+ * The engine performs the trace. On a manager, this file adds what only the store knows: names, and
+ * why tasks get no traffic.
  */
 #include <string.h>
 
@@ -25,7 +27,7 @@ static char *trace_name_of(void *arg, const char *id)
 	return s ? task_container_name(s->spec.name, t) : NULL;
 }
 
-/* The id of the service with that name or virtual address, or NULL. */
+/* Returns the ID of the service with that name, ID or virtual IP, or NULL. */
 static const char *service_meant(const struct store *store, const struct trace_target *target)
 {
 	const struct object *named;
@@ -133,7 +135,7 @@ static void report_send(struct api_req *r, struct trace_report *report)
 	api_reply_table(r, 200, &trace_report_table, report);
 }
 
-/* When the daemon stops, the swarm is gone before the engine has ended its traces. */
+/* At shutdown, the swarm is freed before the engine ends its traces, so do not touch it. */
 static void network_traced(void *arg, struct trace_report *report)
 {
 	struct api_req *r = arg;

@@ -1,5 +1,5 @@
 /*
- * Networks as the Engine API shows them. See networks.h.
+ * Iteration over networks, and their JSON in the Engine API. See networks.h.
  */
 #include "api/host/networks.h"
 
@@ -40,13 +40,13 @@ void networks_walk(struct networks_walk *w, struct engine *e, const struct store
 		store_walk_kind(&w->walk, store, KIND_NETWORK);
 }
 
-/* The store's word on an overlay is newer than the engine's. */
+/* The store's copy of a swarm network is newer than the engine's, and takes precedence. */
 static bool in_store(const struct networks_walk *w, const char *id)
 {
 	return w->store && store_network(w->store, id);
 }
 
-/* Only the engine knows which subnets and options this node has given to such a network. */
+/* For a node-local swarm network, only the engine knows this node's subnets and options. */
 static void ref_as_made_here(const struct networks_walk *w, struct network_ref *ref)
 {
 	for (size_t i = 0; i < w->n; i++)
@@ -135,7 +135,7 @@ static const struct field ipam_view_fields[] = {
 #undef T
 static TABLE_DEFINE(ipam_view, ipam_view_fields);
 
-/* Lent, but for the containers and `overlay`. */
+/* All members but `containers` and `overlay` are borrowed. */
 struct network_view {
 	struct network_ref n;
 	struct network_spec spec;

@@ -1,5 +1,5 @@
 /*
- * /_ping: the first thing that every client asks, and what tells it which version to speak.
+ * The handler for /_ping, which clients use to negotiate the API version. See ping.h.
  */
 #include "api/host/ping.h"
 

@@ -1,5 +1,5 @@
 /*
- * GET /version, and the routes of the system as a whole. Called by the router.
+ * The system routes, and the handlers for GET /version and /plugins.
  */
 #include "api/host/system.h"
 
@@ -11,7 +11,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* Of the commit that this was built from; the build gives them where it knows. */
+/* The build defines these if it knows the Git commit. */
 #ifndef SHOAL_GIT_COMMIT
 #define SHOAL_GIT_COMMIT ""
 #endif
@@ -65,7 +65,7 @@ static const struct field version_view_fields[] = {
 #undef T
 static TABLE_DEFINE(version_view, version_view_fields);
 
-/* As the API names machines, not as the kernel does. */
+/* Converts uname's machine name to the API's architecture name. */
 static const char *system_arch_name(const char *machine)
 {
 	static const struct {
@@ -120,8 +120,8 @@ static void version_handler(struct api_req *r)
 }
 
 /*
- * There are none. `docker inspect NAME` asks for plugins before secrets, and goes on only where it
- * hears that there is no such thing.
+ * Shoal has no plugins. `docker inspect NAME` tries plugins before secrets, and continues only
+ * after a 404.
  */
 static void plugin_inspect(struct api_req *r)
 {

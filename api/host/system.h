@@ -1,5 +1,5 @@
 /*
- * What the files of the system's handlers share. Included by api/host/system*.c alone.
+ * The handlers for GET /info and GET /system/df, which system.c registers.
  */
 #pragma once
 

@@ -1,6 +1,8 @@
 /*
- * GET /system/df: what images, containers and volumes take of the disk. One is asked after the
- * other, then all is written piece by piece; a container that is gone by then is left out.
+ * GET /system/df.
+ *
+ * The handler measures the disk usage of images, containers and volumes in turn, and then renders
+ * the response incrementally. A container that is removed in between is left out.
  */
 #include <string.h>
 
@@ -11,7 +13,7 @@
 #include "api/host/system.h"
 #include "base/mem.h"
 
-#define DF_PIECE (32u << 10) /* bytes rendered before the loop goes on */
+#define DF_PIECE (32u << 10) /* bytes rendered in one event-loop iteration */
 
 enum df_part { DF_IMAGES, DF_CONTAINERS, DF_VOLUMES, DF_CACHE, DF_PARTS };
 static const char *const df_types[DF_PARTS] = {"image", "container", "volume", "build-cache"};
@@ -23,7 +25,7 @@ struct df {
 	bool wanted[DF_PARTS];
 	struct image_usage usage;
 	struct image_list images;
-	struct strmap names; /* of the containers' images, and what they mean now */
+	struct strmap names; /* maps the containers' image names to the current image IDs */
 	struct container_sizes sizes;
 	struct volumes volumes;
 	int part;
@@ -44,7 +46,7 @@ static void df_free(void *state)
 	free(d);
 }
 
-/* Adds the next one of a part; false when there is none any more. */
+/* Appends the next item of the current part. Returns false if there is none. */
 static bool df_item(struct df *d, struct buf *out)
 {
 	struct container *c;
@@ -105,7 +107,7 @@ static int df_begin(void *data, struct buf *out)
 
 static void df_done(void *data)
 {
-	/* The state is the request's. */
+	/* The request owns the state. */
 }
 
 static void df_reply(struct df *d)
@@ -205,7 +207,7 @@ static void images_listed(void *arg, int status, const struct image_list *list, 
 	engine_image_usage(d->engine, layers_used, d);
 }
 
-/* Clients before 1.42 cannot choose. */
+/* Parses ?type=, which exists from API 1.42 on. The default is all types. */
 static int types_read(struct api_req *r, struct df *d, struct err *e)
 {
 	bool any = false;

@@ -1,5 +1,5 @@
 /*
- * GET /info: the host, the engine and how it stands to its swarm, in the shape of API 1.51.
+ * GET /info, which describes the host, the engine and the swarm in the format of API 1.51.
  */
 #include <stdio.h>
 #include <string.h>
@@ -30,7 +30,7 @@ TABLE_DEFINE(swarm_peer, swarm_peer_fields);
 /* Swarm */
 
 struct info_cluster {
-	struct cluster c; /* lent, as are its pools */
+	struct cluster c; /* borrowed, as is `pools` */
 	struct cluster_spec spec;
 	struct tls_info tls;
 	struct strs pools;
@@ -80,7 +80,7 @@ static const struct field info_swarm_fields[] = {
 #undef T
 static TABLE_DEFINE(info_swarm, info_swarm_fields);
 
-/* What a manager knows beyond its own node. */
+/* Fills in what only a manager knows. `room` provides the storage for ret->cluster. */
 static void cluster_fill(struct manager *m, struct info_swarm *ret, struct info_cluster *room)
 {
 	const struct store *store = manager_store(m);
@@ -124,7 +124,7 @@ static void swarm_fill(struct api_swarm *swarm, struct info_swarm *ret, struct i
 		ret->error = e->msg;
 }
 
-/* The whole */
+/* The response */
 
 struct info_plugins {
 	struct strs volume, network, authorization, log;
@@ -218,7 +218,7 @@ static const struct field info_view_fields[] = {
 #undef T
 static TABLE_DEFINE(info_view, info_view_fields);
 
-/* A value of /etc/os-release without its quotes; NULL when it has none. */
+/* Returns a value from os-release without its quotes, or NULL. The caller frees it. */
 static char *os_release(const char *key)
 {
 	auto_buf text = BUF_INIT(LIMIT_FILE_SMALL);

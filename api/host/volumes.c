@@ -1,6 +1,7 @@
 /*
- * /volumes: list, create, inspect, remove and prune. Called by the router; asks the engine, which
- * works on the pool. The only driver is local.
+ * Handlers for /volumes: list, create, inspect, remove and prune.
+ *
+ * The engine does the work on the thread pool. The only driver is "local".
  */
 #include <string.h>
 
@@ -13,7 +14,7 @@
 
 struct volumes_state {
 	struct filters filters;
-	bool all; /* prune: those with names as well */
+	bool all; /* prune named volumes too */
 	char *name;
 };
 
@@ -211,7 +212,7 @@ static void volumes_pruned(void *arg, int status, const struct volumes_removed *
 		return;
 	}
 	prune_announce(r->ctx, "volume", what->bytes);
-	view.names = what->names; /* lent */
+	view.names = what->names; /* borrowed */
 	view.bytes = what->bytes;
 	api_reply_table(r, 200, &pruned_table, &view);
 }
@@ -227,7 +228,7 @@ static void found_to_prune(void *arg, int status, const struct volumes *found, c
 		return;
 	}
 	LIST_EACH (v, found) {
-		/* Before 1.42 all were meant. */
+		/* Before API 1.42, a prune included named volumes. */
 		bool meant = s->all || r->minor < 42 || v->anonymous;
 
 		if (meant && prune_labels_allow(&s->filters, &v->labels))
