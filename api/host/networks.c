@@ -330,7 +330,7 @@ static void network_change(struct api_req *r, bool connects)
 	if (rc == 0 || (rc == -ENOENT && !(connects && networks_store(swarm))))
 		rc = api_req_read(r, &network_connect_table, &body, &r->err);
 	if (rc == 0 && !str_is_set(body.container))
-		rc = err_set(&r->err, -EINVAL, "the request names no Container");
+		rc = err_set(&r->err, -EINVAL, "the field Container is missing");
 	if (rc == 0)
 		rc = engine_container_find(swarm->engine, body.container, &c, &r->err);
 	if (rc < 0)

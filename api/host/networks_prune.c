@@ -114,7 +114,7 @@ static void prune_abandon(struct api_req *r)
 {
 	struct network_prune *p = api_req_state(r);
 
-	(void)err_set(&p->err, -ECANCELED, "the client has left");
+	(void)err_set(&p->err, -ECANCELED, "the client disconnected");
 }
 
 static void prune_free(void *state)

@@ -56,7 +56,7 @@ static void idle_task_say(struct trace_way *way, const struct service *s, const 
 
 	if (!why)
 		why = str_is_set(t->status.err) ? t->status.err : task_state_name(t->status.state);
-	trace_finding_add(way, "tasks", TRACE_NOTE, "%s takes no traffic: %s", name, why);
+	trace_finding_add(way, "tasks", TRACE_NOTE, "%s receives no traffic: %s", name, why);
 }
 
 static void service_way_add(struct trace_report *report, const struct store *store,
@@ -82,14 +82,14 @@ static void service_way_add(struct trace_report *report, const struct store *sto
 			idle_task_say(way, s, t, n);
 		}
 	}
-	trace_finding_add(way, "tasks", good ? TRACE_OK : TRACE_FAILED, "%zu of %zu take traffic",
-			  good, all);
+	trace_finding_add(way, "tasks", good ? TRACE_OK : TRACE_FAILED,
+			  "%zu of %zu receive traffic", good, all);
 	if (!serving) {
 		trace_advise(way, "see `shoal service ps %s`", s->spec.name);
 	} else if (report->ways.n == 1) {
-		trace_finding_add(
-			way, "probe", TRACE_NOTE,
-			"this node has no container in its networks, and no such port of it");
+		trace_finding_add(way, "probe", TRACE_NOTE,
+				  "this node has no container in the service's networks, and no "
+				  "matching published port");
 		trace_advise(way, "trace on the client's node, or on %s, which has a task",
 			     str_or_empty(serving->description.hostname));
 	}
@@ -124,9 +124,9 @@ static void report_send(struct api_req *r, struct trace_report *report)
 		service_way_add(report, store, s);
 	if (!report->ways.n) {
 		api_reply_fail(r, -ENOENT,
-			       "%s is no service, container address or published port that this "
-			       "node knows; it knows a network only while it has a container in "
-			       "it, so trace on the client's node",
+			       "this node knows no service, container address or published port "
+			       "%s; a node knows a network only while it has a container in it, so "
+			       "run the trace on the client's node",
 			       target_text(r));
 		return;
 	}

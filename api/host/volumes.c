@@ -132,8 +132,10 @@ static void volume_create(struct api_req *r)
 	if (r->body->len && api_req_read(r, &volume_request_table, &q, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else if (q.driver && *q.driver && strcmp(q.driver, "local") != 0)
-		api_reply_fail(r, -ENOSYS, "volume driver \"%.64s\" is not implemented: only local",
-			       q.driver);
+		api_reply_fail(
+			r, -ENOSYS,
+			"volume driver \"%.64s\" is not implemented: only local is supported",
+			q.driver);
 	else
 		engine_volume_create(
 			r->ctx,
