@@ -1,5 +1,5 @@
 /*
- * See archive_out.h.
+ * Streaming of archive responses. See archive_out.h.
  */
 #include "api/archive_out.h"
 
@@ -10,8 +10,8 @@
 
 struct giving {
 	struct engine_archive *archive;
-	struct http_stream *stream; /* NULL once it was ended */
-	struct buf waiting;         /* a piece that had no room yet */
+	struct http_stream *stream; /* NULL once it has ended */
+	struct buf waiting;         /* a chunk that did not fit into the client's queue */
 };
 
 static void giving_free(void *state)

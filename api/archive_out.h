@@ -1,13 +1,15 @@
 /*
- * Answers that are an archive of the engine's (struct engine_archive): as fast as the client takes
- * them, and no faster. Included by the handlers that save images and export containers.
+ * Streams a tar archive from the engine to a client, with backpressure.
+ *
+ * Image save and container export use it.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
 
 /*
- * An engine_archive_opened: answers the request (`arg`) with the archive, or with the reason. What
- * fails after the first byte cuts the connection, as the length of a tar is in it.
+ * An engine_archive_opened callback that responds to the request `arg` with the archive or the
+ * error. It takes ownership of `a`. A later failure aborts the connection, so that the client does
+ * not mistake a partial archive for a complete one.
  */
 void api_reply_archive(void *arg, int status, struct engine_archive *a, const struct err *e);

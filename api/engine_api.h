@@ -1,7 +1,8 @@
 /*
- * The host's part of the Engine API: containers, images, networks, events, the system itself. Thin:
- * a handler reads the request, asks the engine, and writes JSON by the tables. Called by main,
- * which gives the engine and, where the swarm has a word in it, how this node stands to its swarm.
+ * The host's part of the Engine API: containers, images, networks, volumes, events and the system.
+ *
+ * A handler parses the request, calls the engine and writes JSON. The daemon registers the routes
+ * at startup. Families that also depend on the swarm take a struct api_swarm.
  */
 #pragma once
 
@@ -10,7 +11,7 @@
 
 struct api_swarm; /* api/cluster/swarm.h */
 
-/* Each adds its family's routes; `engine` and `swarm` must outlive the router. */
+/* Each of these registers a family of routes. `engine` and `swarm` must outlive the router. */
 void api_containers_add(struct api_router *r, struct engine *engine);
 void api_exec_add(struct api_router *r, struct engine *engine, struct api_swarm *swarm);
 void api_images_add(struct api_router *r, struct engine *engine);

@@ -1,6 +1,5 @@
 /*
- * How failures and plain results leave the Engine API: the one table from errno to HTTP status,
- * and the JSON around them. It knows no object.
+ * The mapping from errno to HTTP status, and the response helpers. See error.h.
  */
 #include "api/error.h"
 
@@ -22,19 +21,19 @@ static const struct {
 	{E2BIG, 400},
 	{ENAMETOOLONG, 400},
 	{EBADMSG, 400},
-	{ECONNRESET, 400}, /* the client's own upload broke off: nobody reads this */
+	{ECONNRESET, 400}, /* the client's upload was interrupted, so nobody reads the status */
 	{ECANCELED, 400},
 	{EPERM, 403},
 	{EACCES, 403},
 	{ENOENT, 404},
 	{EEXIST, 409},
 	{EBUSY, 409},
-	{ESRCH, 409}, /* what is not running */
+	{ESRCH, 409}, /* not running */
 	{ENOEXEC, 400},
-	/* "update out of sequence". Clients look at the sentence, none at the status. */
+	/* "update out of sequence". Clients match the message, not the status. */
 	{ESTALE, 409},
 	{ENOTEMPTY, 409},
-	{EOVERFLOW, 410}, /* what is not remembered any more */
+	{EOVERFLOW, 410}, /* no longer in the history */
 	{EMSGSIZE, 413},
 	{ENOSYS, 501},
 	{EOPNOTSUPP, 501},
@@ -45,7 +44,7 @@ static const struct {
 	{ETIMEDOUT, 503},
 	{ECONNREFUSED, 503},
 	{ENOSPC, 503},
-	{EINPROGRESS, 503}, /* the outcome is unknown: the sentence says to look first */
+	{EINPROGRESS, 503}, /* the outcome is unknown; the message says to check before retrying */
 };
 
 int api_error_status(int code)
@@ -58,7 +57,7 @@ int api_error_status(int code)
 
 void http_reply_error(struct http_req *req, int status, const char *message)
 {
-	/* A byte of the sentence is at most six in JSON. */
+	/* JSON escaping expands a byte to at most six. */
 	struct buf b = BUF_INIT(strlen(message) * 6 + 64);
 
 	buf_adds(&b, "{\"message\":");

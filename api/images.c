@@ -1,6 +1,7 @@
 /*
- * /images: list, inspect, tag and remove. Loading has a file of its own. Called by the router; asks
- * the engine, which works on the pool.
+ * The image routes, and the handlers that list, inspect, tag and remove images.
+ *
+ * The other handlers are in the images_*.c files. The engine does the work on the thread pool.
  */
 #include <string.h>
 
@@ -87,7 +88,7 @@ static void image_list_handler(struct api_req *r)
 	filters_done(&f);
 }
 
-/* GET /images/{name}/json; lent. */
+/* The response of GET /images/{name}/json. All members are borrowed. */
 struct image_rootfs_view {
 	char *type;
 	struct strs layers;
@@ -249,7 +250,7 @@ static void image_search(struct api_req *r)
 		       "page, as https://hub.docker.com for Docker Hub, or 'podman search TERM'");
 }
 
-/* Nothing is built here, so the cache is empty. `docker system prune` asks this last. */
+/* Shoal does not build images, so the cache is empty. `docker system prune` calls this last. */
 static void build_prune(struct api_req *r)
 {
 	auto_buf json = BUF_INIT(64);

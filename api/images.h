@@ -1,5 +1,5 @@
 /*
- * What the files of the images' handlers share. Included by api/images*.c alone.
+ * Declarations shared by the image handlers.
  */
 #pragma once
 
@@ -7,18 +7,20 @@
 #include "api/router.h"
 
 /*
- * The query value "platform" as "os/arch[/variant]", in new memory; NULL where there is none, or
- * the client is older than it. 0 or -EINVAL with the reason.
+ * Parses ?platform= into "os/arch[/variant]", which the caller frees. Leaves `*ret` unchanged if it
+ * is absent or the client's API is older than 1.48. Returns 0 or -EINVAL.
  */
 int images_platform(struct api_req *r, char **ret, struct err *e);
-/* Goes on with `then`, at once without that value; refuses if the image `ref` is of another. */
+/*
+ * Calls `then` if the image `ref` matches ?platform=, and otherwise responds with an error. Without
+ * that parameter, the call is immediate.
+ */
 void images_if_platform(struct api_req *r, const char *ref, void (*then)(struct api_req *r));
 
-/* Adds an image as it is listed, with what it shares and its manifests where these are asked for.
- */
+/* Appends an image's JSON for a list, optionally with its shared size and manifests. */
 void images_list_item(const struct image *image, bool shared, bool manifests, struct buf *ret);
 
-/* The name that "repo" and "tag" give, in new memory; NULL when they give none. */
+/* Returns the name from ?repo= and ?tag=, or NULL if there is no repo. The caller frees it. */
 char *images_name_arg(const struct api_req *r);
 
 void image_create_handler(struct api_req *r);
@@ -29,8 +31,9 @@ void image_load_handler(struct api_req *r);
 void image_pull_handler(struct api_req *r);
 /* POST /images/{name}/push */
 void image_push_handler(struct api_req *r);
-/* api/registries.c */
+/* POST /auth and GET /distribution/{name}/json, in registries.c. */
 void registry_auth_handler(struct api_req *r);
 void registry_inspect_handler(struct api_req *r);
+/* GET /images/{name}/get and GET /images/get. */
 void image_save_handler(struct api_req *r);
 void images_save_handler(struct api_req *r);

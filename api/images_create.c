@@ -1,5 +1,7 @@
 /*
- * POST /images/create: an image out of a tar (fromSrc); from a registry (fromImage): images_pull.c.
+ * POST /images/create.
+ *
+ * This file imports an image from a tar archive (?fromSrc=). images_pull.c handles ?fromImage=.
  */
 #include <string.h>
 
@@ -14,7 +16,7 @@ static void making_free(void *data)
 	table_free(&engine_making_table, data);
 }
 
-/* The answer is a stream of JSON objects, as for all that takes long. */
+/* Clients expect a stream of JSON objects, as for other long operations. */
 static void imported(void *arg, int status, const char *id, const struct err *e)
 {
 	struct api_req *r = arg;

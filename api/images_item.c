@@ -1,11 +1,11 @@
 /*
- * One image as GET /images/json and GET /system/df list it.
+ * One image in the responses of GET /images/json and GET /system/df.
  */
 #include "api/images.h"
 #include "base/clock.h"
 #include "base/mem.h"
 
-/* Of the only manifest that an image has here; lent. */
+/* Views of an image's only local manifest. All members are borrowed. */
 struct manifest_platform {
 	char *architecture, *os, *variant;
 };
@@ -119,7 +119,7 @@ static const struct field image_item_fields[] = {
 #undef T
 static TABLE_DEFINE(image_item, image_item_fields);
 
-/* An image that came without a manifest has none to tell of. */
+/* Requires an image that has a manifest. Others are listed with none. */
 static void manifest_fill(const struct image *image, struct manifest_view *ret)
 {
 	*ret = (struct manifest_view){
@@ -140,7 +140,7 @@ void images_list_item(const struct image *image, bool shared, bool manifests, st
 {
 	struct manifest_view manifest = {0};
 	struct manifests_view all = {{&manifest, image->manifest_digest ? 1 : 0}};
-	/* -1: not counted, as docker has it where nobody asked. */
+	/* As in Docker, SharedSize is -1 unless it was requested. */
 	struct image_item item = {.image = *image,
 				  .created = image->created_ns / NS_PER_SEC,
 				  .shared_size = shared ? image->shared_size : -1,

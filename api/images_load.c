@@ -1,5 +1,5 @@
 /*
- * POST /images/load: images out of an archive, which is read once it is whole.
+ * POST /images/load, which loads images from an archive once it is completely uploaded.
  */
 #include <string.h>
 
@@ -9,7 +9,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* What was loaded is told as a stream of JSON objects. */
+/* The response is a stream of JSON objects. */
 
 static void line_add(struct buf *b, const char *text)
 {
@@ -23,8 +23,7 @@ static void loaded(void *arg, int status, const struct image_loaded *what, const
 	struct api_req *r = arg;
 	struct buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
 
-	if (status <
-	    0) { /* as docker has it: what goes wrong with an archive is told in the stream */
+	if (status < 0) { /* Docker reports this in the stream */
 		(void)buf_adds(&b, "{\"errorDetail\":{\"message\":");
 		(void)json_quote(&b, err_text(e), strlen(err_text(e)));
 		(void)buf_adds(&b, "},\"error\":");

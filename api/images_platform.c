@@ -1,5 +1,5 @@
 /*
- * The query value "platform" of the images' routes.
+ * The query parameter "platform" of the image routes. See images.h.
  */
 #include <string.h>
 
@@ -67,6 +67,6 @@ void images_if_platform(struct api_req *r, const char *ref, void (*then)(struct 
 	}
 	c = xmalloc(sizeof *c);
 	*c = (struct checking){r, then};
-	/* The history is given only of an image that serves the platform. */
+	/* Fetching the history serves as the check: it fails unless the image fits the platform. */
 	engine_image_steps(r->ctx, ref, platform, checked, c);
 }

@@ -1,5 +1,5 @@
 /*
- * GET /images/{name}/history and POST /images/prune.
+ * Handlers for GET /images/{name}/history and POST /images/prune.
  */
 #include <string.h>
 
@@ -28,7 +28,7 @@ void image_history_handler(struct api_req *r)
 		engine_image_steps(r->ctx, r->vars[0], platform, stepped, r);
 }
 
-/* One of "Untagged" and "Deleted". */
+/* Exactly one member is set. */
 struct pruned_item {
 	char *untagged, *deleted;
 };
@@ -69,7 +69,7 @@ static void pruned(void *arg, int status, const struct image_pruned *what, const
 			LIST_ADD(&view.images)->deleted = id;
 	}
 	api_reply_table(r, 200, &pruned_view_table, &view);
-	free(view.images.v); /* the rest is lent */
+	free(view.images.v); /* the strings are borrowed */
 }
 
 static int prune_parse(const struct filters *f, struct image_prune_options *ret, struct err *e)

@@ -1,7 +1,8 @@
 /*
- * POST /images/create?fromImage=: pulling an image, told as it goes in the words that docker's
- * client draws. Each change of a layer is one line. What goes wrong before the first line is an
- * answer of its own, after it a line as well.
+ * POST /images/create?fromImage=, which pulls an image.
+ *
+ * Progress is streamed in Docker's words, with one line for each change of a layer. An error before
+ * the first line becomes an HTTP error response, and a later one becomes a line.
  */
 #include <stdio.h>
 #include <string.h>
@@ -16,14 +17,14 @@
 struct pulling {
 	struct progress out;
 	struct engine_pull *pull;
-	unsigned image;            /* the one that `layers` are of */
-	struct pull_layer *layers; /* as they were told last */
+	unsigned image;            /* the image that `layers` belong to */
+	struct pull_layer *layers; /* as last reported */
 	size_t n;
 };
 
-/* ---- Lines ---- */
+/* ---- Progress ---- */
 
-/* From what was told last to what is now; docker's clients count on some words in between. */
+/* Reports a layer's change. Docker's clients expect some intermediate statuses too. */
 static void layer_follow(struct pulling *p, const struct pull_layer *was,
 			 const struct pull_layer *now)
 {
@@ -89,7 +90,7 @@ static void pull_looked(void *arg, const struct pull_view *v)
 	}
 }
 
-/* ---- The end ---- */
+/* ---- Completion ---- */
 
 static void result_tell(struct pulling *p, const struct pull_result *r)
 {
@@ -120,7 +121,7 @@ static void pull_ended(void *arg, int status, const struct pull_result *results,
 		progress_end(&p->out);
 		return;
 	}
-	if (status == -EACCES) /* as docker answers it */
+	if (status == -EACCES) /* Docker responds with 404 */
 		why.code = -ENOENT;
 	progress_fail(&p->out, &why);
 }
@@ -142,7 +143,7 @@ static void pull_free_state(void *state)
 	free(p);
 }
 
-/* fromImage and tag, as docker puts them together: a tag may be a digest. */
+/* Joins ?fromImage= and ?tag= as Docker does. The tag may be a digest. */
 static char *reference_of(const struct api_req *r)
 {
 	const char *image = http_req_arg(r->http, "fromImage");
@@ -173,10 +174,10 @@ void image_pull_handler(struct api_req *r)
 	p = xcalloc(1, sizeof *p);
 	p->out.r = r;
 	api_req_own(r, p, pull_gone, pull_free_state);
-	/* What cannot be read counts as none, as docker has it. */
+	/* As in Docker, malformed credentials are ignored. */
 	if (registry_login_read(auth, &login, NULL) == 0 && auth)
 		options.login = &login;
-	/* Clients that mean one tag say it: `docker pull -a` leaves it out. */
+	/* No tag means all tags, as in `docker pull -a`. Otherwise clients always send one. */
 	options.all_tags = !str_is_set(tag) && !strchr(image, '@') &&
 			   !strchr(strrchr(image, '/') ? strrchr(image, '/') : image, ':');
 	rc = engine_image_pull(r->ctx, ref, &options, &ops, p, &p->pull, &r->err);

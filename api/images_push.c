@@ -1,5 +1,5 @@
 /*
- * POST /images/{name}/push: told as it goes, as pulling is.
+ * POST /images/{name}/push, which streams its progress as a pull does.
  */
 #include <string.h>
 
@@ -13,8 +13,8 @@
 struct pushing {
 	struct progress out;
 	struct engine_push *push;
-	unsigned image;            /* the one that `layers` are of */
-	struct push_layer *layers; /* as they were told last */
+	unsigned image;            /* the image that `layers` belong to */
+	struct push_layer *layers; /* as last reported */
 	size_t n;
 };
 
@@ -65,7 +65,7 @@ static void push_looked(void *arg, const struct push_view *v)
 	}
 }
 
-/* For people, and once more for programs. */
+/* Reports the result twice: as a status line for users, and as "aux" for programs. */
 static void push_result_tell(struct pushing *p, const struct push_result *r)
 {
 	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);

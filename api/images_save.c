@@ -1,5 +1,5 @@
 /*
- * GET /images/get and /images/{name}/get: images as an archive.
+ * GET /images/get and GET /images/{name}/get, which return images as a tar archive.
  */
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /*
- * See progress.h.
+ * Rendering of progress lines. See progress.h.
  */
 #include "api/progress.h"
 
@@ -11,8 +11,8 @@
 #include "base/mem.h"
 #include "base/table/table.h"
 
-#define BAR 50                /* characters of the bar in "progress" */
-#define ROOM_KEPT (64u << 10) /* bytes of the client's queue that are for what must be heard */
+#define BAR 50                /* the width of the progress bar */
+#define ROOM_KEPT (64u << 10) /* bytes of the client's queue reserved for essential lines */
 
 static void progress_begin(struct progress *p)
 {
@@ -55,7 +55,7 @@ static void size_text(uint64_t bytes, char *ret, size_t max)
 	(void)snprintf(ret, max, "%.4g%s", v, units[unit]);
 }
 
-/* The bar that older clients and scripts print as it comes. */
+/* Adds the preformatted bar, which older clients and scripts print verbatim. */
 static void bar_add(struct buf *b, uint64_t done, uint64_t total)
 {
 	int filled = total ? (int)(done * BAR / total) : 0;
@@ -88,7 +88,7 @@ void progress_count(struct progress *p, const char *id, const char *status, uint
 {
 	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
 
-	/* For a client that reads slowly the next line will tell as much. */
+	/* Skip this line for a slow client. The next one supersedes it. */
 	if (p->stream && http_stream_room(p->stream) < ROOM_KEPT)
 		return;
 	(void)buf_addc(&b, '{');

@@ -1,6 +1,7 @@
 /*
- * What is told of work that goes on, in the words and the form that docker's clients draw: a JSON
- * object a line. The first line begins the answer.
+ * Progress streams in Docker's format: one JSON object per line.
+ *
+ * The first line begins the response.
  */
 #pragma once
 
@@ -9,19 +10,23 @@
 
 struct progress {
 	struct api_req *r;
-	struct http_stream *stream; /* from the first line on */
+	struct http_stream *stream; /* NULL before the first line */
 };
 
-/* `id` may be NULL. */
+/* Sends a status line. `id` may be NULL. */
 void progress_status(struct progress *p, const char *id, const char *status);
-/* Of a layer. */
+/* Sends the status of a layer. */
 void progress_layer(struct progress *p, const char *id, const char *status);
+/* Sends a layer's status with a progress bar. The line is skipped for a slow client. */
 void progress_count(struct progress *p, const char *id, const char *status, uint64_t done,
 		    uint64_t total);
-/* A line of one's own, whole. */
+/* Sends a complete, preformatted line. */
 void progress_line(struct progress *p, const struct buf *line);
-/* An answer of its own while nothing was told, else a line. Ends the answer. */
+/* Ends the response with an error: an HTTP error before the first line, and a line after it. */
 void progress_fail(struct progress *p, const struct err *e);
 void progress_end(struct progress *p);
-/* For who has gone. The client may be there still while the server stops: it sees a fault. */
+/*
+ * Aborts the response when the request is gone. During shutdown the client may still be connected,
+ * and must see a failure.
+ */
 void progress_cut(struct progress *p);

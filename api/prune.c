@@ -1,5 +1,5 @@
 /*
- * See prune.h.
+ * Label filters and the final event of a prune. See prune.h.
  */
 #include "api/prune.h"
 

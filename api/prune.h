@@ -1,12 +1,12 @@
 /*
- * What pruning containers, networks and volumes has in common.
+ * Helpers for pruning containers, networks and volumes.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
 #include "api/query.h"
 
-/* Whether the filters "label" and "label!" let an object with these labels be removed. */
+/* Returns whether the filters "label" and "label!" allow removing an object with these labels. */
 bool prune_labels_allow(const struct filters *f, const struct strmap *labels);
-/* The event at its end. */
+/* Emits the "prune" event, with the number of bytes reclaimed. */
 void prune_announce(struct engine *e, const char *type, int64_t reclaimed);

@@ -1,6 +1,7 @@
 /*
- * Query values as the Engine API reads them. Pure text, all of it hostile; filters that are
- * regular expressions are held to what cannot run away.
+ * Parsing of query parameters and matching of filters. See query.h.
+ *
+ * Regular expressions come from clients, so pattern_fits() limits their time and memory.
  */
 #include "api/query.h"
 
@@ -91,7 +92,7 @@ static bool key_allowed(const char *const *allowed, const char *key)
 	return false;
 }
 
-/* {"value":true}: what is false was not asked for. */
+/* Reads {"value":true}, ignoring values that are false. */
 static int read_set(struct filters *f, const char *key, json_t *set, struct err *e)
 {
 	const char *value;

@@ -1,6 +1,7 @@
 /*
- * Query values as the Engine API reads them: booleans, numbers, times, filters. Pure text, all of
- * it hostile. Called by the handlers.
+ * Parsing of the Engine API's query parameters: booleans, numbers, times and filters.
+ *
+ * All input is untrusted.
  */
 #pragma once
 
@@ -11,14 +12,17 @@
 #include "base/http/http_url.h"
 #include "base/table/table.h"
 
-/* "", 0, no, false, none (any case) are false, anything else is true; missing is `missing`. */
+/*
+ * Returns false for "", 0, no, false and none in any case, and true for any other value. Returns
+ * `missing` if the parameter is absent.
+ */
 bool query_bool(const struct http_query *q, const char *name, bool missing);
-/* A decimal number in [min, max]; missing or "" gives `missing`. 0 or -EINVAL with the reason. */
+/* Parses a decimal number in [min, max]. Absent or "" gives `missing`. Returns 0 or -EINVAL. */
 int query_int(const struct http_query *q, const char *name, int64_t missing, int64_t min,
 	      int64_t max, int64_t *ret, struct err *e);
 /*
- * since/until: unix[.nano], RFC 3339, or a duration before `now_ns`. Missing, "" or "0" leave
- * `*ret` as it was. 0 or -EINVAL with the reason.
+ * Parses a time: Unix seconds[.nanoseconds], RFC 3339, or a duration before `now_ns`. Absent, ""
+ * and "0" leave `*ret_ns` unchanged. Returns 0 or -EINVAL.
  */
 int query_time(const struct http_query *q, const char *name, int64_t now_ns, int64_t *ret_ns,
 	       struct err *e);
@@ -27,33 +31,36 @@ struct filter_value {
 	char *key;
 	char *value;
 };
-/* All key/value pairs; an object passes when it passes each key, and a key when any value fits. */
+/* A list of key/value pairs. An object must match every key, and any one value of each key. */
 struct filters {
 	struct filter_value *v;
 	size_t count;
 };
 
 /*
- * Reads {"key":{"value":true}} or the older {"key":["value"]}; NULL or "" is no filter. A key that
- * `allowed` (NULL-terminated) does not name is -EINVAL: "invalid filter 'key'".
+ * Parses {"key":{"value":true}} or the older {"key":["value"]}. NULL and "" mean no filters.
+ * Returns -EINVAL for a key that is not in the NULL-terminated `allowed`.
  */
 int filters_parse(const char *text, const char *const *allowed, struct filters *ret, struct err *e);
-/* The same from the query value "filters". */
+/* Like filters_parse(), for the query parameter "filters". */
 int filters_read(const struct http_query *q, const char *const *allowed, struct filters *ret,
 		 struct err *e);
 void filters_done(struct filters *f);
 
 bool filters_has(const struct filters *f, const char *key);
-/* The `i`-th value of a key, NULL past the last: to look each up by hand. */
+/* Returns the `i`-th value of a key, or NULL after the last. */
 const char *filters_value(const struct filters *f, const char *key, size_t i);
-/* Each is true when the key is not in the filters at all. */
-bool filters_match(const struct filters *f, const char *key, const char *value);        /* equal */
-bool filters_match_prefix(const struct filters *f, const char *key, const char *value); /* "abc*" */
-/* Equal, or as an (unanchored, POSIX extended) regular expression; names and ids. */
+/*
+ * These return whether a filter value equals `value`, or is a prefix of it. All filters_match
+ * functions return true if the key is not in the filters.
+ */
+bool filters_match(const struct filters *f, const char *key, const char *value);
+bool filters_match_prefix(const struct filters *f, const char *key, const char *value);
+/* Matches by equality or as an unanchored regular expression. */
 bool filters_match_name(const struct filters *f, const char *key, const char *value);
-/* All of the key's values "k" or "k=v" must fit the labels. */
+/* Requires every value of the key, "k" or "k=v", to match the labels. */
 bool filters_match_labels(const struct filters *f, const char *key, const struct strmap *labels);
-/* A boolean filter (dangling, _up-to-date): its value. 0 or -EINVAL with the reason. */
+/* Parses a boolean filter, such as "dangling". Returns 0 or -EINVAL. */
 int filters_bool(const struct filters *f, const char *key, bool missing, bool *ret, struct err *e);
-/* The time of the filter "until"; `ret_ns` stays as it is without one. 0 or -EINVAL. */
+/* Parses the filter "until". Leaves `*ret_ns` unchanged if it is absent. Returns 0 or -EINVAL. */
 int filters_until(const struct filters *f, int64_t *ret_ns, struct err *e);

@@ -1,5 +1,5 @@
 /*
- * Registries: POST /auth, GET /distribution/{name}/json, and what GET /info says of them.
+ * POST /auth, GET /distribution/{name}/json, and the registry settings for GET /info.
  */
 #include "api/registries.h"
 
@@ -22,7 +22,7 @@ static const struct field login_view_fields[] = {
 };
 static TABLE_DEFINE(login_view, login_view_fields);
 
-/* 401 tells clients to ask for another password; elsewhere 403 stands for what is forbidden. */
+/* Responds to rejected credentials with 401, not the usual 403, so that clients prompt again. */
 static void refusal_reply(struct api_req *r, const struct err *e)
 {
 	if (e->code == -EACCES)
@@ -55,7 +55,7 @@ void registry_auth_handler(struct api_req *r)
 	registry_login_done(&login);
 }
 
-/* ---- What is there ---- */
+/* ---- Inspecting a remote image ---- */
 
 static void inspected(void *arg, int status, const struct registry_image *image,
 		      const struct err *e)
@@ -72,7 +72,7 @@ void registry_inspect_handler(struct api_req *r)
 {
 	struct registry_login login;
 
-	/* What cannot be read counts as none, as docker has it. */
+	/* As in Docker, malformed credentials are ignored. */
 	(void)registry_login_read(http_req_header(r->http, "X-Registry-Auth"), &login, NULL);
 	engine_registry_inspect(r->ctx, r->vars[0], &login, false, inspected, r);
 	registry_login_done(&login);
@@ -120,7 +120,7 @@ static void insecure_take(struct registry_config *c, const char *text)
 		index_put(c, host, false, false);
 }
 
-/* As docker shows them: with a slash at the end. */
+/* Docker shows mirrors with a trailing slash. */
 static void mirror_take(struct registry_config *c, const char *url)
 {
 	size_t n = strlen(url);
@@ -130,7 +130,7 @@ static void mirror_take(struct registry_config *c, const char *url)
 	strs_add(&MAP_PUT(&c->indexes, "docker.io")->mirrors, whole);
 }
 
-/* A proxy's address, which is shown to all who may ask, without its login. */
+/* Returns a proxy's URL with its credentials masked, because every API client can see it. */
 static char *proxy_shown(const char *url)
 {
 	const char *host = strstr(str_or_empty(url), "://"), *at;
@@ -149,7 +149,7 @@ void registry_config_get(struct engine *e, struct registry_config *ret)
 	*ret = (struct registry_config){.proxies = {.http = proxy_shown(s.proxies.http),
 						    .https = proxy_shown(s.proxies.https),
 						    .none = xstrdup(s.proxies.none)}};
-	/* This machine's own, always. */
+	/* Loopback registries are always allowed to be insecure. */
 	strs_add(&ret->cidrs, "::1/128");
 	strs_add(&ret->cidrs, "127.0.0.0/8");
 	index_put(ret, "docker.io", true, true);

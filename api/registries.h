@@ -1,5 +1,5 @@
 /*
- * How GET /info shows the settings of registries. Included by api/system_info.c and its maker.
+ * The registry settings in the response of GET /info (api/host/system_info.c).
  */
 #pragma once
 
@@ -12,13 +12,13 @@ struct registry_index {
 };
 
 struct registry_config {
-	struct strs cidrs; /* subnets whose registries need no certificate */
+	struct strs cidrs; /* subnets of insecure registries */
 	MAP_OF(struct registry_index) indexes;
 	struct strs mirrors;
-	struct registry_proxies proxies; /* without their passwords */
+	struct registry_proxies proxies; /* with their credentials masked */
 };
 extern const struct table registry_config_table;
 
-/* Free with registry_config_done(). */
+/* Fills `ret` from the engine's settings. Free it with registry_config_done(). */
 void registry_config_get(struct engine *e, struct registry_config *ret);
 void registry_config_done(struct registry_config *c);

@@ -1,6 +1,5 @@
 /*
- * Finds the handler of a request: version prefix, route table, body rules. It knows nothing of what
- * handlers do.
+ * Version checks, route matching and body checks. See router.h.
  */
 #include "api/router.h"
 
@@ -14,19 +13,19 @@
 
 #define ROUTES_MAX 160
 
-/* A pattern has at most one {variable}: what stands before it and after it. */
+/* A pattern has at most one {variable}, so it is matched as a prefix and a suffix. */
 struct pattern {
 	const char *text;
 	size_t before_len;
-	const char *after; /* NULL: no variable */
-	bool slashes;      /* the variable may hold them */
+	const char *after; /* NULL if there is no variable */
+	bool slashes;      /* the variable may contain slashes */
 };
 
 struct entry {
 	const char *method;
 	const struct api_route_name *name;
 	struct pattern pattern;
-	const struct api_route *route; /* NULL: no handler yet */
+	const struct api_route *route; /* NULL if there is no handler */
 	void *ctx;
 };
 
@@ -35,7 +34,7 @@ struct api_router {
 	size_t count;
 };
 
-/* What the router keeps beside the handler's view of a request. */
+/* A request, with the router's private state. */
 struct call {
 	struct api_req r;
 	char *var;
@@ -57,7 +56,7 @@ static struct pattern pattern_parse(const char *text)
 	return p;
 }
 
-/* True when the path fits; where the pattern has a variable, its place is given. */
+/* Returns whether the path matches. If the pattern has a variable, `ret` points to its value. */
 static bool router_pattern_match(const struct pattern *p, const char *path, size_t len,
 				 const char **ret, size_t *ret_len)
 {
@@ -111,13 +110,13 @@ void api_router_add(struct api_router *r, const struct api_route *routes, size_t
 		struct entry *e = entry_named(r, routes[i].method, routes[i].pattern);
 
 		if (!e || e->route)
-			abort(); /* not a route of the API, or one that has its handler */
+			abort(); /* an unknown route, or one that already has a handler */
 		e->route = &routes[i];
 		e->ctx = ctx;
 	}
 }
 
-/* A route without a variable goes before one whose variable would fit as well. */
+/* A literal route takes precedence over one with a variable. */
 static struct entry *router_entry_find(struct api_router *r, const char *method, const char *path,
 				       const char **ret_var, size_t *ret_var_len)
 {
@@ -143,7 +142,7 @@ static struct entry *router_entry_find(struct api_router *r, const char *method,
 
 /* Versions */
 
-/* "/v1.41/info" gives "/info"; a path without a version speaks the newest. */
+/* Turns "/v1.41/info" into "/info". Without a prefix, the version is "", which means the latest. */
 static const char *version_skip(const char *path, char *ret_version, size_t room)
 {
 	size_t n = 0;
@@ -207,7 +206,7 @@ void api_req_own(struct api_req *r, void *state, void (*gone)(struct api_req *r)
 	struct call *c = container_of(r, struct call, r);
 
 	if (c->done && c->state != state)
-		c->done(c->state); /* of whoever handed the request on */
+		c->done(c->state); /* free the previous owner's state */
 	c->state = state;
 	c->gone = gone;
 	c->done = done;
@@ -218,7 +217,7 @@ void *api_req_state(const struct api_req *r)
 	return container_of(r, const struct call, r)->state;
 }
 
-/* "application/json; charset=utf-8" is JSON as well. */
+/* Accepts parameters, as in "application/json; charset=utf-8". */
 static bool router_is_json(const char *type)
 {
 	static const char json[] = "application/json";
@@ -299,7 +298,7 @@ static bool version_fits(const struct api_route *route, int minor)
 	return minor >= route->minor_min && (route->minor_max == 0 || minor <= route->minor_max);
 }
 
-/* What to do meanwhile, where many come by. */
+/* Returns a workaround for a popular route that is not implemented, or "". */
 static const char *instead_of(const char *name)
 {
 	if (strcmp(name, "ImageBuild") != 0)

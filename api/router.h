@@ -1,7 +1,9 @@
 /*
- * From an HTTP request to a handler of the Engine API: version, route, body. It knows every route
- * of API 1.51, so that one without a handler answers 501 by its name. Object families bring their
- * handlers as static tables; main puts them together.
+ * The router of the Engine API.
+ *
+ * It checks a request's API version, finds its route, reads its body and calls the handler. It
+ * knows every route of API 1.51, so a route without a handler gets a 501 that names the operation.
+ * Each family of handlers registers a static table of routes.
  */
 #pragma once
 
@@ -17,59 +19,58 @@
 struct api_router;
 struct api_route;
 
-/* One request on its way through a handler; valid until it has been answered and `done`. */
+/* A request as a handler sees it. It is valid until it has been answered and `done` is called. */
 struct api_req {
 	struct http_req *http;
 	const struct api_route *route;
-	void *ctx; /* what came with the handler's table: its engine, manager, ... */
+	void *ctx; /* the context that was registered with the route */
 	const struct http_query *query;
-	int minor; /* of the API version that the client speaks: 1.<minor> */
-	const char
-		*vars[API_VARS_MAX]; /* what stands at {id}, {name}, ..., in the pattern's order */
-	struct buf *body; /* API_BODY_JSON: the collected body, empty when there was none */
-	struct err err;   /* room for the handler's failures: api_reply_error(r, &r->err) */
+	int minor;                      /* the client's API version is 1.<minor> */
+	const char *vars[API_VARS_MAX]; /* The path segments that matched {id}, {name} and so on. */
+	struct buf *body;               /* API_BODY_JSON only; empty if there was no body */
+	struct err err;                 /* for the handler's use: api_reply_error(r, &r->err) */
 };
 
 enum api_body {
-	API_BODY_NONE,   /* a body is read and dropped */
-	API_BODY_JSON,   /* collected (LIMIT_JSON_BODY) and checked before the handler is called */
-	API_BODY_STREAM, /* the handler calls http_req_stream_body() or answers without */
+	API_BODY_NONE,   /* any body is discarded */
+	API_BODY_JSON,   /* read (up to LIMIT_JSON_BODY) and checked before the handler runs */
+	API_BODY_STREAM, /* the handler calls http_req_stream_body(), or responds without it */
 };
 
 struct api_route {
 	const char *method;
-	const char *pattern; /* "/containers/{id}/json"; {name:.*} takes slashes as well */
+	const char *pattern; /* "/containers/{id}/json"; {name:.*} also matches slashes */
 	void (*handler)(struct api_req *r);
 	enum api_body body;
-	int minor_min; /* first API version that has it (1.<minor_min>); 0: all */
-	int minor_max; /* last one; 0: still there */
+	int minor_min; /* the first API version (1.<minor_min>) with this route, or 0 */
+	int minor_max; /* the last such version, or 0 */
 };
 
 struct api_router *api_router_new(void);
 void api_router_free(struct api_router *r);
 /*
- * Adds the handlers of one family, `ctx` with each. The table must outlive the router. A pattern
- * that is not a route of the API, or has a handler already, is a programming error and aborts.
+ * Registers handlers, which receive `ctx`. The table must outlive the router. Aborts if a pattern
+ * is not in api_all_routes or already has a handler.
  */
 void api_router_add(struct api_router *r, const struct api_route *routes, size_t count, void *ctx);
-/* Server, Api-Version and Ostype, which every answer of that server carries from now on. */
+/* Adds the headers Server, Api-Version and Ostype to all responses of the server. */
 void api_router_headers(struct http_server *s);
-/* The http_server_opts.request callback; `data` is the router. */
+/* The callback for http_server_opts.request. `data` is the router. */
 void api_router_request(struct http_req *req, void *data);
 
 /*
- * State of the handler across callbacks, as http_req_own(): `gone` when the client left (answer
- * all the same), `done` when the request is freed.
+ * Attaches the handler's state to the request, like http_req_own(). `gone` is called if the client
+ * disconnects; the request must still be answered. `done` is called when the request is freed, or
+ * when other state replaces this one.
  */
 void api_req_own(struct api_req *r, void *state, void (*gone)(struct api_req *r),
 		 void (*done)(void *state));
 void *api_req_state(const struct api_req *r);
 
-/* Every route of API 1.51, method and pattern; for tests and documentation. Ends with a NULL
- * method. */
+/* All routes of API 1.51 and Shoal's extensions. The list ends with a NULL method. */
 struct api_route_name {
 	const char *method;
 	const char *pattern;
-	const char *name; /* "ContainerInspect", as the API calls it */
+	const char *name; /* the operation ID, such as "ContainerInspect" */
 };
 extern const struct api_route_name api_all_routes[];

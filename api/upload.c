@@ -1,7 +1,9 @@
 /*
- * A body that is kept as a file without a name below the data root, written on the pool a piece at
- * a time. So a slow client holds neither the loop nor a thread of the pool, which raft's disk
- * shares, and memory stays at two pieces: one fills while the other is written. See upload.h.
+ * Spooling of uploads. See upload.h.
+ *
+ * The body goes to an unnamed file below the data root, and each chunk is written by a separate job
+ * on the thread pool. A slow client therefore blocks neither the event loop nor a pool thread,
+ * which Raft's disk I/O also needs. There are two buffers: one fills while the other is written.
  */
 #include "api/upload.h"
 
@@ -24,11 +26,11 @@ struct upload {
 	int fd;
 	uv_work_t write;
 	struct buf filling, writing;
-	int written; /* 0 or -errno, from the pool */
-	bool busy;   /* the pool has `writing` */
+	int written; /* 0 or -errno, set by the pool thread */
+	bool busy;   /* the pool is writing `writing` */
 	bool whole;  /* the body has ended */
-	bool gone;   /* the upload has broken off */
-	bool failed; /* the disk has: r->err */
+	bool gone;   /* the upload was interrupted */
+	bool failed; /* a write failed; see r->err */
 };
 
 static void upload_free(void *state)
@@ -71,11 +73,11 @@ static void piece_begin(struct upload *u)
 	(void)uv_queue_work(engine_loop(u->engine), &u->write, piece_write, piece_written);
 }
 
-/* Nothing is being written: on to the next piece, or to what follows the last one. */
+/* Called when no write is in progress. Resumes the upload, or finishes it. */
 static void piece_next(struct upload *u)
 {
 	if (!u->whole)
-		http_req_resume_body(u->r->http); /* a failure is answered there */
+		http_req_resume_body(u->r->http); /* on_piece() reports a failed write */
 	else if (u->failed)
 		api_reply_error(u->r, &u->r->err);
 	else if (u->filling.len > 0)
@@ -122,7 +124,7 @@ static ssize_t on_piece(struct http_req *req, const void *p, size_t len, const s
 		return 0;
 	}
 	if (u->failed) {
-		/* Answered now; the rest of the body is not read. */
+		/* Respond now, without reading the rest of the body. */
 		api_reply_error(u->r, &u->r->err);
 		return -EIO;
 	}

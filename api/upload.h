@@ -1,16 +1,16 @@
 /*
- * Bodies that are archives: kept on the disk until they are whole, then given to the handler.
+ * Spools an uploaded archive to disk, and passes it to the handler once it is complete.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
 #include "api/router.h"
 
-/* `fd` is at its start and the callee's; the request is to be answered now or later. */
+/* The callee owns `fd`, which is at offset 0, and must respond to the request, now or later. */
 typedef void (*api_uploaded)(struct api_req *r, int fd, void *data);
 /*
- * Reads the request's body. Failures are answered here. `data` is freed with the request, whatever
- * happens.
+ * Reads the request's body and calls `whole`, or responds with an error. `data` is always freed
+ * with the request.
  */
 void api_upload(struct api_req *r, struct engine *engine, api_uploaded whole,
 		void (*data_free)(void *data), void *data);
