@@ -47,7 +47,7 @@ static void on_piece(void *arg, int status, const struct buf *piece, const struc
 	int rc;
 
 	if (status < 0)
-		log_warn("An archive was cut off: %s", err_text(e));
+		log_warn("cannot send the rest of an archive: %s", err_text(e));
 	if (status <= 0) {
 		giving_end(g, status == 0);
 		return;
@@ -82,7 +82,7 @@ void api_reply_archive(void *arg, int status, struct engine_archive *a, const st
 	}
 	if (http_req_is_gone(r->http)) {
 		engine_archive_close(a);
-		api_reply_fail(r, -ECONNRESET, "the client has gone");
+		api_reply_fail(r, -ECONNRESET, "the client disconnected");
 		return;
 	}
 	g = xcalloc(1, sizeof *g);

@@ -86,7 +86,7 @@ void api_reply_json(struct api_req *r, int status, struct buf *json)
 {
 	if (buf_addc(json, '\n') < 0) {
 		buf_done(json);
-		api_reply_fail(r, -ENOMEM, "the answer is larger than %zu bytes", json->max);
+		api_reply_fail(r, -ENOMEM, "the response is larger than %zu bytes", json->max);
 		return;
 	}
 	http_reply(r->http, status, "application/json", json);

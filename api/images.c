@@ -245,9 +245,10 @@ static void image_delete(struct api_req *r)
 
 static void image_search(struct api_req *r)
 {
-	api_reply_fail(r, -ENOSYS,
-		       "ImageSearch (GET /images/search): Shoal searches no registry: use its own "
-		       "page, as https://hub.docker.com for Docker Hub, or 'podman search TERM'");
+	api_reply_fail(
+		r, -ENOSYS,
+		"ImageSearch (GET /images/search): Shoal cannot search registries: use the "
+		"registry's website, such as https://hub.docker.com, or 'podman search TERM'");
 }
 
 /* Shoal does not build images, so the cache is empty. `docker system prune` calls this last. */

@@ -55,10 +55,11 @@ static void import(struct api_req *r, const char *source)
 	struct engine_making *m;
 
 	if (strcmp(source, "-") != 0) {
-		api_reply_fail(r, -EINVAL,
-			       "the daemon fetches nothing from \"%.200s\": fetch the archive "
-			       "first, then import it as a file or from standard input",
-			       source);
+		api_reply_fail(
+			r, -EINVAL,
+			"cannot import from \"%.200s\": the daemon does not download archives; "
+			"download it first, then import it from a file or standard input",
+			source);
 		return;
 	}
 	m = making_read(r);

@@ -47,7 +47,7 @@ static void checked(void *arg, int status, const struct image_steps *steps, cons
 	if (status < 0)
 		api_reply_error(c->r, e);
 	else if (http_req_is_gone(c->r->http))
-		api_reply_fail(c->r, -ECONNRESET, "the client has gone");
+		api_reply_fail(c->r, -ECONNRESET, "the client disconnected");
 	else
 		c->then(c->r);
 }

@@ -129,5 +129,5 @@ void progress_cut(struct progress *p)
 	if (p->stream)
 		http_stream_abort(TAKE_PTR(p->stream));
 	else
-		api_reply_fail(p->r, -ECONNRESET, "the client has gone");
+		api_reply_fail(p->r, -ECONNRESET, "the client disconnected");
 }

@@ -266,10 +266,9 @@ static void on_body(struct http_req *req, struct buf *body, const struct err *e,
 			       str_or_empty(type));
 	else if (body->len > LIMIT_JSON_VALUES &&
 		 json_values_count(body->p, body->len) > LIMIT_JSON_VALUES)
-		api_reply_fail(
-			&c->r, -EINVAL,
-			"the request's body has more than %u JSON values; send shorter lists",
-			LIMIT_JSON_VALUES);
+		api_reply_fail(&c->r, -EINVAL,
+			       "the request body has more than %u JSON values; send shorter lists",
+			       LIMIT_JSON_VALUES);
 	else
 		c->r.route->handler(&c->r);
 }

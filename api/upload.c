@@ -48,7 +48,8 @@ static void upload_free(void *state)
 static void upload_end(struct upload *u)
 {
 	if (lseek(u->fd, 0, SEEK_SET) < 0)
-		api_reply_fail(u->r, -errno, "reading the archive again: %s", strerror(errno));
+		api_reply_fail(u->r, -errno, "cannot rewind the uploaded archive: %s",
+			       strerror(errno));
 	else
 		u->whole_cb(u->r, TAKE_FD(u->fd), u->data);
 }
@@ -92,17 +93,16 @@ static void piece_written(uv_work_t *work, int status)
 
 	u->busy = false;
 	if (u->gone) {
-		api_reply_fail(u->r, -ECONNRESET, "the upload of the archive broke off");
+		api_reply_fail(u->r, -ECONNRESET, "the upload of the archive was interrupted");
 		return;
 	}
 	u->failed = u->written < 0;
 	if (u->written == -ENOSPC)
 		err_set(&u->r->err, -ENOSPC,
 			"no space left for the image: its archive does not fit below the data "
-			"root; "
-			"\"system df\" shows what can go");
+			"root; run \"system df\" to see what can be removed");
 	else if (u->failed)
-		err_code(&u->r->err, u->written, "keeping the archive that is loaded");
+		err_code(&u->r->err, u->written, "cannot write the uploaded archive");
 	piece_next(u);
 }
 
@@ -152,7 +152,8 @@ void api_upload(struct api_req *r, struct engine *engine, api_uploaded whole,
 	engine_info(engine, &info);
 	u->fd = open(info.data_root, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
 	if (u->fd < 0) {
-		err_sys(&r->err, "making a file for the archive below %s", info.data_root);
+		err_sys(&r->err, "cannot create a temporary file for the archive in %s",
+			info.data_root);
 		api_reply_error(r, &r->err);
 		return;
 	}
