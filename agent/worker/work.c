@@ -121,7 +121,7 @@ static bool restarts_here(struct work *work, int exit_code, int64_t *ret_delay_n
 	}
 	if (rules.max_attempts == 0 || work->record.local_restarts < rules.max_attempts)
 		return true;
-	log_debug("task %s exited with code %d and is not restarted after %" PRIu64 " times",
+	log_debug("task %s exited with code %d and is not restarted after %" PRIu64 " attempts",
 		  work->id, exit_code, work->record.local_restarts);
 	return false;
 }
