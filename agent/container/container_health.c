@@ -21,8 +21,8 @@
 struct monitor {
 	struct container_live *live; /* NULL once stopped, while the timer closes */
 	struct engine *engine;
-	uv_timer_t
-		timer; /* The interval until the next probe, or the timeout of the current one. */
+	/* The interval until the next probe, or the timeout of the current one. */
+	uv_timer_t timer;
 	struct exec_live *probe;
 	struct engine_attach *attach; /* reads the probe's output, until EOF */
 	struct deferred settle;

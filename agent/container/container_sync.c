@@ -17,8 +17,8 @@ struct sync_waiter {
 struct sync_job {
 	struct job job;
 	struct engine *engine;
-	const char
-		*path; /* borrowed from the database, which stays open while the engine is held */
+	/* Borrowed from the database, which stays open while the engine is held. */
+	const char *path;
 	struct sync_waiter *waiters;
 };
 

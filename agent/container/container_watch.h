@@ -25,6 +25,7 @@ void logs_close_all(struct container_live *l);  /* at shutdown */
 void stats_end(struct container_live *l); /* on removal or at shutdown */
 
 /* ---- container_health.c ---- */
+
 /* Starts the health check, if there is one. `new_run` resets the status to "starting". */
 void health_start(struct container_live *l, bool new_run);
 /* Stops checking after an exit, on pause or at shutdown. A probe in progress is discarded. */

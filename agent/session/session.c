@@ -48,8 +48,8 @@ struct session_client {
 	uint64_t resync_ms, resync_pause_ms; /* time and backoff of the last resync request */
 	struct manager_probe manager_probe;
 	size_t probed; /* index of the next manager to probe */
-	char better[ID_CLUSTER_LEN +
-		    1]; /* The manager that responded to a probe and is tried next, or "". */
+	/* The manager that responded to a probe and is tried next, or "". */
+	char better[ID_CLUSTER_LEN + 1];
 	LIST_OF(struct session_manager) managers;
 	size_t next; /* index of the next manager to try */
 	char address[STREAM_ADDRESS_MAX];

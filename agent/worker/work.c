@@ -406,8 +406,8 @@ static void step_up(struct work *work)
 	case TASK_READY:
 		if (!work->prepared) { /* its container was lost across a daemon restart */
 			op_prepare(work);
-			/* The managers raise the desired state when the task may start. */
 		} else if (t->desired >= TASK_RUNNING) {
+			/* The managers raise the desired state when the task may start. */
 			work_status(work, TASK_STARTING, "starting", NULL);
 			op_start(work);
 		}
