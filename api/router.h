@@ -26,7 +26,7 @@ struct api_req {
 	void *ctx; /* the context that was registered with the route */
 	const struct http_query *query;
 	int minor;                      /* the client's API version is 1.<minor> */
-	const char *vars[API_VARS_MAX]; /* The path segments that matched {id}, {name} and so on. */
+	const char *vars[API_VARS_MAX]; /* the value of the pattern's {id} or {name} */
 	struct buf *body;               /* API_BODY_JSON only; empty if there was no body */
 	struct err err;                 /* for the handler's use: api_reply_error(r, &r->err) */
 };

@@ -467,6 +467,7 @@ void service_spec_defaults(struct service_spec *s);
 
 /* Returns whether both publish the same host-mode ports. Either may be NULL. */
 bool endpoint_host_ports_equal(const struct endpoint_spec *a, const struct endpoint_spec *b);
+
 #define TEMPLATE_ID_MAX 64
 /* Formats a template's ID, "SERVICE.VERSION". */
 void template_id(const char *service, uint64_t template_version, char ret[TEMPLATE_ID_MAX]);

@@ -67,7 +67,7 @@ enum session_frame {
 	SESSION_SECRET = 10,   /* a session_secret */
 	SESSION_MEASURE = 11,  /* a session_measure, to the agent */
 	SESSION_MEASURED = 12, /* a session_measured, from the agent */
-	/* lease_requests from the agent, or a lease_list to it (model/swarm/lease.h). */
+	/* A lease_requests from the agent, or a lease_list to it (model/swarm/lease.h). */
 	SESSION_LEASES = 35,
 	SESSION_KEYS = 16, /* a session_keys, to the agent (model/swarm/encryption.h) */
 	/* A share_report from the agent, or a share_order to it (model/wire/share.h). */
