@@ -197,8 +197,8 @@ void pending_pull_end(struct supply *s, int status, struct err *e)
 	w->report.at_registry = true; /* for downloads that other pulls have joined */
 	if (w->why.code)
 		log_warn("image %s: %s", w->report.name.ref, w->why.msg);
-	if (status == -ENOENT &&
-	    digest_valid(w->report.name.ref)) /* for an image ID, no registry was tried */
+	/* For an image ID, no registry was tried. */
+	if (status == -ENOENT && digest_valid(w->report.name.ref))
 		(void)err_set(e, status, "No such image: %.19s: %.400s", w->report.name.ref,
 			      w->why.code ? w->why.msg
 					  : "no node offers the image; load it on a node");

@@ -164,8 +164,8 @@ static void image_pulled(void *arg, int status, const struct pull_result *result
 		return;
 	}
 	i->status = 0;
-	if (!i->pin &&
-	    i->unpinned_task) { /* The registry has recovered, so the tag can be pinned now. */
+	if (!i->pin && i->unpinned_task) {
+		/* The registry has recovered, so the tag can be pinned now. */
 		auto_free char *task = TAKE_PTR(i->unpinned_task);
 
 		i->query = engine_share_request_pin(i->engine, task, image_pinned, i);

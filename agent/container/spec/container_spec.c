@@ -232,8 +232,8 @@ static void set_unlimited(bool v2, struct spec_resources *r)
 {
 	r->memory.limit = -1;
 	r->memory.swap = -1;
-	r->memory.reservation =
-		v2 ? 0 : -1; /* In v2 this is protected memory. In v1 it is a soft limit. */
+	/* In v2 this is protected memory. In v1 it is a soft limit. */
+	r->memory.reservation = v2 ? 0 : -1;
 	r->cpu.shares = CPU_SHARES;
 	r->cpu.period = CPU_PERIOD_US;
 	r->cpu.quota = -1;
