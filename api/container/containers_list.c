@@ -222,14 +222,14 @@ static bool containers_passes(const struct list_state *l, const struct container
 
 /* Rendering */
 
+/* The sizes are in the order of the list, but one is missing if it could not be measured. */
 static const struct container_size *containers_size_of(struct list_state *l, const char *id)
 {
-	while (l->size_at < l->sizes.list.n) {
-		const struct container_size *s = &l->sizes.list.v[l->size_at];
-
-		if (strcmp(s->id, id) == 0)
-			return s;
-		l->size_at++;
+	for (size_t i = l->size_at; i < l->sizes.list.n; i++) {
+		if (strcmp(l->sizes.list.v[i].id, id) == 0) {
+			l->size_at = i;
+			return &l->sizes.list.v[i];
+		}
 	}
 	return NULL;
 }
