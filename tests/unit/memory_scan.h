@@ -1,6 +1,8 @@
 /*
- * How often a text lies in this process's own memory, freed memory among it. The text is given
- * backwards, so that the question is no answer.
+ * Searching the memory of the test process for a string.
+ *
+ * memory_has() counts the occurrences, including those in freed memory. It takes the string
+ * reversed, so that the search does not find its own argument.
  */
 #pragma once
 
@@ -13,7 +15,7 @@
 
 #define SCAN_PIECE (1u << 20)
 #define SCAN_TEXT_MAX 64u
-#define SCAN_RANGE_MAX (1ul << 30) /* what is larger is a sanitizer's own */
+#define SCAN_RANGE_MAX (1ul << 30) /* larger mappings belong to a sanitizer */
 
 static bool scan_is_at(const char *p, const char *backwards, size_t n)
 {
@@ -43,7 +45,7 @@ static unsigned scan_range(int mem, char *room, unsigned long from, unsigned lon
 
 static unsigned memory_has(const char *backwards)
 {
-	/* Shared, so that it is told from what is looked through. */
+	/* The buffer is a shared mapping, so the scan of private mappings skips it. */
 	char *room =
 		mmap(NULL, SCAN_PIECE, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	int mem = open("/proc/self/mem", O_RDONLY | O_CLOEXEC);

@@ -1,5 +1,7 @@
 /*
- * A cluster's keys for tests: a root, and nodes with certificates of any role, time and cluster.
+ * Certificates for unit tests.
+ *
+ * Creates a root CA and issues node certificates with any role, validity period and cluster ID.
  */
 #pragma once
 
@@ -31,7 +33,7 @@ static inline void pki_done(struct pki *p)
 	cert_unref(p->root);
 }
 
-/* An identity that says what `what` says; the clock of `what` is the issuer's. */
+/* Issues an identity as described by `what`, whose now_ns is the issuer's current time. */
 static inline struct tls_identity *pki_identity(struct pki *p, const struct cert_request *what)
 {
 	auto_pkey *key = NULL;

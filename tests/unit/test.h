@@ -1,5 +1,5 @@
 /*
- * What every unit test includes first: cmocka with the headers that it needs.
+ * The first include of every unit test: cmocka, the headers it needs, and the test runner.
  */
 #pragma once
 
@@ -15,7 +15,7 @@
 
 #include "unit/skip.h"
 
-/* Sanitizers slow a test down tenfold and more: there its memory counts, not its time. */
+/* Sanitizers slow a test down tenfold or more, so sanitized builds do not check timing. */
 #ifdef __SANITIZE_ADDRESS__
 #define SANITIZED true
 #else
@@ -32,7 +32,7 @@
 #define RUN_TESTS(tests) RUN_TESTS_WITH(tests, NULL, NULL)
 #define SKIP_TESTS(tests, reason) tests_skip_all(tests, TESTS_COUNT(tests), reason)
 
-/* Like assert_int_equal() with 0, but shows the error's text. */
+/* Fails the test if `rc` is negative, and prints the error message. */
 #define assert_ok(rc, e)                                            \
 	do {                                                        \
 		int rc_ = (rc);                                     \
@@ -40,7 +40,7 @@
 			fail_msg("%s: %d: %s", #rc, rc_, (e)->msg); \
 	} while (0)
 
-/* SHOAL_TEST_NAME=NAME runs one test alone; SHOAL_TEST_REVERSE=1 runs the last test first. */
+/* SHOAL_TEST_NAME=NAME runs a single test. SHOAL_TEST_REVERSE=1 reverses the order. */
 __attribute__((unused)) static int tests_run(const struct CMUnitTest *tests, size_t count,
 					     CMFixtureFunction setup, CMFixtureFunction teardown)
 {

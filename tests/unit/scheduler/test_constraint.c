@@ -1,5 +1,5 @@
 /*
- * scheduler/constraint.h: what is read, what is refused, what matches.
+ * Tests for scheduler/constraint.h: parsing, syntax errors and matching.
  */
 #include "unit/test.h"
 

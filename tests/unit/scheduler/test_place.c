@@ -1,5 +1,5 @@
 /*
- * scheduler/scheduler.h: filters and their sentences, order, spread, failures, rollback.
+ * Tests for scheduler/scheduler.h: filters and their messages, spreading, failures and rollback.
  */
 #include "unit/test.h"
 
@@ -73,7 +73,7 @@ static int world_free(void **state)
 	return 0;
 }
 
-/* Places one task; its node or NULL, and the sentence in w->why. */
+/* Places one task. Returns its node, or NULL with the reason in w->why. */
 static const char *place_as(struct world *w, const char *task, int64_t now)
 {
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
@@ -135,7 +135,7 @@ static void generic_resources_are_given_and_come_back(void **state)
 	assert_true(scheduler_place_on(w->s, &w->group, "n1", &why));
 	assert_string_equal(scheduler_given(w->s, 0)->v[0].named->value, "u2");
 	scheduler_rollback(w->s);
-	scheduler_node_set(w->s, w->nodes[1]); /* what tasks hold stays held */
+	scheduler_node_set(w->s, w->nodes[1]); /* a node update keeps the reservations */
 	assert_true(scheduler_place_on(w->s, &w->group, "n1", &why));
 	assert_false(scheduler_place_on(w->s, &w->group, "n1", &why));
 	scheduler_rollback(w->s);
@@ -245,7 +245,7 @@ static void ports_of_the_host(void **state)
 	p->protocol = PORT_UDP;
 	assert_non_null(place(w));
 	p->protocol = PORT_TCP;
-	p->published = 0; /* any port: never in the way */
+	p->published = 0; /* a dynamic port never conflicts */
 	assert_non_null(place(w));
 }
 
@@ -283,11 +283,11 @@ static void spread_by_service_then_total(void **state)
 	assert_int_equal(scheduler_place(w->s, &w->group, tasks, 3, 0, nodes, &why), 3);
 	assert_int_equal(count_on(nodes, 3, "n0"), 0);
 	scheduler_rollback(w->s);
-	/* The service's own tasks weigh more than the total. */
+	/* The task count of the service takes priority over the node's total. */
 	assert_int_equal(scheduler_place(w->s, &w->group, tasks, 8, 0, nodes, &why), 8);
 	for (int i = 0; i < NODES; i++)
 		assert_int_equal(count_on(nodes, 8, w->nodes[i]->o.id), 2);
-	/* A task that is no longer wanted holds its resources and counts no more. */
+	/* A task that is shutting down keeps its resources but is not counted for spreading. */
 	scheduler_rollback(w->s);
 	for (int i = 0; i < 3; i++)
 		scheduler_release(w->s, &other, "n0", true);
@@ -333,11 +333,11 @@ static void failing_nodes_come_last(void **state)
 		scheduler_failed(w->s, "svc", 7, "n2", t + i);
 	assert_string_equal(place_as(w, "a", t), "n2");
 	scheduler_rollback(w->s);
-	/* One more, told late: the order in which they are told does not matter. */
+	/* Failures may be reported out of order. */
 	scheduler_failed(w->s, "svc", 7, "n2", t - 1);
 	assert_string_not_equal(place_as(w, "a", t + 6), "n2");
 	scheduler_rollback(w->s);
-	/* Another version of the template starts afresh, and so does a later time. */
+	/* Failures do not count for another template version, or after the window has passed. */
 	w->group.template_version = 8;
 	assert_string_equal(place_as(w, "a", t + 6), "n2");
 	scheduler_rollback(w->s);
@@ -346,7 +346,7 @@ static void failing_nodes_come_last(void **state)
 	scheduler_rollback(w->s);
 	assert_string_equal(place_as(w, "a", t - 1 + SCHED_FAILURE_WINDOW_NS), "n2");
 	scheduler_rollback(w->s);
-	/* Where nothing else fits it is still used. */
+	/* The failing node is still used if no other node fits. */
 	for (int i = 0; i < NODES; i++)
 		if (i != 2) {
 			w->nodes[i]->spec.availability = AVAILABILITY_DRAIN;
@@ -420,7 +420,7 @@ static void label(struct world *w, int node, const char *key, const char *value)
 	scheduler_node_set(w->s, w->nodes[node]);
 }
 
-/* Places so many tasks in one call; how many each node got. */
+/* Places `n` tasks in one call. Returns the number placed, and the count per node in `ret`. */
 static size_t place_many(struct world *w, size_t n, size_t ret[NODES])
 {
 	const char *tasks[32], *nodes[32];
@@ -437,7 +437,7 @@ static size_t place_many(struct world *w, size_t n, size_t ret[NODES])
 	return placed;
 }
 
-/* n0 and n1 in one rack, n2 in another, n3 in none: a third each. */
+/* n0 and n1 share a rack, n2 is in another and n3 has no label. Each group gets a third. */
 static void preferences_spread_over_values(void **state)
 {
 	struct world *w = *state;
@@ -473,7 +473,7 @@ static void preferences_form_a_tree(void **state)
 	assert_int_equal(on[0], 2);
 }
 
-/* What is there already counts, on nodes that take no more as well; a full branch is left. */
+/* Existing tasks count, even on nodes that accept no new ones. A full branch is skipped. */
 static void preferences_count_what_is_there(void **state)
 {
 	struct world *w = *state;
@@ -510,16 +510,16 @@ static void preferences_that_cannot_be(void **state)
 
 #define WTEST(fn) cmocka_unit_test_setup_teardown(fn, world_make, world_free)
 
-/* Better places */
+/* ---- Rebalancing ---- */
 
-static const char *leaves_not; /* a node that has nothing to give away */
+static const char *leaves_not; /* a node that has no movable task */
 static bool may_leave(void *arg, const char *node)
 {
 	(void)arg;
 	return !leaves_not || strcmp(node, leaves_not) != 0;
 }
 
-/* "FROM-TO", or "" when nothing is to be moved. */
+/* Returns the suggested move as "FROM-TO", or "" if there is none. */
 static const char *improve(struct world *w)
 {
 	static char text[32];
@@ -557,7 +557,7 @@ static void improves_until_level(void **state)
 		assert_in_range(moves, 0, 10);
 	}
 	assert_int_equal(moves, 4);
-	/* 2 2 2 2: one more or less is no reason to move. */
+	/* From 2 2 2 2, a difference of one task does not cause a move. */
 	hold(w, "svc", "n2", 1);
 	assert_string_equal(improve(w), "");
 }
@@ -573,7 +573,7 @@ static void improves_totals_last(void **state)
 	assert_string_equal(improve(w), "n0-n3");
 	hold(w, "other", "n3", 1);
 	assert_string_equal(improve(w), "");
-	/* Its own count is worth more than all others'. */
+	/* The task count of the service takes priority over that of all other services. */
 	hold(w, "svc", "n0", 1);
 	hold(w, "other", "n1", 9);
 	hold(w, "other", "n2", 9);
@@ -602,7 +602,7 @@ static void improves_where_it_fits(void **state)
 	scheduler_node_remove(w->s, "n2");
 	scheduler_node_set(w->s, w->nodes[2]);
 	assert_string_equal(improve(w), "n0-n2");
-	/* What a node that is left holds is its own affair. */
+	/* Tasks on a drained node are not rebalanced. */
 	w->nodes[0]->spec.availability = AVAILABILITY_DRAIN;
 	scheduler_node_set(w->s, w->nodes[0]);
 	assert_string_equal(improve(w), "");
@@ -619,16 +619,16 @@ static void improves_branches_first(void **state)
 		strmap_set(&w->nodes[i]->spec.labels, "rack", i < 3 ? "a" : "b");
 		scheduler_node_set(w->s, w->nodes[i]);
 	}
-	/* 1 1 1 in one rack, 1 in the other: the nodes are level, the racks are not. */
+	/* 1 1 1 in one rack and 1 in the other: the nodes are balanced but the racks are not. */
 	hold(w, "svc", "n0", 1);
 	hold(w, "svc", "n1", 1);
 	hold(w, "svc", "n2", 1);
 	hold(w, "svc", "n3", 1);
 	assert_string_equal(improve(w) + 2, "-n3");
-	/* 1 1 1 and 2: the racks are as level as can be. */
+	/* 1 1 1 and 2: the racks are as balanced as possible. */
 	hold(w, "svc", "n3", 1);
 	assert_string_equal(improve(w), "");
-	/* 3 1 1 and 5: within the first rack. */
+	/* 3 1 1 and 5: the move is within the first rack. */
 	hold(w, "svc", "n0", 2);
 	hold(w, "svc", "n3", 3);
 	assert_memory_equal(improve(w), "n0-", 3);

@@ -1,7 +1,9 @@
 /*
- * manager/store/history.h and api/events/watch.h: what was listed and the changes since then make
- * what is there now, whatever happens and wherever a follower stops and goes on, each change once;
- * what is forgotten is said to be; nothing secret is in it; bounds.
+ * Tests for manager/store/history.h and api/events/watch.h.
+ *
+ * A listing plus the changes since then must equal the current state, with each change seen once,
+ * wherever a watcher stops and resumes. The tests also cover expired history, the size limits, and
+ * that secret data never appears.
  */
 #include "unit/test.h"
 
@@ -15,7 +17,7 @@
 #include "model/swarm/secret.h"
 
 #define OBJECTS 40
-#define SECRET_BYTES "c2VjcmV0" /* base64 of what the secrets here hold */
+#define SECRET_BYTES "c2VjcmV0" /* the test secrets' data in base64 */
 
 static unsigned seed;
 
@@ -82,7 +84,7 @@ static void change_one(struct store *s, struct changes *c, unsigned n)
 		changes_create(c, new);
 }
 
-/* One batch, of objects that are all different. */
+/* Applies one batch of changes, each to a different object. */
 static void change_some(struct store *s)
 {
 	struct store_result r;
@@ -96,12 +98,12 @@ static void change_some(struct store *s)
 	changes_done(&c);
 }
 
-/* ---- What a follower knows: "kind/id" to the version ---- */
+/* ---- A watcher's view: a map from "kind/id" to version ---- */
 
 struct known {
 	struct strmap objects;
 	uint64_t version;
-	uint64_t last; /* of the last line, and whether its version was over */
+	uint64_t last; /* version of the last line; `over` is set if it is complete */
 	bool over, ended;
 };
 
@@ -149,7 +151,7 @@ static void line_take(struct known *k, const json_t *line)
 		k->ended = action[0] == 'e';
 		return;
 	}
-	/* Never one that was before, and no version is left before its last line. */
+	/* Versions never repeat, and the next one starts only after a line marked "last". */
 	assert_true(k->over ? version > k->last : version == k->last);
 	k->last = version;
 	k->over = json_is_true(json_object_get(line, "last"));
@@ -162,7 +164,7 @@ static void line_take(struct known *k, const json_t *line)
 	}
 	strmap_set(&k->objects, key, text);
 	if (strcmp(text_of(line, "kind"), "network") == 0)
-		return; /* the API shows no version of these */
+		return; /* the API shows no version for networks */
 	assert_int_equal(
 		json_integer_value(json_object_get(json_object_get(object, "Version"), "Index")),
 		version);
@@ -213,7 +215,7 @@ static void begin(struct watcher *w, const struct store *s, const struct history
 
 /* ---- Tests ---- */
 
-/* Stops anywhere, also within a version, goes on from the last that was whole. */
+/* The watcher stops at random points, even within a version, and then resumes. */
 static void listed_and_watched_is_what_is_there(void **state)
 {
 	(void)state;
@@ -236,7 +238,7 @@ static void listed_and_watched_is_what_is_there(void **state)
 			take(&k, &lines);
 			if (draw(10) != 0)
 				continue;
-			/* What of a version was not whole comes once more. */
+			/* If the last version is incomplete, start again from a new listing. */
 			if (!k.over) {
 				list(s, &k);
 			} else {
@@ -294,7 +296,7 @@ static void what_is_forgotten(void **state)
 	assert_int_equal(history_find(h, 0, &place, &e), 0);
 	while (!history_is_behind(h, w.place))
 		change_some(s);
-	/* Told in time: nothing that it needs is gone, and it may go on from where it is. */
+	/* The watcher is flagged as behind before it loses anything, so it can still resume. */
 	assert_true(history_end(h) > LIMIT_WATCH_CHANGES);
 	assert_non_null(history_at(h, w.place));
 	assert_int_equal(history_find(h, 0, &place, &e), -EOVERFLOW);
@@ -318,7 +320,7 @@ static void what_is_forgotten(void **state)
 	store_free(s);
 }
 
-/* Large objects are forgotten by their bytes, long before their number. */
+/* With large objects the byte limit evicts changes long before the count limit does. */
 static void bounded_in_bytes(void **state)
 {
 	struct store *s = store_new();
@@ -330,8 +332,7 @@ static void bounded_in_bytes(void **state)
 	(void)state;
 	memset(large, 'x', (1u << 20) - 1);
 	large[(1u << 20) - 1] = 0;
-	/* A change of one takes its megabyte and a little: 15 of them are within LIMIT_WATCH_BYTES.
-	 */
+	/* Each change takes just over 1 MiB, so 15 of them fit in LIMIT_WATCH_BYTES. */
 	assert_int_equal(LIMIT_WATCH_BYTES >> 20, 16);
 	for (unsigned i = 0; i < 40; i++) {
 		struct service *svc = object_new(KIND_SERVICE, "0000000000000000000000001", 1);
@@ -369,7 +370,7 @@ static void large_add(struct changes *c, unsigned n, const char *large)
 	changes_create(c, &svc->o);
 }
 
-/* A batch that removes more than is remembered: what it has forgotten of itself is gone as well. */
+/* If a single batch exceeds the history limit, a watcher cannot resume from before it. */
 static void a_batch_beyond_the_bound(void **state)
 {
 	enum { SERVICES = 20 };
@@ -414,7 +415,7 @@ static int load_feed(void *arg, const void *p, size_t n)
 	return store_load_feed(arg, p, n, &e);
 }
 
-/* After a snapshot nothing of before is known; those who follow are told, once. */
+/* Restoring a snapshot clears the history and notifies the followers once. */
 static void a_snapshot(void **state)
 {
 	struct store *s = store_new(), *t = store_new();
@@ -451,7 +452,7 @@ static void a_snapshot(void **state)
 	store_free(t);
 }
 
-/* Filters leave lines out; that time goes on is said from time to time. */
+/* Filters omit lines. Progress lines still report the current version periodically. */
 static void filters_and_progress(void **state)
 {
 	struct store *s = store_new();

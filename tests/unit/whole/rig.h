@@ -1,7 +1,9 @@
 /*
- * A whole cluster in one loop: managers with real raft logs and real mTLS streams on 127.0.0.1, and
- * agents' sessions whose worker is faked (a task that is wanted runs at once). For test_*.c here
- * and for the bench of the managers.
+ * Test rig that runs a whole cluster on one event loop.
+ *
+ * The managers use real Raft logs and real mTLS streams on 127.0.0.1. The agents have real sessions
+ * but a fake worker, which reports a task as running at once. The tests in this directory and the
+ * manager benchmarks use the rig.
  */
 #pragma once
 
@@ -9,7 +11,7 @@
 #include "base/limits/stream.h"
 #include "unit/whole/rig_host.h"
 
-/* The agent with its faked worker */
+/* ---- The agent and its fake worker ---- */
 
 static inline struct fake_task *fake_find(struct host *h, const char *id)
 {
@@ -59,7 +61,7 @@ static inline void fake_assign(void *arg, const struct session_assign *a)
 		assert_string_equal(t->node, h->node);
 		LIST_EACH (tpl, &a->templates)
 			has_template = has_template || strcmp(tpl->service, t->service) == 0;
-		if (!f) { /* as a worker: what is new needs its template */
+		if (!f) { /* like the real worker, require a template for a new task */
 			if (!has_template || task_state_final(t->status.state))
 				continue;
 			LIST_EACH (n, &a->networks)
@@ -189,7 +191,7 @@ static const struct session_client_ops fake_ops = {
 	.refused = fake_refused,
 };
 
-/* Opens the host's session; it knows the managers that are up. */
+/* Opens the agent session of the host, with the addresses of all running managers. */
 static inline void host_session(struct host *h)
 {
 	struct session_client_config config = {
@@ -218,7 +220,7 @@ static inline void host_session_close(struct host *h)
 	h->connected = false;
 }
 
-/* Joining */
+/* ---- Joining ---- */
 
 struct joining {
 	struct host *host;
@@ -260,7 +262,7 @@ static inline void joining_closed(struct stream *s, const struct err *why, void 
 static const struct stream_ops joining_ops = {
 	.open = joining_open, .recv = joining_recv, .closed = joining_closed};
 
-/* Asks the manager `at` to let it in: 0 and the host has its certificate, or the refusal. */
+/* Joins through the manager `at`. Returns 0 and installs the certificate, or returns the error. */
 static inline int host_join(struct host *h, struct host *at, const char *token)
 {
 	auto_buf csr = BUF_INIT(LIMIT_PEM);
@@ -314,7 +316,7 @@ static inline struct host *rig_manager(struct rig *r, size_t i)
 	return h;
 }
 
-/* The cluster */
+/* ---- The cluster ---- */
 
 static inline struct cluster *rig_cluster(struct rig *r, struct host *h)
 {
@@ -396,7 +398,7 @@ static inline void host_hub_gone(void *arg)
 	((struct host *)arg)->hub_gone = true;
 }
 
-/* Closes all; whatever is left open on the loop then is a leak. */
+/* Shuts everything down. A handle that is still open on the loop afterwards fails the test. */
 static inline void rig_done(struct rig *r)
 {
 	struct err e = ERR_INIT;

@@ -1,6 +1,8 @@
 /*
- * The hosts of rig.h: each has an address, an identity and, as far as it is one, a manager; and how
- * a test asks that for something and looks at what it has.
+ * The hosts of the test rig in rig.h.
+ *
+ * Each host has an address, a TLS identity and optionally a manager. This file also has the helpers
+ * that send requests to a manager and query its store.
  */
 #pragma once
 
@@ -29,7 +31,7 @@
 #define RIG_HOSTS 8
 #define RIG_WAIT_MS TEST_DEADLINE_MS
 
-/* A task as a faked worker has it. */
+/* A task on the fake worker. */
 struct fake_task {
 	char id[ID_CLUSTER_LEN + 1];
 	enum task_state state, desired;
@@ -48,23 +50,23 @@ struct host {
 	struct raft_disk *disk;
 	struct manager *manager;
 	bool cut, hub_gone;
-	unsigned doubts;          /* how often its manager may have been none any more */
-	struct strs secrets;      /* ids of those that came */
-	struct data_request data; /* what it was asked for last */
+	unsigned doubts;          /* times that the manager suspected its own removal */
+	struct strs secrets;      /* IDs of the secrets received */
+	struct data_request data; /* the last data request received */
 	unsigned data_asked;
-	/* The agent */
+	/* Agent state */
 	struct session_client *session;
 	bool session_gone, connected, mute;
 	unsigned connects, completes;
-	int refused; /* why it was not let in last */
+	int refused; /* error code of the last rejected session */
 	struct session_manager known[RIG_HOSTS];
 	struct fake_task *tasks;
 	size_t n_tasks, tasks_cap;
-	/* Of the one network that tests use */
+	/* State of the single network that the tests use */
 	uint64_t net_version;
-	struct strs peers; /* tasks */
+	struct strs peers; /* task IDs */
 	unsigned nets_gone, deltas, stale;
-	struct session_measure measure; /* what it was asked to measure last */
+	struct session_measure measure; /* the last measurement request received */
 	unsigned measure_asks;
 };
 
@@ -85,7 +87,7 @@ static inline void rig_tick(uv_timer_t *t)
 	(void)t;
 }
 
-/* Runs the loop until the condition holds; true when it did in time. */
+/* Runs the loop until the condition holds. Evaluates to false on timeout. */
 #define RIG_TRY(r, condition, ms)                                      \
 	({                                                             \
 		uint64_t end_ = clock_mono_ms() + (ms);                \
@@ -99,10 +101,10 @@ static inline void rig_tick(uv_timer_t *t)
 		if (!RIG_TRY(r, condition, RIG_WAIT_MS))                                   \
 			fail_msg("line %d: waited in vain for: %s", __LINE__, #condition); \
 	} while (0)
-/* For what must not happen: runs the loop for the time. */
+/* Runs the loop for `ms`, to check that something does not happen. */
 #define RIG_RUN_MS(r, ms) (void)RIG_TRY(r, false, ms)
 
-/* Hosts */
+/* ---- Hosts ---- */
 
 static inline int host_accept(struct stream *s, const struct stream_peer *peer, void *data,
 			      struct err *e)
@@ -154,13 +156,13 @@ static inline bool stream_cut(struct stream *s, void *data)
 	return true;
 }
 
-/* No goodbye: from now on nothing comes out of this host or goes in. */
+/* Partitions the host: aborts its streams without notice and allows no new ones. */
 static inline void host_cut(struct host *h)
 {
 	h->cut = true;
 	stream_hub_set_identity(h->hub, NULL);
 	stream_listener_close(TAKE_PTR(h->listener));
-	/* What still shakes hands would be open afterwards. */
+	/* A stream that is still in its handshake would escape the abort. */
 	RIG_UNTIL(h->rig, stream_hub_handshakes(h->hub) == 0);
 	stream_hub_each(h->hub, NULL, stream_cut, NULL);
 }
@@ -175,9 +177,9 @@ static inline void host_heal(struct host *h)
 	host_listen(h, address);
 }
 
-/* Managers */
+/* ---- Managers ---- */
 
-/* A daemon would ask the swarm now. */
+/* A real daemon would now ask the swarm whether it is still a manager. */
 static inline void host_doubted(void *arg, const char *why)
 {
 	struct host *h = arg;
@@ -186,7 +188,7 @@ static inline void host_doubted(void *arg, const char *why)
 	h->doubts++;
 }
 
-/* What a daemon remembers on its own disk. */
+/* Stands in for the manager addresses that a daemon keeps on disk. */
 static inline int host_address(void *arg, const char *node, char ret[STREAM_ADDRESS_MAX])
 {
 	struct host *h = arg;
@@ -224,7 +226,7 @@ static inline void host_open(struct host *h)
 	assert_ok(manager_open(&h->manager, &config, &e), &e);
 }
 
-/* At once: a stream may be accepted in this very turn of the loop. */
+/* Clears the pointer at once, since a stream may be accepted in the same loop iteration. */
 static inline void host_manager_gone(void *arg)
 {
 	((struct host *)arg)->manager = NULL;
@@ -239,7 +241,7 @@ static inline void host_close(struct host *h)
 	raft_disk_free(TAKE_PTR(h->disk));
 }
 
-/* Requests */
+/* ---- Requests ---- */
 
 struct asked {
 	int status;
@@ -334,9 +336,9 @@ static inline struct asked host_name(struct host *h, enum control_op op, const c
 	return host_ask(h, &r);
 }
 
-/* What a manager's store has */
+/* ---- Store queries ---- */
 
-/* Wanted tasks of a service that run (on `node`, unless NULL). */
+/* Counts the service's tasks that are running and wanted, on `node` or anywhere if it is NULL. */
 static inline unsigned tasks_running(struct host *h, const char *name, const char *node)
 {
 	const struct service *service = service_of(h, name);

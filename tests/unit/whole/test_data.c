@@ -1,6 +1,8 @@
 /*
- * Data streams at their bounds, against agents that are slow, greedy or not there: what one node
- * may hold open, what one manager may ask, what waits for whom in logs and in executed processes.
+ * Tests for the limits of data streams.
+ *
+ * The agents are slow, greedy or absent. The tests cover the open streams per node, the requests
+ * per manager, and backpressure in logs and exec.
  */
 #include "unit/whole/rig.h"
 
@@ -9,7 +11,7 @@
 #include "manager/session/data.h"
 #include "model/wire/data.h"
 
-/* ---- An agent's end, by hand ---- */
+/* ---- A hand-written agent side ---- */
 
 struct dialled {
 	struct stream *s;
@@ -55,7 +57,7 @@ static void dialled_closed(struct stream *s, const struct err *why, void *data)
 	d->s = NULL;
 }
 
-/* `ticket`: that of what the host was asked for last, else none. */
+/* Opens a data stream. If `ticket` is set, sends the ticket of the host's last data request. */
 static void dial(struct host *from, struct host *to, bool ticket, struct dialled *d)
 {
 	static const struct stream_ops ops = {
@@ -94,7 +96,7 @@ static void streams_without_a_ticket(void **state)
 	assert_int_equal(last.code, -EBUSY);
 	for (size_t i = 0; i < LIMIT_DATA_PENDING_STREAMS; i++)
 		assert_false(held[i].closed);
-	/* Others are not kept out by it, and a place that is given up is free again. */
+	/* Other nodes are not affected, and closing a stream frees its slot. */
 	dial(other, m, false, &last);
 	RIG_UNTIL(r, last.open);
 	RIG_RUN_MS(r, 50);
@@ -135,7 +137,7 @@ static void session_with(struct host *h, struct host *m)
 	h->session = session_client_new(&config, h->known, 1);
 }
 
-/* What a manager asks beyond the bound is not kept; a node that comes hears of all the others. */
+/* Requests above a manager's limit are dropped. The node receives the rest when it connects. */
 static void asks_of_one_manager(void **state)
 {
 	struct rig *r = rig_new();
@@ -156,7 +158,7 @@ static void asks_of_one_manager(void **state)
 	RIG_RUN_MS(r, 300);
 	assert_int_equal(w->data_asked, LIMIT_DATA_REQUESTS);
 	hang_up(r, &d);
-	/* A worker may ask nothing. */
+	/* A worker may not send requests. */
 	dial(w, m, false, &d);
 	RIG_UNTIL(r, d.open);
 	ask(d.s, 1, w->node);
@@ -220,7 +222,7 @@ static bool send_entry(struct dialled *d, const char *task, int64_t time, size_t
 
 #define ENTRY_BYTES (16u << 10)
 
-/* One node's entries wait for another's: what waits is bounded, and nothing is lost. */
+/* One node's entries wait for another node's. The queue is limited and nothing is lost. */
 static void entries_that_wait(void **state)
 {
 	struct rig *r = rig_new();
@@ -240,7 +242,7 @@ static void entries_that_wait(void **state)
 	for (int i = 0; i < 2; i++)
 		dial(w[i], m, true, &d[i]);
 	RIG_UNTIL(r, d[0].open && d[1].open);
-	/* The kernel's buffers are some megabytes: what does not stop by 64 MiB never does. */
+	/* Socket buffers hold a few megabytes, so reaching 64 MiB means no backpressure. */
 	end = clock_mono_ms() + 1000; /* timing: expires when the sender is blocked */
 	while (clock_mono_ms() < end && d[0].sent < 4096) {
 		if (send_entry(&d[0], w[0]->tasks[0].id, 1000 + d[0].sent, ENTRY_BYTES))
@@ -260,7 +262,7 @@ static void entries_that_wait(void **state)
 	rig_done(r);
 }
 
-/* A node that does not come with its logs is waited for LIMIT_LOG_WAIT_MS, and named then. */
+/* If a node does not send its logs within LIMIT_LOG_WAIT_MS, it is reported as missing. */
 static void a_node_that_does_not_come(void **state)
 {
 	struct rig *r = rig_new();
@@ -309,7 +311,7 @@ static void logs_of_many_tasks(void **state)
 	rig_done(r);
 }
 
-/* The node of a followed task hears of the task's end, at once and with what is asked later. */
+/* When a followed task ends, its node is told on the open stream and in later requests. */
 static void a_followed_task_that_ends(void **state)
 {
 	struct rig *r = rig_new();
@@ -331,7 +333,7 @@ static void a_followed_task_that_ends(void **state)
 	a = host_scale(m, "web", 0);
 	assert_ok(a.status, &a.e);
 	RIG_UNTIL(r, d.finals == 1);
-	/* The stream breaks: it is asked again, and says so from the start. */
+	/* After the stream breaks, the new request already marks the task as final. */
 	w->data_asked = 0;
 	stream_abort(d.s);
 	RIG_UNTIL(r, d.closed && w->data_asked);
@@ -340,8 +342,7 @@ static void a_followed_task_that_ends(void **state)
 	rig_done(r);
 }
 
-/* A service that is removed while a node with a task of it is away: there is nothing to wait for.
- */
+/* Removing a followed service ends the logs, even if a node with one of its tasks is down. */
 static void a_followed_service_that_goes(void **state)
 {
 	struct rig *r = rig_new();
@@ -369,7 +370,7 @@ static void a_followed_service_that_goes(void **state)
 	rig_done(r);
 }
 
-/* ---- Processes ---- */
+/* ---- Exec ---- */
 
 struct executed {
 	int opened, status, ends;
@@ -439,7 +440,7 @@ static void processes_of_one_manager(void **state)
 	RIG_UNTIL(r, tasks_running(m, "web", w->node) == 1);
 	assert_int_equal(exec_make(m, "web.1", LIMIT_EXEC_CONFIG, &x, &e), -EMSGSIZE);
 	assert_int_equal(exec_make(m, "web.2", 1, &x, &e), -ENOENT);
-	/* What nobody started gives its place to others. */
+	/* Execs that were never started are evicted to make room for new ones. */
 	for (size_t i = 0; i < 2 * LIMIT_TASK_EXECS; i++)
 		assert_ok(exec_make(m, "web.1", 1, &x, &e), &e);
 	begun = clock_mono_ms();
@@ -449,7 +450,7 @@ static void processes_of_one_manager(void **state)
 	}
 	assert_int_equal(exec_make(m, "web.1", 1, &x, &e), -EBUSY);
 	assert_int_equal(task_exec_start(made[0], false, 0, 0, &exec_ops, &all[0], &e), -EBUSY);
-	/* One whose client leaves is at an end; the node never comes for the others. */
+	/* An exec ends when its client leaves. The others time out as the node never connects. */
 	task_exec_leave(made[5]);
 	assert_ok(exec_make(m, "web.1", 1, &x, &e), &e);
 	RIG_UNTIL(r, all[LIMIT_TASK_EXECS - 1].opened);
@@ -468,7 +469,7 @@ static void say(struct dialled *d, enum data_frame type, const void *p, size_t n
 	assert_int_equal(stream_send_copy(d->s, (uint16_t)type, p, n), 0);
 }
 
-/* Its node has dialled, and has said nothing of it yet. */
+/* Starts an exec. On return its node has connected but has not replied yet. */
 static struct task_exec *exec_begin(struct rig *r, struct host *m, struct host *w,
 				    struct dialled *d, struct executed *seen)
 {
@@ -497,7 +498,7 @@ static struct task_exec *exec_open(struct rig *r, struct host *m, struct host *w
 	return x;
 }
 
-/* No more than the bound is on its way to a node that takes nothing; then all of it comes. */
+/* At most LIMIT_EXEC_INPUT unacknowledged bytes are sent. The rest follows the acknowledgement. */
 static void input_of_a_process(void **state)
 {
 	struct rig *r = rig_new();
@@ -525,7 +526,7 @@ static void input_of_a_process(void **state)
 	le64_put(taken, LIMIT_EXEC_INPUT);
 	say(&d, DATA_TAKEN, taken, sizeof taken);
 	RIG_UNTIL(r, d.input == given && d.input_over && seen.drains == 1);
-	/* A node that takes what was not sent is not believed any further. */
+	/* Acknowledging bytes that were never sent ends the exec. */
 	say(&d, DATA_TAKEN, taken, sizeof taken);
 	RIG_UNTIL(r, seen.ends == 1 && d.closed);
 	assert_int_equal(x->state, TASK_EXEC_ENDED);
@@ -533,7 +534,7 @@ static void input_of_a_process(void **state)
 	rig_done(r);
 }
 
-/* The client leaves: what it had said is still passed on. A node that is lost ends it. */
+/* Pending input is still delivered after the client leaves. Losing the node ends the exec. */
 static void ends_of_a_process(void **state)
 {
 	struct rig *r = rig_new();
@@ -577,7 +578,7 @@ static void ends_of_a_process(void **state)
 	RIG_UNTIL(r, seen.ends == 1 && d.closed);
 	assert_non_null(strstr(x->error, "may run on"));
 
-	/* It is silent, and its session is lost: the node goes down. */
+	/* The node stays silent and loses its session, so it is marked as down. */
 	x = exec_open(r, m, w, &d, &seen);
 	host_session_close(w);
 	RIG_UNTIL(r, seen.ends == 1);
@@ -586,7 +587,7 @@ static void ends_of_a_process(void **state)
 	rig_done(r);
 }
 
-/* What a node gives as an errno may be none: the client hears of a failure all the same. */
+/* The client gets an error even if the code that the node sends is not a valid errno. */
 static void refusals_of_a_process(void **state)
 {
 	static const int32_t codes[] = {ESRCH, -ESRCH, INT32_MIN, INT32_MAX};

@@ -1,9 +1,9 @@
 /*
- * A manager that is behind: in touch with its leader, it still has to take in a snapshot.
+ * Tests for a lagging manager, which can reach the leader but still has to restore a snapshot.
  */
 #include "unit/whole/rig.h"
 
-/* A pool that does nothing for a while. */
+/* A thread pool that holds back all work until slow_end(). */
 static struct {
 	struct world real;
 	struct world_work *waits[64];
@@ -17,7 +17,7 @@ static void slow_work(void *arg, struct world_work *work)
 	slow.waits[slow.n++] = work;
 }
 
-/* And what takes ten seconds takes a tenth of one. */
+/* Shortens ten-second timeouts to 100 ms. */
 static void quick_timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
 {
 	slow.real.timer_start(arg, t, delay_ms == 10000 ? 100 : delay_ms);
@@ -51,7 +51,7 @@ static void create_many(struct host *h, unsigned from, unsigned to)
 	}
 }
 
-/* The third of three managers; what it has to take in waits until slow_end(). */
+/* Returns the third of three managers. Its snapshot restore is blocked until slow_end(). */
 static struct host *rig_laggard(void)
 {
 	const struct raft_node_options small = {.snapshot_bytes = 32u << 10,
@@ -73,8 +73,8 @@ static struct host *rig_laggard(void)
 }
 
 /*
- * A write through it is answered in the end, as it is committed; a consistent read is not, as it
- * would show what was before.
+ * A write through the lagging manager succeeds because it was committed. A consistent read fails
+ * because it would return stale data.
  */
 static void test_reads_of_a_laggard(void **state)
 {
@@ -102,7 +102,7 @@ static void test_reads_of_a_laggard(void **state)
 	rig_done(r);
 }
 
-/* It stops before it has seen what the leader has committed for it: that was done, and is said. */
+/* The manager stops before it has applied a committed write, and still reports success. */
 static void test_a_laggard_that_stops_owns_up(void **state)
 {
 	struct control_request q = {.op = CONTROL_SERVICE_CREATE};

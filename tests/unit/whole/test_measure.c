@@ -1,6 +1,8 @@
 /*
- * What is measured, from the label to the decision: agents are told of their tasks of services that
- * are scaled and of no others, and what they report at any manager reaches the leader.
+ * End-to-end tests for autoscaling measurements.
+ *
+ * Agents are asked to measure only the tasks of autoscaled services, and their reports reach the
+ * leader through any manager.
  */
 #include "unit/whole/rig.h"
 #include "base/limits/autoscale.h"
@@ -38,7 +40,7 @@ static size_t measured_tasks(struct host *h)
 	return n;
 }
 
-/* The tasks of the first group use so much. */
+/* Reports the given CPU and metric values for each of the tasks. */
 static void report(struct host *h, const struct strs *tasks, int64_t cpu, int64_t metric)
 {
 	struct session_measured m = {0};
@@ -88,7 +90,7 @@ static struct asked view_ask(struct host *h, const char *name)
 	return host_ask(h, &r);
 }
 
-/* Agents of managers are in session with their own: two of them with one that follows. */
+/* A manager's agent connects to its own manager, so two of the agents report to followers. */
 static void what_followers_hear_reaches_the_leader(void **state)
 {
 	struct rig *r = rig_new();
@@ -113,7 +115,7 @@ static void what_followers_hear_reaches_the_leader(void **state)
 	assert_int_equal(view_ask(&r->hosts[1], "none").status, -ENOENT);
 	for (size_t i = 1; i < 3; i++) {
 		h = &r->hosts[i];
-		/* What is another's, or nobody's, counts for nothing. */
+		/* Reports for another node's tasks and for unknown tasks are ignored. */
 		LIST_EACH (g, &r->hosts[3 - i].measure.groups)
 			STRS_EACH (task, &g->tasks)
 				strs_add(&foreign, task);
@@ -134,7 +136,7 @@ static void what_followers_hear_reaches_the_leader(void **state)
 	rig_done(r);
 }
 
-/* So many tasks are not counted at each turn of the loop. */
+/* Counts running tasks at most every 300 ms. With this many, every iteration would be too slow. */
 static size_t running_of_late(struct host *h, const char *name)
 {
 	static uint64_t looked_ms;
@@ -147,7 +149,7 @@ static size_t running_of_late(struct host *h, const char *name)
 	return n;
 }
 
-/* As an agent does, every few seconds: values grow old. */
+/* Repeats the report every few seconds, as an agent does, because values expire. */
 static void report_again(struct host *h, const struct strs *tasks)
 {
 	static uint64_t said_ms;
@@ -159,8 +161,8 @@ static void report_again(struct host *h, const struct strs *tasks)
 }
 
 /*
- * One task more than a report may have, all on one node: it is told of as many as the bound says,
- * and what it says of more reaches the leader in two requests.
+ * One node runs one task more than LIMIT_AUTOSCALE_LOADS. It is asked to measure only up to the
+ * limit, and a larger report reaches the leader in two requests.
  */
 static void reports_are_bounded(void **state)
 {
@@ -173,7 +175,7 @@ static void reports_are_bounded(void **state)
 	_Static_assert(LIMIT_AUTOSCALE_LOADS == 10000, "the number in the service below");
 	a = create_json(m, SCALED("many", "10002", "10001"));
 	assert_ok(a.status, &a.e);
-	/* With the patience that sanitizers need. */
+	/* Wait in steps, since sanitized builds need more than one deadline. */
 	for (unsigned i = 1; i <= 8; i++)
 		RIG_UNTIL(r, running_of_late(m, "many") > i * (LIMIT_AUTOSCALE_LOADS / 8));
 	RIG_UNTIL(r, measured_tasks(w) >= LIMIT_AUTOSCALE_LOADS);
@@ -181,7 +183,7 @@ static void reports_are_bounded(void **state)
 	for (size_t i = 0; i < w->n_tasks; i++)
 		strs_add(&all, w->tasks[i].id);
 	assert_int_equal(all.n, LIMIT_AUTOSCALE_LOADS + 1);
-	/* Under a sanitizer the decision did not come within a minute. */
+	/* Sanitized builds take more than a minute to reach the decision. */
 	if (!SANITIZED)
 		RIG_UNTIL(r, (report_again(w, &all), replicas(m, "many")) ==
 				     LIMIT_AUTOSCALE_LOADS + 2);

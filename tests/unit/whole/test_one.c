@@ -1,5 +1,5 @@
 /*
- * One manager and its agents: from a new cluster to tasks that run, and back to nothing.
+ * End-to-end tests for a cluster with one manager and its agents.
  */
 #include "unit/whole/rig.h"
 
@@ -33,7 +33,7 @@ static void test_service_life(void **state)
 	assert_ok(a.status, &a.e);
 	RIG_UNTIL(r, tasks_running(m, "web", NULL) == 0 && fake_running(w) == 0);
 	RIG_UNTIL(r, count(m, KIND_TASK) == 0 && w->n_tasks == 0);
-	/* The agent has forgotten the template meanwhile. */
+	/* The agent has dropped the template by now, so it must be sent again. */
 	a = host_scale(m, "web", 2);
 	assert_ok(a.status, &a.e);
 	RIG_UNTIL(r, tasks_running(m, "web", w->node) == 2);
@@ -48,7 +48,7 @@ static void test_service_life(void **state)
 	rig_done(r);
 }
 
-/* A task that waits gets a place once there is a node; the spread is even. */
+/* Pending tasks are scheduled once a node joins. Later tasks even out the spread. */
 static void test_pending(void **state)
 {
 	struct rig *r = rig_new();
@@ -85,7 +85,7 @@ static void test_tokens(void **state)
 	rig_done(r);
 }
 
-/* A worker's certificate opens no manager's stream, and a removed node's none at all. */
+/* A removed node loses its session and cannot open another with its certificate. */
 static void test_removed(void **state)
 {
 	struct rig *r = rig_new();
@@ -106,7 +106,7 @@ static void test_removed(void **state)
 	rig_done(r);
 }
 
-/* A silent node's tasks go elsewhere; when it is back it stops what it ran. */
+/* The tasks of a silent node are replaced elsewhere. When it returns, it stops the old ones. */
 static void test_node_down(void **state)
 {
 	struct rig *r = rig_new();
@@ -128,7 +128,7 @@ static void test_node_down(void **state)
 	rig_done(r);
 }
 
-/* Asks for a service with a task template that is attached to the network "back". */
+/* Creates or updates a service whose tasks are attached to the network "back". */
 static struct asked attached(struct host *m, enum control_op op, unsigned replicas)
 {
 	auto_free char *json = xasprintf(
@@ -149,7 +149,7 @@ static struct asked attached(struct host *m, enum control_op op, unsigned replic
 	return a;
 }
 
-/* Each time the whole table comes again, after a longer pause. */
+/* Each failure to apply the endpoints causes a full resync, with increasing backoff. */
 static void kernel_refuses(struct rig *r, struct host *h)
 {
 	uint64_t since = uv_hrtime();
@@ -164,7 +164,7 @@ static void kernel_refuses(struct rig *r, struct host *h)
 	assert_true(uv_hrtime() - since > 250000000);
 }
 
-/* Each agent hears of all endpoints of a network that it has a task in, by differences. */
+/* An agent receives all endpoints of the networks that its tasks use, as deltas. */
 static void test_networks(void **state)
 {
 	struct rig *r = rig_new();
@@ -193,7 +193,7 @@ static void test_networks(void **state)
 	}
 	assert_true(w[0]->deltas > 0);
 	assert_int_equal(w[0]->stale + w[1]->stale, 0);
-	/* One that does not fit makes the agent ask for the whole. */
+	/* A delta against the wrong version makes the agent request a full resync. */
 	w[0]->net_version = 1;
 	a = attached(m, CONTROL_SERVICE_UPDATE, 22);
 	assert_ok(a.status, &a.e);
@@ -207,7 +207,7 @@ static void test_networks(void **state)
 	assert_ok(a.status, &a.e);
 	RIG_UNTIL(r, w[0]->n_tasks == 0 && w[1]->n_tasks == 0);
 	RIG_UNTIL(r, w[0]->nets_gone == 1 && w[1]->nets_gone == 1);
-	a = attached(m, CONTROL_SERVICE_UPDATE, 3); /* it comes anew */
+	a = attached(m, CONTROL_SERVICE_UPDATE, 3); /* the network is sent again */
 	assert_ok(a.status, &a.e);
 	RIG_UNTIL(r, tasks_running(m, "web", NULL) == 3 && w[0]->peers.n == 3);
 	a = host_name(m, CONTROL_SERVICE_REMOVE, "web", false);
@@ -230,7 +230,7 @@ static void test_restart(void **state)
 	version = store_version(manager_store(m->manager));
 	host_close(m);
 	RIG_RUN_MS(r, 100);
-	assert_int_equal(fake_running(w), 3); /* nobody says otherwise */
+	assert_int_equal(fake_running(w), 3); /* tasks keep running without a manager */
 	host_open(m);
 	RIG_UNTIL(r, manager_is_leading(m->manager));
 	assert_true(store_version(manager_store(m->manager)) >= version);

@@ -1,5 +1,5 @@
 /*
- * Three managers: how they form, that any of them serves, and what is left when some are gone.
+ * End-to-end tests for three managers: membership, forwarding, failover and loss of quorum.
  */
 #include "manager/raft/raft_impl.h"
 #include "unit/whole/rig.h"
@@ -18,7 +18,7 @@ static struct rig *rig_three(void)
 	return r;
 }
 
-/* A write through any manager once there is a leader: what a client would do. */
+/* Creates a service through `h`, retrying while there is no leader, as a client would. */
 static struct asked create_anyhow(struct host *h, const char *name, unsigned replicas)
 {
 	uint64_t end = clock_mono_ms() + RIG_WAIT_MS;
@@ -47,7 +47,7 @@ static void test_followers_serve(void **state)
 		(void)snprintf(name, sizeof name, "s%u", i);
 		a = create_anyhow(&r->hosts[1 + i % 2], name, 0);
 		assert_ok(a.status, &a.e);
-		/* What was acknowledged here can be read here. */
+		/* A manager can read the writes that it acknowledged. */
 		assert_non_null(service_of(&r->hosts[1 + i % 2], name));
 		assert_true(store_version(manager_store(r->hosts[1 + i % 2].manager)) >= a.version);
 	}
@@ -68,7 +68,7 @@ static void test_followers_serve(void **state)
 	rig_done(r);
 }
 
-/* Sessions at any manager; the leader goes without a word; all goes on within two seconds. */
+/* The leader disappears without notice. Writes resume within two seconds and no task is lost. */
 static void test_leader_lost(void **state)
 {
 	struct rig *r = rig_three();
@@ -91,7 +91,7 @@ static void test_leader_lost(void **state)
 	RIG_UNTIL(r, tasks_running(&r->hosts[2], "after", NULL) == 2);
 	assert_int_equal(tasks_running(&r->hosts[2], "web", NULL), 4);
 	RIG_UNTIL(r, w[0]->connected && w[1]->connected);
-	/* The old leader knows that it leads no more, and takes nothing. */
+	/* The old leader has stepped down and rejects writes. */
 	RIG_UNTIL(r, manager_readable(r->hosts[0].manager, NULL) == -EHOSTUNREACH);
 	assert_int_equal(host_create(&r->hosts[0], "never", 0).status, -EHOSTUNREACH);
 	host_heal(&r->hosts[0]);
@@ -100,7 +100,7 @@ static void test_leader_lost(void **state)
 	assert_ok(a.status, &a.e);
 	RIG_UNTIL(r, tasks_running(&r->hosts[0], "again", NULL) == 1);
 	assert_null(service_of(&r->hosts[0], "never"));
-	/* Nobody was taken for dead meanwhile. */
+	/* No node was marked as down during the failover. */
 	RIG_RUN_MS(r, 2200);
 	assert_int_equal(node_state_of(&r->hosts[0], w[0]->node), NODE_READY);
 	assert_int_equal(node_state_of(&r->hosts[0], w[1]->node), NODE_READY);
@@ -108,7 +108,7 @@ static void test_leader_lost(void **state)
 	rig_done(r);
 }
 
-/* Nothing new waits for a leader that has died, nor is anything taken from it before its time. */
+/* New tasks avoid the node of a dead leader, but its existing tasks are not moved early. */
 static void test_leader_doubted(void **state)
 {
 	struct rig *r = rig_three();
@@ -136,7 +136,7 @@ static void test_leader_doubted(void **state)
 	rig_done(r);
 }
 
-/* A leader that stops in good order leaves no gap of an election timeout. */
+/* A leader that shuts down cleanly hands over without waiting for an election timeout. */
 static void test_leader_stops(void **state)
 {
 	struct rig *r = rig_three();
@@ -163,7 +163,7 @@ static void test_quorum_lost(void **state)
 	host_cut(&r->hosts[2]);
 	spec_of(&spec, "unknown", 0);
 	q.service = &spec;
-	/* Taken by a leader that does not know yet: the outcome is unknown, and it says so. */
+	/* The leader has not noticed the partition yet, so it reports an unknown outcome. */
 	(void)manager_control(r->hosts[0].manager, &q, asked_done, &never);
 	table_done(&service_spec_table, &spec);
 	RIG_UNTIL(r, never.done);
@@ -206,7 +206,7 @@ static void test_restart_all(void **state)
 	rig_done(r);
 }
 
-/* A removed manager has no vote, no streams, and its certificate opens nothing. */
+/* A removed manager loses its vote and its streams, and its certificate is rejected. */
 static void test_manager_removed(void **state)
 {
 	struct rig *r = rig_three();
@@ -234,7 +234,7 @@ static void test_manager_removed(void **state)
 	rig_done(r);
 }
 
-/* The leader's own node: it hands leadership over, then the next one can. */
+/* To remove the leader's own node, the leader first transfers leadership. A retry then succeeds. */
 static void test_leader_removed(void **state)
 {
 	struct rig *r = rig_three();
@@ -256,7 +256,7 @@ static void test_leader_removed(void **state)
 	rig_done(r);
 }
 
-/* One that leaves, be it the leader, gives up its vote first: two of three can then lose one. */
+/* Makes `h` leave. It gives up its vote first, even as the leader, so the quorum shrinks. */
 static void leave(struct rig *r, struct host *h)
 {
 	struct asked a = {0};
@@ -286,13 +286,12 @@ static void test_managers_leave(void **state)
 	assert_ok(a.status, &a.e);
 	a = host_name(last, CONTROL_NODE_REMOVE, first->node, false);
 	assert_ok(a.status, &a.e);
-	/* Nobody is left to ask. */
+	/* The last manager needs nobody's agreement to leave. */
 	leave(r, last);
 	rig_done(r);
 }
 
-/* It goes when it likes, in the middle of its promotion as well: the others are not left waiting.
- */
+/* A new manager may leave at any point, even during its promotion, without blocking the others. */
 static void test_new_managers_leave(void **state)
 {
 	static const unsigned pause_ms[] = {0, 5, 20, 40, 60, 90, 150};
@@ -317,8 +316,7 @@ static void test_new_managers_leave(void **state)
 	rig_done(r);
 }
 
-/* Whoever became the last manager while it was about to leave stays, for the nodes that are left.
- */
+/* A manager that becomes the last one while leaving must stay, because other nodes remain. */
 static void test_last_one_stays(void **state)
 {
 	struct rig *r = rig_new();
@@ -334,14 +332,14 @@ static void test_last_one_stays(void **state)
 	assert_int_equal(a.status, -EBUSY);
 	assert_int_equal(create_anyhow(h, "after", 0).status, 0);
 	a = (struct asked){0};
-	manager_leave_asked(h->manager); /* who knows that it is the last may go */
+	manager_leave_asked(h->manager); /* this request is made as the last manager */
 	manager_leave(h->manager, asked_done, &a);
 	RIG_UNTIL(r, a.done);
 	assert_ok(a.status, &a.e);
 	rig_done(r);
 }
 
-/* The lost one may be taken out; one of those that are left may not, not even by force. */
+/* The unreachable manager can be removed. A reachable one cannot, even with force. */
 static void test_majority_kept(void **state)
 {
 	struct rig *r = rig_three();
@@ -363,8 +361,8 @@ static void test_majority_kept(void **state)
 }
 
 /*
- * Of two others one says nothing, though its connection stands: without the other's vote the leader
- * could agree with nobody any more, and no other could take its place.
+ * One follower is connected but silent. Removing the other follower would lose quorum, so the
+ * request is rejected.
  */
 static void test_a_silent_manager_counts_for_nothing(void **state)
 {
@@ -374,7 +372,7 @@ static void test_a_silent_manager_counts_for_nothing(void **state)
 	struct asked a;
 
 	(void)state;
-	silent->started = false; /* so that it hears nothing */
+	silent->started = false; /* makes it drop all Raft messages */
 	RIG_RUN_MS(r, 1100);
 	assert_int_equal(manager_reachability(r->hosts[0].manager, r->hosts[2].node),
 			 REACHABILITY_REACHABLE);
@@ -386,7 +384,7 @@ static void test_a_silent_manager_counts_for_nothing(void **state)
 	rig_done(r);
 }
 
-/* Without a majority nobody can agree: it is told so, in time, and may go all the same. */
+/* Without a quorum, the request to leave times out instead of hanging. */
 static void test_leave_alone(void **state)
 {
 	struct rig *r = rig_three();
@@ -398,7 +396,7 @@ static void test_leave_alone(void **state)
 	manager_leave(r->hosts[2].manager, asked_done, &a);
 	RIG_UNTIL(r, a.done);
 	assert_int_equal(a.status, -ETIMEDOUT);
-	/* A manager that stops while it leaves answers as well. */
+	/* A manager that shuts down while leaving still completes the request. */
 	a = (struct asked){0};
 	manager_leave(r->hosts[1].manager, asked_done, &a);
 	host_close(&r->hosts[1]);
@@ -407,7 +405,7 @@ static void test_leave_alone(void **state)
 	rig_done(r);
 }
 
-/* One that joined and never came up keeps no other from becoming a voter. */
+/* A manager that joined but never started does not block the promotion of another. */
 static void test_absent_manager(void **state)
 {
 	struct rig *r = rig_new();
@@ -424,8 +422,8 @@ static void test_absent_manager(void **state)
 }
 
 /*
- * A manager that joins, or comes back, after the log was cut gets a snapshot, and from it works as
- * the others do: it knows where they are, serves agents, and has closed what is no more allowed.
+ * A manager that joins or returns after log compaction receives a snapshot. It then works like the
+ * others: it can reach them and it serves requests.
  */
 static void test_snapshot(void **state)
 {
@@ -463,7 +461,7 @@ static void test_snapshot(void **state)
 	assert_ok(a.status, &a.e);
 	RIG_UNTIL(r, tasks_running(late, "web", NULL) == 2);
 	assert_int_equal(fake_running(w), 2);
-	/* From its own snapshot after a restart. */
+	/* After a restart it restores its own snapshot. */
 	host_close(late);
 	host_open(late);
 	RIG_UNTIL(r, manager_readable(late->manager, NULL) == 0 && service_of(late, "web"));
@@ -476,7 +474,7 @@ static void changed_done(void *arg, int status, const struct err *e)
 	*(bool *)arg = true;
 }
 
-/* A manager that was away while another joined, which leads now, is caught up by it. */
+/* A manager that missed the join of the current leader still catches up from that leader. */
 static void test_newcomer_leads(void **state)
 {
 	struct rig *r = rig_three();
@@ -516,7 +514,7 @@ static void counted_done(void *arg, int status, const struct control_answer *ans
 	c->failed += status < 0;
 }
 
-/* Askers that go, at any moment; and a manager that stops with requests open. */
+/* Requests can be cancelled at any point, and a manager can stop with requests in flight. */
 static void test_cancel(void **state)
 {
 	struct rig *r = rig_three();
@@ -548,7 +546,7 @@ static void test_cancel(void **state)
 		if (round < 6) {
 			for (unsigned i = 0; i < round; i++)
 				(void)uv_run(&r->loop, UV_RUN_NOWAIT);
-			if (c.done != before) { /* those that were answered have no handle */
+			if (c.done != before) { /* completed calls can no longer be cancelled */
 				RIG_UNTIL(r, c.done == before + 60);
 				continue;
 			}
@@ -568,8 +566,8 @@ static void test_cancel(void **state)
 }
 
 /*
- * The leader goes while consistent reads are asked for: those that wait for a connection to it are
- * answered by whoever leads then, also when that is the manager that was asked.
+ * The leader fails during consistent reads. Reads that wait for a connection to it are answered by
+ * the new leader, even if that is the manager that received them.
  */
 static void test_reads_while_a_leader_goes(void **state)
 {
@@ -601,7 +599,7 @@ static void test_reads_while_a_leader_goes(void **state)
 	rig_done(r);
 }
 
-/* A service of one task that uses the secret "pw" of this id. */
+/* Creates a service with one task that uses the secret "pw" with the given ID. */
 static struct asked create_user(struct host *h, const char *secret)
 {
 	auto_free char *json = xasprintf(
@@ -620,7 +618,7 @@ static struct asked create_user(struct host *h, const char *secret)
 	return a;
 }
 
-/* Sessions at several managers: the one host with the task has its secret, and again when asked. */
+/* Only the node that runs the task receives the secret, and it does so again in a new session. */
 static void test_secrets_go_where_tasks_are(void **state)
 {
 	struct secret_spec spec = {.name = (char *)"pw",
@@ -649,7 +647,7 @@ static void test_secrets_go_where_tasks_are(void **state)
 	RIG_UNTIL(r, strs_has(&with->secrets, a.id));
 	for (size_t i = 0; i < 3; i++)
 		assert_int_equal(r->hosts[i].secrets.n, &r->hosts[i] == with);
-	for (size_t i = 0; i < 3; i++) { /* a new session begins with what its tasks use */
+	for (size_t i = 0; i < 3; i++) { /* a new session resends the secrets in use */
 		unsigned before = r->hosts[i].completes;
 
 		strs_done(&r->hosts[i].secrets);
