@@ -1,6 +1,8 @@
 /*
- * A task for tests of balancing. On ports 80 and 81, over TCP and UDP, it answers each line with
- * its host name, the client's address, the port and the line's length, padded to that length.
+ * A server task for load balancing tests.
+ *
+ * It listens on TCP and UDP ports 80 and 81. It replies to each line with its hostname, the
+ * client's address, the port and the length of the line, padded to that length.
  */
 #include <arpa/inet.h>
 #include <signal.h>

@@ -1,7 +1,8 @@
 /*
- * Put under a daemon by LD_PRELOAD, it moves the wall clock that this daemon alone sees, by the
- * seconds that the file named by CLOCK_OFFSET holds at that moment; the monotonic clock stays. Of
- * tests/cluster/test_clock_jumps.py.
+ * An LD_PRELOAD library that shifts the wall clock of one daemon.
+ *
+ * The offset in seconds is read on every call from the file that CLOCK_OFFSET names. The monotonic
+ * clock is unaffected. Used by tests/cluster/test_clock_jumps.py.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

@@ -1,7 +1,9 @@
 /*
- * Put under a daemon by LD_PRELOAD, it ends that daemon as SIGKILL does, just before the change
- * number DEATH_AT that it makes to a file, a folder or the kernel's network. What the daemon starts
- * does not have it. Of tests/chaos/test_operations.py.
+ * An LD_PRELOAD library that kills a daemon at a chosen point.
+ *
+ * It counts the calls that change a file, a directory or the kernel's network state, and sends
+ * SIGKILL just before call number DEATH_AT. Programs that the daemon starts do not load the
+ * library. Used by tests/chaos/test_operations.py.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -37,7 +39,7 @@ static void change(void)
 	}
 }
 
-/* Its log is no state, nor are pipes and clients. */
+/* Writes to the log, to pipes and to sockets do not change state. */
 static bool is_file(int fd)
 {
 	struct stat st;

@@ -1,8 +1,9 @@
 /*
- * Put under a daemon by LD_PRELOAD, it lets one kind of file call fail with EIO on files of the
- * folder named by FAULT_DIR, as a broken disk does, from the moment that the file named by
- * FAULT_ARMED is there: its content is the call's name. libuv's and libraft's calls go through
- * libc's functions or syscall(2), so both are caught. Of tests/cluster/test_disks.py.
+ * An LD_PRELOAD library that simulates a failing disk.
+ *
+ * While the file that FAULT_ARMED names exists, the call named in it fails with EIO for files under
+ * FAULT_DIR. libuv and libraft use both libc wrappers and syscall(2), so both are intercepted. Used
+ * by tests/cluster/test_disks.py.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -18,7 +19,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-/* The next definition of a function that this library replaces. */
+/* The real function that this library overrides. */
 #define NEXT(name) ((__typeof__(&(name)))dlsym(RTLD_NEXT, #name))
 
 static long raw(long number, long a, long b, long c, long d, long e, long f)
@@ -30,7 +31,7 @@ static long raw(long number, long a, long b, long c, long d, long e, long f)
 	return next(number, a, b, c, d, e, f);
 }
 
-/* Whether that call is to fail now. */
+/* Returns true if `call` should fail now. */
 static int armed(const char *call)
 {
 	const char *path = getenv("FAULT_ARMED");
@@ -163,7 +164,7 @@ static long submit(long context, long n, struct iocb **all)
 	return raw(SYS_io_submit, context, n, (long)all, 0, 0, 0);
 }
 
-/* libraft and libuv call some of the kernel's without a function of libc. */
+/* libraft and libuv make some system calls without a libc wrapper. */
 long syscall(long number, ...)
 {
 	va_list args;

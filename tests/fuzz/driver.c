@@ -1,7 +1,8 @@
 /*
- * Runs a fuzzer's entry over every file of a corpus directory, so that seeds and once-found
- * crashers are unit tests of every build, sanitized ones too. Knows nothing of what is fuzzed;
- * each fuzz_NAME.c is linked with this unless libFuzzer brings its own main.
+ * Runs a fuzz target on every file of a corpus directory.
+ *
+ * This turns seeds and past crashes into regression tests for every build, including sanitized
+ * ones. Each fuzz target is linked with this file unless libFuzzer provides main().
  */
 #include <dirent.h>
 #include <errno.h>
@@ -13,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SEED_MAX (16 << 20) /* bytes of one seed */
+#define SEED_MAX (16 << 20) /* maximum size of a seed in bytes */
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -30,7 +31,7 @@ static int seed_run(int dir, const char *name)
 		(void)close(fd);
 		return -EINVAL;
 	}
-	/* Exactly as large as the seed, so that a sanitizer sees a read behind its end. */
+	/* Allocate the exact size, so that a sanitizer detects a read past the end. */
 	data = malloc((size_t)st.st_size);
 	n = read(fd, data, (size_t)st.st_size);
 	(void)close(fd);

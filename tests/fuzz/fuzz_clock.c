@@ -1,6 +1,7 @@
 /*
- * Times and durations as clients send them: any bytes must be read or refused, and what was read
- * as a time must be read again as the same time from its own text.
+ * Fuzzes the parsers of times and durations.
+ *
+ * A time that was parsed must survive a round trip through its text form.
  */
 #include <assert.h>
 #include <stdint.h>

@@ -1,7 +1,9 @@
 /*
- * Compose files: what is taken as a project is written as a document that reads the same again, and
- * the services made of it survive JSON. An input is up to four texts with form feeds between them:
- * two Compose files, .env, and what every other path holds.
+ * Fuzzes the Compose loader.
+ *
+ * A loaded project must survive a round trip through YAML, and its services one through JSON. The
+ * input is up to four texts separated by form feeds: two Compose files, .env, and the content of
+ * any other path.
  */
 #include <assert.h>
 #include <errno.h>

@@ -1,7 +1,9 @@
 /*
- * What the container runtime reads from others: an image's passwd and group, config.json with
- * its seccomp policy, shim.json, process.json, frames of a shim's client, output for the log. The
- * first byte chooses.
+ * Fuzzes the parsers of the container runtime.
+ *
+ * The first byte selects the input: an image's passwd and group files, JSON documents (config.json
+ * with its seccomp policy, shim.json, process.json), shim protocol frames, or container output for
+ * the log.
  */
 #include <assert.h>
 #include <stdint.h>
@@ -23,7 +25,7 @@ static void try_users(const char *text, size_t n)
 	size_t half = n / 2;
 	struct user_info u;
 
-	/* A number is itself, whatever the files say. */
+	/* Numeric IDs are used as given, whatever the files contain. */
 	if (user_resolve_text(text, half, text + half, n - half, "1234:77", NULL, &u, NULL) == 0) {
 		assert(u.uid == 1234 && u.gid == 77);
 		user_info_done(&u);
@@ -32,7 +34,7 @@ static void try_users(const char *text, size_t n)
 		user_info_done(&u);
 }
 
-/* Any policy that was read compiles to whole instructions, or is refused. */
+/* A parsed policy either compiles to whole BPF instructions or is rejected. */
 static void try_filter(const struct spec *s)
 {
 	struct buf b = BUF_INIT(SECCOMP_BPF_MAX);
@@ -44,7 +46,7 @@ static void try_filter(const struct spec *s)
 	buf_done(&b);
 }
 
-/* What was read can be written and read again. */
+/* A parsed spec can be written and parsed again. */
 static void try_documents(const char *text, size_t n)
 {
 	struct buf b = BUF_INIT(LIMIT_SPEC_JSON * 2);

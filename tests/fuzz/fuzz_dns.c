@@ -1,6 +1,8 @@
 /*
- * Fuzzes net/dns/dns_msg.h: any bytes as a query, as the answer to themselves, and what is built for
- * them. tests/unit/net/test_dns_msg.c includes this and calls it with seeded garbage.
+ * Fuzzes net/dns/dns_msg.h.
+ *
+ * The input is parsed as a query and as a response, and a response is built for it.
+ * tests/unit/net/test_dns_msg.c includes this file and calls it with seeded random input.
  */
 #include <assert.h>
 #include <stddef.h>
@@ -35,7 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	dns_answer_add_services(&a, &(struct dns_service){.target = q.name, .port = 80}, 1, 5);
 	len = dns_answer_finish(&a);
 	assert(len <= DNS_UDP_MIN);
-	/* What we answer is an answer to what was asked, and never a query. */
+	/* The response must match the query and must not parse as a query itself. */
 	assert(rc != 0 || dns_answers(p, n, out, len));
 	assert(dns_query_parse(out, len, &again) < 0);
 	return 0;

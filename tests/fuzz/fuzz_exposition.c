@@ -1,6 +1,8 @@
 /*
- * Metrics as any program may show them: read or refused with a sentence, in pieces of any size
- * alike. The first line is the selector.
+ * Fuzzes the parser of the Prometheus text format.
+ *
+ * The first line of the input is the metric selector. The result must not depend on how the input
+ * is split, and every error must have a message.
  */
 #include <assert.h>
 #include <stdint.h>

@@ -1,6 +1,8 @@
 /*
- * Frames from outside: any bytes, cut at any places and kept at any time, give the same frames (or
- * the same refusal) as in one piece. The seed's first byte chooses the cuts.
+ * Fuzzes the frame reader.
+ *
+ * The frames or the error must be the same however the input is split, and whether or not
+ * frame_reader_keep() is called. The first byte sets the chunk size.
  */
 #include <assert.h>
 #include <stdint.h>
@@ -17,7 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 struct outcome {
 	size_t frames;
-	uint64_t sum; /* of types, lengths and payloads, in order */
+	uint64_t sum; /* hash of types, lengths and payloads, in order */
 	int rc;
 };
 

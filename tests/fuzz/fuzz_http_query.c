@@ -1,6 +1,7 @@
 /*
- * The target of a request and the filters in its query, as anyone may send them: read or refused,
- * and what was read answers every question.
+ * Fuzzes the parsers of HTTP request targets and query filters.
+ *
+ * Every accessor is called on input that was accepted.
  */
 #include <assert.h>
 #include <stdint.h>

@@ -1,6 +1,7 @@
 /*
- * Image archives: any bytes are read or refused, and what was found must be whole: as many layers
- * as diff ids, each a file of the archive.
+ * Fuzzes the reader of image archives.
+ *
+ * Every image that is found must be complete: one layer per diff ID, each a file in the archive.
  */
 #include <assert.h>
 #include <fcntl.h>

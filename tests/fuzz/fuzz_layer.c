@@ -1,6 +1,8 @@
 /*
- * Layers: any bytes are unpacked or refused, nothing appears beside the layer, and what was
- * unpacked is written out again as it came.
+ * Fuzzes layer unpacking.
+ *
+ * Nothing may be created outside the layer directory, and an unpacked layer must be written back as
+ * the original archive.
  */
 #include <assert.h>
 #include <fcntl.h>
@@ -18,7 +20,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* The digest of what is in the blob, "" when it is damaged. */
+/* Computes the digest of the decompressed blob, or "" if the blob is corrupt. */
 static void tar_digest(int dirfd, char ret[DIGEST_TEXT_LEN + 1])
 {
 	auto_close int fd = openat(dirfd, "blob", O_RDONLY | O_CLOEXEC);
@@ -66,7 +68,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	layer = openat(dirfd, "layer", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	digest_of(data, size, digest);
 	try_layer(dirfd, layer, digest);
-	assert(fstat(dirfd, &st) == 0 && st.st_nlink == 3); /* only "layer" is a folder in it */
+	assert(fstat(dirfd, &st) == 0 && st.st_nlink == 3); /* "layer" is the only subdirectory */
 	if (dir_remove(AT_FDCWD, dir, NULL) < 0)
 		abort();
 	return 0;

@@ -1,8 +1,9 @@
 /*
- * config.json as shoal-oci and the shim read it, and everything that is worked out of it before a
- * container is made: options of mounts, capabilities, the seccomp filter, the group's path, the
- * environment, what hooks are told. What was read is what later code relies on, and it can be
- * written and read again as the same.
+ * Fuzzes the config.json parser of shoal-oci and the shim.
+ *
+ * It also covers everything derived from the spec before a container is created: mount options,
+ * capabilities, the seccomp filter, the cgroup path, the environment and the hook state. A parsed
+ * spec must satisfy the invariants that later code relies on, and must survive a round trip.
  */
 #include <assert.h>
 #include <stdint.h>
@@ -20,11 +21,11 @@
 #include "runtime/container/spec/spec.h"
 #include "runtime/oci/bundle.h"
 
-#define WRITTEN_MAX (LIMIT_SPEC_JSON * 8) /* escapes make a text longer */
+#define WRITTEN_MAX (LIMIT_SPEC_JSON * 8) /* escaping makes the output longer */
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* What launch.c and init.c take for granted. */
+/* Checks the invariants that launch.c and init.c rely on. */
 static void check_promises(const struct spec *s)
 {
 	const struct spec_process *p = &s->process;
@@ -56,7 +57,7 @@ static void try_mounts(const struct spec *s)
 	}
 }
 
-/* It is put behind the root of each hierarchy. */
+/* The path is appended to the root of each cgroup hierarchy, so it must not escape. */
 static void try_group(const struct spec *s)
 {
 	auto_free char *path = NULL;
@@ -100,7 +101,7 @@ static void try_hook_state(const struct spec *s)
 	buf_done(&b);
 }
 
-/* The second reading writes the same bytes as the first. */
+/* Writing, parsing and writing again must produce the same bytes. */
 static void try_writing(const struct spec *s)
 {
 	struct buf first = BUF_INIT(WRITTEN_MAX), second = BUF_INIT(WRITTEN_MAX);
@@ -123,7 +124,7 @@ static void try_config(const char *text, size_t n)
 
 	if (spec_parse(text, n, SPEC_STRICT, &s, NULL) < 0)
 		return;
-	/* Strictness refuses more, and reads nothing else. */
+	/* Whatever strict mode accepts must also be accepted without it. */
 	assert(spec_parse(text, n, 0, &loose, NULL) == 0);
 	spec_done(&loose);
 	check_promises(&s);

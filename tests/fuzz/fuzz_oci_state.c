@@ -1,6 +1,7 @@
 /*
- * state.json of shoal-oci: what was read can be written and is read again as the same; and ids as
- * users give them.
+ * Fuzzes the state.json parser and the container ID check of shoal-oci.
+ *
+ * A parsed record must survive a round trip.
  */
 #include <assert.h>
 #include <stdint.h>
@@ -41,7 +42,7 @@ static void try_id(const char *text, size_t n)
 {
 	auto_free char *id = xstrndup(text, n);
 
-	/* It is the name of a folder. */
+	/* The ID is used as a directory name. */
 	if (oci_check_id(id, NULL) == 0)
 		assert(*id && !strchr(id, '/') && strcmp(id, ".") != 0 && strcmp(id, "..") != 0);
 }

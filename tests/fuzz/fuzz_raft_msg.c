@@ -1,6 +1,7 @@
 /*
- * Raft's frames between managers: any bytes are read or refused, and what was read (of one frame's
- * own version) is written again as the same bytes.
+ * Fuzzes the decoder of Raft messages.
+ *
+ * A decoded append or snapshot chunk must encode to the same bytes, apart from the version.
  */
 #include <assert.h>
 #include <stdint.h>

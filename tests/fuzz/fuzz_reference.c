@@ -1,5 +1,7 @@
 /*
- * Image references: what is accepted must read the same again from both of its forms.
+ * Fuzzes the parser of image references.
+ *
+ * The full and the familiar form of an accepted reference must both parse to the same reference.
  */
 #include <assert.h>
 #include <stdint.h>

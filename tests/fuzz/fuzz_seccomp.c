@@ -1,8 +1,9 @@
 /*
- * The compiler of seccomp policies. The bytes choose a policy; what it is compiled to is then run
- * here, as the kernel would: a call that no rule names gets the default action, or ENOSYS if it is
- * younger than all that are named, and one that a single rule without conditions names gets that
- * rule's.
+ * Fuzzes the seccomp policy compiler.
+ *
+ * The input selects a policy, and a small BPF interpreter runs the compiled filter. A syscall that
+ * no rule names must get the default action, or ENOSYS if it is newer than all named ones. A
+ * syscall that one unconditional rule names must get that rule's action.
  */
 #include <assert.h>
 #include <errno.h>
@@ -30,8 +31,8 @@ static const struct {
 	{"socket", SYS_socket}, {"ptrace", SYS_ptrace},      {"keyctl", SYS_keyctl},
 	{"mseal", 462},         {"no_such_call_at_all", -1},
 };
-#define UNNAMED SYS_getppid /* older than the youngest of them, */
-#define YOUNGEST "keyctl"   /* which is this */
+#define UNNAMED SYS_getppid /* in no rule, and older than YOUNGEST */
+#define YOUNGEST "keyctl"   /* a listed syscall newer than UNNAMED */
 
 struct bytes {
 	const uint8_t *p;
@@ -94,7 +95,7 @@ static void draw(struct bytes *b, struct spec_seccomp *s)
 		rule_draw(b, &s->syscalls.v[i]);
 }
 
-/* The instructions that filters are made of; another one, or a jump out of it, is a failure. */
+/* Interprets the filter. An unexpected instruction or a jump out of range is a failure. */
 static uint32_t run(const struct buf *filter, int number)
 {
 	const struct seccomp_data data = {.nr = number, .arch = 0xc000003e};
@@ -136,7 +137,7 @@ static uint32_t run(const struct buf *filter, int number)
 	}
 }
 
-/* What a policy of nothing but this action says. False: it cannot be a default. */
+/* Computes the BPF return value of an action. Returns false if it cannot be a default action. */
 static bool verdict_of(const char *action, int64_t errno_ret, uint32_t *ret)
 {
 	char *youngest = (char *)YOUNGEST;

@@ -1,7 +1,9 @@
 /*
- * The expansion of a templated config (agent/worker/task_files.h): whoever may create a config
- * writes it, and every agent that runs its tasks expands it. Whatever it says, the file is within
- * its bound, and a refusal does not repeat the secret beside it.
+ * Fuzzes the expansion of templated configs (agent/worker/task_files.h).
+ *
+ * Anyone who can create a config controls this input, and every agent that runs its tasks expands
+ * it. The result must stay within the size limit, and an error message must not leak the task's
+ * secret.
  */
 #include <assert.h>
 #include <errno.h>

@@ -1,6 +1,10 @@
 /*
- * A daemon with one container that echoes, for tests of the HTTP server and the API's frame with
- * real clients (docker CLI, docker SDK, curl). It holds no engine. usage: api-tool SOCKET
+ * A stub daemon for testing the HTTP server and the API router with real clients.
+ *
+ * It has no engine, only one fake container that echoes its input. The clients are the Docker CLI,
+ * the Docker SDK and curl.
+ *
+ * usage: api-tool SOCKET
  */
 #include <signal.h>
 #include <stdio.h>
@@ -16,7 +20,7 @@
 static uv_loop_t loop;
 static uv_signal_t term;
 static struct http_server *server;
-static struct http_stream *waiter; /* of the one POST wait */
+static struct http_stream *waiter; /* the pending wait request */
 
 static void ping_info(struct api_ping_info *ret, void *data)
 {
@@ -111,7 +115,7 @@ static void echo_opened(struct http_hijack *h, void *data)
 		frame(h, 2, "attached\n", 9);
 }
 
-/* The end of standard input must not kill what is still to be said. */
+/* Output must still reach the client after it closes standard input. */
 static void echo_eof(struct http_hijack *h, void *data)
 {
 	frame(h, 1, "bye\n", 4);

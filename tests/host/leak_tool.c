@@ -1,7 +1,9 @@
 /*
- * What a process has inherited, told by itself: "leak-tool show" prints one "name value" a line for
- * what the kernel has no file for. "leak-tool dirty PROGRAM ..." is the other end: it sets all of
- * it to values that no container should see, and executes the program. Static: it runs in any root.
+ * Detects process state that leaks into a container.
+ *
+ * "leak-tool show" prints the inherited state that /proc does not expose, as "name value" lines.
+ * "leak-tool dirty PROGRAM ..." sets that state to values that no container should see and then
+ * executes the program. The tool is linked statically so that it runs in any root filesystem.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -191,7 +193,7 @@ static void dirty_descriptors(void)
 	dup2(fd, 200);
 }
 
-/* The key of a session that the caller has, which a container is not to find. */
+/* Adds a key to the caller's session keyring. A container must not be able to find it. */
 static void dirty_keys(void)
 {
 	keyctl(KEYCTL_JOIN_SESSION_KEYRING, 0, 0, 0);

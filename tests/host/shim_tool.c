@@ -1,11 +1,16 @@
 /*
- * shim-tool: the daemon's side of a shim (runtime/container/shim/shim_client.h) from a command
- * line, for the host tests and for measuring.
+ * A command-line client for the shim, used by the host tests and benchmarks.
  *
- *   shim-tool lost DIR                       end what a lost shim left
- *   shim-tool seccomp CACHE                  the default filter's file, made if missing
- *   shim-tool run SHIM DIR ROOTFS CMD...     a container with Docker's defaults, its output shown
- *   shim-tool bench SHIM DIR ROOTFS COUNT CMD...   the same COUNT times: "name value unit" lines
+ * It takes the daemon's role through runtime/container/shim/shim_client.h.
+ *
+ * shim-tool lost DIR
+ *     Clean up after a shim that died.
+ * shim-tool seccomp CACHE
+ *     Print the path of the default filter, compiling it if necessary.
+ * shim-tool run SHIM DIR ROOTFS CMD...
+ *     Run a container with Docker's defaults and show its output.
+ * shim-tool bench SHIM DIR ROOTFS COUNT CMD...
+ *     Run it COUNT times and print "name value unit" lines.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -81,7 +86,7 @@ static int write_config(const char *dir, const char *filter, struct err *e)
 	return write_document(dir, "shim.json", &b, e);
 }
 
-/* Shows output until the end; the exit code comes with the event. */
+/* Reads frames until the container exits and stores its final state. Prints output if `show`. */
 static int follow(struct shim_client *c, bool show, struct shim_state *ret, struct err *e)
 {
 	struct shim_frame f;
