@@ -1,14 +1,20 @@
 /*
- * Simulated agents in any number, which join a swarm by its token and speak the real protocol over
- * mutual TLS. `bench_agents COUNT TOKEN MANAGER...` (IP:PORT) is driven by lines on its standard
- * input and answers by lines "WORD VALUE..."; times are of the wall clock, in ns:
+ * Runs any number of simulated agents against a real swarm.
  *
- *   joined TIME, open TIME      by itself: all have a certificate; all have a session
- *   expect N                    assigned TIME, running TIME: N tasks are given to them; N run
- *   cut                         one of those with most tasks falls silent: cut NODE TASKS
+ * The agents join with a token and speak the real protocol over mutual TLS. Each has its own
+ * certificate, but they share one key so that key generation is not measured. bench/agents.py
+ * controls the program through standard input, and it exits when that is closed.
  *
- * It ends with its input. All agents share one key, whose making is not measured; their
- * certificates are their own. Driven by bench/agents.py.
+ * usage: bench_agents COUNT TOKEN IP:PORT...
+ *
+ * Command    Output           Meaning
+ * (none)     joined TIME      all agents have a certificate
+ * (none)     open TIME        all agents have a session
+ * expect N   assigned TIME    N tasks are assigned
+ *            running TIME     N tasks are running
+ * cut        cut NODE TASKS   the agent with the most tasks has gone silent
+ *
+ * TIME is the wall clock in nanoseconds.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,7 +29,7 @@
 #include "model/value/token.h"
 #include "sim_agent.h"
 
-#define JOINS 32 /* at once */
+#define JOINS 32 /* concurrent joins */
 #define STEP_MS 10
 #define LINE 256
 
@@ -32,7 +38,7 @@ struct crowd {
 	struct sim_agent *agents;
 	size_t n, begun, joined;
 	bool said_open;
-	size_t expect; /* 0: nothing */
+	size_t expect; /* task count to wait for, or 0 */
 	bool said_assigned, said_running;
 	char *token;
 	struct join_token pin;
@@ -81,7 +87,7 @@ static void on_moved(struct sim_fleet *f)
 	}
 }
 
-/* Joining */
+/* ---- Joining ---- */
 
 struct joining {
 	struct crowd *crowd;
@@ -191,7 +197,7 @@ static void join_begin(struct crowd *c)
 		die("joining", &e);
 }
 
-/* Commands */
+/* ---- Commands ---- */
 
 static void cut_one(struct crowd *c)
 {

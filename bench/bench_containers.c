@@ -1,8 +1,9 @@
 /*
- * Containers through the Engine API at DOCKER_HOST: made, started, waited for and removed, one
- * after the other and by sixteen clients at once, with and without a network of their own; and a
- * further process in one that runs. The image is the argument. In C, because a client in a script
- * would take the processor from what it measures.
+ * Benchmarks the container lifecycle through the Engine API at DOCKER_HOST.
+ *
+ * It creates, starts, waits for and removes containers of the given image: sequentially with and
+ * without a network, and from sixteen concurrent clients. It also measures exec in a running
+ * container. It is written in C because a scripted client would compete with the engine for CPU.
  */
 #include <pthread.h>
 #include <stdbool.h>
@@ -82,7 +83,7 @@ static int by_size(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-/* The median, in ms, of what `one` takes. */
+/* Returns the median duration of `one` in milliseconds. */
 static double median_of(struct engine_socket *s, void (*one)(struct engine_socket *s, const char *),
 			const char *arg, int rounds)
 {

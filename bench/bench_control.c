@@ -1,7 +1,9 @@
 /*
- * What the managers alone cost: services created a second with 8 requests in flight, and how long a
- * service's first task takes to its agent; on one manager and on three, raft logs on a real disk
- * and streams over TLS, all in this one process. Prints "name value unit".
+ * Benchmarks the managers without containers.
+ *
+ * It measures services created per second with 8 requests in flight, and the time until a service's
+ * first task reaches its agent. It runs one manager and then three, all in this process, with Raft
+ * logs on disk and TLS streams. The output is "name value unit" lines.
  */
 #include "unit/whole/rig.h"
 

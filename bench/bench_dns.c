@@ -1,7 +1,11 @@
 /*
- * bench_dns NAMESPACE NAME SECONDS: asks 127.0.0.11 in a container's network namespace for the
- * address of NAME, a single label, with some questions always under way. An answer that is missing,
- * or has no address, ends it.
+ * Benchmarks the embedded DNS server.
+ *
+ * It enters a container's network namespace and queries 127.0.0.11 for the address of NAME, a
+ * single label, with several queries in flight. It fails if a response is missing or has no
+ * address.
+ *
+ * usage: bench_dns NAMESPACE NAME SECONDS
  */
 #include <fcntl.h>
 #include <stdio.h>

@@ -1,6 +1,8 @@
 /*
- * How many trivial requests a second one loop thread answers over its unix socket to eight
- * keep-alive clients, and what an idle connection costs in memory.
+ * Benchmarks the HTTP server.
+ *
+ * It measures how many trivial requests per second one event loop serves to eight keep-alive
+ * clients over a Unix socket, and the memory used by an idle connection.
  */
 #include <pthread.h>
 #include <signal.h>
@@ -86,7 +88,7 @@ static void *client(void *data)
 	return NULL;
 }
 
-/* Kilobytes that only that process holds, without what it shares with its father. */
+/* Returns the private memory of a process in KiB, excluding pages shared with its parent. */
 static long private_kb(pid_t pid)
 {
 	char name[64], line[128];

@@ -1,7 +1,10 @@
 /*
- * How long the long listings of the Engine API at DOCKER_HOST take: services and tasks as they are
- * there, from the request until the last byte, the median. `bench_lists [TIMES]`. In C, because a
- * script takes longer to read an answer than the engine to write it.
+ * Benchmarks listing services and tasks through the Engine API at DOCKER_HOST.
+ *
+ * It lists the existing objects and prints the median time from the request to the last byte. It is
+ * written in C because a script takes longer to read a response than the engine takes to write it.
+ *
+ * usage: bench_lists [TIMES]
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,7 +28,7 @@ static void measure(struct engine_socket *s, const char *name, const char *path,
 	int64_t took[TIMES_MAX];
 	size_t middle;
 
-	(void)engine_socket_size(s, path); /* to warm up */
+	(void)engine_socket_size(s, path); /* warm-up */
 	for (size_t i = 0; i < times; i++) {
 		int64_t from = clock_mono_ns();
 

@@ -1,7 +1,8 @@
 /*
- * How fast OCI runtimes run a program in a bundle with all namespaces and limits, execute a
- * further one, and how large they get: shoal-oci of this build, and crun and runc where they are
- * installed, in turns. Needs root and a static busybox; see bench/README.md.
+ * Compares shoal-oci with crun and runc, if they are installed.
+ *
+ * It measures run and exec times and peak memory, using a bundle with all namespaces and resource
+ * limits. The runtimes take turns. It needs root and a static busybox; see bench/README.md.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -91,7 +92,7 @@ static bool shell(const char *command)
 	return waitpid(spawn(argv), &status, 0) > 0 && status == 0;
 }
 
-/* Nanoseconds until its end, which must be a good one. */
+/* Runs the command and returns its duration in nanoseconds. Exits if the command fails. */
 static int64_t call(struct program *p, char **argv)
 {
 	int64_t began = clock_mono_ns();
@@ -115,7 +116,7 @@ static void write_bundle(const char *name, const char *program, const char *argu
 	auto_spec s;
 
 	spec_set_defaults(&s);
-	str_set(&s.oci_version, "1.0.2"); /* what crun 1.8 takes */
+	str_set(&s.oci_version, "1.0.2"); /* a version that crun 1.8 accepts */
 	spec_strs_add(&s.process.args, program);
 	if (argument)
 		spec_strs_add(&s.process.args, argument);
@@ -165,7 +166,7 @@ static void make_files(void)
 	}
 }
 
-/* crun refuses a hybrid host whose v2 tree has a controller: nobody sees that tree here. */
+/* Hides the cgroup v2 mount, since crun rejects a hybrid host that has a controller there. */
 static void hide_unified(void)
 {
 	if (unshare(CLONE_NEWNS) < 0 || mount("", "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
@@ -247,7 +248,7 @@ static void print_times(const struct program *p, const char *what, int64_t *v)
 	printf("oci_%s_%s_p95 %.3f ms\n", what, p->name, (double)p95 / 1e6);
 }
 
-/* Each of the eight runs containers of its own one after the other. */
+/* Returns containers per second, with PARALLEL processes each running containers in sequence. */
 static double measure_parallel(struct program *p)
 {
 	int64_t began = clock_mono_ns();
@@ -272,7 +273,7 @@ static double measure_parallel(struct program *p)
 	return (double)(each * PARALLEL) * 1e9 / (double)(clock_mono_ns() - began);
 }
 
-/* The container in which things are executed; each program has its own. */
+/* Starts the container that exec is measured in. Each runtime has its own. */
 static void begin(struct program *p)
 {
 	(void)run_once(p, "short0");
@@ -288,7 +289,7 @@ static void measure_once(struct program *p, int i)
 	p->exec[i] = exec_once(p);
 }
 
-/* Forwards and backwards, beginning with each in turn. */
+/* Alternates the order of the runtimes and rotates which one goes first. */
 static void measure_turn(int i, size_t k)
 {
 	size_t n = ARRAY_LEN(programs), first = (size_t)i / 2 % n;
@@ -322,7 +323,9 @@ int main(int argc, char **argv)
 	for (size_t k = 0; k < ARRAY_LEN(programs); k++)
 		if (programs[k].path)
 			begin(&programs[k]);
-	/* Each follows each of the others as often: a namespace's end is the kernel's work later.
+	/*
+	 * The kernel frees namespaces asynchronously, which slows the next run. So each runtime
+	 * follows each of the others equally often.
 	 */
 	for (int i = 0; i < runs; i++)
 		for (size_t k = 0; k < ARRAY_LEN(programs); k++)

@@ -1,8 +1,11 @@
 /*
- * TCP over an overlay against the same shape built by hand with `ip link`, which has nothing of
- * ours in its way: two hosts joined by a wire, a tunnel, a bridge and a veth pair on each. Ours
- * has a gateway bridge with its NAT rules besides, as every node has. Both are measured in turns,
- * because the machine's speed drifts. Needs root and iperf3; works in namespaces of its own.
+ * Compares TCP throughput over a Shoal overlay with the same topology built by `ip link`.
+ *
+ * Each setup has two connected hosts, each with a tunnel, a bridge and a veth pair. The Shoal hosts
+ * also have the gateway bridge and NAT rules that every node has. The two are measured alternately
+ * because the speed of the machine drifts. The benchmark needs root and iperf3, and runs in its own
+ * namespaces.
+ *
  * usage: bench_overlay_tcp [SECONDS [ROUNDS]]
  */
 #include <fcntl.h>
@@ -31,7 +34,7 @@
 struct shape {
 	const char *name;
 	int container[2];
-	const char *server; /* its address */
+	const char *server; /* IP address */
 	double gbits[ROUNDS_MAX];
 };
 
@@ -111,7 +114,7 @@ static struct net_ip host_ip(int i)
 	return prefix_of(i == 0 ? "192.0.2.1/24" : "192.0.2.2/24").ip;
 }
 
-/* A node with a gateway bridge, an overlay and a container on both. */
+/* Sets up a node with a gateway bridge, an overlay, and a container attached to both. */
 static void node_up(int i, int netns, int *ret_container)
 {
 	struct net_host h = {.netns_fd = netns, .tag = "bench", .netns_dir = dirs[i]};
@@ -150,7 +153,7 @@ static void node_down(int i, int netns)
 	check(net_sweep(&h, &(struct net_known){0}, NULL, &e), &e);
 }
 
-/* The same by hand, with what `ip link` does by itself. */
+/* Builds the baseline with `ip link` and its defaults. */
 static void by_hand(int i, int host, int *ret_container)
 {
 	int segment = netns_new(), c = netns_new();
@@ -166,7 +169,7 @@ static void by_hand(int i, int host, int *ret_container)
 	    getpid(), c);
 	run(c, "ip link set lo up; ip addr add 10.9.0.%d/24 dev eth0 && ip link set eth0 up",
 	    i + 2);
-	*ret_container = c; /* both stay open: that alone keeps them */
+	*ret_container = c; /* the open descriptors keep both namespaces alive */
 }
 
 static pid_t spawn(int netns, const char *const argv[], int out)
@@ -175,7 +178,7 @@ static pid_t spawn(int netns, const char *const argv[], int out)
 
 	if (pid == 0) {
 		if (setns(netns, CLONE_NEWNET) == 0 && dup2(out, 1) >= 0)
-			execvp(argv[0], (char *const *)argv); /* which changes none of them */
+			execvp(argv[0], (char *const *)argv); /* execvp() does not modify argv */
 		_exit(127);
 	}
 	return pid;
@@ -191,7 +194,7 @@ static double result(FILE *f)
 	return v;
 }
 
-/* Until the server says that it listens. */
+/* Waits until the server reports that it is listening. */
 static void await_server(int fd)
 {
 	char text[4096];
@@ -209,7 +212,7 @@ static void await_server(int fd)
 	}
 }
 
-/* One run of iperf3 from the first container to the second, in Gbit/s. */
+/* Runs iperf3 once from the first container to the second. Returns Gbit/s. */
 static double measure(const struct shape *s, const char *seconds)
 {
 	const char *server[] = {"iperf3", "-s", "--forceflush", NULL};

@@ -1,8 +1,9 @@
 /*
- * How fast tasks are placed: placement alone, and a service's whole way from replicas to assigned
- * tasks through the cores, with each batch encoded, decoded and applied as a leader does (but for
- * raft and its disk). And what a task takes of memory. 100,000 tasks on 1,000 nodes. Time is that
- * of the processor, as nothing here waits.
+ * Benchmarks task placement with 100,000 tasks on 1,000 nodes.
+ *
+ * It measures the scheduler alone, the full path through the controllers from replicas to assigned
+ * tasks, and the memory per task. Each batch is encoded, decoded and applied as on a leader, but
+ * without Raft or a disk. Nothing blocks, so all times are CPU time.
  */
 #include <inttypes.h>
 #include <malloc.h>
@@ -59,7 +60,7 @@ static void spec_fill(struct task_spec *spec)
 	strs_add(&spec->placement->constraints, "node.labels.zone != north");
 }
 
-/* Placement alone, in groups of `group`. */
+/* Measures the scheduler alone, placing `group` tasks per call. */
 static void bench_alone(const char *name, size_t group)
 {
 	struct scheduler *s = scheduler_new();
@@ -208,7 +209,7 @@ static void cluster_add(struct leader *l)
 	leader_apply(l, &c);
 }
 
-/* What agents report of every task: it runs, in a container. */
+/* Marks every task as running in a container, as the agents would. */
 static void tasks_run(struct leader *l)
 {
 	const struct object *o;
@@ -288,7 +289,7 @@ static void report(const struct leader *l, const char *name, double whole_s)
 			     l->longest_s[i] * 1e3);
 }
 
-/* What a new leader does before its first step, and a plan for the cores that it needs. */
+/* Measures rebuilding the controllers' state, as a new leader or a plan request does. */
 static void derive(struct leader *l, const char *name)
 {
 	double longest = 0, whole = 0;

@@ -1,7 +1,9 @@
 /*
- * The least that a pull has to do, and nothing else: each gzip blob is fetched, hashed, inflated,
- * hashed again and written durably to one file, all of them side by side. No tar is taken apart and
- * no blob is kept. `bench/run images` runs it beside the pulls.
+ * Measures a lower bound for the duration of an image pull.
+ *
+ * All gzip blobs are processed in parallel. Each is fetched, hashed, decompressed, hashed again and
+ * written durably to a single file. Nothing is extracted and no blob is kept. `bench/run images`
+ * runs this alongside the real pulls.
  *
  * usage: bench_pull_limit DIR URL...
  */

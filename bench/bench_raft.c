@@ -1,8 +1,9 @@
 /*
- * Three real raft nodes in one process, with disk, sealing and TLS between them: how many changes
- * a second are committed in batches, how long one write takes, how long a lost leader is missed.
+ * Benchmarks three Raft nodes in one process, with encrypted logs on disk and TLS.
  *
- *   bench_raft [--dir DIR] [--seconds N] [--kills N]
+ * It measures committed changes per second, the latency of a single write, and failover time.
+ *
+ * usage: bench_raft [--dir DIR] [--seconds N] [--kills N]
  */
 #include <fcntl.h>
 #include <getopt.h>
@@ -18,12 +19,12 @@
 
 struct link {
 	struct stream *s;
-	struct rig_node *node; /* whose end it is */
+	struct rig_node *node; /* the local node */
 	char peer[ID_CLUSTER_LEN + 1];
 	bool open;
 };
 
-/* Each node dials each other one: what it sends goes out there. */
+/* Each node connects to every other node and sends on that connection. */
 static struct link out[RIG_NODES][RIG_NODES];
 static struct stream_hub *hubs[RIG_NODES];
 static struct stream_listener *listeners[RIG_NODES];
@@ -164,7 +165,7 @@ static void connect_all(struct rig *r)
 		fatal("the nodes do not meet", NULL);
 }
 
-/* Clients: each writes again as soon as it was answered. */
+/* A client sends its next write as soon as the previous one completes. */
 
 struct client {
 	struct proposer_write write;
@@ -230,7 +231,7 @@ static double percentile(unsigned percent)
 	return time_count ? (double)times[at] / NS_PER_MS : 0;
 }
 
-/* Changes a second with `n` clients of `changes` each. */
+/* Returns changes per second for `n` clients that put `changes` changes in each write. */
 static double measure(struct rig *r, unsigned n, unsigned changes, unsigned seconds)
 {
 	struct client *clients = xcalloc(n, sizeof(*clients));
@@ -254,7 +255,7 @@ static double measure(struct rig *r, unsigned n, unsigned changes, unsigned seco
 	return rate;
 }
 
-/* The bench keeps no state: 64 MiB would be full in seconds. */
+/* Discards the applied state, which would otherwise reach its 64 MiB limit within seconds. */
 static void forget(struct rig *r)
 {
 	for (unsigned i = 0; i < RIG_NODES; i++)

@@ -1,5 +1,5 @@
 /*
- * How fast entries and snapshots are sealed and opened.
+ * Benchmarks the encryption and decryption of Raft entries and snapshots.
  */
 #include <stdio.h>
 #include <stdlib.h>

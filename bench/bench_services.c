@@ -1,8 +1,11 @@
 /*
- * bench_services [SECONDS [CLIENTS]]: services without tasks, created by so many clients (eight) at
- * once through the Engine API at DOCKER_HOST (a unix socket; Shoal's own by default), which may be
- * any engine's that manages a swarm. They are removed again. In C, because a client in a script
- * would take the processor from what it measures.
+ * Benchmarks service creation through the Engine API at DOCKER_HOST.
+ *
+ * Concurrent clients (eight by default) create services without tasks and remove them afterwards.
+ * DOCKER_HOST must be a Unix socket, by default Shoal's, and any engine that manages a swarm will
+ * do. It is written in C because a scripted client would compete with the engine for CPU.
+ *
+ * usage: bench_services [SECONDS [CLIENTS]]
  */
 #include <pthread.h>
 #include <stdbool.h>
@@ -17,7 +20,7 @@
 #define CLIENTS 8
 #define CLIENTS_MAX 256
 #define SECONDS 5
-#define WARM_UP 12 /* services of each client that are not counted, before */
+#define WARM_UP 12 /* services that each client creates before measuring */
 #define BODY_MAX 512
 
 struct client {

@@ -1,6 +1,8 @@
 /*
- * How fast cluster streams are: two processes over loopback, mutual TLS, one loop each. Prints
- * handshakes, small frames, large frames, echoes of one small frame, and memory of an idle stream.
+ * Benchmarks cluster streams between two processes over loopback with mutual TLS.
+ *
+ * It measures handshakes, throughput with small and large frames, round-trip time, and the memory
+ * used by an idle stream.
  */
 #include <assert.h>
 #include <signal.h>
@@ -34,7 +36,7 @@ struct bench {
 	uint16_t port;
 	char address[STREAM_ADDRESS_MAX];
 	struct stream *s;
-	struct frame *frame; /* what is being sent */
+	struct frame *frame; /* the frame being sent */
 	int64_t began_ns, until_ns;
 	uint64_t sent, opened, echoes;
 	uint64_t report_frames, report_ns;
@@ -84,7 +86,7 @@ static long resident_kb(void)
 	return pages * (sysconf(_SC_PAGESIZE) / 1024);
 }
 
-/* ---- the server: counts, echoes, reports ---- */
+/* ---- The server ---- */
 
 struct count {
 	uint64_t frames;
@@ -141,7 +143,7 @@ static void serve(struct tls_identity *id, int pipe_fd)
 	exit(0);
 }
 
-/* ---- the client ---- */
+/* ---- The client ---- */
 
 static void dial(struct bench *b, const struct stream_ops *ops)
 {
@@ -234,7 +236,7 @@ static void flow_closed(struct stream *s, const struct err *why, void *data)
 static const struct stream_ops flow_ops = {
 	.open = flow_open, .recv = flow_recv, .drain = push_more, .closed = flow_closed};
 
-/* One way, as fast as the queue drains. */
+/* Measures one-way throughput, sending as fast as the queue drains. */
 static void bench_flow(struct bench *b, const char *name, size_t size)
 {
 	double seconds;

@@ -1,5 +1,5 @@
 /*
- * See engine_socket.h.
+ * A minimal Engine API client for benchmarks. See engine_socket.h.
  */
 #include "engine_socket.h"
 
@@ -14,7 +14,7 @@
 
 #define REQUEST_MAX 4096
 #define ID_LEN 64
-#define CHUNKS_END "0\r\n\r\n" /* of an answer in chunks of JSON, which has no such lines */
+#define CHUNKS_END "0\r\n\r\n" /* ends a chunked response; cannot occur in JSON */
 #define CHUNKS_END_LEN 5
 
 static struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -44,7 +44,7 @@ void engine_socket_open(struct engine_socket *s)
 		engine_die(address.sun_path, strerror(errno));
 }
 
-/* A field's value in the head of an answer, NULL without. */
+/* Returns the value of a response header, or NULL if it is absent. */
 static const char *field_of(const char *text, const char *end, const char *field)
 {
 	size_t n = strlen(field);
@@ -101,7 +101,7 @@ int engine_socket_ask(struct engine_socket *s, const char *method, const char *p
 	return (int)strtol(s->answer + strlen("HTTP/1.1 "), NULL, 10);
 }
 
-/* Reads until the head is there, with what came behind it. Its status. */
+/* Reads at least the response headers, and possibly part of the body. Returns the status. */
 static int head_read(struct engine_socket *s, const char *path, size_t *ret_have)
 {
 	size_t have = 0;

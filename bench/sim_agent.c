@@ -1,5 +1,5 @@
 /*
- * See sim_agent.h.
+ * Simulated agents for bench_agents. See sim_agent.h.
  */
 #include "sim_agent.h"
 
@@ -25,9 +25,9 @@ struct sim_task {
 static const char container_id[] =
 	"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
-/* Tasks */
+/* ---- Tasks ---- */
 
-/* What a worker reports of a task whose image is there, when nothing goes wrong. */
+/* Returns the next state that a worker reports when the image is present and nothing fails. */
 static enum task_state state_next(const struct sim_task *t)
 {
 	static const enum task_state path[] = {TASK_PREPARING, TASK_STARTING, TASK_RUNNING};
@@ -45,7 +45,7 @@ static bool is_there(const struct sim_task *t)
 	return t->state >= t->goal;
 }
 
-/* Brings the sums up to date after `t` has changed. */
+/* Updates the counters after `t` has changed. */
 static void count(struct sim_agent *a, const struct sim_task *t, bool was_wanted, bool was_running)
 {
 	struct sim_fleet *f = a->fleet;
@@ -124,12 +124,12 @@ static void task_take(struct sim_agent *a, const struct task *from)
 						: TASK_RUNNING;
 	count(a, t, wanted, ran);
 	if (!is_there(t) && t->state < TASK_PREPARING)
-		task_step(a, t); /* a worker begins at once */
+		task_step(a, t); /* a real worker starts at once */
 	if (!is_there(t) && !uv_is_active((uv_handle_t *)&a->step))
 		(void)uv_timer_start(&a->step, step_fire, a->fleet->step_ms, 0);
 }
 
-/* The session */
+/* ---- The session ---- */
 
 static void on_assign(void *arg, const struct session_assign *message)
 {

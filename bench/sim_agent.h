@@ -1,7 +1,9 @@
 /*
- * Simulated agents for bench_agents: each is a member of the swarm with a certificate and a session
- * of its own (agent/session/session.h), which "runs" whatever it is told to by reporting the states
- * that a worker reports, and nothing else. All of them live on one loop.
+ * Simulated agents for bench_agents.
+ *
+ * Each agent is a swarm member with its own certificate and session (agent/session/session.h). It
+ * runs no containers and only reports the task states that a real worker would. All agents share
+ * one event loop.
  */
 #pragma once
 
@@ -12,31 +14,31 @@
 
 struct sim_task;
 
-/* What all agents share, and what they have come to; changed on the loop alone. */
+/* Settings and counters shared by all agents. Only the event loop modifies them. */
 struct sim_fleet {
 	uv_loop_t *loop;
-	uint64_t step_ms;         /* from one state of a task to the next */
-	size_t open;              /* sessions */
-	size_t assigned, running; /* tasks that agents have and are wanted; those that run */
-	size_t refused;           /* dials that failed, and sessions that were lost */
-	void (*moved)(struct sim_fleet *f); /* any of these has changed */
+	uint64_t step_ms;                   /* delay between task states */
+	size_t open;                        /* open sessions */
+	size_t assigned, running;           /* wanted tasks, and how many of them are running */
+	size_t refused;                     /* failed connections and lost sessions */
+	void (*moved)(struct sim_fleet *f); /* called when a counter changes */
 };
 
 struct sim_agent {
 	struct sim_fleet *fleet;
 	char id[ID_CLUSTER_LEN + 1];
 	char hostname[32];
-	const char *roots; /* PEM, lent */
+	const char *roots; /* PEM, borrowed */
 	struct stream_hub *hub;
 	struct session_client *session;
 	struct sim_task *tasks;
-	size_t assigned, running; /* its part of the fleet's */
-	unsigned round;           /* of complete sets of assignments */
+	size_t assigned, running; /* this agent's share of the fleet's counters */
+	unsigned round;           /* number of complete assignment sets received */
 	uv_timer_t step;
 };
 
-/* Opens its session, with that identity, to one of the managers. `a` stays where it is. */
+/* Opens a session to one of the managers with the identity `id`. `a` must not move afterwards. */
 void sim_agent_start(struct sim_agent *a, struct tls_identity *id,
 		     const struct session_manager *managers, size_t n);
-/* As if its power failed: it says nothing more, and its tasks do not count any more. */
+/* Simulates a power failure: the agent goes silent and its tasks are no longer counted. */
 void sim_agent_cut(struct sim_agent *a);

@@ -1,8 +1,11 @@
 /*
- * web_client ADDRESS PORT SECONDS: pours bytes into one connection to a web_task.c for so long, and
- * then makes one connection after the other, each for one request. Its rounds can be much shorter
- * than those of iperf3 and wrk. Connections end by a reset, so that a round leaves no ports in
- * TIME_WAIT to the next one. Any failure ends it.
+ * A traffic generator for web_task.c.
+ *
+ * It streams data over one connection for SECONDS, and then for as long again opens one connection
+ * per request. Its rounds can be much shorter than those of iperf3 and wrk. Connections are closed
+ * with a reset, so that a round leaves no ports in TIME_WAIT. It exits on any failure.
+ *
+ * usage: web_client ADDRESS PORT SECONDS
  */
 #include <arpa/inet.h>
 #include <stdbool.h>
@@ -88,7 +91,7 @@ int main(int argc, char **argv)
 	to.sin_port = htons((uint16_t)strtoul(argv[2], NULL, 10));
 	seconds = strtod(argv[3], NULL);
 	alarm(2 * (unsigned)seconds + PATIENCE_S);
-	ask_and_close(dial(&to)); /* warms up */
+	ask_and_close(dial(&to)); /* warm-up */
 	printf("tcp %f Gbit/s\n", bytes_a_second(&to, seconds) * 8e-9);
 	printf("connections %f 1/s\n", connections_a_second(&to, seconds));
 	return 0;

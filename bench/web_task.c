@@ -1,8 +1,10 @@
 /*
- * The task that bench/traffic.py sends traffic to. On the ports from 80 on it answers each HTTP
- * request with the time at which it began to listen (CLOCK_MONOTONIC, in nanoseconds), and swallows
- * other bytes. At SIGTERM it stops listening at once, and closes each connection after its next
- * answer. So a request fails if a balancer still sends a new connection, or breaks an old one.
+ * The server task that bench/traffic.py sends traffic to.
+ *
+ * It listens on ports 80 to 87, answers each HTTP request with the time at which it started
+ * listening (CLOCK_MONOTONIC, in nanoseconds) and discards other data. On SIGTERM it stops
+ * listening at once and closes each connection after its next response. A request therefore fails
+ * if a load balancer still sends it a new connection or breaks an existing one.
  */
 #include <netinet/in.h>
 #include <signal.h>
@@ -57,7 +59,7 @@ static void take_all(int listener)
 		watch(fd, CONNECTION);
 }
 
-/* Requests are small enough to come in one piece. False: the connection is over. */
+/* Assumes that a request arrives in one read. Returns false if the connection should be closed. */
 static bool answer(int fd)
 {
 	static char bytes[128 << 10];
