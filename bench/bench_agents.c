@@ -106,7 +106,7 @@ static struct tls_identity *identity_make(const struct crowd *c, const struct jo
 	if (certs_read(answer->cert, strlen(answer->cert), &chain, &e) < 0 ||
 	    certs_read(answer->roots, strlen(answer->roots), &roots, &e) < 0 ||
 	    tls_identity_new(c->key, &chain, &roots, &id, &e) < 0)
-		die("the certificate of an agent", &e);
+		die("cannot load an agent's certificate", &e);
 	return id;
 }
 
@@ -275,7 +275,7 @@ static void crowd_init(struct crowd *c, char **argv, int managers)
 	buf_init(&c->csr, LIMIT_FILE_SMALL);
 	if (join_token_parse(c->token, &c->pin, &e) < 0 || pkey_new(&c->key, &e) < 0 ||
 	    csr_new(c->key, &c->csr, &e) < 0)
-		die("cannot begin", &e);
+		die("cannot initialize", &e);
 	c->hub = stream_hub_new(c->fleet.loop, &conf);
 	(void)uv_pipe_init(c->fleet.loop, &c->input, 0);
 	c->input.data = c;

@@ -122,7 +122,7 @@ static double rate_of(double seconds)
 		engine_socket_open(&clients[i].socket);
 		clients[i].end_ns = from + (int64_t)(seconds * (double)NS_PER_SEC);
 		if (pthread_create(&clients[i].thread, NULL, live_on, &clients[i]) != 0)
-			engine_die("a thread", "cannot be made");
+			engine_die("pthread_create", "cannot create a thread");
 	}
 	for (int i = 0; i < CLIENTS; i++) {
 		(void)pthread_join(clients[i].thread, NULL);

@@ -75,10 +75,10 @@ int main(int argc, char **argv)
 
 		for (; asked < answered + UNDER_WAY; asked++)
 			if (send(fd, query, n, 0) < 0)
-				return fail("cannot ask");
+				return fail("cannot send a query");
 		got = recv(fd, answer, sizeof answer, 0);
 		if (got < DNS_HEADER || !dns_answers(query, n, answer, (size_t)got) || !answer[7])
-			return fail("a question got no address");
+			return fail("a query returned no address");
 		answered++;
 	} while (clock_mono_ms() <= end);
 	printf("dns_answers %.0f answers/s\n",

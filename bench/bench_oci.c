@@ -170,7 +170,7 @@ static void make_files(void)
 static void hide_unified(void)
 {
 	if (unshare(CLONE_NEWNS) < 0 || mount("", "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
-		die("cannot make a mount namespace (root is needed)");
+		die("cannot create a mount namespace (requires root)");
 	(void)umount2("/sys/fs/cgroup/unified", MNT_DETACH);
 }
 

@@ -105,7 +105,7 @@ static struct net_prefix prefix_of(const char *text)
 	struct net_prefix p = {0};
 
 	if (net_prefix_parse(text, &p) < 0)
-		die("no prefix", text);
+		die("invalid prefix", text);
 	return p;
 }
 
@@ -204,7 +204,7 @@ static void await_server(int fd)
 		ssize_t got = read(fd, text + n, sizeof(text) - 1 - n);
 
 		if (got <= 0)
-			die("iperf3", "the server does not start");
+			die("iperf3", "the server did not start");
 		n += (size_t)got;
 		text[n] = '\0';
 		if (strstr(text, "listening") != NULL)

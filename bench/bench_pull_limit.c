@@ -98,9 +98,9 @@ int main(int argc, char **argv)
 	for (int i = 2; i < argc; i++) {
 		lanes[i].url = argv[i];
 		lanes[i].fd = open(argv[1], O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
-		must(lanes[i].fd >= 0, "make a file in", argv[1]);
+		must(lanes[i].fd >= 0, "create a file in", argv[1]);
 		must(pthread_create(&lanes[i].thread, NULL, lane_run, &lanes[i]) == 0,
-		     "begin a thread for", argv[i]);
+		     "start a thread for", argv[i]);
 	}
 	for (int i = 2; i < argc; i++)
 		(void)pthread_join(lanes[i].thread, NULL);

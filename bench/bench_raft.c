@@ -162,7 +162,7 @@ static void connect_all(struct rig *r)
 		}
 	}
 	if (!rig_until(r, links_open, 10000))
-		fatal("the nodes do not meet", NULL);
+		fatal("the nodes cannot connect to each other", NULL);
 }
 
 /* A client sends its next write as soon as the previous one completes. */
@@ -308,7 +308,7 @@ static void bench(const char *dir, bool tls, unsigned seconds, unsigned kills)
 	if (tls)
 		connect_all(&r);
 	if (!rig_until(&r, rig_is_formed, 10000))
-		fatal("no group was formed", NULL);
+		fatal("the Raft cluster did not form", NULL);
 	(void)printf("raft_changes_in_batches_of_64%s %.0f changes/s\n", suffix,
 		     measure(&r, 1, BATCH, seconds));
 	forget(&r);

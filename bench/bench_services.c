@@ -81,7 +81,7 @@ static void run(struct client *clients, int count, void *(*all)(void *))
 {
 	for (int i = 0; i < count; i++)
 		if (pthread_create(&clients[i].thread, NULL, all, &clients[i]) != 0)
-			engine_die("a thread", "cannot be made");
+			engine_die("pthread_create", "cannot create a thread");
 	for (int i = 0; i < count; i++)
 		(void)pthread_join(clients[i].thread, NULL);
 }
@@ -93,7 +93,7 @@ int main(int argc, char **argv)
 	static struct client clients[CLIENTS_MAX];
 
 	if (count < 1 || count > CLIENTS_MAX)
-		engine_die("CLIENTS", "must be 1 to 256");
+		engine_die("CLIENTS", "must be between 1 and 256");
 	engine_socket_init();
 	for (int i = 0; i < count; i++) {
 		engine_socket_open(&clients[i].socket);
@@ -103,7 +103,7 @@ int main(int argc, char **argv)
 	run(clients, count, create_all);
 	for (int i = 0; i < count; i++) {
 		if (clients[i].failed)
-			engine_die("a service was not created", clients[i].socket.answer);
+			engine_die("cannot create a service", clients[i].socket.answer);
 		rate += clients[i].made * (double)NS_PER_SEC / (double)clients[i].span_ns;
 	}
 	(void)printf("services_created %.0f services/s\n", rate);

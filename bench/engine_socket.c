@@ -33,7 +33,7 @@ void engine_socket_init(void)
 		host = "unix:///run/shoal/shoal.sock";
 	if (strncmp(host, scheme, sizeof scheme - 1) != 0 ||
 	    strlen(host + sizeof scheme - 1) >= sizeof address.sun_path)
-		engine_die(host, "only unix:// sockets can be measured");
+		engine_die(host, "only unix:// sockets are supported");
 	memcpy(address.sun_path, host + sizeof scheme - 1, strlen(host + sizeof scheme - 1));
 }
 
@@ -81,7 +81,7 @@ static void send_request(int fd, const char *method, const char *path, const cha
 			 method, path, more, body ? strlen(body) : 0, body ? body : "");
 
 	if (n < 0 || (size_t)n >= sizeof request || write(fd, request, (size_t)n) != n)
-		engine_die(path, "the request cannot be written");
+		engine_die(path, "cannot write the request");
 }
 
 int engine_socket_ask(struct engine_socket *s, const char *method, const char *path,
@@ -175,7 +175,7 @@ void engine_socket_id(const struct engine_socket *s, char *ret)
 	const char *at = strstr(s->answer, "\"Id\":\"");
 
 	if (!at || strlen(at) < 6 + ID_LEN)
-		engine_die("no id", s->answer);
+		engine_die("no ID in the response", s->answer);
 	memcpy(ret, at + 6, ID_LEN);
 	ret[ID_LEN] = '\0';
 }
