@@ -150,7 +150,7 @@ static void manager_give_up(struct node *n, const struct revive_self *self)
 		return;
 	n->status.state = strs_has(self->present, n->o.id) ? NODE_UNKNOWN : NODE_DOWN;
 	n->description.withdrawn = true;
-	str_set(&n->status.message, "it did not answer when the swarm was recovered");
+	str_set(&n->status.message, "the node did not respond when the swarm was recovered");
 }
 
 /* A copy leaves the nodes of the original swarm alone until it takes over. */
@@ -213,8 +213,7 @@ static void tasks_lose(const struct store *s, const struct revive_self *self, st
 		t->evicted = false;
 		t->status.state = TASK_ORPHANED;
 		t->status.timestamp = self->now_ns;
-		str_set(&t->status.message,
-			"its node did not come along when the swarm was restored");
+		str_set(&t->status.message, "its node is not part of the restored swarm");
 		changes_update(out, &old->o, &t->o, self->now_ns);
 	}
 }

@@ -63,14 +63,16 @@ static void on_interrupt(int number)
 	_exit(128 + number);
 }
 
-/* Reads a line from standard input, without its line ending. */
-static char *line_read(void)
+/* Reads one line of standard input, or all of it, without the final line ending. */
+static char *input_read(bool whole)
 {
 	struct buf line = BUF_SECRET(LIMIT_FILE_SMALL);
 	char c;
 
-	while (read(STDIN_FILENO, &c, 1) == 1 && c != '\n')
+	while (read(STDIN_FILENO, &c, 1) == 1 && (whole || c != '\n'))
 		(void)buf_addc(&line, c);
+	if (line.len && line.p[line.len - 1] == '\n')
+		buf_cut(&line, line.len - 1);
 	if (line.len && line.p[line.len - 1] == '\r')
 		buf_cut(&line, line.len - 1);
 	return buf_take(&line);
@@ -90,7 +92,7 @@ static char *password_prompt(struct cli *c)
 	(void)tcsetattr(STDIN_FILENO, TCSANOW, &quiet);
 	(void)fputs("Password: ", c->out);
 	(void)fflush(c->out);
-	ret = line_read();
+	ret = input_read(false);
 	(void)fputc('\n', c->out);
 	(void)tcsetattr(STDIN_FILENO, TCSANOW, &before_prompt);
 	(void)sigaction(SIGINT, &before, NULL);
@@ -106,7 +108,7 @@ static int prompt(struct cli *c, struct credentials *ret, struct err *e)
 	if (!ret->username) {
 		(void)fputs("Username: ", c->out);
 		(void)fflush(c->out);
-		ret->username = line_read();
+		ret->username = input_read(false);
 	}
 	if (!*ret->username)
 		return err_set(e, -EINVAL, "Error: Non-null Username Required");
@@ -114,12 +116,12 @@ static int prompt(struct cli *c, struct credentials *ret, struct err *e)
 	return *ret->password ? 0 : err_set(e, -EINVAL, "Error: Password Required");
 }
 
-/* Reads the password from the first line of standard input. */
+/* Reads all of standard input, because a password may be a JSON key of several lines. */
 static int password_from_input(struct credentials *ret, struct err *e)
 {
 	if (!ret->username)
 		return err_set(e, -EINVAL, "Must provide --username with --password-stdin");
-	ret->password = line_read();
+	ret->password = input_read(true);
 	return *ret->password ? 0 : err_set(e, -EINVAL, "the password on standard input is empty");
 }
 

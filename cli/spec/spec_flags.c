@@ -109,7 +109,7 @@ static int env_line_check(const char *path, const char *line, struct err *e)
  * Reads an env file. A line is "KEY=value", or "KEY" to copy the variable from this process if it
  * is set. Blank lines and lines that start with '#' are skipped.
  */
-static int spec_env_file(struct strs *env, const char *path, struct err *e)
+static int spec_env_file(struct strs *env, const char *path, bool inherit, struct err *e)
 {
 	auto_buf b = BUF_INIT(LIMIT_JSON_BODY);
 	char *save = NULL;
@@ -124,10 +124,22 @@ static int spec_env_file(struct strs *env, const char *path, struct err *e)
 		if (!*line || *line == '#')
 			continue;
 		rc = env_line_check(path, line, e);
-		if (rc == 0 && (strchr(line, '=') || getenv(line)))
+		if (rc == 0 && !inherit)
+			strs_add(env, line);
+		else if (rc == 0 && (strchr(line, '=') || getenv(line)))
 			spec_env_put(env, line);
 	}
 	return rc;
+}
+
+int spec_labels(struct strs *labels, const struct flags *f, struct err *e)
+{
+	STRS_EACH (path, flag_list(f, "label-file"))
+		if (spec_env_file(labels, path, false, e) < 0)
+			return e->code;
+	STRS_EACH (item, flag_list(f, "label"))
+		strs_add(labels, item);
+	return 0;
 }
 
 int spec_env(struct strs *env, const struct flags *f, const char *file, const char *name,
@@ -135,7 +147,7 @@ int spec_env(struct strs *env, const struct flags *f, const char *file, const ch
 {
 	if (file)
 		STRS_EACH (path, flag_list(f, file))
-			if (spec_env_file(env, path, e) < 0)
+			if (spec_env_file(env, path, true, e) < 0)
 				return e->code;
 	STRS_EACH (item, flag_list(f, name))
 		spec_env_put(env, item);

@@ -60,9 +60,12 @@ static bool spec_is_one_of(const char *key, const char *a, const char *b, const 
 	return strcmp(key, a) == 0 || strcmp(key, b) == 0 || strcmp(key, c) == 0;
 }
 
-static bool is_true(const char *value)
+/* Parses a boolean option. A bare key, without a value, is true. */
+static int option_bool(const char *key, const char *value, bool *ret, struct err *e)
 {
-	return !value || strcmp(value, "true") == 0 || strcmp(value, "1") == 0;
+	if (bool_parse(value ? value : "true", ret) < 0)
+		return err_set(e, -EINVAL, "invalid value for %s: %.64s", key, value);
+	return 0;
 }
 
 static struct mount_bind *bind_of(struct mount *m)
@@ -98,12 +101,12 @@ static int spec_unknown(const char *key, const char *value, struct err *e)
 
 static int bind_option(const char *key, const char *value, struct mount *m, struct err *e)
 {
+	if (strcmp(key, "bind-nonrecursive") == 0)
+		return option_bool(key, value, &bind_of(m)->non_recursive, e);
+	if (strcmp(key, "bind-create-src") == 0)
+		return option_bool(key, value, &bind_of(m)->create_mountpoint, e);
 	if (strcmp(key, "bind-propagation") == 0)
 		str_set(&bind_of(m)->propagation, value);
-	else if (strcmp(key, "bind-nonrecursive") == 0)
-		bind_of(m)->non_recursive = is_true(value);
-	else if (strcmp(key, "bind-create-src") == 0)
-		bind_of(m)->create_mountpoint = is_true(value);
 	else if (strcmp(key, "bind-recursive") != 0)
 		return spec_unknown(key, value, e);
 	else if (strcmp(value, "disabled") == 0)
@@ -123,8 +126,8 @@ static int bind_option(const char *key, const char *value, struct mount *m, stru
 static int volume_option(const char *key, const char *value, struct mount *m, struct err *e)
 {
 	if (strcmp(key, "volume-nocopy") == 0)
-		volume_of(m)->no_copy = is_true(value);
-	else if (strcmp(key, "volume-label") == 0)
+		return option_bool(key, value, &volume_of(m)->no_copy, e);
+	if (strcmp(key, "volume-label") == 0)
 		label_put(&volume_of(m)->labels, value);
 	else if (strcmp(key, "volume-subpath") == 0)
 		str_set(&volume_of(m)->subpath, value);
@@ -193,10 +196,8 @@ static int spec_mount_option(const char *key, const char *value, void *data, str
 {
 	struct mount *m = data;
 
-	if (spec_is_one_of(key, "readonly", "ro", "ro")) {
-		m->read_only = is_true(value);
-		return 0;
-	}
+	if (spec_is_one_of(key, "readonly", "ro", "ro"))
+		return option_bool(key, value, &m->read_only, e);
 	if (!value && spec_is_one_of(key, "volume-nocopy", "bind-nonrecursive", "bind-create-src"))
 		value = "true";
 	if (!value)

@@ -101,7 +101,13 @@ int cli_stack_config(struct cli *c, const struct flags *f)
 
 	if (status == 0)
 		compose_present(&s.p, raw);
-	if (status == 0 && compose_yaml_write(s.p.root, &text) == 0)
+	if (status == 0 && compose_yaml_write(s.p.root, &text) < 0) {
+		struct err e = ERR_INIT;
+
+		(void)err_set(&e, -EMSGSIZE, "cannot print the configuration: it is too large");
+		status = cli_fail(c, &e);
+	}
+	if (status == 0)
 		(void)fputs(buf_text(&text), c->out);
 	session_close(&s);
 	return status;

@@ -51,7 +51,7 @@ enum service_setting_type {
 	  "Tune host's OOM preferences (-1000 to 1000)", .min = -1000, .max = 1000,           \
 	  .check = check_oom)                                                                 \
 	X(isolation, TEXT, "isolation", 0, "isolation",                                       \
-	  "Isolation mode (default; others are Windows')", .check = check_isolation)
+	  "Isolation mode (only default is supported)", .check = check_isolation)
 
 struct service_setting {
 	const char *flag;

@@ -224,7 +224,7 @@ def test_what_cannot_be_mounted_says_why(daemon):
 def test_a_part_of_a_volume(daemon):
     daemon.docker("run", "--rm", "-v", "whole:/d", IMAGE, "sh", "-c",
                   "mkdir -p /d/a/b; echo in > /d/a/b/f; echo one > /d/file; ln -s /etc /d/out")
-    mount = "type=volume,src=whole,dst=/p,volume-subpath="
+    mount = "type=volume,src=whole,dst=/p/,volume-subpath="
     assert daemon.docker("run", "--rm", "--mount", mount + "a/b", IMAGE, "cat", "/p/f") == "in"
     assert daemon.docker("run", "--rm", "--mount", mount + "file", IMAGE, "cat", "/p") == "one"
     for outside in ("out", "../other", "no/such"):

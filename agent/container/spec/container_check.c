@@ -109,7 +109,7 @@ int security_read(const struct host_config *h, struct security *ret, struct err 
 		} else if (key == strlen("label") && strncmp(opt, "label", key) == 0 &&
 			   strcmp(value, "disable") == 0)
 			continue;
-		else if (strncmp(opt, "apparmor", key) == 0 &&
+		else if (key == strlen("apparmor") && strncmp(opt, "apparmor", key) == 0 &&
 			 (strcmp(value, "unconfined") == 0 || strcmp(value, "docker-default") == 0))
 			continue; /* no AppArmor profile is applied anyway */
 		else if (strncmp(opt, "apparmor", key) == 0 || strncmp(opt, "label", key) == 0)

@@ -251,12 +251,14 @@ const struct mount *container_mount_asked(const struct container *c,
 					  const struct container_mount *m)
 {
 	size_t at = (size_t)(m - c->mounts.v);
+	auto_free char *target = NULL;
 	const struct mount *asked;
 
 	if (at < c->host.binds.n || at - c->host.binds.n >= c->host.mounts.n)
 		return NULL;
 	asked = &c->host.mounts.v[at - c->host.binds.n];
-	return asked->target && strcmp(asked->target, m->destination) == 0 ? asked : NULL;
+	target = asked->target ? clean(asked->target) : NULL;
+	return target && strcmp(target, m->destination) == 0 ? asked : NULL;
 }
 
 const char *container_mount_subpath(const struct container *c, const struct container_mount *m)

@@ -32,7 +32,7 @@ static void request_tell(const struct ask *a, const char *what, const char *why)
 			  *why ? ":" : "", why);
 }
 
-static void request_endpoint(struct ask *a, int status, const char *why)
+static void request_end(struct ask *a, int status, const char *why)
 {
 	struct ask **at = &asks;
 
@@ -59,14 +59,14 @@ void requests_lost(struct host *h)
 	for (a = asks; a; a = next) {
 		next = a->next;
 		if (a->host == h)
-			request_endpoint(a, REQUEST_LOST, "the daemon has exited");
+			request_end(a, REQUEST_LOST, "the daemon has exited");
 	}
 }
 
 static void swarm_answered(void *arg, int status, const char *node, const struct err *e)
 {
 	(void)node;
-	request_endpoint(arg, status, status < 0 ? err_text(e) : "");
+	request_end(arg, status, status < 0 ? err_text(e) : "");
 }
 
 static void control_answered(void *arg, int status, const struct control_answer *answer,
@@ -75,7 +75,7 @@ static void control_answered(void *arg, int status, const struct control_answer 
 	struct ask *a = arg;
 
 	a->version = answer ? answer->version : 0;
-	request_endpoint(a, status, status < 0 ? err_text(e) : "");
+	request_end(a, status, status < 0 ? err_text(e) : "");
 }
 
 static void init_begin(struct ask *a, struct api_swarm *api)
@@ -99,7 +99,7 @@ static void recovered(void *arg, int status, const struct recovery_report *repor
 		      const struct err *e)
 {
 	(void)report;
-	request_endpoint(arg, status, status < 0 ? err_text(e) : "");
+	request_end(arg, status, status < 0 ? err_text(e) : "");
 }
 
 /* Passes the address explicitly; otherwise the daemon would ask the real kernel for its old one. */
@@ -116,7 +116,7 @@ static void recover_begin(struct ask *a, struct api_swarm *api)
 	else if (api->active(api->arg))
 		api->init(api->arg, &init, swarm_answered, a);
 	else
-		request_endpoint(a, REQUEST_NONE, "the node is not in a swarm");
+		request_end(a, REQUEST_NONE, "the node is not in a swarm");
 }
 
 static void restore_begin(struct ask *a, struct api_swarm *api)
@@ -143,7 +143,7 @@ static void begin_fire(void *arg)
 		return;
 	/* A daemon that is shutting down accepts no requests. */
 	if (!api || a->host->restarts || (a->kind >= REQUEST_CONTROL && !m))
-		request_endpoint(a, REQUEST_NONE, "there is no manager");
+		request_end(a, REQUEST_NONE, "there is no manager");
 	else if (a->kind == REQUEST_INIT)
 		init_begin(a, api);
 	else if (a->kind == REQUEST_JOIN)

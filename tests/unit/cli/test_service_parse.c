@@ -84,6 +84,12 @@ static void mounts_say_all_of_it(void **state)
 	assert_true(m.volume->no_copy);
 	table_done(&mount_table, &m);
 	m = (struct mount){0};
+	assert_int_equal(mount_parse("dst=/b,readonly=yes", &m, &e), -EINVAL);
+	table_done(&mount_table, &m);
+	e = ERR_INIT;
+	assert_ok(mount_parse("dst=/b,readonly=True", &m, &e), &e);
+	assert_true(m.read_only);
+	table_done(&mount_table, &m);
 	assert_ok(mount_parse("type=bind,\"src=/a\"\"b,c\",dst=/b,ro,bind-recursive=readonly", &m,
 			      &e),
 		  &e);
