@@ -20,7 +20,7 @@
 static int container_labels_fill(const struct flags *f, struct strmap *ret, struct err *e)
 {
 	struct strs lines = {0};
-	int rc = spec_labels(&lines, f, e);
+	int rc = spec_label_lines(&lines, f, e);
 
 	STRS_EACH (line, &lines)
 		label_put(ret, line);

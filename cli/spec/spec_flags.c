@@ -132,7 +132,7 @@ static int spec_env_file(struct strs *env, const char *path, bool inherit, struc
 	return rc;
 }
 
-int spec_labels(struct strs *labels, const struct flags *f, struct err *e)
+int spec_label_lines(struct strs *labels, const struct flags *f, struct err *e)
 {
 	STRS_EACH (path, flag_list(f, "label-file"))
 		if (spec_env_file(labels, path, false, e) < 0)

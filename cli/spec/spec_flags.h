@@ -26,7 +26,7 @@ void spec_labels(struct strmap *dst, const struct flags *f, const char *name);
 int spec_env(struct strs *env, const struct flags *f, const char *file, const char *name,
 	     struct err *e);
 /* Adds the lines of --label-file and then the values of --label. The environment is not used. */
-int spec_labels(struct strs *labels, const struct flags *f, struct err *e);
+int spec_label_lines(struct strs *labels, const struct flags *f, struct err *e);
 /* Replaces `dst` with the flag's value split into words. Quotes protect spaces. */
 void spec_words(struct strs *dst, const struct flags *f, const char *name);
 /*
