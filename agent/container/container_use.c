@@ -8,8 +8,7 @@
 #include "base/clock.h"
 #include "runtime/container/cgroup/cgroup.h"
 
-struct using
-{
+struct usage_job {
 	struct job job;
 	struct engine *engine;
 	struct container_uses uses;
@@ -36,7 +35,7 @@ static uint64_t memory_of(const struct cgroup_stats *s)
 
 static void using_run(struct job *j)
 {
-	struct using *u = container_of(j, struct using, job);
+	struct usage_job *u = container_of(j, struct usage_job, job);
 	struct cgroup_stats *stats = xcalloc(1, sizeof *stats);
 	struct cgroup g;
 
@@ -58,7 +57,7 @@ static void using_run(struct job *j)
 
 static void using_done(struct job *j)
 {
-	struct using *u = container_of(j, struct using, job);
+	struct usage_job *u = container_of(j, struct usage_job, job);
 	struct engine *e = u->engine;
 
 	u->done(u->arg, &u->uses);
@@ -74,7 +73,7 @@ static void using_done(struct job *j)
 
 void engine_container_uses(struct engine *e, const struct strs *tasks, engine_used done, void *arg)
 {
-	struct using *u = xcalloc(1, sizeof *u);
+	struct usage_job *u = xcalloc(1, sizeof *u);
 
 	u->engine = e;
 	u->done = done;

@@ -374,8 +374,8 @@ struct container_size {
 	int64_t root; /* `rw` plus the size of its image */
 };
 struct container_sizes {
-	LIST_OF(struct container_size)
-	list; /* In request order. Containers that no longer exist are omitted. */
+	/* In request order. Containers that no longer exist are omitted. */
+	LIST_OF(struct container_size) list;
 };
 extern const struct table container_sizes_table;
 typedef void (*engine_sized)(void *arg, int status, const struct container_sizes *sizes,

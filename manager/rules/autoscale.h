@@ -53,8 +53,7 @@ struct autoscale_window {
 	 * Oldest first. Each entry is less extreme than those before it, so the first one is the
 	 * window's bound.
 	 */
-	LIST_OF(struct autoscale_request)
-	requests;
+	LIST_OF(struct autoscale_request) requests;
 };
 void autoscale_window_add(struct autoscale_window *w, int64_t span_ns, int64_t now_ns,
 			  uint64_t wanted);

@@ -5,8 +5,7 @@
 #include "agent/engine/archive_out.h"
 #include "runtime/image/snapshot/snapshot_tar.h"
 
-struct export
-{
+struct export_job {
 	struct archive_source source;
 	struct image_store *store;
 	char *id;
@@ -15,19 +14,19 @@ struct export
 
 static int export_open(struct archive_source *source, struct err *e)
 {
-	struct export *x = container_of(source, struct export, source);
+	struct export_job *x = container_of(source, struct export_job, source);
 
 	return snapshot_tar_open(x->store, x->id, NULL, &x->tar, e);
 }
 
 static int export_next(struct archive_source *source, const struct buf **ret, struct err *e)
 {
-	return snapshot_tar_next(container_of(source, struct export, source)->tar, ret, e);
+	return snapshot_tar_next(container_of(source, struct export_job, source)->tar, ret, e);
 }
 
 static void export_close(struct archive_source *source)
 {
-	struct export *x = container_of(source, struct export, source);
+	struct export_job *x = container_of(source, struct export_job, source);
 
 	snapshot_tar_close(x->tar);
 	free(x->id);
@@ -36,7 +35,8 @@ static void export_close(struct archive_source *source)
 
 static void export_ended(struct archive_source *source, struct engine *e)
 {
-	struct container *c = container_by_id(e, container_of(source, struct export, source)->id);
+	struct container *c =
+		container_by_id(e, container_of(source, struct export_job, source)->id);
 
 	if (c)
 		container_event(c->live, "export", NULL, NULL);
@@ -45,7 +45,7 @@ static void export_ended(struct archive_source *source, struct engine *e)
 void engine_container_export(struct engine *e, const struct container *c,
 			     engine_archive_opened done, void *arg)
 {
-	struct export *x = xcalloc(1, sizeof *x);
+	struct export_job *x = xcalloc(1, sizeof *x);
 
 	x->source = (struct archive_source){export_open, export_next, export_close, export_ended};
 	x->store = e->images;
