@@ -92,7 +92,7 @@ def test_busy_tasks_become_more_and_idle_ones_fewer(swarm, web):
     web.wait("three run", lambda: web.running() == 3)
     note = web.inspect()["Autoscale"]
     assert (note["Asked"], note["To"]) == (1, 3)
-    assert note["Reason"].startswith("cpu is ") and "the target 5%" in note["Reason"]
+    assert note["Reason"].startswith("cpu is ") and "(target 5%)" in note["Reason"]
     web.wait_state("Target:    cpu: ")
     web.wait_state("3 tasks")
 
@@ -101,7 +101,7 @@ def test_busy_tasks_become_more_and_idle_ones_fewer(swarm, web):
     web.wait("one runs", lambda: web.running() == 1)
     seen = reasons(swarm, since)
     assert seen[0][0] == 1 and seen[-1][1] == 1 and {3} == {max(s[:2]) for s in seen}, seen
-    assert "so or further for 6s" in seen[-1][2], seen
+    assert "sustained for 6s" in seen[-1][2], seen
     # Scaling replaces no task and is no update.
     assert "UpdateStatus" not in web.inspect()
 
@@ -124,7 +124,7 @@ def test_a_metric_of_the_tasks(swarm, web):
     web.wait_state('jobs{queue="a"}: 10 of 10, 2 tasks')
     web.write("metrics1", "jobs{queue=\"a\"} 8\n")
     web.wait_replicas(1)
-    assert 'jobs{queue="a"} is 4 a task, the target 10: so or further for 6s' in \
+    assert 'jobs{queue="a"} is 4 per task (target 10), sustained for 6s' in \
         [reason for _, _, reason in reasons(swarm, since)]
 
 
@@ -144,17 +144,17 @@ def test_a_counter_counts_by_its_rise(swarm, web):
 
 # Programs that answer nonsense, and what the state says of each.
 NONSENSE = {
-    "deaf": ("sleep 3600", "nothing listens there"),
-    "mute": ("exec busybox nc -ll -p 9100 -e sleep 3600", "no answer in time"),
-    "zeros": ("exec busybox nc -ll -p 9100 -e cat /dev/zero", "it does not speak HTTP"),
-    "babble": ("exec busybox nc -ll -p 9100 -e yes", "its headers have no end"),
+    "deaf": ("sleep 3600", "nothing is listening"),
+    "mute": ("exec busybox nc -ll -p 9100 -e sleep 3600", "the request timed out"),
+    "zeros": ("exec busybox nc -ll -p 9100 -e cat /dev/zero", "the response is not HTTP"),
+    "babble": ("exec busybox nc -ll -p 9100 -e yes", "the response headers are too long"),
     "endless": ("printf 'HTTP/1.0 200 OK\\r\\n\\r\\n' > /head; "
-                "exec busybox nc -ll -p 9100 -e sh -c 'cat /head; exec yes'", "there are more than"),
+                "exec busybox nc -ll -p 9100 -e sh -c 'cat /head; exec yes'", "the metrics have more than"),
     "chunks": ("printf 'HTTP/1.1 200 OK\\r\\nTransfer-Encoding: chunked\\r\\n\\r\\n' > /head; "
-               "exec busybox nc -ll -p 9100 -e cat /head", "it answers in chunks"),
+               "exec busybox nc -ll -p 9100 -e cat /head", "the response is chunked"),
     "short": ("printf 'HTTP/1.0 200 OK\\r\\nContent-Length: 9\\r\\n\\r\\njobs' > /head; "
-              "exec busybox nc -ll -p 9100 -e cat /head", "the answer ended early"),
-    "missing": ("mkdir /www; exec busybox httpd -f -p 9100 -h /www", "it answers with status 404"),
+              "exec busybox nc -ll -p 9100 -e cat /head", "the response is truncated"),
+    "missing": ("mkdir /www; exec busybox httpd -f -p 9100 -h /www", "the response has HTTP status 404"),
     "text": ("mkdir /www; echo jobs nonsense > /www/metrics; exec busybox httpd -f -p 9100 -h /www",
              "which is not a number"),
     "other": ("mkdir /www; echo others 1 > /www/metrics; exec busybox httpd -f -p 9100 -h /www",
@@ -188,7 +188,7 @@ def test_programs_that_answer_nonsense(said, name):
     """Nothing is known then, so nothing changes; the state says why."""
     state, replicas = said[name]
     assert NONSENSE[name][1] in state
-    assert "not made smaller while something is not known" in state
+    assert "not scaling down: measurements are not available" in state
     assert replicas == 2
 
 
@@ -201,17 +201,17 @@ def test_what_users_ask_for_beside_it(swarm, web):
     assert web.replicas() == 2
     done = swarm.run("service", "update", "--detach", "--replicas", "9", "web")
     assert done.returncode == 0 and web.replicas() == 3
-    assert "service web gets 3 replicas, not 9: shoal.autoscale.min and .max keep it from 2 to 3" \
+    assert "service web gets 3 replicas, not 9: shoal.autoscale.min and .max limit it to between 2 and 3" \
         in done.stdout + done.stderr
     swarm.docker("service", "scale", "--detach", "web=0")
     assert web.replicas() == 0
-    web.wait_state("rests: it has no replicas")
+    web.wait_state("inactive at 0 replicas")
 
 
 def test_the_flag_of_shoal(swarm, web):
     web.write("idle", "")
     web.create(WORK)
-    assert "has no label shoal.autoscale.max" in web.state()
+    assert "has no shoal.autoscale.max label" in web.state()
     done = shoal(swarm, "update", "--detach", "--autoscale",
                  'min=1,max=4,cpu=70,metric=jobs{a="b,c"},metric.port=9100,metric.target=2', "web")
     assert done.returncode == 0, done.stderr
@@ -219,7 +219,7 @@ def test_the_flag_of_shoal(swarm, web):
     assert labels["shoal.autoscale.metric"] == 'jobs{a="b,c"}'
     assert labels["shoal.autoscale.max"] == "4" and labels["shoal.autoscale.metric.target"] == "2"
     done = shoal(swarm, "update", "--detach", "--autoscale", "max", "web")
-    assert done.returncode == 1 and "must be of the form NAME=VALUE" in done.stderr
+    assert done.returncode == 1 and "expected NAME=VALUE" in done.stderr
     done = shoal(swarm, "update", "--detach", "--autoscale", "cpuz=1", "web")
     assert done.returncode == 1 and "unknown label shoal.autoscale.cpuz" in done.stderr
     done = shoal(swarm, "update", "--detach", "--autoscale", "off", "web")

@@ -116,7 +116,7 @@ def test_link_local_addresses(site):
 def test_what_cannot_work_is_refused(site):
     for flags, text in (
             (mode("isolated"), "add --internal"), (mode("na"), "one of nat, nat-unprotected, routed, isolated"),
-            (["--ipv6", opt("driver.mtu=1279")], "cannot work with IPv6"),
+            (["--ipv6", opt("driver.mtu=1279")], "too small for IPv6"),
             ([opt("host_ipv6=10.0.0.1")], "takes an IPv6 address"),
             ([opt("enable_ipv4=false")], "IPv4 or IPv6 must be enabled"),
             ([opt("container_iface_prefix=abcdefghijkl")], "at most 11"),
@@ -161,7 +161,7 @@ def test_the_operators_bridge_is_shared_with_other_machines(site, machine):
                           "--gateway=10.6.0.2", "lan").stderr
     box, other = site.box("lan", "-p", "8080:80"), site.box(site.network("--ipv6"), "-p", "8081:80")
     assert (box.ip[4], box.endpoint["Gateway"]) == ("10.6.0.4", "10.6.0.2") and "mtu 1300" in box.sh("ip link")
-    assert "for network lan" in site.refusal("network", "create", opt("bridge.name=mine"), "n")
+    assert "used by network lan" in site.refusal("network", "create", opt("bridge.name=mine"), "n")
     kill(site.daemon)
     site.daemon.start()
     site.network()  # comes after the sweep
@@ -202,8 +202,8 @@ def test_the_operators_bridge_leads_to_the_loopback_only_while_it_has_ports(site
 @pytest.mark.slow
 def test_the_operators_bridge_loses_only_what_it_was_given(site, machine):
     before = state_of_mine(site)
-    assert "which has 1400" in site.refusal("network", "create", opt("bridge.name=mine"), opt("driver.mtu=1500"), "n")
-    assert "exists already" in site.refusal("network", "create", opt("bridge.name=port0"), "n")
+    assert "MTU is 1400" in site.refusal("network", "create", opt("bridge.name=mine"), opt("driver.mtu=1500"), "n")
+    assert "already exists" in site.refusal("network", "create", opt("bridge.name=port0"), "n")
     for flags in (["--ipv6"], ["--subnet=10.6.0.0/24", "--gateway=10.6.0.1"],
                   ["--subnet=10.6.0.0/24", "--gateway=10.6.0.2", "--aux-address=DefaultGatewayIPv4=10.6.0.1"]):
         network = site.network(opt("bridge.name=mine"), *flags)
@@ -237,7 +237,7 @@ def test_the_operators_bridge_and_firewall_are_left_to_the_operator(site):
     site.host.sh("ip link del late; nft 'add table ip wall; add chain ip wall fw { type filter hook forward priority 0;"
                  "policy drop; iifgroup != 0 accept; oifgroup != 0 accept; }'")
     site.daemon.start()
-    assert "make that again" in site.refusal("run", "--network", network, IMAGE, "true")
+    assert "recreate the bridge" in site.refusal("run", "--network", network, IMAGE, "true")
     site.host.sh("ip link add late type bridge;" + ";".join(wait_for("a warning", advice)))
     assert site.box(network).seen_as(FAR[4]) == HOST[4]
     site.empty()
@@ -300,9 +300,9 @@ def test_links_open_exposed_ports_where_neighbours_are_kept_apart(site):
 
         wide = site.box("bridge", f"--expose=1-{LIMIT_LINK_OPENINGS // 8}")
         assert site.box("bridge", *(f"--link={wide.name}:w{i}" for i in range(8))).seen_as(wide.ip[4])
-        assert "does not reach all ports" not in site.daemon.log.read_text()
+        assert "cannot reach all ports" not in site.daemon.log.read_text()
         site.box("bridge", f"--link={db.name}:last")
-        assert "does not reach all ports of last" in site.daemon.log.read_text()
+        assert "cannot reach all ports of last" in site.daemon.log.read_text()
 
 
 @pytest.mark.destructive
@@ -333,7 +333,7 @@ def test_pools_and_default_options(site):
 @pytest.mark.parametrize("flags, text", [
     ("--bip=fd00::1/64", "--bip takes an IPv4"), ("--icc=no", "true or false"), ("--ipv6 --mtu=1000", "IPv6"),
     ("--bip=10.0.0.1/24 --fixed-cidr=10.1.0.0/25", "not within"), ("--default-network-opt=bridge=a", "DRIVER=KEY"),
-    ("--default-address-pool=base=10.0.0.0/16,size=8", "size of its parts")])
+    ("--default-address-pool=base=10.0.0.0/16,size=8", "a base subnet and a prefix length")])
 def test_settings_that_cannot_work(flags, text):
     done = subprocess.run([SHOALD, "--validate", "--config-file=/dev/null", *flags.split()], capture_output=True,
                           text=True, timeout=30, check=False)

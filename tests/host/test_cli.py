@@ -217,7 +217,7 @@ def test_inspect_and_its_templates(daemon):
     result = shoal(daemon, "service", "inspect", "-f", "{{.Spec.Name}} {{json .Version}}", "web2")
     assert result.stdout == 'web2 {"Index":21}\n'
     result = shoal(daemon, "service", "inspect", "-f", "{{.Nothing}}", "web2")
-    assert result.returncode == 1 and "there is no field Nothing" in result.stderr
+    assert result.returncode == 1 and "unknown field Nothing" in result.stderr
     result = shoal(daemon, "inspect", "nobody")
     assert (result.returncode, result.stdout) == (1, "[]\n")
     assert result.stderr == "Error: No such object: nobody\n"
@@ -241,7 +241,7 @@ def test_version_and_info(daemon):
     (["foo"], 1, "shoal: unknown command: shoal foo"),
     (["ps", "--al"], 125, "unknown flag: --al; did you mean --all?"),
     (["imags"], 1, "Did you mean 'shoal images'?"),
-    (["manifest", "x"], 1, "shoal: 'shoal manifest' is not supported: what registries keep beside images"),
+    (["manifest", "x"], 1, "shoal: 'shoal manifest' is not supported: use a tool such as skopeo"),
     (["image", "build", "."], 1, "shoal: 'shoal image build' is not supported"),
     (["service", "foo"], 1, "shoal: unknown command: shoal service foo"),
     (["service", "scale", "a"], 1, "invalid scale specifier 'a'"),

@@ -309,7 +309,7 @@ def test_a_schedule(shoal, manager):
     create = ["service", "create", "-d", "--no-resolve-image", "--mode", "replicated-job"]
     assert "label shoal.cron: invalid schedule" in shoal(
         *create, "--label", "shoal.cron=now", IMAGE, code=1)
-    assert "only jobs have a schedule" in shoal(
+    assert "only jobs can have a schedule" in shoal(
         "service", "create", "-d", "--label", "shoal.cron=@daily", IMAGE, code=1)
     shoal(*create, "--name", "tick", "--label", "shoal.cron=* * * * *", IMAGE, "true")
     assert json.loads(shoal("service", "inspect", "tick"))[0]["JobStatus"]["Schedule"][

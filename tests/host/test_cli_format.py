@@ -91,4 +91,4 @@ def test_values_stay_text(daemon):
     result = shoal(daemon, "container", "inspect", "-f", "{{index .Config.Env 1}}{{`{{.Name}}`}}", "web")
     assert result.stdout == "B=<2>{{.Name}}\n"
     deep = "(" * 70 + "1" + ")" * 70
-    assert "nested too deeply" in shoal(daemon, "ps", "--format", "{{%s}}" % deep).stderr
+    assert "nesting is too deep" in shoal(daemon, "ps", "--format", "{{%s}}" % deep).stderr

@@ -87,7 +87,7 @@ def test_what_else_a_container_gets(daemon, tmp_path):
 
 
 @pytest.mark.parametrize("args, text", [
-    (["--gpus", "all", "i"], "--gpus is not supported: name the devices by their paths"),
+    (["--gpus", "all", "i"], "--gpus is not supported: pass the devices by path"),
     (["--pull", "now", "i"], "invalid pull option: 'now'"),
     (["-a", "none", "i"], "it must be stdin, stdout or stderr"),
     (["-d", "-a", "stdout", "i"], "Conflicting options"),
@@ -95,7 +95,7 @@ def test_what_else_a_container_gets(daemon, tmp_path):
     (["-p", "x:80", "i"], "invalid port"), (["-p", "80/", "i"], "invalid port"),
     (["-p", "70000:80", "i"], "invalid port"), (["-p", "", "i"], "invalid port"),
     (["--expose", "80:80", "i"], "invalid port 80:80 for --expose"),
-    (["--network", "a", "--network", "a", "i"], "network a is named twice"),
+    (["--network", "a", "--network", "a", "i"], "network a is specified more than once"),
     (["--network", "ip=1", "i"], "name is required"), (["--network", "name=a,x=y", "i"], "invalid field x"),
 ])
 def test_what_makes_no_sense_ends_with_125(daemon, args, text):

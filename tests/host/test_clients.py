@@ -155,7 +155,7 @@ def test_refused(daemon, options, words):
 def test_a_setting_of_the_host(daemon):
     status, text = call(daemon, "POST", "/containers/create",
                         {"Image": IMAGE, "HostConfig": {"Sysctls": {"vm.swappiness": "1"}}})
-    assert status == 400 and "vm.swappiness is a setting of the whole host" in text
+    assert status == 400 and "vm.swappiness cannot be set because it would affect the whole host" in text
 
 
 def test_log_options_are_in_each_line(daemon, name):

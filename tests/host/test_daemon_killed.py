@@ -212,7 +212,7 @@ def test_what_could_not_be_removed_goes_when_it_ends(daemon, name):
     os.kill(shim, signal.SIGSTOP)
     try:
         refused = daemon.run("rm", "-f", name)
-        assert refused.returncode != 0 and "does not end" in refused.stderr, refused
+        assert refused.returncode != 0 and "did not exit" in refused.stderr, refused
     finally:
         os.kill(shim, signal.SIGCONT)
     wait_for("it is removed", lambda: daemon.run("inspect", name).returncode != 0, 60)

@@ -28,7 +28,7 @@ def test_a_network(daemon, name, damaged):
     daemon.stop()
     damage(daemon, "networks.db", "UPDATE networks SET doc = '{' WHERE id = ?", found)
     daemon.start()
-    wait_for("a line in the log", lambda: f"the stored network {found} is left out" in daemon.log.read_text(), 60)
+    wait_for("a line in the log", lambda: f"ignoring stored network {found}" in daemon.log.read_text(), 60)
     there = daemon.docker("network", "ls", "--format", "{{.Name}}").split()
     assert {"bridge", "host", "none", f"{name}-b"} <= set(there)
     daemon.docker("run", "--rm", "--network", f"{name}-b", IMAGE, "true")
@@ -41,7 +41,7 @@ def test_an_endpoint(daemon, name):
     daemon.stop()
     damage(daemon, "networks.db", "UPDATE endpoints SET doc = '[]'")
     daemon.start()
-    wait_for("a line in the log", lambda: "is left out" in daemon.log.read_text(), 60)
+    wait_for("a line in the log", lambda: "ignoring stored endpoint" in daemon.log.read_text(), 60)
     daemon.docker("rm", "-f", name)
     daemon.docker("run", "--rm", IMAGE, "true")
 
@@ -69,7 +69,7 @@ def test_a_task(daemon, name):
         daemon.stop()
         damage(daemon, "worker.db", "UPDATE work SET record = x'ff' WHERE id IN (SELECT id FROM work LIMIT 1)")
         daemon.start()
-        wait_for("a line in the log", lambda: "the stored task" in daemon.log.read_text(), 60)
+        wait_for("a line in the log", lambda: "skipping task" in daemon.log.read_text(), 60)
         wait_for("two replicas",
                  lambda: daemon.docker("service", "ls", "--format", "{{.Replicas}}").strip() == "2/2", 60)
         wait_for("two containers", lambda: len(daemon.docker("ps", "-q", "--filter", f"name={name}").split()) == 2, 60)

@@ -15,16 +15,16 @@ from waiting import wait_for
 pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 DECISIONS = {
-    "the scheduler": r"task web\.1\.\w+ goes to node \w+: the best of 1 that fits?, with 0 tasks",
-    "a task that waits": r"task none\.1\.\w+ waits: no suitable node",
-    "a restart": r"task web\.1\.\w+ is in state failed, .*: another follows at once",
+    "the scheduler": r"task web\.1\.\w+ is assigned to node \w+: the best of 1 eligible, with 0 tasks",
+    "a task that waits": r"task none\.1\.\w+ is waiting: no suitable node",
+    "a restart": r"task web\.1\.\w+ is in state failed, .*: its replacement starts immediately",
     "an update": r"service web update in progress",
-    "a place of it": r"task web\.1\.\w+ is made for the update in place of \w+",
-    "the allocator": r"network wide gets the VXLAN id \d+ and the subnet [\d./]+",
-    "an address": r"task web\.1\.\w+ gets the address [\d./]+ in network \w+",
+    "a place of it": r"task web\.1\.\w+ is created by the update to replace \w+",
+    "the allocator": r"network wide is assigned VXLAN ID \d+ and subnet [\d./]+",
+    "an address": r"task web\.1\.\w+ is assigned address [\d./]+ in network \w+",
     "who leads": r"raft: in term \d+ the leader is \w+",
     "members": r"raft: the members are \w+",
-    "sessions": r"node \w+ has opened a session from ",
+    "sessions": r"node \w+ opened a session from ",
     "libraft's own": r"libraft: ",
 }
 

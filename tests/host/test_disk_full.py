@@ -64,7 +64,7 @@ def test_holes_do_not_fill_the_disk(small):
 
 def test_a_hole_beyond_a_layer_is_refused_at_once(small):
     small.docker("run", "--name", "holes", IMAGE, "truncate", "-s", str((1 << 40) + 1), "/f")  # LIMIT_LAYER_BYTES
-    assert "the file /f is larger than" in small.run("commit", "holes").stderr
+    assert "file /f exceeds the layer size limit" in small.run("commit", "holes").stderr
 
 
 def test_images_leave_a_little_of_a_large_disk(small):

@@ -157,7 +157,7 @@ def test_changes_by_others_cost_little(daemon):
         on_host(daemon, "nft", "-f", "-", text=script)
     on_host(daemon, "nft", "delete", "table", "ip", "crowd")
     assert cpu_ticks(daemon) - before < 50  # hundredths of a second
-    assert "are back" not in daemon.log.read_text()[len(log):]
+    assert "restored them" not in daemon.log.read_text()[len(log):]
 
 
 def warnings(daemon, about):
@@ -175,7 +175,7 @@ def test_who_drops_what_containers_send_is_named_with_what_helps(daemon):
     on_host(daemon, "nft", "add table inet mine; add chain inet mine fw "
             "{ type filter hook forward priority 0; policy drop; }")
     try:
-        line, = wait_for("a warning", lambda: warnings(daemon, "chain fw of the host's nftables table inet mine"))
+        line, = wait_for("a warning", lambda: warnings(daemon, "chain fw in the host's nftables table inet mine"))
         assert not reaches_outside(daemon)
         for command in re.findall("`(.*?)`", line):
             on_host(daemon, "sh", "-ec", command)

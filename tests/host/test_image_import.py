@@ -61,7 +61,7 @@ def test_shoal_imports_from_a_file_and_from_its_input(daemon, tar, tmp_path):
     assert result.returncode == 0, result.stderr
     assert daemon.docker("run", "--rm", "import:3") == "here"
     result = shoal(daemon, "import", "http://a.example/root.tar")
-    assert result.returncode == 1 and b"fetch the archive first" in result.stderr
+    assert result.returncode == 1 and b"download it first" in result.stderr
     result = shoal(daemon, "import", "-c", "RUN x", tar)
     assert result.returncode == 1 and b"RUN is not a valid change command" in result.stderr
     daemon.docker("rmi", "import:2", "import:3")

@@ -71,9 +71,9 @@ SERVICES = [
     ("two modes", spec(Mode={"Replicated": {}, "Global": {}}), "only one service mode"),
     ("negative replicas", spec(Mode={"Replicated": {"Replicas": -1}}), "Replicas"),
     ("fractional replicas", spec(Mode={"Replicated": {"Replicas": 1.5}}), "Replicas"),
-    ("too many replicas", spec(Mode={"Replicated": {"Replicas": 100001}}), "at most 100000"),
+    ("too many replicas", spec(Mode={"Replicated": {"Replicas": 100001}}), "exceed the limit of 100000"),
     ("too many completions", spec(Mode={"ReplicatedJob": {"TotalCompletions": 100001}}),
-     "at most 100000"),
+     "exceed the limit of 100000"),
     ("update of a job", spec(Mode={"ReplicatedJob": {}}, UpdateConfig={"Parallelism": 1}),
      "not supported for jobs"),
     # containers
@@ -88,11 +88,11 @@ SERVICES = [
      "stop-grace-period cannot be"),
     ("capability", spec(container={"CapabilityAdd": ["CAP_ALL_OF_IT"]}), "unknown capability"),
     ("ulimit", spec(container={"Ulimits": [{"Name": "no", "Soft": 1, "Hard": 1}]}),
-     "is not known"),
+     "unknown value"),
     ("soft above hard", spec(container={"Ulimits": [{"Name": "nofile", "Soft": 2, "Hard": 1}]}),
-     "above the hard one"),
+     "exceeds the hard limit"),
     ("oom score", spec(container={"OomScoreAdj": 1001}), "oom score adj is [-1000, 1000]"),
-    ("host line", spec(container={"Hosts": ["name 10.0.0.1"]}), "is not an address"),
+    ("host line", spec(container={"Hosts": ["name 10.0.0.1"]}), "must be an IP address"),
     ("health interval", spec(container={"Healthcheck": {
         "Test": ["CMD", "true"], "Interval": 999_999}}), "1ms"),
     ("health retries", spec(container={"Healthcheck": {
@@ -108,7 +108,7 @@ SERVICES = [
     ("relative bind", spec(container={"Mounts": [{**MOUNT, "Type": "bind"}]}),
      "mount path must be absolute"),
     ("absolute volume", spec(container={"Mounts": [{**MOUNT, "Source": "/v"}]}),
-     "the source of a volume is its name, not a path"),
+     "the source of a volume must be a name, not a path"),
     ("tmpfs with a source", spec(container={"Mounts": [{**MOUNT, "Type": "tmpfs"}]}),
      "source cannot be specified"),
     ("options of another type", spec(container={"Mounts": [{
@@ -128,7 +128,7 @@ SERVICES = [
     ("restart window", spec(task={"RestartPolicy": {"Window": -1}}),
      "restart-window cannot be negative"),
     ("restart delay beyond time", spec(task={"RestartPolicy": {"Delay": 2**63 - 1}}),
-     "at most 73 years"),
+     "cannot exceed 73 years"),
     ("restart condition", spec(task={"RestartPolicy": {"Condition": "never"}}), "never"),
     ("constraint without operator", spec(task={"Placement": {"Constraints": ["node.role"]}}),
      "expected one operator from ==, !="),
@@ -152,9 +152,9 @@ SERVICES = [
         {"TargetPort": 1, "PublishedPort": 80}, {"TargetPort": 2, "PublishedPort": 80}]}),
      "duplicate published ports"),
     ("port without a target", spec(EndpointSpec={"Ports": [{"PublishedPort": 80}]}),
-     "a target port is between 1 and 65535"),
+     "the target port must be between 1 and 65535"),
     ("port too high", spec(EndpointSpec={"Ports": [{"TargetPort": 65536}]}),
-     "a target port is between 1 and 65535"),
+     "the target port must be between 1 and 65535"),
     ("published port in dnsrr mode", spec(EndpointSpec={"Mode": "dnsrr", "Ports": [
         {"TargetPort": 80, "PublishedPort": 80}]}), "can't be used with dnsrr mode"),
     ("endpoint mode", spec(EndpointSpec={"Mode": "best"}), "best"),
@@ -168,7 +168,7 @@ SERVICES = [
      "invalid target"),
     # waiting for others, schedules
     ("waits for itself", spec(Labels={"shoal.depends_on": "web:service_started"}),
-     "would wait for itself: web -> web"),
+     "has a dependency cycle: web -> web"),
     ("waits for what", spec(Labels={"shoal.depends_on": "db:up"}), "must be followed by"),
     ("schedule of what is no job", spec(Labels={"shoal.cron": "@daily"}), "only jobs"),
     # types
@@ -210,7 +210,7 @@ def test_unknown_keys_of_constraints_are_warned_of(api):
     status, answer = api("POST", "/services/create", spec(
         "waits", Labels={"shoal.depends_on": "db:service_healthy,x:service_started:optional"}))
     assert status == 201
-    assert answer["Warnings"] == ["service waits waits for db, which is not there"]
+    assert answer["Warnings"] == ["service waits depends on db, which does not exist"]
     for name in ("warned", "waits"):
         assert api("DELETE", f"/services/{name}")[0] == 200
 
@@ -259,7 +259,7 @@ def test_secrets_and_configs(api, kind, limit):
         status, answer = api("POST", create, blob("full", data))
         assert status == 400 and f"1 to {limit} bytes" in answer["message"]
     status, answer = api("POST", create, blob("t", Templating={"Name": "perl"}))
-    assert status == 400 and "there is golang" in answer["message"]
+    assert status == 400 and "only golang is supported" in answer["message"]
     assert api("POST", create, {"Name": "b", "Data": "*"})[0] == 400
 
     made(api, create, blob("a" * 64, b"x" * limit))
@@ -339,7 +339,7 @@ def test_the_swarm(api):
     status, answer = update(Dispatcher={"HeartbeatPeriod": SECOND // 100})
     assert status == 400 and "at least 100ms" in answer["message"]
     status, answer = update(Name="other")
-    assert status == 400 and "always named" in answer["message"]
+    assert status == 400 and "cannot be renamed" in answer["message"]
     status, answer = api("POST", "/swarm/update?version=1000000", swarm["Spec"])
     assert status == 409 and "update out of sequence" in answer["message"]
     status, answer = api("POST", "/swarm/init", {"ListenAddr": "127.0.0.1:2377"})

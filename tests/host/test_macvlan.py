@@ -91,7 +91,7 @@ def test_modes(site):
     site.empty()
     network = site.network(*passthru)
     assert "mode passthru" in site.box(network).sh("ip -d link")
-    assert "one container alone" in site.refusal("run", "--network", network, IMAGE, "true")
+    assert "only one container" in site.refusal("run", "--network", network, IMAGE, "true")
 
 
 def test_without_a_parent_containers_reach_only_each_other(site):
@@ -107,11 +107,11 @@ def test_without_a_parent_containers_reach_only_each_other(site):
 
 
 def test_what_cannot_work_is_refused(site):
-    for flags, text in (("-o parent=wire9.5", "no interface wire9"), ("-o parent=wire0.4095", "VLAN id"),
+    for flags, text in (("-o parent=wire9.5", "no interface wire9"), ("-o parent=wire0.4095", "VLAN ID"),
                         ("-o parent=lo", "Ethernet"), ("-o ipvlan_mode=l2", "not supported by the driver macvlan"),
-                        ("-o parent=wire0 -o com.docker.network.driver.mtu=9000", "which has 1500"),
+                        ("-o parent=wire0 -o com.docker.network.driver.mtu=9000", "whose MTU is 1500"),
                         ("--config-from none", "does not exist"), ("--config-only --internal", "only addresses"),
-                        ("--config-from x --ipv6", "give addresses and options to x")):
+                        ("--config-from x --ipv6", "set addresses and options on x")):
         assert text in site.refusal("network", "create", "-d", "macvlan", *flags.split(), "n")
 
 
@@ -123,7 +123,7 @@ def test_a_network_takes_a_configuration(site):
     assert site.inspect("wires")["ConfigOnly"] and site.inspect("lan")["ConfigFrom"] == {"Network": "wires"}
     assert site.box("lan").seen_as(FAR[4]) == "192.0.2.64"
     assert "in use by network lan" in site.refusal("network", "rm", "wires")
-    assert "only a configuration" in site.refusal("run", "--network", "wires", IMAGE, "true")
+    assert "configuration-only" in site.refusal("run", "--network", "wires", IMAGE, "true")
     site.empty()
     assert re.search("not found|No such network", site.refusal("network", "inspect", "wires"))
 
@@ -167,7 +167,7 @@ def test_a_task_tells_what_its_node_lacks_until_that_is_mended(site, serve):
 def test_a_bridge_of_the_swarm_comes_and_goes_with_its_tasks(site, serve):
     assert "not supported" in site.refusal("network", "create", "--scope", "swarm", "-o", "a=b", "n")
     network = site.network("--scope", "swarm", "--attachable", "-o", "com.docker.network.bridge.name=each")
-    assert "without a task in it" in site.refusal("run", "--rm", "--network", network, IMAGE, "true")
+    assert "runs no task in it" in site.refusal("run", "--rm", "--network", network, IMAGE, "true")
     assert "each" not in site.host.sh("ip link")
     serve("web", network)
     assert task_of(site, "web").seen_as(FAR[4]) and "each" in site.host.sh("ip link")

@@ -135,7 +135,7 @@ def test_a_mount_namespace_is_joined(oci, host, rootfs):
         assert out.split() == [os.readlink("/proc/%d/ns/mnt" % other.pid), "mark"]
         # That root is the container's last one by now, and has a way to the next.
         r = oci.run("true", rootfs, namespace("mount", "/proc/%d/ns/mnt" % other.pid))
-        assert r.code == 1 and "in the mount namespace that is joined" in r.err
+        assert r.code == 1 and "in the joined mount namespace" in r.err
     finally:
         end(other)
     assert mounts(host) == before
@@ -156,7 +156,7 @@ def test_the_hosts_own_mount_namespace_is_not_joined(oci, host, rootfs):
     before = mounts(host)
     for path in ("/proc/self/ns/mnt", "/proc/%d/ns/mnt" % host.pid):
         r = oci.run("true", rootfs, namespace("mount", path))
-        assert r.code == 1 and "the host's own" in r.err
+        assert r.code == 1 and "is the host's" in r.err
     assert mounts(host) == before
 
 
@@ -171,7 +171,7 @@ def test_nor_is_that_of_the_first_process(tmp_path, rootfs):
     script.chmod(0o755)
     try:
         r = ocilib.Runtime(tmp_path, script).run("true", rootfs, namespace("mount", "/proc/1/ns/mnt"))
-        assert r.code == 1 and "the host's own" in r.err
+        assert r.code == 1 and "is the host's" in r.err
         assert pathlib.Path("/proc/%d/mountinfo" % first).read_text() == before
     finally:
         end(host)

@@ -575,7 +575,7 @@ def test_time_of_real_time_processes_in_the_default_group(each, rootfs):
 @needs_realtime
 def test_time_of_real_time_processes_that_the_groups_above_have_not(oci, rootfs):
     r = oci.run("true", rootfs, realtime(5000))
-    assert r.code == 1 and "than the groups above grant" in r.err
+    assert r.code == 1 and "the budget of a parent cgroup" in r.err
     # Zeros are what others write for "none".
     oci.run("true", rootfs, realtime(0, 0), check=0)
 

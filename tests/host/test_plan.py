@@ -53,7 +53,7 @@ def test_a_plan_changes_nothing_and_comes_true(swarm, web):
     assert swarm.docker("service", "ps", "-q", web) == tasks
 
     text = shoal(swarm, "plan", "--env-add", "A=1", web).stdout
-    assert "Service web: update (0 created, 2 replaced, 0 stay, 0 removed)" in text
+    assert "Service web: update (0 created, 2 replaced, 0 unchanged, 0 removed)" in text
     assert f"--check-index {report['Index']} " in text
     done = shoal(swarm, "update", "--env-add", "A=1", "--check-index", str(report["Index"]), web)
     assert done.returncode == 0, done.stderr
@@ -69,7 +69,7 @@ def test_the_check_index_refuses_what_has_moved(swarm, web):
     try:
         done = shoal(swarm, "update", "--env-add", "A=1", "--check-index", str(index), web)
         assert done.returncode == 1
-        assert "the state has moved since the plan was made" in done.stderr
+        assert "the cluster state has changed since the plan was created" in done.stderr
         assert not inspect(swarm)["Spec"]["TaskTemplate"]["ContainerSpec"].get("Env")
         index = plan(swarm, "--env-add", "A=1")["Index"]
         done = shoal(swarm, "update", "--env-add", "A=1", "--check-index", str(index), web)
@@ -111,7 +111,7 @@ def test_a_stack_is_planned_and_deployed(swarm):
         done = stack(swarm, "deploy", "--detach=false", "--check-index", str(report["Index"]))
         assert done.returncode == 0, done.stderr
         done = stack(swarm, "deploy", "--check-index", str(report["Index"]))
-        assert done.returncode == 1 and "the state has moved" in done.stderr
+        assert done.returncode == 1 and "the cluster state has changed" in done.stderr
         again = json.loads(stack(swarm, "plan", "--format", "json").stdout)
         assert again["Services"][0]["Action"] == "update" or counts(again) == [0, 0, 2, 0, 0]
         assert counts(again) == [0, 0, 2, 0, 0]
@@ -133,7 +133,7 @@ def test_a_rebalance_is_asked_for(swarm, web):
         done = shoal(swarm, "rebalance", "all")
         assert done.returncode == 1 and "service all is global" in done.stderr
         done = shoal(swarm, "update", "--detach", "--label-add", "shoal.rebalance=auto", "all")
-        assert done.returncode == 1 and "only works for replicated services" in done.stderr
+        assert done.returncode == 1 and "applies only to replicated services" in done.stderr
     finally:
         swarm.docker("service", "rm", "all")
         wait_for("its containers are gone", lambda: "all." not in swarm.docker("ps", "-a", "--format", "{{.Names}}"))

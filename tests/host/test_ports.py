@@ -105,7 +105,7 @@ def test_who_has_a_port_is_named(site, tmp_path):
         box = site.box(network, "-p", "8080-8081:80")
     assert box.ports["80/tcp"] == [("0.0.0.0", "8081"), ("::", "8081")]
     assert f"allocated by container {box.name}" in site.refusal(*run, "[::1]:8081:80", IMAGE, "true")
-    assert "2001:db8::9 is no address of this host" in site.refusal(*run, "[2001:db8::9]:80:80", IMAGE, "true")
+    assert "2001:db8::9 is not an address of this host" in site.refusal(*run, "[2001:db8::9]:80:80", IMAGE, "true")
     assert "has no IPv6 address" in site.refusal("run", "--rm", "-p", "[::1]:80:80/sctp", IMAGE, "true")
 
 

@@ -189,9 +189,9 @@ def test_what_cannot_work_is_refused(swarm):
     service = ("service", "create", "-d", "--no-resolve-image")
     for argv, value, text in [
         *((("create", "-l"), value, "like 80,443") for value in ("", "yes", "0", "65536", "80,", "53/udp")),
-        (("create", "-l"), many, "write true for all"),
-        (("create", "-l"), RELAY_PORT, "its relay needs"),
-        (("create", "--network", "host", "-l"), "true", "a network of the container's own"),
+        (("create", "-l"), many, "use true to select all"),
+        (("create", "-l"), RELAY_PORT, "reserved for the relay"),
+        (("create", "--network", "host", "-l"), "true", "give the container its own network"),
         ((*service, "--container-label"), "yes", "like 80,443"),
         ((*service, "--label"), "true", "--container-label"),
     ]:

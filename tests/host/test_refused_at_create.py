@@ -8,14 +8,14 @@ pytestmark = needs.ENGINE
 
 
 @pytest.mark.parametrize("options, words", [
-    (("--hostname", "two words"), 'the host name "two words" has a blank'),
-    (("--hostname", "one\ntwo"), "has a blank or a control character"),
+    (("--hostname", "two words"), 'the host name "two words" contains whitespace'),
+    (("--hostname", "one\ntwo"), "contains whitespace or a control character"),
     (("--hostname", "n" * 65), "longer than 64"),
     (("--domainname", "two words"), "the domain name"),
     (("--dns-option", "ndots:2\nnameserver 192.0.2.1"), "one of the DNS options"),
-    (("--dns-option", "o" * 70000), "the DNS options are longer"),
+    (("--dns-option", "o" * 70000), "the DNS options exceed"),
     (("--cpus", "0.0001"), "Range of CPUs is from 0.001"),
-    (tuple(f"--add-host=a-long-name-of-a-host-{i:04}:192.0.2.1" for i in range(900)), "the extra hosts are longer"),
+    (tuple(f"--add-host=a-long-name-of-a-host-{i:04}:192.0.2.1" for i in range(900)), "the extra hosts exceed"),
 ])
 def test_refused(daemon, name, options, words):
     refused = daemon.run("create", "--name", name, *options, IMAGE, "true")

@@ -162,7 +162,7 @@ def test_other_settings_stay(host):
     assert config(host) == {"detachKeys": "ctrl-x", "auths": {"other:1": {"auth": "YTpi"}}}
     elsewhere.write_text("{")
     got = host.shoal("login", "-u", USER, "-p", PASSWORD, host.basic.name, check=False)
-    assert got.returncode == 1 and "is no JSON object" in got.stderr and elsewhere.read_text() == "{"
+    assert got.returncode == 1 and "is not a JSON object" in got.stderr and elsewhere.read_text() == "{"
 
 
 HELPER = """#!/usr/bin/python3
@@ -197,7 +197,8 @@ def test_a_helper_keeps_the_login(host):
     assert PASSWORD not in path.read_text() and config(host)["auths"] == {host.basic.name: {}}
     host.shoal("pull", name, **where)
     got = host.shoal("pull", name, check=False)
-    assert got.returncode == 1 and "WARNING: going on without a login: cannot run docker-credential-test" in got.stderr
+    assert got.returncode == 1
+    assert "WARNING: continuing without registry credentials: cannot run docker-credential-test" in got.stderr
     host.shoal("logout", host.basic.name, **where)
     assert json.loads((host.root / "kept-logins").read_text()) == {}
 
@@ -267,7 +268,7 @@ def test_settings_are_read_again(host):
     # What cannot be read leaves everything as it was.
     (host.root / "daemon.json").write_text('{"registry-mirrors": ["nowhere"]}')
     host.process.send_signal(signal.SIGHUP)
-    wait_for("a line in the log", lambda: "the settings stay as they were" in host.log.read_text())
+    wait_for("a line in the log", lambda: "keeping the current settings" in host.log.read_text())
     assert info(host)["NoProxy"] == OUTSIDE
     host.configure()
 
@@ -341,7 +342,7 @@ def test_a_tag_of_a_service_becomes_a_digest(swarm, tmp_path):
     for when in ("never", "changed"):
         swarm.shoal(*deploy, "--resolve-image", when)
     wild.rules = [lambda request, *_: request.answer(403) or True]
-    assert f"no digest is recorded for {name}" in swarm.shoal(*deploy).stderr
+    assert f"cannot pin {name} to a digest" in swarm.shoal(*deploy).stderr
     assert swarm.docker(*template) == before
     wild.forget()
     swarm.shoal("service", "update", "-d", "--image", name, "ours")

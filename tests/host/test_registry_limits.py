@@ -57,7 +57,7 @@ def test_pulls_and_pushes_at_once(host):
     for step in ("pull", "push"):
         with held(host, step, tags, lambda kind, name: kind == "manifests" and name in tags) as waiting:
             wait_for("all are under way", lambda waiting=waiting: len(waiting) == most, 60)
-            assert f"{most} images are being {step}ed already" in host.run(step, f"{X}:more").stderr
+            assert f"{most} images are already being {step}ed" in host.run(step, f"{X}:more").stderr
         host.docker(step, f"{X}:more")
     assert len(host.images()) == most + 1
 
@@ -88,7 +88,7 @@ def test_tags_of_a_repository(host, page):
     tags = [f"{i:06}" for i in range(most + 1)]
     host.wild.image(tags[0])
     host.wild.rules = [lists(tags, page)]
-    assert f"more than {most} tags: pull those that you need" in host.run("pull", "-a", X).stderr
+    assert f"more than {most} tags: pull the tags that you need" in host.run("pull", "-a", X).stderr
     assert host.images() == []
     tags.pop()
     # The list is taken, and worked through up to the first tag that is not there.

@@ -229,7 +229,7 @@ def test_a_registry_that_takes_small_pieces(host, wild):
 
 def test_a_registry_that_refuses(host, wild):
     name = big(host, wild)
-    for status, words in ((500, "answers 500"), (403, "push access denied"), (429, "toomanyrequests")):
+    for status, words in ((500, "returned HTTP status 500"), (403, "push access denied"), (429, "toomanyrequests")):
         wild.rules = [lambda request, kind, path, s=status: request.command == "POST" and (
             request.answer(s, Retry_After=0) or True)]
         got = host.run("push", name)

@@ -321,7 +321,7 @@ def test_a_circle_of_redirects(host):
     host.wild.rules = [led_to(host)]
     host.other.rules = [lambda request, kind, name: request.answer(
         302, Location=f"http://{host.wild.name}/v2/x/blobs/{name}") or True]
-    bad(host, "leads on more than 10 times", "set up wrongly")
+    bad(host, "too many redirects (limit 10)", "is misconfigured")
 
 
 # What cannot be had, and why
@@ -333,22 +333,22 @@ def spoil(**members):
 
 def test_lengths_that_are_wrong(host):
     host.wild.image("1", layers=[BIG], change=lambda body: body["layers"][0].update(size=1000))
-    bad(host, "is larger than the 1000 bytes", "push it anew")
+    bad(host, "is larger than its declared size of 1000 bytes", "push it again")
     host.wild.image("1", layers=[BIG], change=lambda body: body["layers"][0].update(size=2 * BIG))
-    bad(host, "of the", "bytes announced")
+    bad(host, "the registry has only", "of the declared")
 
 
 def test_what_is_no_image(host):
     host.wild.rules = [lambda request, kind, name: request.answer(
         200, b"<html>Log in to this network</html>", Content_Type="text/html") or True]
-    bad(host, "sends no manifest, but text/html")
+    bad(host, "expected a manifest, but the registry sent text/html")
     host.wild.forget()
     host.wild.documents["1"] = ("application/vnd.docker.distribution.manifest.v1+prettyjws",
                                 b'{"schemaVersion": 1, "name": "x", "tag": "1", "fsLayers": []}')
-    bad(host, "schema 1", "push it again")
+    bad(host, "schema 1", "push the image again")
     host.wild.document({"config": host.wild.blob(b"{}", "application/vnd.cncf.helm.config.v1+json"), "layers": []},
                        "application/vnd.oci.image.manifest.v1+json", "1")
-    bad(host, "is no image, but application/vnd.cncf.helm")
+    bad(host, "is not an image: its media type is application/vnd.cncf.helm")
     bad(host, "manifest for", "not found", tag="none")
 
 
@@ -366,11 +366,11 @@ def test_contents_that_are_wrong(host):
     host.wild.rules = [other("blobs", False)]
     bad(host, "verification failed for digest")
     host.wild.rules = [other("blobs", True)]
-    bad(host, "the registry sends", "for the blob")
+    bad(host, "the registry sent", "for blob")
     name = digest(host.wild.documents["1"][1])
     host.wild.rules = [other("manifests", False)]
     got = host.run("pull", f"{host.wild.name}/x@{name}")
-    assert got.returncode == 1 and "the registry sends" in got.stderr and "for the manifest" in got.stderr
+    assert got.returncode == 1 and "the registry sent" in got.stderr and "for manifest" in got.stderr
     host.wild.blobs.clear()
 
 

@@ -72,5 +72,5 @@ def test_a_policy_without_an_end_stops_nothing(daemon, tmp_path):
                      rule((1, "LT", 3), (0, "LE", 2 << 32)), defaultAction="SCMP_ACT_LOG")
     for _ in range(5):  # more than the pool has threads
         result = daemon.run("run", "--rm", "--security-opt", option, IMAGE, "true")
-        assert result.returncode == 0 or "did not finish the filter" in result.stderr
+        assert result.returncode == 0 or "did not compile the filter" in result.stderr
     assert daemon.docker("run", "--rm", IMAGE, "echo", "well") == "well"

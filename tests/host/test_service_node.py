@@ -127,7 +127,7 @@ def test_a_restarted_daemon_gives_nothing_twice(node):
 
 
 @pytest.mark.parametrize("reserve, text", [
-    ([{"NamedResourceSpec": {"Kind": "GPU", "Value": ""}}], "a kind and the name of one"),
+    ([{"NamedResourceSpec": {"Kind": "GPU", "Value": ""}}], "the kind and the name may contain only"),
     ([{"DiscreteResourceSpec": {"Kind": "SSD", "Value": 0}}], "1 to 1000000000"),
     ([{"DiscreteResourceSpec": {"Kind": "A B", "Value": 1}}], "A B"),
     ([{"DiscreteResourceSpec": {"Kind": f"K{i}", "Value": 1}} for i in range(257)], "256"),
@@ -277,7 +277,7 @@ def test_start_first_explains_itself(node):
     assert "host-mode port already in use" in text
     result = node.run("service", "create", "--detach", "--name", "warned", "--update-order",
                       "start-first", "--publish", "mode=host,published=8084,target=80", IMAGE)
-    assert result.returncode == 0 and "start-first with the host-mode port 8084" in result.stderr \
+    assert result.returncode == 0 and "start-first with host-mode port 8084" in result.stderr \
         + result.stdout
     result = node.run("service", "create", "--detach", "--mode", "global", "--update-order",
                       "start-first", "--publish", "mode=host,published=8085,target=80", IMAGE)
@@ -339,7 +339,7 @@ def test_a_privileged_container_and_devices(node):
 @pytest.mark.parametrize("settings, text", [
     ({"node-generic-resources": ["GPU"]}, "GPU"),
     ({"node-generic-resources": ["SSD=1", "SSD=2"]}, "twice"),
-    ({"node-generic-resources": ["SSD=1", "SSD=a"]}, "names as well as a number"),
+    ({"node-generic-resources": ["SSD=1", "SSD=a"]}, "both names and a count"),
     ({"node-generic-resources": ["SSD=-1"]}, "between 0 and"),
     ({"allow-task-devices": ["fuse"]}, "--allow-task-device"),
     ({"allow-task-devices": [f"/dev/x{i}" for i in range(65)]}, "more than 64"),

@@ -43,7 +43,7 @@ def test_one_daemon_a_data_root(daemon, tmp_path):
     text = daemon.refused("--pidfile", str(tmp_path / "other.pid"), "--host",
                           f"unix://{tmp_path}/other.sock", "--bridge", "none")
     assert "sock" in text or "another daemon" in text
-    assert "which is a shoald that runs" in daemon.refused("--bridge", "none")
+    assert "a running shoald" in daemon.refused("--bridge", "none")
 
 
 def test_file(daemon):
@@ -63,14 +63,14 @@ def test_bad_settings(daemon):
     file.write_text('{"labels": ["a=b"]}')
     assert "both as a flag and in" in daemon.refused("--config-file", str(file), "--label", "c=d")
     file.write_text('{"no-such": 1}')
-    assert 'no setting "no-such"' in daemon.refused("--config-file", str(file))
+    assert 'unknown setting "no-such"' in daemon.refused("--config-file", str(file))
     file.write_text("[")
     assert "not a JSON object" in daemon.refused("--config-file", str(file))
     assert "cannot read" in daemon.refused("--config-file", str(daemon.dir / "missing"))
     assert "unknown flag" in daemon.refused("--nonsense")
     assert "needs a value" in daemon.refused("--label")
     assert "KEY=VALUE" in daemon.refused("--label", "novalue")
-    assert "no level" in daemon.refused("--log-level", "loud")
+    assert "unknown level" in daemon.refused("--log-level", "loud")
     assert "unexpected argument" in daemon.refused("more")
 
 
@@ -87,7 +87,7 @@ SETTINGS = '{"labels": ["a=b"], "storage-driver": "overlay2", "log-level": "warn
     (b'{"live-restore": true, "Exec-Opts": ["native.cgroupdriver=systemd"], "features": {"a": true}}', ""),
     (b'{"log-driver": "syslog"}',
      'does not support this value of "log-driver": remove the setting; set the driver for each container'),
-    (b'{"log-drivers": "json-file"}', 'there is no setting "log-drivers"'),
+    (b'{"log-drivers": "json-file"}', 'unknown setting "log-drivers"'),
     (b'{"labels": ["a=b"],}', "line 1"),
 ])
 def test_settings_as_people_save_them(tmp_path, text, told):

@@ -33,7 +33,7 @@ def test_many_askers_wait_or_are_told(daemon, name):
         try:
             answers.append(len(daemon.client().api.containers(all=True, size=True)) > 0)
         except docker_sdk.errors.APIError as e:
-            answers.append(e.status_code == 503 and "ask again later" in str(e))
+            answers.append(e.status_code == 503 and "try again later" in str(e))
 
     threads = [threading.Thread(target=asking) for _ in range(40)]
     for t in threads:

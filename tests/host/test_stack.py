@@ -235,7 +235,7 @@ services:
 """)
     wait_for("the reason", lambda: any(
         "waiting for f_job to complete (its task " in said
-        and "failed and is not started again: task: non-zero exit (3))" in said
+        and "failed and will not be restarted: task: non-zero exit (3))" in said
         for said in task_errors(swarm, "f_web")))
     swarm("stack", "rm", "f")
 

@@ -48,8 +48,8 @@ def check_memory_without_limit():
 
 
 def check_swap_needs_memory():
-    assert "needs a limit of memory" in refusal({"memory": {"swap": 64 * MB}})
-    assert "must not be below" in refusal({"memory": {"limit": 64 * MB, "swap": 32 * MB}})
+    assert "requires a memory limit" in refusal({"memory": {"swap": 64 * MB}})
+    assert "must not be lower than" in refusal({"memory": {"limit": 64 * MB, "swap": 32 * MB}})
 
 
 def check_cpu_shares():
@@ -239,5 +239,5 @@ def check_update_refuses():
         assert r.code == 1 and "realtimeRuntime" in r.err
         r = oci.call("update", "-r", "-", ident, check=False, stdin=None, input=json.dumps(
             {"memory": {"limit": 4096, "checkBeforeUpdate": True}}).encode())
-        assert r.code == 1 and "used already" in r.err
+        assert r.code == 1 and "below the current usage" in r.err
         assert read(group(ocilib.PARENT) / ident / "memory.max") == str(64 * MB)
