@@ -107,13 +107,13 @@ def test_refusals(swarm, net):
         (["nowhere"], "network nowhere not found"),
         ([net, "--ip", "10.77.0.1"], "already in use"),
         ([net, "--ip", "10.78.0.5"], "no configured subnet"),
-        ([net, "--mac-address", "02:42:0a:4d:00:c8"], "belongs to 10.77.0.200"),
-        ([net, *(f"--network-alias={'a' * 60}{i}" for i in range(17))], "give it fewer"),
+        ([net, "--mac-address", "02:42:0a:4d:00:c8"], "is reserved for 10.77.0.200"),
+        ([net, *(f"--network-alias={'a' * 60}{i}" for i in range(17))], "use fewer aliases"),
     ]:
         assert words in refusal(swarm, "w1", "run", "--network", *options, IMAGE, "true")
     many = {"EndpointsConfig": {f"net{i}": {} for i in range(LIMIT_NODE_LEASES + 1)}}
     swarm.ask("w1", "POST", "/containers/create?name=many", {"Image": IMAGE, "NetworkingConfig": many})
-    assert "which is the limit" in refusal(swarm, "w1", "start", "many")
+    assert f"reached the limit of {LIMIT_NODE_LEASES} overlay endpoints" in refusal(swarm, "w1", "start", "many")
     assert "in use by container anchor on node m1" in refusal(swarm, "m1", "network", "rm", net)
 
 

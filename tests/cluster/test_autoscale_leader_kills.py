@@ -106,7 +106,7 @@ def test_it_grows_under_the_next_leader(web):
     web.show(40, slots=[1])
     wait_for("it has grown", lambda: web.replicas() == 4, 60)
     note = web.now()["Autoscale"]
-    assert note["Reason"] == "jobs is 20 a task, the target 10", note
+    assert note["Reason"] == "jobs is 20 per task (target 10)", note
     web.back(leader)
     web.wait_seen(10, 4)
     assert web.replicas() == 4

@@ -104,17 +104,17 @@ def test_a_backup_under_load_is_restored_beside_the_running_swarm(hosts, tmp_pat
     said = ok(hosts, "m2", "swarm", "backup", "--key-file", str(key), str(file))
     writer.ending.set()
     writer.join()
-    assert "read back and checked" in said and f"Its new key is in {key}" in said
+    assert "written and verified" in said and f"A new backup key was written to {key}" in said
     assert sorted(p.name for p in tmp_path.iterdir()) == ["backup", "key"]
     assert key.stat().st_mode & 0o777 == file.stat().st_mode & 0o777 == 0o600
     content = file.read_bytes()
     assert b"word-42" not in content and b"PRIVATE KEY" not in content and b"SWMTKN" not in content
 
-    assert "whole" in ok(
+    assert "intact" in ok(
         hosts, "m2", "swarm", "restore", "--dry-run", "--key-file", str(key), str(file)
     )
     status, _, err = shoal(hosts, "m2", "swarm", "restore", "--key-file", str(key), str(file))
-    assert status == 1 and "part of a swarm already" in err
+    assert status == 1 and "already part of a swarm" in err
 
     ok(hosts, "m3", "swarm", "restore", "--key-file", str(key), str(file))
     assert hosts.get("m3", "/swarm")["JoinTokens"] == tokens
@@ -201,7 +201,7 @@ def test_what_goes_wrong_leaves_no_file_and_says_why(hosts, tmp_path):
     status, _, err = shoal(
         hosts, "m3", "swarm", "restore", "--key-file", str(tmp_path / "key"), str(cut)
     )
-    assert status == 1 and "cut short" in err
+    assert status == 1 and "truncated" in err
     other = "SWMKEY-1-" + "A" * 43
     status, _, err = shoal(hosts, "m3", "swarm", "restore", str(file), stdin=other)
     assert status == 1 and "a different key" in err

@@ -83,7 +83,7 @@ def test_a_restart_without_managers_does_not_wait_for_a_clock_that_went_back(swa
     service = swarm.service("m1", "alone", 1, RestartPolicy=policy, **ON_W1)
     task = swarm.wait_running("m1", service, 1)[0]
     swarm.kill_now("m1")
-    wait_for("w1 is alone", lambda: "session with the managers was lost" in swarm.log("w1"))
+    wait_for("w1 is alone", lambda: "session with a manager was lost" in swarm.log("w1"))
     first = swarm.held("w1", service)
     os.kill(task["Status"]["ContainerStatus"]["PID"], signal.SIGKILL)
     jump(swarm, -7)

@@ -60,7 +60,7 @@ def test_a_backup_replaces_no_key(swarm):
     before = key.read_bytes()
     for named, target in ((key, key), (link, key), (other, key), (swarm.base / "new", swarm.base / "new")):
         refused = shoal(swarm, "m1", "swarm", "backup", "--key-file", named, target)
-        assert refused.returncode == 1 and "holds the key of backups" in refused.stdout
+        assert refused.returncode == 1 and "contains a backup key" in refused.stdout
     assert key.read_bytes() == before
 
 

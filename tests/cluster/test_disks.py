@@ -218,7 +218,7 @@ def restart(swarm, node, call=None):
 def names_its_disk(swarm, node, since):
     """Whether the last words of a daemon are of its disk."""
     last = swarm.log(node)[since:].splitlines()[-1]
-    return f"{swarm.disk(node)}/raft" in last and "shoald ends, containers stay" in last
+    return f"{swarm.disk(node)}/raft" in last and "shoald is exiting (containers keep running)" in last
 
 
 def write_until_ended(swarm, prefix):
@@ -259,7 +259,7 @@ def test_a_log_that_cannot_be_read_keeps_the_manager_off(lone):
     info = lone.get("m1", "/info")["Swarm"]
     assert f"{disk}/raft" in info["Error"], info
     assert not info["ControlAvailable"]
-    assert f"this node's manager stays off: {info['Error']}"[:60] in lone.log("m1")
+    assert f"cannot start this node's manager: {info['Error']}"[:63] in lone.log("m1")
     assert {c["Id"] for c in lone.containers("m1")}, "the engine works"
     assert all(os.path.exists(f"/proc/{pid}") for pid, _ in before.values())
     with pytest.raises(Refused) as refusal:

@@ -46,7 +46,7 @@ def test_without_a_cipher_tasks_wait_and_say_why(swarm):
     with pytest.raises(Refused, match="neither WireGuard nor ESP"):
         swarm.ask("m1", "POST", "/containers/single/start")
     service = swarm.service("m1", "waits", 1, networks=["safe"])
-    why = "kernel has neither WireGuard nor ESP"
+    why = "kernel supports neither WireGuard nor ESP"
 
     def waiting():
         return [t for t in swarm.tasks("m1", service, running=False) if why in t["Status"].get("Err", "")]
@@ -71,5 +71,5 @@ def test_too_large_an_mtu_is_told(swarm):
     for mtu in ("1450", "1451"):
         network(swarm, f"n{mtu}", {"com.docker.network.driver.mtu": mtu})
     swarm.wait_running("m1", swarm.service("m1", "wide", 1, networks=["n1450", "n1451"]), 1)
-    assert "network n1451 has an MTU of 1451, but this node's uplink leaves room for 1450" in warnings(swarm)
+    assert "network n1451 has an MTU of 1451, but this node's uplink allows at most 1450" in warnings(swarm)
     assert "n1450" not in warnings(swarm)

@@ -132,7 +132,7 @@ def test_a_registry_in_trouble_does_not_leave_the_tag_to_workers(swarm, registry
     image = Image()
     image.load(swarm, "w1")
     registry.rules.append(lambda request, *_: not request.answer(503, Retry_After=0))
-    assert "a fault of the registry" in errors(swarm, deploy(swarm, image.name, ["w2"]), 1)[0]
+    assert "an error in the registry" in errors(swarm, deploy(swarm, image.name, ["w2"]), 1)[0]
 
 
 @pytest.mark.slow
@@ -242,10 +242,10 @@ def test_only_who_has_to_run_it_may_have_it_and_nothing_stays_open(swarm, regist
         shoal(swarm, node, "pull", private)
     with halfway(swarm, registry, image, takers) as (service, puller):
         [taker] = set(takers) - {puller}
-        assert "the managers have not said that node" in ask("w4", image.push(registry))[0]
-        assert "the managers have not said that node" in ask(taker, private)[0]
+        assert "the managers have not authorized node" in ask("w4", image.push(registry))[0]
+        assert "the managers have not authorized node" in ask(taker, private)[0]
         answers = ask(taker, image.push(registry), LIMIT_SHARE_SENDS)
-        assert set(answers) == {"offered", f"it sends {LIMIT_SHARE_SENDS} layers already"}
+        assert set(answers) == {"offered", f"the node is already sending {LIMIT_SHARE_SENDS} layers"}
         swarm.tool("stop", taker)  # in the middle, too
         shoal(swarm, "m1", "service", "rm", service)
         for node in takers:
@@ -265,7 +265,7 @@ def test_damaged_layers_are_refused_and_had_from_the_registry(swarm, registry):
             file.seek(100_000)
             file.write(b"damaged")
     image.assert_runs(swarm, deploy(swarm, ref, ["w2"]), 1)
-    assert f"image {ref}: node {swarm.node_id('w1')} has it, but did not deliver" in swarm.log("w2")
+    assert f"image {ref}: node {swarm.node_id('w1')} has the image but did not deliver" in swarm.log("w2")
 
 
 @pytest.mark.usefixtures("registry")

@@ -201,7 +201,7 @@ def test_pools_and_hosts_with_both_families(make_cluster):
     swarm = make_cluster(1, 2, formed=False, family="both")
     most = 64  # LIMIT_DEFAULT_POOLS
     pools = ["10.199.255.0/24", "10.200.0.0/22", "fd00:aa::/56"] + [f"10.{i}.0.0/16" for i in range(most - 3)]
-    for bad, text in [(["fd00::/80"], "no room for a /64"), (["10.1.0.0/25"], "no room for a /24"),
+    for bad, text in [(["fd00::/80"], "too small for a /64"), (["10.1.0.0/25"], "too small for a /24"),
                       (["10.1.0.0"], "invalid"), (pools + ["10.99.0.0/16"], f"more than {most}")]:
         with pytest.raises(Refused, match=f"400: .*{text}"):
             swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377", "DefaultAddrPool": bad})
@@ -210,7 +210,7 @@ def test_pools_and_hosts_with_both_families(make_cluster):
     join(swarm, "w1", "worker", "--data-path-addr", HOSTS["w1"])
     join(swarm, "w2", "worker")
     status = swarm.get("m1", "/nodes/w1")["Status"]
-    assert status["Addr"] == "10.200.1.1" and "--data-path-addr of the same family" in status["Message"]
+    assert status["Addr"] == "10.200.1.1" and "--data-path-addr of the same IP family" in status["Message"]
     assert not swarm.get("m1", "/nodes/w2")["Status"].get("Message")
 
     network(swarm, "n", EnableIPv6=True)
@@ -219,9 +219,9 @@ def test_pools_and_hosts_with_both_families(make_cluster):
     for ip in addresses(tasks["w2"]):
         wait_reached([tasks["w2"]], inside(tasks["m1"]), str(ip), 80)
     wait_warning(swarm, "w2", f"address 10.200.1.2 to the node at {HOSTS['w1']}")
-    wait_warning(swarm, "w1", "--data-path-addr of the same family")
+    wait_warning(swarm, "w1", "--data-path-addr of the same address family")
     wait_warning(swarm, "w2", "overlay network n overlaps 10.200.0.0/16")
-    assert "holds the address 10.200.0.1 of node m1" in network(swarm, "over", "10.200.0.0/24")["Warning"]
+    assert "contains the address 10.200.0.1 of node m1" in network(swarm, "over", "10.200.0.0/24")["Warning"]
 
     behind = answering(swarm, "behind", 1, ["n"], published(8000), on=["==w2"])
     assert_carries(behind, HUB, host(swarm, "hub"), node_address("m1"), 8000)
@@ -236,7 +236,7 @@ def test_an_interface_that_is_too_narrow_for_ipv6_still_carries_ipv4(make_cluste
     network(swarm, "narrow", EnableIPv6=True)
     swarm.inside("m1", "docker", "service", "create", "-d", "--no-resolve-image", "--name", "narrow", "-p", "8001:80",
                  "--network", "narrow", "--restart-condition", "none", IMAGE)
-    wait_error(swarm, "narrow", "IPv6 needs an MTU of 1280, and this host leaves the network 1279")
+    wait_error(swarm, "narrow", "IPv6 needs an MTU of at least 1280, but the network's MTU on this host is 1279")
     network(swarm, "four")
     near, far = answering(swarm, "four", 2, ["four"], published(8000))
     assert_carries([far], addresses(near)[0], inside(near), str(addresses(far)[0]), 80)

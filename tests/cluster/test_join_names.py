@@ -40,7 +40,7 @@ def test_by_name(nodes):
     hosts(nodes, "w1", f"{address(nodes, 'w2')} harbour", f"{manager} harbour")
     join("w1", "harbour")
     hosts(nodes, "w2", f"{manager} quay")
-    with pytest.raises(Refused, match='no address is known for the host "nowhere.invalid"'):
+    with pytest.raises(Refused, match='cannot resolve the host "nowhere.invalid"'):
         join("w2", "nowhere.invalid:2377")
     assert nodes.get("w2", "/info")["Swarm"]["LocalNodeState"] == "inactive"
     join("w2", "nowhere.invalid", "quay:2377")

@@ -74,7 +74,7 @@ def test_who_became_the_last_manager_meanwhile_stays(make_cluster):
     wait_for("it is leaving", lambda: not swarm.get("m1", "/info")["Swarm"]["NodeID"])
     swarm.ask("m2", "POST", "/swarm/leave?force=1")
     asking.join()
-    assert isinstance(asked[0], Refused) and "this one is the last" in asked[0].message
+    assert isinstance(asked[0], Refused) and "this is the last one" in asked[0].message
     swarm.managers.remove("m2")
     swarm.wait_running("m1", service, 1)
     wait_for("the worker is ready", lambda: node_of(swarm, "w1")["Status"]["State"] == "ready")
@@ -107,10 +107,10 @@ def test_a_daemon_that_stops_while_its_node_leaves_ends_in_order(make_cluster):
     swarm.tool("kill", "m2")
     asking = threading.Thread(target=attempt, args=(swarm, "POST", "/swarm/leave?force=1"))
     asking.start()
-    wait_for("it waits", lambda: "leaves, and the leader could not be told" in log.read_text())
+    wait_for("it waits", lambda: "cannot tell the leader that node" in log.read_text())
     swarm.tool("stop", "m1")
     asking.join()
-    assert "leaves its swarm anyway" not in log.read_text(), "it was stopped twice"
+    assert "is leaving its swarm anyway" not in log.read_text(), "it was stopped twice"
     swarm.tool("start", "m1", "m2")
     assert swarm.get("m1", "/info")["Swarm"]["LocalNodeState"] == "active"
     wait_for("there is a leader", swarm.leader)

@@ -29,7 +29,7 @@ def is_replaced(swarm, via, service, lost):
 
 def times_found_silent(swarm, node_id):
     """How often a manager has marked the node down without waiting for its heartbeats to time out."""
-    return sum(swarm.log(m).count(f"node {node_id} is down: its host does not answer") for m in swarm.managers)
+    return sum(swarm.log(m).count(f"node {node_id} is down: its host is not responding") for m in swarm.managers)
 
 
 @pytest.mark.parametrize("who", ["worker", "follower", "leader"])

@@ -117,7 +117,7 @@ def test_a_port_of_another_program_is_left_to_it(swarm):
         other.listen()
         tasks = answering(swarm, "web", 1, ports=published(8099), on=["==w1"])
         wait_reached(tasks, *outside(swarm, "m1", 8099))
-        wait_for("a warning", lambda: "service web: port 8099/tcp does not answer" in warnings(swarm, "w1"))
+        wait_for("a warning", lambda: "service web: port 8099/tcp is unavailable" in warnings(swarm, "w1"))
         assert str(os.getpid()) in warnings(swarm, "w1") and "8099" not in warnings(swarm, "m1")
         other.settimeout(30)
         dial(*outside(swarm, "w1", 8099)).close()
@@ -139,7 +139,7 @@ def test_containers_and_services_name_each_other_at_a_port(swarm, protocol):
 
     start("early")
     tasks = answering(swarm, "web", 1, ports=published(8098))
-    text = f"8098/{protocol} does not answer on this node: container early"
+    text = f"8098/{protocol} is unavailable on this node: it is in use by container early"
     wait_for("a warning", lambda: text in warnings(swarm, "w1"))
     swarm.ask("w1", "DELETE", "/containers/early?force=1")
     wait_for("no warning", lambda: "8098" not in warnings(swarm, "w1"))
@@ -154,10 +154,10 @@ def test_a_subnet_among_the_addresses_of_the_mesh_is_told(swarm):
     web(swarm, 1)
     run(host(swarm, "w1"), "ip", "route", "add", "250.2.0.0/24", "via", HUB)
     swarm.ask("w1", "POST", "/networks/create", {"Name": "plain"})  # the routes are looked at with each new bridge
-    wait_for("a warning", lambda: "250.2.0.0/24 of this host lies among" in warnings(swarm, "w1"))
+    wait_for("a warning", lambda: "250.2.0.0/24 on this host is inside" in warnings(swarm, "w1"))
     run(host(swarm, "w1"), "ip", "route", "del", "250.2.0.0/24")
     swarm.ask("w1", "POST", "/networks/create", {"Name": "class-e", "IPAM": {"Config": [{"Subnet": "250.1.0.0/24"}]}})
-    wait_for("a warning", lambda: "250.1.0.0/24 of this host lies among" in warnings(swarm, "w1"))
+    wait_for("a warning", lambda: "250.1.0.0/24 on this host is inside" in warnings(swarm, "w1"))
     for name in ("plain", "class-e"):
         swarm.ask("w1", "DELETE", f"/networks/{name}")
     assert "routing mesh" not in warnings(swarm, "w1")
@@ -371,7 +371,7 @@ def test_a_task_without_a_health_check_gets_connections_once_it_listens(swarm):
     wait_reached([*first, late], *ways[0])
     swarm.wait_running("m1", "web", 3)  # after LIMIT_MESH_LISTEN_MS
     logs = "".join(map(swarm.log, swarm.nodes))
-    assert [t for t in (*first, late, never) if f"task {t['ID']} listens on none" in logs] == [never]
+    assert [t for t in (*first, late, never) if f"task {t['ID']} is not listening on any" in logs] == [never]
 
 
 def assert_tunnels_closed(swarm, task, node, source=""):

@@ -58,7 +58,7 @@ def test_a_swarm_that_was_off_for_too_long_comes_back(swarm):
     first, *others = swarm.nodes
     swarm.tool("start", first)
     if len(swarm.managers) > 1:  # it says what is wrong while it cannot mend it
-        wait_for("it is said", lambda: "ended at" in swarm.get(first, "/info")["Swarm"]["Error"])
+        wait_for("it is said", lambda: "expired at" in swarm.get(first, "/info")["Swarm"]["Error"])
     swarm.tool("start", *others)
     for name in swarm.managers:
         wait_whole(swarm, name)
@@ -71,7 +71,7 @@ def test_a_swarm_that_was_off_for_too_long_comes_back(swarm):
             f"{name} has no complaint", lambda n=name: not swarm.get(n, "/info")["Swarm"]["Error"]
         )
         said = swarm.log(name)[marks[name] :]
-        assert re.search("the certificate of .* ended at .*new one", said), said
+        assert re.search("the certificate of .* expired at .*renewed automatically", said), said
 
 
 @pytest.mark.parametrize("swarm", [(1, 2)], indirect=True)
@@ -88,7 +88,7 @@ def test_a_removed_node_does_not_come_back_by_an_ended_certificate(swarm):
     wait_for("w2 is refused", lambda: "was removed" in swarm.get("w2", "/info")["Swarm"]["Error"])
     with pytest.raises(Refused, match="404"):
         swarm.get("m1", f"/nodes/{gone}")
-    assert "has a new certificate" not in swarm.log("w2")
+    assert "has received a new" not in swarm.log("w2")
 
 
 @pytest.mark.parametrize("swarm", [(1, 1)], indirect=True)
@@ -101,7 +101,7 @@ def test_a_certificate_from_the_future_is_renewed_once_the_clock_is_right(swarm)
     future = ends(swarm, "m1")
     swarm.clock("m1", 0)
     wait_for("m1 has another one", lambda: ends(swarm, "m1") != future)
-    assert "begins only at" in swarm.log("m1")
+    assert "is not valid until" in swarm.log("m1")
     wait_whole(swarm, "m1")
     service = swarm.service("m1", "there", 1, Placement={"Constraints": ["node.hostname==w1"]})
     swarm.wait_running("m1", service, 1)

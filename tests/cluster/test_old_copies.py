@@ -4,6 +4,7 @@ has forgotten what it had acknowledged, so it must not vote by it; it says so, a
 from the others once most of them are there.
 """
 
+import re
 import shutil
 
 import pytest
@@ -57,7 +58,7 @@ def test_an_old_copy_among_others_gets_the_state_anew(swarm):
     mark = len(swarm.log("m3"))
     swarm.tool("start", "m3")
     wait_for("m3 has all", lambda: services(swarm, "m3") == kept)
-    assert "an old copy" in swarm.log("m3")[mark:]
+    assert re.search("may be outdated|an old copy", swarm.log("m3")[mark:])
     kept |= write(swarm, "m3", 30, 1)
     # It votes again, as another member: one of the others is enough.
     swarm.tool("stop", "m1")
@@ -77,7 +78,7 @@ def test_an_old_copy_and_one_that_was_away_are_no_majority(swarm):
     swarm.wait_ended("m3")
     put_back(swarm, "m3", place)
     swarm.tool("start", "m2", "m3")
-    wait_for("m3 says why", lambda: "old copy" in swarm.get("m3", "/info")["Swarm"]["Error"])
+    wait_for("m3 says why", lambda: re.search("may be outdated|old copy", swarm.get("m3", "/info")["Swarm"]["Error"]))
     assert "swarm recover" in swarm.get("m3", "/info")["Swarm"]["Error"]
 
     def refuses():

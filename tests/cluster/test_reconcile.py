@@ -71,6 +71,6 @@ def test_after_a_boot_old_tasks_wait_for_a_manager_until_the_timeout(swarm):
     mark = len(swarm.log("w1"))
     swarm.tool("crash", "w1")
     swarm.tool("start", "w1")
-    wait_for("the task waits", lambda: "wait up to 8 s for a manager" in swarm.log("w1")[mark:])
+    wait_for("the task waits", lambda: "waiting up to 8 s for a manager" in swarm.log("w1")[mark:])
     assert_stays("the task is not restarted", lambda: not running(swarm, "w1"), 2)
     wait_for("the task is restarted without a manager", lambda: running(swarm, "w1"))

@@ -104,7 +104,7 @@ def test_one_manager_of_three_goes_on_and_the_lost_come_back(swarm):
     before = containers(swarm, "m1", service)
     swarm.ask("m1", "POST", "/secrets/create", {"Name": "key", "Data": "aGVsbG8="})
     # While the swarm works nothing is recovered by mistake.
-    with pytest.raises(Refused, match="this swarm works"):
+    with pytest.raises(Refused, match="this swarm has a quorum"):
         recover(swarm, "m2")
     told = recover(swarm, "m2", DryRun=True)
     assert told["Leader"] and told["Kept"]["Services"] == 1 and told["Kept"]["Secrets"] == 1
@@ -257,7 +257,7 @@ def test_two_recovered_swarms_leave_each_other_alone_until_somebody_decides(swar
     recover(swarm, "m1")
     recover(swarm, "m3")
     swarm.tool("heal")
-    said = "two swarms were recovered from the same one"
+    said = "the swarm was recovered twice"
     wait_for(
         "they have met",
         lambda: all(said in (swarm.dir / n / "shoald.log").read_text() for n in ("m1", "m3")),

@@ -68,6 +68,6 @@ def test_the_time_comes_back_with_what_waits_for_it(swarm):
         return [ahead_s(s["UpdatedAt"]) for s in swarm.get("m1", "/services")]
 
     wait_for("no service is of the future", lambda: max(times()) < NEAR_S)
-    assert "it is put back" in swarm.log("m1")
+    assert "setting it back" in swarm.log("m1")
     assert abs(made(swarm, "m1", "later")) < NEAR_S
     wait_for("the job runs in its minute", lambda: swarm.tasks("m1", job, False), 90)

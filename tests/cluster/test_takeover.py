@@ -49,7 +49,7 @@ def test_a_damaged_manager_cannot_end_a_healthy_swarm_without_the_flag(make_clus
     assert "raft log" in shoal(swarm, "m3", "node", "ls").stdout
     for command in (["recover"], ["init", "--force-new-cluster"]):
         refused = shoal(swarm, "m3", "swarm", *command)
-        assert refused.returncode == 1 and "this swarm works" in refused.stdout
+        assert refused.returncode == 1 and "this swarm has a quorum" in refused.stdout
     assert "Would lose:   service new, created since" in succeed(swarm, "m3", "swarm", "recover", "--force", "--dry-run")
     assert services(swarm, "m1") == ["new", "old"]
     assert "Lost:         service new" in succeed(swarm, "m3", "swarm", "recover", "--force")
@@ -148,7 +148,7 @@ def test_rivals_are_named_until_one_takes_over(make_cluster):
     succeed(swarm, "m1", "swarm", "recover")  # A higher number is no reason to give way.
     swarm.tool("heal")
     for node in swarm.managers:
-        wait_error(swarm, node, "two swarms were recovered")
+        wait_error(swarm, node, "the swarm was recovered twice")
     succeed(swarm, "m2", "swarm", "recover", "--force")
     wait_for("m1 is a worker", lambda: not info(swarm, "m1")["ControlAvailable"]
              and swarm.node_state("m2", "m1") == "ready")
@@ -181,7 +181,7 @@ def test_the_second_machine_with_an_identity_is_refused_and_named(make_cluster, 
     deploy(swarm, "m1", "db", original)
     task = running(swarm, original)
     copy = copy_take(swarm, original)
-    wait_for("the original is back", lambda: swarm.log(original).count("session with the managers is open") >= 2)
+    wait_for("the original is back", lambda: swarm.log(original).count("session with a manager is open") >= 2)
     copy_put(swarm, clone, copy)
     wait_error(swarm, clone, f"two machines have the identity of node {info(swarm, original)['NodeID']}")
     wait_for("a manager says so", lambda: any("two machines" in info(swarm, m)["Error"] for m in ("m1", "m2", "m3")))

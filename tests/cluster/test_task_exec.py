@@ -222,7 +222,7 @@ def test_the_client_that_leaves(swarm, box):
     for s in streams:
         s.close()
     wait_for("heard of", lambda: all(
-        "left" in swarm.get("m1", f"/exec/{m}/json").get("Error", "") for m in made))
+        "client disconnected" in swarm.get("m1", f"/exec/{m}/json").get("Error", "") for m in made))
     assert running(swarm, task, "sleep 1003")
     wait_for("the end of input", lambda: shoal(swarm, "m1", "exec", slot(task), "cat",
                                                "/tmp/over").stdout == "over\n")
@@ -308,11 +308,11 @@ def test_a_node_that_goes(swarm, box):
     assert p.stdout.readline() == "on\n"
     swarm.tool("kill", "w1")
     out, err = p.communicate(timeout=40)
-    assert p.returncode == 255 and task["NodeID"] in err and "may run on" in err, (out, err)
+    assert p.returncode == 255 and task["NodeID"] in err and "may still be running" in err, (out, err)
     check_latency("exec_node_lost", time.monotonic() - begun, 30)
     # Before it is known to be down, one that cannot begin ends as well; then it is refused.
     r = shoal(swarm, "m2", "exec", slot(task), "true")
-    assert r.returncode == 1 and re.search("does not answer|is down", r.stderr), r
+    assert r.returncode == 1 and re.search("is not responding|is down", r.stderr), r
     swarm.tool("start", "w1")
     wait_for("all is well", lambda: shoal(swarm, "m2", "exec", slot(task), "echo", "back").stdout ==
              "back\n", 60)
@@ -333,7 +333,7 @@ def frames(stream):
 @pytest.mark.slow
 def test_a_daemon_that_stops_says_that_the_output_is_cut_off(swarm, box):
     other = next(m for m in swarm.managers if m != swarm.leader())
-    for stops, words in (("w1", b"may run on"), (other, b"cut off")):
+    for stops, words in (("w1", b"may still be running"), (other, b"cut off")):
         made = swarm.ask(other, "POST", f"/tasks/{box['w1']['ID']}/exec",
                          {"Cmd": ["sh", "-c", "echo on; exec sleep 1007"], "AttachStdout": True})["Id"]
         stream = hijack(swarm, other, made)

@@ -28,8 +28,9 @@ def fixture_swarm(make_shared_cluster):
 
 @pytest.fixture(autouse=True)
 def sound(swarm):
+    remote = {"m1": ["as seen from w2 ok tables"], "w1": [f"as seen from {W2} ok tables"], "w2": []}
     for node in swarm.nodes:
-        reached(swarm, node, "web", *["sees it ok tables"] * (node != "w2"))
+        reached(swarm, node, "web", *remote[node])
     yield
     for service in swarm.get("m1", "/services"):
         if service["Spec"]["Name"] not in ("client", "web"):
@@ -110,10 +111,10 @@ def test_addresses(swarm):
 def test_what_a_node_cannot_know(swarm):
     says(swarm, "m1", "client", "or on w1, which has a task", status=2)
     says(swarm, "m1", vip(swarm, "client"), "Service client", status=2)
-    says(swarm, "w1", "10.200.255.254:8080", "nothing is sent to it", status=2)
+    says(swarm, "w1", "10.200.255.254:8080", "no probe is sent to it", status=2)
     answering(swarm, "private", 0)
     for target in ("private", "nothing", f"{node_address('m1')}:2377"):
-        says(swarm, "w1", target, "is no service, container address or published port")
+        says(swarm, "w1", target, "knows no service, container address or published port")
     for target in ("", ":80", "web:", "web:0", "web:65536", "web:-1", "web:80/x", "[web]:80", "[::1", "[::1]80", "x" * 256):
         says(swarm, "w1", target, "cannot trace")
 
@@ -128,7 +129,7 @@ def test_a_blocked_tunnel_and_the_bound_of_traces(swarm):
         with concurrent.futures.ThreadPoolExecutor(LIMIT_TRACES + 1) as pool:
             def one_is_refused():
                 errors = pool.map(lambda _: shoal(swarm, "w1", "network", "trace", "web").stderr, range(LIMIT_TRACES + 1))
-                return sum("traces are under way" in e for e in errors) == 1
+                return sum("traces are already running" in e for e in errors) == 1
 
             wait_for("one trace too many is refused", one_is_refused)
 
@@ -136,7 +137,7 @@ def test_a_blocked_tunnel_and_the_bound_of_traces(swarm):
 @pytest.mark.slow
 def test_a_narrow_path(swarm):
     with firewall(swarm, "w2", "input", "udp dport 4789 meta length > 1400 drop"):
-        text = says(swarm, "w1", "web", "com.docker.network.driver.mtu=1350", "1350 bytes pass", "only partly")
+        text = says(swarm, "w1", "web", "com.docker.network.driver.mtu=1350", "1350 bytes get through", "only partly")
         assert text.count("FAILED") == text.count("FAILED mtu") == 2
 
 
@@ -147,9 +148,9 @@ def test_hosts_that_do_not_forward(swarm):
     with firewall(swarm, "m1", "forward", "policy drop; ct status dnat accept"):
         reached(swarm, "m1", "web")
     with firewall(swarm, "w2", "forward", "policy drop"):
-        says(swarm, "m1", "web", "as w2 sees it", "FAILED firewall", "table inet wall")
+        says(swarm, "m1", "web", "as seen from w2", "FAILED firewall", "table inet wall")
     with fault(host(swarm, "w2"), "sysctl net.ipv4.ip_forward=0", "sysctl net.ipv4.ip_forward=1"):
-        says(swarm, "m1", "web", "ok tunnel", "see what w2 says below", "as w2 sees it ok tables", "FAILED forwarding")
+        says(swarm, "m1", "web", "ok tunnel", "findings of w2 below", "as seen from w2 ok tables", "FAILED forwarding")
         says(swarm, "w2", f"{W2}:8080", "FAILED forwarding", "sysctl net.ipv4.ip_forward=1")
 
 
@@ -159,8 +160,8 @@ def test_a_kernel_that_has_lost_entries(swarm):
     router, address = overlay(swarm, "w1"), task_address(swarm.tasks("m1", "web")[0])
     table = run(router, "nft", "list", "tables", "ip").split()[-1]
     mac = "02:42:" + ":".join(f"{int(b):02x}" for b in address.split("."))
-    for command, words in ((f"nft flush map ip {table} shares", "the map shares does not lead to"),
-                           (f"nft flush map ip {table} vips", "the map vips lacks the service"),
+    for command, words in ((f"nft flush map ip {table} shares", "map shares has no entry for"),
+                           (f"nft flush map ip {table} vips", "map vips has no entry for the service"),
                            (f"bridge fdb del {mac} dev vxlan0 self", f"forwarding entry of {mac} is missing"),
                            (f"ip neigh del {address} dev vxlan0", f"neighbour entry of {address} is missing")):
         run(router, *command.split())
@@ -175,12 +176,12 @@ def test_a_kernel_on_the_other_side_that_has_lost_entries(swarm):
     mesh = overlay(swarm, "w2", "netns/mesh")
     table = run(mesh, "nft", "list", "tables", "bridge").split()[-1]
     run(mesh, "nft", f"flush map bridge {table} nodes_ip")
-    says(swarm, "m1", "web", "as w2 sees it FAILED tables", "lacks the way back")
+    says(swarm, "m1", "web", "as seen from w2 FAILED tables", "has no entry for the return path")
     run(overlay(swarm, "w2"), "ip", "neigh", "del", task_address(swarm.tasks("m1", "client")[0]), "dev", "vxlan0")
-    says(swarm, "w1", "web:81", f"as {W2} sees it FAILED tables", "restart shoald")
+    says(swarm, "w1", "web:81", f"as seen from {W2} FAILED tables", "restart shoald")
     swarm.tool("stop", "w2")
     swarm.tool("start", "w2")
-    reached(swarm, "w1", "web", "sees it ok tables")
+    reached(swarm, "w1", "web", f"as seen from {W2} ok tables")
 
 
 @pytest.mark.slow
@@ -192,7 +193,7 @@ def test_programs_that_listen_elsewhere(swarm):
     with socket_in(inside(task)) as listener:
         listener.bind(("127.0.0.1", 80))
         listener.listen()
-        says(swarm, "w2", "mute", "listens on port 80 of 127.0.0.1 only", "have it listen on 0.0.0.0")
+        says(swarm, "w2", "mute", "listens on port 80 of 127.0.0.1 only", "make it listen on 0.0.0.0")
         says(swarm, "w1", "mute", f"task {task['ID']} listens on port 80 of 127.0.0.1 only")
     with socket_in(inside(task)) as unpublished:
         unpublished.bind(("0.0.0.0", 7777))
@@ -246,7 +247,7 @@ def test_tasks_without_traffic_and_the_bounds_of_a_report(swarm):
     answering(swarm, "many", 0, ports=[published(9000 + i)[0] for i in range(LIMIT_TRACE_WAYS + 1)], on=["==none"])
     change(swarm, "/services/many", Mode={"Replicated": {"Replicas": LIMIT_TRACE_TASKS + 1}})
     text = says(swarm, "m1", "many", "no suitable node", f"0 of {LIMIT_TRACE_TASKS + 1}", "1 more were not tried")
-    assert text.count("takes no traffic") == LIMIT_TRACE_TASKS
+    assert text.count("receives no traffic") == LIMIT_TRACE_TASKS
 
 
 @pytest.mark.slow
@@ -257,7 +258,7 @@ def test_a_manager_that_stops_during_a_trace_and_a_worker_without_it(swarm):
             wait_for("probes", lambda: "packets 0 " not in run(host(swarm, "w2"), "nft", "list table inet wall"))
             swarm.tool("stop", "m1")
         assert all(line.startswith("time=") for line in (swarm.dir / "m1" / "shoald.log").read_text().splitlines())
-        reached(swarm, "w1", "web", "its tables may be out of date", "its side is not known: this node has no session")
+        reached(swarm, "w1", "web", "its tables may be out of date", "its side is unknown: this node has no session")
     finally:
         swarm.tool("start", "m1")
         wait_for("the manager answers", lambda: swarm.get("m1", "/services"))

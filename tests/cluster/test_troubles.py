@@ -41,7 +41,7 @@ def wait_mended(swarm, *nodes):
 def test_too_few_managers(swarm):
     wait_mended(swarm, *swarm.nodes)
     swarm.tool("stop", "m2", "m3")
-    wait_told(swarm, "m1", "more than half of the managers must run", "cannot connect to 10.200.0.")
+    wait_told(swarm, "m1", "more than half of the managers must be running", "cannot connect to 10.200.0.")
     swarm.tool("stop", "m1")
     wait_told(swarm, "w1", "no session with a manager", "cannot connect to 10.200.0.", "a manager must be running")
     swarm.tool("start", *swarm.managers)
@@ -63,7 +63,7 @@ def test_an_address_that_is_not_there(swarm):
     swarm.ask("w1", "POST", "/swarm/join", {**at, **there})
     wait_mended(swarm, "w1")
     address("del")
-    wait_told(swarm, "w1", "10.200.9.9, is not on this host", "leave the swarm and join it again")
+    wait_told(swarm, "w1", "10.200.9.9 is not on this host", "leave the swarm and join again")
     address("add")
     wait_mended(swarm, "w1")
 
@@ -84,7 +84,7 @@ def test_what_a_newer_version_has_stored(swarm):
     known = version(1000)
     swarm.tool("start", "w1")
     assert swarm.get("w1", "/containers/json?all=1") is not None
-    wait_told(swarm, "w1", "a newer version has used it; start that one again")
+    wait_told(swarm, "w1", "a newer version has used it; run that version again")
     version(known)
     wait_mended(swarm, "w1")
     wait_for("w1 is ready", lambda: swarm.node_state("m1", "w1") == "ready")

@@ -198,7 +198,7 @@ def test_list_and_watch_is_the_state_while_leaders_die(swarm):
 def test_what_is_refused(swarm):
     version = listed(swarm, "m1", "/services")[1]
     for query, status, words in [("from=nix", 400, "X-Shoal-Version"), ("from=", 400, "invalid"),
-                                 (f"from={version + 100000}", 400, "not reached"),
+                                 (f"from={version + 100000}", 400, "not been reached"),
                                  ("filters=%7B%22colour%22%3A%5B%22x%22%5D%7D", 400, "invalid filter"),
                                  ("filters=%7B%22kind%22%3A%5B%22cluster%22%5D%7D", 400, "kind=cluster")]:
         with pytest.raises(Refused) as e:
@@ -243,7 +243,7 @@ def test_a_slow_reader_is_told_from_where_to_go_on(swarm):
     for i in range(60):
         swarm.update("m1", f"/services/{service}", {"Labels": big | {"i": str(i)}})
     lines = [json.loads(line) for line in answer]
-    assert lines[-1]["action"] == "error" and "watch from version" in lines[-1]["error"]
+    assert lines[-1]["action"] == "error" and "resume watching from version" in lines[-1]["error"]
     assert begun < lines[-1]["version"]
     whole = [x["version"] for x in lines[:-1] if x.get("last")]
     assert lines[-1]["version"] == whole[-1]

@@ -15,7 +15,7 @@ from waiting import assert_stays, wait_for
 pytestmark = [pytest.mark.swarm(1, 2), pytest.mark.usefixtures("mended"), pytest.mark.slow]
 
 ON_W1 = {"Placement": {"Constraints": ["node.hostname==w1"]}}
-LOST = "session with the managers was lost"
+LOST = "session with a manager was lost"
 
 
 @pytest.mark.fresh
