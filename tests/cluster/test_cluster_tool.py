@@ -174,9 +174,9 @@ def test_kill_and_start(cluster):
     assert len(commands_with(mark(71771))) == 2
     assert "no running daemon" in tool(cluster, "kill", "w1", fails=True)
     tool(cluster, "start", "w1")
-    assert "runs already" in tool(cluster, "start", "w1", fails=True)
+    assert "is already running" in tool(cluster, "start", "w1", fails=True)
     tool(cluster, "stop", "w1")
-    assert "m1 runs already" in tool(cluster, "start", "m1", "w1", fails=True)
+    assert "m1 is already running" in tool(cluster, "start", "m1", "w1", fails=True)
     assert states(cluster)["w1"] == "running", "one that cannot does not keep the next from it"
 
 
@@ -274,8 +274,8 @@ def test_two_clusters(cluster, folder):
 @pytest.mark.slow
 def test_a_daemon_that_dies(folder):
     text = up(folder, 1, 0, "--flag=--die", fails=True)
-    assert "m1: shoald ended with 1" in text and "was told to die" in text
-    assert "is up in" in up(folder, 1, 0, fails=True)
+    assert "m1: shoald exited with status 1" in text and "was told to die" in text
+    assert "already exists in" in up(folder, 1, 0, fails=True)
     tool(folder, "down")
     assert not folder.exists()
 
@@ -283,7 +283,7 @@ def test_a_daemon_that_dies(folder):
 @pytest.mark.slow
 def test_bad_wishes(folder, tmp_path):
     assert "managers" in up(folder, 0, 1, fails=True)
-    assert "not there" in tool(folder, "up", "--shoald", "/nowhere", fails=True)
+    assert "cannot find" in tool(folder, "up", "--shoald", "/nowhere", fails=True)
     (tmp_path / "full").mkdir()
     (tmp_path / "full/file").touch()
     assert "not empty" in up(tmp_path / "full", 1, 0, fails=True)

@@ -149,7 +149,7 @@ def test_up_again_and_down(tree):
         """)
     assert "all 3 tasks of the service hello run" in out
     again = out.partition("-- again")[2]
-    assert "shoald runs already" in again and again.count("is there already") == 2
+    assert "shoald is already running" in again and again.count("already exists") == 2
     calls = out.partition("-- calls\n")[2].partition("-- end")[0]
     assert calls.count("swarm init") == calls.count("service create") == 1
     assert "service create --detach --name hello --replicas 3 shoal/hello:latest\n" in calls
@@ -158,7 +158,7 @@ def test_up_again_and_down(tree):
 
 def test_other_shoal_is_left_alone(tree):
     out = machine(tree, "mkdir /var/lib/shoal; touch /var/lib/shoal/x; $quickstart", fails=True)
-    assert "holds the data of another Shoal" in out
+    assert "contains the data of another Shoal" in out
     out = machine(tree, "mkdir /var/lib/shoal; touch /var/lib/shoal/x; $quickstart --down;"
                         " ls /var/lib/shoal")
     assert "nothing to remove" in out and "x" in out
@@ -182,13 +182,13 @@ def test_new_build_restarts_the_daemon(tree):
 def test_a_build_that_lacks_a_program(tree, program):
     (tree / "build/bin" / program).unlink()
     out = machine(tree, "$quickstart", fails=True)
-    assert f"the build did not make {tree}/build/bin/{program}" in out
+    assert f"the build did not produce {tree}/build/bin/{program}" in out
 
 
 def test_a_daemon_that_dies(tree):
     (tree / "build/bin/shoald").write_text("#!/bin/sh\necho no room on the disk\nexit 1\n")
     out = machine(tree, "$quickstart", fails=True)
-    assert "no room on the disk" in out and "quickstart: shoald ended" in out
+    assert "no room on the disk" in out and "quickstart: shoald exited" in out
 
 
 def test_bad_option(tree):
