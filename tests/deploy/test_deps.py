@@ -125,7 +125,7 @@ def test_backports_that_are_there_are_taken(machine):
 
 def test_no_source_of_bookworm(machine):
     machine.write("sources.list.d/debian.sources", DEB822.replace("Signed-By", "Enabled: no\nX"))
-    assert "no source of the suite bookworm" in machine.deps(fails=True)
+    assert "cannot find a bookworm source" in machine.deps(fails=True)
     assert "install" not in machine.calls()
 
 
@@ -180,7 +180,7 @@ def test_another_distribution_names_the_missing_libraries(machine):
 
 def test_another_distribution_with_the_libraries_may_build(machine):
     machine.system("ubuntu", "24.04")
-    assert "the build has all that it needs" in machine.deps("--tests")
+    assert "all build dependencies are present" in machine.deps("--tests")
     assert machine.calls() == ""
 
 

@@ -144,7 +144,7 @@ mkdir one; begin one one/shim.pid
 sh "$D/postrm" remove || echo refused
 kill -0 "$(cat one/shim.pid)"; ls one""")
     assert (code, out) == (0, "refused\nrefused\nshim.pid\n"), err
-    assert "shoald still runs" in err and "a container still runs" in err
+    assert "shoald is still running" in err and "a container is still running" in err
 
 
 @needs_root
