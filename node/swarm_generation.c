@@ -151,7 +151,7 @@ static void rollback_check(struct swarm *s, const struct call_card *led)
 	    led->version <= store_version(swarm_store(s)))
 		return;
 	(void)err_set(&e, -ESTALE,
-		      "this manager's state is an outdated copy: the swarm now has other managers, "
+		      "this manager's state is an old copy: the swarm now has other managers, "
 		      "and %.64s is its leader",
 		      led->leader);
 	swarm_state_managers_set(&s->state, led->managers.v, led->managers.n, led->version);

@@ -25,7 +25,7 @@ BANNED = {
 }
 SHELL = {"system", "popen"}  # in a test the words are our own
 CALL = re.compile(r"(?<![\w.>])(" + "|".join(BANNED) + r")[ \t]*\(")
-UNFINISHED = re.compile(r"\b(TO" "DO|FIX" "ME|XX" "X|HA" "CK|WI" "P)\\b")
+UNFINISHED = re.compile(r"\b(TO" "DO|FIX" "ME|XX" "X|HA" "CK|WI" "P)\\b(?!\\.md)")
 # Of the machine of whoever builds; package archives come from the user's own settings.
 FOREIGN = re.compile(
     r"(?<![\w/])/work/(?:main|wt|tmp|shared|\.ccache)\b|"
