@@ -38,7 +38,7 @@ static bool may_be_refused(const struct call *call, const char *why)
 		return true;
 	case CONTROL_SERVICE_CREATE:
 	case CONTROL_SERVICE_UPDATE:
-		return strstr(why, "must belong together") != NULL;
+		return strstr(why, "the ID and name must match") != NULL;
 	case CONTROL_SECRET_REMOVE:
 		return strstr(why, "in use by the following service") != NULL;
 	case CONTROL_NODE_UPDATE:

@@ -39,7 +39,8 @@ int tls_identity_new(struct pkey *key, const struct certs *chain, const struct c
 	int rc;
 
 	if (chain->n == 0 || roots->n == 0)
-		return err_set(e, -EINVAL, "an identity needs a certificate and a root");
+		return err_set(e, -EINVAL,
+			       "a TLS identity needs a certificate and a root certificate");
 	rc = cert_match(chain->v[0], key, e);
 	if (rc < 0)
 		return rc;
@@ -160,8 +161,8 @@ static int chain_check(struct tls *t, const struct certs *given)
 
 	if (!root)
 		return err_set(&t->why, -EKEYREJECTED,
-			       "the remote manager's root certificate is not the one that the join "
-			       "token names: wrong address or wrong token");
+			       "the remote manager's root certificate does not match the join "
+			       "token: check the address and the token");
 	pinned.v = &root;
 	rc = certs_verify(given, t->pinned ? &pinned : &t->id->roots,
 			  cert_info(given->v[0])->not_before_ns, &t->why);
@@ -189,14 +190,15 @@ static int names_check(struct tls *t)
 		return err_set(&t->why, -EKEYREJECTED,
 			       "the certificate of %s is for another cluster", peer->common_name);
 	if (peer->role == CERT_ROLE_NONE)
-		return err_set(&t->why, -EKEYREJECTED, "the certificate of %s names no role",
+		return err_set(&t->why, -EKEYREJECTED, "the certificate of %s has no role",
 			       peer->common_name);
 	if (!t->server && !t->any_role && peer->role != CERT_ROLE_MANAGER)
 		return err_set(&t->why, -EKEYREJECTED, "node %s is not a manager",
 			       peer->common_name);
 	if (t->expect_node[0] && strcmp(peer->common_name, t->expect_node) != 0)
-		return err_set(&t->why, -EKEYREJECTED, "expected node %s there but found node %s",
-			       t->expect_node, peer->common_name);
+		return err_set(&t->why, -EKEYREJECTED,
+			       "expected node %s at this address but found node %s", t->expect_node,
+			       peer->common_name);
 	return 0;
 }
 

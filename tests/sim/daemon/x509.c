@@ -78,7 +78,7 @@ int pkey_read(const char *pem, size_t n, struct pkey **ret, struct err *e)
 	const char *body = body_find(pem, n, BEGIN("PRIVATE KEY"));
 
 	if (!body)
-		return err_set(e, -EINVAL, "this is not a private key in PEM");
+		return err_set(e, -EINVAL, "invalid PEM private key");
 	*ret = key_wrap(body);
 	return 0;
 }
@@ -120,7 +120,7 @@ int csr_read(const char *pem, size_t n, struct csr **ret, struct err *e)
 	const char *body = body_find(pem, n, BEGIN("CERTIFICATE REQUEST"));
 
 	if (!body)
-		return err_set(e, -EINVAL, "this is not a certificate request in PEM");
+		return err_set(e, -EINVAL, "invalid PEM certificate request");
 	*ret = xcalloc(1, sizeof **ret);
 	memcpy((*ret)->key, body, KEY_LEN);
 	return 0;
@@ -233,7 +233,7 @@ int cert_read(const char *pem, size_t n, struct cert **ret, struct err *e)
 	struct cert *c = cert_next(&pem, pem + n);
 
 	if (!c)
-		return err_set(e, -EINVAL, "this is not a certificate in PEM");
+		return err_set(e, -EINVAL, "invalid PEM certificate");
 	*ret = c;
 	return 0;
 }
@@ -305,7 +305,7 @@ int certs_read(const char *pem, size_t n, struct certs *ret, struct err *e)
 		certs_add(ret, c);
 		cert_unref(c);
 	}
-	return ret->n ? 0 : err_set(e, -EINVAL, "these are not certificates in PEM");
+	return ret->n ? 0 : err_set(e, -EINVAL, "invalid PEM certificate bundle");
 }
 
 void certs_add(struct certs *to, struct cert *c)

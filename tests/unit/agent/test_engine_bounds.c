@@ -88,7 +88,7 @@ static void execs(void **state)
 	assert_ok(exec_make(c, &x, &e), &e); /* evicts the only one that is not running */
 	x->status = EXEC_RUNNING;
 	assert_int_equal(exec_make(c, &x, &e), -EBUSY);
-	assert_non_null(strstr(e.msg, "1024 processes"));
+	assert_non_null(strstr(e.msg, "too many execs (limit 1024)"));
 	engine_exec_ids(c, &ids);
 	assert_int_equal(ids.n, LIMIT_EXECS);
 	for (size_t i = 0; i < ids.n; i++) {
@@ -124,7 +124,7 @@ static void followers_of_figures(void **state)
 		assert_non_null(s[i] = engine_stats(rig.engine, c, &ops, &samples, &e));
 	assert_null(engine_stats(rig.engine, c, &ops, &samples, &e));
 	assert_int_equal(e.code, -EAGAIN);
-	assert_non_null(strstr(e.msg, "64 clients"));
+	assert_non_null(strstr(e.msg, "too many clients (limit 64)"));
 	for (uint64_t end = clock_mono_ms() + RIG_TIMEOUT_MS;
 	     samples < LIMIT_STATS_CLIENTS && clock_mono_ms() < end;)
 		(void)uv_run(&rig.loop, UV_RUN_ONCE);

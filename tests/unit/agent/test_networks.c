@@ -454,7 +454,7 @@ static void a_removal_waits_for_the_endpoint_of_a_disconnected_container(void **
 	assert_ok(network_container_drop(e, c, "old", &a.err), &a.err);
 	engine_network_remove(e, "old", rig_done, &removal);
 	assert_int_equal(rig_remove(e, "old", &a), -EBUSY);
-	assert_non_null(strstr(a.err.msg, "being removed already"));
+	assert_non_null(strstr(a.err.msg, "already being removed"));
 	assert_false(removal.done);
 	engine_container_follow(e, c);
 	rig_wait(&removal);

@@ -517,7 +517,7 @@ static void a_third_node_neither_asks_nor_answers_in_a_trace(void **state)
 	assert_non_null(strstr(note_wait(1)->hops.v[0].text, "lacks the client"));
 	str_set(&note_wait(1)->from, "node2");
 	engine_trace_noted(p.e[0], note_wait(1));
-	trace_end(&p, "no answer came in time");
+	trace_end(&p, "no response in time");
 }
 
 static void questions_are_bounded_and_the_first_answer_counts(void **state)

@@ -171,7 +171,7 @@ static void headers_are_bounded(void **state)
 	assert_int_equal(got.sum, 7000);
 	answer_make(LIMIT_METRIC_HEAD + 1);
 	assert_int_equal(ask(), -EMSGSIZE);
-	assert_non_null(strstr(got.e.msg, "headers have no end"));
+	assert_non_null(strstr(got.e.msg, "headers are too long"));
 }
 
 static void a_body_is_bounded(void **state)
@@ -215,11 +215,11 @@ static void what_is_no_answer_is_named(void **state)
 	static const struct {
 		const char *text, *words;
 	} bad[] = {
-		{"SSH-2.0-x\r\n\r\n", "does not speak HTTP"},
+		{"SSH-2.0-x\r\n\r\n", "is not HTTP"},
 		{"HTTP/1.1 404 Not Found\r\n\r\n", "status 404"},
-		{"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", "in chunks"},
-		{"HTTP/1.1 200 OK\r\nContent-Length: 70\r\n\r\njobs 7\n", "ended early"},
-		{"HTTP/1.1 200 OK\r\n", "ended early"},
+		{"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", "is chunked"},
+		{"HTTP/1.1 200 OK\r\nContent-Length: 70\r\n\r\njobs 7\n", "is truncated"},
+		{"HTTP/1.1 200 OK\r\n", "is truncated"},
 		{"HTTP/1.1 200 OK\r\n\r\nother 7\n", "jobs"},
 	};
 

@@ -106,7 +106,7 @@ static void what_cannot_be_made_says_why(void **state)
 		int rc;
 		const char *say;
 	} bad[] = {
-		{NULL, -ENOKEY, "config page has not come from a manager yet"},
+		{NULL, -ENOKEY, "config page has not arrived from a manager yet"},
 		{"{{", -EINVAL, "without"},
 		{"{{}}", -EINVAL, "not known"},
 		{"{{printf 1}}", -EINVAL, "function \"printf\" is not known"},

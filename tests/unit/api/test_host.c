@@ -83,8 +83,7 @@ static void imports(void **state)
 		      "sha256:cc");
 	assert_string_equal(E.asked, "import {} - 0 m linux/arm64");
 	rig_want("POST /images/create?fromSrc=-&changes=BAD", 400, "a bad change");
-	rig_want("POST /images/create?fromSrc=http://a.example/x.tar", 400,
-		 "fetch the archive first");
+	rig_want("POST /images/create?fromSrc=http://a.example/x.tar", 400, "download it first");
 	E.status = -ENOSPC;
 	rig_want_body("POST /images/create?fromSrc=-", "{}", 503, "the fake fails");
 	rig_stop();
@@ -112,7 +111,7 @@ static void saves(void **state)
 	rig_want("GET /images/get?names=a&names=b", 200, "archive");
 	assert_string_equal(E.asked, "save 2 a -");
 	rig_want("GET /images/get", 400, "names");
-	rig_want("GET /images/search?term=x", 501, "Shoal searches no registry");
+	rig_want("GET /images/search?term=x", 501, "Shoal cannot search registries");
 	rig_want("GET /containers/web/export", 200, "archive");
 	assert_string_equal(E.asked, "export web");
 	E.status = -ENOENT;

@@ -338,10 +338,10 @@ static void no_daemon(void **state)
 		assert_int_equal(http_client_new(bad[i], &c, &e), -EINVAL);
 	assert_ok(http_client_new("unix:///nonexistent/shoal.sock", &c, &e), &e);
 	assert_int_equal(http_client_call(c, &get, &a, &e), -ENOENT);
-	assert_string_equal(e.msg,
-			    "cannot connect to shoald at unix:///nonexistent/shoal.sock: No such "
-			    "file or directory; is it running? Start it, or name another one with "
-			    "--host");
+	assert_string_equal(
+		e.msg, "cannot connect to shoald at unix:///nonexistent/shoal.sock: No such "
+		       "file or directory; is it running? Start it, or select another daemon with "
+		       "--host");
 	assert_int_equal(http_client_hijack(c, &get, &a, &fd, &e), -ENOENT);
 	http_client_free(c);
 	assert_ok(http_client_new("tcp://127.0.0.1:1", &c, &e), &e);

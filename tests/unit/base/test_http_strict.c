@@ -138,7 +138,7 @@ static void half_a_body_is_answered(void **state)
 	cl_send(fd, halves[0]);
 	buf_reset(&b);
 	assert_true(cl_read_until(fd, &b, NULL));
-	assert_non_null(strstr(buf_text(&b), "did not go on after 4 bytes"));
+	assert_non_null(strstr(buf_text(&b), "stalled after 4 bytes"));
 	close(fd);
 	assert_int_equal(F.server->uploads, 0);
 	fix_stop();

@@ -236,7 +236,7 @@ static void hellos_are_checked(void **state)
 	assert_int_equal(refused_hello(r, &t, 6, 0).code, -EPROTO); /* only older versions */
 	why = refused_hello(r, &t, 8, STREAM_IMAGE + 1);
 	assert_int_equal(why.code, -EPROTO);
-	assert_non_null(strstr(why.msg, "unknown purpose"));
+	assert_non_null(strstr(why.msg, "unknown stream purpose"));
 	assert_int_equal(refused_hello(r, &t, 8, 0).code, -EPROTO);
 	assert_int_equal(refused_hello(r, &t, 0, 0).code, -EPROTO); /* bad magic */
 	assert_int_equal(r->accepted, 0);
@@ -347,7 +347,7 @@ static void without_a_certificate_there_is_only_joining(void **state)
 			continue;
 		why = refused_hello(r, &t, 8, (uint16_t)p);
 		assert_int_equal(why.code, -EACCES);
-		assert_non_null(strstr(why.msg, "needs a node certificate"));
+		assert_non_null(strstr(why.msg, "requires a node certificate"));
 	}
 	assert_int_equal(r->accepted, 0);
 	t.purpose = STREAM_SESSION;

@@ -114,35 +114,35 @@ static void what_is_wrong_is_said_with_its_place(void **state)
 	refuses("", "c.yml:1:1: the file is empty");
 	refuses("a: [", "c.yml:2:1: this is not valid YAML");
 	refuses("a:\n\tb: 1\n", "c.yml:2:1: this line is indented with a tab");
-	refuses("a: 1\na: 2\n", "c.yml:2:1: the key a is given twice");
-	refuses("a: *b\n", "c.yml:1:4: the alias *b has no anchor");
-	refuses("a: &b [*b]\n", "the alias *b has no anchor before it");
+	refuses("a: 1\na: 2\n", "c.yml:2:1: duplicate key a");
+	refuses("a: *b\n", "c.yml:1:4: the alias *b refers to an undefined anchor");
+	refuses("a: &b [*b]\n", "the alias *b refers to an undefined anchor");
 	refuses("a: 1\n---\nb: 1\n", "more than one document");
 	refuses("{}", "there are no services");
 	refuses("services: {a: {}}", "the service a has no image");
 	refuses(A "    privileged: true\n", "c.yml:4:17: privileged is not supported");
 	refuses(A "    wrong: true\n", "c.yml:4:12: unknown key wrong");
 	refuses(A "    network_mode: host\n",
-		"network_mode is not supported: use networks: the node's own network is");
+		"network_mode is not supported: use networks; for host networking, declare");
 	refuses(A "    tty: perhaps\n", "tty: perhaps is not a boolean");
 	refuses(A "    ports: [\"127.0.0.1:80:80\"]\n", "remove the address");
-	refuses(A "    ports: [\"0\"]\n", "0 is not a port");
-	refuses(A "    ports: [\"1-70000\"]\n", "is not a port");
+	refuses(A "    ports: [\"0\"]\n", "invalid port 0:");
+	refuses(A "    ports: [\"1-70000\"]\n", "invalid port 1-70000:");
 	refuses(A "    volumes: [\"v:/x\"]\n", "v is not declared");
 	refuses(A "    volumes: [\"/v:/x:rp\"]\n", "unknown option rp");
 	refuses(A "    networks: [other]\n", "other is not declared");
-	refuses(A "    tmpfs: ['/t:uid=5']\n", "unknown option uid=5 of /t");
-	refuses(A "    command: \"a 'b\"\n", "a quote is not closed");
+	refuses(A "    tmpfs: ['/t:uid=5']\n", "unknown option uid=5 for /t");
+	refuses(A "    command: \"a 'b\"\n", "unterminated quote");
 	refuses(A "    deploy: {mode: global, replicas: 2}\n", "replicas cannot be used with");
 	refuses(A "    deploy: {replicas: 100001}\n", "is not between 0 and 100000");
 	refuses(A "    deploy: {resources: {reservations: {devices: [a]}}}\n",
 		"devices is not supported");
 	refuses(A "    hostname: ${X:?say it}\n", "c.yml:4:15: required variable X is missing");
-	refuses(A "    hostname: ${X\n", "the brace is not closed");
-	refuses(A "    hostname: a$\n", "write $$ for a dollar");
+	refuses(A "    hostname: ${X\n", "missing closing brace");
+	refuses(A "    hostname: a$\n", "use $$ for a literal $");
 	refuses(A "    env_file: none\n", "cannot read /dir/none");
 	refuses(A "    extends: b\n", "there is no service b");
-	refuses("services:\n  a: {extends: b}\n  b: {extends: a}\n", "extend one another");
+	refuses("services:\n  a: {extends: b}\n  b: {extends: a}\n", "extends forms a cycle");
 	refuses(A "secrets: {s: {file: a, content: b}}\n", "exactly one of");
 	refuses(A "include: [x]\n", "include is not supported");
 }
@@ -345,7 +345,7 @@ static void the_depth_is_bounded(void **state)
 	unmake(&m);
 	buf_reset(&b);
 	deep(&b, LIMIT_COMPOSE_DEPTH + 1);
-	refuses(buf_text(&b), "nested deeper than 64");
+	refuses(buf_text(&b), "nested more than 64 levels deep");
 }
 
 static void aliases_are_counted_in_full(void **state)
@@ -402,7 +402,7 @@ static void problems_and_variables_are_bounded(void **state)
 	for (unsigned i = 0; i < LIMIT_COMPOSE_NESTED + 1; i++)
 		buf_adds(&b, "}");
 	buf_adds(&b, "\n");
-	refuses(buf_text(&b), "nested deeper than 16");
+	refuses(buf_text(&b), "nested more than 16 levels deep");
 }
 
 static void what_was_read_is_written_and_read_again(void **state)
@@ -550,7 +550,7 @@ static void other_encodings(void **state)
 	buf_done(&text);
 	(void)buf_add(&text, "a\n\0b", 4);
 	assert_int_equal(encoding_settle("f", &text, &e), -EINVAL);
-	assert_string_equal(e.msg, "f:2: this line has a byte of zero in it");
+	assert_string_equal(e.msg, "f:2: this line contains a NUL byte");
 	buf_done(&text);
 }
 

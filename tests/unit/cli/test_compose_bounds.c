@@ -135,7 +135,7 @@ static void variables_in_one_another(void **state)
 			buf_adds(&b, "}");
 		buf_adds(&b, "\n");
 		if (extra)
-			refuses(buf_text(&b), "nested deeper than 16");
+			refuses(buf_text(&b), "nested more than 16 levels deep");
 		else
 			sound(buf_text(&b));
 	}
@@ -151,7 +151,7 @@ static void services_that_extend_one_another(void **state)
 			buf_addf(&b, "  s%u: {extends: s%u}\n", i, i + 1);
 		buf_addf(&b, "  s%u: {image: i}\n", LIMIT_COMPOSE_EXTENDS + extra);
 		if (extra)
-			refuses(buf_text(&b), "more than 16 deep");
+			refuses(buf_text(&b), "or is nested more than 16 levels deep");
 		else
 			sound(buf_text(&b));
 	}
@@ -164,7 +164,7 @@ static void ports_of_a_range(void **state)
 			xasprintf(A "    ports: [\"1-%u\"]\n", LIMIT_COMPOSE_PORTS + extra);
 
 		if (extra)
-			refuses(text, "is not a port");
+			refuses(text, "invalid port");
 		else
 			sound(text);
 	}

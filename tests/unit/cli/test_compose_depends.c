@@ -44,14 +44,15 @@ static void conditions_become_a_label(void **state)
 static void what_can_never_come(void **state)
 {
 	refuses("services:\n  a: {image: i, depends_on: [b]}\n",
-		"c.yml:2:30: depends_on: there is no service b (or it belongs to another profile)");
+		"c.yml:2:30: depends_on: there is no service b (or it belongs to an inactive "
+		"profile)");
 	refuses("services:\n  a: {image: i, depends_on: [b]}\n  b: {image: i, profiles: [p]}\n",
 		"there is no service b");
 	refuses("services:\n  a: {image: i, depends_on: {b: {condition: up}}}\n  b: {image: i}\n",
 		"condition must be service_started, service_healthy or");
 	refuses("services:\n  a: {image: i, depends_on: {b: {condition: "
 		"service_completed_successfully}}}\n  b: {image: i}\n",
-		"st_b never completes, as it is started again whenever it ends");
+		"st_b never completes, because it is restarted whenever it exits");
 	refuses("services:\n  a: {image: i, depends_on: {b: {condition: service_healthy}}}\n"
 		"  b: {image: i, healthcheck: {disable: true}}\n",
 		"the health check of st_b is disabled");
@@ -60,14 +61,14 @@ static void what_can_never_come(void **state)
 		"st_b is a job");
 	refuses("services:\n  a: {image: i, depends_on: [b]}\n  b: {image: i, depends_on: [c]}\n"
 		"  c: {image: i, depends_on: [a]}\n",
-		"services wait for one another: st_a -> st_b -> st_c -> st_a");
+		"dependency cycle: st_a -> st_b -> st_c -> st_a");
 	refuses("services:\n  a: {image: i, depends_on: [a]}\n", "st_a -> st_a");
 	refuses("services:\n  a: {image: i, depends_on: x}\n", "must be a list or a map");
 	refuses("services:\n  a: {image: i, depends_on: {b: {when: now}}}\n  b: {image: i}\n",
 		"unknown key when");
 	refuses("services:\n  a:\n    image: i\n    depends_on: [b]\n    deploy: {labels: "
 		"{shoal.depends_on: \"st_b:service_started\"}}\n  b: {image: i}\n",
-		"use only one of them");
+		"use either the label or depends_on");
 	refuses("services:\n  a: {image: i, deploy: {labels: {shoal.depends_on: b}}}\n",
 		"must be followed by :service_started");
 }
@@ -105,7 +106,7 @@ static void bounds(void **state)
 			buf_addf(&b, "%ss%u", i ? "," : "", i);
 		buf_adds(&b, "]}\n");
 		if (extra) {
-			refuses(buf_text(&b), "can wait for at most 64 others");
+			refuses(buf_text(&b), "can depend on at most 64 others");
 			continue;
 		}
 		make_text(&m, buf_text(&b));

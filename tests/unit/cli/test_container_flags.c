@@ -99,7 +99,8 @@ static void what_makes_no_sense_is_refused(void **state)
 	REFUSED("invalid port 90-80", "-p", "90-80", "image");
 	REFUSED("invalid restart policy", "--restart", "on-failure:x", "image");
 	REFUSED("--restart and --rm", "--rm", "--restart", "always", "image");
-	REFUSED("network a is named twice", "--network", "a", "--network", "a", "image");
+	REFUSED("network a is specified more than once", "--network", "a", "--network", "a",
+		"image");
 	REFUSED("--memory-swap", "--memory-swap", "lots", "image");
 }
 

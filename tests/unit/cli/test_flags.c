@@ -83,10 +83,10 @@ static void refusals(void **state)
 		{"--all=maybe", "invalid argument \"maybe\" for \"-a, --all\" flag: "
 				"it must be true or false"},
 		{"--replicas -1", "invalid argument \"-1\" for \"--replicas\" flag: "
-				  "it must be a whole number from 0 on"},
+				  "it must be a non-negative integer"},
 		{"--replicas 99999999999999999999",
 		 "invalid argument \"99999999999999999999\" for \"--replicas\" flag: "
-		 "it must be a whole number from 0 on"},
+		 "it must be a non-negative integer"},
 	};
 
 	(void)state;

@@ -107,7 +107,7 @@ static void templates(void **state)
 	assert_ok(template_run("{{.A.B}}\\t{{ .A.N }} {{json .A}} {{.L}} {{.A}}", v, &b, &e), &e);
 	assert_string_equal(buf_text(&b), "x\t3 {\"B\":\"x\",\"N\":3} [p q] map[B:x N:3]");
 	assert_int_equal(template_run("{{.C}}", v, &b, &e), -EINVAL);
-	assert_string_equal(e.msg, "template: there is no field C; there are: A, L");
+	assert_string_equal(e.msg, "template: unknown field C; available fields: A, L");
 	buf_reset(&b);
 	assert_ok(template_run("{{.80/tcp.my-net}}", map, &b, &e), &e);
 	assert_string_equal(buf_text(&b), "1");

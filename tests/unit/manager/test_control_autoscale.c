@@ -49,7 +49,7 @@ static void numbers_are_brought_between_the_bounds(void **state)
 	assert_ok(create(s, SCALED("1", "2"), NULL), &last);
 	assert_int_equal(replicas(s), 2);
 	assert_string_equal(last_warning, "service web gets 2 replicas, not 1: shoal.autoscale.min "
-					  "and .max keep it from 2 to 6");
+					  "and .max limit it to between 2 and 6");
 	assert_int_equal(web(s)->autoscale->asked, 1);
 	assert_ok(web_update(s, SCALED("9", "2")), &last);
 	assert_int_equal(replicas(s), 6);
@@ -74,8 +74,8 @@ static void what_was_decided_is_not_undone_by_repetition(void **state)
 	assert_ok(web_update(s, SCALED("3", "1")), &last);
 	assert_int_equal(replicas(s), 5);
 	assert_string_equal(last_warning,
-			    "service web keeps its 5 replicas, to which it was scaled "
-			    "by its load since 3 were asked for");
+			    "service web keeps its 5 autoscaled replicas, because the "
+			    "requested count of 3 is unchanged");
 	/* Sending the current count changes nothing. Any other count is a deliberate change. */
 	assert_ok(web_update(s, SCALED("5", "2")), &last);
 	assert_int_equal(web(s)->autoscale->asked, 3);
@@ -139,7 +139,7 @@ static void labels_are_checked(void **state)
 	struct store *s = with_cluster();
 
 	assert_int_equal(create(s, SCALED("1", "7"), NULL), -EINVAL);
-	assert_non_null(strstr(last.msg, "label shoal.autoscale.min: 7 is more than"));
+	assert_non_null(strstr(last.msg, "label shoal.autoscale.min: 7 is greater than"));
 	assert_int_equal(create(s,
 				"{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{"
 				"\"Image\":\"nginx\"}},\"Labels\":{\"shoal.autoscale.max\":\"6\","

@@ -67,7 +67,8 @@ static void pools_of_the_cluster_and_their_end(void **state)
 	assert_string_equal(net(c, "cc")->ipam.config.v[0].subnet, "172.30.0.0/26");
 	assert_int_equal(net(c, "d")->vni, 0);
 	assert_int_equal(task_in(c, "web", 1)->status.state, TASK_NEW);
-	assert_non_null(strstr(task_in(c, "web", 1)->status.err, "no free subnet"));
+	assert_non_null(strstr(task_in(c, "web", 1)->status.err,
+			       "subnet is left in the swarm's address pools"));
 	controllers_delete(c, KIND_NETWORK, "b");
 	controllers_pass(c, NS_PER_SEC);
 	assert_string_equal(net(c, "d")->ipam.config.v[0].subnet, "172.30.0.128/26");
@@ -158,9 +159,10 @@ static void a_full_network_says_so_and_goes_on(void **state)
 	store_walk_service_tasks(&w, c->store, "web");
 	while ((t = store_walk_next(&w)))
 		if (t->status.state == TASK_NEW) {
-			assert_string_equal(t->status.err,
-					    "no free address is left in network a: remove what is "
-					    "in it, or use one with a larger subnet");
+			assert_string_equal(
+				t->status.err,
+				"no free address is left in network a: detach some services "
+				"or containers, or use a network with a larger subnet");
 			waiting++;
 		}
 	assert_int_equal(waiting, 3);

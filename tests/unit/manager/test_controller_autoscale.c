@@ -79,7 +79,7 @@ static void up_at_once_and_down_after_the_window(void **state)
 	assert_int_equal(replicas(c), 4);
 	a = store_service(c->store, "web")->autoscale;
 	assert_true(a->from == 2 && a->to == 4 && a->asked == 2 && a->decided > 0);
-	assert_string_equal(a->reason, "cpu is 100% a task, the target 50%");
+	assert_string_equal(a->reason, "cpu is 100% per task (target 50%)");
 	assert_running(c, "web", 4);
 	pass(c, 2 * PERIOD, 200, ALL);
 	at = c->now;
@@ -89,7 +89,7 @@ static void up_at_once_and_down_after_the_window(void **state)
 	assert_int_equal(replicas(c), 2);
 	a = store_service(c->store, "web")->autoscale;
 	assert_true(a->decided - at >= 60 * NS_PER_SEC);
-	assert_string_equal(a->reason, "cpu is 25% a task, the target 50%: so or further for 1m0s");
+	assert_string_equal(a->reason, "cpu is 25% per task (target 50%), sustained for 1m0s");
 	/* Changing only the replica count does not start an update. */
 	assert_null(store_service(c->store, "web")->update_status);
 	controllers_free(c);
@@ -140,7 +140,7 @@ static void the_window_upwards(void **state)
 	pass(c, 8 * PERIOD, 200, ALL);
 	assert_int_equal(replicas(c), 4);
 	assert_string_equal(store_service(c->store, "web")->autoscale->reason,
-			    "cpu is 100% a task, the target 50%: so or further for 30s");
+			    "cpu is 100% per task (target 50%), sustained for 30s");
 	controllers_free(c);
 }
 
@@ -294,7 +294,7 @@ static void what_is_shown(void **state)
 	pass(c, 2 * PERIOD, 100, ALL);
 	assert_ok(controller_autoscale_view(c->controller[AUTOSCALE], c->store, "web", &v, &e), &e);
 	assert_true(v.min == 1 && v.max == 6 && v.replicas == 4 && v.wanted == 2);
-	assert_string_equal(v.state, "2 would be enough: waits for its window");
+	assert_string_equal(v.state, "2 would be enough: waiting for the stabilisation window");
 	assert_in_range(v.next, c->now + 40 * NS_PER_SEC, c->now + 60 * NS_PER_SEC);
 	assert_int_equal(v.gauges.n, 1);
 	assert_string_equal(v.gauges.v[0].name, "cpu");
@@ -306,7 +306,7 @@ static void what_is_shown(void **state)
 	pass(c, 30 * NS_PER_SEC, 100, 2);
 	assert_ok(controller_autoscale_view(c->controller[AUTOSCALE], c->store, "web", &v, &e), &e);
 	assert_int_equal(v.missing, 3);
-	assert_non_null(strstr(v.state, "its node has not reported it"));
+	assert_non_null(strstr(v.state, "its node has sent no measurements"));
 	table_done(&autoscale_view_table, &v);
 	assert_int_equal(
 		controller_autoscale_view(c->controller[AUTOSCALE], c->store, "plain", &v, &e),

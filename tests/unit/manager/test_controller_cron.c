@@ -117,11 +117,11 @@ static void missed(const char *policy, uint64_t iterations, const char *decision
 
 static void missed_runs_follow_the_policy(void **state)
 {
-	missed("skip", 0, "skipped: its time had passed while no manager was there");
+	missed("skip", 0, "skipped: no manager was available at the scheduled time");
 	missed("run-once", 1,
-	       "iteration 1 was started: its time had passed while no manager was there");
+	       "iteration 1 was started late: no manager was available at the scheduled time");
 	missed("run-once=2h", 1,
-	       "iteration 1 was started: its time had passed while no manager was there");
+	       "iteration 1 was started late: no manager was available at the scheduled time");
 }
 
 /* Even run-once skips a time that is older than its limit. */

@@ -89,7 +89,7 @@ static void healthy_then_completed_then_started(void **state)
 	service_add(c, waits_for(service_make(c, "web", 2), DB_HEALTHY "," MIGRATED));
 	(void)controllers_quiet(c);
 	assert_held(c, "web", 2,
-		    "waiting for db, which is not there, for migrate, which is not there");
+		    "waiting for db, which does not exist, for migrate, which does not exist");
 	service_add(c, waits_for(service_job_make(c, "migrate", 1, 2), DB_HEALTHY));
 	service_simple(c, "db", 1);
 	controllers_pass(c, NS_PER_SEC);
@@ -191,7 +191,7 @@ static void a_rollback_waits_for_nothing(void **state)
 	service_force(c, "web");
 	controllers_pass(c, 10 * NS_PER_SEC);
 	assert_string_equal(store_service(c->store, "web")->update_status->message,
-			    "update in progress; waiting: for db, which is not there");
+			    "update in progress; waiting: for db, which does not exist");
 	service_roll_back(c, "web");
 	controllers_pass(c, 30 * NS_PER_SEC);
 	assert_int_equal(store_service(c->store, "web")->update_status->state,
@@ -221,8 +221,8 @@ static void a_job_that_failed_for_good_is_named(void **state)
 		store_walk_service_tasks(&w, c->store, "migrate");
 		t = store_walk_next(&w);
 		(void)snprintf(why, sizeof why,
-			       "waiting for migrate to complete (its task %s failed and is not "
-			       "started again: failed)",
+			       "waiting for migrate to complete (its task %s failed and will not "
+			       "be restarted: failed)",
 			       t->o.id);
 	}
 	assert_held(c, "web", 1, why);
@@ -242,8 +242,8 @@ static void what_never_ends_is_told(void **state)
 		    waits_for(service_make(c, "web", 1), "other:service_completed_successfully"));
 	controllers_pass(c, 10 * NS_PER_SEC);
 	assert_held(c, "web", 1,
-		    "waiting for other to complete (it is started again whenever it ends: make it "
-		    "a job, or give it the restart condition none or on-failure)");
+		    "waiting for other to complete (it is restarted whenever it exits: make it "
+		    "a job, or set its restart condition to none or on-failure)");
 	controllers_free(c);
 }
 
@@ -273,7 +273,7 @@ static void global_services(void **state)
 	service_add(c, waits_for(service_global_make(c, "agent"), DB_HEALTHY));
 	service_add(c, waits_for(service_make(c, "web", 1), "agent:service_healthy"));
 	controllers_pass(c, NS_PER_SEC);
-	assert_held(c, "agent", 2, "waiting for db, which is not there");
+	assert_held(c, "agent", 2, "waiting for db, which does not exist");
 	assert_held(c, "web", 1, "waiting for agent to be healthy");
 	node_state(c, "n2", NODE_DOWN);
 	db_goal = TASK_RUNNING;

@@ -209,10 +209,10 @@ static void stuck_run(enum task_state (*fate)(struct controllers *c, const struc
 
 static void stuck(void **state)
 {
-	stuck_run(moved_fail, "it has ended", false);
-	stuck_run(moved_fail, "it has ended", true);
-	stuck_run(moved_hang, "it did not run within the time", false);
-	stuck_run(moved_hang, "it did not run within the time", true);
+	stuck_run(moved_fail, "it exited", false);
+	stuck_run(moved_fail, "it exited", true);
+	stuck_run(moved_hang, "it did not start running before the deadline", false);
+	stuck_run(moved_hang, "it did not start running before the deadline", true);
 }
 
 /* The old task fails while its replacement is starting, and then the replacement fails too. */

@@ -203,7 +203,7 @@ static void behind_damage_nothing_is_read(void **state)
 	assert_in_range(f.changes, 30, 39);
 	assert_int_equal(f.state.len, f.changes * 1000);
 	assert_memory_equal(f.state.p, want.p, f.state.len);
-	assert_non_null(strstr(f.log.damage.msg, "cannot be read"));
+	assert_non_null(strstr(f.log.damage.msg, "cannot read the log from entry"));
 	buf_done(&f.state);
 
 	/* A log that is truncated anywhere is read up to that point. */

@@ -401,7 +401,8 @@ static void test_leader_alone_steps_down(void **state)
 	assert_false(raft_node_is_leader(members[0].raft));
 	/* The time without a leader counts from when it stepped down itself. */
 	assert_int_equal(raft_node_available(members[0].raft, &e), -EHOSTUNREACH);
-	assert_int_equal(sscanf(e.msg, "this manager has not heard of a leader for %u ms", &ms), 1);
+	assert_int_equal(sscanf(e.msg, "this manager has not heard from a leader for %u ms", &ms),
+			 1);
 	assert_in_range(ms, 0, 3 * HEARTBEAT_MS);
 	pass(4 * ELECTION_MS);
 	assert_true(raft_node_is_leader(members[1].raft) || raft_node_is_leader(members[2].raft));

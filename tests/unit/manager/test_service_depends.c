@@ -59,11 +59,11 @@ static void none_waits_for_itself(void **state)
 	char *id;
 
 	assert_int_equal(make(s, "a", "a:service_started"), -EINVAL);
-	assert_non_null(strstr(last.msg, "service a would wait for itself: a -> a"));
+	assert_non_null(strstr(last.msg, "service a has a dependency cycle: a -> a"));
 	assert_int_equal(make(s, "a", "b:service_started,x:service_started"), 0);
 	assert_int_equal(make(s, "b", "c:service_healthy:optional"), 0);
 	assert_int_equal(make(s, "c", "y:service_started,a:service_started"), -EINVAL);
-	assert_non_null(strstr(last.msg, "service c would wait for itself: c -> a -> b -> c"));
+	assert_non_null(strstr(last.msg, "service c has a dependency cycle: c -> a -> b -> c"));
 	assert_int_equal(create(s, WEB, &id), 0);
 	assert_int_equal(make(s, "c", "web:service_started"), 0);
 	assert_int_equal(update(s, id, store_named(s, KIND_SERVICE, "web")->version.index,
@@ -89,7 +89,7 @@ static void a_chain_at_the_bound(void **state)
 	}
 	(void)snprintf(label, sizeof label, "s%u:service_started", LIMIT_DEPENDS_WALK);
 	assert_int_equal(make(s, "last", label), -EINVAL);
-	assert_non_null(strstr(last.msg, "waits for more than 1000 others"));
+	assert_non_null(strstr(last.msg, "has more than 1000 direct and indirect dependencies"));
 	store_free(s);
 }
 

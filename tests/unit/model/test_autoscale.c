@@ -49,7 +49,7 @@ static void what_is_refused(void **state)
 	refused(true, LABELS(A ".min", "2"), "has no effect without the label " A ".max");
 	refused(true, LABELS(A, "2"), "unknown label " A);
 	refused(true, LABELS(A ".max", "5", A ".cpus", "50"), "unknown label " A ".cpus");
-	refused(true, LABELS(A ".max", "5"), "there is no target");
+	refused(true, LABELS(A ".max", "5"), "no scaling target is set");
 	refused_with(A ".max", "0", "not a number from 1 to");
 	refused_with(A ".max", "", "not a number from 1 to");
 	refused_with(A ".max", "5x", "not a number from 1 to");
@@ -57,13 +57,13 @@ static void what_is_refused(void **state)
 	snprintf(number, sizeof number, "%u", LIMIT_REPLICAS + 1);
 	refused_with(A ".max", number, "not a number from 1 to");
 	refused_with(A ".min", "0", "not a number from 1 to");
-	refused_with(A ".min", "6", ".min: 6 is more than " A ".max, 5");
-	refused_with(A ".cpu", "0", "not a number above 0");
-	refused_with(A ".cpu", "-1", "not a number above 0");
-	refused_with(A ".cpu", "1.", "not a number above 0");
-	refused_with(A ".cpu", ".5", "not a number above 0");
-	refused_with(A ".cpu", "1.2345", "not a number above 0");
-	refused_with(A ".cpu", "70%", "not a number above 0");
+	refused_with(A ".min", "6", ".min: 6 is greater than " A ".max, 5");
+	refused_with(A ".cpu", "0", "not a positive number");
+	refused_with(A ".cpu", "-1", "not a positive number");
+	refused_with(A ".cpu", "1.", "not a positive number");
+	refused_with(A ".cpu", ".5", "not a positive number");
+	refused_with(A ".cpu", "1.2345", "not a positive number");
+	refused_with(A ".cpu", "70%", "not a positive number");
 	refused_with(A ".cpu", "1000001", "more than a task can use");
 	refused_with(A ".memory", "0", "not a size like 256m");
 	refused_with(A ".memory", "lots", "not a size like 256m");
@@ -71,13 +71,13 @@ static void what_is_refused(void **state)
 	refused_with(A ".window", "-1s", "not a duration from 0s to 1h");
 	refused_with(A ".up-window", "5", "not a duration from 0s to 1h");
 	refused_with(A ".tolerance", "101", "not a number from 0 to 100");
-	refused_with(A ".metric", "jobs", ".metric needs the label " A ".metric.port");
-	refused_with(A ".metric", "no-name", "neither a metric's name nor");
+	refused_with(A ".metric", "jobs", ".metric also requires the label " A ".metric.port");
+	refused_with(A ".metric", "no-name", "is not a metric name or");
 	refused_with(A ".metric.port", "80", "has no effect without the label " A ".metric");
 	refused_with(A ".metric.path", "/", "has no effect without the label " A ".metric");
 	refused_with(A ".metric.target", "8", "has no effect without the label " A ".metric");
 	refused(true, LABELS(A ".max", "5", A ".metric", "jobs", A ".metric.port", "80"),
-		".metric needs the label " A ".metric.target");
+		".metric also requires the label " A ".metric.target");
 	refused(true,
 		LABELS(A ".max", "5", A ".metric", "jobs", A ".metric.port", "65536",
 		       A ".metric.target", "5"),
@@ -85,12 +85,12 @@ static void what_is_refused(void **state)
 	refused(true,
 		LABELS(A ".max", "5", A ".metric", "jobs", A ".metric.port", "80",
 		       A ".metric.target", "5", A ".metric.path", "/a\r\nHost: b"),
-		"is not a path");
+		"is not a valid path");
 	snprintf(number, sizeof number, "%lld", LIMIT_METRIC_VALUE / 1000 + 1);
 	refused(true,
 		LABELS(A ".max", "5", A ".metric", "jobs", A ".metric.port", "80",
 		       A ".metric.target", number),
-		"not a number above 0");
+		"not a positive number");
 }
 
 static void what_it_means(void **state)

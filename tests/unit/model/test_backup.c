@@ -123,7 +123,7 @@ static void a_cut_file_is_refused_wherever_it_was_cut(void **state)
 		struct err e = ERR_INIT;
 
 		assert_int_equal(file_read(key, file.p, n, FILE_MAX, &seen, &e), -EBADMSG);
-		assert_non_null(strstr(e.msg, "cut short"));
+		assert_non_null(strstr(e.msg, "is truncated"));
 	}
 	(void)buf_addc(&file, 'x');
 	assert_int_equal(file_read(key, file.p, file.len, 7, &(struct seen){0}, NULL), -EBADMSG);
@@ -185,7 +185,7 @@ static void another_key_and_other_files_are_told_apart(void **state)
 	assert_int_equal(file_read(key, file.p, file.len, FILE_MAX, &(struct seen){0}, &e),
 			 -EPROTONOSUPPORT);
 	assert_int_equal(file_read(key, "PK\3\4 a zip", 10, 3, &(struct seen){0}, &e), -EBADMSG);
-	assert_string_equal(e.msg, "this is not a backup of a swarm");
+	assert_string_equal(e.msg, "this is not a swarm backup");
 	seal_key_unref(key);
 	seal_key_unref(other);
 }

@@ -41,7 +41,7 @@ static void a_bad_member_leaves_nothing(void **state)
 	struct err e = ERR_INIT;
 
 	assert_int_equal(container_create_read(body, strlen(body), &c, &e), -EINVAL);
-	assert_string_equal(e.msg, "invalid JSON: HostConfig.Memory must be a whole number, not a "
+	assert_string_equal(e.msg, "invalid JSON: HostConfig.Memory must be an integer, not a "
 				   "string");
 	assert_null(c.config.image);
 }

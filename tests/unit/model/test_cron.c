@@ -112,9 +112,9 @@ static void what_is_none(void **state)
 	static const struct {
 		const char *text, *say;
 	} bad[] = {
-		{"", "0 fields"},
-		{"* * * *", "4 fields"},
-		{"* * * * * *", "more than five"},
+		{"", "five fields, but found 0"},
+		{"* * * *", "five fields, but found 4"},
+		{"* * * * * *", "five fields, but found more"},
 		{"60 * * * *", "not a valid minute"},
 		{"* 24 * * *", "not a valid hour"},
 		{"* * 0 * *", "not a valid day"},
@@ -130,7 +130,7 @@ static void what_is_none(void **state)
 		{"* * * janu *", "not a valid month"},
 		{"* * ? * *", "not a valid day"},
 		{"99999999999999999999 * * * *", "not a valid minute"},
-		{"0 0 31 2,4,6 *", "no such day"},
+		{"0 0 31 2,4,6 *", "never occurs"},
 		{"@reboot", "@daily"},
 		{"@every 5m", "@daily"},
 	};

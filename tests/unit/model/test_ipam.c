@@ -136,7 +136,7 @@ static void what_is_wrong_is_named(void **state)
 		{"10.0.0.0/24", NULL, "10.0.1.1", NULL, "gateway"},
 		{"10.0.0.0/24", NULL, "x", NULL, "gateway"},
 		{"10.0.0.0/24", NULL, NULL, "10.9.0.1", "auxiliary"},
-		{"10.0.0.0/24", NULL, NULL, "10.0.0.1", "taken"},
+		{"10.0.0.0/24", NULL, NULL, "10.0.0.1", "already used"},
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(bad); i++) {

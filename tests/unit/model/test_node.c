@@ -26,7 +26,7 @@ static void test_availability(void **state)
 		assert_int_equal(found, good[i].is);
 	}
 	assert_int_equal(node_availability_parse("Drain", &found, &e), -EINVAL);
-	assert_string_equal(e.msg, "invalid availability \"Drain\": active, pause or drain");
+	assert_string_equal(e.msg, "invalid availability \"Drain\": use active, pause or drain");
 }
 
 int main(void)

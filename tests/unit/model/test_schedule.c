@@ -55,7 +55,7 @@ static void what_is_refused(void **state)
 	refused(true, LABELS("shoal.cron", "@daily", "shoal.cron.history", "-1"), "not a number");
 	refused(true, LABELS("shoal.cron", "@daily", "shoal.cron.history", ""), "not a number");
 	refused(true, LABELS("shoal.cron", "@daily", "shoal.cron.history", history),
-		"not a number up to");
+		"not a number from 0 to");
 }
 
 static void what_it_means(void **state)

@@ -206,7 +206,7 @@ static void who_blocks_is_named_as_the_traffic_shows(void **state)
 		if ((found(&p, &a, true, &says) == 1) != firewalls[i].blocks)
 			fail_msg("%zu sentences about\n%s", says.n, firewalls[i].script);
 		if (firewalls[i].blocks) {
-			assert_non_null(strstr(says.v[0], "chain fw of the host's nftables table "
+			assert_non_null(strstr(says.v[0], "chain fw in the host's nftables table "
 							  "inet f"));
 			assert_blocked(world_tcp(c, p.outside, "192.0.2.2", NULL));
 		} else {

@@ -505,7 +505,7 @@ static void preferences_that_cannot_be(void **state)
 	assert_int_equal(spread_key_parse("node.ip", &key, &e), -EINVAL);
 	assert_int_equal(spread_key_parse("rack", &key, &e), -EINVAL);
 	assert_int_equal(spread_key_parse(NULL, &key, &e), -EINVAL);
-	assert_non_null(strstr(err_text(&e), "cannot be spread over"));
+	assert_non_null(strstr(err_text(&e), "cannot spread over"));
 }
 
 #define WTEST(fn) cmocka_unit_test_setup_teardown(fn, world_make, world_free)

@@ -460,7 +460,7 @@ static void processes_of_one_manager(void **state)
 		assert_int_equal(all[i].status, i != 5 ? -ETIMEDOUT : 0);
 		assert_int_equal(all[i].ends, 0);
 	}
-	assert_non_null(strstr(all[0].e.msg, "does not answer"));
+	assert_non_null(strstr(all[0].e.msg, "is not responding"));
 	rig_done(r);
 }
 
@@ -576,7 +576,7 @@ static void ends_of_a_process(void **state)
 	x = exec_open(r, m, w, &d, &seen);
 	stream_abort(d.s);
 	RIG_UNTIL(r, seen.ends == 1 && d.closed);
-	assert_non_null(strstr(x->error, "may run on"));
+	assert_non_null(strstr(x->error, "may still be running"));
 
 	/* The node stays silent and loses its session, so it is marked as down. */
 	x = exec_open(r, m, w, &d, &seen);

@@ -130,7 +130,7 @@ static void what_followers_hear_reaches_the_leader(void **state)
 	assert_int_equal(known, 2);
 	RIG_UNTIL(r, replicas(leader, "web") == 4);
 	assert_string_equal(service_of(leader, "web")->autoscale->reason,
-			    "cpu is 100% a task, the target 50%");
+			    "cpu is 100% per task (target 50%)");
 	a = view_ask(&r->hosts[1], "web");
 	assert_ok(a.status, &a.e);
 	rig_done(r);

@@ -331,7 +331,7 @@ static void policies_without_an_end_are_refused(void **state)
 	rc = seccomp_spec_compile(&s, &p, &flags, &e);
 	if (rc < 0) {
 		assert_int_equal(rc, -EINVAL);
-		assert_non_null(strstr(e.msg, "did not finish"));
+		assert_non_null(strstr(e.msg, "did not compile the filter within"));
 	} else {
 		assert_int_equal(judge(&p, SYS_close, 0, 1), ALLOW);
 		assert_int_equal(judge(&p, SYS_close, 0, 5), REFUSE(EPERM));
@@ -347,7 +347,7 @@ static void policies_without_an_end_are_refused(void **state)
 	assert_int_equal(judge(&p, SYS_close, 9, 3), REFUSE(EPERM));
 	args[2][1].op = (char *)"LIKE";
 	assert_int_equal(seccomp_spec_compile(&s, &p, &flags, &e), -EINVAL);
-	assert_non_null(strstr(e.msg, "a condition of an argument is bad"));
+	assert_non_null(strstr(e.msg, "an argument condition has an invalid index or op"));
 	for (size_t i = 0; i < ARRAY_LEN(rules); i++)
 		spec_strs_done(&rules[i].names);
 }

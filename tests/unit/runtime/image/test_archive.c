@@ -174,7 +174,7 @@ static void malformed_archives_are_refused(void **state)
 		{"", -EINVAL, "manifest.json"},
 		{"[", -EINVAL, "manifest.json"},
 		{"{}", -EINVAL, "manifest.json"},
-		{"[]", -EINVAL, "holds no image"},
+		{"[]", -EINVAL, "contains no image"},
 		{"null", -EINVAL, "manifest.json"},
 		{"[{}]", -EINVAL, "manifest.json"},
 		{"[null]", -EINVAL, "[0].Config is missing"},
@@ -183,11 +183,11 @@ static void malformed_archives_are_refused(void **state)
 		{"[{\"Config\":\"none\"}]", -EINVAL, "not in the archive"},
 		{"[{\"Config\":\"../../../../etc/passwd\"}]", -EINVAL, "not in the archive"},
 		{"[{\"Config\":\"text\"}]", -EINVAL, "configuration"},
-		{"[{\"Config\":\"object\"}]", -EINVAL, "no root file system"},
-		{"[{\"Config\":\"type\"}]", -EINVAL, "unknown type"},
-		{"[{\"Config\":\"diff\"}]", -EINVAL, "not a sha256 diff id"},
-		{"[{\"Config\":\"none.json\",\"Layers\":[\"a\"]}]", -EINVAL, "names 1 layers"},
-		{"[{\"Config\":\"one.json\",\"Layers\":[]}]", -EINVAL, "names 0 layers"},
+		{"[{\"Config\":\"object\"}]", -EINVAL, "no rootfs"},
+		{"[{\"Config\":\"type\"}]", -EINVAL, "unknown rootfs type"},
+		{"[{\"Config\":\"diff\"}]", -EINVAL, "not a sha256 diff ID"},
+		{"[{\"Config\":\"none.json\",\"Layers\":[\"a\"]}]", -EINVAL, "lists 1 layers"},
+		{"[{\"Config\":\"one.json\",\"Layers\":[]}]", -EINVAL, "lists 0 layers"},
 		{"[{\"Config\":\"one.json\",\"Layers\":[\"b\"]}]", -EINVAL, "not in the archive"},
 		{"[{\"Config\":\"none.json\",\"RepoTags\":[\"Bad Name\"]}]", -EINVAL, "Bad Name"},
 		{"[{\"Config\":\"none.json\",\"RepoTags\":[\"\"]}]", -EINVAL, "empty"},
@@ -314,7 +314,8 @@ static void foreign_artifacts_are_left_aside(void **state)
 	foreign(&alone, "application/vnd.cncf.helm.config.v1+json", OCI_TAR, &d);
 	buf_adds(&d, "}");
 	oci_index(&alone, buf_text(&d));
-	assert_refused(&alone, -EINVAL, "holds no image, only: application/vnd.cncf.helm.config");
+	assert_refused(&alone, -EINVAL,
+		       "contains no image, only: application/vnd.cncf.helm.config");
 }
 
 static void platforms_are_chosen(void **state)
@@ -391,7 +392,7 @@ static void wrong_digests_and_sizes_are_noticed(void **state)
 	tar_text(&bad,
 		 "blobs/sha256/0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef",
 		 "something else");
-	assert_refused(&bad, -EBADMSG, "damaged");
+	assert_refused(&bad, -EBADMSG, "is corrupt");
 
 	tar_init(&size);
 	oci_parts(s, &size, &d);

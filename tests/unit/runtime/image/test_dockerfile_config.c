@@ -106,7 +106,7 @@ static void what_makes_no_sense_is_refused(void **state)
 	refused("ENV a=1 b", "can't find = in \"b\"");
 	refused("ENV a='1", "single-quote");
 	refused("ENV a=\"$", "double-quote");
-	refused("ENV a=${b", "is no variable");
+	refused("ENV a=${b", "invalid variable reference");
 	refused("ENV a=${b:?c}", "unsupported modifier");
 	refused("EXPOSE 0", "invalid port");
 	refused("EXPOSE 9-8", "invalid port");
@@ -116,10 +116,10 @@ static void what_makes_no_sense_is_refused(void **state)
 	refused("STOPSIGNAL NEVER", "invalid signal");
 	refused("ONBUILD onbuild USER x", "ONBUILD isn't allowed");
 	refused("HEALTHCHECK", "requires at least one argument");
-	refused("HEALTHCHECK CMD", "takes NONE, or CMD");
+	refused("HEALTHCHECK CMD", "requires NONE, or CMD");
 	refused("HEALTHCHECK --interval=x NONE", "invalid value");
 	refused("HEALTHCHECK --retries= NONE", "invalid value");
-	refused("HEALTHCHECK --x NONE", "unknown flag");
+	refused("HEALTHCHECK --x NONE", "unknown HEALTHCHECK flag");
 	refused("VOLUME [\"\"]", "empty string");
 }
 
@@ -188,7 +188,7 @@ static void all_words_together_have_a_bound(void **state)
 	line = text.p;
 	const struct strs changes = {&line, 1};
 	assert_int_equal(image_changes_apply(&changes, &run, &e), -EMSGSIZE);
-	assert_non_null(strstr(e.msg, "with their variables put in"));
+	assert_non_null(strstr(e.msg, "after variable expansion"));
 	assert_true(run.env.n < 10);
 	table_done(&image_run_table, &run);
 }

@@ -229,7 +229,7 @@ static void depth_and_length_are_bounded(void **state)
 	box_init();
 	nest(LIMIT_CHANGES_DEPTH + 1, "x");
 	assert_int_equal(changes_status(1000, TEXT, &e), -ENAMETOOLONG);
-	assert_non_null(strstr(e.msg, "256 folders deep"));
+	assert_non_null(strstr(e.msg, "256 directories deep"));
 	box_done();
 	memset(name, 'n', sizeof name);
 	name[sizeof name - 1] = '\0';
@@ -237,7 +237,7 @@ static void depth_and_length_are_bounded(void **state)
 	nest(20, name); /* 20 * 199 and 19 slashes: 3999 */
 	assert_ok(changes_status(1000, TEXT, &e), &e);
 	assert_int_equal(changes_status(1000, 1000, &e), -E2BIG);
-	assert_non_null(strstr(e.msg, "more than 1000 bytes"));
+	assert_non_null(strstr(e.msg, "exceed 1000 bytes"));
 	box_done();
 	box_init();
 	nest(21, name);
@@ -293,7 +293,7 @@ static void names_are_bounded_in_all(void **state)
 	put_deep(deep, most, most + 1);
 	buf_reset(&all);
 	assert_int_equal(snapshot_changes(box.store, C1, made, 1u << 17, &all, &e), -E2BIG);
-	assert_non_null(strstr(e.msg, "more than 134217728 bytes"));
+	assert_non_null(strstr(e.msg, "exceed 134217728 bytes"));
 	buf_done(&all);
 	box_done();
 }

@@ -558,7 +558,7 @@ static void another_content_than_promised_is_refused(void **state)
 				      "456789abcdef",
 				      NULL, &size, &e),
 			 -EBADMSG);
-	assert_non_null(strstr(e.msg, "configuration says"));
+	assert_non_null(strstr(e.msg, "configuration expects"));
 }
 
 static void truncated_and_damaged_layers_are_refused(void **state)
@@ -735,7 +735,7 @@ static void bounds_of_a_layer_hold(void **state)
 	for (int i = 0; i < 2; i++)
 		tar_dir(&t, buf_text(&deep), 0755);
 	assert_int_equal(unpack(&p, &t, &e), -EMSGSIZE);
-	assert_non_null(strstr(e.msg, "too many folders"));
+	assert_non_null(strstr(e.msg, "too many directories"));
 }
 
 int main(void)

@@ -143,9 +143,9 @@ static void bad_archives_leave_nothing(void **state)
 	tar_text(&good, "x", "text");
 	tar_end(&good);
 	refused(store, &empty, NULL, -EINVAL, "the archive is empty");
-	refused(store, &text, NULL, -EBADMSG, "tar is damaged");
+	refused(store, &text, NULL, -EBADMSG, "tar is corrupt");
 	refused(store, &climbs.bytes, NULL, -EINVAL, "..");
-	refused(store, &cut.bytes, NULL, -EBADMSG, "compression is damaged");
+	refused(store, &cut.bytes, NULL, -EBADMSG, "compressed data is corrupt");
 	refused(store, &good.bytes, "Bad Name", -EINVAL, "");
 	refused(store, &good.bytes, "a@sha256:" C1, -EINVAL, "digest");
 	assert_layers(&p, 0);
@@ -172,7 +172,7 @@ static void a_full_disk_leaves_nothing(void **state)
 	tar_bytes(&t, "big", big, 6 << 20);
 	tar_end(&t);
 	assert_int_equal(make_of(store, &t.bytes, NULL, "a:1", id, &e), -ENOSPC);
-	assert_non_null(strstr(e.msg, "no space left for the image below"));
+	assert_non_null(strstr(e.msg, "no space left for the image in"));
 	assert_layers(&p, 0);
 	image_store_close(store);
 	fd_close_at(&p.fd);

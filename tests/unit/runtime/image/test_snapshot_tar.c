@@ -281,7 +281,7 @@ static void what_no_layer_may_have_is_refused(void **state)
 	store = container_ok(&p, s);
 	write_at(&p, UPPER ".wh.dir", "x");
 	assert_int_equal(tar_all(store, made, &all, &e), -EINVAL);
-	assert_non_null(strstr(e.msg, "/.wh.dir cannot be in an image"));
+	assert_non_null(strstr(e.msg, "/.wh.dir cannot be stored in an image"));
 	assert_ok(tar_all(store, NULL, &all, &e), &e);
 	buf_adds(&path, UPPER);
 	for (int i = 0; i < LIMIT_CHANGES_DEPTH + 2; i++) {
@@ -326,7 +326,7 @@ static void too_many_hard_links_are_refused(void **state)
 		continue;
 	assert_int_equal(rc, -EMSGSIZE);
 	snapshot_tar_close(t);
-	assert_non_null(strstr(e.msg, "too many files have several names"));
+	assert_non_null(strstr(e.msg, "too many hard-linked files"));
 	image_store_close(store);
 }
 

@@ -218,10 +218,10 @@ static void test_answers(void **state)
 	assert_ok(bus_call(&b, &method, NULL, &answer, &e), &e);
 	assert_string_equal(bus_get_str(&answer, &at), "word");
 	assert_int_equal(bus_call(&b, &method, NULL, NULL, &e), -ENOENT);
-	assert_string_equal(e.msg, "Member of systemd: Unit x not loaded.");
+	assert_string_equal(e.msg, "systemd call Member failed: Unit x not loaded.");
 	assert_int_equal(bus_call(&b, &method, NULL, NULL, &e), -EEXIST);
 	assert_int_equal(bus_call(&b, &method, NULL, NULL, &e), -EIO);
-	assert_string_equal(e.msg, "Member of systemd: some.Error");
+	assert_string_equal(e.msg, "systemd call Member failed: some.Error");
 	/* The script has ended, so the next call times out. */
 	b.end_ms = clock_mono_ms() + SHORT_MS;
 	assert_int_equal(bus_call(&b, &method, NULL, NULL, &e), -ETIMEDOUT);
@@ -246,7 +246,7 @@ static void test_jobs(void **state)
 	assert_ok(bus_call(&b, &method, NULL, NULL, &e), &e);
 	assert_ok(bus_await_job(&b, "/job/2", &e), &e);
 	assert_int_equal(bus_await_job(&b, "/job/3", &e), -EIO);
-	assert_non_null(strstr(e.msg, UNIT ": failed"));
+	assert_non_null(strstr(e.msg, UNIT " did not complete: failed"));
 	b.end_ms = clock_mono_ms() + SHORT_MS;
 	assert_int_equal(bus_await_job(&b, "/job/4", &e), -ETIMEDOUT);
 	bus_done(&b);
