@@ -11,58 +11,6 @@
 
 #define NONE "\"HostConfig\":{\"NetworkMode\":\"none\"}"
 
-/* ---- Weak stubs, used only if the network module is not linked ---- */
-
-__attribute__((weak)) int networks_open(struct engine *e, struct err *err)
-{
-	return 0;
-}
-
-__attribute__((weak)) void networks_close(struct engine *e, void (*done)(void *arg), void *arg)
-{
-	done(arg);
-}
-
-__attribute__((weak)) int network_container_check(struct engine *e, struct container *c,
-						  const struct engine_endpoint *endpoints, size_t n,
-						  struct err *err)
-{
-	return 0;
-}
-
-__attribute__((weak)) void network_container_prepare(struct engine *e, struct container *c,
-						     engine_done done, void *arg)
-{
-	const char *const paths[] = {c->hosts_path, c->resolv_path, c->hostname_path};
-
-	for (size_t i = 0; i < ARRAY_LEN(paths); i++)
-		close(open(paths[i], O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
-	done(arg, 0, NULL);
-}
-
-__attribute__((weak)) bool network_container_has_dns(struct engine *e, const struct container *c)
-{
-	return false;
-}
-
-__attribute__((weak)) void network_container_connect(struct engine *e, struct container *c,
-						     int netns_fd, int dns_udp_fd, int dns_tcp_fd,
-						     engine_done done, void *arg)
-{
-	close(netns_fd);
-	done(arg, 0, NULL);
-}
-
-__attribute__((weak)) void network_container_release(struct engine *e, struct container *c,
-						     engine_done done, void *arg)
-{
-	done(arg, 0, NULL);
-}
-
-__attribute__((weak)) void network_container_renamed(struct engine *e, struct container *c)
-{
-}
-
 /* ---- Lifecycle ---- */
 
 static void test_life(void **state)
@@ -506,7 +454,7 @@ static void test_walks_are_bounded(void **state)
 	assert_int_equal(got.answers, 0);
 	rig_until(&got.all);
 	assert_int_equal(got.refusals, 2);
-	assert_non_null(strstr(got.words, "16 requests"));
+	assert_non_null(strstr(got.words, "requests are queued (limit 16)"));
 	/* The queue accepts requests again. */
 	got = (struct compared){.answers = LIMIT_WALKS + 1};
 	engine_container_changes(rig.engine, c, compared, &got);
