@@ -343,6 +343,34 @@ static void a_manager_that_comes_back_takes_the_restart_over(void **state)
 	assert_int_equal(fake.n_ops, 0);
 }
 
+/* Without a template or a record, the worker cannot run the task, so it must be replaced. */
+static void a_lost_task_without_a_template_fails(void **state)
+{
+	struct task t = {.o.id = (char *)ONE,
+			 .service = (char *)"svc",
+			 .template_version = 3,
+			 .node = (char *)"me",
+			 .desired = TASK_RUNNING};
+	struct session_assign a = {.complete = true, .tasks = {&t, 1}};
+
+	worker_connected(worker, true);
+	/* A task that has not started or has already finished is not reported. */
+	t.status.state = TASK_ASSIGNED;
+	worker_assign(worker, &a);
+	t.status.state = TASK_COMPLETE;
+	worker_assign(worker, &a);
+	assert_int_equal(n_reported, 0);
+
+	t.status.state = TASK_RUNNING;
+	worker_assign(worker, &a);
+	assert_int_equal(n_reported, 1);
+	assert_string_equal(reported_task[0], ONE);
+	assert_int_equal(last()->state, TASK_FAILED);
+	assert_string_equal(last()->err, "its container is gone");
+	assert_null(worker_status(worker, ONE));
+	assert_int_equal(fake.n_ops, 0);
+}
+
 static void parts_of_an_assignment_take_effect_together(void **state)
 {
 	struct session_assign end = {.complete = true};
@@ -437,6 +465,7 @@ int main(void)
 		WORKER_TEST(without_managers_the_policy_lives),
 		WORKER_TEST(a_restart_that_was_cut_short_goes_on),
 		WORKER_TEST(a_manager_that_comes_back_takes_the_restart_over),
+		WORKER_TEST(a_lost_task_without_a_template_fails),
 		WORKER_TEST(parts_of_an_assignment_take_effect_together),
 		WORKER_TEST(a_start_waits_for_its_secret),
 		WORKER_TEST(a_secret_goes_with_its_last_task),

@@ -40,6 +40,7 @@ static struct agent {
 	double table_ms;
 	size_t table_bytes;
 	unsigned key_frames;
+	uint64_t assigned_version;          /* sent when it opens a session */
 	struct frame *trace_note;           /* the test must take it before the next arrives */
 	struct session_withdrawn withdrawn; /* as last received */
 } * agents;
@@ -171,7 +172,9 @@ static inline void agent_describe(struct agent *a, uint16_t type)
 {
 	const struct node *n = store_node(rig.managers[0].store, a->stream.peer.node_id);
 	struct session_known known[TABLES];
-	struct session_open open = {.description = n->description, .known.v = known};
+	struct session_open open = {.description = n->description,
+				    .known.v = known,
+				    .assigned_version = a->assigned_version};
 
 	for (int i = 0; i < TABLES; i++)
 		if (a->tables[i].version)

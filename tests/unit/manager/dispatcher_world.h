@@ -26,6 +26,7 @@ struct stream {
 	const struct stream_ops *ops;
 	void *data;
 	struct stream_peer peer;
+	int *close_code; /* if set, any close code is allowed and stored here */
 };
 
 struct forward {
@@ -252,8 +253,10 @@ void stream_resume(struct stream *s)
 
 void stream_close(struct stream *s, int code, const char *reason)
 {
-	(void)s;
-	assert_int_equal(code, -ESHUTDOWN);
+	if (s->close_code)
+		*s->close_code = code;
+	else
+		assert_int_equal(code, -ESHUTDOWN);
 	(void)reason;
 }
 
