@@ -36,7 +36,7 @@ def test_plaintext_is_refused(swarm):
 @pytest.mark.parametrize("purpose", OTHERS)
 def test_without_a_certificate_only_joining_is_served(swarm, purpose):
     answer = dial(swarm, purpose)
-    assert answer["code"] == EACCES and "needs a node certificate" in answer["bye"]
+    assert answer["code"] == EACCES and "requires a node certificate" in answer["bye"]
     assert dial(swarm, "join") == {"hello": True}
 
 
