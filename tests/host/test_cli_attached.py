@@ -158,7 +158,7 @@ def test_what_is_said_instead_works(shoal, name, tmp_path):
     """Of `cp`, word for word but for the names."""
     said = shoal("cp", "a", "b", code=1)
     into, out = re.findall(r"'(.*?)'", said)[1:]
-    words = {"CONTAINER": name, "FOLDER": "/tmp", "FILE": "brought"}
+    words = {"CONTAINER": name, "DIR": "/tmp", "FILE": "brought"}
     (tmp_path / "brought").write_text("from the host\n")
     shoal("run", "-d", "--name", name, IMAGE)
 

@@ -126,7 +126,7 @@ def test_a_sampler_serves_so_many_and_no_more(daemon, name):
     open_ones = [ask(daemon, path) for _ in range(CLIENTS)]  # none of them is read for now
     assert {r.status for _, r in open_ones} == {200}
     c, r = ask(daemon, path)
-    assert r.status == 503 and f"{CLIENTS} clients" in json.loads(r.read())["message"]
+    assert r.status == 503 and f"clients (limit {CLIENTS})" in json.loads(r.read())["message"]
     reads = [json.loads(r.readline())["read"] for _, r in open_ones]
     for seen, (_, r) in zip(reads, open_ones):  # all get the sample that the last client got first
         while seen < max(reads):
