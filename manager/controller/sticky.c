@@ -48,7 +48,7 @@ static struct sticky_status *status_derive(const struct store *s, const struct s
 {
 	auto_free struct evidence *slots = xcalloc(LIMIT_STICKY_SLOTS + 1, sizeof *slots);
 	struct sticky_status *status = xcalloc(1, sizeof *status);
-	bool outdated = sticky_is_outdated(svc->sticky, &svc->spec.labels);
+	bool outdated = !svc->sticky || sticky_is_outdated(svc->sticky, &svc->spec.labels);
 	bool release = svc->sticky && outdated;
 
 	status->reset = xstrdup(outdated ? strmap_get(&svc->spec.labels, STICKY_RESET_LABEL)

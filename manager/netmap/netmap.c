@@ -3,6 +3,7 @@
  */
 #include "manager/netmap/netmap.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -80,14 +81,15 @@ static void net_touch(struct netmap *m, struct net *n, struct entry *e)
 	m->changes++;
 	if (item && item->version == e->changed && strcmp(item->task, e->peer.task) == 0)
 		item->outdated = true;
+	if (n->count == n->capacity && n->capacity < RING) { /* It wraps only at its full size. */
+		n->capacity = MIN_OF(MAX_OF(2 * n->capacity, (size_t)RING_MIN), (size_t)RING);
+		n->ring = xreallocarray(n->ring, n->capacity, sizeof *n->ring);
+	}
+	assert(n->ring);
 	if (n->count == RING) {
 		n->floor = n->ring[n->first].version;
 		n->first = (n->first + 1) % RING;
 		n->count--;
-		/* the ring wraps only once it has reached its full size */
-	} else if (n->count == n->capacity) {
-		n->capacity = MIN_OF(MAX_OF(2 * n->capacity, (size_t)RING_MIN), (size_t)RING);
-		n->ring = xreallocarray(n->ring, n->capacity, sizeof *n->ring);
 	}
 	e->at = (n->first + n->count++) % RING;
 	e->changed = n->version = store_version(m->store);

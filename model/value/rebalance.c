@@ -50,6 +50,6 @@ int rebalance_check(const struct strmap *labels, bool replicated, struct err *e)
 	if (!replicated)
 		return err_set(e, -EINVAL,
 			       "the label " REBALANCE_LABEL " applies only to replicated services: "
-							    "tasks in other modes cannot be moved");
+			       "tasks in other modes cannot be moved");
 	return 0;
 }

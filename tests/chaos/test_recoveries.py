@@ -53,7 +53,8 @@ class History:
         old = info(self.swarm, node)["NodeID"]
         via = next(m for m in MANAGERS if m != node)
         succeed(self.swarm, node, "swarm", "leave", "--force")
-        wait_for("the old node is removed", lambda: shoal(self.swarm, via, "node", "rm", "--force", old).returncode == 0)
+        wait_for("the old node is removed",
+                 lambda: shoal(self.swarm, via, "node", "rm", "--force", old).returncode == 0)
         join(self.swarm, node, via)
         self.rest()
         self.copies[node] = copy_take(self.swarm, node)

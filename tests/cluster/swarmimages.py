@@ -45,7 +45,8 @@ class Image:
     def push(self, registry, with_config=False):
         """Behind an index, as most images are. Its name with the digest."""
         change = (lambda body: body.update(config=registry.blob(self.config, CONFIG))) if with_config else None
-        manifest = {**registry.image(layers=self.tars, change=change), "platform": {"os": "linux", "architecture": "amd64"}}
+        manifest = {**registry.image(layers=self.tars, change=change),
+                    "platform": {"os": "linux", "architecture": "amd64"}}
         index = registry.document({"manifests": [manifest]}, INDEX, self.name.rpartition(":")[2])
         return f"{self.name}@{index['digest']}"
 

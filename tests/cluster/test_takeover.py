@@ -50,14 +50,16 @@ def test_a_damaged_manager_cannot_end_a_healthy_swarm_without_the_flag(make_clus
     for command in (["recover"], ["init", "--force-new-cluster"]):
         refused = shoal(swarm, "m3", "swarm", *command)
         assert refused.returncode == 1 and "this swarm has a quorum" in refused.stdout
-    assert "Would lose:   service new, created since" in succeed(swarm, "m3", "swarm", "recover", "--force", "--dry-run")
+    report = succeed(swarm, "m3", "swarm", "recover", "--force", "--dry-run")
+    assert "Would lose:   service new, created since" in report
     assert services(swarm, "m1") == ["new", "old"]
     assert "Lost:         service new" in succeed(swarm, "m3", "swarm", "recover", "--force")
     wait_for("the others follow", lambda: not any(info(swarm, m)["ControlAvailable"] for m in ("m1", "m2")), 60)
     wait_true_status(swarm, "m3", swarm.nodes, 1)
 
 
-@pytest.mark.parametrize("managers, isolated", [(["m1", "m2", "m3"], True), (["m1", "m2", "m3"], False), (["m1"], True)],
+@pytest.mark.parametrize("managers, isolated",
+                         [(["m1", "m2", "m3"], True), (["m1", "m2", "m3"], False), (["m1"], True)],
                          ids=["isolated", "connected", "only manager"])
 def test_a_restore_drill_does_not_disturb_the_original(make_cluster, managers, isolated):
     swarm = make_cluster(4, 1, formed=False)
@@ -93,7 +95,8 @@ def test_a_recovery_behind_a_partition_gets_neither_managers_nor_workers(make_cl
         wait_error(swarm, node, "two swarms are running")
     swarm.tool("stop", "w1")
     state = directory(swarm, "w1") / "node.json"  # The next session is tried with the recovered manager first.
-    state.write_text(state.read_text().replace('"Managers":[', '"Managers":[' + '{"NodeID":"x","Addr":"10.200.0.3:2377"},' * 8))
+    padding = '{"NodeID":"x","Addr":"10.200.0.3:2377"},' * 8
+    state.write_text(state.read_text().replace('"Managers":[', '"Managers":[' + padding))
     swarm.tool("start", "w1")
     assert_undisturbed(swarm, "m1", ["new"], 4)
 

@@ -46,7 +46,7 @@ static void holder_drop_duplicates(struct name_holder *h)
 	size_t kept = 0;
 
 	for (size_t i = 0; i < h->names.n; i++) {
-		char *name = h->names.v[i];
+		char *name = TAKE_PTR(h->names.v[i]);
 
 		if (strset_add(&seen, name, strlen(name)))
 			h->names.v[kept++] = name;

@@ -61,7 +61,11 @@ static struct runner_state state_of(const struct sim_container *c)
 
 static void container_remove(struct host *h, struct sim_container *c)
 {
-	LL_DELETE(h->containers, c);
+	struct sim_container **at = &h->containers;
+
+	while (*at != c)
+		at = &(*at)->next;
+	*at = c->next;
 	free(c);
 }
 
