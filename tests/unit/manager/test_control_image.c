@@ -25,7 +25,10 @@ static const struct service *web(struct store *s)
 
 static const struct template *current(struct store *s)
 {
-	return store_template(s, web(s)->o.id, web(s)->template_version);
+	const struct template *t = store_template(s, web(s)->o.id, web(s)->template_version);
+
+	assert_non_null(t);
+	return t;
 }
 
 static const char *pinned(struct store *s, const char *platform)
