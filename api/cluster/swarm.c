@@ -80,6 +80,8 @@ static const struct raft_settings raft_defaults = {
 void api_cluster_spec(const struct cluster *c, struct cluster_spec *ret)
 {
 	table_copy(&cluster_spec_table, ret, &c->spec);
+	if (!ret->task_defaults) /* Ansible reads it without checking that it is there. */
+		ret->task_defaults = xstrdup("{}");
 	if (!ret->orchestration.task_history) {
 		ret->orchestration.task_history = xcalloc(1, sizeof(int64_t));
 		*ret->orchestration.task_history = cluster_task_history(c);

@@ -135,10 +135,8 @@ static int vars_expand(struct expansion *x, const char *p, const char *end, size
 			p++;
 			if (vars_braced(x, &p, end, depth) < 0)
 				return -EINVAL;
-		} else {
-			return err_set(x->e, -EINVAL,
-				       "invalid interpolation: $ must be followed by a name or a "
-				       "brace; use $$ for a literal $");
+		} else { /* It starts no variable, as in "$?" or "$2y$05". */
+			(void)buf_addc(x->out, '$');
 		}
 	}
 	return 0;
@@ -162,6 +160,7 @@ int compose_expand(const char *text, const struct strmap *vars, struct strs *uns
 struct env_reader {
 	const char *name;
 	size_t line;
+	const struct strmap *environment;
 	struct strmap known; /* variables available for interpolation */
 	struct strmap *ret;
 	struct err *e;
@@ -201,7 +200,7 @@ static int vars_env_put(struct env_reader *r, const char *key, const char *value
 	if (!literal && compose_expand(value, &r->known, NULL, &b, r->e) < 0)
 		return err_wrap(r->e, "%s:%zu", r->name, r->line);
 	strmap_set(r->ret, key, literal ? value : buf_text(&b));
-	if (!strmap_get(&r->known, key)) /* the environment takes precedence over the file */
+	if (!strmap_get(r->environment, key)) /* the environment takes precedence over the file */
 		strmap_set(&r->known, key, literal ? value : buf_text(&b));
 	return 0;
 }
@@ -267,7 +266,7 @@ static int env_line(struct env_reader *r, char **p)
 int compose_env_read(const char *name, char *text, const struct strmap *vars, struct strmap *ret,
 		     struct err *e)
 {
-	struct env_reader r = {.name = name, .line = 1, .ret = ret, .e = e};
+	struct env_reader r = {.name = name, .line = 1, .environment = vars, .ret = ret, .e = e};
 	char *p = text;
 	int rc = 0;
 

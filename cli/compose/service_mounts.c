@@ -38,6 +38,8 @@ static void mounts_port_short(struct compose_project *p, const struct compose_no
 			memmove(text, text + 8, strlen(text + 8) + 1);
 		else if (strncmp(text, "[::]:", 5) == 0)
 			memmove(text, text + 5, strlen(text + 5) + 1);
+		else if (*text == ':') /* an empty address, as an unset variable leaves it */
+			memmove(text, text + 1, strlen(text));
 		if (strchr(text, ':') || strchr(text, '.')) {
 			compose_problem(p, n,
 					"port %s: services are published on all of a node's "

@@ -45,10 +45,11 @@ struct manager_call {
 	struct replica_op op;
 	struct proposer_read read;
 	uint64_t sent_id;
-	bool entering; /* the function that started the call has not returned yet */
-	bool ended;    /* it completed while `entering` was set */
-	bool unvoting; /* it must call membership_unvote_end() */
-	bool reading;  /* a read barrier, which fails unless we catch up */
+	bool entering;   /* the function that started the call has not returned yet */
+	bool ended;      /* it completed while `entering` was set */
+	bool unvoting;   /* it must call membership_unvote_end() */
+	bool reading;    /* a read barrier, which fails unless we catch up */
+	bool confirming; /* its response was lost, but the store may still show that it succeeded */
 	struct world_timer timer;
 	uint64_t late_ms; /* deadline for a leader to be elected */
 	struct manager_call *prev, *next;
@@ -278,11 +279,36 @@ static int call_unvote(struct manager_call *c, const struct control_request *r, 
 
 /* Forwarding a request to the leader */
 
+static bool request_demotes(const struct control_request *r)
+{
+	return r && r->op == CONTROL_NODE_UPDATE && r->id && r->node &&
+	       r->node->role == ROLE_WORKER;
+}
+
+/* Returns whether the node now has the spec that the call asked for. */
+static bool demotion_is_applied(const struct manager_call *c)
+{
+	const struct control_request *r = c->request;
+	const struct object *o;
+
+	return store_resolve(manager_store(c->manager), KIND_NODE, r->id, &o, NULL) == 0 &&
+	       o->version.index > r->version &&
+	       table_equal(&node_spec_table, &((const struct node *)o)->spec, r->node);
+}
+
+static int unconfirmed(struct err *e)
+{
+	return err_set(e, -EINPROGRESS,
+		       "the leader changed before the write was confirmed: its outcome is unknown; "
+		       "check whether it took effect before trying again");
+}
+
 static void catch_up_late(struct world_timer *t)
 {
 	struct manager_call *c = container_of(t, struct manager_call, timer);
 	struct err e = ERR_INIT;
-	int rc = 0; /* a write is committed, even though this manager lags */
+	/* Any other write is committed, even though this manager lags. */
+	int rc = c->confirming && !demotion_is_applied(c) ? unconfirmed(&e) : 0;
 
 	if (c->reading)
 		rc = err_set(&e, -EAGAIN,
@@ -305,6 +331,8 @@ static void manager_call_stop(struct manager_call *c)
 	struct err e = ERR_INIT;
 	int rc = c->state != CALL_CATCHUP || c->reading ? stops(&e) : 0;
 
+	if (c->confirming)
+		rc = unconfirmed(&e);
 	call_end(c, rc, &e);
 }
 
@@ -322,6 +350,15 @@ static void call_answered(void *arg, int status, const struct control_answer *an
 		e = &lost;
 		status = err_set(&lost, -EHOSTUNREACH,
 				 "the leader was lost before it responded: try again");
+	}
+	/* A leader that is demoted hands over first, which closes the connection to it. */
+	if (status == -EINPROGRESS && request_demotes(c->request) && !c->manager->closing) {
+		c->confirming = true;
+		c->state = CALL_CATCHUP;
+		c->timer.fire = catch_up_late;
+		world_timer_start(c->manager->config.world, &c->timer,
+				  demotion_is_applied(c) ? 0 : LEADER_MS);
+		return;
 	}
 	if (status < 0 || answer->version <= store_version(manager_store(c->manager))) {
 		if (status == 0)
@@ -341,7 +378,8 @@ void manager_calls_applied(struct manager *m, uint64_t version)
 
 	for (; c; c = m->calls_next) { /* a callback may cancel other calls */
 		m->calls_next = c->next;
-		if (c->state == CALL_CATCHUP && c->answer.version <= version)
+		if (c->state == CALL_CATCHUP &&
+		    (c->confirming ? demotion_is_applied(c) : c->answer.version <= version))
 			call_end(c, 0, NULL);
 	}
 }
@@ -506,6 +544,8 @@ struct manager_call *manager_control(struct manager *m, const struct control_req
 	}
 	c->state = CALL_SENT;
 	c->reading = r->op == CONTROL_BARRIER;
+	if (request_demotes(r))
+		c->request = table_dup(&control_request_table, r);
 	rc = call_route(c, r, &e);
 	if (rc < 0)
 		rc = call_wait(c, r, rc, &e);

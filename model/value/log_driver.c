@@ -17,7 +17,7 @@ static int read_max_size(const char *value, struct log_options *ret, struct err 
 {
 	if (strcmp(value, "-1") == 0)
 		return 0;
-	return size_parse(value, SIZE_INTEGER, &ret->max_size) == 0
+	return size_parse(value, SIZE_DECIMAL, &ret->max_size) == 0
 		       ? 0
 		       : err_set(e, -EINVAL, "invalid log option max-size: %.64s", value);
 }
@@ -56,7 +56,7 @@ static int read_buffer(const char *value, struct log_options *ret, struct err *e
 	int64_t bytes;
 
 	(void)ret;
-	return size_parse(value, SIZE_INTEGER, &bytes) == 0
+	return size_parse(value, SIZE_DECIMAL, &bytes) == 0
 		       ? 0
 		       : err_set(e, -EINVAL, "invalid log option max-buffer-size: %.64s", value);
 }

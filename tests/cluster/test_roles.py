@@ -111,6 +111,19 @@ def test_the_leader_demotes_itself(swarm):
     swarm.wait_running("w2", service, 3)
 
 
+@pytest.mark.slow
+def test_the_leader_is_demoted_through_another_manager(swarm):
+    promote(swarm, "m1", "w1", "w2")
+    leader = swarm.leader()
+    via = next(node for node in ("w1", "w2") if node != leader)
+    node = swarm.get(via, f"/nodes/{leader}?consistent=1")
+    swarm.ask(via, "POST", f"/nodes/{node['ID']}/update?version={node['Version']['Index']}",
+              {**node["Spec"], "Role": "worker"})
+    assert swarm.get(via, f"/nodes/{leader}")["Spec"]["Role"] == "worker"
+    swarm.managers.remove(leader)
+    wait_worker(swarm, via, leader)
+
+
 def freeze(swarm, via, name):
     """A stopped daemon becomes unreachable once its socket buffers are full; large entries fill them sooner."""
     swarm.tool("pause", name)

@@ -329,6 +329,7 @@ def test_nodes(api):
 
 def test_the_swarm(api):
     swarm = api("GET", "/swarm")[1]
+    assert swarm["Spec"]["TaskDefaults"] == {}
 
     def update(**over):
         now = api("GET", "/swarm")[1]["Version"]["Index"]

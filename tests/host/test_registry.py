@@ -357,6 +357,14 @@ def test_a_tag_of_a_service_becomes_a_digest(swarm, tmp_path):
     assert image_of(swarm, "own") == name and not wild.asked
 
 
+def test_an_image_with_only_a_digest_is_dangling(host):
+    name = f"{host.plain.name}/small"
+    host.run("rmi", "--force", f"{name}:1")
+    host.docker("pull", f"{name}@{host.plain.digest('small:1')}")
+    assert name in host.docker("images", "--filter", "dangling=true")
+    assert name not in host.docker("images", "--filter", "dangling=false")
+
+
 def test_a_pull_goes_through_the_proxy(tmp_path):
     """The registry's name leads nowhere: the proxy answers in its place."""
     settings = {"insecure-registries": ["registry.invalid"],

@@ -91,10 +91,27 @@ static int change_entrypoint(struct changing *c, const char *text)
 	return 0;
 }
 
+/* Returns the offset of the first blank or '=' outside quotes. */
+static size_t key_length(const char *text)
+{
+	char quote = 0;
+	size_t n = 0;
+
+	for (; text[n] && (quote || !strchr(BLANKS "=", text[n])); n++) {
+		if (text[n] == '\\' && quote != '\'' && text[n + 1])
+			n++;
+		else if (text[n] == quote)
+			quote = 0;
+		else if (!quote && (text[n] == '"' || text[n] == '\''))
+			quote = text[n];
+	}
+	return n;
+}
+
 /* Parses "a=b c='d e'", or the legacy form "a b c" for one pair, into "NAME=value" strings. */
 static int pairs_read(struct changing *c, const char *what, const char *text, struct strs *ret)
 {
-	size_t n = strcspn(text, BLANKS "=");
+	size_t n = key_length(text);
 	int rc;
 
 	if (text[n] != '=') {

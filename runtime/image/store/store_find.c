@@ -337,7 +337,7 @@ static bool list_wants(const struct image_filters *f, const struct list_bounds *
 		return false;
 	if (f->reference.n > 0 && !named)
 		return false;
-	if (f->dangling && *f->dangling == named)
+	if (f->dangling && *f->dangling == (image->repo_tags.n > 0)) /* as for a prune */
 		return false;
 	STRS_EACH (want, &f->label)
 		if (!label_matches(&image->config.config.labels, want))

@@ -139,7 +139,6 @@ static void what_is_wrong_is_said_with_its_place(void **state)
 		"devices is not supported");
 	refuses(A "    hostname: ${X:?say it}\n", "c.yml:4:15: required variable X is missing");
 	refuses(A "    hostname: ${X\n", "missing closing brace");
-	refuses(A "    hostname: a$\n", "use $$ for a literal $");
 	refuses(A "    env_file: none\n", "cannot read /dir/none");
 	refuses(A "    extends: b\n", "there is no service b");
 	refuses("services:\n  a: {extends: b}\n  b: {extends: a}\n", "extends forms a cycle");
@@ -264,12 +263,24 @@ static void dot_env_is_below_the_environment(void **state)
 static void variables(void **state)
 {
 	static const char *const rows[][2] = {
-		{"$TAG-${TAG}", "7-7"},    {"$$TAG", "$TAG"},        {"${NO:-d}", "d"},
-		{"${NO-d}", "d"},          {"${EMPTY:-d}", "d"},     {"${EMPTY-d}", ""},
-		{"${TAG:+alt}", "alt"},    {"${EMPTY:+alt}", ""},    {"${EMPTY+alt}", "alt"},
-		{"${NO+alt}", ""},         {"${TAG:?why}", "7"},     {"${EMPTY?why}", ""},
-		{"${NO:-${TAG}x}", "7x"},  {"${NO:-${B:-$$}}", "$"}, {"a$NO.b", "a.b"},
+		{"$TAG-${TAG}", "7-7"},
+		{"$$TAG", "$TAG"},
+		{"${NO:-d}", "d"},
+		{"${NO-d}", "d"},
+		{"${EMPTY:-d}", "d"},
+		{"${EMPTY-d}", ""},
+		{"${TAG:+alt}", "alt"},
+		{"${EMPTY:+alt}", ""},
+		{"${EMPTY+alt}", "alt"},
+		{"${NO+alt}", ""},
+		{"${TAG:?why}", "7"},
+		{"${EMPTY?why}", ""},
+		{"${NO:-${TAG}x}", "7x"},
+		{"${NO:-${B:-$$}}", "$"},
+		{"a$NO.b", "a.b"},
 		{"${TAG:-${NO:?x}}", "7"},
+		{"${NO:-$2y$05$}", "$2y$05$"},
+		{"test $? ^(.*)$", "test $? ^(.*)$"},
 	};
 	struct strmap env = {0};
 
@@ -283,6 +294,20 @@ static void variables(void **state)
 		assert_string_equal(buf_text(&b), rows[i][1]);
 	}
 	strmap_done(&env);
+}
+
+static void an_env_file_uses_its_latest_definition(void **state)
+{
+	char text[] = "A=1\nA=2\nB=$A\nTAG=8\nC=$TAG\n";
+	struct strmap env = {0}, got = {0};
+	struct err e = ERR_INIT;
+
+	strmap_set(&env, "TAG", "7");
+	assert_ok(compose_env_read(".env", text, &env, &got, &e), &e);
+	assert_string_equal(strmap_get(&got, "B"), "2");
+	assert_string_equal(strmap_get(&got, "C"), "7");
+	strmap_done(&env);
+	strmap_done(&got);
 }
 
 static void the_sections_are_named_and_labelled(void **state)
@@ -446,6 +471,8 @@ static void what_asks_for_nothing_is_taken(void **state)
 		"oom_kill_disable: false",
 		"volumes: ['a:/b:cached', '/a:/c:ro,z', '/a:/d:Z']",
 		"ports: ['0.0.0.0:80:80']",
+		"ports: [':80:80']",
+		"ports: ['::80']",
 		"ports: [{target: 80, host_ip: 0.0.0.0}]",
 		"volumes: [{type: bind, source: /a, target: /b, bind: {selinux: z}}]",
 	};
@@ -622,6 +649,7 @@ int main(void)
 		TEST(profiles_choose_services),
 		TEST(dot_env_is_below_the_environment),
 		TEST(variables),
+		TEST(an_env_file_uses_its_latest_definition),
 		TEST(the_sections_are_named_and_labelled),
 		TEST(the_nodes_own_network_has_no_aliases),
 		TEST(the_depth_is_bounded),

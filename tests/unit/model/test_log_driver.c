@@ -49,6 +49,9 @@ static void test_log_options(void **state)
 	char bound[16];
 
 	assert_int_equal(log_read("max-size", "10m"), 0);
+	assert_int_equal(log_read("max-size", "1.5g"), 0);
+	assert_int_equal(log_read("max-size", "10MiB"), 0);
+	assert_int_equal(log_read("max-size", "10 MB"), 0);
 	assert_int_equal(log_read("max-size", "much"), -EINVAL);
 	(void)snprintf(bound, sizeof bound, "%d", LIMIT_LOG_FILES);
 	assert_int_equal(log_read("max-file", bound), 0);

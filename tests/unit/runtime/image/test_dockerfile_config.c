@@ -46,6 +46,7 @@ static void each_instruction_changes_its_part(void **state)
 		"{\"ExposedPorts\":{\"80/tcp\":{},\"53/udp\":{},\"8000/tcp\":{},\"8001/tcp\":{}}}");
 	becomes("{\"Labels\":{\"a\":\"1\"}}", "LABEL a=2 \"b c\"='d'",
 		"{\"Labels\":{\"a\":\"2\",\"b c\":\"d\"}}");
+	becomes("{}", "LABEL \"a b\"=\"c d\"", "{\"Labels\":{\"a b\":\"c d\"}}");
 	becomes("{}", "ONBUILD RUN x\nONBUILD ADD . /", "{\"OnBuild\":[\"RUN x\",\"ADD . /\"]}");
 	becomes("{}", "STOPSIGNAL SIGUSR1\nUSER 7:8",
 		"{\"User\":\"7:8\",\"StopSignal\":\"SIGUSR1\"}");
