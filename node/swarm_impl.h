@@ -123,6 +123,7 @@ struct swarm {
 	bool until_leads;   /* the pending request completes when this manager becomes the leader */
 	struct world_timer ready; /* polls whether a join can complete */
 	uint64_t ready_by_ms;     /* deadline for that; 0: no join is waiting */
+	bool ready_settles;       /* init is waiting for its own node to be stored as ready */
 	/* The completion callback of the pending init, join, leave or recovery. */
 	swarm_done done;
 	void *done_arg;
@@ -186,8 +187,11 @@ void swarm_init_begin(void *arg, const struct swarm_init *r, swarm_done done, vo
 void swarm_join_begin(void *arg, const struct swarm_join *r, swarm_done done, void *done_arg);
 /* Cancels a join in progress, at daemon shutdown. */
 void swarm_join_stop(struct swarm *s);
-/* Completes the pending join once the node is ready, or with an error after a timeout. */
-void swarm_ready_await(struct swarm *s);
+/*
+ * Completes the pending join once the node is ready, or with an error after a timeout. `settles` is
+ * for an init, which waits until the node's first session is stored, and succeeds in any case.
+ */
+void swarm_ready_await(struct swarm *s, bool settles);
 /* Fails a join that is waiting for readiness, because another operation is about to start. */
 void swarm_ready_cancel(struct swarm *s);
 void swarm_leave_begin(void *arg, bool force, swarm_done done, void *done_arg);

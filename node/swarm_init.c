@@ -185,7 +185,7 @@ static void init_stored(void *arg, int status, const struct control_answer *answ
 	swarm_cert_watch(s);
 	log_info("created a new swarm with this node as its first manager, at %s",
 		 s->state.advertise_addr);
-	swarm_answer(s, 0, NULL);
+	swarm_ready_await(s, true);
 }
 
 static int init_run(struct swarm *s, const struct swarm_init *r,

@@ -140,7 +140,7 @@ static void join_finish(struct joining *j)
 	}
 	log_info("this node has joined a swarm as a %s",
 		 s->state.role == ROLE_MANAGER ? "manager" : "worker");
-	swarm_ready_await(s);
+	swarm_ready_await(s, false);
 }
 
 static void join_recv(struct stream *stream, const struct frame_view *f, void *data)

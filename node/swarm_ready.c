@@ -1,5 +1,5 @@
 /*
- * Waiting for a joined node to become ready.
+ * Waiting for a node to become ready after a join or an init.
  *
  * A join returns only once the node is usable: a worker has a session, or a manager has the swarm's
  * state. The membership has already been saved by then and remains even if the wait times out.
@@ -9,10 +9,16 @@
 #include "node/swarm_impl.h"
 
 #define READY_LOOK_MS 20
+#define SETTLE_WAIT_MS 1000 /* after this, init succeeds anyway */
 #define READY_WAIT_MS 20000 /* the same as Docker's timeout */
 
 static bool is_ready(const struct swarm *s)
 {
+	const struct node *self = swarm_store(s) ? store_node(swarm_store(s), s->state.node) : NULL;
+
+	/* The first session changes the node, which would fail a client's read-modify-write. */
+	if (s->ready_settles)
+		return self && self->status.state == NODE_READY && self->status.addr;
 	if (s->state.role == ROLE_MANAGER)
 		return s->manager && manager_readable(s->manager, NULL) == 0;
 	return s->connected;
@@ -32,10 +38,10 @@ static void ready_look(struct world_timer *t)
 	int rc = 0;
 
 	if (!is_ready(s) && world_mono_ms(&s->world) < s->ready_by_ms) {
-		world_timer_start(&s->world, &s->ready, READY_LOOK_MS);
+		world_timer_start(&s->world, &s->ready, s->ready_settles ? 1 : READY_LOOK_MS);
 		return;
 	}
-	if (!is_ready(s))
+	if (!is_ready(s) && !s->ready_settles)
 		rc = err_set(&e, -EAGAIN,
 			     "this node has joined the swarm, but its managers have not responded "
 			     "for %d s; it keeps trying. See `info` and the daemon's log",
@@ -43,10 +49,11 @@ static void ready_look(struct world_timer *t)
 	ready_end(s, rc, &e);
 }
 
-void swarm_ready_await(struct swarm *s)
+void swarm_ready_await(struct swarm *s, bool settles)
 {
 	s->ready.fire = ready_look;
-	s->ready_by_ms = world_mono_ms(&s->world) + READY_WAIT_MS;
+	s->ready_settles = settles;
+	s->ready_by_ms = world_mono_ms(&s->world) + (settles ? SETTLE_WAIT_MS : READY_WAIT_MS);
 	ready_look(&s->ready);
 }
 
@@ -56,6 +63,10 @@ void swarm_ready_cancel(struct swarm *s)
 
 	if (!s->ready_by_ms)
 		return;
+	if (s->ready_settles) {
+		ready_end(s, 0, NULL);
+		return;
+	}
 	(void)err_set(
 		&e, -ECANCELED,
 		"this node joined the swarm, but another operation started before it was ready");

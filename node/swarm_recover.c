@@ -404,13 +404,70 @@ static void again_done(void *arg, int status, const struct recovery_report *repo
 	free(a);
 }
 
+static bool pools_differ(const struct strs *given, const struct strs *now)
+{
+	STRS_EACH (pool, given)
+		if (!strs_has(now, pool))
+			return true;
+	return false;
+}
+
+/* Returns the first flag that asks for a change, which a recovery does not make, or NULL. */
+static const char *changing_flag(const struct swarm *s, const struct swarm_init *r)
+{
+	static const struct cluster unknown;
+	const struct cluster *c = swarm_store(s) ? store_cluster(swarm_store(s)) : NULL;
+	const struct cluster_spec *want = &r->spec;
+	struct cluster_spec now;
+	const char *flag = NULL;
+
+	c = c ? c : &unknown;
+	api_cluster_spec(c, &now);
+	if (r->auto_lock || want->encryption.auto_lock)
+		flag = "--autolock";
+	else if (str_is_set(r->availability) && strcasecmp(r->availability, "active") != 0)
+		flag = "--availability";
+	else if (r->data_path_port && r->data_path_port != s->state.data_port)
+		flag = "--data-path-port";
+	else if (pools_differ(&r->default_addr_pool, &c->default_pools))
+		flag = "--default-addr-pool";
+	else if (want->orchestration.task_history &&
+		 *want->orchestration.task_history != *now.orchestration.task_history)
+		flag = "--task-history-limit";
+	else if (want->dispatcher.heartbeat_period &&
+		 want->dispatcher.heartbeat_period != now.dispatcher.heartbeat_period)
+		flag = "--dispatcher-heartbeat";
+	else if (want->ca.node_cert_expiry && want->ca.node_cert_expiry != now.ca.node_cert_expiry)
+		flag = "--cert-expiry";
+	else if (want->ca.external)
+		flag = "--external-ca";
+	else if (want->raft.snapshot_interval &&
+		 want->raft.snapshot_interval != now.raft.snapshot_interval)
+		flag = "--snapshot-interval";
+	table_done(&cluster_spec_table, &now);
+	return flag;
+}
+
 void swarm_init_again(struct swarm *s, const struct swarm_init *r, swarm_done done, void *done_arg)
 {
 	struct swarm_recover request = {.listen_addr = r->listen_addr,
 					.advertise_addr = r->advertise_addr,
 					.data_path_addr = r->data_path_addr};
-	struct again *a = xcalloc(1, sizeof *a);
+	const char *flag = changing_flag(s, r);
+	struct err e = ERR_INIT;
+	struct again *a;
 
+	if (flag) {
+		done(done_arg,
+		     err_set(&e, -EINVAL,
+			     "%s cannot be used with --force-new-cluster, which keeps the swarm's "
+			     "settings: leave it out, and use `swarm update` or `node update` "
+			     "afterwards where they have that setting",
+			     flag),
+		     NULL, &e);
+		return;
+	}
+	a = xcalloc(1, sizeof *a);
 	a->done = done;
 	a->done_arg = done_arg;
 	recover_start(s, &request, true, again_done, a);
