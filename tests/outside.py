@@ -1,0 +1,157 @@
+"""
+Programs of other projects that the tests of the full tier use, and images that contain them.
+
+Debian's packages are installed by deploy/deps. Everything else is downloaded on first use into
+~/.cache/shoal/programs. Each function skips the calling test if it cannot provide the program.
+"""
+
+import fcntl
+import os
+import re
+import shutil
+import subprocess
+import tarfile
+from pathlib import Path
+
+import pytest
+
+CACHE = Path.home() / ".cache/shoal/programs"
+DOWNLOAD_S = 900
+# Captured on import, because tests/conftest.py points the proxy variables at a closed port.
+ENVIRONMENT = {key: value for key, value in os.environ.items() if value != "http://127.0.0.1:9"}
+
+
+def _run(*argv, cwd=None):
+    return subprocess.run(argv, cwd=cwd, env=ENVIRONMENT, check=True, timeout=DOWNLOAD_S, text=True,
+                          stdin=subprocess.DEVNULL, capture_output=True).stdout
+
+
+def _cached(name, install):
+    """Returns the cache directory `name`. The first caller fills it with install(directory)."""
+    CACHE.mkdir(parents=True, exist_ok=True)
+    directory, complete = CACHE / name, CACHE / f"{name}.complete"
+    with open(CACHE / f"{name}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not complete.exists():
+            shutil.rmtree(directory, ignore_errors=True)
+            try:
+                install(directory)
+            except subprocess.SubprocessError as error:
+                pytest.skip(f"cannot download {name}: {error.stderr or error}")
+            complete.touch()
+    return directory
+
+
+def debian_program(package, program):
+    """Returns the path of a program of an installed package. `program` is a name or a pattern for an absolute path."""
+    found = shutil.which(program) or program.startswith("/") and max(Path("/").glob(program[1:]), default=None)
+    return Path(found or pytest.skip(f"needs the package {package}"))
+
+
+def conda_program(package, program):
+    """Returns the path of a program from the newest version of a conda-forge package."""
+    def install(directory):
+        if not shutil.which("micromamba"):
+            pytest.skip(f"needs micromamba to install {package}")
+        _run("micromamba", "create", "-q", "-y", "-p", directory, "-c", "conda-forge", package)
+
+    return next(path for path in sorted(_cached(f"conda-{package}", install).rglob(program)) if path.is_file())
+
+
+def npm_modules(package):
+    """Returns a node_modules directory with the newest version of the package and its dependencies."""
+    def install(directory):
+        directory.mkdir()
+        _run(debian_program("npm", "npm"), "install", "--ignore-scripts", "--omit=optional", "--prefix", directory,
+             package)
+
+    return _cached(f"npm-{package}", install) / "node_modules"
+
+
+def _unpack_debian_13(directory):
+    mirror = _run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian").split()[0]
+    for name in ("lists/partial", "archives/partial", "empty"):
+        (directory / name).mkdir(parents=True)
+    (directory / "sources.list").write_text(
+        f"deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {mirror} trixie main\n")
+    settings = {"Dir::Etc::SourceList": directory / "sources.list", "Dir::Etc::SourceParts": directory / "empty",
+                "Dir::State::Lists": directory / "lists", "Dir::Cache": directory, "APT::Sandbox::User": "root"}
+    apt = ["apt-get", *(f"--option={key}={value}" for key, value in settings.items())]
+    _run(*apt, "update")
+    _run(*apt, "download", "docker.io", "containerd", "docker-compose", cwd=directory)
+    for package in directory.glob("*.deb"):
+        _run("dpkg-deb", "--extract", package, directory)
+        package.unlink()
+
+
+def docker_26():
+    """Returns a PATH that starts with Debian 13's dockerd 26.1, containerd and docker-compose 2.26."""
+    directory = _cached("docker-26", _unpack_debian_13)
+    return f"{directory}/usr/sbin:{directory}/usr/bin:{os.environ['PATH']}"
+
+
+def root_archive(path, programs=(), trees=(), files=None):
+    """
+    Writes a root file system for `docker import` to `path`, and returns `path`. It has busybox, and the `programs`
+    and directory `trees` at their paths on this machine. Each program has its libraries, and a link in /usr/local/bin.
+    `files` maps further paths to their text.
+    """
+    root = path.with_suffix(".root")
+
+    def copy(source):
+        target = root / str(source).lstrip("/")
+        target.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(source, target)
+
+    for name in ("etc", "tmp", "usr/local/bin"):
+        (root / name).mkdir(parents=True)
+    (root / "tmp").chmod(0o1777)
+    copy("/bin/busybox")
+    for applet in set(_run("/bin/busybox", "--list").split()) - {"busybox"}:
+        (root / "bin" / applet).symlink_to("busybox")
+    for tree in trees:
+        shutil.copytree(tree, root / str(tree).lstrip("/"), dirs_exist_ok=True, ignore_dangling_symlinks=True,
+                        ignore=shutil.ignore_patterns("bitcode", "man", "llvmjit*"))
+    for program in programs:
+        copy(program)
+        if not (link := root / "usr/local/bin" / Path(program).name).exists():
+            link.symlink_to(program)
+        libraries = subprocess.run(["ldd", program], capture_output=True, text=True, check=False).stdout
+        for library in re.findall(r"(/\S+) \(0x", libraries):
+            copy(os.path.normpath(library))
+    users = {"etc/passwd": "root:x:0:0::/:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\npostgres:x:70:70::/tmp:/bin/sh\n",
+             "etc/group": "root:x:0:\nnogroup:x:65534:\npostgres:x:70:\n"}
+    for name, text in {**users, **(files or {})}.items():
+        target = root / name.lstrip("/")
+        target.parent.mkdir(parents=True, exist_ok=True)
+        target.write_text(text)
+        target.chmod(0o755 if text.startswith("#!") else 0o644)
+    with tarfile.open(path, "w") as archive:
+        archive.add(root, ".")
+    shutil.rmtree(root)
+    return path
+
+
+POSTGRES_START = """#!/bin/sh
+set -e
+export PGDATA=/var/lib/postgresql/data
+mkdir -p $PGDATA /var/run/postgresql
+chown postgres: $PGDATA /var/run/postgresql
+if [ ! -e $PGDATA/PG_VERSION ]; then
+    su -p postgres -c '/usr/local/bin/initdb --auth=trust --no-sync --locale=C'
+    echo 'host all all all trust' >>$PGDATA/pg_hba.conf
+fi
+exec start-stop-daemon -S -c postgres:postgres -x /usr/local/bin/postgres -- -c 'listen_addresses=*' -c jit=off
+"""
+
+
+def postgres_archive(path):
+    """
+    Like root_archive(), for PostgreSQL. The command `/start` keeps the database in /var/lib/postgresql/data, creates
+    it if necessary, and trusts the user `postgres`. The image also has `psql` and `pg_isready`.
+    """
+    programs = debian_program("postgresql", "/usr/lib/postgresql/*/bin/postgres").parent
+    version = programs.parent.name
+    return root_archive(path, [programs / name for name in ("postgres", "initdb", "psql", "pg_isready")],
+                        [programs.parent / "lib", f"/usr/share/postgresql/{version}", "/usr/share/zoneinfo/Etc"],
+                        {"start": POSTGRES_START})
