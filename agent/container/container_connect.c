@@ -92,10 +92,12 @@ static void rewire_connect(struct op *op)
 	struct err err = ERR_INIT;
 
 	table_copy(&networking_config_table, &r->before, &c->networks);
-	if (network_container_add(op->live->engine, c, r->network, &r->asked, &err) < 0)
+	if (network_container_add(op->live->engine, c, r->network, &r->asked, &err) < 0) {
+		rewire_undo(r);
 		op_end(op, err.code, &err);
-	else
-		rewire_follow(r, rewire_connected);
+		return;
+	}
+	rewire_follow(r, rewire_connected);
 }
 
 static void rewire_disconnect(struct op *op)
@@ -167,6 +169,11 @@ void engine_container_unlink(struct engine *e, struct container *c, const char *
 	(void)e;
 	r->alias = xstrdup(alias);
 	op_queue(c->live, &r->op, done, arg);
+}
+
+bool engine_container_publishes(const struct container *c)
+{
+	return c->ports.n && network_container_publishes(c->live->engine, c);
 }
 
 void engine_container_follow(struct engine *e, struct container *c)

@@ -249,7 +249,7 @@ static void create_done(struct job *j)
 	if (rc == 0)
 		rc = network_container_check(e, cr->c, cr->endpoints, cr->n_endpoints, &cr->err);
 	if (rc == 0)
-		network_ports_warn(e, cr->c, &cr->warnings);
+		network_container_warn(e, cr->c, &cr->warnings);
 	if (rc == 0)
 		rc = container_store(cr->live, &cr->err);
 	if (rc < 0) {

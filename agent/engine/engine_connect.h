@@ -8,6 +8,10 @@
 
 #include "agent/engine/engine.h"
 
+/* The bridge that gives containers in overlays external access, and the user's own replacement. */
+#define NETWORK_GATEWAY "shoal_gwbridge"
+#define NETWORK_GATEWAY_CUSTOM "docker_gwbridge"
+
 /* `network` is a name, ID or ID prefix. It and `asked` are needed only during the call. */
 void engine_network_connect(struct engine *e, struct container *c, const char *network,
 			    const struct endpoint_settings *asked, engine_done done, void *arg);
@@ -17,6 +21,11 @@ void engine_network_disconnect(struct engine *e, struct container *c, const char
 /* Removes a legacy link on the "bridge" network. Fails with -ENOENT if none has this alias. */
 void engine_container_unlink(struct engine *e, struct container *c, const char *alias,
 			     engine_done done, void *arg);
+/*
+ * Whether c->ports are in effect. They stay reserved, but lead nowhere, while the container has no
+ * network that can forward them.
+ */
+bool engine_container_publishes(const struct container *c);
 
 /*
  * Returns this node's peer table for an overlay. The caller frees the array. The entries are valid

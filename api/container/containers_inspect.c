@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_connect.h"
 #include "api/container/containers.h"
 #include "base/mem.h"
 
@@ -156,7 +157,7 @@ static void inspect_settings_fill(const struct container *c, struct settings_vie
 		return;
 	STRS_EACH (port, &c->config.exposed_ports)
 		(void)MAP_PUT(&ret->ports, port);
-	for (size_t i = 0; i < c->ports.n; i++)
+	for (size_t i = 0; i < c->ports.n && engine_container_publishes(c); i++)
 		*MAP_PUT(&ret->ports, c->ports.v[i].key) = c->ports.v[i].value;
 }
 

@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "agent/engine/engine_connect.h"
 #include "base/mem.h"
 #include "base/parse.h"
 
@@ -40,13 +41,15 @@ static void port_add(struct ports_view *v, const char *spec, const struct port_b
 
 void ports_view_make(const struct container *c, struct ports_view *ret)
 {
+	bool publishes = engine_container_publishes(c);
+
 	*ret = (struct ports_view){0};
 	if (c->status != CONTAINER_RUNNING)
 		return;
 	STRS_EACH (port, &c->config.exposed_ports)
-		if (!MAP_GET(&c->ports, port))
+		if (!publishes || !MAP_GET(&c->ports, port))
 			port_add(ret, port, NULL);
-	for (size_t i = 0; i < c->ports.n; i++)
+	for (size_t i = 0; publishes && i < c->ports.n; i++)
 		LIST_EACH (b, &c->ports.v[i].value.list)
 			port_add(ret, c->ports.v[i].key, b);
 }

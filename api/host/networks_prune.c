@@ -7,6 +7,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_connect.h"
 #include "api/error.h"
 #include "api/host/networks.h"
 #include "api/query.h"
@@ -102,7 +103,9 @@ static void prune_choose(struct network_prune *p, const struct filters *f, int64
 		      m && manager_readable(m, NULL) == 0 ? manager_store(m) : NULL);
 	while (networks_next(&w, &n)) {
 		if (strcmp(n.scope, scope) != 0 || n.spec->config_only || n.spec->ingress ||
-		    n.created_ns > until_ns || !prune_labels_allow(f, &n.spec->labels))
+		    strcmp(n.name, NETWORK_GATEWAY) == 0 ||
+		    strcmp(n.name, NETWORK_GATEWAY_CUSTOM) == 0 || n.created_ns > until_ns ||
+		    !prune_labels_allow(f, &n.spec->labels))
 			continue;
 		strs_add(&p->ids, n.id);
 		strs_add(&p->names, n.name);

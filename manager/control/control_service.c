@@ -19,6 +19,7 @@
 #include "model/swarm/depends.h"
 #include "model/swarm/schedule.h"
 #include "scheduler/constraint.h"
+#include "model/value/endpoint_options.h"
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
 
@@ -220,9 +221,23 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	return 0;
 }
 
-/* Warns about start-first with host-mode ports, which is valid but can stall an update. */
+static void endpoint_options_warn(const struct service_spec *spec, struct strs *warnings)
+{
+	LIST_EACH (a, &spec->task.networks) {
+		const char *option = endpoint_option_unknown(&a->driver_opts);
+		auto_free char *text =
+			xasprintf("the endpoint option %.100s has no effect", str_or_empty(option));
+
+		if (option)
+			strs_add(warnings, text);
+	}
+}
+
+/* Warns about valid settings, such as start-first with host-mode ports, which can stall an update.
+ */
 static void service_spec_warn(const struct service_spec *spec, struct strs *warnings)
 {
+	endpoint_options_warn(spec, warnings);
 	if (!spec->endpoint || service_is_job(spec) ||
 	    !(update_starts_first(spec->update) || update_starts_first(spec->rollback)))
 		return;

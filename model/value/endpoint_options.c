@@ -52,19 +52,20 @@ int endpoint_sysctls_read(const struct strmap *options, const char *ifname, stru
 	return rc;
 }
 
+const char *endpoint_option_unknown(const struct strmap *options)
+{
+	LIST_EACH (o, options)
+		if (strcmp(o->key, ENDPOINT_IFNAME) != 0 && strcmp(o->key, ENDPOINT_SYSCTLS) != 0)
+			return o->key;
+	return NULL;
+}
+
 int endpoint_options_check(const struct strmap *options, struct err *e)
 {
 	const char *ifname = strmap_get(options, ENDPOINT_IFNAME);
 	struct strmap sysctls = {0};
 	int rc;
 
-	LIST_EACH (o, options)
-		if (strcmp(o->key, ENDPOINT_IFNAME) != 0 && strcmp(o->key, ENDPOINT_SYSCTLS) != 0)
-			return err_set(e, -ENOSYS,
-				       "the endpoint option %.100s is not implemented: the "
-				       "supported options are " ENDPOINT_IFNAME
-				       " and " ENDPOINT_SYSCTLS,
-				       o->key);
 	if (ifname && (!is_made_of(ifname, WORD ".-") || *ifname == '.' ||
 		       strlen(ifname) > IFNAME_LEN || strcmp(ifname, "lo") == 0))
 		return err_set(e, -EINVAL,

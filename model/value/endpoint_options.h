@@ -11,7 +11,9 @@
 #define ENDPOINT_IFNAME "com.docker.network.endpoint.ifname"
 #define ENDPOINT_SYSCTLS "com.docker.network.endpoint.sysctls"
 
-/* Validates the options. Returns 0, -EINVAL, or -ENOSYS for an unknown option. */
+/* Returns the first unknown option, or NULL. As in Docker, it is stored and has no effect. */
+const char *endpoint_option_unknown(const struct strmap *options);
+/* Validates the known options. Returns 0 or -EINVAL. */
 int endpoint_options_check(const struct strmap *options, struct err *e);
 /*
  * Adds the sysctls for interface `ifname` to `ret`, keyed by their paths below /proc/sys/net. On

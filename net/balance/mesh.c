@@ -60,9 +60,11 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 	char self[NET_IP_TEXT], seen[NET_IP_TEXT];
 	auto_free char *dnat =
 		xasprintf("dnat to %s", pair_text(family, m->number, m->number, self));
-	auto_free char *snat = xasprintf(
-		"snat to %s", m->data_ip.family == family ? net_ip_format(&m->data_ip, seen)
-							  : pair_text(family, m->number, 0, seen));
+	/* A task would take a loopback address for its own. */
+	bool has_address = m->data_ip.family == family && !net_ip_is_loopback(&m->data_ip);
+	auto_free char *snat =
+		xasprintf("snat to %s", has_address ? net_ip_format(&m->data_ip, seen)
+						    : pair_text(family, m->number, 0, seen));
 
 	buf_adds(ret,
 		 "chain select_backend { meta mark vmap @ways; meta mark vmap @ways; drop; }\n"

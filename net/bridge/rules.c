@@ -10,6 +10,7 @@
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
 #include "net/bridge/ruleset.h"
+#include "net/firewall/hairpin.h"
 #include "net/firewall/nft.h"
 
 void net_members_done(struct net_members *m)
@@ -93,6 +94,18 @@ static bool is_whole(const struct net_host *h, const struct net_rules *r)
 	       (!r->guard || has_rules(h, NFT_GUARD, "drop"));
 }
 
+static void hairpin_restore(const struct net_host *h, const struct net_rules *r)
+{
+	bool isolates = false;
+
+	for (size_t i = 0; i < r->bridge_count; i++)
+		isolates |= !r->bridges[i].icc;
+	if (!isolates)
+		hairpin_rules_remove(h);
+	else if (r->port_count)
+		(void)hairpin_rules_ensure(h);
+}
+
 int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool if_broken,
 		      struct err *e)
 {
@@ -107,7 +120,9 @@ int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool 
 		return 0;
 	if (rc == 0)
 		rc = nft_reset(h, r, e);
-	if (rc == 0)
+	if (rc == 0) {
+		hairpin_restore(h, r);
 		rc = openings_route(&r->members, e);
+	}
 	return rc < 0 ? err_wrap(e, "cannot restore the nftables rules of Shoal's networks") : 1;
 }

@@ -435,6 +435,11 @@ static bool is_for_containers(const struct link *link)
 static int choose(const struct local *l, const struct link *only, const char *flag,
 		  struct net_ip *ret, struct err *e)
 {
+	bool loopback = only != NULL && (only->flags & IFF_LOOPBACK);
+
+	/* An address that was added to the loopback interface, as on routers, comes first. */
+	for (size_t i = 0; loopback && i < l->addr_count; i++)
+		loopback = l->addrs[i].index != only->index || !usable(&l->addrs[i]);
 	for (int family = AF_INET;; family = AF_INET6) {
 		auto_buf list = BUF_INIT(ERR_MSG_MAX / 2);
 		const struct local_addr *found = NULL;
@@ -445,8 +450,9 @@ static int choose(const struct local *l, const struct link *only, const char *fl
 			const struct link *link = link_of(l, a->index);
 			char text[NET_IP_TEXT];
 
-			if (a->p.ip.family != family || !usable(a) || link == NULL ||
-			    !(link->flags & IFF_UP) || (only != NULL && link != only) ||
+			if (a->p.ip.family != family || link == NULL || !(link->flags & IFF_UP) ||
+			    !(usable(a) || (loopback && net_ip_is_loopback(&a->p.ip))) ||
+			    (only != NULL && link != only) ||
 			    (only == NULL && is_for_containers(link)))
 				continue;
 			buf_addf(&list, "%s%s on %s", count++ > 0 ? ", " : "",

@@ -15,6 +15,7 @@
 
 #include "base/limits/network.h"
 #include "net/overlay/lan_device.h"
+#include "net/firewall/hairpin.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
 #include "net/overlay/segment.h"
@@ -122,23 +123,33 @@ static void add_pair(struct nl_batch *b, const struct net_endpoint *ep, const ch
 	nl_end(b);
 }
 
+static bool has_hairpin_rules(const struct net_host *h)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+
+	return netns_enter(&visit, h->netns_fd, NULL) == 0 && hairpin_rules_ensure(h);
+}
+
 /* Bridge port options can be set only once the link is attached, so they need a second message. */
 static void set_outer(struct nl_batch *b, const struct net_host *h, const struct net_endpoint *ep,
 		      const char *name, const struct link *bridge, unsigned mtu)
 {
 	char alias[LINK_ALIAS_MAX];
+	bool filtered = ep->isolated && ep->hairpin && !ep->borrower && has_hairpin_rules(h);
 
 	link_alias(h, "endpoint", ep->id, alias);
 	link_carrier_set(b, name, mtu);
 	link_set_begin(b, "set up an endpoint's host interface", 0, name, IFF_UP);
 	nl_attr(b, IFLA_IFALIAS, alias, strlen(alias));
+	if (filtered)
+		nl_attr_u32(b, IFLA_GROUP, HAIRPIN_GROUP);
 	nl_attr_u32(b, IFLA_MASTER, (uint32_t)bridge->index);
 	nl_end(b);
 	link_set_begin(b, "set up an endpoint's bridge port", 0, name, 0);
 	nl_nest(b, IFLA_LINKINFO);
 	nl_attr_str(b, IFLA_INFO_SLAVE_KIND, "bridge");
 	nl_nest(b, IFLA_INFO_SLAVE_DATA);
-	nl_attr_u8(b, IFLA_BRPORT_ISOLATED, ep->isolated);
+	nl_attr_u8(b, IFLA_BRPORT_ISOLATED, ep->isolated && !filtered);
 	nl_attr_u8(b, IFLA_BRPORT_MODE, ep->hairpin);
 	nl_unnest(b);
 	nl_unnest(b);

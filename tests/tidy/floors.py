@@ -53,7 +53,7 @@ ROOMS = {
         "firewall": ["kernel"],
         "dns": ["kernel", "firewall"],
         "bridge": ["kernel", "firewall"],
-        "overlay": ["kernel"],
+        "overlay": ["kernel", "firewall"],
         "balance": ["kernel", "firewall", "bridge", "overlay"],
         ".": ["kernel", "firewall", "bridge", "overlay", "balance"],
     },

@@ -17,15 +17,16 @@
 int network_container_check(struct engine *e, struct container *c,
 			    const struct engine_endpoint *endpoints, size_t n, struct err *err);
 
-/* Appends warnings about ports that the networks of a validated container cannot publish. */
-void network_ports_warn(struct engine *e, const struct container *c, struct strs *ret);
-
 /*
  * Prepares a start: reserves addresses and ports, and writes c->hosts_path, c->resolv_path and
  * c->hostname_path for the shim to mount.
  */
 void network_container_prepare(struct engine *e, struct container *c, engine_done done, void *arg);
 
+/* Adds a warning to `ret` for each network setting that will not work as requested. */
+void network_container_warn(struct engine *e, const struct container *c, struct strs *ret);
+/* Whether the running container has a network through which its published ports are reachable. */
+bool network_container_publishes(struct engine *e, const struct container *c);
 /* Whether the shim must open DNS sockets. False for host, none and the default bridge. */
 bool network_container_has_dns(struct engine *e, const struct container *c);
 
@@ -40,7 +41,8 @@ void network_container_connect(struct engine *e, struct container *c, int netns_
 /*
  * These add a network to c->networks or remove one, and change nothing else. `ref` is the user's
  * name or ID for it. Removal returns -ENOENT for an unknown network, and -EPERM if the container is
- * not connected to it.
+ * not connected to it. If the container is not running, adding replaces its settings for a network
+ * that it already has. After a failure the caller must restore c->networks.
  */
 int network_container_add(struct engine *e, struct container *c, const char *ref,
 			  const struct endpoint_settings *asked, struct err *err);

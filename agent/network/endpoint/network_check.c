@@ -71,6 +71,17 @@ static int task_networks(struct networks *nets, struct container *c,
 	return 0;
 }
 
+static bool is_in_unused_subnet(const struct engine_network_live *net, const struct net_ip *ip)
+{
+	struct net_prefix subnet;
+
+	LIST_EACH (c, &net->pub.ipam.config)
+		if (net_prefix_parse(str_or_empty(c->subnet), &subnet) == 0 &&
+		    net_prefix_contains(&subnet, ip))
+			return !network_spec_has_family(&net->pub.spec, ip->family);
+	return false;
+}
+
 static int address_check(const struct engine_network_live *net, const char *text, int at,
 			 struct err *e)
 {
@@ -85,6 +96,8 @@ static int address_check(const struct engine_network_live *net, const char *text
 		return err_set(e, -EINVAL,
 			       "user specified IP address is supported on user defined networks "
 			       "only");
+	if (!hostnet_has_family(net, at) && is_in_unused_subnet(net, &ip))
+		return 0; /* network_container_warn() reports it */
 	if (!hostnet_has_family(net, at))
 		return err_set(e, -EINVAL, "network %s has no IPv%d subnet", net->pub.name,
 			       at ? 6 : 4);
@@ -356,6 +369,32 @@ int network_container_check(struct engine *e, struct container *c,
 	return rc < 0 ? rc : links_resolve(nets, c, err);
 }
 
+static void warn(struct strs *warnings, char *text)
+{
+	strs_add(warnings, text);
+	free(text);
+}
+
+void network_container_warn(struct engine *e, const struct container *c, struct strs *ret)
+{
+	LIST_EACH (s, &c->networks.endpoints) {
+		const struct engine_network_live *net =
+			hostnet_find(engine_networks_of(e), str_or_empty(s->value.network));
+		const char *option = endpoint_option_unknown(&s->value.driver_opts);
+		struct net_ip ip;
+
+		if (option)
+			warn(ret, xasprintf("The endpoint option %.100s has no effect", option));
+		if (net && s->value.ipam &&
+		    net_ip_parse(str_or_empty(s->value.ipam->ip6), &ip) == 0 &&
+		    is_in_unused_subnet(net, &ip))
+			warn(ret, xasprintf("The address %s is not assigned, because network %s "
+					    "was created without --ipv6",
+					    s->value.ipam->ip6, s->key));
+	}
+	network_ports_warn(e, c, ret);
+}
+
 /* Connecting and disconnecting */
 
 /*
@@ -424,18 +463,17 @@ int network_container_add(struct engine *e, struct container *c, const char *ref
 		return err->code;
 	if (!net && !leases_possible(nets))
 		return err_set(err, -ENOENT, "network %.128s not found", ref);
-	if (network_place(c, ref, net) < c->networks.endpoints.n)
+	if (c->status == CONTAINER_RUNNING && network_place(c, ref, net) < c->networks.endpoints.n)
 		return err_set(err, -EPERM, "endpoint with name %s already exists in network %s",
 			       c->name, net ? net->pub.name : ref);
 	if (s.links.n && net && !net->dns)
 		return err_set(err, -EINVAL, "links are only supported for user-defined networks");
+	if (network_place(c, ref, net) < c->networks.endpoints.n) /* the new settings replace it */
+		network_take_out(c, network_place(c, ref, net));
 	s.network = net ? net->pub.id : NULL;
 	table_copy(&endpoint_settings_table,
 		   MAP_PUT(&c->networks.endpoints, net ? net->pub.name : ref), &s);
-	rc = networks_check(nets, c, err);
-	if (rc < 0)
-		network_take_out(c, network_place(c, ref, net));
-	return rc;
+	return networks_check(nets, c, err);
 }
 
 int network_container_drop(struct engine *e, struct container *c, const char *ref, struct err *err)

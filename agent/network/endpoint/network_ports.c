@@ -468,3 +468,10 @@ struct net_port *sandbox_ports_all(const struct net_sandbox *sandbox, size_t *re
 {
 	return ports_list(sandbox, true, ret_n, ret_device);
 }
+
+bool network_container_publishes(struct engine *e, const struct container *c)
+{
+	const struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
+
+	return sandbox && ports_endpoint(sandbox);
+}

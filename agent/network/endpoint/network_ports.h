@@ -37,3 +37,5 @@ struct net_port *sandbox_ports_copy(const struct net_sandbox *sandbox, size_t *r
 /* Like sandbox_ports_copy(), but includes the ports that the daemon relays from IPv6 to IPv4. */
 struct net_port *sandbox_ports_all(const struct net_sandbox *sandbox, size_t *ret_n,
 				   char *ret_device);
+/* Appends warnings about ports that the networks of a validated container cannot publish. */
+void network_ports_warn(struct engine *e, const struct container *c, struct strs *ret);

@@ -18,6 +18,8 @@
 #include "base/log.h"
 #include "model/value/endpoint_options.h"
 
+#define SYSCTL_IPV6_OFF "net.ipv6.conf.all.disable_ipv6"
+
 static void ep_unname(struct net_ep *ep)
 {
 	if (ep->named)
@@ -163,12 +165,20 @@ static void ep_mac_make_unique(struct net_ep *ep)
 	ep->mac.b[0] = 0x02; /* locally administered */
 }
 
+static bool container_disables_ipv6(const struct container *c)
+{
+	const char *value = strmap_get(&c->host.sysctls, SYSCTL_IPV6_OFF);
+
+	return value && strcmp(value, "0") != 0;
+}
+
 static int ep_address(struct net_ep *ep, const struct container *c,
 		      const struct endpoint_settings *s, struct err *e)
 {
 	int rc = hostnet_is(ep->net, "overlay") && !c->task ? ep_lease_take(ep, c, e) : 0;
+	bool ipv6_off = container_disables_ipv6(c);
 
-	for (int at = 0; rc == 0 && at < 2; at++) {
+	for (int at = 0; rc == 0 && at < (ipv6_off ? 1 : 2); at++) {
 		if (at == 1 && ep->hidden && !network_gateway_offer_ip6(ep))
 			break;
 		if (hostnet_has_family(ep->net, at))
@@ -176,6 +186,13 @@ static int ep_address(struct net_ep *ep, const struct container *c,
 		else if (hostnet_is(ep->net, "overlay") && c->task)
 			rc = overlay_take(ep, at, s, e);
 	}
+	if (ipv6_off)
+		ep->ip[1] = (struct net_prefix){0}; /* a lease has both families */
+	if (rc == 0 && ipv6_off && !ep->ip[0].ip.family)
+		return err_set(e, -EINVAL,
+			       "network %s has only IPv6, which the sysctl " SYSCTL_IPV6_OFF
+			       " disables in this container: remove the sysctl",
+			       ep->net->pub.name);
 	ep_mac_make_unique(ep);
 	if (rc == 0 && str_is_set(s->mac_address) && net_mac_parse(s->mac_address, &ep->mac) < 0)
 		rc = err_set(e, -EINVAL, "invalid MAC address \"%.40s\"", s->mac_address);
@@ -420,7 +437,7 @@ static int hidden_follow(struct net_ep *ep, const struct container *c,
 {
 	int rc;
 
-	if (ep->ip[1].ip.family || !network_gateway_offer_ip6(ep))
+	if (ep->ip[1].ip.family || container_disables_ipv6(c) || !network_gateway_offer_ip6(ep))
 		return 0;
 	ep->made = false;
 	rc = pool_take(ep, 1, c, none, e);
@@ -460,7 +477,10 @@ static int sandbox_fill(struct net_sandbox *sandbox, const struct container *c, 
 		rc = ep_reserve(sandbox, c, v[i].net, v[i].settings, e);
 	if (rc < 0 || !container_needs_gateway(sandbox->nets, c))
 		return rc;
-	out = hostnet_by_name(sandbox->nets, NETWORK_GATEWAY);
+	out = hostnet_gateway(sandbox->nets);
+	LIST_EACH (ep, &sandbox->eps)
+		if ((*ep)->hidden)
+			out = (*ep)->net;
 	if (!out || out->state != NETWORK_READY)
 		return err_set(e, -EAGAIN, "the network " NETWORK_GATEWAY " does not exist yet");
 	return ep_reserve(sandbox, c, out, NULL, e);

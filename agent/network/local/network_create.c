@@ -98,13 +98,35 @@ static void store_sync_run(struct net_op *op)
 	op->job.status = db_sync(op->nets->db_path, &op->job.err);
 }
 
+static void warnings_add(const struct make *m, const struct engine_network_live *net,
+			 struct buf *text)
+{
+	const struct net_prefix *met = network_route_met(net, m->subnets, m->n_subnets, false);
+	const struct network_spec *spec = &net->pub.spec;
+	char prefix[NET_PREFIX_TEXT];
+
+	if (met)
+		buf_addf(text,
+			 "; the subnet overlaps this host's route to %s: an address that "
+			 "is in both is reachable in only one of them",
+			 net_prefix_format(met, prefix));
+	if (net->settings.unknown[0])
+		buf_addf(text, "; the option %s has no effect with the driver %s",
+			 net->settings.unknown, net->pub.driver);
+	if (spec->ipam.options.n)
+		buf_addf(text, "; the IPAM option %.80s has no effect",
+			 spec->ipam.options.v[0].key);
+	LIST_EACH (c, &spec->ipam.config)
+		if (!spec->enable_ipv6 && ipam_pool_family(c, spec) == AF_INET6)
+			buf_addf(text, "; the subnet %s is not used without --ipv6", c->subnet);
+}
+
 static void make_raised(struct net_op *op)
 {
 	struct make *m = container_of(op, struct make, op);
 	struct engine_network_live *net = op->net;
-	const struct net_prefix *met = network_route_met(net, m->subnets, m->n_subnets, false);
+	auto_buf warnings = BUF_INIT(4 * ERR_MSG_MAX);
 	auto_free char *warning = NULL;
-	char text[NET_PREFIX_TEXT];
 
 	if (op->job.status < 0) {
 		make_fail(m, net, op->job.status, &op->job.err);
@@ -116,10 +138,9 @@ static void make_raised(struct net_op *op)
 	}
 	net->state = NETWORK_READY;
 	network_tell(net, "create", NULL);
-	if (met)
-		warning = xasprintf("the subnet overlaps this host's route to %s: an address that "
-				    "is in both is reachable in only one of them",
-				    net_prefix_format(met, text));
+	warnings_add(m, net, &warnings);
+	if (warnings.len)
+		warning = xstrdup(buf_text(&warnings) + strlen("; "));
 	net->pub.warning = warning;
 	make_answer(m, net);
 	net->pub.warning = NULL;
@@ -253,6 +274,8 @@ static void remove_synced(struct net_op *op)
 	make_free(m);
 }
 
+static void gateway_resume(struct networks *nets);
+
 static void remove_end(struct net_op *op)
 {
 	struct make *m = container_of(op, struct make, op);
@@ -265,6 +288,7 @@ static void remove_end(struct net_op *op)
 		net->state = NETWORK_READY;
 		net->up = false;
 		make_answer(m, net);
+		gateway_resume(nets);
 		return;
 	}
 	network_store_delete(net);
@@ -272,6 +296,7 @@ static void remove_end(struct net_op *op)
 	hostnet_drop(net);
 	m->op = (struct net_op){.run = store_sync_run, .end = remove_synced};
 	net_op_start(nets, NULL, &m->op);
+	gateway_resume(nets);
 }
 
 /*
@@ -302,7 +327,8 @@ static bool has_containers(const struct engine_network_live *net)
 	     sandbox = sandbox->hh.next)
 		LIST_EACH (ep, &sandbox->eps)
 			if ((*ep)->net == net &&
-			    (engine_container_find(net->nets->engine, sandbox->id, &c, NULL) < 0 ||
+			    ((*ep)->hidden ||
+			     engine_container_find(net->nets->engine, sandbox->id, &c, NULL) < 0 ||
 			     c->status != CONTAINER_RUNNING || settings_of(c, net->pub.id)))
 				return true;
 	return false;
@@ -316,7 +342,8 @@ static int may_be_removed(const struct networks *nets, const char *ref,
 
 	if (rc < 0)
 		return rc;
-	if (net->predefined)
+	/* The gateway bridge is created again when a container needs it. */
+	if (net->predefined && strcmp(net->pub.name, NETWORK_GATEWAY) != 0)
 		return err_set(e, -EPERM, "%s is a pre-defined network and cannot be removed",
 			       net->pub.name);
 	if (strcmp(net->pub.scope, "local") != 0)
@@ -421,9 +448,22 @@ static void gateway_make(struct networks *nets)
 	strmap_done(&spec.options);
 }
 
+/* Serves the containers that asked for the gateway bridge while it was being removed. */
+static void gateway_resume(struct networks *nets)
+{
+	const struct engine_network_live *net = hostnet_gateway(nets);
+
+	if (!nets->gateway_waiters)
+		return;
+	if (!net)
+		gateway_make(nets);
+	else if (net->state == NETWORK_READY)
+		network_waiters_end(nets, 0, NULL);
+}
+
 bool network_gateway_want(struct networks *nets, network_gateway_cb *cb, void *arg)
 {
-	struct engine_network_live *net = hostnet_by_name(nets, NETWORK_GATEWAY);
+	struct engine_network_live *net = hostnet_gateway(nets);
 	struct network_waiter *w;
 
 	if (net && net->state == NETWORK_READY)

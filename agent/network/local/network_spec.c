@@ -68,8 +68,11 @@ static int pools_check(const struct network_spec *spec, struct err *e)
 		return err_set(e, -EINVAL, "a network can have at most %d subnets",
 			       LIMIT_LAN_SUBNETS);
 	LIST_EACH (p, &spec->ipam.config) {
-		int rc = str_is_set(p->subnet) ? ipam_pool_room_check(p, e) : 0;
+		bool used = network_spec_has_family(spec, ipam_pool_family(p, spec));
+		int rc = 0;
 
+		if (str_is_set(p->subnet))
+			rc = used ? ipam_pool_room_check(p, e) : ipam_pool_check(p, e);
 		if (rc < 0)
 			return rc;
 		if (!p->subnet || !*p->subnet) {
@@ -81,7 +84,7 @@ static int pools_check(const struct network_spec *spec, struct err *e)
 		}
 		if (net_prefix_parse(p->subnet, &subnet) < 0)
 			return err_set(e, -EINVAL, "invalid subnet \"%.60s\"", p->subnet);
-		if (++counts[FAMILY_AT(subnet.ip.family)] > 1 && !several)
+		if (used && ++counts[FAMILY_AT(subnet.ip.family)] > 1 && !several)
 			return err_set(e, -EPERM,
 				       "bridge driver doesn't support multiple subnets: specify at "
 				       "most one per address family, or use macvlan or ipvlan");
@@ -103,9 +106,6 @@ static int addresses_check(const struct network_spec *spec, struct err *e)
 		return err_set(e, -EINVAL, "IPv4 or IPv6 must be enabled");
 	if (*ipam && strcmp(ipam, "default") != 0)
 		return err_set(e, -ENOSYS, "the IPAM driver \"%.60s\" is not supported", ipam);
-	if (spec->ipam.options.n)
-		return err_set(e, -ENOSYS, "the IPAM option %.100s is not supported",
-			       spec->ipam.options.v[0].key);
 	return pools_check(spec, e);
 }
 

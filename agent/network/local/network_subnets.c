@@ -24,7 +24,8 @@ static struct net_prefix *network_subnets_taken(const struct engine_network_live
 	for (o = net->nets->nets; o; o = o->hh.next)
 		if (o != net && !o->pub.spec.config_only)
 			LIST_EACH (c, &o->pub.ipam.config)
-				if (c->subnet && net_prefix_parse(c->subnet, &p) == 0)
+				if (c->subnet && net_prefix_parse(c->subnet, &p) == 0 &&
+				    network_spec_has_family(&o->pub.spec, p.ip.family))
 					*LIST_ADD(&list) = net_prefix_subnet(&p);
 	*ret_n = list.n;
 	return list.v;
@@ -109,6 +110,7 @@ static int overlap_check(const struct engine_network_live *net, struct err *e)
 	LIST_EACH (c, &net->pub.ipam.config)
 		for (size_t i = 0; i < n && rc == 0; i++)
 			if (net_prefix_parse(c->subnet, &p) == 0 &&
+			    network_spec_has_family(&net->pub.spec, p.ip.family) &&
 			    net_prefix_overlap(&p, &taken[i]))
 				rc = err_set(e, -EINVAL,
 					     "Pool overlaps with other one on this address space: "
@@ -207,6 +209,8 @@ int network_choose(struct engine_network_live *net, const struct net_prefix *hos
 
 	table_done(&ipam_table, &net->pub.ipam);
 	str_set(&net->pub.ipam.driver, "default");
+	LIST_EACH (o, &net->pub.spec.ipam.options)
+		strmap_set(&net->pub.ipam.options, o->key, o->value);
 	LIST_EACH (c, &net->pub.spec.ipam.config)
 		if (str_is_set(c->subnet))
 			table_copy(&ipam_pool_table, LIST_ADD(&net->pub.ipam.config), c);

@@ -42,7 +42,7 @@ static const struct net_prefix *reach_hidden(const struct engine_network_live *n
 
 static void reach_overlap_warn(const struct networks *nets, struct strs *ret)
 {
-	const struct engine_network_live *out = hostnet_by_name(nets, NETWORK_GATEWAY);
+	const struct engine_network_live *out = hostnet_gateway(nets);
 	char route[NET_PREFIX_TEXT];
 
 	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));) {

@@ -134,6 +134,16 @@ int hostnet_configure(struct engine_network_live *net, struct err *e)
 	return rc;
 }
 
+struct engine_network_live *hostnet_gateway(const struct networks *nets)
+{
+	struct engine_network_live *net = hostnet_by_name(nets, NETWORK_GATEWAY_CUSTOM);
+
+	if (net && net->state == NETWORK_READY && !net->removal && hostnet_is(net, "bridge") &&
+	    !net->pub.spec.internal && strcmp(net->pub.scope, "local") == 0)
+		return net;
+	return hostnet_by_name(nets, NETWORK_GATEWAY);
+}
+
 struct engine_network_live *hostnet_find(const struct networks *nets, const char *id)
 {
 	struct engine_network_live *net;

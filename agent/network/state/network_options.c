@@ -1,7 +1,8 @@
 /*
  * Parses the driver options of local networks.
  *
- * An unsupported option is rejected with an error that names it. This file does no I/O.
+ * As in Docker, an unknown option is stored and has no effect; the caller warns about it. This file
+ * does no I/O.
  */
 #include "agent/network/state/network_options.h"
 
@@ -16,6 +17,8 @@
 #define MTU_MIN6 1280 /* RFC 8200 */
 #define MTU_MAX 65535
 #define IFACE_PREFIX_MAX (NET_IFNAME_MAX - 5) /* leaves room for four digits */
+
+#define OPTION_UNKNOWN 1 /* a result of the readers below */
 
 #define DOCKER "com.docker.network."
 #define OPTION_MODE DOCKER "bridge.gateway_mode_ipv"
@@ -116,12 +119,6 @@ static int trusted_read(const char *text, struct net_bridge_access *ret, struct 
 	return rc;
 }
 
-static int option_unknown(const char *key, const char *driver, struct err *e)
-{
-	return err_set(e, -ENOSYS, "the network option %.100s is not supported by the driver %s",
-		       key, driver);
-}
-
 static int bridge_option_read(const char *key, const char *value, struct network_settings *ret,
 			      struct err *e)
 {
@@ -151,7 +148,7 @@ static int bridge_option_read(const char *key, const char *value, struct network
 		return network_option_bool(key, value, &a->inhibit_ip4, e);
 	if (strcmp(key, DOCKER "bridge.trusted_host_interfaces") == 0)
 		return trusted_read(value, a, e);
-	return option_unknown(key, "bridge", e);
+	return OPTION_UNKNOWN;
 }
 
 static int lan_option_read(const char *key, const char *value, struct net_lan *ret, struct err *e)
@@ -166,7 +163,7 @@ static int lan_option_read(const char *key, const char *value, struct net_lan *r
 		return word_read(key, value, "bridge, private, vepa", &ret->mode, e);
 	if (!mac && strcmp(key, "ipvlan_mode") == 0)
 		return word_read(key, value, "l2, l3, l3s", &ret->layer, e);
-	return option_unknown(key, mac ? "macvlan" : "ipvlan", e);
+	return OPTION_UNKNOWN;
 }
 
 static int option_read(const char *key, const char *value, struct network_settings *ret,
@@ -217,8 +214,12 @@ int network_settings_read(const struct network_spec *spec, const char *id,
 	if (strcmp(driver, "ipvlan") == 0)
 		lan->kind = NET_LAN_IPVLAN;
 	net_bridge_name(id, ret->device);
-	for (size_t i = 0; rc == 0 && i < spec->options.n; i++)
+	for (size_t i = 0; rc >= 0 && i < spec->options.n; i++) {
 		rc = option_read(spec->options.v[i].key, spec->options.v[i].value, ret, e);
+		if (rc == OPTION_UNKNOWN && !ret->unknown[0])
+			(void)snprintf(ret->unknown, sizeof ret->unknown, "%s",
+				       spec->options.v[i].key);
+	}
 	if (lan->kind) {
 		lan->mtu = ret->mtu;
 		lan->closed = !*lan->parent;

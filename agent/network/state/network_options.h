@@ -28,11 +28,12 @@ struct network_settings {
 	char iface_prefix[NET_IFNAME_MAX]; /* for container interfaces; "" means eth */
 	struct net_bridge_access access;
 	struct net_ip binding; /* default host address of ports; family 0: all */
+	char unknown[80];      /* the first option that the driver does not know, or "" */
 };
 
 /*
  * Parses spec->options. Default device names derive from the network's `id`. Returns -EINVAL for an
- * invalid value and -ENOSYS for an unsupported option.
+ * invalid value.
  */
 int network_settings_read(const struct network_spec *spec, const char *id,
 			  struct network_settings *ret, struct err *e);

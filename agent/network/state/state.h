@@ -8,7 +8,7 @@
 
 #include <stdatomic.h>
 
-#include "agent/engine/engine.h"
+#include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_parts.h"
 #include "agent/engine/engine_trace.h"
 #include "agent/network/state/network_names.h"
@@ -27,8 +27,6 @@
 #include "net/kernel/probe.h"
 #include "net/overlay/endpoint.h"
 #include "net/overlay/overlay.h"
-
-#define NETWORK_GATEWAY "shoal_gwbridge" /* external access for overlay containers */
 
 struct networks;
 struct net_sandbox;

@@ -388,9 +388,9 @@ static void networks_chosen_do_not_overlap(void **state)
 	assert_non_null(strstr(a.err.msg, "overlap"));
 	table_done(&network_spec_table, &spec);
 	spec = spec_of("new");
-	strmap_set(&spec.options, "com.example.magic", "1");
-	assert_int_equal(rig_create(e, &spec, &a), -ENOSYS);
-	assert_non_null(strstr(a.err.msg, "com.example.magic"));
+	strmap_set(&spec.options, OPTION_ICC, "perhaps");
+	assert_int_equal(rig_create(e, &spec, &a), -EINVAL);
+	assert_non_null(strstr(a.err.msg, OPTION_ICC));
 	strmap_done(&spec.options);
 	strmap_set(&spec.options, OPTION_BRIDGE_NAME, "shoal0"); /* already in use */
 	assert_int_equal(rig_create(e, &spec, &a), -EEXIST);
