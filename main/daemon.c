@@ -90,6 +90,7 @@ static int open_engine(struct daemon *d, struct err *e)
 				       .labels = &o->labels,
 				       .dns = o->dns,
 				       .init = o->init,
+				       .defaults = &d->defaults,
 				       .generic = &d->generic};
 	int rc = generics_parse(&o->generic, &d->generic, e);
 
@@ -97,6 +98,8 @@ static int open_engine(struct daemon *d, struct err *e)
 	d->init = program_path(o->init_path, "shoal-init");
 	config.shim_path = d->shim;
 	config.init_path = d->init;
+	if (rc == 0)
+		rc = daemon_defaults_read(o, &d->defaults, e);
 	if (rc == 0)
 		rc = engine_open(&d->engine, &config, e);
 	if (rc == 0)

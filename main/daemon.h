@@ -11,6 +11,7 @@
 #include "agent/engine/engine.h"
 #include "api/host/ping.h"
 #include "api/router.h"
+#include "main/daemon_defaults.h"
 #include "main/daemon_options.h"
 #include "node/swarm.h"
 
@@ -21,6 +22,7 @@ struct daemon {
 	int argc; /* the command line is parsed again on SIGHUP */
 	char **argv;
 	struct daemon_options options;
+	struct host_defaults defaults;
 	char *shim, *init;
 	struct generics generic; /* generic resources that tasks can reserve */
 	/* privileges allowed to tasks; borrows the device list from `options` */

@@ -7,46 +7,145 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/log.h"
 #include "base/mem.h"
-#include "model/value/log_driver.h"
+
+#define WARN true
+#define REFUSE false
 
 const struct docker_setting daemon_docker_settings[] = {
-	{"storage-driver", {"\"overlay2\"", "\"overlayfs\""}, "Shoal always uses overlayfs"},
-	{"storage-opts", {"[]"}, "Shoal always uses overlayfs"},
-	{"log-driver", {"\"" LOG_DRIVER_DEFAULT "\""}, "set the driver for each container"},
-	{"log-opts", {"{}"}, "set them for each container"},
-	{"live-restore", {"true", "false"}, NULL}, /* containers always outlive the daemon */
+	{"allow-direct-routing",
+	 {"false"},
+	 "publish the ports that other hosts must reach",
+	 REFUSE},
+	{"allow-nondistributable-artifacts", {NULL}, "Docker 28 ignores it too", WARN},
+	{"api-cors-header", {NULL}, "the API sends no CORS headers; add them in a proxy", WARN},
+	{"apparmor-profile",
+	 {NULL},
+	 "load the profile yourself, and set --security-opt apparmor=NAME for each container",
+	 REFUSE},
+	{"authorization-plugins",
+	 {NULL},
+	 "restrict access with --group, or put an authorizing proxy in front of the socket",
+	 REFUSE},
+	{"bridge-accept-fwmark", {NULL}, "publish the ports that other hosts must reach", REFUSE},
+	{"builder", {NULL}, "Shoal has no build cache to configure", WARN},
+	{"cluster-advertise", {NULL}, "use swarm init and swarm join", REFUSE},
+	{"cluster-store", {NULL}, "use swarm init and swarm join", REFUSE},
+	{"cluster-store-opts", {NULL}, "use swarm init and swarm join", REFUSE},
+	{"containerd", {NULL}, "Shoal does not use containerd", WARN},
+	{"containerd-namespace", {NULL}, "Shoal does not use containerd", WARN},
+	{"containerd-plugin-namespace", {NULL}, "Shoal does not use containerd", WARN},
+	{"containerd-plugins-namespace", {NULL}, "Shoal does not use containerd", WARN},
+	{"cpu-rt-period", {"0"}, "Shoal assigns no real-time CPU budgets; use --cpus", REFUSE},
+	{"cpu-rt-runtime", {"0"}, "Shoal assigns no real-time CPU budgets; use --cpus", REFUSE},
+	{"cri-containerd", {"false"}, "Shoal does not use containerd", REFUSE},
+	{"default-gateway",
+	 {NULL},
+	 "the gateway is the bridge's address; set that with bip",
+	 REFUSE},
+	{"default-gateway-v6",
+	 {NULL},
+	 "the gateway is the bridge's address; set that with bip6",
+	 REFUSE},
+	{"default-init", {NULL}, "write init-path instead", REFUSE},
+	{"deprecated-key-path", {NULL}, "Docker 23 ignores it too", WARN},
+	{"disable-legacy-registry",
+	 {"true"},
+	 "Shoal uses only version 2 of the registry API",
+	 WARN},
 	{"exec-opts",
-	 {"[]", "[\"native.cgroupdriver=systemd\"]", "[\"native.cgroupdriver=cgroupfs\"]"},
-	 "see --cgroup-parent"},
-	{"default-runtime", {"\"runc\"", "\"shoal\""}, "Shoal always uses its own runtime"},
-	{"runtimes", {"{}"}, "Shoal always uses its own runtime"},
-	{"default-cgroupns-mode", {"\"private\""}, "set it for each container"},
-	{"default-ipc-mode", {"\"private\""}, "set it for each container"},
-	{"default-shm-size", {"\"64M\"", "\"64m\""}, "set it for each container"},
-	{"selinux-enabled", {"false"}, NULL},
-	{"userns-remap", {"\"\""}, NULL},
-	{"no-new-privileges", {"false"}, "set it for each container"},
-	{"iptables", {"true"}, NULL},
-	{"ip6tables", {""}, NULL}, /* only IPv6 networks get IPv6 rules */
-	{"ip-forward", {"true"}, NULL},
-	{"userland-proxy", {""}, NULL}, /* only ports that need it use a relay */
-	{"experimental", {""}, NULL},
-	{"features", {""}, NULL},
-	{"builder", {""}, NULL},
-	{"containerd", {""}, NULL},
-	{"tls", {"false"}, "forward the daemon's socket with ssh instead"},
-	{"tlsverify", {"false"}, "forward the daemon's socket with ssh instead"},
-	{"default-ulimits", {"{}"}, "set it for each container"},
-	{"metrics-addr", {"\"\""}, NULL},
-	{"authorization-plugins", {"[]"}, NULL},
-	{"raw-logs", {""}, NULL},
-	{"log-format", {"\"text\""}, NULL},
+	 {"[\"native.cgroupdriver=systemd\"]", "[\"native.cgroupdriver=cgroupfs\"]"},
+	 "see --cgroup-parent",
+	 REFUSE},
+	{"experimental", {"false"}, "Shoal has no experimental features", WARN},
+	{"extensions", {NULL}, "Shoal loads no extensions; run them as containers", REFUSE},
+	{"features", {NULL}, "Shoal has no feature switches", WARN},
+	{"firewall-backend", {"\"nftables\""}, "Shoal always uses nftables", WARN},
+	{"graph", {NULL}, "write data-root instead", REFUSE},
+	{"ip-forward",
+	 {"true"},
+	 "bridge networks need forwarding; use internal networks to isolate containers",
+	 REFUSE},
+	{"ip-forward-no-drop",
+	 {""},
+	 "Shoal does not change the policy of iptables' FORWARD chain",
+	 REFUSE},
+	{"ip6tables",
+	 {"true"},
+	 "Shoal always filters IPv6 networks; publish the ports that other hosts must reach",
+	 REFUSE},
+	{"iptables",
+	 {"true"},
+	 "Shoal needs its own nftables tables; add your rules in a separate table",
+	 REFUSE},
+	{"live-restore", {"true"}, "containers always keep running when the daemon stops", WARN},
+	{"log-format", {"\"text\""}, "the daemon always logs in logfmt", WARN},
+	{"metrics-addr", {NULL}, "Shoal serves no metrics", WARN},
+	{"min-api-version",
+	 {NULL},
+	 "the oldest API version is fixed; shoal version shows it",
+	 WARN},
+	{"network-control-plane-mtu",
+	 {"0", "1500"},
+	 "the control plane uses TCP, which finds the MTU itself",
+	 WARN},
+	{"network-diagnostic-port", {"0"}, "use shoal network trace", WARN},
+	{"nri-opts",
+	 {"{\"enable\":false}"},
+	 "Shoal runs no NRI plugins; adjust containers with CDI or an OCI runtime",
+	 REFUSE},
+	{"oom-score-adjust", {"0"}, "set OOMScoreAdjust= in the systemd unit", WARN},
+	{"raw-logs", {""}, "the daemon's log never has colours", REFUSE},
+	{"resolv-conf",
+	 {"\"/etc/resolv.conf\""},
+	 "write dns, dns-search and dns-opts instead",
+	 REFUSE},
+	{"rootless", {"false"}, "shoald must run as root", REFUSE},
+	{"selinux-enabled", {"false"}, "Shoal does not label containers for SELinux", REFUSE},
+	{"storage-driver", {"\"overlay2\"", "\"overlayfs\""}, "Shoal always uses overlayfs", WARN},
+	{"storage-opts",
+	 {"[\"overlay2.override_kernel_check=true\"]"},
+	 "Shoal always uses overlayfs without quotas; limit the data root's file system",
+	 REFUSE},
 	{"swarm-default-advertise-addr",
-	 {"\"\""},
-	 "pass --advertise-addr to swarm init or swarm join"},
-	{NULL, {NULL}, NULL},
+	 {NULL},
+	 "pass --advertise-addr to swarm init or swarm join",
+	 REFUSE},
+	{"swarm-raft-election-tick", {"0"}, "write election-ms instead", WARN},
+	{"swarm-raft-heartbeat-tick", {"0"}, "write heartbeat-ms instead", WARN},
+	{"tls",
+	 {"false"},
+	 "the API has no TLS; forward the daemon's socket with ssh instead",
+	 REFUSE},
+	{"tlscacert",
+	 {NULL},
+	 "the API has no TLS; forward the daemon's socket with ssh instead",
+	 REFUSE},
+	{"tlscert",
+	 {NULL},
+	 "the API has no TLS; forward the daemon's socket with ssh instead",
+	 REFUSE},
+	{"tlskey",
+	 {NULL},
+	 "the API has no TLS; forward the daemon's socket with ssh instead",
+	 REFUSE},
+	{"tlsverify",
+	 {"false"},
+	 "the API has no TLS; forward the daemon's socket with ssh instead",
+	 REFUSE},
+	{"userland-proxy", {""}, "only ports that need a relay use one", REFUSE},
+	{"userland-proxy-path", {NULL}, "the relay is built in", WARN},
+	{"userns-remap", {NULL}, "Shoal does not remap users; run containers with --user", REFUSE},
+	{0},
 };
+
+bool daemon_docker_is_empty(const json_t *value)
+{
+	return json_is_null(value) || (json_is_string(value) && !json_string_length(value)) ||
+	       (json_is_array(value) && !json_array_size(value)) ||
+	       (json_is_object(value) && !json_object_size(value));
+}
 
 int daemon_docker_setting(const char *key, const json_t *value, struct err *e)
 {
@@ -57,13 +156,19 @@ int daemon_docker_setting(const char *key, const json_t *value, struct err *e)
 		s++;
 	if (!s->key)
 		return -ENOENT;
+	if (daemon_docker_is_empty(value))
+		return 0;
 	text = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
 	for (size_t i = 0; i < ARRAY_LEN(s->same) && s->same[i]; i++)
 		if (!*s->same[i] || (text && strcmp(s->same[i], text) == 0))
 			return 0;
+	if (s->harmless) {
+		log_warn("ignoring the setting %s: %s", s->key, s->instead);
+		return 0;
+	}
 	return err_set(e, -EINVAL,
-		       "Shoal does not support this value of \"%s\": remove the setting%s%s",
-		       s->key, s->instead ? "; " : "", str_or_empty(s->instead));
+		       "Shoal does not support this value of \"%s\": remove the setting; %s",
+		       s->key, s->instead);
 }
 
 /*
@@ -76,7 +181,7 @@ static json_t *options_as_flags(json_t *drivers)
 	const char *driver, *key;
 
 	json_object_foreach (drivers, driver, options) {
-		if (!json_is_object(options))
+		if (!json_is_object(options) && !json_is_null(options))
 			(void)json_array_append(list, options);
 		json_object_foreach (options, key, value) {
 			const char *text = json_string_value(value);
@@ -89,21 +194,143 @@ static json_t *options_as_flags(json_t *drivers)
 	return list;
 }
 
-void daemon_docker_as_flags(json_t *root)
+/* Returns a member, ignoring the case of its name as Go's JSON decoder does, or NULL. */
+static json_t *member_of(json_t *object, const char *name)
 {
-	json_t *pools = json_object_get(root, "default-address-pools"), *pool;
-	json_t *drivers = json_object_get(root, "default-network-opts");
+	const char *key;
+	json_t *value;
+
+	json_object_foreach (object, key, value)
+		if (strcasecmp(key, name) == 0)
+			return value;
+	return NULL;
+}
+
+/* Converts {"KEY": "VALUE"} to ["KEY=VALUE"]. Numbers and booleans need no quotes. */
+static json_t *log_options_as_flags(json_t *options)
+{
+	json_t *list = json_array(), *value;
+	const char *key;
+
+	json_object_foreach (options, key, value) {
+		auto_free char *text = json_dumps(value, JSON_ENCODE_ANY);
+
+		if (json_is_string(value))
+			(void)json_array_append_new(
+				list, json_sprintf("%s=%s", key, json_string_value(value)));
+		else if (json_is_number(value) || json_is_boolean(value))
+			(void)json_array_append_new(list, json_sprintf("%s=%s", key, text));
+		else if (!json_is_null(value))
+			(void)json_array_append(list, value);
+	}
+	return list;
+}
+
+/*
+ * Converts {"NAME": {"Soft": 1, "Hard": 2}} to ["NAME=1:2"]. Of any other shape only the name is
+ * kept, so that validation rejects it later.
+ */
+static json_t *ulimits_as_flags(json_t *ulimits)
+{
+	json_t *list = json_array(), *value;
+	const char *key;
+
+	json_object_foreach (ulimits, key, value) {
+		const json_t *soft = member_of(value, "Soft"), *hard = member_of(value, "Hard");
+		const char *name = json_string_value(member_of(value, "Name"));
+
+		if (json_is_integer(soft) && json_is_integer(hard))
+			(void)json_array_append_new(
+				list,
+				json_sprintf("%s=%lld:%lld", str_is_set(name) ? name : key,
+					     json_integer_value(soft), json_integer_value(hard)));
+		else if (!json_is_null(value))
+			(void)json_array_append_new(list, json_string(key));
+	}
+	return list;
+}
+
+/* Converts {"NAME": OBJECT} to ["NAME=OBJECT"], leaving out the runtimes that need containerd. */
+static json_t *runtimes_as_flags(json_t *runtimes)
+{
+	json_t *list = json_array(), *value;
+	const char *key;
+
+	json_object_foreach (runtimes, key, value) {
+		auto_free char *text = json_dumps(value, JSON_COMPACT);
+
+		if (str_is_set(json_string_value(member_of(value, "runtimeType"))))
+			log_warn("ignoring the runtime %s: Shoal does not run containerd shims; "
+				 "write "
+				 "the path of an OCI runtime instead of runtimeType",
+				 key);
+		else
+			(void)json_array_append_new(
+				list,
+				json_sprintf("%s=%s", key, json_is_object(value) ? text : ""));
+	}
+	return list;
+}
+
+static void pools_as_flags(json_t *pools)
+{
+	json_t *pool;
 	size_t i;
 
 	json_array_foreach (pools, i, pool) {
-		const char *base = json_string_value(json_object_get(pool, "base"));
-		long long size = json_integer_value(json_object_get(pool, "size"));
+		const char *base = json_string_value(member_of(pool, "base"));
+		long long size = json_integer_value(member_of(pool, "size"));
 
 		if (json_is_object(pool))
 			(void)json_array_set_new(
 				pools, i,
 				json_sprintf("base=%s,size=%lld", str_or_empty(base), size));
 	}
-	if (json_is_object(drivers))
-		(void)json_object_set_new(root, "default-network-opts", options_as_flags(drivers));
+}
+
+/* Moves the older key with one address into the list. Anything but a string fails validation. */
+static void host_gateway_as_list(json_t *root)
+{
+	json_t *one = json_object_get(root, "host-gateway-ip");
+	json_t *list = json_object_get(root, "host-gateway-ips");
+
+	if (one && !daemon_docker_is_empty(one)) {
+		if (!list || daemon_docker_is_empty(list))
+			(void)json_object_set_new(root, "host-gateway-ips", json_pack("[O]", one));
+		else
+			(void)json_array_append(list, one);
+	}
+	(void)json_object_del(root, "host-gateway-ip");
+}
+
+void daemon_docker_as_flags(json_t *root)
+{
+	static const struct {
+		const char *key;
+		json_t *(*convert)(json_t *object);
+	} objects[] = {{"default-network-opts", options_as_flags},
+		       {"default-ulimits", ulimits_as_flags},
+		       {"log-opts", log_options_as_flags},
+		       {"runtimes", runtimes_as_flags}};
+	static const char *const numbers[] = {"default-shm-size", "default-stop-timeout"};
+	json_t *cdi = json_object_get(root, "cdi-spec-dirs");
+
+	for (size_t i = 0; i < ARRAY_LEN(objects); i++) {
+		json_t *value = json_object_get(root, objects[i].key);
+
+		if (json_is_object(value))
+			(void)json_object_set_new(root, objects[i].key, objects[i].convert(value));
+	}
+	for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
+		const json_t *value = json_object_get(root, numbers[i]);
+
+		if (json_is_integer(value))
+			(void)json_object_set_new(root, numbers[i],
+						  json_sprintf("%lld", json_integer_value(value)));
+	}
+	pools_as_flags(json_object_get(root, "default-address-pools"));
+	host_gateway_as_list(root);
+	/* This is the only setting in which an empty list differs from the default. */
+	if (json_is_array(cdi) && !json_array_size(cdi))
+		(void)json_array_append_new(cdi, json_string(""));
 }

@@ -48,6 +48,37 @@
 	X(STR, init_path, "init-path", "init-path", .arg = "PROGRAM", \
 	  .by_default = "shoal-init in shoald's directory", \
 	  .help = "Path of the init binary for containers") \
+	X(STR, log_driver, "log-driver", "log-driver", .arg = "DRIVER", \
+	  .by_default = "json-file", .help = "Default log driver for containers") \
+	X(STRS, log_options, "log-opts", "log-opt", .arg = "KEY=VALUE", \
+	  .help = "Default option for containers that use the default log driver") \
+	X(STRS, ulimits, "default-ulimits", "default-ulimit", .arg = "NAME=SOFT[:HARD]", \
+	  .help = "Default resource limit for containers") \
+	X(STR, shm_size, "default-shm-size", "default-shm-size", .arg = "SIZE", \
+	  .by_default = "64M", .help = "Default size of /dev/shm in containers") \
+	X(BOOL, no_new_privileges, "no-new-privileges", "no-new-privileges", \
+	  .help = "Set no-new-privileges for containers that do not specify otherwise") \
+	X(STR, seccomp_profile, "seccomp-profile", "seccomp-profile", .arg = "FILE", \
+	  .by_default = "builtin", \
+	  .help = "Default seccomp profile for containers: a file, builtin or unconfined") \
+	X(STR, ipc_mode, "default-ipc-mode", "default-ipc-mode", .arg = "MODE", \
+	  .by_default = "private", \
+	  .help = "Default IPC mode for containers: private or shareable") \
+	X(STR, cgroupns_mode, "default-cgroupns-mode", "default-cgroupns-mode", .arg = "MODE", \
+	  .by_default = "private", \
+	  .help = "Default cgroup namespace for containers: private or host") \
+	X(STR, stop_timeout, "default-stop-timeout", "default-stop-timeout", .arg = "SECONDS", \
+	  .by_default = "10", .help = "Default time between a container's stop signal and SIGKILL") \
+	X(STRS, host_gateways, "host-gateway-ips", "host-gateway-ip", .arg = "ADDRESS", \
+	  .by_default = "the default bridge's address", \
+	  .help = "IPv4 or IPv6 address that host-gateway stands for in --add-host") \
+	X(STRS, runtimes, "runtimes", "add-runtime", .arg = "NAME=PATH", \
+	  .help = "OCI runtime that containers can select with --runtime") \
+	X(STR, default_runtime, "default-runtime", "default-runtime", .arg = "NAME", \
+	  .by_default = "shoal", .help = "Default OCI runtime for containers") \
+	X(STRS, cdi_spec_dirs, "cdi-spec-dirs", "cdi-spec-dir", .arg = "DIR", \
+	  .by_default = "/etc/cdi and /var/run/cdi", \
+	  .help = "Directory with CDI specifications of devices") \
 	X(STR, bridge, "bridge", "bridge", .letter = 'b', .arg = "DEVICE", .by_default = "shoal0", \
 	  .help = "Device of the default bridge network; \"none\" disables that network") \
 	X(STR, network.bip[0], "bip", "bip", .arg = "CIDR", .by_default = "from an address pool", \
@@ -77,7 +108,7 @@
 	  .help = "Default option for new local networks, as DRIVER=KEY=VALUE") \
 	X(STR, cgroup_parent, "cgroup-parent", "cgroup-parent", .arg = "PATH", \
 	  .by_default = "/shoal.slice/containers if that slice exists on cgroup v2, else /shoal", \
-	  .help = "Parent cgroup of all containers") \
+	  .help = "Parent cgroup of all containers: a path, or a systemd slice as NAME.slice") \
 	X(STR, shim, "shim", "shim", .arg = "PROGRAM", \
 	  .by_default = "shoal-shim in shoald's directory", .help = "Path of the container shim") \
 	X(I64, shutdown_timeout, "shutdown-timeout", "shutdown-timeout", .arg = "SECONDS", \

@@ -7,6 +7,7 @@
 
 #include <fcntl.h>
 #include <getopt.h>
+#include <limits.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
@@ -18,6 +19,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text/encoding.h"
+#include "main/daemon_defaults.h"
 #include "main/daemon_docker.h"
 #include "main/daemon_flags.h"
 #include "model/wire/share.h"
@@ -180,16 +182,21 @@ static int options_read_keys(const char *path, json_t *root, struct daemon_optio
 	json_t *proxies = json_object_get(root, "proxies");
 	const char *key;
 	json_t *value;
+	void *next;
 	int rc = 0;
 
 	daemon_docker_as_flags(root);
-	if (json_is_object(proxies)) {
+	if (json_is_object(proxies) || (proxies && daemon_docker_is_empty(proxies))) {
 		rc = proxies_lift(path, root, proxies, e);
 		json_object_del(root, "proxies");
 	}
-	json_object_foreach (root, key, value)
+	json_object_foreach_safe(root, next, key, value)
+	{
 		if (rc == 0 && !field_of(key))
 			rc = check_foreign(path, key, value, e);
+		else if (daemon_docker_is_empty(value))
+			json_object_del(root, key);
+	}
 	if (rc == 0 && json_read_value(&daemon_options_table, root, ret, e) < 0)
 		rc = err_wrap(e, "%s", path);
 	return rc;
@@ -268,6 +275,84 @@ static int options_dns_check(const struct dns_config *dns, struct err *e)
 	return 0;
 }
 
+static int options_defaults_check(const struct daemon_options *o, struct err *e)
+{
+	struct host_defaults defaults;
+	int rc = daemon_defaults_read(o, &defaults, e);
+
+	daemon_defaults_done(&defaults);
+	return rc;
+}
+
+/* Assumes HTTPS for a mirror that is given without a scheme. */
+static void mirrors_complete(struct strs *mirrors)
+{
+	for (size_t i = 0; i < mirrors->n; i++) {
+		char *given = mirrors->v[i];
+
+		if (!*given || strstr(given, "://"))
+			continue;
+		mirrors->v[i] = xasprintf("https://%s", given);
+		free(given);
+	}
+}
+
+/*
+ * Turns the cgroup parent into an absolute path. A systemd slice "a-b.slice" is the cgroup
+ * /a.slice/a-b.slice (systemd.slice(5)). Containers go into a child of it, as in cgroup_home().
+ */
+static int cgroup_parent_complete(char **parent, struct err *e)
+{
+	auto_buf path = BUF_INIT(PATH_MAX);
+	const char *name = *parent, *suffix = strrchr(name, '.');
+
+	if (*name == '/')
+		return 0;
+	if (strchr(name, '/') || !suffix || strcmp(suffix, ".slice") != 0) {
+		buf_addf(&path, "/%s", name);
+	} else {
+		for (const char *p = name; p <= suffix; p++) {
+			if (*p != '-' && p != suffix)
+				continue;
+			if (p == name || p[-1] == '-')
+				return err_set(
+					e, -EINVAL,
+					"--cgroup-parent: \"%.128s\" is not a valid name of a "
+					"systemd slice",
+					name);
+			buf_addf(&path, "/%.*s.slice", (int)(p - name), name);
+		}
+		buf_adds(&path, "/containers");
+	}
+	if (buf_status(&path) < 0)
+		return err_set(e, -EINVAL, "--cgroup-parent is too long");
+	str_set(parent, buf_text(&path));
+	return 0;
+}
+
+/*
+ * Refuses dockerd's directories, which a copied daemon.json names. Both daemons use the same names
+ * in them, and each deletes what it does not know.
+ */
+static int options_roots_check(const struct daemon_options *o, struct err *e)
+{
+	const struct {
+		const char *key, *path, *of_docker;
+	} roots[] = {{"data-root", o->data_root, "network/files/local-kv.db"},
+		     {"exec-root", o->exec_root, "libnetwork"}};
+
+	for (size_t i = 0; i < ARRAY_LEN(roots); i++) {
+		auto_free char *file = xasprintf("%s/%s", roots[i].path, roots[i].of_docker);
+
+		if (access(file, F_OK) == 0)
+			return err_set(e, -EINVAL,
+				       "%s %.255s belongs to Docker, because it contains %s: "
+				       "choose another directory",
+				       roots[i].key, roots[i].path, roots[i].of_docker);
+	}
+	return 0;
+}
+
 static int options_check(const struct daemon_options *o, struct err *e)
 {
 	const struct {
@@ -306,11 +391,9 @@ static int options_check(const struct daemon_options *o, struct err *e)
 		return err_set(e, -EINVAL,
 			       "--data-path-port must be from 0 to 65535, and --shutdown-timeout, "
 			       "--election-ms and --heartbeat-ms must not be negative");
-	if (o->cgroup_parent[0] != '/')
-		return err_set(e, -EINVAL,
-			       "--cgroup-parent must begin with a slash, not \"%.128s\"",
-			       o->cgroup_parent);
-	if (options_dns_check(&o->dns, e) < 0)
+	if (options_roots_check(o, e) < 0)
+		return -EINVAL;
+	if (options_dns_check(&o->dns, e) < 0 || options_defaults_check(o, e) < 0)
 		return -EINVAL;
 	if (network_config_check(&o->network, e) < 0)
 		return -EINVAL;
@@ -352,8 +435,11 @@ int daemon_options_read(int argc, char *const *argv, struct daemon_options *ret,
 			strs_add(&ret->hosts, has_socket() ? "fd://" : DAEMON_SOCKET);
 		if (ret->shutdown_timeout == 0)
 			ret->shutdown_timeout = DAEMON_SHUTDOWN_TIMEOUT_S;
-		rc = options_check(ret, e);
+		mirrors_complete(&ret->registry.mirrors);
+		rc = cgroup_parent_complete(&ret->cgroup_parent, e);
 	}
+	if (rc == 0)
+		rc = options_check(ret, e);
 	if (rc < 0)
 		table_done(&daemon_options_table, ret);
 	return rc;

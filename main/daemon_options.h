@@ -36,6 +36,18 @@ struct daemon_options {
 	int64_t election_ms;      /* Raft timing; 0 selects the default */
 	int64_t heartbeat_ms;
 	int64_t data_path_port; /* UDP port for overlay traffic; 0 selects the default */
+	/* Defaults for containers, which daemon_defaults_read() parses. */
+	char *log_driver;
+	struct strs log_options; /* as "KEY=VALUE" */
+	struct strs ulimits;     /* as "NAME=SOFT[:HARD]" */
+	char *shm_size, *stop_timeout;
+	bool no_new_privileges;
+	char *seccomp_profile; /* a path, "builtin" or "unconfined" */
+	char *ipc_mode, *cgroupns_mode;
+	struct strs host_gateways;
+	struct strs runtimes; /* as "NAME=PATH", or "NAME=" and the JSON object from the file */
+	char *default_runtime;
+	struct strs cdi_spec_dirs;
 	struct dns_config dns;
 	struct network_config network;
 	struct registry_settings registry;

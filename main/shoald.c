@@ -94,6 +94,7 @@ static int shoald_run(struct daemon *d)
 		api_router_free(d->router);
 	free(d->shim);
 	free(d->init);
+	daemon_defaults_done(&d->defaults);
 	generics_done(&d->generic);
 	table_done(&daemon_options_table, &d->options);
 	return d->exit_code;

@@ -15,6 +15,7 @@
 #include "agent/container/container_run.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_volumes.h"
+#include "agent/engine/engine_defaults.h"
 #include "agent/network/network.h"
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volumes.h"
@@ -323,8 +324,6 @@ static void set_defaults(const struct engine *e, struct container *c)
 	}
 	if (!h->init && e->config.init)
 		h->init = xmemdup(&e->config.init, sizeof *h->init);
-	if (!h->log.type || !*h->log.type)
-		str_set(&h->log.type, LOG_DRIVER_DEFAULT);
 	if (!h->restart.name || !*h->restart.name)
 		str_set(&h->restart.name, "no");
 	if (!h->network_mode || !*h->network_mode)
@@ -387,8 +386,10 @@ void engine_container_create(struct engine *e, const struct engine_create *in, e
 {
 	const char *name = in->name && in->name[0] == '/' ? in->name + 1 : in->name;
 	struct create *cr = xcalloc(1, sizeof *cr);
-	int rc = container_check(in->spec, &cr->err);
+	int rc;
 
+	engine_defaults_apply(e, in->spec);
+	rc = container_check(in->spec, &cr->err);
 	cr->engine = e;
 	cr->done = done;
 	cr->arg = arg;

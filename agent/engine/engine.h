@@ -40,6 +40,7 @@ struct engine_config {
 	uint16_t data_port;                   /* UDP port for overlay traffic; 0 means 4789 */
 	const struct strs *labels;
 	struct dns_config dns; /* defaults for containers without DNS settings; borrowed */
+	const struct host_defaults *defaults; /* see engine_defaults.h; borrowed, may be NULL */
 };
 
 /* `status` is 0 or -errno. `e` holds the reason, and is NULL on success. */

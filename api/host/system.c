@@ -96,12 +96,14 @@ static void details_fill(const struct version_view *v, struct strmap *ret)
 
 static void version_handler(struct api_req *r)
 {
-	struct version_component engine = {.name = (char *)"Engine",
-					   .version = (char *)SHOAL_VERSION};
+	struct version_component parts[] = {
+		{.name = (char *)"Engine", .version = (char *)SYSTEM_DOCKER_VERSION},
+		{.name = (char *)"Shoal", .version = (char *)SHOAL_VERSION},
+	};
 	struct utsname uts;
 	struct version_view v = {
 		.platform = {.name = (char *)"Shoal"},
-		.version = (char *)SHOAL_VERSION,
+		.version = parts[0].version,
 		.api = (char *)API_VERSION,
 		.api_min = (char *)API_VERSION_MIN,
 		.commit = (char *)SHOAL_GIT_COMMIT,
@@ -112,11 +114,11 @@ static void version_handler(struct api_req *r)
 
 	(void)uname(&uts);
 	v.arch = (char *)system_arch_name(uts.machine);
-	details_fill(&v, &engine.details);
-	v.components.v = &engine;
-	v.components.n = 1;
+	details_fill(&v, &parts[0].details);
+	v.components.v = parts;
+	v.components.n = ARRAY_LEN(parts);
 	api_reply_table(r, 200, &version_view_table, &v);
-	strmap_done(&engine.details);
+	strmap_done(&parts[0].details);
 }
 
 /*

@@ -8,6 +8,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "agent/engine/engine_defaults.h"
 #include "api/error.h"
 #include "api/host/system.h"
 #include "api/registries.h"
@@ -141,7 +142,7 @@ static TABLE_DEFINE(info_plugins, info_plugins_fields);
 
 struct info_view {
 	struct engine_info i;
-	struct strs labels, warnings, security;
+	struct strs labels, warnings, security, cdi_spec_dirs;
 	struct generics generic;
 	char *id, *root;
 	int64_t total, running, paused, stopped, images;
@@ -213,6 +214,7 @@ static const struct field info_view_fields[] = {
 	FIELD_RAW(T, 0, commit, "RuncCommit", 0),
 	FIELD_RAW(T, 0, commit, "InitCommit", 0),
 	FIELD_STRS(T, 0, security, "SecurityOptions", 0),
+	FIELD_STRS(T, 0, cdi_spec_dirs, "CDISpecDirs", 0),
 	FIELD_STRS(T, 0, warnings, "Warnings", FIELD_NULL),
 };
 #undef T
@@ -313,15 +315,50 @@ static void engine_fill(struct info_view *v, const struct engine_info *i)
 	if (i->labels)
 		v->labels = *i->labels;
 	v->driver = (char *)"overlay2";
-	v->log_driver = (char *)LOG_DRIVER_DEFAULT;
-	v->runtimes = (char *)"{\"shoal\":{\"path\":\"shoal-shim\"}}";
-	v->runtime = (char *)"shoal";
 	v->init = (char *)"docker-init";
 	if (i->generic)
 		v->generic = *i->generic;
 	v->commit = (char *)"{\"ID\":\"\"}";
 	v->index = (char *)"https://index.docker.io/v1/";
-	v->version = (char *)SHOAL_VERSION;
+	v->version = (char *)SYSTEM_DOCKER_VERSION;
+}
+
+/* Returns the value of Runtimes as JSON. The caller frees it. */
+static char *runtimes_json(const struct host_defaults *d)
+{
+	json_t *all = json_pack("{s:{s:s}}", "shoal", "path", "shoal-shim");
+	char *text;
+
+	LIST_EACH (r, &d->runtimes) {
+		json_t *args = r->args.n ? json_array() : NULL;
+
+		STRS_EACH (arg, &r->args)
+			(void)json_array_append_new(args, json_string(arg));
+		(void)json_object_set_new(
+			all, r->name,
+			json_pack("{s:s,s:o*}", "path", r->path, "runtimeArgs", args));
+	}
+	text = json_dumps(all, JSON_COMPACT);
+	json_decref(all);
+	return text;
+}
+
+/* The caller frees v->runtimes and v->security. */
+static void defaults_fill(struct info_view *v, const struct host_defaults *d)
+{
+	v->log_driver = d->log.type ? d->log.type : (char *)LOG_DRIVER_DEFAULT;
+	v->runtimes = runtimes_json(d);
+	v->runtime = d->default_runtime ? d->default_runtime : (char *)"shoal";
+	v->cdi_spec_dirs = d->cdi_spec_dirs;
+	if (!d->seccomp)
+		strs_add(&v->security, "name=seccomp,profile=builtin");
+	else if (strcmp(d->seccomp, "unconfined") == 0)
+		strs_add(&v->security, "name=seccomp,profile=unconfined");
+	else
+		strs_add(&v->security, "name=seccomp,profile=custom");
+	strs_add(&v->security, "name=cgroupns");
+	if (d->no_new_privileges)
+		strs_add(&v->security, "name=no-new-privileges");
 }
 
 static void info_reply(struct api_req *r, int64_t images)
@@ -358,10 +395,12 @@ static void info_reply(struct api_req *r, int64_t images)
 				 (char *)"macvlan", (char *)"null", (char *)"overlay"),
 		.log = log,
 	};
-	v.security = WORDS((char *)"name=seccomp,profile=builtin", (char *)"name=cgroupns");
+	defaults_fill(&v, engine_defaults(swarm->engine));
 	swarm_fill(swarm, &v.swarm, &room, &r->err);
 	api_reply_table(r, 200, &info_view_table, &v);
 	strs_done(&v.warnings);
+	strs_done(&v.security);
+	free(v.runtimes);
 	strs_done(&log);
 	registry_config_done(&v.registry);
 	table_done(&cluster_spec_table, &room.spec);

@@ -33,36 +33,47 @@ static void file_write(struct page *p)
 		"` holds one JSON object. The file may be missing unless `--config-file` names it. "
 		"An unknown key is an error, and so is a setting that is given both in the file "
 		"and as a flag. `shoald --validate` checks the file without starting the daemon.");
-	page_text(p,
-		  "Address pools, network options and proxies have the same form as for dockerd:");
-	page_code(p, "{\n"
-		     "  \"log-level\": \"warn\",\n"
-		     "  \"labels\": [\"rack=1\"],\n"
-		     "  \"default-address-pools\": [\n"
-		     "    {\"base\": \"10.10.0.0/16\", \"size\": 24}\n"
-		     "  ],\n"
-		     "  \"default-network-opts\": {\n"
-		     "    \"bridge\": {\"com.docker.network.driver.mtu\": \"1400\"}\n"
-		     "  },\n"
-		     "  \"proxies\": {\"https-proxy\": \"http://proxy.example:3128\"}\n"
-		     "}");
+	page_text(p, "For every key, `null` and an empty value select the default, except that an "
+		     "empty `cdi-spec-dirs` disables CDI. The older key `host-gateway-ip` takes "
+		     "one address. Address pools, network and log options, ulimits, runtimes and "
+		     "proxies are objects, as for dockerd:");
+	page_code(
+		p,
+		"{\n"
+		"  \"log-level\": \"warn\",\n"
+		"  \"labels\": [\"rack=1\"],\n"
+		"  \"log-opts\": {\"max-size\": \"10m\", \"max-file\": \"3\"},\n"
+		"  \"default-ulimits\": {\"nofile\": {\"Soft\": 1024, \"Hard\": 4096}},\n"
+		"  \"runtimes\": {\"crun\": {\"path\": \"/usr/bin/crun\", \"runtimeArgs\": []}},\n"
+		"  \"default-address-pools\": [\n"
+		"    {\"base\": \"10.10.0.0/16\", \"size\": 24}\n"
+		"  ],\n"
+		"  \"default-network-opts\": {\n"
+		"    \"bridge\": {\"com.docker.network.driver.mtu\": \"1400\"}\n"
+		"  },\n"
+		"  \"proxies\": {\"https-proxy\": \"http://proxy.example:3128\"}\n"
+		"}");
 }
 
 static void docker_settings_write(struct page *p)
 {
 	page_section(p, "Other dockerd settings");
 	page_text(p, "So that an existing daemon.json can be reused, the following keys are "
-		     "accepted with the values shown. They have no effect. With any other value "
-		     "the daemon refuses to start.");
-	page_table(p, CELLS("Key", "Accepted values", "Note"));
+		     "accepted with the values shown. They have no effect. Any other value "
+		     "either is ignored with a warning or keeps the daemon from starting. `null` "
+		     "and empty values are always accepted.");
+	page_table(p, CELLS("Key", "Accepted values", "Other values", "Note"));
 	for (const struct docker_setting *s = daemon_docker_settings; s->key; s++) {
 		auto_free char *key = xasprintf("`%s`", s->key);
 		auto_buf values = BUF_INIT(1024);
 
 		for (size_t i = 0; i < ARRAY_LEN(s->same) && str_is_set(s->same[i]); i++)
 			buf_addf(&values, "%s`%s`", i ? ", " : "", s->same[i]);
-		page_row(p, CELLS(key, values.len ? buf_text(&values) : "any value",
-				  str_or_empty(s->instead)));
+		if (s->same[0] && !*s->same[0])
+			page_row(p, CELLS(key, "any value", "", s->instead));
+		else
+			page_row(p, CELLS(key, values.len ? buf_text(&values) : "empty",
+					  s->harmless ? "warning" : "refused", s->instead));
 	}
 }
 

@@ -85,8 +85,7 @@ SETTINGS = '{"labels": ["a=b"], "storage-driver": "overlay2", "log-level": "warn
     (b" \n", ""),
     (b'{"labels": ["caf\xe9=1"]}', "daemon.json:1: this line is not UTF-8"),
     (b'{"live-restore": true, "Exec-Opts": ["native.cgroupdriver=systemd"], "features": {"a": true}}', ""),
-    (b'{"log-driver": "syslog"}',
-     'does not support this value of "log-driver": remove the setting; set the driver for each container'),
+    (b'{"graph": "/srv"}', 'does not support this value of "graph": remove the setting; write data-root instead'),
     (b'{"log-drivers": "json-file"}', 'unknown setting "log-drivers"'),
     (b'{"labels": ["a=b"],}', "line 1"),
 ])

@@ -1,0 +1,101 @@
+/*
+ * Applying the host-wide defaults to a new container. See agent/engine/engine_defaults.h.
+ */
+#include <string.h>
+#include <strings.h>
+
+#include "agent/container/container_run.h"
+#include "agent/engine/engine_defaults.h"
+#include "model/value/log_driver.h"
+
+const struct host_defaults *engine_defaults(const struct engine *e)
+{
+	static const struct host_defaults none;
+
+	return e->config.defaults ? e->config.defaults : &none;
+}
+
+static void default_log_apply(const struct log_config *from, struct log_config *to)
+{
+	const char *driver = str_is_set(from->type) ? from->type : LOG_DRIVER_DEFAULT;
+
+	if (!str_is_set(to->type))
+		str_set(&to->type, driver);
+	if (strcmp(to->type, driver) != 0)
+		return;
+	for (size_t i = 0; i < from->config.n; i++)
+		if (!strmap_get(&to->config, from->config.v[i].key))
+			strmap_set(&to->config, from->config.v[i].key, from->config.v[i].value);
+}
+
+static bool has_ulimit(const struct host_config *h, const char *name)
+{
+	LIST_EACH (u, &h->ulimits)
+		if (strcasecmp(str_or_empty(u->name), name) == 0)
+			return true;
+	return false;
+}
+
+static bool has_security_option(const struct host_config *h, const char *name)
+{
+	STRS_EACH (option, &h->security_opt)
+		if (strcspn(option, "=:") == strlen(name) &&
+		    strncmp(option, name, strlen(name)) == 0)
+			return true;
+	return false;
+}
+
+static void default_security_apply(const struct host_defaults *d, struct host_config *h)
+{
+	if (d->no_new_privileges && !has_security_option(h, "no-new-privileges"))
+		strs_add(&h->security_opt, "no-new-privileges");
+	if (d->seccomp && !h->privileged && !has_security_option(h, "seccomp")) {
+		auto_free char *option = xasprintf("seccomp=%s", d->seccomp);
+
+		strs_add(&h->security_opt, option);
+	}
+}
+
+static void default_text_apply(const char *from, char **to)
+{
+	if (from && !str_is_set(*to))
+		str_set(to, from);
+}
+
+void engine_defaults_apply(const struct engine *e, struct container_create *c)
+{
+	const struct host_defaults *d = engine_defaults(e);
+	struct host_config *h = &c->host;
+
+	default_log_apply(&d->log, &h->log);
+	default_security_apply(d, h);
+	default_text_apply(d->ipc_mode, &h->ipc_mode);
+	default_text_apply(d->cgroupns_mode, &h->cgroupns_mode);
+	default_text_apply(d->default_runtime, &h->runtime);
+	LIST_EACH (u, &d->ulimits)
+		if (!has_ulimit(h, u->name))
+			table_copy(&ulimit_table, LIST_ADD(&h->ulimits), u);
+	if (!h->shm_size)
+		h->shm_size = d->shm_size;
+	if (d->stop_timeout && !c->config.stop_timeout)
+		c->config.stop_timeout = xmemdup(d->stop_timeout, sizeof *d->stop_timeout);
+}
+
+void engine_extra_hosts(const struct engine *e, const struct strs *hosts, struct strs *ret)
+{
+	const struct strs *gateways = &engine_defaults(e)->host_gateways;
+
+	STRS_EACH (host, hosts) {
+		size_t n = strcspn(host, ":=");
+
+		if (!gateways->n || !host[n] || strcmp(host + n + 1, "host-gateway") != 0) {
+			strs_add(ret, host);
+			continue;
+		}
+		STRS_EACH (address, gateways) {
+			auto_free char *entry = xasprintf("%.*s=%s", (int)n, host, address);
+
+			strs_add(ret, entry);
+		}
+	}
+}
