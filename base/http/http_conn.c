@@ -21,9 +21,14 @@ static struct http_conn *conn_of(struct MHD_Connection *mhd)
 	return MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
 }
 
-static void on_conn_gone(struct http_watch *w)
+static void on_conn_event(struct http_watch *w)
 {
-	http_conn_cut(container_of(w, struct http_conn, watch));
+	struct http_conn *c = container_of(w, struct http_conn, watch);
+
+	if (c->target.state == HTTP_TARGET_READING)
+		http_target_read(c);
+	else
+		http_conn_cut(c);
 }
 
 static void conn_open(struct http_server *s, struct MHD_Connection *mhd, void **ret)
@@ -35,13 +40,14 @@ static void conn_open(struct http_server *s, struct MHD_Connection *mhd, void **
 	c->fd = MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
 	c->saved_fd = -1;
 	c->sink_fd = -1;
-	c->watch = (struct http_watch){.fire = on_conn_gone, .fd = c->fd};
+	c->watch = (struct http_watch){.fire = on_conn_event, .fd = c->fd};
 	c->since_ms = http_now_ms();
 	c->next = s->conns;
 	if (c->next)
 		c->next->prev = c;
 	s->conns = c;
 	s->conns_count++;
+	http_target_open(c);
 	http_server_sweep(s);
 	*ret = c;
 }
@@ -52,6 +58,7 @@ static void conn_closed(struct http_conn *c)
 
 	http_watch_stop(s, &c->watch);
 	http_hijack_unswap(c);
+	http_target_close(c);
 	if (c->prev)
 		c->prev->next = c->next;
 	else
@@ -98,7 +105,7 @@ void http_conn_cut(struct http_conn *c)
 		return;
 	if (c->req)
 		c->req->cut = true;
-	if (c->suspended)
+	if (c->suspended && c->target.state != HTTP_TARGET_READING)
 		http_conn_resume(c);
 	else
 		shutdown(c->fd, SHUT_RDWR);
@@ -107,9 +114,16 @@ void http_conn_cut(struct http_conn *c)
 static void *on_request_line(void *cls, const char *uri, struct MHD_Connection *mhd)
 {
 	struct http_conn *c = conn_of(mhd);
+	char *query = strchr(uri, '?');
 
 	if (c && !c->req)
 		http_req_new(c, uri);
+	/*
+	 * Hide the query from the library, which is about to parse it in place. Nothing uses the
+	 * result, and a few hundred parameters would fill the connection's memory.
+	 */
+	if (query)
+		query[1] = '\0';
 	return NULL;
 }
 

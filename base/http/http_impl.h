@@ -54,6 +54,7 @@ struct http_server {
 	uv_timer_t sweep;
 	uv_timer_t grace;
 	int gone_fd; /* our epoll set of suspended connections */
+	int idle_fd; /* our epoll set of connections on which a request line may be arriving */
 	struct http_listener *listeners[LIMIT_HTTP_SOCKETS];
 	size_t listeners_count;
 	bool accepting;
@@ -76,6 +77,13 @@ struct http_server {
 	void *closed_data;
 };
 
+/* The progress of the request line; see http_target.c. */
+struct http_target {
+	enum { HTTP_TARGET_NONE, HTTP_TARGET_BEGUN, HTTP_TARGET_READING, HTTP_TARGET_READ } state;
+	struct buf tail;
+	bool muted; /* the connection is disabled in idle_fd */
+};
+
 /* A connection that the library manages. */
 struct http_conn {
 	struct http_server *server;
@@ -83,6 +91,7 @@ struct http_conn {
 	struct http_conn *prev, *next;
 	struct http_req *req; /* the current request */
 	struct http_watch watch;
+	struct http_target target;
 	int fd;
 	int saved_fd, sink_fd; /* while the descriptor is swapped for a hijack without upgrade */
 	uint64_t since_ms;     /* start of the current idle or header period */
@@ -103,7 +112,8 @@ enum http_answer_kind {
 struct http_req {
 	struct http_server *server; /* NULL once the connection has gone */
 	struct http_conn *conn;     /* NULL once the connection has gone */
-	char *target;               /* owns path and query */
+	char *target;               /* owns path and query; NULL if it is too long */
+	size_t target_start;        /* bytes of the target that the library has read */
 	char *path;
 	struct http_query query;
 	char method[16];
@@ -176,6 +186,18 @@ void http_conn_suspend(struct http_conn *c, uint32_t events);
 void http_conn_resume(struct http_conn *c);
 /* Closes the connection as soon as possible and aborts its request. */
 void http_conn_cut(struct http_conn *c);
+
+/* http_target.c */
+void http_target_open(struct http_conn *c);
+void http_target_close(struct http_conn *c);
+/* Prepares for the connection's next request. */
+void http_target_reset(struct http_conn *c);
+/* Suspends the connections that are in the middle of a long target. Call it before each run. */
+void http_targets_poll(struct http_server *s);
+/* Reads what has arrived of such a target, and resumes the connection at its end. */
+void http_target_read(struct http_conn *c);
+/* Returns the whole target, which the caller frees, or NULL if it exceeds LIMIT_HTTP_TARGET. */
+char *http_target_take(struct http_conn *c, const char *start);
 
 /* http_req.c */
 void http_req_new(struct http_conn *c, const char *target);

@@ -334,6 +334,19 @@ int http_server_listen(struct http_server *s, const char *url, const char *group
 	return rc < 0 ? rc : add_listener(s, fd, path, e);
 }
 
+void http_server_paths(const struct http_server *s, void (*each)(void *arg, const char *path),
+		       void *arg)
+{
+	for (size_t i = 0; i < s->listeners_count; i++) {
+		struct sockaddr_un addr = {0};
+		socklen_t len = sizeof(addr) - 1; /* keeps the path terminated */
+
+		if (getsockname(s->listeners[i]->fd, (struct sockaddr *)&addr, &len) == 0 &&
+		    addr.sun_family == AF_UNIX && addr.sun_path[0])
+			each(arg, addr.sun_path);
+	}
+}
+
 static void listener_closed(uv_handle_t *handle)
 {
 	struct http_listener *l = container_of((uv_poll_t *)handle, struct http_listener, poll);

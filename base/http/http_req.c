@@ -21,7 +21,8 @@ void http_req_new(struct http_conn *c, const char *target)
 
 	req->server = c->server;
 	req->conn = c;
-	req->target = xstrdup(target);
+	req->target = http_target_take(c, target);
+	req->target_start = strlen(target);
 	req->refs = 1;
 	c->req = req;
 	c->since_ms = http_now_ms();
@@ -69,6 +70,7 @@ void http_conn_drop_req(struct http_conn *c)
 	c->suspended = false;
 	c->since_ms = http_now_ms();
 	http_watch_stop(c->server, &c->watch);
+	http_target_reset(c);
 	http_body_forget(req);
 	req->conn = NULL;
 	req->server = NULL;
@@ -135,7 +137,10 @@ static void req_begin(struct http_req *req, const char *method, const char *vers
 		req->broken = true;
 		req->content_length = -1;
 		reply_text(req, status, refusal);
-	} else if (size > LIMIT_HTTP_HEADERS) {
+	} else if (!req->target) {
+		reply_text(req, 431,
+			   "the request's URL is longer than 1 MiB: shorten its query string");
+	} else if (size - req->target_start + strcspn(req->target, "?") > LIMIT_HTTP_HEADERS) {
 		reply_text(req, 431, "the request's headers are too large");
 	} else if (http_target_parse(req->target, &req->path, &req->query, &e) < 0) {
 		reply_text(req, 400, e.msg);

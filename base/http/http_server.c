@@ -41,6 +41,7 @@ static void turn(struct http_server *s)
 	s->again = false;
 	if (s->uploads)
 		http_uploads_look(s);
+	http_targets_poll(s);
 	MHD_run(s->mhd);
 	s->queued = 0;
 	s->running = false;
@@ -143,10 +144,11 @@ static void on_sweep(uv_timer_t *timer)
 	sweep_lingers(s, now_ms);
 	for (struct http_conn *c = s->conns; c; c = c->next) {
 		uint64_t age_ms = now_ms - c->since_ms;
+		bool in_head = c->req ? !c->req->begun : c->target.state >= HTTP_TARGET_READING;
 
 		if (c->handed_over)
 			continue;
-		if (c->req && !c->req->begun && age_ms > s->opts.header_ms)
+		if (in_head && age_ms > s->opts.header_ms)
 			shutdown(c->fd, SHUT_RDWR);
 		else if (!c->req && age_ms > s->opts.idle_ms + SWEEP_MS)
 			shutdown(c->fd, SHUT_RDWR);
@@ -199,7 +201,8 @@ static int start_watches(struct http_server *s, struct err *e)
 	int rc;
 
 	s->gone_fd = epoll_create1(EPOLL_CLOEXEC);
-	if (s->gone_fd < 0)
+	s->idle_fd = epoll_create1(EPOLL_CLOEXEC);
+	if (s->gone_fd < 0 || s->idle_fd < 0)
 		return err_sys(e, "cannot start the HTTP server");
 	rc = uv_poll_init(s->loop, &s->gone_poll, s->gone_fd);
 	if (rc == 0) {
@@ -227,7 +230,7 @@ int http_server_new(uv_loop_t *loop, const struct http_server_opts *opts, struct
 
 	s->loop = loop;
 	s->opts = *opts;
-	s->gone_fd = -1;
+	s->gone_fd = s->idle_fd = -1;
 	s->opts.clients_max = opts->clients_max ? opts->clients_max : LIMIT_HTTP_CLIENTS;
 	s->opts.idle_ms = opts->idle_ms ? opts->idle_ms : LIMIT_HTTP_IDLE_MS;
 	s->opts.header_ms = opts->header_ms ? opts->header_ms : LIMIT_HTTP_HEADER_MS;
@@ -238,6 +241,7 @@ int http_server_new(uv_loop_t *loop, const struct http_server_opts *opts, struct
 		if (s->mhd)
 			MHD_stop_daemon(s->mhd);
 		fd_close_at(&s->gone_fd);
+		fd_close_at(&s->idle_fd);
 		free(s);
 		return rc;
 	}
@@ -278,6 +282,7 @@ static void server_free(struct http_server *s)
 	}
 	sweep_lingers(s, UINT64_MAX);
 	close(s->gone_fd);
+	close(s->idle_fd);
 	s->closed(s->closed_data);
 	free(s);
 }

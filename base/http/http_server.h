@@ -47,6 +47,9 @@ int http_server_listen(struct http_server *s, const char *url, const char *group
 int http_server_listen_fd(struct http_server *s, int fd, struct err *e);
 /* Returns the port of the last TCP listener, or 0 if there is none. */
 unsigned http_server_port(const struct http_server *s);
+/* Calls `each` with the path of every Unix socket on which the server listens. */
+void http_server_paths(const struct http_server *s, void (*each)(void *arg, const char *path),
+		       void *arg);
 /* Sets a header, such as "Api-Version", for all future responses. */
 void http_server_header(struct http_server *s, const char *name, const char *value);
 /* Returns the number of open connections, including hijacked ones. */

@@ -5,7 +5,8 @@
 
 #define LIMIT_JSON_BODY (4u << 20)      /* bytes of a JSON request */
 #define LIMIT_JSON_VALUES (1u << 18)    /* values in it; fits 65,535 ports per protocol */
-#define LIMIT_HTTP_HEADERS (32u << 10)  /* bytes of a request's line and headers */
+#define LIMIT_HTTP_HEADERS (32u << 10)  /* bytes of a request's headers, and of its path */
+#define LIMIT_HTTP_TARGET (1u << 20)    /* bytes of a request's path and query string */
 #define LIMIT_HTTP_CLIENTS 1024         /* concurrent API connections */
 #define LIMIT_HTTP_ANSWER (64u << 20)   /* bytes of a response that is rendered at once */
 #define LIMIT_HTTP_PIECE (256u << 10)   /* bytes of one chunk of a response */
@@ -13,7 +14,8 @@
 #define LIMIT_LIST_SPECS 1024           /* task specs cached as JSON while tasks are listed */
 #define LIMIT_FILTER_VALUES 1024        /* values in the filters of one request */
 #define LIMIT_FILTER_PATTERN 128        /* characters of a regular expression in a filter */
-#define LIMIT_HTTP_ARGS 256             /* parameters in a query string */
+#define LIMIT_IMAGE_CHANGES (32u << 10) /* bytes of the `changes` in a query string */
+#define LIMIT_HTTP_ARGS 4096            /* parameters in a query string */
 #define LIMIT_HTTP_IDLE_MS 300000       /* idle timeout of a connection */
 #define LIMIT_HTTP_HEADER_MS 15000      /* time from the request line to the last header */
 #define LIMIT_HTTP_LINGER_MS 5000       /* how long a closing connection may keep sending */

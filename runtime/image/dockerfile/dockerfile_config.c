@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits/daemon.h"
 #include "base/limits/image.h"
 #include "base/mem.h"
 #include "base/parse.h"
@@ -494,8 +495,15 @@ int image_changes_check(const struct strs *changes, struct err *e)
 {
 	struct image_run run = {0};
 	struct changing c = {.run = &run, .only_check = true, .e = e};
-	int rc = changes_run(&c, changes);
+	size_t total = 0;
+	int rc;
 
+	STRS_EACH (text, changes)
+		total += strlen(text);
+	if (total > LIMIT_IMAGE_CHANGES)
+		return err_set(e, -EMSGSIZE, "the changes exceed %u KiB in total",
+			       LIMIT_IMAGE_CHANGES >> 10);
+	rc = changes_run(&c, changes);
 	table_done(&image_run_table, &run);
 	return rc;
 }

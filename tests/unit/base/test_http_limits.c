@@ -47,6 +47,86 @@ static void headers_are_bounded(void **state)
 	fix_stop();
 }
 
+/* Responds with the length of the parameter "v", or "wrong" if a byte was lost or moved. */
+static void answer_value(struct http_req *req)
+{
+	const char *v = str_or_empty(http_req_arg(req, "v"));
+	auto_free char *text = xasprintf("<%zu>", strlen(v));
+	size_t i = 0;
+
+	while (v[i] == (char)('a' + i % 23))
+		i++;
+	rep(req, 200, v[i] ? "<wrong>" : text);
+}
+
+/* Sends a target of `size` bytes, and runs the server after every `piece` bytes. */
+static void send_target_of(int fd, size_t size, size_t piece, const char *end)
+{
+	auto_buf b = BUF_INIT(4 * LIMIT_HTTP_TARGET);
+
+	buf_adds(&b, "GET /a?v=");
+	for (size_t i = 0; i < size - strlen("/a?v="); i++)
+		buf_addc(&b, (char)('a' + i % 23));
+	buf_adds(&b, end);
+	for (size_t at = 0; at < b.len; at += piece) {
+		size_t n = MIN_OF(piece, b.len - at);
+
+		assert_int_equal(cl_send_some(fd, b.p + at, n, WAIT_MS), n);
+		(void)uv_run(&F.loop, UV_RUN_NOWAIT);
+	}
+}
+
+static void expect_target_of(int fd, size_t size, size_t piece)
+{
+	auto_free char *length = xasprintf("<%zu>", size - strlen("/a?v="));
+	auto_buf b = BUF_INIT(1 << 20);
+
+	send_target_of(fd, size, piece, " HTTP/1.1\r\nHost: x\r\n\r\n");
+	cl_expect(fd, &b, size > LIMIT_HTTP_TARGET ? "{\"message\":\"the request's URL" : length);
+	assert_non_null(strstr(b.p, size > LIMIT_HTTP_TARGET ? " 431 " : " 200 "));
+}
+
+/* All requests share a connection, which must stay usable. */
+static void long_targets_are_read_up_to_their_limit(void **state)
+{
+	static const size_t pieces[] = {1000, 4096, 4 * LIMIT_HTTP_TARGET};
+	static const size_t sizes[] = {
+		10, 200000, LIMIT_HTTP_TARGET, LIMIT_HTTP_TARGET + 1, 3 * LIMIT_HTTP_TARGET, 100};
+	int fd;
+
+	fix_start(answer_value, 0, 0, 0);
+	fd = cl_open();
+	for (size_t i = 0; i < ARRAY_LEN(pieces); i++)
+		for (size_t k = 0; k < ARRAY_LEN(sizes); k++)
+			expect_target_of(fd, sizes[k], pieces[i]);
+	/* The library's first read ends in or near the HTTP version. */
+	for (size_t size = LIMIT_HTTP_HEADERS - 40; size < LIMIT_HTTP_HEADERS + 80; size++)
+		expect_target_of(fd, size, 4 * LIMIT_HTTP_TARGET);
+	close(fd);
+	fix_stop();
+}
+
+static void unfinished_targets_are_dropped(void **state)
+{
+	auto_buf b = BUF_INIT(1 << 20);
+	int left, stalled;
+
+	fix_start(answer_value, 0, 0, 100);
+	left = cl_open();
+	stalled = cl_open();
+	send_target_of(left, 200000, 200000, "");
+	send_target_of(stalled, 200000, 200000, "");
+	close(left);
+	assert_true(cl_read_until(stalled, &b, NULL));
+	close(stalled);
+	fix_wait(http_server_clients(F.server) == 0);
+	stalled = cl_open(); /* this one is still being read when the server stops */
+	send_target_of(stalled, 500000, 100000, "");
+	fix_stop();
+	close(stalled);
+	assert_int_equal(F.calls, 0);
+}
+
 static void arguments_are_bounded(void **state)
 {
 	for (int n = LIMIT_HTTP_ARGS; n <= LIMIT_HTTP_ARGS + 1; n++) {
@@ -312,6 +392,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(headers_are_bounded),
+		TEST(long_targets_are_read_up_to_their_limit),
+		TEST(unfinished_targets_are_dropped),
 		TEST(arguments_are_bounded),
 		TEST(connections_are_bounded_and_idle_ones_make_room),
 		TEST(busy_connections_are_not_thrown_out),

@@ -130,14 +130,14 @@ static void what_makes_no_sense_is_refused(void **state)
  */
 static void costs_little(const char *begin, const char *text, int code)
 {
-	auto_buf all = BUF_INIT(LIMIT_HTTP_HEADERS);
+	auto_buf all = BUF_INIT(LIMIT_IMAGE_CHANGES);
 	struct err e = ERR_INIT;
 	clock_t start;
 	char *line;
 	int rc;
 
 	assert_int_equal(buf_adds(&all, begin), 0);
-	for (int i = 0; all.len + 40 < LIMIT_HTTP_HEADERS; i++) {
+	for (int i = 0; all.len + 40 < LIMIT_IMAGE_CHANGES; i++) {
 		auto_free char *number = xasprintf("%x", i);
 
 		for (const char *at = text; *at; at++)
@@ -157,7 +157,7 @@ static void costs_little(const char *begin, const char *text, int code)
 
 static void whatever_is_asked_costs_little(void **state)
 {
-	auto_buf path = BUF_INIT(LIMIT_HTTP_HEADERS);
+	auto_buf path = BUF_INIT(LIMIT_IMAGE_CHANGES);
 
 	costs_little("EXPOSE", " 1-65535", 0);
 	costs_little("EXPOSE 1-65535/udp", " 1-65535/sctp 1-65535", 0);
@@ -173,10 +173,20 @@ static void whatever_is_asked_costs_little(void **state)
 	costs_little(path.p, "WORKDIR b/..\n", 0);
 }
 
+static void the_changes_have_a_total_limit(void **state)
+{
+	auto_free char *half = xasprintf("USER %0*d", (int)LIMIT_IMAGE_CHANGES / 2 - 5, 0);
+	char *lines[] = {half, half, (char *)"#"};
+	struct err e = ERR_INIT;
+
+	assert_int_equal(image_changes_check(&(struct strs){lines, 2}, &e), 0);
+	assert_int_equal(image_changes_check(&(struct strs){lines, 3}, &e), -EMSGSIZE);
+}
+
 /* Each variable is within the limit, but together they would exhaust memory. */
 static void all_words_together_have_a_bound(void **state)
 {
-	auto_buf text = BUF_INIT(LIMIT_HTTP_HEADERS);
+	auto_buf text = BUF_INIT(LIMIT_IMAGE_CHANGES);
 	struct image_run run = {0};
 	struct err e = ERR_INIT;
 	char *line;
@@ -200,7 +210,7 @@ int main(void)
 		TEST(each_instruction_changes_its_part),     TEST(health_checks_have_options),
 		TEST(lines_go_on_and_comments_do_not_count), TEST(words_follow_the_reference),
 		TEST(what_makes_no_sense_is_refused),        TEST(whatever_is_asked_costs_little),
-		TEST(all_words_together_have_a_bound),
+		TEST(the_changes_have_a_total_limit),        TEST(all_words_together_have_a_bound),
 	};
 
 	return RUN_TESTS(tests);
