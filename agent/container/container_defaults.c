@@ -4,16 +4,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "agent/container/container_run.h"
 #include "agent/engine/engine_defaults.h"
+#include "base/mem.h"
 #include "model/value/log_driver.h"
-
-const struct host_defaults *engine_defaults(const struct engine *e)
-{
-	static const struct host_defaults none;
-
-	return e->config.defaults ? e->config.defaults : &none;
-}
 
 static void default_log_apply(const struct log_config *from, struct log_config *to)
 {

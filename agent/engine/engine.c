@@ -4,6 +4,7 @@
  * Every module uses these to call back from the event loop and to delay shutdown until its work has
  * finished. agent/host.c opens and closes the engine.
  */
+#include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_parts.h"
 
@@ -63,6 +64,13 @@ struct networks *engine_networks_of(struct engine *e)
 void engine_networks_set(struct engine *e, struct networks *nets)
 {
 	e->networks = nets;
+}
+
+const struct host_defaults *engine_defaults(const struct engine *e)
+{
+	static const struct host_defaults none;
+
+	return e->config.defaults ? e->config.defaults : &none;
 }
 
 const struct engine_config *engine_config_of(struct engine *e)

@@ -8,6 +8,7 @@
 
 #include "unit/net/world.h"
 
+#include "agent/engine/engine_defaults.h"
 #include "agent/network/network.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"
@@ -34,6 +35,13 @@ struct networks *engine_networks_of(struct engine *e)
 void engine_networks_set(struct engine *e, struct networks *nets)
 {
 	e->networks = nets;
+}
+
+const struct host_defaults *engine_defaults(const struct engine *e)
+{
+	static const struct host_defaults none;
+
+	return &none;
 }
 
 const struct engine_config *engine_config_of(struct engine *e)

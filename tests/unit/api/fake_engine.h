@@ -8,6 +8,7 @@
 
 #include "unit/base/http_fixture.h"
 
+#include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_sync.h"
 #include "agent/engine/engine_connect.h"
 #include "api/engine_api.h"
@@ -741,6 +742,13 @@ void engine_events_each(struct engine *e, void (*cb)(void *arg, const struct eng
 {
 	for (size_t i = 0; i < E.n_kept; i++)
 		cb(arg, &E.kept[i]);
+}
+
+const struct host_defaults *engine_defaults(const struct engine *e)
+{
+	static const struct host_defaults none;
+
+	return &none;
 }
 
 void engine_info(struct engine *e, struct engine_info *ret)
