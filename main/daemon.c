@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_pull.h"
+#include "agent/engine/engine_sockets.h"
 #include "api/events/swarm_events.h"
 #include "base/clock.h"
 #include "base/file.h"
@@ -57,7 +58,23 @@ static int listen_all(struct daemon *d, struct err *e)
 				 "it has root access to this host",
 				 host);
 	}
+	if (d->options.docker_socket)
+		daemon_docker_socket_listen(d);
 	return 0;
+}
+
+static void socket_path_add(void *paths, const char *path)
+{
+	strs_add(paths, path);
+}
+
+static void sockets_remount(struct daemon *d)
+{
+	struct strs paths = {0};
+
+	http_server_paths(d->server, socket_path_add, &paths);
+	engine_sockets_remount(d->engine, &paths);
+	strs_done(&paths);
 }
 
 /* Returns a copy of `given`, or else the path of `name` in the directory of this executable. */
@@ -232,6 +249,7 @@ int daemon_start(struct daemon *d, struct err *e)
 		open_swarm(d);
 	if (rc < 0)
 		return rc;
+	sockets_remount(d);
 	d->ping = (struct api_ping){.info = ping_info, .data = d};
 	daemon_routes_add(d, swarm_api(d->swarm));
 	daemon_notify("READY=1");

@@ -54,3 +54,7 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm);
 void daemon_notify(const char *state);
 /* Writes the PID file. Returns -EBUSY if the file names another running shoald. */
 int daemon_pidfile_write(const char *path, struct err *e);
+/* Returns the PID in the file if it belongs to another live process named `program`, or else 0. */
+long daemon_pidfile_live(const char *path, const char *program);
+/* Serves the API at DAEMON_DOCKER_SOCKET too, or logs why that is not possible. */
+void daemon_docker_socket_listen(struct daemon *d);

@@ -28,6 +28,9 @@
 		  "TCP has no TLS or authentication") \
 	X(STR, group, "group", "group", .letter = 'G', .arg = "GROUP", \
 	  .help = "Group that may use the Unix socket, in addition to root") \
+	X(BOOL, docker_socket, "docker-socket", "docker-socket", \
+	  .help = "Also serve the API on " DAEMON_DOCKER_SOCKET " for the group docker, " \
+		  "unless Docker is using that path") \
 	X(STR, log_level, "log-level", "log-level", .letter = 'l', .arg = "LEVEL", \
 	  .by_default = "info", .reloads = true, \
 	  .help = "Logging level: debug, info, warn, error or fatal") \

@@ -32,19 +32,23 @@ void daemon_notify(const char *state)
 			     (socklen_t)(offsetof(struct sockaddr_un, sun_path) + n));
 }
 
-/* Returns whether `pid` is another live shoald. The PID may have been reused or be a zombie. */
-static bool is_daemon(long pid)
+long daemon_pidfile_live(const char *path, const char *program)
 {
-	auto_free char *path = xasprintf("/proc/%ld/stat", pid);
-	auto_buf text = BUF_INIT(STAT_TEXT_MAX);
+	auto_buf number = BUF_INIT(PID_TEXT_MAX), text = BUF_INIT(STAT_TEXT_MAX);
+	long pid = file_read_at(AT_FDCWD, path, &number) == 0 ? strtol(buf_text(&number), NULL, 10)
+							      : 0;
+	auto_free char *stat_path = xasprintf("/proc/%ld/stat", pid);
+	auto_free char *wanted = xasprintf("(%s)", program);
 	const char *name, *state;
 
-	if (pid <= 0 || pid == getpid() || file_read_at(AT_FDCWD, path, &text) < 0)
-		return false;
+	if (pid <= 0 || pid == getpid() || file_read_at(AT_FDCWD, stat_path, &text) < 0)
+		return 0;
+	/* The PID may have been reused, or belong to a zombie. */
 	name = strchr(buf_text(&text), '(');
 	state = strrchr(buf_text(&text), ')');
-	return name && state && strncmp(name, "(shoald)", strlen("(shoald)")) == 0 &&
-	       state[1] == ' ' && !strchr("ZX", state[2]);
+	if (!name || !state || strncmp(name, wanted, strlen(wanted)) != 0)
+		return 0;
+	return state[1] == ' ' && !strchr("ZX", state[2]) ? pid : 0;
 }
 
 int daemon_pidfile_write(const char *path, struct err *e)
@@ -52,20 +56,20 @@ int daemon_pidfile_write(const char *path, struct err *e)
 	auto_free char *dir = xstrdup(path);
 	auto_buf text = BUF_INIT(PID_TEXT_MAX);
 	char *slash = strrchr(dir, '/');
-	int rc = file_read_at(AT_FDCWD, path, &text);
+	long other = daemon_pidfile_live(path, "shoald");
+	int rc;
 
-	if (rc == 0 && is_daemon(strtol(buf_text(&text), NULL, 10)))
+	if (other)
 		return err_set(e, -EBUSY,
 			       "%s names process %ld, a running shoald: stop it first, or use "
 			       "another --pidfile",
-			       path, strtol(buf_text(&text), NULL, 10));
+			       path, other);
 	if (slash && slash != dir) {
 		*slash = '\0';
 		rc = dir_make(dir, 0711, e);
 		if (rc < 0)
 			return rc;
 	}
-	buf_reset(&text);
 	(void)buf_addf(&text, "%d\n", (int)getpid());
 	rc = file_write_passing(AT_FDCWD, path, text.p, text.len, 0644);
 	return rc < 0 ? err_code(e, rc, "cannot write %s", path) : 0;

@@ -13,13 +13,15 @@
 
 #define DAEMON_CONFIG_FILE "/etc/shoal/daemon.json"
 #define DAEMON_SOCKET "unix:///run/shoal/shoal.sock"
+#define DAEMON_DOCKER_SOCKET "/var/run/docker.sock"
 
 struct daemon_options {
 	char *data_root;
 	char *exec_root;
 	char *pidfile; /* defaults to shoald.pid in exec_root */
 	struct strs hosts;
-	char *group; /* NULL: only the daemon's user may use the socket */
+	char *group;        /* NULL: only the daemon's user may use the socket */
+	bool docker_socket; /* also listen at DAEMON_DOCKER_SOCKET */
 	char *log_level;
 	bool debug;
 	struct strs labels;
