@@ -44,7 +44,9 @@ int log_level_parse(const char *name, enum log_level *ret)
 	}
 	if (strcasecmp(name, "warning") == 0)
 		*ret = LOG_LEVEL_WARN;
-	else if (strcasecmp(name, "fatal") == 0)
+	else if (strcasecmp(name, "trace") == 0)
+		*ret = LOG_LEVEL_DEBUG;
+	else if (strcasecmp(name, "fatal") == 0 || strcasecmp(name, "panic") == 0)
 		*ret = LOG_LEVEL_ERROR;
 	else
 		return -EINVAL;

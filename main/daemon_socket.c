@@ -34,21 +34,21 @@ static int docker_path_clear(struct err *e)
 	struct stat st;
 
 	if (daemon_pidfile_live(DOCKER_PIDFILE, "dockerd"))
-		return err_set(e, -EADDRINUSE, "dockerd is running; stop it");
+		return err_set(e, -EADDRINUSE, "dockerd is running; stop it and restart shoald");
 	if (lstat(DAEMON_DOCKER_SOCKET, &st) < 0)
 		return 0;
 	/* "run -v" creates a directory for a source that is missing. */
 	if (S_ISDIR(st.st_mode) && rmdir(DAEMON_DOCKER_SOCKET) == 0)
 		return 0;
 	if (!S_ISSOCK(st.st_mode))
-		return err_set(e, -EEXIST, "it is %s; remove it",
+		return err_set(e, -EEXIST, "it is %s; remove it and restart shoald",
 			       S_ISDIR(st.st_mode)   ? "a directory that is not empty"
 			       : S_ISLNK(st.st_mode) ? "a symbolic link"
 						     : "a file");
 	if (docker_socket_is_bound())
 		return err_set(e, -EADDRINUSE,
 			       "it is in use; stop docker.socket and docker.service, or whatever "
-			       "else listens there");
+			       "else listens there, and restart shoald");
 	return 0;
 }
 
@@ -62,8 +62,7 @@ void daemon_docker_socket_listen(struct daemon *d)
 	if (docker_path_clear(&e) < 0 ||
 	    http_server_listen(d->server, "unix://" DAEMON_DOCKER_SOCKET,
 			       has_group ? DOCKER_GROUP : d->options.group, &e) < 0) {
-		log_warn("not serving the API on " DAEMON_DOCKER_SOCKET ": %s, then restart shoald",
-			 err_text(&e));
+		log_warn("not serving the API on " DAEMON_DOCKER_SOCKET ": %s", err_text(&e));
 		return;
 	}
 	if (!has_group)

@@ -42,7 +42,7 @@ def test_every_key_of_dockerd_may_be_empty(tmp_path, empty):
 
 @pytest.mark.parametrize("settings", [
     {"log-driver": "json-file", "log-opts": {"max-size": "10m", "max-file": 3, "tag": None}},
-    {"log-driver": "none"},
+    {"log-driver": "none", "log-level": "trace"},
     {"default-ulimits": {"memlock": {"name": "memlock", "soft": -1, "hard": -1}}},
     {"default-shm-size": 1 << 30},
     {"default-address-pools": [{"Base": "10.10.0.0/16", "Size": 24}]},

@@ -1,12 +1,14 @@
-"""The daemon's defaults for containers and tasks, and the version that it reports to tools."""
+"""The daemon's defaults for containers and tasks, and its version and request limits as tools see them."""
 
 import json
 import re
 import subprocess
 
+import cgrouplib
 import needs
 import pytest
 from enginelib import IMAGE, SHOALD
+from shoaldlib import CGROUP, Daemon
 from waiting import wait_for
 
 pytestmark = needs.ENGINE
@@ -78,6 +80,29 @@ def test_host_gateway_is_replaced_only_in_the_hosts_file(daemon, name):
     hosts = daemon.docker("run", "--name", name, "--add-host", "up:host-gateway", IMAGE, "cat", "/etc/hosts")
     assert re.findall(r"(\S+)\tup$", hosts, re.M) == SETTINGS["host-gateway-ips"]
     assert daemon.client().api.inspect_container(name)["HostConfig"]["ExtraHosts"] == ["up:host-gateway"]
+
+
+def test_a_query_may_repeat_a_large_request(daemon, name):
+    """dockerode sends each option in both the body and the query string."""
+    api = daemon.client().api
+    body = {"name": name, "Image": IMAGE, "Env": [f"V{i}={'x' * (i // 5)}" for i in range(2000)]}
+    assert api.post(api.base_url + "/containers/create", params=body, json=body).status_code == 201
+    answer = api.get(api.base_url + "/_ping", params={"a": "x" * (1 << 20)})
+    assert answer.status_code == 431 and "1 MiB" in answer.json()["message"]
+
+
+def test_a_slice_as_the_cgroup_parent(daemon, tmp_path):
+    other, top = Daemon(tmp_path), CGROUP.replace("-", "")
+    client = ["docker", "-H", f"unix://{other.socket}"]
+    try:
+        other.start("--config-file", "/dev/null", "--cgroup-parent", f"{top}-a.slice")
+        subprocess.run([*client, "load", "-qi", daemon.root / "image.tar"], check=True, timeout=60)
+        groups = subprocess.check_output([*client, "run", "--rm", "--network", "none", "--cgroupns", "host", IMAGE,
+                                          "cat", "/proc/self/cgroup"], text=True, timeout=60)
+        assert f"/{top}.slice/{top}-a.slice/containers/" in groups
+    finally:
+        other.end()
+        cgrouplib.remove_tree(f"{top}.slice")
 
 
 def test_info_shows_the_defaults(daemon):
