@@ -255,6 +255,7 @@ int daemon_defaults_read(const struct daemon_options *o, struct host_defaults *r
 
 	*ret = (struct host_defaults){.no_new_privileges = o->no_new_privileges};
 	default_cdi_read(&o->cdi_spec_dirs, &ret->cdi_spec_dirs);
+	network_config_options(&o->network, "overlay", &ret->overlay_options);
 	rc = default_log_read(o, &ret->log, e);
 	if (rc == 0)
 		rc = default_limits_read(o, ret, e);
@@ -287,5 +288,6 @@ void daemon_defaults_done(struct host_defaults *d)
 	free(d->default_runtime);
 	strs_done(&d->host_gateways);
 	strs_done(&d->cdi_spec_dirs);
+	strmap_done(&d->overlay_options);
 	*d = (struct host_defaults){0};
 }

@@ -95,6 +95,14 @@
 	X(STR, network.fixed_cidr[1], "fixed-cidr-v6", "fixed-cidr-v6", .arg = "CIDR", \
 	  .by_default = "the whole subnet", \
 	  .help = "IPv6 range for containers on the default bridge") \
+	X(STR, network.gateway[0], "default-gateway", "default-gateway", .arg = "ADDRESS", \
+	  .by_default = "the bridge's address", \
+	  .help = "IPv4 default gateway of containers on the default bridge") \
+	X(STR, network.gateway[1], "default-gateway-v6", "default-gateway-v6", .arg = "ADDRESS", \
+	  .by_default = "the bridge's address", \
+	  .help = "IPv6 default gateway of containers on the default bridge") \
+	X(OPT_BOOL, network.ip6tables, "ip6tables", "ip6tables", .arg = "true|false", \
+	  .by_default = "true", .help = "Filter and masquerade the IPv6 traffic of bridge networks") \
 	X(BOOL, network.ipv6, "ipv6", "ipv6", .help = "Enable IPv6 on the default bridge") \
 	X(OPT_BOOL, network.icc, "icc", "icc", .arg = "true|false", .by_default = "true", \
 	  .help = "Allow traffic between containers on the default bridge") \
@@ -108,7 +116,7 @@
 	  .by_default = "172.17.0.0/16 to 172.31.0.0/16, then 192.168.0.0/16", \
 	  .help = "Address pool for local networks, such as base=10.10.0.0/16,size=24") \
 	X(STRS, network.options, "default-network-opts", "default-network-opt", .arg = "OPTION", \
-	  .help = "Default option for new local networks, as DRIVER=KEY=VALUE") \
+	  .help = "Default option for new networks, as DRIVER=KEY=VALUE") \
 	X(STR, cgroup_parent, "cgroup-parent", "cgroup-parent", .arg = "PATH", \
 	  .by_default = "/shoal.slice/containers if that slice exists on cgroup v2, else /shoal", \
 	  .help = "Parent cgroup of all containers: a path, or a systemd slice as NAME.slice") \

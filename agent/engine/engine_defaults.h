@@ -29,8 +29,9 @@ struct host_defaults {
 	char *ipc_mode, *cgroupns_mode;
 	struct strs host_gateways; /* the addresses for "host-gateway" in ExtraHosts */
 	LIST_OF(struct oci_runtime) runtimes;
-	char *default_runtime;     /* the name of one of `runtimes` */
-	struct strs cdi_spec_dirs; /* the daemon fills in the default; empty disables CDI */
+	char *default_runtime;         /* the name of one of `runtimes` */
+	struct strs cdi_spec_dirs;     /* the daemon fills in the default; empty disables CDI */
+	struct strmap overlay_options; /* for overlay networks that are created through this host */
 };
 
 /* Returns the engine's defaults, never NULL. The caller must not free them. */

@@ -23,6 +23,12 @@ static int config_bridge_check(const struct network_config *c, struct err *e)
 				e, -EINVAL,
 				"--%s takes an IPv%d address in CIDR notation, not \"%.60s\"",
 				names[i], i % 2 ? 6 : 4, given[i]);
+	for (int at = 0; at < 2; at++)
+		if (str_is_set(c->gateway[at]) && !str_is_set(c->bip[at]) &&
+		    !str_is_set(c->fixed_cidr[at]))
+			return err_set(e, -EINVAL,
+				       "--default-gateway%s needs the bridge's subnet: set --%s",
+				       at ? "-v6" : "", names[at]);
 	spec.name = xstrdup("settings");
 	network_config_bridge(c, &spec);
 	rc = engine_network_check(&spec, e);
@@ -34,14 +40,18 @@ static int config_option_check(const struct network_config *c, const char *text,
 {
 	auto_free char *driver = xstrndup(text, strcspn(text, "="));
 	struct network_spec spec = {.driver = driver};
+	bool overlay = strcmp(driver, "overlay") == 0;
 	struct network_settings settings;
 	int rc;
 
-	if (!network_driver_is_local(driver) || strchr(text, '=') == strrchr(text, '='))
+	if ((!overlay && !network_driver_is_local(driver)) ||
+	    strchr(text, '=') == strrchr(text, '='))
 		return err_set(e, -EINVAL,
 			       "--default-network-opt \"%.100s\" is not DRIVER=KEY=VALUE for "
-			       "bridge, macvlan or ipvlan",
+			       "bridge, macvlan, ipvlan or overlay",
 			       text);
+	if (overlay) /* the leader validates these with each network */
+		return 0;
 	network_config_options(c, driver, &spec.options);
 	rc = network_settings_read(&spec, "000000000000", &settings, e);
 	strmap_done(&spec.options);

@@ -344,6 +344,7 @@ int networks_open(struct engine *e, struct err *err)
 
 	nets->engine = e;
 	nets->hooks = &hooks;
+	nets->open6 = network_config_of(e)->ip6tables && !*network_config_of(e)->ip6tables;
 	nets->loop = config->loop;
 	nets->rules.watch = NET_WATCH_INIT;
 	nets->db_path = xasprintf("%s/networks.db", config->data_root);

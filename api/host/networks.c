@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_connect.h"
+#include "agent/engine/engine_defaults.h"
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/host/networks.h"
@@ -254,6 +255,18 @@ static int nodes_check(const struct network_spec *spec, struct err *e)
 		       : 0;
 }
 
+static void swarm_network_create(struct api_req *r, struct control_request *request)
+{
+	const struct api_swarm *swarm = r->ctx;
+	struct network_spec *spec = request->network;
+
+	LIST_EACH (option, &engine_defaults(swarm->engine)->overlay_options)
+		if (!network_driver_is_local(spec->driver) &&
+		    !strmap_get(&spec->options, option->key))
+			strmap_set(&spec->options, option->key, option->value);
+	api_control(r, request, 201, networks_created_write);
+}
+
 static void network_create(struct api_req *r)
 {
 	struct api_swarm *swarm = r->ctx;
@@ -268,7 +281,7 @@ static void network_create(struct api_req *r)
 	else if (name_taken(swarm, spec->name))
 		api_reply_fail(r, -EEXIST, "network with name %s already exists", spec->name);
 	else if (is_of_swarm(spec))
-		api_control(r, &request, 201, networks_created_write);
+		swarm_network_create(r, &request);
 	else
 		engine_network_create(swarm->engine, spec, networks_created, r);
 	table_done(&control_request_table, &request);

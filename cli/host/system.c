@@ -57,6 +57,9 @@ static int64_t number_at(const json_t *v, const char *path)
 
 static void print_server(struct cli *c, const json_t *s)
 {
+	const json_t *part;
+	size_t i;
+
 	(void)fprintf(c->out,
 		      "\nServer: Shoal\n Engine:\n"
 		      "  Version:          %s\n"
@@ -66,6 +69,11 @@ static void print_server(struct cli *c, const json_t *s)
 		      system_text_at(s, "Version"), system_text_at(s, "ApiVersion"),
 		      system_text_at(s, "MinAPIVersion"), system_text_at(s, "Os"),
 		      system_text_at(s, "Arch"), system_text_at(s, "KernelVersion"));
+	json_array_foreach (system_at(s, "Components"), i, part)
+		if (strcmp(system_text_at(part, "Name"), "Engine") != 0)
+			(void)fprintf(c->out, " %s:\n  Version:          %s\n",
+				      system_text_at(part, "Name"),
+				      system_text_at(part, "Version"));
 }
 
 int cli_version(struct cli *c, const struct flags *f)

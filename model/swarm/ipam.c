@@ -366,6 +366,22 @@ uint8_t ipam_pool_family(const struct ipam_pool *config, const struct network_sp
 	return network_spec_has_family(s, AF_INET) ? AF_INET : AF_INET6;
 }
 
+int ipam_multicast_check(const struct net_prefix *subnet, struct err *e)
+{
+	char text[NET_PREFIX_TEXT];
+	struct net_prefix multicast;
+
+	(void)net_prefix_parse(subnet->ip.family == AF_INET ? "224.0.0.0/4" : "ff00::/8",
+			       &multicast);
+	if (!net_prefix_contains(&multicast, &subnet->ip))
+		return 0;
+	return err_set(
+		e, -EINVAL,
+		"subnet %s consists of multicast addresses: use a unicast subnet, such as one "
+		"in 10.0.0.0/8 or fd00::/8",
+		net_prefix_format(subnet, text));
+}
+
 int ipam_pool_room_check(const struct ipam_pool *config, struct err *e)
 {
 	struct addr_pool *pool = NULL;
@@ -376,7 +392,10 @@ int ipam_pool_room_check(const struct ipam_pool *config, struct err *e)
 	if (rc < 0)
 		return rc;
 	room = addr_pool_next(pool, &first);
+	rc = ipam_multicast_check(&pool->subnet, e);
 	addr_pool_free(pool);
+	if (rc < 0)
+		return rc;
 	if (!room)
 		return err_set(e, -EINVAL,
 			       "subnet %s has no address left for a container: use a larger subnet "

@@ -52,6 +52,8 @@ int addr_pool_of(struct addr_pool **ret, const struct ipam_pool *config,
 int ipam_pool_check(const struct ipam_pool *config, struct err *e);
 /* Validates `config`, and checks that it leaves at least one address for a container. */
 int ipam_pool_room_check(const struct ipam_pool *config, struct err *e);
+/* Returns -EINVAL for a multicast subnet, in which no container can have an address. */
+int ipam_multicast_check(const struct net_prefix *subnet, struct err *e);
 /* Returns whether the network's containers get addresses of this family. */
 bool network_spec_has_family(const struct network_spec *s, uint8_t family);
 /* Returns the family of the subnet. An unspecified subnet is IPv4 if the network has IPv4. */

@@ -17,6 +17,7 @@ enum net_gateway_mode {
 	NET_GATEWAY_UNPROTECTED, /* NAT, but all ports are reachable by direct routing */
 	NET_GATEWAY_ROUTED,      /* no NAT; published ports and ICMP are reachable */
 	NET_GATEWAY_ISOLATED,    /* internal network in which the host has no address */
+	NET_GATEWAY_OPEN,        /* no NAT, and all ports are reachable; for "ip6tables": false */
 };
 
 struct net_bridge_access {

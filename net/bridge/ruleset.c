@@ -164,11 +164,12 @@ static void add_family(struct buf *s, const char *head, const struct net_bridge 
 		return;
 	buf_addf(s, "%s %s%d { %s }\n", head, b->borrowed ? "shared" : "subnets", v,
 		 net_prefix_format(&subnet, text));
-	if (all || (b->masquerade && !b->internal && mode != NET_GATEWAY_ROUTED))
+	if (all || (b->masquerade && !b->internal && mode != NET_GATEWAY_ROUTED &&
+		    mode != NET_GATEWAY_OPEN))
 		buf_addf(s, "%s masq%d { %s }\n", head, v, text);
 	if (all || mode == NET_GATEWAY_ROUTED)
 		buf_addf(s, "%s routed%d { \"%s\" }\n", head, v, b->name);
-	if (all || mode == NET_GATEWAY_UNPROTECTED)
+	if (all || mode == NET_GATEWAY_UNPROTECTED || mode == NET_GATEWAY_OPEN)
 		buf_addf(s, "%s open%d { \"%s\" }\n", head, v, b->name);
 	if (b->access.source[at].family != 0)
 		buf_addf(s, "%s source%d { \"%s\" : %s }\n", head, v, b->name,

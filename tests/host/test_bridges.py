@@ -120,7 +120,7 @@ def test_what_cannot_work_is_refused(site):
             ([opt("host_ipv6=10.0.0.1")], "takes an IPv6 address"),
             ([opt("enable_ipv4=false")], "IPv4 or IPv6 must be enabled"),
             ([opt("container_iface_prefix=abcdefghijkl")], "at most 11"),
-            (["--subnet", "10.9.0.1/32"], "no address left")):
+            (["--subnet", "10.9.0.1/32"], "no address left"), (["--subnet", "239.1.0.0/24"], "multicast")):
         assert text in site.refusal("network", "create", *flags, "n")
     assert "overlaps this host's route to 192.0.2.0/24" in site.shoal(
         "network", "create", "--subnet", "192.0.2.128/25", "n").stderr
@@ -318,6 +318,14 @@ def test_the_host_may_be_a_router(site):
             assert site.box(network).sh("ip route show default")
     finally:
         site.host.sh("ip route flush proto 99")
+
+
+def test_without_ip6tables_and_with_another_gateway(site):
+    with started_with(site, {"ip6tables": False, "bip": "10.8.0.1/24", "default-gateway": "10.8.0.254"}):
+        box, other = site.box(site.network("--ipv6"), "-p", "8080:80"), site.box(site.network("--ipv6"))
+        assert box.seen_as(FAR[6]) == box.ip[6] and site.far.seen_as(box.ip[6], 81) and site.far.seen_as(HOST[6], 8080)
+        assert site.far.is_kept_from(box.ip[4], 81) and other.is_kept_from(box.ip[6], 81)
+        assert "via 10.8.0.254 " in site.box("bridge").sh("ip route show default")
 
 
 def test_pools_and_default_options(site):

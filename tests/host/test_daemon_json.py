@@ -88,6 +88,10 @@ def test_ignored_with_a_warning(tmp_path, settings, warning):
     ({"runtimes": {"runc": {"path": "/bin/runc"}}}, "is taken"),
     ({"runtimes": {"a": {}}}, "needs a name and a path"),
     ({"default-runtime": "nvidia"}, "add it to runtimes"),
+    ({"ipv6": True, "fixed-cidr-v6": "ff00:1::/64"}, "multicast"),
+    ({"default-address-pools": [{"base": "230.0.0.0/16", "size": 24}]}, "multicast"),
+    ({"default-gateway": "10.0.0.2"}, "set --bip"),
+    ({"bip": "10.0.0.1/24", "default-gateway": "10.1.0.2"}, "not within the subnet"),
     ({"cgroup-parent": "a--b.slice"}, "not a valid name of a systemd slice"),
 ], ids=json.dumps)
 def test_refused_with_advice(tmp_path, settings, advice):

@@ -25,6 +25,7 @@ SETTINGS = {
     "no-new-privileges": True,
     "host-gateway-ips": ["192.0.2.7", "2001:db8::7"],
     "runtimes": {"other": {"path": "/usr/bin/other", "runtimeArgs": ["--debug"]}},
+    "default-network-opts": {"overlay": {"com.docker.network.driver.mtu": "1350"}},
     "cdi-spec-dirs": ["/opt/cdi"],
 }
 PROBE = ("ulimit -Sn; ulimit -Hn; df -k /dev/shm | awk 'END { print $2 }'; "
@@ -59,6 +60,11 @@ def test_a_task_gets_the_defaults(swarm):
                  IMAGE, "sh", "-c", PROBE)
     wait_for("the task's output", lambda: swarm.docker("service", "logs", "--raw", "probe").split() == DEFAULTS)
     swarm.docker("service", "rm", "probe")
+
+
+def test_an_overlay_gets_the_default_options(swarm):
+    swarm.docker("network", "create", "-d", "overlay", "small")
+    assert swarm.client().api.inspect_network("small")["Options"]["com.docker.network.driver.mtu"] == "1350"
 
 
 def test_the_default_log_options_rotate_the_log(daemon, name):

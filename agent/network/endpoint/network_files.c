@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/engine/engine_defaults.h"
 #include "agent/network/endpoint/network_links.h"
 #include "agent/network/state/hostnet.h"
 #include "base/file.h"
@@ -152,7 +153,7 @@ struct network_files *network_files_new(struct networks *nets, const struct cont
 	strs_copy(&f->dns, &dns.nameservers);
 	strs_copy(&f->search, &dns.search);
 	strs_copy(&f->options, &dns.options);
-	strs_copy(&f->extra, &c->host.extra_hosts);
+	engine_extra_hosts(nets->engine, &c->host.extra_hosts, &f->extra);
 	f->gateway = host_gateway(nets, sandbox);
 	f->loopback6 = !is_ipv6_off(&c->host.sysctls);
 	own_entries(f, c, sandbox);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent/network/state/state.h"
+#include "model/swarm/ipam.h"
 
 const struct network_config *network_config_of(struct engine *e)
 {
@@ -38,6 +39,8 @@ int network_config_pool(const char *text, struct net_prefix *ret, uint8_t *ret_s
 			       "and a prefix length that leaves room for containers, such as "
 			       "base=10.10.0.0/16,size=24",
 			       text);
+	if (ipam_multicast_check(&base, e) < 0)
+		return err_wrap(e, "invalid --default-address-pool");
 	*ret = base;
 	*ret_size = (uint8_t)size;
 	return 0;
@@ -56,8 +59,10 @@ void network_config_options(const struct network_config *c, const char *driver,
 	}
 }
 
-static void bridge_pool_add(const char *bip, const char *fixed, struct ipam *ret)
+/* `at` is 0 for IPv4 and 1 for IPv6. */
+static void bridge_pool_add(const struct network_config *c, int at, struct ipam *ret)
 {
+	const char *bip = c->bip[at], *fixed = c->fixed_cidr[at];
 	char text[NET_PREFIX_TEXT];
 	struct ipam_pool *pool;
 	struct net_prefix p;
@@ -69,6 +74,9 @@ static void bridge_pool_add(const char *bip, const char *fixed, struct ipam *ret
 		pool->gateway = xstrdup(net_ip_format(&p.ip, text));
 	if (str_is_set(bip) && str_is_set(fixed))
 		pool->range = xstrdup(fixed);
+	if (str_is_set(c->gateway[at])) /* see ep_router() */
+		strmap_set(&pool->aux, at ? "DefaultGatewayIPv6" : "DefaultGatewayIPv4",
+			   c->gateway[at]);
 	p = net_prefix_subnet(&p);
 	pool->subnet = xstrdup(net_prefix_format(&p, text));
 }
@@ -78,9 +86,9 @@ void network_config_bridge(const struct network_config *c, struct network_spec *
 	auto_free char *mtu = xasprintf("%" PRId64, c->mtu ? c->mtu : 1500);
 
 	ret->enable_ipv6 = c->ipv6;
-	bridge_pool_add(c->bip[0], c->fixed_cidr[0], &ret->ipam);
+	bridge_pool_add(c, 0, &ret->ipam);
 	if (c->ipv6)
-		bridge_pool_add(c->bip[1], c->fixed_cidr[1], &ret->ipam);
+		bridge_pool_add(c, 1, &ret->ipam);
 	strmap_set(&ret->options, OPTION_BRIDGE_DEFAULT, "true");
 	strmap_set(&ret->options, OPTION_ICC, !c->icc || *c->icc ? "true" : "false");
 	strmap_set(&ret->options, OPTION_MASQUERADE,

@@ -16,8 +16,9 @@ struct engine;
 struct network_config {
 	char *bip[2];        /* the bridge's IPv4 and IPv6 addresses, in CIDR notation */
 	char *fixed_cidr[2]; /* the range for containers, or the subnet if `bip` is not set */
+	char *gateway[2];    /* the containers' default router, if that is not the host */
 	bool ipv6;
-	bool *icc, *masquerade;
+	bool *icc, *masquerade, *ip6tables;
 	char *ip; /* the default host address for published ports */
 	int64_t mtu;
 	struct strs pools;   /* "base=10.10.0.0/16,size=24" */

@@ -244,6 +244,9 @@ void hostnet_bridge(const struct engine_network_live *net, struct net_bridge *re
 		.addressed = {net->pub.addressed4, net->pub.addressed6},
 		.access = net->settings.access,
 	};
+	if (net->nets->open6 && ret->access.mode[1] == NET_GATEWAY_NAT && !ret->internal &&
+	    strcmp(net->pub.name, NETWORK_GATEWAY) != 0)
+		ret->access.mode[1] = NET_GATEWAY_OPEN;
 }
 
 static void devices_copy(const struct engine_network_live *net, struct network_devices *ret)

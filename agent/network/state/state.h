@@ -188,6 +188,7 @@ struct networks {
 	struct db *db;
 	char *db_path;
 	bool checkpointing;
+	bool open6; /* bridge networks neither filter nor masquerade IPv6 by default */
 	char tag[NET_TAG_MAX + 1];
 	char *netns_dir;
 	struct net_host host;
