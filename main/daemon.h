@@ -11,6 +11,7 @@
 #include "agent/engine/engine.h"
 #include "api/host/ping.h"
 #include "api/router.h"
+#include "main/daemon_defaults.h"
 #include "main/daemon_options.h"
 #include "node/swarm.h"
 
@@ -21,6 +22,7 @@ struct daemon {
 	int argc; /* the command line is parsed again on SIGHUP */
 	char **argv;
 	struct daemon_options options;
+	struct host_defaults defaults;
 	char *shim, *init;
 	struct generics generic; /* generic resources that tasks can reserve */
 	/* privileges allowed to tasks; borrows the device list from `options` */
@@ -52,3 +54,7 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm);
 void daemon_notify(const char *state);
 /* Writes the PID file. Returns -EBUSY if the file names another running shoald. */
 int daemon_pidfile_write(const char *path, struct err *e);
+/* Returns the PID in the file if it belongs to another live process named `program`, or else 0. */
+long daemon_pidfile_live(const char *path, const char *program);
+/* Serves the API at DAEMON_DOCKER_SOCKET too, or logs why that is not possible. */
+void daemon_docker_socket_listen(struct daemon *d);

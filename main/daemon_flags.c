@@ -28,6 +28,9 @@
 		  "TCP has no TLS or authentication") \
 	X(STR, group, "group", "group", .letter = 'G', .arg = "GROUP", \
 	  .help = "Group that may use the Unix socket, in addition to root") \
+	X(BOOL, docker_socket, "docker-socket", "docker-socket", \
+	  .help = "Also serve the API on " DAEMON_DOCKER_SOCKET " for the group docker, " \
+		  "unless Docker is using that path") \
 	X(STR, log_level, "log-level", "log-level", .letter = 'l', .arg = "LEVEL", \
 	  .by_default = "info", .reloads = true, \
 	  .help = "Logging level: debug, info, warn, error or fatal") \
@@ -48,6 +51,37 @@
 	X(STR, init_path, "init-path", "init-path", .arg = "PROGRAM", \
 	  .by_default = "shoal-init in shoald's directory", \
 	  .help = "Path of the init binary for containers") \
+	X(STR, log_driver, "log-driver", "log-driver", .arg = "DRIVER", \
+	  .by_default = "json-file", .help = "Default log driver for containers") \
+	X(STRS, log_options, "log-opts", "log-opt", .arg = "KEY=VALUE", \
+	  .help = "Default option for containers that use the default log driver") \
+	X(STRS, ulimits, "default-ulimits", "default-ulimit", .arg = "NAME=SOFT[:HARD]", \
+	  .help = "Default resource limit for containers") \
+	X(STR, shm_size, "default-shm-size", "default-shm-size", .arg = "SIZE", \
+	  .by_default = "64M", .help = "Default size of /dev/shm in containers") \
+	X(BOOL, no_new_privileges, "no-new-privileges", "no-new-privileges", \
+	  .help = "Set no-new-privileges for containers that do not specify otherwise") \
+	X(STR, seccomp_profile, "seccomp-profile", "seccomp-profile", .arg = "FILE", \
+	  .by_default = "builtin", \
+	  .help = "Default seccomp profile for containers: a file, builtin or unconfined") \
+	X(STR, ipc_mode, "default-ipc-mode", "default-ipc-mode", .arg = "MODE", \
+	  .by_default = "private", \
+	  .help = "Default IPC mode for containers: private or shareable") \
+	X(STR, cgroupns_mode, "default-cgroupns-mode", "default-cgroupns-mode", .arg = "MODE", \
+	  .by_default = "private", \
+	  .help = "Default cgroup namespace for containers: private or host") \
+	X(STR, stop_timeout, "default-stop-timeout", "default-stop-timeout", .arg = "SECONDS", \
+	  .by_default = "10", .help = "Default time between a container's stop signal and SIGKILL") \
+	X(STRS, host_gateways, "host-gateway-ips", "host-gateway-ip", .arg = "ADDRESS", \
+	  .by_default = "the default bridge's address", \
+	  .help = "IPv4 or IPv6 address that host-gateway stands for in --add-host") \
+	X(STRS, runtimes, "runtimes", "add-runtime", .arg = "NAME=PATH", \
+	  .help = "OCI runtime that containers can select with --runtime") \
+	X(STR, default_runtime, "default-runtime", "default-runtime", .arg = "NAME", \
+	  .by_default = "shoal", .help = "Default OCI runtime for containers") \
+	X(STRS, cdi_spec_dirs, "cdi-spec-dirs", "cdi-spec-dir", .arg = "DIR", \
+	  .by_default = "/etc/cdi and /var/run/cdi", \
+	  .help = "Directory with CDI specifications of devices") \
 	X(STR, bridge, "bridge", "bridge", .letter = 'b', .arg = "DEVICE", .by_default = "shoal0", \
 	  .help = "Device of the default bridge network; \"none\" disables that network") \
 	X(STR, network.bip[0], "bip", "bip", .arg = "CIDR", .by_default = "from an address pool", \
@@ -61,6 +95,14 @@
 	X(STR, network.fixed_cidr[1], "fixed-cidr-v6", "fixed-cidr-v6", .arg = "CIDR", \
 	  .by_default = "the whole subnet", \
 	  .help = "IPv6 range for containers on the default bridge") \
+	X(STR, network.gateway[0], "default-gateway", "default-gateway", .arg = "ADDRESS", \
+	  .by_default = "the bridge's address", \
+	  .help = "IPv4 default gateway of containers on the default bridge") \
+	X(STR, network.gateway[1], "default-gateway-v6", "default-gateway-v6", .arg = "ADDRESS", \
+	  .by_default = "the bridge's address", \
+	  .help = "IPv6 default gateway of containers on the default bridge") \
+	X(OPT_BOOL, network.ip6tables, "ip6tables", "ip6tables", .arg = "true|false", \
+	  .by_default = "true", .help = "Filter and masquerade the IPv6 traffic of bridge networks") \
 	X(BOOL, network.ipv6, "ipv6", "ipv6", .help = "Enable IPv6 on the default bridge") \
 	X(OPT_BOOL, network.icc, "icc", "icc", .arg = "true|false", .by_default = "true", \
 	  .help = "Allow traffic between containers on the default bridge") \
@@ -74,10 +116,10 @@
 	  .by_default = "172.17.0.0/16 to 172.31.0.0/16, then 192.168.0.0/16", \
 	  .help = "Address pool for local networks, such as base=10.10.0.0/16,size=24") \
 	X(STRS, network.options, "default-network-opts", "default-network-opt", .arg = "OPTION", \
-	  .help = "Default option for new local networks, as DRIVER=KEY=VALUE") \
+	  .help = "Default option for new networks, as DRIVER=KEY=VALUE") \
 	X(STR, cgroup_parent, "cgroup-parent", "cgroup-parent", .arg = "PATH", \
 	  .by_default = "/shoal.slice/containers if that slice exists on cgroup v2, else /shoal", \
-	  .help = "Parent cgroup of all containers") \
+	  .help = "Parent cgroup of all containers: a path, or a systemd slice as NAME.slice") \
 	X(STR, shim, "shim", "shim", .arg = "PROGRAM", \
 	  .by_default = "shoal-shim in shoald's directory", .help = "Path of the container shim") \
 	X(I64, shutdown_timeout, "shutdown-timeout", "shutdown-timeout", .arg = "SECONDS", \
